@@ -42,7 +42,7 @@ func TestEarlyFaults(t *testing.T) {
 		"fill:1:1: fill requires emit: on_close [emit]":                                                              {"window": operatortest.Config{"tumbling": "1m"}, "fill": operatortest.Config{"for": "1h"}},
 		"compute.final:1:1: column \"final\" is taken by emit: on_change [duplicate]":                                {"window": operatortest.Config{"tumbling": "1m"}, "compute": operatortest.Map{{"final", "count()"}}},
 	} {
-		if config["emit"] = onChange; config["compute"] == nil {
+		if config["emit"] = "on_change"; config["compute"] == nil {
 			config["compute"] = operatortest.Map{{"n", "count()"}}
 		}
 		_, err := operatortest.Case{Spec: aggregateSpec, Config: config, Schema: operatortest.Schema(t, "n: int64")}.TryPlan()

@@ -12,7 +12,7 @@ func TestJoinOfTablesLayoutDependsOnKeep(t *testing.T) {
 	c := clicksAndUsers(t)
 	c.Tables[0], c.Changes = &operators.Table{Key: []string{"user"}}, false
 	seen := map[string]string{}
-	for _, keep := range []string{keepInner, keepLeft, keepRight, keepFull} {
+	for _, keep := range []string{"inner", "left", "right", "full"} {
 		c.Config["keep"] = keep
 		layout := c.Plan(t).StateLayout
 		if other, ok := seen[layout]; ok {

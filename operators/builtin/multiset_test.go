@@ -68,6 +68,6 @@ func TestFaultsOfTables(t *testing.T) {
 		Config: operatortest.Config{"compute": operatortest.Map{{"m", "max(x)"}}}, Want: []string{fmt.Sprint(1e200)}}
 	operatortest.Test(t, c)
 	c.Config = operatortest.Config{"compute": operatortest.Map{{"m", "max(x)"}, {"v", "variance(x)"}}}
-	c.Want = []string{"errors: 1e+200: " + errNotRetractable.Error(), "2 null"}
+	c.Want = []string{"errors: 1e+200: an aggregate over a table cannot retract infinity, NaN or, for a variance, a value above 1e154", "2 null"}
 	operatortest.Test(t, c)
 }

@@ -1,0 +1,176 @@
+// Package aggregate implements the verb aggregate, as three operators: aggregate for event-time windows,
+// trailing for a window per row, and totals for a table without windows. Package aggfunc has the
+// functions, and package window assigns rows to windows.
+package aggregate
+
+import (
+	_ "embed"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/builtin/internal/window"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+func init() { operators.Register(aggregateSpec) }
+
+// Columns that a window adds.
+const (
+	windowStart = "window_start"
+	windowEnd   = "window_end"
+)
+
+// State versions of aggregate. Add one when the encoding changes under the same layout.
+const (
+	windowsVersion   = 1 // a table per window
+	panesVersion     = 2 // hopping windows use panes; per-window tables are still read
+	histogramVersion = 3 // percentiles have adaptive histograms; the fixed ones are still read
+)
+
+//go:embed aggregate.md
+var aggregateDoc string
+
+var aggregateSpec = &operators.Spec{
+	Name:    "aggregate",
+	Summary: "Computes one row per key and event-time window, or a table with one row per key.",
+	Tables:  true,
+	Doc:     withFunctions(aggregateDoc),
+	Fields: []spec.Field{
+		{Name: "by", Type: spec.Names, Doc: "the grouping columns; without them all rows form one group", Example: "[ad]"},
+		{Name: "window", Type: spec.Mapping, Fields: window.Fields, Doc: "the event-time window; without it the aggregate covers all rows", Example: "{tumbling: 1m, lateness: 10s}"},
+		{Name: "fill", Type: spec.Mapping, Fields: fillFields, Doc: "emits a result for tumbling windows in which a key has no rows", Example: "{with: zero, for: 1h}"},
+		{Name: "compute", Type: spec.ExprMap, Required: true, Doc: "column name: aggregate function of an expression", Example: "{clicks: count(), spend: sum(spend)}"},
+		{Name: "emit", Type: spec.Enum, Values: []string{"on_close", onChange}, Default: "on_close", Doc: "when to emit results: once, when the window is final, or also early, at the end of each epoch that changes them (tumbling and session windows only)", Example: "on_change"},
+	},
+	Example: `per_ad_minute:
+  from: spend
+  aggregate:
+    by: [ad]
+    window: {tumbling: 1m, lateness: 10s}
+    compute: {clicks: count(), spend: sum(spend)}
+`,
+	Plan: planAggregate,
+}
+
+// withFunctions fills the list of aggregate functions into the reference text.
+func withFunctions(doc string) string {
+	var list strings.Builder
+	for _, f := range aggfunc.All {
+		if f.Doc != "" {
+			fmt.Fprintf(&list, "- `%s(%s)`: %s.\n", f.Name, f.Params(), f.Doc)
+		}
+	}
+	return strings.Replace(doc, "<!-- functions -->\n", list.String(), 1)
+}
+
+func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
+	c := verb.Read(in)
+	by := c.Key("by")
+	if !c.Get("window").Set {
+		return planTotals(c, in, by)
+	}
+	if window.IsTrailing(c.Get("window")) {
+		return planTrailing(c, by)
+	}
+	w, err := window.Plan(c.Get("window"))
+	var f *fill
+	if err == nil {
+		f, err = planFill(c.Get("fill"), w)
+	}
+	c.Add(err)
+	emit := c.Get("emit").Text
+	if err == nil && emit == onChange {
+		checkEarly(c, w)
+	}
+	compute := planCompute(c, by.Columns, w, f)
+	if err := c.Err(); err != nil {
+		return nil, err
+	}
+	output, err := resultSchema(c.Get("compute"), by.Columns, w, f, compute, emit == onChange)
+	if err != nil {
+		return nil, err
+	}
+	plan := &operators.Plan{
+		Output:         output,
+		Columns:        [][]string{verb.ColumnsOf(c.Schema, compute.programs, by.Names...)},
+		Class:          operators.Exact,
+		MayFail:        compute.mayFail || verb.AnyMayFail(compute.programs),
+		Key:            [][]string{by.Names},
+		Timing:         &operators.Timing{FirstEnd: w.FirstEnd, Lateness: w.Lateness, Hold: w.Lateness},
+		StateVersion:   windowsVersion,
+		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", by, w, compute.layoutText()),
+		KeepsEventTime: true,
+		Positions:      compute.positions,
+		Notes:          compute.explained,
+		Warnings:       compute.warnings,
+		KeepsTraces:    true,
+		New: func() (operators.Operator, error) {
+			return newAggregate(output, len(by.Names), w, f, compute, emit), nil
+		},
+	}
+	plan.Warnings = append(plan.Warnings, window.Warnings(c.Get("window"))...)
+	plan.Warnings = append(plan.Warnings, f.warnings(c.Get("compute"), compute)...)
+	if w.Panes > 1 {
+		plan.StateVersion, plan.OldestState = panesVersion, windowsVersion
+	}
+	if compute.hasHistograms() {
+		plan.StateVersion, plan.OldestState = histogramVersion, windowsVersion
+	}
+	if emit == onChange {
+		plan.Table = &operators.Table{Key: append(slices.Clone(by.Names), windowStart)}
+		plan.Class, plan.KeepsEventTime = operators.Convergent, false
+	}
+	return plan, nil
+}
+
+// resultSchema returns the key, window and computed columns.
+func resultSchema(compute spec.Value, by []columnar.Column, w window.Assigner, f *fill, c *computation, early bool) (*columnar.Schema, error) {
+	unit := w.Unit()
+	columns := append([]columnar.Column{}, by...)
+	columns = append(columns,
+		columnar.Column{Name: windowStart, Type: columnar.Type{Kind: columnar.Timestamp, Unit: unit}},
+		columnar.Column{Name: windowEnd, Type: columnar.Type{Kind: columnar.Timestamp, Unit: unit}})
+	taken := map[string]string{windowStart: "the window", windowEnd: "the window"}
+	for _, b := range by {
+		if b.Name == windowStart || b.Name == windowEnd || early && b.Name == finalColumn {
+			e := spec.Errorf(compute.Pos, "duplicate", "the key has a column %q, which the window adds", b.Name)
+			e.Hint = "rename it with map first"
+			return nil, e
+		}
+		taken[b.Name] = "the key"
+	}
+	if early {
+		taken[finalColumn] = "emit: " + onChange
+	}
+	for i, entry := range compute.Map {
+		if owner, dup := taken[entry.Key]; dup {
+			return nil, spec.Errorf(entry.Pos, "duplicate", "column %q is taken by %s", entry.Key, owner)
+		}
+		taken[entry.Key] = "compute"
+		column := c.columns[i]
+		if f != nil {
+			column.Type = f.column(c.calls[i].plan, column.Type)
+		}
+		columns = append(columns, column)
+	}
+	if early {
+		columns = append(columns, columnar.Column{Name: finalColumn, Type: columnar.Type{Kind: columnar.Bool}})
+	}
+	return columnar.NewSchema(columns...)
+}
+
+// layoutText describes the calls, and the time zone that they depend on, for a state layout.
+func (c *computation) layoutText() string {
+	layout := strings.Join(c.notes, ", ")
+	for _, p := range c.programs {
+		if p.Zone() != "" {
+			return layout + " in " + p.Zone()
+		}
+	}
+	return layout
+}

@@ -1,0 +1,335 @@
+package aggregate
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/builtin/internal/window"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
+	"github.com/millrace/millrace/operators/spec"
+	"github.com/millrace/millrace/statestore"
+)
+
+// State spaces of an aggregate. The element spaces follow that of the groups.
+const (
+	rowSpace     = 0  // of windows
+	paneSpace    = 64 // of panes
+	elementSpace = 1  // offset of the first element space
+)
+
+// computation is the `compute` mapping, planned.
+type computation struct {
+	columns  []columnar.Column
+	programs []*expr.Program // distinct argument expressions
+	// explained has a note per program.
+	explained []operators.Note
+	calls     []call
+	layout    statestore.Layout
+	key       []columnar.Kind // of the groups
+	elements  int             // how many calls keep elements
+	multisets bool            // elements have row counts; see aggfunc.Multiset
+	// reserved is the number of leading words of a group that belong to no call.
+	reserved int
+	// maxElements is the number of state spaces available for elements.
+	maxElements int
+	mayFail     bool
+	// positions is set if a call breaks ties by source position.
+	positions bool
+	notes     []string // what each column is, for the state's layout
+	warnings  spec.Errors
+}
+
+// hasHistograms reports whether a call is a percentile.
+func (c *computation) hasHistograms() bool {
+	return slices.ContainsFunc(c.calls, func(k call) bool { return k.plan.Shared == aggfunc.SharedValues })
+}
+
+// call is one computed column.
+type call struct {
+	plan     *aggfunc.Plan
+	location aggfunc.Location
+	arg, by  int // indexes into programs; -1 for none
+	// shared is set if an earlier call maintains this call's state.
+	shared bool
+}
+
+// planCompute reads the `compute` mapping, for rows grouped by the columns by and by windows. It
+// returns nil if the mapping has errors.
+func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fill) *computation {
+	c := &computation{key: verb.Kinds(by), maxElements: statestore.OperatorSpaces - elementSpace}
+	if w.Panes > 1 || w.Steps != nil || f != nil {
+		c.maxElements -= paneSpace
+	}
+	if w.Gap > 0 {
+		c.reserved = spanWords
+	}
+	v, before := r.Get("compute"), r.ErrorCount()
+	if len(v.Map) == 0 {
+		r.Errorf(v.Pos, "empty", "compute needs at least one column, for instance {n: count()}")
+	}
+	for _, e := range v.Map {
+		r.Add(c.add(e, r.Schema))
+	}
+	if r.ErrorCount() > before {
+		return nil
+	}
+	c.assignState()
+	return c
+}
+
+func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
+	parsed, err := expr.ParseCall(e.Value.Text)
+	if err != nil {
+		return verb.WithPosition(e.Value, 0, err)
+	}
+	at := slices.IndexFunc(aggfunc.All, func(f *aggfunc.Function) bool { return f.Name == parsed.Name })
+	if at < 0 {
+		specErr := spec.Errorf(e.Value.At(parsed.From), "unknown-function", "unknown aggregate function %s", parsed.Name)
+		specErr.Hint = aggfunc.Hint(parsed.Name)
+		if inner := innerAggregate(parsed); inner != "" {
+			specErr.Msg = fmt.Sprintf("%s cannot be applied to an aggregate here", parsed.Name)
+			specErr.Hint = fmt.Sprintf("compute %s, then apply %s in an operator after this one: set: {%s: '%s'}",
+				inner, parsed.Name, e.Key, strings.Replace(e.Value.Text, inner, e.Key, 1))
+		} else if slices.ContainsFunc(expr.Functions(), func(f expr.Function) bool { return f.Name == parsed.Name }) && strings.Contains(e.Value.Text[len(parsed.Name)+1:], "(") {
+			specErr.Hint = "compute the aggregates here, and apply " + parsed.Name + " with set in an operator after this one"
+		}
+		return specErr
+	}
+	f := aggfunc.All[at]
+	if limit := f.MaxArgs(); len(parsed.Args) > limit {
+		return spec.Errorf(e.Value.At(parsed.Args[limit].From), "arguments", "%s takes %s", f.Name, [...]string{1: "one argument", 2: "two arguments"}[limit])
+	}
+	args, err := c.arguments(f, e.Value, parsed, schema)
+	if err != nil {
+		return err
+	}
+	plan, err := f.Plan(args)
+	if err != nil {
+		from := parsed.OpenAt
+		if about := (aggfunc.SecondArgError{}); errors.As(err, &about) && args[1].Text != "" {
+			from = parsed.Args[1].From
+		} else if args[0].Text != "" {
+			from = parsed.Args[0].From
+		}
+		return spec.Errorf(e.Value.At(from), "type-mismatch", "%s", err)
+	}
+	if plan.Elements {
+		if c.elements++; c.elements > c.maxElements {
+			specErr := spec.Errorf(e.Pos, "range", "this aggregate allows at most %d calls of %s", c.maxElements, f.Name)
+			specErr.Hint = "compute the others in a second aggregate of the same rows"
+			return specErr
+		}
+	}
+	if f == aggfunc.Count && args[0].Type.Kind == columnar.Bool && parsed.Where.Text == "" {
+		w := spec.Errorf(e.Value.At(parsed.Args[0].From), "count-where", "count(%s) counts every row where the argument is not null, whether true or false", args[0].Text)
+		w.Hint = fmt.Sprintf("to count those where it is true write count() where %s", args[0].Text)
+		c.warnings = append(c.warnings, w)
+	}
+	if percent, _ := strconv.ParseFloat(args[1].Text, 64); f == aggfunc.Percentile && percent >= 0.5 && percent < 1 {
+		w := spec.Errorf(e.Value.At(parsed.Args[1].From), "percent", "percentiles are from 0 to 100, so %s is near the minimum", args[1].Text)
+		w.Hint = fmt.Sprintf("did you mean %.10g?", percent*100)
+		c.warnings = append(c.warnings, w)
+	}
+	c.columns = append(c.columns, columnar.Column{Name: e.Key, Type: plan.Result})
+	c.calls = append(c.calls, call{plan: plan, arg: args[0].Program, by: args[1].Program})
+	c.mayFail = c.mayFail || plan.MayFail
+	c.positions = c.positions || plan.Positions
+	c.notes = append(c.notes, describe(f.Name, parsed, args))
+	return nil
+}
+
+// innerAggregate returns the text of the first aggregate call among the nested arguments of a call, or "".
+func innerAggregate(outer *expr.Call) string {
+	for _, a := range outer.Args {
+		inner, err := expr.ParseCall(a.Text)
+		if err != nil {
+			continue
+		}
+		if slices.ContainsFunc(aggfunc.All, func(f *aggfunc.Function) bool { return f.Name == inner.Name }) {
+			return a.Text
+		}
+		if text := innerAggregate(inner); text != "" {
+			return text
+		}
+	}
+	return ""
+}
+
+// arguments compiles a call's arguments. Where a condition is not true they are null and
+// not evaluated. All functions skip nulls, so they need not know about conditions.
+func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.Call, schema *columnar.Schema) (args [2]aggfunc.Argument, err error) {
+	args[0].Program, args[1].Program = -1, -1
+	if parsed.Where.Text != "" {
+		if _, err := verb.Compile(v, parsed.Where.Text, parsed.Where.From, schema, columnar.Bool); err != nil {
+			return args, err
+		}
+	}
+	for i, a := range parsed.Args {
+		if args[i].Text = a.Text; i == 1 && f.TakesConstant() {
+			break // a number
+		}
+		p, err := verb.Compile(v, a.Text, a.From, schema, columnar.Invalid)
+		if err != nil {
+			return args, err
+		}
+		args[i].Type = p.Type()
+		if parsed.Where.Text != "" {
+			if p, err = verb.Compile(v, fmt.Sprintf("(%s) ? (%s) : nil", parsed.Where.Text, a.Text), 0, schema, columnar.Invalid); err != nil {
+				return args, err
+			}
+			args[i].Type.Nullable = true
+		}
+		args[i].Program = c.program(p, shown(a.Text, parsed))
+	}
+	if len(parsed.Args) == 0 && parsed.Where.Text != "" {
+		p, err := verb.Compile(v, fmt.Sprintf("(%s) ? true : nil", parsed.Where.Text), 0, schema, columnar.Invalid)
+		if err != nil {
+			return args, err
+		}
+		args[0].Program = c.program(p, shown("", parsed))
+	}
+	return args, nil
+}
+
+// describe formats a call for the state layout, including the argument types that determine
+// its state.
+func describe(name string, parsed *expr.Call, args [2]aggfunc.Argument) string {
+	var list []string
+	for i, a := range parsed.Args {
+		text := verb.Unspaced(a.Text)
+		if args[i].Program >= 0 {
+			text += ": " + args[i].Type.Values()
+		}
+		if args[i].Type.Nullable && parsed.Where.Text == "" {
+			text += "|null"
+		}
+		list = append(list, text)
+	}
+	text := fmt.Sprintf("%s(%s)", name, strings.Join(list, ", "))
+	if parsed.Where.Text != "" {
+		text += " where " + verb.Unspaced(parsed.Where.Text)
+	}
+	return text
+}
+
+// shown returns an argument as explain shows it, with its condition.
+func shown(arg string, parsed *expr.Call) string {
+	if parsed.Where.Text == "" {
+		return arg
+	}
+	return strings.TrimSpace(arg + " where " + parsed.Where.Text)
+}
+
+// program returns the index of p, adding it unless a program with the same text exists.
+func (c *computation) program(p *expr.Program, shown string) int {
+	for i, known := range c.programs {
+		if known.Text() == p.Text() {
+			return i
+		}
+	}
+	c.programs = append(c.programs, p)
+	c.explained = append(c.explained, operators.Note{Text: "argument: " + shown, Mode: string(p.Mode())})
+	return len(c.programs) - 1
+}
+
+// assignState gives every call its words and blobs.
+func (c *computation) assignState() {
+	words, blobs, elements := c.reserved, 0, 0
+	for i := range c.calls {
+		f := c.calls[i].plan
+		if known := c.sharedWith(i); known >= 0 {
+			c.calls[i].location, c.calls[i].shared = c.calls[known].location, true
+			continue
+		}
+		c.calls[i].location = aggfunc.Location{Word: uint32(words), Blob: blobs, Element: elements, Key: c.key}
+		words += f.Words
+		blobs += f.Blobs
+		if f.Elements {
+			elements++
+		}
+	}
+	c.layout, c.elements = statestore.Layout{Words: words + blobs, Blobs: blobs}, elements
+}
+
+// sharedWith returns the earlier call whose state call i shares, or -1.
+func (c *computation) sharedWith(i int) int {
+	one := c.calls[i]
+	return slices.IndexFunc(c.calls[:i], func(o call) bool {
+		return one.plan.Shared != "" && o.plan.Shared == one.plan.Shared && o.arg == one.arg && o.by == one.by
+	})
+}
+
+// overTable switches calls to their retractable forms where they have one.
+func (c *computation) overTable() {
+	c.multisets = true
+	for i := range c.calls {
+		if f := c.calls[i].plan; f.OverTable != nil {
+			c.calls[i].plan = f.OverTable
+			c.notes[i] += " of a table"
+		}
+	}
+}
+
+// openTraces opens t, unless elements occupy every state space.
+func (c *computation) openTraces(v *statestore.View, t *table.Traces) error {
+	if c.elements >= c.maxElements {
+		return nil
+	}
+	return t.Open(v)
+}
+
+// accumulators creates an accumulator for each call.
+func (c *computation) accumulators() []aggfunc.Accumulator {
+	accs := make([]aggfunc.Accumulator, len(c.calls))
+	for i, call := range c.calls {
+		accs[i] = call.plan.New(call.location)
+	}
+	return accs
+}
+
+// addTo adds p's rows to all accumulators; values holds the results of c.programs.
+func (c *computation) addTo(accs []aggfunc.Accumulator, p *aggfunc.Input, values []arrow.Array) error {
+	for i, acc := range accs {
+		call := &c.calls[i]
+		if call.shared {
+			continue
+		}
+		var arg arrow.Array
+		if call.arg >= 0 {
+			arg = values[call.arg]
+		}
+		if call.by >= 0 {
+			p.By = values[call.by]
+		}
+		if err := acc.Add(p, arg); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// merge applies m to all accumulators.
+func (c *computation) merge(accs []aggfunc.Accumulator, m *aggfunc.Merge) error {
+	if len(m.Src) == 0 { // a table without rows has no words either
+		return nil
+	}
+	for i, acc := range accs {
+		if c.calls[i].shared {
+			continue
+		}
+		if err := acc.Merge(m); err != nil {
+			return err
+		}
+	}
+	return nil
+}

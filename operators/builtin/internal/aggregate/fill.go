@@ -1,0 +1,258 @@
+package aggregate
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/builtin/internal/window"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
+	"github.com/millrace/millrace/operators/spec"
+	"github.com/millrace/millrace/statestore"
+)
+
+var fillFields = []spec.Field{
+	{Name: "with", Type: spec.Enum, Values: []string{"zero", "null", "previous"}, Default: "zero", Doc: "the computed values of a filled row: zero (null in non-numeric columns), null, or the key's previous non-null result. Counts are always zero, which identifies filled rows", Example: "previous"},
+	{Name: "for", Type: spec.Duration, Doc: "how long to keep filling after a key's last non-empty window", Example: "1h"},
+}
+
+// fill configures the results of windows in which a key has no rows.
+type fill struct {
+	with string
+	span int64 // microseconds from the end of the last window with rows
+}
+
+// planFill reads the `fill` mapping; nil if there is none.
+func planFill(v spec.Value, w window.Assigner) (*fill, error) {
+	if !v.Set {
+		return nil, nil
+	}
+	span := v.Sub.Get("for")
+	if w.Panes > 1 || w.Steps != nil || w.Gap > 0 {
+		return nil, spec.Errorf(v.Pos, "window", "fill requires a tumbling window")
+	}
+	if !span.Set {
+		return nil, spec.Errorf(v.Pos, "fill-for", "fill needs for: how long to keep emitting rows for an idle key")
+	}
+	length, err := verb.Micros(span)
+	if err != nil {
+		return nil, err
+	}
+	switch windows := length / w.Grid.Longest(); {
+	case windows < 1:
+		return nil, spec.Errorf(span.Pos, "range", "for is shorter than a window, %s, so nothing would be filled", w.Size)
+	case windows > window.MaxOverlap:
+		return nil, spec.Errorf(span.Pos, "range", "an idle key would get %d rows; the limit is %d", windows, window.MaxOverlap)
+	}
+	return &fill{with: v.Sub.Get("with").Text, span: length}, nil
+}
+
+// column returns the type of a computed column that may be filled.
+func (f *fill) column(of *aggfunc.Plan, t columnar.Type) columnar.Type {
+	t.Nullable = t.Nullable || f.with != "previous" && !f.zero(of)
+	return t
+}
+
+// zero reports whether a function's column is zero in empty windows. Counts always are,
+// which identifies filled rows.
+func (f *fill) zero(of *aggfunc.Plan) bool {
+	return of.Counts || f.with == "zero" && isNumber(of.Result.Kind)
+}
+
+// warnings flags zero-filled columns that are neither counts nor sums.
+func (f *fill) warnings(compute spec.Value, c *computation) (found spec.Errors) {
+	for i, e := range compute.Map {
+		name, _, _ := strings.Cut(e.Value.Text, "(")
+		if of := c.calls[i].plan; f != nil && !of.Counts && f.zero(of) && strings.TrimSpace(name) != aggfunc.Sum.Name {
+			w := spec.Errorf(e.Value.Pos, "fill-zero", "%s is 0 in empty windows, which looks like a real result", e.Key)
+			w.Hint = "use with: null or with: previous in fill"
+			found = append(found, w)
+		}
+	}
+	return found
+}
+
+func isNumber(k columnar.Kind) bool {
+	return k == columnar.Int64 || k == columnar.Float64 || k == columnar.Decimal
+}
+
+// accumulators returns the accumulators to use for empty windows.
+func (f *fill) accumulators(c *computation, accs []aggfunc.Accumulator) []aggfunc.Accumulator {
+	quiet := slices.Clone(accs)
+	for i, call := range c.calls {
+		if zero := f.zero(call.plan); zero || f.with != "previous" {
+			quiet[i] = blank{accs[i], zero}
+		}
+	}
+	return quiet
+}
+
+// blank emits zero or null, regardless of state.
+type blank struct {
+	aggfunc.Accumulator
+	zero bool
+}
+
+func (b blank) Emit(_ *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+	for range slots {
+		if b.zero {
+			out.AppendZero()
+		} else {
+			out.AppendNull()
+		}
+	}
+}
+
+// filling implements tumbling windows with fill. A closing window carries its keys over to
+// the next, along with each key's last non-empty window and, for with: previous, its state.
+type filling struct {
+	windowState
+	fill    *fill
+	blank   []aggfunc.Accumulator // replaces accs for empty windows
+	carried *statestore.Tables    // keys carried over, per window
+	last    uint32                // the word with a key's last window
+	idle    []statestore.Slot
+	key     []byte
+	pairs   aggfunc.Merge
+	repeat  aggfunc.Merge // the subset of pairs whose result one function repeats
+	result  columnar.Buffer
+}
+
+// carriedTables opens the tables of carried keys: the functions' state, plus one word.
+func carriedTables(v *statestore.View, c *computation) (*statestore.Tables, error) {
+	return v.Tables(paneSpace, statestore.Layout{Words: c.layout.Words + 1, Blobs: c.layout.Blobs})
+}
+
+// dropCarried deletes carried keys left by an earlier version of the pipeline that had fill.
+func dropCarried(v *statestore.View, c *computation) error {
+	if c.elements >= paneSpace {
+		return nil // the space holds elements
+	}
+	carried, err := carriedTables(v, c)
+	if err != nil {
+		return err
+	}
+	for _, label := range carried.Namespaces(nil) {
+		carried.Drop(label)
+	}
+	return nil
+}
+
+func (f *filling) open(v *statestore.View) (err error) {
+	f.last = uint32(f.compute.layout.Words - f.compute.layout.Blobs)
+	f.carried, err = carriedTables(v, f.compute)
+	return err
+}
+
+func (f *filling) discard() {}
+
+func (f *filling) advance(watermark int64, out operators.Output, c *resultEmitter) error {
+	for {
+		label, found := f.panes.rows.First()
+		if carried, more := f.carried.First(); more && (!found || carried < label) {
+			label, found = carried, true
+		}
+		if !found || !f.windows.Due(label, watermark) {
+			return nil
+		}
+		if err := f.close(label, out, c); err != nil {
+			return err
+		}
+		f.panes.drop(label)
+		f.carried.Drop(label)
+	}
+}
+
+// close emits a window and carries its keys over.
+func (f *filling) close(label int64, out operators.Output, c *resultEmitter) error {
+	table, carried := f.panes.rows.Lookup(label), f.carried.Lookup(label)
+	if table != nil {
+		if err := c.emit(table, label, f.accs, out); err != nil {
+			return err
+		}
+		if err := f.carry(label, table, carried, table.Slots(f.pairs.Src[:0]), func(statestore.Slot) int64 { return label }); err != nil {
+			return err
+		}
+	}
+	if carried == nil {
+		return nil
+	}
+	f.idle = f.idle[:0]
+	for _, s := range c.sorter.Sort(carried) {
+		if table != nil {
+			f.key = carried.Key(f.key[:0], s)
+			if _, has := table.Find(carried.Partition(s), f.key); has {
+				continue
+			}
+		}
+		f.idle = append(f.idle, s)
+	}
+	start, end := f.windows.Bounds(label)
+	if err := c.emitSlots(carried, label, f.idle, func(statestore.Slot) (int64, int64) { return start, end }, f.blank, out); err != nil {
+		return err
+	}
+	return f.carry(label, carried, nil, append(f.pairs.Src[:0], f.idle...), func(s statestore.Slot) int64 { return int64(carried.Words()[s+f.last]) })
+}
+
+// carry copies the keys that are still to be filled to the next window. It compares labels,
+// not end times, so that seven days are seven windows across a daylight saving change.
+// earlier, if not nil, holds what was carried into this window.
+func (f *filling) carry(label int64, from, earlier *statestore.Table, slots []statestore.Slot, last func(statestore.Slot) int64) error {
+	m, next := &f.pairs, f.windows.Grid.Next(label, 1)
+	m.Src = slices.DeleteFunc(slots, func(s statestore.Slot) bool { return next-last(s) > f.fill.span })
+	if len(m.Src) == 0 {
+		return nil
+	}
+	m.From.Table, m.Into.Table = from, f.carried.At(next)
+	if err := m.Locate(); err != nil {
+		return err
+	}
+	for i, s := range m.Src {
+		m.Into.Table.Words()[m.Dst[i]+f.last] = uint64(last(s))
+	}
+	if f.fill.with != "previous" {
+		return nil
+	}
+	if earlier == nil {
+		return f.compute.merge(f.accs, m)
+	}
+	for i, call := range f.compute.calls {
+		if call.shared || call.plan.Counts {
+			continue
+		}
+		if err := f.carryLastResult(f.accs[i], call.plan.Result, earlier); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// carryLastResult carries over a function's last non-null result, from this window or from earlier.
+func (f *filling) carryLastResult(acc aggfunc.Accumulator, result columnar.Type, earlier *statestore.Table) error {
+	m, all := &f.repeat, &f.pairs
+	f.result.Reset(result)
+	acc.Emit(all.From.Table, all.Src, &f.result, func(int, error) {})
+	m.Into, m.From = all.Into, all.From
+	m.Src, m.Dst = m.Src[:0], m.Dst[:0]
+	for i, s := range all.Src {
+		if !f.result.IsNull(i) {
+			m.Src, m.Dst = append(m.Src, s), append(m.Dst, all.Dst[i])
+		}
+	}
+	if err := acc.Merge(m); err != nil {
+		return err
+	}
+	m.From.Table, m.Src, m.Dst = earlier, m.Src[:0], m.Dst[:0]
+	for i, s := range all.Src {
+		if !f.result.IsNull(i) {
+			continue
+		}
+		f.key = all.From.Table.Key(f.key[:0], s)
+		if before, ok := earlier.Find(all.From.Table.Partition(s), f.key); ok {
+			m.Src, m.Dst = append(m.Src, before), append(m.Dst, all.Dst[i])
+		}
+	}
+	return acc.Merge(m)
+}

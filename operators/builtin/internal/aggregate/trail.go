@@ -1,0 +1,458 @@
+package aggregate
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators/builtin/internal/window"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/statestore"
+)
+
+// trail holds each key's recent rows: those in its last row's window, or possibly in the next one's.
+//
+// It uses the two-stacks algorithm instead of recomputing each window. Every row has a
+// partial aggregate. Up to a split, each partial is merged with all later ones; after the
+// split there is one running partial. A window is the merge of two partials.
+//
+//	rows         1    2    3    4 | 5   6
+//	states     1-4  2-4  3-4    4 |
+//	recent                        | 5-6       the window of rows 3 to 6 is 3-4 and 5-6
+//
+// When the window's start passes the split, the split moves to the last row. Each row is merged a few
+// times, however long the window. Functions need not support retraction, which none could for floats.
+//
+//  1. Rows arrive in window order (event time, or row number within the key), so a window's
+//     rows are contiguous.
+//  2. Rows stored before a restart are restored only when input reaches their time, because
+//     a later run can find a file with older data.
+//  3. A merged partial covers its row and all later rows up to the split. The row's own
+//     partial then exists only in state.
+type trail struct {
+	window window.Trailing
+	states partials
+	keys   *statestore.Table // per key: the words below, then a count per distinct
+	rows   []trailRow        // index 0 is unused
+	unused []int32           // free list for rows
+	panes  []trailPane       // ascending; time windows only
+	stored trailStore
+
+	distinct []*aggfunc.TrailingDistinct
+	scratch  *statestore.View
+	slots    []statestore.Slot // of keys, by row of the batch
+	lifted   []statestore.Slot
+	walk     []int32
+	record   []byte
+	one      statekey.Builder
+	merged   statestore.Slot // the partial last returned by result
+}
+
+// Words of a key.
+const (
+	trailHead   = iota // its oldest row
+	trailTail          // the last one
+	trailSplit         // the last of the older rows; 0 if there are none
+	trailRecent        // the partial of the rows after the split
+	trailAt            // of the last row
+	trailSeen          // the pane of the last row
+	trailWords
+)
+
+// trailRow is a row of a trail.
+type trailRow struct {
+	at     int64 // event time, or the row's number within its key
+	next   int32 // of the same key
+	state  statestore.Slot
+	merged bool // state covers all later rows up to the split
+}
+
+// trailRowBytes is the memory that a trailRow takes.
+const trailRowBytes = 24
+
+// trailPane lists the keys with rows in a time interval, so that idle keys can be evicted.
+type trailPane struct {
+	start int64
+	keys  []statestore.Slot
+}
+
+func newTrail(w window.Trailing, c *computation) trail {
+	t := trail{window: w, states: partials{compute: c, accs: c.accumulators()}, rows: make([]trailRow, 1)}
+	for i, acc := range t.states.accs {
+		if d, ok := acc.(*aggfunc.Distinct); ok {
+			trailing, emitter := d.Trailing(c.calls[i].arg, uint32(trailWords+len(t.distinct)))
+			t.distinct, t.states.accs[i] = append(t.distinct, trailing), emitter
+		}
+	}
+	return t
+}
+
+// Spaces of the scratch state; the element spaces follow.
+const (
+	trailStates = iota
+	trailKeys
+	trailElements
+)
+
+func (t *trail) open(v *statestore.View, space uint8) error {
+	t.scratch = v.Scratch()
+	if err := t.states.open(t.scratch, trailStates); err != nil {
+		return err
+	}
+	keys, err := t.scratch.Tables(trailKeys, statestore.Layout{Words: trailWords + len(t.distinct)})
+	if err != nil {
+		return err
+	}
+	t.keys = keys.At(0)
+	for i, d := range t.distinct {
+		if err := d.Open(t.scratch, trailElements+uint8(i)); err != nil {
+			return err
+		}
+	}
+	if err := t.stored.open(v, space, t.window); err != nil || !t.window.Rows {
+		return err
+	}
+	rows, err := t.stored.readAll()
+	if err != nil {
+		return err
+	}
+	for i := range rows {
+		if err := t.restore(&rows[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *trail) discard() {
+	if t.scratch != nil {
+		t.scratch.Discard()
+	}
+}
+
+// process adds a dense, sorted batch and calls fn with each row and its window's partial,
+// which is valid only during the call.
+func (t *trail) process(b *columnar.Batch, values []arrow.Array, fn func(row int32, window statestore.Slot)) error {
+	// Number the rows, so that first and last break ties as the window does.
+	ranked := *b
+	ranked.Pos = t.stored.positions(b.Rows)
+	var err error
+	if t.lifted, err = t.states.lift(&ranked, values, t.lifted[:0]); err != nil {
+		return err
+	}
+	for _, d := range t.distinct {
+		if err := d.Lift(b, values, t.states.all[:b.Rows]); err != nil {
+			return err
+		}
+	}
+	if cap(t.slots) < b.Rows {
+		t.slots = make([]statestore.Slot, b.Rows)
+	}
+	if err := t.keys.Upsert((*statestore.Keys)(b.Keys), t.states.all[:b.Rows], t.slots[:b.Rows]); err != nil {
+		return err
+	}
+	for i, key := range t.slots[:b.Rows] {
+		at := b.EventTime[i]
+		if t.window.Rows {
+			at = int64(t.keys.Words()[key+trailAt]) + 1
+		} else if err := t.restoreUpTo(at); err != nil {
+			return err
+		}
+		if err := t.store(b.Keys, int32(i), at, t.lifted[i]); err != nil {
+			return err
+		}
+		row, err := t.add(at, t.lifted[i])
+		if err != nil {
+			return err
+		}
+		for _, d := range t.distinct {
+			d.Assign(row, d.ByRow[i])
+		}
+		if err := t.enter(key, row); err != nil {
+			return err
+		}
+		window, err := t.result(key)
+		if err != nil {
+			return err
+		}
+		fn(int32(i), window)
+	}
+	return nil
+}
+
+// add allocates a row.
+func (t *trail) add(at int64, state statestore.Slot) (int32, error) {
+	if n := len(t.unused); n > 0 {
+		row := t.unused[n-1]
+		t.unused, t.rows[row] = t.unused[:n-1], trailRow{at: at, state: state}
+		return row, nil
+	}
+	had := cap(t.rows)
+	t.rows = append(t.rows, trailRow{at: at, state: state})
+	row := int32(len(t.rows) - 1)
+	if cap(t.rows) == had {
+		return row, nil
+	}
+	return row, t.scratch.Charge(trailRowBytes * int64(cap(t.rows)-had))
+}
+
+// enter makes a row the last one of its key and moves the key's window up to it.
+func (t *trail) enter(key statestore.Slot, row int32) error {
+	r := &t.rows[row]
+	if err := t.expire(key, r.at-t.window.Size); err != nil {
+		return err
+	}
+	k := t.keys.Words()[key:]
+	if k[trailHead] == 0 {
+		k[trailHead] = uint64(row)
+	} else {
+		t.rows[k[trailTail]].next = row
+	}
+	k[trailTail], k[trailAt] = uint64(row), uint64(r.at)
+	if !t.window.Rows {
+		t.registerKey(key, r.at)
+	}
+	for _, d := range t.distinct {
+		d.Enter(k, row)
+	}
+	if k[trailRecent] != 0 {
+		return t.states.merge(statestore.Slot(k[trailRecent]), r.state)
+	}
+	recent, err := t.states.copyOf(r.state)
+	k[trailRecent] = uint64(recent)
+	return err
+}
+
+// registerKey records in the pane of an event time that a key has rows there.
+func (t *trail) registerKey(key statestore.Slot, at int64) {
+	start := t.stored.pane(at)
+	if n := len(t.panes); n == 0 || t.panes[n-1].start != start {
+		t.panes = append(t.panes, trailPane{start: start})
+	}
+	if seen := &t.keys.Words()[key+trailSeen]; *seen != columnar.OrderedInt64(start) {
+		*seen = columnar.OrderedInt64(start)
+		p := &t.panes[len(t.panes)-1]
+		p.keys = append(p.keys, key)
+	}
+}
+
+// expire removes a key's rows up to a time or row number from its window.
+func (t *trail) expire(key statestore.Slot, upTo int64) error {
+	k := t.keys.Words()[key:]
+	for k[trailHead] != 0 && t.rows[k[trailHead]].at <= upTo {
+		head := int32(k[trailHead])
+		if k[trailSplit] == 0 {
+			k[trailSplit] = k[trailTail]
+			if err := t.states.release(statestore.Slot(k[trailRecent])); err != nil {
+				return err
+			}
+			k[trailRecent] = 0
+		}
+		if k[trailSplit] == uint64(head) {
+			k[trailSplit] = 0
+		}
+		for _, d := range t.distinct {
+			if err := d.Leave(k, head); err != nil {
+				return err
+			}
+		}
+		if err := t.states.release(t.rows[head].state); err != nil {
+			return err
+		}
+		k[trailHead] = uint64(t.rows[head].next)
+		t.unused = append(t.unused, head)
+	}
+	return nil
+}
+
+// result returns the state of a key's window, which ends with its last row.
+func (t *trail) result(key statestore.Slot) (statestore.Slot, error) {
+	k := t.keys.Words()[key:]
+	window := statestore.Slot(k[trailRecent])
+	if k[trailSplit] != 0 {
+		older, err := t.older(int32(k[trailHead]), int32(k[trailSplit]))
+		if err != nil {
+			return 0, err
+		}
+		if t.merged != 0 {
+			if err := t.states.release(t.merged); err != nil {
+				return 0, err
+			}
+		}
+		if t.merged, err = t.states.copyOf(older); err != nil {
+			return 0, err
+		}
+		if err := t.states.merge(t.merged, window); err != nil {
+			return 0, err
+		}
+		window = t.merged
+	}
+	for _, d := range t.distinct {
+		t.states.table.Words()[window+d.CountWord()] = k[d.Word]
+	}
+	return window, nil
+}
+
+// fewRows is the most rows with list-valued partials that are all merged at once.
+const fewRows = 32
+
+// older returns the partial of the rows from from to split. For many list-valued partials
+// it merges only every sqrt(n)-th row, to keep few long lists; the others are merged when
+// the window reaches them.
+func (t *trail) older(from, split int32) (statestore.Slot, error) {
+	if t.rows[from].merged {
+		return t.rows[from].state, nil
+	}
+	t.walk = t.walk[:0]
+	behind, own := statestore.Slot(0), false // the partial of all later rows, and whether it is a temporary
+	for row := from; ; row = t.rows[row].next {
+		if t.rows[row].merged {
+			behind = t.rows[row].state
+			break
+		}
+		if t.walk = append(t.walk, row); row == split {
+			break
+		}
+	}
+	stride := 1
+	if n := len(t.walk); n > fewRows && t.states.hasBlobs(t.rows[split].state) {
+		stride = int(math.Sqrt(float64(n)))
+	}
+	for i := len(t.walk) - 1; i >= 0; i-- {
+		r := &t.rows[t.walk[i]]
+		if i%stride != 0 {
+			if own {
+				if err := t.states.merge(behind, r.state); err != nil {
+					return 0, err
+				}
+				continue
+			}
+			sum, err := t.states.copyOf(r.state)
+			if err != nil {
+				return 0, err
+			}
+			if behind != 0 {
+				if err := t.states.merge(sum, behind); err != nil {
+					return 0, err
+				}
+			}
+			behind, own = sum, true
+			continue
+		}
+		if behind != 0 {
+			if err := t.states.merge(r.state, behind); err != nil {
+				return 0, err
+			}
+		}
+		if own {
+			if err := t.states.release(behind); err != nil {
+				return 0, err
+			}
+		}
+		behind, own, r.merged = r.state, false, true
+	}
+	return behind, nil
+}
+
+// evict drops the rows that no future window contains.
+func (t *trail) evict(now int64) error {
+	if t.window.Rows || now == columnar.MaxTime || now < columnar.MinTime/2 {
+		return nil // at the end of input: a later run continues from here
+	}
+	upTo := now - t.window.Size
+	for len(t.panes) > 0 && t.panes[0].start+t.stored.length <= upTo {
+		for _, key := range t.panes[0].keys {
+			// The slot may now belong to another key, whose rows of that time have expired too.
+			if t.keys.Words()[key+trailHead] == 0 {
+				continue
+			}
+			if err := t.expire(key, upTo); err != nil {
+				return err
+			}
+			if t.keys.Words()[key+trailHead] == 0 {
+				if err := t.keys.Remove(key); err != nil {
+					return err
+				}
+			}
+		}
+		t.panes = t.panes[1:]
+	}
+	t.stored.evict(upTo)
+	return nil
+}
+
+// store persists a row for recovery.
+func (t *trail) store(keys *columnar.Keys, row int32, at int64, state statestore.Slot) error {
+	key := keys.Key(row)
+	b := append(binary.AppendUvarint(t.record[:0], uint64(len(key))), key...)
+	b = t.states.encode(binary.AppendVarint(b, at), state)
+	for _, d := range t.distinct {
+		b = appendMaybe(b, d.Element(row, key))
+	}
+	t.record = b
+	return t.stored.add(keys.Partition[row], at, b)
+}
+
+// restoreUpTo restores the stored rows up to now.
+func (t *trail) restoreUpTo(now int64) error {
+	s := &t.stored
+	if len(s.unread)+len(s.read) == 0 {
+		return nil
+	}
+	if err := s.loadUpTo(now); err != nil {
+		return err
+	}
+	for len(s.read) > 0 && s.read[0].at <= now {
+		if s.read[0].at > now-t.window.Size {
+			if err := t.restore(&s.read[0]); err != nil {
+				return err
+			}
+		}
+		s.read = s.read[1:]
+	}
+	return nil
+}
+
+// restore adds a stored row to the trail.
+func (t *trail) restore(r *trailRecord) error {
+	slot, err := t.one.UpsertOne(t.keys, r.partition, r.key)
+	if err != nil {
+		return err
+	}
+	state, err := t.states.allocOne()
+	if err != nil {
+		return err
+	}
+	if err := t.states.decode(&r.rest, state); err != nil {
+		return err
+	}
+	row, err := t.add(r.at, state)
+	if err != nil {
+		return err
+	}
+	for _, d := range t.distinct {
+		element, err := d.Restore(r.partition, r.key, readMaybe(&r.rest))
+		if err != nil {
+			return err
+		}
+		d.Assign(row, element)
+	}
+	if r.rest.Err != nil {
+		return r.rest.Err
+	}
+	return t.enter(slot, row)
+}
+
+// flush writes the trail to state. Call it before every epoch ends.
+func (t *trail) flush() error {
+	if !t.window.Rows {
+		return t.stored.flush()
+	}
+	return t.stored.compact(len(t.rows)-1-len(t.unused), func(r *trailRecord) bool {
+		key, ok := t.keys.Find(r.partition, r.key)
+		return ok && r.at > int64(t.keys.Words()[key+trailAt])-t.window.Size
+	})
+}

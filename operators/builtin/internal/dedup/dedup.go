@@ -1,0 +1,131 @@
+// Package dedup implements the verb dedup, which drops rows whose key has passed recently.
+package dedup
+
+import (
+	_ "embed"
+	"errors"
+	"fmt"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/spec"
+	"github.com/millrace/millrace/statestore"
+)
+
+func init() { operators.Register(dedupSpec) }
+
+// Values of dedup's emit field.
+const (
+	inOrder   = "in_order"
+	onArrival = "on_arrival"
+)
+
+//go:embed dedup.md
+var dedupDoc string
+
+var dedupSpec = &operators.Spec{
+	Name:    "dedup",
+	Summary: "Drops duplicate rows.",
+	Doc:     dedupDoc,
+	Fields: []spec.Field{
+		{Name: "by", Type: spec.Names, Required: true, Doc: "the columns that identify duplicates", Example: "[shop, sold_at]"},
+		{Name: "within", Type: spec.Duration, Required: true, Min: "1ms", Doc: "how long a row suppresses its duplicates, in event time", Example: "1h"},
+		verb.LatenessField,
+		{Name: "emit", Type: spec.Enum, Values: []string{inOrder, onArrival}, Default: inOrder, Doc: "whether to emit rows in event-time order or as they arrive"},
+	},
+	Example: `once:
+  from: sales
+  dedup: {by: [shop, sold_at], within: 1h, lateness: 10s}
+`,
+	Plan: planDedup,
+}
+
+func planDedup(in operators.PlanInput) (*operators.Plan, error) {
+	c, schema := verb.Read(in), in.Inputs[0]
+	key := c.Key("by")
+	if len(c.Get("by").Names) == 0 {
+		c.Errorf(c.Get("by").Pos, "empty", "dedup needs at least one column")
+	}
+	within, lateness := c.Micros("within"), c.Micros("lateness")
+	if err := c.Err(); err != nil {
+		return nil, err
+	}
+	waits := c.Get("emit").Text == inOrder
+	plan := &operators.Plan{
+		Output: schema, PassesThrough: true, Columns: [][]string{key.Names}, Class: operators.Exact, Key: [][]string{key.Names}, Positions: true,
+		Timing:       verb.PointTiming(lateness, 0),
+		StateVersion: 1, StateLayout: fmt.Sprintf("dedup by {%s} within %s", key, c.Get("within").Duration),
+		KeepsEventTime: true,
+		Keeps:          fmt.Sprintf("rows until the watermark is %s, and the keys of those that pass for %s", verb.PastText(lateness), spec.DurationText(verb.Duration(within))),
+		KeepsTraces:    true,
+		New: func() (operators.Operator, error) {
+			return &dedup{schema: schema, key: key, lateness: lateness, waits: waits, seen: seen{within: within}}, nil
+		},
+	}
+	if !waits {
+		plan.Class = operators.Arrival
+		plan.Keeps = "the keys of rows that pass for " + spec.DurationText(verb.Duration(within))
+	}
+	return plan, nil
+}
+
+// dedup runs the dedup operator. State space 0 holds buffered rows, space 1 the keys seen.
+type dedup struct {
+	verb.NoHooks
+	schema   *columnar.Schema
+	key      verb.Key
+	lateness int64
+	waits    bool
+	pruner   *verb.Pruner
+	rows     *held.Rows // used if waits is set
+	seen     seen
+}
+
+func (d *dedup) Open(ctx *operators.Context) (err error) {
+	if ctx.State == nil {
+		return errors.New("dedup: opened without state")
+	}
+	if d.pruner, err = verb.NewPruner(d.schema, ctx.WantedOf(0), d.key.Names); err != nil {
+		return err
+	}
+	if d.rows, err = held.Open(ctx.State, 0, d.pruner.Held, d.pruner.Columns(d.key.Indexes)); err != nil {
+		return err
+	}
+	d.seen.tables, err = ctx.State.Tables(1, statestore.Layout{Words: 1})
+	return err
+}
+
+func (d *dedup) Process(_ int, b *columnar.Batch, out operators.Output) error {
+	if b.EventTime == nil || b.Keys == nil {
+		return errors.New("dedup: a batch without event time or keys")
+	}
+	b = d.pruner.Prune(b)
+	if d.waits {
+		return d.rows.Add(d.seen.prefilter(b))
+	}
+	rows, err := d.seen.first(b)
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+	return d.emit(b.Select(rows), out)
+}
+
+func (d *dedup) emit(b *columnar.Batch, out operators.Output) error {
+	b = d.pruner.Expand(b)
+	b.Keys = nil
+	return verb.EmitWhole(b, func(column int) bool { return d.pruner.Lacking(column, b.Cols[column]) }, out)
+}
+
+func (d *dedup) Watermark(t int64, out operators.Output) error {
+	t = verb.Cutoff(t, d.lateness)
+	if err := d.rows.ReleaseSome(t, d.seen.first, func(b *columnar.Batch) error { return d.emit(b, out) }); err != nil {
+		return err
+	}
+	d.seen.evict(t)
+	return nil
+}
+
+// FlushEpoch implements operators.EpochFlusher.
+func (d *dedup) FlushEpoch(operators.Output) error { return d.rows.Flush() }

@@ -1,0 +1,214 @@
+// Package join implements the verb join. Its inputs decide which of four operators runs: an interval
+// join of two streams, a temporal join or a lookup of a stream in a table, or a join of two tables.
+package join
+
+import (
+	_ "embed"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+func init() { operators.Register(joinSpec) }
+
+// Values of the keep field.
+const (
+	keepInner = "inner"
+	keepLeft  = "left"
+	keepRight = "right"
+	keepFull  = "full"
+)
+
+//go:embed join.md
+var joinDoc string
+
+var joinSpec = &operators.Spec{
+	Name:    "join",
+	Summary: "Joins two streams within a time interval, a stream with a table, or two tables.",
+	Doc:     joinDoc,
+	Inputs:  []string{"left", "right"},
+	Fields: []spec.Field{
+		{Name: "on", Type: spec.Mapping, Required: true, Scalar: "columns", Doc: "the columns that must be equal", Example: "{left: id, right: order_id}", Fields: []spec.Field{
+			{Name: "columns", Type: spec.Names, Doc: "columns that have the same name on both sides", Example: "[user]"},
+			{Name: "left", Type: spec.Names, Doc: "columns of the left input", Example: "[id]"},
+			{Name: "right", Type: spec.Names, Doc: "the corresponding columns of the right input", Example: "[order_id]"},
+		}},
+		{Name: "within", Type: spec.Mapping, Scalar: "apart", Doc: "how far the right row may be from the left one, in event time", Example: "{before: 5m, after: 1h}", Fields: []spec.Field{
+			{Name: "apart", Type: spec.Duration, Min: "0s", Doc: "the maximum distance in either direction", Example: "1h"},
+			{Name: "before", Type: spec.Duration, Min: "0s", Doc: "how much earlier the right row may be; 0s if only `after` is set", Example: "5m"},
+			{Name: "after", Type: spec.Duration, Min: "0s", Doc: "how much later the right row may be; 0s if only `before` is set", Example: "1h"},
+		}},
+		{Name: "keep", Type: spec.Enum, Values: []string{keepInner, keepLeft, keepRight, keepFull}, Default: keepInner, Doc: "the join type: which side's unmatched rows are emitted too"},
+		{Name: "prefix", Type: spec.String, Doc: "a prefix for the names of the right columns", Example: "payment_"},
+		verb.LatenessField,
+	},
+	Example: `paid_orders:
+  from: {left: orders, right: payments}
+  join: {on: {left: id, right: order_id}, within: {before: 5m, after: 1h}, keep: left, prefix: payment_, lateness: 10s}
+`,
+	Tables: true,
+	Plan:   planJoin,
+}
+
+func planJoin(in operators.PlanInput) (*operators.Plan, error) {
+	switch left, right := in.Tables[0] != nil, in.Tables[1] != nil; {
+	case left && right:
+		return planTables(in)
+	case left || right:
+		return planWithTable(in)
+	}
+	return planStreams(in)
+}
+
+// planStreams plans a join of two streams.
+func planStreams(in operators.PlanInput) (*operators.Plan, error) {
+	c := verb.Read(in)
+	on := planOn(c, in.Inputs)
+	before, after, err := planWithin(in.Config)
+	c.Add(err)
+	lateness := c.Micros("lateness")
+	if err := c.Err(); err != nil {
+		return nil, err
+	}
+	keep := c.Get("keep").Text
+	kept := [2]bool{keep == keepLeft || keep == keepFull, keep == keepRight || keep == keepFull}
+	shape, err := planPairs(in.Config, in.Inputs, on, kept)
+	if err != nil {
+		return nil, err
+	}
+	sides := [2]joinSide{{ahead: after, back: before, outer: kept[0]}, {ahead: before, back: after, outer: kept[1]}}
+	behind, keys := int64(0), [][]string{on[0].Names, on[1].Names}
+	for i := range sides {
+		if kept[i] {
+			behind = max(behind, sides[i].ahead)
+		}
+		sides[i].schema, sides[i].on = in.Inputs[i], on[i]
+	}
+	through := make([]map[string]string, 2)
+	for i, in := range in.Inputs {
+		through[i] = map[string]string{}
+		for c, from := range shape.from {
+			if from[i] >= 0 {
+				through[i][shape.schema.Columns[c].Name] = in.Columns[from[i]].Name
+			}
+		}
+	}
+	return &operators.Plan{
+		Output: shape.schema, Columns: keys, Through: through, Class: operators.Exact, Key: keys, Timing: verb.PointTiming(lateness, behind),
+		StateVersion:   1,
+		StateLayout:    fmt.Sprintf("join {%s} {%s} on %s before and %s after, keep %s", on[0], on[1], verb.Duration(before), verb.Duration(after), keep),
+		KeepsEventTime: true,
+		Keeps: fmt.Sprintf("left rows until the watermark is %s, right rows until it is %s",
+			verb.PastText(lateness+retention(sides, 0)), verb.PastText(lateness+retention(sides, 1))),
+		KeepsTraces: true,
+		New:         func() (operators.Operator, error) { return newJoin(sides, shape, lateness), nil },
+	}, nil
+}
+
+// planOn returns the columns that are compared, per input. Call it before reading other fields.
+func planOn(c *verb.Reader, inputs []*columnar.Schema) (on [2]verb.Key) {
+	v := c.Get("on")
+	sides := [2]spec.Value{v.Sub.Get("left"), v.Sub.Get("right")}
+	if both := v.Sub.Get("columns"); both.Set {
+		if sides[0].Set || sides[1].Set {
+			c.Errorf(both.Pos, "join-on", "set either columns, or left and right")
+			return on
+		}
+		sides = [2]spec.Value{both, both}
+	}
+	if n := len(sides[0].Names); n == 0 || n != len(sides[1].Names) {
+		c.Errorf(v.Pos, "join-on", "on has %d columns of the left input and %d of the right one", n, len(sides[1].Names)).
+			Hint = "for instance on: {left: id, right: order_id}, or on: id if both have the name"
+		return on
+	}
+	on = [2]verb.Key{c.KeyOf(sides[0], inputs[0]), c.KeyOf(sides[1], inputs[1])}
+	if c.ErrorCount() > 0 {
+		return on
+	}
+	for i, l := range on[0].Columns {
+		r := on[1].Columns[i]
+		if l.Type.SameValues(r.Type) {
+			continue
+		}
+		e := c.Errorf(sides[0].Names[i].Pos, "type-mismatch", "on compares %s (%s) with %s (%s)", l.Name, l.Type.Values(), r.Name, r.Type.Values())
+		if f, ok := conversions[r.Type.Kind]; ok {
+			e.Hint = fmt.Sprintf("convert one, for instance set: {%s: %s(%s)}", l.Name, f, l.Name)
+		}
+	}
+	return on
+}
+
+// isKey reports whether the join columns are a table's key. Otherwise a row of the other input
+// could match many rows, and the result would have no key.
+func isKey(on verb.Key, key []string) bool {
+	return len(key) > 0 && slices.Equal(slices.Sorted(slices.Values(on.Names)), slices.Sorted(slices.Values(key)))
+}
+
+// conversions names the conversion function to suggest for each kind.
+var conversions = map[columnar.Kind]string{columnar.Int64: "int", columnar.Float64: "float", columnar.String: "string"}
+
+func planWithin(c spec.Config) (before, after int64, err error) {
+	v := c.Get("within")
+	if !v.Set {
+		e := spec.Errorf(c.Pos, "join-unbounded", "a join of two streams needs a time bound, or it would keep all rows forever")
+		e.Hint = "add within: 1h"
+		return 0, 0, e
+	}
+	apart, b, a := v.Sub.Get("apart"), v.Sub.Get("before"), v.Sub.Get("after")
+	switch {
+	case apart.Set && (b.Set || a.Set):
+		return 0, 0, spec.Errorf(apart.Pos, "range", "set either apart, or before and after")
+	case apart.Set:
+		b, a = apart, apart
+	case !b.Set && !a.Set:
+		return 0, 0, spec.Errorf(v.Pos, "range", "within needs a duration, for instance within: 1h")
+	}
+	if before, err = verb.Micros(b); err != nil {
+		return 0, 0, err
+	}
+	after, err = verb.Micros(a)
+	return before, after, err
+}
+
+// pairShape describes a join's output columns.
+type pairShape struct {
+	schema *columnar.Schema
+	// from holds each column's index in the left and right input, or -1. Only `on` columns are in both.
+	from [][2]int
+}
+
+func planPairs(c spec.Config, inputs []*columnar.Schema, on [2]verb.Key, kept [2]bool) (*pairShape, error) {
+	s := &pairShape{}
+	var columns []columnar.Column
+	for i, col := range inputs[0].Columns {
+		from := [2]int{i, -1}
+		if at := slices.Index(on[0].Indexes, i); at >= 0 {
+			from[1] = on[1].Indexes[at]
+			col.Type.Nullable = col.Type.Nullable || kept[1] && on[1].Columns[at].Type.Nullable
+		} else {
+			col.Type.Nullable = col.Type.Nullable || kept[1]
+		}
+		columns, s.from = append(columns, col), append(s.from, from)
+	}
+	prefix := c.Get("prefix").Text
+	for i, col := range inputs[1].Columns {
+		if slices.Contains(on[1].Indexes, i) {
+			continue
+		}
+		col.Name = prefix + col.Name
+		if slices.ContainsFunc(columns, func(l columnar.Column) bool { return l.Name == col.Name }) {
+			e := spec.Errorf(c.Pos, "duplicate", "both sides have a column %q", col.Name)
+			e.Hint = "add a prefix for the right columns, for instance prefix: right "
+			return nil, e
+		}
+		col.Type.Nullable = col.Type.Nullable || kept[0]
+		columns, s.from = append(columns, col), append(s.from, [2]int{-1, i})
+	}
+	var err error
+	s.schema, err = columnar.NewSchema(columns...)
+	return s, err
+}

@@ -1,0 +1,69 @@
+package join
+
+import (
+	"errors"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/held"
+)
+
+// lookupJoin joins a stream with the current rows of a table, because the table has no versions
+// or the stream has no event time.
+//
+// All sources start together, so the first rows would see an empty table, or after a restart a
+// stale one. They wait in state until the table is loaded.
+type lookupJoin struct {
+	verb.NoHooks
+	matcher
+	rows     *table.Latest
+	computed bool // the table is not a source
+	timed    bool // the stream has event time
+	waiting  *held.Queue
+	loaded   bool
+}
+
+func (j *lookupJoin) Open(ctx *operators.Context) (err error) {
+	if ctx.State == nil {
+		return errors.New("join: opened without state")
+	}
+	if err := j.rows.OpenRows(ctx.State); err != nil {
+		return err
+	}
+	j.waiting, err = held.OpenQueue(ctx.State, waitingSpace, j.schema, j.key, j.timed)
+	return err
+}
+
+func (j *lookupJoin) Process(input int, b *columnar.Batch, out operators.Output) error {
+	switch {
+	case input != j.stream && j.computed:
+		return j.rows.ApplyComputed(b)
+	case input != j.stream:
+		return j.rows.Process(0, b, out)
+	case j.loaded:
+		return j.join(b, out)
+	}
+	return j.waiting.Add(b)
+}
+
+// TableLoaded implements operators.TableLoader.
+func (j *lookupJoin) TableLoaded(out operators.Output) error {
+	j.loaded = true
+	return j.waiting.Drain(func(b *columnar.Batch) error { return j.join(b, out) })
+}
+
+// Complete implements operators.Completer.
+func (j *lookupJoin) Complete(reading int64) error { return j.rows.Complete(reading) }
+
+// TableWatermark implements operators.TableWatcher.
+func (j *lookupJoin) TableWatermark(t int64, out operators.Output) error {
+	if j.computed {
+		return nil
+	}
+	return j.rows.Watermark(t, out)
+}
+
+// FlushEpoch implements operators.EpochFlusher.
+func (j *lookupJoin) FlushEpoch(operators.Output) error { return j.waiting.Flush() }

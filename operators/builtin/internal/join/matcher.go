@@ -1,0 +1,144 @@
+package join
+
+import (
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// matcher looks stream rows up in a table and emits the results.
+type matcher struct {
+	stream int // index of the input
+	schema *columnar.Schema
+	key    []int // columns of the stream that are matched
+	outer  bool  // unmatched stream rows are emitted too
+	table  joinedTable
+	out    matches
+}
+
+// joinedTable is the table's side of a join.
+type joinedTable interface {
+	// Begin must precede a series of calls to find.
+	Begin()
+	// Find returns the non-key columns of a key's row as of time t.
+	Find(partition int32, key []byte, t int64) (row []byte, ok bool)
+}
+
+// State spaces of a join with a table. Those below belong to the table.
+const (
+	waitingSpace  = 3
+	releasedSpace = 4
+)
+
+// join looks up each row in the table and emits the results.
+func (j *matcher) join(b *columnar.Batch, out operators.Output) error {
+	j.table.Begin()
+	for i := range b.Selected() {
+		t := int64(0)
+		if b.EventTime != nil {
+			t = b.EventTime[i]
+		}
+		row, met := []byte(nil), false
+		if !hasNull(b, j.key, i) {
+			row, met = j.table.Find(b.Keys.Partition[i], b.Keys.Key(i), t)
+		}
+		if !met && !j.outer {
+			continue
+		}
+		if err := j.out.add(b, i, row, met, out); err != nil {
+			return err
+		}
+	}
+	return j.out.flush(b, out)
+}
+
+// hasNull reports whether a row has a null in one of the columns.
+func hasNull(b *columnar.Batch, columns []int, row int32) bool {
+	for _, c := range columns {
+		if b.Cols[c].IsNull(int(row)) {
+			return true
+		}
+	}
+	return false
+}
+
+// matches collects stream rows with their matches and owns the output batch.
+type matches struct {
+	from   []int // by column: its index in the stream, or -1 for a table column
+	cols   []*columnar.Buffer
+	table  []*columnar.Buffer // the table's columns among cols, in table order
+	rows   []int32
+	bytes  int // of their matches
+	times  []int64
+	before []int64
+	pos    columnar.Positions
+	traces columnar.Traces
+	batch  columnar.Batch
+}
+
+func newMatches(shape *pairShape, stream int) matches {
+	m := matches{batch: columnar.Batch{Schema: shape.schema, Cols: make([]arrow.Array, len(shape.from))}}
+	for i, c := range shape.schema.Columns {
+		col := columnar.NewBuffer(c.Type, 0)
+		m.cols, m.from = append(m.cols, col), append(m.from, shape.from[i][stream])
+		if shape.from[i][stream] < 0 {
+			m.table = append(m.table, col)
+		}
+	}
+	return m
+}
+
+// add appends a row of b and its match.
+func (m *matches) add(b *columnar.Batch, row int32, partner []byte, met bool, out operators.Output) error {
+	if len(m.rows) == verb.ResultBatch || m.bytes >= verb.ResultBytes {
+		if err := m.flush(b, out); err != nil {
+			return err
+		}
+	}
+	m.rows, m.bytes = append(m.rows, row), m.bytes+len(partner)
+	if met {
+		return columnar.DecodeKey(partner, m.table)
+	}
+	for _, col := range m.table {
+		col.AppendNull()
+	}
+	return nil
+}
+
+// flush emits the collected rows, which must all come from b.
+func (m *matches) flush(b *columnar.Batch, out operators.Output) error {
+	if len(m.rows) == 0 {
+		return nil
+	}
+	for i, col := range m.cols {
+		if m.from[i] >= 0 {
+			col.Reset(col.Type)
+			col.Gather(b.Cols[m.from[i]], m.rows)
+		}
+		m.batch.Cols[i] = col.Array()
+	}
+	m.batch.Rows = len(m.rows)
+	m.batch.EventTime, m.batch.Before = timesAt(&m.times, b.EventTime, m.rows), timesAt(&m.before, b.Before, m.rows)
+	m.batch.Pos = m.pos.PassOn(b.Pos, m.rows)
+	m.batch.Traces = m.traces.Gather(b.Traces, m.rows)
+	err := out.Emit(&m.batch)
+	m.rows, m.bytes = m.rows[:0], 0
+	for _, col := range m.table {
+		col.Reset(col.Type)
+	}
+	return err
+}
+
+// timesAt copies the times of rows into *buf and returns them, or nil if times is nil.
+func timesAt(buf *[]int64, times []int64, rows []int32) []int64 {
+	if times == nil {
+		return nil
+	}
+	*buf = (*buf)[:0]
+	for _, i := range rows {
+		*buf = append(*buf, times[i])
+	}
+	return *buf
+}

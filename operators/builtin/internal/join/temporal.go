@@ -1,0 +1,126 @@
+package join
+
+import (
+	"errors"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/statestore"
+)
+
+// temporalJoin joins each stream row with a table as of the row's event time.
+//
+// A row is buffered until the table's watermark passes it. The release progress is
+// persisted: a restart resets the watermark, and a late row must not be buffered in a range
+// that was already released.
+type temporalJoin struct {
+	verb.NoHooks
+	matcher
+	versions *table.Versioned
+
+	view     *statestore.View
+	rows     *held.Rows         // buffered stream rows
+	released *statestore.Tables // release progress, by state partition
+	known    int64              // the table's watermark
+	saved    int64              // the value of known last written to released
+	before   map[int32]int64    // the contents of released at Open
+	now      []int32            // rows that need not wait
+	wait     []int32
+	one      statekey.Builder
+}
+
+func (j *temporalJoin) Open(ctx *operators.Context) (err error) {
+	if ctx.State == nil {
+		return errors.New("join: opened without state")
+	}
+	j.view = ctx.State
+	if err := j.versions.Open(ctx.State); err != nil {
+		return err
+	}
+	if j.rows, err = held.Open(ctx.State, waitingSpace, j.schema, j.key); err != nil {
+		return err
+	}
+	if j.released, err = ctx.State.Tables(releasedSpace, statestore.Layout{Words: 1}); err != nil {
+		return err
+	}
+	j.known, j.saved, j.before = columnar.MinTime, columnar.MinTime, map[int32]int64{}
+	left := j.released.At(0)
+	for _, p := range ctx.State.Partitions() {
+		if slot, ok := left.Find(p, nil); ok {
+			j.before[p] = int64(left.Words()[slot])
+		}
+	}
+	return nil
+}
+
+func (j *temporalJoin) Process(input int, b *columnar.Batch, out operators.Output) error {
+	if input != j.stream {
+		return j.versions.Apply(b, out)
+	}
+	if j.known == columnar.MaxTime {
+		return j.join(b, out)
+	}
+	j.now, j.wait = j.now[:0], j.wait[:0]
+	for i := range b.Selected() {
+		if t := b.EventTime[i]; t < j.known || t < j.releasedBefore(b.Keys.Partition[i]) {
+			j.now = append(j.now, i)
+		} else {
+			j.wait = append(j.wait, i)
+		}
+	}
+	if len(j.now) > 0 {
+		if err := j.join(b.Select(j.now), out); err != nil {
+			return err
+		}
+	}
+	if len(j.wait) == 0 {
+		return nil
+	}
+	return j.rows.Add(b.Select(j.wait))
+}
+
+func (j *temporalJoin) releasedBefore(partition int32) int64 {
+	if t, ok := j.before[partition]; ok {
+		return t
+	}
+	return columnar.MinTime
+}
+
+// TableWatermark implements operators.TableWatcher.
+func (j *temporalJoin) TableWatermark(t int64, out operators.Output) error {
+	j.known = max(j.known, t)
+	return j.rows.Release(t, func(b *columnar.Batch) error { return j.join(b, out) })
+}
+
+func (j *temporalJoin) Watermark(t int64, _ operators.Output) error { return j.versions.Advance(t) }
+
+// FlushEpoch implements operators.EpochFlusher.
+func (j *temporalJoin) FlushEpoch(operators.Output) error {
+	if j.known > j.saved && j.known != columnar.MaxTime {
+		j.saved = j.known
+		if err := j.saveProgress(); err != nil {
+			return err
+		}
+	}
+	return j.rows.Flush()
+}
+
+// saveProgress persists the time up to which rows have been released.
+func (j *temporalJoin) saveProgress() error {
+	left := j.released.At(0)
+	for _, p := range j.view.Partitions() {
+		if j.releasedBefore(p) >= j.known {
+			continue
+		}
+		slot, err := j.one.UpsertOne(left, p, nil)
+		if err != nil {
+			return err
+		}
+		left.Words()[slot] = uint64(j.known)
+	}
+	return nil
+}

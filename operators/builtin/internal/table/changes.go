@@ -1,0 +1,65 @@
+package table
+
+import (
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Changes batches a table's retractions and inserts. To add a row, call begin
+// and append to each of cols.
+type Changes struct {
+	schema  *columnar.Schema
+	Cols    []*columnar.Buffer
+	arrs    []arrow.Array
+	retract []bool
+	Bytes   int // of the rows, counted by an operator that repeats values
+	traces  columnar.Traces
+	Trace   []byte // the trace context of the rows that are added next
+}
+
+func NewChanges(schema *columnar.Schema) Changes {
+	return Changes{schema: schema, Cols: verb.NewBuffers(schema.Columns), arrs: make([]arrow.Array, len(schema.Columns))}
+}
+
+// Reserve flushes if needed, so that the next n rows end up in one batch.
+func (c *Changes) Reserve(n int, out operators.Output) error {
+	if len(c.retract)+n <= verb.ResultBatch && c.Bytes < verb.ResultBytes {
+		return nil
+	}
+	return c.Flush(out)
+}
+
+// Begin starts a row.
+func (c *Changes) Begin(retract bool) {
+	c.traces.Add(len(c.retract), c.Trace)
+	c.retract = append(c.retract, retract)
+}
+
+// Flush emits the rows so far.
+func (c *Changes) Flush(out operators.Output) error {
+	if len(c.retract) == 0 {
+		return nil
+	}
+	for i, col := range c.Cols {
+		c.arrs[i] = col.Array()
+	}
+	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(c.retract), Back: c.retract, Traces: c.traces.OrNil()}
+	err := out.Emit(b)
+	c.retract, c.Bytes = c.retract[:0], 0
+	c.traces.Reset()
+	for _, col := range c.Cols {
+		col.Reset(col.Type)
+	}
+	return err
+}
+
+// Encoded holds columns of a batch as bytes, one string per row.
+type Encoded struct {
+	encoder columnar.KeyEncoder
+	columnar.Keys
+}
+
+func (e *Encoded) Of(b *columnar.Batch, cols []int) { e.encoder.Encode(b, cols, 1, &e.Keys) }

@@ -1,0 +1,91 @@
+package table
+
+import (
+	_ "embed"
+	"errors"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+func init() { operators.Register(gatherSpec) }
+
+//go:embed gather.md
+var gatherDoc string
+
+var gatherSpec = &operators.Spec{
+	Name:    "gather",
+	Summary: "Repartitions a table by its key and consolidates each key's changes.",
+	Doc:     gatherDoc,
+	Example: `changes: {from: orders_with_user, gather: {}}
+`,
+	Tables: true,
+	Plan:   planGather,
+}
+
+func planGather(in operators.PlanInput) (*operators.Plan, error) {
+	table, schema := in.Tables[0], in.Inputs[0]
+	if table == nil || table.Key == nil {
+		return nil, spec.Errorf(in.Config.Pos, "table-key", "gather needs a table with a key")
+	}
+	return &operators.Plan{
+		Output: schema, Table: table, Class: operators.Convergent, Key: [][]string{table.Key}, Regroups: true,
+		StateVersion: 1, StateLayout: "gather",
+		KeepsTraces: true,
+		New: func() (operators.Operator, error) {
+			return &gather{columns: verb.AllColumns(schema), out: NewChanges(schema)}, nil
+		},
+	}, nil
+}
+
+// gather runs the gather operator. It holds only the current epoch's changes.
+type gather struct {
+	verb.NoHooks
+	columns []int
+	rows    Encoded
+	changes NetChanges
+	out     Changes
+	traces  Traces
+}
+
+func (g *gather) Open(ctx *operators.Context) error {
+	if ctx.State == nil {
+		return errors.New("gather: opened without state")
+	}
+	return g.traces.Open(ctx.State)
+}
+
+func (g *gather) Process(_ int, b *columnar.Batch, _ operators.Output) error {
+	g.rows.Of(b, g.columns)
+	for i := range b.Selected() {
+		g.changes.Add(b.Keys.Partition[i], b.Keys.Hash[i], b.Keys.Key(i), 0, g.rows.Key(i), b.Back != nil && b.Back[i])
+	}
+	return g.traces.Add(ThisEpoch, b, b.Keys, nil)
+}
+
+// FlushEpoch implements operators.EpochFlusher.
+func (g *gather) FlushEpoch(out operators.Output) error {
+	defer g.traces.Drop(ThisEpoch)
+	err := g.changes.Each(func(old, now int32) error {
+		if err := g.out.Reserve(2, out); err != nil {
+			return err
+		}
+		for i, row := range []int32{old, now} {
+			if row < 0 {
+				continue
+			}
+			g.out.Trace = g.traces.Get(ThisEpoch, g.changes.Keys.Partition[row], g.changes.Key(row))
+			g.out.Begin(i == 0)
+			if err := columnar.DecodeKey(g.changes.Row(row), g.out.Cols); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return g.out.Flush(out)
+}

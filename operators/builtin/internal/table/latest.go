@@ -1,0 +1,297 @@
+package table
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/statestore"
+)
+
+// Latest runs the table operator: it keeps the latest row per key.
+//
+// Rows are compared by `order`, time, source and partition, offset, and finally their bytes (results
+// of windows and interval joins have no position). This is a total order, so the winner does not
+// depend on arrival. For rows with neither time nor position, the last to arrive wins.
+//
+// A deleted key keeps a tombstone as long as an older row can arrive: until the watermark
+// passes the delete or, with `order`, forever.
+type Latest struct {
+	verb.NoHooks
+	others []int // columns that are not in the key
+	eval   *verb.Evaluator
+	order  int // index of the program; -1 for none
+	remove int
+
+	state    *statestore.Tables // one table, the rows by key
+	rows     *statestore.Table  // the only table in state
+	deletes  *statestore.Tables // tombstoned keys, by the end of an event-time interval
+	slots    []statestore.Slot
+	one      [1]statestore.Slot
+	key      []byte
+	values   Encoded // of the columns that are not in the key
+	ranks    Encoded // of the order expression, if any
+	omitted  unchangedValues
+	out      Changes
+	traces   Traces
+	changed  []statestore.Changed
+	snapshot snapshot // in progress, for a source that is read in full
+
+	keyColumns, otherColumns []*columnar.Buffer // of out
+}
+
+// The state of a key.
+const (
+	latestKind   = iota // holdsRow or isDeleted
+	latestTime          // encoded by columnar.OrderedInt64
+	latestOrigin        // see columnar.Origin.Rank
+	latestOffset
+	latestWords // the number of words
+
+	// The first blob holds the non-key columns.
+	latestValues = 0
+	latestRank   = 1 // the value of order
+	latestBlobs  = 2
+
+	holdsRow  = 1
+	isDeleted = 2
+)
+
+// State spaces of a table.
+const latestSpace, deletesSpace = 0, 1
+
+// deletesSpan is the event-time interval covered by one table of tombstones.
+const deletesSpan = int64(3600_000_000)
+
+// newLatest returns a table with the given columns as its key.
+func newLatest(schema *columnar.Schema, key []int, programs []*expr.Program, order, remove int) *Latest {
+	l := &Latest{eval: verb.NewEvaluator(programs), order: order, remove: remove, out: NewChanges(schema)}
+	for _, p := range programs {
+		l.omitted.read = append(l.omitted.read, p.Columns()...)
+	}
+	for _, c := range key {
+		l.keyColumns = append(l.keyColumns, l.out.Cols[c])
+	}
+	for c := range schema.Columns {
+		if !slices.Contains(key, c) {
+			l.others = append(l.others, c)
+			l.otherColumns = append(l.otherColumns, l.out.Cols[c])
+		}
+	}
+	return l
+}
+
+func (l *Latest) Open(ctx *operators.Context) error {
+	if ctx.State == nil {
+		return errors.New("table: opened without state")
+	}
+	return errors.Join(l.OpenRows(ctx.State), l.traces.Open(ctx.State))
+}
+
+// OpenRows opens a table that is only looked up. It emits no changes, so it keeps no traces.
+func (l *Latest) OpenRows(v *statestore.View) (err error) {
+	if l.state, err = v.Tables(latestSpace, statestore.Layout{Words: latestWords + latestBlobs, Blobs: latestBlobs}); err != nil {
+		return err
+	}
+	l.deletes, err = v.Tables(deletesSpace, statestore.Layout{})
+	return err
+}
+
+// evaluate sets l.values and l.ranks. It returns the rows that did not fail, and the result of the
+// delete expression if there is one.
+func (l *Latest) evaluate(b *columnar.Batch, out operators.Output) (sel []int32, remove *array.Boolean, err error) {
+	computed, sel, err := l.eval.Run(b, out)
+	if err != nil || len(sel) == 0 {
+		return nil, nil, err
+	}
+	l.values.Of(b.Select(sel), l.others)
+	if l.order >= 0 {
+		l.ranks.Of(&columnar.Batch{Cols: []arrow.Array{computed[l.order]}, Rows: b.Rows, Sel: sel}, []int{0})
+	}
+	if l.remove >= 0 {
+		remove = computed[l.remove].(*array.Boolean)
+	}
+	return sel, remove, nil
+}
+
+func (l *Latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
+	sel, remove, err := l.evaluate(b, out)
+	if err != nil || len(sel) == 0 {
+		return err
+	}
+	l.rows = l.state.At(0)
+	if b.Pos != nil && b.Pos.Reading != 0 {
+		l.read(b, sel)
+		return nil
+	}
+	if cap(l.slots) < len(sel) {
+		l.slots = make([]statestore.Slot, max(len(sel), b.Rows))
+	}
+	slots := l.slots[:len(sel)]
+	if err := l.rows.Upsert((*statestore.Keys)(b.Keys), sel, slots); err != nil {
+		return err
+	}
+	next, origins := latestRow{byArrival: b.EventTime == nil && b.Pos == nil}, b.Pos.Origins()
+	traced := b.Traces != nil || l.traces.Has(ThisEpoch)
+	for j, i := range sel {
+		next.words[latestKind], next.values, next.rank = holdsRow, l.values.Key(i), nil
+		if b.Back != nil && b.Back[i] || remove != nil && remove.IsValid(int(i)) && remove.Value(int(i)) {
+			next.words[latestKind], next.values = isDeleted, nil
+		}
+		if b.EventTime != nil {
+			next.words[latestTime] = columnar.OrderedInt64(b.EventTime[i])
+		}
+		if b.Pos != nil {
+			next.words[latestOrigin], next.words[latestOffset] = origins.At(i).Rank(), uint64(b.Pos.Offset[i])
+		}
+		if l.order >= 0 {
+			next.rank = l.ranks.Key(i)
+		}
+		if len(b.Unchanged) > 0 && !l.completeRow(b, i, slots[j], &next, out) {
+			continue
+		}
+		if traced && l.wins(slots[j], &next) {
+			if err := l.traces.replace(b, i); err != nil {
+				return err
+			}
+		}
+		if err := l.offer(slots[j], &next); err != nil {
+			return err
+		}
+		if next.words[latestKind] == isDeleted && l.order < 0 && b.EventTime != nil {
+			end := (calendar.FloorDiv(b.EventTime[i], deletesSpan) + 1) * deletesSpan
+			if err := l.deletes.At(end).Upsert((*statestore.Keys)(b.Keys), sel[j:j+1], l.one[:]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// latestRow is a row, or a delete, that may become the latest of its key.
+type latestRow struct {
+	words        [latestWords]uint64
+	values, rank []byte
+	byArrival    bool // it wins a tie
+}
+
+// wins reports whether a row replaces the one in slot s.
+func (l *Latest) wins(s statestore.Slot, next *latestRow) bool {
+	have := l.rows.Words()[s:][:latestWords]
+	if have[latestKind] == 0 {
+		return true
+	}
+	order := cmp.Or(bytes.Compare(next.rank, l.rows.Blob(s, latestRank)), slices.Compare(next.words[latestTime:], have[latestTime:]))
+	if order == 0 && !next.byArrival {
+		order = bytes.Compare(next.values, l.rows.Blob(s, latestValues))
+	}
+	return order >= 0
+}
+
+// offer keeps a row unless its key has a later one.
+func (l *Latest) offer(s statestore.Slot, next *latestRow) error {
+	if !l.wins(s, next) {
+		return nil
+	}
+	copy(l.rows.Words()[s:], next.words[:])
+	if err := l.rows.SetBlob(s, latestValues, next.values); err != nil {
+		return err
+	}
+	return l.rows.SetBlob(s, latestRank, next.rank)
+}
+
+// FlushEpoch retracts the old row and emits the new row of each key that changed in the epoch.
+func (l *Latest) FlushEpoch(out operators.Output) error {
+	defer l.traces.Drop(ThisEpoch)
+	l.rows = l.state.At(0)
+	was, changed := l.rows.Changed(l.changed[:0])
+	l.changed = changed
+	for _, c := range changed {
+		had := c.WasLive && was.Words()[c.Was+latestKind] == holdsRow
+		has := c.IsLive && l.rows.Words()[c.Is+latestKind] == holdsRow
+		if had && has && bytes.Equal(was.Blob(c.Was, latestValues), l.rows.Blob(c.Is, latestValues)) {
+			continue
+		}
+		if err := l.out.Reserve(2, out); err != nil {
+			return err
+		}
+		l.key = l.rows.Key(l.key[:0], c.Is)
+		l.out.Trace = l.traces.Of(ThisEpoch, l.rows, c.Is)
+		if had {
+			if err := l.emit(was, c.Was, true); err != nil {
+				return err
+			}
+		}
+		if has {
+			if err := l.emit(l.rows, c.Is, false); err != nil {
+				return err
+			}
+		}
+	}
+	return l.out.Flush(out)
+}
+
+// emit appends the row in slot s of t to the output; l.key is its key.
+func (l *Latest) emit(t *statestore.Table, s statestore.Slot, retract bool) error {
+	l.out.Begin(retract)
+	if err := columnar.DecodeKey(l.key, l.keyColumns); err != nil {
+		return err
+	}
+	return columnar.DecodeKey(t.Blob(s, latestValues), l.otherColumns)
+}
+
+// Watermark drops tombstones that no future row can precede, except at the end of input,
+// which may grow before the next run.
+func (l *Latest) Watermark(t int64, _ operators.Output) error {
+	for t != columnar.MaxTime {
+		end, found := l.deletes.First()
+		if !found || end > t {
+			return nil
+		}
+		l.rows = l.state.At(0)
+		deletes := l.deletes.At(end)
+		l.slots = deletes.Slots(l.slots[:0])
+		for _, s := range l.slots {
+			l.key = deletes.Key(l.key[:0], s)
+			at, ok := l.rows.Find(deletes.Partition(s), l.key)
+			if !ok {
+				continue
+			}
+			if w := l.rows.Words()[at:]; w[latestKind] == isDeleted && columnar.FromOrderedInt64(w[latestTime]) < end {
+				if err := l.rows.Remove(at); err != nil {
+					return err
+				}
+			}
+		}
+		l.deletes.Drop(end)
+	}
+	return nil
+}
+
+// ScanTable implements operators.TableScanner.
+func (l *Latest) ScanTable(out operators.Output) error {
+	rows := l.state.At(0)
+	l.out.Trace = nil
+	for _, s := range rows.Slots(nil) {
+		if rows.Words()[s+latestKind] != holdsRow {
+			continue
+		}
+		if err := l.out.Reserve(1, out); err != nil {
+			return err
+		}
+		l.key = rows.Key(l.key[:0], s)
+		if err := l.emit(rows, s, false); err != nil {
+			return err
+		}
+	}
+	return l.out.Flush(out)
+}

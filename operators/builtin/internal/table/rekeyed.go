@@ -1,0 +1,164 @@
+package table
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/statestore"
+)
+
+// rekeyed re-keys a table by other columns.
+//
+// Several input rows can share a new key. The greatest wins, by `order` and then by bytes,
+// since table rows have no time. The next takes over if it is retracted, so all are kept as
+// elements of the key, with a count. The count can be negative within an epoch, since a
+// retraction can arrive before its insert. At the end of the epoch, each changed key's
+// first element becomes its row in latest, which emits the difference.
+type rekeyed struct {
+	Latest
+	elements *statestore.Tables
+	kinds    []columnar.Kind // of the key
+	ranked   []columnar.Kind // of the order expression, if any
+
+	keys  statekey.Builder // element keys in Process, changed table keys in FlushEpoch
+	moved []statestore.Changed
+	value []byte
+}
+
+// heldSpace holds the input table's rows: the key, then the order value and the row,
+// inverted so that the greatest sorts first.
+const heldSpace = 2
+
+// The state of an element.
+const (
+	heldRows = iota // the row count
+	heldKind        // holdsRow or isDeleted
+	heldWords
+)
+
+func newRekeyed(schema *columnar.Schema, key []int, programs []*expr.Program, order, remove int) *rekeyed {
+	r := &rekeyed{Latest: *newLatest(schema, key, programs, order, remove)}
+	for _, c := range key {
+		r.kinds = append(r.kinds, schema.Columns[c].Type.Kind)
+	}
+	if order >= 0 {
+		r.ranked = []columnar.Kind{programs[order].Type().Kind}
+	}
+	return r
+}
+
+func (r *rekeyed) Open(ctx *operators.Context) error {
+	err := r.Latest.Open(ctx)
+	if err == nil {
+		r.elements, err = ctx.State.Tables(heldSpace, statestore.Layout{Words: heldWords})
+	}
+	return err
+}
+
+func (r *rekeyed) Process(_ int, b *columnar.Batch, out operators.Output) error {
+	sel, remove, err := r.evaluate(b, out)
+	if err != nil || len(sel) == 0 {
+		return err
+	}
+	r.keys.Reset()
+	for _, i := range sel {
+		r.value = r.value[:0]
+		if r.order >= 0 {
+			r.value = append(r.value, r.ranks.Key(i)...)
+		}
+		r.value = append(r.value, r.values.Key(i)...)
+		invert(r.value)
+		r.keys.Add(b.Keys.Partition[i], b.Keys.Key(i), r.value)
+	}
+	elements := r.elements.At(0)
+	slots, err := r.keys.Upsert(elements)
+	if err != nil {
+		return err
+	}
+	words := elements.Words()
+	for j, i := range sel {
+		w := words[slots[j]:][:heldWords]
+		w[heldKind] = holdsRow
+		if remove != nil && remove.IsValid(int(i)) && remove.Value(int(i)) {
+			w[heldKind] = isDeleted
+		}
+		if b.Back != nil && b.Back[i] {
+			w[heldRows]--
+		} else {
+			w[heldRows]++
+		}
+	}
+	return r.traces.Add(ThisEpoch, b, b.Keys, sel)
+}
+
+// FlushEpoch picks the winning row of each changed key and emits the difference.
+func (r *rekeyed) FlushEpoch(out operators.Output) error {
+	defer r.traces.Drop(ThisEpoch)
+	elements := r.elements.At(0)
+	_, r.moved = elements.Changed(r.moved[:0])
+	if len(r.moved) == 0 {
+		return nil
+	}
+	r.keys.Reset()
+	for _, c := range r.moved {
+		r.value = elements.Key(r.value[:0], c.Is)
+		r.keys.Add(elements.Partition(c.Is), r.value[:columnar.KeyLen(r.value, r.kinds)], nil)
+	}
+	for _, c := range r.moved {
+		if c.IsLive && elements.Words()[c.Is+heldRows] == 0 {
+			if err := elements.Remove(c.Is); err != nil {
+				return err
+			}
+		}
+	}
+	r.rows = r.state.At(0)
+	slots, err := r.keys.Upsert(r.rows)
+	if err != nil {
+		return err
+	}
+	slices.Sort(slots)
+	slots = slices.Compact(slots)
+	for _, s := range slots {
+		if err := r.choose(elements, s); err != nil {
+			return err
+		}
+	}
+	if err := r.Latest.FlushEpoch(out); err != nil {
+		return err
+	}
+	for _, s := range slots {
+		if r.rows.Words()[s+latestKind] != holdsRow {
+			if err := r.rows.Remove(s); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// choose makes the first element of a key its row.
+func (r *rekeyed) choose(elements *statestore.Table, s statestore.Slot) error {
+	r.key = r.rows.Key(r.key[:0], s)
+	first, found := elements.FirstUnder(r.rows.Partition(s), r.key)
+	if !found || elements.Words()[first+heldKind] != holdsRow {
+		r.rows.Words()[s+latestKind] = isDeleted
+		return r.rows.SetBlob(s, latestValues, nil)
+	}
+	r.value = elements.Key(r.value[:0], first)
+	row := r.value[len(r.key):]
+	invert(row)
+	r.rows.Words()[s+latestKind] = holdsRow
+	return r.rows.SetBlob(s, latestValues, row[columnar.KeyLen(row, r.ranked):])
+}
+
+func invert(value []byte) {
+	for i := range value {
+		value[i] = ^value[i]
+	}
+}
+
+// Watermark does nothing: retracted rows leave no tombstones.
+func (r *rekeyed) Watermark(int64, operators.Output) error { return nil }

@@ -1,0 +1,95 @@
+// Package table implements the verbs table and gather, and the parts with which other verbs read or
+// emit a table: Latest and Versioned answer lookups, NetChanges consolidates an epoch's input, Changes
+// batches the output, and Traces picks its trace contexts.
+package table
+
+import (
+	_ "embed"
+	"fmt"
+	"strings"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+func init() { operators.Register(tableSpec) }
+
+// tableStateVersion increases when the encoding changes under the same layout.
+const tableStateVersion = 1
+
+//go:embed table.md
+var tableDoc string
+
+var tableSpec = &operators.Spec{
+	Name:    "table",
+	Summary: "Keeps the latest row per key, as a table.",
+	Doc:     tableDoc,
+	Fields: []spec.Field{
+		{Name: "key", Type: spec.Names, Primary: true, Required: true, Doc: "the columns that identify a row", Example: "device"},
+		{Name: "order", Type: spec.Expr, Doc: "decides which row is newer; takes precedence over time", Example: "version"},
+		{Name: "delete", Type: spec.Expr, Doc: "a row for which this is true deletes its key", Example: `status == "gone"`},
+	},
+	Example: `devices:
+  from: readings
+  table: {key: device, delete: status == "gone"}
+`,
+	Tables: true,
+	Plan:   planTable,
+}
+
+func planTable(in operators.PlanInput) (*operators.Plan, error) {
+	c, schema := verb.Read(in), in.Inputs[0]
+	key := c.Key("key")
+	if len(c.Get("key").Names) == 0 {
+		c.Errorf(c.Get("key").Pos, "empty", "a table needs at least one key column")
+	}
+	plan := &operators.Plan{
+		Output: schema, Table: &operators.Table{Key: key.Names},
+		Class: operators.Convergent, Key: [][]string{key.Names},
+		Positions: true, RisingTimes: true,
+		StateVersion: tableStateVersion,
+		KeepsTraces:  true,
+	}
+	layout := fmt.Sprintf("table by {%s} of %s", strings.Join(key.Names, ", "), schema)
+	var programs []*expr.Program
+	optional := func(field string, want columnar.Kind) (index int) {
+		if v := c.Get(field); v.Set {
+			if p := c.Compile(v, want); p != nil {
+				programs, plan.Notes = append(programs, p), append(plan.Notes, verb.Note(field, p))
+				return len(programs) - 1
+			}
+		}
+		return -1
+	}
+	order, remove := optional("order", columnar.Invalid), optional("delete", columnar.Bool)
+	if order >= 0 {
+		p := programs[order]
+		if p.Type().Nested() {
+			c.Errorf(c.Get("order").Pos, "type-mismatch", "%s has no order", p.Type().Values())
+		}
+		layout += fmt.Sprintf(" order %s: %s", verb.Unspaced(p.Text()), p.Type().Values())
+		if p.Zone() != "" {
+			layout += " in " + p.Zone()
+		}
+	}
+	if err := c.Err(); err != nil {
+		return nil, err
+	}
+	plan.StateLayout = layout
+	plan.MayFail = verb.AnyMayFail(programs)
+	if in.Tables[0] != nil {
+		plan.StateLayout = "rows of a " + layout
+		plan.Positions, plan.RisingTimes = false, false
+		plan.New = func() (operators.Operator, error) {
+			return newRekeyed(schema, key.Indexes, programs, order, remove), nil
+		}
+		return plan, nil
+	}
+	plan.New = func() (operators.Operator, error) {
+		return newLatest(schema, key.Indexes, programs, order, remove), nil
+	}
+	return plan, nil
+}

@@ -1,0 +1,261 @@
+package table
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/statestore"
+)
+
+// Versioned answers lookups as of any event time that can still be requested.
+//
+// Nearly all lookups want a key's latest row. Rows up to a horizon are therefore stored as in the
+// table operator, and only later changes have a version list per key. Once the horizon passes a
+// change, it becomes the key's latest row. (Storing a key's versions in one value would rewrite them
+// on every change, and stall a table that is read far ahead of the streams.)
+type Versioned struct {
+	lateness int64
+	rows     *Latest // as of the horizon, in spaces 0 and 1
+	horizon  int64   // no lookup asks for an earlier time
+
+	state *statestore.Tables // changes after the horizon; see laterLayout
+	later *statestore.Table  // the only table in state
+	by    map[string][]change
+	queue changeQueue
+	keys  statekey.Builder
+	now   []int32 // rows of a batch before the horizon
+	ahead []int32 // the other rows
+}
+
+// change is an update or delete that takes effect after the horizon.
+type change struct {
+	time   int64
+	origin uint64
+	offset uint64
+	slot   statestore.Slot
+}
+
+func (c change) compare(o change) int {
+	return cmp.Or(cmp.Compare(c.time, o.time), cmp.Compare(c.origin, o.origin), cmp.Compare(c.offset, o.offset))
+}
+
+const laterSpace = 2
+
+// A change in state has one word, holdsRow or isDeleted, and the row without its key. Its key
+// is the order of change (8 bytes each) and then the table's key.
+var laterLayout = statestore.Layout{Words: 2, Blobs: 1}
+
+const changeOrder = 24
+
+// NewVersioned returns a table by the given columns, for lookups up to lateness behind the watermark.
+func NewVersioned(schema *columnar.Schema, key []int, lateness int64) *Versioned {
+	return &Versioned{lateness: lateness, rows: NewLookup(schema, key)}
+}
+
+func (p *Versioned) Open(v *statestore.View) (err error) {
+	if err := p.rows.OpenRows(v); err != nil {
+		return err
+	}
+	if p.state, err = v.Tables(laterSpace, laterLayout); err != nil {
+		return err
+	}
+	p.horizon, p.by = operators.SinceEver, map[string][]change{}
+	p.Begin()
+	for _, slot := range p.later.Slots(nil) {
+		p.index(p.read(slot))
+	}
+	return nil
+}
+
+func (p *Versioned) Begin() {
+	p.rows.rows, p.later = p.rows.state.At(0), p.state.At(0)
+}
+
+// read returns a stored change and the table key that it applies to.
+func (p *Versioned) read(slot statestore.Slot) (change, []byte) {
+	key := p.later.Key(nil, slot)
+	word := func(i int) uint64 { return binary.BigEndian.Uint64(key[8*i:]) }
+	return change{time: columnar.FromOrderedInt64(word(0)), origin: word(1), offset: word(2), slot: slot}, key[changeOrder:]
+}
+
+// index adds a change to its key's version list and to the queue.
+func (p *Versioned) index(c change, key []byte) {
+	list := p.by[string(key)]
+	at, _ := slices.BinarySearchFunc(list, c, change.compare)
+	p.by[string(key)] = slices.Insert(list, at, c)
+	p.queue.push(c)
+}
+
+func (p *Versioned) Apply(b *columnar.Batch, out operators.Output) error {
+	p.Begin()
+	p.now, p.ahead = p.now[:0], p.ahead[:0]
+	for i := range b.Selected() {
+		if b.EventTime[i] < p.horizon {
+			p.now = append(p.now, i)
+		} else {
+			p.ahead = append(p.ahead, i)
+		}
+	}
+	if len(p.now) > 0 {
+		if err := p.rows.Process(0, b.Select(p.now), out); err != nil {
+			return err
+		}
+	}
+	if len(p.ahead) == 0 {
+		return nil
+	}
+	return p.keep(b.Select(p.ahead), out)
+}
+
+// keep stores changes after the horizon.
+func (p *Versioned) keep(b *columnar.Batch, out operators.Output) error {
+	p.keys.Reset()
+	origin := columnar.NewOrigin(b.Pos.Source, b.Pos.Partition).Rank()
+	var order [changeOrder]byte
+	for _, i := range p.ahead {
+		binary.BigEndian.PutUint64(order[:], columnar.OrderedInt64(b.EventTime[i]))
+		binary.BigEndian.PutUint64(order[8:], origin)
+		binary.BigEndian.PutUint64(order[16:], uint64(b.Pos.Offset[i]))
+		p.keys.Add(b.Keys.Partition[i], order[:], b.Keys.Key(i))
+	}
+	slots, err := p.keys.Upsert(p.later)
+	if err != nil {
+		return err
+	}
+	p.rows.values.Of(b, p.rows.others)
+	for n, i := range p.ahead {
+		slot, row := slots[n], p.rows.values.Key(i)
+		kind := &p.later.Words()[slot]
+		if *kind = holdsRow; b.Back != nil && b.Back[i] {
+			*kind, row = isDeleted, nil
+		} else if len(b.Unchanged) > 0 {
+			previous, found := p.lastRead(b.Keys.Partition[i], b.Keys.Key(i))
+			if row, err = p.rows.omitted.complete(b, i, p.rows.others, row, previous, found); err != nil {
+				out.RowError(b, i, err)
+				if err := p.later.Remove(slot); err != nil {
+					return err
+				}
+				continue
+			}
+		}
+		if err := p.later.SetBlob(slot, 0, row); err != nil {
+			return err
+		}
+		p.index(change{time: b.EventTime[i], origin: origin, offset: uint64(b.Pos.Offset[i]), slot: slot}, b.Keys.Key(i))
+	}
+	return nil
+}
+
+// lastRead returns the row that a key's next change replaces in the database.
+func (p *Versioned) lastRead(partition int32, key []byte) ([]byte, bool) {
+	list := p.by[string(key)]
+	if len(list) == 0 {
+		return p.rows.Find(partition, key, p.horizon)
+	}
+	slot := slices.MaxFunc(list, func(a, b change) int { return cmp.Compare(a.offset, b.offset) }).slot
+	return p.later.Blob(slot, 0), p.later.Words()[slot] == holdsRow
+}
+
+func (p *Versioned) Find(partition int32, key []byte, t int64) ([]byte, bool) {
+	list := p.by[string(key)]
+	n, _ := slices.BinarySearchFunc(list, t, func(c change, t int64) int {
+		if c.time <= t {
+			return -1
+		}
+		return 1
+	})
+	if n == 0 {
+		return p.rows.Find(partition, key, t)
+	}
+	slot := list[n-1].slot
+	return p.later.Blob(slot, 0), p.later.Words()[slot] == holdsRow
+}
+
+// Advance promotes the changes before the new horizon, except at the end of input, which
+// may grow before the next run.
+func (p *Versioned) Advance(watermark int64) error {
+	to := verb.Cutoff(watermark, p.lateness)
+	if to <= p.horizon || to == columnar.MaxTime {
+		return nil
+	}
+	p.horizon = to
+	p.Begin()
+	for len(p.queue) > 0 && p.queue[0].time < p.horizon {
+		if err := p.promote(p.queue.pop()); err != nil {
+			return err
+		}
+	}
+	return p.rows.Watermark(p.horizon, nil)
+}
+
+// promote makes a key's oldest change its latest row. All future changes are later, so a
+// delete needs no tombstone.
+func (p *Versioned) promote(c change) error {
+	_, key := p.read(c.slot)
+	partition := p.later.Partition(c.slot)
+	if list := p.by[string(key)]; len(list) > 1 {
+		p.by[string(key)] = slices.Delete(list, 0, 1)
+	} else {
+		delete(p.by, string(key))
+	}
+	l := p.rows
+	if p.later.Words()[c.slot] == isDeleted {
+		if at, ok := l.rows.Find(partition, key); ok {
+			if err := l.rows.Remove(at); err != nil {
+				return err
+			}
+		}
+		return p.later.Remove(c.slot)
+	}
+	slot, err := p.keys.UpsertOne(l.rows, partition, key)
+	if err != nil {
+		return err
+	}
+	next := latestRow{words: [latestWords]uint64{holdsRow, columnar.OrderedInt64(c.time), c.origin, c.offset}, values: p.later.Blob(c.slot, 0)}
+	if err := l.offer(slot, &next); err != nil {
+		return err
+	}
+	return p.later.Remove(c.slot)
+}
+
+// changeQueue is a min-heap of changes.
+type changeQueue []change
+
+func (q *changeQueue) push(c change) {
+	*q = append(*q, c)
+	h := *q
+	for i := len(h) - 1; i > 0; {
+		up := (i - 1) / 2
+		if h[i].compare(h[up]) >= 0 {
+			return
+		}
+		h[i], h[up] = h[up], h[i]
+		i = up
+	}
+}
+
+func (q *changeQueue) pop() change {
+	h := *q
+	first, last := h[0], len(h)-1
+	h[0] = h[last]
+	h = h[:last]
+	*q = h
+	for i := 0; ; {
+		least := i
+		for child := 2*i + 1; child <= 2*i+2 && child < len(h); child++ {
+			if h[child].compare(h[least]) < 0 {
+				least = child
+			}
+		}
+		if least == i {
+			return first
+		}
+		h[i], h[least] = h[least], h[i]
+		i = least
+	}
+}

@@ -1,0 +1,259 @@
+// Package top implements the verb top: the first rows of each key, per window or as a table.
+package top
+
+import (
+	_ "embed"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/builtin/internal/window"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+func init() { operators.Register(topSpec) }
+
+// rankColumn is the column that top adds.
+const rankColumn = "rank"
+
+//go:embed top.md
+var topDoc string
+
+var topSpec = &operators.Spec{
+	Name:    "top",
+	Summary: "Keeps the top N rows of each key, per window or over all rows as a table.",
+	Tables:  true,
+	Doc:     topDoc,
+	Fields: []spec.Field{
+		{Name: "rows", Type: spec.Int, Required: true, Min: "1", Max: "10000", Doc: "how many rows to keep per key", Example: "3"},
+		{Name: "by", Type: spec.Names, Doc: "the grouping columns; without them all rows form one group", Example: "[city]"},
+		{Name: "order", Type: spec.Names, Required: true, Doc: "the sort expressions, each optionally followed by `desc`", Example: "[amount desc, at]"},
+		{Name: "window", Type: spec.Mapping, Fields: window.TumblingFields(), Doc: "the event-time window, tumbling only; without it all rows are ranked", Example: "{tumbling: 1d}"},
+	},
+	Example: `best:
+  from: sales
+  top: {rows: 3, by: [city], order: amount desc, window: {tumbling: 1d, lateness: 10s}}
+`,
+	Plan: planTop,
+}
+
+func planTop(in operators.PlanInput) (*operators.Plan, error) {
+	c, schema := verb.Read(in), in.Inputs[0]
+	by, given := c.Key("by"), c.Get("window")
+	var w window.Assigner
+	var err error
+	if given.Set {
+		w, err = window.Plan(given)
+		c.Add(err)
+	}
+	order := &rowOrder{}
+	for _, v := range c.Get("order").Names {
+		c.Add(order.add(v, schema))
+	}
+	if schema.Index(rankColumn) >= 0 {
+		c.Errorf(c.Pos, "duplicate", "top adds a column %q, which already exists", rankColumn).Hint = "rename it first"
+	}
+	if err := c.Err(); err != nil {
+		return nil, err
+	}
+	output, err := columnar.NewSchema(append(slices.Clone(schema.Columns), columnar.Column{Name: rankColumn, Type: columnar.Type{Kind: columnar.Int64}})...)
+	if err != nil {
+		return nil, err
+	}
+	limit := int(c.Get("rows").Int)
+	if !given.Set {
+		return planTopTable(in, by, order, limit, output)
+	}
+	reads := verb.ColumnsOf(schema, order.programs, by.Names...)
+	return &operators.Plan{
+		Output: output, Columns: [][]string{reads}, Through: verb.AllThrough(schema), Class: operators.Exact, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{by.Names}, Positions: true,
+		Timing:       &operators.Timing{FirstEnd: w.FirstEnd, Lateness: w.Lateness, Hold: w.Lateness},
+		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} %s order %s", limit, by, w, strings.Join(order.texts, ", ")),
+		KeepsEventTime: true,
+		Warnings:       window.Warnings(given),
+		Keeps:          fmt.Sprintf("up to %d rows of each key until their window is final", limit),
+		Notes:          order.notes,
+		KeepsTraces:    true,
+		New: func() (operators.Operator, error) {
+			return &top{input: schema, output: output, reads: reads, key: by.Indexes, limit: limit, windows: w, eval: verb.NewEvaluator(order.programs), order: order.sorter()}, nil
+		},
+	}, nil
+}
+
+// rowOrder is the `order` list, planned.
+type rowOrder struct {
+	programs []*expr.Program
+	desc     []bool
+	texts    []string
+	notes    []operators.Note
+}
+
+func (o *rowOrder) add(v spec.Value, schema *columnar.Schema) error {
+	text := strings.TrimSpace(v.Text)
+	bare, desc := strings.CutSuffix(text, " desc")
+	if !desc {
+		bare = strings.TrimSuffix(text, " asc")
+	}
+	p, err := verb.Compile(v, bare, 0, schema, columnar.Invalid)
+	if err != nil {
+		return err
+	}
+	if p.Type().Kind == columnar.JSON {
+		return spec.Errorf(v.Pos, "type-mismatch", "cannot order by json; extract a value, for instance with float(...)")
+	}
+	if p.Type().Kind == columnar.List {
+		return spec.Errorf(v.Pos, "type-mismatch", "cannot order by a list; extract a value, for instance with len(...)")
+	}
+	o.programs, o.desc, o.texts = append(o.programs, p), append(o.desc, desc), append(o.texts, verb.Unspaced(text))
+	o.notes = append(o.notes, verb.Note("order", p))
+	return nil
+}
+
+func (o *rowOrder) sorter() *rowSorter {
+	return &rowSorter{desc: o.desc, keys: make([]columnar.Keys, len(o.desc))}
+}
+
+// rowSorter encodes the values of `order` as bytewise sort keys.
+type rowSorter struct {
+	desc    []bool
+	encoder columnar.KeyEncoder
+	keys    []columnar.Keys // by expression
+	out     columnar.Keys
+}
+
+// encode returns the sort keys of the ascending rows sel. Only Off and Data are set; they
+// are valid until the next call.
+func (s *rowSorter) encode(cols []arrow.Array, rows int, sel []int32) *columnar.Keys {
+	b := &columnar.Batch{Cols: cols, Rows: rows, Sel: sel}
+	for c := range s.keys {
+		s.encoder.Encode(b, []int{c}, 1, &s.keys[c])
+	}
+	off, data := s.out.Off[:0], s.out.Data[:0]
+	for _, i := range sel {
+		for len(off) <= int(i) {
+			off = append(off, int32(len(data)))
+		}
+		for c := range s.keys {
+			from := len(data)
+			data = append(data, s.keys[c].Key(i)...)
+			switch {
+			case s.desc[c]:
+				for j := from; j < len(data); j++ {
+					data[j] = ^data[j]
+				}
+			case data[from] == 0: // null
+				data[from] = 0xff
+			}
+		}
+	}
+	for len(off) <= rows {
+		off = append(off, int32(len(data)))
+	}
+	s.out.Off, s.out.Data = off, data
+	return &s.out
+}
+
+// top runs a windowed top. State space 0 holds the candidate rows.
+type top struct {
+	verb.NoHooks
+	input, output *columnar.Schema
+	reads         []string // columns of the key and of the order
+	key           []int
+	limit         int
+	windows       window.Assigner
+	eval          *verb.Evaluator
+	order         *rowSorter
+	grouper       window.Grouper
+	pruner        *verb.Pruner
+	rows          *held.Ranked
+
+	cols   []*columnar.Buffer // of the rows held, and the rank
+	times  []int64
+	pos    columnar.Positions
+	traces columnar.Traces
+}
+
+func (t *top) Open(ctx *operators.Context) (err error) {
+	if ctx.State == nil {
+		return errors.New("top: opened without state")
+	}
+	if t.pruner, err = verb.NewPruner(t.input, ctx.WantedOf(0), t.reads); err != nil {
+		return err
+	}
+	t.cols = append(verb.NewBuffers(t.pruner.Held.Columns), columnar.NewBuffer(columnar.Type{Kind: columnar.Int64}, 0))
+	t.rows, err = held.OpenRanked(ctx.State, 0, t.pruner.Held, t.pruner.Columns(t.key), t.limit, func(b *columnar.Batch) (*columnar.Keys, error) {
+		cols, sel, err := t.eval.Run(t.pruner.Expand(b), nil) // these rows succeeded on arrival, so none fails
+		return t.order.encode(cols, b.Rows, sel), err
+	})
+	return err
+}
+
+func (t *top) Process(_ int, b *columnar.Batch, out operators.Output) error {
+	if b.EventTime == nil {
+		return errors.New("top: a batch without event time")
+	}
+	cols, sel, err := t.eval.Run(b, out)
+	if err != nil || len(sel) == 0 {
+		return err
+	}
+	order := t.order.encode(cols, b.Rows, sel)
+	groups, err := t.grouper.Group(t.windows, b.EventTime, sel)
+	if err != nil {
+		return err
+	}
+	b = t.pruner.Prune(b)
+	for _, g := range groups {
+		if err := t.rows.Add(g.Label, b, g.Rows, order); err != nil {
+			return err
+		}
+	}
+	return t.rows.FlushIfFull()
+}
+
+func (t *top) Watermark(now int64, out operators.Output) error {
+	for {
+		w := t.rows.First()
+		if w == nil || !t.windows.Due(w.Label, now) {
+			return nil
+		}
+		at := t.windows.End(w.Label) - 1
+		if err := w.Each(func(rows []int32, ranks []int64) error { return t.emit(w, rows, ranks, at, out) }); err != nil {
+			return err
+		}
+		t.rows.Drop()
+	}
+}
+
+func (t *top) emit(w *held.Ranking, rows []int32, ranks []int64, at int64, out operators.Output) error {
+	b := &columnar.Batch{Schema: t.pruner.Held, Rows: len(rows), Traces: t.traces.Gather(&w.Traces, rows)}
+	for i, c := range t.cols {
+		if c.Reset(c.Type); i < len(w.Cols) {
+			c.Gather(w.Cols[i].Array(), rows)
+			b.Cols = append(b.Cols, c.Array())
+		} else {
+			c.I64 = append(c.I64, ranks...)
+			c.SetLen(len(ranks))
+		}
+	}
+	b = t.pruner.Expand(b)
+	b.Schema, b.Cols = t.output, append(b.Cols, t.cols[len(w.Cols)].Array())
+	t.times = t.times[:0]
+	for range rows {
+		t.times = append(t.times, at)
+	}
+	b.EventTime, b.Pos = t.times, t.rows.Positions(&t.pos, w, rows)
+	return verb.EmitWhole(b, func(column int) bool {
+		return column < len(t.input.Columns) && t.pruner.Lacking(column, b.Cols[column])
+	}, out)
+}
+
+// FlushEpoch implements operators.EpochFlusher.
+func (t *top) FlushEpoch(operators.Output) error { return t.rows.Flush() }
