@@ -20,7 +20,7 @@ type matcher struct {
 
 // joinedTable is the table's side of a join.
 type joinedTable interface {
-	// Begin must precede a series of calls to find.
+	// Begin must precede a series of calls to Find.
 	Begin()
 	// Find returns the non-key columns of a key's row as of time t.
 	Find(partition int32, key []byte, t int64) (row []byte, ok bool)

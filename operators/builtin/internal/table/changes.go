@@ -8,18 +8,19 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Changes batches a table's retractions and inserts. To add a row, call begin
-// and append to each of cols.
+// Changes batches a table's retractions and inserts. To add a row, call Begin
+// and append to each of Cols.
 type Changes struct {
-	schema  *columnar.Schema
 	Cols    []*columnar.Buffer
+	Bytes   int    // of the rows, counted by an operator that repeats values
+	Trace   []byte // the trace context of the rows that are added next
+	schema  *columnar.Schema
 	arrs    []arrow.Array
 	retract []bool
-	Bytes   int // of the rows, counted by an operator that repeats values
 	traces  columnar.Traces
-	Trace   []byte // the trace context of the rows that are added next
 }
 
+// NewChanges returns an empty batch of changes.
 func NewChanges(schema *columnar.Schema) Changes {
 	return Changes{schema: schema, Cols: verb.NewBuffers(schema.Columns), arrs: make([]arrow.Array, len(schema.Columns))}
 }
@@ -62,4 +63,5 @@ type Encoded struct {
 	columnar.Keys
 }
 
+// Of encodes the given columns of b's selected rows.
 func (e *Encoded) Of(b *columnar.Batch, cols []int) { e.encoder.Encode(b, cols, 1, &e.Keys) }

@@ -90,6 +90,7 @@ func newLatest(schema *columnar.Schema, key []int, programs []*expr.Program, ord
 	return l
 }
 
+// Open implements operators.Operator.
 func (l *Latest) Open(ctx *operators.Context) error {
 	if ctx.State == nil {
 		return errors.New("table: opened without state")
@@ -123,6 +124,7 @@ func (l *Latest) evaluate(b *columnar.Batch, out operators.Output) (sel []int32,
 	return sel, remove, nil
 }
 
+// Process offers each row to its key, or stages it if it is part of a snapshot.
 func (l *Latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	sel, remove, err := l.evaluate(b, out)
 	if err != nil || len(sel) == 0 {

@@ -11,12 +11,12 @@ import (
 // Rows of a computed table have no offset, so that word is free.
 const currentCopies = latestOffset
 
-// NewLookup returns a table by the given columns that is only looked up. Open it with openRows.
+// NewLookup returns a table by the given columns that is only looked up. Open it with OpenRows.
 func NewLookup(schema *columnar.Schema, key []int) *Latest {
 	return newLatest(schema, key, nil, -1, -1)
 }
 
-// Begin must precede a series of calls to find.
+// Begin must precede a series of calls to Find.
 func (l *Latest) Begin() { l.rows = l.state.At(0) }
 
 // Find returns the row of a key, without the key's columns. It is the same at any time.

@@ -16,7 +16,7 @@ import (
 // since table rows have no time. The next takes over if it is retracted, so all are kept as
 // elements of the key, with a count. The count can be negative within an epoch, since a
 // retraction can arrive before its insert. At the end of the epoch, each changed key's
-// first element becomes its row in latest, which emits the difference.
+// first element becomes its row in Latest, which emits the difference.
 type rekeyed struct {
 	Latest
 	elements *statestore.Tables

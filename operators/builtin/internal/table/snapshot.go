@@ -27,10 +27,12 @@ type snapshot struct {
 // SlotSet is a set of a table's slots.
 type SlotSet []uint64
 
+// Has reports whether the set contains a slot.
 func (s SlotSet) Has(at statestore.Slot) bool {
 	return int(at/64) < len(s) && s[at/64]&(1<<(at%64)) != 0
 }
 
+// Add inserts a slot.
 func (s *SlotSet) Add(at statestore.Slot) {
 	for int(at/64) >= len(*s) {
 		*s = append(*s, 0)

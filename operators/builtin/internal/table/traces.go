@@ -32,6 +32,7 @@ type Traces struct {
 	key    []byte
 }
 
+// Open starts keeping contexts, in the last state space.
 func (g *Traces) Open(v *statestore.View) (err error) {
 	g.tables, err = v.Tables(traceSpace, traceLayout)
 	return err
@@ -89,7 +90,7 @@ func (g *Traces) Get(label int64, partition int32, key []byte) []byte {
 	return nil
 }
 
-// Of is like get for the key in a slot of groups.
+// Of is like Get for the key in a slot of groups.
 func (g *Traces) Of(label int64, groups *statestore.Table, s statestore.Slot) []byte {
 	if g.table(label) == nil {
 		return nil
@@ -124,6 +125,7 @@ func (g *Traces) Merge(label, into int64, groups *statestore.Table, slots []stat
 	return g.offerMoved(t, into)
 }
 
+// Drop deletes the contexts under a label.
 func (g *Traces) Drop(label int64) {
 	if g.tables != nil {
 		g.tables.Drop(label)

@@ -57,6 +57,7 @@ func NewVersioned(schema *columnar.Schema, key []int, lateness int64) *Versioned
 	return &Versioned{lateness: lateness, rows: NewLookup(schema, key)}
 }
 
+// Open loads the table from state spaces 0 to 2.
 func (p *Versioned) Open(v *statestore.View) (err error) {
 	if err := p.rows.OpenRows(v); err != nil {
 		return err
@@ -72,6 +73,7 @@ func (p *Versioned) Open(v *statestore.View) (err error) {
 	return nil
 }
 
+// Begin must precede a series of calls to Find.
 func (p *Versioned) Begin() {
 	p.rows.rows, p.later = p.rows.state.At(0), p.state.At(0)
 }
@@ -91,6 +93,7 @@ func (p *Versioned) index(c change, key []byte) {
 	p.queue.push(c)
 }
 
+// Apply applies a batch of changes, and reports those that fail to out.
 func (p *Versioned) Apply(b *columnar.Batch, out operators.Output) error {
 	p.Begin()
 	p.now, p.ahead = p.now[:0], p.ahead[:0]
@@ -161,6 +164,7 @@ func (p *Versioned) lastRead(partition int32, key []byte) ([]byte, bool) {
 	return p.later.Blob(slot, 0), p.later.Words()[slot] == holdsRow
 }
 
+// Find returns the non-key columns of a key's row as of time t.
 func (p *Versioned) Find(partition int32, key []byte, t int64) ([]byte, bool) {
 	list := p.by[string(key)]
 	n, _ := slices.BinarySearchFunc(list, t, func(c change, t int64) int {

@@ -88,6 +88,7 @@ type Evaluator struct {
 	lost  []bool // by physical row, of the current batch
 }
 
+// NewEvaluator returns an Evaluator for one operator instance.
 func NewEvaluator(programs []*expr.Program) *Evaluator {
 	e := &Evaluator{arrs: make([]arrow.Array, len(programs))}
 	for _, p := range programs {

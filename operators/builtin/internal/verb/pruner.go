@@ -17,10 +17,11 @@ import (
 // one that needed other columns. Missing values are null; if the column is not nullable,
 // the row goes to the error port on release.
 type Pruner struct {
-	full, Held *columnar.Schema
-	At         []int // by column of full: its index in Held, or -1 if pruned
-	cols, all  []arrow.Array
-	nulls      []*columnar.Constant // by column of full
+	Held      *columnar.Schema // the kept columns
+	At        []int            // by column of full: its index in Held, or -1 if pruned
+	full      *columnar.Schema
+	cols, all []arrow.Array
+	nulls     []*columnar.Constant // by column of full
 }
 
 // NewPruner keeps the columns in wanted (all if nil) and in own, which the operator itself reads.

@@ -12,6 +12,7 @@ import (
 // MaxOverlap limits the hopping windows per row: a day in steps of ten seconds.
 const MaxOverlap = 8640
 
+// Fields declares the `window` mapping.
 var Fields = []spec.Field{
 	{Name: "tumbling", Type: spec.Period, Doc: "consecutive windows of this length: a fixed duration such as `90s` or `1h`, or calendar days (`1d`), weeks from Monday (`1w`), months (`1mo`) or years (`1y`) in the time zone", Example: "1m"},
 	{Name: "hopping", Type: spec.Mapping, Doc: "overlapping windows; a row counts in every window that contains it", Fields: []spec.Field{

@@ -31,6 +31,7 @@ type Trailing struct {
 	Lateness int64
 }
 
+// PlanTrailing reads a `window` mapping for which IsTrailing is true.
 func PlanTrailing(v spec.Value) (w Trailing, err error) {
 	kind, length, err := windowKind(v)
 	if err != nil {
@@ -50,6 +51,7 @@ func PlanTrailing(v spec.Value) (w Trailing, err error) {
 	return w, err
 }
 
+// String formats the window for the state layout.
 func (w Trailing) String() string {
 	if w.Rows {
 		return fmt.Sprintf("last %d rows", w.Size)
