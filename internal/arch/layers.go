@@ -36,8 +36,17 @@ var Layers = []Placement{
 	{"pipetest", 80},
 
 	{"engine", 70},
-	{"engine/internal/*", 65},
-	{"engine/internal/tablerows", 64},
+	{"engine/internal/upgrade", 69},
+	{"engine/internal/shard", 68},
+	{"engine/internal/state", 67},
+	{"engine/internal/committed", 66},
+	{"engine/internal/dataflow", 66},
+	{"engine/internal/exchange", 65},
+	{"engine/internal/monitor", 64},
+	{"engine/internal/*", 63},
+	{"engine/internal/plan", 62},
+	{"engine/internal/eventtime", 62},
+	{"engine/internal/tablerows", 62},
 
 	// What the contracts are for: verbs.
 	{"connectors/*", 60},
