@@ -60,6 +60,7 @@ func TestFetchGivesWholeBatches(t *testing.T) {
 	}
 }
 
+// Each negative time has a meaning of its own, from a certain version on.
 func TestListOffsetsOfSpecialTimes(t *testing.T) {
 	_, addr := newNode(t)
 	createTopic(t, addr, "t", 1, nil)

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
+// Metadata creates a topic only if both the client and the node want that.
 func TestMetadataCreatesOnlyWhatIsWantedAndValid(t *testing.T) {
 	_, addr := newNode(t)
 	w := dial(t, addr)
