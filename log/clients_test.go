@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
@@ -36,17 +37,40 @@ func TestProduceAndConsumeWithEachCodec(t *testing.T) {
 	}
 }
 
+// The levels differ once a replica is missing: only acks=all needs min.insync.replicas.
 func TestAcks(t *testing.T) {
-	_, addr := newNode(t)
-	createTopic(t, addr, "acks", 1, nil)
-	for _, acks := range []kgo.Acks{kgo.NoAck(), kgo.LeaderAck(), kgo.AllISRAcks()} {
-		opts := []kgo.Opt{kgo.RequiredAcks(acks)}
-		if acks != kgo.AllISRAcks() {
-			opts = append(opts, kgo.DisableIdempotentWrite())
-		}
-		produce(t, client(t, addr, opts...), "acks", "a", "b")
+	t.Parallel()
+	c := newCluster(t, 2)
+	p := newCopies(c, "acks", []int32{1, 2}, "min.insync.replicas=2")
+	producer := func(acks kgo.Acks) *kgo.Client {
+		return c.client(kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite())
 	}
-	consume(t, client(t, addr, kgo.ConsumeTopics("acks")), 6)
+	none, leader, all := producer(kgo.NoAck()), producer(kgo.LeaderAck()), c.client()
+	consumer := c.client(kgo.ConsumeTopics("acks"))
+	expect := func(want ...string) {
+		t.Helper()
+		if got := values(consume(t, consumer, len(want))); !slices.Equal(got, want) {
+			t.Fatalf("read %q, want %q", got, want)
+		}
+	}
+	for _, cl := range []*kgo.Client{none, leader, all} {
+		produce(t, cl, "acks", "a", "b")
+		expect("a", "b")
+	}
+
+	c.stop(2)
+	p.awaitISR(1)
+	p.led()
+	refused := produceRequest("acks", p.id.TopicID, oneRecord())
+	if code := produced(ask[*kmsg.ProduceResponse](dial(t, c.addr(1)), 13, refused)).ErrorCode; code != kerr.NotEnoughReplicas.Code {
+		t.Errorf("acks=all with one replica: error %d", code)
+	}
+	if offset := produce(t, leader, "acks", "acks=1")[0].Offset; offset != 6 {
+		t.Errorf("acks=1 with one replica: offset %d, want 6", offset)
+	}
+	produce(t, none, "acks", "acks=0")
+	c.start(2)
+	expect("acks=1", "acks=0")
 }
 
 func TestMetadataCreatesTopics(t *testing.T) {

@@ -53,34 +53,46 @@ func TestTLS(t *testing.T) {
 // TestTLSRefusals: the client sees the failure, and the node logs the reason.
 func TestTLSRefusals(t *testing.T) {
 	a, otherCA := newAuthority(t), newAuthority(t)
-	seen := newLogged()
-	n := openNode(t, vfstest.NewMem(), func(o *Options) { o.Logger = seen.logger() })
-	open, mutual := serveOn(t, n, ListenerOptions{TLS: a.server()}), serveOn(t, n, ListenerOptions{TLS: a.mutual(CertificatesRequire)})
-	plain := serve(t, n)
-	expired := otherCA.issue("expired", pkix.Name{CommonName: "late"}, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
+	open, mutual := a.server(), a.mutual(CertificatesRequire)
+	// A node for each case, so that no case finds the line of another.
+	listen := func(t *testing.T, o *TLSOptions) (addr string, seen *logged) {
+		seen = newLogged()
+		n := openNode(t, vfstest.NewMem(), func(o *Options) { o.Logger = seen.logger() })
+		return serveOn(t, n, ListenerOptions{TLS: o}), seen
+	}
+	anna := pkix.Name{CommonName: "anna"}
+	expired := a.issue("expired", anna, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
 
+	addr, _ := listen(t, mutual)
+	if err := client(t, addr, kgo.DialTLSConfig(a.trusting(a.issue("valid", anna)))).Ping(within(t)); err != nil {
+		t.Fatalf("a client without any of the faults: %v", err)
+	}
 	for name, c := range map[string]struct {
-		addr   string
-		config *tls.Config
+		node   *TLSOptions
+		client *tls.Config
 		logs   string
 	}{
 		"a client that does not know the authority": {open, otherCA.trusting(), "does not accept this node's certificate"},
 		"no certificate":                     {mutual, a.trusting(), "client didn't provide a certificate"},
-		"a certificate of another authority": {mutual, a.trusting(otherCA.issue("x", pkix.Name{CommonName: "x"})), "unknown authority"},
-		"an expired certificate":             {mutual, a.trusting(expired), "TLS handshake"},
+		"a certificate of another authority": {mutual, a.trusting(otherCA.issue("foreign", anna)), "unknown authority"},
+		"an expired certificate":             {mutual, a.trusting(expired), "has expired"},
 		"an old version":                     {open, &tls.Config{RootCAs: a.trusting().RootCAs, MaxVersion: tls.VersionTLS11, MinVersion: tls.VersionTLS10}, "unsupported versions"},
-		"TLS on a listener without":          {plain, a.trusting(), "speaks TLS, which this listener does not"},
+		"TLS on a listener without":          {nil, a.trusting(), "speaks TLS, which this listener does not"},
 	} {
-		cl := client(t, c.addr, kgo.DialTLSConfig(c.config))
-		if err := cl.Ping(within(t)); err == nil {
-			t.Errorf("%s: let in", name)
-		}
-		seen.until(t, "connection closed", c.logs, "127.0.0.1")
+		t.Run(name, func(t *testing.T) {
+			addr, seen := listen(t, c.node)
+			if err := client(t, addr, kgo.DialTLSConfig(c.client)).Ping(within(t)); err == nil {
+				t.Fatal("let in")
+			}
+			seen.until(t, "connection closed", c.logs, "127.0.0.1")
+		})
 	}
-	w := dial(t, open)
-	w.send(0, kmsg.NewPtrApiVersionsRequest())
+	addr, seen := listen(t, open)
+	dial(t, addr).send(0, kmsg.NewPtrApiVersionsRequest())
 	seen.until(t, "does not speak TLS, which this listener requires")
-	w = dial(t, plain)
+
+	addr, seen = listen(t, nil)
+	w := dial(t, addr)
 	if _, err := w.Write([]byte("GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n")); err != nil {
 		t.Fatal(err)
 	}

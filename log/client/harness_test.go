@@ -130,11 +130,12 @@ func newTestClient(cluster Cluster) *Client {
 // coordinators do when they move.
 type flaky struct {
 	Cluster
-	mu   sync.Mutex
-	rng  *rand.Rand // guarded by mu
-	rate float64    // of requests that something happens to; guarded by mu
-	only map[int16]bool
-	hits map[string]int
+	mu    sync.Mutex
+	rng   *rand.Rand // guarded by mu
+	rate  float64    // of requests that something happens to; guarded by mu
+	only  map[int16]bool
+	hits  map[string]int
+	asked int // all requests; guarded by mu
 	// streak counts the faults in a row by API key. Each doubles the client's pause.
 	streak map[int16]int
 }
@@ -158,11 +159,18 @@ func (f *flaky) calm() {
 	f.rate = 0
 }
 
+func (f *flaky) requests() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.asked
+}
+
 // fate draws what happens: 0 nothing, 1 the request is lost, 2 the answer is, 3 a
 // error response.
 func (f *flaky) fate(key int16) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.asked++
 	if f.only != nil && !f.only[key] || f.rng.Float64() >= f.rate || f.streak[key] == testseed.Size(2, 100) {
 		f.streak[key] = 0
 		return 0

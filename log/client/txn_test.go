@@ -90,10 +90,15 @@ func TestTransactions(t *testing.T) {
 
 func TestEndWithoutBeginDoesNothing(t *testing.T) {
 	eachVersion(t, func(t *testing.T, _ int, cluster Cluster) {
-		p := newTxn(t, newTestClient(cluster), "txn")
+		counted := newFlaky(cluster, random(t), 0)
+		p := newTxn(t, newTestClient(counted), "txn")
+		byInit := counted.requests()
 		for _, commit := range []bool{true, false, true} {
 			if err := p.End(testContext(t), commit); err != nil {
 				t.Fatal(err)
+			}
+			if n := counted.requests() - byInit; n != 0 || byInit == 0 {
+				t.Fatalf("End(%t) sent %d requests, Init %d", commit, n, byInit)
 			}
 		}
 	})
