@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,7 +20,11 @@ import (
 )
 
 // TestMain keeps the developer's own cluster and profiles out of the tests and their child processes.
+// Under the name millrace, the test binary is that command.
 func TestMain(m *testing.M) {
+	if filepath.Base(os.Args[0]) == "millrace" {
+		os.Exit(cli.Main(os.Args[1:]))
+	}
 	os.Unsetenv("MILLRACE_BROKERS")
 	os.Unsetenv("MILLRACE_PROFILE")
 	os.Unsetenv("MILLRACE_PASSWORD")
