@@ -37,7 +37,7 @@ func TestTotals(t *testing.T) {
 func TestTotalsOfTables(t *testing.T) {
 	schema := operatortest.Schema(t, "status: string|null, worth: int64|null, f: float64")
 	seed := testseed.Get(t)
-	for i := range uint64(testseed.Size(8, 20)) {
+	for i := range uint64(testseed.Size(4, 20)) {
 		rng := rand.New(rand.NewPCG(seed, i))
 		held, rows := map[int][]any{}, []operatortest.Row{}
 		for range 20 + rng.IntN(200) {

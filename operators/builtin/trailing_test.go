@@ -239,7 +239,7 @@ func TestTrailingKeepsLittle(t *testing.T) {
 		r.add(1, 0, 0, 0, 0)
 		times := make([]int64, 4096)
 		limit := int64(0)
-		for epoch := range int64(80) {
+		for epoch := range int64(testseed.Size(40, 80)) {
 			for i := range times {
 				times[i] = epoch*1_000_000 + int64(i)
 			}

@@ -3,6 +3,7 @@ package builtin
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -166,5 +167,29 @@ func TestCumulativeDays(t *testing.T) {
 		if len(results) != want {
 			t.Errorf("after a row at %s there are %d results, want %d: %v", at, len(results), want, results)
 		}
+	}
+}
+
+// TestSuffixOfGrowingRows: collected values make savepoints cover several panes. Every window must
+// still equal a tumbling one over the same rows.
+func TestSuffixOfGrowingRows(t *testing.T) {
+	const panes = 30
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	compute := operatortest.Map{{"n", "count()"}, {"all", "collect(x)"}, {"most", "max(x)"}}
+	c := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "ad: string, x: string"), Config: operatortest.Config{"by": "ad", "compute": compute,
+		"window": operatortest.Config{"hopping": operatortest.Config{"size": fmt.Sprintf("%dms", panes), "slide": "1ms"}}}}
+	for i := range 400 {
+		ad := fmt.Sprint(rng.IntN(2) * rng.IntN(30))
+		c.Rows = append(c.Rows, operatortest.Row{At: int64(i * 200), Values: []any{ad, []string{"", "a", "bb"}[rng.IntN(3)]}})
+	}
+	got := operatortest.Run(t, c)
+	var want []string
+	for offset := range panes {
+		c.Config["window"] = operatortest.Config{"tumbling": fmt.Sprintf("%dms", panes), "offset": fmt.Sprintf("%dms", offset)}
+		want = append(want, operatortest.Run(t, c)...)
+	}
+	slices.Sort(got)
+	if slices.Sort(want); !slices.Equal(got, want) {
+		t.Errorf("%d results, want %d, or others", len(got), len(want))
 	}
 }

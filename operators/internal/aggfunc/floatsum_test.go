@@ -61,7 +61,7 @@ func TestFloatSumIsExact(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 1500 {
+	for range testseed.Size(200, 1500) {
 		values := valuesAround(rng)
 		want, _ := exactSum(values).Float64()
 		want += 0

@@ -13,7 +13,7 @@ import (
 // beside the middle between two floats.
 func TestNearest(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for range 200_000 {
+	for range testseed.Size(20_000, 200_000) {
 		words := make([]uint64, 1+rng.IntN(4))
 		for i := range words {
 			switch rng.IntN(4) {

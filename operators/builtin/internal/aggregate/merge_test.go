@@ -71,7 +71,7 @@ func TestMergeIsAdding(t *testing.T) {
 	if err := m.state.open(task.View("merge"), rowSpace, c); err != nil {
 		t.Fatal(err)
 	}
-	for range 200 {
+	for range testseed.Size(15, 200) {
 		events := randomEvents(rng, 1+rng.IntN(80))
 		windows := 1 + rng.IntN(6)
 		const whole = -1

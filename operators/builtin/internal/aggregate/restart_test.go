@@ -25,7 +25,7 @@ import (
 func TestSlidingReadsTablesOfWindows(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	schema := operatortest.Schema(t, eventSchema)
-	for range 60 {
+	for range testseed.Size(10, 60) {
 		const slide = 400_000
 		panes := 2 + rng.Int64N(5)
 		plan := operatortest.Case{Spec: aggregateSpec, Schema: schema, Config: operatortest.Config{"by": []string{"ad", "page"},
@@ -146,7 +146,7 @@ func TestWindowsOpenAgain(t *testing.T) {
 		{"hopping": operatortest.Config{"size": "1600ms", "slide": "400ms"}},
 		{"cumulative": operatortest.Config{"size": "1600ms", "step": "400ms"}},
 	} {
-		for range 40 {
+		for range testseed.Size(10, 40) {
 			plan := operatortest.Case{Spec: aggregateSpec, Schema: schema, Config: operatortest.Config{"by": []string{"ad", "page"},
 				"window": window, "compute": operatortest.Map{{"n", "count()"}}}}.Plan(t)
 			events := randomEvents(rng, 2+rng.IntN(100))
