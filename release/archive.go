@@ -10,7 +10,6 @@ import (
 func archiveFiles(b *bundle) []file {
 	files := slices.Concat(b.docs, b.licences, []file{
 		executable(b.executable(), b.binary),
-		b.example,
 		regular("completions/millrace.bash", b.bash),
 		regular("completions/_millrace", b.zsh),
 		regular("completions/millrace.fish", b.fish),
@@ -20,7 +19,7 @@ func archiveFiles(b *bundle) []file {
 		files = append(files, under("man/man1", b.manual...)...)
 	}
 	if b.os == "linux" {
-		files = append(files, regular("systemd/millrace.service", b.unit), regular("systemd/millrace.env", b.flags))
+		files = append(files, regular("systemd/millrace.service", b.unit), regular("systemd/millrace.env", b.flags), regular("systemd/"+pipelineUnit, b.pipelineUnit))
 	}
 	return under(b.stem(), files...)
 }

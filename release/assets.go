@@ -2,16 +2,21 @@ package main
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 )
+
+const pipelineUnit = "millrace-pipeline@.service"
 
 // assets are the files that are the same for every target.
 type assets struct {
-	docs                        []file
-	manual                      []file
+	docs                        []file // at their paths in the repository, so that links work
+	manual                      []file // man pages
 	example                     file
-	unit, flags                 []byte // for systemd
+	unit, pipelineUnit, flags   []byte // for systemd
 	bash, zsh, fish, powershell []byte // completions
 }
 
@@ -32,11 +37,23 @@ func gatherAssets(program string, s stamp) (assets, error) {
 	}
 	a := assets{
 		manual: manual, unit: read("docs/systemd/millrace.service"), flags: read("docs/systemd/millrace.env"),
+		pipelineUnit: read("docs/systemd/" + pipelineUnit), example: regular("pipeline.example.yaml", read("pipeline.example.yaml")),
 		bash: completion("bash"), zsh: completion("zsh"), fish: completion("fish"), powershell: completion("powershell"),
 	}
-	for _, name := range []string{"README.md", "CHANGELOG.md"} {
+	for _, name := range documents() {
 		a.docs = append(a.docs, regular(name, read(name)))
 	}
-	a.example = regular("pipeline.example.yaml", read("pipeline.example.yaml"))
 	return a, errors.Join(errs...)
+}
+
+// documents returns the paths of the manual, the examples and the other files that they link to.
+// It leaves out what git does not track, such as the output of an example.
+func documents() []string {
+	names := []string{"README.md", "CHANGELOG.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "LICENSE", "pipeline.example.yaml", "docs/README.md"}
+	tracked := strings.Fields(git("ls-files", "docs", "examples"))
+	for _, pattern := range []string{"docs/*/*", "examples/*/*"} {
+		found, _ := fs.Glob(os.DirFS(repository), pattern) // the patterns are valid
+		names = append(names, slices.DeleteFunc(found, func(name string) bool { return len(tracked) > 0 && !slices.Contains(tracked, name) })...)
+	}
+	return names
 }

@@ -9,8 +9,8 @@ const (
 	// maintainer has an undeliverable address: dpkg's tools require one, and the project has none.
 	maintainer  = "Millrace maintainers <maintainers@millrace.invalid>"
 	description = `Millrace runs YAML pipelines exactly once, on its own log or on Apache Kafka.
-This package contains the millrace command and a systemd service that runs
-one node of the log.`
+This package contains the millrace command with its manual, and systemd
+services that run a node of the log or a pipeline.`
 
 	flagsFile = "etc/millrace/millrace.env"
 	docDir    = "usr/share/doc/millrace"
@@ -29,10 +29,13 @@ var (
 // packageFiles returns the files that the .deb and the .rpm have in common. The data directory
 // is not among them, so no package manager removes it.
 func packageFiles(b *bundle) []file {
+	unit := func(name string, text []byte) file {
+		return regular("usr/lib/systemd/system/"+name, bytes.ReplaceAll(text, []byte("/usr/local/bin/"), []byte("/usr/bin/")))
+	}
 	files := append(under(docDir, b.docs...),
 		executable("usr/bin/millrace", b.binary),
 		regular(flagsFile, b.flags),
-		regular("usr/lib/systemd/system/millrace.service", bytes.ReplaceAll(b.unit, []byte("/usr/local/bin/"), []byte("/usr/bin/"))),
+		unit("millrace.service", b.unit), unit(pipelineUnit, b.pipelineUnit),
 		regular("usr/share/millrace/"+b.example.name, b.example.data), // minimal systems drop docDir
 		regular("usr/share/bash-completion/completions/millrace", b.bash),
 		regular("usr/share/fish/vendor_completions.d/millrace.fish", b.fish),

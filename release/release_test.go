@@ -7,7 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -41,6 +43,9 @@ func TestArchive(t *testing.T) {
 	dir = filepath.Join(dir, stem)
 	contains(t, mustRun(t, dir, nil, "./millrace", "version", "-o", "json"), testVersion, git("rev-parse", "HEAD"))
 	mustRun(t, dir, nil, "./millrace", "test", "pipeline.example.yaml")
+	mustRun(t, dir, nil, "./millrace", "test", "examples/revenue")
+	contains(t, read(t, dir, "systemd/"+pipelineUnit), "ExecStart=/usr/local/bin/millrace run")
+	checkManual(t, os.DirFS(dir))
 
 	notices := read(t, dir, "THIRD-PARTY-LICENSES")
 	contains(t, notices, "Go: LICENSE", "Apache Arrow")
@@ -51,12 +56,40 @@ func TestArchive(t *testing.T) {
 	}
 
 	// The man pages have every command and flag of the reference.
-	for _, section := range strings.Split(read(t, repository, "docs/reference/cli.md"), "\n## millrace ")[1:] {
+	sections := strings.Split(read(t, repository, "docs/reference/cli.md"), "\n## millrace ")
+	_, nodeFlags, _ := strings.Cut(sections[0], "\n## Node flags")
+	shared := strings.NewReplacer("[node flags]", nodeFlags, " `--output`", "\n| `--output`", " `--yes`", "\n| `--yes`")
+	for _, section := range sections[1:] {
+		section = shared.Replace(section)
 		command, _, _ := strings.Cut(section, "\n")
 		page := read(t, dir, "man/man1/millrace-"+strings.ReplaceAll(command, " ", "-")+".1")
 		for _, row := range strings.Split(section, "\n| `--")[1:] {
 			flag, _, _ := strings.Cut(row, "`")
 			contains(t, page, roff("--"+flag)+`\fI`)
+		}
+	}
+}
+
+// checkManual follows the links of the pages in a release. Only source code may be missing.
+func checkManual(t *testing.T, release fs.FS) {
+	t.Helper()
+	link := regexp.MustCompile(`\]\(([^):#\s]+)[)#]`)
+	for _, name := range append(documents(), "docs/grafana/millrace.json", "docs/prometheus/alerts.yml", "examples/revenue/orders.csv") {
+		text, err := fs.ReadFile(release, name)
+		if err != nil {
+			t.Error(err)
+		}
+		if path.Ext(name) != ".md" {
+			continue
+		}
+		for _, m := range link.FindAllSubmatch(text, -1) {
+			to := path.Join(path.Dir(name), string(m[1]))
+			top, _, _ := strings.Cut(to, "/")
+			info, err := os.Stat(filepath.Join(repository, top))
+			code := path.Ext(to) == ".go" || err == nil && info.IsDir() && top != "docs" && top != "examples"
+			if _, err := fs.Stat(release, to); err != nil && !code {
+				t.Errorf("%s links to %s, which the release lacks", name, to)
+			}
 		}
 	}
 }
@@ -73,7 +106,6 @@ func TestReproducible(t *testing.T) {
 
 func TestZip(t *testing.T) {
 	b := &bundle{stamp: stamp{version: "v1.2.3"}, target: target{"windows", "arm64"}, binary: []byte("MZ")}
-	b.example = regular("pipeline.example.yaml", nil)
 	data, err := b.artifacts()[0].pack(b)
 	if err != nil {
 		t.Fatal(err)

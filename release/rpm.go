@@ -27,7 +27,7 @@ func packRPM(b *bundle) ([]byte, error) {
 	for _, f := range tree(append(files, under(rpmLicenceDir, b.licences...)...)) {
 		mode := uint(f.mode.Perm())
 		if f.mode.IsDir() {
-			if path.Base(f.name) != "millrace" {
+			if !strings.Contains(f.name+"/", "/millrace/") {
 				continue // it belongs to another package
 			}
 			mode |= 0o40000 // S_IFDIR
@@ -51,7 +51,7 @@ func rpmType(name string) rpmpack.FileType {
 		return rpmpack.ConfigFile | rpmpack.NoReplaceFile
 	case dir == rpmLicenceDir:
 		return rpmpack.LicenceFile
-	case dir == docDir, strings.HasPrefix(dir, "usr/share/man/"):
+	case strings.HasPrefix(name, docDir+"/"), strings.HasPrefix(dir, "usr/share/man/"):
 		return rpmpack.DocFile
 	}
 	return rpmpack.GenericFile

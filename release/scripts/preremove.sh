@@ -1,8 +1,9 @@
 #!/bin/sh
-# Stops the service before a removal (dpkg passes "remove", rpm 0), but not before an upgrade.
+# Stops the services before a removal (dpkg passes "remove", rpm 0), but not before an upgrade.
 set -e
 case "$1" in remove | 0) ;; *) exit 0 ;; esac
 
 if [ -d /run/systemd/system ]; then
+  systemctl stop 'millrace-pipeline@*.service' || true
   systemctl disable --now millrace.service || true
 fi

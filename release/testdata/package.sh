@@ -22,6 +22,12 @@ prints "millrace 600" stat -c '%U %a' /etc/millrace/admin.password
 prints '\-\-partitions' zcat /usr/share/man/man1/millrace-topic-create.1.gz
 prints millrace bash -c '. /usr/share/bash-completion/completions/millrace; complete -p millrace'
 
+# The manual is complete, and the pipeline's unit runs the installed program.
+manual=/usr/share/doc/millrace
+ls $manual/docs/{README.md,guide/tutorial.md,grafana/millrace.json,prometheus/alerts.yml,systemd/pipeline.env} $manual/LICENSE
+prints "ExecStart=/usr/bin/millrace run" cat /usr/lib/systemd/system/millrace-pipeline@.service
+millrace test $manual/examples/revenue
+
 # The example runs for an ordinary user.
 prints guitars setpriv --reuid 65534 --regid 65534 --clear-groups millrace run /usr/share/millrace/pipeline.example.yaml
 
@@ -42,6 +48,7 @@ test "$(cat systemctl.log)" = $'daemon-reload\ntry-restart millrace.service'
 # Removal stops the service and leaves no program files.
 prints "remains in /var/lib/millrace" remove_package
 prints "disable --now millrace.service" cat systemctl.log
+prints "stop millrace-pipeline@" cat systemctl.log
 test -z "$(find /usr/bin /usr/lib/systemd /usr/share -maxdepth 3 -name '*millrace*')"
 
 # The next installation finds the data, and the password still fits.
