@@ -91,7 +91,7 @@ func (w *docWriter) errorPort() {
 // section writes all verbs of a kind.
 func (w *docWriter) section(title string, k Kind) {
 	w.add("\n## %s\n", title)
-	for _, name := range w.catalog.offered(k) {
+	for _, name := range w.catalog.verbs(k) {
 		v, _ := w.catalog.verb(k, name)
 		w.add("\n### %s\n\n%s\n\n", name, v.summary)
 		if v.doc != "" {

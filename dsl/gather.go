@@ -3,7 +3,6 @@ package dsl
 import (
 	"slices"
 
-	"github.com/millrace/millrace/internal/fielddoc"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -11,13 +10,9 @@ import (
 // sinks. User names cannot contain a dot, so they never collide with it.
 const gatherSuffix = ".gather"
 
-// offered returns the verbs of a kind that the manual lists and hints suggest.
-func (c Catalog) offered(k Kind) []string {
-	return slices.DeleteFunc(c.verbs(k), func(name string) bool { return name == fielddoc.Gather })
-}
-
 // insertGathers inserts gather operators before the sinks that need one, one per upstream port.
 func (r *reader) insertGathers() {
+	const verb = "gather"
 	for i := 0; i < len(r.drafts); i++ {
 		d := r.drafts[i]
 		if d.Kind != Sink || d.broken || d.Table == nil || !scattered(d.Inputs[0][0].From) {
@@ -26,12 +21,12 @@ func (r *reader) insertGathers() {
 		from := d.Inputs[0][0]
 		g := r.byName[from.String()+gatherSuffix]
 		if g == nil {
-			if _, ok := r.catalog.Operators.Lookup(fielddoc.Gather); !ok {
-				r.errorf(d.verbPos, "unknown-key", "sinks of joined tables need the verb %s, which is not registered", fielddoc.Gather)
+			if _, ok := r.catalog.Operators.Lookup(verb); !ok {
+				r.errorf(d.verbPos, "unknown-key", "sinks of joined tables need the verb %s, which is not registered", verb)
 				return
 			}
 			g = &draft{
-				Node:    &Node{Name: from.String() + gatherSuffix, Kind: Operator, Verb: fielddoc.Gather, Pos: from.From.Pos, Config: spec.Config{Pos: from.From.Pos}, Inputs: [][]Edge{{from}}},
+				Node:    &Node{Name: from.String() + gatherSuffix, Kind: Operator, Verb: verb, Pos: from.From.Pos, Config: spec.Config{Pos: from.From.Pos}, Inputs: [][]Edge{{from}}},
 				fromPos: d.fromPos, verbPos: d.verbPos,
 			}
 			r.plan(g)

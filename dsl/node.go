@@ -156,7 +156,7 @@ func (r *reader) unknownKey(d *draft, t *tree, m member, common []string) {
 			return
 		}
 	}
-	known := append(slices.Clone(common), r.catalog.offered(d.Kind)...)
+	known := append(slices.Clone(common), r.catalog.verbs(d.Kind)...)
 	e := r.errorf(m.pos, "unknown-key", "%q is neither a verb nor a key of %s", m.key, article(d.Kind))
 	if e.Hint = r.verbHint(d.Kind); spec.Nearest(m.key, known) != "" {
 		e.Hint = spec.DidYouMean(m.key, known)
@@ -172,7 +172,7 @@ func article(k Kind) string {
 }
 
 func (r *reader) verbHint(k Kind) string {
-	if verbs := r.catalog.offered(k); len(verbs) > 0 {
+	if verbs := r.catalog.verbs(k); len(verbs) > 0 {
 		return "use one of the verbs " + strings.Join(verbs, ", ")
 	}
 	packages := `connectors/topic" and its siblings file, generate and stdout`

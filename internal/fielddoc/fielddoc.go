@@ -9,9 +9,6 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Gather is the verb that the planner inserts by itself. It is valid in a file, but not listed.
-const Gather = "gather"
-
 // Type returns a field's type with its keywords, or "" if it takes any value.
 func Type(f spec.Field) string {
 	switch f.Type {

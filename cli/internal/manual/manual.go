@@ -55,7 +55,7 @@ func Pages() []Page {
 		all = append(all, p)
 	}
 	for _, s := range operators.Default.List() {
-		if s.Name != fielddoc.Gather {
+		if !s.Hidden {
 			all = append(all, verb(Entry{"operator", s.Name, s.Summary}, s.Doc, s.Example, s.Fields, nil))
 		}
 	}

@@ -22,6 +22,7 @@ var gatherSpec = &operators.Spec{
 	Example: `changes: {from: orders_with_user, gather: {}}
 `,
 	Tables: true,
+	Hidden: true,
 	Plan:   planGather,
 }
 
