@@ -2,10 +2,11 @@ package examples
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io/fs"
 	"os"
-	"path/filepath"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,56 +16,138 @@ import (
 	"github.com/millrace/millrace/cli"
 )
 
-// pages are all pages of this repository, by their path from its root.
-func pages(t *testing.T) map[string]string {
+// walk calls visit with the slashed path from the repository's root, and the text, of each file that has one of the extensions.
+func walk(t *testing.T, extensions string, visit func(name, text string)) {
 	t.Helper()
-	all := map[string]string{}
-	err := filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(repository, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && path != ".." && (strings.HasPrefix(d.Name(), ".") || slices.Contains([]string{"node_modules", "testdata"}, d.Name())):
+		case d.IsDir() && name != "." && name != ".ci" && (strings.HasPrefix(d.Name(), ".") || d.Name() == "node_modules" || name == "dist"):
 			return fs.SkipDir
-		case d.IsDir() || filepath.Ext(path) != ".md" || path == "../dsl/intro.md": // it is a part of docs/reference/pipelines.md
+		case d.IsDir() || !slices.Contains(strings.Fields(extensions), path.Ext(name)) && path.Dir(name) != ".ci":
 			return nil
 		}
-		text, err := os.ReadFile(path)
-		all[path] = string(text)
+		text, err := fs.ReadFile(repository, name)
+		visit(name, string(text))
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(all) < 20 {
-		t.Fatalf("only %d pages were found", len(all))
+}
+
+// markdown returns the Markdown files by path. Parts lie beside the code that embeds them, and
+// their links are relative to the page of the reference that they become part of.
+func markdown(t *testing.T) (pages, parts map[string]string) {
+	t.Helper()
+	pages, parts = map[string]string{}, map[string]string{}
+	walk(t, ".md", func(name, text string) {
+		switch {
+		case path.Ext(name) != ".md":
+		case path.Dir(name) == "." || path.Base(name) == "README.md" || strings.HasPrefix(name, "docs/"):
+			pages[name] = text
+		default:
+			parts[name] = text
+		}
+	})
+	if len(pages) < 20 {
+		t.Fatalf("only %d pages were found", len(pages))
 	}
-	return all
+	return pages, parts
 }
 
 var (
+	repository = os.DirFS("..")
+
 	fenced = regexp.MustCompile("(?ms)^ *```(\\w*)\n(.*?)^ *```$")
 	link   = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	code   = regexp.MustCompile("`([^`\n]+)`")
 )
 
-// TestLinksResolve follows every link between pages, to the heading too.
-func TestLinksResolve(t *testing.T) {
-	all := pages(t)
-	for from, text := range all {
-		prose := code.ReplaceAllString(fenced.ReplaceAllString(text, ""), "`code`")
-		for _, m := range link.FindAllStringSubmatch(prose, -1) {
-			path, anchor, _ := strings.Cut(m[1], "#")
-			if strings.Contains(m[1], "://") || strings.HasPrefix(m[1], "mailto:") {
+// links returns the targets of a page's links, except those with a scheme.
+func links(page string) (targets []string) {
+	prose := code.ReplaceAllString(fenced.ReplaceAllString(page, ""), "`code`")
+	for _, m := range link.FindAllStringSubmatch(prose, -1) {
+		if !strings.Contains(m[1], ":") {
+			targets = append(targets, m[1])
+		}
+	}
+	return targets
+}
+
+// checkTarget checks that a file exists, and that it has the heading if an anchor is given.
+func checkTarget(t *testing.T, pages map[string]string, from, to, anchor string) {
+	t.Helper()
+	if _, err := fs.Stat(repository, to); err != nil {
+		t.Errorf("%s: %s does not exist", from, to)
+	} else if anchor != "" && !slices.Contains(anchors(pages[to]), anchor) {
+		t.Errorf("%s: %s has no heading #%s", from, to, anchor)
+	}
+}
+
+// TestDocsLinks follows every link. Starting at the contents, links within the manual reach all its files.
+func TestDocsLinks(t *testing.T) {
+	pages, _ := markdown(t)
+	targets := map[string][]string{}
+	for from, text := range pages {
+		for _, target := range links(text) {
+			relative, anchor, _ := strings.Cut(target, "#")
+			to := path.Join(path.Dir(from), cmp.Or(relative, path.Base(from)))
+			checkTarget(t, pages, from, to, anchor)
+			targets[from] = append(targets[from], to)
+		}
+	}
+	reached := []string{"docs/README.md"}
+	for i := 0; i < len(reached); i++ {
+		for _, to := range targets[reached[i]] {
+			if strings.HasPrefix(to, "docs/") && !slices.Contains(reached, to) {
+				reached = append(reached, to)
+			}
+		}
+	}
+	walk(t, ".md .png .json .yml .service .env", func(name, _ string) {
+		if strings.HasPrefix(name, "docs/") && !slices.Contains(reached, name) {
+			t.Errorf("no links lead from docs/README.md to %s", name)
+		}
+	})
+}
+
+// TestDocsNamedInCode finds the pages that messages, comments, units and rules name.
+func TestDocsNamedInCode(t *testing.T) {
+	// A path can have an anchor after it, or a quoted heading and "in" before it.
+	named := regexp.MustCompile(`(?:"([^"\\]+)\\?" in |^|[^\w./-]|\.\./|/blob/main/|/millrace/)(docs/[\w/@.-]*\w)(?:#([\w-]+))?`)
+	pages, _ := markdown(t)
+	n := 0
+	walk(t, ".go .md .js .html .json .yml .yaml .service .env .sh .txt .golden", func(from, text string) {
+		for line := range strings.Lines(text) {
+			if !strings.Contains(line, "docs/") {
 				continue
 			}
-			to := from
-			if path != "" {
-				to = filepath.Join(filepath.Dir(from), path)
+			for _, m := range named.FindAllStringSubmatch(line, -1) {
+				checkTarget(t, pages, from, m[2], cmp.Or(m[3], anchorOf(m[1])))
+				n++
 			}
-			if _, err := os.Stat(to); err != nil {
-				t.Errorf("%s: %s is not there", from, m[1])
-			} else if page, ok := all[to]; anchor != "" && ok && !slices.Contains(anchors(page), anchor) {
-				t.Errorf("%s: %s has no heading #%s", from, to, anchor)
+		}
+	})
+	if n < 50 {
+		t.Errorf("only %d paths were found", n)
+	}
+}
+
+// TestDocsIncludeTheirParts makes sure that the other tests see the links and pipelines of each part.
+func TestDocsIncludeTheirParts(t *testing.T) {
+	pages, parts := markdown(t)
+	var reference strings.Builder
+	for name, text := range pages {
+		if strings.HasPrefix(name, "docs/reference/") {
+			reference.WriteString(text)
+		}
+	}
+	for name, text := range parts {
+		for _, piece := range append(links(text), fenced.FindAllString(text, -1)...) {
+			if !strings.Contains(reference.String(), piece) {
+				t.Errorf("%s: the reference lacks %s", name, piece)
 			}
 		}
 	}
@@ -74,28 +157,31 @@ func TestLinksResolve(t *testing.T) {
 func anchors(page string) []string {
 	var names []string
 	for line := range strings.Lines(fenced.ReplaceAllString(page, "")) {
-		heading, ok := strings.CutPrefix(strings.TrimLeft(line, "#"), " ")
-		if !ok || !strings.HasPrefix(line, "#") {
-			continue
+		if heading, ok := strings.CutPrefix(strings.TrimLeft(line, "#"), " "); ok && strings.HasPrefix(line, "#") {
+			names = append(names, anchorOf(heading))
 		}
-		names = append(names, strings.Map(func(r rune) rune {
-			switch {
-			case r == ' ':
-				return '-'
-			case unicode.IsLetter(r), unicode.IsDigit(r), r == '-', r == '_':
-				return unicode.ToLower(r)
-			}
-			return -1
-		}, strings.TrimSpace(heading)))
 	}
 	return names
 }
 
-// TestCommandsOnPagesAreThere looks up every millrace command that a page shows, in
+func anchorOf(heading string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case r == ' ':
+			return '-'
+		case unicode.IsLetter(r), unicode.IsDigit(r), r == '-', r == '_':
+			return unicode.ToLower(r)
+		}
+		return -1
+	}, strings.TrimSpace(heading))
+}
+
+// TestDocsCommands looks up every millrace command that a page shows, in
 // blocks and in the text: that there is such a command, and that it has these flags.
-func TestCommandsOnPagesAreThere(t *testing.T) {
+func TestDocsCommands(t *testing.T) {
 	n := 0
-	for from, text := range pages(t) {
+	pages, _ := markdown(t)
+	for from, text := range pages {
 		var shown []string
 		for _, block := range fenced.FindAllStringSubmatch(text, -1) {
 			if slices.Contains([]string{"", "sh", "bash", "console"}, block[1]) {

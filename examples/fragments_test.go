@@ -1,0 +1,94 @@
+package examples
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+// TestDocsPipelines lints every block of YAML on every page.
+func TestDocsPipelines(t *testing.T) {
+	catalog := dsl.Catalog{Getenv: func(string) (string, bool) { return "", false }}
+	whole := regexp.MustCompile(`(?m)^pipeline:`)
+	pages, _ := markdown(t)
+	n := 0
+	for name, page := range pages {
+		previous := ""
+		for _, block := range fenced.FindAllStringSubmatch(page, -1) {
+			label, text := block[1], block[2]
+			if label != "yaml" && label != "yml" && (label != "" || !whole.MatchString(text)) {
+				continue
+			}
+			// The first pipelines that people see must not even draw a warning.
+			exemplary := previous == "" && (name == "README.md" || name == "docs/guide/pipelines.md")
+			if whole.MatchString(text) {
+				previous = text
+			} else {
+				text = complete(text, previous)
+			}
+			if g, err := dsl.Parse(name, []byte(text), catalog); err != nil {
+				t.Errorf("%v\n%s", err, text)
+			} else if warnings := dsl.Lint(g); exemplary && len(warnings) > 0 {
+				t.Errorf("%v\n%s", warnings, text)
+			}
+			n++
+		}
+	}
+	if n < 25 {
+		t.Errorf("only %d pipelines were found", n)
+	}
+}
+
+const (
+	clickColumns = "schema: {ad: string, user: string, kind: string, price: int64|null, spend: float64, at: timestamp}, event_time: at"
+	saleColumns  = "schema: {shop: string, city: string, price: float64, quantity: int64, amount: float64, items: [{sku: string}], " +
+		"trace: string, agent: string, sold_at: timestamp}, event_time: sold_at"
+)
+
+// sampleSources has the schema of each name that a fragment reads.
+var sampleSources = map[string]string{
+	"clicks": clickColumns, "paid": clickColumns, "spend": clickColumns, "per_minute": clickColumns,
+	"sales": saleColumns, "lines": saleColumns, "priced": saleColumns, "totals": saleColumns,
+	"slim":     "schema: {at: timestamp, city: string}",
+	"readings": "schema: {device: string, status: string}",
+	"orders":   "schema: {id: int64, at: timestamp}, event_time: at",
+	"payments": "schema: {order_id: int64, at: timestamp}, event_time: at",
+	"users":    "schema: {id: string, name: string}, table: {key: id}",
+	"carts":    "schema: {cart: int64, user: string}, table: {key: cart}",
+}
+
+// complete makes a pipeline of a fragment. One node joins the sample sources, and replaces the one of its name.
+// Anything else is taken for top-level keys of the previous pipeline.
+func complete(fragment, previous string) string {
+	var nodes map[string]map[string]any
+	if yaml.Unmarshal([]byte(fragment), &nodes) != nil || len(nodes) != 1 || nodes["options"] != nil || nodes["on_error"] != nil {
+		return previous + fragment
+	}
+	name := slices.Collect(maps.Keys(nodes))[0]
+	sections := map[string]string{"sinks": "  sample: {from: totals, topic: out}\n"}
+	for _, source := range slices.Sorted(maps.Keys(sampleSources)) {
+		if source != name {
+			sections["sources"] += "  " + source + ": {topic: " + source + ", " + sampleSources[source] + "}\n"
+		}
+	}
+	section := "operators"
+	if has := func(key string) bool { _, ok := nodes[name][key]; return ok }; !has("from") {
+		section = "sources"
+	} else if slices.ContainsFunc([]string{"file", "stdout", "topic"}, has) {
+		section = "sinks"
+	}
+	for line := range strings.Lines(fragment) {
+		sections[section] += "  " + line
+	}
+	text := "pipeline: fragment\n"
+	for _, section := range slices.Sorted(maps.Keys(sections)) {
+		text += section + ":\n" + sections[section]
+	}
+	return text
+}
