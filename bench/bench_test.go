@@ -1,13 +1,17 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestMain lets the test's binary be the node of a scenario that wants one in a process
@@ -21,17 +25,44 @@ func TestMain(m *testing.M) {
 		return
 	}
 	peerPartitions = []int32{1, 20}
+	if !testseed.Full() {
+		wide, groups = 20, 3
+		os.Setenv(childSyncEnv, "os")
+	}
+	slog.SetLogLoggerLevel(slog.LevelWarn)
 	os.Exit(m.Run())
+}
+
+// runAll runs scenarios at once, since most of them wait, and returns one report of them.
+func runAll(t *testing.T, wanted []scenario) *report {
+	rows := testseed.Size(25_000, 40_000)
+	c := config{rows: rows, naiveRows: rows, pairs: 1, quick: true, dir: t.TempDir(), sync: "os"}
+	parts := make([]report, len(wanted))
+	var running sync.WaitGroup
+	for i, s := range wanted {
+		running.Go(func() {
+			t.Run(s.name, func(t *testing.T) {
+				if err := runScenario(t.Context(), c, s, &parts[i]); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+	running.Wait()
+	all := newReport(c)
+	for _, p := range parts {
+		all.Results, all.Latencies = append(all.Results, p.Results...), append(all.Latencies, p.Latencies...)
+		all.Rounds, all.Footprints = append(all.Rounds, p.Rounds...), append(all.Footprints, p.Footprints...)
+		all.Restarts, all.Steps = append(all.Restarts, p.Restarts...), append(all.Steps, p.Steps...)
+	}
+	return all
 }
 
 // TestRun runs every scenario with few rows, so that the benchmark cannot rot
 // unseen. What it measures then means nothing.
 func TestRun(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	out := filepath.Join(dir, "result.json")
-	c := config{rows: 40_000, naiveRows: 40_000, pairs: 1, quick: true, dir: dir, out: out, sync: "os"}
-	rep := newReport(c)
+	var wanted []scenario
 	for _, s := range scenarios {
 		if strings.HasPrefix(s.name, "cluster_") {
 			continue // see TestCluster
@@ -45,10 +76,9 @@ func TestRun(t *testing.T) {
 			}
 			s.run = windows("auction", 1, 1).run // so that some of the windows close
 		}
-		if err := runScenario(context.Background(), c, s, rep); err != nil {
-			t.Fatalf("%s: %v", s.name, err)
-		}
+		wanted = append(wanted, s)
 	}
+	rep, out := runAll(t, wanted), filepath.Join(t.TempDir(), "result.json")
 	rep.finish()
 	if err := rep.write(out); err != nil {
 		t.Fatal(err)
@@ -87,16 +117,7 @@ func TestCluster(t *testing.T) {
 		t.Skip("seven processes")
 	}
 	t.Parallel()
-	c := config{rows: 40_000, pairs: 1, quick: true, dir: t.TempDir(), sync: "os"}
-	rep := newReport(c)
-	for _, s := range scenarios {
-		if !strings.HasPrefix(s.name, "cluster_") {
-			continue
-		}
-		if err := runScenario(t.Context(), c, s, rep); err != nil {
-			t.Fatalf("%s: %v", s.name, err)
-		}
-	}
+	rep := runAll(t, slices.DeleteFunc(slices.Clone(scenarios), func(s scenario) bool { return !strings.HasPrefix(s.name, "cluster_") }))
 	if len(rep.Results) != 4 || len(rep.Latencies) != 2 || len(rep.Steps) != 1 {
 		t.Errorf("%d results, %d latencies and %d fail-overs, want 4, 2 and 1", len(rep.Results), len(rep.Latencies), len(rep.Steps))
 	}

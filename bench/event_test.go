@@ -3,10 +3,12 @@ package main
 import (
 	"encoding/json"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 func TestEvents(t *testing.T) {
-	const n = 1 << 16
+	n := testseed.Size(1<<12, 1<<16)
 	seen := map[string]bool{}
 	size := 0
 	for i := range n {

@@ -38,6 +38,9 @@ type target struct {
 	topic string // the current load's topic
 }
 
+// The partitions of the widest loads, and the groups that send heartbeats. Tests set fewer.
+var wide, groups = 1000, 200
+
 // nodeLoadsOf lists the loads; quick ones have few requests.
 func nodeLoadsOf(quick bool) []load {
 	n := func(requests int) int {
@@ -50,11 +53,11 @@ func nodeLoadsOf(quick bool) []load {
 		producing("produce, 1 partition of 1 event", 1, 1, n(20_000)),
 		producing("produce, 10 of 100", 10, 100, n(1000)),
 		producing("produce, 100 of 1", 100, 1, n(500)),
-		producing("produce, 1000 of 1", 1000, 1, n(100)),
+		producing("produce, 1000 of 1", wide, 1, n(100)),
 		producing("produce, 1 of 4500", 1, 4500, n(300)),
 		fetching("fetch, 1 partition of 1 event", 1, 1, n(20_000)),
 		fetching("fetch, 100 of 1", 100, 1, n(500)),
-		fetching("fetch, 1000 of 1", 1000, 1, n(100)),
+		fetching("fetch, 1000 of 1", wide, 1, n(100)),
 		fetching("fetch, 1 of 4500", 1, 4500, n(500)),
 		waiting("wait, 1000 partitions, nothing", n(100)),
 		tailing("wait, 1000 partitions, 1 event", n(300)),
@@ -222,9 +225,9 @@ func fetching(name string, partitions, events, requests int) load {
 
 // waiting long-polls idle partitions from twenty consumers. Each partition of a fetch is one event.
 func waiting(name string, requests int) load {
-	const consumers, partitions = 20, 1000
-	return load{name, consumers * partitions * requests / consumers, func(_ context.Context, t *target) (func() error, func(), error) {
-		if err := t.create(partitions); err != nil {
+	const consumers = 20
+	return load{name, consumers * wide * requests / consumers, func(_ context.Context, t *target) (func() error, func(), error) {
+		if err := t.create(wide); err != nil {
 			return nil, nil, err
 		}
 		var wires []*wire
@@ -241,7 +244,7 @@ func waiting(name string, requests int) load {
 			}
 			wires = append(wires, w)
 		}
-		req := t.fetch(make([]int64, partitions), 1<<20, 200)
+		req := t.fetch(make([]int64, wide), 1<<20, 200)
 		return func() error {
 			failed := make([]error, consumers)
 			var all sync.WaitGroup
@@ -256,20 +259,19 @@ func waiting(name string, requests int) load {
 
 // tailing long-polls a thousand partitions while one of them receives an event.
 func tailing(name string, requests int) load {
-	const partitions = 1000
 	return load{name, requests, func(_ context.Context, t *target) (func() error, func(), error) {
-		if err := t.create(partitions); err != nil {
+		if err := t.create(wide); err != nil {
 			return nil, nil, err
 		}
 		reader, err := dialWire(t.addr)
 		if err != nil {
 			return nil, nil, err
 		}
-		offsets := make([]int64, partitions)
+		offsets := make([]int64, wide)
 		i := 0
 		return func() error {
 			for range requests {
-				p := int32(i * 7 % partitions)
+				p := int32(i * 7 % wide)
 				i++
 				req := t.fetch(offsets, 1<<20, 10_000)
 				if _, err := reader.nc.Write(frame(req)); err != nil {
@@ -294,9 +296,8 @@ func tailing(name string, requests int) load {
 
 // followingAll is like tailing, but uses a fetch session (KIP-227) if granted, as most clients do.
 func followingAll(name string, requests int) load {
-	const partitions = 1000
 	return load{name, requests, func(ctx context.Context, t *target) (func() error, func(), error) {
-		if err := t.create(partitions); err != nil {
+		if err := t.create(wide); err != nil {
 			return nil, nil, err
 		}
 		cl, err := t.client(kgo.ConsumeTopics(t.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(10*time.Second))
@@ -306,7 +307,7 @@ func followingAll(name string, requests int) load {
 		i := 0
 		return func() error {
 			for range requests {
-				if _, err := t.wire.ask(t.produce([]int32{int32(i * 7 % partitions)}, 1)); err != nil {
+				if _, err := t.wire.ask(t.produce([]int32{int32(i * 7 % wide)}, 1)); err != nil {
 					return err
 				}
 				i++
@@ -325,7 +326,6 @@ func followingAll(name string, requests int) load {
 
 // heartbeats sends heartbeats for single-member groups.
 func heartbeats(name string, rounds int) load {
-	const groups = 200
 	return load{name, groups * rounds, func(_ context.Context, t *target) (func() error, func(), error) {
 		var beats []*kmsg.HeartbeatRequest
 		for i := range groups {
