@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"cmp"
 	"math/rand/v2"
 	"os"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/cluster"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // startCluster starts three nodes on loopback, if the long tests of a cluster were asked for.
@@ -75,8 +75,8 @@ func TestKgoSuiteOnCluster(t *testing.T) {
 		n.Flags = append(n.Flags, "--advertise", d.addr())
 		doors = append(doors, d.addr())
 	}})
-	seed, count := cmp.Or(*kgoSeed, rand.Uint64()), records(10_000)
-	t.Logf("%d records per test; the kills are those of -kgo.seed=%d", count, seed)
+	seed, count := testseed.Get(t), records(10_000)
+	t.Logf("%d records per test", count)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	done := inBackground(t, "suite", func(t *testing.T) {
 		runKgo(t, strings.Join(doors, ","), count, time.Hour, "allow/kgo-kill.txt", "KGO_TEST_RF=3")

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 const kgoPackage = "github.com/twmb/franz-go/pkg/kgo"
@@ -21,7 +23,6 @@ var (
 	kgoRecords = flag.Int("kgo.records", 0, "records of each test of kgo's suite (0: 10000, with CONFORMANCE_FULL=1 500000)")
 	kgoRun     = flag.String("kgo.run", "", "run only the tests of kgo's suite that match")
 	kgoKill    = flag.Bool("kgo.kill", false, "kill the node with SIGKILL and restart it while kgo's suite runs (also by CONFORMANCE_FULL=1)")
-	kgoSeed    = flag.Uint64("kgo.seed", 0, "seed of the moments at which the node is killed (0: a new one)")
 )
 
 // full asks for the long form of every test of this package.
@@ -57,12 +58,9 @@ func TestKgoSuiteUnderKill(t *testing.T) {
 	if !*kgoKill && !full() {
 		t.Skip("minutes: run it with -kgo.kill or CONFORMANCE_FULL=1")
 	}
-	seed := *kgoSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	seed := testseed.Get(t)
 	n := records(100_000)
-	t.Logf("%d records per test; the moments are those of -kgo.seed=%d", n, seed)
+	t.Logf("%d records per test", n)
 	door := openDoor(t)
 	s := startServer(t, []string{"plaintext"}, "--advertise", door.addr())
 	door.leadTo(s.addr(0))

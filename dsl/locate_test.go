@@ -1,25 +1,19 @@
 package dsl
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
-var seed = flag.Uint64("seed", 0, "seed of random tests; 0 takes a new one")
-
 func random(t *testing.T) *rand.Rand {
-	s := *seed
-	if s == 0 {
-		s = uint64(time.Now().UnixNano())
-	}
-	t.Logf("-seed=%d", s)
+	s := testseed.Get(t)
 	return rand.New(rand.NewPCG(s, s))
 }
 

@@ -3,7 +3,6 @@ package statestore
 import (
 	"bytes"
 	"cmp"
-	"flag"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -15,18 +14,13 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
-var seedFlag = flag.Uint64("seed", 0, "seed of random tests; 0 draws one")
-
 func newRand(t testing.TB) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-seed %d", seed)
+	seed := testseed.Get(t)
 	return rand.New(rand.NewPCG(seed, seed))
 }
 
@@ -405,7 +399,7 @@ func copyTask(t testing.TB, task *Task) *Task {
 // compares with a map after each of them.
 func TestTaskAgainstModel(t *testing.T) {
 	rng := newRand(t)
-	for round := range 12 {
+	for round := range testseed.Size(3, 12) {
 		fsys := vfstest.NewMem()
 		s := openStore(t, fsys)
 		log := &changelog{records: map[int32][]logRecord{}}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
@@ -24,7 +25,7 @@ func TestLargeTable(t *testing.T) {
 	}
 	want, committed := map[string]uint64{}, map[string]uint64{}
 	slots := make([]Slot, 4096)
-	for round := range 60 {
+	for round := range testseed.Size(20, 60) {
 		var k Keys
 		var sel []int32
 		k.Off = append(k.Off, 0)

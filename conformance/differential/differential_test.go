@@ -15,11 +15,11 @@ import (
 
 	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log"
 )
 
 var (
-	seedFlag = flag.Uint64("differential.seed", 1, "seed of the first sequence (0: a new one)")
 	lengthOf = flag.Int("differential.length", 150, "requests of a sequence")
 	allFlag  = flag.Bool("differential.all", false, "go on after a difference: what follows may be its consequence")
 	forFlag  = flag.Duration("differential.for", 0, "go on with further sequences for that long")
@@ -38,7 +38,7 @@ const atLeast = 16
 // ones each time: kfake is not ours, and where a new sequence finds it to differ from
 // Kafka, what is missing is a line in its file of deviations. To look for more:
 //
-//	go test ./differential -differential.seed=0 -differential.for=10m -timeout 20m
+//	go test ./differential -seed=$RANDOM -differential.for=10m -timeout 20m
 func TestSameAnswersAsKfake(t *testing.T) {
 	compare(t, "kfake", func(t *testing.T) string {
 		fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.DefaultNumPartitions(1))
@@ -65,17 +65,19 @@ func TestSameAnswersAsKafka(t *testing.T) {
 // compare runs sequences against nodes and against a peer, at the address that the peer's function returns.
 func compare(t *testing.T, peer string, address func(*testing.T) string) {
 	known := readDeviations(t, "deviations-"+peer+".txt")
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64() >> 1
-	}
 	asked := map[string]int{}
 	start := time.Now()
-	for n := 0; n < atLeast || time.Since(start) < *forFlag; n++ {
+	var seed uint64
+	run := func() {
 		if !t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { sequence(t, seed, peer, address(t), known, asked) }) {
-			t.Fatalf("again with -differential.seed=%d", seed)
+			t.Fatalf("repeat with -seed=%d", seed)
 		}
-		seed++
+	}
+	for seed = range testseed.Range(atLeast) {
+		run()
+	}
+	for seed++; time.Since(start) < *forFlag; seed++ {
+		run()
 	}
 	t.Logf("asked %v", asked)
 	known.report(t)

@@ -7,5 +7,5 @@
 // over, any other ends the test. A sequence is drawn from a seed, which is printed and
 // taken back:
 //
-//	go test ./differential -run Kafka -differential.seed=42 -differential.for=10m
+//	go test ./differential -run Kafka -seed=42 -differential.for=10m
 package differential

@@ -13,12 +13,10 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/conformance/kafka"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
-var (
-	seedFlag  = flag.Uint64("pipelines.seed", 1, "seed of the rows and of the moments of the kills")
-	killsFlag = flag.Int("pipelines.kills", 12, "how often a process is killed")
-)
+var killsFlag = flag.Int("pipelines.kills", 12, "how often a process is killed")
 
 // survivor keeps state of every kind: windows, also those of each row, rows held until their time has come,
 // sessions, a table, both sides of joins of streams and tables. NAME is its own name and that of its topics;
@@ -90,7 +88,8 @@ func survivorRows(ts *topics, name string) map[string][]string {
 // While the process and the brokers are killed in turn, a pipeline writes what an undisturbed one does.
 func killedProcesses(t *testing.T, k *kafka.Cluster) {
 	const partitions, perRound = 3, 500
-	rng := rand.New(rand.NewPCG(*seedFlag, 0))
+	seed := slices.Collect(testseed.Range(1))[0]
+	rng := rand.New(rand.NewPCG(seed, 0))
 	ts := topicsOf(t, k)
 	ts.create("killed", partitions)
 	ts.create("places", 2)
@@ -159,7 +158,7 @@ func killedProcesses(t *testing.T, k *kafka.Cluster) {
 	got, want := survivorRows(ts, "rough"), survivorRows(ts, "calm")
 	for output := range want {
 		if len(want[output]) < 20 || !slices.Equal(got[output], want[output]) {
-			t.Errorf("%s: %d rows after the kills, %d undisturbed, or others (again with -pipelines.seed=%d)", output, len(got[output]), len(want[output]), *seedFlag)
+			t.Errorf("%s: %d rows after the kills, %d undisturbed, or others (again with -seed=%d)", output, len(got[output]), len(want[output]), seed)
 		}
 	}
 	counted := 0

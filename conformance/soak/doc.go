@@ -7,7 +7,7 @@
 // It has nothing but tests: TestSoak is the run, TestChecker shows that the checker
 // finds what it is for. The short form is part of `go test`; the long one:
 //
-//	go test ./soak -soak.for=20m -soak.seed=42 -timeout 40m
+//	go test ./soak -soak.for=20m -seed=42 -timeout 40m
 //
 // TestClusterSoak and TestFaults run the same clients and checker against a cluster:
 //

@@ -21,11 +21,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/millrace/millrace/conformance/install"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 var (
 	forFlag     = flag.Duration("soak.for", 10*time.Second, "how long clients run and the node is killed")
-	seedFlag    = flag.Uint64("soak.seed", 0, "seed of what clients do and when the node is killed (0: a new one)")
 	syncFlag    = flag.String("soak.sync", "always", "the node's --sync: always, interval or os; SIGKILL loses nothing with any")
 	keepFlag    = flag.String("soak.keep", "", "folder for the history, the node's log and its data, of a run that failed (default: a new one in the system's folder for temporary files)")
 	programFlag = flag.String("soak.program", "", "the millrace program to run (default: one that is built now)")
@@ -53,8 +53,8 @@ func TestSoak(t *testing.T) {
 	if testing.Short() {
 		t.Skip("half a minute")
 	}
-	seed := drawSeed()
-	t.Logf("-soak.seed=%d -soak.for=%v -soak.sync=%s", seed, *forFlag, *syncFlag)
+	seed := testseed.Get(t)
+	t.Logf("-soak.for=%v -soak.sync=%s", *forFlag, *syncFlag)
 	n := newNode(t, *programFlag, *syncFlag)
 	h := newHistory(seed, *syncFlag)
 	soak(t, n, h)
@@ -63,8 +63,6 @@ func TestSoak(t *testing.T) {
 		keep(t, n, h)
 	}
 }
-
-func drawSeed() uint64 { return cmp.Or(*seedFlag, rand.Uint64()>>1) }
 
 // judge tells what the checker finds.
 func judge(t *testing.T, h *history) {

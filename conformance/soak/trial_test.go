@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/conformance/cluster"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // nodeFlags make compaction, retention and the expiry of group members happen within a short test. The timing
@@ -39,11 +40,11 @@ type trial struct {
 
 // startTrial returns once all clients are at work. An empty sync policy means that of -soak.sync.
 func startTrial(t *testing.T, o cluster.Options, policy string) *trial {
-	seed, policy := drawSeed(), cmp.Or(policy, *syncFlag)
+	seed, policy := testseed.Get(t), cmp.Or(policy, *syncFlag)
 	o.Isolated, o.Program, o.Flags = true, cmp.Or(o.Program, *programFlag), append([]string{"--sync", policy}, nodeFlags...)
 	c := cluster.Start(t, o)
 	h := newHistory(seed, policy)
-	t.Logf("-soak.seed=%d -soak.sync=%s; the history begins at %s", seed, policy, h.began.UTC().Format("15:04:05.000"))
+	t.Logf("-soak.sync=%s; the history begins at %s", policy, h.began.UTC().Format("15:04:05.000"))
 	r := &run{h: h, seed: seed, slow: *paceFlag, leaders: &leaders{cluster: c, h: h}}
 	// With franz-go's defaults, a client waits 20 s for a machine that has gone silent, and retries
 	// AddPartitionsToTxn there until it refreshes its metadata, every 5 minutes.

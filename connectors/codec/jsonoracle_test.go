@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -167,7 +168,7 @@ func FuzzJSONDecode(f *testing.F) {
 func TestJSONAgainstEncodingJSON(t *testing.T) {
 	rng := random(t)
 	schema := schemaOf(t, wideSchema)
-	for range 8_000 {
+	for range testseed.Size(2_000, 8_000) {
 		value := randomDocument(rng)
 		if rng.IntN(3) == 0 && len(value) > 0 { // damage it
 			switch i := rng.IntN(len(value)); rng.IntN(3) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -47,14 +48,9 @@ func TestTryLine(t *testing.T) {
 		{"csv", texts, table},
 		{"json", numbered(t), []string{"{\"n\":1}\n", "{\"n\":2,\"s\":\"}{\"}\n", "{\"n\":3},\n", "{\"n\":4,\"s\":\n", "{\"n\":5,\"s\":[\n", "{\"n\":6}", "{", "}", "[", "]", ",", `"s":`, `"n":7`, `"`, `\`, " ", "\r", "\n", "}\n", "]}\n"}},
 	}
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("seed %d (run with -seed %d to repeat)", seed, seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	dir := t.TempDir()
-	for range 500 {
+	for range testseed.Size(50, 500) {
 		for _, test := range tests {
 			var text strings.Builder
 			if test.format == "csv" {

@@ -2,7 +2,6 @@ package file
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -17,28 +16,16 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-)
-
-var (
-	seedFlag  = flag.Uint64("seed", 0, "run the random test with this seed alone")
-	seedsFlag = flag.Int("seeds", 50, "seeds of the random test")
-	stepsFlag = flag.Int("steps", 60, "steps of the random test with each seed")
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestRandomRotation has a program write lines to app.log while log rotation renames,
 // copies, compresses and replaces it, and a pipeline reads, commits, aborts and restarts.
 // Every line has to be committed exactly once, and in order if one split reads them.
 func TestRandomRotation(t *testing.T) {
-	seeds := []uint64{*seedFlag}
-	if *seedFlag == 0 {
-		seeds = seeds[:0]
-		for range *seedsFlag {
-			seeds = append(seeds, rand.Uint64())
-		}
-	}
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { newWorld(t, seed).live(*stepsFlag) })
+	for seed := range testseed.Fresh(testseed.Size(10, 50)) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { newWorld(t, seed).live(60) })
 		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // replay reads all committed rows again, with a new reader for each result.
@@ -95,7 +96,7 @@ func TestReplayUpToAnOldPosition(t *testing.T) {
 // TestReplayWithinText covers positions that are not the offset of a line.
 func TestReplayWithinText(t *testing.T) {
 	var rows []string
-	for i := range 9000 {
+	for i := range testseed.Size(5000, 9000) {
 		rows = append(rows, fmt.Sprintf(`{"n":%d,"s":"ä😀"}`, i))
 	}
 	wide, err := utf16LE.NewEncoder().String("\ufeff" + strings.Join(rows, "\r\n"))

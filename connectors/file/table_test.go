@@ -2,7 +2,6 @@ package file
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -15,9 +14,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/testseed"
 )
-
-var wholeSeed = flag.Uint64("whole.seed", 0, "run only this seed of the random test of files that are tables")
 
 // tableTrial is a file that is a table, its writer, and its reader.
 type tableTrial struct {
@@ -141,14 +139,10 @@ func (trial *tableTrial) put(path, text string, how int) {
 // TestWholeRandom writes a file again and again while it is read. Every reading that counts
 // has to be what the writer had in the file when it was done.
 func TestWholeRandom(t *testing.T) {
-	for range 40 {
-		seed := *wholeSeed
-		if seed == 0 {
-			seed = rand.Uint64()
-		}
+	for seed := range testseed.Fresh(testseed.Size(15, 40)) {
 		synctest.Test(t, func(t *testing.T) { wholeRandom(t, rand.New(rand.NewPCG(seed, 0))) })
 		if t.Failed() {
-			t.Fatalf("seed %d; run again with -whole.seed", seed)
+			t.Fatalf("repeat with -seed=%d", seed)
 		}
 	}
 }

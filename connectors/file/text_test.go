@@ -18,6 +18,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -111,8 +112,9 @@ func TestText(t *testing.T) {
 
 // TestTextResumes resumes from every position in text that is decoded.
 func TestTextResumes(t *testing.T) {
+	rows := testseed.Size(10_000, 30_000)
 	var text strings.Builder
-	for i := range 30_000 {
+	for i := range rows {
 		fmt.Fprintf(&text, "%d: 語 é 𝄞 %s\n", i, strings.Repeat("x", i%50))
 	}
 	encoded, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(text.String())
@@ -124,7 +126,7 @@ func TestTextResumes(t *testing.T) {
 			dir := t.TempDir()
 			put(t, dir, "f", content)
 			connectortest.TestSource(t, connectortest.Source{
-				Rows: 30_000, New: func(t *testing.T) connectors.Source { return encodedSource(t, dir, "f", "", false) },
+				Rows: rows, New: func(t *testing.T) connectors.Source { return encodedSource(t, dir, "f", "", false) },
 			})
 		})
 	}

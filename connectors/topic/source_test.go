@@ -92,6 +92,7 @@ func describe(t *testing.T, got *connectors.Read) []string {
 }
 
 func TestSourceReadsAndResumes(t *testing.T) {
+	t.Parallel()
 	c := cluster(t, kfake.SeedTopics(2, "t"))
 	var values, want []string
 	for i := range 10_000 {
@@ -178,6 +179,7 @@ func TestSourceDeletesRows(t *testing.T) {
 }
 
 func TestSourceStarts(t *testing.T) {
+	t.Parallel()
 	c := cluster(t, kfake.SeedTopics(1, "t"))
 	write(t, c, `{"n":0}`, `{"n":1}`, `{"n":2}`)
 	ctx := testContext(t)
@@ -199,6 +201,7 @@ func TestSourceStarts(t *testing.T) {
 
 // TestReplay reads again what a pipeline has read, to exactly its position.
 func TestReplay(t *testing.T) {
+	t.Parallel()
 	c := cluster(t, kfake.SeedTopics(1, "t"))
 	write(t, c, `{"n":0}`, `{"n":1}`, `{"n":2}`, `{"n":3}`)
 	ctx, split := testContext(t), connectors.Split{ID: "t/0"}
@@ -264,6 +267,7 @@ func TestLostRangeIsNamed(t *testing.T) {
 }
 
 func TestSourceConformance(t *testing.T) {
+	t.Parallel()
 	c := cluster(t, kfake.SeedTopics(3, "t"))
 	p := client.New(c, client.Options{}).NewProducer(client.ProducerOptions{BatchBytes: 2000, Compression: "snappy"})
 	defer p.Close()

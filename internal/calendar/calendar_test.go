@@ -2,26 +2,19 @@ package calendar
 
 import (
 	"errors"
-	"flag"
 	"math"
 	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/millrace/millrace/internal/duration"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-var seedFlag = flag.Uint64("calendar.seed", 0, "seed of the random tests; 0 draws one")
-
 // random is a generator whose seed a failed test names.
 func random(t *testing.T) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-calendar.seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
+	return rand.New(rand.NewPCG(testseed.Get(t), 0))
 }
 
 // oddZones have had, since 1950: changes of half an hour, at midnight, one minute after

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 func period(t testing.TB, text string) Period {
@@ -66,7 +68,7 @@ func TestGrid(t *testing.T) {
 	rng := random(t)
 	const quarter = 15 * 60 * Second
 	cases := [][2]string{{"1d", "0"}, {"1d", "6h"}, {"3d", "0"}, {"1w", "0"}, {"1w", "6d"}, {"1mo", "0"}, {"1mo", "6d"}, {"3mo", "0"}, {"3mo", "1mo"}, {"1y", "0"}}
-	for range 40 {
+	for range testseed.Size(10, 40) {
 		z, c := zone(t, oddZones[rng.IntN(len(oddZones))]), cases[rng.IntN(len(cases))]
 		g := grid(t, c[0], c[1], z)
 		at := DayNumber(1950+rng.Int64N(95), 1+rng.Int64N(12), 1) * Day

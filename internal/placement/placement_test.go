@@ -1,14 +1,13 @@
 package placement
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
-)
 
-var seed = flag.Uint64("seed", 1, "seed of the random clusters")
+	"github.com/millrace/millrace/internal/testseed"
+)
 
 // cluster returns nodes 1 to count, dealt out over racks.
 func cluster(count, racks int) []Node {
@@ -90,8 +89,12 @@ func TestRebalanceCopiesOnlyWhatTheNewNodeNeeds(t *testing.T) {
 }
 
 func TestRebalanceOfRandomClusters(t *testing.T) {
-	t.Logf("-seed %d", *seed)
-	r := rand.New(rand.NewPCG(*seed, 0))
+	for seed := range testseed.Range(1) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { rebalanceRandomClusters(t, rand.New(rand.NewPCG(seed, 0))) })
+	}
+}
+
+func rebalanceRandomClusters(t *testing.T, r *rand.Rand) {
 	for range 100 {
 		nodes, factor := cluster(3+3*r.IntN(3), 3*r.IntN(2)), 1+r.IntN(3)
 		var partitions []Partition

@@ -20,7 +20,7 @@ var shrinking = flag.Bool("shrink", true, "shrink a scenario that fails")
 func TestLaws(t *testing.T) {
 	was := debug.SetGCPercent(400) // every run allocates the buffers of its stores
 	t.Cleanup(func() { debug.SetGCPercent(was) })
-	for seed := range testseed.Range(testseed.Size(60, 600)) {
+	for seed := range testseed.Range(testseed.Size(30, 600)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			s := draw(seed)
