@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -40,6 +41,24 @@ func millrace(t *testing.T, args ...string) (stdout, stderr string) {
 	var out, msg bytes.Buffer
 	if status := cli.Run(ctx, args, strings.NewReader(""), &out, &msg); status != 0 {
 		t.Fatalf("millrace %s: status %d\n%s", strings.Join(args, " "), status, msg.String())
+	}
+	return out.String(), msg.String()
+}
+
+// millraceIn is like millrace in another directory. It starts a process, so tests can run in parallel.
+func millraceIn(t *testing.T, dir string, args ...string) (stdout, stderr string) {
+	t.Helper()
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var out, msg bytes.Buffer
+	cmd := exec.CommandContext(ctx, self, args...)
+	cmd.Args[0], cmd.Dir, cmd.Stdout, cmd.Stderr = "millrace", dir, &out, &msg
+	if err := cmd.Run(); err != nil {
+		t.Fatalf("millrace %s: %v\n%s", strings.Join(args, " "), err, msg.String())
 	}
 	return out.String(), msg.String()
 }

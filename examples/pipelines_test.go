@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -27,6 +28,7 @@ func folders(t *testing.T) []string {
 
 // TestPipelinesPassTheirTests: every example has tests, and nothing that lint warns of.
 func TestPipelinesPassTheirTests(t *testing.T) {
+	t.Parallel()
 	files := []string{"../pipeline.example.yaml"}
 	for _, dir := range folders(t) {
 		files = append(files, filepath.Join(dir, "pipeline.yaml"))
@@ -44,21 +46,25 @@ func TestPipelinesPassTheirTests(t *testing.T) {
 // TestPipelinesPrintWhatTheirReadmeShows runs each example as its README says: the first
 // block is the command, the second one what it prints.
 func TestPipelinesPrintWhatTheirReadmeShows(t *testing.T) {
+	t.Parallel()
+	var running sync.WaitGroup // all at once: they mostly wait
 	for _, dir := range folders(t) {
-		t.Run(dir, func(t *testing.T) {
-			t.Chdir(dir)
-			shown := blocks(t, "README.md", "")
-			const program = "go run ../../cmd/millrace "
-			command, ok := strings.CutPrefix(shown[0][len(shown[0])-1], program)
-			if !ok || shown[0][0] != "cd examples/"+dir || len(shown) < 2 {
-				t.Fatalf("README.md begins with %q, want cd, %q and what that prints", shown[0], program)
-			}
-			printed, _ := millrace(t, append(strings.Fields(command), "--data", t.TempDir(), "--listen", "none", "--admin-listen", "none")...)
-			columns, rows := tableRows(printed)
-			wantColumns, want := tableRows(strings.Join(shown[1], "\n"))
-			if columns != wantColumns || !slices.Equal(rows, want) {
-				t.Errorf("printed\n%s\nREADME.md shows\n%s", printed, strings.Join(shown[1], "\n"))
-			}
-		})
+		running.Go(func() { t.Run(dir, func(t *testing.T) { printsWhatItsReadmeShows(t, dir) }) })
+	}
+	running.Wait()
+}
+
+func printsWhatItsReadmeShows(t *testing.T, dir string) {
+	shown := blocks(t, filepath.Join(dir, "README.md"), "")
+	const program = "go run ../../cmd/millrace "
+	command, ok := strings.CutPrefix(shown[0][len(shown[0])-1], program)
+	if !ok || shown[0][0] != "cd examples/"+dir || len(shown) < 2 {
+		t.Fatalf("README.md begins with %q, want cd, %q and what that prints", shown[0], program)
+	}
+	printed, _ := millraceIn(t, dir, append(strings.Fields(command), "--data", t.TempDir(), "--listen", "none", "--admin-listen", "none")...)
+	columns, rows := tableRows(printed)
+	wantColumns, want := tableRows(strings.Join(shown[1], "\n"))
+	if columns != wantColumns || !slices.Equal(rows, want) {
+		t.Errorf("printed\n%s\nREADME.md shows\n%s", printed, strings.Join(shown[1], "\n"))
 	}
 }

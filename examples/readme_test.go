@@ -17,8 +17,8 @@ import (
 // where a reader would, and looks at what it promises: results while it runs, late
 // rows, an end by itself.
 func TestReadmeRuns(t *testing.T) {
-	t.Chdir("..")
-	commands := blocks(t, "README.md", "")[0]
+	t.Parallel()
+	commands := blocks(t, "../README.md", "")[0]
 	if !slices.Contains(commands, "go test ./...") {
 		t.Errorf("README.md does not name the test command first: %q", commands)
 	}
@@ -29,7 +29,7 @@ func TestReadmeRuns(t *testing.T) {
 	}
 	data := t.TempDir()
 	args := append(strings.Fields(commands[at][len(program):]), "--listen", "none", "--admin-listen", "none", "--data", data)
-	printed, summary := millrace(t, args...)
+	printed, summary := millraceIn(t, "..", args...)
 	for _, text := range []string{"24 000 rows in", "late", "0 errors", "rows/s", data} {
 		if !strings.Contains(summary, text) {
 			t.Errorf("the summary does not say %q:\n%s", text, summary)

@@ -24,6 +24,7 @@ var (
 // TestTutorial follows the tutorial as a reader would: it saves and edits the files,
 // types each command into a shell, and compares what it prints with the page.
 func TestTutorial(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile("../docs/guide/tutorial.md")
 	if err != nil {
 		t.Fatal(err)
