@@ -145,8 +145,8 @@ func (w *docWriter) formats() {
 }
 
 func (w *docWriter) rules(title, about string, rules map[string]string) {
-	w.add("\n## %s\n\n%s\n\n| rule | |\n|---|---|\n", title, about)
+	w.add("\n## %s\n\n%s\n\n", title, about)
 	for _, rule := range slices.Sorted(maps.Keys(rules)) {
-		w.add("| `%s` | %s |\n", rule, cell(rules[rule]))
+		w.add("- `%s`: %s\n", rule, rules[rule])
 	}
 }
