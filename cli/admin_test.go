@@ -73,34 +73,6 @@ func TestServerIsWatched(t *testing.T) {
 	}
 }
 
-// TestNotReadyWhileStarting asks before the node is there, and after it has closed.
-func TestNotReadyWhileStarting(t *testing.T) {
-	f := adminFlags{listen: "127.0.0.1:0", given: func() bool { return true }}
-	logger := (&app{term: newTerminal(io.Discard, io.Discard)}).logger()
-	a, err := f.open(logger)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer a.close()
-	if status, body := get(t, a.addr(), "/readyz", a.addr()); status != http.StatusServiceUnavailable || body != "the node is starting\n" {
-		t.Errorf("%d %s", status, body)
-	}
-	if status, body := get(t, a.addr(), "/metrics", a.addr()); status != http.StatusOK || !strings.Contains(body, "go_goroutines") {
-		t.Errorf("%d %.100s", status, body)
-	}
-	n, err := (&nodeFlags{listen: listenFlags{listen: []string{"none"}}, sync: "os", admin: adminFlags{listen: "none"}}).open(t.Context(), t.TempDir(), logger)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a.setNode(n.Node)
-	if err := n.close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if status, body := get(t, a.addr(), "/readyz", a.addr()); status != http.StatusServiceUnavailable || !strings.Contains(body, "closing") {
-		t.Errorf("after the node's end: %d %s", status, body)
-	}
-}
-
 func TestAdminAddresses(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

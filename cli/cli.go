@@ -109,16 +109,6 @@ func (a *app) signals(ctx context.Context) (context.Context, func()) {
 // its process group.
 const signalDebounce = 500 * time.Millisecond
 
-// Grace periods for shutdown. A command that has not started work may be blocked on a pipe. A
-// pipeline finishes its epoch, for which the engine allows 30 seconds. A node hands over its
-// partitions and waits for its disks, and killing it early makes the next start slower.
-const (
-	idleGrace = time.Second
-	stopGrace = 10 * time.Second
-	runGrace  = 40 * time.Second
-	nodeGrace = 2 * time.Minute
-)
-
 // shutdownResult is how a command ended after a signal.
 type shutdownResult int
 
@@ -199,13 +189,6 @@ func (a *app) logger() *slog.Logger {
 // hide redacts the values of the pipeline's environment variables from text.
 func (a *app) hide(text string) string { return a.term.redact(text) }
 
-// usageError marks invalid input, which results in exit status 2.
-type usageError struct{ error }
-
-func (u usageError) Unwrap() error { return u.error }
-
-func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
-
 // exitStatus returns the exit status for a command's result.
 func exitStatus(err error) int {
 	switch {
@@ -216,29 +199,3 @@ func exitStatus(err error) int {
 	}
 	return exitFailed
 }
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
-}
-
-// exactArgs is cobra.ExactArgs with an error that names the missing argument.
-func exactArgs(names ...string) cobra.PositionalArgs {
-	return func(c *cobra.Command, args []string) error {
-		if len(args) == len(names) {
-			return nil
-		}
-		if len(args) < len(names) {
-			return usagef("%s needs %s (see %s --help)", c.CommandPath(), names[len(args)], c.CommandPath())
-		}
-		if len(names) == 0 {
-			return usagef("%s takes no argument, not %q", c.CommandPath(), args[0])
-		}
-		return usagef("%s takes %s; unexpected %q", c.CommandPath(), plural(len(names), "argument", "arguments"), args[len(names)])
-	}
-}
-
-// noArgs rejects all arguments.
-func noArgs(c *cobra.Command, args []string) error { return exactArgs()(c, args) }

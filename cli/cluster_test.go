@@ -2,9 +2,7 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -15,12 +13,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // member is a node of a cluster that a test runs through the command line.
@@ -327,51 +321,4 @@ func TestPlanDoesNotStartAMember(t *testing.T) {
 	m.ask(t, "", "cluster invite").want(t, 0)
 	m.stop(t)
 	millrace(t, "", "plan", counted(t, "hourly", "count()"), "--data", m.data).want(t, exitUsage, "belongs to a cluster", "--brokers")
-}
-
-// failingUsers is a node that cannot add users.
-type failingUsers struct{ err error }
-
-func (failingUsers) HasUser(string) bool { return false }
-
-func (f failingUsers) AddUser(context.Context, string, string) (bool, error) {
-	return false, fmt.Errorf("add user: %w", f.err)
-}
-
-// An election during the start ended the node with status 2, which systemd does not restart.
-func TestFirstUserWithoutAQuorumIsNoUsageError(t *testing.T) {
-	u := firstUser{name: "admin"}
-	u.password.path = filepath.Join(t.TempDir(), "password")
-	if err := os.WriteFile(u.password.path, []byte("a long password"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for cause, want := range map[error]bool{kerr.RequestTimedOut: false, errors.New("invalid name"): true} {
-		err := u.add(t.Context(), failingUsers{cause}, nil)
-		if _, usage := errors.AsType[usageError](err); err == nil || usage != want {
-			t.Errorf("%v: got %#v", cause, err)
-		}
-	}
-}
-
-// frozenOnce is a cluster whose first probe hangs, whatever its context, until the test ends.
-type frozenOnce struct {
-	t      *testing.T
-	probes atomic.Int32
-}
-
-func (f *frozenOnce) ApiVersions(context.Context) (kadm.BrokersApiVersions, error) {
-	if f.probes.Add(1) == 1 {
-		<-f.t.Context().Done()
-	}
-	return nil, nil
-}
-
-// group list waited for a frozen node long after the cluster had fenced it.
-func TestListingAvoidsAFrozenBroker(t *testing.T) {
-	parallelCluster(t)
-	f := &frozenOnce{t: t}
-	probes, err := fromAllBrokers(t.Context(), f, func(context.Context) (int32, error) { return f.probes.Load(), nil })
-	if err != nil || probes < 2 {
-		t.Errorf("listed after %d probes: %v", probes, err)
-	}
 }

@@ -3,16 +3,12 @@ package cli
 import (
 	"crypto/tls"
 	"io"
-	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/millrace/millrace/log"
 )
 
 const countToThree = "pipeline: three\nsources: {n: {generate: {rows: 3, fields: [{name: id, kind: sequence}]}}}\nsinks: {out: {from: n, stdout: {}}}\n"
@@ -103,38 +99,4 @@ func TestConsoleOfASecuredServerAndItsClient(t *testing.T) {
 	wantResponse(t, visitor{link: own.link}.open(t, "/readyz"), 200, "ready")
 	wantResponse(t, visitor{link: own.link}.open(t, "/v1/pipelines"), 401, "token")
 	wantResponse(t, own.open(t, "/v1/pipelines"), 200, `"local":true`)
-}
-
-func TestConsoleAdmitsWhomTheListenersDo(t *testing.T) {
-	sasl, mutual := &log.SASLOptions{}, &log.TLSOptions{ClientCertificates: log.CertificatesRequire}
-	for name, c := range map[string]struct {
-		listeners           []log.ListenerOptions
-		anonymous, password bool
-	}{
-		"none":                     {},
-		"plaintext":                {[]log.ListenerOptions{{}}, true, false},
-		"SASL":                     {[]log.ListenerOptions{{SASL: sasl}}, false, true},
-		"SASL beside TLS":          {[]log.ListenerOptions{{SASL: sasl}, {TLS: &log.TLSOptions{}}}, true, true},
-		"mutual TLS":               {[]log.ListenerOptions{{TLS: mutual}}, false, false},
-		"password and certificate": {[]log.ListenerOptions{{TLS: mutual, SASL: sasl}}, false, false},
-	} {
-		if l := consoleLog(nil, c.listeners, true); l.Anonymous != c.anonymous || (l.Authenticate != nil) != c.password || l.NoACLs {
-			t.Errorf("%s: %+v", name, l)
-		}
-	}
-}
-
-func TestConsoleOfARunTakesAFreePort(t *testing.T) {
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer taken.Close()
-	for command, serves := range map[string]bool{"run": true, "server": false} {
-		f := adminFlags{listen: taken.Addr().String(), command: command, given: func() bool { return false }}
-		a, err := f.open(slog.New(slog.DiscardHandler))
-		if a.close(); err != nil || (a != nil) != serves {
-			t.Errorf("%s serves: %v, error %v", command, a != nil, err)
-		}
-	}
 }

@@ -273,3 +273,8 @@ func expandPartitions(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet)
 	}
 	return nil
 }
+
+func groupNames(ctx context.Context, adm *kadm.Client) ([]string, error) {
+	groups, err := adm.ListGroups(ctx)
+	return groups.Groups(), err
+}

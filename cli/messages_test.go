@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
-	"time"
 )
 
 // jsonLog checks that every line is a log record, and returns the records by event.
@@ -56,15 +55,4 @@ sinks: {out: {from: in, stdout: {}}}`
 	millrace(t, "", "server", "--log-format", "xml").want(t, 2, "use text, json")
 	node.stop(t)
 	wantEvent(t, node.stderr.String(), "listening", "brokers", addr)
-}
-
-// TestJSONLogsOnATerminal: escaping for a terminal, as under docker run -t, keeps the lines valid.
-func TestJSONLogsOnATerminal(t *testing.T) {
-	var screen strings.Builder
-	term := &terminal{err: &screen, errIsTerminal: true, errColour: true, live: true}
-	term.useJSON()
-	term.progress("working")
-	const text = "a\n\x1b\x7f\u009b\u202e level=WARN b"
-	term.logger(0).Warn(text, "took", time.Second)
-	wantEvent(t, screen.String(), "", "msg", text, "took", "1s")
 }

@@ -258,3 +258,24 @@ func (a *app) serve(ctx context.Context, flags *nodeFlags, data string) error {
 	defer n.printRetirement(a.term.errors(), data)
 	return n.close(ctx)
 }
+
+// secrets returns the paths of a node's key and password files.
+func (n *nodeFlags) secrets() []string {
+	return []string{n.listen.pair.key, n.cluster.key, n.cluster.secret, n.first.password.path}
+}
+
+// openNode starts the built-in log. No client knows a temporary log yet, so it moves to a free port
+// if the default one is taken, as it is wherever Kafka runs.
+func (r *runner) openNode(ctx context.Context) (*node, error) {
+	f := r.flags
+	n, err := f.node.open(ctx, f.data, r.logger())
+	var taken addressInUse
+	if !errors.As(err, &taken) || f.node.settings.changed("data") || f.node.settings.changed("listen") || f.node.settings.changed("advertise") {
+		return n, err
+	}
+	f.node.listen.listen = []string{"127.0.0.1:0"}
+	if n, err = f.node.open(ctx, f.data, r.logger()); err == nil {
+		r.term.warn("notice", fmt.Sprintf("%s is in use, so this run's own log listens on %s; to use the topics of the other, add --brokers %[1]s", string(taken), n.addr))
+	}
+	return n, err
+}

@@ -2,25 +2,11 @@ package cli
 
 import (
 	"fmt"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 )
-
-// With --brokers the run advised a new --data, although the positions are on the brokers.
-func TestAdviceToReadAgainWorksWithBrokers(t *testing.T) {
-	addr, _ := server(t, t.TempDir())
-	text := fmt.Sprintf(copyPipeline, file(t, "in.txt", "a\n"), filepath.Join(t.TempDir(), "out.txt"))
-	run := func(text string) outcome {
-		return millrace(t, "", "run", file(t, "copy.yaml", text), "--brokers", addr)
-	}
-	run(text).want(t, 0, "1 row in")
-	run(text).want(t, 0, "0 rows in", "to read it again, rename the pipeline\n")
-	run(strings.Replace(text, "pipeline: copy", "pipeline: again", 1)).want(t, 0, "1 row in")
-}
 
 // A join or dedup without results was said to wait for a window.
 func TestExplainSilentOperator(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,21 +16,6 @@ func outputFlag(c *cobra.Command, to *string) {
 	*to = "text"
 	c.Flags().StringVarP(to, "output", "o", "text", "text or json")
 	oneOf(c, "output", to, "text", "json")
-}
-
-// oneOf restricts a flag to the allowed values and offers them for completion.
-func oneOf(c *cobra.Command, flag string, value *string, allowed ...string) {
-	_ = c.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(allowed, cobra.ShellCompDirectiveNoFileComp))
-	before := c.PreRunE
-	c.PreRunE = func(c *cobra.Command, args []string) error {
-		if !slices.Contains(allowed, *value) {
-			return usagef("--%s %q: use %s", flag, *value, strings.Join(allowed, ", "))
-		}
-		if before != nil {
-			return before(c, args)
-		}
-		return nil
-	}
 }
 
 func printJSON(w io.Writer, v any) error {
@@ -174,4 +158,19 @@ func thousands(n int64) string {
 		s = s[:i] + " " + s[i:]
 	}
 	return sign + s
+}
+
+func plural(n int, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}
+
+// printList prints values as JSON or rows as a table.
+func printList(w io.Writer, output string, values any, rows [][]string) error {
+	if output == "json" {
+		return printJSON(w, values)
+	}
+	return printTable(w, rows)
 }

@@ -2,19 +2,14 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -74,27 +69,6 @@ The exit status is 1 if run would refuse to start because state would be lost or
 	outputFlag(c, &f.output)
 	f.remote.explicitProfileFlag(c)
 	return c
-}
-
-// withReadOnlyLog runs do on the log in a data directory without modifying any file.
-func (a *app) withReadOnlyLog(ctx context.Context, data string, do func(context.Context, client.Cluster) error) error {
-	dir := logDir(data)
-	if _, err := os.Stat(dir); err != nil {
-		return usageError{err}
-	}
-	// A member would vote and acknowledge records in memory, and the cluster would then refuse
-	// its real directory as an old copy.
-	if _, err := os.Stat(filepath.Join(dir, "cluster")); err == nil {
-		return usagef("%s belongs to a cluster, whose nodes hold the state together: connect to it with --brokers", data)
-	}
-	n, err := log.Open(ctx, log.Options{DataDir: dir, FS: vfs.Scratch(vfs.OS(), dir), NoAutoCreate: true, Logger: a.logger()})
-	if errors.Is(err, vfs.ErrLocked) {
-		return fmt.Errorf("%s is in use by another process: stop it, or connect to it with --brokers", data)
-	} else if err != nil {
-		return err
-	}
-	err = do(ctx, n.Session(log.SessionOptions{ClientID: "millrace-plan", Principal: log.EnginePrincipal}))
-	return errors.Join(err, n.Close(context.WithoutCancel(ctx)))
 }
 
 // showPlan prints the plan. It returns an error if run would refuse to start.

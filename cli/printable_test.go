@@ -62,3 +62,33 @@ func TestRowsOnATerminal(t *testing.T) {
 		}
 	}
 }
+
+// Lines of "millrace list" had four hundred columns, and the rows of a table ended in
+// blanks where its last columns were empty.
+func TestTablesAreNoWiderThanTheyMust(t *testing.T) {
+	rows := [][]string{{"NAME", "WHAT"}, {"a", "one two three four five six"}, {"bcd", ""}}
+	if got, want := wrapLastColumn(rows, 30), [][]string{{"NAME", "WHAT"}, {"a", "one two three four five"}, {"", "six"}, {"bcd", ""}}; !slices.EqualFunc(got, want, slices.Equal) {
+		t.Errorf("%q, want %q", got, want)
+	}
+	if got := wrapLastColumn(rows, 0); len(got) != len(rows) {
+		t.Errorf("folded for no terminal: %q", got)
+	}
+	var b strings.Builder
+	if err := printTable(&b, [][]string{{"A", "B", "C"}, {"x", "1", ""}, {"", "", ""}}); err != nil || b.String() != "A  B  C\nx  1\n\n" {
+		t.Errorf("%q %v", b.String(), err)
+	}
+}
+
+// Rows with names in Chinese, Japanese or Korean stood two columns off for each
+// two characters.
+func TestTablesAlignWideCharacters(t *testing.T) {
+	for s, want := range map[string]int{"": 0, "abc": 3, "日本": 4, "жан": 3, "e\u0301": 1, "한국": 4, "😀": 2, "é": 1} {
+		if got := displayWidth(s); got != want {
+			t.Errorf("%q takes %d columns, want %d", s, got, want)
+		}
+	}
+	var b strings.Builder
+	if err := printTable(&b, [][]string{{"USER", "X"}, {"日本語", "a"}, {"anna", "b"}}); err != nil || b.String() != "USER    X\n日本語  a\nanna    b\n" {
+		t.Errorf("%q %v", b.String(), err)
+	}
+}

@@ -5,16 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/cli/internal/clusterctl"
+	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/internal/style"
 	"github.com/millrace/millrace/log/client"
 )
@@ -78,51 +76,6 @@ func (a *app) announceWait(r *remote) (answered func()) {
 // waitNoticeDelay is how long a command waits silently for a broker.
 const waitNoticeDelay = 1500 * time.Millisecond
 
-// parentCommand returns a command that only groups subcommands.
-func parentCommand(use, short string, children ...*cobra.Command) *cobra.Command {
-	var all []string
-	for _, child := range children {
-		all = append(all, child.Name())
-	}
-	names := strings.Join(all, ", ")
-	c := &cobra.Command{
-		Use:   use,
-		Short: short,
-		Args:  cobra.ArbitraryArgs,
-		// Report an unknown subcommand rather than the flags that follow it.
-		FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true},
-		RunE: func(c *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usagef("%s has no command %q: use one of %s%s", c.CommandPath(), args[0], names, didYouMean(c, args[0]))
-			}
-			return usagef("%s needs one of %s", c.CommandPath(), names)
-		},
-	}
-	c.AddCommand(children...)
-	return c
-}
-
-// someArgs requires at least one argument.
-func someArgs(what string) cobra.PositionalArgs {
-	return func(c *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return usagef("%s needs %s (see %s --help)", c.CommandPath(), what, c.CommandPath())
-		}
-		return nil
-	}
-}
-
-// printList prints values as JSON or rows as a table.
-func printList(w io.Writer, output string, values any, rows [][]string) error {
-	if output == "json" {
-		return printJSON(w, values)
-	}
-	return printTable(w, rows)
-}
-
-// withMessage adds the broker's error message to err.
-func withMessage(err error, message string) error { return clusterctl.WithMessage(err, message) }
-
 // completionTimeout bounds broker requests during shell completion.
 const completionTimeout = 2 * time.Second
 
@@ -161,14 +114,56 @@ func topicNames(ctx context.Context, adm *kadm.Client) ([]string, error) {
 	return topics.Names(), err
 }
 
-func groupNames(ctx context.Context, adm *kadm.Client) ([]string, error) {
-	groups, err := adm.ListGroups(ctx)
-	return groups.Groups(), err
+// firstShard reduces the error of a sharded request to the first shard's.
+func firstShard(err error) error {
+	shards, ok := errors.AsType[*kadm.ShardErrors](err)
+	if !ok || len(shards.Errs) == 0 {
+		return err
+	}
+	switch first := shards.Errs[0]; {
+	case errors.Is(first.Err, kerr.LeaderNotAvailable):
+		return withMessage(first.Err, "a partition has no leader: millrace cluster info shows which")
+	case shards.AllFailed || first.Broker.NodeID < 0:
+		return fmt.Errorf("%s: %w", shards.Name, first.Err)
+	default:
+		return fmt.Errorf("%s at broker %d: %w (see millrace cluster info)", shards.Name, first.Broker.NodeID, first.Err)
+	}
 }
 
-func transactionNames(ctx context.Context, adm *kadm.Client) ([]string, error) {
-	txns, err := adm.ListTransactions(ctx, nil, nil)
-	return txns.TransactionalIDs(), err
+// requiresACL records the operation and resource type (topic, group or cluster) that a command
+// needs on its arguments. A broker's error names at most the resource type; with this record the
+// command can print the exact acl create line.
+func requiresACL(c *cobra.Command, operation, resource string) {
+	c.Annotations = map[string]string{"operation": operation, "resource": resource}
 }
 
-func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
+// explainDenied adds to an authorization error the command that grants access.
+func (r *remote) explainDenied(c *cobra.Command, err error) error {
+	denied := false
+	for _, code := range []error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed} {
+		denied = denied || errors.Is(err, code)
+	}
+	if !denied {
+		return err
+	}
+	operation, resource := c.Annotations["operation"], c.Annotations["resource"]
+	if operation == "" {
+		return fmt.Errorf("%w (an administrator can grant access with millrace acl create)", err)
+	}
+	if at := (*client.BrokerError)(nil); errors.As(err, &at) && strings.HasPrefix(at.Op, "create topic") {
+		operation = "create"
+	}
+	principal := cmp.Or(r.security.principal(), "User:NAME")
+	create := "millrace acl create --allow " + shell.Quote(principal) + " --operation " + operation
+	names := c.Flags().Args()
+	if resource == "cluster" {
+		create, names = create+" --cluster", nil
+	}
+	for _, name := range names {
+		if c.Name() == "trim" { // TOPIC:PARTITION,...
+			name, _, _ = strings.Cut(name, ":")
+		}
+		create += " --" + resource + " " + shell.Quote(name)
+	}
+	return fmt.Errorf("%w; an administrator can grant access with\n  %s", err, create)
+}

@@ -260,22 +260,6 @@ func (r *runner) open(ctx context.Context, cancel context.CancelFunc) error {
 	return nil
 }
 
-// openNode starts the built-in log. No client knows a temporary log yet, so it moves to a free port
-// if the default one is taken, as it is wherever Kafka runs.
-func (r *runner) openNode(ctx context.Context) (*node, error) {
-	f := r.flags
-	n, err := f.node.open(ctx, f.data, r.logger())
-	var taken addressInUse
-	if !errors.As(err, &taken) || f.node.settings.changed("data") || f.node.settings.changed("listen") || f.node.settings.changed("advertise") {
-		return n, err
-	}
-	f.node.listen.listen = []string{"127.0.0.1:0"}
-	if n, err = f.node.open(ctx, f.data, r.logger()); err == nil {
-		r.term.warn("notice", fmt.Sprintf("%s is in use, so this run's own log listens on %s; to use the topics of the other, add --brokers %[1]s", string(taken), n.addr))
-	}
-	return n, err
-}
-
 // connect is open for --brokers.
 func (r *runner) connect(ctx context.Context) error {
 	remote := &r.flags.remote

@@ -110,3 +110,15 @@ func TestSummaryOfOneRow(t *testing.T) {
 	path := file(t, "copy.yaml", fmt.Sprintf(copyPipeline, file(t, "in.txt", "no\n"), filepath.Join(t.TempDir(), "out.txt")))
 	millrace(t, "", "run", path, "--listen", "none").want(t, 0, "copy: 1 row in, 0 out", "received 1 row and")
 }
+
+// With --brokers the run advised a new --data, although the positions are on the brokers.
+func TestAdviceToReadAgainWorksWithBrokers(t *testing.T) {
+	addr, _ := server(t, t.TempDir())
+	text := fmt.Sprintf(copyPipeline, file(t, "in.txt", "a\n"), filepath.Join(t.TempDir(), "out.txt"))
+	run := func(text string) outcome {
+		return millrace(t, "", "run", file(t, "copy.yaml", text), "--brokers", addr)
+	}
+	run(text).want(t, 0, "1 row in")
+	run(text).want(t, 0, "0 rows in", "to read it again, rename the pipeline\n")
+	run(strings.Replace(text, "pipeline: copy", "pipeline: again", 1)).want(t, 0, "1 row in")
+}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -218,4 +219,25 @@ func (p *passwordFile) read(stdin io.Reader) (string, error) {
 		return "", fmt.Errorf("--%s: %s must hold a password of 1 to %d bytes", p.name, where, maxPassword)
 	}
 	return password, nil
+}
+
+// secrets returns the paths of a client's key and password files.
+func (s *securityFlags) secrets() []string {
+	return []string{s.pair.key, s.password.path, s.oauth.File}
+}
+
+// warnExposed warns about each file that other local users can read. It does not fail: keys
+// mounted into containers often have such a mode, and rejecting them would encourage copying.
+func (a *app) warnExposed(files ...string) {
+	if runtime.GOOS == "windows" { // file modes do not reflect access there
+		return
+	}
+	slices.Sort(files)
+	for _, name := range slices.Compact(files) {
+		info, err := os.Stat(name)
+		if err != nil || !info.Mode().IsRegular() || info.Mode().Perm()&0o044 == 0 {
+			continue // a missing file is reported elsewhere; a pipe is private
+		}
+		a.term.warn("notice", fmt.Sprintf("%s is a secret that other users of this machine can read (mode %04o): chmod 600 %[1]s", name, info.Mode().Perm()))
+	}
 }

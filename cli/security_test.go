@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -58,5 +59,37 @@ func TestSecurityFlagsReportEveryFault(t *testing.T) {
 	}
 	if sec, err = (&securityFlags{}).security(nil); err != nil || sec.TLS != nil {
 		t.Errorf("%+v, %v", sec, err)
+	}
+}
+
+func TestBrokersAreAddresses(t *testing.T) {
+	for _, bad := range []string{"", "a:b:c", "localhost:kafka", "localhost:0", "::1"} {
+		if got, err := seeds(bad); err == nil {
+			t.Errorf("%q: %v", bad, got)
+		}
+	}
+	if got, err := seeds("a, b:1 ,[::1]:9092"); err != nil || strings.Join(got, " ") != "a:9092 b:1 [::1]:9092" {
+		t.Errorf("%v, %v", got, err)
+	}
+}
+
+// TestExposedSecrets: a key or a password that others can read is told, once and by
+// name; one that is as it should be is not.
+func TestExposedSecrets(t *testing.T) {
+	dir := t.TempDir()
+	for name, mode := range map[string]os.FileMode{"secret": 0o600, "group": 0o640, "world": 0o604} {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, mode); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Chmod(filepath.Join(dir, name), mode); err != nil { // whatever the umask is
+			t.Fatal(err)
+		}
+	}
+	var said lockedBuffer
+	a := &app{term: newTerminal(io.Discard, &said)}
+	at := func(name string) string { return filepath.Join(dir, name) }
+	a.warnExposed(at("secret"), at("group"), at("world"), at("group"), at("missing"), "", dir, "-")
+	if got := said.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "group is a secret") || !strings.Contains(got, "mode 0604): chmod 600 "+at("world")) {
+		t.Errorf("%s", got)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/term"
 
@@ -190,3 +191,13 @@ func (t *terminal) draw() {
 		t.shown = true
 	}
 }
+
+// Grace periods for shutdown. A command that has not started work may be blocked on a pipe. A
+// pipeline finishes its epoch, for which the engine allows 30 seconds. A node hands over its
+// partitions and waits for its disks, and killing it early makes the next start slower.
+const (
+	idleGrace = time.Second
+	stopGrace = 10 * time.Second
+	runGrace  = 40 * time.Second
+	nodeGrace = 2 * time.Minute
+)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestProgressFitsTheTerminal: a progress line that wraps cannot be drawn over and
@@ -52,4 +53,15 @@ func TestColourComesOnlyFromStyles(t *testing.T) {
 	if want := " level=\x1b[1;31mERROR\x1b[0m msg=lost level=WARN\n"; !strings.HasSuffix(screen.String(), want) {
 		t.Errorf("the screen got %q, want %q at its end", &screen, want)
 	}
+}
+
+// TestJSONLogsOnATerminal: escaping for a terminal, as under docker run -t, keeps the lines valid.
+func TestJSONLogsOnATerminal(t *testing.T) {
+	var screen strings.Builder
+	term := &terminal{err: &screen, errIsTerminal: true, errColour: true, live: true}
+	term.useJSON()
+	term.progress("working")
+	const text = "a\n\x1b\x7f\u009b\u202e level=WARN b"
+	term.logger(0).Warn(text, "took", time.Second)
+	wantEvent(t, screen.String(), "", "msg", text, "took", "1s")
 }

@@ -323,3 +323,8 @@ func abortTxn(ctx context.Context, c *cobra.Command, conn *client.Connection, id
 		}
 	}
 }
+
+func transactionNames(ctx context.Context, adm *kadm.Client) ([]string, error) {
+	txns, err := adm.ListTransactions(ctx, nil, nil)
+	return txns.TransactionalIDs(), err
+}

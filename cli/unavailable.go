@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/internal/logview"
@@ -62,22 +61,6 @@ func anyBrokerHangs(ctx context.Context, adm brokerProber) bool {
 	return ctx.Err() == nil && errors.Is(probe.Err(), context.DeadlineExceeded)
 }
 
-// firstShard reduces the error of a sharded request to the first shard's.
-func firstShard(err error) error {
-	shards, ok := errors.AsType[*kadm.ShardErrors](err)
-	if !ok || len(shards.Errs) == 0 {
-		return err
-	}
-	switch first := shards.Errs[0]; {
-	case errors.Is(first.Err, kerr.LeaderNotAvailable):
-		return withMessage(first.Err, "a partition has no leader: millrace cluster info shows which")
-	case shards.AllFailed || first.Broker.NodeID < 0:
-		return fmt.Errorf("%s: %w", shards.Name, first.Err)
-	default:
-		return fmt.Errorf("%s at broker %d: %w (see millrace cluster info)", shards.Name, first.Broker.NodeID, first.Err)
-	}
-}
-
 // announceLeaderless says why a command on a topic's partition (-1 for all) is going to wait.
 func announceLeaderless(ctx context.Context, w io.Writer, cl *client.Client, topic string, partition int32) {
 	t, err := cl.DescribeTopic(ctx, topic)
@@ -94,3 +77,6 @@ func announceLeaderless(ctx context.Context, w io.Writer, cl *client.Client, top
 		fmt.Fprintf(w, "millrace: waiting for a leader of %s (see millrace cluster info)\n", someOf(offline))
 	}
 }
+
+// withMessage adds the broker's error message to err.
+func withMessage(err error, message string) error { return clusterctl.WithMessage(err, message) }

@@ -1,15 +1,19 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log/client"
 )
 
 func (a *app) logCommand() *cobra.Command {
@@ -74,4 +78,77 @@ func printVerified(w io.Writer, r *log.VerifyReport) error {
 		plural(r.Partitions, "partition", "partitions"), plural(r.Segments, "segment", "segments"), plural(int(r.Batches), "batch", "batches"),
 		plural(r.Topics, "topic", "topics"), plural(r.MetadataEntries, "entry", "entries"), r.Bytes, plural(r.Damage(), "damaged place", "damaged places"))
 	return err
+}
+
+// withReadOnlyLog runs do on the log in a data directory without modifying any file.
+func (a *app) withReadOnlyLog(ctx context.Context, data string, do func(context.Context, client.Cluster) error) error {
+	dir := logDir(data)
+	if _, err := os.Stat(dir); err != nil {
+		return usageError{err}
+	}
+	// A member would vote and acknowledge records in memory, and the cluster would then refuse
+	// its real directory as an old copy.
+	if _, err := os.Stat(filepath.Join(dir, "cluster")); err == nil {
+		return usagef("%s belongs to a cluster, whose nodes hold the state together: connect to it with --brokers", data)
+	}
+	n, err := log.Open(ctx, log.Options{DataDir: dir, FS: vfs.Scratch(vfs.OS(), dir), NoAutoCreate: true, Logger: a.logger()})
+	if errors.Is(err, vfs.ErrLocked) {
+		return fmt.Errorf("%s is in use by another process: stop it, or connect to it with --brokers", data)
+	} else if err != nil {
+		return err
+	}
+	err = do(ctx, n.Session(log.SessionOptions{ClientID: "millrace-plan", Principal: log.EnginePrincipal}))
+	return errors.Join(err, n.Close(context.WithoutCancel(ctx)))
+}
+
+func (k clusterCommands) recover() *cobra.Command {
+	var data string
+	var keep []int32
+	var dryRun bool
+	var ask consent
+	c := &cobra.Command{
+		Use:   "recover --data DIR",
+		Short: "Rebuild the metadata quorum after most voters are lost for good",
+		Long: `Make one surviving node the only voter, after a majority of the voters is lost for good. If
+they can still be started, start them instead: recovery can lose recent changes and records,
+and bars every node that is not kept.
+
+Stop all nodes. If several survive, run --dry-run on each, recover the one with the highest term
+and index, and name the others with --keep. The command shows what may be missing and asks for
+the cluster's id.
+
+If a node has served on an old copy of its directory, recover the node whose records you want,
+whatever its term, and keep no other.`,
+		Args: noArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if data == "" {
+				return usagef("%s needs --data: the directory of a surviving node", c.CommandPath())
+			}
+			k.app.grace.Store(int64(stopGrace))
+			plan, err := log.PlanRecovery(logDir(data), keep)
+			if err != nil {
+				return err
+			}
+			out := c.OutOrStdout()
+			if _, err := fmt.Fprintln(out, strings.TrimSpace(plan.String())); err != nil || dryRun {
+				return err
+			}
+			if err := ask.expect(c, "\nThis cannot be undone. To continue, type the cluster's id:", plan.ClusterID); err != nil {
+				return err
+			}
+			if plan, err = log.Recover(logDir(data), keep); err != nil {
+				return err
+			}
+			fmt.Fprintf(out, "\nnode %d is now the only voter. Start the surviving nodes, then remove the lost ones and invite new ones:\n", plan.NodeID)
+			for _, node := range plan.Lost {
+				fmt.Fprintf(out, "  millrace cluster retire %d --dead --no-wait\n", node)
+			}
+			return nil
+		},
+	}
+	c.Flags().StringVar(&data, "data", "", "data directory of a surviving node")
+	c.Flags().Int32SliceVar(&keep, "keep", nil, "ids of the other surviving nodes")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show what recovery would do")
+	ask.flag(c)
+	return c
 }

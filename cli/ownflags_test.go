@@ -1,0 +1,25 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+// Every flag that means a setting is there, and every setting that has one.
+func TestSettingsWithFlagsOfTheirOwn(t *testing.T) {
+	server, _, err := (&app{}).root().Find([]string{"server"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for key, flag := range ownFlags {
+		if server.Flags().Lookup(flag) == nil {
+			t.Errorf("%s: there is no --%s", key, flag)
+		}
+	}
+	for key, how := range flagOnlySettings {
+		name, _, _ := strings.Cut(strings.TrimPrefix(how, "--"), " ")
+		if server.Flags().Lookup(name) == nil {
+			t.Errorf("%s: there is no --%s", key, name)
+		}
+	}
+}
