@@ -11,16 +11,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// aclCommands builds the commands that manage ACLs.
-type aclCommands struct{ app *app }
+type aclCommands struct{ remote *remote }
 
-func (k aclCommands) root() *cobra.Command {
+// aclCommand returns the commands that manage ACLs.
+func aclCommand(t *terminal) *cobra.Command {
+	k := aclCommands{newRemote(t)}
 	return parentCommand("acl", "Create, list and delete ACLs", k.create(), k.list(), k.delete())
 }
 
 // aclFlags describes the ACLs to create, or a filter for list and delete.
 type aclFlags struct {
-	remote                remote
 	allow, deny           []string
 	allowHosts, denyHosts []string
 	operations            []string
@@ -30,8 +30,8 @@ type aclFlags struct {
 	output                string
 }
 
-func (f *aclFlags) flags(a *app, c *cobra.Command, patterns ...string) {
-	f.remote.flags(c)
+func (f *aclFlags) flags(c *cobra.Command, r *remote, patterns ...string) {
+	r.flags(c)
 	outputFlag(c, &f.output)
 	fl := c.Flags()
 	// StringArray, because certificate subjects, groups and transactional ids can contain commas.
@@ -49,8 +49,8 @@ func (f *aclFlags) flags(a *app, c *cobra.Command, patterns ...string) {
 	_ = c.RegisterFlagCompletionFunc("operation", cobra.FixedCompletions([]string{
 		"all", "read", "write", "create", "delete", "alter", "describe", "alter_configs", "describe_configs", "idempotent_write", "cluster_action",
 	}, cobra.ShellCompDirectiveNoFileComp))
-	_ = c.RegisterFlagCompletionFunc("topic", a.completeWith(&f.remote, topicNames))
-	_ = c.RegisterFlagCompletionFunc("group", a.completeWith(&f.remote, groupNames))
+	_ = c.RegisterFlagCompletionFunc("topic", r.completeWith(topicNames))
+	_ = c.RegisterFlagCompletionFunc("group", r.completeWith(groupNames))
 }
 
 // builder returns an ACL builder with only the flags that were set.
@@ -131,12 +131,12 @@ func (k aclCommands) create() *cobra.Command {
 				return usagef("%s needs --topic, --group, --transactional-id or --cluster", c.CommandPath())
 			}
 			if err := b.ValidateCreate(); err != nil {
-				return usageError{err}
+				return asUsage(err)
 			}
-			return k.app.withAdmin(c, &f.remote, func(ctx context.Context, adm *kadm.Client) error { return f.create(ctx, c, adm, b) })
+			return k.remote.withAdmin(c, func(ctx context.Context, adm *kadm.Client) error { return f.create(ctx, c, adm, b) })
 		},
 	}
-	f.flags(k.app, c, "literal", "prefixed")
+	f.flags(c, k.remote, "literal", "prefixed")
 	return c
 }
 
@@ -202,7 +202,7 @@ func (k aclCommands) list() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return k.app.withAdmin(c, &f.remote, func(ctx context.Context, adm *kadm.Client) error {
+			return k.remote.withAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
 				acls, err := listACLs(ctx, adm, b)
 				if err != nil {
 					return err
@@ -211,7 +211,7 @@ func (k aclCommands) list() *cobra.Command {
 			})
 		},
 	}
-	f.flags(k.app, c, "any", "match", "literal", "prefixed")
+	f.flags(c, k.remote, "any", "match", "literal", "prefixed")
 	return c
 }
 
@@ -257,7 +257,7 @@ func (k aclCommands) delete() *cobra.Command {
 			if b, err = f.filter(); err != nil {
 				return err
 			}
-			return k.app.withAdmin(c, &f.remote, func(ctx context.Context, adm *kadm.Client) error {
+			return k.remote.withAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
 				if dryRun {
 					acls, err := listACLs(ctx, adm, b)
 					if err != nil {
@@ -269,7 +269,7 @@ func (k aclCommands) delete() *cobra.Command {
 			})
 		},
 	}
-	f.flags(k.app, c, "any", "match", "literal", "prefixed")
+	f.flags(c, k.remote, "any", "match", "literal", "prefixed")
 	c.Flags().BoolVar(&all, "all", false, "delete every ACL if no filter is given")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be deleted")
 	return c

@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+type listedACL struct{ Principal, Host, Name string }
+
 // TestACLs: created, listed, narrowed down, deleted. The caller is nobody with a
 // name here and a super user, so that it may.
 func TestACLs(t *testing.T) {
@@ -23,7 +25,7 @@ func TestACLs(t *testing.T) {
 	run("acl", "create", "--allow", "anna", "--operation", "read,describe", "--topic", "orders", "--group", "billing").
 		want(t, 0, "User:anna", "orders", "billing", "READ", "DESCRIBE")
 	run("acl", "create", "--deny", "User:*", "--deny-host", "10.0.0.9", "--operation", "all", "--topic", "shop-", "--pattern", "prefixed").want(t, 0, "DENY", "PREFIXED")
-	list := func(args ...string) (acls []aclInfo) {
+	list := func(args ...string) (acls []listedACL) {
 		t.Helper()
 		o := run(append([]string{"acl", "list", "-o", "json"}, args...)...)
 		if err := json.Unmarshal([]byte(o.stdout), &acls); err != nil {
@@ -62,7 +64,7 @@ func TestACLsOfCertificates(t *testing.T) {
 		until(t, "listening on")
 	const anna = "User:CN=anna,OU=shop,O=Acme"
 	o := millrace(t, "", "acl", "create", "--allow", anna, "--operation", "read", "--topic", "orders", "--group", "a,b", "-o", "json", "--brokers", addr)
-	var acls []aclInfo
+	var acls []listedACL
 	if err := json.Unmarshal([]byte(o.stdout), &acls); err != nil || len(acls) != 2 {
 		t.Fatalf("%v\n%s%s", err, o.stdout, o.stderr)
 	}
@@ -94,7 +96,10 @@ func TestQuotas(t *testing.T) {
 	run("quota", "list").want(t, 0, "user anna", "producer_byte_rate", "1048576", "2000000", "client-id (default)")
 	run("quota", "unset", "user/anna", "producer_byte_rate").want(t, 0, "1 quota removed")
 	o := run("quota", "list", "-o", "json")
-	var infos []quotaInfo
+	var infos []struct {
+		Entity map[string]*string
+		Quotas map[string]float64
+	}
 	if err := json.Unmarshal([]byte(o.stdout), &infos); err != nil || len(infos) != 2 {
 		t.Fatalf("quota list -o json: %v\n%s%s", err, o.stdout, o.stderr)
 	}

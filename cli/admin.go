@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"runtime"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -32,18 +33,22 @@ const (
 	defaultRunAdminListen = "127.0.0.1:9640"
 )
 
+// build identifies the program in metrics and in the console.
+type build struct{ Version, Revision string }
+
 // adminFlags configures the admin HTTP server.
 type adminFlags struct {
 	listen   string
 	insecure bool
 	pair     keyPair
+	build    build
 	command  string      // run or server
 	given    func() bool // reports whether --admin-listen was set
 }
 
-// flags registers the flags with listen as the default address.
-func (f *adminFlags) flags(c *cobra.Command, listen string) {
-	f.command = c.Name()
+func (f *adminFlags) flags(c *cobra.Command, b build) {
+	f.command, f.build = c.Name(), b
+	listen := map[string]string{"server": defaultAdminListen, "run": defaultRunAdminListen}[f.command]
 	f.given = func() bool { return c.Flags().Changed("admin-listen") }
 	c.Flags().StringVar(&f.listen, "admin-listen", listen, "address for the console, /metrics, /livez and /readyz, or none")
 	c.Flags().BoolVar(&f.insecure, "admin-insecure", false, "allow a non-loopback --admin-listen; anyone who can reach it can read metrics and health")
@@ -89,13 +94,13 @@ func (f *adminFlags) open(logger *slog.Logger) (*admin, error) {
 		return nil, err
 	}
 	a := &admin{listener: l, certificates: certificates, done: make(chan struct{})}
-	o := console.Options{Version: buildVersion().Version, Command: f.command, Exposed: a.exposed()}
+	o := console.Options{Version: f.build.Version, Command: f.command, Exposed: a.exposed()}
 	if certificates != nil {
 		o.Certificate = certificates.Leaf
 	}
 	a.console = console.New(o)
 	a.server = &http.Server{
-		Handler: a.handler(), ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
+		Handler: a.handler(f.build), ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
 		MaxHeaderBytes: 64 << 10, // the record viewer's cursor has an offset per partition
 	}
@@ -186,13 +191,6 @@ func (a *admin) scheme() string {
 	return "http"
 }
 
-// setPipelineMetrics replaces the collector of the pipeline's metrics.
-func (a *admin) setPipelineMetrics(c prometheus.Collector) {
-	if a != nil {
-		a.pipeline.Store(&c)
-	}
-}
-
 // setNode sets the node to report on.
 func (a *admin) setNode(n *log.Node) {
 	if a != nil {
@@ -227,11 +225,11 @@ func (a *admin) close() {
 	}
 }
 
-func (a *admin) handler() http.Handler {
+func (a *admin) handler(b build) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", a.readyz)
-	mux.Handle("GET /metrics", a.metrics())
+	mux.Handle("GET /metrics", a.metrics(b))
 	mux.Handle("/", a.console)
 	if !a.exposed() {
 		return requireLocalHost(mux)
@@ -275,18 +273,17 @@ func (a *admin) readyz(w http.ResponseWriter, _ *http.Request) {
 const maxScrapes = 3
 
 // metrics serves process metrics, plus the node's once it has started.
-func (a *admin) metrics() http.Handler {
+func (a *admin) metrics(b build) http.Handler {
 	r := prometheus.NewRegistry()
-	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newBuildInfo(), &nodeMetrics{a})
+	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newBuildInfo(b), &nodeMetrics{a})
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes, ErrorHandling: promhttp.ContinueOnError})
 }
 
 // newBuildInfo returns a constant gauge labelled with the build's version.
-func newBuildInfo() prometheus.Collector {
-	v := buildVersion()
+func newBuildInfo(b build) prometheus.Collector {
 	g := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "millrace_build_info", Help: "Always 1; the labels identify the build.",
-		ConstLabels: prometheus.Labels{"version": v.Version, "revision": v.Revision, "go": v.Go},
+		ConstLabels: prometheus.Labels{"version": b.Version, "revision": b.Revision, "go": runtime.Version()},
 	})
 	g.Set(1)
 	return g

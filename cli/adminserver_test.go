@@ -11,19 +11,33 @@ import (
 	"github.com/millrace/millrace/log"
 )
 
+func fetch(t *testing.T, a *admin, path string) (status int, body string) {
+	t.Helper()
+	resp, err := http.Get("http://" + a.addr() + path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return resp.StatusCode, string(text)
+}
+
 // TestNotReadyWhileStarting asks before the node is there, and after it has closed.
 func TestNotReadyWhileStarting(t *testing.T) {
 	f := adminFlags{listen: "127.0.0.1:0", given: func() bool { return true }}
-	logger := (&app{term: newTerminal(io.Discard, io.Discard)}).logger()
+	logger := slog.New(slog.DiscardHandler)
 	a, err := f.open(logger)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer a.close()
-	if status, body := get(t, a.addr(), "/readyz", a.addr()); status != http.StatusServiceUnavailable || body != "the node is starting\n" {
+	if status, body := fetch(t, a, "/readyz"); status != http.StatusServiceUnavailable || body != "the node is starting\n" {
 		t.Errorf("%d %s", status, body)
 	}
-	if status, body := get(t, a.addr(), "/metrics", a.addr()); status != http.StatusOK || !strings.Contains(body, "go_goroutines") {
+	if status, body := fetch(t, a, "/metrics"); status != http.StatusOK || !strings.Contains(body, "go_goroutines") {
 		t.Errorf("%d %.100s", status, body)
 	}
 	n, err := (&nodeFlags{listen: listenFlags{listen: []string{"none"}}, sync: "os", admin: adminFlags{listen: "none"}}).open(t.Context(), t.TempDir(), logger)
@@ -34,7 +48,7 @@ func TestNotReadyWhileStarting(t *testing.T) {
 	if err := n.close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if status, body := get(t, a.addr(), "/readyz", a.addr()); status != http.StatusServiceUnavailable || !strings.Contains(body, "closing") {
+	if status, body := fetch(t, a, "/readyz"); status != http.StatusServiceUnavailable || !strings.Contains(body, "closing") {
 		t.Errorf("after the node's end: %d %s", status, body)
 	}
 }

@@ -59,21 +59,29 @@ func watchRole(p *engine.Pipeline, changed func(standby bool)) (stop func()) {
 			changed(standby)
 		}
 	}
+	stopLooking := every(roleEvery, look)
+	return func() {
+		stopLooking()
+		look()
+	}
+}
+
+// every calls do at each interval until stop returns.
+func every(interval time.Duration, do func()) (stop func()) {
 	done := make(chan struct{})
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		for tick := time.Tick(roleEvery); ; {
+	var ticking sync.WaitGroup
+	ticking.Go(func() {
+		for tick := time.Tick(interval); ; {
 			select {
 			case <-tick:
-				look()
+				do()
 			case <-done:
-				look()
 				return
 			}
 		}
 	})
 	return func() {
 		close(done)
-		watching.Wait()
+		ticking.Wait()
 	}
 }

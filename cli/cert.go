@@ -21,14 +21,15 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func (a *app) certCommand() *cobra.Command {
+// certCommand returns the commands that create certificates.
+func certCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "cert",
 		Short: "Create certificates for development",
 		Args:  noArgs,
 		RunE:  func(*cobra.Command, []string) error { return usagef("cert needs init") },
 	}
-	c.AddCommand(a.certInit())
+	c.AddCommand(certInit())
 	return c
 }
 
@@ -39,7 +40,7 @@ type certFlags struct {
 	user  string
 }
 
-func (a *app) certInit() *cobra.Command {
+func certInit() *cobra.Command {
 	var f certFlags
 	c := &cobra.Command{
 		Use:   "init",

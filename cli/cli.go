@@ -9,19 +9,15 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"os/signal"
-	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/millrace/millrace/operators/spec"
 
 	// Register the built-in connectors and operators.
 	_ "github.com/millrace/millrace/connectors/file"
@@ -46,29 +42,28 @@ func Main(args []string) int {
 
 // Run is Main with an explicit context and standard streams, for tests and embedding.
 func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	a := &app{stdin: stdin, term: newTerminal(stdout, stderr)}
+	t := newTerminal(stdin, stdout, stderr)
 	if wantsJSONLogs(args) {
-		a.term.useJSON()
+		t.useJSON()
 		if stderr == os.Stderr { // libraries and custom operators log to the same stream
-			slog.SetDefault(a.term.logger(slog.LevelInfo))
+			slog.SetDefault(t.loggerAt(slog.LevelInfo))
 		}
 	}
-	a.grace.Store(int64(idleGrace))
-	ctx, stop := a.signals(ctx)
+	ctx, stop := signals(ctx, t)
 	defer stop()
-	root := a.root()
+	root := rootCommand(t)
 	root.SetArgs(args)
 	root.SetIn(stdin)
-	root.SetOut(a.term)
+	root.SetOut(t)
 	root.SetErr(stderr)
 	err := checkCommand(root, args)
 	if err == nil {
 		err = root.ExecuteContext(ctx)
 	}
-	a.term.clear()
+	t.clear()
 	status := exitStatus(err)
 	if err != nil {
-		a.term.printError("exit", err, "status", status)
+		t.printError("exit", err, "status", status)
 	}
 	return status
 }
@@ -76,7 +71,7 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 // signals cancels ctx on the first SIGINT or SIGTERM. It exits the process on a second signal
 // or when the grace period expires, since the command may be blocked on a disk, a named pipe
 // or a connector that ignores ctx.
-func (a *app) signals(ctx context.Context) (context.Context, func()) {
+func signals(ctx context.Context, t *terminal) (context.Context, func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	got := make(chan os.Signal, 2)
 	signal.Notify(got, os.Interrupt, syscall.SIGTERM)
@@ -84,17 +79,17 @@ func (a *app) signals(ctx context.Context) (context.Context, func()) {
 	go func() {
 		select {
 		case <-got:
-			a.term.interrupt(slog.LevelInfo, "stopping", "shutting down cleanly (interrupt again to force)")
+			t.interrupt(slog.LevelInfo, "stopping", "shutting down cleanly (interrupt again to force)")
 			cancel()
 		case <-done:
 			return
 		}
-		grace := time.Duration(a.grace.Load())
+		grace := t.grace()
 		switch awaitShutdown(got, done, grace) {
 		case secondSignal:
 			os.Exit(exitFailed)
 		case graceExpired:
-			a.term.interrupt(slog.LevelError, "exit", fmt.Sprintf("not stopped after %v, exiting now; committed data is safe", grace), "status", exitFailed)
+			t.interrupt(slog.LevelError, "exit", fmt.Sprintf("not stopped after %v, exiting now; committed data is safe", grace), "status", exitFailed)
 			os.Exit(exitFailed)
 		}
 	}()
@@ -136,15 +131,9 @@ func awaitShutdown(got <-chan os.Signal, done <-chan struct{}, grace time.Durati
 	}
 }
 
-// app is one run of the command line.
-type app struct {
-	stdin   io.Reader
-	term    *terminal
-	verbose bool
-	grace   atomic.Int64 // a time.Duration: how long the command may take to stop
-}
-
-func (a *app) root() *cobra.Command {
+func rootCommand(t *terminal) *cobra.Command {
+	v := buildVersion()
+	b := build{Version: v.Version, Revision: v.Revision}
 	root := &cobra.Command{
 		Use:           "millrace",
 		Short:         "Stream processing with a built-in log",
@@ -152,17 +141,23 @@ func (a *app) root() *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.PersistentFlags().BoolVarP(&a.verbose, "verbose", "v", false, "log informational messages to standard error")
+	root.PersistentFlags().BoolVarP(&t.verbose, "verbose", "v", false, "log informational messages to standard error")
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return usageError{fmt.Errorf("%w (see %s --help)", err, c.CommandPath())}
+		return usagef("%w (see %s --help)", err, c.CommandPath())
 	})
 	for _, g := range []struct {
 		id, title string
 		commands  []*cobra.Command
 	}{
-		{"pipelines", "Pipelines", []*cobra.Command{createCommand(a), a.runCommand(), a.lintCommand(), a.testCommand(), a.evalCommand(), a.explainCommand(), a.planCommand(), a.listCommand(), a.schemaCommand()}},
-		{"log", "The log", []*cobra.Command{a.serverCommand(), topicCommands{a}.root(), a.produceCommand(), a.consumeCommand(), groupCommands{a}.root(), txnCommands{a}.root(), a.logCommand()}},
-		{"cluster", "Administration", []*cobra.Command{clusterCommands{a}.root(), configCommands{a}.root(), userCommands{a}.root(), aclCommands{a}.root(), quotaCommands{a}.root(), a.certCommand(), profileCommand(a.term)}},
+		{"pipelines", "Pipelines", []*cobra.Command{
+			createCommand(t), runCommand(t, b), lintCommand(t, b.Version), testCommand(t), evalCommand(), explainCommand(t), planCommand(t), listCommand(t), schemaCommand(),
+		}},
+		{"log", "The log", []*cobra.Command{
+			serverCommand(t, b), topicCommand(t), produceCommand(t), consumeCommand(t), groupCommand(t), txnCommand(t), logCommand(),
+		}},
+		{"cluster", "Administration", []*cobra.Command{
+			clusterCommand(t, recoverCommand(t)), configCommand(t), userCommand(t), aclCommand(t), quotaCommand(t), certCommand(), profileCommand(t),
+		}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title + ":"})
 		for _, c := range g.commands {
@@ -170,31 +165,19 @@ func (a *app) root() *cobra.Command {
 		}
 		root.AddCommand(g.commands...)
 	}
-	root.AddCommand(a.versionCommand())
-	root.Version = buildVersion().String() // --version
+	root.AddCommand(versionCommand())
+	root.Version = v.String() // --version
 	root.SetVersionTemplate("{{.Version}}\n")
 	wrapHelp(root)
 	return root
 }
-
-// logger returns a logger for standard error, at level Warn or, with --verbose, Info.
-func (a *app) logger() *slog.Logger {
-	level := slog.LevelWarn
-	if a.verbose {
-		level = slog.LevelInfo
-	}
-	return a.term.logger(level)
-}
-
-// hide redacts the values of the pipeline's environment variables from text.
-func (a *app) hide(text string) string { return a.term.redact(text) }
 
 // exitStatus returns the exit status for a command's result.
 func exitStatus(err error) int {
 	switch {
 	case err == nil:
 		return exitOK
-	case errors.As(err, new(spec.Errors)), errors.As(err, new(usageError)):
+	case isUsage(err):
 		return exitUsage
 	}
 	return exitFailed

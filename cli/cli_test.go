@@ -110,12 +110,18 @@ func TestServerAndTopics(t *testing.T) {
 		t.Errorf("consume printed %q", o.stdout)
 	}
 	o = millrace(t, "", at("consume", "orders", "-o", "json", "-n", "2")...)
-	var r consumed
+	var r struct {
+		Topic string
+		Key   *string
+	}
 	if err := json.Unmarshal([]byte(strings.SplitN(o.stdout, "\n", 2)[0]), &r); err != nil || r.Topic != "orders" || r.Key == nil {
 		t.Errorf("consume -o json: %v %s", err, o.stdout)
 	}
 	o = millrace(t, "", at("topic", "describe", "orders", "-o", "json")...)
-	var info topicInfo
+	var info struct {
+		Partitions []any
+		Configs    map[string]string
+	}
 	if err := json.Unmarshal([]byte(o.stdout), &info); err != nil || len(info.Partitions) != 3 || info.Configs["retention.ms"] != "3600000" {
 		t.Errorf("describe -o json: %v %s", err, o.stdout)
 	}

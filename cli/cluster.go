@@ -17,25 +17,30 @@ import (
 // versionFeature is the feature whose level decides what a cluster writes and serves.
 const versionFeature = "millrace.version"
 
-// clusterCommands builds the commands that describe and change a cluster's nodes and replicas.
-type clusterCommands struct{ app *app }
+type clusterCommands struct {
+	term   *terminal
+	remote *remote
+}
 
-func (k clusterCommands) root() *cobra.Command {
+// clusterCommand returns the commands that describe and change a cluster's nodes and replicas.
+// recovery is the one that works on a stopped node.
+func clusterCommand(t *terminal, recovery *cobra.Command) *cobra.Command {
+	k := clusterCommands{t, newRemote(t)}
 	return parentCommand("cluster", "Describe, grow, shrink, upgrade and repair the cluster",
-		k.info(), k.invite(), k.wait(), k.rebalance(), k.retire(), k.elect(), k.finalize(), k.recover())
+		k.info(), k.invite(), k.wait(), k.rebalance(), k.retire(), k.elect(), k.finalize(), recovery)
 }
 
 // connect connects, runs do and disconnects.
-func (k clusterCommands) connect(c *cobra.Command, r *remote, do func(context.Context, *clusterctl.Client) error) error {
-	return k.app.withConnection(c, r, func(ctx context.Context, conn *client.Connection) error {
+func (k clusterCommands) connect(c *cobra.Command, do func(context.Context, *clusterctl.Client) error) error {
+	return k.remote.withConnection(c, func(ctx context.Context, conn *client.Connection) error {
 		return do(ctx, clusterctl.New(conn))
 	})
 }
 
 // change is connect for a command that needs a controller. It passes the cluster's status.
-func (k clusterCommands) change(c *cobra.Command, r *remote, do func(context.Context, *clusterctl.Client, *clusterapi.Status) error) error {
+func (k clusterCommands) change(c *cobra.Command, do func(context.Context, *clusterctl.Client, *clusterapi.Status) error) error {
 	requiresACL(c, "alter", "cluster")
-	return k.connect(c, r, func(ctx context.Context, ctl *clusterctl.Client) error {
+	return k.connect(c, func(ctx context.Context, ctl *clusterctl.Client) error {
 		status, err := ctl.Prepare(ctx)
 		if err != nil {
 			return err
@@ -45,7 +50,6 @@ func (k clusterCommands) change(c *cobra.Command, r *remote, do func(context.Con
 }
 
 func (k clusterCommands) invite() *cobra.Command {
-	var r remote
 	var ask consent
 	c := &cobra.Command{
 		Use:   "invite",
@@ -57,7 +61,7 @@ If an older version created the data directory, the command first asks to raise 
 		Example: `  millrace server --data DIR --node-listen b.example:9190 --join "$(millrace cluster invite)"`,
 		Args:    noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return k.change(c, &r, func(ctx context.Context, ctl *clusterctl.Client, s *clusterapi.Status) error {
+			return k.change(c, func(ctx context.Context, ctl *clusterctl.Client, s *clusterapi.Status) error {
 				if self := s.Node(s.From); self == nil || self.Address == "" {
 					return errors.New("the node does not listen for other nodes: restart it with --node-listen HOST:PORT")
 				}
@@ -77,13 +81,12 @@ If an older version created the data directory, the command first asks to raise 
 			})
 		},
 	}
-	r.flags(c)
+	k.remote.flags(c)
 	ask.flag(c)
 	return c
 }
 
 func (k clusterCommands) finalize() *cobra.Command {
-	var r remote
 	var dryRun bool
 	c := &cobra.Command{
 		Use:   "finalize [LEVEL]",
@@ -99,7 +102,7 @@ millrace cluster info shows the current level.`,
 		if err != nil {
 			return err
 		}
-		return k.connect(c, &r, func(ctx context.Context, ctl *clusterctl.Client) error {
+		return k.connect(c, func(ctx context.Context, ctl *clusterctl.Client) error {
 			if level == 0 {
 				ask.given = ask.given || dryRun
 				if level, err = offerLatestLevel(ctx, c, ctl, &ask); err != nil {
@@ -118,7 +121,7 @@ millrace cluster info shows the current level.`,
 		})
 	}
 	requiresACL(c, "alter", "cluster")
-	r.flags(c)
+	k.remote.flags(c)
 	ask.flag(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "only check that every node supports the level")
 	return c

@@ -65,7 +65,16 @@ func (m *member) join(t *testing.T) *member {
 	return startMember(t, t.TempDir(), "server", "--node-listen", ownAddress(t), "--join", invited.stdout)
 }
 
-func (m *member) info(t *testing.T) (info clusterInfo) {
+// clusterReport is a part of what cluster info prints with -o json.
+type clusterReport struct {
+	ID                 string
+	Brokers, Features  []any
+	Topics, Partitions int
+	Quorum             *struct{ Voters []int32 }
+	Unreplicated       []string `json:"unreplicated_topics"`
+}
+
+func (m *member) info(t *testing.T) (info clusterReport) {
 	t.Helper()
 	o := m.ask(t, "", "cluster info -o json")
 	if err := json.Unmarshal([]byte(o.stdout), &info); err != nil {

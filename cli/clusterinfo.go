@@ -66,7 +66,6 @@ type offlinePartition struct {
 }
 
 func (k clusterCommands) info() *cobra.Command {
-	var r remote
 	var output string
 	c := &cobra.Command{
 		Use:   "info",
@@ -76,7 +75,7 @@ that reaches a controller sees them. If none does, one answers from the last met
 If --brokers belong to different clusters, that is listed as a problem and the exit status is 1.`,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return k.connect(c, &r, func(ctx context.Context, ctl *clusterctl.Client) error {
+			return k.connect(c, func(ctx context.Context, ctl *clusterctl.Client) error {
 				info, err := describeCluster(ctx, ctl)
 				if err != nil {
 					return err
@@ -92,7 +91,7 @@ If --brokers belong to different clusters, that is listed as a problem and the e
 			})
 		},
 	}
-	r.flags(c)
+	k.remote.flags(c)
 	outputFlag(c, &output)
 	return c
 }

@@ -16,13 +16,12 @@ import (
 
 // moveFlags are shared by the commands that reassign partitions.
 type moveFlags struct {
-	remote         remote
 	ask            consent
 	dryRun, noWait bool
 }
 
-func (f *moveFlags) flags(c *cobra.Command) {
-	f.remote.flags(c)
+func (f *moveFlags) flags(c *cobra.Command, r *remote) {
+	r.flags(c)
 	f.ask.flag(c)
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "only show what would be done")
 	c.Flags().BoolVar(&f.noWait, "no-wait", false, "return once the cluster has begun")
@@ -41,7 +40,7 @@ Ctrl-C leaves the moves running. --cancel returns every partition that is still 
 old replicas; those that have arrived stay.`,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return k.change(c, &f.remote, func(ctx context.Context, ctl *clusterctl.Client, s *clusterapi.Status) error {
+			return k.change(c, func(ctx context.Context, ctl *clusterctl.Client, s *clusterapi.Status) error {
 				if cancel {
 					return cancelMoves(ctx, c.OutOrStdout(), ctl, f.dryRun)
 				}
@@ -57,7 +56,7 @@ old replicas; those that have arrived stay.`,
 			})
 		},
 	}
-	f.flags(c)
+	f.flags(c, k.remote)
 	c.Flags().BoolVar(&cancel, "cancel", false, "cancel all reassignments in progress")
 	return c
 }
@@ -75,7 +74,7 @@ the command prints its plan, asks, and shows the progress.`,
 			if replicas < 1 {
 				return usagef("%s needs --replicas, at least 1 (for other changes see millrace config set and millrace topic add-partitions)", c.CommandPath())
 			}
-			return k.change(c, &f.remote, func(ctx context.Context, ctl *clusterctl.Client, s *clusterapi.Status) error {
+			return k.change(c, func(ctx context.Context, ctl *clusterctl.Client, s *clusterapi.Status) error {
 				p, err := planResize(ctx, ctl, s, topics, replicas)
 				if err != nil {
 					return err
@@ -88,8 +87,8 @@ the command prints its plan, asks, and shows the progress.`,
 			})
 		},
 	}
-	c.ValidArgsFunction = k.app.completeWith(&f.remote, topicNames)
-	f.flags(c)
+	c.ValidArgsFunction = k.remote.completeWith(topicNames)
+	f.flags(c, k.remote)
 	c.Flags().IntVarP(&replicas, "replicas", "r", 0, "the new replication factor")
 	return c
 }
@@ -172,7 +171,7 @@ func (k clusterCommands) carryOut(ctx context.Context, c *cobra.Command, ctl *cl
 	for _, m := range p.moves {
 		targets[nameOf(m.Partition)] = m.Target
 	}
-	w := watcher{ctl: ctl, term: k.app.term, undo: "millrace cluster rebalance --cancel"}
+	w := watcher{ctl: ctl, term: k.term, undo: "millrace cluster rebalance --cancel"}
 	_, err := w.until(ctx, func(s *clusterapi.Status) (string, error) {
 		moving, err := w.moving(ctx, s, func(r clusterctl.Reassignment) bool { return targets[r.TopicPartition] != nil })
 		return withObstacle(moving, s), err

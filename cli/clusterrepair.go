@@ -15,7 +15,6 @@ import (
 )
 
 func (k clusterCommands) elect() *cobra.Command {
-	var r remote
 	var ask consent
 	var unclean bool
 	c := &cobra.Command{
@@ -31,7 +30,7 @@ records that this replica lacks are lost, even if a node that has them returns l
 			if err != nil {
 				return err
 			}
-			return k.change(c, &r, func(ctx context.Context, ctl *clusterctl.Client, _ *clusterapi.Status) error {
+			return k.change(c, func(ctx context.Context, ctl *clusterctl.Client, _ *clusterapi.Status) error {
 				due, err := dueForElection(ctx, ctl, chosen, unclean)
 				if err != nil {
 					return err
@@ -53,8 +52,8 @@ records that this replica lacks are lost, even if a node that has them returns l
 			})
 		},
 	}
-	c.ValidArgsFunction = k.app.completeWith(&r, topicNames)
-	r.flags(c)
+	c.ValidArgsFunction = k.remote.completeWith(topicNames)
+	k.remote.flags(c)
 	ask.flag(c)
 	c.Flags().BoolVar(&unclean, "unclean", false, "elect out-of-sync replicas where there is no leader; loses records")
 	return c

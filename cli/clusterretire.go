@@ -13,7 +13,7 @@ import (
 )
 
 func (k clusterCommands) retire() *cobra.Command {
-	r := retirement{term: k.app.term}
+	r := retirement{term: k.term}
 	c := &cobra.Command{
 		Use:   "retire NODE",
 		Short: "Move everything off a node and remove it from the cluster",
@@ -35,12 +35,12 @@ soon as a node can take them, so its replacement can join before or after.`,
 				return usagef("--cancel and --dead contradict each other: use one")
 			}
 			r.node = int32(id)
-			return k.change(c, &r.remote, func(ctx context.Context, ctl *clusterctl.Client, s *clusterapi.Status) error {
+			return k.change(c, func(ctx context.Context, ctl *clusterctl.Client, s *clusterapi.Status) error {
 				return r.run(ctx, c, ctl, s)
 			})
 		},
 	}
-	r.flags(c)
+	r.flags(c, k.remote)
 	c.Flags().BoolVar(&r.how.Dead, "dead", false, "remove a node that is down for good")
 	c.Flags().BoolVar(&r.how.AcceptLoss, "accept-data-loss", false, "with --dead, even if it has the last in-sync replica of a partition")
 	c.Flags().BoolVar(&r.how.Cancel, "cancel", false, "stop a retirement and keep the node")

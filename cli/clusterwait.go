@@ -18,7 +18,6 @@ import (
 const progressLogEvery = 5 * time.Second
 
 func (k clusterCommands) wait() *cobra.Command {
-	var r remote
 	var limit time.Duration
 	var nodes int
 	c := &cobra.Command{
@@ -38,14 +37,14 @@ with status 1. It does so at once if --brokers belong to different clusters.`,
 				defer cancel()
 				c.SetContext(ctx)
 				if !c.Flags().Changed("timeout") { // the node may still be starting
-					r.timeout = limit
+					k.remote.timeout = limit
 				}
 			}
-			return k.connect(c, &r, func(ctx context.Context, ctl *clusterctl.Client) error {
+			return k.connect(c, func(ctx context.Context, ctl *clusterctl.Client) error {
 				if err := ctl.CheckOneCluster(ctx); err != nil {
 					return err
 				}
-				w := watcher{ctl: ctl, term: k.app.term}
+				w := watcher{ctl: ctl, term: k.term}
 				s, err := w.until(ctx, func(s *clusterapi.Status) (string, error) {
 					if len(s.Nodes) < nodes {
 						return fmt.Sprintf("%d of %d nodes have joined", len(s.Nodes), nodes), nil
@@ -71,7 +70,7 @@ with status 1. It does so at once if --brokers belong to different clusters.`,
 		},
 	}
 	requiresACL(c, "describe", "cluster")
-	r.flags(c)
+	k.remote.flags(c)
 	durationVar(c.Flags(), &limit, "max-wait", 0, "give up after this long, connecting included (default: never)")
 	c.Flags().IntVar(&nodes, "nodes", 0, "also wait until the cluster has this many nodes")
 	return c

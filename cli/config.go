@@ -19,10 +19,11 @@ import (
 
 const configResources = `RESOURCE is topic/NAME, group/NAME, broker/ID, or broker for the defaults of all brokers.`
 
-// configCommands builds the commands that manage the settings of topics, groups and brokers.
-type configCommands struct{ app *app }
+type configCommands struct{ remote *remote }
 
-func (k configCommands) root() *cobra.Command {
+// configCommand returns the commands that manage the settings of topics, groups and brokers.
+func configCommand(t *terminal) *cobra.Command {
+	k := configCommands{newRemote(t)}
 	return parentCommand("config", "Show and change the settings of topics, groups and brokers", k.list(), k.set(), k.unset())
 }
 
@@ -59,7 +60,6 @@ type configInfo struct {
 }
 
 func (k configCommands) list() *cobra.Command {
-	var r remote
 	var output string
 	var changed bool
 	c := &cobra.Command{
@@ -73,7 +73,7 @@ func (k configCommands) list() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return k.app.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+			return k.remote.withConnection(c, func(ctx context.Context, conn *client.Connection) error {
 				infos, err := res.configs(ctx, conn)
 				if err != nil {
 					return fmt.Errorf("%s: %w", args[0], err)
@@ -99,8 +99,8 @@ func (k configCommands) list() *cobra.Command {
 			})
 		},
 	}
-	c.ValidArgsFunction = k.completeResource(&r)
-	r.flags(c)
+	c.ValidArgsFunction = k.completeResource()
+	k.remote.flags(c)
 	outputFlag(c, &output)
 	c.Flags().BoolVar(&changed, "changed", false, "omit settings that come from defaults")
 	return c
@@ -171,7 +171,6 @@ func sourceName(s kmsg.ConfigSource) string {
 }
 
 func (k configCommands) set() *cobra.Command {
-	var r remote
 	var dryRun bool
 	c := &cobra.Command{
 		Use:   "set RESOURCE KEY=VALUE...",
@@ -189,17 +188,16 @@ func (k configCommands) set() *cobra.Command {
 				}
 				changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: &v})
 			}
-			return k.alterConfigs(c, &r, args[0], changes, dryRun, "set")
+			return k.alterConfigs(c, args[0], changes, dryRun, "set")
 		},
 	}
-	c.ValidArgsFunction = k.completeResource(&r)
-	r.flags(c)
+	c.ValidArgsFunction = k.completeResource()
+	k.remote.flags(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the change without applying it")
 	return c
 }
 
 func (k configCommands) unset() *cobra.Command {
-	var r remote
 	var dryRun bool
 	c := &cobra.Command{
 		Use:   "unset RESOURCE KEY...",
@@ -211,16 +209,16 @@ func (k configCommands) unset() *cobra.Command {
 			for _, k := range args[1:] {
 				changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k})
 			}
-			return k.alterConfigs(c, &r, args[0], changes, dryRun, "unset")
+			return k.alterConfigs(c, args[0], changes, dryRun, "unset")
 		},
 	}
-	c.ValidArgsFunction = k.completeResource(&r)
-	r.flags(c)
+	c.ValidArgsFunction = k.completeResource()
+	k.remote.flags(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the change without applying it")
 	return c
 }
 
-func (k configCommands) alterConfigs(c *cobra.Command, r *remote, name string, changes []kadm.AlterConfig, dryRun bool, done string) error {
+func (k configCommands) alterConfigs(c *cobra.Command, name string, changes []kadm.AlterConfig, dryRun bool, done string) error {
 	res, err := parseResource(name)
 	if err != nil {
 		return err
@@ -228,7 +226,7 @@ func (k configCommands) alterConfigs(c *cobra.Command, r *remote, name string, c
 	if len(changes) == 0 {
 		return usagef("%s needs at least one setting", c.CommandPath())
 	}
-	return k.app.withConnection(c, r, func(ctx context.Context, conn *client.Connection) error {
+	return k.remote.withConnection(c, func(ctx context.Context, conn *client.Connection) error {
 		responses, err := res.alter(ctx, conn, changes, dryRun)
 		if err != nil {
 			return err
@@ -266,8 +264,8 @@ func (res resource) alter(ctx context.Context, conn *client.Connection, changes 
 }
 
 // completeResource offers resources for the first argument.
-func (k configCommands) completeResource(r *remote) cobra.CompletionFunc {
-	return k.app.completeOne(r, func(ctx context.Context, adm *kadm.Client) ([]string, error) {
+func (k configCommands) completeResource() cobra.CompletionFunc {
+	return k.remote.completeOne(func(ctx context.Context, adm *kadm.Client) ([]string, error) {
 		topics, err := topicNames(ctx, adm)
 		names := []string{"broker"}
 		for _, t := range topics {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,23 +22,30 @@ const defaultListen = "127.0.0.1:9092"
 
 // remote is a cluster that a command talks to over the network.
 type remote struct {
+	term           *terminal
 	brokers        string
 	profile        string
 	origin         string // where brokers came from, if not from its flag
 	timeout        time.Duration
 	security       securityFlags
-	silent         bool      // print no notices or warnings
-	hasTimeoutFlag bool      // the command has a --timeout flag
-	stdin          io.Reader // nil is os.Stdin
+	silent         bool // print no notices or warnings
+	hasTimeoutFlag bool // the command has a --timeout flag
 
 	credentials *client.Security // kept for further connections: a pipe can be read only once
 }
 
+// defaultTimeout is how long a command tries to connect.
+const defaultTimeout = 10 * time.Second
+
+// newRemote returns a cluster that reports to t. Commands can share it, since only one of them runs.
+func newRemote(t *terminal) *remote { return &remote{term: t, timeout: defaultTimeout} }
+
+// flags adds the connection flags.
 func (r *remote) flags(c *cobra.Command) {
 	c.Flags().StringVarP(&r.brokers, "brokers", "b", defaultListen, "bootstrap brokers (host:port,...); overrides MILLRACE_BROKERS and the current profile")
 	r.profileFlag(c, "take the connection flags from this profile, or none (default: MILLRACE_PROFILE, or the current one)")
 	r.hasTimeoutFlag = true
-	durationVar(c.Flags(), &r.timeout, "timeout", 10*time.Second, "how long to try connecting to the brokers")
+	durationVar(c.Flags(), &r.timeout, "timeout", defaultTimeout, "how long to try connecting to the brokers")
 	r.security.flags(c)
 }
 
@@ -71,12 +79,10 @@ func (r *remote) connection(ctx context.Context) (_ *client.Connection, err erro
 	if err != nil {
 		return nil, err
 	}
-	stdin := r.stdin
-	if stdin == nil {
-		stdin = os.Stdin
-	}
 	if r.credentials == nil {
-		sec, err := r.security.security(stdin)
+		notice := time.AfterFunc(waitNoticeDelay, r.announceWait)
+		defer notice.Stop()
+		sec, err := r.security.security(cmp.Or[io.Reader](r.term.in, os.Stdin))
 		if err != nil {
 			return nil, err
 		}
@@ -94,6 +100,19 @@ func (r *remote) connection(ctx context.Context) (_ *client.Connection, err erro
 		return nil, explainConnectError(r.brokers, err)
 	}
 	return conn, nil
+}
+
+// waitNoticeDelay is how long a command waits silently for a broker.
+const waitNoticeDelay = 1500 * time.Millisecond
+
+func (r *remote) announceWait() {
+	hint := ""
+	if r.hasTimeoutFlag {
+		hint = " (--timeout)"
+	}
+	if !r.silent {
+		fmt.Fprintf(r.term.errors(), "millrace: waiting for a broker at %s; trying for %v%s\n", r.brokers, r.timeout, hint)
+	}
 }
 
 // hints maps connection errors to advice. The first match wins.

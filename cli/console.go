@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -12,6 +13,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/millrace/millrace/cli/internal/pipemetrics"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
@@ -55,19 +59,22 @@ func passwordCheck(n *log.Node, lifetime time.Duration) func(context.Context, st
 	}
 }
 
-// connect opens the console over --brokers. It gets its own connection, because canceling a slow
-// request closes the socket, which would fail the pipeline's requests too.
-func (a *admin) connect(ctx context.Context, r *remote) error {
+// openAdmin starts the admin server of a run over --brokers, or returns nil if it is disabled. The
+// console gets its own connection: canceling a slow request closes the socket, which would fail
+// the pipeline's requests too.
+func (n *nodeFlags) openAdmin(ctx context.Context, r *remote, logger *slog.Logger) (*admin, error) {
+	a, err := n.admin.open(logger)
 	if a == nil {
-		return nil
+		return nil, err
 	}
 	conn, err := r.connection(ctx)
 	if err != nil {
-		return err
+		a.close()
+		return nil, err
 	}
 	a.brokers.Store(conn)
 	a.openConsole(console.Log{Cluster: conn.Cluster(), Anonymous: r.security.principal() == anonymous})
-	return nil
+	return a, nil
 }
 
 // openConsole connects the console to its log, with a token if nobody could get in otherwise.
@@ -82,11 +89,12 @@ func (a *admin) openConsole(l console.Log) {
 	a.console.SetLog(l)
 }
 
-// show puts a pipeline in the console; see console.Console.Show.
+// show puts a pipeline in the console and the metrics; see console.Console.Show.
 func (a *admin) show(g *dsl.Graph, p *engine.Pipeline) (ended func()) {
 	if a == nil {
 		return func() {}
 	}
+	a.pipeline.Store(new(prometheus.Collector(pipemetrics.New(g, p.Stats))))
 	return a.console.Show(g, p)
 }
 
@@ -99,7 +107,7 @@ func (a *admin) closeConsole() {
 
 // printLink prints the console's address. A token goes only to a terminal, since other output
 // tends to be collected; otherwise it goes to a file in dir, which close removes.
-func (a *admin) printLink(term *terminal, dir string) {
+func (a *admin) printLink(t *terminal, dir string) {
 	if a == nil {
 		return
 	}
@@ -107,18 +115,18 @@ func (a *admin) printLink(term *terminal, dir string) {
 	withToken := link + "/#token=" + a.token
 	switch {
 	case a.exposed() && a.certificates == nil:
-		term.warn("notice", "the console is off: beyond loopback it needs --admin-tls-cert and --admin-tls-key")
+		t.warn("notice", "the console is off: beyond loopback it needs --admin-tls-cert and --admin-tls-key")
 	case a.token == "":
-		term.notify("console", "console at "+link, "url", link)
-	case term.live:
-		term.notify("console", "console at "+withToken, "url", link)
+		t.notify("console", "console at "+link, "url", link)
+	case t.live:
+		t.notify("console", "console at "+withToken, "url", link)
 	default:
 		a.linkFile = filepath.Join(dir, fmt.Sprintf("console-%d.link", a.bound().Port))
 		if err := writePrivate(a.linkFile, withToken+"\n"); err != nil {
-			term.warn("notice", "nobody can log in to the console, because its token cannot be saved: "+err.Error())
+			t.warn("notice", "nobody can log in to the console, because its token cannot be saved: "+err.Error())
 			return
 		}
-		term.notify("console", "console at "+link+" (the link that logs you in is in "+a.linkFile+")", "url", link)
+		t.notify("console", "console at "+link+" (the link that logs you in is in "+a.linkFile+")", "url", link)
 	}
 }
 

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"io"
 	"net/http"
 	"os"
@@ -81,7 +82,10 @@ func TestConsoleOfASecuredServerAndItsClient(t *testing.T) {
 	server := start(t, "server", "--data", t.TempDir(), "--listen", "sasl_plaintext://"+addr, "--authorize", "--first-user", "anna",
 		"--first-user-password-file", password, "--admin-listen", "127.0.0.1:0", "--admin-tls-cert", at("server.pem"), "--admin-tls-key", at("server.key"))
 	v := visit(t, server)
-	v.tls, _ = (&securityFlags{ca: at("ca.pem")}).tlsConfig()
+	v.tls = &tls.Config{RootCAs: x509.NewCertPool()}
+	if ca, err := os.ReadFile(at("ca.pem")); err != nil || !v.tls.RootCAs.AppendCertsFromPEM(ca) {
+		t.Fatalf("no CA: %v", err)
+	}
 	as := func(credentials string) visitor {
 		return visitor{link: strings.Replace(v.link, "https://", "https://"+credentials+"@", 1), tls: v.tls}
 	}

@@ -32,15 +32,16 @@ const schemaFile = "millrace.schema.json"
 
 // creator is one run of create.
 type creator struct {
-	app                *app
-	remote             remote
+	term               *terminal
+	remote             *remote
 	out                string
 	demo, topic, force bool
 	cluster            []string // the flags with which run reaches the topic
 }
 
-func createCommand(a *app) *cobra.Command {
-	cr := creator{app: a}
+// createCommand returns the command create.
+func createCommand(t *terminal) *cobra.Command {
+	cr := creator{term: t, remote: newRemote(t)}
 	c := &cobra.Command{
 		Use:   "create FILE|TOPIC",
 		Short: "Write a first pipeline for a file or a topic",
@@ -62,7 +63,7 @@ data leaves open, such as whether the day or the month comes first, is printed f
 	}
 	c.ValidArgsFunction = func(c *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if cr.wantsTopic(c) {
-			return a.completeOne(&cr.remote, topicNames)(c, args, prefix)
+			return cr.remote.completeOne(topicNames)(c, args, prefix)
 		}
 		return nil, cobra.ShellCompDirectiveDefault
 	}
@@ -111,7 +112,7 @@ func (cr *creator) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	printGuess(cr.app.term.errors(), source)
+	printGuess(cr.term.errors(), source)
 	return cr.write(c, name, text)
 }
 
@@ -130,7 +131,7 @@ func (cr *creator) guess(c *cobra.Command, name string) (source *infer.Source, e
 		return guessFile(c.Context(), name)
 	}
 	cr.cluster = cr.flagsForRun(c)
-	err = cr.app.withClient(c, &cr.remote, func(ctx context.Context, cl *client.Client) (err error) {
+	err = cr.remote.withClient(c, func(ctx context.Context, cl *client.Client) (err error) {
 		source, err = guessTopic(ctx, cl, name)
 		return err
 	})
@@ -161,7 +162,7 @@ func guessFile(ctx context.Context, path string) (*infer.Source, error) {
 	}
 	source, err := infer.File(ctx, path)
 	if err != nil && ctx.Err() == nil {
-		err = usageError{err}
+		err = asUsage(err)
 	}
 	return source, err
 }
@@ -175,7 +176,7 @@ func checkSampleFile(path, command string) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return usagef("file %s does not exist", path)
 	case err != nil:
-		return usageError{err}
+		return asUsage(err)
 	case info.IsDir():
 		return usagef("%s is a folder, not a regular file; name a file in it", path)
 	case !info.Mode().IsRegular():
@@ -189,7 +190,7 @@ var errSampleFull = errors.New("the sample is full")
 func guessTopic(ctx context.Context, cl *client.Client, topic string) (*infer.Source, error) {
 	var records []infer.Record
 	size := 0
-	all := consumeFlags{from: "start", partition: -1}
+	all := selection{from: "start", partition: -1}
 	err := all.scan(ctx, cl, topic, func(tp client.TopicPartition, r *client.Records) error {
 		if len(records) == infer.SampleRecords || size >= infer.SampleBytes {
 			return errSampleFull
@@ -203,7 +204,7 @@ func guessTopic(ctx context.Context, cl *client.Client, topic string) (*infer.So
 	}
 	source, err := infer.Topic(topic, records, err == nil)
 	if err != nil {
-		return nil, usageError{err}
+		return nil, asUsage(err)
 	}
 	return source, nil
 }
@@ -253,7 +254,7 @@ func (cr *creator) writeSchema(path string) error {
 		return err
 	}
 	if old, _ := os.ReadFile(path); !bytes.Equal(old, schema) {
-		cr.app.term.warn("notice", "kept a schema that differs from this version's; update it with: millrace schema > "+printable(shell.Quote(path)))
+		cr.term.warn("notice", "kept a schema that differs from this version's; update it with: millrace schema > "+printable(shell.Quote(path)))
 	}
 	return nil
 }
@@ -285,7 +286,7 @@ func (cr *creator) nextCommand(path string) string {
 
 // flagsForRun returns the flags that are set and that run has too.
 func (cr *creator) flagsForRun(c *cobra.Command) (words []string) {
-	run := cr.app.runCommand().Flags()
+	run := runCommand(cr.term, build{}).Flags()
 	c.Flags().Visit(func(f *pflag.Flag) {
 		if run.Lookup(f.Name) != nil {
 			words = append(words, "--"+f.Name+"="+shell.Quote(f.Value.String()))

@@ -105,7 +105,7 @@ func TestCreateExplainsWrongPaths(t *testing.T) {
 }
 
 func TestCreateKeepsFiles(t *testing.T) {
-	files := map[string]string{"a.csv": "n\n1\n", "a.yaml": "mine", schemaFile: "{}"}
+	files := map[string]string{"a.csv": "n\n1\n", "a.yaml": "mine", "millrace.schema.json": "{}"}
 	inFolder(t, files)
 	millrace(t, "", "create", "a.csv").want(t, 2, "a.yaml already exists")
 	millrace(t, "", "create", "a.csv", "--out", "./a.csv", "--force").want(t, 2, "the sample itself")

@@ -25,10 +25,10 @@ func TestDocs(t *testing.T) {
 		"done. `--output` (`-o`) takes `text`, the default, or `json`, and `--yes` (`-y`) skips the request for\n" +
 		"confirmation. `millrace completion bash` (or `zsh`, `fish`, `powershell`)\n" +
 		"prints a script that completes commands, flags, topics, groups and settings.\n")
-	root := (&app{}).root()
+	root := rootCommand(newTerminal(nil, nil, nil))
 	root.SetContext(context.Background())
 	connecting := &cobra.Command{}
-	new(remote).flags(connecting)
+	newRemote(nil).flags(connecting)
 	connection := flagRows(connecting)
 	rowsOf := func(path ...string) []string {
 		c, _, err := root.Find(path)

@@ -21,7 +21,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func (a *app) evalCommand() *cobra.Command {
+// evalCommand returns the command eval.
+func evalCommand() *cobra.Command {
 	var o evalOptions
 	c := &cobra.Command{
 		Use:   "eval EXPRESSION [FILE]",

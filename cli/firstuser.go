@@ -33,12 +33,12 @@ func (u *firstUser) add(ctx context.Context, n userStore, logger *slog.Logger) e
 	}
 	password, err := u.password.read(nil)
 	if err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	if _, err := n.AddUser(ctx, u.name, password); kerr.IsRetriable(err) {
 		return err // the quorum's trouble, so a restart can help
 	} else if err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	logger.Info("created the first user", "user", u.name)
 	return nil

@@ -29,7 +29,7 @@ func TestFirstUserWithoutAQuorumIsNoUsageError(t *testing.T) {
 	}
 	for cause, want := range map[error]bool{kerr.RequestTimedOut: false, errors.New("invalid name"): true} {
 		err := u.add(t.Context(), failingUsers{cause}, nil)
-		if _, usage := errors.AsType[usageError](err); err == nil || usage != want {
+		if err == nil || isUsage(err) != want {
 			t.Errorf("%v: got %#v", cause, err)
 		}
 	}

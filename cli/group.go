@@ -15,16 +15,19 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// groupCommands builds the commands that manage consumer groups.
-type groupCommands struct{ app *app }
+type groupCommands struct {
+	term   *terminal
+	remote *remote
+}
 
-func (k groupCommands) root() *cobra.Command {
+// groupCommand returns the commands that manage consumer groups.
+func groupCommand(t *terminal) *cobra.Command {
+	k := groupCommands{t, newRemote(t)}
 	return parentCommand("group", "List, describe, seek and delete consumer groups",
 		k.list(), k.describe(), k.seek(), k.delete(), k.offsetDelete())
 }
 
 func (k groupCommands) list() *cobra.Command {
-	var r remote
 	var output string
 	var states []string
 	c := &cobra.Command{
@@ -32,7 +35,7 @@ func (k groupCommands) list() *cobra.Command {
 		Short: "List groups",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return k.app.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+			return k.remote.withConnection(c, func(ctx context.Context, conn *client.Connection) error {
 				infos, err := fromAllBrokers(ctx, conn.Admin(), func(ctx context.Context) ([]logview.ListedGroup, error) {
 					v, err := logview.Open(ctx, conn.Cluster(), logview.Options{})
 					if err != nil {
@@ -51,7 +54,7 @@ func (k groupCommands) list() *cobra.Command {
 			})
 		},
 	}
-	r.flags(c)
+	k.remote.flags(c)
 	outputFlag(c, &output)
 	c.Flags().StringSliceVarP(&states, "state", "s", nil, "only groups in these states (Stable, Empty, ...)")
 	_ = c.RegisterFlagCompletionFunc("state", cobra.FixedCompletions([]string{"Stable", "Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Dead"}, cobra.ShellCompDirectiveNoFileComp))
@@ -59,14 +62,13 @@ func (k groupCommands) list() *cobra.Command {
 }
 
 func (k groupCommands) describe() *cobra.Command {
-	var r remote
 	var output string
 	c := &cobra.Command{
 		Use:   "describe GROUP...",
 		Short: "Show groups' members, offsets and lag",
 		Args:  someArgs("a group name"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return k.app.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+			return k.remote.withConnection(c, func(ctx context.Context, conn *client.Connection) error {
 				v, err := logview.Open(ctx, conn.Cluster(), logview.Options{})
 				if err != nil {
 					return err
@@ -98,8 +100,8 @@ func (k groupCommands) describe() *cobra.Command {
 		},
 	}
 	requiresACL(c, "describe", "group")
-	c.ValidArgsFunction = k.app.completeWith(&r, groupNames)
-	r.flags(c)
+	c.ValidArgsFunction = k.remote.completeWith(groupNames)
+	k.remote.flags(c)
 	outputFlag(c, &output)
 	return c
 }
@@ -142,14 +144,13 @@ func offsetText(o *int64) string {
 }
 
 func (k groupCommands) delete() *cobra.Command {
-	var r remote
 	c := &cobra.Command{
 		Use:   "delete GROUP...",
 		Short: "Delete groups and their offsets",
 		Long:  "Delete groups and their offsets. A group must have no members.",
 		Args:  someArgs("a group name"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.remote.withAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
 				responses, err := adm.DeleteGroups(ctx, args...)
 				if err != nil {
 					return err
@@ -167,13 +168,12 @@ func (k groupCommands) delete() *cobra.Command {
 		},
 	}
 	requiresACL(c, "delete", "group")
-	c.ValidArgsFunction = k.app.completeWith(&r, groupNames)
-	r.flags(c)
+	c.ValidArgsFunction = k.remote.completeWith(groupNames)
+	k.remote.flags(c)
 	return c
 }
 
 func (k groupCommands) offsetDelete() *cobra.Command {
-	var r remote
 	var topics []string
 	c := &cobra.Command{
 		Use:   "offset-delete GROUP --topic TOPIC[:PARTITION,...]",
@@ -188,7 +188,7 @@ func (k groupCommands) offsetDelete() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.remote.withAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
 				if err := expandPartitions(ctx, adm, chosen); err != nil {
 					return err
 				}
@@ -207,10 +207,10 @@ func (k groupCommands) offsetDelete() *cobra.Command {
 			})
 		},
 	}
-	c.ValidArgsFunction = k.app.completeWith(&r, groupNames)
-	r.flags(c)
+	c.ValidArgsFunction = k.remote.completeWith(groupNames)
+	k.remote.flags(c)
 	c.Flags().StringArrayVarP(&topics, "topic", "t", nil, "a topic, or TOPIC:PARTITION,...; repeatable")
-	_ = c.RegisterFlagCompletionFunc("topic", k.app.completeWith(&r, topicNames))
+	_ = c.RegisterFlagCompletionFunc("topic", k.remote.completeWith(topicNames))
 	return c
 }
 

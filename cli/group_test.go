@@ -75,7 +75,7 @@ func TestClusterInfo(t *testing.T) {
 	addr, _ := server(t, t.TempDir())
 	millrace(t, "", "topic", "create", "orders", "-p", "3", "--brokers", addr).want(t, 0)
 	o := millrace(t, "", "cluster", "info", "-o", "json", "--brokers", addr)
-	var info clusterInfo
+	var info clusterReport
 	if err := json.Unmarshal([]byte(o.stdout), &info); err != nil {
 		t.Fatalf("%v\n%s%s", err, o.stdout, o.stderr)
 	}

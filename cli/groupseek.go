@@ -17,7 +17,6 @@ import (
 
 // seekFlags holds the flags of group seek.
 type seekFlags struct {
-	remote  remote
 	to      string
 	toGroup string
 	topics  []string
@@ -58,8 +57,8 @@ a rewind, state would count rows twice: run then needs --drop-state or --moved-o
 			if err != nil {
 				return err
 			}
-			return k.app.withConnection(c, &f.remote, func(ctx context.Context, conn *client.Connection) error {
-				results, err := f.seek(ctx, k.app.term, conn, logview.Reset{Group: args[0], To: target, CopyOf: f.toGroup}, chosen)
+			return k.remote.withConnection(c, func(ctx context.Context, conn *client.Connection) error {
+				results, err := f.seek(ctx, k.term, conn, logview.Reset{Group: args[0], To: target, CopyOf: f.toGroup}, chosen)
 				if len(results) > 0 {
 					err = errors.Join(err, f.print(c, results))
 				}
@@ -68,8 +67,8 @@ a rewind, state would count rows twice: run then needs --drop-state or --moved-o
 		},
 	}
 	requiresACL(c, "read", "group")
-	c.ValidArgsFunction = k.app.completeWith(&f.remote, groupNames)
-	f.remote.flags(c)
+	c.ValidArgsFunction = k.remote.completeWith(groupNames)
+	k.remote.flags(c)
 	outputFlag(c, &f.output)
 	flags := c.Flags()
 	flags.StringVar(&f.to, "to", "", "start, end, an offset, a time (RFC 3339), or a duration ago")
@@ -77,8 +76,8 @@ a rewind, state would count rows twice: run then needs --drop-state or --moved-o
 	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "a topic, or TOPIC:PARTITION,...; repeatable (default: all with committed offsets)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would change")
 	_ = c.RegisterFlagCompletionFunc("to", cobra.FixedCompletions([]string{"start", "end"}, cobra.ShellCompDirectiveNoFileComp))
-	_ = c.RegisterFlagCompletionFunc("topic", k.app.completeWith(&f.remote, topicNames))
-	_ = c.RegisterFlagCompletionFunc("to-group", k.app.completeWith(&f.remote, groupNames))
+	_ = c.RegisterFlagCompletionFunc("topic", k.remote.completeWith(topicNames))
+	_ = c.RegisterFlagCompletionFunc("to-group", k.remote.completeWith(groupNames))
 	return c
 }
 

@@ -12,11 +12,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Help wraps at the terminal's width within these bounds, and at minHelp without a terminal.
-const (
-	minHelp = 80
-	maxHelp = 120
-)
+// helpWidth returns the width at which help wraps on a terminal of so many columns, 0 for none.
+func helpWidth(columns int) int { return max(80, min(columns, 120)) }
 
 func init() { cobra.AddTemplateFunc("wrappedFlags", wrappedFlags) }
 
@@ -29,7 +26,7 @@ func wrapHelp(root *cobra.Command) {
 }
 
 func wrappedFlags(f *pflag.FlagSet) string {
-	return wrapFlags(f.FlagUsages(), max(minHelp, min(columns(os.Stdout), maxHelp)))
+	return wrapFlags(f.FlagUsages(), helpWidth(columns(os.Stdout)))
 }
 
 // flagLine splits a usage line into the flag with its type, and the description.

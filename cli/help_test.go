@@ -44,7 +44,7 @@ func TestHelpFitsATerminal(t *testing.T) {
 			}
 		}
 	}
-	walk((&app{}).root(), nil)
+	walk(rootCommand(newTerminal(nil, nil, nil)), nil)
 }
 
 // Raising the level of a cluster to one that its node did not know was answered with

@@ -24,10 +24,10 @@ var legacyChoices = []struct {
 
 // graphForState returns o.Graph, unless its existing state needs the rules of dsl.Graph.WithLegacy.
 // An upgrade then keeps the state, and the user chooses when to rebuild it.
-func (a *app) graphForState(ctx context.Context, o engine.Options) *dsl.Graph {
+func graphForState(ctx context.Context, t *terminal, o engine.Options) *dsl.Graph {
 	g, notice := legacyGraph(ctx, o)
 	if notice != "" {
-		a.term.warn("notice", notice)
+		t.warn("notice", notice)
 	}
 	return g
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-func (a *app) lintCommand() *cobra.Command {
+// lintCommand returns the command lint. Its SARIF names the program's version.
+func lintCommand(t *terminal, version string) *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:   "lint FILE|FOLDER...",
@@ -35,7 +36,7 @@ The exit status is 2 if there is an error; warnings do not change it.`,
 			if err != nil {
 				return err
 			}
-			return a.lint(c.OutOrStdout(), output, paths)
+			return lint(t, paths, output, version)
 		},
 	}
 	c.Flags().StringVarP(&output, "output", "o", "text", "text, json, github or sarif")
@@ -43,11 +44,11 @@ The exit status is 2 if there is an error; warnings do not change it.`,
 	return c
 }
 
-func (a *app) lint(out io.Writer, output string, paths []string) error {
+func lint(t *terminal, paths []string, output, version string) error {
 	var errs spec.Errors
 	all := []findings.Finding{}
 	for _, path := range paths {
-		g, err := a.load(path)
+		g, err := load(t, path)
 		var found spec.Errors
 		switch {
 		case errors.As(err, &found):
@@ -61,12 +62,12 @@ func (a *app) lint(out io.Writer, output string, paths []string) error {
 		all = findings.Append(all, "warning", warnings)
 		if output == "text" {
 			for _, w := range warnings {
-				printDiagnostic(out, "warning", w)
+				printDiagnostic(t, "warning", w)
 			}
-			_ = style.Fprint(out, printable(path), ": pipeline ", g.Name, " is ", style.Success("valid"), ", ", plural(len(warnings), "warning", "warnings"), "\n")
+			_ = style.Fprint(t, printable(path), ": pipeline ", g.Name, " is ", style.Success("valid"), ", ", plural(len(warnings), "warning", "warnings"), "\n")
 		}
 	}
-	if err := printFindings(out, output, all); err != nil || len(errs) == 0 {
+	if err := printFindings(t, all, output, version); err != nil || len(errs) == 0 {
 		return err
 	}
 	if output == "text" {
@@ -76,12 +77,12 @@ func (a *app) lint(out io.Writer, output string, paths []string) error {
 }
 
 // printFindings prints the outputs for programs.
-func printFindings(out io.Writer, output string, all []findings.Finding) (err error) {
+func printFindings(out io.Writer, all []findings.Finding, output, version string) (err error) {
 	switch output {
 	case "json":
 		err = printJSON(out, all)
 	case "sarif":
-		err = printJSON(out, findings.SARIF(all, buildVersion().Version))
+		err = printJSON(out, findings.SARIF(all, version))
 	case "github":
 		_, err = io.WriteString(out, findings.GitHub(all))
 	}

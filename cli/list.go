@@ -14,7 +14,8 @@ import (
 
 var listKinds = []string{"sources", "operators", "sinks", "functions", "formats"}
 
-func (a *app) listCommand() *cobra.Command {
+// listCommand returns the command list.
+func listCommand(t *terminal) *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:   "list [KIND] [NAME]",
@@ -29,7 +30,7 @@ formats. With a name, show its description, its fields and an example.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			pages, names := pagesOfKind(args)
 			if len(names) == 0 {
-				return printIndex(c.OutOrStdout(), pages, output, a.term.outWidth())
+				return printIndex(c.OutOrStdout(), pages, output, t.outWidth())
 			}
 			pages, err := pagesNamed(pages, names[0])
 			switch {
@@ -40,7 +41,7 @@ formats. With a name, show its description, its fields and an example.`,
 			case output == "json":
 				return printJSON(c.OutOrStdout(), pages)
 			}
-			layout := pageLayout{width: max(minHelp, min(a.term.outWidth(), maxHelp))}
+			layout := pageLayout{width: helpWidth(t.outWidth())}
 			for _, p := range pages {
 				layout.page(p)
 			}

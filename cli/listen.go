@@ -71,7 +71,7 @@ func (l *listenFlags) options() ([]log.ListenerOptions, error) {
 		}
 	}
 	if err := errors.Join(append(errs, l.unused(all, len(errs) > 0)...)...); err != nil {
-		return nil, usageError{err}
+		return nil, asUsage(err)
 	}
 	return all, nil
 }
@@ -96,7 +96,7 @@ func (l *listenFlags) checkTLSFiles(all []log.ListenerOptions) error {
 	case errors.Is(err, fs.ErrPermission):
 		return usagef("%w (the user that runs the node must own it)", err)
 	}
-	return usageError{err}
+	return asUsage(err)
 }
 
 // unused returns an error for each flag that affects no listener, rather than ignoring it.

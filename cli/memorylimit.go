@@ -32,21 +32,9 @@ func limitHeap(stateBytes int64) (stop func()) {
 	}
 	stateBytes = min(stateBytes, 1<<50) // against overflow
 	adjustHeapLimit(stateBytes)
-	done := make(chan struct{})
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for tick := time.Tick(200 * time.Millisecond); ; {
-			select {
-			case <-tick:
-				adjustHeapLimit(0)
-			case <-done:
-				return
-			}
-		}
-	})
+	stopAdjusting := every(200*time.Millisecond, func() { adjustHeapLimit(0) })
 	return func() {
-		close(done)
-		wg.Wait()
+		stopAdjusting()
 		adjustHeapLimit(-stateBytes)
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/style"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -120,8 +119,16 @@ func (w errorWriter) WriteSpans(spans []style.Span) error {
 	return nil
 }
 
-// logger returns a logger for standard error.
-func (t *terminal) logger(level slog.Level) *slog.Logger {
+// logger returns a logger for standard error, at level Warn or, with --verbose, Info.
+func (t *terminal) logger() *slog.Logger {
+	if t.verbose {
+		return t.loggerAt(slog.LevelInfo)
+	}
+	return t.loggerAt(slog.LevelWarn)
+}
+
+// loggerAt is logger at a fixed level.
+func (t *terminal) loggerAt(level slog.Level) *slog.Logger {
 	options := &slog.HandlerOptions{Level: level, ReplaceAttr: t.logAttribute}
 	if t.json {
 		return slog.New(slog.NewJSONHandler(logWriter{t}, options))
@@ -159,13 +166,13 @@ func (w logWriter) Write(line []byte) (int, error) {
 	})
 }
 
-// conceal sets the pipeline whose secrets redact removes.
-func (t *terminal) conceal(g *dsl.Graph) { t.pipeline.Store(g) }
+// conceal sets the function that removes a pipeline's secrets from errors and log lines.
+func (t *terminal) conceal(hide func(string) string) { t.secrets.Store(&hide) }
 
 // redact removes the values of the pipeline's environment variables from text.
 func (t *terminal) redact(text string) string {
-	if g := t.pipeline.Load(); g != nil {
-		return g.Hide(text)
+	if hide := t.secrets.Load(); hide != nil {
+		return (*hide)(text)
 	}
 	return text
 }

@@ -39,11 +39,13 @@ type nodeFlags struct {
 	offsets       time.Duration
 }
 
-func (n *nodeFlags) flags(c *cobra.Command) {
+// flags adds the flags to server or run.
+func (n *nodeFlags) flags(c *cobra.Command, b build) {
 	f := c.Flags()
 	n.listen.flags(c)
 	n.cluster.flags(c)
 	n.first.flags(c)
+	n.admin.flags(c, b)
 	f.StringVar(&n.sync, "sync", "always", "acknowledge after fdatasync (always), or immediately (interval, os)")
 	f.BoolVar(&n.insecure, "insecure", false, "allow non-loopback listeners without encryption or authentication")
 	f.BoolVar(&n.noAutoCreate, "no-auto-create", false, "disable automatic topic creation")
@@ -100,7 +102,7 @@ func (n *nodeFlags) open(ctx context.Context, dir string, logger *slog.Logger) (
 			err = fmt.Errorf("--join is empty, and %w: pass the invitation that millrace cluster invite prints", err)
 		}
 		if errors.Is(err, log.ErrRetired) || errors.Is(err, log.ErrNotMember) { // no restart can help
-			err = usageError{err}
+			err = asUsage(err)
 		}
 		return nil, err
 	}
@@ -122,6 +124,27 @@ func (n *nodeFlags) open(ctx context.Context, dir string, logger *slog.Logger) (
 	})
 	return result, nil
 }
+
+// openForRun starts the built-in log of a run. No client knows a temporary log yet, so it moves to a
+// free port if the default one is taken, as it is wherever Kafka runs.
+func (n *nodeFlags) openForRun(ctx context.Context, t *terminal, dir string) (*node, error) {
+	warnExposed(t, n.secrets()...)
+	opened, err := n.open(ctx, dir, t.logger())
+	var taken addressInUse
+	if errors.As(err, &taken) && !slices.ContainsFunc([]string{"data", "listen", "advertise"}, n.settings.changed) {
+		n.listen.listen = []string{"127.0.0.1:0"}
+		if opened, err = n.open(ctx, dir, t.logger()); err == nil {
+			t.warn("notice", fmt.Sprintf("%s is in use, so this run's own log listens on %s; to use the topics of the other, add --brokers %[1]s", string(taken), opened.addr))
+		}
+	}
+	if errors.As(err, &taken) {
+		err = fmt.Errorf("%w; if a node runs there, --brokers %s runs the pipeline over its log", err, string(taken))
+	}
+	return opened, err
+}
+
+// keyPair returns --tls-cert and --tls-key, which a run over --brokers presents to them.
+func (n *nodeFlags) keyPair() keyPair { return n.listen.pair }
 
 // options returns the node's options, except for the Fatal callback.
 func (n *nodeFlags) options(dir string, logger *slog.Logger) (log.Options, error) {
@@ -211,7 +234,8 @@ func (n *node) printRetirement(w io.Writer, data string) {
 	}
 }
 
-func (a *app) serverCommand() *cobra.Command {
+// serverCommand returns the command server.
+func serverCommand(t *terminal, b build) *cobra.Command {
 	var flags nodeFlags
 	var data string
 	c := &cobra.Command{
@@ -222,60 +246,43 @@ func (a *app) serverCommand() *cobra.Command {
 			if data == "" {
 				return usagef("server needs --data: the directory for the log")
 			}
-			return a.serve(c.Context(), &flags, data)
+			return serve(c.Context(), t, &flags, data)
 		},
 	}
 	c.Flags().StringVar(&data, "data", "", "directory for the log")
-	flags.flags(c)
-	flags.admin.flags(c, defaultAdminListen)
+	flags.flags(c, b)
 	return c
 }
 
-func (a *app) serve(ctx context.Context, flags *nodeFlags, data string) error {
-	a.warnExposed(flags.secrets()...)
-	n, err := flags.open(ctx, data, a.logger())
+func serve(ctx context.Context, t *terminal, flags *nodeFlags, data string) error {
+	warnExposed(t, flags.secrets()...)
+	n, err := flags.open(ctx, data, t.logger())
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) { // stopped while waiting for other nodes
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	a.grace.Store(int64(nodeGrace))
+	t.setGrace(nodeGrace)
 	where := "not listening"
 	if n.addr != "" {
 		where = "listening on " + n.addr + " for Kafka clients"
 	}
-	a.term.notify("listening", where+"; data in "+data, "brokers", n.addr, "data", data)
-	n.printMembership(a.term.errors())
+	t.notify("listening", where+"; data in "+data, "brokers", n.addr, "data", data)
+	n.printMembership(t.errors())
 	if n.admin != nil {
-		fmt.Fprintf(a.term.errors(), "millrace: metrics and health at %s://%s\n", n.admin.scheme(), n.admin.addr())
+		fmt.Fprintf(t.errors(), "millrace: metrics and health at %s://%s\n", n.admin.scheme(), n.admin.addr())
 	}
-	n.admin.printLink(a.term, data)
+	n.admin.printLink(t, data)
 	select {
 	case <-ctx.Done():
 	case <-n.failed.Done():
 	}
-	defer n.printRetirement(a.term.errors(), data)
+	defer n.printRetirement(t.errors(), data)
 	return n.close(ctx)
 }
 
 // secrets returns the paths of a node's key and password files.
 func (n *nodeFlags) secrets() []string {
 	return []string{n.listen.pair.key, n.cluster.key, n.cluster.secret, n.first.password.path}
-}
-
-// openNode starts the built-in log. No client knows a temporary log yet, so it moves to a free port
-// if the default one is taken, as it is wherever Kafka runs.
-func (r *runner) openNode(ctx context.Context) (*node, error) {
-	f := r.flags
-	n, err := f.node.open(ctx, f.data, r.logger())
-	var taken addressInUse
-	if !errors.As(err, &taken) || f.node.settings.changed("data") || f.node.settings.changed("listen") || f.node.settings.changed("advertise") {
-		return n, err
-	}
-	f.node.listen.listen = []string{"127.0.0.1:0"}
-	if n, err = f.node.open(ctx, f.data, r.logger()); err == nil {
-		r.term.warn("notice", fmt.Sprintf("%s is in use, so this run's own log listens on %s; to use the topics of the other, add --brokers %[1]s", string(taken), n.addr))
-	}
-	return n, err
 }

@@ -117,14 +117,14 @@ func explainEmptyTopic(ctx context.Context, g *dsl.Graph, n *dsl.Node, resumed b
 }
 
 // warnRepeated warns that a run without --data appends all its results to non-empty sink files.
-func (a *app) warnRepeated(g *dsl.Graph) {
+func warnRepeated(t *terminal, g *dsl.Graph) {
 	for _, n := range g.Nodes {
 		if n.Kind != dsl.Sink || n.Verb != "file" {
 			continue
 		}
 		path := n.Config.Get("path")
 		if info, err := os.Stat(path.Text); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
-			a.term.warn("notice", fmt.Sprintf("%s is not empty, and this run appends all its results: without --data DIR every run starts from scratch", path.Show()))
+			t.warn("notice", fmt.Sprintf("%s is not empty, and this run appends all its results: without --data DIR every run starts from scratch", path.Show()))
 		}
 	}
 }

@@ -18,6 +18,7 @@ func outputFlag(c *cobra.Command, to *string) {
 	oneOf(c, "output", to, "text", "json")
 }
 
+// printJSON prints v as indented JSON.
 func printJSON(w io.Writer, v any) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
@@ -160,6 +161,7 @@ func thousands(n int64) string {
 	return sign + s
 }
 
+// plural returns n followed by one or many.
 func plural(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one

@@ -7,10 +7,7 @@ import (
 
 // Every flag that means a setting is there, and every setting that has one.
 func TestSettingsWithFlagsOfTheirOwn(t *testing.T) {
-	server, _, err := (&app{}).root().Find([]string{"server"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	server := serverCommand(nil, build{})
 	for key, flag := range ownFlags {
 		if server.Flags().Lookup(flag) == nil {
 			t.Errorf("%s: there is no --%s", key, flag)

@@ -11,13 +11,13 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// load reads a pipeline file. It returns spec.Errors if invalid, a usageError if unreadable.
-func (a *app) load(path string) (*dsl.Graph, error) {
+// load reads a pipeline file. It returns spec.Errors if invalid, a usage error if unreadable.
+func load(t *terminal, path string) (*dsl.Graph, error) {
 	var g *dsl.Graph
 	var err error
 	if path == "-" {
 		var text []byte
-		if text, err = io.ReadAll(io.LimitReader(a.stdin, 2<<20)); err == nil {
+		if text, err = io.ReadAll(io.LimitReader(t.in, 2<<20)); err == nil {
 			g, err = dsl.Parse("stdin", text, dsl.Catalog{})
 		}
 	} else {
@@ -26,7 +26,7 @@ func (a *app) load(path string) (*dsl.Graph, error) {
 	var errs spec.Errors
 	switch {
 	case err == nil:
-		a.term.conceal(g)
+		t.conceal(g.Hide)
 		return g, nil
 	case errors.As(err, &errs):
 		return g, err
@@ -35,19 +35,20 @@ func (a *app) load(path string) (*dsl.Graph, error) {
 	}
 	var pathErr *fs.PathError
 	if errors.As(err, &pathErr) { // already includes the path
-		return nil, usageError{pathErr}
+		return nil, asUsage(pathErr)
 	}
-	return nil, usageError{err}
+	return nil, asUsage(err)
 }
 
-func (a *app) explainCommand() *cobra.Command {
+// explainCommand returns the command explain.
+func explainCommand(t *terminal) *cobra.Command {
 	format := "text"
 	c := &cobra.Command{
 		Use:   "explain FILE",
 		Short: "Show a pipeline's schemas, keys, state and guarantees",
 		Args:  exactArgs("a pipeline file"),
 		RunE: func(c *cobra.Command, args []string) error {
-			g, err := a.load(args[0])
+			g, err := load(t, args[0])
 			if err != nil {
 				return err
 			}
@@ -59,7 +60,8 @@ func (a *app) explainCommand() *cobra.Command {
 	return c
 }
 
-func (a *app) schemaCommand() *cobra.Command {
+// schemaCommand returns the command schema.
+func schemaCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "schema",
 		Short: "Print the JSON Schema of pipeline files, for editors",

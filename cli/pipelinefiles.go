@@ -42,7 +42,7 @@ func pipelineFiles(args []string) ([]string, error) {
 			return err
 		})
 		if err != nil {
-			return nil, usageError{err}
+			return nil, asUsage(err)
 		}
 		if len(files) == before {
 			return nil, usagef("no pipeline file in the folder %s; looked for .yaml and .yml files with a line \"pipeline: NAME\"", arg)

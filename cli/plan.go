@@ -3,8 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,16 +11,11 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// planFlags holds the flags of plan.
-type planFlags struct {
-	data   string
-	remote remote
-	state  stateFlags
-	output string
-}
-
-func (a *app) planCommand() *cobra.Command {
-	var f planFlags
+// planCommand returns the command plan.
+func planCommand(t *terminal) *cobra.Command {
+	var data, output string
+	var state stateFlags
+	r := newRemote(t)
 	c := &cobra.Command{
 		Use:   "plan FILE",
 		Short: "Show what running a changed pipeline would do to its state",
@@ -35,44 +28,43 @@ can keep running.
 The exit status is 1 if run would refuse to start because state would be lost or input is gone.`,
 		Args: exactArgs("a pipeline file"),
 		RunE: func(c *cobra.Command, args []string) error {
-			if f.data == "" && f.remote.brokers == "" {
+			if data == "" && r.brokers == "" {
 				return usagef("plan needs --data or --brokers, as passed to run: without them a run has no earlier state")
 			}
-			g, err := a.load(args[0])
+			g, err := load(t, args[0])
 			if err != nil {
 				return err
 			}
 			var states []engine.OperatorState
 			look := func(ctx context.Context, cluster client.Cluster) (err error) {
-				o := engine.Options{Graph: g, Cluster: cluster, State: f.state.policy(), AtLeastOnce: f.state.atLeastOnce, Logger: a.logger()}
-				o.Graph = a.graphForState(ctx, o)
+				o := engine.Options{Graph: g, Cluster: cluster, State: state.policy(), AtLeastOnce: state.atLeastOnce, Logger: t.logger()}
+				o.Graph = graphForState(ctx, t, o)
 				states, err = engine.PlanState(ctx, o)
 				return err
 			}
-			if f.remote.brokers != "" {
-				err = a.withConnection(c, &f.remote, func(ctx context.Context, conn *client.Connection) error { return look(ctx, conn.Cluster()) })
+			if r.brokers != "" {
+				err = r.withConnection(c, func(ctx context.Context, conn *client.Connection) error { return look(ctx, conn.Cluster()) })
 			} else {
-				err = a.withReadOnlyLog(c.Context(), f.data, look)
+				err = withReadOnlyLog(c.Context(), data, t.logger(), look)
 			}
 			if err != nil {
 				return err
 			}
-			return a.showPlan(c.OutOrStdout(), g, states, f.output)
+			return showPlan(t, g, states, output)
 		},
 	}
 	flags := c.Flags()
-	flags.StringVar(&f.data, "data", "", "directory for the log and the pipeline's state")
-	flags.StringVarP(&f.remote.brokers, "brokers", "b", "", "brokers that the pipeline runs on (host:port,...)")
-	f.state.flags(flags)
-	f.remote.timeout = 10 * time.Second
-	f.remote.security.flags(c)
-	outputFlag(c, &f.output)
-	f.remote.explicitProfileFlag(c)
+	flags.StringVar(&data, "data", "", "directory for the log and the pipeline's state")
+	flags.StringVarP(&r.brokers, "brokers", "b", "", "brokers that the pipeline runs on (host:port,...)")
+	state.flags(flags)
+	r.security.flags(c)
+	outputFlag(c, &output)
+	r.explicitProfileFlag(c)
 	return c
 }
 
 // showPlan prints the plan. It returns an error if run would refuse to start.
-func (a *app) showPlan(out io.Writer, g *dsl.Graph, states []engine.OperatorState, output string) error {
+func showPlan(t *terminal, g *dsl.Graph, states []engine.OperatorState, output string) error {
 	rows := [][]string{{"OPERATOR", "STATE", "ENTRIES", "WHY"}}
 	losing, stale := 0, 0 // operators and sinks that refuse
 	for i := range states {
@@ -92,11 +84,11 @@ func (a *app) showPlan(out io.Writer, g *dsl.Graph, states []engine.OperatorStat
 	var err error
 	switch {
 	case output == "json":
-		err = printJSON(out, append([]engine.OperatorState{}, states...))
+		err = printJSON(t, append([]engine.OperatorState{}, states...))
 	case len(states) == 0:
-		_, err = fmt.Fprintf(out, "pipeline %s has no state from an earlier run\n", g.Name)
+		_, err = fmt.Fprintf(t, "pipeline %s has no state from an earlier run\n", g.Name)
 	default:
-		err = printTable(out, wrapLastColumn(rows, a.term.outWidth()))
+		err = printTable(t, wrapLastColumn(rows, t.outWidth()))
 	}
 	if err == nil && losing > 0 {
 		err = fmt.Errorf("run would not start: %s would lose state", plural(losing, "operator", "operators"))

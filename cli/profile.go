@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/profile"
 )
 
+// profileCommand returns the commands that manage profiles.
 func profileCommand(t *terminal) *cobra.Command {
 	return parentCommand("profile", "Keep the connection flags of clusters under names",
 		profileCreate(), profileUse(t), profileList(t), profileShow(), profileDelete())
@@ -22,7 +23,7 @@ func withProfiles(do func(c *cobra.Command, store profile.Store, args []string) 
 			err = do(c, store, args)
 		}
 		if err != nil {
-			return usageError{err}
+			return asUsage(err)
 		}
 		return nil
 	}

@@ -45,7 +45,7 @@ func (r *remote) resolve(flags *pflag.FlagSet) error {
 	choice, err := profile.Choose(r.profile)
 	switch {
 	case err != nil:
-		return usageError{err}
+		return asUsage(err)
 	case addressed:
 		if err := checkOwnBrokers(choice, r.brokers); err != nil {
 			return err
@@ -92,7 +92,7 @@ func (r *remote) withOrigin(err error) error {
 }
 
 // warnOtherCluster warns, before a run on the built-in log, that produce and consume would go elsewhere.
-func warnOtherCluster(t *terminal, r *remote) {
+func (r *remote) warnOtherCluster() {
 	if r.brokers != "" || r.profile == profile.None {
 		return
 	}
@@ -104,5 +104,5 @@ func warnOtherCluster(t *terminal, r *remote) {
 	if choice.Name == "" {
 		flag = "--brokers " + shell.Quote(choice.Flags["brokers"])
 	}
-	t.warn("notice", fmt.Sprintf("this run uses the built-in log, while commands such as produce use %s; to run there, add %s", choice.Origin, flag))
+	r.term.warn("notice", fmt.Sprintf("this run uses the built-in log, while commands such as produce use %s; to run there, add %s", choice.Origin, flag))
 }

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"io"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -12,10 +14,19 @@ import (
 
 // TestProfilePrecedence resolves flags without connecting.
 func TestProfilePrecedence(t *testing.T) {
-	do := ownProfiles(t)
-	do("profile create prod -b p1,p2 --user ada --password-file password").want(t, 0)
-	do("profile create test -b t1").want(t, 0)
-	do("profile use prod").want(t, 0)
+	t.Setenv(profile.DirVariable, t.TempDir())
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("password", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range []string{"create prod -b p1,p2 --user ada --password-file password", "create test -b t1", "use prod"} {
+		c := profileCommand(newTerminal(nil, io.Discard, io.Discard))
+		c.SetOut(io.Discard)
+		c.SetArgs(strings.Fields(line))
+		if err := c.Execute(); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for _, c := range []struct{ flags, brokersVariable, profileVariable, want string }{
 		{"", "", "", "p1,p2 ada password"},
 		{"", "", "test", "t1"},

@@ -13,6 +13,7 @@ import (
 // consent asks before a command does something costly or irreversible.
 type consent struct{ given bool }
 
+// flag adds --yes.
 func (q *consent) flag(c *cobra.Command) {
 	c.Flags().BoolVarP(&q.given, "yes", "y", false, "do not ask for confirmation")
 }

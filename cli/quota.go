@@ -12,10 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// quotaCommands builds the commands that manage quotas.
-type quotaCommands struct{ app *app }
+type quotaCommands struct{ remote *remote }
 
-func (k quotaCommands) root() *cobra.Command {
+// quotaCommand returns the commands that manage quotas.
+func quotaCommand(t *terminal) *cobra.Command {
+	k := quotaCommands{newRemote(t)}
 	return parentCommand("quota", "Manage quotas for users, client ids and addresses", k.list(), k.set(), k.unset())
 }
 
@@ -51,14 +52,13 @@ type quotaInfo struct {
 }
 
 func (k quotaCommands) list() *cobra.Command {
-	var r remote
 	var output string
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "List quotas",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.remote.withAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
 				described, err := adm.DescribeClientQuotas(ctx, false, nil)
 				if err != nil {
 					return err
@@ -81,7 +81,7 @@ func (k quotaCommands) list() *cobra.Command {
 			})
 		},
 	}
-	r.flags(c)
+	k.remote.flags(c)
 	outputFlag(c, &output)
 	return c
 }
@@ -109,7 +109,6 @@ Quotas for addresses:
   connection_creation_rate  new connections per second`
 
 func (k quotaCommands) set() *cobra.Command {
-	var r remote
 	c := &cobra.Command{
 		Use:     "set ENTITY QUOTA=VALUE...",
 		Short:   "Set quotas for a user, client id or address",
@@ -126,15 +125,14 @@ func (k quotaCommands) set() *cobra.Command {
 				}
 				ops = append(ops, kadm.AlterClientQuotaOp{Key: k, Value: value})
 			}
-			return k.alterQuotas(c, &r, args[0], ops, "set")
+			return k.alterQuotas(c, args[0], ops, "set")
 		},
 	}
-	r.flags(c)
+	k.remote.flags(c)
 	return c
 }
 
 func (k quotaCommands) unset() *cobra.Command {
-	var r remote
 	c := &cobra.Command{
 		Use:   "unset ENTITY QUOTA...",
 		Short: "Remove quotas of a user, client id or address",
@@ -145,14 +143,14 @@ func (k quotaCommands) unset() *cobra.Command {
 			for _, k := range args[1:] {
 				ops = append(ops, kadm.AlterClientQuotaOp{Key: k, Remove: true})
 			}
-			return k.alterQuotas(c, &r, args[0], ops, "removed")
+			return k.alterQuotas(c, args[0], ops, "removed")
 		},
 	}
-	r.flags(c)
+	k.remote.flags(c)
 	return c
 }
 
-func (k quotaCommands) alterQuotas(c *cobra.Command, r *remote, name string, ops []kadm.AlterClientQuotaOp, done string) error {
+func (k quotaCommands) alterQuotas(c *cobra.Command, name string, ops []kadm.AlterClientQuotaOp, done string) error {
 	entity, err := parseEntity(name)
 	if err != nil {
 		return err
@@ -160,7 +158,7 @@ func (k quotaCommands) alterQuotas(c *cobra.Command, r *remote, name string, ops
 	if len(ops) == 0 {
 		return usagef("%s needs at least one quota", c.CommandPath())
 	}
-	return k.app.withAdmin(c, r, func(ctx context.Context, adm *kadm.Client) error {
+	return k.remote.withAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
 		altered, err := adm.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: ops}})
 		if err != nil {
 			return err

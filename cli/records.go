@@ -20,15 +20,16 @@ import (
 
 // produceFlags holds the flags of produce.
 type produceFlags struct {
-	remote      remote
 	separator   string
 	partition   int32
 	compression string
 	tombstones  bool
 }
 
-func (a *app) produceCommand() *cobra.Command {
+// produceCommand returns the command produce.
+func produceCommand(t *terminal) *cobra.Command {
 	var f produceFlags
+	r := newRemote(t)
 	c := &cobra.Command{
 		Use:   "produce TOPIC",
 		Short: "Write the lines of standard input to a topic",
@@ -50,20 +51,20 @@ the separator has no key.`,
 			if f.tombstones && f.separator == "" {
 				return usagef("--tombstones needs --key-separator: a tombstone must have a key")
 			}
-			return a.withClient(c, &f.remote, func(ctx context.Context, cl *client.Client) error {
-				announceLeaderless(ctx, a.term.errors(), cl, args[0], f.partition)
-				n, err := f.produce(ctx, cl, args[0], a.stdin)
+			return r.withClient(c, func(ctx context.Context, cl *client.Client) error {
+				announceLeaderless(ctx, t.errors(), cl, args[0], f.partition)
+				n, err := f.produce(ctx, cl, args[0], t.in, r.timeout)
 				if err != nil {
 					return fmt.Errorf("%w (%s read)", err, plural(n, "line was", "lines were"))
 				}
-				_, err = fmt.Fprintf(a.term.errors(), "wrote %s to %s\n", plural(n, "record", "records"), args[0])
+				_, err = fmt.Fprintf(t.errors(), "wrote %s to %s\n", plural(n, "record", "records"), args[0])
 				return err
 			})
 		},
 	}
 	requiresACL(c, "write", "topic")
-	c.ValidArgsFunction = a.completeOne(&f.remote, topicNames)
-	f.remote.flags(c)
+	c.ValidArgsFunction = r.completeOne(topicNames)
+	r.flags(c)
 	flags := c.Flags()
 	flags.StringVarP(&f.separator, "key-separator", "K", "", "separator between key and value; \\t is a tab")
 	flags.BoolVarP(&f.tombstones, "tombstones", "Z", false, "write an empty value as null, which deletes the key from a compacted topic")
@@ -73,7 +74,7 @@ the separator has no key.`,
 	return c
 }
 
-func (f *produceFlags) produce(ctx context.Context, cl *client.Client, topic string, in io.Reader) (int, error) {
+func (f *produceFlags) produce(ctx context.Context, cl *client.Client, topic string, in io.Reader, flushTimeout time.Duration) (int, error) {
 	codec := f.compression
 	if codec == "none" {
 		codec = ""
@@ -111,7 +112,7 @@ func (f *produceFlags) produce(ctx context.Context, cl *client.Client, topic str
 		}
 	}
 	if ctx.Err() != nil { // still flush the lines already read
-		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.remote.timeout)
+		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
 		defer cancel()
 		return n, p.Flush(ending)
 	}
@@ -194,20 +195,17 @@ func unescape(s string) (string, error) {
 
 // consumeFlags holds the flags of consume.
 type consumeFlags struct {
-	remote      remote
-	from        string
-	count       int64
-	follow      bool
-	uncommitted bool
-	partition   int32
-	output      string
-	keys        bool
-	format      recordfmt.Format // nil without --format
-	line        []byte           // reused for each formatted record
+	selection
+	output string
+	keys   bool
+	format recordfmt.Format // nil without --format
+	line   []byte           // reused for each formatted record
 }
 
-func (a *app) consumeCommand() *cobra.Command {
+// consumeCommand returns the command consume.
+func consumeCommand(t *terminal) *cobra.Command {
 	var f consumeFlags
+	r := newRemote(t)
 	c := &cobra.Command{
 		Use:   "consume TOPIC",
 		Short: "Print a topic's records",
@@ -236,9 +234,9 @@ timestamp, key, value and headers; a record that is not UTF-8 is encoded and mar
 			if err := f.parseFormat(c); err != nil {
 				return err
 			}
-			return a.withClient(c, &f.remote, func(ctx context.Context, cl *client.Client) error {
-				announceLeaderless(ctx, a.term.errors(), cl, args[0], f.partition)
-				out := bufio.NewWriterSize(a.term, 64<<10)
+			return r.withClient(c, func(ctx context.Context, cl *client.Client) error {
+				announceLeaderless(ctx, t.errors(), cl, args[0], f.partition)
+				out := bufio.NewWriterSize(t, 64<<10)
 				err := f.consume(ctx, cl, args[0], out)
 				if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 					err = nil
@@ -248,8 +246,8 @@ timestamp, key, value and headers; a record that is not UTF-8 is encoded and mar
 		},
 	}
 	requiresACL(c, "read", "topic")
-	c.ValidArgsFunction = a.completeOne(&f.remote, topicNames)
-	f.remote.flags(c)
+	c.ValidArgsFunction = r.completeOne(topicNames)
+	r.flags(c)
 	flags := c.Flags()
 	flags.StringVar(&f.from, "from", "start", "where to begin: start, end, an offset, a time (RFC 3339), or a duration ago (-1h)")
 	_ = c.RegisterFlagCompletionFunc("from", cobra.FixedCompletions([]string{"start", "end"}, cobra.ShellCompDirectiveNoFileComp))

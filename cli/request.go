@@ -12,40 +12,38 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/internal/style"
 	"github.com/millrace/millrace/log/client"
 )
 
 // withAdmin connects, runs do with an admin client and disconnects.
-func (a *app) withAdmin(c *cobra.Command, r *remote, do func(context.Context, *kadm.Client) error) error {
-	return a.withConnection(c, r, func(ctx context.Context, conn *client.Connection) error {
+func (r *remote) withAdmin(c *cobra.Command, do func(context.Context, *kadm.Client) error) error {
+	return r.withConnection(c, func(ctx context.Context, conn *client.Connection) error {
 		return do(ctx, conn.Admin())
 	})
 }
 
 // withClient connects, runs do with a client for records and topics and disconnects.
-func (a *app) withClient(c *cobra.Command, r *remote, do func(context.Context, *client.Client) error) error {
-	return a.withConnection(c, r, func(ctx context.Context, conn *client.Connection) error {
-		return do(ctx, client.New(conn.Cluster(), client.Options{Logger: a.logger()}))
+func (r *remote) withClient(c *cobra.Command, do func(context.Context, *client.Client) error) error {
+	return r.withConnection(c, func(ctx context.Context, conn *client.Connection) error {
+		return do(ctx, client.New(conn.Cluster(), client.Options{Logger: r.term.logger()}))
 	})
 }
 
 // withConnection connects, runs do and disconnects.
-func (a *app) withConnection(c *cobra.Command, r *remote, do func(context.Context, *client.Connection) error) error {
+func (r *remote) withConnection(c *cobra.Command, do func(context.Context, *client.Connection) error) error {
 	if err := r.resolve(c.Flags()); err != nil {
 		return err
 	}
-	if r.origin != "" && r.profile == "" && !r.silent && a.term.errIsTerminal { // the command line does not show it
-		style.Fprint(a.term.errors(), style.Faint("millrace: using "+r.brokers+" from "+r.origin), "\n")
+	if r.origin != "" && r.profile == "" && !r.silent && r.term.errIsTerminal { // the command line does not show it
+		style.Fprint(r.term.errors(), style.Faint("millrace: using "+r.brokers+" from "+r.origin), "\n")
 	}
-	r.stdin = a.stdin
-	a.grace.Store(int64(stopGrace))
-	answered := a.announceWait(r)
+	r.term.setGrace(stopGrace)
 	conn, err := r.connection(c.Context())
-	answered()
 	if !r.silent {
-		a.warnExposed(r.security.secrets()...)
+		warnExposed(r.term, r.security.secrets()...)
 	}
 	if err != nil {
 		return err
@@ -58,36 +56,18 @@ func (a *app) withConnection(c *cobra.Command, r *remote, do func(context.Contex
 	return r.explainDenied(c, err)
 }
 
-// announceWait prints a notice unless answered is called within waitNoticeDelay.
-func (a *app) announceWait(r *remote) (answered func()) {
-	if r.silent {
-		return func() {}
-	}
-	hint := ""
-	if r.hasTimeoutFlag {
-		hint = " (--timeout)"
-	}
-	note := time.AfterFunc(waitNoticeDelay, func() {
-		fmt.Fprintf(a.term.errors(), "millrace: waiting for a broker at %s; trying for %v%s\n", r.brokers, r.timeout, hint)
-	})
-	return func() { note.Stop() }
-}
-
-// waitNoticeDelay is how long a command waits silently for a broker.
-const waitNoticeDelay = 1500 * time.Millisecond
-
 // completionTimeout bounds broker requests during shell completion.
 const completionTimeout = 2 * time.Second
 
 // completeWith completes from the result of names, or offers nothing if the brokers are slow.
-func (a *app) completeWith(r *remote, names func(context.Context, *kadm.Client) ([]string, error)) cobra.CompletionFunc {
+func (r *remote) completeWith(names func(context.Context, *kadm.Client) ([]string, error)) cobra.CompletionFunc {
 	return func(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		r.silent = true
 		ctx, cancel := context.WithTimeout(c.Context(), completionTimeout)
 		defer cancel()
 		c.SetContext(ctx)
 		var found []string
-		err := a.withAdmin(c, r, func(ctx context.Context, adm *kadm.Client) (err error) {
+		err := r.withAdmin(c, func(ctx context.Context, adm *kadm.Client) (err error) {
 			found, err = names(ctx, adm)
 			return err
 		})
@@ -99,8 +79,8 @@ func (a *app) completeWith(r *remote, names func(context.Context, *kadm.Client) 
 }
 
 // completeOne is completeWith for a command with one argument.
-func (a *app) completeOne(r *remote, names func(context.Context, *kadm.Client) ([]string, error)) cobra.CompletionFunc {
-	complete := a.completeWith(r, names)
+func (r *remote) completeOne(names func(context.Context, *kadm.Client) ([]string, error)) cobra.CompletionFunc {
+	complete := r.completeWith(names)
 	return func(c *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
@@ -109,6 +89,7 @@ func (a *app) completeOne(r *remote, names func(context.Context, *kadm.Client) (
 	}
 }
 
+// topicNames lists the topics, for completion.
 func topicNames(ctx context.Context, adm *kadm.Client) ([]string, error) {
 	topics, err := adm.ListTopics(ctx)
 	return topics.Names(), err
@@ -122,7 +103,7 @@ func firstShard(err error) error {
 	}
 	switch first := shards.Errs[0]; {
 	case errors.Is(first.Err, kerr.LeaderNotAvailable):
-		return withMessage(first.Err, "a partition has no leader: millrace cluster info shows which")
+		return clusterctl.WithMessage(first.Err, "a partition has no leader: millrace cluster info shows which")
 	case shards.AllFailed || first.Broker.NodeID < 0:
 		return fmt.Errorf("%s: %w", shards.Name, first.Err)
 	default:

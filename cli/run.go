@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/millrace/millrace/cli/internal/otlp"
-	"github.com/millrace/millrace/cli/internal/pipemetrics"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/log"
@@ -21,7 +19,8 @@ import (
 // runFlags holds the flags of run.
 type runFlags struct {
 	node        nodeFlags
-	remote      remote
+	remote      *remote
+	version     string // of the program
 	data        string
 	worker      string
 	parallelism int
@@ -37,8 +36,9 @@ type runFlags struct {
 // minSession leaves time for a few heartbeats.
 const minSession = 100 * time.Millisecond
 
-func (a *app) runCommand() *cobra.Command {
-	var f runFlags
+// runCommand returns the command run.
+func runCommand(t *terminal, b build) *cobra.Command {
+	f := runFlags{remote: newRemote(t), version: b.Version}
 	c := &cobra.Command{
 		Use:   "run FILE",
 		Short: "Run a pipeline on the built-in log or on --brokers",
@@ -62,13 +62,13 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 				return usagef("--session-timeout is %v: it must be at least %v", f.session, minSession)
 			}
 			if f.watch {
-				return runWatching(c.Context(), a, args[0], &f)
+				return runWatching(c.Context(), t, args[0], &f)
 			}
-			g, err := a.load(args[0])
+			g, err := load(t, args[0])
 			if err != nil {
 				return err
 			}
-			return a.run(c.Context(), g, &f, (*runner).once)
+			return run(c.Context(), t, g, &f, (*runner).once)
 		},
 	}
 	flags := c.Flags()
@@ -83,8 +83,7 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 	flags.BoolVarP(&f.watch, "watch", "w", false, "start again whenever the file is saved; implies --keep-open")
 	f.state.flags(flags)
 	f.remote.security.flagsWithoutKeyPair(c)
-	f.node.flags(c)
-	f.node.admin.flags(c, defaultRunAdminListen)
+	f.node.flags(c, b)
 	f.remote.explicitProfileFlag(c)
 	return c
 }
@@ -92,7 +91,7 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 // runner is one invocation of run. It holds what outlives a pipeline: the data directory, the
 // log and the admin server.
 type runner struct {
-	*app
+	term    *terminal
 	flags   *runFlags
 	tracing trace.TracerProvider // nil unless the environment configures an exporter
 
@@ -115,21 +114,21 @@ type runner struct {
 //  1. open the log, in process or over the network, and the admin server;
 //  2. call pipelines, which executes g and any later versions of it;
 //  3. close the log, and remove a temporary directory that holds nothing of value.
-func (a *app) run(ctx context.Context, g *dsl.Graph, f *runFlags, pipelines func(*runner, context.Context, *dsl.Graph) error) error {
-	warnOtherCluster(a.term, &f.remote)
+func run(ctx context.Context, t *terminal, g *dsl.Graph, f *runFlags, pipelines func(*runner, context.Context, *dsl.Graph) error) error {
+	f.remote.warnOtherCluster()
 	temporary := f.data == ""
 	if temporary {
-		a.warnRepeated(g)
+		warnRepeated(t, g)
 	}
 	if err := f.makeData(g); err != nil {
 		return err
 	}
-	a.grace.Store(int64(runGrace))
+	t.setGrace(runGrace)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	tracing, stopTracing := otlp.Start(ctx, buildVersion().Version, a.logger())
+	tracing, stopTracing := otlp.Start(ctx, f.version, t.logger())
 	defer stopTracing()
-	r := &runner{app: a, flags: f, tracing: tracing}
+	r := &runner{term: t, flags: f, tracing: tracing}
 	if err := r.open(ctx, cancel); err != nil {
 		return errors.Join(err, f.discard(temporary))
 	}
@@ -137,7 +136,7 @@ func (a *app) run(ctx context.Context, g *dsl.Graph, f *runFlags, pipelines func
 	removed := temporary && !r.dataWanted(ctx, g)
 	err = errors.Join(err, r.closeLog())
 	if r.summarized {
-		a.printDataLocation(f, temporary, removed)
+		printDataLocation(t, f, temporary, removed)
 	}
 	return errors.Join(err, f.discard(removed))
 }
@@ -160,7 +159,7 @@ func (r *runner) once(ctx context.Context, g *dsl.Graph) error {
 
 // execute runs one pipeline until it ends or ctx does, and prints its summary.
 func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
-	g = r.graphForState(ctx, r.engineOptions(g))
+	g = graphForState(ctx, r.term, r.engineOptions(g))
 	p, err := engine.Open(r.engineOptions(g))
 	if err != nil {
 		return err
@@ -168,7 +167,6 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	defer limitHeap(g.Options.StateMemory)()
 	began := time.Now()
 	ended := r.admin.show(g, p)
-	r.admin.setPipelineMetrics(pipemetrics.New(g, p.Stats))
 	announced := r.announce(g, p)
 	stopProgress := showProgress(r.term, p, began, r.flags.quiet)
 	err = p.Run(ctx)
@@ -198,7 +196,7 @@ func (r *runner) engineOptions(g *dsl.Graph) engine.Options {
 		Graph: g, Cluster: r.cluster, StateDir: f.stateDir(g), Stdout: r.term,
 		Worker: f.worker, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
 		SessionTimeout: f.session, AtLeastOnce: f.state.atLeastOnce,
-		State: f.state.policy(), Logger: r.logger(), TracerProvider: r.tracing,
+		State: f.state.policy(), Logger: r.term.logger(), TracerProvider: r.tracing,
 	}
 }
 
@@ -232,16 +230,12 @@ func (r *runner) open(ctx context.Context, cancel context.CancelFunc) error {
 	if f.remote.brokers != "" {
 		return r.connect(ctx)
 	}
-	r.warnExposed(f.node.secrets()...)
-	n, err := r.openNode(ctx)
-	var taken addressInUse
-	if errors.As(err, &taken) {
-		return fmt.Errorf("%w; if a node runs there, --brokers %s runs the pipeline over its log", err, string(taken))
-	} else if err != nil {
+	n, err := f.node.openForRun(ctx, r.term, f.data)
+	if err != nil {
 		return err
 	}
 	if f.member = n.NodeAddress() != ""; f.member { // after the last epoch it still hands over its partitions
-		r.grace.Store(int64(nodeGrace))
+		r.term.setGrace(nodeGrace)
 	}
 	if !f.quiet {
 		n.printMembership(r.term.errors())
@@ -262,27 +256,21 @@ func (r *runner) open(ctx context.Context, cancel context.CancelFunc) error {
 
 // connect is open for --brokers.
 func (r *runner) connect(ctx context.Context) error {
-	remote := &r.flags.remote
-	remote.security.pair = r.flags.node.listen.pair
-	remote.timeout, remote.stdin = 10*time.Second, r.stdin
-	r.warnExposed(remote.security.secrets()...)
-	answered := r.announceWait(remote)
-	conn, err := remote.connection(ctx)
-	answered()
+	f := r.flags
+	f.remote.security.pair = f.node.keyPair()
+	warnExposed(r.term, f.remote.security.secrets()...)
+	conn, err := f.remote.connection(ctx)
 	if err != nil {
 		return err
 	}
-	r.cluster, r.where = conn.Cluster(), "log at "+remote.brokers
+	r.cluster, r.where = conn.Cluster(), "log at "+f.remote.brokers
 	r.closeLog = func() error {
 		r.admin.close()
 		conn.Close()
 		return nil
 	}
-	if r.admin, err = r.flags.node.admin.open(r.logger()); err == nil {
-		err = r.admin.connect(ctx, remote)
+	if r.admin, err = f.node.openAdmin(ctx, f.remote, r.term.logger()); err != nil {
+		conn.Close()
 	}
-	if err != nil {
-		return errors.Join(err, r.closeLog())
-	}
-	return nil
+	return err
 }

@@ -41,8 +41,8 @@ func hasTopics(ctx context.Context, g *dsl.Graph, cluster client.Cluster) bool {
 }
 
 // printDataLocation prints the last line of the summary.
-func (a *app) printDataLocation(f *runFlags, temporary, removed bool) {
-	w := a.term.errors()
+func printDataLocation(t *terminal, f *runFlags, temporary, removed bool) {
+	w := t.errors()
 	switch remote := f.remote.brokers != ""; {
 	case removed && remote: // it was a cache
 	case f.member: // the directory is only a part of the cluster's data

@@ -18,7 +18,7 @@ func TestTemporaryLogLeavesATakenDefaultPort(t *testing.T) {
 	defer taken.Close()
 	run := func(flags ...string) (string, error) {
 		var out lockedBuffer
-		c := (&app{term: newTerminal(&out, &out)}).runCommand()
+		c := runCommand(newTerminal(nil, &out, &out), build{})
 		// This changes the default, since the flag does not count as given.
 		if err := c.Flags().Lookup("listen").Value.(pflag.SliceValue).Replace([]string{taken.Addr().String()}); err != nil {
 			t.Fatal(err)

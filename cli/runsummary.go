@@ -15,26 +15,14 @@ func showProgress(t *terminal, p *engine.Pipeline, began time.Time, quiet bool) 
 	if quiet || !t.live {
 		return func() {}
 	}
-	done, ended := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(ended)
-		tick := time.NewTicker(progressEvery)
-		defer tick.Stop()
-		var last int64
-		at := began
-		for {
-			select {
-			case now := <-tick.C:
-				s := p.Stats()
-				in := rowsRead(s)
-				t.progress(progressLine(s, in, float64(in-last)/now.Sub(at).Seconds()))
-				last, at = in, now
-			case <-done:
-				return
-			}
-		}
-	}()
-	return func() { close(done); <-ended; t.clear() }
+	last, at := int64(0), began
+	stopDrawing := every(progressEvery, func() {
+		s, now := p.Stats(), time.Now()
+		in := rowsRead(s)
+		t.progress(progressLine(s, in, float64(in-last)/now.Sub(at).Seconds()))
+		last, at = in, now
+	})
+	return func() { stopDrawing(); t.clear() }
 }
 
 func progressLine(s engine.Stats, in int64, rate float64) string {

@@ -8,21 +8,29 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
+// selection is the part of a topic that a command reads. Its fields are the flags of consume.
+type selection struct {
+	from                string
+	count               int64 // 0 for no limit
+	partition           int32 // -1 for all
+	follow, uncommitted bool
+}
+
 // scan passes each selected record to visit. With --follow it calls flush after each fetch.
-func (f *consumeFlags) scan(ctx context.Context, cl *client.Client, topic string, visit func(client.TopicPartition, *client.Records) error, flush func() error) error {
-	from, ends, err := f.bounds(ctx, cl, topic)
+func (s *selection) scan(ctx context.Context, cl *client.Client, topic string, visit func(client.TopicPartition, *client.Records) error, flush func() error) error {
+	from, ends, err := s.bounds(ctx, cl, topic)
 	if err != nil {
 		return err
 	}
 	isolation := client.ReadCommitted
-	if f.uncommitted {
+	if s.uncommitted {
 		isolation = client.ReadUncommitted
 	}
 	fetcher := cl.NewFetcher(client.FetcherOptions{Isolation: isolation})
 	defer fetcher.Close()
 	open := 0
 	for tp, at := range from {
-		if f.follow || at < ends[tp] {
+		if s.follow || at < ends[tp] {
 			fetcher.Open(tp, at)
 			open++
 		}
@@ -35,24 +43,24 @@ func (f *consumeFlags) scan(ctx context.Context, cl *client.Client, topic string
 			return err
 		}
 		for records.Reset(got); records.Next(); {
-			if !f.follow && records.Offset >= ends[got.Partition] {
+			if !s.follow && records.Offset >= ends[got.Partition] {
 				break
 			}
 			if err := visit(got.Partition, &records); err != nil {
 				return err
 			}
-			if visited++; visited == f.count {
+			if visited++; visited == s.count {
 				return nil
 			}
 		}
 		if err := records.Err(); err != nil {
 			return err
 		}
-		if !f.follow && cursor.Position() >= ends[got.Partition] {
+		if !s.follow && cursor.Position() >= ends[got.Partition] {
 			cursor.Close()
 			open--
 		}
-		if f.follow {
+		if s.follow {
 			if err := flush(); err != nil {
 				return err
 			}
@@ -62,22 +70,22 @@ func (f *consumeFlags) scan(ctx context.Context, cl *client.Client, topic string
 }
 
 // bounds returns each partition's first offset to read and its current end offset.
-func (f *consumeFlags) bounds(ctx context.Context, cl *client.Client, topic string) (from, ends map[client.TopicPartition]int64, err error) {
+func (s *selection) bounds(ctx context.Context, cl *client.Client, topic string) (from, ends map[client.TopicPartition]int64, err error) {
 	t, err := cl.DescribeTopic(ctx, topic)
 	if err != nil {
 		return nil, nil, err
 	}
 	var all []client.TopicPartition
 	for i := range t.Partitions {
-		if f.partition < 0 || f.partition == int32(i) {
+		if s.partition < 0 || s.partition == int32(i) {
 			all = append(all, client.TopicPartition{Topic: topic, Partition: int32(i)})
 		}
 	}
 	if len(all) == 0 {
-		return nil, nil, usagef("--partition %d: %s has %d", f.partition, topic, len(t.Partitions))
+		return nil, nil, usagef("--partition %d: %s has %d", s.partition, topic, len(t.Partitions))
 	}
 	end := client.LastStable
-	if f.uncommitted {
+	if s.uncommitted {
 		end = client.HighWatermark
 	}
 	if ends, err = cl.ListOffsets(ctx, end, all...); err != nil {
@@ -88,23 +96,19 @@ func (f *consumeFlags) bounds(ctx context.Context, cl *client.Client, topic stri
 		return nil, nil, err
 	}
 	switch {
-	case f.from == "start":
+	case s.from == "start":
 		return starts, ends, nil
-	case f.from == "end":
-		from = map[client.TopicPartition]int64{}
-		for tp, at := range ends {
-			from[tp] = at
-		}
-		return from, ends, nil
+	case s.from == "end":
+		return ends, ends, nil
 	}
-	if offset, err := strconv.ParseInt(f.from, 10, 64); err == nil {
+	if offset, err := strconv.ParseInt(s.from, 10, 64); err == nil {
 		from = map[client.TopicPartition]int64{}
 		for tp, start := range starts {
 			from[tp] = max(offset, start)
 		}
 		return from, ends, nil
 	}
-	at, err := f.time()
+	at, err := s.time()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -113,13 +117,13 @@ func (f *consumeFlags) bounds(ctx context.Context, cl *client.Client, topic stri
 }
 
 // time parses --from as a time.
-func (f *consumeFlags) time() (time.Time, error) {
-	if at, ok := timeAgo(f.from, time.Now()); ok {
+func (s *selection) time() (time.Time, error) {
+	if at, ok := timeAgo(s.from, time.Now()); ok {
 		return at, nil
 	}
-	at, err := time.Parse(time.RFC3339, f.from)
+	at, err := time.Parse(time.RFC3339, s.from)
 	if err != nil {
-		return at, usagef("--from %q: use start, end, an offset, a time such as 2026-01-31T12:00:00Z, or a duration ago such as -1h30m", f.from)
+		return at, usagef("--from %q: use start, end, an offset, a time such as 2026-01-31T12:00:00Z, or a duration ago such as -1h30m", s.from)
 	}
 	return at, nil
 }

@@ -42,6 +42,7 @@ type securityFlags struct {
 // keyPair is this process's own certificate and its key.
 type keyPair struct{ cert, key string }
 
+// flags adds --tls-cert and --tls-key.
 func (k *keyPair) flags(c *cobra.Command, shownTo string) {
 	c.Flags().StringVar(&k.cert, "tls-cert", "", "PEM file with the certificate chain to present to "+shownTo)
 	c.Flags().StringVar(&k.key, "tls-key", "", "PEM file with the key of --tls-cert")
@@ -77,7 +78,7 @@ func (s *securityFlags) security(stdin io.Reader) (client.Security, error) {
 		sec.Password, passwordErr = s.password.read(stdin)
 	}
 	if err := errors.Join(err, passwordErr); err != nil {
-		return client.Security{}, usageError{err}
+		return client.Security{}, asUsage(err)
 	}
 	switch strings.ToUpper(s.mechanism) {
 	case credentials.OAuthBearer:
@@ -86,7 +87,7 @@ func (s *securityFlags) security(stdin io.Reader) (client.Security, error) {
 		sec.SASL = oauth.Mechanism()
 	case credentials.AWSIAM:
 		if sec.SASL, err = credentials.AWS(s.oauth.Command); err != nil {
-			return client.Security{}, usageError{err}
+			return client.Security{}, asUsage(err)
 		}
 	}
 	return sec, nil
@@ -104,6 +105,7 @@ func (s *securityFlags) principal() string {
 	return anonymous
 }
 
+// anonymous is the principal of a client without credentials.
 const anonymous = "User:ANONYMOUS"
 
 // withoutPassword checks the flags and reads the TLS files.
@@ -162,6 +164,7 @@ func (s *securityFlags) tlsConfig() (*tls.Config, error) {
 	return config, errors.Join(errs...)
 }
 
+// load reads both files.
 func (k *keyPair) load() (tls.Certificate, error) {
 	if k.cert == "" || k.key == "" {
 		return tls.Certificate{}, errors.New("--tls-cert and --tls-key must be used together")
@@ -179,6 +182,7 @@ type passwordFile struct {
 	path string
 }
 
+// flag adds the flag. Its help says whose password it is.
 func (p *passwordFile) flag(c *cobra.Command, of string) {
 	if p.name == "" {
 		p.name = "password-file"
@@ -228,7 +232,7 @@ func (s *securityFlags) secrets() []string {
 
 // warnExposed warns about each file that other local users can read. It does not fail: keys
 // mounted into containers often have such a mode, and rejecting them would encourage copying.
-func (a *app) warnExposed(files ...string) {
+func warnExposed(t *terminal, files ...string) {
 	if runtime.GOOS == "windows" { // file modes do not reflect access there
 		return
 	}
@@ -238,6 +242,6 @@ func (a *app) warnExposed(files ...string) {
 		if err != nil || !info.Mode().IsRegular() || info.Mode().Perm()&0o044 == 0 {
 			continue // a missing file is reported elsewhere; a pipe is private
 		}
-		a.term.warn("notice", fmt.Sprintf("%s is a secret that other users of this machine can read (mode %04o): chmod 600 %[1]s", name, info.Mode().Perm()))
+		t.warn("notice", fmt.Sprintf("%s is a secret that other users of this machine can read (mode %04o): chmod 600 %[1]s", name, info.Mode().Perm()))
 	}
 }

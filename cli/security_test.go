@@ -85,10 +85,9 @@ func TestExposedSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var said lockedBuffer
-	a := &app{term: newTerminal(io.Discard, &said)}
+	var said strings.Builder
 	at := func(name string) string { return filepath.Join(dir, name) }
-	a.warnExposed(at("secret"), at("group"), at("world"), at("group"), at("missing"), "", dir, "-")
+	warnExposed(newTerminal(nil, io.Discard, &said), at("secret"), at("group"), at("world"), at("group"), at("missing"), "", dir, "-")
 	if got := said.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "group is a secret") || !strings.Contains(got, "mode 0604): chmod 600 "+at("world")) {
 		t.Errorf("%s", got)
 	}

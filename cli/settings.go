@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -104,7 +105,7 @@ func (s *settingFlags) apply(o *log.Options) error {
 		seen[key] = true
 	}
 	if err := errors.Join(errs...); err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	return nil
 }
@@ -116,7 +117,7 @@ func setting(o *log.Options, key, value string) error {
 		for _, s := range log.Settings() {
 			keys = append(keys, s.Key)
 		}
-		if near := spec.Nearest(key, slices.Concat(keys, sortedKeys(flagOnlySettings))); near != "" {
+		if near := spec.Nearest(key, slices.Concat(keys, slices.Sorted(maps.Keys(flagOnlySettings)))); near != "" {
 			return fmt.Errorf("--config %w; did you mean %s?", err, near)
 		}
 		return fmt.Errorf("--config %w: see docs/reference/settings.md for a list", err)

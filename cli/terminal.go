@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"io"
 	"log/slog"
 	"os"
@@ -12,7 +13,6 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/style"
 )
 
@@ -23,13 +23,16 @@ import (
 //  1. A file or pipe gets the text unchanged: no colour, no escaping and no progress line.
 //  2. A terminal gets no control character from the text. Colour comes only from a style.Span.
 type terminal struct {
+	in                           io.Reader
 	out, err                     io.Writer
 	outIsTerminal, errIsTerminal bool
 	outColour, errColour         bool
 	live                         bool // standard error shows the progress line
 	json                         bool // every line on standard error is a JSON object
+	verbose                      bool // the logger includes level Info
 
-	pipeline atomic.Pointer[dsl.Graph] // see conceal
+	secrets atomic.Pointer[func(string) string] // see conceal
+	graceNs atomic.Int64
 
 	mu     sync.Mutex
 	cut    []byte // incomplete UTF-8 sequence left by the last Write
@@ -37,13 +40,14 @@ type terminal struct {
 	status string // text of the progress line
 }
 
-func newTerminal(out, err io.Writer) *terminal {
+// newTerminal returns a terminal on the standard streams.
+func newTerminal(in io.Reader, out, err io.Writer) *terminal {
 	colour := os.Getenv("NO_COLOR") == ""
 	live := takesEscapes(err)
 	return &terminal{
 		out: out, outIsTerminal: isTerminal(out), outColour: colour && takesEscapes(out),
 		err: err, errIsTerminal: isTerminal(err), errColour: colour && live,
-		live: live,
+		in: in, live: live,
 	}
 }
 
@@ -58,8 +62,7 @@ func fit(s string, width int) string {
 	return s
 }
 
-// width and outWidth return the terminal widths of standard error and standard output.
-func (t *terminal) width() int    { return columns(t.err) }
+// outWidth returns the width of standard output, or 0 if it is not a terminal.
 func (t *terminal) outWidth() int { return columns(t.out) }
 
 // columns returns the current width of w, or 0 if it is unknown or w is not a terminal.
@@ -187,7 +190,7 @@ func (t *terminal) hide() {
 
 func (t *terminal) draw() {
 	if t.live && t.status != "" {
-		io.WriteString(t.err, fit(t.status, t.width()))
+		io.WriteString(t.err, fit(t.status, columns(t.err)))
 		t.shown = true
 	}
 }
@@ -201,3 +204,9 @@ const (
 	runGrace  = 40 * time.Second
 	nodeGrace = 2 * time.Minute
 )
+
+// setGrace sets how long the command may take to stop after a signal.
+func (t *terminal) setGrace(d time.Duration) { t.graceNs.Store(int64(d)) }
+
+// grace returns the latest value given to setGrace, or idleGrace.
+func (t *terminal) grace() time.Duration { return cmp.Or(time.Duration(t.graceNs.Load()), idleGrace) }

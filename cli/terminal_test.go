@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -49,7 +50,7 @@ func TestColourComesOnlyFromStyles(t *testing.T) {
 	if want := "\x1b[1;33mmillrace:\x1b[0m \\x1b[31m see \x1b[4;36mhttp://localhost/\\x1b[2J\x1b[0m.\n"; screen.String() != want {
 		t.Errorf("the screen got %q, want %q", &screen, want)
 	}
-	term.logger(0).Error("lost", "level", "WARN")
+	term.loggerAt(0).Error("lost", "level", "WARN")
 	if want := " level=\x1b[1;31mERROR\x1b[0m msg=lost level=WARN\n"; !strings.HasSuffix(screen.String(), want) {
 		t.Errorf("the screen got %q, want %q at its end", &screen, want)
 	}
@@ -62,6 +63,9 @@ func TestJSONLogsOnATerminal(t *testing.T) {
 	term.useJSON()
 	term.progress("working")
 	const text = "a\n\x1b\x7f\u009b\u202e level=WARN b"
-	term.logger(0).Warn(text, "took", time.Second)
-	wantEvent(t, screen.String(), "", "msg", text, "took", "1s")
+	term.loggerAt(0).Warn(text, "took", time.Second)
+	var got struct{ Time, Level, Msg, Took string }
+	if err := json.Unmarshal([]byte(screen.String()), &got); err != nil || got.Time == "" || got.Level != "WARN" || got.Msg != text || got.Took != "1s" {
+		t.Errorf("the screen got %q: %v", &screen, err)
+	}
 }

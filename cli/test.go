@@ -17,15 +17,21 @@ import (
 	"github.com/millrace/millrace/pipetest"
 )
 
-// testFlags holds the flags of test.
-type testFlags struct {
+// tester is one run of test.
+type tester struct {
+	term   *terminal
 	run    string
 	seed   uint64
 	update bool
+
+	errs           spec.Errors
+	names          []string // tests skipped by --run
+	passed, failed int
 }
 
-func (a *app) testCommand() *cobra.Command {
-	var f testFlags
+// testCommand returns the command test.
+func testCommand(t *terminal) *cobra.Command {
+	r := &tester{term: t}
 	c := &cobra.Command{
 		Use:   "test FILE|FOLDER...",
 		Short: "Run the tests in pipeline files",
@@ -41,36 +47,27 @@ The exit status is 0 if all tests pass, 1 if any fails, and 2 if a file is inval
 			if len(args) == 0 {
 				return usagef("test needs a pipeline file or a folder")
 			}
-			return a.test(c.Context(), args, &f)
+			return r.test(c.Context(), args)
 		},
 	}
-	c.Flags().StringVar(&f.run, "run", "", "run only tests with this in their name")
-	c.Flags().Uint64Var(&f.seed, "seed", 0, "seed for interleaving partitions (default: random, printed on failure)")
-	c.Flags().BoolVar(&f.update, "update", false, "replace the expected rows in the file with the actual ones")
+	c.Flags().StringVar(&r.run, "run", "", "run only tests with this in their name")
+	c.Flags().Uint64Var(&r.seed, "seed", 0, "seed for interleaving partitions (default: random, printed on failure)")
+	c.Flags().BoolVar(&r.update, "update", false, "replace the expected rows in the file with the actual ones")
 	return c
 }
 
-// testRun accumulates the results of the test command.
-type testRun struct {
-	*testFlags
-	errs           spec.Errors
-	names          []string // tests skipped by --run
-	passed, failed int
-}
-
-func (a *app) test(ctx context.Context, args []string, f *testFlags) error {
+func (r *tester) test(ctx context.Context, args []string) error {
 	paths, err := pipelineFiles(args)
 	if err != nil {
 		return err
 	}
-	if f.seed == 0 {
-		f.seed = 1 + rand.Uint64N(1e6)
+	if r.seed == 0 {
+		r.seed = 1 + rand.Uint64N(1e6)
 	}
-	r := &testRun{testFlags: f}
 	for _, path := range paths {
-		g, err := a.load(path)
-		if err == nil && f.update {
-			g, err = a.updateTests(ctx, path, g, f)
+		g, err := load(r.term, path)
+		if err == nil && r.update {
+			g, err = r.updateTests(ctx, path, g)
 		}
 		var found spec.Errors
 		switch {
@@ -80,31 +77,31 @@ func (a *app) test(ctx context.Context, args []string, f *testFlags) error {
 		case err != nil:
 			return err
 		case len(g.Tests) == 0:
-			fmt.Fprintf(a.term, "%s has no tests; see %s\n", path, "https://github.com/millrace/millrace/blob/main/docs/guide/testing.md")
+			fmt.Fprintf(r.term, "%s has no tests; see %s\n", path, "https://github.com/millrace/millrace/blob/main/docs/guide/testing.md")
 		}
 		for i := range g.Tests {
-			if err := a.testOne(ctx, g, &g.Tests[i], r); err != nil {
+			if err := r.testOne(ctx, g, &g.Tests[i]); err != nil {
 				return err
 			}
 		}
 	}
-	return r.result(a)
+	return r.result()
 }
 
 // wants reports whether test matches --run.
-func (f *testFlags) wants(test *dsl.Test) bool {
-	return strings.Contains(strings.ToLower(test.Name), strings.ToLower(f.run))
+func (r *tester) wants(test *dsl.Test) bool {
+	return strings.Contains(strings.ToLower(test.Name), strings.ToLower(r.run))
 }
 
 // updateTests replaces the file's expected rows with the actual ones and reloads it.
-func (a *app) updateTests(ctx context.Context, path string, g *dsl.Graph, f *testFlags) (*dsl.Graph, error) {
+func (r *tester) updateTests(ctx context.Context, path string, g *dsl.Graph) (*dsl.Graph, error) {
 	var changes []dsl.ExpectedRows
 	for i := range g.Tests {
 		test := &g.Tests[i]
-		if !f.wants(test) || len(test.Faults) > 0 {
+		if !r.wants(test) || len(test.Faults) > 0 {
 			continue
 		}
-		report, err := pipetest.Run(ctx, g, test, pipetest.Options{Seed: f.seed})
+		report, err := pipetest.Run(ctx, g, test, pipetest.Options{Seed: r.seed})
 		if err != nil {
 			return nil, err
 		}
@@ -126,12 +123,12 @@ func (a *app) updateTests(ctx context.Context, path string, g *dsl.Graph, f *tes
 	if err := os.WriteFile(path, text, 0o644); err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(a.term, "%s: updated the expected rows of %s\n", path, plural(len(changes), "sink", "sinks"))
-	return a.load(path)
+	fmt.Fprintf(r.term, "%s: updated the expected rows of %s\n", path, plural(len(changes), "sink", "sinks"))
+	return load(r.term, path)
 }
 
 // testOne runs a test if it matches --run, and prints the outcome.
-func (a *app) testOne(ctx context.Context, g *dsl.Graph, test *dsl.Test, r *testRun) error {
+func (r *tester) testOne(ctx context.Context, g *dsl.Graph, test *dsl.Test) error {
 	if !r.wants(test) {
 		r.names = append(r.names, test.Name)
 		return nil
@@ -147,26 +144,26 @@ func (a *app) testOne(ctx context.Context, g *dsl.Graph, test *dsl.Test, r *test
 	}
 	if report.Passed() {
 		r.passed++
-		style.Fprint(a.term, style.Success("ok"), "    ", test.Name, " (", time.Since(began).Round(100*time.Microsecond), ")\n")
+		style.Fprint(r.term, style.Success("ok"), "    ", test.Name, " (", time.Since(began).Round(100*time.Microsecond), ")\n")
 		return nil
 	}
 	r.failed++
-	style.Fprint(a.term, style.Error("FAIL"), "  ", test.Name, "\n")
-	for line := range strings.Lines(a.hide(report.String())) {
-		fmt.Fprint(a.term, "      ", line)
+	style.Fprint(r.term, style.Error("FAIL"), "  ", test.Name, "\n")
+	for line := range strings.Lines(r.term.redact(report.String())) {
+		fmt.Fprint(r.term, "      ", line)
 	}
 	return nil
 }
 
 // result prints the summary, or returns the error that determines the exit status.
-func (r *testRun) result(a *app) error {
+func (r *tester) result() error {
 	switch {
 	case len(r.errs) > 0:
 		return r.errs
 	case r.failed > 0:
 		return fmt.Errorf("%d of %s failed", r.failed, plural(r.passed+r.failed, "test", "tests"))
 	case r.passed > 0:
-		fmt.Fprintf(a.term, "%s passed\n", plural(r.passed, "test", "tests"))
+		fmt.Fprintf(r.term, "%s passed\n", plural(r.passed, "test", "tests"))
 	case r.run != "":
 		return usagef("no test has %q in its name; the tests are: %s", r.run, strings.Join(r.names, ", "))
 	}

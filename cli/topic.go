@@ -17,16 +17,19 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// topicCommands builds the commands that manage topics.
-type topicCommands struct{ app *app }
+type topicCommands struct {
+	term   *terminal
+	remote *remote
+}
 
-func (k topicCommands) root() *cobra.Command {
+// topicCommand returns the commands that manage topics.
+func topicCommand(t *terminal) *cobra.Command {
+	k := topicCommands{t, newRemote(t)}
 	return parentCommand("topic", "Create, list, describe, alter, expand, trim and delete topics",
 		k.create(), k.list(), k.describe(), clusterCommands(k).alterTopic(), k.addPartitions(), k.trim(), k.delete())
 }
 
 func (k topicCommands) create() *cobra.Command {
-	var r remote
 	spec := client.TopicSpec{}
 	var configs []string
 	c := &cobra.Command{
@@ -47,7 +50,7 @@ func (k topicCommands) create() *cobra.Command {
 				}
 				spec.Configs[k] = v
 			}
-			return k.app.withClient(c, &r, func(ctx context.Context, cl *client.Client) error {
+			return k.remote.withClient(c, func(ctx context.Context, cl *client.Client) error {
 				if err := cl.CreateTopics(ctx, spec); err != nil {
 					return err
 				}
@@ -57,7 +60,7 @@ func (k topicCommands) create() *cobra.Command {
 		},
 	}
 	requiresACL(c, "create", "topic")
-	r.flags(c)
+	k.remote.flags(c)
 	c.Flags().Int32VarP(&spec.Partitions, "partitions", "p", 0, "number of partitions (default: the broker's)")
 	c.Flags().Int16VarP(&spec.ReplicationFactor, "replicas", "r", 0, "replication factor (default: the broker's)")
 	c.Flags().StringArrayVarP(&configs, "config", "c", nil, "a setting, key=value; repeatable")
@@ -99,7 +102,6 @@ func describeTopic(t *client.Topic) topicInfo {
 }
 
 func (k topicCommands) list() *cobra.Command {
-	var r remote
 	var output string
 	var internal bool
 	c := &cobra.Command{
@@ -107,7 +109,7 @@ func (k topicCommands) list() *cobra.Command {
 		Short: "List topics",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return k.app.withClient(c, &r, func(ctx context.Context, cl *client.Client) error {
+			return k.remote.withClient(c, func(ctx context.Context, cl *client.Client) error {
 				topics, err := cl.ListTopics(ctx)
 				if err != nil {
 					return err
@@ -129,22 +131,21 @@ func (k topicCommands) list() *cobra.Command {
 			})
 		},
 	}
-	r.flags(c)
+	k.remote.flags(c)
 	c.Flags().BoolVar(&internal, "internal", false, "include internal topics")
 	outputFlag(c, &output)
 	return c
 }
 
 func (k topicCommands) describe() *cobra.Command {
-	var r remote
 	var output string
 	c := &cobra.Command{
 		Use:   "describe TOPIC",
 		Short: "Show a topic's partitions, offsets and settings",
 		Args:  exactArgs("a topic name"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return k.app.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
-				cl := client.New(conn.Cluster(), client.Options{Logger: k.app.logger()})
+			return k.remote.withConnection(c, func(ctx context.Context, conn *client.Connection) error {
+				cl := client.New(conn.Cluster(), client.Options{Logger: k.term.logger()})
 				info, err := fullTopic(ctx, cl, clusterctl.New(conn), args[0])
 				if err != nil {
 					return err
@@ -157,8 +158,8 @@ func (k topicCommands) describe() *cobra.Command {
 		},
 	}
 	requiresACL(c, "describe", "topic")
-	c.ValidArgsFunction = k.app.completeWith(&r, topicNames)
-	r.flags(c)
+	c.ValidArgsFunction = k.remote.completeWith(topicNames)
+	k.remote.flags(c)
 	outputFlag(c, &output)
 	return c
 }
@@ -276,13 +277,12 @@ func printTopic(c *cobra.Command, info topicInfo) error {
 }
 
 func (k topicCommands) delete() *cobra.Command {
-	var r remote
 	c := &cobra.Command{
 		Use:   "delete TOPIC...",
 		Short: "Delete topics and everything in them",
 		Args:  someArgs("a topic name"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return k.app.withClient(c, &r, func(ctx context.Context, cl *client.Client) error {
+			return k.remote.withClient(c, func(ctx context.Context, cl *client.Client) error {
 				var errs []error
 				for _, topic := range args {
 					if err := cl.DeleteTopics(ctx, topic); err != nil {
@@ -296,7 +296,7 @@ func (k topicCommands) delete() *cobra.Command {
 		},
 	}
 	requiresACL(c, "delete", "topic")
-	c.ValidArgsFunction = k.app.completeWith(&r, topicNames)
-	r.flags(c)
+	c.ValidArgsFunction = k.remote.completeWith(topicNames)
+	k.remote.flags(c)
 	return c
 }

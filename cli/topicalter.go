@@ -12,7 +12,6 @@ import (
 )
 
 func (k topicCommands) addPartitions() *cobra.Command {
-	var r remote
 	var total int
 	c := &cobra.Command{
 		Use:   "add-partitions TOPIC... --to COUNT",
@@ -24,7 +23,7 @@ partition afterwards. First check anything that relies on per-key ordering or ke
 			if total < 1 {
 				return usagef("%s needs --to, the new partition count", c.CommandPath())
 			}
-			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.remote.withAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
 				responses, err := adm.UpdatePartitions(ctx, total, args...)
 				if err != nil {
 					return err
@@ -42,14 +41,13 @@ partition afterwards. First check anything that relies on per-key ordering or ke
 		},
 	}
 	requiresACL(c, "alter", "topic")
-	c.ValidArgsFunction = k.app.completeWith(&r, topicNames)
-	r.flags(c)
+	c.ValidArgsFunction = k.remote.completeWith(topicNames)
+	k.remote.flags(c)
 	c.Flags().IntVar(&total, "to", 0, "the new partition count")
 	return c
 }
 
 func (k topicCommands) trim() *cobra.Command {
-	var r remote
 	var before string
 	var dryRun bool
 	c := &cobra.Command{
@@ -70,14 +68,14 @@ immediately for all consumers.`,
 			if err != nil {
 				return err
 			}
-			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.remote.withAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
 				return trim(ctx, c, adm, chosen, offset, dryRun)
 			})
 		},
 	}
 	requiresACL(c, "delete", "topic")
-	c.ValidArgsFunction = k.app.completeWith(&r, topicNames)
-	r.flags(c)
+	c.ValidArgsFunction = k.remote.completeWith(topicNames)
+	k.remote.flags(c)
 	c.Flags().StringVar(&before, "before", "", "an offset, or end for the high watermark")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be deleted")
 	return c

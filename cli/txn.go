@@ -15,10 +15,11 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// txnCommands builds the commands that manage transactions.
-type txnCommands struct{ app *app }
+type txnCommands struct{ remote *remote }
 
-func (k txnCommands) root() *cobra.Command {
+// txnCommand returns the commands that manage transactions.
+func txnCommand(t *terminal) *cobra.Command {
+	k := txnCommands{newRemote(t)}
 	return parentCommand("txn", "List, describe and abort transactions",
 		k.list(), k.describe(), k.producers(), k.abort())
 }
@@ -36,7 +37,6 @@ type txnInfo struct {
 }
 
 func (k txnCommands) list() *cobra.Command {
-	var r remote
 	var output string
 	var states []string
 	c := &cobra.Command{
@@ -44,7 +44,7 @@ func (k txnCommands) list() *cobra.Command {
 		Short: "List transactional ids, with the age of open transactions",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.remote.withAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
 				listed, err := listTxns(ctx, adm, states)
 				if err != nil {
 					return err
@@ -63,7 +63,7 @@ func (k txnCommands) list() *cobra.Command {
 			})
 		},
 	}
-	r.flags(c)
+	k.remote.flags(c)
 	outputFlag(c, &output)
 	c.Flags().StringSliceVarP(&states, "state", "s", nil, "list only entries in these states (Ongoing, Empty, ...)")
 	return c
@@ -121,14 +121,13 @@ func (t *txnInfo) age() string {
 }
 
 func (k txnCommands) describe() *cobra.Command {
-	var r remote
 	var output string
 	c := &cobra.Command{
 		Use:   "describe TRANSACTIONAL-ID...",
 		Short: "Show transactions and their partitions",
 		Args:  someArgs("a transactional id"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.remote.withAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
 				infos, err := describeTxns(ctx, adm, args)
 				if err != nil {
 					return err
@@ -147,8 +146,8 @@ func (k txnCommands) describe() *cobra.Command {
 			})
 		},
 	}
-	c.ValidArgsFunction = k.app.completeWith(&r, transactionNames)
-	r.flags(c)
+	c.ValidArgsFunction = k.remote.completeWith(transactionNames)
+	k.remote.flags(c)
 	outputFlag(c, &output)
 	return c
 }
@@ -195,7 +194,6 @@ type producerInfo struct {
 }
 
 func (k txnCommands) producers() *cobra.Command {
-	var r remote
 	var output string
 	var open bool
 	c := &cobra.Command{
@@ -207,7 +205,7 @@ func (k txnCommands) producers() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.remote.withAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
 				infos, err := producers(ctx, adm, chosen, open)
 				if err != nil {
 					return err
@@ -223,8 +221,8 @@ func (k txnCommands) producers() *cobra.Command {
 			})
 		},
 	}
-	c.ValidArgsFunction = k.app.completeWith(&r, topicNames)
-	r.flags(c)
+	c.ValidArgsFunction = k.remote.completeWith(topicNames)
+	k.remote.flags(c)
 	outputFlag(c, &output)
 	c.Flags().BoolVar(&open, "open", false, "list only entries with an open transaction")
 	return c
@@ -268,7 +266,6 @@ func producers(ctx context.Context, adm *kadm.Client, chosen kadm.TopicsSet, ope
 }
 
 func (k txnCommands) abort() *cobra.Command {
-	var r remote
 	c := &cobra.Command{
 		Use:   "abort TRANSACTIONAL-ID",
 		Short: "Abort an open transaction and fence its producer",
@@ -279,13 +276,13 @@ transactional id does when it starts, so it works on any Kafka.
 millrace txn producers TOPIC --open shows which transactions block read_committed consumers.`,
 		Args: exactArgs("a transactional id"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return k.app.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+			return k.remote.withConnection(c, func(ctx context.Context, conn *client.Connection) error {
 				return abortTxn(ctx, c, conn, args[0])
 			})
 		},
 	}
-	c.ValidArgsFunction = k.app.completeWith(&r, transactionNames)
-	r.flags(c)
+	c.ValidArgsFunction = k.remote.completeWith(transactionNames)
+	k.remote.flags(c)
 	return c
 }
 

@@ -34,7 +34,10 @@ func TestStuckTransaction(t *testing.T) {
 	run("txn", "list", "--state", "Empty", "-o", "json").want(t, 0, "[]")
 	run("txn", "describe", "shop-7").want(t, 0, "shop-7", "Ongoing", "orders", "[0]")
 	run("txn", "describe", "shop-8").want(t, 1, "unknown transactional id shop-8")
-	var open []producerInfo
+	var open []struct {
+		OpenSince *int64 `json:"open_since_offset"`
+		ID        string `json:"transactional_id"`
+	}
 	o := run("txn", "producers", "orders", "--open", "-o", "json")
 	if err := json.Unmarshal([]byte(o.stdout), &open); err != nil || len(open) != 1 {
 		t.Fatalf("txn producers --open: %v\n%s%s", err, o.stdout, o.stderr)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -23,10 +24,11 @@ func (f *frozenOnce) ApiVersions(context.Context) (kadm.BrokersApiVersions, erro
 
 // group list waited for a frozen node long after the cluster had fenced it.
 func TestListingAvoidsAFrozenBroker(t *testing.T) {
-	parallelCluster(t)
-	f := &frozenOnce{t: t}
-	probes, err := fromAllBrokers(t.Context(), f, func(context.Context) (int32, error) { return f.probes.Load(), nil })
-	if err != nil || probes < 2 {
-		t.Errorf("listed after %d probes: %v", probes, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := &frozenOnce{t: t}
+		probes, err := fromAllBrokers(t.Context(), f, func(context.Context) (int32, error) { return f.probes.Load(), nil })
+		if err != nil || probes < 2 {
+			t.Errorf("listed after %d probes: %v", probes, err)
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,14 +11,23 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/millrace/millrace/internal/duration"
+	"github.com/millrace/millrace/operators/spec"
 )
 
-// usageError marks invalid input, which results in exit status 2.
 type usageError struct{ error }
 
 func (u usageError) Unwrap() error { return u.error }
 
-func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
+// asUsage marks err as invalid input, which results in exit status 2.
+func asUsage(err error) error { return usageError{err} }
+
+// usagef is fmt.Errorf for invalid input.
+func usagef(format string, args ...any) error { return asUsage(fmt.Errorf(format, args...)) }
+
+// isUsage reports whether err is about invalid input, including an invalid pipeline.
+func isUsage(err error) bool {
+	return errors.As(err, new(usageError)) || errors.As(err, new(spec.Errors))
+}
 
 // exactArgs is cobra.ExactArgs with an error that names the missing argument.
 func exactArgs(names ...string) cobra.PositionalArgs {

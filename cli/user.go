@@ -15,10 +15,14 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// userCommands builds the commands that manage users and their passwords.
-type userCommands struct{ app *app }
+type userCommands struct {
+	term   *terminal
+	remote *remote
+}
 
-func (k userCommands) root() *cobra.Command {
+// userCommand returns the commands that manage users and their passwords.
+func userCommand(t *terminal) *cobra.Command {
+	k := userCommands{t, newRemote(t)}
 	return parentCommand("user", "Manage users and their passwords",
 		k.create(), k.password(), k.list(), k.delete())
 }
@@ -29,13 +33,12 @@ const scramIterations = 16384
 
 // newPassword holds the flags of user create and user password.
 type newPassword struct {
-	remote     remote
 	file       passwordFile
 	mechanisms []string
 }
 
-func (n *newPassword) flags(c *cobra.Command) {
-	n.remote.flags(c)
+func (n *newPassword) flags(c *cobra.Command, r *remote) {
+	r.flags(c)
 	n.file.name = "new-password-file"
 	c.Flags().StringVar(&n.file.path, n.file.name, "", "file with the user's password, - for standard input (default: a random one, which is printed)")
 	c.Flags().StringSliceVar(&n.mechanisms, "mechanism", []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}, "SCRAM mechanisms to create credentials for; PLAIN works with either")
@@ -43,14 +46,14 @@ func (n *newPassword) flags(c *cobra.Command) {
 }
 
 // password returns the new password and whether it was generated.
-func (n *newPassword) password(a *app) (password string, generated bool, err error) {
+func (n *newPassword) password(t *terminal) (password string, generated bool, err error) {
 	if n.file.path == "" {
 		return rand.Text(), true, nil
 	}
-	a.warnExposed(n.file.path)
-	password, err = n.file.read(a.stdin)
+	warnExposed(t, n.file.path)
+	password, err = n.file.read(t.in)
 	if err != nil {
-		return "", false, usageError{err}
+		return "", false, asUsage(err)
 	}
 	return password, false, nil
 }
@@ -68,7 +71,7 @@ func parseMechanism(name string) (kadm.ScramMechanism, error) {
 // setPassword sets a user's password. It fails unless the user's existence matches exists.
 func (k userCommands) setPassword(c *cobra.Command, n *newPassword, name string, exists bool) error {
 	var upserts []kadm.UpsertSCRAM
-	password, generated, err := n.password(k.app)
+	password, generated, err := n.password(k.term)
 	for _, text := range n.mechanisms {
 		m, merr := parseMechanism(text)
 		err = errors.Join(err, merr)
@@ -77,7 +80,7 @@ func (k userCommands) setPassword(c *cobra.Command, n *newPassword, name string,
 	if err != nil {
 		return err
 	}
-	return k.app.withAdmin(c, &n.remote, func(ctx context.Context, adm *kadm.Client) error {
+	return k.remote.withAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
 		users, err := adm.DescribeUserSCRAMs(ctx)
 		if err != nil {
 			return err
@@ -137,7 +140,7 @@ func (k userCommands) create() *cobra.Command {
 		Args:  exactArgs("a user name"),
 		RunE:  func(c *cobra.Command, args []string) error { return k.setPassword(c, &n, args[0], false) },
 	}
-	n.flags(c)
+	n.flags(c, k.remote)
 	return c
 }
 
@@ -149,20 +152,19 @@ func (k userCommands) password() *cobra.Command {
 		Args:  exactArgs("a user name"),
 		RunE:  func(c *cobra.Command, args []string) error { return k.setPassword(c, &n, args[0], true) },
 	}
-	n.flags(c)
-	c.ValidArgsFunction = k.app.completeWith(&n.remote, userNames)
+	n.flags(c, k.remote)
+	c.ValidArgsFunction = k.remote.completeWith(userNames)
 	return c
 }
 
 func (k userCommands) list() *cobra.Command {
-	var r remote
 	var output string
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "List users",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return k.app.withConnection(c, &r, func(ctx context.Context, conn *client.Connection) error {
+			return k.remote.withConnection(c, func(ctx context.Context, conn *client.Connection) error {
 				v, err := logview.Open(ctx, conn.Cluster(), logview.Options{})
 				if err != nil {
 					return err
@@ -179,19 +181,18 @@ func (k userCommands) list() *cobra.Command {
 			})
 		},
 	}
-	r.flags(c)
+	k.remote.flags(c)
 	outputFlag(c, &output)
 	return c
 }
 
 func (k userCommands) delete() *cobra.Command {
-	var r remote
 	c := &cobra.Command{
 		Use:   "delete NAME...",
 		Short: "Delete users and close their connections",
 		Args:  someArgs("a user name"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return k.app.withAdmin(c, &r, func(ctx context.Context, adm *kadm.Client) error {
+			return k.remote.withAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
 				users, err := adm.DescribeUserSCRAMs(ctx)
 				if err != nil {
 					return err
@@ -218,8 +219,8 @@ func (k userCommands) delete() *cobra.Command {
 			})
 		},
 	}
-	c.ValidArgsFunction = k.app.completeWith(&r, userNames)
-	r.flags(c)
+	c.ValidArgsFunction = k.remote.completeWith(userNames)
+	k.remote.flags(c)
 	return c
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,14 +17,15 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-func (a *app) logCommand() *cobra.Command {
-	return parentCommand("log", "Inspect a data directory", a.logVerify())
+// logCommand returns the commands that inspect a data directory.
+func logCommand() *cobra.Command {
+	return parentCommand("log", "Inspect a data directory", logVerify())
 }
 
 // errDamaged makes log verify fail after it has printed its findings.
 var errDamaged = errors.New("the data directory is damaged")
 
-func (a *app) logVerify() *cobra.Command {
+func logVerify() *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:   "verify DATA-DIR",
@@ -81,17 +83,17 @@ func printVerified(w io.Writer, r *log.VerifyReport) error {
 }
 
 // withReadOnlyLog runs do on the log in a data directory without modifying any file.
-func (a *app) withReadOnlyLog(ctx context.Context, data string, do func(context.Context, client.Cluster) error) error {
+func withReadOnlyLog(ctx context.Context, data string, logger *slog.Logger, do func(context.Context, client.Cluster) error) error {
 	dir := logDir(data)
 	if _, err := os.Stat(dir); err != nil {
-		return usageError{err}
+		return asUsage(err)
 	}
 	// A member would vote and acknowledge records in memory, and the cluster would then refuse
 	// its real directory as an old copy.
 	if _, err := os.Stat(filepath.Join(dir, "cluster")); err == nil {
 		return usagef("%s belongs to a cluster, whose nodes hold the state together: connect to it with --brokers", data)
 	}
-	n, err := log.Open(ctx, log.Options{DataDir: dir, FS: vfs.Scratch(vfs.OS(), dir), NoAutoCreate: true, Logger: a.logger()})
+	n, err := log.Open(ctx, log.Options{DataDir: dir, FS: vfs.Scratch(vfs.OS(), dir), NoAutoCreate: true, Logger: logger})
 	if errors.Is(err, vfs.ErrLocked) {
 		return fmt.Errorf("%s is in use by another process: stop it, or connect to it with --brokers", data)
 	} else if err != nil {
@@ -101,7 +103,8 @@ func (a *app) withReadOnlyLog(ctx context.Context, data string, do func(context.
 	return errors.Join(err, n.Close(context.WithoutCancel(ctx)))
 }
 
-func (k clusterCommands) recover() *cobra.Command {
+// recoverCommand returns the command cluster recover.
+func recoverCommand(t *terminal) *cobra.Command {
 	var data string
 	var keep []int32
 	var dryRun bool
@@ -124,7 +127,7 @@ whatever its term, and keep no other.`,
 			if data == "" {
 				return usagef("%s needs --data: the directory of a surviving node", c.CommandPath())
 			}
-			k.app.grace.Store(int64(stopGrace))
+			t.setGrace(stopGrace)
 			plan, err := log.PlanRecovery(logDir(data), keep)
 			if err != nil {
 				return err

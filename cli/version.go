@@ -80,7 +80,7 @@ func (v versionInfo) String() string {
 	return text
 }
 
-func (a *app) versionCommand() *cobra.Command {
+func versionCommand() *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:   "version",

@@ -33,21 +33,21 @@ type reloader struct {
 }
 
 // runWatching is run --watch. It returns the result of the last version that ran.
-func runWatching(ctx context.Context, a *app, path string, f *runFlags) error {
+func runWatching(ctx context.Context, t *terminal, path string, f *runFlags) error {
 	if info, err := os.Stat(path); path == "-" || err != nil || !info.Mode().IsRegular() {
 		return usagef("--watch cannot watch %s: give the path of an existing pipeline file", path)
 	}
 	w := &reloader{path: path, file: watch.File(path), fromScratch: f.data == "" && f.remote.brokers == ""}
-	g, err := a.load(path)
-	for ; err != nil; g, err = a.load(path) {
-		a.term.printError("rejected", err)
-		a.term.notify("waiting", "waiting for a change to "+path)
+	g, err := load(t, path)
+	for ; err != nil; g, err = load(t, path) {
+		t.printError("rejected", err)
+		t.notify("waiting", "waiting for a change to "+path)
 		if !w.file.Wait(ctx) {
 			return usagef("%s has errors, so nothing was started", path)
 		}
 	}
 	f.keepOpen = true
-	return a.run(ctx, g, f, func(r *runner, ctx context.Context, g *dsl.Graph) error {
+	return run(ctx, t, g, f, func(r *runner, ctx context.Context, g *dsl.Graph) error {
 		w.runner = r
 		return w.loop(ctx, g)
 	})
@@ -73,7 +73,7 @@ func (w *reloader) loop(ctx context.Context, g *dsl.Graph) error {
 		}
 		w.term.notify("restarting", changed+" has changed; "+how, "pipeline", next.Name, "from_scratch", w.fromScratch)
 		g = next
-		w.term.conceal(g)
+		w.term.conceal(g.Hide)
 	}
 }
 
@@ -142,10 +142,10 @@ func (w *reloader) checkState(ctx context.Context, g, next *dsl.Graph) error {
 func (w *reloader) clear(ctx context.Context, g, next *dsl.Graph) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), clearTimeout)
 	defer cancel()
-	kept, err := watch.Clear(ctx, client.New(w.cluster, client.Options{Logger: w.logger()}), g, next)
+	kept, err := watch.Clear(ctx, client.New(w.cluster, client.Options{Logger: w.term.logger()}), g, next)
 	for _, topic := range kept {
 		w.term.warn("notice", "topic "+g.Hide(topic)+" keeps the earlier results, because it may also hold your records")
 	}
-	w.warnRepeated(next)
+	warnRepeated(w.term, next)
 	return errors.Join(err, os.RemoveAll(w.flags.stateDir(g)))
 }
