@@ -25,6 +25,12 @@ import (
 	_ "github.com/millrace/millrace/connectors/stdout"
 	_ "github.com/millrace/millrace/connectors/topic"
 	_ "github.com/millrace/millrace/operators/builtin"
+
+	"github.com/millrace/millrace/cli/internal/admincmd"
+	"github.com/millrace/millrace/cli/internal/nodecmd"
+	"github.com/millrace/millrace/cli/internal/pipecmd"
+	"github.com/millrace/millrace/cli/internal/remote"
+	"github.com/millrace/millrace/cli/internal/term"
 )
 
 // The exit statuses.
@@ -42,11 +48,11 @@ func Main(args []string) int {
 
 // Run is Main with an explicit context and standard streams, for tests and embedding.
 func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	t := newTerminal(stdin, stdout, stderr)
-	if wantsJSONLogs(args) {
-		t.useJSON()
+	t := term.New(stdin, stdout, stderr)
+	if term.WantsJSONLogs(args) {
+		t.UseJSON()
 		if stderr == os.Stderr { // libraries and custom operators log to the same stream
-			slog.SetDefault(t.loggerAt(slog.LevelInfo))
+			slog.SetDefault(t.LoggerAt(slog.LevelInfo))
 		}
 	}
 	ctx, stop := signals(ctx, t)
@@ -56,14 +62,14 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	root.SetIn(stdin)
 	root.SetOut(t)
 	root.SetErr(stderr)
-	err := checkCommand(root, args)
+	err := term.CheckCommand(root, args)
 	if err == nil {
 		err = root.ExecuteContext(ctx)
 	}
-	t.clear()
+	t.Clear()
 	status := exitStatus(err)
 	if err != nil {
-		t.printError("exit", err, "status", status)
+		t.PrintError("exit", err, "status", status)
 	}
 	return status
 }
@@ -71,7 +77,7 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 // signals cancels ctx on the first SIGINT or SIGTERM. It exits the process on a second signal
 // or when the grace period expires, since the command may be blocked on a disk, a named pipe
 // or a connector that ignores ctx.
-func signals(ctx context.Context, t *terminal) (context.Context, func()) {
+func signals(ctx context.Context, t *term.Terminal) (context.Context, func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	got := make(chan os.Signal, 2)
 	signal.Notify(got, os.Interrupt, syscall.SIGTERM)
@@ -79,17 +85,17 @@ func signals(ctx context.Context, t *terminal) (context.Context, func()) {
 	go func() {
 		select {
 		case <-got:
-			t.interrupt(slog.LevelInfo, "stopping", "shutting down cleanly (interrupt again to force)")
+			t.Interrupt(slog.LevelInfo, "stopping", "shutting down cleanly (interrupt again to force)")
 			cancel()
 		case <-done:
 			return
 		}
-		grace := t.grace()
+		grace := t.Grace()
 		switch awaitShutdown(got, done, grace) {
 		case secondSignal:
 			os.Exit(exitFailed)
 		case graceExpired:
-			t.interrupt(slog.LevelError, "exit", fmt.Sprintf("not stopped after %v, exiting now; committed data is safe", grace), "status", exitFailed)
+			t.Interrupt(slog.LevelError, "exit", fmt.Sprintf("not stopped after %v, exiting now; committed data is safe", grace), "status", exitFailed)
 			os.Exit(exitFailed)
 		}
 	}()
@@ -131,9 +137,9 @@ func awaitShutdown(got <-chan os.Signal, done <-chan struct{}, grace time.Durati
 	}
 }
 
-func rootCommand(t *terminal) *cobra.Command {
+func rootCommand(t *term.Terminal) *cobra.Command {
 	v := buildVersion()
-	b := build{Version: v.Version, Revision: v.Revision}
+	b := nodecmd.Build{Version: v.Version, Revision: v.Revision}
 	root := &cobra.Command{
 		Use:           "millrace",
 		Short:         "Stream processing with a built-in log",
@@ -141,22 +147,22 @@ func rootCommand(t *terminal) *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.PersistentFlags().BoolVarP(&t.verbose, "verbose", "v", false, "log informational messages to standard error")
+	root.PersistentFlags().BoolVarP(&t.Verbose, "verbose", "v", false, "log informational messages to standard error")
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return usagef("%w (see %s --help)", err, c.CommandPath())
+		return term.Usagef("%w (see %s --help)", err, c.CommandPath())
 	})
 	for _, g := range []struct {
 		id, title string
 		commands  []*cobra.Command
 	}{
 		{"pipelines", "Pipelines", []*cobra.Command{
-			createCommand(t), runCommand(t, b), lintCommand(t, b.Version), testCommand(t), evalCommand(), explainCommand(t), planCommand(t), listCommand(t), schemaCommand(),
+			pipecmd.Create(t), pipecmd.Run(t, b), pipecmd.Lint(t, b.Version), pipecmd.Test(t), pipecmd.Eval(), pipecmd.Explain(t), pipecmd.Plan(t), pipecmd.List(t), pipecmd.Schema(),
 		}},
 		{"log", "The log", []*cobra.Command{
-			serverCommand(t, b), topicCommand(t), produceCommand(t), consumeCommand(t), groupCommand(t), txnCommand(t), logCommand(),
+			nodecmd.Server(t, b), admincmd.Topic(t), admincmd.Produce(t), admincmd.Consume(t), admincmd.Group(t), admincmd.Txn(t), nodecmd.Log(),
 		}},
 		{"cluster", "Administration", []*cobra.Command{
-			clusterCommand(t, recoverCommand(t)), configCommand(t), userCommand(t), aclCommand(t), quotaCommand(t), certCommand(), profileCommand(t),
+			admincmd.Cluster(t, nodecmd.Recover(t)), admincmd.Config(t), admincmd.User(t), admincmd.ACL(t), admincmd.Quota(t), nodecmd.Cert(), remote.ProfileCommand(t),
 		}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title + ":"})
@@ -168,7 +174,7 @@ func rootCommand(t *terminal) *cobra.Command {
 	root.AddCommand(versionCommand())
 	root.Version = v.String() // --version
 	root.SetVersionTemplate("{{.Version}}\n")
-	wrapHelp(root)
+	term.WrapHelp(root)
 	return root
 }
 
@@ -177,7 +183,7 @@ func exitStatus(err error) int {
 	switch {
 	case err == nil:
 		return exitOK
-	case isUsage(err):
+	case term.IsUsage(err):
 		return exitUsage
 	}
 	return exitFailed

@@ -12,6 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/millrace/millrace/cli/internal/remote"
+	"github.com/millrace/millrace/cli/internal/term"
 )
 
 var update = flag.Bool("update", false, "rewrite the generated pages")
@@ -25,10 +28,10 @@ func TestDocs(t *testing.T) {
 		"done. `--output` (`-o`) takes `text`, the default, or `json`, and `--yes` (`-y`) skips the request for\n" +
 		"confirmation. `millrace completion bash` (or `zsh`, `fish`, `powershell`)\n" +
 		"prints a script that completes commands, flags, topics, groups and settings.\n")
-	root := rootCommand(newTerminal(nil, nil, nil))
+	root := rootCommand(term.New(nil, nil, nil))
 	root.SetContext(context.Background())
 	connecting := &cobra.Command{}
-	newRemote(nil).flags(connecting)
+	remote.New(nil).AddFlags(connecting)
 	connection := flagRows(connecting)
 	rowsOf := func(path ...string) []string {
 		c, _, err := root.Find(path)

@@ -6,6 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cli/internal/term"
 )
 
 // "millrace topic lst -b HOST" was told about the flag -b, which is right wherever a
@@ -44,7 +46,7 @@ func TestHelpFitsATerminal(t *testing.T) {
 			}
 		}
 	}
-	walk(rootCommand(newTerminal(nil, nil, nil)), nil)
+	walk(rootCommand(term.New(nil, nil, nil)), nil)
 }
 
 // Raising the level of a cluster to one that its node did not know was answered with

@@ -7,6 +7,10 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/millrace/millrace/cli/internal/nodecmd"
+	"github.com/millrace/millrace/cli/internal/pipecmd"
+	"github.com/millrace/millrace/cli/internal/term"
 )
 
 // The README's first command failed on a machine that runs Kafka.
@@ -18,7 +22,7 @@ func TestTemporaryLogLeavesATakenDefaultPort(t *testing.T) {
 	defer taken.Close()
 	run := func(flags ...string) (string, error) {
 		var out lockedBuffer
-		c := runCommand(newTerminal(nil, &out, &out), build{})
+		c := pipecmd.Run(term.New(nil, &out, &out), nodecmd.Build{})
 		// This changes the default, since the flag does not count as given.
 		if err := c.Flags().Lookup("listen").Value.(pflag.SliceValue).Replace([]string{taken.Addr().String()}); err != nil {
 			t.Fatal(err)

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/millrace/millrace/cli/internal/term"
 )
 
 // TestOneWishTwoSignals: timeout(1) sends SIGTERM twice, and the second used to end
@@ -14,7 +16,7 @@ func TestOneWishTwoSignals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		got, done := make(chan os.Signal, 2), make(chan struct{})
 		ended := make(chan shutdownResult, 1)
-		go func() { ended <- awaitShutdown(got, done, stopGrace) }()
+		go func() { ended <- awaitShutdown(got, done, term.StopGrace) }()
 		got <- syscall.SIGTERM
 		time.Sleep(signalDebounce)
 		synctest.Wait()
@@ -25,11 +27,11 @@ func TestOneWishTwoSignals(t *testing.T) {
 		if <-ended != secondSignal {
 			t.Error("a second wish is not heard")
 		}
-		go func() { ended <- awaitShutdown(got, done, stopGrace) }()
+		go func() { ended <- awaitShutdown(got, done, term.StopGrace) }()
 		if <-ended != graceExpired {
 			t.Error("what does not stop is waited for without end")
 		}
-		go func() { ended <- awaitShutdown(got, done, stopGrace) }()
+		go func() { ended <- awaitShutdown(got, done, term.StopGrace) }()
 		close(done)
 		if <-ended != cleanExit {
 			t.Error("the end is taken for a signal")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/calendar"
 )
 
@@ -85,7 +86,7 @@ func versionCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
-		Args:  noArgs,
+		Args:  term.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			v := buildVersion()
 			var err error
@@ -93,12 +94,12 @@ func versionCommand() *cobra.Command {
 				return err
 			}
 			if output == "json" {
-				return printJSON(c.OutOrStdout(), v)
+				return term.PrintJSON(c.OutOrStdout(), v)
 			}
 			_, err = fmt.Fprintln(c.OutOrStdout(), v)
 			return err
 		},
 	}
-	outputFlag(c, &output)
+	term.OutputFlag(c, &output)
 	return c
 }

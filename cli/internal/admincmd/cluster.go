@@ -1,0 +1,163 @@
+package admincmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cli/internal/clusterctl"
+	"github.com/millrace/millrace/cli/internal/remote"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/log/client"
+)
+
+// versionFeature is the feature whose level decides what a cluster writes and serves.
+const versionFeature = "millrace.version"
+
+type clusterCommands struct {
+	term   *term.Terminal
+	remote *remote.Cluster
+}
+
+// Cluster returns the commands that describe and change a cluster's nodes and replicas.
+// recovery is the one that works on a stopped node.
+func Cluster(t *term.Terminal, recovery *cobra.Command) *cobra.Command {
+	k := clusterCommands{t, remote.New(t)}
+	return term.Parent("cluster", "Describe, grow, shrink, upgrade and repair the cluster",
+		k.info(), k.invite(), k.wait(), k.rebalance(), k.retire(), k.elect(), k.finalize(), recovery)
+}
+
+// connect connects, runs do and disconnects.
+func (k clusterCommands) connect(c *cobra.Command, do func(context.Context, *clusterctl.Client) error) error {
+	return k.remote.WithConnection(c, func(ctx context.Context, conn *client.Connection) error {
+		return do(ctx, clusterctl.New(conn))
+	})
+}
+
+// change is connect for a command that needs a controller. It passes the cluster's status.
+func (k clusterCommands) change(c *cobra.Command, do func(context.Context, *clusterctl.Client, *clusterapi.Status) error) error {
+	remote.RequiresACL(c, "alter", "cluster")
+	return k.connect(c, func(ctx context.Context, ctl *clusterctl.Client) error {
+		status, err := ctl.Prepare(ctx)
+		if err != nil {
+			return err
+		}
+		return do(ctx, ctl, status)
+	})
+}
+
+func (k clusterCommands) invite() *cobra.Command {
+	var ask term.Consent
+	c := &cobra.Command{
+		Use:   "invite",
+		Short: "Print an invitation that lets one node join",
+		Long: `Print an invitation for millrace server --join. It admits one node, within one hour. Keep it
+secret until then: a node can read and change everything in the cluster.
+
+If an older version created the data directory, the command first asks to raise its feature level.`,
+		Example: `  millrace server --data DIR --node-listen b.example:9190 --join "$(millrace cluster invite)"`,
+		Args:    term.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return k.change(c, func(ctx context.Context, ctl *clusterctl.Client, s *clusterapi.Status) error {
+				if self := s.Node(s.From); self == nil || self.Address == "" {
+					return errors.New("the node does not listen for other nodes: restart it with --node-listen HOST:PORT")
+				}
+				if s.NeedsLevel > 0 {
+					if err := ask.Confirm(c, "A cluster needs a higher feature level.\n"+finalizeQuestion(s.NeedsLevel)); err != nil {
+						return err
+					}
+					if err := ctl.Finalize(ctx, versionFeature, s.NeedsLevel, false); err != nil {
+						return err
+					}
+				}
+				invitation, err := ctl.Invite(ctx)
+				if err == nil {
+					_, err = fmt.Fprintln(c.OutOrStdout(), invitation)
+				}
+				return err
+			})
+		},
+	}
+	k.remote.AddFlags(c)
+	ask.AddFlag(c)
+	return c
+}
+
+func (k clusterCommands) finalize() *cobra.Command {
+	var dryRun bool
+	c := &cobra.Command{
+		Use:   "finalize [LEVEL]",
+		Short: "Raise the cluster's feature level after upgrading every node",
+		Long: `Raise millrace.version, the level that decides which record versions and API
+ranges the cluster uses. Every node must support the new level, and it cannot be
+lowered again. Without LEVEL, the command offers the latest that the node supports.
+millrace cluster info shows the current level.`,
+	}
+	var ask term.Consent
+	c.RunE = func(c *cobra.Command, args []string) error {
+		level, err := parseLevel(c, args)
+		if err != nil {
+			return err
+		}
+		return k.connect(c, func(ctx context.Context, ctl *clusterctl.Client) error {
+			if level == 0 {
+				ask.Given = ask.Given || dryRun
+				if level, err = offerLatestLevel(ctx, c, ctl, &ask); err != nil {
+					return err
+				}
+			}
+			if err := ctl.Finalize(ctx, versionFeature, level, dryRun); err != nil {
+				return err
+			}
+			verb := "is"
+			if dryRun {
+				verb = "can be"
+			}
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s %d %s finalized\n", versionFeature, level, verb)
+			return err
+		})
+	}
+	remote.RequiresACL(c, "alter", "cluster")
+	k.remote.AddFlags(c)
+	ask.AddFlag(c)
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only check that every node supports the level")
+	return c
+}
+
+// parseLevel returns the level that args name, or 0 if there are none.
+func parseLevel(c *cobra.Command, args []string) (int16, error) {
+	if len(args) == 0 {
+		return 0, nil
+	}
+	level, err := strconv.ParseInt(args[0], 10, 16)
+	if err != nil || level < 1 {
+		return 0, term.Usagef("%q is not a level: use a positive integer", args[0])
+	}
+	return int16(level), term.ExactArgs("a level")(c, args)
+}
+
+// offerLatestLevel returns the highest level that the node supports, if the user agrees to it.
+func offerLatestLevel(ctx context.Context, c *cobra.Command, ctl *clusterctl.Client, ask *term.Consent) (int16, error) {
+	features, err := describeFeatures(ctx, ctl)
+	if err != nil {
+		return 0, err
+	}
+	i := slices.IndexFunc(features, func(f featureInfo) bool { return f.Name == versionFeature })
+	if i < 0 {
+		return 0, clusterctl.ErrNoStatus
+	}
+	latest := features[i].Supported[1]
+	if latest == features[i].Finalized {
+		return latest, nil
+	}
+	return latest, ask.Confirm(c, finalizeQuestion(latest))
+}
+
+func finalizeQuestion(level int16) string {
+	return fmt.Sprintf("Finalize %s %d? Older versions of millrace can then no longer open the data.", versionFeature, level)
+}

@@ -1,0 +1,309 @@
+package admincmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/cli/internal/clusterctl"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/internal/topicname"
+)
+
+// clusterInfo is the output of cluster info.
+type clusterInfo struct {
+	ID         string             `json:"id"`
+	Controller int32              `json:"controller"`
+	Brokers    []brokerInfo       `json:"brokers"`
+	Topics     int                `json:"topics"` // excluding internal topics
+	Partitions int                `json:"partitions"`
+	Features   []featureInfo      `json:"features"`
+	Quorum     *quorumInfo        `json:"quorum,omitempty"` // nil if unavailable
+	Offline    []offlinePartition `json:"offline,omitempty"`
+
+	// The rest needs Millrace nodes, and DESCRIBE on the cluster.
+	Nodes        []clusterapi.Node       `json:"nodes,omitempty"`
+	Replication  *clusterapi.Replication `json:"replication,omitempty"`
+	Problems     []string                `json:"problems,omitempty"`
+	Unreplicated []string                `json:"unreplicated_topics,omitempty"`
+}
+
+type brokerInfo struct {
+	ID   int32  `json:"id"`
+	Host string `json:"host"`
+	Port int32  `json:"port"`
+	Rack string `json:"rack,omitempty"`
+}
+
+type featureInfo struct {
+	Name      string   `json:"name"`
+	Finalized int16    `json:"finalized"` // 0 is off
+	Supported [2]int16 `json:"supported"`
+}
+
+// quorumInfo is the state of the metadata quorum (KIP-595).
+type quorumInfo struct {
+	Leader        int32   `json:"leader"`
+	LeaderEpoch   int32   `json:"leader_epoch"`
+	HighWatermark int64   `json:"high_watermark"`
+	Voters        []int32 `json:"voters"`
+	Observers     []int32 `json:"observers,omitempty"`
+}
+
+// offlinePartition is a partition without a leader.
+type offlinePartition struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+}
+
+func (k clusterCommands) info() *cobra.Command {
+	var output string
+	c := &cobra.Command{
+		Use:   "info",
+		Short: "Show the nodes, their problems, features and the metadata quorum",
+		Long: `Show the nodes, their problems, features and the metadata quorum, as the first of --brokers
+that reaches a controller sees them. If none does, one answers from the last metadata that it has.
+If --brokers belong to different clusters, that is listed as a problem and the exit status is 1.`,
+		Args: term.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return k.connect(c, func(ctx context.Context, ctl *clusterctl.Client) error {
+				info, err := describeCluster(ctx, ctl)
+				if err != nil {
+					return err
+				}
+				split := ctl.CheckOneCluster(ctx)
+				if split != nil {
+					info.Problems = append([]string{split.Error()}, info.Problems...)
+				}
+				if output == "json" {
+					return cmp.Or(term.PrintJSON(c.OutOrStdout(), info), split)
+				}
+				return cmp.Or(printCluster(c, info), split)
+			})
+		},
+	}
+	k.remote.AddFlags(c)
+	term.OutputFlag(c, &output)
+	return c
+}
+
+func describeCluster(ctx context.Context, ctl *clusterctl.Client) (info clusterInfo, err error) {
+	if info.Features, err = describeFeatures(ctx, ctl); err != nil {
+		return info, err
+	}
+	if slices.ContainsFunc(info.Features, func(f featureInfo) bool { return f.Name == versionFeature }) {
+		switch s, err := ctl.Status(ctx); {
+		case err == nil:
+			info.Controller, info.Nodes, info.Replication, info.Problems = s.Controller, s.Nodes, &s.Replication, s.Problems()
+		case !errors.Is(err, clusterctl.ErrNoStatus) && !errors.Is(err, kerr.ClusterAuthorizationFailed):
+			return info, err
+		}
+	}
+	m, err := ctl.Metadata(ctx) // after Status, which may choose another broker
+	if err != nil {
+		return info, err
+	}
+	info.ID = deref(m.ClusterID)
+	if info.Nodes == nil {
+		info.Controller = m.ControllerID
+	}
+	for _, b := range m.Brokers {
+		info.Brokers = append(info.Brokers, brokerInfo{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: deref(b.Rack)})
+	}
+	for _, t := range m.Topics {
+		info.addTopic(t)
+	}
+	info.Quorum, err = describeQuorum(ctx, ctl)
+	return info, err
+}
+
+func (info *clusterInfo) addTopic(t kmsg.MetadataResponseTopic) {
+	unreplicated := false
+	for _, p := range t.Partitions {
+		unreplicated = unreplicated || len(p.Replicas) == 1
+		if p.Leader < 0 {
+			info.Offline = append(info.Offline, offlinePartition{*t.Topic, p.Partition})
+		}
+	}
+	if t.IsInternal {
+		return
+	}
+	info.Topics++
+	info.Partitions += len(t.Partitions)
+	if unreplicated && len(info.Nodes) > 1 {
+		info.Unreplicated = append(info.Unreplicated, *t.Topic)
+	}
+}
+
+func describeFeatures(ctx context.Context, broker kmsg.Requestor) ([]featureInfo, error) {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "millrace", "unknown" // brokers reject empty ones
+	resp, err := broker.Request(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	v := resp.(*kmsg.ApiVersionsResponse)
+	features := []featureInfo{}
+	for _, s := range v.SupportedFeatures {
+		f := featureInfo{Name: s.Name, Supported: [2]int16{s.MinVersion, s.MaxVersion}}
+		for _, x := range v.FinalizedFeatures {
+			if x.Name == s.Name {
+				f.Finalized = x.MaxVersionLevel
+			}
+		}
+		features = append(features, f)
+	}
+	slices.SortFunc(features, func(x, y featureInfo) int { return strings.Compare(x.Name, y.Name) })
+	return features, nil
+}
+
+// describeQuorum returns nil if DescribeQuorum is unsupported or not authorized.
+func describeQuorum(ctx context.Context, broker kmsg.Requestor) (*quorumInfo, error) {
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	topic := kmsg.NewDescribeQuorumRequestTopic()
+	topic.Topic = topicname.ClusterMetadata
+	topic.Partitions = []kmsg.DescribeQuorumRequestTopicPartition{kmsg.NewDescribeQuorumRequestTopicPartition()}
+	req.Topics = append(req.Topics, topic)
+	resp, err := broker.Request(ctx, req)
+	if err != nil {
+		return nil, nil
+	}
+	q := resp.(*kmsg.DescribeQuorumResponse)
+	if q.ErrorCode != 0 || len(q.Topics) != 1 || len(q.Topics[0].Partitions) != 1 || q.Topics[0].Partitions[0].ErrorCode != 0 {
+		return nil, nil
+	}
+	p := q.Topics[0].Partitions[0]
+	info := &quorumInfo{Leader: p.LeaderID, LeaderEpoch: p.LeaderEpoch, HighWatermark: p.HighWatermark}
+	for _, v := range p.CurrentVoters {
+		info.Voters = append(info.Voters, v.ReplicaID)
+	}
+	for _, o := range p.Observers {
+		info.Observers = append(info.Observers, o.ReplicaID)
+	}
+	return info, nil
+}
+
+func printCluster(c *cobra.Command, info clusterInfo) error {
+	out := c.OutOrStdout()
+	fmt.Fprintf(out, "cluster     %s\ncontroller  %s\ntopics      %d, with %s\n", info.ID, nodeText(info.Controller), info.Topics, term.Plural(info.Partitions, "partition", "partitions"))
+	if q := info.Quorum; q != nil {
+		fmt.Fprintf(out, "quorum      leader %s in term %d, voters %v, committed up to %d\n", nodeText(q.Leader), q.LeaderEpoch, q.Voters, q.HighWatermark)
+	}
+	if info.Replication != nil {
+		printHealth(out, info)
+		fmt.Fprintln(out)
+		if err := printNodes(out, info); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintln(out)
+	rows := [][]string{{"BROKER", "HOST", "PORT", "RACK"}}
+	for _, b := range info.Brokers {
+		rows = append(rows, []string{fmt.Sprint(b.ID), b.Host, fmt.Sprint(b.Port), b.Rack})
+	}
+	if err := term.PrintTable(out, rows); err != nil {
+		return err
+	}
+	if len(info.Features) > 0 {
+		fmt.Fprintln(out)
+		rows = [][]string{{"FEATURE", "FINALIZED", "SUPPORTED"}}
+		for _, f := range info.Features {
+			rows = append(rows, []string{f.Name, fmt.Sprint(f.Finalized), fmt.Sprintf("%d to %d", f.Supported[0], f.Supported[1])})
+		}
+		if err := term.PrintTable(out, rows); err != nil {
+			return err
+		}
+	}
+	for _, o := range info.Offline {
+		fmt.Fprintf(out, "\n%s/%d has no leader", o.Topic, o.Partition)
+	}
+	if len(info.Offline) > 0 {
+		fmt.Fprintln(out)
+	}
+	return nil
+}
+
+// nodeText formats a node id, of which -1 stands for none.
+func nodeText(id int32) string {
+	if id < 0 {
+		return "none"
+	}
+	return fmt.Sprint(id)
+}
+
+// printNodes prints one line for each member of the cluster.
+func printNodes(out io.Writer, info clusterInfo) error {
+	rows := [][]string{{"NODE", "STATE", "VOTES", "LEADS", "REPLICAS", "DISK", "ADDRESS", "CATCHING UP"}}
+	for _, n := range info.Nodes {
+		state, votes, disk, behind := string(n.State), "no", "-", "-"
+		if n.State == clusterapi.Up && n.ID == info.Controller {
+			state = "controller"
+		} else if n.State == clusterapi.Down && n.SilenceMs >= 1000 {
+			state += fmt.Sprint(" ", time.Duration(n.SilenceMs/1000)*time.Second)
+		}
+		if n.Retiring {
+			state += ", retiring"
+		}
+		if n.Voter {
+			votes = "yes"
+		}
+		if n.DiskTotalBytes > 0 {
+			disk = fmt.Sprintf("%3d%%", 100*n.DiskUsedBytes/n.DiskTotalBytes)
+		}
+		if n.OutOfSync > 0 {
+			behind = term.Plural(n.OutOfSync, "partition", "partitions")
+			if n.BacklogBytes > 0 {
+				behind += ", " + clusterctl.Bytes(n.BacklogBytes)
+			}
+		}
+		rows = append(rows, []string{fmt.Sprint(n.ID), state, votes, fmt.Sprint(n.Leads), fmt.Sprint(n.Replicas), disk, cmp.Or(n.Address, "-"), behind})
+	}
+	return term.PrintTable(out, rows)
+}
+
+// printHealth prints the problems, then what is not wrong but worth knowing.
+func printHealth(out io.Writer, info clusterInfo) {
+	const indent = "\n            "
+	if len(info.Problems) == 0 {
+		fmt.Fprintln(out, "problems    none")
+	} else {
+		fmt.Fprintf(out, "problems    %s\n", strings.Join(info.Problems, indent))
+	}
+	var notes []string
+	if n := info.Replication.Reassigning; n > 0 {
+		notes = append(notes, term.Plural(n, "partition is", "partitions are")+" moving: millrace cluster wait shows the progress")
+	}
+	if len(info.Nodes) == 2 {
+		notes = append(notes, "two nodes keep a copy, but neither can fail without an outage: add a third")
+	}
+	if n := len(info.Unreplicated); n > 0 {
+		notes = append(notes, fmt.Sprintf("%s one replica (%s): millrace topic alter TOPIC --replicas %d",
+			term.Plural(n, "topic has", "topics have"), someOf(info.Unreplicated), min(3, len(info.Nodes))))
+	}
+	if len(notes) > 0 {
+		fmt.Fprintf(out, "notes       %s\n", strings.Join(notes, indent))
+	}
+}
+
+// someOf lists the first few of many names.
+func someOf[T any](all []T) string {
+	const shown = 5
+	var names []string
+	for _, x := range all[:min(shown, len(all))] {
+		names = append(names, fmt.Sprint(x))
+	}
+	if len(all) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(all)-shown)
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,125 @@
+package admincmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/millrace/millrace/cli/internal/remote"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/logview"
+	"github.com/millrace/millrace/log/client"
+)
+
+// seekFlags holds the flags of group seek.
+type seekFlags struct {
+	to      string
+	toGroup string
+	topics  []string
+	dryRun  bool
+	output  string
+}
+
+func (k groupCommands) seek() *cobra.Command {
+	var f seekFlags
+	c := &cobra.Command{
+		Use:   "seek GROUP --to WHERE | --to-group OTHER",
+		Short: "Set a group's committed offsets",
+		Long: `Set a group's committed offsets. The group must have no members: stop its consumers first.
+
+WHERE is one of
+  start, end                the partition's start or end offset
+  12345                     an offset, clamped to each partition's range
+  2026-01-31T12:00:00Z      the first record at or after that time (RFC 3339)
+  -2h30m                    the same, relative to now
+
+Without --topic it applies to every topic for which the group has committed offsets.
+
+A pipeline's group has the pipeline's name, and its next run continues at the new offsets. After
+a rewind, state would count rows twice: run then needs --drop-state or --moved-offsets.`,
+		Example: `  millrace group seek billing --to start
+  millrace group seek billing --to -1h --topic orders --dry-run
+  millrace group seek billing-new --to-group billing`,
+		Args: term.ExactArgs("a group name"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if (f.to == "") == (f.toGroup == "") {
+				return term.Usagef("%s needs either --to or --to-group", c.CommandPath())
+			}
+			target, err := logview.ParseTarget(cmp.Or(f.to, "start"), time.Now())
+			if err != nil {
+				return term.Usagef("--to %q: %v", f.to, err)
+			}
+			chosen, err := parsePartitions(f.topics)
+			if err != nil {
+				return err
+			}
+			return k.remote.WithConnection(c, func(ctx context.Context, conn *client.Connection) error {
+				results, err := f.seek(ctx, k.term, conn, logview.Reset{Group: args[0], To: target, CopyOf: f.toGroup}, chosen)
+				if len(results) > 0 {
+					err = errors.Join(err, f.print(c, results))
+				}
+				return err
+			})
+		},
+	}
+	remote.RequiresACL(c, "read", "group")
+	c.ValidArgsFunction = k.remote.CompleteWith(groupNames)
+	k.remote.AddFlags(c)
+	term.OutputFlag(c, &f.output)
+	flags := c.Flags()
+	flags.StringVar(&f.to, "to", "", "start, end, an offset, a time (RFC 3339), or a duration ago")
+	flags.StringVar(&f.toGroup, "to-group", "", "copy another group's offsets")
+	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "a topic, or TOPIC:PARTITION,...; repeatable (default: all with committed offsets)")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would change")
+	_ = c.RegisterFlagCompletionFunc("to", cobra.FixedCompletions([]string{"start", "end"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = c.RegisterFlagCompletionFunc("topic", k.remote.CompleteWith(remote.TopicNames))
+	_ = c.RegisterFlagCompletionFunc("to-group", k.remote.CompleteWith(groupNames))
+	return c
+}
+
+func (f *seekFlags) print(c *cobra.Command, results []logview.Move) error {
+	rows := [][]string{{"TOPIC", "PARTITION", "PRIOR", "NEW", "ERROR"}}
+	for _, r := range results {
+		rows = append(rows, []string{r.Topic, fmt.Sprint(r.Partition), offsetText(r.Prior), fmt.Sprint(r.New), r.Error})
+	}
+	return term.PrintList(c.OutOrStdout(), f.output, results, rows)
+}
+
+// seek finds the new offsets of the chosen partitions and commits them.
+func (f *seekFlags) seek(ctx context.Context, t *term.Terminal, conn *client.Connection, reset logview.Reset, chosen kadm.TopicsSet) ([]logview.Move, error) {
+	if err := expandPartitions(ctx, conn.Admin(), chosen); err != nil {
+		return nil, err
+	}
+	chosen.Each(func(topic string, p int32) {
+		reset.Partitions = append(reset.Partitions, client.TopicPartition{Topic: topic, Partition: p})
+	})
+	v, err := logview.Open(ctx, conn.Cluster(), logview.Options{})
+	if err != nil {
+		return nil, err
+	}
+	moves, err := v.Plan(ctx, reset)
+	if errors.Is(err, logview.ErrNoOffsets) {
+		return nil, fmt.Errorf("%w: name the topics with --topic", err)
+	}
+	if v.IsPipeline(reset.Group) && slices.ContainsFunc(moves, func(m logview.Move) bool { return m.Prior != nil && m.New < *m.Prior }) {
+		t.Warn("notice", reset.Group+" is a pipeline, and will write results for these records again. If it has state, its next run needs "+
+			"--drop-state all to recompute from here, --moved-offsets accept to keep the state, or --moved-offsets undo to go back")
+	}
+	if err != nil || f.dryRun {
+		return moves, err
+	}
+	failed, err := v.Commit(ctx, reset.Group, moves)
+	if err != nil {
+		return nil, err
+	}
+	if failed > 0 {
+		err = fmt.Errorf("failed to seek %s of %d", term.Plural(failed, "partition", "partitions"), len(moves))
+	}
+	return moves, err
+}

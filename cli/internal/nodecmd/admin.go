@@ -1,0 +1,308 @@
+package nodecmd
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"runtime"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cli/internal/remote"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/internal/tlsfiles"
+	"github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log/client"
+)
+
+// The default addresses of the admin server. They differ so that a run never takes a server's port.
+const (
+	defaultAdminListen    = "127.0.0.1:9644"
+	defaultRunAdminListen = "127.0.0.1:9640"
+)
+
+// Build identifies the program in metrics and in the console.
+type Build struct{ Version, Revision string }
+
+// adminFlags configures the admin HTTP server.
+type adminFlags struct {
+	listen   string
+	insecure bool
+	pair     remote.KeyPair
+	build    Build
+	command  string      // run or server
+	given    func() bool // reports whether --admin-listen was set
+}
+
+func (f *adminFlags) flags(c *cobra.Command, b Build) {
+	f.command, f.build = c.Name(), b
+	listen := map[string]string{"server": defaultAdminListen, "run": defaultRunAdminListen}[f.command]
+	f.given = func() bool { return c.Flags().Changed("admin-listen") }
+	c.Flags().StringVar(&f.listen, "admin-listen", listen, "address for the console, /metrics, /livez and /readyz, or none")
+	c.Flags().BoolVar(&f.insecure, "admin-insecure", false, "allow a non-loopback --admin-listen; anyone who can reach it can read metrics and health")
+	c.Flags().StringVar(&f.pair.Cert, "admin-tls-cert", "", "PEM file with the certificate chain for HTTPS on --admin-listen; the console needs it beyond loopback")
+	c.Flags().StringVar(&f.pair.Key, "admin-tls-key", "", "PEM file with the key of --admin-tls-cert")
+}
+
+// Admin is the process's HTTP server: /metrics for Prometheus, /livez and /readyz for health
+// probes, and the console, which checks its visitors itself.
+//
+// Metrics and health have no authentication, yet expose topic, group and listener names. The server
+// therefore listens on loopback by default, where it also checks the Host header to defeat DNS rebinding.
+type Admin struct {
+	listener     net.Listener
+	server       *http.Server
+	certificates *tlsfiles.Certificates // nil without TLS
+	node         atomic.Pointer[log.Node]
+	waiting      atomic.Pointer[string]            // what the node waits for while it starts
+	brokers      atomic.Pointer[client.Connection] // in place of node, with --brokers
+	pipeline     atomic.Pointer[prometheus.Collector]
+	done         chan struct{}
+
+	console  *console.Console
+	token    string // "" if the console needs none
+	linkFile string // where printLink has saved the token, or ""
+}
+
+// open starts the server, or returns nil if it has no address. The server reports the node as
+// starting until setNode is called.
+func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
+	if f.listen == "none" {
+		return nil, nil
+	}
+	if err := f.check(); err != nil {
+		return nil, err
+	}
+	certificates, err := f.loadCertificates(logger)
+	if err != nil {
+		return nil, err
+	}
+	l, err := f.bind(logger)
+	if l == nil {
+		return nil, err
+	}
+	a := &Admin{listener: l, certificates: certificates, done: make(chan struct{})}
+	o := console.Options{Version: f.build.Version, Command: f.command, Exposed: a.exposed()}
+	if certificates != nil {
+		o.Certificate = certificates.Leaf
+	}
+	a.console = console.New(o)
+	a.server = &http.Server{
+		Handler: a.handler(f.build), ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
+		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
+		MaxHeaderBytes: 64 << 10, // the record viewer's cursor has an offset per partition
+	}
+	go func() {
+		defer close(a.done)
+		if err := a.serve(); !errors.Is(err, http.ErrServerClosed) {
+			logger.Error("the metrics and health server stopped", "address", l.Addr().String(), "error", err)
+		}
+	}()
+	return a, nil
+}
+
+// bind opens the listener. A default address that is in use stops nothing, so that processes can
+// share a machine: a run takes a free port, and a server gets a nil listener.
+func (f *adminFlags) bind(logger *slog.Logger) (net.Listener, error) {
+	l, err := net.Listen("tcp", f.listen)
+	switch inUse := errno.Is(err, syscall.EADDRINUSE); {
+	case err == nil:
+		return l, nil
+	case !f.given() && f.command == "run":
+		if l, err = net.Listen("tcp", "127.0.0.1:0"); err != nil { // a sandbox without a network
+			logger.Warn("the console, metrics and health are not served", "error", err)
+		}
+		return l, nil
+	case !f.given() && inUse:
+		logger.Warn("the console, metrics and health are not served: the address is in use; choose another with --admin-listen HOST:PORT", "address", f.listen)
+		return nil, nil
+	case inUse:
+		return nil, fmt.Errorf("%s is in use: choose another address with --admin-listen HOST:PORT, or --admin-listen none", f.listen)
+	}
+	return nil, fmt.Errorf("--admin-listen: %w", err)
+}
+
+// loadCertificates returns nil if TLS is not configured.
+func (f *adminFlags) loadCertificates(logger *slog.Logger) (*tlsfiles.Certificates, error) {
+	if f.pair == (remote.KeyPair{}) {
+		return nil, nil
+	}
+	if f.pair.Cert == "" || f.pair.Key == "" {
+		return nil, term.Usagef("--admin-tls-cert and --admin-tls-key must be used together")
+	}
+	c, err := tlsfiles.Load(tlsfiles.Files{CertFile: f.pair.Cert, KeyFile: f.pair.Key}, logger)
+	if err != nil {
+		return nil, term.Usagef("--admin-tls-cert: %w (millrace cert init creates certificates for development)", err)
+	}
+	return c, nil
+}
+
+// check rejects a non-loopback address unless --admin-insecure is set.
+func (f *adminFlags) check() error {
+	host, _, err := net.SplitHostPort(f.listen)
+	if err != nil {
+		return term.Usagef("--admin-listen %q is not HOST:PORT or none", f.listen)
+	}
+	if !f.insecure && !isLocal(host) {
+		return term.Usagef("--admin-listen %s: other machines can reach this address, and metrics and health have no authentication: "+
+			"use 127.0.0.1, or allow it with --admin-insecure", f.listen)
+	}
+	return nil
+}
+
+// isLocal reports whether host is localhost or a loopback address.
+func isLocal(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && ip.Unmap().IsLoopback()
+}
+
+func (a *Admin) serve() error {
+	if a.certificates == nil {
+		return a.server.Serve(a.listener)
+	}
+	a.server.TLSConfig = &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		return &a.certificates.Current(time.Now()).Certificates[0], nil
+	}}
+	return a.server.ServeTLS(a.listener, "", "")
+}
+
+func (a *Admin) bound() *net.TCPAddr { return a.listener.Addr().(*net.TCPAddr) }
+func (a *Admin) addr() string        { return a.bound().String() }
+
+// exposed reports whether other machines can reach the server.
+func (a *Admin) exposed() bool { return !a.bound().IP.IsLoopback() }
+
+func (a *Admin) scheme() string {
+	if a.certificates != nil {
+		return "https"
+	}
+	return "http"
+}
+
+// setNode sets the node to report on.
+func (a *Admin) setNode(n *log.Node) {
+	if a != nil {
+		a.node.Store(n)
+	}
+}
+
+// setWaiting sets what a starting node waits for.
+func (a *Admin) setWaiting(reason string) {
+	if a != nil {
+		a.waiting.Store(&reason)
+	}
+}
+
+// Close shuts the server down, giving in-flight requests one second. a may be nil.
+func (a *Admin) Close() {
+	if a == nil {
+		return
+	}
+	a.console.Close()
+	if a.linkFile != "" {
+		_ = os.Remove(a.linkFile) // its token is worthless from now on
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	if a.server.Shutdown(ctx) != nil {
+		_ = a.server.Close()
+	}
+	<-a.done
+	if conn := a.brokers.Load(); conn != nil {
+		conn.Close()
+	}
+}
+
+func (a *Admin) handler(b Build) http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("GET /readyz", a.readyz)
+	mux.Handle("GET /metrics", a.metrics(b))
+	mux.Handle("/", a.console)
+	if !a.exposed() {
+		return requireLocalHost(mux)
+	}
+	return mux
+}
+
+// requireLocalHost rejects requests whose Host header is not local.
+func requireLocalHost(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		host, _, err := net.SplitHostPort(r.Host)
+		if err != nil {
+			host = r.Host
+		}
+		if !isLocal(host) {
+			http.Error(w, "this address only serves requests to localhost", http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// readyz responds with "ready", or with the reasons why the node is not, one per line.
+func (a *Admin) readyz(w http.ResponseWriter, _ *http.Request) {
+	err := errors.New("the node is starting")
+	if n := a.node.Load(); n != nil {
+		err = n.Ready()
+	} else if a.brokers.Load() != nil {
+		err = nil
+	} else if reason := a.waiting.Load(); reason != nil {
+		err = fmt.Errorf("%w\n%s", err, *reason)
+	}
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	fmt.Fprintln(w, "ready")
+}
+
+// maxScrapes limits concurrent scrapes.
+const maxScrapes = 3
+
+// metrics serves process metrics, plus the node's once it has started.
+func (a *Admin) metrics(b Build) http.Handler {
+	r := prometheus.NewRegistry()
+	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newBuildInfo(b), &nodeMetrics{a})
+	return promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes, ErrorHandling: promhttp.ContinueOnError})
+}
+
+// newBuildInfo returns a constant gauge labelled with the build's version.
+func newBuildInfo(b Build) prometheus.Collector {
+	g := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "millrace_build_info", Help: "Always 1; the labels identify the build.",
+		ConstLabels: prometheus.Labels{"version": b.Version, "revision": b.Revision, "go": runtime.Version()},
+	})
+	g.Set(1)
+	return g
+}
+
+// nodeMetrics collects the metrics of a node and a pipeline that may still be starting.
+type nodeMetrics struct{ a *Admin }
+
+// Describe implements prometheus.Collector. Sending nothing makes the collector unchecked.
+func (nodeMetrics) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (m *nodeMetrics) Collect(ch chan<- prometheus.Metric) {
+	if n := m.a.node.Load(); n != nil {
+		n.Metrics().Collect(ch)
+	}
+	if c := m.a.pipeline.Load(); c != nil {
+		(*c).Collect(ch)
+	}
+}

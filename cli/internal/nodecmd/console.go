@@ -1,0 +1,159 @@
+package nodecmd
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/millrace/millrace/cli/internal/pipemetrics"
+	"github.com/millrace/millrace/cli/internal/remote"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log/client"
+)
+
+// consoleClient names the console in the log's messages.
+const consoleClient = "millrace-console"
+
+// consoleLog lets into the console whom the node's listeners let in. A listener that requires a
+// client certificate contributes nothing, because the console asks for none.
+func consoleLog(n *log.Node, listeners []log.ListenerOptions, authorize bool) console.Log {
+	as := func(principal, host string) client.Cluster {
+		return n.Session(log.SessionOptions{ClientID: consoleClient, Principal: principal, Host: host})
+	}
+	l := console.Log{Cluster: as(log.EnginePrincipal, ""), As: as, NoACLs: !authorize}
+	for _, o := range listeners {
+		switch {
+		case o.TLS != nil && o.TLS.ClientCertificates == log.CertificatesRequire:
+		case o.SASL == nil:
+			l.Anonymous = true
+		default:
+			l.Authenticate = passwordCheck(n, o.SASL.Session)
+		}
+	}
+	return l
+}
+
+// passwordCheck returns a console.Log.Authenticate whose logins end after lifetime, unless it is 0.
+func passwordCheck(n *log.Node, lifetime time.Duration) func(context.Context, string, string, string) (func() bool, error) {
+	return func(ctx context.Context, user, password, host string) (func() bool, error) {
+		exists, err := n.Authenticate(ctx, user, password, host)
+		if errors.Is(err, log.ErrInvalidCredentials) {
+			return nil, client.ErrAuthentication
+		} else if err != nil {
+			return nil, err
+		}
+		began := time.Now()
+		return func() bool { return exists() && (lifetime == 0 || time.Since(began) < lifetime) }, nil
+	}
+}
+
+// OpenAdmin starts the admin server of a run over --brokers, or returns nil if it is disabled. The
+// console gets its own connection: canceling a slow request closes the socket, which would fail
+// the pipeline's requests too.
+func (n *Flags) OpenAdmin(ctx context.Context, r *remote.Cluster, logger *slog.Logger) (*Admin, error) {
+	a, err := n.admin.open(logger)
+	if a == nil {
+		return nil, err
+	}
+	conn, err := r.Connect(ctx)
+	if err != nil {
+		a.Close()
+		return nil, err
+	}
+	a.brokers.Store(conn)
+	a.openConsole(console.Log{Cluster: conn.Cluster(), Anonymous: r.Security.Principal() == remote.Anonymous})
+	return a, nil
+}
+
+// openConsole connects the console to its log, with a token if nobody could get in otherwise.
+func (a *Admin) openConsole(l console.Log) {
+	if a == nil {
+		return
+	}
+	if l.Authenticate == nil && (!l.Anonymous || a.exposed()) {
+		a.token = rand.Text()
+		l.Token = a.token
+	}
+	a.console.SetLog(l)
+}
+
+// Show puts a pipeline in the console and the metrics; see console.Console.Show.
+func (a *Admin) Show(g *dsl.Graph, p *engine.Pipeline) (ended func()) {
+	if a == nil {
+		return func() {}
+	}
+	a.pipeline.Store(new(prometheus.Collector(pipemetrics.New(g, p.Stats))))
+	return a.console.Show(g, p)
+}
+
+// closeConsole sends open pages their last event, for which the log must still be open.
+func (a *Admin) closeConsole() {
+	if a != nil {
+		a.console.Close()
+	}
+}
+
+// PrintLink prints the console's address. A token goes only to a terminal, since other output
+// tends to be collected; otherwise it goes to a file in dir, which close removes.
+func (a *Admin) PrintLink(t *term.Terminal, dir string) {
+	if a == nil {
+		return
+	}
+	link := a.link()
+	withToken := link + "/#token=" + a.token
+	switch {
+	case a.exposed() && a.certificates == nil:
+		t.Warn("notice", "the console is off: beyond loopback it needs --admin-tls-cert and --admin-tls-key")
+	case a.token == "":
+		t.Notify("console", "console at "+link, "url", link)
+	case t.Live:
+		t.Notify("console", "console at "+withToken, "url", link)
+	default:
+		a.linkFile = filepath.Join(dir, fmt.Sprintf("console-%d.link", a.bound().Port))
+		if err := writePrivate(a.linkFile, withToken+"\n"); err != nil {
+			t.Warn("notice", "nobody can log in to the console, because its token cannot be saved: "+err.Error())
+			return
+		}
+		t.Notify("console", "console at "+link+" (the link that logs you in is in "+a.linkFile+")", "url", link)
+	}
+}
+
+// link returns the console's URL. Beyond loopback it prefers a host that the certificate covers.
+func (a *Admin) link() string {
+	host := a.bound().IP.String()
+	if a.exposed() && a.certificates != nil && a.certificates.Leaf().VerifyHostname(host) != nil {
+		leaf := a.certificates.Leaf()
+		host = "localhost"
+		if len(leaf.DNSNames) > 0 && !strings.HasPrefix(leaf.DNSNames[0], "*") {
+			host = leaf.DNSNames[0]
+		} else if len(leaf.IPAddresses) > 0 {
+			host = leaf.IPAddresses[0].String()
+		}
+	}
+	return a.scheme() + "://" + net.JoinHostPort(host, strconv.Itoa(a.bound().Port))
+}
+
+// writePrivate replaces a file with one that only its owner can read.
+func writePrivate(path, text string) error {
+	_ = os.Remove(path) // writing to a leftover would keep its permissions
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	return errors.Join(err, f.Close())
+}

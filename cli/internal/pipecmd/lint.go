@@ -1,0 +1,91 @@
+package pipecmd
+
+import (
+	"errors"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cli/internal/findings"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// Lint returns the command lint. Its SARIF names the program's version.
+func Lint(t *term.Terminal, version string) *cobra.Command {
+	var output string
+	c := &cobra.Command{
+		Use:   "lint FILE|FOLDER...",
+		Short: "Check pipelines and report all errors and warnings",
+		Long: `Check pipeline files, or all pipelines in a folder and below it; other YAML is skipped.
+
+For code review, -o github annotates a pull request from GitHub Actions, and -o sarif prints
+SARIF 2.1.0. Run it from the repository's root, so that the paths match.
+
+The exit status is 2 if there is an error; warnings do not change it.`,
+		Example: `  millrace lint pipeline.yaml
+  millrace lint . -o github
+  millrace lint pipelines -o sarif > millrace.sarif`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return term.Usagef("lint needs a pipeline file or a folder")
+			}
+			paths, err := pipelineFiles(args)
+			if err != nil {
+				return err
+			}
+			return lint(t, paths, output, version)
+		},
+	}
+	c.Flags().StringVarP(&output, "output", "o", "text", "text, json, github or sarif")
+	term.OneOf(c, "output", &output, "text", "json", "github", "sarif")
+	return c
+}
+
+func lint(t *term.Terminal, paths []string, output, version string) error {
+	var errs spec.Errors
+	all := []findings.Finding{}
+	for _, path := range paths {
+		g, err := load(t, path)
+		var found spec.Errors
+		switch {
+		case errors.As(err, &found):
+			errs = append(errs, found...)
+			all = findings.Append(all, "error", found)
+			continue
+		case err != nil:
+			return err
+		}
+		warnings := dsl.Lint(g)
+		all = findings.Append(all, "warning", warnings)
+		if output == "text" {
+			for _, w := range warnings {
+				term.PrintDiagnostic(t, "warning", w)
+			}
+			_ = style.Fprint(t, term.Printable(path), ": pipeline ", g.Name, " is ", style.Success("valid"), ", ", term.Plural(len(warnings), "warning", "warnings"), "\n")
+		}
+	}
+	if err := printFindings(t, all, output, version); err != nil || len(errs) == 0 {
+		return err
+	}
+	if output == "text" {
+		return errs
+	}
+	return term.Usagef("%s", term.Plural(len(errs), "error", "errors"))
+}
+
+// printFindings prints the outputs for programs.
+func printFindings(out io.Writer, all []findings.Finding, output, version string) (err error) {
+	switch output {
+	case "json":
+		err = term.PrintJSON(out, all)
+	case "sarif":
+		err = term.PrintJSON(out, findings.SARIF(all, version))
+	case "github":
+		_, err = io.WriteString(out, findings.GitHub(all))
+	}
+	return err
+}

@@ -1,0 +1,102 @@
+package pipecmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cli/internal/nodecmd"
+	"github.com/millrace/millrace/cli/internal/remote"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/log/client"
+)
+
+// Plan returns the command plan.
+func Plan(t *term.Terminal) *cobra.Command {
+	var data, output string
+	var state stateFlags
+	r := remote.New(t)
+	c := &cobra.Command{
+		Use:   "plan FILE",
+		Short: "Show what running a changed pipeline would do to its state",
+		Long: `Show what running this file would do to each operator's existing state: keep it, migrate it
+to a newer format, rebuild it from the input, or lose it, with the reason and the remedy.
+
+plan changes nothing. With --data the node must be stopped; with --brokers the pipeline
+can keep running.
+
+The exit status is 1 if run would refuse to start because state would be lost or input is gone.`,
+		Args: term.ExactArgs("a pipeline file"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if data == "" && r.Brokers == "" {
+				return term.Usagef("plan needs --data or --brokers, as passed to run: without them a run has no earlier state")
+			}
+			g, err := load(t, args[0])
+			if err != nil {
+				return err
+			}
+			var states []engine.OperatorState
+			look := func(ctx context.Context, cluster client.Cluster) (err error) {
+				o := engine.Options{Graph: g, Cluster: cluster, State: state.policy(), AtLeastOnce: state.atLeastOnce, Logger: t.Logger()}
+				o.Graph = graphForState(ctx, t, o)
+				states, err = engine.PlanState(ctx, o)
+				return err
+			}
+			if r.Brokers != "" {
+				err = r.WithConnection(c, func(ctx context.Context, conn *client.Connection) error { return look(ctx, conn.Cluster()) })
+			} else {
+				err = nodecmd.WithReadOnlyLog(c.Context(), data, t.Logger(), look)
+			}
+			if err != nil {
+				return err
+			}
+			return showPlan(t, g, states, output)
+		},
+	}
+	flags := c.Flags()
+	flags.StringVar(&data, "data", "", "directory for the log and the pipeline's state")
+	flags.StringVarP(&r.Brokers, "brokers", "b", "", "brokers that the pipeline runs on (host:port,...)")
+	state.flags(flags)
+	r.Security.AddFlags(c)
+	term.OutputFlag(c, &output)
+	r.AddExplicitProfileFlag(c)
+	return c
+}
+
+// showPlan prints the plan. It returns an error if run would refuse to start.
+func showPlan(t *term.Terminal, g *dsl.Graph, states []engine.OperatorState, output string) error {
+	rows := [][]string{{"OPERATOR", "STATE", "ENTRIES", "WHY"}}
+	losing, stale := 0, 0 // operators and sinks that refuse
+	for i := range states {
+		s := &states[i]
+		s.Reason, s.Remedy = g.Hide(s.Reason), g.Hide(s.Remedy)
+		if s.Refused && s.Sink {
+			stale++
+		} else if s.Refused {
+			losing++
+		}
+		name, entries := s.Operator, term.Thousands(int64(s.Entries))
+		if s.Sink {
+			name, entries = "sink "+name, "-"
+		}
+		rows = append(rows, []string{name, string(s.Fate), entries, s.Why()})
+	}
+	var err error
+	switch {
+	case output == "json":
+		err = term.PrintJSON(t, append([]engine.OperatorState{}, states...))
+	case len(states) == 0:
+		_, err = fmt.Fprintf(t, "pipeline %s has no state from an earlier run\n", g.Name)
+	default:
+		err = term.PrintTable(t, term.WrapLastColumn(rows, t.OutWidth()))
+	}
+	if err == nil && losing > 0 {
+		err = fmt.Errorf("run would not start: %s would lose state", term.Plural(losing, "operator", "operators"))
+	} else if err == nil && stale > 0 {
+		err = fmt.Errorf("run would not start: %s would be out of date", term.Plural(stale, "sink", "sinks"))
+	}
+	return err
+}

@@ -1,0 +1,279 @@
+package pipecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/millrace/millrace/cli/internal/nodecmd"
+	"github.com/millrace/millrace/cli/internal/otlp"
+	"github.com/millrace/millrace/cli/internal/remote"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log/client"
+)
+
+// runFlags holds the flags of run.
+type runFlags struct {
+	node        nodecmd.Flags
+	remote      *remote.Cluster
+	version     string // of the program
+	data        string
+	worker      string
+	parallelism int
+	epoch       time.Duration
+	session     time.Duration
+	quiet       bool
+	watch       bool
+	keepOpen    bool
+	state       stateFlags
+	member      bool // the built-in log turned out to be a node of a cluster
+}
+
+// minSession leaves time for a few heartbeats.
+const minSession = 100 * time.Millisecond
+
+// Run returns the command run.
+func Run(t *term.Terminal, b nodecmd.Build) *cobra.Command {
+	f := runFlags{remote: remote.New(t), version: b.Version}
+	c := &cobra.Command{
+		Use:   "run FILE",
+		Short: "Run a pipeline on the built-in log or on --brokers",
+		Long: `Run a pipeline until its bounded sources have ended, or until SIGINT or SIGTERM.
+
+Without --brokers the log runs in this process, and any Kafka client can connect to --listen.
+With --data the next run resumes where this one stopped. Without it every run starts from
+scratch in a temporary directory, which a successful run removes unless it holds user topics.
+
+The console shows the pipeline in a browser, at the link that the run prints. If the default
+--admin-listen is in use, the run takes a free port. Without --data that also holds for --listen.
+
+A run that would lose operator state refuses to start; see millrace plan. With
+--rebuild-state it first replays the input for the operators that changed.
+
+With --watch every valid save of the file starts the pipeline again. With --data or --brokers
+it resumes; otherwise it starts from scratch, and input topics keep their records.`,
+		Args: term.ExactArgs("a pipeline file"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if f.session < minSession {
+				return term.Usagef("--session-timeout is %v: it must be at least %v", f.session, minSession)
+			}
+			if f.watch {
+				return runWatching(c.Context(), t, args[0], &f)
+			}
+			g, err := load(t, args[0])
+			if err != nil {
+				return err
+			}
+			return run(c.Context(), t, g, &f, (*runner).once)
+		},
+	}
+	flags := c.Flags()
+	flags.StringVar(&f.data, "data", "", "directory for the log and the pipeline's state (default: a temporary one)")
+	flags.StringVarP(&f.remote.Brokers, "brokers", "b", "", "use these brokers (host:port,...) instead of the built-in log")
+	flags.StringVar(&f.worker, "worker", "0", "name of this worker within the pipeline")
+	term.DurationVar(flags, &f.session, "session-timeout", engine.DefaultSessionTimeout, "how long a worker may be silent before a standby takes over; doubled while the brokers refuse it")
+	flags.IntVar(&f.parallelism, "parallelism", 0, "tasks per keyed operator (default: one per processor)")
+	term.DurationVar(flags, &f.epoch, "epoch", 0, "longest time between commits (default: the pipeline's options.epoch_max)")
+	flags.BoolVarP(&f.quiet, "quiet", "q", false, "print no progress or summary")
+	flags.BoolVar(&f.keepOpen, "keep-open", false, "keep the log and the console up after the pipeline has ended or failed, until Ctrl-C")
+	flags.BoolVarP(&f.watch, "watch", "w", false, "start again whenever the file is saved; implies --keep-open")
+	f.state.flags(flags)
+	f.remote.Security.AddFlagsWithoutKeyPair(c)
+	f.node.Add(c, b)
+	f.remote.AddExplicitProfileFlag(c)
+	return c
+}
+
+// runner is one invocation of run. It holds what outlives a pipeline: the data directory, the
+// log and the admin server.
+type runner struct {
+	term    *term.Terminal
+	flags   *runFlags
+	tracing trace.TracerProvider // nil unless the environment configures an exporter
+
+	// Set by open.
+	cluster  client.Cluster
+	addr     string         // the built-in log's listeners
+	where    string         // describes the log
+	admin    *nodecmd.Admin // nil if disabled
+	closeLog func() error
+
+	// Set by execute.
+	last       *dsl.Graph // the latest pipeline that was opened
+	failed     bool       // it failed
+	started    bool       // it read or committed something
+	summarized bool
+}
+
+// run wires a log to the engine:
+//
+//  1. open the log, in process or over the network, and the admin server;
+//  2. call pipelines, which executes g and any later versions of it;
+//  3. close the log, and remove a temporary directory that holds nothing of value.
+func run(ctx context.Context, t *term.Terminal, g *dsl.Graph, f *runFlags, pipelines func(*runner, context.Context, *dsl.Graph) error) error {
+	f.remote.WarnOtherCluster()
+	temporary := f.data == ""
+	if temporary {
+		warnRepeated(t, g)
+	}
+	if err := f.makeData(g); err != nil {
+		return err
+	}
+	t.SetGrace(term.RunGrace)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	tracing, stopTracing := otlp.Start(ctx, f.version, t.Logger())
+	defer stopTracing()
+	r := &runner{term: t, flags: f, tracing: tracing}
+	if err := r.open(ctx, cancel); err != nil {
+		return errors.Join(err, f.discard(temporary))
+	}
+	err := pipelines(r, ctx, g)
+	removed := temporary && !r.dataWanted(ctx, g)
+	err = errors.Join(err, r.closeLog())
+	if r.summarized {
+		printDataLocation(t, f, temporary, removed)
+	}
+	return errors.Join(err, f.discard(removed))
+}
+
+// once runs g and, with --keep-open, waits until ctx ends.
+func (r *runner) once(ctx context.Context, g *dsl.Graph) error {
+	err := r.execute(ctx, g)
+	if !r.flags.keepOpen || r.last == nil || ctx.Err() != nil {
+		return err
+	}
+	outcome := "ended"
+	if err != nil {
+		outcome = "failed"
+		r.term.PrintError("failed", err, "pipeline", g.Name)
+	}
+	r.term.Notify("waiting", g.Name+" has "+outcome+"; staying open until Ctrl-C", "pipeline", g.Name)
+	<-ctx.Done()
+	return err
+}
+
+// execute runs one pipeline until it ends or ctx does, and prints its summary.
+func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
+	g = graphForState(ctx, r.term, r.engineOptions(g))
+	p, err := engine.Open(r.engineOptions(g))
+	if err != nil {
+		return err
+	}
+	defer limitHeap(g.Options.StateMemory)()
+	began := time.Now()
+	ended := r.admin.Show(g, p)
+	announced := r.announce(g, p)
+	stopProgress := showProgress(r.term, p, began, r.flags.quiet)
+	err = p.Run(ctx)
+	stopProgress()
+	announced()
+	ended()
+	err = errors.Join(err, p.Close())
+	stats := p.Stats()
+	r.last, r.failed, r.started = g, err != nil, stats.Commits > 0 || rowsRead(stats) > 0
+	if r.flags.quiet || r.failed && !r.started {
+		return err
+	}
+	var why []string
+	if !r.failed {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
+		defer cancel()
+		why = explainNoOutput(ctx, g, stats, r.cluster, r.flags.remote.Brokers != "")
+	}
+	printSummary(r.term, g, stats, time.Since(began), why)
+	r.summarized = true
+	return err
+}
+
+func (r *runner) engineOptions(g *dsl.Graph) engine.Options {
+	f := r.flags
+	return engine.Options{
+		Graph: g, Cluster: r.cluster, StateDir: f.stateDir(g), Stdout: r.term,
+		Worker: f.worker, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
+		SessionTimeout: f.session, AtLeastOnce: f.state.atLeastOnce,
+		State: f.state.policy(), Logger: r.term.Logger(), TracerProvider: r.tracing,
+	}
+}
+
+// lookupTimeout bounds log requests after a run, so unreachable brokers cannot stall the summary.
+const lookupTimeout = 3 * time.Second
+
+// dataWanted reports whether the data directory holds a failed run to inspect, or user topics.
+func (r *runner) dataWanted(ctx context.Context, first *dsl.Graph) bool {
+	switch {
+	case r.last == nil && !r.flags.watch:
+		return false
+	case r.failed && (r.started || !r.flags.keepOpen): // else clients have had time to write
+		return r.started
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
+	defer cancel()
+	return r.flags.remote.Brokers == "" && hasTopics(ctx, cmp.Or(r.last, first), r.cluster)
+}
+
+// principal returns the engine's principal, or "" if it is unknown.
+func (f *runFlags) principal() string {
+	if f.remote.Brokers == "" {
+		return log.EnginePrincipal
+	}
+	return f.remote.Security.Principal()
+}
+
+// open opens the log and the admin server. cancel is called if the built-in log fails or retires.
+func (r *runner) open(ctx context.Context, cancel context.CancelFunc) error {
+	f := r.flags
+	if f.remote.Brokers != "" {
+		return r.connect(ctx)
+	}
+	n, err := f.node.OpenForRun(ctx, r.term, f.data)
+	if err != nil {
+		return err
+	}
+	if f.member = n.NodeAddress() != ""; f.member { // after the last epoch it still hands over its partitions
+		r.term.SetGrace(term.NodeGrace)
+	}
+	if !f.quiet {
+		n.PrintMembership(r.term.Errors())
+	}
+	r.admin, r.addr, r.where = n.Admin, n.Addr, "not listening"
+	if n.Addr != "" {
+		r.where = "Kafka clients can connect to " + n.Addr
+	}
+	stop := context.AfterFunc(n.Failed, cancel)
+	r.cluster = n.Session(log.SessionOptions{ClientID: "millrace-engine", Principal: log.EnginePrincipal})
+	r.closeLog = func() error {
+		stop()
+		defer n.PrintRetirement(r.term.Errors(), f.data)
+		return n.Close(ctx)
+	}
+	return nil
+}
+
+// connect is open for --brokers.
+func (r *runner) connect(ctx context.Context) error {
+	f := r.flags
+	f.remote.Security.Pair = f.node.KeyPair()
+	remote.WarnExposed(r.term, f.remote.Security.Secrets()...)
+	conn, err := f.remote.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	r.cluster, r.where = conn.Cluster(), "log at "+f.remote.Brokers
+	r.closeLog = func() error {
+		r.admin.Close()
+		conn.Close()
+		return nil
+	}
+	if r.admin, err = f.node.OpenAdmin(ctx, f.remote, r.term.Logger()); err != nil {
+		conn.Close()
+	}
+	return err
+}

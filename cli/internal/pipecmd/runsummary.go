@@ -1,0 +1,119 @@
+package pipecmd
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
+)
+
+// progressEvery is how often the progress line changes.
+const progressEvery = 200 * time.Millisecond
+
+func showProgress(t *term.Terminal, p *engine.Pipeline, began time.Time, quiet bool) (stop func()) {
+	if quiet || !t.Live {
+		return func() {}
+	}
+	last, at := int64(0), began
+	stopDrawing := every(progressEvery, func() {
+		s, now := p.Stats(), time.Now()
+		in := rowsRead(s)
+		t.Progress(progressLine(s, in, float64(in-last)/now.Sub(at).Seconds()))
+		last, at = in, now
+	})
+	return func() { stopDrawing(); t.Clear() }
+}
+
+func progressLine(s engine.Stats, in int64, rate float64) string {
+	if s.Reread > 0 {
+		return fmt.Sprintf("  rebuilding state: %s read again", term.Quantity(s.Reread, "row"))
+	}
+	line := fmt.Sprintf("  %s in, %s out, %s rows/s, epoch %d", term.Quantity(in, "row"), term.Thousands(s.RowsOut), term.Thousands(int64(rate)), s.Epoch)
+	if s.HasTime {
+		line += ", event time " + s.Watermark.Format(time.RFC3339)
+	}
+	if s.Late > 0 {
+		line += fmt.Sprintf(", %s late", term.Thousands(s.Late))
+	}
+	if s.Errors > 0 {
+		line += ", " + term.Quantity(s.Errors, "error")
+	}
+	return line
+}
+
+// rowsRead counts the rows that sources have read, committed or not.
+func rowsRead(s engine.Stats) int64 {
+	var n int64
+	for _, node := range s.Nodes {
+		if node.Kind == dsl.Source {
+			n += node.In
+		}
+	}
+	return n
+}
+
+func printSummary(t *term.Terminal, g *dsl.Graph, s engine.Stats, took time.Duration, why []string) {
+	if t.JSON {
+		logSummary(t, g, s, took, why)
+		return
+	}
+	w := t.Errors()
+	rows := [][]string{{"", "ROWS IN", "OUT", "LATE", "ERRORS"}}
+	for _, n := range s.Nodes {
+		out := term.Thousands(n.Out)
+		if n.Kind == dsl.Sink {
+			out = "-"
+		}
+		rows = append(rows, []string{n.Kind.String() + " " + n.Name, term.Thousands(n.In), out, term.Thousands(n.Late), term.Thousands(n.Errors)})
+	}
+	fmt.Fprintln(w)
+	_ = term.PrintTable(w, rows)
+	in := term.Quantity(s.RowsIn, "row") + " in"
+	if read := rowsRead(s); read > s.RowsIn {
+		in = fmt.Sprintf("%s in (%s committed)", term.Quantity(read, "row"), term.Thousands(s.RowsIn))
+	}
+	fmt.Fprintf(w, "\n%s: %s, %s out, %s late, %s in %s (%s rows/s), %s\n",
+		g.Name, in, term.Thousands(s.RowsOut), term.Thousands(s.Late), term.Quantity(s.Errors, "error"),
+		took.Round(time.Millisecond), term.Thousands(int64(float64(s.RowsIn)/took.Seconds())), term.Plural(int(s.Commits), "epoch", "epochs"))
+	for _, n := range s.Nodes {
+		if n.LastError != "" {
+			fmt.Fprintf(w, "last error at %s, row %s: %s\n", n.Name, n.LastErrorPosition, g.Hide(n.LastError))
+		}
+		if n.Outdated > 0 {
+			fmt.Fprintf(w, "sink %s holds %s that earlier runs wrote at the end of their input, now outdated; a stream cannot take rows back, so see \"Input that grows\" in docs/guide/pipelines.md\n",
+				n.Name, term.Quantity(n.Outdated, "row"))
+		}
+	}
+	for _, reason := range why {
+		fmt.Fprintln(w, reason)
+	}
+}
+
+// nodeSummary is one row of the summary in JSON logs.
+type nodeSummary struct {
+	Name              string `json:"name"`
+	Kind              string `json:"kind"`
+	RowsIn            int64  `json:"rows_in"`
+	RowsOut           int64  `json:"rows_out"`
+	Late              int64  `json:"late"`
+	Errors            int64  `json:"errors"`
+	Outdated          int64  `json:"outdated,omitempty"`
+	LastError         string `json:"last_error,omitempty"`
+	LastErrorPosition string `json:"last_error_position,omitempty"`
+}
+
+// logSummary prints the summary as one JSON line.
+func logSummary(t *term.Terminal, g *dsl.Graph, s engine.Stats, took time.Duration, why []string) {
+	var nodes []nodeSummary
+	for _, n := range s.Nodes {
+		nodes = append(nodes, nodeSummary{n.Name, n.Kind.String(), n.In, n.Out, n.Late, n.Errors, n.Outdated, g.Hide(n.LastError), g.Hide(n.LastErrorPosition)})
+	}
+	notes := []string{}
+	for _, reason := range why {
+		notes = append(notes, g.Hide(reason))
+	}
+	t.Notify("summary", "summary of "+g.Name, "pipeline", g.Name, "rows_in", s.RowsIn, "rows_out", s.RowsOut,
+		"late", s.Late, "errors", s.Errors, "epochs", s.Commits, "seconds", took.Seconds(), "nodes", nodes, "notes", notes)
+}

@@ -1,0 +1,248 @@
+package remote
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cli/internal/credentials"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/log/client"
+)
+
+// passwordVariable holds the password if no file is given. No flag takes a password, because
+// command lines show up in process lists and shell history.
+const passwordVariable = "MILLRACE_PASSWORD"
+
+// mechanisms lists the values of --sasl-mechanism.
+var mechanisms = slices.Concat(client.Mechanisms, []string{credentials.OAuthBearer, credentials.AWSIAM})
+
+// Security configures TLS and SASL for connections to brokers.
+//
+// No flag skips certificate verification. --tls-ca covers a private CA, and --tls-server-name
+// covers reaching a broker under another name.
+type Security struct {
+	tls        bool
+	ca         string
+	serverName string
+	Pair       KeyPair
+	user       string
+	mechanism  string
+	password   PasswordFile
+	oauth      credentials.OAuth // its Command also serves AWS_MSK_IAM
+}
+
+// KeyPair is this process's own certificate and its key.
+type KeyPair struct{ Cert, Key string }
+
+// AddFlags adds --tls-cert and --tls-key.
+func (k *KeyPair) AddFlags(c *cobra.Command, shownTo string) {
+	c.Flags().StringVar(&k.Cert, "tls-cert", "", "PEM file with the certificate chain to present to "+shownTo)
+	c.Flags().StringVar(&k.Key, "tls-key", "", "PEM file with the key of --tls-cert")
+}
+
+// AddFlags registers the flags for a command that is only a client.
+func (s *Security) AddFlags(c *cobra.Command) {
+	s.AddFlagsWithoutKeyPair(c)
+	s.Pair.AddFlags(c, "brokers")
+}
+
+// AddFlagsWithoutKeyPair leaves --tls-cert and --tls-key to the command.
+func (s *Security) AddFlagsWithoutKeyPair(c *cobra.Command) {
+	f := c.Flags()
+	f.BoolVar(&s.tls, "tls", false, "connect to --brokers with TLS; every other --tls flag implies it")
+	f.StringVar(&s.ca, "tls-ca", "", "PEM file with the CAs for broker certificates (default: the system's)")
+	f.StringVar(&s.serverName, "tls-server-name", "", "name to verify in broker certificates, if it differs from --brokers")
+	f.StringVar(&s.user, "user", "", "user to authenticate as")
+	f.StringVar(&s.mechanism, "sasl-mechanism", "", "one of "+strings.Join(mechanisms, ", ")+" (default: "+client.DefaultMechanism+" with --user)")
+	s.password.AddFlag(c, "--user")
+	f.StringVar(&s.oauth.File, "token-file", "", "file with an OAUTHBEARER token; read again for every connection")
+	f.StringVar(&s.oauth.URL, "token-url", "", "OAuth endpoint that issues tokens for --user and its password (client credentials)")
+	f.StringVar(&s.oauth.Scope, "token-scope", "", "scopes to request from --token-url, separated by spaces")
+	f.StringVar(&s.oauth.Extensions, "sasl-extensions", "", "OAUTHBEARER extensions (key=value,...)")
+	f.StringVar(&s.oauth.Command, "credentials-command", "", "shell command that prints an OAUTHBEARER token, or AWS_MSK_IAM keys as JSON")
+}
+
+// load reads the files that the flags name.
+func (s *Security) load(stdin io.Reader) (client.Security, error) {
+	sec, err := s.withoutPassword()
+	var passwordErr error
+	if s.user != "" {
+		sec.Password, passwordErr = s.password.Read(stdin)
+	}
+	if err := errors.Join(err, passwordErr); err != nil {
+		return client.Security{}, term.Usage(err)
+	}
+	switch strings.ToUpper(s.mechanism) {
+	case credentials.OAuthBearer:
+		oauth := s.oauth
+		oauth.ClientID, oauth.Secret = sec.User, sec.Password
+		sec.SASL = oauth.Mechanism()
+	case credentials.AWSIAM:
+		if sec.SASL, err = credentials.AWS(s.oauth.Command); err != nil {
+			return client.Security{}, term.Usage(err)
+		}
+	}
+	return sec, nil
+}
+
+// Principal returns the user as ACLs name it, or "" if the brokers derive it from a certificate,
+// a token or a key.
+func (s *Security) Principal() string {
+	switch {
+	case s.user != "" && s.oauth.URL == "":
+		return "User:" + s.user
+	case s.Pair != (KeyPair{}) || s.mechanism != "":
+		return ""
+	}
+	return Anonymous
+}
+
+// Anonymous is the principal of a client without credentials.
+const Anonymous = "User:ANONYMOUS"
+
+// withoutPassword checks the flags and reads the TLS files.
+func (s *Security) withoutPassword() (client.Security, error) {
+	var errs []error
+	sec := client.Security{User: s.user, Mechanism: s.mechanism}
+	if s.tls || s.ca != "" || s.serverName != "" || s.Pair != (KeyPair{}) {
+		config, err := s.tlsConfig()
+		errs = append(errs, err)
+		sec.TLS = config
+	}
+	return sec, errors.Join(append(errs, s.checkSASL())...)
+}
+
+// checkSASL checks that the flags fit the mechanism.
+func (s *Security) checkSASL() error {
+	mechanism, oauth := strings.ToUpper(s.mechanism), s.oauth
+	switch {
+	case mechanism != "" && !slices.Contains(mechanisms, mechanism):
+		return fmt.Errorf("--sasl-mechanism %q: use one of %s", s.mechanism, strings.Join(mechanisms, ", "))
+	case mechanism == credentials.OAuthBearer && (s.user != "" || s.password.Path == ""):
+		oauth.ClientID = s.user
+		return oauth.Check()
+	case mechanism != credentials.OAuthBearer && oauth != credentials.OAuth{Command: oauth.Command}:
+		return errors.New("--token-file, --token-url, --token-scope and --sasl-extensions need --sasl-mechanism OAUTHBEARER")
+	case mechanism == credentials.AWSIAM && (s.user != "" || s.password.Path != ""):
+		return errors.New("AWS_MSK_IAM takes its keys from the environment or --credentials-command: leave out --user and --password-file")
+	case mechanism == credentials.AWSIAM:
+		return nil
+	case s.user == "" && (mechanism != "" || s.password.Path != ""):
+		return errors.New("--sasl-mechanism and --password-file need --user")
+	case oauth.Command != "":
+		return errors.New("--credentials-command needs --sasl-mechanism OAUTHBEARER or AWS_MSK_IAM")
+	}
+	return nil
+}
+
+func (s *Security) tlsConfig() (*tls.Config, error) {
+	var errs []error
+	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: s.serverName}
+	if s.ca != "" {
+		pem, err := os.ReadFile(s.ca)
+		config.RootCAs = x509.NewCertPool()
+		if err == nil && !config.RootCAs.AppendCertsFromPEM(pem) {
+			err = fmt.Errorf("%s has no certificate in PEM form", s.ca)
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("--tls-ca: %w", err))
+		}
+	}
+	if s.Pair != (KeyPair{}) {
+		cert, err := s.Pair.Load()
+		errs = append(errs, err)
+		config.Certificates = []tls.Certificate{cert}
+	}
+	return config, errors.Join(errs...)
+}
+
+// Load reads both files.
+func (k *KeyPair) Load() (tls.Certificate, error) {
+	if k.Cert == "" || k.Key == "" {
+		return tls.Certificate{}, errors.New("--tls-cert and --tls-key must be used together")
+	}
+	cert, err := tls.LoadX509KeyPair(k.Cert, k.Key)
+	if err != nil {
+		return cert, fmt.Errorf("--tls-cert %s, --tls-key %s: %w", k.Cert, k.Key, err)
+	}
+	return cert, nil
+}
+
+// PasswordFile reads a password from a file, standard input or the environment.
+type PasswordFile struct {
+	Name string // flag name; "" means password-file
+	Path string
+}
+
+// AddFlag adds the flag. Its help says whose password it is.
+func (p *PasswordFile) AddFlag(c *cobra.Command, of string) {
+	if p.Name == "" {
+		p.Name = "password-file"
+	}
+	c.Flags().StringVar(&p.Path, p.Name, "", "file with the password of "+of+", - for standard input (default: the variable "+passwordVariable+")")
+}
+
+// maxPassword exceeds any realistic password length.
+const maxPassword = 4 << 10
+
+// Read returns the password without trailing newlines. If stdin is nil, "-" is rejected.
+func (p *PasswordFile) Read(stdin io.Reader) (string, error) {
+	from, where := stdin, "standard input"
+	switch p.Path {
+	case "":
+		if password := os.Getenv(passwordVariable); password != "" {
+			return password, nil
+		}
+		return "", fmt.Errorf("a password is needed: use --%s or the variable %s", p.Name, passwordVariable)
+	case "-":
+		if stdin == nil {
+			return "", fmt.Errorf("--%s cannot read standard input: name a file", p.Name)
+		}
+	default:
+		f, err := os.Open(p.Path)
+		if err != nil {
+			return "", fmt.Errorf("--%s: %w", p.Name, err)
+		}
+		defer f.Close()
+		from, where = f, p.Path
+	}
+	text, err := io.ReadAll(io.LimitReader(from, maxPassword+1))
+	if err != nil {
+		return "", fmt.Errorf("--%s: read %s: %w", p.Name, where, err)
+	}
+	password := strings.TrimRight(string(text), "\r\n")
+	if password == "" || len(text) > maxPassword {
+		return "", fmt.Errorf("--%s: %s must hold a password of 1 to %d bytes", p.Name, where, maxPassword)
+	}
+	return password, nil
+}
+
+// Secrets returns the paths of a client's key and password files.
+func (s *Security) Secrets() []string {
+	return []string{s.Pair.Key, s.password.Path, s.oauth.File}
+}
+
+// WarnExposed warns about each file that other local users can read. It does not fail: keys
+// mounted into containers often have such a mode, and rejecting them would encourage copying.
+func WarnExposed(t *term.Terminal, files ...string) {
+	if runtime.GOOS == "windows" { // file modes do not reflect access there
+		return
+	}
+	slices.Sort(files)
+	for _, name := range slices.Compact(files) {
+		info, err := os.Stat(name)
+		if err != nil || !info.Mode().IsRegular() || info.Mode().Perm()&0o044 == 0 {
+			continue // a missing file is reported elsewhere; a pipe is private
+		}
+		t.Warn("notice", fmt.Sprintf("%s is a secret that other users of this machine can read (mode %04o): chmod 600 %[1]s", name, info.Mode().Perm()))
+	}
+}

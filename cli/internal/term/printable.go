@@ -1,0 +1,140 @@
+package term
+
+import (
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Printable escapes unprintable characters in Go syntax (\n, \x1b). Clients choose group,
+// client and transactional ids freely, so these can contain terminal escape sequences. JSON
+// output keeps the original name.
+func Printable(s string) string {
+	if visible(s) {
+		return s
+	}
+	var b strings.Builder
+	for len(s) > 0 {
+		r, n := utf8.DecodeRuneInString(s)
+		if isVisible(r, n) {
+			b.WriteString(s[:n])
+		} else {
+			quoted := strconv.QuoteToASCII(s[:n])
+			b.WriteString(quoted[1 : len(quoted)-1])
+		}
+		s = s[n:]
+	}
+	return b.String()
+}
+
+// DisplayWidth returns the terminal columns that s occupies: two for East Asian characters and emoji,
+// none for combining marks.
+func DisplayWidth(s string) int {
+	n := 0
+	for _, r := range s {
+		switch {
+		case r < 0x300:
+			n++
+		case unicode.In(r, unicode.Mn, unicode.Me):
+		case unicode.In(r, wide):
+			n += 2
+		default:
+			n++
+		}
+	}
+	return n
+}
+
+// wide are the characters that terminals draw over two columns.
+var wide = &unicode.RangeTable{
+	R16: []unicode.Range16{
+		{Lo: 0x1100, Hi: 0x115f, Stride: 1}, // Hangul Jamo
+		{Lo: 0x2e80, Hi: 0x303e, Stride: 1}, // radicals, punctuation
+		{Lo: 0x3041, Hi: 0x33ff, Stride: 1}, // kana and CJK compatibility
+		{Lo: 0x3400, Hi: 0x4dbf, Stride: 1}, // ideographs
+		{Lo: 0x4e00, Hi: 0x9fff, Stride: 1},
+		{Lo: 0xa000, Hi: 0xa4cf, Stride: 1}, // Yi
+		{Lo: 0xac00, Hi: 0xd7a3, Stride: 1}, // Hangul
+		{Lo: 0xf900, Hi: 0xfaff, Stride: 1},
+		{Lo: 0xfe30, Hi: 0xfe4f, Stride: 1},
+		{Lo: 0xff00, Hi: 0xff60, Stride: 1}, // full width
+		{Lo: 0xffe0, Hi: 0xffe6, Stride: 1},
+	},
+	R32: []unicode.Range32{
+		{Lo: 0x1f300, Hi: 0x1f64f, Stride: 1}, // emoji
+		{Lo: 0x1f900, Hi: 0x1f9ff, Stride: 1},
+		{Lo: 0x20000, Hi: 0x3fffd, Stride: 1}, // ideographs
+	},
+}
+
+// printableLines is printable, but keeps newlines.
+func printableLines(s string) string {
+	all := strings.Split(s, "\n")
+	for i := range all {
+		all[i] = Printable(all[i])
+	}
+	return strings.Join(all, "\n")
+}
+
+func visible(s string) bool {
+	for i := 0; i < len(s); {
+		r, n := utf8.DecodeRuneInString(s[i:])
+		if !isVisible(r, n) {
+			return false
+		}
+		i += n
+	}
+	return true
+}
+
+// isVisible reports whether r, decoded from n bytes, is printable or a space.
+func isVisible(r rune, n int) bool {
+	return (r != utf8.RuneError || n > 1) && (unicode.IsPrint(r) || unicode.Is(unicode.Zs, r))
+}
+
+// escapeControls escapes control characters, invalid UTF-8 and bidirectional overrides, which can
+// disguise text. It keeps tabs and newlines.
+func escapeControls(text []byte) []byte {
+	var clean []byte
+	done := 0
+	for i := 0; i < len(text); {
+		r, n := utf8.DecodeRune(text[i:])
+		if !isControl(r, n) {
+			i += n
+			continue
+		}
+		quoted := strconv.QuoteToASCII(string(text[i : i+n]))
+		clean = append(append(clean, text[done:i]...), quoted[1:len(quoted)-1]...)
+		i += n
+		done = i
+	}
+	if clean == nil {
+		return text
+	}
+	return append(clean, text[done:]...)
+}
+
+// isControl reports whether a terminal might interpret r, decoded from n bytes.
+func isControl(r rune, n int) bool {
+	switch {
+	case r == '\n', r == '\t':
+		return false
+	case r == utf8.RuneError:
+		return n == 1
+	}
+	return unicode.IsControl(r) || r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069
+}
+
+// partialRuneLen returns the length of an incomplete UTF-8 sequence at the end of text.
+func partialRuneLen(text []byte) int {
+	for n := 1; n <= min(utf8.UTFMax-1, len(text)); n++ {
+		if last := text[len(text)-n:]; utf8.RuneStart(last[0]) {
+			if utf8.FullRune(last) {
+				return 0
+			}
+			return n
+		}
+	}
+	return 0
+}

@@ -1,8 +1,0 @@
-//go:build !windows
-
-package cli
-
-import "os"
-
-// enableEscapes has nothing to do: only a Windows console must be asked to interpret escape sequences.
-func enableEscapes(*os.File) bool { return true }
