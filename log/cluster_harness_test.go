@@ -156,7 +156,7 @@ func (c *testCluster) kill(ids ...int32) { c.halt(ids, (*vfstest.Mem).KillClone)
 func (c *testCluster) killAll() {
 	c.kill(slices.DeleteFunc(c.running(), func(id int32) bool { return c.node(id).meta.Quorum().LeaderNode == id })...)
 	for _, id := range c.running() {
-		successor := func(m meta.QuorumMember) bool { return m.Voter && m.Reachable && m.NodeID != id }
+		successor := func(m meta.MemberStatus) bool { return m.Voter && m.Reachable && m.NodeID != id }
 		for i := 0; i < 100 && slices.ContainsFunc(c.node(id).meta.Quorum().Members, successor); i++ {
 			time.Sleep(10 * time.Millisecond)
 		}

@@ -174,7 +174,7 @@ func (n *Node) openCoordinators() {
 
 // producerIDs gets a block of producer ids for this node.
 func (n *Node) producerIDs(ctx context.Context) (first, count int64, err error) {
-	ids, err := n.meta.AllocateProducerIDs(ctx, meta.AllocateProducerIDs{
+	ids, err := meta.Ask[meta.ProducerIDs](ctx, n.meta, meta.AllocateProducerIDs{
 		NodeID: n.opts.NodeID, BrokerEpoch: n.replicas.Broker().Epoch,
 	})
 	return ids.First, int64(ids.Count), err

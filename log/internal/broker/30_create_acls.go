@@ -35,7 +35,7 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (kmsg
 	var faults []error
 	err := authorizeACLs(c, acl.Alter)
 	if err == nil && len(entries) > 0 {
-		faults, err = c.opts.Meta.CreateACLs(ctx, meta.CreateACLs{Entries: entries})
+		faults, err = meta.Ask[[]error](ctx, c.opts.Meta, meta.CreateACLs{Entries: entries})
 	}
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
 	resp.Results = []kmsg.CreateACLsResponseResult{}

@@ -33,7 +33,7 @@ func deleteACLs(ctx context.Context, c *call, req *kmsg.DeleteACLsRequest) (kmsg
 	var deletions []meta.ACLDeletion
 	err := authorizeACLs(c, acl.Alter)
 	if err == nil && len(filters) > 0 {
-		deletions, err = c.opts.Meta.DeleteACLs(ctx, meta.DeleteACLs{Filters: filters})
+		deletions, err = meta.Ask[[]meta.ACLDeletion](ctx, c.opts.Meta, meta.DeleteACLs{Filters: filters})
 	}
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
 	resp.Results = []kmsg.DeleteACLsResponseResult{}

@@ -55,7 +55,7 @@ func electLeaders(ctx context.Context, c *call, req *kmsg.ElectLeadersRequest) (
 
 // elect holds the elections. A request for all partitions leaves out those that need none.
 func elect(ctx context.Context, c *call, req *kmsg.ElectLeadersRequest) ([]kmsg.ElectLeadersResponseTopic, error) {
-	if err := meta.Barrier(ctx, c.opts.Meta); err != nil {
+	if err := c.opts.Meta.Barrier(ctx); err != nil {
 		return nil, err
 	}
 	im, asked := c.image(), req.Topics

@@ -51,7 +51,7 @@ func alterPartitionReassignments(ctx context.Context, c *call, req *kmsg.AlterPa
 }
 
 func reassign(ctx context.Context, c *call, topics []kmsg.AlterPartitionAssignmentsRequestTopic, keepFactor bool) (*partitionBatch, error) {
-	if err := meta.Barrier(ctx, c.opts.Meta); err != nil {
+	if err := c.opts.Meta.Barrier(ctx); err != nil {
 		return nil, err
 	}
 	im, batch, req := c.image(), new(partitionBatch), meta.Reassign{KeepFactor: keepFactor}

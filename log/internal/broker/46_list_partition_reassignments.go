@@ -29,7 +29,7 @@ func listPartitionReassignments(ctx context.Context, c *call, req *kmsg.ListPart
 	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	// A stale image would report a move that another node has just accepted as finished.
-	if err := meta.Barrier(ctx, c.opts.Meta); err != nil {
+	if err := c.opts.Meta.Barrier(ctx); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = errorCode(err)
 		return resp, nil
 	}

@@ -61,7 +61,7 @@ func alterClientQuotas(ctx context.Context, c *call, req *kmsg.AlterClientQuotas
 	if len(asked) == 0 {
 		return resp, nil
 	}
-	results, err := c.opts.Meta.AlterClientQuotas(ctx, change)
+	results, err := meta.Ask[[]error](ctx, c.opts.Meta, change)
 	for n, i := range asked {
 		out := &resp.Entries[i]
 		if err != nil {

@@ -33,7 +33,7 @@ func alterUserScramCredentials(ctx context.Context, c *call, req *kmsg.AlterUser
 	change := scramChange(req)
 	results, err := []meta.UserResult(nil), error(nil)
 	if c.allowedOnCluster(acl.Alter) {
-		results, err = c.opts.Meta.AlterUserScramCredentials(ctx, change)
+		results, err = meta.Ask[[]meta.UserResult](ctx, c.opts.Meta, change)
 	} else {
 		err = meta.Errorf(kerr.ClusterAuthorizationFailed, "not authorized to ALTER the cluster")
 	}

@@ -40,7 +40,7 @@ func describeQuorum(ctx context.Context, c *call, req *kmsg.DescribeQuorumReques
 		len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0
 	var q meta.Quorum
 	if metadata {
-		q = meta.DescribeQuorum(ctx, c.opts.Meta)
+		q = c.opts.Meta.DescribeQuorum(ctx)
 		resp.Nodes = quorumNodes(c, q)
 	}
 	for _, rt := range req.Topics {

@@ -87,7 +87,7 @@ func alterGroups(ctx context.Context, c *call, alters []*alterResource, validate
 	if len(pending) == 0 {
 		return
 	}
-	results, err := c.opts.Meta.AlterGroupConfigs(ctx, req)
+	results, err := meta.Ask[[]error](ctx, c.opts.Meta, req)
 	for i, a := range pending {
 		if a.err = err; err == nil {
 			a.err = results[i]

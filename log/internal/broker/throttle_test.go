@@ -26,7 +26,7 @@ func setQuota(t testing.TB, b *Broker, key quota.Key, value float64) {
 	if key == quota.ConnectionCreationRate {
 		e = quota.Entity{IP: quota.Default}
 	}
-	errs, err := b.opts.Meta.AlterClientQuotas(t.Context(), meta.AlterClientQuotas{
+	errs, err := meta.Ask[[]error](t.Context(), b.opts.Meta, meta.AlterClientQuotas{
 		Entities: []meta.QuotaChanges{{Entity: e, Changes: []meta.QuotaChange{{Key: key, Value: value}}}},
 	})
 	if err != nil || errs[0] != nil {

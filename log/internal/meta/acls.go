@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"context"
 	"fmt"
 	"sync"
 
@@ -121,17 +120,6 @@ type ACLDeletion struct {
 	Err error
 	// Deleted are the entries that the filter selected, in order.
 	Deleted []acl.Entry
-}
-
-// CreateACLs adds access control entries. The errors are in the order of the request.
-func (m *Meta) CreateACLs(ctx context.Context, req CreateACLs) ([]error, error) {
-	return Ask[[]error](ctx, m, req)
-}
-
-// DeleteACLs removes access control entries. The results are in the order of the
-// request.
-func (m *Meta) DeleteACLs(ctx context.Context, req DeleteACLs) ([]ACLDeletion, error) {
-	return Ask[[]ACLDeletion](ctx, m, req)
 }
 
 // defaultMaxACLs bounds the number of ACLs. An index of this size takes 20 MB and about

@@ -91,7 +91,7 @@ func TestMetaACLs(t *testing.T) {
 	m := openTest(t, vfstest.NewMem())
 	ctx := t.Context()
 	a, b := readsTopics("User:ada", "a"), readsTopics("User:ada", "b")
-	errs, err := m.CreateACLs(ctx, CreateACLs{Entries: []acl.Entry{a, b, a, {}}})
+	errs, err := Ask[[]error](ctx, m, CreateACLs{Entries: []acl.Entry{a, b, a, {}}})
 	if err != nil || errs[0] != nil || errs[1] != nil || errs[2] != nil || errs[3] == nil {
 		t.Fatal(errs, err)
 	}
@@ -101,7 +101,7 @@ func TestMetaACLs(t *testing.T) {
 	all := acl.Filter{Resource: acl.AnyResource, Pattern: acl.AnyPattern, Operation: acl.AnyOperation, Permission: acl.AnyPermission}
 	one := all
 	one.Name = &b.Name
-	deleted, err := m.DeleteACLs(ctx, DeleteACLs{Filters: []acl.Filter{one, {}, all}})
+	deleted, err := Ask[[]ACLDeletion](ctx, m, DeleteACLs{Filters: []acl.Filter{one, {}, all}})
 	if err != nil || deleted[1].Err == nil || !slices.Equal(deleted[0].Deleted, []acl.Entry{b}) || !slices.Equal(deleted[2].Deleted, []acl.Entry{a, b}) {
 		t.Fatal(deleted, err)
 	}

@@ -1,23 +1,10 @@
 package meta
 
 import (
-	"context"
 	"encoding/binary"
 
 	"go.etcd.io/raft/v3"
 )
-
-// Barrier returns once m's image has every change that was committed before the call. A
-// majority confirms the leader, so it fails on a node that is cut off. It writes nothing, and
-// concurrent callers share a round trip.
-func Barrier(ctx context.Context, m *Meta) error {
-	if v := m.loop.view.Load(); v.leading && v.soleVoter && !m.loop.stalled.Load() {
-		return nil
-	}
-	ticket := m.loop.tickets.Add(1)
-	m.loop.wake()
-	return m.forwarder.retry(ctx, func() bool { return m.loop.view.Load().confirmed >= ticket })
-}
 
 // reads tracks a Member's use of raft's ReadIndex. Tickets increase, and the confirmation of
 // one covers all before it.
@@ -31,7 +18,7 @@ type reads struct {
 func (m *Member) Confirm(ticket uint64) {
 	if ticket > m.reads.wanted {
 		m.reads.wanted = ticket
-		m.reads.ask(m)
+		m.askLeader()
 	}
 }
 
@@ -39,15 +26,16 @@ func (m *Member) Confirm(ticket uint64) {
 // its Confirm.
 func (m *Member) Confirmed() uint64 { return m.reads.confirmed }
 
-// ask sends the open request, if any. The incarnation keeps answers to an earlier process out.
-func (r *reads) ask(m *Member) {
-	if r.wanted > r.answered && m.raw.BasicStatus().Lead != raft.None {
+// askLeader sends the open request, if any. The incarnation keeps answers to an earlier process out.
+func (m *Member) askLeader() {
+	if r := m.reads; r.wanted > r.answered && m.raw.BasicStatus().Lead != raft.None {
 		m.raw.ReadIndex(binary.BigEndian.AppendUint64(m.opts.Incarnation[:], r.wanted))
 	}
 }
 
-// advance takes raft's answers, after the entries of the same Ready were applied.
-func (r *reads) advance(m *Member, answers []raft.ReadState) {
+// takeAnswers takes raft's answers, after the entries of the same Ready were applied.
+func (m *Member) takeAnswers(answers []raft.ReadState) {
+	r := &m.reads
 	r.settle(m.image.Index())
 	for _, a := range answers {
 		// While one answer waits, later ones are dropped, or a lagging member might chase them forever.

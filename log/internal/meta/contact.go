@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// silenceTicks is the silence after which a member counts as unreachable.
-	silenceTicks = 2 * ElectionTicks
+	// SilenceTicks is the silence after which a member counts as unreachable.
+	SilenceTicks = 2 * ElectionTicks
 	// turnTicks separates the early campaigns of two voters, so that they do not split the vote.
 	turnTicks = 2
 )
@@ -38,7 +38,7 @@ func (c *contacts) received(msg *raftpb.Message) {
 
 func (c *contacts) reachable(id uint64) bool {
 	at, ok := c.heard[id]
-	return ok && c.now-at <= silenceTicks
+	return ok && c.now-at <= SilenceTicks
 }
 
 func (c *contacts) answers(id uint64) bool {
@@ -63,7 +63,7 @@ func (m *Member) Refused(raftID uint64) {
 // watchLeader reacts to a silent or dead leader. It runs once per tick.
 func (m *Member) watchLeader() {
 	s, c := m.raw.BasicStatus(), &m.contacts
-	if s.RaftState == raft.StateFollower && c.now-c.led > silenceTicks {
+	if s.RaftState == raft.StateFollower && c.now-c.led > SilenceTicks {
 		_ = m.raw.ForgetLeader() // a learner never campaigns, so it would trust a lost leader forever
 	}
 	waited := c.now - c.vacantSince - 1

@@ -155,7 +155,7 @@ func (c *Controller) initiate(out *core.Duties, decide func() ([]Record, error))
 
 // done handles the outcome of a proposal; BaseOffset is the index of its entry.
 func (c *Controller) done(d core.Done) {
-	if generationOf(d.Token) != c.generation {
+	if GenerationOf(d.Token) != c.generation {
 		return
 	}
 	if d.Err != nil {
@@ -171,8 +171,8 @@ func (c *Controller) done(d core.Done) {
 	}
 }
 
-// generationOf returns the generation in which a token was issued.
-func generationOf(t core.Token) uint32 { return uint32(t >> 32) }
+// GenerationOf returns the generation in which a token was issued.
+func GenerationOf(t core.Token) uint32 { return uint32(t >> 32) }
 
 // bootstrap returns the first records of a new cluster.
 func (c *Controller) bootstrap() []Record {

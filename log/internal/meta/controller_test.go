@@ -244,7 +244,7 @@ func (b *bench) resolve(t *testing.T, err error) {
 	b.proposals = b.proposals[1:]
 	done := core.Done{Token: p.Token, Err: err}
 	if err == nil {
-		records, err := decodeEntry(encodeEntry(p.Records))
+		records, err := DecodeEntry(EncodeEntry(p.Records))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -282,7 +282,7 @@ func (b *bench) Propose(p core.Propose) {
 		}
 		records = append(records, r)
 	}
-	fmt.Fprintf(&b.out, "  propose %d.%d\n", generationOf(p.Token), uint32(p.Token))
+	fmt.Fprintf(&b.out, "  propose %d.%d\n", GenerationOf(p.Token), uint32(p.Token))
 	for _, r := range records {
 		line := b.describe(r, records)
 		if p, ok := r.(*Partition); ok && p.Index > 0 && strings.HasPrefix(line, "partition __") {

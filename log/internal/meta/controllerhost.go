@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,29 +18,31 @@ const probeTimeout = time.Second
 
 // controllerHost carries out the duties of the Controller on the driver's shard.
 type controllerHost struct {
-	loop           *loop
+	proposals      chan<- proposal
+	peers          *peer.Network
+	logger         *slog.Logger
 	probes         sync.WaitGroup
 	clean, unclean atomic.Uint64
 }
 
 // Elections counts the elections that this process has held as the controller.
 func (m *Meta) Elections() ElectionCounts {
-	return ElectionCounts{Clean: m.host.clean.Load(), Unclean: m.host.unclean.Load()}
+	return ElectionCounts{Clean: m.duties.clean.Load(), Unclean: m.duties.unclean.Load()}
 }
 
 func (h *controllerHost) Propose(p core.Propose, done func(core.Done)) {
-	h.loop.proposals <- proposal{p, done}
+	h.proposals <- proposal{p, done}
 }
 
 func (h *controllerHost) Send(s core.Send, answer func(core.Input)) {
-	probe, peers := s.Message.(Probe), h.loop.meta.opts.Peers
-	if probe.NodeID == peers.NodeID() {
+	probe := s.Message.(Probe)
+	if probe.NodeID == h.peers.NodeID() {
 		return
 	}
 	h.probes.Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 		defer cancel()
-		if errors.Is(peers.Probe(ctx, probe.NodeID), peer.ErrRefused) {
+		if errors.Is(h.peers.Probe(ctx, probe.NodeID), peer.ErrRefused) {
 			answer(Refused{probe})
 		}
 	})
@@ -48,7 +51,7 @@ func (h *controllerHost) Send(s core.Send, answer func(core.Input)) {
 func (h *controllerHost) Do(duty any) {
 	switch duty := duty.(type) {
 	case Notice:
-		h.loop.logger.Log(context.Background(), duty.Level, duty.Message, duty.Args...)
+		h.logger.Log(context.Background(), duty.Level, duty.Message, duty.Args...)
 	case ElectionCounts:
 		h.clean.Add(duty.Clean)
 		h.unclean.Add(duty.Unclean)

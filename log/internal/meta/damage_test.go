@@ -292,7 +292,7 @@ func TestVerifyReadsEveryKey(t *testing.T) {
 	disk := livedDisks(t)["closed"]
 	whole := verifyUnchanged(t, disk)
 	last := whole.Image.Index()
-	entry := func(data []byte) []byte { return frame(append([]byte{4, 0}, data...)) }
+	entry := func(data []byte) []byte { return Frame(append([]byte{4, 0}, data...)) }
 	for _, c := range []struct {
 		name  string
 		wrong func(*pebble.Batch)
@@ -300,29 +300,29 @@ func TestVerifyReadsEveryKey(t *testing.T) {
 		words string
 	}{
 		{"unframed", func(b *pebble.Batch) { b.Set(keyHardState, []byte{1, 2}, nil) }, Damaged, "too short"},
-		{"hard state", func(b *pebble.Batch) { b.Set(keyHardState, frame(nil), nil) }, Damaged, "no varint"},
+		{"hard state", func(b *pebble.Batch) { b.Set(keyHardState, Frame(nil), nil) }, Damaged, "no varint"},
 		{"no hard state", func(b *pebble.Batch) { b.Delete(keyHardState, nil) }, Damaged, "missing"},
-		{"commit", func(b *pebble.Batch) { b.Set(keyHardState, frame([]byte{90, 0, 255, 255, 3}), nil) }, Damaged, "committed"},
-		{"format", func(b *pebble.Batch) { b.Set(keyFormat, frame([]byte("two")), nil) }, Newer, "newer millrace"},
-		{"snapshot", func(b *pebble.Batch) { b.Set(keySnapshot, frame([]byte{1, 1, 100}), nil) }, Damaged, "list longer"},
+		{"commit", func(b *pebble.Batch) { b.Set(keyHardState, Frame([]byte{90, 0, 255, 255, 3}), nil) }, Damaged, "committed"},
+		{"format", func(b *pebble.Batch) { b.Set(keyFormat, Frame([]byte("two")), nil) }, Newer, "newer millrace"},
+		{"snapshot", func(b *pebble.Batch) { b.Set(keySnapshot, Frame([]byte{1, 1, 100}), nil) }, Damaged, "list longer"},
 		{"gap", func(b *pebble.Batch) { b.Delete(entryKey(last-3), nil) }, Damaged, fmt.Sprintf("entry %d follows where %d should", last-2, last-3)},
-		{"saves", func(b *pebble.Batch) { b.Set(keySaves, frame([]byte{2}), nil) }, Damaged, "after save 2 of"},
+		{"saves", func(b *pebble.Batch) { b.Set(keySaves, Frame([]byte{2}), nil) }, Damaged, "after save 2 of"},
 		{"record type", func(b *pebble.Batch) {
-			b.Set(entryKey(last+1), entry(encodeEntry([][]byte{{200, 1, 1, 0}})), nil)
+			b.Set(entryKey(last+1), entry(EncodeEntry([][]byte{{200, 1, 1, 0}})), nil)
 		}, Newer, "type 200 version 1"},
 		{"record version", func(b *pebble.Batch) {
-			b.Set(entryKey(last+1), entry(encodeEntry([][]byte{{2, 9, 1, 0}})), nil)
+			b.Set(entryKey(last+1), entry(EncodeEntry([][]byte{{2, 9, 1, 0}})), nil)
 		}, Newer, "type 2 version 9"},
 		{"record body", func(b *pebble.Batch) {
-			b.Set(entryKey(last+1), entry(encodeEntry([][]byte{{2, 1, 1, 99}})), nil)
+			b.Set(entryKey(last+1), entry(EncodeEntry([][]byte{{2, 1, 1, 99}})), nil)
 		}, Damaged, "malformed"},
 		{"record checksum", func(b *pebble.Batch) {
-			b.Set(entryKey(last+1), entry([]byte{entryVersion, 1, 2, 3, 4, 5}), nil)
+			b.Set(entryKey(last+1), entry([]byte{1, 1, 2, 3, 4, 5}), nil)
 		}, Damaged, "checksum"},
 		{"misfit", func(b *pebble.Batch) {
-			b.Set(entryKey(last+1), entry(encodeEntry([][]byte{AppendRecord(nil, &Partition{Topic: testID(77)})})), nil)
+			b.Set(entryKey(last+1), entry(EncodeEntry([][]byte{AppendRecord(nil, &Partition{Topic: testID(77)})})), nil)
 		}, Damaged, "invalid metadata record"},
-		{"key", func(b *pebble.Batch) { b.Set([]byte("x"), frame(nil), nil) }, Unknown, `key "x"`},
+		{"key", func(b *pebble.Batch) { b.Set([]byte("x"), Frame(nil), nil) }, Unknown, `key "x"`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			clone := disk.KillClone()

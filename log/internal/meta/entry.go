@@ -10,7 +10,7 @@ import (
 // ErrCorrupt means that the metadata log differs from what was written.
 var ErrCorrupt = errors.New("metadata log is corrupt")
 
-// entryVersion is the first byte of every framed value; see frame.
+// entryVersion is the first byte of every framed value; see Frame.
 const entryVersion = 1
 
 // frameHeader is the size of the version byte and the checksum.
@@ -18,18 +18,18 @@ const frameHeader = 5
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// frame prefixes a stored value with a version and a checksum:
+// Frame prefixes a stored value with a version and a checksum:
 //
 //	version 1 byte | crc32c of the rest, 4 bytes big endian | payload
-func frame(payload []byte) []byte {
+func Frame(payload []byte) []byte {
 	b := make([]byte, frameHeader, frameHeader+len(payload))
 	b[0] = entryVersion
 	binary.BigEndian.PutUint32(b[1:], crc32.Checksum(payload, castagnoli))
 	return append(b, payload...)
 }
 
-// unframe verifies b and returns its payload, which aliases b.
-func unframe(b []byte) ([]byte, error) {
+// Unframe verifies b and returns its payload, which aliases b.
+func Unframe(b []byte) ([]byte, error) {
 	switch {
 	case len(b) < frameHeader:
 		return nil, fmt.Errorf("%w: a value of %d bytes is too short", ErrCorrupt, len(b))
@@ -41,8 +41,8 @@ func unframe(b []byte) ([]byte, error) {
 	return b[frameHeader:], nil
 }
 
-// encodeEntry returns the log entry data for a batch of encoded records.
-func encodeEntry(records [][]byte) []byte {
+// EncodeEntry returns the log entry data for a batch of encoded records.
+func EncodeEntry(records [][]byte) []byte {
 	size := 0
 	for _, r := range records {
 		size += len(r)
@@ -51,33 +51,33 @@ func encodeEntry(records [][]byte) []byte {
 	for _, r := range records {
 		payload = append(payload, r...)
 	}
-	return frame(payload)
+	return Frame(payload)
 }
 
-// decodeEntry returns the records in a log entry's data.
-func decodeEntry(data []byte) ([]Record, error) {
-	payload, err := unframe(data)
+// DecodeEntry returns the records in a log entry's data.
+func DecodeEntry(data []byte) ([]Record, error) {
+	payload, err := Unframe(data)
 	if err != nil {
 		return nil, err
 	}
 	return DecodeRecords(payload)
 }
 
-// encodeImage returns a snapshot of im.
-func encodeImage(im *Image) []byte {
+// EncodeImage returns a snapshot of im.
+func EncodeImage(im *Image) []byte {
 	var payload []byte
 	for _, r := range im.Records() {
 		payload = AppendRecord(payload, r)
 	}
-	return frame(payload)
+	return Frame(payload)
 }
 
-// decodeImage restores the snapshot taken at index. Empty data yields the empty image.
-func decodeImage(index uint64, data []byte) (*Image, error) {
+// DecodeImage restores the snapshot taken at index. Empty data yields the empty image.
+func DecodeImage(index uint64, data []byte) (*Image, error) {
 	if len(data) == 0 {
 		return NewImage().Apply(index, nil)
 	}
-	records, err := decodeEntry(data)
+	records, err := DecodeEntry(data)
 	if err != nil {
 		return nil, fmt.Errorf("snapshot at %d: %w", index, err)
 	}

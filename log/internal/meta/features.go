@@ -148,3 +148,13 @@ func (req FinalizeFeature) decide(c *Controller) (any, []Record, error) {
 	c.report.info("feature level finalized", "feature", req.Name, "finalized", req.Level)
 	return nil, []Record{&Feature{Name: req.Name, Level: req.Level}}, nil
 }
+
+// CheckLevel rejects a feature level that this program does not support.
+func (im *Image) CheckLevel() error {
+	level := im.Feature(FeatureVersion)
+	if _, known := LevelOf(level); !known {
+		return fmt.Errorf("%w: the cluster is finalized at %s %d, this program knows %d at most: start a newer millrace",
+			ErrUnknownRecord, FeatureVersion, level, LatestLevel())
+	}
+	return nil
+}

@@ -2,7 +2,6 @@ package meta
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"iter"
 	"strings"
@@ -121,12 +120,6 @@ type GroupConfigChanges struct {
 	// Replace removes every config that Changes does not set.
 	Replace bool
 	Changes []ConfigChange
-}
-
-// AlterGroupConfigs changes configs of groups. The errors are in the order of the
-// request.
-func (m *Meta) AlterGroupConfigs(ctx context.Context, req AlterGroupConfigs) ([]error, error) {
-	return Ask[[]error](ctx, m, req)
 }
 
 func (req AlterGroupConfigs) decide(c *Controller) (any, []Record, error) {

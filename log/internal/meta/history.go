@@ -9,9 +9,9 @@ import (
 // ErrOldCopy means that the cluster has seen a later state of a data directory.
 var ErrOldCopy = errors.New("the data directory is an old copy")
 
-// errForked means that two members have committed different entries. That takes an old copy
+// ErrForked means that two members have committed different entries. That takes an old copy
 // which has formed a majority with nodes that had no evidence against it.
-var errForked = errors.New(`this node and the leader of the metadata quorum have committed different changes, so some node has run on an old copy of its data directory. ` +
+var ErrForked = errors.New(`this node and the leader of the metadata quorum have committed different changes, so some node has run on an old copy of its data directory. ` +
 	`Nothing was deleted here. To continue with this node's data, stop all nodes and run "millrace cluster recover" on it, which loses what the others have written since the copy started. ` +
 	`Continuing with the others' data loses the acknowledged records and changes that only this node has. See "An old copy has served" in docs/guide/cluster.md`)
 
@@ -121,5 +121,32 @@ type Greeting struct {
 
 // NewGreeting returns the Greeting of a member with that history and image.
 func NewGreeting(h History, im *Image) Greeting {
-	return Greeting{History: h, Recoveries: im.roster.recovery.Count, RecoveredFrom: im.roster.recovery.NodeID}
+	return Greeting{History: h, Recoveries: im.Roster().Recovery().Count, RecoveredFrom: im.Roster().Recovery().NodeID}
+}
+
+// stampBytes is the least size of an encoded Stamp.
+const stampBytes = 17
+
+func (s Stamp) encode(e *encoder)  { e.id(s.Incarnation); e.uvarint(s.Saves) }
+func decodeStamp(d *decoder) Stamp { return Stamp{d.id(), d.uvarint()} }
+
+func encodeStamps(e *encoder, list []Stamp) { encodeList(e, list, func(s Stamp) { s.encode(e) }) }
+
+func decodeStamps(d *decoder) []Stamp {
+	return decodeList(d, stampBytes, func() Stamp { return decodeStamp(d) })
+}
+
+// Encode returns h as a Store keeps it.
+func (h History) Encode() []byte {
+	var e encoder
+	e.uvarint(h.Since)
+	encodeStamps(&e, h.Starts)
+	return e.b
+}
+
+// DecodeHistory reads what Encode has returned.
+func DecodeHistory(b []byte) (History, error) {
+	d := decoder{b: b}
+	h := History{Since: d.uvarint(), Starts: decodeStamps(&d)}
+	return h, d.err
 }

@@ -25,7 +25,7 @@ type Image struct {
 	blocks     *ProducerIDBlock
 	quotas     *quota.Table
 	acls       *aclSet
-	roster     roster
+	roster     Roster
 
 	credentials tree[credentialKey, *ScramCredential]
 	users       tree[string, uint64] // derived from credentials: the entry that created each user

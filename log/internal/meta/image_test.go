@@ -146,8 +146,8 @@ func BenchmarkApply(b *testing.B) {
 func BenchmarkSnapshot(b *testing.B) {
 	im := largeImage(b, 10_000)
 	for b.Loop() {
-		data := encodeImage(im)
-		if _, err := decodeImage(im.Index(), data); err != nil {
+		data := EncodeImage(im)
+		if _, err := DecodeImage(im.Index(), data); err != nil {
 			b.Fatal(err)
 		}
 		b.SetBytes(int64(len(data)))

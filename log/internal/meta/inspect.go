@@ -210,7 +210,7 @@ func (in *inspection) keys(db *pebble.DB) error {
 }
 
 func (in *inspection) key(key, value []byte) (err error) {
-	payload, err := unframe(value)
+	payload, err := Unframe(value)
 	switch {
 	case err != nil:
 	case string(key) == string(keyFormat):
@@ -223,7 +223,7 @@ func (in *inspection) key(key, value []byte) (err error) {
 	case string(key) == string(keySaves):
 		in.saves, err = decodeSaves(payload)
 	case string(key) == string(keyHistory):
-		in.history, err = decodeHistory(payload)
+		in.history, err = DecodeHistory(payload)
 	case string(key) == string(keyWitness):
 		err = in.witness.Restore(payload)
 	case string(key) == string(keySnapshot):
@@ -281,12 +281,12 @@ func (in *inspection) checkConsistency() error {
 // apply builds the image of all entries. In a cluster the last ones may never commit.
 func (in *inspection) apply() error {
 	w := &in.write
-	image, err := decodeImage(w.Snapshot.GetMetadata().GetIndex(), w.Snapshot.GetData())
+	image, err := DecodeImage(w.Snapshot.GetMetadata().GetIndex(), w.Snapshot.GetData())
 	if err != nil {
 		return err
 	}
 	for _, e := range w.Entries {
-		records, err := entryRecords(e)
+		records, err := EntryRecords(e)
 		if err != nil {
 			return err
 		}
@@ -295,7 +295,7 @@ func (in *inspection) apply() error {
 		}
 	}
 	if image.Feature(FeatureVersion) > 0 { // 0 before bootstrap
-		if err := checkLevel(image); err != nil {
+		if err := image.CheckLevel(); err != nil {
 			return err
 		}
 	}

@@ -158,7 +158,7 @@ func (req AdmitNode) decide(c *Controller) (any, []Record, error) {
 // Check returns the id that the node would get in im, or an *Error.
 func (req AdmitNode) Check(im *Image) (int32, error) {
 	var member int32
-	if n := im.roster.member(req.Directory.RaftID()); n != nil && n.Directory == req.Directory {
+	if n := im.roster.ByRaftID(req.Directory.RaftID()); n != nil && n.Directory == req.Directory {
 		member = n.NodeID
 	}
 	if err := req.checkInvitation(im, member); err != nil {

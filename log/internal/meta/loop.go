@@ -2,7 +2,6 @@ package meta
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -10,9 +9,6 @@ import (
 
 	"github.com/millrace/millrace/log/internal/core"
 )
-
-// tickInterval is one raft tick. An election starts after one to two seconds of silence.
-const tickInterval = 100 * time.Millisecond
 
 // maxQueued bounds the proposals waiting for the loop, and matches the driver's limits.
 // If concurrent callers exceed it, the shard blocks on the loop. That cannot deadlock,
@@ -22,12 +18,14 @@ const maxQueued = 1024
 // loop is the goroutine that owns a Member: it feeds it ticks, messages and proposals and
 // carries out its effects.
 type loop struct {
-	member    *Member
-	log       *PebbleLog
-	meta      *Meta
-	logger    *slog.Logger
-	history   History
-	transport *transport // nil on a lone node
+	member     *Member
+	log        *PebbleLog
+	opts       *Options
+	install    func(*Image) // publishes an image
+	controller *core.Handle
+	logger     *slog.Logger
+	history    History
+	transport  *transport // nil on a lone node
 
 	proposals chan proposal
 	inbox     chan inbound
@@ -48,6 +46,7 @@ type loop struct {
 
 	// Owned by run.
 	waiting        map[core.Token]func(core.Done) // callbacks of proposals in the log
+	ticks          int
 	loggedTerm     uint64
 	loggedMinority bool
 	lastLed        int // the last tick with a known leader
@@ -59,20 +58,21 @@ type proposal struct {
 	done func(core.Done)
 }
 
-func newLoop(m *Meta, member *Member, log *PebbleLog, history History) *loop {
-	l := &loop{member: member, log: log, meta: m, logger: m.opts.Logger, history: history,
+func newLoop(o *Options, install func(*Image), member *Member, log *PebbleLog, history History) *loop {
+	l := &loop{member: member, log: log, opts: o, install: install, logger: o.Logger, history: history,
 		proposals: make(chan proposal, maxQueued), woken: make(chan struct{}, 1),
 		stop: make(chan struct{}), failed: make(chan struct{}), waiting: map[core.Token]func(core.Done){}}
-	if m.opts.Peers != nil {
+	if o.Peers != nil {
 		l.inbox = make(chan inbound, maxQueued)
-		l.transport = &transport{loop: l, peers: m.opts.Peers, witness: log.witness, links: map[uint64]*link{}}
+		l.transport = &transport{self: o.Directory.RaftID(), history: history, view: l.view.Load, inbox: l.inbox,
+			peers: o.Peers, witness: log.Witness(), logger: o.Logger, links: map[uint64]*link{}}
 	}
 	l.publish()
 	return l
 }
 
 func (l *loop) run() {
-	ticker := time.NewTicker(l.meta.opts.tick)
+	ticker := time.NewTicker(l.opts.tick)
 	defer ticker.Stop()
 	for {
 		if err := l.advance(); err != nil {
@@ -116,10 +116,11 @@ func (l *loop) collect() {
 }
 
 func (l *loop) tick() {
-	if l.transport != nil && l.member.contacts.now%beaconTicks == 0 {
-		l.transport.beacon(l.view.Load())
+	if l.transport != nil && l.ticks%beaconTicks == 0 {
+		l.transport.beacon(l.view.Load(), l.log.Saves())
 		l.transport.dropRemoved(l.view.Load())
 	}
+	l.ticks++
 	l.member.Tick()
 }
 
@@ -154,11 +155,11 @@ func (l *loop) advance() error {
 		if err := l.checkImage(effects.Image); err != nil {
 			return err
 		}
-		l.meta.install(effects.Image)
+		l.install(effects.Image)
 	}
 	if l.transport != nil {
 		for _, msg := range effects.Messages {
-			l.transport.send(msg.GetTo(), msg)
+			l.transport.send(l.member.Image(), msg.GetTo(), outbound{l.log.Saves(), msg})
 		}
 	}
 	for _, d := range effects.Done {
@@ -166,11 +167,11 @@ func (l *loop) advance() error {
 		delete(l.waiting, d.Token)
 	}
 	if effects.Resign {
-		l.meta.handle.Deliver(Resign{})
+		l.controller.Deliver(Resign{})
 	}
 	if effects.Lead != nil {
 		l.logger.Debug("leads the metadata quorum", "generation", effects.Lead.Generation, "index", effects.Lead.Image.Index())
-		l.meta.handle.Deliver(*effects.Lead)
+		l.controller.Deliver(*effects.Lead)
 	}
 	l.publish()
 	return nil
@@ -178,22 +179,12 @@ func (l *loop) advance() error {
 
 // checkImage rejects an image that this program or this directory must not act on.
 func (l *loop) checkImage(im *Image) error {
-	if self := im.roster.member(l.meta.opts.Directory.RaftID()); self != nil && l.transport != nil {
+	if self := im.Roster().ByRaftID(l.opts.Directory.RaftID()); self != nil && l.transport != nil {
 		if err := l.history.Check(im.Broker(self.NodeID)); err != nil {
 			return err
 		}
 	}
-	return checkLevel(im)
-}
-
-// checkLevel rejects a feature level that this program does not support.
-func checkLevel(im *Image) error {
-	level := im.Feature(FeatureVersion)
-	if _, known := LevelOf(level); !known {
-		return fmt.Errorf("%w: the cluster is finalized at %s %d, this program knows %d at most: start a newer millrace",
-			ErrUnknownRecord, FeatureVersion, level, LatestLevel())
-	}
-	return nil
+	return im.CheckLevel()
 }
 
 // fail stops the member permanently after an error.
@@ -205,12 +196,12 @@ func (l *loop) fail(err error) {
 		done(core.Done{Token: token, Err: err})
 	}
 	// Open and Close return these, and neither means that the disk has failed.
-	if (errors.Is(err, ErrOldCopy) || err == errForked) && !l.opened.Load() || diskFull(err) && l.closing.Load() {
+	if (errors.Is(err, ErrOldCopy) || err == ErrForked) && !l.opened.Load() || IsDiskFull(err) && l.closing.Load() {
 		return
 	}
 	l.logger.Error("metadata failed; the node must stop", "error", err)
-	if l.meta.opts.Fatal != nil {
-		l.meta.opts.Fatal(err)
+	if l.opts.Fatal != nil {
+		l.opts.Fatal(err)
 	}
 }
 
@@ -230,7 +221,7 @@ func (l *loop) rejectAll() {
 // waits for the remaining proposals.
 func (l *loop) close() {
 	close(l.stop)
-	l.log.files.closing.Store(true)
+	l.log.StopWaiting()
 	l.goroutines.Wait()
 	if l.transport != nil {
 		l.transport.close()

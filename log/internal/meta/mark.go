@@ -53,6 +53,7 @@ func encodeMark(saves uint64) []byte {
 }
 
 func markSum(b []byte) uint32 {
+	castagnoli := crc32.MakeTable(crc32.Castagnoli)
 	return crc32.Update(crc32.Checksum(b[8:16], castagnoli), castagnoli, b[markHeader:markHeader+markPayload])
 }
 
@@ -108,7 +109,7 @@ func openMark(fsys vfs.FS, dir string, saves uint64, logger *slog.Logger) (*mark
 	if err == nil {
 		m.file, err = fsys.OpenWrite(dir + "/" + markFile)
 	}
-	if diskFull(err) {
+	if IsDiskFull(err) {
 		m.warn(err)
 	} else if err != nil {
 		return nil, fmt.Errorf("mark metadata log: %w", err)

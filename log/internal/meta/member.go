@@ -14,9 +14,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Raft timing, in ticks. A member starts an election after one to two times
-// ElectionTicks of silence.
+// Raft timing. A member's owner calls Tick every TickInterval, and the member starts an election
+// after one to two times ElectionTicks of silence.
 const (
+	TickInterval   = 100 * time.Millisecond
 	ElectionTicks  = 10
 	HeartbeatTicks = 1
 )
@@ -25,36 +26,15 @@ const (
 // Unless Propose itself returned it, the proposal may still commit.
 var ErrNotLeading = errors.New("lost leadership of the metadata quorum before the change was committed")
 
-// errNotProposed is the ErrNotLeading of a proposal that never entered the log.
-var errNotProposed = fmt.Errorf("%w; nothing was changed", ErrNotLeading)
-
-// LogStore keeps a member's raft log. Reads see what was saved, synced or not.
-type LogStore interface {
-	raft.Storage
-	// Save writes w atomically, and durably if w.Sync is set.
-	Save(w Write) error
-}
-
-// Write is a change of a LogStore. Zero fields change nothing.
-type Write struct {
-	HardState *raftpb.HardState
-	// Entries replace those from the first one's index on.
-	Entries []*raftpb.Entry
-	// Snapshot replaces the older one. It also replaces a log that lacks its last entry.
-	Snapshot *raftpb.Snapshot
-	// Compact drops the entries up to this index; 0 drops none.
-	Compact uint64
-	// History replaces the older one.
-	History *History
-	Sync    bool
-}
+// ErrNotProposed is the ErrNotLeading of a proposal that never entered the log.
+var ErrNotProposed = fmt.Errorf("%w; nothing was changed", ErrNotLeading)
 
 // MemberOptions configures a Member.
 type MemberOptions struct {
 	RaftID uint64
 	// Incarnation identifies this process.
 	Incarnation ID
-	Store       LogStore
+	Store       Store
 	// ReplaceAfterTicks is the silence after which a learner takes a voter's place; 0 is 10
 	// minutes, which outlasts a reboot.
 	ReplaceAfterTicks int
@@ -132,7 +112,7 @@ func NewMember(o MemberOptions) (*Member, error) {
 		o.SnapshotBytes = 16 << 20
 	}
 	if o.ReplaceAfterTicks == 0 {
-		o.ReplaceAfterTicks = int(10 * time.Minute / tickInterval)
+		o.ReplaceAfterTicks = int(10 * time.Minute / TickInterval)
 	}
 	snapshot, err := o.Store.Snapshot()
 	if err != nil {
@@ -140,7 +120,7 @@ func NewMember(o MemberOptions) (*Member, error) {
 	}
 	m := &Member{opts: o, snapshotIndex: snapshot.GetMetadata().GetIndex(), conf: snapshot.GetMetadata().GetConfState(),
 		sending: map[uint64]int{}, contacts: contacts{heard: map[uint64]int{}, answered: map[uint64]int{}}}
-	if m.image, err = decodeImage(m.snapshotIndex, snapshot.GetData()); err != nil {
+	if m.image, err = DecodeImage(m.snapshotIndex, snapshot.GetData()); err != nil {
 		return nil, err
 	}
 	m.raw, err = raft.NewRawNode(&raft.Config{
@@ -156,25 +136,17 @@ func NewMember(o MemberOptions) (*Member, error) {
 	return m, nil
 }
 
-// FirstWrite returns the write that initializes the log of a new cluster with these voters.
-func FirstWrite(voters ...uint64) Write {
-	one := uint64(1)
-	return Write{
-		HardState: &raftpb.HardState{Term: &one, Vote: new(uint64), Commit: &one},
-		Snapshot: &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: &one, Term: &one,
-			ConfState: &raftpb.ConfState{Voters: voters}}},
-		Sync: true,
-	}
-}
-
 // Image returns the image of all applied entries.
 func (m *Member) Image() *Image { return m.image }
 
 // Voters returns the raft ids of the voting members.
 func (m *Member) Voters() []uint64 { return m.conf.GetVoters() }
 
-// soleVoter reports whether the member is a majority by itself.
-func (m *Member) soleVoter() bool {
+// Leading reports whether the generation of the latest Lead is active.
+func (m *Member) Leading() bool { return m.leading }
+
+// SoleVoter reports whether the member is a majority by itself.
+func (m *Member) SoleVoter() bool {
 	return slices.Equal(m.Voters(), []uint64{m.opts.RaftID}) && len(m.conf.GetVotersOutgoing()) == 0
 }
 
@@ -188,7 +160,7 @@ func (m *Member) Tick() {
 	m.contacts.now++
 	m.raw.Tick()
 	m.watchLeader()
-	m.reads.ask(m)
+	m.askLeader()
 	m.expireSnapshots()
 }
 
@@ -225,7 +197,7 @@ func (m *Member) Deliver(msg *raftpb.Message) {
 	case m.provesLoss(msg):
 		m.fault = oldCopy("its metadata log lacks entries that it had acknowledged")
 	case m.contradictsCommitted(msg):
-		m.fault = errForked
+		m.fault = ErrForked
 	default:
 		// An error means that the message is stale or from an unknown member.
 		_ = m.raw.Step(msg)
@@ -265,15 +237,15 @@ func (m *Member) Renew() { m.dropped = true }
 // Propose appends the Controller's records to the log. If it returns nil, a later
 // Advance reports the outcome.
 func (m *Member) Propose(p core.Propose) error {
-	if !m.leading || m.dropped || generationOf(p.Token) != m.generation {
-		return errNotProposed
+	if !m.leading || m.dropped || GenerationOf(p.Token) != m.generation {
+		return ErrNotProposed
 	}
 	if s := m.raw.BasicStatus(); s.RaftState != raft.StateLeader || s.HardState.GetTerm() != m.term {
-		return errNotProposed
+		return ErrNotProposed
 	}
-	if err := m.raw.Propose(encodeEntry(p.Records)); err != nil {
+	if err := m.raw.Propose(EncodeEntry(p.Records)); err != nil {
 		m.dropped = true
-		return fmt.Errorf("%w: %w", errNotProposed, err)
+		return fmt.Errorf("%w: %w", ErrNotProposed, err)
 	}
 	m.pending = append(m.pending, uint64(p.Token))
 	return nil
@@ -293,7 +265,7 @@ func (m *Member) Advance() (Effects, error) {
 		}
 		m.checkLead(&out)
 		m.lead(&out)
-		if m.steering.step(m); !m.raw.HasReady() {
+		if m.steer(); !m.raw.HasReady() {
 			break
 		}
 	}
@@ -307,7 +279,7 @@ func (m *Member) Advance() (Effects, error) {
 // with a stuck disk is replaced before it has to fence anybody, and a Stamp also exposes a copy
 // that lacks only the partitions' latest records.
 func (m *Member) pulse() error {
-	if m.contacts.now < m.pulsed+ElectionTicks || !hasSeveralMembers(m.conf) {
+	if m.contacts.now < m.pulsed+ElectionTicks || !HasSeveralMembers(m.conf) {
 		return nil
 	}
 	m.pulsed = m.contacts.now
@@ -315,10 +287,6 @@ func (m *Member) pulse() error {
 		return fmt.Errorf("write metadata log: %w", err)
 	}
 	return nil
-}
-
-func hasSeveralMembers(c *raftpb.ConfState) bool {
-	return len(c.GetVoters())+len(c.GetLearners())+len(c.GetVotersOutgoing()) > 1
 }
 
 func (m *Member) process(rd raft.Ready, out *Effects) error {
@@ -337,7 +305,7 @@ func (m *Member) process(rd raft.Ready, out *Effects) error {
 			return err
 		}
 	}
-	m.reads.advance(m, rd.ReadStates)
+	m.takeAnswers(rd.ReadStates)
 	m.raw.Advance(rd)
 	return nil
 }
@@ -363,7 +331,7 @@ func (m *Member) applySnapshot(s *raftpb.Snapshot, out *Effects) error {
 	if raft.IsEmptySnap(s) {
 		return nil
 	}
-	image, err := decodeImage(s.GetMetadata().GetIndex(), s.GetData())
+	image, err := DecodeImage(s.GetMetadata().GetIndex(), s.GetData())
 	if err != nil {
 		return err
 	}
@@ -374,7 +342,7 @@ func (m *Member) applySnapshot(s *raftpb.Snapshot, out *Effects) error {
 }
 
 func (m *Member) applyEntry(e *raftpb.Entry, out *Effects) error {
-	records, err := entryRecords(e)
+	records, err := EntryRecords(e)
 	if err != nil {
 		return err
 	}
@@ -401,23 +369,6 @@ func (m *Member) reconfigure(e *raftpb.Entry) error {
 	}
 	m.conf, m.reconfigured, m.steering.changing = m.raw.ApplyConfChange(change), true, false
 	return nil
-}
-
-// entryRecords decodes the records of an entry.
-func entryRecords(e *raftpb.Entry) ([]Record, error) {
-	switch {
-	case e.GetType() == raftpb.EntryConfChangeV2:
-		return nil, nil
-	case e.GetType() != raftpb.EntryNormal:
-		return nil, fmt.Errorf("%w: entry %d has type %d: start a newer millrace", ErrUnknownRecord, e.GetIndex(), e.GetType())
-	case len(e.GetData()) == 0:
-		return nil, nil // raft's no-op entry
-	}
-	records, err := decodeEntry(e.GetData())
-	if err != nil {
-		return nil, fmt.Errorf("metadata log entry %d: %w", e.GetIndex(), err)
-	}
-	return records, nil
 }
 
 // checkLead ends the generation if leadership is lost.
@@ -470,7 +421,7 @@ func (m *Member) snapshot() error {
 	if err != nil {
 		return fmt.Errorf("snapshot metadata: %w", err)
 	}
-	w := Write{Snapshot: &raftpb.Snapshot{Data: encodeImage(m.image),
+	w := Write{Snapshot: &raftpb.Snapshot{Data: EncodeImage(m.image),
 		Metadata: &raftpb.SnapshotMetadata{Index: &applied, Term: &term, ConfState: m.conf}}, Sync: true}
 	if keep := m.opts.SnapshotEvery / 8; m.snapshotIndex > keep {
 		w.Compact = m.snapshotIndex - keep

@@ -66,7 +66,7 @@ type Options struct {
 	Fatal func(error)
 
 	snapshotEvery uint64        // as in MemberOptions, for tests
-	tick          time.Duration // tickInterval, except in tests
+	tick          time.Duration // TickInterval, except in tests
 }
 
 // Meta is a member of the metadata quorum and the image that it has applied. It may
@@ -75,12 +75,9 @@ type Meta struct {
 	opts   Options
 	image  atomic.Pointer[Image]
 	driver *core.Driver
-	handle *core.Handle
-	host   controllerHost
+	duties controllerHost
 	loop   *loop
 	fresh  bool
-
-	forwarder forwarder
 
 	mu       sync.Mutex
 	watchers map[chan struct{}]struct{}
@@ -120,6 +117,37 @@ func (m *Meta) install(im *Image) {
 	}
 }
 
+// Barrier returns once m's image has every change that was committed before the call. A
+// majority confirms the leader, so it fails on a node that is cut off. It writes nothing, and
+// concurrent callers share a round trip.
+func (m *Meta) Barrier(ctx context.Context) error {
+	if v := m.loop.view.Load(); v.leading && v.soleVoter && !m.loop.stalled.Load() {
+		return nil
+	}
+	ticket := m.loop.tickets.Add(1)
+	m.loop.wake()
+	return m.retry(ctx, func() bool { return m.loop.view.Load().confirmed >= ticket })
+}
+
+// Quorum returns this member's view of the quorum. It never blocks.
+func (m *Meta) Quorum() Quorum { return m.loop.quorum() }
+
+// DescribeQuorum returns the leader's view of the quorum, which has every member's progress,
+// or m's own if no leader answers.
+func (m *Meta) DescribeQuorum(ctx context.Context) Quorum {
+	own := m.Quorum()
+	if own.LeaderNode < 0 || own.Leader == m.opts.Directory.RaftID() {
+		return own
+	}
+	ctx, cancel := context.WithTimeout(ctx, SilenceTicks*TickInterval)
+	defer cancel()
+	var q Quorum
+	if b, err := m.opts.Peers.Call(ctx, own.LeaderNode, methodQuorum, nil); err != nil || plainCodec.Decode(b, &q) != nil {
+		return own
+	}
+	return q
+}
+
 // CreateTopics creates topics. The results are in the order of the request.
 func (m *Meta) CreateTopics(ctx context.Context, req CreateTopics) ([]TopicResult, error) {
 	return Ask[[]TopicResult](ctx, m, req)
@@ -156,7 +184,7 @@ func (m *Meta) RegisterBroker(ctx context.Context, b Broker) (*Broker, error) {
 	if b.Incarnation.IsZero() {
 		b.Incarnation = m.loop.history.Incarnation()
 	}
-	if err := m.forwarder.persist(ctx, func() error {
+	if err := m.persist(ctx, func() error {
 		req := RegisterBroker{Broker: b}
 		if old := m.Image().Broker(b.NodeID); old != nil {
 			req.KnownEpoch = old.Epoch
@@ -180,11 +208,6 @@ func (m *Meta) RegisterBroker(ctx context.Context, b Broker) (*Broker, error) {
 func (m *Meta) MarkOpened(ctx context.Context, req MarkOpened) error {
 	_, err := Ask[any](ctx, m, req)
 	return err
-}
-
-// AllocateProducerIDs returns a block of producer ids that is unique in the cluster.
-func (m *Meta) AllocateProducerIDs(ctx context.Context, req AllocateProducerIDs) (ProducerIDs, error) {
-	return Ask[ProducerIDs](ctx, m, req)
 }
 
 // FinalizeFeature raises the level of a feature.

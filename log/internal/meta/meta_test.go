@@ -91,7 +91,7 @@ func TestRestartKeepsMetadataAndRaisesEpochs(t *testing.T) {
 	m := openTest(t, fs)
 	first := register(t, m, 1)
 	topic := createTopic(t, m, "clicks", 3)
-	ids, err := m.AllocateProducerIDs(ctx, AllocateProducerIDs{NodeID: 1, BrokerEpoch: first.Epoch})
+	ids, err := Ask[ProducerIDs](ctx, m, AllocateProducerIDs{NodeID: 1, BrokerEpoch: first.Epoch})
 	if err != nil || ids != (ProducerIDs{First: 0, Count: 1000}) {
 		t.Fatal(ids, err)
 	}
@@ -118,10 +118,10 @@ func TestRestartKeepsMetadataAndRaisesEpochs(t *testing.T) {
 			}
 		}
 	}
-	if _, err := m.AllocateProducerIDs(ctx, AllocateProducerIDs{NodeID: 1, BrokerEpoch: first.Epoch}); !errors.Is(err, kerr.StaleBrokerEpoch) {
+	if _, err := Ask[ProducerIDs](ctx, m, AllocateProducerIDs{NodeID: 1, BrokerEpoch: first.Epoch}); !errors.Is(err, kerr.StaleBrokerEpoch) {
 		t.Errorf("a block for the first life: %v", err)
 	}
-	ids, err = m.AllocateProducerIDs(ctx, AllocateProducerIDs{NodeID: 1, BrokerEpoch: m.Image().Broker(1).Epoch})
+	ids, err = Ask[ProducerIDs](ctx, m, AllocateProducerIDs{NodeID: 1, BrokerEpoch: m.Image().Broker(1).Epoch})
 	if err != nil || ids.First != 1000 {
 		t.Error(ids, err)
 	}

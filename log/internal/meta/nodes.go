@@ -8,7 +8,7 @@ import (
 )
 
 // Node is a member of the cluster. The quorum's leader makes raft's configuration follow these
-// records; see steering. A node that has never invited another has none.
+// records; see package quorum. A node that has never invited another has none.
 type Node struct {
 	NodeID int32
 	// Directory never changes: a machine with a new disk joins as a new node.
@@ -25,7 +25,7 @@ type NodeRemoval struct {
 	Tags   []Tag
 }
 
-// Recovery records that the quorum was rebuilt from one node's log; see Recover.
+// Recovery records that the quorum was rebuilt from one node's log; see raftlog.Recover.
 type Recovery struct {
 	// Count is the number of recoveries so far.
 	Count int32
@@ -73,7 +73,7 @@ func (r *Node) apply(b *batch) error {
 	case b.Node(r.NodeID) != nil && b.Node(r.NodeID).Directory != r.Directory:
 		return fmt.Errorf("%w: node %d belongs to another directory than %s", ErrInvalidRecord, r.NodeID, r.Directory)
 	}
-	if other := b.roster.member(r.Directory.RaftID()); other != nil && other.NodeID != r.NodeID {
+	if other := b.roster.ByRaftID(r.Directory.RaftID()); other != nil && other.NodeID != r.NodeID {
 		return fmt.Errorf("%w: directory %s belongs to node %d", ErrInvalidRecord, r.Directory, other.NodeID)
 	}
 	b.roster.nodes = b.roster.nodes.set(r.NodeID, r)
@@ -112,31 +112,46 @@ func (r *Recovery) apply(b *batch) error {
 	return nil
 }
 
-// roster is the part of an Image that lists every node that ever joined. Retired nodes stay,
+// Roster is the part of an Image that lists every node that ever joined. Retired nodes stay,
 // because raft must reach them until their vote has moved, and because ids are not reused.
-type roster struct {
+type Roster struct {
 	nodes    tree[int32, *Node]
 	raftIDs  tree[uint64, *Node] // derived from nodes
 	removals tree[int32, *NodeRemoval]
-	recovery *Recovery // the latest, or one with Count 0
+	recovery *Recovery
 }
 
-func newRoster() roster {
-	return roster{nodes: newTree[int32, *Node](cmp.Compare), raftIDs: newTree[uint64, *Node](cmp.Compare),
+func newRoster() Roster {
+	return Roster{nodes: newTree[int32, *Node](cmp.Compare), raftIDs: newTree[uint64, *Node](cmp.Compare),
 		removals: newTree[int32, *NodeRemoval](cmp.Compare), recovery: new(Recovery)}
 }
 
-// member returns the node with a raft id, even if it is retired, or nil.
-func (r *roster) member(raftID uint64) *Node {
+// Roster returns every node that ever joined.
+func (im *Image) Roster() *Roster { return &im.roster }
+
+// All returns the nodes in id order.
+func (r *Roster) All() iter.Seq2[int32, *Node] { return r.nodes.all() }
+
+// Recovery returns the latest recovery, or one with Count 0.
+func (r *Roster) Recovery() *Recovery { return r.recovery }
+
+// ByID returns a node, even if it is retired, or nil.
+func (r *Roster) ByID(id int32) *Node {
+	n, _ := r.nodes.get(id)
+	return n
+}
+
+// ByRaftID returns the node with a raft id, even if it is retired, or nil.
+func (r *Roster) ByRaftID(raftID uint64) *Node {
 	n, _ := r.raftIDs.get(raftID)
 	return n
 }
 
-// lost reports whether a recovery has barred the node.
-func (r *roster) lost(node int32) bool { return slices.Contains(r.recovery.Lost, node) }
+// Lost reports whether a recovery has barred the node.
+func (r *Roster) Lost(node int32) bool { return slices.Contains(r.recovery.Lost, node) }
 
 // appendRecords appends the roster's part of a snapshot.
-func (r *roster) appendRecords(rs []Record) []Record {
+func (r *Roster) appendRecords(rs []Record) []Record {
 	for _, n := range r.nodes.all() {
 		rs = append(rs, n)
 	}
@@ -154,8 +169,7 @@ func (im *Image) Node(id int32) *Node {
 	if im.Retired(id) {
 		return nil
 	}
-	n, _ := im.roster.nodes.get(id)
-	return n
+	return im.roster.ByID(id)
 }
 
 // Nodes returns the members of the cluster in id order.
@@ -188,4 +202,55 @@ func highestKey[V any](t tree[int32, V]) (highest int32) {
 		highest = key
 	}
 	return highest
+}
+
+// Identify returns the node and directory that have a raft id; the node is -1 if unknown.
+func (im *Image) Identify(raftID uint64) (node int32, directory ID) {
+	if n := im.roster.ByRaftID(raftID); n != nil {
+		return n.NodeID, n.Directory
+	}
+	for b := range im.Brokers() { // a lone node has no Node record
+		if b.Directory.RaftID() == raftID {
+			return b.NodeID, b.Directory
+		}
+	}
+	return -1, ID{}
+}
+
+// The lost nodes may have committed entries that the survivor never saw. Other survivors, their
+// partitions and clients may hold numbers from those entries, so a recovery skips far ahead.
+const (
+	skippedIndexes     = 1 << 32 // also broker epochs
+	skippedEpochs      = 1 << 16 // leader epochs and partition epochs
+	skippedProducerIDs = 1 << 40
+)
+
+// Recovered returns the image with which a cluster continues from one survivor's log. The lost nodes
+// are fenced here: if they were still in an ISR when the survivors start, the survivors would leave it.
+func (im *Image) Recovered(survivor int32, lost []int32) (*Image, error) {
+	records := []Record{
+		&Recovery{Count: im.roster.recovery.Count + 1, NodeID: survivor, Lost: lost},
+		&ProducerIDBlock{Next: im.NextProducerID() + skippedProducerIDs},
+	}
+	for b := range im.Brokers() {
+		if slices.Contains(lost, b.NodeID) {
+			state := b.state()
+			state.Fenced = true
+			records = append(records, state)
+		}
+	}
+	im, err := im.Apply(im.Index()+skippedIndexes, records)
+	if err != nil {
+		return nil, err
+	}
+	records = nil
+	for t, p := range partitionsOf(im) {
+		records = appendChange(records, revise(im, t, p, func(r *revision) {
+			r.Epoch += skippedEpochs
+			r.LeaderEpoch += skippedEpochs
+			// The ISR may be out of date, so the next leader may lack committed records.
+			r.UncleanEpoch, r.restart = r.LeaderEpoch+1, true
+		}))
+	}
+	return im.Apply(im.Index(), records)
 }

@@ -30,7 +30,6 @@ func Open(ctx context.Context, o Options) (*Meta, error) {
 		return nil, err
 	}
 	m := &Meta{opts: o, watchers: map[chan struct{}]struct{}{}, fresh: log.Fresh() && !o.Joined}
-	m.forwarder = forwarder{m}
 	if err := m.start(log); err != nil {
 		_ = log.Close() // it would repeat a failed write
 		return nil, err
@@ -53,7 +52,7 @@ func (o *Options) setDefaults() error {
 		o.Waiting = func(string) {}
 	}
 	if o.tick == 0 {
-		o.tick = tickInterval
+		o.tick = TickInterval
 	}
 	if o.Source == nil {
 		var seed [32]byte
@@ -70,41 +69,41 @@ func (m *Meta) start(log *PebbleLog) error {
 			return fmt.Errorf("begin metadata log: %w", err)
 		}
 	}
-	member, err := restoreMember(&m.opts, log)
+	var incarnation ID
+	crand.Read(incarnation[:]) // never fails
+	member, err := restoreMember(&m.opts, incarnation, log)
 	if err != nil {
 		return err
 	}
-	history, err := recordStart(member, log)
+	history, err := recordStart(&m.opts, member, incarnation, log)
 	if err != nil {
 		return fmt.Errorf("write metadata log: %w", err)
 	}
 	m.image.Store(member.Image())
 	m.driver = core.NewDriver(core.DriverOptions{Shards: 1, MaxInFlight: maxQueued / 2, Mailbox: maxQueued / 2})
-	m.loop = newLoop(m, member, log, history)
+	m.loop = newLoop(&m.opts, m.install, member, log, history)
 	if err := m.loop.checkImage(member.Image()); err != nil {
 		m.driver.Close()
 		return err
 	}
-	m.host.loop = m.loop
-	m.handle = m.driver.Add(0, NewController(ControllerOptions{ClusterID: m.opts.ClusterID, Source: m.opts.Source,
+	m.duties = controllerHost{proposals: m.loop.proposals, peers: m.opts.Peers, logger: m.opts.Logger}
+	m.loop.controller = m.driver.Add(0, NewController(ControllerOptions{ClusterID: m.opts.ClusterID, Source: m.opts.Source,
 		DefaultPartitions: m.opts.DefaultPartitions, MaxPartitions: m.opts.MaxPartitions,
-		Clustered: m.opts.Peers != nil, Timing: m.opts.Timing}), &m.host)
+		Clustered: m.opts.Peers != nil, Timing: m.opts.Timing}), &m.duties)
 	m.loop.goroutines.Go(m.loop.run)
 	if peers := m.opts.Peers; peers != nil {
 		m.loop.goroutines.Go(m.loop.watchdog)
 		peers.HandleStream(streamRaft, m.loop.transport.receive)
-		peers.Handle(methodRequest, m.forwarder.serve)
-		peers.Handle(methodUrgent, m.forwarder.serve)
-		peers.Handle(methodQuorum, func(context.Context, int32, []byte) ([]byte, error) { return wireCodec.Encode(m.Quorum()), nil })
+		peers.Handle(methodRequest, m.serve)
+		peers.Handle(methodUrgent, m.serve)
+		peers.Handle(methodQuorum, func(context.Context, int32, []byte) ([]byte, error) { return plainCodec.Encode(m.Quorum()), nil })
 		peers.Start(m.loop.transport)
 	}
 	return nil
 }
 
 // restoreMember returns the directory's member, with all that it knows to be committed applied.
-func restoreMember(o *Options, log *PebbleLog) (*Member, error) {
-	var incarnation ID
-	crand.Read(incarnation[:]) // never fails
+func restoreMember(o *Options, incarnation ID, log *PebbleLog) (*Member, error) {
 	raftID := o.Directory.RaftID()
 	member, err := NewMember(MemberOptions{RaftID: raftID, Incarnation: incarnation, Store: log, SnapshotEvery: o.snapshotEvery, Logger: o.Logger})
 	if err != nil {
@@ -114,11 +113,11 @@ func restoreMember(o *Options, log *PebbleLog) (*Member, error) {
 		return nil, err
 	}
 	switch members := len(member.Quorum().Members); {
-	case members > 0 && !member.soleVoter() && member.Image().roster.member(raftID) == nil:
+	case members > 0 && !member.SoleVoter() && member.Image().Roster().ByRaftID(raftID) == nil:
 		return nil, fmt.Errorf("the metadata in %s has the voters %x and does not know this directory, %x: it was copied from another node", o.Dir, member.Voters(), raftID)
 	case members != 1 && o.Peers == nil:
 		return nil, fmt.Errorf("the metadata in %s belongs to a cluster of several nodes: start this node with --node-listen", o.Dir)
-	case member.soleVoter(): // it need not wait for the election timeout
+	case member.SoleVoter(): // it need not wait for the election timeout
 		return member, member.Campaign()
 	}
 	return member, nil
@@ -126,10 +125,10 @@ func restoreMember(o *Options, log *PebbleLog) (*Member, error) {
 
 // recordStart adds the member's incarnation to the log's History. At level 1 there are no other
 // nodes, and the log keeps its released format.
-func recordStart(member *Member, log *PebbleLog) (History, error) {
+func recordStart(o *Options, member *Member, incarnation ID, log *PebbleLog) (History, error) {
 	im := member.Image()
-	node, _ := identify(im, member.opts.RaftID)
-	h := log.history.Begin(Stamp{member.opts.Incarnation, log.saves + 1}, im.Broker(node), member.lastIndex())
+	node, _ := im.Identify(o.Directory.RaftID())
+	h := log.History().Begin(Stamp{incarnation, log.Saves() + 1}, im.Broker(node), member.Quorum().Last)
 	if im.Feature(FeatureVersion) == 1 && len(h.Starts) == 1 {
 		return h, nil
 	}
@@ -144,9 +143,9 @@ func (m *Meta) awaitCluster(ctx context.Context) error {
 	}); err != nil {
 		return fmt.Errorf("wait for leadership of the metadata quorum: %w", err)
 	}
-	if err := m.forwarder.persist(ctx, func() error {
-		err := Barrier(ctx, m)
-		if node, _ := identify(m.Image(), m.opts.Directory.RaftID()); err == nil && m.Image().Retired(node) {
+	if err := m.persist(ctx, func() error {
+		err := m.Barrier(ctx)
+		if node, _ := m.Image().Identify(m.opts.Directory.RaftID()); err == nil && m.Image().Retired(node) {
 			return Errorf(kerr.RequestTimedOut, "node %d is retired and stops once the quorum no longer needs it", node)
 		}
 		return err
@@ -185,7 +184,7 @@ func (m *Meta) shutdown() error {
 	m.loop.handOver()
 	m.driver.Close() // requests that wait get ErrClosed
 	m.loop.close()
-	m.host.probes.Wait()
+	m.duties.probes.Wait()
 	err := m.loop.log.Close()
 	if m.loop.failure != nil {
 		return nil
@@ -198,15 +197,15 @@ func (m *Meta) shutdown() error {
 func (l *loop) handOver() {
 	l.closing.Store(true)
 	l.wake()
-	self := l.meta.opts.Directory
-	if l.meta.Quorum().Leader != self.RaftID() {
+	self := l.opts.Directory
+	if l.quorum().Leader != self.RaftID() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), ElectionTicks*l.meta.opts.tick)
+	ctx, cancel := context.WithTimeout(context.Background(), ElectionTicks*l.opts.tick)
 	defer cancel()
 	_ = l.await(ctx, func() bool {
-		q := l.meta.Quorum()
+		q := l.quorum()
 		return q.Leader != 0 && q.Leader != self.RaftID() || l.view.Load().soleVoter ||
-			!slices.ContainsFunc(q.Members, func(m QuorumMember) bool { return m.Voter && m.Reachable && m.Directory != self })
+			!slices.ContainsFunc(q.Members, func(m MemberStatus) bool { return m.Voter && m.Reachable && m.Directory != self })
 	})
 }

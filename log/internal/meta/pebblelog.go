@@ -8,10 +8,10 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
+	"go.etcd.io/raft/v3"
+
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/pebblefs"
-	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/raftpb"
 )
 
 // Keys of the raft log in Pebble. Every value is framed, including the format.
@@ -37,18 +37,19 @@ const keyEntry = 'e'
 
 const logFormat = "millrace metadata log 1"
 
-// PebbleLog is a LogStore in Pebble. Raft reads from an in-memory copy of all entries
-// since the snapshot and some before it; Member bounds their number.
+// PebbleLog is a Store in Pebble. Raft reads from an in-memory copy of all entries
+// since the snapshot and some before it; Member bounds their number. Only Err and the methods
+// about waiting may be called during a Save.
 type PebbleLog struct {
 	*raft.MemoryStorage
 	db      *pebble.DB
 	failed  *pebbleLogger
-	saves   uint64 // total number of synced saves
+	saves   uint64
 	mark    *mark
 	files   *retryFS
-	history History  // as found on disk
-	witness *Witness // stored with every synced save
-	broken  bool     // Pebble has panicked and may hold its locks
+	history History
+	witness *Witness
+	broken  bool // Pebble has panicked and may hold its locks
 }
 
 // openPebbleLog opens the log in dir, creating it unless mustExist is set. A damaged
@@ -104,22 +105,31 @@ func (l *PebbleLog) Fresh() bool {
 	return err == nil && raft.IsEmptySnap(s)
 }
 
-// Save implements LogStore.
+// Saves returns the total number of synced saves.
+func (l *PebbleLog) Saves() uint64 { return l.saves }
+
+// History returns the History that Open found.
+func (l *PebbleLog) History() History { return l.history }
+
+// Witness returns the Witness whose evidence is stored with every synced save.
+func (l *PebbleLog) Witness() *Witness { return l.witness }
+
+// Save implements Store.
 func (l *PebbleLog) Save(w Write) error {
 	batch := l.db.NewBatch()
 	defer batch.Close()
 	if l.Fresh() {
-		batch.Set(keyFormat, frame([]byte(logFormat)), nil)
+		batch.Set(keyFormat, Frame([]byte(logFormat)), nil)
 	}
 	if w.HardState != nil {
-		batch.Set(keyHardState, frame(encodeHardState(w.HardState)), nil)
+		batch.Set(keyHardState, Frame(encodeHardState(w.HardState)), nil)
 	}
 	if w.History != nil {
-		batch.Set(keyHistory, frame(encodeHistory(*w.History)), nil)
+		batch.Set(keyHistory, Frame(w.History.Encode()), nil)
 	}
 	if w.Snapshot != nil {
-		batch.Set(keySnapshot, frame(encodeSnapshot(w.Snapshot)), nil)
-		if replacesLog(l.MemoryStorage, w.Snapshot) {
+		batch.Set(keySnapshot, Frame(encodeSnapshot(w.Snapshot)), nil)
+		if ReplacesLog(l.MemoryStorage, w.Snapshot) {
 			batch.DeleteRange(entryKey(0), entryKey(1<<64-1), nil)
 		}
 	}
@@ -129,7 +139,7 @@ func (l *PebbleLog) Save(w Write) error {
 			batch.DeleteRange(entryKey(w.Entries[0].GetIndex()), entryKey(last+1), nil)
 		}
 		for _, e := range w.Entries {
-			batch.Set(entryKey(e.GetIndex()), frame(encodeLogEntry(e)), nil)
+			batch.Set(entryKey(e.GetIndex()), Frame(encodeLogEntry(e)), nil)
 		}
 	}
 	if w.Compact > 0 {
@@ -139,9 +149,9 @@ func (l *PebbleLog) Save(w Write) error {
 	if w.Sync {
 		options = pebble.Sync
 		l.saves++
-		batch.Set(keySaves, frame(binary.AppendUvarint(nil, l.saves)), nil)
+		batch.Set(keySaves, Frame(binary.AppendUvarint(nil, l.saves)), nil)
 		if evidence := l.witness.Unsaved(); evidence != nil {
-			batch.Set(keyWitness, frame(evidence), nil)
+			batch.Set(keyWitness, Frame(evidence), nil)
 		}
 	}
 	if err := l.commit(batch, options); err != nil {
@@ -165,42 +175,14 @@ func (l *PebbleLog) commit(batch *pebble.Batch, o *pebble.WriteOptions) (err err
 	return batch.Commit(o)
 }
 
-// ApplyTo applies w to the MemoryStorage from which a store serves raft's reads.
-func (w Write) ApplyTo(to *raft.MemoryStorage) error {
-	if w.HardState != nil {
-		if err := to.SetHardState(w.HardState); err != nil {
-			return err
-		}
-	}
-	if w.Snapshot != nil {
-		if err := rememberSnapshot(to, w.Snapshot); err != nil {
-			return err
-		}
-	}
-	if err := to.Append(w.Entries); err != nil {
-		return err
-	}
-	if first, _ := to.FirstIndex(); w.Compact >= first {
-		return to.Compact(w.Compact)
-	}
-	return nil
-}
+// WaitForSpace chooses whether a write to a full disk blocks or fails.
+func (l *PebbleLog) WaitForSpace(wait bool) { l.files.waitForSpace.Store(wait) }
 
-// replacesLog reports whether a log lacks the last entry of s. A deposed leader's log can reach
-// beyond the snapshot that it receives, with entries that were never committed.
-func replacesLog(log *raft.MemoryStorage, s *raftpb.Snapshot) bool {
-	term, err := log.Term(s.GetMetadata().GetIndex())
-	return err != nil || term != s.GetMetadata().GetTerm()
-}
+// Waiting reports whether a write is blocked by a full disk.
+func (l *PebbleLog) Waiting() bool { return l.files.full.Load() > 0 }
 
-// rememberSnapshot stores s.
-func rememberSnapshot(to *raft.MemoryStorage, s *raftpb.Snapshot) error {
-	if replacesLog(to, s) {
-		return to.ApplySnapshot(s)
-	}
-	_, err := to.CreateSnapshot(s.GetMetadata().GetIndex(), s.GetMetadata().GetConfState(), s.GetData())
-	return err
-}
+// StopWaiting fails the writes that wait for space, now or later.
+func (l *PebbleLog) StopWaiting() { l.files.closing.Store(true) }
 
 // Err returns Pebble's fatal error, possibly from background work, or nil.
 func (l *PebbleLog) Err() error { return l.failed.err() }

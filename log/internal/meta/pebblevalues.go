@@ -45,7 +45,7 @@ func encodeSnapshot(s *raftpb.Snapshot) []byte {
 	e.uvarint(meta.GetTerm())
 	conf := meta.GetConfState()
 	lists := [][]uint64{conf.GetVoters()}
-	if hasSeveralMembers(conf) {
+	if HasSeveralMembers(conf) {
 		e.b = append(e.b, severalMembers...)
 		lists = append(lists, conf.GetLearners(), conf.GetVotersOutgoing(), conf.GetLearnersNext())
 	}
@@ -66,25 +66,6 @@ func decodeSnapshot(b []byte) (*raftpb.Snapshot, error) {
 		conf.Learners, conf.VotersOutgoing, conf.LearnersNext = list(), list(), list()
 	}
 	return &raftpb.Snapshot{Data: d.b, Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &term, ConfState: conf}}, d.err
-}
-
-// stampBytes is the least size of an encoded Stamp.
-const stampBytes = 17
-
-func (e *encoder) stamp(s Stamp) { e.id(s.Incarnation); e.uvarint(s.Saves) }
-func (d *decoder) stamp() Stamp  { return Stamp{d.id(), d.uvarint()} }
-
-func encodeHistory(h History) []byte {
-	var e encoder
-	e.uvarint(h.Since)
-	encodeList(&e, h.Starts, e.stamp)
-	return e.b
-}
-
-func decodeHistory(b []byte) (History, error) {
-	d := decoder{b: b}
-	h := History{Since: d.uvarint(), Starts: decodeList(&d, stampBytes, d.stamp)}
-	return h, d.err
 }
 
 func encodeLogEntry(e *raftpb.Entry) []byte {

@@ -2,7 +2,6 @@ package meta
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -24,14 +23,14 @@ type Quorum struct {
 	// new voters, and Outgoing are the old ones; a commit then needs a majority of each.
 	Voters, Outgoing []uint64
 	// Members are the voters and learners in node id order.
-	Members []QuorumMember
+	Members []MemberStatus
 	// Stalled means that a write to this member's log does not return, and DiskFull that it
 	// is waiting for space. The other fields are then out of date.
 	Stalled, DiskFull bool
 }
 
-// QuorumMember is a voter or a learner.
-type QuorumMember struct {
+// MemberStatus is a voter or a learner.
+type MemberStatus struct {
 	// NodeID is -1 for a first node that has never registered.
 	NodeID    int32
 	Directory ID
@@ -56,14 +55,14 @@ func (q Quorum) Err() error {
 	case len(q.Voters) == 0:
 		return errors.New("this node has not received the cluster's metadata yet: check that the other nodes run and can reach its node address")
 	}
-	if err := q.checkMajority(); err != nil {
+	if err := q.CheckMajority(); err != nil {
 		return err
 	}
 	return errors.New("no leader of the metadata is known yet")
 }
 
-// checkMajority returns an error unless enough voters are reachable to elect a leader.
-func (q Quorum) checkMajority() error {
+// CheckMajority returns an error unless enough voters are reachable to elect a leader.
+func (q Quorum) CheckMajority() error {
 	for _, voters := range [][]uint64{q.Voters, q.Outgoing} {
 		var missing []int32
 		for _, m := range q.Members {
@@ -79,15 +78,13 @@ func (q Quorum) checkMajority() error {
 	return nil
 }
 
-func (q Quorum) member(node int32) (QuorumMember, bool) {
-	if i := slices.IndexFunc(q.Members, func(m QuorumMember) bool { return m.NodeID == node }); i >= 0 {
-		return q.Members[i], true
-	}
-	return QuorumMember{}, false
+// Has reports whether a node is a voter or a learner.
+func (q Quorum) Has(node int32) bool {
+	return slices.ContainsFunc(q.Members, func(m MemberStatus) bool { return m.NodeID == node })
 }
 
-// nodes returns the node ids of the voters, or of the learners.
-func (q Quorum) nodes(voters bool) (ids []int32) {
+// Nodes returns the node ids of the voters, or of the learners.
+func (q Quorum) Nodes(voters bool) (ids []int32) {
 	for _, m := range q.Members {
 		if m.Voter == voters {
 			ids = append(ids, m.NodeID)
@@ -96,41 +93,16 @@ func (q Quorum) nodes(voters bool) (ids []int32) {
 	return ids
 }
 
-// Quorum returns this member's view of the quorum. It never blocks.
-func (m *Meta) Quorum() Quorum {
-	q := m.loop.view.Load().Quorum
-	if m.loop.stalled.Load() {
-		q.Leader, q.LeaderNode, q.Stalled, q.DiskFull = raft.None, -1, true, m.loop.log.files.full.Load() > 0
-	}
-	return q
-}
-
-// DescribeQuorum returns the leader's view of the quorum, which has every member's progress,
-// or m's own if no leader answers.
-func DescribeQuorum(ctx context.Context, m *Meta) Quorum {
-	own := m.Quorum()
-	if own.LeaderNode < 0 || own.Leader == m.opts.Directory.RaftID() {
-		return own
-	}
-	ctx, cancel := context.WithTimeout(ctx, silenceTicks*tickInterval)
-	defer cancel()
-	var q Quorum
-	if b, err := m.opts.Peers.Call(ctx, own.LeaderNode, methodQuorum, nil); err != nil || wireCodec.Decode(b, &q) != nil {
-		return own
-	}
-	return q
-}
-
 // Quorum returns the member's view of its quorum.
 func (m *Member) Quorum() Quorum {
 	s := m.raw.BasicStatus()
 	q := Quorum{Leader: s.Lead, LeaderNode: -1, Term: s.HardState.GetTerm(), Committed: s.HardState.GetCommit(),
 		Last: m.lastIndex(), Voters: m.Voters(), Outgoing: m.conf.GetVotersOutgoing()}
 	for id, match := range m.matches() {
-		qm := QuorumMember{Voter: slices.Contains(q.Voters, id), Reachable: m.contacts.reachable(id), Silence: -1, Match: match}
-		qm.NodeID, qm.Directory = identify(m.image, id)
+		qm := MemberStatus{Voter: slices.Contains(q.Voters, id), Reachable: m.contacts.reachable(id), Silence: -1, Match: match}
+		qm.NodeID, qm.Directory = m.image.Identify(id)
 		if at, ok := m.contacts.heard[id]; ok {
-			qm.Silence = time.Duration(m.contacts.now-at) * tickInterval
+			qm.Silence = time.Duration(m.contacts.now-at) * TickInterval
 		}
 		if id == m.opts.RaftID {
 			qm.Reachable, qm.Silence, qm.Match = true, 0, q.Last
@@ -140,19 +112,6 @@ func (m *Member) Quorum() Quorum {
 		}
 		q.Members = append(q.Members, qm)
 	}
-	slices.SortFunc(q.Members, func(a, b QuorumMember) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	slices.SortFunc(q.Members, func(a, b MemberStatus) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	return q
-}
-
-// identify returns the node and directory that have a raft id; the node is -1 if unknown.
-func identify(im *Image, raftID uint64) (node int32, directory ID) {
-	if n := im.roster.member(raftID); n != nil {
-		return n.NodeID, n.Directory
-	}
-	for b := range im.Brokers() { // a lone node has no Node record
-		if b.Directory.RaftID() == raftID {
-			return b.NodeID, b.Directory
-		}
-	}
-	return -1, ID{}
 }

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// memoryLog is a LogStore that forgets everything.
+// memoryLog is a Store that forgets everything.
 type memoryLog struct{ *raft.MemoryStorage }
 
 func (l memoryLog) Save(w Write) error { return w.ApplyTo(l.MemoryStorage) }
@@ -213,7 +213,7 @@ func TestForkedLogIsAnError(t *testing.T) {
 	for _, c := range []struct {
 		entryTerm uint64
 		want      error
-	}{{term, nil}, {term + 1, errForked}} {
+	}{{term, nil}, {term + 1, ErrForked}} {
 		m.Deliver(&raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(2)), To: new(uint64(3)), Term: new(term + 1),
 			Index: new(last - 1), LogTerm: &before, Entries: []*raftpb.Entry{{Index: &last, Term: &c.entryTerm}}})
 		if _, err := m.Advance(); err != c.want {

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"context"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -113,11 +112,6 @@ type QuotaChange struct {
 	Key    quota.Key
 	Value  float64
 	Remove bool
-}
-
-// AlterClientQuotas changes quotas. The errors are in the order of the request.
-func (m *Meta) AlterClientQuotas(ctx context.Context, req AlterClientQuotas) ([]error, error) {
-	return Ask[[]error](ctx, m, req)
 }
 
 func (req AlterClientQuotas) decide(c *Controller) (any, []Record, error) {

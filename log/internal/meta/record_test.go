@@ -66,7 +66,7 @@ func TestRecordsGolden(t *testing.T) {
 	for _, r := range examples() {
 		fmt.Fprintf(&b, "%T\n%s\n", r, hex.EncodeToString(AppendRecord(nil, r)))
 	}
-	fmt.Fprintf(&b, "entry of the last two\n%s\n", hex.EncodeToString(encodeEntry([][]byte{
+	fmt.Fprintf(&b, "entry of the last two\n%s\n", hex.EncodeToString(EncodeEntry([][]byte{
 		AppendRecord(nil, examples()[0]), AppendRecord(nil, examples()[1])})))
 	golden(t, "testdata/records.golden", b.String())
 }
@@ -121,16 +121,16 @@ func TestUnknownRecordsStopTheNode(t *testing.T) {
 }
 
 func TestEntryChecksItsSum(t *testing.T) {
-	entry := encodeEntry([][]byte{AppendRecord(nil, &Feature{Name: "f", Level: 1})})
+	entry := EncodeEntry([][]byte{AppendRecord(nil, &Feature{Name: "f", Level: 1})})
 	for i := range entry {
 		flipped := bytes.Clone(entry)
 		flipped[i] ^= 0x10
-		_, err := decodeEntry(flipped)
+		_, err := DecodeEntry(flipped)
 		if i == 0 && !errors.Is(err, ErrUnknownRecord) || i > 0 && !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("bit flipped in byte %d: %v", i, err)
 		}
 	}
-	if _, err := decodeEntry(entry[:3]); !errors.Is(err, ErrCorrupt) {
+	if _, err := DecodeEntry(entry[:3]); !errors.Is(err, ErrCorrupt) {
 		t.Error(err)
 	}
 }

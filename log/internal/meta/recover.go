@@ -11,13 +11,8 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// The lost nodes may have committed entries that the survivor never saw. Other survivors, their
-// partitions and clients may hold numbers from those entries, so a recovery skips far ahead.
-const (
-	skippedIndexes     = 1 << 32 // also broker epochs
-	skippedEpochs      = 1 << 16 // raft terms, leader epochs and partition epochs
-	skippedProducerIDs = 1 << 40
-)
+// skippedTerms takes a recovered log past every term that the lost nodes may have reached.
+const skippedTerms = 1 << 16
 
 // RecoveryPlan describes the recovery of a quorum from one node's log.
 type RecoveryPlan struct {
@@ -66,7 +61,7 @@ func Recover(o RecoverOptions) (RecoveryPlan, error) {
 	if err != nil || o.DryRun {
 		return plan, err
 	}
-	im, err := recoveredImage(found.report.Image, plan)
+	im, err := found.report.Image.Recovered(plan.NodeID, plan.Lost)
 	if err != nil {
 		return plan, err
 	}
@@ -74,10 +69,10 @@ func Recover(o RecoverOptions) (RecoveryPlan, error) {
 	if err != nil {
 		return plan, err
 	}
-	index, term := im.Index(), found.write.HardState.GetTerm()+skippedEpochs
+	index, term := im.Index(), found.write.HardState.GetTerm()+skippedTerms
 	return plan, errors.Join(log.Save(Write{
 		HardState: &raftpb.HardState{Term: &term, Vote: new(uint64), Commit: &index},
-		Snapshot:  &raftpb.Snapshot{Data: encodeImage(im), Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &term, ConfState: conf}},
+		Snapshot:  &raftpb.Snapshot{Data: EncodeImage(im), Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &term, ConfState: conf}},
 		Sync:      true,
 	}), log.Close())
 }
@@ -89,11 +84,11 @@ func planRecovery(log Write, im *Image, o RecoverOptions) (RecoveryPlan, *raftpb
 	if n := len(log.Entries); n > 0 {
 		plan.Term = log.Entries[n-1].GetTerm()
 	}
-	if plan.NodeID, _ = identify(im, o.Directory.RaftID()); im.Node(plan.NodeID) == nil {
+	if plan.NodeID, _ = im.Identify(o.Directory.RaftID()); im.Node(plan.NodeID) == nil {
 		return plan, nil, errors.New("this node is not a member of a cluster of several nodes: there is no quorum to recover")
 	}
 	for _, id := range o.Keep {
-		if im.Node(id) == nil || im.roster.lost(id) {
+		if im.Node(id) == nil || im.Roster().Lost(id) {
 			return plan, nil, fmt.Errorf("cannot keep node %d: it is not a member in the metadata of node %d", id, plan.NodeID)
 		}
 	}
@@ -133,34 +128,4 @@ func (plan *RecoveryPlan) findLosses(im *Image) {
 			}
 		}
 	}
-}
-
-// recoveredImage returns the image with which the cluster continues. The lost nodes are fenced
-// here: if they were still in an ISR when the survivors start, the survivors would leave it.
-func recoveredImage(im *Image, plan RecoveryPlan) (*Image, error) {
-	records := []Record{
-		&Recovery{Count: im.roster.recovery.Count + 1, NodeID: plan.NodeID, Lost: plan.Lost},
-		&ProducerIDBlock{Next: im.NextProducerID() + skippedProducerIDs},
-	}
-	for b := range im.Brokers() {
-		if slices.Contains(plan.Lost, b.NodeID) {
-			state := b.state()
-			state.Fenced = true
-			records = append(records, state)
-		}
-	}
-	im, err := im.Apply(im.Index()+skippedIndexes, records)
-	if err != nil {
-		return nil, err
-	}
-	records = nil
-	for t, p := range partitionsOf(im) {
-		records = appendChange(records, revise(im, t, p, func(r *revision) {
-			r.Epoch += skippedEpochs
-			r.LeaderEpoch += skippedEpochs
-			// The ISR may be out of date, so the next leader may lack committed records.
-			r.UncleanEpoch, r.restart = r.LeaderEpoch+1, true
-		}))
-	}
-	return im.Apply(im.Index(), records)
 }

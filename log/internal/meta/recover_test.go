@@ -38,7 +38,7 @@ func TestRecoverFromALostMajority(t *testing.T) {
 	if got := im.Feature("changes"); got != 1 {
 		t.Errorf("node 1 has change %d, the recovered log had 1", got)
 	}
-	if p := im.TopicByName("t").Partitions[0]; p.Leader == 3 || !p.Complete(2) || p.LeaderEpoch < before.LeaderEpoch+skippedEpochs {
+	if p := im.TopicByName("t").Partitions[0]; p.Leader == 3 || !p.Complete(2) || p.LeaderEpoch < before.LeaderEpoch+1<<16 {
 		t.Errorf("%+v", p)
 	}
 	_, err = c.open(3)

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"fmt"
 	"reflect"
 	"time"
 
@@ -14,9 +15,7 @@ import (
 type requestFlags uint8
 
 const (
-	// idempotent requests are sent again after an unknown outcome.
 	idempotent requestFlags = 1 << iota
-	// urgent requests have a connection of their own and do not wait for the local image.
 	urgent
 )
 
@@ -55,7 +54,86 @@ func init() {
 	registerRequest[AllocateProducerIDs, ProducerIDs](idempotent) // a lost block is never used
 }
 
-// wireCodec encodes what nodes send each other, apart from raft's messages.
+func typeOf(body RequestBody) requestType {
+	kind, ok := requestTypes[reflect.TypeOf(body).Name()]
+	if !ok {
+		panic(fmt.Sprintf("meta: request %T is not registered", body))
+	}
+	return kind
+}
+
+// Idempotent reports whether a request may be sent again after an unknown outcome.
+func Idempotent(body RequestBody) bool { return typeOf(body).flags&idempotent != 0 }
+
+// Urgent reports whether a request has a connection of its own and does not wait for the local image.
+func Urgent(body RequestBody) bool { return typeOf(body).flags&urgent != 0 }
+
+// forwarded is a request in transit.
+type forwarded struct {
+	Type string
+	Body []byte
+}
+
+// forwardedAnswer is the response to a forwarded request, or its rejection.
+type forwardedAnswer struct {
+	Index    uint64
+	Response []byte
+	Err      error
+}
+
+// EncodeRequest returns a request as it travels to the controller.
+func EncodeRequest(body RequestBody) []byte {
+	return wireCodec.Encode(forwarded{typeOf(body).request.Name(), wireCodec.Encode(body)})
+}
+
+// DecodeRequest reads a request that has arrived at a node. Its error is an *Error.
+func DecodeRequest(b []byte, node int32) (RequestBody, error) {
+	var envelope forwarded
+	if err := wireCodec.Decode(b, &envelope); err != nil {
+		return nil, asError(err)
+	}
+	kind, ok := requestTypes[envelope.Type]
+	if !ok {
+		return nil, Errorf(kerr.UnsupportedVersion, "the controller does not know the request %.64q: upgrade node %d", envelope.Type, node)
+	}
+	body, err := decodeAs(kind.request, envelope.Body)
+	if err != nil {
+		return nil, asError(err)
+	}
+	return body.(RequestBody), nil
+}
+
+// EncodeAnswer returns a response or rejection as it travels back, with the index of the
+// leader's image after the request.
+func EncodeAnswer(response any, index uint64, rejection error) []byte {
+	answer := forwardedAnswer{Index: index, Err: rejection}
+	if response != nil {
+		answer.Response = wireCodec.Encode(response)
+	}
+	return wireCodec.Encode(answer)
+}
+
+// DecodeAnswer reads the answer to body.
+func DecodeAnswer(b []byte, body RequestBody) (response any, index uint64, err error) {
+	var answer forwardedAnswer
+	if err := wireCodec.Decode(b, &answer); err != nil {
+		return nil, 0, err
+	}
+	t := typeOf(body).response
+	if answer.Response == nil || t.Kind() == reflect.Interface {
+		return nil, answer.Index, answer.Err
+	}
+	response, err = decodeAs(t, answer.Response)
+	return response, answer.Index, err
+}
+
+func decodeAs(t reflect.Type, b []byte) (any, error) {
+	v := reflect.New(t)
+	err := wireCodec.Decode(b, v.Interface())
+	return v.Elem().Interface(), err
+}
+
+// wireCodec encodes requests and their answers.
 var wireCodec plain.Codec
 
 func init() {

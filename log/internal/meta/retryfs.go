@@ -66,19 +66,18 @@ func (p *retryFS) Create(name string, c pebblevfs.DiskWriteCategory) (pebblevfs.
 // withSpace repeats write while the disk is full.
 func (p *retryFS) withSpace(write func() error) error {
 	err := write()
-	if diskFull(err) {
+	if IsDiskFull(err) {
 		p.full.Add(1)
 		defer p.full.Add(-1)
 	}
-	for ; diskFull(err) && p.waitForSpace.Load() && !p.closing.Load(); err = write() {
+	for ; IsDiskFull(err) && p.waitForSpace.Load() && !p.closing.Load(); err = write() {
 		time.Sleep(spaceInterval)
 	}
 	return err
 }
 
-func diskFull(err error) bool {
-	return errno.Is(err, syscall.ENOSPC, syscall.EDQUOT)
-}
+// IsDiskFull reports whether err is a lack of space or quota.
+func IsDiskFull(err error) bool { return errno.Is(err, syscall.ENOSPC, syscall.EDQUOT) }
 
 // retryFile is a file whose writes wait for space.
 type retryFile struct {

@@ -332,7 +332,7 @@ func (s *scenario) printLoad(t *Topic) {
 
 func (s *scenario) Propose(proposal core.Propose) {
 	before := s.image
-	records, err := decodeEntry(encodeEntry(proposal.Records))
+	records, err := DecodeEntry(EncodeEntry(proposal.Records))
 	if err == nil {
 		s.image, err = before.Apply(before.Index()+2, records) // raft has entries of its own
 	}

@@ -3,7 +3,6 @@ package meta
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"fmt"
 	"iter"
 	"slices"
@@ -150,11 +149,6 @@ type ScramUpsertion struct {
 type UserResult struct {
 	User string
 	Err  error
-}
-
-// AlterUserScramCredentials changes credentials.
-func (m *Meta) AlterUserScramCredentials(ctx context.Context, req AlterUserScramCredentials) ([]UserResult, error) {
-	return Ask[[]UserResult](ctx, m, req)
 }
 
 // userChanges gathers the changes of one request by user.

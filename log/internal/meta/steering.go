@@ -56,12 +56,13 @@ func (s seat) ready() bool { return s.live && s.caughtUp && s.fit }
 // HandOver makes the member transfer its leadership and accept no transfer, before a shutdown.
 func (m *Member) HandOver() { m.steering.stopping, m.steering.nextTransfer = true, 0 }
 
-// step proposes the next configuration or starts a transfer of leadership, if one is due.
-func (st *steering) step(m *Member) {
-	if !m.leading || st.changing || m.image.roster.member(m.opts.RaftID) == nil || m.raw.BasicStatus().LeadTransferee != raft.None {
+// steer proposes the next configuration or starts a transfer of leadership, if one is due.
+func (m *Member) steer() {
+	st := &m.steering
+	if !m.leading || st.changing || m.image.Roster().ByRaftID(m.opts.RaftID) == nil || m.raw.BasicStatus().LeadTransferee != raft.None {
 		return
 	}
-	seats := st.seats(m)
+	seats := m.seats()
 	self := seats[slices.IndexFunc(seats, func(s seat) bool { return s.leader })]
 	must := st.stopping || !self.voter
 	if to := successor(seats, must); to != raft.None && (must || self.yields) && m.contacts.now >= st.nextTransfer {
@@ -86,17 +87,17 @@ func (st *steering) step(m *Member) {
 }
 
 // seats describes every node in id order.
-func (st *steering) seats(m *Member) []seat {
+func (m *Member) seats() []seat {
 	matches := m.matches()
 	var seats []seat
-	for node, n := range m.image.roster.nodes.all() {
+	for node, n := range m.image.Roster().All() {
 		id := n.Directory.RaftID()
 		s := seat{raftID: id, voter: slices.Contains(m.Voters(), id), leader: id == m.opts.RaftID,
-			removed: m.image.Retired(node) || m.image.roster.lost(node)}
+			removed: m.image.Retired(node) || m.image.Roster().Lost(node)}
 		s.match, s.member = matches[id]
 		s.live = s.leader || m.contacts.answers(id)
 		s.caughtUp = s.match > 0 && s.match+maxLagEntries >= m.image.Index()
-		s.away = !s.live && m.contacts.now-max(m.contacts.answered[id], st.since) >= m.opts.ReplaceAfterTicks
+		s.away = !s.live && m.contacts.now-max(m.contacts.answered[id], m.steering.since) >= m.opts.ReplaceAfterTicks
 		if b := m.image.Broker(node); b != nil {
 			s.rack, s.yields = b.Rack, b.Draining || b.Retiring || b.Impaired || b.Skewed
 			s.fit = !b.Fenced && !s.yields

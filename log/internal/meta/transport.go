@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/millrace/millrace/log/internal/peer"
+	"github.com/millrace/millrace/log/internal/plain"
 )
 
 const (
@@ -29,10 +31,17 @@ const (
 	maxLinkQueue = 256
 )
 
+// plainCodec encodes greetings and descriptions of the quorum.
+var plainCodec plain.Codec
+
 // transport connects a loop with those of other nodes. It never blocks the loop: it drops
 // what it cannot deliver, and raft sends it again. It is the node's peer.Membership.
 type transport struct {
-	loop    *loop
+	self    uint64 // raft id
+	history History
+	view    func() *view
+	inbox   chan<- inbound
+	logger  *slog.Logger
 	peers   *peer.Network
 	witness *Witness
 	// callers maps raft ids to the node ids of their hellos. A member must answer a leader
@@ -66,9 +75,9 @@ type inbound struct {
 
 // Addresses implements peer.Membership. It includes a retired node that raft still needs.
 func (t *transport) Addresses() map[int32]string {
-	v, addresses := t.loop.view.Load(), map[int32]string{}
-	for id, n := range v.image.roster.nodes.all() {
-		if _, inQuorum := v.member(id); inQuorum || !v.image.Retired(id) {
+	v, addresses := t.view(), map[int32]string{}
+	for id, n := range v.image.Roster().All() {
+		if v.Has(id) || !v.image.Retired(id) {
 			addresses[id] = n.Address
 		}
 	}
@@ -77,7 +86,7 @@ func (t *transport) Addresses() map[int32]string {
 
 // Greeting implements peer.Membership.
 func (t *transport) Greeting() []byte {
-	return wireCodec.Encode(NewGreeting(t.loop.history, t.loop.view.Load().image))
+	return plainCodec.Encode(NewGreeting(t.history, t.view().image))
 }
 
 // Admit implements peer.Membership.
@@ -86,7 +95,7 @@ func (t *transport) Admit(h peer.Hello) error {
 	if err != nil {
 		return err
 	}
-	v := t.loop.view.Load()
+	v := t.view()
 	if r := t.witness.Admit(v.image, v.Quorum, Node{NodeID: h.Node, Directory: h.Directory}, g); r != nil {
 		return r
 	}
@@ -94,7 +103,7 @@ func (t *transport) Admit(h peer.Hello) error {
 }
 
 func decodeGreeting(h peer.Hello) (g Greeting, err error) {
-	if wireCodec.Decode(h.Greeting, &g) != nil || len(g.History.Starts) == 0 {
+	if plainCodec.Decode(h.Greeting, &g) != nil || len(g.History.Starts) == 0 {
 		return g, fmt.Errorf("the hello of node %d does not describe its metadata log", h.Node)
 	}
 	return g, nil
@@ -114,13 +123,13 @@ func (t *transport) receive(_ context.Context, c *peer.Conn) {
 		if err != nil {
 			return
 		}
-		saves, message, err := decodeRaftFrame(frame, from, t.loop.meta.opts.Directory.RaftID())
+		saves, message, err := decodeRaftFrame(frame, from, t.self)
 		if err != nil {
-			t.loop.logger.Warn("closed a connection after an invalid raft message", "other", c.Node(), "error", err)
+			t.logger.Warn("closed a connection after an invalid raft message", "other", c.Node(), "error", err)
 			return
 		}
 		t.witness.Saw(c.Node(), g.History, saves, message)
-		offer(t.loop.inbox, inbound{from: from, message: message})
+		offer(t.inbox, inbound{from: from, message: message})
 	}
 }
 
@@ -140,11 +149,11 @@ func decodeRaftFrame(frame []byte, from, to uint64) (saves uint64, message *raft
 	return saves, message, nil
 }
 
-// send queues a message, or a sign of life if it is nil.
-func (t *transport) send(to uint64, message *raftpb.Message) {
+// send queues a frame for a member, which it looks up in im.
+func (t *transport) send(im *Image, to uint64, out outbound) {
 	l := t.links[to]
 	if l == nil {
-		node, _ := identify(t.loop.member.Image(), to)
+		node, _ := im.Identify(to)
 		if caller, ok := t.callers.Load(to); ok {
 			node = caller.(int32)
 		}
@@ -156,17 +165,16 @@ func (t *transport) send(to uint64, message *raftpb.Message) {
 		t.links[to] = l
 		t.senders.Go(func() { t.connect(ctx, l) })
 	}
-	offer(l.queue, outbound{t.loop.log.saves, message})
+	offer(l.queue, out)
 }
 
 // beacon sends a sign of life wherever one end is a voter. So every node can count the
 // reachable voters, and an election finds its connections open.
-func (t *transport) beacon(v *view) {
-	self := t.loop.meta.opts.Directory.RaftID()
+func (t *transport) beacon(v *view, saves uint64) {
 	voters := slices.Concat(v.Voters, v.Outgoing)
 	for _, m := range v.Members {
-		if id := m.Directory.RaftID(); id != self && (slices.Contains(voters, id) || slices.Contains(voters, self)) {
-			t.send(id, nil)
+		if id := m.Directory.RaftID(); id != t.self && (slices.Contains(voters, id) || slices.Contains(voters, t.self)) {
+			t.send(v.image, id, outbound{saves: saves})
 		}
 	}
 }
@@ -174,9 +182,9 @@ func (t *transport) beacon(v *view) {
 // dropRemoved disconnects the removed nodes that raft no longer needs. When one dials again,
 // Admit tells it why.
 func (t *transport) dropRemoved(v *view) {
-	for id, n := range v.image.roster.nodes.all() {
+	for id, n := range v.image.Roster().All() {
 		raftID := n.Directory.RaftID()
-		if _, inQuorum := v.member(id); inQuorum || !v.image.Retired(id) && !v.image.roster.lost(id) {
+		if v.Has(id) || !v.image.Retired(id) && !v.image.Roster().Lost(id) {
 			continue
 		}
 		if l := t.links[raftID]; l != nil {
@@ -192,14 +200,14 @@ func (t *transport) dropRemoved(v *view) {
 func (t *transport) connect(ctx context.Context, l *link) {
 	for failures := 0; ctx.Err() == nil; failures++ {
 		c, err := t.peers.Dial(ctx, l.node, streamRaft)
-		pause := tickInterval * time.Duration(min(failures, redialTicks))
+		pause := TickInterval * time.Duration(min(failures, redialTicks))
 		switch {
 		case err == nil:
 			l.write(ctx, c)
-			failures, pause = 0, tickInterval/10
+			failures, pause = 0, TickInterval/10
 		case errors.Is(err, peer.ErrRefused):
-			offer(t.loop.inbox, inbound{from: l.raftID, refused: true})
-			pause = tickInterval
+			offer(t.inbox, inbound{from: l.raftID, refused: true})
+			pause = TickInterval
 		}
 		for range len(l.queue) {
 			<-l.queue

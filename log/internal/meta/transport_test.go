@@ -134,7 +134,7 @@ func (c *netCluster) awaitVoters(want ...int32) {
 	for _, id := range want {
 		c.await(fmt.Sprint("the voters ", want), func() bool {
 			q := c.running[id].Quorum()
-			return slices.Equal(q.nodes(true), want) && len(q.Outgoing) == 0
+			return slices.Equal(q.Nodes(true), want) && len(q.Outgoing) == 0
 		})
 	}
 }
@@ -166,7 +166,7 @@ func (c *netCluster) change(through int32, readers ...int32) {
 		return c.running[through].Propose(c.t.Context(), &Feature{Name: "changes", Level: c.changes}) == nil
 	})
 	for _, id := range append([]int32{through}, readers...) {
-		c.await("a barrier", func() bool { return id == through || Barrier(c.t.Context(), c.running[id].Meta) == nil })
+		c.await("a barrier", func() bool { return id == through || c.running[id].Meta.Barrier(c.t.Context()) == nil })
 		if got := c.running[id].Image().Feature("changes"); got != c.changes {
 			c.t.Fatalf("node %d sees change %d after change %d", id, got, c.changes)
 		}
@@ -203,8 +203,8 @@ func TestEveryNodeServesRequestsThroughFailures(t *testing.T) {
 	c.start(victim)
 	c.change(victim, 1, 2, 3)
 	c.await("every member's progress", func() bool {
-		q := DescribeQuorum(t.Context(), c.running[c.leader()%3+1].Meta)
-		return !slices.ContainsFunc(q.Members, func(m QuorumMember) bool { return m.Match != q.Last || !m.Reachable })
+		q := c.running[c.leader()%3+1].Meta.DescribeQuorum(t.Context())
+		return !slices.ContainsFunc(q.Members, func(m MemberStatus) bool { return m.Match != q.Last || !m.Reachable })
 	})
 
 	c.kill(1)
@@ -225,7 +225,7 @@ func TestIsolatedLeaderConfirmsNothing(t *testing.T) {
 	c.Isolate(victim)
 	var wg sync.WaitGroup
 	var read, write error
-	wg.Go(func() { read = Barrier(t.Context(), c.running[victim].Meta) })
+	wg.Go(func() { read = c.running[victim].Meta.Barrier(t.Context()) })
 	wg.Go(func() { write = c.running[victim].Propose(t.Context(), &Feature{Name: "isolated", Level: 1}) })
 	c.change(victim%3 + 1)
 	wg.Wait()
@@ -326,7 +326,7 @@ func TestCloseDoesNotWaitForSpace(t *testing.T) {
 		}
 		return nil
 	})
-	c.await("a blocked write", func() bool { return c.running[3].loop.log.files.full.Load() > 0 })
+	c.await("a blocked write", func() bool { return c.running[3].loop.log.Waiting() })
 	if err := c.running[3].Close(); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("close: %v", err)
 	}

@@ -51,8 +51,8 @@ func (s *signal) fire() {
 // publish replaces the view. It runs on the loop's goroutine.
 func (l *loop) publish() {
 	m := l.member
-	v := &view{Quorum: m.Quorum(), image: m.Image(), leading: m.leading, soleVoter: m.soleVoter(), confirmed: m.Confirmed()}
-	l.log.files.waitForSpace.Store(len(v.Members) > 1)
+	v := &view{Quorum: m.Quorum(), image: m.Image(), leading: m.Leading(), soleVoter: m.SoleVoter(), confirmed: m.Confirmed()}
+	l.log.WaitForSpace(len(v.Members) > 1)
 	old := l.view.Swap(v)
 	if old == nil {
 		return
@@ -65,21 +65,29 @@ func (l *loop) publish() {
 	}
 }
 
+// quorum returns the published view, without a leader if the loop is stalled.
+func (l *loop) quorum() Quorum {
+	q := l.view.Load().Quorum
+	if l.stalled.Load() {
+		q.Leader, q.LeaderNode, q.Stalled, q.DiskFull = 0, -1, true, l.log.Waiting()
+	}
+	return q
+}
+
 func (l *loop) logChanges(old, v *view) {
 	if !slices.Equal(old.Voters, v.Voters) || len(old.Members) != len(v.Members) {
-		l.logger.Info("the members of the metadata quorum changed", "voters", v.nodes(true), "learners", v.nodes(false))
+		l.logger.Info("the members of the metadata quorum changed", "voters", v.Nodes(true), "learners", v.Nodes(false))
 	}
-	now := l.member.contacts.now
 	if v.LeaderNode >= 0 {
-		l.lastLed = now
+		l.lastLed = l.ticks
 	}
 	switch {
 	case v.LeaderNode >= 0 && (v.Term != l.loggedTerm || l.loggedMinority):
 		l.loggedTerm, l.loggedMinority = v.Term, false
 		l.logger.Info("the metadata quorum has a leader", "leader", v.LeaderNode, "term", v.Term)
-	case now-l.lastLed <= silenceTicks: // new voters may first hear each other in the election
+	case l.ticks-l.lastLed <= SilenceTicks: // new voters may first hear each other in the election
 	case l.loggedTerm > 0 && !l.loggedMinority && !l.closing.Load():
-		if err := v.checkMajority(); err != nil {
+		if err := v.CheckMajority(); err != nil {
 			l.loggedMinority = true
 			l.logger.Error("metadata changes and partition elections are suspended", "error", err)
 		}
@@ -96,7 +104,7 @@ func (l *loop) await(ctx context.Context, done func() bool) error {
 		}
 		select {
 		case <-changed:
-		case <-time.After(l.meta.opts.tick):
+		case <-time.After(l.opts.tick):
 		case <-l.failed:
 			return l.failure
 		case <-l.stop:
@@ -111,7 +119,7 @@ func (l *loop) await(ctx context.Context, done func() bool) error {
 // also ticks raft, so a leader with a stuck disk would never notice that it was replaced. It
 // counts its own ticks, so a pause of the whole process is not a stall.
 func (l *loop) watchdog() {
-	ticker := time.NewTicker(l.meta.opts.tick)
+	ticker := time.NewTicker(l.opts.tick)
 	defer ticker.Stop()
 	var last *view
 	for blocked := 0; ; {
@@ -130,9 +138,9 @@ func (l *loop) watchdog() {
 			}
 		} else if blocked++; v.leading && blocked == leaderStallTicks || !v.leading && blocked == followerStallTicks {
 			l.stalled.Store(true)
-			l.meta.handle.Deliver(Resign{})
+			l.controller.Deliver(Resign{})
 			l.resigned.Store(true) // after the Resign, so that the next Lead follows it
-			l.logger.Error("this node stops its heartbeats until it can write metadata again", "error", l.meta.Quorum().Err())
+			l.logger.Error("this node stops its heartbeats until it can write metadata again", "error", l.quorum().Err())
 		}
 	}
 }

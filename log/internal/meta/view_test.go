@@ -10,16 +10,16 @@ import (
 // elected a successor.
 func TestOnlyALastingMinorityIsLogged(t *testing.T) {
 	var out strings.Builder
-	l := &loop{member: new(Member), logger: slog.New(slog.NewTextHandler(&out, nil))}
+	l := &loop{logger: slog.New(slog.NewTextHandler(&out, nil))}
 	v := &view{Quorum: Quorum{LeaderNode: 1, Term: 1}}
 	for id := int32(1); id <= 3; id++ {
 		v.Voters = append(v.Voters, netDirectory(id).RaftID())
-		v.Members = append(v.Members, QuorumMember{NodeID: id, Directory: netDirectory(id), Reachable: id == 2})
+		v.Members = append(v.Members, MemberStatus{NodeID: id, Directory: netDirectory(id), Reachable: id == 2})
 	}
 	l.logChanges(v, v)
 	v.LeaderNode = -1
-	for want, tick := range []int{1, silenceTicks + 1} {
-		l.member.contacts.now = tick
+	for want, tick := range []int{1, SilenceTicks + 1} {
+		l.ticks = tick
 		l.logChanges(v, v)
 		if got := out.String(); strings.Count(got, "no majority") != want || strings.Contains(got, "recover") {
 			t.Errorf("at tick %d: %s", tick, got)

@@ -56,20 +56,19 @@ func (w *Witness) Saw(node int32, h History, saves uint64, message *raftpb.Messa
 // Admit returns nil if a member with this image and quorum may talk to the other node. It
 // admits an unknown node, which may have joined while this member was away.
 func (w *Witness) Admit(im *Image, q Quorum, other Node, g Greeting) *peer.Rejection {
-	id, recovery := other.NodeID, im.roster.recovery
+	id, recovery := other.NodeID, im.Roster().Recovery()
 	w.noteRecoveries(max(g.Recoveries, recovery.Count))
-	_, inQuorum := q.member(id)
-	switch known, _ := im.roster.nodes.get(id); {
+	switch known := im.Roster().ByID(id); {
 	case g.Recoveries > recovery.Count:
 		return nil // the operator has chosen its metadata over this member's
 	case g.Recoveries == recovery.Count && g.RecoveredFrom != recovery.NodeID:
 		return &peer.Rejection{Reason: fmt.Sprintf("the cluster was recovered twice, from node %d and from node %d: stop one of them, and join its machine with an empty data directory",
 			recovery.NodeID, g.RecoveredFrom)}
-	case im.roster.lost(id):
+	case im.Roster().Lost(id):
 		return final("the cluster was recovered without node %d: move its data directory away and join with a new invitation", id)
 	case known != nil && known.Directory != other.Directory:
 		return final("node %d has the data directory %s, not %s: join with an empty directory and a new invitation", id, known.Directory, other.Directory)
-	case im.Retired(id) && !inQuorum:
+	case im.Retired(id) && !q.Has(id):
 		r := final("node %d was retired: to use its machine again, join with an empty data directory and a new invitation", id)
 		r.Retired = true
 		return r
@@ -119,9 +118,9 @@ func (w *Witness) Unsaved() []byte {
 	encodeList(&e, slices.Sorted(maps.Keys(w.seen)), func(node int32) {
 		s := w.seen[node]
 		e.varint(int64(node))
-		e.stamp(s.Stamp)
-		e.stamp(s.promised)
-		encodeList(&e, s.history.Starts[max(0, len(s.history.Starts)-storedStarts):], e.stamp)
+		s.Stamp.encode(&e)
+		s.promised.encode(&e)
+		encodeStamps(&e, s.history.Starts[max(0, len(s.history.Starts)-storedStarts):])
 	})
 	return e.b
 }
@@ -132,7 +131,7 @@ func (w *Witness) Restore(saved []byte) error {
 	w.recoveries, w.seen = d.int32(), map[int32]sighting{}
 	decodeList(&d, 2*stampBytes, func() int32 {
 		node := d.int32()
-		w.seen[node] = sighting{Stamp: d.stamp(), promised: d.stamp(), history: History{Starts: decodeList(&d, stampBytes, d.stamp)}}
+		w.seen[node] = sighting{Stamp: decodeStamp(&d), promised: decodeStamp(&d), history: History{Starts: decodeStamps(&d)}}
 		return node
 	})
 	return d.err

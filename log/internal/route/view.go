@@ -182,7 +182,7 @@ func (v *View) confirm(ctx context.Context) error {
 	defer close(r.done)
 	ctx, cancel := context.WithTimeout(ctx, v.opts.SessionTimeout/3)
 	defer cancel()
-	if meta.Barrier(ctx, v.opts.Meta) != nil {
+	if v.opts.Meta.Barrier(ctx) != nil {
 		r.err = ErrCutOff
 	}
 	return r.err

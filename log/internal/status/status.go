@@ -98,7 +98,7 @@ func (o *Observer) askController(ctx context.Context) (int32, []meta.NodeStatus)
 	if o.peers == nil {
 		return o.node, nil
 	}
-	if o.meta.Quorum().LeaderNode < 0 || meta.Barrier(ctx, o.meta) != nil {
+	if o.meta.Quorum().LeaderNode < 0 || o.meta.Barrier(ctx) != nil {
 		return -1, nil
 	}
 	heartbeats, err := meta.Ask[[]meta.NodeStatus](ctx, o.meta, meta.DescribeNodes{})
