@@ -102,6 +102,7 @@ var Layers = []Placement{
 	{"log/internal/wire", 20},
 	{"log/internal/wire/wiretest", 20},
 	{"log/internal/core", 20},
+	{"log/internal/meta/field", 20},
 	{"log/internal/plain", 20},
 	{"log/internal/replication", 20},
 	{"log/internal/mailbox", 20},

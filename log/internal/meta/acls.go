@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/log/internal/acl"
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 // ACL adds an access control entry, or removes it.
@@ -15,7 +16,7 @@ type ACL struct {
 	// Entry is the entry to add; it is empty in a removal.
 	Entry  acl.Entry
 	Remove bool
-	Tags   []Tag
+	Tags   []field.Tag
 }
 
 // TypeACL identifies ACL in the log.
@@ -26,30 +27,30 @@ func init() { registerRecord(func() Record { return new(ACL) }) }
 // Type implements Record.
 func (*ACL) Type() RecordType { return TypeACL }
 
-func (r *ACL) encode(e *encoder) {
-	e.id(r.ID)
-	e.varint(int64(r.Entry.Resource))
-	e.string(r.Entry.Name)
-	e.varint(int64(r.Entry.Pattern))
-	e.string(r.Entry.Principal)
-	e.string(r.Entry.Host)
-	e.varint(int64(r.Entry.Operation))
-	e.varint(int64(r.Entry.Permission))
-	e.bool(r.Remove)
-	e.tags(r.Tags)
+func (r *ACL) encode(e *field.Encoder) {
+	e.ID(r.ID)
+	e.Varint(int64(r.Entry.Resource))
+	e.Text(r.Entry.Name)
+	e.Varint(int64(r.Entry.Pattern))
+	e.Text(r.Entry.Principal)
+	e.Text(r.Entry.Host)
+	e.Varint(int64(r.Entry.Operation))
+	e.Varint(int64(r.Entry.Permission))
+	e.Bool(r.Remove)
+	e.Tags(r.Tags)
 }
 
-func (r *ACL) decode(d *decoder) {
-	r.ID = d.id()
-	r.Entry.Resource = acl.ResourceType(d.ranged(0, 127))
-	r.Entry.Name = d.string()
-	r.Entry.Pattern = acl.PatternType(d.ranged(0, 127))
-	r.Entry.Principal = d.string()
-	r.Entry.Host = d.string()
-	r.Entry.Operation = acl.Operation(d.ranged(0, 127))
-	r.Entry.Permission = acl.Permission(d.ranged(0, 127))
-	r.Remove = d.bool()
-	r.Tags = d.tags()
+func (r *ACL) decode(d *field.Decoder) {
+	r.ID = d.ID()
+	r.Entry.Resource = acl.ResourceType(d.Ranged(0, 127))
+	r.Entry.Name = d.Text()
+	r.Entry.Pattern = acl.PatternType(d.Ranged(0, 127))
+	r.Entry.Principal = d.Text()
+	r.Entry.Host = d.Text()
+	r.Entry.Operation = acl.Operation(d.Ranged(0, 127))
+	r.Entry.Permission = acl.Permission(d.Ranged(0, 127))
+	r.Remove = d.Bool()
+	r.Tags = d.Tags()
 }
 
 // aclSet holds an image's ACLs in persistent trees. The index is built on first use, so

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 // SameBoot is the Broker.PreviousEpoch of a node whose process died while the machine kept
@@ -46,7 +47,7 @@ type Broker struct {
 	// records and offsets with times by which its successor might delete them.
 	Skewed bool
 
-	Tags []Tag
+	Tags []field.Tag
 }
 
 // Listener is an address at which a broker is reached.
@@ -75,53 +76,53 @@ func (r *Broker) extended() bool {
 	return r.Fenced || r.Draining || r.Impaired || r.Retiring || r.Skewed
 }
 
-func (r *Broker) encode(e *encoder) {
-	e.varint(int64(r.NodeID))
-	e.id(r.Directory)
-	e.id(r.Incarnation)
-	e.varint(r.Epoch)
-	e.varint(r.PreviousEpoch)
-	e.string(r.Rack)
-	encodeList(e, r.Listeners, func(l Listener) {
-		e.string(l.Name)
-		e.string(l.Host)
-		e.varint(int64(l.Port))
-		e.string(l.Protocol)
+func (r *Broker) encode(e *field.Encoder) {
+	e.Varint(int64(r.NodeID))
+	e.ID(r.Directory)
+	e.ID(r.Incarnation)
+	e.Varint(r.Epoch)
+	e.Varint(r.PreviousEpoch)
+	e.Text(r.Rack)
+	field.EncodeList(e, r.Listeners, func(l Listener) {
+		e.Text(l.Name)
+		e.Text(l.Host)
+		e.Varint(int64(l.Port))
+		e.Text(l.Protocol)
 	})
-	encodeList(e, r.Features, func(f FeatureRange) {
-		e.string(f.Name)
-		e.varint(int64(f.Min))
-		e.varint(int64(f.Max))
+	field.EncodeList(e, r.Features, func(f FeatureRange) {
+		e.Text(f.Name)
+		e.Varint(int64(f.Min))
+		e.Varint(int64(f.Max))
 	})
-	e.string(r.SyncPolicy)
+	e.Text(r.SyncPolicy)
 	if r.extended() {
-		e.bool(r.Fenced)
-		e.bool(r.Draining)
-		e.bool(r.Impaired)
-		e.bool(r.Retiring)
-		e.bool(r.Skewed)
+		e.Bool(r.Fenced)
+		e.Bool(r.Draining)
+		e.Bool(r.Impaired)
+		e.Bool(r.Retiring)
+		e.Bool(r.Skewed)
 	}
-	e.tags(r.Tags)
+	e.Tags(r.Tags)
 }
 
-func (r *Broker) decode(d *decoder) {
-	r.NodeID = d.int32()
-	r.Directory = d.id()
-	r.Incarnation = d.id()
-	r.Epoch = d.varint()
-	r.PreviousEpoch = d.varint()
-	r.Rack = d.string()
-	r.Listeners = decodeList(d, 4, func() Listener {
-		return Listener{Name: d.string(), Host: d.string(), Port: d.int32(), Protocol: d.string()}
+func (r *Broker) decode(d *field.Decoder) {
+	r.NodeID = d.Int32()
+	r.Directory = d.ID()
+	r.Incarnation = d.ID()
+	r.Epoch = d.Varint()
+	r.PreviousEpoch = d.Varint()
+	r.Rack = d.Text()
+	r.Listeners = field.DecodeList(d, 4, func() Listener {
+		return Listener{Name: d.Text(), Host: d.Text(), Port: d.Int32(), Protocol: d.Text()}
 	})
-	r.Features = decodeList(d, 3, func() FeatureRange {
-		return FeatureRange{Name: d.string(), Min: d.int16(), Max: d.int16()}
+	r.Features = field.DecodeList(d, 3, func() FeatureRange {
+		return FeatureRange{Name: d.Text(), Min: d.Int16(), Max: d.Int16()}
 	})
-	r.SyncPolicy = d.string()
-	if d.extended {
-		r.Fenced, r.Draining, r.Impaired, r.Retiring, r.Skewed = d.bool(), d.bool(), d.bool(), d.bool(), d.bool()
+	r.SyncPolicy = d.Text()
+	if d.Extended {
+		r.Fenced, r.Draining, r.Impaired, r.Retiring, r.Skewed = d.Bool(), d.Bool(), d.Bool(), d.Bool(), d.Bool()
 	}
-	r.Tags = d.tags()
+	r.Tags = d.Tags()
 }
 
 func (r *Broker) apply(b *batch) error {

@@ -1,12 +1,16 @@
 package meta
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/log/internal/meta/field"
+)
 
 // BrokerChange sets the state of a registered broker; see Broker for the fields.
 type BrokerChange struct {
 	NodeID                                       int32
 	Fenced, Draining, Impaired, Retiring, Skewed bool
-	Tags                                         []Tag
+	Tags                                         []field.Tag
 }
 
 // TypeBrokerChange identifies BrokerChange in the log.
@@ -17,20 +21,20 @@ func init() { registerRecord(func() Record { return new(BrokerChange) }) }
 // Type implements Record.
 func (*BrokerChange) Type() RecordType { return TypeBrokerChange }
 
-func (r *BrokerChange) encode(e *encoder) {
-	e.varint(int64(r.NodeID))
-	e.bool(r.Fenced)
-	e.bool(r.Draining)
-	e.bool(r.Impaired)
-	e.bool(r.Retiring)
-	e.bool(r.Skewed)
-	e.tags(r.Tags)
+func (r *BrokerChange) encode(e *field.Encoder) {
+	e.Varint(int64(r.NodeID))
+	e.Bool(r.Fenced)
+	e.Bool(r.Draining)
+	e.Bool(r.Impaired)
+	e.Bool(r.Retiring)
+	e.Bool(r.Skewed)
+	e.Tags(r.Tags)
 }
 
-func (r *BrokerChange) decode(d *decoder) {
-	r.NodeID = d.int32()
-	r.Fenced, r.Draining, r.Impaired, r.Retiring, r.Skewed = d.bool(), d.bool(), d.bool(), d.bool(), d.bool()
-	r.Tags = d.tags()
+func (r *BrokerChange) decode(d *field.Decoder) {
+	r.NodeID = d.Int32()
+	r.Fenced, r.Draining, r.Impaired, r.Retiring, r.Skewed = d.Bool(), d.Bool(), d.Bool(), d.Bool(), d.Bool()
+	r.Tags = d.Tags()
 }
 
 func (r *BrokerChange) apply(b *batch) error {

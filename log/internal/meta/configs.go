@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 // ResourceType is the kind of resource a config belongs to, numbered as in Kafka's protocol.
@@ -29,7 +31,7 @@ type Config struct {
 	Key      string
 	Value    string
 	Remove   bool // back to the default; Value is empty
-	Tags     []Tag
+	Tags     []field.Tag
 }
 
 // TypeConfig identifies Config in the log.
@@ -40,24 +42,24 @@ func init() { registerRecord(func() Record { return new(Config) }) }
 // Type implements Record.
 func (*Config) Type() RecordType { return TypeConfig }
 
-func (r *Config) encode(e *encoder) {
-	e.varint(int64(r.Resource))
-	e.id(r.Topic)
-	e.varint(int64(r.NodeID))
-	e.string(r.Key)
-	e.string(r.Value)
-	e.bool(r.Remove)
-	e.tags(r.Tags)
+func (r *Config) encode(e *field.Encoder) {
+	e.Varint(int64(r.Resource))
+	e.ID(r.Topic)
+	e.Varint(int64(r.NodeID))
+	e.Text(r.Key)
+	e.Text(r.Value)
+	e.Bool(r.Remove)
+	e.Tags(r.Tags)
 }
 
-func (r *Config) decode(d *decoder) {
-	r.Resource = ResourceType(d.ranged(0, 127))
-	r.Topic = d.id()
-	r.NodeID = d.int32()
-	r.Key = d.string()
-	r.Value = d.string()
-	r.Remove = d.bool()
-	r.Tags = d.tags()
+func (r *Config) decode(d *field.Decoder) {
+	r.Resource = ResourceType(d.Ranged(0, 127))
+	r.Topic = d.ID()
+	r.NodeID = d.Int32()
+	r.Key = d.Text()
+	r.Value = d.Text()
+	r.Remove = d.Bool()
+	r.Tags = d.Tags()
 }
 
 func (r *Config) apply(b *batch) error {
@@ -211,7 +213,7 @@ func TopicConfigValue(key, value string) (string, error) {
 
 // parse returns the normalized value or an *Error.
 func (c TopicConfig) parse(value string) (string, error) {
-	if len(value) > maxStringBytes {
+	if len(value) > field.MaxStringBytes {
 		return "", Errorf(kerr.InvalidConfig, "%s: %d bytes are too long", c.Key, len(value))
 	}
 	kept, err := c.clean(strings.TrimSpace(value))

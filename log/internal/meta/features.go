@@ -5,12 +5,14 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 // Cluster is the first record in a cluster's log.
 type Cluster struct {
 	ID   ID
-	Tags []Tag
+	Tags []field.Tag
 }
 
 // TypeCluster identifies Cluster in the log.
@@ -21,8 +23,8 @@ func init() { registerRecord(func() Record { return new(Cluster) }) }
 // Type implements Record.
 func (*Cluster) Type() RecordType { return TypeCluster }
 
-func (r *Cluster) encode(e *encoder) { e.id(r.ID); e.tags(r.Tags) }
-func (r *Cluster) decode(d *decoder) { r.ID = d.id(); r.Tags = d.tags() }
+func (r *Cluster) encode(e *field.Encoder) { e.ID(r.ID); e.Tags(r.Tags) }
+func (r *Cluster) decode(d *field.Decoder) { r.ID = d.ID(); r.Tags = d.Tags() }
 
 func (r *Cluster) apply(b *batch) error {
 	if b.cluster != nil && b.cluster.ID != r.ID {
@@ -36,7 +38,7 @@ func (r *Cluster) apply(b *batch) error {
 type Feature struct {
 	Name  string
 	Level int16
-	Tags  []Tag
+	Tags  []field.Tag
 }
 
 // TypeFeature identifies Feature in the log.
@@ -47,8 +49,8 @@ func init() { registerRecord(func() Record { return new(Feature) }) }
 // Type implements Record.
 func (*Feature) Type() RecordType { return TypeFeature }
 
-func (r *Feature) encode(e *encoder) { e.string(r.Name); e.varint(int64(r.Level)); e.tags(r.Tags) }
-func (r *Feature) decode(d *decoder) { r.Name, r.Level, r.Tags = d.string(), d.int16(), d.tags() }
+func (r *Feature) encode(e *field.Encoder) { e.Text(r.Name); e.Varint(int64(r.Level)); e.Tags(r.Tags) }
+func (r *Feature) decode(d *field.Decoder) { r.Name, r.Level, r.Tags = d.Text(), d.Int16(), d.Tags() }
 
 func (r *Feature) apply(b *batch) error {
 	b.features = b.features.set(r.Name, r)

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 // GroupConfig sets or removes one config of a consumer group. Configs can be set before
@@ -16,7 +18,7 @@ type GroupConfig struct {
 	Key    string
 	Value  string
 	Remove bool // revert to the node's default; Value is empty
-	Tags   []Tag
+	Tags   []field.Tag
 }
 
 // TypeGroupConfig identifies GroupConfig in the log.
@@ -27,16 +29,16 @@ func init() { registerRecord(func() Record { return new(GroupConfig) }) }
 // Type implements Record.
 func (*GroupConfig) Type() RecordType { return TypeGroupConfig }
 
-func (r *GroupConfig) encode(e *encoder) {
-	e.string(r.Group)
-	e.string(r.Key)
-	e.string(r.Value)
-	e.bool(r.Remove)
-	e.tags(r.Tags)
+func (r *GroupConfig) encode(e *field.Encoder) {
+	e.Text(r.Group)
+	e.Text(r.Key)
+	e.Text(r.Value)
+	e.Bool(r.Remove)
+	e.Tags(r.Tags)
 }
 
-func (r *GroupConfig) decode(d *decoder) {
-	r.Group, r.Key, r.Value, r.Remove, r.Tags = d.string(), d.string(), d.string(), d.bool(), d.tags()
+func (r *GroupConfig) decode(d *field.Decoder) {
+	r.Group, r.Key, r.Value, r.Remove, r.Tags = d.Text(), d.Text(), d.Text(), d.Bool(), d.Tags()
 }
 
 // The configs that a group can have, by Kafka's names.
@@ -157,7 +159,7 @@ func (c *Controller) changedGroup(change GroupConfigChanges) ([]*GroupConfig, er
 	if change.Group == "" {
 		return nil, Errorf(kerr.InvalidRequest, "configs of groups belong to one group: the name is empty")
 	}
-	if len(change.Group) > maxStringBytes {
+	if len(change.Group) > field.MaxStringBytes {
 		return nil, Errorf(kerr.InvalidRequest, "the group's name has %d bytes", len(change.Group))
 	}
 	var records []*GroupConfig

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 // ErrOldCopy means that the cluster has seen a later state of a data directory.
@@ -127,26 +129,28 @@ func NewGreeting(h History, im *Image) Greeting {
 // stampBytes is the least size of an encoded Stamp.
 const stampBytes = 17
 
-func (s Stamp) encode(e *encoder)  { e.id(s.Incarnation); e.uvarint(s.Saves) }
-func decodeStamp(d *decoder) Stamp { return Stamp{d.id(), d.uvarint()} }
+func (s Stamp) encode(e *field.Encoder)  { e.ID(s.Incarnation); e.Uvarint(s.Saves) }
+func decodeStamp(d *field.Decoder) Stamp { return Stamp{d.ID(), d.Uvarint()} }
 
-func encodeStamps(e *encoder, list []Stamp) { encodeList(e, list, func(s Stamp) { s.encode(e) }) }
+func encodeStamps(e *field.Encoder, list []Stamp) {
+	field.EncodeList(e, list, func(s Stamp) { s.encode(e) })
+}
 
-func decodeStamps(d *decoder) []Stamp {
-	return decodeList(d, stampBytes, func() Stamp { return decodeStamp(d) })
+func decodeStamps(d *field.Decoder) []Stamp {
+	return field.DecodeList(d, stampBytes, func() Stamp { return decodeStamp(d) })
 }
 
 // Encode returns h as a Store keeps it.
 func (h History) Encode() []byte {
-	var e encoder
-	e.uvarint(h.Since)
+	var e field.Encoder
+	e.Uvarint(h.Since)
 	encodeStamps(&e, h.Starts)
-	return e.b
+	return e.B
 }
 
 // DecodeHistory reads what Encode has returned.
 func DecodeHistory(b []byte) (History, error) {
-	d := decoder{b: b}
-	h := History{Since: d.uvarint(), Starts: decodeStamps(&d)}
-	return h, d.err
+	d := field.Decoder{B: b}
+	h := History{Since: d.Uvarint(), Starts: decodeStamps(&d)}
+	return h, d.Err
 }

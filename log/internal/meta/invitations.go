@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 const (
@@ -27,7 +29,7 @@ type Authority struct {
 	// Certificate is in DER form, and Key is the seed of its Ed25519 key.
 	Certificate []byte
 	Key         [32]byte
-	Tags        []Tag
+	Tags        []field.Tag
 }
 
 // Invitation lets one node join the cluster.
@@ -38,7 +40,7 @@ type Invitation struct {
 	// UsedBy is the node that has joined with it, or 0.
 	UsedBy int32
 	Remove bool
-	Tags   []Tag
+	Tags   []field.Tag
 }
 
 // The types of the admission records in the log.
@@ -57,20 +59,20 @@ func init() {
 // Type implements Record.
 func (*Authority) Type() RecordType { return TypeAuthority }
 
-func (r *Authority) encode(e *encoder) {
-	e.string(string(r.Certificate))
-	e.string(string(r.Key[:]))
-	e.tags(r.Tags)
+func (r *Authority) encode(e *field.Encoder) {
+	e.Text(string(r.Certificate))
+	e.Text(string(r.Key[:]))
+	e.Tags(r.Tags)
 }
 
-func (r *Authority) decode(d *decoder) {
-	r.Certificate = []byte(d.string())
-	key := d.string()
+func (r *Authority) decode(d *field.Decoder) {
+	r.Certificate = []byte(d.Text())
+	key := d.Text()
 	if len(key) != len(r.Key) {
-		d.fail("wrong key length")
+		d.Fail("wrong key length")
 	}
 	copy(r.Key[:], key)
-	r.Tags = d.tags()
+	r.Tags = d.Tags()
 }
 
 func (r *Authority) apply(b *batch) error {
@@ -84,16 +86,16 @@ func (im *Image) Authority() *Authority { return im.authority }
 // Type implements Record.
 func (*Invitation) Type() RecordType { return TypeInvitation }
 
-func (r *Invitation) encode(e *encoder) {
-	e.string(r.Hash)
-	e.varint(r.ExpiresMs)
-	e.varint(int64(r.UsedBy))
-	e.bool(r.Remove)
-	e.tags(r.Tags)
+func (r *Invitation) encode(e *field.Encoder) {
+	e.Text(r.Hash)
+	e.Varint(r.ExpiresMs)
+	e.Varint(int64(r.UsedBy))
+	e.Bool(r.Remove)
+	e.Tags(r.Tags)
 }
 
-func (r *Invitation) decode(d *decoder) {
-	r.Hash, r.ExpiresMs, r.UsedBy, r.Remove, r.Tags = d.string(), d.varint(), d.int32(), d.bool(), d.tags()
+func (r *Invitation) decode(d *field.Decoder) {
+	r.Hash, r.ExpiresMs, r.UsedBy, r.Remove, r.Tags = d.Text(), d.Varint(), d.Int32(), d.Bool(), d.Tags()
 }
 
 func (r *Invitation) apply(b *batch) error {

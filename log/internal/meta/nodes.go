@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 // Node is a member of the cluster. The quorum's leader makes raft's configuration follow these
@@ -15,14 +17,14 @@ type Node struct {
 	Directory ID
 	// Address is the host:port at which other nodes reach it.
 	Address string
-	Tags    []Tag
+	Tags    []field.Tag
 }
 
 // NodeRemoval retires a node for good and drops its broker registration. The node must keep
 // running, if it can, until the quorum has moved its vote and refuses its connections.
 type NodeRemoval struct {
 	NodeID int32
-	Tags   []Tag
+	Tags   []field.Tag
 }
 
 // Recovery records that the quorum was rebuilt from one node's log; see raftlog.Recover.
@@ -34,7 +36,7 @@ type Recovery struct {
 	// Lost lists the nodes that this or an earlier recovery barred from the quorum. They
 	// keep their replica assignments until they are retired.
 	Lost []int32
-	Tags []Tag
+	Tags []field.Tag
 }
 
 // The types of the membership records in the log.
@@ -53,15 +55,15 @@ func init() {
 // Type implements Record.
 func (*Node) Type() RecordType { return TypeNode }
 
-func (r *Node) encode(e *encoder) {
-	e.varint(int64(r.NodeID))
-	e.id(r.Directory)
-	e.string(r.Address)
-	e.tags(r.Tags)
+func (r *Node) encode(e *field.Encoder) {
+	e.Varint(int64(r.NodeID))
+	e.ID(r.Directory)
+	e.Text(r.Address)
+	e.Tags(r.Tags)
 }
 
-func (r *Node) decode(d *decoder) {
-	r.NodeID, r.Directory, r.Address, r.Tags = d.int32(), d.id(), d.string(), d.tags()
+func (r *Node) decode(d *field.Decoder) {
+	r.NodeID, r.Directory, r.Address, r.Tags = d.Int32(), d.ID(), d.Text(), d.Tags()
 }
 
 func (r *Node) apply(b *batch) error {
@@ -84,8 +86,8 @@ func (r *Node) apply(b *batch) error {
 // Type implements Record.
 func (*NodeRemoval) Type() RecordType { return TypeNodeRemoval }
 
-func (r *NodeRemoval) encode(e *encoder) { e.varint(int64(r.NodeID)); e.tags(r.Tags) }
-func (r *NodeRemoval) decode(d *decoder) { r.NodeID, r.Tags = d.int32(), d.tags() }
+func (r *NodeRemoval) encode(e *field.Encoder) { e.Varint(int64(r.NodeID)); e.Tags(r.Tags) }
+func (r *NodeRemoval) decode(d *field.Decoder) { r.NodeID, r.Tags = d.Int32(), d.Tags() }
 
 func (r *NodeRemoval) apply(b *batch) error {
 	b.roster.removals = b.roster.removals.set(r.NodeID, r)
@@ -96,15 +98,15 @@ func (r *NodeRemoval) apply(b *batch) error {
 // Type implements Record.
 func (*Recovery) Type() RecordType { return TypeRecovery }
 
-func (r *Recovery) encode(e *encoder) {
-	e.varint(int64(r.Count))
-	e.varint(int64(r.NodeID))
-	e.int32s(r.Lost)
-	e.tags(r.Tags)
+func (r *Recovery) encode(e *field.Encoder) {
+	e.Varint(int64(r.Count))
+	e.Varint(int64(r.NodeID))
+	e.Int32s(r.Lost)
+	e.Tags(r.Tags)
 }
 
-func (r *Recovery) decode(d *decoder) {
-	r.Count, r.NodeID, r.Lost, r.Tags = d.int32(), d.int32(), d.int32s(), d.tags()
+func (r *Recovery) decode(d *field.Decoder) {
+	r.Count, r.NodeID, r.Lost, r.Tags = d.Int32(), d.Int32(), d.Int32s(), d.Tags()
 }
 
 func (r *Recovery) apply(b *batch) error {

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 // Partition is the whole state of a partition; a later one replaces it.
@@ -36,7 +38,7 @@ type Partition struct {
 	Adding []int32
 	// Fresh marks a partition that has changed before it was opened.
 	Fresh bool
-	Tags  []Tag
+	Tags  []field.Tag
 }
 
 // Opened reports whether a leader has created the partition's files, after which missing
@@ -85,39 +87,39 @@ func (r *Partition) extended() bool {
 	return r.UncleanEpoch != 0 || len(r.Target) > 0 || len(r.Adding) > 0 || r.Fresh
 }
 
-func (r *Partition) encode(e *encoder) {
-	e.id(r.Topic)
-	e.varint(int64(r.Index))
-	encodeList(e, r.Replicas, func(x Replica) { e.varint(int64(x.NodeID)); e.id(x.Directory) })
-	e.int32s(r.ISR)
-	e.int32s(r.ELR)
-	e.varint(int64(r.LastKnownLeader))
-	e.varint(int64(r.Leader))
-	e.varint(int64(r.LeaderEpoch))
-	e.varint(int64(r.Epoch))
+func (r *Partition) encode(e *field.Encoder) {
+	e.ID(r.Topic)
+	e.Varint(int64(r.Index))
+	field.EncodeList(e, r.Replicas, func(x Replica) { e.Varint(int64(x.NodeID)); e.ID(x.Directory) })
+	e.Int32s(r.ISR)
+	e.Int32s(r.ELR)
+	e.Varint(int64(r.LastKnownLeader))
+	e.Varint(int64(r.Leader))
+	e.Varint(int64(r.LeaderEpoch))
+	e.Varint(int64(r.Epoch))
 	if r.extended() {
-		e.varint(int64(r.UncleanEpoch))
-		e.int32s(r.Target)
-		e.int32s(r.Adding)
-		e.bool(r.Fresh)
+		e.Varint(int64(r.UncleanEpoch))
+		e.Int32s(r.Target)
+		e.Int32s(r.Adding)
+		e.Bool(r.Fresh)
 	}
-	e.tags(r.Tags)
+	e.Tags(r.Tags)
 }
 
-func (r *Partition) decode(d *decoder) {
-	r.Topic = d.id()
-	r.Index = int32(d.ranged(0, maxPartitionIndex))
-	r.Replicas = decodeList(d, 17, func() Replica { return Replica{NodeID: d.int32(), Directory: d.id()} })
-	r.ISR = d.int32s()
-	r.ELR = d.int32s()
-	r.LastKnownLeader = d.int32()
-	r.Leader = d.int32()
-	r.LeaderEpoch = d.int32()
-	r.Epoch = d.int32()
-	if d.extended {
-		r.UncleanEpoch, r.Target, r.Adding, r.Fresh = d.int32(), d.int32s(), d.int32s(), d.bool()
+func (r *Partition) decode(d *field.Decoder) {
+	r.Topic = d.ID()
+	r.Index = int32(d.Ranged(0, maxPartitionIndex))
+	r.Replicas = field.DecodeList(d, 17, func() Replica { return Replica{NodeID: d.Int32(), Directory: d.ID()} })
+	r.ISR = d.Int32s()
+	r.ELR = d.Int32s()
+	r.LastKnownLeader = d.Int32()
+	r.Leader = d.Int32()
+	r.LeaderEpoch = d.Int32()
+	r.Epoch = d.Int32()
+	if d.Extended {
+		r.UncleanEpoch, r.Target, r.Adding, r.Fresh = d.Int32(), d.Int32s(), d.Int32s(), d.Bool()
 	}
-	r.Tags = d.tags()
+	r.Tags = d.Tags()
 }
 
 // maxPartitionIndex bounds the partitions of one topic.

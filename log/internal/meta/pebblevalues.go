@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 // Encodings of PebbleLog's values before framing. See docs/internals/metadata-log.md.
@@ -15,23 +17,23 @@ func entryKey(index uint64) []byte {
 }
 
 func encodeHardState(s *raftpb.HardState) []byte {
-	var e encoder
-	e.uvarint(s.GetTerm())
-	e.uvarint(s.GetVote())
-	e.uvarint(s.GetCommit())
-	return e.b
+	var e field.Encoder
+	e.Uvarint(s.GetTerm())
+	e.Uvarint(s.GetVote())
+	e.Uvarint(s.GetCommit())
+	return e.B
 }
 
 func decodeHardState(b []byte) (*raftpb.HardState, error) {
-	d := decoder{b: b}
-	term, vote, commit := d.uvarint(), d.uvarint(), d.uvarint()
-	return &raftpb.HardState{Term: &term, Vote: &vote, Commit: &commit}, d.err
+	d := field.Decoder{B: b}
+	term, vote, commit := d.Uvarint(), d.Uvarint(), d.Uvarint()
+	return &raftpb.HardState{Term: &term, Vote: &vote, Commit: &commit}, d.Err
 }
 
 func decodeSaves(b []byte) (uint64, error) {
-	d := decoder{b: b}
-	saves := d.uvarint()
-	return saves, d.err
+	d := field.Decoder{B: b}
+	saves := d.Uvarint()
+	return saves, d.Err
 }
 
 // severalMembers precedes a snapshot's members unless there is only one. A level 1 program
@@ -39,51 +41,51 @@ func decodeSaves(b []byte) (uint64, error) {
 const severalMembers = "\x00\x02"
 
 func encodeSnapshot(s *raftpb.Snapshot) []byte {
-	var e encoder
+	var e field.Encoder
 	meta := s.GetMetadata()
-	e.uvarint(meta.GetIndex())
-	e.uvarint(meta.GetTerm())
+	e.Uvarint(meta.GetIndex())
+	e.Uvarint(meta.GetTerm())
 	conf := meta.GetConfState()
 	lists := [][]uint64{conf.GetVoters()}
 	if HasSeveralMembers(conf) {
-		e.b = append(e.b, severalMembers...)
+		e.B = append(e.B, severalMembers...)
 		lists = append(lists, conf.GetLearners(), conf.GetVotersOutgoing(), conf.GetLearnersNext())
 	}
 	for _, list := range lists {
-		encodeList(&e, list, e.uvarint)
+		field.EncodeList(&e, list, e.Uvarint)
 	}
-	return append(e.b, s.GetData()...)
+	return append(e.B, s.GetData()...)
 }
 
 func decodeSnapshot(b []byte) (*raftpb.Snapshot, error) {
-	d := decoder{b: b}
-	index, term := d.uvarint(), d.uvarint()
-	list := func() []uint64 { return decodeList(&d, 1, d.uvarint) }
+	d := field.Decoder{B: b}
+	index, term := d.Uvarint(), d.Uvarint()
+	list := func() []uint64 { return field.DecodeList(&d, 1, d.Uvarint) }
 	var several bool
-	d.b, several = bytes.CutPrefix(d.b, []byte(severalMembers))
+	d.B, several = bytes.CutPrefix(d.B, []byte(severalMembers))
 	conf := &raftpb.ConfState{Voters: list()}
 	if several {
 		conf.Learners, conf.VotersOutgoing, conf.LearnersNext = list(), list(), list()
 	}
-	return &raftpb.Snapshot{Data: d.b, Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &term, ConfState: conf}}, d.err
+	return &raftpb.Snapshot{Data: d.B, Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &term, ConfState: conf}}, d.Err
 }
 
 func encodeLogEntry(e *raftpb.Entry) []byte {
-	var b encoder
-	b.uvarint(e.GetTerm())
-	b.uvarint(uint64(e.GetType()))
-	return append(b.b, e.GetData()...)
+	var b field.Encoder
+	b.Uvarint(e.GetTerm())
+	b.Uvarint(uint64(e.GetType()))
+	return append(b.B, e.GetData()...)
 }
 
 func decodeLogEntry(index uint64, b []byte) (*raftpb.Entry, error) {
-	d := decoder{b: b}
-	term, kind := d.uvarint(), d.uvarint()
-	if d.err != nil || kind > 1<<8 {
+	d := field.Decoder{B: b}
+	term, kind := d.Uvarint(), d.Uvarint()
+	if d.Err != nil || kind > 1<<8 {
 		return nil, fmt.Errorf("%w: entry %d", ErrCorrupt, index)
 	}
 	entry := &raftpb.Entry{Term: &term, Index: &index, Type: raftpb.EntryType(kind).Enum()}
-	if len(d.b) > 0 {
-		entry.Data = append([]byte(nil), d.b...)
+	if len(d.B) > 0 {
+		entry.Data = append([]byte(nil), d.B...)
 	}
 	return entry, nil
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 // producerIDBlock is how many producer ids a broker gets at a time, as in Kafka. A
@@ -16,7 +18,7 @@ type ProducerIDBlock struct {
 	Next        int64
 	NodeID      int32
 	BrokerEpoch int64
-	Tags        []Tag
+	Tags        []field.Tag
 }
 
 // TypeProducerIDBlock identifies ProducerIDBlock in the log.
@@ -27,15 +29,15 @@ func init() { registerRecord(func() Record { return new(ProducerIDBlock) }) }
 // Type implements Record.
 func (*ProducerIDBlock) Type() RecordType { return TypeProducerIDBlock }
 
-func (r *ProducerIDBlock) encode(e *encoder) {
-	e.varint(r.Next)
-	e.varint(int64(r.NodeID))
-	e.varint(r.BrokerEpoch)
-	e.tags(r.Tags)
+func (r *ProducerIDBlock) encode(e *field.Encoder) {
+	e.Varint(r.Next)
+	e.Varint(int64(r.NodeID))
+	e.Varint(r.BrokerEpoch)
+	e.Tags(r.Tags)
 }
 
-func (r *ProducerIDBlock) decode(d *decoder) {
-	r.Next, r.NodeID, r.BrokerEpoch, r.Tags = d.varint(), d.int32(), d.varint(), d.tags()
+func (r *ProducerIDBlock) decode(d *field.Decoder) {
+	r.Next, r.NodeID, r.BrokerEpoch, r.Tags = d.Varint(), d.Int32(), d.Varint(), d.Tags()
 }
 
 func (r *ProducerIDBlock) apply(b *batch) error {

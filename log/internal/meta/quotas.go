@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/log/internal/meta/field"
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
@@ -16,7 +17,7 @@ type ClientQuota struct {
 	Key    quota.Key
 	Value  float64 // 0 for a removal
 	Remove bool
-	Tags   []Tag
+	Tags   []field.Tag
 }
 
 // TypeClientQuota identifies ClientQuota in the log.
@@ -27,26 +28,26 @@ func init() { registerRecord(func() Record { return new(ClientQuota) }) }
 // Type implements Record.
 func (*ClientQuota) Type() RecordType { return TypeClientQuota }
 
-func (r *ClientQuota) encode(e *encoder) {
-	encodeList(e, r.Entity.Types(), func(kind string) {
+func (r *ClientQuota) encode(e *field.Encoder) {
+	field.EncodeList(e, r.Entity.Types(), func(kind string) {
 		name, isNamed := r.Entity.Part(kind).Get()
-		e.string(kind)
-		e.bool(!isNamed)
-		e.string(name)
+		e.Text(kind)
+		e.Bool(!isNamed)
+		e.Text(name)
 	})
-	e.string(string(r.Key))
-	e.b = binary.BigEndian.AppendUint64(e.b, math.Float64bits(r.Value))
-	e.bool(r.Remove)
-	e.tags(r.Tags)
+	e.Text(string(r.Key))
+	e.B = binary.BigEndian.AppendUint64(e.B, math.Float64bits(r.Value))
+	e.Bool(r.Remove)
+	e.Tags(r.Tags)
 }
 
-func (r *ClientQuota) decode(d *decoder) {
-	decodeList(d, 3, func() struct{} {
-		kind, standard, name := d.string(), d.bool(), d.string()
+func (r *ClientQuota) decode(d *field.Decoder) {
+	field.DecodeList(d, 3, func() struct{} {
+		kind, standard, name := d.Text(), d.Bool(), d.Text()
 		part := r.Entity.Part(kind)
 		switch {
 		case part == nil || part.IsSet() || standard && name != "":
-			d.fail("invalid entity component")
+			d.Fail("invalid entity component")
 		case standard:
 			*part = quota.Default
 		default:
@@ -54,17 +55,17 @@ func (r *ClientQuota) decode(d *decoder) {
 		}
 		return struct{}{}
 	})
-	r.Key = quota.Key(d.string())
-	if len(d.b) < 8 {
-		d.fail("no number")
+	r.Key = quota.Key(d.Text())
+	if len(d.B) < 8 {
+		d.Fail("no number")
 		return
 	}
-	r.Value = math.Float64frombits(binary.BigEndian.Uint64(d.b))
-	d.b = d.b[8:]
+	r.Value = math.Float64frombits(binary.BigEndian.Uint64(d.B))
+	d.B = d.B[8:]
 	if math.IsNaN(r.Value) || math.IsInf(r.Value, 0) {
-		d.fail("not a finite number")
+		d.Fail("not a finite number")
 	}
-	r.Remove, r.Tags = d.bool(), d.tags()
+	r.Remove, r.Tags = d.Bool(), d.Tags()
 }
 
 // Quotas returns all client quotas, or nil if none is set.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 // ErrUnknownRecord means that the metadata log holds a record of a type or version
@@ -12,16 +14,8 @@ import (
 // the others, so the node stops.
 var ErrUnknownRecord = errors.New("unknown metadata record")
 
-// ErrMalformed means that bytes are not a metadata record.
-var ErrMalformed = errors.New("malformed metadata record")
-
-// Decoding limits, checked before anything is allocated.
-const (
-	// maxRecordBytes bounds one record: the largest is a broker with its listeners.
-	maxRecordBytes = 1 << 20
-	// maxStringBytes bounds a string; config values are the longest.
-	maxStringBytes = 1 << 16
-)
+// maxRecordBytes bounds one record: the largest is a broker with its listeners.
+const maxRecordBytes = 1 << 20
 
 // RecordType identifies a kind of record. Numbers are never reused;
 // docs/internals/metadata-log.md lists them with their layouts.
@@ -39,8 +33,8 @@ type RecordType uint16
 type Record interface {
 	// Type returns the record's kind.
 	Type() RecordType
-	encode(*encoder)
-	decode(*decoder)
+	encode(*field.Encoder)
+	decode(*field.Decoder)
 	// apply updates the image under construction. An error wraps ErrInvalidRecord.
 	apply(*batch) error
 }
@@ -73,39 +67,39 @@ func registerRecord(newRecord func() Record) {
 
 // AppendRecord appends the encoding of r to dst.
 func AppendRecord(dst []byte, r Record) []byte {
-	var body encoder
+	var body field.Encoder
 	r.encode(&body)
 	dst = binary.AppendUvarint(dst, uint64(r.Type()))
 	dst = binary.AppendUvarint(dst, uint64(versionOf(r)))
-	dst = binary.AppendUvarint(dst, uint64(len(body.b)))
-	return append(dst, body.b...)
+	dst = binary.AppendUvarint(dst, uint64(len(body.B)))
+	return append(dst, body.B...)
 }
 
 // DecodeRecord decodes the first record of b and returns the rest. The record does not
-// alias b. An error wraps ErrUnknownRecord or ErrMalformed.
+// alias b. An error wraps ErrUnknownRecord or field.ErrMalformed.
 func DecodeRecord(b []byte) (Record, []byte, error) {
-	d := decoder{b: b}
-	kind, version, length := d.uvarint(), d.uvarint(), d.uvarint()
-	if d.err != nil {
-		return nil, nil, d.err
+	d := field.Decoder{B: b}
+	kind, version, length := d.Uvarint(), d.Uvarint(), d.Uvarint()
+	if d.Err != nil {
+		return nil, nil, d.Err
 	}
-	if length > maxRecordBytes || length > uint64(len(d.b)) {
-		return nil, nil, fmt.Errorf("%w: type %d says %d bytes, %d are left", ErrMalformed, kind, length, len(d.b))
+	if length > maxRecordBytes || length > uint64(len(d.B)) {
+		return nil, nil, fmt.Errorf("%w: type %d says %d bytes, %d are left", field.ErrMalformed, kind, length, len(d.B))
 	}
 	newRecord := recordTypes[RecordType(kind)]
 	if kind > math.MaxUint16 || newRecord == nil || version < 1 || version > uint64(levels[len(levels)-1].Records[RecordType(kind)]) {
 		return nil, nil, fmt.Errorf("%w: type %d version %d: start a newer millrace, this one is too old for the cluster's feature level",
 			ErrUnknownRecord, kind, version)
 	}
-	r, body := newRecord(), decoder{b: d.b[:length], extended: version == 2}
+	r, body := newRecord(), field.Decoder{B: d.B[:length], Extended: version == 2}
 	r.decode(&body)
-	if body.err == nil && len(body.b) > 0 {
-		body.fail("bytes after the last field")
+	if body.Err == nil && len(body.B) > 0 {
+		body.Fail("bytes after the last field")
 	}
-	if body.err != nil {
-		return nil, nil, fmt.Errorf("record of type %d: %w", kind, body.err)
+	if body.Err != nil {
+		return nil, nil, fmt.Errorf("record of type %d: %w", kind, body.Err)
 	}
-	return r, d.b[length:], nil
+	return r, d.B[length:], nil
 }
 
 // DecodeRecords reads records up to the end of b.

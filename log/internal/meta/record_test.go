@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/log/internal/acl"
+	"github.com/millrace/millrace/log/internal/meta/field"
 	"github.com/millrace/millrace/log/internal/quota"
 	"github.com/millrace/millrace/log/internal/sasl"
 )
@@ -20,7 +21,7 @@ var update = flag.Bool("update", false, "rewrite golden files")
 
 // examples is one record of every kind, with every field set.
 func examples() []Record {
-	tags := []Tag{{Number: 3, Value: []byte("new")}, {Number: 900, Value: []byte{}}}
+	tags := []field.Tag{{Number: 3, Value: []byte("new")}, {Number: 900, Value: []byte{}}}
 	return []Record{
 		&Cluster{ID: testID(1)},
 		&Feature{Name: FeatureVersion, Level: 1},
@@ -96,7 +97,7 @@ func TestRecordsRoundTrip(t *testing.T) {
 			t.Errorf("%#v\nbecame %#v, %d bytes left, %v", r, got, len(rest), err)
 		}
 		for cut := range b {
-			if _, _, err := DecodeRecord(b[:cut]); !errors.Is(err, ErrMalformed) {
+			if _, _, err := DecodeRecord(b[:cut]); !errors.Is(err, field.ErrMalformed) {
 				t.Fatalf("%T cut at %d of %d: %v", r, cut, len(b), err)
 			}
 		}
@@ -145,7 +146,7 @@ func FuzzDecodeRecord(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, _, err := DecodeRecord(b)
 		if err != nil {
-			if !errors.Is(err, ErrMalformed) && !errors.Is(err, ErrUnknownRecord) {
+			if !errors.Is(err, field.ErrMalformed) && !errors.Is(err, ErrUnknownRecord) {
 				t.Fatalf("error of no kind: %v", err)
 			}
 			return

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/log/internal/meta/field"
 	"github.com/millrace/millrace/log/internal/sasl"
 )
 
@@ -19,7 +20,7 @@ type ScramCredential struct {
 	Mechanism sasl.Mechanism
 	sasl.Credential
 	Remove bool // the credential is then empty
-	Tags   []Tag
+	Tags   []field.Tag
 }
 
 // TypeScramCredential identifies ScramCredential in the log.
@@ -30,26 +31,26 @@ func init() { registerRecord(func() Record { return new(ScramCredential) }) }
 // Type implements Record.
 func (*ScramCredential) Type() RecordType { return TypeScramCredential }
 
-func (r *ScramCredential) encode(e *encoder) {
-	e.string(r.User)
-	e.varint(int64(r.Mechanism))
-	e.string(string(r.Salt))
-	e.string(string(r.StoredKey))
-	e.string(string(r.ServerKey))
-	e.varint(int64(r.Iterations))
-	e.bool(r.Remove)
-	e.tags(r.Tags)
+func (r *ScramCredential) encode(e *field.Encoder) {
+	e.Text(r.User)
+	e.Varint(int64(r.Mechanism))
+	e.Text(string(r.Salt))
+	e.Text(string(r.StoredKey))
+	e.Text(string(r.ServerKey))
+	e.Varint(int64(r.Iterations))
+	e.Bool(r.Remove)
+	e.Tags(r.Tags)
 }
 
-func (r *ScramCredential) decode(d *decoder) {
-	r.User = d.string()
-	r.Mechanism = sasl.Mechanism(d.ranged(0, 127))
-	r.Salt = d.bytes()
-	r.StoredKey = d.bytes()
-	r.ServerKey = d.bytes()
-	r.Iterations = int(d.int32())
-	r.Remove = d.bool()
-	r.Tags = d.tags()
+func (r *ScramCredential) decode(d *field.Decoder) {
+	r.User = d.Text()
+	r.Mechanism = sasl.Mechanism(d.Ranged(0, 127))
+	r.Salt = d.Bytes()
+	r.StoredKey = d.Bytes()
+	r.ServerKey = d.Bytes()
+	r.Iterations = int(d.Int32())
+	r.Remove = d.Bool()
+	r.Tags = d.Tags()
 }
 
 // GoString formats the record without its keys.
@@ -59,14 +60,6 @@ func (r *ScramCredential) GoString() string {
 
 // String returns the same as GoString.
 func (r *ScramCredential) String() string { return r.GoString() }
-
-// bytes reads a string as bytes, returning nil if it is empty.
-func (d *decoder) bytes() []byte {
-	if s := d.string(); s != "" {
-		return []byte(s)
-	}
-	return nil
-}
 
 // credentialKey orders credentials by user.
 type credentialKey struct {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 // TopicRecord creates a topic. Its partitions follow in the same batch.
@@ -15,7 +16,7 @@ type TopicRecord struct {
 	ID       ID
 	Name     string
 	Internal bool // clients cannot write to an internal topic
-	Tags     []Tag
+	Tags     []field.Tag
 }
 
 // TypeTopic identifies TopicRecord in the log.
@@ -26,15 +27,15 @@ func init() { registerRecord(func() Record { return new(TopicRecord) }) }
 // Type implements Record.
 func (*TopicRecord) Type() RecordType { return TypeTopic }
 
-func (r *TopicRecord) encode(e *encoder) {
-	e.id(r.ID)
-	e.string(r.Name)
-	e.bool(r.Internal)
-	e.tags(r.Tags)
+func (r *TopicRecord) encode(e *field.Encoder) {
+	e.ID(r.ID)
+	e.Text(r.Name)
+	e.Bool(r.Internal)
+	e.Tags(r.Tags)
 }
 
-func (r *TopicRecord) decode(d *decoder) {
-	r.ID, r.Name, r.Internal, r.Tags = d.id(), d.string(), d.bool(), d.tags()
+func (r *TopicRecord) decode(d *field.Decoder) {
+	r.ID, r.Name, r.Internal, r.Tags = d.ID(), d.Text(), d.Bool(), d.Tags()
 }
 
 func (r *TopicRecord) apply(b *batch) error {
@@ -59,7 +60,7 @@ func (r *TopicRecord) apply(b *batch) error {
 // TopicRemoval deletes a topic, its partitions and its configs.
 type TopicRemoval struct {
 	ID   ID
-	Tags []Tag
+	Tags []field.Tag
 }
 
 // TypeTopicRemoval identifies TopicRemoval in the log.
@@ -70,8 +71,8 @@ func init() { registerRecord(func() Record { return new(TopicRemoval) }) }
 // Type implements Record.
 func (*TopicRemoval) Type() RecordType { return TypeTopicRemoval }
 
-func (r *TopicRemoval) encode(e *encoder) { e.id(r.ID); e.tags(r.Tags) }
-func (r *TopicRemoval) decode(d *decoder) { r.ID = d.id(); r.Tags = d.tags() }
+func (r *TopicRemoval) encode(e *field.Encoder) { e.ID(r.ID); e.Tags(r.Tags) }
+func (r *TopicRemoval) decode(d *field.Decoder) { r.ID = d.ID(); r.Tags = d.Tags() }
 
 // maxRemovals is how many of the most recently deleted topics an image remembers. A
 // node may delete an unknown directory only for these; an older one (from a disk that

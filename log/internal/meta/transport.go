@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/millrace/millrace/log/internal/meta/field"
 	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/plain"
 )
@@ -134,12 +135,12 @@ func (t *transport) receive(_ context.Context, c *peer.Conn) {
 }
 
 func decodeRaftFrame(frame []byte, from, to uint64) (saves uint64, message *raftpb.Message, err error) {
-	d := decoder{b: frame}
-	if saves = d.uvarint(); len(d.b) == 0 {
-		return saves, nil, d.err
+	d := field.Decoder{B: frame}
+	if saves = d.Uvarint(); len(d.B) == 0 {
+		return saves, nil, d.Err
 	}
 	message = new(raftpb.Message)
-	if err := proto.Unmarshal(d.b, message); err != nil {
+	if err := proto.Unmarshal(d.B, message); err != nil {
 		return 0, nil, err
 	}
 	// A former leader relays reads under the name of the member that asked.

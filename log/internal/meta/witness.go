@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/millrace/millrace/log/internal/meta/field"
 	"github.com/millrace/millrace/log/internal/peer"
 )
 
@@ -113,26 +114,26 @@ func (w *Witness) Unsaved() []byte {
 		return nil
 	}
 	w.changed = false
-	var e encoder
-	e.varint(int64(w.recoveries))
-	encodeList(&e, slices.Sorted(maps.Keys(w.seen)), func(node int32) {
+	var e field.Encoder
+	e.Varint(int64(w.recoveries))
+	field.EncodeList(&e, slices.Sorted(maps.Keys(w.seen)), func(node int32) {
 		s := w.seen[node]
-		e.varint(int64(node))
+		e.Varint(int64(node))
 		s.Stamp.encode(&e)
 		s.promised.encode(&e)
 		encodeStamps(&e, s.history.Starts[max(0, len(s.history.Starts)-storedStarts):])
 	})
-	return e.b
+	return e.B
 }
 
 // Restore loads what Unsaved has returned. It must precede all other calls.
 func (w *Witness) Restore(saved []byte) error {
-	d := decoder{b: saved}
-	w.recoveries, w.seen = d.int32(), map[int32]sighting{}
-	decodeList(&d, 2*stampBytes, func() int32 {
-		node := d.int32()
+	d := field.Decoder{B: saved}
+	w.recoveries, w.seen = d.Int32(), map[int32]sighting{}
+	field.DecodeList(&d, 2*stampBytes, func() int32 {
+		node := d.Int32()
 		w.seen[node] = sighting{Stamp: decodeStamp(&d), promised: decodeStamp(&d), history: History{Starts: decodeStamps(&d)}}
 		return node
 	})
-	return d.err
+	return d.Err
 }
