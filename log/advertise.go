@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 )
 
 // register records the listener in the node's registration, from which the other nodes advertise
@@ -32,7 +33,7 @@ func (l *Listener) register(o *ListenerOptions) error {
 
 func (l *Listener) registerLate(ctx context.Context) {
 	err := untilDecided(ctx, func(string) {}, func() error { return l.commit(ctx, *l.unregistered) })
-	if err != nil && ctx.Err() == nil && !errors.Is(err, meta.ErrClosed) {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, host.ErrClosed) {
 		l.node.failedAddr.Store(new(l.Addr()))
 		l.node.opts.Logger.Error("the other nodes cannot send clients to this listener: restart the node", "listener", l.config.Name, "error", err)
 	}
@@ -40,7 +41,7 @@ func (l *Listener) registerLate(ctx context.Context) {
 
 func (l *Listener) commit(ctx context.Context, entry meta.Listener) error {
 	n := l.node
-	_, err := meta.Ask[any](ctx, n.meta, meta.SetListener{NodeID: n.opts.NodeID, BrokerEpoch: n.replicas.Broker().Epoch, Listener: entry})
+	_, err := host.Ask[any](ctx, n.meta, meta.SetListener{NodeID: n.opts.NodeID, BrokerEpoch: n.replicas.Broker().Epoch, Listener: entry})
 	return err
 }
 

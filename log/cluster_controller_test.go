@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 )
 
 // steered is a cluster of three with one partition, t/0, that is written to after every change.
@@ -131,7 +132,7 @@ func TestPartitionsMoveAndNodesLeave(t *testing.T) {
 	}
 	s.add()
 	s.awaitFormed()
-	if _, err := meta.Ask[any](within(t), s.node(2).meta, meta.RetireNode{NodeID: 1}); err != nil {
+	if _, err := host.Ask[any](within(t), s.node(2).meta, meta.RetireNode{NodeID: 1}); err != nil {
 		t.Fatal(err)
 	}
 	select {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/quorum"
 	"github.com/millrace/millrace/log/internal/peer/peertest"
 )
 
@@ -156,7 +157,7 @@ func (c *testCluster) kill(ids ...int32) { c.halt(ids, (*vfstest.Mem).KillClone)
 func (c *testCluster) killAll() {
 	c.kill(slices.DeleteFunc(c.running(), func(id int32) bool { return c.node(id).meta.Quorum().LeaderNode == id })...)
 	for _, id := range c.running() {
-		successor := func(m meta.MemberStatus) bool { return m.Voter && m.Reachable && m.NodeID != id }
+		successor := func(m quorum.MemberStatus) bool { return m.Voter && m.Reachable && m.NodeID != id }
 		for i := 0; i < 100 && slices.ContainsFunc(c.node(id).meta.Quorum().Members, successor); i++ {
 			time.Sleep(10 * time.Millisecond)
 		}

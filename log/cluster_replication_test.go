@@ -16,6 +16,7 @@ import (
 
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/record"
@@ -193,7 +194,7 @@ func TestFollowerTruncatesCommittedRecordsAfterUncleanElection(t *testing.T) {
 	c.stop(2)
 	c.disk(3).Inject(nil)
 	c.await("the election", func() bool {
-		_, _ = meta.Ask[[]error](within(t), c.node(1).meta, meta.ElectLeaders{Unclean: true, Partitions: []meta.PartitionRef{{Topic: p.id.TopicID}}})
+		_, _ = host.Ask[[]error](within(t), c.node(1).meta, meta.ElectLeaders{Unclean: true, Partitions: []meta.PartitionRef{{Topic: p.id.TopicID}}})
 		return p.state().Leader == 3
 	})
 	p.commit("in its place", 10)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/raftlog"
 	"github.com/millrace/millrace/log/internal/replica"
 )
 
@@ -119,7 +120,7 @@ func TestRecoveryKeepsWhatTheLeaderLacked(t *testing.T) {
 
 	c.kill(3)
 	c.crash(1, 2)
-	if _, err := recoverQuorum(c.machines[3].opts.DataDir, meta.RecoverOptions{FS: c.disk(3)}); err != nil {
+	if _, err := recoverQuorum(c.machines[3].opts.DataDir, raftlog.RecoverOptions{FS: c.disk(3)}); err != nil {
 		t.Fatal(err)
 	}
 	c.start(3)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/heartbeat"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 )
 
 // startHeartbeats offers a member of a cluster for elections, and waits until it leads what it
@@ -19,7 +20,7 @@ func (n *Node) startHeartbeats(ctx context.Context) error {
 		NodeID: n.opts.NodeID, BrokerEpoch: n.replicas.Broker().Epoch, Timing: n.opts.Cluster.timing,
 		Meta: n.meta, Health: n.health, Backlog: n.backlog, Clock: &n.clock, Logger: n.opts.Logger,
 		Send: func(ctx context.Context, h meta.Heartbeat) (meta.HeartbeatResponse, error) {
-			return meta.Ask[meta.HeartbeatResponse](ctx, n.meta, h)
+			return host.Ask[meta.HeartbeatResponse](ctx, n.meta, h)
 		},
 	})
 	if err := n.heartbeats.AwaitUnfenced(ctx); err != nil {

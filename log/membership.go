@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/join"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/storage"
 )
@@ -113,7 +114,7 @@ func (m *membership) connect(id storage.Identity, o *ClusterOptions, fatal func(
 
 // openMetadata is meta.Open. That would wait forever on a member that has moved to where the
 // others cannot reach it, so they are asked meanwhile.
-func (m *membership) openMetadata(ctx context.Context, o meta.Options) (*meta.Meta, error) {
+func (m *membership) openMetadata(ctx context.Context, o host.Options) (*host.Meta, error) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -130,14 +131,14 @@ func (m *membership) openMetadata(ctx context.Context, o meta.Options) (*meta.Me
 			}
 		}
 	})
-	return meta.Open(ctx, o)
+	return host.Open(ctx, o)
 }
 
 // joined reports whether the node entered an existing cluster.
 func (m *membership) joined() bool { return m.member != nil && m.member.Joined() }
 
 // announce records the node's address and begins to admit other nodes.
-func (m *membership) announce(ctx context.Context, metadata *meta.Meta, waiting func(string)) error {
+func (m *membership) announce(ctx context.Context, metadata *host.Meta, waiting func(string)) error {
 	if m.member == nil {
 		return nil
 	}
@@ -222,5 +223,5 @@ func decided(err error) bool {
 	if rejection, ok := errors.AsType[*meta.Error](err); ok {
 		return !rejection.Code.Retriable
 	}
-	return err == nil || errors.Is(err, meta.ErrClosed)
+	return err == nil || errors.Is(err, host.ErrClosed)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/join"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 )
 
 // refusesToStart checks that a machine's node fails to open with one line that contains want.
@@ -228,7 +229,7 @@ func TestWipedFounderRejoinsAtItsAddress(t *testing.T) {
 		t.Errorf("node 4 is at %s in cluster %s: %+v", n.NodeAddress(), n.ClusterID(), c.image().Broker(4))
 	}
 	c.await("node 1 to be retired", func() bool {
-		_, _ = meta.Ask[any](within(t), c.node(c.controller()).meta, meta.RetireNode{NodeID: 1, Dead: true})
+		_, _ = host.Ask[any](within(t), c.node(c.controller()).meta, meta.RetireNode{NodeID: 1, Dead: true})
 		return c.image().Retired(1)
 	})
 	c.awaitFormed()

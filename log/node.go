@@ -23,6 +23,7 @@ import (
 	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/heartbeat"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/route"
@@ -52,7 +53,7 @@ var (
 type Node struct {
 	opts     Options
 	disk     *storage.Disk
-	meta     *meta.Meta
+	meta     *host.Meta
 	driver   *core.Driver
 	replicas *replica.Manager
 	groups   *group.Coordinator

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/join"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/route"
@@ -91,7 +92,7 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 	if err := vfs.CheckCacheID(n.opts.FS, n.opts.DataDir); err != nil && n.peers != nil && policy != storage.Always {
 		n.opts.Logger.Warn("every crash of this process will count as a power cut, after which its replicas cannot lead until they have caught up", "sync", string(n.opts.Sync), "reason", err)
 	}
-	n.meta, err = n.membership.openMetadata(ctx, meta.Options{
+	n.meta, err = n.membership.openMetadata(ctx, host.Options{
 		FS: n.opts.FS, Dir: path.Join(n.opts.DataDir, metadataDir),
 		ClusterID: identity.ClusterID, Directory: identity.DirectoryID, Used: len(held) > 0,
 		DefaultPartitions: n.opts.DefaultPartitions, MaxPartitions: n.opts.MaxPartitions,
@@ -174,7 +175,7 @@ func (n *Node) openCoordinators() {
 
 // producerIDs gets a block of producer ids for this node.
 func (n *Node) producerIDs(ctx context.Context) (first, count int64, err error) {
-	ids, err := meta.Ask[meta.ProducerIDs](ctx, n.meta, meta.AllocateProducerIDs{
+	ids, err := host.Ask[meta.ProducerIDs](ctx, n.meta, meta.AllocateProducerIDs{
 		NodeID: n.opts.NodeID, BrokerEpoch: n.replicas.Broker().Epoch,
 	})
 	return ids.First, int64(ids.Count), err

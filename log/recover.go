@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/raftlog"
 	"github.com/millrace/millrace/log/internal/storage"
 )
 
@@ -35,7 +35,7 @@ type RecoveryPlan struct {
 
 // PlanRecovery returns what Recover would do, and changes nothing.
 func PlanRecovery(dir string, keep []int32) (RecoveryPlan, error) {
-	return recoverQuorum(dir, meta.RecoverOptions{FS: vfs.OS(), Keep: keep, DryRun: true})
+	return recoverQuorum(dir, raftlog.RecoverOptions{FS: vfs.OS(), Keep: keep, DryRun: true})
 }
 
 // Recover lets a cluster continue after it has lost most of its voters for good, from the
@@ -43,17 +43,17 @@ func PlanRecovery(dir string, keep []int32) (RecoveryPlan, error) {
 // to be started afterwards. All nodes must be stopped. It can lose acknowledged changes and
 // records, and cannot be undone: show the operator PlanRecovery's result first.
 func Recover(dir string, keep []int32) (RecoveryPlan, error) {
-	return recoverQuorum(dir, meta.RecoverOptions{FS: vfs.OS(), Keep: keep})
+	return recoverQuorum(dir, raftlog.RecoverOptions{FS: vfs.OS(), Keep: keep})
 }
 
-func recoverQuorum(dir string, o meta.RecoverOptions) (RecoveryPlan, error) {
+func recoverQuorum(dir string, o raftlog.RecoverOptions) (RecoveryPlan, error) {
 	identity, lock, err := storage.LockStopped(o.FS, dir)
 	if err != nil {
 		return RecoveryPlan{}, err
 	}
 	defer lock.Close()
 	o.Dir, o.Directory = path.Join(dir, metadataDir), identity.DirectoryID
-	plan, err := meta.Recover(o)
+	plan, err := raftlog.Recover(o)
 	if err != nil {
 		return RecoveryPlan{}, fmt.Errorf("recover from %s: %w", dir, err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/topicname"
-	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/raftlog"
 )
 
 func TestRecoveredNodeServesItsRecords(t *testing.T) {
@@ -23,11 +23,11 @@ func TestRecoveredNodeServesItsRecords(t *testing.T) {
 	produce(t, c.client(), "t", "before")
 	c.awaitInSync()
 	dir := c.machines[2].opts.DataDir
-	if _, err := recoverQuorum(dir, meta.RecoverOptions{FS: c.disk(2)}); err == nil || !strings.Contains(err.Error(), "in use") {
+	if _, err := recoverQuorum(dir, raftlog.RecoverOptions{FS: c.disk(2)}); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Fatalf("recovering a running node: %v", err)
 	}
 	c.crash(1, 2, 3)
-	plan, err := recoverQuorum(dir, meta.RecoverOptions{FS: c.disk(2)})
+	plan, err := recoverQuorum(dir, raftlog.RecoverOptions{FS: c.disk(2)})
 	if err != nil || !strings.Contains(plan.String(), "never return: [1 3]") || len(plan.Gone) > 0 {
 		t.Fatal(plan, err)
 	}

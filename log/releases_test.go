@@ -22,6 +22,7 @@ import (
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 )
 
 // The directories in testdata/releases open with everything that its README lists, get no
@@ -228,7 +229,7 @@ func powerCutsDuring(t *testing.T, disk *vfstest.Mem, do func()) []powerCut {
 // finalizeLevel2 returns once storage has written the last file of the switch.
 func finalizeLevel2(t *testing.T, n *Node) {
 	ctx := within(t)
-	if _, err := meta.Ask[any](ctx, n.meta, meta.FinalizeFeature{Name: "millrace.version", Level: meta.ClusterLevel}); err != nil {
+	if _, err := host.Ask[any](ctx, n.meta, meta.FinalizeFeature{Name: "millrace.version", Level: meta.ClusterLevel}); err != nil {
 		t.Fatal(err)
 	}
 	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {

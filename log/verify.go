@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/join"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/raftlog"
 	"github.com/millrace/millrace/log/internal/storage"
 )
 
@@ -30,7 +31,7 @@ func verify(ctx context.Context, fsys vfs.FS, dir string) (VerifyReport, error) 
 		if err := join.Verify(fsys, dir); err != nil {
 			r.Add(Finding{Kind: storage.Damaged, File: join.File, What: err.Error(), Do: "restore that file from a backup, or join again with an empty data directory"})
 		}
-		found, err := meta.Verify(fsys, path.Join(dir, metadataDir))
+		found, err := raftlog.Verify(fsys, path.Join(dir, metadataDir))
 		if err != nil {
 			return fmt.Errorf("verify metadata: %w", err)
 		}
@@ -50,7 +51,7 @@ func verify(ctx context.Context, fsys vfs.FS, dir string) (VerifyReport, error) 
 		case found.Image != nil:
 			compareMetadata(r, found.Image)
 		case intact && (r.Clean || len(r.Held) > 0):
-			f := meta.Fault{Kind: meta.Damaged, What: "the metadata is missing", Do: "restore that directory as a whole from a backup made while the node was stopped"}
+			f := raftlog.Fault{Kind: raftlog.Damaged, What: "the metadata is missing", Do: "restore that directory as a whole from a backup made while the node was stopped"}
 			if clustered {
 				f = f.InCluster()
 			}
@@ -63,10 +64,10 @@ func verify(ctx context.Context, fsys vfs.FS, dir string) (VerifyReport, error) 
 }
 
 // metadataFinding converts a metadata fault to a Finding.
-func metadataFinding(f meta.Fault) Finding {
-	kinds := map[meta.Kind]string{
-		meta.Damaged: storage.Damaged, meta.Newer: storage.Damaged,
-		meta.Replaceable: storage.CacheDamaged, meta.Unknown: storage.Unknown,
+func metadataFinding(f raftlog.Fault) Finding {
+	kinds := map[raftlog.Kind]string{
+		raftlog.Damaged: storage.Damaged, raftlog.Newer: storage.Damaged,
+		raftlog.Replaceable: storage.CacheDamaged, raftlog.Unknown: storage.Unknown,
 	}
 	return Finding{Kind: kinds[f.Kind], File: path.Join(metadataDir, f.File), Position: f.Position, What: f.What, Do: f.Do}
 }

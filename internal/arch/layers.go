@@ -85,13 +85,16 @@ var Layers = []Placement{
 	{"log/internal/group", 26},
 	{"log/internal/txn", 26},
 	{"log/internal/coord/coordtest", 25},
+	{"log/internal/status", 25},
+	{"log/internal/join", 25},
+	{"log/internal/replica", 25}, // it opens what the metadata image names
 	{"log/internal/coord", 24},
-	{"log/internal/status", 24},
-	{"log/internal/join", 23},
+	{"log/internal/meta/host", 24},
+	{"log/internal/meta/raftlog", 23},
 	{"log/internal/heartbeat", 23},
-	{"log/internal/replica", 23},
+	{"log/internal/meta/quorum", 22},
 	{"log/internal/replica/transport", 22},
-	{"log/internal/meta", 22}, // a replica opens what the metadata image names
+	{"log/internal/meta", 21},
 	{"log/internal/storage", 21},
 	{"log/internal/sim/...", 21},
 	{"log/internal/storage/journal", 20},
@@ -127,13 +130,13 @@ var Layers = []Placement{
 
 // Importers restricts heavy or replaceable modules to a few packages. Tests are exempt.
 var Importers = map[string][]string{
-	"github.com/cockroachdb/pebble/v2":         {"statestore", "log/internal/meta", "internal/vfs/pebblefs"},
+	"github.com/cockroachdb/pebble/v2":         {"statestore", "log/internal/meta/raftlog", "internal/vfs/pebblefs"},
 	"gopkg.in/yaml.v3":                         {"dsl"},
 	"github.com/twmb/franz-go/pkg/kgo":         {"log/client"},
 	"github.com/twmb/franz-go/pkg/kadm":        {"log/client", "cli"},
 	"github.com/twmb/franz-go/pkg/kfake":       {},
 	"github.com/expr-lang/expr":                {"operators/expr"},
-	"go.etcd.io/raft/v3":                       {"log/internal/meta"},
+	"go.etcd.io/raft/v3":                       {"log/internal/meta/quorum", "log/internal/meta/raftlog", "log/internal/meta/host"},
 	"github.com/spf13/cobra":                   {"cli"},
 	"github.com/prometheus/client_golang":      {"log", "log/internal/metrics", "cli", "cli/internal/pipemetrics"},
 	"go.opentelemetry.io/otel/sdk":             {"cli/internal/otlp"},

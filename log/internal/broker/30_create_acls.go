@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 )
 
 // CreateAcls (key 30) adds ACLs, each independently. A duplicate is not an error. They are
@@ -35,7 +36,7 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (kmsg
 	var faults []error
 	err := authorizeACLs(c, acl.Alter)
 	if err == nil && len(entries) > 0 {
-		faults, err = meta.Ask[[]error](ctx, c.opts.Meta, meta.CreateACLs{Entries: entries})
+		faults, err = host.Ask[[]error](ctx, c.opts.Meta, meta.CreateACLs{Entries: entries})
 	}
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
 	resp.Results = []kmsg.CreateACLsResponseResult{}

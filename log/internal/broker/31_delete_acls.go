@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 )
 
 // DeleteAcls (key 31) removes and returns the ACLs that match the filters.
@@ -33,7 +34,7 @@ func deleteACLs(ctx context.Context, c *call, req *kmsg.DeleteACLsRequest) (kmsg
 	var deletions []meta.ACLDeletion
 	err := authorizeACLs(c, acl.Alter)
 	if err == nil && len(filters) > 0 {
-		deletions, err = meta.Ask[[]meta.ACLDeletion](ctx, c.opts.Meta, meta.DeleteACLs{Filters: filters})
+		deletions, err = host.Ask[[]meta.ACLDeletion](ctx, c.opts.Meta, meta.DeleteACLs{Filters: filters})
 	}
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
 	resp.Results = []kmsg.DeleteACLsResponseResult{}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
@@ -61,7 +62,7 @@ func alterClientQuotas(ctx context.Context, c *call, req *kmsg.AlterClientQuotas
 	if len(asked) == 0 {
 		return resp, nil
 	}
-	results, err := meta.Ask[[]error](ctx, c.opts.Meta, change)
+	results, err := host.Ask[[]error](ctx, c.opts.Meta, change)
 	for n, i := range asked {
 		out := &resp.Entries[i]
 		if err != nil {

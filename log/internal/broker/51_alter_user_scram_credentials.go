@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/sasl"
 )
 
@@ -33,7 +34,7 @@ func alterUserScramCredentials(ctx context.Context, c *call, req *kmsg.AlterUser
 	change := scramChange(req)
 	results, err := []meta.UserResult(nil), error(nil)
 	if c.allowedOnCluster(acl.Alter) {
-		results, err = meta.Ask[[]meta.UserResult](ctx, c.opts.Meta, change)
+		results, err = host.Ask[[]meta.UserResult](ctx, c.opts.Meta, change)
 	} else {
 		err = meta.Errorf(kerr.ClusterAuthorizationFailed, "not authorized to ALTER the cluster")
 	}

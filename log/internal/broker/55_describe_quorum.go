@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/quorum"
 )
 
 // DescribeQuorum (key 55) returns the metadata voters, the learners as observers, and their
@@ -38,7 +39,7 @@ func describeQuorum(ctx context.Context, c *call, req *kmsg.DescribeQuorumReques
 	}
 	metadata := len(req.Topics) == 1 && req.Topics[0].Topic == topicname.ClusterMetadata &&
 		len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0
-	var q meta.Quorum
+	var q quorum.Quorum
 	if metadata {
 		q = c.opts.Meta.DescribeQuorum(ctx)
 		resp.Nodes = quorumNodes(c, q)
@@ -69,7 +70,7 @@ func newQuorumPartition(index int32) kmsg.DescribeQuorumResponseTopicPartition {
 }
 
 // fillQuorum maps raft indexes to Kafka's exclusive log end offset and high watermark.
-func fillQuorum(q meta.Quorum, p *kmsg.DescribeQuorumResponseTopicPartition) {
+func fillQuorum(q quorum.Quorum, p *kmsg.DescribeQuorumResponseTopicPartition) {
 	p.LeaderID, p.LeaderEpoch, p.HighWatermark = q.LeaderNode, int32(min(q.Term, 1<<31-1)), int64(q.Committed)+1
 	if err := q.Err(); err != nil {
 		p.ErrorCode, p.ErrorMessage = kerr.NotLeaderForPartition.Code, new(err.Error())
@@ -97,7 +98,7 @@ func fillQuorum(q meta.Quorum, p *kmsg.DescribeQuorumResponseTopicPartition) {
 }
 
 // quorumNodes returns the voters with their endpoints on the caller's listener.
-func quorumNodes(c *call, q meta.Quorum) []kmsg.DescribeQuorumResponseNode {
+func quorumNodes(c *call, q quorum.Quorum) []kmsg.DescribeQuorumResponseNode {
 	nodes := []kmsg.DescribeQuorumResponseNode{}
 	for _, m := range q.Members {
 		b := c.image().Broker(m.NodeID)

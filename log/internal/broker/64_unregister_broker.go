@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/clusterapi"
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 )
 
 // UnregisterBroker (key 64) removes a node from the cluster (KIP-631).
@@ -35,7 +36,7 @@ func unregisterBroker(ctx context.Context, c *call, req *kmsg.UnregisterBrokerRe
 		how = &clusterapi.RetireRequest{Dead: true}
 	}
 	if err == nil {
-		_, err = meta.Ask[any](ctx, c.opts.Meta, meta.RetireNode{
+		_, err = host.Ask[any](ctx, c.opts.Meta, meta.RetireNode{
 			NodeID: req.BrokerID, Dead: how.Dead, AcceptLoss: how.AcceptLoss, Cancel: how.Cancel, ValidateOnly: how.ValidateOnly,
 		})
 	}

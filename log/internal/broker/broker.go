@@ -27,6 +27,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/quota"
 	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/route"
@@ -40,7 +41,7 @@ type Options struct {
 	// NodeID identifies this node.
 	NodeID int32
 	// Meta is the cluster's metadata.
-	Meta *meta.Meta
+	Meta *host.Meta
 	// Replicas are the partitions that this node holds.
 	Replicas *replica.Manager
 	// Groups and Transactions are the coordinators of this node.

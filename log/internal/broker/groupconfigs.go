@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 )
 
 // groupConfigs returns the group coordinator's static configs under Kafka's names.
@@ -87,7 +88,7 @@ func alterGroups(ctx context.Context, c *call, alters []*alterResource, validate
 	if len(pending) == 0 {
 		return
 	}
-	results, err := meta.Ask[[]error](ctx, c.opts.Meta, req)
+	results, err := host.Ask[[]error](ctx, c.opts.Meta, req)
 	for i, a := range pending {
 		if a.err = err; err == nil {
 			a.err = results[i]

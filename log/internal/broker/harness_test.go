@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire/wiretest"
 )
@@ -32,7 +33,7 @@ func testBrokerLogging(t testing.TB, logger *slog.Logger, limits server.Limits, 
 	t.Helper()
 	rng := rand.New(rand.NewPCG(1, 2))
 	directory := meta.NewID(rng)
-	m, err := meta.Open(t.Context(), meta.Options{
+	m, err := host.Open(t.Context(), host.Options{
 		FS: vfstest.NewMem(), Dir: "meta", ClusterID: meta.NewID(rng), Directory: directory, Source: rng, Logger: testLogger(t),
 	})
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 )
 
 // partitionBatch turns the partitions that a request names into one request to the controller,
@@ -36,7 +37,7 @@ func (b *partitionBatch) refuse(err error) { b.refusals = append(b.refusals, err
 // send asks the controller. req must have one part for each of refs.
 func (b *partitionBatch) send(ctx context.Context, c *call, req meta.RequestBody) (err error) {
 	if len(b.refs) > 0 {
-		c.uncharged(func() { b.answers, err = meta.Ask[[]error](ctx, c.opts.Meta, req) })
+		c.uncharged(func() { b.answers, err = host.Ask[[]error](ctx, c.opts.Meta, req) })
 	}
 	return err
 }

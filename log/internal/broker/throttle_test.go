@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/quota"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/wire"
@@ -26,7 +27,7 @@ func setQuota(t testing.TB, b *Broker, key quota.Key, value float64) {
 	if key == quota.ConnectionCreationRate {
 		e = quota.Entity{IP: quota.Default}
 	}
-	errs, err := meta.Ask[[]error](t.Context(), b.opts.Meta, meta.AlterClientQuotas{
+	errs, err := host.Ask[[]error](t.Context(), b.opts.Meta, meta.AlterClientQuotas{
 		Entities: []meta.QuotaChanges{{Entity: e, Changes: []meta.QuotaChange{{Key: key, Value: value}}}},
 	})
 	if err != nil || errs[0] != nil {

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/quorum"
 )
 
 // DrainTimeout bounds a controlled shutdown.
@@ -29,7 +30,7 @@ const DrainTimeout = 30 * time.Second
 type Metadata interface {
 	Image() *meta.Image
 	Watch() (changed <-chan struct{}, stop func())
-	Quorum() meta.Quorum
+	Quorum() quorum.Quorum
 }
 
 // Options configures a Sender. All fields except Timing are required.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/quorum"
 )
 
 // cluster is what the Sender of node 1 sees of its node, the controller and node 2.
@@ -61,7 +62,7 @@ func (c *cluster) Image() (im *meta.Image) {
 
 func (c *cluster) Watch() (<-chan struct{}, func()) { return nil, func() {} }
 
-func (c *cluster) Quorum() (q meta.Quorum) {
+func (c *cluster) Quorum() (q quorum.Quorum) {
 	c.locked(func() {
 		if !c.leaderless {
 			q.Leader = 1

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 )
 
 // replacePause is the time between attempts to retire a dead member.
@@ -15,7 +16,7 @@ const replacePause = time.Second
 // AwaitFormation waits until a new cluster with seeds has enough nodes for the default number of
 // replicas. Clients that came earlier would create their topics with fewer. This node must be
 // registered.
-func (m *Member) AwaitFormation(ctx context.Context, metadata *meta.Meta) error {
+func (m *Member) AwaitFormation(ctx context.Context, metadata *host.Meta) error {
 	if m.seeder == nil {
 		return nil
 	}
@@ -42,7 +43,7 @@ func isNew(im *meta.Image) bool {
 
 // ReplacePredecessors retires the dead members whose address a node with seeds has taken, so that
 // their replicas are rebuilt. It accepts no loss of data, and keeps trying until ctx ends.
-func (m *Member) ReplacePredecessors(ctx context.Context, metadata *meta.Meta) {
+func (m *Member) ReplacePredecessors(ctx context.Context, metadata *host.Meta) {
 	if m.seeder == nil {
 		return
 	}
@@ -52,7 +53,7 @@ func (m *Member) ReplacePredecessors(ctx context.Context, metadata *meta.Meta) {
 			if b := metadata.Image().Broker(id); b != nil && !b.Fenced {
 				continue
 			}
-			_, err := meta.Ask[any](ctx, metadata, meta.RetireNode{NodeID: id, Dead: true})
+			_, err := host.Ask[any](ctx, metadata, meta.RetireNode{NodeID: id, Dead: true})
 			if rejection, ok := errors.AsType[*meta.Error](err); ok && !rejection.Code.Retriable && !warned[id] {
 				warned[id] = true
 				m.opts.Logger.Warn(`cannot replace the dead node that had this address: start it at another, or use "millrace cluster retire --dead"`, "other", id, "reason", err)

@@ -26,7 +26,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/internal/storage/segment"
@@ -222,7 +222,7 @@ func (m *Member) Settle(ctx context.Context) error {
 }
 
 // Announce records the node's address in the metadata, if it has changed.
-func (m *Member) Announce(ctx context.Context, metadata *meta.Meta) error {
+func (m *Member) Announce(ctx context.Context, metadata *host.Meta) error {
 	known := metadata.Image().Node(m.identity.NodeID)
 	if known == nil || known.Address == m.address {
 		return nil

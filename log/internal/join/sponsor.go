@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/peer"
 )
 
@@ -21,11 +22,11 @@ import (
 // them back. It is safe for concurrent use.
 type Sponsor struct {
 	member *Member
-	meta   *meta.Meta
+	meta   *host.Meta
 }
 
 // Sponsor starts to answer joining nodes. Connect must have succeeded.
-func (m *Member) Sponsor(metadata *meta.Meta) *Sponsor {
+func (m *Member) Sponsor(metadata *host.Meta) *Sponsor {
 	s := &Sponsor{member: m, meta: metadata}
 	m.network.HandleJoin(s.serve)
 	if m.seeder != nil {
@@ -51,7 +52,7 @@ func (s *Sponsor) Invite(ctx context.Context) (string, error) {
 	if m.opts.External == nil {
 		i.authority = s.authority().Fingerprint()
 	}
-	if _, err := meta.Ask[any](ctx, s.meta, meta.CreateInvitation{Hash: i.secret.hash(), TimeMs: m.opts.Now().UnixMilli()}); err != nil {
+	if _, err := host.Ask[any](ctx, s.meta, meta.CreateInvitation{Hash: i.secret.hash(), TimeMs: m.opts.Now().UnixMilli()}); err != nil {
 		return "", err
 	}
 	return i.encode(), nil
@@ -113,7 +114,7 @@ func (s *Sponsor) admit(ctx context.Context, req request) (response, error) {
 	if err := s.checkAddress(ctx, req); err != nil || req.DryRun {
 		return response{}, err
 	}
-	id, err := meta.Ask[int32](ctx, s.meta, admit)
+	id, err := host.Ask[int32](ctx, s.meta, admit)
 	if err != nil {
 		return response{}, err
 	}

@@ -3,11 +3,9 @@ package meta
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/acl"
 )
 
@@ -84,28 +82,5 @@ func TestACLsOfAnImage(t *testing.T) {
 	again, err := NewImage().Apply(im.Index(), im.Records())
 	if err != nil || again.Fingerprint() != im.Fingerprint() {
 		t.Fatalf("the snapshot makes another image: %v", err)
-	}
-}
-
-func TestMetaACLs(t *testing.T) {
-	m := openTest(t, vfstest.NewMem())
-	ctx := t.Context()
-	a, b := readsTopics("User:ada", "a"), readsTopics("User:ada", "b")
-	errs, err := Ask[[]error](ctx, m, CreateACLs{Entries: []acl.Entry{a, b, a, {}}})
-	if err != nil || errs[0] != nil || errs[1] != nil || errs[2] != nil || errs[3] == nil {
-		t.Fatal(errs, err)
-	}
-	if m.Image().ACLs().Len() != 2 {
-		t.Errorf("%d entries", m.Image().ACLs().Len())
-	}
-	all := acl.Filter{Resource: acl.AnyResource, Pattern: acl.AnyPattern, Operation: acl.AnyOperation, Permission: acl.AnyPermission}
-	one := all
-	one.Name = &b.Name
-	deleted, err := Ask[[]ACLDeletion](ctx, m, DeleteACLs{Filters: []acl.Filter{one, {}, all}})
-	if err != nil || deleted[1].Err == nil || !slices.Equal(deleted[0].Deleted, []acl.Entry{b}) || !slices.Equal(deleted[2].Deleted, []acl.Entry{a, b}) {
-		t.Fatal(deleted, err)
-	}
-	if m.Image().ACLs().Len() != 0 {
-		t.Errorf("%d entries are left", m.Image().ACLs().Len())
 	}
 }

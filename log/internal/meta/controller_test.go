@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -105,7 +106,7 @@ func (b *bench) command(t *testing.T, words []string) {
 	case "commit":
 		b.resolve(t, nil)
 	case "fail":
-		b.resolve(t, ErrNotLeading)
+		b.resolve(t, errors.New("lost leadership of the metadata quorum before the change was committed"))
 	case "register":
 		b.register(words, args, number, flagged)
 	case "create":

@@ -157,3 +157,5 @@ func FuzzDecodeRecord(f *testing.F) {
 		}
 	})
 }
+
+func testID(n byte) ID { return ID{n, 1, 2, 3, 4, 5, 0x40, n, 0x80} }

@@ -16,7 +16,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
@@ -43,13 +42,10 @@ func TestEveryRequestIsRegistered(t *testing.T) {
 	}
 }
 
-// TestProtocolGolden fixes the names and kinds that nodes of different versions rely on. A
-// decoder skips unknown fields, so a renamed ValidateOnly would turn a dry run into a change.
-// The file may gain requests and fields, but nothing in it may change.
-func TestProtocolGolden(t *testing.T) {
+// CheckProtocol is TestProtocolGolden for the requests and some other messages.
+func CheckProtocol(t *testing.T, others ...any) {
 	var b strings.Builder
-	fmt.Fprintln(&b, "streams", streamRaft, methodRequest, methodUrgent, methodQuorum)
-	for _, v := range []any{Greeting{}, Quorum{}, forwarded{}, forwardedAnswer{}, wireError{}, wireTopic{}, wireName{}} {
+	for _, v := range append(others, forwarded{}, forwardedAnswer{}, wireError{}, wireTopic{}, wireName{}) {
 		fmt.Fprintf(&b, "%s %s\n", reflect.TypeOf(v).Name(), wireShape(reflect.TypeOf(v)))
 	}
 	for _, name := range slices.Sorted(maps.Keys(requestTypes)) {
@@ -83,17 +79,20 @@ func wireShape(t reflect.Type) string {
 	return t.Kind().String()
 }
 
-func TestEveryRequestSurvivesTheTrip(t *testing.T) {
-	m := openTest(t, vfstest.NewMem())
-	register(t, m, 1)
+// CheckTrips is TestEveryRequestSurvivesTheTrip for the requests and some other messages.
+func CheckTrips(t *testing.T, others ...any) {
+	im := crowdedScenario(t, 2).image
 	f := filler{rand.New(rand.NewPCG(*requestSeed, 0)), map[reflect.Type][]any{
 		reflect.TypeFor[error]():      {Errorf(kerr.InvalidConfig, "bad \xff")},
-		reflect.TypeFor[*Topic]():     {m.Image().TopicByName("__consumer_offsets"), createTopic(t, m, "t", 2)},
+		reflect.TypeFor[*Topic]():     {im.TopicByName("__consumer_offsets"), im.TopicByName("a")},
 		reflect.TypeFor[Record]():     {examples()[2], examples()[5]},
 		reflect.TypeFor[quota.Name](): {quota.Default, quota.Named(""), quota.Named("ada")},
 		reflect.TypeFor[time.Time]():  {time.Unix(7, 1)},
 	}}
-	types := []reflect.Type{reflect.TypeFor[Greeting](), reflect.TypeFor[Quorum](), reflect.TypeFor[forwardedAnswer]()}
+	types := []reflect.Type{reflect.TypeFor[forwardedAnswer]()}
+	for _, v := range others {
+		types = append(types, reflect.TypeOf(v))
+	}
 	for _, name := range slices.Sorted(maps.Keys(requestTypes)) {
 		types = append(types, requestTypes[name].request, requestTypes[name].response)
 	}

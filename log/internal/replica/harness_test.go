@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/record"
 )
@@ -19,7 +20,7 @@ var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
 // node is a disk, metadata and partitions: what package log opens, less the wire.
 type node struct {
 	disk    *storage.Disk
-	meta    *meta.Meta
+	meta    *host.Meta
 	manager *Manager
 }
 
@@ -37,7 +38,7 @@ func openNode(fs vfs.FS, policy storage.SyncPolicy, change ...func(*Options)) (n
 		return n, err
 	}
 	identity := n.disk.Identity()
-	n.meta, err = meta.Open(ctx, meta.Options{FS: fs, Dir: "data/metadata", ClusterID: identity.ClusterID,
+	n.meta, err = host.Open(ctx, host.Options{FS: fs, Dir: "data/metadata", ClusterID: identity.ClusterID,
 		Directory: identity.DirectoryID, Logger: quiet})
 	if err != nil {
 		return n, err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/replica/transport"
 	"github.com/millrace/millrace/log/internal/replication"
@@ -31,7 +32,7 @@ const (
 // Options configures a Manager. Disk and Meta are required.
 type Options struct {
 	Disk *storage.Disk
-	Meta *meta.Meta
+	Meta *host.Meta
 	// Peers connects the node to the others; it is nil on a lone node.
 	Peers *peer.Network
 	// MaxLag is how long a follower may be behind and stay in the ISR; 0 means 10 s.

@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/replication"
 )
 
@@ -83,7 +84,7 @@ func (r *reporter) propose(ctx context.Context, queued []proposal) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, proposalTimeout)
 	defer cancel()
-	refusals, err := meta.Ask[[]error](ctx, r.m.o.Meta, req)
+	refusals, err := host.Ask[[]error](ctx, r.m.o.Meta, req)
 	if err != nil || len(refusals) != len(sent) {
 		r.m.failedISRUpdates.Add(int64(len(sent)))
 		return
@@ -108,7 +109,7 @@ func (r *reporter) reportLost(ctx context.Context, refs []meta.PartitionRef) {
 	r.losses.log(r.m.o.Logger.Error, "replicas on this node are damaged: check the disk. Each is copied again if another node has the partition")
 	req := meta.ReportLostReplicas{NodeID: r.m.o.NodeID, BrokerEpoch: r.m.broker.Epoch, Partitions: slices.Clone(refs)}
 	for first := true; len(refs) > 0; first = false {
-		_, err := meta.Ask[any](ctx, r.m.o.Meta, req)
+		_, err := host.Ask[any](ctx, r.m.o.Meta, req)
 		if err == nil {
 			break
 		}
@@ -142,7 +143,7 @@ func (r *reporter) reportDisputes(ctx context.Context, disputes []meta.Dispute) 
 		`See "An old copy has served" in docs/guide/cluster.md`)
 	ctx, cancel := context.WithTimeout(ctx, proposalTimeout)
 	defer cancel()
-	if _, err := meta.Ask[any](ctx, r.m.o.Meta, meta.DisputeLeaders{NodeID: r.m.o.NodeID, BrokerEpoch: r.m.broker.Epoch, Disputes: slices.Clone(disputes)}); err != nil {
+	if _, err := host.Ask[any](ctx, r.m.o.Meta, meta.DisputeLeaders{NodeID: r.m.o.NodeID, BrokerEpoch: r.m.broker.Epoch, Disputes: slices.Clone(disputes)}); err != nil {
 		r.m.o.Logger.Warn("cannot report those leaders to the controller; still trying", "error", err)
 	}
 }

@@ -24,6 +24,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/peer"
 )
 
@@ -33,7 +34,7 @@ var ErrCutOff = errors.New("this node is cut off from the controller")
 // ViewOptions configures a View. Peers is nil on a lone node, which needs only NodeID and Meta.
 type ViewOptions struct {
 	NodeID int32
-	Meta   *meta.Meta
+	Meta   *host.Meta
 	Peers  *peer.Network
 	// SessionTimeout is the silence after which the controller fences a node.
 	SessionTimeout time.Duration

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/quorum"
 	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/replication"
 	"github.com/millrace/millrace/log/internal/sim"
@@ -26,7 +27,7 @@ type disk struct {
 	synced *raftpb.HardState
 }
 
-func (d *disk) Save(w meta.Write) error {
+func (d *disk) Save(w quorum.Write) error {
 	cut := d.s.Phase() == sim.Safety && d.s.Chance(0.001)
 	if cut && d.s.Chance(0.5) {
 		return errDisk
@@ -68,7 +69,7 @@ type machine struct {
 
 	// Of one life.
 	incarnation meta.ID
-	member      *meta.Member
+	member      *quorum.Member
 	controller  *sim.Proc
 	waiting     map[core.Token]func(core.Done)
 	image       *meta.Image
@@ -89,7 +90,7 @@ func (m *machine) start(n *sim.Node) {
 	m.waiting = map[core.Token]func(core.Done){}
 	m.replicas, m.order = map[partition]*leader{}, nil
 	var err error
-	m.member, err = meta.NewMember(meta.MemberOptions{RaftID: m.id.RaftID(), Store: m.raft, SnapshotEvery: 25,
+	m.member, err = quorum.NewMember(quorum.MemberOptions{RaftID: m.id.RaftID(), Store: m.raft, SnapshotEvery: 25,
 		Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
 	if err != nil {
 		s.Fail("node %d starts: %w", n.ID, err)

@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/quorum"
 	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/sim"
 )
@@ -69,9 +70,9 @@ func newWorld(s *sim.Sim) {
 		voters = append(voters, m.id.RaftID())
 	}
 	for _, m := range w.machines {
-		if err := m.raft.Save(meta.FirstWrite(voters...)); err != nil {
+		if err := m.raft.Save(quorum.FirstWrite(voters...)); err != nil {
 			// The power went before anything was there: once more.
-			m.raft.Save(meta.FirstWrite(voters...))
+			m.raft.Save(quorum.FirstWrite(voters...))
 		}
 	}
 	w.client()

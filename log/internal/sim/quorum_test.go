@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/quorum"
 	"github.com/millrace/millrace/log/internal/sim"
 )
 
@@ -55,7 +56,7 @@ func newQuorumWorld(s *sim.Sim, events map[string]int) {
 		w.hosts = append(w.hosts, h)
 	}
 	first := w.newDirectory()
-	for first.Save(meta.FirstWrite(first.raftID())) != nil {
+	for first.Save(quorum.FirstWrite(first.raftID())) != nil {
 		first = w.newDirectory()
 	}
 	w.hosts[0].dir = first

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/quorum"
 	"github.com/millrace/millrace/log/internal/sim"
 )
 
@@ -21,7 +22,7 @@ import (
 type directory struct {
 	disk
 	meta.Node
-	history meta.History
+	history quorum.History
 	saves   uint64
 	doomed  bool // the operator is retiring it
 
@@ -38,7 +39,7 @@ func (w *quorumWorld) newDirectory() *directory {
 
 func (d *directory) raftID() uint64 { return d.Directory.RaftID() }
 
-func (d *directory) Save(w meta.Write) error {
+func (d *directory) Save(w quorum.Write) error {
 	if w.Sync {
 		d.saves++
 	}
@@ -52,7 +53,7 @@ func (d *directory) Save(w meta.Write) error {
 }
 
 func (d *directory) clone() *directory {
-	var w meta.Write
+	var w quorum.Write
 	w.HardState, _, _ = d.InitialState()
 	if snapshot, _ := d.Snapshot(); !raft.IsEmptySnap(snapshot) {
 		last, _ := d.LastIndex()
@@ -82,11 +83,11 @@ type quorumHost struct {
 type process struct {
 	core.Host  // the controller only proposes
 	host       *quorumHost
-	member     *meta.Member
+	member     *quorum.Member
 	controller *sim.Proc
 	waiting    map[core.Token]func(core.Done)
 	leadTerm   uint64
-	witness    meta.Witness
+	witness    quorum.Witness
 	admitted   map[*process]bool
 	heardSaves map[int32]uint64 // the test's own record of what witness was told
 	heardSince map[int32]bool   // by this process
@@ -114,14 +115,14 @@ func (h *quorumHost) start(n *sim.Node) {
 		return
 	}
 	incarnation := meta.NewID(s.Rand)
-	member, err := meta.NewMember(meta.MemberOptions{RaftID: d.raftID(), Incarnation: incarnation, Store: d,
+	member, err := quorum.NewMember(quorum.MemberOptions{RaftID: d.raftID(), Incarnation: incarnation, Store: d,
 		SnapshotEvery: 16, ReplaceAfterTicks: 30, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		s.Fail("node %d starts: %w", d.NodeID, err)
 		return
 	}
 	d.saves++
-	d.history = d.history.Begin(meta.Stamp{Incarnation: incarnation, Saves: d.saves}, member.Image().Broker(d.NodeID), member.Quorum().Last)
+	d.history = d.history.Begin(quorum.Stamp{Incarnation: incarnation, Saves: d.saves}, member.Image().Broker(d.NodeID), member.Quorum().Last)
 	h.process = &process{host: h, member: member, waiting: map[core.Token]func(core.Done){}, admitted: map[*process]bool{}, heardSaves: map[int32]uint64{}, heardSince: map[int32]bool{}}
 	if d.running = h.process; d.evidence != nil {
 		maps.Copy(h.heardSaves, d.witnessed)
@@ -275,7 +276,7 @@ func (h *quorumHost) admits(other *quorumHost) bool {
 			return false
 		}
 	}
-	r := h.witness.Admit(h.member.Image(), h.member.Quorum(), d.Node, meta.NewGreeting(d.history, other.member.Image()))
+	r := h.witness.Admit(h.member.Image(), h.member.Quorum(), d.Node, quorum.NewGreeting(d.history, other.member.Image()))
 	switch {
 	case r != nil && r.Retired:
 		w.note("retired", d.NodeID)
@@ -299,7 +300,7 @@ func (h *quorumHost) evidenceAgainst(other *quorumHost) string {
 	switch heard := h.heardSaves[backup.NodeID] > backup.saves; {
 	case heard && len(later) == 0:
 		return "the last life"
-	case heard, slices.ContainsFunc(later, func(s meta.Stamp) bool { return b != nil && s.Incarnation == b.Incarnation }):
+	case heard, slices.ContainsFunc(later, func(s quorum.Stamp) bool { return b != nil && s.Incarnation == b.Incarnation }):
 		return "an earlier life"
 	}
 	return ""

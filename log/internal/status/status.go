@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/internal/clusterapi"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/peer"
 )
 
@@ -41,14 +42,14 @@ type Report struct {
 //  3. the controller, if one answers, for how long a node has been silent and how full it was.
 type Observer struct {
 	node   int32
-	meta   *meta.Meta
+	meta   *host.Meta
 	peers  *peer.Network // nil on a lone node
 	report func() Report
 }
 
 // NewObserver returns a node's Observer, and starts answering the other nodes' with report,
 // which must not block.
-func NewObserver(node int32, m *meta.Meta, peers *peer.Network, report func() Report) *Observer {
+func NewObserver(node int32, m *host.Meta, peers *peer.Network, report func() Report) *Observer {
 	if peers != nil {
 		peers.Handle(methodReport, func(context.Context, int32, []byte) ([]byte, error) { return json.Marshal(report()) })
 	}
@@ -101,7 +102,7 @@ func (o *Observer) askController(ctx context.Context) (int32, []meta.NodeStatus)
 	if o.meta.Quorum().LeaderNode < 0 || o.meta.Barrier(ctx) != nil {
 		return -1, nil
 	}
-	heartbeats, err := meta.Ask[[]meta.NodeStatus](ctx, o.meta, meta.DescribeNodes{})
+	heartbeats, err := host.Ask[[]meta.NodeStatus](ctx, o.meta, meta.DescribeNodes{})
 	if err != nil {
 		return -1, nil
 	}
