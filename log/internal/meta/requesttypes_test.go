@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -16,10 +15,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/quota"
 )
-
-var requestSeed = flag.Uint64("request-seed", 1, "seed of the values that are sent between nodes")
 
 // An unregistered request would work on one node and panic in a cluster.
 func TestEveryRequestIsRegistered(t *testing.T) {
@@ -82,7 +80,7 @@ func wireShape(t reflect.Type) string {
 // CheckTrips is TestEveryRequestSurvivesTheTrip for the requests and some other messages.
 func CheckTrips(t *testing.T, others ...any) {
 	im := crowdedScenario(t, 2).image
-	f := filler{rand.New(rand.NewPCG(*requestSeed, 0)), map[reflect.Type][]any{
+	f := filler{rand.New(rand.NewPCG(testseed.Get(t), 0)), map[reflect.Type][]any{
 		reflect.TypeFor[error]():      {Errorf(kerr.InvalidConfig, "bad \xff")},
 		reflect.TypeFor[*Topic]():     {im.TopicByName("__consumer_offsets"), im.TopicByName("a")},
 		reflect.TypeFor[Record]():     {examples()[2], examples()[5]},
@@ -107,7 +105,7 @@ func CheckTrips(t *testing.T, others ...any) {
 			v := reflect.New(typ).Elem()
 			f.fill(v)
 			if got, err := decodeAs(typ, wireCodec.Encode(v.Interface())); err != nil || !reflect.DeepEqual(got, v.Interface()) {
-				t.Fatalf("seed %d: %#v\nbecame %#v, %v", *requestSeed, v, got, err)
+				t.Fatalf("%#v\nbecame %#v, %v", v, got, err)
 			}
 		}
 	}

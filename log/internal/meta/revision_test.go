@@ -1,18 +1,14 @@
 package meta
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-)
 
-var (
-	scenarioSeed  = flag.Uint64("scenario-seed", 1, "first seed of TestRandomScenarios")
-	scenarioSeeds = flag.Uint64("scenario-seeds", 20, "number of seeds of TestRandomScenarios")
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // brokenInvariant returns the invariant of revision that p breaks, or "". old may be nil.
@@ -45,8 +41,8 @@ func brokenInvariant(im *Image, t *Topic, old, p *Partition) string {
 // controller finishes its work once the faults have ended.
 func TestRandomScenarios(t *testing.T) {
 	t.Parallel()
-	for seed := *scenarioSeed; seed < *scenarioSeed+*scenarioSeeds; seed++ {
-		t.Run(fmt.Sprint("scenario-seed=", seed), func(t *testing.T) {
+	for seed := range testseed.Range(testseed.Size(10, 20)) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			s, r := &scenario{t: t}, rand.New(rand.NewPCG(seed, 0))
 			s.play("cluster 5 sync=os")
 			s.play("create a assign=1+2+3,2+3+4,3+4+5")

@@ -6,13 +6,14 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestTreeAgainstMap does random changes on a tree and a map, keeps old versions
 // and finds them unchanged.
 func TestTreeAgainstMap(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	type version struct {
 		tree  tree[int, int]
@@ -52,8 +53,7 @@ func TestTreeAgainstMap(t *testing.T) {
 // and counts what it looks at: the difference of two large trees that differ by a few
 // keys must not cost a walk.
 func TestTreeDifference(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	rng := rand.New(rand.NewPCG(seed, 2))
 	type version struct {
 		tree  tree[int, int]

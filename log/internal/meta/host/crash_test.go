@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
@@ -13,14 +12,10 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/raftlog"
-)
-
-var (
-	crashSeed  = flag.Uint64("crash-seed", 0, "first seed of the crash test; 0 draws one")
-	crashSeeds = flag.Int("crash-seeds", 20, "seeds that the crash test tries")
 )
 
 // TestCrashIsNoDamage is the other side of the tests of damage: what a power cut or a
@@ -30,13 +25,10 @@ var (
 // in the middle of the next opening: by a power cut, a kill, or, once it is open, a disk
 // that is full from there on.
 func TestCrashIsNoDamage(t *testing.T) {
-	seed := *crashSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	for i := range uint64(*crashSeeds) {
-		t.Run(fmt.Sprintf("-crash-seed=%d", seed+i), func(t *testing.T) {
-			crashLives(t, rand.New(rand.NewPCG(seed+i, 3)))
+	t.Parallel()
+	for seed := range testseed.Fresh(testseed.Size(8, 20)) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			crashLives(t, rand.New(rand.NewPCG(seed, 3)))
 		})
 	}
 }
@@ -176,9 +168,9 @@ func toggled(names, name string) string {
 // keeping a random part of what was not synced, and finds everything that was
 // acknowledged before, under its id.
 func TestCrashAtEveryCall(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	for cut := int64(1); ; cut += 1 + cut/40 {
+	t.Parallel()
+	seed := testseed.Get(t)
+	for cut := int64(1); ; cut += 1 + cut/int64(testseed.Size(15, 40)) {
 		rng := rand.New(rand.NewPCG(seed, uint64(cut)))
 		disk := vfstest.NewMem()
 		var calls atomic.Int64

@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"errors"
+	"flag"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -20,6 +21,14 @@ import (
 const metaDir = "data/metadata"
 
 var quiet = slog.New(slog.DiscardHandler)
+
+// TestMain runs the clusters side by side whatever the number of cores, since they mostly wait for ticks.
+func TestMain(m *testing.M) {
+	if err := flag.Set("test.parallel", "10"); err != nil {
+		panic(err)
+	}
+	m.Run()
+}
 
 func testID(n byte) meta.ID { return meta.ID{n, 1, 2, 3, 4, 5, 0x40, n, 0x80} }
 

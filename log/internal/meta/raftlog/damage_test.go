@@ -2,7 +2,6 @@ package raftlog
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -14,25 +13,12 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/pebblefs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 )
-
-var (
-	damageSeed = flag.Uint64("damage-seed", 0, "seed of the damage tests; 0 draws one")
-	flips      = flag.Int("flips", 25, "bits that the damage tests flip in each file")
-)
-
-func damageSource(t *testing.T) *rand.Rand {
-	seed := *damageSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-damage-seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 1))
-}
 
 // livedDisks are disks on which a node has lived three times and left tables, a
 // manifest with several records and a write-ahead log: shut down in order, and killed.
@@ -130,7 +116,7 @@ func fatalFaults(r Report) int {
 // for the torn end of the log. So each flip is harmless or is refused, by Verify and
 // by Open alike, and a refused log stays as it is.
 func TestFlippedBits(t *testing.T) {
-	rng := damageSource(t)
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 1))
 	for how, disk := range livedDisks(t) {
 		t.Run(how, func(t *testing.T) {
 			want, err := imageOf(disk.KillClone())
@@ -161,7 +147,7 @@ func TestFlippedBits(t *testing.T) {
 
 func drawBits(rng *rand.Rand, size int) []int {
 	var bits []int
-	for range *flips {
+	for range testseed.Size(10, 25) {
 		if size > 0 {
 			bits = append(bits, rng.IntN(size*8))
 		}
