@@ -21,9 +21,10 @@ import (
 )
 
 // TestMain lets more tests run at once than a small machine has processors, since clusters mostly
-// wait for their timeouts. Tests that measure the memory of the process are not parallel.
+// wait for their timeouts. A test is not parallel if it measures the memory of the process, or
+// starts another: a child holds all listeners until its exec, and a node could not restart then.
 func TestMain(m *testing.M) {
-	if err := flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))); err != nil {
+	if err := flag.Set("test.parallel", strconv.Itoa(max(8, runtime.GOMAXPROCS(0)))); err != nil {
 		panic(err)
 	}
 	m.Run()

@@ -359,7 +359,6 @@ func TestUsersNeedRights(t *testing.T) {
 
 // TestKcat: the client of Debian, with librdkafka 2.0.2 and its doubled nonce.
 func TestKcat(t *testing.T) {
-	t.Parallel()
 	kcat, err := exec.LookPath("kcat")
 	if err != nil {
 		t.Skip("kcat is not installed")
