@@ -3,11 +3,11 @@ package codec
 import (
 	"bytes"
 	"cmp"
-	stdjson "encoding/json"
 	"errors"
 	"slices"
 	"strconv"
 
+	"github.com/millrace/millrace/internal/connectschema"
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -56,7 +56,7 @@ func unwrap(v []byte) (wrapped, error) {
 type unwrapper struct {
 	head   []byte // the previous text before its payload, if that came last
 	text   []byte // of the schema
-	schema connectSchema
+	schema connectschema.Node
 }
 
 // payload returns the payload as v[p:], and whether the schema has changed.
@@ -96,8 +96,7 @@ func (u *unwrapper) adopt(schema []byte) (changed bool) {
 	if bytes.Equal(schema, u.text) {
 		return false
 	}
-	u.text, u.schema = append(u.text[:0], schema...), connectSchema{}
-	_ = stdjson.Unmarshal(schema, &u.schema) // a null or malformed schema declares nothing
+	u.text, u.schema = append(u.text[:0], schema...), connectschema.Parse(schema)
 	return true
 }
 
@@ -108,28 +107,9 @@ func trimTrailingSpace(text []byte) []byte {
 	return bytes.TrimRight(text, " \t\r\n")
 }
 
-// connectSchema is a node of a Kafka Connect schema. The zero value declares nothing.
-type connectSchema struct {
-	Field      string
-	Type       string
-	Name       string // the logical type
-	Fields     []connectSchema
-	Items      *connectSchema
-	Parameters map[string]string
-}
-
-func (s connectSchema) member(name string) connectSchema {
-	for _, f := range s.Fields {
-		if f.Field == name {
-			return f
-		}
-	}
-	return connectSchema{}
-}
-
 // learn sets the encodings of all columns from the current schemas.
 func (d *debeziumDecoder) learn() {
-	flat, row := d.value.schema, d.value.schema.member("after")
+	flat, row := d.value.schema, d.value.schema.Member("after")
 	d.learnFields(d.flat, flat)
 	d.learnFields(d.flatDeletedKey, flat)
 	d.learnFields(d.row, row)
@@ -138,21 +118,21 @@ func (d *debeziumDecoder) learn() {
 		name, key := column.fields[0].key, d.recordKey.schema
 		if key.Type != "struct" { // a bare value
 			key.Field = name
-			key = connectSchema{Fields: []connectSchema{key}}
+			key = connectschema.Node{Fields: []connectschema.Node{key}}
 		}
 		// Keys and values have their own converters, and often only values have schemas.
-		for _, s := range []connectSchema{key, row, flat} {
-			if d.learnFields(column, s); s.member(name).Type != "" {
+		for _, s := range []connectschema.Node{key, row, flat} {
+			if d.learnFields(column, s); s.Member(name).Type != "" {
 				break
 			}
 		}
 	}
 }
 
-func (d *debeziumDecoder) learnFields(part *jsonDecoder, object connectSchema) {
+func (d *debeziumDecoder) learnFields(part *jsonDecoder, object connectschema.Node) {
 	for i := range part.fields {
 		if f := &part.fields[i]; f.object == 0 {
-			part.learn(f, object.member(f.key), d.undeclared(f.key))
+			part.learn(f, object.Member(f.key), d.undeclared(f.key))
 		}
 	}
 }
@@ -169,12 +149,12 @@ func (d *debeziumDecoder) undeclared(column string) wireType {
 }
 
 // learn sets the encoding of a field, and of its elements, by s or else to undeclared.
-func (d *jsonDecoder) learn(f *jsonField, s connectSchema, undeclared wireType) {
+func (d *jsonDecoder) learn(f *jsonField, s connectschema.Node, undeclared wireType) {
 	if f.typ.Kind == columnar.List && f.typ.Elem.Plain() {
 		if f.elems == nil {
 			f.elems = d.over(columns{schema: f.typ.Elem, cols: f.col.Elems})
 		}
-		f.elems.learn(&f.elems.fields[0], *cmp.Or(s.Items, &connectSchema{}), undeclared)
+		f.elems.learn(&f.elems.fields[0], *cmp.Or(s.Items, &connectschema.Node{}), undeclared)
 		return
 	}
 	unit, isTime := timeUnits[s.Name]

@@ -2,11 +2,12 @@ package infer
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/millrace/millrace/internal/connectschema"
 )
 
 // deletedMark is the field by which a flattened change marks a delete.
@@ -48,10 +49,12 @@ func (s *Source) readChanges(in *sample, objects []string) error {
 		return errors.New("its Debezium changes only delete rows, so they do not show the table's columns")
 	}
 	_, schema := unwrap(withRow[len(withRow)-1])
-	var declared connectField
-	_ = json.Unmarshal([]byte(schema), &declared) // a feed without a schema declares no fields
+	declared := connectschema.Parse([]byte(schema))
+	if row := declared.Member("after"); row.Fields != nil { // else the change is flattened
+		declared = row
+	}
 	for _, c := range s.Columns {
-		s.typeChanged(withRow, c, declared.field(c.Name()))
+		s.typeChanged(withRow, c, declared.Member(c.Name()))
 	}
 	s.findKey(in)
 	return nil
@@ -77,30 +80,4 @@ func (s *Source) column(name string) *Column {
 		return s.Columns[i]
 	}
 	return nil
-}
-
-// connectField is a node of a Kafka Connect schema.
-type connectField struct {
-	Field      string
-	Type       string
-	Name       string // the logical type
-	Optional   bool
-	Parameters struct {
-		Scale     string
-		Precision string `json:"connect.decimal.precision"`
-	}
-	Fields []connectField
-}
-
-// field returns the declaration of a column of the table, or the zero field.
-func (f connectField) field(name string) connectField {
-	for _, member := range f.Fields {
-		if member.Field == "after" && member.Fields != nil {
-			return member.field(name)
-		}
-		if member.Field == name {
-			return member
-		}
-	}
-	return connectField{}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/connectschema"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -59,7 +60,7 @@ var plainTypes = map[string]columnar.Type{
 }
 
 // typeChanged refines the type of a column of changes by the feed's schema, or else by its values.
-func (s *Source) typeChanged(all changes, c *Column, f connectField) {
+func (s *Source) typeChanged(all changes, c *Column, f connectschema.Node) {
 	c.Type.Nullable = c.Type.Nullable || f.Optional
 	plain, isPlain := plainTypes[f.Type]
 	switch isText := c.Type.Kind == columnar.String || c.Type.Kind == columnar.Timestamp; {
@@ -100,10 +101,10 @@ func (s *Source) findChangedTime(all changes, c *Column) {
 const roomyScale = 6
 
 // typeDecimal chooses the type of a numeric, and notes if the database allows more than that holds.
-func (s *Source) typeDecimal(all changes, c *Column, f connectField) {
+func (s *Source) typeDecimal(all changes, c *Column, f connectschema.Node) {
 	decimal := func(scale int) columnar.Type { return columnar.Type{Kind: columnar.Decimal, Scale: uint8(scale)} }
-	declared, err := strconv.Atoi(f.Parameters.Scale)
-	precision, _ := strconv.Atoi(f.Parameters.Precision)
+	declared, err := strconv.Atoi(f.Parameters["scale"])
+	precision, _ := strconv.Atoi(f.Parameters["connect.decimal.precision"])
 	fixed := err == nil && declared >= 0 && declared <= columnar.DecimalDigits
 	if fixed && (declared <= roomyScale || precision <= columnar.DecimalDigits) && all.adopt(c, decimal(declared)) {
 		return
