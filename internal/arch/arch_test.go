@@ -53,7 +53,7 @@ func TestCheckAllows(t *testing.T) {
 	const ours = module + "/"
 	faults, err := Check(fstest.MapFS{
 		"cmd/millrace/main.go":         {Data: []byte("// Command millrace x\npackage main\nimport _ \"" + ours + "cli\"")},
-		"cli/cli.go":                   {Data: []byte("// Package cli x\npackage cli\nimport (\n_ \"" + ours + "engine\"\n_ \"" + ours + "log\"\n\"log/slog\"\n)")},
+		"cli/internal/nodecmd/node.go": {Data: []byte("// Package nodecmd x\npackage nodecmd\nimport (\n_ \"" + ours + "engine\"\n_ \"" + ours + "log\"\n\"log/slog\"\n)")},
 		"engine/engine.go":             {Data: []byte("// Package engine x\npackage engine\nimport _ \"" + ours + "log/client\"")},
 		"engine/engine_test.go":        {Data: []byte("package engine\nimport (\n_ \"" + ours + "cli\"\n_ \"github.com/cockroachdb/pebble/v2\"\n)")},
 		"bench/peer/peer.go":           {Data: []byte("// Package peer x\npackage peer\nimport _ \"github.com/twmb/franz-go/pkg/kgo\"")},
