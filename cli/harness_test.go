@@ -13,8 +13,16 @@ import (
 	"time"
 )
 
+// asProgram is the variable that makes the test binary run the command line instead of the tests.
+const asProgram = "MILLRACE_TEST_AS_PROGRAM"
+
 // TestMain keeps the developer's own cluster, profiles and collector out of the tests and their child processes.
+// It also lets the test binary stand in for the program.
 func TestMain(m *testing.M) {
+	if os.Getenv(asProgram) != "" {
+		os.Exit(Main(os.Args[1:]))
+	}
+	os.Setenv(asProgram, "1") // for child processes
 	os.Unsetenv("MILLRACE_BROKERS")
 	os.Unsetenv("MILLRACE_PROFILE")
 	os.Unsetenv("MILLRACE_PASSWORD")
@@ -51,12 +59,13 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// withoutDefaultConsole keeps run off its default port. A test's own --admin-listen comes later and wins.
-func withoutDefaultConsole(args []string) []string {
-	if len(args) == 0 || args[0] != "run" {
+// withTestDefaults keeps a node off the default admin port, and spares it the wait for the disk.
+// A test's own flags come later and win.
+func withTestDefaults(args []string) []string {
+	if len(args) == 0 || args[0] != "run" && args[0] != "server" {
 		return args
 	}
-	return slices.Concat([]string{"run", "--admin-listen=none"}, args[1:])
+	return slices.Concat(args[:1], []string{"--admin-listen=none", "--sync=os"}, args[1:])
 }
 
 // millrace runs the command line in this process.
@@ -65,7 +74,7 @@ func millrace(t *testing.T, stdin string, args ...string) outcome {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var stdout, stderr lockedBuffer
-	status := Run(ctx, withoutDefaultConsole(args), strings.NewReader(stdin), &stdout, &stderr)
+	status := Run(ctx, withTestDefaults(args), strings.NewReader(stdin), &stdout, &stderr)
 	return outcome{status, stdout.String(), stderr.String()}
 }
 
@@ -80,7 +89,7 @@ func start(t *testing.T, args ...string) *background {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &background{cancel: cancel, done: make(chan int, 1)}
-	go func() { b.done <- Run(ctx, withoutDefaultConsole(args), strings.NewReader(""), &b.stdout, &b.stderr) }()
+	go func() { b.done <- Run(ctx, withTestDefaults(args), strings.NewReader(""), &b.stdout, &b.stderr) }()
 	t.Cleanup(func() { b.stop(t) })
 	return b
 }
@@ -184,4 +193,14 @@ func (b *background) untilRows(t *testing.T) {
 			t.Fatalf("the command printed nothing:\n%s", b.stderr.String())
 		}
 	}
+}
+
+// program returns the path of an executable that runs the command line.
+func program(t *testing.T) string {
+	t.Helper()
+	path, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"bytes"
 	"context"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -16,11 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 )
-
-var killSeed = flag.Uint64("kill-seed", 0, "seed of the kill test; 0 draws one")
 
 // survivors is the pipeline that is killed: a filter, float sums in windows, rows
 // that are late, rows held until their time has come, sessions, tables, joins of streams and
@@ -82,24 +80,14 @@ const (
 	killTimes      = 20
 )
 
-// killRandom says when a test kills, and names its seed.
-func killRandom(t *testing.T) *rand.Rand {
-	seed := *killSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("-kill-seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
-
 // TestKilledAgainAndAgain kills the real process with SIGKILL at random moments,
 // starts it again, with other batch sizes and epoch lengths, and compares what a
 // read_committed consumer sees with the output of a run that nobody disturbed.
 func TestKilledAgainAndAgain(t *testing.T) {
 	if testing.Short() {
-		t.Skip("builds a program and kills it for half a minute")
+		t.Skip("kills processes")
 	}
-	rng := killRandom(t)
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	bin := program(t)
 	yaml := file(t, "survivors.yaml", survivors)
 
@@ -139,7 +127,7 @@ func TestKilledAgainAndAgain(t *testing.T) {
 	got := readOutput(t, rough, survivorTopics...)
 	for _, topic := range survivorTopics {
 		if !slices.Equal(got[topic], want[topic]) {
-			t.Errorf("%s: %d rows after %d kills, %d undisturbed, or others; run again with the -kill-seed above", topic, len(got[topic]), kills, len(want[topic]))
+			t.Errorf("%s: %d rows after %d kills, %d undisturbed, or others; run again with the -seed above", topic, len(got[topic]), kills, len(want[topic]))
 		}
 	}
 	for topic, least := range map[string]int{"totals": 1000, "late": 1, "visits": 1000, "pairs": 100, "latest": 100, "billed": 1000, "accounts": 120} {
@@ -147,16 +135,6 @@ func TestKilledAgainAndAgain(t *testing.T) {
 			t.Errorf("the undisturbed run wrote %d rows to %s: the test tests nothing", len(want[topic]), topic)
 		}
 	}
-}
-
-// program builds the real one.
-func program(t *testing.T) string {
-	t.Helper()
-	bin := filepath.Join(t.TempDir(), "millrace")
-	if out, err := exec.Command("go", "build", "-o", bin, "../cmd/millrace").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
-	return bin
 }
 
 // life is one run of the process.

@@ -2,10 +2,13 @@ package cli
 
 import (
 	"encoding/json"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // regrown is a pipeline whose function changes while it is stopped in the middle of its input.
@@ -29,9 +32,9 @@ sinks:
 // if the new one had read everything, and the operator beside notices nothing.
 func TestKilledWhileItRebuilds(t *testing.T) {
 	if testing.Short() {
-		t.Skip("builds a program and kills it")
+		t.Skip("kills processes")
 	}
-	rng := killRandom(t)
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	bin := program(t)
 	was := file(t, "was.yaml", strings.Replace(regrown, "FUNCTION", "sum(amount)", 1))
 	is := file(t, "is.yaml", strings.Replace(regrown, "FUNCTION", "max(amount)", 1))

@@ -14,7 +14,7 @@ import (
 // interval, a cluster that was killed had no leaders afterwards.
 func TestServiceUnitShowsWhatTheNodeReads(t *testing.T) {
 	if testing.Short() {
-		t.Skip("builds the program")
+		t.Skip("starts processes")
 	}
 	t.Parallel()
 	unit, err := os.ReadFile("../docs/systemd/millrace.service")
