@@ -27,7 +27,8 @@ func TestDocs(t *testing.T) {
 		"Exit status 0 means success, 1 means failure, and 2 means that the input was invalid and nothing was\n" +
 		"done. `--output` (`-o`) takes `text`, the default, or `json`, and `--yes` (`-y`) skips the request for\n" +
 		"confirmation. `millrace completion bash` (or `zsh`, `fish`, `powershell`)\n" +
-		"prints a script that completes commands, flags, topics, groups and settings.\n")
+		"prints a script that completes commands, flags, topics, groups and settings.\n\n" +
+		"Flags that several commands share come first. A [profile](../guide/terminal.md#profiles) can keep the connection flags.\n")
 	root := rootCommand(term.New(nil, nil, nil))
 	root.SetContext(context.Background())
 	connecting := &cobra.Command{}
@@ -40,16 +41,25 @@ func TestDocs(t *testing.T) {
 		}
 		return flagRows(c)
 	}
-	run := rowsOf("run")
-	node := slices.DeleteFunc(rowsOf("server"), func(row string) bool { return !slices.Contains(run, row) })
-	b.WriteString("\n## Connecting\n\nA [profile](../guide/terminal.md#profiles) can keep these flags.\n" + flagTable(connection))
-	b.WriteString("\n## Node flags\n\nThey configure the log of `server` and `run`.\n" + flagTable(node))
-	writeCommands(&b, root, []sharedFlags{
-		{"[node flags](#node-flags)", node},
-		{"[connection flags](#connecting)", connection},
-		{"`--output`", rowsOf("version")},
-		{"`--yes`", slices.DeleteFunc(rowsOf("cluster", "invite"), func(row string) bool { return slices.Contains(connection, row) })},
-	})
+	// both returns the flags that two commands share, except those that nearly all have.
+	output := rowsOf("version")
+	both := func(a, b []string) []string {
+		return slices.DeleteFunc(a, func(row string) bool {
+			return !slices.Contains(b, row) || slices.Contains(connection, row) || slices.Contains(output, row)
+		})
+	}
+	var shared []sharedFlags
+	for _, s := range []sharedFlags{
+		{"Connection flags", connection},
+		{"Node flags", both(rowsOf("server"), rowsOf("run"))},
+		{"Pipeline flags", both(rowsOf("plan"), rowsOf("run"))},
+		{"ACL flags", both(rowsOf("acl", "create"), rowsOf("acl", "list"))},
+	} {
+		fmt.Fprintf(&b, "\n## %s\n\n%s", s.name, strings.Join(s.rows, ""))
+		shared = append(shared, sharedFlags{fmt.Sprintf("[%s](#%s)", s.name, anchor(s.name)), s.rows})
+	}
+	shared = append(shared, sharedFlags{"`--output`", output}, sharedFlags{"`--yes`", both(rowsOf("cluster", "invite"), rowsOf("cluster", "elect"))})
+	writeCommands(&b, root, shared, map[string]string{})
 	if *update {
 		if err := os.WriteFile(file, b.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
@@ -70,12 +80,20 @@ type sharedFlags struct {
 	rows []string
 }
 
-// writeCommands writes a section for each command that does something.
-func writeCommands(b *bytes.Buffer, c *cobra.Command, shared []sharedFlags) {
+func anchor(heading string) string { return strings.ToLower(strings.ReplaceAll(heading, " ", "-")) }
+
+// writeCommands writes a section for each command that does something. Seen maps the text that
+// follows a first paragraph to the first command that has it.
+func writeCommands(b *bytes.Buffer, c *cobra.Command, shared []sharedFlags, seen map[string]string) {
 	if c.Runnable() && !c.HasAvailableSubCommands() {
 		about := c.Long
 		if about == "" {
 			about = c.Short + "."
+		}
+		if first, rest, ok := strings.Cut(about, "\n\n"); ok && seen[rest] != "" {
+			about = fmt.Sprintf("%s For details, see [%s](#%s).", first, seen[rest], anchor(seen[rest]))
+		} else if ok {
+			seen[rest] = c.CommandPath()
 		}
 		if use := strings.TrimSuffix(c.UseLine(), " [flags]"); use != c.CommandPath() {
 			about = "`" + use + "`\n\n" + about
@@ -88,7 +106,7 @@ func writeCommands(b *bytes.Buffer, c *cobra.Command, shared []sharedFlags) {
 	}
 	for _, child := range c.Commands() {
 		if child.IsAvailableCommand() && child.Name() != "completion" && child.Name() != "help" {
-			writeCommands(b, child, shared)
+			writeCommands(b, child, shared, seen)
 		}
 	}
 }
@@ -116,7 +134,7 @@ func asMarkdown(text string) string {
 	return strings.Join(out, "\n")
 }
 
-// writeFlags writes the table of a command's own flags, and names the shared ones.
+// writeFlags lists a command's own flags, and names the shared ones.
 func writeFlags(b *bytes.Buffer, rows []string, shared []sharedFlags) {
 	var names []string
 	own := rows
@@ -130,29 +148,27 @@ func writeFlags(b *bytes.Buffer, rows []string, shared []sharedFlags) {
 		}
 	}
 	if len(own) > 0 {
-		b.WriteString(flagTable(own))
+		b.WriteString("\n" + strings.Join(own, ""))
 	}
 	if len(names) > 0 {
 		fmt.Fprintf(b, "\nAlso: %s.\n", strings.Join(names, ", "))
 	}
 }
 
-func flagTable(rows []string) string { return "\n| Flag | |\n|---|---|\n" + strings.Join(rows, "") }
-
-// flagRows returns a row of a table for each flag of a command.
+// flagRows returns an item of a list for each flag of a command.
 func flagRows(c *cobra.Command) (rows []string) {
 	c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Hidden || f.Name == "help" {
 			return
 		}
-		name, usage := "`--"+f.Name+"`", strings.ReplaceAll(f.Usage, "|", "\\|")
+		name, usage := "`--"+f.Name+"`", f.Usage
 		if f.Shorthand != "" {
 			name += ", `-" + f.Shorthand + "`"
 		}
 		if !slices.Contains([]string{"", "[]", "false", "0", "0s"}, f.DefValue) {
 			usage += " (default: `" + strings.Trim(f.DefValue, "[]") + "`)"
 		}
-		rows = append(rows, fmt.Sprintf("| %s | %s |\n", name, usage))
+		rows = append(rows, fmt.Sprintf("- %s: %s\n", name, usage))
 	})
 	return rows
 }

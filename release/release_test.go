@@ -57,13 +57,16 @@ func TestArchive(t *testing.T) {
 
 	// The man pages have every command and flag of the reference.
 	sections := strings.Split(read(t, repository, "docs/reference/cli.md"), "\n## millrace ")
-	_, nodeFlags, _ := strings.Cut(sections[0], "\n## Node flags")
-	shared := strings.NewReplacer("[node flags]", nodeFlags, " `--output`", "\n| `--output`", " `--yes`", "\n| `--yes`")
+	shared := []string{" `--output`", "\n- `--output`", " `--yes`", "\n- `--yes`"}
+	for _, group := range strings.Split(sections[0], "\n## ")[1:] {
+		name, flags, _ := strings.Cut(group, "\n")
+		shared = append(shared, "["+name+"]", flags)
+	}
 	for _, section := range sections[1:] {
-		section = shared.Replace(section)
+		section = strings.NewReplacer(shared...).Replace(section)
 		command, _, _ := strings.Cut(section, "\n")
 		page := read(t, dir, "man/man1/millrace-"+strings.ReplaceAll(command, " ", "-")+".1")
-		for _, row := range strings.Split(section, "\n| `--")[1:] {
+		for _, row := range strings.Split(section, "\n- `--")[1:] {
 			flag, _, _ := strings.Cut(row, "`")
 			contains(t, page, roff("--"+flag)+`\fI`)
 		}
