@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/group"
+	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
 )
@@ -140,12 +141,7 @@ func (l *leadership) elect(im *meta.Image, c coordinatorTopic) error {
 	return errors.Join(errs...)
 }
 
-func (l *leadership) suspectOrphans() {
-	select {
-	case l.orphans <- struct{}{}:
-	default:
-	}
-}
+func (l *leadership) suspectOrphans() { mailbox.Notify(l.orphans) }
 
 // dropOrphans drops the committed offsets of deleted topics until ctx ends: after a deletion,
 // and after an election, since the previous coordinator may not have got that far.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/storage"
@@ -112,10 +113,7 @@ func (w *partitionWatch) stop() { w.watch.Stop() }
 // Wake implements replica.Waker.
 func (w *partitionWatch) Wake() {
 	w.fired.Store(true)
-	select {
-	case w.wake <- struct{}{}:
-	default: // a wake-up is already pending
-	}
+	mailbox.Notify(w.wake)
 }
 
 // read adds a partition's records. An empty response gets at least one batch (KIP-74).

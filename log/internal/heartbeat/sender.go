@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/quorum"
 )
@@ -154,10 +155,7 @@ func (s *Sender) await(ctx context.Context, done func(*meta.Image) (bool, error)
 		if ok, err := done(s.o.Meta.Image()); ok || err != nil {
 			return err
 		}
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		mailbox.Notify(s.wake)
 		select {
 		case <-changed:
 		case <-time.After(s.o.Timing.HeartbeatInterval / 5):

@@ -22,10 +22,7 @@ func (m *Mailbox[T]) Put(item T) {
 	m.mu.Lock()
 	m.items = append(m.items, item)
 	m.mu.Unlock()
-	select {
-	case m.ready <- struct{}{}:
-	default:
-	}
+	Notify(m.ready)
 }
 
 // Ready returns a channel that receives after a Put. An earlier Take may have the item already.
@@ -51,5 +48,16 @@ func (m *Mailbox[T]) Wait(done <-chan struct{}) []T {
 		if items := m.Take(); len(items) > 0 {
 			return items
 		}
+	}
+}
+
+// Notify wakes the goroutine that receives from ch, which has capacity 1. It never blocks.
+func Notify(ch chan<- struct{}) { Offer(ch, struct{}{}) }
+
+// Offer sends v unless the channel is full.
+func Offer[T any](ch chan<- T, v T) {
+	select {
+	case ch <- v:
+	default:
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+
+	"github.com/millrace/millrace/log/internal/mailbox"
 )
 
 // The calls of a method share one stream, whose frames are:
@@ -162,10 +164,7 @@ func (c *caller) cancel(id uint64) {
 	delete(c.waiting, id)
 	c.cancels = append(c.cancels, id)
 	c.mu.Unlock()
-	select {
-	case c.canceled <- struct{}{}:
-	default:
-	}
+	mailbox.Notify(c.canceled)
 }
 
 // run delivers answers until the connection ends, then fails the remaining calls.

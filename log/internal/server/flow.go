@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
@@ -85,10 +86,7 @@ func newCounter() counter { return counter{wake: make(chan struct{}, 1)} }
 
 func (t *counter) add() {
 	t.n.Add(1)
-	select {
-	case t.wake <- struct{}{}:
-	default:
-	}
+	mailbox.Notify(t.wake)
 }
 
 // wait blocks until enough returns true or one of the channels is closed.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
@@ -84,12 +85,7 @@ func (c *committer) enqueue(l *Log) {
 }
 
 // notify requests a round without blocking.
-func (c *committer) notify() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
+func (c *committer) notify() { mailbox.Notify(c.wake) }
 
 func (c *committer) loop() {
 	defer close(c.done)

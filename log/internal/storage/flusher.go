@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/storage/journal"
 )
 
@@ -51,12 +52,7 @@ func (s *flusher) stop() {
 }
 
 // notify requests a run without blocking.
-func (s *flusher) notify() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *flusher) notify() { mailbox.Notify(s.wake) }
 
 // add tracks a log until its segments have caught up with the journal.
 func (s *flusher) add(l *Log) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/log/internal/core"
+	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/quorum"
 	"github.com/millrace/millrace/log/internal/meta/raftlog"
@@ -99,7 +100,7 @@ func (l *loop) run() {
 }
 
 // wake makes the loop look at tickets and closing.
-func (l *loop) wake() { offer(l.woken, struct{}{}) }
+func (l *loop) wake() { mailbox.Notify(l.woken) }
 
 // collect gives the member all input that is waiting, so that it shares one write.
 func (l *loop) collect() {

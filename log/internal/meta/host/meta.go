@@ -20,6 +20,7 @@ import (
 
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/core"
+	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/quorum"
 	"github.com/millrace/millrace/log/internal/peer"
@@ -106,10 +107,7 @@ func (m *Meta) install(im *meta.Image) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for ch := range m.watchers {
-		select {
-		case ch <- struct{}{}:
-		default:
-		}
+		mailbox.Notify(ch)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/field"
 	"github.com/millrace/millrace/log/internal/meta/quorum"
@@ -132,7 +133,7 @@ func (t *transport) receive(_ context.Context, c *peer.Conn) {
 			return
 		}
 		t.witness.Saw(c.Node(), g.History, saves, message)
-		offer(t.inbox, inbound{from: from, message: message})
+		mailbox.Offer(t.inbox, inbound{from: from, message: message})
 	}
 }
 
@@ -168,7 +169,7 @@ func (t *transport) send(im *meta.Image, to uint64, out outbound) {
 		t.links[to] = l
 		t.senders.Go(func() { t.connect(ctx, l) })
 	}
-	offer(l.queue, out)
+	mailbox.Offer(l.queue, out)
 }
 
 // beacon sends a sign of life wherever one end is a voter. So every node can count the
@@ -209,7 +210,7 @@ func (t *transport) connect(ctx context.Context, l *link) {
 			l.write(ctx, c)
 			failures, pause = 0, quorum.TickInterval/10
 		case errors.Is(err, peer.ErrRefused):
-			offer(t.inbox, inbound{from: l.raftID, refused: true})
+			mailbox.Offer(t.inbox, inbound{from: l.raftID, refused: true})
 			pause = quorum.TickInterval
 		}
 		for range len(l.queue) {
@@ -245,12 +246,4 @@ func (t *transport) close() {
 		l.stop()
 	}
 	t.senders.Wait()
-}
-
-// offer sends v unless the channel is full.
-func offer[T any](ch chan<- T, v T) {
-	select {
-	case ch <- v:
-	default:
-	}
 }
