@@ -1,6 +1,7 @@
 package log
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -133,42 +134,18 @@ type Options struct {
 
 func (o *Options) setDefaults() {
 	o.Cluster.setDefaults()
-	if o.FS == nil {
-		o.FS = vfs.OS()
-	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
-	if o.Sync == "" {
-		o.Sync = SyncAlways
-	}
-	if o.SyncInterval == 0 {
-		o.SyncInterval = 100 * time.Millisecond
-	}
-	if o.Journal == "" {
-		o.Journal = JournalAuto
-	}
-	if o.CompactionInterval == 0 {
-		o.CompactionInterval = 15 * time.Second
-	}
-	if o.RetentionInterval == 0 {
-		o.RetentionInterval = time.Minute
-	}
-	if o.CompactionMemory == 0 {
-		o.CompactionMemory = 128 << 20
-	}
-	if o.NodeID == 0 {
-		o.NodeID = 1
-	}
-	if o.DefaultPartitions == 0 {
-		o.DefaultPartitions = 1
-	}
-	if o.MaxPartitions == 0 {
-		o.MaxPartitions = 20_000
-	}
-	if o.MaxConnections == 0 {
-		o.MaxConnections = 4096
-	}
+	o.FS = cmp.Or(o.FS, vfs.OS())
+	o.Logger = cmp.Or(o.Logger, slog.Default())
+	o.Sync = cmp.Or(o.Sync, SyncAlways)
+	o.SyncInterval = cmp.Or(o.SyncInterval, 100*time.Millisecond)
+	o.Journal = cmp.Or(o.Journal, JournalAuto)
+	o.CompactionInterval = cmp.Or(o.CompactionInterval, 15*time.Second)
+	o.RetentionInterval = cmp.Or(o.RetentionInterval, time.Minute)
+	o.CompactionMemory = cmp.Or(o.CompactionMemory, 128<<20)
+	o.NodeID = cmp.Or(o.NodeID, 1)
+	o.DefaultPartitions = cmp.Or(o.DefaultPartitions, 1)
+	o.MaxPartitions = cmp.Or(o.MaxPartitions, 20_000)
+	o.MaxConnections = cmp.Or(o.MaxConnections, 4096)
 }
 
 // validate reports all invalid options at once.

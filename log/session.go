@@ -42,12 +42,8 @@ type Session struct {
 
 // Session returns a new Session.
 func (n *Node) Session(o SessionOptions) *Session {
-	if o.Principal == "" {
-		o.Principal = "User:ANONYMOUS"
-	}
-	if o.Listener == "" {
-		o.Listener = "session"
-	}
+	o.Principal = cmp.Or(o.Principal, "User:ANONYMOUS")
+	o.Listener = cmp.Or(o.Listener, "session")
 	return &Session{node: n, caller: server.Caller{
 		ClientID: o.ClientID, Principal: o.Principal, Listener: o.Listener, Host: o.Host,
 	}}

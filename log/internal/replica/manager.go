@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/host"
@@ -18,7 +21,6 @@ import (
 	"github.com/millrace/millrace/log/internal/replica/transport"
 	"github.com/millrace/millrace/log/internal/replication"
 	"github.com/millrace/millrace/log/internal/storage"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 const (
@@ -56,21 +58,11 @@ func (o *Options) setDefaults() error {
 	if o.Disk == nil || o.Meta == nil {
 		return errors.New("partitions need a disk and metadata")
 	}
-	if o.NodeID == 0 {
-		o.NodeID = o.Disk.Identity().NodeID
-	}
-	if o.SyncPolicy == "" {
-		o.SyncPolicy = storage.Always.String()
-	}
-	if o.RetentionInterval == 0 {
-		o.RetentionInterval = time.Minute
-	}
-	if o.MaxLag == 0 {
-		o.MaxLag = 10 * time.Second
-	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.NodeID = cmp.Or(o.NodeID, o.Disk.Identity().NodeID)
+	o.SyncPolicy = cmp.Or(o.SyncPolicy, storage.Always.String())
+	o.RetentionInterval = cmp.Or(o.RetentionInterval, time.Minute)
+	o.MaxLag = cmp.Or(o.MaxLag, 10*time.Second)
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	return nil
 }
 
