@@ -48,31 +48,16 @@ func (p pebbleFS) Create(name string, _ pebble.DiskWriteCategory) (pebble.File, 
 func (p pebbleFS) Link(oldname, newname string) error { return p.fsys.Link(oldname, newname) }
 
 func (p pebbleFS) Open(name string, opts ...pebble.OpenOption) (pebble.File, error) {
-	f, err := p.wrap(p.fsys.Open(name))
-	if err != nil {
-		return nil, err
-	}
-	for _, opt := range opts {
-		opt.Apply(f)
-	}
-	return f, nil
+	file, err := p.fsys.Open(name)
+	return p.wrap(file, err, opts)
 }
 
-func (p pebbleFS) OpenReadWrite(
-	name string, _ pebble.DiskWriteCategory, opts ...pebble.OpenOption,
-) (pebble.File, error) {
+func (p pebbleFS) OpenReadWrite(name string, _ pebble.DiskWriteCategory, opts ...pebble.OpenOption) (pebble.File, error) {
 	file, err := p.fsys.OpenAppend(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		file, err = p.fsys.Create(name)
 	}
-	f, err := p.wrap(file, err)
-	if err != nil {
-		return nil, err
-	}
-	for _, opt := range opts {
-		opt.Apply(f)
-	}
-	return f, nil
+	return p.wrap(file, err, opts)
 }
 
 func (p pebbleFS) OpenDir(name string) (pebble.File, error) {
@@ -99,9 +84,7 @@ func (p pebbleFS) Rename(oldname, newname string) error {
 }
 
 // ReuseForWrite makes a new file instead, which Pebble's contract allows.
-func (p pebbleFS) ReuseForWrite(
-	oldname, newname string, category pebble.DiskWriteCategory,
-) (pebble.File, error) {
+func (p pebbleFS) ReuseForWrite(oldname, newname string, category pebble.DiskWriteCategory) (pebble.File, error) {
 	if err := p.fsys.Remove(oldname); err != nil {
 		return nil, err
 	}
@@ -135,11 +118,15 @@ func (p pebbleFS) GetDiskUsage(name string) (pebble.DiskUsage, error) {
 
 func (p pebbleFS) Unwrap() pebble.FS { return nil }
 
-func (p pebbleFS) wrap(f vfs.File, err error) (pebble.File, error) {
+func (p pebbleFS) wrap(file vfs.File, err error, opts []pebble.OpenOption) (pebble.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &pebbleFile{File: f, fsys: p.fsys}, nil
+	f := &pebbleFile{File: file, fsys: p.fsys}
+	for _, opt := range opts {
+		opt.Apply(f)
+	}
+	return f, nil
 }
 
 // pebbleFile adds a read position and the hints, which it ignores.

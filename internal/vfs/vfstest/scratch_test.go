@@ -9,14 +9,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
 // TestScratch: after any calls a scratch holds what the disk would, and the disk under it
 // what it held before.
 func TestScratch(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for range 50 {
 		disk := NewMem()

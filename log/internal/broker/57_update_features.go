@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 )
 
 // UpdateFeatures (key 57) finalizes feature levels (KIP-584). Only millrace.version can
@@ -74,8 +75,9 @@ func applyFeatureUpdates(ctx context.Context, c *call, req *kmsg.UpdateFeaturesR
 	if own == nil {
 		return nil
 	}
-	return c.opts.Meta.FinalizeFeature(ctx, meta.FinalizeFeature{
+	_, err := host.Ask[any](ctx, c.opts.Meta, meta.FinalizeFeature{
 		Name: meta.FeatureVersion, Level: own.MaxVersionLevel, ValidateOnly: req.Version >= 1 && req.ValidateOnly})
+	return err
 }
 
 // checkUpdate returns an error if the feature cannot move to the requested level.

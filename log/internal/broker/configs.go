@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/txn"
 )
@@ -214,5 +215,6 @@ func alterBroker(ctx context.Context, c *call, a *alterResource, validateOnly bo
 		}
 		change.Node = c.opts.NodeID
 	}
-	return c.opts.Meta.AlterDefaults(ctx, change)
+	_, err := host.Ask[any](ctx, c.opts.Meta, change)
+	return err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 )
 
 // ErrCorrupt means that the metadata log differs from what was written.
@@ -42,17 +43,7 @@ func Unframe(b []byte) ([]byte, error) {
 }
 
 // EncodeEntry returns the log entry data for a batch of encoded records.
-func EncodeEntry(records [][]byte) []byte {
-	size := 0
-	for _, r := range records {
-		size += len(r)
-	}
-	payload := make([]byte, 0, size)
-	for _, r := range records {
-		payload = append(payload, r...)
-	}
-	return Frame(payload)
-}
+func EncodeEntry(records [][]byte) []byte { return Frame(slices.Concat(records...)) }
 
 // DecodeEntry returns the records in a log entry's data.
 func DecodeEntry(data []byte) ([]Record, error) {

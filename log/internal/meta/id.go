@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/binary"
 	"math/rand/v2"
@@ -35,11 +36,4 @@ func (id ID) IsZero() bool { return id == ID{} }
 // forgotten its vote.
 func (id ID) RaftID() uint64 { return binary.BigEndian.Uint64(id[:8]) >> 1 }
 
-func compareIDs(a, b ID) int {
-	for i := range a {
-		if a[i] != b[i] {
-			return int(a[i]) - int(b[i])
-		}
-	}
-	return 0
-}
+func compareIDs(a, b ID) int { return bytes.Compare(a[:], b[:]) }

@@ -160,5 +160,6 @@ func (r *reporter) markOpened(ctx context.Context) error {
 	if len(req.Partitions) == 0 || r.m.o.Disk.Err() != nil {
 		return nil
 	}
-	return r.m.o.Meta.MarkOpened(ctx, req)
+	_, err := host.Ask[any](ctx, r.m.o.Meta, req)
+	return err
 }

@@ -50,7 +50,7 @@ type Options struct {
 	Joined bool
 	// Waiting, if set, is told why Open or RegisterBroker is still waiting for other nodes.
 	Waiting func(reason string)
-	// DefaultPartitions, MaxPartitions and Timing are as in ControllerOptions.
+	// DefaultPartitions, MaxPartitions and Timing are as in meta.ControllerOptions.
 	DefaultPartitions int32
 	MaxPartitions     int
 	Timing            meta.Timing
@@ -62,7 +62,7 @@ type Options struct {
 	// No further change is accepted, and the node must stop.
 	Fatal func(error)
 
-	snapshotEvery uint64        // as in MemberOptions, for tests
+	snapshotEvery uint64        // as in quorum.MemberOptions, for tests
 	tick          time.Duration // TickInterval, except in tests
 }
 
@@ -75,10 +75,10 @@ type Meta struct {
 	duties controllerHost
 	loop   *loop
 	fresh  bool
+	closed atomic.Bool
 
 	mu       sync.Mutex
 	watchers map[chan struct{}]struct{}
-	closed   bool
 }
 
 // Image returns the latest image, which reflects every completed call on m.
@@ -162,12 +162,6 @@ func (m *Meta) AlterConfigs(ctx context.Context, req meta.AlterConfigs) ([]meta.
 	return Ask[[]meta.TopicResult](ctx, m, req)
 }
 
-// AlterDefaults changes broker configs, including the defaults of topic configs.
-func (m *Meta) AlterDefaults(ctx context.Context, req meta.AlterDefaults) error {
-	_, err := Ask[any](ctx, m, req)
-	return err
-}
-
 // RegisterBroker registers this incarnation of a node and returns the registration with
 // its broker epoch. The node leads no partition before that; afterwards every partition
 // it leads has a new leader epoch.
@@ -198,20 +192,8 @@ func (m *Meta) RegisterBroker(ctx context.Context, b meta.Broker) (*meta.Broker,
 	return registered, nil
 }
 
-// MarkOpened records that partitions were opened.
-func (m *Meta) MarkOpened(ctx context.Context, req meta.MarkOpened) error {
-	_, err := Ask[any](ctx, m, req)
-	return err
-}
-
-// FinalizeFeature raises the level of a feature.
-func (m *Meta) FinalizeFeature(ctx context.Context, req meta.FinalizeFeature) error {
-	_, err := Ask[any](ctx, m, req)
-	return err
-}
-
 // Propose commits records and returns once they are in Image. Metadata changes only
-// through it and the requests above. An *Error means that nothing changed; after any
+// through it and Ask. An *Error means that nothing changed; after any
 // other error the outcome is unknown.
 func (m *Meta) Propose(ctx context.Context, records ...meta.Record) error {
 	_, err := Ask[any](ctx, m, meta.ProposeRecords{Records: records})

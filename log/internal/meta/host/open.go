@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	crand "crypto/rand"
 	"errors"
@@ -48,14 +49,9 @@ func (o *Options) setDefaults() error {
 	if o.FS == nil || o.Dir == "" || o.ClusterID.IsZero() || o.Directory.RaftID() == 0 {
 		return fmt.Errorf("metadata needs a file system, a directory, a cluster id and a directory id, not %q, %s, %s", o.Dir, o.ClusterID, o.Directory)
 	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.Logger, o.tick = cmp.Or(o.Logger, slog.Default()), cmp.Or(o.tick, quorum.TickInterval)
 	if o.Waiting == nil {
 		o.Waiting = func(string) {}
-	}
-	if o.tick == 0 {
-		o.tick = quorum.TickInterval
 	}
 	if o.Source == nil {
 		var seed [32]byte
@@ -168,11 +164,7 @@ func (m *Meta) checkCluster(id meta.ID) error {
 // Close hands over the quorum's leadership, rejects further changes and closes the log. It
 // also returns an earlier failure. It may be called twice.
 func (m *Meta) Close() error {
-	m.mu.Lock()
-	closed := m.closed
-	m.closed = true
-	m.mu.Unlock()
-	if closed {
+	if m.closed.Swap(true) {
 		return nil
 	}
 	err := m.shutdown()

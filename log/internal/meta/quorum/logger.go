@@ -5,7 +5,7 @@ import (
 	"log/slog"
 )
 
-// raftLogger forwards raft's log to slog one level lower, since Meta logs the important
+// raftLogger forwards raft's log to slog one level lower, since the host logs the important
 // events itself. Fatal and Panic signal broken invariants in raft.
 type raftLogger struct{ logger *slog.Logger }
 

@@ -3,18 +3,20 @@
 package quorum
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/log/internal/core"
-	"github.com/millrace/millrace/log/internal/meta"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/millrace/millrace/log/internal/core"
+	"github.com/millrace/millrace/log/internal/meta"
 )
 
 // Raft timing. A member's owner calls Tick every TickInterval, and the member starts an election
@@ -108,15 +110,9 @@ type Effects struct {
 
 // NewMember restores a member from its store.
 func NewMember(o MemberOptions) (*Member, error) {
-	if o.SnapshotEvery == 0 {
-		o.SnapshotEvery = 4096
-	}
-	if o.SnapshotBytes == 0 {
-		o.SnapshotBytes = 16 << 20
-	}
-	if o.ReplaceAfterTicks == 0 {
-		o.ReplaceAfterTicks = int(10 * time.Minute / TickInterval)
-	}
+	o.SnapshotEvery = cmp.Or(o.SnapshotEvery, 4096)
+	o.SnapshotBytes = cmp.Or(o.SnapshotBytes, 16<<20)
+	o.ReplaceAfterTicks = cmp.Or(o.ReplaceAfterTicks, int(10*time.Minute/TickInterval))
 	snapshot, err := o.Store.Snapshot()
 	if err != nil {
 		return nil, fmt.Errorf("read metadata snapshot: %w", err)

@@ -259,16 +259,13 @@ func (in *inspection) checkConsistency() error {
 	}
 	snapshot := w.Snapshot.GetMetadata().GetIndex()
 	last, term := snapshot, w.Snapshot.GetMetadata().GetTerm()
+	want := snapshot + 1
 	for i, e := range in.entries {
 		index := e.GetIndex()
-		if i == 0 && index > snapshot+1 || i > 0 && index != in.entries[i-1].GetIndex()+1 {
-			want := snapshot + 1
-			if i > 0 {
-				want = in.entries[i-1].GetIndex() + 1
-			}
+		if index > want || i > 0 && index < want {
 			return in.incomplete(fmt.Errorf("%w: entry %d follows where %d should", meta.ErrCorrupt, index, want))
 		}
-		if index > snapshot {
+		if want = index + 1; index > snapshot {
 			w.Entries = append(w.Entries, e)
 			last, term = index, e.GetTerm()
 		}

@@ -88,17 +88,15 @@ func (in *inspection) tables(db *pebble.DB) error {
 	return nil
 }
 
-// table checks one table.
-func (in *inspection) table(name string) (err error) {
-	defer func() {
-		// The footer locates the blocks and has no checksum of its own.
-		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: %v", meta.ErrCorrupt, p)
-		}
-		if err != nil {
-			err = &fileError{file: name, cause: err}
-		}
-	}()
+// table checks one table. Pebble may panic, since the footer locates the blocks and has no checksum.
+func (in *inspection) table(name string) error {
+	if _, err := try(func() error { return in.readTable(name) }); err != nil {
+		return &fileError{file: name, cause: err}
+	}
+	return nil
+}
+
+func (in *inspection) readTable(name string) error {
 	f, err := pebblefs.New(in.fsys).Open(in.dir + "/" + name)
 	if err != nil {
 		return err

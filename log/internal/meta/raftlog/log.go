@@ -9,7 +9,6 @@ import (
 	"log/slog"
 
 	"github.com/cockroachdb/pebble/v2"
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 	"go.etcd.io/raft/v3"
 
 	"github.com/millrace/millrace/internal/vfs"
@@ -23,9 +22,9 @@ import (
 //	f                    "millrace metadata log 1"
 //	h                    hard state: term, vote, commit as uvarints
 //	s                    snapshot: index, term, members as uvarints; framed image
-//	i                    incarnations, from level 2; see History
+//	i                    incarnations, from level 2; see quorum.History
 //	n                    number of synced saves as uvarint; see mark
-//	w                    what was seen of other nodes' directories; see Witness
+//	w                    what was seen of other nodes' directories; see quorum.Witness
 //	e | index 8 bytes    entry: term, type as uvarints; framed batch of records
 var (
 	keyFormat    = []byte("f")
@@ -92,15 +91,6 @@ func Open(fsys vfs.FS, dir string, mustExist bool, logger *slog.Logger) (*Log, e
 		return nil, errors.Join(fmt.Errorf("metadata log in %s: %w", dir, err), l.Close())
 	}
 	return l, nil
-}
-
-// pebbleOptions returns the options for every open, and a function that releases their cache.
-func pebbleOptions(fsys pebblevfs.FS, logger *pebbleLogger) (o *pebble.Options, release func()) {
-	cache := pebble.NewCache(1 << 20)
-	return &pebble.Options{
-		FS: fsys, Cache: cache, MemTableSize: 4 << 20, Logger: logger,
-		FormatMajorVersion: pebble.FormatVirtualSSTables, MaxOpenFiles: 64,
-	}, cache.Unref
 }
 
 // Fresh reports whether the log has no snapshot yet.

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"log/slog"
+	"slices"
 
 	"github.com/millrace/millrace/internal/vfs"
 )
@@ -53,8 +54,7 @@ func encodeMark(saves uint64) []byte {
 }
 
 func markSum(b []byte) uint32 {
-	castagnoli := crc32.MakeTable(crc32.Castagnoli)
-	return crc32.Update(crc32.Checksum(b[8:16], castagnoli), castagnoli, b[markHeader:markHeader+markPayload])
+	return crc32.Checksum(slices.Concat(b[8:16], b[markHeader:markHeader+markPayload]), crc32.MakeTable(crc32.Castagnoli))
 }
 
 // decodeMark reads a slot.

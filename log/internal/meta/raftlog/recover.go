@@ -35,7 +35,7 @@ type RecoveryPlan struct {
 
 // RecoverOptions configures Recover.
 type RecoverOptions struct {
-	// FS, Dir and Directory are as in Options.
+	// Dir on FS holds the log, and Directory is the id of its data directory.
 	FS        vfs.FS
 	Dir       string
 	Directory meta.ID

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta/quorum"
 )
 
-// Encodings of PebbleLog's values before framing. See docs/internals/metadata-log.md.
+// Encodings of a Log's values before framing. See docs/internals/metadata-log.md.
 
 func entryKey(index uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{keyEntry}, index)
