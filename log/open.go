@@ -160,17 +160,21 @@ func (n *Node) openCoordinators() {
 	n.groups = group.NewCoordinator(group.Options{
 		Partitions: meta.InternalPartitions, Driver: n.driver, Topics: topics, Config: groups, Logger: n.opts.Logger,
 	})
-	n.view = route.NewView(route.ViewOptions{
-		NodeID: n.opts.NodeID, Meta: n.meta, Peers: n.peers, Logger: n.opts.Logger,
+	view := route.ViewOptions{
+		NodeID: n.opts.NodeID, Meta: n.meta, Logger: n.opts.Logger,
 		SessionTimeout: n.opts.Cluster.timing.WithDefaults().SessionTimeout,
-	})
-	n.gate = route.NewGate(n.view, n.replicas, n.groups)
+	}
+	if n.peers != nil { // a nil pointer is not a nil interface
+		view.Peers = n.peers
+	}
+	n.view = route.NewView(view)
+	n.gate = route.NewGate(n.view, n.replicas, n.groups.WriteMarker)
 	n.txns = txn.NewCoordinator(txn.Options{
 		Partitions: meta.InternalPartitions, OffsetsPartitions: meta.InternalPartitions, Driver: n.driver,
 		ProducerIDs: n.producerIDs, Markers: route.NewMarkers(n.gate), Topics: topics,
 		Config: txns, Logger: n.opts.Logger,
 	})
-	n.gate.Start(n.txns)
+	n.gate.Start(n.txns.Add)
 }
 
 // producerIDs gets a block of producer ids for this node.

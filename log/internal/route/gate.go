@@ -13,7 +13,6 @@ import (
 
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/coord"
-	"github.com/millrace/millrace/log/internal/group"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/txn"
@@ -52,8 +51,8 @@ type Producer struct {
 type Gate struct {
 	view     *View
 	replicas *replica.Manager
-	groups   *group.Coordinator
-	txns     *txn.Coordinator
+	groups   func(ctx context.Context, leaderEpoch int32, m coord.Marker) error
+	txns     func(context.Context, txn.Add) (txn.AddResult, error)
 
 	mu     sync.Mutex
 	guards map[guardKey]*guard
@@ -74,14 +73,14 @@ type guard struct {
 	appendedEnd int64     // the offset after it
 }
 
-// NewGate returns a Gate, which needs Start.
-func NewGate(view *View, replicas *replica.Manager, groups *group.Coordinator) *Gate {
+// NewGate returns a Gate, which needs Start. groups writes the markers of __consumer_offsets.
+func NewGate(view *View, replicas *replica.Manager, groups func(context.Context, int32, coord.Marker) error) *Gate {
 	return &Gate{view: view, replicas: replicas, groups: groups, guards: map[guardKey]*guard{}}
 }
 
 // Start connects the Gate to the node's coordinator, which itself needs the Gate for its
 // markers, and begins to serve other nodes.
-func (g *Gate) Start(txns *txn.Coordinator) {
+func (g *Gate) Start(txns func(context.Context, txn.Add) (txn.AddResult, error)) {
 	g.txns = txns
 	if peers := g.view.opts.Peers; peers != nil {
 		peers.Handle(methodVerify, g.serveVerify)
@@ -166,7 +165,7 @@ func (g *Gate) serveVerify(ctx context.Context, _ int32, request []byte) ([]byte
 // add passes a verification to this node's coordinator.
 func (g *Gate) add(ctx context.Context, p Producer, partitions []Leadership) (txn.AddResult, error) {
 	im := g.view.image()
-	state := partition(im, topicname.TransactionState, g.txns.Partition(p.TransactionalID))
+	state := partition(im, topicname.TransactionState, coord.PartitionFor(p.TransactionalID, meta.InternalPartitions))
 	if state == nil || state.Leader != g.view.opts.NodeID {
 		return refuse(kerr.NotCoordinator, partitions), nil
 	}
@@ -178,7 +177,7 @@ func (g *Gate) add(ctx context.Context, p Producer, partitions []Leadership) (tx
 		}
 		add.Partitions = append(add.Partitions, txn.TopicPartition{Topic: t.Name, Partition: l.Partition})
 	}
-	result, err := g.txns.Add(ctx, add)
+	result, err := g.txns(ctx, add)
 	if result.Stamp != (txn.Stamp{}) && result.Stamp.CoordinatorEpoch < state.LeaderEpoch {
 		return refuse(kerr.CoordinatorLoadInProgress, partitions), err // the core is about to be replaced
 	}
@@ -248,7 +247,7 @@ func (g *Gate) markOffsets(ctx context.Context, gd *guard, stamp txn.Stamp, m co
 		if !gd.End(stamp) {
 			return kerr.TransactionCoordinatorFenced
 		}
-		err := g.groups.WriteMarker(ctx, gd.key.LeaderEpoch, m)
+		err := g.groups(ctx, gd.key.LeaderEpoch, m)
 		if errors.Is(err, coord.ErrMarkerFenced) {
 			return kerr.InvalidProducerEpoch
 		}

@@ -24,18 +24,30 @@ import (
 
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/meta"
-	"github.com/millrace/millrace/log/internal/meta/host"
 	"github.com/millrace/millrace/log/internal/peer"
 )
 
 // ErrCutOff means that the node has lost contact with the controller.
 var ErrCutOff = errors.New("this node is cut off from the controller")
 
+// Metadata is a node's copy of the cluster's metadata.
+type Metadata interface {
+	Image() *meta.Image
+	Watch() (changed <-chan struct{}, stop func())
+	Barrier(context.Context) error
+}
+
+// Network carries calls between nodes, as a peer.Network does.
+type Network interface {
+	Handle(method string, h peer.Handler)
+	Call(ctx context.Context, to int32, method string, request []byte) ([]byte, error)
+}
+
 // ViewOptions configures a View. Peers is nil on a lone node, which needs only NodeID and Meta.
 type ViewOptions struct {
 	NodeID int32
-	Meta   *host.Meta
-	Peers  *peer.Network
+	Meta   Metadata
+	Peers  Network
 	// SessionTimeout is the silence after which the controller fences a node.
 	SessionTimeout time.Duration
 	Logger         *slog.Logger
