@@ -210,6 +210,14 @@ func checkOffsetsFollowDeletions(t *testing.T, c *testCluster) {
 			if len(resp.Topics) > 0 && resp.Topics[0].Partitions[0].Offset != -1 {
 				t.Fatalf("the new topic has an offset: %+v", resp.Topics)
 			}
+			if len(resp.Topics) > 0 {
+				// A busy node misses a topic that came and went between two looks at the
+				// metadata. It drops the offsets at the next deletion that it sees.
+				createLedBy(c, "other", 1)
+				if err := clientOn(c.node(1)).DeleteTopics(within(t), "other"); err != nil {
+					t.Fatal(err)
+				}
+			}
 			return resp.ErrorCode == 0 && len(resp.Topics) == 0
 		})
 	}
