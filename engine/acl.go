@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -77,37 +75,6 @@ func shellWord(s string) string {
 		return s
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
-// topicPermission holds the operations that a pipeline performs on one topic.
-type topicPermission struct {
-	topic      string
-	operations client.Operations
-	own        bool // an internal topic, which only the pipeline creates
-}
-
-// topicPermissions returns the topic permissions that the pipeline needs, in graph order.
-func (p *plan) topicPermissions() []topicPermission {
-	const both = client.ReadOperation | client.WriteOperation
-	all := []topicPermission{{p.splitsTopic(), both, true}}
-	if len(p.stages) > 0 {
-		all = append(all, topicPermission{p.changelogTopic(), both, true})
-	}
-	for _, n := range p.graph.Nodes {
-		op := client.WriteOperation
-		if n.Kind == dsl.Source {
-			op = client.ReadOperation
-		}
-		for _, topic := range topicsOf(n) {
-			i := slices.IndexFunc(all, func(t topicPermission) bool { return t.topic == topic })
-			if i < 0 {
-				i = len(all)
-				all = append(all, topicPermission{topic: topic})
-			}
-			all[i].operations |= op
-		}
-	}
-	return all
 }
 
 // aclChecker works out which ACLs a pipeline lacks.

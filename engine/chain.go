@@ -27,12 +27,6 @@ type chain struct {
 	reached   *watermarkGauge
 }
 
-// portKey identifies a node's port. A nil node denotes the pipeline-wide port `errors`.
-type portKey struct {
-	node *dsl.Node
-	name string
-}
-
 // consumer receives the batches of one port. It must not retain them.
 type consumer interface {
 	push(b *columnar.Batch) error

@@ -3,7 +3,6 @@ package engine
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -164,19 +163,4 @@ func (c *chain) pushRead(source *dsl.Node, b *columnar.Batch) error {
 		}
 	}
 	return nil
-}
-
-// joinTookOver reports whether an operator is a source's own table that an older release kept only
-// to feed stateless operators before a join. Those now run on the source's changes.
-func (p *statePlanner) joinTookOver(operator string) bool {
-	name, isTable := strings.CutSuffix(operator, ".table")
-	if !isTable || p.log.epoch.Fingerprints != nil {
-		return false
-	}
-	for source := range p.plan.tables {
-		if source.Name == name || source.Was == name {
-			return true
-		}
-	}
-	return false
 }

@@ -6,27 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/internal/offsetmeta"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
-
-// outcome holds what an epoch changes in committedEpoch if it commits.
-type outcome struct {
-	epoch     uint64
-	mark      string
-	changelog changelogExtent
-	positions map[splitKey]splitState
-	handles   map[string][]byte // the latest handle of every staged sink
-	staged    map[string][]byte // the handles prepared in this epoch
-	rows      int64
-
-	epochBegan, commitBegan time.Time
-}
 
 // needsCommit reports whether the epoch changed anything, or the offsets need a refresh.
 func (p *Pipeline) needsCommit(acks *barrierAcks) bool {
@@ -206,10 +195,39 @@ func (p *Pipeline) recoverSinks(ctx context.Context) error {
 	return nil
 }
 
-// uncommittedMax returns the pipeline's limit on the bytes of one epoch.
-func uncommittedMax(g dsl.Options) int64 {
-	if g.UncommittedMaxBytes > 0 {
-		return g.UncommittedMaxBytes
+// extendChangelog returns the extent of the open epoch, whose records must be flushed.
+func (p *Pipeline) extendChangelog(now time.Time) changelogExtent {
+	x := p.last.changelog
+	x.Ends, x.at = slices.Clone(x.Ends), now
+	tp := client.TopicPartition{Topic: p.plan.changelogTopic()}
+	for i := range x.Ends {
+		tp.Partition = int32(i)
+		x.Ends[i] = max(x.Ends[i], p.writer.end(tp))
 	}
-	return 64 << 20
+	return x
+}
+
+// commitSinks makes a committed epoch's rows visible in all sinks. Only an after-commit sink has
+// its rows now, so the pipeline waits while it fails transiently, until ctx ends.
+func (p *Pipeline) commitSinks(ctx context.Context, handles map[string][]byte) error {
+	var errs []error // one failing sink must not keep the others from delivering
+	pending := slices.Collect(maps.Values(p.sinks))
+	for failures := 1; ; failures++ {
+		var transient error
+		pending = slices.DeleteFunc(pending, func(s *sharedSink) bool {
+			err := s.commit(ctx, handles[s.node.Name])
+			if s.after != nil && retriable(err) {
+				transient = errors.Join(transient, err)
+				return false
+			}
+			errs = append(errs, err)
+			return true
+		})
+		if len(pending) == 0 {
+			return errors.Join(errs...)
+		}
+		if wait.For(ctx, p.retrying(transient, failures)) != nil {
+			return errors.Join(append(errs, fmt.Errorf("the rows of the last epoch were not delivered: %w", transient))...)
+		}
+	}
 }

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"encoding/hex"
 	"fmt"
+	"hash/fnv"
 	"maps"
 	"slices"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -258,4 +260,31 @@ func (c *committedEpoch) recreatedError(format string, args ...any) error {
 // startOver returns the advice for a pipeline that cannot continue.
 func (p *plan) startOver() string {
 	return fmt.Sprintf("to start over, run the pipeline under another name, and delete group %s and the topics %[1]s.* once they are no longer needed", p.graph.Name)
+}
+
+// splitKey names a split of a source node.
+type splitKey struct{ source, split string }
+
+// outcome holds what an epoch changes in committedEpoch if it commits.
+type outcome struct {
+	epoch     uint64
+	mark      string
+	changelog changelogExtent
+	positions map[splitKey]splitState
+	handles   map[string][]byte // the latest handle of every staged sink
+	staged    map[string][]byte // the handles prepared in this epoch
+	rows      int64
+
+	epochBegan, commitBegan time.Time
+}
+
+// layoutHashes returns a hash of each operator's state format, by stable name.
+func (c *committedEpoch) layoutHashes() map[string]string {
+	hashes := map[string]string{}
+	for _, f := range c.plan.stages {
+		h := fnv.New64a()
+		fmt.Fprint(h, f.head.Op.StateVersion, " ", f.head.Op.StateLayout)
+		hashes[c.stableName(f.head)] = strconv.FormatUint(h.Sum64(), 16)
+	}
+	return hashes
 }

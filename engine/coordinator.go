@@ -177,19 +177,6 @@ func (c *coordinator) traceFailure(g *generation, err error) {
 	p.spans.EndEpoch(spans.Epoch{Number: p.last.number.Load() + 1, Began: c.began, Failure: p.plan.graph.Hide(err.Error())})
 }
 
-// discoverEvery is the split discovery interval, unless a source asks for a shorter one.
-const discoverEvery = 30 * time.Second
-
-func (p *plan) discoverEvery() time.Duration {
-	every := discoverEvery
-	for _, f := range p.sources {
-		if wanted := f.head.Source.SplitsEvery; wanted > 0 {
-			every = min(every, wanted)
-		}
-	}
-	return every
-}
-
 // errSplitsChanged ends a generation when, for example, a topic gains partitions.
 var errSplitsChanged = errors.New("a source has new splits")
 
@@ -472,4 +459,36 @@ func (p *Pipeline) endIsolation() {
 		clear(s.skip) // those rows are committed, and the tasks are paused
 	}
 	p.rejected.clear()
+}
+
+// afterOutOfRange handles a reader whose offset is not in the log. A take-over explains a gap, skips
+// it if it may, or finds that a successor has moved on.
+func (c *coordinator) afterOutOfRange(lost *client.OffsetOutOfRangeError, err error) error {
+	next := c.p.last.number.Load() + 1
+	switch {
+	case c.p.group == nil: // a replay
+		return err
+	case c.outOfRange != next:
+		c.outOfRange, c.owned = next, false
+		return nil
+	case lost.Offset < lost.LogStart:
+		return err
+	}
+	return fmt.Errorf("%w; the partition has lost records that were read: to continue at its end, run `millrace group seek %s --topic %s:%d --to end`, and then the pipeline with --moved-offsets accept",
+		err, c.p.plan.graph.Name, lost.Partition.Topic, lost.Partition.Partition)
+}
+
+// startOf returns the position at which to open a split, or nil for the source's configured
+// start. That applies only to new pipelines: a partition added later is read from offset 0.
+func (p *Pipeline) startOf(ctx context.Context, source *dsl.Node, key splitKey) ([]byte, error) {
+	at := p.last.positions[key]
+	tp, isTopic := p.last.topicSplits[key]
+	if at.known || at.position != nil || !isTopic || !p.last.hasRead(source) {
+		return at.position, nil
+	}
+	starts, err := p.client.ListOffsets(ctx, client.Earliest, tp)
+	if err == nil && starts[tp] > 0 {
+		err = &client.OffsetOutOfRangeError{Partition: tp, LogStart: starts[tp], End: -1}
+	}
+	return topicPosition(0), err
 }

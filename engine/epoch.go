@@ -2,9 +2,7 @@ package engine
 
 import (
 	"context"
-	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
@@ -72,9 +70,6 @@ type taskReport struct {
 	watermark int64
 }
 
-// splitKey names a split of a source node.
-type splitKey struct{ source, split string }
-
 // barrierAcks collects the reports of one epoch's barrier.
 type barrierAcks struct {
 	mu         sync.Mutex
@@ -130,38 +125,3 @@ func (p notifier) notify() {
 	default:
 	}
 }
-
-// commitTimes remembers how long the last commits took.
-type commitTimes struct {
-	last [15]time.Duration
-	n    int
-}
-
-func (c *commitTimes) add(d time.Duration) {
-	c.last[c.n%len(c.last)] = d
-	c.n++
-}
-
-// median returns 0 before the first commit.
-func (c *commitTimes) median() time.Duration {
-	n := min(c.n, len(c.last))
-	if n == 0 {
-		return 0
-	}
-	sorted := c.last
-	slices.Sort(sorted[:n])
-	return sorted[n/2]
-}
-
-// The minimum epoch duration, absolute and in commit durations. Commits then take at most a tenth
-// of the time under load, and a quiet pipeline still responds in milliseconds.
-const (
-	epochMin        = 5 * time.Millisecond
-	epochMinCommits = 10
-)
-
-// counter is a count that goroutines share.
-type counter struct{ n atomic.Int64 }
-
-func (c *counter) add(n int) int64 { return c.n.Add(int64(n)) }
-func (c *counter) load() int64     { return c.n.Load() }

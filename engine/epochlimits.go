@@ -1,6 +1,11 @@
 package engine
 
-import "time"
+import (
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+)
 
 // epochLimits adapts epoch size and transaction timeout. An epoch that timed out would do so
 // again, so its retry is smaller and gets more time. The size recovers while commits are fast.
@@ -40,3 +45,40 @@ func (p *epochLimits) committed(written int64, took time.Duration) {
 }
 
 func (p *epochLimits) shrink(written int64) { p.bytes = min(p.bytes, max(written/2, epochBytesMin)) }
+
+// commitTimes remembers how long the last commits took.
+type commitTimes struct {
+	last [15]time.Duration
+	n    int
+}
+
+func (c *commitTimes) add(d time.Duration) {
+	c.last[c.n%len(c.last)] = d
+	c.n++
+}
+
+// median returns 0 before the first commit.
+func (c *commitTimes) median() time.Duration {
+	n := min(c.n, len(c.last))
+	if n == 0 {
+		return 0
+	}
+	sorted := c.last
+	slices.Sort(sorted[:n])
+	return sorted[n/2]
+}
+
+// The minimum epoch duration, absolute and in commit durations. Commits then take at most a tenth
+// of the time under load, and a quiet pipeline still responds in milliseconds.
+const (
+	epochMin        = 5 * time.Millisecond
+	epochMinCommits = 10
+)
+
+// uncommittedMax returns the pipeline's limit on the bytes of one epoch.
+func uncommittedMax(g dsl.Options) int64 {
+	if g.UncommittedMaxBytes > 0 {
+		return g.UncommittedMaxBytes
+	}
+	return 64 << 20
+}

@@ -191,9 +191,6 @@ func (s *failureSink) flush() error {
 	return s.err
 }
 
-// errorPartBytes is the size to which each field of an oversized error row is truncated.
-const errorPartBytes = 4 << 10
-
 // withoutRow returns the given rows of a dsl.ErrorSchema batch, with a null row wherever raw holds
 // the record.
 func withoutRow(b *columnar.Batch, rows []int32) *columnar.Batch {

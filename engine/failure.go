@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/statestore"
@@ -64,3 +65,23 @@ func asNodeFailure(err error, node *dsl.Node) (error, bool) {
 	}
 	return nil, false
 }
+
+// isolation tracks the search for a node's poison rows across attempts of an epoch.
+type isolation struct {
+	rowByRow atomic.Bool      // feed rows one by one, until the epoch has committed
+	skip     map[string]error // poison rows by rowID; written only between attempts
+}
+
+// poisonRow is a row that makes an operator fail whenever it is processed.
+type poisonRow struct {
+	node  *dsl.Node
+	at    string // its rowID, "" if the row's origin is not known
+	row   string // its origin, for messages
+	cause error
+}
+
+func (p *poisonRow) Error() string {
+	return fmt.Sprintf("operator %s (%s): row %s: %v", p.node.Name, p.node.Verb, p.row, p.cause)
+}
+
+func (p *poisonRow) Unwrap() error { return p.cause }

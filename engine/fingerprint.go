@@ -249,12 +249,3 @@ func (c *committedEpoch) targetID(sink *dsl.Node) string {
 	}
 	return id
 }
-
-func target(sink *dsl.Node) string { return cmp.Or(sink.Sink.Topic, sink.Sink.Target) }
-
-// sharesTarget reports whether another sink writes to the target of this one.
-func (p *plan) sharesTarget(sink *dsl.Node) bool {
-	return target(sink) != "" && slices.ContainsFunc(p.graph.Nodes, func(n *dsl.Node) bool {
-		return n.Kind == dsl.Sink && n != sink && n.Verb == sink.Verb && target(n) == target(sink)
-	})
-}

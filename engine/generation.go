@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/lag"
 )
 
 // generation is one execution attempt: the goroutines, operator instances, queues and readers
@@ -179,4 +180,43 @@ func (g *generation) barrier(e *epoch) (*barrierAcks, error) {
 // hasRows reports whether any split has read rows since the last barrier. It is only a hint.
 func (g *generation) hasRows() bool {
 	return slices.ContainsFunc(g.splits, func(s *splitTask) bool { return s.dirty.Load() })
+}
+
+// generationBuilt records a generation that is about to run.
+func (p *progress) generationBuilt(g *generation) {
+	p.monitor.abort()
+	for n, gauges := range g.build.watermarks {
+		p.stats[n].watermarks.Store(&gauges)
+	}
+	p.measureState(g)
+	p.life.attempt(StatusRunning)
+}
+
+// epochSucceeded records an epoch that committed or had nothing to commit. Tasks must be paused.
+func (p *progress) epochSucceeded(g *generation, acks *barrierAcks) {
+	for n, m := range p.meters {
+		at := map[connectors.Split]lag.Progress{}
+		for _, s := range acks.splits {
+			if s.task.node == n {
+				at[s.task.split] = lag.Progress{Position: s.position, Time: s.readUpTo}
+			}
+		}
+		m.Track(at)
+	}
+	p.monitor.commit()
+	p.measureState(g)
+	p.life.set(StatusRunning, "")
+}
+
+// measureState records the size of each operator's state. Tasks must be paused.
+func (p *progress) measureState(g *generation) {
+	for n, st := range g.build.stages {
+		var keys, bytes int64
+		for _, t := range st.tasks {
+			k, b := t.state.Size()
+			keys, bytes = keys+k, bytes+b
+		}
+		p.stats[n].stateKeys.Store(keys)
+		p.stats[n].stateBytes.Store(bytes)
+	}
 }

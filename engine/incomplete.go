@@ -1,9 +1,6 @@
 package engine
 
 import (
-	"fmt"
-	"hash/fnv"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -96,59 +93,6 @@ func (p *statePlanner) retractsOtherRows(n *dsl.Node) bool {
 	}
 	was := p.log.epoch.Views[as]
 	return was != "" && was != tableView(n)
-}
-
-// tableView returns a hash of the expressions between a keyed operator and the tables that it
-// reads, "" if it reads none. Epochs recorded it before they had fingerprints.
-func tableView(n *dsl.Node) string {
-	tables := n.TableInputs()
-	if len(tables) == 0 {
-		return ""
-	}
-	var between []*dsl.Node
-	for _, from := range tables {
-		for ; from.Kind == dsl.Operator && !keyed(from); from = from.Inputs[0][0].From {
-			between = append(between, from)
-		}
-	}
-	return hashExpressions(between)
-}
-
-// State stays readable when an upstream filter changes, but open windows then mix rows of both
-// versions. Epochs record a hash of the upstream expressions to show when a rebuild would help.
-
-// upstreamHash returns a hash of the expressions upstream of a keyed operator.
-func upstreamHash(g *dsl.Graph, n *dsl.Node) string {
-	return hashExpressions(slices.DeleteFunc(upstreamOf(g, []*dsl.Node{n}), func(upstream *dsl.Node) bool {
-		return upstream == n || upstream.Kind != dsl.Operator
-	}))
-}
-
-// hashExpressions returns a hash of the operators' expressions that ignores their order.
-func hashExpressions(operators []*dsl.Node) string {
-	var texts []string
-	for _, n := range operators {
-		for _, note := range n.Op.Notes {
-			texts = append(texts, n.Verb+" "+note.Text+"\n")
-		}
-	}
-	slices.Sort(texts)
-	h := fnv.New64a()
-	for _, text := range texts {
-		io.WriteString(h, text)
-	}
-	return fmt.Sprintf("%016x", h.Sum64())
-}
-
-// loadUpstreamHashes restores the recorded hashes. A missing one defaults to the current hash.
-func (c *committedEpoch) loadUpstreamHashes(log *splitsLog) {
-	c.upstreamHashes = map[string]string{}
-	for _, f := range c.plan.stages {
-		as := c.stableName(f.head)
-		if c.upstreamHashes[as] = log.epoch.UpstreamHashes[as]; c.upstreamHashes[as] == "" {
-			c.upstreamHashes[as] = upstreamHash(c.plan.graph, f.head)
-		}
-	}
 }
 
 // doubt returns why a rebuild may correct the readable state of an operator, or "".

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -67,6 +70,80 @@ func (j *job) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool)
 	}
 	if _, warned := j.warnedTopics.LoadOrStore(topic, true); !warned {
 		j.logger.Warn(err.Error())
+	}
+	return nil
+}
+
+// ensureTopics creates missing source, sink and internal topics.
+func (p *Pipeline) ensureTopics(ctx context.Context) error {
+	specs := []client.TopicSpec{p.plan.splitsSpec()}
+	named := map[string]bool{}
+	for _, n := range p.plan.graph.Nodes {
+		for _, topic := range topicsOf(n) {
+			if !named[topic] {
+				named[topic] = true
+				spec := client.TopicSpec{Name: topic}
+				if n.Table != nil {
+					spec.Tuning = map[string]string{"cleanup.policy": "compact"}
+				}
+				specs = append(specs, spec)
+			}
+		}
+	}
+	if len(p.plan.stages) > 0 {
+		specs = append(specs, p.plan.changelogSpec())
+	}
+	absent := p.absentSources(ctx)
+	if err := p.client.EnsureTopics(ctx, specs...); err != nil {
+		return fmt.Errorf("create the pipeline's topics: %w", err)
+	}
+	for _, n := range absent {
+		p.logger.Warn("created the missing topic of a source; check its name", "source", n.Name, "topic", connectors.LogTopic(n.Source))
+	}
+	return p.openStores(ctx)
+}
+
+// absentSources returns the sources whose topics do not exist, which suggests a misspelt name.
+func (j *job) absentSources(ctx context.Context) []*dsl.Node {
+	var absent []*dsl.Node
+	for _, n := range j.plan.graph.Nodes {
+		if n.Kind != dsl.Source || connectors.LogTopic(n.Source) == "" {
+			continue
+		}
+		if _, err := j.client.DescribeTopic(ctx, connectors.LogTopic(n.Source)); errors.Is(err, client.ErrUnknownTopic) {
+			absent = append(absent, n)
+		}
+	}
+	return absent
+}
+
+// tombstoneRetention is the delete.retention.ms of a changelog that the engine creates. A
+// checkpoint too old for it is not used: missed tombstones would resurrect closed windows.
+const tombstoneRetention = 24 * time.Hour
+
+const (
+	retentionConfig = "delete.retention.ms"
+	// shortRetention is less than a replay of the whole changelog may take.
+	shortRetention = 10 * time.Minute
+)
+
+// readRetention fetches the changelog's delete.retention.ms, which may not be the one we set.
+func (b *stateBackend) readRetention(ctx context.Context) error {
+	b.tombstones = tombstoneRetention
+	configs, err := b.client.TopicConfigs(ctx, b.plan.changelogTopic())
+	if errors.Is(err, client.ErrNotAuthorized) {
+		b.logger.Info("not authorized to read the changelog's configuration; assuming that tombstones are retained for a day", "topic", b.plan.changelogTopic())
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if ms, err := strconv.ParseInt(configs[retentionConfig], 10, 64); err == nil {
+		b.tombstones = min(time.Duration(ms), math.MaxInt64/time.Millisecond) * time.Millisecond
+	}
+	if b.tombstones < shortRetention {
+		b.logger.Warn("the changelog's tombstone retention is too short: if a restart takes longer to read it, closed windows come back; set the topic's "+retentionConfig+" to a day (86400000)",
+			"topic", b.plan.changelogTopic(), "retention", b.tombstones)
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"maps"
 	"runtime"
 	"slices"
 	"sync"
@@ -85,32 +84,6 @@ func (b *builder) assignLanes(splits []*splitTask) {
 		}
 		pc.groups = append(pc.groups, g)
 	}
-}
-
-// timeSources returns the distinct sets of sources whose watermarks meet in an operator that needs
-// event time. A stream with event time that feeds no such operator is a set of its own.
-func (p *plan) timeSources() []map[*dsl.Node]bool {
-	var sets []map[*dsl.Node]bool
-	known := map[*dsl.Node]bool{}
-	for _, f := range p.stages {
-		if f.head.Op.Timing == nil {
-			continue
-		}
-		set := ancestors(f.head, func(n *dsl.Node, input int) bool {
-			return !isTableInput(n, input) || n.ChangeSource(input) != nil && !n.Op.Lookup
-		})
-		maps.DeleteFunc(set, func(n *dsl.Node, _ bool) bool { return n.Kind != dsl.Source })
-		if !slices.ContainsFunc(sets, func(other map[*dsl.Node]bool) bool { return maps.Equal(set, other) }) {
-			sets = append(sets, set)
-			maps.Copy(known, set)
-		}
-	}
-	for _, f := range p.sources {
-		if n := f.head; n.EventTime != nil && !known[n] && !p.tables[n] {
-			sets = append(sets, map[*dsl.Node]bool{n: true})
-		}
-	}
-	return sets
 }
 
 // update publishes a split's status and watermark.

@@ -10,23 +10,6 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// ledgerNode owns the store of the sinks' ledgers, as an operator owns its state. No node of a
-// pipeline can have its name.
-var ledgerNode = &dsl.Node{Name: "sinks.ledger", Kind: dsl.Operator, Parallelism: 1}
-
-// storeOwners returns the nodes that have a store. Only a closing fills the ledgers, so a pipeline
-// that never ends needs them only if it once did.
-func (b *stateBackend) storeOwners() []*dsl.Node {
-	var owners []*dsl.Node
-	for _, f := range b.plan.stages {
-		owners = append(owners, f.head)
-	}
-	if len(owners) > 0 && b.keepsLedgers {
-		owners = append(owners, ledgerNode)
-	}
-	return owners
-}
-
 // ledgers holds the ledgers of one generation's sinks; see endofinput.go. The coordinator calls its
 // methods while the tasks are paused. All of them accept a nil receiver, which has no ledgers.
 type ledgers struct {
@@ -136,19 +119,6 @@ func (l *ledgers) watermarkAt(sink *dsl.Node) int64 {
 	return least
 }
 
-// sideWriter returns a function that writes to a table's sink. It builds the side chain on first use.
-func (b *builder) sideWriter(sink *dsl.Node) func(*columnar.Batch) error {
-	var side *sideChain
-	return func(rows *columnar.Batch) (err error) {
-		if side == nil {
-			if side, err = b.sideChain(sink); err != nil {
-				return err
-			}
-		}
-		return side.write(rows)
-	}
-}
-
 // record adds the ledgers' changes to the open epoch, and reports whether there were any.
 func (l *ledgers) record() (changed bool, err error) {
 	if l == nil {
@@ -189,4 +159,14 @@ func (l *ledgers) checkpoint(ctx context.Context, e *epoch) error {
 		return nil
 	}
 	return l.build.p.backend.checkpoint(ctx, l.task, e)
+}
+
+// retireProvisional supersedes the records with empty ones, and reports whether there were any.
+func (p *Pipeline) retireProvisional() (bool, error) {
+	for sink := range p.last.provisional {
+		if err := p.write(provisionalKind+"/"+sink+"/0", provisionalRecord{Epoch: p.last.number.Load() + 1}); err != nil {
+			return false, err
+		}
+	}
+	return len(p.last.provisional) > 0, nil
 }

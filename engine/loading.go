@@ -40,16 +40,6 @@ type lookup struct {
 	logger *slog.Logger
 }
 
-// emitsByWatermark reports whether an operator can hold results back until the end of time.
-func emitsByWatermark(n *dsl.Node) bool {
-	return n.Kind == dsl.Operator && n.Op.Timing != nil && !n.Op.Lookup
-}
-
-// isTableInput reports whether an input of a join carries its table.
-func isTableInput(n *dsl.Node, input int) bool {
-	return n.ChangeSource(input) != nil || isTable(n.Inputs[input][0])
-}
-
 // prepareLoading sets up the tasks of an operator, before their senders are registered.
 func (b *builder) prepareLoading(n *dsl.Node, st *stage) {
 	if n.Op.Lookup {
@@ -119,34 +109,6 @@ func (t *task) stopAwaiting() error {
 		return nil
 	}
 	return t.advance(min(t.min.min, t.limit))
-}
-
-// pausedFor returns, by source, the lookups for whose tables it pauses.
-func (p *plan) pausedFor() map[*dsl.Node][]*dsl.Node {
-	awaited, streams := map[*dsl.Node]bool{}, map[*dsl.Node]map[*dsl.Node]bool{}
-	for _, f := range p.stages {
-		n := f.head
-		if !n.Op.Lookup {
-			continue
-		}
-		table := ancestors(n, func(m *dsl.Node, input int) bool { return m != n || isTableInput(n, input) })
-		closing := false
-		for m := range table {
-			awaited[m], closing = true, closing || p.graph.Bounded() && emitsByWatermark(m)
-		}
-		if !closing {
-			streams[n] = ancestors(n, func(*dsl.Node, int) bool { return true })
-		}
-	}
-	paused := map[*dsl.Node][]*dsl.Node{}
-	for n, upstream := range streams {
-		for m := range upstream {
-			if m.Kind == dsl.Source && !awaited[m] {
-				paused[m] = append(paused[m], n)
-			}
-		}
-	}
-	return paused
 }
 
 // awaitTables blocks until the tables that the split pauses for are loaded, and reports whether

@@ -170,13 +170,3 @@ func eventTimeOf(b *columnar.Batch, row int) time.Time {
 	}
 	return calendarTime(b.EventTime[row])
 }
-
-// calendarTime converts an event time. It returns zero outside the years that RFC 3339 can write,
-// where MinTime, MaxTime and operators.SinceEver are.
-func calendarTime(micros int64) time.Time {
-	const year1, year10000 = -62135596800e6, 253402300800e6
-	if micros < year1 || micros >= year10000 {
-		return time.Time{}
-	}
-	return time.UnixMicro(micros).UTC()
-}

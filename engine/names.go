@@ -90,20 +90,3 @@ func nameKind(nodes []*dsl.Node, last map[string]stableName, dropped []string) (
 	}
 	return now, nil
 }
-
-// loadEpoch loads the last committed epoch and reopens the stores if their names have changed.
-func (p *Pipeline) loadEpoch(log *splitsLog) error {
-	moved, err := p.last.load(log)
-	if err != nil {
-		return err
-	}
-	p.ledgers, p.backend.keepsLedgers = nil, p.last.hasLedgers || p.plan.graph.Bounded()
-	if !moved {
-		return nil
-	}
-	// The stores were opened under guessed names, to detect early if another process holds them.
-	if err := p.backend.closeStates(); err != nil {
-		return err
-	}
-	return p.backend.openStates()
-}

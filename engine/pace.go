@@ -31,14 +31,6 @@ type laggards struct {
 	baseline int64 // the least memory in use since least has risen
 }
 
-// memory returns the bytes that all operators use, and their limit.
-func (b *stateBackend) memory() (used, limit int64) {
-	if b.budget == nil {
-		return 0, b.settings.StateMemory
-	}
-	return b.budget.MemoryBytes()
-}
-
 // enter asks for a turn to deliver a batch, and reports whether it got one at once. Otherwise the
 // caller must await it. watermark is the split's, before the batch.
 func (l *lane) enter(watermark int64) bool {

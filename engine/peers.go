@@ -1,14 +1,11 @@
 package engine
 
 import (
+	"maps"
 	"slices"
-	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
 )
-
-// splitPeers holds the watermarks of the streams that a table follows; see tableSplit.
-type splitPeers struct{ seen []*atomic.Int64 }
 
 // joinedStreams returns the sources of the streams that are joined with a table source's changes.
 // Any other source of its group can be quiet for months.
@@ -88,4 +85,69 @@ func (p *plan) groups() map[*dsl.Node]*dsl.Node {
 		groups[f.head] = root(f.head)
 	}
 	return groups
+}
+
+// timeSources returns the distinct sets of sources whose watermarks meet in an operator that needs
+// event time. A stream with event time that feeds no such operator is a set of its own.
+func (p *plan) timeSources() []map[*dsl.Node]bool {
+	var sets []map[*dsl.Node]bool
+	known := map[*dsl.Node]bool{}
+	for _, f := range p.stages {
+		if f.head.Op.Timing == nil {
+			continue
+		}
+		set := ancestors(f.head, func(n *dsl.Node, input int) bool {
+			return !isTableInput(n, input) || n.ChangeSource(input) != nil && !n.Op.Lookup
+		})
+		maps.DeleteFunc(set, func(n *dsl.Node, _ bool) bool { return n.Kind != dsl.Source })
+		if !slices.ContainsFunc(sets, func(other map[*dsl.Node]bool) bool { return maps.Equal(set, other) }) {
+			sets = append(sets, set)
+			maps.Copy(known, set)
+		}
+	}
+	for _, f := range p.sources {
+		if n := f.head; n.EventTime != nil && !known[n] && !p.tables[n] {
+			sets = append(sets, map[*dsl.Node]bool{n: true})
+		}
+	}
+	return sets
+}
+
+// emitsByWatermark reports whether an operator can hold results back until the end of time.
+func emitsByWatermark(n *dsl.Node) bool {
+	return n.Kind == dsl.Operator && n.Op.Timing != nil && !n.Op.Lookup
+}
+
+// pausedFor returns, by source, the lookups for whose tables it pauses.
+func (p *plan) pausedFor() map[*dsl.Node][]*dsl.Node {
+	awaited, streams := map[*dsl.Node]bool{}, map[*dsl.Node]map[*dsl.Node]bool{}
+	for _, f := range p.stages {
+		n := f.head
+		if !n.Op.Lookup {
+			continue
+		}
+		table := ancestors(n, func(m *dsl.Node, input int) bool { return m != n || isTableInput(n, input) })
+		closing := false
+		for m := range table {
+			awaited[m], closing = true, closing || p.graph.Bounded() && emitsByWatermark(m)
+		}
+		if !closing {
+			streams[n] = ancestors(n, func(*dsl.Node, int) bool { return true })
+		}
+	}
+	paused := map[*dsl.Node][]*dsl.Node{}
+	for n, upstream := range streams {
+		for m := range upstream {
+			if m.Kind == dsl.Source && !awaited[m] {
+				paused[m] = append(paused[m], n)
+			}
+		}
+	}
+	return paused
+}
+
+// releasesAtEnd reports whether the splits of a source are released as soon as they end. A reference
+// file always is, since it has no times.
+func (p *plan) releasesAtEnd(source *dsl.Node) bool {
+	return !p.graph.Bounded() || p.tables[source] && source.Source.Whole
 }

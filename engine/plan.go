@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/dsl"
 )
@@ -190,4 +191,37 @@ func upstreamOf(g *dsl.Graph, operators []*dsl.Node) []*dsl.Node {
 		}
 	}
 	return all
+}
+
+// portKey identifies a node's port. A nil node denotes the pipeline-wide port `errors`.
+type portKey struct {
+	node *dsl.Node
+	name string
+}
+
+// sourceColumns returns the columns that a source must decode, or nil for all.
+func sourceColumns(n *dsl.Node) []string {
+	if n.Want == nil || n.Record == nil {
+		return n.Want
+	}
+	return slices.DeleteFunc(slices.Clone(n.Want), func(name string) bool { return n.Source.Schema.Index(name) < 0 })
+}
+
+// keyedFrom returns the given operators and the keyed operators downstream of them.
+func (p *plan) keyedFrom(from ...*dsl.Node) []*dsl.Node {
+	changed := downstreamOf(p.graph, from...)
+	return slices.DeleteFunc(slices.Clone(p.graph.Nodes), func(n *dsl.Node) bool { return !changed[n] || !keyed(n) })
+}
+
+// discoverEvery is the split discovery interval, unless a source asks for a shorter one.
+const discoverEvery = 30 * time.Second
+
+func (p *plan) discoverEvery() time.Duration {
+	every := discoverEvery
+	for _, f := range p.sources {
+		if wanted := f.head.Source.SplitsEvery; wanted > 0 {
+			every = min(every, wanted)
+		}
+	}
+	return every
 }

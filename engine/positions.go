@@ -1,17 +1,12 @@
 package engine
 
 import (
-	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -26,9 +21,6 @@ import (
 //
 // Topic positions are the group's committed offsets, with epoch and watermark in their metadata.
 // If they expire while the pipeline is stopped, the copies in the epoch record apply.
-
-func (p *plan) splitsTopic() string    { return p.graph.Name + topicname.SplitsSuffix }
-func (p *plan) changelogTopic() string { return p.graph.Name + topicname.ChangelogSuffix }
 
 // splitsPartition returns the splits topic's only partition. The group member assigned to it runs
 // the pipeline, and its offset metadata carries the epoch number.
@@ -174,21 +166,6 @@ func (l *splitsLog) applySplit(rest string, value []byte) error {
 	return nil
 }
 
-// startOf returns the position at which to open a split, or nil for the source's configured
-// start. That applies only to new pipelines: a partition added later is read from offset 0.
-func (p *Pipeline) startOf(ctx context.Context, source *dsl.Node, key splitKey) ([]byte, error) {
-	at := p.last.positions[key]
-	tp, isTopic := p.last.topicSplits[key]
-	if at.known || at.position != nil || !isTopic || !p.last.hasRead(source) {
-		return at.position, nil
-	}
-	starts, err := p.client.ListOffsets(ctx, client.Earliest, tp)
-	if err == nil && starts[tp] > 0 {
-		err = &client.OffsetOutOfRangeError{Partition: tp, LogStart: starts[tp], End: -1}
-	}
-	return topicPosition(0), err
-}
-
 // knows reports whether an epoch has committed a partition, with or without an offset.
 func (l *splitsLog) knows(tp client.TopicPartition) bool {
 	_, known := l.epoch.Offsets[tp.String()]
@@ -196,62 +173,4 @@ func (l *splitsLog) knows(tp client.TopicPartition) bool {
 		known = known || k.split == tp.String()
 	}
 	return known
-}
-
-// readSplits replays the splits topic up to its current end.
-func (j *job) readSplits(ctx context.Context) (*splitsLog, error) {
-	l := newSplitsLog()
-	err := j.replay(ctx, map[client.TopicPartition]int64{j.plan.splitsPartition(): 0}, func(_ client.TopicPartition, key, value []byte) error {
-		return l.apply(key, value)
-	})
-	return l, err
-}
-
-// replay reads committed records from the given offsets, or the log start if later, until its
-// position reaches the current high watermark. The last stable offset would not do: markers reach
-// partitions one by one, and replay must wait for a commit that the group already shows. Nor
-// would the last record, which may be a marker.
-func (j *job) replay(ctx context.Context, from map[client.TopicPartition]int64, do func(tp client.TopicPartition, key, value []byte) error) error {
-	all := slices.Collect(maps.Keys(from))
-	until := client.HighWatermark
-	if j.readOnly {
-		until = client.LastStable // do not wait for the running pipeline's transaction
-	}
-	ends, err := j.client.ListOffsets(ctx, until, all...)
-	if err != nil {
-		return err
-	}
-	starts, err := j.client.ListOffsets(ctx, client.Earliest, all...)
-	if err != nil {
-		return err
-	}
-	f := j.client.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted})
-	defer f.Close()
-	open := 0
-	for tp, at := range from {
-		if at = max(at, starts[tp]); at < ends[tp] {
-			f.Open(tp, at)
-			open++
-		}
-	}
-	var records client.Records
-	for open > 0 {
-		c, got, err := f.Next(ctx)
-		if err != nil {
-			return err
-		}
-		for records.Reset(got); records.Next(); {
-			if err := do(got.Partition, records.Key, records.Value); err != nil {
-				return err
-			}
-		}
-		if err := records.Err(); err != nil {
-			return err
-		}
-		if c.Position() >= ends[got.Partition] {
-			c.Close()
-			open--
-		}
-	}
-	return nil
 }

@@ -106,45 +106,6 @@ func (p *progress) trackPositions(splits map[*dsl.Node][]connectors.Split, last 
 	}
 }
 
-// generationBuilt records a generation that is about to run.
-func (p *progress) generationBuilt(g *generation) {
-	p.monitor.abort()
-	for n, gauges := range g.build.watermarks {
-		p.stats[n].watermarks.Store(&gauges)
-	}
-	p.measureState(g)
-	p.life.attempt(StatusRunning)
-}
-
-// epochSucceeded records an epoch that committed or had nothing to commit. Tasks must be paused.
-func (p *progress) epochSucceeded(g *generation, acks *barrierAcks) {
-	for n, m := range p.meters {
-		at := map[connectors.Split]lag.Progress{}
-		for _, s := range acks.splits {
-			if s.task.node == n {
-				at[s.task.split] = lag.Progress{Position: s.position, Time: s.readUpTo}
-			}
-		}
-		m.Track(at)
-	}
-	p.monitor.commit()
-	p.measureState(g)
-	p.life.set(StatusRunning, "")
-}
-
-// measureState records the size of each operator's state. Tasks must be paused.
-func (p *progress) measureState(g *generation) {
-	for n, st := range g.build.stages {
-		var keys, bytes int64
-		for _, t := range st.tasks {
-			k, b := t.state.Size()
-			keys, bytes = keys+k, bytes+b
-		}
-		p.stats[n].stateKeys.Store(keys)
-		p.stats[n].stateBytes.Store(bytes)
-	}
-}
-
 // runReturned sets the final status.
 func (p *progress) runReturned(g *dsl.Graph, err error) {
 	switch {
@@ -189,3 +150,10 @@ func leastWatermark(gauges []*watermarkGauge) time.Time {
 	}
 	return calendarTime(min(least, reached))
 }
+
+// counter is a count that goroutines share.
+type counter struct{ n atomic.Int64 }
+
+func (c *counter) add(n int) int64 { return c.n.Add(int64(n)) }
+
+func (c *counter) load() int64 { return c.n.Load() }

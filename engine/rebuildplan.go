@@ -154,12 +154,6 @@ func (s *OperatorState) describeReads() string {
 	return strings.Join(texts, ", and ")
 }
 
-// keyedFrom returns the given operators and the keyed operators downstream of them.
-func (p *plan) keyedFrom(from ...*dsl.Node) []*dsl.Node {
-	changed := downstreamOf(p.graph, from...)
-	return slices.DeleteFunc(slices.Clone(p.graph.Nodes), func(n *dsl.Node) bool { return !changed[n] || !keyed(n) })
-}
-
 // unreplaceableSink returns a sink that would refuse to start if the operators were rebuilt, or nil.
 func (p *statePlanner) unreplaceableSink(operators []*dsl.Node) *dsl.Node {
 	for _, n := range p.plan.tableSinks() {

@@ -46,14 +46,6 @@ func newRecordColumns(n *dsl.Node) *recordColumns {
 	return r
 }
 
-// sourceColumns returns the columns that a source must decode, or nil for all.
-func sourceColumns(n *dsl.Node) []string {
-	if n.Want == nil || n.Record == nil {
-		return n.Want
-	}
-	return slices.DeleteFunc(slices.Clone(n.Want), func(name string) bool { return n.Source.Schema.Index(name) < 0 })
-}
-
 // complete returns a read's batch with all columns, valid until the next call. It reports and
 // omits rows for which an expression fails.
 func (r *recordColumns) complete(rd *connectors.Read, failed func(row int32, cause error)) (*columnar.Batch, error) {

@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
@@ -183,54 +182,3 @@ func (t keyTracker) Append(topic string, partition int32, ms int64, key, value [
 	}
 	return err
 }
-
-// keyDeleter sends a table's rows along a side chain, and deletes the keys of those that do not arrive.
-type keyDeleter struct {
-	side              *sideChain
-	tableKey, sinkKey []int
-	keys              tablerows.Encoder
-	arrived           map[string]bool // of the batch that is being pushed
-	deletes           *tablerows.Builder
-}
-
-func newKeyDeleter(side *sideChain, r *refresh) *keyDeleter {
-	d := &keyDeleter{side: side, sinkKey: keyColumns(r.sink), arrived: map[string]bool{}}
-	for _, name := range r.table().Table.Key {
-		d.tableKey = append(d.tableKey, r.table().Schema.Index(name))
-	}
-	d.deletes = tablerows.NewBuilder(r.sink.Inputs[0][0].Schema(), d.sinkKey, side.write)
-	side.last.outs = []consumer{consumerFunc(d.arrive)}
-	return d
-}
-
-func (d *keyDeleter) push(b *columnar.Batch) error {
-	clear(d.arrived)
-	if err := d.side.first.push(b); err != nil {
-		return err
-	}
-	d.keys.Columns(b, d.tableKey, 1)
-	for i := range b.Selected() {
-		if d.arrived[string(d.keys.Key(i))] {
-			continue
-		}
-		if err := d.deletes.Delete(d.keys.Key(i)); err != nil {
-			return err
-		}
-	}
-	return d.deletes.Flush()
-}
-
-func (d *keyDeleter) arrive(b *columnar.Batch) error {
-	if err := d.side.sink.push(b); err != nil {
-		return err
-	}
-	d.keys.Columns(b, d.sinkKey, 1)
-	for i := range b.Selected() {
-		d.arrived[string(d.keys.Key(i))] = !slices.Contains(d.side.sink.failed, i)
-	}
-	return nil
-}
-
-type consumerFunc func(*columnar.Batch) error
-
-func (f consumerFunc) push(b *columnar.Batch) error { return f(b) }

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/log/client"
 )
 
 // sinkChange is what has happened to the sink of a table since the last epoch.
@@ -49,23 +47,6 @@ func (p *statePlanner) planSinks(ctx context.Context, operators []OperatorState)
 		}
 	}
 	return all, nil
-}
-
-// neverWritten reports whether a topic has never had a record. That shows a new target where the last
-// epoch has recorded none.
-func (j *job) neverWritten(ctx context.Context, topic string) (bool, error) {
-	t, err := j.client.DescribeTopic(ctx, topic)
-	if errors.Is(err, client.ErrUnknownTopic) {
-		return true, nil
-	}
-	var ends map[client.TopicPartition]int64
-	if err == nil {
-		ends, err = j.client.ListOffsets(ctx, client.HighWatermark, partitionsOf(t)...)
-	}
-	if j.mayIgnore(err) {
-		return false, nil
-	}
-	return err == nil && !slices.ContainsFunc(slices.Collect(maps.Values(ends)), func(end int64) bool { return end > 0 }), err
 }
 
 // reportAssumptions warns that edits cannot be noticed if the last epoch has no fingerprints.

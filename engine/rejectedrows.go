@@ -196,3 +196,6 @@ func (r *RejectedRow) repeats(o *RejectedRow) bool {
 	return r.Offset == o.Offset && r.Split == o.Split && r.Source == o.Source &&
 		bytes.Equal(r.Row, o.Row) && bytes.Equal(r.Record, o.Record)
 }
+
+// errorPartBytes is the size to which each field of an oversized error row is truncated.
+const errorPartBytes = 4 << 10

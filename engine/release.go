@@ -12,12 +12,6 @@ import (
 // have closed. In a bounded pipeline it keeps its hold until the closing epoch, since a later run
 // may resume there; see lane.endedTarget.
 
-// releasesAtEnd reports whether the splits of a source are released as soon as they end. A reference
-// file always is, since it has no times.
-func (p *plan) releasesAtEnd(source *dsl.Node) bool {
-	return !p.graph.Bounded() || p.tables[source] && source.Source.Whole
-}
-
 // advanceReleasedEvery is how often released splits commit watermarks: each costs a record, and
 // there may be thousands.
 const advanceReleasedEvery = 10 * time.Second

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"strconv"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -112,37 +110,6 @@ func (b *stateBackend) loadState(ctx context.Context, k *keyedState, from map[cl
 	return nil
 }
 
-// tombstoneRetention is the delete.retention.ms of a changelog that the engine creates. A
-// checkpoint too old for it is not used: missed tombstones would resurrect closed windows.
-const tombstoneRetention = 24 * time.Hour
-
-const (
-	retentionConfig = "delete.retention.ms"
-	// shortRetention is less than a replay of the whole changelog may take.
-	shortRetention = 10 * time.Minute
-)
-
-// readRetention fetches the changelog's delete.retention.ms, which may not be the one we set.
-func (b *stateBackend) readRetention(ctx context.Context) error {
-	b.tombstones = tombstoneRetention
-	configs, err := b.client.TopicConfigs(ctx, b.plan.changelogTopic())
-	if errors.Is(err, client.ErrNotAuthorized) {
-		b.logger.Info("not authorized to read the changelog's configuration; assuming that tombstones are retained for a day", "topic", b.plan.changelogTopic())
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if ms, err := strconv.ParseInt(configs[retentionConfig], 10, 64); err == nil {
-		b.tombstones = min(time.Duration(ms), math.MaxInt64/time.Millisecond) * time.Millisecond
-	}
-	if b.tombstones < shortRetention {
-		b.logger.Warn("the changelog's tombstone retention is too short: if a restart takes longer to read it, closed windows come back; set the topic's "+retentionConfig+" to a day (86400000)",
-			"topic", b.plan.changelogTopic(), "retention", b.tombstones)
-	}
-	return nil
-}
-
 // usable reports whether a checkpoint is old enough and new enough to continue with the changelog
 // of an epoch. It can be too new after the log was restored from a backup. An epoch that had
 // nothing to commit checkpoints under the next number.
@@ -162,4 +129,26 @@ func (b *stateBackend) restoreFrom(t *statestore.Task, partition int32, logStart
 	}
 	b.logger.Info("the changelog does not continue the checkpoint; restoring from its start", "partition", partition, "checkpoint", pos.Time)
 	return 0, t.Wipe(partition)
+}
+
+// checkpointsCover reports whether the checkpoints hold all that the changelog has lost.
+func (p *Pipeline) checkpointsCover(ctx context.Context, s *survey) (bool, error) {
+	b := p.backend
+	b.keepsLedgers = b.keepsLedgers || p.last.hasLedgers
+	if err := errors.Join(p.openStores(ctx), b.readRetention(ctx)); err != nil {
+		return false, err
+	}
+	covered := true
+	for _, k := range b.states {
+		k.release()
+		if err := b.makeTasks(k); err != nil {
+			return false, err
+		}
+		for part, need := range s.changelog.needs {
+			pos, ok := k.tasks[k.owner[part]].Position(int32(part))
+			covered = covered && (need == 0 || ok && pos.Offset >= need && b.usable(pos, s.log.epoch.Changelog, s.log.epoch.Epoch))
+		}
+		k.release()
+	}
+	return covered, nil
 }

@@ -144,35 +144,3 @@ func (r *resumption) report(j *job) {
 		j.logger.Warn("continuing without unread records that are gone: " + firstOf(r.gaps))
 	}
 }
-
-// planRewind marks the state as lost that holds rows which a rewound source reads again.
-func (p *statePlanner) planRewind(all []OperatorState) {
-	fed := downstreamOf(p.plan.graph, p.resume.rewound...)
-	for i := range all {
-		s := &all[i]
-		if s.Fate == StateLost || !slices.ContainsFunc(p.plan.stages, func(f *fragment) bool { return fed[f.head] && p.last.stableName(f.head) == s.as }) {
-			continue
-		}
-		s.unreadable, s.mixed = nil, nil
-		s.Reason = "its state holds rows that would be read again, because " + p.resume.moved.describe()
-		s.Remedy = "to set them back, run with --moved-offsets undo; to keep its state and have those rows count twice or be late, with --moved-offsets accept"
-		p.markLost(s)
-	}
-}
-
-// afterOutOfRange handles a reader whose offset is not in the log. A take-over explains a gap, skips
-// it if it may, or finds that a successor has moved on.
-func (c *coordinator) afterOutOfRange(lost *client.OffsetOutOfRangeError, err error) error {
-	next := c.p.last.number.Load() + 1
-	switch {
-	case c.p.group == nil: // a replay
-		return err
-	case c.outOfRange != next:
-		c.outOfRange, c.owned = next, false
-		return nil
-	case lost.Offset < lost.LogStart:
-		return err
-	}
-	return fmt.Errorf("%w; the partition has lost records that were read: to continue at its end, run `millrace group seek %s --topic %s:%d --to end`, and then the pipeline with --moved-offsets accept",
-		err, c.p.plan.graph.Name, lost.Partition.Topic, lost.Partition.Partition)
-}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 
@@ -14,7 +13,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
-	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -119,31 +117,6 @@ func (s *sharedSink) commit(ctx context.Context, handle []byte) error {
 		return fmt.Errorf("commit sink %s: %w", s.node.Name, err)
 	}
 	return nil
-}
-
-// commitSinks makes a committed epoch's rows visible in all sinks. Only an after-commit sink has
-// its rows now, so the pipeline waits while it fails transiently, until ctx ends.
-func (p *Pipeline) commitSinks(ctx context.Context, handles map[string][]byte) error {
-	var errs []error // one failing sink must not keep the others from delivering
-	pending := slices.Collect(maps.Values(p.sinks))
-	for failures := 1; ; failures++ {
-		var transient error
-		pending = slices.DeleteFunc(pending, func(s *sharedSink) bool {
-			err := s.commit(ctx, handles[s.node.Name])
-			if s.after != nil && retriable(err) {
-				transient = errors.Join(transient, err)
-				return false
-			}
-			errs = append(errs, err)
-			return true
-		})
-		if len(pending) == 0 {
-			return errors.Join(errs...)
-		}
-		if wait.For(ctx, p.retrying(transient, failures)) != nil {
-			return errors.Join(append(errs, fmt.Errorf("the rows of the last epoch were not delivered: %w", transient))...)
-		}
-	}
 }
 
 // sinkInput feeds a sink from one chain. Its rows wait until the previous epoch has committed.

@@ -344,16 +344,6 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	return s.sendWatermark()
 }
 
-// sourceWarning is a connectors.Read.Warning and its source.
-type sourceWarning struct{ source, text string }
-
-// warnOnce logs each distinct warning once per run.
-func (p *Pipeline) warnOnce(source, text string) {
-	if _, known := p.warned.LoadOrStore(sourceWarning{source, text}, true); !known {
-		p.logger.Warn("the rows of a source look wrong", "source", source, "cause", text)
-	}
-}
-
 // idle advances an idle split's watermark, which the epoch commits with the position.
 func (s *splitTask) idle(atEnd bool) {
 	now := time.Now()

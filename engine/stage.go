@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
@@ -166,26 +165,6 @@ func rowID(input int, b *columnar.Batch, row int32) string {
 	}
 	return fmt.Sprintf("%d/%s/%s", input, b.Pos.Source, origin(b, row))
 }
-
-// isolation tracks the search for a node's poison rows across attempts of an epoch.
-type isolation struct {
-	rowByRow atomic.Bool      // feed rows one by one, until the epoch has committed
-	skip     map[string]error // poison rows by rowID; written only between attempts
-}
-
-// poisonRow is a row that makes an operator fail whenever it is processed.
-type poisonRow struct {
-	node  *dsl.Node
-	at    string // its rowID, "" if the row's origin is not known
-	row   string // its origin, for messages
-	cause error
-}
-
-func (p *poisonRow) Error() string {
-	return fmt.Sprintf("operator %s (%s): row %s: %v", p.node.Name, p.node.Verb, p.row, p.cause)
-}
-
-func (p *poisonRow) Unwrap() error { return p.cause }
 
 // advance lets timers and windows up to w fire, then passes the watermark on.
 func (t *task) advance(w int64) error {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -104,14 +103,6 @@ func (b *stateBackend) parallelism(n *dsl.Node) int {
 	return b.options.Parallelism
 }
 
-func (p *plan) changelogPartitions() []client.TopicPartition {
-	all := make([]client.TopicPartition, p.graph.Options.StatePartitions)
-	for i := range all {
-		all[i] = client.TopicPartition{Topic: p.changelogTopic(), Partition: int32(i)}
-	}
-	return all
-}
-
 func (p *plan) changelogFor(out *epochWriter) changelogWriter {
 	topic := p.changelogTopic()
 	return func(partition int32, key, value []byte) error {
@@ -130,4 +121,29 @@ func (b *stateBackend) closeStates() error {
 	}
 	b.states = nil
 	return errors.Join(errs...)
+}
+
+// ledgerNode owns the store of the sinks' ledgers, as an operator owns its state. No node of a
+// pipeline can have its name.
+var ledgerNode = &dsl.Node{Name: "sinks.ledger", Kind: dsl.Operator, Parallelism: 1}
+
+// storeOwners returns the nodes that have a store. Only a closing fills the ledgers, so a pipeline
+// that never ends needs them only if it once did.
+func (b *stateBackend) storeOwners() []*dsl.Node {
+	var owners []*dsl.Node
+	for _, f := range b.plan.stages {
+		owners = append(owners, f.head)
+	}
+	if len(owners) > 0 && b.keepsLedgers {
+		owners = append(owners, ledgerNode)
+	}
+	return owners
+}
+
+// memory returns the bytes that all operators use, and their limit.
+func (b *stateBackend) memory() (used, limit int64) {
+	if b.budget == nil {
+		return 0, b.settings.StateMemory
+	}
+	return b.budget.MemoryBytes()
 }

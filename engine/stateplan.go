@@ -252,3 +252,66 @@ func (p *statePlanner) scanChangelog(ctx context.Context) (map[string]*storedSta
 	})
 	return found, err
 }
+
+// planChangelogLoss marks the state of every operator of the last epoch as unreadable: nothing tells
+// whose records are gone.
+func (p *statePlanner) planChangelogLoss(all []OperatorState) []OperatorState {
+	if len(p.changelog.lost) == 0 || p.changelog.covered {
+		return all
+	}
+	had := p.log.epoch.Names.owners(dsl.Operator)
+	for _, f := range p.plan.stages {
+		as := p.last.stableName(f.head)
+		if p.log.epoch.Names != nil && had[as] == "" {
+			continue
+		}
+		i := slices.IndexFunc(all, func(s OperatorState) bool { return s.as == as })
+		if i < 0 {
+			i, all = len(all), append(all, OperatorState{Operator: f.head.Name, as: as})
+		}
+		all[i].unreadable, all[i].mixed = f.head, nil
+		all[i].Reason = p.changelog.Error()
+		if p.last.hasLedgers { // they were in the changelog too
+			all[i].Reason += ", so results that were provisional at the end of the last run may be written again"
+		}
+	}
+	return all
+}
+
+// remedy returns the way to keep unreadable state as it is.
+func (l *changelogLoss) remedy() string {
+	if len(l.lost) == 0 || l.covered {
+		return "go back to the previous version of the file"
+	}
+	return "start a worker whose state directory has a checkpoint from after the lost records"
+}
+
+// planRewind marks the state as lost that holds rows which a rewound source reads again.
+func (p *statePlanner) planRewind(all []OperatorState) {
+	fed := downstreamOf(p.plan.graph, p.resume.rewound...)
+	for i := range all {
+		s := &all[i]
+		if s.Fate == StateLost || !slices.ContainsFunc(p.plan.stages, func(f *fragment) bool { return fed[f.head] && p.last.stableName(f.head) == s.as }) {
+			continue
+		}
+		s.unreadable, s.mixed = nil, nil
+		s.Reason = "its state holds rows that would be read again, because " + p.resume.moved.describe()
+		s.Remedy = "to set them back, run with --moved-offsets undo; to keep its state and have those rows count twice or be late, with --moved-offsets accept"
+		p.markLost(s)
+	}
+}
+
+// joinTookOver reports whether an operator is a source's own table that an older release kept only
+// to feed stateless operators before a join. Those now run on the source's changes.
+func (p *statePlanner) joinTookOver(operator string) bool {
+	name, isTable := strings.CutSuffix(operator, ".table")
+	if !isTable || p.log.epoch.Fingerprints != nil {
+		return false
+	}
+	for source := range p.plan.tables {
+		if source.Name == name || source.Was == name {
+			return true
+		}
+	}
+	return false
+}

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
@@ -147,17 +145,6 @@ func (p *statePlanner) unchanged() bool {
 
 func sameKeys(a, b map[string]string) bool {
 	return maps.EqualFunc(a, b, func(string, string) bool { return true })
-}
-
-// layoutHashes returns a hash of each operator's state format, by stable name.
-func (c *committedEpoch) layoutHashes() map[string]string {
-	hashes := map[string]string{}
-	for _, f := range c.plan.stages {
-		h := fnv.New64a()
-		fmt.Fprint(h, f.head.Op.StateVersion, " ", f.head.Op.StateLayout)
-		hashes[c.stableName(f.head)] = strconv.FormatUint(h.Sum64(), 16)
-	}
-	return hashes
 }
 
 // reviewState schedules the drops and rebuilds that a take-over needs. Every take-over reviews,

@@ -105,3 +105,13 @@ func (p *Pipeline) noteOutage(source string, err error) {
 		p.logger.Warn("a source is unavailable; retrying", "cause", cause)
 	}
 }
+
+// sourceWarning is a connectors.Read.Warning and its source.
+type sourceWarning struct{ source, text string }
+
+// warnOnce logs each distinct warning once per run.
+func (p *Pipeline) warnOnce(source, text string) {
+	if _, known := p.warned.LoadOrStore(sourceWarning{source, text}, true); !known {
+		p.logger.Warn("the rows of a source look wrong", "source", source, "cause", text)
+	}
+}

@@ -64,10 +64,6 @@ func (j *job) survey(ctx context.Context) (*survey, error) {
 	return s, err
 }
 
-// mayIgnore reports whether a survey can go on after err. A user who only plans need not have all
-// of a worker's ACLs.
-func (j *job) mayIgnore(err error) bool { return j.readOnly && errors.Is(err, client.ErrNotAuthorized) }
-
 // surveyTopics sets s.starts, and returns the existing topics that the pipeline reads. The value
 // is nil for a topic that may not be described.
 func (j *job) surveyTopics(ctx context.Context, s *survey) (map[string]*client.Topic, error) {
@@ -94,14 +90,6 @@ func (j *job) surveyTopics(ctx context.Context, s *survey) (map[string]*client.T
 		maps.Copy(s.starts, starts)
 	}
 	return topics, nil
-}
-
-func partitionsOf(t *client.Topic) []client.TopicPartition {
-	all := make([]client.TopicPartition, len(t.Partitions))
-	for i := range all {
-		all[i] = client.TopicPartition{Topic: t.Name, Partition: int32(i)}
-	}
-	return all
 }
 
 // checkTopics fails if a topic is not the one that the last epoch used, or if the splits topic

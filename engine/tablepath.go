@@ -1,12 +1,10 @@
 package engine
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/operators"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // tablePath is the way of a table from the node that stores it to one input of its reader.
@@ -69,52 +67,6 @@ func (p *plan) tableSinks() []*dsl.Node {
 	return slices.DeleteFunc(slices.Clone(p.graph.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Sink || n.Table == nil })
 }
 
-// sideChain leads from a table to one of its sinks, past every other reader. The coordinator uses it
-// to write to that sink while the tasks are paused.
-type sideChain struct {
-	*chain
-	first, last *port // of the path
-	sink        *sinkInput
-}
-
-// sideChain builds the side chain of a table's sink. Rows that fail on it reach the sinks of the error
-// port, but no keyed operator.
-func (b *builder) sideChain(sink *dsl.Node) (*sideChain, error) {
-	path := pathTo(sink.Inputs[0][0])
-	members := map[*dsl.Node]bool{}
-	for _, n := range append(path.steps(), sink) {
-		members[n] = true
-		b.p.plan.addErrorHandlers(n, members)
-	}
-	b.p.plan.addErrorHandlers(path.origin, members)
-	f := &fragment{head: path.origin}
-	for _, n := range b.p.plan.graph.Nodes {
-		if members[n] && n.Kind == dsl.Sink {
-			f.sinks = append(f.sinks, n)
-		} else if members[n] {
-			f.nodes = append(f.nodes, n)
-		}
-	}
-	c, err := b.chain(f, &gate{ctx: b.ctx})
-	if err != nil {
-		return nil, fmt.Errorf("sink %s: %w", sink.Name, err)
-	}
-	last := c.ports[edgePort(sink.Inputs[0][0])]
-	side := &sideChain{c, c.ports[edgePort(path.edges[0])], last, last.outs[0].(*sinkInput)}
-	b.sideChains = append(b.sideChains, side)
-	return side, nil
-}
-
-// flushSideChains sends on the rows that have failed in side chains.
-func (b *builder) flushSideChains() error {
-	for _, side := range b.sideChains {
-		if err := side.fails.flush(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // addErrorHandlers adds the stateless operators and sinks that the failed rows of n can reach.
 func (p *plan) addErrorHandlers(n *dsl.Node, found map[*dsl.Node]bool) {
 	var follow func(portKey)
@@ -134,29 +86,42 @@ func (p *plan) addErrorHandlers(n *dsl.Node, found map[*dsl.Node]bool) {
 	follow(route)
 }
 
-// write sends changes straight to the sink, past its ledger.
-func (c *sideChain) write(b *columnar.Batch) error {
-	defer c.sink.timer.Enter().Resume()
-	if err := c.sink.send(b); err != nil {
-		return err
+// inputKinds reports whether the fragment feeds n with stream rows, raw changes, a computed table.
+func (f *fragment) inputKinds(n *dsl.Node) (stream, changes, table bool) {
+	for i, edges := range n.Inputs {
+		for _, e := range edges {
+			if e.From != f.head && !slices.Contains(f.nodes, e.From) && !(slices.Contains(f.keyed, e.From) && e.From.IsLate(e.Port)) {
+				continue
+			}
+			isChanges := i < len(n.Op.Changes) && n.Op.Changes[i]
+			changes = changes || isChanges
+			stream = stream || !isChanges && !isTable(e)
+			table = table || !isChanges && isTable(e)
+		}
 	}
-	return c.fails.flush()
+	return stream, changes, table
 }
 
-// newChained creates an operator for a chain. One that regroups is in a chain only on a side chain,
-// where each key passes once, so nothing is left for it to do.
-func newChained(n *dsl.Node) (operators.Operator, error) {
-	if n.Op.Regroups {
-		return passOn{}, nil
+// isTable reports whether an edge carries a table that an operator emits.
+func isTable(e dsl.Edge) bool { return !carriesRejected(e) && e.From.Table != nil }
+
+// joinsTable reports whether a node has both a stream and a table as inputs.
+func joinsTable(n *dsl.Node) bool {
+	tables, streams := len(n.Op.Changes) > 0, false
+	for _, edges := range n.Inputs {
+		tables, streams = tables || isTable(edges[0]), streams || !isTable(edges[0])
 	}
-	return n.Op.New()
+	return tables && streams
 }
 
-// passOn emits its input.
-type passOn struct{}
+// isTableInput reports whether an input of a join carries its table.
+func isTableInput(n *dsl.Node, input int) bool {
+	return n.ChangeSource(input) != nil || isTable(n.Inputs[input][0])
+}
 
-func (passOn) Open(*operators.Context) error                                { return nil }
-func (passOn) Process(_ int, b *columnar.Batch, out operators.Output) error { return out.Emit(b) }
-func (passOn) Timer(int32, []byte, int64, operators.Output) error           { return nil }
-func (passOn) Watermark(int64, operators.Output) error                      { return nil }
-func (passOn) Close() error                                                 { return nil }
+// scannable reports whether a keyed operator can list the rows of its table.
+func scannable(n *dsl.Node) bool {
+	op, err := n.Op.New()
+	_, ok := op.(operators.TableScanner)
+	return ok && err == nil
+}

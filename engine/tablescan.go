@@ -10,13 +10,6 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// scannable reports whether a keyed operator can list the rows of its table.
-func scannable(n *dsl.Node) bool {
-	op, err := n.Op.New()
-	_, ok := op.(operators.TableScanner)
-	return ok && err == nil
-}
-
 // scanTable emits the rows that a keyed operator has in its loaded state, if it can list them. No
 // task may be running. Opening the operator can write to its state, which the caller must roll back.
 func (b *stateBackend) scanTable(n *dsl.Node, emit func(*columnar.Batch) error) error {

@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
@@ -112,34 +113,6 @@ func (p *splitPeers) watermark() (least int64, began bool) {
 // A stream-table join treats watermarks specially. It ignores the senders of a lookup's table and
 // of any computed table, and gets a separate watermark for the table changes that it reads.
 
-// inputKinds reports whether the fragment feeds n with stream rows, raw changes, a computed table.
-func (f *fragment) inputKinds(n *dsl.Node) (stream, changes, table bool) {
-	for i, edges := range n.Inputs {
-		for _, e := range edges {
-			if e.From != f.head && !slices.Contains(f.nodes, e.From) && !(slices.Contains(f.keyed, e.From) && e.From.IsLate(e.Port)) {
-				continue
-			}
-			isChanges := i < len(n.Op.Changes) && n.Op.Changes[i]
-			changes = changes || isChanges
-			stream = stream || !isChanges && !isTable(e)
-			table = table || !isChanges && isTable(e)
-		}
-	}
-	return stream, changes, table
-}
-
-// isTable reports whether an edge carries a table that an operator emits.
-func isTable(e dsl.Edge) bool { return !carriesRejected(e) && e.From.Table != nil }
-
-// joinsTable reports whether a node has both a stream and a table as inputs.
-func joinsTable(n *dsl.Node) bool {
-	tables, streams := len(n.Op.Changes) > 0, false
-	for _, edges := range n.Inputs {
-		tables, streams = tables || isTable(edges[0]), streams || !isTable(edges[0])
-	}
-	return tables && streams
-}
-
 // registerSender makes the tasks await a sender's loading, and excludes it from the watermarks to
 // which it does not contribute.
 func (st *stage) registerSender(n *dsl.Node, sender int, f *fragment) {
@@ -239,3 +212,6 @@ func (t *task) advanceTables(w int64) error {
 	}
 	return t.call(func() error { return watcher.TableWatermark(w, t.out) })
 }
+
+// splitPeers holds the watermarks of the streams that a table follows; see tableSplit.
+type splitPeers struct{ seen []*atomic.Int64 }

@@ -8,8 +8,6 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -94,35 +92,6 @@ func (p *Pipeline) prepare(ctx context.Context) (err error) {
 	return err
 }
 
-// ensureTopics creates missing source, sink and internal topics.
-func (p *Pipeline) ensureTopics(ctx context.Context) error {
-	specs := []client.TopicSpec{p.plan.splitsSpec()}
-	named := map[string]bool{}
-	for _, n := range p.plan.graph.Nodes {
-		for _, topic := range topicsOf(n) {
-			if !named[topic] {
-				named[topic] = true
-				spec := client.TopicSpec{Name: topic}
-				if n.Table != nil {
-					spec.Tuning = map[string]string{"cleanup.policy": "compact"}
-				}
-				specs = append(specs, spec)
-			}
-		}
-	}
-	if len(p.plan.stages) > 0 {
-		specs = append(specs, p.plan.changelogSpec())
-	}
-	absent := p.absentSources(ctx)
-	if err := p.client.EnsureTopics(ctx, specs...); err != nil {
-		return fmt.Errorf("create the pipeline's topics: %w", err)
-	}
-	for _, n := range absent {
-		p.logger.Warn("created the missing topic of a source; check its name", "source", n.Name, "topic", connectors.LogTopic(n.Source))
-	}
-	return p.openStores(ctx)
-}
-
 // openStores opens the state directory, which must belong to this changelog.
 func (p *Pipeline) openStores(ctx context.Context) error {
 	if len(p.plan.stages) == 0 {
@@ -134,30 +103,6 @@ func (p *Pipeline) openStores(ctx context.Context) error {
 	}
 	p.backend.changelogID = changelog.ID
 	return p.backend.openStates()
-}
-
-// absentSources returns the sources whose topics do not exist, which suggests a misspelt name.
-func (j *job) absentSources(ctx context.Context) []*dsl.Node {
-	var absent []*dsl.Node
-	for _, n := range j.plan.graph.Nodes {
-		if n.Kind != dsl.Source || connectors.LogTopic(n.Source) == "" {
-			continue
-		}
-		if _, err := j.client.DescribeTopic(ctx, connectors.LogTopic(n.Source)); errors.Is(err, client.ErrUnknownTopic) {
-			absent = append(absent, n)
-		}
-	}
-	return absent
-}
-
-func topicsOf(n *dsl.Node) []string {
-	switch {
-	case n.Kind == dsl.Source && connectors.LogTopic(n.Source) != "":
-		return []string{connectors.LogTopic(n.Source)}
-	case n.Kind == dsl.Sink && n.Sink.Topic != "":
-		return []string{n.Sink.Topic}
-	}
-	return nil
 }
 
 // joinGroup returns once the group has assigned the pipeline to this worker.
@@ -212,4 +157,21 @@ func (p *Pipeline) loadPositions(ctx context.Context, s *survey) error {
 	p.last.loadOffsets(&s.resume)
 	p.trackPositions(splits, p.last)
 	return nil
+}
+
+// loadEpoch loads the last committed epoch and reopens the stores if their names have changed.
+func (p *Pipeline) loadEpoch(log *splitsLog) error {
+	moved, err := p.last.load(log)
+	if err != nil {
+		return err
+	}
+	p.ledgers, p.backend.keepsLedgers = nil, p.last.hasLedgers || p.plan.graph.Bounded()
+	if !moved {
+		return nil
+	}
+	// The stores were opened under guessed names, to detect early if another process holds them.
+	if err := p.backend.closeStates(); err != nil {
+		return err
+	}
+	return p.backend.openStates()
 }

@@ -89,17 +89,6 @@ func (c *splitClock) follow(now time.Time, target func() int64) {
 // raise moves the watermark to t if that is later.
 func (c *splitClock) raise(t int64) { c.watermark = max(c.watermark, t) }
 
-// subtractTime returns t-d, saturating at MinTime. MaxTime is preserved.
-func subtractTime(t, d int64) int64 {
-	if t == columnar.MaxTime {
-		return t
-	}
-	if r := t - d; r <= t {
-		return r
-	}
-	return columnar.MinTime
-}
-
 // minWatermark tracks a task's input watermark: the minimum over its senders.
 type minWatermark struct {
 	each []int64
@@ -124,12 +113,4 @@ func (m *minWatermark) set(sender int, t int64) bool {
 	rose := least > m.min
 	m.min = least
 	return rose
-}
-
-// addTime returns t+d, saturating at MaxTime.
-func addTime(t, d int64) int64 {
-	if r := t + d; r >= t {
-		return r
-	}
-	return columnar.MaxTime
 }

@@ -1,0 +1,152 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// sideChain leads from a table to one of its sinks, past every other reader. The coordinator uses it
+// to write to that sink while the tasks are paused.
+type sideChain struct {
+	*chain
+	first, last *port // of the path
+	sink        *sinkInput
+}
+
+// sideChain builds the side chain of a table's sink. Rows that fail on it reach the sinks of the error
+// port, but no keyed operator.
+func (b *builder) sideChain(sink *dsl.Node) (*sideChain, error) {
+	path := pathTo(sink.Inputs[0][0])
+	members := map[*dsl.Node]bool{}
+	for _, n := range append(path.steps(), sink) {
+		members[n] = true
+		b.p.plan.addErrorHandlers(n, members)
+	}
+	b.p.plan.addErrorHandlers(path.origin, members)
+	f := &fragment{head: path.origin}
+	for _, n := range b.p.plan.graph.Nodes {
+		if members[n] && n.Kind == dsl.Sink {
+			f.sinks = append(f.sinks, n)
+		} else if members[n] {
+			f.nodes = append(f.nodes, n)
+		}
+	}
+	c, err := b.chain(f, &gate{ctx: b.ctx})
+	if err != nil {
+		return nil, fmt.Errorf("sink %s: %w", sink.Name, err)
+	}
+	last := c.ports[edgePort(sink.Inputs[0][0])]
+	side := &sideChain{c, c.ports[edgePort(path.edges[0])], last, last.outs[0].(*sinkInput)}
+	b.sideChains = append(b.sideChains, side)
+	return side, nil
+}
+
+// flushSideChains sends on the rows that have failed in side chains.
+func (b *builder) flushSideChains() error {
+	for _, side := range b.sideChains {
+		if err := side.fails.flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// write sends changes straight to the sink, past its ledger.
+func (c *sideChain) write(b *columnar.Batch) error {
+	defer c.sink.timer.Enter().Resume()
+	if err := c.sink.send(b); err != nil {
+		return err
+	}
+	return c.fails.flush()
+}
+
+// newChained creates an operator for a chain. One that regroups is in a chain only on a side chain,
+// where each key passes once, so nothing is left for it to do.
+func newChained(n *dsl.Node) (operators.Operator, error) {
+	if n.Op.Regroups {
+		return passOn{}, nil
+	}
+	return n.Op.New()
+}
+
+// passOn emits its input.
+type passOn struct{}
+
+func (passOn) Open(*operators.Context) error { return nil }
+
+func (passOn) Process(_ int, b *columnar.Batch, out operators.Output) error { return out.Emit(b) }
+
+func (passOn) Timer(int32, []byte, int64, operators.Output) error { return nil }
+
+func (passOn) Watermark(int64, operators.Output) error { return nil }
+
+func (passOn) Close() error { return nil }
+
+// sideWriter returns a function that writes to a table's sink. It builds the side chain on first use.
+func (b *builder) sideWriter(sink *dsl.Node) func(*columnar.Batch) error {
+	var side *sideChain
+	return func(rows *columnar.Batch) (err error) {
+		if side == nil {
+			if side, err = b.sideChain(sink); err != nil {
+				return err
+			}
+		}
+		return side.write(rows)
+	}
+}
+
+// keyDeleter sends a table's rows along a side chain, and deletes the keys of those that do not arrive.
+type keyDeleter struct {
+	side              *sideChain
+	tableKey, sinkKey []int
+	keys              tablerows.Encoder
+	arrived           map[string]bool // of the batch that is being pushed
+	deletes           *tablerows.Builder
+}
+
+func newKeyDeleter(side *sideChain, r *refresh) *keyDeleter {
+	d := &keyDeleter{side: side, sinkKey: keyColumns(r.sink), arrived: map[string]bool{}}
+	for _, name := range r.table().Table.Key {
+		d.tableKey = append(d.tableKey, r.table().Schema.Index(name))
+	}
+	d.deletes = tablerows.NewBuilder(r.sink.Inputs[0][0].Schema(), d.sinkKey, side.write)
+	side.last.outs = []consumer{consumerFunc(d.arrive)}
+	return d
+}
+
+func (d *keyDeleter) push(b *columnar.Batch) error {
+	clear(d.arrived)
+	if err := d.side.first.push(b); err != nil {
+		return err
+	}
+	d.keys.Columns(b, d.tableKey, 1)
+	for i := range b.Selected() {
+		if d.arrived[string(d.keys.Key(i))] {
+			continue
+		}
+		if err := d.deletes.Delete(d.keys.Key(i)); err != nil {
+			return err
+		}
+	}
+	return d.deletes.Flush()
+}
+
+func (d *keyDeleter) arrive(b *columnar.Batch) error {
+	if err := d.side.sink.push(b); err != nil {
+		return err
+	}
+	d.keys.Columns(b, d.sinkKey, 1)
+	for i := range b.Selected() {
+		d.arrived[string(d.keys.Key(i))] = !slices.Contains(d.side.sink.failed, i)
+	}
+	return nil
+}
+
+type consumerFunc func(*columnar.Batch) error
+
+func (f consumerFunc) push(b *columnar.Batch) error { return f(b) }

@@ -1,0 +1,36 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// subtractTime returns t-d, saturating at MinTime. MaxTime is preserved.
+func subtractTime(t, d int64) int64 {
+	if t == columnar.MaxTime {
+		return t
+	}
+	if r := t - d; r <= t {
+		return r
+	}
+	return columnar.MinTime
+}
+
+// addTime returns t+d, saturating at MaxTime.
+func addTime(t, d int64) int64 {
+	if r := t + d; r >= t {
+		return r
+	}
+	return columnar.MaxTime
+}
+
+// calendarTime converts an event time. It returns zero outside the years that RFC 3339 can write,
+// where MinTime, MaxTime and operators.SinceEver are.
+func calendarTime(micros int64) time.Time {
+	const year1, year10000 = -62135596800e6, 253402300800e6
+	if micros < year1 || micros >= year10000 {
+		return time.Time{}
+	}
+	return time.UnixMicro(micros).UTC()
+}
