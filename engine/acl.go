@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -60,21 +60,11 @@ func (e *RightsMissing) Commands() []string {
 		if !ok {
 			i = len(commands)
 			at[kind] = i
-			commands = append(commands, "millrace acl create --allow "+shellWord(principal)+" --operation "+r.operations)
+			commands = append(commands, "millrace acl create --allow "+shell.Quote(principal)+" --operation "+r.operations)
 		}
-		commands[i] += " --" + r.resource + " " + shellWord(r.name)
+		commands[i] += " --" + r.resource + " " + shell.Quote(r.name)
 	}
 	return commands
-}
-
-var plainWord = regexp.MustCompile(`^[A-Za-z0-9_./:@=-]+$`)
-
-// shellWord quotes s for a shell if necessary, as for a certificate's distinguished name.
-func shellWord(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
 // aclChecker works out which ACLs a pipeline lacks.
@@ -97,7 +87,7 @@ func (a aclChecker) explainDenial(ctx context.Context, cause error, joined bool)
 	}
 	permissions, err := a.missingOnTopics(ctx, cause)
 	if err != nil {
-		a.logger.Warn("cannot determine which ACLs are missing", "cause", err)
+		a.logger.Warn("cannot determine which ACLs are missing", "error", err)
 	}
 	name := a.plan.graph.Name
 	switch {
@@ -123,10 +113,10 @@ func (a aclChecker) withMembership(permissions []permission) []permission {
 // missingOnTopics returns the topic ACLs that the pipeline lacks. If cause is a topic
 // authorization error, it also covers topics that do not exist yet.
 func (a aclChecker) missingOnTopics(ctx context.Context, cause error) ([]permission, error) {
-	all := a.plan.topicPermissions()
+	all := a.plan.topics()
 	names := make([]string, len(all))
 	for i, t := range all {
-		names[i] = t.topic
+		names[i] = t.name
 	}
 	have, err := a.client.TopicRights(ctx, names...)
 	if err != nil {
@@ -135,8 +125,8 @@ func (a aclChecker) missingOnTopics(ctx context.Context, cause error) ([]permiss
 	rejected := errors.Is(cause, kerr.TopicAuthorizationFailed)
 	var permissions []permission
 	for _, t := range all {
-		has := have[t.topic]
-		lacks := t.operations &^ has.Allowed
+		has := have[t.name]
+		lacks := operationsOn(t) &^ has.Allowed
 		hidden := has.Allowed == 0 && !has.Missing
 		if has.Missing && has.Allowed == 0 { // the broker reports nothing about it
 			lacks = 0
@@ -145,7 +135,7 @@ func (a aclChecker) missingOnTopics(ctx context.Context, cause error) ([]permiss
 			lacks |= client.CreateOperation &^ has.Allowed
 		}
 		if lacks != 0 {
-			permissions = append(permissions, permission{operationNames(lacks), "topic", t.topic})
+			permissions = append(permissions, permission{operationNames(lacks), "topic", t.name})
 		}
 	}
 	return permissions, nil
@@ -162,4 +152,14 @@ func operationNames(o client.Operations) string {
 		}
 	}
 	return strings.Join(names, ",")
+}
+
+func operationsOn(t topicUse) (o client.Operations) {
+	if t.reads {
+		o |= client.ReadOperation
+	}
+	if t.writes {
+		o |= client.WriteOperation
+	}
+	return o
 }

@@ -276,7 +276,7 @@ func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, 
 	} else if b.p.plan.tables[n] && b.p.last.isUnread(n) {
 		watermark = columnar.MinTime
 	}
-	t.table = b.p.plan.newTableSplit(n, peers, watermark)
+	t.table = newTableSplit(b.p.plan, n, peers, watermark)
 	watermark = fromCommitted(watermark)
 	t.clock = newSplitClock(0, 0, watermark)
 	if n.EventTime != nil {

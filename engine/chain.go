@@ -82,7 +82,7 @@ type opInput struct {
 func (in opInput) push(b *columnar.Batch) error {
 	n := in.n
 	defer n.timer.Enter().Resume()
-	n.stats.in.add(b.Len())
+	n.stats.in.Add(int64(b.Len()))
 	if !n.isolation.rowByRow.Load() {
 		return guard(n.node, func() error { return n.op.Process(in.input, b, n.out) })
 	}

@@ -67,7 +67,7 @@ func TestChainEmitsRowsBeforeTheirWatermark(t *testing.T) {
 	for _, s := range c.exchanges {
 		wantMessages(t, s, 0, "[1 2]", "[3]", "watermark 5", "barrier")
 	}
-	if in, out := c.op.stats.in.load(), c.op.out.main.stats.rows.load(); in != 2 || out != 3 {
+	if in, out := c.op.stats.in.Load(), c.op.out.main.stats.rows.Load(); in != 2 || out != 3 {
 		t.Errorf("counted %d rows in, %d out; want 2, 3", in, out)
 	}
 }

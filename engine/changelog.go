@@ -63,7 +63,7 @@ func (s *survey) changelogExtent(mark string) changelogExtent {
 
 // changelogOffsets looks up an offset in each partition of the changelog.
 func (j *job) changelogOffsets(ctx context.Context, at client.OffsetSpec) ([]int64, error) {
-	found, err := j.client.ListOffsets(ctx, at, j.plan.changelogPartitions()...)
+	found, err := j.client.ListOffsets(ctx, at, changelogPartitions(j.plan)...)
 	offsets := make([]int64, j.settings.StatePartitions)
 	for tp, offset := range found {
 		offsets[tp.Partition] = offset
@@ -115,7 +115,7 @@ func (c *committedEpoch) acceptChangelog(loss *changelogLoss) {
 	c.changelog.Starts, c.changelog.Renewed, c.renamed = loss.starts, c.number.Load()+1, true
 }
 
-func (p *plan) changelogPartitions() []client.TopicPartition {
+func changelogPartitions(p *plan) []client.TopicPartition {
 	all := make([]client.TopicPartition, p.graph.Options.StatePartitions)
 	for i := range all {
 		all[i] = client.TopicPartition{Topic: p.changelogTopic(), Partition: int32(i)}

@@ -15,7 +15,7 @@ func (p *Pipeline) watchChangelog(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
 	defer cancel()
-	all := p.plan.changelogPartitions()
+	all := changelogPartitions(p.plan)
 	starts, err := p.client.ListOffsets(ctx, client.Earliest, all...)
 	if err != nil {
 		return nil
@@ -45,7 +45,7 @@ func (p *Pipeline) rewriteChangelog(ctx context.Context, loss *changelogLoss) er
 	out := &epochWriter{ctx: ctx, w: p.writer, bytes: &p.uncommitted, wakeup: p.wakeup, rejected: p.rejected}
 	for n, k := range p.backend.states {
 		for _, t := range k.tasks {
-			if err := t.View(p.last.stableName(n)).Entries(p.plan.changelogFor(out)); err != nil {
+			if err := t.View(p.last.stableName(n)).Entries(changelogFor(p.plan, out)); err != nil {
 				return fmt.Errorf("operator %s: write changelog: %w", n.Name, err)
 			}
 		}

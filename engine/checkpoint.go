@@ -6,13 +6,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/statestore"
 )
 
 // flusher syncs checkpoints in the background, so that tasks never wait for the disk.
 type flusher struct {
 	store *statestore.Store
-	want  notifier
+	want  wait.Signal
 	stop  chan struct{}
 	done  sync.WaitGroup
 
@@ -21,7 +22,7 @@ type flusher struct {
 }
 
 func newFlusher(store *statestore.Store) *flusher {
-	f := &flusher{store: store, want: newNotifier(), stop: make(chan struct{})}
+	f := &flusher{store: store, want: wait.NewSignal(), stop: make(chan struct{})}
 	f.done.Go(f.run)
 	return f
 }
@@ -29,7 +30,7 @@ func newFlusher(store *statestore.Store) *flusher {
 func (f *flusher) run() {
 	for {
 		select {
-		case <-f.want.c:
+		case <-f.want:
 			if err := f.store.Flush(); err != nil {
 				f.mu.Lock()
 				f.err = err
@@ -43,7 +44,7 @@ func (f *flusher) run() {
 }
 
 // request schedules a flush of everything written so far.
-func (f *flusher) request() { f.want.notify() }
+func (f *flusher) request() { f.want.Notify() }
 
 // failed returns the first flush error, if any.
 func (f *flusher) failed() error {

@@ -51,9 +51,9 @@ func (p *Pipeline) commit(ctx context.Context, e *epoch, acks *barrierAcks) erro
 	o.changelog = p.extendChangelog(began)
 	o.mark = offsetmeta.WithEnds(o.mark, o.changelog.writtenSince(p.last.changelog))
 	// The splits topic's offset is unused. Commit its end so that tools show no lag.
-	home := offsets[p.plan.splitsPartition()]
-	home.Offset, home.Metadata = p.writer.end(p.plan.splitsPartition()), o.mark
-	offsets[p.plan.splitsPartition()] = home
+	home := offsets[splitsPartition(p.plan)]
+	home.Offset, home.Metadata = p.writer.end(splitsPartition(p.plan)), o.mark
+	offsets[splitsPartition(p.plan)] = home
 	if err := p.writer.commit(ctx, p.member.meta(), offsets); err != nil {
 		var doubt inDoubtError
 		if errors.As(err, &doubt) {
@@ -84,7 +84,7 @@ func (p *Pipeline) record(ctx context.Context, o *outcome, acks *barrierAcks) (m
 		}
 	}
 	offsets := map[client.TopicPartition]client.Committed{
-		p.plan.splitsPartition(): {LeaderEpoch: -1, Metadata: o.mark},
+		splitsPartition(p.plan): {LeaderEpoch: -1, Metadata: o.mark},
 	}
 	for n, s := range p.sinks {
 		handle, err := s.prepare(ctx, o.epoch)
@@ -149,8 +149,8 @@ func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
 	p.last.advance(o)
 	p.uncommitted.Store(0)
 	p.monitor.commit()
-	p.commits.add(1)
-	p.rowsIn.add(int(o.rows))
+	p.commits.Add(1)
+	p.rowsIn.Add(o.rows)
 	p.ledgers.committed()
 	err := p.commitSinks(ctx, o.staged)
 	p.life.committed(o.epochBegan, o.commitBegan)
@@ -171,7 +171,7 @@ func (p *Pipeline) resolveEpoch(ctx context.Context) (bool, error) {
 	mark, err := p.endTransaction(ctx, o != nil)
 	switch {
 	case err != nil:
-		p.logger.Debug("could not end the transaction; taking over again", "cause", err)
+		p.logger.Debug("could not end the transaction; taking over again", "error", err)
 		return false, nil
 	case o != nil && mark == o.mark:
 		p.finalizeStates()

@@ -209,7 +209,7 @@ func (c *committedEpoch) sourceWatermark(n *dsl.Node, listed []connectors.Split)
 // twice. If all input is bounded it returns MinTime, because a new split is then often a delayed
 // file of older data.
 func (c *committedEpoch) initialWatermark(source *dsl.Node, splits map[*dsl.Node][]connectors.Split) int64 {
-	groups, least, bounded := c.plan.groups(), columnar.MaxTime, true
+	groups, least, bounded := c.plan.groups, columnar.MaxTime, true
 	for n, of := range splits {
 		if groups[n] != groups[source] || c.plan.tables[n] {
 			continue
@@ -254,11 +254,11 @@ func (c *committedEpoch) checkSplitsTopic(last uint64) error {
 
 // recreatedError returns a client.ErrTopicRecreated with advice.
 func (c *committedEpoch) recreatedError(format string, args ...any) error {
-	return fmt.Errorf("%w: %s; %s", client.ErrTopicRecreated, fmt.Sprintf(format, args...), c.plan.startOver())
+	return fmt.Errorf("%w: %s; %s", client.ErrTopicRecreated, fmt.Sprintf(format, args...), startOver(c.plan))
 }
 
 // startOver returns the advice for a pipeline that cannot continue.
-func (p *plan) startOver() string {
+func startOver(p *plan) string {
 	return fmt.Sprintf("to start over, run the pipeline under another name, and delete group %s and the topics %[1]s.* once they are no longer needed", p.graph.Name)
 }
 

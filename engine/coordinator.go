@@ -155,7 +155,7 @@ func (c *coordinator) generation() error {
 		case errors.Is(err, client.ErrTopicRecreated):
 			return errors.Join(err, g.stop())
 		case err != nil: // not fatal: the readers report a lasting problem
-			p.logger.Warn("could not look for new splits; trying again later", "cause", err, "wait", p.plan.discoverEvery())
+			p.logger.Warn("could not look for new splits; trying again later", "error", err, "wait", p.plan.discoverEvery())
 		case !sameSplits(splits, now):
 			return errors.Join(errSplitsChanged, g.stop())
 		}
@@ -198,7 +198,7 @@ func (c *coordinator) nextEpoch(g *generation) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	p.advanceReleased(g, acks, ended || stopping || time.Since(p.releasedAdvanced) >= advanceReleasedEvery)
+	p.advanceReleased(acks, ended || stopping || time.Since(p.releasedAdvanced) >= advanceReleasedEvery)
 	if err := c.commitIfNeeded(e, acks); err != nil {
 		return false, err
 	}
@@ -252,7 +252,7 @@ func (c *coordinator) awaitEpochEnd(g *generation) error {
 			return nil
 		case <-quick.C:
 			early = true
-		case <-p.wakeup.c:
+		case <-p.wakeup:
 		case <-g.failed:
 			return g.cause
 		case <-p.member.lost:
@@ -264,7 +264,7 @@ func (c *coordinator) awaitEpochEnd(g *generation) error {
 // afterFailure recovers from a failed generation. It returns nil if the run should retry.
 func (c *coordinator) afterFailure(err error) error {
 	p := c.p
-	p.aborts.add(1)
+	p.aborts.Add(1)
 	c.failures++
 	written := p.uncommitted.Load() - p.writer.Unacknowledged()
 	tenure := p.member
@@ -276,7 +276,7 @@ func (c *coordinator) afterFailure(err error) error {
 	regrouped := lostGroup(err) || tenure.ended() && (errors.As(err, new(memberLost)) || errors.Is(err, client.ErrFenced))
 	if !regrouped && tenure.ended() && !c.owned && p.group != nil && !c.stopped() {
 		// A successor may be the cause, as by writing to a sink's file. If not, it fails likewise.
-		p.logger.Warn("an epoch failed after this worker had lost the pipeline", "cause", err)
+		p.logger.Warn("an epoch failed after this worker had lost the pipeline", "error", err)
 		return nil
 	}
 	if c.stopped() && regrouped {
@@ -329,7 +329,7 @@ func (c *coordinator) afterFailure(err error) error {
 // pipeline retries, since an ACL may have been removed by mistake.
 func (c *coordinator) afterDenial(err error) error {
 	err = aclChecker{c.p.job}.explainDenial(c.ctx, err, c.p.member != nil && c.p.writer != nil)
-	if c.p.commits.load() == 0 {
+	if c.p.commits.Load() == 0 {
 		return err
 	}
 	return c.backOff(err)
@@ -346,7 +346,7 @@ func (c *coordinator) afterNodeFailure(f *nodeFailure) error {
 	if s.rowByRow.Load() {
 		return f // it fails without a row: in Open, Watermark or Timer
 	}
-	c.p.logger.Warn("operator failed; the epoch runs again row by row", "node", f.node.Name, "cause", f.cause, "stack", string(f.stack))
+	c.p.logger.Warn("operator failed; the epoch runs again row by row", "node", f.node.Name, "error", f.cause, "stack", string(f.stack))
 	s.rowByRow.Store(true)
 	return nil
 }
@@ -356,7 +356,7 @@ func (c *coordinator) afterRejection(rejected *client.RefusedRecords, err error)
 	if !c.p.rejected.add(rejected) {
 		return err // their writer is not a sink, or ignores the rejection
 	}
-	c.p.logger.Info("the log refused records; the epoch runs again to find their rows", "partition", rejected.Partition.String(), "records", len(rejected.Records), "cause", rejected.Cause)
+	c.p.logger.Info("the log refused records; the epoch runs again to find their rows", "partition", rejected.Partition.String(), "records", len(rejected.Records), "error", rejected.Cause)
 	return nil
 }
 
@@ -396,7 +396,7 @@ func unreachable(err error) bool {
 // retrying reports a failure and returns the time until the retry: 20 ms, doubling up to 10 s.
 func (p *Pipeline) retrying(cause error, failures int) time.Duration {
 	wait := min(10*time.Millisecond<<min(failures, 12), 10*time.Second)
-	p.logger.Warn("the pipeline failed; retrying", "cause", cause, "wait", wait)
+	p.logger.Warn("the pipeline failed; retrying", "error", cause, "wait", wait)
 	p.life.set(StatusRetrying, p.plan.graph.Hide(cause.Error()))
 	return wait
 }

@@ -22,7 +22,7 @@ func (c *coordinator) closingEpoch(g *generation) error {
 	if err != nil {
 		return err
 	}
-	p.advanceReleased(g, acks, false)
+	p.advanceReleased(acks, false)
 	changed, err := p.ledgers.endEpoch(e)
 	if err != nil {
 		return err

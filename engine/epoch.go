@@ -113,15 +113,3 @@ func (r *barrierAcks) arrived() {
 		close(r.complete)
 	}
 }
-
-// notifier wakes a goroutine without blocking the sender. Notifications coalesce.
-type notifier struct{ c chan struct{} }
-
-func newNotifier() notifier { return notifier{make(chan struct{}, 1)} }
-
-func (p notifier) notify() {
-	select {
-	case p.c <- struct{}{}:
-	default:
-	}
-}

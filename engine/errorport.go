@@ -135,13 +135,13 @@ func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connec
 
 func (s *failureSink) take(node *dsl.Node, cause error, at string, fill func(*errorRows)) {
 	stats := s.stats[node]
-	failed := stats.errors.add(1)
+	failed := stats.errors.Add(1)
 	policy := node.OnError
 	if policy.Action == dsl.Fail {
 		s.fail(&RowFailure{Node: node.Name, Source: at, Cause: cause})
 		return
 	}
-	if seen := stats.in.load(); policy.MaxRate > 0 && seen >= dsl.PolicyMinRows && float64(failed) > policy.MaxRate*float64(seen) {
+	if seen := stats.in.Load(); policy.MaxRate > 0 && seen >= dsl.PolicyMinRows && float64(failed) > policy.MaxRate*float64(seen) {
 		s.fail(&RowFailure{Node: node.Name, Source: at, Cause: cause, Rate: policy.MaxRate})
 		return
 	}

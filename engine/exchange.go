@@ -86,7 +86,7 @@ func (in *exchangeInput) selectColumns(n *dsl.Node, schema *columnar.Schema, all
 
 func (in *exchangeInput) push(b *columnar.Batch) error {
 	s := in.s
-	s.stats.in.add(b.Len())
+	s.stats.in.Add(int64(b.Len()))
 	b, err := in.divertLate(b)
 	if err != nil || b.Len() == 0 {
 		return err
@@ -146,7 +146,7 @@ func (in *exchangeInput) divertLate(b *columnar.Batch) (*columnar.Batch, error) 
 	if len(s.drop) == 0 {
 		return b, nil
 	}
-	s.stats.late.add(len(s.drop))
+	s.stats.late.Add(int64(len(s.drop)))
 	s.recent.late(s.node, b, s.drop, s.read)
 	for _, late := range in.late {
 		if err := late.push(b.Select(s.drop)); err != nil {

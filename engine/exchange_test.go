@@ -137,7 +137,7 @@ func TestExchangeDivertsLateRows(t *testing.T) {
 	noError(t, s.inputs[0].push(b))
 	wantMessages(t, s, 0, "[1 2 1000]")
 	wantMessages(t, late, 0, "[3]")
-	if in, late := s.stats.in.load(), s.stats.late.load(); in != 4 || late != 1 {
+	if in, late := s.stats.in.Load(), s.stats.late.Load(); in != 4 || late != 1 {
 		t.Errorf("counted %d rows, %d late; want 4, 1", in, late)
 	}
 }

@@ -88,7 +88,7 @@ func (p *Pipeline) abortForeign(ctx context.Context, own string) {
 		}
 	}
 	if err != nil {
-		p.logger.Debug("could not abort the transactions of other workers", "cause", err)
+		p.logger.Debug("could not abort the transactions of other workers", "error", err)
 	}
 }
 
@@ -115,7 +115,7 @@ func (p *Pipeline) endTransaction(ctx context.Context, inDoubt bool) (mark strin
 			return "", err
 		}
 	}
-	home := p.plan.splitsPartition()
+	home := splitsPartition(p.plan)
 	at, err := p.client.FetchOffsets(ctx, p.plan.graph.Name, true, home)
 	return at[home].Metadata, err
 }
@@ -132,6 +132,6 @@ func (p *Pipeline) abandonTransaction(ctx context.Context) {
 		err = p.writer.abort(ctx)
 	}
 	if err != nil {
-		p.logger.Debug("could not abort the transaction", "cause", err)
+		p.logger.Debug("could not abort the transaction", "error", err)
 	}
 }

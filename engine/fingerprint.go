@@ -71,7 +71,7 @@ func (c *committedEpoch) presentFingerprints(log *splitsLog) *fingerprints {
 		n, as := stage.head, c.stableName(stage.head)
 		maps.Copy(f.Formats, c.formatsOfState(n, last))
 		if n.Table != nil && !readsOnlyTables(n) {
-			f.Expressions[as] = cmp.Or(was.Expressions[as], c.plan.ownExpressions(n))
+			f.Expressions[as] = cmp.Or(was.Expressions[as], ownExpressions(c.plan, n))
 		}
 		if len(n.TableInputs()) == 0 {
 			continue
@@ -143,7 +143,7 @@ func (c *committedEpoch) operatorFingerprint(n *dsl.Node) string {
 
 // ownExpressions returns a hash of an operator's expressions. Its state stays readable if one changes
 // that its layout does not cover, such as a table's `delete`.
-func (p *plan) ownExpressions(n *dsl.Node) string {
+func ownExpressions(p *plan, n *dsl.Node) string {
 	return digest(func(w io.Writer) { describeNotes(w, n.Op.Notes, p.graph.Zone.String()) })
 }
 

@@ -17,7 +17,6 @@ import (
 // part needs its own rollback.
 type generation struct {
 	splits  []*splitTask
-	groups  map[*dsl.Node]*dsl.Node // see plan.groups
 	tasks   []*task
 	parties int // number of splits and tasks that answer a barrier
 
@@ -47,7 +46,7 @@ func (g *generation) run() {
 
 // buildGeneration builds a generation from the committed positions and state.
 func (p *Pipeline) buildGeneration(ctx context.Context, splits map[*dsl.Node][]connectors.Split) (*generation, error) {
-	g := &generation{failed: make(chan struct{}), groups: p.plan.groups()}
+	g := &generation{failed: make(chan struct{})}
 	p.tentative = false
 	g.ctx, g.cancel = context.WithCancelCause(ctx)
 	g.build = p.newBuilder(g.ctx)
@@ -105,7 +104,7 @@ func (g *generation) assemble(p *Pipeline, splits map[*dsl.Node][]connectors.Spl
 				return err
 			}
 			t.current = g.open.Load
-			t.log = p.plan.changelogFor(g.build.out.fork())
+			t.log = changelogFor(p.plan, g.build.out.fork())
 			t.after = p.backend.checkpoint
 			g.tasks = append(g.tasks, t)
 		}

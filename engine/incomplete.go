@@ -104,7 +104,7 @@ func (p *statePlanner) doubt(n *dsl.Node) string {
 		}
 	} else if made := p.log.epoch.UpstreamHashes[as]; made != "" && made != upstreamHash(p.plan.graph, n) {
 		return "upstream expressions have changed, so its state mixes rows of both versions"
-	} else if made := p.last.fingerprints.Expressions[as]; made != "" && made != p.plan.ownExpressions(n) {
+	} else if made := p.last.fingerprints.Expressions[as]; made != "" && made != ownExpressions(p.plan, n) {
 		return "its expressions have changed, so its state mixes rows of both versions"
 	} else if p.formatChanged(n) {
 		return "a source's format or zone has changed, so its state mixes rows of both versions"

@@ -31,7 +31,7 @@ const splitsTombstones = time.Hour
 const splitsDirtyRatio = "0.1"
 
 // splitsSpec returns the settings of the splits topic. docs/guide/kafka.md repeats them.
-func (p *plan) splitsSpec() client.TopicSpec {
+func splitsSpec(p *plan) client.TopicSpec {
 	return client.TopicSpec{
 		Name: p.splitsTopic(), Partitions: 1,
 		Configs: map[string]string{"cleanup.policy": "compact"},
@@ -43,7 +43,7 @@ func (p *plan) splitsSpec() client.TopicSpec {
 }
 
 // changelogSpec returns the settings of the changelog topic.
-func (p *plan) changelogSpec() client.TopicSpec {
+func changelogSpec(p *plan) client.TopicSpec {
 	return client.TopicSpec{
 		Name: p.changelogTopic(), Partitions: int32(p.graph.Options.StatePartitions),
 		Configs: map[string]string{"cleanup.policy": "compact", retentionConfig: milliseconds(tombstoneRetention)},
@@ -76,22 +76,18 @@ func (j *job) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool)
 
 // ensureTopics creates missing source, sink and internal topics.
 func (p *Pipeline) ensureTopics(ctx context.Context) error {
-	specs := []client.TopicSpec{p.plan.splitsSpec()}
-	named := map[string]bool{}
-	for _, n := range p.plan.graph.Nodes {
-		for _, topic := range topicsOf(n) {
-			if !named[topic] {
-				named[topic] = true
-				spec := client.TopicSpec{Name: topic}
-				if n.Table != nil {
-					spec.Tuning = map[string]string{"cleanup.policy": "compact"}
-				}
-				specs = append(specs, spec)
-			}
+	specs := []client.TopicSpec{splitsSpec(p.plan)}
+	for _, t := range p.plan.topics() {
+		spec := client.TopicSpec{Name: t.name}
+		if t.table {
+			spec.Tuning = map[string]string{"cleanup.policy": "compact"}
+		}
+		if !t.own {
+			specs = append(specs, spec)
 		}
 	}
 	if len(p.plan.stages) > 0 {
-		specs = append(specs, p.plan.changelogSpec())
+		specs = append(specs, changelogSpec(p.plan))
 	}
 	absent := p.absentSources(ctx)
 	if err := p.client.EnsureTopics(ctx, specs...); err != nil {

@@ -27,7 +27,7 @@ func TestInternalTopics(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := client.New(cluster, client.Options{})
-	for _, spec := range []client.TopicSpec{p.plan.splitsSpec(), p.plan.changelogSpec()} {
+	for _, spec := range []client.TopicSpec{splitsSpec(p.plan), changelogSpec(p.plan)} {
 		want := maps.Clone(spec.Configs)
 		maps.Copy(want, spec.Tuning)
 		have, err := c.TopicConfigs(t.Context(), spec.Name)

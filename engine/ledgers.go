@@ -129,7 +129,7 @@ func (l *ledgers) record() (changed bool, err error) {
 	if changed, err = p.retireProvisional(); err != nil {
 		return false, err
 	}
-	log := p.plan.changelogFor(l.build.out.fork())
+	log := changelogFor(p.plan, l.build.out.fork())
 	err = l.task.state.Changes(func(partition int32, key, value []byte) error {
 		changed = true
 		return log(partition, key, value)
@@ -148,7 +148,7 @@ func (l *ledgers) committed() {
 	l.task.state.Commit()
 	l.build.p.last.provisional = nil
 	for n, rows := range l.outdated {
-		l.build.p.stats[n].outdated.add(int(rows))
+		l.build.p.stats[n].outdated.Add(rows)
 	}
 	clear(l.outdated)
 }

@@ -117,7 +117,7 @@ func (s *splitTask) awaitTables(ctx context.Context) bool {
 	for len(s.awaits) > 0 {
 		s.chain.clock.Set(stopwatch.Idle)
 		if !s.drained.Swap(true) { // the epoch must not wait for its rows
-			s.wakeup.notify()
+			s.wakeup.Notify()
 		}
 		select {
 		case <-s.awaits[0].loaded:

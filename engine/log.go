@@ -12,7 +12,7 @@ import (
 // readSplits replays the splits topic up to its current end.
 func (j *job) readSplits(ctx context.Context) (*splitsLog, error) {
 	l := newSplitsLog()
-	err := j.replay(ctx, map[client.TopicPartition]int64{j.plan.splitsPartition(): 0}, func(_ client.TopicPartition, key, value []byte) error {
+	err := j.replay(ctx, map[client.TopicPartition]int64{splitsPartition(j.plan): 0}, func(_ client.TopicPartition, key, value []byte) error {
 		return l.apply(key, value)
 	})
 	return l, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -41,7 +42,7 @@ type membership struct {
 	stop    context.CancelFunc
 	done    chan struct{} // closed when follow has returned; nil before it starts
 	err     error         // why follow returned; read after done is closed
-	changed notifier
+	changed wait.Signal
 
 	mu      sync.Mutex
 	current *client.Generation // guarded by mu; nil while joining
@@ -81,7 +82,7 @@ func (t *tenure) continuedBy(gen *client.Generation) bool {
 }
 
 func newMembership(j *job) *membership {
-	m := &membership{job: j, session: j.options.SessionTimeout, changed: newNotifier()}
+	m := &membership{job: j, session: j.options.SessionTimeout, changed: wait.NewSignal()}
 	m.group = m.newGroup()
 	return m
 }
@@ -120,7 +121,7 @@ func (m *membership) acquire(ctx context.Context, standBy func()) (*tenure, erro
 			standBy()
 		}
 		select {
-		case <-m.changed.c:
+		case <-m.changed:
 		case <-m.done:
 			if !errors.Is(m.err, client.ErrFenced) {
 				m.done = nil // the next call joins again
@@ -192,7 +193,7 @@ func (m *membership) join(ctx context.Context) (*client.Generation, error) {
 func (m *membership) publish(gen *client.Generation, lost error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	defer m.changed.notify()
+	defer m.changed.Notify()
 	m.current = gen
 	if t := m.tenure; t != nil && (lost != nil || gen != nil && !t.continuedBy(gen)) {
 		t.err, m.tenure = cmp.Or(lost, client.ErrRebalance), nil

@@ -64,8 +64,7 @@ func (p *plan) outOfOrder(head *dsl.Node) int64 {
 	return slices.Min(all)
 }
 
-// groups maps each source and keyed operator to a representative of its connected component.
-func (p *plan) groups() map[*dsl.Node]*dsl.Node {
+func (p *plan) findGroups() map[*dsl.Node]*dsl.Node {
 	up := map[*dsl.Node]*dsl.Node{}
 	root := func(n *dsl.Node) *dsl.Node {
 		for up[n] != nil {

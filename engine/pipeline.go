@@ -23,6 +23,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -103,7 +104,7 @@ type Pipeline struct {
 	// The open epoch.
 	rejected    *rejections
 	limits      epochLimits
-	wakeup      notifier
+	wakeup      wait.Signal
 	uncommitted atomic.Int64 // bytes written
 	refresh     bool         // it commits all positions, changed or not
 
@@ -146,7 +147,7 @@ func newPipeline(o Options) *Pipeline {
 	}
 	last := newCommittedEpoch(j.plan)
 	p := &Pipeline{
-		job: j, last: last, backend: &stateBackend{job: j, last: last}, wakeup: newNotifier(),
+		job: j, last: last, backend: &stateBackend{job: j, last: last}, wakeup: wait.NewSignal(),
 		sources: map[*dsl.Node]connectors.Source{}, isolation: map[*dsl.Node]*isolation{},
 		rejected: newRejections(), limits: newEpochLimits(o.Epoch, uncommittedMax(o.Graph.Options)),
 		exchangeBytes: exchangeBytes, progress: newProgress(o.Graph),
@@ -218,7 +219,7 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() {
-		p.wakeup.notify()
+		p.wakeup.Notify()
 		time.AfterFunc(stopTimeout, cancel)
 	})
 	defer stop()
@@ -249,13 +250,13 @@ const visibleTimeout = 5 * time.Second
 
 // awaitVisible waits until read_committed consumers can see the run's last results.
 func (p *Pipeline) awaitVisible(ctx context.Context) {
-	if p.writer == nil || p.commits.load() == 0 {
+	if p.writer == nil || p.commits.Load() == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, visibleTimeout)
 	defer cancel()
 	if err := p.writer.awaitVisible(ctx); err != nil {
-		p.logger.Debug("readers may see the last results later", "cause", err)
+		p.logger.Debug("readers may see the last results later", "error", err)
 	}
 }
 
@@ -278,7 +279,7 @@ func (p *Pipeline) release() error {
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 		defer cancel()
 		if err := p.group.leave(ctx); err != nil {
-			p.logger.Debug("could not leave the group; a standby waits for the session to expire", "cause", err)
+			p.logger.Debug("could not leave the group; a standby waits for the session to expire", "error", err)
 		}
 		p.group = nil
 	}

@@ -17,6 +17,8 @@ type plan struct {
 	sources   []*fragment // in the graph's order
 	stages    []*fragment // heads are keyed operators, in topological order
 	consumers map[portKey][]input
+	// groups maps each source and keyed operator to a representative of its connected component.
+	groups    map[*dsl.Node]*dsl.Node
 	hasErrors bool               // something reads the pipeline's own error port
 	tables    map[*dsl.Node]bool // sources that an operator reads as raw table changes
 }
@@ -35,6 +37,7 @@ type fragment struct {
 	sinks []*dsl.Node
 }
 
+// keyed reports whether a node is an operator with keyed state.
 func keyed(n *dsl.Node) bool { return n.Kind == dsl.Operator && n.Op.Key != nil }
 
 // newPlan divides a graph into fragments.
@@ -60,9 +63,11 @@ func newPlan(g *dsl.Graph) *plan {
 			p.stages = append(p.stages, p.cut(n))
 		}
 	}
+	p.groups = p.findGroups()
 	return p
 }
 
+// edgePort returns the port that an edge leaves.
 func edgePort(e dsl.Edge) portKey {
 	if e.From == nil {
 		return portKey{nil, errorsPort}
@@ -213,11 +218,9 @@ func (p *plan) keyedFrom(from ...*dsl.Node) []*dsl.Node {
 	return slices.DeleteFunc(slices.Clone(p.graph.Nodes), func(n *dsl.Node) bool { return !changed[n] || !keyed(n) })
 }
 
-// discoverEvery is the split discovery interval, unless a source asks for a shorter one.
-const discoverEvery = 30 * time.Second
-
+// discoverEvery returns how often sources are asked for new splits.
 func (p *plan) discoverEvery() time.Duration {
-	every := discoverEvery
+	every := 30 * time.Second // unless a source asks for less
 	for _, f := range p.sources {
 		if wanted := f.head.Source.SplitsEvery; wanted > 0 {
 			every = min(every, wanted)

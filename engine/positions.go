@@ -24,7 +24,7 @@ import (
 
 // splitsPartition returns the splits topic's only partition. The group member assigned to it runs
 // the pipeline, and its offset metadata carries the epoch number.
-func (p *plan) splitsPartition() client.TopicPartition {
+func splitsPartition(p *plan) client.TopicPartition {
 	return client.TopicPartition{Topic: p.splitsTopic()}
 }
 

@@ -24,16 +24,16 @@ type progress struct {
 
 	times                   commitTimes // coordinator only
 	watermark, commitMedian atomic.Int64
-	commits, aborts, rowsIn counter
+	commits, aborts, rowsIn atomic.Int64
 	ended                   atomic.Bool
 }
 
 // nodeStats measures one node over all its instances.
 type nodeStats struct {
 	inputs, outputs  []*portStats // outputs omits the late and error ports
-	in, late, errors counter
-	outdated         counter // see NodeStats
-	recordBytes      counter // read by a source or written by a sink
+	in, late, errors atomic.Int64
+	outdated         atomic.Int64 // see NodeStats
+	recordBytes      atomic.Int64 // read by a source or written by a sink
 	lastError        atomic.Pointer[rowErrorText]
 
 	time                  stopwatch.Account
@@ -68,7 +68,7 @@ func newProgress(g *dsl.Graph) *progress {
 func (p *progress) rowsOut() (rows int64) {
 	for n, st := range p.stats {
 		if n.Kind == dsl.Sink {
-			rows += st.in.load()
+			rows += st.in.Load()
 		}
 	}
 	return rows
@@ -150,10 +150,3 @@ func leastWatermark(gauges []*watermarkGauge) time.Time {
 	}
 	return calendarTime(min(least, reached))
 }
-
-// counter is a count that goroutines share.
-type counter struct{ n atomic.Int64 }
-
-func (c *counter) add(n int) int64 { return c.n.Add(int64(n)) }
-
-func (c *counter) load() int64 { return c.n.Load() }

@@ -56,7 +56,7 @@ func (p *Pipeline) rebuild(ctx context.Context) error {
 	if err = errors.Join(err, r.backend.closeStates()); err != nil {
 		return fmt.Errorf("rebuild state: %w", err)
 	}
-	p.logger.Info("state has been rebuilt", "operators", names, "rows", r.rowsIn.load(), "took", time.Since(began))
+	p.logger.Info("state has been rebuilt", "operators", names, "rows", r.rowsIn.Load(), "took", time.Since(began))
 	p.rebuilding = nil
 	p.life.set(StatusRestoring, "")
 	return nil
@@ -97,7 +97,7 @@ func (p *Pipeline) commitState(ctx context.Context, r *replay) error {
 		p.last.fingerprints.confirm(p.last.stableName(n))
 		maps.Copy(p.last.fingerprints.Formats, p.last.sourceFormats(n, dsl.Legacy{}))
 		if _, recorded := p.last.fingerprints.Expressions[p.last.stableName(n)]; recorded {
-			p.last.fingerprints.Expressions[p.last.stableName(n)] = p.plan.ownExpressions(n)
+			p.last.fingerprints.Expressions[p.last.stableName(n)] = ownExpressions(p.plan, n)
 		}
 	}
 	return p.commit(ctx, newEpoch(p.last.number.Load()+1), newBarrierAcks(0))

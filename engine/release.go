@@ -18,13 +18,13 @@ const advanceReleasedEvery = 10 * time.Second
 
 // advanceReleased raises the watermarks of released splits to where windows have closed. This is
 // due before the run ends, and periodically in case it crashes.
-func (p *Pipeline) advanceReleased(g *generation, acks *barrierAcks, due bool) {
+func (p *Pipeline) advanceReleased(acks *barrierAcks, due bool) {
 	if due {
 		p.releasedAdvanced = time.Now()
 	}
 	least := map[*dsl.Node]int64{}
 	for _, s := range acks.splits {
-		group := g.groups[s.task.node]
+		group := p.plan.groups[s.task.node]
 		if to, ok := least[group]; !s.released && s.task.table == nil && (!ok || s.watermark < to) {
 			least[group] = s.watermark
 		}
@@ -38,11 +38,11 @@ func (p *Pipeline) advanceReleased(g *generation, acks *barrierAcks, due bool) {
 		if !due {
 			continue
 		}
-		to, held := least[g.groups[s.task.node]]
+		to, held := least[p.plan.groups[s.task.node]]
 		if !held {
 			to = columnar.MinTime
 			for node, closed := range acks.closed {
-				if g.groups[node] == g.groups[s.task.node] {
+				if p.plan.groups[node] == p.plan.groups[s.task.node] {
 					to = max(to, closed)
 				}
 			}

@@ -88,7 +88,7 @@ func (b *stateBackend) loadState(ctx context.Context, k *keyedState, from map[cl
 	if err := b.makeTasks(k); err != nil {
 		return err
 	}
-	starts, err := b.client.ListOffsets(ctx, client.Earliest, b.plan.changelogPartitions()...)
+	starts, err := b.client.ListOffsets(ctx, client.Earliest, changelogPartitions(b.plan)...)
 	if err != nil {
 		return err
 	}

@@ -18,25 +18,10 @@ type sideChain struct {
 	sink        *sinkInput
 }
 
-// sideChain builds the side chain of a table's sink. Rows that fail on it reach the sinks of the error
-// port, but no keyed operator.
+// sideChain builds the side chain of a table's sink.
 func (b *builder) sideChain(sink *dsl.Node) (*sideChain, error) {
 	path := pathTo(sink.Inputs[0][0])
-	members := map[*dsl.Node]bool{}
-	for _, n := range append(path.steps(), sink) {
-		members[n] = true
-		b.p.plan.addErrorHandlers(n, members)
-	}
-	b.p.plan.addErrorHandlers(path.origin, members)
-	f := &fragment{head: path.origin}
-	for _, n := range b.p.plan.graph.Nodes {
-		if members[n] && n.Kind == dsl.Sink {
-			f.sinks = append(f.sinks, n)
-		} else if members[n] {
-			f.nodes = append(f.nodes, n)
-		}
-	}
-	c, err := b.chain(f, &gate{ctx: b.ctx})
+	c, err := b.chain(b.p.plan.sideFragment(sink), &gate{ctx: b.ctx})
 	if err != nil {
 		return nil, fmt.Errorf("sink %s: %w", sink.Name, err)
 	}

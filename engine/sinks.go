@@ -176,7 +176,7 @@ func (s *sinkInput) missing(b *columnar.Batch) (*columnar.Batch, error) {
 
 // send writes and counts rows.
 func (s *sinkInput) send(b *columnar.Batch) error {
-	s.stats.in.add(b.Len())
+	s.stats.in.Add(int64(b.Len()))
 	if err := s.deliver(s.table.withChangeColumn(b)); err != nil {
 		return fmt.Errorf("sink %s: %w", s.node.Name, err)
 	}
@@ -212,10 +212,10 @@ func (s *sinkInput) observe(b *columnar.Batch) {
 	s.results.offer(b)
 	s.spans.Wrote(s.node, b)
 	if s.log == nil {
-		s.stats.recordBytes.add(preview.Size(b))
+		s.stats.recordBytes.Add(int64(preview.Size(b)))
 		return
 	}
-	s.stats.recordBytes.add(s.out.appended)
+	s.stats.recordBytes.Add(int64(s.out.appended))
 	s.out.appended = 0
 }
 

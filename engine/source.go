@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -29,7 +30,7 @@ type splitTask struct {
 	gate    *gate
 	clock   *splitClock
 	stats   *nodeStats
-	wakeup  notifier
+	wakeup  wait.Signal
 	lane    *lane
 	awaits  []*lookup   // it reads nothing before their tables are loaded
 	bounded bool        // the pipeline is
@@ -188,7 +189,7 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 	if drained != s.drained.Load() {
 		s.drained.Store(drained)
 	}
-	s.wakeup.notify()
+	s.wakeup.Notify()
 	return nil
 }
 
@@ -198,7 +199,7 @@ func (s *splitTask) awaitTurn(ctx context.Context) bool {
 		return true
 	}
 	s.drained.Store(true) // the epoch must not wait for its rows
-	s.wakeup.notify()
+	s.wakeup.Notify()
 	s.chain.clock.Set(stopwatch.Blocked)
 	if !s.lane.await(ctx) {
 		return false
@@ -229,9 +230,9 @@ func (s *splitTask) read(ctx context.Context) (*connectors.Read, error) {
 	}
 	s.chain.clock.EndRead(rd.Waited)
 	if rd.Bytes == 0 && rd.Batch != nil {
-		s.stats.recordBytes.add(preview.Size(rd.Batch))
+		s.stats.recordBytes.Add(int64(preview.Size(rd.Batch)))
 	} else {
-		s.stats.recordBytes.add(rd.Bytes)
+		s.stats.recordBytes.Add(int64(rd.Bytes))
 	}
 	if n := len(rd.Timestamps); n > 0 {
 		s.readUpTo = calendarTime(min(rd.Timestamps[n-1], time.Now().UnixMicro())) // a producer's clock may be ahead
@@ -267,7 +268,7 @@ func (s *splitTask) end() error {
 	if err := s.releaseIfEnded(); err != nil {
 		return err
 	}
-	s.wakeup.notify()
+	s.wakeup.Notify()
 	return nil
 }
 
@@ -296,7 +297,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	if rd.Batch != nil {
 		rows = rd.Batch.Rows
 	}
-	s.stats.in.add(rows + len(rd.Errors)) // first, because the error rate is relative to it
+	s.stats.in.Add(int64(rows + len(rd.Errors))) // first, because the error rate is relative to it
 	if rd.Warning != "" {
 		s.warn(s.node.Name, rd.Warning)
 	}

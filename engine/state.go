@@ -103,7 +103,7 @@ func (b *stateBackend) parallelism(n *dsl.Node) int {
 	return b.options.Parallelism
 }
 
-func (p *plan) changelogFor(out *epochWriter) changelogWriter {
+func changelogFor(p *plan, out *epochWriter) changelogWriter {
 	topic := p.changelogTopic()
 	return func(partition int32, key, value []byte) error {
 		return out.Append(topic, partition, time.Now().UnixMilli(), key, value)

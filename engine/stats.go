@@ -89,10 +89,10 @@ type Lag struct {
 func (p *Pipeline) Stats() Stats {
 	var s Stats
 	p.life.report(&s) // first, so that a final status comes with final counters
-	s.Ended, s.RowsIn, s.Epoch = p.ended.Load(), p.rowsIn.load(), p.last.number.Load()
-	s.Commits, s.Aborts, s.CommitMedian = p.commits.load(), p.aborts.load(), time.Duration(p.commitMedian.Load())
+	s.Ended, s.RowsIn, s.Epoch = p.ended.Load(), p.rowsIn.Load(), p.last.number.Load()
+	s.Commits, s.Aborts, s.CommitMedian = p.commits.Load(), p.aborts.Load(), time.Duration(p.commitMedian.Load())
 	if r := p.replaying.Load(); r != nil {
-		s.Reread = r.rowsIn.load()
+		s.Reread = r.rowsIn.Load()
 	}
 	if w := p.watermark.Load(); w != columnar.MinTime && w != columnar.MaxTime {
 		s.Watermark, s.HasTime = time.UnixMicro(w).UTC(), true
@@ -113,7 +113,7 @@ func (p *Pipeline) Stats() Stats {
 		s.Nodes[i] = ns
 	}
 	for i, port := range p.edges {
-		s.Edges[i] = EdgeStats{port.edge, port.rows.load(), port.bytes.load()}
+		s.Edges[i] = EdgeStats{port.edge, port.rows.Load(), port.bytes.Load()}
 	}
 	return s
 }
@@ -128,22 +128,22 @@ func (l Lag) plus(o Lag) Lag {
 func (st *nodeStats) snapshot(n *dsl.Node) NodeStats {
 	times, tasks := st.time.Total()
 	s := NodeStats{
-		Name: n.Name, Kind: n.Kind, In: st.in.load(), Late: st.late.load(), Errors: st.errors.load(), Outdated: st.outdated.load(),
+		Name: n.Name, Kind: n.Kind, In: st.in.Load(), Late: st.late.Load(), Errors: st.errors.Load(), Outdated: st.outdated.Load(),
 		Tasks: tasks, Busy: times[stopwatch.Busy], Idle: times[stopwatch.Idle], Backpressured: times[stopwatch.Blocked],
 		StateBytes: st.stateBytes.Load(), StateKeys: st.stateKeys.Load(),
 	}
 	for _, port := range st.inputs {
-		s.BytesIn += port.bytes.load()
+		s.BytesIn += port.bytes.Load()
 	}
 	for _, port := range st.outputs {
-		s.Out += port.rows.load()
-		s.BytesOut += port.bytes.load()
+		s.Out += port.rows.Load()
+		s.BytesOut += port.bytes.Load()
 	}
 	switch n.Kind {
 	case dsl.Source:
-		s.BytesIn = st.recordBytes.load()
+		s.BytesIn = st.recordBytes.Load()
 	case dsl.Sink:
-		s.BytesOut = st.recordBytes.load()
+		s.BytesOut = st.recordBytes.Load()
 	}
 	if e := st.lastError.Load(); e != nil {
 		s.LastError, s.LastErrorPosition = e.cause, e.at

@@ -102,7 +102,7 @@ func (p *Pipeline) noteOutage(source string, err error) {
 	}
 	cause := p.plan.graph.Hide(fmt.Sprintf("source %s: %v", source, err))
 	if p.life.setOutage(source, cause) {
-		p.logger.Warn("a source is unavailable; retrying", "cause", cause)
+		p.logger.Warn("a source is unavailable; retrying", "error", cause)
 	}
 }
 
@@ -112,6 +112,6 @@ type sourceWarning struct{ source, text string }
 // warnOnce logs each distinct warning once per run.
 func (p *Pipeline) warnOnce(source, text string) {
 	if _, known := p.warned.LoadOrStore(sourceWarning{source, text}, true); !known {
-		p.logger.Warn("the rows of a source look wrong", "source", source, "cause", text)
+		p.logger.Warn("the rows of a source look wrong", "source", source, "error", text)
 	}
 }

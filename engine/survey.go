@@ -59,7 +59,7 @@ func (j *job) survey(ctx context.Context) (*survey, error) {
 		return nil, err
 	}
 	if changelog := topics[j.plan.changelogTopic()]; changelog != nil {
-		s.changelog, err = j.findChangelogLoss(ctx, s.changelogExtent(s.offsets[j.plan.splitsPartition()].Metadata), partitionsOf(changelog), s.starts)
+		s.changelog, err = j.findChangelogLoss(ctx, s.changelogExtent(s.offsets[splitsPartition(j.plan)].Metadata), partitionsOf(changelog), s.starts)
 	}
 	return s, err
 }
@@ -68,16 +68,16 @@ func (j *job) survey(ctx context.Context) (*survey, error) {
 // is nil for a topic that may not be described.
 func (j *job) surveyTopics(ctx context.Context, s *survey) (map[string]*client.Topic, error) {
 	topics := map[string]*client.Topic{}
-	for _, need := range j.plan.topicPermissions() {
-		if need.operations&client.ReadOperation == 0 {
+	for _, need := range j.plan.topics() {
+		if !need.reads {
 			continue
 		}
-		t, err := j.client.DescribeTopic(ctx, need.topic)
+		t, err := j.client.DescribeTopic(ctx, need.name)
 		switch {
 		case errors.Is(err, client.ErrUnknownTopic):
 			continue
 		case !need.own && j.mayIgnore(err):
-			topics[need.topic] = nil
+			topics[need.name] = nil
 			continue
 		case err != nil:
 			return nil, err
@@ -86,7 +86,7 @@ func (j *job) surveyTopics(ctx context.Context, s *survey) (map[string]*client.T
 		if err != nil {
 			return nil, err
 		}
-		topics[need.topic] = t
+		topics[need.name] = t
 		maps.Copy(s.starts, starts)
 	}
 	return topics, nil
@@ -98,13 +98,13 @@ func (j *job) checkTopics(ctx context.Context, s *survey, topics map[string]*cli
 	last, record := newCommittedEpoch(j.plan), &s.log.epoch
 	last.number.Store(record.Epoch)
 	maps.Copy(last.topicIDs, record.TopicIDs)
-	for _, need := range j.plan.topicPermissions() {
+	for _, need := range j.plan.topics() {
 		var err error
-		switch t, exists := topics[need.topic]; {
+		switch t, exists := topics[need.name]; {
 		case t != nil:
 			err = last.checkTopicID(t.Name, t.ID)
-		case !exists && need.operations&client.ReadOperation != 0 && record.TopicIDs[need.topic] != "":
-			err = last.recreatedError("topic %s was deleted since epoch %d of pipeline %s, which used it", need.topic, record.Epoch, j.plan.graph.Name)
+		case !exists && need.reads && record.TopicIDs[need.name] != "":
+			err = last.recreatedError("topic %s was deleted since epoch %d of pipeline %s, which used it", need.name, record.Epoch, j.plan.graph.Name)
 		}
 		if err != nil {
 			return err
@@ -119,9 +119,9 @@ func (j *job) checkTopics(ctx context.Context, s *survey, topics map[string]*cli
 			return err
 		}
 	}
-	if start := s.starts[j.plan.splitsPartition()]; start > 0 && (record.Epoch == 0 || len(s.log.splits)+len(s.log.sinks) < record.Records) {
+	if start := s.starts[splitsPartition(j.plan)]; start > 0 && (record.Epoch == 0 || len(s.log.splits)+len(s.log.sinks) < record.Records) {
 		return fmt.Errorf("%w: topic %s has lost its records before offset %d, and with them how far sources were read and sinks written; %s",
-			connectors.ErrOutOfRange, j.plan.splitsTopic(), start, j.plan.startOver())
+			connectors.ErrOutOfRange, j.plan.splitsTopic(), start, startOver(j.plan))
 	}
 	return nil
 }

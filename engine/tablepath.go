@@ -67,6 +67,27 @@ func (p *plan) tableSinks() []*dsl.Node {
 	return slices.DeleteFunc(slices.Clone(p.graph.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Sink || n.Table == nil })
 }
 
+// sideFragment returns the fragment that leads from a table to one of its sinks, past every other
+// reader. Rows that fail in it reach the sinks of the error port, but no keyed operator.
+func (p *plan) sideFragment(sink *dsl.Node) *fragment {
+	path := pathTo(sink.Inputs[0][0])
+	members := map[*dsl.Node]bool{}
+	for _, n := range append(path.steps(), sink) {
+		members[n] = true
+		p.addErrorHandlers(n, members)
+	}
+	p.addErrorHandlers(path.origin, members)
+	f := &fragment{head: path.origin}
+	for _, n := range p.graph.Nodes {
+		if members[n] && n.Kind == dsl.Sink {
+			f.sinks = append(f.sinks, n)
+		} else if members[n] {
+			f.nodes = append(f.nodes, n)
+		}
+	}
+	return f
+}
+
 // addErrorHandlers adds the stateless operators and sinks that the failed rows of n can reach.
 func (p *plan) addErrorHandlers(n *dsl.Node, found map[*dsl.Node]bool) {
 	var follow func(portKey)

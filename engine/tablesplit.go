@@ -36,7 +36,7 @@ type tableSplit struct {
 const tableQuiet = time.Second
 
 // newTableSplit returns nil unless an operator reads the source as table changes.
-func (p *plan) newTableSplit(n *dsl.Node, streams *splitPeers, watermark int64) *tableSplit {
+func newTableSplit(p *plan, n *dsl.Node, streams *splitPeers, watermark int64) *tableSplit {
 	if !p.tables[n] {
 		return nil
 	}

@@ -137,7 +137,7 @@ func (p *Pipeline) loadPositions(ctx context.Context, s *survey) error {
 	}
 	s.resume.report(p.job)
 	p.last.number.Store(s.log.epoch.Epoch)
-	p.last.mark, p.last.refreshed = s.offsets[p.plan.splitsPartition()].Metadata, time.Time{}
+	p.last.mark, p.last.refreshed = s.offsets[splitsPartition(p.plan)].Metadata, time.Time{}
 	p.last.changelog = s.log.epoch.Changelog
 	if len(s.changelog.lost) > 0 && !s.changelog.covered {
 		p.last.changelog.Ends = nil

@@ -68,7 +68,7 @@ func (t *Tap) Close() {
 type portStats struct {
 	edge        dsl.Edge
 	render      preview.Renderer
-	rows, bytes counter
+	rows, bytes atomic.Int64
 	tapped      atomic.Pointer[sampler] // nil while no Tap is open
 
 	mu   sync.Mutex
@@ -76,8 +76,8 @@ type portStats struct {
 }
 
 func (p *portStats) observe(b *columnar.Batch) {
-	p.rows.add(b.Len())
-	p.bytes.add(preview.Size(b))
+	p.rows.Add(int64(b.Len()))
+	p.bytes.Add(int64(preview.Size(b)))
 	if s := p.tapped.Load(); s != nil {
 		s.offer(b)
 		s.rows.Commit()

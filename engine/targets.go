@@ -7,54 +7,53 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/topicname"
-	"github.com/millrace/millrace/log/client"
 )
 
+// splitsTopic returns the name of the topic that holds epochs and positions.
 func (p *plan) splitsTopic() string { return p.graph.Name + topicname.SplitsSuffix }
 
+// changelogTopic returns the name of the topic that holds the state.
 func (p *plan) changelogTopic() string { return p.graph.Name + topicname.ChangelogSuffix }
 
-// topicPermission holds the operations that a pipeline performs on one topic.
-type topicPermission struct {
-	topic      string
-	operations client.Operations
-	own        bool // an internal topic, which only the pipeline creates
+// topicUse says how a pipeline uses one topic.
+type topicUse struct {
+	name          string
+	reads, writes bool
+	own           bool // an internal topic, which only the pipeline creates
+	table         bool // the first node that names it reads or writes a table
 }
 
-// topicPermissions returns the topic permissions that the pipeline needs, in graph order.
-func (p *plan) topicPermissions() []topicPermission {
-	const both = client.ReadOperation | client.WriteOperation
-	all := []topicPermission{{p.splitsTopic(), both, true}}
+// topics returns the internal topics, then those of the nodes in the graph's order.
+func (p *plan) topics() []topicUse {
+	all := []topicUse{{name: p.splitsTopic(), reads: true, writes: true, own: true}}
 	if len(p.stages) > 0 {
-		all = append(all, topicPermission{p.changelogTopic(), both, true})
+		all = append(all, topicUse{name: p.changelogTopic(), reads: true, writes: true, own: true})
 	}
 	for _, n := range p.graph.Nodes {
-		op := client.WriteOperation
-		if n.Kind == dsl.Source {
-			op = client.ReadOperation
+		topic := topicOf(n)
+		if topic == "" {
+			continue
 		}
-		for _, topic := range topicsOf(n) {
-			i := slices.IndexFunc(all, func(t topicPermission) bool { return t.topic == topic })
-			if i < 0 {
-				i = len(all)
-				all = append(all, topicPermission{topic: topic})
-			}
-			all[i].operations |= op
+		i := slices.IndexFunc(all, func(t topicUse) bool { return t.name == topic })
+		if i < 0 {
+			i, all = len(all), append(all, topicUse{name: topic, table: n.Table != nil})
 		}
+		all[i].reads, all[i].writes = all[i].reads || n.Kind == dsl.Source, all[i].writes || n.Kind == dsl.Sink
 	}
 	return all
 }
 
-func topicsOf(n *dsl.Node) []string {
-	switch {
-	case n.Kind == dsl.Source && connectors.LogTopic(n.Source) != "":
-		return []string{connectors.LogTopic(n.Source)}
-	case n.Kind == dsl.Sink && n.Sink.Topic != "":
-		return []string{n.Sink.Topic}
+func topicOf(n *dsl.Node) string {
+	switch n.Kind {
+	case dsl.Source:
+		return connectors.LogTopic(n.Source)
+	case dsl.Sink:
+		return n.Sink.Topic
 	}
-	return nil
+	return ""
 }
 
+// target returns the topic or file that a sink writes to, or "" if that is unknown.
 func target(sink *dsl.Node) string { return cmp.Or(sink.Sink.Topic, sink.Sink.Target) }
 
 // sharesTarget reports whether another sink writes to the target of this one.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -88,7 +89,7 @@ type epochWriter struct {
 	w      writer
 	bytes  *atomic.Int64
 	limit  int64
-	wakeup notifier
+	wakeup wait.Signal
 
 	rejected *rejections
 	appended int // bytes of the keys, values and headers that this fork has written
@@ -116,7 +117,7 @@ func (r *epochWriter) AppendWithHeaders(topic string, partition int32, timestamp
 		size += len(h.Key) + len(h.Value)
 	}
 	if n := r.bytes.Add(int64(size)); n >= r.limit {
-		r.wakeup.notify()
+		r.wakeup.Notify()
 	}
 	err := r.w.Append(topic, partition, timestampMs, key, value, headers...)
 	switch {

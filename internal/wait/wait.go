@@ -1,4 +1,4 @@
-// Package wait provides a sleep that a context can end.
+// Package wait provides a sleep that a context can end, and a wake-up signal.
 package wait
 
 import (
