@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/log/client"
 )
@@ -77,7 +78,7 @@ func (a aclChecker) check(ctx context.Context) error {
 	if err != nil || len(permissions) == 0 {
 		return err
 	}
-	return &RightsMissing{Pipeline: a.plan.graph.Name, Principal: a.options.Principal, permissions: a.withMembership(permissions)}
+	return &RightsMissing{Pipeline: a.plan.Graph.Name, Principal: a.options.Principal, permissions: a.withMembership(permissions)}
 }
 
 // explainDenial adds the missing ACLs to an authorization error.
@@ -89,7 +90,7 @@ func (a aclChecker) explainDenial(ctx context.Context, cause error, joined bool)
 	if err != nil {
 		a.logger.Warn("cannot determine which ACLs are missing", "error", err)
 	}
-	name := a.plan.graph.Name
+	name := a.plan.Graph.Name
 	switch {
 	case !joined: // the pipeline needs these next
 		permissions = a.withMembership(permissions)
@@ -103,7 +104,7 @@ func (a aclChecker) explainDenial(ctx context.Context, cause error, joined bool)
 
 // withMembership adds the group and transactional ID ACLs, which cannot be checked before use.
 func (a aclChecker) withMembership(permissions []permission) []permission {
-	permissions = append(permissions, permission{"read", "group", a.plan.graph.Name})
+	permissions = append(permissions, permission{"read", "group", a.plan.Graph.Name})
 	if a.options.AtLeastOnce {
 		return permissions
 	}
@@ -113,10 +114,10 @@ func (a aclChecker) withMembership(permissions []permission) []permission {
 // missingOnTopics returns the topic ACLs that the pipeline lacks. If cause is a topic
 // authorization error, it also covers topics that do not exist yet.
 func (a aclChecker) missingOnTopics(ctx context.Context, cause error) ([]permission, error) {
-	all := a.plan.topics()
+	all := a.plan.Topics()
 	names := make([]string, len(all))
 	for i, t := range all {
-		names[i] = t.name
+		names[i] = t.Name
 	}
 	have, err := a.client.TopicRights(ctx, names...)
 	if err != nil {
@@ -125,17 +126,17 @@ func (a aclChecker) missingOnTopics(ctx context.Context, cause error) ([]permiss
 	rejected := errors.Is(cause, kerr.TopicAuthorizationFailed)
 	var permissions []permission
 	for _, t := range all {
-		has := have[t.name]
+		has := have[t.Name]
 		lacks := operationsOn(t) &^ has.Allowed
 		hidden := has.Allowed == 0 && !has.Missing
 		if has.Missing && has.Allowed == 0 { // the broker reports nothing about it
 			lacks = 0
 		}
-		if has.Missing && rejected || hidden && t.own { // a hidden one may have to be created too
+		if has.Missing && rejected || hidden && t.Own { // a hidden one may have to be created too
 			lacks |= client.CreateOperation &^ has.Allowed
 		}
 		if lacks != 0 {
-			permissions = append(permissions, permission{operationNames(lacks), "topic", t.name})
+			permissions = append(permissions, permission{operationNames(lacks), "topic", t.Name})
 		}
 	}
 	return permissions, nil
@@ -154,11 +155,11 @@ func operationNames(o client.Operations) string {
 	return strings.Join(names, ",")
 }
 
-func operationsOn(t topicUse) (o client.Operations) {
-	if t.reads {
+func operationsOn(t plan.Topic) (o client.Operations) {
+	if t.Reads {
 		o |= client.ReadOperation
 	}
-	if t.writes {
+	if t.Writes {
 		o |= client.WriteOperation
 	}
 	return o

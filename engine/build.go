@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -39,18 +40,18 @@ func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
 		// Queued rows are state to be, which splits do not see when they decide to read ahead.
 		shared.limit = min(shared.limit, max(1, b.p.settings.StateMemory/8))
 	}
-	for _, f := range b.p.plan.sources {
-		for _, k := range f.keyed {
-			feeding[k] += len(splits[f.head])
+	for _, f := range b.p.plan.Sources {
+		for _, k := range f.Keyed {
+			feeding[k] += len(splits[f.Head])
 		}
 	}
-	for _, f := range b.p.plan.stages {
-		for _, k := range f.keyed {
-			feeding[k] += len(b.p.backend.states[f.head].tasks)
+	for _, f := range b.p.plan.Stages {
+		for _, k := range f.Keyed {
+			feeding[k] += len(b.p.backend.states[f.Head].tasks)
 		}
 	}
-	for _, f := range b.p.plan.stages {
-		n, state := f.head, b.p.backend.states[f.head]
+	for _, f := range b.p.plan.Stages {
+		n, state := f.Head, b.p.backend.states[f.Head]
 		st := &stage{partitions: len(state.owner), owner: state.owner}
 		for i := range state.tasks {
 			st.tasks = append(st.tasks, &task{
@@ -71,66 +72,66 @@ func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
 const exchangeBytes = 32 << 20
 
 // chain instantiates a fragment.
-func (b *builder) chain(f *fragment, g *gate) (*chain, error) {
-	c := &chain{ports: map[portKey]*port{}, clock: &stopwatch.Task{}, reached: newWatermarkGauge(), fails: &failureSink{
-		routes: map[*dsl.Node]*port{}, stats: b.p.stats, rows: map[*dsl.Node]*errorRows{}, hide: b.p.plan.graph.Hide,
+func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
+	c := &chain{ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: newWatermarkGauge(), fails: &failureSink{
+		routes: map[*dsl.Node]*port{}, stats: b.p.stats, rows: map[*dsl.Node]*errorRows{}, hide: b.p.plan.Graph.Hide,
 		recent: b.p.monitor.rejected,
 	}}
 	c.spans = b.p.spans.NewTask()
 	c.fails.spans, c.fails.originals = c.spans, newOriginals(b.ctx, &b.readers)
 	b.closers = append(b.closers, c.fails.originals.close)
-	b.measure(c, f.head)
+	b.measure(c, f.Head)
 	g.clock = c.clock
-	inputs := map[input]consumer{}
-	members := append([]*dsl.Node{f.head}, f.nodes...)
-	for _, n := range f.keyed {
+	inputs := map[plan.Input]consumer{}
+	members := append([]*dsl.Node{f.Head}, f.Nodes...)
+	for _, n := range f.Keyed {
 		s := newExchange(n, b.stages[n], b.senders[n], b.p.stats[n], b.isolation[n])
 		s.clock, s.recent, s.read = c.clock, b.p.monitor.rejected, &c.fails.read
 		b.stages[n].registerSender(n, s.sender, f)
 		if n.Op.RisingTimes {
-			s.outOfOrder = b.p.plan.outOfOrder(f.head)
+			s.outOfOrder = b.p.plan.OutOfOrder(f.Head)
 		}
 		b.senders[n]++
 		c.exchanges = append(c.exchanges, s)
 		for i := range s.inputs {
-			inputs[input{n, i}] = &s.inputs[i]
-			if n.ChangeSource(i) == f.head && n.Inputs[i][0].From != f.head {
+			inputs[plan.Input{n, i}] = &s.inputs[i]
+			if n.ChangeSource(i) == f.Head && n.Inputs[i][0].From != f.Head {
 				d := newDerivedChanges(n, i, &s.inputs[i])
-				inputs[input{n, i}], c.derived = d, append(c.derived, d)
+				inputs[plan.Input{n, i}], c.derived = d, append(c.derived, d)
 			}
 			for _, name := range n.LatePorts[i] {
-				s.inputs[i].late = append(s.inputs[i].late, b.port(c, portKey{n, name}))
+				s.inputs[i].late = append(s.inputs[i].late, b.port(c, plan.Port{n, name}))
 			}
 		}
 	}
-	for _, n := range f.sinks {
+	for _, n := range f.Sinks {
 		s, err := b.sink(c, n, g)
 		if err != nil {
 			return nil, err
 		}
-		inputs[input{n, 0}] = s
+		inputs[plan.Input{n, 0}] = s
 		members = append(members, n)
 	}
-	for _, n := range f.nodes {
+	for _, n := range f.Nodes {
 		node, err := b.node(c, n)
 		if err != nil {
 			return nil, err
 		}
 		c.nodes = append(c.nodes, node)
 		for i := range n.Inputs {
-			inputs[input{n, i}] = newChangeVerb(node, f.head, node.input(i))
+			inputs[plan.Input{n, i}] = newChangeVerb(node, f.Head, node.input(i))
 		}
 	}
 	for _, n := range members {
-		for _, e := range outputs(n) {
-			b.port(c, edgePort(e))
+		for _, e := range plan.Outputs(n) {
+			b.port(c, plan.PortOf(e))
 		}
-		if route, read := b.p.plan.errorRoute(n); read {
+		if route, read := b.p.plan.ErrorRoute(n); read {
 			c.fails.routes[n] = b.port(c, route)
 		}
 	}
 	for key, p := range c.ports {
-		for _, in := range b.p.plan.consumers[key] {
+		for _, in := range b.p.plan.Consumers[key] {
 			out, ok := inputs[in]
 			if !ok {
 				continue // another fragment feeds it
@@ -148,12 +149,12 @@ func (b *builder) measure(c *chain, n *dsl.Node) *stopwatch.Timer {
 }
 
 // port returns a port of the chain, creating it on first use.
-func (b *builder) port(c *chain, key portKey) *port {
+func (b *builder) port(c *chain, key plan.Port) *port {
 	p := c.ports[key]
 	if p == nil {
 		p = &port{stats: b.p.monitor.ports[key]}
-		if key.name == mainPort {
-			p.results = b.p.monitor.results[key.node]
+		if key.Name == plan.MainPort {
+			p.results = b.p.monitor.results[key.Node]
 		}
 		c.ports[key] = p
 	}
@@ -173,9 +174,9 @@ func (b *builder) node(c *chain, n *dsl.Node) (*opNode, error) {
 }
 
 func (b *builder) output(c *chain, n *dsl.Node) *nodeOutput {
-	o := &nodeOutput{node: n, main: b.port(c, portKey{n, mainPort}), ports: map[string]*port{}, fails: c.fails}
+	o := &nodeOutput{node: n, main: b.port(c, plan.Port{n, plan.MainPort}), ports: map[string]*port{}, fails: c.fails}
 	for name := range n.Op.Ports {
-		o.ports[name] = b.port(c, portKey{n, name})
+		o.ports[name] = b.port(c, plan.Port{n, name})
 	}
 	return o
 }
@@ -206,7 +207,7 @@ func (b *builder) sink(c *chain, n *dsl.Node, g *gate) (consumer, error) {
 }
 
 // keyedTask opens a task's operator and builds its downstream chain.
-func (b *builder) keyedTask(t *task, f *fragment) error {
+func (b *builder) keyedTask(t *task, f *plan.Fragment) error {
 	var err error
 	if t.chain, err = b.chain(f, t.gate); err != nil {
 		return err
@@ -246,8 +247,8 @@ func openKeyed(n *dsl.Node, op operators.Operator, view *statestore.View) error 
 }
 
 // split creates a split's task at its committed position. arrival is a new split's watermark.
-func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, peers *splitPeers, arrival int64) (*splitTask, error) {
-	n := f.head
+func (b *builder) split(f *plan.Fragment, src connectors.Source, s connectors.Split, peers *splitPeers, arrival int64) (*splitTask, error) {
+	n := f.Head
 	key := splitKey{n.Name, s.ID}
 	at := b.p.last.positions[key]
 	from, err := b.p.startOf(b.ctx, n, key)
@@ -267,13 +268,13 @@ func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, 
 	}
 	t := &splitTask{
 		node: n, split: s, key: key, reader: reader, chain: c, gate: g, stats: b.p.stats[n],
-		wakeup: b.p.wakeup, bounded: b.p.plan.graph.Bounded(), position: append([]byte(nil), at.position...),
+		wakeup: b.p.wakeup, bounded: b.p.plan.Graph.Bounded(), position: append([]byte(nil), at.position...),
 		warn: b.p.warnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime,
 	}
 	watermark := arrival
 	if at.known {
 		watermark = at.watermark
-	} else if b.p.plan.tables[n] && b.p.last.isUnread(n) {
+	} else if b.p.plan.Tables[n] && b.p.last.isUnread(n) {
 		watermark = columnar.MinTime
 	}
 	t.table = newTableSplit(b.p.plan, n, peers, watermark)
@@ -292,7 +293,7 @@ func (b *builder) split(f *fragment, src connectors.Source, s connectors.Split, 
 		t.event = &eventTime{node: n}
 	}
 	t.seen.Store(watermark)
-	t.releasable.Store(b.p.plan.releasesAtEnd(n))
+	t.releasable.Store(b.p.plan.ReleasesAtEnd(n))
 	return t, nil
 }
 

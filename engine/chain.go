@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
@@ -16,7 +18,7 @@ import (
 // retained, so buffers can be reused. A stateless node with merged inputs (`from: [a, b]`) has
 // one instance in each chain that feeds it.
 type chain struct {
-	ports     map[portKey]*port
+	ports     map[plan.Port]*port
 	nodes     []*opNode // stateless operators in topological order
 	exchanges []*exchange
 	derived   []*derivedChanges
@@ -120,7 +122,7 @@ type nodeOutput struct {
 func (o *nodeOutput) Emit(b *columnar.Batch) error {
 	if o.latest != nil && b.EventTime != nil {
 		for i := range b.Selected() {
-			*o.latest = max(*o.latest, addTime(b.EventTime[i], 1))
+			*o.latest = max(*o.latest, eventtime.Add(b.EventTime[i], 1))
 		}
 	}
 	return downstream(o.main.push(o.conform(b, o.node.Schema)))
@@ -168,7 +170,7 @@ func (o *nodeOutput) RowError(b *columnar.Batch, row int32, cause error) {
 
 // push sends a batch through the chain, starting at a port of its head.
 func (c *chain) push(node *dsl.Node, name string, b *columnar.Batch) error {
-	return c.ports[portKey{node, name}].push(b)
+	return c.ports[plan.Port{node, name}].push(b)
 }
 
 // setTableTime sets the watermark and snapshot flag for the table changes that follow.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/log/client"
 )
@@ -115,10 +116,10 @@ func (c *committedEpoch) acceptChangelog(loss *changelogLoss) {
 	c.changelog.Starts, c.changelog.Renewed, c.renamed = loss.starts, c.number.Load()+1, true
 }
 
-func changelogPartitions(p *plan) []client.TopicPartition {
-	all := make([]client.TopicPartition, p.graph.Options.StatePartitions)
+func changelogPartitions(p *plan.Plan) []client.TopicPartition {
+	all := make([]client.TopicPartition, p.Graph.Options.StatePartitions)
 	for i := range all {
-		all[i] = client.TopicPartition{Topic: p.changelogTopic(), Partition: int32(i)}
+		all[i] = client.TopicPartition{Topic: p.ChangelogTopic(), Partition: int32(i)}
 	}
 	return all
 }

@@ -10,7 +10,7 @@ import (
 // watchChangelog returns a *changelogLoss if the changelog's oldest records were deleted while the
 // pipeline runs, when its state is still in memory. A failed look-up is left to the next call.
 func (p *Pipeline) watchChangelog(ctx context.Context) error {
-	if len(p.plan.stages) == 0 {
+	if len(p.plan.Stages) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
@@ -41,7 +41,7 @@ func (c *coordinator) afterChangelogLoss(loss *changelogLoss) error {
 
 // rewriteChangelog writes all state to the changelog again, in an epoch of its own.
 func (p *Pipeline) rewriteChangelog(ctx context.Context, loss *changelogLoss) error {
-	p.logger.Warn(loss.Error()+"; writing this worker's state to it again", "topic", p.plan.changelogTopic())
+	p.logger.Warn(loss.Error()+"; writing this worker's state to it again", "topic", p.plan.ChangelogTopic())
 	out := &epochWriter{ctx: ctx, w: p.writer, bytes: &p.uncommitted, wakeup: p.wakeup, rejected: p.rejected}
 	for n, k := range p.backend.states {
 		for _, t := range k.tasks {

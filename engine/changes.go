@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -154,7 +155,7 @@ func (c *chain) pushRead(source *dsl.Node, b *columnar.Batch) error {
 	for _, d := range c.derived {
 		d.begin(b)
 	}
-	if err := c.push(source, mainPort, b); err != nil {
+	if err := c.push(source, plan.MainPort, b); err != nil {
 		return err
 	}
 	for _, d := range c.derived {

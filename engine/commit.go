@@ -141,7 +141,7 @@ func (p *Pipeline) write(key string, v any) error {
 	if err != nil {
 		return err
 	}
-	return p.writer.Append(p.plan.splitsTopic(), 0, time.Now().UnixMilli(), []byte(key), value)
+	return p.writer.Append(p.plan.SplitsTopic(), 0, time.Now().UnixMilli(), []byte(key), value)
 }
 
 // apply makes a committed outcome the pipeline's state, and staged rows visible.
@@ -199,7 +199,7 @@ func (p *Pipeline) recoverSinks(ctx context.Context) error {
 func (p *Pipeline) extendChangelog(now time.Time) changelogExtent {
 	x := p.last.changelog
 	x.Ends, x.at = slices.Clone(x.Ends), now
-	tp := client.TopicPartition{Topic: p.plan.changelogTopic()}
+	tp := client.TopicPartition{Topic: p.plan.ChangelogTopic()}
 	for i := range x.Ends {
 		tp.Partition = int32(i)
 		x.Ends[i] = max(x.Ends[i], p.writer.end(tp))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -20,7 +21,7 @@ import (
 // committedEpoch is what the engine knows about the last committed epoch. Every generation
 // starts from it. The coordinator owns it; other goroutines may only read number.
 type committedEpoch struct {
-	plan   *plan
+	plan   *plan.Plan
 	number atomic.Uint64
 	mark   string // see fencing.go
 
@@ -45,7 +46,7 @@ type committedEpoch struct {
 	unannounced bool     // the epoch has committed, but the tasks have not been told
 }
 
-func newCommittedEpoch(p *plan) *committedEpoch {
+func newCommittedEpoch(p *plan.Plan) *committedEpoch {
 	return &committedEpoch{
 		plan: p, positions: map[splitKey]splitState{}, handles: map[string][]byte{}, emitted: map[string]int64{},
 		topicSplits: map[splitKey]client.TopicPartition{}, topicIDs: map[string]string{},
@@ -60,12 +61,12 @@ func (c *committedEpoch) load(log *splitsLog) (moved bool, err error) {
 			c.dropped = append(c.dropped, as)
 		}
 	}
-	names, err := nameNodes(c.plan.graph, log.epoch.Names, c.dropped)
+	names, err := nameNodes(c.plan.Graph, log.epoch.Names, c.dropped)
 	if err != nil {
 		return false, err
 	}
-	for _, f := range c.plan.stages {
-		moved = moved || c.stableName(f.head) != names[dsl.Operator.String()][f.head.Name].As
+	for _, f := range c.plan.Stages {
+		moved = moved || c.stableName(f.Head) != names[dsl.Operator.String()][f.Head.Name].As
 	}
 	c.names = names
 	c.fingerprints = c.presentFingerprints(log)
@@ -106,8 +107,8 @@ func (c *committedEpoch) record(o *outcome, acks *barrierAcks) (*epochRecord, er
 		Layouts: c.layoutHashes(), Changelog: c.changelog, Records: len(o.handles),
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
 	}
-	if id := c.topicIDs[c.plan.changelogTopic()]; id != "" && len(c.plan.stages) > 0 {
-		r.TopicIDs[c.plan.changelogTopic()] = id
+	if id := c.topicIDs[c.plan.ChangelogTopic()]; id != "" && len(c.plan.Stages) > 0 {
+		r.TopicIDs[c.plan.ChangelogTopic()] = id
 	}
 	for k, s := range o.positions {
 		if tp, ok := c.topicSplits[k]; !ok {
@@ -209,9 +210,9 @@ func (c *committedEpoch) sourceWatermark(n *dsl.Node, listed []connectors.Split)
 // twice. If all input is bounded it returns MinTime, because a new split is then often a delayed
 // file of older data.
 func (c *committedEpoch) initialWatermark(source *dsl.Node, splits map[*dsl.Node][]connectors.Split) int64 {
-	groups, least, bounded := c.plan.groups, columnar.MaxTime, true
+	groups, least, bounded := c.plan.Groups, columnar.MaxTime, true
 	for n, of := range splits {
-		if groups[n] != groups[source] || c.plan.tables[n] {
+		if groups[n] != groups[source] || c.plan.Tables[n] {
 			continue
 		}
 		bounded = bounded && n.Source.Bounded
@@ -237,7 +238,7 @@ func (c *committedEpoch) checkTopicID(topic string, id [16]byte) error {
 	}
 	now := hex.EncodeToString(id[:])
 	if was := c.topicIDs[topic]; was != "" && was != now {
-		return c.recreatedError("topic %s was deleted and created again since epoch %d of pipeline %s, which used the old topic", topic, c.number.Load(), c.plan.graph.Name)
+		return c.recreatedError("topic %s was deleted and created again since epoch %d of pipeline %s, which used the old topic", topic, c.number.Load(), c.plan.Graph.Name)
 	}
 	c.topicIDs[topic] = now
 	return nil
@@ -249,7 +250,7 @@ func (c *committedEpoch) checkSplitsTopic(last uint64) error {
 	if last <= c.number.Load() {
 		return nil
 	}
-	return c.recreatedError("topic %s does not hold epoch %d of pipeline %s, which is committed: it was deleted or has lost records, and positions are lost with them", c.plan.splitsTopic(), last, c.plan.graph.Name)
+	return c.recreatedError("topic %s does not hold epoch %d of pipeline %s, which is committed: it was deleted or has lost records, and positions are lost with them", c.plan.SplitsTopic(), last, c.plan.Graph.Name)
 }
 
 // recreatedError returns a client.ErrTopicRecreated with advice.
@@ -258,8 +259,8 @@ func (c *committedEpoch) recreatedError(format string, args ...any) error {
 }
 
 // startOver returns the advice for a pipeline that cannot continue.
-func startOver(p *plan) string {
-	return fmt.Sprintf("to start over, run the pipeline under another name, and delete group %s and the topics %[1]s.* once they are no longer needed", p.graph.Name)
+func startOver(p *plan.Plan) string {
+	return fmt.Sprintf("to start over, run the pipeline under another name, and delete group %s and the topics %[1]s.* once they are no longer needed", p.Graph.Name)
 }
 
 // splitKey names a split of a source node.
@@ -281,10 +282,10 @@ type outcome struct {
 // layoutHashes returns a hash of each operator's state format, by stable name.
 func (c *committedEpoch) layoutHashes() map[string]string {
 	hashes := map[string]string{}
-	for _, f := range c.plan.stages {
+	for _, f := range c.plan.Stages {
 		h := fnv.New64a()
-		fmt.Fprint(h, f.head.Op.StateVersion, " ", f.head.Op.StateLayout)
-		hashes[c.stableName(f.head)] = strconv.FormatUint(h.Sum64(), 16)
+		fmt.Fprint(h, f.Head.Op.StateVersion, " ", f.Head.Op.StateLayout)
+		hashes[c.stableName(f.Head)] = strconv.FormatUint(h.Sum64(), 16)
 	}
 	return hashes
 }

@@ -144,7 +144,7 @@ func (c *coordinator) generation() error {
 			defer p.measureState(g) // once the last epoch's changes are final
 			return g.stop()
 		}
-		if time.Since(looked) < p.plan.discoverEvery() {
+		if time.Since(looked) < p.plan.DiscoverEvery() {
 			continue
 		}
 		looked = time.Now()
@@ -155,7 +155,7 @@ func (c *coordinator) generation() error {
 		case errors.Is(err, client.ErrTopicRecreated):
 			return errors.Join(err, g.stop())
 		case err != nil: // not fatal: the readers report a lasting problem
-			p.logger.Warn("could not look for new splits; trying again later", "error", err, "wait", p.plan.discoverEvery())
+			p.logger.Warn("could not look for new splits; trying again later", "error", err, "wait", p.plan.DiscoverEvery())
 		case !sameSplits(splits, now):
 			return errors.Join(errSplitsChanged, g.stop())
 		}
@@ -174,7 +174,7 @@ func (c *coordinator) traceFailure(g *generation, err error) {
 		err = fmt.Errorf("a row failed at %s", row.Node) // the cause can quote the record
 	}
 	p := c.p
-	p.spans.EndEpoch(spans.Epoch{Number: p.last.number.Load() + 1, Began: c.began, Failure: p.plan.graph.Hide(err.Error())})
+	p.spans.EndEpoch(spans.Epoch{Number: p.last.number.Load() + 1, Began: c.began, Failure: p.plan.Graph.Hide(err.Error())})
 }
 
 // errSplitsChanged ends a generation when, for example, a topic gains partitions.
@@ -337,7 +337,7 @@ func (c *coordinator) afterDenial(err error) error {
 
 // fencedError returns the error of a worker that another process has replaced.
 func (c *coordinator) fencedError(err error) error {
-	return fmt.Errorf("another process runs worker %s of pipeline %s now, so this one has ended; give each process its own worker name: %w", c.p.options.Worker, c.p.plan.graph.Name, err)
+	return fmt.Errorf("another process runs worker %s of pipeline %s now, so this one has ended; give each process its own worker name: %w", c.p.options.Worker, c.p.plan.Graph.Name, err)
 }
 
 // afterNodeFailure switches the failed node to row-by-row mode for the retry.
@@ -397,7 +397,7 @@ func unreachable(err error) bool {
 func (p *Pipeline) retrying(cause error, failures int) time.Duration {
 	wait := min(10*time.Millisecond<<min(failures, 12), 10*time.Second)
 	p.logger.Warn("the pipeline failed; retrying", "error", cause, "wait", wait)
-	p.life.set(StatusRetrying, p.plan.graph.Hide(cause.Error()))
+	p.life.set(StatusRetrying, p.plan.Graph.Hide(cause.Error()))
 	return wait
 }
 
@@ -475,7 +475,7 @@ func (c *coordinator) afterOutOfRange(lost *client.OffsetOutOfRangeError, err er
 		return err
 	}
 	return fmt.Errorf("%w; the partition has lost records that were read: to continue at its end, run `millrace group seek %s --topic %s:%d --to end`, and then the pipeline with --moved-offsets accept",
-		err, c.p.plan.graph.Name, lost.Partition.Topic, lost.Partition.Partition)
+		err, c.p.plan.Graph.Name, lost.Partition.Topic, lost.Partition.Partition)
 }
 
 // startOf returns the position at which to open a split, or nil for the source's configured

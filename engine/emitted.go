@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -11,14 +12,14 @@ import (
 
 // emittedUntil returns that time for a watermark. was is its result for an earlier watermark.
 func emittedUntil(t *operators.Timing, watermark, was int64) int64 {
-	open := func(at int64) bool { return addTime(t.FirstEnd(at), t.Lateness) > watermark }
+	open := func(at int64) bool { return eventtime.Add(t.FirstEnd(at), t.Lateness) > watermark }
 	if was != columnar.MinTime && open(was) {
 		return was
 	}
-	high := subtractTime(watermark, t.Lateness) // open, because a window ends after its rows
+	high := eventtime.Sub(watermark, t.Lateness) // open, because a window ends after its rows
 	low := high
 	for step := int64(1); low != columnar.MinTime && open(low); step *= 2 {
-		high, low = low, subtractTime(low, step)
+		high, low = low, eventtime.Sub(low, step)
 	}
 	for high-low > 1 {
 		if middle := low + (high-low)/2; open(middle) {
@@ -32,7 +33,7 @@ func emittedUntil(t *operators.Timing, watermark, was int64) int64 {
 
 // holdBack returns the highest watermark that emits no result with rows at or after written.
 func holdBack(t *operators.Timing, written int64) int64 {
-	return subtractTime(addTime(t.FirstEnd(written), t.Lateness), 1)
+	return eventtime.Sub(eventtime.Add(t.FirstEnd(written), t.Lateness), 1)
 }
 
 // recordEmitted updates and returns c.emitted after a barrier.

@@ -42,8 +42,8 @@ func (c *coordinator) closingEpoch(g *generation) error {
 
 // finalizeStates commits the operators' changes of an epoch, or rolls them back if it is tentative.
 func (p *Pipeline) finalizeStates() {
-	for _, f := range p.plan.stages {
-		if st := p.backend.states[f.head]; p.tentative {
+	for _, f := range p.plan.Stages {
+		if st := p.backend.states[f.Head]; p.tentative {
 			st.abort()
 		} else {
 			st.commit()

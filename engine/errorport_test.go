@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -36,14 +37,14 @@ func TestErrorRowsThatGoRound(t *testing.T) {
 	g := newTestGraph("round", &memSource{splits: rowsFor(1, 1, 10), step: 5})
 	add := func(name string, from dsl.Edge) *dsl.Node {
 		n := &dsl.Node{Name: name, Kind: dsl.Operator, Verb: "refuse", Schema: dsl.ErrorSchema, Inputs: [][]dsl.Edge{{from}},
-			OnError: dsl.Policy{Action: dsl.Route}, Ports: map[string]*columnar.Schema{errorsPort: dsl.ErrorSchema},
+			OnError: dsl.Policy{Action: dsl.Route}, Ports: map[string]*columnar.Schema{plan.ErrorsPort: dsl.ErrorSchema},
 			Op: &operators.Plan{Output: dsl.ErrorSchema, New: func() (operators.Operator, error) { return refuser{}, nil }}}
 		g.graph.Nodes = append(g.graph.Nodes, n)
 		return n
 	}
 	add("any", dsl.Edge{})
 	first := add("first", dsl.Edge{From: g.graph.Nodes[0]})
-	add("again", dsl.Edge{From: first, Port: errorsPort})
+	add("again", dsl.Edge{From: first, Port: plan.ErrorsPort})
 	p := openPipeline(t, g, newCluster(t), t.TempDir())
 	defer p.Close()
 	var failure *RowFailure

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )
@@ -175,7 +176,7 @@ func (e *eventTime) checkMaxAhead(ctx context.Context, n int, rd *connectors.Rea
 	if rd.Timestamps != nil {
 		return e.tooFar(t, rd.Timestamps[e.timed[n]], "the record's own time"), nil
 	}
-	if top := clock.maxEventTime(); top != columnar.MinTime && t <= addTime(top, e.maxAhead) {
+	if top := clock.maxEventTime(); top != columnar.MinTime && t <= eventtime.Add(top, e.maxAhead) {
 		return nil, nil
 	}
 	if cause := e.tooFar(t, time.Now().UnixMicro(), "the present"); cause != nil {
@@ -202,7 +203,7 @@ func (e *eventTime) checkMaxAhead(ctx context.Context, n int, rd *connectors.Rea
 }
 
 func (e *eventTime) tooFar(t, other int64, what string) error {
-	if t <= addTime(other, e.maxAhead) {
+	if t <= eventtime.Add(other, e.maxAhead) {
 		return nil
 	}
 	return fmt.Errorf("event time is %v after %s, more than max_ahead allows", time.Duration(t-other)*time.Microsecond, what)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -137,7 +138,7 @@ func (in *exchangeInput) divertLate(b *columnar.Batch) (*columnar.Batch, error) 
 	s.keep, s.drop = s.keep[:0], s.drop[:0]
 	for i := range b.Selected() {
 		// FirstEnd(t) > t, so the first test spares most rows the division in FirstEnd.
-		if b.Before[i] <= b.EventTime[i] || b.Before[i] < addTime(timing.FirstEnd(b.EventTime[i]), timing.Lateness) {
+		if b.Before[i] <= b.EventTime[i] || b.Before[i] < eventtime.Add(timing.FirstEnd(b.EventTime[i]), timing.Lateness) {
 			s.keep = append(s.keep, i)
 		} else {
 			s.drop = append(s.drop, i)
@@ -164,7 +165,7 @@ func (s *exchange) monotonicTimes(b *columnar.Batch) *columnar.Batch {
 	}
 	s.times = slices.Grow(s.times[:0], b.Rows)[:b.Rows]
 	for i := range b.Selected() {
-		s.times[i] = max(b.EventTime[i], addTime(b.Before[i], s.outOfOrder))
+		s.times[i] = max(b.EventTime[i], eventtime.Add(b.Before[i], s.outOfOrder))
 	}
 	c := *b
 	c.EventTime = s.times

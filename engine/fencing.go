@@ -20,10 +20,10 @@ import (
 // numbers. So each commit carries a mark: its number and a random ID of the take-over.
 
 // transactionalID returns the pipeline's transactional ID. The number is that of its only shard.
-func (j *job) transactionalID() string { return j.plan.graph.Name + "/0" }
+func (j *job) transactionalID() string { return j.plan.Graph.Name + "/0" }
 
 // workerID returns the worker's group instance ID, which was its transactional ID in earlier releases.
-func (j *job) workerID() string { return j.plan.graph.Name + "/" + j.options.Worker }
+func (j *job) workerID() string { return j.plan.Graph.Name + "/" + j.options.Worker }
 
 // openWriter fences all other workers and completes any transaction left open.
 func (p *Pipeline) openWriter(ctx context.Context) error {
@@ -82,7 +82,7 @@ func (p *Pipeline) abortForeign(ctx context.Context, own string) {
 	defer cancel()
 	open, err := p.client.OpenTransactions(ctx)
 	for _, id := range open {
-		if id != own && strings.HasPrefix(id, p.plan.graph.Name+"/") {
+		if id != own && strings.HasPrefix(id, p.plan.Graph.Name+"/") {
 			w := p.newWriter(id)
 			err = errors.Join(err, w.init(ctx), w.Close())
 		}
@@ -116,7 +116,7 @@ func (p *Pipeline) endTransaction(ctx context.Context, inDoubt bool) (mark strin
 		}
 	}
 	home := splitsPartition(p.plan)
-	at, err := p.client.FetchOffsets(ctx, p.plan.graph.Name, true, home)
+	at, err := p.client.FetchOffsets(ctx, p.plan.Graph.Name, true, home)
 	return at[home].Metadata, err
 }
 

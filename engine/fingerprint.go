@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/spec"
@@ -67,21 +68,21 @@ func (c *committedEpoch) presentFingerprints(log *splitsLog) *fingerprints {
 	}
 	maps.Copy(f.Topics, was.Topics)
 	maps.Copy(f.Topics, log.tableTopics)
-	for _, stage := range c.plan.stages {
-		n, as := stage.head, c.stableName(stage.head)
+	for _, stage := range c.plan.Stages {
+		n, as := stage.Head, c.stableName(stage.Head)
 		maps.Copy(f.Formats, c.formatsOfState(n, last))
-		if n.Table != nil && !readsOnlyTables(n) {
+		if n.Table != nil && !plan.ReadsOnlyTables(n) {
 			f.Expressions[as] = cmp.Or(was.Expressions[as], ownExpressions(c.plan, n))
 		}
 		if len(n.TableInputs()) == 0 {
 			continue
 		}
 		f.Operators[as] = c.operatorFingerprint(n)
-		if readsOnlyTables(n) && last.assumes(dsl.Operator, as, as) {
+		if plan.ReadsOnlyTables(n) && last.assumes(dsl.Operator, as, as) {
 			f.Assumed = append(f.Assumed, as)
 		}
 	}
-	for _, n := range c.plan.tableSinks() {
+	for _, n := range c.plan.TableSinks() {
 		id := c.targetID(n)
 		f.Targets[id] = c.targetRecord(n)
 		if last.assumes(dsl.Sink, c.stableName(n), id) {
@@ -95,7 +96,7 @@ func (c *committedEpoch) presentFingerprints(log *splitsLog) *fingerprints {
 // A topic that does not exist has an ID that no other has.
 func (j *job) tableTopicIDs(ctx context.Context) (map[string]string, error) {
 	ids := map[string]string{}
-	for _, n := range j.plan.tableSinks() {
+	for _, n := range j.plan.TableSinks() {
 		if n.Sink.Topic == "" {
 			continue
 		}
@@ -132,25 +133,25 @@ func (c *committedEpoch) operatorFingerprint(n *dsl.Node) string {
 		for i, edges := range n.Inputs {
 			if slices.Contains(n.TableInputs(), edges[0].From) {
 				fmt.Fprintf(w, "input %d\n", i)
-				c.describePath(w, pathTo(edges[0]))
+				c.describePath(w, plan.PathTo(edges[0]))
 			}
 		}
-		if readsOnlyTables(n) {
-			describeNotes(w, n.Op.Notes, c.plan.graph.Zone.String())
+		if plan.ReadsOnlyTables(n) {
+			describeNotes(w, n.Op.Notes, c.plan.Graph.Zone.String())
 		}
 	})
 }
 
 // ownExpressions returns a hash of an operator's expressions. Its state stays readable if one changes
 // that its layout does not cover, such as a table's `delete`.
-func ownExpressions(p *plan, n *dsl.Node) string {
-	return digest(func(w io.Writer) { describeNotes(w, n.Op.Notes, p.graph.Zone.String()) })
+func ownExpressions(p *plan.Plan, n *dsl.Node) string {
+	return digest(func(w io.Writer) { describeNotes(w, n.Op.Notes, p.Graph.Zone.String()) })
 }
 
 // targetRecord returns the record of a table's sink that is up to date.
 func (c *committedEpoch) targetRecord(sink *dsl.Node) targetRecord {
-	path := pathTo(sink.Inputs[0][0])
-	r := targetRecord{Table: c.stableName(path.origin)}
+	path := plan.PathTo(sink.Inputs[0][0])
+	r := targetRecord{Table: c.stableName(path.Origin)}
 	r.Rows = digest(func(w io.Writer) {
 		c.describePath(w, path)
 		fmt.Fprintf(w, "format %q\n", sink.Format.Name)
@@ -162,28 +163,28 @@ func (c *committedEpoch) targetRecord(sink *dsl.Node) targetRecord {
 		for _, k := range sink.Key {
 			fmt.Fprintf(w, " %d", slices.Index(sink.Table.Key, k.Text))
 		}
-		if !path.keepsKey() {
+		if !path.KeepsKey() {
 			io.WriteString(w, r.Rows)
 		}
-		if keyed(path.origin) && !scannable(path.origin) { // its state can be empty, and so change freely, while the target is not
-			io.WriteString(w, path.origin.Op.StateLayout)
+		if plan.Keyed(path.Origin) && !plan.Scannable(path.Origin) { // its state can be empty, and so change freely, while the target is not
+			io.WriteString(w, path.Origin.Op.StateLayout)
 		}
 	})
 	return r
 }
 
 // describePath writes what decides a path's rows. Of the nodes' names, only the table's stable one does.
-func (c *committedEpoch) describePath(w io.Writer, path tablePath) {
-	if keyed(path.origin) {
-		fmt.Fprintf(w, "table %q %q\n", c.stableName(path.origin), path.edges[0].Schema().Names())
+func (c *committedEpoch) describePath(w io.Writer, path plan.TablePath) {
+	if plan.Keyed(path.Origin) {
+		fmt.Fprintf(w, "table %q %q\n", c.stableName(path.Origin), path.Edges[0].Schema().Names())
 	}
-	for i, e := range path.edges {
+	for i, e := range path.Edges {
 		if n := e.From; i > 0 && !n.Op.Regroups {
 			fmt.Fprintf(w, "verb %q\n", n.Verb)
 			describeConfig(w, n.Config, nil)
-			describeNotes(w, n.Op.Notes, c.plan.graph.Zone.String())
+			describeNotes(w, n.Op.Notes, c.plan.Graph.Zone.String())
 		}
-		if e.Port != mainPort {
+		if e.Port != plan.MainPort {
 			fmt.Fprintf(w, "port %q\n", e.Port)
 		}
 	}
@@ -243,8 +244,8 @@ const ownTarget = "sink "
 // targetID identifies what a sink writes to, so that a renamed sink keeps its rows and a sink with
 // another target starts empty.
 func (c *committedEpoch) targetID(sink *dsl.Node) string {
-	id := digest(func(w io.Writer) { fmt.Fprintf(w, "%q %q", sink.Verb, target(sink)) })
-	if target(sink) == "" || c.plan.sharesTarget(sink) {
+	id := digest(func(w io.Writer) { fmt.Fprintf(w, "%q %q", sink.Verb, plan.Target(sink)) })
+	if plan.Target(sink) == "" || c.plan.SharesTarget(sink) {
 		return ownTarget + c.stableName(sink) + " " + id
 	}
 	return id

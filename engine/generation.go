@@ -72,11 +72,11 @@ func (g *generation) assemble(p *Pipeline, splits map[*dsl.Node][]connectors.Spl
 	}
 	g.build.makeStages(splits)
 	peers := map[*dsl.Node]*splitPeers{} // by source
-	for _, f := range p.plan.sources {
-		peers[f.head] = &splitPeers{}
-		arrival := p.last.initialWatermark(f.head, splits)
-		for _, s := range splits[f.head] {
-			t, err := g.build.split(f, p.sources[f.head], s, peers[f.head], arrival)
+	for _, f := range p.plan.Sources {
+		peers[f.Head] = &splitPeers{}
+		arrival := p.last.initialWatermark(f.Head, splits)
+		for _, s := range splits[f.Head] {
+			t, err := g.build.split(f, p.sources[f.Head], s, peers[f.Head], arrival)
 			if err != nil {
 				return err
 			}
@@ -84,22 +84,22 @@ func (g *generation) assemble(p *Pipeline, splits map[*dsl.Node][]connectors.Spl
 		}
 	}
 	for source, of := range peers {
-		sources := p.plan.joinedStreams(source)
+		sources := p.plan.JoinedStreams(source)
 		for _, t := range g.splits {
 			if sources[t.node] {
 				of.seen = append(of.seen, &t.seen)
 			}
 		}
 	}
-	paused := p.plan.pausedFor()
+	paused := p.plan.PausedFor()
 	for _, t := range g.splits {
 		for _, n := range paused[t.node] {
 			t.awaits = append(t.awaits, g.build.stages[n].lookup)
 		}
 	}
 	g.build.assignLanes(g.splits)
-	for _, f := range p.plan.stages {
-		for _, t := range g.build.stages[f.head].tasks {
+	for _, f := range p.plan.Stages {
+		for _, t := range g.build.stages[f.Head].tasks {
 			if err := g.build.keyedTask(t, f); err != nil {
 				return err
 			}

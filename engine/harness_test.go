@@ -22,6 +22,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -350,12 +351,12 @@ func grownSource(rng *rand.Rand, splits [][]memRow, run, runs int) *memSource {
 func newTestGraph(name string, src *memSource) *testGraph {
 	g := &testGraph{sums: &collector{}, late: &collector{}, fails: &collector{}, op: &windowSum{}}
 	mem := &dsl.Node{Name: "mem", Kind: dsl.Source, Verb: "mem", Schema: memSchema, HasEventTime: true,
-		Ports: map[string]*columnar.Schema{errorsPort: dsl.ErrorSchema}, OnError: dsl.Policy{Action: dsl.Route},
+		Ports: map[string]*columnar.Schema{plan.ErrorsPort: dsl.ErrorSchema}, OnError: dsl.Policy{Action: dsl.Route},
 		EventTime: &dsl.EventTime{Field: "at", OutOfOrder: 500 * time.Microsecond},
 		Source:    &connectors.SourcePlan{Schema: memSchema, Bounded: !src.open, Rereads: true, New: func(connectors.Env, []string) (connectors.Source, error) { return src, nil }}}
 	sums := &dsl.Node{Name: "sums", Kind: dsl.Operator, Verb: "sums", Schema: sumSchema, HasEventTime: true, DecidesLate: true,
 		Inputs: [][]dsl.Edge{{{From: mem}}}, OnError: dsl.Policy{Action: dsl.Route},
-		LatePorts: [][]string{{latePort}}, Ports: map[string]*columnar.Schema{latePort: memSchema, errorsPort: dsl.ErrorSchema},
+		LatePorts: [][]string{{plan.LatePort}}, Ports: map[string]*columnar.Schema{plan.LatePort: memSchema, plan.ErrorsPort: dsl.ErrorSchema},
 		Op: &operators.Plan{Output: sumSchema, Key: [][]string{{"key"}}, StateVersion: 1, StateLayout: "sum",
 			Timing: &operators.Timing{FirstEnd: func(t int64) int64 { return (t/window + 1) * window }},
 			New:    func() (operators.Operator, error) { op := *g.op; return &op, nil }}}
@@ -366,7 +367,7 @@ func newTestGraph(name string, src *memSource) *testGraph {
 	out := &dsl.Node{Name: "out", Kind: dsl.Sink, Verb: "text", Schema: sumSchema, Inputs: [][]dsl.Edge{{{From: sums}}},
 		Sink: &connectors.SinkPlan{Topic: "out", Log: func(connectors.Env) (connectors.LogSink, error) { return textSink{"out"}, nil }}}
 	g.graph = &dsl.Graph{Name: name, Options: dsl.Options{StatePartitions: 8, EpochMax: 20 * time.Millisecond, Checkpoint: 50 * time.Millisecond, StateMemory: 64 << 20},
-		Nodes: []*dsl.Node{mem, sums, out, sink("sums_out", dsl.Edge{From: sums}, g.sums), sink("late_out", dsl.Edge{From: sums, Port: latePort}, g.late),
+		Nodes: []*dsl.Node{mem, sums, out, sink("sums_out", dsl.Edge{From: sums}, g.sums), sink("late_out", dsl.Edge{From: sums, Port: plan.LatePort}, g.late),
 			sink("errors_out", dsl.Edge{}, g.fails)}}
 	return g
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -45,8 +46,8 @@ func (g *timeGroup) quietTime(now time.Time) int64 {
 	if highest == columnar.MinTime {
 		return highest
 	}
-	if g.since.IsZero() || highest > addTime(g.base, max(0, now.Sub(g.since).Microseconds())) {
+	if g.since.IsZero() || highest > eventtime.Add(g.base, max(0, now.Sub(g.since).Microseconds())) {
 		g.since, g.base = now, highest
 	}
-	return addTime(g.base, max(0, now.Sub(g.since).Truncate(time.Second).Microseconds()))
+	return eventtime.Add(g.base, max(0, now.Sub(g.since).Truncate(time.Second).Microseconds()))
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 )
 
 // An operator on a stream can start anywhere. One on a table cannot: the table retracts earlier
@@ -20,8 +21,8 @@ func (p *statePlanner) incompleteStates() []OperatorState {
 		return nil // the first release recorded no operators, and had no tables
 	}
 	var all []OperatorState
-	for _, f := range p.plan.stages {
-		n := f.head
+	for _, f := range p.plan.Stages {
+		n := f.Head
 		s := OperatorState{Operator: n.Name, as: p.last.stableName(n), unreadable: n}
 		switch {
 		case p.retractsOtherRows(n):
@@ -48,8 +49,8 @@ func (p *statePlanner) existed(n *dsl.Node) bool {
 // olderTables returns the tables that an operator reads, without those that begin empty in this run.
 func (p *statePlanner) olderTables(n *dsl.Node) []*dsl.Node {
 	return slices.DeleteFunc(n.TableInputs(), func(table *dsl.Node) bool {
-		origin := pathTo(dsl.Edge{From: table}).origin
-		return keyed(origin) && !p.existed(origin)
+		origin := plan.PathTo(dsl.Edge{From: table}).Origin
+		return plan.Keyed(origin) && !p.existed(origin)
 	})
 }
 
@@ -57,7 +58,7 @@ func (p *statePlanner) olderTables(n *dsl.Node) []*dsl.Node {
 func (p *statePlanner) withNewTables(n *dsl.Node) []*dsl.Node {
 	all := []*dsl.Node{n}
 	for _, table := range n.TableInputs() {
-		if origin := pathTo(dsl.Edge{From: table}).origin; keyed(origin) && !p.existed(origin) {
+		if origin := plan.PathTo(dsl.Edge{From: table}).Origin; plan.Keyed(origin) && !p.existed(origin) {
 			all = append(all, p.withNewTables(origin)...)
 		}
 	}
@@ -66,7 +67,7 @@ func (p *statePlanner) withNewTables(n *dsl.Node) []*dsl.Node {
 
 // hadInput reports whether an earlier run has read a source that feeds one of the nodes.
 func (p *statePlanner) hadInput(nodes ...*dsl.Node) bool {
-	return slices.ContainsFunc(upstreamOf(p.plan.graph, nodes), func(n *dsl.Node) bool {
+	return slices.ContainsFunc(plan.UpstreamOf(p.plan.Graph, nodes), func(n *dsl.Node) bool {
 		if n.Kind != dsl.Source {
 			return false
 		}
@@ -98,11 +99,11 @@ func (p *statePlanner) retractsOtherRows(n *dsl.Node) bool {
 // doubt returns why a rebuild may correct the readable state of an operator, or "".
 func (p *statePlanner) doubt(n *dsl.Node) string {
 	as := p.last.stableName(n)
-	if readsOnlyTables(n) { // it follows them, whatever happens further upstream
+	if plan.ReadsOnlyTables(n) { // it follows them, whatever happens further upstream
 		if p.log.epoch.assumes(dsl.Operator, as, as) && p.rebuildRequested(n) {
 			return "an older Millrace built its state, and did not notice every edit"
 		}
-	} else if made := p.log.epoch.UpstreamHashes[as]; made != "" && made != upstreamHash(p.plan.graph, n) {
+	} else if made := p.log.epoch.UpstreamHashes[as]; made != "" && made != upstreamHash(p.plan.Graph, n) {
 		return "upstream expressions have changed, so its state mixes rows of both versions"
 	} else if made := p.last.fingerprints.Expressions[as]; made != "" && made != ownExpressions(p.plan, n) {
 		return "its expressions have changed, so its state mixes rows of both versions"

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -31,9 +32,9 @@ const splitsTombstones = time.Hour
 const splitsDirtyRatio = "0.1"
 
 // splitsSpec returns the settings of the splits topic. docs/guide/kafka.md repeats them.
-func splitsSpec(p *plan) client.TopicSpec {
+func splitsSpec(p *plan.Plan) client.TopicSpec {
 	return client.TopicSpec{
-		Name: p.splitsTopic(), Partitions: 1,
+		Name: p.SplitsTopic(), Partitions: 1,
 		Configs: map[string]string{"cleanup.policy": "compact"},
 		Tuning: map[string]string{
 			"segment.bytes": strconv.Itoa(splitsSegmentBytes), "min.cleanable.dirty.ratio": splitsDirtyRatio,
@@ -43,9 +44,9 @@ func splitsSpec(p *plan) client.TopicSpec {
 }
 
 // changelogSpec returns the settings of the changelog topic.
-func changelogSpec(p *plan) client.TopicSpec {
+func changelogSpec(p *plan.Plan) client.TopicSpec {
 	return client.TopicSpec{
-		Name: p.changelogTopic(), Partitions: int32(p.graph.Options.StatePartitions),
+		Name: p.ChangelogTopic(), Partitions: int32(p.Graph.Options.StatePartitions),
 		Configs: map[string]string{"cleanup.policy": "compact", retentionConfig: milliseconds(tombstoneRetention)},
 		Tuning:  map[string]string{"segment.bytes": strconv.Itoa(changelogSegmentBytes)},
 	}
@@ -77,16 +78,16 @@ func (j *job) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool)
 // ensureTopics creates missing source, sink and internal topics.
 func (p *Pipeline) ensureTopics(ctx context.Context) error {
 	specs := []client.TopicSpec{splitsSpec(p.plan)}
-	for _, t := range p.plan.topics() {
-		spec := client.TopicSpec{Name: t.name}
-		if t.table {
+	for _, t := range p.plan.Topics() {
+		spec := client.TopicSpec{Name: t.Name}
+		if t.Table {
 			spec.Tuning = map[string]string{"cleanup.policy": "compact"}
 		}
-		if !t.own {
+		if !t.Own {
 			specs = append(specs, spec)
 		}
 	}
-	if len(p.plan.stages) > 0 {
+	if len(p.plan.Stages) > 0 {
 		specs = append(specs, changelogSpec(p.plan))
 	}
 	absent := p.absentSources(ctx)
@@ -102,7 +103,7 @@ func (p *Pipeline) ensureTopics(ctx context.Context) error {
 // absentSources returns the sources whose topics do not exist, which suggests a misspelt name.
 func (j *job) absentSources(ctx context.Context) []*dsl.Node {
 	var absent []*dsl.Node
-	for _, n := range j.plan.graph.Nodes {
+	for _, n := range j.plan.Graph.Nodes {
 		if n.Kind != dsl.Source || connectors.LogTopic(n.Source) == "" {
 			continue
 		}
@@ -126,9 +127,9 @@ const (
 // readRetention fetches the changelog's delete.retention.ms, which may not be the one we set.
 func (b *stateBackend) readRetention(ctx context.Context) error {
 	b.tombstones = tombstoneRetention
-	configs, err := b.client.TopicConfigs(ctx, b.plan.changelogTopic())
+	configs, err := b.client.TopicConfigs(ctx, b.plan.ChangelogTopic())
 	if errors.Is(err, client.ErrNotAuthorized) {
-		b.logger.Info("not authorized to read the changelog's configuration; assuming that tombstones are retained for a day", "topic", b.plan.changelogTopic())
+		b.logger.Info("not authorized to read the changelog's configuration; assuming that tombstones are retained for a day", "topic", b.plan.ChangelogTopic())
 		return nil
 	}
 	if err != nil {
@@ -139,7 +140,7 @@ func (b *stateBackend) readRetention(ctx context.Context) error {
 	}
 	if b.tombstones < shortRetention {
 		b.logger.Warn("the changelog's tombstone retention is too short: if a restart takes longer to read it, closed windows come back; set the topic's "+retentionConfig+" to a day (86400000)",
-			"topic", b.plan.changelogTopic(), "retention", b.tombstones)
+			"topic", b.plan.ChangelogTopic(), "retention", b.tombstones)
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func TestInternalTopics(t *testing.T) {
 		if !maps.Equal(documented, want) {
 			t.Errorf("docs/guide/kafka.md creates %s with %v, the engine with %v", spec.Name, documented, want)
 		}
-		if spec.Name == p.plan.splitsTopic() && !strings.Contains(command, "-p "+strconv.Itoa(int(spec.Partitions))) {
+		if spec.Name == p.plan.SplitsTopic() && !strings.Contains(command, "-p "+strconv.Itoa(int(spec.Partitions))) {
 			t.Errorf("docs/guide/kafka.md: %q", command)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/ledger"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -39,11 +40,11 @@ func (b *builder) openLedgers() (*ledgers, error) {
 		streams: map[*dsl.Node]*ledger.Stream{}, tables: map[*dsl.Node]*ledger.Table{}, outdated: map[*dsl.Node]int64{},
 	}
 	last := b.p.last
-	for _, n := range b.p.plan.graph.Nodes {
+	for _, n := range b.p.plan.Graph.Nodes {
 		switch {
 		case n.Kind != dsl.Sink:
 		case n.Table != nil:
-			l.tables[n] = book.Table(last.targetID(n), n.Inputs[0][0].Schema(), keyColumns(n))
+			l.tables[n] = book.Table(last.targetID(n), n.Inputs[0][0].Schema(), plan.KeyColumns(n))
 		default:
 			l.streams[n] = book.Stream(last.stableName(n))
 			if err := l.streams[n].Adopt(last.provisional[last.stableName(n)].known); err != nil {
@@ -75,7 +76,7 @@ const expireEvery = 10 * time.Second
 // endEpoch is called once all rows of an epoch have reached the sinks. It reports whether the epoch
 // has changed a ledger. Provisional rows stand until the next closing, unless there will be none.
 func (l *ledgers) endEpoch(e *epoch) (changed bool, err error) {
-	if l != nil && !l.book.Empty() && (e.closing || !l.build.p.plan.graph.Bounded()) {
+	if l != nil && !l.book.Empty() && (e.closing || !l.build.p.plan.Graph.Bounded()) {
 		if err := l.settle(e); err != nil {
 			return false, err
 		}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -46,7 +47,7 @@ func (b *builder) prepareLoading(n *dsl.Node, st *stage) {
 		st.lookup = &lookup{loaded: make(chan struct{}), logger: b.p.logger}
 	}
 	for _, t := range st.tasks {
-		t.load = loadProgress{unloaded: map[int]bool{}, untilClosing: b.p.plan.graph.Bounded() && emitsByWatermark(n), awaiting: n.Op.Lookup, lookup: st.lookup}
+		t.load = loadProgress{unloaded: map[int]bool{}, untilClosing: b.p.plan.Graph.Bounded() && plan.EmitsByWatermark(n), awaiting: n.Op.Lookup, lookup: st.lookup}
 	}
 }
 
@@ -83,7 +84,7 @@ func (t *task) checkLoaded() error {
 
 // checkRoom ends a lookup's wait if there is little room for the rows of an input.
 func (t *task) checkRoom(input int) error {
-	if !t.load.awaiting || isTableInput(t.node, input) {
+	if !t.load.awaiting || plan.IsTableInput(t.node, input) {
 		return nil
 	}
 	l := t.load.lookup

@@ -90,7 +90,7 @@ func newMembership(j *job) *membership {
 // newGroup returns a static membership, which a restarted worker resumes without a rebalance.
 func (m *membership) newGroup() *client.Group {
 	return m.client.NewGroup(client.GroupOptions{
-		Group: m.plan.graph.Name, Instance: m.workerID(), Topics: []string{m.plan.splitsTopic()},
+		Group: m.plan.Graph.Name, Instance: m.workerID(), Topics: []string{m.plan.SplitsTopic()},
 		SessionTimeout: m.session, Heartbeat: min(heartbeatEvery, m.session/3), Logger: m.logger,
 		// Workers of earlier releases offer only roundrobin, and follow whatever the leader assigns.
 		Assignors: []client.Assignor{stickyAssignor("millrace"), stickyAssignor("roundrobin")},

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/recent"
 	"github.com/millrace/millrace/operators/columnar"
@@ -34,7 +36,7 @@ const (
 //
 // Watchers share the contents of what they get, and must not modify them.
 type Monitor struct {
-	ports    map[portKey]*portStats
+	ports    map[plan.Port]*portStats
 	results  map[*dsl.Node]*sampler
 	rejected *rejectedRows
 }
@@ -75,23 +77,23 @@ func (p *Pipeline) Monitor() *Monitor { return p.monitor }
 
 func newMonitor(g *dsl.Graph) *Monitor {
 	unused := preview.FindUnused(g)
-	m := &Monitor{ports: map[portKey]*portStats{}, results: map[*dsl.Node]*sampler{}, rejected: newRejectedRows(g, unused)}
+	m := &Monitor{ports: map[plan.Port]*portStats{}, results: map[*dsl.Node]*sampler{}, rejected: newRejectedRows(g, unused)}
 	shown := map[*dsl.Node]dsl.Edge{}
 	for _, n := range g.Nodes {
-		for _, e := range slices.Concat(outputs(n), slices.Concat(n.Inputs...)) {
-			if m.ports[edgePort(e)] == nil {
-				m.ports[edgePort(e)] = &portStats{edge: e, render: preview.Renderer{Hide: g.Hide, Unused: unused.On(e)}}
+		for _, e := range slices.Concat(plan.Outputs(n), slices.Concat(n.Inputs...)) {
+			if m.ports[plan.PortOf(e)] == nil {
+				m.ports[plan.PortOf(e)] = &portStats{edge: e, render: preview.Renderer{Hide: g.Hide, Unused: unused.On(e)}}
 			}
 		}
 		if n.Kind == dsl.Sink {
 			shown[n] = n.Inputs[0][0]
-		} else if keyed(n) {
+		} else if plan.Keyed(n) {
 			shown[n] = dsl.Edge{From: n}
 		}
 	}
 	for n, e := range shown {
 		rate := min(resultRate, max(1, totalResultRate/len(shown)))
-		m.results[n] = newSampler(m.ports[edgePort(e)], recent.Limit{Burst: resultRows, PerSecond: rate}, max(1, rate/floodDivisor))
+		m.results[n] = newSampler(m.ports[plan.PortOf(e)], recent.Limit{Burst: resultRows, PerSecond: rate}, max(1, rate/floodDivisor))
 	}
 	return m
 }
@@ -137,7 +139,7 @@ func newSampler(p *portStats, limit recent.Limit, floodRate int) *sampler {
 			s.header.Columns = append(s.header.Columns, SampleColumn{c.Name, c.Type.String()})
 		}
 	}
-	if isTable(p.edge) && !carriesRejected(p.edge) {
+	if plan.IsTable(p.edge) && !plan.CarriesRejected(p.edge) {
 		s.header.Table = true
 		if key := p.edge.From.Table.Key; !slices.ContainsFunc(key, func(name string) bool { return p.render.Unused[name] }) {
 			s.header.Key = key
@@ -168,5 +170,5 @@ func eventTimeOf(b *columnar.Batch, row int) time.Time {
 	if b.EventTime == nil {
 		return time.Time{}
 	}
-	return calendarTime(b.EventTime[row])
+	return eventtime.Time(b.EventTime[row])
 }

@@ -14,6 +14,7 @@ import (
 
 	_ "github.com/millrace/millrace/connectors/file"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -51,7 +52,7 @@ func (w watched) produce(values ...string) {
 }
 
 func (w watched) node(name string) *dsl.Node {
-	nodes := w.plan.graph.Nodes
+	nodes := w.plan.Graph.Nodes
 	return nodes[slices.IndexFunc(nodes, func(n *dsl.Node) bool { return n.Name == name })]
 }
 
@@ -122,7 +123,7 @@ func TestTaps(t *testing.T) {
 		t.Error("tapped a port that does not exist")
 	}
 	first, _ := m.Tap(edge)
-	late, _ := m.Tap(dsl.Edge{From: w.node("sums"), Port: latePort})
+	late, _ := m.Tap(dsl.Edge{From: w.node("sums"), Port: plan.LatePort})
 	w.produce(inputRecord("filtered", 1, 20), inputRecord("a", 3, 20))
 	startRun(t, w.Pipeline)
 	w.awaitRows(2)
@@ -146,7 +147,7 @@ func TestTaps(t *testing.T) {
 	if s := second.Next(); len(s.Rows) == 0 || len(s.Rows) > tapRows || len(s.Rows)+int(s.Skipped) != 1000 {
 		t.Errorf("a flood of 1000 gave %d rows and %d skipped", len(s.Rows), s.Skipped)
 	}
-	if second.Close(); m.ports[edgePort(edge)].tapped.Load() != nil {
+	if second.Close(); m.ports[plan.PortOf(edge)].tapped.Load() != nil {
 		t.Error("the edge is still sampled")
 	}
 }

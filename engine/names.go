@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 )
 
 // stableName is the name under which a node's state, positions and handles are stored. It is the
@@ -37,7 +38,7 @@ func (k stableNames) owners(kind dsl.Kind) map[string]string {
 func nameNodes(g *dsl.Graph, last stableNames, dropped []string) (stableNames, error) {
 	byKind := map[dsl.Kind][]*dsl.Node{}
 	for _, n := range g.Nodes {
-		if n.Kind != dsl.Operator || keyed(n) {
+		if n.Kind != dsl.Operator || plan.Keyed(n) {
 			byKind[n.Kind] = append(byKind[n.Kind], n)
 		}
 	}

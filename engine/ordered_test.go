@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators"
 	_ "github.com/millrace/millrace/operators/builtin"
 	"github.com/millrace/millrace/operators/columnar"
@@ -131,13 +132,13 @@ func passing(splits [][]memRow, within int64) (want []string) {
 }
 
 // orderedGraph is mem -> the operator -> topic "out".
-func orderedGraph(src *memSource, plan *operators.Plan) *dsl.Graph {
+func orderedGraph(src *memSource, ordered *operators.Plan) *dsl.Graph {
 	mem := &dsl.Node{Name: "mem", Kind: dsl.Source, Verb: "mem", Schema: memSchema, HasEventTime: true,
-		Ports: map[string]*columnar.Schema{errorsPort: dsl.ErrorSchema}, EventTime: &dsl.EventTime{Field: "at"},
+		Ports: map[string]*columnar.Schema{plan.ErrorsPort: dsl.ErrorSchema}, EventTime: &dsl.EventTime{Field: "at"},
 		Source: &connectors.SourcePlan{Schema: memSchema, Bounded: true, Rereads: true, New: func(connectors.Env, []string) (connectors.Source, error) { return src, nil }}}
-	op := &dsl.Node{Name: "op", Kind: dsl.Operator, Verb: "op", Schema: plan.Output, HasEventTime: true, DecidesLate: true,
-		Inputs: [][]dsl.Edge{{{From: mem}}}, LatePorts: [][]string{{latePort}}, Ports: map[string]*columnar.Schema{latePort: memSchema, errorsPort: dsl.ErrorSchema}, Op: plan}
-	out := &dsl.Node{Name: "out", Kind: dsl.Sink, Verb: "text", Schema: plan.Output, Inputs: [][]dsl.Edge{{{From: op}}},
+	op := &dsl.Node{Name: "op", Kind: dsl.Operator, Verb: "op", Schema: ordered.Output, HasEventTime: true, DecidesLate: true,
+		Inputs: [][]dsl.Edge{{{From: mem}}}, LatePorts: [][]string{{plan.LatePort}}, Ports: map[string]*columnar.Schema{plan.LatePort: memSchema, plan.ErrorsPort: dsl.ErrorSchema}, Op: ordered}
+	out := &dsl.Node{Name: "out", Kind: dsl.Sink, Verb: "text", Schema: ordered.Output, Inputs: [][]dsl.Edge{{{From: op}}},
 		Sink: &connectors.SinkPlan{Topic: "out", Log: func(connectors.Env) (connectors.LogSink, error) { return textSink{"out"}, nil }}}
 	return &dsl.Graph{Name: "ordered", Options: dsl.Options{StatePartitions: 8, EpochMax: 5 * time.Millisecond, Checkpoint: 50 * time.Millisecond, StateMemory: 64 << 20},
 		Nodes: []*dsl.Node{mem, op, out}}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -133,7 +134,7 @@ func (g *timeGroup) unended() int64 {
 func (l *lane) ahead(pressure bool) bool {
 	lead := min(l.lead, l.watermark)
 	return slices.ContainsFunc(l.groups, func(g *timeGroup) bool {
-		return pressure && lead > min(g.behind, g.stalled) || l.pacer.maxSkew > 0 && l.watermark > addTime(g.skew, l.pacer.maxSkew)
+		return pressure && lead > min(g.behind, g.stalled) || l.pacer.maxSkew > 0 && l.watermark > eventtime.Add(g.skew, l.pacer.maxSkew)
 	})
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/lag"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/wait"
@@ -117,7 +118,7 @@ type Pipeline struct {
 type job struct {
 	options  Options
 	settings dsl.Options
-	plan     *plan
+	plan     *plan.Plan
 	logger   *slog.Logger
 	client   *client.Client
 	readOnly bool // set in a preview: another process may be running the pipeline
@@ -142,7 +143,7 @@ func Open(o Options) (*Pipeline, error) {
 // newPipeline returns a pipeline without sources and sinks. o must have its defaults set.
 func newPipeline(o Options) *Pipeline {
 	j := &job{
-		options: o, settings: o.Graph.Options, plan: newPlan(o.Graph), logger: o.Logger.With("pipeline", o.Graph.Name),
+		options: o, settings: o.Graph.Options, plan: plan.New(o.Graph), logger: o.Logger.With("pipeline", o.Graph.Name),
 		client: client.New(o.Cluster, client.Options{Logger: o.Logger}), warnedTopics: &sync.Map{},
 	}
 	last := newCommittedEpoch(j.plan)
@@ -175,8 +176,8 @@ func (o *Options) setDefaults() {
 
 func (j *job) env(n *dsl.Node) connectors.Env {
 	env := connectors.Env{
-		Pipeline: j.plan.graph.Name, Node: n.Name, Dir: j.options.Dir, Stdout: j.options.Stdout,
-		Logger: j.logger.With("node", n.Name), Endless: !j.plan.graph.Bounded(),
+		Pipeline: j.plan.Graph.Name, Node: n.Name, Dir: j.options.Dir, Stdout: j.options.Stdout,
+		Logger: j.logger.With("node", n.Name), Endless: !j.plan.Graph.Bounded(),
 	}
 	if n.Record != nil {
 		env = env.WithService(connectors.RecordParts(n.Record.Want))
@@ -185,17 +186,17 @@ func (j *job) env(n *dsl.Node) connectors.Env {
 }
 
 func (p *Pipeline) openConnectors() error {
-	for _, f := range p.plan.sources {
-		src, err := f.head.Source.New(p.env(f.head), sourceColumns(f.head))
+	for _, f := range p.plan.Sources {
+		src, err := f.Head.Source.New(p.env(f.Head), plan.SourceColumns(f.Head))
 		if err != nil {
-			return fmt.Errorf("open source %s: %w", f.head.Name, err)
+			return fmt.Errorf("open source %s: %w", f.Head.Name, err)
 		}
-		p.sources[f.head] = src
+		p.sources[f.Head] = src
 		if r, ok := src.(connectors.LagReporter); ok {
-			p.meters[f.head] = lag.NewMeter(r)
+			p.meters[f.Head] = lag.NewMeter(r)
 		}
 	}
-	sinks, err := openSinks(p.plan.graph, p.env)
+	sinks, err := openSinks(p.plan.Graph, p.env)
 	p.sinks = sinks
 	return err
 }
@@ -234,7 +235,7 @@ func (p *Pipeline) Run(ctx context.Context) error {
 		p.awaitVisible(inner)
 	}
 	err = errors.Join(err, p.release())
-	p.runReturned(p.plan.graph, err)
+	p.runReturned(p.plan.Graph, err)
 	return err
 }
 

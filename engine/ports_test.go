@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -38,7 +39,7 @@ func (halver) Process(_ int, b *columnar.Batch, out operators.Output) error {
 func TestRowsOfAllPortsCount(t *testing.T) {
 	g := newTestGraph("ports", &memSource{}).graph
 	half := &dsl.Node{Name: "half", Kind: dsl.Operator, Verb: "half", Schema: memSchema, HasEventTime: true, Inputs: [][]dsl.Edge{{{From: g.Nodes[0]}}},
-		LatePorts: [][]string{{latePort}}, Ports: map[string]*columnar.Schema{"odd": memSchema, latePort: memSchema, errorsPort: dsl.ErrorSchema},
+		LatePorts: [][]string{{plan.LatePort}}, Ports: map[string]*columnar.Schema{"odd": memSchema, plan.LatePort: memSchema, plan.ErrorsPort: dsl.ErrorSchema},
 		Op: &operators.Plan{Output: memSchema, Ports: map[string]*columnar.Schema{"odd": memSchema}, KeepsEventTime: true,
 			New: func() (operators.Operator, error) { return halver{}, nil }}}
 	odd := &dsl.Node{Name: "odd", Kind: dsl.Sink, Schema: memSchema, Inputs: [][]dsl.Edge{{{From: half, Port: "odd"}}}}

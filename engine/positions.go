@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -24,8 +25,8 @@ import (
 
 // splitsPartition returns the splits topic's only partition. The group member assigned to it runs
 // the pipeline, and its offset metadata carries the epoch number.
-func splitsPartition(p *plan) client.TopicPartition {
-	return client.TopicPartition{Topic: p.splitsTopic()}
+func splitsPartition(p *plan.Plan) client.TopicPartition {
+	return client.TopicPartition{Topic: p.SplitsTopic()}
 }
 
 type epochRecord struct {

@@ -9,7 +9,9 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/lag"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -50,14 +52,14 @@ func newProgress(g *dsl.Graph) *progress {
 	for _, n := range g.Nodes {
 		st := &nodeStats{}
 		for _, e := range slices.Concat(n.Inputs...) {
-			port := p.monitor.ports[edgePort(e)]
+			port := p.monitor.ports[plan.PortOf(e)]
 			st.inputs = append(st.inputs, port)
 			if !slices.Contains(p.edges, port) {
 				p.edges = append(p.edges, port)
 			}
 		}
-		for _, e := range slices.DeleteFunc(outputs(n), carriesRejected) {
-			st.outputs = append(st.outputs, p.monitor.ports[edgePort(e)])
+		for _, e := range slices.DeleteFunc(plan.Outputs(n), plan.CarriesRejected) {
+			st.outputs = append(st.outputs, p.monitor.ports[plan.PortOf(e)])
 		}
 		p.stats[n] = st
 	}
@@ -148,5 +150,5 @@ func leastWatermark(gauges []*watermarkGauge) time.Time {
 			least = min(least, at)
 		}
 	}
-	return calendarTime(min(least, reached))
+	return eventtime.Time(min(least, reached))
 }

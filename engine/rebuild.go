@@ -44,7 +44,7 @@ func (p *Pipeline) rebuild(ctx context.Context) error {
 	p.logger.Info("reading the input again to rebuild state", "operators", names)
 	p.life.set(StatusRebuilding, "")
 	began := time.Now()
-	r, err := p.openReplay(ctx, newReplayGraph(p.plan.graph, operators, reloaded))
+	r, err := p.openReplay(ctx, newReplayGraph(p.plan.Graph, operators, reloaded))
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (p *Pipeline) commitState(ctx context.Context, r *replay) error {
 		name, err := statestore.Operator(key)
 		return slices.ContainsFunc(p.rebuilding, func(n *dsl.Node) bool { return p.last.stableName(n) == name }), err
 	}
-	err := p.replaceRecords(ctx, p.plan.changelogTopic(), ours, func(put putRecord) error {
+	err := p.replaceRecords(ctx, p.plan.ChangelogTopic(), ours, func(put putRecord) error {
 		for _, n := range p.rebuilding {
 			for _, t := range r.backend.states[r.graph.node(n)].tasks {
 				if err := t.View(p.last.stableName(n)).Entries(put); err != nil {
@@ -93,7 +93,7 @@ func (p *Pipeline) commitState(ctx context.Context, r *replay) error {
 		return err
 	}
 	for _, n := range p.rebuilding {
-		p.last.upstreamHashes[p.last.stableName(n)] = upstreamHash(p.plan.graph, n)
+		p.last.upstreamHashes[p.last.stableName(n)] = upstreamHash(p.plan.Graph, n)
 		p.last.fingerprints.confirm(p.last.stableName(n))
 		maps.Copy(p.last.fingerprints.Formats, p.last.sourceFormats(n, dsl.Legacy{}))
 		if _, recorded := p.last.fingerprints.Expressions[p.last.stableName(n)]; recorded {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -108,7 +109,7 @@ func (s *OperatorState) follow(upstream *OperatorState) {
 
 func (p *statePlanner) planRebuild(ctx context.Context, s *OperatorState) error {
 	s.Remedy = p.changelog.remedy()
-	with := p.plan.keyedFrom(p.withNewTables(s.unreadable)...)
+	with := p.plan.KeyedFrom(p.withNewTables(s.unreadable)...)
 	reads, err := p.rereads(ctx, with, nil)
 	if sink := p.unreplaceableSink(with); err == nil && sink != nil && s.mixed != nil {
 		err = notRebuildable(fmt.Sprintf("sink %s cannot be rebuilt in place (give it %s)", sink.Name, p.newTargetFor(sink)))
@@ -156,7 +157,7 @@ func (s *OperatorState) describeReads() string {
 
 // unreplaceableSink returns a sink that would refuse to start if the operators were rebuilt, or nil.
 func (p *statePlanner) unreplaceableSink(operators []*dsl.Node) *dsl.Node {
-	for _, n := range p.plan.tableSinks() {
+	for _, n := range p.plan.TableSinks() {
 		s := OperatorState{Operator: n.Name, refresh: &refresh{}}
 		if c := p.sinkChange(n, []OperatorState{{rebuilds: operators}}); c.rebuilt {
 			p.planStaleKeys(&s, c)
@@ -179,7 +180,7 @@ func (p *statePlanner) reportUnusedPolicy(found []OperatorState) {
 			}
 			return s.unreadable != nil && named(s.unreadable) || slices.ContainsFunc(s.rebuilds, named)
 		})
-		if !slices.ContainsFunc(p.plan.graph.Nodes, named) {
+		if !slices.ContainsFunc(p.plan.Graph.Nodes, named) {
 			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: the pipeline has no operator or sink of that name", name))
 		} else if !used {
 			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: it is not needed", name))
@@ -198,12 +199,12 @@ func (p *statePlanner) rereads(ctx context.Context, operators, reloaded []*dsl.N
 		return nil, notRebuildable("the pipeline has no transactions")
 	}
 	var all []Reread
-	for _, n := range newReplayGraph(p.plan.graph, operators, reloaded).sources() {
+	for _, n := range newReplayGraph(p.plan.Graph, operators, reloaded).sources() {
 		r, err := p.reread(ctx, n)
 		if err != nil {
 			return nil, err
 		}
-		if r.Changed && feedsTable(p.plan.graph, n, operators) {
+		if r.Changed && feedsTable(p.plan.Graph, n, operators) {
 			return nil, notRebuildable(fmt.Sprintf("the file of source %s has changed since it was read (run the previous version of the pipeline once more first)", n.Name))
 		}
 		all = append(all, r)
@@ -214,7 +215,7 @@ func (p *statePlanner) rereads(ctx context.Context, operators, reloaded []*dsl.N
 func (p *statePlanner) reread(ctx context.Context, n *dsl.Node) (Reread, error) {
 	src, r := p.sources[n], Reread{Source: n.Name}
 	if src == nil { // the pipeline is not open
-		opened, err := n.Source.New(p.env(n), sourceColumns(n))
+		opened, err := n.Source.New(p.env(n), plan.SourceColumns(n))
 		if err != nil {
 			return r, fmt.Errorf("open source %s: %w", n.Name, err)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )
@@ -47,7 +48,7 @@ func recordRead(keys ...string) *connectors.Read {
 
 func TestRecordColumns(t *testing.T) {
 	node := recordNode(t, []string{"n", "id", "key", "odd"})
-	if got := sourceColumns(node); !slices.Equal(got, []string{"n"}) {
+	if got := plan.SourceColumns(node); !slices.Equal(got, []string{"n"}) {
 		t.Errorf("the source is asked for %v", got)
 	}
 	var failed []string

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/tablerows"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -31,7 +32,7 @@ const (
 	sweepStale                   // they are the topic's keys that the refresh does not write
 )
 
-func (r *refresh) table() *dsl.Node { return pathTo(r.sink.Inputs[0][0]).origin }
+func (r *refresh) table() *dsl.Node { return plan.PathTo(r.sink.Inputs[0][0]).Origin }
 
 // beginRefreshes makes the next epoch record that the sinks are being refreshed.
 func (c *committedEpoch) beginRefreshes(all []*refresh) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 )
 
 // sinkChange is what has happened to the sink of a table since the last epoch.
@@ -22,22 +23,22 @@ type sinkChange struct {
 // planSinks decides which sinks of tables are refreshed, given the fates of the operators' state.
 func (p *statePlanner) planSinks(ctx context.Context, operators []OperatorState) ([]OperatorState, error) {
 	var all []OperatorState
-	for _, n := range p.plan.tableSinks() {
+	for _, n := range p.plan.TableSinks() {
 		c := p.sinkChange(n, operators)
-		if p.log.epoch.Fingerprints == nil && !c.isNew && n.Sink.Topic != "" && keyed(c.table) && scannable(c.table) {
+		if p.log.epoch.Fingerprints == nil && !c.isNew && n.Sink.Topic != "" && plan.Keyed(c.table) && plan.Scannable(c.table) {
 			var err error
 			if c.isNew, err = p.neverWritten(ctx, n.Sink.Topic); err != nil {
 				return nil, err
 			}
 		}
-		if !keyed(c.table) || c.reason() == "" || c.isNew && !c.rebuilt && !(p.existed(c.table) && p.hadInput(c.table)) {
+		if !plan.Keyed(c.table) || c.reason() == "" || c.isNew && !c.rebuilt && !(p.existed(c.table) && p.hadInput(c.table)) {
 			continue
 		}
 		s := OperatorState{Operator: n.Name, Sink: true, Fate: StateRefreshed, Reason: c.reason(), refresh: &refresh{sink: n}}
 		if !c.lost {
 			p.planStaleKeys(&s, c)
 		}
-		if !c.lost && !scannable(c.table) && (c.rebuilt || p.existed(c.table)) {
+		if !c.lost && !plan.Scannable(c.table) && (c.rebuilt || p.existed(c.table)) {
 			if err := p.planReplay(ctx, &s, c); err != nil {
 				return nil, err
 			}
@@ -59,7 +60,7 @@ func (p *statePlanner) reportAssumptions() {
 
 func (p *statePlanner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange {
 	id := p.last.targetID(n)
-	c := &sinkChange{sink: n, table: pathTo(n.Inputs[0][0]).origin, now: p.last.targetRecord(n)}
+	c := &sinkChange{sink: n, table: plan.PathTo(n.Inputs[0][0]).Origin, now: p.last.targetRecord(n)}
 	assumed := p.log.epoch.assumes(dsl.Sink, p.last.stableName(n), id)
 	if recorded := p.log.epoch.Fingerprints; recorded != nil {
 		was, known := recorded.Targets[id]
@@ -109,13 +110,13 @@ func (p *statePlanner) refreshRequested(c *sinkChange) bool {
 
 // planStaleKeys decides how the target loses the rows that it must no longer have.
 func (p *statePlanner) planStaleKeys(s *OperatorState, c *sinkChange) {
-	shared := p.plan.sharesTarget(c.sink)
+	shared := p.plan.SharesTarget(c.sink)
 	sweepable := c.sink.Sink.Topic != "" && !shared
 	named := c.was.Keys == c.now.Keys && !c.was.Sweep && !c.rebuilt && !shared
 	switch {
 	case c.isNew:
 	case named && !(c.unchecked && sweepable):
-		if pathTo(c.sink.Inputs[0][0]).keepsKey() {
+		if plan.PathTo(c.sink.Inputs[0][0]).KeepsKey() {
 			s.refresh.stale = deleteStale
 		}
 	case sweepable && (c.rebuilt || c.was.Sweep || p.refreshRequested(c)):
@@ -135,7 +136,7 @@ func (p *statePlanner) planStaleKeys(s *OperatorState, c *sinkChange) {
 
 func (p *statePlanner) newTargetFor(sink *dsl.Node) string {
 	switch {
-	case target(sink) == "":
+	case plan.Target(sink) == "":
 		return "a new name"
 	case p.log.epoch.Fingerprints == nil: // the last epoch knew sinks only by name
 		return "a new name and a new " + sink.Verb

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/recent"
 	"github.com/millrace/millrace/operators/columnar"
@@ -106,7 +107,7 @@ func (r *rejectedRows) late(n *dsl.Node, b *columnar.Batch, rows []int32, read *
 	l, admitted := r.admit(rejectedKind{n, true}, len(rows))
 	for _, i := range rows[len(rows)-admitted:] {
 		row := l.decoded(n, b, i, read)
-		row.Late, row.Watermark = true, calendarTime(b.Before[i])
+		row.Late, row.Watermark = true, eventtime.Time(b.Before[i])
 		r.add(l, row, lateCause(b.EventTime[i], b.Before[i]))
 	}
 }

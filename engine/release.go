@@ -24,7 +24,7 @@ func (p *Pipeline) advanceReleased(acks *barrierAcks, due bool) {
 	}
 	least := map[*dsl.Node]int64{}
 	for _, s := range acks.splits {
-		group := p.plan.groups[s.task.node]
+		group := p.plan.Groups[s.task.node]
 		if to, ok := least[group]; !s.released && s.task.table == nil && (!ok || s.watermark < to) {
 			least[group] = s.watermark
 		}
@@ -38,11 +38,11 @@ func (p *Pipeline) advanceReleased(acks *barrierAcks, due bool) {
 		if !due {
 			continue
 		}
-		to, held := least[p.plan.groups[s.task.node]]
+		to, held := least[p.plan.Groups[s.task.node]]
 		if !held {
 			to = columnar.MinTime
 			for node, closed := range acks.closed {
-				if p.plan.groups[node] == p.plan.groups[s.task.node] {
+				if p.plan.Groups[node] == p.plan.Groups[s.task.node] {
 					to = max(to, closed)
 				}
 			}

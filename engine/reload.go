@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 )
 
 // Dropping an operator's state discards what it has taken from streams. It must not discard its
@@ -15,10 +16,10 @@ import (
 // planReloads finds the operators to reload, and lists them with every state that is lost.
 func (p *statePlanner) planReloads(ctx context.Context, all []OperatorState) error {
 	var reloaded []*dsl.Node
-	for _, f := range p.plan.stages {
-		n := f.head
+	for _, f := range p.plan.Stages {
+		n := f.Head
 		follows := slices.ContainsFunc(n.Inputs, func(edges []dsl.Edge) bool {
-			return isTable(edges[0]) && slices.Contains(reloaded, pathTo(edges[0]).origin)
+			return plan.IsTable(edges[0]) && slices.Contains(reloaded, plan.PathTo(edges[0]).Origin)
 		})
 		s := &OperatorState{}
 		if i := slices.IndexFunc(all, func(s OperatorState) bool { return s.as == p.last.stableName(n) }); i >= 0 {
@@ -29,7 +30,7 @@ func (p *statePlanner) planReloads(ctx context.Context, all []OperatorState) err
 				return err
 			}
 		}
-		if s.Fate == StateLost && (n.Table != nil || len(n.TableInputs()) > 0) || follows && readsOnlyTables(n) {
+		if s.Fate == StateLost && (n.Table != nil || len(n.TableInputs()) > 0) || follows && plan.ReadsOnlyTables(n) {
 			reloaded = append(reloaded, n)
 		}
 	}
@@ -57,7 +58,7 @@ func (p *statePlanner) planReloads(ctx context.Context, all []OperatorState) err
 // of a stream too, the user must decide.
 func (p *statePlanner) followReload(ctx context.Context, s *OperatorState, n *dsl.Node) error {
 	s.Reason, s.Remedy, s.mixed = "it holds rows of a table whose state is dropped", "", nil
-	if readsOnlyTables(n) || s.as == "" {
+	if plan.ReadsOnlyTables(n) || s.as == "" {
 		s.Fate = StateRebuilt
 		return nil
 	}

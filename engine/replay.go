@@ -9,6 +9,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/tablerows"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/operators/columnar"
@@ -32,7 +34,7 @@ func (p *Pipeline) openReplay(ctx context.Context, graph *replayGraph) (*replay,
 	for _, k := range p.backend.states {
 		k.release() // frees memory for the replay; loadStates reloads it
 	}
-	o, g := p.options, *p.plan.graph
+	o, g := p.options, *p.plan.Graph
 	g.Options.Checkpoint = 0
 	var sinks map[*dsl.Node]*sharedSink
 	g.Nodes, sinks = p.replaySinks(graph)
@@ -43,18 +45,18 @@ func (p *Pipeline) openReplay(ctx context.Context, graph *replayGraph) (*replay,
 	if err != nil {
 		return nil, err
 	}
-	for _, f := range r.plan.sources {
-		if rows := scans[f.head]; rows != nil {
-			r.sources[f.head] = rows
-			r.splits[f.head], err = rows.Splits(ctx)
-			for _, s := range r.splits[f.head] {
-				r.ends[splitKey{f.head.Name, s.ID}] = splitState{watermark: columnar.MinTime}
+	for _, f := range r.plan.Sources {
+		if rows := scans[f.Head]; rows != nil {
+			r.sources[f.Head] = rows
+			r.splits[f.Head], err = rows.Splits(ctx)
+			for _, s := range r.splits[f.Head] {
+				r.ends[splitKey{f.Head.Name, s.ID}] = splitState{watermark: columnar.MinTime}
 			}
 		} else {
-			err = r.addSource(ctx, p, f.head, splits)
+			err = r.addSource(ctx, p, f.Head, splits)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("source %s: %w", f.head.Name, err)
+			return nil, fmt.Errorf("source %s: %w", f.Head.Name, err)
 		}
 	}
 	if err := r.backend.openStates(); err != nil {
@@ -105,7 +107,7 @@ func (p *Pipeline) replaySinks(graph *replayGraph) ([]*dsl.Node, map[*dsl.Node]*
 		if !r.replays {
 			continue
 		}
-		from := dsl.Edge{From: graph.node(r.table()), Port: pathTo(r.sink.Inputs[0][0]).edges[0].Port}
+		from := dsl.Edge{From: graph.node(r.table()), Port: plan.PathTo(r.sink.Inputs[0][0]).Edges[0].Port}
 		collect := &dsl.Node{Name: r.sink.Name + ".rows", Kind: dsl.Sink, Schema: from.Schema(), Inputs: [][]dsl.Edge{{from}}, Sink: &connectors.SinkPlan{}}
 		r.rows = tablerows.NewCopy(from.Schema())
 		nodes, sinks[collect] = append(nodes, collect), &sharedSink{node: collect, after: r.rows}
@@ -117,12 +119,12 @@ func (p *Pipeline) replaySinks(graph *replayGraph) ([]*dsl.Node, map[*dsl.Node]*
 func (r *replay) addSource(ctx context.Context, p *Pipeline, n *dsl.Node, listed map[*dsl.Node][]connectors.Split) error {
 	src, unread := p.sources[n].(connectors.Replayer), p.last.isUnread(n)
 	splits := withRetired(n, p.sources[n], listed[n], p.last.positionsOf(n.Name))
-	if n.Source.Whole && unread && feedsTable(p.plan.graph, n, p.rebuilding) {
+	if n.Source.Whole && unread && feedsTable(p.plan.Graph, n, p.rebuilding) {
 		splits = nil // its rows arrive when the pipeline continues
 	}
 	r.splits[n], r.sources[n] = splits, &replayedSource{src, splits, n.Name, r.ends}
 	arrival, reached := p.last.initialWatermark(n, listed), p.last.sourceWatermark(n, listed[n])
-	releases := n.Source.Bounded && p.plan.releasesAtEnd(n)
+	releases := n.Source.Bounded && p.plan.ReleasesAtEnd(n)
 	for i, s := range splits {
 		key := splitKey{n.Name, s.ID}
 		at := p.last.positions[key]
@@ -222,13 +224,13 @@ func (r *replay) generation(c *coordinator) error {
 // those are unknown. It exceeds the pipeline's watermark if lateness was increased.
 func (r *replay) closingWatermark() int64 {
 	to := columnar.MinTime
-	for _, f := range r.plan.stages {
-		if timing := f.head.Op.Timing; timing != nil {
-			at, known := r.emitted[r.last.stableName(f.head)]
+	for _, f := range r.plan.Stages {
+		if timing := f.Head.Op.Timing; timing != nil {
+			at, known := r.emitted[r.last.stableName(f.Head)]
 			if !known {
 				return columnar.MinTime
 			}
-			to = max(to, addTime(at, timing.Lateness))
+			to = max(to, eventtime.Add(at, timing.Lateness))
 		}
 	}
 	return to

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -30,17 +31,17 @@ func newReplayGraph(g *dsl.Graph, rebuilt, reloaded []*dsl.Node) *replayGraph {
 	}
 	var fromInput, wanted []*dsl.Node
 	for _, n := range r.operators {
-		if slices.Contains(rebuilt, n) && !readsOnlyTables(n) {
+		if slices.Contains(rebuilt, n) && !plan.ReadsOnlyTables(n) {
 			fromInput = append(fromInput, n)
 			continue
 		}
 		for _, table := range n.TableInputs() {
-			if origin := pathTo(dsl.Edge{From: table}).origin; keyed(origin) && !slices.Contains(r.operators, origin) && !scannable(origin) {
+			if origin := plan.PathTo(dsl.Edge{From: table}).Origin; plan.Keyed(origin) && !slices.Contains(r.operators, origin) && !plan.Scannable(origin) {
 				fromInput = append(fromInput, origin)
 			}
 		}
 	}
-	fromInput = upstreamOf(g, fromInput)
+	fromInput = plan.UpstreamOf(g, fromInput)
 	for _, n := range g.Nodes {
 		if slices.Contains(r.operators, n) {
 			if !slices.Contains(fromInput, n) {
@@ -49,7 +50,7 @@ func newReplayGraph(g *dsl.Graph, rebuilt, reloaded []*dsl.Node) *replayGraph {
 			wanted = append(wanted, r.node(n))
 		}
 	}
-	r.nodes = upstreamOf(&dsl.Graph{Nodes: r.nodes}, wanted)
+	r.nodes = plan.UpstreamOf(&dsl.Graph{Nodes: r.nodes}, wanted)
 	return r
 }
 
@@ -76,8 +77,8 @@ func (r *replayGraph) copyOperator(n *dsl.Node) {
 		switch e := edges[0]; {
 		case n.ChangeSource(i) == nil && !slices.Contains(n.TableInputs(), e.From):
 			inputs = append(inputs, dsl.Edge{From: r.addSource(n.Name+"."+strconv.Itoa(i), e.Schema(), nil)})
-		case keyed(pathTo(e).origin):
-			inputs = append(inputs, r.copyPath(pathTo(e)))
+		case plan.Keyed(plan.PathTo(e).Origin):
+			inputs = append(inputs, r.copyPath(plan.PathTo(e)))
 		default:
 			inputs = append(inputs, e)
 		}
@@ -86,13 +87,13 @@ func (r *replayGraph) copyOperator(n *dsl.Node) {
 }
 
 // copyPath adds a private path from a table, or from its scan, and returns its end.
-func (r *replayGraph) copyPath(path tablePath) dsl.Edge {
-	from := r.node(path.origin)
-	if !slices.Contains(r.operators, path.origin) && scannable(path.origin) {
-		from = r.scanOf(path.origin)
+func (r *replayGraph) copyPath(path plan.TablePath) dsl.Edge {
+	from := r.node(path.Origin)
+	if !slices.Contains(r.operators, path.Origin) && plan.Scannable(path.Origin) {
+		from = r.scanOf(path.Origin)
 	}
-	e := dsl.Edge{From: from, Port: path.edges[0].Port}
-	for _, next := range path.edges[1:] {
+	e := dsl.Edge{From: from, Port: path.Edges[0].Port}
+	for _, next := range path.Edges[1:] {
 		if !next.From.Op.Regroups {
 			e = dsl.Edge{From: r.addCopy(next.From, e), Port: next.Port}
 		}

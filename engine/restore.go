@@ -94,7 +94,7 @@ func (b *stateBackend) loadState(ctx context.Context, k *keyedState, from map[cl
 	}
 	for _, t := range k.tasks {
 		for _, part := range t.Partitions() {
-			tp := client.TopicPartition{Topic: b.plan.changelogTopic(), Partition: part}
+			tp := client.TopicPartition{Topic: b.plan.ChangelogTopic(), Partition: part}
 			at, err := b.restoreFrom(t, part, starts[tp])
 			if err != nil {
 				return err

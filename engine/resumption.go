@@ -68,14 +68,14 @@ type resumption struct {
 
 // planResumption decides where each partition of the source topics continues.
 func (j *job) planResumption(s *survey) (resumption, error) {
-	r := resumption{at: map[client.TopicPartition]splitState{}, moved: &OffsetsMoved{j.plan.graph.Name, s.log.epoch.Offsets, map[string]int64{}}}
-	for _, f := range j.plan.sources {
-		for tp := (client.TopicPartition{Topic: connectors.LogTopic(f.head.Source)}); ; tp.Partition++ {
+	r := resumption{at: map[client.TopicPartition]splitState{}, moved: &OffsetsMoved{j.plan.Graph.Name, s.log.epoch.Offsets, map[string]int64{}}}
+	for _, f := range j.plan.Sources {
+		for tp := (client.TopicPartition{Topic: connectors.LogTopic(f.Head.Source)}); ; tp.Partition++ {
 			start, exists := s.starts[tp]
 			if !exists {
 				break
 			}
-			offset, at, err := r.resume(j, s, f.head, tp)
+			offset, at, err := r.resume(j, s, f.Head, tp)
 			if err != nil {
 				return r, err
 			}
@@ -93,7 +93,7 @@ func (j *job) planResumption(s *survey) (resumption, error) {
 	}
 	if len(r.gaps) > 0 && !j.options.State.AcceptGap {
 		return r, fmt.Errorf("%w: records that pipeline %s has not read are gone, removed by retention or DeleteRecords: %s; to keep its state and continue without them, run with --accept-gap",
-			connectors.ErrOutOfRange, j.plan.graph.Name, firstOf(r.gaps))
+			connectors.ErrOutOfRange, j.plan.Graph.Name, firstOf(r.gaps))
 	}
 	return r, nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/tablerows"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -20,13 +21,13 @@ type sideChain struct {
 
 // sideChain builds the side chain of a table's sink.
 func (b *builder) sideChain(sink *dsl.Node) (*sideChain, error) {
-	path := pathTo(sink.Inputs[0][0])
-	c, err := b.chain(b.p.plan.sideFragment(sink), &gate{ctx: b.ctx})
+	path := plan.PathTo(sink.Inputs[0][0])
+	c, err := b.chain(b.p.plan.SideFragment(sink), &gate{ctx: b.ctx})
 	if err != nil {
 		return nil, fmt.Errorf("sink %s: %w", sink.Name, err)
 	}
-	last := c.ports[edgePort(sink.Inputs[0][0])]
-	side := &sideChain{c, c.ports[edgePort(path.edges[0])], last, last.outs[0].(*sinkInput)}
+	last := c.ports[plan.PortOf(sink.Inputs[0][0])]
+	side := &sideChain{c, c.ports[plan.PortOf(path.Edges[0])], last, last.outs[0].(*sinkInput)}
 	b.sideChains = append(b.sideChains, side)
 	return side, nil
 }
@@ -95,7 +96,7 @@ type keyDeleter struct {
 }
 
 func newKeyDeleter(side *sideChain, r *refresh) *keyDeleter {
-	d := &keyDeleter{side: side, sinkKey: keyColumns(r.sink), arrived: map[string]bool{}}
+	d := &keyDeleter{side: side, sinkKey: plan.KeyColumns(r.sink), arrived: map[string]bool{}}
 	for _, name := range r.table().Table.Key {
 		d.tableKey = append(d.tableKey, r.table().Schema.Index(name))
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/wait"
@@ -155,7 +156,7 @@ func (s *splitTask) startWatermark(ctx context.Context, rd *connectors.Read) err
 	if err != nil {
 		return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
 	}
-	s.clock.raise(subtractTime(first, s.clock.outOfOrder))
+	s.clock.raise(eventtime.Sub(first, s.clock.outOfOrder))
 	return s.sendWatermark()
 }
 
@@ -235,7 +236,7 @@ func (s *splitTask) read(ctx context.Context) (*connectors.Read, error) {
 		s.stats.recordBytes.Add(int64(rd.Bytes))
 	}
 	if n := len(rd.Timestamps); n > 0 {
-		s.readUpTo = calendarTime(min(rd.Timestamps[n-1], time.Now().UnixMicro())) // a producer's clock may be ahead
+		s.readUpTo = eventtime.Time(min(rd.Timestamps[n-1], time.Now().UnixMicro())) // a producer's clock may be ahead
 	}
 	return rd, nil
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -15,10 +16,10 @@ import (
 // stable names of both.
 func (c *committedEpoch) sourceFormats(n *dsl.Node, rules dsl.Legacy) map[string]string {
 	formats := map[string]string{}
-	if readsOnlyTables(n) { // it follows them
+	if plan.ReadsOnlyTables(n) { // it follows them
 		return formats
 	}
-	for _, source := range upstreamOf(c.plan.graph, []*dsl.Node{n}) {
+	for _, source := range plan.UpstreamOf(c.plan.Graph, []*dsl.Node{n}) {
 		if source.Kind != dsl.Source {
 			continue
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -187,7 +188,7 @@ func (t *task) advance(w int64) error {
 		return err
 	}
 	if timing := t.node.Op.Timing; timing != nil {
-		w = subtractTime(w, timing.Hold)
+		w = eventtime.Sub(w, timing.Hold)
 	}
 	return t.chain.watermark(w)
 }

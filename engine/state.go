@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/statestore"
 )
@@ -80,12 +81,12 @@ func (b *stateBackend) openState(n *dsl.Node) error {
 		return err
 	}
 	// A store has up to four write buffers, which come on top of the budget.
-	memTable := min(max(b.settings.StateMemory/16/int64(max(len(b.plan.stages), 1)), 1<<20), 8<<20)
+	memTable := min(max(b.settings.StateMemory/16/int64(max(len(b.plan.Stages), 1)), 1<<20), 8<<20)
 	store, err := statestore.Open(statestore.Options{
 		FS: b.options.FS, Dir: dir, Logger: b.logger, MemTableBytes: uint64(memTable),
 		Budget: b.budget, Overdraw: n == ledgerNode,
 		Identity: statestore.Identity{
-			ClusterID: b.cluster, Pipeline: b.plan.graph.Name,
+			ClusterID: b.cluster, Pipeline: b.plan.Graph.Name,
 			ChangelogTopicID: b.changelogID, Partitions: int32(b.settings.StatePartitions),
 		},
 	})
@@ -103,8 +104,8 @@ func (b *stateBackend) parallelism(n *dsl.Node) int {
 	return b.options.Parallelism
 }
 
-func changelogFor(p *plan, out *epochWriter) changelogWriter {
-	topic := p.changelogTopic()
+func changelogFor(p *plan.Plan, out *epochWriter) changelogWriter {
+	topic := p.ChangelogTopic()
 	return func(partition int32, key, value []byte) error {
 		return out.Append(topic, partition, time.Now().UnixMilli(), key, value)
 	}
@@ -131,8 +132,8 @@ var ledgerNode = &dsl.Node{Name: "sinks.ledger", Kind: dsl.Operator, Parallelism
 // that never ends needs them only if it once did.
 func (b *stateBackend) storeOwners() []*dsl.Node {
 	var owners []*dsl.Node
-	for _, f := range b.plan.stages {
-		owners = append(owners, f.head)
+	for _, f := range b.plan.Stages {
+		owners = append(owners, f.Head)
 	}
 	if len(owners) > 0 && b.keepsLedgers {
 		owners = append(owners, ledgerNode)

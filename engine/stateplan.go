@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
@@ -113,8 +114,8 @@ func (p *statePlanner) planAll(ctx context.Context) ([]OperatorState, error) {
 		return nil, err
 	}
 	nodes := map[string]*dsl.Node{} // by stable name
-	for _, f := range p.plan.stages {
-		nodes[p.last.stableName(f.head)] = f.head
+	for _, f := range p.plan.Stages {
+		nodes[p.last.stableName(f.Head)] = f.Head
 	}
 	had := last.owners(dsl.Operator)
 	all := p.incompleteStates()
@@ -212,14 +213,14 @@ type storedState struct {
 
 // scanChangelog reads the whole changelog and counts the live entries by stable name.
 func (p *statePlanner) scanChangelog(ctx context.Context) (map[string]*storedState, error) {
-	topic, err := p.client.DescribeTopic(ctx, p.plan.changelogTopic())
+	topic, err := p.client.DescribeTopic(ctx, p.plan.ChangelogTopic())
 	if errors.Is(err, client.ErrUnknownTopic) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	if n := len(topic.Partitions); len(p.plan.stages) > 0 && n != p.settings.StatePartitions {
+	if n := len(topic.Partitions); len(p.plan.Stages) > 0 && n != p.settings.StatePartitions {
 		return nil, fmt.Errorf("options.state_partitions is %d, but the pipeline has state in %d partitions, so it cannot start: set it back to %d", p.settings.StatePartitions, n, n)
 	}
 	from := map[client.TopicPartition]int64{}
@@ -260,16 +261,16 @@ func (p *statePlanner) planChangelogLoss(all []OperatorState) []OperatorState {
 		return all
 	}
 	had := p.log.epoch.Names.owners(dsl.Operator)
-	for _, f := range p.plan.stages {
-		as := p.last.stableName(f.head)
+	for _, f := range p.plan.Stages {
+		as := p.last.stableName(f.Head)
 		if p.log.epoch.Names != nil && had[as] == "" {
 			continue
 		}
 		i := slices.IndexFunc(all, func(s OperatorState) bool { return s.as == as })
 		if i < 0 {
-			i, all = len(all), append(all, OperatorState{Operator: f.head.Name, as: as})
+			i, all = len(all), append(all, OperatorState{Operator: f.Head.Name, as: as})
 		}
-		all[i].unreadable, all[i].mixed = f.head, nil
+		all[i].unreadable, all[i].mixed = f.Head, nil
 		all[i].Reason = p.changelog.Error()
 		if p.last.hasLedgers { // they were in the changelog too
 			all[i].Reason += ", so results that were provisional at the end of the last run may be written again"
@@ -288,10 +289,10 @@ func (l *changelogLoss) remedy() string {
 
 // planRewind marks the state as lost that holds rows which a rewound source reads again.
 func (p *statePlanner) planRewind(all []OperatorState) {
-	fed := downstreamOf(p.plan.graph, p.resume.rewound...)
+	fed := plan.DownstreamOf(p.plan.Graph, p.resume.rewound...)
 	for i := range all {
 		s := &all[i]
-		if s.Fate == StateLost || !slices.ContainsFunc(p.plan.stages, func(f *fragment) bool { return fed[f.head] && p.last.stableName(f.head) == s.as }) {
+		if s.Fate == StateLost || !slices.ContainsFunc(p.plan.Stages, func(f *plan.Fragment) bool { return fed[f.Head] && p.last.stableName(f.Head) == s.as }) {
 			continue
 		}
 		s.unreadable, s.mixed = nil, nil
@@ -308,7 +309,7 @@ func (p *statePlanner) joinTookOver(operator string) bool {
 	if !isTable || p.log.epoch.Fingerprints != nil {
 		return false
 	}
-	for source := range p.plan.tables {
+	for source := range p.plan.Tables {
 		if source.Name == name || source.Was == name {
 			return true
 		}

@@ -81,7 +81,7 @@ func (p *Pipeline) preview(ctx context.Context) (*statePlanner, error) {
 // checkStagedSinks fails as Open would if a staged sink refuses its target, such as a file with
 // other columns. As on a standby, the sink changes nothing before its first Recover.
 func (j *job) checkStagedSinks() error {
-	staged := *j.plan.graph
+	staged := *j.plan.Graph
 	staged.Nodes = slices.DeleteFunc(slices.Clone(staged.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Sink || n.Sink.Staged == nil })
 	sinks, err := openSinks(&staged, j.env)
 	return errors.Join(err, closeSinks(sinks))
@@ -120,7 +120,7 @@ func (p *Pipeline) review(ctx context.Context, planner *statePlanner) (found []O
 	if err != nil {
 		return nil, fmt.Errorf("look for state that would be lost: %w", err)
 	}
-	loss := &StateLossError{Pipeline: p.plan.graph.Name}
+	loss := &StateLossError{Pipeline: p.plan.Graph.Name}
 	for _, s := range found {
 		if s.Refused {
 			loss.Lost = append(loss.Lost, s)

@@ -99,7 +99,7 @@ func (p *Pipeline) Stats() Stats {
 	}
 	s.Nodes, s.Edges = make([]NodeStats, len(p.stats)), make([]EdgeStats, len(p.edges))
 	s.Lag.Known = len(p.meters) > 0
-	for i, n := range p.plan.graph.Nodes {
+	for i, n := range p.plan.Graph.Nodes {
 		ns := p.stats[n].snapshot(n)
 		if m := p.meters[n]; m != nil {
 			ns.Lag.Rows, ns.Lag.Time, ns.Lag.Known = m.Lag()

@@ -100,7 +100,7 @@ func (p *Pipeline) noteOutage(source string, err error) {
 		}
 		return
 	}
-	cause := p.plan.graph.Hide(fmt.Sprintf("source %s: %v", source, err))
+	cause := p.plan.Graph.Hide(fmt.Sprintf("source %s: %v", source, err))
 	if p.life.setOutage(source, cause) {
 		p.logger.Warn("a source is unavailable; retrying", "error", cause)
 	}

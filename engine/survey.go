@@ -33,11 +33,11 @@ func (j *job) survey(ctx context.Context) (*survey, error) {
 		return nil, err
 	}
 	// Only a take-over may wait for pending commits: it has fenced their producer.
-	s.offsets, err = j.client.FetchOffsets(ctx, j.plan.graph.Name, !j.readOnly)
+	s.offsets, err = j.client.FetchOffsets(ctx, j.plan.Graph.Name, !j.readOnly)
 	if err != nil && !j.mayIgnore(err) {
 		return nil, fmt.Errorf("read the group's offsets: %w", err)
 	}
-	if _, exists := topics[j.plan.splitsTopic()]; exists {
+	if _, exists := topics[j.plan.SplitsTopic()]; exists {
 		if s.log, err = j.readSplits(ctx); err != nil {
 			return nil, fmt.Errorf("read the splits topic: %w", err)
 		}
@@ -48,7 +48,7 @@ func (j *job) survey(ctx context.Context) (*survey, error) {
 	if err := j.checkTopics(ctx, s, topics); err != nil {
 		return nil, err
 	}
-	for _, name := range []string{j.plan.splitsTopic(), j.plan.changelogTopic()} {
+	for _, name := range []string{j.plan.SplitsTopic(), j.plan.ChangelogTopic()} {
 		if topics[name] != nil {
 			if err := j.checkCleanupPolicy(ctx, name, s.log.epoch.Epoch > 0); err != nil {
 				return nil, err
@@ -58,7 +58,7 @@ func (j *job) survey(ctx context.Context) (*survey, error) {
 	if s.resume, err = j.planResumption(s); err != nil {
 		return nil, err
 	}
-	if changelog := topics[j.plan.changelogTopic()]; changelog != nil {
+	if changelog := topics[j.plan.ChangelogTopic()]; changelog != nil {
 		s.changelog, err = j.findChangelogLoss(ctx, s.changelogExtent(s.offsets[splitsPartition(j.plan)].Metadata), partitionsOf(changelog), s.starts)
 	}
 	return s, err
@@ -68,16 +68,16 @@ func (j *job) survey(ctx context.Context) (*survey, error) {
 // is nil for a topic that may not be described.
 func (j *job) surveyTopics(ctx context.Context, s *survey) (map[string]*client.Topic, error) {
 	topics := map[string]*client.Topic{}
-	for _, need := range j.plan.topics() {
-		if !need.reads {
+	for _, need := range j.plan.Topics() {
+		if !need.Reads {
 			continue
 		}
-		t, err := j.client.DescribeTopic(ctx, need.name)
+		t, err := j.client.DescribeTopic(ctx, need.Name)
 		switch {
 		case errors.Is(err, client.ErrUnknownTopic):
 			continue
-		case !need.own && j.mayIgnore(err):
-			topics[need.name] = nil
+		case !need.Own && j.mayIgnore(err):
+			topics[need.Name] = nil
 			continue
 		case err != nil:
 			return nil, err
@@ -86,7 +86,7 @@ func (j *job) surveyTopics(ctx context.Context, s *survey) (map[string]*client.T
 		if err != nil {
 			return nil, err
 		}
-		topics[need.name] = t
+		topics[need.Name] = t
 		maps.Copy(s.starts, starts)
 	}
 	return topics, nil
@@ -98,13 +98,13 @@ func (j *job) checkTopics(ctx context.Context, s *survey, topics map[string]*cli
 	last, record := newCommittedEpoch(j.plan), &s.log.epoch
 	last.number.Store(record.Epoch)
 	maps.Copy(last.topicIDs, record.TopicIDs)
-	for _, need := range j.plan.topics() {
+	for _, need := range j.plan.Topics() {
 		var err error
-		switch t, exists := topics[need.name]; {
+		switch t, exists := topics[need.Name]; {
 		case t != nil:
 			err = last.checkTopicID(t.Name, t.ID)
-		case !exists && need.reads && record.TopicIDs[need.name] != "":
-			err = last.recreatedError("topic %s was deleted since epoch %d of pipeline %s, which used it", need.name, record.Epoch, j.plan.graph.Name)
+		case !exists && need.Reads && record.TopicIDs[need.Name] != "":
+			err = last.recreatedError("topic %s was deleted since epoch %d of pipeline %s, which used it", need.Name, record.Epoch, j.plan.Graph.Name)
 		}
 		if err != nil {
 			return err
@@ -121,7 +121,7 @@ func (j *job) checkTopics(ctx context.Context, s *survey, topics map[string]*cli
 	}
 	if start := s.starts[splitsPartition(j.plan)]; start > 0 && (record.Epoch == 0 || len(s.log.splits)+len(s.log.sinks) < record.Records) {
 		return fmt.Errorf("%w: topic %s has lost its records before offset %d, and with them how far sources were read and sinks written; %s",
-			connectors.ErrOutOfRange, j.plan.splitsTopic(), start, startOver(j.plan))
+			connectors.ErrOutOfRange, j.plan.SplitsTopic(), start, startOver(j.plan))
 	}
 	return nil
 }

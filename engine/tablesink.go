@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -27,7 +28,7 @@ func newTableRows(n *dsl.Node) *tableRows {
 	if n.Table == nil {
 		return nil
 	}
-	t := &tableRows{key: keyColumns(n)}
+	t := &tableRows{key: plan.KeyColumns(n)}
 	if len(n.Schema.Columns) > len(n.Inputs[0][0].Schema().Columns) {
 		t.schema, t.change = n.Schema, columnar.NewBuffer(n.Schema.Columns[0].Type, 0)
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -36,8 +38,8 @@ type tableSplit struct {
 const tableQuiet = time.Second
 
 // newTableSplit returns nil unless an operator reads the source as table changes.
-func newTableSplit(p *plan, n *dsl.Node, streams *splitPeers, watermark int64) *tableSplit {
-	if !p.tables[n] {
+func newTableSplit(p *plan.Plan, n *dsl.Node, streams *splitPeers, watermark int64) *tableSplit {
+	if !p.Tables[n] {
 		return nil
 	}
 	return &tableSplit{streams: streams, snapshot: !n.History && watermark < operators.SinceEver, quiet: tableQuiet}
@@ -73,7 +75,7 @@ func (t *tableSplit) followStreams(c *splitClock, now time.Time) {
 	case least == columnar.MaxTime:
 		t.streamsEnded = true
 	default:
-		c.raise(addTime(least, 1))
+		c.raise(eventtime.Add(least, 1))
 	}
 }
 
@@ -115,11 +117,11 @@ func (p *splitPeers) watermark() (least int64, began bool) {
 
 // registerSender makes the tasks await a sender's loading, and excludes it from the watermarks to
 // which it does not contribute.
-func (st *stage) registerSender(n *dsl.Node, sender int, f *fragment) {
-	stream, changes, table := f.inputKinds(n)
+func (st *stage) registerSender(n *dsl.Node, sender int, f *plan.Fragment) {
+	stream, changes, table := f.InputKinds(n)
 	for _, t := range st.tasks {
 		t.load.expect(sender, n.Op.Lookup && (changes || table))
-		if !joinsTable(n) {
+		if !plan.JoinsTable(n) {
 			continue
 		}
 		if !stream && (!changes || n.Op.Lookup) {
@@ -160,7 +162,7 @@ const maxAfterTable = 30_000
 
 // checkEndedTables stops waiting for the table splits that have ended, if b makes that too costly.
 func (t *task) checkEndedTables(input int, b *columnar.Batch) error {
-	if len(t.ended) == 0 || isTableInput(t.node, input) {
+	if len(t.ended) == 0 || plan.IsTableInput(t.node, input) {
 		return nil
 	}
 	for _, at := range b.EventTime {
@@ -188,7 +190,7 @@ type lateChanges struct {
 
 func (b *builder) lateChanges(n *dsl.Node) lateChanges {
 	until, known := b.p.last.emitted[b.p.last.stableName(n)]
-	if !known || n.Op.Lookup || !b.p.plan.graph.Bounded() {
+	if !known || n.Op.Lookup || !b.p.plan.Graph.Bounded() {
 		return lateChanges{}
 	}
 	return lateChanges{until, b.p.warnOnce}
@@ -200,7 +202,7 @@ func (j *lateChanges) check(n *dsl.Node, input int, b *columnar.Batch) {
 	}
 	if slices.ContainsFunc(b.EventTime, func(at int64) bool { return at >= operators.SinceEver && at < j.until }) {
 		j.warn(n.ChangeSource(input).Name, fmt.Sprintf("it has new changes from before %s, and the rows that %s has joined up to then lack them; "+
-			"append to a table before its stream, or run all input again with a new --data", calendarTime(j.until).Format(time.RFC3339), n.Name))
+			"append to a table before its stream, or run all input again with a new --data", eventtime.Time(j.until).Format(time.RFC3339), n.Name))
 		j.warn = nil
 	}
 }

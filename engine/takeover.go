@@ -57,7 +57,7 @@ func (p *Pipeline) takeOver(ctx context.Context) error {
 		return err
 	}
 	p.backend.lastCheckpoint = time.Now()
-	if len(p.plan.stages) == 0 {
+	if len(p.plan.Stages) == 0 {
 		return nil
 	}
 	return p.backend.loadStates(ctx)
@@ -94,10 +94,10 @@ func (p *Pipeline) prepare(ctx context.Context) (err error) {
 
 // openStores opens the state directory, which must belong to this changelog.
 func (p *Pipeline) openStores(ctx context.Context) error {
-	if len(p.plan.stages) == 0 {
+	if len(p.plan.Stages) == 0 {
 		return nil
 	}
-	changelog, err := p.client.DescribeTopic(ctx, p.plan.changelogTopic())
+	changelog, err := p.client.DescribeTopic(ctx, p.plan.ChangelogTopic())
 	if err != nil {
 		return err
 	}
@@ -145,8 +145,8 @@ func (p *Pipeline) loadPositions(ctx context.Context, s *survey) error {
 	}
 	clear(p.last.topicIDs)
 	maps.Copy(p.last.topicIDs, s.log.epoch.TopicIDs)
-	if len(p.plan.stages) > 0 {
-		if err := p.last.checkTopicID(p.plan.changelogTopic(), p.backend.changelogID); err != nil {
+	if len(p.plan.Stages) > 0 {
+		if err := p.last.checkTopicID(p.plan.ChangelogTopic(), p.backend.changelogID); err != nil {
 			return err
 		}
 	}
@@ -165,7 +165,7 @@ func (p *Pipeline) loadEpoch(log *splitsLog) error {
 	if err != nil {
 		return err
 	}
-	p.ledgers, p.backend.keepsLedgers = nil, p.last.hasLedgers || p.plan.graph.Bounded()
+	p.ledgers, p.backend.keepsLedgers = nil, p.last.hasLedgers || p.plan.Graph.Bounded()
 	if !moved {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/recent"
 	"github.com/millrace/millrace/operators/columnar"
@@ -28,7 +29,7 @@ type Tap struct {
 // Tap starts sampling an edge, or returns false if the graph has no such edge. The caller must
 // Close the tap.
 func (m *Monitor) Tap(e dsl.Edge) (*Tap, bool) {
-	p, ok := m.ports[edgePort(e)]
+	p, ok := m.ports[plan.PortOf(e)]
 	if !ok {
 		return nil, false
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -96,7 +97,7 @@ func (t *Trial) graph(o *TrialOptions, partitions int) (*dsl.Graph, error) {
 	g := *o.Graph
 	g.Options.Checkpoint, g.Options.MaxSkew = 0, 0
 	g.Nodes = nil
-	copies, rising, tables := map[*dsl.Node]*dsl.Node{nil: nil}, needRising(o.Graph), newPlan(o.Graph).tables
+	copies, rising, tables := map[*dsl.Node]*dsl.Node{nil: nil}, needRising(o.Graph), plan.New(o.Graph).Tables
 	for _, original := range o.Graph.Nodes {
 		n := *original
 		n.Inputs = make([][]dsl.Edge, len(original.Inputs))
@@ -315,7 +316,7 @@ func (t *Trial) restart(ctx context.Context) error {
 		return err
 	}
 	last := newSplitsLog()
-	err := t.log.replay(p.plan.splitsTopic(), func(r memoryRecord) error { return last.apply(r.key, r.value) })
+	err := t.log.replay(p.plan.SplitsTopic(), func(r memoryRecord) error { return last.apply(r.key, r.value) })
 	if err != nil {
 		return err
 	}
@@ -347,7 +348,7 @@ func (t *Trial) restoreStates() error {
 			return fmt.Errorf("load state of operator %s: %w", k.node.Name, err)
 		}
 	}
-	return t.log.replay(p.plan.changelogTopic(), func(r memoryRecord) error { return restore(owners, r.TopicPartition, r.key, r.value) })
+	return t.log.replay(p.plan.ChangelogTopic(), func(r memoryRecord) error { return restore(owners, r.TopicPartition, r.key, r.value) })
 }
 
 // build creates the next generation.

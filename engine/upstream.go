@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 )
 
 // tableView returns a hash of the expressions between a keyed operator and the tables that it
@@ -18,7 +19,7 @@ func tableView(n *dsl.Node) string {
 	}
 	var between []*dsl.Node
 	for _, from := range tables {
-		for ; from.Kind == dsl.Operator && !keyed(from); from = from.Inputs[0][0].From {
+		for ; from.Kind == dsl.Operator && !plan.Keyed(from); from = from.Inputs[0][0].From {
 			between = append(between, from)
 		}
 	}
@@ -30,7 +31,7 @@ func tableView(n *dsl.Node) string {
 
 // upstreamHash returns a hash of the expressions upstream of a keyed operator.
 func upstreamHash(g *dsl.Graph, n *dsl.Node) string {
-	return hashExpressions(slices.DeleteFunc(upstreamOf(g, []*dsl.Node{n}), func(upstream *dsl.Node) bool {
+	return hashExpressions(slices.DeleteFunc(plan.UpstreamOf(g, []*dsl.Node{n}), func(upstream *dsl.Node) bool {
 		return upstream == n || upstream.Kind != dsl.Operator
 	}))
 }
@@ -54,10 +55,10 @@ func hashExpressions(operators []*dsl.Node) string {
 // loadUpstreamHashes restores the recorded hashes. A missing one defaults to the current hash.
 func (c *committedEpoch) loadUpstreamHashes(log *splitsLog) {
 	c.upstreamHashes = map[string]string{}
-	for _, f := range c.plan.stages {
-		as := c.stableName(f.head)
+	for _, f := range c.plan.Stages {
+		as := c.stableName(f.Head)
 		if c.upstreamHashes[as] = log.epoch.UpstreamHashes[as]; c.upstreamHashes[as] == "" {
-			c.upstreamHashes[as] = upstreamHash(c.plan.graph, f.head)
+			c.upstreamHashes[as] = upstreamHash(c.plan.Graph, f.Head)
 		}
 	}
 }

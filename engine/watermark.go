@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -38,7 +39,7 @@ func (c *splitClock) observe(eventTimes, before []int64) {
 		before[i] = w
 		if t > top {
 			top = t
-			if m := subtractTime(t, c.outOfOrder); m > w {
+			if m := eventtime.Sub(t, c.outOfOrder); m > w {
 				w = m
 			}
 		}
@@ -54,7 +55,7 @@ func (c *splitClock) maxEventTime() int64 {
 	if c.watermark == columnar.MinTime {
 		return columnar.MinTime
 	}
-	return addTime(c.watermark, c.outOfOrder)
+	return eventtime.Add(c.watermark, c.outOfOrder)
 }
 
 // tick records whether the last read caught up.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -70,7 +71,7 @@ func TestWatermarkMinimum(t *testing.T) {
 }
 
 func TestWatermarkArithmeticSaturates(t *testing.T) {
-	got := []int64{addTime(columnar.MaxTime-1, 5), subtractTime(columnar.MinTime+1, 5), subtractTime(columnar.MaxTime, 5)}
+	got := []int64{eventtime.Add(columnar.MaxTime-1, 5), eventtime.Sub(columnar.MinTime+1, 5), eventtime.Sub(columnar.MaxTime, 5)}
 	if want := []int64{columnar.MaxTime, columnar.MinTime, columnar.MaxTime}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -1,4 +1,5 @@
-package engine
+// Package eventtime calculates with event times and watermarks: microseconds, from MinTime to MaxTime.
+package eventtime
 
 import (
 	"time"
@@ -6,8 +7,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// subtractTime returns t-d, saturating at MinTime. MaxTime is preserved.
-func subtractTime(t, d int64) int64 {
+// Sub returns t-d, saturating at MinTime. MaxTime is preserved.
+func Sub(t, d int64) int64 {
 	if t == columnar.MaxTime {
 		return t
 	}
@@ -17,17 +18,17 @@ func subtractTime(t, d int64) int64 {
 	return columnar.MinTime
 }
 
-// addTime returns t+d, saturating at MaxTime.
-func addTime(t, d int64) int64 {
+// Add returns t+d, saturating at MaxTime.
+func Add(t, d int64) int64 {
 	if r := t + d; r >= t {
 		return r
 	}
 	return columnar.MaxTime
 }
 
-// calendarTime converts an event time. It returns zero outside the years that RFC 3339 can write,
+// Time converts an event time. It returns zero outside the years that RFC 3339 can write,
 // where MinTime, MaxTime and operators.SinceEver are.
-func calendarTime(micros int64) time.Time {
+func Time(micros int64) time.Time {
 	const year1, year10000 = -62135596800e6, 253402300800e6
 	if micros < year1 || micros >= year10000 {
 		return time.Time{}

@@ -1,4 +1,4 @@
-package engine
+package plan
 
 import (
 	"maps"
@@ -7,18 +7,18 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// joinedStreams returns the sources of the streams that are joined with a table source's changes.
+// JoinedStreams returns the sources of the streams that are joined with a table source's changes.
 // Any other source of its group can be quiet for months.
-func (p *plan) joinedStreams(source *dsl.Node) map[*dsl.Node]bool {
+func (p *Plan) JoinedStreams(source *dsl.Node) map[*dsl.Node]bool {
 	peers := map[*dsl.Node]bool{}
 	feeds := map[*dsl.Node]bool{} // the node's rows reach such a join as a stream
-	for _, n := range slices.Backward(p.graph.Nodes) {
+	for _, n := range slices.Backward(p.Graph.Nodes) {
 		if !feeds[n] && !(n.ReadsChanges(source) && n.HasEventTime) {
 			continue
 		}
 		peers[n] = n.Kind == dsl.Source
 		for _, e := range slices.Concat(n.Inputs...) {
-			if !isTable(e) && !p.tables[e.From] {
+			if !IsTable(e) && !p.Tables[e.From] {
 				feeds[e.From] = true
 			}
 		}
@@ -47,14 +47,14 @@ func ancestors(n *dsl.Node, follow func(n *dsl.Node, input int) bool) map[*dsl.N
 	return found
 }
 
-// outOfOrder returns by how many microseconds Batch.Before trails the highest event time in the
+// OutOfOrder returns by how many microseconds Batch.Before trails the highest event time in the
 // rows of a fragment's head. If several sources feed it, that is the least of their settings.
-func (p *plan) outOfOrder(head *dsl.Node) int64 {
-	sources := ancestors(head, func(n *dsl.Node, input int) bool { return n.Op.PassesTimes() && !isTableInput(n, input) })
+func (p *Plan) OutOfOrder(head *dsl.Node) int64 {
+	sources := ancestors(head, func(n *dsl.Node, input int) bool { return n.Op.PassesTimes() && !IsTableInput(n, input) })
 	sources[head] = true
 	var all []int64
 	for n := range sources {
-		if n.EventTime != nil && !p.tables[n] {
+		if n.EventTime != nil && !p.Tables[n] {
 			all = append(all, n.EventTime.OutOfOrder.Microseconds())
 		}
 	}
@@ -64,7 +64,7 @@ func (p *plan) outOfOrder(head *dsl.Node) int64 {
 	return slices.Min(all)
 }
 
-func (p *plan) findGroups() map[*dsl.Node]*dsl.Node {
+func (p *Plan) findGroups() map[*dsl.Node]*dsl.Node {
 	up := map[*dsl.Node]*dsl.Node{}
 	root := func(n *dsl.Node) *dsl.Node {
 		for up[n] != nil {
@@ -72,31 +72,31 @@ func (p *plan) findGroups() map[*dsl.Node]*dsl.Node {
 		}
 		return n
 	}
-	for _, f := range slices.Concat(p.sources, p.stages) {
-		for _, k := range f.keyed {
-			if a, b := root(f.head), root(k); a != b {
+	for _, f := range slices.Concat(p.Sources, p.Stages) {
+		for _, k := range f.Keyed {
+			if a, b := root(f.Head), root(k); a != b {
 				up[a] = b
 			}
 		}
 	}
 	groups := map[*dsl.Node]*dsl.Node{}
-	for _, f := range slices.Concat(p.sources, p.stages) {
-		groups[f.head] = root(f.head)
+	for _, f := range slices.Concat(p.Sources, p.Stages) {
+		groups[f.Head] = root(f.Head)
 	}
 	return groups
 }
 
-// timeSources returns the distinct sets of sources whose watermarks meet in an operator that needs
+// TimeSources returns the distinct sets of sources whose watermarks meet in an operator that needs
 // event time. A stream with event time that feeds no such operator is a set of its own.
-func (p *plan) timeSources() []map[*dsl.Node]bool {
+func (p *Plan) TimeSources() []map[*dsl.Node]bool {
 	var sets []map[*dsl.Node]bool
 	known := map[*dsl.Node]bool{}
-	for _, f := range p.stages {
-		if f.head.Op.Timing == nil {
+	for _, f := range p.Stages {
+		if f.Head.Op.Timing == nil {
 			continue
 		}
-		set := ancestors(f.head, func(n *dsl.Node, input int) bool {
-			return !isTableInput(n, input) || n.ChangeSource(input) != nil && !n.Op.Lookup
+		set := ancestors(f.Head, func(n *dsl.Node, input int) bool {
+			return !IsTableInput(n, input) || n.ChangeSource(input) != nil && !n.Op.Lookup
 		})
 		maps.DeleteFunc(set, func(n *dsl.Node, _ bool) bool { return n.Kind != dsl.Source })
 		if !slices.ContainsFunc(sets, func(other map[*dsl.Node]bool) bool { return maps.Equal(set, other) }) {
@@ -104,31 +104,31 @@ func (p *plan) timeSources() []map[*dsl.Node]bool {
 			maps.Copy(known, set)
 		}
 	}
-	for _, f := range p.sources {
-		if n := f.head; n.EventTime != nil && !known[n] && !p.tables[n] {
+	for _, f := range p.Sources {
+		if n := f.Head; n.EventTime != nil && !known[n] && !p.Tables[n] {
 			sets = append(sets, map[*dsl.Node]bool{n: true})
 		}
 	}
 	return sets
 }
 
-// emitsByWatermark reports whether an operator can hold results back until the end of time.
-func emitsByWatermark(n *dsl.Node) bool {
+// EmitsByWatermark reports whether an operator can hold results back until the end of time.
+func EmitsByWatermark(n *dsl.Node) bool {
 	return n.Kind == dsl.Operator && n.Op.Timing != nil && !n.Op.Lookup
 }
 
-// pausedFor returns, by source, the lookups for whose tables it pauses.
-func (p *plan) pausedFor() map[*dsl.Node][]*dsl.Node {
+// PausedFor returns, by source, the lookups for whose tables it pauses.
+func (p *Plan) PausedFor() map[*dsl.Node][]*dsl.Node {
 	awaited, streams := map[*dsl.Node]bool{}, map[*dsl.Node]map[*dsl.Node]bool{}
-	for _, f := range p.stages {
-		n := f.head
+	for _, f := range p.Stages {
+		n := f.Head
 		if !n.Op.Lookup {
 			continue
 		}
-		table := ancestors(n, func(m *dsl.Node, input int) bool { return m != n || isTableInput(n, input) })
+		table := ancestors(n, func(m *dsl.Node, input int) bool { return m != n || IsTableInput(n, input) })
 		closing := false
 		for m := range table {
-			awaited[m], closing = true, closing || p.graph.Bounded() && emitsByWatermark(m)
+			awaited[m], closing = true, closing || p.Graph.Bounded() && EmitsByWatermark(m)
 		}
 		if !closing {
 			streams[n] = ancestors(n, func(*dsl.Node, int) bool { return true })
@@ -145,8 +145,8 @@ func (p *plan) pausedFor() map[*dsl.Node][]*dsl.Node {
 	return paused
 }
 
-// releasesAtEnd reports whether the splits of a source are released as soon as they end. A reference
+// ReleasesAtEnd reports whether the splits of a source are released as soon as they end. A reference
 // file always is, since it has no times.
-func (p *plan) releasesAtEnd(source *dsl.Node) bool {
-	return !p.graph.Bounded() || p.tables[source] && source.Source.Whole
+func (p *Plan) ReleasesAtEnd(source *dsl.Node) bool {
+	return !p.Graph.Bounded() || p.Tables[source] && source.Source.Whole
 }

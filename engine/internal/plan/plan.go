@@ -1,0 +1,232 @@
+// Package plan divides a graph at its exchanges, and answers the engine's questions about its shape:
+// which sources meet in event time, how a table reaches its readers, which topics it uses. It runs nothing.
+package plan
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+// Plan is the graph cut at its exchanges: a fragment per source and per keyed
+// operator. It is data; a generation instantiates it.
+//
+//	source ─ filter ─ map ─┬─► keyed ─ map ─► sink
+//	└──── fragment ────────┘   └─── fragment ────┘
+type Plan struct {
+	Graph     *dsl.Graph
+	Sources   []*Fragment // in the graph's order
+	Stages    []*Fragment // heads are keyed operators, in topological order
+	Consumers map[Port][]Input
+	// Groups maps each source and keyed operator to a representative of its connected component.
+	Groups    map[*dsl.Node]*dsl.Node
+	hasErrors bool               // something reads the pipeline's own error port
+	Tables    map[*dsl.Node]bool // sources that an operator reads as raw table changes
+}
+
+// Input is one input of a node.
+type Input struct {
+	Node  *dsl.Node
+	Index int
+}
+
+// Fragment is the plan of one chain: a head and its downstream nodes up to the next exchanges.
+type Fragment struct {
+	Head  *dsl.Node
+	Nodes []*dsl.Node // stateless operators, in topological order
+	Keyed []*dsl.Node // keyed operators that it feeds, in topological order
+	Sinks []*dsl.Node
+}
+
+// Keyed reports whether a node is an operator with keyed state.
+func Keyed(n *dsl.Node) bool { return n.Kind == dsl.Operator && n.Op.Key != nil }
+
+// New divides a graph into fragments.
+func New(g *dsl.Graph) *Plan {
+	p := &Plan{Graph: g, Consumers: map[Port][]Input{}, Tables: map[*dsl.Node]bool{}}
+	for _, n := range g.Nodes {
+		for i, edges := range n.Inputs {
+			for _, e := range edges {
+				if source := n.ChangeSource(i); source != nil {
+					p.Tables[source] = true
+				}
+				key := PortOf(e)
+				p.Consumers[key] = append(p.Consumers[key], Input{n, i})
+				p.hasErrors = p.hasErrors || e.From == nil
+			}
+		}
+	}
+	for _, n := range g.Nodes {
+		switch {
+		case n.Kind == dsl.Source:
+			p.Sources = append(p.Sources, p.cut(n))
+		case Keyed(n):
+			p.Stages = append(p.Stages, p.cut(n))
+		}
+	}
+	p.Groups = p.findGroups()
+	return p
+}
+
+// PortOf returns the port that an edge leaves.
+func PortOf(e dsl.Edge) Port {
+	if e.From == nil {
+		return Port{nil, ErrorsPort}
+	}
+	return Port{e.From, e.Port}
+}
+
+// Outputs returns an edge for each port of a node.
+func Outputs(n *dsl.Node) []dsl.Edge {
+	if n.Kind == dsl.Sink {
+		return nil
+	}
+	edges := []dsl.Edge{{From: n}}
+	for name := range n.Ports {
+		edges = append(edges, dsl.Edge{From: n, Port: name})
+	}
+	return edges
+}
+
+// CarriesRejected reports whether an edge carries late or error rows.
+func CarriesRejected(e dsl.Edge) bool {
+	return e.From == nil || e.Port == ErrorsPort || e.From.IsLate(e.Port)
+}
+
+// The ports that the engine fills.
+const (
+	MainPort   = ""
+	LatePort   = "late"
+	ErrorsPort = "errors"
+)
+
+// ErrorRoute returns the port for a node's error rows, and whether it has a consumer.
+func (p *Plan) ErrorRoute(n *dsl.Node) (Port, bool) {
+	own := Port{n, ErrorsPort}
+	if len(p.Consumers[own]) > 0 {
+		return own, true
+	}
+	return Port{nil, ErrorsPort}, p.hasErrors
+}
+
+// cut returns the fragment that starts at head.
+func (p *Plan) cut(head *dsl.Node) *Fragment {
+	reached := map[*dsl.Node]bool{}
+	var follow func(Port)
+	ports := func(n *dsl.Node, withLate bool) {
+		follow(Port{n, MainPort})
+		for name := range n.Ports {
+			if name != ErrorsPort && (!n.IsLate(name) || withLate) {
+				follow(Port{n, name})
+			}
+		}
+		if route, read := p.ErrorRoute(n); read {
+			follow(route)
+		}
+	}
+	follow = func(key Port) {
+		for _, in := range p.Consumers[key] {
+			if reached[in.Node] {
+				continue
+			}
+			reached[in.Node] = true
+			switch {
+			case Keyed(in.Node):
+				// Lateness is decided on this side of the exchange.
+				for _, late := range slices.Concat(in.Node.LatePorts...) {
+					follow(Port{in.Node, late})
+				}
+			case in.Node.Kind == dsl.Operator:
+				ports(in.Node, true)
+			case in.Node.Kind == dsl.Sink:
+				if route, read := p.ErrorRoute(in.Node); read {
+					follow(route)
+				}
+			}
+		}
+	}
+	ports(head, head.Kind == dsl.Source)
+	f := &Fragment{Head: head}
+	for _, n := range p.Graph.Nodes {
+		switch {
+		case !reached[n]:
+		case n.Kind == dsl.Sink:
+			f.Sinks = append(f.Sinks, n)
+		case Keyed(n):
+			f.Keyed = append(f.Keyed, n)
+		default:
+			f.Nodes = append(f.Nodes, n)
+		}
+	}
+	return f
+}
+
+// DownstreamOf returns the given nodes and all nodes that depend on their output.
+func DownstreamOf(g *dsl.Graph, from ...*dsl.Node) map[*dsl.Node]bool {
+	reached := map[*dsl.Node]bool{}
+	for _, n := range g.Nodes {
+		found := slices.Contains(from, n)
+		for _, e := range slices.Concat(n.Inputs...) {
+			found = found || e.From != nil && reached[e.From]
+		}
+		if found {
+			reached[n] = true
+		}
+	}
+	return reached
+}
+
+// UpstreamOf returns the nodes needed to compute the operators' state: the operators, their
+// ancestors, and all sinks, because the routing of failed rows depends on which ports are read.
+func UpstreamOf(g *dsl.Graph, operators []*dsl.Node) []*dsl.Node {
+	needed, everything := map[*dsl.Node]bool{}, false
+	for _, n := range slices.Backward(g.Nodes) {
+		if !needed[n] && !everything && !slices.Contains(operators, n) {
+			continue
+		}
+		needed[n] = true
+		for _, e := range slices.Concat(n.Inputs...) {
+			needed[e.From] = true
+			everything = everything || e.From == nil // the errors of all nodes
+		}
+	}
+	var all []*dsl.Node
+	for _, n := range g.Nodes {
+		if needed[n] || everything || n.Kind == dsl.Sink {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// Port identifies a node's port. A nil node denotes the pipeline-wide port `errors`.
+type Port struct {
+	Node *dsl.Node
+	Name string
+}
+
+// SourceColumns returns the columns that a source must decode, or nil for all.
+func SourceColumns(n *dsl.Node) []string {
+	if n.Want == nil || n.Record == nil {
+		return n.Want
+	}
+	return slices.DeleteFunc(slices.Clone(n.Want), func(name string) bool { return n.Source.Schema.Index(name) < 0 })
+}
+
+// KeyedFrom returns the given operators and the keyed operators downstream of them.
+func (p *Plan) KeyedFrom(from ...*dsl.Node) []*dsl.Node {
+	changed := DownstreamOf(p.Graph, from...)
+	return slices.DeleteFunc(slices.Clone(p.Graph.Nodes), func(n *dsl.Node) bool { return !changed[n] || !Keyed(n) })
+}
+
+// DiscoverEvery returns how often sources are asked for new splits.
+func (p *Plan) DiscoverEvery() time.Duration {
+	every := 30 * time.Second // unless a source asks for less
+	for _, f := range p.Sources {
+		if wanted := f.Head.Source.SplitsEvery; wanted > 0 {
+			every = min(every, wanted)
+		}
+	}
+	return every
+}

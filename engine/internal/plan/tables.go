@@ -1,0 +1,148 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/operators"
+)
+
+// TablePath is the way of a table from the node that stores it to one input of its reader.
+type TablePath struct {
+	Origin *dsl.Node  // a keyed operator, or the source whose raw changes are read
+	Edges  []dsl.Edge // the first leaves origin, the last ends at the reader
+}
+
+// PathTo follows a table's edge upstream, through the operators that store nothing.
+func PathTo(e dsl.Edge) TablePath {
+	edges := []dsl.Edge{e}
+	for passesTable(e.From) {
+		e = e.From.Inputs[0][0]
+		edges = append(edges, e)
+	}
+	slices.Reverse(edges)
+	return TablePath{e.From, edges}
+}
+
+func passesTable(n *dsl.Node) bool {
+	if n.Kind != dsl.Operator || Keyed(n) && !n.Op.Regroups {
+		return false
+	}
+	in := n.Inputs[0][0]
+	return !CarriesRejected(in) && (in.From.Table != nil || in.From.Kind == dsl.Source || passesTable(in.From))
+}
+
+// steps returns the operators between origin and the reader, in order.
+func (t TablePath) steps() []*dsl.Node {
+	var steps []*dsl.Node
+	for _, e := range t.Edges[1:] {
+		steps = append(steps, e.From)
+	}
+	return steps
+}
+
+// KeepsKey reports whether the reader's key columns are those of origin, in the same order.
+func (t TablePath) KeepsKey() bool {
+	return t.Edges[0].Port == MainPort && !slices.ContainsFunc(t.steps(), func(n *dsl.Node) bool { return n.Op.Table != nil && !n.Op.Regroups })
+}
+
+// ReadsOnlyTables reports whether every input of a keyed operator is the table of another.
+func ReadsOnlyTables(n *dsl.Node) bool {
+	return !slices.ContainsFunc(n.Inputs, func(edges []dsl.Edge) bool {
+		return CarriesRejected(edges[0]) || edges[0].From.Table == nil || !Keyed(PathTo(edges[0]).Origin)
+	})
+}
+
+// KeyColumns returns where the key of a sink's table is in the rows that it receives.
+func KeyColumns(sink *dsl.Node) []int {
+	var key []int
+	for _, name := range sink.Table.Key {
+		key = append(key, sink.Inputs[0][0].Schema().Index(name))
+	}
+	return key
+}
+
+// TableSinks returns the sinks that receive a table.
+func (p *Plan) TableSinks() []*dsl.Node {
+	return slices.DeleteFunc(slices.Clone(p.Graph.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Sink || n.Table == nil })
+}
+
+// SideFragment returns the fragment that leads from a table to one of its sinks, past every other
+// reader. Rows that fail in it reach the sinks of the error port, but no keyed operator.
+func (p *Plan) SideFragment(sink *dsl.Node) *Fragment {
+	path := PathTo(sink.Inputs[0][0])
+	members := map[*dsl.Node]bool{}
+	for _, n := range append(path.steps(), sink) {
+		members[n] = true
+		p.addErrorHandlers(n, members)
+	}
+	p.addErrorHandlers(path.Origin, members)
+	f := &Fragment{Head: path.Origin}
+	for _, n := range p.Graph.Nodes {
+		if members[n] && n.Kind == dsl.Sink {
+			f.Sinks = append(f.Sinks, n)
+		} else if members[n] {
+			f.Nodes = append(f.Nodes, n)
+		}
+	}
+	return f
+}
+
+// addErrorHandlers adds the stateless operators and sinks that the failed rows of n can reach.
+func (p *Plan) addErrorHandlers(n *dsl.Node, found map[*dsl.Node]bool) {
+	var follow func(Port)
+	follow = func(key Port) {
+		for _, in := range p.Consumers[key] {
+			if found[in.Node] || Keyed(in.Node) {
+				continue
+			}
+			found[in.Node] = true
+			for _, e := range Outputs(in.Node) {
+				follow(PortOf(e))
+			}
+			p.addErrorHandlers(in.Node, found)
+		}
+	}
+	route, _ := p.ErrorRoute(n)
+	follow(route)
+}
+
+// InputKinds reports whether the fragment feeds n with stream rows, raw changes, a computed table.
+func (f *Fragment) InputKinds(n *dsl.Node) (stream, changes, table bool) {
+	for i, edges := range n.Inputs {
+		for _, e := range edges {
+			if e.From != f.Head && !slices.Contains(f.Nodes, e.From) && !(slices.Contains(f.Keyed, e.From) && e.From.IsLate(e.Port)) {
+				continue
+			}
+			isChanges := i < len(n.Op.Changes) && n.Op.Changes[i]
+			changes = changes || isChanges
+			stream = stream || !isChanges && !IsTable(e)
+			table = table || !isChanges && IsTable(e)
+		}
+	}
+	return stream, changes, table
+}
+
+// IsTable reports whether an edge carries a table that an operator emits.
+func IsTable(e dsl.Edge) bool { return !CarriesRejected(e) && e.From.Table != nil }
+
+// JoinsTable reports whether a node has both a stream and a table as inputs.
+func JoinsTable(n *dsl.Node) bool {
+	tables, streams := len(n.Op.Changes) > 0, false
+	for _, edges := range n.Inputs {
+		tables, streams = tables || IsTable(edges[0]), streams || !IsTable(edges[0])
+	}
+	return tables && streams
+}
+
+// IsTableInput reports whether an input of a join carries its table.
+func IsTableInput(n *dsl.Node, input int) bool {
+	return n.ChangeSource(input) != nil || IsTable(n.Inputs[input][0])
+}
+
+// Scannable reports whether a keyed operator can list the rows of its table.
+func Scannable(n *dsl.Node) bool {
+	op, err := n.Op.New()
+	_, ok := op.(operators.TableScanner)
+	return ok && err == nil
+}

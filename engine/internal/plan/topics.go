@@ -1,0 +1,64 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/topicname"
+)
+
+// SplitsTopic returns the name of the topic that holds epochs and positions.
+func (p *Plan) SplitsTopic() string { return p.Graph.Name + topicname.SplitsSuffix }
+
+// ChangelogTopic returns the name of the topic that holds the state.
+func (p *Plan) ChangelogTopic() string { return p.Graph.Name + topicname.ChangelogSuffix }
+
+// Topic says how a pipeline uses one topic.
+type Topic struct {
+	Name          string
+	Reads, Writes bool
+	Own           bool // an internal topic, which only the pipeline creates
+	Table         bool // the first node that names it reads or writes a table
+}
+
+// Topics returns the internal topics, then those of the nodes in the graph's order.
+func (p *Plan) Topics() []Topic {
+	all := []Topic{{Name: p.SplitsTopic(), Reads: true, Writes: true, Own: true}}
+	if len(p.Stages) > 0 {
+		all = append(all, Topic{Name: p.ChangelogTopic(), Reads: true, Writes: true, Own: true})
+	}
+	for _, n := range p.Graph.Nodes {
+		topic := topicOf(n)
+		if topic == "" {
+			continue
+		}
+		i := slices.IndexFunc(all, func(t Topic) bool { return t.Name == topic })
+		if i < 0 {
+			i, all = len(all), append(all, Topic{Name: topic, Table: n.Table != nil})
+		}
+		all[i].Reads, all[i].Writes = all[i].Reads || n.Kind == dsl.Source, all[i].Writes || n.Kind == dsl.Sink
+	}
+	return all
+}
+
+func topicOf(n *dsl.Node) string {
+	switch n.Kind {
+	case dsl.Source:
+		return connectors.LogTopic(n.Source)
+	case dsl.Sink:
+		return n.Sink.Topic
+	}
+	return ""
+}
+
+// Target returns the topic or file that a sink writes to, or "" if that is unknown.
+func Target(sink *dsl.Node) string { return cmp.Or(sink.Sink.Topic, sink.Sink.Target) }
+
+// SharesTarget reports whether another sink writes to the target of this one.
+func (p *Plan) SharesTarget(sink *dsl.Node) bool {
+	return Target(sink) != "" && slices.ContainsFunc(p.Graph.Nodes, func(n *dsl.Node) bool {
+		return n.Kind == dsl.Sink && n != sink && n.Verb == sink.Verb && Target(n) == Target(sink)
+	})
+}
