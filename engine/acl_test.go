@@ -187,7 +187,7 @@ func TestRightsTakenMeanwhile(t *testing.T) {
 		}
 	}
 	src.gate = func(int, int) error {
-		if p.aborts.Load() > 0 && !given {
+		if p.Stats().Aborts > 0 && !given {
 			given = true
 			grant(t, admin, []string{create + "write --topic out"})
 		}

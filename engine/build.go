@@ -74,8 +74,8 @@ const exchangeBytes = 32 << 20
 // chain instantiates a fragment.
 func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	c := &chain{ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: newWatermarkGauge(), fails: &failureSink{
-		routes: map[*dsl.Node]*port{}, stats: b.p.stats, rows: map[*dsl.Node]*errorRows{}, hide: b.p.plan.Graph.Hide,
-		recent: b.p.monitor.rejected,
+		routes: map[*dsl.Node]*port{}, stats: b.p.node, rows: map[*dsl.Node]*errorRows{}, hide: b.p.plan.Graph.Hide,
+		recent: b.p.rejections(),
 	}}
 	c.spans = b.p.spans.NewTask()
 	c.fails.spans, c.fails.originals = c.spans, newOriginals(b.ctx, &b.readers)
@@ -85,8 +85,8 @@ func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	inputs := map[plan.Input]consumer{}
 	members := append([]*dsl.Node{f.Head}, f.Nodes...)
 	for _, n := range f.Keyed {
-		s := newExchange(n, b.stages[n], b.senders[n], b.p.stats[n], b.isolation[n])
-		s.clock, s.recent, s.read = c.clock, b.p.monitor.rejected, &c.fails.read
+		s := newExchange(n, b.stages[n], b.senders[n], b.p.node(n), b.isolation[n])
+		s.clock, s.recent, s.read = c.clock, b.p.rejections(), &c.fails.read
 		b.stages[n].registerSender(n, s.sender, f)
 		if n.Op.RisingTimes {
 			s.outOfOrder = b.p.plan.OutOfOrder(f.Head)
@@ -94,13 +94,13 @@ func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		b.senders[n]++
 		c.exchanges = append(c.exchanges, s)
 		for i := range s.inputs {
-			inputs[plan.Input{n, i}] = &s.inputs[i]
+			inputs[plan.Input{Node: n, Index: i}] = &s.inputs[i]
 			if n.ChangeSource(i) == f.Head && n.Inputs[i][0].From != f.Head {
 				d := newDerivedChanges(n, i, &s.inputs[i])
-				inputs[plan.Input{n, i}], c.derived = d, append(c.derived, d)
+				inputs[plan.Input{Node: n, Index: i}], c.derived = d, append(c.derived, d)
 			}
 			for _, name := range n.LatePorts[i] {
-				s.inputs[i].late = append(s.inputs[i].late, b.port(c, plan.Port{n, name}))
+				s.inputs[i].late = append(s.inputs[i].late, b.port(c, plan.Port{Node: n, Name: name}))
 			}
 		}
 	}
@@ -109,7 +109,7 @@ func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		if err != nil {
 			return nil, err
 		}
-		inputs[plan.Input{n, 0}] = s
+		inputs[plan.Input{Node: n, Index: 0}] = s
 		members = append(members, n)
 	}
 	for _, n := range f.Nodes {
@@ -119,7 +119,7 @@ func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		}
 		c.nodes = append(c.nodes, node)
 		for i := range n.Inputs {
-			inputs[plan.Input{n, i}] = newChangeVerb(node, f.Head, node.input(i))
+			inputs[plan.Input{Node: n, Index: i}] = newChangeVerb(node, f.Head, node.input(i))
 		}
 	}
 	for _, n := range members {
@@ -145,16 +145,16 @@ func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 // measure includes a node's instance in a chain in the node's statistics.
 func (b *builder) measure(c *chain, n *dsl.Node) *stopwatch.Timer {
 	b.watermarks[n] = append(b.watermarks[n], c.reached)
-	return c.clock.Timer(&b.p.stats[n].time)
+	return c.clock.Timer(&b.p.node(n).time)
 }
 
 // port returns a port of the chain, creating it on first use.
 func (b *builder) port(c *chain, key plan.Port) *port {
 	p := c.ports[key]
 	if p == nil {
-		p = &port{stats: b.p.monitor.ports[key]}
+		p = &port{stats: b.p.port(key)}
 		if key.Name == plan.MainPort {
-			p.results = b.p.monitor.results[key.Node]
+			p.results = b.p.results(key.Node)
 		}
 		c.ports[key] = p
 	}
@@ -170,20 +170,20 @@ func (b *builder) node(c *chain, n *dsl.Node) (*opNode, error) {
 		return nil, err
 	}
 	b.closers = append(b.closers, op.Close)
-	return &opNode{node: n, op: op, out: b.output(c, n), stats: b.p.stats[n], timer: b.measure(c, n), isolation: b.isolation[n]}, nil
+	return &opNode{node: n, op: op, out: b.output(c, n), stats: b.p.node(n), timer: b.measure(c, n), isolation: b.isolation[n]}, nil
 }
 
 func (b *builder) output(c *chain, n *dsl.Node) *nodeOutput {
-	o := &nodeOutput{node: n, main: b.port(c, plan.Port{n, plan.MainPort}), ports: map[string]*port{}, fails: c.fails}
+	o := &nodeOutput{node: n, main: b.port(c, plan.Port{Node: n, Name: plan.MainPort}), ports: map[string]*port{}, fails: c.fails}
 	for name := range n.Op.Ports {
-		o.ports[name] = b.port(c, plan.Port{n, name})
+		o.ports[name] = b.port(c, plan.Port{Node: n, Name: name})
 	}
 	return o
 }
 
 func (b *builder) sink(c *chain, n *dsl.Node, g *gate) (consumer, error) {
-	s := &sinkInput{node: n, stats: b.p.stats[n], gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n)}
-	s.timer, s.results = b.measure(c, n), b.p.monitor.results[n]
+	s := &sinkInput{node: n, stats: b.p.node(n), gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n)}
+	s.timer, s.results = b.measure(c, n), b.p.results(n)
 	s.streamLedger, s.tableLedger = b.p.ledgers.of(n)
 	if n.Sink.Log == nil {
 		s.write = b.p.sinks[n].write
@@ -267,7 +267,7 @@ func (b *builder) split(f *plan.Fragment, src connectors.Source, s connectors.Sp
 		return nil, err
 	}
 	t := &splitTask{
-		node: n, split: s, key: key, reader: reader, chain: c, gate: g, stats: b.p.stats[n],
+		node: n, split: s, key: key, reader: reader, chain: c, gate: g, stats: b.p.node(n),
 		wakeup: b.p.wakeup, bounded: b.p.plan.Graph.Bounded(), position: append([]byte(nil), at.position...),
 		warn: b.p.warnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime,
 	}
@@ -300,7 +300,7 @@ func (b *builder) split(f *plan.Fragment, src connectors.Source, s connectors.Sp
 // close releases what was built, in reverse order.
 func (b *builder) close() error {
 	for n := range b.watermarks {
-		b.p.stats[n].time.Stop()
+		b.p.node(n).time.Stop()
 	}
 	var first error
 	for i := len(b.closers) - 1; i >= 0; i-- {

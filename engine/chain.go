@@ -170,7 +170,7 @@ func (o *nodeOutput) RowError(b *columnar.Batch, row int32, cause error) {
 
 // push sends a batch through the chain, starting at a port of its head.
 func (c *chain) push(node *dsl.Node, name string, b *columnar.Batch) error {
-	return c.ports[plan.Port{node, name}].push(b)
+	return c.ports[plan.Port{Node: node, Name: name}].push(b)
 }
 
 // setTableTime sets the watermark and snapshot flag for the table changes that follow.

@@ -51,7 +51,7 @@ func newTestChain(op *forward) *testChain {
 		return nil
 	})}}
 	c.fails = &failureSink{
-		routes: map[*dsl.Node]*port{n: errorPort}, stats: map[*dsl.Node]*nodeStats{n: stats},
+		routes: map[*dsl.Node]*port{n: errorPort}, stats: func(*dsl.Node) *nodeStats { return stats },
 		rows: map[*dsl.Node]*errorRows{}, hide: strings.Clone, recent: newRejectedRows(&dsl.Graph{}, nil),
 		originals: newOriginals(context.Background(), &findingReaders{}),
 	}

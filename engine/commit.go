@@ -148,7 +148,7 @@ func (p *Pipeline) write(key string, v any) error {
 func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
 	p.last.advance(o)
 	p.uncommitted.Store(0)
-	p.monitor.commit()
+	p.showResults()
 	p.commits.Add(1)
 	p.rowsIn.Add(o.rows)
 	p.ledgers.committed()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -127,7 +128,7 @@ func (c *coordinator) generation() error {
 	if err != nil {
 		return err
 	}
-	p.trackPositions(splits, p.last)
+	p.trackPositions(splits)
 	looked := time.Now()
 	g, err := p.buildGeneration(c.ctx, splits)
 	if err != nil {
@@ -491,4 +492,15 @@ func (p *Pipeline) startOf(ctx context.Context, source *dsl.Node, key splitKey) 
 		err = &client.OffsetOutOfRangeError{Partition: tp, LogStart: starts[tp], End: -1}
 	}
 	return topicPosition(0), err
+}
+
+// trackPositions gives the lag meters the committed positions before any split is read.
+func (p *Pipeline) trackPositions(splits map[*dsl.Node][]connectors.Split) {
+	p.track(func(n *dsl.Node) map[connectors.Split]lag.Progress {
+		at := map[connectors.Split]lag.Progress{}
+		for _, s := range splits[n] {
+			at[s] = lag.Progress{Position: p.last.positions[splitKey{n.Name, s.ID}].position}
+		}
+		return at
+	})
 }

@@ -24,7 +24,7 @@ import (
 // middle of another node's call. Failures should be rare, so it is not optimized.
 type failureSink struct {
 	routes    map[*dsl.Node]*port // each node's error port or the pipeline's
-	stats     map[*dsl.Node]*nodeStats
+	stats     func(*dsl.Node) *nodeStats
 	rows      map[*dsl.Node]*errorRows
 	spans     *spans.Task
 	hide      func(string) string // dsl.Graph.Hide
@@ -134,7 +134,7 @@ func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connec
 }
 
 func (s *failureSink) take(node *dsl.Node, cause error, at string, fill func(*errorRows)) {
-	stats := s.stats[node]
+	stats := s.stats(node)
 	failed := stats.errors.Add(1)
 	policy := node.OnError
 	if policy.Action == dsl.Fail {
@@ -146,7 +146,7 @@ func (s *failureSink) take(node *dsl.Node, cause error, at string, fill func(*er
 		return
 	}
 	text := s.hide(cause.Error())
-	stats.lastError.Store(&rowErrorText{at: at, cause: text})
+	stats.setLastError(at, text)
 	if policy.Action == dsl.Drop || s.routes[node] == nil {
 		return
 	}

@@ -182,40 +182,40 @@ func (g *generation) hasRows() bool {
 }
 
 // generationBuilt records a generation that is about to run.
-func (p *progress) generationBuilt(g *generation) {
-	p.monitor.abort()
+func (p *Pipeline) generationBuilt(g *generation) {
+	p.discardResults()
 	for n, gauges := range g.build.watermarks {
-		p.stats[n].watermarks.Store(&gauges)
+		p.node(n).watermarks.Store(&gauges)
 	}
 	p.measureState(g)
 	p.life.attempt(StatusRunning)
 }
 
 // epochSucceeded records an epoch that committed or had nothing to commit. Tasks must be paused.
-func (p *progress) epochSucceeded(g *generation, acks *barrierAcks) {
-	for n, m := range p.meters {
+func (p *Pipeline) epochSucceeded(g *generation, acks *barrierAcks) {
+	p.track(func(n *dsl.Node) map[connectors.Split]lag.Progress {
 		at := map[connectors.Split]lag.Progress{}
 		for _, s := range acks.splits {
 			if s.task.node == n {
 				at[s.task.split] = lag.Progress{Position: s.position, Time: s.readUpTo}
 			}
 		}
-		m.Track(at)
-	}
-	p.monitor.commit()
+		return at
+	})
+	p.showResults()
 	p.measureState(g)
 	p.life.set(StatusRunning, "")
 }
 
 // measureState records the size of each operator's state. Tasks must be paused.
-func (p *progress) measureState(g *generation) {
+func (p *Pipeline) measureState(g *generation) {
 	for n, st := range g.build.stages {
 		var keys, bytes int64
 		for _, t := range st.tasks {
 			k, b := t.state.Size()
 			keys, bytes = keys+k, bytes+b
 		}
-		p.stats[n].stateKeys.Store(keys)
-		p.stats[n].stateBytes.Store(bytes)
+		p.node(n).stateKeys.Store(keys)
+		p.node(n).stateBytes.Store(bytes)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/ledger"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // ledgers holds the ledgers of one generation's sinks; see endofinput.go. The coordinator calls its
@@ -100,24 +99,13 @@ func (l *ledgers) settle(e *epoch) error {
 		if e.closing {
 			l.outdated[n], err = stream.Settle()
 		} else {
-			l.outdated[n], err = stream.Expire(l.watermarkAt(n))
+			l.outdated[n], err = stream.Expire(holding(l.build.watermarks[n]))
 		}
 		if err != nil {
 			return fmt.Errorf("sink %s: %w", n.Name, err)
 		}
 	}
 	return nil
-}
-
-// watermarkAt returns the event time before which no row will reach a sink.
-func (l *ledgers) watermarkAt(sink *dsl.Node) int64 {
-	least := columnar.MaxTime
-	for _, g := range l.build.watermarks[sink] {
-		if !g.released.Load() {
-			least = min(least, g.at.Load())
-		}
-	}
-	return least
 }
 
 // record adds the ledgers' changes to the open epoch, and reports whether there were any.
@@ -149,7 +137,7 @@ func (l *ledgers) committed() {
 	l.task.state.Commit()
 	l.build.p.last.provisional = nil
 	for n, rows := range l.outdated {
-		l.build.p.stats[n].outdated.Add(rows)
+		l.build.p.node(n).outdated.Add(rows)
 	}
 	clear(l.outdated)
 }

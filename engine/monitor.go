@@ -72,9 +72,6 @@ type Row struct {
 	Truncated bool
 }
 
-// Monitor returns the pipeline's Monitor.
-func (p *Pipeline) Monitor() *Monitor { return p.monitor }
-
 func newMonitor(g *dsl.Graph) *Monitor {
 	unused := preview.FindUnused(g)
 	m := &Monitor{ports: map[plan.Port]*portStats{}, results: map[*dsl.Node]*sampler{}, rejected: newRejectedRows(g, unused)}
@@ -112,15 +109,16 @@ func (m *Monitor) Results(n *dsl.Node, after uint64) (Sample, bool) {
 	return s.read(after), true
 }
 
-// commit shows the open epoch's results. No task may have begun the next epoch's output.
-func (m *Monitor) commit() {
-	for _, s := range m.results {
+// showResults shows the open epoch's results. No task may have begun the next epoch's output.
+func (p *progress) showResults() {
+	for _, s := range p.monitor.results {
 		s.rows.Commit()
 	}
 }
 
-func (m *Monitor) abort() {
-	for _, s := range m.results {
+// discardResults forgets the open epoch's results.
+func (p *progress) discardResults() {
+	for _, s := range p.monitor.results {
 		s.rows.Abort()
 	}
 }

@@ -20,7 +20,6 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/internal/vfs"
@@ -93,7 +92,6 @@ type Pipeline struct {
 	rebuilding []*dsl.Node // operators whose state must be rebuilt first
 	reloading  []*dsl.Node // operators that must load their tables first
 	refreshes  []*refresh  // sinks that must get their whole table first
-	replaying  atomic.Pointer[replay]
 
 	// How bounded input ends; see endofinput.go.
 	ledgers          *ledgers  // of the latest generation
@@ -105,13 +103,13 @@ type Pipeline struct {
 	// The open epoch.
 	rejected    *rejections
 	limits      epochLimits
+	times       commitTimes
 	wakeup      wait.Signal
 	uncommitted atomic.Int64 // bytes written
 	refresh     bool         // it commits all positions, changed or not
 
 	*progress
-	spans  *spans.Recorder // nil without a TracerProvider, and in a replay
-	warned sync.Map        // set of the sourceWarnings already logged
+	spans *spans.Recorder // nil without a TracerProvider, and in a replay
 }
 
 // job is the configuration and the log client that all parts of a Pipeline share.
@@ -151,7 +149,7 @@ func newPipeline(o Options) *Pipeline {
 		job: j, last: last, backend: &stateBackend{job: j, last: last}, wakeup: wait.NewSignal(),
 		sources: map[*dsl.Node]connectors.Source{}, isolation: map[*dsl.Node]*isolation{},
 		rejected: newRejections(), limits: newEpochLimits(o.Epoch, uncommittedMax(o.Graph.Options)),
-		exchangeBytes: exchangeBytes, progress: newProgress(o.Graph),
+		exchangeBytes: exchangeBytes, progress: newProgress(o.Graph, j.logger),
 	}
 	for _, n := range o.Graph.Nodes {
 		p.isolation[n] = &isolation{skip: map[string]error{}}
@@ -192,9 +190,7 @@ func (p *Pipeline) openConnectors() error {
 			return fmt.Errorf("open source %s: %w", f.Head.Name, err)
 		}
 		p.sources[f.Head] = src
-		if r, ok := src.(connectors.LagReporter); ok {
-			p.meters[f.Head] = lag.NewMeter(r)
-		}
+		p.addSource(f.Head, src)
 	}
 	sinks, err := openSinks(p.plan.Graph, p.env)
 	p.sinks = sinks
@@ -225,7 +221,7 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	})
 	defer stop()
 	r := &coordinator{p: p, ctx: inner, stopping: ctx.Done()}
-	stopMeasuring := p.measureLag(inner, p.noteOutage)
+	stopMeasuring := p.measureLag(inner)
 	err := r.loop()
 	stopMeasuring()
 	if errors.Is(err, errStopped) {
@@ -235,16 +231,22 @@ func (p *Pipeline) Run(ctx context.Context) error {
 		p.awaitVisible(inner)
 	}
 	err = errors.Join(err, p.release())
-	p.runReturned(p.plan.Graph, err)
+	p.runReturned(err)
 	return err
 }
 
-// Status returns Stats().Status, at a fraction of the cost.
-func (p *Pipeline) Status() Status {
-	var s Stats
-	p.life.report(&s)
-	return s.Status
+// Stats returns the current counters. It may be called concurrently with Run.
+func (p *Pipeline) Stats() Stats {
+	s := p.progress.snapshot()
+	s.Epoch = p.last.number.Load()
+	return s
 }
+
+// Status returns Stats().Status, at a fraction of the cost.
+func (p *Pipeline) Status() Status { return p.progress.status() }
+
+// Monitor returns the pipeline's Monitor.
+func (p *Pipeline) Monitor() *Monitor { return p.progress.monitor }
 
 // visibleTimeout is how long the end of a run waits for its last results to be visible.
 const visibleTimeout = 5 * time.Second

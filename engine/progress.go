@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,16 +19,20 @@ import (
 
 // progress holds what Stats reports. Tasks update it per batch, and the coordinator per epoch.
 type progress struct {
-	stats   map[*dsl.Node]*nodeStats
-	edges   []*portStats // the ports that a node reads
-	meters  map[*dsl.Node]*lag.Meter
 	monitor *Monitor
 	life    lifecycle
 
-	times                   commitTimes // coordinator only
 	watermark, commitMedian atomic.Int64
 	commits, aborts, rowsIn atomic.Int64
 	ended                   atomic.Bool
+	replay                  atomic.Pointer[progress] // of the replay that is rebuilding state
+
+	graph  *dsl.Graph
+	log    *slog.Logger
+	stats  map[*dsl.Node]*nodeStats
+	edges  []*portStats // the ports that a node reads
+	meters map[*dsl.Node]*lag.Meter
+	warned sync.Map // set of the sourceWarnings already logged
 }
 
 // nodeStats measures one node over all its instances.
@@ -45,8 +50,12 @@ type nodeStats struct {
 
 type rowErrorText struct{ at, cause string }
 
-func newProgress(g *dsl.Graph) *progress {
-	p := &progress{stats: map[*dsl.Node]*nodeStats{}, meters: map[*dsl.Node]*lag.Meter{}, monitor: newMonitor(g)}
+// setLastError records where the latest failed row came from, and why it failed.
+func (st *nodeStats) setLastError(at, cause string) { st.lastError.Store(&rowErrorText{at, cause}) }
+
+// newProgress returns the progress of a pipeline that is starting.
+func newProgress(g *dsl.Graph, logger *slog.Logger) *progress {
+	p := &progress{graph: g, log: logger, stats: map[*dsl.Node]*nodeStats{}, meters: map[*dsl.Node]*lag.Meter{}, monitor: newMonitor(g)}
 	p.life.set(StatusStarting, "")
 	p.watermark.Store(columnar.MinTime)
 	for _, n := range g.Nodes {
@@ -66,6 +75,18 @@ func newProgress(g *dsl.Graph) *progress {
 	return p
 }
 
+// node returns the counters of a node.
+func (p *progress) node(n *dsl.Node) *nodeStats { return p.stats[n] }
+
+// port returns the counters of a port.
+func (p *progress) port(key plan.Port) *portStats { return p.monitor.ports[key] }
+
+// results returns the sample of a sink's or a keyed operator's rows, and nil for other nodes.
+func (p *progress) results(n *dsl.Node) *sampler { return p.monitor.results[n] }
+
+// rejections returns the recent failed and late rows.
+func (p *progress) rejections() *rejectedRows { return p.monitor.rejected }
+
 // rowsOut returns the number of rows that have reached a sink.
 func (p *progress) rowsOut() (rows int64) {
 	for n, st := range p.stats {
@@ -76,12 +97,19 @@ func (p *progress) rowsOut() (rows int64) {
 	return rows
 }
 
+// addSource includes a source in the lag, if it can report its own.
+func (p *progress) addSource(n *dsl.Node, src connectors.Source) {
+	if r, ok := src.(connectors.LagReporter); ok {
+		p.meters[n] = lag.NewMeter(r)
+	}
+}
+
 // measureLag runs the meters until stop is called.
-func (p *progress) measureLag(ctx context.Context, outage func(source string, cause error)) (stop func()) {
+func (p *progress) measureLag(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	for n, m := range p.meters {
-		running.Go(func() { m.Run(ctx, func(cause error) { outage(n.Name, cause) }) })
+		running.Go(func() { m.Run(ctx, func(cause error) { p.noteOutage(n.Name, cause) }) })
 	}
 	return func() {
 		cancel()
@@ -97,22 +125,18 @@ func (p *progress) standBy() {
 	}
 }
 
-// trackPositions gives the meters the committed positions before any split is read.
-func (p *progress) trackPositions(splits map[*dsl.Node][]connectors.Split, last *committedEpoch) {
+// track tells the lag meters how far each split of a source has been committed.
+func (p *progress) track(positions func(source *dsl.Node) map[connectors.Split]lag.Progress) {
 	for n, m := range p.meters {
-		at := map[connectors.Split]lag.Progress{}
-		for _, s := range splits[n] {
-			at[s] = lag.Progress{Position: last.positions[splitKey{n.Name, s.ID}].position}
-		}
-		m.Track(at)
+		m.Track(positions(n))
 	}
 }
 
 // runReturned sets the final status.
-func (p *progress) runReturned(g *dsl.Graph, err error) {
+func (p *progress) runReturned(err error) {
 	switch {
 	case err != nil:
-		p.life.set(StatusFailed, g.Hide(err.Error()))
+		p.life.set(StatusFailed, p.graph.Hide(err.Error()))
 	case p.ended.Load():
 		p.life.set(StatusEnded, "")
 	default:
@@ -126,12 +150,14 @@ type watermarkGauge struct {
 	released atomic.Bool  // it has reached MaxTime
 }
 
+// newWatermarkGauge returns a gauge at MinTime.
 func newWatermarkGauge() *watermarkGauge {
 	g := &watermarkGauge{}
 	g.set(columnar.MinTime)
 	return g
 }
 
+// set publishes a watermark.
 func (g *watermarkGauge) set(t int64) {
 	if t == columnar.MaxTime {
 		g.released.Store(true)
@@ -140,15 +166,22 @@ func (g *watermarkGauge) set(t int64) {
 	}
 }
 
-// leastWatermark returns the lowest watermark, or how far the chains came if all have ended.
-func leastWatermark(gauges []*watermarkGauge) time.Time {
-	least, reached := columnar.MaxTime, columnar.MinTime
+// holding returns the lowest watermark of the chains that have not reached MaxTime, or MaxTime.
+func holding(gauges []*watermarkGauge) int64 {
+	least := columnar.MaxTime
 	for _, g := range gauges {
-		at := g.at.Load()
-		reached = max(reached, at)
 		if !g.released.Load() {
-			least = min(least, at)
+			least = min(least, g.at.Load())
 		}
 	}
-	return eventtime.Time(min(least, reached))
+	return least
+}
+
+// leastWatermark returns the lowest watermark, or how far the chains came if all have ended.
+func leastWatermark(gauges []*watermarkGauge) time.Time {
+	reached := columnar.MinTime
+	for _, g := range gauges {
+		reached = max(reached, g.at.Load())
+	}
+	return eventtime.Time(min(holding(gauges), reached))
 }

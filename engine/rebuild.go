@@ -48,11 +48,11 @@ func (p *Pipeline) rebuild(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p.replaying.Store(r)
+	p.progress.replay.Store(r.progress)
 	if err = r.run(ctx); err == nil && len(p.rebuilding) > 0 {
 		err = p.adopt(ctx, r)
 	}
-	p.replaying.Store(nil)
+	p.progress.replay.Store(nil)
 	if err = errors.Join(err, r.backend.closeStates()); err != nil {
 		return fmt.Errorf("rebuild state: %w", err)
 	}

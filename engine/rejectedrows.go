@@ -102,8 +102,14 @@ func (r *rejectedRows) unusedAt(n *dsl.Node) preview.Columns {
 	return r.unused.On(append(slices.Concat(n.Inputs...), dsl.Edge{From: n})...)
 }
 
+// originalSource knows the records behind the rows that are passing through a chain.
+type originalSource interface {
+	// original returns the record behind row i of p, or nil.
+	original(p *columnar.Positions, i int32) []byte
+}
+
 // late records late rows of b.
-func (r *rejectedRows) late(n *dsl.Node, b *columnar.Batch, rows []int32, read *liveRead) {
+func (r *rejectedRows) late(n *dsl.Node, b *columnar.Batch, rows []int32, read originalSource) {
 	l, admitted := r.admit(rejectedKind{n, true}, len(rows))
 	for _, i := range rows[len(rows)-admitted:] {
 		row := l.decoded(n, b, i, read)
@@ -118,7 +124,7 @@ func lateCause(eventTime, watermark int64) string {
 }
 
 // failed records a row that failed. fatal is set if it stops the pipeline.
-func (r *rejectedRows) failed(n *dsl.Node, b *columnar.Batch, i int32, read *liveRead, cause error, fatal bool) {
+func (r *rejectedRows) failed(n *dsl.Node, b *columnar.Batch, i int32, read originalSource, cause error, fatal bool) {
 	if l, admitted := r.admit(rejectedKind{node: n}, 1); admitted > 0 || fatal {
 		r.add(l, l.decoded(n, b, i, read), cause.Error())
 	}
@@ -152,7 +158,7 @@ func (r *rejectedRows) admit(k rejectedKind, n int) (*rejectedList, int) {
 	return l, n
 }
 
-func (l *rejectedList) decoded(n *dsl.Node, b *columnar.Batch, i int32, read *liveRead) *RejectedRow {
+func (l *rejectedList) decoded(n *dsl.Node, b *columnar.Batch, i int32, read originalSource) *RejectedRow {
 	row := &RejectedRow{Node: n, EventTime: eventTimeOf(b, int(i))}
 	row.Row, row.Truncated = l.render.Object(b, int(i))
 	if p := b.Pos; p != nil {

@@ -2,20 +2,96 @@ package engine
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	_ "github.com/millrace/millrace/connectors/topic"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 )
 
 // TestWarnOnce: every batch of a source in the wrong unit carries the same warning.
 func TestWarnOnce(t *testing.T) {
 	var log bytes.Buffer
-	p := &Pipeline{job: &job{logger: slog.New(slog.NewTextHandler(&log, nil))}}
+	p := newProgress(&dsl.Graph{}, slog.New(slog.NewTextHandler(&log, nil)))
 	for range 3 {
 		p.warnOnce("clicks", "its numbers look like seconds")
 		p.warnOnce("views", "its numbers look like seconds")
 	}
 	if n := strings.Count(log.String(), "look like seconds"); n != 2 || !strings.Contains(log.String(), "source=views") {
 		t.Errorf("logged %d times:\n%s", n, &log)
+	}
+}
+
+func TestHistogram(t *testing.T) {
+	var h histogram
+	for _, d := range []time.Duration{time.Millisecond, 2 * time.Millisecond, time.Hour} {
+		h.add(d)
+	}
+	s := h.snapshot()
+	got := []Bucket{s.Buckets[0], s.Buckets[1], s.Buckets[len(s.Buckets)-1]}
+	if want := []Bucket{{time.Millisecond, 1}, {2500 * time.Microsecond, 2}, {time.Minute, 2}}; !slices.Equal(got, want) || s.Count != 3 || s.Sum != time.Hour+3*time.Millisecond {
+		t.Errorf("%+v", s)
+	}
+}
+
+// An idle pipeline whose only broker was killed stayed "running" and said nothing.
+func TestStatusDuringAnOutage(t *testing.T) {
+	var logged strings.Builder
+	w := newProgress(testedGraph(t), slog.New(slog.NewTextHandler(&logged, nil)))
+	down := errors.New("dial hunter2")
+	for i, step := range []struct {
+		source string
+		err    error
+		status Status
+		cause  string
+		lines  int
+	}{
+		{"a", nil, StatusRunning, "", 0},
+		{"a", down, StatusRetrying, "source a: dial ${TOKEN}", 1},
+		{"b", down, StatusRetrying, "source a: dial ${TOKEN}", 1},
+		{"a", nil, StatusRetrying, "source b: dial ${TOKEN}", 1},
+		{"b", nil, StatusRunning, "", 2},
+	} {
+		w.noteOutage(step.source, step.err)
+		w.life.set(StatusRunning, "") // empty epochs keep succeeding
+		if s := w.snapshot(); s.Status != step.status || s.Cause != step.cause || strings.Count(logged.String(), "\n") != step.lines {
+			t.Errorf("step %d: status %s, cause %q, log %q", i, s.Status, s.Cause, &logged)
+		}
+	}
+}
+
+// testedGraph copies a topic whose name is the secret hunter2.
+func testedGraph(t *testing.T) *dsl.Graph {
+	t.Helper()
+	g, err := dsl.Parse("test.yaml", []byte(`
+pipeline: copy
+sources:
+  in: {topic: "${TOKEN}", schema: {key: string}}
+sinks:
+  out: {from: in, topic: out}
+`), dsl.Catalog{Getenv: func(string) (string, bool) { return "hunter2", true }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return g
+}
+
+func TestLastTapEndsSampling(t *testing.T) {
+	g := testedGraph(t)
+	m, edge := newMonitor(g), dsl.Edge{From: g.Nodes[0]}
+	first, _ := m.Tap(edge)
+	second, _ := m.Tap(edge)
+	sampled := func() bool { return m.ports[plan.PortOf(edge)].tapped.Load() != nil }
+	first.Close()
+	if first.Close(); !sampled() {
+		t.Error("closing one tap twice has ended the other")
+	}
+	if second.Close(); sampled() {
+		t.Error("the edge is still sampled")
 	}
 }

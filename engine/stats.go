@@ -85,13 +85,13 @@ type Lag struct {
 	Time  time.Duration // about how long the oldest of those rows has waited
 }
 
-// Stats returns the current counters. It may be called concurrently with Run.
-func (p *Pipeline) Stats() Stats {
+// snapshot returns the current counters, except Epoch.
+func (p *progress) snapshot() Stats {
 	var s Stats
 	p.life.report(&s) // first, so that a final status comes with final counters
-	s.Ended, s.RowsIn, s.Epoch = p.ended.Load(), p.rowsIn.Load(), p.last.number.Load()
+	s.Ended, s.RowsIn = p.ended.Load(), p.rowsIn.Load()
 	s.Commits, s.Aborts, s.CommitMedian = p.commits.Load(), p.aborts.Load(), time.Duration(p.commitMedian.Load())
-	if r := p.replaying.Load(); r != nil {
+	if r := p.replay.Load(); r != nil {
 		s.Reread = r.rowsIn.Load()
 	}
 	if w := p.watermark.Load(); w != columnar.MinTime && w != columnar.MaxTime {
@@ -99,8 +99,8 @@ func (p *Pipeline) Stats() Stats {
 	}
 	s.Nodes, s.Edges = make([]NodeStats, len(p.stats)), make([]EdgeStats, len(p.edges))
 	s.Lag.Known = len(p.meters) > 0
-	for i, n := range p.plan.Graph.Nodes {
-		ns := p.stats[n].snapshot(n)
+	for i, n := range p.graph.Nodes {
+		ns := p.node(n).snapshot(n)
 		if m := p.meters[n]; m != nil {
 			ns.Lag.Rows, ns.Lag.Time, ns.Lag.Known = m.Lag()
 			s.Lag = s.Lag.plus(ns.Lag)

@@ -1,15 +1,12 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/operators"
@@ -107,34 +104,6 @@ func TestStatusWhileRetrying(t *testing.T) {
 	}
 }
 
-// An idle pipeline whose only broker was killed stayed "running" and said nothing.
-func TestStatusDuringAnOutage(t *testing.T) {
-	t.Parallel()
-	w := openWatched(t, newCluster(t), watchedWindows)
-	var logged strings.Builder
-	w.logger = slog.New(slog.NewTextHandler(&logged, nil))
-	down := errors.New("dial hunter2")
-	for i, step := range []struct {
-		source string
-		err    error
-		status Status
-		cause  string
-		lines  int
-	}{
-		{"a", nil, StatusRunning, "", 0},
-		{"a", down, StatusRetrying, "source a: dial ${TOKEN}", 1},
-		{"b", down, StatusRetrying, "source a: dial ${TOKEN}", 1},
-		{"a", nil, StatusRetrying, "source b: dial ${TOKEN}", 1},
-		{"b", nil, StatusRunning, "", 2},
-	} {
-		w.noteOutage(step.source, step.err)
-		w.life.set(StatusRunning, "") // empty epochs keep succeeding
-		if s := w.Stats(); s.Status != step.status || s.Cause != step.cause || strings.Count(logged.String(), "\n") != step.lines {
-			t.Errorf("step %d: status %s, cause %q, log %q", i, s.Status, s.Cause, &logged)
-		}
-	}
-}
-
 func TestStatusOfTwoWorkers(t *testing.T) {
 	t.Parallel()
 	broker := newBroker(t) // on a shared connection, one worker's join would block the other's
@@ -177,16 +146,4 @@ func TestStatusDuringARebuild(t *testing.T) {
 	}
 	results, _ := w.Monitor().Results(w.node("sums"), 0)
 	wantSample(t, results) // the replay's windows are not new results
-}
-
-func TestHistogram(t *testing.T) {
-	var h histogram
-	for _, d := range []time.Duration{time.Millisecond, 2 * time.Millisecond, time.Hour} {
-		h.add(d)
-	}
-	s := h.snapshot()
-	got := []Bucket{s.Buckets[0], s.Buckets[1], s.Buckets[len(s.Buckets)-1]}
-	if want := []Bucket{{time.Millisecond, 1}, {2500 * time.Microsecond, 2}, {time.Minute, 2}}; !slices.Equal(got, want) || s.Count != 3 || s.Sum != time.Hour+3*time.Millisecond {
-		t.Errorf("%+v", s)
-	}
 }

@@ -34,6 +34,7 @@ type lifecycle struct {
 	outages           map[string]string // causes by source; any turns StatusRunning into StatusRetrying
 }
 
+// set sets the status. Only StatusRetrying and StatusFailed have a cause.
 func (l *lifecycle) set(s Status, cause string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -93,16 +94,16 @@ func (l *lifecycle) report(s *Stats) {
 
 // noteOutage shows that a source is unavailable, or with nil that it is not. Its readers retry in
 // silence and an idle pipeline commits nothing, so no epoch fails that would show it.
-func (p *Pipeline) noteOutage(source string, err error) {
+func (p *progress) noteOutage(source string, err error) {
 	if err == nil {
 		if p.life.setOutage(source, "") {
-			p.logger.Warn("the sources are available again") // whoever saw the warning must see its end
+			p.log.Warn("the sources are available again") // whoever saw the warning must see its end
 		}
 		return
 	}
-	cause := p.plan.Graph.Hide(fmt.Sprintf("source %s: %v", source, err))
+	cause := p.graph.Hide(fmt.Sprintf("source %s: %v", source, err))
 	if p.life.setOutage(source, cause) {
-		p.logger.Warn("a source is unavailable; retrying", "error", cause)
+		p.log.Warn("a source is unavailable; retrying", "error", cause)
 	}
 }
 
@@ -110,8 +111,15 @@ func (p *Pipeline) noteOutage(source string, err error) {
 type sourceWarning struct{ source, text string }
 
 // warnOnce logs each distinct warning once per run.
-func (p *Pipeline) warnOnce(source, text string) {
+func (p *progress) warnOnce(source, text string) {
 	if _, known := p.warned.LoadOrStore(sourceWarning{source, text}, true); !known {
-		p.logger.Warn("the rows of a source look wrong", "source", source, "error", text)
+		p.log.Warn("the rows of a source look wrong", "source", source, "error", text)
 	}
+}
+
+// status returns the Status of a snapshot, at a fraction of the cost.
+func (p *progress) status() Status {
+	var s Stats
+	p.life.report(&s)
+	return s.Status
 }

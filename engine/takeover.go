@@ -30,7 +30,7 @@ func (p *Pipeline) takeOver(ctx context.Context) error {
 		return err
 	}
 	p.life.attempt(StatusRestoring)
-	p.monitor.abort() // or the commit of a rebuild would show an abandoned epoch
+	p.discardResults() // or the commit of a rebuild would show an abandoned epoch
 	if err := p.openWriter(ctx); err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ func (p *Pipeline) loadPositions(ctx context.Context, s *survey) error {
 		return err
 	}
 	p.last.loadOffsets(&s.resume)
-	p.trackPositions(splits, p.last)
+	p.trackPositions(splits)
 	return nil
 }
 

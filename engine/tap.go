@@ -76,6 +76,7 @@ type portStats struct {
 	taps int // guarded by mu
 }
 
+// observe counts the rows of b, and samples them for the taps.
 func (p *portStats) observe(b *columnar.Batch) {
 	p.rows.Add(int64(b.Len()))
 	p.bytes.Add(int64(preview.Size(b)))
