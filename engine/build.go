@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
@@ -30,7 +31,7 @@ type builder struct {
 
 	sideChains []*sideChain
 
-	watermarks map[*dsl.Node][]*watermarkGauge // of the chains that run each node
+	watermarks map[*dsl.Node][]*monitor.Gauge // of the chains that run each node
 }
 
 // makeStages creates the stages and their inboxes for the given splits.
@@ -73,9 +74,9 @@ const exchangeBytes = 32 << 20
 
 // chain instantiates a fragment.
 func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
-	c := &chain{ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: newWatermarkGauge(), fails: &failureSink{
-		routes: map[*dsl.Node]*port{}, stats: b.p.node, rows: map[*dsl.Node]*errorRows{}, hide: b.p.plan.Graph.Hide,
-		recent: b.p.rejections(),
+	c := &chain{ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: monitor.NewGauge(), fails: &failureSink{
+		routes: map[*dsl.Node]*port{}, stats: b.p.Node, rows: map[*dsl.Node]*errorRows{}, hide: b.p.plan.Graph.Hide,
+		recent: b.p.Rejections(),
 	}}
 	c.spans = b.p.spans.NewTask()
 	c.fails.spans, c.fails.originals = c.spans, newOriginals(b.ctx, &b.readers)
@@ -85,8 +86,8 @@ func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	inputs := map[plan.Input]consumer{}
 	members := append([]*dsl.Node{f.Head}, f.Nodes...)
 	for _, n := range f.Keyed {
-		s := newExchange(n, b.stages[n], b.senders[n], b.p.node(n), b.isolation[n])
-		s.clock, s.recent, s.read = c.clock, b.p.rejections(), &c.fails.read
+		s := newExchange(n, b.stages[n], b.senders[n], b.p.Node(n), b.isolation[n])
+		s.clock, s.recent, s.read = c.clock, b.p.Rejections(), &c.fails.read
 		b.stages[n].registerSender(n, s.sender, f)
 		if n.Op.RisingTimes {
 			s.outOfOrder = b.p.plan.OutOfOrder(f.Head)
@@ -145,16 +146,16 @@ func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 // measure includes a node's instance in a chain in the node's statistics.
 func (b *builder) measure(c *chain, n *dsl.Node) *stopwatch.Timer {
 	b.watermarks[n] = append(b.watermarks[n], c.reached)
-	return c.clock.Timer(&b.p.node(n).time)
+	return c.clock.Timer(&b.p.Node(n).Time)
 }
 
 // port returns a port of the chain, creating it on first use.
 func (b *builder) port(c *chain, key plan.Port) *port {
 	p := c.ports[key]
 	if p == nil {
-		p = &port{stats: b.p.port(key)}
+		p = &port{stats: b.p.Port(key)}
 		if key.Name == plan.MainPort {
-			p.results = b.p.results(key.Node)
+			p.results = b.p.Results(key.Node)
 		}
 		c.ports[key] = p
 	}
@@ -170,7 +171,7 @@ func (b *builder) node(c *chain, n *dsl.Node) (*opNode, error) {
 		return nil, err
 	}
 	b.closers = append(b.closers, op.Close)
-	return &opNode{node: n, op: op, out: b.output(c, n), stats: b.p.node(n), timer: b.measure(c, n), isolation: b.isolation[n]}, nil
+	return &opNode{node: n, op: op, out: b.output(c, n), stats: b.p.Node(n), timer: b.measure(c, n), isolation: b.isolation[n]}, nil
 }
 
 func (b *builder) output(c *chain, n *dsl.Node) *nodeOutput {
@@ -182,8 +183,8 @@ func (b *builder) output(c *chain, n *dsl.Node) *nodeOutput {
 }
 
 func (b *builder) sink(c *chain, n *dsl.Node, g *gate) (consumer, error) {
-	s := &sinkInput{node: n, stats: b.p.node(n), gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n)}
-	s.timer, s.results = b.measure(c, n), b.p.results(n)
+	s := &sinkInput{node: n, stats: b.p.Node(n), gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n)}
+	s.timer, s.results = b.measure(c, n), b.p.Results(n)
 	s.streamLedger, s.tableLedger = b.p.ledgers.of(n)
 	if n.Sink.Log == nil {
 		s.write = b.p.sinks[n].write
@@ -267,9 +268,9 @@ func (b *builder) split(f *plan.Fragment, src connectors.Source, s connectors.Sp
 		return nil, err
 	}
 	t := &splitTask{
-		node: n, split: s, key: key, reader: reader, chain: c, gate: g, stats: b.p.node(n),
+		node: n, split: s, key: key, reader: reader, chain: c, gate: g, stats: b.p.Node(n),
 		wakeup: b.p.wakeup, bounded: b.p.plan.Graph.Bounded(), position: append([]byte(nil), at.position...),
-		warn: b.p.warnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime,
+		warn: b.p.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime,
 	}
 	watermark := arrival
 	if at.known {
@@ -300,7 +301,7 @@ func (b *builder) split(f *plan.Fragment, src connectors.Source, s connectors.Sp
 // close releases what was built, in reverse order.
 func (b *builder) close() error {
 	for n := range b.watermarks {
-		b.p.node(n).time.Stop()
+		b.p.Node(n).Time.Stop()
 	}
 	var first error
 	for i := len(b.closers) - 1; i >= 0; i-- {

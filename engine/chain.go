@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
@@ -26,7 +27,7 @@ type chain struct {
 	fails     *failureSink // where row errors go
 	spans     *spans.Task
 	clock     *stopwatch.Task
-	reached   *watermarkGauge
+	reached   *monitor.Gauge
 }
 
 // consumer receives the batches of one port. It must not retain them.
@@ -37,17 +38,17 @@ type consumer interface {
 // port counts a node's rows and fans them out to its consumers.
 type port struct {
 	outs    []consumer
-	stats   *portStats
-	results *sampler // of a keyed operator's main port; otherwise nil
+	stats   *monitor.Port
+	results *monitor.Sampler // of a keyed operator's main port; otherwise nil
 }
 
 func (p *port) push(b *columnar.Batch) error {
 	if b.Len() == 0 {
 		return nil
 	}
-	p.stats.observe(b)
+	p.stats.Observe(b)
 	if p.results != nil {
-		p.results.offer(b)
+		p.results.Offer(b)
 	}
 	for _, c := range p.outs {
 		if err := c.push(b); err != nil {
@@ -62,7 +63,7 @@ type opNode struct {
 	node  *dsl.Node
 	op    operators.Operator
 	out   *nodeOutput
-	stats *nodeStats
+	stats *monitor.Node
 	timer *stopwatch.Timer
 	// isolation feeds rows singly after a failure; the failing one goes to the error port.
 	isolation *isolation
@@ -84,7 +85,7 @@ type opInput struct {
 func (in opInput) push(b *columnar.Batch) error {
 	n := in.n
 	defer n.timer.Enter().Resume()
-	n.stats.in.Add(int64(b.Len()))
+	n.stats.In.Add(int64(b.Len()))
 	if !n.isolation.rowByRow.Load() {
 		return guard(n.node, func() error { return n.op.Process(in.input, b, n.out) })
 	}
@@ -182,7 +183,7 @@ func (c *chain) setTableTime(tableWatermark int64, snapshot bool) {
 
 // watermark delivers t to the stateless operators, then sends it downstream.
 func (c *chain) watermark(t int64) error {
-	c.reached.set(t)
+	c.reached.Set(t)
 	for _, n := range c.nodes {
 		if err := n.watermark(t); err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -42,21 +43,21 @@ type testChain struct {
 }
 
 func newTestChain(op *forward) *testChain {
-	c := &testChain{chain: &chain{clock: testClock(), reached: newWatermarkGauge(), exchanges: []*exchange{testExchange(1, nil), testExchange(1, nil)}}}
-	n, stats := &dsl.Node{Name: "forward", Op: &operators.Plan{KeepsTraces: true}, OnError: dsl.Policy{Action: dsl.Route}}, &nodeStats{}
-	errorPort := &port{stats: &portStats{}, outs: []consumer{consumerFunc(func(b *columnar.Batch) error {
+	c := &testChain{chain: &chain{clock: testClock(), reached: monitor.NewGauge(), exchanges: []*exchange{testExchange(1, nil), testExchange(1, nil)}}}
+	n, stats := &dsl.Node{Name: "forward", Op: &operators.Plan{KeepsTraces: true}, OnError: dsl.Policy{Action: dsl.Route}}, &monitor.Node{}
+	errorPort := &port{stats: &monitor.Port{}, outs: []consumer{consumerFunc(func(b *columnar.Batch) error {
 		for i := range b.Rows {
 			c.failed = append(c.failed, b.Cols[b.Schema.Index("offset")].ValueStr(i))
 		}
 		return nil
 	})}}
 	c.fails = &failureSink{
-		routes: map[*dsl.Node]*port{n: errorPort}, stats: func(*dsl.Node) *nodeStats { return stats },
-		rows: map[*dsl.Node]*errorRows{}, hide: strings.Clone, recent: newRejectedRows(&dsl.Graph{}, nil),
+		routes: map[*dsl.Node]*port{n: errorPort}, stats: func(*dsl.Node) *monitor.Node { return stats },
+		rows: map[*dsl.Node]*errorRows{}, hide: strings.Clone, recent: monitor.NewRejectedRows(&dsl.Graph{}, nil),
 		originals: newOriginals(context.Background(), &findingReaders{}),
 	}
-	main := &port{stats: &portStats{}, outs: []consumer{&c.exchanges[0].inputs[0], &c.exchanges[1].inputs[0]}}
-	c.op = &opNode{node: n, op: op, stats: stats, timer: c.clock.Timer(&stats.time), isolation: &isolation{}, out: &nodeOutput{node: n, main: main, fails: c.fails}}
+	main := &port{stats: &monitor.Port{}, outs: []consumer{&c.exchanges[0].inputs[0], &c.exchanges[1].inputs[0]}}
+	c.op = &opNode{node: n, op: op, stats: stats, timer: c.clock.Timer(&stats.Time), isolation: &isolation{}, out: &nodeOutput{node: n, main: main, fails: c.fails}}
 	c.nodes = []*opNode{c.op}
 	return c
 }
@@ -67,7 +68,7 @@ func TestChainEmitsRowsBeforeTheirWatermark(t *testing.T) {
 	for _, s := range c.exchanges {
 		wantMessages(t, s, 0, "[1 2]", "[3]", "watermark 5", "barrier")
 	}
-	if in, out := c.op.stats.in.Load(), c.op.out.main.stats.rows.Load(); in != 2 || out != 3 {
+	if in, out := c.op.stats.In.Load(), c.op.out.main.stats.Rows.Load(); in != 2 || out != 3 {
 		t.Errorf("counted %d rows in, %d out; want 2, 3", in, out)
 	}
 }

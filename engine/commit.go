@@ -71,7 +71,7 @@ func (p *Pipeline) commit(ctx context.Context, e *epoch, acks *barrierAcks) erro
 	}
 	took := time.Since(began)
 	p.times.add(took)
-	p.commitMedian.Store(int64(p.times.median()))
+	p.CommitMedian.Store(int64(p.times.median()))
 	return nil
 }
 
@@ -148,12 +148,12 @@ func (p *Pipeline) write(key string, v any) error {
 func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
 	p.last.advance(o)
 	p.uncommitted.Store(0)
-	p.showResults()
-	p.commits.Add(1)
-	p.rowsIn.Add(o.rows)
+	p.ShowResults()
+	p.Commits.Add(1)
+	p.RowsIn.Add(o.rows)
 	p.ledgers.committed()
 	err := p.commitSinks(ctx, o.staged)
-	p.life.committed(o.epochBegan, o.commitBegan)
+	p.Life.Committed(o.epochBegan, o.commitBegan)
 	p.spans.EndEpoch(spans.Epoch{Number: o.epoch, Rows: o.rows, Began: o.epochBegan, CommitBegan: o.commitBegan})
 	return err
 }

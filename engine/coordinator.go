@@ -265,7 +265,7 @@ func (c *coordinator) awaitEpochEnd(g *generation) error {
 // afterFailure recovers from a failed generation. It returns nil if the run should retry.
 func (c *coordinator) afterFailure(err error) error {
 	p := c.p
-	p.aborts.Add(1)
+	p.Aborts.Add(1)
 	c.failures++
 	written := p.uncommitted.Load() - p.writer.Unacknowledged()
 	tenure := p.member
@@ -330,7 +330,7 @@ func (c *coordinator) afterFailure(err error) error {
 // pipeline retries, since an ACL may have been removed by mistake.
 func (c *coordinator) afterDenial(err error) error {
 	err = aclChecker{c.p.job}.explainDenial(c.ctx, err, c.p.member != nil && c.p.writer != nil)
-	if c.p.commits.Load() == 0 {
+	if c.p.Commits.Load() == 0 {
 		return err
 	}
 	return c.backOff(err)
@@ -398,7 +398,7 @@ func unreachable(err error) bool {
 func (p *Pipeline) retrying(cause error, failures int) time.Duration {
 	wait := min(10*time.Millisecond<<min(failures, 12), 10*time.Second)
 	p.logger.Warn("the pipeline failed; retrying", "error", cause, "wait", wait)
-	p.life.set(StatusRetrying, p.plan.Graph.Hide(cause.Error()))
+	p.Life.Set(StatusRetrying, p.plan.Graph.Hide(cause.Error()))
 	return wait
 }
 
@@ -449,7 +449,7 @@ func (p *Pipeline) publishWatermark(acks *barrierAcks) {
 		}
 	}
 	if len(acks.splits) > 0 {
-		p.watermark.Store(least)
+		p.Watermark.Store(least)
 	}
 }
 
@@ -496,7 +496,7 @@ func (p *Pipeline) startOf(ctx context.Context, source *dsl.Node, key splitKey) 
 
 // trackPositions gives the lag meters the committed positions before any split is read.
 func (p *Pipeline) trackPositions(splits map[*dsl.Node][]connectors.Split) {
-	p.track(func(n *dsl.Node) map[connectors.Split]lag.Progress {
+	p.Track(func(n *dsl.Node) map[connectors.Split]lag.Progress {
 		at := map[connectors.Split]lag.Progress{}
 		for _, s := range splits[n] {
 			at[s] = lag.Progress{Position: p.last.positions[splitKey{n.Name, s.ID}].position}

@@ -17,7 +17,7 @@ func (c *coordinator) closingEpoch(g *generation) error {
 	e := newEpoch(p.last.number.Load() + 1)
 	e.closing, p.tentative = true, true
 	p.ledgers.beginClosing()
-	written := p.rowsOut()
+	written := p.RowsOut()
 	acks, err := g.barrier(e)
 	if err != nil {
 		return err
@@ -27,7 +27,7 @@ func (c *coordinator) closingEpoch(g *generation) error {
 	if err != nil {
 		return err
 	}
-	if changed || p.rowsOut() > written {
+	if changed || p.RowsOut() > written {
 		if err := p.commit(c.ctx, e, acks); err != nil {
 			return err
 		}
@@ -36,7 +36,7 @@ func (c *coordinator) closingEpoch(g *generation) error {
 	p.epochSucceeded(g, acks)
 	p.last.unannounced = false
 	close(e.decided)
-	p.ended.Store(true)
+	p.Ended.Store(true)
 	return nil
 }
 

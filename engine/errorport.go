@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -24,11 +25,11 @@ import (
 // middle of another node's call. Failures should be rare, so it is not optimized.
 type failureSink struct {
 	routes    map[*dsl.Node]*port // each node's error port or the pipeline's
-	stats     func(*dsl.Node) *nodeStats
+	stats     func(*dsl.Node) *monitor.Node
 	rows      map[*dsl.Node]*errorRows
 	spans     *spans.Task
 	hide      func(string) string // dsl.Graph.Hide
-	recent    *rejectedRows
+	recent    *monitor.Rejections
 	read      liveRead
 	originals *originals
 	order     []*dsl.Node // nodes with rows waiting, in order of their first failure
@@ -98,13 +99,13 @@ func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause er
 		r.cols[8].AppendBytes(rowJSON(s.withoutUnread(node, b, row), row))
 	})
 	if healthy {
-		s.recent.failed(node, b, row, &s.read, cause, s.err != nil)
+		s.recent.Failed(node, b, row, &s.read, cause, s.err != nil)
 	}
 }
 
 // withoutUnread returns b without the columns that are null in a row only because nothing reads them.
 func (s *failureSink) withoutUnread(node *dsl.Node, b *columnar.Batch, row int32) *columnar.Batch {
-	unread, c := s.recent.unusedAt(node), *b
+	unread, c := s.recent.UnusedAt(node), *b
 	c.Cols = slices.Clone(b.Cols)
 	for i, column := range b.Schema.Columns {
 		if unread[column.Name] && c.Cols[i] != nil && c.Cols[i].IsNull(int(row)) {
@@ -129,24 +130,24 @@ func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connec
 		r.cols[8].AppendNull()
 	})
 	if healthy {
-		s.recent.undecoded(node, split, e, s.err != nil)
+		s.recent.Undecoded(node, split, e, s.err != nil)
 	}
 }
 
 func (s *failureSink) take(node *dsl.Node, cause error, at string, fill func(*errorRows)) {
 	stats := s.stats(node)
-	failed := stats.errors.Add(1)
+	failed := stats.Errors.Add(1)
 	policy := node.OnError
 	if policy.Action == dsl.Fail {
 		s.fail(&RowFailure{Node: node.Name, Source: at, Cause: cause})
 		return
 	}
-	if seen := stats.in.Load(); policy.MaxRate > 0 && seen >= dsl.PolicyMinRows && float64(failed) > policy.MaxRate*float64(seen) {
+	if seen := stats.In.Load(); policy.MaxRate > 0 && seen >= dsl.PolicyMinRows && float64(failed) > policy.MaxRate*float64(seen) {
 		s.fail(&RowFailure{Node: node.Name, Source: at, Cause: cause, Rate: policy.MaxRate})
 		return
 	}
 	text := s.hide(cause.Error())
-	stats.setLastError(at, text)
+	stats.SetLastError(at, text)
 	if policy.Action == dsl.Drop || s.routes[node] == nil {
 		return
 	}
@@ -236,7 +237,7 @@ func shortErrors(b *columnar.Batch, rows []int32) *columnar.Batch {
 				to.AppendInt64(int64(from.Value(int(row))))
 			case *array.Binary:
 				v := from.Value(int(row))
-				to.AppendBytes(v[:min(len(v), errorPartBytes)])
+				to.AppendBytes(v[:min(len(v), monitor.ErrorPartBytes)])
 			case *array.String:
 				to.AppendString(shortText(from.Value(int(row)), dsl.ErrorSchema.Columns[i].Type.Kind == columnar.JSON))
 			}
@@ -247,10 +248,10 @@ func shortErrors(b *columnar.Batch, rows []int32) *columnar.Batch {
 
 // shortText truncates s. A truncated JSON value becomes a JSON string.
 func shortText(s string, isJSON bool) string {
-	if len(s) <= errorPartBytes {
+	if len(s) <= monitor.ErrorPartBytes {
 		return s
 	}
-	s = strings.ToValidUTF8(s[:errorPartBytes], "") + "..."
+	s = strings.ToValidUTF8(s[:monitor.ErrorPartBytes], "") + "..."
 	if !isJSON {
 		return s
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -19,10 +20,10 @@ type exchange struct {
 	node      *dsl.Node
 	stage     *stage
 	sender    int // this chain's index among the stage's senders
-	stats     *nodeStats
+	stats     *monitor.Node
 	isolation *isolation
 	clock     *stopwatch.Task // of the sender
-	recent    *rejectedRows
+	recent    *monitor.Rejections
 	read      *liveRead
 
 	inputs []exchangeInput
@@ -51,7 +52,7 @@ type exchangeInput struct {
 	pool    *batchPool
 }
 
-func newExchange(n *dsl.Node, st *stage, sender int, stats *nodeStats, iso *isolation) *exchange {
+func newExchange(n *dsl.Node, st *stage, sender int, stats *monitor.Node, iso *isolation) *exchange {
 	s := &exchange{node: n, stage: st, sender: sender, stats: stats, isolation: iso, rows: make([][]int32, len(st.tasks)), sent: columnar.MinTime}
 	for i, edges := range n.Inputs {
 		schema := edges[0].Schema()
@@ -87,7 +88,7 @@ func (in *exchangeInput) selectColumns(n *dsl.Node, schema *columnar.Schema, all
 
 func (in *exchangeInput) push(b *columnar.Batch) error {
 	s := in.s
-	s.stats.in.Add(int64(b.Len()))
+	s.stats.In.Add(int64(b.Len()))
 	b, err := in.divertLate(b)
 	if err != nil || b.Len() == 0 {
 		return err
@@ -147,8 +148,8 @@ func (in *exchangeInput) divertLate(b *columnar.Batch) (*columnar.Batch, error) 
 	if len(s.drop) == 0 {
 		return b, nil
 	}
-	s.stats.late.Add(int64(len(s.drop)))
-	s.recent.late(s.node, b, s.drop, s.read)
+	s.stats.Late.Add(int64(len(s.drop)))
+	s.recent.Late(s.node, b, s.drop, s.read)
 	for _, late := range in.late {
 		if err := late.push(b.Select(s.drop)); err != nil {
 			return nil, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -44,8 +45,8 @@ func testExchange(tasks int, configure func(*dsl.Node)) *exchange {
 	for range tasks {
 		st.tasks = append(st.tasks, &task{inbox: newInbox(1, &memoryBudget{limit: unbounded})})
 	}
-	s := newExchange(n, st, 0, &nodeStats{}, &isolation{})
-	s.clock, s.recent, s.read = testClock(), newRejectedRows(&dsl.Graph{}, nil), &liveRead{}
+	s := newExchange(n, st, 0, &monitor.Node{}, &isolation{})
+	s.clock, s.recent, s.read = testClock(), monitor.NewRejectedRows(&dsl.Graph{}, nil), &liveRead{}
 	return s
 }
 
@@ -131,13 +132,13 @@ func TestExchangeCopiesOnlyWhatIsNeeded(t *testing.T) {
 
 func TestExchangeDivertsLateRows(t *testing.T) {
 	s, late := testExchange(1, func(n *dsl.Node) { n.Op.Timing.Lateness = 50 }), testExchange(1, func(n *dsl.Node) { n.DecidesLate = false })
-	s.inputs[0].late = []*port{{outs: []consumer{&late.inputs[0]}, stats: &portStats{}}}
+	s.inputs[0].late = []*port{{outs: []consumer{&late.inputs[0]}, stats: &monitor.Port{}}}
 	b := testBatch(t, memRow{at: 1}, memRow{at: 2}, memRow{at: 3}, memRow{at: window})
 	b.Before = []int64{columnar.MinTime, window + 49, window + 50, window + 50}
 	noError(t, s.inputs[0].push(b))
 	wantMessages(t, s, 0, "[1 2 1000]")
 	wantMessages(t, late, 0, "[3]")
-	if in, late := s.stats.in.Load(), s.stats.late.Load(); in != 4 || late != 1 {
+	if in, late := s.stats.In.Load(), s.stats.Late.Load(); in != 4 || late != 1 {
 		t.Errorf("counted %d rows, %d late; want 4, 1", in, late)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/lag"
+	"github.com/millrace/millrace/engine/internal/monitor"
 )
 
 // generation is one execution attempt: the goroutines, operator instances, queues and readers
@@ -61,7 +62,7 @@ func (p *Pipeline) buildGeneration(ctx context.Context, splits map[*dsl.Node][]c
 func (p *Pipeline) newBuilder(ctx context.Context) *builder {
 	return &builder{
 		p: p, ctx: ctx, stages: map[*dsl.Node]*stage{}, senders: map[*dsl.Node]int{}, isolation: p.isolation,
-		watermarks: map[*dsl.Node][]*watermarkGauge{},
+		watermarks: map[*dsl.Node][]*monitor.Gauge{},
 		out:        &epochWriter{ctx: ctx, w: p.writer, bytes: &p.uncommitted, limit: p.limits.bytes, wakeup: p.wakeup, rejected: p.rejected},
 	}
 }
@@ -183,17 +184,17 @@ func (g *generation) hasRows() bool {
 
 // generationBuilt records a generation that is about to run.
 func (p *Pipeline) generationBuilt(g *generation) {
-	p.discardResults()
+	p.DiscardResults()
 	for n, gauges := range g.build.watermarks {
-		p.node(n).watermarks.Store(&gauges)
+		p.Node(n).Watermarks.Store(&gauges)
 	}
 	p.measureState(g)
-	p.life.attempt(StatusRunning)
+	p.Life.Attempt(StatusRunning)
 }
 
 // epochSucceeded records an epoch that committed or had nothing to commit. Tasks must be paused.
 func (p *Pipeline) epochSucceeded(g *generation, acks *barrierAcks) {
-	p.track(func(n *dsl.Node) map[connectors.Split]lag.Progress {
+	p.Track(func(n *dsl.Node) map[connectors.Split]lag.Progress {
 		at := map[connectors.Split]lag.Progress{}
 		for _, s := range acks.splits {
 			if s.task.node == n {
@@ -202,9 +203,9 @@ func (p *Pipeline) epochSucceeded(g *generation, acks *barrierAcks) {
 		}
 		return at
 	})
-	p.showResults()
+	p.ShowResults()
 	p.measureState(g)
-	p.life.set(StatusRunning, "")
+	p.Life.Set(StatusRunning, "")
 }
 
 // measureState records the size of each operator's state. Tasks must be paused.
@@ -215,7 +216,7 @@ func (p *Pipeline) measureState(g *generation) {
 			k, b := t.state.Size()
 			keys, bytes = keys+k, bytes+b
 		}
-		p.node(n).stateKeys.Store(keys)
-		p.node(n).stateBytes.Store(bytes)
+		p.Node(n).StateKeys.Store(keys)
+		p.Node(n).StateBytes.Store(bytes)
 	}
 }

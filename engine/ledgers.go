@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/ledger"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
@@ -99,7 +100,7 @@ func (l *ledgers) settle(e *epoch) error {
 		if e.closing {
 			l.outdated[n], err = stream.Settle()
 		} else {
-			l.outdated[n], err = stream.Expire(holding(l.build.watermarks[n]))
+			l.outdated[n], err = stream.Expire(monitor.Holding(l.build.watermarks[n]))
 		}
 		if err != nil {
 			return fmt.Errorf("sink %s: %w", n.Name, err)
@@ -137,7 +138,7 @@ func (l *ledgers) committed() {
 	l.task.state.Commit()
 	l.build.p.last.provisional = nil
 	for n, rows := range l.outdated {
-		l.build.p.node(n).outdated.Add(rows)
+		l.build.p.Node(n).Outdated.Add(rows)
 	}
 	clear(l.outdated)
 }

@@ -53,7 +53,7 @@ func (o *originals) record(live *liveRead, p *columnar.Positions, i int32) (key,
 	if p == nil {
 		return nil, nil
 	}
-	if value := live.original(p, i); value != nil {
+	if value := live.Original(p, i); value != nil {
 		return nil, value
 	}
 	origin := p.Origins().At(i)
@@ -82,8 +82,8 @@ type liveRead struct {
 	pos    *columnar.Positions
 }
 
-// original returns the record behind row i of p, or nil if it is not certain which one that is.
-func (r *liveRead) original(p *columnar.Positions, i int32) []byte {
+// Original returns the record behind row i of p, or nil if it is not certain which one that is.
+func (r *liveRead) Original(p *columnar.Positions, i int32) []byte {
 	switch {
 	case r.pos == nil:
 		return nil

@@ -20,6 +20,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/internal/vfs"
@@ -108,7 +109,7 @@ type Pipeline struct {
 	uncommitted atomic.Int64 // bytes written
 	refresh     bool         // it commits all positions, changed or not
 
-	*progress
+	*monitor.Progress
 	spans *spans.Recorder // nil without a TracerProvider, and in a replay
 }
 
@@ -149,7 +150,7 @@ func newPipeline(o Options) *Pipeline {
 		job: j, last: last, backend: &stateBackend{job: j, last: last}, wakeup: wait.NewSignal(),
 		sources: map[*dsl.Node]connectors.Source{}, isolation: map[*dsl.Node]*isolation{},
 		rejected: newRejections(), limits: newEpochLimits(o.Epoch, uncommittedMax(o.Graph.Options)),
-		exchangeBytes: exchangeBytes, progress: newProgress(o.Graph, j.logger),
+		exchangeBytes: exchangeBytes, Progress: monitor.NewProgress(o.Graph, j.logger),
 	}
 	for _, n := range o.Graph.Nodes {
 		p.isolation[n] = &isolation{skip: map[string]error{}}
@@ -190,7 +191,7 @@ func (p *Pipeline) openConnectors() error {
 			return fmt.Errorf("open source %s: %w", f.Head.Name, err)
 		}
 		p.sources[f.Head] = src
-		p.addSource(f.Head, src)
+		p.AddSource(f.Head, src)
 	}
 	sinks, err := openSinks(p.plan.Graph, p.env)
 	p.sinks = sinks
@@ -221,7 +222,7 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	})
 	defer stop()
 	r := &coordinator{p: p, ctx: inner, stopping: ctx.Done()}
-	stopMeasuring := p.measureLag(inner)
+	stopMeasuring := p.MeasureLag(inner)
 	err := r.loop()
 	stopMeasuring()
 	if errors.Is(err, errStopped) {
@@ -231,29 +232,29 @@ func (p *Pipeline) Run(ctx context.Context) error {
 		p.awaitVisible(inner)
 	}
 	err = errors.Join(err, p.release())
-	p.runReturned(err)
+	p.Returned(err)
 	return err
 }
 
 // Stats returns the current counters. It may be called concurrently with Run.
 func (p *Pipeline) Stats() Stats {
-	s := p.progress.snapshot()
+	s := p.Progress.Snapshot()
 	s.Epoch = p.last.number.Load()
 	return s
 }
 
 // Status returns Stats().Status, at a fraction of the cost.
-func (p *Pipeline) Status() Status { return p.progress.status() }
+func (p *Pipeline) Status() Status { return p.Progress.Status() }
 
 // Monitor returns the pipeline's Monitor.
-func (p *Pipeline) Monitor() *Monitor { return p.progress.monitor }
+func (p *Pipeline) Monitor() *Monitor { return p.Progress.Monitor }
 
 // visibleTimeout is how long the end of a run waits for its last results to be visible.
 const visibleTimeout = 5 * time.Second
 
 // awaitVisible waits until read_committed consumers can see the run's last results.
 func (p *Pipeline) awaitVisible(ctx context.Context) {
-	if p.writer == nil || p.commits.Load() == 0 {
+	if p.writer == nil || p.Commits.Load() == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, visibleTimeout)

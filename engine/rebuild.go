@@ -42,23 +42,23 @@ func (p *Pipeline) rebuild(ctx context.Context) error {
 		names = append(names, n.Name)
 	}
 	p.logger.Info("reading the input again to rebuild state", "operators", names)
-	p.life.set(StatusRebuilding, "")
+	p.Life.Set(StatusRebuilding, "")
 	began := time.Now()
 	r, err := p.openReplay(ctx, newReplayGraph(p.plan.Graph, operators, reloaded))
 	if err != nil {
 		return err
 	}
-	p.progress.replay.Store(r.progress)
+	p.Progress.Replay.Store(r.Progress)
 	if err = r.run(ctx); err == nil && len(p.rebuilding) > 0 {
 		err = p.adopt(ctx, r)
 	}
-	p.progress.replay.Store(nil)
+	p.Progress.Replay.Store(nil)
 	if err = errors.Join(err, r.backend.closeStates()); err != nil {
 		return fmt.Errorf("rebuild state: %w", err)
 	}
-	p.logger.Info("state has been rebuilt", "operators", names, "rows", r.rowsIn.Load(), "took", time.Since(began))
+	p.logger.Info("state has been rebuilt", "operators", names, "rows", r.RowsIn.Load(), "took", time.Since(began))
 	p.rebuilding = nil
-	p.life.set(StatusRestoring, "")
+	p.Life.Set(StatusRestoring, "")
 	return nil
 }
 

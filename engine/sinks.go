@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/ledger"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
@@ -122,12 +123,12 @@ func (s *sharedSink) commit(ctx context.Context, handle []byte) error {
 // sinkInput feeds a sink from one chain. Its rows wait until the previous epoch has committed.
 type sinkInput struct {
 	node  *dsl.Node
-	stats *nodeStats
+	stats *monitor.Node
 	gate  *gate
 	fails *failureSink
 
 	timer   *stopwatch.Timer
-	results *sampler
+	results *monitor.Sampler
 	spans   *spans.Task
 	failed  []int32 // rows of the current batch that the sink rejected
 
@@ -176,7 +177,7 @@ func (s *sinkInput) missing(b *columnar.Batch) (*columnar.Batch, error) {
 
 // send writes and counts rows.
 func (s *sinkInput) send(b *columnar.Batch) error {
-	s.stats.in.Add(int64(b.Len()))
+	s.stats.In.Add(int64(b.Len()))
 	if err := s.deliver(s.table.withChangeColumn(b)); err != nil {
 		return fmt.Errorf("sink %s: %w", s.node.Name, err)
 	}
@@ -209,13 +210,13 @@ func (s *sinkInput) observe(b *columnar.Batch) {
 			return failed
 		}))
 	}
-	s.results.offer(b)
+	s.results.Offer(b)
 	s.spans.Wrote(s.node, b)
 	if s.log == nil {
-		s.stats.recordBytes.Add(int64(preview.Size(b)))
+		s.stats.RecordBytes.Add(int64(preview.Size(b)))
 		return
 	}
-	s.stats.recordBytes.Add(int64(s.out.appended))
+	s.stats.RecordBytes.Add(int64(s.out.appended))
 	s.out.appended = 0
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/wait"
@@ -30,7 +31,7 @@ type splitTask struct {
 	chain   *chain
 	gate    *gate
 	clock   *splitClock
-	stats   *nodeStats
+	stats   *monitor.Node
 	wakeup  wait.Signal
 	lane    *lane
 	awaits  []*lookup   // it reads nothing before their tables are loaded
@@ -231,9 +232,9 @@ func (s *splitTask) read(ctx context.Context) (*connectors.Read, error) {
 	}
 	s.chain.clock.EndRead(rd.Waited)
 	if rd.Bytes == 0 && rd.Batch != nil {
-		s.stats.recordBytes.Add(int64(preview.Size(rd.Batch)))
+		s.stats.RecordBytes.Add(int64(preview.Size(rd.Batch)))
 	} else {
-		s.stats.recordBytes.Add(int64(rd.Bytes))
+		s.stats.RecordBytes.Add(int64(rd.Bytes))
 	}
 	if n := len(rd.Timestamps); n > 0 {
 		s.readUpTo = eventtime.Time(min(rd.Timestamps[n-1], time.Now().UnixMicro())) // a producer's clock may be ahead
@@ -298,7 +299,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	if rd.Batch != nil {
 		rows = rd.Batch.Rows
 	}
-	s.stats.in.Add(int64(rows + len(rd.Errors))) // first, because the error rate is relative to it
+	s.stats.In.Add(int64(rows + len(rd.Errors))) // first, because the error rate is relative to it
 	if rd.Warning != "" {
 		s.warn(s.node.Name, rd.Warning)
 	}

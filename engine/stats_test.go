@@ -97,7 +97,9 @@ func TestStatusWhileRetrying(t *testing.T) {
 	p := openPipeline(t, newTestGraph("retrying", src), newCluster(t), t.TempDir())
 	t.Cleanup(func() { noError(t, p.Close()) })
 	startRun(t, p)
-	awaitStats(t, p, func(s Stats) bool { return s.Status == StatusRetrying && strings.Contains(s.Cause, "unplugged") })
+	awaitStats(t, p, func(s Stats) bool {
+		return s.Status == StatusRetrying && strings.Contains(s.Cause, "unplugged")
+	})
 	mended.Store(true)
 	if s := awaitStats(t, p, func(s Stats) bool { return s.Status == StatusRunning }); s.Cause != "" || s.Lag.Known {
 		t.Errorf("cause %q, lag %+v", s.Cause, s.Lag)

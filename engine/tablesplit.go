@@ -193,7 +193,7 @@ func (b *builder) lateChanges(n *dsl.Node) lateChanges {
 	if !known || n.Op.Lookup || !b.p.plan.Graph.Bounded() {
 		return lateChanges{}
 	}
-	return lateChanges{until, b.p.warnOnce}
+	return lateChanges{until, b.p.WarnOnce}
 }
 
 func (j *lateChanges) check(n *dsl.Node, input int, b *columnar.Batch) {

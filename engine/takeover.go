@@ -22,15 +22,15 @@ import (
 //  7. rebuild state that a changed operator cannot read, in a separate epoch;
 //  8. replay the changelog to its end.
 func (p *Pipeline) takeOver(ctx context.Context) error {
-	p.life.attempt(StatusStarting)
+	p.Life.Attempt(StatusStarting)
 	if err := p.prepare(ctx); err != nil {
 		return err
 	}
 	if err := p.joinGroup(ctx); err != nil {
 		return err
 	}
-	p.life.attempt(StatusRestoring)
-	p.discardResults() // or the commit of a rebuild would show an abandoned epoch
+	p.Life.Attempt(StatusRestoring)
+	p.DiscardResults() // or the commit of a rebuild would show an abandoned epoch
 	if err := p.openWriter(ctx); err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (p *Pipeline) joinGroup(ctx context.Context) error {
 	}
 	tenure, err := p.group.acquire(ctx, func() {
 		p.logger.Info("another worker runs the pipeline; standing by")
-		p.standBy()
+		p.StandBy()
 		if p.writer != nil {
 			p.abandonTransaction(ctx) // of a rebuild that was cut short
 		}

@@ -1,4 +1,4 @@
-package engine
+package monitor
 
 import (
 	"fmt"
@@ -24,8 +24,8 @@ const (
 	StatusFailed     Status = "failed"     // Run returned an error
 )
 
-// lifecycle holds a pipeline's Status and the times of its epochs. Only the coordinator writes status.
-type lifecycle struct {
+// Lifecycle holds a pipeline's Status and the times of its epochs. Only the coordinator writes status.
+type Lifecycle struct {
 	mu                sync.Mutex
 	status            Status
 	cause             string
@@ -34,8 +34,8 @@ type lifecycle struct {
 	outages           map[string]string // causes by source; any turns StatusRunning into StatusRetrying
 }
 
-// set sets the status. Only StatusRetrying and StatusFailed have a cause.
-func (l *lifecycle) set(s Status, cause string) {
+// Set sets the status. Only StatusRetrying and StatusFailed have a cause.
+func (l *Lifecycle) Set(s Status, cause string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s != l.status {
@@ -44,17 +44,17 @@ func (l *lifecycle) set(s Status, cause string) {
 	l.status, l.cause = s, cause
 }
 
-// attempt sets a status that every retry passes through. It leaves StatusRetrying in place, so
+// Attempt sets a status that every retry passes through. It leaves StatusRetrying in place, so
 // that a pipeline that keeps failing does not look healthy between its failures.
-func (l *lifecycle) attempt(s Status) {
+func (l *Lifecycle) Attempt(s Status) {
 	if l.status != StatusRetrying {
-		l.set(s, "")
+		l.Set(s, "")
 	}
 }
 
 // setOutage records why a source is unavailable, or with "" that it is not. It reports whether
 // the first outage began or the last one ended.
-func (l *lifecycle) setOutage(source, cause string) (changed bool) {
+func (l *Lifecycle) setOutage(source, cause string) (changed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	was := len(l.outages) > 0
@@ -73,8 +73,8 @@ func (l *lifecycle) setOutage(source, cause string) (changed bool) {
 	return changed
 }
 
-// committed records a commit that has just ended, given when it and its epoch began.
-func (l *lifecycle) committed(epoch, commit time.Time) {
+// Committed records a commit that has just ended, given when it and its epoch began.
+func (l *Lifecycle) Committed(epoch, commit time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lastCommit = time.Now()
@@ -82,7 +82,7 @@ func (l *lifecycle) committed(epoch, commit time.Time) {
 	l.commits.add(l.lastCommit.Sub(commit))
 }
 
-func (l *lifecycle) report(s *Stats) {
+func (l *Lifecycle) report(s *Stats) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.Status, s.Cause, s.StatusSince, s.LastCommit = l.status, l.cause, l.since, l.lastCommit
@@ -94,32 +94,32 @@ func (l *lifecycle) report(s *Stats) {
 
 // noteOutage shows that a source is unavailable, or with nil that it is not. Its readers retry in
 // silence and an idle pipeline commits nothing, so no epoch fails that would show it.
-func (p *progress) noteOutage(source string, err error) {
+func (p *Progress) noteOutage(source string, err error) {
 	if err == nil {
-		if p.life.setOutage(source, "") {
-			p.log.Warn("the sources are available again") // whoever saw the warning must see its end
+		if p.Life.setOutage(source, "") {
+			p.logger.Warn("the sources are available again") // whoever saw the warning must see its end
 		}
 		return
 	}
 	cause := p.graph.Hide(fmt.Sprintf("source %s: %v", source, err))
-	if p.life.setOutage(source, cause) {
-		p.log.Warn("a source is unavailable; retrying", "error", cause)
+	if p.Life.setOutage(source, cause) {
+		p.logger.Warn("a source is unavailable; retrying", "error", cause)
 	}
 }
 
 // sourceWarning is a connectors.Read.Warning and its source.
 type sourceWarning struct{ source, text string }
 
-// warnOnce logs each distinct warning once per run.
-func (p *progress) warnOnce(source, text string) {
+// WarnOnce logs each distinct warning once per run.
+func (p *Progress) WarnOnce(source, text string) {
 	if _, known := p.warned.LoadOrStore(sourceWarning{source, text}, true); !known {
-		p.log.Warn("the rows of a source look wrong", "source", source, "error", text)
+		p.logger.Warn("the rows of a source look wrong", "source", source, "error", text)
 	}
 }
 
-// status returns the Status of a snapshot, at a fraction of the cost.
-func (p *progress) status() Status {
+// Status returns the Status of a snapshot, at a fraction of the cost.
+func (p *Progress) Status() Status {
 	var s Stats
-	p.life.report(&s)
+	p.Life.report(&s)
 	return s.Status
 }

@@ -1,4 +1,4 @@
-package engine
+package monitor
 
 import (
 	"time"
@@ -85,22 +85,22 @@ type Lag struct {
 	Time  time.Duration // about how long the oldest of those rows has waited
 }
 
-// snapshot returns the current counters, except Epoch.
-func (p *progress) snapshot() Stats {
+// Snapshot returns the current counters, except Epoch.
+func (p *Progress) Snapshot() Stats {
 	var s Stats
-	p.life.report(&s) // first, so that a final status comes with final counters
-	s.Ended, s.RowsIn = p.ended.Load(), p.rowsIn.Load()
-	s.Commits, s.Aborts, s.CommitMedian = p.commits.Load(), p.aborts.Load(), time.Duration(p.commitMedian.Load())
-	if r := p.replay.Load(); r != nil {
-		s.Reread = r.rowsIn.Load()
+	p.Life.report(&s) // first, so that a final status comes with final counters
+	s.Ended, s.RowsIn = p.Ended.Load(), p.RowsIn.Load()
+	s.Commits, s.Aborts, s.CommitMedian = p.Commits.Load(), p.Aborts.Load(), time.Duration(p.CommitMedian.Load())
+	if r := p.Replay.Load(); r != nil {
+		s.Reread = r.RowsIn.Load()
 	}
-	if w := p.watermark.Load(); w != columnar.MinTime && w != columnar.MaxTime {
+	if w := p.Watermark.Load(); w != columnar.MinTime && w != columnar.MaxTime {
 		s.Watermark, s.HasTime = time.UnixMicro(w).UTC(), true
 	}
 	s.Nodes, s.Edges = make([]NodeStats, len(p.stats)), make([]EdgeStats, len(p.edges))
 	s.Lag.Known = len(p.meters) > 0
 	for i, n := range p.graph.Nodes {
-		ns := p.node(n).snapshot(n)
+		ns := p.Node(n).snapshot(n)
 		if m := p.meters[n]; m != nil {
 			ns.Lag.Rows, ns.Lag.Time, ns.Lag.Known = m.Lag()
 			s.Lag = s.Lag.plus(ns.Lag)
@@ -113,7 +113,7 @@ func (p *progress) snapshot() Stats {
 		s.Nodes[i] = ns
 	}
 	for i, port := range p.edges {
-		s.Edges[i] = EdgeStats{port.edge, port.rows.Load(), port.bytes.Load()}
+		s.Edges[i] = EdgeStats{port.edge, port.Rows.Load(), port.bytes.Load()}
 	}
 	return s
 }
@@ -125,30 +125,30 @@ func (l Lag) plus(o Lag) Lag {
 	return Lag{true, l.Rows + o.Rows, max(l.Time, o.Time)}
 }
 
-func (st *nodeStats) snapshot(n *dsl.Node) NodeStats {
-	times, tasks := st.time.Total()
+func (st *Node) snapshot(n *dsl.Node) NodeStats {
+	times, tasks := st.Time.Total()
 	s := NodeStats{
-		Name: n.Name, Kind: n.Kind, In: st.in.Load(), Late: st.late.Load(), Errors: st.errors.Load(), Outdated: st.outdated.Load(),
+		Name: n.Name, Kind: n.Kind, In: st.In.Load(), Late: st.Late.Load(), Errors: st.Errors.Load(), Outdated: st.Outdated.Load(),
 		Tasks: tasks, Busy: times[stopwatch.Busy], Idle: times[stopwatch.Idle], Backpressured: times[stopwatch.Blocked],
-		StateBytes: st.stateBytes.Load(), StateKeys: st.stateKeys.Load(),
+		StateBytes: st.StateBytes.Load(), StateKeys: st.StateKeys.Load(),
 	}
 	for _, port := range st.inputs {
 		s.BytesIn += port.bytes.Load()
 	}
 	for _, port := range st.outputs {
-		s.Out += port.rows.Load()
+		s.Out += port.Rows.Load()
 		s.BytesOut += port.bytes.Load()
 	}
 	switch n.Kind {
 	case dsl.Source:
-		s.BytesIn = st.recordBytes.Load()
+		s.BytesIn = st.RecordBytes.Load()
 	case dsl.Sink:
-		s.BytesOut = st.recordBytes.Load()
+		s.BytesOut = st.RecordBytes.Load()
 	}
 	if e := st.lastError.Load(); e != nil {
 		s.LastError, s.LastErrorPosition = e.cause, e.at
 	}
-	if gauges := st.watermarks.Load(); gauges != nil {
+	if gauges := st.Watermarks.Load(); gauges != nil {
 		s.Watermark = leastWatermark(*gauges)
 	}
 	return s

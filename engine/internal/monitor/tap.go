@@ -1,4 +1,4 @@
-package engine
+package monitor
 
 import (
 	"math"
@@ -21,8 +21,8 @@ const (
 // Tap is a live sample of the rows on an edge: up to 50 per second, in bursts of up to 100. One
 // goroutine at a time may use it.
 type Tap struct {
-	port    *portStats // nil once closed
-	sampler *sampler
+	port    *Port // nil once closed
+	sampler *Sampler
 	cursor  uint64
 }
 
@@ -65,23 +65,23 @@ func (t *Tap) Close() {
 	}
 }
 
-// portStats counts and samples the rows of one port over all its instances.
-type portStats struct {
+// Port counts and samples the rows of one port over all its instances.
+type Port struct {
 	edge        dsl.Edge
 	render      preview.Renderer
-	rows, bytes atomic.Int64
-	tapped      atomic.Pointer[sampler] // nil while no Tap is open
+	Rows, bytes atomic.Int64
+	tapped      atomic.Pointer[Sampler] // nil while no Tap is open
 
 	mu   sync.Mutex
 	taps int // guarded by mu
 }
 
-// observe counts the rows of b, and samples them for the taps.
-func (p *portStats) observe(b *columnar.Batch) {
-	p.rows.Add(int64(b.Len()))
+// Observe counts the rows of b, and samples them for the taps.
+func (p *Port) Observe(b *columnar.Batch) {
+	p.Rows.Add(int64(b.Len()))
 	p.bytes.Add(int64(preview.Size(b)))
 	if s := p.tapped.Load(); s != nil {
-		s.offer(b)
+		s.Offer(b)
 		s.rows.Commit()
 	}
 }

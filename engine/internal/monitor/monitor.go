@@ -1,4 +1,4 @@
-package engine
+package monitor
 
 import (
 	"encoding/json"
@@ -36,9 +36,9 @@ const (
 //
 // Watchers share the contents of what they get, and must not modify them.
 type Monitor struct {
-	ports    map[plan.Port]*portStats
-	results  map[*dsl.Node]*sampler
-	rejected *rejectedRows
+	ports    map[plan.Port]*Port
+	results  map[*dsl.Node]*Sampler
+	rejected *Rejections
 }
 
 // Sample is part of the rows of an edge or a node.
@@ -74,12 +74,12 @@ type Row struct {
 
 func newMonitor(g *dsl.Graph) *Monitor {
 	unused := preview.FindUnused(g)
-	m := &Monitor{ports: map[plan.Port]*portStats{}, results: map[*dsl.Node]*sampler{}, rejected: newRejectedRows(g, unused)}
+	m := &Monitor{ports: map[plan.Port]*Port{}, results: map[*dsl.Node]*Sampler{}, rejected: NewRejectedRows(g, unused)}
 	shown := map[*dsl.Node]dsl.Edge{}
 	for _, n := range g.Nodes {
 		for _, e := range slices.Concat(plan.Outputs(n), slices.Concat(n.Inputs...)) {
 			if m.ports[plan.PortOf(e)] == nil {
-				m.ports[plan.PortOf(e)] = &portStats{edge: e, render: preview.Renderer{Hide: g.Hide, Unused: unused.On(e)}}
+				m.ports[plan.PortOf(e)] = &Port{edge: e, render: preview.Renderer{Hide: g.Hide, Unused: unused.On(e)}}
 			}
 		}
 		if n.Kind == dsl.Sink {
@@ -109,29 +109,29 @@ func (m *Monitor) Results(n *dsl.Node, after uint64) (Sample, bool) {
 	return s.read(after), true
 }
 
-// showResults shows the open epoch's results. No task may have begun the next epoch's output.
-func (p *progress) showResults() {
-	for _, s := range p.monitor.results {
+// ShowResults shows the open epoch's results. No task may have begun the next epoch's output.
+func (p *Progress) ShowResults() {
+	for _, s := range p.Monitor.results {
 		s.rows.Commit()
 	}
 }
 
-// discardResults forgets the open epoch's results.
-func (p *progress) discardResults() {
-	for _, s := range p.monitor.results {
+// DiscardResults forgets the open epoch's results.
+func (p *Progress) DiscardResults() {
+	for _, s := range p.Monitor.results {
 		s.rows.Abort()
 	}
 }
 
-// sampler keeps a sample of rows that have the columns of one port.
-type sampler struct {
+// Sampler keeps a sample of rows that have the columns of one port.
+type Sampler struct {
 	header Sample // without rows
 	render preview.Renderer
 	rows   *recent.Feed[Row]
 }
 
-func newSampler(p *portStats, limit recent.Limit, floodRate int) *sampler {
-	s := &sampler{render: p.render, rows: recent.NewFeed[Row](limit, floodRate)}
+func newSampler(p *Port, limit recent.Limit, floodRate int) *Sampler {
+	s := &Sampler{render: p.render, rows: recent.NewFeed[Row](limit, floodRate)}
 	for _, c := range p.edge.Schema().Columns {
 		if !p.render.Unused[c.Name] {
 			s.header.Columns = append(s.header.Columns, SampleColumn{c.Name, c.Type.String()})
@@ -146,8 +146,8 @@ func newSampler(p *portStats, limit recent.Limit, floodRate int) *sampler {
 	return s
 }
 
-// offer samples the end of b, so it never keeps a retraction without the row that replaces it.
-func (s *sampler) offer(b *columnar.Batch) {
+// Offer samples the end of b, so it never keeps a retraction without the row that replaces it.
+func (s *Sampler) Offer(b *columnar.Batch) {
 	s.rows.Offer(b.Len(), func(i int) (Row, int) {
 		if b.Sel != nil {
 			i = int(b.Sel[i])
@@ -158,7 +158,7 @@ func (s *sampler) offer(b *columnar.Batch) {
 	})
 }
 
-func (s *sampler) read(after uint64) Sample {
+func (s *Sampler) read(after uint64) Sample {
 	sample := s.header
 	sample.Rows, sample.Skipped, sample.Cursor = s.rows.Read(after)
 	return sample

@@ -1,4 +1,4 @@
-package engine
+package monitor
 
 import (
 	"bytes"
@@ -17,10 +17,10 @@ import (
 // TestWarnOnce: every batch of a source in the wrong unit carries the same warning.
 func TestWarnOnce(t *testing.T) {
 	var log bytes.Buffer
-	p := newProgress(&dsl.Graph{}, slog.New(slog.NewTextHandler(&log, nil)))
+	p := NewProgress(&dsl.Graph{}, slog.New(slog.NewTextHandler(&log, nil)))
 	for range 3 {
-		p.warnOnce("clicks", "its numbers look like seconds")
-		p.warnOnce("views", "its numbers look like seconds")
+		p.WarnOnce("clicks", "its numbers look like seconds")
+		p.WarnOnce("views", "its numbers look like seconds")
 	}
 	if n := strings.Count(log.String(), "look like seconds"); n != 2 || !strings.Contains(log.String(), "source=views") {
 		t.Errorf("logged %d times:\n%s", n, &log)
@@ -42,7 +42,7 @@ func TestHistogram(t *testing.T) {
 // An idle pipeline whose only broker was killed stayed "running" and said nothing.
 func TestStatusDuringAnOutage(t *testing.T) {
 	var logged strings.Builder
-	w := newProgress(testedGraph(t), slog.New(slog.NewTextHandler(&logged, nil)))
+	w := NewProgress(testedGraph(t), slog.New(slog.NewTextHandler(&logged, nil)))
 	down := errors.New("dial hunter2")
 	for i, step := range []struct {
 		source string
@@ -58,8 +58,8 @@ func TestStatusDuringAnOutage(t *testing.T) {
 		{"b", nil, StatusRunning, "", 2},
 	} {
 		w.noteOutage(step.source, step.err)
-		w.life.set(StatusRunning, "") // empty epochs keep succeeding
-		if s := w.snapshot(); s.Status != step.status || s.Cause != step.cause || strings.Count(logged.String(), "\n") != step.lines {
+		w.Life.Set(StatusRunning, "") // empty epochs keep succeeding
+		if s := w.Snapshot(); s.Status != step.status || s.Cause != step.cause || strings.Count(logged.String(), "\n") != step.lines {
 			t.Errorf("step %d: status %s, cause %q, log %q", i, s.Status, s.Cause, &logged)
 		}
 	}

@@ -1,4 +1,4 @@
-package engine
+package monitor
 
 import (
 	"bytes"
@@ -72,8 +72,8 @@ func (m *Monitor) Rejected(after uint64) []RejectedRow {
 	return rows
 }
 
-// rejectedRows keeps a list per node and kind, so that a flood does not displace a rare failure.
-type rejectedRows struct {
+// Rejections keeps a list per node and kind, so that a flood does not displace a rare failure.
+type Rejections struct {
 	graph  *dsl.Graph
 	unused preview.Unused
 
@@ -93,23 +93,23 @@ type rejectedList struct {
 	rows   []*RejectedRow
 }
 
-func newRejectedRows(g *dsl.Graph, unused preview.Unused) *rejectedRows {
-	return &rejectedRows{graph: g, unused: unused, lists: map[rejectedKind]*rejectedList{}}
+func NewRejectedRows(g *dsl.Graph, unused preview.Unused) *Rejections {
+	return &Rejections{graph: g, unused: unused, lists: map[rejectedKind]*rejectedList{}}
 }
 
-// unusedAt returns the columns of a node's inputs and output that nothing reads.
-func (r *rejectedRows) unusedAt(n *dsl.Node) preview.Columns {
+// UnusedAt returns the columns of a node's inputs and output that nothing reads.
+func (r *Rejections) UnusedAt(n *dsl.Node) preview.Columns {
 	return r.unused.On(append(slices.Concat(n.Inputs...), dsl.Edge{From: n})...)
 }
 
-// originalSource knows the records behind the rows that are passing through a chain.
-type originalSource interface {
-	// original returns the record behind row i of p, or nil.
-	original(p *columnar.Positions, i int32) []byte
+// Originals knows the records behind the rows that are passing through a chain.
+type Originals interface {
+	// Original returns the record behind row i of p, or nil.
+	Original(p *columnar.Positions, i int32) []byte
 }
 
-// late records late rows of b.
-func (r *rejectedRows) late(n *dsl.Node, b *columnar.Batch, rows []int32, read originalSource) {
+// Late records late rows of b.
+func (r *Rejections) Late(n *dsl.Node, b *columnar.Batch, rows []int32, read Originals) {
 	l, admitted := r.admit(rejectedKind{n, true}, len(rows))
 	for _, i := range rows[len(rows)-admitted:] {
 		row := l.decoded(n, b, i, read)
@@ -123,32 +123,32 @@ func lateCause(eventTime, watermark int64) string {
 	return fmt.Sprintf("event time %s is %v behind the watermark %s", at.Format(time.RFC3339Nano), w.Sub(at), w.Format(time.RFC3339Nano))
 }
 
-// failed records a row that failed. fatal is set if it stops the pipeline.
-func (r *rejectedRows) failed(n *dsl.Node, b *columnar.Batch, i int32, read originalSource, cause error, fatal bool) {
+// Failed records a row that failed. fatal is set if it stops the pipeline.
+func (r *Rejections) Failed(n *dsl.Node, b *columnar.Batch, i int32, read Originals, cause error, fatal bool) {
 	if l, admitted := r.admit(rejectedKind{node: n}, 1); admitted > 0 || fatal {
 		r.add(l, l.decoded(n, b, i, read), cause.Error())
 	}
 }
 
-// undecoded is like failed for a record that did not decode.
-func (r *rejectedRows) undecoded(n *dsl.Node, s connectors.Split, e connectors.DecodeError, fatal bool) {
+// Undecoded is like failed for a record that did not decode.
+func (r *Rejections) Undecoded(n *dsl.Node, s connectors.Split, e connectors.DecodeError, fatal bool) {
 	if l, admitted := r.admit(rejectedKind{node: n}, 1); admitted > 0 || fatal {
 		row := &RejectedRow{Node: n, Source: n.Name, Split: s.ID, Partition: s.Partition, Offset: e.Offset}
-		row.Key, _ = l.render.Bytes(e.Key, errorPartBytes)
-		row.Record, row.Truncated = l.render.Bytes(e.Raw, errorPartBytes)
+		row.Key, _ = l.render.Bytes(e.Key, ErrorPartBytes)
+		row.Record, row.Truncated = l.render.Bytes(e.Raw, ErrorPartBytes)
 		r.add(l, row, e.Err.Error())
 	}
 }
 
 // admit returns a list, and how many of n rows its rate allows.
-func (r *rejectedRows) admit(k rejectedKind, n int) (*rejectedList, int) {
+func (r *Rejections) admit(k rejectedKind, n int) (*rejectedList, int) {
 	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	l := r.lists[k]
 	if l == nil {
 		l = &rejectedList{
-			render: preview.Renderer{Hide: r.graph.Hide, Unused: r.unusedAt(k.node)},
+			render: preview.Renderer{Hide: r.graph.Hide, Unused: r.UnusedAt(k.node)},
 			limit:  recent.Limit{Burst: rejectedKept, PerSecond: rejectedRate},
 		}
 		r.lists[k] = l
@@ -158,20 +158,20 @@ func (r *rejectedRows) admit(k rejectedKind, n int) (*rejectedList, int) {
 	return l, n
 }
 
-func (l *rejectedList) decoded(n *dsl.Node, b *columnar.Batch, i int32, read originalSource) *RejectedRow {
+func (l *rejectedList) decoded(n *dsl.Node, b *columnar.Batch, i int32, read Originals) *RejectedRow {
 	row := &RejectedRow{Node: n, EventTime: eventTimeOf(b, int(i))}
 	row.Row, row.Truncated = l.render.Object(b, int(i))
 	if p := b.Pos; p != nil {
 		row.Source, row.Split, row.Partition, row.Offset = p.Source, p.Split, p.Partition, p.Offset[i]
-		record, cut := l.render.Bytes(read.original(p, i), errorPartBytes)
+		record, cut := l.render.Bytes(read.Original(p, i), ErrorPartBytes)
 		row.Record, row.Truncated = record, row.Truncated || cut
 	}
 	return row
 }
 
 // add completes a row and appends it to l, unless an earlier attempt at its epoch already has.
-func (r *rejectedRows) add(l *rejectedList, row *RejectedRow, cause string) {
-	cause, _ = l.render.Text(cause, errorPartBytes)
+func (r *Rejections) add(l *rejectedList, row *RejectedRow, cause string) {
+	cause, _ = l.render.Text(cause, ErrorPartBytes)
 	row.At, row.Cause, row.Split, row.Topic = time.Now(), strings.Clone(cause), r.graph.Hide(row.Split), r.topicOf(row.Source)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -187,7 +187,7 @@ func (r *rejectedRows) add(l *rejectedList, row *RejectedRow, cause string) {
 }
 
 // topicOf returns the topic of a source, or "" if it has none or its name must be hidden.
-func (r *rejectedRows) topicOf(source string) string {
+func (r *Rejections) topicOf(source string) string {
 	for _, n := range r.graph.Nodes {
 		if n.Kind != dsl.Source || n.Name != source {
 			continue
@@ -204,5 +204,5 @@ func (r *RejectedRow) repeats(o *RejectedRow) bool {
 		bytes.Equal(r.Row, o.Row) && bytes.Equal(r.Record, o.Record)
 }
 
-// errorPartBytes is the size to which each field of an oversized error row is truncated.
-const errorPartBytes = 4 << 10
+// ErrorPartBytes is the size to which each field of an oversized error row is truncated.
+const ErrorPartBytes = 4 << 10

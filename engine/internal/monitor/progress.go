@@ -1,0 +1,189 @@
+// Package monitor records what a running pipeline shows: its status, counters and lag, and samples
+// of its rows. The engine writes to a Progress. Users read Stats and the Monitor.
+package monitor
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/lag"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Progress holds what Stats reports. Tasks update it per batch, and the coordinator per epoch.
+type Progress struct {
+	Monitor *Monitor
+	Life    Lifecycle
+
+	Watermark, CommitMedian atomic.Int64
+	Commits, Aborts, RowsIn atomic.Int64
+	Ended                   atomic.Bool
+	Replay                  atomic.Pointer[Progress] // of the replay that is rebuilding state
+
+	graph  *dsl.Graph
+	logger *slog.Logger
+	stats  map[*dsl.Node]*Node
+	edges  []*Port // the ports that a node reads
+	meters map[*dsl.Node]*lag.Meter
+	warned sync.Map // set of the sourceWarnings already logged
+}
+
+// Node measures one node over all its instances.
+type Node struct {
+	inputs, outputs  []*Port // outputs omits the late and error ports
+	In, Late, Errors atomic.Int64
+	Outdated         atomic.Int64 // see NodeStats
+	RecordBytes      atomic.Int64 // read by a source or written by a sink
+	lastError        atomic.Pointer[rowErrorText]
+
+	Time                  stopwatch.Account
+	Watermarks            atomic.Pointer[[]*Gauge] // of the latest generation
+	StateBytes, StateKeys atomic.Int64
+}
+
+type rowErrorText struct{ at, cause string }
+
+// SetLastError records where the latest failed row came from, and why it failed.
+func (st *Node) SetLastError(at, cause string) { st.lastError.Store(&rowErrorText{at, cause}) }
+
+// NewProgress returns the progress of a pipeline that is starting.
+func NewProgress(g *dsl.Graph, logger *slog.Logger) *Progress {
+	p := &Progress{graph: g, logger: logger, stats: map[*dsl.Node]*Node{}, meters: map[*dsl.Node]*lag.Meter{}, Monitor: newMonitor(g)}
+	p.Life.Set(StatusStarting, "")
+	p.Watermark.Store(columnar.MinTime)
+	for _, n := range g.Nodes {
+		st := &Node{}
+		for _, e := range slices.Concat(n.Inputs...) {
+			port := p.Monitor.ports[plan.PortOf(e)]
+			st.inputs = append(st.inputs, port)
+			if !slices.Contains(p.edges, port) {
+				p.edges = append(p.edges, port)
+			}
+		}
+		for _, e := range slices.DeleteFunc(plan.Outputs(n), plan.CarriesRejected) {
+			st.outputs = append(st.outputs, p.Monitor.ports[plan.PortOf(e)])
+		}
+		p.stats[n] = st
+	}
+	return p
+}
+
+// Node returns the counters of a node.
+func (p *Progress) Node(n *dsl.Node) *Node { return p.stats[n] }
+
+// Port returns the counters of a port.
+func (p *Progress) Port(key plan.Port) *Port { return p.Monitor.ports[key] }
+
+// Results returns the sample of a sink's or a keyed operator's rows, and nil for other nodes.
+func (p *Progress) Results(n *dsl.Node) *Sampler { return p.Monitor.results[n] }
+
+// Rejections returns the recent failed and late rows.
+func (p *Progress) Rejections() *Rejections { return p.Monitor.rejected }
+
+// RowsOut returns the number of rows that have reached a sink.
+func (p *Progress) RowsOut() (rows int64) {
+	for n, st := range p.stats {
+		if n.Kind == dsl.Sink {
+			rows += st.In.Load()
+		}
+	}
+	return rows
+}
+
+// AddSource includes a source in the lag, if it can report its own.
+func (p *Progress) AddSource(n *dsl.Node, src connectors.Source) {
+	if r, ok := src.(connectors.LagReporter); ok {
+		p.meters[n] = lag.NewMeter(r)
+	}
+}
+
+// MeasureLag runs the meters until stop is called.
+func (p *Progress) MeasureLag(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	for n, m := range p.meters {
+		running.Go(func() { m.Run(ctx, func(cause error) { p.noteOutage(n.Name, cause) }) })
+	}
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// StandBy records that another worker has the pipeline, and with it the current positions.
+func (p *Progress) StandBy() {
+	p.Life.Set(StatusStandby, "")
+	for _, m := range p.meters {
+		m.Track(nil)
+	}
+}
+
+// Track tells the lag meters how far each split of a source has been committed.
+func (p *Progress) Track(positions func(source *dsl.Node) map[connectors.Split]lag.Progress) {
+	for n, m := range p.meters {
+		m.Track(positions(n))
+	}
+}
+
+// Returned sets the final status.
+func (p *Progress) Returned(err error) {
+	switch {
+	case err != nil:
+		p.Life.Set(StatusFailed, p.graph.Hide(err.Error()))
+	case p.Ended.Load():
+		p.Life.Set(StatusEnded, "")
+	default:
+		p.Life.Set(StatusStopped, "")
+	}
+}
+
+// Gauge publishes the watermark of a chain.
+type Gauge struct {
+	at       atomic.Int64 // the last one below MaxTime
+	released atomic.Bool  // it has reached MaxTime
+}
+
+// NewGauge returns a gauge at MinTime.
+func NewGauge() *Gauge {
+	g := &Gauge{}
+	g.Set(columnar.MinTime)
+	return g
+}
+
+// Set publishes a watermark.
+func (g *Gauge) Set(t int64) {
+	if t == columnar.MaxTime {
+		g.released.Store(true)
+	} else {
+		g.at.Store(t)
+	}
+}
+
+// Holding returns the lowest watermark of the chains that have not reached MaxTime, or MaxTime.
+func Holding(gauges []*Gauge) int64 {
+	least := columnar.MaxTime
+	for _, g := range gauges {
+		if !g.released.Load() {
+			least = min(least, g.at.Load())
+		}
+	}
+	return least
+}
+
+// leastWatermark returns the lowest watermark, or how far the chains came if all have ended.
+func leastWatermark(gauges []*Gauge) time.Time {
+	reached := columnar.MinTime
+	for _, g := range gauges {
+		reached = max(reached, g.at.Load())
+	}
+	return eventtime.Time(min(Holding(gauges), reached))
+}
