@@ -23,7 +23,6 @@ type builder struct {
 	ctx       context.Context // the generation's
 	out       *epochWriter
 	stages    map[*dsl.Node]*stage
-	senders   map[*dsl.Node]int // next free sender index of each stage
 	isolation map[*dsl.Node]*isolation
 	inboxes   *memoryBudget
 	closers   []func() error
@@ -53,10 +52,10 @@ func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
 	}
 	for _, f := range b.p.plan.Stages {
 		n, state := f.Head, b.p.backend.states[f.Head]
-		st := &stage{partitions: len(state.owner), owner: state.owner}
+		st := &stage{route: newRoute(n, feeding[n], state.owner, shared, b.p.Node(n), &b.isolation[n].rowByRow)}
 		for i := range state.tasks {
 			st.tasks = append(st.tasks, &task{
-				node: n, index: i, inbox: newInbox(feeding[n], shared), min: newMinWatermark(feeding[n]),
+				node: n, index: i, inbox: st.route.inboxes[i], min: newMinWatermark(feeding[n]),
 				view: state.tasks[i].View(b.p.last.stableName(n)), state: state.tasks[i],
 				closed: columnar.MinTime, limit: columnar.MaxTime, memory: b.p.backend.memory, isolation: b.isolation[n], gate: &gate{ctx: b.ctx}, checkpointing: state.tasks[i].Checkpointing(),
 			})
@@ -86,23 +85,18 @@ func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	inputs := map[plan.Input]consumer{}
 	members := append([]*dsl.Node{f.Head}, f.Nodes...)
 	for _, n := range f.Keyed {
-		s := newExchange(n, b.stages[n], b.senders[n], b.p.Node(n), b.isolation[n])
-		s.clock, s.recent, s.read = c.clock, b.p.Rejections(), &c.fails.read
+		s := b.sender(c, n)
 		b.stages[n].registerSender(n, s.sender, f)
 		if n.Op.RisingTimes {
 			s.outOfOrder = b.p.plan.OutOfOrder(f.Head)
 		}
-		b.senders[n]++
-		c.exchanges = append(c.exchanges, s)
-		for i := range s.inputs {
-			inputs[plan.Input{Node: n, Index: i}] = &s.inputs[i]
+		for i := range n.Inputs {
+			var in consumer = s.input(i)
 			if n.ChangeSource(i) == f.Head && n.Inputs[i][0].From != f.Head {
-				d := newDerivedChanges(n, i, &s.inputs[i])
-				inputs[plan.Input{Node: n, Index: i}], c.derived = d, append(c.derived, d)
+				d := newDerivedChanges(n, i, in)
+				in, c.derived = d, append(c.derived, d)
 			}
-			for _, name := range n.LatePorts[i] {
-				s.inputs[i].late = append(s.inputs[i].late, b.port(c, plan.Port{Node: n, Name: name}))
-			}
+			inputs[plan.Input{Node: n, Index: i}] = in
 		}
 	}
 	for _, n := range f.Sinks {
@@ -141,6 +135,27 @@ func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		}
 	}
 	return c, nil
+}
+
+// sender connects a chain with a keyed operator. Late rows stay in the chain, on the operator's late ports.
+func (b *builder) sender(c *chain, n *dsl.Node) *exchange {
+	late, rejections := make([][]*port, len(n.Inputs)), b.p.Rejections()
+	for i := range late {
+		for _, name := range n.LatePorts[i] {
+			late[i] = append(late[i], b.port(c, plan.Port{Node: n, Name: name}))
+		}
+	}
+	s := b.stages[n].route.newSender(c.clock, func(input int, batch *columnar.Batch, rows []int32) error {
+		rejections.Late(n, batch, rows, &c.fails.read)
+		for _, p := range late[input] {
+			if err := p.push(batch.Select(rows)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	c.exchanges = append(c.exchanges, s)
+	return s
 }
 
 // measure includes a node's instance in a chain in the node's statistics.

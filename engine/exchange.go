@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
@@ -11,21 +12,43 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// exchange is the sending side of a keyed shuffle. It diverts late rows, encodes keys, and copies
-// each row to the task that owns the key's state partition.
+// route connects the chains that feed a keyed operator with its tasks.
+type route struct {
+	inboxes []*inbox // of each task
+
+	node     *dsl.Node
+	owner    []int32 // task of each state partition
+	stats    *monitor.Node
+	rowByRow *atomic.Bool // the operator's failure is being traced to a row
+	pools    []*batchPool // of each input
+	senders  int          // created so far
+}
+
+// newRoute returns an exchange between that many senders and the tasks that owner names.
+func newRoute(n *dsl.Node, senders int, owner []int32, budget *memoryBudget, stats *monitor.Node, rowByRow *atomic.Bool) *route {
+	x := &route{node: n, owner: owner, stats: stats, rowByRow: rowByRow}
+	for range slices.Max(owner) + 1 {
+		x.inboxes = append(x.inboxes, newInbox(senders, budget))
+	}
+	return x
+}
+
+// exchange is one chain's end of an exchange. It diverts late rows, encodes keys, and copies each row
+// to the task that owns the key's state partition.
 //
 // It batches per task, not per state partition: two large batches are cheaper than sixteen small
 // ones. Columns that the operator does not read are not copied and arrive as nil.
 type exchange struct {
-	node      *dsl.Node
-	stage     *stage
-	sender    int // this chain's index among the stage's senders
-	stats     *monitor.Node
-	isolation *isolation
-	clock     *stopwatch.Task // of the sender
-	recent    *monitor.Rejections
-	read      *liveRead
+	node   *dsl.Node // the operator
+	sender int       // the index under which the inboxes know it
 
+	outOfOrder     int64 // the source's out_of_order, in microseconds
+	tableWatermark int64 // table changes take effect no earlier
+	snapshot       bool  // table changes are valid from the beginning of time
+
+	to     *route
+	clock  *stopwatch.Task // of the chain
+	late   func(input int, b *columnar.Batch, rows []int32) error
 	inputs []exchangeInput
 	encode columnar.KeyEncoder
 	keys   columnar.Keys
@@ -33,42 +56,43 @@ type exchange struct {
 	keep   []int32   // rows that are not late
 	drop   []int32   // late rows
 	sent   int64     // the watermark that was sent last
-
-	outOfOrder     int64   // the source's out_of_order, in microseconds
-	tableWatermark int64   // see tableSplit
-	snapshot       bool    // see tableSplit
-	times          []int64 // buffer for adjusted event times
+	times  []int64   // buffer for adjusted event times
 }
 
-// exchangeInput is the consumer for one input of the keyed operator.
+// exchangeInput takes the rows of one input of the keyed operator.
 type exchangeInput struct {
 	s     *exchange
 	index int
 	key   []int  // columns of the key
 	carry []bool // columns that are copied
-	late  []*port
 	// changes is set if the operator reads this input as raw table changes.
 	changes bool
 	pool    *batchPool
 }
 
-func newExchange(n *dsl.Node, st *stage, sender int, stats *monitor.Node, iso *isolation) *exchange {
-	s := &exchange{node: n, stage: st, sender: sender, stats: stats, isolation: iso, rows: make([][]int32, len(st.tasks)), sent: columnar.MinTime}
+// newSender adds the next sender. It calls late with the rows that it does not send.
+func (x *route) newSender(clock *stopwatch.Task, late func(input int, b *columnar.Batch, rows []int32) error) *exchange {
+	n := x.node
+	s := &exchange{node: n, sender: x.senders, to: x, clock: clock, late: late, rows: make([][]int32, len(x.inboxes)), sent: columnar.MinTime}
+	x.senders++
 	for i, edges := range n.Inputs {
 		schema := edges[0].Schema()
 		in := exchangeInput{s: s, index: i, carry: make([]bool, len(schema.Columns)), changes: i < len(n.Op.Changes) && n.Op.Changes[i]}
 		for _, name := range n.Op.Key[i] {
 			in.key = append(in.key, schema.Index(name))
 		}
-		in.selectColumns(n, schema, iso.rowByRow.Load())
-		if i == len(st.pools) { // the first of the stage's senders
-			st.pools = append(st.pools, &batchPool{create: func() *pooledBatch { return newPooledBatch(schema, in.carry) }})
+		in.selectColumns(n, schema, x.rowByRow.Load())
+		if i == len(x.pools) { // the first sender
+			x.pools = append(x.pools, &batchPool{create: func() *pooledBatch { return newPooledBatch(schema, in.carry) }})
 		}
-		in.pool = st.pools[i]
+		in.pool = x.pools[i]
 		s.inputs = append(s.inputs, in)
 	}
 	return s
 }
+
+// input returns the sender's end of an input of the operator.
+func (s *exchange) input(i int) *exchangeInput { return &s.inputs[i] }
 
 // selectColumns chooses the columns to copy. Row-by-row mode needs all, for the error port.
 func (in *exchangeInput) selectColumns(n *dsl.Node, schema *columnar.Schema, all bool) {
@@ -86,9 +110,10 @@ func (in *exchangeInput) selectColumns(n *dsl.Node, schema *columnar.Schema, all
 	}
 }
 
+// push sends the rows of b, and waits while the inboxes are full. It does not retain b.
 func (in *exchangeInput) push(b *columnar.Batch) error {
 	s := in.s
-	s.stats.In.Add(int64(b.Len()))
+	s.to.stats.In.Add(int64(b.Len()))
 	b, err := in.divertLate(b)
 	if err != nil || b.Len() == 0 {
 		return err
@@ -98,12 +123,12 @@ func (in *exchangeInput) push(b *columnar.Batch) error {
 	} else {
 		b = s.monotonicTimes(b)
 	}
-	s.encode.Encode(b, in.key, int32(s.stage.partitions), &s.keys)
+	s.encode.Encode(b, in.key, int32(len(s.to.owner)), &s.keys)
 	for t := range s.rows {
 		s.rows[t] = s.rows[t][:0]
 	}
 	for i := range b.Selected() {
-		t := s.stage.owner[s.keys.Partition[i]]
+		t := s.to.owner[s.keys.Partition[i]]
 		s.rows[t] = append(s.rows[t], i)
 	}
 	for t, rows := range s.rows {
@@ -111,12 +136,12 @@ func (in *exchangeInput) push(b *columnar.Batch) error {
 			continue
 		}
 		c := in.pool.get()
-		c.fill(b, &s.keys, rows, s.node.Op.MayFail || s.node.Op.Positions || s.isolation.rowByRow.Load())
+		c.fill(b, &s.keys, rows, s.node.Op.MayFail || s.node.Op.Positions || s.to.rowByRow.Load())
 		if b.Before != nil && !in.changes && s.node.Op.PassesTimes() {
 			c.fillBefore(b, rows)
 		}
 		s.clock.Set(stopwatch.Blocked)
-		err := s.stage.tasks[t].inbox.put(s.sender, message{kind: rowsKind, input: in.index, rows: &c.message})
+		err := s.to.inboxes[t].put(s.sender, message{kind: rowsKind, input: in.index, rows: &c.message})
 		s.clock.Set(stopwatch.Busy)
 		if err != nil {
 			return err
@@ -125,7 +150,7 @@ func (in *exchangeInput) push(b *columnar.Batch) error {
 	return nil
 }
 
-// divertLate sends late rows to the input's late ports and returns the others.
+// divertLate sends late rows to s.late and returns the others.
 //
 // This is the only place that decides lateness. A row with event time t is accepted if W <
 // FirstEnd(t) + Lateness, where W is its split's watermark before the row. A stage's watermark
@@ -148,12 +173,9 @@ func (in *exchangeInput) divertLate(b *columnar.Batch) (*columnar.Batch, error) 
 	if len(s.drop) == 0 {
 		return b, nil
 	}
-	s.stats.Late.Add(int64(len(s.drop)))
-	s.recent.Late(s.node, b, s.drop, s.read)
-	for _, late := range in.late {
-		if err := late.push(b.Select(s.drop)); err != nil {
-			return nil, err
-		}
+	s.to.stats.Late.Add(int64(len(s.drop)))
+	if err := s.late(in.index, b, s.drop); err != nil {
+		return nil, err
 	}
 	return b.Select(s.keep), nil
 }
@@ -200,13 +222,15 @@ func (s *exchange) watermark(t int64) error {
 	return s.broadcast(message{kind: watermarkKind, watermark: t})
 }
 
+// barrier ends the epoch. loaded says that the sender has delivered what its sources held at the start.
 func (s *exchange) barrier(loaded bool) error {
 	return s.broadcast(message{kind: barrierKind, loaded: loaded})
 }
 
+// broadcast sends a message without rows to every task.
 func (s *exchange) broadcast(m message) error {
-	for _, t := range s.stage.tasks {
-		if err := t.inbox.put(s.sender, m); err != nil {
+	for _, in := range s.to.inboxes {
+		if err := in.put(s.sender, m); err != nil {
 			return err
 		}
 	}

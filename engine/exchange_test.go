@@ -4,61 +4,74 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// testBatch returns rows as a source emits them, with event times and positions.
-func testBatch(t *testing.T, rows ...memRow) *columnar.Batch {
-	t.Helper()
-	r, _ := (&memSource{splits: [][]memRow{rows}, step: len(rows)}).Open(t.Context(), connectors.Split{}, nil)
-	read, err := r.Read(t.Context())
-	noError(t, err)
-	for _, row := range rows {
-		read.Batch.EventTime = append(read.Batch.EventTime, row.at)
-	}
-	return read.Batch
+// testRow is a row of testSchema, at an event time.
+type testRow struct {
+	key       string
+	value, at int64
 }
 
-func noError(t *testing.T, err error) {
+var testSchema, _ = columnar.NewSchema(
+	columnar.Column{Name: "key", Type: columnar.Type{Kind: columnar.String}},
+	columnar.Column{Name: "value", Type: columnar.Type{Kind: columnar.Int64}},
+	columnar.Column{Name: "at", Type: columnar.Type{Kind: columnar.Timestamp}},
+)
+
+// testBatch returns rows as a source emits them, with event times and positions.
+func testBatch(rows ...testRow) *columnar.Batch {
+	b := &columnar.Batch{Schema: testSchema, Rows: len(rows), Pos: &columnar.Positions{Offset: make([]int64, len(rows))}}
+	var cols []*columnar.Buffer
+	for _, c := range testSchema.Columns {
+		cols = append(cols, columnar.NewBuffer(c.Type, len(rows)))
+	}
+	for _, row := range rows {
+		cols[0].AppendString(row.key)
+		cols[1].AppendInt64(row.value)
+		cols[2].AppendInt64(row.at)
+		b.EventTime = append(b.EventTime, row.at)
+	}
+	for _, c := range cols {
+		b.Cols = append(b.Cols, c.Array())
+	}
+	return b
+}
+
+func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// testExchange returns the only sender to a windowed operator with four state partitions.
+// testExchange returns the only sender to an operator with four state partitions and windows of 1000.
 func testExchange(tasks int, configure func(*dsl.Node)) *exchange {
-	n := newTestGraph("exchange", &memSource{}).graph.Nodes[1]
+	n := &dsl.Node{
+		Inputs: [][]dsl.Edge{{{From: &dsl.Node{Schema: testSchema}}}}, DecidesLate: true,
+		Op: &operators.Plan{Key: [][]string{{"key"}}, Timing: &operators.Timing{FirstEnd: func(t int64) int64 { return (t/1000 + 1) * 1000 }}},
+	}
 	if configure != nil {
 		configure(n)
 	}
-	st := &stage{partitions: 4}
-	for p := range st.partitions {
-		st.owner = append(st.owner, int32(p%tasks))
+	var owner []int32
+	for p := range 4 {
+		owner = append(owner, int32(p%tasks))
 	}
-	for range tasks {
-		st.tasks = append(st.tasks, &task{inbox: newInbox(1, &memoryBudget{limit: unbounded})})
-	}
-	s := newExchange(n, st, 0, &monitor.Node{}, &isolation{})
-	s.clock, s.recent, s.read = testClock(), monitor.NewRejectedRows(&dsl.Graph{}, nil), &liveRead{}
-	return s
-}
-
-// testClock returns the clock of a chain that has only its head.
-func testClock() *stopwatch.Task {
 	clock := &stopwatch.Task{}
 	clock.Timer(&stopwatch.Account{})
-	return clock
+	return newRoute(n, 1, owner, &memoryBudget{limit: unbounded}, &monitor.Node{}, &atomic.Bool{}).newSender(clock, nil)
 }
 
 func nextMessage(s *exchange, task int) (message, bool) {
-	_, m, _, ok := s.stage.tasks[task].inbox.poll(0)
+	_, m, _, ok := s.to.inboxes[task].poll(0)
 	return m, ok
 }
 
@@ -83,12 +96,12 @@ func wantMessages(t *testing.T, s *exchange, task int, want ...string) {
 
 func TestExchangeRoutesByKey(t *testing.T) {
 	s := testExchange(2, nil)
-	var rows []memRow
+	var rows []testRow
 	for i := range 200 {
-		rows = append(rows, memRow{key: fmt.Sprint(i % 40), at: int64(i)})
+		rows = append(rows, testRow{key: fmt.Sprint(i % 40), at: int64(i)})
 	}
-	in := testBatch(t, rows...)
-	noError(t, s.inputs[0].push(in))
+	in := testBatch(rows...)
+	must(t, s.inputs[0].push(in))
 	clear(in.EventTime) // the sender reuses its buffers
 	owners, seen := map[string]int{}, map[int64]bool{}
 	for task := range 2 {
@@ -99,7 +112,7 @@ func TestExchangeRoutesByKey(t *testing.T) {
 		b := m.rows.batch
 		for i, at := range b.EventTime {
 			key := b.Cols[0].ValueStr(i)
-			if owner, known := owners[key]; known && owner != task || int(s.stage.owner[b.Keys.Partition[i]]) != task {
+			if owner, known := owners[key]; known && owner != task || int(s.to.owner[b.Keys.Partition[i]]) != task {
 				t.Errorf("task %d does not own key %s", task, key)
 			}
 			if seen[at] || key != rows[at].key {
@@ -115,16 +128,16 @@ func TestExchangeRoutesByKey(t *testing.T) {
 
 func TestExchangeCopiesOnlyWhatIsNeeded(t *testing.T) {
 	s := testExchange(1, func(n *dsl.Node) { n.Needs = [][]string{{"value"}} })
-	in := testBatch(t, memRow{"a", 1, 10}, memRow{"b", 2, 20})
+	in := testBatch(testRow{"a", 1, 10}, testRow{"b", 2, 20})
 	in.Back = []bool{false, true}
-	noError(t, s.inputs[0].push(in.Select([]int32{1})))
+	must(t, s.inputs[0].push(in.Select([]int32{1})))
 	first, _ := nextMessage(s, 0)
 	b := first.rows.batch
 	if b.Rows != 1 || b.Cols[0].ValueStr(0) != "b" || b.Cols[1].ValueStr(0) != "2" || !b.Back[0] || b.Cols[2] != nil || b.Pos != nil {
 		t.Errorf("got %+v, want only key, value and retraction flag of the second row", b)
 	}
 	first.rows.release()
-	noError(t, s.inputs[0].push(testBatch(t, memRow{"c", 3, 30})))
+	must(t, s.inputs[0].push(testBatch(testRow{"c", 3, 30})))
 	if second, _ := nextMessage(s, 0); second.rows.batch != b || b.Back != nil || b.Cols[0].ValueStr(0) != "c" {
 		t.Errorf("the released batch was not reset and reused: %+v", second.rows.batch)
 	}
@@ -132,13 +145,13 @@ func TestExchangeCopiesOnlyWhatIsNeeded(t *testing.T) {
 
 func TestExchangeDivertsLateRows(t *testing.T) {
 	s, late := testExchange(1, func(n *dsl.Node) { n.Op.Timing.Lateness = 50 }), testExchange(1, func(n *dsl.Node) { n.DecidesLate = false })
-	s.inputs[0].late = []*port{{outs: []consumer{&late.inputs[0]}, stats: &monitor.Port{}}}
-	b := testBatch(t, memRow{at: 1}, memRow{at: 2}, memRow{at: 3}, memRow{at: window})
-	b.Before = []int64{columnar.MinTime, window + 49, window + 50, window + 50}
-	noError(t, s.inputs[0].push(b))
+	s.late = func(input int, b *columnar.Batch, rows []int32) error { return late.inputs[input].push(b.Select(rows)) }
+	b := testBatch(testRow{at: 1}, testRow{at: 2}, testRow{at: 3}, testRow{at: 1000})
+	b.Before = []int64{columnar.MinTime, 1000 + 49, 1000 + 50, 1000 + 50}
+	must(t, s.inputs[0].push(b))
 	wantMessages(t, s, 0, "[1 2 1000]")
 	wantMessages(t, late, 0, "[3]")
-	if in, late := s.stats.In.Load(), s.stats.Late.Load(); in != 4 || late != 1 {
+	if in, late := s.to.stats.In.Load(), s.to.stats.Late.Load(); in != 4 || late != 1 {
 		t.Errorf("counted %d rows, %d late; want 4, 1", in, late)
 	}
 }
@@ -146,9 +159,9 @@ func TestExchangeDivertsLateRows(t *testing.T) {
 func TestExchangeMakesTimesMonotonic(t *testing.T) {
 	s := testExchange(1, func(n *dsl.Node) { n.Op.RisingTimes = true })
 	s.outOfOrder = 10
-	b := testBatch(t, memRow{at: 100}, memRow{at: 95}, memRow{at: 120})
+	b := testBatch(testRow{at: 100}, testRow{at: 95}, testRow{at: 120})
 	b.Before = []int64{columnar.MinTime, 90, 90}
-	noError(t, s.inputs[0].push(b))
+	must(t, s.inputs[0].push(b))
 	wantMessages(t, s, 0, "[100 100 120]")
 	if b.EventTime[1] != 95 {
 		t.Error("the exchange modified its input")
@@ -157,10 +170,10 @@ func TestExchangeMakesTimesMonotonic(t *testing.T) {
 
 func TestExchangeBroadcastsWatermarksAndBarriers(t *testing.T) {
 	s := testExchange(2, nil)
-	noError(t, errors.Join(s.watermark(5), s.watermark(5), s.watermark(3), s.barrier(false), s.watermark(7)))
-	for i, task := range s.stage.tasks {
+	must(t, errors.Join(s.watermark(5), s.watermark(5), s.watermark(3), s.barrier(false), s.watermark(7)))
+	for i, in := range s.to.inboxes {
 		wantMessages(t, s, i, "watermark 5", "barrier")
-		task.inbox.release()
+		in.release()
 		wantMessages(t, s, i, "watermark 7")
 	}
 }

@@ -61,7 +61,7 @@ func (p *Pipeline) buildGeneration(ctx context.Context, splits map[*dsl.Node][]c
 
 func (p *Pipeline) newBuilder(ctx context.Context) *builder {
 	return &builder{
-		p: p, ctx: ctx, stages: map[*dsl.Node]*stage{}, senders: map[*dsl.Node]int{}, isolation: p.isolation,
+		p: p, ctx: ctx, stages: map[*dsl.Node]*stage{}, isolation: p.isolation,
 		watermarks: map[*dsl.Node][]*monitor.Gauge{},
 		out:        &epochWriter{ctx: ctx, w: p.writer, bytes: &p.uncommitted, limit: p.limits.bytes, wakeup: p.wakeup, rejected: p.rejected},
 	}

@@ -3,11 +3,13 @@ package engine
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/operators"
 )
 
 func newTestGeneration(ctx context.Context) *generation {
@@ -21,12 +23,12 @@ func newTestGeneration(ctx context.Context) *generation {
 func TestAFailedTaskFreesItsSenders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestGeneration(t.Context())
-		node := &dsl.Node{Name: "n", Verb: "v"}
-		task := &task{node: node, chain: &chain{clock: testClock()}, inbox: newInbox(1, &memoryBudget{limit: 1}), isolation: &isolation{}, op: &windowSum{}}
+		node := &dsl.Node{Inputs: [][]dsl.Edge{{{From: &dsl.Node{Schema: timesSchema}}}}, Op: &operators.Plan{Key: [][]string{{"at"}}}}
+		x := newRoute(node, 1, []int32{0}, &memoryBudget{limit: 1}, &monitor.Node{}, &atomic.Bool{})
+		task := &task{node: node, chain: &chain{clock: testClock()}, inbox: x.inboxes[0], isolation: &isolation{}, op: &forward{}}
 		g.start(func(context.Context) error {
-			for {
-				m := message{rows: &rowsMessage{batch: &columnar.Batch{Rows: 1}, bytes: 10}}
-				if err := task.inbox.put(0, m); err != nil {
+			for s := x.newSender(testClock(), nil); ; {
+				if err := s.input(0).push(batchAt(-1)); err != nil {
 					return err
 				}
 			}

@@ -413,3 +413,10 @@ func readTopic(t *testing.T, cluster client.Cluster, topic string) []string {
 	slices.Sort(rows)
 	return rows
 }
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -13,15 +13,17 @@ import (
 // watermark over them, and at the end of every epoch a barrier.
 type message struct {
 	kind      messageKind
-	loaded    bool         // for barrierKind; see loading.go
+	loaded    bool         // for barrierKind; see Sender.Barrier
 	input     int          // which input of the keyed operator the rows are for
 	rows      *rowsMessage // for rowsKind
 	watermark int64        // for watermarkKind
 	reading   int64        // for completeKind
 }
 
+// messageKind says which fields of a message are set.
 type messageKind uint8
 
+// The kinds of messages.
 const (
 	rowsKind messageKind = iota
 	watermarkKind
@@ -38,6 +40,7 @@ type rowsMessage struct {
 	free  func()
 }
 
+// release returns the rows to their pool.
 func (m *rowsMessage) release() {
 	if m.free != nil {
 		m.free()

@@ -12,13 +12,11 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// stage holds the running tasks of a keyed operator and their state partition assignment.
+// stage holds the running tasks of a keyed operator, and the exchange that feeds them.
 type stage struct {
-	partitions int     // state partitions
-	owner      []int32 // task of each state partition
-	tasks      []*task
-	pools      []*batchPool // of each input
-	lookup     *lookup      // nil unless the operator is one
+	tasks  []*task
+	route  *route
+	lookup *lookup // nil unless the operator is one
 }
 
 // task is one parallel instance of a keyed operator: a goroutine that owns some state partitions.

@@ -74,7 +74,7 @@ type Row struct {
 
 func newMonitor(g *dsl.Graph) *Monitor {
 	unused := preview.FindUnused(g)
-	m := &Monitor{ports: map[plan.Port]*Port{}, results: map[*dsl.Node]*Sampler{}, rejected: NewRejectedRows(g, unused)}
+	m := &Monitor{ports: map[plan.Port]*Port{}, results: map[*dsl.Node]*Sampler{}, rejected: newRejections(g, unused)}
 	shown := map[*dsl.Node]dsl.Edge{}
 	for _, n := range g.Nodes {
 		for _, e := range slices.Concat(plan.Outputs(n), slices.Concat(n.Inputs...)) {

@@ -93,7 +93,7 @@ type rejectedList struct {
 	rows   []*RejectedRow
 }
 
-func NewRejectedRows(g *dsl.Graph, unused preview.Unused) *Rejections {
+func newRejections(g *dsl.Graph, unused preview.Unused) *Rejections {
 	return &Rejections{graph: g, unused: unused, lists: map[rejectedKind]*rejectedList{}}
 }
 
