@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
@@ -24,7 +25,7 @@ type builder struct {
 	out       *epochWriter
 	stages    map[*dsl.Node]*stage
 	isolation map[*dsl.Node]*isolation
-	inboxes   *memoryBudget
+	inboxes   *exchange.Budget
 	closers   []func() error
 	readers   findingReaders
 
@@ -35,10 +36,10 @@ type builder struct {
 
 // makeStages creates the stages and their inboxes for the given splits.
 func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
-	feeding, shared := map[*dsl.Node]int{}, &memoryBudget{limit: b.p.exchangeBytes}
-	if b.inboxes = shared; shared.limit != unbounded {
+	feeding, shared := map[*dsl.Node]int{}, &exchange.Budget{Limit: b.p.exchangeBytes}
+	if b.inboxes = shared; shared.Limit != exchange.Unbounded {
 		// Queued rows are state to be, which splits do not see when they decide to read ahead.
-		shared.limit = min(shared.limit, max(1, b.p.settings.StateMemory/8))
+		shared.Limit = min(shared.Limit, max(1, b.p.settings.StateMemory/8))
 	}
 	for _, f := range b.p.plan.Sources {
 		for _, k := range f.Keyed {
@@ -52,10 +53,10 @@ func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
 	}
 	for _, f := range b.p.plan.Stages {
 		n, state := f.Head, b.p.backend.states[f.Head]
-		st := &stage{route: newRoute(n, feeding[n], state.owner, shared, b.p.Node(n), &b.isolation[n].rowByRow)}
+		st := &stage{exchange: exchange.New(n, feeding[n], state.owner, shared, b.p.Node(n), &b.isolation[n].rowByRow)}
 		for i := range state.tasks {
 			st.tasks = append(st.tasks, &task{
-				node: n, index: i, inbox: st.route.inboxes[i], min: newMinWatermark(feeding[n]),
+				node: n, index: i, inbox: st.exchange.Inboxes[i], min: newMinWatermark(feeding[n]),
 				view: state.tasks[i].View(b.p.last.stableName(n)), state: state.tasks[i],
 				closed: columnar.MinTime, limit: columnar.MaxTime, memory: b.p.backend.memory, isolation: b.isolation[n], gate: &gate{ctx: b.ctx}, checkpointing: state.tasks[i].Checkpointing(),
 			})
@@ -86,12 +87,12 @@ func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	members := append([]*dsl.Node{f.Head}, f.Nodes...)
 	for _, n := range f.Keyed {
 		s := b.sender(c, n)
-		b.stages[n].registerSender(n, s.sender, f)
+		b.stages[n].registerSender(n, s.Index, f)
 		if n.Op.RisingTimes {
-			s.outOfOrder = b.p.plan.OutOfOrder(f.Head)
+			s.OutOfOrder = b.p.plan.OutOfOrder(f.Head)
 		}
 		for i := range n.Inputs {
-			var in consumer = s.input(i)
+			var in consumer = s.Input(i)
 			if n.ChangeSource(i) == f.Head && n.Inputs[i][0].From != f.Head {
 				d := newDerivedChanges(n, i, in)
 				in, c.derived = d, append(c.derived, d)
@@ -138,17 +139,17 @@ func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 }
 
 // sender connects a chain with a keyed operator. Late rows stay in the chain, on the operator's late ports.
-func (b *builder) sender(c *chain, n *dsl.Node) *exchange {
+func (b *builder) sender(c *chain, n *dsl.Node) *exchange.Sender {
 	late, rejections := make([][]*port, len(n.Inputs)), b.p.Rejections()
 	for i := range late {
 		for _, name := range n.LatePorts[i] {
 			late[i] = append(late[i], b.port(c, plan.Port{Node: n, Name: name}))
 		}
 	}
-	s := b.stages[n].route.newSender(c.clock, func(input int, batch *columnar.Batch, rows []int32) error {
+	s := b.stages[n].exchange.NewSender(c.clock, func(input int, batch *columnar.Batch, rows []int32) error {
 		rejections.Late(n, batch, rows, &c.fails.read)
 		for _, p := range late[input] {
-			if err := p.push(batch.Select(rows)); err != nil {
+			if err := p.Push(batch.Select(rows)); err != nil {
 				return err
 			}
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/spans"
@@ -21,7 +22,7 @@ import (
 type chain struct {
 	ports     map[plan.Port]*port
 	nodes     []*opNode // stateless operators in topological order
-	exchanges []*exchange
+	exchanges []*exchange.Sender
 	derived   []*derivedChanges
 	loaded    bool         // see loading.go
 	fails     *failureSink // where row errors go
@@ -32,7 +33,7 @@ type chain struct {
 
 // consumer receives the batches of one port. It must not retain them.
 type consumer interface {
-	push(b *columnar.Batch) error
+	Push(b *columnar.Batch) error
 }
 
 // port counts a node's rows and fans them out to its consumers.
@@ -42,7 +43,7 @@ type port struct {
 	results *monitor.Sampler // of a keyed operator's main port; otherwise nil
 }
 
-func (p *port) push(b *columnar.Batch) error {
+func (p *port) Push(b *columnar.Batch) error {
 	if b.Len() == 0 {
 		return nil
 	}
@@ -51,7 +52,7 @@ func (p *port) push(b *columnar.Batch) error {
 		p.results.Offer(b)
 	}
 	for _, c := range p.outs {
-		if err := c.push(b); err != nil {
+		if err := c.Push(b); err != nil {
 			return err
 		}
 	}
@@ -82,7 +83,7 @@ type opInput struct {
 	input int
 }
 
-func (in opInput) push(b *columnar.Batch) error {
+func (in opInput) Push(b *columnar.Batch) error {
 	n := in.n
 	defer n.timer.Enter().Resume()
 	n.stats.In.Add(int64(b.Len()))
@@ -126,7 +127,7 @@ func (o *nodeOutput) Emit(b *columnar.Batch) error {
 			*o.latest = max(*o.latest, eventtime.Add(b.EventTime[i], 1))
 		}
 	}
-	return downstream(o.main.push(o.conform(b, o.node.Schema)))
+	return downstream(o.main.Push(o.conform(b, o.node.Schema)))
 }
 
 // EmitTo implements operators.Output.
@@ -135,7 +136,7 @@ func (o *nodeOutput) EmitTo(name string, b *columnar.Batch) error {
 	if !ok {
 		return fmt.Errorf("operator %s emits to port %q, which its plan does not declare", o.node.Name, name)
 	}
-	return downstream(p.push(o.conform(b, o.node.Op.Ports[name])))
+	return downstream(p.Push(o.conform(b, o.node.Op.Ports[name])))
 }
 
 // conform repairs the output of an operator written for an earlier release. It may have copied
@@ -171,13 +172,13 @@ func (o *nodeOutput) RowError(b *columnar.Batch, row int32, cause error) {
 
 // push sends a batch through the chain, starting at a port of its head.
 func (c *chain) push(node *dsl.Node, name string, b *columnar.Batch) error {
-	return c.ports[plan.Port{Node: node, Name: name}].push(b)
+	return c.ports[plan.Port{Node: node, Name: name}].Push(b)
 }
 
 // setTableTime sets the watermark and snapshot flag for the table changes that follow.
 func (c *chain) setTableTime(tableWatermark int64, snapshot bool) {
 	for _, s := range c.exchanges {
-		s.tableWatermark, s.snapshot = tableWatermark, snapshot
+		s.TableWatermark, s.Snapshot = tableWatermark, snapshot
 	}
 }
 
@@ -193,7 +194,7 @@ func (c *chain) watermark(t int64) error {
 		return err
 	}
 	for _, s := range c.exchanges {
-		if err := s.watermark(t); err != nil {
+		if err := s.Watermark(t); err != nil {
 			return err
 		}
 	}
@@ -203,8 +204,8 @@ func (c *chain) watermark(t int64) error {
 // complete notifies the operators that read a source's rows or changes that a reading has ended.
 func (c *chain) complete(source *dsl.Node, reading int64) error {
 	for _, s := range c.exchanges {
-		if s.node.ReadsChanges(source) || slices.Contains(slices.Concat(s.node.Inputs...), dsl.Edge{From: source}) {
-			if err := s.broadcast(message{kind: completeKind, reading: reading}); err != nil {
+		if s.Node.ReadsChanges(source) || slices.Contains(slices.Concat(s.Node.Inputs...), dsl.Edge{From: source}) {
+			if err := s.Broadcast(exchange.Message{Kind: exchange.CompleteKind, Reading: reading}); err != nil {
 				return err
 			}
 		}
@@ -219,7 +220,7 @@ func (c *chain) barrier() error {
 	}
 	c.spans.Barrier()
 	for _, s := range c.exchanges {
-		if err := s.barrier(c.loaded); err != nil {
+		if err := s.Barrier(c.loaded); err != nil {
 			return err
 		}
 	}

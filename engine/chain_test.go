@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
@@ -67,16 +68,16 @@ func testClock() *stopwatch.Task {
 }
 
 // wantInbox drains an inbox. Rows are shown by their event times.
-func wantInbox(t *testing.T, in *inbox, want ...string) {
+func wantInbox(t *testing.T, in *exchange.Inbox, want ...string) {
 	t.Helper()
 	var got []string
-	for _, m, _, ok := in.poll(0); ok; _, m, _, ok = in.poll(0) {
-		switch m.kind {
-		case rowsKind:
-			got = append(got, fmt.Sprint(m.rows.batch.EventTime))
-		case watermarkKind:
-			got = append(got, fmt.Sprint("watermark ", m.watermark))
-		case barrierKind:
+	for _, m, _, ok := in.Poll(0); ok; _, m, _, ok = in.Poll(0) {
+		switch m.Kind {
+		case exchange.RowsKind:
+			got = append(got, fmt.Sprint(m.Rows.Batch.EventTime))
+		case exchange.WatermarkKind:
+			got = append(got, fmt.Sprint("watermark ", m.Watermark))
+		case exchange.BarrierKind:
 			got = append(got, "barrier")
 		}
 	}
@@ -88,7 +89,7 @@ func wantInbox(t *testing.T, in *inbox, want ...string) {
 // testChain is a forward operator that feeds two exchanges.
 type testChain struct {
 	*chain
-	inboxes []*inbox // of the two operators
+	inboxes []*exchange.Inbox // of the two operators
 	op      *opNode
 	failed  []string // offsets of the rows that reached the error port
 }
@@ -97,8 +98,8 @@ func newTestChain(op *forward) *testChain {
 	c := &testChain{chain: &chain{clock: testClock(), reached: monitor.NewGauge()}}
 	for range 2 {
 		n := &dsl.Node{Inputs: [][]dsl.Edge{{{From: &dsl.Node{Schema: timesSchema}}}}, Op: &operators.Plan{Key: [][]string{{"at"}}}}
-		x := newRoute(n, 1, []int32{0}, &memoryBudget{limit: unbounded}, &monitor.Node{}, &atomic.Bool{})
-		c.exchanges, c.inboxes = append(c.exchanges, x.newSender(c.clock, nil)), append(c.inboxes, x.inboxes[0])
+		x := exchange.New(n, 1, []int32{0}, &exchange.Budget{Limit: exchange.Unbounded}, &monitor.Node{}, &atomic.Bool{})
+		c.exchanges, c.inboxes = append(c.exchanges, x.NewSender(c.clock, nil)), append(c.inboxes, x.Inboxes[0])
 	}
 	n, stats := &dsl.Node{Name: "forward", Op: &operators.Plan{KeepsTraces: true}, OnError: dsl.Policy{Action: dsl.Route}}, &monitor.Node{}
 	errorPort := &port{stats: &monitor.Port{}, outs: []consumer{consumerFunc(func(b *columnar.Batch) error {
@@ -112,7 +113,7 @@ func newTestChain(op *forward) *testChain {
 		rows: map[*dsl.Node]*errorRows{}, hide: strings.Clone, recent: monitor.NewProgress(&dsl.Graph{}, nil).Rejections(),
 		originals: newOriginals(context.Background(), &findingReaders{}),
 	}
-	main := &port{stats: &monitor.Port{}, outs: []consumer{c.exchanges[0].input(0), c.exchanges[1].input(0)}}
+	main := &port{stats: &monitor.Port{}, outs: []consumer{c.exchanges[0].Input(0), c.exchanges[1].Input(0)}}
 	c.op = &opNode{node: n, op: op, stats: stats, timer: c.clock.Timer(&stats.Time), isolation: &isolation{}, out: &nodeOutput{node: n, main: main, fails: c.fails}}
 	c.nodes = []*opNode{c.op}
 	return c
@@ -120,7 +121,7 @@ func newTestChain(op *forward) *testChain {
 
 func TestChainEmitsRowsBeforeTheirWatermark(t *testing.T) {
 	c := newTestChain(&forward{atWatermark: batchAt(3)})
-	succeed(t, errors.Join(c.op.input(0).push(batchAt(1, 2)), c.watermark(5), c.barrier()))
+	succeed(t, errors.Join(c.op.input(0).Push(batchAt(1, 2)), c.watermark(5), c.barrier()))
 	for _, in := range c.inboxes {
 		wantInbox(t, in, "[1 2]", "[3]", "watermark 5", "barrier")
 	}
@@ -132,11 +133,11 @@ func TestChainEmitsRowsBeforeTheirWatermark(t *testing.T) {
 func TestChainIsolatesAFailingRow(t *testing.T) {
 	c := newTestChain(&forward{})
 	b := batchAt(1, -1, 3)
-	if _, own := asNodeFailure(c.op.input(0).push(b), c.op.node); !own {
+	if _, own := asNodeFailure(c.op.input(0).Push(b), c.op.node); !own {
 		t.Fatal("the panic was not reported as the operator's failure")
 	}
 	c.op.isolation.rowByRow.Store(true)
-	succeed(t, errors.Join(c.op.input(0).push(b), c.barrier()))
+	succeed(t, errors.Join(c.op.input(0).Push(b), c.barrier()))
 	wantInbox(t, c.inboxes[0], "[1]", "[3]", "barrier")
 	if !slices.Equal(c.failed, []string{"1"}) {
 		t.Errorf("error rows at offsets %v, want [1]", c.failed)
@@ -147,8 +148,8 @@ func TestChainDoesNotBlameAnOperatorForDownstreamErrors(t *testing.T) {
 	for _, rowByRow := range []bool{false, true} {
 		c := newTestChain(&forward{})
 		c.op.isolation.rowByRow.Store(rowByRow)
-		c.inboxes[1].close(errAborted)
-		if err := c.op.input(0).push(batchAt(0)); err != errAborted {
+		c.inboxes[1].Close(errAborted)
+		if err := c.op.input(0).Push(batchAt(0)); err != errAborted {
 			t.Errorf("row by row %t: got %v, want errAborted unwrapped", rowByRow, err)
 		}
 	}

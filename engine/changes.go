@@ -52,8 +52,8 @@ func (d *derivedChanges) begin(read *columnar.Batch) {
 	d.cells = copiedCells(d.cells[:0], read.Unchanged, d.columns)
 }
 
-// push sends the rows of b, and deletes for the missing rows before them.
-func (d *derivedChanges) push(b *columnar.Batch) error {
+// Push sends the rows of b, and deletes for the missing rows before them.
+func (d *derivedChanges) Push(b *columnar.Batch) error {
 	last := int32(-1)
 	for last = range b.Selected() {
 		d.back[last] = d.read.Back != nil && d.read.Back[last]
@@ -83,7 +83,7 @@ func (d *derivedChanges) send(cols []arrow.Array, n int) error {
 	b := d.read.Select(d.pending[:n])
 	b.Schema, b.Cols, b.Back, b.Unchanged = d.schema, cols, d.back, d.cells
 	d.pending = d.pending[n:]
-	return d.to.push(b)
+	return d.to.Push(b)
 }
 
 // copiedCells appends the cells of the columns that copy those of cells. from holds the original of
@@ -129,10 +129,10 @@ func newChangeVerb(n *opNode, source *dsl.Node, to consumer) consumer {
 	return v
 }
 
-// push relies on the operators before it to leave Unchanged in the source's columns.
-func (v *changeVerb) push(b *columnar.Batch) error {
+// Push relies on the operators before it to leave Unchanged in the source's columns.
+func (v *changeVerb) Push(b *columnar.Batch) error {
 	if len(b.Unchanged) == 0 {
-		return v.to.push(b)
+		return v.to.Push(b)
 	}
 	v.sel = v.sel[:0]
 	for i := range b.Selected() {
@@ -147,7 +147,7 @@ func (v *changeVerb) push(b *columnar.Batch) error {
 	if len(v.sel) == 0 {
 		return nil
 	}
-	return v.to.push(b.Select(v.sel))
+	return v.to.Push(b.Select(v.sel))
 }
 
 // pushRead sends a batch that the source has read through its chain.

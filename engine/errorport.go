@@ -185,7 +185,7 @@ func (s *failureSink) flush() error {
 		r := s.rows[node]
 		delete(s.rows, node) // the batch owns the buffers now
 		s.depth = r.depth
-		if err := s.routes[node].push(r.batch()); err != nil {
+		if err := s.routes[node].Push(r.batch()); err != nil {
 			return err
 		}
 	}

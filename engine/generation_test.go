@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/operators"
 )
@@ -24,11 +25,11 @@ func TestAFailedTaskFreesItsSenders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newTestGeneration(t.Context())
 		node := &dsl.Node{Inputs: [][]dsl.Edge{{{From: &dsl.Node{Schema: timesSchema}}}}, Op: &operators.Plan{Key: [][]string{{"at"}}}}
-		x := newRoute(node, 1, []int32{0}, &memoryBudget{limit: 1}, &monitor.Node{}, &atomic.Bool{})
-		task := &task{node: node, chain: &chain{clock: testClock()}, inbox: x.inboxes[0], isolation: &isolation{}, op: &forward{}}
+		x := exchange.New(node, 1, []int32{0}, &exchange.Budget{Limit: 1}, &monitor.Node{}, &atomic.Bool{})
+		task := &task{node: node, chain: &chain{clock: testClock()}, inbox: x.Inboxes[0], isolation: &isolation{}, op: &forward{}}
 		g.start(func(context.Context) error {
-			for s := x.newSender(testClock(), nil); ; {
-				if err := s.input(0).push(batchAt(-1)); err != nil {
+			for s := x.NewSender(testClock(), nil); ; {
+				if err := s.Input(0).Push(batchAt(-1)); err != nil {
 					return err
 				}
 			}

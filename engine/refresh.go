@@ -99,11 +99,11 @@ func (run *refresher) write(r *refresh) error {
 	}
 	switch r.stale {
 	case deleteStale:
-		return run.scan(r, newKeyDeleter(side, r).push)
+		return run.scan(r, newKeyDeleter(side, r).Push)
 	case sweepStale:
 		return run.sweep(r, side)
 	}
-	return run.scan(r, side.first.push)
+	return run.scan(r, side.first.Push)
 }
 
 // scan passes the table's rows to push, and commits whenever the epoch is full.
@@ -129,7 +129,7 @@ func (run *refresher) sweep(r *refresh, side *sideChain) error {
 	}
 	log := out.w
 	out.w = keyTracker{log, topic, stale}
-	err = run.scan(r, side.first.push)
+	err = run.scan(r, side.first.Push)
 	out.w = log
 	for k := range stale {
 		if err == nil {

@@ -105,9 +105,9 @@ func newKeyDeleter(side *sideChain, r *refresh) *keyDeleter {
 	return d
 }
 
-func (d *keyDeleter) push(b *columnar.Batch) error {
+func (d *keyDeleter) Push(b *columnar.Batch) error {
 	clear(d.arrived)
-	if err := d.side.first.push(b); err != nil {
+	if err := d.side.first.Push(b); err != nil {
 		return err
 	}
 	d.keys.Columns(b, d.tableKey, 1)
@@ -123,7 +123,7 @@ func (d *keyDeleter) push(b *columnar.Batch) error {
 }
 
 func (d *keyDeleter) arrive(b *columnar.Batch) error {
-	if err := d.side.sink.push(b); err != nil {
+	if err := d.side.sink.Push(b); err != nil {
 		return err
 	}
 	d.keys.Columns(b, d.sinkKey, 1)
@@ -135,4 +135,4 @@ func (d *keyDeleter) arrive(b *columnar.Batch) error {
 
 type consumerFunc func(*columnar.Batch) error
 
-func (f consumerFunc) push(b *columnar.Batch) error { return f(b) }
+func (f consumerFunc) Push(b *columnar.Batch) error { return f(b) }

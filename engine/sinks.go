@@ -141,7 +141,7 @@ type sinkInput struct {
 	write func(*columnar.Batch, func(int32, error)) error // used if log is nil
 }
 
-func (s *sinkInput) push(b *columnar.Batch) error {
+func (s *sinkInput) Push(b *columnar.Batch) error {
 	defer s.timer.Enter().Resume()
 	if err := s.gate.pass(); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -14,9 +15,9 @@ import (
 
 // stage holds the running tasks of a keyed operator, and the exchange that feeds them.
 type stage struct {
-	tasks  []*task
-	route  *route
-	lookup *lookup // nil unless the operator is one
+	tasks    []*task
+	exchange *exchange.Exchange
+	lookup   *lookup // nil unless the operator is one
 }
 
 // task is one parallel instance of a keyed operator: a goroutine that owns some state partitions.
@@ -29,7 +30,7 @@ type stage struct {
 type task struct {
 	node  *dsl.Node
 	index int
-	inbox *inbox
+	inbox *exchange.Inbox
 	chain *chain
 	gate  *gate
 	op    operators.Operator
@@ -66,13 +67,13 @@ type changelogWriter func(partition int32, key, value []byte) error
 func (t *task) run(ctx context.Context) error {
 	// This outlives the task, since senders may be blocked on the inbox of a failed task. It does
 	// not leak: every generation's ctx is canceled.
-	t.inbox.closeOn(ctx)
+	t.inbox.CloseOn(ctx)
 	if err := t.checkLoaded(); err != nil { // its table may have no splits
 		return err
 	}
 	for {
 		t.chain.clock.Set(stopwatch.Idle)
-		sender, m, aligned, err := t.inbox.take()
+		sender, m, aligned, err := t.inbox.Take()
 		t.chain.clock.Set(stopwatch.Busy)
 		if err == nil {
 			err = t.handle(sender, m)
@@ -87,34 +88,34 @@ func (t *task) run(ctx context.Context) error {
 }
 
 // handle processes one message. A barrier ends the epoch only once it is aligned.
-func (t *task) handle(sender int, m message) error {
-	switch m.kind {
-	case rowsKind:
-		defer m.rows.release()
-		if err := t.checkRoom(m.input); err != nil {
+func (t *task) handle(sender int, m exchange.Message) error {
+	switch m.Kind {
+	case exchange.RowsKind:
+		defer m.Rows.Release()
+		if err := t.checkRoom(m.Input); err != nil {
 			return err
 		}
-		t.lateChanges.check(t.node, m.input, m.rows.batch)
-		if err := t.checkEndedTables(m.input, m.rows.batch); err != nil {
+		t.lateChanges.check(t.node, m.Input, m.Rows.Batch)
+		if err := t.checkEndedTables(m.Input, m.Rows.Batch); err != nil {
 			return err
 		}
-		return t.process(m.input, m.rows.batch)
-	case watermarkKind:
-		if err := t.tablesAt(sender, m.watermark); err != nil {
+		return t.process(m.Input, m.Rows.Batch)
+	case exchange.WatermarkKind:
+		if err := t.tablesAt(sender, m.Watermark); err != nil {
 			return err
 		}
-		if t.min.set(sender, m.watermark) && !t.load.awaiting {
+		if t.min.set(sender, m.Watermark) && !t.load.awaiting {
 			return t.advance(min(t.min.min, t.limit))
 		}
-	case barrierKind:
-		if m.loaded {
+	case exchange.BarrierKind:
+		if m.Loaded {
 			return t.senderLoaded(sender)
 		}
-	case endedKind:
+	case exchange.EndedKind:
 		t.ended = append(t.ended, sender)
-	case completeKind:
+	case exchange.CompleteKind:
 		if c, ok := t.op.(operators.Completer); ok {
-			return guard(t.node, func() error { return c.Complete(m.reading) })
+			return guard(t.node, func() error { return c.Complete(m.Reading) })
 		}
 	}
 	return nil
@@ -223,7 +224,7 @@ func (t *task) startEpoch(ctx context.Context, e *epoch) error {
 	if err := t.after(ctx, t, e); err != nil {
 		return err
 	}
-	t.inbox.release()
+	t.inbox.Release()
 	return nil
 }
 

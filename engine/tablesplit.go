@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -147,8 +148,8 @@ func (s *splitTask) endTable() error {
 		return err
 	}
 	for _, e := range s.chain.exchanges {
-		if e.node.ReadsChanges(s.node) && !e.node.Op.Lookup {
-			if err := e.broadcast(message{kind: endedKind}); err != nil {
+		if e.Node.ReadsChanges(s.node) && !e.Node.Op.Lookup {
+			if err := e.Broadcast(exchange.Message{Kind: exchange.EndedKind}); err != nil {
 				return err
 			}
 		}
@@ -174,7 +175,7 @@ func (t *task) checkEndedTables(input int, b *columnar.Batch) error {
 		return nil
 	}
 	for _, sender := range t.ended {
-		if err := t.handle(sender, message{kind: watermarkKind, watermark: columnar.MaxTime}); err != nil {
+		if err := t.handle(sender, exchange.Message{Kind: exchange.WatermarkKind, Watermark: columnar.MaxTime}); err != nil {
 			return err
 		}
 	}

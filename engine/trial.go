@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
@@ -84,7 +85,7 @@ func OpenTrial(ctx context.Context, o TrialOptions) (*Trial, error) {
 	if t.p, err = Open(Options{Graph: g, StateDir: "/state", FS: vfs.Memory(), Parallelism: parallelism, Logger: logger}); err != nil {
 		return nil, err
 	}
-	t.p.writer, t.p.member, t.p.exchangeBytes = t.log, newTenure(&client.Generation{}), unbounded
+	t.p.writer, t.p.member, t.p.exchangeBytes = t.log, newTenure(&client.Generation{}), exchange.Unbounded
 	t.r = &coordinator{p: t.p, ctx: ctx, owned: true}
 	if err := t.restart(ctx); err != nil {
 		return nil, errors.Join(err, t.Close())
@@ -291,7 +292,7 @@ func (t *Trial) takeTurn() (bool, error) {
 	}
 	for i := range t.g.tasks {
 		task := t.g.tasks[(first+i)%len(t.g.tasks)]
-		from, m, aligned, ok := task.inbox.poll(sender)
+		from, m, aligned, ok := task.inbox.Poll(sender)
 		if !ok {
 			continue
 		}

@@ -1,4 +1,4 @@
-package engine
+package exchange
 
 import (
 	"slices"
@@ -15,7 +15,7 @@ type pooledBatch struct {
 	schema  *columnar.Schema
 	cols    []*columnar.Buffer // nil where the column is not copied
 	batch   columnar.Batch
-	message rowsMessage // of batch
+	message Rows // of batch
 	keys    columnar.Keys
 	times   []int64
 	before  []int64
@@ -33,7 +33,7 @@ func newPooledBatch(schema *columnar.Schema, carry []bool) *pooledBatch {
 	}
 	c.batch.Schema = schema
 	c.batch.Cols = make([]arrow.Array, len(schema.Columns))
-	c.message.batch = &c.batch
+	c.message.Batch = &c.batch
 	return c
 }
 

@@ -1,4 +1,6 @@
-package engine
+// Package exchange carries rows from the chains that compute them to the tasks of a keyed operator,
+// with the watermarks and barriers between them. It decides which rows are late.
+package exchange
 
 import (
 	"slices"
@@ -12,9 +14,9 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// route connects the chains that feed a keyed operator with its tasks.
-type route struct {
-	inboxes []*inbox // of each task
+// Exchange connects the chains that feed a keyed operator with its tasks.
+type Exchange struct {
+	Inboxes []*Inbox // of each task
 
 	node     *dsl.Node
 	owner    []int32 // task of each state partition
@@ -24,32 +26,32 @@ type route struct {
 	senders  int          // created so far
 }
 
-// newRoute returns an exchange between that many senders and the tasks that owner names.
-func newRoute(n *dsl.Node, senders int, owner []int32, budget *memoryBudget, stats *monitor.Node, rowByRow *atomic.Bool) *route {
-	x := &route{node: n, owner: owner, stats: stats, rowByRow: rowByRow}
+// New returns an exchange between that many senders and the tasks that owner names.
+func New(n *dsl.Node, senders int, owner []int32, budget *Budget, stats *monitor.Node, rowByRow *atomic.Bool) *Exchange {
+	x := &Exchange{node: n, owner: owner, stats: stats, rowByRow: rowByRow}
 	for range slices.Max(owner) + 1 {
-		x.inboxes = append(x.inboxes, newInbox(senders, budget))
+		x.Inboxes = append(x.Inboxes, newInbox(senders, budget))
 	}
 	return x
 }
 
-// exchange is one chain's end of an exchange. It diverts late rows, encodes keys, and copies each row
+// Sender is one chain's end of an exchange. It diverts late rows, encodes keys, and copies each row
 // to the task that owns the key's state partition.
 //
 // It batches per task, not per state partition: two large batches are cheaper than sixteen small
 // ones. Columns that the operator does not read are not copied and arrive as nil.
-type exchange struct {
-	node   *dsl.Node // the operator
-	sender int       // the index under which the inboxes know it
+type Sender struct {
+	Node  *dsl.Node // the operator
+	Index int       // the index under which the inboxes know it
 
-	outOfOrder     int64 // the source's out_of_order, in microseconds
-	tableWatermark int64 // table changes take effect no earlier
-	snapshot       bool  // table changes are valid from the beginning of time
+	OutOfOrder     int64 // the source's out_of_order, in microseconds
+	TableWatermark int64 // table changes take effect no earlier
+	Snapshot       bool  // table changes are valid from the beginning of time
 
-	to     *route
+	to     *Exchange
 	clock  *stopwatch.Task // of the chain
 	late   func(input int, b *columnar.Batch, rows []int32) error
-	inputs []exchangeInput
+	inputs []Input
 	encode columnar.KeyEncoder
 	keys   columnar.Keys
 	rows   [][]int32 // per task, the rows that go there
@@ -59,9 +61,9 @@ type exchange struct {
 	times  []int64   // buffer for adjusted event times
 }
 
-// exchangeInput takes the rows of one input of the keyed operator.
-type exchangeInput struct {
-	s     *exchange
+// Input takes the rows of one input of the keyed operator.
+type Input struct {
+	s     *Sender
 	index int
 	key   []int  // columns of the key
 	carry []bool // columns that are copied
@@ -70,14 +72,14 @@ type exchangeInput struct {
 	pool    *batchPool
 }
 
-// newSender adds the next sender. It calls late with the rows that it does not send.
-func (x *route) newSender(clock *stopwatch.Task, late func(input int, b *columnar.Batch, rows []int32) error) *exchange {
+// NewSender adds the next sender. It calls late with the rows that it does not send.
+func (x *Exchange) NewSender(clock *stopwatch.Task, late func(input int, b *columnar.Batch, rows []int32) error) *Sender {
 	n := x.node
-	s := &exchange{node: n, sender: x.senders, to: x, clock: clock, late: late, rows: make([][]int32, len(x.inboxes)), sent: columnar.MinTime}
+	s := &Sender{Node: n, Index: x.senders, to: x, clock: clock, late: late, rows: make([][]int32, len(x.Inboxes)), sent: columnar.MinTime}
 	x.senders++
 	for i, edges := range n.Inputs {
 		schema := edges[0].Schema()
-		in := exchangeInput{s: s, index: i, carry: make([]bool, len(schema.Columns)), changes: i < len(n.Op.Changes) && n.Op.Changes[i]}
+		in := Input{s: s, index: i, carry: make([]bool, len(schema.Columns)), changes: i < len(n.Op.Changes) && n.Op.Changes[i]}
 		for _, name := range n.Op.Key[i] {
 			in.key = append(in.key, schema.Index(name))
 		}
@@ -91,11 +93,11 @@ func (x *route) newSender(clock *stopwatch.Task, late func(input int, b *columna
 	return s
 }
 
-// input returns the sender's end of an input of the operator.
-func (s *exchange) input(i int) *exchangeInput { return &s.inputs[i] }
+// Input returns the sender's end of an input of the operator.
+func (s *Sender) Input(i int) *Input { return &s.inputs[i] }
 
 // selectColumns chooses the columns to copy. Row-by-row mode needs all, for the error port.
-func (in *exchangeInput) selectColumns(n *dsl.Node, schema *columnar.Schema, all bool) {
+func (in *Input) selectColumns(n *dsl.Node, schema *columnar.Schema, all bool) {
 	if all || n.Needs == nil || n.Needs[in.index] == nil {
 		for c := range in.carry {
 			in.carry[c] = true
@@ -110,8 +112,8 @@ func (in *exchangeInput) selectColumns(n *dsl.Node, schema *columnar.Schema, all
 	}
 }
 
-// push sends the rows of b, and waits while the inboxes are full. It does not retain b.
-func (in *exchangeInput) push(b *columnar.Batch) error {
+// Push sends the rows of b, and waits while the inboxes are full. It does not retain b.
+func (in *Input) Push(b *columnar.Batch) error {
 	s := in.s
 	s.to.stats.In.Add(int64(b.Len()))
 	b, err := in.divertLate(b)
@@ -136,12 +138,12 @@ func (in *exchangeInput) push(b *columnar.Batch) error {
 			continue
 		}
 		c := in.pool.get()
-		c.fill(b, &s.keys, rows, s.node.Op.MayFail || s.node.Op.Positions || s.to.rowByRow.Load())
-		if b.Before != nil && !in.changes && s.node.Op.PassesTimes() {
+		c.fill(b, &s.keys, rows, s.Node.Op.MayFail || s.Node.Op.Positions || s.to.rowByRow.Load())
+		if b.Before != nil && !in.changes && s.Node.Op.PassesTimes() {
 			c.fillBefore(b, rows)
 		}
 		s.clock.Set(stopwatch.Blocked)
-		err := s.to.inboxes[t].put(s.sender, message{kind: rowsKind, input: in.index, rows: &c.message})
+		err := s.to.Inboxes[t].put(s.Index, Message{Kind: RowsKind, Input: in.index, Rows: &c.message})
 		s.clock.Set(stopwatch.Busy)
 		if err != nil {
 			return err
@@ -155,10 +157,10 @@ func (in *exchangeInput) push(b *columnar.Batch) error {
 // This is the only place that decides lateness. A row with event time t is accepted if W <
 // FirstEnd(t) + Lateness, where W is its split's watermark before the row. A stage's watermark
 // never exceeds W, so the row reaches the operator in time under any interleaving.
-func (in *exchangeInput) divertLate(b *columnar.Batch) (*columnar.Batch, error) {
+func (in *Input) divertLate(b *columnar.Batch) (*columnar.Batch, error) {
 	s := in.s
-	timing := s.node.Op.Timing
-	if timing == nil || b.Before == nil || !s.node.DecidesLate || in.changes {
+	timing := s.Node.Op.Timing
+	if timing == nil || b.Before == nil || !s.Node.DecidesLate || in.changes {
 		return b, nil
 	}
 	s.keep, s.drop = s.keep[:0], s.drop[:0]
@@ -182,13 +184,13 @@ func (in *exchangeInput) divertLate(b *columnar.Batch) (*columnar.Batch, error) 
 
 // monotonicTimes makes event times non-decreasing within the split, if the operator asks for it.
 // It derives the running maximum from the watermark, which survives restarts.
-func (s *exchange) monotonicTimes(b *columnar.Batch) *columnar.Batch {
-	if !s.node.Op.RisingTimes || b.Before == nil {
+func (s *Sender) monotonicTimes(b *columnar.Batch) *columnar.Batch {
+	if !s.Node.Op.RisingTimes || b.Before == nil {
 		return b
 	}
 	s.times = slices.Grow(s.times[:0], b.Rows)[:b.Rows]
 	for i := range b.Selected() {
-		s.times[i] = max(b.EventTime[i], eventtime.Add(b.Before[i], s.outOfOrder))
+		s.times[i] = max(b.EventTime[i], eventtime.Add(b.Before[i], s.OutOfOrder))
 	}
 	c := *b
 	c.EventTime = s.times
@@ -196,14 +198,14 @@ func (s *exchange) monotonicTimes(b *columnar.Batch) *columnar.Batch {
 }
 
 // effectiveTimes stamps table changes with the times at which they take effect.
-func (s *exchange) effectiveTimes(b *columnar.Batch) *columnar.Batch {
+func (s *Sender) effectiveTimes(b *columnar.Batch) *columnar.Batch {
 	s.times = slices.Grow(s.times[:0], b.Rows)[:b.Rows]
 	for i := range b.Selected() {
-		t := max(s.tableWatermark, operators.SinceEver)
+		t := max(s.TableWatermark, operators.SinceEver)
 		if b.Before != nil {
 			t = max(b.EventTime[i], b.Before[i])
 		}
-		if s.snapshot {
+		if s.Snapshot {
 			t -= operators.Ever
 		}
 		s.times[i] = t
@@ -213,24 +215,24 @@ func (s *exchange) effectiveTimes(b *columnar.Batch) *columnar.Batch {
 	return &c
 }
 
-// watermark sends the chain's watermark to every task, if it rose.
-func (s *exchange) watermark(t int64) error {
+// Watermark sends the chain's watermark to every task, if it rose.
+func (s *Sender) Watermark(t int64) error {
 	if t <= s.sent {
 		return nil
 	}
 	s.sent = t
-	return s.broadcast(message{kind: watermarkKind, watermark: t})
+	return s.Broadcast(Message{Kind: WatermarkKind, Watermark: t})
 }
 
-// barrier ends the epoch. loaded says that the sender has delivered what its sources held at the start.
-func (s *exchange) barrier(loaded bool) error {
-	return s.broadcast(message{kind: barrierKind, loaded: loaded})
+// Barrier ends the epoch. loaded says that the sender has delivered what its sources held at the start.
+func (s *Sender) Barrier(loaded bool) error {
+	return s.Broadcast(Message{Kind: BarrierKind, Loaded: loaded})
 }
 
-// broadcast sends a message without rows to every task.
-func (s *exchange) broadcast(m message) error {
-	for _, in := range s.to.inboxes {
-		if err := in.put(s.sender, m); err != nil {
+// Broadcast sends a message without rows to every task.
+func (s *Sender) Broadcast(m Message) error {
+	for _, in := range s.to.Inboxes {
+		if err := in.put(s.Index, m); err != nil {
 			return err
 		}
 	}

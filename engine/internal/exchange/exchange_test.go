@@ -1,4 +1,4 @@
-package engine
+package exchange
 
 import (
 	"errors"
@@ -53,7 +53,7 @@ func must(t *testing.T, err error) {
 }
 
 // testExchange returns the only sender to an operator with four state partitions and windows of 1000.
-func testExchange(tasks int, configure func(*dsl.Node)) *exchange {
+func testExchange(tasks int, configure func(*dsl.Node)) *Sender {
 	n := &dsl.Node{
 		Inputs: [][]dsl.Edge{{{From: &dsl.Node{Schema: testSchema}}}}, DecidesLate: true,
 		Op: &operators.Plan{Key: [][]string{{"key"}}, Timing: &operators.Timing{FirstEnd: func(t int64) int64 { return (t/1000 + 1) * 1000 }}},
@@ -67,25 +67,25 @@ func testExchange(tasks int, configure func(*dsl.Node)) *exchange {
 	}
 	clock := &stopwatch.Task{}
 	clock.Timer(&stopwatch.Account{})
-	return newRoute(n, 1, owner, &memoryBudget{limit: unbounded}, &monitor.Node{}, &atomic.Bool{}).newSender(clock, nil)
+	return New(n, 1, owner, &Budget{Limit: Unbounded}, &monitor.Node{}, &atomic.Bool{}).NewSender(clock, nil)
 }
 
-func nextMessage(s *exchange, task int) (message, bool) {
-	_, m, _, ok := s.to.inboxes[task].poll(0)
+func nextMessage(s *Sender, task int) (Message, bool) {
+	_, m, _, ok := s.to.Inboxes[task].Poll(0)
 	return m, ok
 }
 
 // wantMessages drains a task's inbox. Rows are shown by their event times.
-func wantMessages(t *testing.T, s *exchange, task int, want ...string) {
+func wantMessages(t *testing.T, s *Sender, task int, want ...string) {
 	t.Helper()
 	var got []string
 	for m, ok := nextMessage(s, task); ok; m, ok = nextMessage(s, task) {
-		switch m.kind {
-		case rowsKind:
-			got = append(got, fmt.Sprint(m.rows.batch.EventTime))
-		case watermarkKind:
-			got = append(got, fmt.Sprint("watermark ", m.watermark))
-		case barrierKind:
+		switch m.Kind {
+		case RowsKind:
+			got = append(got, fmt.Sprint(m.Rows.Batch.EventTime))
+		case WatermarkKind:
+			got = append(got, fmt.Sprint("watermark ", m.Watermark))
+		case BarrierKind:
 			got = append(got, "barrier")
 		}
 	}
@@ -101,15 +101,15 @@ func TestExchangeRoutesByKey(t *testing.T) {
 		rows = append(rows, testRow{key: fmt.Sprint(i % 40), at: int64(i)})
 	}
 	in := testBatch(rows...)
-	must(t, s.inputs[0].push(in))
+	must(t, s.inputs[0].Push(in))
 	clear(in.EventTime) // the sender reuses its buffers
 	owners, seen := map[string]int{}, map[int64]bool{}
 	for task := range 2 {
 		m, ok := nextMessage(s, task)
-		if !ok || !slices.IsSorted(m.rows.batch.EventTime) {
+		if !ok || !slices.IsSorted(m.Rows.Batch.EventTime) {
 			t.Fatalf("task %d received no rows, or rows out of order", task)
 		}
-		b := m.rows.batch
+		b := m.Rows.Batch
 		for i, at := range b.EventTime {
 			key := b.Cols[0].ValueStr(i)
 			if owner, known := owners[key]; known && owner != task || int(s.to.owner[b.Keys.Partition[i]]) != task {
@@ -130,25 +130,25 @@ func TestExchangeCopiesOnlyWhatIsNeeded(t *testing.T) {
 	s := testExchange(1, func(n *dsl.Node) { n.Needs = [][]string{{"value"}} })
 	in := testBatch(testRow{"a", 1, 10}, testRow{"b", 2, 20})
 	in.Back = []bool{false, true}
-	must(t, s.inputs[0].push(in.Select([]int32{1})))
+	must(t, s.inputs[0].Push(in.Select([]int32{1})))
 	first, _ := nextMessage(s, 0)
-	b := first.rows.batch
+	b := first.Rows.Batch
 	if b.Rows != 1 || b.Cols[0].ValueStr(0) != "b" || b.Cols[1].ValueStr(0) != "2" || !b.Back[0] || b.Cols[2] != nil || b.Pos != nil {
 		t.Errorf("got %+v, want only key, value and retraction flag of the second row", b)
 	}
-	first.rows.release()
-	must(t, s.inputs[0].push(testBatch(testRow{"c", 3, 30})))
-	if second, _ := nextMessage(s, 0); second.rows.batch != b || b.Back != nil || b.Cols[0].ValueStr(0) != "c" {
-		t.Errorf("the released batch was not reset and reused: %+v", second.rows.batch)
+	first.Rows.Release()
+	must(t, s.inputs[0].Push(testBatch(testRow{"c", 3, 30})))
+	if second, _ := nextMessage(s, 0); second.Rows.Batch != b || b.Back != nil || b.Cols[0].ValueStr(0) != "c" {
+		t.Errorf("the released batch was not reset and reused: %+v", second.Rows.Batch)
 	}
 }
 
 func TestExchangeDivertsLateRows(t *testing.T) {
 	s, late := testExchange(1, func(n *dsl.Node) { n.Op.Timing.Lateness = 50 }), testExchange(1, func(n *dsl.Node) { n.DecidesLate = false })
-	s.late = func(input int, b *columnar.Batch, rows []int32) error { return late.inputs[input].push(b.Select(rows)) }
+	s.late = func(input int, b *columnar.Batch, rows []int32) error { return late.inputs[input].Push(b.Select(rows)) }
 	b := testBatch(testRow{at: 1}, testRow{at: 2}, testRow{at: 3}, testRow{at: 1000})
 	b.Before = []int64{columnar.MinTime, 1000 + 49, 1000 + 50, 1000 + 50}
-	must(t, s.inputs[0].push(b))
+	must(t, s.inputs[0].Push(b))
 	wantMessages(t, s, 0, "[1 2 1000]")
 	wantMessages(t, late, 0, "[3]")
 	if in, late := s.to.stats.In.Load(), s.to.stats.Late.Load(); in != 4 || late != 1 {
@@ -158,10 +158,10 @@ func TestExchangeDivertsLateRows(t *testing.T) {
 
 func TestExchangeMakesTimesMonotonic(t *testing.T) {
 	s := testExchange(1, func(n *dsl.Node) { n.Op.RisingTimes = true })
-	s.outOfOrder = 10
+	s.OutOfOrder = 10
 	b := testBatch(testRow{at: 100}, testRow{at: 95}, testRow{at: 120})
 	b.Before = []int64{columnar.MinTime, 90, 90}
-	must(t, s.inputs[0].push(b))
+	must(t, s.inputs[0].Push(b))
 	wantMessages(t, s, 0, "[100 100 120]")
 	if b.EventTime[1] != 95 {
 		t.Error("the exchange modified its input")
@@ -170,10 +170,10 @@ func TestExchangeMakesTimesMonotonic(t *testing.T) {
 
 func TestExchangeBroadcastsWatermarksAndBarriers(t *testing.T) {
 	s := testExchange(2, nil)
-	must(t, errors.Join(s.watermark(5), s.watermark(5), s.watermark(3), s.barrier(false), s.watermark(7)))
-	for i, in := range s.to.inboxes {
+	must(t, errors.Join(s.Watermark(5), s.Watermark(5), s.Watermark(3), s.Barrier(false), s.Watermark(7)))
+	for i, in := range s.to.Inboxes {
 		wantMessages(t, s, i, "watermark 5", "barrier")
-		in.release()
+		in.Release()
 		wantMessages(t, s, i, "watermark 7")
 	}
 }

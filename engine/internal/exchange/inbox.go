@@ -1,4 +1,4 @@
-package engine
+package exchange
 
 import (
 	"context"
@@ -9,45 +9,45 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// message is what one sender hands to one task, in order: rows, then the
+// Message is what one sender hands to one task, in order: rows, then the
 // watermark over them, and at the end of every epoch a barrier.
-type message struct {
-	kind      messageKind
-	loaded    bool         // for barrierKind; see Sender.Barrier
-	input     int          // which input of the keyed operator the rows are for
-	rows      *rowsMessage // for rowsKind
-	watermark int64        // for watermarkKind
-	reading   int64        // for completeKind
+type Message struct {
+	Kind      Kind
+	Loaded    bool  // for BarrierKind; see Sender.Barrier
+	Input     int   // which input of the keyed operator the rows are for
+	Rows      *Rows // for RowsKind
+	Watermark int64 // for WatermarkKind
+	Reading   int64 // for CompleteKind
 }
 
-// messageKind says which fields of a message are set.
-type messageKind uint8
+// Kind says which fields of a message are set.
+type Kind uint8
 
 // The kinds of messages.
 const (
-	rowsKind messageKind = iota
-	watermarkKind
-	barrierKind
-	completeKind // all rows of a reading have been sent
-	endedKind    // the sender, a table split, has ended but keeps its watermark
+	RowsKind Kind = iota
+	WatermarkKind
+	BarrierKind
+	CompleteKind // all rows of a reading have been sent
+	EndedKind    // the sender, a table split, has ended but keeps its watermark
 )
 
-// rowsMessage carries rows that the exchange copied out of a batch. The receiver
+// Rows carries rows that the exchange copied out of a batch. The receiver
 // owns it until it calls release.
-type rowsMessage struct {
-	batch *columnar.Batch
+type Rows struct {
+	Batch *columnar.Batch
 	bytes int
 	free  func()
 }
 
-// release returns the rows to their pool.
-func (m *rowsMessage) release() {
+// Release returns the rows to their pool.
+func (m *Rows) Release() {
 	if m.free != nil {
 		m.free()
 	}
 }
 
-// inbox is a task's queue of messages from all its senders.
+// Inbox is a task's queue of messages from all its senders.
 //
 // Barriers are aligned, so that state at a barrier reflects whole epochs: after a sender's
 // barrier, the task reads only the other senders until theirs arrive. A single channel cannot do
@@ -62,8 +62,8 @@ func (m *rowsMessage) release() {
 //  3. One sender's queued bytes exceed inboxBytes by less than a message.
 //  4. The queued bytes of all inboxes exceed the budget by at most two messages per task.
 //  5. While a task has nothing to take, no unblocked sender waits for space.
-type inbox struct {
-	shared *memoryBudget
+type Inbox struct {
+	shared *Budget
 
 	mu        sync.Mutex
 	ready     sync.Cond // a message arrived, or the inbox closed
@@ -77,7 +77,7 @@ type inbox struct {
 }
 
 type senderQueue struct {
-	queue   []message
+	queue   []Message
 	head    int
 	bytes   int
 	blocked bool
@@ -88,19 +88,19 @@ type senderQueue struct {
 // inboxBytes bounds one sender's queue, so that a fast sender cannot starve the others.
 const inboxBytes = 4 << 20
 
-// unbounded is the memoryBudget limit that disables backpressure.
-const unbounded = math.MaxInt64
+// Unbounded is the Budget limit that disables backpressure.
+const Unbounded = math.MaxInt64
 
-// memoryBudget bounds the rows queued in all inboxes of a pipeline.
-type memoryBudget struct {
-	limit int64
-	used  atomic.Int64
+// Budget bounds the rows queued in all inboxes of a pipeline.
+type Budget struct {
+	Limit int64
+	Used  atomic.Int64
 }
 
-func (a *memoryBudget) exhausted() bool { return a.used.Load() >= a.limit }
+func (a *Budget) exhausted() bool { return a.Used.Load() >= a.Limit }
 
-func newInbox(senders int, shared *memoryBudget) *inbox {
-	in := &inbox{shared: shared, senders: make([]senderQueue, senders)}
+func newInbox(senders int, shared *Budget) *Inbox {
+	in := &Inbox{shared: shared, senders: make([]senderQueue, senders)}
 	in.ready.L = &in.mu
 	for i := range in.senders {
 		in.senders[i].space.L = &in.mu
@@ -109,11 +109,11 @@ func newInbox(senders int, shared *memoryBudget) *inbox {
 }
 
 // put queues a message, waiting for space if it carries rows. It fails only after close.
-func (in *inbox) put(sender int, m message) error {
+func (in *Inbox) put(sender int, m Message) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	q := &in.senders[sender]
-	for m.rows != nil && in.err == nil && !in.admits(q) {
+	for m.Rows != nil && in.err == nil && !in.admits(q) {
 		in.wake() // this sender may have been woken instead of one that has space
 		q.waiting = true
 		in.waiting++
@@ -129,9 +129,9 @@ func (in *inbox) put(sender int, m message) error {
 	if !q.blocked {
 		in.available++
 	}
-	if m.rows != nil {
-		q.bytes += m.rows.bytes
-		in.shared.used.Add(int64(m.rows.bytes))
+	if m.Rows != nil {
+		q.bytes += m.Rows.bytes
+		in.shared.Used.Add(int64(m.Rows.bytes))
 	}
 	in.ready.Signal()
 	in.wake()
@@ -139,8 +139,8 @@ func (in *inbox) put(sender int, m message) error {
 }
 
 // admits reports whether a sender may queue rows.
-func (in *inbox) admits(q *senderQueue) bool {
-	if in.shared.limit == unbounded {
+func (in *Inbox) admits(q *senderQueue) bool {
+	if in.shared.Limit == Unbounded {
 		return true
 	}
 	if in.shared.exhausted() {
@@ -151,7 +151,7 @@ func (in *inbox) admits(q *senderQueue) bool {
 
 // wake wakes one waiting sender that has space, which wakes the next after its put. Space that
 // other inboxes free is noticed at the next take from this one.
-func (in *inbox) wake() {
+func (in *Inbox) wake() {
 	if in.waiting == 0 || in.available > 0 && in.shared.exhausted() {
 		return
 	}
@@ -167,7 +167,7 @@ func (in *inbox) wake() {
 }
 
 // free ends a sender's wait; put then checks for space again.
-func (in *inbox) free(q *senderQueue) {
+func (in *Inbox) free(q *senderQueue) {
 	if q.waiting {
 		q.waiting = false
 		in.waiting--
@@ -175,14 +175,14 @@ func (in *inbox) free(q *senderQueue) {
 	}
 }
 
-// take waits for the next message of an unblocked sender. A barrier blocks its sender; aligned
+// Take waits for the next message of an unblocked sender. A barrier blocks its sender; aligned
 // reports whether it was the last one missing.
-func (in *inbox) take() (sender int, m message, aligned bool, err error) {
+func (in *Inbox) Take() (sender int, m Message, aligned bool, err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for {
 		if in.err != nil {
-			return 0, message{}, false, in.err
+			return 0, Message{}, false, in.err
 		}
 		if sender, ok := in.pick(); ok {
 			m := in.pop(sender)
@@ -192,19 +192,19 @@ func (in *inbox) take() (sender int, m message, aligned bool, err error) {
 	}
 }
 
-// poll is a non-blocking take that starts its round-robin at sender first.
-func (in *inbox) poll(first int) (sender int, m message, aligned, ok bool) {
+// Poll is a non-blocking take that starts its round-robin at sender first.
+func (in *Inbox) Poll(first int) (sender int, m Message, aligned, ok bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.next = first
 	if sender, ok = in.pick(); !ok {
-		return 0, message{}, false, false
+		return 0, Message{}, false, false
 	}
 	m = in.pop(sender)
 	return sender, m, in.blocked == len(in.senders), true
 }
 
-func (in *inbox) pick() (int, bool) {
+func (in *Inbox) pick() (int, bool) {
 	n := len(in.senders)
 	for k := range n {
 		i := (in.next + k) % n
@@ -216,17 +216,17 @@ func (in *inbox) pick() (int, bool) {
 	return 0, false
 }
 
-func (in *inbox) pop(sender int) message {
+func (in *Inbox) pop(sender int) Message {
 	q := &in.senders[sender]
 	m := q.queue[q.head]
-	q.queue[q.head] = message{}
+	q.queue[q.head] = Message{}
 	q.head++
 	in.available--
-	switch m.kind {
-	case rowsKind:
-		q.bytes -= m.rows.bytes
-		in.shared.used.Add(-int64(m.rows.bytes))
-	case barrierKind:
+	switch m.Kind {
+	case RowsKind:
+		q.bytes -= m.Rows.bytes
+		in.shared.Used.Add(-int64(m.Rows.bytes))
+	case BarrierKind:
 		q.blocked = true
 		in.blocked++
 		in.available -= len(q.queue) - q.head
@@ -235,8 +235,8 @@ func (in *inbox) pop(sender int) message {
 	return m
 }
 
-// release unblocks all senders once the epoch has committed.
-func (in *inbox) release() {
+// Release unblocks all senders once the epoch has committed.
+func (in *Inbox) Release() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for i := range in.senders {
@@ -249,8 +249,8 @@ func (in *inbox) release() {
 	in.wake()
 }
 
-// close makes every put and take fail with err, now and later.
-func (in *inbox) close(err error) {
+// Close makes every put and take fail with err, now and later.
+func (in *Inbox) Close(err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.err == nil {
@@ -262,7 +262,7 @@ func (in *inbox) close(err error) {
 	}
 }
 
-// closeOn closes the inbox when ctx is done.
-func (in *inbox) closeOn(ctx context.Context) {
-	context.AfterFunc(ctx, func() { in.close(context.Cause(ctx)) })
+// CloseOn closes the inbox when ctx is done.
+func (in *Inbox) CloseOn(ctx context.Context) {
+	context.AfterFunc(ctx, func() { in.Close(context.Cause(ctx)) })
 }

@@ -1,4 +1,4 @@
-package engine
+package exchange
 
 import (
 	"math/rand/v2"
@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 )
 
-func rowsOf(bytes int) message {
-	return message{kind: rowsKind, rows: &rowsMessage{bytes: bytes}}
+func rowsOf(bytes int) Message {
+	return Message{Kind: RowsKind, Rows: &Rows{bytes: bytes}}
 }
 
 // TestInboxesShareABudget: a source of 400 partitions has 400 senders for every task.
@@ -16,8 +16,8 @@ func rowsOf(bytes int) message {
 func TestInboxesShareABudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const senders, tasks, rounds, size = 400, 3, 5, 1000
-		shared := &memoryBudget{limit: 50 * size}
-		var inboxes []*inbox
+		shared := &Budget{Limit: 50 * size}
+		var inboxes []*Inbox
 		for range tasks {
 			inboxes = append(inboxes, newInbox(senders, shared))
 		}
@@ -32,8 +32,8 @@ func TestInboxesShareABudget(t *testing.T) {
 		}
 		for turn := range senders * rounds * tasks {
 			synctest.Wait()
-			if used := shared.used.Load(); used > shared.limit+tasks*size {
-				t.Fatalf("%d bytes wait, the budget is %d", used, shared.limit)
+			if used := shared.Used.Load(); used > shared.Limit+tasks*size {
+				t.Fatalf("%d bytes wait, the budget is %d", used, shared.Limit)
 			}
 			i := turn % tasks
 			for k := 0; inboxes[i].available == 0; k++ {
@@ -42,7 +42,7 @@ func TestInboxesShareABudget(t *testing.T) {
 				}
 				i = (i + 1) % tasks
 			}
-			if _, _, _, err := inboxes[i].take(); err != nil {
+			if _, _, _, err := inboxes[i].Take(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -53,20 +53,20 @@ func TestInboxesShareABudget(t *testing.T) {
 // epoch, and its rows may use up the budget. The others must still reach their barriers.
 func TestBlockedSendersDoNotStarveOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		in := newInbox(2, &memoryBudget{limit: 10})
-		put := func(sender int, messages ...message) {
+		in := newInbox(2, &Budget{Limit: 10})
+		put := func(sender int, messages ...Message) {
 			for _, m := range messages {
 				if err := in.put(sender, m); err != nil {
 					t.Error(err)
 				}
 			}
 		}
-		barrier := message{kind: barrierKind}
+		barrier := Message{Kind: BarrierKind}
 		go put(0, barrier, rowsOf(10), rowsOf(10), barrier)
 		take := func(wantSender int, wantAligned bool) {
 			t.Helper()
 			synctest.Wait()
-			sender, _, aligned, err := in.take()
+			sender, _, aligned, err := in.Take()
 			if sender != wantSender || aligned != wantAligned || err != nil {
 				t.Fatalf("took from %d, aligned %v, %v", sender, aligned, err)
 			}
@@ -76,7 +76,7 @@ func TestBlockedSendersDoNotStarveOthers(t *testing.T) {
 		take(1, false)
 		take(1, false)
 		take(1, true)
-		in.release()
+		in.Release()
 		take(0, false)
 		take(1, false)
 		take(0, false)
@@ -96,8 +96,8 @@ func TestExchangesNeverLock(t *testing.T) {
 
 func runExchanges(t *testing.T, senders, tasks int, limit int64, seed uint64) {
 	const epochs = 5
-	shared := &memoryBudget{limit: limit}
-	stages := [2][]*inbox{}
+	shared := &Budget{Limit: limit}
+	stages := [2][]*Inbox{}
 	for range tasks {
 		stages[0] = append(stages[0], newInbox(senders, shared))
 		stages[1] = append(stages[1], newInbox(tasks, shared))
@@ -107,14 +107,14 @@ func runExchanges(t *testing.T, senders, tasks int, limit int64, seed uint64) {
 		decided[e].Add(2 * tasks)
 	}
 	var all sync.WaitGroup
-	send := func(rng *rand.Rand, from int, to []*inbox) {
+	send := func(rng *rand.Rand, from int, to []*Inbox) {
 		if err := to[rng.IntN(len(to))].put(from, rowsOf(1+rng.IntN(20))); err != nil {
 			t.Error(err)
 		}
 	}
-	barrier := func(from int, to []*inbox) {
+	barrier := func(from int, to []*Inbox) {
 		for _, in := range to {
-			if err := in.put(from, message{kind: barrierKind}); err != nil {
+			if err := in.put(from, Message{Kind: BarrierKind}); err != nil {
 				t.Error(err)
 			}
 		}
@@ -135,12 +135,12 @@ func runExchanges(t *testing.T, senders, tasks int, limit int64, seed uint64) {
 			all.Go(func() {
 				rng := rand.New(rand.NewPCG(seed, uint64(100+10*level+i)))
 				for e := 0; e < epochs; {
-					_, m, aligned, err := in.take()
+					_, m, aligned, err := in.Take()
 					switch {
 					case err != nil:
 						t.Error(err)
 						return
-					case m.kind == rowsKind && level == 0:
+					case m.Kind == RowsKind && level == 0:
 						send(rng, i, stages[1])
 					case aligned:
 						if level == 0 {
@@ -148,7 +148,7 @@ func runExchanges(t *testing.T, senders, tasks int, limit int64, seed uint64) {
 						}
 						decided[e].Done()
 						decided[e].Wait()
-						in.release()
+						in.Release()
 						e++
 					}
 				}
@@ -156,7 +156,7 @@ func runExchanges(t *testing.T, senders, tasks int, limit int64, seed uint64) {
 		}
 	}
 	all.Wait()
-	if used := shared.used.Load(); used != 0 {
+	if used := shared.Used.Load(); used != 0 {
 		t.Errorf("%d bytes are still counted", used)
 	}
 }
