@@ -123,3 +123,23 @@ func changelogPartitions(p *plan.Plan) []client.TopicPartition {
 	}
 	return all
 }
+
+// watchChangelog returns a *changelogLoss if the changelog's oldest records were deleted while the
+// pipeline runs, when its state is still in memory. A failed look-up is left to the next call.
+func (p *Pipeline) watchChangelog(ctx context.Context) error {
+	if len(p.plan.Stages) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
+	defer cancel()
+	all := changelogPartitions(p.plan)
+	starts, err := p.client.ListOffsets(ctx, client.Earliest, all...)
+	if err != nil {
+		return nil
+	}
+	loss, err := p.findChangelogLoss(ctx, changelogExtent{Starts: p.last.changelog.Starts}, all, starts)
+	if err != nil || len(loss.lost) == 0 {
+		return nil
+	}
+	return &loss
+}

@@ -2,19 +2,16 @@ package engine
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // needsCommit reports whether the epoch changed anything, or the offsets need a refresh.
@@ -30,9 +27,6 @@ func (p *Pipeline) needsCommit(acks *barrierAcks) bool {
 	}
 	return false
 }
-
-// refreshEvery is how often unchanged offsets are recommitted: by default they expire in a week.
-const refreshEvery = time.Hour
 
 // commit prepares staged sinks, writes positions and handles, adds the offsets, and commits the
 // transaction. This order ensures that everything is durable before it becomes visible.
@@ -109,39 +103,6 @@ func (p *Pipeline) record(ctx context.Context, o *outcome, acks *barrierAcks) (m
 		return nil, err
 	}
 	return offsets, p.write(epochKey, last)
-}
-
-func (p *Pipeline) recordSplit(o *outcome, s splitReport, offsets map[client.TopicPartition]client.Committed) error {
-	was := o.positions[s.key]
-	now := splitState{known: true, position: s.position, watermark: s.watermark}
-	o.positions[s.key] = now
-	o.rows += s.rows
-	if !p.refresh && was.known && string(was.position) == string(now.position) && was.watermark == now.watermark {
-		return nil
-	}
-	// A partition that has no offset yet gets a split record, which marks it as known.
-	if tp, isTopic := p.last.topicSplits[s.key]; isTopic && s.position != nil {
-		at, err := topicOffset(s.position)
-		if err != nil {
-			return err
-		}
-		offsets[tp] = client.Committed{Offset: at, LeaderEpoch: -1, Metadata: offsetmeta.Format(o.epoch, s.watermark)}
-		return nil
-	}
-	r := splitRecord{Epoch: o.epoch, Position: s.position}
-	if s.watermark != columnar.MinTime {
-		r.Watermark = &s.watermark
-	}
-	return p.write(splitRecordKey(splitKey{p.last.names[dsl.Source.String()][s.key.source].As, s.key.split}), r)
-}
-
-// write adds a record to the splits topic.
-func (p *Pipeline) write(key string, v any) error {
-	value, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	return p.writer.Append(p.plan.SplitsTopic(), 0, time.Now().UnixMilli(), []byte(key), value)
 }
 
 // apply makes a committed outcome the pipeline's state, and staged rows visible.
@@ -230,4 +191,21 @@ func (p *Pipeline) commitSinks(ctx context.Context, handles map[string][]byte) e
 			return errors.Join(append(errs, fmt.Errorf("the rows of the last epoch were not delivered: %w", transient))...)
 		}
 	}
+}
+
+// rewriteChangelog writes all state to the changelog again, in an epoch of its own.
+func (p *Pipeline) rewriteChangelog(ctx context.Context, loss *changelogLoss) error {
+	p.logger.Warn(loss.Error()+"; writing this worker's state to it again", "topic", p.plan.ChangelogTopic())
+	out := &epochWriter{ctx: ctx, w: p.writer, bytes: &p.uncommitted, wakeup: p.wakeup, rejected: p.rejected}
+	for n, k := range p.backend.states {
+		for _, t := range k.tasks {
+			if err := t.View(p.last.stableName(n)).Entries(changelogFor(p.plan, out)); err != nil {
+				return fmt.Errorf("operator %s: write changelog: %w", n.Name, err)
+			}
+		}
+	}
+	p.last.acceptChangelog(loss)
+	err := p.commit(ctx, newEpoch(p.last.number.Load()+1), newBarrierAcks(0))
+	p.last.unannounced, p.last.inDoubt = false, nil // no task took part
+	return err
 }

@@ -99,44 +99,6 @@ func (c *committedEpoch) loadOffsets(r *resumption) {
 	}
 }
 
-// record returns the record that the next epoch writes to the splits topic.
-func (c *committedEpoch) record(o *outcome, acks *barrierAcks) (*epochRecord, error) {
-	r := &epochRecord{
-		Epoch: o.epoch, Names: c.names, Dropped: c.dropped,
-		Emitted: c.recordEmitted(acks), UpstreamHashes: c.upstreamHashes, Fingerprints: c.fingerprints, Ledgers: c.hasLedgers,
-		Layouts: c.layoutHashes(), Changelog: c.changelog, Records: len(o.handles),
-		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
-	}
-	if id := c.topicIDs[c.plan.ChangelogTopic()]; id != "" && len(c.plan.Stages) > 0 {
-		r.TopicIDs[c.plan.ChangelogTopic()] = id
-	}
-	for k, s := range o.positions {
-		if tp, ok := c.topicSplits[k]; !ok {
-			r.Records++
-		} else if s.position != nil {
-			at, err := topicOffset(s.position)
-			if err != nil {
-				return nil, err
-			}
-			r.Offsets[tp.String()] = at
-			if s.watermark != columnar.MinTime {
-				r.Watermarks[tp.String()] = s.watermark
-			}
-			if id := c.topicIDs[tp.Topic]; id != "" {
-				r.TopicIDs[tp.Topic] = id
-			}
-		}
-	}
-	return r, nil
-}
-
-// advance moves on to an epoch that has just committed.
-func (c *committedEpoch) advance(o *outcome) {
-	c.positions, c.handles, c.renamed, c.mark = o.positions, o.handles, false, o.mark
-	c.changelog = o.changelog
-	c.number.Store(o.epoch)
-}
-
 // splitState is a split's committed position.
 type splitState struct {
 	known     bool
@@ -265,19 +227,6 @@ func startOver(p *plan.Plan) string {
 
 // splitKey names a split of a source node.
 type splitKey struct{ source, split string }
-
-// outcome holds what an epoch changes in committedEpoch if it commits.
-type outcome struct {
-	epoch     uint64
-	mark      string
-	changelog changelogExtent
-	positions map[splitKey]splitState
-	handles   map[string][]byte // the latest handle of every staged sink
-	staged    map[string][]byte // the handles prepared in this epoch
-	rows      int64
-
-	epochBegan, commitBegan time.Time
-}
 
 // layoutHashes returns a hash of each operator's state format, by stable name.
 func (c *committedEpoch) layoutHashes() map[string]string {

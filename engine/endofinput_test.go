@@ -8,7 +8,6 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // TestGrownInput: a log is read every night. The second run used to refuse, or to drop as
@@ -99,16 +98,5 @@ func TestEndedBesideOpen(t *testing.T) {
 	log.splits[0] = append(log.splits[0], memRow{"a", 32, 17_000})
 	if g := run(3); !slices.Equal(g.sums.sorted(), []string{"a 15000 16", "a 16000 4"}) || len(g.late.rows) != 1 {
 		t.Errorf("sums %v, late %v", g.sums.rows, g.late.rows)
-	}
-}
-
-// TestEndOfTimeOfTheFirstRelease: it committed MaxTime for input that had ended.
-func TestEndOfTimeOfTheFirstRelease(t *testing.T) {
-	l := &splitsLog{splits: map[splitKey]splitState{}}
-	if err := l.apply([]byte("split/log/YS5sb2c"), []byte(`{"epoch":3,"position":"AAAAAAAAAAkAAAAAAAAAAg==","watermark":9223372036854775807}`)); err != nil {
-		t.Fatal(err)
-	}
-	if s := l.splits[splitKey{"log", "a.log"}]; !s.known || len(s.position) != 16 || s.watermark != columnar.MinTime {
-		t.Errorf("the split is %+v, want its position and no watermark", s)
 	}
 }

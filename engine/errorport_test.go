@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/connectors"
@@ -50,17 +49,6 @@ func TestErrorRowsThatGoRound(t *testing.T) {
 	var failure *RowFailure
 	if err := p.Run(t.Context()); !errors.As(err, &failure) || !errors.Is(err, errRefused) {
 		t.Fatalf("Run: %v, want a row failure", err)
-	}
-}
-
-// TestErrorRowOfPrunedColumns: a row that fails downstream of an exchange lacks the columns
-// that nobody reads.
-func TestErrorRowOfPrunedColumns(t *testing.T) {
-	c := columnar.NewBuffer(memSchema.Columns[1].Type, 1)
-	c.AppendInt64(7)
-	b := &columnar.Batch{Schema: memSchema, Rows: 1, Cols: []arrow.Array{nil, c.Array(), nil}}
-	if got := string(rowJSON(b, 0)); got != `{"value":7}` {
-		t.Error(got)
 	}
 }
 

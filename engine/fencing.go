@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -71,9 +70,6 @@ func (p *Pipeline) fallBackToWorkerID(ctx context.Context, denied error) error {
 		p.transactionalID(), p.workerID(), missing.Commands()[0]))
 	return nil
 }
-
-// lookUpTimeout bounds requests that the pipeline can do without.
-const lookUpTimeout = 2 * time.Second
 
 // abortForeign aborts the transactions that workers have left open under IDs of their own. That
 // only saves time: otherwise consumers and this worker's restore wait until they time out.

@@ -250,3 +250,12 @@ func (c *committedEpoch) targetID(sink *dsl.Node) string {
 	}
 	return id
 }
+
+// beginRefreshes makes the next epoch record that the sinks are being refreshed.
+func (c *committedEpoch) beginRefreshes(all []*refresh) {
+	for _, r := range all {
+		record := c.targetRecord(r.sink)
+		record.Rows, record.Sweep = refreshing, r.stale == sweepStale
+		c.fingerprints.Targets[c.targetID(r.sink)] = record
+	}
+}

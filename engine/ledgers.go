@@ -150,13 +150,3 @@ func (l *ledgers) checkpoint(ctx context.Context, e *epoch) error {
 	}
 	return l.build.p.backend.checkpoint(ctx, l.task, e)
 }
-
-// retireProvisional supersedes the records with empty ones, and reports whether there were any.
-func (p *Pipeline) retireProvisional() (bool, error) {
-	for sink := range p.last.provisional {
-		if err := p.write(provisionalKind+"/"+sink+"/0", provisionalRecord{Epoch: p.last.number.Load() + 1}); err != nil {
-			return false, err
-		}
-	}
-	return len(p.last.provisional) > 0, nil
-}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -125,3 +127,21 @@ func (j *job) neverWritten(ctx context.Context, topic string) (bool, error) {
 	}
 	return err == nil && !slices.ContainsFunc(slices.Collect(maps.Values(ends)), func(end int64) bool { return end > 0 }), err
 }
+
+// startOf returns the position at which to open a split, or nil for the source's configured
+// start. That applies only to new pipelines: a partition added later is read from offset 0.
+func (p *Pipeline) startOf(ctx context.Context, source *dsl.Node, key splitKey) ([]byte, error) {
+	at := p.last.positions[key]
+	tp, isTopic := p.last.topicSplits[key]
+	if at.known || at.position != nil || !isTopic || !p.last.hasRead(source) {
+		return at.position, nil
+	}
+	starts, err := p.client.ListOffsets(ctx, client.Earliest, tp)
+	if err == nil && starts[tp] > 0 {
+		err = &client.OffsetOutOfRangeError{Partition: tp, LogStart: starts[tp], End: -1}
+	}
+	return topicPosition(0), err
+}
+
+// lookUpTimeout bounds requests that the pipeline can do without.
+const lookUpTimeout = 2 * time.Second

@@ -231,3 +231,8 @@ func (stickyAssignor) Assign(members []client.GroupMember, partitions map[string
 	}
 	return client.RoundRobin().Assign(members, partitions)
 }
+
+// lostGroup reports whether the worker must rejoin the group.
+func lostGroup(err error) bool {
+	return errors.Is(err, client.ErrGeneration) || errors.Is(err, client.ErrRebalance) || errors.Is(err, client.ErrSessionExpired)
+}

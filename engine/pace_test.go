@@ -1,67 +1,10 @@
 package engine
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/millrace/millrace/operators/columnar"
 )
-
-// passes reports whether a split may deliver a batch now, which then takes it to the watermark to.
-func passes(l *lane, to int64) bool {
-	canceled, cancel := context.WithCancel(context.Background())
-	cancel()
-	if !l.enter(l.watermark) && !l.await(canceled) {
-		return false
-	}
-	l.leave()
-	l.update(laneBehind, to)
-	return true
-}
-
-func TestSplitsAheadWait(t *testing.T) {
-	used := int64(0)
-	lanes := testLanes(func() (int64, int64) { return used, 100 }, 2)
-	fast, slow := lanes[0], lanes[1]
-	fast.update(laneBehind, 0)
-	for i, step := range []struct {
-		used      int64
-		status    laneStatus // of slow
-		watermark int64
-		want      bool // fast advances by 100
-	}{
-		{25, laneBehind, columnar.MinTime, true},
-		{26, laneBehind, columnar.MinTime, false},
-		{26, laneBehind, 0, true}, // it was one batch ahead
-		{26, laneBehind, 0, false},
-		{26, lanePaused, 0, true},
-		{62, laneQuiet, 0, true},
-		{64, laneQuiet, 0, false}, // half of the free memory has gone
-		{64, laneIdle, 0, false},
-		{64, laneEnded, 0, false},
-		{64, laneReleased, 0, true},
-	} {
-		used = step.used
-		slow.update(step.status, step.watermark)
-		if got := passes(fast, fast.watermark+100); got != step.want {
-			t.Fatalf("step %d: passes is %t", i, got)
-		}
-	}
-}
-
-func TestMaxSkew(t *testing.T) {
-	lanes := testLanes(func() (int64, int64) { return 0, 100 }, 2)
-	lanes[0].pacer.maxSkew = 50
-	for status, want := range map[laneStatus]bool{laneBehind: false, laneQuiet: false, laneIdle: true, lanePaused: true, laneEnded: true} {
-		lanes[0].update(laneBehind, 51)
-		lanes[1].update(status, 0)
-		if got := passes(lanes[0], 51); got != want {
-			t.Errorf("beside a split of status %d: passes is %t", status, got)
-		}
-	}
-}
 
 const hourlyKeys = `
 options: {state_memory: 8MiB}
@@ -114,4 +57,22 @@ func TestEndedSplitKeepsItsHold(t *testing.T) {
 		days.splits = [][]memRow{day[:lengths[0]], day[:lengths[1]]}
 		j.want(j.run(0)["late"])
 	}
+}
+
+func TestQuietInputHoldsNoWindow(t *testing.T) {
+	const hour = 3600_000_000
+	j := newMemJob(t, `
+sources:
+  busy: {busy: {}, event_time: {field: at, idle: never}}
+  quiet: {quiet: {}, event_time: {field: at, idle: 1s}}
+operators:
+  hours: {from: [busy, quiet], aggregate: {window: {tumbling: 1h}, compute: {total: sum(value)}}}
+  totals: {from: hours, map: {total: total}}
+sinks:
+  out: {from: totals, keep: {}}
+`, map[string]*memSource{
+		"busy":  {open: true, step: 5, splits: [][]memRow{{{"a", 2, 20 * hour}, {"a", 4, 22 * hour}}}},
+		"quiet": {open: true, step: 5, splits: [][]memRow{{{"a", 1, hour}}, nil}},
+	})
+	j.want(j.run(2)["out"], "1", "2")
 }

@@ -37,3 +37,13 @@ func (c *committedEpoch) loadLedgers(log *splitsLog) {
 		}
 	}
 }
+
+// retireProvisional supersedes the records with empty ones, and reports whether there were any.
+func (p *Pipeline) retireProvisional() (bool, error) {
+	for sink := range p.last.provisional {
+		if err := p.write(provisionalKind+"/"+sink+"/0", provisionalRecord{Epoch: p.last.number.Load() + 1}); err != nil {
+			return false, err
+		}
+	}
+	return len(p.last.provisional) > 0, nil
+}

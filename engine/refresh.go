@@ -34,15 +34,6 @@ const (
 
 func (r *refresh) table() *dsl.Node { return plan.PathTo(r.sink.Inputs[0][0]).Origin }
 
-// beginRefreshes makes the next epoch record that the sinks are being refreshed.
-func (c *committedEpoch) beginRefreshes(all []*refresh) {
-	for _, r := range all {
-		record := c.targetRecord(r.sink)
-		record.Rows, record.Sweep = refreshing, r.stale == sweepStale
-		c.fingerprints.Targets[c.targetID(r.sink)] = record
-	}
-}
-
 // refreshEpochRows bounds an epoch of a refresh whose sink is outside the log, which counts no bytes.
 const refreshEpochRows = 1 << 18
 

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -147,4 +148,17 @@ func (b *stateBackend) memory() (used, limit int64) {
 		return 0, b.settings.StateMemory
 	}
 	return b.budget.MemoryBytes()
+}
+
+// openStores opens the state directory, which must belong to this changelog.
+func (p *Pipeline) openStores(ctx context.Context) error {
+	if len(p.plan.Stages) == 0 {
+		return nil
+	}
+	changelog, err := p.client.DescribeTopic(ctx, p.plan.ChangelogTopic())
+	if err != nil {
+		return err
+	}
+	p.backend.changelogID = changelog.ID
+	return p.backend.openStates()
 }

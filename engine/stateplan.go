@@ -16,69 +16,6 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// StateFate is what a run does with the state that the last one left for an operator.
-type StateFate string
-
-// The values of StateFate.
-const (
-	StateKept     StateFate = "kept"     // used as it is
-	StateMigrated StateFate = "migrated" // upgraded to a format that older programs cannot read
-	StateRebuilt  StateFate = "rebuilt"  // recomputed from the input
-	StateLost     StateFate = "lost"     // its contents will not appear in any result
-	// StateRefreshed is the fate of a table's sink that gets all rows of the table again.
-	StateRefreshed StateFate = "refreshed"
-)
-
-// OperatorState is the state that the last run left for one operator, or the rows that it left
-// in a table's sink.
-type OperatorState struct {
-	// Operator is the name in the file or, for a removed operator, in the last run.
-	Operator string    `json:"operator"`
-	Fate     StateFate `json:"state"`
-	// Entries is the number of keys, or of (key, window) pairs, capped at MaxEntries.
-	Entries int    `json:"entries"`
-	Reason  string `json:"reason,omitempty"`
-	Remedy  string `json:"remedy,omitempty"` // the user's options
-	// Reads lists the input that a rebuild reads, per source.
-	Reads []Reread `json:"reads,omitempty"`
-	// Refused is set if this state prevents the run from starting.
-	Refused bool `json:"refused"`
-	// Sink is set if Operator names a sink.
-	Sink bool `json:"sink,omitempty"`
-
-	as      string // stable name
-	dropped bool   // lost, and StatePolicy.Drop allows it
-	warn    bool   // the run starts with a warning
-	// unreadable is the operator, if it cannot use its state.
-	unreadable *dsl.Node
-	mixed      *dsl.Node   // the operator, if it can use its state but a rebuild may correct it
-	refresh    *refresh    // of a sink
-	reloads    []*dsl.Node // see reload.go
-	rebuilds   []*dsl.Node // all operators that a rebuild of this state includes
-}
-
-// Why returns the reason and the remedy, if any.
-func (s *OperatorState) Why() string {
-	if s.Remedy == "" {
-		return s.Reason
-	}
-	return s.Reason + "; " + s.Remedy
-}
-
-// Size formats the number of entries.
-func (s *OperatorState) Size() string {
-	switch s.Entries {
-	case 1:
-		return "1 entry"
-	case MaxEntries:
-		return fmt.Sprintf("%d entries or more", s.Entries)
-	}
-	return fmt.Sprintf("%d entries", s.Entries)
-}
-
-// MaxEntries caps OperatorState.Entries.
-const MaxEntries = 1 << 20
-
 // PlanState reports what a run with these options would do with each operator's existing state.
 // It requires only Graph and Cluster, changes nothing, and is safe while the pipeline runs.
 // It fails as Run would if input or positions are gone.

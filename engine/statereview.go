@@ -6,60 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/dsl"
 )
 
 // The engine cannot tell a removed operator from one renamed without `was`, which would lose its
 // open windows. So a run that would lose state does not start until the user has decided.
-
-// StatePolicy says what a run may give up. If the state of an operator that it does not name is
-// unusable, Run returns a *StateLossError.
-type StatePolicy struct {
-	Drop    []string // continue without it
-	Rebuild []string // replay the input
-
-	// AcceptGap skips unread records that a source topic no longer has. Without it Run returns
-	// connectors.ErrOutOfRange.
-	AcceptGap    bool
-	MovedOffsets MovedOffsets
-}
-
-// rebuilds reports whether the policy asks to rebuild the node of this name.
-func (s *StatePolicy) rebuilds(name string) bool { return names(s.Rebuild, name) }
-
-// names reports whether a policy's list includes a node. A table source stands for its operator.
-func names(list []string, node string) bool {
-	return slices.ContainsFunc(list, func(name string) bool { return name == AllOperators || name == node || name+".table" == node })
-}
-
-// AllOperators in a StatePolicy stands for every operator.
-const AllOperators = "all"
-
-// StateLossError ends a run that would lose state, before it has read a row.
-type StateLossError struct {
-	Pipeline string
-	Lost     []OperatorState
-
-	cause error
-}
-
-// Unwrap returns the *OffsetsMoved behind the loss, if any.
-func (e *StateLossError) Unwrap() error { return e.cause }
-
-func (e *StateLossError) Error() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "pipeline %s would lose state, so it has not started:", e.Pipeline)
-	for _, s := range e.Lost {
-		if s.Sink {
-			fmt.Fprintf(&b, "\nsink %s: %s", s.Operator, s.Why())
-			continue
-		}
-		fmt.Fprintf(&b, "\noperator %s (%s): %s", s.Operator, s.Size(), s.Why())
-	}
-	return b.String()
-}
 
 // preview returns a planner that changes nothing, and is safe while another process runs the pipeline.
 func (p *Pipeline) preview(ctx context.Context) (*statePlanner, error) {

@@ -92,19 +92,6 @@ func (p *Pipeline) prepare(ctx context.Context) (err error) {
 	return err
 }
 
-// openStores opens the state directory, which must belong to this changelog.
-func (p *Pipeline) openStores(ctx context.Context) error {
-	if len(p.plan.Stages) == 0 {
-		return nil
-	}
-	changelog, err := p.client.DescribeTopic(ctx, p.plan.ChangelogTopic())
-	if err != nil {
-		return err
-	}
-	p.backend.changelogID = changelog.ID
-	return p.backend.openStates()
-}
-
 // joinGroup returns once the group has assigned the pipeline to this worker.
 func (p *Pipeline) joinGroup(ctx context.Context) error {
 	if p.group == nil {
