@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -68,64 +67,64 @@ func (e *RightsMissing) Commands() []string {
 	return commands
 }
 
-// aclChecker works out which ACLs a pipeline lacks.
-type aclChecker struct{ *job }
+// accessNeeds lists what a pipeline must be allowed to use.
+type accessNeeds struct {
+	pipeline        string // also the name of its group
+	principal       string // "" if unknown
+	transactionalID string // "" if it has no transactions
+	topics          []plan.Topic
+}
+
+// topicNames returns the topics whose rights the other methods must be given.
+func (a accessNeeds) topicNames() (all []string) {
+	for _, t := range a.topics {
+		all = append(all, t.Name)
+	}
+	return all
+}
 
 // check verifies topic ACLs at startup, as far as the broker reports them. Otherwise a sink might
 // fail only hours later, at its first row.
-func (a aclChecker) check(ctx context.Context) error {
-	permissions, err := a.missingOnTopics(ctx, nil)
-	if err != nil || len(permissions) == 0 {
-		return err
+func (a accessNeeds) check(have map[string]client.TopicRights) error {
+	permissions := a.missingOnTopics(have, nil)
+	if len(permissions) == 0 {
+		return nil
 	}
-	return &RightsMissing{Pipeline: a.plan.Graph.Name, Principal: a.options.Principal, permissions: a.withMembership(permissions)}
+	return &RightsMissing{Pipeline: a.pipeline, Principal: a.principal, permissions: a.withMembership(permissions)}
 }
 
-// explainDenial adds the missing ACLs to an authorization error.
-func (a aclChecker) explainDenial(ctx context.Context, cause error, joined bool) error {
-	if missing := (*RightsMissing)(nil); errors.As(cause, &missing) {
-		return cause
+// explain adds the missing ACLs to an authorization error. have is nil if the topics' rights are unknown.
+func (a accessNeeds) explain(cause error, have map[string]client.TopicRights, joined bool) *RightsMissing {
+	var permissions []permission
+	if have != nil {
+		permissions = a.missingOnTopics(have, cause)
 	}
-	permissions, err := a.missingOnTopics(ctx, cause)
-	if err != nil {
-		a.logger.Warn("cannot determine which ACLs are missing", "error", err)
-	}
-	name := a.plan.Graph.Name
 	switch {
 	case !joined: // the pipeline needs these next
 		permissions = a.withMembership(permissions)
 	case errors.Is(cause, kerr.GroupAuthorizationFailed):
-		permissions = append(permissions, permission{"read", "group", name})
+		permissions = append(permissions, permission{"read", "group", a.pipeline})
 	case errors.Is(cause, kerr.TransactionalIDAuthorizationFailed):
-		permissions = append(permissions, permission{"write", "transactional-id", a.transactionalID()})
+		permissions = append(permissions, permission{"write", "transactional-id", a.transactionalID})
 	}
-	return &RightsMissing{Pipeline: name, Principal: a.options.Principal, Cause: cause, permissions: permissions}
+	return &RightsMissing{Pipeline: a.pipeline, Principal: a.principal, Cause: cause, permissions: permissions}
 }
 
 // withMembership adds the group and transactional ID ACLs, which cannot be checked before use.
-func (a aclChecker) withMembership(permissions []permission) []permission {
-	permissions = append(permissions, permission{"read", "group", a.plan.Graph.Name})
-	if a.options.AtLeastOnce {
+func (a accessNeeds) withMembership(permissions []permission) []permission {
+	permissions = append(permissions, permission{"read", "group", a.pipeline})
+	if a.transactionalID == "" {
 		return permissions
 	}
-	return append(permissions, permission{"write", "transactional-id", a.transactionalID()})
+	return append(permissions, permission{"write", "transactional-id", a.transactionalID})
 }
 
 // missingOnTopics returns the topic ACLs that the pipeline lacks. If cause is a topic
 // authorization error, it also covers topics that do not exist yet.
-func (a aclChecker) missingOnTopics(ctx context.Context, cause error) ([]permission, error) {
-	all := a.plan.Topics()
-	names := make([]string, len(all))
-	for i, t := range all {
-		names[i] = t.Name
-	}
-	have, err := a.client.TopicRights(ctx, names...)
-	if err != nil {
-		return nil, err
-	}
+func (a accessNeeds) missingOnTopics(have map[string]client.TopicRights, cause error) []permission {
 	rejected := errors.Is(cause, kerr.TopicAuthorizationFailed)
 	var permissions []permission
-	for _, t := range all {
+	for _, t := range a.topics {
 		has := have[t.Name]
 		lacks := operationsOn(t) &^ has.Allowed
 		hidden := has.Allowed == 0 && !has.Missing
@@ -139,7 +138,7 @@ func (a aclChecker) missingOnTopics(ctx context.Context, cause error) ([]permiss
 			permissions = append(permissions, permission{operationNames(lacks), "topic", t.Name})
 		}
 	}
-	return permissions, nil
+	return permissions
 }
 
 func operationNames(o client.Operations) string {

@@ -5,60 +5,121 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/ledger"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
 
-// builder instantiates the plan for one generation.
+// flowEnv is all that a generation is given. Positions come with its splits.
+type flowEnv struct {
+	plan     *plan.Plan
+	logger   *slog.Logger
+	progress *monitor.Progress
+	spans    *spans.Recorder // nil records none
+
+	state flowState
+	// emitted returns the event time up to which an operator's results have been committed.
+	emitted func(*dsl.Node) (at int64, known bool)
+
+	// newWriter returns a writer to the open epoch, for one goroutine.
+	newWriter func(context.Context) flowWriter
+	connector func(*dsl.Node) connectors.Env
+	sinks     sharedSinks
+	// ledger returns the ledger of a stream's or of a table's sink, if it has one.
+	ledger func(sink *dsl.Node) (*ledger.Stream, *ledger.Table)
+
+	isolation     isolations
+	wakeup        wait.Signal // the epoch may be ready to end
+	exchangeBytes int64       // the memory budget of all inboxes
+}
+
+// flowState holds the state of the keyed operators.
+type flowState interface {
+	// of returns the name of an operator's state, its tasks, and the task of each state partition.
+	of(n *dsl.Node) (name string, tasks []*statestore.Task, owner []int32)
+	// memory returns the bytes that all operators use, and their limit.
+	memory() (used, limit int64)
+	// checkpoint runs on a task's goroutine after each committed epoch.
+	checkpoint(n *dsl.Node, t *statestore.Task, epoch uint64) error
+}
+
+// flowWriter adds to the transaction of the open epoch.
+type flowWriter interface {
+	connectors.LogWriter
+	// appendChange adds a change of state.
+	appendChange(partition int32, key, value []byte) error
+	// takeAppended returns the bytes appended since the last call.
+	takeAppended() int64
+	// tooLarge reports whether a record was refused for its size.
+	tooLarge(err error) bool
+}
+
+// flowSplit is a split, and where a generation begins to read it.
+type flowSplit struct {
+	connectors.Split
+	source    connectors.Source
+	from      []byte // the position to open it at; nil for the source's configured start
+	position  []byte // the committed one; nil if there is none
+	watermark int64
+}
+
+// builder instantiates fragments of the plan. Close releases all that it has built.
 type builder struct {
-	p         *Pipeline
-	ctx       context.Context // the generation's
-	out       *epochWriter
-	stages    map[*dsl.Node]*stage
-	isolation map[*dsl.Node]*isolation
-	inboxes   *exchange.Budget
-	closers   []func() error
-	readers   findingReaders
+	env     flowEnv
+	ctx     context.Context // the generation's
+	stages  map[*dsl.Node]*stage
+	inboxes *exchange.Budget
+	closers []func() error
+	readers findingReaders
 
 	sideChains []*sideChain
 
 	watermarks map[*dsl.Node][]*monitor.Gauge // of the chains that run each node
 }
 
+// newBuilder returns a builder whose chains live until ctx ends.
+func newBuilder(ctx context.Context, env flowEnv) *builder {
+	return &builder{env: env, ctx: ctx, stages: map[*dsl.Node]*stage{}, watermarks: map[*dsl.Node][]*monitor.Gauge{}}
+}
+
 // makeStages creates the stages and their inboxes for the given splits.
-func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
-	feeding, shared := map[*dsl.Node]int{}, &exchange.Budget{Limit: b.p.exchangeBytes}
+func (b *builder) makeStages(splits map[*dsl.Node][]flowSplit) {
+	feeding, shared := map[*dsl.Node]int{}, &exchange.Budget{Limit: b.env.exchangeBytes}
 	if b.inboxes = shared; shared.Limit != exchange.Unbounded {
 		// Queued rows are state to be, which splits do not see when they decide to read ahead.
-		shared.Limit = min(shared.Limit, max(1, b.p.settings.StateMemory/8))
+		shared.Limit = min(shared.Limit, max(1, b.env.plan.Graph.Options.StateMemory/8))
 	}
-	for _, f := range b.p.plan.Sources {
+	for _, f := range b.env.plan.Sources {
 		for _, k := range f.Keyed {
 			feeding[k] += len(splits[f.Head])
 		}
 	}
-	for _, f := range b.p.plan.Stages {
+	for _, f := range b.env.plan.Stages {
+		_, tasks, _ := b.env.state.of(f.Head)
 		for _, k := range f.Keyed {
-			feeding[k] += len(b.p.backend.states[f.Head].tasks)
+			feeding[k] += len(tasks)
 		}
 	}
-	for _, f := range b.p.plan.Stages {
-		n, state := f.Head, b.p.backend.states[f.Head]
-		st := &stage{exchange: exchange.New(n, feeding[n], state.owner, shared, b.p.Node(n), &b.isolation[n].rowByRow)}
-		for i := range state.tasks {
+	for _, f := range b.env.plan.Stages {
+		n := f.Head
+		name, tasks, owner := b.env.state.of(n)
+		st := &stage{exchange: exchange.New(n, feeding[n], owner, shared, b.env.progress.Node(n), &b.env.isolation[n].rowByRow)}
+		for i, state := range tasks {
 			st.tasks = append(st.tasks, &task{
-				node: n, index: i, inbox: st.exchange.Inboxes[i], min: newMinWatermark(feeding[n]),
-				view: state.tasks[i].View(b.p.last.stableName(n)), state: state.tasks[i],
-				closed: columnar.MinTime, limit: columnar.MaxTime, memory: b.p.backend.memory, isolation: b.isolation[n], gate: &gate{ctx: b.ctx}, checkpointing: state.tasks[i].Checkpointing(),
+				node: n, inbox: st.exchange.Inboxes[i], min: newMinWatermark(feeding[n]), view: state.View(name), state: state, backend: b.env.state,
+				closed: columnar.MinTime, limit: columnar.MaxTime, isolation: b.env.isolation[n], gate: &gate{ctx: b.ctx},
 			})
 			if n.Op.Changes != nil {
 				st.tasks[i].tables, st.tasks[i].lateChanges = newMinWatermark(feeding[n]), b.lateChanges(n)
@@ -69,16 +130,13 @@ func (b *builder) makeStages(splits map[*dsl.Node][]connectors.Split) {
 	}
 }
 
-// exchangeBytes is the memory budget of all inboxes of a pipeline.
-const exchangeBytes = 32 << 20
-
 // chain instantiates a fragment.
 func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	c := &chain{ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: monitor.NewGauge(), fails: &failureSink{
-		routes: map[*dsl.Node]*port{}, stats: b.p.Node, rows: map[*dsl.Node]*errorRows{}, hide: b.p.plan.Graph.Hide,
-		recent: b.p.Rejections(),
+		routes: map[*dsl.Node]*port{}, stats: b.env.progress.Node, rows: map[*dsl.Node]*errorRows{}, hide: b.env.plan.Graph.Hide,
+		recent: b.env.progress.Rejections(),
 	}}
-	c.spans = b.p.spans.NewTask()
+	c.spans = b.env.spans.NewTask()
 	c.fails.spans, c.fails.originals = c.spans, newOriginals(b.ctx, &b.readers)
 	b.closers = append(b.closers, c.fails.originals.close)
 	b.measure(c, f.Head)
@@ -89,7 +147,7 @@ func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		s := b.sender(c, n)
 		b.stages[n].registerSender(n, s.Index, f)
 		if n.Op.RisingTimes {
-			s.OutOfOrder = b.p.plan.OutOfOrder(f.Head)
+			s.OutOfOrder = b.env.plan.OutOfOrder(f.Head)
 		}
 		for i := range n.Inputs {
 			var in consumer = s.Input(i)
@@ -122,12 +180,12 @@ func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		for _, e := range plan.Outputs(n) {
 			b.port(c, plan.PortOf(e))
 		}
-		if route, read := b.p.plan.ErrorRoute(n); read {
+		if route, read := b.env.plan.ErrorRoute(n); read {
 			c.fails.routes[n] = b.port(c, route)
 		}
 	}
 	for key, p := range c.ports {
-		for _, in := range b.p.plan.Consumers[key] {
+		for _, in := range b.env.plan.Consumers[key] {
 			out, ok := inputs[in]
 			if !ok {
 				continue // another fragment feeds it
@@ -140,7 +198,7 @@ func (b *builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 
 // sender connects a chain with a keyed operator. Late rows stay in the chain, on the operator's late ports.
 func (b *builder) sender(c *chain, n *dsl.Node) *exchange.Sender {
-	late, rejections := make([][]*port, len(n.Inputs)), b.p.Rejections()
+	late, rejections := make([][]*port, len(n.Inputs)), b.env.progress.Rejections()
 	for i := range late {
 		for _, name := range n.LatePorts[i] {
 			late[i] = append(late[i], b.port(c, plan.Port{Node: n, Name: name}))
@@ -162,16 +220,16 @@ func (b *builder) sender(c *chain, n *dsl.Node) *exchange.Sender {
 // measure includes a node's instance in a chain in the node's statistics.
 func (b *builder) measure(c *chain, n *dsl.Node) *stopwatch.Timer {
 	b.watermarks[n] = append(b.watermarks[n], c.reached)
-	return c.clock.Timer(&b.p.Node(n).Time)
+	return c.clock.Timer(&b.env.progress.Node(n).Time)
 }
 
 // port returns a port of the chain, creating it on first use.
 func (b *builder) port(c *chain, key plan.Port) *port {
 	p := c.ports[key]
 	if p == nil {
-		p = &port{stats: b.p.Port(key)}
+		p = &port{stats: b.env.progress.Port(key)}
 		if key.Name == plan.MainPort {
-			p.results = b.p.Results(key.Node)
+			p.results = b.env.progress.Results(key.Node)
 		}
 		c.ports[key] = p
 	}
@@ -187,7 +245,7 @@ func (b *builder) node(c *chain, n *dsl.Node) (*opNode, error) {
 		return nil, err
 	}
 	b.closers = append(b.closers, op.Close)
-	return &opNode{node: n, op: op, out: b.output(c, n), stats: b.p.Node(n), timer: b.measure(c, n), isolation: b.isolation[n]}, nil
+	return &opNode{node: n, op: op, out: b.output(c, n), stats: b.env.progress.Node(n), timer: b.measure(c, n), isolation: b.env.isolation[n]}, nil
 }
 
 func (b *builder) output(c *chain, n *dsl.Node) *nodeOutput {
@@ -199,12 +257,12 @@ func (b *builder) output(c *chain, n *dsl.Node) *nodeOutput {
 }
 
 func (b *builder) sink(c *chain, n *dsl.Node, g *gate) (consumer, error) {
-	s := &sinkInput{node: n, stats: b.p.Node(n), gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n)}
-	s.timer, s.results = b.measure(c, n), b.p.Results(n)
-	s.streamLedger, s.tableLedger = b.p.ledgers.of(n)
+	s := &sinkInput{node: n, stats: b.env.progress.Node(n), gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n)}
+	s.timer, s.results = b.measure(c, n), b.env.progress.Results(n)
+	s.streamLedger, s.tableLedger = b.env.ledger(n)
 	if n.Sink.Log == nil {
-		s.write = b.p.sinks[n].write
-		if concurrent, ok := b.p.sinks[n].staged.(connectors.ConcurrentSink); ok {
+		s.write = b.env.sinks[n].write
+		if concurrent, ok := b.env.sinks[n].staged.(connectors.ConcurrentSink); ok {
 			w, err := concurrent.NewWriter()
 			if err != nil {
 				return nil, fmt.Errorf("open a writer of sink %s: %w", n.Name, err)
@@ -214,11 +272,11 @@ func (b *builder) sink(c *chain, n *dsl.Node, g *gate) (consumer, error) {
 		}
 		return s, nil
 	}
-	log, err := n.Sink.Log(b.p.env(n))
+	log, err := n.Sink.Log(b.env.connector(n))
 	if err != nil {
 		return nil, fmt.Errorf("open sink %s: %w", n.Name, err)
 	}
-	s.log, s.out = log, b.out.fork()
+	s.log, s.out = log, b.env.newWriter(b.ctx)
 	b.closers = append(b.closers, log.Close)
 	return s, nil
 }
@@ -263,16 +321,10 @@ func openKeyed(n *dsl.Node, op operators.Operator, view *statestore.View) error 
 	return guard(n, func() error { return op.Open(&operators.Context{Name: n.Name, State: view, Wanted: &n.Needs}) })
 }
 
-// split creates a split's task at its committed position. arrival is a new split's watermark.
-func (b *builder) split(f *plan.Fragment, src connectors.Source, s connectors.Split, peers *splitPeers, arrival int64) (*splitTask, error) {
-	n := f.Head
-	key := splitKey{n.Name, s.ID}
-	at := b.p.last.positions[key]
-	from, err := b.p.startOf(b.ctx, n, key)
-	if err != nil {
-		return nil, fmt.Errorf("source %s, split %s: find its start: %w", n.Name, s.ID, err)
-	}
-	reader, err := src.Open(b.ctx, s, from)
+// split creates a split's task.
+func (b *builder) split(f *plan.Fragment, at flowSplit, peers *splitPeers) (*splitTask, error) {
+	n, src, s := f.Head, at.source, at.Split
+	reader, err := src.Open(b.ctx, s, at.from)
 	if err != nil {
 		return nil, fmt.Errorf("source %s, split %s: open: %w", n.Name, s.ID, err)
 	}
@@ -284,18 +336,12 @@ func (b *builder) split(f *plan.Fragment, src connectors.Source, s connectors.Sp
 		return nil, err
 	}
 	t := &splitTask{
-		node: n, split: s, key: key, reader: reader, chain: c, gate: g, stats: b.p.Node(n),
-		wakeup: b.p.wakeup, bounded: b.p.plan.Graph.Bounded(), position: append([]byte(nil), at.position...),
-		warn: b.p.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime,
+		node: n, split: s, reader: reader, chain: c, gate: g, stats: b.env.progress.Node(n),
+		wakeup: b.env.wakeup, bounded: b.env.plan.Graph.Bounded(), position: append([]byte(nil), at.position...),
+		warn: b.env.progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime,
 	}
-	watermark := arrival
-	if at.known {
-		watermark = at.watermark
-	} else if b.p.plan.Tables[n] && b.p.last.isUnread(n) {
-		watermark = columnar.MinTime
-	}
-	t.table = newTableSplit(b.p.plan, n, peers, watermark)
-	watermark = fromCommitted(watermark)
+	t.table = newTableSplit(b.env.plan, n, peers, at.watermark)
+	watermark := fromCommitted(at.watermark)
 	t.clock = newSplitClock(0, 0, watermark)
 	if n.EventTime != nil {
 		if t.table == nil {
@@ -310,14 +356,14 @@ func (b *builder) split(f *plan.Fragment, src connectors.Source, s connectors.Sp
 		t.event = &eventTime{node: n}
 	}
 	t.seen.Store(watermark)
-	t.releasable.Store(b.p.plan.ReleasesAtEnd(n))
+	t.releasable.Store(b.env.plan.ReleasesAtEnd(n))
 	return t, nil
 }
 
 // close releases what was built, in reverse order.
 func (b *builder) close() error {
 	for n := range b.watermarks {
-		b.p.Node(n).Time.Stop()
+		b.env.progress.Node(n).Time.Stop()
 	}
 	var first error
 	for i := len(b.closers) - 1; i >= 0; i-- {

@@ -28,6 +28,7 @@ type changelogExtent struct {
 	at time.Time // when no later epoch had committed yet
 }
 
+// start returns the log start offset that a partition had.
 func (x *changelogExtent) start(partition int) int64 {
 	if partition >= len(x.Starts) {
 		return 0
@@ -63,9 +64,9 @@ func (s *survey) changelogExtent(mark string) changelogExtent {
 }
 
 // changelogOffsets looks up an offset in each partition of the changelog.
-func (j *job) changelogOffsets(ctx context.Context, at client.OffsetSpec) ([]int64, error) {
-	found, err := j.client.ListOffsets(ctx, at, changelogPartitions(j.plan)...)
-	offsets := make([]int64, j.settings.StatePartitions)
+func (l *pipelineLog) changelogOffsets(ctx context.Context, at client.OffsetSpec) ([]int64, error) {
+	found, err := l.client.ListOffsets(ctx, at, changelogPartitions(l.plan)...)
+	offsets := make([]int64, l.plan.Graph.Options.StatePartitions)
 	for tp, offset := range found {
 		offsets[tp.Partition] = offset
 	}
@@ -87,9 +88,9 @@ func (l *changelogLoss) Error() string {
 }
 
 // findChangelogLoss compares the changelog's partitions with the extent that an epoch had.
-func (j *job) findChangelogLoss(ctx context.Context, had changelogExtent, all []client.TopicPartition, starts map[client.TopicPartition]int64) (changelogLoss, error) {
+func (l *pipelineLog) findChangelogLoss(ctx context.Context, had changelogExtent, all []client.TopicPartition, starts map[client.TopicPartition]int64) (changelogLoss, error) {
 	var loss changelogLoss
-	ends, err := j.client.ListOffsets(ctx, client.HighWatermark, all...)
+	ends, err := l.client.ListOffsets(ctx, client.HighWatermark, all...)
 	if err != nil {
 		return loss, err
 	}
@@ -117,27 +118,32 @@ func (c *committedEpoch) acceptChangelog(loss *changelogLoss) {
 }
 
 func changelogPartitions(p *plan.Plan) []client.TopicPartition {
-	all := make([]client.TopicPartition, p.Graph.Options.StatePartitions)
-	for i := range all {
-		all[i] = client.TopicPartition{Topic: p.ChangelogTopic(), Partition: int32(i)}
+	return partitionsOf(p.ChangelogTopic(), p.Graph.Options.StatePartitions)
+}
+
+// changelogID returns the changelog's topic ID.
+func (l *pipelineLog) changelogID(ctx context.Context) ([16]byte, error) {
+	t, err := l.client.DescribeTopic(ctx, l.plan.ChangelogTopic())
+	if err != nil {
+		return [16]byte{}, err
 	}
-	return all
+	return t.ID, nil
 }
 
 // watchChangelog returns a *changelogLoss if the changelog's oldest records were deleted while the
 // pipeline runs, when its state is still in memory. A failed look-up is left to the next call.
-func (p *Pipeline) watchChangelog(ctx context.Context) error {
-	if len(p.plan.Stages) == 0 {
+func (l *pipelineLog) watchChangelog(ctx context.Context, last *committedEpoch) error {
+	if len(l.plan.Stages) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
 	defer cancel()
-	all := changelogPartitions(p.plan)
-	starts, err := p.client.ListOffsets(ctx, client.Earliest, all...)
+	all := changelogPartitions(l.plan)
+	starts, err := l.client.ListOffsets(ctx, client.Earliest, all...)
 	if err != nil {
 		return nil
 	}
-	loss, err := p.findChangelogLoss(ctx, changelogExtent{Starts: p.last.changelog.Starts}, all, starts)
+	loss, err := l.findChangelogLoss(ctx, changelogExtent{Starts: last.changelog.Starts}, all, starts)
 	if err != nil || len(loss.lost) == 0 {
 		return nil
 	}

@@ -86,7 +86,7 @@ sinks:
 	j.want(j.run(0)["out"], "3 9")
 
 	// Too many rows to wait.
-	const many = 2 * maxAfterTable
+	const many = 60_000 // twice as many as wait for a table that has ended
 	for n := range int64(many) {
 		clicks.splits[0] = append(clicks.splits[0], memRow{"b", n, 100 + n})
 	}

@@ -1,11 +1,11 @@
 package engine
 
 import (
-	"context"
 	"fmt"
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/statestore"
 )
@@ -13,7 +13,7 @@ import (
 // flusher syncs checkpoints in the background, so that tasks never wait for the disk.
 type flusher struct {
 	store *statestore.Store
-	want  wait.Signal
+	want  wait.Signal // a flush of everything written so far
 	stop  chan struct{}
 	done  sync.WaitGroup
 
@@ -43,9 +43,6 @@ func (f *flusher) run() {
 	}
 }
 
-// request schedules a flush of everything written so far.
-func (f *flusher) request() { f.want.Notify() }
-
 // failed returns the first flush error, if any.
 func (f *flusher) failed() error {
 	f.mu.Lock()
@@ -60,12 +57,15 @@ func (f *flusher) close() error {
 	return f.failed()
 }
 
+// scheduleCheckpoint decides whether the tasks begin a checkpoint after this epoch.
+func (b *stateBackend) scheduleCheckpoint() { b.checkpointDue.Store(b.wantsCheckpoint()) }
+
 // wantsCheckpoint reports whether a checkpoint should start after this epoch.
 func (b *stateBackend) wantsCheckpoint() bool {
-	if len(b.states) == 0 || b.settings.Checkpoint == 0 {
+	if len(b.states) == 0 || b.plan.Graph.Options.Checkpoint == 0 {
 		return false
 	}
-	due := time.Since(b.lastCheckpoint) >= b.settings.Checkpoint
+	due := time.Since(b.lastCheckpoint) >= b.plan.Graph.Options.Checkpoint
 	for _, k := range b.states {
 		for _, t := range k.tasks {
 			due = due || t.OverBudget()
@@ -82,37 +82,35 @@ const checkpointSlice = 4 << 20
 
 // checkpoint runs on a task's goroutine between two epochs: it starts a
 // checkpoint if one is due, and writes a slice of the one that is running.
-func (b *stateBackend) checkpoint(_ context.Context, t *task, e *epoch) error {
-	if b.checkpointDue.Load() && !t.checkpointing {
-		if err := t.state.BeginCheckpoint(b.checkpointPositions(t, e)); err != nil {
-			return fmt.Errorf("operator %s: checkpoint: %w", t.node.Name, err)
+func (b *stateBackend) checkpoint(n *dsl.Node, t *statestore.Task, epoch uint64) error {
+	if b.checkpointDue.Load() && !t.Checkpointing() {
+		if err := t.BeginCheckpoint(b.checkpointPositions(t, epoch)); err != nil {
+			return fmt.Errorf("operator %s: checkpoint: %w", n.Name, err)
 		}
-		t.checkpointing = true
 	}
-	size := checkpointSlice
-	if t.state.OverBudget() {
+	size, running := checkpointSlice, t.Checkpointing()
+	if t.OverBudget() {
 		size = 1 << 62 // what is over budget must be on disk before it can be evicted
 	}
-	done, err := t.state.StepCheckpoint(size)
+	done, err := t.StepCheckpoint(size)
 	if err != nil {
-		return fmt.Errorf("operator %s: checkpoint: %w", t.node.Name, err)
+		return fmt.Errorf("operator %s: checkpoint: %w", n.Name, err)
 	}
-	if done && t.checkpointing {
-		t.checkpointing = false
-		b.states[t.node].flush.request()
+	if done && running {
+		b.states[n].flush.want.Notify()
 	}
-	return b.states[t.node].flush.failed()
+	return b.states[n].flush.failed()
 }
 
-// checkpointPositions returns the changelog offsets just after the committed epoch e. A replay
+// checkpointPositions returns the changelog offsets just after a committed epoch. A replay
 // from there sees every later change.
 //
 // They and their time are those of this worker's own restore or commit. The log's end would not
 // do: a worker that wakes from a pause would skip what its successor has written.
-func (b *stateBackend) checkpointPositions(t *task, e *epoch) map[int32]statestore.Position {
+func (b *stateBackend) checkpointPositions(t *statestore.Task, epoch uint64) map[int32]statestore.Position {
 	positions := map[int32]statestore.Position{}
-	for _, part := range t.state.Partitions() {
-		positions[part] = statestore.Position{Offset: b.last.changelog.Ends[part], Epoch: e.number, Time: b.last.changelog.at}
+	for _, part := range t.Partitions() {
+		positions[part] = statestore.Position{Offset: b.last.changelog.Ends[part], Epoch: epoch, Time: b.last.changelog.at}
 	}
 	return positions
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -8,176 +9,126 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/spans"
-	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/log/client"
 )
 
-// needsCommit reports whether the epoch changed anything, or the offsets need a refresh.
-func (p *Pipeline) needsCommit(acks *barrierAcks) bool {
-	if acks.changed || p.last.renamed || p.uncommitted.Load() > 0 || len(p.last.topicSplits) > 0 && time.Since(p.last.refreshed) >= refreshEvery {
-		return true
+// pendingCommit is an epoch whose records are written.
+type pendingCommit struct {
+	outcome                 *outcome
+	staged                  map[*dsl.Node][]byte // the handles that staged sinks have prepared
+	rows                    int64
+	epochBegan, commitBegan time.Time
+}
+
+// commitIfNeeded commits the open epoch unless it is empty. It does not notify the tasks.
+func (s *shard) commitIfNeeded(ctx context.Context, acks *barrierAcks) error {
+	s.publishWatermark(acks)
+	corrected, err := s.recordLedgers(ctx)
+	if err != nil || !corrected && !s.needsCommit(acks) {
+		return err
 	}
-	for _, s := range acks.splits {
-		at := p.last.positions[s.key]
-		if s.rows > 0 || string(at.position) != string(s.position) || s.watermark > at.watermarkOrMin() {
-			return true
-		}
+	if err := s.commit(ctx, acks); err != nil {
+		return err
 	}
-	return false
+	s.failures = 0
+	s.endIsolation()
+	return nil
+}
+
+// endIsolation ends the search for failing rows, once they are committed. Tasks must be paused.
+func (s *shard) endIsolation() {
+	s.isolation.end()
+	s.txn.rejected.clear()
+}
+
+// needsCommit reports whether the epoch changed anything, or the last one needs to be recorded anew.
+func (s *shard) needsCommit(acks *barrierAcks) bool {
+	return acks.changed || s.txn.uncommitted.Load() > 0 || s.last.needsCommit() || slices.ContainsFunc(acks.splits, func(r splitReport) bool {
+		at := s.last.position(r.node, r.split.ID)
+		return r.rows > 0 || !bytes.Equal(at.position, r.position) || r.watermark > at.watermarkOrMin()
+	})
 }
 
 // commit prepares staged sinks, writes positions and handles, adds the offsets, and commits the
 // transaction. This order ensures that everything is durable before it becomes visible.
-func (p *Pipeline) commit(ctx context.Context, e *epoch, acks *barrierAcks) error {
-	began := time.Now()
-	p.refresh = began.Sub(p.last.refreshed) >= refreshEvery
-	o := &outcome{epoch: e.number, positions: maps.Clone(p.last.positions), handles: maps.Clone(p.last.handles), staged: map[string][]byte{}}
-	o.mark, o.epochBegan, o.commitBegan = offsetmeta.Mark(e.number, p.attempt), e.began, began
-	offsets, err := p.record(ctx, o, acks)
+func (s *shard) commit(ctx context.Context, acks *barrierAcks) error {
+	w := s.txn.log
+	c := &pendingCommit{outcome: s.last.next(w, s.attempt), staged: map[*dsl.Node][]byte{}, epochBegan: s.open.began, commitBegan: time.Now()}
+	if err := s.record(ctx, c, acks); err != nil {
+		return err
+	}
+	err := w.Flush(ctx)
+	if err == nil {
+		err = w.commit(ctx, s.member.meta(), c.outcome.seal())
+	}
 	if err != nil {
-		return err
-	}
-	if err := p.writer.Flush(ctx); err != nil {
-		return fmt.Errorf("commit epoch %d: %w", e.number, err)
-	}
-	o.changelog = p.extendChangelog(began)
-	o.mark = offsetmeta.WithEnds(o.mark, o.changelog.writtenSince(p.last.changelog))
-	// The splits topic's offset is unused. Commit its end so that tools show no lag.
-	home := offsets[splitsPartition(p.plan)]
-	home.Offset, home.Metadata = p.writer.end(splitsPartition(p.plan)), o.mark
-	offsets[splitsPartition(p.plan)] = home
-	if err := p.writer.commit(ctx, p.member.meta(), offsets); err != nil {
-		var doubt inDoubtError
-		if errors.As(err, &doubt) {
-			p.last.inDoubt = o
+		if errors.As(err, new(inDoubtError)) {
+			s.open.inDoubt = c
 		}
-		return fmt.Errorf("commit epoch %d: %w", e.number, err)
+		return fmt.Errorf("commit epoch %d: %w", c.outcome.epoch, err)
 	}
-	p.last.unannounced = true
-	p.limits.committed(p.uncommitted.Load(), time.Since(began))
-	if p.refresh && len(acks.splits) > 0 {
-		p.last.refreshed = began
-	}
-	if err := p.apply(ctx, o); err != nil {
+	s.open.unannounced = true
+	s.txn.limits.committed(s.txn.uncommitted.Load(), time.Since(c.commitBegan))
+	if err := s.apply(ctx, c); err != nil {
 		return err
 	}
-	took := time.Since(began)
-	p.times.add(took)
-	p.CommitMedian.Store(int64(p.times.median()))
+	s.times.add(time.Since(c.commitBegan))
+	s.progress.CommitMedian.Store(int64(s.times.median()))
 	return nil
 }
 
-// record writes the epoch's records and returns its offsets.
-func (p *Pipeline) record(ctx context.Context, o *outcome, acks *barrierAcks) (map[client.TopicPartition]client.Committed, error) {
-	if p.options.AtLeastOnce {
+// record writes the epoch's records to the splits topic.
+func (s *shard) record(ctx context.Context, c *pendingCommit, acks *barrierAcks) error {
+	if s.atLeastOnce {
 		// Without a transaction a position could be in the log before its rows are.
-		if err := p.writer.Flush(ctx); err != nil {
-			return nil, err
-		}
-	}
-	offsets := map[client.TopicPartition]client.Committed{
-		splitsPartition(p.plan): {LeaderEpoch: -1, Metadata: o.mark},
-	}
-	for n, s := range p.sinks {
-		handle, err := s.prepare(ctx, o.epoch)
-		if err != nil {
-			return nil, err
-		}
-		if handle == nil {
-			continue
-		}
-		o.handles[n.Name], o.staged[n.Name] = handle, handle
-		if err := p.write(sinkRecordKey(p.last.stableName(n)), sinkRecord{o.epoch, handle}); err != nil {
-			return nil, err
-		}
-	}
-	for _, s := range acks.splits {
-		if err := p.recordSplit(o, s, offsets); err != nil {
-			return nil, err
-		}
-	}
-	last, err := p.last.record(o, acks)
-	if err != nil {
-		return nil, err
-	}
-	return offsets, p.write(epochKey, last)
-}
-
-// apply makes a committed outcome the pipeline's state, and staged rows visible.
-func (p *Pipeline) apply(ctx context.Context, o *outcome) error {
-	p.last.advance(o)
-	p.uncommitted.Store(0)
-	p.ShowResults()
-	p.Commits.Add(1)
-	p.RowsIn.Add(o.rows)
-	p.ledgers.committed()
-	err := p.commitSinks(ctx, o.staged)
-	p.Life.Committed(o.epochBegan, o.commitBegan)
-	p.spans.EndEpoch(spans.Epoch{Number: o.epoch, Rows: o.rows, Began: o.epochBegan, CommitBegan: o.commitBegan})
-	return err
-}
-
-// resolveEpoch determines the outcome of a failed generation's open epoch and resets state and
-// sinks to the last commit. It returns false if a new takeover is needed.
-func (p *Pipeline) resolveEpoch(ctx context.Context) (bool, error) {
-	o := p.last.inDoubt
-	p.last.inDoubt = nil
-	if p.last.unannounced {
-		// The epoch committed, but a later step, such as a sink's commit, failed.
-		p.finalizeStates()
-		p.last.unannounced = false
-	}
-	mark, err := p.endTransaction(ctx, o != nil)
-	switch {
-	case err != nil:
-		p.logger.Debug("could not end the transaction; taking over again", "error", err)
-		return false, nil
-	case o != nil && mark == o.mark:
-		p.finalizeStates()
-		return true, p.apply(ctx, o)
-	case mark != p.last.mark:
-		return false, nil // another worker has committed, so the state in memory is outdated
-	}
-	p.uncommitted.Store(0)
-	for _, st := range p.backend.states {
-		st.abort()
-	}
-	return true, p.recoverSinks(ctx)
-}
-
-func (p *Pipeline) recoverSinks(ctx context.Context) error {
-	for n, s := range p.sinks {
-		if err := s.recover(ctx, p.last.handles[n.Name]); err != nil {
+		if err := s.txn.log.Flush(ctx); err != nil {
 			return err
 		}
 	}
-	return nil
+	for n, sink := range s.sinks {
+		handle, err := sink.prepare(ctx, c.outcome.epoch)
+		if err == nil && handle != nil {
+			c.staged[n], err = handle, c.outcome.addSink(n, handle)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, r := range acks.splits {
+		c.rows += r.rows
+		if err := c.outcome.addSplit(r.node, r.split.ID, r.position, r.watermark); err != nil {
+			return err
+		}
+	}
+	return c.outcome.addEpoch(acks.watermarks)
 }
 
-// extendChangelog returns the extent of the open epoch, whose records must be flushed.
-func (p *Pipeline) extendChangelog(now time.Time) changelogExtent {
-	x := p.last.changelog
-	x.Ends, x.at = slices.Clone(x.Ends), now
-	tp := client.TopicPartition{Topic: p.plan.ChangelogTopic()}
-	for i := range x.Ends {
-		tp.Partition = int32(i)
-		x.Ends[i] = max(x.Ends[i], p.writer.end(tp))
-	}
-	return x
+// apply makes a committed epoch the shard's state, and staged rows visible.
+func (s *shard) apply(ctx context.Context, c *pendingCommit) error {
+	s.last.advance(c.outcome)
+	s.txn.uncommitted.Store(0)
+	s.progress.ShowResults()
+	s.progress.Commits.Add(1)
+	s.progress.RowsIn.Add(c.rows)
+	s.commitLedgers()
+	err := s.commitSinks(ctx, c.staged)
+	s.progress.Life.Committed(c.epochBegan, c.commitBegan)
+	s.spans.EndEpoch(spans.Epoch{Number: c.outcome.epoch, Rows: c.rows, Began: c.epochBegan, CommitBegan: c.commitBegan})
+	return err
 }
 
 // commitSinks makes a committed epoch's rows visible in all sinks. Only an after-commit sink has
 // its rows now, so the pipeline waits while it fails transiently, until ctx ends.
-func (p *Pipeline) commitSinks(ctx context.Context, handles map[string][]byte) error {
+func (s *shard) commitSinks(ctx context.Context, handles map[*dsl.Node][]byte) error {
 	var errs []error // one failing sink must not keep the others from delivering
-	pending := slices.Collect(maps.Values(p.sinks))
+	pending := slices.Collect(maps.Values(s.sinks))
 	for failures := 1; ; failures++ {
 		var transient error
-		pending = slices.DeleteFunc(pending, func(s *sharedSink) bool {
-			err := s.commit(ctx, handles[s.node.Name])
-			if s.after != nil && retriable(err) {
+		pending = slices.DeleteFunc(pending, func(sink *sharedSink) bool {
+			err := sink.commit(ctx, handles[sink.node])
+			if sink.after != nil && retriable(err) {
 				transient = errors.Join(transient, err)
 				return false
 			}
@@ -187,25 +138,57 @@ func (p *Pipeline) commitSinks(ctx context.Context, handles map[string][]byte) e
 		if len(pending) == 0 {
 			return errors.Join(errs...)
 		}
-		if wait.For(ctx, p.retrying(transient, failures)) != nil {
+		if wait.For(ctx, s.retrying(transient, failures)) != nil {
 			return errors.Join(append(errs, fmt.Errorf("the rows of the last epoch were not delivered: %w", transient))...)
 		}
 	}
 }
 
-// rewriteChangelog writes all state to the changelog again, in an epoch of its own.
-func (p *Pipeline) rewriteChangelog(ctx context.Context, loss *changelogLoss) error {
-	p.logger.Warn(loss.Error()+"; writing this worker's state to it again", "topic", p.plan.ChangelogTopic())
-	out := &epochWriter{ctx: ctx, w: p.writer, bytes: &p.uncommitted, wakeup: p.wakeup, rejected: p.rejected}
-	for n, k := range p.backend.states {
-		for _, t := range k.tasks {
-			if err := t.View(p.last.stableName(n)).Entries(changelogFor(p.plan, out)); err != nil {
-				return fmt.Errorf("operator %s: write changelog: %w", n.Name, err)
-			}
+// resolveEpoch determines the outcome of a failed generation's open epoch and resets state and
+// sinks to the last commit. It returns false if a new takeover is needed.
+func (s *shard) resolveEpoch(ctx context.Context) (bool, error) {
+	c := s.open.inDoubt
+	if s.open.unannounced {
+		// The epoch committed, but a later step, such as a sink's commit, failed.
+		s.backend.finalize(!s.open.tentative)
+	}
+	s.open.inDoubt, s.open.unannounced = nil, false
+	mark, err := s.endTransaction(ctx, c != nil)
+	switch {
+	case err != nil:
+		s.logger.Debug("could not end the transaction; taking over again", "error", err)
+		return false, nil
+	case c != nil && mark == c.outcome.mark:
+		s.backend.finalize(!s.open.tentative)
+		return true, s.apply(ctx, c)
+	case mark != s.last.mark:
+		return false, nil // another worker has committed, so the state in memory is outdated
+	}
+	s.txn.uncommitted.Store(0)
+	s.backend.abort()
+	return true, s.recoverSinks(ctx)
+}
+
+func (s *shard) recoverSinks(ctx context.Context) error {
+	for n, sink := range s.sinks {
+		if err := sink.recover(ctx, s.last.handles[n.Name]); err != nil {
+			return err
 		}
 	}
-	p.last.acceptChangelog(loss)
-	err := p.commit(ctx, newEpoch(p.last.number.Load()+1), newBarrierAcks(0))
-	p.last.unannounced, p.last.inDoubt = false, nil // no task took part
-	return err
+	return nil
+}
+
+// visibleTimeout is how long the end of a run waits for its last results to be visible.
+const visibleTimeout = 5 * time.Second
+
+// awaitVisible waits until read_committed consumers can see the last results.
+func (s *shard) awaitVisible(ctx context.Context) {
+	if s.txn.log == nil || s.progress.Commits.Load() == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, visibleTimeout)
+	defer cancel()
+	if err := s.txn.log.awaitVisible(ctx); err != nil {
+		s.logger.Debug("readers may see the last results later", "error", err)
+	}
 }

@@ -23,7 +23,7 @@ import (
 type committedEpoch struct {
 	plan   *plan.Plan
 	number atomic.Uint64
-	mark   string // see fencing.go
+	mark   string // identifies the commit: its number, and the take-over that made it
 
 	positions   map[splitKey]splitState
 	handles     map[string][]byte // of staged sinks, by node name
@@ -41,11 +41,9 @@ type committedEpoch struct {
 
 	hasLedgers  bool                       // a sink is ahead of the state
 	provisional map[string]provisionalRows // not yet in the ledgers, by stable name
-
-	inDoubt     *outcome // the next epoch, if its commit has an unknown outcome
-	unannounced bool     // the epoch has committed, but the tasks have not been told
 }
 
+// newCommittedEpoch returns the epoch before a pipeline's first.
 func newCommittedEpoch(p *plan.Plan) *committedEpoch {
 	return &committedEpoch{
 		plan: p, positions: map[splitKey]splitState{}, handles: map[string][]byte{}, emitted: map[string]int64{},
@@ -90,6 +88,37 @@ func (c *committedEpoch) load(log *splitsLog) (moved bool, err error) {
 	return moved, nil
 }
 
+// resumeAt continues from the epoch that a survey has found, and that load has read.
+func (c *committedEpoch) resumeAt(s *survey, changelogID [16]byte) error {
+	c.number.Store(s.log.epoch.Epoch)
+	c.mark, c.refreshed, c.changelog = s.offsets[splitsPartition(c.plan)].Metadata, time.Time{}, s.log.epoch.Changelog
+	if len(s.changelog.lost) > 0 && !s.changelog.covered {
+		c.changelog.Ends = nil
+		c.acceptChangelog(&s.changelog) // the review has dropped all state, or rebuilds it
+	}
+	clear(c.topicIDs)
+	maps.Copy(c.topicIDs, s.log.epoch.TopicIDs)
+	if len(c.plan.Stages) == 0 {
+		return nil
+	}
+	return c.checkTopicID(c.plan.ChangelogTopic(), changelogID)
+}
+
+// addSplits notes which of a source's splits are partitions. It fails if their topic was recreated.
+func (c *committedEpoch) addSplits(source *dsl.Node, splits []connectors.Split) error {
+	topic := connectors.LogTopic(source.Source)
+	if topic == "" {
+		return nil
+	}
+	for _, s := range splits {
+		if err := c.checkTopicID(topic, connectors.LogTopicID(s)); err != nil {
+			return err
+		}
+		c.topicSplits[splitKey{source.Name, s.ID}] = client.TopicPartition{Topic: topic, Partition: s.Partition}
+	}
+	return nil
+}
+
 // loadOffsets sets the positions of topic splits.
 func (c *committedEpoch) loadOffsets(r *resumption) {
 	for k, tp := range c.topicSplits {
@@ -117,6 +146,11 @@ func (s splitState) watermarkOrMin() int64 {
 // stableName returns a node's stable name, or the most likely one before load has run.
 func (c *committedEpoch) stableName(n *dsl.Node) string {
 	return cmp.Or(c.names[n.Kind.String()][n.Name].As, n.Was, n.Name)
+}
+
+// position returns how far a split has been committed.
+func (c *committedEpoch) position(source *dsl.Node, split string) splitState {
+	return c.positions[splitKey{source.Name, split}]
 }
 
 // positionsOf returns the positions of all splits that a source ever had.
@@ -160,7 +194,7 @@ func (c *committedEpoch) sourceWatermark(n *dsl.Node, listed []connectors.Split)
 		}
 	}
 	for _, s := range listed {
-		if at := c.positions[splitKey{n.Name, s.ID}]; at.known {
+		if at := c.position(n, s.ID); at.known {
 			watermark = min(watermark, at.watermark)
 		}
 	}
@@ -179,7 +213,7 @@ func (c *committedEpoch) initialWatermark(source *dsl.Node, splits map[*dsl.Node
 		}
 		bounded = bounded && n.Source.Bounded
 		for _, s := range of {
-			if at := c.positions[splitKey{n.Name, s.ID}]; at.known {
+			if at := c.position(n, s.ID); at.known {
 				least = min(least, at.watermark)
 			}
 		}

@@ -76,7 +76,7 @@ func TestRenamedTopicSource(t *testing.T) {
 // TestEndOfTimeOfTheFirstRelease: it committed MaxTime for input that had ended.
 func TestEndOfTimeOfTheFirstRelease(t *testing.T) {
 	l := &splitsLog{splits: map[splitKey]splitState{}}
-	if err := l.apply([]byte("split/log/YS5sb2c"), []byte(`{"epoch":3,"position":"AAAAAAAAAAkAAAAAAAAAAg==","watermark":9223372036854775807}`)); err != nil {
+	if err := l.apply(0, []byte("split/log/YS5sb2c"), []byte(`{"epoch":3,"position":"AAAAAAAAAAkAAAAAAAAAAg==","watermark":9223372036854775807}`)); err != nil {
 		t.Fatal(err)
 	}
 	if s := l.splits[splitKey{"log", "a.log"}]; !s.known || len(s.position) != 16 || s.watermark != columnar.MinTime {

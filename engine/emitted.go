@@ -36,9 +36,15 @@ func holdBack(t *operators.Timing, written int64) int64 {
 	return eventtime.Sub(eventtime.Add(t.FirstEnd(written), t.Lateness), 1)
 }
 
+// emittedBy returns the earliest event time that a keyed operator still accepts, if it is known.
+func (c *committedEpoch) emittedBy(n *dsl.Node) (at int64, known bool) {
+	at, known = c.emitted[c.stableName(n)]
+	return at, known
+}
+
 // recordEmitted updates and returns c.emitted after a barrier.
-func (c *committedEpoch) recordEmitted(acks *barrierAcks) map[string]int64 {
-	for n, watermark := range acks.watermarks {
+func (c *committedEpoch) recordEmitted(watermarks map[*dsl.Node]int64) map[string]int64 {
+	for n, watermark := range watermarks {
 		if n.Op.Timing == nil || watermark == columnar.MinTime || watermark == columnar.MaxTime {
 			continue // nothing was emitted, or only provisional results
 		}

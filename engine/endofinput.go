@@ -1,5 +1,10 @@
 package engine
 
+import (
+	"context"
+	"time"
+)
+
 // When bounded input ends, open windows must be emitted although no watermark closes them. But
 // the files may grow, and the next run must continue as if this one had never stopped. Committing
 // a MaxTime watermark would make all future rows late. So a run ends in two epochs:
@@ -12,41 +17,31 @@ package engine
 // closing does commit (see package ledger).
 
 // closingEpoch runs the closing epoch.
-func (c *coordinator) closingEpoch(g *generation) error {
-	p := c.p
-	e := newEpoch(p.last.number.Load() + 1)
-	e.closing, p.tentative = true, true
-	p.ledgers.beginClosing()
-	written := p.RowsOut()
+func (s *shard) closingEpoch(ctx context.Context, g *generation) error {
+	e := s.nextEpoch()
+	e.closing, s.open.tentative, s.open.began = true, true, time.Now()
+	s.ledgers.beginClosing()
+	written := s.progress.RowsOut()
 	acks, err := g.barrier(e)
 	if err != nil {
 		return err
 	}
-	p.advanceReleased(acks, false)
-	changed, err := p.ledgers.endEpoch(e)
+	s.advanceReleased(acks, false)
+	if err := s.ledgers.endClosing(g); err != nil {
+		return err
+	}
+	changed, err := s.recordLedgers(ctx)
 	if err != nil {
 		return err
 	}
-	if changed || p.RowsOut() > written {
-		if err := p.commit(c.ctx, e, acks); err != nil {
+	if changed || s.progress.RowsOut() > written {
+		if err := s.commit(ctx, acks); err != nil {
 			return err
 		}
-		c.failures = 0
+		s.failures = 0
 	}
-	p.epochSucceeded(g, acks)
-	p.last.unannounced = false
-	close(e.decided)
-	p.Ended.Store(true)
+	s.epochSucceeded(g, acks)
+	s.announce(e)
+	s.progress.Ended.Store(true)
 	return nil
-}
-
-// finalizeStates commits the operators' changes of an epoch, or rolls them back if it is tentative.
-func (p *Pipeline) finalizeStates() {
-	for _, f := range p.plan.Stages {
-		if st := p.backend.states[f.Head]; p.tentative {
-			st.abort()
-		} else {
-			st.commit()
-		}
-	}
 }

@@ -28,7 +28,7 @@ func TestGrownInput(t *testing.T) {
 		src.splits = [][]memRow{append(slices.Concat(src.splits...), night.rows...)}
 		g := newTestGraph("nightly", src)
 		p := openPipeline(t, g, cluster, dir)
-		before := p.last.number.Load()
+		before := p.Stats().Epoch
 		if err := p.Run(t.Context()); err != nil {
 			t.Fatal(err)
 		}

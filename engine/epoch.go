@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -13,16 +14,18 @@ import (
 // next epoch touch state or the transaction.
 type epoch struct {
 	number  uint64
-	began   time.Time
 	decided chan struct{} // closed once the epoch has committed
 
-	closing  bool // see endofinput.go
-	stopping bool // the run was asked to end, and does after this epoch
+	closing bool // it closes the windows that are open at the end of bounded input, and keeps no state
 }
 
+// newEpoch returns an open epoch.
 func newEpoch(number uint64) *epoch {
-	return &epoch{number: number, began: time.Now(), decided: make(chan struct{})}
+	return &epoch{number: number, decided: make(chan struct{})}
 }
+
+// announce tells the tasks that the epoch has committed.
+func (e *epoch) announce() { close(e.decided) }
 
 // wait blocks until the epoch commits; an abort cancels ctx instead. If both happened, the commit
 // wins, or the next epoch's abort would roll back committed changes.
@@ -50,13 +53,14 @@ func (e *epoch) committed() bool {
 
 // splitReport is a split's answer to a barrier. The epoch includes all rows before position.
 type splitReport struct {
-	key       splitKey
+	node      *dsl.Node
+	split     connectors.Split
 	position  []byte // nil: nothing was read yet
 	watermark int64
 	rows      int64     // rows read in this epoch
 	readUpTo  time.Time // see lag.Progress.Time
 
-	task     *splitTask
+	holds    bool // it is a stream that holds windows open
 	ended    bool // the split was read to its end
 	released bool // downstream tasks no longer wait for its watermark
 }

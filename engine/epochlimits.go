@@ -3,8 +3,6 @@ package engine
 import (
 	"slices"
 	"time"
-
-	"github.com/millrace/millrace/dsl"
 )
 
 // epochLimits adapts epoch size and transaction timeout. An epoch that timed out would do so
@@ -74,11 +72,3 @@ const (
 	epochMin        = 5 * time.Millisecond
 	epochMinCommits = 10
 )
-
-// uncommittedMax returns the pipeline's limit on the bytes of one epoch.
-func uncommittedMax(g dsl.Options) int64 {
-	if g.UncommittedMaxBytes > 0 {
-		return g.UncommittedMaxBytes
-	}
-	return 64 << 20
-}

@@ -21,7 +21,7 @@ var errRefused = errors.New("refused")
 
 func (refuser) Open(*operators.Context) error { return nil }
 func (refuser) Process(_ int, b *columnar.Batch, out operators.Output) error {
-	return eachRow(b, func(_ *columnar.Batch, row int32) error {
+	return everyRow(b, func(row int32) error {
 		out.RowError(b, row, errRefused)
 		return nil
 	})
@@ -56,7 +56,7 @@ func TestErrorRowsThatGoRound(t *testing.T) {
 type keyReader struct{ windowSum }
 
 func (k *keyReader) Process(_ int, b *columnar.Batch, _ operators.Output) error {
-	return eachRow(b, func(_ *columnar.Batch, row int32) error {
+	return everyRow(b, func(row int32) error {
 		if b.Cols[0].(*array.String).Value(int(row)) == "bad" {
 			panic("bad")
 		}

@@ -72,6 +72,41 @@ type isolation struct {
 	skip     map[string]error // poison rows by rowID; written only between attempts
 }
 
+// isolations holds the isolation of every node. It outlives generations, and changes only between them
+// or while the tasks are paused.
+type isolations map[*dsl.Node]*isolation
+
+// newIsolations returns isolations in which no node has failed.
+func newIsolations(g *dsl.Graph) isolations {
+	all := isolations{}
+	for _, n := range g.Nodes {
+		all[n] = &isolation{skip: map[string]error{}}
+	}
+	return all
+}
+
+// singleRows feeds a failed node row by row. It returns false if the node has failed that way too, and
+// so without a row: in Open, Watermark or Timer.
+func (all isolations) singleRows(f *nodeFailure) bool { return !all[f.node].rowByRow.Swap(true) }
+
+// skipRow sends a poison row to the error port from now on. It returns false if that cannot help.
+func (all isolations) skipRow(row *poisonRow) bool {
+	s := all[row.node]
+	if row.at == "" || s.skip[row.at] != nil {
+		return false
+	}
+	s.skip[row.at] = row.cause
+	return true
+}
+
+// end returns to batches, once the epoch has committed.
+func (all isolations) end() {
+	for _, s := range all {
+		s.rowByRow.Store(false)
+		clear(s.skip)
+	}
+}
+
 // poisonRow is a row that makes an operator fail whenever it is processed.
 type poisonRow struct {
 	node  *dsl.Node

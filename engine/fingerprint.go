@@ -49,6 +49,7 @@ type targetRecord struct {
 // and after a return to the previous file.
 const refreshing = "refreshing"
 
+// equal reports whether o exists and says the same.
 func (f *fingerprints) equal(o *fingerprints) bool {
 	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.Equal(f.Targets, o.Targets) &&
 		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && maps.Equal(f.Formats, o.Formats) &&
@@ -94,16 +95,16 @@ func (c *committedEpoch) presentFingerprints(log *splitsLog) *fingerprints {
 
 // tableTopicIDs returns the hex ID of each topic that a table is written to, where the cluster tells it.
 // A topic that does not exist has an ID that no other has.
-func (j *job) tableTopicIDs(ctx context.Context) (map[string]string, error) {
+func (l *pipelineLog) tableTopicIDs(ctx context.Context) (map[string]string, error) {
 	ids := map[string]string{}
-	for _, n := range j.plan.TableSinks() {
+	for _, n := range l.plan.TableSinks() {
 		if n.Sink.Topic == "" {
 			continue
 		}
-		switch t, err := j.client.DescribeTopic(ctx, n.Sink.Topic); {
+		switch t, err := l.client.DescribeTopic(ctx, n.Sink.Topic); {
 		case errors.Is(err, client.ErrUnknownTopic):
 			ids[n.Sink.Topic] = "none"
-		case err != nil && !j.mayIgnore(err):
+		case err != nil && !l.mayIgnore(err):
 			return nil, err
 		case err == nil && t.ID != [16]byte{}:
 			ids[t.Name] = hex.EncodeToString(t.ID[:])
@@ -251,11 +252,27 @@ func (c *committedEpoch) targetID(sink *dsl.Node) string {
 	return id
 }
 
-// beginRefreshes makes the next epoch record that the sinks are being refreshed.
-func (c *committedEpoch) beginRefreshes(all []*refresh) {
-	for _, r := range all {
-		record := c.targetRecord(r.sink)
-		record.Rows, record.Sweep = refreshing, r.stale == sweepStale
-		c.fingerprints.Targets[c.targetID(r.sink)] = record
+// beginRefresh makes the next epoch record that a sink is being refreshed.
+func (c *committedEpoch) beginRefresh(sink *dsl.Node, sweep bool) {
+	record := c.targetRecord(sink)
+	record.Rows, record.Sweep = refreshing, sweep
+	c.fingerprints.Targets[c.targetID(sink)] = record
+}
+
+// endRefresh makes the next epoch record that a sink has its whole table.
+func (c *committedEpoch) endRefresh(sink *dsl.Node) {
+	id := c.targetID(sink)
+	c.fingerprints.Targets[id] = c.targetRecord(sink)
+	c.fingerprints.confirm(id)
+}
+
+// rebuilt makes the next epoch record that an operator's state was computed by the present file.
+func (c *committedEpoch) rebuilt(n *dsl.Node) {
+	as := c.stableName(n)
+	c.upstreamHashes[as] = upstreamHash(c.plan.Graph, n)
+	c.fingerprints.confirm(as)
+	maps.Copy(c.fingerprints.Formats, c.sourceFormats(n, dsl.Legacy{}))
+	if _, recorded := c.fingerprints.Expressions[as]; recorded {
+		c.fingerprints.Expressions[as] = ownExpressions(c.plan, n)
 	}
 }

@@ -7,10 +7,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
 )
 
 // generation is one execution attempt: the goroutines, operator instances, queues and readers
@@ -45,39 +44,30 @@ func (g *generation) run() {
 	}
 }
 
-// buildGeneration builds a generation from the committed positions and state.
-func (p *Pipeline) buildGeneration(ctx context.Context, splits map[*dsl.Node][]connectors.Split) (*generation, error) {
+// buildGeneration builds a generation that reads the given splits of each source.
+func buildGeneration(ctx context.Context, env flowEnv, splits map[*dsl.Node][]flowSplit) (*generation, error) {
 	g := &generation{failed: make(chan struct{})}
-	p.tentative = false
 	g.ctx, g.cancel = context.WithCancelCause(ctx)
-	g.build = p.newBuilder(g.ctx)
-	if err := g.assemble(p, splits); err != nil {
+	g.build = newBuilder(g.ctx, env)
+	if err := g.assemble(env.plan, splits); err != nil {
 		g.cancel(errAborted)
 		return nil, errors.Join(err, g.build.close())
 	}
-	p.generationBuilt(g)
+	env.progress.DiscardResults()
+	for n, gauges := range g.build.watermarks {
+		env.progress.Node(n).Watermarks.Store(&gauges)
+	}
+	g.measureState()
 	return g, nil
 }
 
-func (p *Pipeline) newBuilder(ctx context.Context) *builder {
-	return &builder{
-		p: p, ctx: ctx, stages: map[*dsl.Node]*stage{}, isolation: p.isolation,
-		watermarks: map[*dsl.Node][]*monitor.Gauge{},
-		out:        &epochWriter{ctx: ctx, w: p.writer, bytes: &p.uncommitted, limit: p.limits.bytes, wakeup: p.wakeup, rejected: p.rejected},
-	}
-}
-
-func (g *generation) assemble(p *Pipeline, splits map[*dsl.Node][]connectors.Split) (err error) {
-	if p.ledgers, err = g.build.openLedgers(); err != nil {
-		return err
-	}
+func (g *generation) assemble(p *plan.Plan, splits map[*dsl.Node][]flowSplit) error {
 	g.build.makeStages(splits)
 	peers := map[*dsl.Node]*splitPeers{} // by source
-	for _, f := range p.plan.Sources {
+	for _, f := range p.Sources {
 		peers[f.Head] = &splitPeers{}
-		arrival := p.last.initialWatermark(f.Head, splits)
 		for _, s := range splits[f.Head] {
-			t, err := g.build.split(f, p.sources[f.Head], s, peers[f.Head], arrival)
+			t, err := g.build.split(f, s, peers[f.Head])
 			if err != nil {
 				return err
 			}
@@ -85,28 +75,26 @@ func (g *generation) assemble(p *Pipeline, splits map[*dsl.Node][]connectors.Spl
 		}
 	}
 	for source, of := range peers {
-		sources := p.plan.JoinedStreams(source)
+		sources := p.JoinedStreams(source)
 		for _, t := range g.splits {
 			if sources[t.node] {
 				of.seen = append(of.seen, &t.seen)
 			}
 		}
 	}
-	paused := p.plan.PausedFor()
+	paused := p.PausedFor()
 	for _, t := range g.splits {
 		for _, n := range paused[t.node] {
 			t.awaits = append(t.awaits, g.build.stages[n].lookup)
 		}
 	}
 	g.build.assignLanes(g.splits)
-	for _, f := range p.plan.Stages {
+	for _, f := range p.Stages {
 		for _, t := range g.build.stages[f.Head].tasks {
 			if err := g.build.keyedTask(t, f); err != nil {
 				return err
 			}
-			t.current = g.open.Load
-			t.log = changelogFor(p.plan, g.build.out.fork())
-			t.after = p.backend.checkpoint
+			t.current, t.log = g.open.Load, g.build.env.newWriter(g.ctx)
 			g.tasks = append(g.tasks, t)
 		}
 	}
@@ -182,41 +170,42 @@ func (g *generation) hasRows() bool {
 	return slices.ContainsFunc(g.splits, func(s *splitTask) bool { return s.dirty.Load() })
 }
 
-// generationBuilt records a generation that is about to run.
-func (p *Pipeline) generationBuilt(g *generation) {
-	p.DiscardResults()
-	for n, gauges := range g.build.watermarks {
-		p.Node(n).Watermarks.Store(&gauges)
-	}
-	p.measureState(g)
-	p.Life.Attempt(StatusRunning)
-}
-
-// epochSucceeded records an epoch that committed or had nothing to commit. Tasks must be paused.
-func (p *Pipeline) epochSucceeded(g *generation, acks *barrierAcks) {
-	p.Track(func(n *dsl.Node) map[connectors.Split]lag.Progress {
-		at := map[connectors.Split]lag.Progress{}
-		for _, s := range acks.splits {
-			if s.task.node == n {
-				at[s.task.split] = lag.Progress{Position: s.position, Time: s.readUpTo}
-			}
-		}
-		return at
-	})
-	p.ShowResults()
-	p.measureState(g)
-	p.Life.Set(StatusRunning, "")
-}
-
 // measureState records the size of each operator's state. Tasks must be paused.
-func (p *Pipeline) measureState(g *generation) {
+func (g *generation) measureState() {
 	for n, st := range g.build.stages {
 		var keys, bytes int64
 		for _, t := range st.tasks {
 			k, b := t.state.Size()
 			keys, bytes = keys+k, bytes+b
 		}
-		p.Node(n).StateKeys.Store(keys)
-		p.Node(n).StateBytes.Store(bytes)
+		stats := g.build.env.progress.Node(n)
+		stats.StateKeys.Store(keys)
+		stats.StateBytes.Store(bytes)
+	}
+}
+
+// watermarkAt returns the event time before which no row will reach a node.
+func (g *generation) watermarkAt(n *dsl.Node) int64 { return monitor.Holding(g.build.watermarks[n]) }
+
+// endSpans ends the spans of the open epoch. The generation must have stopped.
+func (g *generation) endSpans() {
+	for _, s := range g.splits {
+		s.chain.spans.Barrier()
+	}
+	for _, t := range g.tasks {
+		t.chain.spans.Barrier()
+	}
+}
+
+// bound prepares a generation to end where another has been. final returns the least watermark that a
+// split ends with, and whether it then sends MaxTime. limit returns the highest that an operator gets.
+func (g *generation) bound(final func(source *dsl.Node, split string) (watermark int64, release bool), limit func(*dsl.Node) int64) {
+	for _, s := range g.splits {
+		watermark, release := final(s.node, s.split.ID)
+		s.finalWatermark = watermark
+		s.releasable.Store(release)
+	}
+	for _, t := range g.tasks {
+		t.limit = limit(t.node)
 	}
 }

@@ -206,7 +206,7 @@ func (w *windowSum) Open(ctx *operators.Context) error {
 func (w *windowSum) Process(_ int, b *columnar.Batch, _ operators.Output) error {
 	values := b.Cols[1].(*array.Int64).Int64Values()
 	keys := b.Cols[0].(*array.String)
-	return eachRow(b, func(_ *columnar.Batch, i int32) error {
+	return everyRow(b, func(i int32) error {
 		if w.fail != nil {
 			if err := w.fail(keys.Value(int(i)), values[i]); err != nil {
 				return err
@@ -254,7 +254,7 @@ func (w *windowSum) Close() error                            { return nil }
 type textSink struct{ topic string }
 
 func (s textSink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(int32, error)) error {
-	return eachRow(b, func(_ *columnar.Batch, i int32) error {
+	return everyRow(b, func(i int32) error {
 		err := out.Append(s.topic, 0, 1, nil, []byte(rowText(b, i)))
 		if errors.Is(err, connectors.ErrRecordRefused) {
 			rowError(i, err)
@@ -291,7 +291,7 @@ type collector struct {
 var errBrokenPipe = errors.New("broken pipe")
 
 func (c *collector) Write(b *columnar.Batch, _ func(int32, error)) error {
-	return eachRow(b, func(_ *columnar.Batch, i int32) error {
+	return everyRow(b, func(i int32) error {
 		c.open = append(c.open, rowText(b, i))
 		return nil
 	})
@@ -398,18 +398,26 @@ func openPipeline(t *testing.T, g *testGraph, cluster client.Cluster, dir string
 	return p
 }
 
-// readTopic is everything committed in a topic's only partition.
-func readTopic(t *testing.T, cluster client.Cluster, topic string) []string {
+// eachRecord goes over the committed records of a topic. Records of one key come in their order.
+// It waits for open transactions, unless running is set.
+func eachRecord(t *testing.T, cluster client.Cluster, topic string, running bool, do func(key, value string, deleted bool)) {
 	t.Helper()
-	p := &job{client: client.New(cluster, client.Options{})}
-	var rows []string
-	err := p.replay(t.Context(), map[client.TopicPartition]int64{{Topic: topic}: 0}, func(_ client.TopicPartition, _, v []byte) error {
-		rows = append(rows, string(v))
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
+	log := newPipelineLog(client.New(cluster, client.Options{}), nil, false, nil)
+	if running {
+		log = log.preview()
 	}
+	n, err := log.partitions(t.Context(), topic)
+	noError(t, err)
+	noError(t, log.replay(t.Context(), topic, make([]int64, n), func(_ int32, key, value []byte) error {
+		do(string(key), string(value), value == nil)
+		return nil
+	}))
+}
+
+// readTopic returns the sorted values of a topic.
+func readTopic(t *testing.T, cluster client.Cluster, topic string) (rows []string) {
+	t.Helper()
+	eachRecord(t, cluster, topic, false, func(_, value string, _ bool) { rows = append(rows, value) })
 	slices.Sort(rows)
 	return rows
 }
@@ -419,4 +427,13 @@ func noError(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+func everyRow(b *columnar.Batch, do func(row int32) error) error {
+	for i := range b.Selected() {
+		if err := do(i); err != nil {
+			return err
+		}
+	}
+	return nil
 }

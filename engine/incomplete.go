@@ -31,7 +31,7 @@ func (p *statePlanner) incompleteStates() []OperatorState {
 			continue
 		case p.hadInput(p.olderTables(n)...):
 			s.Reason = "it is new, and lacks the table rows that earlier runs have read"
-		case slices.Contains(p.options.State.Rebuild, n.Name) && p.hadInput(n):
+		case slices.Contains(p.policy.Rebuild, n.Name) && p.hadInput(n):
 			s.Reason = "it is new"
 		default:
 			continue

@@ -56,8 +56,8 @@ func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseco
 
 // checkCleanupPolicy finds an internal topic whose records expire, as with a cluster's defaults. It
 // refuses a new pipeline. One that has run only gets a warning, and stops once records are missing.
-func (j *job) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool) error {
-	configs, err := j.client.TopicConfigs(ctx, topic)
+func (l *pipelineLog) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool) error {
+	configs, err := l.client.TopicConfigs(ctx, topic)
 	if errors.Is(err, client.ErrNotAuthorized) {
 		return nil
 	}
@@ -69,16 +69,16 @@ func (j *job) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool)
 	if !hasRun {
 		return err
 	}
-	if _, warned := j.warnedTopics.LoadOrStore(topic, true); !warned {
-		j.logger.Warn(err.Error())
+	if _, warned := l.warnedTopics.LoadOrStore(topic, true); !warned {
+		l.logger.Warn(err.Error())
 	}
 	return nil
 }
 
 // ensureTopics creates missing source, sink and internal topics.
-func (p *Pipeline) ensureTopics(ctx context.Context) error {
-	specs := []client.TopicSpec{splitsSpec(p.plan)}
-	for _, t := range p.plan.Topics() {
+func (l *pipelineLog) ensureTopics(ctx context.Context) error {
+	specs := []client.TopicSpec{splitsSpec(l.plan)}
+	for _, t := range l.plan.Topics() {
 		spec := client.TopicSpec{Name: t.Name}
 		if t.Table {
 			spec.Tuning = map[string]string{"cleanup.policy": "compact"}
@@ -87,27 +87,27 @@ func (p *Pipeline) ensureTopics(ctx context.Context) error {
 			specs = append(specs, spec)
 		}
 	}
-	if len(p.plan.Stages) > 0 {
-		specs = append(specs, changelogSpec(p.plan))
+	if len(l.plan.Stages) > 0 {
+		specs = append(specs, changelogSpec(l.plan))
 	}
-	absent := p.absentSources(ctx)
-	if err := p.client.EnsureTopics(ctx, specs...); err != nil {
+	absent := l.absentSources(ctx)
+	if err := l.client.EnsureTopics(ctx, specs...); err != nil {
 		return fmt.Errorf("create the pipeline's topics: %w", err)
 	}
 	for _, n := range absent {
-		p.logger.Warn("created the missing topic of a source; check its name", "source", n.Name, "topic", connectors.LogTopic(n.Source))
+		l.logger.Warn("created the missing topic of a source; check its name", "source", n.Name, "topic", connectors.LogTopic(n.Source))
 	}
-	return p.openStores(ctx)
+	return nil
 }
 
 // absentSources returns the sources whose topics do not exist, which suggests a misspelt name.
-func (j *job) absentSources(ctx context.Context) []*dsl.Node {
+func (l *pipelineLog) absentSources(ctx context.Context) []*dsl.Node {
 	var absent []*dsl.Node
-	for _, n := range j.plan.Graph.Nodes {
+	for _, n := range l.plan.Graph.Nodes {
 		if n.Kind != dsl.Source || connectors.LogTopic(n.Source) == "" {
 			continue
 		}
-		if _, err := j.client.DescribeTopic(ctx, connectors.LogTopic(n.Source)); errors.Is(err, client.ErrUnknownTopic) {
+		if _, err := l.client.DescribeTopic(ctx, connectors.LogTopic(n.Source)); errors.Is(err, client.ErrUnknownTopic) {
 			absent = append(absent, n)
 		}
 	}
@@ -124,23 +124,20 @@ const (
 	shortRetention = 10 * time.Minute
 )
 
-// readRetention fetches the changelog's delete.retention.ms, which may not be the one we set.
-func (b *stateBackend) readRetention(ctx context.Context) error {
-	b.tombstones = tombstoneRetention
-	configs, err := b.client.TopicConfigs(ctx, b.plan.ChangelogTopic())
+// readRetention returns the changelog's delete.retention.ms, which may not be the one we set.
+func (l *pipelineLog) readRetention(ctx context.Context) (time.Duration, error) {
+	retention, topic := tombstoneRetention, l.plan.ChangelogTopic()
+	configs, err := l.client.TopicConfigs(ctx, topic)
 	if errors.Is(err, client.ErrNotAuthorized) {
-		b.logger.Info("not authorized to read the changelog's configuration; assuming that tombstones are retained for a day", "topic", b.plan.ChangelogTopic())
-		return nil
-	}
-	if err != nil {
-		return err
+		l.logger.Info("not authorized to read the changelog's configuration; assuming that tombstones are retained for a day", "topic", topic)
+		return retention, nil
 	}
 	if ms, err := strconv.ParseInt(configs[retentionConfig], 10, 64); err == nil {
-		b.tombstones = min(time.Duration(ms), math.MaxInt64/time.Millisecond) * time.Millisecond
+		retention = min(time.Duration(ms), math.MaxInt64/time.Millisecond) * time.Millisecond
 	}
-	if b.tombstones < shortRetention {
-		b.logger.Warn("the changelog's tombstone retention is too short: if a restart takes longer to read it, closed windows come back; set the topic's "+retentionConfig+" to a day (86400000)",
-			"topic", b.plan.ChangelogTopic(), "retention", b.tombstones)
+	if retention < shortRetention {
+		l.logger.Warn("the changelog's tombstone retention is too short: if a restart takes longer to read it, closed windows come back; set the topic's "+retentionConfig+" to a day (86400000)",
+			"topic", topic, "retention", retention)
 	}
-	return nil
+	return retention, err
 }

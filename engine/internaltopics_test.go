@@ -27,7 +27,7 @@ func TestInternalTopics(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := client.New(cluster, client.Options{})
-	for _, spec := range []client.TopicSpec{splitsSpec(p.plan), changelogSpec(p.plan)} {
+	for _, spec := range []client.TopicSpec{splitsSpec(p.shard.plan), changelogSpec(p.shard.plan)} {
 		want := maps.Clone(spec.Configs)
 		maps.Copy(want, spec.Tuning)
 		have, err := c.TopicConfigs(t.Context(), spec.Name)
@@ -50,7 +50,7 @@ func TestInternalTopics(t *testing.T) {
 		if !maps.Equal(documented, want) {
 			t.Errorf("docs/guide/kafka.md creates %s with %v, the engine with %v", spec.Name, documented, want)
 		}
-		if spec.Name == p.plan.SplitsTopic() && !strings.Contains(command, "-p "+strconv.Itoa(int(spec.Partitions))) {
+		if spec.Name == p.shard.plan.SplitsTopic() && !strings.Contains(command, "-p "+strconv.Itoa(int(spec.Partitions))) {
 			t.Errorf("docs/guide/kafka.md: %q", command)
 		}
 	}

@@ -62,8 +62,8 @@ func (l *lane) active() bool {
 
 // assignLanes gives the splits their lanes, under one pacer.
 func (b *builder) assignLanes(splits []*splitTask) {
-	pc := &pacer{memory: b.p.backend.memory, queued: &b.inboxes.Used, maxSkew: b.p.settings.MaxSkew.Microseconds(), turns: 2 * runtime.GOMAXPROCS(0)}
-	sets, lanes := b.p.plan.TimeSources(), map[*dsl.Node][]*lane{}
+	pc := &pacer{memory: b.env.state.memory, queued: &b.inboxes.Used, maxSkew: b.env.plan.Graph.Options.MaxSkew.Microseconds(), turns: 2 * runtime.GOMAXPROCS(0)}
+	sets, lanes := b.env.plan.TimeSources(), map[*dsl.Node][]*lane{}
 	for _, s := range splits {
 		if !slices.ContainsFunc(sets, func(set map[*dsl.Node]bool) bool { return set[s.node] }) {
 			continue

@@ -7,15 +7,14 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/ledger"
-	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/statestore"
 )
 
 // ledgers holds the ledgers of one generation's sinks; see endofinput.go. The coordinator calls its
 // methods while the tasks are paused. All of them accept a nil receiver, which has no ledgers.
 type ledgers struct {
-	build   *builder
-	task    *task // never runs: it holds the state for checkpoints
+	state   *statestore.Task
 	book    *ledger.Book
 	streams map[*dsl.Node]*ledger.Stream
 	tables  map[*dsl.Node]*ledger.Table
@@ -25,22 +24,20 @@ type ledgers struct {
 }
 
 // openLedgers opens the ledger of every sink, or returns nil if the pipeline keeps none.
-func (b *builder) openLedgers() (*ledgers, error) {
-	k := b.p.backend.states[ledgerNode]
-	if k == nil {
+func openLedgers(g *dsl.Graph, backend *stateBackend, last *committedEpoch) (*ledgers, error) {
+	name, tasks, _ := backend.of(ledgerNode)
+	if tasks == nil {
 		return nil, nil
 	}
-	state := k.tasks[0]
-	book, err := ledger.Open(state.View(ledgerNode.Name))
+	book, err := ledger.Open(tasks[0].View(name))
 	if err != nil {
 		return nil, fmt.Errorf("open the sinks' ledgers: %w", err)
 	}
 	l := &ledgers{
-		build: b, task: &task{node: ledgerNode, state: state, checkpointing: state.Checkpointing()}, book: book,
+		state: tasks[0], book: book,
 		streams: map[*dsl.Node]*ledger.Stream{}, tables: map[*dsl.Node]*ledger.Table{}, outdated: map[*dsl.Node]int64{},
 	}
-	last := b.p.last
-	for _, n := range b.p.plan.Graph.Nodes {
+	for _, n := range g.Nodes {
 		switch {
 		case n.Kind != dsl.Sink:
 		case n.Table != nil:
@@ -70,59 +67,60 @@ func (l *ledgers) beginClosing() {
 	}
 }
 
+// endClosing is called once all rows of the closing epoch have reached the sinks.
+func (l *ledgers) endClosing(g *generation) error {
+	if l == nil || l.book.Empty() {
+		return nil
+	}
+	return l.settle(g, func(_ *dsl.Node, stream *ledger.Stream) (int64, error) { return stream.Settle() })
+}
+
 // expireEvery is how often a pipeline that no longer ends looks through its streams' ledgers.
 const expireEvery = 10 * time.Second
 
-// endEpoch is called once all rows of an epoch have reached the sinks. It reports whether the epoch
-// has changed a ledger. Provisional rows stand until the next closing, unless there will be none.
-func (l *ledgers) endEpoch(e *epoch) (changed bool, err error) {
-	if l != nil && !l.book.Empty() && (e.closing || !l.build.p.plan.Graph.Bounded()) {
-		if err := l.settle(e); err != nil {
-			return false, err
-		}
+// expire is like endClosing for an epoch of a pipeline that no longer ends.
+func (l *ledgers) expire(g *generation, stopping bool) error {
+	if l == nil || l.book.Empty() {
+		return nil
 	}
-	return l.record()
+	if !stopping && time.Since(l.expired) < expireEvery {
+		return l.settle(g, nil)
+	}
+	l.expired = time.Now()
+	return l.settle(g, func(n *dsl.Node, stream *ledger.Stream) (int64, error) { return stream.Expire(g.watermarkAt(n)) })
 }
 
-// settle corrects the tables' sinks, and counts the rows that the streams' sinks cannot take back.
-func (l *ledgers) settle(e *epoch) error {
+// settle corrects the tables' sinks. outdated, if not nil, counts the rows that a stream's sink cannot take back.
+func (l *ledgers) settle(g *generation, outdated func(*dsl.Node, *ledger.Stream) (int64, error)) (err error) {
 	for n, table := range l.tables {
-		if err := table.Settle(l.build.sideWriter(n)); err != nil {
+		if err := table.Settle(g.sideWriter(n)); err != nil {
 			return err
 		}
 	}
-	if !e.closing && !e.stopping && time.Since(l.expired) < expireEvery {
+	if outdated == nil {
 		return nil
 	}
-	l.expired = time.Now()
 	for n, stream := range l.streams {
-		var err error
-		if e.closing {
-			l.outdated[n], err = stream.Settle()
-		} else {
-			l.outdated[n], err = stream.Expire(monitor.Holding(l.build.watermarks[n]))
-		}
-		if err != nil {
+		if l.outdated[n], err = outdated(n, stream); err != nil {
 			return fmt.Errorf("sink %s: %w", n.Name, err)
 		}
 	}
 	return nil
 }
 
-// record adds the ledgers' changes to the open epoch, and reports whether there were any.
-func (l *ledgers) record() (changed bool, err error) {
-	if l == nil {
+// recordLedgers adds the ledgers' changes to the open epoch, and reports whether there were any.
+func (s *shard) recordLedgers(ctx context.Context) (changed bool, err error) {
+	if s.ledgers == nil {
 		return false, nil
 	}
-	p := l.build.p
-	p.last.hasLedgers = !l.book.Empty()
-	if changed, err = p.retireProvisional(); err != nil {
+	s.last.hasLedgers = !s.ledgers.book.Empty()
+	if changed, err = s.last.retireProvisional(s.txn.log); err != nil {
 		return false, err
 	}
-	log := changelogFor(p.plan, l.build.out.fork())
-	err = l.task.state.Changes(func(partition int32, key, value []byte) error {
+	w := s.txn.newWriter(ctx)
+	err = s.ledgers.state.Changes(func(partition int32, key, value []byte) error {
 		changed = true
-		return log(partition, key, value)
+		return w.appendChange(partition, key, value)
 	})
 	if err != nil {
 		return false, fmt.Errorf("write the sinks' ledgers: %w", err)
@@ -130,23 +128,15 @@ func (l *ledgers) record() (changed bool, err error) {
 	return changed, nil
 }
 
-// committed makes the open epoch's changes final.
-func (l *ledgers) committed() {
-	if l == nil {
+// commitLedgers makes the open epoch's changes to the ledgers final.
+func (s *shard) commitLedgers() {
+	if s.ledgers == nil {
 		return
 	}
-	l.task.state.Commit()
-	l.build.p.last.provisional = nil
-	for n, rows := range l.outdated {
-		l.build.p.Node(n).Outdated.Add(rows)
+	s.ledgers.state.Commit()
+	s.last.provisional = nil
+	for n, rows := range s.ledgers.outdated {
+		s.progress.Node(n).Outdated.Add(rows)
 	}
-	clear(l.outdated)
-}
-
-// checkpoint does for the ledgers what a task does for its state between two epochs.
-func (l *ledgers) checkpoint(ctx context.Context, e *epoch) error {
-	if l == nil {
-		return nil
-	}
-	return l.build.p.backend.checkpoint(ctx, l.task, e)
+	clear(s.ledgers.outdated)
 }

@@ -44,10 +44,10 @@ type lookup struct {
 // prepareLoading sets up the tasks of an operator, before their senders are registered.
 func (b *builder) prepareLoading(n *dsl.Node, st *stage) {
 	if n.Op.Lookup {
-		st.lookup = &lookup{loaded: make(chan struct{}), logger: b.p.logger}
+		st.lookup = &lookup{loaded: make(chan struct{}), logger: b.env.logger}
 	}
 	for _, t := range st.tasks {
-		t.load = loadProgress{unloaded: map[int]bool{}, untilClosing: b.p.plan.Graph.Bounded() && plan.EmitsByWatermark(n), awaiting: n.Op.Lookup, lookup: st.lookup}
+		t.load = loadProgress{unloaded: map[int]bool{}, untilClosing: b.env.plan.Graph.Bounded() && plan.EmitsByWatermark(n), awaiting: n.Op.Lookup, lookup: st.lookup}
 	}
 }
 
@@ -88,7 +88,7 @@ func (t *task) checkRoom(input int) error {
 		return nil
 	}
 	l := t.load.lookup
-	if used, limit := t.memory(); used <= limit/2 {
+	if used, limit := t.backend.memory(); used <= limit/2 {
 		return nil
 	}
 	l.warned.Do(func() {

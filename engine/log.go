@@ -3,46 +3,75 @@ package engine
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 )
 
-// readSplits replays the splits topic up to its current end.
-func (j *job) readSplits(ctx context.Context) (*splitsLog, error) {
-	l := newSplitsLog()
-	err := j.replay(ctx, map[client.TopicPartition]int64{splitsPartition(j.plan): 0}, func(_ client.TopicPartition, key, value []byte) error {
-		return l.apply(key, value)
-	})
-	return l, err
+// lookUpTimeout bounds requests that the pipeline can do without.
+const lookUpTimeout = 2 * time.Second
+
+// pipelineLog creates a pipeline's topics, and reads back what its epochs have committed to them.
+type pipelineLog struct {
+	client      *client.Client
+	plan        *plan.Plan
+	logger      *slog.Logger
+	atLeastOnce bool
+	readOnly    bool // set in a preview
+
+	warnedTopics *sync.Map // set of the topics whose cleanup policy was reported
 }
 
-// replay reads committed records from the given offsets, or the log start if later, until its
-// position reaches the current high watermark. The last stable offset would not do: markers reach
-// partitions one by one, and replay must wait for a commit that the group already shows. Nor
-// would the last record, which may be a marker.
-func (j *job) replay(ctx context.Context, from map[client.TopicPartition]int64, do func(tp client.TopicPartition, key, value []byte) error) error {
-	all := slices.Collect(maps.Keys(from))
+// newPipelineLog returns the log of the worker that runs the pipeline.
+func newPipelineLog(c *client.Client, p *plan.Plan, atLeastOnce bool, logger *slog.Logger) *pipelineLog {
+	return &pipelineLog{client: c, plan: p, logger: logger, atLeastOnce: atLeastOnce, warnedTopics: &sync.Map{}}
+}
+
+// preview returns a log that is safe to read while another process runs the pipeline.
+func (l *pipelineLog) preview() *pipelineLog {
+	c := *l
+	c.readOnly = true
+	return &c
+}
+
+// mayIgnore reports whether a survey can go on after err. A user who only plans need not have all
+// of a worker's ACLs.
+func (l *pipelineLog) mayIgnore(err error) bool {
+	return l.readOnly && errors.Is(err, client.ErrNotAuthorized)
+}
+
+// recordFunc receives or writes a record of one topic. A nil value is a tombstone.
+type recordFunc = func(partition int32, key, value []byte) error
+
+// replay reads a topic's committed records from an offset in each partition, or the log start if
+// later, until its position reaches the current high watermark. The last stable offset would not do:
+// markers reach partitions one by one, and replay must wait for a commit that the group already
+// shows. Nor would the last record, which may be a marker.
+func (l *pipelineLog) replay(ctx context.Context, topic string, from []int64, do recordFunc) error {
+	all := partitionsOf(topic, len(from))
 	until := client.HighWatermark
-	if j.readOnly {
+	if l.readOnly {
 		until = client.LastStable // do not wait for the running pipeline's transaction
 	}
-	ends, err := j.client.ListOffsets(ctx, until, all...)
+	ends, err := l.client.ListOffsets(ctx, until, all...)
 	if err != nil {
 		return err
 	}
-	starts, err := j.client.ListOffsets(ctx, client.Earliest, all...)
+	starts, err := l.client.ListOffsets(ctx, client.Earliest, all...)
 	if err != nil {
 		return err
 	}
-	f := j.client.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted})
+	f := l.client.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted})
 	defer f.Close()
 	open := 0
-	for tp, at := range from {
-		if at = max(at, starts[tp]); at < ends[tp] {
+	for i, tp := range all {
+		if at := max(from[i], starts[tp]); at < ends[tp] {
 			f.Open(tp, at)
 			open++
 		}
@@ -54,7 +83,7 @@ func (j *job) replay(ctx context.Context, from map[client.TopicPartition]int64, 
 			return err
 		}
 		for records.Reset(got); records.Next(); {
-			if err := do(got.Partition, records.Key, records.Value); err != nil {
+			if err := do(got.Partition.Partition, records.Key, records.Value); err != nil {
 				return err
 			}
 		}
@@ -69,6 +98,23 @@ func (j *job) replay(ctx context.Context, from map[client.TopicPartition]int64, 
 	return nil
 }
 
+func partitionsOf(topic string, count int) []client.TopicPartition {
+	all := make([]client.TopicPartition, count)
+	for i := range all {
+		all[i] = client.TopicPartition{Topic: topic, Partition: int32(i)}
+	}
+	return all
+}
+
+// partitions returns the number of a topic's partitions, or client.ErrUnknownTopic.
+func (l *pipelineLog) partitions(ctx context.Context, topic string) (int, error) {
+	t, err := l.client.DescribeTopic(ctx, topic)
+	if err != nil {
+		return 0, err
+	}
+	return len(t.Partitions), nil
+}
+
 // topicKey is a key of a compacted topic.
 type topicKey struct {
 	partition int32
@@ -76,20 +122,17 @@ type topicKey struct {
 }
 
 // keysOf returns the live keys of a compacted topic that match ours.
-func (j *job) keysOf(ctx context.Context, topic string, ours func(key []byte) (bool, error)) (map[topicKey]bool, error) {
-	t, err := j.client.DescribeTopic(ctx, topic)
+func (l *pipelineLog) keysOf(ctx context.Context, topic string, ours func(key []byte) (bool, error)) (map[topicKey]bool, error) {
+	n, err := l.partitions(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
-	from, keys := map[client.TopicPartition]int64{}, map[topicKey]bool{}
-	for i := range t.Partitions {
-		from[client.TopicPartition{Topic: topic, Partition: int32(i)}] = 0
-	}
-	err = j.replay(ctx, from, func(tp client.TopicPartition, key, value []byte) error {
+	keys := map[topicKey]bool{}
+	err = l.replay(ctx, topic, make([]int64, n), func(partition int32, key, value []byte) error {
 		if mine, err := ours(key); !mine || err != nil {
 			return err
 		}
-		if k := (topicKey{tp.Partition, string(key)}); value != nil {
+		if k := (topicKey{partition, string(key)}); value != nil {
 			keys[k] = true
 		} else {
 			delete(keys, k)
@@ -99,30 +142,18 @@ func (j *job) keysOf(ctx context.Context, topic string, ours func(key []byte) (b
 	return keys, err
 }
 
-// mayIgnore reports whether a survey can go on after err. A user who only plans need not have all
-// of a worker's ACLs.
-func (j *job) mayIgnore(err error) bool { return j.readOnly && errors.Is(err, client.ErrNotAuthorized) }
-
-func partitionsOf(t *client.Topic) []client.TopicPartition {
-	all := make([]client.TopicPartition, len(t.Partitions))
-	for i := range all {
-		all[i] = client.TopicPartition{Topic: t.Name, Partition: int32(i)}
-	}
-	return all
-}
-
 // neverWritten reports whether a topic has never had a record. That shows a new target where the last
 // epoch has recorded none.
-func (j *job) neverWritten(ctx context.Context, topic string) (bool, error) {
-	t, err := j.client.DescribeTopic(ctx, topic)
+func (l *pipelineLog) neverWritten(ctx context.Context, topic string) (bool, error) {
+	n, err := l.partitions(ctx, topic)
 	if errors.Is(err, client.ErrUnknownTopic) {
 		return true, nil
 	}
 	var ends map[client.TopicPartition]int64
 	if err == nil {
-		ends, err = j.client.ListOffsets(ctx, client.HighWatermark, partitionsOf(t)...)
+		ends, err = l.client.ListOffsets(ctx, client.HighWatermark, partitionsOf(topic, n)...)
 	}
-	if j.mayIgnore(err) {
+	if l.mayIgnore(err) {
 		return false, nil
 	}
 	return err == nil && !slices.ContainsFunc(slices.Collect(maps.Values(ends)), func(end int64) bool { return end > 0 }), err
@@ -130,18 +161,22 @@ func (j *job) neverWritten(ctx context.Context, topic string) (bool, error) {
 
 // startOf returns the position at which to open a split, or nil for the source's configured
 // start. That applies only to new pipelines: a partition added later is read from offset 0.
-func (p *Pipeline) startOf(ctx context.Context, source *dsl.Node, key splitKey) ([]byte, error) {
-	at := p.last.positions[key]
-	tp, isTopic := p.last.topicSplits[key]
-	if at.known || at.position != nil || !isTopic || !p.last.hasRead(source) {
+func (l *pipelineLog) startOf(ctx context.Context, last *committedEpoch, source *dsl.Node, split string) ([]byte, error) {
+	at := last.position(source, split)
+	tp, isTopic := last.topicSplits[splitKey{source.Name, split}]
+	if at.known || at.position != nil || !isTopic || !last.hasRead(source) {
 		return at.position, nil
 	}
-	starts, err := p.client.ListOffsets(ctx, client.Earliest, tp)
+	starts, err := l.client.ListOffsets(ctx, client.Earliest, tp)
 	if err == nil && starts[tp] > 0 {
 		err = &client.OffsetOutOfRangeError{Partition: tp, LogStart: starts[tp], End: -1}
 	}
 	return topicPosition(0), err
 }
 
-// lookUpTimeout bounds requests that the pipeline can do without.
-const lookUpTimeout = 2 * time.Second
+// lastMark returns the mark of the last commit, once no commit is pending.
+func (l *pipelineLog) lastMark(ctx context.Context) (string, error) {
+	home := splitsPartition(l.plan)
+	at, err := l.client.FetchOffsets(ctx, l.plan.Graph.Name, true, home)
+	return at[home].Metadata, err
+}

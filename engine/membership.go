@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,9 +18,7 @@ import (
 )
 
 const (
-	// DefaultSessionTimeout is the shortest session that brokers allow by default.
-	DefaultSessionTimeout = 6 * time.Second
-	// sessionTimeoutMax is the longest one (group.max.session.timeout.ms).
+	// sessionTimeoutMax is the longest session that brokers allow by default (group.max.session.timeout.ms).
 	sessionTimeoutMax = 30 * time.Minute
 	// heartbeatEvery bounds how late a standby learns that the active worker has gone.
 	heartbeatEvery = 500 * time.Millisecond
@@ -27,6 +26,16 @@ const (
 
 // errReplaced means that the group has given the pipeline to another worker.
 var errReplaced = errors.New("another worker runs the pipeline")
+
+// groupOptions configures a membership.
+type groupOptions struct {
+	client   *client.Client
+	name     string        // of the group
+	instance string        // the worker's group instance ID
+	topic    string        // has one partition, which stands for the pipeline
+	session  time.Duration // doubled while the brokers refuse it
+	logger   *slog.Logger
+}
 
 // membership keeps a worker in its pipeline's group. The member that is assigned the splits
 // topic's only partition should run the pipeline; the others stand by.
@@ -36,9 +45,8 @@ var errReplaced = errors.New("another worker runs the pipeline")
 //
 // The methods belong to the coordinator's goroutine.
 type membership struct {
-	*job
+	groupOptions
 	group   *client.Group
-	session time.Duration
 	stop    context.CancelFunc
 	done    chan struct{} // closed when follow has returned; nil before it starts
 	err     error         // why follow returned; read after done is closed
@@ -57,6 +65,7 @@ type tenure struct {
 	err        error                             // read after lost is closed
 }
 
+// newTenure returns a tenure that begins with gen.
 func newTenure(gen *client.Generation) *tenure {
 	t := &tenure{lost: make(chan struct{})}
 	t.generation.Store(gen)
@@ -66,6 +75,7 @@ func newTenure(gen *client.Generation) *tenure {
 // meta returns what identifies the worker in an offset commit.
 func (t *tenure) meta() client.GroupMeta { return t.generation.Load().GroupMeta }
 
+// ended reports whether the tenure is over.
 func (t *tenure) ended() bool {
 	select {
 	case <-t.lost:
@@ -81,8 +91,9 @@ func (t *tenure) continuedBy(gen *client.Generation) bool {
 	return len(gen.Partitions) > 0 && gen.Member == last.Member && gen.Generation <= last.Generation+1
 }
 
-func newMembership(j *job) *membership {
-	m := &membership{job: j, session: j.options.SessionTimeout, changed: wait.NewSignal()}
+// newMembership returns a member that joins at the first acquire.
+func newMembership(o groupOptions) *membership {
+	m := &membership{groupOptions: o, changed: wait.NewSignal()}
 	m.group = m.newGroup()
 	return m
 }
@@ -90,7 +101,7 @@ func newMembership(j *job) *membership {
 // newGroup returns a static membership, which a restarted worker resumes without a rebalance.
 func (m *membership) newGroup() *client.Group {
 	return m.client.NewGroup(client.GroupOptions{
-		Group: m.plan.Graph.Name, Instance: m.workerID(), Topics: []string{m.plan.SplitsTopic()},
+		Group: m.name, Instance: m.instance, Topics: []string{m.topic},
 		SessionTimeout: m.session, Heartbeat: min(heartbeatEvery, m.session/3), Logger: m.logger,
 		// Workers of earlier releases offer only roundrobin, and follow whatever the leader assigns.
 		Assignors: []client.Assignor{stickyAssignor("millrace"), stickyAssignor("roundrobin")},

@@ -3,30 +3,55 @@ package engine
 import (
 	"bytes"
 	"context"
+	"errors"
 
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
 )
 
-// memoryLog is a Trial's in-memory log. It holds only internal topics and one open transaction.
+// useMemoryLog gives a shard a log in memory, and an exchange that never makes a sender wait.
+func (s *shard) useMemoryLog() {
+	s.txn.log, s.member, s.owned, s.exchangeBytes = &memoryLog{}, newTenure(&client.Generation{}), true, exchange.Unbounded
+}
+
+// crash makes a shard with a log in memory lose all else, and recover from that log.
+func (s *shard) crash(ctx context.Context) error {
+	log, recorded := s.txn.log.(*memoryLog), newSplitsLog()
+	if err := errors.Join(log.abort(ctx), s.backend.closeStates(), log.replay(s.plan.SplitsTopic(), recorded.apply)); err != nil {
+		return err
+	}
+	s.backend.fs = vfs.Memory()
+	if err := s.loadEpoch(recorded); err != nil {
+		return err
+	}
+	s.last.number.Store(recorded.epoch.Epoch)
+	s.txn.uncommitted.Store(0)
+	s.open.unannounced = false
+	restore, err := s.backend.loadCheckpoints()
+	if err == nil {
+		err = log.replay(s.plan.ChangelogTopic(), restore)
+	}
+	if err != nil {
+		return err
+	}
+	return s.recoverSinks(ctx)
+}
+
+// memoryLog holds only internal topics and one open transaction.
 type memoryLog struct {
 	committed, open []memoryRecord
 }
 
 type memoryRecord struct {
 	client.TopicPartition
-	ms         int64 // its timestamp
 	key, value []byte
-	headers    []client.Header
 }
 
 var _ writer = (*memoryLog)(nil)
 
-func (l *memoryLog) Append(topic string, partition int32, ms int64, key, value []byte, headers ...client.Header) error {
-	r := memoryRecord{client.TopicPartition{Topic: topic, Partition: partition}, ms, bytes.Clone(key), bytes.Clone(value), nil}
-	for _, h := range headers {
-		r.headers = append(r.headers, client.Header{Key: h.Key, Value: bytes.Clone(h.Value)})
-	}
-	l.open = append(l.open, r)
+func (l *memoryLog) Append(topic string, partition int32, _ int64, key, value []byte, _ ...client.Header) error {
+	l.open = append(l.open, memoryRecord{client.TopicPartition{Topic: topic, Partition: partition}, bytes.Clone(key), bytes.Clone(value)})
 	return nil
 }
 
@@ -41,12 +66,12 @@ func (l *memoryLog) abort(context.Context) error {
 }
 
 // replay calls do for each committed record of a topic, in order.
-func (l *memoryLog) replay(topic string, do func(memoryRecord) error) error {
+func (l *memoryLog) replay(topic string, do recordFunc) error {
 	for _, r := range l.committed {
 		if r.Topic != topic {
 			continue
 		}
-		if err := do(r); err != nil {
+		if err := do(r.Partition, r.key, r.value); err != nil {
 			return err
 		}
 	}

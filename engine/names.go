@@ -91,3 +91,16 @@ func nameKind(nodes []*dsl.Node, last map[string]stableName, dropped []string) (
 	}
 	return now, nil
 }
+
+// removedSources returns the split count of each source of the last epoch that has no successor.
+func removedSources(log *splitsLog, now stableNames) map[string]int {
+	gone := map[string]int{}
+	owners, had := now.owners(dsl.Source), log.epoch.Names.owners(dsl.Source)
+	for k, s := range log.splits {
+		// A record without a position belongs to a partition, which is tracked by topic name.
+		if s.position != nil && owners[k.source] == "" && (log.epoch.Names == nil || had[k.source] != "") {
+			gone[k.source]++
+		}
+	}
+	return gone
+}

@@ -29,6 +29,7 @@ func splitsPartition(p *plan.Plan) client.TopicPartition {
 	return client.TopicPartition{Topic: p.SplitsTopic()}
 }
 
+// epochRecord is what every epoch writes under the key "epoch".
 type epochRecord struct {
 	Epoch   uint64           `json:"epoch"`
 	Offsets map[string]int64 `json:"offsets,omitempty"` // "topic/partition"
@@ -110,12 +111,13 @@ type splitsLog struct {
 	tableTopics map[string]string // see tableTopicIDs; not from the topic
 }
 
+// newSplitsLog returns the content of an empty topic.
 func newSplitsLog() *splitsLog {
 	return &splitsLog{splits: map[splitKey]splitState{}, sinks: map[string][]byte{}, provisional: map[string]provisionalRows{}}
 }
 
 // apply replays one record. It ignores tombstones, which the engine never writes.
-func (l *splitsLog) apply(key, value []byte) error {
+func (l *splitsLog) apply(_ int32, key, value []byte) error {
 	kind, rest, _ := strings.Cut(string(key), "/")
 	if value == nil {
 		return nil // a user deliberately deleted a split or sink

@@ -39,11 +39,11 @@ func (c *committedEpoch) loadLedgers(log *splitsLog) {
 }
 
 // retireProvisional supersedes the records with empty ones, and reports whether there were any.
-func (p *Pipeline) retireProvisional() (bool, error) {
-	for sink := range p.last.provisional {
-		if err := p.write(provisionalKind+"/"+sink+"/0", provisionalRecord{Epoch: p.last.number.Load() + 1}); err != nil {
+func (c *committedEpoch) retireProvisional(w logWriter) (bool, error) {
+	for sink := range c.provisional {
+		if err := c.write(w, provisionalKind+"/"+sink+"/0", provisionalRecord{Epoch: c.number.Load() + 1}); err != nil {
 			return false, err
 		}
 	}
-	return len(p.last.provisional) > 0, nil
+	return len(c.provisional) > 0, nil
 }

@@ -133,7 +133,7 @@ func readingsAgainstModel(t *testing.T, rng *rand.Rand) {
 		p.Close()
 	}
 	table := map[string]string{}
-	eachRecord(t, cluster, "out", func(key, value string, deleted bool) {
+	eachRecord(t, cluster, "out", false, func(key, value string, deleted bool) {
 		had, ok := table[key]
 		if deleted && !ok || ok && had == value {
 			t.Errorf("%s: %q changes nothing", key, value)
@@ -191,7 +191,7 @@ func TestJoinWithReadings(t *testing.T) {
 		}
 		p.Close()
 		var got []string
-		eachRecord(t, cluster, "out", func(_, value string, _ bool) { got = append(got, value) })
+		eachRecord(t, cluster, "out", false, func(_, value string, _ bool) { got = append(got, value) })
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Fatalf("got %v\nwant %v", got, want)
 		}

@@ -120,17 +120,12 @@ func TestRebuiltTables(t *testing.T) {
 
 // table is the last value of each key of a topic.
 func (r *rebuiltRun) table(topic string) map[string]string {
-	p := &job{client: client.New(r.cluster, client.Options{})}
 	rows := map[string]string{}
-	err := p.replay(r.t.Context(), map[client.TopicPartition]int64{{Topic: topic}: 0}, func(_ client.TopicPartition, k, v []byte) error {
-		if rows[string(k)] = string(v); v == nil {
-			delete(rows, string(k))
+	eachRecord(r.t, r.cluster, topic, false, func(key, value string, deleted bool) {
+		if rows[key] = value; deleted {
+			delete(rows, key)
 		}
-		return nil
 	})
-	if err != nil {
-		r.t.Fatal(err)
-	}
 	return rows
 }
 

@@ -60,10 +60,10 @@ func rows(n int64) string {
 
 // rebuildRequested reports whether the options ask to rebuild an operator's unreadable state.
 func (p *statePlanner) rebuildRequested(n *dsl.Node) bool {
-	if n == nil || slices.Contains(p.options.State.Drop, n.Name) {
+	if n == nil || slices.Contains(p.policy.Drop, n.Name) {
 		return false
 	}
-	return p.options.State.rebuilds(n.Name)
+	return p.policy.rebuilds(n.Name)
 }
 
 // planRebuilds decides the fate of state that is unreadable or mixes rows of two versions.
@@ -108,7 +108,7 @@ func (s *OperatorState) follow(upstream *OperatorState) {
 }
 
 func (p *statePlanner) planRebuild(ctx context.Context, s *OperatorState) error {
-	s.Remedy = p.changelog.remedy()
+	s.Remedy = p.remedy()
 	with := p.plan.KeyedFrom(p.withNewTables(s.unreadable)...)
 	reads, err := p.rereads(ctx, with, nil)
 	if sink := p.unreplaceableSink(with); err == nil && sink != nil && s.mixed != nil {
@@ -172,7 +172,7 @@ func (p *statePlanner) unreplaceableSink(operators []*dsl.Node) *dsl.Node {
 // reportUnusedPolicy warns about each name in the policy that is not in the pipeline, and about each
 // rebuild that is asked for but not needed.
 func (p *statePlanner) reportUnusedPolicy(found []OperatorState) {
-	for _, name := range p.options.State.Rebuild {
+	for _, name := range p.policy.Rebuild {
 		named := func(n *dsl.Node) bool { return names([]string{name}, n.Name) }
 		used := slices.ContainsFunc(found, func(s OperatorState) bool {
 			if s.Sink {
@@ -195,7 +195,7 @@ func (i notRebuildable) Error() string { return string(i) }
 
 // rereads returns the input needed to rebuild operators and to reload others.
 func (p *statePlanner) rereads(ctx context.Context, operators, reloaded []*dsl.Node) ([]Reread, error) {
-	if p.options.AtLeastOnce {
+	if p.atLeastOnce {
 		return nil, notRebuildable("the pipeline has no transactions")
 	}
 	var all []Reread
@@ -262,7 +262,7 @@ func (p *statePlanner) reread(ctx context.Context, n *dsl.Node) (Reread, error) 
 // stoppedAt returns the position of a split in the last epoch, or nil.
 func (p *statePlanner) stoppedAt(n *dsl.Node, s connectors.Split) []byte {
 	if connectors.LogTopic(n.Source) == "" {
-		return p.log.splits[splitKey{p.last.stableName(n), s.ID}].position
+		return p.log.splits[splitKey{source: p.last.stableName(n), split: s.ID}].position
 	}
 	at, known := p.log.epoch.position(client.TopicPartition{Topic: connectors.LogTopic(n.Source), Partition: s.Partition})
 	if !known {

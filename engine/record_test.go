@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -18,8 +19,8 @@ import (
 // and offset.
 func recordNode(t *testing.T, want []string) *dsl.Node {
 	t.Helper()
-	own := mustSchema(columnar.Column{Name: "n", Type: columnar.Type{Kind: columnar.Int64}})
-	rec := &dsl.Record{Want: []string{"key", "offset"}, Parts: mustSchema(
+	own := schemaOf(columnar.Column{Name: "n", Type: columnar.Type{Kind: columnar.Int64}})
+	rec := &dsl.Record{Want: []string{"key", "offset"}, Parts: schemaOf(
 		columnar.Column{Name: "unread", Type: columnar.Type{Kind: columnar.String}},
 		columnar.Column{Name: "key", Type: columnar.Type{Kind: columnar.String, Nullable: true}},
 		columnar.Column{Name: "offset", Type: columnar.Type{Kind: columnar.Int64}})}
@@ -32,7 +33,7 @@ func recordNode(t *testing.T, want []string) *dsl.Node {
 		rec.Programs = append(rec.Programs, p)
 		columns = append(columns, columnar.Column{Name: c[0], Type: p.Type()})
 	}
-	return &dsl.Node{Name: "s", Schema: mustSchema(columns...), Record: rec, Want: want, Source: &connectors.SourcePlan{Schema: own}}
+	return &dsl.Node{Name: "s", Schema: schemaOf(columns...), Record: rec, Want: want, Source: &connectors.SourcePlan{Schema: own}}
 }
 
 // recordRead is rows with the given keys and the offsets from 0.
@@ -60,7 +61,11 @@ func TestRecordColumns(t *testing.T) {
 	}
 	var rows []string
 	for i := range b.Selected() {
-		rows = append(rows, rowText(b, i))
+		var values []string
+		for _, c := range b.Cols {
+			values = append(values, c.ValueStr(int(i)))
+		}
+		rows = append(rows, strings.Join(values, " "))
 	}
 	if want := []string{"0 7 (null) 7 1", "2 8 (null) 8 0", "4 9 (null) 9 0"}; !slices.Equal(rows, want) || b.Schema != node.Schema {
 		t.Errorf("rows %q, not %q", rows, want)
@@ -87,4 +92,12 @@ func TestRecordColumnsAllocatePerBatch(t *testing.T) {
 	if few, many := allocs(2), allocs(2000); many > few {
 		t.Errorf("%v allocations for 2 rows, %v for 2000", few, many)
 	}
+}
+
+func schemaOf(cols ...columnar.Column) *columnar.Schema {
+	s, err := columnar.NewSchema(cols...)
+	if err != nil {
+		panic(err)
+	}
+	return s
 }

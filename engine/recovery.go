@@ -4,200 +4,149 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"time"
 
-	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/statestore"
 )
+
+// errStopped ends a run that was asked to end.
+var errStopped = errors.New("stopped")
+
+// afterTakeOver handles the failure of a take-over. It returns nil if the caller should try again.
+func (s *shard) afterTakeOver(ctx context.Context, err error) error {
+	s.failures++
+	return s.take(ctx, nextStep(err, situation{takingOver: true, stopping: s.stopped(ctx), committed: s.progress.Commits.Load() > 0}), err, 0)
+}
+
+// afterFailure ends the epoch of a failed generation. It returns nil if the caller should try again:
+// with a new generation if the shard is still owned, or else with a take-over.
+func (s *shard) afterFailure(ctx context.Context, err error) error {
+	s.progress.Aborts.Add(1)
+	s.failures++
+	written, tenure := s.txn.uncommitted.Load()-s.txn.log.Unacknowledged(), s.member
+	resolved, unresolvable := s.resolveEpoch(ctx)
+	if unresolvable != nil {
+		return errors.Join(err, unresolvable)
+	}
+	s.owned = s.owned && resolved
+	return s.take(ctx, nextStep(err, situation{
+		stopping: s.stopped(ctx), committed: s.progress.Commits.Load() > 0,
+		alone: s.group == nil, tenureEnded: tenure.ended(), owned: s.owned,
+		timedOut: time.Since(s.open.began) >= s.txn.limits.timeout, wasOutOfRange: s.outOfRange == s.last.number.Load()+1,
+	}), err, written)
+}
+
+// take takes a step after err. written is how many of the epoch's bytes the log has acknowledged.
+func (s *shard) take(ctx context.Context, next step, err error, written int64) error {
+	switch name := s.plan.Graph.Name; next {
+	case giveUp:
+		return err
+	case giveUpTakeOver:
+		if s.replacedMeanwhile(ctx) {
+			return s.backOff(ctx, err)
+		}
+		return fmt.Errorf("take over: %w", err)
+	case stopQuietly:
+		return errStopped
+	case stopUncommitted:
+		return fmt.Errorf("the last epoch could not be committed: %w", err)
+	case reportDuplicate:
+		return fmt.Errorf("another process runs worker %s of pipeline %s now, so this one has ended; give each process its own worker name: %w", s.worker, name, err)
+	case reportDenial:
+		return s.explainDenial(ctx, err)
+	case reportLostInput:
+		at := as[*client.OffsetOutOfRangeError](err).Partition
+		return fmt.Errorf("%w; the partition has lost records that were read: to continue at its end, run `millrace group seek %s --topic %s:%d --to end`, and then the pipeline with --moved-offsets accept",
+			err, name, at.Topic, at.Partition)
+
+	case retry:
+	case backOff:
+		return s.backOff(ctx, err)
+	case awaitRights:
+		return s.backOff(ctx, s.explainDenial(ctx, err))
+	case readNewSplits:
+		s.logger.Info("a source has new splits; reading them too")
+	case rejoin:
+		s.owned = false
+	case yield:
+		s.logger.Warn("an epoch failed after this worker had lost the pipeline", "error", err)
+	case reviewInput:
+		s.outOfRange, s.owned = s.last.number.Load()+1, false
+	case shrinkEpoch:
+		s.owned = false
+		s.txn.limits.timedOut(written)
+		return s.backOff(ctx, err)
+	case rewriteState:
+		if err := s.rewriteChangelog(ctx, as[*changelogLoss](err)); err != nil {
+			s.owned = false
+			return s.backOff(ctx, err)
+		}
+	case findRefusedRows:
+		refused := as[*client.RefusedRecords](err)
+		if !s.txn.rejected.add(refused) {
+			return err // their writer is not a sink, or ignores the rejection
+		}
+		s.logger.Info("the log refused records; the epoch runs again to find their rows", "partition", refused.Partition.String(), "records", len(refused.Records), "error", refused.Cause)
+	case findFailingRow:
+		f := as[*nodeFailure](err)
+		if !s.isolation.singleRows(f) {
+			return f
+		}
+		s.logger.Warn("operator failed; the epoch runs again row by row", "node", f.node.Name, "error", f.cause, "stack", string(f.stack))
+	case skipFailingRow:
+		if row := as[*poisonRow](err); !s.isolation.skipRow(row) {
+			return row
+		}
+	default:
+		panic("unknown step: " + next)
+	}
+	return nil
+}
 
 // replacedMeanwhile reports whether the worker has lost the pipeline during a take-over. What looked
 // inconsistent was then perhaps its successor's progress.
-func (c *coordinator) replacedMeanwhile() bool {
-	if c.p.member == nil {
+func (s *shard) replacedMeanwhile(ctx context.Context) bool {
+	if s.group == nil {
 		return false
 	}
-	ctx, cancel := c.untilStopped()
+	ctx, cancel := s.untilStopped(ctx)
 	defer cancel()
-	tenure, err := c.p.group.acquire(ctx, nil)
-	return errors.Is(err, errReplaced) || err == nil && tenure != c.p.member
+	tenure, err := s.group.acquire(ctx, nil)
+	return errors.Is(err, errReplaced) || err == nil && tenure != s.member
 }
 
-// afterFailure recovers from a failed generation. It returns nil if the run should retry.
-func (c *coordinator) afterFailure(err error) error {
-	p := c.p
-	p.Aborts.Add(1)
-	c.failures++
-	written := p.uncommitted.Load() - p.writer.Unacknowledged()
-	tenure := p.member
-	if resolved, serr := p.resolveEpoch(c.ctx); serr != nil {
-		return errors.Join(err, serr)
-	} else if !resolved {
-		c.owned = false
+// explainDenial adds the missing ACLs to an authorization error.
+func (s *shard) explainDenial(ctx context.Context, cause error) error {
+	if is[*RightsMissing](cause) {
+		return cause
 	}
-	regrouped := lostGroup(err) || tenure.ended() && (errors.As(err, new(memberLost)) || errors.Is(err, client.ErrFenced))
-	if !regrouped && tenure.ended() && !c.owned && p.group != nil && !c.stopped() {
-		// A successor may be the cause, as by writing to a sink's file. If not, it fails likewise.
-		p.logger.Warn("an epoch failed after this worker had lost the pipeline", "error", err)
-		return nil
+	needs := s.needs()
+	have, err := s.client.TopicRights(ctx, needs.topicNames()...)
+	if err != nil {
+		s.logger.Warn("cannot determine which ACLs are missing", "error", err)
 	}
-	if c.stopped() && regrouped {
-		return errStopped // the next worker repeats the epoch
-	}
-	if c.stopped() {
-		return fmt.Errorf("the last epoch could not be committed: %w", err)
-	}
-	var poison *poisonRow
-	var own *nodeFailure
-	var fail *RowFailure
-	var rejected *client.RefusedRecords
-	var trimmed *changelogLoss
-	var lost *client.OffsetOutOfRangeError
-	switch {
-	case errors.Is(err, errSplitsChanged):
-		p.logger.Info("a source has new splits; reading them too")
-		return nil
-	case errors.As(err, &fail):
-		return err
-	case errors.As(err, new(*statestore.LayoutError)):
-		return err
-	case errors.As(err, &trimmed):
-		return c.afterChangelogLoss(trimmed)
-	case errors.As(err, &lost):
-		return c.afterOutOfRange(lost, err)
-	case errors.As(err, &rejected):
-		return c.afterRejection(rejected, err)
-	case errors.As(err, &poison):
-		return c.afterPoison(poison)
-	case errors.As(err, &own):
-		return c.afterNodeFailure(own)
-	case regrouped:
-		c.owned = c.owned && p.group != nil // a replay cannot rejoin
-		return nil
-	case errors.Is(err, client.ErrNotAuthorized):
-		return c.afterDenial(err)
-	case errors.Is(err, client.ErrFenced), errors.Is(err, client.ErrAbortable) && time.Since(c.began) >= p.limits.timeout:
-		// The transaction has timed out, unless a replaced worker has fenced it.
-		c.owned = false
-		p.limits.timedOut(written)
-		return c.backOff(err)
-	case retriable(err):
-		return c.backOff(err)
-	}
-	return err
-}
-
-// afterDenial handles an authorization error. It is fatal before the first commit. After that the
-// pipeline retries, since an ACL may have been removed by mistake.
-func (c *coordinator) afterDenial(err error) error {
-	err = aclChecker{c.p.job}.explainDenial(c.ctx, err, c.p.member != nil && c.p.writer != nil)
-	if c.p.Commits.Load() == 0 {
-		return err
-	}
-	return c.backOff(err)
-}
-
-// fencedError returns the error of a worker that another process has replaced.
-func (c *coordinator) fencedError(err error) error {
-	return fmt.Errorf("another process runs worker %s of pipeline %s now, so this one has ended; give each process its own worker name: %w", c.p.options.Worker, c.p.plan.Graph.Name, err)
-}
-
-// afterNodeFailure switches the failed node to row-by-row mode for the retry.
-func (c *coordinator) afterNodeFailure(f *nodeFailure) error {
-	s := c.p.isolation[f.node]
-	if s.rowByRow.Load() {
-		return f // it fails without a row: in Open, Watermark or Timer
-	}
-	c.p.logger.Warn("operator failed; the epoch runs again row by row", "node", f.node.Name, "error", f.cause, "stack", string(f.stack))
-	s.rowByRow.Store(true)
-	return nil
-}
-
-// afterRejection remembers the rejected records, so that the retry can find their rows.
-func (c *coordinator) afterRejection(rejected *client.RefusedRecords, err error) error {
-	if !c.p.rejected.add(rejected) {
-		return err // their writer is not a sink, or ignores the rejection
-	}
-	c.p.logger.Info("the log refused records; the epoch runs again to find their rows", "partition", rejected.Partition.String(), "records", len(rejected.Records), "error", rejected.Cause)
-	return nil
-}
-
-func (c *coordinator) afterPoison(row *poisonRow) error {
-	s := c.p.isolation[row.node]
-	if row.at == "" || s.skip[row.at] != nil {
-		return row
-	}
-	s.skip[row.at] = row.cause
-	return nil
-}
-
-// memberLost ends a generation whose membership in the group is over.
-type memberLost struct{ error }
-
-func (m memberLost) Unwrap() error { return m.error }
-
-// retriable reports whether a retry may succeed.
-func retriable(err error) bool {
-	if errors.Is(err, client.ErrRecordRefused) {
-		return false // a retry would send the same record
-	}
-	return unreachable(err) || errors.Is(err, connectors.ErrTransient) || errors.Is(err, client.ErrRetriable) || errors.Is(err, client.ErrAborted) || errors.Is(err, client.ErrAbortable)
-}
-
-// unreachable reports whether err is a network failure, such as a refused connection.
-func unreachable(err error) bool {
-	// Not net.Error: every syscall.Errno implements it, including a full disk.
-	return errors.As(err, new(*net.OpError)) || errors.As(err, new(*net.DNSError))
+	return needs.explain(cause, have, s.member != nil && s.txn.log != nil)
 }
 
 // retrying reports a failure and returns the time until the retry: 20 ms, doubling up to 10 s.
-func (p *Pipeline) retrying(cause error, failures int) time.Duration {
-	wait := min(10*time.Millisecond<<min(failures, 12), 10*time.Second)
-	p.logger.Warn("the pipeline failed; retrying", "error", cause, "wait", wait)
-	p.Life.Set(StatusRetrying, p.plan.Graph.Hide(cause.Error()))
-	return wait
+func (s *shard) retrying(cause error, failures int) time.Duration {
+	pause := min(10*time.Millisecond<<min(failures, 12), 10*time.Second)
+	s.logger.Warn("the pipeline failed; retrying", "error", cause, "wait", pause)
+	s.progress.Life.Set(monitor.StatusRetrying, s.plan.Graph.Hide(cause.Error()))
+	return pause
 }
 
 // backOff waits before a retry.
-func (c *coordinator) backOff(cause error) error {
-	t := time.NewTimer(c.p.retrying(cause, c.failures))
+func (s *shard) backOff(ctx context.Context, cause error) error {
+	t := time.NewTimer(s.retrying(cause, s.failures))
 	defer t.Stop()
 	select {
 	case <-t.C:
 		return nil
-	case <-c.stopping:
+	case <-s.stop:
 		return errStopped
-	case <-c.ctx.Done():
-		return context.Cause(c.ctx)
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
-}
-
-// afterOutOfRange handles a reader whose offset is not in the log. A take-over explains a gap, skips
-// it if it may, or finds that a successor has moved on.
-func (c *coordinator) afterOutOfRange(lost *client.OffsetOutOfRangeError, err error) error {
-	next := c.p.last.number.Load() + 1
-	switch {
-	case c.p.group == nil: // a replay
-		return err
-	case c.outOfRange != next:
-		c.outOfRange, c.owned = next, false
-		return nil
-	case lost.Offset < lost.LogStart:
-		return err
-	}
-	return fmt.Errorf("%w; the partition has lost records that were read: to continue at its end, run `millrace group seek %s --topic %s:%d --to end`, and then the pipeline with --moved-offsets accept",
-		err, c.p.plan.Graph.Name, lost.Partition.Topic, lost.Partition.Partition)
-}
-
-// afterChangelogLoss writes the state again, unless a take-over must load it first.
-func (c *coordinator) afterChangelogLoss(loss *changelogLoss) error {
-	if !c.owned {
-		return nil
-	}
-	if err := c.p.rewriteChangelog(c.ctx, loss); err != nil {
-		c.owned = false
-		return c.backOff(err)
-	}
-	return nil
 }

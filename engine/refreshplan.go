@@ -27,7 +27,7 @@ func (p *statePlanner) planSinks(ctx context.Context, operators []OperatorState)
 		c := p.sinkChange(n, operators)
 		if p.log.epoch.Fingerprints == nil && !c.isNew && n.Sink.Topic != "" && plan.Keyed(c.table) && plan.Scannable(c.table) {
 			var err error
-			if c.isNew, err = p.neverWritten(ctx, n.Sink.Topic); err != nil {
+			if c.isNew, err = p.topics.neverWritten(ctx, n.Sink.Topic); err != nil {
 				return nil, err
 			}
 		}
@@ -52,7 +52,7 @@ func (p *statePlanner) planSinks(ctx context.Context, operators []OperatorState)
 
 // reportAssumptions warns that edits cannot be noticed if the last epoch has no fingerprints.
 func (p *statePlanner) reportAssumptions() {
-	if p.log.epoch.Fingerprints == nil && len(p.last.fingerprints.Assumed) > 0 && len(p.options.State.Rebuild) == 0 {
+	if p.log.epoch.Fingerprints == nil && len(p.last.fingerprints.Assumed) > 0 && len(p.policy.Rebuild) == 0 {
 		p.logger.Warn("an older Millrace ran this pipeline, and did not notice every edit behind a table; " +
 			"if you have ever made one, now included, run once with --rebuild-state all")
 	}
@@ -105,7 +105,7 @@ func (c *sinkChange) reason() string {
 }
 
 func (p *statePlanner) refreshRequested(c *sinkChange) bool {
-	return p.options.State.rebuilds(c.sink.Name) || p.rebuildRequested(c.table)
+	return p.policy.rebuilds(c.sink.Name) || p.rebuildRequested(c.table)
 }
 
 // planStaleKeys decides how the target loses the rows that it must no longer have.

@@ -12,70 +12,60 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/tablerows"
-	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
 // replay reruns part of a pipeline up to that pipeline's committed positions.
 type replay struct {
-	*Pipeline
+	shard      *shard
 	graph      *replayGraph
-	splits     map[*dsl.Node][]connectors.Split
+	splits     listedSplits
 	ends       map[splitKey]splitState // of the splits
 	releasable map[splitKey]bool       // splits that no operator was waiting for
-	emitted    map[string]int64        // copied from the pipeline's committedEpoch
+	last       *committedEpoch         // of the pipeline
 }
 
-func (p *Pipeline) openReplay(ctx context.Context, graph *replayGraph) (*replay, error) {
-	scans, err := p.scanTables(ctx, graph)
+func openReplay(ctx context.Context, s *shard, w *upgradeWork, graph *replayGraph) (*replay, error) {
+	scans, err := scanTables(ctx, s.backend, graph)
 	if err != nil {
 		return nil, err
 	}
-	for _, k := range p.backend.states {
-		k.release() // frees memory for the replay; loadStates reloads it
-	}
-	o, g := p.options, *p.plan.Graph
+	s.backend.release() // frees memory for the replay; the take-over loads it again
+	g := *s.plan.Graph
 	g.Options.Checkpoint = 0
-	var sinks map[*dsl.Node]*sharedSink
-	g.Nodes, sinks = p.replaySinks(graph)
-	o.Graph, o.FS, o.StateDir = &g, vfs.Memory(), "/replay"
-	r := &replay{newPipeline(o), graph, map[*dsl.Node][]connectors.Split{}, map[splitKey]splitState{}, map[splitKey]bool{}, p.last.emitted}
-	r.client, r.writer, r.member, r.last.names, r.sinks = p.client, &replayLog{}, p.member, p.last.names, sinks
-	splits, err := p.discover(ctx)
+	var sinks sharedSinks
+	g.Nodes, sinks = replaySinks(graph, w.refreshes)
+	r := &replay{s.newReplay(&g, sinks), graph, listedSplits{}, map[splitKey]splitState{}, map[splitKey]bool{}, s.last}
+	splits, err := s.discover(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, f := range r.plan.Sources {
+	for _, f := range r.shard.plan.Sources {
 		if rows := scans[f.Head]; rows != nil {
-			r.sources[f.Head] = rows
+			r.shard.sources[f.Head] = rows
 			r.splits[f.Head], err = rows.Splits(ctx)
-			for _, s := range r.splits[f.Head] {
-				r.ends[splitKey{f.Head.Name, s.ID}] = splitState{watermark: columnar.MinTime}
+			for _, split := range r.splits[f.Head] {
+				r.ends[splitKey{source: f.Head.Name, split: split.ID}] = splitState{watermark: columnar.MinTime}
 			}
 		} else {
-			err = r.addSource(ctx, p, f.Head, splits)
+			err = r.addSource(ctx, s.plan, w.rebuilding, f.Head, s.sources[f.Head], splits)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("source %s: %w", f.Head.Name, err)
 		}
 	}
-	if err := r.backend.openStates(); err != nil {
-		return nil, err
-	}
-	for _, k := range r.backend.states {
-		if err := r.backend.makeTasks(k); err != nil {
-			return nil, errors.Join(err, r.backend.closeStates())
-		}
+	if _, err := r.shard.backend.loadCheckpoints(); err != nil { // there are none
+		return nil, errors.Join(err, r.shard.backend.closeStates())
 	}
 	return r, nil
 }
 
 // scanTables returns the rows of each source that stands for a table's state.
-func (p *Pipeline) scanTables(ctx context.Context, graph *replayGraph) (map[*dsl.Node]*tablerows.Copy, error) {
+func scanTables(ctx context.Context, backend *stateBackend, graph *replayGraph) (map[*dsl.Node]*tablerows.Copy, error) {
 	if len(graph.scans) == 0 {
 		return nil, nil
 	}
-	if err := p.backend.loadStates(ctx); err != nil {
+	if err := backend.loadStates(ctx); err != nil {
 		return nil, err
 	}
 	scans := map[*dsl.Node]*tablerows.Copy{}
@@ -84,7 +74,7 @@ func (p *Pipeline) scanTables(ctx context.Context, graph *replayGraph) (map[*dsl
 		if scans[source] = rows; table == nil {
 			continue
 		}
-		err := p.backend.scanTable(table, func(b *columnar.Batch) error { return rows.Write(b, nil) })
+		err := scanTable(backend, table, func(b *columnar.Batch) error { return rows.Write(b, nil) })
 		if err := errors.Join(err, rows.Committed(ctx)); err != nil {
 			return nil, err
 		}
@@ -94,8 +84,8 @@ func (p *Pipeline) scanTables(ctx context.Context, graph *replayGraph) (map[*dsl
 
 // replaySinks returns the nodes of a replay and its sinks. The pipeline's own discard their rows.
 // Further ones collect the tables that a refresh needs and cannot scan.
-func (p *Pipeline) replaySinks(graph *replayGraph) ([]*dsl.Node, map[*dsl.Node]*sharedSink) {
-	nodes, sinks := slices.Clone(graph.nodes), map[*dsl.Node]*sharedSink{}
+func replaySinks(graph *replayGraph, refreshes []*refresh) ([]*dsl.Node, sharedSinks) {
+	nodes, sinks := slices.Clone(graph.nodes), sharedSinks{}
 	for i, n := range nodes {
 		if n.Kind == dsl.Sink {
 			discard := *n
@@ -103,7 +93,7 @@ func (p *Pipeline) replaySinks(graph *replayGraph) ([]*dsl.Node, map[*dsl.Node]*
 			sinks[&discard] = &sharedSink{node: &discard, after: discardSink{}}
 		}
 	}
-	for _, r := range p.refreshes {
+	for _, r := range refreshes {
 		if !r.replays {
 			continue
 		}
@@ -116,18 +106,18 @@ func (p *Pipeline) replaySinks(graph *replayGraph) ([]*dsl.Node, map[*dsl.Node]*
 }
 
 // addSource decides which splits of a source are replayed, and where each ends.
-func (r *replay) addSource(ctx context.Context, p *Pipeline, n *dsl.Node, listed map[*dsl.Node][]connectors.Split) error {
-	src, unread := p.sources[n].(connectors.Replayer), p.last.isUnread(n)
-	splits := withRetired(n, p.sources[n], listed[n], p.last.positionsOf(n.Name))
-	if n.Source.Whole && unread && feedsTable(p.plan.Graph, n, p.rebuilding) {
+func (r *replay) addSource(ctx context.Context, p *plan.Plan, rebuilding []*dsl.Node, n *dsl.Node, source connectors.Source, listed listedSplits) error {
+	src, unread := source.(connectors.Replayer), r.last.isUnread(n)
+	splits := withRetired(n, source, listed[n], r.last.positionsOf(n.Name))
+	if n.Source.Whole && unread && feedsTable(p.Graph, n, rebuilding) {
 		splits = nil // its rows arrive when the pipeline continues
 	}
-	r.splits[n], r.sources[n] = splits, &replayedSource{src, splits, n.Name, r.ends}
-	arrival, reached := p.last.initialWatermark(n, listed), p.last.sourceWatermark(n, listed[n])
-	releases := n.Source.Bounded && p.plan.ReleasesAtEnd(n)
+	r.splits[n], r.shard.sources[n] = splits, &replayedSource{src, splits, n.Name, r.ends}
+	arrival, reached := r.last.initialWatermark(n, listed), r.last.sourceWatermark(n, listed[n])
+	releases := n.Source.Bounded && p.ReleasesAtEnd(n)
 	for i, s := range splits {
-		key := splitKey{n.Name, s.ID}
-		at := p.last.positions[key]
+		key := splitKey{source: n.Name, split: s.ID}
+		at := r.last.position(n, s.ID)
 		if !at.known {
 			at.watermark = arrival
 		}
@@ -177,56 +167,27 @@ func feedsTable(g *dsl.Graph, source *dsl.Node, operators []*dsl.Node) bool {
 	return slices.ContainsFunc(operators, func(n *dsl.Node) bool { return fed[n] })
 }
 
-// run replays all input, retrying after recoverable failures.
-func (r *replay) run(ctx context.Context) error {
-	c := &coordinator{p: r.Pipeline, ctx: ctx, stopping: ctx.Done(), owned: true}
-	for {
-		err := r.generation(c)
-		if err == nil || ctx.Err() != nil {
-			return err
+// bound makes a generation of the replay end at the pipeline's watermarks.
+func (r *replay) bound(g *generation) {
+	closing := r.closingWatermark()
+	g.bound(func(source *dsl.Node, split string) (int64, bool) {
+		key := splitKey{source: source.Name, split: split}
+		return max(r.ends[key].watermark, closing), r.releasable[key] // other splits never send MaxTime
+	}, func(n *dsl.Node) int64 {
+		if at, known := r.last.emittedBy(n); known && n.Op.Timing != nil {
+			return holdBack(n.Op.Timing, at)
 		}
-		if failed := c.afterFailure(err); failed != nil {
-			return failed
-		}
-		if !c.owned {
-			return err
-		}
-	}
-}
-
-func (r *replay) generation(c *coordinator) error {
-	if _, err := r.discover(c.ctx); err != nil {
-		return err
-	}
-	g, err := r.buildGeneration(c.ctx, r.splits)
-	if err != nil {
-		return err
-	}
-	for _, s := range g.splits {
-		s.finalWatermark = max(r.ends[s.key].watermark, r.closingWatermark())
-		s.releasable.Store(r.releasable[s.key]) // other splits never send MaxTime
-	}
-	for _, t := range g.tasks {
-		if at, known := r.emitted[r.last.stableName(t.node)]; known && t.node.Op.Timing != nil {
-			t.limit = holdBack(t.node.Op.Timing, at)
-		}
-	}
-	g.run()
-	for ended := false; !ended; {
-		if err := r.runEpoch(c, g, &ended); err != nil {
-			return errors.Join(err, g.stop())
-		}
-	}
-	return g.stop()
+		return columnar.MaxTime
+	})
 }
 
 // closingWatermark returns a watermark that closes all results already emitted, or MinTime if
 // those are unknown. It exceeds the pipeline's watermark if lateness was increased.
 func (r *replay) closingWatermark() int64 {
 	to := columnar.MinTime
-	for _, f := range r.plan.Stages {
+	for _, f := range r.shard.plan.Stages {
 		if timing := f.Head.Op.Timing; timing != nil {
-			at, known := r.emitted[r.last.stableName(f.Head)]
+			at, known := r.last.emittedBy(f.Head)
 			if !known {
 				return columnar.MinTime
 			}
@@ -234,28 +195,6 @@ func (r *replay) closingWatermark() int64 {
 		}
 	}
 	return to
-}
-
-// runEpoch runs one epoch and sets ended if it was the last.
-func (r *replay) runEpoch(c *coordinator, g *generation, ended *bool) error {
-	if err := c.awaitEpochEnd(g); err != nil {
-		return err
-	}
-	if c.stopped() {
-		return errStopped
-	}
-	*ended = g.ended()
-	e := newEpoch(r.last.number.Load() + 1)
-	acks, err := g.barrier(e)
-	if err != nil {
-		return err
-	}
-	if err := c.commitIfNeeded(e, acks); err != nil {
-		return err
-	}
-	r.last.unannounced = false
-	close(e.decided)
-	return nil
 }
 
 // replayedSource reads a source of the pipeline again.
@@ -271,7 +210,7 @@ func (s *replayedSource) Splits(context.Context) ([]connectors.Split, error) { r
 
 // Open implements connectors.Source.
 func (s *replayedSource) Open(ctx context.Context, split connectors.Split, pos []byte) (connectors.Reader, error) {
-	return s.Replay(ctx, split, pos, s.ends[splitKey{s.node, split.ID}].position)
+	return s.Replay(ctx, split, pos, s.ends[splitKey{source: s.node, split: split.ID}].position)
 }
 
 // Close implements connectors.Source. The pipeline keeps using the underlying source.

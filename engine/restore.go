@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -13,56 +15,66 @@ import (
 
 // loadStates brings every keyed operator's state up to the last committed epoch:
 // the last checkpoint from disk, then the changelog's tail.
-func (b *stateBackend) loadStates(ctx context.Context) error {
-	if err := b.openStates(); err != nil {
-		return err
+func (b *stateBackend) loadStates(ctx context.Context) (err error) {
+	b.lastCheckpoint = time.Now()
+	if len(b.plan.Stages) == 0 {
+		return nil
 	}
-	if err := b.readRetention(ctx); err != nil {
+	if b.tombstones, err = b.log.readRetention(ctx); err != nil {
 		return err
 	}
 	// The replay below reads at least this far.
-	var err error
 	b.last.changelog.at = time.Now()
-	if b.last.changelog.Ends, err = b.changelogOffsets(ctx, client.HighWatermark); err != nil {
+	if b.last.changelog.Ends, err = b.log.changelogOffsets(ctx, client.HighWatermark); err != nil {
 		return err
 	}
-	from := map[client.TopicPartition]int64{}
-	owners := map[string]*keyedState{}
-	for n, k := range b.states {
-		k.release()
-		owners[b.last.stableName(n)] = k
-		if err := b.loadState(ctx, k, from); err != nil {
-			return fmt.Errorf("load state of operator %s: %w", n.Name, err)
-		}
+	restore, err := b.loadCheckpoints()
+	if err != nil {
+		return err
 	}
-	if len(from) == 0 {
-		return nil
+	from, err := b.tail(ctx)
+	if err != nil {
+		return err
 	}
-	return b.replay(ctx, from, func(tp client.TopicPartition, key, value []byte) error {
-		if err := b.last.checkSplitsTopic(1); err != nil && !b.options.AtLeastOnce {
+	return b.log.replay(ctx, b.plan.ChangelogTopic(), from, func(partition int32, key, value []byte) error {
+		if err := b.last.checkSplitsTopic(1); err != nil && !b.atLeastOnce {
 			return err // there is state, but no epoch record
 		}
-		return restore(owners, tp, key, value)
+		return restore(partition, key, value)
 	})
 }
 
-// restore applies a changelog record. owners is indexed by stable name.
-func restore(owners map[string]*keyedState, tp client.TopicPartition, key, value []byte) error {
-	name, err := statestore.Operator(key)
-	if err != nil {
-		return fmt.Errorf("changelog %s/%d: %w", tp.Topic, tp.Partition, err)
+// loadCheckpoints replaces the state in memory with that on disk. It returns a function that applies a
+// changelog record to it.
+func (b *stateBackend) loadCheckpoints() (restore recordFunc, err error) {
+	if err := b.openStates(); err != nil {
+		return nil, err
 	}
-	k := owners[name]
-	if k == nil {
-		return nil // state of an operator that the pipeline no longer has; see statereview.go
+	owners := map[string]*keyedState{} // by stable name
+	for n, k := range b.states {
+		k.release()
+		owners[b.last.stableName(n)] = k
+		if err := b.makeTasks(k); err != nil {
+			return nil, fmt.Errorf("load state of operator %s: %w", n.Name, err)
+		}
 	}
-	return k.tasks[k.owner[tp.Partition]].Restore(tp.Partition, key, value)
+	return func(partition int32, key, value []byte) error {
+		name, err := statestore.Operator(key)
+		if err != nil {
+			return fmt.Errorf("changelog %s/%d: %w", b.plan.ChangelogTopic(), partition, err)
+		}
+		k := owners[name]
+		if k == nil {
+			return nil // state of an operator that the pipeline no longer has
+		}
+		return k.tasks[k.owner[partition]].Restore(partition, key, value)
+	}, nil
 }
 
 // makeTasks assigns an operator's state partitions to tasks and loads their checkpoints.
 func (b *stateBackend) makeTasks(k *keyedState) error {
-	partitions := b.settings.StatePartitions
-	tasks := min(b.parallelism(k.node), partitions)
+	partitions := b.plan.Graph.Options.StatePartitions
+	tasks := min(cmp.Or(k.node.Parallelism, b.parallelism), partitions)
 	owned := make([][]int32, tasks)
 	k.owner = make([]int32, partitions)
 	for i := range partitions {
@@ -83,31 +95,26 @@ func (b *stateBackend) makeTasks(k *keyedState) error {
 	return nil
 }
 
-// loadState creates an operator's tasks and lowers from to their checkpoint offsets.
-func (b *stateBackend) loadState(ctx context.Context, k *keyedState, from map[client.TopicPartition]int64) error {
-	if err := b.makeTasks(k); err != nil {
-		return err
-	}
-	starts, err := b.client.ListOffsets(ctx, client.Earliest, changelogPartitions(b.plan)...)
+// tail returns the offset in each changelog partition from which some checkpoint lacks the records.
+func (b *stateBackend) tail(ctx context.Context) ([]int64, error) {
+	starts, err := b.log.changelogOffsets(ctx, client.Earliest)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for _, t := range k.tasks {
-		for _, part := range t.Partitions() {
-			tp := client.TopicPartition{Topic: b.plan.ChangelogTopic(), Partition: part}
-			at, err := b.restoreFrom(t, part, starts[tp])
+	from := slices.Repeat([]int64{math.MaxInt64}, len(starts))
+	for n, k := range b.states {
+		for part, start := range starts {
+			at, err := b.restoreFrom(k.tasks[k.owner[part]], int32(part), start)
+			if err == nil && start > max(at, b.last.changelog.start(part)) {
+				err = fmt.Errorf("%w: %s/%d has just lost its records before offset %d", connectors.ErrTransient, b.plan.ChangelogTopic(), part, start)
+			}
 			if err != nil {
-				return err
+				return nil, fmt.Errorf("load state of operator %s: %w", n.Name, err)
 			}
-			if starts[tp] > max(at, b.last.changelog.start(int(part))) {
-				return fmt.Errorf("%w: %s has just lost its records before offset %d", connectors.ErrTransient, tp, starts[tp])
-			}
-			if was, ok := from[tp]; !ok || at < was {
-				from[tp] = at
-			}
+			from[part] = min(from[part], at)
 		}
 	}
-	return nil
+	return from, nil
 }
 
 // usable reports whether a checkpoint is old enough and new enough to continue with the changelog
@@ -132,13 +139,15 @@ func (b *stateBackend) restoreFrom(t *statestore.Task, partition int32, logStart
 }
 
 // checkpointsCover reports whether the checkpoints hold all that the changelog has lost.
-func (p *Pipeline) checkpointsCover(ctx context.Context, s *survey) (bool, error) {
-	b := p.backend
-	b.keepsLedgers = b.keepsLedgers || p.last.hasLedgers
-	if err := errors.Join(p.openStores(ctx), b.readRetention(ctx)); err != nil {
+func (b *stateBackend) checkpointsCover(ctx context.Context, s *survey) (covered bool, err error) {
+	b.keepsLedgers = b.keepsLedgers || b.last.hasLedgers
+	if err := b.attach(ctx); err != nil {
 		return false, err
 	}
-	covered := true
+	if b.tombstones, err = b.log.readRetention(ctx); err != nil {
+		return false, err
+	}
+	covered = true
 	for _, k := range b.states {
 		k.release()
 		if err := b.makeTasks(k); err != nil {

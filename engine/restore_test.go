@@ -13,6 +13,7 @@ import (
 // reaches back to, and that is younger than the tombstones which compaction has
 // taken; otherwise the partition is restored from the start, over nothing.
 func TestRestoreFrom(t *testing.T) {
+	const day = 24 * time.Hour
 	for _, test := range []struct {
 		name      string
 		age       time.Duration
@@ -21,10 +22,10 @@ func TestRestoreFrom(t *testing.T) {
 		logEnd    int64
 		want      int64
 	}{
-		{"in reach", time.Minute, tombstoneRetention, 50, 50, 50},
-		{"beyond the end of a log that was restored from a backup", time.Minute, tombstoneRetention, 0, 49, 0},
-		{"behind the log's start", time.Minute, tombstoneRetention, 51, 60, 0},
-		{"older than tombstones", tombstoneRetention, tombstoneRetention, 0, 60, 0},
+		{"in reach", time.Minute, day, 50, 50, 50},
+		{"beyond the end of a log that was restored from a backup", time.Minute, day, 0, 49, 0},
+		{"behind the log's start", time.Minute, day, 51, 60, 0},
+		{"older than tombstones", day, day, 0, 60, 0},
 		{"older than those of a short retention", time.Minute, time.Minute, 0, 60, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -44,7 +45,8 @@ func TestRestoreFrom(t *testing.T) {
 			if err := task.Checkpoint(map[int32]statestore.Position{0: at}); err != nil {
 				t.Fatal(err)
 			}
-			p := &stateBackend{job: &job{logger: slog.New(slog.DiscardHandler)}, tombstones: test.retention, last: &committedEpoch{changelog: changelogExtent{Ends: []int64{test.logEnd}}}}
+			p := &stateBackend{tombstones: test.retention}
+			p.logger, p.last = slog.New(slog.DiscardHandler), &committedEpoch{changelog: changelogExtent{Ends: []int64{test.logEnd}}}
 			if from, err := p.restoreFrom(task, 0, test.logStart); err != nil || from != test.want {
 				t.Fatalf("from %d, %v, not %d", from, err, test.want)
 			}

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -58,8 +59,15 @@ func firstOf(parts []string) string {
 	return strings.Join(parts, "; ")
 }
 
+// resumePolicy says what a run does if its source topics are not as the last epoch left them.
+type resumePolicy struct {
+	acceptGap bool
+	moved     MovedOffsets
+}
+
 // resumption says where a run continues in the partitions of its source topics.
 type resumption struct {
+	policy  resumePolicy
 	at      map[client.TopicPartition]splitState
 	moved   *OffsetsMoved // Current holds only the offsets that were moved
 	rewound []*dsl.Node   // sources that read rows again, unless the user has accepted that
@@ -67,15 +75,15 @@ type resumption struct {
 }
 
 // planResumption decides where each partition of the source topics continues.
-func (j *job) planResumption(s *survey) (resumption, error) {
-	r := resumption{at: map[client.TopicPartition]splitState{}, moved: &OffsetsMoved{j.plan.Graph.Name, s.log.epoch.Offsets, map[string]int64{}}}
-	for _, f := range j.plan.Sources {
+func (l *pipelineLog) planResumption(s *survey, policy resumePolicy) (resumption, error) {
+	r := resumption{policy: policy, at: map[client.TopicPartition]splitState{}, moved: &OffsetsMoved{l.plan.Graph.Name, s.log.epoch.Offsets, map[string]int64{}}}
+	for _, f := range l.plan.Sources {
 		for tp := (client.TopicPartition{Topic: connectors.LogTopic(f.Head.Source)}); ; tp.Partition++ {
 			start, exists := s.starts[tp]
 			if !exists {
 				break
 			}
-			offset, at, err := r.resume(j, s, f.Head, tp)
+			offset, at, err := r.resume(s, f.Head, tp, l.readOnly || l.atLeastOnce)
 			if err != nil {
 				return r, err
 			}
@@ -91,9 +99,9 @@ func (j *job) planResumption(s *survey) (resumption, error) {
 			}
 		}
 	}
-	if len(r.gaps) > 0 && !j.options.State.AcceptGap {
+	if len(r.gaps) > 0 && !policy.acceptGap {
 		return r, fmt.Errorf("%w: records that pipeline %s has not read are gone, removed by retention or DeleteRecords: %s; to keep its state and continue without them, run with --accept-gap",
-			connectors.ErrOutOfRange, j.plan.Graph.Name, firstOf(r.gaps))
+			connectors.ErrOutOfRange, l.plan.Graph.Name, firstOf(r.gaps))
 	}
 	return r, nil
 }
@@ -102,7 +110,7 @@ func (j *job) planResumption(s *survey) (resumption, error) {
 const sourceDecides = -1
 
 // resume returns the offset at which a partition should continue, and the rest of its state.
-func (r *resumption) resume(j *job, s *survey, source *dsl.Node, tp client.TopicPartition) (int64, splitState, error) {
+func (r *resumption) resume(s *survey, source *dsl.Node, tp client.TopicPartition, mayBeAhead bool) (int64, splitState, error) {
 	at, recorded := s.log.epoch.position(tp)
 	last := s.log.epoch.Offsets[tp.String()]
 	group, committed := s.offsets[tp]
@@ -112,14 +120,14 @@ func (r *resumption) resume(j *job, s *survey, source *dsl.Node, tp client.Topic
 		return 0, splitState{watermark: columnar.MinTime}, nil // it was added since
 	case !recorded && !committed:
 		return sourceDecides, at, nil
-	case !recorded, committed && foreign == nil && (j.readOnly || j.options.AtLeastOnce):
+	case !recorded, committed && foreign == nil && mayBeAhead:
 		at.watermark = watermark // the offset need not be of the record's epoch
 		return group.Offset, at, nil
 	case !committed || group.Offset == last:
 		return last, at, nil
 	}
 	r.moved.Current[tp.String()] = group.Offset
-	switch policy := j.options.State.MovedOffsets; {
+	switch policy := r.policy.moved; {
 	case policy == UndoOffsets:
 		return last, at, nil
 	case policy == AcceptOffsets:
@@ -131,16 +139,19 @@ func (r *resumption) resume(j *job, s *survey, source *dsl.Node, tp client.Topic
 	return group.Offset, at, nil
 }
 
+// describeMoves returns how the offsets were moved, in words.
+func (r *resumption) describeMoves() string { return r.moved.describe() }
+
 // report warns about rows that the run skips or reads again.
-func (r *resumption) report(j *job) {
+func (r *resumption) report(logger *slog.Logger) {
 	switch {
 	case len(r.moved.Current) == 0:
-	case j.options.State.MovedOffsets == UndoOffsets:
-		j.logger.Warn(r.moved.describe() + "; setting them back")
+	case r.policy.moved == UndoOffsets:
+		logger.Warn(r.moved.describe() + "; setting them back")
 	default:
-		j.logger.Warn(r.moved.describe() + "; continuing there")
+		logger.Warn(r.moved.describe() + "; continuing there")
 	}
 	if len(r.gaps) > 0 {
-		j.logger.Warn("continuing without unread records that are gone: " + firstOf(r.gaps))
+		logger.Warn("continuing without unread records that are gone: " + firstOf(r.gaps))
 	}
 }

@@ -14,7 +14,7 @@ import (
 // sideChain leads from a table to one of its sinks, past every other reader. The coordinator uses it
 // to write to that sink while the tasks are paused.
 type sideChain struct {
-	*chain
+	fails       *failureSink
 	first, last *port // of the path
 	sink        *sinkInput
 }
@@ -22,12 +22,12 @@ type sideChain struct {
 // sideChain builds the side chain of a table's sink.
 func (b *builder) sideChain(sink *dsl.Node) (*sideChain, error) {
 	path := plan.PathTo(sink.Inputs[0][0])
-	c, err := b.chain(b.p.plan.SideFragment(sink), &gate{ctx: b.ctx})
+	c, err := b.chain(b.env.plan.SideFragment(sink), &gate{ctx: b.ctx})
 	if err != nil {
 		return nil, fmt.Errorf("sink %s: %w", sink.Name, err)
 	}
 	last := c.ports[plan.PortOf(sink.Inputs[0][0])]
-	side := &sideChain{c, c.ports[plan.PortOf(path.Edges[0])], last, last.outs[0].(*sinkInput)}
+	side := &sideChain{c.fails, c.ports[plan.PortOf(path.Edges[0])], last, last.outs[0].(*sinkInput)}
 	b.sideChains = append(b.sideChains, side)
 	return side, nil
 }
@@ -41,6 +41,9 @@ func (b *builder) flushSideChains() error {
 	}
 	return nil
 }
+
+// push sends rows of the table along the path.
+func (c *sideChain) push(b *columnar.Batch) error { return c.first.Push(b) }
 
 // write sends changes straight to the sink, past its ledger.
 func (c *sideChain) write(b *columnar.Batch) error {
@@ -74,11 +77,11 @@ func (passOn) Watermark(int64, operators.Output) error { return nil }
 func (passOn) Close() error { return nil }
 
 // sideWriter returns a function that writes to a table's sink. It builds the side chain on first use.
-func (b *builder) sideWriter(sink *dsl.Node) func(*columnar.Batch) error {
+func (g *generation) sideWriter(sink *dsl.Node) func(*columnar.Batch) error {
 	var side *sideChain
 	return func(rows *columnar.Batch) (err error) {
 		if side == nil {
-			if side, err = b.sideChain(sink); err != nil {
+			if side, err = g.build.sideChain(sink); err != nil {
 				return err
 			}
 		}
@@ -95,14 +98,17 @@ type keyDeleter struct {
 	deletes           *tablerows.Builder
 }
 
-func newKeyDeleter(side *sideChain, r *refresh) *keyDeleter {
-	d := &keyDeleter{side: side, sinkKey: plan.KeyColumns(r.sink), arrived: map[string]bool{}}
-	for _, name := range r.table().Table.Key {
-		d.tableKey = append(d.tableKey, r.table().Schema.Index(name))
+// deleting returns a function like push that also deletes the keys of the rows that do not arrive.
+func (c *sideChain) deleting() func(*columnar.Batch) error {
+	sink := c.sink.node
+	table := plan.PathTo(sink.Inputs[0][0]).Origin
+	d := &keyDeleter{side: c, sinkKey: plan.KeyColumns(sink), arrived: map[string]bool{}}
+	for _, name := range table.Table.Key {
+		d.tableKey = append(d.tableKey, table.Schema.Index(name))
 	}
-	d.deletes = tablerows.NewBuilder(r.sink.Inputs[0][0].Schema(), d.sinkKey, side.write)
-	side.last.outs = []consumer{consumerFunc(d.arrive)}
-	return d
+	d.deletes = tablerows.NewBuilder(sink.Inputs[0][0].Schema(), d.sinkKey, c.write)
+	c.last.outs = []consumer{consumerFunc(d.arrive)}
+	return d.Push
 }
 
 func (d *keyDeleter) Push(b *columnar.Batch) error {

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -14,7 +13,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
-	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -27,9 +25,12 @@ type sharedSink struct {
 	mu sync.Mutex // serializes calls; the writers of a ConcurrentSink bypass it
 }
 
-// openSinks opens the sinks that are not part of the log's transaction.
-func openSinks(g *dsl.Graph, env func(*dsl.Node) connectors.Env) (map[*dsl.Node]*sharedSink, error) {
-	sinks := map[*dsl.Node]*sharedSink{}
+// sharedSinks holds the sinks that are not part of the log's transaction.
+type sharedSinks map[*dsl.Node]*sharedSink
+
+// openSinks opens the sharedSinks of a graph.
+func openSinks(g *dsl.Graph, env func(*dsl.Node) connectors.Env) (sharedSinks, error) {
+	sinks := sharedSinks{}
 	for _, n := range g.Nodes {
 		if n.Kind != dsl.Sink || n.Sink.Log != nil {
 			continue
@@ -42,7 +43,7 @@ func openSinks(g *dsl.Graph, env func(*dsl.Node) connectors.Env) (map[*dsl.Node]
 			s.after, err = n.Sink.AfterCommit(env(n))
 		}
 		if err != nil {
-			closeSinks(sinks)
+			sinks.close()
 			return nil, fmt.Errorf("open sink %s: %w", n.Name, err)
 		}
 		sinks[n] = s
@@ -50,7 +51,8 @@ func openSinks(g *dsl.Graph, env func(*dsl.Node) connectors.Env) (map[*dsl.Node]
 	return sinks, nil
 }
 
-func closeSinks(sinks map[*dsl.Node]*sharedSink) error {
+// close closes all sinks, and returns the first error.
+func (sinks sharedSinks) close() error {
 	var first error
 	for n, s := range sinks {
 		var err error
@@ -137,7 +139,7 @@ type sinkInput struct {
 	tableLedger  *ledger.Table
 
 	log   connectors.LogSink // this chain's own instance
-	out   *epochWriter
+	out   flowWriter
 	write func(*columnar.Batch, func(int32, error)) error // used if log is nil
 }
 
@@ -216,8 +218,7 @@ func (s *sinkInput) observe(b *columnar.Batch) {
 		s.stats.RecordBytes.Add(int64(preview.Size(b)))
 		return
 	}
-	s.stats.RecordBytes.Add(int64(s.out.appended))
-	s.out.appended = 0
+	s.stats.RecordBytes.Add(s.out.takeAppended())
 }
 
 // writeErrors writes error rows. One that is too large for the topic first loses its row, which the
@@ -226,7 +227,7 @@ func (s *sinkInput) writeErrors(b *columnar.Batch, rowError func(int32, error)) 
 	for _, shrink := range []func(*columnar.Batch, []int32) *columnar.Batch{withoutRow, shortErrors} {
 		var large []int32
 		err := s.log.Write(b, s.out, func(row int32, err error) {
-			if errors.Is(err, client.ErrRecordTooLarge) {
+			if s.out.tooLarge(err) {
 				large = append(large, row)
 				return
 			}

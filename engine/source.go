@@ -26,7 +26,6 @@ import (
 type splitTask struct {
 	node    *dsl.Node
 	split   connectors.Split
-	key     splitKey
 	reader  connectors.Reader
 	chain   *chain
 	gate    *gate
@@ -242,7 +241,7 @@ func (s *splitTask) read(ctx context.Context) (*connectors.Read, error) {
 	return rd, nil
 }
 
-// end stops reading a bounded split. Its watermark stays what it is; see endofinput.go.
+// end stops reading a bounded split. Its watermark stays what it is.
 func (s *splitTask) end() error {
 	if s.table != nil {
 		s.table.endSnapshot(s.clock)
@@ -420,7 +419,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	if err := s.chain.barrier(); err != nil {
 		return err
 	}
-	report := splitReport{key: s.key, watermark: s.table.committed(s.clock.watermark), rows: s.rows, readUpTo: s.readUpTo, task: s, ended: s.ended.Load(), released: s.released}
+	report := splitReport{node: s.node, split: s.split, watermark: s.table.committed(s.clock.watermark), rows: s.rows, readUpTo: s.readUpTo, holds: !s.released && s.table == nil, ended: s.ended.Load(), released: s.released}
 	if s.position != nil {
 		report.position = append([]byte(nil), s.position...)
 		s.committed = report.position

@@ -28,23 +28,22 @@ type stage struct {
 //  3. The operator sees the lowest watermark of its senders. Rows that a watermark triggers are
 //     emitted before that watermark.
 type task struct {
-	node  *dsl.Node
-	index int
-	inbox *exchange.Inbox
-	chain *chain
-	gate  *gate
-	op    operators.Operator
-	out   *nodeOutput
-	view  *statestore.View
-	state *statestore.Task
-	min   *minWatermark
+	node    *dsl.Node
+	inbox   *exchange.Inbox
+	chain   *chain
+	gate    *gate
+	op      operators.Operator
+	out     *nodeOutput
+	view    *statestore.View
+	state   *statestore.Task
+	backend flowState
+	min     *minWatermark
 	// tables tracks the lowest watermark of the senders of table changes; nil if there are none.
 	tables      *minWatermark
 	ended       []int // senders of table changes that have ended; see tableSplit
 	afterTable  int   // stream rows that wait for them
 	lateChanges lateChanges
 	load        loadProgress
-	memory      func() (used, limit int64)
 
 	closed int64 // see taskReport
 	// limit is the highest watermark that the operator gets.
@@ -52,16 +51,10 @@ type task struct {
 
 	reported *epoch // the epoch whose changes are written but not yet final
 
-	isolation     *isolation
-	checkpointing bool // a checkpoint of this task is being written in slices
-
-	log     changelogWriter                                    // of the epoch
-	current func() *barrierRequest                             // the coordinator's open barrier
-	after   func(ctx context.Context, t *task, e *epoch) error // between epochs: checkpoints
+	isolation *isolation
+	log       flowWriter
+	current   func() *barrierRequest // the coordinator's open barrier
 }
-
-// changelogWriter appends a state change to the epoch's transaction.
-type changelogWriter func(partition int32, key, value []byte) error
 
 // run takes messages until ctx ends.
 func (t *task) run(ctx context.Context) error {
@@ -212,16 +205,16 @@ func (t *task) endEpoch(ctx context.Context) error {
 		return err
 	}
 	t.chain.clock.Set(stopwatch.Busy)
-	return t.startEpoch(ctx, req.epoch)
+	return t.startEpoch(req.epoch)
 }
 
 // startEpoch resumes the task after the epoch e has committed.
-func (t *task) startEpoch(ctx context.Context, e *epoch) error {
+func (t *task) startEpoch(e *epoch) error {
 	t.finalizeState()
 	if e.closing {
 		return nil // nothing comes after it
 	}
-	if err := t.after(ctx, t, e); err != nil {
+	if err := t.backend.checkpoint(t.node, t.state, e.number); err != nil {
 		return err
 	}
 	t.inbox.Release()
@@ -255,7 +248,7 @@ func (t *task) report(req *barrierRequest) error {
 	if !req.epoch.closing {
 		err := t.state.Changes(func(partition int32, key, value []byte) error {
 			report.changed = true
-			return t.log(partition, key, value)
+			return t.log.appendChange(partition, key, value)
 		})
 		if err != nil {
 			return fmt.Errorf("operator %s: write changelog: %w", t.node.Name, err)

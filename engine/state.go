@@ -1,10 +1,12 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -14,18 +16,29 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
+// stateOptions configures a stateBackend.
+type stateOptions struct {
+	fs          vfs.FS
+	dir         string
+	parallelism int // tasks of a keyed operator that asks for no number
+	atLeastOnce bool
+	plan        *plan.Plan
+	log         *pipelineLog
+	last        *committedEpoch
+	logger      *slog.Logger
+}
+
 // stateBackend opens, restores and checkpoints the state of a pipeline's keyed operators.
 type stateBackend struct {
-	*job
-	last   *committedEpoch
-	states map[*dsl.Node]*keyedState
-	budget *statestore.Budget // of all operators; nil until the stores are open
-
-	keepsLedgers bool // see storeOwners
-
+	stateOptions
+	// cluster and changelogID identify the changelog that the stores belong to.
 	cluster     string
 	changelogID [16]byte
-	tombstones  time.Duration // the changelog's delete.retention.ms
+
+	states       map[*dsl.Node]*keyedState
+	budget       *statestore.Budget // of all operators; nil until the stores are open
+	keepsLedgers bool               // see storeOwners
+	tombstones   time.Duration      // the changelog's delete.retention.ms
 
 	checkpointDue  atomic.Bool // set by the coordinator, read by tasks
 	lastCheckpoint time.Time
@@ -41,18 +54,6 @@ type keyedState struct {
 	flush *flusher
 }
 
-func (k *keyedState) commit() {
-	for _, t := range k.tasks {
-		t.Commit()
-	}
-}
-
-func (k *keyedState) abort() {
-	for _, t := range k.tasks {
-		t.Abort()
-	}
-}
-
 func (k *keyedState) release() {
 	for _, t := range k.tasks {
 		t.Release()
@@ -63,7 +64,7 @@ func (k *keyedState) release() {
 // openStates opens the stores that are not open yet; they stay open until Run ends.
 func (b *stateBackend) openStates() error {
 	if b.states == nil {
-		b.states, b.budget = map[*dsl.Node]*keyedState{}, statestore.NewBudget(b.settings.StateMemory)
+		b.states, b.budget = map[*dsl.Node]*keyedState{}, statestore.NewBudget(b.plan.Graph.Options.StateMemory)
 	}
 	for _, n := range b.storeOwners() {
 		if b.states[n] != nil {
@@ -77,18 +78,18 @@ func (b *stateBackend) openStates() error {
 }
 
 func (b *stateBackend) openState(n *dsl.Node) error {
-	dir, err := stateDir(cmp.Or(b.options.FS, vfs.OS()), b.options.StateDir, b.last.stableName(n))
+	dir, err := stateDir(b.fs, b.dir, b.last.stableName(n))
 	if err != nil {
 		return err
 	}
 	// A store has up to four write buffers, which come on top of the budget.
-	memTable := min(max(b.settings.StateMemory/16/int64(max(len(b.plan.Stages), 1)), 1<<20), 8<<20)
+	memTable := min(max(b.plan.Graph.Options.StateMemory/16/int64(max(len(b.plan.Stages), 1)), 1<<20), 8<<20)
 	store, err := statestore.Open(statestore.Options{
-		FS: b.options.FS, Dir: dir, Logger: b.logger, MemTableBytes: uint64(memTable),
+		FS: b.fs, Dir: dir, Logger: b.logger, MemTableBytes: uint64(memTable),
 		Budget: b.budget, Overdraw: n == ledgerNode,
 		Identity: statestore.Identity{
 			ClusterID: b.cluster, Pipeline: b.plan.Graph.Name,
-			ChangelogTopicID: b.changelogID, Partitions: int32(b.settings.StatePartitions),
+			ChangelogTopicID: b.changelogID, Partitions: int32(b.plan.Graph.Options.StatePartitions),
 		},
 	})
 	if err != nil {
@@ -96,20 +97,6 @@ func (b *stateBackend) openState(n *dsl.Node) error {
 	}
 	b.states[n] = &keyedState{node: n, store: store, flush: newFlusher(store)}
 	return nil
-}
-
-func (b *stateBackend) parallelism(n *dsl.Node) int {
-	if n.Parallelism > 0 {
-		return n.Parallelism
-	}
-	return b.options.Parallelism
-}
-
-func changelogFor(p *plan.Plan, out *epochWriter) changelogWriter {
-	topic := p.ChangelogTopic()
-	return func(partition int32, key, value []byte) error {
-		return out.Append(topic, partition, time.Now().UnixMilli(), key, value)
-	}
 }
 
 // closeStates flushes the checkpoints and closes the stores.
@@ -145,20 +132,84 @@ func (b *stateBackend) storeOwners() []*dsl.Node {
 // memory returns the bytes that all operators use, and their limit.
 func (b *stateBackend) memory() (used, limit int64) {
 	if b.budget == nil {
-		return 0, b.settings.StateMemory
+		return 0, b.plan.Graph.Options.StateMemory
 	}
 	return b.budget.MemoryBytes()
 }
 
-// openStores opens the state directory, which must belong to this changelog.
-func (p *Pipeline) openStores(ctx context.Context) error {
-	if len(p.plan.Stages) == 0 {
+// attach opens the state directory, which must belong to the pipeline's changelog.
+func (b *stateBackend) attach(ctx context.Context) (err error) {
+	if len(b.plan.Stages) == 0 {
 		return nil
 	}
-	changelog, err := p.client.DescribeTopic(ctx, p.plan.ChangelogTopic())
-	if err != nil {
+	if b.changelogID, err = b.log.changelogID(ctx); err != nil {
 		return err
 	}
-	p.backend.changelogID = changelog.ID
-	return p.backend.openStates()
+	return b.openStates()
+}
+
+// follow adapts to an epoch that was just loaded. If renamed, the stores were opened under names that
+// were guessed, to detect early if another process holds them, and are reopened.
+func (b *stateBackend) follow(renamed bool) error {
+	b.keepsLedgers = b.last.hasLedgers || b.plan.Graph.Bounded()
+	if !renamed {
+		return nil
+	}
+	if err := b.closeStates(); err != nil {
+		return err
+	}
+	return b.openStates()
+}
+
+// of returns an operator's stable name, its tasks, and the task of each state partition. There are no
+// tasks if it has no store.
+func (b *stateBackend) of(n *dsl.Node) (name string, tasks []*statestore.Task, owner []int32) {
+	if k := b.states[n]; k != nil {
+		tasks, owner = k.tasks, k.owner
+	}
+	return b.last.stableName(n), tasks, owner
+}
+
+// entries passes the state of the operators to put, as changelog records. nil means all state.
+func (b *stateBackend) entries(operators []*dsl.Node, put recordFunc) error {
+	if operators == nil {
+		operators = slices.Collect(maps.Keys(b.states))
+	}
+	for _, n := range operators {
+		for _, t := range b.states[n].tasks {
+			if err := t.View(b.last.stableName(n)).Entries(put); err != nil {
+				return fmt.Errorf("operator %s: write changelog: %w", n.Name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// finalize keeps or rolls back the operators' changes of the open epoch.
+func (b *stateBackend) finalize(keep bool) {
+	for _, f := range b.plan.Stages {
+		for _, t := range b.states[f.Head].tasks {
+			if keep {
+				t.Commit()
+			} else {
+				t.Abort()
+			}
+		}
+	}
+}
+
+// abort rolls back all changes of the open epoch, also those of the ledgers.
+func (b *stateBackend) abort() {
+	for _, k := range b.states {
+		for _, t := range k.tasks {
+			t.Abort()
+		}
+	}
+}
+
+// release frees the memory of all state, until it is loaded again.
+func (b *stateBackend) release() {
+	for _, k := range b.states {
+		k.release()
+	}
 }

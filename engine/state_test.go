@@ -14,18 +14,18 @@ import (
 func TestTombstoneRetention(t *testing.T) {
 	cluster := newCluster(t)
 	c := client.New(cluster, client.Options{})
-	if err := c.CreateTopics(t.Context(), client.TopicSpec{Name: "older.changelog", Partitions: 8, Configs: map[string]string{"cleanup.policy": "compact", retentionConfig: "5000"}}); err != nil {
+	if err := c.CreateTopics(t.Context(), client.TopicSpec{Name: "older.changelog", Partitions: 8, Configs: map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "5000"}}); err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]time.Duration{"older": 5 * time.Second, "newer": tombstoneRetention} {
+	for name, want := range map[string]time.Duration{"older": 5 * time.Second, "newer": 24 * time.Hour} {
 		p := openPipeline(t, newTestGraph(name, &memSource{splits: rowsFor(1, 1, 10), step: 10}), cluster, t.TempDir())
 		if err := p.Run(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		p.Close()
 		configs, err := c.TopicConfigs(t.Context(), name+".changelog")
-		if err != nil || configs[retentionConfig] != fmt.Sprint(want.Milliseconds()) || p.backend.tombstones != want {
-			t.Errorf("%s: the changelog says %s, %v; the pipeline counts on %s", name, configs[retentionConfig], err, p.backend.tombstones)
+		if err != nil || configs["delete.retention.ms"] != fmt.Sprint(want.Milliseconds()) || p.shard.backend.tombstones != want {
+			t.Errorf("%s: the changelog says %s, %v; the pipeline counts on %s", name, configs["delete.retention.ms"], err, p.shard.backend.tombstones)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -16,31 +17,18 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// PlanState reports what a run with these options would do with each operator's existing state.
-// It requires only Graph and Cluster, changes nothing, and is safe while the pipeline runs.
-// It fails as Run would if input or positions are gone.
-func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
-	o.setDefaults()
-	planner, err := newPipeline(o).preview(ctx)
-	if err != nil || planner.log.epoch.Epoch == 0 {
-		return nil, err
-	}
-	planner.resume.report(planner.job)
-	all, err := planner.planAll(ctx)
-	if err == nil {
-		planner.reportUnusedPolicy(all)
-		planner.reportAssumptions()
-	}
-	return all, err
-}
-
 // statePlanner decides whether each operator's state is kept, migrated, rebuilt or lost.
 // It only reads.
 type statePlanner struct {
-	*job
-	last *committedEpoch
 	*survey
-	sources map[*dsl.Node]connectors.Source // empty if the pipeline is not open
+	policy      *StatePolicy
+	plan        *plan.Plan
+	last        *committedEpoch
+	topics      *pipelineLog
+	logger      *slog.Logger
+	atLeastOnce bool
+	sources     map[*dsl.Node]connectors.Source // empty if the pipeline is not open
+	env         func(*dsl.Node) connectors.Env  // to open one
 }
 
 // planAll decides the fate of all state in the changelog.
@@ -140,7 +128,7 @@ func (p *statePlanner) markLost(s *OperatorState) {
 	s.Remedy += fmt.Sprintf("; to discard its state, run with --drop-state %s", s.Operator)
 }
 
-func (p *statePlanner) mayDrop(s *OperatorState) bool { return names(p.options.State.Drop, s.Operator) }
+func (p *statePlanner) mayDrop(s *OperatorState) bool { return names(p.policy.Drop, s.Operator) }
 
 // storedState summarizes one operator's records in the changelog.
 type storedState struct {
@@ -150,22 +138,18 @@ type storedState struct {
 
 // scanChangelog reads the whole changelog and counts the live entries by stable name.
 func (p *statePlanner) scanChangelog(ctx context.Context) (map[string]*storedState, error) {
-	topic, err := p.client.DescribeTopic(ctx, p.plan.ChangelogTopic())
+	n, err := p.topics.partitions(ctx, p.plan.ChangelogTopic())
 	if errors.Is(err, client.ErrUnknownTopic) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	if n := len(topic.Partitions); len(p.plan.Stages) > 0 && n != p.settings.StatePartitions {
-		return nil, fmt.Errorf("options.state_partitions is %d, but the pipeline has state in %d partitions, so it cannot start: set it back to %d", p.settings.StatePartitions, n, n)
-	}
-	from := map[client.TopicPartition]int64{}
-	for i := range topic.Partitions {
-		from[client.TopicPartition{Topic: topic.Name, Partition: int32(i)}] = 0
+	if wanted := p.plan.Graph.Options.StatePartitions; len(p.plan.Stages) > 0 && n != wanted {
+		return nil, fmt.Errorf("options.state_partitions is %d, but the pipeline has state in %d partitions, so it cannot start: set it back to %d", wanted, n, n)
 	}
 	found, seed := map[string]*storedState{}, maphash.MakeSeed()
-	err = p.replay(ctx, from, func(tp client.TopicPartition, key, value []byte) error {
+	err = p.topics.replay(ctx, p.plan.ChangelogTopic(), make([]int64, n), func(partition int32, key, value []byte) error {
 		operator, own, err := statestore.Owner(key)
 		if err != nil {
 			return err
@@ -175,7 +159,7 @@ func (p *statePlanner) scanChangelog(ctx context.Context) (map[string]*storedSta
 			s = &storedState{keys: map[uint64]struct{}{}}
 			found[operator] = s
 		}
-		h := maphash.Bytes(seed, key) + uint64(tp.Partition)
+		h := maphash.Bytes(seed, key) + uint64(partition)
 		switch {
 		case !own && value != nil:
 			layout, err := statestore.ReadLayout(value)
@@ -217,8 +201,8 @@ func (p *statePlanner) planChangelogLoss(all []OperatorState) []OperatorState {
 }
 
 // remedy returns the way to keep unreadable state as it is.
-func (l *changelogLoss) remedy() string {
-	if len(l.lost) == 0 || l.covered {
+func (p *statePlanner) remedy() string {
+	if len(p.changelog.lost) == 0 || p.changelog.covered {
 		return "go back to the previous version of the file"
 	}
 	return "start a worker whose state directory has a checkpoint from after the lost records"
@@ -233,7 +217,7 @@ func (p *statePlanner) planRewind(all []OperatorState) {
 			continue
 		}
 		s.unreadable, s.mixed = nil, nil
-		s.Reason = "its state holds rows that would be read again, because " + p.resume.moved.describe()
+		s.Reason = "its state holds rows that would be read again, because " + p.resume.describeMoves()
 		s.Remedy = "to set them back, run with --moved-offsets undo; to keep its state and have those rows count twice or be late, with --moved-offsets accept"
 		p.markLost(s)
 	}

@@ -13,61 +13,79 @@ import (
 // The engine cannot tell a removed operator from one renamed without `was`, which would lose its
 // open windows. So a run that would lose state does not start until the user has decided.
 
-// preview returns a planner that changes nothing, and is safe while another process runs the pipeline.
-func (p *Pipeline) preview(ctx context.Context) (*statePlanner, error) {
-	if p.sinks == nil { // the pipeline is not open
-		if err := p.checkStagedSinks(); err != nil {
-			return nil, err
-		}
-	}
-	j := *p.job
-	j.readOnly = true
-	s, err := j.survey(ctx)
-	if err != nil {
+// upgradeWork is what a take-over must do before a changed pipeline can run.
+type upgradeWork struct {
+	rebuilding []*dsl.Node // operators whose state must be rebuilt
+	reloading  []*dsl.Node // operators that must load their tables
+	refreshes  []*refresh  // sinks that must get their whole table
+}
+
+// planUpgrade reports what a run would do with the state. The shard need not be open.
+func planUpgrade(ctx context.Context, s *shard, policy *StatePolicy) ([]OperatorState, error) {
+	// A staged sink may refuse its target, such as a file with other columns. As on a standby, it
+	// changes nothing before its first Recover.
+	staged := *s.plan.Graph
+	staged.Nodes = slices.DeleteFunc(slices.Clone(staged.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Sink || n.Sink.Staged == nil })
+	sinks, err := openSinks(&staged, s.connector)
+	if err := errors.Join(err, sinks.close()); err != nil {
 		return nil, err
 	}
-	_, err = p.last.load(s.log)
-	return &statePlanner{&j, p.last, s, p.sources}, err
+	p, err := previewPlanner(ctx, s, policy)
+	if err != nil || p.log.epoch.Epoch == 0 {
+		return nil, err
+	}
+	p.resume.report(p.logger)
+	all, err := p.planAll(ctx)
+	if err == nil {
+		p.reportUnusedPolicy(all)
+		p.reportAssumptions()
+	}
+	return all, err
 }
 
-// checkStagedSinks fails as Open would if a staged sink refuses its target, such as a file with
-// other columns. As on a standby, the sink changes nothing before its first Recover.
-func (j *job) checkStagedSinks() error {
-	staged := *j.plan.Graph
-	staged.Nodes = slices.DeleteFunc(slices.Clone(staged.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Sink || n.Sink.Staged == nil })
-	sinks, err := openSinks(&staged, j.env)
-	return errors.Join(err, closeSinks(sinks))
-}
-
-// previewState fails as reviewState would after a take-over.
-func (p *Pipeline) previewState(ctx context.Context) error {
-	planner, err := p.preview(ctx)
+// checkUpgrade fails as reviewUpgrade would, but disturbs no worker that is running the pipeline.
+func checkUpgrade(ctx context.Context, s *shard, policy *StatePolicy) error {
+	p, err := previewPlanner(ctx, s, policy)
 	if err != nil {
 		return err
 	}
-	if err := p.backend.closeStates(); err != nil { // an earlier attempt may have used other names
+	if err := s.backend.closeStates(); err != nil { // an earlier attempt may have used other names
 		return err
 	}
-	_, err = p.review(ctx, planner)
+	_, err = p.review(ctx, s.backend.checkpointsCover)
 	return err
 }
 
-// review returns what the run does with the state, or a *StateLossError. It returns nothing if
-// nothing calls for reading the whole changelog.
-func (p *Pipeline) review(ctx context.Context, planner *statePlanner) (found []OperatorState, err error) {
-	if planner.log.epoch.Epoch == 0 || planner.unchanged() {
+// previewPlanner returns a planner that is safe while another process runs the pipeline.
+func previewPlanner(ctx context.Context, s *shard, policy *StatePolicy) (*statePlanner, error) {
+	p, err := newPlanner(ctx, s, s.log.preview(), policy)
+	if err == nil {
+		_, err = s.last.load(p.log)
+	}
+	return p, err
+}
+
+func newPlanner(ctx context.Context, s *shard, log *pipelineLog, policy *StatePolicy) (*statePlanner, error) {
+	found, err := log.survey(ctx, resumePolicy{acceptGap: policy.AcceptGap, moved: policy.MovedOffsets})
+	return &statePlanner{found, policy, s.plan, s.last, log, s.logger, s.atLeastOnce, s.sources, s.connector}, err
+}
+
+// review returns what the run does with the state, or a *StateLossError. It returns nothing if nothing calls
+// for reading the whole changelog. covered reports whether checkpoints hold what the changelog has lost.
+func (p *statePlanner) review(ctx context.Context, covered func(context.Context, *survey) (bool, error)) (found []OperatorState, err error) {
+	if p.log.epoch.Epoch == 0 || p.unchanged() {
 		return nil, nil
 	}
-	if len(planner.changelog.lost) > 0 {
-		if planner.changelog.covered, err = p.checkpointsCover(ctx, planner.survey); err != nil {
+	if len(p.changelog.lost) > 0 {
+		if p.changelog.covered, err = covered(ctx, p.survey); err != nil {
 			return nil, err
 		}
 	}
-	found, err = planner.planAll(ctx)
-	if planner.changelog.covered && slices.ContainsFunc(found, func(s OperatorState) bool { return len(s.rebuilds)+len(s.reloads) > 0 }) {
+	found, err = p.planAll(ctx)
+	if p.changelog.covered && slices.ContainsFunc(found, func(s OperatorState) bool { return len(s.rebuilds)+len(s.reloads) > 0 }) {
 		// The epoch that rewrites the changelog would record old state as that of the new version.
-		planner.changelog.covered = false
-		found, err = planner.planAll(ctx)
+		p.changelog.covered = false
+		found, err = p.planAll(ctx)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("look for state that would be lost: %w", err)
@@ -81,8 +99,8 @@ func (p *Pipeline) review(ctx context.Context, planner *statePlanner) (found []O
 	if len(loss.Lost) == 0 {
 		return found, nil
 	}
-	if len(planner.resume.rewound) > 0 {
-		loss.cause = planner.resume.moved
+	if len(p.resume.rewound) > 0 {
+		loss.cause = p.resume.moved
 	}
 	return nil, loss
 }
@@ -90,7 +108,7 @@ func (p *Pipeline) review(ctx context.Context, planner *statePlanner) (found []O
 // unchanged reports whether the last epoch shows that every operator can use its state as it is.
 func (p *statePlanner) unchanged() bool {
 	last := &p.log.epoch
-	return last.Names != nil && len(p.options.State.Rebuild) == 0 && len(p.changelog.lost) == 0 && len(p.resume.rewound) == 0 &&
+	return last.Names != nil && len(p.policy.Rebuild) == 0 && len(p.changelog.lost) == 0 && len(p.resume.rewound) == 0 &&
 		sameKeys(last.Names.owners(dsl.Operator), p.last.names.owners(dsl.Operator)) &&
 		maps.Equal(last.Layouts, p.last.layoutHashes()) && p.last.fingerprints.equal(last.Fingerprints)
 }
@@ -99,31 +117,52 @@ func sameKeys(a, b map[string]string) bool {
 	return maps.EqualFunc(a, b, func(string, string) bool { return true })
 }
 
-// reviewState schedules the drops and rebuilds that a take-over needs. Every take-over reviews,
-// since another version of the pipeline may have run while this worker stood by.
-func (p *Pipeline) reviewState(ctx context.Context, s *survey) error {
-	planner := &statePlanner{p.job, p.last, s, p.sources}
-	planner.reportSources()
-	found, err := p.review(ctx, planner)
+// reviewUpgrade loads the last committed epoch into a shard that has just been fenced, and returns the
+// survey to resume from and the work to do. Every take-over reviews, since another version of the
+// pipeline may have run while this worker stood by.
+func reviewUpgrade(ctx context.Context, s *shard, policy *StatePolicy) (*survey, *upgradeWork, error) {
+	p, err := newPlanner(ctx, s, s.log, policy)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	planner.reportUnusedPolicy(found)
-	planner.reportAssumptions()
+	s.last.dropped = nil
+	if err := s.loadEpoch(p.log); err != nil {
+		return nil, nil, err
+	}
+	p.reportSources()
+	found, err := p.review(ctx, s.backend.checkpointsCover)
+	if err != nil {
+		return nil, nil, err
+	}
+	p.reportUnusedPolicy(found)
+	p.reportAssumptions()
+	w := p.schedule(found)
+	if err := s.loadEpoch(p.log); err != nil { // without the state that is dropped
+		return nil, nil, err
+	}
+	for _, r := range w.refreshes {
+		s.last.beginRefresh(r.sink, r.stale == sweepStale)
+	}
+	return p.survey, w, nil
+}
+
+// schedule drops the state that may be dropped, warns, and returns the remaining work.
+func (p *statePlanner) schedule(found []OperatorState) *upgradeWork {
+	w := &upgradeWork{}
 	for _, s := range found {
 		if s.dropped {
 			p.last.dropped = append(p.last.dropped, s.as)
 		}
 		for _, n := range s.rebuilds {
-			if !slices.Contains(p.rebuilding, n) {
-				p.rebuilding = append(p.rebuilding, n)
+			if !slices.Contains(w.rebuilding, n) {
+				w.rebuilding = append(w.rebuilding, n)
 			}
 		}
 		if s.reloads != nil {
-			p.reloading = s.reloads
+			w.reloading = s.reloads
 		}
 		if s.refresh != nil {
-			p.refreshes = append(p.refreshes, s.refresh)
+			w.refreshes = append(w.refreshes, s.refresh)
 		}
 		if s.warn && s.Sink {
 			p.logger.Warn(fmt.Sprintf("sink %s: %s", s.Operator, s.Why()), "sink", s.Operator)
@@ -131,11 +170,7 @@ func (p *Pipeline) reviewState(ctx context.Context, s *survey) error {
 			p.logger.Warn(fmt.Sprintf("the state of operator %s is %s: %s", s.Operator, s.Fate, s.Why()), "operator", s.Operator, "entries", s.Entries)
 		}
 	}
-	if err := p.loadEpoch(s.log); err != nil {
-		return err
-	}
-	p.last.beginRefreshes(p.refreshes)
-	return nil
+	return w
 }
 
 // reportSources warns about committed positions that no source resumes.
@@ -145,17 +180,4 @@ func (p *statePlanner) reportSources() {
 		p.logger.Warn(fmt.Sprintf("no source resumes the positions of %s: if it has another name now, stop, give that source `was: %s`, and start again; otherwise its input is read from the start under the new name", name, name),
 			"source", name, "splits", gone[name])
 	}
-}
-
-// removedSources returns the split count of each source of the last epoch that has no successor.
-func removedSources(log *splitsLog, now stableNames) map[string]int {
-	gone := map[string]int{}
-	owners, had := now.owners(dsl.Source), log.epoch.Names.owners(dsl.Source)
-	for k, s := range log.splits {
-		// A record without a position belongs to a partition, which is tracked by topic name.
-		if s.position != nil && owners[k.source] == "" && (log.epoch.Names == nil || had[k.source] != "") {
-			gone[k.source]++
-		}
-	}
-	return gone
 }

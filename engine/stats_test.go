@@ -53,7 +53,7 @@ func TestStats(t *testing.T) {
 
 // stuckSink blocks in Write until its channel is closed.
 type stuckSink struct {
-	discardSink
+	textSink
 	free chan struct{}
 }
 
@@ -110,7 +110,7 @@ func TestStatusOfTwoWorkers(t *testing.T) {
 	t.Parallel()
 	broker := newBroker(t) // on a shared connection, one worker's join would block the other's
 	a, b := openWatched(t, connect(t, broker), watchedWindows), openWatched(t, connect(t, broker), watchedWindows)
-	b.options.Worker = "1"
+	b.shard.worker = "1"
 	startRun(t, a.Pipeline)
 	startRun(t, b.Pipeline)
 	awaitStats(t, a.Pipeline, func(active Stats) bool {

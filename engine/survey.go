@@ -26,63 +26,63 @@ type survey struct {
 //
 // Log starts are read before offsets, and offsets before the epoch, so that the progress of a
 // running pipeline never looks like a loss.
-func (j *job) survey(ctx context.Context) (*survey, error) {
+func (l *pipelineLog) survey(ctx context.Context, policy resumePolicy) (*survey, error) {
 	s := &survey{log: newSplitsLog(), starts: map[client.TopicPartition]int64{}}
-	topics, err := j.surveyTopics(ctx, s)
+	topics, err := l.surveyTopics(ctx, s)
 	if err != nil {
 		return nil, err
 	}
 	// Only a take-over may wait for pending commits: it has fenced their producer.
-	s.offsets, err = j.client.FetchOffsets(ctx, j.plan.Graph.Name, !j.readOnly)
-	if err != nil && !j.mayIgnore(err) {
+	s.offsets, err = l.client.FetchOffsets(ctx, l.plan.Graph.Name, !l.readOnly)
+	if err != nil && !l.mayIgnore(err) {
 		return nil, fmt.Errorf("read the group's offsets: %w", err)
 	}
-	if _, exists := topics[j.plan.SplitsTopic()]; exists {
-		if s.log, err = j.readSplits(ctx); err != nil {
+	if _, exists := topics[l.plan.SplitsTopic()]; exists {
+		if err := l.replay(ctx, l.plan.SplitsTopic(), []int64{0}, s.log.apply); err != nil {
 			return nil, fmt.Errorf("read the splits topic: %w", err)
 		}
 	}
-	if s.log.tableTopics, err = j.tableTopicIDs(ctx); err != nil {
+	if s.log.tableTopics, err = l.tableTopicIDs(ctx); err != nil {
 		return nil, err
 	}
-	if err := j.checkTopics(ctx, s, topics); err != nil {
+	if err := l.checkTopics(s, topics); err != nil {
 		return nil, err
 	}
-	for _, name := range []string{j.plan.SplitsTopic(), j.plan.ChangelogTopic()} {
+	for _, name := range []string{l.plan.SplitsTopic(), l.plan.ChangelogTopic()} {
 		if topics[name] != nil {
-			if err := j.checkCleanupPolicy(ctx, name, s.log.epoch.Epoch > 0); err != nil {
+			if err := l.checkCleanupPolicy(ctx, name, s.log.epoch.Epoch > 0); err != nil {
 				return nil, err
 			}
 		}
 	}
-	if s.resume, err = j.planResumption(s); err != nil {
+	if s.resume, err = l.planResumption(s, policy); err != nil {
 		return nil, err
 	}
-	if changelog := topics[j.plan.ChangelogTopic()]; changelog != nil {
-		s.changelog, err = j.findChangelogLoss(ctx, s.changelogExtent(s.offsets[splitsPartition(j.plan)].Metadata), partitionsOf(changelog), s.starts)
+	if changelog := topics[l.plan.ChangelogTopic()]; changelog != nil {
+		s.changelog, err = l.findChangelogLoss(ctx, s.changelogExtent(s.offsets[splitsPartition(l.plan)].Metadata), partitionsOf(changelog.Name, len(changelog.Partitions)), s.starts)
 	}
 	return s, err
 }
 
 // surveyTopics sets s.starts, and returns the existing topics that the pipeline reads. The value
 // is nil for a topic that may not be described.
-func (j *job) surveyTopics(ctx context.Context, s *survey) (map[string]*client.Topic, error) {
+func (l *pipelineLog) surveyTopics(ctx context.Context, s *survey) (map[string]*client.Topic, error) {
 	topics := map[string]*client.Topic{}
-	for _, need := range j.plan.Topics() {
+	for _, need := range l.plan.Topics() {
 		if !need.Reads {
 			continue
 		}
-		t, err := j.client.DescribeTopic(ctx, need.Name)
+		t, err := l.client.DescribeTopic(ctx, need.Name)
 		switch {
 		case errors.Is(err, client.ErrUnknownTopic):
 			continue
-		case !need.Own && j.mayIgnore(err):
+		case !need.Own && l.mayIgnore(err):
 			topics[need.Name] = nil
 			continue
 		case err != nil:
 			return nil, err
 		}
-		starts, err := j.client.ListOffsets(ctx, client.Earliest, partitionsOf(t)...)
+		starts, err := l.client.ListOffsets(ctx, client.Earliest, partitionsOf(t.Name, len(t.Partitions))...)
 		if err != nil {
 			return nil, err
 		}
@@ -94,17 +94,17 @@ func (j *job) surveyTopics(ctx context.Context, s *survey) (map[string]*client.T
 
 // checkTopics fails if a topic is not the one that the last epoch used, or if the splits topic
 // has lost records.
-func (j *job) checkTopics(ctx context.Context, s *survey, topics map[string]*client.Topic) error {
-	last, record := newCommittedEpoch(j.plan), &s.log.epoch
+func (l *pipelineLog) checkTopics(s *survey, topics map[string]*client.Topic) error {
+	last, record := newCommittedEpoch(l.plan), &s.log.epoch
 	last.number.Store(record.Epoch)
 	maps.Copy(last.topicIDs, record.TopicIDs)
-	for _, need := range j.plan.Topics() {
+	for _, need := range l.plan.Topics() {
 		var err error
 		switch t, exists := topics[need.Name]; {
 		case t != nil:
 			err = last.checkTopicID(t.Name, t.ID)
 		case !exists && need.Reads && record.TopicIDs[need.Name] != "":
-			err = last.recreatedError("topic %s was deleted since epoch %d of pipeline %s, which used it", need.Name, record.Epoch, j.plan.Graph.Name)
+			err = last.recreatedError("topic %s was deleted since epoch %d of pipeline %s, which used it", need.Name, record.Epoch, l.plan.Graph.Name)
 		}
 		if err != nil {
 			return err
@@ -112,16 +112,16 @@ func (j *job) checkTopics(ctx context.Context, s *survey, topics map[string]*cli
 	}
 	for _, o := range s.offsets {
 		epoch, _, _ := offsetmeta.Parse(o.Metadata)
-		if j.readOnly && epoch > 0 {
+		if l.readOnly && epoch > 0 {
 			epoch-- // its marker may not have reached the splits topic yet
 		}
 		if err := last.checkSplitsTopic(epoch); err != nil {
 			return err
 		}
 	}
-	if start := s.starts[splitsPartition(j.plan)]; start > 0 && (record.Epoch == 0 || len(s.log.splits)+len(s.log.sinks) < record.Records) {
+	if start := s.starts[splitsPartition(l.plan)]; start > 0 && (record.Epoch == 0 || len(s.log.splits)+len(s.log.sinks) < record.Records) {
 		return fmt.Errorf("%w: topic %s has lost its records before offset %d, and with them how far sources were read and sinks written; %s",
-			connectors.ErrOutOfRange, j.plan.SplitsTopic(), start, startOver(j.plan))
+			connectors.ErrOutOfRange, l.plan.SplitsTopic(), start, startOver(l.plan))
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"log/slog"
@@ -199,31 +198,10 @@ func latestBy(splits [][]memRow, key func(memRow) string) map[string]memRow {
 func compacted(t *testing.T, cluster client.Cluster, name string) map[string]string {
 	t.Helper()
 	rows := map[string]string{}
-	eachRecord(t, cluster, name, func(key, value string, deleted bool) {
+	eachRecord(t, cluster, name, false, func(key, value string, deleted bool) {
 		if rows[key] = value; deleted {
 			delete(rows, key)
 		}
 	})
 	return rows
-}
-
-// eachRecord goes over a table's topic. Records of one key come in their order.
-func eachRecord(t *testing.T, cluster client.Cluster, name string, do func(key, value string, deleted bool)) {
-	t.Helper()
-	p := &job{client: client.New(cluster, client.Options{})}
-	described, err := p.client.DescribeTopic(context.Background(), name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	from := map[client.TopicPartition]int64{}
-	for i := range described.Partitions {
-		from[client.TopicPartition{Topic: name, Partition: int32(i)}] = 0
-	}
-	err = p.replay(t.Context(), from, func(_ client.TopicPartition, key, value []byte) error {
-		do(string(key), string(value), value == nil)
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -12,9 +12,10 @@ import (
 
 // scanTable emits the rows that a keyed operator has in its loaded state, if it can list them. No
 // task may be running. Opening the operator can write to its state, which the caller must roll back.
-func (b *stateBackend) scanTable(n *dsl.Node, emit func(*columnar.Batch) error) error {
-	for _, t := range b.states[n].tasks {
-		if err := scanView(n, t.View(b.last.stableName(n)), emit); err != nil {
+func scanTable(state flowState, n *dsl.Node, emit func(*columnar.Batch) error) error {
+	name, tasks, _ := state.of(n)
+	for _, t := range tasks {
+		if err := scanView(n, t.View(name), emit); err != nil {
 			return err
 		}
 	}

@@ -171,7 +171,7 @@ func (t *task) checkEndedTables(input int, b *columnar.Batch) error {
 			t.afterTable++
 		}
 	}
-	if used, limit := t.memory(); used <= limit/4 && t.afterTable <= maxAfterTable {
+	if used, limit := t.backend.memory(); used <= limit/4 && t.afterTable <= maxAfterTable {
 		return nil
 	}
 	for _, sender := range t.ended {
@@ -190,11 +190,11 @@ type lateChanges struct {
 }
 
 func (b *builder) lateChanges(n *dsl.Node) lateChanges {
-	until, known := b.p.last.emitted[b.p.last.stableName(n)]
-	if !known || n.Op.Lookup || !b.p.plan.Graph.Bounded() {
+	until, known := b.env.emitted(n)
+	if !known || n.Op.Lookup || !b.env.plan.Graph.Bounded() {
 		return lateChanges{}
 	}
-	return lateChanges{until, b.p.WarnOnce}
+	return lateChanges{until, b.env.progress.WarnOnce}
 }
 
 func (j *lateChanges) check(n *dsl.Node, input int, b *columnar.Batch) {

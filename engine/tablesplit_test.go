@@ -92,7 +92,7 @@ func TestJoinWithTableAcrossRuns(t *testing.T) {
 
 // joinedRows is what the pipeline wrote, sorted.
 func joinedRows(t *testing.T, cluster client.Cluster) (rows []string) {
-	eachRecord(t, cluster, "out", func(_, value string, _ bool) { rows = append(rows, value) })
+	eachRecord(t, cluster, "out", false, func(_, value string, _ bool) { rows = append(rows, value) })
 	slices.Sort(rows)
 	return rows
 }

@@ -32,9 +32,10 @@ sinks: {o: {from: t, topic: out}}
 
 // site is a broker on which workers run versions of one pipeline.
 type site struct {
-	t      *testing.T
-	broker *kfake.Cluster
-	client *client.Client
+	t       *testing.T
+	broker  *kfake.Cluster
+	cluster client.Cluster
+	client  *client.Client
 }
 
 func newSite(t *testing.T, opts ...kfake.Opt) *site {
@@ -45,7 +46,8 @@ func newSite(t *testing.T, opts ...kfake.Opt) *site {
 		t.Fatal(err)
 	}
 	t.Cleanup(broker.Close)
-	return &site{t, broker, client.New(connect(t, broker), client.Options{})}
+	cluster := connect(t, broker)
+	return &site{t, broker, cluster, client.New(cluster, client.Options{})}
 }
 
 func (s *site) must(err error) {
@@ -80,11 +82,7 @@ func (s *site) addTo(partition int32, values ...int) {
 // results returns what consumers see in topic out.
 func (s *site) results() (rows []string) {
 	s.t.Helper()
-	j := &job{client: s.client, readOnly: true}
-	s.must(j.replay(s.t.Context(), map[client.TopicPartition]int64{{Topic: "out"}: 0}, func(_ client.TopicPartition, _, v []byte) error {
-		rows = append(rows, strings.TrimSpace(string(v)))
-		return nil
-	}))
+	eachRecord(s.t, s.cluster, "out", true, func(_, value string, _ bool) { rows = append(rows, strings.TrimSpace(value)) })
 	return rows
 }
 
