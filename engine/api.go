@@ -1,6 +1,12 @@
 package engine
 
-import "github.com/millrace/millrace/engine/internal/monitor"
+import (
+	"github.com/millrace/millrace/engine/internal/access"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/upgrade"
+)
 
 // These names are defined, with their fields and methods, in the packages that produce them.
 // testdata/api.txt pins what users can see of them.
@@ -50,4 +56,46 @@ type (
 	Row = monitor.Row
 	// RejectedRow is a row that failed or was late.
 	RejectedRow = monitor.RejectedRow
+)
+
+// What a run may do with existing state, and what PlanState reports.
+type (
+	// StatePolicy says what a run may give up.
+	StatePolicy = upgrade.StatePolicy
+	// MovedOffsets is what a run does if the group's offsets were moved since the last epoch.
+	MovedOffsets = committed.MovedOffsets
+	// OperatorState is what the last run left in one operator, or in a table's sink.
+	OperatorState = upgrade.OperatorState
+	// StateFate is what a run does with an OperatorState.
+	StateFate = upgrade.StateFate
+	// Reread describes the part of a source that a rebuild reads again.
+	Reread = upgrade.Reread
+)
+
+// The values of those types.
+const (
+	AllOperators = upgrade.AllOperators // in a StatePolicy, every operator
+	MaxEntries   = upgrade.MaxEntries   // caps OperatorState.Entries
+
+	FollowOffsets = committed.FollowOffsets // continue there; after a rewind, only without the state
+	AcceptOffsets = committed.AcceptOffsets // continue there, with all state
+	UndoOffsets   = committed.UndoOffsets   // continue where the last epoch ended
+
+	StateKept      = upgrade.StateKept
+	StateMigrated  = upgrade.StateMigrated
+	StateRebuilt   = upgrade.StateRebuilt
+	StateLost      = upgrade.StateLost
+	StateRefreshed = upgrade.StateRefreshed
+)
+
+// The errors of Pipeline.Run.
+type (
+	// RowFailure is a failed row that its node's policy does not tolerate.
+	RowFailure = dataflow.RowFailure
+	// StateLossError ends a run that would lose state, before it has read a row.
+	StateLossError = upgrade.StateLossError
+	// OffsetsMoved means that a run cannot follow offsets that were moved since the last epoch.
+	OffsetsMoved = committed.OffsetsMoved
+	// RightsMissing is the error of a pipeline that lacks ACLs.
+	RightsMissing = access.RightsMissing
 )

@@ -22,6 +22,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
@@ -402,13 +403,13 @@ func openPipeline(t *testing.T, g *testGraph, cluster client.Cluster, dir string
 // It waits for open transactions, unless running is set.
 func eachRecord(t *testing.T, cluster client.Cluster, topic string, running bool, do func(key, value string, deleted bool)) {
 	t.Helper()
-	log := newPipelineLog(client.New(cluster, client.Options{}), nil, false, nil)
+	log := committed.NewLog(client.New(cluster, client.Options{}), nil, false, nil)
 	if running {
-		log = log.preview()
+		log = log.Preview()
 	}
-	n, err := log.partitions(t.Context(), topic)
+	n, err := log.Partitions(t.Context(), topic)
 	noError(t, err)
-	noError(t, log.replay(t.Context(), topic, make([]int64, n), func(_ int32, key, value []byte) error {
+	noError(t, log.Replay(t.Context(), topic, make([]int64, n), func(_ int32, key, value []byte) error {
 		do(string(key), string(value), value == nil)
 		return nil
 	}))

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -27,7 +28,7 @@ func TestInternalTopics(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := client.New(cluster, client.Options{})
-	for _, spec := range []client.TopicSpec{splitsSpec(p.shard.plan), changelogSpec(p.shard.plan)} {
+	for _, spec := range []client.TopicSpec{committed.SplitsSpec(p.shard.Plan), committed.ChangelogSpec(p.shard.Plan)} {
 		want := maps.Clone(spec.Configs)
 		maps.Copy(want, spec.Tuning)
 		have, err := c.TopicConfigs(t.Context(), spec.Name)
@@ -50,7 +51,7 @@ func TestInternalTopics(t *testing.T) {
 		if !maps.Equal(documented, want) {
 			t.Errorf("docs/guide/kafka.md creates %s with %v, the engine with %v", spec.Name, documented, want)
 		}
-		if spec.Name == p.shard.plan.SplitsTopic() && !strings.Contains(command, "-p "+strconv.Itoa(int(spec.Partitions))) {
+		if spec.Name == p.shard.Plan.SplitsTopic() && !strings.Contains(command, "-p "+strconv.Itoa(int(spec.Partitions))) {
 			t.Errorf("docs/guide/kafka.md: %q", command)
 		}
 	}

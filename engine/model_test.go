@@ -115,7 +115,7 @@ func windowsAgainstModel(t *testing.T, rng *rand.Rand) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.shard.exchangeBytes = []int64{p.shard.exchangeBytes, 4096, 1}[rng.IntN(3)]
+		p.shard.ExchangeBytes = []int64{p.shard.ExchangeBytes, 4096, 1}[rng.IntN(3)]
 		if err := p.Run(ctx); err != nil {
 			t.Errorf("run %d of %d: %v", attempt+1, attempts, err)
 		}

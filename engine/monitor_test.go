@@ -38,12 +38,12 @@ sources:
 	noError(t, err)
 	p := openPipeline(t, &testGraph{graph: g}, cluster, t.TempDir())
 	t.Cleanup(func() { noError(t, p.Close()) })
-	noError(t, p.shard.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}))
+	noError(t, p.shard.Client.EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}))
 	return watched{p, t}
 }
 
 func (w watched) produce(values ...string) {
-	p := w.shard.client.NewProducer(client.ProducerOptions{})
+	p := w.shard.Client.NewProducer(client.ProducerOptions{})
 	defer p.Close()
 	for _, v := range values {
 		noError(w.t, p.Append("in", 0, time.Now().UnixMilli(), nil, []byte(v)))

@@ -17,9 +17,12 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/spans"
+	"github.com/millrace/millrace/engine/internal/upgrade"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
 )
@@ -64,16 +67,16 @@ const DefaultSessionTimeout = 6 * time.Second
 // output, state changes, input positions and watermarks become visible together or not at all.
 type Pipeline struct {
 	options Options
-	shard   *shard
-	group   *membership  // nil until the first take-over has passed its checks
-	work    *upgradeWork // of the latest take-over
+	shard   *shard.Shard
+	group   *membership.Member // nil until the first take-over has passed its checks
+	work    *upgrade.Work      // of the latest take-over
 }
 
 // Open opens a pipeline's sources and its sinks outside the log. The caller must Close it.
 func Open(o Options) (*Pipeline, error) {
 	o.setDefaults()
 	p := &Pipeline{options: o, shard: o.newShard()}
-	if err := p.shard.openConnectors(); err != nil {
+	if err := p.shard.Open(); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
 	return p, nil
@@ -84,7 +87,7 @@ func Open(o Options) (*Pipeline, error) {
 // It fails as Run would if input or positions are gone.
 func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 	o.setDefaults()
-	return planUpgrade(ctx, o.newShard(), o.State)
+	return upgrade.Plan(ctx, o.newShard(), o.State)
 }
 
 func (o *Options) setDefaults() {
@@ -102,14 +105,14 @@ func (o *Options) setDefaults() {
 	o.Epoch = cmp.Or(o.Epoch, o.Graph.Options.EpochMax)
 }
 
-func (o *Options) newShard() *shard {
+func (o *Options) newShard() *shard.Shard {
 	g, logger := o.Graph, o.Logger.With("pipeline", o.Graph.Name)
-	return newShard(shardOptions{
-		plan: plan.New(g), client: client.New(o.Cluster, client.Options{Logger: o.Logger}), logger: logger,
-		progress: monitor.NewProgress(g, logger), spans: spans.New(o.TracerProvider, g.Name),
-		worker: o.Worker, principal: o.Principal, atLeastOnce: o.AtLeastOnce, epochMax: o.Epoch,
-		fs: o.FS, stateDir: o.StateDir, parallelism: o.Parallelism,
-		connector: func(n *dsl.Node) connectors.Env {
+	return shard.New(shard.Options{
+		Plan: plan.New(g), Client: client.New(o.Cluster, client.Options{Logger: o.Logger}), Logger: logger,
+		Progress: monitor.NewProgress(g, logger), Spans: spans.New(o.TracerProvider, g.Name),
+		Worker: o.Worker, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce, EpochMax: o.Epoch,
+		Fs: o.FS, StateDir: o.StateDir, Parallelism: o.Parallelism,
+		Connector: func(n *dsl.Node) connectors.Env {
 			env := connectors.Env{Pipeline: g.Name, Node: n.Name, Dir: o.Dir, Stdout: o.Stdout, Logger: logger.With("node", n.Name), Endless: !g.Bounded()}
 			if n.Record != nil {
 				env = env.WithService(connectors.RecordParts(n.Record.Want))
@@ -132,33 +135,33 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopTimeout, cancel) })()
 	s := p.shard
-	s.stop = ctx.Done()
-	stopMeasuring := s.progress.MeasureLag(inner)
+	s.Stop = ctx.Done()
+	stopMeasuring := s.Progress.MeasureLag(inner)
 	err := p.loop(inner)
 	stopMeasuring()
-	if errors.Is(err, errStopped) {
+	if errors.Is(err, shard.ErrStopped) {
 		err = nil
 	}
 	if err == nil {
-		s.awaitVisible(inner)
+		s.AwaitVisible(inner)
 	}
 	err = errors.Join(err, p.release())
-	s.progress.Returned(err)
+	s.Progress.Returned(err)
 	return err
 }
 
 // Stats returns the current counters. It may be called concurrently with Run.
 func (p *Pipeline) Stats() Stats {
-	s := p.shard.progress.Snapshot()
-	s.Epoch = p.shard.last.number.Load()
+	s := p.shard.Progress.Snapshot()
+	s.Epoch = p.shard.Last.Number.Load()
 	return s
 }
 
 // Status returns Stats().Status, at a fraction of the cost.
-func (p *Pipeline) Status() Status { return p.shard.progress.Status() }
+func (p *Pipeline) Status() Status { return p.shard.Progress.Status() }
 
 // Monitor returns the pipeline's Monitor.
-func (p *Pipeline) Monitor() *Monitor { return p.shard.progress.Monitor }
+func (p *Pipeline) Monitor() *Monitor { return p.shard.Progress.Monitor }
 
 // Close closes the sources and sinks. Run must have returned.
-func (p *Pipeline) Close() error { return p.shard.closeConnectors() }
+func (p *Pipeline) Close() error { return p.shard.Close() }

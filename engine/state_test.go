@@ -24,8 +24,8 @@ func TestTombstoneRetention(t *testing.T) {
 		}
 		p.Close()
 		configs, err := c.TopicConfigs(t.Context(), name+".changelog")
-		if err != nil || configs["delete.retention.ms"] != fmt.Sprint(want.Milliseconds()) || p.shard.backend.tombstones != want {
-			t.Errorf("%s: the changelog says %s, %v; the pipeline counts on %s", name, configs["delete.retention.ms"], err, p.shard.backend.tombstones)
+		if err != nil || configs["delete.retention.ms"] != fmt.Sprint(want.Milliseconds()) || p.shard.State.Tombstones != want {
+			t.Errorf("%s: the changelog says %s, %v; the pipeline counts on %s", name, configs["delete.retention.ms"], err, p.shard.State.Tombstones)
 		}
 	}
 }

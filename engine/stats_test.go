@@ -110,7 +110,7 @@ func TestStatusOfTwoWorkers(t *testing.T) {
 	t.Parallel()
 	broker := newBroker(t) // on a shared connection, one worker's join would block the other's
 	a, b := openWatched(t, connect(t, broker), watchedWindows), openWatched(t, connect(t, broker), watchedWindows)
-	b.shard.worker = "1"
+	b.shard.Worker = "1"
 	startRun(t, a.Pipeline)
 	startRun(t, b.Pipeline)
 	awaitStats(t, a.Pipeline, func(active Stats) bool {

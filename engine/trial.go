@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -35,8 +36,8 @@ type TrialOptions struct {
 // `max_skew` or checkpoints.
 type Trial struct {
 	p      *Pipeline
-	script *script
-	g      *generation
+	script *dataflow.Script
+	g      *dataflow.Generation
 	loaded bool // the first epoch, which loads the tables, has committed
 }
 
@@ -53,15 +54,15 @@ const (
 
 // OpenTrial prepares a trial. The caller must Close it.
 func OpenTrial(ctx context.Context, o TrialOptions) (t *Trial, err error) {
-	t, parallelism := &Trial{script: newScript(o.Graph, o.Sink, o.RowByRow, o.Seed)}, 1
+	t, parallelism := &Trial{script: dataflow.NewScript(o.Graph, o.Sink, o.RowByRow, o.Seed)}, 1
 	if o.Seed != 0 {
 		parallelism = 2
 	}
 	logger := cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	if t.p, err = Open(Options{Graph: t.script.graph, StateDir: "/state", FS: vfs.Memory(), Parallelism: parallelism, Logger: logger}); err != nil {
+	if t.p, err = Open(Options{Graph: t.script.Graph, StateDir: "/state", FS: vfs.Memory(), Parallelism: parallelism, Logger: logger}); err != nil {
 		return nil, err
 	}
-	t.p.shard.useMemoryLog()
+	t.p.shard.UseMemoryLog()
 	if err := t.restart(ctx); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
@@ -69,10 +70,10 @@ func OpenTrial(ctx context.Context, o TrialOptions) (t *Trial, err error) {
 }
 
 // Rows gives a source rows for the next epoch. They are copied.
-func (t *Trial) Rows(source string, b *columnar.Batch) error { return t.script.addRows(source, b) }
+func (t *Trial) Rows(source string, b *columnar.Batch) error { return t.script.AddRows(source, b) }
 
 // Advance advances a source's event time, as a row of that time in every partition would.
-func (t *Trial) Advance(source string, to int64) { t.script.advance(source, to) }
+func (t *Trial) Advance(source string, to int64) { t.script.Advance(source, to) }
 
 // Epoch processes and commits the input supplied since the last call. Like a Pipeline, it retries
 // after a crash or an operator failure.
@@ -94,7 +95,7 @@ func (t *Trial) Epoch(ctx context.Context, crash Crash) error {
 			crash = NoCrash
 			continue
 		}
-		if err := errors.Join(t.g.stop(), t.p.shard.afterFailure(ctx, err)); err != nil {
+		if err := errors.Join(t.g.Stop(), t.p.shard.AfterFailure(ctx, err)); err != nil {
 			return err
 		}
 		if err := t.build(ctx); err != nil {
@@ -109,33 +110,33 @@ var errCrash = errors.New("the trial crashes here")
 // epoch makes one attempt at an epoch.
 func (t *Trial) epoch(ctx context.Context, crash Crash) (committed bool, err error) {
 	s := t.p.shard
-	e := s.nextEpoch()
-	acks, err := t.script.play(ctx, e)
+	e := s.NextEpoch()
+	acks, err := t.script.Play(ctx, e)
 	if err != nil {
 		return false, err
 	}
 	if crash == BeforeCommit {
 		return false, errCrash
 	}
-	if err := s.commitIfNeeded(ctx, acks); err != nil {
+	if err := s.CommitIfNeeded(ctx, acks); err != nil {
 		return false, err
 	}
 	t.loaded = true
 	if crash == AfterCommit {
 		return true, errCrash
 	}
-	s.announce(e)
-	return true, t.script.resume(e)
+	s.Announce(e)
+	return true, t.script.Resume(e)
 }
 
 // restart recovers from the log, as a process does after a crash.
 func (t *Trial) restart(ctx context.Context) error {
 	if t.g != nil {
-		if err := t.g.stop(); err != nil {
+		if err := t.g.Stop(); err != nil {
 			return err
 		}
 	}
-	if err := t.p.shard.crash(ctx); err != nil {
+	if err := t.p.shard.Crash(ctx); err != nil {
 		return err
 	}
 	return t.build(ctx)
@@ -143,21 +144,21 @@ func (t *Trial) restart(ctx context.Context) error {
 
 // build creates the next generation.
 func (t *Trial) build(ctx context.Context) error {
-	splits, err := t.p.shard.discover(ctx)
+	splits, err := t.p.shard.Discover(ctx)
 	if err != nil {
 		return err
 	}
-	if t.g, err = t.p.shard.build(ctx, splits); err != nil {
+	if t.g, err = t.p.shard.Build(ctx, splits); err != nil {
 		return err
 	}
-	return t.script.begin(t.g, t.loaded)
+	return t.script.Begin(t.g, t.loaded)
 }
 
 // Close ends the trial.
 func (t *Trial) Close() error {
 	var errs []error
 	if t.g != nil {
-		errs = append(errs, t.g.stop())
+		errs = append(errs, t.g.Stop())
 	}
-	return errors.Join(append(errs, t.p.shard.backend.closeStates(), t.p.Close())...)
+	return errors.Join(append(errs, t.p.shard.State.Close(), t.p.Close())...)
 }

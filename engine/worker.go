@@ -4,27 +4,31 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/engine/internal/upgrade"
 )
 
 // loop takes the pipeline over and runs generations, until it ends, is stopped, or fails permanently.
 func (p *Pipeline) loop(ctx context.Context) error {
 	s := p.shard
 	for {
-		for !s.owned {
+		for !s.Owned {
 			if err := p.takeOver(ctx); err != nil {
-				if err := s.afterTakeOver(ctx, err); err != nil {
+				if err := s.AfterTakeOver(ctx, err); err != nil {
 					return err
 				}
 			}
 		}
-		err := p.work.refreshSinks(ctx, s)
+		err := p.work.Refresh(ctx, s)
 		if err == nil {
-			err = s.run(ctx)
+			err = s.Run(ctx)
 		}
-		if err == nil || errors.Is(err, errStopped) {
+		if err == nil || errors.Is(err, shard.ErrStopped) {
 			return nil
 		}
-		if err := s.afterFailure(ctx, err); err != nil {
+		if err := s.AfterFailure(ctx, err); err != nil {
 			return err
 		}
 	}
@@ -42,57 +46,57 @@ func (p *Pipeline) loop(ctx context.Context) error {
 //  8. replay the changelog to its end.
 func (p *Pipeline) takeOver(ctx context.Context) (err error) {
 	s := p.shard
-	ctx, cancel := s.untilStopped(ctx)
+	ctx, cancel := s.UntilStopped(ctx)
 	defer cancel()
-	s.progress.Life.Attempt(StatusStarting)
+	s.Progress.Life.Attempt(StatusStarting)
 	if err := p.prepare(ctx); err != nil {
 		return err
 	}
-	tenure, err := p.group.acquire(ctx, func() {
-		s.logger.Info("another worker runs the pipeline; standing by")
-		s.standBy(ctx)
+	tenure, err := p.group.Acquire(ctx, func() {
+		s.Logger.Info("another worker runs the pipeline; standing by")
+		s.StandBy(ctx)
 	})
 	if err != nil {
 		return err
 	}
-	if err := s.fence(ctx, p.group, tenure); err != nil {
+	if err := s.Fence(ctx, p.group, tenure); err != nil {
 		return err
 	}
-	found, work, err := reviewUpgrade(ctx, s, p.options.State)
+	found, work, err := upgrade.Review(ctx, s, p.options.State)
 	if err != nil {
 		return err
 	}
 	p.work = work
-	if err := s.resume(ctx, found); err != nil {
+	if err := s.Resume(ctx, found); err != nil {
 		return err
 	}
-	if err := work.rebuild(ctx, s); err != nil {
+	if err := work.Rebuild(ctx, s); err != nil {
 		return err
 	}
-	return s.restore(ctx)
+	return s.Restore(ctx)
 }
 
 // prepare checks the cluster, the ACLs and, before the worker first joins, its version of the
 // pipeline. Joining would fence a running worker of the same name. It then creates missing topics.
 func (p *Pipeline) prepare(ctx context.Context) error {
 	s := p.shard
-	if err := s.checkCluster(ctx); err != nil {
+	if err := s.CheckCluster(ctx); err != nil {
 		return err
 	}
 	if p.group != nil {
-		return s.createTopics(ctx)
+		return s.CreateTopics(ctx)
 	}
-	if err := checkUpgrade(ctx, s, p.options.State); err != nil {
+	if err := upgrade.Check(ctx, s, p.options.State); err != nil {
 		return err
 	}
-	if err := s.createTopics(ctx); err != nil {
+	if err := s.CreateTopics(ctx); err != nil {
 		return err
 	}
-	if _, err := s.discover(ctx); err != nil {
+	if _, err := s.Discover(ctx); err != nil {
 		return err
 	}
-	p.group = newMembership(groupOptions{
-		client: s.client, name: s.plan.Graph.Name, instance: s.workerID(), topic: s.plan.SplitsTopic(), session: p.options.SessionTimeout, logger: s.logger,
+	p.group = membership.New(membership.Options{
+		Client: s.Client, Name: s.Plan.Graph.Name, Instance: s.WorkerID(), Topic: s.Plan.SplitsTopic(), Session: p.options.SessionTimeout, Logger: s.Logger,
 	})
 	return nil
 }
@@ -102,14 +106,14 @@ const leaveTimeout = 2 * time.Second
 
 // release closes the writer, leaves the group, and only then closes the stores, which can be slow.
 func (p *Pipeline) release() error {
-	err := p.shard.resign()
+	err := p.shard.Resign()
 	if p.group != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 		defer cancel()
-		if err := p.group.leave(ctx); err != nil {
-			p.shard.logger.Debug("could not leave the group; a standby waits for the session to expire", "error", err)
+		if err := p.group.Leave(ctx); err != nil {
+			p.shard.Logger.Debug("could not leave the group; a standby waits for the session to expire", "error", err)
 		}
 		p.group = nil
 	}
-	return errors.Join(err, p.shard.backend.closeStates())
+	return errors.Join(err, p.shard.State.Close())
 }

@@ -1,0 +1,166 @@
+// Package access works out which ACLs a pipeline lacks, and the commands that grant them. It makes no request.
+package access
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/log/client"
+)
+
+// permission is an ACL that a pipeline needs.
+type permission struct {
+	operations string // value of --operation: "read,write"
+	resource   string // name of the resource flag: topic, group or transactional-id
+	name       string
+}
+
+// RightsMissing is the error of a pipeline that lacks ACLs.
+type RightsMissing struct {
+	Pipeline  string
+	Principal string // "" if unknown
+	Cause     error  // the denied request; nil if the startup check failed
+
+	permissions []permission // empty if they cannot be determined
+}
+
+func (e *RightsMissing) Error() string {
+	s := fmt.Sprintf("pipeline %s lacks rights on the log", e.Pipeline)
+	if e.Cause != nil {
+		s += ": " + e.Cause.Error()
+	}
+	if len(e.permissions) == 0 {
+		return s
+	}
+	s += "; an administrator can grant them with"
+	for _, c := range e.Commands() {
+		s += "\n  " + c
+	}
+	return s
+}
+
+// Unwrap returns client.ErrNotAuthorized and the cause.
+func (e *RightsMissing) Unwrap() []error { return []error{client.ErrNotAuthorized, e.Cause} }
+
+// Commands returns commands that grant the missing ACLs, one per operation set and resource type.
+func (e *RightsMissing) Commands() []string {
+	principal := e.Principal
+	if principal == "" {
+		principal = "User:NAME"
+	}
+	var commands []string
+	at := map[[2]string]int{}
+	for _, r := range e.permissions {
+		kind := [2]string{r.operations, r.resource}
+		i, ok := at[kind]
+		if !ok {
+			i = len(commands)
+			at[kind] = i
+			commands = append(commands, "millrace acl create --allow "+shell.Quote(principal)+" --operation "+r.operations)
+		}
+		commands[i] += " --" + r.resource + " " + shell.Quote(r.name)
+	}
+	return commands
+}
+
+// Needs lists what a pipeline must be allowed to use.
+type Needs struct {
+	Pipeline        string // also the name of its group
+	Principal       string // "" if unknown
+	TransactionalID string // "" if it has no transactions
+	Topics          []plan.Topic
+}
+
+// TopicNames returns the topics whose rights the other methods must be given.
+func (a Needs) TopicNames() (all []string) {
+	for _, t := range a.Topics {
+		all = append(all, t.Name)
+	}
+	return all
+}
+
+// Check verifies topic ACLs at startup, as far as the broker reports them. Otherwise a sink might
+// fail only hours later, at its first row.
+func (a Needs) Check(have map[string]client.TopicRights) error {
+	permissions := a.missingOnTopics(have, nil)
+	if len(permissions) == 0 {
+		return nil
+	}
+	return &RightsMissing{Pipeline: a.Pipeline, Principal: a.Principal, permissions: a.withMembership(permissions)}
+}
+
+// Explain adds the missing ACLs to an authorization error. have is nil if the topics' rights are unknown.
+func (a Needs) Explain(cause error, have map[string]client.TopicRights, joined bool) *RightsMissing {
+	var permissions []permission
+	if have != nil {
+		permissions = a.missingOnTopics(have, cause)
+	}
+	switch {
+	case !joined: // the pipeline needs these next
+		permissions = a.withMembership(permissions)
+	case errors.Is(cause, kerr.GroupAuthorizationFailed):
+		permissions = append(permissions, permission{"read", "group", a.Pipeline})
+	case errors.Is(cause, kerr.TransactionalIDAuthorizationFailed):
+		permissions = append(permissions, permission{"write", "transactional-id", a.TransactionalID})
+	}
+	return &RightsMissing{Pipeline: a.Pipeline, Principal: a.Principal, Cause: cause, permissions: permissions}
+}
+
+// withMembership adds the group and transactional ID ACLs, which cannot be checked before use.
+func (a Needs) withMembership(permissions []permission) []permission {
+	permissions = append(permissions, permission{"read", "group", a.Pipeline})
+	if a.TransactionalID == "" {
+		return permissions
+	}
+	return append(permissions, permission{"write", "transactional-id", a.TransactionalID})
+}
+
+// missingOnTopics returns the topic ACLs that the pipeline lacks. If cause is a topic
+// authorization error, it also covers topics that do not exist yet.
+func (a Needs) missingOnTopics(have map[string]client.TopicRights, cause error) []permission {
+	rejected := errors.Is(cause, kerr.TopicAuthorizationFailed)
+	var permissions []permission
+	for _, t := range a.Topics {
+		has := have[t.Name]
+		lacks := operationsOn(t) &^ has.Allowed
+		hidden := has.Allowed == 0 && !has.Missing
+		if has.Missing && has.Allowed == 0 { // the broker reports nothing about it
+			lacks = 0
+		}
+		if has.Missing && rejected || hidden && t.Own { // a hidden one may have to be created too
+			lacks |= client.CreateOperation &^ has.Allowed
+		}
+		if lacks != 0 {
+			permissions = append(permissions, permission{operationNames(lacks), "topic", t.Name})
+		}
+	}
+	return permissions
+}
+
+func operationNames(o client.Operations) string {
+	var names []string
+	for _, op := range []struct {
+		client.Operations
+		name string
+	}{{client.CreateOperation, "create"}, {client.ReadOperation, "read"}, {client.WriteOperation, "write"}} {
+		if o&op.Operations != 0 {
+			names = append(names, op.name)
+		}
+	}
+	return strings.Join(names, ",")
+}
+
+func operationsOn(t plan.Topic) (o client.Operations) {
+	if t.Reads {
+		o |= client.ReadOperation
+	}
+	if t.Writes {
+		o |= client.WriteOperation
+	}
+	return o
+}

@@ -1,0 +1,151 @@
+package committed
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/offsetmeta"
+	"github.com/millrace/millrace/log/client"
+)
+
+// A restore from a changelog that has lost records would succeed, with wrong state. Compaction
+// moves neither end of a partition, so every epoch records both, and a take-over compares them.
+
+// Extent is the part of the changelog that holds the state of an epoch.
+type Extent struct {
+	// Starts are the log start offsets, by partition, when all state was last written; nil means 0.
+	Starts []int64 `json:"starts,omitempty"`
+	// Ends are the end offsets. An epoch record has those of the epoch before, since it is written
+	// before its own are known; those are in its mark.
+	Ends []int64 `json:"ends,omitempty"`
+	// Renewed is the last epoch that replaced lost records. Older checkpoints may not match them.
+	Renewed uint64 `json:"renewed,omitempty"`
+
+	At time.Time // when no later epoch had committed yet
+}
+
+// Start returns the log start offset that a partition had.
+func (x *Extent) Start(partition int) int64 {
+	if partition >= len(x.Starts) {
+		return 0
+	}
+	return x.Starts[partition]
+}
+
+// writtenSince returns the ends of the partitions that have grown. They leave out the commit marker,
+// which a reader of the group's offsets may not find yet.
+func (x *Extent) writtenSince(before Extent) map[int]int64 {
+	ends := map[int]int64{}
+	for i, end := range x.Ends {
+		if end > before.Ends[i] {
+			ends[i] = end - 1
+		}
+	}
+	return ends
+}
+
+// extent returns the extent of the last epoch, from its record and its mark.
+func (s *Survey) extent(mark string) Extent {
+	x := s.Recorded.Epoch.Changelog
+	if epoch, _, _ := offsetmeta.Parse(mark); epoch != s.Recorded.Epoch.Epoch {
+		return x
+	}
+	x.Ends = slices.Clone(x.Ends)
+	for i, end := range offsetmeta.Ends(mark) {
+		if i < len(x.Ends) {
+			x.Ends[i] = max(x.Ends[i], end)
+		}
+	}
+	return x
+}
+
+// ChangelogOffsets looks up an offset in each partition of the changelog.
+func (l *Log) ChangelogOffsets(ctx context.Context, at client.OffsetSpec) ([]int64, error) {
+	found, err := l.client.ListOffsets(ctx, at, changelogPartitions(l.plan)...)
+	offsets := make([]int64, l.plan.Graph.Options.StatePartitions)
+	for tp, offset := range found {
+		offsets[tp.Partition] = offset
+	}
+	return offsets, err
+}
+
+// ChangelogLoss describes the records that the changelog has lost since the last epoch.
+type ChangelogLoss struct {
+	Lost   []string // the missing ranges; empty if there are none
+	starts []int64  // the present log start offsets
+	// Needs is the offset that each partition's checkpoint must have reached to hold all that is lost.
+	Needs []int64
+	// Covered is set if this worker's checkpoints do, so that it can write the state again.
+	Covered bool
+}
+
+func (l *ChangelogLoss) Error() string {
+	return "the changelog has lost records (" + firstOf(l.Lost) + ")"
+}
+
+// findChangelogLoss compares the changelog's partitions with the extent that an epoch had.
+func (l *Log) findChangelogLoss(ctx context.Context, had Extent, all []client.TopicPartition, starts map[client.TopicPartition]int64) (ChangelogLoss, error) {
+	var loss ChangelogLoss
+	ends, err := l.client.ListOffsets(ctx, client.HighWatermark, all...)
+	if err != nil {
+		return loss, err
+	}
+	for i, tp := range all {
+		var need int64
+		if starts[tp] > had.Start(i) {
+			need, loss.Lost = starts[tp], append(loss.Lost, offsetRange(tp, had.Start(i), starts[tp]))
+		}
+		if i < len(had.Ends) && ends[tp] < had.Ends[i] {
+			need, loss.Lost = math.MaxInt64, append(loss.Lost, offsetRange(tp, ends[tp], had.Ends[i]))
+		}
+		loss.starts, loss.Needs = append(loss.starts, starts[tp]), append(loss.Needs, need)
+	}
+	return loss, nil
+}
+
+// offsetRange describes the offsets [from, until) of a partition.
+func offsetRange(tp client.TopicPartition, from, until int64) string {
+	return fmt.Sprintf("offsets %d to %d of %s", from, until-1, tp)
+}
+
+// AcceptChangelog makes the next epoch record the changelog as it is now.
+func (c *Epoch) AcceptChangelog(loss *ChangelogLoss) {
+	c.Changelog.Starts, c.Changelog.Renewed, c.renamed = loss.starts, c.Number.Load()+1, true
+}
+
+func changelogPartitions(p *plan.Plan) []client.TopicPartition {
+	return partitionsOf(p.ChangelogTopic(), p.Graph.Options.StatePartitions)
+}
+
+// ChangelogID returns the changelog's topic ID.
+func (l *Log) ChangelogID(ctx context.Context) ([16]byte, error) {
+	t, err := l.client.DescribeTopic(ctx, l.plan.ChangelogTopic())
+	if err != nil {
+		return [16]byte{}, err
+	}
+	return t.ID, nil
+}
+
+// WatchChangelog returns a *ChangelogLoss if the changelog's oldest records were deleted while the
+// pipeline runs, when its state is still in memory. A failed look-up is left to the next call.
+func (l *Log) WatchChangelog(ctx context.Context, last *Epoch) error {
+	if len(l.plan.Stages) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, LookUpTimeout)
+	defer cancel()
+	all := changelogPartitions(l.plan)
+	starts, err := l.client.ListOffsets(ctx, client.Earliest, all...)
+	if err != nil {
+		return nil
+	}
+	loss, err := l.findChangelogLoss(ctx, Extent{Starts: last.Changelog.Starts}, all, starts)
+	if err != nil || len(loss.Lost) == 0 {
+		return nil
+	}
+	return &loss
+}

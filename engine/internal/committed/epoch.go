@@ -1,0 +1,276 @@
+// Package committed defines what an epoch records in the log, and reads it back: positions, watermarks, stable
+// names, and fingerprints of the pipeline that built the state. It notices what has happened to the log since.
+package committed
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Epoch is what the engine knows about the last committed epoch. Every generation
+// starts from it. The coordinator owns it; other goroutines may only read number.
+type Epoch struct {
+	plan   *plan.Plan
+	Number atomic.Uint64
+	Mark   string // identifies the commit: its number, and the take-over that made it
+
+	positions   map[SplitKey]SplitState
+	Handles     map[string][]byte // of staged sinks, by node name
+	topicSplits map[SplitKey]client.TopicPartition
+	topicIDs    map[string]string // in hex, by topic name
+	Changelog   Extent
+	refreshed   time.Time // when all positions were last committed
+
+	Names          stableNames
+	Dropped        []string          // stable names of discarded operator state
+	renamed        bool              // no epoch has recorded names, dropped and fingerprints yet
+	emitted        map[string]int64  // see Record
+	upstreamHashes map[string]string // see Record
+	Fingerprints   *fingerprints     // as the next epoch records them
+
+	HasLedgers  bool                       // a sink is ahead of the state
+	Provisional map[string]provisionalRows // not yet in the ledgers, by stable name
+}
+
+// NewEpoch returns the epoch before a pipeline's first.
+func NewEpoch(p *plan.Plan) *Epoch {
+	return &Epoch{
+		plan: p, positions: map[SplitKey]SplitState{}, Handles: map[string][]byte{}, emitted: map[string]int64{},
+		topicSplits: map[SplitKey]client.TopicPartition{}, topicIDs: map[string]string{},
+	}
+}
+
+// Load maps the contents of the splits topic to the nodes of the current graph. It reports
+// whether the stable name of any operator differs from the one assumed so far.
+func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
+	for _, as := range log.Epoch.Dropped {
+		if !slices.Contains(c.Dropped, as) {
+			c.Dropped = append(c.Dropped, as)
+		}
+	}
+	names, err := nameNodes(c.plan.Graph, log.Epoch.Names, c.Dropped)
+	if err != nil {
+		return false, err
+	}
+	for _, f := range c.plan.Stages {
+		moved = moved || c.StableName(f.Head) != names[dsl.Operator.String()][f.Head.Name].As
+	}
+	c.Names = names
+	c.Fingerprints = c.presentFingerprints(log)
+	c.renamed = log.Epoch.Epoch > 0 && (!maps.EqualFunc(names, log.Epoch.Names, maps.Equal) ||
+		len(c.Dropped) > len(log.Epoch.Dropped) || !c.Fingerprints.Equal(log.Epoch.Fingerprints))
+	c.positions, c.Handles = map[SplitKey]SplitState{}, map[string][]byte{}
+	sources, sinks := names.Owners(dsl.Source), names.Owners(dsl.Sink)
+	for k, s := range log.Splits {
+		if node, ok := sources[k.Source]; ok {
+			c.positions[SplitKey{node, k.Split}] = s
+		}
+	}
+	for as, handle := range log.sinks {
+		if node, ok := sinks[as]; ok {
+			c.Handles[node] = handle
+		}
+	}
+	c.loadEmitted(log)
+	c.loadUpstreamHashes(log)
+	c.loadLedgers(log)
+	return moved, nil
+}
+
+// ResumeAt continues from the epoch that a survey has found, and that load has read.
+func (c *Epoch) ResumeAt(s *Survey, changelogID [16]byte) error {
+	c.Number.Store(s.Recorded.Epoch.Epoch)
+	c.Mark, c.refreshed, c.Changelog = s.offsets[splitsPartition(c.plan)].Metadata, time.Time{}, s.Recorded.Epoch.Changelog
+	if len(s.Changelog.Lost) > 0 && !s.Changelog.Covered {
+		c.Changelog.Ends = nil
+		c.AcceptChangelog(&s.Changelog) // the review has dropped all state, or rebuilds it
+	}
+	clear(c.topicIDs)
+	maps.Copy(c.topicIDs, s.Recorded.Epoch.TopicIDs)
+	if len(c.plan.Stages) == 0 {
+		return nil
+	}
+	return c.checkTopicID(c.plan.ChangelogTopic(), changelogID)
+}
+
+// AddSplits notes which of a source's splits are partitions. It fails if their topic was recreated.
+func (c *Epoch) AddSplits(source *dsl.Node, splits []connectors.Split) error {
+	topic := connectors.LogTopic(source.Source)
+	if topic == "" {
+		return nil
+	}
+	for _, s := range splits {
+		if err := c.checkTopicID(topic, connectors.LogTopicID(s)); err != nil {
+			return err
+		}
+		c.topicSplits[SplitKey{source.Name, s.ID}] = client.TopicPartition{Topic: topic, Partition: s.Partition}
+	}
+	return nil
+}
+
+// LoadOffsets sets the positions of topic splits.
+func (c *Epoch) LoadOffsets(r *resumption) {
+	for k, tp := range c.topicSplits {
+		if at, ok := r.at[tp]; ok {
+			c.positions[k] = at
+		}
+	}
+}
+
+// SplitState is a split's committed position.
+type SplitState struct {
+	Known     bool
+	Position  []byte
+	Watermark int64
+}
+
+// WatermarkOrMin returns the committed watermark, or MinTime if there is none.
+func (s SplitState) WatermarkOrMin() int64 {
+	if !s.Known {
+		return columnar.MinTime
+	}
+	return s.Watermark
+}
+
+// StableName returns a node's stable name, or the most likely one before load has run.
+func (c *Epoch) StableName(n *dsl.Node) string {
+	return cmp.Or(c.Names[n.Kind.String()][n.Name].As, n.Was, n.Name)
+}
+
+// Position returns how far a split has been committed.
+func (c *Epoch) Position(source *dsl.Node, split string) SplitState {
+	return c.positions[SplitKey{source.Name, split}]
+}
+
+// PositionsOf returns the positions of all splits that a source ever had.
+func (c *Epoch) PositionsOf(source string) map[string][]byte {
+	of := map[string][]byte{}
+	for k, at := range c.positions {
+		if k.Source == source {
+			of[k.Split] = at.Position
+		}
+	}
+	return of
+}
+
+// hasRead reports whether any partition of the source's topic has been committed.
+func (c *Epoch) hasRead(source *dsl.Node) bool {
+	for k := range c.topicSplits {
+		if k.Source == source.Name && c.positions[k].Known {
+			return true
+		}
+	}
+	return false
+}
+
+// IsUnread reports whether no split of a source has been committed.
+func (c *Epoch) IsUnread(n *dsl.Node) bool {
+	for k := range c.positions {
+		if k.Source == n.Name {
+			return false
+		}
+	}
+	return true
+}
+
+// SourceWatermark returns the least committed watermark of a source's listed splits. If all
+// that were read are retired, it returns the highest of theirs.
+func (c *Epoch) SourceWatermark(n *dsl.Node, listed []connectors.Split) int64 {
+	watermark := columnar.MinTime
+	for key, at := range c.positions {
+		if key.Source == n.Name {
+			watermark = max(watermark, at.WatermarkOrMin())
+		}
+	}
+	for _, s := range listed {
+		if at := c.Position(n, s.ID); at.Known {
+			watermark = min(watermark, at.Watermark)
+		}
+	}
+	return watermark
+}
+
+// InitialWatermark returns the watermark of a new split, such as an added partition: the lowest
+// committed watermark of its peers. Starting lower could reopen closed windows and emit them
+// twice. If all input is bounded it returns MinTime, because a new split is then often a delayed
+// file of older data.
+func (c *Epoch) InitialWatermark(source *dsl.Node, splits map[*dsl.Node][]connectors.Split) int64 {
+	groups, least, bounded := c.plan.Groups, columnar.MaxTime, true
+	for n, of := range splits {
+		if groups[n] != groups[source] || c.plan.Tables[n] {
+			continue
+		}
+		bounded = bounded && n.Source.Bounded
+		for _, s := range of {
+			if at := c.Position(n, s.ID); at.Known {
+				least = min(least, at.Watermark)
+			}
+		}
+	}
+	if bounded || least == columnar.MaxTime {
+		return columnar.MinTime
+	}
+	return least
+}
+
+// A recreated topic has the same name, but committed offsets and state do not match its records.
+// So every epoch records the IDs of its topics, and the pipeline stops if one changes.
+
+// checkTopicID compares a topic's ID with the recorded one and stores it for the next epoch.
+func (c *Epoch) checkTopicID(topic string, id [16]byte) error {
+	if id == [16]byte{} {
+		return nil // the cluster predates topic IDs
+	}
+	now := hex.EncodeToString(id[:])
+	if was := c.topicIDs[topic]; was != "" && was != now {
+		return c.recreatedError("topic %s was deleted and created again since epoch %d of pipeline %s, which used the old topic", topic, c.Number.Load(), c.plan.Graph.Name)
+	}
+	c.topicIDs[topic] = now
+	return nil
+}
+
+// CheckSplitsTopic fails if the splits topic lacks epoch last, which an offset or the changelog
+// refers to. Every epoch writes its record there before any of its effects are visible.
+func (c *Epoch) CheckSplitsTopic(last uint64) error {
+	if last <= c.Number.Load() {
+		return nil
+	}
+	return c.recreatedError("topic %s does not hold epoch %d of pipeline %s, which is committed: it was deleted or has lost records, and positions are lost with them", c.plan.SplitsTopic(), last, c.plan.Graph.Name)
+}
+
+// recreatedError returns a client.ErrTopicRecreated with advice.
+func (c *Epoch) recreatedError(format string, args ...any) error {
+	return fmt.Errorf("%w: %s; %s", client.ErrTopicRecreated, fmt.Sprintf(format, args...), startOver(c.plan))
+}
+
+// startOver returns the advice for a pipeline that cannot continue.
+func startOver(p *plan.Plan) string {
+	return fmt.Sprintf("to start over, run the pipeline under another name, and delete group %s and the topics %[1]s.* once they are no longer needed", p.Graph.Name)
+}
+
+// SplitKey names a split of a source node.
+type SplitKey struct{ Source, Split string }
+
+// LayoutHashes returns a hash of each operator's state format, by stable name.
+func (c *Epoch) LayoutHashes() map[string]string {
+	hashes := map[string]string{}
+	for _, f := range c.plan.Stages {
+		h := fnv.New64a()
+		fmt.Fprint(h, f.Head.Op.StateVersion, " ", f.Head.Op.StateLayout)
+		hashes[c.StableName(f.Head)] = strconv.FormatUint(h.Sum64(), 16)
+	}
+	return hashes
+}

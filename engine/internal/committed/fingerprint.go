@@ -1,0 +1,278 @@
+package committed
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// An edit to a stream applies to later rows. An edit behind a table applies to all of its rows, since
+// each may be retracted later and must then match what its readers hold. So every epoch records, for
+// each reader of a table, a fingerprint of the path from the operator that stores the table.
+
+// fingerprints is the part of an epoch record that describes what the readers of tables hold.
+type fingerprints struct {
+	Operators map[string]string       `json:"operators,omitempty"` // by stable name
+	Targets   map[string]TargetRecord `json:"targets,omitempty"`   // by targetID
+	Topics    map[string]string       `json:"topics,omitempty"`    // hex IDs of the targets that are topics, by name
+	// Expressions holds the OwnExpressions that each table of a stream was built with, by stable name.
+	Expressions map[string]string `json:"expressions,omitempty"`
+	// Formats holds the sourceFormats that each state was built with.
+	Formats map[string]string `json:"formats,omitempty"`
+	// Assumed lists the operators and targets that are older than fingerprints, and so may have
+	// missed an edit.
+	Assumed []string `json:"assumed,omitempty"`
+}
+
+// TargetRecord describes the rows in a sink's target. It is empty if no sink writes there any longer.
+type TargetRecord struct {
+	Table string `json:"table,omitempty"` // stable name of the operator that stores them
+	Keys  string `json:"keys,omitempty"`  // while this stays, the table's state names every key
+	Rows  string `json:"rows,omitempty"`  // the fingerprint, or refreshing
+	Sweep bool   `json:"sweep,omitempty"` // the refresh must also delete unknown keys
+}
+
+// Refreshing stands for a fingerprint until a refresh is complete. So it begins again after a crash,
+// and after a return to the previous file.
+const Refreshing = "refreshing"
+
+// Equal reports whether o exists and says the same.
+func (f *fingerprints) Equal(o *fingerprints) bool {
+	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.Equal(f.Targets, o.Targets) &&
+		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && maps.Equal(f.Formats, o.Formats) &&
+		slices.Equal(f.Assumed, o.Assumed)
+}
+
+// presentFingerprints returns the fingerprints of the graph, with what the last epoch knew of targets
+// that are not in it.
+func (c *Epoch) presentFingerprints(log *Recorded) *fingerprints {
+	last, was := &log.Epoch, cmp.Or(log.Epoch.Fingerprints, &fingerprints{})
+	f := &fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
+		Expressions: map[string]string{}, Formats: map[string]string{}}
+	for id := range was.Targets {
+		if !strings.HasPrefix(id, ownTarget) {
+			f.Targets[id] = TargetRecord{}
+		}
+	}
+	maps.Copy(f.Topics, was.Topics)
+	maps.Copy(f.Topics, log.tableTopics)
+	for _, stage := range c.plan.Stages {
+		n, as := stage.Head, c.StableName(stage.Head)
+		maps.Copy(f.Formats, c.FormatsOfState(n, last))
+		if n.Table != nil && !plan.ReadsOnlyTables(n) {
+			f.Expressions[as] = cmp.Or(was.Expressions[as], OwnExpressions(c.plan, n))
+		}
+		if len(n.TableInputs()) == 0 {
+			continue
+		}
+		f.Operators[as] = c.OperatorFingerprint(n)
+		if plan.ReadsOnlyTables(n) && last.Assumes(dsl.Operator, as, as) {
+			f.Assumed = append(f.Assumed, as)
+		}
+	}
+	for _, n := range c.plan.TableSinks() {
+		id := c.TargetID(n)
+		f.Targets[id] = c.TargetRecord(n)
+		if last.Assumes(dsl.Sink, c.StableName(n), id) {
+			f.Assumed = append(f.Assumed, id)
+		}
+	}
+	return f
+}
+
+// tableTopicIDs returns the hex ID of each topic that a table is written to, where the cluster tells it.
+// A topic that does not exist has an ID that no other has.
+func (l *Log) tableTopicIDs(ctx context.Context) (map[string]string, error) {
+	ids := map[string]string{}
+	for _, n := range l.plan.TableSinks() {
+		if n.Sink.Topic == "" {
+			continue
+		}
+		switch t, err := l.client.DescribeTopic(ctx, n.Sink.Topic); {
+		case errors.Is(err, client.ErrUnknownTopic):
+			ids[n.Sink.Topic] = "none"
+		case err != nil && !l.mayIgnore(err):
+			return nil, err
+		case err == nil && t.ID != [16]byte{}:
+			ids[t.Name] = hex.EncodeToString(t.ID[:])
+		}
+	}
+	return ids, nil
+}
+
+// Assumes reports whether the node with the stable name as is older than its fingerprint, which is
+// recorded under id.
+func (r *Record) Assumes(kind dsl.Kind, as, id string) bool {
+	if r.Fingerprints == nil {
+		return r.Names.Owners(kind)[as] != ""
+	}
+	return slices.Contains(r.Fingerprints.Assumed, id)
+}
+
+// confirm records that an operator or target has been computed from the whole table.
+func (f *fingerprints) confirm(id string) {
+	f.Assumed = slices.DeleteFunc(f.Assumed, func(assumed string) bool { return assumed == id })
+}
+
+// OperatorFingerprint returns the fingerprint of a keyed operator that reads tables. Its state layout
+// covers its own settings, but not all of its expressions.
+func (c *Epoch) OperatorFingerprint(n *dsl.Node) string {
+	return digest(func(w io.Writer) {
+		for i, edges := range n.Inputs {
+			if slices.Contains(n.TableInputs(), edges[0].From) {
+				fmt.Fprintf(w, "input %d\n", i)
+				c.describePath(w, plan.PathTo(edges[0]))
+			}
+		}
+		if plan.ReadsOnlyTables(n) {
+			describeNotes(w, n.Op.Notes, c.plan.Graph.Zone.String())
+		}
+	})
+}
+
+// OwnExpressions returns a hash of an operator's expressions. Its state stays readable if one changes
+// that its layout does not cover, such as a table's `delete`.
+func OwnExpressions(p *plan.Plan, n *dsl.Node) string {
+	return digest(func(w io.Writer) { describeNotes(w, n.Op.Notes, p.Graph.Zone.String()) })
+}
+
+// TargetRecord returns the record of a table's sink that is up to date.
+func (c *Epoch) TargetRecord(sink *dsl.Node) TargetRecord {
+	path := plan.PathTo(sink.Inputs[0][0])
+	r := TargetRecord{Table: c.StableName(path.Origin)}
+	r.Rows = digest(func(w io.Writer) {
+		c.describePath(w, path)
+		fmt.Fprintf(w, "format %q\n", sink.Format.Name)
+		describeConfig(w, sink.Format.Config, nil)
+		describeConfig(w, sink.Config, func(v spec.Value) bool { return v.Type == spec.Expr || v.Type == spec.ExprMap })
+	})
+	r.Keys = digest(func(w io.Writer) {
+		fmt.Fprintf(w, "%q", r.Table)
+		for _, k := range sink.Key {
+			fmt.Fprintf(w, " %d", slices.Index(sink.Table.Key, k.Text))
+		}
+		if !path.KeepsKey() {
+			io.WriteString(w, r.Rows)
+		}
+		if plan.Keyed(path.Origin) && !plan.Scannable(path.Origin) { // its state can be empty, and so change freely, while the target is not
+			io.WriteString(w, path.Origin.Op.StateLayout)
+		}
+	})
+	return r
+}
+
+// describePath writes what decides a path's rows. Of the nodes' names, only the table's stable one does.
+func (c *Epoch) describePath(w io.Writer, path plan.TablePath) {
+	if plan.Keyed(path.Origin) {
+		fmt.Fprintf(w, "table %q %q\n", c.StableName(path.Origin), path.Edges[0].Schema().Names())
+	}
+	for i, e := range path.Edges {
+		if n := e.From; i > 0 && !n.Op.Regroups {
+			fmt.Fprintf(w, "verb %q\n", n.Verb)
+			describeConfig(w, n.Config, nil)
+			describeNotes(w, n.Op.Notes, c.plan.Graph.Zone.String())
+		}
+		if e.Port != plan.MainPort {
+			fmt.Fprintf(w, "port %q\n", e.Port)
+		}
+	}
+}
+
+func describeNotes(w io.Writer, notes []operators.Note, zone string) {
+	for _, note := range notes {
+		fmt.Fprintf(w, "%q in %q\n", note.Text, cmp.Or(note.Zone, zone))
+	}
+}
+
+// describeConfig writes the settings that the file states, or those of them that are wanted. Defaults
+// are left out, so that a new setting changes no fingerprint.
+func describeConfig(w io.Writer, c spec.Config, wanted func(spec.Value) bool) {
+	for _, name := range slices.Sorted(maps.Keys(c.Values)) {
+		v := c.Values[name]
+		if v.Type == spec.Zone && v.Zone.String() != "UTC" && wanted == nil {
+			fmt.Fprintf(w, "%q in %q\n", name, v.Zone) // its default is the pipeline's
+		} else if v.Set && (wanted == nil || wanted(v)) {
+			fmt.Fprintf(w, "%q:", name)
+			describeValue(w, v)
+		}
+	}
+}
+
+func describeValue(w io.Writer, v spec.Value) {
+	if v.Secret {
+		return
+	}
+	fmt.Fprintf(w, "(%q", v.Text)
+	for _, name := range v.Names {
+		describeValue(w, name)
+	}
+	for _, e := range v.Map {
+		fmt.Fprintf(w, "%q:", e.Key)
+		describeValue(w, e.Value)
+	}
+	if v.Sub != nil {
+		describeConfig(w, *v.Sub, nil)
+	}
+	for _, c := range v.List {
+		describeConfig(w, c, nil)
+		io.WriteString(w, ",")
+	}
+	io.WriteString(w, ")")
+}
+
+func digest(write func(io.Writer)) string {
+	h := fnv.New64a()
+	write(h)
+	return fmt.Sprintf("%016x", h.Sum64())
+}
+
+// ownTarget begins the targetID of a sink whose target is known only by the sink's name.
+const ownTarget = "sink "
+
+// TargetID identifies what a sink writes to, so that a renamed sink keeps its rows and a sink with
+// another target starts empty.
+func (c *Epoch) TargetID(sink *dsl.Node) string {
+	id := digest(func(w io.Writer) { fmt.Fprintf(w, "%q %q", sink.Verb, plan.Target(sink)) })
+	if plan.Target(sink) == "" || c.plan.SharesTarget(sink) {
+		return ownTarget + c.StableName(sink) + " " + id
+	}
+	return id
+}
+
+// BeginRefresh makes the next epoch record that a sink is being refreshed.
+func (c *Epoch) BeginRefresh(sink *dsl.Node, sweep bool) {
+	record := c.TargetRecord(sink)
+	record.Rows, record.Sweep = Refreshing, sweep
+	c.Fingerprints.Targets[c.TargetID(sink)] = record
+}
+
+// EndRefresh makes the next epoch record that a sink has its whole table.
+func (c *Epoch) EndRefresh(sink *dsl.Node) {
+	id := c.TargetID(sink)
+	c.Fingerprints.Targets[id] = c.TargetRecord(sink)
+	c.Fingerprints.confirm(id)
+}
+
+// Rebuilt makes the next epoch record that an operator's state was computed by the present file.
+func (c *Epoch) Rebuilt(n *dsl.Node) {
+	as := c.StableName(n)
+	c.upstreamHashes[as] = UpstreamHash(c.plan.Graph, n)
+	c.Fingerprints.confirm(as)
+	maps.Copy(c.Fingerprints.Formats, c.SourceFormats(n, dsl.Legacy{}))
+	if _, recorded := c.Fingerprints.Expressions[as]; recorded {
+		c.Fingerprints.Expressions[as] = OwnExpressions(c.plan, n)
+	}
+}

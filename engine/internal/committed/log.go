@@ -1,0 +1,182 @@
+package committed
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+)
+
+// LookUpTimeout bounds requests that the pipeline can do without.
+const LookUpTimeout = 2 * time.Second
+
+// Log creates a pipeline's topics, and reads back what its epochs have committed to them.
+type Log struct {
+	client      *client.Client
+	plan        *plan.Plan
+	logger      *slog.Logger
+	atLeastOnce bool
+	readOnly    bool // set in a preview
+
+	warnedTopics *sync.Map // set of the topics whose cleanup policy was reported
+}
+
+// NewLog returns the log of the worker that runs the pipeline.
+func NewLog(c *client.Client, p *plan.Plan, atLeastOnce bool, logger *slog.Logger) *Log {
+	return &Log{client: c, plan: p, logger: logger, atLeastOnce: atLeastOnce, warnedTopics: &sync.Map{}}
+}
+
+// Preview returns a log that is safe to read while another process runs the pipeline.
+func (l *Log) Preview() *Log {
+	c := *l
+	c.readOnly = true
+	return &c
+}
+
+// mayIgnore reports whether a survey can go on after err. A user who only plans need not have all
+// of a worker's ACLs.
+func (l *Log) mayIgnore(err error) bool {
+	return l.readOnly && errors.Is(err, client.ErrNotAuthorized)
+}
+
+// RecordFunc receives or writes a record of one topic. A nil value is a tombstone.
+type RecordFunc = func(partition int32, key, value []byte) error
+
+// Replay reads a topic's committed records from an offset in each partition, or the log start if
+// later, until its position reaches the current high watermark. The last stable offset would not do:
+// markers reach partitions one by one, and replay must wait for a commit that the group already
+// shows. Nor would the last record, which may be a marker.
+func (l *Log) Replay(ctx context.Context, topic string, from []int64, do RecordFunc) error {
+	all := partitionsOf(topic, len(from))
+	until := client.HighWatermark
+	if l.readOnly {
+		until = client.LastStable // do not wait for the running pipeline's transaction
+	}
+	ends, err := l.client.ListOffsets(ctx, until, all...)
+	if err != nil {
+		return err
+	}
+	starts, err := l.client.ListOffsets(ctx, client.Earliest, all...)
+	if err != nil {
+		return err
+	}
+	f := l.client.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted})
+	defer f.Close()
+	open := 0
+	for i, tp := range all {
+		if at := max(from[i], starts[tp]); at < ends[tp] {
+			f.Open(tp, at)
+			open++
+		}
+	}
+	var records client.Records
+	for open > 0 {
+		c, got, err := f.Next(ctx)
+		if err != nil {
+			return err
+		}
+		for records.Reset(got); records.Next(); {
+			if err := do(got.Partition.Partition, records.Key, records.Value); err != nil {
+				return err
+			}
+		}
+		if err := records.Err(); err != nil {
+			return err
+		}
+		if c.Position() >= ends[got.Partition] {
+			c.Close()
+			open--
+		}
+	}
+	return nil
+}
+
+func partitionsOf(topic string, count int) []client.TopicPartition {
+	all := make([]client.TopicPartition, count)
+	for i := range all {
+		all[i] = client.TopicPartition{Topic: topic, Partition: int32(i)}
+	}
+	return all
+}
+
+// Partitions returns the number of a topic's partitions, or client.ErrUnknownTopic.
+func (l *Log) Partitions(ctx context.Context, topic string) (int, error) {
+	t, err := l.client.DescribeTopic(ctx, topic)
+	if err != nil {
+		return 0, err
+	}
+	return len(t.Partitions), nil
+}
+
+// TopicKey is a key of a compacted topic.
+type TopicKey struct {
+	Partition int32
+	Key       string
+}
+
+// KeysOf returns the live keys of a compacted topic that match ours.
+func (l *Log) KeysOf(ctx context.Context, topic string, ours func(key []byte) (bool, error)) (map[TopicKey]bool, error) {
+	n, err := l.Partitions(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	keys := map[TopicKey]bool{}
+	err = l.Replay(ctx, topic, make([]int64, n), func(partition int32, key, value []byte) error {
+		if mine, err := ours(key); !mine || err != nil {
+			return err
+		}
+		if k := (TopicKey{partition, string(key)}); value != nil {
+			keys[k] = true
+		} else {
+			delete(keys, k)
+		}
+		return nil
+	})
+	return keys, err
+}
+
+// NeverWritten reports whether a topic has never had a record. That shows a new target where the last
+// epoch has recorded none.
+func (l *Log) NeverWritten(ctx context.Context, topic string) (bool, error) {
+	n, err := l.Partitions(ctx, topic)
+	if errors.Is(err, client.ErrUnknownTopic) {
+		return true, nil
+	}
+	var ends map[client.TopicPartition]int64
+	if err == nil {
+		ends, err = l.client.ListOffsets(ctx, client.HighWatermark, partitionsOf(topic, n)...)
+	}
+	if l.mayIgnore(err) {
+		return false, nil
+	}
+	return err == nil && !slices.ContainsFunc(slices.Collect(maps.Values(ends)), func(end int64) bool { return end > 0 }), err
+}
+
+// StartOf returns the position at which to open a split, or nil for the source's configured
+// start. That applies only to new pipelines: a partition added later is read from offset 0.
+func (l *Log) StartOf(ctx context.Context, last *Epoch, source *dsl.Node, split string) ([]byte, error) {
+	at := last.Position(source, split)
+	tp, isTopic := last.topicSplits[SplitKey{source.Name, split}]
+	if at.Known || at.Position != nil || !isTopic || !last.hasRead(source) {
+		return at.Position, nil
+	}
+	starts, err := l.client.ListOffsets(ctx, client.Earliest, tp)
+	if err == nil && starts[tp] > 0 {
+		err = &client.OffsetOutOfRangeError{Partition: tp, LogStart: starts[tp], End: -1}
+	}
+	return topicPosition(0), err
+}
+
+// LastMark returns the mark of the last commit, once no commit is pending.
+func (l *Log) LastMark(ctx context.Context) (string, error) {
+	home := splitsPartition(l.plan)
+	at, err := l.client.FetchOffsets(ctx, l.plan.Graph.Name, true, home)
+	return at[home].Metadata, err
+}

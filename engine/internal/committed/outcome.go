@@ -1,0 +1,146 @@
+package committed
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/offsetmeta"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// refreshEvery is how often unchanged offsets are recommitted: by default they expire in a week.
+const refreshEvery = time.Hour
+
+// NeedsCommit reports whether an epoch must commit even if it has changed nothing.
+func (c *Epoch) NeedsCommit() bool {
+	return c.renamed || len(c.topicSplits) > 0 && time.Since(c.refreshed) >= refreshEvery
+}
+
+// Writer appends to the transaction of the open epoch.
+type Writer interface {
+	Append(topic string, partition int32, timestampMs int64, key, value []byte, headers ...client.Header) error
+	// EndOffset returns a partition's end offset after the commit, assuming a flush and no other writer.
+	EndOffset(tp client.TopicPartition) int64
+}
+
+// write adds a record to the splits topic.
+func (c *Epoch) write(w Writer, key string, v any) error {
+	value, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return w.Append(c.plan.SplitsTopic(), 0, time.Now().UnixMilli(), []byte(key), value)
+}
+
+// Outcome writes the records of the next epoch, and holds what they change if it commits. Its
+// methods are called in the order in which they stand here.
+type Outcome struct {
+	Epoch uint64
+	Mark  string
+
+	last      *Epoch
+	w         Writer
+	began     time.Time
+	refreshed time.Time
+	changelog Extent
+	positions map[SplitKey]SplitState
+	handles   map[string][]byte // the latest handle of every staged sink
+	offsets   map[client.TopicPartition]client.Committed
+}
+
+// Next begins the commit of the epoch after c. attempt identifies the worker's take-over.
+func (c *Epoch) Next(w Writer, attempt uint64) *Outcome {
+	number := c.Number.Load() + 1
+	return &Outcome{
+		Epoch: number, Mark: offsetmeta.Mark(number, attempt), last: c, w: w, began: time.Now(), refreshed: c.refreshed,
+		positions: maps.Clone(c.positions), handles: maps.Clone(c.Handles), offsets: map[client.TopicPartition]client.Committed{},
+	}
+}
+
+// AddSink records the handle that a staged sink has prepared.
+func (o *Outcome) AddSink(sink *dsl.Node, handle []byte) error {
+	o.handles[sink.Name] = handle
+	return o.last.write(o.w, sinkRecordKey(o.last.StableName(sink)), sinkRecord{o.Epoch, handle})
+}
+
+// AddSplit records how far a split has been read.
+func (o *Outcome) AddSplit(source *dsl.Node, split string, position []byte, watermark int64) error {
+	key := SplitKey{source.Name, split}
+	was := o.positions[key]
+	o.positions[key] = SplitState{Known: true, Position: position, Watermark: watermark}
+	if o.began.Sub(o.last.refreshed) >= refreshEvery {
+		o.refreshed = o.began
+	} else if was.Known && bytes.Equal(was.Position, position) && was.Watermark == watermark {
+		return nil
+	}
+	// A partition that has no offset yet gets a split record, which marks it as known.
+	if tp, isTopic := o.last.topicSplits[key]; isTopic && position != nil {
+		at, err := topicOffset(position)
+		o.offsets[tp] = client.Committed{Offset: at, LeaderEpoch: -1, Metadata: offsetmeta.Format(o.Epoch, watermark)}
+		return err
+	}
+	r := splitRecord{Epoch: o.Epoch, Position: position}
+	if watermark != columnar.MinTime {
+		r.Watermark = &watermark
+	}
+	return o.last.write(o.w, splitRecordKey(SplitKey{o.last.StableName(source), split}), r)
+}
+
+// AddEpoch writes the epoch's own record. watermarks are those of the keyed operators.
+func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
+	c := o.last
+	r := &Record{
+		Epoch: o.Epoch, Names: c.Names, Dropped: c.Dropped,
+		Emitted: c.recordEmitted(watermarks), UpstreamHashes: c.upstreamHashes, Fingerprints: c.Fingerprints, Ledgers: c.HasLedgers,
+		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.handles),
+		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
+	}
+	if id := c.topicIDs[c.plan.ChangelogTopic()]; id != "" && len(c.plan.Stages) > 0 {
+		r.TopicIDs[c.plan.ChangelogTopic()] = id
+	}
+	for k, s := range o.positions {
+		if tp, ok := c.topicSplits[k]; !ok {
+			r.Records++
+		} else if s.Position != nil {
+			at, err := topicOffset(s.Position)
+			if err != nil {
+				return err
+			}
+			r.Offsets[tp.String()] = at
+			if s.Watermark != columnar.MinTime {
+				r.Watermarks[tp.String()] = s.Watermark
+			}
+			if id := c.topicIDs[tp.Topic]; id != "" {
+				r.TopicIDs[tp.Topic] = id
+			}
+		}
+	}
+	return c.write(o.w, epochKey, r)
+}
+
+// Seal completes the mark once all records are flushed, and returns the offsets to commit.
+func (o *Outcome) Seal() map[client.TopicPartition]client.Committed {
+	c := o.last
+	o.changelog = c.Changelog
+	o.changelog.Ends, o.changelog.At = slices.Clone(c.Changelog.Ends), o.began
+	for i, tp := range partitionsOf(c.plan.ChangelogTopic(), len(c.Changelog.Ends)) {
+		o.changelog.Ends[i] = max(o.changelog.Ends[i], o.w.EndOffset(tp))
+	}
+	o.Mark = offsetmeta.WithEnds(o.Mark, o.changelog.writtenSince(c.Changelog))
+	// The splits topic's offset is unused. Commit its end so that tools show no lag.
+	home := splitsPartition(c.plan)
+	o.offsets[home] = client.Committed{Offset: o.w.EndOffset(home), LeaderEpoch: -1, Metadata: o.Mark}
+	return o.offsets
+}
+
+// Advance moves on to an epoch that has just committed.
+func (c *Epoch) Advance(o *Outcome) {
+	c.positions, c.Handles, c.renamed, c.Mark = o.positions, o.handles, false, o.Mark
+	c.Changelog, c.refreshed = o.changelog, o.refreshed
+	c.Number.Store(o.Epoch)
+}

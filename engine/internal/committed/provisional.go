@@ -1,0 +1,49 @@
+package committed
+
+import "encoding/binary"
+
+// Before sinks had ledgers, a closing wrote the hashes of its rows to the splits topic. They become
+// entries of the ledgers in the first epoch.
+
+const provisionalKind = "provisional"
+
+// provisionalRecord stores part of a sink's hashes. Only the newest epoch's parts are valid.
+type provisionalRecord struct {
+	Epoch uint64 `json:"epoch"`
+	Rows  []byte `json:"rows,omitempty"` // hashes, 8 bytes each, little endian
+}
+
+// provisionalRows accumulates the provisionalRecords of one sink.
+type provisionalRows struct {
+	epoch uint64
+	Known map[uint64]int
+}
+
+func (r *provisionalRows) add(rec provisionalRecord) {
+	if rec.Epoch > r.epoch {
+		r.epoch, r.Known = rec.Epoch, map[uint64]int{}
+	}
+	for rows := rec.Rows; rec.Epoch == r.epoch && len(rows) >= 8; rows = rows[8:] {
+		r.Known[binary.LittleEndian.Uint64(rows)]++
+	}
+}
+
+// loadLedgers notes what the last closing has left in the sinks.
+func (c *Epoch) loadLedgers(log *Recorded) {
+	c.HasLedgers, c.Provisional = log.Epoch.Ledgers, map[string]provisionalRows{}
+	for sink, rows := range log.provisional {
+		if len(rows.Known) > 0 {
+			c.HasLedgers, c.Provisional[sink] = true, rows
+		}
+	}
+}
+
+// RetireProvisional supersedes the records with empty ones, and reports whether there were any.
+func (c *Epoch) RetireProvisional(w Writer) (bool, error) {
+	for sink := range c.Provisional {
+		if err := c.write(w, provisionalKind+"/"+sink+"/0", provisionalRecord{Epoch: c.Number.Load() + 1}); err != nil {
+			return false, err
+		}
+	}
+	return len(c.Provisional) > 0, nil
+}

@@ -1,0 +1,179 @@
+package committed
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// A pipeline has two internal topics: its state changelog and <pipeline>.splits. The latter is
+// compacted, has one partition, and holds JSON records written in the epoch's transaction:
+//
+//	epoch                   the last epoch; see Record
+//	split/<source>/<split>  position and watermark of a split that has no group offset
+//	sink/<name>             handle of a staged sink's last Prepare
+//	provisional/<name>/<n>  see provisional.go
+//
+// Topic positions are the group's committed offsets, with epoch and watermark in their metadata.
+// If they expire while the pipeline is stopped, the copies in the epoch record apply.
+
+// splitsPartition returns the splits topic's only partition. The group member assigned to it runs
+// the pipeline, and its offset metadata carries the epoch number.
+func splitsPartition(p *plan.Plan) client.TopicPartition {
+	return client.TopicPartition{Topic: p.SplitsTopic()}
+}
+
+// Record is what every epoch writes under the key "epoch".
+type Record struct {
+	Epoch   uint64           `json:"epoch"`
+	Offsets map[string]int64 `json:"offsets,omitempty"` // "topic/partition"
+	// Watermarks are those of the partitions in Offsets that have one, in microseconds.
+	Watermarks map[string]int64 `json:"watermarks,omitempty"`
+	// TopicIDs holds the hex IDs of the topics in Offsets and of the changelog, if any, by name.
+	TopicIDs map[string]string `json:"topic_ids,omitempty"`
+	Names    stableNames       `json:"names,omitempty"`
+	// Emitted holds each operator's emittedUntil, by stable name.
+	Emitted map[string]int64 `json:"written,omitempty"`
+	// UpstreamHashes holds the UpstreamHash that each state was built with, by stable name.
+	UpstreamHashes map[string]string `json:"made,omitempty"`
+	// Fingerprints describes what the readers of tables hold. Older records have Views instead: each
+	// operator's TableView, by stable name.
+	Fingerprints *fingerprints     `json:"fingerprints,omitempty"`
+	Views        map[string]string `json:"views,omitempty"`
+	// Ledgers is set if a sink's ledger has entries.
+	Ledgers bool `json:"ledgers,omitempty"`
+	// Layouts holds a hash of each operator's state format, by stable name.
+	Layouts   map[string]string `json:"layouts,omitempty"`
+	Changelog Extent            `json:"changelog,omitzero"`
+	// Records is the least number of split and sink records that the topic holds.
+	Records int `json:"records,omitempty"`
+	// Dropped lists the stable names of discarded operator state. They are never reused.
+	Dropped []string `json:"dropped,omitempty"`
+}
+
+// Position returns the recorded offset and watermark of a partition.
+func (r *Record) Position(tp client.TopicPartition) (SplitState, bool) {
+	at, ok := r.Offsets[tp.String()]
+	s := SplitState{Known: true, Position: topicPosition(at), Watermark: columnar.MinTime}
+	if w, ok := r.Watermarks[tp.String()]; ok {
+		s.Watermark = w
+	}
+	return s, ok
+}
+
+type splitRecord struct {
+	Epoch     uint64 `json:"epoch"`
+	Position  []byte `json:"position"`
+	Watermark *int64 `json:"watermark,omitempty"` // microseconds; absent before the first row
+}
+
+type sinkRecord struct {
+	Epoch  uint64 `json:"epoch"`
+	Handle []byte `json:"handle"`
+}
+
+const epochKey = "epoch"
+
+func splitRecordKey(k SplitKey) string { return "split/" + k.Source + "/" + escape(k.Split) }
+func sinkRecordKey(name string) string { return "sink/" + name }
+
+// escape encodes a split ID, such as a file path, so that it contains no key separator.
+func escape(s string) string { return base64.RawURLEncoding.EncodeToString([]byte(s)) }
+
+func unescape(s string) (string, error) {
+	b, err := base64.RawURLEncoding.DecodeString(s)
+	return string(b), err
+}
+
+// topicPosition encodes a log offset as a position.
+func topicPosition(offset int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(offset)) }
+
+func topicOffset(position []byte) (int64, error) {
+	if len(position) != 8 {
+		return 0, fmt.Errorf("position %x is not a log offset", position)
+	}
+	return int64(binary.BigEndian.Uint64(position)), nil
+}
+
+// Recorded is the content of the splits topic, replayed.
+type Recorded struct {
+	Epoch  Record
+	Splits map[SplitKey]SplitState
+	sinks  map[string][]byte
+	// provisional holds the rows of the last closing epoch, by sink.
+	provisional map[string]provisionalRows
+	tableTopics map[string]string // see tableTopicIDs; not from the topic
+}
+
+// NewRecorded returns the content of an empty topic.
+func NewRecorded() *Recorded {
+	return &Recorded{Splits: map[SplitKey]SplitState{}, sinks: map[string][]byte{}, provisional: map[string]provisionalRows{}}
+}
+
+// Apply replays one record. It ignores tombstones, which the engine never writes.
+func (l *Recorded) Apply(_ int32, key, value []byte) error {
+	kind, rest, _ := strings.Cut(string(key), "/")
+	if value == nil {
+		return nil // a user deliberately deleted a split or sink
+	}
+	var err error
+	switch kind {
+	case epochKey:
+		l.Epoch = Record{} // or the fields that this record omits would keep older values
+		err = json.Unmarshal(value, &l.Epoch)
+	case "split":
+		err = l.applySplit(rest, value)
+	case "sink":
+		var r sinkRecord
+		if err = json.Unmarshal(value, &r); err == nil {
+			l.sinks[rest] = r.Handle
+		}
+	case provisionalKind:
+		var r provisionalRecord
+		if err = json.Unmarshal(value, &r); err == nil {
+			sink, _, _ := strings.Cut(rest, "/")
+			rows := l.provisional[sink]
+			rows.add(r)
+			l.provisional[sink] = rows
+		}
+	default:
+		err = fmt.Errorf("unknown kind")
+	}
+	if err != nil {
+		return fmt.Errorf("record %q of the splits topic: %w", key, err)
+	}
+	return nil
+}
+
+func (l *Recorded) applySplit(rest string, value []byte) error {
+	source, id, _ := strings.Cut(rest, "/")
+	split, err := unescape(id)
+	if err != nil {
+		return err
+	}
+	var r splitRecord
+	if err := json.Unmarshal(value, &r); err != nil {
+		return err
+	}
+	s := SplitState{Known: true, Position: r.Position, Watermark: columnar.MinTime}
+	if r.Watermark != nil && *r.Watermark != columnar.MaxTime { // the first release committed MaxTime
+		s.Watermark = *r.Watermark
+	}
+	l.Splits[SplitKey{source, split}] = s
+	return nil
+}
+
+// knows reports whether an epoch has committed a partition, with or without an offset.
+func (l *Recorded) knows(tp client.TopicPartition) bool {
+	_, known := l.Epoch.Offsets[tp.String()]
+	for k := range l.Splits {
+		known = known || k.Split == tp.String()
+	}
+	return known
+}

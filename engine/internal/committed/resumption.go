@@ -1,0 +1,157 @@
+package committed
+
+import (
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/offsetmeta"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// MovedOffsets is what a run does if the group's offsets were moved since the last epoch.
+type MovedOffsets string
+
+// The values of MovedOffsets.
+const (
+	// FollowOffsets continues at the moved offsets. After a rewind the state downstream would count
+	// rows twice, so StatePolicy.Drop must allow discarding it.
+	FollowOffsets MovedOffsets = ""
+	// AcceptOffsets continues at the moved offsets, and keeps all state and watermarks.
+	AcceptOffsets MovedOffsets = "accept"
+	// UndoOffsets continues where the last epoch ended.
+	UndoOffsets MovedOffsets = "undo"
+)
+
+// OffsetsMoved is returned, or wrapped by a *StateLossError, if a run cannot follow offsets that
+// were moved since the last epoch. State reflects the epoch's offsets.
+type OffsetsMoved struct {
+	Group   string
+	Epoch   map[string]int64 // "topic/partition" as the last epoch committed them
+	Current map[string]int64
+}
+
+func (e *OffsetsMoved) Error() string {
+	return e.describe() + "; run with --moved-offsets undo to continue after the last epoch, or with --moved-offsets accept to continue at these offsets"
+}
+
+func (e *OffsetsMoved) describe() string {
+	var parts []string
+	for _, tp := range slices.Sorted(maps.Keys(e.Epoch)) {
+		if got, ok := e.Current[tp]; ok && got != e.Epoch[tp] {
+			parts = append(parts, fmt.Sprintf("%s is at %d, the last epoch committed %d", tp, got, e.Epoch[tp]))
+		}
+	}
+	return fmt.Sprintf("the offsets of group %s were moved: %s", e.Group, firstOf(parts))
+}
+
+// firstOf joins the first few of a list, which may name hundreds of partitions.
+func firstOf(parts []string) string {
+	const shown = 8
+	if len(parts) > shown {
+		return fmt.Sprintf("%s; and %d more", strings.Join(parts[:shown], "; "), len(parts)-shown)
+	}
+	return strings.Join(parts, "; ")
+}
+
+// ResumePolicy says what a run does if its source topics are not as the last epoch left them.
+type ResumePolicy struct {
+	AcceptGap bool
+	Moved     MovedOffsets
+}
+
+// resumption says where a run continues in the partitions of its source topics.
+type resumption struct {
+	policy  ResumePolicy
+	at      map[client.TopicPartition]SplitState
+	Moved   *OffsetsMoved // Current holds only the offsets that were moved
+	Rewound []*dsl.Node   // sources that read rows again, unless the user has accepted that
+	gaps    []string      // the unread offsets that are gone
+}
+
+// planResumption decides where each partition of the source topics continues.
+func (l *Log) planResumption(s *Survey, policy ResumePolicy) (resumption, error) {
+	r := resumption{policy: policy, at: map[client.TopicPartition]SplitState{}, Moved: &OffsetsMoved{l.plan.Graph.Name, s.Recorded.Epoch.Offsets, map[string]int64{}}}
+	for _, f := range l.plan.Sources {
+		for tp := (client.TopicPartition{Topic: connectors.LogTopic(f.Head.Source)}); ; tp.Partition++ {
+			start, exists := s.starts[tp]
+			if !exists {
+				break
+			}
+			offset, at, err := r.resume(s, f.Head, tp, l.readOnly || l.atLeastOnce)
+			if err != nil {
+				return r, err
+			}
+			if offset == sourceDecides {
+				continue
+			}
+			if offset < start {
+				r.gaps, offset = append(r.gaps, offsetRange(tp, offset, start)), start
+			}
+			if at.Known || offset > 0 {
+				at.Position = topicPosition(offset)
+				r.at[tp] = at
+			}
+		}
+	}
+	if len(r.gaps) > 0 && !policy.AcceptGap {
+		return r, fmt.Errorf("%w: records that pipeline %s has not read are gone, removed by retention or DeleteRecords: %s; to keep its state and continue without them, run with --accept-gap",
+			connectors.ErrOutOfRange, l.plan.Graph.Name, firstOf(r.gaps))
+	}
+	return r, nil
+}
+
+// sourceDecides stands for the offset of a partition that begins at its source's configured start.
+const sourceDecides = -1
+
+// resume returns the offset at which a partition should continue, and the rest of its state.
+func (r *resumption) resume(s *Survey, source *dsl.Node, tp client.TopicPartition, mayBeAhead bool) (int64, SplitState, error) {
+	at, recorded := s.Recorded.Epoch.Position(tp)
+	last := s.Recorded.Epoch.Offsets[tp.String()]
+	group, committed := s.offsets[tp]
+	_, watermark, foreign := offsetmeta.Parse(group.Metadata)
+	switch {
+	case !recorded && !committed && !s.Recorded.knows(tp) && s.Recorded.knows(client.TopicPartition{Topic: tp.Topic}):
+		return 0, SplitState{Watermark: columnar.MinTime}, nil // it was added since
+	case !recorded && !committed:
+		return sourceDecides, at, nil
+	case !recorded, committed && foreign == nil && mayBeAhead:
+		at.Watermark = watermark // the offset need not be of the record's epoch
+		return group.Offset, at, nil
+	case !committed || group.Offset == last:
+		return last, at, nil
+	}
+	r.Moved.Current[tp.String()] = group.Offset
+	switch policy := r.policy.Moved; {
+	case policy == UndoOffsets:
+		return last, at, nil
+	case policy == AcceptOffsets:
+	case foreign == nil: // no seek, but another epoch's offset, as after a restore
+		return 0, at, r.Moved
+	case group.Offset < last:
+		r.Rewound, at.Watermark = append(r.Rewound, source), columnar.MinTime
+	}
+	return group.Offset, at, nil
+}
+
+// DescribeMoves returns how the offsets were moved, in words.
+func (r *resumption) DescribeMoves() string { return r.Moved.describe() }
+
+// Report warns about rows that the run skips or reads again.
+func (r *resumption) Report(logger *slog.Logger) {
+	switch {
+	case len(r.Moved.Current) == 0:
+	case r.policy.Moved == UndoOffsets:
+		logger.Warn(r.Moved.describe() + "; setting them back")
+	default:
+		logger.Warn(r.Moved.describe() + "; continuing there")
+	}
+	if len(r.gaps) > 0 {
+		logger.Warn("continuing without unread records that are gone: " + firstOf(r.gaps))
+	}
+}

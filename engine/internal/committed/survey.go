@@ -1,0 +1,127 @@
+package committed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/offsetmeta"
+	"github.com/millrace/millrace/log/client"
+)
+
+// Survey is what a run finds in the log: the last epoch, and what has happened since to the
+// offsets and records that it relies on. A take-over and PlanState decide by the same survey.
+type Survey struct {
+	Recorded *Recorded
+	offsets  map[client.TopicPartition]client.Committed // of the group
+	starts   map[client.TopicPartition]int64            // of the source topics and the internal ones
+
+	Resume    resumption
+	Changelog ChangelogLoss
+}
+
+// Survey reads the last epoch, and fails if no run can continue from it. It changes nothing.
+//
+// Log starts are read before offsets, and offsets before the epoch, so that the progress of a
+// running pipeline never looks like a loss.
+func (l *Log) Survey(ctx context.Context, policy ResumePolicy) (*Survey, error) {
+	s := &Survey{Recorded: NewRecorded(), starts: map[client.TopicPartition]int64{}}
+	topics, err := l.surveyTopics(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	// Only a take-over may wait for pending commits: it has fenced their producer.
+	s.offsets, err = l.client.FetchOffsets(ctx, l.plan.Graph.Name, !l.readOnly)
+	if err != nil && !l.mayIgnore(err) {
+		return nil, fmt.Errorf("read the group's offsets: %w", err)
+	}
+	if _, exists := topics[l.plan.SplitsTopic()]; exists {
+		if err := l.Replay(ctx, l.plan.SplitsTopic(), []int64{0}, s.Recorded.Apply); err != nil {
+			return nil, fmt.Errorf("read the splits topic: %w", err)
+		}
+	}
+	if s.Recorded.tableTopics, err = l.tableTopicIDs(ctx); err != nil {
+		return nil, err
+	}
+	if err := l.checkTopics(s, topics); err != nil {
+		return nil, err
+	}
+	for _, name := range []string{l.plan.SplitsTopic(), l.plan.ChangelogTopic()} {
+		if topics[name] != nil {
+			if err := l.checkCleanupPolicy(ctx, name, s.Recorded.Epoch.Epoch > 0); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if s.Resume, err = l.planResumption(s, policy); err != nil {
+		return nil, err
+	}
+	if changelog := topics[l.plan.ChangelogTopic()]; changelog != nil {
+		s.Changelog, err = l.findChangelogLoss(ctx, s.extent(s.offsets[splitsPartition(l.plan)].Metadata), partitionsOf(changelog.Name, len(changelog.Partitions)), s.starts)
+	}
+	return s, err
+}
+
+// surveyTopics sets s.starts, and returns the existing topics that the pipeline reads. The value
+// is nil for a topic that may not be described.
+func (l *Log) surveyTopics(ctx context.Context, s *Survey) (map[string]*client.Topic, error) {
+	topics := map[string]*client.Topic{}
+	for _, need := range l.plan.Topics() {
+		if !need.Reads {
+			continue
+		}
+		t, err := l.client.DescribeTopic(ctx, need.Name)
+		switch {
+		case errors.Is(err, client.ErrUnknownTopic):
+			continue
+		case !need.Own && l.mayIgnore(err):
+			topics[need.Name] = nil
+			continue
+		case err != nil:
+			return nil, err
+		}
+		starts, err := l.client.ListOffsets(ctx, client.Earliest, partitionsOf(t.Name, len(t.Partitions))...)
+		if err != nil {
+			return nil, err
+		}
+		topics[need.Name] = t
+		maps.Copy(s.starts, starts)
+	}
+	return topics, nil
+}
+
+// checkTopics fails if a topic is not the one that the last epoch used, or if the splits topic
+// has lost records.
+func (l *Log) checkTopics(s *Survey, topics map[string]*client.Topic) error {
+	last, record := NewEpoch(l.plan), &s.Recorded.Epoch
+	last.Number.Store(record.Epoch)
+	maps.Copy(last.topicIDs, record.TopicIDs)
+	for _, need := range l.plan.Topics() {
+		var err error
+		switch t, exists := topics[need.Name]; {
+		case t != nil:
+			err = last.checkTopicID(t.Name, t.ID)
+		case !exists && need.Reads && record.TopicIDs[need.Name] != "":
+			err = last.recreatedError("topic %s was deleted since epoch %d of pipeline %s, which used it", need.Name, record.Epoch, l.plan.Graph.Name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, o := range s.offsets {
+		epoch, _, _ := offsetmeta.Parse(o.Metadata)
+		if l.readOnly && epoch > 0 {
+			epoch-- // its marker may not have reached the splits topic yet
+		}
+		if err := last.CheckSplitsTopic(epoch); err != nil {
+			return err
+		}
+	}
+	if start := s.starts[splitsPartition(l.plan)]; start > 0 && (record.Epoch == 0 || len(s.Recorded.Splits)+len(s.Recorded.sinks) < record.Records) {
+		return fmt.Errorf("%w: topic %s has lost its records before offset %d, and with them how far sources were read and sinks written; %s",
+			connectors.ErrOutOfRange, l.plan.SplitsTopic(), start, startOver(l.plan))
+	}
+	return nil
+}

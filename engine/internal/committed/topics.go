@@ -1,0 +1,143 @@
+package committed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+)
+
+// Compaction skips the active segment. With Kafka's default of 1 GiB, the splits topic, which
+// grows with every epoch and is read in full at startup, would reach that size uncompacted. A
+// size limit suffices: a quiet pipeline needs no segment.ms.
+const (
+	splitsSegmentBytes    = 50 << 20 // the least that Confluent Cloud accepts
+	changelogSegmentBytes = 64 << 20 // there may be hundreds of partitions with a lot of state
+)
+
+// splitsTombstones is delete.retention.ms of the splits topic. Compaction keeps the commit
+// marker of every epoch that long: at a hundred epochs a second a day of them is 700 MB.
+// Readers need far less than an hour from the topic's start to its end.
+const splitsTombstones = time.Hour
+
+// splitsDirtyRatio is low enough to compact every closed segment despite an hour of markers.
+const splitsDirtyRatio = "0.1"
+
+// SplitsSpec returns the settings of the splits topic. docs/guide/kafka.md repeats them.
+func SplitsSpec(p *plan.Plan) client.TopicSpec {
+	return client.TopicSpec{
+		Name: p.SplitsTopic(), Partitions: 1,
+		Configs: map[string]string{"cleanup.policy": "compact"},
+		Tuning: map[string]string{
+			"segment.bytes": strconv.Itoa(splitsSegmentBytes), "min.cleanable.dirty.ratio": splitsDirtyRatio,
+			retentionConfig: milliseconds(splitsTombstones),
+		},
+	}
+}
+
+// ChangelogSpec returns the settings of the changelog topic.
+func ChangelogSpec(p *plan.Plan) client.TopicSpec {
+	return client.TopicSpec{
+		Name: p.ChangelogTopic(), Partitions: int32(p.Graph.Options.StatePartitions),
+		Configs: map[string]string{"cleanup.policy": "compact", retentionConfig: milliseconds(tombstoneRetention)},
+		Tuning:  map[string]string{"segment.bytes": strconv.Itoa(changelogSegmentBytes)},
+	}
+}
+
+func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
+
+// checkCleanupPolicy finds an internal topic whose records expire, as with a cluster's defaults. It
+// refuses a new pipeline. One that has run only gets a warning, and stops once records are missing.
+func (l *Log) checkCleanupPolicy(ctx context.Context, topic string, hasRun bool) error {
+	configs, err := l.client.TopicConfigs(ctx, topic)
+	if errors.Is(err, client.ErrNotAuthorized) {
+		return nil
+	}
+	policy := configs["cleanup.policy"]
+	if err != nil || !strings.Contains(policy, "delete") || configs["retention.ms"] == "-1" && configs["retention.bytes"] == "-1" {
+		return err
+	}
+	err = fmt.Errorf("topic %s has cleanup.policy=%s, so retention would delete the pipeline's state or positions: run `millrace config set topic/%[1]s cleanup.policy=compact`", topic, policy)
+	if !hasRun {
+		return err
+	}
+	if _, warned := l.warnedTopics.LoadOrStore(topic, true); !warned {
+		l.logger.Warn(err.Error())
+	}
+	return nil
+}
+
+// EnsureTopics creates missing source, sink and internal topics.
+func (l *Log) EnsureTopics(ctx context.Context) error {
+	specs := []client.TopicSpec{SplitsSpec(l.plan)}
+	for _, t := range l.plan.Topics() {
+		spec := client.TopicSpec{Name: t.Name}
+		if t.Table {
+			spec.Tuning = map[string]string{"cleanup.policy": "compact"}
+		}
+		if !t.Own {
+			specs = append(specs, spec)
+		}
+	}
+	if len(l.plan.Stages) > 0 {
+		specs = append(specs, ChangelogSpec(l.plan))
+	}
+	absent := l.absentSources(ctx)
+	if err := l.client.EnsureTopics(ctx, specs...); err != nil {
+		return fmt.Errorf("create the pipeline's topics: %w", err)
+	}
+	for _, n := range absent {
+		l.logger.Warn("created the missing topic of a source; check its name", "source", n.Name, "topic", connectors.LogTopic(n.Source))
+	}
+	return nil
+}
+
+// absentSources returns the sources whose topics do not exist, which suggests a misspelt name.
+func (l *Log) absentSources(ctx context.Context) []*dsl.Node {
+	var absent []*dsl.Node
+	for _, n := range l.plan.Graph.Nodes {
+		if n.Kind != dsl.Source || connectors.LogTopic(n.Source) == "" {
+			continue
+		}
+		if _, err := l.client.DescribeTopic(ctx, connectors.LogTopic(n.Source)); errors.Is(err, client.ErrUnknownTopic) {
+			absent = append(absent, n)
+		}
+	}
+	return absent
+}
+
+// tombstoneRetention is the delete.retention.ms of a changelog that the engine creates. A
+// checkpoint too old for it is not used: missed tombstones would resurrect closed windows.
+const tombstoneRetention = 24 * time.Hour
+
+const (
+	retentionConfig = "delete.retention.ms"
+	// shortRetention is less than a replay of the whole changelog may take.
+	shortRetention = 10 * time.Minute
+)
+
+// ReadRetention returns the changelog's delete.retention.ms, which may not be the one we set.
+func (l *Log) ReadRetention(ctx context.Context) (time.Duration, error) {
+	retention, topic := tombstoneRetention, l.plan.ChangelogTopic()
+	configs, err := l.client.TopicConfigs(ctx, topic)
+	if errors.Is(err, client.ErrNotAuthorized) {
+		l.logger.Info("not authorized to read the changelog's configuration; assuming that tombstones are retained for a day", "topic", topic)
+		return retention, nil
+	}
+	if ms, err := strconv.ParseInt(configs[retentionConfig], 10, 64); err == nil {
+		retention = min(time.Duration(ms), math.MaxInt64/time.Millisecond) * time.Millisecond
+	}
+	if retention < shortRetention {
+		l.logger.Warn("the changelog's tombstone retention is too short: if a restart takes longer to read it, closed windows come back; set the topic's "+retentionConfig+" to a day (86400000)",
+			"topic", topic, "retention", retention)
+	}
+	return retention, err
+}

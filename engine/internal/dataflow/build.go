@@ -1,0 +1,376 @@
+package dataflow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/ledger"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/spans"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+// Env is all that a generation is given. Positions come with its splits.
+type Env struct {
+	Plan     *plan.Plan
+	Logger   *slog.Logger
+	Progress *monitor.Progress
+	Spans    *spans.Recorder // nil records none
+
+	State State
+	// Emitted returns the event time up to which an operator's results have been committed.
+	Emitted func(*dsl.Node) (at int64, known bool)
+
+	// NewWriter returns a writer to the open epoch, for one goroutine.
+	NewWriter func(context.Context) Writer
+	Connector func(*dsl.Node) connectors.Env
+	Sinks     Sinks
+	// Ledger returns the ledger of a stream's or of a table's sink, if it has one.
+	Ledger func(sink *dsl.Node) (*ledger.Stream, *ledger.Table)
+
+	Isolation     Isolations
+	Wakeup        wait.Signal // the epoch may be ready to end
+	ExchangeBytes int64       // the memory budget of all inboxes
+}
+
+// State holds the state of the keyed operators.
+type State interface {
+	// Of returns the name of an operator's state, its tasks, and the task of each state partition.
+	Of(n *dsl.Node) (name string, tasks []*statestore.Task, owner []int32)
+	// Memory returns the bytes that all operators use, and their limit.
+	Memory() (used, limit int64)
+	// Checkpoint runs on a task's goroutine after each committed epoch.
+	Checkpoint(n *dsl.Node, t *statestore.Task, epoch uint64) error
+}
+
+// Writer adds to the transaction of the open epoch.
+type Writer interface {
+	connectors.LogWriter
+	// AppendChange adds a change of state.
+	AppendChange(partition int32, key, value []byte) error
+	// TakeAppended returns the bytes appended since the last call.
+	TakeAppended() int64
+	// TooLarge reports whether a record was refused for its size.
+	TooLarge(err error) bool
+}
+
+// Split is a split, and where a generation begins to read it.
+type Split struct {
+	connectors.Split
+	Source    connectors.Source
+	From      []byte // the position to open it at; nil for the source's configured start
+	Position  []byte // the committed one; nil if there is none
+	Watermark int64
+}
+
+// Builder instantiates fragments of the plan. Close releases all that it has built.
+type Builder struct {
+	env     Env
+	ctx     context.Context // the generation's
+	stages  map[*dsl.Node]*stage
+	inboxes *exchange.Budget
+	closers []func() error
+	readers findingReaders
+
+	sideChains []*sideChain
+
+	watermarks map[*dsl.Node][]*monitor.Gauge // of the chains that run each node
+}
+
+// NewBuilder returns a builder whose chains live until ctx ends.
+func NewBuilder(ctx context.Context, env Env) *Builder {
+	return &Builder{env: env, ctx: ctx, stages: map[*dsl.Node]*stage{}, watermarks: map[*dsl.Node][]*monitor.Gauge{}}
+}
+
+// makeStages creates the stages and their inboxes for the given splits.
+func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
+	feeding, shared := map[*dsl.Node]int{}, &exchange.Budget{Limit: b.env.ExchangeBytes}
+	if b.inboxes = shared; shared.Limit != exchange.Unbounded {
+		// Queued rows are state to be, which splits do not see when they decide to read ahead.
+		shared.Limit = min(shared.Limit, max(1, b.env.Plan.Graph.Options.StateMemory/8))
+	}
+	for _, f := range b.env.Plan.Sources {
+		for _, k := range f.Keyed {
+			feeding[k] += len(splits[f.Head])
+		}
+	}
+	for _, f := range b.env.Plan.Stages {
+		_, tasks, _ := b.env.State.Of(f.Head)
+		for _, k := range f.Keyed {
+			feeding[k] += len(tasks)
+		}
+	}
+	for _, f := range b.env.Plan.Stages {
+		n := f.Head
+		name, tasks, owner := b.env.State.Of(n)
+		st := &stage{exchange: exchange.New(n, feeding[n], owner, shared, b.env.Progress.Node(n), &b.env.Isolation[n].rowByRow)}
+		for i, state := range tasks {
+			st.tasks = append(st.tasks, &task{
+				node: n, inbox: st.exchange.Inboxes[i], min: newMinWatermark(feeding[n]), view: state.View(name), state: state, backend: b.env.State,
+				closed: columnar.MinTime, limit: columnar.MaxTime, isolation: b.env.Isolation[n], gate: &gate{ctx: b.ctx},
+			})
+			if n.Op.Changes != nil {
+				st.tasks[i].tables, st.tasks[i].lateChanges = newMinWatermark(feeding[n]), b.lateChanges(n)
+			}
+		}
+		b.prepareLoading(n, st)
+		b.stages[n] = st
+	}
+}
+
+// chain instantiates a fragment.
+func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
+	c := &chain{ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: monitor.NewGauge(), fails: &failureSink{
+		routes: map[*dsl.Node]*port{}, stats: b.env.Progress.Node, rows: map[*dsl.Node]*errorRows{}, hide: b.env.Plan.Graph.Hide,
+		recent: b.env.Progress.Rejections(),
+	}}
+	c.spans = b.env.Spans.NewTask()
+	c.fails.spans, c.fails.originals = c.spans, newOriginals(b.ctx, &b.readers)
+	b.closers = append(b.closers, c.fails.originals.close)
+	b.measure(c, f.Head)
+	g.clock = c.clock
+	inputs := map[plan.Input]consumer{}
+	members := append([]*dsl.Node{f.Head}, f.Nodes...)
+	for _, n := range f.Keyed {
+		s := b.sender(c, n)
+		b.stages[n].registerSender(n, s.Index, f)
+		if n.Op.RisingTimes {
+			s.OutOfOrder = b.env.Plan.OutOfOrder(f.Head)
+		}
+		for i := range n.Inputs {
+			var in consumer = s.Input(i)
+			if n.ChangeSource(i) == f.Head && n.Inputs[i][0].From != f.Head {
+				d := newDerivedChanges(n, i, in)
+				in, c.derived = d, append(c.derived, d)
+			}
+			inputs[plan.Input{Node: n, Index: i}] = in
+		}
+	}
+	for _, n := range f.Sinks {
+		s, err := b.sink(c, n, g)
+		if err != nil {
+			return nil, err
+		}
+		inputs[plan.Input{Node: n, Index: 0}] = s
+		members = append(members, n)
+	}
+	for _, n := range f.Nodes {
+		node, err := b.node(c, n)
+		if err != nil {
+			return nil, err
+		}
+		c.nodes = append(c.nodes, node)
+		for i := range n.Inputs {
+			inputs[plan.Input{Node: n, Index: i}] = newChangeVerb(node, f.Head, node.input(i))
+		}
+	}
+	for _, n := range members {
+		for _, e := range plan.Outputs(n) {
+			b.port(c, plan.PortOf(e))
+		}
+		if route, read := b.env.Plan.ErrorRoute(n); read {
+			c.fails.routes[n] = b.port(c, route)
+		}
+	}
+	for key, p := range c.ports {
+		for _, in := range b.env.Plan.Consumers[key] {
+			out, ok := inputs[in]
+			if !ok {
+				continue // another fragment feeds it
+			}
+			p.outs = append(p.outs, out)
+		}
+	}
+	return c, nil
+}
+
+// sender connects a chain with a keyed operator. Late rows stay in the chain, on the operator's late ports.
+func (b *Builder) sender(c *chain, n *dsl.Node) *exchange.Sender {
+	late, rejections := make([][]*port, len(n.Inputs)), b.env.Progress.Rejections()
+	for i := range late {
+		for _, name := range n.LatePorts[i] {
+			late[i] = append(late[i], b.port(c, plan.Port{Node: n, Name: name}))
+		}
+	}
+	s := b.stages[n].exchange.NewSender(c.clock, func(input int, batch *columnar.Batch, rows []int32) error {
+		rejections.Late(n, batch, rows, &c.fails.read)
+		for _, p := range late[input] {
+			if err := p.Push(batch.Select(rows)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	c.exchanges = append(c.exchanges, s)
+	return s
+}
+
+// measure includes a node's instance in a chain in the node's statistics.
+func (b *Builder) measure(c *chain, n *dsl.Node) *stopwatch.Timer {
+	b.watermarks[n] = append(b.watermarks[n], c.reached)
+	return c.clock.Timer(&b.env.Progress.Node(n).Time)
+}
+
+// port returns a port of the chain, creating it on first use.
+func (b *Builder) port(c *chain, key plan.Port) *port {
+	p := c.ports[key]
+	if p == nil {
+		p = &port{stats: b.env.Progress.Port(key)}
+		if key.Name == plan.MainPort {
+			p.results = b.env.Progress.Results(key.Node)
+		}
+		c.ports[key] = p
+	}
+	return p
+}
+
+func (b *Builder) node(c *chain, n *dsl.Node) (*opNode, error) {
+	op, err := newChained(n)
+	if err != nil {
+		return nil, fmt.Errorf("create operator %s: %w", n.Name, err)
+	}
+	if err := guard(n, func() error { return op.Open(&operators.Context{Name: n.Name}) }); err != nil {
+		return nil, err
+	}
+	b.closers = append(b.closers, op.Close)
+	return &opNode{node: n, op: op, out: b.output(c, n), stats: b.env.Progress.Node(n), timer: b.measure(c, n), isolation: b.env.Isolation[n]}, nil
+}
+
+func (b *Builder) output(c *chain, n *dsl.Node) *nodeOutput {
+	o := &nodeOutput{node: n, main: b.port(c, plan.Port{Node: n, Name: plan.MainPort}), ports: map[string]*port{}, fails: c.fails}
+	for name := range n.Op.Ports {
+		o.ports[name] = b.port(c, plan.Port{Node: n, Name: name})
+	}
+	return o
+}
+
+func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (consumer, error) {
+	s := &sinkInput{node: n, stats: b.env.Progress.Node(n), gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n)}
+	s.timer, s.results = b.measure(c, n), b.env.Progress.Results(n)
+	s.streamLedger, s.tableLedger = b.env.Ledger(n)
+	if n.Sink.Log == nil {
+		s.write = b.env.Sinks[n].write
+		if concurrent, ok := b.env.Sinks[n].staged.(connectors.ConcurrentSink); ok {
+			w, err := concurrent.NewWriter()
+			if err != nil {
+				return nil, fmt.Errorf("open a writer of sink %s: %w", n.Name, err)
+			}
+			s.write = w.Write
+			b.closers = append(b.closers, w.Close)
+		}
+		return s, nil
+	}
+	log, err := n.Sink.Log(b.env.Connector(n))
+	if err != nil {
+		return nil, fmt.Errorf("open sink %s: %w", n.Name, err)
+	}
+	s.log, s.out = log, b.env.NewWriter(b.ctx)
+	b.closers = append(b.closers, log.Close)
+	return s, nil
+}
+
+// keyedTask opens a task's operator and builds its downstream chain.
+func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
+	var err error
+	if t.chain, err = b.chain(f, t.gate); err != nil {
+		return err
+	}
+	t.out = b.output(t.chain, t.node)
+	if t.op, err = t.node.Op.New(); err != nil {
+		return fmt.Errorf("create operator %s: %w", t.node.Name, err)
+	}
+	if err := checkLayout(t.node, t.view); err != nil {
+		return err
+	}
+	b.closers = append(b.closers, t.op.Close)
+	if err := openKeyed(t.node, t.op, t.view); err != nil {
+		return err
+	}
+	if t.tables != nil && !slices.ContainsFunc(t.tables.each, func(w int64) bool { return w != columnar.MaxTime }) {
+		return t.advanceTables(columnar.MaxTime) // a table without splits is complete
+	}
+	return nil
+}
+
+// checkLayout fails if a keyed operator cannot read its state.
+func checkLayout(n *dsl.Node, view *statestore.View) error {
+	err := view.CheckLayoutSince(cmp.Or(n.Op.OldestState, n.Op.StateVersion), n.Op.StateVersion, n.Op.StateLayout)
+	if changed, ok := errors.AsType[*statestore.LayoutError](err); ok {
+		changed.Operator = n.Name // rather than its stable name
+		return changed
+	}
+	if err != nil {
+		return fmt.Errorf("operator %s: %w", n.Name, err)
+	}
+	return nil
+}
+
+func openKeyed(n *dsl.Node, op operators.Operator, view *statestore.View) error {
+	return guard(n, func() error { return op.Open(&operators.Context{Name: n.Name, State: view, Wanted: &n.Needs}) })
+}
+
+// split creates a split's task.
+func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTask, error) {
+	n, src, s := f.Head, at.Source, at.Split
+	reader, err := src.Open(b.ctx, s, at.From)
+	if err != nil {
+		return nil, fmt.Errorf("source %s, split %s: open: %w", n.Name, s.ID, err)
+	}
+	b.closers = append(b.closers, reader.Close)
+	b.readers.add(n.Name, s, reader)
+	g := &gate{ctx: b.ctx}
+	c, err := b.chain(f, g)
+	if err != nil {
+		return nil, err
+	}
+	t := &splitTask{
+		node: n, split: s, reader: reader, chain: c, gate: g, stats: b.env.Progress.Node(n),
+		wakeup: b.env.Wakeup, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
+		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime,
+	}
+	t.table = newTableSplit(b.env.Plan, n, peers, at.Watermark)
+	watermark := fromCommitted(at.Watermark)
+	t.clock = newSplitClock(0, 0, watermark)
+	if n.EventTime != nil {
+		if t.table == nil {
+			t.clock = newSplitClock(n.EventTime.OutOfOrder, n.EventTime.Idle, watermark)
+		}
+		t.event = newEventTime(n)
+		if n.Source.Rereads {
+			t.event.open = func(pos []byte) (connectors.Reader, error) { return src.Open(b.ctx, s, pos) }
+		}
+	}
+	if n.RecordTimes {
+		t.event = &eventTime{node: n}
+	}
+	t.seen.Store(watermark)
+	t.releasable.Store(b.env.Plan.ReleasesAtEnd(n))
+	return t, nil
+}
+
+// Close releases what was built, in reverse order.
+func (b *Builder) Close() error {
+	for n := range b.watermarks {
+		b.env.Progress.Node(n).Time.Stop()
+	}
+	var first error
+	for i := len(b.closers) - 1; i >= 0; i-- {
+		if err := b.closers[i](); err != nil && first == nil {
+			first = err
+		}
+	}
+	b.closers = nil
+	return first
+}

@@ -1,0 +1,228 @@
+package dataflow
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/spans"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// chain is an operator chain, run by one goroutine: everything from a split or a keyed operator
+// to the next exchanges and sinks. Batches pass through it by direct calls and are never
+// retained, so buffers can be reused. A stateless node with merged inputs (`from: [a, b]`) has
+// one instance in each chain that feeds it.
+type chain struct {
+	ports     map[plan.Port]*port
+	nodes     []*opNode // stateless operators in topological order
+	exchanges []*exchange.Sender
+	derived   []*derivedChanges
+	loaded    bool         // see loading.go
+	fails     *failureSink // where row errors go
+	spans     *spans.Task
+	clock     *stopwatch.Task
+	reached   *monitor.Gauge
+}
+
+// consumer receives the batches of one port. It must not retain them.
+type consumer interface {
+	Push(b *columnar.Batch) error
+}
+
+// port counts a node's rows and fans them out to its consumers.
+type port struct {
+	outs    []consumer
+	stats   *monitor.Port
+	results *monitor.Sampler // of a keyed operator's main port; otherwise nil
+}
+
+func (p *port) Push(b *columnar.Batch) error {
+	if b.Len() == 0 {
+		return nil
+	}
+	p.stats.Observe(b)
+	if p.results != nil {
+		p.results.Offer(b)
+	}
+	for _, c := range p.outs {
+		if err := c.Push(b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// opNode runs a stateless operator inside a chain.
+type opNode struct {
+	node  *dsl.Node
+	op    operators.Operator
+	out   *nodeOutput
+	stats *monitor.Node
+	timer *stopwatch.Timer
+	// isolation feeds rows singly after a failure; the failing one goes to the error port.
+	isolation *isolation
+}
+
+func (n *opNode) input(i int) consumer { return opInput{n, i} }
+
+func (n *opNode) watermark(t int64) error {
+	defer n.timer.Enter().Resume()
+	return guard(n.node, func() error { return n.op.Watermark(t, n.out) })
+}
+
+// opInput is one input of a stateless operator as a consumer.
+type opInput struct {
+	n     *opNode
+	input int
+}
+
+func (in opInput) Push(b *columnar.Batch) error {
+	n := in.n
+	defer n.timer.Enter().Resume()
+	n.stats.In.Add(int64(b.Len()))
+	if !n.isolation.rowByRow.Load() {
+		return guard(n.node, func() error { return n.op.Process(in.input, b, n.out) })
+	}
+	return eachRow(b, func(one *columnar.Batch, row int32) error {
+		err := guard(n.node, func() error { return n.op.Process(in.input, one, n.out) })
+		if own, ok := asNodeFailure(err, n.node); ok {
+			n.out.RowError(b, row, own)
+			return nil
+		}
+		return err
+	})
+}
+
+// eachRow calls do with batches of one row each.
+func eachRow(b *columnar.Batch, do func(one *columnar.Batch, row int32) error) error {
+	for i := range b.Selected() {
+		if err := do(b.Select([]int32{i}), i); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nodeOutput is the operators.Output of one node in one chain.
+type nodeOutput struct {
+	node  *dsl.Node
+	main  *port
+	ports map[string]*port
+	fails *failureSink
+
+	latest *int64 // if not nil, tracks the highest emitted event time plus one
+}
+
+// Emit implements operators.Output.
+func (o *nodeOutput) Emit(b *columnar.Batch) error {
+	if o.latest != nil && b.EventTime != nil {
+		for i := range b.Selected() {
+			*o.latest = max(*o.latest, eventtime.Add(b.EventTime[i], 1))
+		}
+	}
+	return downstream(o.main.Push(o.conform(b, o.node.Schema)))
+}
+
+// EmitTo implements operators.Output.
+func (o *nodeOutput) EmitTo(name string, b *columnar.Batch) error {
+	p, ok := o.ports[name]
+	if !ok {
+		return fmt.Errorf("operator %s emits to port %q, which its plan does not declare", o.node.Name, name)
+	}
+	return downstream(p.Push(o.conform(b, o.node.Op.Ports[name])))
+}
+
+// conform repairs the output of an operator written for an earlier release. It may have copied
+// the batch and then moved the rows without the metadata that it does not know, or left its
+// input's schema in place.
+func (o *nodeOutput) conform(b *columnar.Batch, declared *columnar.Schema) *columnar.Batch {
+	traces := !o.node.Op.KeepsTraces && (b.Traces != nil || b.Schema != declared)
+	origins := b.Pos != nil && b.Pos.From != nil && (len(b.Pos.From) != b.Rows || len(b.Pos.Offset) != b.Rows)
+	before := b.Before != nil && len(b.Before) < b.Rows
+	if !traces && !origins && !before {
+		return b
+	}
+	c := *b
+	if traces {
+		c.Traces, c.Schema = nil, declared
+	}
+	if origins {
+		c.Pos = nil
+	}
+	if before {
+		c.Before = nil
+	}
+	return &c
+}
+
+// RowError implements operators.Output. It skips retractions: their insert already failed.
+func (o *nodeOutput) RowError(b *columnar.Batch, row int32, cause error) {
+	if b.Back != nil && b.Back[row] {
+		return
+	}
+	o.fails.row(o.node, b, row, cause)
+}
+
+// push sends a batch through the chain, starting at a port of its head.
+func (c *chain) push(node *dsl.Node, name string, b *columnar.Batch) error {
+	return c.ports[plan.Port{Node: node, Name: name}].Push(b)
+}
+
+// setTableTime sets the watermark and snapshot flag for the table changes that follow.
+func (c *chain) setTableTime(tableWatermark int64, snapshot bool) {
+	for _, s := range c.exchanges {
+		s.TableWatermark, s.Snapshot = tableWatermark, snapshot
+	}
+}
+
+// watermark delivers t to the stateless operators, then sends it downstream.
+func (c *chain) watermark(t int64) error {
+	c.reached.Set(t)
+	for _, n := range c.nodes {
+		if err := n.watermark(t); err != nil {
+			return err
+		}
+	}
+	if err := c.fails.flush(); err != nil {
+		return err
+	}
+	for _, s := range c.exchanges {
+		if err := s.Watermark(t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// complete notifies the operators that read a source's rows or changes that a reading has ended.
+func (c *chain) complete(source *dsl.Node, reading int64) error {
+	for _, s := range c.exchanges {
+		if s.Node.ReadsChanges(source) || slices.Contains(slices.Concat(s.Node.Inputs...), dsl.Edge{From: source}) {
+			if err := s.Broadcast(exchange.Message{Kind: exchange.CompleteKind, Reading: reading}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// barrier flushes error rows and sends the epoch barrier downstream.
+func (c *chain) barrier() error {
+	if err := c.fails.flush(); err != nil {
+		return err
+	}
+	c.spans.Barrier()
+	for _, s := range c.exchanges {
+		if err := s.Barrier(c.loaded); err != nil {
+			return err
+		}
+	}
+	return nil
+}

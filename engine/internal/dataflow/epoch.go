@@ -1,0 +1,119 @@
+package dataflow
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Epoch is one transaction's worth of work. Every participant waits on decided before it lets the
+// next epoch touch state or the transaction.
+type Epoch struct {
+	Number  uint64
+	decided chan struct{} // closed once the epoch has committed
+
+	Closing bool // it closes the windows that are open at the end of bounded input, and keeps no state
+}
+
+// NewEpoch returns an open epoch.
+func NewEpoch(number uint64) *Epoch {
+	return &Epoch{Number: number, decided: make(chan struct{})}
+}
+
+// Announce tells the tasks that the epoch has committed.
+func (e *Epoch) Announce() { close(e.decided) }
+
+// wait blocks until the epoch commits; an abort cancels ctx instead. If both happened, the commit
+// wins, or the next epoch's abort would roll back committed changes.
+func (e *Epoch) wait(ctx context.Context) error {
+	select {
+	case <-e.decided:
+		return nil
+	case <-ctx.Done():
+	}
+	if e.committed() {
+		return nil
+	}
+	return context.Cause(ctx)
+}
+
+// committed reports whether the epoch has committed.
+func (e *Epoch) committed() bool {
+	select {
+	case <-e.decided:
+		return true
+	default:
+		return false
+	}
+}
+
+// SplitReport is a split's answer to a barrier. The epoch includes all rows before position.
+type SplitReport struct {
+	Node      *dsl.Node
+	Split     connectors.Split
+	Position  []byte // nil: nothing was read yet
+	Watermark int64
+	Rows      int64     // rows read in this epoch
+	ReadUpTo  time.Time // see lag.Progress.Time
+
+	Holds    bool // it is a stream that holds windows open
+	Ended    bool // the split was read to its end
+	Released bool // downstream tasks no longer wait for its watermark
+}
+
+// taskReport is a keyed task's answer to a barrier.
+type taskReport struct {
+	node    *dsl.Node
+	changed bool  // it changed state
+	closed  int64 // event time up to which MaxTime closed windows, or MinTime
+	// watermark is the same for all tasks of an operator.
+	watermark int64
+}
+
+// Acks collects the reports of one epoch's barrier.
+type Acks struct {
+	mu         sync.Mutex
+	missing    int // guarded by mu
+	Splits     []SplitReport
+	Changed    bool                // a task changed state
+	Closed     map[*dsl.Node]int64 // by operator
+	Watermarks map[*dsl.Node]int64 // by operator
+	complete   chan struct{}
+}
+
+func newAcks(parties int) *Acks {
+	r := &Acks{missing: parties, Closed: map[*dsl.Node]int64{}, Watermarks: map[*dsl.Node]int64{}, complete: make(chan struct{})}
+	if parties == 0 {
+		close(r.complete)
+	}
+	return r
+}
+
+func (r *Acks) split(s SplitReport) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.Splits = append(r.Splits, s)
+	r.arrived()
+}
+
+func (r *Acks) task(t taskReport) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.Changed = r.Changed || t.changed
+	r.Watermarks[t.node] = t.watermark
+	if t.closed > columnar.MinTime {
+		r.Closed[t.node] = max(r.Closed[t.node], t.closed)
+	}
+	r.arrived()
+}
+
+func (r *Acks) arrived() {
+	r.missing--
+	if r.missing == 0 {
+		close(r.complete)
+	}
+}

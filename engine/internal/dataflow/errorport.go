@@ -1,0 +1,357 @@
+package dataflow
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/spans"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// failureSink applies each node's error policy to the failed rows of one chain. It converts
+// routed rows to dsl.ErrorSchema and buffers them until flush, because a row can fail in the
+// middle of another node's call. Failures should be rare, so it is not optimized.
+type failureSink struct {
+	routes    map[*dsl.Node]*port // each node's error port or the pipeline's
+	stats     func(*dsl.Node) *monitor.Node
+	rows      map[*dsl.Node]*errorRows
+	spans     *spans.Task
+	hide      func(string) string // dsl.Graph.Hide
+	recent    *monitor.Rejections
+	read      liveRead
+	originals *originals
+	order     []*dsl.Node // nodes with rows waiting, in order of their first failure
+	depth     int         // of the error rows that flush is pushing; 0 outside of it
+	err       error       // the first failure of a node whose policy is to fail
+}
+
+// RowFailure is what Run returns when a row fails at a node whose policy is
+// `fail`, or when more rows fail than the policy's rate allows.
+type RowFailure struct {
+	Node   string
+	Source string // the split and offset of the row, such as clicks/0:1234 or orders.csv:8, if they are known
+	Cause  error
+	Rate   float64 // the rate that was exceeded; 0 if the policy is to fail at once
+}
+
+func (f *RowFailure) Error() string {
+	where := f.Node
+	if f.Source != "" {
+		where += ", row " + f.Source
+	}
+	if f.Rate > 0 {
+		return fmt.Sprintf("%s: more than %g%% of the rows fail, the last one with: %v; nothing of this epoch was committed (raise on_error.max_rate, or fix the input)", where, f.Rate*100, f.Cause)
+	}
+	return fmt.Sprintf("%s: %v; nothing of this epoch was committed (set on_error: route to send such rows to the error port)", where, f.Cause)
+}
+
+func (f *RowFailure) Unwrap() error { return f.Cause }
+
+type errorRows struct {
+	cols   []*columnar.Buffer
+	traces columnar.Traces
+	depth  int // 1: rows that failed; 2: error rows that failed; and so on
+}
+
+func newErrorRows() *errorRows {
+	r := &errorRows{}
+	for _, c := range dsl.ErrorSchema.Columns {
+		r.cols = append(r.cols, columnar.NewBuffer(c.Type, 16))
+	}
+	return r
+}
+
+func (r *errorRows) batch() *columnar.Batch {
+	b := &columnar.Batch{Schema: dsl.ErrorSchema, Rows: r.cols[0].Len(), Traces: r.traces.OrNil()}
+	for _, c := range r.cols {
+		b.Cols = append(b.Cols, c.Array())
+	}
+	return b
+}
+
+// row records a decoded row that failed at a node.
+func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause error) {
+	s.spans.Failed(node, b.Traces.At(row))
+	healthy := s.err == nil
+	s.take(node, cause, origin(b, row), func(r *errorRows) {
+		r.trace(b.Traces.At(row))
+		r.origin(b.Pos, row)
+		if b.EventTime != nil {
+			r.cols[5].AppendInt64(b.EventTime[row])
+		} else {
+			r.cols[5].AppendNull()
+		}
+		key, value := s.originals.record(&s.read, b.Pos, row)
+		appendOrNull(r.cols[6], key)
+		appendOrNull(r.cols[7], value)
+		r.cols[8].AppendBytes(rowJSON(s.withoutUnread(node, b, row), row))
+	})
+	if healthy {
+		s.recent.Failed(node, b, row, &s.read, cause, s.err != nil)
+	}
+}
+
+// withoutUnread returns b without the columns that are null in a row only because nothing reads them.
+func (s *failureSink) withoutUnread(node *dsl.Node, b *columnar.Batch, row int32) *columnar.Batch {
+	unread, c := s.recent.UnusedAt(node), *b
+	c.Cols = slices.Clone(b.Cols)
+	for i, column := range b.Schema.Columns {
+		if unread[column.Name] && c.Cols[i] != nil && c.Cols[i].IsNull(int(row)) {
+			c.Cols[i] = nil
+		}
+	}
+	return &c
+}
+
+// undecoded records a source record that failed to decode.
+func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connectors.DecodeError) {
+	s.spans.Failed(node, e.Trace)
+	healthy := s.err == nil
+	s.take(node, e.Err, fmt.Sprintf("%s:%d", split.ID, e.Offset), func(r *errorRows) {
+		r.trace(e.Trace)
+		r.cols[2].AppendString(node.Name)
+		r.cols[3].AppendString(split.ID)
+		r.cols[4].AppendInt64(e.Offset)
+		r.cols[5].AppendNull()
+		appendOrNull(r.cols[6], e.Key)
+		appendOrNull(r.cols[7], e.Raw)
+		r.cols[8].AppendNull()
+	})
+	if healthy {
+		s.recent.Undecoded(node, split, e, s.err != nil)
+	}
+}
+
+func (s *failureSink) take(node *dsl.Node, cause error, at string, fill func(*errorRows)) {
+	stats := s.stats(node)
+	failed := stats.Errors.Add(1)
+	policy := node.OnError
+	if policy.Action == dsl.Fail {
+		s.fail(&RowFailure{Node: node.Name, Source: at, Cause: cause})
+		return
+	}
+	if seen := stats.In.Load(); policy.MaxRate > 0 && seen >= dsl.PolicyMinRows && float64(failed) > policy.MaxRate*float64(seen) {
+		s.fail(&RowFailure{Node: node.Name, Source: at, Cause: cause, Rate: policy.MaxRate})
+		return
+	}
+	text := s.hide(cause.Error())
+	stats.SetLastError(at, text)
+	if policy.Action == dsl.Drop || s.routes[node] == nil {
+		return
+	}
+	if s.depth > len(s.routes) {
+		s.fail(&RowFailure{Node: node.Name, Source: at, Cause: fmt.Errorf("its error rows come back to it and fail again: %w", cause)})
+		return
+	}
+	r := s.rows[node]
+	if r == nil {
+		r = newErrorRows()
+		s.rows[node] = r
+	}
+	r.depth = max(r.depth, s.depth+1)
+	if r.cols[0].Len() == 0 {
+		s.order = append(s.order, node)
+	}
+	r.cols[0].AppendString(node.Name)
+	r.cols[1].AppendString(text)
+	fill(r)
+}
+
+func (s *failureSink) fail(err error) {
+	if s.err == nil {
+		s.err = err
+	}
+}
+
+// flush pushes the buffered rows to their ports. An error row can itself fail; a cycle, such as a
+// sink that cannot encode its own error rows, stops the pipeline.
+func (s *failureSink) flush() error {
+	defer func() { s.depth = 0 }()
+	for len(s.order) > 0 && s.err == nil {
+		node := s.order[0]
+		s.order = s.order[1:]
+		r := s.rows[node]
+		delete(s.rows, node) // the batch owns the buffers now
+		s.depth = r.depth
+		if err := s.routes[node].Push(r.batch()); err != nil {
+			return err
+		}
+	}
+	return s.err
+}
+
+// withoutRow returns the given rows of a dsl.ErrorSchema batch, with a null row wherever raw holds
+// the record.
+func withoutRow(b *columnar.Batch, rows []int32) *columnar.Batch {
+	c, row := b.Select(rows), columnar.NewBuffer(dsl.ErrorSchema.Columns[8].Type, b.Rows)
+	for i := range b.Rows {
+		if b.Cols[7].IsNull(i) {
+			row.AppendFrom(b.Cols[8], i)
+		} else {
+			row.AppendNull()
+		}
+	}
+	c.Cols = append(slices.Clone(b.Cols[:8]), row.Array())
+	return c
+}
+
+// withoutRecords returns a dsl.ErrorSchema batch with null in key and raw. An operator that has held
+// a row finds its record only for a while, so they differ when a later run repeats the failure.
+func withoutRecords(b *columnar.Batch) *columnar.Batch {
+	nulls := columnar.NewBuffer(dsl.ErrorSchema.Columns[7].Type, b.Rows)
+	for range b.Rows {
+		nulls.AppendNull()
+	}
+	c := *b
+	c.Cols = slices.Clone(b.Cols)
+	c.Cols[6], c.Cols[7] = nulls.Array(), nulls.Array()
+	return &c
+}
+
+// shortErrors returns the given rows of a dsl.ErrorSchema batch with truncated fields.
+func shortErrors(b *columnar.Batch, rows []int32) *columnar.Batch {
+	r := newErrorRows()
+	r.traces.Gather(b.Traces, rows)
+	for _, row := range rows {
+		for i, to := range r.cols {
+			if b.Cols[i].IsNull(int(row)) {
+				to.AppendNull()
+				continue
+			}
+			switch from := b.Cols[i].(type) {
+			case *array.Int64:
+				to.AppendInt64(from.Value(int(row)))
+			case *array.Timestamp:
+				to.AppendInt64(int64(from.Value(int(row))))
+			case *array.Binary:
+				v := from.Value(int(row))
+				to.AppendBytes(v[:min(len(v), monitor.ErrorPartBytes)])
+			case *array.String:
+				to.AppendString(shortText(from.Value(int(row)), dsl.ErrorSchema.Columns[i].Type.Kind == columnar.JSON))
+			}
+		}
+	}
+	return r.batch()
+}
+
+// shortText truncates s. A truncated JSON value becomes a JSON string.
+func shortText(s string, isJSON bool) string {
+	if len(s) <= monitor.ErrorPartBytes {
+		return s
+	}
+	s = strings.ToValidUTF8(s[:monitor.ErrorPartBytes], "") + "..."
+	if !isJSON {
+		return s
+	}
+	quoted, _ := json.Marshal(s)
+	return string(quoted)
+}
+
+// trace sets the trace context of the row that is being added.
+func (r *errorRows) trace(context []byte) { r.traces.Add(r.cols[0].Len()-1, context) }
+
+func (r *errorRows) origin(p *columnar.Positions, row int32) {
+	if p == nil || p.From != nil {
+		for _, c := range r.cols[2:5] {
+			c.AppendNull()
+		}
+		return
+	}
+	r.cols[2].AppendString(p.Source)
+	r.cols[3].AppendString(p.Split)
+	r.cols[4].AppendInt64(p.Offset[row])
+}
+
+func origin(b *columnar.Batch, row int32) string {
+	if b.Pos == nil || b.Pos.From != nil {
+		return ""
+	}
+	return fmt.Sprintf("%s:%d", b.Pos.Split, b.Pos.Offset[row])
+}
+
+func appendOrNull(c *columnar.Buffer, v []byte) {
+	if v == nil {
+		c.AppendNull()
+		return
+	}
+	c.AppendBytes(v)
+}
+
+// rowJSON encodes a row as a JSON object, omitting columns that are nil. Bytes become
+// base64, timestamps RFC 3339, and non-finite floats strings.
+func rowJSON(b *columnar.Batch, row int32) []byte {
+	return appendObject(nil, b, row, b.Schema.Entries())
+}
+
+func appendObject(out []byte, b *columnar.Batch, row int32, entries []columnar.Entry) []byte {
+	out = append(out, '{')
+	begin := len(out)
+	for _, e := range entries {
+		if e.Column >= 0 && b.Cols[e.Column] == nil {
+			continue
+		}
+		if len(out) > begin {
+			out = append(out, ',')
+		}
+		name, _ := json.Marshal(e.Name)
+		out = append(append(out, name...), ':')
+		if e.Column < 0 {
+			out = appendObject(out, b, row, e.Entries)
+			continue
+		}
+		if t := b.Schema.Columns[e.Column].Type; t.Kind == columnar.List {
+			var err error
+			if out, err = codec.AppendJSON(out, t, b.Cols[e.Column], int(row)); err != nil {
+				out = append(out, "null"...)
+			}
+			continue
+		}
+		v, err := json.Marshal(jsonValue(b.Cols[e.Column], b.Schema.Columns[e.Column].Type.Kind, int(row)))
+		if err != nil {
+			v = []byte("null")
+		}
+		out = append(out, v...)
+	}
+	return append(out, '}')
+}
+
+func jsonValue(a arrow.Array, kind columnar.Kind, row int) any {
+	if a.IsNull(row) {
+		return nil
+	}
+	switch a := a.(type) {
+	case *array.Boolean:
+		return a.Value(row)
+	case *array.Int64:
+		return a.Value(row)
+	case *array.Float64:
+		if v := a.Value(row); math.IsNaN(v) || math.IsInf(v, 0) {
+			return fmt.Sprint(v)
+		}
+		return a.Value(row)
+	case *array.Decimal64:
+		return json.Number(columnar.AppendDecimal(nil, int64(a.Value(row)), columnar.ScaleOf(a)))
+	case *array.Timestamp:
+		return time.UnixMicro(int64(a.Value(row))).UTC().Format(time.RFC3339Nano)
+	case *array.String:
+		if v := a.Value(row); kind == columnar.JSON && json.Valid([]byte(v)) {
+			return json.RawMessage(v)
+		}
+		return a.Value(row)
+	case *array.Binary:
+		return base64.StdEncoding.EncodeToString(a.Value(row))
+	}
+	return nil
+}

@@ -1,0 +1,255 @@
+package dataflow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+)
+
+// eventTime assigns event times to the rows of one split. It rejects times too far in the future
+// (max_ahead), since one such row would close every window.
+//
+// A log record is compared with its own timestamp. A file row has none, so a jump of a day can
+// mean a wrong clock or a quiet day. The following rows decide: after a wrong clock, their times
+// drop again. eventTime looks ahead in the batch and then with a second reader, so batch
+// boundaries affect the result only if the source lacks SourcePlan.Rereads.
+type eventTime struct {
+	node     *dsl.Node
+	col      int // the event time column, or -1 to use eval
+	eval     *expr.Eval
+	maxAhead int64 // microseconds; 0: no limit
+	// open opens the split for a second reader; nil if the source allows none.
+	open func(pos []byte) (connectors.Reader, error)
+
+	times     []int64
+	before    []int64
+	timed     []int32 // rows that have an event time
+	kept      []int32 // the subset that is not too far ahead
+	lookahead []int64 // event times of the rows after the batch
+	looked    bool    // lookahead is filled
+}
+
+// lookaheadRows is the number of rows examined after a jump in event time.
+const lookaheadRows = 1000
+
+func newEventTime(n *dsl.Node) *eventTime {
+	e := &eventTime{node: n, col: -1, maxAhead: n.EventTime.MaxAhead.Microseconds()}
+	if n.EventTime.Field != "" {
+		e.col = n.Schema.Index(n.EventTime.Field)
+		return e
+	}
+	e.eval = n.EventTime.Program.New()
+	return e
+}
+
+// assign returns the rows with valid event times, with EventTime and Before set, and advances the
+// clock over them. Other rows go to the error port. A nil e returns b unchanged.
+func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connectors.Read, clock *splitClock, fails *failureSink) (*columnar.Batch, error) {
+	if e == nil {
+		return b, nil
+	}
+	if e.node.RecordTimes {
+		return e.useRecordTimes(b, rd, clock), nil
+	}
+	if e.eval != nil {
+		e.eval.Follow(clock.maxEventTime()) // committed with the position, so a replay finds the same years
+	}
+	var err error
+	e.times, e.timed, err = e.read(b, rd.Timestamps, e.times[:0], e.timed[:0], func(row int32, cause error) { fails.row(e.node, b, row, cause) })
+	if err != nil {
+		return nil, err
+	}
+	e.before = slices.Grow(e.before[:0], b.Rows)
+	out := *b
+	out.EventTime, out.Before = e.times, e.before[:b.Rows]
+	if e.maxAhead == 0 && len(e.timed) == b.Rows {
+		clock.observe(out.EventTime, out.Before)
+		return &out, nil
+	}
+	e.kept, e.looked = e.kept[:0], false
+	for n, i := range e.timed {
+		cause, err := e.checkMaxAhead(ctx, n, rd, clock)
+		if err != nil {
+			return nil, err
+		}
+		if cause != nil {
+			fails.row(e.node, b, i, cause)
+			continue
+		}
+		clock.observe(e.times[i:i+1], out.Before[i:i+1])
+		e.kept = append(e.kept, i)
+	}
+	return out.Select(e.kept), nil
+}
+
+// first returns the event time of a read's first row that has one, or MinTime if that row
+// violates max_ahead. It reports no failure and leaves the clock as it is.
+func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connectors.Read, clock *splitClock) (int64, error) {
+	if e == nil || e.node.RecordTimes {
+		return columnar.MinTime, nil
+	}
+	ignore := func(int32, error) {}
+	b, err := record.complete(rd, ignore)
+	if err != nil {
+		return 0, err
+	}
+	if e.times, e.timed, err = e.read(b, rd.Timestamps, e.times[:0], e.timed[:0], ignore); err != nil || len(e.timed) == 0 {
+		return columnar.MinTime, err
+	}
+	e.looked = false
+	if cause, err := e.checkMaxAhead(ctx, 0, rd, clock); cause != nil || err != nil {
+		return columnar.MinTime, err
+	}
+	return e.times[e.timed[0]], nil
+}
+
+// useRecordTimes uses record timestamps, if there are any, as event times.
+func (e *eventTime) useRecordTimes(b *columnar.Batch, rd *connectors.Read, clock *splitClock) *columnar.Batch {
+	if rd.Timestamps == nil {
+		return b
+	}
+	e.before = slices.Grow(e.before[:0], b.Rows)[:b.Rows]
+	out := *b
+	out.EventTime, out.Before = rd.Timestamps, e.before
+	clock.observe(out.EventTime, out.Before)
+	return &out
+}
+
+// read appends one event time per physical row to times, and the rows that have one to timed. It
+// calls failed for the others. A table delete without an event time uses its record's timestamp,
+// or else the previous row's time.
+func (e *eventTime) read(b *columnar.Batch, recorded, times []int64, timed []int32, failed func(row int32, cause error)) ([]int64, []int32, error) {
+	col := b.Cols[max(e.col, 0)]
+	var faults *expr.RowErrors
+	if e.col < 0 {
+		var err error
+		if col, faults, err = e.eval.Run(b); err != nil {
+			return times, timed, err
+		}
+	}
+	times = append(times, arrow.GetValues[int64](col.Data(), 1)...)
+	if faults.Len() == 0 && col.NullN() == 0 {
+		for row := range b.Selected() {
+			timed = append(timed, row)
+		}
+		return times, timed, nil
+	}
+	for row := range b.Selected() {
+		switch {
+		case b.Back != nil && b.Back[row] && (faults.Get(row) != nil || col.IsNull(int(row))):
+			at := columnar.MinTime
+			if recorded != nil {
+				at = recorded[row]
+			}
+			times[len(times)-b.Rows+int(row)] = at
+			timed = append(timed, row)
+		case faults.Get(row) != nil:
+			failed(row, fmt.Errorf("event time: %w", faults.Get(row)))
+		case col.IsNull(int(row)):
+			failed(row, errNoEventTime)
+		default:
+			timed = append(timed, row)
+		}
+	}
+	return times, timed, nil
+}
+
+var errNoEventTime = errors.New("event time is null")
+
+// checkMaxAhead returns a cause if the row timed[n] violates max_ahead.
+func (e *eventTime) checkMaxAhead(ctx context.Context, n int, rd *connectors.Read, clock *splitClock) (cause, err error) {
+	if e.maxAhead == 0 {
+		return nil, nil
+	}
+	t := e.times[e.timed[n]]
+	if rd.Timestamps != nil {
+		return e.tooFar(t, rd.Timestamps[e.timed[n]], "the record's own time"), nil
+	}
+	if top := clock.maxEventTime(); top != columnar.MinTime && t <= eventtime.Add(top, e.maxAhead) {
+		return nil, nil
+	}
+	if cause := e.tooFar(t, time.Now().UnixMicro(), "the present"); cause != nil {
+		return cause, nil
+	}
+	for _, i := range e.timed[n+1 : min(n+1+lookaheadRows, len(e.timed))] {
+		if cause := e.tooFar(t, e.times[i], "that of a later row"); cause != nil {
+			return cause, nil
+		}
+	}
+	missing := n + 1 + lookaheadRows - len(e.timed)
+	if missing <= 0 {
+		return nil, nil
+	}
+	if err := e.readAhead(ctx, rd.Next); err != nil {
+		return nil, err
+	}
+	for _, other := range e.lookahead[:min(missing, len(e.lookahead))] {
+		if cause := e.tooFar(t, other, "that of a later row"); cause != nil {
+			return cause, nil
+		}
+	}
+	return nil, nil
+}
+
+func (e *eventTime) tooFar(t, other int64, what string) error {
+	if t <= eventtime.Add(other, e.maxAhead) {
+		return nil
+	}
+	return fmt.Errorf("event time is %v after %s, more than max_ahead allows", time.Duration(t-other)*time.Microsecond, what)
+}
+
+// readAhead reads the event times of up to lookaheadRows rows that are available after pos.
+func (e *eventTime) readAhead(ctx context.Context, pos []byte) error {
+	if e.looked {
+		return nil
+	}
+	e.looked, e.lookahead = true, e.lookahead[:0]
+	if e.open == nil {
+		return nil
+	}
+	r, err := e.open(pos)
+	if err != nil {
+		return fmt.Errorf("read ahead: %w", err)
+	}
+	defer r.Close()
+	record, ignore := newRecordColumns(e.node), func(int32, error) {}
+	for len(e.lookahead) < lookaheadRows {
+		rd, err := r.Read(ctx)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("read ahead: %w", err)
+		}
+		if rd.Batch != nil && rd.Batch.Rows > 0 {
+			b, err := record.complete(rd, ignore)
+			if err != nil {
+				return err
+			}
+			times, timed, err := e.read(b, rd.Timestamps, nil, nil, ignore)
+			if err != nil {
+				return err
+			}
+			for _, i := range timed {
+				e.lookahead = append(e.lookahead, times[i])
+			}
+		} else if len(rd.Errors) == 0 {
+			return nil
+		}
+		if rd.AtEnd {
+			return nil
+		}
+	}
+	return nil
+}

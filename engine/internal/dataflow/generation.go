@@ -1,0 +1,213 @@
+// Package dataflow runs a plan: a task for each split and for each part of a keyed operator, with barriers
+// between the epochs. It is given its splits, state and writer, commits nothing, and knows no Kafka.
+package dataflow
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// Generation is one execution attempt: the goroutines, operator instances, queues and readers
+// between two aborts. It is built from the last committed epoch and discarded as a whole, so no
+// part needs its own rollback.
+type Generation struct {
+	splits  []*splitTask
+	tasks   []*task
+	parties int // number of splits and tasks that answer a barrier
+
+	build  *Builder
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	wait   sync.WaitGroup
+	Failed chan struct{} // closed with the first failure
+	once   sync.Once
+	Cause  error // read after failed is closed
+
+	open atomic.Pointer[barrierRequest] // the barrier that tasks answer
+}
+
+// errAborted cancels the goroutines of a generation.
+var errAborted = errors.New("the epoch was aborted")
+
+// Run starts the goroutines.
+func (g *Generation) Run() {
+	for _, s := range g.splits {
+		g.start(s.run)
+	}
+	for _, t := range g.tasks {
+		g.start(t.run)
+	}
+}
+
+// Build builds a generation that reads the given splits of each source.
+func Build(ctx context.Context, env Env, splits map[*dsl.Node][]Split) (*Generation, error) {
+	g := &Generation{Failed: make(chan struct{})}
+	g.ctx, g.cancel = context.WithCancelCause(ctx)
+	g.build = NewBuilder(g.ctx, env)
+	if err := g.assemble(env.Plan, splits); err != nil {
+		g.cancel(errAborted)
+		return nil, errors.Join(err, g.build.Close())
+	}
+	env.Progress.DiscardResults()
+	for n, gauges := range g.build.watermarks {
+		env.Progress.Node(n).Watermarks.Store(&gauges)
+	}
+	g.MeasureState()
+	return g, nil
+}
+
+func (g *Generation) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error {
+	g.build.makeStages(splits)
+	peers := map[*dsl.Node]*splitPeers{} // by source
+	for _, f := range p.Sources {
+		peers[f.Head] = &splitPeers{}
+		for _, s := range splits[f.Head] {
+			t, err := g.build.split(f, s, peers[f.Head])
+			if err != nil {
+				return err
+			}
+			g.splits = append(g.splits, t)
+		}
+	}
+	for source, of := range peers {
+		sources := p.JoinedStreams(source)
+		for _, t := range g.splits {
+			if sources[t.node] {
+				of.seen = append(of.seen, &t.seen)
+			}
+		}
+	}
+	paused := p.PausedFor()
+	for _, t := range g.splits {
+		for _, n := range paused[t.node] {
+			t.awaits = append(t.awaits, g.build.stages[n].lookup)
+		}
+	}
+	g.build.assignLanes(g.splits)
+	for _, f := range p.Stages {
+		for _, t := range g.build.stages[f.Head].tasks {
+			if err := g.build.keyedTask(t, f); err != nil {
+				return err
+			}
+			t.current, t.log = g.open.Load, g.build.env.NewWriter(g.ctx)
+			g.tasks = append(g.tasks, t)
+		}
+	}
+	g.parties = len(g.splits) + len(g.tasks)
+	return nil
+}
+
+func (g *Generation) start(run func(context.Context) error) {
+	g.wait.Go(func() {
+		err := run(g.ctx)
+		if err != nil && g.ctx.Err() == nil {
+			g.fail(err)
+		}
+	})
+}
+
+// fail ends the generation with its first failure.
+func (g *Generation) fail(err error) {
+	g.once.Do(func() {
+		g.Cause = err
+		close(g.Failed)
+		g.cancel(errAborted)
+	})
+}
+
+// Stop ends all goroutines and releases what they used. Nothing that they wrote
+// since the last commit may be used after it.
+func (g *Generation) Stop() error {
+	g.cancel(errAborted)
+	g.wait.Wait()
+	for _, t := range g.tasks {
+		t.finalizeState()
+	}
+	return g.build.Close()
+}
+
+// Drained reports whether every split has caught up.
+func (g *Generation) Drained() bool {
+	return !slices.ContainsFunc(g.splits, func(s *splitTask) bool { return !s.drained.Load() })
+}
+
+// Ended reports whether every split is bounded and was read to its end.
+func (g *Generation) Ended() bool {
+	return !slices.ContainsFunc(g.splits, func(s *splitTask) bool { return !s.ended.Load() })
+}
+
+// Barrier injects the barrier of e into every split and waits for all splits and tasks to report.
+func (g *Generation) Barrier(e *Epoch) (*Acks, error) {
+	acks := newAcks(g.parties)
+	req := &barrierRequest{e, acks}
+	g.open.Store(req)
+	for _, s := range g.splits {
+		s.injectBarrier(e, acks)
+	}
+	select {
+	case <-acks.complete:
+		return acks, nil
+	case <-g.Failed:
+		return nil, g.Cause
+	case <-g.ctx.Done():
+		// Canceled by a failure, or externally, as by the stop timeout.
+		select {
+		case <-g.Failed:
+			return nil, g.Cause
+		default:
+			return nil, context.Cause(g.ctx)
+		}
+	}
+}
+
+// HasRows reports whether any split has read rows since the last barrier. It is only a hint.
+func (g *Generation) HasRows() bool {
+	return slices.ContainsFunc(g.splits, func(s *splitTask) bool { return s.dirty.Load() })
+}
+
+// MeasureState records the size of each operator's state. Tasks must be paused.
+func (g *Generation) MeasureState() {
+	for n, st := range g.build.stages {
+		var keys, bytes int64
+		for _, t := range st.tasks {
+			k, b := t.state.Size()
+			keys, bytes = keys+k, bytes+b
+		}
+		stats := g.build.env.Progress.Node(n)
+		stats.StateKeys.Store(keys)
+		stats.StateBytes.Store(bytes)
+	}
+}
+
+// WatermarkAt returns the event time before which no row will reach a node.
+func (g *Generation) WatermarkAt(n *dsl.Node) int64 { return monitor.Holding(g.build.watermarks[n]) }
+
+// EndSpans ends the spans of the open epoch. The generation must have stopped.
+func (g *Generation) EndSpans() {
+	for _, s := range g.splits {
+		s.chain.spans.Barrier()
+	}
+	for _, t := range g.tasks {
+		t.chain.spans.Barrier()
+	}
+}
+
+// Bound prepares a generation to end where another has been. final returns the least watermark that a
+// split ends with, and whether it then sends MaxTime. limit returns the highest that an operator gets.
+func (g *Generation) Bound(final func(source *dsl.Node, split string) (watermark int64, release bool), limit func(*dsl.Node) int64) {
+	for _, s := range g.splits {
+		watermark, release := final(s.node, s.split.ID)
+		s.finalWatermark = watermark
+		s.releasable.Store(release)
+	}
+	for _, t := range g.tasks {
+		t.limit = limit(t.node)
+	}
+}

@@ -1,0 +1,118 @@
+package dataflow
+
+import (
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// pacer relates the splits of a generation in event time. It tells idle splits where to follow
+// (idle.go), and makes splits that are ahead wait (pace.go).
+type pacer struct {
+	memory  func() (used, limit int64) // of all state
+	queued  *atomic.Int64              // bytes in all inboxes
+	maxSkew int64                      // microseconds; 0 means no limit
+
+	mu      sync.Mutex // guards the fields below, and all lanes and groups
+	groups  []*timeGroup
+	waiting []*lane // for a turn, in order of arrival
+	turns   int     // free ones
+}
+
+// timeGroup is the splits whose watermarks meet in an operator that needs event time.
+type timeGroup struct {
+	lanes []*lane
+	quietClock
+	laggards
+}
+
+// lane is a split as the other splits see it. A split without event time has a nil lane.
+type lane struct {
+	pacer    *pacer
+	groups   []*timeGroup
+	siblings []*lane // of its source, itself included
+	table    bool    // it carries a table's changes
+	mayIdle  bool
+	turn     chan struct{} // signals that it was given one
+
+	status    laneStatus
+	watermark int64
+	lead      int64 // the watermark before its latest batch, or MaxTime if it has had none
+}
+
+type laneStatus uint8
+
+const (
+	laneBehind   laneStatus = iota // it has more to read, or has not begun
+	laneQuiet                      // it has caught up, or cannot read
+	laneIdle                       // it has been caught up for event_time.idle
+	lanePaused                     // it awaits a table; see loading.go
+	laneEnded                      // it was read to its end, and holds windows open
+	laneReleased                   // it was read to its end, and no longer takes part
+)
+
+// active reports whether the split's own rows move its watermark.
+func (l *lane) active() bool {
+	return !l.table && (l.status == laneBehind || l.status == laneQuiet || l.status == lanePaused)
+}
+
+// assignLanes gives the splits their lanes, under one pacer.
+func (b *Builder) assignLanes(splits []*splitTask) {
+	pc := &pacer{memory: b.env.State.Memory, queued: &b.inboxes.Used, maxSkew: b.env.Plan.Graph.Options.MaxSkew.Microseconds(), turns: 2 * runtime.GOMAXPROCS(0)}
+	sets, lanes := b.env.Plan.TimeSources(), map[*dsl.Node][]*lane{}
+	for _, s := range splits {
+		if !slices.ContainsFunc(sets, func(set map[*dsl.Node]bool) bool { return set[s.node] }) {
+			continue
+		}
+		s.lane = &lane{pacer: pc, table: s.table != nil, mayIdle: s.clock.idle > 0, turn: make(chan struct{}, 1), watermark: s.heldAt(), lead: columnar.MaxTime}
+		if len(s.awaits) > 0 {
+			s.lane.status = lanePaused
+		}
+		lanes[s.node] = append(lanes[s.node], s.lane)
+	}
+	for _, set := range sets {
+		g := &timeGroup{laggards: laggards{least: columnar.MinTime}}
+		for source := range set {
+			g.lanes = append(g.lanes, lanes[source]...)
+			for _, l := range lanes[source] {
+				l.groups, l.siblings = append(l.groups, g), lanes[source]
+			}
+		}
+		pc.groups = append(pc.groups, g)
+	}
+}
+
+// update publishes a split's status and watermark.
+func (l *lane) update(status laneStatus, watermark int64) {
+	if l == nil {
+		return
+	}
+	l.pacer.mu.Lock()
+	defer l.pacer.mu.Unlock()
+	l.set(status, watermark)
+	l.pacer.admit()
+}
+
+func (l *lane) set(status laneStatus, watermark int64) {
+	l.status, l.watermark = status, watermark
+	if l.active() {
+		for _, g := range l.groups {
+			g.quietClock = quietClock{}
+		}
+	}
+}
+
+// leastOf returns the lowest watermark of the lanes that match, or MaxTime.
+func leastOf(lanes []*lane, match func(*lane) bool) int64 {
+	least := columnar.MaxTime
+	for _, l := range lanes {
+		if match(l) {
+			least = min(least, l.watermark)
+		}
+	}
+	return least
+}

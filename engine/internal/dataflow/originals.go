@@ -1,0 +1,99 @@
+package dataflow
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// originals finds the records behind the failed rows of one chain. Rows do not carry their records,
+// which would slow down those that succeed: a record comes from the read that is still in progress,
+// or else is read again.
+type originals struct {
+	find    func(f connectors.Finder, offset int64, recent bool) (key, value []byte, ok bool)
+	readers *findingReaders
+	finders map[columnar.Origin]connectors.Finder
+}
+
+// findingReaders holds a generation's readers by the origin of their rows.
+type findingReaders struct{ byOrigin sync.Map }
+
+func (r *findingReaders) add(source string, s connectors.Split, reader connectors.Reader) {
+	origin := columnar.NewOrigin(source, s.Partition)
+	if _, taken := r.byOrigin.LoadOrStore(origin, reader); taken {
+		r.byOrigin.Store(origin, nil) // the splits cannot be told apart
+	}
+}
+
+// newFinder returns a finder for the rows of an origin, or nil.
+func (r *findingReaders) newFinder(origin columnar.Origin) connectors.Finder {
+	reader, _ := r.byOrigin.Load(origin)
+	if finding, ok := reader.(connectors.FindingReader); ok {
+		return finding.NewFinder()
+	}
+	return nil
+}
+
+// newOriginals returns the originals of a chain that lives until ctx ends.
+func newOriginals(ctx context.Context, readers *findingReaders) *originals {
+	return &originals{
+		readers: readers, finders: map[columnar.Origin]connectors.Finder{},
+		find: func(f connectors.Finder, offset int64, recent bool) ([]byte, []byte, bool) {
+			return f.Find(ctx, offset, recent)
+		},
+	}
+}
+
+// record returns the key and value behind row i of p. They are nil if they are not known.
+func (o *originals) record(live *liveRead, p *columnar.Positions, i int32) (key, value []byte) {
+	if p == nil {
+		return nil, nil
+	}
+	if value := live.Original(p, i); value != nil {
+		return nil, value
+	}
+	origin := p.Origins().At(i)
+	if o.finders[origin] == nil {
+		f := o.readers.newFinder(origin)
+		if f == nil {
+			return nil, nil
+		}
+		o.finders[origin] = f
+	}
+	key, value, _ = o.find(o.finders[origin], p.Offset[i], p.From == nil)
+	return key, value
+}
+
+func (o *originals) close() (err error) {
+	for _, f := range o.finders {
+		err = errors.Join(err, f.Close())
+	}
+	return err
+}
+
+// liveRead is the read whose rows are passing through a chain. It is zero between reads, and in
+// the chain of a keyed operator.
+type liveRead struct {
+	reader connectors.OriginalReader
+	pos    *columnar.Positions
+}
+
+// Original returns the record behind row i of p, or nil if it is not certain which one that is.
+func (r *liveRead) Original(p *columnar.Positions, i int32) []byte {
+	switch {
+	case r.pos == nil:
+		return nil
+	case r.pos == p:
+		return r.reader.Original(int(i))
+	}
+	// An operator has moved the rows. Records on one line of a file share their offset.
+	row := slices.Index(r.pos.Offset, p.Offset[i])
+	if row < 0 || slices.Contains(r.pos.Offset[row+1:], p.Offset[i]) {
+		return nil
+	}
+	return r.reader.Original(row)
+}

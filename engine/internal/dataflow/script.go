@@ -1,0 +1,233 @@
+package dataflow
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// trialPartitions is the number of partitions per source in a seeded trial.
+const trialPartitions = 3
+
+// Script runs generations on supplied rows, one epoch at a time, from the caller's goroutine. It uses
+// the same chains, exchanges and tasks as a run, and never waits.
+type Script struct {
+	// Graph is the pipeline's, with sources that read the supplied rows.
+	Graph *dsl.Graph
+
+	g       *Generation
+	sources map[string]*trialSource
+	each    int        // rows per chunk; 0 means all
+	rng     *rand.Rand // nil reads chunks in order
+	chunks  int        // number supplied so far
+}
+
+// NewScript returns a script for g, with the substitutes that sink creates for its sinks. A seed other
+// than 0 spreads rows over partitions, and lets partitions and tasks take turns at random.
+func NewScript(g *dsl.Graph, sink func(*dsl.Node) connectors.AfterCommitSink, rowByRow bool, seed uint64) *Script {
+	t, partitions := &Script{sources: map[string]*trialSource{}}, 1
+	if rowByRow {
+		t.each = 1
+	}
+	if seed != 0 {
+		t.rng, partitions = rand.New(rand.NewPCG(seed, 0)), trialPartitions
+	}
+	t.Graph = t.copyGraph(g, sink, partitions)
+	return t
+}
+
+// copyGraph returns a copy of the graph with the trial's sources and sinks.
+func (t *Script) copyGraph(of *dsl.Graph, sink func(*dsl.Node) connectors.AfterCommitSink, partitions int) *dsl.Graph {
+	g := *of
+	g.Options.Checkpoint, g.Options.MaxSkew = 0, 0
+	g.Nodes = nil
+	copies, rising, tables := map[*dsl.Node]*dsl.Node{nil: nil}, needRising(of), plan.New(of).Tables
+	for _, original := range of.Nodes {
+		n := *original
+		n.Inputs = make([][]dsl.Edge, len(original.Inputs))
+		for i, edges := range original.Inputs {
+			for _, e := range edges {
+				n.Inputs[i] = append(n.Inputs[i], dsl.Edge{From: copies[e.From], Port: e.Port})
+			}
+		}
+		switch n.Kind {
+		case dsl.Source:
+			n.Record = nil // supplied rows already have all columns
+			if n.EventTime != nil {
+				times := *n.EventTime
+				times.Idle, times.MaxAhead = 0, 0
+				n.EventTime = &times
+			}
+			spread := partitions
+			if tables[original] {
+				spread = 1 // changes older than the watermark keep their order only within a partition
+			}
+			src := newTrialSource(&n, spread)
+			src.rising, src.whole = rising[original], original.Source.Whole
+			if t.rng != nil {
+				src.start = t.rng.IntN(spread)
+			}
+			t.sources[n.Name] = src
+			n.Source = &connectors.SourcePlan{Schema: n.Schema, New: func(connectors.Env, []string) (connectors.Source, error) { return src, nil }}
+		case dsl.Sink:
+			n.Schema = n.ChangeSchema()
+			n.Sink = &connectors.SinkPlan{AfterCommit: func(connectors.Env) (connectors.AfterCommitSink, error) { return sink(original), nil }}
+		}
+		copies[original] = &n
+		g.Nodes = append(g.Nodes, &n)
+	}
+	return &g
+}
+
+// needRising finds the sources whose rows reach an operator with RisingTimes.
+func needRising(g *dsl.Graph) map[*dsl.Node]bool {
+	rising := map[*dsl.Node]bool{}
+	for _, n := range slices.Backward(g.Nodes) {
+		if n.Kind != dsl.Operator || !n.Op.RisingTimes && !rising[n] {
+			continue
+		}
+		for _, e := range slices.Concat(n.Inputs...) {
+			rising[e.From] = true
+		}
+	}
+	return rising
+}
+
+// AddRows gives a source a copy of rows for the next epoch.
+func (t *Script) AddRows(source string, b *columnar.Batch) error {
+	s := t.sources[source]
+	if t.rng != nil {
+		return s.spread(&t.chunks, b)
+	}
+	s.add(&t.chunks, b, t.each)
+	return nil
+}
+
+// Advance advances a source's event time, as a row of that time in every partition would.
+func (t *Script) Advance(source string, to int64) { t.sources[source].advance(&t.chunks, to) }
+
+// Begin takes the place of a new generation's goroutines. loaded is set once an epoch has committed,
+// since the first one loads the tables.
+func (t *Script) Begin(g *Generation, loaded bool) error {
+	t.g = g
+	for _, task := range g.tasks {
+		if !loaded {
+			break
+		}
+		if err := task.stopAwaiting(); err != nil {
+			return err
+		}
+	}
+	for _, s := range g.splits {
+		s.lane, s.awaits, s.chain.loaded = nil, nil, true // nothing waits, and an epoch reads all
+		if err := s.sendWatermark(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Play processes all supplied rows, and then the barrier of e.
+func (t *Script) Play(ctx context.Context, e *Epoch) (*Acks, error) {
+	if err := t.readWholeTables(ctx); err != nil {
+		return nil, err
+	}
+	for s := nextSplit(t.g.splits, t.rng); s != nil; s = nextSplit(t.g.splits, t.rng) {
+		if at := s.reader.(*trialReader).next().reached; at != columnar.MinTime {
+			s.clock.observe([]int64{at}, []int64{0})
+		}
+		if err := s.step(ctx, ctx); err != nil {
+			return nil, err
+		}
+		if err := t.work(t.turns()); err != nil {
+			return nil, err
+		}
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+	}
+	for _, s := range t.g.splits {
+		if s.table != nil { // it has been read to its end, and time does not pass
+			s.table.quiet, s.clock.atEndSince = 0, time.Unix(0, 0)
+		}
+	}
+	acks := newAcks(t.g.parties)
+	t.g.open.Store(&barrierRequest{e, acks})
+	for _, s := range t.g.splits {
+		if err := s.endEpoch(t.g.open.Load()); err != nil {
+			return nil, err
+		}
+	}
+	return acks, t.work(everything)
+}
+
+// Resume lets the tasks continue after e was announced.
+func (t *Script) Resume(e *Epoch) error {
+	for _, task := range t.g.tasks {
+		if err := task.startEpoch(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readWholeTables reads an epoch's reference files before its other input, as a run does.
+func (t *Script) readWholeTables(ctx context.Context) error {
+	for _, s := range t.g.splits {
+		for r := s.reader.(*trialReader); r.source.whole && r.next() != nil; {
+			if err := s.step(ctx, ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return t.work(everything)
+}
+
+// everything is an unlimited number of messages.
+const everything = 1 << 62
+
+// turns returns how many messages the tasks process before the next read.
+func (t *Script) turns() int {
+	if t.rng == nil {
+		return everything
+	}
+	return t.rng.IntN(4)
+}
+
+// work lets the tasks process up to the given number of messages.
+func (t *Script) work(messages int) error {
+	for ; messages > 0; messages-- {
+		worked, err := t.takeTurn()
+		if !worked || err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// takeTurn lets one task process one message. It returns false if there is none.
+func (t *Script) takeTurn() (bool, error) {
+	first, sender := 0, 0
+	if t.rng != nil && len(t.g.tasks) > 0 {
+		first, sender = t.rng.IntN(len(t.g.tasks)), t.rng.IntN(1<<16)
+	}
+	for i := range t.g.tasks {
+		task := t.g.tasks[(first+i)%len(t.g.tasks)]
+		from, m, aligned, ok := task.inbox.Poll(sender)
+		if !ok {
+			continue
+		}
+		err := task.handle(from, m)
+		if err == nil && aligned {
+			err = task.report(t.g.open.Load())
+		}
+		return true, err
+	}
+	return false, nil
+}

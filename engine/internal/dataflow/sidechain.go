@@ -1,0 +1,144 @@
+package dataflow
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// sideChain leads from a table to one of its sinks, past every other reader. The coordinator uses it
+// to write to that sink while the tasks are paused.
+type sideChain struct {
+	fails       *failureSink
+	first, last *port // of the path
+	sink        *sinkInput
+}
+
+// SideChain builds the side chain of a table's sink.
+func (b *Builder) SideChain(sink *dsl.Node) (*sideChain, error) {
+	path := plan.PathTo(sink.Inputs[0][0])
+	c, err := b.chain(b.env.Plan.SideFragment(sink), &gate{ctx: b.ctx})
+	if err != nil {
+		return nil, fmt.Errorf("sink %s: %w", sink.Name, err)
+	}
+	last := c.ports[plan.PortOf(sink.Inputs[0][0])]
+	side := &sideChain{c.fails, c.ports[plan.PortOf(path.Edges[0])], last, last.outs[0].(*sinkInput)}
+	b.sideChains = append(b.sideChains, side)
+	return side, nil
+}
+
+// FlushSideChains sends on the rows that have failed in side chains.
+func (b *Builder) FlushSideChains() error {
+	for _, side := range b.sideChains {
+		if err := side.fails.flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Push sends rows of the table along the path.
+func (c *sideChain) Push(b *columnar.Batch) error { return c.first.Push(b) }
+
+// Write sends changes straight to the sink, past its ledger.
+func (c *sideChain) Write(b *columnar.Batch) error {
+	defer c.sink.timer.Enter().Resume()
+	if err := c.sink.send(b); err != nil {
+		return err
+	}
+	return c.fails.flush()
+}
+
+// newChained creates an operator for a chain. One that regroups is in a chain only on a side chain,
+// where each key passes once, so nothing is left for it to do.
+func newChained(n *dsl.Node) (operators.Operator, error) {
+	if n.Op.Regroups {
+		return passOn{}, nil
+	}
+	return n.Op.New()
+}
+
+// passOn emits its input.
+type passOn struct{}
+
+func (passOn) Open(*operators.Context) error { return nil }
+
+func (passOn) Process(_ int, b *columnar.Batch, out operators.Output) error { return out.Emit(b) }
+
+func (passOn) Timer(int32, []byte, int64, operators.Output) error { return nil }
+
+func (passOn) Watermark(int64, operators.Output) error { return nil }
+
+func (passOn) Close() error { return nil }
+
+// SideWriter returns a function that writes to a table's sink. It builds the side chain on first use.
+func (g *Generation) SideWriter(sink *dsl.Node) func(*columnar.Batch) error {
+	var side *sideChain
+	return func(rows *columnar.Batch) (err error) {
+		if side == nil {
+			if side, err = g.build.SideChain(sink); err != nil {
+				return err
+			}
+		}
+		return side.Write(rows)
+	}
+}
+
+// keyDeleter sends a table's rows along a side chain, and deletes the keys of those that do not arrive.
+type keyDeleter struct {
+	side              *sideChain
+	tableKey, sinkKey []int
+	keys              tablerows.Encoder
+	arrived           map[string]bool // of the batch that is being pushed
+	deletes           *tablerows.Builder
+}
+
+// Deleting returns a function like push that also deletes the keys of the rows that do not arrive.
+func (c *sideChain) Deleting() func(*columnar.Batch) error {
+	sink := c.sink.node
+	table := plan.PathTo(sink.Inputs[0][0]).Origin
+	d := &keyDeleter{side: c, sinkKey: plan.KeyColumns(sink), arrived: map[string]bool{}}
+	for _, name := range table.Table.Key {
+		d.tableKey = append(d.tableKey, table.Schema.Index(name))
+	}
+	d.deletes = tablerows.NewBuilder(sink.Inputs[0][0].Schema(), d.sinkKey, c.Write)
+	c.last.outs = []consumer{consumerFunc(d.arrive)}
+	return d.Push
+}
+
+func (d *keyDeleter) Push(b *columnar.Batch) error {
+	clear(d.arrived)
+	if err := d.side.first.Push(b); err != nil {
+		return err
+	}
+	d.keys.Columns(b, d.tableKey, 1)
+	for i := range b.Selected() {
+		if d.arrived[string(d.keys.Key(i))] {
+			continue
+		}
+		if err := d.deletes.Delete(d.keys.Key(i)); err != nil {
+			return err
+		}
+	}
+	return d.deletes.Flush()
+}
+
+func (d *keyDeleter) arrive(b *columnar.Batch) error {
+	if err := d.side.sink.Push(b); err != nil {
+		return err
+	}
+	d.keys.Columns(b, d.sinkKey, 1)
+	for i := range b.Selected() {
+		d.arrived[string(d.keys.Key(i))] = !slices.Contains(d.side.sink.failed, i)
+	}
+	return nil
+}
+
+type consumerFunc func(*columnar.Batch) error
+
+func (f consumerFunc) Push(b *columnar.Batch) error { return f(b) }

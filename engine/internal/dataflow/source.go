@@ -1,0 +1,432 @@
+package dataflow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/preview"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// splitTask reads one split of a source and runs its chain.
+//
+// It handles barriers between reads, so an epoch holds exactly the rows before its position. A
+// barrier interrupts a blocked read; the reader then resumes at the same row.
+type splitTask struct {
+	node    *dsl.Node
+	split   connectors.Split
+	reader  connectors.Reader
+	chain   *chain
+	gate    *gate
+	clock   *splitClock
+	stats   *monitor.Node
+	wakeup  wait.Signal
+	lane    *lane
+	awaits  []*lookup   // it reads nothing before their tables are loaded
+	bounded bool        // the pipeline is
+	table   *tableSplit // nil for a stream
+	warn    func(source, text string)
+
+	record *recordColumns // nil: all columns are the source's own
+	event  *eventTime     // nil: the source declares none
+
+	// Since the last barrier:
+	position  []byte
+	rows      int64
+	committed []byte // position to confirm to the reader, once the gate is open
+
+	pending  *connectors.Read // read, but not delivered while the split is too far ahead
+	readUpTo time.Time        // see lag.Progress.Time
+
+	released bool // MaxTime was sent
+	// finalWatermark is a lower bound on the watermark once the split has ended.
+	finalWatermark int64
+
+	dirty      atomic.Bool  // something was read since the last barrier
+	drained    atomic.Bool  // the last read caught up
+	ended      atomic.Bool  // a bounded split was read to its end
+	releasable atomic.Bool  // downstream tasks need not wait for it once it has ended
+	seen       atomic.Int64 // watermark, for progress and for tables that follow it
+
+	mu        sync.Mutex
+	barrier   *barrierRequest    // guarded by mu
+	interrupt context.CancelFunc // guarded by mu; ends the read in progress
+}
+
+type barrierRequest struct {
+	epoch *Epoch
+	acks  *Acks
+}
+
+// injectBarrier asks the task to end the epoch e and to report to acks.
+func (s *splitTask) injectBarrier(e *Epoch, acks *Acks) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.barrier = &barrierRequest{e, acks}
+	if s.interrupt != nil {
+		s.interrupt()
+	}
+}
+
+// run reads until ctx ends.
+func (s *splitTask) run(ctx context.Context) error {
+	s.seen.Store(s.clock.watermark)
+	if err := s.sendWatermark(); err != nil {
+		return err
+	}
+	readCtx, cut := context.WithCancel(ctx)
+	defer func() { cut() }()
+	for {
+		s.mu.Lock()
+		req := s.barrier
+		s.barrier = nil
+		if req != nil || readCtx.Err() != nil {
+			cut()
+			readCtx, cut = context.WithCancel(ctx)
+		}
+		s.interrupt = cut
+		s.mu.Unlock()
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if req != nil {
+			if err := s.endEpoch(req); err != nil {
+				return err
+			}
+			continue
+		}
+		if err := s.step(ctx, readCtx); err != nil {
+			return err
+		}
+	}
+}
+
+// step reads once and pushes the result through the chain.
+func (s *splitTask) step(ctx, readCtx context.Context) error {
+	if s.ended.Load() {
+		s.chain.clock.Set(stopwatch.Idle)
+		<-readCtx.Done()
+		return nil
+	}
+	if s.committed != nil && s.gate.open() {
+		if err := s.reader.Committed(ctx, s.committed); err != nil {
+			return fmt.Errorf("source %s, split %s: confirm position: %w", s.node.Name, s.split.ID, err)
+		}
+		s.committed = nil
+	}
+	if !s.awaitTables(readCtx) {
+		return nil
+	}
+	if s.pending == nil {
+		rd, err := s.read(readCtx)
+		switch {
+		case errors.Is(err, io.EOF):
+			return s.end()
+		case err != nil && readCtx.Err() != nil:
+			return nil // a barrier, or the end of the generation
+		case err != nil:
+			return fmt.Errorf("source %s, split %s: %w", s.node.Name, s.split.ID, err)
+		}
+		s.pending = rd
+		if err := s.startWatermark(ctx, rd); err != nil {
+			return err
+		}
+	}
+	return s.deliverPending(ctx, readCtx)
+}
+
+// startWatermark gives a new split the watermark of its first row before that row is delivered,
+// so that the split can wait without holding all windows open.
+func (s *splitTask) startWatermark(ctx context.Context, rd *connectors.Read) error {
+	if s.lane == nil || s.table != nil || s.clock.watermark != columnar.MinTime || !hasRows(rd) {
+		return nil
+	}
+	first, err := s.event.first(ctx, s.record, rd, s.clock)
+	if err != nil {
+		return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
+	}
+	s.clock.raise(eventtime.Sub(first, s.clock.outOfOrder))
+	return s.sendWatermark()
+}
+
+func hasRows(rd *connectors.Read) bool { return rd.Batch != nil && rd.Batch.Rows > 0 }
+
+// deliverPending delivers the pending read, unless readCtx ends while the split waits its turn.
+func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
+	rd := s.pending
+	if hasRows(rd) && !s.awaitTurn(readCtx) {
+		return nil
+	}
+	s.pending = nil
+	if err := s.deliver(ctx, rd); err != nil {
+		return err
+	}
+	if hasRows(rd) {
+		s.lane.leave()
+	}
+	drained := rd.AtEnd || !hasRows(rd)
+	switch {
+	case s.clock.isIdle:
+		s.lane.update(laneIdle, s.heldAt())
+	case rd.AtEnd || drained && len(rd.Errors) == 0:
+		s.lane.update(laneQuiet, s.heldAt())
+	default:
+		s.lane.update(laneBehind, s.heldAt())
+	}
+	if !s.bounded && (rd.AtEnd || rd.Loaded) {
+		s.markLoaded()
+	}
+	if drained != s.drained.Load() {
+		s.drained.Store(drained)
+	}
+	s.wakeup.Notify()
+	return nil
+}
+
+// awaitTurn blocks until the split may deliver a batch. It returns false if ctx ends first.
+func (s *splitTask) awaitTurn(ctx context.Context) bool {
+	if s.lane.enter(s.heldAt()) {
+		return true
+	}
+	s.drained.Store(true) // the epoch must not wait for its rows
+	s.wakeup.Notify()
+	s.chain.clock.Set(stopwatch.Blocked)
+	if !s.lane.await(ctx) {
+		return false
+	}
+	s.chain.clock.Set(stopwatch.Busy)
+	s.drained.Store(false)
+	return true
+}
+
+// heldAt returns the watermark at which the split holds its consumers.
+func (s *splitTask) heldAt() int64 {
+	if s.table == nil {
+		return s.clock.watermark
+	}
+	if w, ok := s.table.outputWatermark(s.clock.watermark); ok {
+		return w
+	}
+	return columnar.MinTime
+}
+
+// read calls the reader and measures the result.
+func (s *splitTask) read(ctx context.Context) (*connectors.Read, error) {
+	s.chain.clock.Set(stopwatch.Reading)
+	rd, err := s.reader.Read(ctx)
+	if err != nil || len(rd.Errors) == 0 && (rd.Batch == nil || rd.Batch.Rows == 0) {
+		s.chain.clock.Set(stopwatch.Busy) // the whole call was a wait
+		return rd, err
+	}
+	s.chain.clock.EndRead(rd.Waited)
+	if rd.Bytes == 0 && rd.Batch != nil {
+		s.stats.RecordBytes.Add(int64(preview.Size(rd.Batch)))
+	} else {
+		s.stats.RecordBytes.Add(int64(rd.Bytes))
+	}
+	if n := len(rd.Timestamps); n > 0 {
+		s.readUpTo = eventtime.Time(min(rd.Timestamps[n-1], time.Now().UnixMicro())) // a producer's clock may be ahead
+	}
+	return rd, nil
+}
+
+// end stops reading a bounded split. Its watermark stays what it is.
+func (s *splitTask) end() error {
+	if s.table != nil {
+		s.table.endSnapshot(s.clock)
+	}
+	if s.finalWatermark > s.clock.watermark {
+		s.clock.raise(s.finalWatermark)
+		if err := s.sendWatermark(); err != nil {
+			return err
+		}
+	}
+	if s.table != nil && !s.releasable.Load() {
+		if err := s.endTable(); err != nil {
+			return err
+		}
+	}
+	s.markLoaded()
+	if s.releasable.Load() || s.table != nil || s.finalWatermark != columnar.MinTime {
+		s.lane.update(laneReleased, s.heldAt())
+	} else {
+		s.lane.update(laneEnded, s.heldAt())
+	}
+	s.ended.Store(true)
+	s.drained.Store(true)
+	s.seen.Store(columnar.MaxTime) // no other split waits for it
+	if err := s.releaseIfEnded(); err != nil {
+		return err
+	}
+	s.wakeup.Notify()
+	return nil
+}
+
+// releaseIfEnded releases the split if it has ended and is releasable.
+func (s *splitTask) releaseIfEnded() error {
+	if !s.ended.Load() || !s.releasable.Load() {
+		return nil
+	}
+	return s.release()
+}
+
+// release sends MaxTime, so that no task waits for the split any longer. A Whole table does so
+// after its first reading: its rows apply as soon as they are read, regardless of event time.
+func (s *splitTask) release() error {
+	if s.released {
+		return nil
+	}
+	s.released = true
+	s.seen.Store(columnar.MaxTime)
+	return s.chain.watermark(columnar.MaxTime)
+}
+
+// deliver pushes one read's rows, errors and watermark.
+func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
+	rows := 0
+	if rd.Batch != nil {
+		rows = rd.Batch.Rows
+	}
+	s.stats.In.Add(int64(rows + len(rd.Errors))) // first, because the error rate is relative to it
+	if rd.Warning != "" {
+		s.warn(s.node.Name, rd.Warning)
+	}
+	if rows > 0 {
+		if r, ok := s.reader.(connectors.OriginalReader); ok {
+			s.chain.fails.read = liveRead{r, rd.Batch.Pos}
+			defer func() { s.chain.fails.read = liveRead{} }()
+		}
+		s.chain.spans.Read(s.node, rd.Batch)
+		b, err := s.record.complete(rd, func(row int32, cause error) { s.chain.fails.row(s.node, rd.Batch, row, cause) })
+		if err != nil {
+			return fmt.Errorf("source %s, split %s: record: %w", s.node.Name, s.split.ID, err)
+		}
+		b, err = s.event.assign(ctx, b, rd, s.clock, s.chain.fails)
+		if err != nil {
+			return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
+		}
+		if s.table != nil {
+			s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
+		}
+		if err := s.chain.pushRead(s.node, b); err != nil {
+			return err
+		}
+	}
+	for _, e := range rd.Errors {
+		s.chain.fails.undecoded(s.node, s.split, e)
+	}
+	if err := s.chain.fails.flush(); err != nil {
+		return err
+	}
+	if n := rows + len(rd.Errors); n > 0 {
+		s.rows += int64(n)
+		s.dirty.Store(true)
+	}
+	if rd.Complete != 0 {
+		if err := s.chain.complete(s.node, rd.Complete); err != nil {
+			return err
+		}
+	}
+	s.position = append(s.position[:0], rd.Next...)
+	if s.node.Source.Whole && rd.AtEnd {
+		return s.release()
+	}
+	s.idle(rd.AtEnd)
+	return s.sendWatermark()
+}
+
+// idle advances an idle split's watermark, which the epoch commits with the position.
+func (s *splitTask) idle(atEnd bool) {
+	now := time.Now()
+	if atEnd {
+		s.readUpTo = now
+	}
+	s.clock.tick(now, atEnd)
+	if s.table != nil {
+		s.table.followStreams(s.clock, now)
+		return
+	}
+	if s.clock.isIdle && s.lane != nil {
+		s.clock.follow(now, func() int64 {
+			s.lane.update(laneIdle, s.clock.watermark)
+			return s.lane.idleTarget(now)
+		})
+	}
+}
+
+// followIfEnded advances a split that has ended if it must give up its hold.
+func (s *splitTask) followIfEnded() error {
+	if !s.ended.Load() {
+		return nil
+	}
+	target := s.lane.endedTarget()
+	if target <= s.clock.watermark {
+		return nil
+	}
+	s.clock.raise(target)
+	s.lane.update(laneEnded, target)
+	return s.chain.watermark(target)
+}
+
+func (s *splitTask) sendWatermark() error {
+	if s.released {
+		return nil
+	}
+	if s.table != nil {
+		if w, ok := s.table.outputWatermark(s.clock.watermark); ok {
+			return s.chain.watermark(w)
+		}
+		return nil
+	}
+	if s.clock.watermark == columnar.MinTime {
+		return nil
+	}
+	s.seen.Store(s.clock.watermark)
+	return s.chain.watermark(s.clock.watermark)
+}
+
+// endEpoch answers a barrier.
+func (s *splitTask) endEpoch(req *barrierRequest) error {
+	if err := s.gate.pass(); err != nil {
+		return err
+	}
+	if req.epoch.Closing {
+		s.releasable.Store(true)
+		s.chain.loaded = true
+	} else if err := s.followIfEnded(); err != nil {
+		return err
+	}
+	if s.table != nil && !s.ended.Load() {
+		s.table.followStreams(s.clock, time.Now())
+		if err := s.sendWatermark(); err != nil {
+			return err
+		}
+	}
+	if err := s.releaseIfEnded(); err != nil {
+		return err
+	}
+	if err := s.chain.barrier(); err != nil {
+		return err
+	}
+	report := SplitReport{Node: s.node, Split: s.split, Watermark: s.table.committed(s.clock.watermark), Rows: s.rows, ReadUpTo: s.readUpTo, Holds: !s.released && s.table == nil, Ended: s.ended.Load(), Released: s.released}
+	if s.position != nil {
+		report.Position = append([]byte(nil), s.position...)
+		s.committed = report.Position
+	}
+	s.rows = 0
+	s.dirty.Store(false)
+	s.gate.prev = req.epoch
+	req.acks.split(report)
+	return nil
+}

@@ -1,0 +1,260 @@
+package dataflow
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+// stage holds the running tasks of a keyed operator, and the exchange that feeds them.
+type stage struct {
+	tasks    []*task
+	exchange *exchange.Exchange
+	lookup   *lookup // nil unless the operator is one
+}
+
+// task is one parallel instance of a keyed operator: a goroutine that owns some state partitions.
+//
+//  1. State at a barrier reflects whole epochs: the task does not read past a sender's barrier
+//     until the epoch has committed.
+//  2. Changes reach the changelog in the epoch's transaction and become final when it commits.
+//  3. The operator sees the lowest watermark of its senders. Rows that a watermark triggers are
+//     emitted before that watermark.
+type task struct {
+	node    *dsl.Node
+	inbox   *exchange.Inbox
+	chain   *chain
+	gate    *gate
+	op      operators.Operator
+	out     *nodeOutput
+	view    *statestore.View
+	state   *statestore.Task
+	backend State
+	min     *minWatermark
+	// tables tracks the lowest watermark of the senders of table changes; nil if there are none.
+	tables      *minWatermark
+	ended       []int // senders of table changes that have ended; see tableSplit
+	afterTable  int   // stream rows that wait for them
+	lateChanges lateChanges
+	load        loadProgress
+
+	closed int64 // see taskReport
+	// limit is the highest watermark that the operator gets.
+	limit int64
+
+	reported *Epoch // the epoch whose changes are written but not yet final
+
+	isolation *isolation
+	log       Writer
+	current   func() *barrierRequest // the coordinator's open barrier
+}
+
+// run takes messages until ctx ends.
+func (t *task) run(ctx context.Context) error {
+	// This outlives the task, since senders may be blocked on the inbox of a failed task. It does
+	// not leak: every generation's ctx is canceled.
+	t.inbox.CloseOn(ctx)
+	if err := t.checkLoaded(); err != nil { // its table may have no splits
+		return err
+	}
+	for {
+		t.chain.clock.Set(stopwatch.Idle)
+		sender, m, aligned, err := t.inbox.Take()
+		t.chain.clock.Set(stopwatch.Busy)
+		if err == nil {
+			err = t.handle(sender, m)
+		}
+		if err == nil && aligned {
+			err = t.endEpoch(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// handle processes one message. A barrier ends the epoch only once it is aligned.
+func (t *task) handle(sender int, m exchange.Message) error {
+	switch m.Kind {
+	case exchange.RowsKind:
+		defer m.Rows.Release()
+		if err := t.checkRoom(m.Input); err != nil {
+			return err
+		}
+		t.lateChanges.check(t.node, m.Input, m.Rows.Batch)
+		if err := t.checkEndedTables(m.Input, m.Rows.Batch); err != nil {
+			return err
+		}
+		return t.process(m.Input, m.Rows.Batch)
+	case exchange.WatermarkKind:
+		if err := t.tablesAt(sender, m.Watermark); err != nil {
+			return err
+		}
+		if t.min.set(sender, m.Watermark) && !t.load.awaiting {
+			return t.advance(min(t.min.min, t.limit))
+		}
+	case exchange.BarrierKind:
+		if m.Loaded {
+			return t.senderLoaded(sender)
+		}
+	case exchange.EndedKind:
+		t.ended = append(t.ended, sender)
+	case exchange.CompleteKind:
+		if c, ok := t.op.(operators.Completer); ok {
+			return guard(t.node, func() error { return c.Complete(m.Reading) })
+		}
+	}
+	return nil
+}
+
+// call runs operator code, then flushes the rows that failed in it.
+func (t *task) call(f func() error) error {
+	if err := guard(t.node, f); err != nil {
+		return err
+	}
+	return t.chain.fails.flush()
+}
+
+func (t *task) process(input int, b *columnar.Batch) error {
+	if t.isolation.rowByRow.Load() {
+		return t.processRowByRow(input, b)
+	}
+	return t.call(func() error { return t.op.Process(input, b, t.out) })
+}
+
+// processRowByRow looks for the row that caused a failure. That row may have left state half
+// changed, so the epoch aborts once more, and the next attempt sends the row to the error port.
+func (t *task) processRowByRow(input int, b *columnar.Batch) error {
+	err := eachRow(b, func(one *columnar.Batch, row int32) error {
+		at := rowID(input, b, row)
+		if cause, known := t.isolation.skip[at]; known {
+			t.out.RowError(b, row, cause)
+			return nil
+		}
+		err := guard(t.node, func() error { return t.op.Process(input, one, t.out) })
+		if cause, own := asNodeFailure(err, t.node); own {
+			return &PoisonRow{Node: t.node, at: at, row: origin(b, row), Cause: cause}
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return t.chain.fails.flush()
+}
+
+// rowID identifies a row across attempts, or returns "" if its origin is unknown. It includes the
+// source because split IDs are unique only within one.
+func rowID(input int, b *columnar.Batch, row int32) string {
+	if b.Pos == nil || b.Pos.From != nil {
+		return ""
+	}
+	return fmt.Sprintf("%d/%s/%s", input, b.Pos.Source, origin(b, row))
+}
+
+// advance lets timers and windows up to w fire, then passes the watermark on.
+func (t *task) advance(w int64) error {
+	if w == columnar.MaxTime {
+		t.out.latest = &t.closed
+	}
+	for {
+		partition, at, key, ok, err := t.view.PopTimer(w)
+		if err != nil {
+			return fmt.Errorf("operator %s: timers: %w", t.node.Name, err)
+		}
+		if !ok {
+			break
+		}
+		if err := guard(t.node, func() error { return t.op.Timer(partition, key, at, t.out) }); err != nil {
+			return err
+		}
+	}
+	if err := t.call(func() error { return t.op.Watermark(w, t.out) }); err != nil {
+		return err
+	}
+	if timing := t.node.Op.Timing; timing != nil {
+		w = eventtime.Sub(w, timing.Hold)
+	}
+	return t.chain.watermark(w)
+}
+
+// flushOperator calls the operator's end-of-epoch hook, if it has one.
+func (t *task) flushOperator() error {
+	s, ok := t.op.(operators.EpochFlusher)
+	if !ok {
+		return nil
+	}
+	return t.call(func() error { return s.FlushEpoch(t.out) })
+}
+
+// endEpoch reports to the epoch's barrier and waits for the outcome.
+func (t *task) endEpoch(ctx context.Context) error {
+	req := t.current()
+	if err := t.report(req); err != nil {
+		return err
+	}
+	t.chain.clock.Set(stopwatch.Blocked)
+	if err := req.epoch.wait(ctx); err != nil {
+		return err
+	}
+	t.chain.clock.Set(stopwatch.Busy)
+	return t.startEpoch(req.epoch)
+}
+
+// startEpoch resumes the task after the epoch e has committed.
+func (t *task) startEpoch(e *Epoch) error {
+	t.finalizeState()
+	if e.Closing {
+		return nil // nothing comes after it
+	}
+	if err := t.backend.Checkpoint(t.node, t.state, e.Number); err != nil {
+		return err
+	}
+	t.inbox.Release()
+	return nil
+}
+
+// finalizeState makes the changes of a committed epoch final. generation.stop also calls it, for
+// tasks that exited while their epoch was committing.
+func (t *task) finalizeState() {
+	switch e := t.reported; {
+	case e == nil || !e.committed():
+		return
+	case e.Closing:
+		t.state.Abort()
+	default:
+		t.state.Commit()
+	}
+	t.reported = nil
+}
+
+// report ends the epoch: it passes the barrier on and writes the epoch's state changes.
+func (t *task) report(req *barrierRequest) error {
+	if err := t.flushOperator(); err != nil {
+		return err
+	}
+	t.chain.loaded = t.load.loadedIn(req.epoch)
+	if err := t.chain.barrier(); err != nil {
+		return err
+	}
+	report := taskReport{node: t.node, closed: t.closed, watermark: t.min.min}
+	if !req.epoch.Closing {
+		err := t.state.Changes(func(partition int32, key, value []byte) error {
+			report.changed = true
+			return t.log.AppendChange(partition, key, value)
+		})
+		if err != nil {
+			return fmt.Errorf("operator %s: write changelog: %w", t.node.Name, err)
+		}
+	}
+	t.reported = req.epoch
+	req.acks.task(report)
+	return nil
+}

@@ -1,0 +1,220 @@
+package dataflow
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// tableSplit computes the watermark of a split that a temporal join reads as table changes. The
+// join needs the table up to each row's time, but a table can be quiet for months. Hence:
+//
+//  1. While changes arrive, the watermark is the time of the last one.
+//  2. After tableQuiet without changes, it follows the lowest watermark of the joined streams. It
+//     ignores other tables, since two quiet ones would wait for each other.
+//  3. A change older than the watermark takes effect at the watermark. So no change is late, and
+//     no emitted row has to be retracted.
+//  4. Unless the table has its history, no watermark is sent before the initial snapshot is read.
+//     Snapshot rows are valid from the beginning of time: their times, and the watermarks
+//     committed meanwhile, are shifted below operators.SinceEver.
+//  5. When it ends in a bounded pipeline it keeps its watermark, because its file may grow. Later
+//     stream rows wait for the closing epoch, so their results are provisional. A task stops
+//     waiting beyond maxAfterTable such rows, or a quarter of the state's budget.
+type tableSplit struct {
+	streams      *splitPeers
+	snapshot     bool // the initial snapshot is being read
+	quiet        time.Duration
+	streamsEnded bool // no later change is needed
+}
+
+// tableQuiet is how long a table split must be idle before it follows the streams.
+const tableQuiet = time.Second
+
+// newTableSplit returns nil unless an operator reads the source as table changes.
+func newTableSplit(p *plan.Plan, n *dsl.Node, streams *splitPeers, watermark int64) *tableSplit {
+	if !p.Tables[n] {
+		return nil
+	}
+	return &tableSplit{streams: streams, snapshot: !n.History && watermark < operators.SinceEver, quiet: tableQuiet}
+}
+
+// committed converts the clock's watermark to the one to commit.
+func (t *tableSplit) committed(watermark int64) int64 {
+	if t == nil || !t.snapshot || watermark == columnar.MinTime {
+		return watermark
+	}
+	return watermark - operators.Ever
+}
+
+// fromCommitted undoes committed.
+func fromCommitted(watermark int64) int64 {
+	if watermark == columnar.MinTime || watermark >= operators.SinceEver {
+		return watermark
+	}
+	return watermark + operators.Ever
+}
+
+// followStreams advances the clock to the streams' watermark once the split is idle.
+func (t *tableSplit) followStreams(c *splitClock, now time.Time) {
+	if c.atEndSince.IsZero() {
+		return
+	}
+	t.endSnapshot(c)
+	if now.Sub(c.atEndSince) < t.quiet {
+		return
+	}
+	switch least, began := t.streams.watermark(); {
+	case !began:
+	case least == columnar.MaxTime:
+		t.streamsEnded = true
+	default:
+		c.raise(eventtime.Add(least, 1))
+	}
+}
+
+// endSnapshot records that the initial snapshot has been read.
+func (t *tableSplit) endSnapshot(c *splitClock) {
+	t.snapshot = false
+	c.raise(operators.SinceEver)
+}
+
+// outputWatermark converts the clock's watermark to the one to send downstream, if any.
+func (t *tableSplit) outputWatermark(watermark int64) (int64, bool) {
+	if t.streamsEnded {
+		return columnar.MaxTime, true
+	}
+	if t.snapshot {
+		return 0, false
+	}
+	return watermark, watermark != columnar.MinTime
+}
+
+// watermark returns the lowest watermark of the splits that have one. It returns false if none
+// has one, or only some and those are at MaxTime.
+func (p *splitPeers) watermark() (least int64, began bool) {
+	least = columnar.MaxTime
+	waits := false
+	for _, s := range p.seen {
+		switch w := s.Load(); w {
+		case columnar.MinTime:
+			waits = true
+		default:
+			least, began = min(least, w), true
+		}
+	}
+	return least, began && !(waits && least == columnar.MaxTime)
+}
+
+// A stream-table join treats watermarks specially. It ignores the senders of a lookup's table and
+// of any computed table, and gets a separate watermark for the table changes that it reads.
+
+// registerSender makes the tasks await a sender's loading, and excludes it from the watermarks to
+// which it does not contribute.
+func (st *stage) registerSender(n *dsl.Node, sender int, f *plan.Fragment) {
+	stream, changes, table := f.InputKinds(n)
+	for _, t := range st.tasks {
+		t.load.expect(sender, n.Op.Lookup && (changes || table))
+		if !plan.JoinsTable(n) {
+			continue
+		}
+		if !stream && (!changes || n.Op.Lookup) {
+			t.min.each[sender] = columnar.MaxTime
+		}
+		if t.tables != nil && !changes {
+			t.tables.each[sender] = columnar.MaxTime
+		}
+	}
+}
+
+// tablesAt updates the table watermark with that of a sender.
+func (t *task) tablesAt(sender int, w int64) error {
+	if t.tables == nil || !t.tables.set(sender, w) {
+		return nil
+	}
+	return t.advanceTables(t.tables.min)
+}
+
+// endTable announces that a table split has ended but keeps its watermark.
+func (s *splitTask) endTable() error {
+	if err := s.sendWatermark(); err != nil {
+		return err
+	}
+	for _, e := range s.chain.exchanges {
+		if e.Node.ReadsChanges(s.node) && !e.Node.Op.Lookup {
+			if err := e.Broadcast(exchange.Message{Kind: exchange.EndedKind}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// maxAfterTable bounds the rows that wait for a table that has ended. Each costs many times a
+// lookup, and a table that was last changed long ago would make all of a stream wait.
+const maxAfterTable = 30_000
+
+// checkEndedTables stops waiting for the table splits that have ended, if b makes that too costly.
+func (t *task) checkEndedTables(input int, b *columnar.Batch) error {
+	if len(t.ended) == 0 || plan.IsTableInput(t.node, input) {
+		return nil
+	}
+	for _, at := range b.EventTime {
+		if at >= t.tables.min {
+			t.afterTable++
+		}
+	}
+	if used, limit := t.backend.Memory(); used <= limit/4 && t.afterTable <= maxAfterTable {
+		return nil
+	}
+	for _, sender := range t.ended {
+		if err := t.handle(sender, exchange.Message{Kind: exchange.WatermarkKind, Watermark: columnar.MaxTime}); err != nil {
+			return err
+		}
+	}
+	t.ended = nil
+	return nil
+}
+
+// lateChanges notices changes that come after a join has stopped waiting for their table in an earlier run.
+type lateChanges struct {
+	until int64                     // the stream rows before it have their final results
+	warn  func(source, text string) // nil if no change can be too late
+}
+
+func (b *Builder) lateChanges(n *dsl.Node) lateChanges {
+	until, known := b.env.Emitted(n)
+	if !known || n.Op.Lookup || !b.env.Plan.Graph.Bounded() {
+		return lateChanges{}
+	}
+	return lateChanges{until, b.env.Progress.WarnOnce}
+}
+
+func (j *lateChanges) check(n *dsl.Node, input int, b *columnar.Batch) {
+	if j.warn == nil || n.ChangeSource(input) == nil {
+		return
+	}
+	if slices.ContainsFunc(b.EventTime, func(at int64) bool { return at >= operators.SinceEver && at < j.until }) {
+		j.warn(n.ChangeSource(input).Name, fmt.Sprintf("it has new changes from before %s, and the rows that %s has joined up to then lack them; "+
+			"append to a table before its stream, or run all input again with a new --data", eventtime.Time(j.until).Format(time.RFC3339), n.Name))
+		j.warn = nil
+	}
+}
+
+func (t *task) advanceTables(w int64) error {
+	watcher, ok := t.op.(operators.TableWatcher)
+	if !ok {
+		return nil
+	}
+	return t.call(func() error { return watcher.TableWatermark(w, t.out) })
+}
+
+// splitPeers holds the watermarks of the streams that a table follows; see tableSplit.
+type splitPeers struct{ seen []*atomic.Int64 }

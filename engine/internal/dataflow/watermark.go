@@ -1,0 +1,117 @@
+package dataflow
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// splitClock generates the watermark of one split: the highest event time seen, minus
+// out_of_order. It never decreases, and it sees rows before any filter does.
+//
+// An idle split would hold every window open. If it left the minimum, its next rows could be
+// accepted for windows that have closed. Instead its watermark follows the other splits (see
+// lane.idleTarget). Epochs commit that advance with the position, so a replay after a crash
+// starts from the same watermark.
+type splitClock struct {
+	outOfOrder int64 // microseconds
+	idle       time.Duration
+
+	watermark int64 // MinTime until the first row
+	maxEvent  int64
+
+	atEndSince time.Time // zero while there is something to read
+	isIdle     bool
+	sampled    time.Time // when follow took the target; zero if the split was not idle since
+	target     int64
+}
+
+func newSplitClock(outOfOrder, idle time.Duration, watermark int64) *splitClock {
+	return &splitClock{outOfOrder: outOfOrder.Microseconds(), idle: idle, watermark: watermark, maxEvent: columnar.MinTime}
+}
+
+// observe advances over eventTimes in order, and stores the watermark preceding each in before.
+func (c *splitClock) observe(eventTimes, before []int64) {
+	w, top := c.watermark, c.maxEvent
+	for i, t := range eventTimes {
+		before[i] = w
+		if t > top {
+			top = t
+			if m := eventtime.Sub(t, c.outOfOrder); m > w {
+				w = m
+			}
+		}
+	}
+	c.watermark, c.maxEvent = w, top
+	if len(eventTimes) > 0 {
+		c.wake()
+	}
+}
+
+// maxEventTime returns the highest event time that the watermark implies, or MinTime.
+func (c *splitClock) maxEventTime() int64 {
+	if c.watermark == columnar.MinTime {
+		return columnar.MinTime
+	}
+	return eventtime.Add(c.watermark, c.outOfOrder)
+}
+
+// tick records whether the last read caught up.
+func (c *splitClock) tick(now time.Time, atEnd bool) {
+	if !atEnd {
+		c.wake()
+		return
+	}
+	if c.atEndSince.IsZero() {
+		c.atEndSince = now
+	}
+	c.isIdle = c.idle > 0 && now.Sub(c.atEndSince) >= c.idle
+}
+
+func (c *splitClock) wake() { c.atEndSince, c.sampled, c.isIdle = time.Time{}, time.Time{}, false }
+
+// idleStep is the minimum interval between advances of an idle split: each costs a commit.
+const idleStep = 500 * time.Millisecond
+
+// follow advances an idle split to the target of one step ago. When a producer writes old rows
+// to all partitions at once, that delay keeps the first to arrive from making the others late.
+func (c *splitClock) follow(now time.Time, target func() int64) {
+	if !c.sampled.IsZero() {
+		if now.Sub(c.sampled) < idleStep {
+			return
+		}
+		c.raise(c.target)
+	}
+	c.sampled, c.target = now, target()
+}
+
+// raise moves the watermark to t if that is later.
+func (c *splitClock) raise(t int64) { c.watermark = max(c.watermark, t) }
+
+// minWatermark tracks a task's input watermark: the minimum over its senders.
+type minWatermark struct {
+	each []int64
+	min  int64
+}
+
+func newMinWatermark(senders int) *minWatermark {
+	return &minWatermark{each: slices.Repeat([]int64{columnar.MinTime}, senders), min: columnar.MinTime}
+}
+
+// set records a sender's watermark and reports whether the minimum rose.
+func (m *minWatermark) set(sender int, t int64) bool {
+	if t <= m.each[sender] {
+		return false
+	}
+	was := m.each[sender]
+	m.each[sender] = t
+	if was > m.min {
+		return false
+	}
+	least := slices.Min(m.each)
+	rose := least > m.min
+	m.min = least
+	return rose
+}

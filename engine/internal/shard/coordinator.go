@@ -1,0 +1,187 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/lag"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/spans"
+	"github.com/millrace/millrace/engine/internal/state"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// errSplitsChanged ends a generation when, for example, a topic gains partitions.
+var errSplitsChanged = errors.New("a source has new splits")
+
+// openEpoch is what the coordinator knows of the epoch that is not over yet.
+type openEpoch struct {
+	began       time.Time
+	tentative   bool           // it changes no operator's state
+	inDoubt     *pendingCommit // set if its commit has an unknown outcome
+	unannounced bool           // it has committed, but the tasks have not been told
+}
+
+// Run runs one generation: epochs until the input ends, the run is stopped, or the first failure.
+// After a failure the caller must call afterFailure.
+func (s *Shard) Run(ctx context.Context) error {
+	splits, err := s.Discover(ctx)
+	if err != nil {
+		return err
+	}
+	s.trackPositions(splits)
+	looked := time.Now()
+	g, err := s.Build(ctx, splits)
+	if err != nil {
+		return err
+	}
+	s.Progress.Life.Attempt(monitor.StatusRunning)
+	g.Run()
+	for {
+		done, err := s.runEpoch(ctx, g)
+		if err != nil {
+			defer s.traceFailure(g, err)
+			return errors.Join(err, g.Stop())
+		}
+		if done {
+			defer g.MeasureState() // once the last epoch's changes are final
+			return g.Stop()
+		}
+		if time.Since(looked) < s.Plan.DiscoverEvery() {
+			continue
+		}
+		looked = time.Now()
+		if err := s.lookAround(ctx, splits); err != nil {
+			return errors.Join(err, g.Stop())
+		}
+	}
+}
+
+// lookAround returns an error if the generation must end because the log or the splits have changed.
+func (s *Shard) lookAround(ctx context.Context, splits Splits) error {
+	if err := s.Log.WatchChangelog(ctx, s.Last); err != nil {
+		return err
+	}
+	switch now, err := s.Discover(ctx); {
+	case errors.Is(err, client.ErrTopicRecreated):
+		return err
+	case err != nil: // not fatal: the readers report a lasting problem
+		s.Logger.Warn("could not look for new splits; trying again later", "error", err, "wait", s.Plan.DiscoverEvery())
+	case !maps.EqualFunc(splits, now, slices.Equal):
+		return errSplitsChanged
+	}
+	return nil
+}
+
+// traceFailure ends the spans of a stopped generation's open epoch with an error.
+func (s *Shard) traceFailure(g *dataflow.Generation, err error) {
+	g.EndSpans()
+	if row, ok := errors.AsType[*dataflow.RowFailure](err); ok {
+		err = fmt.Errorf("a row failed at %s", row.Node) // the cause can quote the record
+	}
+	s.Spans.EndEpoch(spans.Epoch{Number: s.Last.Number.Load() + 1, Began: s.open.began, Failure: s.Plan.Graph.Hide(err.Error())})
+}
+
+// NextEpoch returns the epoch after the last committed one.
+func (s *Shard) NextEpoch() *dataflow.Epoch { return dataflow.NewEpoch(s.Last.Number.Load() + 1) }
+
+// runEpoch runs and commits one epoch, and reports whether it was the last.
+func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool, err error) {
+	s.open.began = time.Now()
+	if err := s.awaitEpochEnd(ctx, g); err != nil {
+		return false, err
+	}
+	stopping, ended, e := s.stopped(ctx), g.Ended(), s.NextEpoch()
+	acks, err := g.Barrier(e)
+	if err != nil {
+		return false, err
+	}
+	s.advanceReleased(acks, ended || stopping || time.Since(s.releasedAdvanced) >= advanceReleasedEvery)
+	if !s.Plan.Graph.Bounded() { // no closing will correct what an earlier one has written
+		if err := s.ledgers.expire(g, stopping); err != nil {
+			return false, err
+		}
+	}
+	if err := s.CommitIfNeeded(ctx, acks); err != nil {
+		return false, err
+	}
+	s.epochSucceeded(g, acks)
+	s.State.ScheduleCheckpoint()
+	if s.ledgers != nil {
+		if err := s.State.Checkpoint(state.LedgerNode, s.ledgers.state, e.Number); err != nil {
+			return false, err
+		}
+	}
+	s.Announce(e)
+	if ended && !stopping {
+		return true, s.closingEpoch(ctx, g)
+	}
+	return stopping, nil
+}
+
+// awaitEpochEnd waits until the open epoch should close.
+func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error {
+	full := time.NewTimer(s.EpochMax)
+	defer full.Stop()
+	quick := time.NewTimer(max(epochMin, epochMinCommits*s.times.median()))
+	defer quick.Stop()
+	early := false // the minimum epoch duration has passed
+	for !s.stopped(ctx) && !g.Ended() && !s.txn.full() && !(early && g.Drained() && g.HasRows()) {
+		select {
+		case <-full.C:
+			return nil
+		case <-quick.C:
+			early = true
+		case <-s.txn.wakeup:
+		case <-s.Stop:
+		case <-g.Failed:
+			return g.Cause
+		case <-s.tenure.Lost:
+			return memberLost{s.tenure.Err}
+		}
+	}
+	return nil
+}
+
+// Announce lets the tasks continue after an epoch that has committed, or had nothing to commit.
+func (s *Shard) Announce(e *dataflow.Epoch) {
+	s.open.unannounced = false
+	e.Announce()
+}
+
+// publishWatermark updates the watermark that Stats reports.
+func (s *Shard) publishWatermark(acks *dataflow.Acks) {
+	least := columnar.MaxTime
+	for _, r := range acks.Splits {
+		if r.Holds && !r.Ended {
+			least = min(least, r.Watermark)
+		}
+	}
+	if len(acks.Splits) > 0 {
+		s.Progress.Watermark.Store(least)
+	}
+}
+
+// epochSucceeded shows an epoch that has committed, or had nothing to commit. Tasks must be paused.
+func (s *Shard) epochSucceeded(g *dataflow.Generation, acks *dataflow.Acks) {
+	s.Progress.Track(func(n *dsl.Node) map[connectors.Split]lag.Progress {
+		at := map[connectors.Split]lag.Progress{}
+		for _, r := range acks.Splits {
+			if r.Node == n {
+				at[r.Split] = lag.Progress{Position: r.Position, Time: r.ReadUpTo}
+			}
+		}
+		return at
+	})
+	s.Progress.ShowResults()
+	g.MeasureState()
+	s.Progress.Life.Set(monitor.StatusRunning, "")
+}

@@ -1,0 +1,74 @@
+package shard
+
+import (
+	"slices"
+	"time"
+)
+
+// epochLimits adapts epoch size and transaction timeout. An epoch that timed out would do so
+// again, so its retry is smaller and gets more time. The size recovers while commits are fast.
+type epochLimits struct {
+	maxBytes int64 // uncommitted_max_bytes
+	bytes    int64 // limit for the next epoch
+	timeout  time.Duration
+}
+
+const (
+	// epochBytesMin is small enough for any log to write within the timeout.
+	epochBytesMin = 64 << 10
+	// txnTimeoutMax is the most that Kafka allows by default (transaction.max.timeout.ms).
+	txnTimeoutMax = 15 * time.Minute
+)
+
+// newEpochLimits sets the timeout to twice the epoch duration plus a minute for the commit. A
+// longer one would keep consumers and a standby waiting for a dead worker's transaction.
+func newEpochLimits(epoch time.Duration, most int64) epochLimits {
+	return epochLimits{maxBytes: most, bytes: most, timeout: min(time.Minute+2*epoch, txnTimeoutMax)}
+}
+
+// timedOut adapts the limits after a timeout. written is what the log acknowledged in time.
+func (p *epochLimits) timedOut(written int64) {
+	p.shrink(written)
+	p.timeout = min(2*p.timeout, txnTimeoutMax)
+}
+
+// committed adapts the size limit to the duration of a commit.
+func (p *epochLimits) committed(written int64, took time.Duration) {
+	switch {
+	case took > p.timeout/4:
+		p.shrink(written)
+	case took < p.timeout/16:
+		p.bytes = min(2*p.bytes, p.maxBytes)
+	}
+}
+
+func (p *epochLimits) shrink(written int64) { p.bytes = min(p.bytes, max(written/2, epochBytesMin)) }
+
+// commitTimes remembers how long the last commits took.
+type commitTimes struct {
+	last [15]time.Duration
+	n    int
+}
+
+func (c *commitTimes) add(d time.Duration) {
+	c.last[c.n%len(c.last)] = d
+	c.n++
+}
+
+// median returns 0 before the first commit.
+func (c *commitTimes) median() time.Duration {
+	n := min(c.n, len(c.last))
+	if n == 0 {
+		return 0
+	}
+	sorted := c.last
+	slices.Sort(sorted[:n])
+	return sorted[n/2]
+}
+
+// The minimum epoch duration, absolute and in commit durations. Commits then take at most a tenth
+// of the time under load, and a quiet pipeline still responds in milliseconds.
+const (
+	epochMin        = 5 * time.Millisecond
+	epochMinCommits = 10
+)

@@ -1,0 +1,130 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/log/client"
+)
+
+// All workers of a pipeline share one transactional ID. Whoever initialized it last has completed
+// its open transaction, and alone can commit the next; the group only says who should try. So
+// every initialization is a take-over, after which a worker must look up the last commit again.
+//
+// An epoch number does not tell whose commit that is, since a successor continues with the same
+// numbers. So each commit carries a mark: its number and a random ID of the take-over.
+
+// transactionalID returns the pipeline's transactional ID. The number is that of its only shard.
+func (s *Shard) transactionalID() string { return s.Plan.Graph.Name + "/0" }
+
+// WorkerID returns the worker's group instance ID, which was its transactional ID in earlier releases.
+func (s *Shard) WorkerID() string { return s.Plan.Graph.Name + "/" + s.Worker }
+
+// openWriter fences all other workers and completes any transaction left open.
+func (s *Shard) openWriter(ctx context.Context) error {
+	err := s.initWriter(ctx, s.transactionalID())
+	if errors.Is(err, kerr.TransactionalIDAuthorizationFailed) && s.WorkerID() != s.transactionalID() {
+		err = s.fallBackToWorkerID(ctx, err)
+	}
+	if err != nil {
+		return fmt.Errorf("take over the transactional id: %w", err)
+	}
+	return nil
+}
+
+func (s *Shard) newProducer(id string) writer {
+	o := client.ProducerOptions{Logger: s.Logger}
+	if s.AtLeastOnce {
+		return &plainWriter{s.Client.NewProducer(o), s.Client, o}
+	}
+	return txnWriter{s.Client.NewTxnProducer(client.TxnOptions{TransactionalID: id, Timeout: s.txn.limits.timeout, ProducerOptions: o})}
+}
+
+// initWriter replaces the writer by one with the given transactional ID.
+func (s *Shard) initWriter(ctx context.Context, id string) error {
+	_ = s.txn.close() // only discards records
+	s.txn.log = s.newProducer(id)
+	if err := s.txn.log.init(ctx); err != nil || s.AtLeastOnce {
+		return err
+	}
+	s.abortForeign(ctx, id)
+	return nil
+}
+
+// fallBackToWorkerID serves ACLs that were written for an earlier release. The group's generation
+// still fences the other workers.
+func (s *Shard) fallBackToWorkerID(ctx context.Context, denied error) error {
+	if err := s.initWriter(ctx, s.WorkerID()); errors.Is(err, client.ErrNotAuthorized) {
+		return denied
+	} else if err != nil {
+		return err
+	}
+	s.Logger.Warn(fmt.Sprintf("transactional id %s is denied, so this worker uses %s, and a take-over can take a minute; an administrator can allow it with: %s",
+		s.transactionalID(), s.WorkerID(), s.needs().Explain(denied, nil, true).Commands()[0]))
+	return nil
+}
+
+// abortForeign aborts the transactions that workers have left open under IDs of their own. That
+// only saves time: otherwise consumers and this worker's restore wait until they time out.
+func (s *Shard) abortForeign(ctx context.Context, own string) {
+	ctx, cancel := context.WithTimeout(ctx, committed.LookUpTimeout)
+	defer cancel()
+	open, err := s.Client.OpenTransactions(ctx)
+	for _, id := range open {
+		if id != own && strings.HasPrefix(id, s.Plan.Graph.Name+"/") {
+			w := s.newProducer(id)
+			err = errors.Join(err, w.init(ctx), w.Close())
+		}
+	}
+	if err != nil {
+		s.Logger.Debug("could not abort the transactions of other workers", "error", err)
+	}
+}
+
+// endTransaction ends the transaction of a failed epoch, and returns the mark of the last commit.
+// After an error the worker must take over again.
+func (s *Shard) endTransaction(ctx context.Context, inDoubt bool) (mark string, err error) {
+	if s.group == nil { // a trial or a replay, which has its log to itself
+		return s.Last.Mark, s.txn.log.abort(ctx)
+	}
+	// An abort may initialize the ID, which in a replaced worker would fence its successor.
+	tenure, err := s.group.Acquire(ctx, nil)
+	if err != nil {
+		s.abandonTransaction(ctx)
+		return "", err
+	}
+	interrupted := tenure != s.tenure
+	if interrupted && s.AtLeastOnce {
+		s.abandonTransaction(ctx)
+		return "", membership.ErrReplaced // another worker may have written without committing
+	}
+	s.tenure = tenure
+	if inDoubt || interrupted || s.txn.log.abort(ctx) != nil {
+		if err := s.openWriter(ctx); err != nil {
+			return "", err
+		}
+	}
+	return s.Log.LastMark(ctx)
+}
+
+// abandonTransaction aborts what a worker has written that no longer runs the pipeline. It fences
+// nobody. A failure is harmless: the successor or the timeout aborts the transaction.
+func (s *Shard) abandonTransaction(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, committed.LookUpTimeout)
+	defer cancel()
+	var err error
+	if t, ok := s.txn.log.(txnWriter); ok {
+		err = t.Abandon(ctx)
+	} else {
+		err = s.txn.log.abort(ctx)
+	}
+	if err != nil {
+		s.Logger.Debug("could not abort the transaction", "error", err)
+	}
+}

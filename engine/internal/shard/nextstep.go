@@ -1,0 +1,164 @@
+package shard
+
+import (
+	"errors"
+	"net"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/statestore"
+)
+
+// situation is what the step after a failure depends on, besides the error.
+type situation struct {
+	takingOver bool // a take-over has failed, not a generation
+	stopping   bool // the run was asked to end
+	committed  bool // an epoch has committed since the pipeline was opened
+
+	// After a generation:
+	alone         bool // the shard has its log to itself, as in a replay or a trial
+	tenureEnded   bool // the group has taken the pipeline from this worker
+	owned         bool // the epoch's outcome is known, and no other worker has committed
+	timedOut      bool // the epoch has lasted as long as a transaction may
+	wasOutOfRange bool // an offset was missing in an earlier attempt at this epoch too
+}
+
+// step is what a shard does after a failure.
+type step string
+
+// These steps end the run.
+const (
+	giveUp          step = "give up"
+	giveUpTakeOver  step = "give up, unless a successor was the cause"
+	stopQuietly     step = "stop"               // the next worker repeats the epoch
+	stopUncommitted step = "stop with an error" // the last epoch could not be committed
+	reportDuplicate step = "report another process with this worker's name"
+	reportDenial    step = "report the missing ACLs"
+	reportLostInput step = "report that a partition has lost records that were read"
+)
+
+// These steps lead to another attempt.
+const (
+	retry           step = "retry"
+	backOff         step = "wait, then retry"
+	awaitRights     step = "report the missing ACLs, wait, then retry" // one may have been removed by mistake
+	readNewSplits   step = "retry with the new splits"
+	rejoin          step = "take over again"
+	yield           step = "warn, and take over again" // a successor may be the cause; if not, it fails likewise
+	reviewInput     step = "take over again, to explain or skip a gap"
+	shrinkEpoch     step = "wait, then take over again with smaller epochs"
+	rewriteState    step = "write the state to the changelog again"
+	findRefusedRows step = "retry, and send the refused records to the error port"
+	findFailingRow  step = "retry row by row"
+	skipFailingRow  step = "retry, and send the failing row to the error port"
+)
+
+// nextStep decides what follows a failure. The order of the cases matters, since one error can be of several kinds.
+func nextStep(err error, s situation) step {
+	if s.takingOver {
+		return nextTakeOverStep(err, s)
+	}
+	regrouped := membership.MustRejoin(err) || s.tenureEnded && (is[memberLost](err) || errors.Is(err, client.ErrFenced))
+	switch {
+	case s.stopping && regrouped:
+		return stopQuietly
+	case s.stopping:
+		return stopUncommitted
+	case !regrouped && s.tenureEnded && !s.owned && !s.alone:
+		return yield
+	case errors.Is(err, errSplitsChanged):
+		return readNewSplits
+	case is[*dataflow.RowFailure](err), is[*statestore.LayoutError](err):
+		return giveUp
+	case is[*committed.ChangelogLoss](err) && s.owned:
+		return rewriteState
+	case is[*committed.ChangelogLoss](err):
+		return rejoin // the take-over must load the state first
+	case is[*client.OffsetOutOfRangeError](err):
+		return afterOutOfRange(err, s)
+	case is[*client.RefusedRecords](err):
+		return findRefusedRows
+	case is[*dataflow.PoisonRow](err):
+		return skipFailingRow
+	case is[*dataflow.NodeFailure](err):
+		return findFailingRow
+	case regrouped && s.alone:
+		return rejoin // which only the pipeline around a replay can
+	case regrouped:
+		return retry
+	case errors.Is(err, client.ErrNotAuthorized):
+		return afterDenial(s)
+	case errors.Is(err, client.ErrFenced), errors.Is(err, client.ErrAbortable) && s.timedOut:
+		return shrinkEpoch // the transaction has timed out, unless a replaced worker has fenced it
+	case retriable(err):
+		return backOff
+	}
+	return giveUp
+}
+
+func nextTakeOverStep(err error, s situation) step {
+	switch {
+	case s.stopping:
+		return stopQuietly
+	case errors.Is(err, kerr.FencedInstanceID):
+		return reportDuplicate
+	case errors.Is(err, client.ErrNotAuthorized):
+		return afterDenial(s)
+	case retriable(err), membership.MustRejoin(err), errors.Is(err, client.ErrFenced):
+		return backOff
+	}
+	return giveUpTakeOver
+}
+
+func afterDenial(s situation) step {
+	if s.committed {
+		return awaitRights
+	}
+	return reportDenial
+}
+
+func afterOutOfRange(err error, s situation) step {
+	switch lost := as[*client.OffsetOutOfRangeError](err); {
+	case s.alone:
+		return giveUp
+	case !s.wasOutOfRange:
+		return reviewInput // or find that a successor has moved on
+	case lost.Offset < lost.LogStart:
+		return giveUp
+	}
+	return reportLostInput
+}
+
+func is[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
+}
+
+func as[E error](err error) E {
+	e, _ := errors.AsType[E](err)
+	return e
+}
+
+// memberLost ends a generation whose membership in the group is over.
+type memberLost struct{ error }
+
+func (m memberLost) Unwrap() error { return m.error }
+
+// retriable reports whether a retry may succeed.
+func retriable(err error) bool {
+	if errors.Is(err, client.ErrRecordRefused) {
+		return false // a retry would send the same record
+	}
+	return unreachable(err) || errors.Is(err, connectors.ErrTransient) || errors.Is(err, client.ErrRetriable) || errors.Is(err, client.ErrAborted) || errors.Is(err, client.ErrAbortable)
+}
+
+// unreachable reports whether err is a network failure, such as a refused connection.
+func unreachable(err error) bool {
+	// Not net.Error: every syscall.Errno implements it, including a full disk.
+	return errors.As(err, new(*net.OpError)) || errors.As(err, new(*net.DNSError))
+}

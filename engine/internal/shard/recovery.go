@@ -1,0 +1,156 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/access"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/log/client"
+)
+
+// ErrStopped ends a run that was asked to end.
+var ErrStopped = errors.New("stopped")
+
+// AfterTakeOver handles the failure of a take-over. It returns nil if the caller should try again.
+func (s *Shard) AfterTakeOver(ctx context.Context, err error) error {
+	s.failures++
+	return s.take(ctx, nextStep(err, situation{takingOver: true, stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0}), err, 0)
+}
+
+// AfterFailure ends the epoch of a failed generation. It returns nil if the caller should try again:
+// with a new generation if the shard is still owned, or else with a take-over.
+func (s *Shard) AfterFailure(ctx context.Context, err error) error {
+	s.Progress.Aborts.Add(1)
+	s.failures++
+	written, tenure := s.txn.uncommitted.Load()-s.txn.log.Unacknowledged(), s.tenure
+	resolved, unresolvable := s.resolveEpoch(ctx)
+	if unresolvable != nil {
+		return errors.Join(err, unresolvable)
+	}
+	s.Owned = s.Owned && resolved
+	return s.take(ctx, nextStep(err, situation{
+		stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0,
+		alone: s.group == nil, tenureEnded: tenure.Ended(), owned: s.Owned,
+		timedOut: time.Since(s.open.began) >= s.txn.limits.timeout, wasOutOfRange: s.outOfRange == s.Last.Number.Load()+1,
+	}), err, written)
+}
+
+// take takes a step after err. written is how many of the epoch's bytes the log has acknowledged.
+func (s *Shard) take(ctx context.Context, next step, err error, written int64) error {
+	switch name := s.Plan.Graph.Name; next {
+	case giveUp:
+		return err
+	case giveUpTakeOver:
+		if s.replacedMeanwhile(ctx) {
+			return s.backOff(ctx, err)
+		}
+		return fmt.Errorf("take over: %w", err)
+	case stopQuietly:
+		return ErrStopped
+	case stopUncommitted:
+		return fmt.Errorf("the last epoch could not be committed: %w", err)
+	case reportDuplicate:
+		return fmt.Errorf("another process runs worker %s of pipeline %s now, so this one has ended; give each process its own worker name: %w", s.Worker, name, err)
+	case reportDenial:
+		return s.explainDenial(ctx, err)
+	case reportLostInput:
+		at := as[*client.OffsetOutOfRangeError](err).Partition
+		return fmt.Errorf("%w; the partition has lost records that were read: to continue at its end, run `millrace group seek %s --topic %s:%d --to end`, and then the pipeline with --moved-offsets accept",
+			err, name, at.Topic, at.Partition)
+
+	case retry:
+	case backOff:
+		return s.backOff(ctx, err)
+	case awaitRights:
+		return s.backOff(ctx, s.explainDenial(ctx, err))
+	case readNewSplits:
+		s.Logger.Info("a source has new splits; reading them too")
+	case rejoin:
+		s.Owned = false
+	case yield:
+		s.Logger.Warn("an epoch failed after this worker had lost the pipeline", "error", err)
+	case reviewInput:
+		s.outOfRange, s.Owned = s.Last.Number.Load()+1, false
+	case shrinkEpoch:
+		s.Owned = false
+		s.txn.limits.timedOut(written)
+		return s.backOff(ctx, err)
+	case rewriteState:
+		if err := s.rewriteChangelog(ctx, as[*committed.ChangelogLoss](err)); err != nil {
+			s.Owned = false
+			return s.backOff(ctx, err)
+		}
+	case findRefusedRows:
+		refused := as[*client.RefusedRecords](err)
+		if !s.txn.rejected.add(refused) {
+			return err // their writer is not a sink, or ignores the rejection
+		}
+		s.Logger.Info("the log refused records; the epoch runs again to find their rows", "partition", refused.Partition.String(), "records", len(refused.Records), "error", refused.Cause)
+	case findFailingRow:
+		f := as[*dataflow.NodeFailure](err)
+		if !s.isolation.SingleRows(f) {
+			return f
+		}
+		s.Logger.Warn("operator failed; the epoch runs again row by row", "node", f.Node.Name, "error", f.Cause, "stack", string(f.Stack))
+	case skipFailingRow:
+		if row := as[*dataflow.PoisonRow](err); !s.isolation.SkipRow(row) {
+			return row
+		}
+	default:
+		panic("unknown step: " + next)
+	}
+	return nil
+}
+
+// replacedMeanwhile reports whether the worker has lost the pipeline during a take-over. What looked
+// inconsistent was then perhaps its successor's progress.
+func (s *Shard) replacedMeanwhile(ctx context.Context) bool {
+	if s.group == nil {
+		return false
+	}
+	ctx, cancel := s.UntilStopped(ctx)
+	defer cancel()
+	tenure, err := s.group.Acquire(ctx, nil)
+	return errors.Is(err, membership.ErrReplaced) || err == nil && tenure != s.tenure
+}
+
+// explainDenial adds the missing ACLs to an authorization error.
+func (s *Shard) explainDenial(ctx context.Context, cause error) error {
+	if is[*access.RightsMissing](cause) {
+		return cause
+	}
+	needs := s.needs()
+	have, err := s.Client.TopicRights(ctx, needs.TopicNames()...)
+	if err != nil {
+		s.Logger.Warn("cannot determine which ACLs are missing", "error", err)
+	}
+	return needs.Explain(cause, have, s.tenure != nil && s.txn.log != nil)
+}
+
+// retrying reports a failure and returns the time until the retry: 20 ms, doubling up to 10 s.
+func (s *Shard) retrying(cause error, failures int) time.Duration {
+	pause := min(10*time.Millisecond<<min(failures, 12), 10*time.Second)
+	s.Logger.Warn("the pipeline failed; retrying", "error", cause, "wait", pause)
+	s.Progress.Life.Set(monitor.StatusRetrying, s.Plan.Graph.Hide(cause.Error()))
+	return pause
+}
+
+// backOff waits before a retry.
+func (s *Shard) backOff(ctx context.Context, cause error) error {
+	t := time.NewTimer(s.retrying(cause, s.failures))
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return nil
+	case <-s.Stop:
+		return ErrStopped
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

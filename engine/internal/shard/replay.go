@@ -1,0 +1,70 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/vfs"
+)
+
+// NewReplay returns a shard that runs g under the names of s, with state in memory. It discards what
+// it writes to the log. The caller must give it sources, and close its state.
+func (s *Shard) NewReplay(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
+	o := s.Options
+	o.Plan, o.Progress, o.Spans, o.Fs, o.StateDir = plan.New(g), monitor.NewProgress(g, o.Logger), nil, vfs.Memory(), "/replay"
+	r := New(o)
+	r.txn.log, r.tenure, r.Owned, r.Last.Names, r.sinks = &replayLog{}, s.tenure, true, s.Last.Names, sinks
+	return r
+}
+
+// Replay reads the splits to their ends, without a closing epoch. It retries after failures that need no
+// take-over. prepare is called before each generation runs.
+func (s *Shard) Replay(ctx context.Context, splits Splits, prepare func(*dataflow.Generation)) error {
+	s.Stop = ctx.Done()
+	for {
+		err := s.replayOnce(ctx, splits, prepare)
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		if failed := s.AfterFailure(ctx, err); failed != nil || !s.Owned {
+			return cmp.Or(failed, err)
+		}
+	}
+}
+
+func (s *Shard) replayOnce(ctx context.Context, splits Splits, prepare func(*dataflow.Generation)) (err error) {
+	if _, err := s.Discover(ctx); err != nil {
+		return err
+	}
+	g, err := s.Build(ctx, splits)
+	if err != nil {
+		return err
+	}
+	prepare(g)
+	g.Run()
+	defer func() { err = errors.Join(err, g.Stop()) }()
+	for ended := false; !ended; {
+		if err := s.awaitEpochEnd(ctx, g); err != nil {
+			return err
+		}
+		if s.stopped(ctx) {
+			return ErrStopped
+		}
+		ended = g.Ended()
+		e := s.NextEpoch()
+		acks, err := g.Barrier(e)
+		if err == nil {
+			err = s.CommitIfNeeded(ctx, acks)
+		}
+		if err != nil {
+			return err
+		}
+		s.Announce(e)
+	}
+	return nil
+}

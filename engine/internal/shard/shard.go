@@ -1,0 +1,222 @@
+// Package shard runs a dataflow exactly once. It fences other workers, cuts the input into epochs, commits
+// each as one transaction, and decides what follows a failure.
+package shard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/lag"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/spans"
+	"github.com/millrace/millrace/engine/internal/state"
+	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Options configures a shard.
+type Options struct {
+	Plan      *plan.Plan
+	Client    *client.Client
+	Logger    *slog.Logger
+	Progress  *monitor.Progress
+	Spans     *spans.Recorder // nil records none
+	Connector func(*dsl.Node) connectors.Env
+
+	Worker, Principal string
+	AtLeastOnce       bool
+	EpochMax          time.Duration
+
+	Fs          vfs.FS
+	StateDir    string
+	Parallelism int
+}
+
+// Shard runs a graph exactly once over a log.
+//
+// A pipeline that only commits offsets restarts with state and output that are ahead of them.
+// A shard instead divides its input into epochs, each one transaction of the log. An epoch's
+// output, changelog records, input positions and watermarks become visible together or not at
+// all. The engine needs nothing else from the log.
+//
+// Invariants:
+//
+//  1. One epoch is open at a time. It commits or aborts as a whole, for every task.
+//  2. Only the worker that initialized the transactional ID last can commit, and only while the
+//     group accepts its offsets.
+//  3. State changes become final, and may reach the disk, only after their epoch has committed.
+//  4. After an abort every operator instance is new and every reader at its committed position.
+//  5. An in-doubt epoch is neither applied nor rolled back until the transaction coordinator has
+//     resolved it.
+//
+// Its methods belong to one goroutine, the coordinator.
+type Shard struct {
+	Options
+	Log     *committed.Log
+	Last    *committed.Epoch
+	State   *state.Backend
+	txn     *transaction
+	Sources map[*dsl.Node]connectors.Source
+	// ExchangeBytes is the memory budget of all inboxes.
+	ExchangeBytes int64
+	// Stop is closed to ask for the last epoch.
+	Stop <-chan struct{}
+
+	sinks     dataflow.Sinks
+	isolation dataflow.Isolations
+	ledgers   *ledgers // of the latest generation
+
+	// Who may commit; see fencing.go.
+	group   *membership.Member // nil if the shard has its log to itself
+	tenure  *membership.Tenure
+	attempt uint64 // identifies the latest take-over
+	Owned   bool   // the last epoch is loaded, and no other worker has committed since
+
+	open             openEpoch
+	times            commitTimes
+	releasedAdvanced time.Time // see advanceReleased
+	failures         int       // since the last commit
+	outOfRange       uint64    // the last epoch in which an offset was not in the log
+}
+
+// New returns a shard without sources and sinks.
+func New(o Options) *Shard {
+	s := &Shard{
+		Options: o, Log: committed.NewLog(o.Client, o.Plan, o.AtLeastOnce, o.Logger), Last: committed.NewEpoch(o.Plan),
+		txn: newTransaction(o.Plan, o.EpochMax), Sources: map[*dsl.Node]connectors.Source{}, ExchangeBytes: 32 << 20,
+		isolation: dataflow.NewIsolations(o.Plan.Graph),
+	}
+	s.State = &state.Backend{Options: state.Options{
+		Fs: o.Fs, Dir: o.StateDir, Parallelism: o.Parallelism, AtLeastOnce: o.AtLeastOnce, Plan: o.Plan, Log: s.Log, Last: s.Last, Logger: o.Logger,
+	}}
+	return s
+}
+
+// Open opens the sources, and the sinks outside the log. Close it also after an error.
+func (s *Shard) Open() (err error) {
+	for _, f := range s.Plan.Sources {
+		src, err := f.Head.Source.New(s.Connector(f.Head), plan.SourceColumns(f.Head))
+		if err != nil {
+			return fmt.Errorf("open source %s: %w", f.Head.Name, err)
+		}
+		s.Sources[f.Head] = src
+		s.Progress.AddSource(f.Head, src)
+	}
+	s.sinks, err = dataflow.OpenSinks(s.Plan.Graph, s.Connector)
+	return err
+}
+
+// Close closes the sources and sinks.
+func (s *Shard) Close() error {
+	var errs []error
+	for n, src := range s.Sources {
+		if err := src.Close(); err != nil {
+			errs = append(errs, fmt.Errorf("close source %s: %w", n.Name, err))
+		}
+	}
+	return errors.Join(append(errs, s.sinks.Close())...)
+}
+
+// stopped reports whether the run was asked to end.
+func (s *Shard) stopped(ctx context.Context) bool {
+	select {
+	case <-s.Stop:
+		return true
+	default:
+		return ctx.Err() != nil
+	}
+}
+
+// UntilStopped returns a context that is canceled when the run is asked to end.
+func (s *Shard) UntilStopped(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		select {
+		case <-s.Stop:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}
+
+// Splits holds the splits of each source.
+type Splits = map[*dsl.Node][]connectors.Split
+
+// Discover lists the splits of all sources. It returns ErrTopicRecreated if a topic ID changed.
+func (s *Shard) Discover(ctx context.Context) (Splits, error) {
+	splits := Splits{}
+	for n, src := range s.Sources {
+		if r, ok := src.(connectors.Resumer); ok {
+			r.Resume(s.Last.PositionsOf(n.Name))
+		}
+		var err error
+		if splits[n], err = src.Splits(ctx); err != nil {
+			return nil, fmt.Errorf("source %s: list splits: %w", n.Name, err)
+		}
+		if err := s.Last.AddSplits(n, splits[n]); err != nil {
+			return nil, err
+		}
+	}
+	return splits, nil
+}
+
+// trackPositions gives the lag meters the committed positions before any split is read.
+func (s *Shard) trackPositions(splits Splits) {
+	s.Progress.Track(func(n *dsl.Node) map[connectors.Split]lag.Progress {
+		at := map[connectors.Split]lag.Progress{}
+		for _, split := range splits[n] {
+			at[split] = lag.Progress{Position: s.Last.Position(n, split.ID).Position}
+		}
+		return at
+	})
+}
+
+// env returns what the dataflow gets of the shard, after opening the sinks' ledgers anew.
+func (s *Shard) env() (env dataflow.Env, err error) {
+	s.ledgers, err = openLedgers(s.Plan.Graph, s.State, s.Last)
+	return dataflow.Env{
+		Plan: s.Plan, Logger: s.Logger, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy,
+		NewWriter: s.txn.newWriter, Connector: s.Connector, Sinks: s.sinks, Ledger: s.ledgers.of,
+		Isolation: s.isolation, Wakeup: s.txn.wakeup, ExchangeBytes: s.ExchangeBytes,
+	}, err
+}
+
+// Build builds a generation from the committed positions and state.
+func (s *Shard) Build(ctx context.Context, listed Splits) (*dataflow.Generation, error) {
+	s.open.tentative = false
+	splits := map[*dsl.Node][]dataflow.Split{}
+	for _, f := range s.Plan.Sources {
+		n := f.Head
+		arrival := s.Last.InitialWatermark(n, listed)
+		if s.Plan.Tables[n] && s.Last.IsUnread(n) {
+			arrival = columnar.MinTime
+		}
+		for _, split := range listed[n] {
+			from, err := s.Log.StartOf(ctx, s.Last, n, split.ID)
+			if err != nil {
+				return nil, fmt.Errorf("source %s, split %s: find its start: %w", n.Name, split.ID, err)
+			}
+			at := s.Last.Position(n, split.ID)
+			if !at.Known {
+				at.Watermark = arrival
+			}
+			splits[n] = append(splits[n], dataflow.Split{Split: split, Source: s.Sources[n], From: from, Position: at.Position, Watermark: at.Watermark})
+		}
+	}
+	env, err := s.env()
+	if err != nil {
+		return nil, err
+	}
+	return dataflow.Build(ctx, env, splits)
+}

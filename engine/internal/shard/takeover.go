@@ -1,0 +1,115 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/millrace/millrace/engine/internal/access"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/log/client"
+)
+
+// The steps of a take-over, in the order in which a worker takes them.
+
+// CheckCluster fails if the cluster lacks transactions, or the pipeline lacks ACLs.
+func (s *Shard) CheckCluster(ctx context.Context) (err error) {
+	if s.State.Cluster, err = s.Client.ClusterID(ctx); err != nil {
+		return err
+	}
+	if !s.AtLeastOnce {
+		if err := s.Client.CheckTransactions(ctx); errors.Is(err, client.ErrUnsupported) {
+			return fmt.Errorf("exactly-once results need transactions: %w; to do without, and have a failure repeat rows and count them twice, run with --at-least-once", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	needs := s.needs()
+	have, err := s.Client.TopicRights(ctx, needs.TopicNames()...)
+	if err != nil {
+		return err
+	}
+	return needs.Check(have)
+}
+
+func (s *Shard) needs() access.Needs {
+	n := access.Needs{Pipeline: s.Plan.Graph.Name, Principal: s.Principal, Topics: s.Plan.Topics()}
+	if !s.AtLeastOnce {
+		n.TransactionalID = s.transactionalID()
+	}
+	return n
+}
+
+// CreateTopics creates the missing topics, and opens the state directory.
+func (s *Shard) CreateTopics(ctx context.Context) error {
+	if err := s.Log.EnsureTopics(ctx); err != nil {
+		return err
+	}
+	return s.State.Attach(ctx)
+}
+
+// StandBy lets go of what only the active worker needs.
+func (s *Shard) StandBy(ctx context.Context) {
+	s.Progress.StandBy()
+	if s.txn.log != nil {
+		s.abandonTransaction(ctx) // of a rebuild that was cut short
+	}
+	s.State.Release()
+}
+
+// Fence makes the holder of a tenure the only worker that can commit, and ends the last one's transaction.
+func (s *Shard) Fence(ctx context.Context, group *membership.Member, t *membership.Tenure) error {
+	s.group, s.tenure, s.attempt = group, t, rand.Uint64()
+	s.Progress.Life.Attempt(monitor.StatusRestoring)
+	s.Progress.DiscardResults() // or the commit of a rebuild would show an abandoned epoch
+	return s.openWriter(ctx)
+}
+
+// LoadEpoch gives the nodes what the last committed epoch has recorded under their names.
+func (s *Shard) LoadEpoch(recorded *committed.Recorded) error {
+	renamed, err := s.Last.Load(recorded)
+	if err != nil {
+		return err
+	}
+	s.ledgers = nil
+	return s.State.Follow(renamed)
+}
+
+// Resume sets the positions to those of a survey, and lets staged sinks commit the last handle and
+// discard the rest. If only this worker's checkpoints still have some state, it writes that again.
+func (s *Shard) Resume(ctx context.Context, found *committed.Survey) error {
+	found.Resume.Report(s.Logger)
+	if err := s.Last.ResumeAt(found, s.State.ChangelogID); err != nil {
+		return err
+	}
+	splits, err := s.Discover(ctx)
+	if err != nil {
+		return err
+	}
+	s.Last.LoadOffsets(&found.Resume)
+	s.trackPositions(splits)
+	s.txn.uncommitted.Store(0)
+	if err := s.recoverSinks(ctx); err != nil || !found.Changelog.Covered {
+		return err
+	}
+	if err := s.State.Load(ctx); err != nil {
+		return err
+	}
+	return s.rewriteChangelog(ctx, &found.Changelog)
+}
+
+// Restore loads the state, which completes the take-over.
+func (s *Shard) Restore(ctx context.Context) error {
+	err := s.State.Load(ctx)
+	s.Owned = err == nil
+	return err
+}
+
+// Resign discards what is not committed, and forgets the group. Another run must take over again.
+func (s *Shard) Resign() error {
+	s.group, s.Owned = nil, false
+	return s.txn.close()
+}

@@ -1,0 +1,45 @@
+package state
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/vfs"
+)
+
+var (
+	upperCase = regexp.MustCompile(`[A-Z]`)
+	// deviceName matches the names that Windows reserves in every directory.
+	deviceName = regexp.MustCompile(`^(con|prn|aux|nul|com[0-9]|lpt[0-9])$`)
+)
+
+// stateDirName returns the name of a node's directory. Names stay distinct where the file system
+// ignores case, as on macOS and Windows.
+func stateDirName(node string) string {
+	if deviceName.MatchString(node) {
+		return node + "+"
+	}
+	return upperCase.ReplaceAllStringFunc(node, func(letter string) string { return "+" + strings.ToLower(letter) })
+}
+
+// stateDir returns a node's directory in parent. It renames one that has the node's plain name,
+// as earlier versions left it.
+func stateDir(fsys vfs.FS, parent, node string) (string, error) {
+	name := stateDirName(node)
+	dir := path.Join(parent, name)
+	if name == node {
+		return dir, nil
+	}
+	names, err := fsys.List(parent)
+	if errors.Is(err, fs.ErrNotExist) {
+		return dir, nil
+	}
+	if slices.Contains(names, node) && !slices.Contains(names, name) {
+		err = fsys.Rename(path.Join(parent, node), dir)
+	}
+	return dir, err
+}

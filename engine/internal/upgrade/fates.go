@@ -1,0 +1,120 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+)
+
+// StateFate is what a run does with the state that the last one left for an operator.
+type StateFate string
+
+// The values of StateFate.
+const (
+	StateKept     StateFate = "kept"     // used as it is
+	StateMigrated StateFate = "migrated" // upgraded to a format that older programs cannot read
+	StateRebuilt  StateFate = "rebuilt"  // recomputed from the input
+	StateLost     StateFate = "lost"     // its contents will not appear in any result
+	// StateRefreshed is the fate of a table's sink that gets all rows of the table again.
+	StateRefreshed StateFate = "refreshed"
+)
+
+// OperatorState is the state that the last run left for one operator, or the rows that it left
+// in a table's sink.
+type OperatorState struct {
+	// Operator is the name in the file or, for a removed operator, in the last run.
+	Operator string    `json:"operator"`
+	Fate     StateFate `json:"state"`
+	// Entries is the number of keys, or of (key, window) pairs, capped at MaxEntries.
+	Entries int    `json:"entries"`
+	Reason  string `json:"reason,omitempty"`
+	Remedy  string `json:"remedy,omitempty"` // the user's options
+	// Reads lists the input that a rebuild reads, per source.
+	Reads []Reread `json:"reads,omitempty"`
+	// Refused is set if this state prevents the run from starting.
+	Refused bool `json:"refused"`
+	// Sink is set if Operator names a sink.
+	Sink bool `json:"sink,omitempty"`
+
+	as      string // stable name
+	dropped bool   // lost, and StatePolicy.Drop allows it
+	warn    bool   // the run starts with a warning
+	// unreadable is the operator, if it cannot use its state.
+	unreadable *dsl.Node
+	mixed      *dsl.Node   // the operator, if it can use its state but a rebuild may correct it
+	refresh    *refresh    // of a sink
+	reloads    []*dsl.Node // see reload.go
+	rebuilds   []*dsl.Node // all operators that a rebuild of this state includes
+}
+
+// Why returns the reason and the remedy, if any.
+func (s *OperatorState) Why() string {
+	if s.Remedy == "" {
+		return s.Reason
+	}
+	return s.Reason + "; " + s.Remedy
+}
+
+// Size formats the number of entries.
+func (s *OperatorState) Size() string {
+	switch s.Entries {
+	case 1:
+		return "1 entry"
+	case MaxEntries:
+		return fmt.Sprintf("%d entries or more", s.Entries)
+	}
+	return fmt.Sprintf("%d entries", s.Entries)
+}
+
+// MaxEntries caps OperatorState.Entries.
+const MaxEntries = 1 << 20
+
+// StatePolicy says what a run may give up. If the state of an operator that it does not name is
+// unusable, Run returns a *StateLossError.
+type StatePolicy struct {
+	Drop    []string // continue without it
+	Rebuild []string // replay the input
+
+	// AcceptGap skips unread records that a source topic no longer has. Without it Run returns
+	// connectors.ErrOutOfRange.
+	AcceptGap    bool
+	MovedOffsets committed.MovedOffsets
+}
+
+// rebuilds reports whether the policy asks to rebuild the node of this name.
+func (s *StatePolicy) rebuilds(name string) bool { return names(s.Rebuild, name) }
+
+// names reports whether a policy's list includes a node. A table source stands for its operator.
+func names(list []string, node string) bool {
+	return slices.ContainsFunc(list, func(name string) bool { return name == AllOperators || name == node || name+".table" == node })
+}
+
+// AllOperators in a StatePolicy stands for every operator.
+const AllOperators = "all"
+
+// StateLossError ends a run that would lose state, before it has read a row.
+type StateLossError struct {
+	Pipeline string
+	Lost     []OperatorState
+
+	cause error
+}
+
+// Unwrap returns the *OffsetsMoved behind the loss, if any.
+func (e *StateLossError) Unwrap() error { return e.cause }
+
+func (e *StateLossError) Error() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "pipeline %s would lose state, so it has not started:", e.Pipeline)
+	for _, s := range e.Lost {
+		if s.Sink {
+			fmt.Fprintf(&b, "\nsink %s: %s", s.Operator, s.Why())
+			continue
+		}
+		fmt.Fprintf(&b, "\noperator %s (%s): %s", s.Operator, s.Size(), s.Why())
+	}
+	return b.String()
+}

@@ -1,0 +1,120 @@
+package upgrade
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// An operator on a stream can start anywhere. One on a table cannot: the table retracts earlier
+// rows, so the operator must have seen all of them, through the same expressions. Otherwise its
+// results would stay wrong, and the run refuses to start.
+
+// incompleteStates returns the operators whose state lacks rows that earlier runs have read, if
+// they need those rows or StatePolicy.Rebuild names them.
+func (p *planner) incompleteStates() []OperatorState {
+	if p.Recorded.Epoch.Names == nil {
+		return nil // the first release recorded no operators, and had no tables
+	}
+	var all []OperatorState
+	for _, f := range p.plan.Stages {
+		n := f.Head
+		s := OperatorState{Operator: n.Name, as: p.last.StableName(n), unreadable: n}
+		switch {
+		case p.retractsOtherRows(n):
+			s.Reason = "its expressions or the way from its table have changed, so updates and deletes would not match the rows that it holds"
+		case p.existed(n):
+			continue
+		case p.hadInput(p.olderTables(n)...):
+			s.Reason = "it is new, and lacks the table rows that earlier runs have read"
+		case slices.Contains(p.policy.Rebuild, n.Name) && p.hadInput(n):
+			s.Reason = "it is new"
+		default:
+			continue
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// existed reports whether the last epoch had a keyed operator.
+func (p *planner) existed(n *dsl.Node) bool {
+	return p.Recorded.Epoch.Names.Owners(dsl.Operator)[p.last.StableName(n)] != ""
+}
+
+// olderTables returns the tables that an operator reads, without those that begin empty in this run.
+func (p *planner) olderTables(n *dsl.Node) []*dsl.Node {
+	return slices.DeleteFunc(n.TableInputs(), func(table *dsl.Node) bool {
+		origin := plan.PathTo(dsl.Edge{From: table}).Origin
+		return plan.Keyed(origin) && !p.existed(origin)
+	})
+}
+
+// withNewTables returns n and the new operators whose tables it reads, directly or through each other.
+func (p *planner) withNewTables(n *dsl.Node) []*dsl.Node {
+	all := []*dsl.Node{n}
+	for _, table := range n.TableInputs() {
+		if origin := plan.PathTo(dsl.Edge{From: table}).Origin; plan.Keyed(origin) && !p.existed(origin) {
+			all = append(all, p.withNewTables(origin)...)
+		}
+	}
+	return all
+}
+
+// hadInput reports whether an earlier run has read a source that feeds one of the nodes.
+func (p *planner) hadInput(nodes ...*dsl.Node) bool {
+	return slices.ContainsFunc(plan.UpstreamOf(p.plan.Graph, nodes), func(n *dsl.Node) bool {
+		if n.Kind != dsl.Source {
+			return false
+		}
+		for partition, offset := range p.Recorded.Epoch.Offsets {
+			if offset > 0 && strings.HasPrefix(partition, connectors.LogTopic(n.Source)+"/") {
+				return true
+			}
+		}
+		for k, s := range p.Recorded.Splits {
+			if k.Source == p.last.StableName(n) && s.Position != nil {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// retractsOtherRows reports whether the path from a table to an operator has
+// changed, so that retracted rows no longer match those that the operator has counted.
+func (p *planner) retractsOtherRows(n *dsl.Node) bool {
+	as := p.last.StableName(n)
+	if recorded := p.Recorded.Epoch.Fingerprints; recorded != nil {
+		return p.existed(n) && len(n.TableInputs()) > 0 && recorded.Operators[as] != p.last.OperatorFingerprint(n)
+	}
+	was := p.Recorded.Epoch.Views[as]
+	return was != "" && was != committed.TableView(n)
+}
+
+// doubt returns why a rebuild may correct the readable state of an operator, or "".
+func (p *planner) doubt(n *dsl.Node) string {
+	as := p.last.StableName(n)
+	if plan.ReadsOnlyTables(n) { // it follows them, whatever happens further upstream
+		if p.Recorded.Epoch.Assumes(dsl.Operator, as, as) && p.rebuildRequested(n) {
+			return "an older Millrace built its state, and did not notice every edit"
+		}
+	} else if made := p.Recorded.Epoch.UpstreamHashes[as]; made != "" && made != committed.UpstreamHash(p.plan.Graph, n) {
+		return "upstream expressions have changed, so its state mixes rows of both versions"
+	} else if made := p.last.Fingerprints.Expressions[as]; made != "" && made != committed.OwnExpressions(p.plan, n) {
+		return "its expressions have changed, so its state mixes rows of both versions"
+	} else if p.formatChanged(n) {
+		return "a source's format or zone has changed, so its state mixes rows of both versions"
+	}
+	return ""
+}
+
+// formatChanged reports whether a source is no longer read as it was for an operator's state.
+func (p *planner) formatChanged(n *dsl.Node) bool {
+	return !maps.Equal(p.last.FormatsOfState(n, &p.Recorded.Epoch), p.last.SourceFormats(n, dsl.Legacy{}))
+}

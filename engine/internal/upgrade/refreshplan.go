@@ -1,0 +1,180 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/shard"
+)
+
+// sinkChange is what has happened to the sink of a table since the last epoch.
+type sinkChange struct {
+	sink, table *dsl.Node
+	was, now    committed.TargetRecord
+	isNew       bool // nothing was written to its target
+	rebuilt     bool // the table's state is being rebuilt
+	lost        bool // the state that the target mirrors is being dropped
+	unchecked   bool // its fingerprint is assumed, and the user asks to make sure
+}
+
+// planSinks decides which sinks of tables are refreshed, given the fates of the operators' state.
+func (p *planner) planSinks(ctx context.Context, operators []OperatorState) ([]OperatorState, error) {
+	var all []OperatorState
+	for _, n := range p.plan.TableSinks() {
+		c := p.sinkChange(n, operators)
+		if p.Recorded.Epoch.Fingerprints == nil && !c.isNew && n.Sink.Topic != "" && plan.Keyed(c.table) && plan.Scannable(c.table) {
+			var err error
+			if c.isNew, err = p.topics.NeverWritten(ctx, n.Sink.Topic); err != nil {
+				return nil, err
+			}
+		}
+		if !plan.Keyed(c.table) || c.reason() == "" || c.isNew && !c.rebuilt && !(p.existed(c.table) && p.hadInput(c.table)) {
+			continue
+		}
+		s := OperatorState{Operator: n.Name, Sink: true, Fate: StateRefreshed, Reason: c.reason(), refresh: &refresh{sink: n}}
+		if !c.lost {
+			p.planStaleKeys(&s, c)
+		}
+		if !c.lost && !plan.Scannable(c.table) && (c.rebuilt || p.existed(c.table)) {
+			if err := p.planReplay(ctx, &s, c); err != nil {
+				return nil, err
+			}
+		}
+		if !s.Refused || c.differs() {
+			all = append(all, s)
+		}
+	}
+	return all, nil
+}
+
+// reportAssumptions warns that edits cannot be noticed if the last epoch has no fingerprints.
+func (p *planner) reportAssumptions() {
+	if p.Recorded.Epoch.Fingerprints == nil && len(p.last.Fingerprints.Assumed) > 0 && len(p.policy.Rebuild) == 0 {
+		p.logger.Warn("an older Millrace ran this pipeline, and did not notice every edit behind a table; " +
+			"if you have ever made one, now included, run once with --rebuild-state all")
+	}
+}
+
+func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange {
+	id := p.last.TargetID(n)
+	c := &sinkChange{sink: n, table: plan.PathTo(n.Inputs[0][0]).Origin, now: p.last.TargetRecord(n)}
+	assumed := p.Recorded.Epoch.Assumes(dsl.Sink, p.last.StableName(n), id)
+	if recorded := p.Recorded.Epoch.Fingerprints; recorded != nil {
+		was, known := recorded.Targets[id]
+		topicID := recorded.Topics[n.Sink.Topic]
+		c.was, c.isNew = was, !known || topicID != "" && topicID != p.last.Fingerprints.Topics[n.Sink.Topic]
+	} else {
+		c.was, c.isNew = c.now, !assumed
+	}
+	for _, s := range operators {
+		c.lost = c.lost || slices.Contains(s.reloads, c.table) || s.Fate == StateLost && (s.as == c.now.Table || s.as == c.was.Table && !p.existed(c.table))
+		c.rebuilt = c.rebuilt || slices.Contains(s.rebuilds, c.table)
+	}
+	c.lost = c.lost && !c.rebuilt
+	c.unchecked = assumed && p.refreshRequested(c)
+	return c
+}
+
+// differs reports whether the target is known to differ from the table.
+func (c *sinkChange) differs() bool { return c.isNew || c.rebuilt || c.lost || c.was != c.now }
+
+// reason returns why the sink needs the whole table, or "".
+func (c *sinkChange) reason() string {
+	switch {
+	case c.isNew:
+		return fmt.Sprintf("its target lacks the rows of %s", c.table.Name)
+	case c.lost:
+		return "its target keeps the rows of state that is dropped"
+	case c.rebuilt:
+		return fmt.Sprintf("%s is rebuilt", c.table.Name)
+	case c.was.Table == "":
+		return "its target holds the rows of a sink that was removed"
+	case c.was.Keys != c.now.Keys:
+		return "its target holds rows of another table or key"
+	case c.was.Rows == committed.Refreshing:
+		return "its last refresh was interrupted"
+	case c.was.Rows != c.now.Rows:
+		return fmt.Sprintf("the way from %s to it has changed", c.table.Name)
+	case c.unchecked:
+		return "an older Millrace wrote to it, and did not notice edits"
+	}
+	return ""
+}
+
+func (p *planner) refreshRequested(c *sinkChange) bool {
+	return p.policy.rebuilds(c.sink.Name) || p.rebuildRequested(c.table)
+}
+
+// planStaleKeys decides how the target loses the rows that it must no longer have.
+func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
+	shared := p.plan.SharesTarget(c.sink)
+	sweepable := c.sink.Sink.Topic != "" && !shared
+	named := c.was.Keys == c.now.Keys && !c.was.Sweep && !c.rebuilt && !shared
+	switch {
+	case c.isNew:
+	case named && !(c.unchecked && sweepable):
+		if plan.PathTo(c.sink.Inputs[0][0]).KeepsKey() {
+			s.refresh.stale = shard.DeleteStale
+		}
+	case sweepable && (c.rebuilt || c.was.Sweep || p.refreshRequested(c)):
+		s.refresh.stale = shard.SweepStale
+		s.Reason += "; keys that the table lacks are deleted from topic " + c.sink.Sink.Topic
+	case p.mayDrop(s):
+		s.Reason, s.warn = s.Reason+"; its old rows stay, unless the table has their keys", true
+	case sweepable:
+		s.Refused = true
+		s.Remedy = fmt.Sprintf("run with --rebuild-state %s to delete all other keys from topic %s; with --drop-state %[1]s to leave them; or give it a new topic", s.Operator, c.sink.Sink.Topic)
+	default:
+		s.Refused = true
+		s.Reason += "; it cannot be rebuilt in place, because old keys can be found only in a topic that no other sink writes"
+		s.Remedy = fmt.Sprintf("give it %s; or run with --drop-state %s to add the table to whatever it holds", p.newTargetFor(c.sink), s.Operator)
+	}
+}
+
+func (p *planner) newTargetFor(sink *dsl.Node) string {
+	switch {
+	case plan.Target(sink) == "":
+		return "a new name"
+	case p.Recorded.Epoch.Fingerprints == nil: // the last epoch knew sinks only by name
+		return "a new name and a new " + sink.Verb
+	}
+	return "a new " + sink.Verb
+}
+
+// planReplay plans to compute the rows of a table that cannot list them.
+func (p *planner) planReplay(ctx context.Context, s *OperatorState, c *sinkChange) error {
+	if c.rebuilt {
+		s.refresh.replays = true
+		return nil
+	}
+	s.Reason += fmt.Sprintf("; %s does not keep all of its rows", c.table.Name)
+	reads, err := p.rereads(ctx, []*dsl.Node{c.table}, nil)
+	cannot, impossible := errors.AsType[notRebuildable](err)
+	if impossible {
+		s.Reason += ", and they cannot be computed again, because " + string(cannot)
+	} else if err != nil {
+		return err
+	}
+	drop := fmt.Sprintf("with --drop-state %s to write only later changes", s.Operator)
+	switch {
+	case !impossible && (p.refreshRequested(c) || c.was.Rows == committed.Refreshing):
+		s.refresh.replays, s.Reads = true, reads
+		s.Reason += ", so the run reads " + s.describeReads()
+	case p.mayDrop(s):
+		s.refresh.stale, s.warn = shard.IgnoreStale, true
+		s.Reason += "; it gets only later changes"
+	case impossible:
+		s.Refused, s.Remedy = true, "go back to the previous version of the file, or run "+drop
+	case !s.Refused:
+		s.Refused, s.Reads = true, reads
+		s.Remedy = fmt.Sprintf("run with --rebuild-state %s to read %s; or %s", s.Operator, s.describeReads(), drop)
+	default:
+		s.Remedy += fmt.Sprintf("; to get the earlier rows, also run with --rebuild-state %s", s.Operator)
+	}
+	return nil
+}

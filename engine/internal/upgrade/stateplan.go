@@ -1,0 +1,240 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/statestore"
+)
+
+// planner decides whether each operator's state is kept, migrated, rebuilt or lost.
+// It only reads.
+type planner struct {
+	*committed.Survey
+	policy      *StatePolicy
+	plan        *plan.Plan
+	last        *committed.Epoch
+	topics      *committed.Log
+	logger      *slog.Logger
+	atLeastOnce bool
+	sources     map[*dsl.Node]connectors.Source // empty if the pipeline is not open
+	env         func(*dsl.Node) connectors.Env  // to open one
+}
+
+// planAll decides the fate of all state in the changelog.
+func (p *planner) planAll(ctx context.Context) ([]OperatorState, error) {
+	last := p.Recorded.Epoch.Names // nil if the last epoch did not record any
+	left, err := p.scanChangelog(ctx)
+	if err != nil {
+		return nil, err
+	}
+	nodes := map[string]*dsl.Node{} // by stable name
+	for _, f := range p.plan.Stages {
+		nodes[p.last.StableName(f.Head)] = f.Head
+	}
+	had := last.Owners(dsl.Operator)
+	all := p.incompleteStates()
+	for i := range all {
+		if state := left[all[i].as]; state != nil {
+			all[i].Entries = len(state.keys)
+			delete(left, all[i].as)
+		}
+	}
+	for as, state := range left {
+		n, was := nodes[as], had[as]
+		if len(state.keys) == 0 && !p.rebuildRequested(n) || n == nil && last != nil && was == "" {
+			continue // nothing to lose, or lost by an earlier run
+		}
+		s := OperatorState{Operator: cmp.Or(was, as), Fate: StateKept, Entries: len(state.keys), as: as}
+		if n == nil {
+			p.planOrphaned(&s, last != nil)
+		} else {
+			s.Operator = n.Name
+			p.planExisting(&s, n, state.layout, was, last != nil)
+			if doubt := p.doubt(n); s.unreadable == nil && doubt != "" {
+				s.mixed, s.Reason = n, doubt
+				s.warn = s.warn || p.Recorded.Epoch.Fingerprints == nil && p.formatChanged(n) // by the upgrade, not by the user
+			}
+		}
+		all = append(all, s)
+	}
+	all = p.planChangelogLoss(all)
+	p.planRewind(all)
+	slices.SortFunc(all, func(a, b OperatorState) int { return strings.Compare(a.Operator, b.Operator) })
+	if err := p.planRebuilds(ctx, all); err != nil {
+		return nil, err
+	}
+	sinks, err := p.planSinks(ctx, all)
+	return append(all, sinks...), err
+}
+
+// planOrphaned handles state without an operator. The first release did not record operators, so
+// the state may be from an older run. That only warns: an unchanged pipeline must start.
+func (p *planner) planOrphaned(s *OperatorState, recorded bool) {
+	if p.joinTookOver(s.Operator) {
+		s.Fate, s.Reason, s.dropped = StateMigrated, "the join that reads this table holds it now", true
+		return
+	}
+	s.Reason = "no operator in the file uses its state"
+	s.Remedy = fmt.Sprintf("if it has another name now, give that operator `was: %s`", s.Operator)
+	if recorded {
+		p.markLost(s)
+		return
+	}
+	s.Fate, s.warn = StateLost, true
+}
+
+// planExisting handles the state of an operator that is still in the file.
+func (p *planner) planExisting(s *OperatorState, n *dsl.Node, layout *statestore.StateLayout, was string, recorded bool) {
+	if layout != nil {
+		if err := layout.Check(n.Name, cmp.Or(n.Op.OldestState, n.Op.StateVersion), n.Op.StateVersion, n.Op.StateLayout); err != nil {
+			s.Reason = fmt.Sprintf("its state has layout %q, and the file now needs %q", layout.Text, n.Op.StateLayout)
+			if layout.Text == n.Op.StateLayout {
+				s.Reason = fmt.Sprintf("its state has version %d, and this program reads version %d", layout.Version, n.Op.StateVersion)
+			}
+			s.unreadable = n
+			return
+		}
+		if layout.Version < n.Op.StateVersion {
+			s.Fate, s.Reason = StateMigrated, "it is written in a newer format, which older programs refuse"
+		}
+	}
+	switch {
+	case recorded && was == "":
+		s.Reason, s.warn = "an earlier version of the pipeline left it; rows that were read since are not in it", true
+	case recorded && was != n.Name:
+		s.Reason = "it was " + was
+	}
+}
+
+// markLost marks state as lost. The run refuses to start unless StatePolicy.Drop allows it.
+func (p *planner) markLost(s *OperatorState) {
+	s.Fate, s.dropped = StateLost, p.mayDrop(s)
+	if s.dropped {
+		s.warn, s.Remedy = true, ""
+		return
+	}
+	s.Refused = true
+	s.Remedy += fmt.Sprintf("; to discard its state, run with --drop-state %s", s.Operator)
+}
+
+func (p *planner) mayDrop(s *OperatorState) bool { return names(p.policy.Drop, s.Operator) }
+
+// storedState summarizes one operator's records in the changelog.
+type storedState struct {
+	keys   map[uint64]struct{} // by their hashes
+	layout *statestore.StateLayout
+}
+
+// scanChangelog reads the whole changelog and counts the live entries by stable name.
+func (p *planner) scanChangelog(ctx context.Context) (map[string]*storedState, error) {
+	n, err := p.topics.Partitions(ctx, p.plan.ChangelogTopic())
+	if errors.Is(err, client.ErrUnknownTopic) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if wanted := p.plan.Graph.Options.StatePartitions; len(p.plan.Stages) > 0 && n != wanted {
+		return nil, fmt.Errorf("options.state_partitions is %d, but the pipeline has state in %d partitions, so it cannot start: set it back to %d", wanted, n, n)
+	}
+	found, seed := map[string]*storedState{}, maphash.MakeSeed()
+	err = p.topics.Replay(ctx, p.plan.ChangelogTopic(), make([]int64, n), func(partition int32, key, value []byte) error {
+		operator, own, err := statestore.Owner(key)
+		if err != nil {
+			return err
+		}
+		s := found[operator]
+		if s == nil {
+			s = &storedState{keys: map[uint64]struct{}{}}
+			found[operator] = s
+		}
+		h := maphash.Bytes(seed, key) + uint64(partition)
+		switch {
+		case !own && value != nil:
+			layout, err := statestore.ReadLayout(value)
+			s.layout = &layout
+			return err
+		case value == nil:
+			delete(s.keys, h)
+		case own && len(s.keys) < MaxEntries:
+			s.keys[h] = struct{}{}
+		}
+		return nil
+	})
+	return found, err
+}
+
+// planChangelogLoss marks the state of every operator of the last epoch as unreadable: nothing tells
+// whose records are gone.
+func (p *planner) planChangelogLoss(all []OperatorState) []OperatorState {
+	if len(p.Changelog.Lost) == 0 || p.Changelog.Covered {
+		return all
+	}
+	had := p.Recorded.Epoch.Names.Owners(dsl.Operator)
+	for _, f := range p.plan.Stages {
+		as := p.last.StableName(f.Head)
+		if p.Recorded.Epoch.Names != nil && had[as] == "" {
+			continue
+		}
+		i := slices.IndexFunc(all, func(s OperatorState) bool { return s.as == as })
+		if i < 0 {
+			i, all = len(all), append(all, OperatorState{Operator: f.Head.Name, as: as})
+		}
+		all[i].unreadable, all[i].mixed = f.Head, nil
+		all[i].Reason = p.Changelog.Error()
+		if p.last.HasLedgers { // they were in the changelog too
+			all[i].Reason += ", so results that were provisional at the end of the last run may be written again"
+		}
+	}
+	return all
+}
+
+// remedy returns the way to keep unreadable state as it is.
+func (p *planner) remedy() string {
+	if len(p.Changelog.Lost) == 0 || p.Changelog.Covered {
+		return "go back to the previous version of the file"
+	}
+	return "start a worker whose state directory has a checkpoint from after the lost records"
+}
+
+// planRewind marks the state as lost that holds rows which a rewound source reads again.
+func (p *planner) planRewind(all []OperatorState) {
+	fed := plan.DownstreamOf(p.plan.Graph, p.Resume.Rewound...)
+	for i := range all {
+		s := &all[i]
+		if s.Fate == StateLost || !slices.ContainsFunc(p.plan.Stages, func(f *plan.Fragment) bool { return fed[f.Head] && p.last.StableName(f.Head) == s.as }) {
+			continue
+		}
+		s.unreadable, s.mixed = nil, nil
+		s.Reason = "its state holds rows that would be read again, because " + p.Resume.DescribeMoves()
+		s.Remedy = "to set them back, run with --moved-offsets undo; to keep its state and have those rows count twice or be late, with --moved-offsets accept"
+		p.markLost(s)
+	}
+}
+
+// joinTookOver reports whether an operator is a source's own table that an older release kept only
+// to feed stateless operators before a join. Those now run on the source's changes.
+func (p *planner) joinTookOver(operator string) bool {
+	name, isTable := strings.CutSuffix(operator, ".table")
+	if !isTable || p.Recorded.Epoch.Fingerprints != nil {
+		return false
+	}
+	for source := range p.plan.Tables {
+		if source.Name == name || source.Was == name {
+			return true
+		}
+	}
+	return false
+}

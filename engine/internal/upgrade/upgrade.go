@@ -1,0 +1,188 @@
+// Package upgrade carries state and sinks over to a changed pipeline. It plans what is kept, rebuilt or
+// lost, rebuilds state by replaying the input, and refreshes the sinks of tables.
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/shard"
+)
+
+// The engine cannot tell a removed operator from one renamed without `was`, which would lose its
+// open windows. So a run that would lose state does not start until the user has decided.
+
+// Work is what a take-over must do before a changed pipeline can run.
+type Work struct {
+	rebuilding []*dsl.Node // operators whose state must be rebuilt
+	reloading  []*dsl.Node // operators that must load their tables
+	refreshes  []*refresh  // sinks that must get their whole table
+}
+
+// Plan reports what a run would do with the state. The shard need not be open.
+func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorState, error) {
+	// A staged sink may refuse its target, such as a file with other columns. As on a standby, it
+	// changes nothing before its first Recover.
+	staged := *s.Plan.Graph
+	staged.Nodes = slices.DeleteFunc(slices.Clone(staged.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Sink || n.Sink.Staged == nil })
+	sinks, err := dataflow.OpenSinks(&staged, s.Connector)
+	if err := errors.Join(err, sinks.Close()); err != nil {
+		return nil, err
+	}
+	p, err := previewPlanner(ctx, s, policy)
+	if err != nil || p.Recorded.Epoch.Epoch == 0 {
+		return nil, err
+	}
+	p.Resume.Report(p.logger)
+	all, err := p.planAll(ctx)
+	if err == nil {
+		p.reportUnusedPolicy(all)
+		p.reportAssumptions()
+	}
+	return all, err
+}
+
+// Check fails as Review would, but disturbs no worker that is running the pipeline.
+func Check(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
+	p, err := previewPlanner(ctx, s, policy)
+	if err != nil {
+		return err
+	}
+	if err := s.State.Close(); err != nil { // an earlier attempt may have used other names
+		return err
+	}
+	_, err = p.review(ctx, s.State.CheckpointsCover)
+	return err
+}
+
+// previewPlanner returns a planner that is safe while another process runs the pipeline.
+func previewPlanner(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*planner, error) {
+	p, err := newPlanner(ctx, s, s.Log.Preview(), policy)
+	if err == nil {
+		_, err = s.Last.Load(p.Recorded)
+	}
+	return p, err
+}
+
+func newPlanner(ctx context.Context, s *shard.Shard, log *committed.Log, policy *StatePolicy) (*planner, error) {
+	found, err := log.Survey(ctx, committed.ResumePolicy{AcceptGap: policy.AcceptGap, Moved: policy.MovedOffsets})
+	return &planner{found, policy, s.Plan, s.Last, log, s.Logger, s.AtLeastOnce, s.Sources, s.Connector}, err
+}
+
+// review returns what the run does with the state, or a *StateLossError. It returns nothing if nothing calls
+// for reading the whole changelog. covered reports whether checkpoints hold what the changelog has lost.
+func (p *planner) review(ctx context.Context, covered func(context.Context, *committed.Survey) (bool, error)) (found []OperatorState, err error) {
+	if p.Recorded.Epoch.Epoch == 0 || p.unchanged() {
+		return nil, nil
+	}
+	if len(p.Changelog.Lost) > 0 {
+		if p.Changelog.Covered, err = covered(ctx, p.Survey); err != nil {
+			return nil, err
+		}
+	}
+	found, err = p.planAll(ctx)
+	if p.Changelog.Covered && slices.ContainsFunc(found, func(s OperatorState) bool { return len(s.rebuilds)+len(s.reloads) > 0 }) {
+		// The epoch that rewrites the changelog would record old state as that of the new version.
+		p.Changelog.Covered = false
+		found, err = p.planAll(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("look for state that would be lost: %w", err)
+	}
+	loss := &StateLossError{Pipeline: p.plan.Graph.Name}
+	for _, s := range found {
+		if s.Refused {
+			loss.Lost = append(loss.Lost, s)
+		}
+	}
+	if len(loss.Lost) == 0 {
+		return found, nil
+	}
+	if len(p.Resume.Rewound) > 0 {
+		loss.cause = p.Resume.Moved
+	}
+	return nil, loss
+}
+
+// unchanged reports whether the last epoch shows that every operator can use its state as it is.
+func (p *planner) unchanged() bool {
+	last := &p.Recorded.Epoch
+	return last.Names != nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 &&
+		sameKeys(last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)) &&
+		maps.Equal(last.Layouts, p.last.LayoutHashes()) && p.last.Fingerprints.Equal(last.Fingerprints)
+}
+
+func sameKeys(a, b map[string]string) bool {
+	return maps.EqualFunc(a, b, func(string, string) bool { return true })
+}
+
+// Review loads the last committed epoch into a shard that has just been fenced, and returns the
+// survey to resume from and the work to do. Every take-over reviews, since another version of the
+// pipeline may have run while this worker stood by.
+func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committed.Survey, *Work, error) {
+	p, err := newPlanner(ctx, s, s.Log, policy)
+	if err != nil {
+		return nil, nil, err
+	}
+	s.Last.Dropped = nil
+	if err := s.LoadEpoch(p.Recorded); err != nil {
+		return nil, nil, err
+	}
+	p.reportSources()
+	found, err := p.review(ctx, s.State.CheckpointsCover)
+	if err != nil {
+		return nil, nil, err
+	}
+	p.reportUnusedPolicy(found)
+	p.reportAssumptions()
+	w := p.schedule(found)
+	if err := s.LoadEpoch(p.Recorded); err != nil { // without the state that is dropped
+		return nil, nil, err
+	}
+	for _, r := range w.refreshes {
+		s.Last.BeginRefresh(r.sink, r.stale == shard.SweepStale)
+	}
+	return p.Survey, w, nil
+}
+
+// schedule drops the state that may be dropped, warns, and returns the remaining work.
+func (p *planner) schedule(found []OperatorState) *Work {
+	w := &Work{}
+	for _, s := range found {
+		if s.dropped {
+			p.last.Dropped = append(p.last.Dropped, s.as)
+		}
+		for _, n := range s.rebuilds {
+			if !slices.Contains(w.rebuilding, n) {
+				w.rebuilding = append(w.rebuilding, n)
+			}
+		}
+		if s.reloads != nil {
+			w.reloading = s.reloads
+		}
+		if s.refresh != nil {
+			w.refreshes = append(w.refreshes, s.refresh)
+		}
+		if s.warn && s.Sink {
+			p.logger.Warn(fmt.Sprintf("sink %s: %s", s.Operator, s.Why()), "sink", s.Operator)
+		} else if s.warn {
+			p.logger.Warn(fmt.Sprintf("the state of operator %s is %s: %s", s.Operator, s.Fate, s.Why()), "operator", s.Operator, "entries", s.Entries)
+		}
+	}
+	return w
+}
+
+// reportSources warns about committed positions that no source resumes.
+func (p *planner) reportSources() {
+	gone := committed.RemovedSources(p.Recorded, p.last.Names)
+	for _, name := range slices.Sorted(maps.Keys(gone)) {
+		p.logger.Warn(fmt.Sprintf("no source resumes the positions of %s: if it has another name now, stop, give that source `was: %s`, and start again; otherwise its input is read from the start under the new name", name, name),
+			"source", name, "splits", gone[name])
+	}
+}
