@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log"
 )
 
@@ -76,7 +77,7 @@ func TestBatchesFitTheirTopic(t *testing.T) {
 					t.Fatal(err)
 				}
 				var want []string
-				for i := range 150 {
+				for i := range testseed.Size(40, 150) {
 					size := 1 + rng.IntN(most-200)
 					if i%2 == 0 {
 						size = 1 + rng.IntN(most/20)

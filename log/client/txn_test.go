@@ -270,7 +270,7 @@ func TestCommittedIsVisible(t *testing.T) {
 		c, ctx := newTestClient(cluster), testContext(t)
 		p := newTxn(t, c, "seen")
 		both := []TopicPartition{{"out", 0}, {"out", 1}}
-		for range 50 {
+		for range testseed.Size(15, 50) {
 			for _, tp := range both {
 				if err := p.Append(tp.Topic, tp.Partition, 0, nil, []byte("v")); err != nil {
 					t.Fatal(err)
