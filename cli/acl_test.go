@@ -11,7 +11,8 @@ type listedACL struct{ Principal, Host, Name string }
 // TestACLs: created, listed, narrowed down, deleted. The caller is nobody with a
 // name here and a super user, so that it may.
 func TestACLs(t *testing.T) {
-	addr := freeAddress(t)
+	t.Parallel()
+	addr := ownAddress(t)
 	start(t, "server", "--data", t.TempDir(), "--listen", addr, "--admin-listen", "none", "--authorize", "--super-user", "User:ANONYMOUS").
 		until(t, "listening on")
 	run := func(args ...string) outcome { return millrace(t, "", append(args, "--brokers", addr)...) }
@@ -59,7 +60,8 @@ func TestACLs(t *testing.T) {
 // TestACLsOfCertificates: the name of a certificate has commas, and `--allow` took it for
 // a list: rights went to three users whom nobody knew, and anna had none.
 func TestACLsOfCertificates(t *testing.T) {
-	addr := freeAddress(t)
+	t.Parallel()
+	addr := ownAddress(t)
 	start(t, "server", "--data", t.TempDir(), "--listen", addr, "--admin-listen", "none", "--authorize", "--super-user", "User:ANONYMOUS").
 		until(t, "listening on")
 	const anna = "User:CN=anna,OU=shop,O=Acme"
@@ -79,12 +81,14 @@ func TestACLsOfCertificates(t *testing.T) {
 
 // TestACLsWithoutAuthorization: an ACL that nobody asks for would be a trap.
 func TestACLsWithoutAuthorization(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	millrace(t, "", "acl", "create", "--allow", "User:anna", "--operation", "read", "--topic", "x", "--brokers", addr).
 		want(t, 1, "SECURITY_DISABLED")
 }
 
 func TestQuotas(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	run := func(args ...string) outcome { return millrace(t, "", append(args, "--brokers", addr)...) }
 	run("quota", "set", "user/anna").want(t, 2, "at least one quota")

@@ -40,6 +40,7 @@ func adminAddr(t *testing.T, b *background) string {
 }
 
 func TestServerIsWatched(t *testing.T) {
+	t.Parallel()
 	s := start(t, "server", "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0")
 	addr := adminAddr(t, s)
 	for path, want := range map[string]string{
@@ -74,6 +75,7 @@ func TestServerIsWatched(t *testing.T) {
 }
 
 func TestAdminAddresses(t *testing.T) {
+	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 // TestRunWithAuthorization: the engine may use the log in its own process, whoever else
 // may.
 func TestRunWithAuthorization(t *testing.T) {
+	t.Parallel()
 	path := file(t, "counts.yaml", fmt.Sprintf(countPipeline, 100))
 	args := []string{"run", path, "--data", t.TempDir(), "--listen", "none", "--authorize"}
 	millrace(t, "", args...).want(t, 1, "no principal can create ACLs", "--super-user")
@@ -19,7 +20,8 @@ func TestRunWithAuthorization(t *testing.T) {
 // TestRunWithFewRights runs a pipeline over a log that gives it nothing: it ends, and
 // says with which commands it is given what it takes. They are all that it takes.
 func TestRunWithFewRights(t *testing.T) {
-	addr, dir := freeAddress(t), t.TempDir()
+	t.Parallel()
+	addr, dir := ownAddress(t), t.TempDir()
 	serve := func(superUser string, do func()) {
 		s := start(t, "server", "--data", dir, "--listen", addr, "--admin-listen", "none", "--authorize", "--super-user", superUser)
 		s.until(t, "listening on")
@@ -53,7 +55,8 @@ func TestRunWithFewRights(t *testing.T) {
 // TestTopicWithoutItsConfigs: a user with only READ on a topic was told nothing about it
 // because its settings were denied.
 func TestTopicWithoutItsConfigs(t *testing.T) {
-	addr := freeAddress(t)
+	t.Parallel()
+	addr := ownAddress(t)
 	dir := t.TempDir()
 	admin := start(t, "server", "--data", dir, "--listen", addr, "--admin-listen", "none", "--authorize", "--super-user", "User:ANONYMOUS")
 	admin.until(t, "listening on")

@@ -10,6 +10,7 @@ import (
 )
 
 func TestCertInit(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "certs")
 	millrace(t, "", "cert", "init", "--dir", dir, "--host", "log.example.com,10.0.0.7", "--user", "anna").
 		want(t, 0, dir+"/server.pem", "security.protocol=ssl", "ssl.keystore.type=PEM", "User:CN=anna")

@@ -13,6 +13,7 @@ import (
 )
 
 func TestVersionAndHelp(t *testing.T) {
+	t.Parallel()
 	millrace(t, "", "version").want(t, 0, "millrace ")
 	millrace(t, "", "--help").want(t, 0, "run", "server", "lint", "explain", "topic", "produce", "consume", "completion")
 	millrace(t, "", "completion", "bash").want(t, 0, "__start_millrace")
@@ -25,6 +26,7 @@ func TestVersionAndHelp(t *testing.T) {
 // TestUsage: what is wrong with a command line ends with status 2 and a sentence
 // that says what to do.
 func TestUsage(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		args string
 		says string
@@ -48,6 +50,7 @@ func TestUsage(t *testing.T) {
 }
 
 func TestListNamesEverything(t *testing.T) {
+	t.Parallel()
 	o := millrace(t, "", "list", "-o", "json")
 	var verbs []manual.Entry
 	if err := json.Unmarshal([]byte(o.stdout), &verbs); err != nil {
@@ -81,6 +84,7 @@ sinks:
 // TestFaultsStartNothing: an error has its position, reason and nearest name; status
 // is 2 and nothing was started.
 func TestFaultsStartNothing(t *testing.T) {
+	t.Parallel()
 	path := file(t, "wrong.yaml", wrongPipeline)
 	dir := filepath.Join(t.TempDir(), "data")
 	for _, args := range [][]string{{"lint", path}, {"run", path, "--data", dir}, {"explain", path}} {
@@ -98,6 +102,7 @@ func TestFaultsStartNothing(t *testing.T) {
 
 // TestServerAndTopics walks through what one does with a node.
 func TestServerAndTopics(t *testing.T) {
+	t.Parallel()
 	addr, node := server(t, t.TempDir())
 	at := func(args ...string) []string { return append(args, "--brokers", addr) }
 	millrace(t, "", at("topic", "create", "orders", "-p", "3", "-c", "retention.ms=3600000")...).want(t, 0, "created orders")
@@ -135,6 +140,7 @@ func TestServerAndTopics(t *testing.T) {
 
 // TestSecondNodeIsRefused: a data directory and a port belong to one process.
 func TestSecondNodeIsRefused(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	addr, _ := server(t, dir)
 	millrace(t, "", "server", "--data", dir, "--listen", "none").want(t, 1, "another process")
@@ -143,7 +149,8 @@ func TestSecondNodeIsRefused(t *testing.T) {
 }
 
 func TestNobodyAnswers(t *testing.T) {
-	millrace(t, "", "topic", "list", "--brokers", freeAddress(t), "--timeout", "300ms").want(t, 1, "no broker", "millrace server")
+	t.Parallel()
+	millrace(t, "", "topic", "list", "--brokers", ownAddress(t), "--timeout", "300ms").want(t, 1, "no broker", "millrace server")
 }
 
 const countPipeline = `pipeline: counts
@@ -172,6 +179,7 @@ sinks:
 // TestRunGoesOn runs a bounded pipeline twice over the same data: the second run
 // finds it done and adds nothing.
 func TestRunGoesOn(t *testing.T) {
+	t.Parallel()
 	path := file(t, "counts.yaml", fmt.Sprintf(countPipeline, 10_000))
 	dir := t.TempDir()
 	first := millrace(t, "", "run", path, "--data", dir, "--listen", "none")
@@ -193,6 +201,7 @@ func TestRunGoesOn(t *testing.T) {
 
 // TestStopClosesTheEpoch ends an endless pipeline as SIGTERM does.
 func TestStopClosesTheEpoch(t *testing.T) {
+	t.Parallel()
 	path := file(t, "endless.yaml", strings.Replace(fmt.Sprintf(countPipeline, 0), "rows: 0\n", "rate: 20000\n", 1))
 	dir := t.TempDir()
 	b := start(t, "run", path, "--data", dir, "--listen", "none")

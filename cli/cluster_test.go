@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -22,17 +21,6 @@ type member struct {
 	*background
 	args              []string
 	data, addr, admin string
-}
-
-// ownAddress returns a free loopback address. Where the system allows it the host is unique, so
-// that no parallel test takes the port while a node is stopped.
-func ownAddress(t *testing.T) string {
-	l, err := net.Listen("tcp", fmt.Sprintf("127.%d.%d.%d:0", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254)))
-	if err != nil {
-		return freeAddress(t)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // startMember runs a server command at addresses of its own.

@@ -23,6 +23,7 @@ func TestAUserForNobody(t *testing.T) {
 // TLS, a certificate or a user, and to add or leave out all flags there are. It says
 // which of them now.
 func TestRefusals(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
 	for _, name := range []string{"certs", "other"} {

@@ -59,6 +59,7 @@ func wantResponse(t *testing.T, resp *http.Response, status int, text string) {
 }
 
 func TestConsoleStaysOpenAfterARun(t *testing.T) {
+	t.Parallel()
 	b := start(t, "run", file(t, "p.yaml", countToThree), "--data", t.TempDir(), "--listen", "none", "--admin-listen", "127.0.0.1:0", "--keep-open")
 	b.until(t, "three has ended")
 	v := visit(t, b)
@@ -76,6 +77,7 @@ func TestConsoleStaysOpenAfterARun(t *testing.T) {
 }
 
 func TestConsoleOfASecuredServerAndItsClient(t *testing.T) {
+	t.Parallel()
 	dir, addr, password := t.TempDir(), freeAddress(t), file(t, "password", "correct-horse")
 	at := func(name string) string { return filepath.Join(dir, "certs", name) }
 	millrace(t, "", "cert", "init", "--dir", at("")).want(t, exitOK)

@@ -10,6 +10,7 @@ import (
 
 // TestConsumeFormat prints every token and escape. Where kcat is installed, it must print the same.
 func TestConsumeFormat(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	millrace(t, "", "topic", "create", "t", "-p", "2", "-b", addr).want(t, 0)
 	conn, err := client.Connect(t.Context(), client.ConnectOptions{Seeds: []string{addr}})

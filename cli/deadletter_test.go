@@ -31,6 +31,7 @@ sinks: {out: {from: n, stdout: {}}, dead: {from: errors, %s}}
 
 // After a failed expression a dead letter had neither record nor key, and showed unread columns as null.
 func TestDeadLetterHoldsTheRecord(t *testing.T) {
+	t.Parallel()
 	in := file(t, "orders.jsonl", goodOrder+"\n"+badOrder+"\n")
 	for name, operators := range failingAt {
 		dead := filepath.Join(t.TempDir(), "dead.jsonl")
@@ -45,6 +46,7 @@ func TestDeadLetterHoldsTheRecord(t *testing.T) {
 
 // format: lines refused the column of its key, so no pipeline could put records back.
 func TestDeadLettersAreReplayed(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	run := func(text string) *background {
 		return start(t, "run", file(t, "p.yaml", text), "-b", addr, "--data", t.TempDir())

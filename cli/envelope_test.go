@@ -26,6 +26,7 @@ sinks:
 
 // Events in a list could not be windowed by their own times.
 func TestRowsOfEnvelopes(t *testing.T) {
+	t.Parallel()
 	const envelopes = `{"device": "a", "readings": [{"at": 1767225600, "n": 1}, {"at": 1767225601}, {"at": 1767225602, "n": 2}]}
 {"readings": [], "device": "b"}
 {"readings": [{"at": 1767225660, "n": 40}, {"at": 1767225720, "n": 500}], "device": "a"}
@@ -54,6 +55,7 @@ func TestRowsOfEnvelopes(t *testing.T) {
 
 // The example's table had rows of one minute between those of another.
 func TestTableIsOrderedByWindowAndGroup(t *testing.T) {
+	t.Parallel()
 	var in, want strings.Builder
 	for minute := range 3 {
 		for key := range 12 {

@@ -11,6 +11,7 @@ import (
 // TestGroups follows a group as a person at the terminal would: it appears by a
 // seek, moves, tells its lag, refuses to move while it has a member, and goes.
 func TestGroups(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	run := func(args ...string) outcome { return millrace(t, "", append(args, "--brokers", addr)...) }
 	run("topic", "create", "orders", "-p", "2").want(t, 0)
@@ -45,6 +46,7 @@ func TestGroups(t *testing.T) {
 }
 
 func TestConfigs(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	run := func(args ...string) outcome { return millrace(t, "", append(args, "--brokers", addr)...) }
 	run("topic", "create", "orders").want(t, 0)
@@ -72,6 +74,7 @@ func TestConfigs(t *testing.T) {
 }
 
 func TestClusterInfo(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	millrace(t, "", "topic", "create", "orders", "-p", "3", "--brokers", addr).want(t, 0)
 	o := millrace(t, "", "cluster", "info", "-o", "json", "--brokers", addr)
@@ -87,6 +90,7 @@ func TestClusterInfo(t *testing.T) {
 
 // TestTopicAlterations: more partitions, never fewer, and records that go.
 func TestTopicAlterations(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	run := func(args ...string) outcome { return millrace(t, "", append(args, "--brokers", addr)...) }
 	run("topic", "create", "orders").want(t, 0)
@@ -113,6 +117,7 @@ func TestTopicAlterations(t *testing.T) {
 
 // TestCompletion: a shell asks for names, and gets those that the node has.
 func TestCompletion(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	millrace(t, "", "topic", "create", "orders", "--brokers", addr).want(t, 0)
 	millrace(t, "", "__complete", "topic", "describe", "--brokers", addr, "").want(t, 0, "orders")

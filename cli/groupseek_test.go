@@ -10,6 +10,7 @@ import (
 // committed nothing. No group could be made there by its first seek, nor was it told to
 // name its topics.
 func TestSeekWhereUnknownGroupsAreRefused(t *testing.T) {
+	t.Parallel()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"))
 	if err != nil {
 		t.Fatal(err)

@@ -3,9 +3,13 @@ package cli
 import (
 	"bytes"
 	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +23,7 @@ const asProgram = "MILLRACE_TEST_AS_PROGRAM"
 // TestMain keeps the developer's own cluster, profiles and collector out of the tests and their child processes.
 // It also lets the test binary stand in for the program.
 func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // hundreds of short commands on a small heap would keep the collector busy
 	if os.Getenv(asProgram) != "" {
 		os.Exit(Main(os.Args[1:]))
 	}
@@ -32,6 +37,7 @@ func TestMain(m *testing.M) {
 			os.Unsetenv(name)
 		}
 	}
+	_ = flag.Set("test.parallel", "8") // the tests mostly wait; -parallel still overrides this
 	m.Run()
 }
 
@@ -124,7 +130,8 @@ func (b *background) until(t *testing.T, text string) {
 	}
 }
 
-// freeAddress is a loopback address that nobody listened on a moment ago.
+// freeAddress is a loopback address that nobody listened on a moment ago, on the host that
+// development certificates name.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -135,10 +142,21 @@ func freeAddress(t *testing.T) string {
 	return l.Addr().String()
 }
 
+// ownAddress returns a free loopback address. Where the system allows it the host is unique, so
+// that no parallel test takes the port while a node is stopped.
+func ownAddress(t *testing.T) string {
+	l, err := net.Listen("tcp", fmt.Sprintf("127.%d.%d.%d:0", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254)))
+	if err != nil {
+		return freeAddress(t)
+	}
+	defer l.Close()
+	return l.Addr().String()
+}
+
 // server starts a node and waits until it listens.
 func server(t *testing.T, dir string) (addr string, b *background) {
 	t.Helper()
-	addr = freeAddress(t)
+	addr = ownAddress(t)
 	b = start(t, "server", "--data", dir, "--listen", addr, "--admin-listen", "none")
 	b.until(t, "listening on")
 	return addr, b

@@ -14,6 +14,7 @@ import (
 // topic's command is, and "millrace topc list" ended with status 1, as if it had been
 // tried.
 func TestMisspeltCommandsAreWhatIsComplainedOf(t *testing.T) {
+	t.Parallel()
 	for args, want := range map[string]string{
 		"topc list":                 `unknown command "topc"; did you mean topic?`,
 		"topc list -b x --nonsense": `did you mean topic?`,
@@ -30,6 +31,7 @@ func TestMisspeltCommandsAreWhatIsComplainedOf(t *testing.T) {
 
 // The help of millrace server had lines of 289 columns.
 func TestHelpFitsATerminal(t *testing.T) {
+	t.Parallel()
 	var walk func(c *cobra.Command, path []string)
 	walk = func(c *cobra.Command, path []string) {
 		help := millrace(t, "", append(path, "--help")...)
@@ -52,6 +54,7 @@ func TestHelpFitsATerminal(t *testing.T) {
 // Raising the level of a cluster to one that its node did not know was answered with
 // "The given update version was invalid", and one that it could with "1 is can be".
 func TestFinalizeSaysWhichLevelsThereAre(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	millrace(t, "", "cluster", "finalize", "9", "-b", addr).want(t, 1, "the latest is 2", "(INVALID_UPDATE_VERSION)")
 	millrace(t, "", "cluster", "finalize", "2", "--dry-run", "-b", addr).want(t, 0, "millrace.version 2 can be finalized\n")
@@ -62,6 +65,7 @@ func TestFinalizeSaysWhichLevelsThereAre(t *testing.T) {
 // The name of a group came back in an error as it was, and it was one that turns
 // terminals red.
 func TestErrorsAreNoCommandsToATerminal(t *testing.T) {
+	t.Parallel()
 	got := millrace(t, "", "topic", "\x1b[31mred")
 	got.want(t, 2, "\\x1b[31mred")
 	if strings.Contains(got.stderr, "\x1b") {
@@ -73,6 +77,7 @@ func TestErrorsAreNoCommandsToATerminal(t *testing.T) {
 // serve, and there was no log in it; and one whose source had a misspelt topic ran,
 // made that topic, and said nothing.
 func TestRunOverBrokersSaysWhatItHas(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	pipeline := file(t, "p.yaml", `
 pipeline: p

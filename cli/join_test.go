@@ -9,6 +9,7 @@ import (
 // A file without event time that was joined with a reference file came out with nulls only:
 // its rows had passed the join before the table was read.
 func TestRowsWithoutEventTimeWaitForTheTable(t *testing.T) {
+	t.Parallel()
 	const rows = 20_000
 	var names strings.Builder
 	for i := range rows {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -73,17 +74,24 @@ sinks:
 // survivorTopics are its outputs.
 var survivorTopics = []string{"totals", "late", "visits", "pairs", "latest", "billed", "accounts"}
 
-// Size of the input, and how often the process is killed at least.
 const (
-	killEvents     = 240_000
+	allKillEvents  = 240_000
 	killPartitions = 4
-	killTimes      = 20
+	killEpochMs    = 1767225600000 // the time of the first event
+)
+
+// The size of the input, how often the process is killed, and after how many kills the test looks at the log.
+var (
+	killEvents = int64(testseed.Size(allKillEvents/10, allKillEvents))
+	killTimes  = testseed.Size(6, 20)
+	lookEvery  = testseed.Size(2, 4)
 )
 
 // TestKilledAgainAndAgain kills the real process with SIGKILL at random moments,
 // starts it again, with other batch sizes and epoch lengths, and compares what a
 // read_committed consumer sees with the output of a run that nobody disturbed.
 func TestKilledAgainAndAgain(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("kills processes")
 	}
@@ -91,12 +99,14 @@ func TestKilledAgainAndAgain(t *testing.T) {
 	bin := program(t)
 	yaml := file(t, "survivors.yaml", survivors)
 
-	calm := prepareInput(t)
+	calm := prepareInput(t, killEvents)
 	undisturbed := &life{bin: bin, yaml: yaml, dir: calm, epoch: 200 * time.Millisecond, read: "4096"}
 	undisturbed.run(t, nil)
 	want := readOutput(t, calm, survivorTopics...)
 
-	rough := prepareInput(t)
+	// The quick size gets its input in quarters, or a single life could read it all.
+	input := int64(testseed.Size(int(killEvents/4), int(killEvents)))
+	rough := prepareInput(t, input)
 	kills := 0
 	seen := map[int64]bool{} // committed input after some of the kills
 	for done := false; !done; {
@@ -109,21 +119,26 @@ func TestKilledAgainAndAgain(t *testing.T) {
 		case kills%3 == 0: // while it starts and takes over
 			kill = after(time.Duration(rng.IntN(150)) * time.Millisecond)
 		default: // while it works
-			kill = l.advanced(t, rng.Int64N(killEvents/25))
+			kill = l.advanced(t, 1+rng.Int64N(killEvents/25), input)
 		}
 		done = l.run(t, kill)
 		if done {
 			break
 		}
 		kills++
-		if kills%4 == 0 { // the others are followed by a crash recovery of the real program
-			withNode(t, rough, func(ctx context.Context, cl *client.Client) { seen[committed(ctx, cl, "survivors", "events")] = true })
+		if kills%lookEvery == 0 { // the others are followed by a crash recovery of the real program
+			withNode(t, rough, func(ctx context.Context, cl *client.Client) {
+				seen[committed(ctx, cl, "survivors", "events")] = true
+				more := min(input+killEvents/4, killEvents)
+				addEvents(t, cl, input, more)
+				input = more
+			})
 		}
 	}
 	if len(seen) < 3 || seen[killEvents] {
-		t.Fatalf("the kills did not come in the middle: committed input after every fourth was %v of %d", slices.Sorted(maps.Keys(seen)), killEvents)
+		t.Fatalf("the kills did not come in the middle: committed input was %v of %d", slices.Sorted(maps.Keys(seen)), killEvents)
 	}
-	t.Logf("%d kills, committed input after every fourth: %v", kills, slices.Sorted(maps.Keys(seen)))
+	t.Logf("%d kills, committed input: %v", kills, slices.Sorted(maps.Keys(seen)))
 	got := readOutput(t, rough, survivorTopics...)
 	for _, topic := range survivorTopics {
 		if !slices.Equal(got[topic], want[topic]) {
@@ -131,7 +146,7 @@ func TestKilledAgainAndAgain(t *testing.T) {
 		}
 	}
 	for topic, least := range map[string]int{"totals": 1000, "late": 1, "visits": 1000, "pairs": 100, "latest": 100, "billed": 1000, "accounts": 120} {
-		if len(want[topic]) < least {
+		if len(want[topic]) < max(1, least*int(killEvents)/allKillEvents) {
 			t.Errorf("the undisturbed run wrote %d rows to %s: the test tests nothing", len(want[topic]), topic)
 		}
 	}
@@ -152,9 +167,9 @@ type moment func(addr string)
 // after is some time after the process began to take over.
 func after(d time.Duration) moment { return func(string) { time.Sleep(d) } }
 
-// advanced is when at least so many more events are committed. A fixed time would
-// come too late on a fast machine and too early on a slow one.
-func (l *life) advanced(t *testing.T, events int64) moment {
+// advanced is when at least so many more events, or all of the input, are committed. A fixed time
+// would come too late on a fast machine and too early on a slow one.
+func (l *life) advanced(t *testing.T, events, input int64) moment {
 	return func(addr string) {
 		first := int64(-1)
 		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
@@ -162,7 +177,7 @@ func (l *life) advanced(t *testing.T, events int64) moment {
 			if first < 0 {
 				first = now
 			}
-			if first >= 0 && now >= min(first+events, killEvents) {
+			if first >= 0 && now >= min(first+events, input) {
 				return
 			}
 		}
@@ -173,7 +188,7 @@ func (l *life) advanced(t *testing.T, events int64) moment {
 // read everything and is then ended by SIGTERM. It reports whether that happened.
 func (l *life) run(t *testing.T, kill moment) bool {
 	t.Helper()
-	addr := freeAddress(t)
+	addr := ownAddress(t)
 	cmd := exec.Command(l.bin, append([]string{"run", l.yaml, "--data", l.dir, "--listen", addr, "--admin-listen", "none", "-v"}, l.args...)...)
 	cmd.Env = append(os.Environ(), "EPOCH="+l.epoch.String(), "READ="+l.read)
 	stderr := &l.stderr
@@ -244,8 +259,8 @@ func committed(ctx context.Context, cl *client.Client, group, topic string) int6
 	return sum
 }
 
-// prepareInput makes a data directory whose log holds the events.
-func prepareInput(t *testing.T) string {
+// prepareInput makes a data directory whose log holds the plans and the first events.
+func prepareInput(t *testing.T, events int64) string {
 	t.Helper()
 	dir := t.TempDir()
 	withNode(t, dir, func(ctx context.Context, cl *client.Client) {
@@ -255,21 +270,10 @@ func prepareInput(t *testing.T) string {
 		}
 		p := cl.NewProducer(client.ProducerOptions{})
 		defer p.Close()
-		rng := rand.New(rand.NewPCG(99, 99)) // always the same events
-		base := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
-		for i := range killEvents {
-			at := base + int64(i) - rng.Int64N(1500)
-			if rng.IntN(500) == 0 {
-				at -= 60_000
-			}
-			event := fmt.Sprintf(`{"user":"u%d","amount":%g,"at":%d}`, rng.IntN(100), rng.Float64()*10, at)
-			if err := p.Append("events", int32(rng.IntN(killPartitions)), at, nil, []byte(event)); err != nil {
-				t.Fatal(err)
-			}
-		}
+		addEvents(t, cl, 0, events)
 		// The last change is later than all events, so no row still waits for the table at the end.
 		for i := range killEvents/500 + 2 {
-			since := base + int64(i)*500
+			since := killEpochMs + i*500
 			plan := fmt.Sprintf(`{"user":"u%d","plan":%d,"since":%d}`, 20+i%100, i, since)
 			if err := p.Append("plans", 0, since, nil, []byte(plan)); err != nil {
 				t.Fatal(err)
@@ -280,6 +284,30 @@ func prepareInput(t *testing.T) string {
 		}
 	})
 	return dir
+}
+
+// addEvents writes the events with the numbers [from, to), which are always the same.
+func addEvents(t *testing.T, cl *client.Client, from, to int64) {
+	t.Helper()
+	p := cl.NewProducer(client.ProducerOptions{})
+	defer p.Close()
+	rng := rand.New(rand.NewPCG(99, 99))
+	for i := range to {
+		at := killEpochMs + i - rng.Int64N(1500)
+		if rng.IntN(500) == 0 {
+			at -= 60_000
+		}
+		user, amount, partition := rng.IntN(100), rng.Float64()*10, int32(rng.IntN(killPartitions))
+		if i < from {
+			continue
+		}
+		if err := p.Append("events", partition, at, nil, fmt.Appendf(nil, `{"user":"u%d","amount":%g,"at":%d}`, user, amount, at)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := p.Flush(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // readOutput is what a read_committed consumer sees, sorted, by topic; of a table only
@@ -309,7 +337,7 @@ func readOutput(t *testing.T, dir string, topics ...string) map[string][]string 
 
 func withNode(t *testing.T, dir string, do func(context.Context, *client.Client)) {
 	t.Helper()
-	node, err := log.Open(t.Context(), log.Options{DataDir: filepath.Join(dir, "log")})
+	node, err := log.Open(t.Context(), log.Options{DataDir: filepath.Join(dir, "log"), Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 // The second release typed sum(items, .price) as float64. With the exact type, the state that it had
 // written was refused.
 func TestStateWithFloatListsIsKept(t *testing.T) {
+	t.Parallel()
 	const order = `{"items":[{"price":1.10}]}` + "\n"
 	in, data := file(t, "in.jsonl", order), filepath.Join(t.TempDir(), "data")
 	pipeline := func(total string) string {
@@ -78,6 +79,7 @@ func (f *dayFeed) wantResults(results ...string) {
 // The second release read Debezium's dates in UTC. In the pipeline's zone, an update added a second
 // row to its table, and a delete missed.
 func TestStateWithKeysInUTCIsKept(t *testing.T) {
+	t.Parallel()
 	f := newDayFeed(t)
 	f.add("c", 1, 20454, 1)
 	f.add("c", 2, 20455, 2)
@@ -93,6 +95,7 @@ func TestStateWithKeysInUTCIsKept(t *testing.T) {
 }
 
 func TestRebuildAfterTheZoneOfASourceChanged(t *testing.T) {
+	t.Parallel()
 	f := newDayFeed(t)
 	f.add("c", 1, 20454, 1)
 	f.run("UTC", "id").want(t, 0)

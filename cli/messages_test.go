@@ -33,7 +33,7 @@ func wantEvent(t *testing.T, stderr, event string, pairs ...any) {
 }
 
 func TestJSONLogs(t *testing.T) {
-	addr := freeAddress(t)
+	addr := ownAddress(t)
 	node := start(t, "server", "--data", t.TempDir(), "--listen", addr, "--admin-listen", "127.0.0.1:0", "-v", "--log-format", "json")
 	node.until(t, "listening on")
 	t.Setenv("INPUT", file(t, "top-secret", "{\"n\": 1}\nnot JSON\n"))

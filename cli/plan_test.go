@@ -28,8 +28,9 @@ func counted(t *testing.T, operator, compute string) string {
 // TestPlan: plan and run decide alike about state, and looking at a data directory changes
 // no file of it.
 func TestPlan(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
-	addr := freeAddress(t)
+	addr := ownAddress(t)
 	pipeline := counted(t, "hourly", "count()")
 	millrace(t, "", "plan", pipeline).want(t, exitUsage, "--data or --brokers")
 	millrace(t, "", "plan", pipeline, "--data", filepath.Join(dir, "none")).want(t, exitUsage, "none")

@@ -64,6 +64,7 @@ sinks:
 // TestRebuildFromFiles: the open window gets its rows back from rotated files, including one that
 // the pattern no longer finds. The closed window is not written again.
 func TestRebuildFromFiles(t *testing.T) {
+	t.Parallel()
 	j := changingJob{t, t.TempDir(), hourlySales}
 	j.write("a.log", saleAt("00:10", 7), saleAt("01:10", 10))
 	j.write("b.log", saleAt("01:15", 100))
@@ -85,6 +86,7 @@ func TestRebuildFromFiles(t *testing.T) {
 }
 
 func TestRebuildWithReferenceFile(t *testing.T) {
+	t.Parallel()
 	j := changingJob{t, t.TempDir(), `pipeline: sales
 sources:
   sales: {topic: sales, schema: {shop: string, amount: int64, at: timestamp}, event_time: {field: at, idle: never}}
@@ -96,7 +98,7 @@ operators:
 sinks:
   out: {from: result, stdout: {}, format: json}
 `}
-	addr := freeAddress(t)
+	addr := ownAddress(t)
 	run := func(compute, want string, sales ...string) {
 		t.Helper()
 		b := start(t, "run", j.version(compute), "--data", j.path("data"), "--listen", addr, "--admin-listen", "none", "--rebuild-state", "all")
@@ -122,6 +124,7 @@ sinks:
 // TestRebuildTotalsOfReferenceFile: totals are rebuilt from the version that was read, which
 // the table still holds, because the difference to a newer one is still to come.
 func TestRebuildTotalsOfReferenceFile(t *testing.T) {
+	t.Parallel()
 	j := changingJob{t, t.TempDir(), `pipeline: staff
 sources:
   shops: {file: DIR/shops.csv, format: csv, schema: {id: string, city: string, staff: int64}, table: {key: id}}

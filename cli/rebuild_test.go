@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/log/client"
 )
 
 // regrown is a pipeline whose function changes while it is stopped in the middle of its input.
@@ -20,7 +23,7 @@ sources:
     schema: {user: string, amount: float64, at: timestamp(ms)}
     event_time: {field: at, out_of_order: 2s, idle: never}
 operators:
-  per_user: {from: events, aggregate: {by: [user], window: {tumbling: 10s}, compute: {n: FUNCTION}}}
+  per_user: {from: events, aggregate: {by: [user], window: {tumbling: WINDOW}, compute: {n: FUNCTION}}}
   others: {from: events, aggregate: {by: [user], window: {tumbling: 7s}, compute: {n: count()}}}
 sinks:
   totals: {from: per_user, topic: totals, key: user}
@@ -31,31 +34,34 @@ sinks:
 // again. Windows that had closed stay as the old version has written them, all others are as
 // if the new one had read everything, and the operator beside notices nothing.
 func TestKilledWhileItRebuilds(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("kills processes")
 	}
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	bin := program(t)
-	was := file(t, "was.yaml", strings.Replace(regrown, "FUNCTION", "sum(amount)", 1))
-	is := file(t, "is.yaml", strings.Replace(regrown, "FUNCTION", "max(amount)", 1))
+	text := strings.Replace(regrown, "WINDOW", fmt.Sprint(testseed.Size(1, 10), "s"), 1) // enough windows for either size
+	was := file(t, "was.yaml", strings.Replace(text, "FUNCTION", "sum(amount)", 1))
+	is := file(t, "is.yaml", strings.Replace(text, "FUNCTION", "max(amount)", 1))
 	newLife := func(yaml, dir string, args ...string) *life {
 		return &life{bin: bin, yaml: yaml, dir: dir, epoch: time.Duration(5+rng.IntN(60)) * time.Millisecond, read: "512", args: args}
 	}
 
-	calm := prepareInput(t)
+	calm := prepareInput(t, killEvents)
 	newLife(is, calm).run(t, nil)
 	want := readOutput(t, calm, "totals", "visits")
 
-	rough := prepareInput(t)
+	input := int64(testseed.Size(int(killEvents/2), int(killEvents))) // a single life could read all of the quick size
+	rough := prepareInput(t, input)
 	l := newLife(was, rough)
 	l.read = "8"
-	l.run(t, l.advanced(t, killEvents/3))
-	t.Setenv("EPOCH", "20ms")
-	t.Setenv("READ", "512")
-	millrace(t, "", "run", is, "--data", rough, "--listen", "none").want(t, exitFailed, "operator per_user", "--rebuild-state per_user")
+	l.run(t, l.advanced(t, killEvents/3, input))
+	fixed := strings.NewReplacer("FUNCTION", "max(amount)", "${EPOCH}", "20ms", `"${READ}"`, "512").Replace(text)
+	millrace(t, "", "run", file(t, "is.yaml", fixed), "--data", rough, "--listen", "none").want(t, exitFailed, "operator per_user", "--rebuild-state per_user")
 	// That run has also resolved the last transaction, whose results may not have been visible.
 	before := readOutput(t, rough, "totals")["totals"]
-	for range 4 {
+	withNode(t, rough, func(_ context.Context, cl *client.Client) { addEvents(t, cl, input, killEvents) })
+	for range testseed.Size(2, 4) {
 		l := newLife(is, rough, "--rebuild-state", "per_user")
 		l.run(t, func(string) {
 			for deadline := time.Now().Add(time.Minute); !strings.Contains(l.stderr.String(), "reading the input again") && time.Now().Before(deadline); {

@@ -14,6 +14,7 @@ import (
 // TestProduceSendsWhatItHas: a user who pipes a slow program into produce sees its lines
 // come, and an interrupt while it waits for more ends it with all of them written.
 func TestProduceSendsWhatItHas(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -43,6 +44,7 @@ func TestProduceSendsWhatItHas(t *testing.T) {
 // A literal \t, as every shell hands it over from '\t', divided nothing: lines went in
 // without a key, and nobody said so.
 func TestProduceTakesEscapesAsASeparator(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	millrace(t, "ada\tsix\nbob\t\n", "produce", "scores", "-K", `\t`, "-b", addr).want(t, 0, "wrote 2 records")
 	millrace(t, "bob\t\ncleo\n", "produce", "scores", "-K", `\t`, "--tombstones", "-b", addr).want(t, 0)
@@ -56,6 +58,7 @@ func TestProduceTakesEscapesAsASeparator(t *testing.T) {
 }
 
 func TestConsumeFromSoLongAgo(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	millrace(t, "a\nb\n", "produce", "scores", "-b", addr).want(t, 0)
 	millrace(t, "", "consume", "scores", "--from", "-1h", "-b", addr).want(t, 0, "a\nb\n")
@@ -66,6 +69,7 @@ func TestConsumeFromSoLongAgo(t *testing.T) {
 
 // Tracing ids, types and the like travel in headers, and consume -o json left them out.
 func TestConsumeShowsHeaders(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	millrace(t, "", "topic", "create", "orders", "-b", addr).want(t, 0)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
@@ -88,6 +92,7 @@ func TestConsumeShowsHeaders(t *testing.T) {
 
 // Of "topic delete a b" with no b, a was gone and only b was spoken of.
 func TestTopicDeleteSaysWhatIsGone(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	millrace(t, "", "topic", "create", "orders", "-b", addr).want(t, 0)
 	millrace(t, "", "topic", "delete", "nope", "orders", "-b", addr).want(t, 1, "deleted orders\n", "topic nope: unknown topic", "see millrace topic list")
@@ -95,7 +100,8 @@ func TestTopicDeleteSaysWhatIsGone(t *testing.T) {
 }
 
 func TestNoBrokerIsSaidOnce(t *testing.T) {
-	addr := freeAddress(t)
+	t.Parallel()
+	addr := ownAddress(t)
 	got := millrace(t, "", "topic", "list", "-b", addr, "--timeout", "1s")
 	got.want(t, 1, "no broker at "+addr+" answers: connect: connection refused (")
 }
@@ -103,7 +109,8 @@ func TestNoBrokerIsSaidOnce(t *testing.T) {
 // "ask for a producer id: ask for a producer id: CLUSTER_AUTHORIZATION_FAILED (0 lines
 // were read)" told nobody that a user may not write to a topic.
 func TestProduceSaysWhichRightIsMissing(t *testing.T) {
-	addr := freeAddress(t)
+	t.Parallel()
+	addr := ownAddress(t)
 	start(t, "server", "--data", t.TempDir(), "--listen", addr, "--admin-listen", "none", "--authorize", "--super-user", "User:admin").until(t, "listening on")
 	const create = "\n  millrace acl create --allow User:ANONYMOUS --operation "
 	got := millrace(t, "x\n", "produce", "orders", "-b", addr)

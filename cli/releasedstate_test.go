@@ -35,6 +35,7 @@ func TestKilledReleaseResumes(t *testing.T) {
 		want := runShop(t, pipeline, whole, 0)
 		for _, from := range []string{"checkpoint", "changelog"} {
 			t.Run(filepath.Base(release)+"/"+from, func(t *testing.T) {
+				t.Parallel()
 				old := t.TempDir()
 				unpack(t, filepath.Join(release, "running.tar.gz"), old)
 				if from == "changelog" {
@@ -100,7 +101,7 @@ func TestKeepState(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	dir, addr := t.TempDir(), freeAddress(t)
+	dir, addr := t.TempDir(), ownAddress(t)
 	running := exec.CommandContext(t.Context(), program, "run", filepath.Join(release, "running.yaml"), "--data", dir, "--listen", addr, "--admin-listen", "none")
 	b := &background{}
 	running.Stderr = &b.stderr
@@ -209,8 +210,8 @@ func feedShop(t *testing.T, b *background, addr string, from, to int) {
 // each stream that the pipeline writes, and the current rows of each table.
 func runShop(t *testing.T, pipeline, dir string, from int) map[string][]string {
 	t.Helper()
-	addr := freeAddress(t)
-	b := start(t, "run", pipeline, "--data", dir, "--listen", addr, "--sync", "os")
+	addr := ownAddress(t)
+	b := start(t, "run", pipeline, "--data", dir, "--listen", addr, "--epoch", "20ms")
 	b.until(t, "running running")
 	feedShop(t, b, addr, from, 2)
 	if status := b.stop(t); status != 0 {

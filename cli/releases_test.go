@@ -22,6 +22,7 @@ import (
 // windows open. The current build resumes them, and the results are those of a run over
 // all rows by today's program alone.
 func TestDataOfReleasesOpens(t *testing.T) {
+	t.Parallel()
 	releases, err := filepath.Glob("testdata/releases/*")
 	if err != nil || len(releases) == 0 {
 		t.Fatalf("no release: %v", err)
@@ -86,7 +87,7 @@ func clicks(from, to int) []string {
 // as there are.
 func goOn(t *testing.T, pipeline, dir string, rows []string, total int) {
 	t.Helper()
-	addr := freeAddress(t)
+	addr := ownAddress(t)
 	b := start(t, "run", pipeline, "--data", dir, "--listen", addr, "--admin-listen", "none")
 	b.until(t, "running released")
 	millrace(t, strings.Join(rows, ""), "produce", "clicks", "--brokers", addr).want(t, 0)

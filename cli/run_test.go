@@ -18,6 +18,7 @@ sinks:
 // TestNothingToSum: a run that could not begin says why, in one sentence, and does
 // not print a table of zeros after it.
 func TestNothingToSum(t *testing.T) {
+	t.Parallel()
 	o := millrace(t, "", "run", file(t, "missing.yaml", missingFile), "--data", t.TempDir(), "--listen", "none")
 	o.want(t, 1, "/no/such/file.txt", "check the path")
 	if strings.Contains(o.stderr, "ROWS IN") {
@@ -43,6 +44,7 @@ func TestPortInUseLeavesNothing(t *testing.T) {
 // TestSameWorkerTwice: of two processes with one worker's name the later continues,
 // and the earlier says why it ended.
 func TestSameWorkerTwice(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	path := file(t, "endless.yaml", strings.Replace(fmt.Sprintf(countPipeline, 0), "rows: 0\n", "rate: 2000\n", 1))
 	first := start(t, "run", path, "--data", t.TempDir(), "--brokers", addr)
@@ -89,6 +91,7 @@ func TestRunTwice(t *testing.T) {
 
 // TestNoRowsSaysWhy: "0 rows in" looked like a bug.
 func TestNoRowsSaysWhy(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	in, empty := filepath.Join(dir, "in.txt"), filepath.Join(dir, "empty.txt")
 	for name, text := range map[string]string{in: "no\nno\n", empty: ""} {
@@ -107,12 +110,14 @@ func TestNoRowsSaysWhy(t *testing.T) {
 
 // The summary of a run over a single row said "1 rows in".
 func TestSummaryOfOneRow(t *testing.T) {
+	t.Parallel()
 	path := file(t, "copy.yaml", fmt.Sprintf(copyPipeline, file(t, "in.txt", "no\n"), filepath.Join(t.TempDir(), "out.txt")))
 	millrace(t, "", "run", path, "--listen", "none").want(t, 0, "copy: 1 row in, 0 out", "received 1 row and")
 }
 
 // With --brokers the run advised a new --data, although the positions are on the brokers.
 func TestAdviceToReadAgainWorksWithBrokers(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	text := fmt.Sprintf(copyPipeline, file(t, "in.txt", "a\n"), filepath.Join(t.TempDir(), "out.txt"))
 	run := func(text string) outcome {

@@ -11,6 +11,7 @@ import (
 // TestServiceUnit starts the command of the unit that docs/ has. Over its local listener
 // every user of the machine could once set the administrator's password.
 func TestServiceUnit(t *testing.T) {
+	t.Parallel()
 	command := serviceCommand(t)
 	etc := t.TempDir()
 	millrace(t, "", "cert", "init", "--dir", etc).want(t, 0)

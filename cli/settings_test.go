@@ -6,7 +6,8 @@ import (
 )
 
 func TestServerIsGivenSettingsByKafkasNames(t *testing.T) {
-	addr := freeAddress(t)
+	t.Parallel()
+	addr := ownAddress(t)
 	start(t, "server", "--data", t.TempDir(), "--listen", addr, "--admin-listen", "none",
 		"--config", "num.partitions=3", "-c", "offsets.retention.minutes=60", "--no-auto-create").until(t, "listening on")
 	list := millrace(t, "", "config", "list", "broker/1", "--changed", "-b", addr)
@@ -21,6 +22,7 @@ func TestServerIsGivenSettingsByKafkasNames(t *testing.T) {
 }
 
 func TestSettingsThatCannotBeSayWhatToWrite(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ args, want string }{
 		{"--config num.partition=3", "did you mean num.partitions?"},
 		{"--config num.partitions", "write KEY=VALUE"},

@@ -34,7 +34,7 @@ sinks:
 // the metrics once all are committed.
 func runMetered(t *testing.T, broker string, flags ...string) (run *background, metrics string) {
 	t.Helper()
-	admin := freeAddress(t)
+	admin := ownAddress(t)
 	run = start(t, append([]string{"run", file(t, "p.yaml", meteredPipeline), "--data", t.TempDir(), "--admin-listen", admin}, flags...)...)
 	run.until(t, "running metered")
 	await := func(text string) {
@@ -206,7 +206,8 @@ func (q promQuery) missingFrom(metrics string) (missing []string) {
 }
 
 func TestDashboardAndAlertsMatchTheMetrics(t *testing.T) {
-	broker := freeAddress(t)
+	t.Parallel()
+	broker := ownAddress(t)
 	_, metrics := runMetered(t, broker, "--listen", broker)
 	panels, alerts := dashboardQueries(t), pipelineAlerts(t)
 	if len(panels) == 0 || len(alerts) == 0 {
@@ -224,6 +225,7 @@ func TestDashboardAndAlertsMatchTheMetrics(t *testing.T) {
 }
 
 func TestPromtoolAcceptsDashboardAndAlerts(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("promtool is not installed")
 	}

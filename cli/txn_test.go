@@ -14,6 +14,7 @@ import (
 // TestStuckTransaction: a producer has died within a transaction, and readers of
 // committed data stand still. A person finds out whose it is and aborts it.
 func TestStuckTransaction(t *testing.T) {
+	t.Parallel()
 	addr, _ := server(t, t.TempDir())
 	run := func(args ...string) outcome { return millrace(t, "", append(args, "--brokers", addr)...) }
 	run("topic", "create", "orders").want(t, 0)

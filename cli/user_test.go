@@ -12,6 +12,7 @@ import (
 // TestUsers: the first user makes another, who comes in with the password that was
 // printed, gets a chosen one, and is deleted.
 func TestUsers(t *testing.T) {
+	t.Parallel()
 	certs := filepath.Join(t.TempDir(), "certs")
 	millrace(t, "", "cert", "init", "--dir", certs).want(t, 0)
 	ca := filepath.Join(certs, "ca.pem")
@@ -52,6 +53,7 @@ func TestUsers(t *testing.T) {
 // Apache Kafka refuses a user who is named twice in one request, as `user create` named
 // everybody, once for each mechanism.
 func TestUsersOnKafka(t *testing.T) {
+	t.Parallel()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
 		t.Fatal(err)

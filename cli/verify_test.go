@@ -12,6 +12,7 @@ import (
 // TestLogVerify: a bit changes on the disk of a stopped node, and a person is told
 // where, and what to do.
 func TestLogVerify(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	addr, node := server(t, dir)
 	millrace(t, "", "topic", "create", "orders", "--brokers", addr).want(t, 0)

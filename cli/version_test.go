@@ -8,6 +8,7 @@ import (
 // TestVersionInAnotherProgram: a program around cli.Main said "millrace (devel)" of any
 // Millrace, and meant itself.
 func TestVersionInAnotherProgram(t *testing.T) {
+	t.Parallel()
 	ours := debug.Module{Path: module, Version: "v1.2.3"}
 	local := debug.Module{Path: module, Version: "v0.0.0", Replace: &debug.Module{Path: "../millrace"}}
 	mine := debug.Module{Path: "example.com/mine", Version: "(devel)"}

@@ -20,7 +20,7 @@ type watched struct {
 
 func startWatched(t *testing.T, text string, flags ...string) *watched {
 	t.Parallel()
-	w := &watched{t: t, path: file(t, "p.yaml", text), addr: freeAddress(t)}
+	w := &watched{t: t, path: file(t, "p.yaml", text), addr: ownAddress(t)}
 	w.background = start(t, append([]string{"run", w.path, "--watch", "--log-format", "json", "--sync", "os", "--epoch", "20ms",
 		"--listen", w.addr, "--admin-listen", "127.0.0.1:0"}, flags...)...)
 	t.Cleanup(func() {
