@@ -51,11 +51,12 @@ type adminFlags struct {
 func (f *adminFlags) flags(c *cobra.Command, b Build) {
 	f.command, f.build = c.Name(), b
 	listen := map[string]string{"server": defaultAdminListen, "run": defaultRunAdminListen}[f.command]
-	f.given = func() bool { return c.Flags().Changed("admin-listen") }
-	c.Flags().StringVar(&f.listen, "admin-listen", listen, "address for the console, /metrics, /livez and /readyz, or none")
-	c.Flags().BoolVar(&f.insecure, "admin-insecure", false, "allow a non-loopback --admin-listen; anyone who can reach it can read metrics and health")
-	c.Flags().StringVar(&f.pair.Cert, "admin-tls-cert", "", "PEM file with the certificate chain for HTTPS on --admin-listen; the console needs it beyond loopback")
-	c.Flags().StringVar(&f.pair.Key, "admin-tls-key", "", "PEM file with the key of --admin-tls-cert")
+	flags := c.Flags() // not c: cobra never frees a flag with a completion, nor the command tree behind it
+	f.given = func() bool { return flags.Changed("admin-listen") }
+	flags.StringVar(&f.listen, "admin-listen", listen, "address for the console, /metrics, /livez and /readyz, or none")
+	flags.BoolVar(&f.insecure, "admin-insecure", false, "allow a non-loopback --admin-listen; anyone who can reach it can read metrics and health")
+	flags.StringVar(&f.pair.Cert, "admin-tls-cert", "", "PEM file with the certificate chain for HTTPS on --admin-listen; the console needs it beyond loopback")
+	flags.StringVar(&f.pair.Key, "admin-tls-key", "", "PEM file with the key of --admin-tls-cert")
 }
 
 // Admin is the process's HTTP server: /metrics for Prometheus, /livez and /readyz for health
