@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -83,7 +84,11 @@ func TestRefusals(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			args := []string{"topic", "list", "--timeout", "3s", "--brokers", c.addr}
+			timeout := "1m"
+			if slices.Contains([]string{"nobody listens", "a web server that waits", "a host that is not there"}, name) {
+				timeout = "3s" // these end only by it
+			}
+			args := []string{"topic", "list", "--timeout", timeout, "--brokers", c.addr}
 			for _, more := range c.args {
 				args = append(args, more...)
 			}

@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 			os.Unsetenv(name)
 		}
 	}
-	_ = flag.Set("test.parallel", "8") // the tests mostly wait; -parallel still overrides this
+	_ = flag.Set("test.parallel", "6") // the tests mostly wait; -parallel still overrides this
 	m.Run()
 }
 
