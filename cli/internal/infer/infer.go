@@ -16,10 +16,12 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
+// SampleBytes limits the size of a sample. Only tests change it.
+var SampleBytes = 8 << 20
+
 // Limits that keep a guess to a few seconds on input of any size.
 const (
 	SampleRecords = 100_000 // lines or records from which to guess
-	SampleBytes   = 8 << 20
 
 	literalLines = 1000      // the sample of LiteralFile
 	checkRows    = 2_000_000 // rows of a file that are decoded to check a guess

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 func guessText(t *testing.T, name, text string) (*Source, error) {
@@ -150,7 +152,15 @@ func TestZonesAndClocks(t *testing.T) {
 	}
 }
 
+// smallSample shrinks the sample, unless the tests run at full size.
+func smallSample(t *testing.T) {
+	full := SampleBytes
+	SampleBytes = testseed.Size(256<<10, full)
+	t.Cleanup(func() { SampleBytes = full })
+}
+
 func TestEnvelopeBeyondTheSample(t *testing.T) {
+	smallSample(t)
 	row := `{"at": "2026-03-04", "n": 1, "x": "` + strings.Repeat("x", 4000) + `"},`
 	rows := SampleBytes/len(row) + 10
 	s, err := guessText(t, "big.json", `{"page": {"items": [`+strings.Repeat(row+"\n", rows)+`{"at": "2026-03-05", "x": ""}]}}`)
@@ -170,6 +180,7 @@ func TestLatestYear(t *testing.T) {
 }
 
 func TestRowsBeyondTheSampleCorrectTheGuess(t *testing.T) {
+	smallSample(t)
 	row := "1,2,3," + strings.Repeat("x", 4000) + "\n"
 	s, err := guessText(t, "late.csv", "a,b,c,d\n"+strings.Repeat(row, 2*SampleBytes/len(row))+"1.5,,x,K\xf6ln\n")
 	expect(t, s, err, "a: float64 b: int64|null c: string", "windows-1252")
