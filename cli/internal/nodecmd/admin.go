@@ -76,7 +76,7 @@ type Admin struct {
 
 	console  *console.Console
 	token    string // "" if the console needs none
-	linkFile string // where printLink has saved the token, or ""
+	linkFile string // where PrintLink has saved the token, or ""
 }
 
 // open starts the server, or returns nil if it has no address. The server reports the node as
@@ -278,7 +278,7 @@ const maxScrapes = 3
 // metrics serves process metrics, plus the node's once it has started.
 func (a *Admin) metrics(b Build) http.Handler {
 	r := prometheus.NewRegistry()
-	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newBuildInfo(b), &nodeMetrics{a})
+	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newBuildInfo(b), prometheus.CollectorFunc(a.collect))
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes, ErrorHandling: promhttp.ContinueOnError})
 }
 
@@ -292,18 +292,13 @@ func newBuildInfo(b Build) prometheus.Collector {
 	return g
 }
 
-// nodeMetrics collects the metrics of a node and a pipeline that may still be starting.
-type nodeMetrics struct{ a *Admin }
-
-// Describe implements prometheus.Collector. Sending nothing makes the collector unchecked.
-func (nodeMetrics) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (m *nodeMetrics) Collect(ch chan<- prometheus.Metric) {
-	if n := m.a.node.Load(); n != nil {
+// collect sends the metrics of the node and the pipeline. Both start after it is registered, which
+// makes it an unchecked collector.
+func (a *Admin) collect(ch chan<- prometheus.Metric) {
+	if n := a.node.Load(); n != nil {
 		n.Metrics().Collect(ch)
 	}
-	if c := m.a.pipeline.Load(); c != nil {
+	if c := a.pipeline.Load(); c != nil {
 		(*c).Collect(ch)
 	}
 }

@@ -108,7 +108,7 @@ func (a *Admin) closeConsole() {
 }
 
 // PrintLink prints the console's address. A token goes only to a terminal, since other output
-// tends to be collected; otherwise it goes to a file in dir, which close removes.
+// tends to be collected; otherwise it goes to a file in dir, which Close removes.
 func (a *Admin) PrintLink(t *term.Terminal, dir string) {
 	if a == nil {
 		return

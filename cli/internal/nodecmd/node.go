@@ -66,19 +66,19 @@ func (n *Flags) Add(c *cobra.Command, b Build) {
 	term.OneOf(c, "sync", &n.sync, "always", "interval", "os")
 }
 
-// node is a running log node with its listeners and admin server.
-type node struct {
+// Node is a running log node with its listeners and admin server.
+type Node struct {
 	*log.Node
 	Addr  string // comma-separated listener addresses; "" if none
 	Admin *Admin // nil if disabled
-	// Failed is canceled by close and by retirement, or with a cause when the node can no longer serve.
+	// Failed is canceled by Close and by retirement, or with a cause when the node can no longer serve.
 	Failed  context.Context
 	stop    context.CancelCauseFunc
 	serving sync.WaitGroup
 }
 
 // open starts a node in dir and opens its listeners.
-func (n *Flags) open(ctx context.Context, dir string, logger *slog.Logger) (*node, error) {
+func (n *Flags) open(ctx context.Context, dir string, logger *slog.Logger) (*Node, error) {
 	listeners, err := n.listen.options()
 	if err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (n *Flags) open(ctx context.Context, dir string, logger *slog.Logger) (*nod
 		return nil, err
 	}
 	adminServer.setNode(opened)
-	result := &node{Node: opened, Admin: adminServer, Failed: failed, stop: fail}
+	result := &Node{Node: opened, Admin: adminServer, Failed: failed, stop: fail}
 	if err := n.first.add(ctx, opened, logger); err != nil {
 		return nil, errors.Join(err, result.Close(ctx))
 	}
@@ -131,7 +131,7 @@ func (n *Flags) open(ctx context.Context, dir string, logger *slog.Logger) (*nod
 
 // OpenForRun starts the built-in log of a run. No client knows a temporary log yet, so it moves to a
 // free port if the default one is taken, as it is wherever Kafka runs.
-func (n *Flags) OpenForRun(ctx context.Context, t *term.Terminal, dir string) (*node, error) {
+func (n *Flags) OpenForRun(ctx context.Context, t *term.Terminal, dir string) (*Node, error) {
 	remote.WarnExposed(t, n.secrets()...)
 	opened, err := n.open(ctx, dir, t.Logger())
 	var taken addressInUse
@@ -178,7 +178,7 @@ func (a addressInUse) Error() string {
 }
 
 // listen binds all listeners, and then serves them.
-func (n *node) listen(listeners []log.ListenerOptions) error {
+func (n *Node) listen(listeners []log.ListenerOptions) error {
 	var bound []*log.Listener
 	var addrs []string
 	for _, o := range listeners {
@@ -206,7 +206,7 @@ func (n *node) listen(listeners []log.ListenerOptions) error {
 }
 
 // Close stops serving, then the node.
-func (n *node) Close(ctx context.Context) error {
+func (n *Node) Close(ctx context.Context) error {
 	n.Admin.closeConsole()
 	err := n.Node.Close(context.WithoutCancel(ctx))
 	n.Admin.Close() // last, so that probes see the node become unready
@@ -223,14 +223,14 @@ func (n *node) Close(ctx context.Context) error {
 }
 
 // PrintMembership prints the node's place in its cluster, unless it is a lone node.
-func (n *node) PrintMembership(w io.Writer) {
+func (n *Node) PrintMembership(w io.Writer) {
 	if address := n.NodeAddress(); address != "" {
 		fmt.Fprintf(w, "millrace: node %d of cluster %s; other nodes connect to %s\n", n.NodeID(), n.ClusterID(), address)
 	}
 }
 
 // PrintRetirement explains why the node has stopped, if it was retired.
-func (n *node) PrintRetirement(w io.Writer, data string) {
+func (n *Node) PrintRetirement(w io.Writer, data string) {
 	select {
 	case <-n.Retired():
 		fmt.Fprintf(w, "millrace: node %d is retired; the cluster no longer uses %s\n", n.NodeID(), data)

@@ -23,7 +23,7 @@ import (
 // DefaultListen is where a node listens and where clients look for one.
 const DefaultListen = "127.0.0.1:9092"
 
-// Cluster is a cluster that a command talks to over the network.
+// Cluster is the brokers that a command talks to, as its flags or a profile name them.
 type Cluster struct {
 	term           *term.Terminal
 	Brokers        string

@@ -79,7 +79,7 @@ func (r *Cluster) CompleteWith(names func(context.Context, *kadm.Client) ([]stri
 	}
 }
 
-// CompleteOne is completeWith for a command with one argument.
+// CompleteOne is CompleteWith for a command with one argument.
 func (r *Cluster) CompleteOne(names func(context.Context, *kadm.Client) ([]string, error)) cobra.CompletionFunc {
 	complete := r.CompleteWith(names)
 	return func(c *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {

@@ -38,7 +38,7 @@ func (t *Terminal) Notify(event, text string, attrs ...any) {
 	t.writeErr(t.message(slog.LevelInfo, event, text, attrs...))
 }
 
-// Warn is notify for a warning.
+// Warn is Notify for a warning.
 func (t *Terminal) Warn(event, text string, attrs ...any) {
 	t.writeErr(t.message(slog.LevelWarn, event, text, attrs...))
 }
@@ -127,7 +127,7 @@ func (t *Terminal) Logger() *slog.Logger {
 	return t.LoggerAt(slog.LevelWarn)
 }
 
-// LoggerAt is logger at a fixed level.
+// LoggerAt is Logger at a fixed level.
 func (t *Terminal) LoggerAt(level slog.Level) *slog.Logger {
 	options := &slog.HandlerOptions{Level: level, ReplaceAttr: t.logAttribute}
 	if t.JSON {

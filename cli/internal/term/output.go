@@ -27,7 +27,7 @@ func PrintJSON(w io.Writer, v any) error {
 }
 
 // PrintTable prints rows in columns, right-aligning numeric ones. The first row is the header.
-// Cells may hold any bytes: see printable.
+// Cells may hold any bytes: see Printable.
 func PrintTable(w io.Writer, rows [][]string) error {
 	rows = printableRows(rows)
 	widths := make([]int, len(rows[0]))

@@ -11,9 +11,6 @@ import (
 // client and transactional ids freely, so these can contain terminal escape sequences. JSON
 // output keeps the original name.
 func Printable(s string) string {
-	if visible(s) {
-		return s
-	}
 	var b strings.Builder
 	for len(s) > 0 {
 		r, n := utf8.DecodeRuneInString(s)
@@ -68,24 +65,13 @@ var wide = &unicode.RangeTable{
 	},
 }
 
-// printableLines is printable, but keeps newlines.
+// printableLines is Printable, but keeps newlines.
 func printableLines(s string) string {
 	all := strings.Split(s, "\n")
 	for i := range all {
 		all[i] = Printable(all[i])
 	}
 	return strings.Join(all, "\n")
-}
-
-func visible(s string) bool {
-	for i := 0; i < len(s); {
-		r, n := utf8.DecodeRuneInString(s[i:])
-		if !isVisible(r, n) {
-			return false
-		}
-		i += n
-	}
-	return true
 }
 
 // isVisible reports whether r, decoded from n bytes, is printable or a space.

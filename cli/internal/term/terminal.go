@@ -25,15 +25,15 @@ import (
 //  1. A file or pipe gets the text unchanged: no colour, no escaping and no progress line.
 //  2. A terminal gets no control character from the text. Colour comes only from a style.Span.
 type Terminal struct {
-	In                           io.Reader
-	out, err                     io.Writer
-	outIsTerminal, ErrIsTerminal bool
-	outColour, errColour         bool
-	Live                         bool // standard error shows the progress line
-	JSON                         bool // every line on standard error is a JSON object
-	Verbose                      bool // the logger includes level Info
+	out, err                            io.Writer
+	outIsTerminal, outColour, errColour bool
+	In                                  io.Reader
+	ErrIsTerminal                       bool
+	Live                                bool // standard error shows the progress line
+	JSON                                bool // every line on standard error is a JSON object
+	Verbose                             bool // the logger includes level Info
 
-	secrets atomic.Pointer[func(string) string] // see conceal
+	secrets atomic.Pointer[func(string) string] // see Conceal
 	graceNs atomic.Int64
 
 	mu     sync.Mutex
@@ -210,5 +210,5 @@ const (
 // SetGrace sets how long the command may take to stop after a signal.
 func (t *Terminal) SetGrace(d time.Duration) { t.graceNs.Store(int64(d)) }
 
-// Grace returns the latest value given to setGrace, or idleGrace.
+// Grace returns the latest value given to SetGrace, or idleGrace.
 func (t *Terminal) Grace() time.Duration { return cmp.Or(time.Duration(t.graceNs.Load()), idleGrace) }
