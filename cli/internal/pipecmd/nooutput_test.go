@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"testing"
 
+	_ "github.com/millrace/millrace/connectors/stdout"
+	_ "github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	_ "github.com/millrace/millrace/operators/builtin"
 )
 
 // A join or dedup without results was said to wait for a window.
