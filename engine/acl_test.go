@@ -83,10 +83,11 @@ func grant(t *testing.T, admin client.Cluster, commands []string) {
 // warning that named one refusal after the other. It ends, and what it says is all
 // that an administrator has to do.
 func TestRightsMissing(t *testing.T) {
+	t.Parallel()
 	admin, anna := guarded(t)
 	src := &memSource{splits: rowsFor(6, 2, 300), step: 50}
 	run := func() error {
-		p, err := Open(Options{Graph: newTestGraph("guarded", src).graph, Cluster: anna, StateDir: t.TempDir(), Principal: "User:anna", Logger: slog.New(slog.DiscardHandler)})
+		p, err := open(Options{Graph: newTestGraph("guarded", src).graph, Cluster: anna, StateDir: t.TempDir(), Principal: "User:anna", Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -129,6 +130,7 @@ func TestRightsMissing(t *testing.T) {
 // TestEachRightAlone: whatever single right is missing, the run ends and asks for
 // that one.
 func TestEachRightAlone(t *testing.T) {
+	t.Parallel()
 	const create = "millrace acl create --allow User:anna --operation "
 	all := []string{
 		create + "create,write --topic out", create + "create,read,write --topic alone.splits",
@@ -137,7 +139,7 @@ func TestEachRightAlone(t *testing.T) {
 	for i, without := range all {
 		admin, anna := guarded(t)
 		grant(t, admin, slices.Delete(slices.Clone(all), i, i+1))
-		p, err := Open(Options{Graph: newTestGraph("alone", &memSource{splits: rowsFor(6, 2, 300), step: 50}).graph, Cluster: anna, StateDir: t.TempDir(), Principal: "User:anna", Logger: slog.New(slog.DiscardHandler)})
+		p, err := open(Options{Graph: newTestGraph("alone", &memSource{splits: rowsFor(6, 2, 300), step: 50}).graph, Cluster: anna, StateDir: t.TempDir(), Principal: "User:anna", Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -157,6 +159,7 @@ func TestEachRightAlone(t *testing.T) {
 // TestRightsTakenMeanwhile: a pipeline that has run waits for a right that somebody
 // takes from it, and continues with it.
 func TestRightsTakenMeanwhile(t *testing.T) {
+	t.Parallel()
 	admin, anna := guarded(t)
 	const create = "millrace acl create --allow User:anna --operation "
 	grant(t, admin, []string{
@@ -165,7 +168,7 @@ func TestRightsTakenMeanwhile(t *testing.T) {
 	})
 	src := &memSource{splits: rowsFor(6, 2, 2000), step: 20}
 	g := newTestGraph("taken", src)
-	p, err := Open(Options{Graph: g.graph, Cluster: anna, StateDir: t.TempDir(), Principal: "User:anna", Logger: slog.New(slog.DiscardHandler), Epoch: time.Millisecond})
+	p, err := open(Options{Graph: g.graph, Cluster: anna, StateDir: t.TempDir(), Principal: "User:anna", Logger: slog.New(slog.DiscardHandler), Epoch: time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}

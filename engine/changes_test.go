@@ -5,14 +5,16 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestVerbsOnTableChanges: one filter or rename between a source table and a join lost the table's
 // versions, and the rows of the first epoch. Each click must meet the user of its time, unless the
 // verbs reject that version.
 func TestVerbsOnTableChanges(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	t.Parallel()
+	seed := testseed.Get(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	even := func(value int64) bool { return value%2 == 0 }
 	for _, test := range []struct {
@@ -68,6 +70,7 @@ sinks:
 // TestTableHistoryGrows: clicks beyond the end of the table's file were joined for good, so they
 // never met the changes that the next run found.
 func TestTableHistoryGrows(t *testing.T) {
+	t.Parallel()
 	const yaml = `
 sources:
   clicks: {clicks: {}, event_time: at}

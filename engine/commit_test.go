@@ -20,6 +20,7 @@ import (
 // they read waits upstream of the sinks. A row that passed would be in the epoch that
 // commits without its position, and come again.
 func TestNothingPassesACommit(t *testing.T) {
+	t.Parallel()
 	src := &memSource{splits: rowsFor(9, 2, 3000), step: 10}
 	reads := make(chan struct{}, 1)
 	src.gate = func(int, int) error {
@@ -72,6 +73,7 @@ func TestNothingPassesACommit(t *testing.T) {
 // tasks ended before they heard of the commit, and their changes of state were rolled back
 // although the positions of the epoch stood.
 func TestAReadFailsDuringACommit(t *testing.T) {
+	t.Parallel()
 	src := &memSource{splits: rowsFor(5, 2, 3000), step: 10}
 	var fails atomic.Bool
 	failed := make(chan struct{}, 1)
@@ -120,6 +122,7 @@ func (s *watchedSink) Write(b *columnar.Batch, rowError func(int32, error)) erro
 // partitions, also of those that nobody writes to: the cluster forgets offsets that
 // are not committed for long.
 func TestPositionsAreRefreshed(t *testing.T) {
+	t.Parallel()
 	var mu sync.Mutex
 	var first map[int32]bool // partitions of clicks in the first commit
 	cluster := spying{newCluster(t), func(req kmsg.Request) {

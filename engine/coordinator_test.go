@@ -17,6 +17,7 @@ import (
 // TestTheLogComesBack: a connection that is refused is no answer; the pipeline goes
 // on when the log is back.
 func TestTheLogComesBack(t *testing.T) {
+	t.Parallel()
 	down := 2
 	src := &memSource{splits: rowsFor(4, 1, 200), step: 50}
 	src.gate = func(_, row int) error {
@@ -51,6 +52,7 @@ func (s spying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 // TestOffsetsAreStable: the resume position is asked for only while no transaction
 // holds offsets of the group, be it of a worker that another has taken over from.
 func TestOffsetsAreStable(t *testing.T) {
+	t.Parallel()
 	var fetches, unstable atomic.Int32
 	var fenced atomic.Bool // before that the run only checks whether it may start
 	cluster := spying{newCluster(t), func(req kmsg.Request) {

@@ -130,15 +130,8 @@ func (f *feed) append(t *testing.T, partition int, key, value []byte) {
 // TestDebeziumAgainstHistory runs a pipeline over the changes of a table as they grow, with
 // failures, stops and lost state directories. The sink's topic, compacted, has to hold the table.
 func TestDebeziumAgainstHistory(t *testing.T) {
-	for range 8 {
-		seed := *tableSeed
-		if seed == 0 {
-			seed = rand.Uint64()
-		}
-		if debeziumAgainstHistory(t, rand.New(rand.NewPCG(seed, 0))); t.Failed() {
-			t.Fatalf("seed %d; run again with -table.seed", seed)
-		}
-	}
+	t.Parallel()
+	onSeeds(t, 3, 8, debeziumAgainstHistory)
 }
 
 func debeziumAgainstHistory(t *testing.T, rng *rand.Rand) {
@@ -215,7 +208,7 @@ func (f *feed) run(t *testing.T, cluster client.Cluster, dir, eventTime string, 
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := Open(Options{Graph: g, Cluster: cluster, StateDir: dir, Parallelism: 1 + f.rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
+	p, err := open(Options{Graph: g, Cluster: cluster, StateDir: dir, Parallelism: 1 + f.rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,6 +26,7 @@ func (s legacySource) Splits(ctx context.Context) ([]connectors.Split, error) {
 }
 
 func TestConnectorWithDeprecatedFields(t *testing.T) {
+	t.Parallel()
 	cluster := newCluster(t)
 	run := func() error {
 		src := &memSource{splits: rowsFor(1, 1, 100), step: 20}

@@ -13,6 +13,7 @@ import (
 // TestGrownInput: a log is read every night. The second run used to refuse, or to drop as
 // late, all that was new: the first had closed every window there will ever be.
 func TestGrownInput(t *testing.T) {
+	t.Parallel()
 	cluster, dir := newCluster(t), t.TempDir()
 	src := &memSource{step: 10}
 	for _, night := range []struct {
@@ -44,6 +45,7 @@ func TestGrownInput(t *testing.T) {
 
 // TestFileOfEarlierTimes: a file that is found in a later run has a clock of its own.
 func TestFileOfEarlierTimes(t *testing.T) {
+	t.Parallel()
 	cluster, dir := newCluster(t), t.TempDir()
 	src := &memSource{step: 10, splits: [][]memRow{{{"a", 1, 20_100}, {"a", 2, 25_100}}}}
 	var all []string
@@ -65,6 +67,7 @@ func TestFileOfEarlierTimes(t *testing.T) {
 // TestEndedBesideOpen: a source that has ended holds no windows of one that never ends,
 // and what it gets later is late for those that are closed.
 func TestEndedBesideOpen(t *testing.T) {
+	t.Parallel()
 	cluster, dir := newCluster(t), t.TempDir()
 	file := &memSource{name: "file", step: 10, splits: [][]memRow{{{"a", 1, 10_100}}}}
 	log := &memSource{step: 10, open: true, splits: [][]memRow{{{"a", 2, 10_200}, {"a", 4, 15_000}}}}

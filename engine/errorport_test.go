@@ -33,6 +33,7 @@ func (refuser) Close() error                                       { return nil 
 // TestErrorRowsThatGoRound: error rows that fail where error rows are read would go
 // round forever.
 func TestErrorRowsThatGoRound(t *testing.T) {
+	t.Parallel()
 	g := newTestGraph("round", &memSource{splits: rowsFor(1, 1, 10), step: 5})
 	add := func(name string, from dsl.Edge) *dsl.Node {
 		n := &dsl.Node{Name: name, Kind: dsl.Operator, Verb: "refuse", Schema: dsl.ErrorSchema, Inputs: [][]dsl.Edge{{from}},
@@ -67,6 +68,7 @@ func (k *keyReader) Process(_ int, b *columnar.Batch, _ operators.Output) error 
 // TestPoisonRowIsWhole: the error row of a row that made an operator fail has all
 // of its columns, and no other source's row is taken for it.
 func TestPoisonRowIsWhole(t *testing.T) {
+	t.Parallel()
 	src := &memSource{splits: [][]memRow{{{"good", 1, 10_000}, {"bad", 666, 10_001}}}, step: 5}
 	g := newTestGraph("whole", src)
 	mem, sums := g.graph.Nodes[0], g.graph.Nodes[1]

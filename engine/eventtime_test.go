@@ -15,6 +15,7 @@ import (
 // TestNoEventTime: rows without an event time fail and do nothing else. When all rows
 // of a batch lacked one, the batch went on whole, into windows of 1970.
 func TestNoEventTime(t *testing.T) {
+	t.Parallel()
 	src := &memSource{step: 2, splits: [][]memRow{{{"a", 1, noTime}, {"a", 2, noTime}, {"a", 4, 15_000}, {"a", 8, noTime}}}}
 	g := newTestGraph("untimed", src)
 	p := openPipeline(t, g, newCluster(t), t.TempDir())
@@ -33,6 +34,7 @@ func TestNoEventTime(t *testing.T) {
 // TestMaxAhead: without record times, a row from a wrong clock is told from one that
 // follows a pause by the rows after it, wherever a batch ends.
 func TestMaxAhead(t *testing.T) {
+	t.Parallel()
 	cluster := newCluster(t)
 	at := func(times ...int64) (rows []memRow) {
 		for i, t := range times {
@@ -96,6 +98,7 @@ func (c closing) Close() error {
 // TestMaxAheadWithOneReader: max_ahead opened a second reader of every source without record
 // times, so a connector that allows one alone ended its pipeline.
 func TestMaxAheadWithOneReader(t *testing.T) {
+	t.Parallel()
 	rows := []memRow{{"a", 1, 10_000}, {"a", 2, 50_000}, {"a", 4, 10_100}, {"a", 8, 11_100}}
 	src := &oneReader{memSource: &memSource{step: 3, splits: [][]memRow{rows}}}
 	g := newTestGraph("one-reader", src.memSource)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"log/slog"
@@ -24,10 +25,39 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
+
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "8") // the tests mostly wait; -parallel still overrides this
+	m.Run()
+}
+
+// memoryDisk spares the tests the time of syncs, except at the gate's size.
+var memoryDisk = vfs.Memory()
+
+// open is Open, with state directories on memoryDisk.
+func open(o Options) (*Pipeline, error) {
+	if o.FS == nil && !testseed.Full() {
+		o.FS = memoryDisk
+	}
+	return Open(o)
+}
+
+// onSeeds runs a random test on new seeds, side by side: quick of them, or full at the gate's size.
+func onSeeds(t *testing.T, quick, full int, run func(*testing.T, *rand.Rand)) {
+	t.Helper()
+	for seed := range testseed.Fresh(testseed.Size(quick, full)) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
+			run(t, rand.New(rand.NewPCG(seed, 0)))
+		})
+	}
+}
 
 // newCluster starts a broker for the test: franz-go's fake, so that the engine is
 // tested against a log that is not ours.
@@ -392,7 +422,7 @@ func expected(splits [][]memRow) []string {
 func openPipeline(t *testing.T, g *testGraph, cluster client.Cluster, dir string) *Pipeline {
 	t.Helper()
 	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
-	p, err := Open(Options{Graph: g.graph, Cluster: cluster, StateDir: dir, Parallelism: 2, Logger: logger})
+	p, err := open(Options{Graph: g.graph, Cluster: cluster, StateDir: dir, Parallelism: 2, Logger: logger})
 	if err != nil {
 		t.Fatal(err)
 	}

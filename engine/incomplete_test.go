@@ -6,11 +6,14 @@ import (
 	"maps"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestOperatorsSeeTheirWholeTable: an operator that was added downstream of a table, or whose filter
 // had changed, got retractions of rows that it had never counted, without a word.
 func TestOperatorsSeeTheirWholeTable(t *testing.T) {
+	t.Parallel()
 	const latest = "  latest: {from: some, table: {key: value}}\n"
 	const counts = "  last: {from: part, aggregate: {by: [key], compute: {n: count()}}}"
 	for name, c := range map[string]struct{ was, is string }{
@@ -22,11 +25,11 @@ func TestOperatorsSeeTheirWholeTable(t *testing.T) {
 			latest + "  part: {from: latest, filter: value > 12}\n" + counts},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := rebuiltRun{t: t, rng: rand.New(rand.NewPCG(*rebuildSeed, 0)), cluster: newCluster(t), dir: t.TempDir()}
+			r := rebuiltRun{t: t, rng: rand.New(rand.NewPCG(testseed.Get(t), 0)), cluster: newCluster(t), dir: t.TempDir()}
 			partitions := r.prepare()
 			r.run("changed", c.was, nil, r.written)
 
-			p, err := Open(Options{Graph: r.graph("changed", c.is), Cluster: r.cluster, StateDir: r.dir + "/changed", Logger: slog.New(slog.DiscardHandler)})
+			p, err := open(Options{Graph: r.graph("changed", c.is), Cluster: r.cluster, StateDir: r.dir + "/changed", Logger: slog.New(slog.DiscardHandler)})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -16,6 +16,7 @@ import (
 // those who create them by hand. They used to have the cluster's segments of 1 GiB, which
 // compaction leaves alone until they are full: after a few days every start read all of it.
 func TestInternalTopics(t *testing.T) {
+	t.Parallel()
 	cluster := newCluster(t)
 	g := newTestGraph("ad_metrics", &memSource{splits: rowsFor(3, 2, 50), step: 20})
 	p := openPipeline(t, g, cluster, t.TempDir())

@@ -60,7 +60,7 @@ func (j *memJob) run(rows int) map[string][]string {
 	}}))
 	g, err := dsl.Parse("job.yaml", []byte(j.yaml), dsl.Catalog{Connectors: verbs})
 	must(err)
-	p, err := Open(Options{Graph: g, Cluster: j.cluster, StateDir: j.dir, Parallelism: 2, Logger: slog.New(slog.NewTextHandler(&j.log, nil))})
+	p, err := open(Options{Graph: g, Cluster: j.cluster, StateDir: j.dir, Parallelism: 2, Logger: slog.New(slog.NewTextHandler(&j.log, nil))})
 	must(err)
 	defer p.Close()
 	must(p.Run(ctx))
@@ -110,6 +110,7 @@ sinks:
 // TestStreamWaitsForComputedTable: the table was empty during the first epoch, so a small input
 // gave no rows, and after a restart the stream met the table's old rows.
 func TestStreamWaitsForComputedTable(t *testing.T) {
+	t.Parallel()
 	for _, open := range []bool{false, true} {
 		clicks, users := &memSource{step: 50, open: open}, &memSource{step: 3, open: open}
 		j := newMemJob(t, fmt.Sprintf(countedUsers, "filter: true", "clicks"), map[string]*memSource{"clicks": clicks, "users": users})
@@ -139,6 +140,7 @@ func TestStreamWaitsForComputedTable(t *testing.T) {
 
 // TestStreamThatCannotPause covers tables that would never load if the stream waited in its source.
 func TestStreamThatCannotPause(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct{ before, stream string }{
 		"it feeds the table":               {"filter: true", "users"},
 		"the table awaits the end of time": {"dedup: {by: [value], within: 1h, lateness: 1h}", "clicks"},
@@ -153,6 +155,7 @@ func TestStreamThatCannotPause(t *testing.T) {
 }
 
 func TestLookupWithoutRoomStopsWaiting(t *testing.T) {
+	t.Parallel()
 	yaml := strings.Replace(fmt.Sprintf(countedUsers, "filter: true", "users"), "{on: key}", "{on: key, keep: left}", 1)
 	j := newMemJob(t, yaml+"options: {state_memory: 8MiB}", map[string]*memSource{"clicks": {splits: [][]memRow{nil}}, "users": {step: 1000, splits: [][]memRow{memRows(0, 150_000)}}})
 	if got := j.run(0)["out"]; len(got) != 150_000 || !strings.Contains(j.log.String(), "stops waiting") {
@@ -163,6 +166,7 @@ func TestLookupWithoutRoomStopsWaiting(t *testing.T) {
 // TestLookupLeavesLatenessToTheWindow: the join dropped every row that was out of order. Rows
 // wait in the join's state here, because the source feeds both sides.
 func TestLookupLeavesLatenessToTheWindow(t *testing.T) {
+	t.Parallel()
 	const minute = 60_000_000
 	rows := []memRow{{"a", 1, 10 * minute}, {"a", 2, 70 * minute}, {"a", 4, 20 * minute}, {"a", 8, 100 * minute}, {"a", 16, 30 * minute}}
 	j := newMemJob(t, `
@@ -185,6 +189,7 @@ sinks:
 
 // TestEqualTimesKeepTheirOrder: behind these verbs, first and last chose by value.
 func TestEqualTimesKeepTheirOrder(t *testing.T) {
+	t.Parallel()
 	for _, verb := range []string{
 		"{from: clicks, dedup: {by: [value], within: 1h}}",
 		"{from: clicks, dedup: {by: [value], within: 1h, emit: on_arrival}}",
@@ -223,6 +228,7 @@ func keepDigits(r rune) rune {
 
 // TestLatestRowBehindLookup: as without the join, a partition's last row wins even if it is older.
 func TestLatestRowBehindLookup(t *testing.T) {
+	t.Parallel()
 	const second = 1_000_000
 	for _, eventTime := range []string{"", ", event_time: {field: at, out_of_order: 1m}"} {
 		j := newMemJob(t, `

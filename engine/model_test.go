@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -15,24 +14,12 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-var modelSeed = flag.Uint64("model.seed", 0, "run only this seed of the random test of windows")
-
 // TestWindowsAgainstModel runs pipelines over input that grows from run to run, with late
 // rows, rows without a time, failures, stops, renamed nodes and lost state directories,
 // and compares everything that came out with a loop over the whole input.
 func TestWindowsAgainstModel(t *testing.T) {
-	seeds := []uint64{*modelSeed}
-	if *modelSeed == 0 {
-		seeds = nil
-		for range 25 {
-			seeds = append(seeds, rand.Uint64())
-		}
-	}
-	for _, seed := range seeds {
-		if windowsAgainstModel(t, rand.New(rand.NewPCG(seed, 0))); t.Failed() {
-			t.Fatalf("seed %d; run again with -model.seed", seed)
-		}
-	}
+	t.Parallel()
+	onSeeds(t, 8, 25, windowsAgainstModel)
 }
 
 // model is what must come out: the rows of sums by window, and how many rows are late and
@@ -111,7 +98,7 @@ func windowsAgainstModel(t *testing.T, rng *rand.Rand) {
 		if rng.IntN(4) == 0 {
 			dir = t.TempDir()
 		}
-		p, err := Open(Options{Graph: g.graph, Cluster: cluster, StateDir: dir, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
+		p, err := open(Options{Graph: g.graph, Cluster: cluster, StateDir: dir, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

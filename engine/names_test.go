@@ -14,6 +14,7 @@ import (
 // TestRenamedNodesGoOn renames the source and the operator again and again while
 // windows are open. Both used to start over.
 func TestRenamedNodesGoOn(t *testing.T) {
+	t.Parallel()
 	cluster, dir := newCluster(t), t.TempDir()
 	src := &memSource{splits: rowsFor(5, 2, 3000), step: 50}
 	var all []string
@@ -49,6 +50,7 @@ func TestRenamedNodesGoOn(t *testing.T) {
 // TestStateIsNotLost: a run that would lose state names it and does not start, until it may.
 // What is dropped does not come back. Each run that starts reads one more row.
 func TestStateIsNotLost(t *testing.T) {
+	t.Parallel()
 	cluster, dir := newCluster(t), t.TempDir()
 	src := &memSource{open: true, splits: [][]memRow{nil}, step: 1}
 	for i, attempt := range []struct {
@@ -90,7 +92,7 @@ func TestStateIsNotLost(t *testing.T) {
 		if !attempt.rejected {
 			src.splits[0] = append(src.splits[0], memRow{"a", 1, 11_700})
 		}
-		p, err := Open(o)
+		p, err := open(o)
 		if err != nil {
 			t.Fatal(err)
 		}

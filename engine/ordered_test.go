@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators"
 	_ "github.com/millrace/millrace/operators/builtin"
 	"github.com/millrace/millrace/operators/columnar"
@@ -24,9 +25,8 @@ import (
 // out once, held over the end of a run or not. Where the end of a run is final, no row
 // repeats one of an earlier run.
 func TestRowsInOrderAcrossRuns(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	t.Parallel()
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	spec, _ := operators.Default.Lookup("dedup")
 	plan := operatortest.Case{Spec: spec, Schema: memSchema, Config: operatortest.Config{"by": "key", "within": "3ms", "lateness": "2ms"}}.Plan(t)
 	for range 6 {
@@ -39,7 +39,7 @@ func TestRowsInOrderAcrossRuns(t *testing.T) {
 		cluster, dir, attempts := newCluster(t), t.TempDir(), 1+rng.IntN(4)
 		for attempt := range attempts {
 			src := grownSource(rng, whole, attempt, attempts)
-			p, err := Open(Options{Graph: orderedGraph(src, plan), Cluster: cluster, StateDir: dir, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
+			p, err := open(Options{Graph: orderedGraph(src, plan), Cluster: cluster, StateDir: dir, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -70,6 +70,7 @@ func TestRowsInOrderAcrossRuns(t *testing.T) {
 
 // TestPairsAcrossRuns joins rows of one run with those of the next.
 func TestPairsAcrossRuns(t *testing.T) {
+	t.Parallel()
 	const pairs = tableSource + `
   odd: {from: mem, filter: value % 2 == 1}
   even: {from: mem, filter: value % 2 == 0}
@@ -90,7 +91,7 @@ sinks:
 	cluster, dir := newCluster(t), t.TempDir()
 	for run := range 4 {
 		src := &memSource{step: 7, splits: [][]memRow{rows[:50*(run+1)]}}
-		p, err := Open(Options{Graph: parseOver(t, pairs, src), Cluster: cluster, StateDir: dir, Parallelism: 2, Logger: slog.New(slog.DiscardHandler)})
+		p, err := open(Options{Graph: parseOver(t, pairs, src), Cluster: cluster, StateDir: dir, Parallelism: 2, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -29,6 +29,7 @@ func dayOfKeys(day, rows int) (all []memRow) {
 
 // TestBackfill: all daily files were read at once, and their open windows used up the state's memory.
 func TestBackfill(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct{ days, rows, runs int }{{8, 24_000, 1}, {150, 1000, 1}, {12, 12_000, 12}} {
 		days := &memSource{step: 1000}
 		j := newMemJob(t, hourlyKeys, map[string]*memSource{"days": days})
@@ -50,6 +51,7 @@ func TestBackfill(t *testing.T) {
 // TestEndedSplitKeepsItsHold: a file that had not grown in one run let the others close its
 // windows, so its rows of the next run were late.
 func TestEndedSplitKeepsItsHold(t *testing.T) {
+	t.Parallel()
 	day := dayOfKeys(0, 240)
 	days := &memSource{step: 1}
 	j := newMemJob(t, strings.Replace(hourlyKeys, "{state_memory", "{epoch_max: 5ms, state_memory", 1), map[string]*memSource{"days": days})
@@ -60,6 +62,7 @@ func TestEndedSplitKeepsItsHold(t *testing.T) {
 }
 
 func TestQuietInputHoldsNoWindow(t *testing.T) {
+	t.Parallel()
 	const hour = 3600_000_000
 	j := newMemJob(t, `
 sources:

@@ -9,6 +9,7 @@ import (
 // TestNewSplitComesLate: a split that joins a pipeline whose windows have closed
 // does not open them again.
 func TestNewSplitComesLate(t *testing.T) {
+	t.Parallel()
 	cluster, dir := newCluster(t), t.TempDir()
 	src := &memSource{open: true, step: 5, splits: [][]memRow{{{"a", 1, 10_100}, {"a", 2, 15_000}}}}
 	run := func(rows int) *testGraph {
@@ -41,6 +42,7 @@ func TestNewSplitComesLate(t *testing.T) {
 // TestSourceTakenOut: a topic that the pipeline no longer reads is not an offset
 // that somebody moved.
 func TestSourceTakenOut(t *testing.T) {
+	t.Parallel()
 	cluster, dir := newCluster(t), t.TempDir()
 	for _, topic := range []string{"before", "after"} {
 		g := newTestGraph("edited", &memSource{splits: rowsFor(1, 1, 100), step: 10})

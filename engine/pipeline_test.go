@@ -26,6 +26,7 @@ func rowsFor(seed uint64, splits, rows int) [][]memRow {
 }
 
 func TestBoundedPipeline(t *testing.T) {
+	t.Parallel()
 	cluster := newCluster(t)
 	src := &memSource{splits: rowsFor(1, 4, 3000), step: 97}
 	g := newTestGraph("bounded", src)
@@ -54,6 +55,7 @@ func TestBoundedPipeline(t *testing.T) {
 // TestFailuresRepeatNothing ends readers and operators with errors again and
 // again; what is committed is the same as without.
 func TestFailuresRepeatNothing(t *testing.T) {
+	t.Parallel()
 	cluster := newCluster(t)
 	rng := rand.New(rand.NewPCG(3, 3))
 	src := &memSource{splits: rowsFor(2, 3, 2000), step: 31}
@@ -85,6 +87,7 @@ func TestFailuresRepeatNothing(t *testing.T) {
 // TestStopAndGoOn ends the run in the middle, several times, each time with a new
 // pipeline over the same state directory; once the directory is lost.
 func TestStopAndGoOn(t *testing.T) {
+	t.Parallel()
 	cluster := newCluster(t)
 	dir := t.TempDir()
 	src := &memSource{splits: rowsFor(5, 4, 4000), step: 50}
@@ -123,6 +126,7 @@ func TestStopAndGoOn(t *testing.T) {
 
 // TestLateRows: whether a row is late depends on its own split alone.
 func TestLateRows(t *testing.T) {
+	t.Parallel()
 	cluster := newCluster(t)
 	src := &memSource{step: 1, splits: [][]memRow{
 		{{"a", 1, 10_100}, {"a", 2, 15_000}, {"a", 4, 10_200}, {"a", 8, 14_400}},
@@ -144,6 +148,7 @@ func TestLateRows(t *testing.T) {
 // TestLateToTheTick: a window that ends where the watermark stands is closed, and one
 // that ends a tick later is open.
 func TestLateToTheTick(t *testing.T) {
+	t.Parallel()
 	src := &memSource{step: 1, splits: [][]memRow{{
 		{"a", 1, 15_499}, {"a", 2, 14_999}, // at the watermark 14 999
 		{"a", 4, 15_500}, {"a", 8, 14_999}, // at 15 000
@@ -165,6 +170,7 @@ func TestLateToTheTick(t *testing.T) {
 // TestPoisonRow: a row that makes an operator panic, over and over, goes to the
 // error port; the others count once.
 func TestPoisonRow(t *testing.T) {
+	t.Parallel()
 	cluster := newCluster(t)
 	src := &memSource{splits: rowsFor(8, 2, 500), step: 40}
 	g := newTestGraph("poison", src)
@@ -194,6 +200,7 @@ func TestPoisonRow(t *testing.T) {
 // the log already. State must have it too: taking it back would lose its rows in
 // every window that is still open.
 func TestSinkFailsAfterTheCommit(t *testing.T) {
+	t.Parallel()
 	cluster := newCluster(t)
 	src := &memSource{splits: rowsFor(11, 2, 2000), step: 20}
 	dir := t.TempDir()
@@ -219,6 +226,7 @@ func TestSinkFailsAfterTheCommit(t *testing.T) {
 // TestSinkFailsForAWhile: after a transient failure the log said "retrying", but the sink was
 // told to discard the epoch's rows, and the run ended well without them.
 func TestSinkFailsForAWhile(t *testing.T) {
+	t.Parallel()
 	cluster := newCluster(t)
 	src := &memSource{splits: rowsFor(11, 2, 2000), step: 20}
 	g := newTestGraph("sinkpause", src)

@@ -37,6 +37,7 @@ func (halver) Process(_ int, b *columnar.Batch, out operators.Output) error {
 // Rows that left by an operator's own port were missing in its count: it seemed to drop
 // them.
 func TestRowsOfAllPortsCount(t *testing.T) {
+	t.Parallel()
 	g := newTestGraph("ports", &memSource{}).graph
 	half := &dsl.Node{Name: "half", Kind: dsl.Operator, Verb: "half", Schema: memSchema, HasEventTime: true, Inputs: [][]dsl.Edge{{{From: g.Nodes[0]}}},
 		LatePorts: [][]string{{plan.LatePort}}, Ports: map[string]*columnar.Schema{"odd": memSchema, plan.LatePort: memSchema, plan.ErrorsPort: dsl.ErrorSchema},

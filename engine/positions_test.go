@@ -69,6 +69,7 @@ func clicksTopic(t *testing.T) client.Cluster {
 // `start` is about where a pipeline begins. The rows that were in a partition before a
 // running pipeline saw it were lost with `start: latest`.
 func TestAddedPartitionsAreReadFromTheirStart(t *testing.T) {
+	t.Parallel()
 	cluster, splits := clicksTopic(t), rowsFor(21, 3, 500)
 	late := func(s topicSource) connectors.Source { return lateStart{s} }
 	if got := firstRows(t, cluster, "grown", late, splits[:2]); !slices.Equal(got, []int{500, 500}) {
@@ -82,6 +83,7 @@ func TestAddedPartitionsAreReadFromTheirStart(t *testing.T) {
 // A cluster forgets a group's offsets a week after its last commit. The pipeline refused
 // to start then, and said that somebody had moved them.
 func TestForgottenOffsets(t *testing.T) {
+	t.Parallel()
 	cluster, splits := clicksTopic(t), rowsFor(21, 3, 500)
 	plain := func(s topicSource) connectors.Source { return s }
 	firstRows(t, cluster, "quiet", plain, splits)

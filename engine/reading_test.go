@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 const readingPipeline = `
@@ -94,7 +95,10 @@ func (r *versionedReader) Close() error                            { return nil 
 // TestReadingsAgainstModel reads a table that changes whole, again and again, with failures,
 // stops and lost state directories. The sink's topic has to hold the last version, and no
 // record that changes nothing.
-func TestReadingsAgainstModel(t *testing.T) { onTableSeeds(t, readingsAgainstModel) }
+func TestReadingsAgainstModel(t *testing.T) {
+	t.Parallel()
+	onSeeds(t, 5, 15, readingsAgainstModel)
+}
 
 func readingsAgainstModel(t *testing.T, rng *rand.Rand) {
 	t.Helper()
@@ -123,7 +127,7 @@ func readingsAgainstModel(t *testing.T, rng *rand.Rand) {
 		if rng.IntN(4) == 0 {
 			dir = t.TempDir()
 		}
-		p, err := Open(Options{Graph: parseVersioned(t, readingPipeline, src, nil), Cluster: cluster, StateDir: dir, Epoch: time.Millisecond, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
+		p, err := open(Options{Graph: parseVersioned(t, readingPipeline, src, nil), Cluster: cluster, StateDir: dir, Epoch: time.Millisecond, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -159,8 +163,9 @@ func lastVersion(versions [][]memRow) map[string]string {
 // TestJoinWithReadings joins a stream with a table that is read whole. Rows wait until it has
 // been read, so all of them meet the last version, whatever fails meanwhile.
 func TestJoinWithReadings(t *testing.T) {
+	t.Parallel()
 	for range 5 {
-		rng := rand.New(rand.NewPCG(rand.Uint64(), 0))
+		rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 		versions, clicks, want := make([][]memRow, 3), make([]memRow, 100), []string{}
 		for i := range versions {
 			for range 30 {
@@ -181,7 +186,7 @@ func TestJoinWithReadings(t *testing.T) {
 		src := &versionedSource{rng: rng, versions: versions}
 		src.gate = grownSource(rng, nil, 0, 1).gate
 		cluster := newCluster(t)
-		p, err := Open(Options{Graph: parseVersioned(t, joinedReadings, src, &memSource{name: "clicks", splits: [][]memRow{clicks}, step: 7}),
+		p, err := open(Options{Graph: parseVersioned(t, joinedReadings, src, &memSource{name: "clicks", splits: [][]memRow{clicks}, step: 7}),
 			Cluster: cluster, StateDir: t.TempDir(), Parallelism: 2, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -17,10 +16,9 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/client"
 )
-
-var rebuildSeed = flag.Uint64("rebuild.seed", 0, "run only this seed of the random test of rebuilt state")
 
 const rebuiltPipeline = `
 pipeline: NAME
@@ -97,12 +95,11 @@ var tables = []struct {
 // TestRebuiltTables: the topic of a table holds what the new version gives that reads
 // everything, and no row of the old one besides.
 func TestRebuiltTables(t *testing.T) {
+	t.Parallel()
 	for _, change := range tables {
 		t.Run(change.name, func(t *testing.T) {
-			seed := *rebuildSeed
-			if seed == 0 {
-				seed = rand.Uint64()
-			}
+			t.Parallel()
+			seed := testseed.Get(t)
 			r := rebuiltRun{t: t, rng: rand.New(rand.NewPCG(seed, 0)), cluster: newCluster(t), dir: t.TempDir()}
 			partitions := r.prepare()
 			r.run("changed", change.was, nil, r.written)
@@ -133,18 +130,14 @@ func (r *rebuiltRun) table(topic string) map[string]string {
 // rebuild at random moments, and compares: results that had left are those of the old
 // version, all others are what the new one gives that reads everything.
 func TestRebuiltAgainstTheNewVersion(t *testing.T) {
+	t.Parallel()
 	for _, change := range changes {
 		t.Run(change.name, func(t *testing.T) {
-			for range 3 {
-				seed := *rebuildSeed
-				if seed == 0 {
-					seed = rand.Uint64()
-				}
-				r := rebuiltRun{t: t, rng: rand.New(rand.NewPCG(seed, 0)), cluster: newCluster(t), dir: t.TempDir()}
-				if r.compare(change.was, change.is, change.rebuild, change.window); t.Failed() {
-					t.Fatalf("seed %d; run again with -rebuild.seed", seed)
-				}
-			}
+			t.Parallel()
+			onSeeds(t, 1, 3, func(t *testing.T, rng *rand.Rand) {
+				r := rebuiltRun{t: t, rng: rng, cluster: newCluster(t), dir: t.TempDir()}
+				r.compare(change.was, change.is, change.rebuild, change.window)
+			})
 		})
 	}
 }
@@ -273,7 +266,7 @@ func (r *rebuiltRun) run(name, operators string, rebuild []string, rows int64) t
 
 func (r *rebuiltRun) startUntil(ctx context.Context, g *dsl.Graph, rebuild []string, done func() bool) Stats {
 	r.t.Helper()
-	p, err := Open(Options{Graph: g, Cluster: r.cluster, StateDir: r.dir + "/" + g.Name, Parallelism: 1 + r.rng.IntN(2), State: &StatePolicy{Rebuild: rebuild}, Logger: slog.New(slog.DiscardHandler)})
+	p, err := open(Options{Graph: g, Cluster: r.cluster, StateDir: r.dir + "/" + g.Name, Parallelism: 1 + r.rng.IntN(2), State: &StatePolicy{Rebuild: rebuild}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		r.t.Fatal(err)
 	}

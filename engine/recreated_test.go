@@ -39,6 +39,7 @@ func (s topicSource) Splits(ctx context.Context) ([]connectors.Split, error) {
 // second run used to continue in the middle of records that it had never seen, over a
 // state of records that nobody has any more.
 func TestRecreatedTopic(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct{ name, source, deleted, want string }{
 		{"nothing", "clicks", "", ""},
 		{"the source's", "clicks", "clicks", "topic clicks was deleted since epoch"},

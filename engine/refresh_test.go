@@ -53,7 +53,7 @@ sinks:
 }
 
 func (r *refreshedRun) runToEnd(ctx context.Context, g *dsl.Graph, rebuild ...string) (Stats, error) {
-	p, err := Open(Options{Graph: g, Cluster: r.cluster, StateDir: r.dir, Parallelism: 2, State: &StatePolicy{Rebuild: rebuild}, Logger: slog.New(slog.DiscardHandler)})
+	p, err := open(Options{Graph: g, Cluster: r.cluster, StateDir: r.dir, Parallelism: 2, State: &StatePolicy{Rebuild: rebuild}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -113,6 +113,7 @@ func atWrite(g *dsl.Graph, n int, do func() error) *dsl.Graph {
 // TestInterruptedRefresh: a refresh takes several epochs, and begins again after a failure, a stop,
 // and a return to the version before it.
 func TestInterruptedRefresh(t *testing.T) {
+	t.Parallel()
 	r := newRefreshedRun(t, newCluster(t))
 	r.wantEvery(2, "k%d", r.version("key", "value % 2 == 0"))
 	stats := r.wantEvery(3, "k%d", atWrite(r.version("key", "value % 3 == 0"), 4, func() error { return connectors.ErrTransient }))
@@ -136,6 +137,7 @@ func TestInterruptedRefresh(t *testing.T) {
 
 // TestSinkOfAnotherTable: state cannot name the old keys, and sweeping a topic needs consent.
 func TestSinkOfAnotherTable(t *testing.T) {
+	t.Parallel()
 	r := newRefreshedRun(t, newCluster(t))
 	r.wantEvery(2, "k%d", r.version("key", "value % 2 == 0"))
 	_, err := r.runToEnd(t.Context(), r.version("value", "value % 2 == 0"))
@@ -147,6 +149,7 @@ func TestSinkOfAnotherTable(t *testing.T) {
 
 // TestDeletedTableTopic: its successor got only the keys that changed later.
 func TestDeletedTableTopic(t *testing.T) {
+	t.Parallel()
 	broker := newBroker(t)
 	r := newRefreshedRun(t, connect(t, broker))
 	r.wantEvery(2, "k%d", r.version("key", "value % 2 == 0"))

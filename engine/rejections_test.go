@@ -75,6 +75,7 @@ func (b pickyBroker) bad(topic string, batch []byte) bool {
 // A row that the log refuses permanently stopped a pipeline in spite of `on_error: route`,
 // and stopped it again after every restart.
 func TestRefusedRowsGoToTheErrorPort(t *testing.T) {
+	t.Parallel()
 	for _, action := range []dsl.Action{dsl.Route, dsl.Drop, dsl.Fail} {
 		t.Run(fmt.Sprint(action), func(t *testing.T) {
 			src := &memSource{splits: rowsFor(4, 1, 300), step: 20}
@@ -108,6 +109,7 @@ func TestRefusedRowsGoToTheErrorPort(t *testing.T) {
 
 // The error row of a row that is too large quotes it, and is too large itself.
 func TestErrorRowsAreCutToFit(t *testing.T) {
+	t.Parallel()
 	cluster := newCluster(t)
 	limit := map[string]string{"max.message.bytes": "50000"}
 	err := client.New(cluster, client.Options{}).EnsureTopics(t.Context(),

@@ -101,6 +101,7 @@ func (w *bufferWriter) Close() error {
 }
 
 func TestConcurrentSink(t *testing.T) {
+	t.Parallel()
 	src := &memSource{splits: make([][]memRow, 3), step: 10}
 	var want []string
 	for i := range 600 {

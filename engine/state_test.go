@@ -12,6 +12,7 @@ import (
 // existing one says counts. With a short value of the cluster's, windows that had closed
 // were yielded again after a restart.
 func TestTombstoneRetention(t *testing.T) {
+	t.Parallel()
 	cluster := newCluster(t)
 	c := client.New(cluster, client.Options{})
 	if err := c.CreateTopics(t.Context(), client.TopicSpec{Name: "older.changelog", Partitions: 8, Configs: map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "5000"}}); err != nil {

@@ -101,6 +101,7 @@ func TestGapInAnAddedPartition(t *testing.T) {
 
 // After a seek a pipeline refused to start, whatever its state and flags.
 func TestMovedOffsets(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		to     int64
 		policy StatePolicy
@@ -144,6 +145,7 @@ func TestRewindWithoutState(t *testing.T) {
 
 // After retention had emptied a changelog, the pipeline went on without its state and without a word.
 func TestChangelogLosesRecords(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		policy StatePolicy
 		total  int

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"flag"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -15,8 +14,6 @@ import (
 	_ "github.com/millrace/millrace/operators/builtin"
 	"github.com/millrace/millrace/operators/columnar"
 )
-
-var tableSeed = flag.Uint64("table.seed", 0, "run only this seed of the random test of tables")
 
 const tableSource = `
 pipeline: tables
@@ -87,20 +84,9 @@ func parseOver(t *testing.T, text string, src *memSource) *dsl.Graph {
 // TestTablesAgainstModel runs pipelines over input that grows from run to run, with failures,
 // stops and lost state directories. The sink's topic, compacted, has to hold what a loop over
 // the whole input finds.
-func TestTablesAgainstModel(t *testing.T) { onTableSeeds(t, tablesAgainstModel) }
-
-// onTableSeeds runs a random test of tables until it fails, and names the seed.
-func onTableSeeds(t *testing.T, run func(*testing.T, *rand.Rand)) {
-	t.Helper()
-	for range 15 {
-		seed := *tableSeed
-		if seed == 0 {
-			seed = rand.Uint64()
-		}
-		if run(t, rand.New(rand.NewPCG(seed, 0))); t.Failed() {
-			t.Fatalf("seed %d; run again with -table.seed", seed)
-		}
-	}
+func TestTablesAgainstModel(t *testing.T) {
+	t.Parallel()
+	onSeeds(t, 5, 15, tablesAgainstModel)
 }
 
 func tablesAgainstModel(t *testing.T, rng *rand.Rand) {
@@ -118,7 +104,7 @@ func tablesAgainstModel(t *testing.T, rng *rand.Rand) {
 		if rng.IntN(4) == 0 {
 			dir = t.TempDir()
 		}
-		p, err := Open(Options{Graph: parseOver(t, pipeline.text, src), Cluster: cluster, StateDir: dir, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
+		p, err := open(Options{Graph: parseOver(t, pipeline.text, src), Cluster: cluster, StateDir: dir, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/client"
 	_ "github.com/millrace/millrace/operators/builtin"
 	"github.com/millrace/millrace/operators/columnar"
@@ -56,8 +57,8 @@ func parseAsOf(t *testing.T, history bool, mem, users *memSource) *dsl.Graph {
 // at first, with failures and lost state directories between. Each click has to come out once,
 // with the user of its time, or, without the table's history, with the latest one.
 func TestJoinWithTableAcrossRuns(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	t.Parallel()
+	seed := testseed.Get(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for range 8 {
 		cluster, dir, history := newCluster(t), t.TempDir(), rng.IntN(2) == 0
@@ -75,7 +76,7 @@ func TestJoinWithTableAcrossRuns(t *testing.T) {
 				dir = t.TempDir()
 			}
 			g := parseAsOf(t, history, grownSource(rng, clicks, attempt, attempts), grownSource(rng, users, 0, 1))
-			p, err := Open(Options{Graph: g, Cluster: cluster, StateDir: dir, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
+			p, err := open(Options{Graph: g, Cluster: cluster, StateDir: dir, Parallelism: 1 + rng.IntN(3), Logger: slog.New(slog.DiscardHandler)})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -117,10 +118,11 @@ func withUsers(clicks, users [][]memRow, history bool) (want []string) {
 
 // TestQuietTableLetsStreamsPass: neither source ends, and the table was last changed long ago.
 func TestQuietTableLetsStreamsPass(t *testing.T) {
+	t.Parallel()
 	mem := &memSource{step: 10, open: true, splits: [][]memRow{{{"a", 1, 20_000}, {"b", 2, 21_000}, {"a", 3, 3_000_000}}}}
 	users := &memSource{step: 10, open: true, splits: [][]memRow{{{"a", 7, 10_000}}, {}}}
 	cluster := newCluster(t)
-	p, err := Open(Options{Graph: parseAsOf(t, true, mem, users), Cluster: cluster, StateDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
+	p, err := open(Options{Graph: parseAsOf(t, true, mem, users), Cluster: cluster, StateDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -80,6 +80,7 @@ var tracedNodes = []struct{ name, operator, sink, want string }{
 
 // The second run restores its state from the changelog, so contexts must have been stored there.
 func TestTracesReachTheSinks(t *testing.T) {
+	t.Parallel()
 	cluster, g := newCluster(t), tracedGraph(t)
 	c := client.New(cluster, client.Options{})
 	topics := []client.TopicSpec{{Name: "in", Partitions: 1}}
@@ -104,6 +105,7 @@ func TestTracesReachTheSinks(t *testing.T) {
 
 // A record that stopped the pipeline left no span: its task never reached the barrier.
 func TestFatalRecordHasASpan(t *testing.T) {
+	t.Parallel()
 	cluster, spans := newCluster(t), tracetest.NewSpanRecorder()
 	c := client.New(cluster, client.Options{})
 	if err := c.CreateTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}); err != nil {
@@ -126,6 +128,7 @@ func TestFatalRecordHasASpan(t *testing.T) {
 // Where only the broker knew a topic's limit, a row that fitted without its trace failed: the
 // engine took the shorter record for the one that had been rejected.
 func TestRejectedTraceKeepsItsRow(t *testing.T) {
+	t.Parallel()
 	cluster := newCluster(t)
 	c := client.New(cluster, client.Options{})
 	small := client.TopicSpec{Name: "out", Partitions: 1, Configs: map[string]string{"max.message.bytes": "150"}}
@@ -235,7 +238,7 @@ func produceTraced(t *testing.T, c *client.Client, records []tracedRecord) {
 func runUntilRead(t *testing.T, o Options, rows int) error {
 	t.Helper()
 	o.StateDir, o.FS, o.Parallelism, o.Logger = "/state", vfstest.NewMem(), 2, slog.New(slog.DiscardHandler)
-	p, err := Open(o)
+	p, err := open(o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,6 +29,7 @@ func memBatch(rows ...memRow) *columnar.Batch {
 // TestTrial: the same rows come out, and the same are late, in any order and whatever
 // crashes.
 func TestTrial(t *testing.T) {
+	t.Parallel()
 	epochs := []struct {
 		rows    []memRow
 		advance int64

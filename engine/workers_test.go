@@ -154,7 +154,7 @@ func (s *site) start(file string, o Options) *worker {
 		defer w.paused.RUnlock()
 	}}}
 	var err error
-	w.Pipeline, err = Open(o)
+	w.Pipeline, err = open(o)
 	s.must(err)
 	ctx, cancel := context.WithCancel(s.t.Context())
 	result := make(chan error, 1)
@@ -358,6 +358,7 @@ func TestSessionIsDoubledWhileRefused(t *testing.T) {
 }
 
 func TestACLsOfAnEarlierRelease(t *testing.T) {
+	t.Parallel()
 	admin, anna := guarded(t)
 	const create = "millrace acl create --allow User:anna --operation "
 	grant(t, admin, []string{
@@ -365,7 +366,7 @@ func TestACLsOfAnEarlierRelease(t *testing.T) {
 		create + "read --group old", create + "write --transactional-id old/a",
 	})
 	src, logged := &memSource{splits: rowsFor(6, 2, 300), step: 50}, &strings.Builder{}
-	p, err := Open(Options{Graph: newTestGraph("old", src).graph, Cluster: anna, StateDir: t.TempDir(), Worker: "a", Principal: "User:anna", Logger: slog.New(slog.NewTextHandler(logged, nil))})
+	p, err := open(Options{Graph: newTestGraph("old", src).graph, Cluster: anna, StateDir: t.TempDir(), Worker: "a", Principal: "User:anna", Logger: slog.New(slog.NewTextHandler(logged, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -390,9 +391,10 @@ func (c withoutTransactions) Request(ctx context.Context, req kmsg.Request) (kms
 
 // A cluster without transactions was retried for ever.
 func TestClusterWithoutTransactions(t *testing.T) {
+	t.Parallel()
 	cluster, src := withoutTransactions{newCluster(t)}, &memSource{splits: rowsFor(6, 2, 300), step: 50}
 	run := func(atLeastOnce bool) error {
-		p, err := Open(Options{Graph: newTestGraph("plain", src).graph, Cluster: cluster, StateDir: t.TempDir(), AtLeastOnce: atLeastOnce})
+		p, err := open(Options{Graph: newTestGraph("plain", src).graph, Cluster: cluster, StateDir: t.TempDir(), AtLeastOnce: atLeastOnce})
 		if err != nil {
 			t.Fatal(err)
 		}

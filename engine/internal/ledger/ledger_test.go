@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"flag"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -9,15 +8,14 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
 
-var firstSeed = flag.Uint64("seed", 1, "the first seed of the random tests")
-
 func onSeeds(t *testing.T, test func(*testing.T, *rand.Rand, *statestore.Task)) {
-	for seed := *firstSeed; seed < *firstSeed+50; seed++ {
+	for seed := range testseed.Range(50) {
 		task := newTask(t)
 		if test(t, rand.New(rand.NewPCG(seed, 0)), task); t.Failed() {
 			t.Fatalf("seed %d; run again with -seed", seed)
