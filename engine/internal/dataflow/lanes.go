@@ -5,13 +5,15 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// pacer relates the splits of a generation in event time. It tells idle splits where to follow
-// (idle.go), and makes splits that are ahead wait (pace.go).
+// pacer relates the splits of a generation in event time. It tells idle splits where to follow,
+// and makes splits that are ahead wait (pace.go).
 type pacer struct {
 	memory  func() (used, limit int64) // of all state
 	queued  *atomic.Int64              // bytes in all inboxes
@@ -115,4 +117,49 @@ func leastOf(lanes []*lane, match func(*lane) bool) int64 {
 		}
 	}
 	return least
+}
+
+// quietClock is the event time of a group while none of its splits is active. It is zero otherwise.
+type quietClock struct {
+	since time.Time
+	base  int64 // the group's highest watermark at that moment
+}
+
+// idleTarget returns the watermark at which an idle split holds no window open:
+//
+//  1. that of its source's active splits, if there are any;
+//  2. otherwise, for each operator that it feeds, that of the operator's active inputs;
+//  3. if those are all idle too, the highest of their watermarks plus the time since then.
+func (l *lane) idleTarget(now time.Time) int64 {
+	l.pacer.mu.Lock()
+	defer l.pacer.mu.Unlock()
+	if least := leastOf(l.siblings, (*lane).active); least != columnar.MaxTime {
+		return least
+	}
+	target := columnar.MinTime
+	for _, g := range l.groups {
+		least := leastOf(g.lanes, (*lane).active)
+		if least == columnar.MaxTime {
+			least = g.quietTime(now)
+		}
+		target = max(target, least)
+	}
+	return target
+}
+
+// quietTime reads the group's clock. It moves in whole seconds, because each step costs a commit.
+func (g *timeGroup) quietTime(now time.Time) int64 {
+	highest := columnar.MinTime
+	for _, l := range g.lanes {
+		if !l.table {
+			highest = max(highest, l.watermark)
+		}
+	}
+	if highest == columnar.MinTime {
+		return highest
+	}
+	if g.since.IsZero() || highest > eventtime.Add(g.base, max(0, now.Sub(g.since).Microseconds())) {
+		g.since, g.base = now, highest
+	}
+	return eventtime.Add(g.base, max(0, now.Sub(g.since).Truncate(time.Second).Microseconds()))
 }

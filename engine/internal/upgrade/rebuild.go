@@ -4,13 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/engine/internal/state"
+	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // Rebuild recomputes the state of some operators from the input that was already read.
@@ -64,3 +72,215 @@ func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 	s.Progress.Life.Set(monitor.StatusRestoring, "")
 	return nil
 }
+
+// replay reruns part of a pipeline up to that pipeline's committed positions.
+type replay struct {
+	shard      *shard.Shard
+	graph      *replayGraph
+	splits     shard.Splits
+	ends       map[committed.SplitKey]committed.SplitState // of the splits
+	releasable map[committed.SplitKey]bool                 // splits that no operator was waiting for
+	last       *committed.Epoch                            // of the pipeline
+}
+
+func openReplay(ctx context.Context, s *shard.Shard, w *Work, graph *replayGraph) (*replay, error) {
+	scans, err := scanTables(ctx, s.State, graph)
+	if err != nil {
+		return nil, err
+	}
+	s.State.Release() // frees memory for the replay; the take-over loads it again
+	g := *s.Plan.Graph
+	g.Options.Checkpoint = 0
+	var sinks dataflow.Sinks
+	g.Nodes, sinks = replaySinks(graph, w.refreshes)
+	r := &replay{s.NewReplay(&g, sinks), graph, shard.Splits{}, map[committed.SplitKey]committed.SplitState{}, map[committed.SplitKey]bool{}, s.Last}
+	splits, err := s.Discover(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range r.shard.Plan.Sources {
+		if rows := scans[f.Head]; rows != nil {
+			r.shard.Sources[f.Head] = rows
+			r.splits[f.Head], err = rows.Splits(ctx)
+			for _, split := range r.splits[f.Head] {
+				r.ends[committed.SplitKey{Source: f.Head.Name, Split: split.ID}] = committed.SplitState{Watermark: columnar.MinTime}
+			}
+		} else {
+			err = r.addSource(ctx, s.Plan, w.rebuilding, f.Head, s.Sources[f.Head], splits)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("source %s: %w", f.Head.Name, err)
+		}
+	}
+	if _, err := r.shard.State.LoadCheckpoints(); err != nil { // there are none
+		return nil, errors.Join(err, r.shard.State.Close())
+	}
+	return r, nil
+}
+
+// scanTables returns the rows of each source that stands for a table's state.
+func scanTables(ctx context.Context, backend *state.Backend, graph *replayGraph) (map[*dsl.Node]*tablerows.Copy, error) {
+	if len(graph.scans) == 0 {
+		return nil, nil
+	}
+	if err := backend.Load(ctx); err != nil {
+		return nil, err
+	}
+	scans := map[*dsl.Node]*tablerows.Copy{}
+	for source, table := range graph.scans {
+		rows := tablerows.NewCopy(source.Schema)
+		if scans[source] = rows; table == nil {
+			continue
+		}
+		err := dataflow.ScanTable(backend, table, func(b *columnar.Batch) error { return rows.Write(b, nil) })
+		if err := errors.Join(err, rows.Committed(ctx)); err != nil {
+			return nil, err
+		}
+	}
+	return scans, nil
+}
+
+// replaySinks returns the nodes of a replay and its sinks. The pipeline's own discard their rows.
+// Further ones collect the tables that a refresh needs and cannot scan.
+func replaySinks(graph *replayGraph, refreshes []*refresh) ([]*dsl.Node, dataflow.Sinks) {
+	nodes, sinks := slices.Clone(graph.nodes), dataflow.Sinks{}
+	for i, n := range nodes {
+		if n.Kind == dsl.Sink {
+			discard := *n
+			discard.Sink, nodes[i] = &connectors.SinkPlan{}, &discard
+			sinks[&discard] = &dataflow.Sink{Node: &discard, After: discardSink{}}
+		}
+	}
+	for _, r := range refreshes {
+		if !r.replays {
+			continue
+		}
+		from := dsl.Edge{From: graph.node(r.table()), Port: plan.PathTo(r.sink.Inputs[0][0]).Edges[0].Port}
+		collect := &dsl.Node{Name: r.sink.Name + ".rows", Kind: dsl.Sink, Schema: from.Schema(), Inputs: [][]dsl.Edge{{from}}, Sink: &connectors.SinkPlan{}}
+		r.rows = tablerows.NewCopy(from.Schema())
+		nodes, sinks[collect] = append(nodes, collect), &dataflow.Sink{Node: collect, After: r.rows}
+	}
+	return nodes, sinks
+}
+
+// addSource decides which splits of a source are replayed, and where each ends.
+func (r *replay) addSource(ctx context.Context, p *plan.Plan, rebuilding []*dsl.Node, n *dsl.Node, source connectors.Source, listed shard.Splits) error {
+	src, unread := source.(connectors.Replayer), r.last.IsUnread(n)
+	splits := withRetired(n, source, listed[n], r.last.PositionsOf(n.Name))
+	if n.Source.Whole && unread && feedsTable(p.Graph, n, rebuilding) {
+		splits = nil // its rows arrive when the pipeline continues
+	}
+	r.splits[n], r.shard.Sources[n] = splits, &replayedSource{src, splits, n.Name, r.ends}
+	arrival, reached := r.last.InitialWatermark(n, listed), r.last.SourceWatermark(n, listed[n])
+	releases := n.Source.Bounded && p.ReleasesAtEnd(n)
+	for i, s := range splits {
+		key := committed.SplitKey{Source: n.Name, Split: s.ID}
+		at := r.last.Position(n, s.ID)
+		if !at.Known {
+			at.Watermark = arrival
+		}
+		// A new or retired file did not hold windows open in the last epoch.
+		absent := connectors.LogTopic(n.Source) == "" && !unread && (!at.Known || i >= len(listed[n]))
+		if absent {
+			at.Watermark = max(at.Watermark, reached)
+		}
+		r.ends[key] = at
+		if releases {
+			e, err := src.Extent(ctx, s, at.Position)
+			if err != nil {
+				return err
+			}
+			r.releasable[key] = e.Ended || absent
+		}
+	}
+	return nil
+}
+
+// withRetired returns the listed splits of a source, followed by those that were read and are
+// no longer listed, such as files that were renamed or deleted.
+func withRetired(n *dsl.Node, src connectors.Source, listed []connectors.Split, committed map[string][]byte) []connectors.Split {
+	if _, ok := src.(connectors.Resumer); !ok || n.Source.Whole {
+		return listed
+	}
+	all, retired := slices.Clone(listed), maps.Clone(committed)
+	for _, s := range listed {
+		delete(retired, s.ID)
+	}
+	for _, id := range slices.Sorted(maps.Keys(retired)) {
+		all = append(all, connectors.Split{ID: id, Partition: int32(len(all))})
+	}
+	return all
+}
+
+// feedsTable reports whether one of the operators computes a table from the table of a source.
+// Such an operator must not be rebuilt from a newer version of a reference file: the pipeline
+// then sends it the difference between the versions, which it would count twice.
+func feedsTable(g *dsl.Graph, source *dsl.Node, operators []*dsl.Node) bool {
+	fed := map[*dsl.Node]bool{source: true}
+	for _, n := range g.Nodes {
+		for _, e := range slices.Concat(n.Inputs...) {
+			fed[n] = fed[n] || fed[e.From] && n.Table != nil
+		}
+	}
+	return slices.ContainsFunc(operators, func(n *dsl.Node) bool { return fed[n] })
+}
+
+// bound makes a generation of the replay end at the pipeline's watermarks.
+func (r *replay) bound(g *dataflow.Generation) {
+	closing := r.closingWatermark()
+	g.Bound(func(source *dsl.Node, split string) (int64, bool) {
+		key := committed.SplitKey{Source: source.Name, Split: split}
+		return max(r.ends[key].Watermark, closing), r.releasable[key] // other splits never send MaxTime
+	}, func(n *dsl.Node) int64 {
+		if at, known := r.last.EmittedBy(n); known && n.Op.Timing != nil {
+			return committed.HoldBack(n.Op.Timing, at)
+		}
+		return columnar.MaxTime
+	})
+}
+
+// closingWatermark returns a watermark that closes all results already emitted, or MinTime if
+// those are unknown. It exceeds the pipeline's watermark if lateness was increased.
+func (r *replay) closingWatermark() int64 {
+	to := columnar.MinTime
+	for _, f := range r.shard.Plan.Stages {
+		if timing := f.Head.Op.Timing; timing != nil {
+			at, known := r.last.EmittedBy(f.Head)
+			if !known {
+				return columnar.MinTime
+			}
+			to = max(to, eventtime.Add(at, timing.Lateness))
+		}
+	}
+	return to
+}
+
+// replayedSource reads a source of the pipeline again.
+type replayedSource struct {
+	connectors.Replayer
+	splits []connectors.Split
+	node   string
+	ends   map[committed.SplitKey]committed.SplitState
+}
+
+// Splits implements connectors.Source.
+func (s *replayedSource) Splits(context.Context) ([]connectors.Split, error) { return s.splits, nil }
+
+// Open implements connectors.Source.
+func (s *replayedSource) Open(ctx context.Context, split connectors.Split, pos []byte) (connectors.Reader, error) {
+	return s.Replay(ctx, split, pos, s.ends[committed.SplitKey{Source: s.node, Split: split.ID}].Position)
+}
+
+// Close implements connectors.Source. The pipeline keeps using the underlying source.
+func (*replayedSource) Close() error { return nil }
+
+// discardSink drops the output of a replay, which the real sinks already have.
+type discardSink struct{}
+
+func (discardSink) Write(*columnar.Batch, func(int32, error)) error { return nil }
+
+func (discardSink) Committed(context.Context) error { return nil }
+
+func (discardSink) Aborted() {}
+
+func (discardSink) Close() error { return nil }
