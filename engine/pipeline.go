@@ -111,7 +111,7 @@ func (o *Options) newShard() *shard.Shard {
 		Plan: plan.New(g), Client: client.New(o.Cluster, client.Options{Logger: o.Logger}), Logger: logger,
 		Progress: monitor.NewProgress(g, logger), Spans: spans.New(o.TracerProvider, g.Name),
 		Worker: o.Worker, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce, EpochMax: o.Epoch,
-		Fs: o.FS, StateDir: o.StateDir, Parallelism: o.Parallelism,
+		FS: o.FS, StateDir: o.StateDir, Parallelism: o.Parallelism,
 		Connector: func(n *dsl.Node) connectors.Env {
 			env := connectors.Env{Pipeline: g.Name, Node: n.Name, Dir: o.Dir, Stdout: o.Stdout, Logger: logger.With("node", n.Name), Endless: !g.Bounded()}
 			if n.Record != nil {

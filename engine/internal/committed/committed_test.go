@@ -66,8 +66,8 @@ func TestNameKind(t *testing.T) {
 // called, so none are left behind.
 func TestRenamedTopicSource(t *testing.T) {
 	log := &Recorded{Splits: map[SplitKey]SplitState{{"clicks", "0"}: {Known: true}, {"files", "a.log"}: {Known: true, Position: []byte{1}}}}
-	log.Epoch = Record{Epoch: 3, Names: stableNames{"source": {"clicks": {As: "clicks"}, "files": {As: "files"}}}}
-	got := RemovedSources(log, stableNames{"source": {"events": {As: "events"}}})
+	log.Epoch = Record{Epoch: 3, Names: StableNames{"source": {"clicks": {As: "clicks"}, "files": {As: "files"}}}}
+	got := RemovedSources(log, StableNames{"source": {"events": {As: "events"}}})
 	if want := map[string]int{"files": 1}; !maps.Equal(got, want) {
 		t.Errorf("left behind: %v, want %v", got, want)
 	}

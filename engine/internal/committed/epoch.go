@@ -34,12 +34,12 @@ type Epoch struct {
 	Changelog   Extent
 	refreshed   time.Time // when all positions were last committed
 
-	Names          stableNames
+	Names          StableNames
 	Dropped        []string          // stable names of discarded operator state
 	renamed        bool              // no epoch has recorded names, dropped and fingerprints yet
 	emitted        map[string]int64  // see Record
 	upstreamHashes map[string]string // see Record
-	Fingerprints   *fingerprints     // as the next epoch records them
+	Fingerprints   *Fingerprints     // as the next epoch records them
 
 	HasLedgers  bool                       // a sink is ahead of the state
 	Provisional map[string]provisionalRows // not yet in the ledgers, by stable name
@@ -122,7 +122,7 @@ func (c *Epoch) AddSplits(source *dsl.Node, splits []connectors.Split) error {
 }
 
 // LoadOffsets sets the positions of topic splits.
-func (c *Epoch) LoadOffsets(r *resumption) {
+func (c *Epoch) LoadOffsets(r *Resumption) {
 	for k, tp := range c.topicSplits {
 		if at, ok := r.at[tp]; ok {
 			c.positions[k] = at

@@ -23,14 +23,14 @@ import (
 // each may be retracted later and must then match what its readers hold. So every epoch records, for
 // each reader of a table, a fingerprint of the path from the operator that stores the table.
 
-// fingerprints is the part of an epoch record that describes what the readers of tables hold.
-type fingerprints struct {
+// Fingerprints is the part of an epoch record that describes what the readers of tables hold.
+type Fingerprints struct {
 	Operators map[string]string       `json:"operators,omitempty"` // by stable name
 	Targets   map[string]TargetRecord `json:"targets,omitempty"`   // by targetID
 	Topics    map[string]string       `json:"topics,omitempty"`    // hex IDs of the targets that are topics, by name
 	// Expressions holds the OwnExpressions that each table of a stream was built with, by stable name.
 	Expressions map[string]string `json:"expressions,omitempty"`
-	// Formats holds the sourceFormats that each state was built with.
+	// Formats holds the SourceFormats that each state was built with.
 	Formats map[string]string `json:"formats,omitempty"`
 	// Assumed lists the operators and targets that are older than fingerprints, and so may have
 	// missed an edit.
@@ -50,7 +50,7 @@ type TargetRecord struct {
 const Refreshing = "refreshing"
 
 // Equal reports whether o exists and says the same.
-func (f *fingerprints) Equal(o *fingerprints) bool {
+func (f *Fingerprints) Equal(o *Fingerprints) bool {
 	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.Equal(f.Targets, o.Targets) &&
 		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && maps.Equal(f.Formats, o.Formats) &&
 		slices.Equal(f.Assumed, o.Assumed)
@@ -58,9 +58,9 @@ func (f *fingerprints) Equal(o *fingerprints) bool {
 
 // presentFingerprints returns the fingerprints of the graph, with what the last epoch knew of targets
 // that are not in it.
-func (c *Epoch) presentFingerprints(log *Recorded) *fingerprints {
-	last, was := &log.Epoch, cmp.Or(log.Epoch.Fingerprints, &fingerprints{})
-	f := &fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
+func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
+	last, was := &log.Epoch, cmp.Or(log.Epoch.Fingerprints, &Fingerprints{})
+	f := &Fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
 		Expressions: map[string]string{}, Formats: map[string]string{}}
 	for id := range was.Targets {
 		if !strings.HasPrefix(id, ownTarget) {
@@ -123,7 +123,7 @@ func (r *Record) Assumes(kind dsl.Kind, as, id string) bool {
 }
 
 // confirm records that an operator or target has been computed from the whole table.
-func (f *fingerprints) confirm(id string) {
+func (f *Fingerprints) confirm(id string) {
 	f.Assumed = slices.DeleteFunc(f.Assumed, func(assumed string) bool { return assumed == id })
 }
 

@@ -20,11 +20,11 @@ type stableName struct {
 	Was string `json:"was,omitempty"` // `was` in the pipeline file
 }
 
-// stableNames holds the names of stateful nodes, by dsl.Kind string and then by node name.
-type stableNames map[string]map[string]stableName
+// StableNames holds the names of stateful nodes, by dsl.Kind string and then by node name.
+type StableNames map[string]map[string]stableName
 
 // Owners maps stable names to node names, for one kind of node.
-func (k stableNames) Owners(kind dsl.Kind) map[string]string {
+func (k StableNames) Owners(kind dsl.Kind) map[string]string {
 	nodes := map[string]string{}
 	for node, name := range k[kind.String()] {
 		nodes[name.As] = node
@@ -35,14 +35,14 @@ func (k stableNames) Owners(kind dsl.Kind) map[string]string {
 // nameNodes assigns stable names to a graph's nodes. last holds the names of the last epoch, or
 // is nil if none were recorded; `was` or the node's name then applies. dropped lists the names of
 // discarded operator state.
-func nameNodes(g *dsl.Graph, last stableNames, dropped []string) (stableNames, error) {
+func nameNodes(g *dsl.Graph, last StableNames, dropped []string) (StableNames, error) {
 	byKind := map[dsl.Kind][]*dsl.Node{}
 	for _, n := range g.Nodes {
 		if n.Kind != dsl.Operator || plan.Keyed(n) {
 			byKind[n.Kind] = append(byKind[n.Kind], n)
 		}
 	}
-	names := stableNames{}
+	names := StableNames{}
 	for kind, nodes := range byKind {
 		var err error
 		var gone []string
@@ -93,7 +93,7 @@ func nameKind(nodes []*dsl.Node, last map[string]stableName, dropped []string) (
 }
 
 // RemovedSources returns the split count of each source of the last epoch that has no successor.
-func RemovedSources(log *Recorded, now stableNames) map[string]int {
+func RemovedSources(log *Recorded, now StableNames) map[string]int {
 	gone := map[string]int{}
 	owners, had := now.Owners(dsl.Source), log.Epoch.Names.Owners(dsl.Source)
 	for k, s := range log.Splits {

@@ -37,14 +37,14 @@ type Record struct {
 	Watermarks map[string]int64 `json:"watermarks,omitempty"`
 	// TopicIDs holds the hex IDs of the topics in Offsets and of the changelog, if any, by name.
 	TopicIDs map[string]string `json:"topic_ids,omitempty"`
-	Names    stableNames       `json:"names,omitempty"`
+	Names    StableNames       `json:"names,omitempty"`
 	// Emitted holds each operator's emittedUntil, by stable name.
 	Emitted map[string]int64 `json:"written,omitempty"`
 	// UpstreamHashes holds the UpstreamHash that each state was built with, by stable name.
 	UpstreamHashes map[string]string `json:"made,omitempty"`
 	// Fingerprints describes what the readers of tables hold. Older records have Views instead: each
 	// operator's TableView, by stable name.
-	Fingerprints *fingerprints     `json:"fingerprints,omitempty"`
+	Fingerprints *Fingerprints     `json:"fingerprints,omitempty"`
 	Views        map[string]string `json:"views,omitempty"`
 	// Ledgers is set if a sink's ledger has entries.
 	Ledgers bool `json:"ledgers,omitempty"`

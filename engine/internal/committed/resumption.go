@@ -65,8 +65,8 @@ type ResumePolicy struct {
 	Moved     MovedOffsets
 }
 
-// resumption says where a run continues in the partitions of its source topics.
-type resumption struct {
+// Resumption says where a run continues in the partitions of its source topics.
+type Resumption struct {
 	policy  ResumePolicy
 	at      map[client.TopicPartition]SplitState
 	Moved   *OffsetsMoved // Current holds only the offsets that were moved
@@ -75,8 +75,8 @@ type resumption struct {
 }
 
 // planResumption decides where each partition of the source topics continues.
-func (l *Log) planResumption(s *Survey, policy ResumePolicy) (resumption, error) {
-	r := resumption{policy: policy, at: map[client.TopicPartition]SplitState{}, Moved: &OffsetsMoved{l.plan.Graph.Name, s.Recorded.Epoch.Offsets, map[string]int64{}}}
+func (l *Log) planResumption(s *Survey, policy ResumePolicy) (Resumption, error) {
+	r := Resumption{policy: policy, at: map[client.TopicPartition]SplitState{}, Moved: &OffsetsMoved{l.plan.Graph.Name, s.Recorded.Epoch.Offsets, map[string]int64{}}}
 	for _, f := range l.plan.Sources {
 		for tp := (client.TopicPartition{Topic: connectors.LogTopic(f.Head.Source)}); ; tp.Partition++ {
 			start, exists := s.starts[tp]
@@ -110,7 +110,7 @@ func (l *Log) planResumption(s *Survey, policy ResumePolicy) (resumption, error)
 const sourceDecides = -1
 
 // resume returns the offset at which a partition should continue, and the rest of its state.
-func (r *resumption) resume(s *Survey, source *dsl.Node, tp client.TopicPartition, mayBeAhead bool) (int64, SplitState, error) {
+func (r *Resumption) resume(s *Survey, source *dsl.Node, tp client.TopicPartition, mayBeAhead bool) (int64, SplitState, error) {
 	at, recorded := s.Recorded.Epoch.Position(tp)
 	last := s.Recorded.Epoch.Offsets[tp.String()]
 	group, committed := s.offsets[tp]
@@ -140,10 +140,10 @@ func (r *resumption) resume(s *Survey, source *dsl.Node, tp client.TopicPartitio
 }
 
 // DescribeMoves returns how the offsets were moved, in words.
-func (r *resumption) DescribeMoves() string { return r.Moved.describe() }
+func (r *Resumption) DescribeMoves() string { return r.Moved.describe() }
 
 // Report warns about rows that the run skips or reads again.
-func (r *resumption) Report(logger *slog.Logger) {
+func (r *Resumption) Report(logger *slog.Logger) {
 	switch {
 	case len(r.Moved.Current) == 0:
 	case r.policy.Moved == UndoOffsets:

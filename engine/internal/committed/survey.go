@@ -18,7 +18,7 @@ type Survey struct {
 	offsets  map[client.TopicPartition]client.Committed // of the group
 	starts   map[client.TopicPartition]int64            // of the source topics and the internal ones
 
-	Resume    resumption
+	Resume    Resumption
 	Changelog ChangelogLoss
 }
 

@@ -86,7 +86,7 @@ func (c *Epoch) SourceFormats(n *dsl.Node, rules dsl.Legacy) map[string]string {
 	return formats
 }
 
-// FormatsOfState returns the sourceFormats that an operator's state was built with. The second
+// FormatsOfState returns the SourceFormats that an operator's state was built with. The second
 // release recorded none, and is taken to have run the same file.
 func (c *Epoch) FormatsOfState(n *dsl.Node, last *Record) map[string]string {
 	if last.Fingerprints == nil {

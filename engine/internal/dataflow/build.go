@@ -84,7 +84,7 @@ type Builder struct {
 	closers []func() error
 	readers findingReaders
 
-	sideChains []*sideChain
+	sideChains []*SideChain
 
 	watermarks map[*dsl.Node][]*monitor.Gauge // of the chains that run each node
 }

@@ -28,7 +28,7 @@ type Generation struct {
 	wait   sync.WaitGroup
 	Failed chan struct{} // closed with the first failure
 	once   sync.Once
-	Cause  error // read after failed is closed
+	Cause  error // read after Failed is closed
 
 	open atomic.Pointer[barrierRequest] // the barrier that tasks answer
 }

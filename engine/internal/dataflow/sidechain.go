@@ -13,23 +13,23 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// sideChain leads from a table to one of its sinks, past every other reader. The coordinator uses it
+// SideChain leads from a table to one of its sinks, past every other reader. The coordinator uses it
 // to write to that sink while the tasks are paused.
-type sideChain struct {
+type SideChain struct {
 	fails       *failureSink
 	first, last *port // of the path
 	sink        *sinkInput
 }
 
 // SideChain builds the side chain of a table's sink.
-func (b *Builder) SideChain(sink *dsl.Node) (*sideChain, error) {
+func (b *Builder) SideChain(sink *dsl.Node) (*SideChain, error) {
 	path := plan.PathTo(sink.Inputs[0][0])
 	c, err := b.chain(b.env.Plan.SideFragment(sink), &gate{ctx: b.ctx})
 	if err != nil {
 		return nil, fmt.Errorf("sink %s: %w", sink.Name, err)
 	}
 	last := c.ports[plan.PortOf(sink.Inputs[0][0])]
-	side := &sideChain{c.fails, c.ports[plan.PortOf(path.Edges[0])], last, last.outs[0].(*sinkInput)}
+	side := &SideChain{c.fails, c.ports[plan.PortOf(path.Edges[0])], last, last.outs[0].(*sinkInput)}
 	b.sideChains = append(b.sideChains, side)
 	return side, nil
 }
@@ -45,10 +45,10 @@ func (b *Builder) FlushSideChains() error {
 }
 
 // Push sends rows of the table along the path.
-func (c *sideChain) Push(b *columnar.Batch) error { return c.first.Push(b) }
+func (c *SideChain) Push(b *columnar.Batch) error { return c.first.Push(b) }
 
 // Write sends changes straight to the sink, past its ledger.
-func (c *sideChain) Write(b *columnar.Batch) error {
+func (c *SideChain) Write(b *columnar.Batch) error {
 	defer c.sink.timer.Enter().Resume()
 	if err := c.sink.send(b); err != nil {
 		return err
@@ -80,7 +80,7 @@ func (passOn) Close() error { return nil }
 
 // SideWriter returns a function that writes to a table's sink. It builds the side chain on first use.
 func (g *Generation) SideWriter(sink *dsl.Node) func(*columnar.Batch) error {
-	var side *sideChain
+	var side *SideChain
 	return func(rows *columnar.Batch) (err error) {
 		if side == nil {
 			if side, err = g.build.SideChain(sink); err != nil {
@@ -93,7 +93,7 @@ func (g *Generation) SideWriter(sink *dsl.Node) func(*columnar.Batch) error {
 
 // keyDeleter sends a table's rows along a side chain, and deletes the keys of those that do not arrive.
 type keyDeleter struct {
-	side              *sideChain
+	side              *SideChain
 	tableKey, sinkKey []int
 	keys              tablerows.Encoder
 	arrived           map[string]bool // of the batch that is being pushed
@@ -101,7 +101,7 @@ type keyDeleter struct {
 }
 
 // Deleting returns a function like push that also deletes the keys of the rows that do not arrive.
-func (c *sideChain) Deleting() func(*columnar.Batch) error {
+func (c *SideChain) Deleting() func(*columnar.Batch) error {
 	sink := c.sink.node
 	table := plan.PathTo(sink.Inputs[0][0]).Origin
 	d := &keyDeleter{side: c, sinkKey: plan.KeyColumns(sink), arrived: map[string]bool{}}

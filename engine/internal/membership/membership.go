@@ -63,7 +63,7 @@ type Member struct {
 type Tenure struct {
 	generation atomic.Pointer[client.Generation] // the latest of them
 	Lost       chan struct{}                     // closed when the tenure ends
-	Err        error                             // read after lost is closed
+	Err        error                             // read after Lost is closed
 }
 
 // NewTenure returns a tenure that begins with gen.

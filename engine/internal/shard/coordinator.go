@@ -31,7 +31,7 @@ type openEpoch struct {
 }
 
 // Run runs one generation: epochs until the input ends, the run is stopped, or the first failure.
-// After a failure the caller must call afterFailure.
+// After a failure the caller must call AfterFailure.
 func (s *Shard) Run(ctx context.Context) error {
 	splits, err := s.Discover(ctx)
 	if err != nil {

@@ -23,7 +23,7 @@ func (s *Shard) Crash(ctx context.Context) error {
 	if err := errors.Join(log.abort(ctx), s.State.Close(), log.replay(s.Plan.SplitsTopic(), recorded.Apply)); err != nil {
 		return err
 	}
-	s.State.Fs = vfs.Memory()
+	s.State.FS = vfs.Memory()
 	if err := s.LoadEpoch(recorded); err != nil {
 		return err
 	}

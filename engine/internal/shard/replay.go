@@ -16,7 +16,7 @@ import (
 // it writes to the log. The caller must give it sources, and close its state.
 func (s *Shard) NewReplay(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	o := s.Options
-	o.Plan, o.Progress, o.Spans, o.Fs, o.StateDir = plan.New(g), monitor.NewProgress(g, o.Logger), nil, vfs.Memory(), "/replay"
+	o.Plan, o.Progress, o.Spans, o.FS, o.StateDir = plan.New(g), monitor.NewProgress(g, o.Logger), nil, vfs.Memory(), "/replay"
 	r := New(o)
 	r.txn.log, r.tenure, r.Owned, r.Last.Names, r.sinks = &replayLog{}, s.tenure, true, s.Last.Names, sinks
 	return r

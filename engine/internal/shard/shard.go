@@ -37,7 +37,7 @@ type Options struct {
 	AtLeastOnce       bool
 	EpochMax          time.Duration
 
-	Fs          vfs.FS
+	FS          vfs.FS
 	StateDir    string
 	Parallelism int
 }
@@ -97,7 +97,7 @@ func New(o Options) *Shard {
 		isolation: dataflow.NewIsolations(o.Plan.Graph),
 	}
 	s.State = &state.Backend{Options: state.Options{
-		Fs: o.Fs, Dir: o.StateDir, Parallelism: o.Parallelism, AtLeastOnce: o.AtLeastOnce, Plan: o.Plan, Log: s.Log, Last: s.Last, Logger: o.Logger,
+		FS: o.FS, Dir: o.StateDir, Parallelism: o.Parallelism, AtLeastOnce: o.AtLeastOnce, Plan: o.Plan, Log: s.Log, Last: s.Last, Logger: o.Logger,
 	}}
 	return s
 }

@@ -21,7 +21,7 @@ import (
 
 // Options configures a Backend.
 type Options struct {
-	Fs          vfs.FS
+	FS          vfs.FS
 	Dir         string
 	Parallelism int // tasks of a keyed operator that asks for no number
 	AtLeastOnce bool
@@ -81,14 +81,14 @@ func (b *Backend) open() error {
 }
 
 func (b *Backend) openStore(n *dsl.Node) error {
-	dir, err := stateDir(b.Fs, b.Dir, b.Last.StableName(n))
+	dir, err := stateDir(b.FS, b.Dir, b.Last.StableName(n))
 	if err != nil {
 		return err
 	}
 	// A store has up to four write buffers, which come on top of the budget.
 	memTable := min(max(b.Plan.Graph.Options.StateMemory/16/int64(max(len(b.Plan.Stages), 1)), 1<<20), 8<<20)
 	store, err := statestore.Open(statestore.Options{
-		FS: b.Fs, Dir: dir, Logger: b.Logger, MemTableBytes: uint64(memTable),
+		FS: b.FS, Dir: dir, Logger: b.Logger, MemTableBytes: uint64(memTable),
 		Budget: b.budget, Overdraw: n == LedgerNode,
 		Identity: statestore.Identity{
 			ClusterID: b.Cluster, Pipeline: b.Plan.Graph.Name,

@@ -46,7 +46,7 @@ type OperatorState struct {
 	unreadable *dsl.Node
 	mixed      *dsl.Node   // the operator, if it can use its state but a rebuild may correct it
 	refresh    *refresh    // of a sink
-	reloads    []*dsl.Node // see reload.go
+	reloads    []*dsl.Node // see planReloads
 	rebuilds   []*dsl.Node // all operators that a rebuild of this state includes
 }
 

@@ -30,7 +30,7 @@ import (
 // it holds back results that the old version has not emitted.
 //
 // One epoch, which moves no position, then replaces the old state and records which sinks must be
-// refreshed (see refresh.go). After a crash before that
+// refreshed. After a crash before that
 // commit, the next run restarts the rebuild. (To rebuild while the old version is running, a
 // replay would have to catch up with it repeatedly before replacing the state.)
 func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
