@@ -149,7 +149,12 @@ var Importers = map[string][]string{
 	"github.com/prometheus/client_model":       {"log/internal/metrics"},
 	"github.com/santhosh-tekuri/jsonschema/v6": {"console/internal/consoletest"},
 	// The log itself: other packages use a client.Cluster.
-	module + "/log":                  {"cli/internal/nodecmd", "cli/internal/pipecmd", "console/internal/consoletest"},
+	module + "/log": {"cli/internal/nodecmd", "cli/internal/pipecmd", "console/internal/consoletest"},
+	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
+	module + "/log/client": {
+		"cli/...", "console/...", "connectors/...", "internal/logview", "engine", "engine/internal/upgrade",
+		"engine/internal/shard", "engine/internal/state", "engine/internal/committed", "engine/internal/membership", "engine/internal/access",
+	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},
 }
 
