@@ -22,7 +22,8 @@ func TestCheckSees(t *testing.T) {
 	const ours = module + "/"
 	for name, c := range map[string]struct{ path, text, want string }{
 		"an arrow upwards":          {"dsl/a.go", "// Package dsl x\npackage dsl\nimport _ \"" + ours + "engine\"", "does not stand below"},
-		"the same layer":            {"statestore/a.go", "// Package statestore x\npackage statestore\nimport _ \"" + ours + "log/client\"", "does not stand below"},
+		"the same layer":            {"statestore/a.go", "// Package statestore x\npackage statestore\nimport _ \"" + ours + "internal/calendar\"", "does not stand below"},
+		"Kafka in the dataflow":     {"engine/internal/dataflow/a.go", "// Package dataflow x\npackage dataflow\nimport _ \"" + ours + "log/client\"", "belongs to"},
 		"two verbs":                 {"connectors/topic/a.go", "// Package topic x\npackage topic\nimport _ \"" + ours + "connectors/file\"", "does not stand below"},
 		"upwards within the log":    {"log/internal/storage/a.go", "// Package storage x\npackage storage\nimport _ \"" + ours + "log/internal/replica\"", "does not stand below"},
 		"an unknown package":        {"util/a.go", "// Package util x\npackage util", "no layer for this package"},
