@@ -1,6 +1,7 @@
 package dsl
 
 import (
+	"cmp"
 	"os"
 
 	"github.com/millrace/millrace/connectors"
@@ -22,12 +23,8 @@ type Catalog struct {
 
 // orDefault replaces nil fields with their defaults.
 func (c Catalog) orDefault() Catalog {
-	if c.Operators == nil {
-		c.Operators = operators.Default
-	}
-	if c.Connectors == nil {
-		c.Connectors = connectors.Default
-	}
+	c.Operators = cmp.Or(c.Operators, operators.Default)
+	c.Connectors = cmp.Or(c.Connectors, connectors.Default)
 	if c.Formats == nil {
 		c.Formats = codec.List()
 	}

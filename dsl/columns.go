@@ -114,15 +114,13 @@ func needPositions(g *Graph) {
 	fails := map[*Node]bool{} // the node or one downstream can fail on an input row
 	for _, n := range slices.Backward(g.Nodes) {
 		fails[n] = n.Kind == Sink || n.Kind == Operator && (n.Op.MayFail || n.Op.Positions || n.NeedPos && n.Op.Key == nil) || fails[n]
-		for _, edges := range n.Inputs {
-			for _, e := range edges {
-				switch {
-				case e.From == nil || e.Port == errorsPort:
-				case e.From.IsLate(e.Port):
-					fails[e.From] = true // positions must reach its late port
-				case fails[n]:
-					e.From.NeedPos = true
-				}
+		for _, e := range slices.Concat(n.Inputs...) {
+			switch {
+			case e.From == nil || e.Port == errorsPort:
+			case e.From.IsLate(e.Port):
+				fails[e.From] = true // positions must reach its late port
+			case fails[n]:
+				e.From.NeedPos = true
 			}
 		}
 	}

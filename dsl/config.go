@@ -1,6 +1,7 @@
 package dsl
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -146,12 +147,7 @@ func parseDefault(text string, at spec.Pos) *tree {
 }
 
 // orPipeline returns what, or "a pipeline" at the top level.
-func orPipeline(what string) string {
-	if what == "" {
-		return "a pipeline"
-	}
-	return what
-}
+func orPipeline(what string) string { return cmp.Or(what, "a pipeline") }
 
 func primaryField(fields []spec.Field) *spec.Field {
 	for i := range fields {

@@ -1,6 +1,7 @@
 package dsl
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -21,11 +22,7 @@ func (et *EventTime) describe() string {
 	if et == nil {
 		return ""
 	}
-	what := et.Field
-	if what == "" {
-		what = et.Expr.Show()
-	}
-	parts := []string{what, "out of order by " + spec.DurationText(et.OutOfOrder)}
+	parts := []string{cmp.Or(et.Field, et.Expr.Show()), "out of order by " + spec.DurationText(et.OutOfOrder)}
 	if et.Idle == 0 {
 		parts = append(parts, "never idle")
 	} else {
@@ -44,8 +41,6 @@ func orWord(d time.Duration, word string) string {
 	}
 	return spec.DurationText(d)
 }
-
-func micros(us int64) string { return spec.DurationText(time.Duration(us) * time.Microsecond) }
 
 // bytesText formats n in the largest unit that divides it.
 func bytesText(n int64) string {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -125,10 +126,8 @@ func describeNode(g *Graph, n *Node) nodeDescription {
 		Name: n.Name, Kind: n.Kind.String(), Verb: n.Verb, Description: g.show(n.Description), Was: n.Was,
 		Format: n.Format.Name, Schema: columns(n.Schema), OnError: n.OnError.String(), Config: plainConfig(n.Config),
 	}
-	for _, edges := range n.Inputs {
-		for _, e := range edges {
-			d.From = append(d.From, e.String())
-		}
+	for _, e := range slices.Concat(n.Inputs...) {
+		d.From = append(d.From, e.String())
 	}
 	d.From = slices.Compact(d.From) // the error ports of a source and of its table have one name
 	switch n.Kind {
@@ -177,7 +176,7 @@ func describeOperator(g *Graph, n *Node, d *nodeDescription) {
 	}
 	d.Keeps = g.show(n.Op.Keeps + keptColumns(n))
 	if t := n.Op.Timing; t != nil {
-		d.Lateness = micros(t.Lateness)
+		d.Lateness = spec.DurationText(time.Duration(t.Lateness) * time.Microsecond)
 	}
 	for _, note := range n.Op.Notes {
 		d.Expressions = append(d.Expressions, expressionMode{g.show(note.Text), note.Mode})

@@ -2,6 +2,7 @@ package dsl
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"strings"
 	"text/tabwriter"
@@ -51,7 +52,7 @@ func (n *nodeDescription) text(b *bytes.Buffer) {
 		line("schema", columnsText(n.Schema))
 	}
 	if len(n.Reads) < len(n.Schema) && n.Kind == Source.String() {
-		line("decodes", orNothing(strings.Join(n.Reads, ", ")))
+		line("decodes", cmp.Or(strings.Join(n.Reads, ", "), "nothing"))
 	}
 	line("event time", n.EventTime)
 	line("key", strings.Join(n.Key, ", "))
@@ -78,12 +79,5 @@ func columnsText(columns []columnDescription) string {
 	for _, c := range columns {
 		parts = append(parts, c.Name+" "+c.Type)
 	}
-	return orNothing(strings.Join(parts, ", "))
-}
-
-func orNothing(s string) string {
-	if s == "" {
-		return "nothing"
-	}
-	return s
+	return cmp.Or(strings.Join(parts, ", "), "nothing")
 }

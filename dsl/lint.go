@@ -15,10 +15,8 @@ import (
 func Lint(g *Graph) spec.Errors {
 	l := linter{g: g, read: map[Edge]bool{}}
 	for _, n := range g.Nodes {
-		for _, edges := range n.Inputs {
-			for _, e := range edges {
-				l.read[e] = true
-			}
+		for _, e := range slices.Concat(n.Inputs...) {
+			l.read[e] = true
 		}
 	}
 	for _, n := range g.Nodes {
@@ -65,12 +63,7 @@ func (g *Graph) Guarantee() connectors.Guarantee {
 
 // Bounded reports whether every source is bounded, so that the pipeline terminates.
 func (g *Graph) Bounded() bool {
-	for _, n := range g.Nodes {
-		if n.Kind == Source && !n.Source.Bounded {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(g.Nodes, func(n *Node) bool { return n.Kind == Source && !n.Source.Bounded })
 }
 
 type linter struct {

@@ -137,11 +137,6 @@ func (e Edge) String() string {
 	return e.From.shown() + "." + e.Port
 }
 
-func mergeable(a, b columnar.Type) bool {
-	_, ok := widenType(a, b)
-	return ok
-}
-
 // schemaDiff describes how two schemas differ.
 func schemaDiff(aName string, a *columnar.Schema, bName string, b *columnar.Schema) string {
 	var diffs []string
@@ -149,8 +144,8 @@ func schemaDiff(aName string, a *columnar.Schema, bName string, b *columnar.Sche
 		i := b.Index(c.Name)
 		if i < 0 {
 			diffs = append(diffs, fmt.Sprintf("%s is only in %s", c.Name, aName))
-		} else if o := b.Columns[i]; !mergeable(c.Type, o.Type) {
-			diffs = append(diffs, fmt.Sprintf("%s is %s in %s and %s in %s", c.Name, c.Type, aName, o.Type, bName))
+		} else if _, ok := widenType(c.Type, b.Columns[i].Type); !ok {
+			diffs = append(diffs, fmt.Sprintf("%s is %s in %s and %s in %s", c.Name, c.Type, aName, b.Columns[i].Type, bName))
 		}
 	}
 	for _, c := range b.Columns {

@@ -47,21 +47,16 @@ const (
 // section reads the nodes of one kind, continuing past errors.
 func (r *reader) section(k Kind, t *tree) {
 	what := k.String() + "s"
-	if t == nil || t.shape == isNull {
-		if t != nil && k != Operator {
-			r.errorf(t.pos, "missing-key", "%s is empty; a pipeline needs at least one %s", what, k)
-		}
-		return
-	}
-	if t.shape != isMapping {
+	switch {
+	case t == nil:
+	case t.shape != isMapping && t.shape != isNull:
 		r.errorf(t.pos, "type", "%s takes a mapping from names to %s, not %s", what, what, t.shape)
-		return
-	}
-	if len(t.entries) == 0 && k != Operator {
+	case len(t.entries) == 0 && k != Operator:
 		r.errorf(t.pos, "missing-key", "%s is empty; a pipeline needs at least one %s", what, k)
-	}
-	for _, m := range t.entries {
-		r.node(k, m)
+	default:
+		for _, m := range t.entries {
+			r.node(k, m)
+		}
 	}
 }
 

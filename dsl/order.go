@@ -43,17 +43,15 @@ type sorter struct {
 func (s *sorter) visit(d *draft) {
 	s.state[d] = open
 	s.path = append(s.path, d)
-	for _, edges := range d.Inputs {
-		for _, e := range edges {
-			if e.From == nil {
-				continue
-			}
-			switch from := s.drafts[e.From]; s.state[from] {
-			case unseen:
-				s.visit(from)
-			case open:
-				s.report(s.path[slices.Index(s.path, from):])
-			}
+	for _, e := range slices.Concat(d.Inputs...) {
+		if e.From == nil {
+			continue
+		}
+		switch from := s.drafts[e.From]; s.state[from] {
+		case unseen:
+			s.visit(from)
+		case open:
+			s.report(s.path[slices.Index(s.path, from):])
 		}
 	}
 	s.path = s.path[:len(s.path)-1]

@@ -195,13 +195,9 @@ func (r *reader) checkRenames() {
 		if d.Was == "" {
 			continue
 		}
-		space := r.byName
-		if d.Kind == Sink {
-			space = r.sinks
-		}
-		key := d.Was
-		if d.Kind == Sink {
-			key += " " // sinks have their own namespace
+		space, key := r.byName, d.Was
+		if d.Kind == Sink { // sinks have their own namespace
+			space, key = r.sinks, key+" "
 		}
 		switch other, exists := space[d.Was]; {
 		case exists && other == d:

@@ -14,17 +14,10 @@ import (
 
 // plan calls the verb's Plan with the input schemas. It skips a node with an invalid input.
 func (r *reader) plan(d *draft) {
-	if d.Kind != Source && len(d.Inputs) == 0 {
+	fromBroken := func(e Edge) bool { return e.From != nil && r.byName[e.From.Name].broken }
+	if d.Kind != Source && len(d.Inputs) == 0 || slices.ContainsFunc(slices.Concat(d.Inputs...), fromBroken) {
 		d.broken = true
 		return
-	}
-	for _, edges := range d.Inputs {
-		for _, e := range edges {
-			if e.From != nil && r.byName[e.From.Name].broken {
-				d.broken = true
-				return
-			}
-		}
 	}
 	before := r.count
 	switch d.Kind {
@@ -227,8 +220,8 @@ func (r *reader) reportAtVerb(d *draft, e *spec.Error) {
 
 // reportExprError records an error at its position inside an expression.
 func (r *reader) reportExprError(v spec.Value, err error) {
-	var e *expr.Error
-	if !errors.As(err, &e) {
+	e, ok := errors.AsType[*expr.Error](err)
+	if !ok {
 		r.errorf(v.Pos, "expression", "%s", err)
 		return
 	}

@@ -1,6 +1,10 @@
 package dsl
 
-import "github.com/millrace/millrace/operators/spec"
+import (
+	"slices"
+
+	"github.com/millrace/millrace/operators/spec"
+)
 
 // policies resolves each node's error policy: its own, else the pipeline's, else `route` if
 // the error port is read and `fail` if not. The default never loses a row.
@@ -48,24 +52,15 @@ func (r *reader) errorSink(d *draft) {
 
 // readsErrors reports whether a sink is fed by an error port.
 func readsErrors(n *Node) bool {
-	for _, edges := range n.Inputs {
-		for _, e := range edges {
-			if e.Port == errorsPort {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(slices.Concat(n.Inputs...), func(e Edge) bool { return e.Port == errorsPort })
 }
 
 // readPorts returns the set of ports that some node reads.
 func readPorts(drafts []*draft) map[Edge]bool {
 	read := map[Edge]bool{}
 	for _, d := range drafts {
-		for _, edges := range d.Inputs {
-			for _, e := range edges {
-				read[e] = true
-			}
+		for _, e := range slices.Concat(d.Inputs...) {
+			read[e] = true
 		}
 	}
 	return read

@@ -77,8 +77,8 @@ func partsSchema(parts []connectors.Part, entries []spec.Entry) *columnar.Schema
 
 // explainPart rewords an unknown-column error in terms of record parts.
 func explainPart(text string, parts []connectors.Part, err error) error {
-	var e *expr.Error
-	if !errors.As(err, &e) || e.Rule != "unknown-column" {
+	e, ok := errors.AsType[*expr.Error](err)
+	if !ok || e.Rule != "unknown-column" {
 		return err
 	}
 	name := string([]rune(text)[e.From:e.To])

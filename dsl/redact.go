@@ -1,6 +1,7 @@
 package dsl
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,10 +38,7 @@ func (h *redactor) add(text, shown string) {
 	quoted := strconv.Quote(text)
 	for _, form := range []string{text, quoted[1 : len(quoted)-1]} {
 		at, found := slices.BinarySearchFunc(*h, form, func(r replacement, form string) int {
-			if d := len(form) - len(r.text); d != 0 {
-				return d
-			}
-			return strings.Compare(r.text, form)
+			return cmp.Or(len(form)-len(r.text), strings.Compare(r.text, form))
 		})
 		if !found {
 			*h = slices.Insert(*h, at, replacement{form, shown})

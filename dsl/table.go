@@ -1,6 +1,7 @@
 package dsl
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -168,10 +169,7 @@ func (r *reader) tableSink(d *draft, s *connectors.SinkSpec, m merged) (*columna
 		return nil, false
 	}
 	if named := texts(d.Key); named != nil && !sameNames(named, key) {
-		known := strings.Join(key, ", ")
-		if known == "" {
-			known = "nothing (it has a single row)"
-		}
+		known := cmp.Or(strings.Join(key, ", "), "nothing (it has a single row)")
 		r.errorf(d.Key[0].Pos, "table-key", "%s is keyed by %s, but the sink's key is %s", from, known, strings.Join(named, ", ")).Hint =
 			"omit key, or build a table keyed by " + strings.Join(named, ", ") + " first"
 		return nil, false

@@ -43,14 +43,7 @@ func UpdateTests(text []byte, changes []ExpectedRows) ([]byte, error) {
 			return nil, err
 		}
 	}
-	slices.SortStableFunc(u.edits, func(a, b edit) int { return a.from - b.from })
-	var out strings.Builder
-	at := 0
-	for _, e := range u.edits {
-		out.WriteString(u.text[at:e.from] + e.text)
-		at = e.end
-	}
-	return []byte(out.String() + u.text[at:]), nil
+	return []byte(u.edited(0, len(u.text))), nil
 }
 
 // updater collects edits of a text.
@@ -186,7 +179,7 @@ func (u *updater) edited(from, end int) string {
 		within = append(within, e)
 		return true
 	})
-	slices.SortFunc(within, func(a, b edit) int { return a.from - b.from })
+	slices.SortStableFunc(within, func(a, b edit) int { return a.from - b.from })
 	var out strings.Builder
 	for _, e := range within {
 		out.WriteString(u.text[from:e.from] + e.text)

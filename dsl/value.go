@@ -65,8 +65,7 @@ func (f *file) scalarValue(field spec.Field, t *tree, what string, v *spec.Value
 			f.errorf(t.pos, "type", "%s is not a valid %s", what, field.Type)
 			return
 		}
-		var unknown *spec.Error
-		if errors.As(err, &unknown) { // such as a zone
+		if unknown, ok := errors.AsType[*spec.Error](err); ok { // such as a zone
 			unknown.Pos = t.pos
 			f.report(unknown)
 			v.Zone = f.zone
