@@ -5,10 +5,12 @@
 package codec
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"log/slog"
-	"sort"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -173,10 +175,5 @@ func Lookup(name string) (*Format, bool) {
 func List() []*Format {
 	registry.RLock()
 	defer registry.RUnlock()
-	all := make([]*Format, 0, len(registry.formats))
-	for _, f := range registry.formats {
-		all = append(all, f)
-	}
-	sort.Slice(all, func(i, j int) bool { return all[i].Name < all[j].Name })
-	return all
+	return slices.SortedFunc(maps.Values(registry.formats), func(a, b *Format) int { return cmp.Compare(a.Name, b.Name) })
 }

@@ -9,6 +9,7 @@
 package connectortest
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -23,10 +24,7 @@ import (
 var seedFlag = flag.Uint64("connectortest.seed", 0, "seed of the conformance suite; 0 draws one")
 
 func random(t *testing.T) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	seed := cmp.Or(*seedFlag, rand.Uint64())
 	t.Logf("seed %d (run with -connectortest.seed %d to repeat)", seed, seed)
 	return rand.New(rand.NewPCG(seed, 0))
 }

@@ -178,7 +178,7 @@ func (p *decompressor) begin() error {
 	from, err := p.decompress(io.NewSectionReader(p.file, 0, 1<<62))
 	if err != nil {
 		p.end(err)
-		from = io.NopCloser(eof{})
+		from = io.NopCloser(bytes.NewReader(nil))
 	}
 	p.from = from
 	return nil
@@ -223,7 +223,3 @@ func (p *decompressor) Close() error {
 	p.close()
 	return p.file.Close()
 }
-
-type eof struct{}
-
-func (eof) Read([]byte) (int, error) { return 0, io.EOF }

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -98,15 +99,9 @@ func older(base string, a, b sibling) int {
 	x, _ := laterNameOf(base, filepath.Base(a.path))
 	y, _ := laterNameOf(base, filepath.Base(b.path))
 	if counted(x) && counted(y) {
-		if len(x) != len(y) {
-			return len(y) - len(x)
-		}
-		return strings.Compare(y, x)
+		return cmp.Or(len(y)-len(x), strings.Compare(y, x))
 	}
-	if c := a.info.ModTime().Compare(b.info.ModTime()); c != 0 {
-		return c
-	}
-	return strings.Compare(x, y)
+	return cmp.Or(a.info.ModTime().Compare(b.info.ModTime()), strings.Compare(x, y))
 }
 
 // counted reports whether a rotation suffix is a counter rather than a date.

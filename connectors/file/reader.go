@@ -273,10 +273,8 @@ func (r *reader) fail(text []byte, line int64, err error) {
 
 // pause waits before polling the file again.
 func pause(ctx context.Context) error {
-	t := time.NewTimer(connectors.Linger)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(connectors.Linger):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

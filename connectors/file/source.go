@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,10 +72,7 @@ func newSource(o sourceOptions, env connectors.Env) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	logger := env.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
+	logger := cmp.Or(env.Logger, slog.New(slog.DiscardHandler))
 	_, err = os.Stat(target)
 	return &source{
 		sourceOptions: o, target: target, logger: logger, record: env.Record(), pattern: err != nil && strings.ContainsAny(target, "*?["),
@@ -376,11 +374,8 @@ func (s *source) Close() error {
 // absolute resolves path against dir and expands a leading ~ to the home directory.
 func absolute(dir, path string) (string, error) {
 	if rest, ok := strings.CutPrefix(path, "~"); ok {
-		if _, err := os.Lstat(filepath.Join(dir, "~")); err == nil && (rest == "" || os.IsPathSeparator(rest[0])) {
-			return filepath.Join(dir, path), nil // a directory is really named ~
-		}
-		if rest != "" && !os.IsPathSeparator(rest[0]) {
-			return filepath.Join(dir, path), nil
+		if _, err := os.Lstat(filepath.Join(dir, "~")); err == nil || rest != "" && !os.IsPathSeparator(rest[0]) {
+			return filepath.Join(dir, path), nil // a directory is really named ~, or the name only begins with it
 		}
 		home, err := os.UserHomeDir()
 		if err != nil {

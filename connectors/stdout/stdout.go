@@ -80,11 +80,7 @@ type sink struct {
 
 // Write implements connectors.AfterCommitSink.
 func (s *sink) Write(b *columnar.Batch, rowError func(int32, error)) error {
-	for i := range b.Len() {
-		row := int32(i)
-		if b.Sel != nil {
-			row = b.Sel[i]
-		}
+	for row := range b.Selected() {
 		if err := s.printer.row(b, row); err != nil {
 			rowError(row, err)
 		}

@@ -124,8 +124,7 @@ func (r *reader) nextFetch(ctx context.Context) (*client.Fetched, error) {
 
 // wrapError adds the connectors sentinel that matches a client error.
 func wrapError(err error) error {
-	var lost *client.OffsetOutOfRangeError
-	if errors.As(err, &lost) {
+	if _, ok := errors.AsType[*client.OffsetOutOfRangeError](err); ok {
 		return fmt.Errorf("%w: %w", connectors.ErrOutOfRange, err)
 	}
 	return err
