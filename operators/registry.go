@@ -1,8 +1,10 @@
 package operators
 
 import (
+	"cmp"
 	"fmt"
-	"sort"
+	"maps"
+	"slices"
 	"sync"
 )
 
@@ -54,10 +56,5 @@ func (r *Registry) Lookup(name string) (*Spec, bool) {
 func (r *Registry) List() []*Spec {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	all := make([]*Spec, 0, len(r.byName))
-	for _, s := range r.byName {
-		all = append(all, s)
-	}
-	sort.Slice(all, func(i, j int) bool { return all[i].Name < all[j].Name })
-	return all
+	return slices.SortedFunc(maps.Values(r.byName), func(a, b *Spec) int { return cmp.Compare(a.Name, b.Name) })
 }

@@ -243,9 +243,9 @@ func (b *Buffer) Gather(src arrow.Array, sel []int32) {
 		}
 		b.n -= len(sel)
 	case *array.String:
-		b.gatherBytes(a.ValueOffsets(), a.Data().Buffers()[2], sel)
+		b.gatherBytes(a.ValueOffsets(), stringData(a.Data()), sel)
 	case *array.Binary:
-		b.gatherBytes(a.ValueOffsets(), a.Data().Buffers()[2], sel)
+		b.gatherBytes(a.ValueOffsets(), stringData(a.Data()), sel)
 	default:
 		panic(fmt.Sprintf("columnar: unsupported column type %s", src.DataType()))
 	}
@@ -264,11 +264,7 @@ func (b *Buffer) gatherSlow(src arrow.Array, sel []int32) {
 	}
 }
 
-func (b *Buffer) gatherBytes(off []int32, data *memory.Buffer, sel []int32) {
-	var bytes []byte
-	if data != nil {
-		bytes = data.Bytes()
-	}
+func (b *Buffer) gatherBytes(off []int32, bytes []byte, sel []int32) {
 	size := 0
 	for _, i := range sel {
 		size += int(off[i+1] - off[i])

@@ -132,7 +132,6 @@ func ParseType(text string) (Type, error) {
 		t.Kind = Timestamp
 		switch rest {
 		case "", "(ms)":
-			return t, nil
 		case "(s)":
 			t.Unit = Second
 		case "(us)":

@@ -1,7 +1,9 @@
 package expr
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -89,17 +91,7 @@ func (c *checker) callWith(name string, at span, args []node) (node, *Error) {
 }
 
 func (c *checker) unknownFunction(cl *call) *Error {
-	hint := aggregateHint(cl.name)
-	if hint == "" {
-		hint = otherNames[cl.name]
-	}
-	if hint == "" {
-		names := make([]string, 0, len(builtins))
-		for name := range builtins {
-			names = append(names, name)
-		}
-		hint = didYouMean(cl.name, names)
-	}
+	hint := cmp.Or(aggregateHint(cl.name), otherNames[cl.name], didYouMean(cl.name, slices.Collect(maps.Keys(builtins))))
 	if hint == "" && c.schema.Index(cl.name) >= 0 {
 		hint = cl.name + " is a column"
 	}
@@ -202,11 +194,7 @@ func (c *checker) bind(o *overload, at span, args []node) (node, *Error) {
 			operands[i] = c.as(p.kind, args[i])
 		}
 	}
-	cost := o.cost
-	if cost == 0 {
-		cost = costCall
-	}
-	n := newApply(result, fn, o.fails, cost, at.from, at.to, operands...)
+	n := newApply(result, fn, o.fails, cmp.Or(o.cost, costCall), at.from, at.to, operands...)
 	if o.weight != nil && c.opts.MaxWork > 0 {
 		n.weight = o.weight(args)
 	}

@@ -2,6 +2,7 @@ package expr
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -74,11 +75,7 @@ func literalDecimal(n node) (*constant, bool) {
 // promoteLiterals converts literals to decimals if any node is a decimal. exact reports
 // whether all nodes are then decimals, integers or nil.
 func promoteLiterals(nodes []node) (out []node, exact bool) {
-	any := false
-	for _, n := range nodes {
-		any = any || n.info().t.kind.isDecimal()
-	}
-	if !any {
+	if !slices.ContainsFunc(nodes, func(n node) bool { return n.info().t.kind.isDecimal() }) {
 		return nodes, false
 	}
 	out, exact = append(out, nodes...), true

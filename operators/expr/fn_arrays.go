@@ -50,10 +50,7 @@ func (c *checker) needList(n node, function string) (node, *Error) {
 	case kJSON, kAny:
 		return c.convert(n, untypedList), nil
 	default:
-		hint := aggregateHint(function)
-		if hint == "" {
-			hint = "arrays come from lists, split(s, sep), JSON and [a, b]"
-		}
+		hint := cmp.Or(aggregateHint(function), "arrays come from lists, split(s, sep), JSON and [a, b]")
 		return nil, c.errorf(i, "type-mismatch", hint, "%s works on an array, got %s", function, i.t.kind)
 	}
 }

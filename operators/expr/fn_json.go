@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -66,7 +67,7 @@ func element(j string, i int64) (string, error) {
 	if i < 0 {
 		n, ok, err := jsonCount(j, '[', ']')
 		if err != nil || !ok || i+n < 0 {
-			return "", orNull(err)
+			return "", cmp.Or(err, errNull)
 		}
 		i += n
 	}
@@ -84,13 +85,6 @@ func element(j string, i int64) (string, error) {
 		}
 	}
 	return "", sc.missing()
-}
-
-func orNull(err error) error {
-	if err != nil {
-		return err
-	}
-	return errNull
 }
 
 func notJSONNull(val string) (string, error) {

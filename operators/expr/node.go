@@ -1,5 +1,7 @@
 package expr
 
+import "slices"
+
 // node is one node of the typed tree. Every construct is a type of its own with
 // both ways to evaluate it side by side, so that they can be read against each
 // other:
@@ -62,12 +64,7 @@ const (
 func cheap(n node) bool { return n.info().cost <= 4*costLoop && !n.info().fails }
 
 func nullable(nodes ...node) bool {
-	for _, n := range nodes {
-		if n.info().t.null {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(nodes, func(n node) bool { return n.info().t.null })
 }
 
 // columnsRead marks the columns that the tree reads.

@@ -60,8 +60,8 @@ func tooDeep(from, to int) *Error {
 
 // syntaxError converts an error from expr-lang's lexer or parser.
 func syntaxError(err error) *Error {
-	var fe *file.Error
-	if !errors.As(err, &fe) {
+	fe, ok := errors.AsType[*file.Error](err)
+	if !ok {
 		return &Error{To: 1, Rule: "syntax", Msg: err.Error()}
 	}
 	out := &Error{From: fe.From, To: max(fe.To, fe.From+1), Rule: "syntax", Msg: fe.Message}

@@ -39,16 +39,13 @@ func (c Config) build(fields []spec.Field, path string) (spec.Config, error) {
 		}
 	}
 	for _, f := range fields {
-		given, ok := c[f.Name]
-		if !ok {
-			v, err := defaultValue(f, path+f.Name)
-			if err != nil {
-				return out, err
-			}
-			out.Values[f.Name] = v
-			continue
+		var v spec.Value
+		var err error
+		if given, ok := c[f.Name]; ok {
+			v, err = value(f, given, path+f.Name)
+		} else {
+			v, err = defaultValue(f, path+f.Name)
 		}
-		v, err := value(f, given, path+f.Name)
 		if err != nil {
 			return out, err
 		}

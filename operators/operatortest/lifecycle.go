@@ -24,9 +24,7 @@ func (tr *trial) open(fsys *vfstest.Mem) {
 	}
 	store, err := statestore.Open(statestore.Options{FS: fsys, Dir: "/state", Logger: slog.New(slog.DiscardHandler),
 		Identity: statestore.Identity{Pipeline: "operatortest", Partitions: statePartitions}})
-	if err != nil {
-		tr.t.Fatal(err)
-	}
+	tr.must(err)
 	tr.store, tr.instances = store, nil
 	tasks := 1
 	if tr.rng != nil {
@@ -48,19 +46,13 @@ func (tr *trial) open(fsys *vfstest.Mem) {
 // restore loads an instance's state from disk and replays the changelog.
 func (tr *trial) restore(inst *instance) {
 	task, err := tr.store.Task(inst.partitions)
-	if err == nil {
-		err = task.Load()
-	}
-	if err != nil {
-		tr.t.Fatal(err)
-	}
+	tr.must(err)
+	tr.must(task.Load())
 	inst.task = task
 	for _, p := range inst.partitions {
 		pos, _ := task.Position(p)
 		for _, c := range tr.changelog[p][pos.Offset:] {
-			if err := task.Restore(p, c.key, c.value); err != nil {
-				tr.t.Fatal(err)
-			}
+			tr.must(task.Restore(p, c.key, c.value))
 		}
 	}
 }
@@ -75,9 +67,7 @@ func (tr *trial) start(inst *instance) {
 	ctx := &operators.Context{Name: "under_test"}
 	if inst.task != nil {
 		ctx.State = inst.task.View("under_test")
-		if err := ctx.State.CheckLayoutSince(cmp.Or(tr.plan.OldestState, tr.plan.StateVersion), tr.plan.StateVersion, tr.plan.StateLayout); err != nil {
-			tr.t.Fatal(err)
-		}
+		tr.must(ctx.State.CheckLayoutSince(cmp.Or(tr.plan.OldestState, tr.plan.StateVersion), tr.plan.StateVersion, tr.plan.StateLayout))
 	}
 	if err := op.Open(ctx); err != nil {
 		tr.t.Fatalf("Open: %v", err)
@@ -105,9 +95,7 @@ func (tr *trial) commit() {
 			tr.changelog[p] = append(tr.changelog[p], change{slices.Clone(key), slices.Clone(value)})
 			return nil
 		})
-		if err != nil {
-			tr.t.Fatal(err)
-		}
+		tr.must(err)
 		inst.task.Commit()
 	}
 	for _, s := range tr.streams {
@@ -161,14 +149,10 @@ func (tr *trial) checkpoint() {
 		if inst.task == nil {
 			return
 		}
-		if err := inst.task.Checkpoint(at); err != nil {
-			tr.t.Fatal(err)
-		}
+		tr.must(inst.task.Checkpoint(at))
 	}
 	if tr.rng.IntN(2) == 0 {
-		if err := tr.store.Flush(); err != nil {
-			tr.t.Fatal(err)
-		}
+		tr.must(tr.store.Flush())
 	}
 }
 
@@ -191,5 +175,12 @@ func (tr *trial) stop() {
 func (tr *trial) closeOperator(inst *instance) {
 	if err := inst.op.Close(); err != nil {
 		tr.t.Errorf("Close: %v", err)
+	}
+}
+
+func (tr *trial) must(err error) {
+	tr.t.Helper()
+	if err != nil {
+		tr.t.Fatal(err)
 	}
 }

@@ -28,9 +28,11 @@
 package operatortest
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -91,10 +93,7 @@ func Test(t testing.TB, c Case) {
 	if c.Want != nil {
 		compareWant(t, plain, c.Want)
 	}
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	seed := cmp.Or(*seedFlag, rand.Uint64())
 	for i := range *trialsFlag {
 		rng := rand.New(rand.NewPCG(seed, uint64(i)))
 		got := newTrial(t, c, plan, rng).run()
@@ -176,10 +175,5 @@ func Schema(t testing.TB, text string) *columnar.Schema {
 
 // Contains reports whether a line of an error from TryPlan ends with fault.
 func Contains(err error, fault string) bool {
-	for _, line := range strings.Split(err.Error(), "\n") {
-		if strings.HasSuffix(line, fault) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(strings.Split(err.Error(), "\n"), func(line string) bool { return strings.HasSuffix(line, fault) })
 }

@@ -2,6 +2,7 @@ package operatortest
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -170,11 +171,7 @@ func (o *output) lastPerKey() []string {
 		}
 		last[e.key] = e.text
 	}
-	texts := make([]string, 0, len(last))
-	for _, text := range last {
-		texts = append(texts, text)
-	}
-	return texts
+	return slices.Collect(maps.Values(last))
 }
 
 func compareWant(t testing.TB, plain *output, want []string) {

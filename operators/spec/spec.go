@@ -4,6 +4,7 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -100,12 +101,7 @@ type Value struct {
 
 // Show returns the text for use in messages. Environment values may be secrets, so they
 // appear as ${NAME}.
-func (v Value) Show() string {
-	if v.Shown != "" {
-		return v.Shown
-	}
-	return v.Text
-}
+func (v Value) Show() string { return cmp.Or(v.Shown, v.Text) }
 
 // At returns the best known position of a rune offset in Text.
 func (v Value) At(runeOffset int) Pos {

@@ -5,8 +5,6 @@ import (
 	"math/big"
 	"math/bits"
 
-	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
@@ -24,31 +22,18 @@ func planAvg(arg columnar.Type) (*Plan, error) {
 	f := &Plan{Retractable: true, Result: columnar.Type{Kind: columnar.Float64, Nullable: arg.Nullable}}
 	if arg.Kind == columnar.Float64 {
 		f.Words, f.Blobs, f.MaxRetractable = 1+floatSumWords, 1, math.MaxFloat64
-		f.New = func(p Location) Accumulator { return avgFloats{tally{p.Word}, floatSum{p.Word + 1, p.Blob}} }
+		f.New = func(p Location) Accumulator { return avgFloats{sumFloats{tally{p.Word}, floatSum{p.Word + 1, p.Blob}}} }
 	} else {
 		f.Words = 1 + intSumWords
-		f.New = func(p Location) Accumulator { return avgInts{tally{p.Word}, intSum{p.Word + 1}, arg.Scale} }
+		f.New = func(p Location) Accumulator { return avgInts{sumInts{tally{p.Word}, intSum{p.Word + 1}}, arg.Scale} }
 	}
 	return f, nil
 }
 
 // avgInts is avg over int64 and decimals.
 type avgInts struct {
-	tally tally
-	sum   intSum
+	sumInts
 	scale uint8
-}
-
-func (c avgInts) Add(p *Input, arg arrow.Array) error {
-	c.tally.add(p, arg)
-	c.sum.add(p, arg)
-	return nil
-}
-
-func (c avgInts) Merge(m *Merge) error {
-	c.tally.merge(m)
-	c.sum.merge(m)
-	return nil
 }
 
 func (c avgInts) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
@@ -82,20 +67,7 @@ func mean(sum [intSumWords]uint64, n uint64, scale uint8) float64 {
 }
 
 // avgFloats is avg over float64.
-type avgFloats struct {
-	tally tally
-	sum   floatSum
-}
-
-func (c avgFloats) Add(p *Input, arg arrow.Array) error {
-	c.tally.add(p, arg)
-	return c.sum.add(p, arg)
-}
-
-func (c avgFloats) Merge(m *Merge) error {
-	c.tally.merge(m)
-	return c.sum.merge(m)
-}
+type avgFloats struct{ sumFloats }
 
 func (c avgFloats) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	for _, s := range slots {

@@ -61,10 +61,7 @@ func planPercentile(name string, arg columnar.Type, percent float64) (*Plan, err
 		Words:  2,
 		Blobs:  1,
 		Shared: SharedValues,
-		New: func(p Location) Accumulator {
-			c := of(p)
-			return &c
-		},
+		New:    func(p Location) Accumulator { return new(of(p)) },
 	}
 	overTable := *f
 	overTable.Words, overTable.Elements = 3, true

@@ -33,8 +33,6 @@ func (c *cumulative) open(v *statestore.View) error {
 	return nil
 }
 
-func (c *cumulative) discard() {}
-
 // next returns the first step not yet emitted; a key appears in all later steps of its window. The
 // first pane may precede the open windows, because a later run can find a file with older data.
 func (c *cumulative) next() (label int64, found bool) {

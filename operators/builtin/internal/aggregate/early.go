@@ -87,8 +87,6 @@ func (e *early) open(v *statestore.View) error {
 	return nil
 }
 
-func (e *early) discard() {}
-
 // advance emits the tumbling windows that are final at a watermark.
 func (e *early) advance(watermark int64, out operators.Output, c *resultEmitter) error {
 	for {

@@ -146,8 +146,6 @@ func (f *filling) open(v *statestore.View) (err error) {
 	return err
 }
 
-func (f *filling) discard() {}
-
 func (f *filling) advance(watermark int64, out operators.Output, c *resultEmitter) error {
 	for {
 		label, found := f.panes.rows.First()

@@ -44,6 +44,9 @@ type windowState struct {
 	traces  *table.Traces
 }
 
+// discard is that of the strategies that derive no state of their own.
+func (windowState) discard() {}
+
 // windowStrategy turns a windowState into results.
 type windowStrategy interface {
 	open(v *statestore.View) error

@@ -57,8 +57,6 @@ func (s *sessions) open(*statestore.View) error {
 	return nil
 }
 
-func (s *sessions) discard() {}
-
 // advance decides, in pane order, the fragments whose gap has elapsed at the watermark.
 func (s *sessions) advance(watermark int64, out operators.Output, c *resultEmitter) error {
 	limit := int64(math.MaxInt64) // of last rows

@@ -61,7 +61,8 @@ func (s *sliding) open(v *statestore.View) (err error) {
 	}
 	s.scratch = v.Scratch()
 	s.split, s.reached = columnar.MinTime, columnar.MinTime
-	layout := suffixLayout(s.compute.layout)
+	layout := s.compute.layout
+	layout.Words++ // for a savepoint's depth
 	if s.merged, err = s.scratch.Tables(rowSpace, layout); err != nil {
 		return err
 	}
@@ -184,7 +185,13 @@ func (s *sliding) slide(first, last int64) error {
 	if err != nil {
 		return err
 	}
-	return s.addPanes(s.merged.At(prefixTable), s.reached, last)
+	prefix := s.merged.At(prefixTable)
+	for _, pane := range s.labels(s.reached, last) {
+		if err := s.add(prefix, s.panes.rows.At(pane)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // extendSuffix merges earlier panes into the suffix, newest first.
@@ -210,15 +217,6 @@ func (s *sliding) labels(behind, upTo int64) []int64 {
 	from, _ := slices.BinarySearch(s.names, behind+1)
 	to, _ := slices.BinarySearch(s.names, upTo+1)
 	return s.names[from:to]
-}
-
-func (s *sliding) addPanes(into *statestore.Table, behind, upTo int64) error {
-	for _, pane := range s.labels(behind, upTo) {
-		if err := s.add(into, s.panes.rows.At(pane)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // add merges one table into another, without elements.

@@ -37,12 +37,6 @@ type savepoint struct {
 // savedPerPane limits the size of savepoints to about so many times that of their panes.
 const savedPerPane = 4
 
-// suffixLayout adds the word for a savepoint's depth to a computation's layout.
-func suffixLayout(l statestore.Layout) statestore.Layout {
-	l.Words++
-	return l
-}
-
 // table returns the merged rows.
 func (x *suffix) table() *statestore.Table { return x.tables.At(suffixTable) }
 

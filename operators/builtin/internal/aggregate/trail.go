@@ -3,6 +3,7 @@ package aggregate
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -148,13 +149,11 @@ func (t *trail) process(b *columnar.Batch, values []arrow.Array, fn func(row int
 			return err
 		}
 	}
-	if cap(t.slots) < b.Rows {
-		t.slots = make([]statestore.Slot, b.Rows)
-	}
-	if err := t.keys.Upsert((*statestore.Keys)(b.Keys), t.states.all[:b.Rows], t.slots[:b.Rows]); err != nil {
+	t.slots = slices.Grow(t.slots[:0], b.Rows)[:b.Rows]
+	if err := t.keys.Upsert((*statestore.Keys)(b.Keys), t.states.all[:b.Rows], t.slots); err != nil {
 		return err
 	}
-	for i, key := range t.slots[:b.Rows] {
+	for i, key := range t.slots {
 		at := b.EventTime[i]
 		if t.window.Rows {
 			at = int64(t.keys.Words()[key+trailAt]) + 1

@@ -1,6 +1,8 @@
 package dedup
 
 import (
+	"slices"
+
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -97,9 +99,7 @@ func (s *seen) without(end int64, b *columnar.Batch, sel []int32) []int32 {
 }
 
 func (s *seen) scratchSlots(n int) []statestore.Slot {
-	if cap(s.slots) < n {
-		s.slots = make([]statestore.Slot, n+n/4)
-	}
+	s.slots = slices.Grow(s.slots[:0], n)
 	return s.slots[:n]
 }
 

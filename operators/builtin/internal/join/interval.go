@@ -43,10 +43,6 @@ type join struct {
 	out      pairs
 }
 
-func newJoin(sides [2]joinSide, shape *pairShape, lateness int64) *join {
-	return &join{sides: sides, lateness: lateness, shape: shape}
-}
-
 // panesWithin is the number of panes per join interval. More panes mean more probes per
 // row; fewer retain rows longer.
 const panesWithin = 4

@@ -105,7 +105,7 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 		Keeps: fmt.Sprintf("left rows until the watermark is %s, right rows until it is %s",
 			verb.PastText(lateness+retention(sides, 0)), verb.PastText(lateness+retention(sides, 1))),
 		KeepsTraces: true,
-		New:         func() (operators.Operator, error) { return newJoin(sides, shape, lateness), nil },
+		New:         func() (operators.Operator, error) { return &join{sides: sides, shape: shape, lateness: lateness}, nil },
 	}, nil
 }
 

@@ -135,9 +135,7 @@ func (l *Latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 		l.read(b, sel)
 		return nil
 	}
-	if cap(l.slots) < len(sel) {
-		l.slots = make([]statestore.Slot, max(len(sel), b.Rows))
-	}
+	l.slots = slices.Grow(l.slots[:0], len(sel))
 	slots := l.slots[:len(sel)]
 	if err := l.rows.Upsert((*statestore.Keys)(b.Keys), sel, slots); err != nil {
 		return err

@@ -3,6 +3,7 @@ package verb
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -26,8 +27,8 @@ func Compile(v spec.Value, text string, from int, schema *columnar.Schema, want 
 
 // WithPosition converts an error from package expr into one with a file position.
 func WithPosition(v spec.Value, from int, err error) error {
-	var e *expr.Error
-	if !errors.As(err, &e) {
+	e, ok := errors.AsType[*expr.Error](err)
+	if !ok {
 		return spec.Errorf(v.Pos, "expression", "%s", err)
 	}
 	return &spec.Error{Pos: v.At(from + e.From), Msg: e.Msg, Hint: e.Hint, Rule: e.Rule}
@@ -70,12 +71,7 @@ func AllThrough(schema *columnar.Schema) []map[string]string {
 
 // AnyMayFail reports whether one of the programs can fail on a row.
 func AnyMayFail(programs []*expr.Program) bool {
-	for _, p := range programs {
-		if p.MayFail() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(programs, (*expr.Program).MayFail)
 }
 
 // Evaluator runs several programs over a batch. A row that fails is reported once, with its
