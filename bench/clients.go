@@ -15,10 +15,7 @@ import (
 // produce writes events with acks=all.
 func produce(ctx context.Context, b *fixture) error {
 	n := b.rows / 2
-	values := make([][]byte, 1<<16)
-	for i := range values {
-		values[i] = appendEvent(nil, i)
-	}
+	values := firstEvents(1 << 16)
 	raw, closeRaw, err := b.overTCP()
 	if err != nil {
 		return err
@@ -34,26 +31,18 @@ func produce(ctx context.Context, b *fixture) error {
 // producing returns a side that writes n records to a new topic.
 func (b *fixture) producing(name string, n int, write func(topic string) error) side {
 	ctx := context.Background()
-	var out string
-	return side{
-		name: name, events: n, profile: name == "kgo over TCP",
-		run: func() (err error) {
-			if out, err = b.output(ctx); err != nil {
-				return err
-			}
-			return write(out)
-		},
-		check: func() error {
-			ends, err := b.client.ListOffsets(ctx, client.HighWatermark, partitionsOf(out)...)
-			if err != nil {
-				return err
-			}
-			if got := ends[partitionsOf(out)[0]] + ends[partitionsOf(out)[1]]; got != int64(n) {
-				return fmt.Errorf("%d of %d records are in the log", got, n)
-			}
-			return b.client.DeleteTopics(ctx, out)
-		},
-	}
+	s := b.writing(ctx, name, n, write, func(out string) error {
+		ends, err := b.client.ListOffsets(ctx, client.HighWatermark, partitionsOf(out)...)
+		if err != nil {
+			return err
+		}
+		if got := ends[partitionsOf(out)[0]] + ends[partitionsOf(out)[1]]; got != int64(n) {
+			return fmt.Errorf("%d of %d records are in the log", got, n)
+		}
+		return b.client.DeleteTopics(ctx, out)
+	})
+	s.profile = name == "kgo over TCP"
+	return s
 }
 
 // partitionsOf returns a topic's partitions.

@@ -47,10 +47,7 @@ func (b *fixture) compareNodes(ctx context.Context, partitions int32, one, three
 	if b.quick {
 		probes = latencyRate / 10
 	}
-	values := make([][]byte, 1<<14)
-	for i := range values {
-		values[i] = appendEvent(nil, i)
-	}
+	values := firstEvents(1 << 14)
 	var produce, fetch []side
 	for i, ns := range []nodes{one, three} {
 		p := peer{[]string{"one node", "three nodes"}[i], ns[0].addr}

@@ -57,3 +57,12 @@ func appendEvent(b []byte, i int) []byte {
 	b = strconv.AppendUint(b, s, 36)
 	return append(b, `","hot":true}`...)
 }
+
+// firstEvents returns the events 0 to n-1.
+func firstEvents(n int) [][]byte {
+	values := make([][]byte, n)
+	for i := range values {
+		values[i] = appendEvent(nil, i)
+	}
+	return values
+}

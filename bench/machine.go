@@ -1,25 +1,26 @@
 package main
 
 import (
+	"cmp"
 	"os"
 	"runtime"
 	"strconv"
 	"strings"
 )
 
-// cpuModel returns the CPU's model name.
-func cpuModel() string {
-	text, err := os.ReadFile("/proc/cpuinfo")
-	if err != nil {
-		return runtime.GOARCH
-	}
+// procField returns the value of a line "name: value" in a file of /proc, or "".
+func procField(path, name string) string {
+	text, _ := os.ReadFile(path)
 	for line := range strings.Lines(string(text)) {
-		if name, ok := strings.CutPrefix(line, "model name"); ok {
-			return strings.Trim(name, " \t:\n")
+		if value, ok := strings.CutPrefix(line, name); ok {
+			return strings.Trim(value, " \t:\n")
 		}
 	}
-	return runtime.GOARCH
+	return ""
 }
+
+// cpuModel returns the CPU's model name.
+func cpuModel() string { return cmp.Or(procField("/proc/cpuinfo", "model name"), runtime.GOARCH) }
 
 // loadAverage returns the 1, 5 and 15 minute load averages.
 func loadAverage() string {

@@ -27,6 +27,8 @@ import (
 type load struct {
 	name   string
 	events int // of one run
+	// partitions is the size of the topic that is created for it; 0 for none.
+	partitions int
 	// begin sets up the load. end releases its resources.
 	begin func(ctx context.Context, t *target) (run func() error, end func(), err error)
 }
@@ -108,19 +110,21 @@ func nodeLoads(ctx context.Context, b *fixture) (err error) {
 	return nil
 }
 
-func (b *fixture) nodeLoad(ctx context.Context, l load, names []string, nodes []*target) error {
+func (b *fixture) nodeLoad(ctx context.Context, l load, names []string, targets []*target) error {
 	var sides []side
-	for i, n := range nodes {
+	for i, n := range targets {
 		n.topic = b.unique("load")
+		if l.partitions > 0 {
+			if err := n.create(l.partitions); err != nil {
+				return err
+			}
+		}
 		run, end, err := l.begin(ctx, n)
 		if err != nil {
 			return err
 		}
 		defer end()
-		s := side{name: names[i], events: l.events, run: run, cost: func() (time.Duration, uint64, error) {
-			reply, err := n.ask("cost")
-			return reply.CPU, reply.Allocs, err
-		}}
+		s := side{name: names[i], events: l.events, run: run, cost: nodes{n.process}.cost}
 		if b.cpuProfile != "" && i == 0 {
 			file := fmt.Sprintf("%s.%s", b.cpuProfile, strings.ReplaceAll(strings.ReplaceAll(l.name, ",", ""), " ", "_"))
 			s.prepare = func() error { return n.command("profile " + file) }
@@ -199,10 +203,7 @@ func upTo(n int) []int32 {
 
 // producing repeats one request that writes the same events to all partitions.
 func producing(name string, partitions, events, requests int) load {
-	return load{name, partitions * events * requests, func(_ context.Context, t *target) (func() error, func(), error) {
-		if err := t.create(partitions); err != nil {
-			return nil, nil, err
-		}
+	return load{name, partitions * events * requests, partitions, func(_ context.Context, t *target) (func() error, func(), error) {
 		req := t.produce(upTo(partitions), events)
 		return func() error { return t.wire.repeat(req, requests, 5) }, func() {}, nil
 	}}
@@ -210,10 +211,7 @@ func producing(name string, partitions, events, requests int) load {
 
 // fetching reads the first batch of each partition.
 func fetching(name string, partitions, events, requests int) load {
-	return load{name, partitions * events * requests, func(_ context.Context, t *target) (func() error, func(), error) {
-		if err := t.create(partitions); err != nil {
-			return nil, nil, err
-		}
+	return load{name, partitions * events * requests, partitions, func(_ context.Context, t *target) (func() error, func(), error) {
 		produce := t.produce(upTo(partitions), events)
 		if err := t.wire.repeat(produce, 3, 1); err != nil {
 			return nil, nil, err
@@ -226,10 +224,7 @@ func fetching(name string, partitions, events, requests int) load {
 // waiting long-polls idle partitions from twenty consumers. Each partition of a fetch is one event.
 func waiting(name string, requests int) load {
 	const consumers = 20
-	return load{name, consumers * wide * requests / consumers, func(_ context.Context, t *target) (func() error, func(), error) {
-		if err := t.create(wide); err != nil {
-			return nil, nil, err
-		}
+	return load{name, consumers * wide * requests / consumers, wide, func(_ context.Context, t *target) (func() error, func(), error) {
 		var wires []*wire
 		end := func() {
 			for _, w := range wires {
@@ -259,10 +254,7 @@ func waiting(name string, requests int) load {
 
 // tailing long-polls a thousand partitions while one of them receives an event.
 func tailing(name string, requests int) load {
-	return load{name, requests, func(_ context.Context, t *target) (func() error, func(), error) {
-		if err := t.create(wide); err != nil {
-			return nil, nil, err
-		}
+	return load{name, requests, wide, func(_ context.Context, t *target) (func() error, func(), error) {
 		reader, err := dialWire(t.addr)
 		if err != nil {
 			return nil, nil, err
@@ -296,10 +288,7 @@ func tailing(name string, requests int) load {
 
 // followingAll is like tailing, but uses a fetch session (KIP-227) if granted, as most clients do.
 func followingAll(name string, requests int) load {
-	return load{name, requests, func(ctx context.Context, t *target) (func() error, func(), error) {
-		if err := t.create(wide); err != nil {
-			return nil, nil, err
-		}
+	return load{name, requests, wide, func(ctx context.Context, t *target) (func() error, func(), error) {
 		cl, err := t.client(kgo.ConsumeTopics(t.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(10*time.Second))
 		if err != nil {
 			return nil, nil, err
@@ -326,7 +315,7 @@ func followingAll(name string, requests int) load {
 
 // heartbeats sends heartbeats for single-member groups.
 func heartbeats(name string, rounds int) load {
-	return load{name, groups * rounds, func(_ context.Context, t *target) (func() error, func(), error) {
+	return load{name, groups * rounds, 0, func(_ context.Context, t *target) (func() error, func(), error) {
 		var beats []*kmsg.HeartbeatRequest
 		for i := range groups {
 			beat, err := t.join(t.topic + "-" + strconv.Itoa(i))
@@ -371,10 +360,7 @@ func (t *target) join(group string) (*kmsg.HeartbeatRequest, error) {
 
 // transactions commits one event at a time.
 func transactions(name string, n int) load {
-	return load{name, n, func(ctx context.Context, t *target) (func() error, func(), error) {
-		if err := t.create(1); err != nil {
-			return nil, nil, err
-		}
+	return load{name, n, 1, func(ctx context.Context, t *target) (func() error, func(), error) {
 		cl, err := t.client(kgo.TransactionalID(t.topic), kgo.DefaultProduceTopic(t.topic), kgo.ProducerLinger(0))
 		if err != nil {
 			return nil, nil, err

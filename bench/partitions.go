@@ -110,18 +110,12 @@ func (m *many) start(what string) error {
 }
 
 func (m *many) step(what string, do func() error) error {
-	before, err := m.process.ask("cost")
+	got, err := side{cost: nodes{m.process}.cost, run: do}.measureElsewhere()
 	if err != nil {
-		return err
-	}
-	began := time.Now()
-	if err := do(); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	took := time.Since(began)
-	after, err := m.process.ask("cost")
-	m.note(what, took, after.CPU-before.CPU)
-	return err
+	m.note(what, got.wall, got.cpu)
+	return nil
 }
 
 func (m *many) note(what string, took, cpu time.Duration) {

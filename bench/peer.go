@@ -71,10 +71,7 @@ func (p peer) create(ctx context.Context, topic, old string, partitions int32) e
 // peerLog writes events and reads them, with each number of partitions.
 func peerLog(ctx context.Context, b *fixture) error {
 	n := b.rows / 8
-	values := make([][]byte, 1<<14)
-	for i := range values {
-		values[i] = appendEvent(nil, i)
-	}
+	values := firstEvents(1 << 14)
 	for _, partitions := range peerPartitions {
 		if err := b.peerLogOf(ctx, n, partitions, values); err != nil {
 			return fmt.Errorf("%d partitions: %w", partitions, err)

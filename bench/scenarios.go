@@ -154,30 +154,29 @@ func (c comparison) run(ctx context.Context, b *fixture) error {
 
 // millrace returns a side that runs the pipeline from input to a new topic.
 func (c comparison) millrace(ctx context.Context, b *fixture, name, input string, n int, g guarantee, same *outputChecker) side {
-	var out string
-	return side{
-		name: name, events: n, profile: g == exactlyOnce,
-		run: func() (err error) {
-			if out, err = b.output(ctx); err != nil {
-				return err
-			}
-			return b.millrace(ctx, c, input, out, n, g)
-		},
-		check: func() error { return same.check(ctx, out) },
-	}
+	s := b.writing(ctx, name, n, func(out string) error { return b.millrace(ctx, c, input, out, n, g) },
+		func(out string) error { return same.check(ctx, out) })
+	s.profile = g == exactlyOnce
+	return s
 }
 
 // plain returns the side that runs the naive program from input to a new topic.
 func (c comparison) plain(ctx context.Context, b *fixture, input string, n int) side {
+	return b.writing(ctx, "naive", n, func(out string) error { return runNaive(ctx, b, input, out, n, c.naive) },
+		func(out string) error { return b.client.DeleteTopics(ctx, out) })
+}
+
+// writing returns a side that creates a topic and writes to it. check gets the topic afterwards.
+func (b *fixture) writing(ctx context.Context, name string, events int, write, check func(topic string) error) side {
 	var out string
 	return side{
-		name: "naive", events: n,
+		name: name, events: events,
 		run: func() (err error) {
 			if out, err = b.output(ctx); err != nil {
 				return err
 			}
-			return runNaive(ctx, b, input, out, n, c.naive)
+			return write(out)
 		},
-		check: func() error { return b.client.DeleteTopics(ctx, out) },
+		check: func() error { return check(out) },
 	}
 }

@@ -40,7 +40,7 @@ func syncRounds(ctx context.Context, b *fixture) (err error) {
 	var nodes []*roundNode
 	defer func() {
 		for _, n := range nodes {
-			err = errors.Join(err, n.close())
+			err = errors.Join(err, n.node.Close(context.Background()))
 		}
 	}()
 	for _, mode := range roundModes {
@@ -131,8 +131,6 @@ func (b *fixture) openRoundNode(ctx context.Context, mode log.Journal) (*roundNo
 	s := node.Session(log.SessionOptions{ClientID: "bench"})
 	return &roundNode{mode, node, s, client.New(s, client.Options{})}, nil
 }
-
-func (n *roundNode) close() error { return n.node.Close(context.Background()) }
 
 // request creates a topic and builds a Produce with one batch per partition.
 func (n *roundNode) request(ctx context.Context, partitions int) (*kmsg.ProduceRequest, error) {
