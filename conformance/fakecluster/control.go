@@ -1,6 +1,7 @@
 package fakecluster
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 	"sync"
@@ -58,13 +59,9 @@ func (c *Cluster) ControlKey(key int16, fn ControlFn) {
 
 // Fault installs a fault. Functions of ControlKey come before it.
 func (c *Cluster) Fault(f Fault) {
-	left := f.Count
-	if left == 0 {
-		left = 1
-	}
 	c.controls.mu.Lock()
 	defer c.controls.mu.Unlock()
-	c.controls.faults = append(c.controls.faults, &fault{f, left})
+	c.controls.faults = append(c.controls.faults, &fault{f, cmp.Or(f.Count, 1)})
 }
 
 // handle asks all that are installed about a request.

@@ -57,11 +57,10 @@ func moduleRoot() (string, error) {
 		return "", err
 	}
 	for filepath.Base(dir) != "conformance" {
-		if parent := filepath.Dir(dir); parent != dir {
-			dir = parent
-			continue
+		if filepath.Dir(dir) == dir {
+			return "", fmt.Errorf("the tests do not run in the folder conformance")
 		}
-		return "", fmt.Errorf("the tests do not run in the folder conformance")
+		dir = filepath.Dir(dir)
 	}
 	return filepath.Dir(dir), nil
 }

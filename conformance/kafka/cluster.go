@@ -15,7 +15,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -109,24 +108,17 @@ func freePorts(t testing.TB, n int) []string {
 	return addrs
 }
 
-// Kill ends a broker with SIGKILL.
-func (c *Cluster) Kill(i int) { c.end(i, syscall.SIGKILL) }
-
 // Restart starts a broker that was killed. Its clients find it again by themselves.
 func (c *Cluster) Restart(i int) { c.launch(i) }
 
 func (c *Cluster) launch(i int) {
 	b := c.brokers[i]
 	said, err := os.OpenFile(filepath.Join(b.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	c.must(err)
 	defer said.Close() // the process has its own
 	b.cmd = c.java("kafka.Kafka", filepath.Join(b.dir, "server.properties"))
 	b.cmd.Stdout, b.cmd.Stderr = said, said
-	if err := b.cmd.Start(); err != nil {
-		c.t.Fatal(err)
-	}
+	c.must(b.cmd.Start())
 	b.ended = make(chan struct{})
 	go func(cmd *exec.Cmd, ended chan struct{}) {
 		_ = cmd.Wait()
@@ -139,19 +131,20 @@ func (c *Cluster) java(class string, args ...string) *exec.Cmd {
 	return exec.Command("java", append([]string{"-Xmx400m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", c.jars, class}, args...)...)
 }
 
-func (c *Cluster) end(i int, how syscall.Signal) {
+// Kill ends a broker with SIGKILL.
+func (c *Cluster) Kill(i int) {
 	b := c.brokers[i]
 	if b.cmd == nil {
 		return
 	}
-	_ = b.cmd.Process.Signal(how)
+	_ = b.cmd.Process.Kill()
 	<-b.ended
 	b.cmd = nil
 }
 
 func (c *Cluster) stop() {
 	for i, b := range c.brokers {
-		c.end(i, syscall.SIGKILL)
+		c.Kill(i)
 		if said, err := os.ReadFile(filepath.Join(b.dir, "log")); err == nil && c.t.Failed() {
 			c.t.Logf("broker %d said:\n%s", i+1, said[max(0, len(said)-4000):])
 		}
@@ -191,9 +184,7 @@ func (c *Cluster) Await() {
 func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Plain...), kgo.MetadataMinAge(100 * time.Millisecond)}, opts...)...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	c.must(err)
 	return client
 }
 
@@ -203,9 +194,7 @@ func (c *Cluster) Brokers() string { return strings.Join(c.Plain, ",") }
 // certificates makes what the SASL_SSL listeners need.
 func (c *Cluster) certificates() {
 	program, err := install.Millrace()
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	c.must(err)
 	certs := filepath.Join(c.dir, "certs")
 	if out, err := exec.Command(program, "cert", "init", "--dir", certs).CombinedOutput(); err != nil {
 		c.t.Fatalf("millrace cert init: %v\n%s", err, out)
@@ -214,12 +203,17 @@ func (c *Cluster) certificates() {
 	var pem []byte // Kafka wants the key and its certificate in one file
 	for _, name := range []string{"server.key", "server.pem"} {
 		b, err := os.ReadFile(filepath.Join(certs, name))
-		if err != nil {
-			c.t.Fatal(err)
-		}
+		c.must(err)
 		pem = append(pem, b...)
 	}
 	if err := os.WriteFile(filepath.Join(certs, "keystore.pem"), pem, 0o600); err != nil {
 		c.t.Fatal(fmt.Errorf("keystore: %w", err))
+	}
+}
+
+func (c *Cluster) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
 	}
 }

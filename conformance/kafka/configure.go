@@ -69,12 +69,8 @@ func properties(configs map[string]string) string {
 
 func (c *Cluster) write(b *broker, name, text string) {
 	path := filepath.Join(b.dir, name)
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		c.t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-		c.t.Fatal(err)
-	}
+	c.must(os.MkdirAll(filepath.Dir(path), 0o755))
+	c.must(os.WriteFile(path, []byte(text), 0o644))
 }
 
 // format makes a data directory that a broker accepts. Kafka's tool does it for the first; the others are
@@ -88,9 +84,7 @@ func (c *Cluster) format(i int) {
 		return
 	}
 	checkpoint, err := os.ReadFile(filepath.Join(first.dir, "data", "bootstrap.checkpoint"))
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	c.must(err)
 	c.write(b, "data/bootstrap.checkpoint", string(checkpoint))
 	// A directory is known by 16 bytes. Kafka keeps the first hundred numbers to itself.
 	directory := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "directory%07d", i+1))
