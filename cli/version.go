@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"runtime/debug"
@@ -54,9 +55,7 @@ func (v *versionInfo) read(info *debug.BuildInfo) {
 			of = of.Replace
 		}
 	}
-	if v.Version == "" {
-		v.Version = of.Version
-	}
+	v.Version = cmp.Or(v.Version, of.Version)
 	if v.Version == "" { // replaced by a local directory
 		v.Version = "(devel)"
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 )
@@ -153,7 +154,7 @@ func (f *aclFlags) create(ctx context.Context, c *cobra.Command, adm *kadm.Clien
 	for _, r := range results {
 		info := aclInfo{r.Permission.String(), r.Principal, r.Host, r.Operation.String(), r.Type.String(), r.Name, r.Pattern.String()}
 		if r.Err != nil {
-			errs = append(errs, fmt.Errorf("%s %s %s on %s %s: %w", info.Permission, info.Principal, info.Operation, info.Resource, info.Name, withMessage(r.Err, r.ErrMessage)))
+			errs = append(errs, fmt.Errorf("%s %s %s on %s %s: %w", info.Permission, info.Principal, info.Operation, info.Resource, info.Name, clusterctl.WithMessage(r.Err, r.ErrMessage)))
 			continue
 		}
 		created = append(created, info)
@@ -206,11 +207,7 @@ func (k aclCommands) list() *cobra.Command {
 				return err
 			}
 			return k.remote.WithAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
-				acls, err := listACLs(ctx, adm, b)
-				if err != nil {
-					return err
-				}
-				return f.print(c, acls)
+				return f.list(ctx, c, adm, b)
 			})
 		},
 	}
@@ -218,18 +215,18 @@ func (k aclCommands) list() *cobra.Command {
 	return c
 }
 
-// listACLs returns the matching ACLs without duplicates.
-func listACLs(ctx context.Context, adm *kadm.Client, b *kadm.ACLBuilder) ([]aclInfo, error) {
+// list prints the matching ACLs without duplicates.
+func (f *aclFlags) list(ctx context.Context, c *cobra.Command, adm *kadm.Client, b *kadm.ACLBuilder) error {
 	results, err := adm.DescribeACLs(ctx, b)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	acls := []aclInfo{}
 	seen := map[aclInfo]bool{}
 	var errs []error
 	for _, r := range results {
 		if r.Err != nil {
-			errs = append(errs, withMessage(r.Err, r.ErrMessage))
+			errs = append(errs, clusterctl.WithMessage(r.Err, r.ErrMessage))
 		}
 		for _, d := range r.Described {
 			info := aclInfo{d.Permission.String(), d.Principal, d.Host, d.Operation.String(), d.Type.String(), d.Name, d.Pattern.String()}
@@ -239,7 +236,10 @@ func listACLs(ctx context.Context, adm *kadm.Client, b *kadm.ACLBuilder) ([]aclI
 			}
 		}
 	}
-	return acls, errors.Join(errs...)
+	if len(errs) > 0 {
+		return errors.Join(errs...)
+	}
+	return f.print(c, acls)
 }
 
 func (k aclCommands) delete() *cobra.Command {
@@ -250,23 +250,16 @@ func (k aclCommands) delete() *cobra.Command {
 		Short: "Delete the ACLs that the flags match",
 		Args:  term.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			b, err := f.builder()
+			b, err := f.filter()
 			if err != nil {
 				return err
 			}
 			if !f.hasFilter() && !all {
 				return term.Usagef("%s without a filter deletes every ACL: pass --all to confirm", c.CommandPath())
 			}
-			if b, err = f.filter(); err != nil {
-				return err
-			}
 			return k.remote.WithAdmin(c, func(ctx context.Context, adm *kadm.Client) error {
 				if dryRun {
-					acls, err := listACLs(ctx, adm, b)
-					if err != nil {
-						return err
-					}
-					return f.print(c, acls)
+					return f.list(ctx, c, adm, b)
 				}
 				return f.delete(ctx, c, adm, b)
 			})
@@ -287,11 +280,11 @@ func (f *aclFlags) delete(ctx context.Context, c *cobra.Command, adm *kadm.Clien
 	var errs []error
 	for _, r := range results {
 		if r.Err != nil {
-			errs = append(errs, withMessage(r.Err, r.ErrMessage))
+			errs = append(errs, clusterctl.WithMessage(r.Err, r.ErrMessage))
 		}
 		for _, d := range r.Deleted {
 			if d.Err != nil {
-				errs = append(errs, withMessage(d.Err, d.ErrMessage))
+				errs = append(errs, clusterctl.WithMessage(d.Err, d.ErrMessage))
 				continue
 			}
 			deleted = append(deleted, aclInfo{d.Permission.String(), d.Principal, d.Host, d.Operation.String(), d.Type.String(), d.Name, d.Pattern.String()})

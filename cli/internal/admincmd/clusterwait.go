@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -161,11 +162,5 @@ func withObstacle(pending string, s *clusterapi.Status) string {
 
 // joinClauses joins the clauses that are not empty.
 func joinClauses(clauses ...string) string {
-	var kept []string
-	for _, c := range clauses {
-		if c != "" {
-			kept = append(kept, c)
-		}
-	}
-	return strings.Join(kept, "; ")
+	return strings.Join(slices.DeleteFunc(slices.Clone(clauses), func(c string) bool { return c == "" }), "; ")
 }

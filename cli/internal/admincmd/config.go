@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/log/client"
@@ -129,7 +130,7 @@ func (res resource) configs(ctx context.Context, conn *client.Connection) ([]con
 	infos := []configInfo{}
 	for _, r := range all {
 		if r.Err != nil {
-			return nil, withMessage(r.Err, r.ErrMessage)
+			return nil, clusterctl.WithMessage(r.Err, r.ErrMessage)
 		}
 		for _, e := range r.Configs {
 			info := configInfo{Key: e.Key, Value: e.Value, Source: sourceName(e.Source)}
@@ -237,7 +238,7 @@ func (k configCommands) alterConfigs(c *cobra.Command, name string, changes []ka
 		var errs []error
 		for _, resp := range responses {
 			if resp.Err != nil {
-				errs = append(errs, fmt.Errorf("%s: %w", name, withMessage(resp.Err, resp.ErrMessage)))
+				errs = append(errs, fmt.Errorf("%s: %w", name, clusterctl.WithMessage(resp.Err, resp.ErrMessage)))
 			}
 		}
 		if len(errs) > 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/logview"
@@ -160,7 +161,7 @@ func (k groupCommands) delete() *cobra.Command {
 				var errs []error
 				for _, d := range responses.Sorted() {
 					if d.Err != nil {
-						errs = append(errs, fmt.Errorf("group %s: %w", d.Group, withMessage(d.Err, d.ErrMessage)))
+						errs = append(errs, fmt.Errorf("group %s: %w", d.Group, clusterctl.WithMessage(d.Err, d.ErrMessage)))
 						continue
 					}
 					fmt.Fprintf(c.OutOrStdout(), "deleted %s\n", d.Group)

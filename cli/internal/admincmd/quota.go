@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 )
@@ -169,7 +170,7 @@ func (k quotaCommands) alterQuotas(c *cobra.Command, name string, ops []kadm.Alt
 		var errs []error
 		for _, x := range altered {
 			if x.Err != nil {
-				errs = append(errs, fmt.Errorf("%s: %w", entityText(entity), withMessage(x.Err, x.ErrMessage)))
+				errs = append(errs, fmt.Errorf("%s: %w", entityText(entity), clusterctl.WithMessage(x.Err, x.ErrMessage)))
 			}
 		}
 		if len(errs) == 0 {

@@ -241,7 +241,7 @@ timestamp, key, value and headers; a record that is not UTF-8 is encoded and mar
 			return r.WithClient(c, func(ctx context.Context, cl *client.Client) error {
 				announceLeaderless(ctx, t.Errors(), cl, args[0], f.Partition)
 				out := bufio.NewWriterSize(t, 64<<10)
-				err := f.consume(ctx, cl, args[0], out)
+				err := f.Scan(ctx, cl, args[0], func(tp client.TopicPartition, r *client.Records) error { return f.print(out, tp, r) }, out.Flush)
 				if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 					err = nil
 				}
@@ -279,10 +279,6 @@ func (f *consumeFlags) parseFormat(c *cobra.Command) (err error) {
 		return term.Usagef("--format: %w", err)
 	}
 	return nil
-}
-
-func (f *consumeFlags) consume(ctx context.Context, cl *client.Client, topic string, out *bufio.Writer) error {
-	return f.Scan(ctx, cl, topic, func(tp client.TopicPartition, r *client.Records) error { return f.print(out, tp, r) }, out.Flush)
 }
 
 func (f *consumeFlags) print(out *bufio.Writer, tp client.TopicPartition, r *client.Records) error {
@@ -333,8 +329,7 @@ type consumedHeader struct {
 func jsonRecord(tp client.TopicPartition, r *client.Records) (consumed, error) {
 	c := consumed{Topic: tp.Topic, Partition: tp.Partition, Offset: r.Offset}
 	if r.Timestamp != -1 {
-		at := time.UnixMilli(r.Timestamp).UTC().Format("2006-01-02T15:04:05.000Z07:00")
-		c.Timestamp = &at
+		c.Timestamp = new(time.UnixMilli(r.Timestamp).UTC().Format("2006-01-02T15:04:05.000Z07:00"))
 	}
 	c.Base64 = !utf8.Valid(r.Key) || !utf8.Valid(r.Value)
 	all := r.Headers()

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -176,8 +175,7 @@ func fullTopic(ctx context.Context, cl *client.Client, ctl *clusterctl.Client, n
 	info := describeTopic(t)
 	// A user who can read a topic may still lack DESCRIBE_CONFIGS.
 	info.Configs, err = cl.TopicConfigs(ctx, name)
-	var refused *client.BrokerError
-	if errors.As(err, &refused) && refused.Code == kerr.TopicAuthorizationFailed.Code {
+	if refused, ok := errors.AsType[*client.BrokerError](err); ok && refused.Code == kerr.TopicAuthorizationFailed.Code {
 		info.HiddenConfigs = true
 	} else if err != nil {
 		return info, err
@@ -271,10 +269,9 @@ func printTopic(c *cobra.Command, info topicInfo) error {
 		return nil
 	}
 	settings := [][]string{{"SETTING", "VALUE"}}
-	for k, v := range info.Configs {
-		settings = append(settings, []string{k, v})
+	for _, k := range sortedKeys(info.Configs) {
+		settings = append(settings, []string{k, info.Configs[k]})
 	}
-	slices.SortFunc(settings[1:], func(a, b []string) int { return strings.Compare(a[0], b[0]) })
 	fmt.Fprintln(out)
 	return term.PrintTable(out, settings)
 }

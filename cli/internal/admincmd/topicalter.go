@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 )
@@ -34,7 +35,7 @@ partition afterwards. First check anything that relies on per-key ordering or ke
 				var errs []error
 				for _, x := range responses.Sorted() {
 					if x.Err != nil {
-						errs = append(errs, fmt.Errorf("topic %s: %w", x.Topic, withMessage(x.Err, x.ErrMessage)))
+						errs = append(errs, fmt.Errorf("topic %s: %w", x.Topic, clusterctl.WithMessage(x.Err, x.ErrMessage)))
 						continue
 					}
 					fmt.Fprintf(c.OutOrStdout(), "%s has %s\n", x.Topic, term.Plural(total, "partition", "partitions"))

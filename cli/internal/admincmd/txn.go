@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/log/client"
@@ -96,8 +97,7 @@ func describeTxns(ctx context.Context, adm *kadm.Client, ids []string) ([]txnInf
 			Coordinator: d.Coordinator, TimeoutMs: d.TimeoutMillis, Partitions: map[string][]int32{},
 		}
 		if d.StartTimestamp > 0 {
-			at := time.UnixMilli(d.StartTimestamp).UTC()
-			info.Started = &at
+			info.Started = new(time.UnixMilli(d.StartTimestamp).UTC())
 		}
 		d.Topics.EachPartitions(func(topic string, partitions []int32) {
 			info.Partitions[topic] = slices.Sorted(slices.Values(partitions))
@@ -249,7 +249,7 @@ func producers(ctx context.Context, adm *kadm.Client, chosen kadm.TopicsSet, ope
 	infos := []producerInfo{}
 	for _, part := range described.SortedPartitions() {
 		if part.Err != nil {
-			return nil, fmt.Errorf("%s/%d: %w", part.Topic, part.Partition, withMessage(part.Err, part.ErrMessage))
+			return nil, fmt.Errorf("%s/%d: %w", part.Topic, part.Partition, clusterctl.WithMessage(part.Err, part.ErrMessage))
 		}
 		for _, p := range part.ActiveProducers.Sorted() {
 			info := producerInfo{
@@ -315,9 +315,7 @@ func abortTxn(ctx context.Context, c *cobra.Command, conn *client.Connection, id
 		if !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) {
 			return fmt.Errorf("abort the transaction of %s: %w", id, err)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if clusterctl.Pause(ctx, pause) != nil {
 			return fmt.Errorf("abort the transaction of %s: %w; the last response was %w", id, ctx.Err(), err)
 		}
 	}

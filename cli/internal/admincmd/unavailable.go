@@ -77,6 +77,3 @@ func announceLeaderless(ctx context.Context, w io.Writer, cl *client.Client, top
 		fmt.Fprintf(w, "millrace: waiting for a leader of %s (see millrace cluster info)\n", someOf(offline))
 	}
 }
-
-// withMessage adds the broker's error message to err.
-func withMessage(err error, message string) error { return clusterctl.WithMessage(err, message) }

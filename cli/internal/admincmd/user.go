@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/logview"
@@ -123,7 +124,7 @@ func alterUsers(ctx context.Context, adm *kadm.Client, deletes []kadm.DeleteSCRA
 		var errs []error
 		for _, x := range altered.Sorted() {
 			if x.Err != nil {
-				errs = append(errs, fmt.Errorf("user %s, %v: %w", x.User, m, withMessage(x.Err, x.ErrMessage)))
+				errs = append(errs, fmt.Errorf("user %s, %v: %w", x.User, m, clusterctl.WithMessage(x.Err, x.ErrMessage)))
 			}
 		}
 		if err := errors.Join(errs...); err != nil {

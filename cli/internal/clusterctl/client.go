@@ -190,8 +190,7 @@ func WithMessage(err error, message string) error {
 	if err == nil || message == "" {
 		return err
 	}
-	var known *kerr.Error
-	if errors.As(err, &known) {
+	if known, ok := errors.AsType[*kerr.Error](err); ok {
 		return brokerError{known, message}
 	}
 	return fmt.Errorf("%w (%s)", err, message)
@@ -200,14 +199,10 @@ func WithMessage(err error, message string) error {
 // brokerError is a Kafka error with the broker's message in place of the generic description. The
 // code's name follows, because Kafka users search for it.
 type brokerError struct {
-	error
+	code    *kerr.Error
 	message string
 }
 
-func (s brokerError) Error() string {
-	var known *kerr.Error
-	errors.As(s.error, &known)
-	return fmt.Sprintf("%s (%s)", s.message, known.Message)
-}
+func (s brokerError) Error() string { return fmt.Sprintf("%s (%s)", s.message, s.code.Message) }
 
-func (s brokerError) Unwrap() error { return s.error }
+func (s brokerError) Unwrap() error { return s.code }

@@ -6,6 +6,7 @@
 package infer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -202,10 +203,7 @@ func (s *Source) readSample(in *sample) error {
 }
 
 func (s *Source) unreadable(cause error) error {
-	name := s.Path
-	if name == "" {
-		name = "topic " + s.Topic
-	}
+	name := cmp.Or(s.Path, "topic "+s.Topic)
 	return fmt.Errorf("cannot read %s: %w; %s", name, cause, lookedFor)
 }
 

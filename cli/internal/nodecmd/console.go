@@ -150,10 +150,5 @@ func (a *Admin) link() string {
 // writePrivate replaces a file with one that only its owner can read.
 func writePrivate(path, text string) error {
 	_ = os.Remove(path) // writing to a leftover would keep its permissions
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(text)
-	return errors.Join(err, f.Close())
+	return writeNew(path, []byte(text), 0o600)
 }

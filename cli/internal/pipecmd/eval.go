@@ -71,8 +71,7 @@ type evalOptions struct {
 // compile is expr.Compile with an error that underlines the position.
 func (o *evalOptions) compile(text string, schema *columnar.Schema) (*expr.Program, error) {
 	p, err := expr.Compile(text, schema, expr.Options{Zone: o.location})
-	var exprErr *expr.Error
-	if errors.As(err, &exprErr) {
+	if exprErr, ok := errors.AsType[*expr.Error](err); ok {
 		msg := exprErr.Msg
 		if exprErr.Hint != "" {
 			msg += "; " + exprErr.Hint
@@ -98,8 +97,7 @@ func underlined(text string, from, end int) string {
 
 // underlineRowError underlines the part of the expression on which a row failed.
 func underlineRowError(err error) error {
-	var exprErr *expr.Fault
-	if errors.As(err, &exprErr) {
+	if exprErr, ok := errors.AsType[*expr.Fault](err); ok {
 		return fmt.Errorf("%s\n%s", exprErr.Msg, underlined(exprErr.Text, exprErr.From, exprErr.To))
 	}
 	return err

@@ -35,8 +35,7 @@ func load(t *term.Terminal, path string) (*dsl.Graph, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, term.Usagef("pipeline file %s does not exist: give a path, or - for standard input", path)
 	}
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) { // already includes the path
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok { // already includes the path
 		return nil, term.Usage(pathErr)
 	}
 	return nil, term.Usage(err)

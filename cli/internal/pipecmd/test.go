@@ -1,6 +1,7 @@
 package pipecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,9 +63,7 @@ func (r *tester) test(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if r.seed == 0 {
-		r.seed = 1 + rand.Uint64N(1e6)
-	}
+	r.seed = cmp.Or(r.seed, 1+rand.Uint64N(1e6))
 	for _, path := range paths {
 		g, err := load(r.term, path)
 		if err == nil && r.update {
@@ -136,8 +135,7 @@ func (r *tester) testOne(ctx context.Context, g *dsl.Graph, test *dsl.Test) erro
 	}
 	began := time.Now()
 	report, err := pipetest.Run(ctx, g, test, pipetest.Options{Seed: r.seed})
-	var errs spec.Errors
-	if errors.As(err, &errs) {
+	if errs, ok := errors.AsType[spec.Errors](err); ok {
 		r.errs = append(r.errs, errs...)
 		return nil
 	} else if err != nil {

@@ -149,8 +149,7 @@ func explainConnectError(brokers string, err error) error {
 		}
 	}
 	hint := "is a node running there? millrace server starts one"
-	var lookup *net.DNSError
-	if errors.As(err, &lookup) {
+	if _, ok := errors.AsType[*net.DNSError](err); ok {
 		hint = "check the name in --brokers"
 	}
 	return fmt.Errorf("no broker at %s answers: %w (%s)", brokers, networkCause(err), hint)

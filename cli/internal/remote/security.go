@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -185,9 +186,7 @@ type PasswordFile struct {
 
 // AddFlag adds the flag. Its help says whose password it is.
 func (p *PasswordFile) AddFlag(c *cobra.Command, of string) {
-	if p.Name == "" {
-		p.Name = "password-file"
-	}
+	p.Name = cmp.Or(p.Name, "password-file")
 	c.Flags().StringVar(&p.Path, p.Name, "", "file with the password of "+of+", - for standard input (default: the variable "+passwordVariable+")")
 }
 

@@ -45,8 +45,8 @@ func (t *Terminal) Warn(event, text string, attrs ...any) {
 
 // PrintError prints err, or each diagnostic of an invalid pipeline and their count.
 func (t *Terminal) PrintError(event string, err error, attrs ...any) {
-	var errs spec.Errors
-	if !errors.As(err, &errs) {
+	errs, ok := errors.AsType[spec.Errors](err)
+	if !ok {
 		t.writeErr(t.message(slog.LevelError, event, printableLines(t.Redact(err.Error())), attrs...))
 		return
 	}

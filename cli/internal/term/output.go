@@ -128,17 +128,7 @@ func printableRows(rows [][]string) [][]string {
 	return all
 }
 
-func isNumber(s string) bool {
-	if s == "" || s == "-" {
-		return true
-	}
-	for _, r := range s {
-		if (r < '0' || r > '9') && r != '.' && r != ',' && r != '-' && r != ' ' {
-			return false
-		}
-	}
-	return true
-}
+func isNumber(s string) bool { return strings.Trim(s, "0123456789.,- ") == "" }
 
 // Quantity formats n with separators and a regular noun: 1 row, 1 234 rows.
 func Quantity(n int64, noun string) string {
