@@ -221,7 +221,7 @@ func commands(line string) [][]string {
 		end()
 		for i, w := range words {
 			program := w == "millrace" || w == "./millrace"
-			source := (w == "./cmd/millrace" || w == "../../cmd/millrace") && i > 0 && words[i-1] == "run"
+			source := w == "./cmd/millrace" && i > 0 && words[i-1] == "run"
 			if source || program && (i == 0 || strings.Contains(words[i-1], "=") || words[i-1] == "$") {
 				all = append(all, words[i+1:])
 				break

@@ -56,7 +56,7 @@ func TestPipelinesPrintWhatTheirReadmeShows(t *testing.T) {
 
 func printsWhatItsReadmeShows(t *testing.T, dir string) {
 	shown := blocks(t, filepath.Join(dir, "README.md"), "")
-	const program = "go run ../../cmd/millrace "
+	const program = "millrace "
 	command, ok := strings.CutPrefix(shown[0][len(shown[0])-1], program)
 	if !ok || shown[0][0] != "cd examples/"+dir || len(shown) < 2 {
 		t.Fatalf("README.md begins with %q, want cd, %q and what that prints", shown[0], program)
