@@ -2,6 +2,7 @@ package coord
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -61,3 +62,16 @@ func (t Term) Confirm(ctx context.Context) error {
 
 // Refresh is Confirm without the shortcut: it also brings the node's metadata up to date.
 func (t Term) Refresh(ctx context.Context) error { return t.leader.log.Confirm(ctx) }
+
+// CloneRequest returns a deep copy of req. The caller reuses a request's buffer, but a core retains
+// parts of it (member metadata) and may read it after the caller gives up.
+//
+// The copy goes through the wire encoding, so it drops fields that its version lacks.
+func CloneRequest(req kmsg.Request) (kmsg.Request, error) {
+	clone := kmsg.RequestForKey(req.Key())
+	clone.SetVersion(req.GetVersion())
+	if err := clone.ReadFrom(req.AppendTo(nil)); err != nil {
+		return nil, fmt.Errorf("copy request of key %d version %d: %w", req.Key(), req.GetVersion(), err)
+	}
+	return clone, nil
+}

@@ -8,6 +8,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+func freeBytes(dir string) (uint64, error) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(dir, &st); err != nil {
+		return 0, err
+	}
+	return st.Bavail * uint64(st.Bsize), nil
+}
+
+func totalBytes(dir string) (uint64, error) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(dir, &st); err != nil {
+		return 0, err
+	}
+	return st.Blocks * uint64(st.Bsize), nil
+}
+
 // MaxOpenFiles returns the file descriptor limit. The Go runtime has already raised the soft
 // limit to the hard one.
 func MaxOpenFiles() int {
