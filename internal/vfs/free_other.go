@@ -4,5 +4,5 @@ package vfs
 
 import "math"
 
-// freeBytes does not know: the disk counts as never full until a write says so.
-func freeBytes(string) (uint64, error) { return math.MaxInt64, nil }
+// volumeBytes does not know: the disk counts as never full until a write says so.
+func volumeBytes(string) (free, total uint64, err error) { return math.MaxInt64, math.MaxInt64, nil }

@@ -8,20 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func freeBytes(dir string) (uint64, error) {
+func volumeBytes(dir string) (free, total uint64, err error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	return st.Bavail * uint64(st.Bsize), nil
-}
-
-func totalBytes(dir string) (uint64, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, err
-	}
-	return st.Blocks * uint64(st.Bsize), nil
+	return st.Bavail * uint64(st.Bsize), st.Blocks * uint64(st.Bsize), nil
 }
 
 // MaxOpenFiles returns the file descriptor limit. The Go runtime has already raised the soft

@@ -67,4 +67,7 @@ func Total(fs FS, dir string) (uint64, error) {
 }
 
 // Total implements Sized.
-func (osFS) Total(dir string) (uint64, error) { return totalBytes(dir) }
+func (osFS) Total(dir string) (uint64, error) {
+	_, total, err := volumeBytes(dir)
+	return total, err
+}

@@ -77,7 +77,7 @@ func (osFS) Lock(name string) (io.Closer, error) {
 }
 
 func (osFS) Free(dir string) (uint64, error) {
-	n, err := freeBytes(dir)
+	n, _, err := volumeBytes(dir)
 	if err != nil {
 		return 0, &fs.PathError{Op: "statfs", Path: dir, Err: err}
 	}

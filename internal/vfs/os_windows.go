@@ -90,22 +90,11 @@ func lockFile(f *os.File) error {
 	return err
 }
 
-func freeBytes(dir string) (uint64, error) {
+func volumeBytes(dir string) (free, total uint64, err error) {
 	p, err := windows.UTF16PtrFromString(dir)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	var free uint64
-	err = windows.GetDiskFreeSpaceEx(p, &free, nil, nil)
-	return free, err
-}
-
-func totalBytes(dir string) (uint64, error) {
-	p, err := windows.UTF16PtrFromString(dir)
-	if err != nil {
-		return 0, err
-	}
-	var total uint64
-	err = windows.GetDiskFreeSpaceEx(p, nil, &total, nil)
-	return total, err
+	err = windows.GetDiskFreeSpaceEx(p, &free, &total, nil)
+	return free, total, err
 }

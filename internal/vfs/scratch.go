@@ -23,13 +23,12 @@ const pageSize = 4096
 // It reads base lazily, so no other process may write there: Lock takes an existing lock in
 // base. Hard links in base appear as separate files.
 func Scratch(base FS, dir string) FS {
-	return &scratch{base: base, dir: dir, prefix: strings.TrimSuffix(Clean(dir), "/"), root: &scratchNode{isDir: true, from: dir}}
+	return &scratch{base: base, prefix: strings.TrimSuffix(Clean(dir), "/"), root: &scratchNode{isDir: true, from: dir}}
 }
 
 type scratch struct {
 	base   FS
-	dir    string
-	prefix string // dir, cleaned
+	prefix string // the directory, cleaned
 
 	mu   sync.Mutex // guards all nodes
 	root *scratchNode
