@@ -4,7 +4,7 @@
 //
 // Host runs those cores on a core.Driver: it replays a partition, executes the core's
 // appends, and reloads the core when an append fails. The cores also share Request,
-// Record, Batch, Timers and PartitionFor.
+// Record, Batch and PartitionFor.
 //
 // The protocols themselves are in packages group and txn.
 package coord

@@ -17,7 +17,7 @@ type env struct {
 	cfg    Config
 	rng    *rand.Rand
 	wallMs int64 // Unix time at now = 0
-	timers coord.Timers[timerKey]
+	timers core.Timers[timerKey]
 	token  core.Token // latest append
 	// position increases with every record, replayed or appended, in log order. For a
 	// replayed record it is the offset.

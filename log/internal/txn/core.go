@@ -38,7 +38,7 @@ type Core struct {
 	wallMs int64 // Unix time at now = 0
 
 	txns   map[string]*transaction
-	timers coord.Timers[timerKey]
+	timers core.Timers[timerKey]
 	token  core.Token // latest append or send
 	// appended is the latest append. Duties never wait for a send, which has no Done.
 	appended core.Token

@@ -1,4 +1,4 @@
-package coord
+package core
 
 import (
 	"math/rand/v2"
