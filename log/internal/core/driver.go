@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,18 +50,6 @@ type DriverOptions struct {
 	MaxInFlight int
 }
 
-func (o *DriverOptions) setDefaults() {
-	if o.Shards <= 0 {
-		o.Shards = 4
-	}
-	if o.Mailbox <= 0 {
-		o.Mailbox = 256
-	}
-	if o.MaxInFlight <= 0 {
-		o.MaxInFlight = 1024
-	}
-}
-
 // Driver runs cores on a fixed number of goroutines.
 //
 // A goroutine per core would be simplest, but a node has thousands of mostly idle
@@ -87,7 +76,9 @@ type Driver struct {
 
 // NewDriver starts a Driver. Close ends it.
 func NewDriver(o DriverOptions) *Driver {
-	o.setDefaults()
+	o.Shards = cmp.Or(o.Shards, 4)
+	o.Mailbox = cmp.Or(o.Mailbox, 256)
+	o.MaxInFlight = cmp.Or(o.MaxInFlight, 1024)
 	d := &Driver{opts: o, start: time.Now(), stop: make(chan struct{})}
 	for range o.Shards {
 		s := newShard(d)
@@ -106,7 +97,6 @@ func (d *Driver) Add(key uint64, c Core, h Host) *Handle {
 	hd := &Handle{driver: d, shard: d.shards[key%uint64(len(d.shards))], host: h,
 		calls: map[uint64]chan<- answer{}, gone: make(chan struct{})}
 	hd.runner = NewRunner(c, (*handleExecutor)(hd))
-	hd.timer.index = -1
 	hd.shard.complete(envelope{hd, Tick{}})
 	return hd
 }
@@ -127,7 +117,6 @@ type Handle struct {
 
 	// Owned by the shard's goroutine.
 	runner *Runner
-	timer  timerEntry
 
 	inFlight atomic.Int64
 
@@ -209,12 +198,10 @@ func (h *Handle) admit() error {
 	if h.inFlight.Load() >= int64(h.driver.opts.MaxInFlight) {
 		return fmt.Errorf("%w: %d appends and proposals in flight", ErrBusy, h.inFlight.Load())
 	}
-	select {
-	case <-h.gone:
+	if h.isGone() {
 		return h.closedError()
-	default:
-		return nil
 	}
+	return nil
 }
 
 func (h *Handle) closedError() error {

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"container/heap"
 	"sync"
 	"time"
 )
@@ -23,7 +22,7 @@ type shard struct {
 
 	// Owned by run.
 	handles map[*Handle]struct{}
-	timers  timerHeap
+	timers  Timers[*Handle]
 	spare   []envelope // the previous batch, reused for completed
 }
 
@@ -81,16 +80,15 @@ func (s *shard) drain() {
 
 // untilNext returns the time until a core next needs a Tick.
 func (s *shard) untilNext() time.Duration {
-	if len(s.timers) == 0 {
+	next := s.timers.Next()
+	if next == 0 {
 		return time.Hour
 	}
-	return max(0, s.timers[0].at-s.driver.Now())
+	return max(0, next-s.driver.Now())
 }
 
 func (s *shard) tick() {
-	for len(s.timers) > 0 && s.timers[0].at <= s.driver.Now() {
-		h := s.timers[0].owner
-		heap.Pop(&s.timers)
+	for h, ok := s.timers.Due(s.driver.Now()); ok; h, ok = s.timers.Due(s.driver.Now()) {
 		s.step(envelope{h, Tick{}})
 	}
 }
@@ -112,28 +110,17 @@ func (s *shard) step(e envelope) {
 		h.host.Reset(err)
 		return
 	}
-	s.schedule(h, h.runner.WakeAt())
+	if at := h.runner.WakeAt(); at != 0 {
+		s.timers.Set(h, at)
+	} else {
+		s.timers.Clear(h)
+	}
 }
 
 func (s *shard) remove(h *Handle, cause error) {
-	s.schedule(h, 0)
+	s.timers.Clear(h)
 	delete(s.handles, h)
 	h.detach(cause)
-}
-
-// schedule sets, moves or clears (at 0) the wake-up of a core.
-func (s *shard) schedule(h *Handle, at time.Duration) {
-	t := &h.timer
-	switch {
-	case at == 0 && t.index >= 0:
-		heap.Remove(&s.timers, t.index)
-	case at != 0 && t.index >= 0:
-		t.at = at
-		heap.Fix(&s.timers, t.index)
-	case at != 0:
-		t.at, t.owner = at, h
-		heap.Push(&s.timers, t)
-	}
 }
 
 func (h *Handle) isGone() bool {
@@ -168,38 +155,4 @@ func (x *handleExecutor) Reply(r Reply, err error) {
 
 func (x *handleExecutor) answer(in Input) {
 	x.shard.complete(envelope{(*Handle)(x), in})
-}
-
-// timerEntry is a core's entry in its shard's timer heap.
-type timerEntry struct {
-	at    time.Duration
-	owner *Handle
-	index int // in the heap, -1 if in none
-}
-
-// timerHeap implements heap.Interface, soonest first.
-type timerHeap []*timerEntry
-
-func (t timerHeap) Len() int           { return len(t) }
-func (t timerHeap) Less(i, j int) bool { return t[i].at < t[j].at }
-func (t timerHeap) Swap(i, j int) {
-	t[i], t[j] = t[j], t[i]
-	t[i].index, t[j].index = i, j
-}
-
-// Push adds x, a *timerEntry.
-func (t *timerHeap) Push(x any) {
-	e := x.(*timerEntry)
-	e.index = len(*t)
-	*t = append(*t, e)
-}
-
-// Pop removes the last entry.
-func (t *timerHeap) Pop() any {
-	old := *t
-	e := old[len(old)-1]
-	e.index = -1
-	old[len(old)-1] = nil
-	*t = old[:len(old)-1]
-	return e
 }
