@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/core"
 )
 
@@ -96,9 +98,7 @@ type appends struct {
 
 // NewHost returns a Host that leads nothing yet.
 func NewHost(o HostOptions) *Host {
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	return &Host{opts: o, leaders: map[int32]*leader{}, appends: map[int32]*appends{}}
 }
 
@@ -264,10 +264,8 @@ func (l *leader) load() {
 		if !deposed(err) {
 			logger.Error("coordinator cannot load its partition; retrying", "error", err, "pause", pause)
 		}
-		select {
-		case <-l.ctx.Done():
+		if wait.For(l.ctx, pause) != nil {
 			return
-		case <-time.After(pause):
 		}
 	}
 }
@@ -277,10 +275,8 @@ const loadPoll = 20 * time.Millisecond
 
 func (l *leader) replay() (Replayable, int, error) {
 	for l.appends.ended.Load() != l.appends.started.Load() || !l.log.Writable() {
-		select {
-		case <-l.ctx.Done():
-			return nil, 0, l.ctx.Err()
-		case <-time.After(loadPoll):
+		if err := wait.For(l.ctx, loadPoll); err != nil {
+			return nil, 0, err
 		}
 	}
 	l.log.Resume()

@@ -1,6 +1,10 @@
 package coord
 
-import "unicode/utf16"
+import (
+	"unicode/utf16"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // PartitionFor maps a group or transactional ID to one of an internal topic's n
 // partitions: abs(String.hashCode) mod n, where abs(MinInt32) is 0. It must never change,
@@ -27,4 +31,27 @@ func javaHash(s string) int32 {
 		}
 	}
 	return h
+}
+
+// GroupOf returns the group of a request that names a single one in every version.
+func GroupOf(req kmsg.Request) (string, bool) {
+	switch r := req.(type) {
+	case *kmsg.JoinGroupRequest:
+		return r.Group, true
+	case *kmsg.SyncGroupRequest:
+		return r.Group, true
+	case *kmsg.HeartbeatRequest:
+		return r.Group, true
+	case *kmsg.LeaveGroupRequest:
+		return r.Group, true
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		return r.Group, true
+	case *kmsg.OffsetCommitRequest:
+		return r.Group, true
+	case *kmsg.TxnOffsetCommitRequest:
+		return r.Group, true
+	case *kmsg.OffsetDeleteRequest:
+		return r.Group, true
+	}
+	return "", false
 }

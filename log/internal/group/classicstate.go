@@ -258,9 +258,7 @@ func (g *classicState) subscribed(topic string) bool {
 // that cannot be parsed.
 func (g *classicState) mightSubscribe(topic string) bool {
 	for _, m := range g.members {
-		if sub, err := m.subscription(); err != nil {
-			return true
-		} else if slices.Contains(sub.Topics, topic) {
+		if sub, err := m.subscription(); err != nil || slices.Contains(sub.Topics, topic) {
 			return true
 		}
 	}

@@ -52,11 +52,6 @@ type Config struct {
 
 // WithDefaults returns c with zero fields set to their defaults.
 func (c Config) WithDefaults() Config {
-	c.setDefaults()
-	return c
-}
-
-func (c *Config) setDefaults() {
 	c.InitialDelay = cmp.Or(c.InitialDelay, 100*time.Millisecond)
 	c.InitialDelayMax = cmp.Or(c.InitialDelayMax, 3*time.Second)
 	c.MinSession = cmp.Or(c.MinSession, 6*time.Second)
@@ -73,6 +68,7 @@ func (c *Config) setDefaults() {
 	c.MaxSize = cmp.Or(c.MaxSize, 10_000)
 	c.MaxMetadataBytes = cmp.Or(c.MaxMetadataBytes, 4096)
 	c.MaxCommitBytes = cmp.Or(c.MaxCommitBytes, 8<<20)
+	return c
 }
 
 // Times holds a consumer group's overrides; zero means not set.
@@ -113,13 +109,7 @@ func (c Config) Check(set Times) error {
 
 // fill replaces unset overrides with the node's defaults.
 func (c Config) fill(set Times) Times {
-	if set.Session == 0 {
-		set.Session = c.ConsumerSession
-	}
-	if set.Heartbeat == 0 {
-		set.Heartbeat = c.ConsumerHeartbeat
-	}
-	return set
+	return Times{Session: cmp.Or(set.Session, c.ConsumerSession), Heartbeat: cmp.Or(set.Heartbeat, c.ConsumerHeartbeat)}
 }
 
 // effective returns the times that apply to a group. The node's config may have changed

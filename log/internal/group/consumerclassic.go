@@ -1,6 +1,9 @@
 package group
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -48,12 +51,7 @@ func (g *consumerGroup) joinClassicMember(r coord.Request, req *kmsg.JoinGroupRe
 	topics := g.env.catalog(r)
 	p := m.memberMetadata
 	p.clientID, p.host, p.topics, p.regex, p.assignor = r.Meta.ClientID, r.Meta.ClientHost, names(sub.Topics), "", nil
-	if req.InstanceID != nil {
-		p.instance = req.InstanceID
-	}
-	if sub.Rack != nil {
-		p.rack = sub.Rack
-	}
+	p.instance, p.rack = cmp.Or(req.InstanceID, p.instance), cmp.Or(sub.Rack, p.rack)
 	p.classic = &classicMetadata{millis(req.SessionTimeoutMillis), req.Protocols}
 	p.rebalanceTimeout = p.classic.session
 	if req.Version >= 1 && req.RebalanceTimeoutMillis > 0 {
@@ -97,18 +95,14 @@ func (g *consumerGroup) checkClassicJoin(req *kmsg.JoinGroupRequest) (sub kmsg.C
 // supportsClassic reports whether the member shares a protocol with all other classic
 // members, which a downgrade requires.
 func (cg *consumerState) supportsClassic(req *kmsg.JoinGroupRequest) bool {
-	for _, p := range req.Protocols {
-		common := true
+	return slices.ContainsFunc(req.Protocols, func(p kmsg.JoinGroupRequestProtocol) bool {
 		for _, m := range cg.members {
 			if m.classic != nil && m.id != req.MemberID && !hasProtocol(m.classic.protocols, p.Name) {
-				common = false
+				return false
 			}
 		}
-		if common {
-			return true
-		}
-	}
-	return false
+		return true
+	})
 }
 
 // lastConsumer returns the static member that the join replaces if it is the last consumer
@@ -128,10 +122,8 @@ func (cg *consumerState) lastConsumer(req *kmsg.JoinGroupRequest) *consumerMembe
 // static member with the same instance ID.
 func (g *consumerGroup) ensureClassicMember(r coord.Request, req *kmsg.JoinGroupRequest) *consumerMember {
 	id := req.MemberID
-	if id == "" && req.InstanceID != nil {
-		id = g.env.memberID(*req.InstanceID)
-	} else if id == "" {
-		id = g.env.memberID(r.Meta.ClientID)
+	if id == "" {
+		id = g.env.memberID(*cmp.Or(req.InstanceID, &r.Meta.ClientID))
 	}
 	return g.ensureMember(id, req.InstanceID, true)
 }

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -173,17 +174,11 @@ func (g *consumerGroup) consumerHeartbeat(r coord.Request, req *kmsg.ConsumerGro
 	g.clearTimer(memberSyncTimer, m.id)
 	p := m.memberMetadata
 	p.clientID, p.host, p.classic = r.Meta.ClientID, r.Meta.ClientHost, nil
-	if req.InstanceID != nil {
-		p.instance = req.InstanceID
-	}
-	if req.RackID != nil {
-		p.rack = req.RackID
-	}
+	p.instance = cmp.Or(req.InstanceID, p.instance)
+	p.rack = cmp.Or(req.RackID, p.rack)
+	p.assignor = cmp.Or(req.ServerAssignor, p.assignor)
 	if req.RebalanceTimeoutMillis >= 0 {
 		p.rebalanceTimeout = millis(req.RebalanceTimeoutMillis)
-	}
-	if req.ServerAssignor != nil {
-		p.assignor = req.ServerAssignor
 	}
 	if req.SubscribedTopicNames != nil {
 		p.topics = names(req.SubscribedTopicNames)

@@ -204,11 +204,13 @@ func (b *valueReader) tags(known func(tag uint32, field *valueReader)) {
 	}
 }
 
-func (b *valueReader) strings() []string {
-	n := b.CompactArrayLen()
-	s := make([]string, 0, max(n, 0))
-	for range max(n, 0) {
-		s = append(s, b.CompactString())
+func (b *valueReader) strings() []string { return readArray(b, b.CompactString) }
+func (b *valueReader) ints() []int32     { return readArray(b, b.Int32) }
+
+func readArray[T any](b *valueReader, element func() T) []T {
+	s := make([]T, max(b.CompactArrayLen(), 0))
+	for i := range s {
+		s[i] = element()
 	}
 	return s
 }
@@ -236,15 +238,6 @@ func (b *valueReader) partitions() partitions {
 		}
 	}
 	return p
-}
-
-func (b *valueReader) ints() []int32 {
-	n := b.CompactArrayLen()
-	s := make([]int32, 0, max(n, 0))
-	for range max(n, 0) {
-		s = append(s, b.Int32())
-	}
-	return s
 }
 
 func decodeEpoch(value []byte) (epoch int32, hash int64, err error) {

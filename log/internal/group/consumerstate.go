@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -56,10 +57,7 @@ type topicPartition struct {
 func compareIDs(a, b [16]byte) int { return slices.Compare(a[:], b[:]) }
 
 func compareTopicPartitions(a, b topicPartition) int {
-	if c := compareIDs(a.topic, b.topic); c != 0 {
-		return c
-	}
-	return int(a.index) - int(b.index)
+	return cmp.Or(compareIDs(a.topic, b.topic), cmp.Compare(a.index, b.index))
 }
 
 // partitions maps partitions to their assignment epochs, which a target ignores.
@@ -73,15 +71,7 @@ func (p partitions) has(tp topicPartition) bool { _, ok := p[tp]; return ok }
 
 // sameKeys reports whether two sets have the same partitions.
 func (p partitions) sameKeys(q partitions) bool {
-	if len(p) != len(q) {
-		return false
-	}
-	for tp := range p {
-		if !q.has(tp) {
-			return false
-		}
-	}
-	return true
+	return maps.EqualFunc(p, q, func(_, _ int32) bool { return true })
 }
 
 func newConsumerState() *consumerState {

@@ -12,6 +12,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	crand "crypto/rand"
 	"log/slog"
@@ -41,18 +42,14 @@ type Options struct {
 // Coordinator serves the groups whose partitions of __consumer_offsets this node
 // leads. It is safe for concurrent use.
 type Coordinator struct {
-	opts   Options
-	host   *coord.Host
-	logger *slog.Logger
+	opts Options
+	host *coord.Host
 }
 
 // NewCoordinator returns a Coordinator that leads nothing yet.
 func NewCoordinator(o Options) *Coordinator {
-	o.Config.setDefaults()
-	c := &Coordinator{opts: o, logger: o.Logger}
-	if c.logger == nil {
-		c.logger = slog.Default()
-	}
+	o.Config, o.Logger = o.Config.WithDefaults(), cmp.Or(o.Logger, slog.Default())
+	c := &Coordinator{opts: o}
 	c.host = coord.NewHost(coord.HostOptions{
 		Topic: topicname.ConsumerOffsets, Driver: o.Driver, Logger: o.Logger,
 		New: func(_, _ int32, wall time.Time) coord.Replayable {

@@ -45,8 +45,7 @@ type Core struct {
 // NewCore returns an empty core, ready for Replay and then Step. wall is the wall-clock
 // time at now = 0, for record timestamps. rng generates member IDs.
 func NewCore(cfg Config, wall time.Time, rng *rand.Rand) *Core {
-	cfg.setDefaults()
-	e := &env{cfg: cfg, rng: rng, wallMs: wall.UnixMilli(), latest: emptyCatalog{}}
+	e := &env{cfg: cfg.WithDefaults(), rng: rng, wallMs: wall.UnixMilli(), latest: emptyCatalog{}}
 	return &Core{env: e, groups: map[string]*group{}, offsets: newOffsetStore(e), replayed: map[string]*consumerState{}}
 }
 

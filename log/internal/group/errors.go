@@ -29,11 +29,10 @@ func errorCode(err error) int16 {
 	if err == nil {
 		return 0
 	}
-	var k *kerr.Error
-	if !errors.As(err, &k) {
-		return kerr.UnknownServerError.Code
+	if k, ok := errors.AsType[*kerr.Error](err); ok {
+		return k.Code
 	}
-	return k.Code
+	return kerr.UnknownServerError.Code
 }
 
 // ErrorResponse returns the error response for a request that the broker rejects without calling
@@ -88,13 +87,6 @@ func errorResponse(req kmsg.Request, code int16) kmsg.Response {
 		d.ErrorCode, d.Group = code, req.Groups[0]
 		resp.Groups = []kmsg.DeleteGroupsResponseGroup{d}
 		return resp
-	}
-	return offsetErrorResponse(req, code)
-}
-
-// offsetErrorResponse is errorResponse for commits and fetches.
-func offsetErrorResponse(req kmsg.Request, code int16) kmsg.Response {
-	switch req := req.(type) {
 	case *kmsg.OffsetCommitRequest:
 		return commitResponse(req, nil, func(topicInfo, kmsg.OffsetCommitRequestTopicPartition) int16 { return code })
 	case *kmsg.TxnOffsetCommitRequest:

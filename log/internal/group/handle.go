@@ -16,34 +16,32 @@ import (
 // ConsumerGroupHeartbeat and ConsumerGroupDescribe. JoinGroup and SyncGroup block during a
 // rebalance. An error means that ctx is done; other failures are error codes.
 func (c *Coordinator) Handle(ctx context.Context, meta coord.Meta, req kmsg.Request) (kmsg.Response, error) {
+	if group, ok := coord.GroupOf(req); ok {
+		return c.route(ctx, meta, req, group)
+	}
+	itself := func(group string) string { return group }
 	switch req := req.(type) {
-	case *kmsg.JoinGroupRequest:
-		return c.route(ctx, meta, req, req.Group)
-	case *kmsg.SyncGroupRequest:
-		return c.route(ctx, meta, req, req.Group)
-	case *kmsg.HeartbeatRequest:
-		return c.route(ctx, meta, req, req.Group)
-	case *kmsg.LeaveGroupRequest:
-		return c.route(ctx, meta, req, req.Group)
-	case *kmsg.OffsetCommitRequest:
-		return c.route(ctx, meta, req, req.Group)
-	case *kmsg.TxnOffsetCommitRequest:
-		return c.route(ctx, meta, req, req.Group)
-	case *kmsg.OffsetDeleteRequest:
-		return c.route(ctx, meta, req, req.Group)
 	case *kmsg.OffsetFetchRequest:
 		if req.Version < 8 {
 			return c.route(ctx, meta, req, req.Group)
 		}
-		return c.fetchGroups(ctx, meta, req)
-	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return c.route(ctx, meta, req, req.Group)
+		one := *req
+		return eachGroup(ctx, c, meta, &one, &one.Groups, func(g kmsg.OffsetFetchRequestGroup) string { return g.Group },
+			func(r *kmsg.OffsetFetchResponse) *[]kmsg.OffsetFetchResponseGroup { return &r.Groups })
 	case *kmsg.DescribeGroupsRequest:
-		return c.describeGroups(ctx, meta, req)
+		one := *req
+		return eachGroup(ctx, c, meta, &one, &one.Groups, itself,
+			func(r *kmsg.DescribeGroupsResponse) *[]kmsg.DescribeGroupsResponseGroup { return &r.Groups })
 	case *kmsg.ConsumerGroupDescribeRequest:
-		return c.describeConsumers(ctx, meta, req)
+		one := *req
+		return eachGroup(ctx, c, meta, &one, &one.Groups, itself,
+			func(r *kmsg.ConsumerGroupDescribeResponse) *[]kmsg.ConsumerGroupDescribeResponseGroup {
+				return &r.Groups
+			})
 	case *kmsg.DeleteGroupsRequest:
-		return c.deleteGroups(ctx, meta, req)
+		one := *req
+		return eachGroup(ctx, c, meta, &one, &one.Groups, itself,
+			func(r *kmsg.DeleteGroupsResponse) *[]kmsg.DeleteGroupsResponseGroup { return &r.Groups })
 	case *kmsg.ListGroupsRequest:
 		return c.listGroups(ctx, meta, req)
 	}
@@ -81,64 +79,21 @@ func failed(req kmsg.Request, err error) (kmsg.Response, error) {
 	return errorResponse(req, k.Code), nil
 }
 
-// eachGroup routes a batched request group by group, in request order. one builds the
-// request for a single group.
-func eachGroup[E, G any](ctx context.Context, c *Coordinator, meta coord.Meta, groups []E,
-	one func(E) (kmsg.Request, string), results func(kmsg.Response) []G) ([]G, error) {
-	all := []G{}
-	for _, g := range groups {
-		req, id := one(g)
-		resp, err := c.route(ctx, meta, req, id)
+// eachGroup routes a batched request group by group, in request order. groups points into
+// req, which must be a copy; results finds the groups in a response.
+func eachGroup[E, G any, R kmsg.Response](ctx context.Context, c *Coordinator, meta coord.Meta, req kmsg.Request,
+	groups *[]E, id func(E) string, results func(R) *[]G) (kmsg.Response, error) {
+	resp, all := req.ResponseKind().(R), []G{}
+	for _, g := range *groups {
+		*groups = []E{g}
+		one, err := c.route(ctx, meta, req, id(g))
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, results(resp)...)
+		all = append(all, *results(one.(R))...)
 	}
-	return all, nil
-}
-
-func (c *Coordinator) fetchGroups(ctx context.Context, meta coord.Meta, req *kmsg.OffsetFetchRequest) (_ kmsg.Response, err error) {
-	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
-	resp.Groups, err = eachGroup(ctx, c, meta, req.Groups, func(g kmsg.OffsetFetchRequestGroup) (kmsg.Request, string) {
-		one := *req
-		one.Groups = []kmsg.OffsetFetchRequestGroup{g}
-		return &one, g.Group
-	}, func(r kmsg.Response) []kmsg.OffsetFetchResponseGroup { return r.(*kmsg.OffsetFetchResponse).Groups })
-	return resp, err
-}
-
-func (c *Coordinator) describeGroups(ctx context.Context, meta coord.Meta, req *kmsg.DescribeGroupsRequest) (_ kmsg.Response, err error) {
-	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
-	resp.Groups, err = eachGroup(ctx, c, meta, req.Groups, func(id string) (kmsg.Request, string) {
-		one := *req
-		one.Groups = []string{id}
-		return &one, id
-	}, func(r kmsg.Response) []kmsg.DescribeGroupsResponseGroup {
-		return r.(*kmsg.DescribeGroupsResponse).Groups
-	})
-	return resp, err
-}
-
-func (c *Coordinator) describeConsumers(ctx context.Context, meta coord.Meta, req *kmsg.ConsumerGroupDescribeRequest) (_ kmsg.Response, err error) {
-	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
-	resp.Groups, err = eachGroup(ctx, c, meta, req.Groups, func(id string) (kmsg.Request, string) {
-		one := *req
-		one.Groups = []string{id}
-		return &one, id
-	}, func(r kmsg.Response) []kmsg.ConsumerGroupDescribeResponseGroup {
-		return r.(*kmsg.ConsumerGroupDescribeResponse).Groups
-	})
-	return resp, err
-}
-
-func (c *Coordinator) deleteGroups(ctx context.Context, meta coord.Meta, req *kmsg.DeleteGroupsRequest) (_ kmsg.Response, err error) {
-	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
-	resp.Groups, err = eachGroup(ctx, c, meta, req.Groups, func(id string) (kmsg.Request, string) {
-		one := *req
-		one.Groups = []string{id}
-		return &one, id
-	}, func(r kmsg.Response) []kmsg.DeleteGroupsResponseGroup { return r.(*kmsg.DeleteGroupsResponse).Groups })
-	return resp, err
+	*results(resp) = all
+	return resp, nil
 }
 
 // listGroups queries every core. It fails if any is loading, because a partial list would

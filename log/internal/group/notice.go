@@ -39,10 +39,10 @@ func (e *env) flushNotices() {
 func (c *Coordinator) logNotice(_ int32, i core.Install) {
 	switch n := i.State.(type) {
 	case OffsetsExpired:
-		c.logger.Info("committed offsets expired", "group", n.Group, "offsets", n.Offsets, "group_deleted", n.Deleted)
+		c.opts.Logger.Info("committed offsets expired", "group", n.Group, "offsets", n.Offsets, "group_deleted", n.Deleted)
 	case MemberExpired:
-		c.logger.Info("member removed from its group", "group", n.Group, "member", n.Member, "reason", n.Reason)
+		c.opts.Logger.Info("member removed from its group", "group", n.Group, "member", n.Member, "reason", n.Reason)
 	case GroupMigrated:
-		c.logger.Info("group changed its protocol", "group", n.Group, "protocol", n.To, "members", n.Members)
+		c.opts.Logger.Info("group changed its protocol", "group", n.Group, "protocol", n.To, "members", n.Members)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/coord"
+	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/server"
@@ -113,7 +114,7 @@ func (n *node) learn(records ...meta.Record) {
 	defer n.mu.Unlock()
 	n.image = apply(n.t, n.image, records...)
 	for _, w := range n.watchers {
-		notify(w)
+		mailbox.Notify(w)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
@@ -26,7 +27,7 @@ type part struct {
 func split(im *meta.Image, req kmsg.Request) []part {
 	ofGroup := func(id string) int32 { return coordinator(im, topicname.ConsumerOffsets, id) }
 	ofTxn := func(id string) int32 { return coordinator(im, topicname.TransactionState, id) }
-	if id, ok := groupOf(req); ok {
+	if id, ok := coord.GroupOf(req); ok {
 		return []part{{ofGroup(id), req}}
 	}
 	if id := transactionalIDOf(req); id != nil {
@@ -150,29 +151,6 @@ func merge(into, more kmsg.Response) {
 				return t.Topic, &t.Partitions
 			})
 	}
-}
-
-// groupOf returns the group of a request for a single group coordinator.
-func groupOf(req kmsg.Request) (string, bool) {
-	switch r := req.(type) {
-	case *kmsg.JoinGroupRequest:
-		return r.Group, true
-	case *kmsg.SyncGroupRequest:
-		return r.Group, true
-	case *kmsg.HeartbeatRequest:
-		return r.Group, true
-	case *kmsg.LeaveGroupRequest:
-		return r.Group, true
-	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return r.Group, true
-	case *kmsg.OffsetCommitRequest:
-		return r.Group, true
-	case *kmsg.TxnOffsetCommitRequest:
-		return r.Group, true
-	case *kmsg.OffsetDeleteRequest:
-		return r.Group, true
-	}
-	return "", false
 }
 
 // transactionalIDOf returns the ID of a request for a single transaction coordinator, or nil.

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/log/internal/coord"
+	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/peer"
 )
@@ -137,7 +138,7 @@ func (v *View) Refresh(ctx context.Context) error {
 	v.mu.Lock()
 	r := v.next
 	v.mu.Unlock()
-	notify(v.wake)
+	mailbox.Notify(v.wake)
 	select {
 	case <-r.done:
 		return r.err
@@ -233,7 +234,7 @@ func (v *View) setWitnesses(now *[]int32) {
 	case now == nil:
 		v.opts.Logger.Info("back in contact with the controller")
 	}
-	notify(v.changed)
+	mailbox.Notify(v.changed)
 }
 
 // await returns once the node's metadata is as new as that of a message's sender.
@@ -292,11 +293,4 @@ func leader(im *meta.Image, topic string, index int32) int32 {
 // coordinator returns the node that coordinates a key of an internal topic, or -1.
 func coordinator(im *meta.Image, topic, key string) int32 {
 	return leader(im, topic, coord.PartitionFor(key, meta.InternalPartitions))
-}
-
-func notify(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

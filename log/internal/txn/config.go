@@ -31,14 +31,10 @@ const maxParked = 64
 
 // WithDefaults returns c with zero fields set to their defaults.
 func (c Config) WithDefaults() Config {
-	c.setDefaults()
-	return c
-}
-
-func (c *Config) setDefaults() {
 	c.MaxTimeout = cmp.Or(c.MaxTimeout, 15*time.Minute)
 	c.Expiry = cmp.Or(c.Expiry, 7*24*time.Hour)
 	c.Park = cmp.Or(c.Park, 2*time.Second)
 	c.RetryMin = cmp.Or(c.RetryMin, 20*time.Millisecond)
 	c.RetryMax = cmp.Or(c.RetryMax, 250*time.Millisecond)
+	return c
 }

@@ -13,6 +13,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -60,10 +61,7 @@ type Coordinator struct {
 
 // NewCoordinator returns a Coordinator that leads nothing yet.
 func NewCoordinator(o Options) *Coordinator {
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
-	o.Config.setDefaults()
+	o.Config, o.Logger = o.Config.WithDefaults(), cmp.Or(o.Logger, slog.Default())
 	c := &Coordinator{opts: o, ids: newAllocator(o.ProducerIDs)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.writer = newWriter(c.ctx, o.Markers, &c.wg, o.Logger)

@@ -72,8 +72,7 @@ const expiryInterval = time.Hour
 // NewCore returns an empty core, ready for Replay and then Step. epoch is the partition's
 // leader epoch; wall is the wall-clock time at now = 0.
 func NewCore(cfg Config, epoch int32, wall time.Time) *Core {
-	cfg.setDefaults()
-	return &Core{cfg: cfg, epoch: epoch, wallMs: wall.UnixMilli(), txns: map[string]*transaction{}}
+	return &Core{cfg: cfg.WithDefaults(), epoch: epoch, wallMs: wall.UnixMilli(), txns: map[string]*transaction{}}
 }
 
 // Step implements core.Core. Inputs are coord.Request (InitProducerId, EndTxn,

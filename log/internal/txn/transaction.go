@@ -93,16 +93,9 @@ func (t *transaction) has(partitions []TopicPartition) bool {
 
 // add puts partitions into the transaction.
 func (t *transaction) add(partitions []TopicPartition) {
-	var added []TopicPartition
-	for _, p := range partitions {
-		if _, ok := slices.BinarySearchFunc(t.partitions, p, compare); !ok {
-			added = append(added, p)
-		}
-	}
-	slices.SortFunc(added, compare)
-	added = slices.Compact(added)
-	t.partitions = append(t.partitions, added...)
+	t.partitions = append(t.partitions, partitions...)
 	slices.SortFunc(t.partitions, compare)
+	t.partitions = slices.Compact(t.partitions)
 }
 
 // nextProducer returns the producer ID and epoch to use after the prepared transaction.
