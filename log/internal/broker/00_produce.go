@@ -64,7 +64,7 @@ func produce(ctx context.Context, c *call, req *kmsg.ProduceRequest) (result, er
 	resp := req.ResponseKind().(*kmsg.ProduceResponse)
 	resp.Topics = []kmsg.ProduceResponseTopic{}
 	if !mayWriteTransactions(c, req) {
-		return denyProduce(c, req, resp)
+		return denyProduce(req, resp)
 	}
 	now := time.Now()
 	deadline := now.Add(time.Duration(min(max(req.TimeoutMillis, 0), maxProduceMillis)) * time.Millisecond)
@@ -140,7 +140,7 @@ func mayWriteTransactions(c *call, req *kmsg.ProduceRequest) bool {
 }
 
 // denyProduce fails every partition with TRANSACTIONAL_ID_AUTHORIZATION_FAILED.
-func denyProduce(c *call, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) (result, error) {
+func denyProduce(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) (result, error) {
 	err := meta.Errorf(kerr.TransactionalIDAuthorizationFailed, "not authorized to use this transactional id")
 	for _, rt := range req.Topics {
 		pt := kmsg.NewProduceResponseTopic()
@@ -297,11 +297,7 @@ func producerError(err error) error {
 	if err == route.ErrUnverified { // the retry learns from the coordinator what has happened
 		return meta.Errorf(kerr.NotEnoughReplicas, "the transaction or the leader epoch ended while the batch was verified")
 	}
-	var code *kerr.Error
-	if !errors.As(err, &code) {
-		return err
-	}
-	switch code {
+	switch code, _ := errors.AsType[*kerr.Error](err); code {
 	case kerr.ProducerFenced:
 		return kerr.InvalidProducerEpoch
 	case kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator:
@@ -330,8 +326,7 @@ func (a *appended) acknowledge(ctx context.Context) {
 
 // failProduce fills in an error.
 func failProduce(pp *kmsg.ProduceResponseTopicPartition, err error) {
-	var bad *badRecords
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*badRecords](err); ok {
 		pp.ErrorRecords = bad.records
 	}
 	pp.BaseOffset = -1

@@ -132,16 +132,12 @@ func createMissing(ctx context.Context, c *call, topics []kmsg.MetadataRequestTo
 	}
 	ctx, cancel := withTimeout(ctx, autoCreateMillis)
 	defer cancel()
-	results, err := withMutationQuota(c, change.Topics, true, false, c.partitionsOf, func(granted []meta.NewTopic) ([]meta.TopicResult, error) {
+	results := withMutationQuota(c, change.Topics, true, false, c.partitionsOf, func(granted []meta.NewTopic) ([]meta.TopicResult, error) {
 		return c.opts.Meta.CreateTopics(ctx, meta.CreateTopics{Topics: granted})
 	})
 	c.waitApplied(ctx)
 	for i, t := range change.Topics {
-		reason := err
-		if err == nil {
-			reason = results[i].Err
-		}
-		switch code, _ := errorCode(reason); code {
+		switch code, _ := errorCode(results[i].Err); code {
 		case 0, kerr.TopicAlreadyExists.Code:
 		case kerr.ThrottlingQuotaExceeded.Code: // reported as unknown, so the client retries
 		case kerr.RequestTimedOut.Code, kerr.NotController.Code:
@@ -216,10 +212,7 @@ func describeTopic(t *meta.Topic, brokers roster) kmsg.MetadataResponseTopic {
 		mp := kmsg.NewMetadataResponseTopicPartition()
 		mp.Partition, mp.LeaderEpoch = p.Index, p.LeaderEpoch
 		mp.Leader, mp.ErrorCode = brokers.leader(p)
-		mp.Replicas = make([]int32, len(p.Replicas))
-		for i, r := range p.Replicas {
-			mp.Replicas[i] = r.NodeID
-		}
+		mp.Replicas = p.Nodes()
 		mp.ISR = append([]int32{}, p.ISR...)
 		mp.OfflineReplicas = brokers.offline(p)
 		mt.Partitions = append(mt.Partitions, mp)

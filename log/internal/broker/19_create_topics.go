@@ -38,11 +38,7 @@ func init() {
 }
 
 func createTopics(ctx context.Context, c *call, req *kmsg.CreateTopicsRequest) (kmsg.Response, error) {
-	names := make([]string, len(req.Topics))
-	for i, t := range req.Topics {
-		names[i] = t.Topic
-	}
-	twice := duplicates(names)
+	twice := duplicates(req.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 	var change meta.CreateTopics
 	change.ValidateOnly = req.Version >= 1 && req.ValidateOnly
 	var denied []string
@@ -57,7 +53,7 @@ func createTopics(ctx context.Context, c *call, req *kmsg.CreateTopicsRequest) (
 	}
 	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
-	results, err := withMutationQuota(c, change.Topics, req.Version >= strictCreateTopics, change.ValidateOnly, c.partitionsOf,
+	results := withMutationQuota(c, change.Topics, req.Version >= strictCreateTopics, change.ValidateOnly, c.partitionsOf,
 		func(granted []meta.NewTopic) ([]meta.TopicResult, error) {
 			return c.opts.Meta.CreateTopics(ctx, meta.CreateTopics{Topics: granted, ValidateOnly: change.ValidateOnly})
 		})
@@ -77,9 +73,7 @@ func createTopics(ctx context.Context, c *call, req *kmsg.CreateTopicsRequest) (
 	}
 	for i, t := range change.Topics {
 		rt := newCreateTopicsResponseTopic(t.Name)
-		if err != nil {
-			rt.ErrorCode, rt.ErrorMessage = errorCode(err)
-		} else if rt.ErrorCode, rt.ErrorMessage = errorCode(results[i].Err); rt.ErrorCode == 0 {
+		if rt.ErrorCode, rt.ErrorMessage = errorCode(results[i].Err); rt.ErrorCode == 0 {
 			describeCreated(c, &rt, results[i].Topic)
 		}
 		resp.Topics = append(resp.Topics, rt)

@@ -55,7 +55,7 @@ func deleteTopics(ctx context.Context, c *call, req *kmsg.DeleteTopicsRequest) (
 	}
 	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
-	results, err := withMutationQuota(c, change.Topics, req.Version >= strictDeleteTopics, false, c.deletedBy,
+	results := withMutationQuota(c, change.Topics, req.Version >= strictDeleteTopics, false, c.deletedBy,
 		func(granted []meta.TopicRef) ([]meta.TopicResult, error) {
 			return c.opts.Meta.DeleteTopics(ctx, meta.DeleteTopics{Topics: granted})
 		})
@@ -67,9 +67,7 @@ func deleteTopics(ctx context.Context, c *call, req *kmsg.DeleteTopicsRequest) (
 		if ref.ID.IsZero() || req.Version < 6 {
 			rt.Topic = &ref.Name
 		}
-		if err != nil {
-			rt.ErrorCode, rt.ErrorMessage = errorCode(err)
-		} else if rt.ErrorCode, rt.ErrorMessage = errorCode(results[i].Err); rt.ErrorCode == 0 {
+		if rt.ErrorCode, rt.ErrorMessage = errorCode(results[i].Err); rt.ErrorCode == 0 {
 			rt.Topic, rt.TopicID = &results[i].Topic.Name, results[i].Topic.ID
 		}
 		resp.Topics = append(resp.Topics, rt)

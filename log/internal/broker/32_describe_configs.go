@@ -38,19 +38,15 @@ const maxExplained = 5000
 func describeConfigs(_ context.Context, c *call, req *kmsg.DescribeConfigsRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	resp.Resources = []kmsg.DescribeConfigsResponseResource{}
-	type resource struct {
-		kind kmsg.ConfigResourceType
-		name string
-	}
-	seen := map[resource]bool{}
+	seen := map[configResource]bool{}
 	explain := req.IncludeSynonyms || req.Version >= 3 && req.IncludeDocumentation
 	// Default entries are shared between topics, of which there may be thousands.
 	defaults := map[string]kmsg.DescribeConfigsResponseResourceConfig{}
 	for _, rr := range req.Resources {
-		if seen[resource{rr.ResourceType, rr.ResourceName}] {
+		if seen[configResource{rr.ResourceType, rr.ResourceName}] {
 			continue // described once, as in Kafka
 		}
-		seen[resource{rr.ResourceType, rr.ResourceName}] = true
+		seen[configResource{rr.ResourceType, rr.ResourceName}] = true
 		r := kmsg.NewDescribeConfigsResponseResource()
 		r.ResourceType, r.ResourceName = rr.ResourceType, rr.ResourceName
 		entries, err, reason := configsOf(c, rr.ResourceType, rr.ResourceName)

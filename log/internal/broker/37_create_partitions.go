@@ -28,11 +28,7 @@ func init() {
 }
 
 func createPartitions(ctx context.Context, c *call, req *kmsg.CreatePartitionsRequest) (kmsg.Response, error) {
-	names := make([]string, len(req.Topics))
-	for i, t := range req.Topics {
-		names[i] = t.Topic
-	}
-	twice := duplicates(names)
+	twice := duplicates(req.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 	change := meta.CreatePartitions{ValidateOnly: req.ValidateOnly}
 	var denied []string
 	for _, t := range req.Topics {
@@ -54,7 +50,7 @@ func createPartitions(ctx context.Context, c *call, req *kmsg.CreatePartitionsRe
 	}
 	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
-	results, err := withMutationQuota(c, change.Topics, req.Version >= strictCreatePartitions, change.ValidateOnly, c.addedBy,
+	results := withMutationQuota(c, change.Topics, req.Version >= strictCreatePartitions, change.ValidateOnly, c.addedBy,
 		func(granted []meta.MorePartitions) ([]meta.TopicResult, error) {
 			return c.opts.Meta.CreatePartitions(ctx, meta.CreatePartitions{Topics: granted, ValidateOnly: change.ValidateOnly})
 		})
@@ -75,11 +71,7 @@ func createPartitions(ctx context.Context, c *call, req *kmsg.CreatePartitionsRe
 	for i, t := range change.Topics {
 		rt := kmsg.NewCreatePartitionsResponseTopic()
 		rt.Topic = t.Name
-		if err != nil {
-			rt.ErrorCode, rt.ErrorMessage = errorCode(err)
-		} else {
-			rt.ErrorCode, rt.ErrorMessage = errorCode(results[i].Err)
-		}
+		rt.ErrorCode, rt.ErrorMessage = errorCode(results[i].Err)
 		resp.Topics = append(resp.Topics, rt)
 	}
 	return resp, nil

@@ -68,19 +68,15 @@ const alterConfigsMillis = 10_000
 
 // applyConfigChanges applies the changes and sets each resource's err.
 func applyConfigChanges(ctx context.Context, c *call, alters []alterResource, validateOnly bool) {
-	type resource struct {
-		kind kmsg.ConfigResourceType
-		name string
-	}
-	count := map[resource]int{}
+	count := map[configResource]int{}
 	for _, a := range alters {
-		count[resource{a.kind, a.name}]++
+		count[configResource{a.kind, a.name}]++
 	}
 	change := meta.AlterConfigs{ValidateOnly: validateOnly}
 	var pending, groups []*alterResource
 	for i := range alters {
 		a := &alters[i]
-		if count[resource{a.kind, a.name}] > 1 {
+		if count[configResource{a.kind, a.name}] > 1 {
 			a.err = meta.Errorf(kerr.InvalidRequest, "the resource is named more than once")
 			continue
 		}

@@ -23,16 +23,12 @@ func init() {
 func describeProducers(_ context.Context, c *call, req *kmsg.DescribeProducersRequest) (kmsg.Response, error) {
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
 	resp.Topics = []kmsg.DescribeProducersResponseTopic{}
-	type partition struct {
-		topic string
-		index int32
-	}
-	seen := map[partition]bool{} // duplicates are described once
+	seen := map[topicPartition]bool{} // duplicates are described once
 	for _, rt := range req.Topics {
 		pt := kmsg.NewDescribeProducersResponseTopic()
 		pt.Topic, pt.Partitions = rt.Topic, []kmsg.DescribeProducersResponseTopicPartition{}
 		for _, index := range rt.Partitions {
-			if id := (partition{rt.Topic, index}); !seen[id] {
+			if id := (topicPartition{rt.Topic, index}); !seen[id] {
 				seen[id] = true
 				pt.Partitions = append(pt.Partitions, producersOf(c, rt.Topic, index))
 			}

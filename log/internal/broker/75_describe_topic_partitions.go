@@ -142,10 +142,7 @@ func describePartition(p *meta.Partition, brokers roster) kmsg.DescribeTopicPart
 	dp := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 	dp.Partition, dp.LeaderEpoch = p.Index, p.LeaderEpoch
 	dp.LeaderID, dp.ErrorCode = brokers.leader(p)
-	dp.Replicas = make([]int32, len(p.Replicas))
-	for i, r := range p.Replicas {
-		dp.Replicas[i] = r.NodeID
-	}
+	dp.Replicas = p.Nodes()
 	dp.ISR = append([]int32{}, p.ISR...)
 	dp.EligibleLeaderReplicas = append([]int32{}, p.ELR...)
 	dp.LastKnownELR = []int32{}

@@ -134,16 +134,13 @@ func (c *call) waitApplied(ctx context.Context) {
 }
 
 // duplicates returns the names that occur more than once. Kafka gives each one error.
-func duplicates(names []string) map[string]bool {
-	count := map[string]int{}
-	for _, n := range names {
-		count[n]++
-	}
-	twice := map[string]bool{}
-	for n, c := range count {
-		if c > 1 {
-			twice[n] = true
+func duplicates[T any](list []T, name func(T) string) map[string]bool {
+	seen, twice := map[string]bool{}, map[string]bool{}
+	for _, t := range list {
+		if seen[name(t)] {
+			twice[name(t)] = true
 		}
+		seen[name(t)] = true
 	}
 	return twice
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -47,7 +48,7 @@ func (b *Broker) brokerConfigs() []configEntry {
 	o := &b.opts
 	var d server.Limits
 	d.SetDefaults()
-	number := func(n int) string { return strconv.Itoa(n) }
+	number := strconv.Itoa
 	factor := number(meta.DefaultReplicationFactor(b.image()))
 	id := number(int(o.NodeID))
 	entries := []configEntry{
@@ -82,7 +83,7 @@ func (b *Broker) brokerConfigs() []configEntry {
 	}
 	entries = append(entries, defaultConfigs(b.image())...)
 	entries = append(entries, throttleRates(b.image(), o.NodeID)...)
-	sortConfigs(entries)
+	slices.SortFunc(entries, func(a, b configEntry) int { return cmp.Compare(a.Key, b.Key) })
 	return entries
 }
 
@@ -217,4 +218,9 @@ func alterBroker(ctx context.Context, c *call, a *alterResource, validateOnly bo
 	}
 	_, err := host.Ask[any](ctx, c.opts.Meta, change)
 	return err
+}
+
+type configResource struct {
+	kind kmsg.ConfigResourceType
+	name string
 }

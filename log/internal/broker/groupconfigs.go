@@ -1,9 +1,7 @@
 package broker
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"strconv"
 	"time"
 
@@ -46,10 +44,6 @@ func minutes(d time.Duration) string {
 		return "-1"
 	}
 	return strconv.FormatInt(int64(d/time.Minute), 10)
-}
-
-func sortConfigs(entries []configEntry) {
-	slices.SortFunc(entries, func(a, b configEntry) int { return cmp.Compare(a.Key, b.Key) })
 }
 
 // groupKeys maps each group config to the broker config that is its default.

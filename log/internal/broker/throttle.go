@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -106,9 +107,11 @@ func (c *call) addedBy(more meta.MorePartitions) int {
 
 // withMutationQuota calls do with the changes that the caller's quota allows, and returns
 // all results in request order. Failed and validate-only changes are not charged.
-func withMutationQuota[T any](c *call, all []T, strict, validateOnly bool, count func(T) int, do func([]T) ([]meta.TopicResult, error)) ([]meta.TopicResult, error) {
+// If do fails, that is the result of every change.
+func withMutationQuota[T any](c *call, all []T, strict, validateOnly bool, count func(T) int, do func([]T) ([]meta.TopicResult, error)) []meta.TopicResult {
 	if validateOnly || c.image().Quotas() == nil {
-		return do(all)
+		made, err := do(all)
+		return orAllFailed(made, err, len(all))
 	}
 	results := make([]meta.TopicResult, len(all))
 	var granted []T
@@ -120,7 +123,7 @@ func withMutationQuota[T any](c *call, all []T, strict, validateOnly bool, count
 		}
 	}
 	if len(granted) == 0 {
-		return results, nil
+		return results
 	}
 	made, err := do(granted)
 	for j, i := range at {
@@ -131,5 +134,12 @@ func withMutationQuota[T any](c *call, all []T, strict, validateOnly bool, count
 			c.refundMutation(charged[j])
 		}
 	}
-	return results, err
+	return orAllFailed(results, err, len(all))
+}
+
+func orAllFailed(results []meta.TopicResult, err error, n int) []meta.TopicResult {
+	if err != nil {
+		return slices.Repeat([]meta.TopicResult{{Err: err}}, n)
+	}
+	return results
 }
