@@ -1,6 +1,7 @@
 package log
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -66,31 +67,18 @@ func (g *GroupOptions) check() error {
 
 // config returns base overridden by the nonzero fields of g.
 func (g *GroupOptions) config(base group.Config) group.Config {
-	for _, d := range []struct {
-		field *time.Duration
-		value time.Duration
-	}{
-		{&base.ConsumerSession, g.ConsumerSession},
-		{&base.ConsumerHeartbeat, g.ConsumerHeartbeat},
-		{&base.ConsumerMinSession, g.ConsumerMinSession},
-		{&base.ConsumerMaxSession, g.ConsumerMaxSession},
-		{&base.ConsumerMinHeartbeat, g.ConsumerMinHeartbeat},
-		{&base.ConsumerMaxHeartbeat, g.ConsumerMaxHeartbeat},
-		{&base.InitialDelay, g.InitialDelay},
-		{&base.MinSession, g.MinSession},
-		{&base.MaxSession, g.MaxSession},
-		{&base.OffsetsCheck, g.OffsetsCheck},
-	} {
-		if d.value != 0 {
-			*d.field = d.value
-		}
-	}
-	if g.MaxSize != 0 {
-		base.MaxSize = g.MaxSize
-	}
-	if g.MaxMetadataBytes != 0 {
-		base.MaxMetadataBytes = g.MaxMetadataBytes
-	}
+	base.ConsumerSession = cmp.Or(g.ConsumerSession, base.ConsumerSession)
+	base.ConsumerHeartbeat = cmp.Or(g.ConsumerHeartbeat, base.ConsumerHeartbeat)
+	base.ConsumerMinSession = cmp.Or(g.ConsumerMinSession, base.ConsumerMinSession)
+	base.ConsumerMaxSession = cmp.Or(g.ConsumerMaxSession, base.ConsumerMaxSession)
+	base.ConsumerMinHeartbeat = cmp.Or(g.ConsumerMinHeartbeat, base.ConsumerMinHeartbeat)
+	base.ConsumerMaxHeartbeat = cmp.Or(g.ConsumerMaxHeartbeat, base.ConsumerMaxHeartbeat)
+	base.InitialDelay = cmp.Or(g.InitialDelay, base.InitialDelay)
+	base.MinSession = cmp.Or(g.MinSession, base.MinSession)
+	base.MaxSession = cmp.Or(g.MaxSession, base.MaxSession)
+	base.OffsetsCheck = cmp.Or(g.OffsetsCheck, base.OffsetsCheck)
+	base.MaxSize = cmp.Or(g.MaxSize, base.MaxSize)
+	base.MaxMetadataBytes = cmp.Or(g.MaxMetadataBytes, base.MaxMetadataBytes)
 	return base
 }
 

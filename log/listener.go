@@ -1,6 +1,7 @@
 package log
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -194,10 +195,7 @@ func (o *ListenerOptions) authenticates() bool {
 
 // serverConfig converts the options for the server and loads the TLS files.
 func (o *ListenerOptions) serverConfig(logger *slog.Logger) (*server.Listener, *tlsfiles.Certificates, error) {
-	l := &server.Listener{Name: o.Name}
-	if l.Name == "" {
-		l.Name = o.Protocol()
-	}
+	l := &server.Listener{Name: cmp.Or(o.Name, o.Protocol())}
 	if o.Advertised != "" {
 		l.Advertised.Host, l.Advertised.Port, _ = splitAdvertised(o.Advertised) // validated
 	}

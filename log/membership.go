@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/join"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/host"
@@ -121,10 +122,8 @@ func (m *membership) openMetadata(ctx context.Context, o host.Options) (*host.Me
 	defer cancel()
 	asking.Go(func() {
 		for m.member != nil && m.member.Moved() {
-			select {
-			case <-ctx.Done():
+			if wait.For(ctx, quorumPause) != nil {
 				return
-			case <-time.After(quorumPause):
 			}
 			if err := m.member.CheckAddress(ctx); err != nil {
 				m.rejectOnce.Do(func() { m.stop(err, o.Fatal) })
@@ -210,10 +209,8 @@ func untilDecided(ctx context.Context, waiting func(string), change func() error
 			return err
 		}
 		waiting(err.Error())
-		select {
-		case <-ctx.Done():
+		if wait.For(ctx, quorumPause) != nil {
 			return err
-		case <-time.After(quorumPause):
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package log
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/broker"
@@ -101,10 +103,7 @@ func collectRequests(e metrics.Emitter, s broker.Stats) {
 		e.Value(memoryWaiting, float64(b.Waiting), labels)
 	}
 	for _, t := range s.Topics {
-		if t.Name == "" {
-			t.Name = otherTopics
-		}
-		labels := metrics.Label("topic", t.Name)
+		labels := metrics.Label("topic", cmp.Or(t.Name, otherTopics))
 		e.Value(topicProducedBytes, float64(t.BytesProduced), labels)
 		e.Value(topicProducedRecords, float64(t.RecordsProduced), labels)
 		e.Value(topicFetchedBytes, float64(t.BytesRead), labels)

@@ -107,12 +107,7 @@ func partitionDir(tp storage.TopicPartition) string { return path.Join("topics",
 
 // hasLocalReplica reports whether a replica of p is assigned to this directory.
 func hasLocalReplica(r *VerifyReport, p *meta.Partition) bool {
-	for _, replica := range p.Replicas {
-		if replica.Directory == r.Identity.DirectoryID {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.Replicas, func(replica meta.Replica) bool { return replica.Directory == r.Identity.DirectoryID })
 }
 
 // missingPartition reports a missing directory, which is damage if it was ever opened and

@@ -99,12 +99,8 @@ type Store struct {
 // to another pipeline or holds other files, and vfs.ErrLocked if a process is using it.
 // Both name a remedy. A damaged database is set aside, so that tasks find no position.
 func Open(o Options) (*Store, error) {
-	if o.FS == nil {
-		o.FS = vfs.OS()
-	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.FS = cmp.Or(o.FS, vfs.OS())
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.Overdraw {
 		o.Budget = NewBudget(math.MaxInt64)
 	} else if o.Budget == nil {

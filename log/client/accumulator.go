@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -39,7 +40,7 @@ type accumulator struct {
 
 	lifetime context.Context // canceled on close
 	end      context.CancelFunc
-	wake     chan struct{} // wakes the sender; capacity 1
+	wake     wait.Signal // wakes the sender
 	wg       sync.WaitGroup
 
 	mu sync.Mutex
@@ -64,7 +65,7 @@ type identity struct {
 
 func newAccumulator(c *Client, o ProducerOptions, txnID *string) *accumulator {
 	o.defaults(c)
-	a := &accumulator{c: c, o: o, txnID: txnID, wake: make(chan struct{}, 1), changed: make(chan struct{}), implicitAdd: true}
+	a := &accumulator{c: c, o: o, txnID: txnID, wake: wait.NewSignal(), changed: make(chan struct{}), implicitAdd: true}
 	a.producer = identity{-1, -1}
 	a.topics.Store(&[]*topicQueues{})
 	codec, err := record.ParseCodec(cmp.Or(o.Compression, "none"))

@@ -38,9 +38,7 @@ func (f *Fetched) split(data []byte, aborted *abortedFilter) error {
 		if h.LastOffset() < f.From {
 			continue
 		}
-		if f.Next < h.LastOffset()+1 {
-			f.Next = h.LastOffset() + 1
-		}
+		f.Next = max(f.Next, h.LastOffset()+1)
 		drop, err := aborted.drops(h, batch)
 		if err != nil {
 			return err

@@ -5,6 +5,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 
@@ -33,11 +34,7 @@ type Client struct {
 
 // New returns a client of a cluster.
 func New(cluster Cluster, o Options) *Client {
-	logger := o.Logger
-	if logger == nil {
-		logger = slog.Default()
-	}
-	return &Client{cluster: cluster, logger: logger, meta: newMetadata()}
+	return &Client{cluster: cluster, logger: cmp.Or(o.Logger, slog.Default()), meta: newMetadata()}
 }
 
 // Cluster returns the cluster passed to New.

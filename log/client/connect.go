@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,9 +111,7 @@ func retryPause(tries int) time.Duration {
 }
 
 func newConnection(o ConnectOptions) (*Connection, error) {
-	if o.ClientID == "" {
-		o.ClientID = "millrace"
-	}
+	o.ClientID = cmp.Or(o.ClientID, "millrace")
 	opts, err := o.Security.options()
 	if err != nil {
 		return nil, err

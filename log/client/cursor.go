@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"time"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // staleAfter is how long beyond the long poll a fetched high watermark stays valid, so
@@ -15,7 +17,7 @@ type Cursor struct {
 	Partition TopicPartition
 
 	f      *Fetcher
-	signal chan struct{} // wakes Next; capacity 1
+	signal wait.Signal // wakes Next
 
 	// The rest is guarded by f.mu.
 	next     int64 // offset of the next fetch
@@ -106,7 +108,7 @@ func (c *Cursor) take() (*Fetched, error, bool) {
 		c.markReady()
 	}
 	if loop := c.f.loops[c.leader]; loop != nil && !c.inFlight && c.fetchable() {
-		notify(loop.wake)
+		loop.wake.Notify()
 	}
 	return got, nil, true
 }
@@ -128,12 +130,12 @@ func (c *Cursor) push(got *Fetched) {
 
 // markReady signals that the cursor has data or an error; f.mu is held.
 func (c *Cursor) markReady() {
-	notify(c.signal)
+	c.signal.Notify()
 	if !c.ready {
 		c.ready = true
 		c.f.ready = append(c.f.ready, c)
 	}
-	notify(c.f.wake)
+	c.f.wake.Notify()
 }
 
 // fail sets the error that Next returns once the queue is drained; f.mu is held.
@@ -149,7 +151,7 @@ func (c *Cursor) fail(err error) {
 func (c *Cursor) forgetLeader() {
 	c.leader, c.seenAt = -1, time.Time{}
 	c.backOff()
-	notify(c.f.locate)
+	c.f.locate.Notify()
 }
 
 // backOff delays the next leader lookup; f.mu is held. The delay grows until a fetch succeeds.
@@ -238,6 +240,6 @@ func (c *Cursor) drop() {
 // wakeLoop makes the fetch loop reconsider the cursor; f.mu is held.
 func (c *Cursor) wakeLoop() {
 	if loop := c.f.loops[c.leader]; loop != nil {
-		notify(loop.wake)
+		loop.wake.Notify()
 	}
 }

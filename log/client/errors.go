@@ -183,8 +183,7 @@ func transient(ctx context.Context, err error) bool {
 	if ctx.Err() != nil || errors.Is(err, ErrUnknownTopic) || errors.Is(err, ErrUnsupported) || errors.Is(err, ErrClosed) || errors.Is(err, kgo.ErrClientClosed) {
 		return false
 	}
-	var brokerErr *BrokerError
-	if errors.As(err, &brokerErr) {
+	if brokerErr, ok := errors.AsType[*BrokerError](err); ok {
 		return brokerErr.kind == kindRetriable || brokerErr.kind == kindRefresh
 	}
 	return true

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -72,8 +73,8 @@ type Fetcher struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	locate chan struct{} // wakes the locator; capacity 1
-	wake   chan struct{} // wakes Next; capacity 1
+	locate wait.Signal // wakes the locator
+	wake   wait.Signal // wakes Next
 
 	mu sync.Mutex
 	// The rest is guarded by mu.
@@ -89,8 +90,8 @@ func (c *Client) NewFetcher(o FetcherOptions) *Fetcher {
 	o.defaults()
 	f := &Fetcher{
 		c: c, o: o,
-		locate:  make(chan struct{}, 1),
-		wake:    make(chan struct{}, 1),
+		locate:  wait.NewSignal(),
+		wake:    wait.NewSignal(),
 		cursors: map[TopicPartition]*Cursor{},
 		loops:   map[int32]*fetchLoop{},
 	}
@@ -102,7 +103,7 @@ func (c *Client) NewFetcher(o FetcherOptions) *Fetcher {
 // Open starts reading a partition at an offset. A Fetcher allows one Cursor per
 // partition; a second one fails at its first Next.
 func (f *Fetcher) Open(tp TopicPartition, offset int64) *Cursor {
-	c := &Cursor{Partition: tp, f: f, next: offset, taken: offset, leader: -1, signal: make(chan struct{}, 1)}
+	c := &Cursor{Partition: tp, f: f, next: offset, taken: offset, leader: -1, signal: wait.NewSignal()}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
@@ -112,7 +113,7 @@ func (f *Fetcher) Open(tp TopicPartition, offset int64) *Cursor {
 		c.fail(fmt.Errorf("%s is already open in this fetcher", tp))
 	default:
 		f.cursors[tp] = c
-		notify(f.locate)
+		f.locate.Notify()
 	}
 	return c
 }
@@ -157,7 +158,7 @@ func (f *Fetcher) takeAny() (*Cursor, *Fetched, error, bool) {
 		}
 		if got, err, ok := c.take(); ok {
 			if len(f.ready) > 0 {
-				notify(f.wake)
+				f.wake.Notify()
 			}
 			return c, got, err, true
 		}
@@ -172,7 +173,7 @@ func (f *Fetcher) Close() error {
 	for _, c := range f.cursors {
 		c.fail(ErrClosed)
 	}
-	notify(f.wake)
+	f.wake.Notify()
 	f.mu.Unlock()
 	f.cancel()
 	f.wg.Wait()
@@ -183,15 +184,12 @@ func (f *Fetcher) Close() error {
 func (f *Fetcher) runLocator() {
 	for {
 		pause := f.locateDue()
-		timer := time.NewTimer(pause)
 		select {
 		case <-f.locate:
-		case <-timer.C:
+		case <-time.After(pause):
 		case <-f.ctx.Done():
-			timer.Stop()
 			return
 		}
-		timer.Stop()
 	}
 }
 
@@ -270,18 +268,10 @@ func (f *Fetcher) assignLeader(c *Cursor, t *Topic) bool {
 	c.topicID, c.leader, c.epoch, c.stale = t.ID, p.Leader, p.LeaderEpoch, t
 	loop := f.loops[p.Leader]
 	if loop == nil {
-		loop = &fetchLoop{f: f, broker: p.Leader, wake: make(chan struct{}, 1)}
+		loop = &fetchLoop{f: f, broker: p.Leader, wake: wait.NewSignal()}
 		f.loops[p.Leader] = loop
 		f.wg.Go(loop.run)
 	}
-	notify(loop.wake)
+	loop.wake.Notify()
 	return true
-}
-
-// notify wakes a goroutine that waits on a channel of capacity 1.
-func notify(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
 }

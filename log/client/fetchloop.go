@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -27,8 +28,8 @@ const maxSharedPartitions = 8
 type fetchLoop struct {
 	f      *Fetcher
 	broker int32
-	wake   chan struct{} // capacity 1
-	turn   int           // rotates the partitions, so that MaxBytes starves none
+	wake   wait.Signal
+	turn   int // rotates the partitions, so that MaxBytes starves none
 }
 
 // fetching is a cursor's state at the time a fetch was sent.
@@ -148,10 +149,7 @@ func (l *fetchLoop) deliver(resp *kmsg.FetchResponse, parts []fetching) error {
 	}
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		name := t.Topic
-		if name == "" {
-			name = names[t.TopicID]
-		}
+		name := cmp.Or(t.Topic, names[t.TopicID])
 		for j := range t.Partitions {
 			answers[TopicPartition{name, t.Partitions[j].Partition}] = &t.Partitions[j]
 		}

@@ -51,9 +51,7 @@ func (c *Client) NewGroup(o GroupOptions) *Group {
 	if len(o.Assignors) == 0 {
 		o.Assignors = []Assignor{RoundRobin()}
 	}
-	if o.Logger == nil {
-		o.Logger = c.logger
-	}
+	o.Logger = cmp.Or(o.Logger, c.logger)
 	return &Group{c: c, o: o}
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -145,7 +147,7 @@ func (c *Client) CommitOffsets(ctx context.Context, g GroupMeta, offsets map[Top
 func (c *Client) commitOffsetsOnce(ctx context.Context, g GroupMeta, offsets map[TopicPartition]Committed) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.Generation, req.MemberID, req.InstanceID = g.Group, g.Generation, g.Member, optional(g.Instance)
-	for topic, parts := range byTopic(keys(offsets)) {
+	for topic, parts := range byTopic(slices.Collect(maps.Keys(offsets))) {
 		id, err := c.topicID(ctx, topic)
 		if err != nil {
 			return err
@@ -234,14 +236,6 @@ func byTopic(partitions []TopicPartition) map[string][]int32 {
 		m[tp.Topic] = append(m[tp.Topic], tp.Partition)
 	}
 	return m
-}
-
-func keys[V any](m map[TopicPartition]V) []TopicPartition {
-	all := make([]TopicPartition, 0, len(m))
-	for tp := range m {
-		all = append(all, tp)
-	}
-	return all
 }
 
 func optional(s string) *string {

@@ -56,11 +56,11 @@ func (k *kgoCluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 		return resp, err
 	case *kmsg.EndTxnRequest:
 		if k.oldTransactions(ctx) {
-			return k.atCoordinator(ctx, r.TransactionalID, capped{req, endTxnV2 - 1})
+			return k.atKey(ctx, txnCoordinator, r.TransactionalID, capped{req, endTxnV2 - 1})
 		}
 	case *kmsg.TxnOffsetCommitRequest:
 		if k.oldTransactions(ctx) {
-			return k.atGroup(ctx, r.Group, capped{req, txnOffsetCommitV2 - 1})
+			return k.atKey(ctx, groupCoordinator, r.Group, capped{req, txnOffsetCommitV2 - 1})
 		}
 	}
 	resp, err := k.watchdog.do(ctx, anyBroker, k.cl, req)
@@ -70,8 +70,7 @@ func (k *kgoCluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Respon
 // lookUpError converts the bare error code from kgo's own coordinator or controller
 // lookup into a BrokerError, and marks a lost connection as retriable.
 func lookUpError(err error) error {
-	var brokerErr *kerr.Error
-	if errors.As(err, &brokerErr) {
+	if brokerErr, ok := errors.AsType[*kerr.Error](err); ok {
 		return brokerError(brokerErr.Code, nil, "find the coordinator")
 	}
 	if kgo.IsRetryableBrokerErr(err) {
@@ -96,11 +95,7 @@ func (k *kgoCluster) learn(resp *kmsg.ApiVersionsResponse) {
 			}
 		}
 	}
-	state := int32(1)
-	if transactionVersion(resp) >= 2 {
-		state = 2
-	}
-	k.txnVersion.Store(state)
+	k.txnVersion.Store(int32(transactionVersion(resp)))
 }
 
 func (k *kgoCluster) oldTransactions(ctx context.Context) bool {
@@ -110,13 +105,8 @@ func (k *kgoCluster) oldTransactions(ctx context.Context) bool {
 	return k.txnVersion.Load() == 1
 }
 
-func (k *kgoCluster) atCoordinator(ctx context.Context, txnID string, req kmsg.Request) (kmsg.Response, error) {
-	return k.atKey(ctx, 1, txnID, req)
-}
-
-func (k *kgoCluster) atGroup(ctx context.Context, group string, req kmsg.Request) (kmsg.Response, error) {
-	return k.atKey(ctx, 0, group, req)
-}
+// The kinds of coordinator in FindCoordinator.
+const groupCoordinator, txnCoordinator = 0, 1
 
 // atKey finds the coordinator itself, because cl routes only the request types
 // that it knows.

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -51,9 +52,7 @@ func (c *Client) ListOffsets(ctx context.Context, at OffsetSpec, partitions ...T
 	if err != nil {
 		return nil, err
 	}
-	for tp, o := range ends {
-		found[tp] = o
-	}
+	maps.Copy(found, ends)
 	return found, nil
 }
 

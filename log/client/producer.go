@@ -65,7 +65,5 @@ type ProducerOptions struct {
 func (o *ProducerOptions) defaults(c *Client) {
 	o.BatchBytes = cmp.Or(o.BatchBytes, 1<<20-16<<10)
 	o.BufferBytes = cmp.Or(o.BufferBytes, 64<<20)
-	if o.Logger == nil {
-		o.Logger = c.logger
-	}
+	o.Logger = cmp.Or(o.Logger, c.logger)
 }

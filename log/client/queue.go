@@ -158,6 +158,6 @@ func (a *accumulator) close(q *queue) error {
 	q.ready = append(q.ready, batch)
 	a.pending++
 	a.unacked += int64(len(data))
-	notify(a.wake)
+	a.wake.Notify()
 	return nil
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,13 +108,13 @@ func (a *accumulator) dispatch() time.Duration {
 	}
 	for leader, rest := range ready {
 		for len(rest) > 0 && a.sending.busy[leader] < maxRequests {
-			out, id := rest[:fitRequest(rest)], a.producer
+			out := rest[:fitRequest(rest)]
 			rest = rest[len(out):]
 			a.sending.busy[leader]++
 			for _, o := range out {
 				o.q.inFlight = true
 			}
-			a.start(func(ctx context.Context) { a.send(ctx, leader, out, id) })
+			a.start(func(ctx context.Context) { a.send(ctx, leader, out) })
 		}
 	}
 	return pause
@@ -140,7 +141,7 @@ func (a *accumulator) start(f func(context.Context)) {
 		a.sending.inFlight--
 		a.broadcast()
 		a.mu.Unlock()
-		notify(a.wake)
+		a.wake.Notify()
 	})
 }
 
@@ -193,7 +194,7 @@ func (a *accumulator) backOff(q *queue, cause error) {
 }
 
 // send sends one Produce with one batch per partition.
-func (a *accumulator) send(ctx context.Context, leader int32, out []outgoing, id identity) {
+func (a *accumulator) send(ctx context.Context, leader int32, out []outgoing) {
 	resp, err := a.c.cluster.Broker(leader).Request(ctx, a.request(out))
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -247,10 +248,7 @@ func partitionResponses(resp *kmsg.ProduceResponse, out []outgoing) map[TopicPar
 	answers := map[TopicPartition]*kmsg.ProduceResponseTopicPartition{}
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		name := t.Topic
-		if name == "" {
-			name = names[t.TopicID]
-		}
+		name := cmp.Or(t.Topic, names[t.TopicID])
 		for j := range t.Partitions {
 			answers[TopicPartition{name, t.Partitions[j].Partition}] = &t.Partitions[j]
 		}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -127,18 +128,13 @@ func (c *Client) createTuned(ctx context.Context, spec TopicSpec) error {
 
 // rejectsConfig reports whether topic creation failed because of a config.
 func rejectsConfig(err error) bool {
-	var brokerErr *BrokerError
-	return errors.As(err, &brokerErr) && (brokerErr.Code == kerr.InvalidConfig.Code || brokerErr.Code == kerr.PolicyViolation.Code)
+	e, ok := errors.AsType[*BrokerError](err)
+	return ok && (e.Code == kerr.InvalidConfig.Code || e.Code == kerr.PolicyViolation.Code)
 }
 
 // hasLeaders reports whether every partition has a leader.
 func (t *Topic) hasLeaders() bool {
-	for _, p := range t.Partitions {
-		if p.Leader < 0 {
-			return false
-		}
-	}
-	return len(t.Partitions) > 0
+	return len(t.Partitions) > 0 && !slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Leader < 0 })
 }
 
 // CreateTopics creates topics in one request. It returns the first failure, such as
@@ -170,13 +166,7 @@ func (c *Client) createTopics(ctx context.Context, validateOnly bool, specs ...T
 
 func (s TopicSpec) wire() kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = s.Name, s.Partitions, s.ReplicationFactor
-	if t.NumPartitions == 0 {
-		t.NumPartitions = -1
-	}
-	if t.ReplicationFactor == 0 {
-		t.ReplicationFactor = -1
-	}
+	t.Topic, t.NumPartitions, t.ReplicationFactor = s.Name, cmp.Or(s.Partitions, -1), cmp.Or(s.ReplicationFactor, -1)
 	for _, configs := range []map[string]string{s.Configs, s.Tuning} {
 		for k, v := range configs {
 			cfg := kmsg.NewCreateTopicsRequestTopicConfig()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -124,7 +125,7 @@ func (p *TxnProducer) sendOffsets(ctx context.Context, g GroupMeta, offsets map[
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch = p.o.TransactionalID, id.id, id.epoch
 	req.Group, req.Generation, req.MemberID, req.InstanceID = g.Group, g.Generation, g.Member, optional(g.Instance)
-	for topic, parts := range byTopic(keys(offsets)) {
+	for topic, parts := range byTopic(slices.Collect(maps.Keys(offsets))) {
 		topicID, err := p.c.topicID(ctx, topic)
 		if err != nil {
 			return err

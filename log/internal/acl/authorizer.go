@@ -3,6 +3,7 @@ package acl
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -105,12 +106,9 @@ func (a *Authorizer) Administrable(x *Index) bool {
 	if len(a.super) > 0 || a.allowIfNoEntry && !x.covers(Cluster, ClusterName) {
 		return true
 	}
-	for _, e := range x.entries {
-		if e.Resource == Cluster && e.Permission == Allow && granted(e.Operation).Has(Alter) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(x.entries, func(e Entry) bool {
+		return e.Resource == Cluster && e.Permission == Allow && granted(e.Operation).Has(Alter)
+	})
 }
 
 func (a *Authorizer) isSuperUser(s Subject) bool { return a.super[s.Principal] || a.trusted[s] }
@@ -139,12 +137,7 @@ type denials struct {
 func (d *denials) denies(n *node) bool { return n != nil && n.forHost(d.host).deny.Has(d.op) }
 
 func (d *denials) wildcard() bool {
-	for _, r := range d.sets {
-		if r != nil && d.denies(r.wildcard) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(d.sets, func(r *rules) bool { return r != nil && d.denies(r.wildcard) })
 }
 
 // prefix reports whether a prefix of name is denied.
@@ -163,12 +156,7 @@ func (d *denials) prefix(name string) bool {
 }
 
 func (d *denials) literal(name string) bool {
-	for _, r := range d.sets {
-		if r != nil && d.denies(r.literal[name]) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(d.sets, func(r *rules) bool { return r != nil && d.denies(r.literal[name]) })
 }
 
 // allowsOne reports whether r allows a name or prefix that is not entirely denied.

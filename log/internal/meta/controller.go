@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -8,8 +9,9 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/millrace/millrace/log/internal/core"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/log/internal/core"
 )
 
 // ControllerOptions configures a Controller.
@@ -70,15 +72,9 @@ type Controller struct {
 
 // NewController returns a Controller that waits for a Lead.
 func NewController(o ControllerOptions) *Controller {
-	if o.DefaultPartitions <= 0 {
-		o.DefaultPartitions = 1
-	}
-	if o.MaxPartitions <= 0 {
-		o.MaxPartitions = 20_000
-	}
-	if o.MaxACLs <= 0 {
-		o.MaxACLs = defaultMaxACLs
-	}
+	o.DefaultPartitions = cmp.Or(o.DefaultPartitions, 1)
+	o.MaxPartitions = cmp.Or(o.MaxPartitions, 20_000)
+	o.MaxACLs = cmp.Or(o.MaxACLs, defaultMaxACLs)
 	o.Timing = o.Timing.WithDefaults()
 	return &Controller{opts: o, sessions: sessions{timing: o.Timing}, image: NewImage(), registering: map[core.Token]int32{}}
 }
@@ -282,7 +278,7 @@ func each[T any](c *Controller, dry bool, parts []T, decide func(T) (ID, []Recor
 }
 
 func asError(err error) *Error {
-	if r := (*Error)(nil); errors.As(err, &r) {
+	if r, ok := errors.AsType[*Error](err); ok {
 		return r
 	}
 	return Errorf(kerr.InvalidRequest, "%v", err)

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 
@@ -113,10 +114,7 @@ type AlterDefaults struct {
 }
 
 func (req AlterDefaults) decide(c *Controller) (any, []Record, error) {
-	node := req.Node
-	if node == 0 {
-		node = clusterNode
-	}
+	node := cmp.Or(req.Node, clusterNode)
 	var records []Record
 	named := map[string]bool{}
 	for _, ch := range req.Changes {

@@ -230,38 +230,22 @@ func (im *Image) Records() []Record {
 	if im.cluster != nil {
 		rs = append(rs, im.cluster)
 	}
-	for _, f := range im.features.all() {
-		rs = append(rs, f)
-	}
+	rs = appendValues(rs, im.features)
 	rs = im.roster.appendRecords(rs)
-	for _, b := range im.brokers.all() {
-		rs = append(rs, b)
-	}
-	for _, c := range im.configs.all() {
-		rs = append(rs, c)
-	}
-	for _, r := range im.groups.all() {
-		rs = append(rs, r)
-	}
+	rs = appendValues(rs, im.brokers)
+	rs = appendValues(rs, im.configs)
+	rs = appendValues(rs, im.groups)
 	if im.blocks != nil {
 		rs = append(rs, im.blocks)
 	}
 	rs = append(rs, im.quotaRecords()...)
-	for _, r := range im.credentials.all() {
-		rs = append(rs, r)
-	}
-	for _, r := range im.acls.entries.all() {
-		rs = append(rs, r)
-	}
+	rs = appendValues(rs, im.credentials)
+	rs = appendValues(rs, im.acls.entries)
 	if im.authority != nil {
 		rs = append(rs, im.authority)
 	}
-	for _, r := range im.invitations.all() {
-		rs = append(rs, r)
-	}
-	for _, r := range im.removalAge.all() {
-		rs = append(rs, r)
-	}
+	rs = appendValues(rs, im.invitations)
+	rs = appendValues(rs, im.removalAge)
 	for _, t := range im.topics.all() {
 		rs = append(rs, t.record)
 		for _, p := range t.Partitions {
@@ -270,6 +254,13 @@ func (im *Image) Records() []Record {
 		for _, key := range slices.Sorted(maps.Keys(t.configs)) {
 			rs = append(rs, t.configs[key])
 		}
+	}
+	return rs
+}
+
+func appendValues[K any, R Record](rs []Record, t tree[K, R]) []Record {
+	for _, r := range t.all() {
+		rs = append(rs, r)
 	}
 	return rs
 }

@@ -154,12 +154,8 @@ func (r *Roster) Lost(node int32) bool { return slices.Contains(r.recovery.Lost,
 
 // appendRecords appends the roster's part of a snapshot.
 func (r *Roster) appendRecords(rs []Record) []Record {
-	for _, n := range r.nodes.all() {
-		rs = append(rs, n)
-	}
-	for _, removal := range r.removals.all() {
-		rs = append(rs, removal)
-	}
+	rs = appendValues(rs, r.nodes)
+	rs = appendValues(rs, r.removals)
 	if r.recovery.Count > 0 {
 		rs = append(rs, r.recovery)
 	}

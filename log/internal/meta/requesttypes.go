@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"time"
@@ -165,11 +166,7 @@ type wireError struct {
 func newWireError(err error) wireError { return wireError{asError(err).Code.Code, err.Error()} }
 
 func (w wireError) restore() error {
-	code := kerr.TypedErrorForCode(w.Code)
-	if code == nil {
-		code = kerr.UnknownServerError
-	}
-	return &Error{Code: code, Reason: w.Reason}
+	return &Error{Code: cmp.Or(kerr.TypedErrorForCode(w.Code), kerr.UnknownServerError), Reason: w.Reason}
 }
 
 // wireTopic is a *Topic in transit. The receiver cannot look it up in its image, because the

@@ -11,6 +11,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -100,17 +101,13 @@ type Network struct {
 
 // New returns a Network that makes and accepts no connections until Start.
 func New(o Options) *Network {
-	if o.Timeout == 0 {
-		o.Timeout = 5 * time.Second
-	}
+	o.Timeout = cmp.Or(o.Timeout, 5*time.Second)
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.Dial == nil {
 		o.Dial = func(ctx context.Context, _ int32, address string) (net.Conn, error) { return dialTCP(ctx, address) }
 	}
 	if o.Now == nil {
 		o.Now = time.Now
-	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
 	}
 	n := &Network{
 		opts: o, started: make(chan struct{}), closed: make(chan struct{}),

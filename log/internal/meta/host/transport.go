@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/field"
@@ -216,10 +217,7 @@ func (t *transport) connect(ctx context.Context, l *link) {
 		for range len(l.queue) {
 			<-l.queue
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		_ = wait.For(ctx, pause)
 	}
 }
 

@@ -99,12 +99,11 @@ func (in *inspection) add(f Fault) {
 
 // fault records err if it is a fault, and reports whether it was.
 func (in *inspection) fault(err error) bool {
-	var have *fileError
 	f, ok := faultOf(err)
 	if !ok {
 		return false
 	}
-	if errors.As(err, &have) {
+	if have, ok := errors.AsType[*fileError](err); ok {
 		f.File, f.Position, f.What = have.file, have.position, oneLine(have.cause)
 	}
 	in.add(f)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/peer"
 	"github.com/millrace/millrace/log/internal/replication"
@@ -93,10 +94,7 @@ func (l *link) run(ctx context.Context) {
 			continue
 		}
 		l.connect(ctx)
-		select {
-		case <-time.After(redialPause):
-		case <-ctx.Done():
-		}
+		_ = wait.For(ctx, redialPause)
 	}
 }
 
