@@ -3,6 +3,7 @@ package statestore
 import (
 	"bytes"
 	"slices"
+	"sort"
 )
 
 // order keeps the live rows of a table sorted: by (partition, key) for scans, by
@@ -67,22 +68,12 @@ func (o *order) seek(partition int32, key []byte) (chunk, i int) {
 
 // search finds the first row for which compare is not negative, or returns len(o.chunks), 0.
 func (o *order) search(compare func(id uint32) int) (chunk, i int) {
-	chunk, _ = slices.BinarySearchFunc(o.chunks, 0, func(c []uint32, _ int) int {
-		if compare(c[len(c)-1]) < 0 {
-			return -1
-		}
-		return 1
-	})
+	chunk = sort.Search(len(o.chunks), func(n int) bool { return compare(o.chunks[n][len(o.chunks[n])-1]) >= 0 })
 	if chunk == len(o.chunks) {
 		return chunk, 0
 	}
-	i, _ = slices.BinarySearchFunc(o.chunks[chunk], 0, func(id uint32, _ int) int {
-		if compare(id) < 0 {
-			return -1
-		}
-		return 1
-	})
-	return chunk, i
+	ids := o.chunks[chunk]
+	return chunk, sort.Search(len(ids), func(n int) bool { return compare(ids[n]) >= 0 })
 }
 
 func (o *order) insert(id uint32) {

@@ -192,16 +192,10 @@ func (t *Table) Get(e Entity, key Key) (float64, bool) {
 
 // All yields the entities with quotas, in order.
 func (t *Table) All() iter.Seq[Entity] {
-	return func(yield func(Entity) bool) {
-		if t == nil {
-			return
-		}
-		for _, e := range slices.SortedFunc(maps.Keys(t.entities), Entity.Compare) {
-			if !yield(e) {
-				return
-			}
-		}
+	if t == nil {
+		return func(func(Entity) bool) {}
 	}
+	return slices.Values(slices.SortedFunc(maps.Keys(t.entities), Entity.Compare))
 }
 
 // Values yields an entity's quotas in key order.

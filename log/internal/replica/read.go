@@ -87,11 +87,7 @@ func (v *View) aborted(offset, end int64) ([]AbortedTransaction, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s/%d: %w", v.name, v.index, withCode(err))
 	}
-	aborted := make([]AbortedTransaction, len(found))
-	for i, t := range found {
-		aborted[i] = AbortedTransaction{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset}
-	}
-	return aborted, nil
+	return found, nil
 }
 
 // endOf returns the offset after the last batch.

@@ -91,4 +91,4 @@ type FetchResult struct {
 
 // AbortedTransaction tells a read_committed consumer to skip a producer's records from
 // FirstOffset to its abort marker.
-type AbortedTransaction struct{ ProducerID, FirstOffset int64 }
+type AbortedTransaction = storage.AbortedTxn

@@ -1,6 +1,7 @@
 package sasl
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/pbkdf2"
 	"crypto/rand"
@@ -8,6 +9,7 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 )
@@ -36,9 +38,7 @@ type Credential struct {
 
 // NewCredential derives a credential with a new salt; 0 means DefaultIterations.
 func NewCredential(m Mechanism, password string, iterations int) (Credential, error) {
-	if iterations == 0 {
-		iterations = DefaultIterations
-	}
+	iterations = cmp.Or(iterations, DefaultIterations)
 	if password == "" {
 		return Credential{}, errors.New("the password is empty")
 	}
@@ -82,11 +82,8 @@ func CheckUser(name string) error {
 		return fmt.Errorf("the user name has %d bytes, the maximum is %d", len(name), maxUserBytes)
 	case !utf8.ValidString(name):
 		return errors.New("the user name is not UTF-8")
-	}
-	for _, r := range name {
-		if unicode.IsControl(r) {
-			return errors.New("the user name has control characters")
-		}
+	case strings.ContainsFunc(name, unicode.IsControl):
+		return errors.New("the user name has control characters")
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package sasl
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 )
 
@@ -90,27 +91,20 @@ func (s *fairSemaphore) releaseLocked() {
 func (s *fairSemaphore) leave(address string, granted chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, other := range s.queues[address] {
-		if other == granted {
-			s.remove(address, i)
-			return
-		}
+	if i := slices.Index(s.queues[address], granted); i >= 0 {
+		s.remove(address, i)
+		return
 	}
 	s.releaseLocked()
 }
 
 // remove deletes a waiter from an address's queue. The caller holds mu.
 func (s *fairSemaphore) remove(address string, i int) {
-	queue := append(s.queues[address][:i], s.queues[address][i+1:]...)
+	queue := slices.Delete(s.queues[address], i, i+1)
 	if len(queue) > 0 {
 		s.queues[address] = queue
 		return
 	}
 	delete(s.queues, address)
-	for i, other := range s.order {
-		if other == address {
-			s.order = append(s.order[:i], s.order[i+1:]...)
-			return
-		}
-	}
+	s.order = slices.DeleteFunc(s.order, func(other string) bool { return other == address })
 }

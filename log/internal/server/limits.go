@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"net/netip"
 	"time"
 )
@@ -47,25 +48,19 @@ type Limits struct {
 
 // SetDefaults replaces zero fields with their defaults.
 func (l *Limits) SetDefaults() {
-	setDefault(&l.FrameBytes, 1<<20)
-	setDefault(&l.ProduceBytes, 100<<20)
-	setDefault(&l.RequestBytes, 112<<20)
-	setDefault(&l.DecodeBytes, 48<<20)
-	setDefault(&l.ResponseBytes, 48<<20)
-	setDefault(&l.Pipelined, 64)
-	setDefault(&l.Connections, 4096)
-	setDefault(&l.Unauthenticated, max(min(max(l.Connections/8, 64), 1024, l.Connections/2), 1))
-	setDefault(&l.Idle, 10*time.Minute)
-	setDefault(&l.AuthTimeout, 15*time.Second)
-	setDefault(&l.AuthBytes, 8<<20)
-	setDefault(&l.FrameTimeout, 30*time.Second)
-	setDefault(&l.ChunkTimeout, 5*time.Second)
-}
-
-func setDefault[T int | int64 | time.Duration](v *T, def T) {
-	if *v == 0 {
-		*v = def
-	}
+	l.FrameBytes = cmp.Or(l.FrameBytes, 1<<20)
+	l.ProduceBytes = cmp.Or(l.ProduceBytes, 100<<20)
+	l.RequestBytes = cmp.Or(l.RequestBytes, 112<<20)
+	l.DecodeBytes = cmp.Or(l.DecodeBytes, 48<<20)
+	l.ResponseBytes = cmp.Or(l.ResponseBytes, 48<<20)
+	l.Pipelined = cmp.Or(l.Pipelined, 64)
+	l.Connections = cmp.Or(l.Connections, 4096)
+	l.Unauthenticated = cmp.Or(l.Unauthenticated, max(min(max(l.Connections/8, 64), 1024, l.Connections/2), 1))
+	l.Idle = cmp.Or(l.Idle, 10*time.Minute)
+	l.AuthTimeout = cmp.Or(l.AuthTimeout, 15*time.Second)
+	l.AuthBytes = cmp.Or(l.AuthBytes, 8<<20)
+	l.FrameTimeout = cmp.Or(l.FrameTimeout, 30*time.Second)
+	l.ChunkTimeout = cmp.Or(l.ChunkTimeout, 5*time.Second)
 }
 
 func (l *Limits) smallRequestBytes() int64 { return max(l.RequestBytes/10, 1) }

@@ -50,8 +50,7 @@ func (s *Server) logClose(caller *Caller, err error) {
 	if suppressed > 0 {
 		args = append(args, "suppressed", suppressed)
 	}
-	var p *panicError
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*panicError](err); ok {
 		s.opts.Logger.Error("a request handler failed; the connection is closed", append(args, "stack", string(p.stack))...)
 		return
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"maps"
 	"sync"
 	"time"
 )
@@ -46,11 +47,7 @@ func (g *loginLimiter) failed(address string, now time.Time) {
 	defer g.mu.Unlock()
 	free, known := g.clearAt[address]
 	if !known && len(g.clearAt) >= maxTrackedSubnets {
-		for other, at := range g.clearAt {
-			if at.Before(now) {
-				delete(g.clearAt, other)
-			}
-		}
+		maps.DeleteFunc(g.clearAt, func(_ string, at time.Time) bool { return at.Before(now) })
 		if len(g.clearAt) >= maxTrackedSubnets {
 			return
 		}

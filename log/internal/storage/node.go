@@ -104,10 +104,7 @@ func dirFileError(dir string, err error) error {
 }
 
 func createNode(o *Options) (Identity, error) {
-	id := Identity{ClusterID: o.ClusterID, DirectoryID: cmp.Or(o.DirectoryID, newID()), NodeID: max(o.NodeID, 1), New: true}
-	if id.ClusterID == [16]byte{} {
-		id.ClusterID = newID()
-	}
+	id := Identity{ClusterID: cmp.Or(o.ClusterID, newID()), DirectoryID: cmp.Or(o.DirectoryID, newID()), NodeID: max(o.NodeID, 1), New: true}
 	return id, segment.WriteFrame(o.FS, o.Dir+"/"+nodeFile, segment.KindNode, encodeNode(id))
 }
 

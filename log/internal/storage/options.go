@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
@@ -37,10 +38,8 @@ func (p SyncPolicy) String() string {
 
 // ParseSyncPolicy is the inverse of String.
 func ParseSyncPolicy(name string) (SyncPolicy, error) {
-	for i, n := range policyNames {
-		if n == name {
-			return SyncPolicy(i), nil
-		}
+	if i := slices.Index(policyNames[:], name); i >= 0 {
+		return SyncPolicy(i), nil
 	}
 	return Always, fmt.Errorf("sync policy %q: use always, interval or os", name)
 }
@@ -61,10 +60,8 @@ var journalNames = [...]string{"auto", "off", "on"}
 
 // ParseJournalMode reads auto, off or on.
 func ParseJournalMode(name string) (JournalMode, error) {
-	for i, n := range journalNames {
-		if n == name {
-			return JournalMode(i), nil
-		}
+	if i := slices.Index(journalNames[:], name); i >= 0 {
+		return JournalMode(i), nil
 	}
 	return JournalAuto, fmt.Errorf("journal %q: use auto, off or on", name)
 }
@@ -146,9 +143,7 @@ func (o *Options) setDefaults() {
 	o.CleanerBytesPerSecond = cmp.Or(o.CleanerBytesPerSecond, 64<<20)
 	o.CleanerMemory = cmp.Or(o.CleanerMemory, 128<<20)
 	o.MinFreeBytes = cmp.Or(o.MinFreeBytes, 64<<20)
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 }
 
 // validate reports every fault at once.
@@ -228,30 +223,20 @@ const (
 )
 
 func (c Config) withDefaults() Config {
-	if c.SegmentBytes <= 0 {
-		c.SegmentBytes = 1 << 30
-	}
-	c.SegmentBytes = min(c.SegmentBytes, maxSegmentBytes)
-	if c.SegmentAge <= 0 {
-		c.SegmentAge = 7 * 24 * time.Hour
-	}
-	if c.DirtyRatio <= 0 {
-		c.DirtyRatio = 0.5
-	}
-	if c.DeleteRetention <= 0 {
-		c.DeleteRetention = 24 * time.Hour
-	}
-	if c.MaxBatchBytes <= 0 {
-		c.MaxBatchBytes = defaultMaxBatch
-	}
-	if c.IndexInterval <= 0 {
-		c.IndexInterval = defaultInterval
-	}
-	if c.ProducerExpiry <= 0 {
-		c.ProducerExpiry = 24 * time.Hour
-	}
-	if c.MaxProducers <= 0 {
-		c.MaxProducers = defaultProducers
-	}
+	c.SegmentBytes = min(positiveOr(c.SegmentBytes, 1<<30), maxSegmentBytes)
+	c.SegmentAge = positiveOr(c.SegmentAge, 7*24*time.Hour)
+	c.DirtyRatio = positiveOr(c.DirtyRatio, 0.5)
+	c.DeleteRetention = positiveOr(c.DeleteRetention, 24*time.Hour)
+	c.MaxBatchBytes = positiveOr(c.MaxBatchBytes, defaultMaxBatch)
+	c.IndexInterval = positiveOr(c.IndexInterval, defaultInterval)
+	c.ProducerExpiry = positiveOr(c.ProducerExpiry, 24*time.Hour)
+	c.MaxProducers = positiveOr(c.MaxProducers, defaultProducers)
 	return c
+}
+
+func positiveOr[T ~int | ~int64 | ~float64](v, otherwise T) T {
+	if v <= 0 {
+		return otherwise
+	}
+	return v
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/log/internal/storage/segment"
@@ -173,11 +174,7 @@ func (t *producerTable) apply(h *record.Header, marker record.Control, nowMs int
 // expire drops producers that have been idle since beforeMs and have no open transaction,
 // then enforces limit.
 func (t *producerTable) expire(beforeMs int64, limit int) {
-	for id, p := range t.byID {
-		if p.txnFirst < 0 && p.touchedMs < beforeMs {
-			delete(t.byID, id)
-		}
-	}
+	maps.DeleteFunc(t.byID, func(_ int64, p *producer) bool { return p.txnFirst < 0 && p.touchedMs < beforeMs })
 	t.bound(limit)
 }
 
@@ -201,14 +198,7 @@ func (t *producerTable) bound(limit int) {
 	}
 }
 
-func (t *producerTable) ids() []int64 {
-	ids := make([]int64, 0, len(t.byID))
-	for id := range t.byID {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
-}
+func (t *producerTable) ids() []int64 { return slices.Sorted(maps.Keys(t.byID)) }
 
 // state returns the exported form of p.
 func (p *producer) state(id int64) ProducerState {
