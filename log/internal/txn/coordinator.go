@@ -164,22 +164,5 @@ func (c *Coordinator) request(ctx context.Context, id string, meta coord.Meta, r
 	return resp, term.Confirm(ctx)
 }
 
-// Abort aborts the ongoing transaction of a transactional ID whose producer is gone or
-// stuck, and fences that producer. It returns when the abort is decided; the error is
-// a *kerr.Error, or ctx's.
-func (c *Coordinator) Abort(ctx context.Context, transactionalID string) error {
-	r, err := c.host.Call(ctx, c.Partition(transactionalID), func(id uint64) core.Input {
-		return Abort{ID: id, TransactionalID: transactionalID}
-	})
-	if err != nil {
-		if k := coord.KafkaError(err); k != nil {
-			return k
-		}
-		return err
-	}
-	err, _ = r.(error)
-	return err
-}
-
 // Loading returns how many partitions are being replayed and how many this node leads.
 func (c *Coordinator) Loading() (loading, led int) { return c.host.Loading() }
