@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -61,10 +62,7 @@ func ReplaceFile(fsys FS, name string, data []byte) (err error) {
 	if err == nil {
 		err = f.SyncData()
 	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
+	if err = cmp.Or(err, f.Close()); err == nil {
 		err = fsys.Rename(tmp, name)
 	}
 	if err != nil {

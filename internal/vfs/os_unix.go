@@ -2,7 +2,10 @@
 
 package vfs
 
-import "os"
+import (
+	"cmp"
+	"os"
+)
 
 // OpenShared opens a file that can be renamed or removed while it is open. On this system
 // every file can.
@@ -15,9 +18,5 @@ func syncDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	err = d.Sync()
-	if cerr := d.Close(); err == nil {
-		err = cerr
-	}
-	return err
+	return cmp.Or(d.Sync(), d.Close())
 }

@@ -103,12 +103,18 @@ func (g *Group) round(ctx context.Context) (*Generation, error) {
 	sync.Group, sync.Generation, sync.MemberID, sync.InstanceID = g.o.Group, join.Generation, g.member, optional(g.o.Instance)
 	sync.ProtocolType, sync.Protocol = kmsg.StringPtr("consumer"), join.Protocol
 	if gen.Leader {
-		gen.counts, err = g.partitionCounts(ctx, join)
+		members := make([]GroupMember, len(join.Members))
+		for i, m := range join.Members {
+			if members[i], err = readMember(m); err != nil {
+				return nil, err
+			}
+		}
+		gen.counts, err = g.partitionCounts(ctx, members)
 		if err != nil {
 			return nil, err
 		}
 		if !join.SkipAssignment {
-			sync.GroupAssignment, err = g.assign(join, gen.counts)
+			sync.GroupAssignment, err = g.assign(join.Protocol, members, gen.counts)
 			if err != nil {
 				return nil, err
 			}
@@ -154,16 +160,12 @@ func (g *Group) joinRequest() *kmsg.JoinGroupRequest {
 }
 
 // partitionCounts returns the partition count of each subscribed topic that exists.
-func (g *Group) partitionCounts(ctx context.Context, join *kmsg.JoinGroupResponse) (map[string]int32, error) {
+func (g *Group) partitionCounts(ctx context.Context, members []GroupMember) (map[string]int32, error) {
 	names := map[string]bool{}
 	for _, t := range g.o.Topics {
 		names[t] = true
 	}
-	for _, m := range join.Members {
-		member, err := readMember(m)
-		if err != nil {
-			return nil, err
-		}
+	for _, member := range members {
 		for _, t := range member.Topics {
 			names[t] = true
 		}
@@ -187,23 +189,15 @@ func (c *Client) countPartitions(ctx context.Context, names map[string]bool) (ma
 }
 
 // assign runs the assignor that the group has agreed on.
-func (g *Group) assign(join *kmsg.JoinGroupResponse, counts map[string]int32) ([]kmsg.SyncGroupRequestGroupAssignment, error) {
+func (g *Group) assign(protocol *string, members []GroupMember, counts map[string]int32) ([]kmsg.SyncGroupRequestGroupAssignment, error) {
 	var chosen Assignor
 	for _, a := range g.o.Assignors {
-		if join.Protocol != nil && a.Name() == *join.Protocol {
+		if protocol != nil && a.Name() == *protocol {
 			chosen = a
 		}
 	}
 	if chosen == nil {
 		return nil, fmt.Errorf("the group chose a protocol that this member did not offer")
-	}
-	members := make([]GroupMember, 0, len(join.Members))
-	for _, m := range join.Members {
-		member, err := readMember(m)
-		if err != nil {
-			return nil, err
-		}
-		members = append(members, member)
 	}
 	plan, err := chosen.Assign(members, counts)
 	if err != nil {

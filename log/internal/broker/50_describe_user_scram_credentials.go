@@ -29,7 +29,11 @@ func describeUserScramCredentials(_ context.Context, c *call, req *kmsg.Describe
 	}
 	im := c.image()
 	if len(req.Users) == 0 {
-		resp.Results = allUsers(im)
+		for credential := range im.ScramCredentials() { // ordered by user
+			if n := len(resp.Results); n == 0 || resp.Results[n-1].User != credential.User {
+				resp.Results = append(resp.Results, describeUser(im, credential.User, 1))
+			}
+		}
 		return resp, nil
 	}
 	times := map[string]int{}
@@ -57,29 +61,11 @@ func describeUser(im *meta.Image, user string, named int) kmsg.DescribeUserSCRAM
 	default:
 		for _, m := range []sasl.Mechanism{sasl.ScramSHA256, sasl.ScramSHA512} {
 			if credential := im.ScramCredential(user, m); credential != nil {
-				r.CredentialInfos = append(r.CredentialInfos, credentialInfo(credential))
+				info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
+				info.Mechanism, info.Iterations = int8(m), int32(credential.Iterations)
+				r.CredentialInfos = append(r.CredentialInfos, info)
 			}
 		}
 	}
 	return r
-}
-
-func allUsers(im *meta.Image) []kmsg.DescribeUserSCRAMCredentialsResponseResult {
-	users := []kmsg.DescribeUserSCRAMCredentialsResponseResult{}
-	for credential := range im.ScramCredentials() {
-		if n := len(users); n == 0 || users[n-1].User != credential.User {
-			r := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
-			r.User = credential.User
-			users = append(users, r)
-		}
-		u := &users[len(users)-1]
-		u.CredentialInfos = append(u.CredentialInfos, credentialInfo(credential))
-	}
-	return users
-}
-
-func credentialInfo(r *meta.ScramCredential) kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo {
-	info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
-	info.Mechanism, info.Iterations = int8(r.Mechanism), int32(r.Iterations)
-	return info
 }

@@ -55,10 +55,8 @@ func describeTransactions(ctx context.Context, c *call, req *kmsg.DescribeTransa
 
 // hideTopics removes the topics that the caller may not describe.
 func hideTopics(c *call, d *kmsg.DescribeTransactionsResponseTransactionState) {
-	d.Topics = slices.DeleteFunc(slices.Clone(d.Topics), func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
+	topics := append([]kmsg.DescribeTransactionsResponseTransactionStateTopic{}, d.Topics...)
+	d.Topics = slices.DeleteFunc(topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
 		return !c.allowedSilently(acl.Describe, acl.Topic, t.Topic)
 	})
-	if d.Topics == nil {
-		d.Topics = []kmsg.DescribeTransactionsResponseTransactionStateTopic{}
-	}
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -261,7 +262,7 @@ func (fs *fetchSession) update(req *kmsg.FetchRequest) (validNames bool) {
 		}
 	}
 	if forgotten {
-		fs.sort(func(p *sessionPartition) bool { return fs.index[p.key] == p }, false)
+		fs.parts = slices.DeleteFunc(slices.Clone(fs.parts), func(p *sessionPartition) bool { return fs.index[p.key] != p })
 	}
 	return validNames
 }
@@ -273,19 +274,17 @@ func (fs *fetchSession) key(topic string, id [16]byte, partition int32) sessionK
 	return sessionKey{topic: topic, partition: partition}
 }
 
-// sort moves the partitions that satisfy first to the front, and keeps or drops the others.
-func (fs *fetchSession) sort(first func(*sessionPartition) bool, keepOthers bool) {
+// sort moves the partitions that satisfy first to the front, keeping the order otherwise.
+func (fs *fetchSession) sort(first func(*sessionPartition) bool) {
 	parts := make([]*sessionPartition, 0, len(fs.parts))
 	for _, p := range fs.parts {
 		if first(p) {
 			parts = append(parts, p)
 		}
 	}
-	if keepOthers {
-		for _, p := range fs.parts {
-			if !first(p) {
-				parts = append(parts, p)
-			}
+	for _, p := range fs.parts {
+		if !first(p) {
+			parts = append(parts, p)
 		}
 	}
 	fs.parts = parts
@@ -340,7 +339,7 @@ func (fs *fetchSession) record(resp *kmsg.FetchResponse) (changed []bool) {
 		}
 	}
 	if had {
-		fs.sort(func(p *sessionPartition) bool { return !p.hadRecords }, true)
+		fs.sort(func(p *sessionPartition) bool { return !p.hadRecords })
 	}
 	return changed
 }

@@ -254,35 +254,29 @@ func decodeEpoch(value []byte) (epoch int32, hash int64, err error) {
 	return epoch, hash, b.Complete()
 }
 
-func decodeTargetEpoch(value []byte) (int32, error) {
+// decodeValue reads a value's fields with read, and skips its tagged fields.
+func decodeValue[T any](value []byte, read func(*valueReader) T) (v T, err error) {
 	b, err := readValue(value)
 	if err != nil {
-		return 0, err
+		return v, err
 	}
-	epoch := b.Int32()
+	v = read(b)
 	b.tags(nil)
-	return epoch, b.Complete()
+	return v, b.Complete()
 }
+
+func decodeTargetEpoch(value []byte) (int32, error) { return decodeValue(value, (*valueReader).Int32) }
 
 func decodeTarget(value []byte) (partitions, error) {
-	b, err := readValue(value)
-	if err != nil {
-		return nil, err
-	}
-	p := b.partitions()
-	b.tags(nil)
-	return p, b.Complete()
+	return decodeValue(value, (*valueReader).partitions)
 }
 
-func decodeCurrentAssignment(value []byte) (s currentAssignment, err error) {
-	b, err := readValue(value)
-	if err != nil {
-		return s, err
-	}
-	s.epoch, s.previous, s.state = b.Int32(), b.Int32(), memberState(b.Int8())
-	s.assigned, s.revoking = b.partitions(), b.partitions()
-	b.tags(nil)
-	return s, b.Complete()
+func decodeCurrentAssignment(value []byte) (currentAssignment, error) {
+	return decodeValue(value, func(b *valueReader) (s currentAssignment) {
+		s.epoch, s.previous, s.state = b.Int32(), b.Int32(), memberState(b.Int8())
+		s.assigned, s.revoking = b.partitions(), b.partitions()
+		return s
+	})
 }
 
 func decodeMemberMetadata(value []byte) (p memberMetadata, err error) {
@@ -330,11 +324,7 @@ func decodeClassicMetadata(b *valueReader) (*classicMetadata, error) {
 }
 
 func decodeRegex(value []byte) (*regex, error) {
-	b, err := readValue(value)
-	if err != nil {
-		return nil, err
-	}
-	r := &regex{topics: names(b.strings()), version: uint64(b.Int64()), resolvedMs: b.Int64()}
-	b.tags(nil)
-	return r, b.Complete()
+	return decodeValue(value, func(b *valueReader) *regex {
+		return &regex{topics: names(b.strings()), version: uint64(b.Int64()), resolvedMs: b.Int64()}
+	})
 }

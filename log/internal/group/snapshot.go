@@ -39,8 +39,6 @@ type Offset struct {
 	// LeaderEpoch is -1 if the client sent none.
 	LeaderEpoch int32
 	Metadata    string
-	// CommitMs is when it was committed, in Unix milliseconds.
-	CommitMs int64
 }
 
 // snapshotGroups is how many groups a core copies in one step, so that a scrape of
@@ -118,7 +116,7 @@ func (g *group) snapshot() Summary {
 		for _, p := range g.offsets.partitions(g.id, topic) {
 			o, _ := g.offsets.get(offsetKey{g.id, topic, p})
 			s.Offsets = append(s.Offsets, Offset{Topic: topic, Partition: p, Offset: o.offset,
-				LeaderEpoch: o.leaderEpoch, Metadata: o.metadata, CommitMs: o.commitMs})
+				LeaderEpoch: o.leaderEpoch, Metadata: o.metadata})
 		}
 	}
 	return s

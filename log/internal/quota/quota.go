@@ -29,9 +29,6 @@ const (
 	ConnectionCreationRate Key = "connection_creation_rate" // connections per second from one address
 )
 
-// Keys lists all keys, with the per-address key last.
-var Keys = []Key{ProducerByteRate, ConsumerByteRate, RequestPercentage, ControllerMutationRate, ConnectionCreationRate}
-
 // Name is one component of an Entity: absent (the zero value), Default or a name.
 type Name struct {
 	kind nameKind

@@ -45,27 +45,21 @@ func newReporter(m *Manager) *reporter {
 }
 
 func (r *reporter) start(ctx context.Context) {
-	r.m.work.Go(func() {
-		for ctx.Err() == nil {
-			r.propose(ctx, r.proposals.Wait(ctx.Done()))
-		}
-	})
-	r.m.work.Go(func() {
-		for ctx.Err() == nil {
-			r.reportLost(ctx, r.lost.Wait(ctx.Done()))
-		}
-	})
-	r.m.work.Go(func() {
-		for ctx.Err() == nil {
-			r.reportDisputes(ctx, r.disputes.Wait(ctx.Done()))
-		}
-	})
+	r.m.work.Go(func() { consume(ctx, r.proposals, r.propose) })
+	r.m.work.Go(func() { consume(ctx, r.lost, r.reportLost) })
+	r.m.work.Go(func() { consume(ctx, r.disputes, r.reportDisputes) })
 	r.m.work.Go(func() {
 		for r.opened.Wait(ctx.Done()) != nil && wait.For(ctx, markPause) == nil {
 			for r.markOpened(ctx) != nil && wait.For(ctx, reportPause) == nil {
 			}
 		}
 	})
+}
+
+func consume[T any](ctx context.Context, box *mailbox.Mailbox[T], handle func(context.Context, []T)) {
+	for ctx.Err() == nil {
+		handle(ctx, box.Wait(ctx.Done()))
+	}
 }
 
 // propose sends each partition's newest proposal.

@@ -112,10 +112,8 @@ func (p *flowControl) idleTimeout(idle time.Duration) time.Duration {
 
 // sleep blocks for d or until one of the channels is closed.
 func sleep(d time.Duration, either, or <-chan struct{}) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 	case <-either:
 	case <-or:
 	}

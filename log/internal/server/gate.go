@@ -22,7 +22,7 @@ func (g *gate) enter() bool {
 
 func (g *gate) leave() { g.active.Done() }
 
-// closeAndWait closes the gate and waits until it is empty. Calls must not overlap.
+// closeAndWait closes the gate and waits until it is empty.
 func (g *gate) closeAndWait() {
 	g.mu.Lock()
 	g.closed = true

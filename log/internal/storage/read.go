@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"sort"
 	"sync"
 
 	"github.com/millrace/millrace/internal/vfs"
@@ -180,16 +181,7 @@ func (rd *reader) openFile(s *logSegment) (*handle, error) {
 
 // segmentAt returns the index of the last segment that starts at or before offset.
 func segmentAt(segments []*logSegment, offset int64) int {
-	lo, hi := 0, len(segments)
-	for hi-lo > 1 {
-		mid := (lo + hi) / 2
-		if segments[mid].Base <= offset {
-			lo = mid
-		} else {
-			hi = mid
-		}
-	}
-	return lo
+	return max(sort.Search(len(segments), func(i int) bool { return segments[i].Base > offset })-1, 0)
 }
 
 // classify attributes a read error to concurrent deletion, truncation or compaction, or
@@ -302,17 +294,9 @@ func (v *view) limit(w *walker, start int64, maxBytes int, upTo int64) (int64, e
 
 // lastEntry returns the last index entry at or below both pos and offset, or -1.
 func (v *view) lastEntry(pos, offset int64) int {
-	lo, hi := -1, len(v.entries)
-	for hi-lo > 1 {
-		mid := (lo + hi) / 2
-		e := v.entries[mid]
-		if int64(e.Pos) <= pos && v.handle.seg.Base+int64(e.Rel) <= offset {
-			lo = mid
-		} else {
-			hi = mid
-		}
-	}
-	return lo
+	return sort.Search(len(v.entries), func(i int) bool {
+		return int64(v.entries[i].Pos) > pos || v.handle.seg.Base+int64(v.entries[i].Rel) > offset
+	}) - 1
 }
 
 // verify checks the batches just read for corruption on disk: clients may skip checksums,

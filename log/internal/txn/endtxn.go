@@ -30,16 +30,10 @@ func (c *Core) endTxn(r coord.Request, req *kmsg.EndTxnRequest) {
 	case verdict.err != nil:
 		c.replyError(t, r, verdict.err)
 		return
-	case verdict.prepare:
-		if !c.prepare(t, req.Commit, endVersion(req)) {
-			c.awaitID(r)
-			return
-		}
-	case verdict.empty:
-		if !c.endEmpty(t, req.Commit) {
-			c.awaitID(r)
-			return
-		}
+	case verdict.prepare && !c.prepare(t, req.Commit, endVersion(req)),
+		verdict.empty && !c.endEmpty(t, req.Commit):
+		c.awaitID(r)
+		return
 	}
 	resp := req.ResponseKind().(*kmsg.EndTxnResponse)
 	resp.ProducerID, resp.ProducerEpoch = t.nextProducer()

@@ -207,16 +207,9 @@ func (w *walker) length(flexible bool) (int, bool) {
 }
 
 func (w *walker) uvarint() (uint32, bool) {
-	var v uint64
-	for i := 0; i < 5 && i < len(w.src); i++ {
-		b := w.src[i]
-		v |= uint64(b&0x7f) << (7 * i)
-		if b < 0x80 {
-			w.src = w.src[i+1:]
-			return uint32(v), v <= 1<<32-1
-		}
-	}
-	return 0, false
+	v, n := binary.Uvarint(w.src[:min(len(w.src), binary.MaxVarintLen32)])
+	w.src = w.src[n:]
+	return uint32(v), n > 0 && v <= 1<<32-1
 }
 
 func (w *walker) skip(n int) bool {
