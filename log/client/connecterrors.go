@@ -95,8 +95,7 @@ func (p *progress) explain(err error, s *Security) (explained error, permanent b
 	if cause == nil {
 		return err, false
 	}
-	var guess *kgo.ErrFirstReadEOF // kgo's own verbose diagnosis
-	if errors.As(err, &guess) {
+	if guess, ok := errors.AsType[*kgo.ErrFirstReadEOF](err); ok { // kgo's own verbose diagnosis
 		err = guess.Unwrap()
 	}
 	// A silent broker may still be starting.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
 
@@ -125,11 +126,7 @@ func (r *errorLog) prune(now time.Time) {
 	if len(r.seen) < maxErrorLogKeys {
 		return
 	}
-	for k, s := range r.seen {
-		if now.Sub(s.logged) >= errorLogInterval {
-			delete(r.seen, k)
-		}
-	}
+	maps.DeleteFunc(r.seen, func(_ errorLogKey, s *errorLogEntry) bool { return now.Sub(s.logged) >= errorLogInterval })
 }
 
 // logError logs an error code of a response, with its subject and the caller.
@@ -177,9 +174,8 @@ func errorCode(err error) (code int16, message *string) {
 		return 0, nil
 	}
 	text := err.Error()
-	var known *kerr.Error
-	switch {
-	case errors.As(err, &known):
+	switch known, ok := errors.AsType[*kerr.Error](err); {
+	case ok:
 		return known.Code, &text
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		text = "the change was not confirmed in time; it may still happen"

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"maps"
 	"time"
 
 	"github.com/millrace/millrace/log/internal/coord"
@@ -68,11 +69,7 @@ func (s *offsetStore) producer(id int64) *producer {
 
 // expireProducers drops producers that have been idle for producerRetention.
 func (s *offsetStore) expireProducers() {
-	for id, p := range s.producers {
-		if !p.open && s.env.now-p.lastUsed >= producerRetention {
-			delete(s.producers, id)
-		}
-	}
+	maps.DeleteFunc(s.producers, func(_ int64, p *producer) bool { return !p.open && s.env.now-p.lastUsed >= producerRetention })
 	s.env.timers.Set(timerKey{kind: producerTimer}, s.env.now+producerRetention/24)
 }
 

@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -209,15 +210,7 @@ func (cg *consumerState) replayMember(version int16, id string, value []byte) (e
 // finishReplay drops members and targets whose records are incomplete and rebuilds the
 // indexes.
 func (cg *consumerState) finishReplay() {
-	for id, m := range cg.members {
-		if !m.hasMetadata {
-			delete(cg.members, id)
-		}
-	}
-	for id := range cg.target {
-		if cg.members[id] == nil {
-			delete(cg.target, id)
-		}
-	}
+	maps.DeleteFunc(cg.members, func(_ string, m *consumerMember) bool { return !m.hasMetadata })
+	maps.DeleteFunc(cg.target, func(id string, _ partitions) bool { return cg.members[id] == nil })
 	cg.buildIndexes()
 }
