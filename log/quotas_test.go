@@ -257,3 +257,19 @@ func TestAutoCreationIsBoundByTheQuota(t *testing.T) {
 		t.Errorf("%d of 300 topics were created, %d exist, and the client waits %d ms", made, there, resp.ThrottleMillis)
 	}
 }
+
+// Under a quota, a deletion that the controller did not answer left results with neither
+// a topic nor an error. The handler took them for deleted topics, and its panic closed the
+// connection.
+func TestUnansweredDeletionUnderAQuotaIsAnError(t *testing.T) {
+	n, addr := newNode(t)
+	setQuota(t, addr, "controller_mutation_rate", 1000)
+	if err := n.meta.Close(); err != nil {
+		t.Fatal(err)
+	}
+	drop := kmsg.NewPtrDeleteTopicsRequest()
+	drop.TopicNames, drop.TimeoutMillis = []string{"t"}, 10_000
+	if resp := ask[*kmsg.DeleteTopicsResponse](dial(t, addr), 5, drop); len(resp.Topics) != 1 || resp.Topics[0].ErrorCode == 0 {
+		t.Errorf("answered %+v", resp.Topics)
+	}
+}
