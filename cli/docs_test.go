@@ -144,6 +144,12 @@ func writeFlags(b *bytes.Buffer, rows []string, shared []sharedFlags) {
 		}
 		// A command may describe some of the shared flags in its own words.
 		if taken := len(rows) - len(others(rows)); 2*taken > len(s.rows) {
+			for _, row := range s.rows {
+				flag := "`" + strings.Split(row, "`")[1] + "`"
+				if !strings.Contains(strings.Join(rows, ""), "- "+flag) {
+					s.name += " (except " + flag + ")"
+				}
+			}
 			own, names = others(own), append(names, s.name)
 		}
 	}

@@ -68,7 +68,9 @@ func TestArchive(t *testing.T) {
 		page := read(t, dir, "man/man1/millrace-"+strings.ReplaceAll(command, " ", "-")+".1")
 		for _, row := range strings.Split(section, "\n- `--")[1:] {
 			flag, _, _ := strings.Cut(row, "`")
-			contains(t, page, roff("--"+flag)+`\fI`)
+			if !strings.Contains(section, "(except `--"+flag+"`") {
+				contains(t, page, roff("--"+flag)+`\fI`)
+			}
 		}
 	}
 }
