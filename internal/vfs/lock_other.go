@@ -10,3 +10,5 @@ import (
 // lockFile refuses: two processes on one directory would destroy it, and this
 // system offers no lock that dies with its holder.
 func lockFile(*os.File) error { return errors.ErrUnsupported }
+
+func unlockFile(*os.File) {}

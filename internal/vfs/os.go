@@ -73,7 +73,15 @@ func (osFS) Lock(name string) (io.Closer, error) {
 		_ = f.Close()
 		return nil, &fs.PathError{Op: "lock", Path: name, Err: err}
 	}
-	return f, nil // closing the only descriptor releases the lock
+	return fileLock{f}, nil
+}
+
+type fileLock struct{ file *os.File }
+
+// Close unlocks before it closes: a child process shares the open file between its fork and its exec.
+func (l fileLock) Close() error {
+	unlockFile(l.file)
+	return l.file.Close()
 }
 
 func (osFS) Free(dir string) (uint64, error) {

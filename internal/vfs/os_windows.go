@@ -98,3 +98,6 @@ func volumeBytes(dir string) (free, total uint64, err error) {
 	err = windows.GetDiskFreeSpaceEx(p, &free, &total, nil)
 	return free, total, err
 }
+
+// unlockFile leaves it to Close, since no child inherits the handle.
+func unlockFile(*os.File) {}
