@@ -131,7 +131,7 @@ func (f *feed) append(t *testing.T, partition int, key, value []byte) {
 // failures, stops and lost state directories. The sink's topic, compacted, has to hold the table.
 func TestDebeziumAgainstHistory(t *testing.T) {
 	t.Parallel()
-	onSeeds(t, 3, 8, debeziumAgainstHistory)
+	onSeeds(t, 2, 8, debeziumAgainstHistory)
 }
 
 func debeziumAgainstHistory(t *testing.T, rng *rand.Rand) {

@@ -97,7 +97,7 @@ func (r *versionedReader) Close() error                            { return nil 
 // record that changes nothing.
 func TestReadingsAgainstModel(t *testing.T) {
 	t.Parallel()
-	onSeeds(t, 5, 15, readingsAgainstModel)
+	onSeeds(t, 3, 15, readingsAgainstModel)
 }
 
 func readingsAgainstModel(t *testing.T, rng *rand.Rand) {

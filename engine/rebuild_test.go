@@ -276,7 +276,7 @@ func (r *rebuiltRun) startUntil(ctx context.Context, g *dsl.Graph, rebuild []str
 	ended := make(chan error, 1)
 	go func() { ended <- p.Run(inner) }()
 	for len(ended) == 0 && ctx.Err() == nil && !done() {
-		time.Sleep(time.Millisecond)
+		time.Sleep(5 * time.Millisecond)
 	}
 	stop()
 	if err := <-ended; err != nil {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/log/client"
 )
@@ -73,7 +72,14 @@ type Needs struct {
 	Pipeline        string // also the name of its group
 	Principal       string // "" if unknown
 	TransactionalID string // "" if it has no transactions
-	Topics          []plan.Topic
+	Topics          []Topic
+}
+
+// Topic is a topic that a pipeline uses.
+type Topic struct {
+	Name       string
+	Operations client.Operations
+	Own        bool // an internal topic, which only the pipeline creates
 }
 
 // TopicNames returns the topics whose rights the other methods must be given.
@@ -127,7 +133,7 @@ func (a Needs) missingOnTopics(have map[string]client.TopicRights, cause error) 
 	var permissions []permission
 	for _, t := range a.Topics {
 		has := have[t.Name]
-		lacks := operationsOn(t) &^ has.Allowed
+		lacks := t.Operations &^ has.Allowed
 		hidden := has.Allowed == 0 && !has.Missing
 		if has.Missing && has.Allowed == 0 { // the broker reports nothing about it
 			lacks = 0
@@ -153,14 +159,4 @@ func operationNames(o client.Operations) string {
 		}
 	}
 	return strings.Join(names, ",")
-}
-
-func operationsOn(t plan.Topic) (o client.Operations) {
-	if t.Reads {
-		o |= client.ReadOperation
-	}
-	if t.Writes {
-		o |= client.WriteOperation
-	}
-	return o
 }

@@ -36,7 +36,17 @@ func (s *Shard) CheckCluster(ctx context.Context) (err error) {
 }
 
 func (s *Shard) needs() access.Needs {
-	n := access.Needs{Pipeline: s.Plan.Graph.Name, Principal: s.Principal, Topics: s.Plan.Topics()}
+	n := access.Needs{Pipeline: s.Plan.Graph.Name, Principal: s.Principal}
+	for _, t := range s.Plan.Topics() {
+		topic := access.Topic{Name: t.Name, Own: t.Own}
+		if t.Reads {
+			topic.Operations |= client.ReadOperation
+		}
+		if t.Writes {
+			topic.Operations |= client.WriteOperation
+		}
+		n.Topics = append(n.Topics, topic)
+	}
 	if !s.AtLeastOnce {
 		n.TransactionalID = s.transactionalID()
 	}
