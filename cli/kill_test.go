@@ -172,7 +172,7 @@ func after(d time.Duration) moment { return func(string) { time.Sleep(d) } }
 func (l *life) advanced(t *testing.T, events, input int64) moment {
 	return func(addr string) {
 		first := int64(-1)
-		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
+		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 			now := l.committed(t, addr)
 			if first < 0 {
 				first = now
@@ -181,6 +181,23 @@ func (l *life) advanced(t *testing.T, events, input int64) moment {
 				return
 			}
 		}
+	}
+}
+
+// reached is when at least so many events of every partition are committed. The slowest partition
+// sets the watermark, so their sum does not say that any window has closed.
+func (l *life) reached(t *testing.T, events int64) moment {
+	return func(addr string) {
+		var offsets []int64
+		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+			l.ask(t, addr, func(ctx context.Context, cl *client.Client) {
+				offsets, _ = committedOffsets(ctx, cl, "survivors", "events")
+			})
+			if len(offsets) == killPartitions && slices.Min(offsets) >= events {
+				return
+			}
+		}
+		t.Fatalf("the committed offsets are %v, want %d in each partition:\n%s", offsets, events, l.stderr.String())
 	}
 }
 
@@ -233,30 +250,45 @@ func (l *life) run(t *testing.T, kill moment) bool {
 // committed asks the process how many events its group has committed; -1 if it
 // does not say.
 func (l *life) committed(t *testing.T, addr string) int64 {
-	t.Helper()
+	sum := int64(-1)
+	l.ask(t, addr, func(ctx context.Context, cl *client.Client) { sum = committed(ctx, cl, "survivors", "events") })
+	return sum
+}
+
+// ask calls do with a client of the process, unless it cannot connect.
+func (l *life) ask(t *testing.T, addr string, do func(context.Context, *client.Client)) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	conn, err := client.Connect(ctx, client.ConnectOptions{ClientID: "kill-test", Seeds: []string{addr}})
 	if err != nil {
-		return -1
+		return
 	}
 	defer conn.Close()
-	return committed(ctx, client.New(conn.Cluster(), client.Options{}), "survivors", "events")
+	do(ctx, client.New(conn.Cluster(), client.Options{}))
 }
 
 // committed is how many records of a topic the group has committed, -1 if nobody says.
 func committed(ctx context.Context, cl *client.Client, group, topic string) int64 {
-	at, err := cl.FetchOffsets(ctx, group, false)
+	offsets, err := committedOffsets(ctx, cl, group, topic)
 	if err != nil {
 		return -1
 	}
 	var sum int64
-	for tp, c := range at {
-		if tp.Topic == topic {
-			sum += c.Offset
-		}
+	for _, offset := range offsets {
+		sum += offset
 	}
 	return sum
+}
+
+// committedOffsets returns the group's offsets in the partitions of a topic, in any order.
+func committedOffsets(ctx context.Context, cl *client.Client, group, topic string) (offsets []int64, err error) {
+	at, err := cl.FetchOffsets(ctx, group, false)
+	for tp, c := range at {
+		if tp.Topic == topic {
+			offsets = append(offsets, c.Offset)
+		}
+	}
+	return offsets, err
 }
 
 // prepareInput makes a data directory whose log holds the plans and the first events.
@@ -320,7 +352,7 @@ func readOutput(t *testing.T, dir string, topics ...string) map[string][]string 
 	for _, topic := range topics {
 		o := millrace(t, "", "consume", topic, "--brokers", addr)
 		o.want(t, 0)
-		lines := strings.Split(strings.TrimSuffix(o.stdout, "\n"), "\n")
+		lines := strings.FieldsFunc(o.stdout, func(r rune) bool { return r == '\n' })
 		if topic == "latest" || topic == "accounts" {
 			rows := map[string]string{}
 			for _, line := range lines {

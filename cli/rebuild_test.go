@@ -55,7 +55,7 @@ func TestKilledWhileItRebuilds(t *testing.T) {
 	rough := prepareInput(t, input)
 	l := newLife(was, rough)
 	l.read = "8"
-	l.run(t, l.advanced(t, killEvents/3, input))
+	l.run(t, l.reached(t, killEvents/3/killPartitions))
 	fixed := strings.NewReplacer("FUNCTION", "max(amount)", "${EPOCH}", "20ms", `"${READ}"`, "512").Replace(text)
 	millrace(t, "", "run", file(t, "is.yaml", fixed), "--data", rough, "--listen", "none").want(t, exitFailed, "operator per_user", "--rebuild-state per_user")
 	// That run has also resolved the last transaction, whose results may not have been visible.
