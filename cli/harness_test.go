@@ -13,8 +13,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // asProgram is the variable that makes the test binary run the command line instead of the tests.
@@ -38,7 +41,22 @@ func TestMain(m *testing.M) {
 		}
 	}
 	_ = flag.Set("test.parallel", "6") // the tests mostly wait; -parallel still overrides this
+	if dir := memoryDir(); dir != "" {
+		defer os.RemoveAll(dir)
+		os.Setenv("TMPDIR", dir)
+	}
 	m.Run()
+}
+
+// memoryDir returns a new directory in memory, or "" if there is no room or the tests run at full
+// size. Nodes sync their metadata and state under any policy, and on a disk that takes most of the time.
+func memoryDir() string {
+	var fs syscall.Statfs_t
+	if testseed.Full() || syscall.Statfs("/dev/shm", &fs) != nil || uint64(fs.Bavail)*uint64(fs.Bsize) < 1<<30 {
+		return ""
+	}
+	dir, _ := os.MkdirTemp("/dev/shm", "millrace-test-")
+	return dir
 }
 
 // outcome is what a command left behind.
