@@ -1,4 +1,4 @@
-package operators_test
+package operatortest_test
 
 import (
 	"testing"

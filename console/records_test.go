@@ -1,4 +1,4 @@
-package logapi_test
+package console_test
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package pebblefs
+package statestore_test
 
 import (
 	"encoding/binary"
@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/pebblefs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
@@ -27,7 +28,7 @@ func must(t *testing.T, err error) {
 
 func openPebble(t *testing.T, fsys vfs.FS, dir string) *pebble.DB {
 	t.Helper()
-	db, err := pebble.Open(dir, &pebble.Options{FS: New(fsys), Logger: quiet{}, MemTableSize: 64 << 10})
+	db, err := pebble.Open(dir, &pebble.Options{FS: pebblefs.New(fsys), Logger: quiet{}, MemTableSize: 64 << 10})
 	must(t, err)
 	return db
 }

@@ -1,4 +1,4 @@
-package pipelines_test
+package console_test
 
 import (
 	"encoding/json"
