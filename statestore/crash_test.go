@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
@@ -44,7 +45,7 @@ func crashes(t *testing.T, rng *rand.Rand, slice int) {
 	all := []int32{0, 1, 2, 3, 4, 5}
 	a := &actor{t: t, rng: rng, task: restoreTask(t, s, all, log), m: newModel()}
 	history := map[uint64]map[modelKey]string{0: {}}
-	for epoch := uint64(1); epoch <= 150; epoch++ {
+	for epoch := uint64(1); epoch <= uint64(testseed.Size(60, 150)); epoch++ {
 		for range rng.IntN(40) {
 			a.act()
 		}
@@ -76,7 +77,7 @@ func crashes(t *testing.T, rng *rand.Rand, slice int) {
 		seen[epoch]++
 	}
 	t.Logf("%d calls, %d crashes, %d distinct epochs found", calls.Load(), len(clones), len(seen))
-	if len(clones) < 20 || len(seen) < 5 {
+	if len(clones) < testseed.Size(10, 20) || len(seen) < 5 {
 		t.Error("too few crashes to mean anything")
 	}
 }

@@ -399,7 +399,7 @@ func copyTask(t testing.TB, task *Task) *Task {
 // compares with a map after each of them.
 func TestTaskAgainstModel(t *testing.T) {
 	rng := newRand(t)
-	for round := range testseed.Size(3, 12) {
+	for round := range testseed.Size(1, 12) {
 		fsys := vfstest.NewMem()
 		s := openStore(t, fsys)
 		log := &changelog{records: map[int32][]logRecord{}}

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -69,7 +70,8 @@ func put(t testing.TB, dir, name, text string) {
 func TestSourceConformance(t *testing.T) {
 	var lines, objects, table strings.Builder
 	table.WriteString("s,n\r\n")
-	for i := range 9000 {
+	rows := testseed.Size(5000, 9000)
+	for i := range rows {
 		fmt.Fprintf(&lines, "line %d\n", i)
 		fmt.Fprintf(&objects, "{\"n\":%d,\"s\":\"x\"}\n", i)
 		if i%1000 == 7 {
@@ -83,9 +85,9 @@ func TestSourceConformance(t *testing.T) {
 		schema       *columnar.Schema
 		rows         int
 	}{
-		{"lines", lines.String(), nil, 9001},
-		{"json", objects.String(), numbered(t), 9009},
-		{"csv", table.String(), numbered(t), 9000},
+		{"lines", lines.String(), nil, rows + 1},
+		{"json", objects.String(), numbered(t), rows + rows/1000},
+		{"csv", table.String(), numbered(t), rows},
 	} {
 		t.Run(test.format, func(t *testing.T) {
 			dir := t.TempDir()

@@ -112,7 +112,7 @@ func TestText(t *testing.T) {
 
 // TestTextResumes resumes from every position in text that is decoded.
 func TestTextResumes(t *testing.T) {
-	rows := testseed.Size(10_000, 30_000)
+	rows := testseed.Size(5000, 30_000)
 	var text strings.Builder
 	for i := range rows {
 		fmt.Fprintf(&text, "%d: 語 é 𝄞 %s\n", i, strings.Repeat("x", i%50))
@@ -137,7 +137,7 @@ func TestTextResumes(t *testing.T) {
 func TestCutShort(t *testing.T) {
 	r := newRuns(t, "a.gz")
 	var text strings.Builder
-	for i := range 200_000 {
+	for i := range testseed.Size(50_000, 200_000) {
 		fmt.Fprintln(&text, i*i)
 	}
 	whole := zipped(text.String())

@@ -8,8 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -54,6 +56,13 @@ func cluster(t *testing.T, opts ...kfake.Opt) client.Cluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(fake.Close)
+	if !testseed.Full() { // a reader at the end of a partition waits out its fetch
+		fake.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			fetch := req.(*kmsg.FetchRequest)
+			fetch.MaxWaitMillis = min(fetch.MaxWaitMillis, 10)
+			return nil, nil, false
+		})
+	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
 	if err != nil {
 		t.Fatal(err)

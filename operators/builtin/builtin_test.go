@@ -16,7 +16,7 @@ import (
 // Each case gets few random runs, unless the tests are full or -operatortest.trials is given.
 func TestMain(m *testing.M) {
 	if !testseed.Full() {
-		if err := flag.Set("operatortest.trials", "6"); err != nil {
+		if err := flag.Set("operatortest.trials", "3"); err != nil {
 			panic(err)
 		}
 	}

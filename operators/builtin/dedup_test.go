@@ -94,7 +94,7 @@ func saleText(r operatortest.Row) string {
 // TestDedupAgainstNaiveModel compares dedup with a walk over all accepted rows in order.
 func TestDedupAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for range testseed.Size(8, 20) {
+	for range testseed.Size(4, 20) {
 		outOfOrder, lateness := []int64{0, 500_000}[rng.IntN(2)], []int64{0, 0, 700_000, 3_000_000}[rng.IntN(4)]
 		within := []int64{1000, 800_000, 3_000_000, 60_000_000}[rng.IntN(4)]
 		rows, accepted, want := randomSales(rng, outOfOrder, lateness)

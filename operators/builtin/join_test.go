@@ -66,7 +66,7 @@ func TestJoinFaults(t *testing.T) {
 func TestJoinAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	spans := []int64{0, 1000, 700_000, 2_000_000, 9_000_000}
-	for range testseed.Size(8, 20) {
+	for range testseed.Size(4, 20) {
 		outOfOrder, lateness := []int64{0, 500_000}[rng.IntN(2)], []int64{0, 0, 700_000, 3_000_000}[rng.IntN(4)]
 		before, after := spans[rng.IntN(len(spans))], spans[rng.IntN(len(spans))]
 		keep := []string{"inner", "left", "right", "full"}[rng.IntN(4)]

@@ -87,7 +87,7 @@ func TestJoinWithTableFaults(t *testing.T) {
 // TestJoinWithTableAgainstNaiveModel compares with a loop over all changes for each row.
 func TestJoinWithTableAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for range testseed.Size(8, 20) {
+	for range testseed.Size(4, 20) {
 		c := clicksAndUsers(t)
 		c.OutOfOrder = []int64{0, 500_000}[rng.IntN(2)]
 		lateness := []int64{0, 700_000, 3_000_000}[rng.IntN(3)]

@@ -57,7 +57,7 @@ func TestTableOfLists(t *testing.T) {
 func TestTableOfTable(t *testing.T) {
 	schema := operatortest.Schema(t, "name: string|null, v: int64|null, note: string")
 	seed := testseed.Get(t)
-	for i := range uint64(testseed.Size(6, 20)) {
+	for i := range uint64(testseed.Size(3, 20)) {
 		rng := rand.New(rand.NewPCG(seed, i))
 		held, rows := map[int][]any{}, []operatortest.Row{}
 		for range 20 + rng.IntN(200) {
@@ -107,7 +107,7 @@ func TestTableOfTable(t *testing.T) {
 func TestTableAgainstModel(t *testing.T) {
 	schema := operatortest.Schema(t, "k: int64|null, v: int64, gone: bool")
 	seed := testseed.Get(t)
-	for i := range uint64(testseed.Size(6, 20)) {
+	for i := range uint64(testseed.Size(3, 20)) {
 		rng := rand.New(rand.NewPCG(seed, i))
 		type held struct {
 			time  int64

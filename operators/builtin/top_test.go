@@ -87,7 +87,7 @@ func TestTopFaults(t *testing.T) {
 // TestTopAgainstNaiveModel compares top with sorting all accepted rows of each window.
 func TestTopAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for range testseed.Size(8, 20) {
+	for range testseed.Size(4, 20) {
 		outOfOrder, size := []int64{0, 500_000}[rng.IntN(2)], []int64{1000, 3_000_000, 60_000_000}[rng.IntN(3)]
 		limit, turn := 1+rng.IntN(6), 1+rng.IntN(50)
 		rows, _, _ := randomSales(rng, outOfOrder, 0)

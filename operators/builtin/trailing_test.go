@@ -84,7 +84,7 @@ func TestTrailingFaults(t *testing.T) {
 // time gives over the rows that its own window has.
 func TestTrailingAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for range testseed.Size(8, 20) {
+	for range testseed.Size(4, 20) {
 		outOfOrder, lateness := []int64{0, 500_000}[rng.IntN(2)], []int64{0, 0, 700_000, 3_000_000}[rng.IntN(4)]
 		size, limit := []int64{1000, 800_000, 3_000_000, 60_000_000}[rng.IntN(4)], 1+rng.IntN(50)
 		window := operatortest.Config{"lateness": fmt.Sprintf("%dus", lateness)}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/expr-lang/expr"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -33,10 +34,14 @@ func TestColumnsEqualRows(t *testing.T) {
 			}
 			continue
 		}
+		known := len(used)
 		for name := range builtins {
 			if strings.Contains(text, name+"(") {
 				used[name] = true
 			}
+		}
+		if len(used) == known && r.Intn(testseed.Size(5, 1)) > 0 {
+			continue // a quick run evaluates every function, and a sample of the rest
 		}
 		e := p.New()
 		for range 3 { // the second and third batch find used scratch memory

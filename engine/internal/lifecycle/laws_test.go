@@ -3,7 +3,6 @@ package lifecycle
 import (
 	"flag"
 	"fmt"
-	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -18,9 +17,7 @@ import (
 var shrinking = flag.Bool("shrink", true, "shrink a scenario that fails")
 
 func TestLaws(t *testing.T) {
-	was := debug.SetGCPercent(400) // every run allocates the buffers of its stores
-	t.Cleanup(func() { debug.SetGCPercent(was) })
-	for seed := range testseed.Range(testseed.Size(30, 600)) {
+	for seed := range testseed.Range(testseed.Size(12, 600)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			s := draw(seed)
@@ -40,30 +37,29 @@ func TestLaws(t *testing.T) {
 }
 
 func TestEveryVerbIsDrawn(t *testing.T) {
-	drawn := map[string]bool{}
-	for seed := range uint64(100) {
-		p := draw(seed).pipeline.in(nil)
-		for _, s := range p.sources {
-			drawn["source "+s.connector] = true
-		}
-		for _, n := range p.nodes {
-			drawn["operator "+verbName(n.verb)] = true
-		}
-		for _, s := range p.sinks {
-			drawn["sink "+s.connector] = true
-		}
-	}
-	var registered []string
+	var missing []string
 	for _, spec := range connectors.Default.Sources() {
-		registered = append(registered, "source "+spec.Name)
+		missing = append(missing, "source "+spec.Name)
 	}
 	for _, spec := range operators.Default.List() {
-		registered = append(registered, "operator "+spec.Name)
+		missing = append(missing, "operator "+spec.Name)
 	}
 	for _, spec := range connectors.Default.Sinks() {
-		registered = append(registered, "sink "+spec.Name)
+		missing = append(missing, "sink "+spec.Name)
 	}
-	if unknown := without(registered, sortedKeys(drawn)...); len(unknown) > 0 {
-		t.Errorf("no scenario has %s; the package's comment says where to add a verb", strings.Join(unknown, ", "))
+	for seed := uint64(0); seed < 100 && len(missing) > 0; seed++ {
+		p := draw(seed).pipeline.in(nil)
+		for _, s := range p.sources {
+			missing = without(missing, "source "+s.connector)
+		}
+		for _, n := range p.nodes {
+			missing = without(missing, "operator "+verbName(n.verb))
+		}
+		for _, s := range p.sinks {
+			missing = without(missing, "sink "+s.connector)
+		}
+	}
+	if len(missing) > 0 {
+		t.Errorf("no scenario has %s; the package's comment says where to add a verb", strings.Join(missing, ", "))
 	}
 }
