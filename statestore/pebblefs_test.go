@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/pebblefs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
@@ -61,7 +62,7 @@ func TestPebbleKeepsItsData(t *testing.T) {
 // TestPebbleCrashLosesNothingSynced cuts power at random calls while Pebble
 // writes, flushes and compacts, and opens what is left.
 func TestPebbleCrashLosesNothingSynced(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range uint64(testseed.Size(3, 12)) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		m := vfstest.NewMem()
 		must(t, vfs.MkdirAll(m, "/data"))

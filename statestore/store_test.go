@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
@@ -130,7 +131,7 @@ func TestAbortsLeaveNoGarbage(t *testing.T) {
 	}
 	task.Commit()
 	var first int64
-	for i := range 200 {
+	for i := range testseed.Size(30, 200) {
 		for j := range 50 {
 			value := make([]byte, 10_000)
 			value[0] = byte(i)

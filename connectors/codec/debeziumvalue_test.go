@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -138,7 +139,7 @@ func TestDebeziumTimeOptions(t *testing.T) {
 // TestUnscaledAgainstPackageBig spells random decimals of many widths.
 func TestUnscaledAgainstPackageBig(t *testing.T) {
 	rng := random(t)
-	for range 500 {
+	for range testseed.Size(100, 500) {
 		raw, scale := make([]byte, 1+rng.IntN(24)), rng.IntN(40)
 		for i := range raw {
 			raw[i] = []byte{0, 0x80, 0xff, byte(rng.Uint32())}[rng.IntN(4)]

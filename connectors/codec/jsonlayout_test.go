@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestJSONLayoutsMix: rows of changing layouts, with bad ones between, come out
@@ -15,7 +17,7 @@ func TestJSONLayoutsMix(t *testing.T) {
 	schema := schemaOf(t, wideSchema)
 	mixed := newJSONDecoder(schema, nil, timeReader{})
 	var got, want []string
-	for range 5000 {
+	for range testseed.Size(1500, 5000) {
 		value := randomDocument(rng)
 		if rng.IntN(2) == 0 {
 			value = []byte(jsonSeeds[rng.IntN(2)])

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -60,7 +61,7 @@ func TestSamples(t *testing.T) {
 			if !slices.Equal(got, want) {
 				t.Fatalf("read\n%s\nwant\n%s", strings.Join(got, "\n"), rows)
 			}
-			for range 300 {
+			for range testseed.Size(60, 300) {
 				file, options := save(rng, string(text))
 				if got := readAll(t, rng, decoder(path, options...), file); !slices.Equal(got, want) {
 					t.Fatalf("with %q\n%s\nis read as\n%s\nwant\n%s", options, file, strings.Join(got, "\n"), rows)

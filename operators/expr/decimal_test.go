@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -15,7 +16,7 @@ func TestDecimalsAgainstRationals(t *testing.T) {
 	r := newRand(t)
 	d := &data{r: r}
 	most := new(big.Rat).SetInt64(columnar.MaxDecimal)
-	for range 300 {
+	for range testseed.Size(60, 300) {
 		a, b, to := uint8(r.Intn(10)), uint8(r.Intn(9)), uint8(r.Intn(19))
 		schema := mustSchema(t, fmt.Sprintf("x decimal(%d)", a), fmt.Sprintf("y decimal(%d)", b))
 		batch := d.batch(schema, 20)
@@ -80,7 +81,7 @@ func rounded(x *big.Rat, digits uint8) *big.Rat {
 // TestFloatToUnits compares the quick way with the text of the float, near halves above all.
 func TestFloatToUnits(t *testing.T) {
 	r := newRand(t)
-	for range 200_000 {
+	for range testseed.Size(40_000, 200_000) {
 		scale := uint8(r.Intn(7))
 		x := float64(r.Int63n(1e9)*10+5) / float64(columnar.PowersOfTen[scale+1])
 		switch r.Intn(4) {

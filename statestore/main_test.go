@@ -1,0 +1,11 @@
+package statestore
+
+import (
+	"runtime/debug"
+	"testing"
+)
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // every store allocates its buffers
+	m.Run()
+}
