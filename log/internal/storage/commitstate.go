@@ -244,6 +244,18 @@ func (cs *commitState) syncNow() error {
 	return nil
 }
 
+// syncActive syncs only the active file, and leaves the rest of the log's sync to the next
+// round. Requires writing and syncing. It fails the disk as syncNow does.
+func (cs *commitState) syncActive() error {
+	if err := syncFile(cs.active); err != nil {
+		return cs.log.disk.fail(fmt.Errorf("sync: %v", err))
+	}
+	cs.log.mu.Lock()
+	defer cs.log.mu.Unlock()
+	cs.activeDirty, cs.syncWanted = false, true
+	return nil
+}
+
 // failWaiters wakes all waiters with err.
 func (cs *commitState) failWaiters(err error) {
 	cs.log.mu.Lock()

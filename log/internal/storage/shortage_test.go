@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -96,7 +97,9 @@ func TestManyPartitionsInFewFiles(t *testing.T) {
 				}
 				for p, l := range logs {
 					durable(t, l, l.LogEnd())
-					if got := values(t, l, 0, l.LogEnd()); len(got) != 2*(round+1) {
+					var got []string
+					asClients(t, func() (err error) { got, err = readValues(l, 0, l.LogEnd(), 500); return err })
+					if len(got) != 2*(round+1) {
 						t.Fatalf("partition %d has %q", p, got)
 					}
 				}
@@ -123,12 +126,48 @@ func TestManyPartitionsInFewFiles(t *testing.T) {
 	}
 }
 
-// appendAsClients appends a batch, again if the process is short of files just then, as
-// clients do when they are told.
+// A directory sync gets a descriptor even if unsynced segments hold them all.
+func TestDirectorySyncClosesADirtySegment(t *testing.T) {
+	disk := &fewFiles{Mem: vfstest.NewMem(), limit: 40}
+	n := openDisk(t, disk, func(o *Options) { o.Policy, o.SyncInterval = Interval, time.Hour })
+	l, err := n.OpenLog(topic, 0, Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	appendAsClients(t, l, plainBatch("a"))
+	others := disk.limit - disk.open.Load()
+	disk.open.Add(others)
+	defer disk.open.Add(-others)
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	synced := make(chan error, 1)
+	go func() { synced <- n.o.FS.SyncDir(l.dir.path) }()
+	if err := l.commit.wait(ctx, 1, true); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-synced; err != nil {
+		t.Fatal(err)
+	}
+	after, err := openDisk(t, disk.CrashClone(rand.New(rand.NewPCG(1, 1)))).ReopenLog(topic, 0, Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := values(t, after, 0, 1); len(got) != 1 {
+		t.Fatalf("%q is left after a power cut", got)
+	}
+}
+
 func appendAsClients(t *testing.T, l *Log, batch []byte) {
 	t.Helper()
+	asClients(t, func() error { _, err := l.Append(batch, AppendOptions{}); return err })
+}
+
+// asClients makes a call, again if the process is short of files just then, as clients do
+// when they are told.
+func asClients(t *testing.T, call func() error) {
+	t.Helper()
 	for range 100 {
-		_, err := l.Append(batch, AppendOptions{})
+		err := call()
 		if err == nil {
 			return
 		} else if !errors.Is(err, ErrShortage) {

@@ -75,11 +75,11 @@ func (w *writers) exhausted() bool {
 	return w.short && len(w.open) >= w.limit
 }
 
-// closeSynced closes one already synced file and reports whether it found one.
-func (w *writers) closeSynced() bool {
+// closeOne calls closeFile for one log after another, and reports whether a file got closed.
+func (w *writers) closeOne(closeFile func(*appender)) bool {
 	before := w.count()
 	for _, l := range w.logs() {
-		if l.appender.closeIdle(); w.count() < before {
+		if closeFile(&l.appender); w.count() < before {
 			return true
 		}
 	}
@@ -102,7 +102,7 @@ func (w *writers) closed(l *Log) {
 	w.mu.Unlock()
 }
 
-// logs returns the logs with an open file. All others are fully synced.
+// logs returns the logs with an open file. All others are fully synced, or soon will be.
 func (w *writers) logs() []*Log {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -163,12 +163,16 @@ func (a *appender) lastAppendMs() int64 {
 }
 
 // syncAndClose syncs and closes the active file unless it is in use.
-func (a *appender) syncAndClose() error { return a.closeFile(true) }
+func (a *appender) syncAndClose() error { return a.closeFile(a.log.commit.syncNow) }
 
 // closeIdle closes the active file if it is synced and not in use.
-func (a *appender) closeIdle() { _ = a.closeFile(false) } // only a sync can fail
+func (a *appender) closeIdle() { _ = a.closeFile(nil) } // only a sync can fail
 
-func (a *appender) closeFile(dirtyToo bool) error {
+// closeDirty is syncAndClose without the directory sync, which would need a descriptor.
+func (a *appender) closeDirty() { _ = a.closeFile(a.log.commit.syncActive) } // an error has failed the disk
+
+// closeFile closes the active file unless it is in use. A dirty one needs a sync function.
+func (a *appender) closeFile(sync func() error) error {
 	if !a.log.writing.tryLock() {
 		return nil
 	}
@@ -181,11 +185,11 @@ func (a *appender) closeFile(dirtyToo bool) error {
 	a.log.mu.Lock()
 	open, dirty := a.log.commit.active != nil, a.log.commit.activeDirty
 	a.log.mu.Unlock()
-	if !open || dirty && !dirtyToo {
+	if !open || dirty && sync == nil {
 		return nil
 	}
 	if dirty {
-		if err := a.log.commit.syncNow(); err != nil {
+		if err := sync(); err != nil {
 			return err
 		}
 	}
@@ -269,8 +273,9 @@ func (s *reclaimingFS) SyncDir(dir string) error {
 		case s.failed() != nil:
 			return errors.Join(s.failed(), err)
 		}
-		// Close only synced segments: closing a dirty one can itself need SyncDir.
-		if w := s.writers.Load(); !s.closeReaders() && (w == nil || !w.closeSynced()) {
+		// Dirty segments go too: the commit loop, which would sync them, may be the caller.
+		w := s.writers.Load()
+		if !s.closeReaders() && (w == nil || !w.closeOne((*appender).closeIdle) && !w.closeOne((*appender).closeDirty)) {
 			time.Sleep(reclaimPause)
 		}
 	}
