@@ -90,33 +90,46 @@ func (f *flow) note(r *kgo.Record) {
 }
 
 // copyInTransactions copies "in" to a topic as a group's member, and aborts now and then. No
-// error may reach it.
+// error may reach it but a refused connection: franz-go gives up when it has asked a dead node
+// for a coordinator twice in a row. It then starts again, as an application would.
 func copyInTransactions(t *testing.T, c *testCluster, topic string, versions *kversion.Versions) {
-	s, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(c.addrs()...), kgo.MaxVersions(versions),
+	opts := []kgo.Opt{kgo.SeedBrokers(c.addrs()...), kgo.MaxVersions(versions),
 		kgo.TransactionalID(keyLedBy(c, topicname.TransactionState, topic, 1)),
-		kgo.ConsumerGroup(keyLedBy(c, topicname.ConsumerOffsets, topic, 2)), kgo.ConsumeTopics("in"),
-		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.MetadataMinAge(10*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }), kgo.RequestRetries(400))
-	if err != nil {
-		t.Fatal(err)
-	}
+		kgo.ConsumerGroup(keyLedBy(c, topicname.ConsumerOffsets, topic, 2)), kgo.ConsumeTopics("in"), kgo.SessionTimeout(10 * time.Second),
+		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.MetadataMinAge(10 * time.Millisecond), kgo.FetchMaxWait(100 * time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }), kgo.RequestRetries(400)}
 	inBackground(t, func(ctx context.Context) {
-		defer s.Close()
-		for i := 1; ctx.Err() == nil; i++ {
-			records := s.PollFetches(ctx).Records()
-			for j, r := range records {
-				records[j] = &kgo.Record{Topic: topic, Value: r.Value}
-			}
-			err := cmp.Or(s.Begin(), s.ProduceSync(ctx, records...).FirstErr())
-			if err == nil {
-				_, err = s.End(ctx, i%4 != 0)
-			}
-			if err != nil && ctx.Err() == nil {
-				t.Errorf("transaction %d to %s: %v", i, topic, err)
+		for {
+			err := copyUntilError(ctx, topic, opts)
+			if ctx.Err() != nil {
 				return
 			}
+			if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" {
+				t.Errorf("copy to %s: %v", topic, err)
+				return
+			}
+			t.Logf("the copy to %s starts again: %v", topic, err)
 		}
 	})
+}
+
+func copyUntilError(ctx context.Context, topic string, opts []kgo.Opt) error {
+	s, err := kgo.NewGroupTransactSession(opts...)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	_, _, err = s.Client().ProducerID(ctx) // ends the predecessor's transaction, which may block the offsets
+	for i := 1; err == nil; i++ {
+		records := s.PollFetches(ctx).Records()
+		for j, r := range records {
+			records[j] = &kgo.Record{Topic: topic, Value: r.Value}
+		}
+		if err = cmp.Or(ctx.Err(), s.Begin(), s.ProduceSync(ctx, records...).FirstErr()); err == nil {
+			_, err = s.End(ctx, i%4 != 0)
+		}
+	}
+	return err
 }
 
 // First the transactions' coordinator fails, then that of the groups, each with a third of
