@@ -42,7 +42,7 @@ func TestReleasedDirectoriesOpen(t *testing.T) {
 		t.Run(release+"/"+filepath.Base(archive), func(t *testing.T) {
 			t.Parallel()
 			large := strings.Contains(archive, "journal")
-			if large && testing.Short() {
+			if large && (testing.Short() || !testseed.Full()) {
 				t.Skip("it unpacks to 84 MiB")
 			}
 			disk := unpackRelease(t, archive)
@@ -119,6 +119,9 @@ func TestReleasedClustersOpen(t *testing.T) {
 		t.Fatalf("no archives: %v", err)
 	}
 	for _, archive := range archives {
+		if strings.Contains(archive, "stopped") && !testseed.Full() {
+			continue // a killed cluster has more to recover
+		}
 		t.Run(strings.TrimPrefix(filepath.ToSlash(archive), "testdata/releases/"), func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, 0, releaseOptions)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"os/exec"
 	"slices"
@@ -20,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 )
 
@@ -380,11 +382,11 @@ func TestKcat(t *testing.T) {
 			t.Errorf("%s: %v\n%s", m, err, out)
 		}
 	}
-	out, err := run("SCRAM-SHA-512", "correct horse", "", "-C", "-q", "-e", "-t", "clicks")
+	out, err := run("SCRAM-SHA-512", "correct horse", "", "-C", "-q", "-e", "-X", "fetch.wait.max.ms=10", "-t", "clicks")
 	if err != nil || strings.Count(out, "from ") != 3 {
 		t.Errorf("%v\n%s", err, out)
 	}
-	if out, err := run("SCRAM-SHA-256", "wrong", "", "-L", "-m", "2"); err == nil {
+	if out, err := run("SCRAM-SHA-256", "wrong", "", "-L", "-m", fmt.Sprint(testseed.Size(1, 2))); err == nil {
 		t.Errorf("let in with a wrong password:\n%s", out)
 	}
 }

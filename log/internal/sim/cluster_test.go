@@ -9,7 +9,6 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/quorum"
-	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/replication"
 	"github.com/millrace/millrace/log/internal/sim"
 	"go.etcd.io/raft/v3"
@@ -243,7 +242,7 @@ type leader struct {
 }
 
 // append adds a record and calls acked when it is acknowledged.
-func (r *leader) append(value string, acks replica.Acks, acked func(offset int64, err error)) {
+func (r *leader) append(value string, acksAll bool, acked func(offset int64, err error)) {
 	offset := r.log.End()
 	r.m.w.written(r, offset, value)
 	r.next++
@@ -255,7 +254,7 @@ func (r *leader) append(value string, acks replica.Acks, acked func(offset int64
 		r.core.Synced(base + 1)
 		r.perform()
 	})
-	r.core.Appended(0, r.next, r.log.End(), acks == replica.AcksAll)
+	r.core.Appended(0, r.next, r.log.End(), acksAll)
 	r.perform()
 }
 

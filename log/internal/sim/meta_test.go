@@ -9,7 +9,6 @@ import (
 	"github.com/millrace/millrace/log/internal/core"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/quorum"
-	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/sim"
 )
 
@@ -229,12 +228,9 @@ func (w *world) produce(m *machine) {
 	r := m.replicas[m.order[w.s.Rand.IntN(len(m.order))]]
 	w.values++
 	value := fmt.Sprintf("v%d", w.values)
-	acks := replica.AcksAll
-	if w.s.Chance(0.3) {
-		acks = replica.AcksLeader
-	}
+	acksAll := !w.s.Chance(0.3)
 	var last int64 = -1
-	r.append(value, acks, func(offset int64, err error) {
+	r.append(value, acksAll, func(offset int64, err error) {
 		if err != nil {
 			return
 		}
