@@ -129,14 +129,16 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 
 // awaitEpochEnd waits until the open epoch should close.
 func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error {
-	full := time.NewTimer(s.EpochMax)
-	defer full.Stop()
+	longest := time.NewTimer(s.EpochMax)
+	defer longest.Stop()
 	quick := time.NewTimer(max(epochMin, epochMinCommits*s.times.median()))
 	defer quick.Stop()
 	early := false // the minimum epoch duration has passed
-	for !s.stopped(ctx) && !g.Ended() && !s.txn.full() && !(early && g.Drained() && g.HasRows()) {
+	var memory epochMemory
+	full := func() bool { return s.txn.full() || memory.full(s.State.Memory()) && g.HasRows() }
+	for !s.stopped(ctx) && !g.Ended() && !full() && !(early && g.Drained() && g.HasRows()) {
 		select {
-		case <-full.C:
+		case <-longest.C:
 			return nil
 		case <-quick.C:
 			early = true

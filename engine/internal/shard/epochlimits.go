@@ -72,3 +72,13 @@ const (
 	epochMin        = 5 * time.Millisecond
 	epochMinCommits = 10
 )
+
+// epochMemory limits an epoch to half of the state's free memory. Undo lists, and the committed windows
+// that it closes, are freed only when it ends.
+type epochMemory struct{ mostFree int64 }
+
+func (m *epochMemory) full(used, limit int64) bool {
+	free := max(limit-used, 0)
+	m.mostFree = max(m.mostFree, free) // the tasks free the last epoch's memory after this one has begun
+	return free < m.mostFree/2
+}
