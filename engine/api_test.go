@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestAliasedAPI lists the fields and methods of the types that api.go takes from internal packages.
+// TestAliasedAPI lists the fields, methods and constants of the types that api.go takes from internal packages.
 // apidiff does not look into those, and a name exported for the engine's own use would become public.
 func TestAliasedAPI(t *testing.T) {
 	var got strings.Builder
@@ -28,6 +28,12 @@ func TestAliasedAPI(t *testing.T) {
 		for m := range reflect.PointerTo(typ).Methods() {
 			fmt.Fprintln(&got, "\t"+m.Name, m.Type)
 		}
+	}
+	for _, c := range []any{
+		StatusStarting, StatusStandby, StatusRestoring, StatusRebuilding, StatusRunning, StatusRetrying, StatusEnded, StatusStopped, StatusFailed,
+		StateKept, StateMigrated, StateRebuilt, StateLost, StateRefreshed, FollowOffsets, AcceptOffsets, UndoOffsets,
+	} {
+		fmt.Fprintf(&got, "const %s %q\n", reflect.TypeOf(c).Name(), c)
 	}
 	want, err := os.ReadFile("testdata/api.txt")
 	if err != nil || got.String() != string(want) {
