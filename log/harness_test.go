@@ -25,7 +25,7 @@ import (
 // wait for their timeouts. A test is not parallel if it measures the memory of the process, or
 // starts another: a child holds all listeners until its exec, and a node could not restart then.
 func TestMain(m *testing.M) {
-	if err := flag.Set("test.parallel", strconv.Itoa(max(16, runtime.GOMAXPROCS(0)))); err != nil {
+	if err := flag.Set("test.parallel", strconv.Itoa(max(8, runtime.GOMAXPROCS(0)))); err != nil {
 		panic(err)
 	}
 	if !testseed.Full() { // nodes shake hands often, and ML-KEM is slow

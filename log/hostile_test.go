@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"reflect"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
@@ -200,6 +201,7 @@ func TestManyLargeFramesStayWithinTheBudget(t *testing.T) {
 
 // FuzzNode throws frames at a running node.
 func FuzzNode(f *testing.F) {
+	runtime.GC()         // pools keep their contents through one collection
 	debug.FreeOSMemory() // what earlier tests have left
 	rng := rand.New(rand.NewPCG(1, 1))
 	_, addr := newNode(f, func(o *Options) { o.Logger = discard() })
