@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // inFolder moves the test to a new directory with these files.
@@ -34,23 +36,24 @@ func TestCreatedPipelinesRun(t *testing.T) {
 		"p/1.log":    "time=2026-01-01T00:00:00Z msg=\"a b\" bytes=2\n",
 		"p/2.log":    "time=2026-01-01T00:00:00Z msg=c bytes=3\n",
 	})
-	for sample, want := range map[string]string{
-		odd:                                   "Z 2 3.50 1 4 y",
-		"deep.json":                           "2026-01-01T00:01:00Z 1 7 7 1.5 1.5",
-		"total.csv":                           "set - 1 2 set a 101 101",
-		"groups.csv":                          "a 3 7",
-		"trail.json":                          "2026-03-04T10:01:00Z 1 7",
-		"p/*.log":                             "2026-01-01T00:01:00Z 2 5",
-		examples + "/revenue/orders.csv":      "sale 2026-03-28T00:00:00Z 2026-03-29T00:00:00Z 3 1311.2",
-		examples + "/web-log/access.log":      "404 2026-03-10T08:00:00Z 2026-03-10T08:01:00Z 3 459",
-		examples + "/ssh-bruteforce/auth.log": "CRON 20",
-		examples + "/stock/changes.jsonl":     "set lamp-417 Desk lamp 36",
-	} {
-		t.Run(filepath.Base(sample), func(t *testing.T) {
-			millrace(t, "", "create", sample, "--out", "p.yaml", "--force").want(t, 0, "millrace run p.yaml\n")
+	samples := []struct{ sample, want string }{
+		{odd, "Z 2 3.50 1 4 y"},
+		{"deep.json", "2026-01-01T00:01:00Z 1 7 7 1.5 1.5"},
+		{"p/*.log", "2026-01-01T00:01:00Z 2 5"},
+		{"total.csv", "set - 1 2 set a 101 101"},
+		{"groups.csv", "a 3 7"},
+		{"trail.json", "2026-03-04T10:01:00Z 1 7"},
+		{examples + "/revenue/orders.csv", "sale 2026-03-28T00:00:00Z 2026-03-29T00:00:00Z 3 1311.2"},
+		{examples + "/web-log/access.log", "404 2026-03-10T08:00:00Z 2026-03-10T08:01:00Z 3 459"},
+		{examples + "/ssh-bruteforce/auth.log", "CRON 20"},
+		{examples + "/stock/changes.jsonl", "set lamp-417 Desk lamp 36"},
+	}
+	for _, c := range samples[:testseed.Size(3, len(samples))] {
+		t.Run(filepath.Base(c.sample), func(t *testing.T) {
+			millrace(t, "", "create", c.sample, "--out", "p.yaml", "--force").want(t, 0, "millrace run p.yaml\n")
 			o := millrace(t, "", "run", "p.yaml", "--data", t.TempDir(), "--sync", "os", "--parallelism", "1", "--listen", "127.0.0.1:0", "--admin-listen", "none")
 			o.stdout = strings.Join(strings.Fields(o.stdout), " ")
-			o.want(t, 0, want)
+			o.want(t, 0, c.want)
 		})
 	}
 }

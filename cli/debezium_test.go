@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 const toastedPipeline = `
@@ -33,12 +35,13 @@ func TestUpdatesKeepUnchangedValues(t *testing.T) {
 		return fmt.Sprintf(`{"before":%s,"after":{"id":%d,"tags":[%q],"status":%q,"at":"2026-01-01T00:0%d:00Z"},"op":"u"}`+"\n", before, id, tags, status, minute)
 	}
 	const unchanged = "__debezium_unavailable_value"
-	for _, c := range []struct{ name, history, eventTime, table string }{
+	cases := []struct{ name, history, eventTime, table string }{
 		{"latest rows", "", "", "articles"},
+		{"renamed", ", history: true", ", event_time: seen", "renamed"},
 		{"as of the visit", "", ", event_time: seen", "articles"},
 		{"with history", ", history: true", ", event_time: seen", "articles"},
-		{"renamed", ", history: true", ", event_time: seen", "renamed"},
-	} {
+	}
+	for _, c := range cases[:testseed.Size(2, len(cases))] {
 		t.Run(c.name, func(t *testing.T) {
 			articles := change("null", 1, "old", "draft", 0) + change("null", 1, "large", "draft", 1) + change("null", 1, unchanged, "ready", 2) + change("null", 5, "moves", "draft", 2)
 			inFolder(t, map[string]string{"p.yaml": fmt.Sprintf(toastedPipeline, c.history, c.eventTime, c.table), "articles.jsonl": articles, "visits.jsonl": ""})

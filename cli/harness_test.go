@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 			os.Unsetenv(name)
 		}
 	}
-	_ = flag.Set("test.parallel", "6") // the tests mostly wait; -parallel still overrides this
+	_ = flag.Set("test.parallel", "16") // the tests mostly wait; -parallel still overrides this
 	if dir := memoryDir(); dir != "" {
 		defer os.RemoveAll(dir)
 		os.Setenv("TMPDIR", dir)

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -33,7 +34,7 @@ func TestKilledReleaseResumes(t *testing.T) {
 	for _, release := range stateReleases(t) {
 		pipeline, whole := filepath.Join(release, "running.yaml"), t.TempDir()
 		want := runShop(t, pipeline, whole, 0)
-		for _, from := range []string{"checkpoint", "changelog"} {
+		for _, from := range []string{"checkpoint", "changelog"}[:testseed.Size(1, 2)] {
 			t.Run(filepath.Base(release)+"/"+from, func(t *testing.T) {
 				t.Parallel()
 				old := t.TempDir()

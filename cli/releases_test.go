@@ -2,6 +2,7 @@ package cli
 
 import (
 	"archive/tar"
+	"bytes"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -127,6 +128,22 @@ func sortedLines(text string) []string {
 	return lines
 }
 
+// writeSparse writes a file and leaves holes for its blocks of zeros, which fill most of a journal.
+func writeSparse(path string, r io.Reader, size int64) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	block := make([]byte, min(size, 64<<10))
+	for at := int64(0); at < size && err == nil; at += int64(len(block)) {
+		block = block[:min(int64(len(block)), size-at)]
+		if _, err = io.ReadFull(r, block); err == nil && bytes.Count(block, []byte{0}) < len(block) {
+			_, err = f.WriteAt(block, at)
+		}
+	}
+	return errors.Join(err, f.Truncate(size), f.Close())
+}
+
 // unpack writes the files of an archive of this test into a directory.
 func unpack(t *testing.T, archive, dir string) {
 	t.Helper()
@@ -150,10 +167,7 @@ func unpack(t *testing.T, archive, dir string) {
 		if h.FileInfo().IsDir() {
 			err = os.MkdirAll(path, 0o700)
 		} else {
-			var data []byte
-			if data, err = io.ReadAll(r); err == nil {
-				err = os.WriteFile(path, data, 0o600)
-			}
+			err = writeSparse(path, r, h.Size)
 		}
 		if err != nil {
 			t.Fatal(err)

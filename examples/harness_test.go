@@ -7,22 +7,27 @@ import (
 	"context"
 	"encoding/csv"
 	"encoding/json"
+	"flag"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/millrace/millrace/cli"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestMain keeps the developer's own cluster and profiles out of the tests and their child processes.
 // Under the name millrace, the test binary is that command.
 func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // many short commands on a small heap would keep the collector busy
 	if filepath.Base(os.Args[0]) == "millrace" {
 		os.Exit(cli.Main(os.Args[1:]))
 	}
@@ -30,7 +35,23 @@ func TestMain(m *testing.M) {
 	os.Unsetenv("MILLRACE_PROFILE")
 	os.Unsetenv("MILLRACE_PASSWORD")
 	os.Setenv("MILLRACE_CONFIG_DIR", os.DevNull)
+	_ = flag.Set("test.parallel", "6") // the tests mostly wait; -parallel still overrides this
+	if dir := memoryDir(); dir != "" {
+		defer os.RemoveAll(dir)
+		os.Setenv("TMPDIR", dir)
+	}
 	m.Run()
+}
+
+// memoryDir returns a new directory in memory, or "" if there is no room or the tests run at full
+// size. Nodes sync their metadata and state under any policy, and on a disk that takes most of the time.
+func memoryDir() string {
+	var fs syscall.Statfs_t
+	if testseed.Full() || syscall.Statfs("/dev/shm", &fs) != nil || uint64(fs.Bavail)*uint64(fs.Bsize) < 1<<30 {
+		return ""
+	}
+	dir, _ := os.MkdirTemp("/dev/shm", "millrace-test-")
+	return dir
 }
 
 // millrace runs a command to its end and fails the test if that is not a good one.
