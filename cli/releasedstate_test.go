@@ -110,6 +110,7 @@ func TestKeepState(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.until(t, "running running")
+	produceAds(t, addr)
 	feedShop(t, b, addr, 0, 1)
 	_ = running.Process.Kill()
 	_ = running.Wait() // it reports the signal
@@ -178,6 +179,13 @@ func shopInput(half int) map[string][]string {
 	return rows
 }
 
+// produceAds writes the table of ads. It must be there before the pipeline finds it idle, or its
+// rows are valid only from today, and match no click.
+func produceAds(t *testing.T, addr string) {
+	t.Helper()
+	millrace(t, strings.Join(shopInput(0)["ads"], ""), "produce", "ads", "--brokers", addr).want(t, 0)
+}
+
 // feedShop produces halves of the input, a topic at a time, and waits until b has committed each.
 func feedShop(t *testing.T, b *background, addr string, from, to int) {
 	t.Helper()
@@ -196,7 +204,9 @@ func feedShop(t *testing.T, b *background, addr string, from, to int) {
 				if half < from {
 					continue
 				}
-				millrace(t, strings.Join(rows, ""), "produce", topic, "--brokers", addr).want(t, 0)
+				if topic != "ads" { // see produceAds
+					millrace(t, strings.Join(rows, ""), "produce", topic, "--brokers", addr).want(t, 0)
+				}
 				for deadline := time.Now().Add(2 * time.Minute); committed(t.Context(), cl, "running", topic) != total[topic]; time.Sleep(10 * time.Millisecond) {
 					if time.Now().After(deadline) {
 						t.Fatalf("the pipeline does not get to the end of %s:\n%s", topic, b.stderr.String())
@@ -211,6 +221,12 @@ func feedShop(t *testing.T, b *background, addr string, from, to int) {
 // each stream that the pipeline writes, and the current rows of each table.
 func runShop(t *testing.T, pipeline, dir string, from int) map[string][]string {
 	t.Helper()
+	if from == 0 {
+		addr, node := server(t, dir)
+		millrace(t, "", "topic", "create", "ads", "--brokers", addr).want(t, 0)
+		produceAds(t, addr)
+		node.stop(t)
+	}
 	addr := ownAddress(t)
 	b := start(t, "run", pipeline, "--data", dir, "--listen", addr, "--epoch", "20ms")
 	b.until(t, "running running")
