@@ -79,9 +79,9 @@ func runAll(t *testing.T, wanted []scenario) *report {
 func TestRun(t *testing.T) {
 	t.Parallel()
 	var wanted []scenario
-	for _, s := range scenarios {
-		if strings.HasPrefix(s.name, "cluster_") {
-			continue // see TestCluster
+	for _, s := range slices.Concat(tidyScenarios, otherScenarios) {
+		if strings.HasPrefix(s.name, "cluster_") || s.name == "growth" {
+			continue // see TestCluster and TestGrowth
 		}
 		if s.name == "watch_filter" {
 			continue // watch_window with another pipeline

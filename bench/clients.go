@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/bench/internal/events"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -67,7 +68,7 @@ func appendValues(ctx context.Context, c *client.Client, topic string, n int, va
 	p := c.NewProducer(client.ProducerOptions{})
 	defer p.Close()
 	for i := range n {
-		if err := p.Append(topic, int32(i%partitions), baseTimeMs, nil, values[i%len(values)]); err != nil {
+		if err := p.Append(topic, int32(i%partitions), events.TimeMs(0), nil, values[i%len(values)]); err != nil {
 			return err
 		}
 	}
@@ -95,7 +96,7 @@ func (b *fixture) kgoProduce(ctx context.Context, topic string, n int, values []
 
 // fetch reads the input from its beginning.
 func fetch(ctx context.Context, b *fixture) error {
-	input, err := b.input(ctx, b.rows)
+	input, err := b.input(ctx, bids, b.rows)
 	if err != nil {
 		return err
 	}

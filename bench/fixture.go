@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"strconv"
 
@@ -27,7 +26,8 @@ type fixture struct {
 	session  client.Cluster // in-process connection to the node
 	client   *client.Client
 	addr     string
-	inputs   map[int]string // events -> topic
+	inputs   map[string]bool // the topics written so far
+	written  fingerprint     // of the output that was checked last
 	serial   int
 	serving  chan error
 }
@@ -37,7 +37,7 @@ func newFixture(ctx context.Context, c config, scenario string, rep *report) (*f
 	if err != nil {
 		return nil, err
 	}
-	b := &fixture{config: c, scenario: scenario, report: rep, data: data, inputs: map[int]string{}, serving: make(chan error, 1)}
+	b := &fixture{config: c, scenario: scenario, report: rep, data: data, inputs: map[string]bool{}, serving: make(chan error, 1)}
 	if b.node, err = log.Open(ctx, log.Options{DataDir: data + "/log", Sync: log.Sync(c.sync)}); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(data))
 	}
@@ -63,33 +63,6 @@ func (b *fixture) close() error {
 func (b *fixture) unique(prefix string) string {
 	b.serial++
 	return prefix + "-" + strconv.Itoa(b.serial)
-}
-
-// input returns a topic with the first n events, written once.
-func (b *fixture) input(ctx context.Context, n int) (string, error) {
-	if topic, ok := b.inputs[n]; ok {
-		return topic, nil
-	}
-	topic := fmt.Sprintf("in-%d", n)
-	if err := b.topic(ctx, topic); err != nil {
-		return "", err
-	}
-	b.inputs[n] = topic
-	return topic, b.writeEvents(ctx, b.client, topic, n)
-}
-
-// writeEvents writes the first n events to a topic, round-robin over its partitions.
-func (b *fixture) writeEvents(ctx context.Context, c *client.Client, topic string, n int) error {
-	p := c.NewProducer(client.ProducerOptions{})
-	defer p.Close()
-	var buf []byte
-	for i := range n {
-		buf = appendEvent(buf[:0], i)
-		if err := p.Append(topic, int32(i%partitions), eventTimeMs(i), nil, buf); err != nil {
-			return err
-		}
-	}
-	return p.Flush(ctx)
 }
 
 // output creates an output topic.

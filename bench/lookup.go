@@ -7,13 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/bench/internal/events"
 	"github.com/millrace/millrace/log/client"
 )
 
 // lookupYAML enriches each bid with its auction. It emits about as many rows as tumbling windows.
 const lookupYAML = `
-pipeline: %s` + source + `  auctions: {topic: AUCTIONS, format: json, schema: {id: int64, rating: int64}, table: {key: id}}
-operators:
+pipeline: %s` + source + `operators:
   bid: {from: bids, map: {auction: auction, price: price}}
   rated: {from: {left: bid, right: auctions}, join: {on: {left: auction, right: id}}}
   good: {from: rated, filter: rating >= 90}
@@ -23,21 +23,28 @@ sinks:
 
 // lookup compares a table join with tumbling windows on the same key.
 func lookup(ctx context.Context, b *fixture) error {
-	input, err := b.input(ctx, b.rows)
+	input, err := b.input(ctx, bids, b.rows)
 	if err != nil {
 		return err
 	}
-	table := b.unique("auctions")
-	if err := b.writeAuctions(ctx, table); err != nil {
+	// Rows wait until the table has been quiet for a second.
+	verb, err := comparison{yaml: lookupYAML, drain: 2 * time.Second}.withAuctions(ctx, b)
+	if err != nil {
 		return err
 	}
-	// Rows wait until the table has been quiet for a second.
-	verb := comparison{yaml: strings.Replace(lookupYAML, "AUCTIONS", table, 1), drain: 2 * time.Second}
-	join := verb.millrace(ctx, b, "join", input, b.rows+auctions, exactlyOnce, &outputChecker{b: b})
-	join.events = b.rows
+	join := verb.millrace(ctx, b, "join", input, b.rows, exactlyOnce, &outputChecker{b: b})
 	base := windows("auction", 10, 1).millrace(ctx, b, "tumbling", input, b.rows, exactlyOnce, &outputChecker{b: b})
 	base.profile = false
 	return b.compare(join, base)
+}
+
+// withAuctions adds the source auctions, a table, to the pipeline.
+func (c comparison) withAuctions(ctx context.Context, b *fixture) (comparison, error) {
+	topic := b.unique("auctions")
+	c.yaml = strings.Replace(c.yaml, "sources:\n",
+		"sources:\n  auctions: {topic: "+topic+", format: json, schema: {id: int64, rating: int64}, table: {key: id}}\n", 1)
+	c.moreRows = events.Auctions
+	return c, b.writeAuctions(ctx, topic)
 }
 
 // writeAuctions writes a topic with a record for each auction.
@@ -47,12 +54,12 @@ func (b *fixture) writeAuctions(ctx context.Context, topic string) error {
 	}
 	p := b.client.NewProducer(client.ProducerOptions{})
 	defer p.Close()
-	for id := range auctions {
+	for id := range events.Auctions {
 		value, err := json.Marshal(map[string]int{"id": id, "rating": id % 100})
 		if err != nil {
 			return err
 		}
-		if err := p.Append(topic, int32(id%partitions), baseTimeMs, []byte(strconv.Itoa(id)), value); err != nil {
+		if err := p.Append(topic, int32(id%partitions), events.TimeMs(0), []byte(strconv.Itoa(id)), value); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@
 //	go run ./bench -quick               a smoke test
 //	go run ./bench -only filter_map     scenarios with this name prefix
 //	go run ./bench -rows 8000000        a larger input
+//	go run ./bench -against HEAD~1      in turns with another revision
 //
 // It reports the whole process's CPU time per event, user and system, including the log. On a
 // shared machine that varies by a tenth where wall time varies by half. The sides run alternately,
@@ -21,6 +22,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/internal/ballast"
@@ -39,9 +41,11 @@ type config struct {
 	cpuProfile string
 	// restartBytes is the size of the restart scenario's larger log.
 	restartBytes int64
-	// against is another build of this program for the node scenario to compare with.
+	// against is another build of this program to compare with.
 	against string
-	load    string
+	// twin, if not nil, is that build while it runs the same scenario.
+	twin *twin
+	load string
 }
 
 func main() {
@@ -57,15 +61,22 @@ func main() {
 	flag.IntVar(&c.naiveRows, "naive-rows", 250_000, "events that the naive program gets; the figure is per event")
 	flag.IntVar(&c.pairs, "pairs", 5, "pairs of runs per comparison")
 	flag.BoolVar(&c.quick, "quick", false, "smoke test: few rows, one pair")
-	flag.StringVar(&c.only, "only", "", "run only scenarios with this name prefix")
+	flag.StringVar(&c.only, "only", "", "run only scenarios with one of these name prefixes, separated by commas")
+	list := flag.Bool("list", false, "print the names of the scenarios")
 	flag.StringVar(&c.dir, "dir", "", "where the log goes (default: a temporary directory, removed at the end)")
 	flag.StringVar(&c.out, "json", "bench-result.json", "file for the results; empty for none")
 	flag.StringVar(&c.sync, "sync", "always", "sync policy of the log: always, interval or os")
 	flag.Int64Var(&c.restartBytes, "restart-bytes", 4<<30, "size of the larger log of the scenario restart")
-	flag.StringVar(&c.against, "against", "", "another build of this program: the scenario node measures its node, too")
-	flag.StringVar(&c.load, "load", "", "run only the node scenario's loads with this name prefix")
+	flag.StringVar(&c.against, "against", "", "a git revision to compare with; or another build of this program, for the scenario node")
+	flag.StringVar(&c.load, "load", "", "run only the loads of node, or the verbs of growth, with this name prefix")
 	flag.StringVar(&c.cpuProfile, "cpuprofile", "", "write processor profiles of Millrace's timed runs to FILE.scenario.1, .2, …")
 	flag.Parse()
+	if *list {
+		for _, s := range scenarios {
+			fmt.Println(s.name)
+		}
+		return
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	slog.SetDefault(slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})))
@@ -88,24 +99,52 @@ func run(ctx context.Context, c config) error {
 		c.rows, c.naiveRows, c.pairs = min(c.rows, 500_000), min(c.naiveRows, 150_000), 1
 	}
 	defer ballast.Load(ballast.Size)() // as the millrace command does; the naive program has it too
-	rep := newReport(c)
-	ran := false
-	for _, s := range scenarios {
-		if !strings.HasPrefix(s.name, c.only) {
-			continue
-		}
-		ran = true
-		fmt.Fprintf(os.Stderr, "bench: %s\n", s.name)
-		if err := runScenario(ctx, c, s, rep); err != nil {
-			return fmt.Errorf("%s: %w", s.name, err)
+	if name := os.Getenv(twinEnv); name != "" {
+		return asTwin(ctx, c, scenarios[slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == name })])
+	}
+	wanted, err := selected(c.only)
+	if err != nil {
+		return err
+	}
+	// A build that is given as a file may have other scenarios, and cannot be a twin.
+	file, err := os.Stat(c.against)
+	twins := c.against != "" && (err != nil || file.IsDir())
+	if twins {
+		if c.against, err = buildOn(ctx, c.against); err != nil {
+			return err
 		}
 	}
-	if !ran {
-		return fmt.Errorf("no scenario begins with %q", c.only)
+	rep := newReport(c)
+	for _, s := range wanted {
+		fmt.Fprintf(os.Stderr, "bench: %s\n", s.name)
+		run := runScenario
+		if twins && s.name != "node" && s.name != "growth" { // node starts the other build itself
+			run = withTwin
+		}
+		if err := run(ctx, c, s, rep); err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
 	}
 	rep.finish()
 	rep.print(os.Stdout)
 	return rep.write(c.out)
+}
+
+// selected returns the scenarios whose names begin with one of a list of prefixes.
+func selected(prefixes string) ([]scenario, error) {
+	var wanted []scenario
+	for prefix := range strings.SplitSeq(prefixes, ",") {
+		before := len(wanted)
+		for _, s := range scenarios {
+			if strings.HasPrefix(s.name, prefix) {
+				wanted = append(wanted, s)
+			}
+		}
+		if len(wanted) == before {
+			return nil, fmt.Errorf("no scenario begins with %q: -list prints their names", prefix)
+		}
+	}
+	return wanted, nil
 }
 
 func runScenario(ctx context.Context, c config, s scenario, rep *report) (err error) {

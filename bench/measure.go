@@ -6,6 +6,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/pprof"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -18,7 +19,7 @@ type side struct {
 	prepare func() error
 	run     func() error
 	check   func() error
-	// profile selects this side for -cpuprofile.
+	// profile marks the scenario's subject, which -cpuprofile and -against measure.
 	profile bool
 	// cost returns the measured process's usage so far. nil means this process.
 	cost func() (cpu time.Duration, allocs uint64, err error)
@@ -27,6 +28,9 @@ type side struct {
 // compare runs the sides alternately, pairs times after one warm-up round. The last side is the
 // baseline for the ratios.
 func (b *fixture) compare(sides ...side) error {
+	if b.twin != nil {
+		return b.compareBuilds(sides)
+	}
 	lines := make([]*result, len(sides))
 	for i, s := range sides {
 		lines[i] = &result{Scenario: b.scenario, Side: s.name, Events: s.events}
@@ -44,13 +48,56 @@ func (b *fixture) compare(sides ...side) error {
 	}
 	base := lines[len(lines)-1]
 	for _, l := range lines[:len(lines)-1] {
-		l.Base = base.Side
-		for try, ns := range l.NsPerEv {
-			l.Ratio = append(l.Ratio, base.NsPerEv[try]/ns)
-		}
+		l.relate(base)
 	}
 	b.report.Results = append(b.report.Results, lines...)
 	return nil
+}
+
+// compareBuilds runs each side alternately here and in the twin. If one side is the subject, the
+// others are only its baselines and are left out.
+func (b *fixture) compareBuilds(sides []side) error {
+	if i := slices.IndexFunc(sides, func(s side) bool { return s.profile }); i >= 0 {
+		sides = sides[i : i+1]
+	}
+	for _, s := range sides {
+		mine := &result{Scenario: b.scenario, Side: s.name, Events: s.events}
+		theirs := &result{Scenario: b.scenario, Side: otherBuild, Events: s.events}
+		for try := range b.pairs + 1 {
+			got, err := b.sample(s, try)
+			if err != nil {
+				return fmt.Errorf("%s: %w", s.name, err)
+			}
+			other := turn{CPU: got.cpu, Wall: got.wall, Allocs: got.allocs, Output: b.written}
+			if err := b.twin.swap(other, &other); err != nil {
+				return err
+			}
+			if other.Output != b.written {
+				return fmt.Errorf("%s: the builds wrote different rows: %d here, %d in %s", s.name, b.written.Rows, other.Output.Rows, otherBuild)
+			}
+			if try > 0 {
+				mine.add(got)
+				theirs.add(sample{other.CPU, other.Wall, other.Allocs})
+			}
+		}
+		mine.relate(theirs)
+		b.report.Results = append(b.report.Results, mine, theirs)
+	}
+	return nil
+}
+
+// turn is a sample as twins exchange it.
+type turn struct {
+	CPU, Wall time.Duration
+	Allocs    uint64
+	Output    fingerprint
+}
+
+func (r *result) relate(base *result) {
+	r.Base = base.Side
+	for try, ns := range r.NsPerEv {
+		r.Ratio = append(r.Ratio, base.NsPerEv[try]/ns)
+	}
 }
 
 func (r *result) add(s sample) {

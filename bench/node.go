@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/bench/internal/events"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -77,7 +78,7 @@ func nodeLoads(ctx context.Context, b *fixture) (err error) {
 	}
 	names, exes := []string{"this build"}, []string{exe}
 	if b.against != "" {
-		names, exes = append(names, "the other"), append(exes, b.against)
+		names, exes = append(names, otherBuild), append(exes, b.against)
 	}
 	var nodes []*target
 	defer func() {
@@ -151,11 +152,11 @@ func (t *target) create(partitions int) error {
 	return err
 }
 
-// batch returns a record batch of events.
-func batch(events int) []byte {
+// batch returns a record batch of n events.
+func batch(n int) []byte {
 	var b record.Builder
-	for i := range events {
-		b.Append(time.Now().UnixMilli(), nil, appendEvent(nil, i), nil)
+	for i := range n {
+		b.Append(time.Now().UnixMilli(), nil, events.Bid(nil, i), nil)
 	}
 	return b.Finish(record.Plain())
 }
@@ -365,7 +366,7 @@ func transactions(name string, n int) load {
 		if err != nil {
 			return nil, nil, err
 		}
-		value := appendEvent(nil, 0)
+		value := events.Bid(nil, 0)
 		return func() error {
 			for range n {
 				if err := cl.BeginTransaction(); err != nil {

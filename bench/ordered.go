@@ -28,7 +28,7 @@ const (
 )
 
 func (o ordered) run(ctx context.Context, b *fixture) error {
-	input, err := b.input(ctx, b.rows)
+	input, err := b.input(ctx, bids, b.rows)
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ func (c comparison) sameOutput(ctx context.Context, b *fixture, input string, n 
 // rowsOf counts the rows of a topic, each as canonical JSON.
 func (b *fixture) rowsOf(ctx context.Context, topic string) (map[string]int, error) {
 	rows := map[string]int{}
-	return rows, b.eachValue(ctx, topic, func(value []byte) error {
+	return rows, b.eachRecord(ctx, topic, func(_, value []byte) error {
 		var v any
 		if err := json.Unmarshal(value, &v); err != nil {
 			return err
@@ -61,40 +61,53 @@ func (b *fixture) rowsOf(ctx context.Context, topic string) (map[string]int, err
 
 // outputChecker verifies that all timed runs write the same rows.
 type outputChecker struct {
-	b     *fixture
-	first fingerprint
-	known bool
+	b *fixture
+	// table compares only the last row of each key.
+	table bool
+	first *fingerprint
 }
 
 // fingerprint is an order-independent hash of a multiset of rows.
 type fingerprint struct {
-	rows int
-	sum  uint64 // of the rows' hashes
+	Rows int
+	Sum  uint64 // of the rows' hashes
 }
 
 // check compares a topic with the first one and deletes it.
 func (s *outputChecker) check(ctx context.Context, topic string) error {
 	var f fingerprint
-	err := s.b.eachValue(ctx, topic, func(value []byte) error {
-		f.rows++
-		f.sum += xxh3.Hash(value)
+	latest := map[uint64]uint64{}
+	err := s.b.eachRecord(ctx, topic, func(key, value []byte) error {
+		if s.table {
+			k := xxh3.Hash(key)
+			if old, ok := latest[k]; ok {
+				f.Rows, f.Sum = f.Rows-1, f.Sum-old
+			}
+			if value == nil {
+				delete(latest, k)
+				return nil
+			}
+			latest[k] = xxh3.Hash(value)
+		}
+		f.Rows, f.Sum = f.Rows+1, f.Sum+xxh3.Hash(value)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	if !s.known {
-		s.first, s.known = f, true
+	if s.first == nil {
+		s.first = &f
 	}
-	if f != s.first {
-		return fmt.Errorf("two runs wrote different rows: %d and %d of them", s.first.rows, f.rows)
+	if f != *s.first {
+		return fmt.Errorf("two runs wrote different rows: %d and %d of them", s.first.Rows, f.Rows)
 	}
+	s.b.written = f
 	return s.b.client.DeleteTopics(ctx, topic)
 }
 
-// eachValue reads a topic's committed values. It reads up to the high watermark, because the last
+// eachRecord reads a topic's committed records. It reads up to the high watermark, because the last
 // stable offset lags an acknowledged commit until the markers are written.
-func (b *fixture) eachValue(ctx context.Context, topic string, do func(value []byte) error) error {
+func (b *fixture) eachRecord(ctx context.Context, topic string, do func(key, value []byte) error) error {
 	ends, err := b.client.ListOffsets(ctx, client.HighWatermark, partitionsOf(topic)...)
 	if err != nil {
 		return err
@@ -115,7 +128,7 @@ func (b *fixture) eachValue(ctx context.Context, topic string, do func(value []b
 			return err
 		}
 		for records.Reset(got); records.Next(); {
-			if err := do(records.Value); err != nil {
+			if err := do(records.Key, records.Value); err != nil {
 				return err
 			}
 		}

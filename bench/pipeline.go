@@ -29,6 +29,7 @@ func (b *fixture) millrace(ctx context.Context, c comparison, input, output stri
 	if err != nil {
 		return err
 	}
+	n += c.moreRows
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watched := make(chan struct{})

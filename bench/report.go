@@ -29,6 +29,7 @@ type report struct {
 	Footprints  []footprint `json:"footprints,omitempty"`
 	Restarts    []restart   `json:"restarts,omitempty"`
 	Steps       []step      `json:"steps,omitempty"`
+	Growth      []growth    `json:"growth,omitempty"`
 
 	steal stealClock
 }
@@ -69,7 +70,9 @@ func (r *report) print(w io.Writer) {
 	}
 	for _, l := range r.Results {
 		ns, ratio := median(l.NsPerEv), ""
-		if len(l.Ratio) > 0 {
+		if l.Base == otherBuild {
+			ratio = fmt.Sprintf("%.2f of %s [%.2f..%.2f]", 1/median(l.Ratio), l.Base, 1/slices.Max(l.Ratio), 1/slices.Min(l.Ratio))
+		} else if len(l.Ratio) > 0 {
 			ratio = fmt.Sprintf("%.2f x %s", median(l.Ratio), l.Base)
 		}
 		fmt.Fprintf(w, row, l.Scenario, l.Side, fmt.Sprintf("%.3f", 1e3/ns), fmt.Sprintf("%.0f", ns),
@@ -80,6 +83,7 @@ func (r *report) print(w io.Writer) {
 		fmt.Fprintf(w, "%-12s %-24s %d events at %d/s: p50 %v, p99 %v, p99.9 %v, max %v\n",
 			l.Scenario, l.Side, l.Events, l.PerSecond, l.P50, l.P99, l.P999, l.Max)
 	}
+	printGrowth(w, r.Growth)
 	printRounds(w, r.Rounds)
 	printFootprints(w, r.Footprints)
 	printRestarts(w, r.Restarts)

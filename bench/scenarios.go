@@ -3,10 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 )
 
-var scenarios = []scenario{
+var scenarios = slices.Concat(tidyScenarios, workScenarios(), otherScenarios)
+
+var tidyScenarios = []scenario{
 	{"filter_map", comparison{yaml: filterMapYAML, naive: naiveFilterMap}.run},
 	{"window_100", windows("category", 10, 1).run},
 	{"window_10k", windows("auction", 10, 1).run},
@@ -25,6 +28,10 @@ var scenarios = []scenario{
 	{"top", ordered{"top", topOperators}.run},
 	{"join", ordered{"join", joinOperators}.run},
 	{"join_table", lookup},
+}
+
+var otherScenarios = []scenario{
+	{"growth", growthTable},
 	// The cheapest pipelines, in which watching has its largest share.
 	{"watch_filter", watching{comparison{yaml: filterMapYAML}, "bids~dear"}.run},
 	{"watch_window", watching{windows("category", 1, 1), "bids~totals"}.run},
@@ -95,6 +102,10 @@ type comparison struct {
 	scale int
 	// drain is how long the pipeline keeps running after the last event, to flush buffered rows.
 	drain time.Duration
+	// moreRows is how many rows the pipeline reads besides the events.
+	moreRows int
+	// table says that the output is a table, of which only the last row of each key is determined.
+	table bool
 	// watch, if not "", is the query of a console event stream that is read during the run.
 	watch string
 }
@@ -116,7 +127,7 @@ type kinds struct {
 }
 
 func (k kinds) run(ctx context.Context, b *fixture) error {
-	input, err := b.input(ctx, b.rows)
+	input, err := b.input(ctx, bids, b.rows)
 	if err != nil {
 		return err
 	}
@@ -133,20 +144,24 @@ func (k kinds) run(ctx context.Context, b *fixture) error {
 func (c comparison) run(ctx context.Context, b *fixture) error {
 	n := b.naiveRows * max(c.scale, 1)
 	rows := max(b.rows, n)
-	small, err := b.input(ctx, n)
+	large, err := b.input(ctx, bids, rows)
+	if err != nil {
+		return err
+	}
+	same := &outputChecker{b: b}
+	subject := c.millrace(ctx, b, "millrace", large, rows, exactlyOnce, same)
+	if b.twin != nil {
+		return b.compare(subject)
+	}
+	small, err := b.input(ctx, bids, n)
 	if err != nil {
 		return err
 	}
 	if err := c.sameOutput(ctx, b, small, n); err != nil {
 		return err
 	}
-	large, err := b.input(ctx, rows)
-	if err != nil {
-		return err
-	}
-	same := &outputChecker{b: b}
 	return b.compare(
-		c.millrace(ctx, b, "millrace", large, rows, exactlyOnce, same),
+		subject,
 		c.millrace(ctx, b, "millrace, at least once", large, rows, atLeastOnce, same),
 		c.plain(ctx, b, small, n),
 	)

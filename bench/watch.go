@@ -23,7 +23,7 @@ type watching struct {
 }
 
 func (w watching) run(ctx context.Context, b *fixture) error {
-	input, err := b.input(ctx, b.rows)
+	input, err := b.input(ctx, bids, b.rows)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// With -against, each scenario also runs in a twin: this program, built on the source of another
+// revision. The two go through the same steps, and only one of them works at a time.
+
+// twinEnv, if set to a scenario, makes this program the twin for it.
+const twinEnv = "MILLRACE_BENCH_TWIN"
+
+// otherBuild names the side that -against adds.
+const otherBuild = "the other"
+
+// twin is either process's connection to the other.
+type twin struct {
+	to   *json.Encoder
+	from *json.Decoder
+}
+
+// swap hands over a result and the turn, and waits until both come back.
+func (t *twin) swap(mine, theirs any) error {
+	if err := t.to.Encode(mine); err != nil {
+		return fmt.Errorf("%s build has ended: %w", otherBuild, err)
+	}
+	var reply json.RawMessage
+	if err := t.from.Decode(&reply); err != nil {
+		return fmt.Errorf("%s build has ended: %w", otherBuild, err)
+	}
+	if os.Getenv(twinEnv) != "" {
+		return nil // the reply is a step ahead, and the twin reports nothing
+	}
+	return json.Unmarshal(reply, theirs)
+}
+
+// withTwin runs a scenario in turns with a twin.
+func withTwin(ctx context.Context, c config, s scenario, rep *report) error {
+	args := os.Args[1:]
+	if c.cpuProfile != "" {
+		args = append(args[:len(args):len(args)], "-cpuprofile", c.cpuProfile+".other")
+	}
+	cmd := exec.Command(c.against, args...)
+	cmd.Env, cmd.Stderr = append(os.Environ(), twinEnv+"="+s.name), os.Stderr
+	in, err := cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	c.twin = &twin{json.NewEncoder(in), json.NewDecoder(out)}
+	var theirs []latency
+	if err = runScenario(ctx, c, s, rep); err == nil {
+		err = c.twin.swap(nil, &theirs)
+	}
+	for _, l := range theirs {
+		l.Side += ", " + otherBuild
+		rep.Latencies = append(rep.Latencies, l)
+	}
+	return errors.Join(err, in.Close(), cmd.Wait())
+}
+
+// asTwin runs a scenario in turns with the process that started this one.
+func asTwin(ctx context.Context, c config, s scenario) error {
+	c.twin = &twin{json.NewEncoder(os.Stdout), json.NewDecoder(os.Stdin)}
+	var rep report
+	err := c.twin.from.Decode(new(json.RawMessage))
+	if err == nil {
+		err = runScenario(ctx, c, s, &rep)
+	}
+	if err == nil {
+		err = c.twin.swap(rep.Latencies, nil)
+	}
+	if errors.Is(err, io.EOF) {
+		return nil // the first process is done, or will say why not
+	}
+	return err
+}
+
+// buildOn builds this directory's program on the source of a git revision, and returns its path.
+// The source stays in the user's cache directory, so that Go's build cache helps the next time.
+func buildOn(ctx context.Context, revision string) (string, error) {
+	found, err := exec.CommandContext(ctx, "git", "rev-parse", "--show-toplevel", "--verify", "--end-of-options", revision+"^{commit}").Output()
+	if err != nil {
+		return "", fmt.Errorf("-against %s is neither a file nor a revision of the git repository in this directory", revision)
+	}
+	checkout, commit, _ := strings.Cut(strings.TrimSpace(string(found)), "\n")
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(cache, "millrace-bench", fmt.Sprintf("%.12s-%.4x", commit, sha256.Sum256([]byte(checkout))))
+	fmt.Fprintf(os.Stderr, "bench: building %s in %s\n", revision, dir)
+	const script = `mkdir -p "$1" && git archive "$2" | tar -x -C "$1" && rm -rf "$1/bench" && cp -R bench "$1" &&
+		cd "$1" && go build -buildvcs=false -o twin ./bench`
+	build := exec.CommandContext(ctx, "sh", "-c", script, "sh", dir, commit)
+	build.Dir, build.Stderr = checkout, os.Stderr
+	if err := build.Run(); err != nil {
+		return "", fmt.Errorf("build on %s: %w", revision, err)
+	}
+	return filepath.Join(dir, "twin"), nil
+}
