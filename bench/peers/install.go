@@ -1,0 +1,117 @@
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// The sides.
+const (
+	millrace = "millrace"
+	flink    = "flink"
+	streams  = "streams"
+	duckdb   = "duckdb"
+	kafka    = "kafka"
+)
+
+// duckdbVersion is pinned here, the jars in sides/*.xml.
+const duckdbVersion = "2.0.1"
+
+// titles names the sides in the report.
+var titles = map[string]string{
+	millrace: "Millrace",
+	flink:    "Flink SQL 2.2",
+	streams:  "Kafka Streams 4.1",
+	duckdb:   "DuckDB 2.0",
+	kafka:    "Apache Kafka 4.1",
+}
+
+// heapGiB is the heap of an engine's JVM.
+const heapGiB = 4
+
+// A kit is a directory of the cache that holds what a side needs.
+type kit struct {
+	name  string
+	files []string   // from sides/
+	tools []string   // programs that must be installed
+	steps [][]string // commands that fill the directory
+}
+
+func javaKit(name string, sources ...string) kit {
+	sources = append(sources, "Side.java")
+	return kit{name, append(sources, name+".xml"), []string{"java", "javac", "mvn"}, [][]string{
+		{"mvn", "--batch-mode", "--quiet", "--file", name + ".xml",
+			"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory=jars"},
+		append([]string{"javac", "-Xlint:all,-path,-classfile,-try", "-proc:none", "-cp", "jars/*"}, sources...),
+	}}
+}
+
+var kits = map[string]kit{
+	flink:   javaKit("flink", "Flink.java"),
+	streams: javaKit("kafka", "Broker.java", "Streams.java"),
+	kafka:   javaKit("kafka", "Broker.java", "Streams.java"),
+	duckdb: {"duckdb", []string{"duck.py"}, []string{"python3"}, [][]string{
+		{"python3", "-m", "pip", "install", "--quiet", "--target", ".", "duckdb==" + duckdbVersion},
+	}},
+}
+
+// check returns an error if a program is missing.
+func (k kit) check(side string) error {
+	for _, tool := range k.tools {
+		if _, err := exec.LookPath(tool); err != nil {
+			return fmt.Errorf("%s needs %s, which is not in PATH: install a JDK (17 or later), Maven and Python 3 with pip, "+
+				"or choose other -sides and -broker", titles[side], tool)
+		}
+	}
+	return nil
+}
+
+// install fills the kit's directory, unless it is current, and returns its path.
+func (k kit) install(ctx context.Context, cache string) (string, error) {
+	contents, digest := map[string][]byte{}, sha256.New()
+	for _, name := range k.files {
+		text, err := fs.ReadFile(files, "sides/"+name)
+		if err != nil {
+			return "", err
+		}
+		contents[name] = text
+	}
+	fmt.Fprint(digest, contents, k.steps)
+	dir := filepath.Join(cache, k.name)
+	done := filepath.Join(dir, fmt.Sprintf("installed-%.8x", digest.Sum(nil)))
+	if _, err := os.Stat(done); err == nil {
+		return dir, nil
+	}
+	fmt.Fprintln(os.Stderr, "installing", dir)
+	if err := os.RemoveAll(dir); err != nil {
+		return "", err
+	}
+	if err := writeFiles(dir, contents); err != nil {
+		return "", err
+	}
+	for _, step := range k.steps {
+		cmd := exec.CommandContext(ctx, step[0], step[1:]...)
+		cmd.Dir, cmd.Stdout, cmd.Stderr = dir, os.Stderr, os.Stderr
+		if err := cmd.Run(); err != nil {
+			return "", fmt.Errorf("install %s: %s: %w", dir, step[0], err)
+		}
+	}
+	return dir, os.WriteFile(done, nil, 0o644)
+}
+
+func writeFiles(dir string, contents map[string][]byte) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	for name, text := range contents {
+		if err := os.WriteFile(filepath.Join(dir, name), text, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}

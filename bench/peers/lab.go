@@ -1,0 +1,192 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A lab owns the processes and the temporary files of a run. It starts a process when it is first
+// needed, and again after a failure.
+type lab struct {
+	options
+	dir     string
+	kits    map[string]string // by side
+	engines map[string]*process
+	brokers map[string]*broker
+	jobs    int
+}
+
+// A broker is a log that runs.
+type broker struct {
+	*process
+	addr  string
+	admin *kadm.Client
+}
+
+// openLab installs what the works need.
+func openLab(ctx context.Context, o options, works []work) (l *lab, err error) {
+	l = &lab{options: o, kits: map[string]string{}, engines: map[string]*process{}, brokers: map[string]*broker{}}
+	var sides []string
+	for _, w := range works {
+		sides = append(sides, w.sides...)
+		if w.part != logPart && !slices.Equal(w.sides, []string{duckdb}) {
+			sides = append(sides, o.broker)
+		}
+	}
+	for _, side := range sides {
+		if err := kits[side].check(side); err != nil {
+			return nil, err
+		}
+	}
+	for _, side := range sides {
+		if k, needed := kits[side]; needed && l.kits[side] == "" {
+			if l.kits[side], err = k.install(ctx, o.cache); err != nil {
+				return nil, err
+			}
+		}
+	}
+	l.dir, err = os.MkdirTemp("", "millrace-peers-")
+	return l, err
+}
+
+func (l *lab) close() {
+	for _, p := range l.engines {
+		p.kill()
+	}
+	for _, b := range l.brokers {
+		b.admin.Close()
+		b.kill()
+	}
+	if err := os.RemoveAll(l.dir); err != nil {
+		fmt.Fprintln(os.Stderr, "peers:", err)
+	}
+}
+
+func (l *lab) newJob(work, brokers string) job {
+	l.jobs++
+	id := fmt.Sprint("job", l.jobs)
+	return job{id, work, filepath.Join(l.dir, id), brokers, l.commit}
+}
+
+// engine returns a side's process, and whether it has only just started.
+func (l *lab) engine(side string) (p *process, cold bool, err error) {
+	if p := l.engines[side]; p != nil && !p.ended {
+		return p, false, nil
+	}
+	var cmd *exec.Cmd
+	switch side {
+	case millrace:
+		cmd = self("engine", l.cpuProfile)
+	case flink:
+		cmd = l.java(side, heapGiB, "-XX:+UseParallelGC", // it takes less processor time than G1
+			"--add-opens=java.base/java.lang=ALL-UNNAMED", "--add-opens=java.base/java.util=ALL-UNNAMED", "Flink")
+	case streams:
+		cmd = l.java(side, heapGiB, "-XX:+UseParallelGC", "Streams")
+	case duckdb:
+		cmd = exec.Command("python3", filepath.Join(l.kits[side], "duck.py"))
+	}
+	if p, err = startProcess(cmd, filepath.Join(l.dir, side+".log")); err != nil {
+		return nil, false, err
+	}
+	l.engines[side] = p
+	return p, true, nil
+}
+
+// log returns a side's broker, once it answers.
+func (l *lab) log(ctx context.Context, side string) (*broker, error) {
+	if b := l.brokers[side]; b != nil {
+		if _, err := b.ask(ctx, "time"); err == nil {
+			return b, nil
+		}
+		b.admin.Close()
+	}
+	addrs, err := freeAddresses()
+	if err != nil {
+		return nil, err
+	}
+	cmd, j := self("node", ""), l.newJob(side, addrs[0])
+	if side == kafka { // with the heap and the collector of Kafka's own scripts
+		cmd = l.java(side, 1, "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "Broker", addrs[1])
+	}
+	b := &broker{addr: j.brokers}
+	client, err := b.client()
+	if err != nil {
+		return nil, err
+	}
+	b.admin = kadm.NewClient(client)
+	if err = writeFiles(j.dir, nil); err == nil {
+		b.process, err = startProcess(cmd, filepath.Join(j.dir, "log"))
+	}
+	if err != nil {
+		client.Close()
+		return nil, err
+	}
+	l.brokers[side] = b
+	for _, err = b.start(ctx, j); err == nil && client.Ping(ctx) != nil; _, err = b.ask(ctx, "time") {
+		time.Sleep(pollEvery)
+	}
+	return b, err
+}
+
+func (l *lab) java(side string, heapGiB int, args ...string) *exec.Cmd {
+	dir := l.kits[side]
+	return exec.Command("java", append([]string{
+		fmt.Sprintf("-Xms%dg", heapGiB), fmt.Sprintf("-Xmx%dg", heapGiB), "-XX:+ExitOnOutOfMemoryError", "-XX:-UsePerfData",
+		"-Djava.io.tmpdir=" + l.dir, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+		"-cp", dir + string(os.PathListSeparator) + filepath.Join(dir, "jars", "*"),
+	}, args...)...)
+}
+
+// freeAddresses returns two loopback addresses on which nobody listens.
+func freeAddresses() (addrs [2]string, err error) {
+	for i := range addrs {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return addrs, err
+		}
+		defer l.Close() // after both were taken, so that they differ
+		addrs[i] = l.Addr().String()
+	}
+	return addrs, nil
+}
+
+// client returns a client that does not compress.
+func (b *broker) client(opts ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(b.addr), kgo.MetadataMinAge(pollEvery), kgo.UnknownTopicRetries(-1), kgo.DisableClientMetrics(),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(200_000),
+	}, opts...)...)
+}
+
+// createTopics creates a job's topics.
+func (b *broker) createTopics(ctx context.Context, j job, partitions int, names ...string) error {
+	for _, name := range names {
+		if _, err := b.admin.CreateTopic(ctx, int32(partitions), 1, nil, j.id+"-"+name); err != nil {
+			return fmt.Errorf("create topic %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// deleteTopics deletes a job's topics, also those that its engine has created.
+func (b *broker) deleteTopics(ctx context.Context, j job) error {
+	topics, err := b.admin.ListTopics(ctx)
+	if err != nil {
+		return err
+	}
+	deleted, err := b.admin.DeleteTopics(ctx, slices.DeleteFunc(topics.Names(), func(name string) bool {
+		return !strings.HasPrefix(name, j.id+"-") && !strings.HasPrefix(name, j.id+".")
+	})...)
+	return errors.Join(err, deleted.Error())
+}

@@ -1,0 +1,123 @@
+// Command peers runs Millrace beside Flink SQL, Kafka Streams, DuckDB and Apache Kafka on the same
+// events, compares their results, and reports the processor time of each. See README.md.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// options are the flags.
+type options struct {
+	parts, sides, works    choice
+	rows, rounds           int
+	commit, timeout        time.Duration
+	broker                 string
+	out, cache, cpuProfile string
+}
+
+// choice is a flag with a list of names. Without names it has them all.
+type choice []string
+
+func (c choice) has(name string) bool { return len(c) == 0 || slices.Contains(c, name) }
+
+func (c *choice) flag(name string, known []string) {
+	flag.Func(name, "only these, with commas: "+strings.Join(known, " "), func(list string) error {
+		for name := range strings.SplitSeq(list, ",") {
+			if !slices.Contains(known, name) {
+				return fmt.Errorf("unknown name %q", name)
+			}
+			*c = append(*c, name)
+		}
+		return nil
+	})
+}
+
+func main() {
+	run := drive
+	if role := os.Getenv(roleEnv); role != "" {
+		run = func() error { return serve(role) }
+	}
+	if err := run(); err != nil {
+		fmt.Fprintln(os.Stderr, "peers:", err)
+		os.Exit(1)
+	}
+}
+
+func drive() error {
+	var o options
+	cache, _ := os.UserCacheDir() // else the working directory
+	o.parts.flag("parts", []string{logPart, enginesPart, nexmarkPart})
+	o.sides.flag("sides", []string{millrace, flink, streams, duckdb, kafka})
+	o.works.flag("works", workNames())
+	flag.IntVar(&o.rows, "rows", 1_000_000, "measured events of a work")
+	flag.IntVar(&o.rounds, "rounds", 1, "how often to measure everything; the tables show medians")
+	flag.DurationVar(&o.commit, "commit", time.Second, "the engines' time between commits")
+	flag.DurationVar(&o.timeout, "timeout", 5*time.Minute, "the longest time for one side of one work")
+	flag.StringVar(&o.broker, "broker", kafka, "the log under the engines: kafka, or millrace, which needs no Java")
+	flag.StringVar(&o.out, "out", "peers-result", "write `NAME`.json, NAME.md and NAME.svg")
+	flag.StringVar(&o.cache, "cache", filepath.Join(cache, "millrace-peers"), "the `directory` for jars and Python packages")
+	flag.StringVar(&o.cpuProfile, "cpuprofile", "", "write the profiles of Millrace's engine to `FILE`.WORK")
+	from := flag.String("from", "", "measure nothing; make the tables and the chart from this JSON `file`")
+	flag.Parse()
+	switch {
+	case flag.NArg() > 0:
+		return fmt.Errorf("unexpected argument %q; see -help", flag.Arg(0))
+	case o.rows < 1000 || o.rounds < 1 || o.commit < 10*time.Millisecond:
+		return errors.New("-rows must be at least 1000, -rounds 1 and -commit 10ms")
+	case o.broker != kafka && o.broker != millrace:
+		return fmt.Errorf("-broker is %q, want kafka or millrace", o.broker)
+	case *from != "":
+		r, err := readReport(*from)
+		if err != nil {
+			return err
+		}
+		return r.save(o.out)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	return compare(ctx, o)
+}
+
+// compare measures what o selects. It saves the report after each work, and continues after one that fails.
+func compare(ctx context.Context, o options) error {
+	works := selected(o)
+	if len(works) == 0 {
+		return errors.New("no work fits -parts, -works and -sides")
+	}
+	l, err := openLab(ctx, o, works)
+	if err != nil {
+		return err
+	}
+	defer l.close()
+	r := newReport(o)
+	for range o.rounds {
+		for _, w := range works {
+			err := w.measure(ctx, l, w, r)
+			if ctx.Err() != nil {
+				return errors.New("interrupted")
+			}
+			if err != nil {
+				r.Failures = append(r.Failures, fmt.Sprintf("%s: %v", w.name, err))
+				fmt.Fprintf(os.Stderr, "%s FAILED: %v\n", w.name, err)
+			}
+			if err := r.save(o.out); err != nil {
+				return err
+			}
+		}
+	}
+	fmt.Print(r.tables())
+	if len(r.Failures) > 0 {
+		return fmt.Errorf("%d of %d works failed", len(r.Failures), o.rounds*len(works))
+	}
+	return nil
+}

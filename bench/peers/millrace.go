@@ -1,0 +1,91 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime/debug"
+	"runtime/pprof"
+	"strings"
+	"syscall"
+
+	"github.com/millrace/millrace/cli"
+)
+
+// roleEnv makes this program a side: Millrace's "engine" or its "node". profileEnv is -cpuprofile.
+const (
+	roleEnv    = "MILLRACE_PEERS_ROLE"
+	profileEnv = "MILLRACE_PEERS_PROFILE"
+)
+
+// self returns the command that runs this program in a role.
+func self(role, profile string) *exec.Cmd {
+	exe, err := os.Executable()
+	cmd := exec.Command(exe)
+	cmd.Env, cmd.Err = append(os.Environ(), roleEnv+"="+role, profileEnv+"="+profile), err
+	return cmd
+}
+
+// serve answers the commands of a process. A job is the command line that a user would run.
+func serve(role string) error {
+	var work string
+	stop := func() {}
+	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
+		switch w := strings.Split(in.Text(), "\t"); w[0] {
+		case "start":
+			work = w[2]
+			dir, brokers, commitMs := w[3], w[4], w[5]
+			args := []string{"run", filepath.Join(dir, work+".yaml"), "--quiet", "--brokers", brokers, "--epoch", commitMs + "ms"}
+			if role == "node" { // like Apache Kafka, it acknowledges before it syncs
+				args = []string{"server", "--listen", brokers, "--sync", "os"}
+			}
+			stop = background(append(args, "--data", filepath.Join(dir, "data"), "--admin-listen", "none"))
+		case "measure":
+			if err := profile(work); err != nil {
+				return err
+			}
+		case "stop":
+			pprof.StopCPUProfile()
+			stop()
+			debug.FreeOSMemory()
+		}
+		var used syscall.Rusage
+		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
+			return err
+		}
+		fmt.Println(used.Utime.Nano() + used.Stime.Nano())
+	}
+	return nil
+}
+
+// background runs a command of millrace until stop is called. If it ends sooner, so does the process.
+func background(args []string) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if status := cli.Run(ctx, args, strings.NewReader(""), os.Stderr, os.Stderr); ctx.Err() == nil {
+			os.Exit(status)
+		}
+	}()
+	return func() {
+		cancel()
+		<-done
+	}
+}
+
+// profile starts a work's CPU profile, if one is wanted. The file stays open until the process ends.
+func profile(work string) error {
+	prefix := os.Getenv(profileEnv)
+	if prefix == "" {
+		return nil
+	}
+	f, err := os.Create(prefix + "." + work)
+	if err != nil {
+		return err
+	}
+	return pprof.StartCPUProfile(f)
+}

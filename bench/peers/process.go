@@ -1,0 +1,83 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A process is a side that runs. It outlives its jobs, so that a JVM keeps its compiled code.
+// It reads a command per line, with tabs between the words:
+//
+//	start ID WORK DIR BROKERS COMMIT_MS    start a job
+//	time                                   do nothing
+//	measure                                the same; the warm-up has ended
+//	stop                                   stop the job
+//
+// and answers each with the user and system time that it has used, in nanoseconds. It exits
+// when a job fails, and at the end of its input, so none survives this program.
+type process struct {
+	cmd     *exec.Cmd
+	in      io.Writer
+	out     *bufio.Scanner
+	logFile string
+	ended   bool
+}
+
+// A job is one run of one side. Its topics and its consumer group are named by its id.
+type job struct {
+	id, work, dir, brokers string
+	commit                 time.Duration
+}
+
+func startProcess(cmd *exec.Cmd, logFile string) (*process, error) {
+	log, err := os.Create(logFile)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close() // the process has its own
+	cmd.Stderr = log
+	in, err := cmd.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	return &process{cmd: cmd, in: in, out: bufio.NewScanner(out), logFile: logFile}, cmd.Start()
+}
+
+func (p *process) start(ctx context.Context, j job) (time.Duration, error) {
+	return p.ask(ctx, "start", j.id, j.work, j.dir, j.brokers, fmt.Sprint(j.commit.Milliseconds()))
+}
+
+// ask sends a command and returns the processor time so far. After an error the process has ended.
+func (p *process) ask(ctx context.Context, words ...string) (time.Duration, error) {
+	defer context.AfterFunc(ctx, func() { _ = p.cmd.Process.Kill() })()
+	if _, err := fmt.Fprintln(p.in, strings.Join(words, "\t")); err == nil && p.out.Scan() {
+		if ns, err := strconv.ParseInt(p.out.Text(), 10, 64); err == nil {
+			return time.Duration(ns), nil
+		}
+	}
+	p.kill()
+	if ctx.Err() != nil {
+		return 0, ctx.Err()
+	}
+	log, _ := os.ReadFile(p.logFile) // only for the message
+	return 0, fmt.Errorf("the process ended (%v):\n%s%s", p.cmd.ProcessState, log[max(0, len(log)-1500):], p.out.Text())
+}
+
+func (p *process) kill() {
+	if !p.ended {
+		_ = p.cmd.Process.Kill() // it may have exited
+		_ = p.cmd.Wait()
+		p.ended = true
+	}
+}

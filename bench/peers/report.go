@@ -1,0 +1,197 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The units of a line.
+const (
+	nsPerEvent   = "ns"
+	milliseconds = "ms"
+)
+
+// A report is the JSON file. Tables and chart are made from it alone.
+type report struct {
+	Date     string   `json:"date"`
+	Machine  string   `json:"machine"`
+	Rows     int      `json:"rows"`
+	Commit   string   `json:"commit_interval"`
+	Broker   string   `json:"broker"`
+	Lines    []*line  `json:"lines"`
+	Failures []string `json:"failures,omitempty"`
+}
+
+// A line is one figure of a work. Less is better.
+type line struct {
+	Part   string               `json:"part"`
+	Work   string               `json:"work"`
+	Title  string               `json:"title"`
+	Unit   string               `json:"unit"`
+	Values map[string][]float64 `json:"values"` // by side
+}
+
+// sections are the parts as tables and chart show them.
+var sections = []struct {
+	part, title string
+	peers       []string
+}{
+	{enginesPart, "Engines", []string{flink, streams, duckdb}},
+	{nexmarkPart, "Nexmark", []string{flink}},
+	{logPart, "The log", []string{kafka}},
+}
+
+func newReport(o options) *report {
+	model := runtime.GOARCH
+	info, _ := os.ReadFile("/proc/cpuinfo") // only on Linux
+	if m := regexp.MustCompile(`model name\s*: (.*)`).FindSubmatch(info); m != nil {
+		model = string(m[1])
+	}
+	return &report{
+		Date:    time.Now().Format(time.DateOnly),
+		Machine: fmt.Sprintf("%d CPUs (%s), %s, %s", runtime.NumCPU(), model, runtime.GOOS, runtime.Version()),
+		Rows:    o.rows, Commit: o.commit.String(), Broker: o.broker,
+	}
+}
+
+func readReport(path string) (r *report, err error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	r = new(report)
+	if err := json.Unmarshal(text, r); err != nil {
+		return nil, fmt.Errorf("read %s: %w", path, err)
+	}
+	return r, nil
+}
+
+func (r *report) add(w work, title, unit, side string, value float64) {
+	i := slices.IndexFunc(r.Lines, func(l *line) bool { return l.Work == w.name && l.Title == title })
+	if i < 0 {
+		i, r.Lines = len(r.Lines), append(r.Lines, &line{w.part, w.name, title, unit, map[string][]float64{}})
+	}
+	r.Lines[i].Values[side] = append(r.Lines[i].Values[side], math.Round(value*100)/100)
+}
+
+// save writes name.json, name.md and name.svg.
+func (r *report) save(name string) error {
+	text, err := json.MarshalIndent(r, "", " ")
+	if err != nil {
+		return err
+	}
+	return errors.Join(
+		os.WriteFile(name+".json", append(text, '\n'), 0o644),
+		os.WriteFile(name+".md", []byte(r.tables()), 0o644),
+		os.WriteFile(name+".svg", []byte(r.chart()), 0o644))
+}
+
+// tables returns the report as Markdown.
+func (r *report) tables() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s, %s. %d events after a warm-up; the engines commit every %s to %s.\n", r.Date, r.Machine, r.Rows, r.Commit, titles[r.Broker])
+	b.WriteString("Nanoseconds are processor time per event. A ratio is the peer's figure over Millrace's, and bold where Millrace loses.\n")
+	for _, s := range sections {
+		lines := r.part(s.part)
+		if len(lines) == 0 {
+			continue
+		}
+		fmt.Fprintf(&b, "\n### %s\n\n| | %s |", s.title, titles[millrace])
+		for _, peer := range s.peers {
+			fmt.Fprintf(&b, " %s | ratio |", titles[peer])
+		}
+		fmt.Fprintf(&b, "\n|---|---:|%s\n", strings.Repeat("---:|---:|", len(s.peers)))
+		for _, l := range lines {
+			fmt.Fprintf(&b, "| %s | %s |", l.label(), l.figure(millrace))
+			for _, peer := range s.peers {
+				fmt.Fprintf(&b, " %s | %s |", l.figure(peer), ratioCell(l.ratio(peer)))
+			}
+			b.WriteString("\n")
+		}
+		if s.part == nexmarkPart {
+			mean, n := geometricMean(lines, flink)
+			fmt.Fprintf(&b, "| geometric mean of %d queries | | | %s |\n\n%s\n", n, ratioCell(mean), notRun)
+		}
+	}
+	for _, f := range r.Failures {
+		fmt.Fprintf(&b, "\nFailed:\n\n```\n%s\n```\n", f)
+	}
+	return b.String()
+}
+
+func (r *report) part(name string) []*line {
+	return slices.DeleteFunc(slices.Clone(r.Lines), func(l *line) bool { return l.Part != name })
+}
+
+func (l *line) label() string {
+	if l.Part == nexmarkPart {
+		return l.Work + ": " + l.Title
+	}
+	return l.Title
+}
+
+// median returns 0 for a side that has no values.
+func (l *line) median(side string) float64 {
+	v := slices.Sorted(slices.Values(l.Values[side]))
+	if len(v) == 0 {
+		return 0
+	}
+	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
+}
+
+func (l *line) figure(side string) string {
+	switch {
+	case len(l.Values[side]) == 0:
+		return ""
+	case l.Unit == milliseconds:
+		return fmt.Sprintf("%.1f ms", l.median(side))
+	}
+	return fmt.Sprintf("%.0f ns", l.median(side))
+}
+
+// ratio returns a peer's figure over Millrace's, or 0 if one is missing.
+func (l *line) ratio(peer string) float64 {
+	if ours := l.median(millrace); ours > 0 {
+		return l.median(peer) / ours
+	}
+	return 0
+}
+
+// geometricMean returns the mean of the n lines that have a ratio.
+func geometricMean(lines []*line, peer string) (mean float64, n int) {
+	sum := 0.0
+	for _, l := range lines {
+		if ratio := l.ratio(peer); ratio > 0 {
+			sum, n = sum+math.Log(ratio), n+1
+		}
+	}
+	if n == 0 {
+		return 0, 0
+	}
+	return math.Exp(sum / float64(n)), n
+}
+
+func ratioText(ratio float64) string {
+	if ratio < 1 {
+		return fmt.Sprintf("%.2f", ratio)
+	}
+	return fmt.Sprintf("%.1f", ratio)
+}
+
+func ratioCell(ratio float64) string {
+	switch {
+	case ratio == 0:
+		return ""
+	case ratio < 1:
+		return "**" + ratioText(ratio) + "**"
+	}
+	return ratioText(ratio)
+}

@@ -1,0 +1,189 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	// partitions is the size of the engines' topics.
+	partitions = 4
+	pollEvery  = 50 * time.Millisecond
+)
+
+// A streamJob is a job of an engine that reads and writes topics.
+type streamJob struct {
+	job
+	work   work
+	engine *process
+	broker *broker
+}
+
+// stream feeds the stages to one job, and returns the engine's time for the last. It adds the
+// results to got, unless that is nil.
+func (l *lab) stream(ctx context.Context, p *process, w work, input []stage, got *rows) (cpu time.Duration, err error) {
+	b, err := l.log(ctx, l.broker)
+	if err != nil {
+		return 0, err
+	}
+	j := streamJob{l.newJob(w.name, b.addr), w, p, b}
+	defer func() { err = errors.Join(err, b.deleteTopics(ctx, j.job), os.RemoveAll(j.dir)) }()
+	if err := writeFiles(j.dir, map[string][]byte{w.name + ".yaml": []byte(w.pipeline(j.id)), w.name + ".sql": []byte(w.file(".sql"))}); err != nil {
+		return 0, err
+	}
+	if err := b.createTopics(ctx, j.job, partitions, append(w.inputs(), "results")...); err != nil {
+		return 0, err
+	}
+	if _, err := p.start(ctx, j.job); err != nil {
+		return 0, err
+	}
+	for i, s := range input {
+		mark := "time"
+		if i == len(input)-1 {
+			mark = "measure"
+		}
+		if cpu, err = j.feed(ctx, s, mark); err != nil {
+			return 0, err
+		}
+	}
+	if _, err := p.ask(ctx, "stop"); err != nil || got == nil {
+		return 0, err
+	}
+	return cpu, j.readResults(ctx, got)
+}
+
+// feed returns the engine's time for a stage. The events are one transaction, so the engine finds them
+// all at once, however slowly they were written. mark is the command that reads the clock before.
+func (j streamJob) feed(ctx context.Context, s stage, mark string) (time.Duration, error) {
+	client, err := j.broker.client(kgo.TransactionalID(j.id+"-input"), kgo.TransactionTimeout(10*time.Minute))
+	if err != nil {
+		return 0, err
+	}
+	defer client.Close()
+	if err := client.BeginTransaction(); err != nil {
+		return 0, err
+	}
+	topics := map[string]string{}
+	for _, name := range j.work.inputs() {
+		topics[name] = j.id + "-" + name
+	}
+	if err := produce(ctx, client, j.work.event, s.events(), topics, partitions); err != nil {
+		return 0, err
+	}
+	before, err := j.engine.ask(ctx, mark)
+	if err != nil {
+		return 0, err
+	}
+	if err := client.EndTransaction(ctx, kgo.TryCommit); err != nil {
+		return 0, err
+	}
+	after, err := j.await(ctx)
+	return after - before, err
+}
+
+// produce writes the events that belong to one of the topics, which maps their names to the log's.
+func produce(ctx context.Context, client *kgo.Client, event generator, numbers iter.Seq[int], topics map[string]string, partitions int) error {
+	promise := kgo.AbortingFirstErrPromise(client)
+	var free []byte
+	for i := range numbers {
+		if cap(free) < 2<<10 {
+			free = make([]byte, 0, 1<<20)
+		}
+		if text, topic, key := event(free, i); topics[topic] != "" && ctx.Err() == nil {
+			client.Produce(ctx, &kgo.Record{Topic: topics[topic], Partition: int32(key % partitions), Value: text}, promise.Promise())
+			free = text[len(text):]
+		}
+	}
+	return errors.Join(client.Flush(ctx), promise.Err())
+}
+
+// await waits until the engine has committed all its input and results. It returns the engine's
+// time at its last progress, so the wait for more does not count.
+func (j streamJob) await(ctx context.Context) (cpu time.Duration, err error) {
+	quiet := pollEvery
+	if strings.Contains(j.work.file(".yaml"), "window") { // windows can close after their input is committed
+		quiet = j.commit + time.Second
+	}
+	var last progress
+	for changed := time.Now(); !last.done || time.Since(changed) < quiet; time.Sleep(pollEvery) {
+		p, failed := j.progress(ctx) // fails while topics are created
+		now, err := j.engine.ask(ctx, "time")
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return 0, fmt.Errorf("after %d records: %w", last.read, errors.Join(err, failed))
+		}
+		if failed == nil && p != last {
+			last, cpu, changed = p, now, time.Now()
+		}
+	}
+	return cpu, nil
+}
+
+type progress struct {
+	read, written int64 // sums of offsets
+	done          bool
+}
+
+func (j streamJob) progress(ctx context.Context) (p progress, err error) {
+	read, err1 := j.broker.admin.FetchOffsets(ctx, j.id)
+	committed, err2 := j.broker.admin.ListCommittedOffsets(ctx, j.id+"-results")
+	ends, err3 := j.broker.admin.ListEndOffsets(ctx)
+	if err := errors.Join(err1, err2, err3, committed.Error()); err != nil {
+		return p, err
+	}
+	p.done = true
+	inputs := j.work.inputs()
+	ends.Each(func(end kadm.ListedOffset) {
+		switch name, ours := strings.CutPrefix(end.Topic, j.id+"-"); {
+		case !ours:
+		case name == "results":
+			stable, _ := committed.Lookup(end.Topic, end.Partition)
+			p.written += stable.Offset
+			p.done = p.done && end.Err == nil && stable.Offset == end.Offset
+		case slices.Contains(inputs, name) || strings.HasSuffix(name, "-repartition"): // of Kafka Streams
+			position, _ := read.Lookup(end.Topic, end.Partition)
+			last := end.Offset - 1 // the marker of a transaction, which not every engine passes
+			p.read += min(position.At, last)
+			p.done = p.done && end.Err == nil && position.At >= last
+		}
+	})
+	return p, nil
+}
+
+func (j streamJob) readResults(ctx context.Context, got *rows) error {
+	topic := j.id + "-results"
+	ends, err := j.broker.admin.ListCommittedOffsets(ctx, topic)
+	if err != nil {
+		return err
+	}
+	client, err := j.broker.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	var left [partitions]int64
+	for p, end := range ends[topic] {
+		left[p] = end.Offset
+	}
+	for slices.Max(left[:]) > 0 {
+		fetches := client.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return fmt.Errorf("read the results: %w", err)
+		}
+		for r := range fetches.RecordsAll() {
+			left[r.Partition] = ends[topic][r.Partition].Offset - r.Offset - 1
+			if !r.Attrs.IsControl() {
+				got.add(r.Key, r.Value)
+			}
+		}
+	}
+	return nil
+}

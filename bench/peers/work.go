@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"embed"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/bench/internal/events"
+)
+
+// The parts of the comparison.
+const (
+	logPart     = "log"
+	enginesPart = "engines"
+	nexmarkPart = "nexmark"
+)
+
+//go:embed works sides
+var files embed.FS
+
+// A work is one task that several sides do.
+type work struct {
+	part, name string
+	sides      []string
+	event      generator
+	// measure runs the sides in turn, and adds their figures to the report.
+	measure func(context.Context, *lab, work, *report) error
+}
+
+// A generator appends event i to b. Events with one key go to one partition of their topic.
+type generator func(b []byte, i int) (event []byte, topic string, key int)
+
+func oneTopic(topic string, event func([]byte, int) []byte) generator {
+	return func(b []byte, i int) ([]byte, string, int) { return event(b, i), topic, i }
+}
+
+// notRun says why the other queries of Nexmark are missing.
+const notRun = "Flink SQL cannot run q6 (a trailing window over updates). " +
+	"Millrace cannot run q10 (files partitioned by time), q12 (windows in processing time) " +
+	"and q23 (a join of many rows to many, without a time bound)."
+
+func allWorks() (works []work) {
+	bids, engines := oneTopic("bid", events.Bid), []string{millrace, flink, streams, duckdb}
+	for _, n := range []int{1, 100} {
+		works = append(works, work{logPart, fmt.Sprint("log", n), []string{millrace, kafka}, bids, measureLog(n)})
+	}
+	for _, name := range []string{"filter", "tumbling", "keys", "hopping"} {
+		works = append(works, work{enginesPart, name, engines, bids, measureEngines})
+	}
+	works = append(works, work{enginesPart, "orders", engines, oneTopic("order", events.Order), measureEngines})
+	for _, q := range []int{0, 1, 2, 3, 4, 5, 7, 8, 9, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22} {
+		works = append(works, work{nexmarkPart, fmt.Sprint("q", q), []string{millrace, flink}, nexmark, measureEngines})
+	}
+	return works
+}
+
+func workNames() (names []string) {
+	for _, w := range allWorks() {
+		names = append(names, w.name)
+	}
+	return names
+}
+
+// selected returns the works and sides that the flags ask for.
+func selected(o options) (works []work) {
+	for _, w := range allWorks() {
+		w.sides = slices.DeleteFunc(slices.Clone(w.sides), func(side string) bool { return !o.sides.has(side) })
+		if o.parts.has(w.part) && o.works.has(w.name) && len(w.sides) > 0 {
+			works = append(works, w)
+		}
+	}
+	return works
+}
+
+// file returns the work's file with this extension, or "".
+func (w work) file(ext string) string {
+	text, _ := files.ReadFile("works/" + w.part + "/" + w.name + ext)
+	return string(text)
+}
+
+// title returns the comment in the pipeline's first line.
+func (w work) title() string {
+	line, _, _ := strings.Cut(w.file(".yaml"), "\n")
+	return strings.TrimPrefix(line, "# ")
+}
+
+// placeholder is a topic in a work's file. A job's topics begin with its id.
+var placeholder = regexp.MustCompile(`\$\{(\w+)\}`)
+
+// inputs returns the topics that the work reads.
+func (w work) inputs() (topics []string) {
+	for _, m := range placeholder.FindAllStringSubmatch(w.file(".yaml"), -1) {
+		if m[1] != "results" {
+			topics = append(topics, m[1])
+		}
+	}
+	return topics
+}
+
+// pipeline returns the complete pipeline file of a job. Its state may take as much as a JVM's heap.
+func (w work) pipeline(id string) string {
+	return fmt.Sprintf("pipeline: %s\noptions: {state_memory: %dGiB}\n%s", id, heapGiB, placeholder.ReplaceAllString(w.file(".yaml"), id+"-$1"))
+}

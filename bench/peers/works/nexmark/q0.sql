@@ -1,0 +1,4 @@
+CREATE TABLE bid (auction BIGINT, bidder BIGINT, price BIGINT, `dateTime` BIGINT, extra STRING) WITH (${bid});
+
+CREATE TABLE results WITH (${results}) AS
+SELECT * FROM bid;

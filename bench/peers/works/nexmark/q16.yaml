@@ -1,0 +1,30 @@
+# the same per channel and day
+sources:
+  bid:
+    topic: ${bid}
+    schema: {auction: int64, bidder: int64, price: int64, channel: string, dateTime: timestamp(ms)}
+operators:
+  dated:
+    from: bid
+    set:
+      date: format_time(dateTime, "2006-01-02")
+  result:
+    from: dated
+    aggregate:
+      by: [channel, date]
+      compute:
+        latest: max(format_time(dateTime, "15:04"))
+        bids: count()
+        low_bids: count() where price < 10000
+        mid_bids: count() where price >= 10000 and price < 1000000
+        high_bids: count() where price >= 1000000
+        bidders: count_distinct(bidder)
+        low_bidders: count_distinct(bidder) where price < 10000
+        mid_bidders: count_distinct(bidder) where price >= 10000 and price < 1000000
+        high_bidders: count_distinct(bidder) where price >= 1000000
+        auctions: count_distinct(auction)
+        low_auctions: count_distinct(auction) where price < 10000
+        mid_auctions: count_distinct(auction) where price >= 10000 and price < 1000000
+        high_auctions: count_distinct(auction) where price >= 1000000
+sinks:
+  results: {from: result, topic: "${results}", key: [channel, date]}

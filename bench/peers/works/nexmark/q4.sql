@@ -1,0 +1,13 @@
+CREATE TABLE auction (id BIGINT, category BIGINT, expires BIGINT, `dateTime` BIGINT,
+  ts AS TO_TIMESTAMP_LTZ(`dateTime`, 3), WATERMARK FOR ts AS ts - INTERVAL '4' SECOND) WITH (${auction});
+CREATE TABLE bid (auction BIGINT, price BIGINT, `dateTime` BIGINT,
+  ts AS TO_TIMESTAMP_LTZ(`dateTime`, 3), WATERMARK FOR ts AS ts - INTERVAL '4' SECOND) WITH (${bid});
+CREATE TABLE results (category BIGINT PRIMARY KEY NOT ENFORCED, price BIGINT) WITH (${updates});
+
+INSERT INTO results
+SELECT category, AVG(price) FROM (
+  SELECT a.category, MAX(b.price) AS price
+  FROM auction a JOIN bid b ON b.auction = a.id AND b.ts BETWEEN a.ts AND a.ts + INTERVAL '1' SECOND
+  WHERE b.`dateTime` <= a.expires
+  GROUP BY a.id, a.category)
+GROUP BY category;
