@@ -24,6 +24,7 @@ func (t *Table) SetBlob(s Slot, i int, b []byte) error {
 	if b == nil {
 		t.arena.drop(old)
 		t.rows[at] = 0
+		t.compactScratch()
 		return nil
 	}
 	if t.arena.mutable(old) && int(old&maxString) == len(b) {

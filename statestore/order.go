@@ -23,15 +23,12 @@ const maxChunk = 512
 // newOrder sorts the table's live rows.
 func newOrder(t *Table, keyFirst bool) *order {
 	o := &order{t: t, keyFirst: keyFirst}
-	ids := make([]uint32, 0, t.live)
-	for id := range t.next {
-		if t.row(id)[rowMeta]&flagLive != 0 {
-			ids = append(ids, id)
+	for refs := range slices.Chunk(new(Sorter).sort(t, flagLive, keyFirst), maxChunk/2) {
+		chunk := make([]uint32, len(refs), maxChunk)
+		for i, ref := range refs {
+			chunk[i] = uint32(ref)
 		}
-	}
-	slices.SortFunc(ids, o.compare)
-	for chunk := range slices.Chunk(ids, maxChunk/2) {
-		o.chunks = append(o.chunks, append(make([]uint32, 0, maxChunk), chunk...))
+		o.chunks = append(o.chunks, chunk)
 	}
 	return o
 }

@@ -31,8 +31,9 @@ func (t *Table) CopyFrom(from *Table) error {
 }
 
 // compactScratch removes the garbage of a Scratch view's table, which has no commit to do it.
+// A compaction visits every row, so the garbage must also outweigh their number.
 func (t *Table) compactScratch() {
-	if t.family.view.task.derived && t.arena.needsCompaction() {
+	if t.family.view.task.derived && t.arena.needsCompaction() && t.arena.dead > 8*int(t.next) {
 		t.compact()
 	}
 }

@@ -168,6 +168,28 @@ func (t *Table) prefetch(hashes []uint64, sel []int32, scratch []Slot) {
 	t.prefetched = sum
 }
 
+// Prefetch loads rows and their keys into the CPU's cache. It pays before reading a batch of
+// slots that are not in the order of their memory, such as sorted ones.
+func (t *Table) Prefetch(slots []Slot) {
+	if len(t.idx.entries) < largeIndex {
+		return
+	}
+	rows, last := t.rows, t.width-1
+	var sum uint64
+	for _, s := range slots {
+		sum += rows[s-rowHeader] + rows[s-rowHeader+last]
+	}
+	if t.arena.used > 0 {
+		for _, s := range slots {
+			if row := rows[s-rowHeader : s]; row[rowMeta]&keyLenMask == longKey<<keyLenShift {
+				key := t.arena.get(row[rowKey1])
+				sum += uint64(key[0] + key[len(key)-1])
+			}
+		}
+	}
+	t.prefetched = sum
+}
+
 // upsertKey is Upsert for one key of any length.
 func (t *Table) upsertKey(partition int32, key []byte, hash uint64) (Slot, error) {
 	if len(key) > maxString {
@@ -232,6 +254,9 @@ func (t *Table) insert(p probe) (at uint32, err error) {
 	}
 	return at, t.account()
 }
+
+// Modify marks the row of an existing key as written in this epoch, as Upsert would.
+func (t *Table) Modify(slot Slot) error { return t.touch(slot - rowHeader) }
 
 // Remove deletes a key. The slot must not be used again.
 func (t *Table) Remove(slot Slot) error {
@@ -302,15 +327,40 @@ func (t *Table) Find(partition int32, key []byte) (Slot, bool) { return t.lookup
 // UpsertFrom is like Upsert for the keys in other's slots theirs. t and other must be
 // distinct tables of the same task.
 func (t *Table) UpsertFrom(other *Table, theirs, slots []Slot) error {
-	var buf [inlineKey]byte
-	for i, s := range theirs {
-		row := other.rows[s-rowHeader : s]
-		key := other.keyBytes(row, &buf)
-		slot, err := t.upsertKey(rowPartition(row[rowMeta]), key, xxh3.Hash(key))
-		if err != nil {
+	k := &t.family.view.task.moving
+	for len(theirs) > 0 {
+		n := k.load(other, theirs)
+		if err := t.Upsert(&k.Keys, k.sel[:n], slots); err != nil {
 			return err
 		}
-		slots[i] = slot
+		theirs, slots = theirs[n:], slots[n:]
 	}
 	return nil
+}
+
+// movingKeys is a batch of keys on their way from one table to another.
+type movingKeys struct {
+	Keys
+	sel []int32 // 0, 1, 2, ...
+}
+
+// load replaces the keys with those of the first slots, few enough to stay in the CPU's cache. It
+// returns their number.
+func (k *movingKeys) load(t *Table, slots []Slot) int {
+	const maxKeys, maxBytes = 512, 32 << 10
+	k.Off, k.Data, k.Hash, k.Partition = append(k.Off[:0], 0), k.Data[:0], k.Hash[:0], k.Partition[:0]
+	for _, s := range slots[:min(len(slots), maxKeys)] {
+		k.Data = t.Key(k.Data, s)
+		k.Off, k.Partition = append(k.Off, int32(len(k.Data))), append(k.Partition, t.Partition(s))
+		if len(k.Data) > maxBytes {
+			break
+		}
+	}
+	for i := range k.Partition {
+		k.Hash = append(k.Hash, xxh3.Hash(k.Data[k.Off[i]:k.Off[i+1]]))
+	}
+	for len(k.sel) < len(k.Hash) {
+		k.sel = append(k.sel, int32(len(k.sel)))
+	}
+	return len(k.Hash)
 }

@@ -2,6 +2,7 @@ package statestore
 
 import (
 	"fmt"
+	"math"
 	"slices"
 )
 
@@ -106,7 +107,16 @@ func (ts *Tables) Lookup(ns int64) *Table {
 
 // Namespaces appends the namespaces that hold keys to dst, ascending.
 func (ts *Tables) Namespaces(dst []int64) []int64 {
-	for _, ns := range ts.names {
+	return ts.Between(math.MinInt64, math.MaxInt64, dst)
+}
+
+// Between is like Namespaces for those from first to last, inclusive.
+func (ts *Tables) Between(first, last int64, dst []int64) []int64 {
+	from, _ := slices.BinarySearch(ts.names, first)
+	for _, ns := range ts.names[from:] {
+		if ns > last {
+			break
+		}
 		if ts.by[ns].live > 0 {
 			dst = append(dst, ns)
 		}
@@ -161,8 +171,13 @@ func (ts *Tables) attach(t *Table) {
 
 func (ts *Tables) detach(t *Table) {
 	delete(ts.by, t.ns)
-	i, _ := slices.BinarySearch(ts.names, t.ns)
-	ts.names = slices.Delete(ts.names, i, i+1)
+	// Namespaces expire from the front, so the shorter side moves.
+	if i, _ := slices.BinarySearch(ts.names, t.ns); i < len(ts.names)/2 {
+		copy(ts.names[1:], ts.names[:i])
+		ts.names = ts.names[1:]
+	} else {
+		ts.names = slices.Delete(ts.names, i, i+1)
+	}
 	ts.last = nil
 }
 

@@ -47,6 +47,7 @@ type Task struct {
 	restoring  bool        // existing state is being charged; see charge
 	released   bool
 	scratch    []byte
+	moving     movingKeys // scratch for UpsertFrom
 }
 
 func newTask(s *Store, partitions []int32) *Task {
