@@ -198,20 +198,24 @@ func (c *percentile) Merge(m *Merge) error {
 
 func (c *percentile) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
 	for _, s := range slots {
-		n := t.Words()[s+c.tally.word]
-		if n == 0 {
-			out.AppendNull()
-			continue
-		}
-		h := c.load(t, s, &c.sum)
-		rank := c.percent * float64(n-1) / 100
-		below := uint64(rank)
-		low, part := columnar.FromOrderedFloat64(h.key(below, n)), rank-float64(below)
-		if part > 0 {
-			if high := columnar.FromOrderedFloat64(h.key(below+1, n)); high != low {
-				low += (high - low) * part
-			}
-		}
-		out.AppendFloat64(low)
+		n, h := t.Words()[s+c.tally.word], c.load(t, s, &c.sum)
+		c.emit(n, func(i uint64) uint64 { return h.key(i, n) }, out)
 	}
+}
+
+// emit appends the percentile of n values. sortKey returns that of the i-th smallest.
+func (c *percentile) emit(n uint64, sortKey func(i uint64) uint64, out *columnar.Buffer) {
+	if n == 0 {
+		out.AppendNull()
+		return
+	}
+	rank := c.percent * float64(n-1) / 100
+	below := uint64(rank)
+	low, part := columnar.FromOrderedFloat64(sortKey(below)), rank-float64(below)
+	if part > 0 {
+		if high := columnar.FromOrderedFloat64(sortKey(min(below+1, n-1))); high != low {
+			low += (high - low) * part
+		}
+	}
+	out.AppendFloat64(low)
 }

@@ -1,6 +1,8 @@
 package aggfunc
 
 import (
+	"encoding/binary"
+
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -8,18 +10,13 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// TrailingDistinct implements count_distinct over trailing windows. Merging sets for every
-// row would be too slow, so it counts the rows in the window that have each element, and
-// removes the element with its last row.
-type TrailingDistinct struct {
-	*Distinct
-	arg        int    // index of the call's argument in the values passed to Lift
-	Word       uint32 // index of the key's word that holds its distinct count
-	table      *statestore.Table
-	ByRow      []statestore.Slot // by row of the batch, its element; 0 for null
-	at         []int32           // by row of the batch, its element in Distinct.keys; -1 for null
-	byTrailRow []statestore.Slot // by row of the trail, its element
-	one        statekey.Builder  // scratch for Restore
+// elementCounts is the part of a Tracker that counts distinct values. It counts the rows in the
+// window that have each element, and removes the element with its last row. A key's state is the
+// number of its elements.
+type elementCounts struct {
+	TrackerMemory
+	byRow []statestore.Slot // 0 for null
+	one   statekey.Builder
 }
 
 // Words of an element: the rows that have it, and how many of those have entered the
@@ -30,105 +27,130 @@ const (
 	elementWords
 )
 
-// emitOnly is the placeholder for count_distinct among accumulators that are merged.
-type emitOnly struct{ count }
-
-func (emitOnly) Add(*Input, arrow.Array) error { return nil }
-func (emitOnly) Merge(*Merge) error            { return nil }
-
-// Trailing returns d's form for trailing windows, and an accumulator to use in place of d,
-// which only emits.
-func (d *Distinct) Trailing(arg int, word uint32) (*TrailingDistinct, Accumulator) {
-	return &TrailingDistinct{Distinct: d, arg: arg, Word: word}, emitOnly{d.count}
-}
-
-// Open creates the element table in the given scratch space.
-func (d *TrailingDistinct) Open(scratch *statestore.View, space uint8) error {
-	tables, err := scratch.Tables(space, statestore.Layout{Words: elementWords})
-	if err == nil {
-		d.table = tables.At(0)
-	}
-	return err
-}
-
-// Lift finds the elements of a batch's rows.
-func (d *TrailingDistinct) Lift(b *columnar.Batch, values []arrow.Array, rows []int32) error {
-	d.stageAll(&Input{Keys: b.Keys, Rows: rows}, values[d.arg])
-	d.ByRow, d.at = d.ByRow[:0], d.at[:0]
-	for range rows {
-		d.ByRow, d.at = append(d.ByRow, 0), append(d.at, -1)
-	}
-	slots, err := d.find(&d.keys)
-	if err != nil {
-		return err
-	}
-	for j, row := range d.from {
-		d.ByRow[row], d.at[row] = slots[j], int32(j)
-	}
-	return nil
-}
+// TrackedLayout is the layout of TrackerMemory.Elements.
+var TrackedLayout = statestore.Layout{Words: elementWords}
 
 // find looks elements up and counts a row for each.
-func (d *TrailingDistinct) find(k *statekey.Builder) ([]statestore.Slot, error) {
-	slots, err := k.Upsert(d.table)
+func (c *elementCounts) find(k *statekey.Builder) ([]statestore.Slot, error) {
+	slots, err := k.Upsert(c.Elements)
 	if err != nil {
 		return slots, err
 	}
 	for _, e := range slots {
-		d.table.Words()[e+elementRows]++
+		c.Elements.Words()[e+elementRows]++
 	}
 	return slots, nil
 }
 
-// Element returns a batch row's encoded value without the group key, or nil for null.
-func (d *TrailingDistinct) Element(row int32, key []byte) []byte {
-	if d.at[row] < 0 {
-		return nil
-	}
-	return d.keys.Key(d.at[row])[len(key):]
-}
-
-// Restore finds or inserts a stored element and counts a row for it.
-func (d *TrailingDistinct) Restore(partition int32, key, element []byte) (statestore.Slot, error) {
-	if element == nil {
+// findOne is find for one value of a key. A nil value has slot 0.
+func (c *elementCounts) findOne(partition int32, key, value []byte) (statestore.Slot, error) {
+	if value == nil {
 		return 0, nil
 	}
-	d.one.Reset()
-	d.one.Add(partition, key, element)
-	slots, err := d.find(&d.one)
+	c.one.Reset()
+	c.one.Add(partition, key, value)
+	slots, err := c.find(&c.one)
 	return slots[0], err
 }
 
-// Assign records the element of a row of the trail.
-func (d *TrailingDistinct) Assign(row int32, element statestore.Slot) {
-	for len(d.byTrailRow) <= int(row) {
-		d.byTrailRow = append(d.byTrailRow, 0)
-	}
-	d.byTrailRow[row] = element
+func (c *elementCounts) assign(row int32, element statestore.Slot) error {
+	err := growTo(&c.byRow, row, 4, c.View)
+	c.byRow[row] = element
+	return err
 }
 
-// Enter counts a row that enters the window of the key whose words are k.
-func (d *TrailingDistinct) Enter(k []uint64, row int32) {
-	if e := d.byTrailRow[row]; e != 0 {
-		in := &d.table.Words()[e+elementIn]
+func (c *elementCounts) Enter(state *uint64, row int32) {
+	if e := c.byRow[row]; e != 0 {
+		in := &c.Elements.Words()[e+elementIn]
 		if *in++; *in == 1 {
-			k[d.Word]++
+			*state++
 		}
 	}
 }
 
-// Leave reverses Enter.
-func (d *TrailingDistinct) Leave(k []uint64, row int32) error {
-	e := d.byTrailRow[row]
+func (c *elementCounts) Leave(state *uint64, row int32) error {
+	e := c.byRow[row]
 	if e == 0 {
 		return nil
 	}
-	w := d.table.Words()[e:]
+	w := c.Elements.Words()[e:]
 	if w[elementIn]--; w[elementIn] == 0 {
-		k[d.Word]--
+		*state--
 	}
 	if w[elementRows]--; w[elementRows] == 0 {
-		return d.table.Remove(e)
+		return c.Elements.Remove(e)
 	}
 	return nil
 }
+
+func (*elementCounts) Emit(_ Accumulator, state uint64, out *columnar.Buffer) {
+	out.AppendInt64(int64(state))
+}
+
+// trailingHashes is approx_count_distinct over trailing windows. Those keep every row anyway, so it
+// counts the distinct hashes instead of estimating their number.
+type trailingHashes struct {
+	elementCounts
+	list wordList
+}
+
+// Track implements Tracked.
+func (c *approxDistinct) Track(m TrackerMemory) Tracker {
+	return &trailingHashes{elementCounts{TrackerMemory: m}, c.list}
+}
+
+func (c *trailingHashes) Take(row int32, r *TrackedRow) error {
+	hash, found, err := c.list.takeOnly(r.Table, r.Partial)
+	var element statestore.Slot
+	if found && err == nil {
+		var value [8]byte
+		element, err = c.findOne(r.Partition, r.Key, binary.BigEndian.AppendUint64(value[:0], hash))
+	}
+	if err != nil {
+		return err
+	}
+	return c.assign(row, element)
+}
+
+// TrailingDistinct is count_distinct over trailing windows. Its values are not in the partial
+// aggregates, so each Take must follow a call of Next or Restore.
+type TrailingDistinct struct {
+	elementCounts
+	staged *Distinct
+	slots  []statestore.Slot // of the staged elements
+	passed int               // staged elements of earlier rows
+	next   statestore.Slot   // for Take
+}
+
+// Track implements Tracked. The result is a *TrailingDistinct.
+func (d *Distinct) Track(m TrackerMemory) Tracker {
+	return &TrailingDistinct{elementCounts: elementCounts{TrackerMemory: m}, staged: d}
+}
+
+// Lift finds the elements of a dense batch, whose rows are listed in rows.
+func (d *TrailingDistinct) Lift(b *columnar.Batch, arg arrow.Array, rows []int32) (err error) {
+	d.staged.stageAll(&Input{Keys: b.Keys, Rows: rows}, arg)
+	d.slots, err = d.find(&d.staged.keys)
+	d.passed = 0
+	return err
+}
+
+// Next selects the element of the batch's next row, whose key is given. It returns the encoded value,
+// or nil for null.
+func (d *TrailingDistinct) Next(row int32, key []byte) []byte {
+	if d.next = 0; d.passed == len(d.slots) || d.staged.from[d.passed] != row {
+		return nil
+	}
+	d.next = d.slots[d.passed]
+	d.passed++
+	return d.staged.keys.Key(int32(d.passed - 1))[len(key):]
+}
+
+// Restore selects a value that Next has returned in an earlier run.
+func (d *TrailingDistinct) Restore(partition int32, key, value []byte) (err error) {
+	d.next, err = d.findOne(partition, key, value)
+	return err
+}
+
+// Take implements Tracker.
+func (d *TrailingDistinct) Take(row int32, _ *TrackedRow) error { return d.assign(row, d.next) }

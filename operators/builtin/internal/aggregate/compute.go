@@ -297,11 +297,11 @@ func (c *computation) accumulators() []aggfunc.Accumulator {
 	return accs
 }
 
-// addTo adds p's rows to all accumulators; values holds the results of c.programs.
+// addTo adds p's rows to all accumulators that are not nil; values holds the results of c.programs.
 func (c *computation) addTo(accs []aggfunc.Accumulator, p *aggfunc.Input, values []arrow.Array) error {
 	for i, acc := range accs {
 		call := &c.calls[i]
-		if call.shared {
+		if call.shared || acc == nil {
 			continue
 		}
 		var arg arrow.Array
@@ -318,13 +318,13 @@ func (c *computation) addTo(accs []aggfunc.Accumulator, p *aggfunc.Input, values
 	return nil
 }
 
-// merge applies m to all accumulators.
+// merge applies m to all accumulators that are not nil.
 func (c *computation) merge(accs []aggfunc.Accumulator, m *aggfunc.Merge) error {
 	if len(m.Src) == 0 { // a table without rows has no words either
 		return nil
 	}
 	for i, acc := range accs {
-		if c.calls[i].shared {
+		if c.calls[i].shared || acc == nil {
 			continue
 		}
 		if err := acc.Merge(m); err != nil {

@@ -26,6 +26,7 @@ import (
 //
 // When the window's start passes the split, the split moves to the last row. Each row is merged a few
 // times, however long the window. Functions need not support retraction, which none could for floats.
+// Those with large partials, such as sets and histograms, have an aggfunc.Tracker instead.
 //
 //  1. Rows arrive in window order (event time, or row number within the key), so a window's
 //     rows are contiguous.
@@ -36,13 +37,17 @@ import (
 type trail struct {
 	window window.Trailing
 	states partials
-	keys   *statestore.Table // per key: the words below, then a count per distinct
+	keys   *statestore.Table // per key: the words below, then one per tracker
 	rows   []trailRow        // index 0 is unused
 	unused []int32           // free list for rows
-	panes  []trailPane       // ascending; time windows only
+	visits []trailVisit      // by ascending pane; time windows only
 	stored trailStore
 
-	distinct []*aggfunc.TrailingDistinct
+	trackers []aggfunc.Tracker
+	tracked  []trackedCall   // by call
+	distinct []trailDistinct // those of the trackers whose values are stored after the partial
+	taken    aggfunc.TrackedRow
+	slot     [1]statestore.Slot
 	scratch  *statestore.View
 	slots    []statestore.Slot // of keys, by row of the batch
 	lifted   []statestore.Slot
@@ -74,28 +79,33 @@ type trailRow struct {
 // trailRowBytes is the memory that a trailRow takes.
 const trailRowBytes = 24
 
-// trailPane lists the keys with rows in a time interval, so that idle keys can be evicted.
-type trailPane struct {
-	start int64
-	keys  []statestore.Slot
+// trailVisit records that a key has rows in a pane, so that idle keys can be evicted.
+type trailVisit struct {
+	pane int64
+	key  statestore.Slot
+}
+
+// trackedCall is a call's own accumulator and the index of its tracker. Both are zero for a call
+// that is computed from partials.
+type trackedCall struct {
+	acc     aggfunc.Accumulator
+	tracker int
+}
+
+type trailDistinct struct {
+	*aggfunc.TrailingDistinct
+	arg int // index of the argument's program
 }
 
 func newTrail(w window.Trailing, c *computation) trail {
-	t := trail{window: w, states: partials{compute: c, accs: c.accumulators()}, rows: make([]trailRow, 1)}
-	for i, acc := range t.states.accs {
-		if d, ok := acc.(*aggfunc.Distinct); ok {
-			trailing, emitter := d.Trailing(c.calls[i].arg, uint32(trailWords+len(t.distinct)))
-			t.distinct, t.states.accs[i] = append(t.distinct, trailing), emitter
-		}
-	}
-	return t
+	return trail{window: w, states: partials{compute: c, accs: c.accumulators()}, rows: make([]trailRow, 1)}
 }
 
-// Spaces of the scratch state; the element spaces follow.
+// Spaces of the scratch state.
 const (
 	trailStates = iota
 	trailKeys
-	trailElements
+	trailElements // a namespace per tracker
 )
 
 func (t *trail) open(v *statestore.View, space uint8) error {
@@ -103,16 +113,14 @@ func (t *trail) open(v *statestore.View, space uint8) error {
 	if err := t.states.open(t.scratch, trailStates); err != nil {
 		return err
 	}
-	keys, err := t.scratch.Tables(trailKeys, statestore.Layout{Words: trailWords + len(t.distinct)})
+	if err := t.openTrackers(); err != nil {
+		return err
+	}
+	keys, err := t.scratch.Tables(trailKeys, statestore.Layout{Words: trailWords + len(t.trackers)})
 	if err != nil {
 		return err
 	}
 	t.keys = keys.At(0)
-	for i, d := range t.distinct {
-		if err := d.Open(t.scratch, trailElements+uint8(i)); err != nil {
-			return err
-		}
-	}
 	if err := t.stored.open(v, space, t.window); err != nil || !t.window.Rows {
 		return err
 	}
@@ -128,15 +136,41 @@ func (t *trail) open(v *statestore.View, space uint8) error {
 	return nil
 }
 
+// openTrackers creates a tracker for each call that needs one, or shares that of an earlier call.
+func (t *trail) openTrackers() error {
+	elements, err := t.scratch.Tables(trailElements, aggfunc.TrackedLayout)
+	if err != nil {
+		return err
+	}
+	c := t.states.compute
+	t.tracked = make([]trackedCall, len(c.calls))
+	for i, acc := range t.states.accs {
+		tracked, ok := acc.(aggfunc.Tracked)
+		if !ok {
+			continue
+		}
+		if c.calls[i].shared {
+			t.tracked[i] = trackedCall{acc, t.tracked[c.sharedWith(i)].tracker}
+			continue
+		}
+		tracker := tracked.Track(aggfunc.TrackerMemory{View: t.scratch, Elements: elements.At(int64(i))})
+		t.tracked[i], t.trackers = trackedCall{acc, len(t.trackers)}, append(t.trackers, tracker)
+		if d, ok := tracker.(*aggfunc.TrailingDistinct); ok {
+			t.distinct, t.states.accs[i] = append(t.distinct, trailDistinct{d, c.calls[i].arg}), nil
+		}
+	}
+	return nil
+}
+
 func (t *trail) discard() {
 	if t.scratch != nil {
 		t.scratch.Discard()
 	}
 }
 
-// process adds a dense, sorted batch and calls fn with each row and its window's partial,
-// which is valid only during the call.
-func (t *trail) process(b *columnar.Batch, values []arrow.Array, fn func(row int32, window statestore.Slot)) error {
+// process adds a dense, sorted batch and appends each row's results to a buffer per call. For a
+// result that fails it appends null and calls fail.
+func (t *trail) process(b *columnar.Batch, values []arrow.Array, results []*columnar.Buffer, fail func(row int32, call int, cause error)) error {
 	// Number the rows, so that first and last break ties as the window does.
 	ranked := *b
 	ranked.Pos = t.stored.positions(b.Rows)
@@ -145,7 +179,7 @@ func (t *trail) process(b *columnar.Batch, values []arrow.Array, fn func(row int
 		return err
 	}
 	for _, d := range t.distinct {
-		if err := d.Lift(b, values, t.states.all[:b.Rows]); err != nil {
+		if err := d.Lift(b, values[d.arg], t.states.all[:b.Rows]); err != nil {
 			return err
 		}
 	}
@@ -153,7 +187,13 @@ func (t *trail) process(b *columnar.Batch, values []arrow.Array, fn func(row int
 	if err := t.keys.Upsert((*statestore.Keys)(b.Keys), t.states.all[:b.Rows], t.slots); err != nil {
 		return err
 	}
-	for i, key := range t.slots {
+	if !t.window.Rows {
+		t.stored.horizon = max(b.EventTime[b.Rows-1], columnar.MinTime+t.window.Size) - t.window.Size
+	}
+	var i, call int
+	failed := func(_ int, cause error) { fail(int32(i), call, cause) }
+	for ; i < b.Rows; i++ {
+		key := t.slots[i]
 		at := b.EventTime[i]
 		if t.window.Rows {
 			at = int64(t.keys.Words()[key+trailAt]) + 1
@@ -163,21 +203,19 @@ func (t *trail) process(b *columnar.Batch, values []arrow.Array, fn func(row int
 		if err := t.store(b.Keys, int32(i), at, t.lifted[i]); err != nil {
 			return err
 		}
-		row, err := t.add(at, t.lifted[i])
-		if err != nil {
+		if err := t.enter(key, b.Keys.Partition[i], b.Keys.Key(int32(i)), at, t.lifted[i]); err != nil {
 			return err
 		}
-		for _, d := range t.distinct {
-			d.Assign(row, d.ByRow[i])
-		}
-		if err := t.enter(key, row); err != nil {
+		if t.slot[0], err = t.result(key); err != nil {
 			return err
 		}
-		window, err := t.result(key)
-		if err != nil {
-			return err
+		for call = range results {
+			if c := t.tracked[call]; c.acc != nil {
+				t.trackers[c.tracker].Emit(c.acc, t.keys.Words()[int(key)+trailWords+c.tracker], results[call])
+			} else {
+				t.states.accs[call].Emit(t.states.table, t.slot[:], results[call], failed)
+			}
 		}
-		fn(int32(i), window)
 	}
 	return nil
 }
@@ -198,8 +236,18 @@ func (t *trail) add(at int64, state statestore.Slot) (int32, error) {
 	return row, t.scratch.Charge(trailRowBytes * int64(cap(t.rows)-had))
 }
 
-// enter makes a row the last one of its key and moves the key's window up to it.
-func (t *trail) enter(key statestore.Slot, row int32) error {
+// enter adds a row as the last one of its key and moves the key's window up to it.
+func (t *trail) enter(key statestore.Slot, partition int32, keyBytes []byte, at int64, state statestore.Slot) error {
+	row, err := t.add(at, state)
+	if err != nil {
+		return err
+	}
+	t.taken = aggfunc.TrackedRow{Table: t.states.table, Partial: state, Partition: partition, Key: keyBytes}
+	for _, tracker := range t.trackers {
+		if err := tracker.Take(row, &t.taken); err != nil {
+			return err
+		}
+	}
 	r := &t.rows[row]
 	if err := t.expire(key, r.at-t.window.Size); err != nil {
 		return err
@@ -214,8 +262,8 @@ func (t *trail) enter(key statestore.Slot, row int32) error {
 	if !t.window.Rows {
 		t.registerKey(key, r.at)
 	}
-	for _, d := range t.distinct {
-		d.Enter(k, row)
+	for i, tracker := range t.trackers {
+		tracker.Enter(&k[trailWords+i], row)
 	}
 	if k[trailRecent] != 0 {
 		return t.states.merge(statestore.Slot(k[trailRecent]), r.state)
@@ -228,13 +276,9 @@ func (t *trail) enter(key statestore.Slot, row int32) error {
 // registerKey records in the pane of an event time that a key has rows there.
 func (t *trail) registerKey(key statestore.Slot, at int64) {
 	start := t.stored.pane(at)
-	if n := len(t.panes); n == 0 || t.panes[n-1].start != start {
-		t.panes = append(t.panes, trailPane{start: start})
-	}
 	if seen := &t.keys.Words()[key+trailSeen]; *seen != columnar.OrderedInt64(start) {
 		*seen = columnar.OrderedInt64(start)
-		p := &t.panes[len(t.panes)-1]
-		p.keys = append(p.keys, key)
+		t.visits = append(t.visits, trailVisit{start, key})
 	}
 }
 
@@ -253,8 +297,8 @@ func (t *trail) expire(key statestore.Slot, upTo int64) error {
 		if k[trailSplit] == uint64(head) {
 			k[trailSplit] = 0
 		}
-		for _, d := range t.distinct {
-			if err := d.Leave(k, head); err != nil {
+		for i, tracker := range t.trackers {
+			if err := tracker.Leave(&k[trailWords+i], head); err != nil {
 				return err
 			}
 		}
@@ -288,9 +332,6 @@ func (t *trail) result(key statestore.Slot) (statestore.Slot, error) {
 			return 0, err
 		}
 		window = t.merged
-	}
-	for _, d := range t.distinct {
-		t.states.table.Words()[window+d.CountWord()] = k[d.Word]
 	}
 	return window, nil
 }
@@ -362,22 +403,20 @@ func (t *trail) evict(now int64) error {
 		return nil // at the end of input: a later run continues from here
 	}
 	upTo := now - t.window.Size
-	for len(t.panes) > 0 && t.panes[0].start+t.stored.length <= upTo {
-		for _, key := range t.panes[0].keys {
-			// The slot may now belong to another key, whose rows of that time have expired too.
-			if t.keys.Words()[key+trailHead] == 0 {
-				continue
-			}
-			if err := t.expire(key, upTo); err != nil {
+	for ; len(t.visits) > 0 && t.visits[0].pane+t.stored.length <= upTo; t.visits = t.visits[1:] {
+		// The slot may now belong to another key, whose rows of that time have expired too.
+		key := t.visits[0].key
+		if t.keys.Words()[key+trailHead] == 0 {
+			continue
+		}
+		if err := t.expire(key, upTo); err != nil {
+			return err
+		}
+		if t.keys.Words()[key+trailHead] == 0 {
+			if err := t.keys.Remove(key); err != nil {
 				return err
 			}
-			if t.keys.Words()[key+trailHead] == 0 {
-				if err := t.keys.Remove(key); err != nil {
-					return err
-				}
-			}
 		}
-		t.panes = t.panes[1:]
 	}
 	t.stored.evict(upTo)
 	return nil
@@ -389,7 +428,7 @@ func (t *trail) store(keys *columnar.Keys, row int32, at int64, state statestore
 	b := append(binary.AppendUvarint(t.record[:0], uint64(len(key))), key...)
 	b = t.states.encode(binary.AppendVarint(b, at), state)
 	for _, d := range t.distinct {
-		b = appendMaybe(b, d.Element(row, key))
+		b = appendMaybe(b, d.Next(row, key))
 	}
 	t.record = b
 	return t.stored.add(keys.Partition[row], at, b)
@@ -428,21 +467,15 @@ func (t *trail) restore(r *trailRecord) error {
 	if err := t.states.decode(&r.rest, state); err != nil {
 		return err
 	}
-	row, err := t.add(r.at, state)
-	if err != nil {
-		return err
-	}
 	for _, d := range t.distinct {
-		element, err := d.Restore(r.partition, r.key, readMaybe(&r.rest))
-		if err != nil {
+		if err := d.Restore(r.partition, r.key, readMaybe(&r.rest)); err != nil {
 			return err
 		}
-		d.Assign(row, element)
 	}
 	if r.rest.Err != nil {
 		return r.rest.Err
 	}
-	return t.enter(slot, row)
+	return t.enter(slot, r.partition, r.key, r.at, state)
 }
 
 // flush writes the trail to state. Call it before every epoch ends.

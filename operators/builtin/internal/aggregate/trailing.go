@@ -14,7 +14,6 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/held"
-	"github.com/millrace/millrace/statestore"
 )
 
 // planTrailing plans an aggregate with a trailing window.
@@ -43,7 +42,8 @@ func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 		Output: output, Columns: [][]string{verb.ColumnsOf(schema, compute.programs, by.Names...)}, Through: verb.AllThrough(schema), Class: operators.Exact, Key: [][]string{by.Names}, Positions: true,
 		MayFail:        compute.mayFail || verb.AnyMayFail(compute.programs),
 		Timing:         verb.PointTiming(w.Lateness, 0),
-		StateVersion:   1,
+		StateVersion:   2, // buffered rows can be in panes longer than a second
+		OldestState:    1,
 		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", by, w, strings.Join(compute.notes, ", ")),
 		KeepsEventTime: true,
 		Keeps:          fmt.Sprintf("rows until the watermark is %s, and what the functions need of the %s of each key", verb.PastText(w.Lateness), w),
@@ -104,7 +104,6 @@ type trailing struct {
 	cols   []arrow.Array
 	values []arrow.Array
 	added  []*columnar.Buffer // the computed columns
-	slot   [1]statestore.Slot
 }
 
 func newTrailing(waiting, output *columnar.Schema, key, args []int, eval *verb.Evaluator, w window.Trailing, c *computation) *trailing {
@@ -158,16 +157,9 @@ func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
 		c.Reset(c.Type)
 	}
 	inputs := len(t.output.Columns) - len(t.added)
-	row, column, errs := int32(0), 0, []verb.Failure(nil)
-	fail := func(_ int, cause error) {
-		errs = append(errs, verb.Failure{Row: row, Cause: fmt.Errorf("%s: %w", t.output.Columns[inputs+column].Name, cause)})
-	}
-	err := t.past.process(b, t.values, func(i int32, window statestore.Slot) {
-		row, t.slot[0] = i, window
-		for c, acc := range t.past.states.accs {
-			column = c
-			acc.Emit(t.past.states.table, t.slot[:], t.added[c], fail)
-		}
+	var errs []verb.Failure
+	err := t.past.process(b, t.values, t.added, func(row int32, call int, cause error) {
+		errs = append(errs, verb.Failure{Row: row, Cause: fmt.Errorf("%s: %w", t.output.Columns[inputs+call].Name, cause)})
 	})
 	if err != nil {
 		return err

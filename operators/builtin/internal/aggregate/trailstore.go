@@ -30,8 +30,11 @@ type trailStore struct {
 	view   *statestore.View
 	tables *statestore.Tables
 	length int64 // of a pane: microseconds; 0 if the window is a number of rows
-	next   uint64
-	unread []int64 // panes stored before the restart, ascending
+	// horizon is a time that no later window reaches. Panes that end by then are not written, since
+	// the epoch would only drop them: in a quiet stream that would be a table for each row.
+	horizon int64
+	next    uint64
+	unread  []int64 // panes stored before the restart, ascending
 
 	current int64    // the pane of the pending rows
 	pending [][]byte // unwritten rows, by state partition
@@ -102,7 +105,9 @@ func (s *trailStore) add(partition int32, at int64, row []byte) error {
 	pane := s.current
 	switch {
 	case s.length > 0:
-		pane = s.pane(at)
+		if pane = s.pane(at); pane+s.length <= s.horizon {
+			return nil
+		}
 	case len(s.sizes) == 0 || s.sizes[len(s.sizes)-1] >= paneRows:
 		pane++
 		s.sizes = append(s.sizes, 0)
