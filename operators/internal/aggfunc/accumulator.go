@@ -58,7 +58,6 @@ func (p *Input) Locate(b *columnar.Batch, rows []int32) error {
 type Merge struct {
 	Into, From Groups
 	Dst, Src   []statestore.Slot
-	Partial    bool // From may have many groups that are not in Src
 }
 
 // Locate finds or inserts the destination of each source group.

@@ -108,23 +108,13 @@ func (d *Distinct) Reset() {
 	d.from = d.from[:0]
 }
 
-// Merge finds each group's elements by key prefix.
+// Merge implements Accumulator. If From has elements, Src must list all of its groups.
 func (d *Distinct) Merge(m *Merge) error {
 	if len(m.From.Elements) == 0 {
 		return d.count.Merge(m) // correct for a new key; otherwise the caller must recount
 	}
 	d.Reset()
 	elements := m.From.Elements[d.location.Element]
-	if m.Partial {
-		for i, s := range m.Src {
-			d.group = m.From.Table.Key(d.group[:0], s)
-			d.slots = elements.Under(m.From.Table.Partition(s), d.group, d.slots[:0])
-			for _, e := range d.slots {
-				d.stageMerged(elements, e, int32(i))
-			}
-		}
-		return d.upsert(&m.Into, m.Dst)
-	}
 	d.at = append(d.at[:0], make([]int32, len(m.From.Table.Words()))...)
 	for i, s := range m.Src {
 		d.at[s] = int32(i)

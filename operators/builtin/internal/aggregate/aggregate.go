@@ -30,6 +30,7 @@ const (
 	windowsVersion   = 1 // a table per window
 	panesVersion     = 2 // hopping windows use panes; per-window tables are still read
 	histogramVersion = 3 // percentiles have adaptive histograms; the fixed ones are still read
+	carriedVersion   = 4 // sessions keep the elements of earlier panes in one namespace
 )
 
 //go:embed aggregate.md
@@ -120,6 +121,9 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	if compute.hasHistograms() {
 		plan.StateVersion, plan.OldestState = histogramVersion, windowsVersion
+	}
+	if w.Gap > 0 && compute.elements > 0 {
+		plan.StateVersion, plan.OldestState = carriedVersion, windowsVersion
 	}
 	if emit == onChange {
 		plan.Table = &operators.Table{Key: append(slices.Clone(by.Names), windowStart)}

@@ -2,10 +2,9 @@ package aggregate
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
@@ -56,9 +55,9 @@ type early struct {
 	out      table.Changes
 
 	changed   []statestore.Changed
-	slot      [1]statestore.Slot
-	key       []byte
-	old       [][2][]byte // keys and values of previously emitted rows
+	slots     []statestore.Slot
+	key, upTo []byte
+	old       []emittedRow
 	oldKeys   []*columnar.Buffer
 	oldOthers []*columnar.Buffer
 }
@@ -70,6 +69,12 @@ type earlyResult struct {
 	first, last int64
 	final       bool
 	cause       error // why the result failed
+}
+
+// emittedRow is a result in state, whose key is that of its group followed by first.
+type emittedRow struct {
+	first uint64 // by columnar.OrderedInt64
+	text  []byte // valid until the next write
 }
 
 // emittedSpace is the state namespace of emitted rows.
@@ -94,13 +99,8 @@ func (e *early) advance(watermark int64, out operators.Output, c *resultEmitter)
 		if !found || !e.windows.Due(label, watermark) {
 			return e.flush(out)
 		}
-		table := e.panes.rows.At(label)
-		start, end := e.windows.Bounds(label)
-		for _, s := range c.sorter.Sort(table) {
-			e.trace(e.traces.Of(label, table, s))
-			if err := e.add(table, s, earlyResult{first: start, last: start, final: true}, end, out); err != nil {
-				return err
-			}
+		if err := e.addWindow(label, c.sorter.Sort(e.panes.rows.At(label)), true, out); err != nil {
+			return err
 		}
 		e.panes.drop(label)
 		e.traces.Drop(label)
@@ -110,41 +110,65 @@ func (e *early) advance(watermark int64, out operators.Output, c *resultEmitter)
 // emitChanges emits the open tumbling windows that changed in this epoch.
 func (e *early) emitChanges(out operators.Output) error {
 	for _, label := range e.panes.rows.Namespaces(nil) {
-		table := e.panes.rows.At(label)
-		_, e.changed = table.Changed(e.changed[:0])
-		start, end := e.windows.Bounds(label)
+		_, e.changed = e.panes.rows.At(label).Changed(e.changed[:0])
+		e.slots = e.slots[:0]
 		for _, c := range e.changed {
-			e.trace(e.traces.Of(label, table, c.Is))
-			if err := e.add(table, c.Is, earlyResult{first: start, last: start}, end, out); err != nil {
-				return err
-			}
+			e.slots = append(e.slots, c.Is)
+		}
+		if err := e.addWindow(label, e.slots, false, out); err != nil {
+			return err
 		}
 	}
 	return e.flush(out)
 }
 
+// addWindow queues the results of some keys of a tumbling window.
+func (e *early) addWindow(label int64, slots []statestore.Slot, final bool, out operators.Output) error {
+	t := e.panes.rows.At(label)
+	start, end := e.windows.Bounds(label)
+	for len(slots) > 0 {
+		n := min(len(slots), verb.ResultBatch-len(e.pending))
+		if e.traces.Has(label) {
+			for i, s := range slots[:n] {
+				e.contexts.Add(len(e.pending)+i, e.traces.Of(label, t, s))
+			}
+		}
+		t.Prefetch(slots[:n])
+		if err := e.add(t, earlyResult{first: start, last: start, final: final}, end, out, slots[:n]...); err != nil {
+			return err
+		}
+		slots = slots[n:]
+	}
+	return nil
+}
+
 // trace sets the trace context of the result that is added next.
 func (e *early) trace(context []byte) { e.contexts.Add(len(e.pending), context) }
 
-// add computes and queues the result in slot s, for a window that ends at end.
-func (e *early) add(t *statestore.Table, s statestore.Slot, r earlyResult, end int64, out operators.Output) error {
-	from := len(e.groups)
-	e.groups = t.Key(e.groups, s)
-	r.partition, r.key = t.Partition(s), len(e.groups)
-	if err := columnar.DecodeKey(e.groups[from:], e.cols[:e.keys]); err != nil {
-		return fmt.Errorf("aggregate: the key %x of a window: %w", e.groups[from:], err)
+// add computes and queues the results in slots, which must fit the batch, for a window that ends at end.
+func (e *early) add(t *statestore.Table, r earlyResult, end int64, out operators.Output, slots ...statestore.Slot) error {
+	first := len(e.pending)
+	for _, s := range slots {
+		from := len(e.groups)
+		e.groups = t.Key(e.groups, s)
+		r.partition, r.key = t.Partition(s), len(e.groups)
+		if err := columnar.DecodeKey(e.groups[from:], e.cols[:e.keys]); err != nil {
+			return fmt.Errorf("aggregate: the key %x of a window: %w", e.groups[from:], err)
+		}
+		e.cols[e.keys].AppendInt64(r.first)
+		e.cols[e.keys+1].AppendInt64(end)
+		e.cols[len(e.cols)-1].AppendBool(r.final)
+		e.pending = append(e.pending, r)
 	}
-	e.cols[e.keys].AppendInt64(r.first)
-	e.cols[e.keys+1].AppendInt64(end)
-	e.slot[0] = s
+	column := 0
+	fail := func(j int, cause error) {
+		e.pending[first+j].cause = fmt.Errorf("%s: %w", e.now.Schema.Columns[column].Name, cause)
+	}
 	for i, acc := range e.accs {
-		column := e.keys + 2 + i
-		acc.Emit(t, e.slot[:], e.cols[column], func(_ int, cause error) {
-			r.cause = fmt.Errorf("%s: %w", e.now.Schema.Columns[column].Name, cause)
-		})
+		column = e.keys + 2 + i
+		acc.Emit(t, slots, e.cols[column], fail)
 	}
-	e.cols[len(e.cols)-1].AppendBool(r.final)
-	if e.pending = append(e.pending, r); len(e.pending) < verb.ResultBatch {
+	if len(e.pending) < verb.ResultBatch {
 		return nil
 	}
 	return e.flush(out)
@@ -177,19 +201,11 @@ func (e *early) flush(out operators.Output) error {
 
 // replace retracts the rows that a result supersedes, then emits it.
 func (e *early) replace(row int32, r earlyResult, group []byte, out operators.Output) error {
-	at := len(group)
-	e.key = binary.BigEndian.AppendUint64(append(e.key[:0], group...), columnar.OrderedInt64(r.first))
-	upTo := binary.BigEndian.AppendUint64(slices.Clone(group), columnar.OrderedInt64(r.last)+1)
-	e.old = e.old[:0]
-	err := e.emitted.Scan(r.partition, emittedSpace, e.key, upTo, func(key, value []byte) bool {
-		e.old = append(e.old, [2][]byte{slices.Clone(key), slices.Clone(value)})
-		return true
-	})
-	if err != nil {
+	if err := e.findOld(r, group); err != nil {
 		return err
 	}
-	text := e.text.Key(row)
-	if len(e.old) == 1 && r.cause == nil && bytes.Equal(e.old[0][0][at:], e.key[at:]) && bytes.Equal(e.old[0][1], text) {
+	first, text := columnar.OrderedInt64(r.first), e.text.Key(row)
+	if len(e.old) == 1 && r.cause == nil && e.old[0].first == first && bytes.Equal(e.old[0].text, text) {
 		return nil
 	}
 	if err := e.out.Reserve(len(e.old)+1, out); err != nil {
@@ -198,10 +214,16 @@ func (e *early) replace(row int32, r earlyResult, group []byte, out operators.Ou
 	e.out.Trace = e.contexts.At(row)
 	for _, old := range e.old {
 		e.out.Begin(true)
-		if err := errors.Join(columnar.DecodeKey(group, e.oldKeys), columnar.DecodeKey(old[1], e.oldOthers)); err != nil {
+		if err := cmp.Or(columnar.DecodeKey(group, e.oldKeys), columnar.DecodeKey(old.text, e.oldOthers)); err != nil {
 			return fmt.Errorf("aggregate: decode an emitted result: %w", err)
 		}
-		if err := e.emitted.Delete(r.partition, emittedSpace, old[0]); err != nil {
+	}
+	keep := r.cause == nil && !r.final
+	for _, old := range e.old {
+		if keep && old.first == first {
+			continue
+		}
+		if err := e.emitted.Delete(r.partition, emittedSpace, e.emittedKey(group, old.first)); err != nil {
 			return err
 		}
 	}
@@ -213,8 +235,33 @@ func (e *early) replace(row int32, r earlyResult, group []byte, out operators.Ou
 	for i, c := range e.out.Cols {
 		c.AppendFrom(e.now.Cols[i], int(row))
 	}
-	if r.final {
+	if !keep {
 		return nil
 	}
-	return e.emitted.Put(r.partition, emittedSpace, e.key, text)
+	return e.emitted.Put(r.partition, emittedSpace, e.emittedKey(group, first), text)
+}
+
+// findOld sets e.old to the rows that a result supersedes. Only sessions need a scan, which makes the
+// store keep the rows sorted.
+func (e *early) findOld(r earlyResult, group []byte) error {
+	e.old = e.old[:0]
+	first := columnar.OrderedInt64(r.first)
+	if e.windows.Gap == 0 {
+		text, err := e.emitted.Get(r.partition, emittedSpace, e.emittedKey(group, first))
+		if text != nil {
+			e.old = append(e.old, emittedRow{first, text})
+		}
+		return err
+	}
+	e.upTo = append(e.upTo[:0], e.emittedKey(group, columnar.OrderedInt64(r.last)+1)...)
+	return e.emitted.Scan(r.partition, emittedSpace, e.emittedKey(group, first), e.upTo, func(key, text []byte) bool {
+		e.old = append(e.old, emittedRow{binary.BigEndian.Uint64(key[len(group):]), text})
+		return true
+	})
+}
+
+// emittedKey returns the state key of an emitted row. It is valid until the next call.
+func (e *early) emittedKey(group []byte, first uint64) []byte {
+	e.key = binary.BigEndian.AppendUint64(append(e.key[:0], group...), first)
+	return e.key
 }

@@ -15,32 +15,22 @@ import (
 type earlySessions struct {
 	early
 	sessions sessions
-	scratch  *statestore.View
-	whole    windowTables
+	whole    *statestore.Tables // scratch for a merged session
 	pairs    aggfunc.Merge
 	parts    []fragment            // of one session
 	done     map[fragment]struct{} // in this epoch
 }
 
-// fragment is the part of a session that lies in one pane.
-type fragment struct {
-	pane int64
-	slot statestore.Slot
-}
-
-func (e *earlySessions) open(v *statestore.View) error {
+func (e *earlySessions) open(v *statestore.View) (err error) {
 	if err := e.sessions.open(v); err != nil {
 		return err
 	}
-	e.emitted, e.scratch, e.done, e.pairs.Partial = v, v.Scratch(), map[fragment]struct{}{}, true
-	return e.whole.open(e.scratch, rowSpace, e.compute)
+	e.emitted, e.done = v, map[fragment]struct{}{}
+	e.whole, err = e.sessions.scratch.Tables(rowSpace, e.compute.layout)
+	return err
 }
 
-func (e *earlySessions) discard() {
-	if e.scratch != nil {
-		e.scratch.Discard()
-	}
-}
+func (e *earlySessions) discard() { e.sessions.discard() }
 
 func (e *earlySessions) advance(watermark int64, out operators.Output, c *resultEmitter) error {
 	if err := e.sessions.advance(watermark, out, c); err != nil {
@@ -55,7 +45,7 @@ func (e *earlySessions) end(t *statestore.Table, pane int64, over []statestore.S
 		w := t.Words()[s:]
 		r := earlyResult{first: columnar.FromOrderedInt64(^w[spanStart]), last: columnar.FromOrderedInt64(w[spanLast]), final: true}
 		e.trace(e.traces.Of(pane, t, s))
-		if err := e.add(t, s, r, r.last+e.windows.Gap, out); err != nil {
+		if err := e.add(t, r, r.last+e.windows.Gap, out, s); err != nil {
 			return err
 		}
 	}
@@ -120,15 +110,15 @@ func (e *earlySessions) merge(start int64, out operators.Output) error {
 			break
 		}
 	}
-	if len(e.parts) == 1 {
-		return e.add(e.panes.rows.At(last.pane), last.slot, r, end, out)
+	if t := e.panes.rows.At(last.pane); len(e.parts) == 1 && (e.compute.elements == 0 || !continued(t.Words()[last.slot:])) {
+		return e.add(t, r, end, out, last.slot)
 	}
 	m := &e.pairs
-	e.whole.at(0, &m.Into)
+	m.Into.Table = e.whole.At(0)
+	defer e.whole.Drop(0)
 	m.Src, m.Dst = append(m.Src[:0], 0), append(m.Dst[:0], 0)
 	for _, p := range e.parts {
-		e.panes.at(p.pane, &m.From)
-		m.Src[0] = p.slot
+		m.From.Table, m.Src[0] = e.panes.rows.At(p.pane), p.slot
 		if err := m.Into.Table.UpsertFrom(m.From.Table, m.Src, m.Dst); err != nil {
 			return err
 		}
@@ -136,9 +126,14 @@ func (e *earlySessions) merge(start int64, out operators.Output) error {
 			return err
 		}
 	}
-	err := e.add(m.Into.Table, m.Dst[0], r, end, out)
-	e.whole.drop(0)
-	return err
+	for _, elements := range e.sessions.elements {
+		n, err := elements.count(e.parts...)
+		if err != nil {
+			return err
+		}
+		m.Into.Table.Words()[m.Dst[0]+elements.word] = n
+	}
+	return e.add(m.Into.Table, r, end, out, m.Dst[0])
 }
 
 // touch reports whether p starts less than a gap after before ends.

@@ -169,6 +169,13 @@ func (a *aggregate) add(to *windowTables, b *columnar.Batch, rows []int32, label
 // Watermark emits and drops the windows that are final, by ascending end.
 func (a *aggregate) Watermark(t int64, out operators.Output) error {
 	a.watermark = t
+	if err := a.advance(t, out); err != nil {
+		return err
+	}
+	return a.emitter.flush(out)
+}
+
+func (a *aggregate) advance(t int64, out operators.Output) error {
 	if a.strategy != nil {
 		return a.strategy.advance(t, out, &a.emitter)
 	}

@@ -116,7 +116,16 @@ func (r *slidingRun) end() []string {
 }
 
 func (r *slidingRun) Emit(b *columnar.Batch) error {
-	r.rows = append(r.rows, fmt.Sprint(b.Cols, b.EventTime, b.Sel))
+	for i := range b.Selected() {
+		var values []any
+		for _, col := range b.Cols {
+			values = append(values, col.ValueStr(int(i)))
+		}
+		if b.EventTime != nil {
+			values = append(values, b.EventTime[i])
+		}
+		r.rows = append(r.rows, fmt.Sprintln(values...))
+	}
 	for _, retract := range b.Back {
 		if retract {
 			r.back++

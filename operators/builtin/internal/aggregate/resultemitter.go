@@ -15,7 +15,7 @@ import (
 )
 
 // resultEmitter turns the rows of a window's table into result rows. It owns the memory of
-// the batches that it emits.
+// the batches that it emits. A batch can hold several windows, since those of a quiet stream have few rows.
 type resultEmitter struct {
 	schema  *columnar.Schema
 	keys    int // number of leading key columns
@@ -35,7 +35,7 @@ func newResultEmitter(output *columnar.Schema, keys int, w window.Assigner, trac
 	return resultEmitter{schema: output, keys: keys, windows: w, traces: traces, cols: verb.NewBuffers(output.Columns), arrs: make([]arrow.Array, len(output.Columns))}
 }
 
-// emit sends the results of a window in the order of the key's bytes. Call it once per window.
+// emit queues the results of a window in the order of the key's bytes. Call it once per window.
 func (c *resultEmitter) emit(t *statestore.Table, label int64, accs []aggfunc.Accumulator, out operators.Output) error {
 	start, end := c.windows.Bounds(label)
 	if err := c.emitSlots(t, label, c.sorter.Sort(t), func(statestore.Slot) (int64, int64) { return start, end }, accs, out); err != nil {
@@ -50,30 +50,30 @@ func (c *resultEmitter) emit(t *statestore.Table, label int64, accs []aggfunc.Ac
 	return c.traces.Carry(label, next, since) // some rows may be in the next window too
 }
 
-// emitSlots sends the results of some keys, each with the bounds of its window.
+// emitSlots queues the results of some keys, each with the bounds of its window.
 func (c *resultEmitter) emitSlots(t *statestore.Table, label int64, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator, out operators.Output) error {
 	for len(slots) > 0 {
-		n := min(len(slots), verb.ResultBatch)
-		if c.contexts.Reset(); c.traces.Has(label) {
+		n := min(len(slots), verb.ResultBatch-len(c.times))
+		if c.traces.Has(label) {
 			for i, s := range slots[:n] {
-				c.contexts.Add(i, c.traces.Of(label, t, s))
+				c.contexts.Add(len(c.times)+i, c.traces.Of(label, t, s))
 			}
 		}
-		if err := c.emitBatch(t, slots[:n], bounds, accs, out); err != nil {
+		if err := c.add(t, slots[:n], bounds, accs); err != nil {
 			return err
 		}
-		slots = slots[n:]
+		if slots = slots[n:]; c.full() {
+			if err := c.flush(out); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
 
-func (c *resultEmitter) emitBatch(t *statestore.Table, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator, out operators.Output) error {
-	for i, col := range c.schema.Columns {
-		c.cols[i].Reset(col.Type)
-	}
-	c.times = c.times[:0]
-	c.errs = c.errs[:0]
-	key, start, rest := c.cols[:c.keys], c.cols[c.keys], c.cols[c.keys+1:]
+func (c *resultEmitter) add(t *statestore.Table, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator) error {
+	key, start, rest, first := c.cols[:c.keys], c.cols[c.keys], c.cols[c.keys+1:], len(c.times)
+	t.Prefetch(slots)
 	for _, s := range slots {
 		c.key = t.Key(c.key[:0], s)
 		if err := columnar.DecodeKey(c.key, key); err != nil {
@@ -84,14 +84,38 @@ func (c *resultEmitter) emitBatch(t *statestore.Table, slots []statestore.Slot, 
 		rest[0].AppendInt64(end)
 		c.times = append(c.times, end-1)
 	}
-	for i := range rest[1:] {
-		accs[i].Emit(t, slots, rest[1+i], func(j int, cause error) {
-			c.errs = append(c.errs, verb.Failure{Row: int32(j), Cause: fmt.Errorf("%s: %w", c.schema.Columns[c.keys+2+i].Name, cause)})
-		})
+	column := c.keys + 2
+	fail := func(j int, cause error) {
+		c.errs = append(c.errs, verb.Failure{Row: int32(first + j), Cause: fmt.Errorf("%s: %w", c.schema.Columns[column].Name, cause)})
+	}
+	for i, acc := range accs {
+		column = c.keys + 2 + i
+		acc.Emit(t, slots, c.cols[column], fail)
+	}
+	return nil
+}
+
+func (c *resultEmitter) full() bool {
+	size := 0
+	for _, col := range c.cols {
+		size += col.Bytes()
+	}
+	return len(c.times) == verb.ResultBatch || size >= verb.ResultBytes
+}
+
+// flush sends the queued results.
+func (c *resultEmitter) flush(out operators.Output) error {
+	if len(c.times) == 0 {
+		return nil
 	}
 	for i, col := range c.cols {
 		c.arrs[i] = col.Array()
 	}
-	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(slots), EventTime: c.times, Traces: c.contexts.OrNil()}
-	return verb.EmitValid(b, c.errs, out)
+	err := verb.EmitValid(&columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(c.times), EventTime: c.times, Traces: c.contexts.OrNil()}, c.errs, out)
+	for _, col := range c.cols {
+		col.Reset(col.Type)
+	}
+	c.times, c.errs = c.times[:0], c.errs[:0]
+	c.contexts.Reset()
+	return err
 }

@@ -23,12 +23,20 @@ import (
 //  2. A decided fragment is removed from its pane. An empty pane is dropped with its elements.
 type sessions struct {
 	windowState
-	ending map[int64][]statestore.Slot // per closed pane: the undecided keys, ordered by last row
-	over   []statestore.Slot
-	key    []byte
-	pairs  aggfunc.Merge
+	scratch  *statestore.View
+	elements []*sessionElements
+	ending   map[int64][]statestore.Slot // per closed pane: the undecided keys, ordered by last row
+	over     []statestore.Slot
+	key      []byte
+	pairs    aggfunc.Merge
 	// finished, if not nil, takes the finished sessions in place of the emitter.
 	finished func(t *statestore.Table, pane int64, over []statestore.Slot, out operators.Output) error
+}
+
+// fragment is the part of a session that lies in one pane.
+type fragment struct {
+	pane int64
+	slot statestore.Slot
 }
 
 // A group's leading words are the times of a fragment's first and last row, and
@@ -52,9 +60,19 @@ func addSpans(p *aggfunc.Input) {
 	}
 }
 
-func (s *sessions) open(*statestore.View) error {
-	s.ending, s.pairs.Partial = map[int64][]statestore.Slot{}, true
-	return nil
+// continued reports whether the fragment whose words are w continues a session of an earlier pane.
+func continued(w []uint64) bool { return w[spanStart] != w[spanFirst] }
+
+func (s *sessions) open(v *statestore.View) (err error) {
+	s.ending, s.scratch = map[int64][]statestore.Slot{}, v.Scratch()
+	s.elements, err = openSessionElements(&s.windowState, s.scratch)
+	return err
+}
+
+func (s *sessions) discard() {
+	if s.scratch != nil {
+		s.scratch.Discard()
+	}
 }
 
 // advance decides, in pane order, the fragments whose gap has elapsed at the watermark.
@@ -104,7 +122,7 @@ func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Out
 		return nil
 	}
 	m := &s.pairs
-	s.panes.at(pane, &m.From)
+	m.From.Table = s.panes.rows.At(pane)
 	s.over, m.Src = s.over[:0], m.Src[:0]
 	next := pane + s.windows.Gap
 	later := s.panes.rows.Lookup(next)
@@ -133,6 +151,9 @@ func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Out
 
 // emit sends the results of the keys in s.over.
 func (s *sessions) emit(t *statestore.Table, pane int64, out operators.Output, c *resultEmitter) error {
+	if err := s.countElements(t, pane); err != nil {
+		return err
+	}
 	if s.finished != nil {
 		return s.finished(t, pane, s.over, out)
 	}
@@ -140,6 +161,23 @@ func (s *sessions) emit(t *statestore.Table, pane int64, out operators.Output, c
 	return c.emitSlots(t, pane, s.over, func(slot statestore.Slot) (start, end int64) {
 		return columnar.FromOrderedInt64(^w[slot+spanStart]), columnar.FromOrderedInt64(w[slot+spanLast]) + s.windows.Gap
 	}, s.accs, out)
+}
+
+// countElements makes the distinct counts of the keys in s.over exact, and deletes their carried elements.
+func (s *sessions) countElements(t *statestore.Table, pane int64) error {
+	for _, e := range s.elements {
+		for _, slot := range s.over {
+			if !continued(t.Words()[slot:]) {
+				continue
+			}
+			n, err := e.count(fragment{pane, slot})
+			if err = cmp.Or(err, e.release(fragment{pane, slot}), t.Modify(slot)); err != nil {
+				return err
+			}
+			t.Words()[slot+e.word] = n
+		}
+	}
+	return nil
 }
 
 // continues reports whether the next pane has rows of the same session.
@@ -160,12 +198,17 @@ func (s *sessions) reaches(start, pane int64) bool { return pane-start <= s.wind
 // merge merges the fragments in s.pairs.Src into the next pane.
 func (s *sessions) merge(pane, next int64) error {
 	m := &s.pairs
-	s.panes.at(next, &m.Into)
+	m.Into.Table = s.panes.rows.At(next)
 	if err := m.Locate(); err != nil {
 		return err
 	}
 	into, from := m.Into.Table.Words(), m.From.Table.Words()
 	for i, slot := range m.Src {
+		for _, e := range s.elements {
+			if err := e.carry(fragment{pane, slot}, fragment{next, m.Dst[i]}); err != nil {
+				return err
+			}
+		}
 		start := &into[m.Dst[i]+spanStart]
 		*start = max(*start, from[slot+spanStart])
 	}

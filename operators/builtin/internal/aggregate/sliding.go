@@ -213,10 +213,8 @@ func (s *sliding) extendSuffix(panes []int64) error {
 
 // labels returns the non-empty panes in (behind, upTo].
 func (s *sliding) labels(behind, upTo int64) []int64 {
-	s.names = s.panes.rows.Namespaces(s.names[:0])
-	from, _ := slices.BinarySearch(s.names, behind+1)
-	to, _ := slices.BinarySearch(s.names, upTo+1)
-	return s.names[from:to]
+	s.names = s.panes.rows.Between(behind+1, upTo, s.names[:0])
+	return s.names
 }
 
 // add merges one table into another, without elements.
