@@ -64,7 +64,12 @@ func (s *Session) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 }
 
 // Broker returns a requestor for one broker. Its requests fail if the id is unknown.
-func (s *Session) Broker(id int32) kmsg.Requestor { return sessionBroker{s, id} }
+func (s *Session) Broker(id int32) kmsg.Requestor {
+	if id == s.node.NodeID() {
+		return localBroker{sessionBroker{s, id}}
+	}
+	return sessionBroker{s, id}
+}
 
 // sessionBroker is one broker as a Session sees it.
 type sessionBroker struct {
@@ -80,6 +85,12 @@ func (b sessionBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Resp
 	}
 	return s.outcome(s.node.requests.Send(ctx, b.id, s.caller, req))
 }
+
+// localBroker is the Session's own node, which reads fetched records into pooled buffers.
+type localBroker struct{ sessionBroker }
+
+// Recycle takes back one partition's records of a Fetch response. Nothing may refer to them.
+func (b localBroker) Recycle(records []byte) { server.PutBuffer(records, b.session.node.opts.strict) }
 
 // prepare sets the request's version. It depends on the feature level alone, so it suits
 // every node.

@@ -208,8 +208,9 @@ func (r *reader) fail(rec *record.Record, cause error) {
 
 // finishFetch releases the current fetch and sets the next offset.
 func (r *reader) finishFetch(next int64) {
-	r.next, r.fetched = next, nil
 	r.records.Release()
+	r.fetched.Release()
+	r.next, r.fetched = next, nil
 }
 
 // time returns a record's timestamp. A CDC tombstone gets none: it only repeats a delete, and its

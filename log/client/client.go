@@ -44,12 +44,18 @@ func (c *Client) Cluster() Cluster { return c.cluster }
 //
 // A call borrows the request's bytes and never modifies them. Even after ctx is done,
 // it returns only once nothing refers to them. Response bytes may be retained; they are
-// immutable, never pooled and possibly shared. The implementation picks the highest
-// request version that both sides support, so callers set both topic names and ids.
+// immutable and possibly shared, and reused only after Fetched.Release. The implementation picks
+// the highest request version that both sides support, so callers set both topic names and ids.
 type Cluster interface {
 	// Request routes req to the controller, a coordinator or any broker, depending on its
 	// type, and may retry it. Produce and Fetch use Broker instead.
 	Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error)
 	// Broker returns a requestor for one broker. It does not retry.
 	Broker(id int32) kmsg.Requestor
+}
+
+// recycler is a broker's requestor that reads each partition's records into a buffer of
+// their own, and can use it again. The log in this process has one.
+type recycler interface {
+	Recycle(records []byte)
 }

@@ -44,7 +44,8 @@ type Cursor struct {
 	seenAt time.Time // time of the last response; zero while fetches fail
 }
 
-// Fetched is a contiguous range of one partition. It is immutable and may be retained.
+// Fetched is a contiguous range of one partition. It is immutable and may be retained
+// until Release.
 type Fetched struct {
 	Partition TopicPartition
 	From      int64 // fetch offset; Records skips earlier records
@@ -59,6 +60,17 @@ type Fetched struct {
 	Bytes         int  // size of the record data received
 
 	decompressBytes int64
+	buffer          []byte   // holds Batches
+	recycler        recycler // takes buffer back; nil if it is left to the collector
+}
+
+// Release lets a later fetch reuse the memory of Batches, which spares clearing and collecting it.
+// Batches and all records read from them become invalid. Calling it is optional.
+func (f *Fetched) Release() {
+	if f.recycler != nil {
+		f.recycler.Recycle(f.buffer)
+	}
+	f.Batches, f.buffer, f.recycler = nil, nil, nil
 }
 
 // Next waits for the next range of the partition, or for ctx. A result holds no records if the

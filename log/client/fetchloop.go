@@ -50,9 +50,11 @@ func (l *fetchLoop) run() {
 				return
 			}
 		}
-		resp, err := l.f.c.cluster.Broker(l.broker).Request(l.f.ctx, req)
+		broker := l.f.c.cluster.Broker(l.broker)
+		resp, err := broker.Request(l.f.ctx, req)
 		if err == nil {
-			err = l.deliver(resp.(*kmsg.FetchResponse), parts)
+			pool, _ := broker.(recycler)
+			err = l.deliver(resp.(*kmsg.FetchResponse), parts, pool)
 		}
 		if err == nil {
 			b = backoff{}
@@ -138,7 +140,7 @@ func (l *fetchLoop) failed(parts []fetching) {
 }
 
 // deliver distributes a response to the cursors. It returns only top-level errors.
-func (l *fetchLoop) deliver(resp *kmsg.FetchResponse, parts []fetching) error {
+func (l *fetchLoop) deliver(resp *kmsg.FetchResponse, parts []fetching, pool recycler) error {
 	if err := brokerError(resp.ErrorCode, nil, "fetch"); err != nil {
 		return err
 	}
@@ -163,10 +165,10 @@ func (l *fetchLoop) deliver(resp *kmsg.FetchResponse, parts []fetching) error {
 		var err error
 		a := answers[p.c.Partition]
 		if a != nil && a.ErrorCode == 0 {
-			if len(parts) > maxSharedPartitions {
+			if pool == nil && len(parts) > maxSharedPartitions {
 				a.RecordBatches = bytes.Clone(a.RecordBatches)
 			}
-			got, err = l.f.read(p, a) // outside of the lock: it checks every byte
+			got, err = l.f.read(p, a, pool) // outside of the lock: it checks every byte
 		} else if a != nil && a.ErrorCode == kerr.OffsetOutOfRange.Code {
 			l.f.completeRange(p.c.Partition, a)
 		}
@@ -241,11 +243,12 @@ func (c *Cursor) resize(got *Fetched, a *kmsg.FetchResponseTopicPartition, recei
 }
 
 // read validates a partition's record data and filters out invisible batches.
-func (f *Fetcher) read(p fetching, a *kmsg.FetchResponseTopicPartition) (*Fetched, error) {
+func (f *Fetcher) read(p fetching, a *kmsg.FetchResponseTopicPartition, pool recycler) (*Fetched, error) {
 	got := &Fetched{
 		Partition: p.c.Partition, From: p.offset, Next: p.offset,
 		HighWatermark: a.HighWatermark, LastStable: a.LastStableOffset, LogStart: a.LogStartOffset,
 		Bytes: len(a.RecordBatches), decompressBytes: f.o.DecompressBytes,
+		buffer: a.RecordBatches, recycler: pool,
 	}
 	var aborted *abortedFilter
 	if f.o.Isolation == ReadCommitted {

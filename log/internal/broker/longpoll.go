@@ -158,11 +158,11 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 	}
 }
 
-// fetch reads from a partition, into pooled buffers unless the caller is in-process.
+// fetch reads from a partition into a pooled buffer.
 func (f *fetchState) fetch(part *fetchPart, maxBytes int, first bool) (replica.FetchResult, error) {
 	out := f.c.buffers
 	if out == nil {
-		return part.source.Fetch(part.next, maxBytes, f.isolation, first)
+		return part.source.FetchInto(callerBuffers{}, part.next, maxBytes, f.isolation, first)
 	}
 	out.resp, out.limit = f.resp, maxBytes
 	if first {
@@ -189,9 +189,6 @@ func (f *fetchState) stream(part *fetchPart, large *storage.Stored) {
 
 // join concatenates the records of two reads.
 func (f *fetchState) join(first, second []byte) []byte {
-	if f.c.buffers == nil {
-		return slices.Concat(first, second)
-	}
 	both := append(append(server.GetBuffer(len(first) + len(second))[:0], first...), second...)
 	server.PutBuffer(first, f.c.opts.Strict)
 	server.PutBuffer(second, f.c.opts.Strict)
@@ -254,6 +251,12 @@ func endOf(batches []byte) int64 {
 	}
 	return end
 }
+
+// callerBuffers allocates for an in-process caller, who keeps the records or recycles them.
+type callerBuffers struct{}
+
+// Buffer implements storage.Allocator.
+func (callerBuffers) Buffer(size int) []byte { return server.GetBuffer(size) }
 
 // fetchBuffers owns the records of a Fetch response on a connection. They are in pooled
 // buffers, within the request's reservation. A first batch that exceeds it is streamed from
