@@ -63,6 +63,7 @@ type description struct {
 
 type describedOptions struct {
 	StatePartitions     int    `json:"state_partitions"`
+	EpochMin            string `json:"epoch_min"`
 	EpochMax            string `json:"epoch_max"`
 	UncommittedMaxBytes int64  `json:"uncommitted_max_bytes"`
 	Checkpoint          string `json:"checkpoint"`
@@ -111,7 +112,7 @@ func describe(g *Graph) *description {
 		Class: g.Class().String(), Guarantee: g.Guarantee().String(), Bounded: g.Bounded(),
 		Zone: g.Zone.String(),
 		Options: describedOptions{
-			StatePartitions: g.Options.StatePartitions, EpochMax: spec.DurationText(g.Options.EpochMax),
+			StatePartitions: g.Options.StatePartitions, EpochMin: spec.DurationText(g.Options.EpochMin), EpochMax: spec.DurationText(g.Options.EpochMax),
 			UncommittedMaxBytes: g.Options.UncommittedMaxBytes, Checkpoint: spec.DurationText(g.Options.Checkpoint),
 			StateMemoryBytes: g.Options.StateMemory, MaxSkew: orWord(g.Options.MaxSkew, unlimited),
 		},

@@ -186,6 +186,7 @@ const PolicyMinRows = 1000
 // Options are the pipeline's `options`, defaults filled in.
 type Options struct {
 	StatePartitions     int           // number of key partitions; fixed for the pipeline's life
+	EpochMin            time.Duration // shortest time before an epoch commits because its input has caught up
 	EpochMax            time.Duration // longest time before an epoch commits
 	UncommittedMaxBytes int64         // output size at which an epoch commits
 	Checkpoint          time.Duration // how often state is written back

@@ -180,6 +180,7 @@ func (r *reader) head(top spec.Config) {
 	o := *top.Get("options").Sub
 	r.graph.Options = Options{
 		StatePartitions:     int(o.Get("state_partitions").Int),
+		EpochMin:            o.Get("epoch_min").Duration,
 		EpochMax:            o.Get("epoch_max").Duration,
 		UncommittedMaxBytes: o.Get("uncommitted_max_bytes").Int,
 		Checkpoint:          o.Get("checkpoint").Duration,

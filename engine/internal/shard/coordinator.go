@@ -131,7 +131,7 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error {
 	longest := time.NewTimer(s.EpochMax)
 	defer longest.Stop()
-	quick := time.NewTimer(max(epochMin, epochMinCommits*s.times.median()))
+	quick := time.NewTimer(s.times.shortestEpoch(s.Plan.Graph.Options.EpochMin))
 	defer quick.Stop()
 	early := false // the minimum epoch duration has passed
 	var memory epochMemory

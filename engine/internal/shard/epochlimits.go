@@ -66,12 +66,12 @@ func (c *commitTimes) median() time.Duration {
 	return sorted[n/2]
 }
 
-// The minimum epoch duration, absolute and in commit durations. Commits then take at most a tenth
-// of the time under load, and a quiet pipeline still responds in milliseconds.
-const (
-	epochMin        = 5 * time.Millisecond
-	epochMinCommits = 10
-)
+// shortestEpoch returns when an epoch may end because its input has caught up: after epoch_min, and
+// after the time of two commits, so that a slow log or sink gets fewer. Tasks pause during a commit.
+// If they need that time, they fall behind, and the next epoch lasts until they have caught up.
+func (c *commitTimes) shortestEpoch(epochMin time.Duration) time.Duration {
+	return max(epochMin, time.Millisecond, 2*c.median())
+}
 
 // epochMemory limits an epoch to half of the state's free memory. Undo lists, and the committed windows
 // that it closes, are freed only when it ends.
