@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"io"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -11,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -60,5 +64,68 @@ func TestLargeBatchesTakeLittleMemory(t *testing.T) {
 		if string(r.Value) != values[i] {
 			t.Errorf("record %d has %d bytes", i, len(r.Value))
 		}
+	}
+}
+
+// Recent records go from their files to the socket. Whatever the limits, a client gets the bytes
+// that a Session reads into memory, and the metrics count the same.
+func TestFetchFromFiles(t *testing.T) {
+	const partitions = 3
+	rng := seeded(t)
+	n := openNode(t, vfs.OS(), func(o *Options) { o.DataDir, o.Sync = t.TempDir(), "os" })
+	s, w := n.Session(SessionOptions{}), dial(t, serve(t, n))
+	id := create(t, s, "t", partitions)
+	for i := range 30 * partitions {
+		req := produceRequest("t", id, batchOf(record.Plain(), [2]string{"a", "1"}, [2]string{"b", strings.Repeat(strconv.Itoa(i), rng.IntN(20_000))}))
+		req.Topics[0].Partitions[0].Partition = int32(i % partitions)
+		if p := produced(ask[*kmsg.ProduceResponse](w, 11, req)); p.ErrorCode != 0 {
+			t.Fatalf("error %d", p.ErrorCode)
+		}
+	}
+	counted := func() [2]int64 {
+		topics := n.broker.Stats().Topics
+		stats := topics[slices.IndexFunc(topics, func(s broker.TopicStats) bool { return s.Name == "t" })]
+		return [2]int64{stats.BytesRead, stats.RecordsRead}
+	}
+	for range testseed.Size(20, 200) {
+		req := fetchRequest("t", id, 0)
+		req.MaxBytes, req.IsolationLevel = 8<<20, int8(rng.IntN(2))
+		req.Topics[0].Partitions = slices.Repeat(req.Topics[0].Partitions, partitions)
+		for i := range req.Topics[0].Partitions {
+			p := &req.Topics[0].Partitions[i]
+			p.Partition, p.FetchOffset, p.PartitionMaxBytes = int32(i), rng.Int64N(61), rng.Int32N(600_000)
+		}
+		before := counted()
+		want, err := req.RequestWith(within(t), s.Broker(n.NodeID()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		between := counted()
+		got := ask[*kmsg.FetchResponse](w, int16(4+rng.IntN(15)), req)
+		for i, p := range got.Topics[0].Partitions {
+			if want := want.Topics[0].Partitions[i].RecordBatches; p.ErrorCode != 0 || !bytes.Equal(p.RecordBatches, want) {
+				t.Fatalf("%+v: %d bytes and error %d, want %d bytes", req.Topics[0].Partitions[i], len(p.RecordBatches), p.ErrorCode, len(want))
+			}
+		}
+		if after := counted(); after[0]-between[0] != between[0]-before[0] || after[1]-between[1] != between[1]-before[1] {
+			t.Fatalf("bytes and records: %v, then %v after the session, and %v after the client", before, between, after)
+		}
+	}
+
+	// The first part of an answer cannot stay in its file if more must be added to it.
+	req := fetchRequest("t", id, 0)
+	have := len(fetched(ask[*kmsg.FetchResponse](w, 13, req)).RecordBatches)
+	req.MinBytes, req.MaxWaitMillis, req.MaxBytes, req.Topics[0].Partitions[0].PartitionMaxBytes = int32(have+1), 20_000, 8<<20, 8<<20
+	w.send(13, req)
+	more := batchOf(record.Plain(), [2]string{"c", strings.Repeat("x", 100_000)})
+	if _, err := sessionProduce(within(t), s, produceRequest("t", id, more)); err != nil {
+		t.Fatal(err)
+	}
+	resp, err := w.receive(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := len(fetched(resp.(*kmsg.FetchResponse)).RecordBatches); got != have+len(more) {
+		t.Errorf("the long poll has %d bytes, want %d", got, have+len(more))
 	}
 }

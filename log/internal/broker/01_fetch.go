@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
+	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
@@ -93,10 +94,11 @@ type fetchPart struct {
 	req      *kmsg.FetchRequestTopicPartition
 	resp     *kmsg.FetchResponseTopicPartition
 	topic    *meta.Topic
-	source   *replica.View // nil if there is nothing to read
-	follower bool          // source is not the leader
-	next     int64         // the next offset to read
-	full     bool          // the next batch does not fit
+	source   *replica.View   // nil if there is nothing to read
+	follower bool            // source is not the leader
+	next     int64           // the next offset to read
+	unread   *storage.Stored // the records, if resp has only their head
+	full     bool            // the next batch does not fit
 }
 
 func newFetchState(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) *fetchState {
@@ -194,7 +196,7 @@ func (f *fetchState) fail(part *fetchPart, err error) {
 	if part.follower && r.ErrorCode == kerr.OffsetOutOfRange.Code { // the consumer's next step depends on the side
 		r.HighWatermark, r.LogStartOffset = part.source.HighWatermark(), part.source.LogStart()
 	}
-	part.source = nil
+	part.source, part.unread = nil, nil
 	f.complete = true
 }
 
@@ -213,7 +215,7 @@ func (f *fetchState) judgesRange(part *fetchPart) bool {
 func (f *fetchState) finish() {
 	for _, part := range f.parts {
 		if part.topic != nil {
-			f.c.countFetched(part.topic, part.resp.RecordBatches)
+			f.c.countFetched(part.topic, part.resp.RecordBatches, part.unread)
 		}
 	}
 	if f.req.Version < 16 {

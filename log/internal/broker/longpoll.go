@@ -2,7 +2,7 @@ package broker
 
 import (
 	"context"
-	"fmt"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -134,8 +134,8 @@ func (f *fetchState) read(part *fetchPart, limit int) {
 	if f.isolation == replica.ReadCommitted {
 		resp.AbortedTransactions = addAborted(resp.AbortedTransactions, r.Aborted)
 	}
-	if r.Large != nil {
-		f.stream(part, r.Large)
+	if r.Unread != nil {
+		f.stream(part, r.Unread)
 		return
 	}
 	if len(r.Batches) == 0 {
@@ -168,23 +168,28 @@ func (f *fetchState) fetch(part *fetchPart, maxBytes int, first bool) (replica.F
 	if first {
 		out.limit = f.available
 	}
+	out.streamFrom = math.MaxInt
+	if f.c.ZeroCopy && len(part.resp.RecordBatches) == 0 {
+		out.streamFrom = max(minStreamBytes, int(f.req.MinBytes)-f.bytes)
+	}
 	return part.source.FetchInto(out, part.next, maxBytes, f.isolation, first)
 }
 
-// stream adds a batch that the server will send from its file, through one chunk buffer.
-func (f *fetchState) stream(part *fetchPart, large *storage.Stored) {
-	f.c.buffers.large = large
+// stream adds batches that the server will send from their file. The response is then not
+// waited for any longer, so nothing is ever joined to them.
+func (f *fetchState) stream(part *fetchPart, unread *storage.Stored) {
 	head := make([]byte, record.HeaderSize)
-	if _, err := large.ReadAt(head, 0); err != nil {
-		f.fail(part, fmt.Errorf("read a batch's header: %w", err))
-		return
+	unread.Header.Put(head)
+	f.c.Streams.Add(&wire.Stream{Head: head, Size: unread.Size, Source: unread})
+	part.resp.RecordBatches, part.next, part.unread = head, unread.Next, unread
+	f.c.buffers.unread = append(f.c.buffers.unread, unread)
+	f.bytes += unread.Size
+	if unread.Size > f.c.buffers.limit {
+		f.available -= server.ChunkBytes
+	} else {
+		f.available -= unread.Size // as if buffered, so that a slow client is evicted just as soon
 	}
-	f.c.Streamed = &wire.Streamed{Head: head, Size: large.Header.Size(), Source: large}
-	part.resp.RecordBatches = head
-	part.next = large.Header.LastOffset() + 1
-	f.bytes += large.Header.Size()
-	f.available -= server.ChunkBytes
-	f.complete = true // the response is full
+	f.complete = true
 }
 
 // join concatenates the records of two reads.
@@ -250,49 +255,4 @@ func endOf(batches []byte) int64 {
 		end, batches = h.LastOffset()+1, rest
 	}
 	return end
-}
-
-// callerBuffers allocates for an in-process caller, who keeps the records or recycles them.
-type callerBuffers struct{}
-
-// Buffer implements storage.Allocator.
-func (callerBuffers) Buffer(size int) []byte { return server.GetBuffer(size) }
-
-// fetchBuffers owns the records of a Fetch response on a connection. They are in pooled
-// buffers, within the request's reservation. A first batch that exceeds it is streamed from
-// its file, so large batches take no extra memory.
-//
-// In-process callers keep their records and have no fetchBuffers.
-type fetchBuffers struct {
-	resp  *kmsg.FetchResponse // whose records are in buffers
-	large *storage.Stored     // the streamed batch, or nil
-	limit int                 // maximum size of the next buffer
-}
-
-// Buffer implements storage.Allocator.
-func (o *fetchBuffers) Buffer(size int) []byte {
-	if size > o.limit {
-		return nil
-	}
-	return server.GetBuffer(size)
-}
-
-// release frees the buffers and closes the file. The records must no longer be used.
-func (o *fetchBuffers) release(strict bool) {
-	if o == nil {
-		return
-	}
-	if o.large != nil {
-		o.large.Close()
-	}
-	if o.resp != nil {
-		for i := range o.resp.Topics {
-			for j := range o.resp.Topics[i].Partitions {
-				p := &o.resp.Topics[i].Partitions[j]
-				server.PutBuffer(p.RecordBatches, strict)
-				p.RecordBatches = nil
-			}
-		}
-	}
-	*o = fetchBuffers{}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/metrics"
 	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/internal/wire"
 	"github.com/millrace/millrace/log/record"
 )
@@ -213,16 +214,15 @@ func (c *call) countProduced(t *meta.Topic, h record.Header, bytes int) {
 
 // countFetched counts batches as stored, including records that read_committed clients
 // drop.
-func (c *call) countFetched(t *meta.Topic, batches []byte) {
+func (c *call) countFetched(t *meta.Topic, batches []byte, unread *storage.Stored) {
 	if len(batches) == 0 {
 		return
 	}
 	s := c.stats.topics.of(t)
-	if c.Streamed.IsHead(batches) {
-		h := &c.buffers.large.Header
-		c.fetched += int64(h.Size())
-		s.bytesRead.Add(int64(h.Size()))
-		s.recordsRead.Add(int64(h.Count))
+	if unread != nil {
+		c.fetched += int64(unread.Size)
+		s.bytesRead.Add(int64(unread.Size))
+		s.recordsRead.Add(unread.Records)
 		return
 	}
 	c.fetched += int64(len(batches))

@@ -18,7 +18,7 @@ func (v *View) Fetch(offset int64, maxBytes int, iso Isolation, atLeastOne bool)
 }
 
 // FetchInto is Fetch into a buffer from alloc. If alloc has no buffer for the first
-// batch, the batch is returned unread as Large.
+// batch, or is a storage.Streamer, the result may be Unread.
 func (v *View) FetchInto(alloc storage.Allocator, offset int64, maxBytes int, iso Isolation, atLeastOne bool) (FetchResult, error) {
 	cuts := v.cuts.Load()
 	// Load the last stable offset first, so that it cannot exceed the high watermark.
@@ -38,27 +38,27 @@ func (v *View) FetchInto(alloc storage.Allocator, offset int64, maxBytes int, is
 	if offset >= end || maxBytes <= 0 && !atLeastOne {
 		return r, nil
 	}
-	batches, large, err := v.log.ReadInto(alloc, offset, maxBytes, end)
+	batches, unread, err := v.log.ReadInto(alloc, offset, maxBytes, end)
 	if err != nil {
 		return r, fmt.Errorf("%s/%d: %w", v.name, v.index, withCode(err))
 	}
 	switch {
-	case large != nil:
-		if !atLeastOne {
-			large.Close()
+	case unread != nil:
+		if unread.Size > maxBytes && !atLeastOne {
+			unread.Close()
 			return r, nil
 		}
-		if err := large.Check(); err != nil {
-			large.Close()
+		if err := unread.Check(); err != nil {
+			unread.Close()
 			return r, fmt.Errorf("%s/%d: %w", v.name, v.index, withCode(err))
 		}
-		r.Large = large
+		r.Unread = unread
 	case len(batches) > maxBytes && !atLeastOne:
 		return r, nil
 	default:
 		r.Batches = batches
 	}
-	if iso == ReadCommitted && (len(batches) > 0 || large != nil) {
+	if iso == ReadCommitted && (len(batches) > 0 || unread != nil) {
 		r.Aborted, err = v.aborted(offset, r.next())
 	}
 	// After a truncation, also by a later role, the offsets in r no longer vouch for the batches.
@@ -67,16 +67,16 @@ func (v *View) FetchInto(alloc storage.Allocator, offset int64, maxBytes int, is
 	} else if cuts%2 == 1 || cuts != v.cuts.Load() {
 		err = errTruncated
 	}
-	if err != nil && large != nil {
-		large.Close()
+	if err != nil && unread != nil {
+		unread.Close()
 	}
 	return r, err
 }
 
 // next returns the offset after the fetched batches.
 func (r *FetchResult) next() int64 {
-	if r.Large != nil {
-		return r.Large.Header.LastOffset() + 1
+	if r.Unread != nil {
+		return r.Unread.Next
 	}
 	return endOf(r.Batches)
 }

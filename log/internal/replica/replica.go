@@ -81,8 +81,8 @@ type FetchResult struct {
 	// Batches holds whole record batches; the first may start below the requested offset. The
 	// caller may keep them but must not modify them, as they can be shared.
 	Batches []byte
-	// Large replaces Batches if the allocator had no buffer for the first batch. It must be closed.
-	Large                               *storage.Stored
+	// Unread replaces Batches if they were left in their file; see storage.Stored. It must be closed.
+	Unread                              *storage.Stored
 	HighWatermark, LastStable, LogStart int64
 	// Aborted lists, for ReadCommitted, the aborted transactions that overlap the batches, by
 	// first offset.

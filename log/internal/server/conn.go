@@ -47,9 +47,10 @@ import (
 type conn struct {
 	srv       *Server
 	listener  *Listener
-	raw       net.Conn // as it was accepted
-	nc        net.Conn // raw, or TLS over it
-	encrypted bool     // nc is TLS
+	raw       net.Conn        // as it was accepted
+	nc        net.Conn        // raw, or TLS over it
+	encrypted bool            // nc is TLS
+	socket    syscall.RawConn // nc, if sendFile can write to it
 	accepted  time.Time
 	slot      *slot
 	caller    atomic.Pointer[Caller]
@@ -122,6 +123,7 @@ func (c *conn) serve() {
 		c.fail(err)
 		return
 	}
+	c.socket = fileSocket(c.nc)
 	login := c.srv.newLogin(c.listener)
 	if login == nil {
 		c.srv.slots.authenticate(c.slot, "", 0)

@@ -88,13 +88,14 @@ type Request struct {
 	// until Handle returns; for an unauthenticated client Body itself is then dropped.
 	Body      kmsg.Request
 	InProcess bool      // from Do: the caller keeps the response's bytes
+	ZeroCopy  bool      // the connection sends Streams without copying them
 	Connected time.Time // when the connection was accepted; zero in process
 	Received  time.Time // when the last byte was read
 	Size      int       // on the wire
 
 	// Set by the handler.
 	Throttle time.Duration // delays the client's next request
-	Streamed *wire.Streamed
+	Streams  wire.Streams
 
 	call     Call
 	login    *login // nil without SASL

@@ -57,22 +57,22 @@ func (c *conn) tooSlowToRead() { c.evict(errSlowResponse) }
 
 func (c *conn) sendResponse(r *reply, resp kmsg.Response) (int64, error) {
 	buf := replyBuffers.Get().(*[]byte)
-	f, kept := wire.Encode(*buf, r.correlation, resp, r.Streamed)
+	f, kept := wire.Encode(*buf, r.correlation, resp, r.Streams)
 	defer func() {
 		if cap(kept) <= maxKeptReply {
 			*buf = kept
 		}
 		replyBuffers.Put(buf)
 	}()
-	p := progress{transfers: r.startTransfers(frameSize(f), c.tooSlowToRead)}
+	p := progress{transfers: r.startTransfers(r.Streams.FrameSize(f), c.tooSlowToRead)}
 	defer p.finish()
-	before, after := r.Streamed.Split(f)
-	err := c.sendFrame(before, &p)
-	if err == nil && after != nil {
-		err = c.sendStreamed(r.Streamed, &p)
-	}
-	if err == nil {
-		err = c.sendFrame(after, &p)
+	var err error
+	for len(f) > 0 && err == nil {
+		before, stream, after := r.Streams.Cut(f)
+		if err = c.sendFrame(before, &p); err == nil && stream != nil {
+			err = c.sendStream(stream, &p)
+		}
+		f = after
 	}
 	return p.sent, err
 }
@@ -108,12 +108,32 @@ func (c *conn) sendFrame(f net.Buffers, p *progress) (err error) {
 	return err
 }
 
-// sendStreamed writes the part of a streamed batch that follows its Head.
-func (c *conn) sendStreamed(s *wire.Streamed, p *progress) error {
+// sendStream writes what follows a stream's Head.
+func (c *conn) sendStream(s *wire.Stream, p *progress) error {
+	at, size := int64(len(s.Head)), int64(s.Size)
+	for file, start := s.Source.File(); c.socket != nil && file != nil && at < size; {
+		c.setWriteDeadline()
+		want := min(ChunkBytes, size-at)
+		n, err := sendFile(c.socket, file, start+at, want)
+		p.add(n)
+		if at += n; err != nil {
+			return err
+		}
+		if n < want {
+			break // copying may work, and otherwise shows whether the disk or the connection has failed
+		}
+	}
+	if at == size {
+		return nil
+	}
+	return c.copyStream(s, at, p)
+}
+
+// copyStream writes a stream from a position on, through one buffer.
+func (c *conn) copyStream(s *wire.Stream, at int64, p *progress) error {
 	buf := GetBuffer(ChunkBytes)
 	defer PutBuffer(buf, c.srv.opts.Strict)
-	size := int64(s.Size)
-	for at := int64(len(s.Head)); at < size; {
+	for size := int64(s.Size); at < size; {
 		piece := buf[:min(ChunkBytes, size-at)]
 		if _, err := s.Source.ReadAt(piece, at); err != nil {
 			return err
@@ -126,13 +146,6 @@ func (c *conn) sendStreamed(s *wire.Streamed, p *progress) error {
 		at += n
 	}
 	return nil
-}
-
-func frameSize(f net.Buffers) (n int64) {
-	for _, b := range f {
-		n += int64(len(b))
-	}
-	return n
 }
 
 // takeFront removes and returns up to n bytes from the front of f.
@@ -162,7 +175,7 @@ func (c *conn) sendToken(token []byte) error {
 
 // send writes f. Over TLS it coalesces the buffers, since each write becomes a record.
 func (c *conn) send(f net.Buffers) (int64, error) {
-	_ = c.nc.SetWriteDeadline(time.Now().Add(c.srv.opts.Limits.FrameTimeout))
+	c.setWriteDeadline()
 	switch {
 	case len(f) == 1:
 		n, err := c.nc.Write(f[0])
@@ -171,6 +184,11 @@ func (c *conn) send(f net.Buffers) (int64, error) {
 		return gather(c.nc, f)
 	}
 	return f.WriteTo(c.nc)
+}
+
+// setWriteDeadline bounds the write of the next chunk.
+func (c *conn) setWriteDeadline() {
+	_ = c.nc.SetWriteDeadline(time.Now().Add(c.srv.opts.Limits.FrameTimeout))
 }
 
 // resumeReader unblocks reader.awaitLogin. It never blocks: until the login completes, the

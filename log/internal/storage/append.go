@@ -348,7 +348,11 @@ func (a *appender) publish(nowMs int64) (base int64) {
 	for i := range a.planned {
 		p := &a.planned[i]
 		a.log.epochs.history = a.log.epochs.history.begin(p.header.LeaderEpoch, a.log.end)
+		sparse := int64(p.header.Count) != p.header.LastOffset()+1-a.log.end
 		a.log.apply(s, &p.header, p.marker, cfg.IndexInterval, nowMs)
+		if sparse {
+			s.trustedFrom = s.Size
+		}
 	}
 	a.log.producers.bound(cfg.MaxProducers)
 	a.log.commit.appended(a.log.end)

@@ -160,7 +160,7 @@ func (ck *checkpointer) store(c *segment.Checkpoint) error {
 	defer ck.log.mu.Unlock()
 	ck.lastEnd, ck.lastTime = c.End, time.Now()
 	if s := ck.log.lastSegment(); ck.log.replica.tracked && s.Base == c.Last().Base {
-		s.trustedFrom = c.Last().Size
+		s.trustedFrom = max(s.trustedFrom, c.Last().Size)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package storage
 import (
 	"container/list"
 	"sync"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/storage/segment"
@@ -13,6 +14,7 @@ import (
 type handleCache struct {
 	fsys  vfs.FS
 	limit int
+	lent  atomic.Int64 // see lend
 
 	mu     sync.Mutex // never held while a file is opened or closed
 	bySeg  map[*logSegment]*handle
@@ -70,6 +72,18 @@ func (c *handleCache) acquire(s *logSegment) (*handle, error) {
 	}
 	return h, nil
 }
+
+// lend reports whether a reader may hold one more handle for as long as a client takes to read
+// a response, and counts it until takeBack. Slow clients thus cannot use up the descriptors.
+func (c *handleCache) lend() bool {
+	if c.lent.Add(1) > int64(c.limit) {
+		c.takeBack()
+		return false
+	}
+	return true
+}
+
+func (c *handleCache) takeBack() { c.lent.Add(-1) }
 
 // evict removes idle handles beyond limit and returns them for closing. Requires mu.
 func (c *handleCache) evict(limit int) (idle []*handle) {

@@ -172,7 +172,8 @@ type logSegment struct {
 	// trustedFrom is the position of the first byte that this process appended. Those bytes
 	// were checked on arrival and are probably still in the page cache, so reads skip their
 	// checksums while the segment is active. In a cluster each checkpoint advances it: a
-	// follower rejects a damaged batch, so the leader must come to notice it too.
+	// follower rejects a damaged batch, so the leader must come to notice it too. A copied batch
+	// of a compacted log advances it as well, so that each trusted offset has a record.
 	trustedFrom int64
 	// recent locates the last appends, newest first. Followers and most consumers read from
 	// there, and need not walk the headers from the previous index entry.

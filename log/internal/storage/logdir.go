@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path"
 	"strconv"
@@ -237,7 +238,7 @@ func (ld *logDir) dropSegment(s *logSegment) error {
 // truncateSegment shortens a segment's file and removes its index files.
 func (ld *logDir) truncateSegment(s *logSegment, pos int64) error {
 	ld.disk.handles.drop(s)
-	if err := ld.removeFiles(s.path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix); err != nil {
+	if err := ld.removeIndex(s); err != nil {
 		return err
 	}
 	f, err := ld.disk.o.FS.OpenAppend(s.path + segment.LogSuffix)
@@ -245,4 +246,38 @@ func (ld *logDir) truncateSegment(s *logSegment, pos int64) error {
 		return err
 	}
 	return finishFile(f, f.Truncate(pos))
+}
+
+// copySegment writes a segment's first size bytes to a synced temporary file, for replaceSegment.
+func (ld *logDir) copySegment(s *logSegment, size int64) error {
+	fsys, name := ld.disk.o.FS, s.path+segment.LogSuffix
+	from, err := fsys.Open(name)
+	if err != nil {
+		return onDisk("copy segment", err)
+	}
+	defer from.Close()
+	to, err := fsys.Create(name + vfs.TempSuffix)
+	if err == nil {
+		_, err = io.CopyN(to, io.NewSectionReader(from, 0, size), size)
+		err = finishFile(to, err)
+	}
+	if err != nil {
+		_ = fsys.Remove(name + vfs.TempSuffix) // or recovery does
+	}
+	return onDisk("copy segment", err)
+}
+
+// replaceSegment is truncateSegment for a file that must not change: the result of copySegment
+// takes its name. The caller syncs the directory.
+func (ld *logDir) replaceSegment(s *logSegment) error {
+	defer ld.disk.handles.drop(s)
+	if err := ld.removeIndex(s); err != nil {
+		return err
+	}
+	name := s.path + segment.LogSuffix
+	return ld.disk.o.FS.Rename(name+vfs.TempSuffix, name)
+}
+
+func (ld *logDir) removeIndex(s *logSegment) error {
+	return ld.removeFiles(s.path, segment.IndexSuffix, segment.TimesSuffix, segment.AbortedSuffix)
 }

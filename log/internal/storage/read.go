@@ -50,12 +50,12 @@ func (l *Log) Read(offset int64, maxBytes int, upTo int64) ([]byte, error) {
 }
 
 // ReadInto is Read into a buffer from alloc. If alloc has no buffer for the first batch,
-// the batch is returned unread as large.
-func (l *Log) ReadInto(alloc Allocator, offset int64, maxBytes int, upTo int64) (data []byte, large *Stored, err error) {
-	if data, large, err = l.reader.read(alloc, offset, maxBytes, upTo); err != nil {
+// the batch is returned unread. A Streamer may get all batches unread.
+func (l *Log) ReadInto(alloc Allocator, offset int64, maxBytes int, upTo int64) (data []byte, unread *Stored, err error) {
+	if data, unread, err = l.reader.read(alloc, offset, maxBytes, upTo); err != nil {
 		return nil, nil, l.wrapError("read", err)
 	}
-	return data, large, nil
+	return data, unread, nil
 }
 
 func (rd *reader) read(alloc Allocator, offset int64, maxBytes int, upTo int64) ([]byte, *Stored, error) {
@@ -64,13 +64,13 @@ func (rd *reader) read(alloc Allocator, offset int64, maxBytes int, upTo int64) 
 		if v == nil {
 			return nil, nil, err
 		}
-		data, large, next, err := v.read(alloc, offset, maxBytes, upTo)
-		if large != nil {
-			return nil, large, nil
+		data, unread, next, err := v.read(alloc, offset, maxBytes, upTo)
+		if unread != nil {
+			return nil, unread, nil
 		}
 		v.release()
 		if err != nil {
-			if v.handle == &v.own && (errors.Is(err, fs.ErrClosed) || err == errNeedsHandle) {
+			if v.handle == &v.own && errors.Is(err, fs.ErrClosed) {
 				atEnd = false
 				continue
 			}
@@ -212,7 +212,7 @@ func (v *view) classify(err error) error {
 
 // read is Log.Read within one segment. next is where to continue if the segment has
 // nothing at or after offset.
-func (v *view) read(alloc Allocator, offset int64, maxBytes int, upTo int64) (data []byte, large *Stored, next int64, err error) {
+func (v *view) read(alloc Allocator, offset int64, maxBytes int, upTo int64) (data []byte, unread *Stored, next int64, err error) {
 	w := newWalker(v.handle.file, v.size)
 	defer w.done()
 	start, err := v.seek(w, offset)
@@ -231,11 +231,16 @@ func (v *view) read(alloc Allocator, offset int64, maxBytes int, upTo int64) (da
 	if end == start {
 		return nil, nil, offset, nil
 	}
+	if s, ok := alloc.(Streamer); ok && s.Streams(int(end-start)) {
+		if unread = v.streamed(w, start, end); unread != nil {
+			return nil, unread, offset, nil
+		}
+	}
 	if alloc == nil {
 		data = make([]byte, end-start)
 	} else if data = alloc.Buffer(int(end - start)); data == nil {
-		large, err = v.stored(w, start)
-		return nil, large, offset, err
+		unread, err = v.stored(start)
+		return nil, unread, offset, err
 	}
 	if w.copy(data, start) {
 		return data, nil, offset, v.verify(data, start)
@@ -376,12 +381,17 @@ func (w *walker) header(pos int64) (record.Header, error) {
 			return record.Header{}, err
 		}
 	}
-	h, err := record.ParseHeader(w.have[pos-w.haveAt:])
-	if err == nil && int64(h.Size()) > w.size-pos {
-		err = fmt.Errorf("%d bytes where %d are left", h.Size(), w.size-pos)
+	return parseHeader(w.f, w.have[pos-w.haveAt:], pos, w.size)
+}
+
+// parseHeader parses b, which was read at pos from a segment of size bytes.
+func parseHeader(f vfs.File, b []byte, pos, size int64) (record.Header, error) {
+	h, err := record.ParseHeader(b)
+	if err == nil && int64(h.Size()) > size-pos {
+		err = fmt.Errorf("%d bytes where %d are left", h.Size(), size-pos)
 	}
 	if err != nil {
-		return h, &CorruptError{File: w.f.Name(), Position: pos, Durable: -1, Cause: err}
+		return h, &CorruptError{File: f.Name(), Position: pos, Durable: -1, Cause: err}
 	}
 	return h, nil
 }

@@ -1,10 +1,10 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
+	"syscall"
 
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
@@ -17,34 +17,86 @@ type Allocator interface {
 	Buffer(size int) []byte
 }
 
-// Stored is a batch too large for the reader's Allocator, to be streamed from its file.
-// It stays readable even if retention or compaction deletes the segment. It must be
-// closed, and is not safe for concurrent use.
-type Stored struct {
-	Header record.Header
-
-	view  *view
-	start int64 // where it begins in the segment
+// Streamer is an Allocator whose reader can also send batches straight from their file.
+type Streamer interface {
+	Allocator
+	// Streams reports whether the reader prefers that many bytes as a Stored.
+	Streams(size int) bool
 }
 
-// errNeedsHandle means that a Stored cannot borrow the active file, which may close.
-var errNeedsHandle = errors.New("the batch needs its own file handle")
+// Stored is a range of batches, to be sent from its file: one batch that is too large for the
+// reader's Allocator, or any number that a Streamer prefers so. Below the high watermark its
+// bytes never change, even if the segment is deleted, compacted or truncated. It must be
+// closed, and is not safe for concurrent use.
+type Stored struct {
+	Header  record.Header // of the first batch
+	Size    int           // of all batches, in bytes
+	Records int64
+	Next    int64 // the offset after the last batch
+
+	view     *view
+	start    int64 // where it begins in the segment
+	borrowed bool  // counts towards the limit of handleCache.lend
+}
 
 // stored returns the batch at start unread. Closing it releases the view.
-func (v *view) stored(w *walker, start int64) (*Stored, error) {
-	if v.handle == &v.own {
-		return nil, errNeedsHandle
+func (v *view) stored(start int64) (*Stored, error) {
+	var head [record.HeaderSize]byte
+	if n, err := v.handle.file.ReadAt(head[:], start); n < len(head) {
+		return nil, fmt.Errorf("read %s at %d: %w", v.handle.file.Name(), start, err)
 	}
-	h, err := w.header(start)
+	h, err := parseHeader(v.handle.file, head[:], start, v.size)
 	if err != nil {
 		return nil, err
 	}
-	return &Stored{Header: h, view: v, start: start}, nil
+	if v.handle == &v.own { // the log may close the active file at any time
+		kept, err := v.log.reader.openFile(v.own.seg)
+		if err != nil {
+			return nil, err
+		}
+		v.handle = kept
+	}
+	return &Stored{Header: h, Size: h.Size(), Records: int64(h.Count), Next: h.LastOffset() + 1, view: v, start: start}, nil
+}
+
+// streamed returns the batches from start to end unread, or nil if they must be read after all:
+// because their checksums are due, or readers hold too many files already. The read also
+// reports any error. Closing the result releases the view.
+func (v *view) streamed(w *walker, start, end int64) *Stored {
+	if start < v.verifyBelow {
+		return nil
+	}
+	next := v.end
+	if end < v.size {
+		h, err := w.header(end)
+		if err != nil {
+			return nil
+		}
+		next = h.BaseOffset
+	}
+	handles := v.log.disk.handles
+	if !handles.lend() {
+		return nil
+	}
+	s, err := v.stored(start)
+	if err != nil {
+		handles.takeBack()
+		return nil
+	}
+	// Trusted batches have a record for each offset; see logSegment.
+	s.Size, s.Records, s.Next, s.borrowed = int(end-start), next-s.Header.BaseOffset, next, true
+	return s
+}
+
+// File returns the operating system's file, or nil if there is none, and where s begins in it.
+func (s *Stored) File() (file syscall.Conn, start int64) {
+	file, _ = s.view.handle.file.(syscall.Conn)
+	return file, s.start
 }
 
 // ReadAt implements io.ReaderAt.
 func (s *Stored) ReadAt(b []byte, at int64) (n int, err error) {
-	size := int64(s.Header.Size())
+	size := int64(s.Size)
 	if at >= size {
 		return 0, io.EOF
 	}
@@ -62,7 +114,7 @@ func (s *Stored) ReadAt(b []byte, at int64) (n int, err error) {
 	return n, s.view.log.wrapError("read", s.view.classify(err))
 }
 
-// Check reads the batch once and looks for damage, as Log.Read does.
+// Check looks for damage, as Log.Read does. Only a single batch can need it, and is read for it.
 func (s *Stored) Check() error {
 	if s.start >= s.view.verifyBelow {
 		return nil
@@ -82,8 +134,12 @@ func (s *Stored) Check() error {
 
 // Close releases the file. It may be called more than once.
 func (s *Stored) Close() {
-	if s.view != nil {
-		s.view.release()
-		s.view = nil
+	if s.view == nil {
+		return
 	}
+	if s.borrowed {
+		s.view.log.disk.handles.takeBack()
+	}
+	s.view.release()
+	s.view = nil
 }

@@ -76,8 +76,17 @@ func (l *Log) truncateTo(to int64) error {
 		return err
 	}
 	l.mu.Lock()
-	segments, checkpoint := slices.Clone(l.segments), l.checkpointer.lastEnd
+	segments, checkpoint, served := slices.Clone(l.segments), l.checkpointer.lastEnd, newEnd < l.replica.highWatermark
 	l.mu.Unlock()
+	// Records below the high watermark may be on their way to a client, from this file or from its
+	// pages in a socket's buffer (see Stored). Cutting the file would change them, so a copy replaces it.
+	shorten := func() error { return l.dir.truncateSegment(s, pos) }
+	if served {
+		if err := l.dir.copySegment(s, pos); err != nil {
+			return err
+		}
+		shorten = func() error { return l.dir.replaceSegment(s) }
+	}
 	if checkpoint < 0 || checkpoint > newEnd {
 		if err := l.dir.removeCheckpoint(); err != nil {
 			return err
@@ -90,10 +99,10 @@ func (l *Log) truncateTo(to int64) error {
 			return fatalError(err)
 		}
 	}
-	if err := l.dir.truncateSegment(s, pos); err != nil {
+	if err := shorten(); err != nil {
 		return fatalError(err)
 	}
-	if s != segments[len(segments)-1] { // it had index files
+	if served || s != segments[len(segments)-1] { // it was renamed, or had index files
 		if err := l.disk.o.FS.SyncDir(l.dir.path); err != nil {
 			return fatalError(err)
 		}

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 
+	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
@@ -159,6 +162,48 @@ func TestResetIsAllOrNothing(t *testing.T) {
 				t.Fatal(err)
 			}
 			mustAppend(t, l, plainBatch("x"))
+		}
+	}
+}
+
+// A cut below the high watermark replaces the segment by a copy. Without room for that, the log
+// stays as it was, and no power cut loses a record below the cut.
+func TestTruncateBelowTheHighWatermark(t *testing.T) {
+	rng, m := randomSource(t), vfstest.NewMem()
+	l := openTestLog(t, openDisk(t, m), Config{SegmentBytes: 300})
+	for i := range 10 {
+		mustAppend(t, l, plainBatch(fmt.Sprint(i)))
+	}
+	durable(t, l, 10)
+	l.LastStable(10)
+	all := values(t, l, 0, 10)
+	m.Inject(func(op vfstest.Op, name string) error {
+		if op == vfstest.OpWrite && strings.HasSuffix(name, segment.LogSuffix+vfs.TempSuffix) {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	if err := l.Truncate(6); !errors.Is(err, ErrFull) || !slices.Equal(values(t, l, 0, 10), all) {
+		t.Fatalf("on a full disk: %v, the log ends at %d", err, l.LogEnd())
+	}
+	var mu sync.Mutex // the housekeeper writes, too
+	var clones []*vfstest.Mem
+	m.Inject(func(op vfstest.Op, _ string) error {
+		if op.Changes() {
+			mu.Lock()
+			defer mu.Unlock()
+			clones = append(clones, m.CrashClone(rng))
+		}
+		return nil
+	})
+	noError(t, l.Truncate(6))
+	m.Inject(nil)
+	mu.Lock()
+	defer mu.Unlock()
+	for i, clone := range append(clones, m.CrashClone(rng)) {
+		l := openTestLog(t, openDisk(t, clone), Config{})
+		if end := l.LogEnd(); end < 6 || end > 6 && i == len(clones) || !slices.Equal(values(t, l, 0, end), all[:end]) {
+			t.Fatalf("cut %d of %d: the log ends at %d", i, len(clones), end)
 		}
 	}
 }

@@ -2,9 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
-	"io"
 	"net"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -19,11 +17,11 @@ import (
 const spliceBytes = 8 << 10
 
 // Encode returns a response's frame as buffers that alias dst and the response's records,
-// and returns dst, possibly grown, for reuse. A streamed batch contributes only its Head,
-// as a separate buffer.
-func Encode(dst []byte, correlation int32, resp kmsg.Response, streamed *Streamed) (frame net.Buffers, kept []byte) {
+// and returns dst, possibly grown, for reuse. A stream contributes only its head, as a
+// separate buffer.
+func Encode(dst []byte, correlation int32, resp kmsg.Response, streams Streams) (frame net.Buffers, kept []byte) {
 	if f, ok := resp.(*kmsg.FetchResponse); ok {
-		e := fetchFrame{b: dst[:0], flexible: f.IsFlexible(), streamed: streamed}
+		e := fetchFrame{b: dst[:0], flexible: f.IsFlexible(), streams: streams}
 		e.response(correlation, f)
 		return e.pieces(), e.b
 	}
@@ -35,7 +33,7 @@ func Encode(dst []byte, correlation int32, resp kmsg.Response, streamed *Streame
 type fetchFrame struct {
 	b        []byte // everything except spliced records
 	flexible bool
-	streamed *Streamed // nil if all records are in the response
+	streams  Streams
 	splices  []splice
 	size     int // total bytes in splices
 }
@@ -96,12 +94,12 @@ func (e *fetchFrame) partition(p *kmsg.FetchResponseTopicPartition, version int1
 		e.i32(p.PreferredReadReplica)
 	}
 	size := len(p.RecordBatches)
-	large := e.streamed.IsHead(p.RecordBatches)
-	if large {
-		size = e.streamed.Size
+	stream := e.streams.Of(p.RecordBatches)
+	if stream != nil {
+		size = stream.Size
 	}
 	e.length(size, p.RecordBatches == nil)
-	if size < spliceBytes && !large {
+	if size < spliceBytes && stream == nil {
 		e.b = append(e.b, p.RecordBatches...)
 	} else {
 		e.splices = append(e.splices, splice{len(e.b), p.RecordBatches})
@@ -198,23 +196,4 @@ func (e *fetchFrame) pieces() net.Buffers {
 		from = a.at
 	}
 	return append(frame, e.b[from:])
-}
-
-// Streamed is a record batch that is too large to buffer and is read while the response
-// is written. A nil *Streamed means that the response has none.
-type Streamed struct {
-	Head   []byte // its first bytes, which stand in for it in the response
-	Size   int
-	Source io.ReaderAt // all Size bytes, including Head
-}
-
-// IsHead reports whether b is the slice s.Head.
-func (s *Streamed) IsHead(b []byte) bool { return s != nil && len(b) > 0 && &b[0] == &s.Head[0] }
-
-// Split divides a frame after s.Head. If the frame does not contain it, after is nil.
-func (s *Streamed) Split(f net.Buffers) (before, after net.Buffers) {
-	if i := slices.IndexFunc(f, s.IsHead); i >= 0 {
-		return f[:i+1], f[i+1:]
-	}
-	return f, nil
 }
