@@ -164,6 +164,7 @@ func (d *Disk) open() (err error) {
 	if err := d.replayJournal(contents); err != nil {
 		return err
 	}
+	d.files.keepSpare(d.o.Dir + "/" + nodeFile)
 	if d.o.Policy == Always && d.o.Journal != JournalOff {
 		d.journal = newJournal(d)
 		d.flusher = startFlusher(d, d.journal)
@@ -312,6 +313,7 @@ func (d *Disk) close(mark func() error) error {
 		err = mark()
 	}
 	// 5. Unlock the directory.
+	d.files.keepSpare("")
 	d.closeErr = errors.Join(err, d.lock.Close())
 	return d.closeErr
 }

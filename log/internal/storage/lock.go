@@ -24,7 +24,8 @@ import "sync"
 //     index (holding handle.loading).
 //  5. The disk-wide mutexes (of Disk, committer, housekeeper, writers, handleCache,
 //     spaceMonitor, Replicas and the journal) are leaves. Two exceptions: flusher.mu comes
-//     before a log's mu, and Disk.mu before housekeeper.mu.
+//     before a log's mu, and Disk.mu before housekeeper.mu. reclaimingFS.opening is a leaf
+//     too, held for one call of the file system.
 //  6. Disk.fail takes the mu of every log. Callers of it, and so of Disk.ioError and
 //     Log.wrapError, must not hold one.
 //  7. Disk.closing comes before all other locks, and Replicas.writing next.

@@ -157,6 +157,33 @@ func TestDirectorySyncClosesADirtySegment(t *testing.T) {
 	}
 }
 
+// Writes hung for good when descriptors ran out during a commit round: it waited for one to
+// sync a directory, and had locked every log whose file could have been closed for it.
+func TestDirectorySyncWhileAllLogsAreLocked(t *testing.T) {
+	disk := &fewFiles{Mem: vfstest.NewMem(), limit: 40}
+	n := openDisk(t, disk)
+	l := openTestLog(t, n, Config{})
+	durable(t, l, mustAppend(t, l, plainBatch("a")).LastOffset+1)
+	l.lockAll()
+	defer l.unlockAll()
+	others := disk.limit - disk.open.Load()
+	disk.open.Add(others)
+	defer disk.open.Add(-others)
+	for range 2 { // the spare descriptor is taken back
+		synced := make(chan error, 1)
+		go func() { synced <- n.o.FS.SyncDir(l.dir.path) }()
+		select {
+		case err := <-synced:
+			noError(t, err)
+		case <-time.After(20 * time.Second):
+			t.Fatal("the sync still waits for a descriptor")
+		}
+		if open := disk.open.Load(); open < disk.limit {
+			t.Fatalf("%d of %d files are open", open, disk.limit)
+		}
+	}
+}
+
 func appendAsClients(t *testing.T, l *Log, batch []byte) {
 	t.Helper()
 	asClients(t, func() error { _, err := l.Append(batch, AppendOptions{}); return err })

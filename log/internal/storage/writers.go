@@ -2,12 +2,9 @@ package storage
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/vfs"
@@ -197,97 +194,3 @@ func (a *appender) closeFile(sync func() error) error {
 	a.buf, a.planned = nil, nil
 	return nil
 }
-
-// reclaimingFS handles descriptor exhaustion: it closes idle read handles, or else active
-// segments, and retries the call.
-//
-// SyncDir follows a change that can no longer be rejected, so it waits until a descriptor
-// is free. Nothing that depends on it is acknowledged meanwhile.
-type reclaimingFS struct {
-	vfs.FS
-	handles atomic.Pointer[handleCache] // nil until the disk has one
-	writers atomic.Pointer[writers]     // likewise
-	failed  func() error
-}
-
-const (
-	// reclaimPause is the delay between attempts to get a descriptor.
-	reclaimPause = 10 * time.Millisecond
-	// reclaimTries limits the retries of an open; others may take the freed descriptors.
-	reclaimTries = 5
-)
-
-// withReclaim runs call and retries it while freeing descriptors can help.
-func withReclaim[T any](s *reclaimingFS, call func() (T, error)) (T, error) {
-	result, err := call()
-	for range reclaimTries {
-		if !vfs.OutOfFiles(err) || !s.closeReaders() && !s.closeWriters() {
-			break
-		}
-		result, err = call()
-	}
-	return result, err
-}
-
-// closeReaders closes the idle read handles and reports whether there were any.
-func (s *reclaimingFS) closeReaders() bool {
-	c := s.handles.Load()
-	return c != nil && c.closeIdle() > 0
-}
-
-// closeWriters closes some active segments and reports whether it did.
-func (s *reclaimingFS) closeWriters() bool {
-	w := s.writers.Load()
-	return w != nil && w.shrink()
-}
-
-func (s *reclaimingFS) Create(name string) (vfs.File, error) {
-	return withReclaim(s, func() (vfs.File, error) { return s.FS.Create(name) })
-}
-
-func (s *reclaimingFS) Open(name string) (vfs.File, error) {
-	return withReclaim(s, func() (vfs.File, error) { return s.FS.Open(name) })
-}
-
-func (s *reclaimingFS) OpenAppend(name string) (vfs.File, error) {
-	return withReclaim(s, func() (vfs.File, error) { return s.FS.OpenAppend(name) })
-}
-
-func (s *reclaimingFS) OpenWrite(name string) (vfs.File, error) {
-	return withReclaim(s, func() (vfs.File, error) { return s.FS.OpenWrite(name) })
-}
-
-func (s *reclaimingFS) List(dir string) ([]string, error) {
-	return withReclaim(s, func() ([]string, error) { return s.FS.List(dir) })
-}
-
-func (s *reclaimingFS) SyncDir(dir string) error {
-	for {
-		err := s.FS.SyncDir(dir)
-		switch {
-		case !vfs.OutOfFiles(err):
-			if classifyFault(err) == shortage { // a failed sync is never transient
-				return fmt.Errorf("sync directory %s: %v", dir, err)
-			}
-			return err
-		case s.failed() != nil:
-			return errors.Join(s.failed(), err)
-		}
-		// Dirty segments go too: the commit loop, which would sync them, may be the caller.
-		w := s.writers.Load()
-		if !s.closeReaders() && (w == nil || !w.closeOne((*appender).closeIdle) && !w.closeOne((*appender).closeDirty)) {
-			time.Sleep(reclaimPause)
-		}
-	}
-}
-
-// Total implements vfs.Sized.
-func (s *reclaimingFS) Total(dir string) (uint64, error) { return vfs.Total(s.FS, dir) }
-
-// SyncAll implements vfs.AllSyncer.
-func (s *reclaimingFS) SyncAll(dir string) error { return vfs.SyncAll(s.FS, dir) }
-
-var (
-	_ vfs.Sized     = (*reclaimingFS)(nil)
-	_ vfs.AllSyncer = (*reclaimingFS)(nil)
-)
