@@ -113,8 +113,7 @@ func (c *Cursor) take() (*Fetched, error, bool) {
 	got := c.queue[0]
 	c.queue[0] = nil
 	c.queue = c.queue[1:]
-	c.queued -= int64(got.Bytes)
-	c.f.buffered -= int64(got.Bytes)
+	c.count(-int64(got.Bytes))
 	c.taken = got.Next
 	if len(c.queue) > 0 || c.err != nil {
 		c.markReady()
@@ -130,14 +129,28 @@ func (c *Cursor) take() (*Fetched, error, bool) {
 func (c *Cursor) push(got *Fetched) {
 	if n := len(c.queue); n > 0 && len(got.Batches) == 0 && len(c.queue[n-1].Batches) == 0 {
 		got.From = c.queue[n-1].From
+		c.count(int64(got.Bytes - c.queue[n-1].Bytes))
 		c.queue[n-1] = got
 	} else {
 		c.queue = append(c.queue, got)
-		c.queued += int64(got.Bytes)
-		c.f.buffered += int64(got.Bytes)
+		c.count(int64(got.Bytes))
 	}
 	c.next, c.waiting = got.Next, false
 	c.markReady()
+}
+
+// count adds to the bytes in the queue; f.mu is held. The loop of any broker may be asleep
+// because the shared buffer was full.
+func (c *Cursor) count(bytes int64) {
+	f := c.f
+	wasFull := f.buffered >= f.o.BufferBytes
+	c.queued += bytes
+	f.buffered += bytes
+	if wasFull && f.buffered < f.o.BufferBytes {
+		for _, loop := range f.loops {
+			loop.wake.Notify()
+		}
+	}
 }
 
 // markReady signals that the cursor has data or an error; f.mu is held.
@@ -245,8 +258,8 @@ func (c *Cursor) Close() {
 
 // drop empties the queue; f.mu is held.
 func (c *Cursor) drop() {
-	c.f.buffered -= c.queued
-	c.queue, c.queued = nil, 0
+	c.count(-c.queued)
+	c.queue = nil
 }
 
 // wakeLoop makes the fetch loop reconsider the cursor; f.mu is held.

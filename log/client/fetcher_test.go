@@ -169,3 +169,18 @@ func TestReleaseLeavesOtherRangesIntact(t *testing.T) {
 		}
 	}
 }
+
+// A reader of two brokers hung: one loop had gone to sleep because the other's data filled the
+// buffer, and only the other was woken when that was taken or dropped.
+func TestFreedBufferWakesEveryBroker(t *testing.T) {
+	for name, free := range map[string]func(*Cursor){"take": func(c *Cursor) { c.take() }, "drop": (*Cursor).drop} {
+		asleep := &fetchLoop{wake: wait.NewSignal()}
+		f := &Fetcher{o: FetcherOptions{BufferBytes: 100}, wake: wait.NewSignal(), loops: map[int32]*fetchLoop{2: asleep}}
+		c := &Cursor{f: f, leader: 1, signal: wait.NewSignal()}
+		c.push(&Fetched{Bytes: 30}) // results without records are merged
+		c.push(&Fetched{Bytes: 100})
+		if free(c); len(asleep.wake) == 0 || f.buffered != 0 || c.queued != 0 {
+			t.Errorf("%s: %d wake-ups; %d bytes are buffered, %d queued", name, len(asleep.wake), f.buffered, c.queued)
+		}
+	}
+}
