@@ -27,6 +27,26 @@ type kernel interface {
 	row(e *Eval, args []value) (value, error)
 }
 
+// stateful is a kernel that remembers something between rows, and so exists once in each Eval.
+type stateful struct{ make func(e *Eval) kernel }
+
+func perEval(make func(e *Eval) kernel) kernel { return &stateful{make} }
+
+func (k *stateful) in(e *Eval) kernel {
+	own := e.kernels[k]
+	if own == nil {
+		own = k.make(e)
+		e.kernels[k] = own
+	}
+	return own
+}
+
+func (k *stateful) row(e *Eval, args []value) (value, error) { return k.in(e).row(e, args) }
+
+func (k *stateful) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
+	return k.in(e).columns(e, n, args, sel)
+}
+
 // maxArgs is the largest number of arguments of a kernel.
 const maxArgs = 3
 
@@ -50,7 +70,7 @@ func (n *apply) row(e *Eval, i int32) (value, *Fault) {
 	if null {
 		return nullValue, nil
 	}
-	v, err := n.call(e, args)
+	v, err := n.call(e, append(e.args[:0], args...)) // buf would escape to the heap
 	switch {
 	case err == nil:
 		return v, nil

@@ -156,7 +156,8 @@ func (c *checker) fold(n node) (node, *Error) {
 			return n, nil
 		}
 	}
-	e := &Eval{p: &Program{text: c.text}, n: 1, maxText: maxBatchText, meter: meter{worked: c.worked, maxWork: c.opts.MaxWork}}
+	e := &Eval{p: &Program{text: c.text}, n: 1, maxText: maxBatchText, kernels: map[*stateful]kernel{},
+		meter: meter{worked: c.worked, maxWork: c.opts.MaxWork}}
 	v, fault := n.row(e, 0)
 	c.worked = e.worked
 	if fault != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/internal/regex"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -39,6 +40,9 @@ type Eval struct {
 	all    []int32 // 0, 1, 2, …
 	arena  []byte  // text that was computed in this call
 
+	kernels  map[*stateful]kernel
+	patterns regex.Cache
+
 	maxText int  // maxBatchText
 	tooMuch bool // the text of this call exceeds maxText
 
@@ -50,7 +54,8 @@ type Eval struct {
 
 	// Of the row interpreter.
 	meter
-	stack []value // arguments of the calls in progress
+	stack []value        // arguments of the calls in progress
+	args  [maxArgs]value // of the kernel that runs
 	typed map[untypedKey]typed
 }
 
@@ -59,7 +64,7 @@ func (p *Program) New() *Eval {
 	n := len(p.schema.Columns)
 	return &Eval{p: p, maxText: maxBatchText, cols: make([]vec, n), have: make([]bool, n),
 		vars: make([]vec, p.slots), rowVars: make([]value, p.slots),
-		meter: meter{maxWork: p.maxWork}, typed: map[untypedKey]typed{}}
+		meter: meter{maxWork: p.maxWork}, typed: map[untypedKey]typed{}, kernels: map[*stateful]kernel{}}
 }
 
 // Run evaluates the expression for the rows of b.Sel. The array has length b.Rows and type

@@ -167,7 +167,7 @@ func textToBool(s string) (uint8, error) {
 // bindTimestamp binds timestamp for arguments from which text extracts the time.
 func bindTimestamp(text func(string) (string, error)) localBind {
 	return func(_ []value, zone *time.Location, _ bool) (kernel, *argError) {
-		return withClock{zone, func(clock *calendar.Clock) kernel {
+		return withClock(zone, func(clock *calendar.Clock) kernel {
 			return fn1[string, int64](func(s string) (int64, error) {
 				s, err := text(s)
 				if err != nil {
@@ -179,7 +179,7 @@ func bindTimestamp(text func(string) (string, error)) localBind {
 				}
 				return t, err
 			})
-		}}, nil
+		}), nil
 	}
 }
 

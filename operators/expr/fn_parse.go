@@ -39,9 +39,39 @@ func bindFormatTime(consts []value, zone *time.Location, _ bool) (kernel, *argEr
 	if fault := checkLayout(layout); fault != nil {
 		return nil, fault
 	}
-	return text1[int64](func(dst []byte, t int64) ([]byte, error) {
-		return time.UnixMicro(t).In(zone).AppendFormat(dst, layout), nil
+	unit := layoutUnit(layout)
+	if unit == 0 {
+		return text1[int64](func(dst []byte, t int64) ([]byte, error) {
+			return time.UnixMicro(t).In(zone).AppendFormat(dst, layout), nil
+		}), nil
+	}
+	return withClock(zone, func(clock *calendar.Clock) kernel {
+		var text []byte // of the last row; the rows of a stream are close in time
+		var period, offset int64
+		return text1[int64](func(dst []byte, t int64) ([]byte, error) {
+			wall := clock.Read(t)
+			if p := calendar.FloorDiv(wall, unit); text == nil || p != period || wall-t != offset || t < scalar.EarliestTime || t > scalar.LatestTime {
+				text, period, offset = time.UnixMicro(t).In(zone).AppendFormat(text[:0], layout), p, wall-t
+			}
+			return append(dst, text...), nil
+		})
 	}), nil
+}
+
+// layoutUnit returns the longest of a day, an hour, a minute and a second within which a layout shows
+// all wall times of one offset alike, or 0.
+func layoutUnit(layout string) (unit int64) {
+	if strings.Contains(layout, "MST") { // a zone can change its name and keep its offset
+		return 0
+	}
+	midnight := time.Date(2001, 2, 3, 0, 0, 0, 0, time.UTC)
+	for _, longer := range []int64{usPerSecond, 60 * usPerSecond, calendar.Hour, usPerDay} {
+		if last := midnight.Add(time.Duration(longer-1) * time.Microsecond); last.Format(layout) != midnight.Format(layout) {
+			break
+		}
+		unit = longer
+	}
+	return unit
 }
 
 func checkLayout(layout string) *argError {
@@ -78,27 +108,37 @@ func bindParseTime(consts []value, zone *time.Location, named bool) (kernel, *ar
 	if fault := checkParseLayout(layout, named, false); fault != nil {
 		return nil, fault
 	}
-	read := func(s string) (int64, error) {
-		t, err := parseTime(s, layout)
-		return t.UnixMicro(), err
-	}
-	if calendar.HasOffset(layout) || zone == time.UTC {
-		return fn1[string, int64](read), nil
-	}
-	return withClock{zone, func(clock *calendar.Clock) kernel {
+	local := !calendar.HasOffset(layout) && zone != time.UTC
+	return withClock(zone, func(clock *calendar.Clock) kernel {
+		p := timeParser{layout: layout}
 		return fn1[string, int64](func(s string) (int64, error) {
-			wall, err := read(s)
-			return clock.Instant(wall), err
+			t, err := p.parse(s)
+			if err != nil || !local {
+				return t.UnixMicro(), err
+			}
+			return clock.Instant(t.UnixMicro()), nil
 		})
-	}}, nil
+	}), nil
 }
 
-// parseTime parses s, without an offset as UTC.
-func parseTime(s, layout string) (time.Time, error) {
-	t, err := time.Parse(layout, s)
-	if err != nil {
-		return t, fmt.Errorf("%q does not fit the layout %q", clip(s, 60), layout)
+// timeParser parses times in a layout. It remembers the last one, since a busy log has many lines
+// in each second.
+type timeParser struct {
+	layout string
+	text   []byte
+	time   time.Time
+}
+
+// parse parses s, without an offset as UTC.
+func (p *timeParser) parse(s string) (time.Time, error) {
+	if s != "" && s == string(p.text) {
+		return p.time, nil
 	}
+	t, err := time.Parse(p.layout, s)
+	if err != nil {
+		return t, fmt.Errorf("%q does not fit the layout %q", clip(s, 60), p.layout)
+	}
+	p.text, p.time = append(p.text[:0], s...), t
 	return t, nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/millrace/millrace/internal/regex"
 )
 
 var regexFunctions = []builtin{
@@ -60,7 +62,11 @@ func bindMatch(consts []value) (kernel, *argError) {
 	if err != nil {
 		return nil, err
 	}
-	return fn1[string, uint8](func(s string) (uint8, error) { return uint8(b2i(re.MatchString(s))), nil }), nil
+	pattern := regex.New(re, 0)
+	return perEval(func(e *Eval) kernel {
+		m := e.patterns.NewMatcher(pattern)
+		return fn1[string, uint8](func(s string) (uint8, error) { return uint8(b2i(m.Match(s))), nil })
+	}), nil
 }
 
 func bindExtract(consts []value) (kernel, *argError) {
@@ -74,12 +80,15 @@ func bindExtract(consts []value) (kernel, *argError) {
 			return nil, fault
 		}
 	}
-	return fn1[string, string](func(s string) (string, error) {
-		m := re.FindStringSubmatchIndex(s)
-		if m == nil || m[2*group] < 0 {
+	pattern := regex.New(re, group)
+	return perEval(func(e *Eval) kernel {
+		m := e.patterns.NewMatcher(pattern)
+		return fn1[string, string](func(s string) (string, error) {
+			if part, ok := m.Find(s); ok {
+				return part, nil
+			}
 			return "", errNull
-		}
-		return s[m[2*group]:m[2*group+1]], nil
+		})
 	}), nil
 }
 

@@ -38,11 +38,12 @@ func bindInYear(consts []value, zone *time.Location, named bool) (kernel, *argEr
 	if k.year = consts[2].i; fault == nil && (k.year < 1 || k.year > 9999) {
 		fault = &argError{2, "the year must be from 1 to 9999", ""}
 	}
-	return k, fault
+	return perEval(k.reader), fault
 }
 
 func bindSince(consts []value, zone *time.Location, named bool) (kernel, *argError) {
-	return newYearless(consts[1].s, zone, named)
+	k, fault := newYearless(consts[1].s, zone, named)
+	return perEval(k.reader), fault
 }
 
 func newYearless(layout string, zone *time.Location, named bool) (*yearless, *argError) {
@@ -52,24 +53,18 @@ func newYearless(layout string, zone *time.Location, named bool) (*yearless, *ar
 	return &yearless{layout: layout, zone: zone}, checkParseLayout(layout, named, true)
 }
 
-func (k *yearless) row(e *Eval, args []value) (value, error) { return k.reader(e).row(e, args) }
-
-func (k *yearless) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
-	return k.reader(e).columns(e, n, args, sel)
-}
-
-// reader returns the kernel for one batch.
+// reader returns the kernel of an Eval.
 func (k *yearless) reader(e *Eval) kernel {
-	clock := calendar.NewClock(k.zone)
+	clock, p := calendar.NewClock(k.zone), timeParser{layout: k.layout}
 	if k.year == 0 {
-		return fn2[string, int64, int64](func(s string, since int64) (int64, error) { return k.read(e, &clock, s, since) })
+		return fn2[string, int64, int64](func(s string, since int64) (int64, error) { return k.read(e, &clock, &p, s, since) })
 	}
 	newYear := clock.Reach(calendar.DayNumber(k.year, 1, 1) * usPerDay)
-	return fn1[string, int64](func(s string) (int64, error) { return k.read(e, &clock, s, newYear) })
+	return fn1[string, int64](func(s string) (int64, error) { return k.read(e, &clock, &p, s, newYear) })
 }
 
-func (k *yearless) read(e *Eval, clock *calendar.Clock, s string, since int64) (int64, error) {
-	parsed, err := parseTime(s, k.layout) // into the year 0, a leap year
+func (k *yearless) read(e *Eval, clock *calendar.Clock, p *timeParser, s string, since int64) (int64, error) {
+	parsed, err := p.parse(s) // into the year 0, a leap year
 	if err != nil {
 		return 0, err
 	}

@@ -57,20 +57,12 @@ func isLocalTime(n node) bool {
 	return local
 }
 
-// withClock is a kernel that is recreated for each batch with its own clock.
-type withClock struct {
-	zone *time.Location
-	make func(*calendar.Clock) kernel
-}
-
-func (k withClock) row(e *Eval, args []value) (value, error) {
-	clock := calendar.NewClock(k.zone)
-	return k.make(&clock).row(e, args)
-}
-
-func (k withClock) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
-	clock := calendar.NewClock(k.zone)
-	return k.make(&clock).columns(e, n, args, sel)
+// withClock returns a kernel that has its own clock in each Eval.
+func withClock(zone *time.Location, make func(*calendar.Clock) kernel) kernel {
+	return perEval(func(*Eval) kernel {
+		clock := calendar.NewClock(zone)
+		return make(&clock)
+	})
 }
 
 // readClock binds a function of local wall-clock time.
@@ -79,8 +71,8 @@ func readClock(f func(wall int64) (int64, error)) localBind {
 		if zone == time.UTC {
 			return fn1[int64, int64](f), nil
 		}
-		return withClock{zone, func(clock *calendar.Clock) kernel {
+		return withClock(zone, func(clock *calendar.Clock) kernel {
 			return fn1[int64, int64](func(t int64) (int64, error) { return f(clock.Read(t)) })
-		}}, nil
+		}), nil
 	}
 }
