@@ -19,7 +19,9 @@ func (f text1[A]) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
 	a, am := operand[A](e, &args[0], rows)
 	for _, i := range rows {
 		dst, err := f(e.arena, a[i&am])
-		n.keep(e, &out, i, dst, err)
+		if n.keep(e, &out, i, dst, err); e.tooMuch {
+			break
+		}
 	}
 	if owned {
 		e.sels.put(rows)
@@ -43,7 +45,9 @@ func (f text2[A, B]) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
 	b, bm := operand[B](e, &args[1], rows)
 	for _, i := range rows {
 		dst, err := f(e.arena, a[i&am], b[i&bm])
-		n.keep(e, &out, i, dst, err)
+		if n.keep(e, &out, i, dst, err); e.tooMuch {
+			break
+		}
 	}
 	if owned {
 		e.sels.put(rows)
@@ -68,7 +72,9 @@ func (f text3[A, B, C]) columns(e *Eval, n *apply, args []vec, sel []int32) vec 
 	c, cm := operand[C](e, &args[2], rows)
 	for _, i := range rows {
 		dst, err := f(e.arena, a[i&am], b[i&bm], c[i&cm])
-		n.keep(e, &out, i, dst, err)
+		if n.keep(e, &out, i, dst, err); e.tooMuch {
+			break
+		}
 	}
 	if owned {
 		e.sels.put(rows)

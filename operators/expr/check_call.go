@@ -65,12 +65,13 @@ func (c *checker) nestedCall(name string, at span, args []node) node {
 	case name == "string" && k.nested():
 		return c.toJSON(args[0], kString, at, appendJSON)
 	case name == "len" && k.nested():
-		return c.strictCall(plain(kInt), at, func(_ *Eval, args []value) (value, error) {
-			if o, ok := args[0].x.(*object); ok {
-				return value{k: kInt, i: int64(len(o.names))}, nil
-			}
+		n := c.strictCall(plain(kInt), at, func(_ *Eval, args []value) (value, error) {
 			return value{k: kInt, i: int64(len(args[0].elems()))}, nil
 		}, args[0])
+		if k == kList {
+			n = withColumns(n, lenColumns)
+		}
+		return n
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func (c *checker) checkListLiteral(n *ast.ArrayNode) (node, *Error) {
 func newListLiteral(at span, elems []node) node {
 	elems, _ = promoteLiterals(elems)
 	return lenientCall(listOf(commonOf(partShapes(elems))), at, func(e *Eval, args []value) (value, error) {
-		return listValue(slices.Clone(args)), e.build(len(args))
+		return e.listValue(e.values.clone(args)), e.build(len(args))
 	}, elems...)
 }
 
@@ -51,32 +51,36 @@ func (c *checker) checkObjectLiteral(n *ast.MapNode) (node, *Error) {
 		return nil, err
 	}
 	var fields []field
-	computed, seen := false, map[string]bool{}
+	computed, first := false, map[string]int{}
 	for i, s := range partShapes(args[len(keys):]) {
 		if args[i], err = c.need(args[i], kString, "the name of a member"); err != nil {
 			return nil, err
 		}
 		name, ok := constOf(args[i])
-		if computed = computed || !ok; !seen[name.s] {
-			fields, seen[name.s] = append(fields, field{name: name.s, shape: s}), true
+		if computed = computed || !ok; first[name.s] == 0 {
+			fields, first[name.s] = append(fields, field{name: name.s, shape: s}), len(keys)+i
 		}
 	}
 	if computed {
 		return lenientCall(untyped, spanOf(n), buildObject, args...), nil
 	}
-	return lenientCall(objectOf(fields), spanOf(n), buildObject, args...), nil
+	s, members := objectOf(fields), make([]int, len(fields))
+	for _, f := range s.fields {
+		members[f.place] = first[f.name]
+	}
+	return withColumns(lenientCall(s, spanOf(n), buildObject, args...), objectColumns(members)), nil
 }
 
 // buildObject takes the names and then the values. It is null if a name is.
 func buildObject(e *Eval, args []value) (value, error) {
-	names := make([]string, len(args)/2)
+	names := e.names.get(len(args) / 2)
 	for i := range names {
 		if args[i].null {
 			return nullValue, nil
 		}
 		names[i] = args[i].s
 	}
-	return objectValue(names, args[len(names):]), e.build(len(names))
+	return e.objectValue(names, args[len(names):]), e.build(len(names))
 }
 
 // checkRange types lo..hi as a list.
@@ -95,11 +99,11 @@ func (c *checker) checkRange(at span, lo, hi node) (_ node, err *Error) {
 		if err := e.build(n); err != nil {
 			return nullValue, err
 		}
-		elems := make([]value, n)
+		elems := e.values.get(n)
 		for i := range elems {
 			elems[i] = value{k: kInt, i: lo + int64(i)}
 		}
-		return listValue(elems), nil
+		return e.listValue(elems), nil
 	}, lo, hi), nil
 }
 
@@ -117,17 +121,19 @@ func (c *checker) need(n node, k kind, what string) (node, *Error) {
 // checkPart types x[key] and x.name of a list, an object or an untyped value.
 func (c *checker) checkPart(n *ast.MemberNode, x, key node) (_ node, err *Error) {
 	s, out := shapeOf(x), untyped
+	var whole columnFunc
 	name, isConst := constOf(key)
 	switch isName := isConst && key.info().t.kind == kString; {
 	case s.kind == kList && isName:
 		return nil, c.errorf(key.info(), "type-mismatch", fmt.Sprintf("write list[0].%s for one element, or map(list, .%[1]s) for all", name.s), "a list has no member %q", name.s)
 	case s.kind == kList:
 		key, err = c.need(key, kInt, "the position in a list")
-		out = s.elem
+		out, whole = s.elem, elementColumns
 	case s.kind == kObject && isName:
 		if out = s.field(name.s); out == nil {
 			return nil, c.errorf(key.info(), "unknown-column", memberHint(name.s, s.names), "the object has no member %q", name.s)
 		}
+		whole = memberColumns(slices.Index(s.names, name.s))
 	case s.kind == kObject:
 		key, err = c.need(key, kString, "the name of a member")
 		out = plain(kNull).orNull(true)
@@ -138,7 +144,7 @@ func (c *checker) checkPart(n *ast.MemberNode, x, key node) (_ node, err *Error)
 	if err != nil {
 		return nil, err
 	}
-	return c.strictCall(out.orUntyped(), spanOf(n), part, x, key), nil
+	return withColumns(c.strictCall(out.orUntyped(), spanOf(n), part, x, key), whole), nil
 }
 
 // orUntyped returns s, unless it is the type of nil, which no computed value has.
@@ -216,7 +222,7 @@ func slice(e *Eval, args []value) (value, error) {
 	switch x := &args[0]; x.k {
 	case kList:
 		from, to := bounds(int64(len(x.elems())))
-		return listValue(x.elems()[from:to]), nil
+		return e.listValue(x.elems()[from:to]), nil
 	case kString:
 		n, _ := runeLen(x.s)
 		from, to := bounds(n)

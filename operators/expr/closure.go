@@ -16,9 +16,12 @@ type closure struct {
 	// outer holds the parts that depend on no element, of this closure and those within it. They are
 	// computed once for a row.
 	outer []outerValue
-	// needs lists the slots of outer values that a condition reads. If one is null, so is the result.
-	needs     []int
+	// needs lists the outer values that a condition reads. If one is null, so is the result.
+	needs     []*variable
 	condition bool
+
+	inputs  []*variable // all that the body reads, except the element and its index
+	indexed bool        // the body reads the index
 }
 
 type outerValue struct {
@@ -26,16 +29,11 @@ type outerValue struct {
 	slot int
 }
 
-// outerVariable reads an outerValue. If that has failed, its slot holds the fault, which counts only
-// where the value is used.
+// outerVariable reads an outerValue. If that has failed, the fault counts only where the value is used.
 type outerVariable struct{ variable }
 
 func (n *outerVariable) row(e *Eval, _ int32) (value, *Fault) {
-	v := e.rowVars[n.slot]
-	if fault, ok := v.x.(*Fault); ok {
-		return nullValue, fault
-	}
-	return v, nil
+	return e.rowVars[n.slot], e.outerFaults[n.slot]
 }
 
 // visitor reduces a list to a result. each returns the closure's tagged value for an element.
@@ -45,8 +43,9 @@ type visitor func(e *Eval, elems []value, each func(i int) (value, bool)) (value
 type closureCall struct {
 	rowOnly
 	*closure
-	list  node
-	visit visitor
+	list   node
+	visit  visitor
+	reduce reducer
 }
 
 // checkClosure types a closure over the elements of list. Without n, it is the element itself.
@@ -107,10 +106,10 @@ func (c *checker) hoist(n ast.Node) (node, *Error) {
 	slot, s := c.slots, shapeOf(x)
 	c.slots++
 	closures[0].outer = append(closures[0].outer, outerValue{x, slot})
-	if f := closures[len(closures)-1]; f.condition && needed {
-		f.needs, s.null = append(f.needs, slot), false
-	}
 	v := &outerVariable{*newVariable(s, slot, x.info().from, x.info().to)}
+	if f := closures[len(closures)-1]; f.condition && needed {
+		f.needs, s.null, v.t.null = append(f.needs, &v.variable), false, false
+	}
 	v.fails = x.info().fails
 	return v, nil
 }
@@ -164,12 +163,13 @@ func syntaxChildren(n ast.Node) []ast.Node {
 	return nil
 }
 
-func newClosureCall(s *shape, at span, list node, f *closure, visit visitor) *closureCall {
+func newClosureCall(s *shape, at span, list node, f *closure, visit visitor, reduce reducer) *closureCall {
+	f.findInputs(f.body)
 	children := []node{list, f.body}
 	for _, o := range f.outer {
 		children = append(children, o.node)
 	}
-	return &closureCall{rowOnly: newRowOnly(s.orNull(true), at, children...), closure: f, list: list, visit: visit}
+	return &closureCall{rowOnly: newRowOnly(s.orNull(true), at, children...), closure: f, list: list, visit: visit, reduce: reduce}
 }
 
 func (n *closureCall) row(e *Eval, i int32) (value, *Fault) {
@@ -178,12 +178,10 @@ func (n *closureCall) row(e *Eval, i int32) (value, *Fault) {
 		return nullValue, fault
 	}
 	for _, o := range n.outer {
-		if e.rowVars[o.slot], fault = o.row(e, i); fault != nil {
-			e.rowVars[o.slot], fault = value{x: fault}, nil
-		}
+		e.rowVars[o.slot], e.outerFaults[o.slot] = o.row(e, i)
 	}
-	for _, slot := range n.needs {
-		if e.rowVars[slot].null {
+	for _, v := range n.needs {
+		if e.rowVars[v.slot].null && e.outerFaults[v.slot] == nil {
 			return nullValue, nil
 		}
 	}

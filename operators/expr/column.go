@@ -18,7 +18,11 @@ type column struct {
 
 func (c *column) columns(e *Eval, _ []int32) vec {
 	if !e.have[c.index] {
-		e.cols[c.index] = e.load(e.b.Cols[c.index])
+		if arr := e.b.Cols[c.index]; c.t.kind == kList {
+			e.cols[c.index] = e.loadPart(arr, c.shape)
+		} else {
+			e.cols[c.index] = e.load(arr)
+		}
 		e.have[c.index] = true
 	}
 	v := e.cols[c.index]
@@ -73,12 +77,16 @@ func (e *Eval) load(arr arrow.Array) vec {
 	if len(v.off) == 0 && v.ints == nil && v.floats == nil {
 		v.off = []int32{0} // an empty text array may have no offsets at all
 	}
+	e.loadNulls(&v, arr)
+	return v
+}
+
+func (e *Eval) loadNulls(v *vec, arr arrow.Array) {
 	if arr.NullN() > 0 {
 		v.nulls = e.bytes.get(e.n)
 		v.own = ownNulls
 		unpack(v.nulls, arr.NullBitmapBytes(), arr.Data().Offset(), 1)
 	}
-	return v
 }
 
 // bufferBytes returns a whole buffer, ignoring the array's offset. An empty array may have none.

@@ -53,7 +53,7 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 	info := root.info()
 	prog := &Program{text: text, canonical: tree.Node.String(), zone: c.zone, schema: schema, root: root, slots: c.slots,
 		mode: Columns, mayFail: info.fails || opts.MaxWork > 0, maxWork: max(opts.MaxWork, 0)}
-	if info.opaque || opts.MaxWork > 0 {
+	if opts.MaxWork > 0 || info.opaque && !vectorized(root) {
 		prog.mode = Rows
 	}
 	seen := make([]bool, len(schema.Columns))

@@ -61,7 +61,7 @@ func (n *concat) columns(e *Eval, sel []int32) vec {
 	out := e.newVec(laneText)
 	e.takeNulls(&out, ptrs...)
 	for _, i := range e.rows(sel) {
-		if !out.isNull(i) {
+		if !out.isNull(i) && !e.tooMuch {
 			n.join(e, &out, parts, i)
 		}
 	}

@@ -28,8 +28,9 @@ type Eval struct {
 	latest  int64
 
 	// Variables of let, by slot.
-	vars    []vec
-	rowVars []value
+	vars        []vec
+	rowVars     []value
+	outerFaults []*Fault // see outerVariable
 
 	// Scratch.
 	ints   pool[int64]
@@ -52,8 +53,14 @@ type Eval struct {
 
 	out output
 
+	// Of column programs over lists.
+	attempt
+	held     []vec // see hold
+	heldSels [][]int32
+
 	// Of the row interpreter.
 	meter
+	rowMemory
 	stack []value        // arguments of the calls in progress
 	args  [maxArgs]value // of the kernel that runs
 	typed map[untypedKey]typed
@@ -63,7 +70,7 @@ type Eval struct {
 func (p *Program) New() *Eval {
 	n := len(p.schema.Columns)
 	return &Eval{p: p, maxText: maxBatchText, cols: make([]vec, n), have: make([]bool, n),
-		vars: make([]vec, p.slots), rowVars: make([]value, p.slots),
+		vars: make([]vec, p.slots), rowVars: make([]value, p.slots), outerFaults: make([]*Fault, p.slots),
 		meter: meter{maxWork: p.maxWork}, typed: map[untypedKey]typed{}, kernels: map[*stateful]kernel{}}
 }
 
@@ -74,7 +81,14 @@ func (p *Program) New() *Eval {
 // Run returns an error if the batch does not match the program's schema or produces more
 // than 256 MiB of text, which a smaller batch may avoid. Per-row failures are in RowErrors.
 func (e *Eval) Run(b *columnar.Batch) (arrow.Array, *RowErrors, error) {
-	return e.run(b, e.p.mode)
+	return e.run(b, e.mode())
+}
+
+func (e *Eval) mode() Mode {
+	if e.follows && e.p.root.info().opaque {
+		return Rows // each time moves the log on, so no row can be evaluated twice
+	}
+	return e.p.mode
 }
 
 func (e *Eval) run(b *columnar.Batch, mode Mode) (arrow.Array, *RowErrors, error) {
@@ -85,18 +99,13 @@ func (e *Eval) run(b *columnar.Batch, mode Mode) (arrow.Array, *RowErrors, error
 		return b.Cols[c.index], nil, nil
 	}
 	if e.p.typ.Kind == columnar.List {
-		arr, err := e.runLists(b.Sel)
+		arr, err := e.runLists(b.Sel, mode)
 		if err != nil {
 			return nil, nil, e.wrap(err)
 		}
 		return arr, e.end(), nil
 	}
-	var v vec
-	if mode == Columns {
-		v = e.p.root.columns(e, b.Sel)
-	} else {
-		v = e.rowByRow(b.Sel)
-	}
+	v := e.evaluate(b.Sel, mode)
 	defer e.release(&v)
 	if e.tooMuch {
 		return nil, nil, e.wrap(errTooMuchText)
@@ -112,7 +121,7 @@ func (e *Eval) run(b *columnar.Batch, mode Mode) (arrow.Array, *RowErrors, error
 // null, not failed), ascending and never nil. They are written into the memory of into,
 // which may be nil, is grown as needed, and must not be b.Sel.
 func (e *Eval) Filter(b *columnar.Batch, into []int32) ([]int32, *RowErrors, error) {
-	return e.runFilter(b, into, e.p.mode)
+	return e.runFilter(b, into, e.mode())
 }
 
 func (e *Eval) runFilter(b *columnar.Batch, into []int32, mode Mode) ([]int32, *RowErrors, error) {
@@ -123,10 +132,10 @@ func (e *Eval) runFilter(b *columnar.Batch, into []int32, mode Mode) ([]int32, *
 		return nil, nil, err
 	}
 	var sel []int32
-	if mode == Columns {
+	if mode == Columns && !e.p.root.info().opaque {
 		sel = e.filter(e.p.root, b.Sel)
 	} else {
-		v := e.rowByRow(b.Sel)
+		v := e.evaluate(b.Sel, mode)
 		sel = e.whereTrue(&v, b.Sel)
 		e.release(&v)
 	}
@@ -157,6 +166,7 @@ func (e *Eval) begin(b *columnar.Batch) error {
 		}
 	}
 	e.out.release(e)
+	e.releaseHeld()
 	e.b, e.n, e.now, e.tooMuch = b, b.Rows, 0, false
 	e.sels.minCap = b.Rows + 1
 	if e.arena = e.arena[:0]; cap(e.arena) > maxKeptText {
@@ -198,6 +208,26 @@ func (e *Eval) dropFailed(rows []int32) []int32 {
 	return rows[:k]
 }
 
+// evaluate returns the values of a program whose type is a scalar.
+func (e *Eval) evaluate(sel []int32, mode Mode) vec {
+	root := e.p.root
+	if mode == Rows {
+		return e.rowByRow(sel)
+	}
+	if !root.info().opaque {
+		return root.columns(e, sel)
+	}
+	v, marked := e.attemptColumns(sel)
+	if len(marked) == 0 {
+		return v
+	}
+	out, again := e.newVec(root.info().t.kind.lane()), e.rowByRow(marked)
+	e.scatter(&out, &v, e.rows(sel))
+	e.scatter(&out, &again, marked)
+	e.release(&again)
+	return out
+}
+
 // rowByRow evaluates with the row interpreter.
 func (e *Eval) rowByRow(sel []int32) vec {
 	root := e.p.root
@@ -218,19 +248,25 @@ func (e *Eval) rowByRow(sel []int32) vec {
 	return out
 }
 
-// fail reports a fault of row i at node n, unless the row has failed before.
-func (e *Eval) fail(n *base, i int32, msg string) {
-	if e.failed != nil && e.failed[i] != 0 {
-		return
-	}
-	e.addFault(i, e.fault(n, msg))
-}
-
-func (e *Eval) addFault(i int32, f *Fault) {
+// mark notes that row i has failed. In an attempt that leaves the row to the interpreter.
+func (e *Eval) mark(i int32) {
 	if e.failed == nil {
 		e.failed = e.zeroed()
 	}
 	e.failed[i] = 1
+}
+
+// fail reports a fault of row i at node n, unless the row has failed before.
+func (e *Eval) fail(n *base, i int32, msg string) {
+	if e.attempting {
+		e.mark(i)
+	} else if e.failed == nil || e.failed[i] == 0 {
+		e.addFault(i, e.fault(n, msg))
+	}
+}
+
+func (e *Eval) addFault(i int32, f *Fault) {
+	e.mark(i)
 	e.errs.List = append(e.errs.List, RowError{Row: i, Err: f})
 }
 

@@ -114,7 +114,7 @@ func TestNow(t *testing.T) {
 
 // The hot path allocates a few Arrow headers per batch and nothing per row.
 func TestAllocations(t *testing.T) {
-	schema, batches := benchBatches(t)
+	schema, batches := benchBatches(t, benchBatch)
 	for _, text := range []string{
 		`price * 2 + qty`, `price / 1e6`, `(tip ?? 0.0) * rate`, `if price > 300 {rate} else {rate * 0.5}`,
 		`upper(channel) + user`, `truncate(at, "5m")`, `int(payload.user.age)`, `split(line, " ")[8]`, `string(price)`,
@@ -131,6 +131,22 @@ func TestAllocations(t *testing.T) {
 			}
 		}); n > 16 {
 			t.Errorf("%s: %.0f allocations for %d rows", text, n, benchBatch)
+		}
+	}
+	for _, text := range []string{
+		`regex_extract(line, "(&|^|from )([^& ]*)", 2)`, `line matches "(?i)bot|user"`, `len(line) - len(replace(line, "s", ""))`,
+		`format_time(at, "2006-01-02 15:04", "Europe/Berlin")`, `parse_time(format_time(at, "2006-01-02 -0700"), "2006-01-02 -0700")`,
+		`any(items, .qty > qty)`, `all(items, .sku in ["a", channel])`, `sum(items, .price * .qty)`, `len(filter(items, .qty > 50))`,
+		`filter(items, .qty > 50)`, `map(items, {{sku: upper(.sku), n: #index}})`, `max(map(items, .price))`, `items[0].sku`,
+		`last(split(line, " "))`, `json(items)`, `fromJSON(string(payload))`,
+	} {
+		p, err := Compile(text, schema, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		e := p.New()
+		if n := testing.AllocsPerRun(3, func() { e.Run(batches[0]) }); n > benchBatch/50 || p.Mode() != Columns || e.abandoned {
+			t.Errorf("%s: %.0f allocations for %d rows, as %s", text, n, benchBatch, p.Mode())
 		}
 	}
 	for _, text := range []string{`price * 0.908 > 100 and channel == "apple"`, `tip != nil and tip > 0.5 or qty in [1, 2]`} {

@@ -59,5 +59,5 @@ type Mode string
 // The modes of evaluation.
 const (
 	Columns Mode = "columns" // loops over whole columns
-	Rows    Mode = "rows"    // row by row, because a part works on arrays or objects
+	Rows    Mode = "rows"    // row by row, mostly because a part works on untyped values
 )

@@ -86,15 +86,28 @@ func split(e *Eval, args []value) (value, error) {
 		limit = int(min(args[2].i, int64(limit)))
 	}
 	s, sep := args[0].s, args[1].s
-	parts := strings.SplitN(s, sep, min(limit, strings.Count(s, sep)+1))
-	if err := cmp.Or(e.step(len(parts)), e.build(len(parts)), e.work(len(s))); err != nil {
+	n := strings.Count(s, sep) + 1
+	if sep == "" {
+		n -= 2 // one for each character
+	}
+	n = min(n, limit)
+	if err := cmp.Or(e.step(n), e.build(n), e.work(len(s))); err != nil {
 		return nullValue, err
 	}
-	elems := make([]value, len(parts))
-	for i, p := range parts {
-		elems[i] = value{k: kString, s: p}
+	elems := e.values.get(n)
+	for i := range elems {
+		part := s
+		switch {
+		case i == n-1:
+		case sep == "":
+			part = s[:runeOffset(s, 1)]
+			s = s[len(part):]
+		default:
+			part, s, _ = strings.Cut(s, sep)
+		}
+		elems[i] = value{k: kString, s: part}
 	}
-	return listValue(elems), nil
+	return e.listValue(elems), nil
 }
 
 // splitPart returns part i of s, as split(s, sep)[i].
@@ -137,13 +150,13 @@ func checkEnd(c *checker, cl *call) (node, *Error) {
 		return nil, err
 	}
 	last := cl.name == "last"
-	return c.strictCall(shapeOf(list).elem.orUntyped().orNull(true), spanOf(cl.at), func(_ *Eval, args []value) (value, error) {
+	return withColumns(c.strictCall(shapeOf(list).elem.orUntyped().orNull(true), spanOf(cl.at), func(_ *Eval, args []value) (value, error) {
 		if args[0].k != kList || len(args[0].elems()) == 0 {
 			return nullValue, nil
 		}
 		elems := args[0].elems()
 		return elems[b2i(last)*(len(elems)-1)], nil
-	}, args[0]), nil
+	}, args[0]), endColumns(last)), nil
 }
 
 func checkJoin(c *checker, cl *call) (node, *Error) {
@@ -189,8 +202,8 @@ func rearrange(change func(e *Eval, elems, more []value) ([]value, error)) rowFu
 		if err := cmp.Or(e.step(len(elems)), e.build(len(elems))); err != nil {
 			return nullValue, err
 		}
-		elems, err := change(e, slices.Clone(elems), args[1:])
-		return listValue(elems), err
+		elems, err := change(e, e.values.clone(elems), args[1:])
+		return e.listValue(elems), err
 	}
 }
 
@@ -300,6 +313,12 @@ func leafShape(args []node) *shape {
 	return commonOf(shapes).orUntyped()
 }
 
+// leaves returns what flatten appends, in memory that the next call reuses.
+func (e *Eval) leaves(values []value) (_ []value, err error) {
+	e.flat, err = e.flatten(e.flat[:0], values)
+	return e.flat, err
+}
+
 // flatten appends the values to dst, and in place of a list its elements.
 func (e *Eval) flatten(dst, values []value) (_ []value, err error) {
 	for i := 0; i < len(values) && err == nil; i++ {
@@ -320,7 +339,7 @@ func (c *checker) extremeOfLists(cl *call, args []node, greater bool) (node, *Er
 		return nil, c.errorf(args[0].info(), "type-mismatch", "", "%s has no order for %s", cl.name, s.kind)
 	}
 	return c.strictCall(s.orNull(true), spanOf(cl.at), func(e *Eval, args []value) (value, error) {
-		values, err := e.flatten(nil, args)
+		values, err := e.leaves(args)
 		if err != nil || len(values) == 0 || slices.ContainsFunc(values, func(v value) bool { return v.null }) {
 			return nullValue, err
 		}
@@ -354,11 +373,12 @@ func average(of func(numbers []float64) (sum float64, count int)) func(*checker,
 			k = kFloat
 		}
 		return c.strictCall(plain(kFloat).orNull(true), spanOf(cl.at), func(e *Eval, args []value) (value, error) {
-			values, err := e.flatten(nil, args)
+			values, err := e.leaves(args)
 			if err != nil || len(values) == 0 {
 				return value{k: kFloat}, err
 			}
-			numbers := make([]float64, len(values))
+			numbers := e.floats.get(len(values))
+			defer e.floats.put(numbers)
 			for i, v := range values {
 				if v, err = v.as(k); err != nil || v.null {
 					return nullValue, err

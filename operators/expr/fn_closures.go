@@ -16,13 +16,13 @@ var closureFunctions = []builtin{
 	quantifier("none", "Whether the condition holds for no element.", `none(fromJSON("[1, 2]"), # > 2)`,
 		func(holds, _ int) bool { return holds > 0 }, false),
 	withCondition("one", "bool", "Whether the condition holds for exactly one element.", Example{`one(fromJSON("[1, 2]"), # > 1)`, "true"},
-		func(*shape) *shape { return plain(kBool) }, one),
+		func(*shape) *shape { return plain(kBool) }, one, tally(func(seen [3]int) value { return boolValue(seen[triTrue] == 1) })),
 	withCondition("count", "int64", "The number of elements for which the condition holds.", Example{`count(fromJSON("[1, 2, 3]"), # > 1)`, "2"},
-		func(*shape) *shape { return plain(kInt) }, count),
+		func(*shape) *shape { return plain(kInt) }, count, tally(func(seen [3]int) value { return value{i: int64(seen[triTrue])} })),
 	withCondition("filter", "[T]", "The elements for which the condition holds.", Example{`filter([1, 2, 3], # > 1)`, `[2, 3]`},
-		listOf, filterElements),
+		listOf, filterElements, filterColumns),
 	withCondition("find", "T", "The first element for which the condition holds; null if there is none.", Example{`find([1, 5], # > 1)`, "5"},
-		func(elem *shape) *shape { return elem }, find),
+		func(elem *shape) *shape { return elem }, find, findColumns),
 	withClosure("map", "map(a [T], expression U) [U]", "The result of the expression for every element.",
 		Example{`map(fromJSON("[{\"q\": 1}, {\"q\": 2}]"), int(.q) * 10)`, `[10, 20]`}, false, checkMap),
 	withClosure("sum", "sum(a [T][, expression]) number", "The sum of the elements, or of the expression of every element, in their type; null if one is null.",
@@ -58,9 +58,9 @@ func withClosure(name, signature, doc string, example Example, condition bool, b
 
 // withCondition declares a function of an array and a condition. result maps the shape of the
 // elements to that of the result.
-func withCondition(name, returns, doc string, example Example, result func(elem *shape) *shape, visit visitor) builtin {
+func withCondition(name, returns, doc string, example Example, result func(elem *shape) *shape, visit visitor, reduce reducer) builtin {
 	return withClosure(name, name+"(a [T], condition) "+returns, doc, example, true, func(_ *checker, at span, list node, f *closure) (node, *Error) {
-		return newClosureCall(result(f.elem), at, list, f, visit), nil
+		return newClosureCall(result(f.elem), at, list, f, visit, reduce), nil
 	})
 }
 
@@ -68,20 +68,26 @@ func withCondition(name, returns, doc string, example Example, result func(elem 
 // elements for which the condition holds and fails. Otherwise it returns the opposite, or null if a
 // condition was null, as a chain of and or or would.
 func quantifier(name, doc, example string, decided func(holds, fails int) bool, answer bool) builtin {
+	result := func(seen [3]int) value {
+		switch {
+		case decided(seen[triTrue], seen[triFalse]):
+			return boolValue(answer)
+		case seen[triNull] > 0:
+			return nullValue
+		}
+		return boolValue(!answer)
+	}
 	return withCondition(name, "bool", doc, Example{example, "true"}, func(*shape) *shape { return plain(kBool) },
 		func(_ *Eval, elems []value, each func(int) (value, bool)) (value, error) {
 			var seen [3]int
 			for i := range elems {
 				v, ok := each(i)
 				if seen[triOf(v)]++; !ok || decided(seen[triTrue], seen[triFalse]) {
-					return boolValue(answer), nil
+					break
 				}
 			}
-			if seen[triNull] > 0 {
-				return nullValue, nil
-			}
-			return boolValue(!answer), nil
-		})
+			return result(seen), nil
+		}, tally(result))
 }
 
 func count(_ *Eval, elems []value, each func(int) (value, bool)) (value, error) {
@@ -102,7 +108,7 @@ func one(e *Eval, elems []value, each func(int) (value, bool)) (value, error) {
 }
 
 func filterElements(e *Eval, elems []value, each func(int) (value, bool)) (value, error) {
-	kept := []value{}
+	kept := e.values.get(len(elems))[:0]
 	for i := range elems {
 		v, ok := each(i)
 		if !ok {
@@ -112,7 +118,7 @@ func filterElements(e *Eval, elems []value, each func(int) (value, bool)) (value
 			kept = append(kept, elems[i])
 		}
 	}
-	return listValue(kept), e.build(len(kept))
+	return e.listValue(kept), e.build(len(kept))
 }
 
 func find(_ *Eval, elems []value, each func(int) (value, bool)) (value, error) {
@@ -129,12 +135,12 @@ func checkMap(_ *checker, at span, list node, f *closure) (node, *Error) {
 		if err := e.build(len(elems)); err != nil {
 			return nullValue, err
 		}
-		out, ok := make([]value, len(elems)), true
+		out, ok := e.values.get(len(elems)), true
 		for i := 0; i < len(elems) && ok; i++ {
 			out[i], ok = each(i)
 		}
-		return listValue(out), nil
-	}), nil
+		return e.listValue(out), nil
+	}, mapColumns), nil
 }
 
 func checkSum(c *checker, at span, list node, f *closure) (node, *Error) {
@@ -152,7 +158,7 @@ func checkSum(c *checker, at span, list node, f *closure) (node, *Error) {
 			total, err = add(total, v)
 		}
 		return total, err
-	}), nil
+	}, sumColumns), nil
 }
 
 // add returns the sum of two tagged numbers.

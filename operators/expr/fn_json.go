@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"unicode/utf8"
+
+	"github.com/millrace/millrace/internal/scalar"
 )
 
 var jsonFunctions = []builtin{
@@ -31,7 +33,7 @@ var (
 )
 
 func validJSON(s string) (string, error) {
-	if !json.Valid([]byte(s)) {
+	if !json.Valid(scalar.Text(s)) {
 		return "", errNotJSON
 	}
 	return s, nil

@@ -11,21 +11,22 @@ const maxJSONDepth = 10_000
 
 // decodeJSON returns a JSON value as a tagged value. Integers stay integers. Arrays, objects and
 // floats keep their text in s, so that what an expression only passes on stays as it was written.
-func decodeJSON(j string) (value, error) {
+func (m *rowMemory) decodeJSON(j string) (value, error) {
+	m.openValues, m.openNames = m.openValues[:0], m.openNames[:0]
 	sc := jsonCursor{text: j}
-	return sc.decode(0)
+	return sc.decode(m, 0)
 }
 
-func (s *jsonCursor) decode(depth int) (v value, err error) {
+func (s *jsonCursor) decode(m *rowMemory, depth int) (v value, err error) {
 	s.space()
 	from := s.at
 	switch {
 	case depth > maxJSONDepth:
 		return nullValue, errBadJSON
 	case s.take('['):
-		v, err = s.decodeParts(']', depth)
+		v, err = s.decodeParts(m, ']', depth)
 	case s.take('{'):
-		v, err = s.decodeParts('}', depth)
+		v, err = s.decodeParts(m, '}', depth)
 	default:
 		text, ok := s.value()
 		if !ok {
@@ -38,9 +39,8 @@ func (s *jsonCursor) decode(depth int) (v value, err error) {
 }
 
 // decodeParts reads the rest of an array or object.
-func (s *jsonCursor) decodeParts(end byte, depth int) (value, error) {
-	var names []string
-	values := []value{}
+func (s *jsonCursor) decodeParts(m *rowMemory, end byte, depth int) (value, error) {
+	firstName, first := len(m.openNames), len(m.openValues)
 	for s.begun = false; s.more(end); s.begun = true {
 		if end == '}' {
 			key, ok := s.str()
@@ -51,21 +51,23 @@ func (s *jsonCursor) decodeParts(end byte, depth int) (value, error) {
 			if err != nil {
 				return nullValue, err
 			}
-			names = append(names, name.s)
+			m.openNames = append(m.openNames, name.s)
 		}
-		v, err := s.decode(depth + 1)
+		v, err := s.decode(m, depth+1)
 		if err != nil {
 			return nullValue, err
 		}
-		values = append(values, v)
+		m.openValues = append(m.openValues, v)
 	}
+	names, values := m.openNames[firstName:], m.openValues[first:]
+	m.openNames, m.openValues = m.openNames[:firstName], m.openValues[:first]
 	switch {
 	case s.bad:
 		return nullValue, errBadJSON
 	case end == '}':
-		return objectValue(names, values), nil
+		return m.objectValue(names, values), nil
 	}
-	return listValue(values), nil
+	return m.listValue(m.values.clone(values)), nil
 }
 
 func decodeScalar(text string) (value, error) {
@@ -93,8 +95,8 @@ func decodeScalar(text string) (value, error) {
 }
 
 // jsonElements takes the text of a JSON array and returns its elements undecoded, for a column.
-func jsonElements(_ *Eval, args []value) (value, error) {
-	sc, elems := jsonCursor{text: trimJSON(args[0].s)}, []value{}
+func jsonElements(e *Eval, args []value) (value, error) {
+	sc, elems := jsonCursor{text: trimJSON(args[0].s)}, e.flat[:0]
 	if sc.text == "null" {
 		return nullValue, nil
 	}
@@ -111,5 +113,6 @@ func jsonElements(_ *Eval, args []value) (value, error) {
 	if sc.bad {
 		return nullValue, errBadJSON
 	}
-	return listValue(elems), nil
+	e.flat = elems
+	return e.listValue(elems), nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"strconv"
+	"strings"
 
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -48,8 +49,7 @@ func appendJSON(dst []byte, v *value) (_ []byte, err error) {
 	case kList:
 		return appendJSONParts(dst, "[]", nil, v.elems())
 	case kObject:
-		o := v.x.(*object)
-		return appendJSONParts(dst, "{}", o.names, o.values)
+		return appendJSONParts(dst, "{}", v.x.names, v.x.values)
 	}
 	return columnar.AppendDecimal(dst, v.i, fractionDigits(v.k)), nil
 }
@@ -88,17 +88,25 @@ func appendJSONText(dst []byte, s string) ([]byte, error) {
 	if len(dst)+len(s) > MaxValueBytes {
 		return nil, errJSONTooLong
 	}
+	if !strings.ContainsFunc(s, mayBeEscaped) {
+		return append(append(append(dst, '"'), s...), '"'), nil
+	}
 	quoted, err := json.Marshal(s)
 	return append(dst, quoted...), err
+}
+
+func mayBeEscaped(r rune) bool {
+	return r < ' ' || r > '~' || r == '"' || r == '\\' || r == '<' || r == '>' || r == '&'
 }
 
 // toJSON returns the JSON text of a value, as json or as a string.
 func (c *checker) toJSON(x node, k kind, at span, write func([]byte, *value) ([]byte, error)) node {
 	return c.strictCall(plain(k), at, func(e *Eval, args []value) (value, error) {
-		text, err := write(nil, &args[0])
+		text, err := write(e.json[:0], &args[0])
 		if err != nil {
 			return nullValue, err
 		}
+		e.json = text
 		return value{k: k, s: e.added(append(e.arena, text...))}, e.workEach(len(text), costCall)
 	}, x)
 }

@@ -121,6 +121,14 @@ func (k kind) lane() lane {
 	return laneInt
 }
 
+// tag returns the kind that values of k have as parts of lists and objects.
+func (k kind) tag() kind {
+	if k == kDuration {
+		return kInt
+	}
+	return k
+}
+
 func (k kind) numeric() bool { return k == kFloat || k.exact() }
 func (k kind) exact() bool   { return k == kInt || k.isDecimal() }
 func (k kind) nested() bool  { return k == kList || k == kObject }

@@ -27,6 +27,9 @@ func (n *let) row(e *Eval, i int32) (value, *Fault) {
 
 func (n *let) columns(e *Eval, sel []int32) vec {
 	e.vars[n.slot] = n.value.columns(e, sel)
+	if n.opaque { // a list or an object may refer to it
+		e.vars[n.slot] = e.hold(e.vars[n.slot])
+	}
 	out := n.body.columns(e, sel)
 	e.releaseVar(&out, n.slot)
 	return out

@@ -1,8 +1,6 @@
 package expr
 
 import (
-	"slices"
-
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
@@ -40,7 +38,7 @@ func (e *Eval) readPart(arr arrow.Array, s *shape, row int) (_ value, err error)
 	}
 	lists := arr.(*array.List)
 	from, to := lists.ValueOffsets(row)
-	columns, elems := columnar.Elements(lists), make([]value, to-from)
+	columns, elems := columnar.Elements(lists), e.values.get(int(to-from))
 	for i := range elems {
 		if s.elem.kind == kObject {
 			elems[i], err = e.readObject(columns, s.elem, int(from)+i)
@@ -51,24 +49,25 @@ func (e *Eval) readPart(arr arrow.Array, s *shape, row int) (_ value, err error)
 			return nullValue, err
 		}
 	}
-	return listValue(elems), nil
+	return e.listValue(elems), nil
 }
 
 func (e *Eval) readObject(columns []arrow.Array, s *shape, row int) (_ value, err error) {
-	o, null := &object{names: s.names, values: make([]value, len(s.names))}, s.null
+	o, null := e.compositeValue(kObject, s.names, e.values.get(len(s.names))), s.null
 	for _, f := range s.fields {
-		at, _ := slices.BinarySearch(s.names, f.name)
+		member := &o.x.values[f.place]
 		if f.column < 0 {
-			o.values[at], err = e.readObject(columns, f.shape, row)
+			*member, err = e.readObject(columns, f.shape, row)
 		} else {
-			o.values[at], err = e.readPart(columns[f.column], f.shape, row)
+			*member, err = e.readPart(columns[f.column], f.shape, row)
 		}
 		if err != nil {
 			return nullValue, err
 		}
-		null = null && o.values[at].null
+		null = null && member.null
 	}
-	return value{k: kObject, x: o, null: null}, nil
+	o.null = null
+	return o, nil
 }
 
 // listWriter builds the column of an expression whose values are lists.
@@ -79,7 +78,7 @@ type listWriter struct {
 }
 
 // runLists evaluates a program whose values are lists.
-func (e *Eval) runLists(sel []int32) (arrow.Array, error) {
+func (e *Eval) runLists(sel []int32, mode Mode) (arrow.Array, error) {
 	w := &e.out.lists
 	if w.column.Memory() > maxKeptText {
 		*w = listWriter{}
@@ -91,10 +90,24 @@ func (e *Eval) runLists(sel []int32) (arrow.Array, error) {
 			w.column.AppendNull()
 		}
 	}
+	lists, s, byRow := vec{}, shapeOf(e.p.root), e.rows(sel)
+	if mode == Columns {
+		lists, byRow = e.attemptColumns(sel)
+	}
 	for _, i := range e.rows(sel) {
 		pad(int(i))
 		e.beginRow()
-		v, fault := e.p.root.row(e, i)
+		var v value
+		var fault *Fault
+		marked := len(byRow) > 0 && byRow[0] == i
+		if marked {
+			byRow = byRow[1:]
+		} else {
+			e.valueAt(&v, &lists, s, i)
+		}
+		if marked || e.steps > MaxSteps {
+			v, fault = e.p.root.row(e, i)
+		}
 		if fault == nil {
 			if err := w.write(&w.column, e.p.shape, v); err != nil {
 				w.column.Truncate(int(i))

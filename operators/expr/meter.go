@@ -33,9 +33,6 @@ type meter struct {
 	worked, maxWork int64 // see Options.MaxWork
 }
 
-// beginRow resets the limits that apply to a whole row.
-func (m *meter) beginRow() { m.closures, m.built, m.worked = 0, 0, 0 }
-
 // beginFunction gives an array function its own steps, unless it is inside a closure.
 func (m *meter) beginFunction() {
 	if m.closures == 0 {

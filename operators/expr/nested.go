@@ -13,39 +13,44 @@ import (
 // function compares or writes any of them, and a list can hold numbers of several kinds, which
 // become its element type only when they are taken out.
 
-// object is the x of a value of kObject. That of a list is a []value.
-type object struct {
-	names  []string // sorted
+// composite is the x of a list or an object.
+type composite struct {
+	names  []string // of an object, sorted
 	values []value
 }
 
-func listValue(elems []value) value { return value{k: kList, x: elems} }
+func (m *rowMemory) compositeValue(k kind, names []string, values []value) value {
+	c := &m.composites.get(1)[0]
+	c.names, c.values = names, values
+	return value{k: k, x: c}
+}
 
-// elems returns the elements of a list.
-func (v *value) elems() []value { return v.x.([]value) }
+func (m *rowMemory) listValue(elems []value) value { return m.compositeValue(kList, nil, elems) }
+
+// elems returns the elements of a list, or the members of an object.
+func (v *value) elems() []value { return v.x.values }
 
 // member returns a member of an object, and whether it exists.
 func (v *value) member(name string) (value, bool) {
-	o := v.x.(*object)
-	if i, ok := slices.BinarySearch(o.names, name); ok {
-		return o.values[i], true
+	if i, ok := slices.BinarySearch(v.x.names, name); ok {
+		return v.x.values[i], true
 	}
 	return nullValue, false
 }
 
-// objectValue returns the object with the given members. If a name repeats, the first wins.
-func objectValue(names []string, values []value) value {
-	order := make([]int, len(names))
-	for i := range order {
-		order[i] = i
+// objectValue returns the object with copies of the given members. If a name repeats, the first wins.
+func (m *rowMemory) objectValue(names []string, values []value) value {
+	m.order = m.order[:0]
+	for i := range names {
+		m.order = append(m.order, i)
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return strings.Compare(names[a], names[b]) })
-	order = slices.CompactFunc(order, func(a, b int) bool { return names[a] == names[b] })
-	o := &object{names: make([]string, len(order)), values: make([]value, len(order))}
+	slices.SortStableFunc(m.order, func(a, b int) int { return strings.Compare(names[a], names[b]) })
+	order := slices.CompactFunc(m.order, func(a, b int) bool { return names[a] == names[b] })
+	o := m.compositeValue(kObject, m.names.get(len(order)), m.values.get(len(order)))
 	for to, from := range order {
-		o.names[to], o.values[to] = names[from], values[from]
+		o.x.names[to], o.x.values[to] = names[from], values[from]
 	}
-	return value{k: kObject, x: o}
+	return o
 }
 
 // tagged returns a value of static kind k with its tag. It decodes JSON.
@@ -61,13 +66,11 @@ func (e *Eval) tagged(v value, k kind) (value, error) {
 				return nullValue, err
 			}
 		}
-		return decodeJSON(v.s)
-	case k == kDuration:
-		k = kInt
+		return e.decodeJSON(v.s)
 	case k == kFloat:
 		v.s = "" // the text of a literal
 	}
-	v.k = k
+	v.k = k.tag()
 	return v, nil
 }
 
@@ -130,7 +133,7 @@ func (e *Eval) equal(a, b *value) (bool, error) {
 	case a.k == kList && b.k == kList:
 		return e.allEqual(a.elems(), b.elems())
 	case a.k == kObject && b.k == kObject:
-		x, y := a.x.(*object), b.x.(*object)
+		x, y := a.x, b.x
 		if !slices.Equal(x.names, y.names) {
 			return false, e.work(len(x.names))
 		}

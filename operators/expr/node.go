@@ -13,6 +13,8 @@ import "slices"
 //  3. The first fault of a row counts, in the order in which row would meet it.
 //     Later faults of a failed row are ignored.
 //  4. Strict nodes evaluate all operands before they look for nulls.
+//
+// In an expression over lists, columns need only mark the rows that might fail; see attempt.
 type node interface {
 	info() *base
 	columns(e *Eval, sel []int32) vec
@@ -32,7 +34,7 @@ type base struct {
 	shape    *shape // of a list or an object; read it with shapeOf
 	from, to int    // runes of the text, for messages
 	fails    bool   // this node or one below may report a fault
-	opaque   bool   // this node or one below cannot be vectorized
+	opaque   bool   // this node or one below works on lists, objects or untyped values
 	cost     int    // a rough measure of the work per row
 	children []node
 }

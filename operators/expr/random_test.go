@@ -122,6 +122,9 @@ func (d *data) array(t columnar.Type, n int) arrow.Array {
 	if d.r.Intn(3) == 0 {
 		pad = 1 + d.r.Intn(9)
 	}
+	if t.Kind == columnar.List {
+		return array.NewSlice(d.lists(t, n+pad), int64(pad), int64(n+pad))
+	}
 	b := array.NewBuilder(memory.DefaultAllocator, t.Arrow())
 	defer b.Release()
 	for range n + pad {
@@ -151,6 +154,28 @@ func (d *data) array(t columnar.Type, n int) arrow.Array {
 		}
 	}
 	return array.NewSlice(b.NewArray(), int64(pad), int64(n+pad))
+}
+
+// lists returns n lists of up to four elements.
+func (d *data) lists(t columnar.Type, n int) arrow.Array {
+	var columns []arrow.Array
+	for _, c := range t.Elem.Columns {
+		columns = append(columns, d.array(c.Type, 4*n))
+	}
+	b := columnar.NewBuffer(t, n)
+	for i := range n {
+		if !d.tame && d.r.Intn(6) == 0 {
+			b.AppendNull()
+			continue
+		}
+		for j := range d.r.Intn(5) {
+			for k, c := range columns {
+				b.Elems[k].AppendFrom(c, 4*i+j)
+			}
+		}
+		b.AppendList()
+	}
+	return b.Array()
 }
 
 // batch returns a random batch with a random selection.
@@ -272,6 +297,18 @@ func checkPools(t testing.TB, p *Program, e *Eval) map[any]bool {
 	note(once, append(e.bytes.free, e.failed))
 	note(once, e.texts.free)
 	note(once, e.sels.free)
+	note(once, e.heldSels)
+	for _, v := range e.held {
+		if v.own&ownValues != 0 && !sharesValues(&v, &e.out.lent) {
+			note(once, [][]int64{v.ints})
+			note(once, [][]float64{v.floats})
+			note(once, [][]uint8{v.tri})
+			note(once, [][]string{v.text})
+		}
+		if v.own&ownNulls != 0 {
+			note(once, [][]uint8{v.nulls})
+		}
+	}
 	for _, c := range e.cols {
 		if c.own&ownValues != 0 {
 			note(once, [][]uint8{c.tri})

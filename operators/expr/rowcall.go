@@ -1,16 +1,13 @@
 package expr
 
-// rowOnly is the base of nodes that have no column program. An expression with one runs in Rows mode.
+// rowOnly is the base of nodes that work on lists, objects or untyped values. Some have a column
+// program; see vectorized.
 type rowOnly struct{ base }
 
 func newRowOnly(s *shape, at span, children ...node) rowOnly {
 	b := newBase(s.typ, at.from, at.to, costHeavy, children...)
 	b.shape, b.fails, b.opaque = s, true, true
 	return rowOnly{b}
-}
-
-func (*rowOnly) columns(*Eval, []int32) vec {
-	panic("expr: a node without a column program in Columns mode")
 }
 
 // rowFunc computes a tagged value from tagged arguments. It must not keep the slice.
@@ -20,7 +17,8 @@ type rowFunc func(e *Eval, args []value) (value, error)
 type rowCall struct {
 	rowOnly
 	fn     rowFunc
-	strict bool // a null argument makes the result null
+	whole  columnFunc // can be nil
+	strict bool       // a null argument makes the result null
 }
 
 // strictCall returns a call that is null if an argument is. Outside closures its type is always

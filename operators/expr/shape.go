@@ -24,6 +24,7 @@ type field struct {
 	name string
 	*shape
 	column int // among the columns of a list's elements, if it is stored in one
+	place  int // in the object's names
 }
 
 var (
@@ -45,6 +46,9 @@ func objectOf(fields []field) *shape {
 		s.names, s.parts = append(s.names, f.name), s.parts+f.parts+1
 	}
 	slices.Sort(s.names)
+	for i := range fields {
+		fields[i].place, _ = slices.BinarySearch(s.names, fields[i].name)
+	}
 	return s
 }
 
@@ -65,6 +69,17 @@ func (s *shape) asPart() *shape {
 		return untyped
 	}
 	return s
+}
+
+// typed reports whether the kind of s and of all its parts is known before a row is seen.
+func (s *shape) typed() bool {
+	switch s.kind {
+	case kList:
+		return s.elem.typed()
+	case kObject:
+		return !slices.ContainsFunc(s.fields, func(f field) bool { return !f.typed() })
+	}
+	return s.kind != kAny && s.kind != kNull
 }
 
 // orNull returns s, nullable if null.

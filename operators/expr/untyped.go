@@ -91,6 +91,10 @@ func (n *untypedCall) typeFor(c *checker, key untypedKey) (node, *Error) {
 	return n.typing(c, args)
 }
 
+func (*untypedCall) columns(*Eval, []int32) vec {
+	panic("expr: an untyped value in Columns mode")
+}
+
 func (n *untypedCall) row(e *Eval, i int32) (value, *Fault) {
 	key, null := untypedKey{call: n}, false
 	for k, a := range n.children {

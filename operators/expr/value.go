@@ -9,7 +9,7 @@ type value struct {
 	i    int64
 	f    float64
 	s    string
-	x    any
+	x    *composite
 }
 
 var nullValue = value{null: true}

@@ -17,7 +17,8 @@ const (
 //  1. Rows keep their physical index: the value of row i is at i&mask, where
 //     mask is -1 for a column and 0 for a constant, so that one loop serves both.
 //  2. Exactly one of ints, floats, tri, and text is set, by the kind's lane. Text
-//     is views (text) or Arrow's layout (off and data), never both.
+//     is views (text) or Arrow's layout (off and data), never both. Lists and objects
+//     have parts instead.
 //  3. nulls is nil if no row is null, else 1 for null rows. In tri, null is a third
 //     value and nulls is nil.
 //  4. Rows outside the selection that a node was asked for hold garbage that is safe
@@ -34,6 +35,7 @@ type vec struct {
 	off    []int32
 	data   []byte
 	nulls  []uint8
+	parts  *parts
 }
 
 type owned uint8

@@ -1,0 +1,117 @@
+package expr
+
+import (
+	"maps"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+var listColumns = append([]string{
+	"items [{n: int64, x: float64|null, name: string|null, ok: bool|null, cost: decimal(2), tags: [string], at: {k: int64|null, l: string|null}}]",
+	"ints [int64|null]", "words [string]", "flags [bool|null]",
+}, randomColumns...)
+
+// In these forms OBJECTS, INTS and WORDS are lists, and <o @b> is a closure's body over objects (or ints or words).
+var listForms = map[string][]string{
+	"OBJECTS": {"items", "items", "items", "filter(OBJECTS, <o @b>)", "map(OBJECTS, #)", "(let l = OBJECTS; l)"},
+	"INTS": {"ints", "ints", "map(OBJECTS, <o @i>)", "map(WORDS, <w @i>)", "filter(INTS, <i @b>)", "[@i, @i]", "[1, 2, 7]", "(1..(@i % 4))",
+		"INTS[1:]", "sort(INTS)", "uniq(INTS)", "map(OBJECTS, {{a: <o @i>, b: <o @s>}.a})"},
+	"WORDS": {"words", `split(@s, ",")`, `split("a,b", "")`, "map(INTS, <i @s>)", "first(OBJECTS).tags", "find(OBJECTS, <o @b>).tags", "reverse(WORDS)", `["a", @s]`},
+	"@b": {"any(OBJECTS, <o @b>)", "all(OBJECTS, <o @b>)", "none(INTS, <i @b>)", "one(WORDS, <w @b>)", "any(flags, #)", "(@i in INTS)", "(@s in WORDS)",
+		"(INTS == nil)", "(INTS == INTS)", "(last(OBJECTS).at == nil)", "find(flags, not #)", "any(OBJECTS, any(.tags, <w @b>))",
+		"any(OBJECTS, let o = #; all(INTS, # < o.n or <i @b>))", "all(map(INTS, <i @b>), #)", "first([@b, @b])"},
+	"@i": {"count(OBJECTS, <o @b>)", "sum(OBJECTS, <o @i>)", "sum(INTS)", "len(OBJECTS)", "INTS[@i % 3]", "max(INTS)", "find(INTS, <i @b>)", "OBJECTS[-1].at.k"},
+	"@f": {"sum(OBJECTS, <o @f>)", "mean(INTS)", "first(OBJECTS).x", "sum([@i, 2.5])"},
+	"@m": {"sum(OBJECTS, <o @m>)", "min(map(OBJECTS, .cost))"},
+	"@s": {`join(WORDS, "+")`, "last(WORDS)", "string(OBJECTS)", "find(OBJECTS, <o @b>).name"},
+	"@d": {"sum(INTS, <i @d>)"},
+	"any": {"@b", "@b", "@i", "@f", "@m", "@s", "@d", "OBJECTS", "INTS", "WORDS", "map(OBJECTS, .at)", "map(INTS, WORDS)",
+		"map(OBJECTS, let y = <o @i> + 1; {a: y, b: {c: <o @b>, d: .tags}})"},
+}
+
+var (
+	elementLeaves = map[byte]map[kind][]string{
+		'o': {kInt: {".n", ".at.k", "#index", "len(.tags)"}, kFloat: {".x"}, kString: {".name", ".at.l"}, kBool: {".ok", "(.n > 0)", "(.name == sn)"}, kDecimal: {".cost"}},
+		'i': {kInt: {"#", "#index"}, kBool: {"(# > 0)", "(6 % # == 0)"}, kString: {"string(#)"}},
+		'w': {kString: {"#"}, kInt: {"len(#)", "int(#)"}, kBool: {`(# < "b")`}},
+	}
+	listHole = regexp.MustCompile(`OBJECTS|INTS|WORDS|<[oiw] @.>|@.`)
+)
+
+// listExpression returns one of the listForms. Its holes are filled with further ones, which depth bounds.
+func (g *generator) listExpression(name string, depth int) string {
+	form := listForms[name][0]
+	if depth > 0 {
+		form = pick(g.r, listForms[name])
+	}
+	return listHole.ReplaceAllStringFunc(form, func(hole string) string {
+		if hole[0] != '<' && (hole[0] != '@' || name == "any") {
+			return g.listExpression(hole, depth-1)
+		}
+		outer := g.vars
+		defer func() { g.vars = outer }()
+		if g.vars = map[kind][]string{}; hole[0] == '<' {
+			g.vars, hole = maps.Clone(elementLeaves[hole[1]]), hole[3:5]
+		}
+		if depth > 0 && g.r.Intn(3) == 0 {
+			g.vars[kBool] = append([]string{g.listExpression("@b", depth-1)}, g.vars[kBool]...)
+			g.vars[kInt] = append([]string{g.listExpression("@i", depth-1)}, g.vars[kInt]...)
+		}
+		return g.fill(hole, g.r.Intn(3))
+	})
+}
+
+func TestListColumnsEqualRows(t *testing.T) {
+	r := newRand(t)
+	schema := mustSchema(t, listColumns...)
+	d := &data{r: r}
+	var batches []*columnar.Batch
+	for rows := range 12 {
+		batches = append(batches, d.batch(schema, 2*rows))
+	}
+	tries, compared := testseed.Size(400, 20_000), 0
+	for range tries {
+		g := &generator{r: r}
+		text := g.listExpression("any", 2+r.Intn(3))
+		p, err := compile(text, schema, Options{noFold: r.Intn(4) == 0})
+		if err != nil || p.Mode() != Columns {
+			continue
+		}
+		compared++
+		e := p.New()
+		for range 3 {
+			checkModes(t, p, e, pick(r, batches))
+		}
+	}
+	if compared < tries/2 {
+		t.Errorf("only %d of %d expressions ran on columns", compared, tries)
+	}
+}
+
+// The limits of a row hold in a column program, and other rows of the batch keep their values.
+func TestAttemptKeepsLimits(t *testing.T) {
+	b := table(t, []string{`  n int64  400  2`, `  s string  repeat("x", 500000)  "x"`})
+	for text, want := range map[string]string{
+		`any(1..n, any(1..n, # < 0))`:           "steps",
+		`any(1..n, any(1..n, # > 0))`:           "true",
+		`count(1..n, -# in 1..n or # in [0])`:   "0",
+		`len(map(1..n, string(#) + s))`:         "steps",
+		`any(1..n, string(#) + s != "")`:        "true",
+		`len(1..(n * 3000))`:                    "elements in total",
+		`len(json(map(1..n, 1..(n * n)))) > 0`:  "longer than",
+		`map(1..2, # == 1 ? 0 : sum(1..n * n))`: "steps",
+	} {
+		p, err := Compile(text, b.Schema, Options{})
+		if err != nil || p.Mode() != Columns {
+			t.Fatalf("%s: %v, or not on columns", text, err)
+		}
+		got := results(t, p, p.New(), b, Columns)
+		if !strings.Contains(got[0], want) || strings.HasPrefix(got[1], "!") {
+			t.Errorf("%s: %.100q and %q, want %q", text, got[0], got[1], want)
+		}
+	}
+}

@@ -1,0 +1,51 @@
+package expr
+
+// maxSlabChunk bounds what a slab keeps between rows.
+const maxSlabChunk = 4096
+
+// slab hands out slices that live for one row, so that the row interpreter does not allocate each
+// list and object.
+type slab[T any] struct{ chunk []T }
+
+// get returns n elements with undefined contents.
+func (s *slab[T]) get(n int) []T {
+	if len(s.chunk)+n > cap(s.chunk) {
+		if n > maxSlabChunk/4 {
+			return make([]T, n)
+		}
+		s.chunk = make([]T, 0, min(2*(cap(s.chunk)+n), maxSlabChunk))
+	}
+	from := len(s.chunk)
+	s.chunk = s.chunk[:from+n]
+	return s.chunk[from : from+n : from+n]
+}
+
+func (s *slab[T]) clone(from []T) []T { return append(s.get(len(from))[:0], from...) }
+
+// reset ends the life of all slices.
+func (s *slab[T]) reset() { s.chunk = s.chunk[:0] }
+
+// rowMemory holds the lists and objects of the current row.
+type rowMemory struct {
+	values     slab[value]
+	names      slab[string]
+	composites slab[composite]
+
+	// Scratch.
+	order      []int   // of objectValue
+	flat       []value // of leaves and jsonElements
+	openValues []value // the parts so far of the arrays and objects that decodeJSON is in
+	openNames  []string
+	json       []byte // of toJSON
+}
+
+// beginRow resets the limits and the memory of a row.
+func (e *Eval) beginRow() {
+	e.closures, e.steps, e.built, e.worked = 0, 0, 0, 0
+	e.values.reset()
+	e.names.reset()
+	e.composites.reset()
+	if cap(e.flat)+cap(e.openValues) > maxSlabChunk {
+		e.flat, e.openValues, e.openNames = nil, nil, nil
+	}
+}
