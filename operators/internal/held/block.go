@@ -259,10 +259,15 @@ func (b *Block) Arrays(into []arrow.Array) []arrow.Array {
 
 // take copies rows of another block.
 func (b *Block) take(src *Block, rows []int32) {
+	b.takeValues(src, rows)
+	b.addKeys(&src.Keys, rows)
+}
+
+// takeValues is like take, but leaves the keys out.
+func (b *Block) takeValues(src *Block, rows []int32) {
 	for i, c := range b.Cols {
-		c.Gather(src.Cols[i].Array(), rows)
+		c.Take(src.Cols[i], rows)
 	}
 	b.addTraces(src.Traces.OrNil(), rows)
 	b.Times, b.from, b.offset = gather(b.Times, src.Times, rows), gather(b.from, src.from, rows), gather(b.offset, src.offset, rows)
-	b.addKeys(&src.Keys, rows)
 }

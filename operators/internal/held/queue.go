@@ -44,8 +44,13 @@ func OpenQueue(v *statestore.View, space uint8, schema *columnar.Schema, key []i
 		return nil, err
 	}
 	q := &Queue{rows: rows, schema: schema, timed: timed}
-	if n := len(rows.panes); n > 0 {
-		q.next = rows.panes[n-1].start + second
+	for _, p := range rows.panes { // any can have the last row
+		b := newBlock(stored)
+		if _, err := rows.state.load(p.start, b, nil); err != nil {
+			return nil, err
+		}
+		p.cover(b.Times)
+		q.next = max(q.next, p.last+queueStep)
 	}
 	return q, nil
 }

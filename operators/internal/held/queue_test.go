@@ -54,7 +54,7 @@ func TestQueue(t *testing.T) {
 	must(q.Drain(func(b *columnar.Batch) error {
 		for i := range b.Selected() {
 			row := fmt.Sprintf("%s at %d from %d:%d", b.Cols[0].ValueStr(int(i)), b.EventTime[i], b.Pos.Origins().At(i).Partition(), b.Pos.Offset[i])
-			if b.Before != nil {
+			if b.Before != nil && b.Before[i] != columnar.MinTime {
 				row += fmt.Sprint(" after ", b.Before[i])
 			}
 			got = append(got, row)

@@ -6,7 +6,7 @@
 //	FlushEpoch     rows.Flush()
 //
 // One state key per row would cost six times as much, mostly for rows that are released in the epoch
-// in which they arrived. Instead, rows are kept in memory in panes of one second of event time. Those
+// in which they arrived. Instead, rows are kept in memory in panes of event time (see timeline). Those
 // that remain at the end of an epoch are written to state, one batch per pane and state partition.
 // Panes beyond the first few megabytes are then dropped from memory and reloaded when due.
 //
@@ -22,11 +22,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 
-	"github.com/apache/arrow-go/v18/arrow"
-
-	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
@@ -36,27 +34,32 @@ type Rows struct {
 	schema *columnar.Schema
 	state  *store
 
-	panes      []*pane // ascending
-	spare      []*Block
-	released   int64 // all rows before this time have been released
-	dirtyBytes int   // approximate size of the rows not yet in state
+	timeline[*pane]
+	spare      []*cached
+	released   int64  // all rows before this time have been released
+	dirtyBytes int    // approximate size of the rows not yet in state
+	unmarked   []bool // by state partition: rows of the first pane were released since the last Flush
 
 	scratch []int32
 	order   []uint64
 	out     sorted
 }
 
-// second is the length of a pane, in microseconds.
-const second = 1_000_000
-
-// pane holds the rows of one second.
+// pane holds the rows of one event-time interval.
 type pane struct {
-	start   int64
-	rows    *Block  // nil: none are in memory
-	pending []int32 // rows not yet released
-	dirty   []int32 // rows not yet in state
+	extent
+	rows *cached // nil: none are in memory
 	// stored is true if state has rows that are not in memory.
 	stored bool
+	// marked is the time up to which an earlier run has released the rows of some state partition.
+	marked int64
+}
+
+// cached holds the rows of a pane that are in memory.
+type cached struct {
+	*Block
+	pending []int32 // rows not yet released
+	dirty   []int32 // rows not yet in state
 }
 
 // maxCachedBytes limits the flushed rows that stay in memory: those of the earliest panes,
@@ -73,10 +76,18 @@ func Open(v *statestore.View, space uint8, schema *columnar.Schema, key []int) (
 		return nil, err
 	}
 	r := &Rows{schema: schema, state: state, released: columnar.MinTime, out: newSorted(schema)}
-	for _, start := range r.state.tables.Namespaces(nil) {
-		r.panes = append(r.panes, &pane{start: start, stored: true})
+	r.timeline = timeline[*pane]{unit: second, full: paneBytes, create: newPane}
+	for _, start := range state.tables.Namespaces(nil) {
+		p := newPane(start)
+		p.stored = true
+		p.size, p.marked = state.describe(start)
+		r.panes = append(r.panes, p)
 	}
 	return r, nil
+}
+
+func newPane(start int64) *pane {
+	return &pane{extent: extent{start: start, last: start}, marked: columnar.MinTime}
 }
 
 // Add buffers the rows of a batch.
@@ -84,94 +95,89 @@ func (r *Rows) Add(b *columnar.Batch) error {
 	if b.EventTime == nil || b.Keys == nil {
 		return errors.New("a batch without event time or keys")
 	}
-	var p *pane
-	rows := r.scratch[:0]
-	for i := range b.Selected() {
-		t := b.EventTime[i]
-		if p == nil || t < p.start || t >= p.start+second {
-			if err := r.put(p, b, rows); err != nil {
-				return err
-			}
-			rows = rows[:0]
-			if err := inRange(t); err != nil {
-				return err
-			}
-			if t < r.released {
-				return fmt.Errorf("a row at %d us arrived behind the watermark, %d us; the upstream operator emits late rows", t, r.released)
-			}
-			p = r.pane(t)
+	r.scratch = slices.AppendSeq(r.scratch[:0], b.Selected())
+	err := r.distribute(b.EventTime, r.scratch, func(into *Block, rows []int32) error { return into.add(b, rows, r.state.origins) })
+	if err != nil || r.dirtyBytes <= maxDirtyBytes {
+		return err
+	}
+	return r.Flush()
+}
+
+// distribute puts rows into the panes of their times. It calls add to copy each run of them.
+func (r *Rows) distribute(times []int64, rows []int32, add func(into *Block, rows []int32) error) error {
+	for len(rows) > 0 {
+		t := times[rows[0]]
+		if err := inRange(t); err != nil {
+			return err
 		}
-		rows = append(rows, i)
-	}
-	r.scratch = rows
-	if err := r.put(p, b, rows); err != nil {
-		return err
-	}
-	if r.dirtyBytes > maxDirtyBytes {
-		return r.Flush()
-	}
-	return nil
-}
-
-// inRange rejects event times whose sums or differences could overflow.
-func inRange(t int64) error {
-	if t < columnar.MinTime/4 || t > columnar.MaxTime/4 {
-		return fmt.Errorf("an event time of %d us is too far from 1970", t)
+		if t < r.released {
+			return fmt.Errorf("a row at %d us arrived behind the watermark, %d us; the upstream operator emits late rows", t, r.released)
+		}
+		p, end := r.at(t)
+		if t < p.marked {
+			if err := r.unmark(p); err != nil {
+				return err
+			}
+		}
+		n := p.admit(times, rows, max(r.released, p.marked), end)
+		if err := r.put(p, rows[:n], add); err != nil {
+			return err
+		}
+		rows = rows[n:]
 	}
 	return nil
 }
 
-// pane returns the pane for an event time, creating it if needed.
-func (r *Rows) pane(t int64) *pane {
-	start := calendar.FloorDiv(t, second) * second
-	i, found := slices.BinarySearchFunc(r.panes, start, func(p *pane, start int64) int { return cmp.Compare(p.start, start) })
-	if !found {
-		r.panes = slices.Insert(r.panes, i, &pane{start: start})
-	}
-	return r.panes[i]
-}
-
-func (r *Rows) put(p *pane, b *columnar.Batch, rows []int32) error {
-	if len(rows) == 0 {
-		return nil
-	}
-	if p.rows == nil {
-		p.rows = r.block()
-	}
-	from := int32(p.rows.Len())
-	r.dirtyBytes -= p.rows.bytes()
-	if err := p.rows.add(b, rows, r.state.origins); err != nil {
+// unmark rewrites a pane without its marks, which would hide a row that is earlier. Such rows
+// arrive if lateness was raised between runs.
+func (r *Rows) unmark(p *pane) error {
+	if err := r.load(p); err != nil {
 		return err
 	}
-	r.dirtyBytes += p.rows.bytes()
+	r.state.tables.Drop(p.start)
+	p.rows.dirty, p.marked = append(p.rows.dirty[:0], p.rows.pending...), columnar.MinTime
+	return nil
+}
+
+func (r *Rows) put(p *pane, rows []int32, add func(into *Block, rows []int32) error) error {
+	c := r.cache(p)
+	from, had := int32(c.Len()), c.bytes()
+	if err := add(c.Block, rows); err != nil {
+		return err
+	}
+	added := c.bytes() - had
+	p.size, r.dirtyBytes = p.size+added, r.dirtyBytes+added
 	for i := range int32(len(rows)) {
-		p.pending, p.dirty = append(p.pending, from+i), append(p.dirty, from+i)
+		c.pending, c.dirty = append(c.pending, from+i), append(c.dirty, from+i)
 	}
-	return r.state.charge(p.rows, 0)
+	return r.state.charge(c.Block, 0)
 }
 
-func (r *Rows) block() *Block {
-	if n := len(r.spare); n > 0 {
-		b := r.spare[n-1]
-		r.spare = r.spare[:n-1]
-		return b
+// cache returns the rows of a pane that are in memory, never nil.
+func (r *Rows) cache(p *pane) *cached {
+	switch n := len(r.spare); {
+	case p.rows != nil:
+	case n > 0:
+		p.rows, r.spare = r.spare[n-1], r.spare[:n-1]
+	default:
+		p.rows = &cached{Block: newBlock(r.schema)}
 	}
-	return newBlock(r.schema)
+	return p.rows
 }
 
 // maxSpare limits the empty blocks kept for reuse.
 const maxSpare = 4
 
+// free drops a pane's rows from memory.
 func (r *Rows) free(p *pane) {
-	switch {
-	case p.rows == nil:
-	case len(r.spare) < maxSpare:
-		p.rows.reset()
-		r.spare = append(r.spare, p.rows)
-	default:
-		r.state.release(p.rows)
+	if c := p.rows; len(r.spare) < maxSpare {
+		c.reset()
+		c.pending, c.dirty = c.pending[:0], c.dirty[:0]
+		r.spare = append(r.spare, c)
+	} else {
+		r.state.release(c.Block)
 	}
-	p.rows, p.pending, p.dirty = nil, p.pending[:0], p.dirty[:0]
+	p.rows = nil
 }
 
 // Release calls fn with all unreleased rows before t, in order. The batches are dense, have
@@ -184,48 +190,93 @@ func (r *Rows) Release(t int64, fn func(b *columnar.Batch) error) error {
 // returns the rows to pass to fn; the rest are dropped without copying their columns.
 func (r *Rows) ReleaseSome(t int64, choose func(b *columnar.Batch) ([]int32, error), fn func(b *columnar.Batch) error) error {
 	for len(r.panes) > 0 && r.panes[0].start < t {
-		p := r.panes[0]
-		if p.stored {
-			if err := r.load(p); err != nil {
-				return err
-			}
+		p, end := r.panes[0], t
+		if len(r.panes) > 1 {
+			end = min(t, r.panes[1].start)
 		}
-		if err := r.releasePane(p, t, choose, fn); err != nil {
+		if err := r.load(p); err != nil {
 			return err
 		}
-		if t < p.start+second {
+		rows := r.due(p.rows, end)
+		partly := end == t && len(p.rows.pending) > 0
+		if partly {
+			r.noteReleased(p, rows)
+		}
+		if err := r.emit(p.rows.Block, rows, choose, fn); err != nil {
+			return err
+		}
+		if partly {
 			break
 		}
-		r.state.tables.Drop(p.start)
-		r.free(p)
-		r.panes[0], r.panes = nil, r.panes[1:]
+		if err := r.dropFirst(); err != nil {
+			return err
+		}
 	}
 	r.released = max(r.released, t)
 	return nil
 }
 
-// releasePane releases the rows of a pane before t.
-func (r *Rows) releasePane(p *pane, t int64, choose func(b *columnar.Batch) ([]int32, error), fn func(b *columnar.Batch) error) error {
-	r.order = r.order[:0]
-	rest := p.pending[:0]
-	for _, i := range p.pending {
-		if at := p.rows.Times[i]; at < t {
-			r.order = append(r.order, uint64(at-p.start)<<32|uint64(i))
+// due removes the rows before t from the pending ones, and returns them in order.
+func (r *Rows) due(c *cached, t int64) []int32 {
+	rows, rest := r.scratch[:0], c.pending[:0]
+	low, high := columnar.MaxTime, columnar.MinTime
+	for _, i := range c.pending {
+		if at := c.Times[i]; at < t {
+			rows, low, high = append(rows, i), min(low, at), max(high, at)
 		} else {
 			rest = append(rest, i)
 		}
 	}
-	p.pending = rest
-	slices.Sort(r.order)
-	rows := r.scratch[:0]
-	for _, o := range r.order {
-		rows = append(rows, int32(uint32(o)))
+	r.scratch, c.pending = rows, rest
+	// Plain numbers sort much faster, so time and row share one, unless the rows span years.
+	if shift := bits.Len(uint(c.Len())); bits.Len64(uint64(high-low))+shift <= 64 {
+		r.order = r.order[:0]
+		for _, i := range rows {
+			r.order = append(r.order, uint64(c.Times[i]-low)<<shift|uint64(i))
+		}
+		slices.Sort(r.order)
+		for j, o := range r.order {
+			rows[j] = int32(o & (1<<shift - 1))
+		}
+	} else {
+		slices.SortFunc(rows, func(i, j int32) int { return cmp.Compare(c.Times[i], c.Times[j]) })
 	}
-	r.scratch = rows
-	r.breakTies(p.rows, rows)
+	r.breakTies(c.Block, rows)
+	return rows
+}
+
+// noteReleased notes the state partitions whose progress Flush must record.
+func (r *Rows) noteReleased(p *pane, rows []int32) {
+	if r.state.tables.Lookup(p.start) == nil {
+		return
+	}
+	for _, i := range rows {
+		partition := p.rows.Keys.Partition[i]
+		for int(partition) >= len(r.unmarked) {
+			r.unmarked = append(r.unmarked, false)
+		}
+		r.unmarked[partition] = true
+	}
+}
+
+// dropFirst removes the first pane. Its pending rows move to the later panes, which they overlap.
+func (r *Rows) dropFirst() error {
+	p := r.panes[0]
+	r.panes = dropFirst(r.panes, 1)
+	r.state.tables.Drop(p.start)
+	clear(r.unmarked)
+	defer r.free(p)
+	return r.distribute(p.rows.Times, r.due(p.rows, columnar.MaxTime), func(into *Block, rows []int32) error {
+		into.take(p.rows.Block, rows)
+		return into.check()
+	})
+}
+
+// emit passes rows of a block on in batches.
+func (r *Rows) emit(b *Block, rows []int32, choose func(b *columnar.Batch) ([]int32, error), fn func(b *columnar.Batch) error) error {
 	for batch := range slices.Chunk(rows, batchRows) {
 		if choose != nil {
-			chosen, err := choose(r.out.describe(p.rows, batch))
+			chosen, err := choose(r.out.describe(b, batch))
 			if err != nil {
 				return err
 			}
@@ -237,7 +288,7 @@ func (r *Rows) releasePane(p *pane, t int64, choose func(b *columnar.Batch) ([]i
 			}
 			batch = batch[:len(chosen)]
 		}
-		if err := fn(r.out.take(p.rows, batch, r.state.origins)); err != nil {
+		if err := fn(r.out.take(b, batch, r.state.origins)); err != nil {
 			return err
 		}
 	}
@@ -258,38 +309,41 @@ func (r *Rows) breakTies(b *Block, rows []int32) {
 	}
 }
 
-// load reads a pane's stored rows into memory.
-func (r *Rows) load(p *pane) error {
-	if p.rows == nil {
-		p.rows = r.block()
+// load reads a pane's stored rows into memory, if it has any.
+func (r *Rows) load(p *pane) (err error) {
+	c := r.cache(p)
+	if !p.stored {
+		return nil
 	}
-	var err error
-	if p.pending, err = r.state.load(p.start, p.rows, p.pending); err != nil {
+	if c.pending, err = r.state.load(p.start, c.Block, c.pending); err != nil {
 		return err
 	}
 	p.stored = false
-	return r.state.chargeRestored(p.rows, 0)
+	p.cover(c.Times)
+	return r.state.chargeRestored(c.Block, 0)
 }
 
 // Flush writes the epoch's remaining rows to state. Call it before every epoch ends.
 func (r *Rows) Flush() error {
-	r.dirtyBytes = 0
-	kept := 0
-	for i, p := range r.panes {
-		begun := i == 0 && p.start < r.released
-		if begun {
-			if err := r.state.mark(p.start, r.released); err != nil {
+	for partition, unmarked := range r.unmarked {
+		if unmarked {
+			if err := r.state.mark(r.panes[0].start, int32(partition), r.released); err != nil {
 				return err
 			}
 		}
+	}
+	clear(r.unmarked)
+	r.dirtyBytes = 0
+	kept := 0
+	for i, p := range r.panes {
 		if p.rows == nil {
 			continue
 		}
-		if err := r.state.save(p.start, p.rows, r.unsaved(p)); err != nil {
+		if err := r.state.save(p.start, p.rows.Block, r.unsaved(p.rows)); err != nil {
 			return err
 		}
-		p.dirty = p.dirty[:0]
-		if kept += p.rows.bytes(); !begun && (p.stored || kept > maxCachedBytes) {
+		p.rows.dirty = p.rows.dirty[:0]
+		if kept += p.rows.bytes(); p.stored || i > 0 && kept > maxCachedBytes {
 			r.free(p)
 			p.stored = true
 		}
@@ -298,53 +352,13 @@ func (r *Rows) Flush() error {
 }
 
 // unsaved returns the rows that are neither in state nor released.
-func (r *Rows) unsaved(p *pane) []int32 {
+func (r *Rows) unsaved(c *cached) []int32 {
 	rows := r.scratch[:0]
-	for _, i := range p.dirty {
-		if p.rows.Times[i] >= r.released {
+	for _, i := range c.dirty {
+		if c.Times[i] >= r.released {
 			rows = append(rows, i)
 		}
 	}
 	r.scratch = rows
 	return rows
-}
-
-// batchRows is the maximum size of a released batch.
-const batchRows = 4096
-
-// sorted owns the memory of released batches.
-type sorted struct {
-	batch  columnar.Batch
-	cols   []*columnar.Buffer
-	keys   columnar.Keys
-	times  []int64
-	pos    columnar.Positions
-	traces columnar.Traces
-}
-
-func newSorted(schema *columnar.Schema) sorted {
-	return sorted{batch: columnar.Batch{Schema: schema, Cols: make([]arrow.Array, len(schema.Columns))}, cols: newBlock(schema).Cols}
-}
-
-// describe returns the keys and event times of rows.
-func (s *sorted) describe(b *Block, rows []int32) *columnar.Batch {
-	s.keys.Gather(&b.Keys, rows)
-	s.times = s.times[:0]
-	for _, i := range rows {
-		s.times = append(s.times, b.Times[i])
-	}
-	return &columnar.Batch{Schema: s.batch.Schema, Rows: len(rows), EventTime: s.times, Keys: &s.keys}
-}
-
-func (s *sorted) take(b *Block, rows []int32, o *origins) *columnar.Batch {
-	for i, c := range s.cols {
-		c.Reset(c.Type)
-		c.Gather(b.Cols[i].Array(), rows)
-		s.batch.Cols[i] = c.Array()
-	}
-	d := s.describe(b, rows)
-	s.batch.Rows, s.batch.EventTime, s.batch.Keys = d.Rows, d.EventTime, d.Keys
-	s.batch.Traces = s.traces.Gather(&b.Traces, rows)
-	s.batch.Pos = b.positions(&s.pos, rows, o)
-	return &s.batch
 }

@@ -108,23 +108,30 @@ func (s *store) put(t *statestore.Table, partition int32, key, value []byte) err
 	return t.SetBlob(slot, 0, value)
 }
 
-// mark records that a pane's rows before t have been released, if the pane has stored rows.
-func (s *store) mark(start, t int64) error {
-	table := s.tables.Lookup(start)
-	if table == nil {
-		return nil
+// mark records that a pane's rows of one state partition have been released up to t.
+func (s *store) mark(start int64, partition int32, t int64) error {
+	s.buf = binary.LittleEndian.AppendUint64(s.buf[:0], uint64(t))
+	return s.put(s.tables.At(start), partition, nil, s.buf)
+}
+
+// marked returns the time that mark has recorded, or MinTime.
+func (s *store) marked(start int64, partition int32) int64 {
+	if table := s.tables.Lookup(start); table != nil {
+		if slot, ok := table.Find(partition, nil); ok {
+			return int64(binary.LittleEndian.Uint64(table.Blob(slot, 0)))
+		}
 	}
+	return columnar.MinTime
+}
+
+// describe returns the size of a stored pane and its latest mark.
+func (s *store) describe(start int64) (size int, marked int64) {
+	table, marked := s.tables.At(start), columnar.MinTime
 	s.slots = table.Slots(s.slots[:0])
 	for _, slot := range s.slots {
-		p := table.Partition(slot)
-		if mark, ok := table.Find(p, nil); ok && int64(binary.LittleEndian.Uint64(table.Blob(mark, 0))) >= t {
-			continue
-		}
-		if err := s.put(table, p, nil, binary.LittleEndian.AppendUint64(nil, uint64(t))); err != nil {
-			return err
-		}
+		size, marked = size+len(table.Blob(slot, 0)), max(marked, s.marked(start, table.Partition(slot)))
 	}
-	return nil
+	return size, marked
 }
 
 // load appends a pane's rows to b, and the indexes of the unreleased ones to pending.
@@ -143,10 +150,7 @@ func (s *store) load(start int64, b *Block, pending []int32) ([]int32, error) {
 		if err := decodeBatch(table.Blob(slot, 0), s.schema, b, start, s.origins); err != nil {
 			return nil, fmt.Errorf("buffered rows of state partition %d: %w", p, err)
 		}
-		passed := columnar.MinTime
-		if mark, ok := table.Find(p, nil); ok {
-			passed = int64(binary.LittleEndian.Uint64(table.Blob(mark, 0)))
-		}
+		passed := s.marked(start, p)
 		for i := from; i < b.Len(); i++ {
 			b.Keys.Partition = append(b.Keys.Partition, p)
 			if b.Times[i] >= passed {

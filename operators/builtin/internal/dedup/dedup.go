@@ -56,7 +56,7 @@ func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 	plan := &operators.Plan{
 		Output: schema, PassesThrough: true, Columns: [][]string{key.Names}, Class: operators.Exact, Key: [][]string{key.Names}, Positions: true,
 		Timing:       verb.PointTiming(lateness, 0),
-		StateVersion: 1, StateLayout: fmt.Sprintf("dedup by {%s} within %s", key, c.Get("within").Duration),
+		StateVersion: 2, OldestState: 1, StateLayout: fmt.Sprintf("dedup by {%s} within %s", key, c.Get("within").Duration),
 		KeepsEventTime: true,
 		Keeps:          fmt.Sprintf("rows until the watermark is %s, and the keys of those that pass for %s", verb.PastText(lateness), spec.DurationText(verb.Duration(within))),
 		KeepsTraces:    true,
@@ -120,6 +120,7 @@ func (d *dedup) emit(b *columnar.Batch, out operators.Output) error {
 
 func (d *dedup) Watermark(t int64, out operators.Output) error {
 	t = verb.Cutoff(t, d.lateness)
+	d.seen.rising = d.waits && t != columnar.MaxTime
 	if err := d.rows.ReleaseSome(t, d.seen.first, func(b *columnar.Batch) error { return d.emit(b, out) }); err != nil {
 		return err
 	}

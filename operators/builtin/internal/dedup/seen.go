@@ -17,6 +17,7 @@ import (
 type seen struct {
 	within int64
 	tables *statestore.Tables
+	rising bool // no row will be earlier than those that first has seen, so it evicts as it goes
 	sel    []int32
 	slots  []statestore.Slot
 	pass   []int32
@@ -58,6 +59,9 @@ func (s *seen) eachPane(b *columnar.Batch, fn func(b *columnar.Batch, start int6
 
 // decide returns the rows of sel that pass. All must be in the pane that begins at start.
 func (s *seen) decide(b *columnar.Batch, start int64, sel []int32) ([]int32, error) {
+	if s.rising {
+		s.evict(start)
+	}
 	end := start + s.within
 	sel = s.without(end+s.within, b, s.without(start, b, sel))
 	if len(sel) == 0 {

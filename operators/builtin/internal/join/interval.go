@@ -2,6 +2,7 @@ package join
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -41,6 +42,8 @@ type join struct {
 	lateness int64
 	shape    *pairShape
 	out      pairs
+
+	candidates, partners []int32
 }
 
 // panesWithin is the number of panes per join interval. More panes mean more probes per
@@ -81,22 +84,22 @@ func (j *join) Process(input int, b *columnar.Batch, out operators.Output) error
 // them as matched.
 func (j *join) match(input int, p *held.Pane, from int, out operators.Output) error {
 	s := &j.sides[input]
-	for _, q := range j.sides[1-input].rows.Near(p.Start-s.back, p.End+s.ahead) {
-		row := int32(0)
-		met := func(partner int32) {
-			if p.Matched != nil {
-				p.Matched[row] = true
-			}
-			if q.Matched != nil {
-				q.Matched[partner] = true
-			}
-			if out != nil {
-				j.out.add(input, row, partner)
-			}
-		}
-		for row = int32(from); row < int32(p.Len()); row++ {
+	for _, q := range j.sides[1-input].rows.Near(slices.Min(p.Times[from:])-s.back, slices.Max(p.Times[from:])+s.ahead) {
+		j.candidates = q.Candidates(j.candidates, p, from, s.back, s.ahead)
+		for _, row := range j.candidates {
 			t := p.Times[row]
-			q.Find(p, row, t-s.back, t+s.ahead, met)
+			j.partners = q.Find(j.partners[:0], p, row, t-s.back, t+s.ahead)
+			for _, partner := range j.partners {
+				if p.Matched != nil {
+					p.Matched[row] = true
+				}
+				if q.Matched != nil {
+					q.Matched[partner] = true
+				}
+				if out != nil {
+					j.out.add(input, row, partner)
+				}
+			}
 			if j.out.len() >= verb.ResultBatch {
 				if err := j.out.emit(input, p, q, out); err != nil {
 					return err
@@ -251,7 +254,7 @@ func (p *pairs) send(panes [2]*held.Pane, out operators.Output) error {
 			continue
 		}
 		c.Reset(c.Type)
-		c.Gather(panes[input].Cols[at].Array(), p.rows[input])
+		c.Take(panes[input].Cols[at], p.rows[input])
 		p.batch.Cols[i] = c.Array()
 	}
 	p.batch.Rows, p.batch.EventTime = len(p.times), p.times

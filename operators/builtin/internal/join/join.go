@@ -99,7 +99,7 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	return &operators.Plan{
 		Output: shape.schema, Columns: keys, Through: through, Class: operators.Exact, Key: keys, Timing: verb.PointTiming(lateness, behind),
-		StateVersion:   1,
+		StateVersion: 2, OldestState: 1,
 		StateLayout:    fmt.Sprintf("join {%s} {%s} on %s before and %s after, keep %s", on[0], on[1], verb.Duration(before), verb.Duration(after), keep),
 		KeepsEventTime: true,
 		Keeps: fmt.Sprintf("left rows until the watermark is %s, right rows until it is %s",

@@ -51,7 +51,8 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		Output: shape.schema, Class: operators.Arrival, Key: [][]string{on[0].Names, on[1].Names}, Positions: true,
 		Lookup:         !timed || !changes || whole,
 		Keeps:          "the current row of each key of the table; the stream's rows until the table has loaded",
-		StateVersion:   1,
+		StateVersion:   3,
+		OldestState:    1,
 		StateLayout:    fmt.Sprintf("join {%s} with the latest rows of a table of %s", on[stream], in.Inputs[other]),
 		KeepsEventTime: true,
 		KeepsTraces:    true,
@@ -77,9 +78,6 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	// table's rows without times, which makes them valid since ever.
 	if timed && changes && !derived {
 		plan.StateLayout = fmt.Sprintf("join {%s} as of the event time with a table of %s", on[stream], in.Inputs[other])
-	}
-	if plan.Lookup || derived {
-		plan.StateVersion, plan.OldestState = 2, 1
 	}
 	plan.New = func() (operators.Operator, error) {
 		m := matcher{stream: stream, schema: in.Inputs[stream], key: on[stream].Indexes, outer: kept[stream], out: newMatches(shape, stream)}

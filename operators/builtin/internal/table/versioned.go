@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/held"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
@@ -25,12 +26,23 @@ type Versioned struct {
 
 	state *statestore.Tables // changes after the horizon; see laterLayout
 	later *statestore.Table  // the only table in state
-	by    map[string][]change
+	by    map[string]*history
+	spare []*history
+	key   []byte
 	queue changeQueue
 	keys  statekey.Builder
 	now   []int32 // rows of a batch before the horizon
 	ahead []int32 // the other rows
 }
+
+// history holds one key's changes after the horizon.
+type history struct {
+	held.SortedList[change]
+	lastRead change // the one with the highest offset; its slot is 0 if that is not known
+}
+
+// maxSpareHistories limits the empty histories kept for reuse.
+const maxSpareHistories = 1024
 
 // change is an update or delete that takes effect after the horizon.
 type change struct {
@@ -41,7 +53,10 @@ type change struct {
 }
 
 func (c change) compare(o change) int {
-	return cmp.Or(cmp.Compare(c.time, o.time), cmp.Compare(c.origin, o.origin), cmp.Compare(c.offset, o.offset))
+	if c.time != o.time {
+		return cmp.Compare(c.time, o.time)
+	}
+	return cmp.Or(cmp.Compare(c.origin, o.origin), cmp.Compare(c.offset, o.offset))
 }
 
 const laterSpace = 2
@@ -65,7 +80,7 @@ func (p *Versioned) Open(v *statestore.View) (err error) {
 	if p.state, err = v.Tables(laterSpace, laterLayout); err != nil {
 		return err
 	}
-	p.horizon, p.by = operators.SinceEver, map[string][]change{}
+	p.horizon, p.by = operators.SinceEver, map[string]*history{}
 	p.Begin()
 	for _, slot := range p.later.Slots(nil) {
 		p.index(p.read(slot))
@@ -78,19 +93,46 @@ func (p *Versioned) Begin() {
 	p.rows.rows, p.later = p.rows.state.At(0), p.state.At(0)
 }
 
-// read returns a stored change and the table key that it applies to.
+// read returns a stored change and the table key that it applies to, valid until the next call.
 func (p *Versioned) read(slot statestore.Slot) (change, []byte) {
-	key := p.later.Key(nil, slot)
+	p.key = p.later.Key(p.key[:0], slot)
+	key := p.key
 	word := func(i int) uint64 { return binary.BigEndian.Uint64(key[8*i:]) }
 	return change{time: columnar.FromOrderedInt64(word(0)), origin: word(1), offset: word(2), slot: slot}, key[changeOrder:]
 }
 
 // index adds a change to its key's version list and to the queue.
 func (p *Versioned) index(c change, key []byte) {
-	list := p.by[string(key)]
-	at, _ := slices.BinarySearchFunc(list, c, change.compare)
-	p.by[string(key)] = slices.Insert(list, at, c)
+	h := p.by[string(key)]
+	switch n := len(p.spare); {
+	case h != nil:
+	case n > 0:
+		h, p.spare = p.spare[n-1], p.spare[:n-1]
+		p.by[string(key)] = h
+	default:
+		h = &history{}
+		p.by[string(key)] = h
+	}
+	if h.Len() == 0 || h.lastRead.slot != 0 && c.offset > h.lastRead.offset {
+		h.lastRead = c
+	}
+	h.Add(c)
 	p.queue.push(c)
+}
+
+// unindex removes c, the oldest change of its key, from the key's version list.
+func (p *Versioned) unindex(c change, key []byte) {
+	h := p.by[string(key)]
+	if h.DropFirst(change.compare); h.lastRead == c {
+		h.lastRead.slot = 0
+	}
+	if h.Len() > 0 {
+		return
+	}
+	delete(p.by, string(key))
+	if len(p.spare) < maxSpareHistories {
+		p.spare = append(p.spare, h)
+	}
 }
 
 // Apply applies a batch of changes, and reports those that fail to out.
@@ -156,17 +198,23 @@ func (p *Versioned) keep(b *columnar.Batch, out operators.Output) error {
 
 // lastRead returns the row that a key's next change replaces in the database.
 func (p *Versioned) lastRead(partition int32, key []byte) ([]byte, bool) {
-	list := p.by[string(key)]
-	if len(list) == 0 {
+	h := p.by[string(key)]
+	if h == nil {
 		return p.rows.Find(partition, key, p.horizon)
 	}
-	slot := slices.MaxFunc(list, func(a, b change) int { return cmp.Compare(a.offset, b.offset) }).slot
+	if h.lastRead.slot == 0 {
+		h.lastRead = slices.MaxFunc(h.Items(change.compare), func(a, b change) int { return cmp.Compare(a.offset, b.offset) })
+	}
+	slot := h.lastRead.slot
 	return p.later.Blob(slot, 0), p.later.Words()[slot] == holdsRow
 }
 
 // Find returns the non-key columns of a key's row as of time t.
 func (p *Versioned) Find(partition int32, key []byte, t int64) ([]byte, bool) {
-	list := p.by[string(key)]
+	var list []change
+	if h := p.by[string(key)]; h != nil {
+		list = h.Items(change.compare)
+	}
 	n, _ := slices.BinarySearchFunc(list, t, func(c change, t int64) int {
 		if c.time <= t {
 			return -1
@@ -202,11 +250,7 @@ func (p *Versioned) Advance(watermark int64) error {
 func (p *Versioned) promote(c change) error {
 	_, key := p.read(c.slot)
 	partition := p.later.Partition(c.slot)
-	if list := p.by[string(key)]; len(list) > 1 {
-		p.by[string(key)] = slices.Delete(list, 0, 1)
-	} else {
-		delete(p.by, string(key))
-	}
+	p.unindex(c, key)
 	l := p.rows
 	if p.later.Words()[c.slot] == isDeleted {
 		if at, ok := l.rows.Find(partition, key); ok {

@@ -174,11 +174,6 @@ type top struct {
 	grouper       window.Grouper
 	pruner        *verb.Pruner
 	rows          *held.Ranked
-
-	cols   []*columnar.Buffer // of the rows held, and the rank
-	times  []int64
-	pos    columnar.Positions
-	traces columnar.Traces
 }
 
 func (t *top) Open(ctx *operators.Context) (err error) {
@@ -188,7 +183,6 @@ func (t *top) Open(ctx *operators.Context) (err error) {
 	if t.pruner, err = verb.NewPruner(t.input, ctx.WantedOf(0), t.reads); err != nil {
 		return err
 	}
-	t.cols = append(verb.NewBuffers(t.pruner.Held.Columns), columnar.NewBuffer(columnar.Type{Kind: columnar.Int64}, 0))
 	t.rows, err = held.OpenRanked(ctx.State, 0, t.pruner.Held, t.pruner.Columns(t.key), t.limit, func(b *columnar.Batch) (*columnar.Keys, error) {
 		cols, sel, err := t.eval.Run(t.pruner.Expand(b), nil) // these rows succeeded on arrival, so none fails
 		return t.order.encode(cols, b.Rows, sel), err
@@ -219,37 +213,18 @@ func (t *top) Process(_ int, b *columnar.Batch, out operators.Output) error {
 }
 
 func (t *top) Watermark(now int64, out operators.Output) error {
-	for {
-		w := t.rows.First()
-		if w == nil || !t.windows.Due(w.Label, now) {
-			return nil
+	due := func(label int64) (int64, bool) {
+		if !t.windows.Due(label, now) {
+			return 0, false
 		}
-		at := t.windows.End(w.Label) - 1
-		if err := w.Each(func(rows []int32, ranks []int64) error { return t.emit(w, rows, ranks, at, out) }); err != nil {
-			return err
-		}
-		t.rows.Drop()
+		return t.windows.End(label) - 1, true
 	}
+	return t.rows.Release(due, func(b *columnar.Batch, ranks []int64) error { return t.emit(b, ranks, out) })
 }
 
-func (t *top) emit(w *held.Ranking, rows []int32, ranks []int64, at int64, out operators.Output) error {
-	b := &columnar.Batch{Schema: t.pruner.Held, Rows: len(rows), Traces: t.traces.Gather(&w.Traces, rows)}
-	for i, c := range t.cols {
-		if c.Reset(c.Type); i < len(w.Cols) {
-			c.Gather(w.Cols[i].Array(), rows)
-			b.Cols = append(b.Cols, c.Array())
-		} else {
-			c.I64 = append(c.I64, ranks...)
-			c.SetLen(len(ranks))
-		}
-	}
+func (t *top) emit(b *columnar.Batch, ranks []int64, out operators.Output) error {
 	b = t.pruner.Expand(b)
-	b.Schema, b.Cols = t.output, append(b.Cols, t.cols[len(w.Cols)].Array())
-	t.times = t.times[:0]
-	for range rows {
-		t.times = append(t.times, at)
-	}
-	b.EventTime, b.Pos = t.times, t.rows.Positions(&t.pos, w, rows)
+	b.Schema, b.Cols = t.output, append(b.Cols, columnar.Integers(columnar.Type{Kind: columnar.Int64}, ranks))
 	return verb.EmitWhole(b, func(column int) bool {
 		return column < len(t.input.Columns) && t.pruner.Lacking(column, b.Cols[column])
 	}, out)
