@@ -3,87 +3,15 @@ package join
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/spec"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
-
-// planTables plans a join of two tables. One must be matched by its key, so each row of the
-// other has at most one match and the result has the other's key. If both are matched by
-// their keys, a full outer join is possible.
-func planTables(in operators.PlanInput) (*operators.Plan, error) {
-	c := verb.Read(in)
-	on := planOn(c, in.Inputs)
-	for _, name := range []string{"within", "lateness"} {
-		if v := c.Get(name); v.Set {
-			c.Errorf(v.Pos, "join-within", "a join of two tables uses their current rows, regardless of time").Hint = "remove " + name
-		}
-	}
-	if err := c.Err(); err != nil {
-		return nil, err
-	}
-	sides := [2]string{keepLeft, keepRight}
-	keep := c.Get("keep")
-	single := [2]bool{isKey(on[0], in.Tables[0].Key), isKey(on[1], in.Tables[1].Key)}
-	many := 0 // the "many" input of the many-to-one join
-	if !single[1] || single[0] && keep.Text == keepRight {
-		many = 1
-	}
-	full := keep.Text == keepFull && single[0] && single[1]
-	switch {
-	case !single[1-many]:
-		specErr := spec.Errorf(c.Get("on").Pos, "join-key", "neither side is matched by its table's key; the left key is %s, the right key is %s",
-			strings.Join(in.Tables[0].Key, ", "), strings.Join(in.Tables[1].Key, ", "))
-		specErr.Hint = "match one side by its key, or first re-key it with table by the on columns"
-		return nil, specErr
-	case in.Tables[many].Key == nil:
-		return nil, spec.Errorf(c.Pos, "table-key", "the %s table has lost a column of its key, so its rows cannot be told apart", sides[many])
-	case keep.Text != keepInner && keep.Text != sides[many] && !full:
-		specErr := spec.Errorf(keep.Pos, "join-keep", "a row of the %s table without a match in the %s table would have no key", sides[1-many], sides[many])
-		specErr.Hint = "use keep: " + sides[many] + ", or match both tables by their keys"
-		return nil, specErr
-	}
-	kept := [2]bool{}
-	kept[many], kept[1-many] = keep.Text != keepInner, full
-	shape, err := planPairs(in.Config, in.Inputs, on, kept)
-	if err != nil {
-		return nil, err
-	}
-	shapes := tablesShape{many: many, outer: kept[many], full: full, pairs: shape, inputs: in.Inputs, on: [2][]int{on[0].Indexes, on[1].Indexes}}
-	known := &operators.Table{Key: []string{}}
-	for _, name := range in.Tables[many].Key {
-		at := in.Inputs[many].Index(name)
-		shapes.key = append(shapes.key, at)
-		out := slices.IndexFunc(shape.from, func(from [2]int) bool { return from[many] == at })
-		known.Key = append(known.Key, shape.schema.Columns[out].Name)
-	}
-	return &operators.Plan{
-		Output: shape.schema, Table: known, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
-		StateVersion: 1,
-		StateLayout: fmt.Sprintf("join tables on {%s} {%s}, %s by {%s}, of %s and %s, keep %s", on[0], on[1], sides[many],
-			strings.Join(in.Tables[many].Key, ", "), in.Inputs[0], in.Inputs[1], keep.Text),
-		KeepsTraces: true,
-		New:         func() (operators.Operator, error) { return newTablesJoin(shapes), nil },
-	}, nil
-}
-
-// tablesShape is a planned join of two tables.
-type tablesShape struct {
-	many   int  // the "many" input of the many-to-one join
-	outer  bool // its unmatched rows are emitted too
-	full   bool // so are those of the other input; both are matched by their keys
-	pairs  *pairShape
-	inputs []*columnar.Schema
-	on     [2][]int // columns
-	key    []int    // key columns of the many side
-}
 
 // tablesJoin runs a many-to-one join of two tables, each in its own state space. The single
 // side is keyed by the `on` values, the many side by those plus its own key, so all matches
@@ -97,6 +25,9 @@ type tablesJoin struct {
 	tables  [2]*statestore.Tables // by input
 	changes [2]table.NetChanges
 	columns [2][]int // all columns, by input
+	stored  []int    // the columns of the many side's key in state
+	onKinds []columnar.Kind
+	matches matchIndex
 	keys    table.Encoded
 	rows    table.Encoded
 	traces  table.Traces // of this epoch, with the input as label
@@ -105,8 +36,12 @@ type tablesJoin struct {
 	into   [2][]*columnar.Buffer // of out, by input and column
 	own    [2][]*columnar.Buffer // of out, by input: those that only this input supplies
 	paired []*columnar.Buffer    // into of the single side, with scratch buffers for `on`
-	seen   table.SlotSet
+	seen   table.SlotSet         // many-side rows that have changed in this epoch
+	done   []bool                // by changed key of the single side: its results have been emitted
 	near   []statestore.Slot
+	sel    []int32
+	slots  []statestore.Slot
+	ons    statekey.Builder
 }
 
 // A stored row consists of the length of its key's `on` prefix and the encoded row.
@@ -126,6 +61,10 @@ func newTablesJoin(s tablesShape) *tablesJoin {
 			}
 		}
 	}
+	j.stored = slices.Concat(s.on[s.many], s.key)
+	for _, c := range s.on[s.many] {
+		j.onKinds = append(j.onKinds, s.inputs[s.many].Columns[c].Type.Kind)
+	}
 	single := 1 - s.many
 	j.paired = slices.Clone(j.into[single])
 	for _, c := range s.on[single] {
@@ -143,47 +82,26 @@ func (j *tablesJoin) Open(ctx *operators.Context) (err error) {
 			return err
 		}
 	}
+	j.matches.view = ctx.State
 	return j.traces.Open(ctx.State)
 }
 
 func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) error {
 	j.rows.Of(b, j.columns[input])
-	keys := b.Keys
+	keys := *b.Keys
 	if input == j.many {
-		j.keys.Of(b, append(j.on[input][:len(j.on[input]):len(j.on[input])], j.key...))
-		keys = &j.keys.Keys
-	}
-	for i := range b.Selected() {
+		j.keys.Of(b, j.stored)
+		keys.Off, keys.Data, keys.Hash = j.keys.Off, j.keys.Data, j.keys.Hash
+	} else if !j.full {
 		// Null equals nothing, except in a full join: the two rows alone would have the same key.
-		if input != j.many && !j.full && hasNull(b, j.on[input], i) {
-			continue
+		j.sel = slices.DeleteFunc(slices.AppendSeq(j.sel[:0], b.Selected()), func(i int32) bool { return hasNull(b, j.on[input], i) })
+		if len(j.sel) == 0 {
+			return nil
 		}
-		j.changes[input].Add(b.Keys.Partition[i], keys.Hash[i], keys.Key(i), len(b.Keys.Key(i)), j.rows.Key(i), b.Back != nil && b.Back[i])
+		b = b.Select(j.sel)
 	}
-	placed := *keys
-	placed.Partition = b.Keys.Partition
-	return j.traces.Add(int64(input), b, &placed, nil)
-}
-
-// apply applies the epoch's net changes to an input's table.
-func (j *tablesJoin) apply(input int) (*statestore.Table, error) {
-	t, n := j.tables[input].At(0), &j.changes[input]
-	var slot [1]statestore.Slot
-	err := n.Each(func(old, now int32) error {
-		if now < 0 {
-			at, ok := t.Find(n.Keys.Partition[old], n.Key(old))
-			if !ok {
-				return nil
-			}
-			return t.Remove(at)
-		}
-		if err := t.Upsert(&n.Keys, []int32{now}, slot[:]); err != nil {
-			return err
-		}
-		t.Words()[slot[0]] = uint64(n.Prefix[now])
-		return t.SetBlob(slot[0], 0, n.Row(now))
-	})
-	return t, err
+	j.changes[input].Add(b, &keys, &j.rows.Keys)
+	return j.traces.Add(int64(input), b, &keys, nil)
 }
 
 // partner is a single-side row before and after the epoch.
@@ -191,86 +109,135 @@ type partner struct{ was, is []byte }
 
 // FlushEpoch implements operators.EpochFlusher.
 func (j *tablesJoin) FlushEpoch(out operators.Output) error {
-	manyLabel, singleLabel := int64(j.many), int64(1-j.many)
-	defer j.traces.Drop(manyLabel)
-	defer j.traces.Drop(singleLabel)
-	single, err := j.apply(1 - j.many)
-	if err != nil {
+	for input := range j.changes {
+		defer j.traces.Drop(int64(input))
+		defer j.changes[input].Reset()
+	}
+	j.seen, j.done = j.seen[:0], append(j.done[:0], make([]bool, j.changes[1-j.many].Len())...)
+	// The many side goes first, while the single side still has its old rows.
+	if err := j.eachChunk(j.many, j.applyMany, out); err != nil {
 		return err
 	}
-	many, err := j.apply(j.many)
-	if err != nil {
+	if err := j.eachChunk(1-j.many, j.applySingle, out); err != nil {
 		return err
 	}
-	old, changed := single.Changed(nil)
-	partners := make(map[string]partner, len(changed))
-	for _, c := range changed {
+	return j.out.Flush(out)
+}
+
+// chunkKeys is the number of keys that are looked up together; their rows fit the CPU's cache.
+const chunkKeys = 512
+
+// eachChunk upserts the changed keys of an input, some at a time, and calls apply with their slots.
+func (j *tablesJoin) eachChunk(input int, apply func(keys []int32, slots []statestore.Slot, out operators.Output) error, out operators.Output) error {
+	n := &j.changes[input]
+	for k := int32(0); k < int32(n.Len()); {
+		for j.sel = j.sel[:0]; k < int32(n.Len()) && len(j.sel) < chunkKeys; k++ {
+			if n.Changed(k) {
+				j.sel = append(j.sel, k)
+			}
+		}
+		j.slots = slices.Grow(j.slots[:0], len(j.sel))[:len(j.sel)]
+		if err := j.tables[input].At(0).Upsert((*statestore.Keys)(&n.Keys), j.sel, j.slots); err != nil {
+			return err
+		}
+		if err := apply(j.sel, j.slots, out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// applyMany stores changes of the many side and emits their results.
+func (j *tablesJoin) applyMany(keys []int32, slots []statestore.Slot, out operators.Output) error {
+	many, single := j.tables[j.many].At(0), j.tables[1-j.many].At(0)
+	n, others := &j.changes[j.many], &j.changes[1-j.many]
+	j.ons.Reset()
+	for _, k := range keys {
+		key := n.Keys.Key(k)
+		j.ons.Add(n.Keys.Partition[k], key[:columnar.KeyLen(key, j.onKinds)], nil)
+	}
+	ons, all, partners := j.ons.Args()
+	single.FindAll(ons, all, partners)
+	for i, k := range keys {
+		s, on := slots[i], j.ons.Key(int32(i))
 		var p partner
-		if c.WasLive {
-			p.was = old.Blob(c.Was, 0)
+		if partners[i] != 0 {
+			p.was = single.Blob(partners[i], 0)
 		}
-		if c.IsLive {
-			p.is = single.Blob(c.Is, 0)
+		p.is = p.was
+		if other := others.Find(ons.Hash[i], on); other >= 0 && others.Changed(other) {
+			_, p.is = others.Rows(other)
+			j.done[other] = j.full // no other row matches this partner
 		}
-		partners[string(single.Key(nil, c.Is))] = p
-	}
-	find := func(partition int32, on []byte) partner {
-		if p, ok := partners[string(on)]; ok {
-			return p
+		if j.out.Trace = j.traces.Get(int64(j.many), ons.Partition[i], n.Keys.Key(k)); j.out.Trace == nil {
+			j.out.Trace = j.traces.Get(int64(1-j.many), ons.Partition[i], on)
 		}
-		if at, ok := single.Find(partition, on); ok {
-			row := single.Blob(at, 0)
-			return partner{row, row}
-		}
-		return partner{}
-	}
-	j.seen = j.seen[:0]
-	var key []byte
-	was, rows := many.Changed(nil)
-	for _, c := range rows {
-		j.seen.Add(c.Is)
-		key = many.Key(key[:0], c.Is)
-		var before, after []byte
-		on := 0
-		if c.WasLive {
-			before, on = was.Blob(c.Was, 0), int(was.Words()[c.Was])
-		}
-		if c.IsLive {
-			after, on = many.Blob(c.Is, 0), int(many.Words()[c.Is])
-		}
-		p := find(many.Partition(c.Is), key[:on])
-		if j.out.Trace = j.traces.Of(manyLabel, many, c.Is); j.out.Trace == nil {
-			j.out.Trace = j.traces.Get(singleLabel, many.Partition(c.Is), key[:on])
-		}
+		before := many.Blob(s, 0)
+		_, after := n.Rows(k)
 		if err := j.emit(before, after, p, out); err != nil {
 			return err
 		}
-		if j.full {
-			delete(partners, string(key[:on])) // no other row matches this partner
+		switch j.seen.Add(s); {
+		case before == nil && after != nil:
+			j.matches.add(many, s, on)
+		case before != nil && after == nil:
+			j.matches.remove(many, s, on)
+		}
+		if err := store(many, s, len(on), after); err != nil {
+			return err
 		}
 	}
-	for _, c := range changed {
-		key = single.Key(key[:0], c.Is)
-		p, pending := partners[string(key)]
-		if !pending {
-			continue
-		}
-		j.out.Trace = j.traces.Of(singleLabel, single, c.Is)
-		j.near = many.Under(single.Partition(c.Is), key, j.near[:0])
-		if len(j.near) == 0 {
-			if err := j.emit(nil, nil, p, out); err != nil {
+	return nil
+}
+
+// applySingle stores changes of the single side, and emits the results of the many-side rows that
+// have not changed themselves.
+func (j *tablesJoin) applySingle(keys []int32, slots []statestore.Slot, out operators.Output) error {
+	single, n := j.tables[1-j.many].At(0), &j.changes[1-j.many]
+	for i, k := range keys {
+		on, p := n.Keys.Key(k), partner{was: single.Blob(slots[i], 0)}
+		_, p.is = n.Rows(k)
+		j.out.Trace = j.traces.Get(int64(1-j.many), n.Keys.Partition[k], on)
+		if !j.done[k] {
+			if err := j.emitMatches(on, p, out); err != nil {
 				return err
 			}
 		}
-		for _, at := range j.near {
-			if row := many.Blob(at, 0); !j.seen.Has(at) {
-				if err := j.emit(row, row, p, out); err != nil {
-					return err
-				}
-			}
+		if err := store(single, slots[i], len(on), p.is); err != nil {
+			return err
 		}
 	}
-	return j.out.Flush(out)
+	return nil
+}
+
+// emitMatches emits what a change of a single-side row does to unchanged rows of the many side.
+func (j *tablesJoin) emitMatches(on []byte, p partner, out operators.Output) (err error) {
+	many := j.tables[j.many].At(0)
+	if j.near, err = j.matches.find(j.near[:0], many, on); err != nil {
+		return err
+	}
+	if len(j.near) == 0 {
+		return j.emit(nil, nil, p, out)
+	}
+	for _, s := range j.near {
+		if j.seen.Has(s) {
+			continue
+		}
+		row := many.Blob(s, 0)
+		if err := j.emit(row, row, p, out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// store sets the row in an upserted slot, or removes it if it is nil.
+func store(t *statestore.Table, s statestore.Slot, onLen int, row []byte) error {
+	if row == nil {
+		return t.Remove(s)
+	}
+	t.Words()[s] = uint64(onLen)
+	return t.SetBlob(s, 0, row)
 }
 
 // emit retracts a many-side row's old result and emits its new one.
@@ -349,7 +316,11 @@ func (j *tablesJoin) ScanTable(out operators.Output) error {
 	}
 	for _, s := range single.Slots(nil) {
 		key = single.Key(key[:0], s)
-		if _, matched := many.FirstUnder(single.Partition(s), key); matched {
+		matches, err := j.matches.find(nil, many, key)
+		if err != nil {
+			return err
+		}
+		if len(matches) > 0 {
 			continue
 		}
 		if err := j.emit(nil, nil, partner{is: single.Blob(s, 0)}, out); err != nil {

@@ -60,33 +60,29 @@ func (g *gather) Open(ctx *operators.Context) error {
 
 func (g *gather) Process(_ int, b *columnar.Batch, _ operators.Output) error {
 	g.rows.Of(b, g.columns)
-	for i := range b.Selected() {
-		g.changes.Add(b.Keys.Partition[i], b.Keys.Hash[i], b.Keys.Key(i), 0, g.rows.Key(i), b.Back != nil && b.Back[i])
-	}
+	g.changes.Add(b, b.Keys, &g.rows.Keys)
 	return g.traces.Add(ThisEpoch, b, b.Keys, nil)
 }
 
 // FlushEpoch implements operators.EpochFlusher.
 func (g *gather) FlushEpoch(out operators.Output) error {
 	defer g.traces.Drop(ThisEpoch)
-	err := g.changes.Each(func(old, now int32) error {
+	defer g.changes.Reset()
+	for k := range int32(g.changes.Len()) {
 		if err := g.out.Reserve(2, out); err != nil {
 			return err
 		}
-		for i, row := range []int32{old, now} {
-			if row < 0 {
+		g.out.Trace = g.traces.Get(ThisEpoch, g.changes.Keys.Partition[k], g.changes.Keys.Key(k))
+		old, now := g.changes.Rows(k)
+		for i, row := range [...][]byte{old, now} {
+			if row == nil {
 				continue
 			}
-			g.out.Trace = g.traces.Get(ThisEpoch, g.changes.Keys.Partition[row], g.changes.Key(row))
 			g.out.Begin(i == 0)
-			if err := columnar.DecodeKey(g.changes.Row(row), g.out.Cols); err != nil {
+			if err := columnar.DecodeKey(row, g.out.Cols); err != nil {
 				return err
 			}
 		}
-		return nil
-	})
-	if err != nil {
-		return err
 	}
 	return g.out.Flush(out)
 }

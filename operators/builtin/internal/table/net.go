@@ -2,10 +2,9 @@ package table
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 
-	"github.com/millrace/millrace/statestore"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // NetChanges consolidates an epoch's changes to a table.
@@ -14,67 +13,124 @@ import (
 // retraction of the row it replaces, and the two can be equal. Only each row's sum counts:
 // +1 is an insert, -1 a retraction. At the end of an epoch a key has at most one of each.
 type NetChanges struct {
-	Keys    statestore.Keys
-	Prefix  []int // by key: a prefix length that the caller supplied
-	rows    byteStrings
-	retract []bool
-	order   []int32
+	// Keys are the distinct keys, in order of arrival. The methods name a key by its index.
+	Keys columnar.Keys
+
+	index      []uint64 // the low half of a key's hash << 32 | its index + 1; linear probing
+	prefetched uint64   // keeps the loads of Add from being optimized away
+	newest     []int32  // by key: its newest row + 1
+	rows       byteStrings
+	sums       []rowSum // by row
 }
 
-// Add records a copy of a change.
-func (n *NetChanges) Add(partition int32, hash uint64, key []byte, prefix int, row []byte, retract bool) {
+// rowSum is a link in the chain of one key's rows. A row leaves the chain when its sum is 0.
+type rowSum struct {
+	sum   int32
+	older int32 // the next row + 1
+}
+
+// Add records the changes of a batch, under the given keys. Their partitions are those of b.Keys.
+func (n *NetChanges) Add(b *columnar.Batch, keys, rows *columnar.Keys) {
+	n.reserve(b.Len())
+	mask, sum := uint64(len(n.index)-1), uint64(0)
+	for i := range b.Selected() { // no branch depends on these loads, so they overlap
+		sum += n.index[keys.Hash[i]&mask]
+	}
+	n.prefetched = sum
+	for i := range b.Selected() {
+		hash, key := keys.Hash[i], keys.Key(i)
+		entry := n.probe(hash, key)
+		if *entry == 0 {
+			k := &n.Keys
+			k.Data = append(k.Data, key...)
+			k.Off, k.Hash, k.Partition = append(k.Off, int32(len(k.Data))), append(k.Hash, hash), append(k.Partition, b.Keys.Partition[i])
+			n.newest = append(n.newest, 0)
+			*entry = hash<<32 | uint64(len(n.newest))
+		}
+		delta := int32(1)
+		if b.Back != nil && b.Back[i] {
+			delta = -1
+		}
+		n.count(int32(*entry)-1, rows.Key(i), delta)
+	}
+}
+
+// reserve makes room in the index for more keys.
+func (n *NetChanges) reserve(more int) {
 	if len(n.Keys.Off) == 0 {
 		n.Keys.Off = append(n.Keys.Off, 0)
 	}
-	n.Keys.Data = append(n.Keys.Data, key...)
-	n.Keys.Off = append(n.Keys.Off, int32(len(n.Keys.Data)))
-	n.Keys.Hash = append(n.Keys.Hash, hash)
-	n.Keys.Partition = append(n.Keys.Partition, partition)
-	n.Prefix = append(n.Prefix, prefix)
-	n.rows.add(row)
-	n.retract = append(n.retract, retract)
+	size := max(len(n.index), 16)
+	for size < 2*(n.Len()+more) {
+		size *= 2
+	}
+	if size == len(n.index) {
+		return
+	}
+	n.index = slices.Grow(n.index[:0], size)[:size]
+	clear(n.index)
+	for k, hash := range n.Keys.Hash {
+		*n.probe(hash, n.Keys.Key(int32(k))) = hash<<32 | uint64(k+1)
+	}
 }
 
-// Row returns the encoded row of a change.
-func (n *NetChanges) Row(i int32) []byte { return n.rows.get(int(i)) }
-
-// Key returns the key of a change.
-func (n *NetChanges) Key(i int32) []byte { return n.Keys.Data[n.Keys.Off[i]:n.Keys.Off[i+1]] }
-
-// Each calls do for each changed key in key order, with the indexes of its net retraction
-// and insert, or -1. It then resets n.
-func (n *NetChanges) Each(do func(old, now int32) error) error {
-	n.order = n.order[:0]
-	for i := range n.retract {
-		n.order = append(n.order, int32(i))
-	}
-	slices.SortFunc(n.order, func(a, b int32) int {
-		return cmp.Or(bytes.Compare(n.Key(a), n.Key(b)), bytes.Compare(n.Row(a), n.Row(b)), cmp.Compare(a, b))
-	})
-	for rest := n.order; len(rest) > 0; {
-		key, old, now := n.Key(rest[0]), int32(-1), int32(-1)
-		for len(rest) > 0 && bytes.Equal(n.Key(rest[0]), key) {
-			first, sum := rest[0], 0
-			for len(rest) > 0 && bytes.Equal(n.Key(rest[0]), key) && bytes.Equal(n.Row(rest[0]), n.Row(first)) {
-				if sum++; n.retract[rest[0]] {
-					sum -= 2
-				}
-				rest = rest[1:]
-			}
-			if sum > 0 {
-				now = first
-			} else if sum < 0 {
-				old = first
-			}
-		}
-		if old < 0 && now < 0 {
-			continue
-		}
-		if err := do(old, now); err != nil {
-			return err
+// probe returns the entry of a key, or the empty one that it would take.
+func (n *NetChanges) probe(hash uint64, key []byte) *uint64 {
+	for at, mask := hash, uint64(len(n.index)-1); ; at++ {
+		e := &n.index[at&mask]
+		if *e == 0 || uint32(*e>>32) == uint32(hash) && bytes.Equal(n.Keys.Key(int32(*e)-1), key) {
+			return e
 		}
 	}
-	n.Keys.Off, n.Keys.Data, n.Keys.Hash, n.Keys.Partition = n.Keys.Off[:0], n.Keys.Data[:0], n.Keys.Hash[:0], n.Keys.Partition[:0]
-	n.rows.ends, n.rows.data, n.retract, n.Prefix = n.rows.ends[:0], n.rows.data[:0], n.retract[:0], n.Prefix[:0]
-	return nil
+}
+
+// count adds delta to the sum of a row of key k.
+func (n *NetChanges) count(k int32, row []byte, delta int32) {
+	for link := &n.newest[k]; *link > 0; link = &n.sums[*link-1].older {
+		if s := &n.sums[*link-1]; bytes.Equal(n.rows.get(int(*link-1)), row) {
+			if s.sum += delta; s.sum == 0 {
+				*link = s.older
+			}
+			return
+		}
+	}
+	n.rows.add(row)
+	n.sums = append(n.sums, rowSum{delta, n.newest[k]})
+	n.newest[k] = int32(len(n.sums))
+}
+
+// Len returns the number of keys.
+func (n *NetChanges) Len() int { return len(n.newest) }
+
+// Find returns the index of a key, or -1.
+func (n *NetChanges) Find(hash uint64, key []byte) int32 {
+	if n.Len() == 0 {
+		return -1
+	}
+	return int32(*n.probe(hash, key)) - 1
+}
+
+// Changed reports whether any change of key k remains.
+func (n *NetChanges) Changed(k int32) bool { return n.newest[k] > 0 }
+
+// Rows returns the row that key k retracts and the row that it inserts. Either can be nil.
+func (n *NetChanges) Rows(k int32) (old, now []byte) {
+	for i := n.newest[k]; i > 0; i = n.sums[i-1].older {
+		net := &now
+		if n.sums[i-1].sum < 0 {
+			net = &old
+		}
+		// If the input breaks its key, the result still does not depend on arrival.
+		if row := n.rows.get(int(i - 1)); *net == nil || bytes.Compare(row, *net) > 0 {
+			*net = row
+		}
+	}
+	return old, now
+}
+
+// Reset removes all changes and keeps the memory.
+func (n *NetChanges) Reset() {
+	k := &n.Keys
+	k.Off, k.Data, k.Hash, k.Partition = k.Off[:0], k.Data[:0], k.Hash[:0], k.Partition[:0]
+	n.index, n.newest, n.sums, n.rows.ends, n.rows.data = n.index[:0], n.newest[:0], n.sums[:0], n.rows.ends[:0], n.rows.data[:0]
 }
