@@ -26,7 +26,7 @@ type Buffer struct {
 	Elems []*Buffer // List: the columns of the elements; see AppendList
 
 	n     int
-	valid []byte // bitmap; nil while there is no null
+	valid []byte // bitmap of n bits, the rest 0; meaningless while there is no null
 	nulls int
 
 	picked []int32 // scratch: elements of lists
@@ -89,9 +89,7 @@ func (b *Buffer) Memory() int {
 // ones null.
 func (b *Buffer) SetLen(n int) {
 	if b.nulls > 0 {
-		for i := b.n; i < n; i++ {
-			b.setValid(i, true)
-		}
+		b.markValid(min(b.n, n), n)
 	}
 	b.n = n
 }
@@ -172,6 +170,9 @@ func (b *Buffer) Truncate(n int) {
 		if !bitutil.BitIsSet(b.valid, i) {
 			b.nulls--
 		}
+	}
+	if b.nulls > 0 {
+		b.markValid(n, n)
 	}
 	b.n = n
 	switch b.Type.Kind {
@@ -341,28 +342,38 @@ func (b *Buffer) bit(v bool) {
 	bitutil.SetBitTo(b.Bits, b.n, v)
 }
 
+// added counts a value that is not null. It is small enough for the appends to be inlined.
 func (b *Buffer) added() {
 	if b.nulls > 0 {
-		b.setValid(b.n, true)
+		if b.n&7 == 0 {
+			b.valid = append(b.valid, 0)
+		}
+		b.valid[b.n>>3] |= 1 << (b.n & 7)
 	}
 	b.n++
 }
 
 func (b *Buffer) null() {
 	if b.nulls == 0 {
-		b.valid = b.valid[:0]
-		for i := range b.n {
-			b.setValid(i, true)
-		}
+		b.markValid(0, b.n)
 	}
-	b.setValid(b.n, false)
+	if b.n&7 == 0 {
+		b.valid = append(b.valid, 0)
+	}
 	b.nulls++
 	b.n++
 }
 
-func (b *Buffer) setValid(i int, v bool) {
-	for len(b.valid) <= i/8 {
-		b.valid = append(b.valid, 0)
+// markValid keeps the bits of the bitmap before from, sets those up to end, and drops the rest.
+func (b *Buffer) markValid(from, end int) {
+	b.valid = b.valid[:(from+7)/8]
+	if from%8 > 0 {
+		b.valid[from/8] |= 0xff << (from % 8)
 	}
-	bitutil.SetBitTo(b.valid, i, v)
+	for len(b.valid) < (end+7)/8 {
+		b.valid = append(b.valid, 0xff)
+	}
+	if end%8 > 0 {
+		b.valid[end/8] &= 1<<(end%8) - 1
+	}
 }

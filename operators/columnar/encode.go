@@ -152,12 +152,9 @@ func (b *Buffer) setNulls(from int, valid []byte) {
 			continue
 		}
 		if b.nulls == 0 {
-			b.valid = b.valid[:0]
-			for j := range b.n {
-				b.setValid(j, true)
-			}
+			b.markValid(0, b.n)
 		}
-		b.setValid(i, false)
+		bitutil.ClearBit(b.valid, i)
 		b.nulls++
 	}
 }
