@@ -80,11 +80,11 @@ func (e *csvEncoder) value(dst []byte, column, row int) ([]byte, error) {
 	w := &e.cols[column]
 	switch w.typ.Kind {
 	case columnar.Int64:
-		return strconv.AppendInt(dst, w.i64[row], 10), nil
+		return appendInt(dst, w.i64[row]), nil
 	case columnar.Float64:
 		return appendFloat(dst, w.f64[row])
 	case columnar.Decimal:
-		return columnar.AppendDecimal(dst, w.i64[row], w.typ.Scale), nil
+		return appendUnits(dst, w.i64[row], w.typ.Scale), nil
 	case columnar.Bool:
 		return strconv.AppendBool(dst, w.bools.Value(row)), nil
 	case columnar.Timestamp:

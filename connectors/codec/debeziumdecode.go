@@ -212,7 +212,7 @@ func (d *debeziumDecoder) change(value []byte) error {
 	switch {
 	case err != nil:
 		return err
-	case literal(v, p, "null") == len(v):
+	case jsonscan.Literal(v, p, "null") == len(v):
 		return d.tombstone()
 	case value[0] == 0:
 		return errRegistry

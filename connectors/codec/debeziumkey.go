@@ -33,7 +33,7 @@ func (k *recordKey) set(raw []byte) (changed bool) {
 	if end, _ := jsonscan.SkipValue(v, p); err == nil && end != len(v) && k.forget() {
 		v, p, changed, err = k.payload(raw)
 	}
-	if err == nil && literal(v, p, "null") != len(v) {
+	if err == nil && jsonscan.Literal(v, p, "null") != len(v) {
 		k.v, k.p = v, p
 	}
 	return changed
@@ -83,7 +83,7 @@ func (k *recordKey) read(j, row int) error {
 		return err
 	case k.v == nil || len(k.columns) > 1:
 	default:
-		if end, err := d.value(0, k.v, k.p); err == nil && end == len(k.v) {
+		if end, err := d.value(f, k.v, k.p); err == nil && end == len(k.v) {
 			return nil
 		}
 		if d.rollback(); f.typ.Kind == columnar.String && utf8.Valid(k.raw) {

@@ -15,8 +15,8 @@ func (d *jsonDecoder) Warning() string {
 		return d.times.warning
 	}
 	known := 0
-	for _, o := range d.objects {
-		known += len(o.order)
+	for i := range d.objects {
+		known += len(d.objects[i].keys)
 	}
 	if known != d.compared { // new keys
 		d.compared, d.mismatch = known, d.findMismatch()
@@ -32,7 +32,7 @@ func (d *jsonDecoder) findMismatch() string {
 		if d.fields[i].extra {
 			continue
 		}
-		if d.seen[i] > 0 {
+		if d.fields[i].seen > 0 {
 			none = false
 		} else if hint := d.hint(&d.fields[i]); hint != "" {
 			return fmt.Sprintf("no row has a field %s; %s", d.fields[i].name, hint)
@@ -71,9 +71,9 @@ func (d *jsonDecoder) hint(f *jsonField) string {
 // unknown returns the keys seen so far that are not in the schema.
 func (o *jsonObject) unknown() []string {
 	var keys []string
-	for _, key := range o.order {
-		if _, known := o.byName[key.name]; !known {
-			keys = append(keys, key.name)
+	for _, key := range o.keys {
+		if _, known := o.byName[key]; !known {
+			keys = append(keys, key)
 		}
 	}
 	return keys
@@ -81,10 +81,11 @@ func (o *jsonObject) unknown() []string {
 
 // missing returns the error for a row that lacks a non-nullable field.
 func (d *jsonDecoder) missing(f *jsonField) error {
-	if hint := d.hint(f); hint != "" {
+	if hint := d.hint(f); hint != "" && f.seen == 0 {
 		return fmt.Errorf("field %s is missing; %s", f.name, hint)
 	}
-	if !slices.Contains(d.seen, d.row) && len(d.fields) > 1 && len(d.objects[0].unknown()) > 0 {
+	wasSeen := func(f jsonField) bool { return f.seen > 0 }
+	if !slices.ContainsFunc(d.fields, wasSeen) && len(d.fields) > 1 && len(d.objects[0].unknown()) > 0 {
 		return fmt.Errorf("%s", d.noColumn())
 	}
 	return fmt.Errorf("field %s is missing; declare it %s|null if that is allowed", f.name, f.typ)

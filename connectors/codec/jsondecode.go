@@ -13,21 +13,19 @@ import (
 // jsonDecoder reads objects into columns.
 //
 // Building a tree or map per row costs 0.4 to 3 microseconds for 200 bytes. This decoder instead
-// parses values straight into columns and skips unwanted fields. A topic's rows usually come from
-// one program, so it also remembers the previous row's layout (the text between the values) and
-// matches it in bulk. On a mismatch, the slow path parses the row and learns its layout.
+// parses values straight into columns and skips unwanted fields. It also remembers the text between
+// the values and matches it in bulk (see layout), and it has shortcuts for the usual notations.
 //
-//  1. Both paths share the function that reads a value, so they agree on every row.
-//  2. If the fast path fails, the slow path rereads the row. Only the slow path reports errors.
-//  3. The first occurrence of a duplicate field wins, and the layout skips the others.
+//  1. Text that the layout lacks is parsed, and a value that no shortcut takes is read by value.
+//     Only these two report errors, so a row's outcome does not depend on the rows before it.
+//  2. The first occurrence of a duplicate field wins.
 type jsonDecoder struct {
 	columns
 	fields  []jsonField
 	objects []jsonObject // the row itself, then the objects in it that have wanted columns
-	layout  layout
 
-	row     uint64   // counts rows, to tell what was seen in this one
-	seen    []uint64 // by field: the row in which it was last seen
+	row     uint64 // counts rows, to tell what was seen in this one
+	found   int    // the number of fields seen in it
 	scratch []byte
 
 	times          timeReader
@@ -45,16 +43,20 @@ type jsonDecoder struct {
 
 // jsonField is a wanted column.
 type jsonField struct {
+	col      *columnar.Buffer
+	seen     uint64         // the row in which it was last seen
+	shortcut columnar.Kind  // which shortcut reads it; noShortcut for none
+	unit     plausibleRange // of a timestamp
+	zoned    bool           // a time with a zone means what it says, which Debezium's need not
+
 	name   string
 	key    string // within its object
 	object int
 	typ    columnar.Type
-	col    *columnar.Buffer
-	unit   plausibleRange // of a timestamp
-	elems  *jsonDecoder   // of a list; nil before the first one
-	wire   wireType       // in a feed of changes
-	inKey  bool           // of the table in a feed of changes
-	extra  bool           // internal field; never reported as missing
+	elems  *jsonDecoder // of a list; nil before the first one
+	wire   wireType     // in a feed of changes
+	inKey  bool         // of the table in a feed of changes
+	extra  bool         // internal field; never reported as missing
 }
 
 // jsonObject is an object whose members are columns.
@@ -63,12 +65,15 @@ type jsonObject struct {
 	key    string         // within its parent
 	parent int            // the object that it is in
 	byName map[string]int // by key: a field, ^i for object i, or skipped
-	order  []orderedKey   // keys in order of first appearance
-	turn   int            // which of them is expected next
-	seen   uint64         // the row in which it was last seen
+	keys   []string       // in order of first appearance, up to maxKeys
+	layout layout
+	seen   uint64 // the row in which it was last seen
 }
 
-// skipped is the field index of an unwanted or duplicate key. Lower values denote objects.
+// maxKeys limits how many keys of an object are kept for hints.
+const maxKeys = 64
+
+// skipped is the field index of an unwanted key. Lower values denote objects.
 const skipped = -1
 
 func newJSONDecoder(schema *columnar.Schema, want []string, times timeReader) *jsonDecoder {
@@ -79,7 +84,6 @@ func newJSONDecoder(schema *columnar.Schema, want []string, times timeReader) *j
 func (d *jsonDecoder) over(c columns) *jsonDecoder {
 	d = &jsonDecoder{columns: c, times: d.times, base64Decimals: d.base64Decimals, connect: d.connect}
 	d.addObject("", 0, c.schema.Entries())
-	d.seen = make([]uint64, len(d.fields))
 	return d
 }
 
@@ -91,6 +95,7 @@ func (d *jsonDecoder) addObject(key string, parent int, entries []columnar.Entry
 	if parent > 0 {
 		o.name = d.objects[parent].name + "." + key
 	}
+	o.layout.reset()
 	d.objects = append(d.objects, o)
 	for _, e := range entries {
 		switch {
@@ -102,7 +107,8 @@ func (d *jsonDecoder) addObject(key string, parent int, entries []columnar.Entry
 		default:
 			byName[e.Name] = len(d.fields)
 			c := d.schema.Columns[e.Column]
-			d.fields = append(d.fields, jsonField{name: c.Name, key: e.Name, object: index, typ: c.Type, col: d.cols[e.Column], unit: plausible[c.Type.Unit]})
+			d.fields = append(d.fields, jsonField{name: c.Name, key: e.Name, object: index, typ: c.Type, col: d.cols[e.Column],
+				shortcut: d.shortcutFor(c.Type.Kind), unit: plausible[c.Type.Unit], zoned: !d.connect})
 		}
 	}
 }
@@ -115,25 +121,16 @@ func (d *jsonDecoder) wants(e columnar.Entry) bool {
 // Decode implements Decoder.
 func (d *jsonDecoder) Decode(value []byte) error {
 	d.begin()
-	if d.layout.known && d.fastPath(value, 0) == len(value) {
-		d.rows++
-		d.layout.misses = 0
-		return nil
-	}
-	d.rollback()
-	d.row++
-	d.layout.forget()
-	if err := d.walk(value); err != nil {
+	if err := d.document(value); err != nil {
 		d.rollback()
-		d.layout.forget()
 		return err
 	}
 	d.rows++
 	return nil
 }
 
-// walk is the slow path: it reads an object of any layout and learns that layout.
-func (d *jsonDecoder) walk(v []byte) error {
+// document reads an object that only spaces may surround.
+func (d *jsonDecoder) document(v []byte) error {
 	p := jsonscan.SkipSpace(v, 0)
 	if p == len(v) {
 		return errors.New("the value is empty, not a JSON object")
@@ -144,165 +141,168 @@ func (d *jsonDecoder) walk(v []byte) error {
 	if v[p] != '{' {
 		return at(p, fmt.Errorf("not a JSON object but %s", quoted(v[p:])))
 	}
-	p, between, err := d.object(0, v, p, 0)
-	if err != nil {
-		return err
+	d.row, d.found = d.row+1, 0
+	p, err := d.object(&d.objects[0], v, p)
+	if err == nil && p < len(v) {
+		err = onlySpace(v, p)
 	}
-	if err := onlySpace(v, p); err != nil {
-		return err
+	if err == nil && d.found < len(d.fields) {
+		err = d.absent()
 	}
-	d.layout.finish(v[between:])
-	return d.absent()
+	return err
 }
 
-// object reads the members of the object at p and returns the index after it. between is
-// where the text since the last value begins.
-func (d *jsonDecoder) object(object int, v []byte, p, between int) (next, from int, err error) {
-	o := &d.objects[object]
-	o.turn = 0
-	p = jsonscan.SkipSpace(v, p+1)
-	for first := true; ; first = false {
-		if p < len(v) && v[p] == '}' && first {
-			break
+// object reads the members of the object at p and returns the index after it. Most of a pipeline's
+// time can go into this loop, so the shortcuts stand in it and not behind a call.
+func (d *jsonDecoder) object(o *jsonObject, v []byte, p int) (_ int, err error) {
+	for part := &o.layout.start; ; {
+		if next := part.next; p+next.need <= len(v) && next.endsAt(v, p) && next.middleAt(v, p) {
+			part, p = next, p+next.size
+		} else if p < len(v) && v[p] == '}' {
+			return p + 1, nil
+		} else if next = o.layout.find(part, v, p); next != nil {
+			part, p = next, p+next.size
+		} else if part, p, err = d.parsePart(o, part, v, p); part == nil {
+			return p, err
 		}
-		field, next, err := d.key(o, v, p)
-		if err != nil {
-			return 0, 0, at(next, err)
-		}
-		p = next
-		if p == len(v) {
-			return 0, 0, at(p, jsonscan.ErrEnd)
-		}
-		if field < skipped {
-			p, between, err = d.member(^field, v, p, between)
-			if err != nil {
-				return 0, 0, err
+
+		f, end := part.field, 0
+		switch {
+		case f == nil && part.object != nil:
+		case f == nil && v[p] == '"':
+			end = jsonscan.SkipString(v, p+1)
+		case f == nil:
+			if p+9 <= len(v) {
+				if n := jsonscan.ScalarEnd(jsonscan.Word(v, p)); n > 0 && (v[p+n] == ',' || v[p+n] == '}') {
+					end = p + n
+				}
 			}
-		} else {
-			d.layout.add(v[between:p], field, d.opOf(field, v[p]))
-			if p, err = d.value(field, v, p); err != nil {
-				return 0, 0, d.fieldError(field, p, err)
+		case f.seen == d.row:
+		default:
+			if end = f.read(v, p); end > 0 {
+				f.seen = d.row
+				d.found++
 			}
-			between = p
 		}
-		p = jsonscan.SkipSpace(v, p)
-		if p == len(v) {
-			return 0, 0, at(p, jsonscan.ErrEnd)
+		if end == 0 {
+			if end, err = d.member(part, v, p); err != nil {
+				return 0, err
+			}
 		}
-		if v[p] == '}' {
-			break
+		p = end
+	}
+}
+
+// parsePart parses the text from the object's brace, or the end of the value of before, up to the next
+// value, and returns that value's index. If the object ends instead, it returns nil and the index after it.
+func (d *jsonDecoder) parsePart(o *jsonObject, before *layoutPart, v []byte, from int) (*layoutPart, int, error) {
+	p := from
+	if before == &o.layout.start {
+		if p = jsonscan.SkipSpace(v, p+1); p < len(v) && v[p] == '}' {
+			return nil, p + 1, nil
 		}
-		if v[p] != ',' {
-			return 0, 0, at(p, fmt.Errorf("expected , or } after a value, found %s", quoted(v[p:])))
+	} else {
+		switch p = jsonscan.SkipSpace(v, p); {
+		case p == len(v):
+			return nil, 0, at(p, jsonscan.ErrEnd)
+		case v[p] == '}':
+			return nil, p + 1, nil
+		case v[p] != ',':
+			return nil, 0, at(p, fmt.Errorf("expected , or } after a value, found %s", quoted(v[p:])))
 		}
 		p = jsonscan.SkipSpace(v, p+1)
 	}
-	return p + 1, between, nil
+	name, p, err := d.key(v, p)
+	if err != nil {
+		return nil, 0, at(p, err)
+	}
+	if len(o.keys) < maxKeys && !slices.Contains(o.keys, alias(name)) {
+		o.keys = append(o.keys, string(name))
+	}
+	if p == len(v) {
+		return nil, 0, at(p, jsonscan.ErrEnd)
+	}
+	var field *jsonField
+	var object *jsonObject
+	if i, ok := o.byName[string(name)]; ok && i > skipped {
+		field = &d.fields[i]
+	} else if i < skipped {
+		object = &d.objects[^i]
+	}
+	return o.layout.learn(before, v[from:p], field, object), p, nil
 }
 
-// member reads a nested object that has columns. A null counts as an empty object. The layout
-// treats it as literal text, so a later row with members does not match.
-func (d *jsonDecoder) member(object int, v []byte, p, between int) (next, from int, err error) {
-	if v[p] == '{' {
-		return d.object(object, v, p, between)
+// member reads the value of a part, in any notation. A null counts as an empty object.
+func (d *jsonDecoder) member(part *layoutPart, v []byte, p int) (end int, err error) {
+	if p = jsonscan.SkipSpace(v, p); p == len(v) { // the part can be from a row with fewer spaces
+		return 0, at(p, jsonscan.ErrEnd)
 	}
-	if end := literal(v, p, "null"); end > 0 {
-		return end, between, nil
+	if f := part.field; f != nil && f.seen != d.row {
+		f.seen = d.row
+		d.found++
+		if end, err = d.value(f, v, p); err != nil {
+			return 0, f.wrapError(err)
+		}
+		return end, nil
 	}
-	return 0, 0, fmt.Errorf("field %s: %s is not an object", d.objects[object].name, quoted(valueAt(v, p)))
+	if o := part.object; o != nil && o.seen != d.row {
+		o.seen = d.row
+		if v[p] == '{' {
+			return d.object(o, v, p)
+		}
+		if end := jsonscan.Literal(v, p, "null"); end > 0 {
+			return end, nil
+		}
+		return 0, fmt.Errorf("field %s: %s is not an object", o.name, quoted(valueAt(v, p)))
+	}
+	if end, err = jsonscan.SkipValue(v, p); err != nil {
+		return 0, at(end, err)
+	}
+	return end, nil
 }
 
 var errArray = errors.New("an array, not a JSON object: one row is one object, so write each element by itself (jq -c '.[]' does it)")
 
-// key reads a key with its colon and finds its field. next is the value's index.
-func (d *jsonDecoder) key(o *jsonObject, v []byte, p int) (field, next int, err error) {
+// key reads a key with its colon. next is the value's index. The name is valid until the next call.
+func (d *jsonDecoder) key(v []byte, p int) (name []byte, next int, err error) {
 	if p >= len(v) {
-		return 0, p, jsonscan.ErrEnd
+		return nil, p, jsonscan.ErrEnd
 	}
 	if v[p] != '"' {
-		return 0, p, fmt.Errorf("expected a quoted key, found %s", quoted(v[p:]))
+		return nil, p, fmt.Errorf("expected a quoted key, found %s", quoted(v[p:]))
 	}
-	var name []byte
 	if end, ok := jsonscan.PlainString(v, p+1); ok {
 		name, p = v[p+1:end], end+1
 	} else {
 		d.scratch, p, err = jsonscan.Unescape(d.scratch[:0], v, p+1)
 		if err != nil {
-			return 0, p, err
+			return nil, p, err
 		}
 		name = d.scratch
 	}
-	field = o.lookUp(name)
-	if field >= 0 {
-		if d.seen[field] == d.row {
-			field = skipped
-		} else {
-			d.seen[field] = d.row
-		}
-	} else if field < skipped {
-		if seen := &d.objects[^field].seen; *seen == d.row {
-			field = skipped
-		} else {
-			*seen = d.row
-		}
-	}
 	if p = jsonscan.SkipSpace(v, p); p == len(v) || v[p] != ':' {
-		return 0, p, fmt.Errorf("expected a colon after the key %s", quoted(name))
+		return nil, p, fmt.Errorf("expected a colon after the key %s", quoted(name))
 	}
-	return field, jsonscan.SkipSpace(v, p+1), nil
-}
-
-// lookUp returns a key's field. Most rows have their keys in the same order with few omissions, so
-// it tries the next few expected keys before the map.
-func (o *jsonObject) lookUp(name []byte) int {
-	for i := o.turn; i < min(o.turn+3, len(o.order)); i++ {
-		if o.order[i].name == string(name) {
-			o.turn = i + 1
-			return o.order[i].field
-		}
-	}
-	field, ok := o.byName[string(name)]
-	if !ok {
-		field = skipped
-	}
-	if o.turn == len(o.order) && len(o.order) < maxOrder {
-		o.order = append(o.order, orderedKey{string(name), field})
-		o.turn++
-	}
-	return field
-}
-
-// maxOrder limits how many keys jsonObject.order remembers.
-const maxOrder = 64
-
-// orderedKey is a key of the rows and its field, skipped if it is not wanted.
-type orderedKey struct {
-	name  string
-	field int
+	return name, jsonscan.SkipSpace(v, p+1), nil
 }
 
 // absent fills in the fields that the row does not have.
 func (d *jsonDecoder) absent() error {
 	for i := range d.fields {
 		f := &d.fields[i]
-		if d.seen[i] == d.row {
+		if f.seen == d.row {
 			continue
 		}
 		if !f.typ.Nullable {
 			return d.missing(f)
 		}
 		f.col.AppendNull()
-		d.layout.missing = append(d.layout.missing, i)
 	}
 	return nil
 }
 
-// fieldError adds the field's name to err.
-func (d *jsonDecoder) fieldError(field, p int, err error) error {
-	if field == skipped {
-		return at(p, err)
-	}
-	f := &d.fields[field]
+// wrapError adds the field's name to err.
+func (f *jsonField) wrapError(err error) error {
 	switch {
 	case errors.Is(err, scalar.ErrRange):
 		err = fmt.Errorf("the number is out of range for %s", f.typ)

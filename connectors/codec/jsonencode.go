@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/internal/jsonscan"
+	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -41,6 +42,7 @@ type nullableObject struct {
 func newJSONEncoder(schema *columnar.Schema) *jsonEncoder {
 	e := &jsonEncoder{plain: schema.Plain()}
 	e.object(schema, schema.Entries())
+	e.tail = slices.Grow(e.tail, shortText)
 	return e
 }
 
@@ -57,7 +59,7 @@ func (e *jsonEncoder) object(schema *columnar.Schema, entries []columnar.Entry) 
 			continue
 		}
 		c := schema.Columns[entry.Column]
-		e.cols = append(e.cols, jsonColumn{name: c.Name, at: entry.Column, before: e.tail, valueWriter: newValueWriter(c.Type)})
+		e.cols = append(e.cols, jsonColumn{name: c.Name, at: entry.Column, before: slices.Grow(e.tail, shortText), valueWriter: newValueWriter(c.Type)})
 		e.tail = nil
 	}
 	e.tail = append(e.tail, '}')
@@ -86,13 +88,13 @@ func (e *jsonEncoder) Encode(dst []byte, b *columnar.Batch, row int32) ([]byte, 
 			}
 		}
 		c.bind(b.Cols[c.at])
-		dst, closed = append(dst, c.before[closed:]...), 0
+		dst, closed = appendPart(dst, c.before[:cap(c.before)], closed, len(c.before)), 0
 		var err error
 		if dst, err = c.json(dst, int(row)); err != nil {
 			return dst[:begin], fmt.Errorf("column %s: %w", c.name, err)
 		}
 	}
-	return append(dst, e.tail[closed:]...), nil
+	return appendPart(dst, e.tail[:cap(e.tail)], closed, len(e.tail)), nil
 }
 
 // nullObject returns the outermost null object that begins with column i, or nil.
@@ -114,6 +116,16 @@ func (*jsonEncoder) Header() []byte { return nil }
 
 // AppendJSON appends one value as JSON. To write many rows, use an Encoder.
 func AppendJSON(dst []byte, t columnar.Type, col arrow.Array, row int) ([]byte, error) {
+	if !col.IsNull(row) { // the usual keys need no writer
+		switch a := col.(type) {
+		case *array.Int64:
+			return appendInt(dst, a.Value(row)), nil
+		case *array.String:
+			if t.Kind == columnar.String {
+				return appendString(dst, scalar.Text(a.Value(row))), nil
+			}
+		}
+	}
 	w := newValueWriter(t)
 	w.bind(col)
 	return w.json(dst, row)
@@ -133,6 +145,8 @@ type valueWriter struct {
 	data  []byte
 	bools *array.Boolean
 	list  *listWriter
+
+	plainFrom, plainTo int // this part of data needs no escapes
 }
 
 func newValueWriter(t columnar.Type) valueWriter {
@@ -144,10 +158,13 @@ func newValueWriter(t columnar.Type) valueWriter {
 }
 
 func (w *valueWriter) bind(col arrow.Array) {
-	if w.col == col {
-		return
+	if w.col != col {
+		w.rebind(col)
 	}
-	w.col, w.nulls = col, col.NullN() > 0
+}
+
+func (w *valueWriter) rebind(col arrow.Array) {
+	w.col, w.nulls, w.plainTo = col, col.NullN() > 0, 0
 	switch a := col.(type) {
 	case *array.Int64, *array.Timestamp, *array.Decimal64:
 		w.i64 = columnar.Int64s(a)
@@ -185,11 +202,11 @@ func (w *valueWriter) json(dst []byte, row int) ([]byte, error) {
 	}
 	switch w.typ.Kind {
 	case columnar.Int64:
-		return strconv.AppendInt(dst, w.i64[row], 10), nil
+		return appendInt(dst, w.i64[row]), nil
 	case columnar.Float64:
 		return appendFloat(dst, w.f64[row])
 	case columnar.Decimal:
-		return columnar.AppendDecimal(dst, w.i64[row], w.typ.Scale), nil
+		return appendUnits(dst, w.i64[row], w.typ.Scale), nil
 	case columnar.Bool:
 		return strconv.AppendBool(dst, w.bools.Value(row)), nil
 	case columnar.Timestamp:
@@ -197,7 +214,7 @@ func (w *valueWriter) json(dst []byte, row int) ([]byte, error) {
 		dst, err := w.time.append(dst, w.i64[row])
 		return append(dst, '"'), err
 	case columnar.String:
-		return appendString(dst, w.bytes(row)), nil
+		return w.string(dst, row), nil
 	case columnar.Bytes:
 		dst = append(dst, '"')
 		dst = base64.StdEncoding.AppendEncode(dst, w.bytes(row))
@@ -208,6 +225,33 @@ func (w *valueWriter) json(dst []byte, row int) ([]byte, error) {
 		return w.list.json(dst, row)
 	}
 	panic("codec: no notation for " + w.typ.String())
+}
+
+// string appends a row's value as a JSON string. A column's strings are adjacent, so one search for
+// escapes serves the next rows too.
+func (w *valueWriter) string(dst []byte, row int) []byte {
+	const ahead = 512 // bytes; wasted if the next rows are not written
+	from, to := int(w.off[row]), int(w.off[row+1])
+	if from < w.plainFrom || to > w.plainTo {
+		w.plainFrom, w.plainTo = from, jsonscan.PlainEnd(w.data[:min(to+ahead, len(w.data))], from)
+		if to > w.plainTo {
+			return appendString(dst, w.data[from:to])
+		}
+	}
+	return append(appendPart(append(dst, '"'), w.data, from, to), '"')
+}
+
+// shortText is the length up to which appendPart needs no call.
+const shortText = 16
+
+// appendPart appends text[from:to]. It can overwrite spare capacity after its result.
+func appendPart(dst, text []byte, from, to int) []byte {
+	n := len(dst)
+	if to-from > shortText || from+shortText > len(text) || n+shortText > cap(dst) {
+		return append(dst, text[from:to]...)
+	}
+	*(*[shortText]byte)(dst[n : n+shortText]) = [shortText]byte(text[from : from+shortText])
+	return dst[:n+to-from]
 }
 
 // appendRaw appends the text of a JSON column, on one line.
@@ -226,7 +270,7 @@ func appendRaw(dst, raw []byte) []byte {
 func appendString(dst, s []byte) []byte {
 	dst = append(dst, '"')
 	for {
-		n := jsonscan.PlainPrefix(s)
+		n := jsonscan.PlainEnd(s, 0)
 		dst = append(dst, s[:n]...)
 		if s = s[n:]; len(s) == 0 {
 			return append(dst, '"')

@@ -143,7 +143,7 @@ func (e *envelopeDecoder) memberName(v []byte, p int) (name []byte, value int, e
 
 // collect notes the elements of the list at p. A null has none.
 func (e *envelopeDecoder) collect(v []byte, p int) (end int, err error) {
-	if end := literal(v, p, "null"); end > 0 {
+	if end := jsonscan.Literal(v, p, "null"); end > 0 {
 		return end, nil
 	}
 	if v[p] != '[' {

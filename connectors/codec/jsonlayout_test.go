@@ -3,10 +3,12 @@ package codec
 import (
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/testseed"
 )
 
@@ -23,8 +25,11 @@ func TestJSONLayoutsMix(t *testing.T) {
 			value = []byte(jsonSeeds[rng.IntN(2)])
 		}
 		alone := newJSONDecoder(schema, nil, timeReader{})
-		if err := alone.Decode(value); (err == nil) != (mixed.Decode(value) == nil) {
-			t.Fatalf("%q: alone %v", value, err)
+		if rng.IntN(4) == 0 {
+			value[rng.IntN(len(value))] = `{}[]",: \`[rng.IntN(9)]
+		}
+		if got, want := withoutHint(mixed.Decode(value)), withoutHint(alone.Decode(value)); got != want {
+			t.Fatalf("%q: %s, but alone %s", value, got, want)
 		}
 		want = append(want, rowsOf(alone.Flush())...)
 		if rng.IntN(20) == 0 {
@@ -37,19 +42,94 @@ func TestJSONLayoutsMix(t *testing.T) {
 	}
 }
 
-func TestSkippedBooleansMatchTheGenericPath(t *testing.T) {
-	schema := schemaOf(t, "n: int64")
-	for _, rest := range []string{`true,"n":2}`, `false,"n":2}`, `null,"n":2}`, `truer,"n":2}`, `true"x","n":2}`, `tru`, `false`} {
-		row := []byte(`{"flag":` + rest)
-		learned, fresh := newJSONDecoder(schema, nil, timeReader{}), newJSONDecoder(schema, nil, timeReader{})
-		if err := learned.Decode([]byte(`{"flag":true,"n":1}`)); err != nil {
-			t.Fatal(err)
+// withoutHint returns the text of an error, without the part that depends on earlier rows.
+func withoutHint(err error) string {
+	if text := fmt.Sprint(err); !strings.Contains(text, "is missing") && !strings.Contains(text, "none of the columns") {
+		return text
+	}
+	return "missing"
+}
+
+// TestSkippedValues: a value that no column wants ends where jsonscan.SkipValue ends it.
+func TestSkippedValues(t *testing.T) {
+	d := newJSONDecoder(schemaOf(t, "n: int64|null"), nil, timeReader{})
+	for _, value := range []string{`true`, `false`, `null`, `12`, `-1.5e+3`, `1767225600000`, `"a"`, `[1]`} {
+		for at := range len(value) + 1 {
+			for c := range 256 {
+				for _, rest := range []string{`}`, `,"n":1234567}`} {
+					row := slices.Concat([]byte(`{"x":`+value[:at]), []byte{byte(c)}, []byte(value[at:]+rest))
+					end, err := jsonscan.SkipValue(row, jsonscan.SkipSpace(row, len(`{"x":`)))
+					if want := err == nil && string(row[jsonscan.SkipSpace(row, end):]) == rest; (d.Decode(row) == nil) != want {
+						t.Fatalf("%q: taken is %v", row, !want)
+					}
+				}
+			}
 		}
-		learned.Flush()
-		got, want := learned.Decode(row), fresh.Decode(row)
-		if (got == nil) != (want == nil) || !slices.Equal(rowsOf(learned.Flush()), rowsOf(fresh.Flush())) {
-			t.Errorf("%s: %v with a layout, %v without, or other rows", row, got, want)
+	}
+}
+
+// variedRow has optional fields in any order, also in its object and its list.
+func variedRow(rng *rand.Rand, comma, colon string) []byte {
+	object := func(members ...string) string {
+		rng.Shuffle(len(members), reflect.Swapper(members))
+		return "{" + strings.ReplaceAll(strings.Join(members[rng.IntN(2):], comma), "=", colon) + "}"
+	}
+	item := func() string { return object(`"sku"="a"`, `"qty"=2`, `"price"=19.9`, `"weight"=0.25`) }
+	return []byte(object(`"id"=7`, `"ns:shipping_address_line_1"="x"`, `"ns:shipping_address_line_2"=null`, `"at"="2026-01-31T10:00:00Z"`,
+		`"customer"=`+object(`"id"=1`, `"name"="ä\n"`, `"n"=1`), `"items"=[`+item()+comma+item()+"]", `"marks"=[1`+comma+`-2.5]`, `"raw"={"a"=[1]}`))
+}
+
+const variedSchema = `id: int64|null, at: timestamp|null, customer: {id: int64|null, name: string|null},
+	items: [{sku: string|null, qty: int64|null, price: float64|null}], marks: [float64], raw: json|null`
+
+// TestLayoutOfVariedRows: rows with optional fields, with keys in any order, or with a fraction that
+// nobody reads, were each decoded twice and had all their keys parsed.
+func TestLayoutOfVariedRows(t *testing.T) {
+	rng := random(t)
+	for _, style := range [][2]string{{",", ":"}, {", ", ": "}, {",\n    ", " : "}} {
+		rows := make([][]byte, 300)
+		for i := range rows {
+			rows[i] = variedRow(rng, style[0], style[1])
 		}
+		d := newJSONDecoder(schemaOf(t, variedSchema), nil, timeReader{})
+		allocs := testing.AllocsPerRun(2, func() {
+			for _, row := range rows {
+				if err := d.Decode(row); err != nil {
+					t.Fatalf("%s: %v", row, err)
+				}
+			}
+			d.Flush()
+		})
+		if allocs > 120 { // the arrays of a batch
+			t.Errorf("%q: %v allocations for %d rows", style, allocs, len(rows))
+		}
+		items := d.fields[slices.IndexFunc(d.fields, func(f jsonField) bool { return f.name == "items" })].elems
+		for _, o := range slices.Concat(d.objects, items.objects) {
+			if most := 2 * len(o.keys); o.layout.parsed > most { // after a brace, and after a comma
+				t.Errorf("%q: %d keys were parsed in %v, want at most %d", style, o.layout.parsed, o.keys, most)
+			}
+		}
+	}
+}
+
+// TestLayoutIsBounded: rows whose keys never repeat fill the layout, and later rows get it back.
+func TestLayoutIsBounded(t *testing.T) {
+	d := newJSONDecoder(schemaOf(t, "n: int64"), nil, timeReader{})
+	l := &d.objects[0].layout
+	decode := func(row []byte, n int) {
+		if err := d.Decode(row); err != nil || d.cols[0].I64[d.rows-1] != int64(n) || l.parts > maxLayoutParts {
+			t.Fatalf("%s: %v, with %d parts", row, err, l.parts)
+		}
+	}
+	for i := range 2 * maxLayoutParts {
+		decode(fmt.Appendf(nil, `{"key%d":0,"n":%[1]d}`, i), i)
+	}
+	for range maxRefused {
+		decode([]byte(`{"n":5}`), 5)
+	}
+	before := l.parsed
+	if decode([]byte(`{"n":6}`), 6); l.parsed > before {
+		t.Error("a full layout learns nothing new")
 	}
 }
 
@@ -89,25 +169,25 @@ func TestJSONDecodeDoesNotAllocate(t *testing.T) {
 }
 
 func BenchmarkJSONDecode(b *testing.B) {
-	all := events(1 << 16)
+	flat, varied, rng := events(1<<14), make([][]byte, 1<<14), rand.New(rand.NewPCG(1, 2))
+	for i := range varied {
+		varied[i] = variedRow(rng, ", ", ": ")
+	}
 	for _, bench := range []struct {
-		name    string
-		want    []string
-		learned bool
+		name, schema string
+		want         []string
+		rows         [][]byte
 	}{
-		{"4of8", []string{"auction", "price", "channel", "dateTime"}, true},
-		{"8of8", nil, true},
-		{"general4of8", []string{"auction", "price", "channel", "dateTime"}, false},
+		{"4of8", eventSchema, []string{"auction", "price", "channel", "dateTime"}, flat},
+		{"8of8", eventSchema, nil, flat},
+		{"varied", variedSchema, nil, varied},
 	} {
 		b.Run(bench.name, func(b *testing.B) {
-			d := newJSONDecoder(schemaOf(b, eventSchema), bench.want, timeReader{})
+			d := newJSONDecoder(schemaOf(b, bench.schema), bench.want, timeReader{})
 			b.ReportAllocs()
 			i := 0
 			for b.Loop() {
-				if !bench.learned {
-					d.layout.known = false
-				}
-				if err := d.Decode(all[i&(1<<16-1)]); err != nil {
+				if err := d.Decode(bench.rows[i&(1<<14-1)]); err != nil {
 					b.Fatal(err)
 				}
 				if i++; i%4096 == 0 {
@@ -129,12 +209,12 @@ func TestMatcher(t *testing.T) {
 		}
 		m := newMatcher(text)
 		for behind := range 10 {
-			v := append(append([]byte("ab"), text...), make([]byte, behind)...)
+			v := append(append([]byte("ab"), text...), make([]byte, 1+behind)...)
 			if !m.at(v, 2) {
 				t.Fatalf("%q is not found in %q", text, v)
 			}
-			if m.at(v[:len(v)-behind-1], 2) {
-				t.Fatalf("%q is found in %q", text, v[:len(v)-behind-1])
+			if m.at(v[:2+size], 2) {
+				t.Fatalf("%q is found without a value after it", text)
 			}
 			for i := range text {
 				v[2+i] ^= 1
@@ -156,7 +236,7 @@ func TestJSONLayoutOfShortTails(t *testing.T) {
 		if err := d.Decode([]byte(v)); err != nil {
 			t.Fatal(err)
 		}
-		if i > 0 && d.layout.misses > 0 {
+		if i > 0 && d.objects[0].layout.parsed > 2 {
 			t.Errorf("%s was read the general way", v)
 		}
 	}

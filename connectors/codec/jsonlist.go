@@ -58,34 +58,25 @@ func (d *jsonDecoder) array(v []byte, p int) (int, error) {
 
 // element reads one element. In a list of objects, null counts as an empty object.
 func (d *jsonDecoder) element(v []byte, p int) (int, error) {
-	if d.schema.Plain() {
-		return d.value(0, v, p)
-	}
 	if p == len(v) {
 		return p, jsonscan.ErrEnd
 	}
-	if d.layout.known {
-		if end := d.fastPath(v, p); end > 0 {
-			d.layout.misses = 0
+	if d.schema.Plain() {
+		if end := d.fields[0].read(v, p); end > 0 {
 			return end, nil
 		}
-		d.rollback()
+		return d.value(&d.fields[0], v, p)
 	}
-	d.row++
-	d.layout.forget()
-	if end := literal(v, p, "null"); end > 0 {
-		return end, d.absent()
-	}
+	d.row, d.found = d.row+1, 0
 	if v[p] != '{' {
+		if end := jsonscan.Literal(v, p, "null"); end > 0 {
+			return end, d.absent()
+		}
 		return p, fmt.Errorf("%s is not an object", quoted(valueAt(v, p)))
 	}
-	end, between, err := d.object(0, v, p, p)
-	if err == nil {
-		d.layout.finish(v[between:end])
+	end, err := d.object(&d.objects[0], v, p)
+	if err == nil && d.found < len(d.fields) {
 		err = d.absent()
-	}
-	if err != nil {
-		d.layout.forget()
 	}
 	return end, err
 }

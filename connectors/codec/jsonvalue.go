@@ -5,7 +5,6 @@ import (
 	stdjson "encoding/json"
 	"errors"
 	"fmt"
-	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
@@ -14,11 +13,7 @@ import (
 
 // value reads the value at p into a field's column and returns the index after
 // it.
-func (d *jsonDecoder) value(field int, v []byte, p int) (int, error) {
-	if field == skipped {
-		return jsonscan.SkipValue(v, p)
-	}
-	f := &d.fields[field]
+func (d *jsonDecoder) value(f *jsonField, v []byte, p int) (int, error) {
 	if p >= len(v) {
 		return p, jsonscan.ErrEnd
 	}
@@ -26,6 +21,9 @@ func (d *jsonDecoder) value(field int, v []byte, p int) (int, error) {
 		if end, err := d.connectValue(f, v, p); end > 0 || err != nil {
 			return end, err
 		}
+	}
+	if v[p] == 'n' {
+		return d.null(f, v, p)
 	}
 	switch f.typ.Kind {
 	case columnar.Int64:
@@ -73,11 +71,11 @@ func (d *jsonDecoder) value(field int, v []byte, p int) (int, error) {
 		f.col.AppendInt64(t)
 		return end, nil
 	case columnar.Bool:
-		if end := literal(v, p, "true"); end > 0 {
+		if end := jsonscan.Literal(v, p, "true"); end > 0 {
 			f.col.AppendBool(true)
 			return end, nil
 		}
-		if end := literal(v, p, "false"); end > 0 {
+		if end := jsonscan.Literal(v, p, "false"); end > 0 {
 			f.col.AppendBool(false)
 			return end, nil
 		}
@@ -89,9 +87,7 @@ func (d *jsonDecoder) value(field int, v []byte, p int) (int, error) {
 	case columnar.List:
 		return d.list(f, v, p)
 	case columnar.JSON:
-		if v[p] != 'n' {
-			return d.raw(f, v, p)
-		}
+		return d.raw(f, v, p)
 	}
 	return d.null(f, v, p)
 }
@@ -112,17 +108,9 @@ func (f *jsonField) appendFloat(n scalar.Number, text []byte) error {
 	return err
 }
 
-// literal returns the index after a literal at p, 0 if it is not there.
-func literal(v []byte, p int, text string) int {
-	if len(v)-p >= len(text) && string(v[p:p+len(text)]) == text {
-		return p + len(text)
-	}
-	return 0
-}
-
 // null reads a null, or reports a type mismatch.
 func (d *jsonDecoder) null(f *jsonField, v []byte, p int) (int, error) {
-	end := literal(v, p, "null")
+	end := jsonscan.Literal(v, p, "null")
 	switch {
 	case end == 0:
 		return p, fmt.Errorf("%s is not %s", quoted(valueAt(v, p)), article(f.typ.Kind))
@@ -262,15 +250,14 @@ var errBadJSON = errors.New("the value is not valid JSON")
 // raw keeps the text of a value.
 func (d *jsonDecoder) raw(f *jsonField, v []byte, p int) (int, error) {
 	end, err := jsonscan.SkipValue(v, p)
-	if err != nil {
+	switch {
+	case err != nil:
 		return end, err
-	}
-	if !stdjson.Valid(v[p:end]) {
-		return p, errBadJSON
-	}
-	if !utf8.Valid(v[p:end]) {
+	case jsonscan.ValidEnd(v, p) == end:
+		f.col.AppendBytes(v[p:end])
+		return end, nil
+	case stdjson.Valid(v[p:end]):
 		return p, jsonscan.ErrUTF8
 	}
-	f.col.AppendBytes(v[p:end])
-	return end, nil
+	return p, errBadJSON
 }

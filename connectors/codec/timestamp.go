@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"encoding/binary"
 	"errors"
 	"math"
 
@@ -52,20 +53,13 @@ func (w *timeWriter) append(dst []byte, micros int64) ([]byte, error) {
 	if day != w.day {
 		w.remember(day)
 	}
-	rest := micros - day*microsPerDay
-	dst = append(dst, w.text[:]...)
-	second, fraction := rest/microsPerSecond, rest%microsPerSecond
-	dst = append2(dst, second/3600)
-	dst = append(dst, ':')
-	dst = append2(dst, second/60%60)
-	dst = append(dst, ':')
-	dst = append2(dst, second%60)
+	rest := uint64(micros - day*microsPerDay)
+	second, fraction := uint32(rest/uint64(microsPerSecond)), rest%uint64(microsPerSecond)
+	const colons = ':'<<16 | ':'<<40
+	clock := spread(uint64(second/3600*1e6+second/60%60*1e3+second%60)) | asciiZeros | colons // hh0mm0ss
+	dst = binary.LittleEndian.AppendUint64(append(dst, w.text[:]...), clock)
 	if fraction != 0 {
-		dst = append(dst, '.')
-		for scale := int64(microsPerSecond / 10); fraction != 0; scale /= 10 {
-			dst = append(dst, byte('0'+fraction/scale))
-			fraction %= scale
-		}
+		dst = appendFraction(dst, fraction, 6)
 	}
 	return append(dst, 'Z'), nil
 }

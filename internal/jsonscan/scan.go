@@ -4,6 +4,9 @@
 //	end, err := jsonscan.SkipValue(text, jsonscan.SkipSpace(text, 0))
 //
 // It checks only what it needs to find an end, so it does not validate a document.
+//
+// On amd64, strings and nested values are scanned with AVX2 if the processor has it. Elsewhere, and
+// with the build tag purego, portable code gives the same results. Only that code reports errors.
 package jsonscan
 
 import (
@@ -24,11 +27,19 @@ const (
 	slash = ones * '\\'
 )
 
+// Limits of the vector code.
+const (
+	vectorBytes = 32 // the shortest text in which it finds the end of a string
+	blockBytes  = 64 // the same for a nested value
+	vectorDepth = 63 // its stack of brackets is one register
+)
+
 func zeroes(x uint64) uint64  { return (x - ones) & ^x & tops }
 func below32(x uint64) uint64 { return (x - ones*0x20) & ^x & tops }
 
 // Word returns the eight bytes at p, the first one lowest.
-func Word(v []byte, p int) uint64 { return binary.LittleEndian.Uint64(v[p:]) }
+// The caller checks that v has them.
+func Word(v []byte, p int) uint64 { return binary.LittleEndian.Uint64(v[p : p+8 : p+8]) }
 
 // Errors that callers also find by themselves.
 var (
@@ -48,6 +59,15 @@ var (
 // PlainString finds the end of the string whose contents start at p. ok is false if it has escapes,
 // control characters or invalid UTF-8, or is unterminated; Unescape handles those.
 func PlainString(v []byte, p int) (end int, ok bool) {
+	if vectorized && len(v) >= vectorBytes && uint(p) <= uint(len(v)) {
+		if p = vectorPlainEnd(v, p); p < len(v) && v[p] == '"' {
+			return p, true
+		}
+	}
+	return wordPlainString(v, p)
+}
+
+func wordPlainString(v []byte, p int) (end int, ok bool) {
 	start, high := p, uint64(0)
 	for ; p+8 <= len(v); p += 8 {
 		x := Word(v, p)
@@ -72,17 +92,23 @@ func PlainString(v []byte, p int) (end int, ok bool) {
 	return p, false
 }
 
-// PlainPrefix returns the number of leading ASCII bytes that need no escape.
-func PlainPrefix(s []byte) int {
-	p := 0
-	for ; p+8 <= len(s); p += 8 {
-		x := Word(s, p)
+// PlainEnd returns the index after the ASCII bytes at p that need no escape.
+func PlainEnd(v []byte, p int) int {
+	if vectorized && len(v) >= vectorBytes && uint(p) <= uint(len(v)) {
+		return vectorPlainEnd(v, p)
+	}
+	return wordPlainEnd(v, p)
+}
+
+func wordPlainEnd(v []byte, p int) int {
+	for ; p+8 <= len(v); p += 8 {
+		x := Word(v, p)
 		if hit := zeroes(x^quote) | zeroes(x^slash) | below32(x) | x&tops; hit != 0 {
 			return p + bits.TrailingZeros64(hit)/8
 		}
 	}
-	for ; p < len(s); p++ {
-		if c := s[p]; c == '"' || c == '\\' || c < 0x20 || c >= 0x80 {
+	for ; p < len(v); p++ {
+		if c := v[p]; c == '"' || c == '\\' || c < 0x20 || c >= 0x80 {
 			return p
 		}
 	}
@@ -92,6 +118,15 @@ func PlainPrefix(s []byte) int {
 // SkipString returns the index after the string whose contents start at p, or 0 if it is
 // unterminated. It only looks for an unescaped quote and does not validate the contents.
 func SkipString(v []byte, p int) int {
+	if vectorized && len(v) >= vectorBytes && uint(p) <= uint(len(v)) {
+		if p = vectorPlainEnd(v, p); p < len(v) && v[p] == '"' {
+			return p + 1
+		}
+	}
+	return wordSkipString(v, p)
+}
+
+func wordSkipString(v []byte, p int) int {
 	for start := p; ; p++ {
 		// Short strings are scanned inline, and long ones by IndexByte.
 		var hit uint64
@@ -137,8 +172,8 @@ func Unescape(dst, v []byte, p int) ([]byte, int, error) {
 		case c < 0x20:
 			return dst, p, errControl
 		case c < utf8.RuneSelf:
-			dst = append(dst, c)
-			p++
+			end := PlainEnd(v, p+1)
+			dst, p = append(dst, v[p:end]...), end
 		default:
 			r, n := utf8.DecodeRune(v[p:])
 			if r == utf8.RuneError && n == 1 {
@@ -238,6 +273,11 @@ func SkipDeepValue(v []byte, p, maxDepth int) (int, error) {
 		}
 		return p, ErrUnclosed
 	case '{', '[':
+		if vectorized && len(v) >= blockBytes && maxDepth >= vectorDepth {
+			if end := vectorNestedEnd(v, p); end > 0 {
+				return end, nil
+			}
+		}
 		return skipNested(v, p, maxDepth)
 	}
 	start := p
@@ -256,12 +296,20 @@ func SkipDeepValue(v []byte, p, maxDepth int) (int, error) {
 	return p, nil
 }
 
+// ScalarEnd returns the index of the first byte in x, a Word, that is not a digit, letter, point or
+// minus sign, or 8. It can also stop earlier, or pass bytes that SkipValue passes. So if the index
+// is above 0 and the byte is a comma or a closing bracket, SkipValue ends there too.
+func ScalarEnd(x uint64) int {
+	y := x | ones*0x20 // folds [ and ] into { and }
+	return bits.TrailingZeros64(((x-ones*'-')|(y+ones*(0x80-'{'))|((x^ones*':')-ones))&tops) / 8
+}
+
 func skipNested(v []byte, p, maxDepth int) (int, error) {
 	open := make([]byte, 0, 128) // the brackets around p
 	for p < len(v) {
 		switch c := v[p]; c {
 		case '"':
-			if p = SkipString(v, p+1); p == 0 {
+			if p = wordSkipString(v, p+1); p == 0 {
 				return len(v), ErrUnclosed
 			}
 			continue
