@@ -26,10 +26,6 @@ func TestMain(m *testing.M) {
 		return
 	}
 	peerPartitions = []int32{1, 20}
-	if !testseed.Full() {
-		wide, groups = 20, 3
-		os.Setenv(childSyncEnv, "os")
-	}
 	slog.SetLogLoggerLevel(slog.LevelWarn)
 	os.Exit(m.Run())
 }
@@ -74,14 +70,18 @@ func runAll(t *testing.T, wanted []scenario) *report {
 	return all
 }
 
-// TestRun runs every scenario with few rows, so that the benchmark cannot rot
-// unseen. What it measures then means nothing.
+// TestRun runs every scenario with few rows, so that the benchmark cannot rot unseen; the quick
+// size runs two. What it measures then means nothing.
 func TestRun(t *testing.T) {
 	t.Parallel()
+	results, latencies := testseed.Size(3, 49), testseed.Size(2, 6)
 	var wanted []scenario
 	for _, s := range slices.Concat(tidyScenarios, otherScenarios) {
 		if strings.HasPrefix(s.name, "cluster_") || s.name == "growth" {
 			continue // see TestCluster and TestGrowth
+		}
+		if !testseed.Full() && s.name != "filter_map" && s.name != "latency" {
+			continue
 		}
 		if s.name == "watch_filter" {
 			continue // watch_window with another pipeline
@@ -107,8 +107,8 @@ func TestRun(t *testing.T) {
 	if err := json.Unmarshal(text, &got); err != nil {
 		t.Fatal(err)
 	}
-	if len(got.Results) != 49 || len(got.Latencies) != 6 {
-		t.Fatalf("%d results and %d latencies, want 49 and 6", len(got.Results), len(got.Latencies))
+	if len(got.Results) != results || len(got.Latencies) != latencies {
+		t.Fatalf("%d results and %d latencies, want %d and %d", len(got.Results), len(got.Latencies), results, latencies)
 	}
 	for _, r := range got.Results {
 		if len(r.NsPerEv) != 1 || r.NsPerEv[0] <= 0 || r.Events == 0 {
@@ -129,9 +129,7 @@ func TestRun(t *testing.T) {
 
 // TestCluster is TestRun for the scenarios that mostly wait, for nodes to join and to fail over.
 func TestCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("seven processes")
-	}
+	testseed.Long(t)
 	t.Parallel()
 	rep := runAll(t, slices.DeleteFunc(slices.Clone(scenarios), func(s scenario) bool { return !strings.HasPrefix(s.name, "cluster_") }))
 	if len(rep.Results) != 4 || len(rep.Latencies) != 2 || len(rep.Steps) != 1 {

@@ -27,9 +27,7 @@ func TestPipelinesAreValid(t *testing.T) {
 }
 
 func TestGrowth(t *testing.T) {
-	if !testseed.Full() {
-		t.Skip("runs hundreds of pipelines: set TEST_FULL=1")
-	}
+	testseed.Long(t)
 	t.Parallel()
 	var rep report
 	c := config{rows: 2000, pairs: 1, dir: t.TempDir(), sync: "os"}

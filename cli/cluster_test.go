@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // member is a node of a cluster that a test runs through the command line.
@@ -126,9 +128,7 @@ func readmeCluster(t *testing.T) (nodes []*member) {
 
 // parallelCluster marks a test that runs several nodes on real disks with the default timings.
 func parallelCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs a cluster for seconds")
-	}
+	testseed.Long(t)
 	t.Parallel()
 }
 

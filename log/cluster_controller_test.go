@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/host"
 )
@@ -109,9 +110,7 @@ func TestLeadersAreHandedOverAndElected(t *testing.T) {
 }
 
 func TestPartitionsMoveAndNodesLeave(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts four nodes")
-	}
+	testseed.Long(t)
 	s := newSteered(t, 1)
 	s.move(1, 2)
 	s.awaitReplicas(1, 2)
@@ -146,9 +145,7 @@ func TestPartitionsMoveAndNodesLeave(t *testing.T) {
 }
 
 func TestPowerCutOfAllUnsyncedReplicasNeedsAnElection(t *testing.T) {
-	if testing.Short() {
-		t.Skip("restarts three nodes")
-	}
+	testseed.Long(t)
 	s := newSteered(t, -1, func(o *Options) { o.Sync = "os" })
 	s.crash(1, 2, 3)
 	s.start(1, 2, 3)

@@ -135,15 +135,13 @@ func copyUntilError(ctx context.Context, topic string, opts []kgo.Opt) error {
 // First the transactions' coordinator fails, then that of the groups, each with a third of
 // the partitions.
 func TestTransactionsThroughFailovers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3, spreadLeaders)
 	f := newFlow(t, c, "version1", "version2")
 	copyInTransactions(t, c, "version1", kversion.V3_7_0())
 	copyInTransactions(t, c, "version2", kversion.Stable())
-	for i := range int32(testseed.Size(2, 6)) {
+	for i := range int32(6) {
 		f.await(6)
 		c.crash(1 + i%3)
 		f.await(6)
@@ -215,9 +213,7 @@ sinks:
 // Node 3, which coordinates both pipelines' groups, vanishes without closing a connection.
 // A Produce to it would time out only after this test.
 func TestPipelinesOutliveAMachine(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/acl"
@@ -26,9 +27,7 @@ func (p copies) leaveOnly(node int32, batches []byte) {
 }
 
 func TestUncleanElectionAfterAPowerCutKeepsTheLongestLog(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newCopyingCluster(t, func(o *Options) { o.Sync = SyncOS })
 	nodes := []int32{1, 2, 3}
 	longestOn, content := map[int32]copies{}, map[int32][]byte{}
@@ -55,9 +54,7 @@ func TestUncleanElectionAfterAPowerCutKeepsTheLongestLog(t *testing.T) {
 }
 
 func TestLogFoundShortAtStartDoesNotLead(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newCopyingCluster(t)
 	shared, only := newCopies(c, "shared", []int32{2, 3}), newCopies(c, "only", []int32{2})
 	shared.commit("copied back", 10)
@@ -92,9 +89,7 @@ func TestLogFoundShortAtStartDoesNotLead(t *testing.T) {
 
 // A new leader cannot tell how much of its log its predecessor has shown as committed (KIP-207).
 func TestNewLeaderWithholdsItsEndOffset(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newCopyingCluster(t)
 	p := newCopies(c, "a", []int32{2, 3, 1}, "min.insync.replicas=3")
 	p.fill(1)
@@ -126,9 +121,7 @@ func TestNewLeaderWithholdsItsEndOffset(t *testing.T) {
 
 // Node 3 copies a compacted log, so its first epoch ends before the gap.
 func TestFetchInACompactionGapHasNotDiverged(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newCopyingCluster(t, func(o *Options) { o.CompactionInterval = 20 * time.Millisecond })
 	p := newCopies(c, "a", []int32{2, 3}, "min.insync.replicas=1", "cleanup.policy=compact", "segment.bytes=1024", "min.cleanable.dirty.ratio=0")
 	p.commit("kept", 10)
@@ -161,9 +154,7 @@ func TestFetchInACompactionGapHasNotDiverged(t *testing.T) {
 
 // The controller checks no ACL, so a node must not pass on a topic that it does not know yet.
 func TestStaleNodeDeletesNoTopicUnchecked(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newCopyingCluster(t, func(o *Options) { o.Authorize, o.SuperUsers = true, []string{"User:root", "User:ANONYMOUS"} })
 	controller := c.controller()
 	stale := controller%3 + 1
@@ -187,9 +178,7 @@ func TestStaleNodeDeletesNoTopicUnchecked(t *testing.T) {
 // Opening a log removes accept-loss. If the node crashed between that and its report, nothing
 // would show that the replica is short, and it could be elected over a complete one.
 func TestAcceptedLossIsReportedBeforeItIsForgotten(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newCopyingCluster(t)
 	p := newCopies(c, "a", []int32{2, 3})
 	p.commit("copied back", 10)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/host"
@@ -183,9 +184,7 @@ func TestFollowersCopyAndTakeOver(t *testing.T) {
 }
 
 func TestFollowerTruncatesCommittedRecordsAfterUncleanElection(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newCopyingCluster(t)
 	p := newCopies(c, "a", []int32{2, 3}, "min.insync.replicas=1")
 	p.commit("on both", 10)
@@ -224,9 +223,7 @@ func TestFollowersWithFullDisksLeaveAndReturn(t *testing.T) {
 }
 
 func TestLeaderWithStuckDiskFailsWhatWaits(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newCopyingCluster(t)
 	p := newCopies(c, "a", []int32{2, 3, 1})
 	p.commit("before", 10)
@@ -251,9 +248,7 @@ func TestLeaderWithStuckDiskFailsWhatWaits(t *testing.T) {
 }
 
 func TestDamagedReplicasAreCopiedAgain(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newCopyingCluster(t)
 	gone, only := newCopies(c, "gone", []int32{2, 3, 1}), newCopies(c, "only", []int32{2})
 	cut := newCopies(c, "cut", []int32{2, 3, 1})
@@ -304,9 +299,7 @@ func TestDamagedReplicasAreCopiedAgain(t *testing.T) {
 }
 
 func TestFollowerRestartsAfterWhatItMissedIsGone(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newCopyingCluster(t, func(o *Options) { o.CompactionInterval = 20 * time.Millisecond })
 	trimmed := newCopies(c, "trimmed", []int32{1, 2, 3})
 	compacted := newCopies(c, "compacted", []int32{1, 2, 3},

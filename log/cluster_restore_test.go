@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/raftlog"
 	"github.com/millrace/millrace/log/internal/replica"
@@ -14,9 +15,7 @@ import (
 // Node 2 was set back to a snapshot while the cluster was down. The others had forgotten what they
 // had seen of it, so it was elected, and they gave up 3000 acknowledged records.
 func TestRestoredNodeIsRefusedAfterAllHaveRestarted(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newCopyingCluster(t)
 	p := newCopies(c, "a", []int32{2, 3, 1})
 	p.commit("old", 10)
@@ -52,9 +51,7 @@ func (p copies) setBack(node int32, batches []byte) {
 }
 
 func TestFollowerKeepsWhatItsLeaderLacks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newCopyingCluster(t)
 	// Node 2 will lead each with one record of two. It writes to the last two before node 3 returns.
 	idle, written := newCopies(c, "idle", []int32{2, 3}), newCopies(c, "written", []int32{2, 3})
@@ -99,9 +96,7 @@ func TestFollowerKeepsWhatItsLeaderLacks(t *testing.T) {
 
 // An unclean election among all nodes would take the log that node 2 has written last.
 func TestRecoveryKeepsWhatTheLeaderLacked(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newCopyingCluster(t)
 	p := newCopies(c, "a", []int32{2, 3}, "min.insync.replicas=1")
 	p.commit("old", 10)

@@ -100,17 +100,13 @@ func largest(times int) map[string]kmsg.Request {
 // A request within its limit may still ask for more than it is worth: what the
 // answer takes is bounded too.
 func TestTheLargestRequestsStayWithinMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a minute under the race detector")
-	}
+	testseed.Long(t)
 	for times, accepted := range map[int]bool{1: true, 2: false} {
 		for name, req := range largest(times) {
 			if name == "Fetch" && !accepted {
 				continue // a frame of a mebibyte holds fewer than are refused
 			}
-			if testseed.Full() || name == "DescribeConfigs" || name == "OffsetCommit" { // the first takes the most memory
-				largeRequest(t, fmt.Sprintf("%s/%d", name, times), req, accepted)
-			}
+			largeRequest(t, fmt.Sprintf("%s/%d", name, times), req, accepted)
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/join"
@@ -210,9 +211,7 @@ func TestMemberRefusesAWrongAddress(t *testing.T) {
 }
 
 func TestWipedFounderRejoinsAtItsAddress(t *testing.T) {
-	if testing.Short() {
-		t.Skip("five nodes")
-	}
+	testseed.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	address := c.node(1).NodeAddress()

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/internal/meta"
 )
 
@@ -133,9 +134,7 @@ func TestSeedsFormAClusterInAnyOrder(t *testing.T) {
 
 // A first node with an empty disk served as a second cluster if the others started later.
 func TestWipedSeedReplacesItself(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newSeededCluster(t)
 	c.form()
 	p := newCopies(c.testCluster, "a", []int32{1, 2, 3})
@@ -220,9 +219,7 @@ func TestLoneNodeGetsSeeds(t *testing.T) {
 }
 
 func TestInvitedClusterGetsSeeds(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	testseed.Long(t)
 	c := newSeededCluster(t)
 	for _, address := range c.seeds {
 		c.add(func(o *Options) { o.Cluster.Listen = address })

@@ -57,3 +57,12 @@ func Size(quick, full int) int {
 	}
 	return quick
 }
+
+// Long skips a test except at the gate's size. It is for simulations that take seconds however
+// small they are, such as a cluster that loses nodes.
+func Long(t testing.TB) {
+	t.Helper()
+	if !Full() || testing.Short() {
+		t.Skip("a long simulation: run it with TEST_FULL=1")
+	}
+}

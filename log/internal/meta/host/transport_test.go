@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/quorum"
@@ -41,8 +42,8 @@ func netDirectory(node int32) meta.ID { return testID(byte(1 + node)) }
 
 // newNetCluster starts an odd number of nodes and waits until all of them vote.
 func newNetCluster(t *testing.T, size int32) *netCluster {
-	if size > 3 && testing.Short() {
-		t.Skip("starts five nodes")
+	if size > 3 {
+		testseed.Long(t)
 	}
 	t.Parallel()
 	c := &netCluster{Fabric: peertest.New(t), t: t, disks: map[int32]*vfstest.Mem{}, running: map[int32]*netNode{}}

@@ -67,9 +67,7 @@ var restoreMutations = []mutation{
 // the simulation once with all mutations, and runs it with one rule broken at a time.
 func TestMutantsAreFound(t *testing.T) {
 	overlay := writeOverlay(t) // always, to find the mutations that no longer fit the code
-	if testing.Short() || !testseed.Full() {
-		t.Skip("compiles the log: run it with TEST_FULL=1")
-	}
+	testseed.Long(t)
 	program := filepath.Join(t.TempDir(), "mutants.test")
 	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program).CombinedOutput(); err != nil {
 		t.Fatalf("build the mutants: %v\n%s", err, out)
