@@ -20,8 +20,6 @@ type alphabet struct {
 	starts  []rune   // of ranges of runes, ascending from 0
 	ofRange []uint32 // by position in starts
 	samples []rune   // by class: one of its runes
-
-	unused [256]bool // ASCII characters that no instruction consumes
 }
 
 func newAlphabet(prog *syntax.Prog) alphabet {
@@ -44,7 +42,6 @@ func newAlphabet(prog *syntax.Prog) alphabet {
 	for b := range rune(256) {
 		if a.ofByte[b] = multibyte; b < utf8.RuneSelf {
 			a.ofByte[b] = a.classOf(b)
-			a.unused[b] = !slices.ContainsFunc(sets, func(set *syntax.Inst) bool { return set.MatchRune(b) })
 		}
 	}
 	return a

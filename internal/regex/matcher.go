@@ -78,7 +78,7 @@ func (m *Matcher) run(s string, trail []uint32) (end int) {
 			i += skip
 		}
 		var at uint32
-		at, i = m.advance(s, i, next&rowMask, trail)
+		at, i, end = m.advance(s, i, next&rowMask, end, trail)
 		size := 1
 		if i < len(s) {
 			if class := m.alphabet.ofByte[s[i]]; class != multibyte {
@@ -114,21 +114,24 @@ func (m *Matcher) run(s string, trail []uint32) (end int) {
 	}
 }
 
-// advance takes transitions without flags from position i on. It returns the state and the position
-// at which it stopped.
-func (m *Matcher) advance(s string, i int, row uint32, trail []uint32) (uint32, int) {
+// advance takes ordinary transitions from position i on. It returns the state and the position at
+// which it stopped, and the end of the latest match.
+func (m *Matcher) advance(s string, i int, row uint32, end int, trail []uint32) (uint32, int, int) {
 	table, classes := m.next, &m.alphabet.ofByte
 	for ; i < len(s); i++ {
 		at := row + classes[s[i]]
 		next := table[at]
 		if next > rowMask {
-			break
+			if next&^rowMask != matches || trail == nil {
+				break
+			}
+			next, end = next&rowMask, i
 		}
 		if row = next; uint(i) < uint(len(trail)) {
 			trail[i] = at
 		}
 	}
-	return row, i
+	return row, i, end
 }
 
 // walkBack follows the thread that matched at the end of trail back to where the group last opened.
