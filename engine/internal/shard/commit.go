@@ -110,7 +110,7 @@ func (s *Shard) record(ctx context.Context, c *pendingCommit, acks *dataflow.Ack
 // apply makes a committed epoch the shard's state, and staged rows visible.
 func (s *Shard) apply(ctx context.Context, c *pendingCommit) error {
 	s.Last.Advance(c.outcome)
-	s.txn.uncommitted.Store(0)
+	s.txn.reset()
 	s.Progress.ShowResults()
 	s.Progress.Commits.Add(1)
 	s.Progress.RowsIn.Add(c.rows)
@@ -166,7 +166,7 @@ func (s *Shard) resolveEpoch(ctx context.Context) (bool, error) {
 	case mark != s.Last.Mark:
 		return false, nil // another worker has committed, so the state in memory is outdated
 	}
-	s.txn.uncommitted.Store(0)
+	s.txn.reset()
 	s.State.Abort()
 	return true, s.recoverSinks(ctx)
 }

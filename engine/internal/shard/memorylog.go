@@ -28,7 +28,7 @@ func (s *Shard) Crash(ctx context.Context) error {
 		return err
 	}
 	s.Last.Number.Store(recorded.Epoch.Epoch)
-	s.txn.uncommitted.Store(0)
+	s.txn.reset()
 	s.open.unannounced = false
 	restore, err := s.State.LoadCheckpoints()
 	if err == nil {

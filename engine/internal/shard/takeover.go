@@ -101,7 +101,7 @@ func (s *Shard) Resume(ctx context.Context, found *committed.Survey) error {
 	}
 	s.Last.LoadOffsets(&found.Resume)
 	s.trackPositions(splits)
-	s.txn.uncommitted.Store(0)
+	s.txn.reset()
 	if err := s.recoverSinks(ctx); err != nil || !found.Changelog.Covered {
 		return err
 	}

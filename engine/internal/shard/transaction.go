@@ -20,7 +20,8 @@ type transaction struct {
 	changelog   string // the topic
 	limits      epochLimits
 	rejected    *rejections
-	uncommitted atomic.Int64 // bytes written
+	uncommitted atomic.Int64 // bytes written, nearly; 0 only if there are none
+	changedMs   atomic.Int64 // the timestamp of the epoch's changelog records; 0 before the first
 	wakeup      wait.Signal  // tells the coordinator that the epoch may be ready to end
 }
 
@@ -31,6 +32,12 @@ func newTransaction(p *plan.Plan, epochMax time.Duration) *transaction {
 
 // full reports whether the epoch has reached its size.
 func (t *transaction) full() bool { return t.uncommitted.Load() >= t.limits.bytes }
+
+// reset begins the next epoch. Tasks must be paused.
+func (t *transaction) reset() {
+	t.uncommitted.Store(0)
+	t.changedMs.Store(0)
+}
 
 // close discards what is not committed.
 func (t *transaction) close() (err error) {
@@ -46,11 +53,16 @@ func (t *transaction) newWriter(ctx context.Context) dataflow.Writer {
 
 // epochWriter counts the bytes that one goroutine writes, and wakes the coordinator at limit.
 type epochWriter struct {
-	ctx      context.Context
-	txn      *transaction
-	limit    int64
-	appended int64 // bytes of keys, values and headers
+	ctx       context.Context
+	txn       *transaction
+	limit     int64
+	appended  int64 // bytes of keys, values and headers
+	uncounted int64 // bytes that are not in txn.uncommitted yet
 }
+
+// countSteps is the number of steps in which writers count up to the limit. The counter is
+// shared, so adding each record would move it from core to core.
+const countSteps = 4096
 
 // Partitions implements connectors.LogWriter.
 func (w *epochWriter) Partitions(topic string) (int32, error) {
@@ -73,8 +85,11 @@ func (w *epochWriter) AppendWithHeaders(topic string, partition int32, timestamp
 	for _, h := range headers {
 		size += int64(len(h.Key) + len(h.Value))
 	}
-	if t.uncommitted.Add(size+overhead) >= w.limit {
-		t.wakeup.Notify()
+	if w.uncounted += size + overhead; w.uncounted >= w.limit/countSteps || t.uncommitted.Load() == 0 {
+		if t.uncommitted.Add(w.uncounted) >= w.limit {
+			t.wakeup.Notify()
+		}
+		w.uncounted = 0
 	}
 	err := t.log.Append(topic, partition, timestampMs, key, value, headers...)
 	switch {
@@ -88,7 +103,11 @@ func (w *epochWriter) AppendWithHeaders(topic string, partition int32, timestamp
 }
 
 func (w *epochWriter) AppendChange(partition int32, key, value []byte) error {
-	return w.AppendWithHeaders(w.txn.changelog, partition, time.Now().UnixMilli(), key, value, nil)
+	t := w.txn
+	if t.changedMs.Load() == 0 {
+		t.changedMs.Store(time.Now().UnixMilli())
+	}
+	return w.AppendWithHeaders(t.changelog, partition, t.changedMs.Load(), key, value, nil)
 }
 
 func (w *epochWriter) TakeAppended() (n int64) {
