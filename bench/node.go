@@ -18,11 +18,9 @@ import (
 )
 
 // This scenario measures the CPU time and allocations of a node in its own process, under a very
-// cheap client. With -against, each load alternates between this build and another:
+// cheap client or franz-go. With -against, each load alternates between this build and another:
 //
-//	git worktree add /tmp/before HEAD~1
-//	go build -C /tmp/before -o /tmp/bench-before ./bench
-//	go run ./bench -only node -against /tmp/bench-before
+//	go run ./bench -only node -load franz-go -sync os -against HEAD~1
 
 // load is a client workload.
 type load struct {
@@ -62,6 +60,10 @@ func nodeLoadsOf(quick bool) []load {
 		fetching("fetch, 100 of 1", 100, 1, n(500)),
 		fetching("fetch, 1000 of 1", wide, 1, n(100)),
 		fetching("fetch, 1 of 4500", 1, 4500, n(500)),
+		clientProducing("franz-go: produce, 1 partition", 1, n(1_000_000)),
+		clientProducing("franz-go: produce, 100 partitions", wide/10, n(1_000_000)),
+		clientFetching("franz-go: fetch, 1 partition", 1, n(1_000_000)),
+		clientFetching("franz-go: fetch, 100 partitions", wide/10, n(1_000_000)),
 		waiting("wait, 1000 partitions, nothing", n(100)),
 		tailing("wait, 1000 partitions, 1 event", n(300)),
 		followingAll("follow 1000 partitions, 1 event", n(300)),
@@ -88,7 +90,7 @@ func nodeLoads(ctx context.Context, b *fixture) (err error) {
 		}
 	}()
 	for i, exe := range exes {
-		p, err := startProcessOf(exe, fmt.Sprintf("%s/node-%d", b.data, i))
+		p, err := startProcessOf(exe, fmt.Sprintf("%s/node-%d", b.data, i), childSyncEnv+"="+b.sync)
 		if err != nil {
 			return err
 		}
@@ -127,7 +129,7 @@ func (b *fixture) nodeLoad(ctx context.Context, l load, names []string, targets 
 		defer end()
 		s := side{name: names[i], events: l.events, run: run, cost: nodes{n.process}.cost}
 		if b.cpuProfile != "" && i == 0 {
-			file := fmt.Sprintf("%s.%s", b.cpuProfile, strings.ReplaceAll(strings.ReplaceAll(l.name, ",", ""), " ", "_"))
+			file := fmt.Sprintf("%s.%s", b.cpuProfile, strings.NewReplacer(",", "", ":", "", " ", "_").Replace(l.name))
 			s.prepare = func() error { return n.command("profile " + file) }
 			s.check = func() error { return n.command("profiled") }
 		}
