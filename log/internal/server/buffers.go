@@ -6,17 +6,17 @@ import (
 )
 
 // Buffers between these sizes are pooled. Smaller ones are cheap to allocate, larger ones
-// too expensive to keep. A busy client's Produce typically has a few batches of 1 MiB.
+// too expensive to keep. A busy client's Produce has a batch for each of a hundred partitions.
 const (
 	minKeptBuffer = 4 << 10
-	maxKeptBuffer = 4 << 20
+	maxKeptBuffer = 16 << 20
 )
 
 // maxKeptReply bounds a buffer that is kept for encoding other responses.
 const maxKeptReply = 256 << 10
 
 // buffers has one pool per size class. Zeroing a new buffer costs more than filling it.
-var buffers [4 * 20]sync.Pool // of *[]byte
+var buffers [4 * 22]sync.Pool // of *[]byte
 
 // bufferSize returns the size class for n bytes and the index of its pool. There are four
 // classes per power of two, so at most a quarter is wasted.

@@ -66,6 +66,10 @@ func (c *conn) sendResponse(r *reply, resp kmsg.Response) (int64, error) {
 	}()
 	p := progress{transfers: r.startTransfers(r.Streams.FrameSize(f), c.tooSlowToRead)}
 	defer p.finish()
+	if len(r.Streams) > 0 && c.socket != nil {
+		cork(c.socket, true)
+		defer cork(c.socket, false)
+	}
 	var err error
 	for len(f) > 0 && err == nil {
 		before, stream, after := r.Streams.Cut(f)
@@ -114,7 +118,7 @@ func (c *conn) sendStream(s *wire.Stream, p *progress) error {
 	for file, start := s.Source.File(); c.socket != nil && file != nil && at < size; {
 		c.setWriteDeadline()
 		want := min(ChunkBytes, size-at)
-		n, err := sendFile(c.socket, file, start+at, want)
+		n, err := sendFile(c.socket, file, start+at, want, size-at)
 		p.add(n)
 		if at += n; err != nil {
 			return err
