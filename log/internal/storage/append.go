@@ -123,16 +123,20 @@ func (a *appender) replicate(batches []byte) (Ticket, error) {
 	return t, err
 }
 
-// submit appends validated batches and requests a commit round. It acquires writing.
+// submit appends validated batches and requests a commit round, if the policy waits for one. It
+// acquires writing.
 func (a *appender) submit(batches []byte, headers []record.Header, o AppendOptions) (Ticket, error) {
 	l := a.log
 	l.writing.lock()
 	t, err := a.append(batches, headers, o)
+	if err == nil && !l.disk.waitsForSync() {
+		l.commit.announce()
+	}
 	l.writing.unlock()
 	if err != nil {
 		return Ticket{}, l.wrapError("append to", err)
 	}
-	if !t.Duplicate {
+	if !t.Duplicate && l.disk.waitsForSync() {
 		// stage has queued the log. If a round has taken it since, queueing it again would
 		// cause a round with nothing for the journal, which syncs the segment.
 		l.disk.commit.notify()
@@ -236,7 +240,9 @@ func (a *appender) append(batches []byte, headers []record.Header, o AppendOptio
 	if err := a.write(batches, o.Origin); err != nil {
 		return t, err
 	}
-	a.log.disk.commit.stage(a.log, a.planned, batches, o.Origin, a.publish(now.UnixMilli()))
+	if base := a.publish(now.UnixMilli()); a.log.disk.waitsForSync() {
+		a.log.disk.commit.stage(a.log, a.planned, batches, o.Origin, base)
+	}
 	a.log.disk.space.consume(len(batches))
 	a.log.disk.counters.appended.Add(int64(len(batches)))
 	return t, nil

@@ -31,7 +31,8 @@ import (
 //     acknowledged and no sync is retried, since the kernel may have dropped the dirty
 //     pages. The disk is marked failed before syncing is released, because the log then
 //     looks clean without being synced.
-//  3. Callbacks and wake-ups come from this loop only, so they are in order.
+//  3. Callbacks and wake-ups come from this loop only, so they are in order. Under a policy
+//     that waits for no sync they come from the log's appends instead, which need no round.
 //  4. The loop never waits for a lock that is held across I/O. It skips such a log, and
 //     the lock's holder requeues it.
 //  5. A log's entries in a record start at its durable end. Appends that follow skipped
@@ -213,8 +214,10 @@ func (c *committer) round() {
 	if len(calls) > 0 {
 		c.d.counters.synced(journaled, time.Since(began))
 	}
-	for i := range r.logs {
-		r.logs[i].log.commit.announce()
+	if c.d.waitsForSync() {
+		for i := range r.logs {
+			r.logs[i].log.commit.announce()
+		}
 	}
 	finishVoids(r.voids, nil)
 	if c.journal != nil {

@@ -158,3 +158,18 @@ func TestIdleFilesAreClosed(t *testing.T) {
 		}
 	})
 }
+
+// Waking the commit loop for each append was a twentieth of a producer's cost under a policy that
+// waits for no sync.
+func TestAppendsAnnounceThemselvesWithoutASync(t *testing.T) {
+	for _, policy := range []SyncPolicy{Interval, OS} {
+		l := openTestLog(t, openDisk(t, vfstest.NewMem(), func(o *Options) { o.Policy = policy }), Config{SegmentBytes: 200})
+		var announced []int64
+		l.OnDurable(func(end int64) { announced = append(announced, end) })
+		for i := range 10 { // rolls cause commit rounds, which must not announce as well
+			if mustAppend(t, l, plainBatch("a", "b")); len(announced) != i+1 || announced[i] != l.LogEnd() {
+				t.Fatalf("%v: announced %v, the log ends at %d", policy, announced, l.LogEnd())
+			}
+		}
+	}
+}

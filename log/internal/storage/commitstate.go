@@ -75,7 +75,7 @@ func (cs *commitState) opened(f vfs.File) {
 // appended notes a write to the active file. Requires mu.
 func (cs *commitState) appended(end int64) {
 	cs.activeDirty = true
-	if cs.log.disk.o.Policy != Always {
+	if !cs.log.disk.waitsForSync() {
 		cs.durable = end
 	}
 }
@@ -137,15 +137,16 @@ func (cs *commitState) wait(ctx context.Context, offset int64, synced bool) erro
 }
 
 // OnDurable sets the one callback for future advances of Durable; nil removes it. The
-// commit loop calls f serially and in order, and may coalesce advances. f must not block
-// or call Close.
+// commit loop, or else Append, calls f serially and in order, and may coalesce advances. f must
+// not block or change the log's files.
 func (l *Log) OnDurable(f func(durable int64)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.commit.onDurable = f
 }
 
-// announce reports a higher durable end to waiters and onDurable. Commit loop only.
+// announce reports a higher durable end to waiters and onDurable. Only the commit loop
+// calls it or, if the policy waits for no sync, the holder of writing.
 func (cs *commitState) announce() {
 	cs.log.mu.Lock()
 	if cs.durable <= cs.announced || cs.log.broken != nil {
@@ -166,7 +167,7 @@ func (cs *commitState) takeDirty() syncJob {
 	cs.log.mu.Lock()
 	defer cs.log.mu.Unlock()
 	j := syncJob{log: cs.log, target: -1, at: time.Now()}
-	if cs.log.disk.o.Policy != Always && !cs.syncWanted {
+	if !cs.log.disk.waitsForSync() && !cs.syncWanted {
 		return j
 	}
 	j.target, j.finished, j.dir = cs.log.end, cs.rolled, cs.dirDirty

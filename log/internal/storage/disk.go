@@ -195,6 +195,9 @@ func (d *Disk) syncAfterCrash() error {
 	return err
 }
 
+// waitsForSync reports whether an append is durable only after a commit round.
+func (d *Disk) waitsForSync() bool { return d.o.Policy == Always }
+
 // Identity returns the directory's identity.
 func (d *Disk) Identity() Identity { return d.identity }
 

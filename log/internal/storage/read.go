@@ -283,6 +283,7 @@ func (v *view) limit(w *walker, start int64, maxBytes int, upTo int64) (int64, e
 	if i := v.lastEntry(min(start+int64(maxBytes), v.size), upTo); i >= 0 {
 		pos = max(pos, int64(v.entries[i].Pos))
 	}
+	w.sparing = pos-start > walkWindow // the window will not hold the read
 	for pos < v.size {
 		h, err := w.header(pos)
 		if err != nil {
@@ -292,7 +293,7 @@ func (v *view) limit(w *walker, start int64, maxBytes int, upTo int64) (int64, e
 		if h.LastOffset() >= upTo || next-start > int64(maxBytes) && pos > start {
 			break
 		}
-		pos = next
+		pos, w.sparing = next, w.sparing && h.Size() > walkWindow/4
 	}
 	return pos, nil
 }
@@ -337,11 +338,12 @@ const walkWindow = 16 << 10
 
 // walker reads headers of batches, one after another, through a small window.
 type walker struct {
-	f      vfs.File
-	size   int64
-	buf    *[]byte
-	have   []byte
-	haveAt int64
+	f       vfs.File
+	size    int64
+	buf     *[]byte
+	have    []byte
+	haveAt  int64
+	sparing bool // read only the next header, since the window is unlikely to have another use
 }
 
 var windows = sync.Pool{New: func() any { b := make([]byte, walkWindow); return &b }}
@@ -372,7 +374,11 @@ func (w *walker) header(pos int64) (record.Header, error) {
 		if w.buf == nil {
 			w.buf = windows.Get().(*[]byte)
 		}
-		n, err := w.f.ReadAt((*w.buf)[:min(int64(len(*w.buf)), w.size-pos)], pos)
+		want := int64(walkWindow)
+		if w.sparing {
+			want = record.HeaderSize
+		}
+		n, err := w.f.ReadAt((*w.buf)[:min(want, w.size-pos)], pos)
 		w.have, w.haveAt = (*w.buf)[:n], pos
 		if n < record.HeaderSize {
 			if err == nil || err == io.EOF {
