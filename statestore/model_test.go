@@ -95,8 +95,9 @@ func readTimers(t testing.TB, v *View, op string, got map[modelKey]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, chunk := range timers.order.chunks {
-		for _, id := range chunk {
+	for _, chunk := range *timers.order.list(0) {
+		for _, ref := range chunk.refs {
+			id := uint32(ref)
 			key := timers.appendKey(nil, timers.row(id))
 			when := int64(timers.row(id)[rowKey0] ^ 1<<63)
 			got[modelKey{op, "timer", rowPartition(timers.row(id)[rowMeta]), when, string(key[8:])}] = ""

@@ -2,7 +2,6 @@ package statestore
 
 import (
 	"bytes"
-	"cmp"
 	"math"
 )
 
@@ -14,17 +13,13 @@ func (t *Table) Under(partition int32, prefix []byte, dst []Slot) []Slot {
 
 // LeastUnder is like Under but appends only the first limit keys.
 func (t *Table) LeastUnder(partition int32, prefix []byte, limit int, dst []Slot) []Slot {
-	chunk, i := t.seek(partition, prefix)
-	var buf [inlineKey]byte
-	for ; chunk < len(t.order.chunks); chunk, i = chunk+1, 0 {
-		for _, id := range t.order.chunks[chunk][i:] {
-			row := t.row(id)
-			if limit == 0 || rowPartition(row[rowMeta]) != partition || !bytes.HasPrefix(t.keyBytes(row, &buf), prefix) {
-				return dst
-			}
-			dst = append(dst, id*t.width+rowHeader)
-			limit--
+	for id := range t.sorted().from(partition, prefix) {
+		slot := id*t.width + rowHeader
+		if limit == 0 || !t.hasPrefix(slot, prefix) {
+			break
 		}
+		dst = append(dst, slot)
+		limit--
 	}
 	return dst
 }
@@ -42,32 +37,29 @@ func (t *Table) FirstUnder(partition int32, prefix []byte) (slot Slot, ok bool) 
 // FirstFrom returns the slot of the first of a partition's keys that is not below key. Like Under
 // it keeps the table sorted.
 func (t *Table) FirstFrom(partition int32, key []byte) (slot Slot, ok bool) {
-	chunk, i := t.seek(partition, key)
-	if chunk == len(t.order.chunks) {
-		return 0, false
+	for id := range t.sorted().from(partition, key) {
+		return id*t.width + rowHeader, true
 	}
-	slot = t.order.chunks[chunk][i]*t.width + rowHeader
-	return slot, t.Partition(slot) == partition
+	return 0, false
 }
 
 // LastUnder is like FirstUnder for the last key.
 func (t *Table) LastUnder(partition int32, prefix []byte) (slot Slot, ok bool) {
-	if _, ok := t.FirstUnder(partition, prefix); !ok {
+	id, ok := t.sorted().before(partition, afterPrefix(prefix))
+	if slot = id*t.width + rowHeader; !ok || !t.hasPrefix(slot, prefix) {
 		return 0, false
 	}
-	var buf [inlineKey]byte
-	chunk, i := t.order.search(func(id uint32) int {
-		row := t.row(id)
-		key := t.keyBytes(row, &buf)
-		if cmp.Or(cmp.Compare(rowPartition(row[rowMeta]), partition), bytes.Compare(key[:min(len(key), len(prefix))], prefix)) > 0 {
-			return 1
+	return slot, true
+}
+
+// afterPrefix returns the least key above all that begin with prefix, or nil if there is none.
+func afterPrefix(prefix []byte) []byte {
+	for i := len(prefix) - 1; i >= 0; i-- {
+		if prefix[i] < 0xff {
+			return append(prefix[:i:i], prefix[i]+1)
 		}
-		return -1
-	})
-	if i == 0 {
-		chunk, i = chunk-1, len(t.order.chunks[chunk-1])
 	}
-	return t.order.chunks[chunk][i-1]*t.width + rowHeader, true
+	return nil
 }
 
 func (t *Table) hasPrefix(slot Slot, prefix []byte) bool {
@@ -77,29 +69,20 @@ func (t *Table) hasPrefix(slot Slot, prefix []byte) bool {
 
 // scan walks the live keys of a partition in [from, to).
 func (t *Table) scan(partition int32, from, to []byte, fn func(key, value []byte) bool) {
-	chunk, i := t.seek(partition, from)
 	var buf [inlineKey]byte
-	for ; chunk < len(t.order.chunks); chunk, i = chunk+1, 0 {
-		for _, id := range t.order.chunks[chunk][i:] {
-			row := t.row(id)
-			if rowPartition(row[rowMeta]) != partition {
-				return
-			}
-			key := t.keyBytes(row, &buf)
-			if to != nil && bytes.Compare(key, to) >= 0 {
-				return
-			}
-			if !fn(key, t.arena.get(row[rowHeader])) {
-				return
-			}
+	for id := range t.sorted().from(partition, from) {
+		row := t.row(id)
+		key := t.keyBytes(row, &buf)
+		if to != nil && bytes.Compare(key, to) >= 0 || !fn(key, t.arena.get(row[rowHeader])) {
+			return
 		}
 	}
 }
 
-// seek finds the first key at or after (partition, key), sorting the table on first use.
-func (t *Table) seek(partition int32, key []byte) (chunk, i int) {
+// sorted returns the table's order, sorting it on first use.
+func (t *Table) sorted() *order {
 	if t.order == nil {
 		t.order = newOrder(t, false)
 	}
-	return t.order.seek(partition, key)
+	return t.order
 }
