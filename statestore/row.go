@@ -94,16 +94,14 @@ func (t *Table) matches(row []uint64, p *probe) bool {
 	return bytes.Equal(t.arena.get(row[rowKey1]), p.long)
 }
 
-// appendKey appends a row's key.
+// appendKey appends a row's key. It can overwrite spare capacity of dst.
 func (t *Table) appendKey(dst []byte, row []uint64) []byte {
 	n := row[rowMeta] & keyLenMask >> keyLenShift
 	if n == longKey {
 		return append(dst, t.arena.get(row[rowKey1])...)
 	}
-	var pad [inlineKey]byte
-	binary.BigEndian.PutUint64(pad[:], row[rowKey0])
-	binary.BigEndian.PutUint64(pad[8:], row[rowKey1])
-	return append(dst, pad[:n]...)
+	end := len(dst) + int(n)
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, row[rowKey0]), row[rowKey1])[:end]
 }
 
 func rowPartition(meta uint64) int32 { return int32(uint16(meta >> partitionShift)) }

@@ -24,26 +24,24 @@ func (t *Table) alloc() (id uint32, err error) {
 		return 0, fmt.Errorf("operator %s: %w: more keys in one window than one task can address; raise parallelism", t.family.view.operator, ErrMemory)
 	}
 	if end > uint64(len(t.rows)) {
-		t.rows = growRows(t.rows, t.width)
+		t.rows = t.grow(t.rows, int(t.width), 8)
 	}
 	id = t.next
 	t.next++
 	return id, nil
 }
 
-// growRows doubles small slabs and adds a quarter to large ones.
-func growRows(rows []uint64, width uint32) []uint64 {
-	n := len(rows) / int(width)
-	switch {
-	case n == 0:
-		n = 8
-	case n < 1<<16:
+// grow returns a larger copy of a slab of records that have width words each. It doubles the slab
+// while that is small or memory is plentiful, since adding a quarter copies every record four times.
+func (t *Table) grow(slab []uint64, width, least int) []uint64 {
+	n := len(slab) / width
+	if used, limit := t.family.view.task.store.budget.MemoryBytes(); n < 1<<16 || used+8*int64(len(slab)) < limit/4 {
 		n *= 2
-	default:
+	} else {
 		n += n / 4
 	}
-	grown := make([]uint64, n*int(width))
-	copy(grown, rows)
+	grown := make([]uint64, max(n, least)*width)
+	copy(grown, slab)
 	return grown
 }
 

@@ -76,10 +76,10 @@ func (t *Table) upsert(k *Keys, sel []int32, slots []Slot, fresh []int32, track 
 	rows, width := t.rows, t.width
 	entries, mask := t.idx.entries, t.idx.mask
 	slots = slots[:len(sel)]
-	if len(entries) >= largeIndex {
-		t.prefetch(hashes, sel, slots)
-	}
 	for j, i := range sel {
+		if j%PrefetchRows == 0 {
+			t.prefetch(hashes, sel[j:], slots[j:])
+		}
 		from, n := int(off[i]), int(off[i+1]-off[i])
 		if from+inlineKey > len(data) || n > maxString || len(entries) == 0 {
 			live := t.live
@@ -130,7 +130,7 @@ func (t *Table) upsert(k *Keys, sel []int32, slots []Slot, fresh []int32, track 
 				if long {
 					p.key1, p.long = 0, data[from:from+n]
 				}
-				at, err := t.insert(p)
+				at, err := t.insert(&p)
 				if err != nil {
 					return fresh, err
 				}
@@ -147,49 +147,6 @@ func (t *Table) upsert(k *Keys, sel []int32, slots []Slot, fresh []int32, track 
 	return fresh, nil
 }
 
-// largeIndex is the index size from which prefetch pays off. It does even if the table
-// fits in the L2 cache, because decoding the next batch evicts it.
-const largeIndex = 1 << 10
-
-// prefetch loads the memory that a lookup of the keys will read. In the lookup, a mispredicted
-// branch that depends on a load stalls all later loads. Here no branch depends on a load, so
-// the CPU keeps a dozen in flight. It costs 2 ns per row and hides most of the latency at a
-// million keys. scratch must be as long as sel and is overwritten.
-func (t *Table) prefetch(hashes []uint64, sel []int32, scratch []Slot) {
-	entries, mask := t.idx.entries, t.idx.mask
-	for j, i := range sel {
-		scratch[j] = max(uint32(entries[uint32(hashes[i])&mask]), 1) - 1
-	}
-	rows, width := t.rows, t.width
-	var sum uint64
-	for _, id := range scratch[:len(sel)] {
-		sum += rows[id*width]
-	}
-	t.prefetched = sum
-}
-
-// Prefetch loads rows and their keys into the CPU's cache. It pays before reading a batch of
-// slots that are not in the order of their memory, such as sorted ones.
-func (t *Table) Prefetch(slots []Slot) {
-	if len(t.idx.entries) < largeIndex {
-		return
-	}
-	rows, last := t.rows, t.width-1
-	var sum uint64
-	for _, s := range slots {
-		sum += rows[s-rowHeader] + rows[s-rowHeader+last]
-	}
-	if t.arena.used > 0 {
-		for _, s := range slots {
-			if row := rows[s-rowHeader : s]; row[rowMeta]&keyLenMask == longKey<<keyLenShift {
-				key := t.arena.get(row[rowKey1])
-				sum += uint64(key[0] + key[len(key)-1])
-			}
-		}
-	}
-	t.prefetched = sum
-}
-
 // upsertKey is Upsert for one key of any length.
 func (t *Table) upsertKey(partition int32, key []byte, hash uint64) (Slot, error) {
 	if len(key) > maxString {
@@ -198,7 +155,7 @@ func (t *Table) upsertKey(partition int32, key []byte, hash uint64) (Slot, error
 	p := makeProbe(partition, key, hash)
 	at, found := t.find(&p)
 	if !found {
-		at, err := t.insert(p)
+		at, err := t.insert(&p)
 		return at + rowHeader, err
 	}
 	if meta := t.rows[at+rowMeta]; meta&(flagLive|markMask) != flagLive|uint64(t.family.view.task.mark) {
@@ -242,17 +199,22 @@ func (t *Table) lookup(partition int32, key []byte) (Slot, bool) {
 }
 
 // insert creates the row for a new key and marks it as written in this epoch.
-func (t *Table) insert(p probe) (at uint32, err error) {
+func (t *Table) insert(p *probe) (at uint32, err error) {
 	id, err := t.alloc()
 	if err != nil {
 		return 0, err
 	}
-	t.fill(id, &p)
-	at = id * t.width
-	if err := t.touch(at); err != nil {
-		return 0, err
+	t.fill(id, p)
+	row, task := t.row(id), t.family.view.task
+	if !task.derived {
+		t.save(id, row)
 	}
-	return at, t.account()
+	row[rowMeta] |= flagLive | uint64(task.mark)
+	t.live++
+	if t.order != nil {
+		t.order.insert(id)
+	}
+	return id * t.width, t.account()
 }
 
 // Modify marks the row of an existing key as written in this epoch, as Upsert would.
@@ -272,7 +234,7 @@ func (t *Table) Remove(slot Slot) error {
 	return nil
 }
 
-// Key appends the key of a row to dst.
+// Key appends the key of a row to dst. It can overwrite up to 16 bytes of dst's spare capacity.
 func (t *Table) Key(dst []byte, s Slot) []byte {
 	return t.appendKey(dst, t.rows[s-rowHeader:])
 }
@@ -295,10 +257,10 @@ func (t *Table) account() error {
 // missing key. Unlike Upsert, it marks no row as written.
 func (t *Table) FindAll(k *Keys, sel []int32, slots []Slot) {
 	slots = slots[:len(sel)]
-	if len(t.idx.entries) >= largeIndex {
-		t.prefetch(k.Hash, sel, slots)
-	}
 	for j, i := range sel {
+		if j%PrefetchRows == 0 {
+			t.prefetch(k.Hash, sel[j:], slots[j:])
+		}
 		slots[j] = 0
 		key := k.Data[k.Off[i]:k.Off[i+1]]
 		if len(key) > maxString {

@@ -23,11 +23,7 @@ func (t *Table) touch(at uint32) error {
 	task := t.family.view.task
 	before := cap(t.undo)
 	if mark := uint64(task.mark); row[rowMeta]&markMask != mark {
-		if len(t.undo) == 0 {
-			task.touched = append(task.touched, t)
-		}
-		t.undo = append(t.undo, uint64(at/t.width), row[rowMeta])
-		t.undo = append(t.undo, row[rowHeader:]...)
+		t.save(at/t.width, row)
 		row[rowMeta] = row[rowMeta]&^markMask | mark
 	}
 	if row[rowMeta]&flagLive == 0 {
@@ -37,6 +33,21 @@ func (t *Table) touch(at uint32) error {
 		return t.account()
 	}
 	return nil
+}
+
+// save appends a row's undo record.
+func (t *Table) save(id uint32, row []uint64) {
+	n, record := len(t.undo), row[rowHeader-undoHeader:]
+	if n == 0 {
+		task := t.family.view.task
+		task.touched = append(task.touched, t)
+	}
+	if n+len(record) > cap(t.undo) {
+		t.undo = t.grow(t.undo, len(record), 1)[:n]
+	}
+	t.undo = t.undo[:n+len(record)]
+	copy(t.undo[n:], record) // meta and the value follow each other in both
+	t.undo[n+undoID] = uint64(id)
 }
 
 // change is what an epoch did to one key.
@@ -53,7 +64,10 @@ const (
 // writes. was is its undo record.
 func (t *Table) eachTouched(fn func(id uint32, was, row []uint64, what change) error) error {
 	stride := t.undoStride()
-	for i := 0; i < len(t.undo); i += stride {
+	for n, i := 0, 0; i < len(t.undo); n, i = n+1, i+stride {
+		if n%PrefetchRows == 0 {
+			t.prefetchTouched(t.undo[i:])
+		}
 		rec := t.undo[i : i+stride]
 		id := uint32(rec[undoID])
 		row := t.row(id)
@@ -159,18 +173,14 @@ type Changed struct {
 // and returns a view of their values before the epoch. The view supports only Words and
 // Blob and is valid until the next write to t.
 func (t *Table) Changed(dst []Changed) (was *Table, all []Changed) {
-	stride := t.undoStride()
-	for i := 0; i < len(t.undo); i += stride {
-		rec := t.undo[i : i+stride]
-		row := t.row(uint32(rec[undoID]))
-		if what := t.compareUndo(rec, row); what == unchanged || what == vanished {
-			continue
+	at := Slot(undoHeader)
+	_ = t.eachTouched(func(id uint32, rec, row []uint64, what change) error {
+		if what == changed || what == removed {
+			dst = append(dst, Changed{Was: at, WasLive: rec[undoMeta]&flagLive != 0, Is: id*t.width + rowHeader, IsLive: row[rowMeta]&flagLive != 0})
 		}
-		dst = append(dst, Changed{
-			Was: Slot(i + undoHeader), WasLive: rec[undoMeta]&flagLive != 0,
-			Is: uint32(rec[undoID])*t.width + rowHeader, IsLive: row[rowMeta]&flagLive != 0,
-		})
-	}
+		at += Slot(len(rec))
+		return nil
+	})
 	// An undo record ends with the same words as a row, and the old blobs are still in the arena.
 	return &Table{family: t.family, ns: t.ns, width: t.width, rows: t.undo, arena: t.arena}, dst
 }

@@ -127,7 +127,7 @@ func (e *early) addWindow(label int64, slots []statestore.Slot, final bool, out 
 	t := e.panes.rows.At(label)
 	start, end := e.windows.Bounds(label)
 	for len(slots) > 0 {
-		n := min(len(slots), verb.ResultBatch-len(e.pending))
+		n := min(len(slots), verb.ResultBatch-len(e.pending), statestore.PrefetchRows)
 		if e.traces.Has(label) {
 			for i, s := range slots[:n] {
 				e.contexts.Add(len(e.pending)+i, e.traces.Of(label, t, s))

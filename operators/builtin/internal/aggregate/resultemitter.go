@@ -53,7 +53,7 @@ func (c *resultEmitter) emit(t *statestore.Table, label int64, accs []aggfunc.Ac
 // emitSlots queues the results of some keys, each with the bounds of its window.
 func (c *resultEmitter) emitSlots(t *statestore.Table, label int64, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator, out operators.Output) error {
 	for len(slots) > 0 {
-		n := min(len(slots), verb.ResultBatch-len(c.times))
+		n := min(len(slots), verb.ResultBatch-len(c.times), statestore.PrefetchRows)
 		if c.traces.Has(label) {
 			for i, s := range slots[:n] {
 				c.contexts.Add(len(c.times)+i, c.traces.Of(label, t, s))

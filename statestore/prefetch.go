@@ -1,0 +1,68 @@
+package statestore
+
+// In a loop over rows, a mispredicted branch that depends on a load stalls all later loads. The loops
+// here only load, so the CPU keeps a dozen loads in flight. They cost 2 ns per row and hide most of
+// the latency at a million keys.
+
+// PrefetchRows is the number of rows to load ahead. Many more would push each other's pages out of
+// the TLB before they are used.
+const PrefetchRows = 256
+
+// largeIndex is the index size from which loading ahead pays off. It does even if the table
+// fits in the L2 cache, because decoding the next batch evicts it.
+const largeIndex = 1 << 10
+
+// Prefetch loads rows and their keys into the CPU's cache. It pays before reading up to PrefetchRows
+// slots that are not in the order of their memory, such as sorted ones.
+func (t *Table) Prefetch(slots []Slot) {
+	if len(t.idx.entries) < largeIndex {
+		return
+	}
+	rows, last := t.rows, t.width-1
+	var sum uint64
+	for _, s := range slots {
+		sum += rows[s-rowHeader] + rows[s-rowHeader+last]
+	}
+	if t.arena.used > 0 {
+		for _, s := range slots {
+			if row := rows[s-rowHeader : s]; row[rowMeta]&keyLenMask == longKey<<keyLenShift {
+				key := t.arena.get(row[rowKey1])
+				sum += uint64(key[0] + key[len(key)-1])
+			}
+		}
+	}
+	t.prefetched = sum
+}
+
+// prefetch loads the memory that a lookup of the first selected keys will read. scratch must be as long
+// as sel and is overwritten.
+func (t *Table) prefetch(hashes []uint64, sel []int32, scratch []Slot) {
+	entries, mask := t.idx.entries, t.idx.mask
+	if len(entries) < largeIndex {
+		return
+	}
+	scratch = scratch[:min(len(sel), PrefetchRows)]
+	for j := range scratch {
+		tag := uint32(hashes[sel[j]])
+		e := entries[tag&mask]
+		id := max(uint32(e), 1) - 1
+		if uint32(e>>32) != tag {
+			id = 0 // another key's row is not worth a load
+		}
+		scratch[j] = id*t.width + rowHeader
+	}
+	t.Prefetch(scratch)
+}
+
+// prefetchTouched loads the rows of the first records in a part of the undo list.
+func (t *Table) prefetchTouched(undo []uint64) {
+	if len(t.idx.entries) < largeIndex {
+		return
+	}
+	var slots [PrefetchRows]Slot
+	n, stride := 0, t.undoStride()
+	for ; n < len(slots) && n*stride < len(undo); n++ {
+		slots[n] = uint32(undo[n*stride+undoID])*t.width + rowHeader
+	}
+	t.Prefetch(slots[:n])
+}
