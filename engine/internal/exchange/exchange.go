@@ -55,6 +55,7 @@ type Sender struct {
 	encode columnar.KeyEncoder
 	keys   columnar.Keys
 	rows   [][]int32 // per task, the rows that go there
+	all    []int32   // 0, 1, 2, ...
 	keep   []int32   // rows that are not late
 	drop   []int32   // late rows
 	sent   int64     // the watermark that was sent last
@@ -126,13 +127,7 @@ func (in *Input) Push(b *columnar.Batch) error {
 		b = s.monotonicTimes(b)
 	}
 	s.encode.Encode(b, in.key, int32(len(s.to.owner)), &s.keys)
-	for t := range s.rows {
-		s.rows[t] = s.rows[t][:0]
-	}
-	for i := range b.Selected() {
-		t := s.to.owner[s.keys.Partition[i]]
-		s.rows[t] = append(s.rows[t], i)
-	}
+	s.route(b)
 	for t, rows := range s.rows {
 		if len(rows) == 0 {
 			continue
@@ -152,6 +147,29 @@ func (in *Input) Push(b *columnar.Batch) error {
 	return nil
 }
 
+// route sets s.rows from the keys of b.
+func (s *Sender) route(b *columnar.Batch) {
+	sel := b.Sel
+	if sel == nil {
+		for len(s.all) < b.Rows {
+			s.all = append(s.all, int32(len(s.all)))
+		}
+		sel = s.all[:b.Rows]
+	}
+	rows, owner, partitions := s.rows, s.to.owner, s.keys.Partition
+	if len(rows) == 1 {
+		rows[0] = sel
+		return
+	}
+	for t := range rows {
+		rows[t] = rows[t][:0]
+	}
+	for _, i := range sel {
+		t := owner[partitions[i]]
+		rows[t] = append(rows[t], i)
+	}
+}
+
 // divertLate sends late rows to s.late and returns the others.
 //
 // This is the only place that decides lateness. A row with event time t is accepted if W <
@@ -161,6 +179,9 @@ func (in *Input) divertLate(b *columnar.Batch) (*columnar.Batch, error) {
 	s := in.s
 	timing := s.Node.Op.Timing
 	if timing == nil || b.Before == nil || !s.Node.DecidesLate || in.changes {
+		return b, nil
+	}
+	if inOrder(b) {
 		return b, nil
 	}
 	s.keep, s.drop = s.keep[:0], s.drop[:0]
@@ -180,6 +201,17 @@ func (in *Input) divertLate(b *columnar.Batch) (*columnar.Batch, error) {
 		return nil, err
 	}
 	return b.Select(s.keep), nil
+}
+
+// inOrder reports whether no row of b, selected or not, is older than its watermark.
+func inOrder(b *columnar.Batch) bool {
+	times := b.EventTime[:b.Rows]
+	for i, before := range b.Before[:b.Rows] {
+		if before > times[i] {
+			return false
+		}
+	}
+	return true
 }
 
 // monotonicTimes makes event times non-decreasing within the split, if the operator asks for it.
