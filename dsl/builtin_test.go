@@ -2,6 +2,7 @@ package dsl_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,6 +28,38 @@ func TestGatherIsNotOffered(t *testing.T) {
 			": {}}\nsinks:\n  out: {from: x, topic: out}\n"), catalog)
 		if err == nil || strings.Contains(err.Error(), "gather") {
 			t.Errorf("%s: %v", verb, err)
+		}
+	}
+}
+
+// A sink needs a gather only if the rows of one key can come from several tasks.
+func TestGatherOnlyWhereKeysAreScattered(t *testing.T) {
+	for operator, want := range map[string]bool{
+		"from: s, top: {rows: 3, by: [a], order: b}":                              false,
+		"from: {left: by_b, right: by_a}, join: {on: a, prefix: r_}":              true,
+		"from: {left: by_a_b, right: by_a}, join: {on: a, prefix: r_}":            false,
+		"from: {left: by_a, right: by_b}, join: {on: a, prefix: r_, keep: right}": true,
+	} {
+		g, err := dsl.Parse("t.yaml", []byte(`
+pipeline: p
+sources:
+  s: {topic: t, schema: {a: int64, b: int64}}
+operators:
+  by_a: {from: s, table: a}
+  by_b: {from: s, table: b}
+  by_a_b: {from: s, table: [a, b]}
+  x: {`+operator+`}
+sinks:
+  out: {from: x, topic: out}
+  a: {from: by_a, topic: a}
+  b: {from: by_b, topic: b}
+  a_b: {from: by_a_b, topic: a_b}
+`), catalog)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := slices.ContainsFunc(g.Nodes, func(n *dsl.Node) bool { return n.Verb == "gather" }); got != want {
+			t.Errorf("%s: has a gather: %t", operator, got)
 		}
 	}
 }

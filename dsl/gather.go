@@ -39,10 +39,11 @@ func (r *reader) insertGathers() {
 }
 
 // scattered reports whether rows with the same table key can come from several tasks, because
-// the last exchange upstream used other columns.
+// the last exchange upstream used a column that is not in that key.
 func scattered(n *Node) bool {
 	for n.Kind == Operator && n.Op.Key == nil {
 		n = n.Inputs[0][0].From
 	}
-	return n.Kind == Operator && n.Op.Table != nil && !sameNames(n.Op.Key[0], n.Op.Table.Key)
+	return n.Kind == Operator && n.Op.Table != nil &&
+		slices.ContainsFunc(n.Op.Key[0], func(name string) bool { return !slices.Contains(n.Op.Table.Key, name) })
 }
