@@ -1,7 +1,6 @@
 package held
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"slices"
@@ -29,28 +28,11 @@ type Ranked struct {
 	rows       []int32
 	of         []int32 // parallel to rows: the key's index, negative for a new key
 
-	out   *Block // results that Release has not passed on yet
-	ranks []int64
-	batch columnar.Batch
-	pos   columnar.Positions
-}
-
-// ranking holds the rows of a window.
-type ranking struct {
-	*Block
-	label int64 // names the window
-
-	order   columnar.Keys // by row; only Off and Data
-	evicted []bool        // by row
-	live    int           // rows not evicted
-	saved   int           // number of leading rows already in state
-
-	// Per-key data is stored compactly, because the rows far exceed the CPU caches.
-	keys   columnar.Keys // by key; without Partition
-	heads  []int32       // hash buckets: the newest key + 1
-	next   []int32       // by key: the previous key in its bucket + 1
-	heaps  []rankHeap    // by key
-	places []place       // the memory of all heaps
+	out    *Block // results that Release has not passed on yet
+	ranks  []int64
+	sorted []place
+	batch  columnar.Batch
+	pos    columnar.Positions
 }
 
 // OpenRanked restores a Ranked from the given state space.
@@ -76,29 +58,6 @@ func OpenRanked(v *statestore.View, space uint8, schema *columnar.Schema, key []
 		}
 	}
 	return r, nil
-}
-
-// rankingBytes is about the size of an empty window's structs.
-const rankingBytes = 1 << 10
-
-// overhead returns the memory used by the window's ranking structures.
-func (w *ranking) overhead() int {
-	return 4*(cap(w.order.Off)+cap(w.keys.Off)+cap(w.heads)+cap(w.next)) + 8*cap(w.keys.Hash) + 16*(cap(w.heaps)+cap(w.places)) +
-		cap(w.order.Data) + cap(w.evicted) + cap(w.keys.Data) + rankingBytes
-}
-
-func newRanking(b *Block, label int64) *ranking {
-	return &ranking{Block: b, label: label, order: columnar.Keys{Off: []int32{0}}, keys: columnar.Keys{Off: []int32{0}}}
-}
-
-// reset empties the window and keeps its memory.
-func (w *ranking) reset(label int64) {
-	w.Block.reset()
-	w.label, w.live, w.saved = label, 0, 0
-	w.order.Off, w.order.Data, w.evicted = w.order.Off[:1], w.order.Data[:0], w.evicted[:0]
-	w.keys.Off, w.keys.Data, w.keys.Hash = w.keys.Off[:1], w.keys.Data[:0], w.keys.Hash[:0]
-	clear(w.heads)
-	w.next, w.heaps, w.places = w.next[:0], w.heaps[:0], w.places[:0]
 }
 
 // fill ranks the rows of a window's block.
@@ -158,6 +117,7 @@ func (r *Ranked) Add(label int64, b *columnar.Batch, rows []int32, order *column
 	}
 	w := r.window(label)
 	r.rows, r.of = r.rows[:0], r.of[:0]
+	w.prefetch(b.Keys.Hash, rows)
 	for _, i := range rows {
 		k := w.find(b.Keys.Hash[i], b.Keys.Key(i))
 		if k < 0 || w.heaps[k].count < r.limit || !w.ranksBelow(k, order.Key(i)) {
@@ -191,52 +151,6 @@ func (r *Ranked) FlushIfFull() error {
 	return r.Flush()
 }
 
-// find returns the index of a key, or -1.
-func (w *ranking) find(hash uint64, key []byte) int32 {
-	if len(w.heads) == 0 {
-		return -1
-	}
-	for k := w.heads[hash&uint64(len(w.heads)-1)]; k > 0; k = w.next[k-1] {
-		if w.keys.Hash[k-1] == hash && bytes.Equal(w.keys.Key(k-1), key) {
-			return k - 1
-		}
-	}
-	return -1
-}
-
-// rank adds a row to its key, which is new if k is negative.
-func (w *ranking) rank(row, k int32, order []byte, r *Ranked) {
-	w.order.Data = append(w.order.Data, order...)
-	w.order.Off = append(w.order.Off, int32(len(w.order.Data)))
-	w.evicted = append(w.evicted, false)
-	if k < 0 {
-		k = w.addKey(row)
-	}
-	h, p := &w.heaps[k], place{orderPrefix(order), row}
-	if h.count < r.limit {
-		w.push(h, p, r)
-		w.live++
-	} else {
-		w.evicted[w.replaceWorst(h, p, r)] = true
-	}
-}
-
-// addKey adds the key of a row and returns its index.
-func (w *ranking) addKey(row int32) int32 {
-	w.heaps, w.next = append(w.heaps, rankHeap{}), append(w.next, 0)
-	w.keys.Hash, w.keys.Data = append(w.keys.Hash, w.Keys.Hash[row]), append(w.keys.Data, w.Keys.Key(row)...)
-	w.keys.Off = append(w.keys.Off, int32(len(w.keys.Data)))
-	first := len(w.heaps) - 1
-	if len(w.heaps) > len(w.heads) {
-		w.heads, first = make([]int32, max(64, 2*len(w.heads))), 0
-	}
-	for k := first; k < len(w.heaps); k++ {
-		head := &w.heads[w.keys.Hash[k]&uint64(len(w.heads)-1)]
-		w.next[k], *head = *head, int32(k)+1
-	}
-	return int32(len(w.heaps) - 1)
-}
-
 // Release drops the windows that are due, earliest first. due also returns the event time of a
 // window's results. fn gets their rows, ordered by key and rank, with the 1-based ranks; both are
 // valid only during the call. A batch can span several windows.
@@ -258,14 +172,13 @@ func (r *Ranked) Release(due func(label int64) (at int64, ok bool), fn func(b *c
 
 // collect adds a window's live rows to the results, and emits each full batch.
 func (r *Ranked) collect(w *ranking, at int64, fn func(b *columnar.Batch, ranks []int64) error) error {
-	r.of, r.rows = statekey.Iota(r.of[:0], len(w.heaps)), r.rows[:0]
-	slices.SortFunc(r.of, func(a, b int32) int { return bytes.Compare(w.keys.Key(a), w.keys.Key(b)) })
-	for n, k := range r.of {
-		places := w.worstFirst(&w.heaps[k], r)
+	r.sorted, r.rows = w.sortKeys(r.sorted[:0]), r.rows[:0]
+	for n, k := range r.sorted {
+		places := w.worstFirst(&w.heaps[k.row], r)
 		for i, p := range slices.Backward(places) {
 			r.rows, r.ranks = append(r.rows, p.row), append(r.ranks, int64(len(places)-i))
 		}
-		if len(r.ranks) < batchRows && n < len(r.of)-1 {
+		if len(r.ranks) < batchRows && n < len(r.sorted)-1 {
 			continue
 		}
 		from := r.out.Len()
@@ -322,14 +235,4 @@ func (r *Ranked) Flush() error {
 		w.saved = w.Len()
 	}
 	return nil
-}
-
-// appendLive appends the indexes of the live rows, starting at from.
-func (w *ranking) appendLive(rows []int32, from int) []int32 {
-	for i := from; i < w.Len(); i++ {
-		if !w.evicted[i] {
-			rows = append(rows, int32(i))
-		}
-	}
-	return rows
 }

@@ -20,10 +20,10 @@ type matcher struct {
 
 // joinedTable is the table's side of a join.
 type joinedTable interface {
-	// Begin must precede a series of calls to Find.
-	Begin()
-	// Find returns the non-key columns of a key's row as of time t.
-	Find(partition int32, key []byte, t int64) (row []byte, ok bool)
+	// Locate looks up the keys of a batch.
+	Locate(b *columnar.Batch)
+	// Row returns the non-key columns of the match of that batch's n-th selected row.
+	Row(n int) (row []byte, ok bool)
 }
 
 // State spaces of a join with a table. Those below belong to the table.
@@ -34,15 +34,13 @@ const (
 
 // join looks up each row in the table and emits the results.
 func (j *matcher) join(b *columnar.Batch, out operators.Output) error {
-	j.table.Begin()
+	j.table.Locate(b)
+	n := -1
 	for i := range b.Selected() {
-		t := int64(0)
-		if b.EventTime != nil {
-			t = b.EventTime[i]
-		}
+		n++
 		row, met := []byte(nil), false
 		if !hasNull(b, j.key, i) {
-			row, met = j.table.Find(b.Keys.Partition[i], b.Keys.Key(i), t)
+			row, met = j.table.Row(n)
 		}
 		if !met && !j.outer {
 			continue

@@ -35,6 +35,7 @@ type Latest struct {
 	state    *statestore.Tables // one table, the rows by key
 	rows     *statestore.Table  // the only table in state
 	deletes  *statestore.Tables // tombstoned keys, by the end of an event-time interval
+	sel      []int32
 	slots    []statestore.Slot
 	one      [1]statestore.Slot
 	key      []byte

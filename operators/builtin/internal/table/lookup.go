@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -16,13 +17,19 @@ func NewLookup(schema *columnar.Schema, key []int) *Latest {
 	return newLatest(schema, key, nil, -1, -1)
 }
 
-// Begin must precede a series of calls to Find.
-func (l *Latest) Begin() { l.rows = l.state.At(0) }
+// Locate looks up the keys of a batch, for Row. That is faster than one at a time.
+func (l *Latest) Locate(b *columnar.Batch) {
+	l.rows, l.sel = l.state.At(0), slices.AppendSeq(l.sel[:0], b.Selected())
+	l.slots = slices.Grow(l.slots[:0], len(l.sel))[:len(l.sel)]
+	l.rows.FindAll((*statestore.Keys)(b.Keys), l.sel, l.slots)
+}
 
-// Find returns the row of a key, without the key's columns. It is the same at any time.
-func (l *Latest) Find(partition int32, key []byte, _ int64) ([]byte, bool) {
-	at, ok := l.rows.Find(partition, key)
-	if !ok || l.rows.Words()[at+latestKind] != holdsRow {
+// Row returns the match of the n-th selected row of the located batch, without the key's columns.
+func (l *Latest) Row(n int) ([]byte, bool) { return l.row(l.slots[n]) }
+
+// row returns the row in a slot, which is 0 for a missing key.
+func (l *Latest) row(at statestore.Slot) ([]byte, bool) {
+	if at == 0 || l.rows.Words()[at+latestKind] != holdsRow {
 		return nil, false
 	}
 	return l.rows.Blob(at, latestValues), true
@@ -33,7 +40,7 @@ func (l *Latest) Find(partition int32, key []byte, _ int64) ([]byte, bool) {
 // Inserts and retractions can arrive from several tasks in any order, so a row is removed
 // only when an identical row has been retracted as often as it was inserted.
 func (l *Latest) ApplyComputed(b *columnar.Batch) error {
-	l.Begin()
+	l.rows = l.state.At(0)
 	l.values.Of(b, l.others)
 	for i := range b.Selected() {
 		row := l.values.Key(i)

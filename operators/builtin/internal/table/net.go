@@ -31,7 +31,7 @@ type rowSum struct {
 
 // Add records the changes of a batch, under the given keys. Their partitions are those of b.Keys.
 func (n *NetChanges) Add(b *columnar.Batch, keys, rows *columnar.Keys) {
-	n.reserve(b.Len())
+	n.reserve(b.Len(), len(keys.Data), len(rows.Data))
 	mask, sum := uint64(len(n.index)-1), uint64(0)
 	for i := range b.Selected() { // no branch depends on these loads, so they overlap
 		sum += n.index[keys.Hash[i]&mask]
@@ -55,11 +55,14 @@ func (n *NetChanges) Add(b *columnar.Batch, keys, rows *columnar.Keys) {
 	}
 }
 
-// reserve makes room in the index for more keys.
-func (n *NetChanges) reserve(more int) {
-	if len(n.Keys.Off) == 0 {
-		n.Keys.Off = append(n.Keys.Off, 0)
+// reserve makes room for more changes, whose keys and rows have the given sizes.
+func (n *NetChanges) reserve(more, keyBytes, rowBytes int) {
+	k := &n.Keys
+	if len(k.Off) == 0 {
+		k.Off = append(k.Off, 0)
 	}
+	k.Off, k.Data, k.Hash, k.Partition = double(k.Off, more), double(k.Data, keyBytes), double(k.Hash, more), double(k.Partition, more)
+	n.newest, n.sums, n.rows.ends, n.rows.data = double(n.newest, more), double(n.sums, more), double(n.rows.ends, more), double(n.rows.data, rowBytes)
 	size := max(len(n.index), 16)
 	for size < 2*(n.Len()+more) {
 		size *= 2
@@ -72,6 +75,15 @@ func (n *NetChanges) reserve(more int) {
 	for k, hash := range n.Keys.Hash {
 		*n.probe(hash, n.Keys.Key(int32(k))) = hash<<32 | uint64(k+1)
 	}
+}
+
+// double makes room for more elements. append would add only a quarter, and so copy a large epoch
+// four times over.
+func double[T any](s []T, more int) []T {
+	if len(s)+more <= cap(s) {
+		return s
+	}
+	return append(make([]T, 0, 2*len(s)+more), s...)
 }
 
 // probe returns the entry of a key, or the empty one that it would take.

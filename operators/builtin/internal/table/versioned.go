@@ -33,6 +33,8 @@ type Versioned struct {
 	keys  statekey.Builder
 	now   []int32 // rows of a batch before the horizon
 	ahead []int32 // the other rows
+
+	located *columnar.Batch
 }
 
 // history holds one key's changes after the horizon.
@@ -81,15 +83,15 @@ func (p *Versioned) Open(v *statestore.View) (err error) {
 		return err
 	}
 	p.horizon, p.by = operators.SinceEver, map[string]*history{}
-	p.Begin()
+	p.begin()
 	for _, slot := range p.later.Slots(nil) {
 		p.index(p.read(slot))
 	}
 	return nil
 }
 
-// Begin must precede a series of calls to Find.
-func (p *Versioned) Begin() {
+// begin fetches the epoch's tables.
+func (p *Versioned) begin() {
 	p.rows.rows, p.later = p.rows.state.At(0), p.state.At(0)
 }
 
@@ -137,7 +139,7 @@ func (p *Versioned) unindex(c change, key []byte) {
 
 // Apply applies a batch of changes, and reports those that fail to out.
 func (p *Versioned) Apply(b *columnar.Batch, out operators.Output) error {
-	p.Begin()
+	p.begin()
 	p.now, p.ahead = p.now[:0], p.ahead[:0]
 	for i := range b.Selected() {
 		if b.EventTime[i] < p.horizon {
@@ -200,7 +202,8 @@ func (p *Versioned) keep(b *columnar.Batch, out operators.Output) error {
 func (p *Versioned) lastRead(partition int32, key []byte) ([]byte, bool) {
 	h := p.by[string(key)]
 	if h == nil {
-		return p.rows.Find(partition, key, p.horizon)
+		at, _ := p.rows.rows.Find(partition, key)
+		return p.rows.row(at)
 	}
 	if h.lastRead.slot == 0 {
 		h.lastRead = slices.MaxFunc(h.Items(change.compare), func(a, b change) int { return cmp.Compare(a.offset, b.offset) })
@@ -209,22 +212,32 @@ func (p *Versioned) lastRead(partition int32, key []byte) ([]byte, bool) {
 	return p.later.Blob(slot, 0), p.later.Words()[slot] == holdsRow
 }
 
-// Find returns the non-key columns of a key's row as of time t.
-func (p *Versioned) Find(partition int32, key []byte, t int64) ([]byte, bool) {
-	var list []change
-	if h := p.by[string(key)]; h != nil {
-		list = h.Items(change.compare)
+// Locate looks up the keys of a batch, for Row. The batch must stay valid until then.
+func (p *Versioned) Locate(b *columnar.Batch) {
+	p.begin()
+	p.rows.Locate(b)
+	p.located = b
+}
+
+// Row returns the match of the n-th selected row of the located batch as of its event time,
+// without the key's columns.
+func (p *Versioned) Row(n int) ([]byte, bool) {
+	i := p.rows.sel[n]
+	h := p.by[string(p.located.Keys.Key(i))]
+	if h == nil {
+		return p.rows.Row(n)
 	}
-	n, _ := slices.BinarySearchFunc(list, t, func(c change, t int64) int {
+	list := h.Items(change.compare)
+	valid, _ := slices.BinarySearchFunc(list, p.located.EventTime[i], func(c change, t int64) int {
 		if c.time <= t {
 			return -1
 		}
 		return 1
 	})
-	if n == 0 {
-		return p.rows.Find(partition, key, t)
+	if valid == 0 {
+		return p.rows.Row(n)
 	}
-	slot := list[n-1].slot
+	slot := list[valid-1].slot
 	return p.later.Blob(slot, 0), p.later.Words()[slot] == holdsRow
 }
 
@@ -236,7 +249,7 @@ func (p *Versioned) Advance(watermark int64) error {
 		return nil
 	}
 	p.horizon = to
-	p.Begin()
+	p.begin()
 	for len(p.queue) > 0 && p.queue[0].time < p.horizon {
 		if err := p.promote(p.queue.pop()); err != nil {
 			return err
