@@ -138,7 +138,7 @@ func TestAllocations(t *testing.T) {
 		`format_time(at, "2006-01-02 15:04", "Europe/Berlin")`, `parse_time(format_time(at, "2006-01-02 -0700"), "2006-01-02 -0700")`,
 		`any(items, .qty > qty)`, `all(items, .sku in ["a", channel])`, `sum(items, .price * .qty)`, `len(filter(items, .qty > 50))`,
 		`filter(items, .qty > 50)`, `map(items, {{sku: upper(.sku), n: #index}})`, `max(map(items, .price))`, `items[0].sku`,
-		`last(split(line, " "))`, `json(items)`, `fromJSON(string(payload))`,
+		`last(split(line, " "))`, `uniq(map(items, .qty))`, `json(items)`, `fromJSON(string(payload))`,
 	} {
 		p, err := Compile(text, schema, Options{})
 		if err != nil {

@@ -2,12 +2,14 @@ package expr
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -112,10 +114,13 @@ func split(e *Eval, args []value) (value, error) {
 
 // splitPart returns part i of s, as split(s, sep)[i].
 func splitPart(s, sep string, i int64) (string, error) {
+	if i == -1 && len(sep) == 1 { // a longer separator can overlap itself
+		return s[strings.LastIndexByte(s, sep[0])+1:], nil
+	}
 	if i < 0 {
 		n := int64(strings.Count(s, sep)) + 1
 		if sep == "" {
-			n = int64(utf8.RuneCountInString(s))
+			n = runeCount(s)
 		}
 		if i += n; i < 0 {
 			return "", errNull
@@ -128,6 +133,9 @@ func splitPart(s, sep string, i int64) (string, error) {
 		}
 		return s[start : start+runeOffset(s[start:], 1)], nil
 	}
+	if len(sep) == 1 {
+		s, i = skipParts(s, sep[0], i)
+	}
 	for ; i > 0; i-- {
 		_, rest, found := strings.Cut(s, sep)
 		if !found {
@@ -137,6 +145,24 @@ func splitPart(s, sep string, i int64) (string, error) {
 	}
 	part, _, _ := strings.Cut(s, sep)
 	return part, nil
+}
+
+// skipParts drops up to n parts of s, looking at eight bytes at a time. It returns the rest, which
+// can begin within a part if some remain to be dropped, and their number.
+func skipParts(s string, sep byte, n int64) (string, int64) {
+	for ; n > 0 && len(s) >= 8; s = s[8:] {
+		w := binary.LittleEndian.Uint64(scalar.Text(s)) ^ eachByte*uint64(sep)
+		found := ^((w&^highBits + ^uint64(highBits)) | w) & highBits
+		count := int64(bits.OnesCount64(found))
+		if count >= n {
+			for ; n > 1; n-- {
+				found &= found - 1
+			}
+			return s[bits.TrailingZeros64(found)/8+1:], 0
+		}
+		n -= count
+	}
+	return s, n
 }
 
 // checkEnd types first and last. Like a JSON member, they are null for JSON of another kind.
@@ -266,13 +292,19 @@ func checkUniq(c *checker, cl *call) (node, *Error) {
 	return c.strictCall(shapeOf(args[0]), spanOf(cl.at), rearrange(uniq), args...), nil
 }
 
+type bucket struct {
+	text   string
+	number float64
+}
+
 // uniq compares an element only with those of the same text or about the same number.
 func uniq(e *Eval, elems, _ []value) ([]value, error) {
-	type bucket struct {
-		text   string
-		number float64
+	if len(e.buckets) > 64 || e.buckets == nil { // clearing costs as much as the map has ever held
+		e.buckets = map[bucket]int{}
 	}
-	seen, kept := map[bucket][]int{}, elems[:0]
+	clear(e.buckets)
+	kept := elems[:0]
+	e.order = e.order[:0] // by element of kept: 1 + the next in its bucket, or 0
 next:
 	for _, v := range elems {
 		var b bucket
@@ -285,9 +317,10 @@ next:
 		default:
 			b.number = float64(v.i)
 		}
-		for n, i := range seen[b] {
-			same, err := e.equal(&v, &kept[i])
-			if err = cmp.Or(err, e.step(min(n, 1))); err != nil {
+		last := 0
+		for i := e.buckets[b]; i != 0; last, i = i, e.order[i-1] {
+			same, err := e.equal(&v, &kept[i-1])
+			if err = cmp.Or(err, e.step(min(last, 1))); err != nil {
 				return nil, err
 			}
 			if same {
@@ -297,7 +330,11 @@ next:
 		if err := e.work(len(b.text)); err != nil {
 			return nil, err
 		}
-		seen[b], kept = append(seen[b], len(kept)), append(kept, v)
+		if kept, e.order = append(kept, v), append(e.order, 0); last == 0 {
+			e.buckets[b] = len(kept)
+		} else {
+			e.order[last-1] = len(kept)
+		}
 	}
 	return kept, nil
 }

@@ -1,12 +1,15 @@
 package expr
 
 import (
+	"encoding/binary"
 	"errors"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/zeebo/xxh3"
+
+	"github.com/millrace/millrace/internal/scalar"
 )
 
 var stringFunctions = []builtin{
@@ -106,8 +109,26 @@ var stringFunctions = []builtin{
 	},
 }
 
-func runeLen(s string) (int64, error) { return int64(utf8.RuneCountInString(s)), nil }
+func runeLen(s string) (int64, error) { return runeCount(s), nil }
 func byteLen(s string) (int64, error) { return int64(len(s)), nil }
+
+const (
+	eachByte = 0x0101010101010101
+	highBits = 0x80 * eachByte
+)
+
+// asciiPrefix returns how many bytes at the start of s are ASCII, rounded down to a multiple of eight.
+func asciiPrefix(s string) (n int) {
+	for b := scalar.Text(s); len(b) >= 8 && binary.LittleEndian.Uint64(b)&highBits == 0; b = b[8:] {
+		n += 8
+	}
+	return n
+}
+
+func runeCount(s string) int64 {
+	n := asciiPrefix(s)
+	return int64(n + utf8.RuneCountInString(s[n:]))
+}
 
 func lower(dst []byte, s string) ([]byte, error) {
 	return appendMapped(dst, s, 'A', unicode.ToLower), nil
@@ -120,7 +141,14 @@ func upper(dst []byte, s string) ([]byte, error) {
 // appendMapped appends s with f applied to every character. Of ASCII, only the 26
 // letters from first on change, and they change by one bit.
 func appendMapped(dst []byte, s string, first byte, f func(rune) rune) []byte {
-	for i := range len(s) {
+	skip := asciiPrefix(s)
+	from, beyond := eachByte*uint64(0x80-first), eachByte*uint64(0x80-first-26)
+	for i := 0; i < skip; i += 8 {
+		w := binary.LittleEndian.Uint64(scalar.Text(s[i:]))
+		letters := (w + from) &^ (w + beyond) & highBits
+		dst = binary.LittleEndian.AppendUint64(dst, w^letters>>2)
+	}
+	for i := skip; i < len(s); i++ {
 		c := s[i]
 		if c >= utf8.RuneSelf {
 			for _, r := range s[i:] {
@@ -196,7 +224,7 @@ func runeIndex(s string, at int) int64 {
 	if at < 0 {
 		return -1
 	}
-	return int64(utf8.RuneCountInString(s[:at]))
+	return runeCount(s[:at])
 }
 
 func substrFrom(s string, from int64) (string, error) {
@@ -208,7 +236,7 @@ func substr(s string, from, n int64) (string, error) {
 		return "", nil
 	}
 	if from < 0 {
-		from = max(0, from+int64(utf8.RuneCountInString(s)))
+		from = max(0, from+runeCount(s))
 	}
 	start := runeOffset(s, from)
 	s = s[start:]
@@ -220,9 +248,11 @@ func runeOffset(s string, n int64) int {
 	if n >= int64(len(s)) {
 		return len(s)
 	}
-	for at := range s {
+	skip := asciiPrefix(s[:n])
+	n -= int64(skip)
+	for at := range s[skip:] {
 		if n == 0 {
-			return at
+			return skip + at
 		}
 		n--
 	}

@@ -1,6 +1,8 @@
 package expr
 
 import (
+	"slices"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
@@ -109,7 +111,7 @@ func (e *Eval) runLists(sel []int32, mode Mode) (arrow.Array, error) {
 			v, fault = e.p.root.row(e, i)
 		}
 		if fault == nil {
-			if err := w.write(&w.column, e.p.shape, v); err != nil {
+			if err := w.write(&w.column, e.p.shape, &v); err != nil {
 				w.column.Truncate(int(i))
 				fault = e.fault(e.p.root.info(), err.Error())
 			}
@@ -126,10 +128,13 @@ func (e *Eval) runLists(sel []int32, mode Mode) (arrow.Array, error) {
 }
 
 // write appends a tagged value to a column. s is the column's shape.
-func (w *listWriter) write(to *columnar.Buffer, s *shape, v value) error {
-	v, err := v.as(s.kind)
-	if err != nil {
-		return err
+func (w *listWriter) write(to *columnar.Buffer, s *shape, v *value) (err error) {
+	if v.k != s.kind && !v.null {
+		widened, err := v.as(s.kind)
+		if err != nil {
+			return err
+		}
+		v = &widened
 	}
 	if w.left -= 8 + len(v.s); w.left < 0 {
 		return errTooMuchText
@@ -138,7 +143,7 @@ func (w *listWriter) write(to *columnar.Buffer, s *shape, v value) error {
 	case v.null:
 		to.AppendNull()
 	case s.kind == kAny:
-		w.json, err = appendOriginalJSON(w.json[:0], &v)
+		w.json, err = appendOriginalJSON(w.json[:0], v)
 		w.left -= max(0, len(w.json)-len(v.s))
 		to.AppendBytes(w.json)
 	case s.kind == kList:
@@ -159,19 +164,21 @@ func (w *listWriter) write(to *columnar.Buffer, s *shape, v value) error {
 func (w *listWriter) writeElements(columns []*columnar.Buffer, s *shape, elems []value) (err error) {
 	for i := 0; i < len(elems) && err == nil; i++ {
 		if s.kind == kObject {
-			err = w.writeObject(columns, s, elems[i])
+			err = w.writeObject(columns, s, &elems[i])
 		} else {
-			err = w.write(columns[0], s, elems[i])
+			err = w.write(columns[0], s, &elems[i])
 		}
 	}
 	return err
 }
 
-func (w *listWriter) writeObject(columns []*columnar.Buffer, s *shape, v value) (err error) {
+func (w *listWriter) writeObject(columns []*columnar.Buffer, s *shape, v *value) (err error) {
 	for _, f := range s.fields {
-		member := nullValue
+		member := &nullValue
 		if !v.null {
-			member, _ = v.member(f.name)
+			if i, ok := slices.BinarySearch(v.x.names, f.name); ok {
+				member = &v.x.values[i]
+			}
 		}
 		if f.column < 0 {
 			err = w.writeObject(columns, f.shape, member)

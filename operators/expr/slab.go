@@ -32,9 +32,10 @@ type rowMemory struct {
 	composites slab[composite]
 
 	// Scratch.
-	order      []int   // of objectValue
-	flat       []value // of leaves and jsonElements
-	openValues []value // the parts so far of the arrays and objects that decodeJSON is in
+	order      []int          // of objectValue and uniq
+	buckets    map[bucket]int // of uniq: 1 + the first element in each
+	flat       []value        // of leaves and jsonElements
+	openValues []value        // the parts so far of the arrays and objects that decodeJSON is in
 	openNames  []string
 	json       []byte // of toJSON
 }
