@@ -105,7 +105,7 @@ var optionFields = []spec.Field{
 	{Name: "state_partitions", Type: spec.Int, Default: "16", Min: "1", Max: "1024",
 		Doc: "The number of partitions that keyed state is hashed into. It cannot change while the pipeline has state."},
 	{Name: "epoch_min", Type: spec.Duration, Default: "1ms", Min: "1ms", Max: "1m",
-		Doc: "The shortest time between commits while the pipeline keeps up with its input. It also waits as long as two commits take, but never beyond `epoch_max`. A higher value means later results and fewer transactions."},
+		Doc: "The shortest time between commits while the pipeline keeps up with its input. It also waits as long as a commit takes, but never beyond `epoch_max`. A higher value means later results and fewer transactions."},
 	{Name: "epoch_max", Type: spec.Duration, Default: "200ms", Min: "5ms", Max: "1m",
 		Doc: "The longest time between commits. A pipeline that has caught up with its input commits sooner, and an idle one not at all."},
 	{Name: "uncommitted_max_bytes", Type: spec.Size, Default: "64MiB", Min: "64KiB", Max: "4GiB",

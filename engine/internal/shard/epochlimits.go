@@ -67,10 +67,10 @@ func (c *commitTimes) median() time.Duration {
 }
 
 // shortestEpoch returns when an epoch may end because its input has caught up: after epoch_min, and
-// after the time of two commits, so that a slow log or sink gets fewer. Tasks pause during a commit.
+// after the time of a commit, so that a slow log or sink gets fewer. Tasks pause during a commit.
 // If they need that time, they fall behind, and the next epoch lasts until they have caught up.
 func (c *commitTimes) shortestEpoch(epochMin time.Duration) time.Duration {
-	return max(epochMin, time.Millisecond, 2*c.median())
+	return max(epochMin, time.Millisecond, c.median())
 }
 
 // epochMemory limits an epoch to half of the state's free memory. Undo lists, and the committed windows

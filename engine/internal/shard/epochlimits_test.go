@@ -56,7 +56,7 @@ func TestEpochTakesHalfOfTheFreeMemory(t *testing.T) {
 func TestShortestEpoch(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct{ epochMin, commit, want time.Duration }{
-		{0, 0, ms}, {ms, ms / 10, ms}, {ms, 3 * ms, 6 * ms}, {50 * ms, 3 * ms, 50 * ms}, {50 * ms, 40 * ms, 80 * ms},
+		{0, 0, ms}, {ms, ms / 10, ms}, {ms, 3 * ms, 3 * ms}, {50 * ms, 3 * ms, 50 * ms}, {50 * ms, 80 * ms, 80 * ms},
 	} {
 		var times commitTimes
 		for _, took := range []time.Duration{c.commit, time.Second, c.commit} { // one slow commit changes nothing
