@@ -153,10 +153,10 @@ func (d *jsonDecoder) document(v []byte) error {
 }
 
 // object reads the members of the object at p and returns the index after it. Most of a pipeline's
-// time can go into this loop, so the shortcuts stand in it and not behind a call.
+// time can go into this loop, so it avoids calls for what is most common.
 func (d *jsonDecoder) object(o *jsonObject, v []byte, p int) (_ int, err error) {
 	for part := &o.layout.start; ; {
-		if next := part.next; p+next.need <= len(v) && next.endsAt(v, p) && next.middleAt(v, p) {
+		if next := part.next; next.endsAt(v, p) && next.middleAt(v, p) {
 			part, p = next, p+next.size
 		} else if p < len(v) && v[p] == '}' {
 			return p + 1, nil
@@ -166,22 +166,20 @@ func (d *jsonDecoder) object(o *jsonObject, v []byte, p int) (_ int, err error) 
 			return p, err
 		}
 
-		f, end := part.field, 0
-		switch {
-		case f == nil && part.object != nil:
-		case f == nil && v[p] == '"':
-			end = jsonscan.SkipString(v, p+1)
-		case f == nil:
-			if p+9 <= len(v) {
-				if n := jsonscan.ScalarEnd(jsonscan.Word(v, p)); n > 0 && (v[p+n] == ',' || v[p+n] == '}') {
-					end = p + n
-				}
+		end := 0
+		if f := part.field; f == nil {
+			if part.object == nil {
+				end = jsonscan.SkipPlain(v, p)
 			}
-		case f.seen == d.row:
-		default:
-			if end = f.read(v, p); end > 0 {
-				f.seen = d.row
-				d.found++
+		} else if f.seen != d.row {
+			if f.shortcut != columnar.Int64 {
+				end = f.read(v, p)
+			} else if n, after := jsonscan.ShortDigits(v, p); endsNumber(v, after) { // as read does
+				f.col.AppendInt64(n)
+				end = after
+			}
+			if end > 0 {
+				f.seen, d.found = d.row, d.found+1
 			}
 		}
 		if end == 0 {

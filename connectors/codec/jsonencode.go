@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"unicode/utf8"
+	"unsafe"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -90,8 +91,15 @@ func (e *jsonEncoder) Encode(dst []byte, b *columnar.Batch, row int32) ([]byte, 
 		c.bind(b.Cols[c.at])
 		dst, closed = appendPart(dst, c.before[:cap(c.before)], closed, len(c.before)), 0
 		var err error
-		if dst, err = c.json(dst, int(row)); err != nil {
-			return dst[:begin], fmt.Errorf("column %s: %w", c.name, err)
+		switch { // the first two cases save a call
+		case c.only == columnar.Int64 && c.i64[row] >= 0:
+			dst = appendUint(dst, uint64(c.i64[row]))
+		case c.only == columnar.String:
+			dst = c.string(dst, int(row))
+		default:
+			if dst, err = c.json(dst, int(row)); err != nil {
+				return dst[:begin], fmt.Errorf("column %s: %w", c.name, err)
+			}
 		}
 	}
 	return appendPart(dst, e.tail[:cap(e.tail)], closed, len(e.tail)), nil
@@ -138,7 +146,7 @@ type valueWriter struct {
 	time timeWriter
 
 	col   arrow.Array
-	nulls bool
+	only  columnar.Kind // of all values; Invalid if some are null
 	i64   []int64
 	f64   []float64
 	off   []int32
@@ -158,13 +166,17 @@ func newValueWriter(t columnar.Type) valueWriter {
 }
 
 func (w *valueWriter) bind(col arrow.Array) {
-	if w.col != col {
+	type words = [2]uintptr // arrays are pointers, and comparing interfaces is a call
+	if *(*words)(unsafe.Pointer(&w.col)) != *(*words)(unsafe.Pointer(&col)) {
 		w.rebind(col)
 	}
 }
 
 func (w *valueWriter) rebind(col arrow.Array) {
-	w.col, w.nulls, w.plainTo = col, col.NullN() > 0, 0
+	w.col, w.only, w.plainTo = col, w.typ.Kind, 0
+	if col.NullN() > 0 {
+		w.only = columnar.Invalid
+	}
 	switch a := col.(type) {
 	case *array.Int64, *array.Timestamp, *array.Decimal64:
 		w.i64 = columnar.Int64s(a)
@@ -191,7 +203,7 @@ func bytesOf(d arrow.ArrayData) []byte {
 	return nil
 }
 
-func (w *valueWriter) null(row int) bool { return w.nulls && w.col.IsNull(row) }
+func (w *valueWriter) null(row int) bool { return w.only == columnar.Invalid && w.col.IsNull(row) }
 
 func (w *valueWriter) bytes(row int) []byte { return w.data[w.off[row]:w.off[row+1]] }
 
@@ -279,7 +291,7 @@ func appendString(dst, s []byte) []byte {
 	}
 }
 
-// appendSpecial appends the first character of s, which is not plain.
+// appendSpecial appends the first character of s, which is not plain, or all up to the next in ASCII.
 func appendSpecial(dst, s []byte) (out, rest []byte) {
 	const hex = "0123456789abcdef"
 	switch c := s[0]; {
@@ -294,6 +306,15 @@ func appendSpecial(dst, s []byte) (out, rest []byte) {
 	case c < 0x20:
 		return append(dst, '\\', 'u', '0', '0', hex[c>>4], hex[c&15]), s[1:]
 	}
-	r, n := utf8.DecodeRune(s)
-	return utf8.AppendRune(dst, r), s[n:]
+	n := 1
+	for n < len(s) && s[n] >= utf8.RuneSelf {
+		n++
+	}
+	if utf8.Valid(s[:n]) {
+		return append(dst, s[:n]...), s[n:]
+	}
+	for _, r := range alias(s[:n]) {
+		dst = utf8.AppendRune(dst, r)
+	}
+	return dst, s[n:]
 }

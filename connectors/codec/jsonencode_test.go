@@ -156,6 +156,34 @@ func TestEncodeFollowsTheBatch(t *testing.T) {
 	}
 }
 
+// TestJSONEncodeStrings: rows in any order get the escapes of their own text, whatever their
+// neighbours in the column have, and nothing is allocated.
+func TestJSONEncodeStrings(t *testing.T) {
+	rng, schema := random(t), schemaOf(t, "s: string")
+	pieces := []string{`"`, "\n", "ä€", "\xe2\x82", "\xff", "a", "some plain words", strings.Repeat("x", 100)}
+	e, dst := newJSONEncoder(schema), make([]byte, 0, 1024)
+	for range 10 {
+		rows := make([][]any, 100)
+		for i := range rows {
+			text, from := "", min(rng.IntN(20), 5) // most rows are plain
+			for range rng.IntN(4) {
+				text += pieces[from+rng.IntN(len(pieces)-from)]
+			}
+			rows[i] = []any{text}
+		}
+		batch := batchOf(schema, rows...)
+		for _, row := range rng.Perm(len(rows)) {
+			want, _ := stdjson.Marshal(map[string]string{"s": string([]rune(rows[row][0].(string)))})
+			if got, err := e.Encode(dst, batch, int32(row)); err != nil || string(got) != string(want) {
+				t.Fatalf("%q is written as %s (%v), want %s", rows[row][0], got, err, want)
+			}
+		}
+		if n := testing.AllocsPerRun(50, func() { _, _ = e.Encode(dst, batch, rng.Int32N(100)) }); n > 0 {
+			t.Fatalf("%v allocations for a row", n)
+		}
+	}
+}
+
 func BenchmarkJSONEncode(b *testing.B) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	schema := schemaOf(b, "auction: int64, price: float64, channel: string, at: timestamp")

@@ -2,8 +2,10 @@ package codec
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math"
 	"math/bits"
+	"unsafe"
 
 	"github.com/millrace/millrace/internal/jsonscan"
 )
@@ -58,7 +60,7 @@ func (l *layout) find(before *layoutPart, v []byte, p int) *layoutPart {
 		return nil
 	}
 	for part := *l.bucket(v, p); part != nil; part = part.chain {
-		if part.at(v, p) {
+		if part.endsAt(v, p) && part.middleAt(v, p) || part.nearEndAt(v, p) {
 			before.next = part
 			return part
 		}
@@ -163,17 +165,15 @@ func newMatcher(text []byte) matcher {
 	return m
 }
 
-// at reports whether the text occurs at p, and at least one byte after it.
-func (m *matcher) at(v []byte, p int) bool {
-	if p+m.need > len(v) {
-		return p+m.size < len(v) && bytes.HasPrefix(v[p:], m.text)
-	}
-	return m.endsAt(v, p) && m.middleAt(v, p)
+// endsAt reports whether v has m.need bytes at p, and both words match. With middleAt, it finds the
+// text anywhere but near the end of v. Each is small enough to be inlined.
+func (m *matcher) endsAt(v []byte, p int) bool {
+	return p+m.need <= len(v) && ((uncheckedWord(v, p)^m.head)|(uncheckedWord(v, p+m.lastAt)^m.last))&m.mask == 0
 }
 
-// endsAt and middleAt are the halves of at. Each is small enough to be inlined.
-func (m *matcher) endsAt(v []byte, p int) bool {
-	return ((jsonscan.Word(v, p)^m.head)|(jsonscan.Word(v, p+m.lastAt)^m.last))&m.mask == 0
+// nearEndAt reports whether the text, and a byte after it, occur at a p that is too late for endsAt.
+func (m *matcher) nearEndAt(v []byte, p int) bool {
+	return p+m.need > len(v) && p+m.size < len(v) && string(v[p:p+m.size]) == string(m.text)
 }
 
 func (m *matcher) middleAt(v []byte, p int) bool {
@@ -183,4 +183,9 @@ func (m *matcher) middleAt(v []byte, p int) bool {
 		}
 	}
 	return true
+}
+
+// uncheckedWord is jsonscan.Word without its bounds checks, which the compiler cannot prove away.
+func uncheckedWord(v []byte, p int) uint64 {
+	return binary.LittleEndian.Uint64((*[8]byte)(unsafe.Add(unsafe.Pointer(unsafe.SliceData(v)), p))[:])
 }

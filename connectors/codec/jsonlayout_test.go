@@ -208,17 +208,18 @@ func TestMatcher(t *testing.T) {
 			text[i] = byte('a' + rng.IntN(26))
 		}
 		m := newMatcher(text)
+		at := func(v []byte, p int) bool { return m.endsAt(v, p) && m.middleAt(v, p) || m.nearEndAt(v, p) }
 		for behind := range 10 {
 			v := append(append([]byte("ab"), text...), make([]byte, 1+behind)...)
-			if !m.at(v, 2) {
+			if !at(v, 2) {
 				t.Fatalf("%q is not found in %q", text, v)
 			}
-			if m.at(v[:2+size], 2) {
+			if at(v[:2+size], 2) {
 				t.Fatalf("%q is found without a value after it", text)
 			}
 			for i := range text {
 				v[2+i] ^= 1
-				if m.at(v, 2) {
+				if at(v, 2) {
 					t.Fatalf("%q is found in %q", text, v)
 				}
 				v[2+i] ^= 1

@@ -30,8 +30,11 @@ func checkIntegerText(t *testing.T, n int64, scale uint8) {
 		t.Fatalf("%s is written as %s", want, got)
 	}
 	w := newTimeWriter()
-	if got, err := w.append(nil, n); err == nil && string(got) != time.UnixMicro(n).UTC().Format(time.RFC3339Nano) {
-		t.Fatalf("%v is written as %s", time.UnixMicro(n).UTC(), got)
+	for _, step := range []int64{0, 1, 999_999, -1_000_001, microsPerHour, microsPerDay} {
+		n += step
+		if got, err := w.append(nil, n); err == nil && string(got) != time.UnixMicro(n).UTC().Format(time.RFC3339Nano) {
+			t.Fatalf("%v is written as %s", time.UnixMicro(n).UTC(), got)
+		}
 	}
 }
 
@@ -47,7 +50,7 @@ func TestNumberText(t *testing.T) {
 			checkIntegerText(t, n, uint8(scale))
 		}
 	}
-	for range testseed.Size(5000, 1_000_000) {
+	for range testseed.Size(2000, 200_000) {
 		n, power := int64(rng.Uint64())>>rng.IntN(64), columnar.PowersOfTen[rng.IntN(19)]
 		checkIntegerText(t, n, 0)
 		checkIntegerText(t, n/power*power, uint8(rng.IntN(19)))

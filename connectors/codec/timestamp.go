@@ -37,43 +37,39 @@ var (
 )
 
 // timeWriter appends times as RFC 3339 in UTC with as many digits of a second as
-// are needed. It remembers the day that it wrote last, since most rows share it.
+// are needed. It remembers the day and the second that it wrote last, since most rows share them.
 type timeWriter struct {
-	day  int64
-	text [11]byte // "2026-01-31T" of day
+	day    int64
+	second int64    // in microseconds
+	text   [19]byte // "2026-01-31T10:00:00" of second
 }
 
-func newTimeWriter() timeWriter { return timeWriter{day: math.MinInt64} }
+func newTimeWriter() timeWriter { return timeWriter{day: math.MinInt64, second: endTime} }
 
 func (w *timeWriter) append(dst []byte, micros int64) ([]byte, error) {
 	if micros < minTime || micros >= endTime {
 		return dst, errTimeRange
 	}
-	day := calendar.FloorDiv(micros, microsPerDay)
-	if day != w.day {
-		w.remember(day)
+	if micros < w.second || micros >= w.second+microsPerSecond {
+		w.remember(micros)
 	}
-	rest := uint64(micros - day*microsPerDay)
-	second, fraction := uint32(rest/uint64(microsPerSecond)), rest%uint64(microsPerSecond)
-	const colons = ':'<<16 | ':'<<40
-	clock := spread(uint64(second/3600*1e6+second/60%60*1e3+second%60)) | asciiZeros | colons // hh0mm0ss
-	dst = binary.LittleEndian.AppendUint64(append(dst, w.text[:]...), clock)
-	if fraction != 0 {
-		dst = appendFraction(dst, fraction, 6)
+	dst = append(dst, w.text[:]...)
+	if micros != w.second {
+		dst = appendFraction(dst, uint64(micros-w.second), 6)
 	}
 	return append(dst, 'Z'), nil
 }
 
-func (w *timeWriter) remember(day int64) {
-	year, month, dom := calendar.Date(day)
-	t := append2(w.text[:0], year/100)
-	t = append2(t, year%100)
-	t = append(t, '-')
-	t = append2(t, month)
-	t = append(t, '-')
-	t = append2(t, dom)
-	_ = append(t, 'T') // in place: t is w.text
-	w.day = day
+func (w *timeWriter) remember(micros int64) {
+	day := calendar.FloorDiv(micros, microsPerDay)
+	if day != w.day {
+		year, month, dom := calendar.Date(day)
+		const dashes = ('0'-'-')<<32 | ('0'-'-')<<56
+		binary.LittleEndian.PutUint64(w.text[:], spread(uint64(year*1e4+month*10))+asciiZeros-dashes) // yyyy0mm0
+		w.day, w.text[8], w.text[9], w.text[10] = day, byte('0'+dom/10), byte('0'+dom%10), 'T'
+	}
+	second := uint32((micros - day*microsPerDay) / microsPerSecond)
+	const colons = ':'<<16 | ':'<<40
+	binary.LittleEndian.PutUint64(w.text[11:], spread(uint64(second/3600*1e6+second/60%60*1e3+second%60))|asciiZeros|colons) // hh0mm0ss
+	w.second = day*microsPerDay + int64(second)*microsPerSecond
 }
-
-func append2(dst []byte, n int64) []byte { return append(dst, byte('0'+n/10), byte('0'+n%10)) }

@@ -16,7 +16,7 @@ func ShortDigits(v []byte, p int) (n int64, end int) {
 		if count == 0 {
 			return 0, 0
 		}
-		return eightDigits(x << (64 - 8*count)), p + count
+		return eightDigits(x << (-8 * count & 63)), p + count
 	}
 	n = eightDigits(x)
 	if p+16 > len(v) {
@@ -26,7 +26,7 @@ func ShortDigits(v []byte, p int) (n int64, end int) {
 	if count = leadingDigits(x); count == 8 {
 		return fewDigits(v, p+8, n, p)
 	}
-	return n*tens[count] + eightDigits(x<<(64-8*count)), p + 8 + count
+	return n*tens[count&7] + eightDigits(x<<8<<((56-8*count)&63)), p + 8 + count
 }
 
 var tens = [8]int64{1, 10, 100, 1000, 10_000, 100_000, 1_000_000, 10_000_000}

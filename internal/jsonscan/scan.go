@@ -41,6 +41,14 @@ func below32(x uint64) uint64 { return (x - ones*0x20) & ^x & tops }
 // The caller checks that v has them.
 func Word(v []byte, p int) uint64 { return binary.LittleEndian.Uint64(v[p : p+8 : p+8]) }
 
+// paddedWord is Word for any index in v, with zeros after its end. v must have eight bytes.
+func paddedWord(v []byte, p int) uint64 {
+	if over := p + 8 - len(v); over > 0 {
+		return Word(v, len(v)-8) >> (8 * over & 63)
+	}
+	return Word(v, p)
+}
+
 // Errors that callers also find by themselves.
 var (
 	ErrUnclosed = errors.New("a string is not closed")
@@ -296,12 +304,27 @@ func SkipDeepValue(v []byte, p, maxDepth int) (int, error) {
 	return p, nil
 }
 
-// ScalarEnd returns the index of the first byte in x, a Word, that is not a digit, letter, point or
-// minus sign, or 8. It can also stop earlier, or pass bytes that SkipValue passes. So if the index
-// is above 0 and the byte is a comma or a closing bracket, SkipValue ends there too.
-func ScalarEnd(x uint64) int {
-	y := x | ones*0x20 // folds [ and ] into { and }
-	return bits.TrailingZeros64(((x-ones*'-')|(y+ones*(0x80-'{'))|((x^ones*':')-ones))&tops) / 8
+// SkipPlain is a quicker SkipValue for most strings, numbers and words. It returns 0 for other values.
+func SkipPlain(v []byte, p int) int {
+	if v[p] == '"' {
+		if p++; vectorized && len(v) >= vectorBytes { // SkipString, without the call
+			if p = vectorPlainEnd(v, p); is(v, p, '"') {
+				return p + 1
+			}
+		}
+		return wordSkipString(v, p)
+	}
+	for end := p; end < len(v) && len(v) >= 8; end += 8 {
+		x := paddedWord(v, end)
+		// Stop at least at spaces, quotes, commas, brackets and colons.
+		if hit := ((x - ones*'-') | ((x | ones*0x20) + ones*(0x80-'{')) | ((x ^ ones*':') - ones)) & tops; hit != 0 {
+			if end += bits.TrailingZeros64(hit) / 8; end > p && (is(v, end, ',') || is(v, end, '}')) {
+				return end
+			}
+			break
+		}
+	}
+	return 0
 }
 
 func skipNested(v []byte, p, maxDepth int) (int, error) {

@@ -34,9 +34,9 @@ func guarded(t testing.TB) []byte {
 
 // scanned is what the scanners find at an index.
 type scanned struct {
-	plainEnd, skipString, plainString, skipValue, validEnd int
-	plain                                                  bool
-	err                                                    error
+	plainEnd, skipString, plainString, skipValue, skipPlain, validEnd int
+	plain                                                             bool
+	err                                                               error
 }
 
 func scan(v []byte, p int, vector bool) (s scanned) {
@@ -45,6 +45,9 @@ func scan(v []byte, p int, vector bool) (s scanned) {
 	s.plainEnd, s.validEnd = PlainEnd(v, p), ValidEnd(v, p)
 	if p > 0 { // after the opening quote
 		s.skipString = SkipString(v, p)
+	}
+	if p < len(v) {
+		s.skipPlain = SkipPlain(v, p)
 	}
 	s.plainString, s.plain = PlainString(v, p)
 	s.skipValue, s.err = SkipValue(v, p)
