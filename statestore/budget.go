@@ -84,7 +84,7 @@ func (t *Task) dropSpares() {
 			for _, spare := range ts.spare {
 				v.uncharge(spare.size)
 			}
-			ts.spare = nil
+			ts.spare, ts.large = nil, 0
 		}
 	}
 }

@@ -39,10 +39,16 @@ type Tables struct {
 	dropped  []*Table // dropped in this epoch, in their committed state; at most one per namespace
 	toDelete []int64  // dropped by committed epochs, still in Pebble
 	spare    []*Table // memory of dropped tables
+	large    int      // spares above smallTable
 }
 
-// maxSpare bounds the dropped tables pooled for new windows.
-const maxSpare = 8
+// These bound the dropped tables pooled for new windows. One batch of a quiet stream opens thousands of
+// small ones.
+const (
+	maxSpare      = 4096
+	maxLargeSpare = 8
+	smallTable    = 2 << 10 // bytes
+)
 
 // Tables returns the table family in a space of the operator's state. Operators choose
 // spaces below OperatorSpaces. It fails if stored values do not match l, which the
@@ -152,10 +158,15 @@ func (ts *Tables) Drop(ns int64) {
 }
 
 func (ts *Tables) make(ns int64) *Table {
-	t := &Table{}
+	var t *Table
 	if n := len(ts.spare); n > 0 {
 		t = ts.spare[n-1]
 		ts.spare = ts.spare[:n-1]
+		if t.size > smallTable {
+			ts.large--
+		}
+	} else {
+		t = &Table{}
 	}
 	t.family, t.ns, t.width = ts, ns, uint32(rowHeader+ts.layout.Words)
 	ts.attach(t)
@@ -184,11 +195,14 @@ func (ts *Tables) detach(t *Table) {
 // recycle pools the memory of an unused table in a new struct, so that a running
 // checkpoint cannot mistake it for the old one.
 func (ts *Tables) recycle(t *Table) {
-	if len(ts.spare) < maxSpare {
+	if len(ts.spare) < maxSpare && (t.size <= smallTable || ts.large < maxLargeSpare) {
 		t.idx.clear()
 		spare := &Table{family: ts, rows: t.rows, free: t.free[:0], idx: t.idx, undo: t.undo[:0], arena: t.arena.emptied(), size: t.size}
 		_ = spare.account() // the next write fails if the budget is exceeded
 		ts.spare = append(ts.spare, spare)
+		if spare.size > smallTable {
+			ts.large++
+		}
 	} else {
 		ts.view.uncharge(t.size)
 	}

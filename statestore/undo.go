@@ -43,7 +43,7 @@ func (t *Table) save(id uint32, row []uint64) {
 		task.touched = append(task.touched, t)
 	}
 	if n+len(record) > cap(t.undo) {
-		t.undo = t.grow(t.undo, len(record), 1)[:n]
+		t.undo = t.grow(t.undo, len(record), 8)[:n]
 	}
 	t.undo = t.undo[:n+len(record)]
 	copy(t.undo[n:], record) // meta and the value follow each other in both
