@@ -31,6 +31,7 @@ const (
 	panesVersion     = 2 // hopping windows use panes; per-window tables are still read
 	histogramVersion = 3 // percentiles have adaptive histograms; the fixed ones are still read
 	carriedVersion   = 4 // sessions keep the elements of earlier panes in one namespace
+	undoVersion      = 5 // tumbling windows do not store the early results that they emitted
 )
 
 //go:embed aggregate.md
@@ -124,6 +125,9 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	if w.Gap > 0 && compute.elements > 0 {
 		plan.StateVersion, plan.OldestState = carriedVersion, windowsVersion
+	}
+	if w.Gap == 0 && emit == onChange {
+		plan.StateVersion, plan.OldestState = undoVersion, windowsVersion
 	}
 	if emit == onChange {
 		plan.Table = &operators.Table{Key: append(slices.Clone(by.Names), windowStart)}

@@ -34,12 +34,12 @@ func checkEarly(c *verb.Reader, w window.Assigner) {
 	}
 }
 
-// early emits the results of open windows as a table by key and window.
+// early emits the results of open windows as a table by key and window. It is the part that
+// earlyTumbling and earlySessions share.
 //
-// Emitted rows are kept in state so that they can be retracted. A tumbling window retracts
-// its own previous row. A session retracts all rows that start within it, because new input
-// can merge sessions or move a start earlier. Each input row belongs to one session, so
-// each emitted row is retracted once.
+// Its flush keeps emitted rows in state so that they can be retracted. A result retracts all rows that
+// start within it, because new input can merge sessions or move a start earlier. Each input row
+// belongs to one session, so each emitted row is retracted once.
 type early struct {
 	windowState
 	keys    int // number of leading key columns
@@ -55,7 +55,6 @@ type early struct {
 	out      table.Changes
 
 	changed   []statestore.Changed
-	slots     []statestore.Slot
 	key, upTo []byte
 	old       []emittedRow
 	oldKeys   []*columnar.Buffer
@@ -85,61 +84,6 @@ func newEarly(output *columnar.Schema, keys int, state windowState) *early {
 		cols: verb.NewBuffers(output.Columns), others: verb.AllColumns(output)[keys:]}
 	e.oldKeys, e.oldOthers = e.out.Cols[:keys], e.out.Cols[keys:]
 	return e
-}
-
-func (e *early) open(v *statestore.View) error {
-	e.emitted = v
-	return nil
-}
-
-// advance emits the tumbling windows that are final at a watermark.
-func (e *early) advance(watermark int64, out operators.Output, c *resultEmitter) error {
-	for {
-		label, found := e.panes.rows.First()
-		if !found || !e.windows.Due(label, watermark) {
-			return e.flush(out)
-		}
-		if err := e.addWindow(label, c.sorter.Sort(e.panes.rows.At(label)), true, out); err != nil {
-			return err
-		}
-		e.panes.drop(label)
-		e.traces.Drop(label)
-	}
-}
-
-// emitChanges emits the open tumbling windows that changed in this epoch.
-func (e *early) emitChanges(out operators.Output) error {
-	for _, label := range e.panes.rows.Namespaces(nil) {
-		_, e.changed = e.panes.rows.At(label).Changed(e.changed[:0])
-		e.slots = e.slots[:0]
-		for _, c := range e.changed {
-			e.slots = append(e.slots, c.Is)
-		}
-		if err := e.addWindow(label, e.slots, false, out); err != nil {
-			return err
-		}
-	}
-	return e.flush(out)
-}
-
-// addWindow queues the results of some keys of a tumbling window.
-func (e *early) addWindow(label int64, slots []statestore.Slot, final bool, out operators.Output) error {
-	t := e.panes.rows.At(label)
-	start, end := e.windows.Bounds(label)
-	for len(slots) > 0 {
-		n := min(len(slots), verb.ResultBatch-len(e.pending), statestore.PrefetchRows)
-		if e.traces.Has(label) {
-			for i, s := range slots[:n] {
-				e.contexts.Add(len(e.pending)+i, e.traces.Of(label, t, s))
-			}
-		}
-		t.Prefetch(slots[:n])
-		if err := e.add(t, earlyResult{first: start, last: start, final: final}, end, out, slots[:n]...); err != nil {
-			return err
-		}
-		slots = slots[n:]
-	}
-	return nil
 }
 
 // trace sets the trace context of the result that is added next.
@@ -179,10 +123,7 @@ func (e *early) flush(out operators.Output) error {
 	if len(e.pending) == 0 {
 		return nil
 	}
-	e.now.Cols, e.now.Rows, e.now.Traces = e.now.Cols[:0], len(e.pending), e.contexts.OrNil()
-	for _, c := range e.cols {
-		e.now.Cols = append(e.now.Cols, c.Array())
-	}
+	e.wrap()
 	e.text.Of(&e.now, e.others)
 	from := 0
 	for i, r := range e.pending {
@@ -191,12 +132,25 @@ func (e *early) flush(out operators.Output) error {
 		}
 		from = r.key
 	}
+	e.reset()
+	return e.out.Flush(out)
+}
+
+// wrap sets e.now to the pending results.
+func (e *early) wrap() {
+	e.now.Cols, e.now.Rows, e.now.Traces = e.now.Cols[:0], len(e.pending), e.contexts.OrNil()
+	for _, c := range e.cols {
+		e.now.Cols = append(e.now.Cols, c.Array())
+	}
+}
+
+// reset discards the pending results.
+func (e *early) reset() {
 	e.pending, e.groups = e.pending[:0], e.groups[:0]
 	e.contexts.Reset()
 	for _, c := range e.cols {
 		c.Reset(c.Type)
 	}
-	return e.out.Flush(out)
 }
 
 // replace retracts the rows that a result supersedes, then emits it.
@@ -241,18 +195,10 @@ func (e *early) replace(row int32, r earlyResult, group []byte, out operators.Ou
 	return e.emitted.Put(r.partition, emittedSpace, e.emittedKey(group, first), text)
 }
 
-// findOld sets e.old to the rows that a result supersedes. Only sessions need a scan, which makes the
-// store keep the rows sorted.
+// findOld sets e.old to the rows that a result supersedes.
 func (e *early) findOld(r earlyResult, group []byte) error {
 	e.old = e.old[:0]
 	first := columnar.OrderedInt64(r.first)
-	if e.windows.Gap == 0 {
-		text, err := e.emitted.Get(r.partition, emittedSpace, e.emittedKey(group, first))
-		if text != nil {
-			e.old = append(e.old, emittedRow{first, text})
-		}
-		return err
-	}
 	e.upTo = append(e.upTo[:0], e.emittedKey(group, columnar.OrderedInt64(r.last)+1)...)
 	return e.emitted.Scan(r.partition, emittedSpace, e.emittedKey(group, first), e.upTo, func(key, text []byte) bool {
 		e.old = append(e.old, emittedRow{binary.BigEndian.Uint64(key[len(group):]), text})

@@ -3,6 +3,7 @@ package aggregate
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -92,6 +93,25 @@ func (r *slidingRun) start(plan *operators.Plan) {
 	if err := r.op.Open(&operators.Context{State: r.view}); err != nil {
 		r.t.Fatal(err)
 	}
+}
+
+// restore loads a file of changelog records, each a partition, a key and a value, and starts an instance.
+func (r *slidingRun) restore(file string, plan *operators.Plan) {
+	records, err := os.ReadFile(file)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	for line := range strings.Lines(string(records)) {
+		var partition int32
+		var key, value []byte
+		if _, err := fmt.Sscanf(line, "%d %x %x", &partition, &key, &value); err != nil {
+			r.t.Fatal(err)
+		}
+		if err := r.task.Restore(partition, key, value); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	r.start(plan)
 }
 
 func (r *slidingRun) process(b *columnar.Batch) {

@@ -1,9 +1,6 @@
 package aggregate
 
 import (
-	"fmt"
-	"os"
-	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/operators"
@@ -104,19 +101,8 @@ func TestSessionGrowsBackwards(t *testing.T) {
 // TestSessionOfVersion1 continues a session whose elements have all moved to its last pane. The file
 // is the state that version 1 had after visit(0, 50, 1000) and a watermark of 45.
 func TestSessionOfVersion1(t *testing.T) {
-	records, err := os.ReadFile("testdata/session-version1.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
 	r := newSessionRun(t, "on_close")
-	for line := range strings.Lines(string(records)) {
-		var partition int32
-		var key, value []byte
-		_, err := fmt.Sscanf(line, "%d %x %x", &partition, &key, &value)
-		r.merger.fail(err)
-		r.merger.fail(r.task.Restore(partition, key, value))
-	}
-	r.start(r.plan)
+	r.restore("testdata/session-version1.txt", r.plan)
 	r.visit(50, 120, 60)
 	r.finish(0, 12)
 }
