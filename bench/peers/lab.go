@@ -96,7 +96,7 @@ func (l *lab) engine(side string) (p *process, cold bool, err error) {
 	case duckdb:
 		cmd = exec.Command("python3", filepath.Join(l.kits[side], "duck.py"))
 	}
-	if p, err = startProcess(cmd, filepath.Join(l.dir, side+".log")); err != nil {
+	if p, err = startProcess(side, cmd, l.dir); err != nil {
 		return nil, false, err
 	}
 	l.engines[side] = p
@@ -126,7 +126,7 @@ func (l *lab) log(ctx context.Context, side string) (*broker, error) {
 	}
 	b.admin = kadm.NewClient(client)
 	if err = writeFiles(j.dir, nil); err == nil {
-		b.process, err = startProcess(cmd, filepath.Join(j.dir, "log"))
+		b.process, err = startProcess(side, cmd, j.dir)
 	}
 	if err != nil {
 		client.Close()
@@ -169,14 +169,21 @@ func (b *broker) client(opts ...kgo.Opt) (*kgo.Client, error) {
 	}, opts...)...)
 }
 
-// createTopics creates a job's topics.
+// createTopics creates a job's topics, and waits until their partitions have a leader.
 func (b *broker) createTopics(ctx context.Context, j job, partitions int, names ...string) error {
 	for _, name := range names {
-		if _, err := b.admin.CreateTopic(ctx, int32(partitions), 1, nil, j.id+"-"+name); err != nil {
+		topic := j.id + "-" + name
+		if _, err := b.admin.CreateTopic(ctx, int32(partitions), 1, nil, topic); err != nil {
 			return fmt.Errorf("create topic %s: %w", name, err)
 		}
+		for ctx.Err() == nil {
+			if ends, err := b.admin.ListEndOffsets(ctx, topic); err == nil && ends.Error() == nil && len(ends[topic]) == partitions {
+				break
+			}
+			time.Sleep(pollEvery)
+		}
 	}
-	return nil
+	return ctx.Err()
 }
 
 // deleteTopics deletes a job's topics, also those that its engine has created.

@@ -55,6 +55,7 @@ func nexmark(b []byte, i int) (event []byte, topic string, key int) {
 	default:
 		auction := e.recent(lastAuction, openAuctions, 2, 0)
 		topic, key = "bid", auction+auction/hotEvery // spreads the hot auctions too
+		e.number("id", i)
 		e.number("auction", firstID+auction)
 		e.number("bidder", firstID+e.recent(lastPerson, activePeople, 4, 1))
 		e.number("price", e.price())

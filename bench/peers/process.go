@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -23,6 +24,7 @@ import (
 // and answers each with the user and system time that it has used, in nanoseconds. It exits
 // when a job fails, and at the end of its input, so none survives this program.
 type process struct {
+	side    string
 	cmd     *exec.Cmd
 	in      io.Writer
 	out     *bufio.Scanner
@@ -36,7 +38,8 @@ type job struct {
 	commit                 time.Duration
 }
 
-func startProcess(cmd *exec.Cmd, logFile string) (*process, error) {
+func startProcess(side string, cmd *exec.Cmd, dir string) (*process, error) {
+	logFile := filepath.Join(dir, side+".log")
 	log, err := os.Create(logFile)
 	if err != nil {
 		return nil, err
@@ -51,7 +54,7 @@ func startProcess(cmd *exec.Cmd, logFile string) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &process{cmd: cmd, in: in, out: bufio.NewScanner(out), logFile: logFile}, cmd.Start()
+	return &process{side: side, cmd: cmd, in: in, out: bufio.NewScanner(out), logFile: logFile}, cmd.Start()
 }
 
 func (p *process) start(ctx context.Context, j job) (time.Duration, error) {

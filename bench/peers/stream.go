@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -17,7 +19,7 @@ import (
 const (
 	// partitions is the size of the engines' topics.
 	partitions = 4
-	pollEvery  = 50 * time.Millisecond
+	pollEvery  = 100 * time.Millisecond
 )
 
 // A streamJob is a job of an engine that reads and writes topics.
@@ -79,6 +81,10 @@ func (j streamJob) feed(ctx context.Context, s stage, mark string) (time.Duratio
 	if err := produce(ctx, client, j.work.event, s.events(), topics, partitions); err != nil {
 		return 0, err
 	}
+	ends, err := j.broker.admin.ListEndOffsets(ctx, slices.Collect(maps.Values(topics))...)
+	if err := cmp.Or(err, ends.Error()); err != nil {
+		return 0, err
+	}
 	before, err := j.engine.ask(ctx, mark)
 	if err != nil {
 		return 0, err
@@ -86,7 +92,7 @@ func (j streamJob) feed(ctx context.Context, s stage, mark string) (time.Duratio
 	if err := client.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		return 0, err
 	}
-	after, err := j.await(ctx)
+	after, err := j.await(ctx, client, ends)
 	return after - before, err
 }
 
@@ -106,19 +112,24 @@ func produce(ctx context.Context, client *kgo.Client, event generator, numbers i
 	return errors.Join(client.Flush(ctx), promise.Err())
 }
 
-// await waits until the engine has committed all its input and results. It returns the engine's
-// time at its last progress, so the wait for more does not count.
-func (j streamJob) await(ctx context.Context) (cpu time.Duration, err error) {
+// await waits until the engine has committed its input up to ends, and its results. It returns the
+// engine's time at its last progress, so the wait for more does not count.
+func (j streamJob) await(ctx context.Context, producer *kgo.Client, ends kadm.ListedOffsets) (cpu time.Duration, err error) {
 	quiet := pollEvery
 	if strings.Contains(j.work.file(".yaml"), "window") { // windows can close after their input is committed
 		quiet = j.commit + time.Second
 	}
 	var last progress
 	for changed := time.Now(); !last.done || time.Since(changed) < quiet; time.Sleep(pollEvery) {
-		p, failed := j.progress(ctx) // fails while topics are created
+		if j.engine.side == flink && !last.done {
+			if err := nudge(ctx, producer, ends); err != nil {
+				return 0, err
+			}
+		}
+		p, failed := j.progress(ctx, ends) // fails while the engine creates topics
 		now, err := j.engine.ask(ctx, "time")
-		if err = errors.Join(err, ctx.Err()); err != nil {
-			return 0, fmt.Errorf("after %d records: %w", last.read, errors.Join(err, failed))
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return 0, fmt.Errorf("%d records before the end: %w", last.unread, errors.Join(err, failed))
 		}
 		if failed == nil && p != last {
 			last, cpu, changed = p, now, time.Now()
@@ -127,34 +138,41 @@ func (j streamJob) await(ctx context.Context) (cpu time.Duration, err error) {
 	return cpu, nil
 }
 
-type progress struct {
-	read, written int64 // sums of offsets
-	done          bool
+// nudge aborts a record in each partition. Flink commits its offsets only between two polls, and a poll
+// that finds nothing lasts ten seconds. The checkpoints of that time would count against Flink.
+func nudge(ctx context.Context, producer *kgo.Client, partitions kadm.ListedOffsets) error {
+	var records []*kgo.Record
+	partitions.Each(func(p kadm.ListedOffset) {
+		records = append(records, &kgo.Record{Topic: p.Topic, Partition: p.Partition})
+	})
+	return errors.Join(producer.BeginTransaction(), producer.ProduceSync(ctx, records...).FirstErr(), producer.EndTransaction(ctx, kgo.TryAbort))
 }
 
-func (j streamJob) progress(ctx context.Context) (p progress, err error) {
+type progress struct {
+	unread, written int64 // committed records
+	done            bool
+}
+
+func (j streamJob) progress(ctx context.Context, input kadm.ListedOffsets) (p progress, err error) {
 	read, err1 := j.broker.admin.FetchOffsets(ctx, j.id)
 	committed, err2 := j.broker.admin.ListCommittedOffsets(ctx, j.id+"-results")
 	ends, err3 := j.broker.admin.ListEndOffsets(ctx)
-	if err := errors.Join(err1, err2, err3, committed.Error()); err != nil {
+	if err := errors.Join(err1, err2, err3, committed.Error(), ends.Error()); err != nil {
 		return p, err
 	}
-	p.done = true
-	inputs := j.work.inputs()
+	uncommitted := int64(0)
 	ends.Each(func(end kadm.ListedOffset) {
-		switch name, ours := strings.CutPrefix(end.Topic, j.id+"-"); {
-		case !ours:
-		case name == "results":
-			stable, _ := committed.Lookup(end.Topic, end.Partition)
+		position, _ := read.Lookup(end.Topic, end.Partition)
+		if last, ok := input.Lookup(end.Topic, end.Partition); ok {
+			p.unread += max(0, last.Offset-position.At)
+		} else if stable, ok := committed.Lookup(end.Topic, end.Partition); ok {
 			p.written += stable.Offset
-			p.done = p.done && end.Err == nil && stable.Offset == end.Offset
-		case slices.Contains(inputs, name) || strings.HasSuffix(name, "-repartition"): // of Kafka Streams
-			position, _ := read.Lookup(end.Topic, end.Partition)
-			last := end.Offset - 1 // the marker of a transaction, which not every engine passes
-			p.read += min(position.At, last)
-			p.done = p.done && end.Err == nil && position.At >= last
+			uncommitted += end.Offset - stable.Offset
+		} else if strings.HasPrefix(end.Topic, j.id+"-") && strings.HasSuffix(end.Topic, "-repartition") {
+			p.unread += max(0, end.Offset-1-position.At) // of Kafka Streams; it ends with a transaction's marker
 		}
 	})
+	p.done = p.unread == 0 && uncommitted == 0
 	return p, nil
 }
 

@@ -1,5 +1,5 @@
-CREATE TABLE bid (auction BIGINT, bidder BIGINT, price BIGINT, channel STRING, url STRING, `dateTime` BIGINT, extra STRING,
-  part INT METADATA FROM 'partition', `position` BIGINT METADATA FROM 'offset') WITH (${bid});
+CREATE TABLE bid (id BIGINT, auction BIGINT, bidder BIGINT, price BIGINT, channel STRING, url STRING, `dateTime` BIGINT,
+  extra STRING) WITH (${bid});
 CREATE TABLE auction (id BIGINT, itemName STRING, description STRING, initialBid BIGINT, reserve BIGINT,
   `dateTime` BIGINT, expires BIGINT, seller BIGINT, category BIGINT, extra STRING) WITH (${auction});
 

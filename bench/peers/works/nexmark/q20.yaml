@@ -1,10 +1,9 @@
 # join bids with their auctions
 sources:
-  bid: # a join without a time bound takes tables, so a bid is keyed by its position
+  bid: # a join without a time bound takes tables
     topic: ${bid}
-    schema: {auction: int64, bidder: int64, price: int64, channel: string, url: string, dateTime: int64, extra: string}
-    record: {part: partition, position: offset}
-    table: {key: [part, position]}
+    schema: {id: int64, auction: int64, bidder: int64, price: int64, channel: string, url: string, dateTime: int64, extra: string}
+    table: id
   auction:
     topic: ${auction}
     schema: {id: int64, itemName: string, description: string, initialBid: int64, reserve: int64,
@@ -16,4 +15,4 @@ operators:
     from: {left: bid, right: auctions}
     join: {on: {left: auction, right: id}, prefix: a_}
 sinks:
-  results: {from: result, topic: "${results}", key: [part, position]}
+  results: {from: result, topic: "${results}", key: id}
