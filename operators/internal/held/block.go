@@ -84,6 +84,19 @@ func (b *Block) reset() {
 	b.Keys.Off, b.Keys.Data, b.Keys.Hash, b.Keys.Partition = b.Keys.Off[:1], b.Keys.Data[:0], b.Keys.Hash[:0], b.Keys.Partition[:0]
 }
 
+// reserveLike gives an empty block room for a little more than another block holds.
+func (b *Block) reserveLike(other *Block) {
+	for i, c := range b.Cols {
+		o := other.Cols[i]
+		c.I64, c.F64, c.Off, c.Data = growLike(c.I64, o.I64), growLike(c.F64, o.F64), growLike(c.Off, o.Off), growLike(c.Data, o.Data)
+	}
+	b.Times, b.from, b.offset = growLike(b.Times, other.Times), growLike(b.from, other.from), growLike(b.offset, other.offset)
+	k, o := &b.Keys, &other.Keys
+	k.Off, k.Data, k.Hash, k.Partition = growLike(k.Off, o.Off), growLike(k.Data, o.Data), growLike(k.Hash, o.Hash), growLike(k.Partition, o.Partition)
+}
+
+func growLike[T any](s, other []T) []T { return slices.Grow(s, len(other)+len(other)/16) }
+
 // bytes returns the size of the rows.
 func (b *Block) bytes() int {
 	n := 44*len(b.Times) + len(b.Keys.Data) + b.Traces.Bytes()

@@ -95,7 +95,14 @@ func (x *Index) Add(b *columnar.Batch, fn func(p *Pane, from int) error) error {
 	return nil
 }
 
+// maxReservedBytes limits the room that a new pane takes in advance, since the rate may drop.
+const maxReservedBytes = 8 << 20
+
 func (x *Index) put(p *Pane, b *columnar.Batch, rows []int32) error {
+	// A pane tends to be as large as the one before, and growing would copy it four times over.
+	if n := len(x.panes); p.Len() == 0 && n > 1 && p == x.panes[n-1] && x.panes[n-2].size <= maxReservedBytes {
+		p.reserveLike(x.panes[n-2].Block)
+	}
 	if err := p.add(b, rows, x.state.origins); err != nil {
 		return err
 	}

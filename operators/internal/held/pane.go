@@ -60,8 +60,9 @@ func (p *Pane) overhead() int {
 // match nothing.
 func (p *Pane) link(key []int) {
 	if p.Len() > len(p.heads) {
-		p.heads = make([]int32, max(64, 2*len(p.heads), 1<<bits.Len(uint(p.Len()-1))))
-		p.links, p.busy, p.busyRows = p.links[:0], nil, 0
+		room := cap(p.Times)
+		p.heads = make([]int32, max(64, 1<<bits.Len(uint(room-1))))
+		p.links, p.busy, p.busyRows = slices.Grow(p.links[:0], room), nil, 0
 	}
 	from := len(p.links)
 	p.links = slices.Grow(p.links, p.Len()-from)[:p.Len()]
