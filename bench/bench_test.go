@@ -2,27 +2,21 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 
 	"github.com/millrace/millrace/internal/testseed"
 )
 
-// TestMain lets the test's binary be the node of a scenario that wants one in a process
-// of its own.
+// TestMain lets the test's binary be a scenario's node or twin.
 func TestMain(m *testing.M) {
-	if dir := os.Getenv(childEnv); dir != "" {
-		if err := child(dir); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
+	if os.Getenv(childEnv) != "" || os.Getenv(twinEnv) != "" {
+		main()
 		return
 	}
 	peerPartitions = []int32{1, 20}
@@ -30,25 +24,10 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// dataDir returns a directory in memory if there is room. Nodes sync their metadata and state
-// under any policy, and on a disk that takes most of the time.
-func dataDir(t *testing.T) string {
-	var fs syscall.Statfs_t
-	if testseed.Full() || syscall.Statfs("/dev/shm", &fs) != nil || uint64(fs.Bavail)*uint64(fs.Bsize) < 2<<30 {
-		return t.TempDir()
-	}
-	dir, err := os.MkdirTemp("/dev/shm", "millrace-test-")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	return dir
-}
-
 // runAll runs scenarios at once, since most of them wait, and returns one report of them.
 func runAll(t *testing.T, wanted []scenario) *report {
 	rows := testseed.Size(25_000, 40_000)
-	c := config{rows: rows, naiveRows: rows, pairs: 1, quick: true, dir: dataDir(t), sync: "os"}
+	c := config{rows: rows, naiveRows: rows, pairs: 1, quick: true, dir: t.TempDir(), sync: "os"}
 	parts := make([]report, len(wanted))
 	var running sync.WaitGroup
 	for i, s := range wanted {

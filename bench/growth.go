@@ -149,25 +149,34 @@ func (v growingVerb) measure(ctx context.Context, b *fixture) (growth, error) {
 	return line, nil
 }
 
-// cost returns the median processor time of the verb over n rows.
-func (v growingVerb) cost(ctx context.Context, b *fixture, s shape, n int) (time.Duration, error) {
+// side writes n rows and returns the side that runs the verb over them.
+func (v growingVerb) side(ctx context.Context, b *fixture, s shape, n int) (side, error) {
 	name := fmt.Sprintf("readings-%d-%d", s.Keys, s.PerSecond)
 	input, err := b.input(ctx, stream{name, s.Append}, n)
 	if err != nil {
-		return 0, err
+		return side{}, err
 	}
 	c := comparison{yaml: v.yaml()}
 	if v.again != "" {
 		c.moreRows = n
 		if _, err := b.input(ctx, stream{"again-" + name, s.Append}, n); err != nil {
-			return 0, err
+			return side{}, err
 		}
 	}
-	run := b.writing(ctx, v.name, n, func(out string) error { return b.millrace(ctx, c, input, out, n, exactlyOnce) },
+	run := b.writing(ctx, input, n, func(out string) error { return b.millrace(ctx, c, input, out, n, exactlyOnce) },
 		func(out string) error { return b.client.DeleteTopics(ctx, out) })
 	run.profile = true
+	return run, nil
+}
+
+// cost returns the median processor time of the verb over n rows.
+func (v growingVerb) cost(ctx context.Context, b *fixture, s shape, n int) (time.Duration, error) {
+	run, err := v.side(ctx, b, s, n)
+	if err != nil {
+		return 0, err
+	}
 	defer func(name string) { b.scenario = name }(b.scenario)
-	b.scenario = input // names the profiles
+	b.scenario = run.name // names the profiles
 	var cpu []float64
 	for try := range b.pairs {
 		got, err := b.sample(run, try+1)

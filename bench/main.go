@@ -30,6 +30,7 @@ import (
 
 // config holds the flags.
 type config struct {
+	args       []string // as given
 	rows       int
 	naiveRows  int
 	pairs      int
@@ -56,7 +57,7 @@ func main() {
 		}
 		return
 	}
-	var c config
+	c := config{args: os.Args[1:]}
 	flag.IntVar(&c.rows, "rows", 4_000_000, "events of the input")
 	flag.IntVar(&c.naiveRows, "naive-rows", 250_000, "events that the naive program gets; the figure is per event")
 	flag.IntVar(&c.pairs, "pairs", 5, "pairs of runs per comparison")

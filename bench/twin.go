@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -45,9 +46,9 @@ func (t *twin) swap(mine, theirs any) error {
 
 // withTwin runs a scenario in turns with a twin.
 func withTwin(ctx context.Context, c config, s scenario, rep *report) error {
-	args := os.Args[1:]
+	args := c.args
 	if c.cpuProfile != "" {
-		args = append(args[:len(args):len(args)], "-cpuprofile", c.cpuProfile+".other")
+		args = append(slices.Clip(args), "-cpuprofile", c.cpuProfile+".other")
 	}
 	cmd := exec.Command(c.against, args...)
 	cmd.Env, cmd.Stderr = append(os.Environ(), twinEnv+"="+s.name), os.Stderr

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -39,6 +40,65 @@ func TestGrowth(t *testing.T) {
 	for _, v := range growingVerbs {
 		if !strings.Contains(table.String(), v.name) {
 			t.Errorf("the table says nothing of %q:\n%s", v.name, &table)
+		}
+	}
+}
+
+// TestNoAllocationPerEvent counts the whole process's allocations, the log's too, so it runs alone.
+// Batches and epochs allocate, which comes to a small fraction of an allocation per event.
+func TestNoAllocationPerEvent(t *testing.T) {
+	testseed.Long(t)
+	const rows, most = 400_000, 0.7
+	ctx := t.Context()
+	b, err := newFixture(ctx, config{rows: rows, dir: t.TempDir(), sync: "os"}, "allocations", &report{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.close()
+	check := func(name string, prepare func() (side, error)) {
+		t.Run(name, func(t *testing.T) {
+			s, err := prepare()
+			if err != nil {
+				t.Fatal(err)
+			}
+			got, err := b.sample(s, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			each := float64(got.allocs) / float64(s.events)
+			if t.Logf("%.3f allocations per event", each); each > most {
+				t.Errorf("want at most %v", most)
+			}
+		})
+	}
+	tidy := work{name: "filter_map", stream: bids, comparison: comparison{yaml: filterMapYAML}}
+	for _, w := range append([]work{tidy}, works...) {
+		check(w.name, func() (side, error) { return w.side(ctx, b) })
+	}
+	for _, v := range growingVerbs {
+		check(v.name, func() (side, error) { return v.side(ctx, b, shapeOf(10, 1000, 10_000), rows) })
+	}
+}
+
+// TestTwin compares the test's binary with itself.
+func TestTwin(t *testing.T) {
+	testseed.Long(t)
+	t.Parallel()
+	exe, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for rows, want := range map[string]string{"20000": "", "30000": "the builds wrote different rows"} {
+		var rep report
+		c := config{rows: 20_000, pairs: 2, dir: t.TempDir(), sync: "os", against: exe}
+		c.args = []string{"-rows", rows, "-naive-rows", "0", "-pairs", "2", "-sync", "os", "-dir", t.TempDir()}
+		err := withTwin(t.Context(), c, scenarios[0], &rep)
+		if want != "" {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("with %s rows in the twin: %v, want %q", rows, err, want)
+			}
+		} else if err != nil || len(rep.Results) != 2 || rep.Results[0].Base != otherBuild || len(rep.Results[0].Ratio) != 2 {
+			t.Errorf("got %d results and %v, want two sides with two ratios", len(rep.Results), err)
 		}
 	}
 }
