@@ -15,7 +15,7 @@ func (v *View) Discard() {
 	v.spaces = nil
 }
 
-// CopyFrom copies from into the empty table t. Both must be in the same family of a
+// CopyFrom replaces the contents of t with those of from. Both must be in the same family of a
 // Scratch view.
 func (t *Table) CopyFrom(from *Table) error {
 	if len(t.rows) < len(from.rows) {
@@ -27,6 +27,7 @@ func (t *Table) CopyFrom(from *Table) error {
 	t.idx = from.idx
 	t.idx.entries = entries
 	t.arena.copyFrom(&from.arena)
+	t.order = nil
 	return t.account()
 }
 

@@ -45,6 +45,16 @@ type Input struct {
 	Slots   []statestore.Slot // the group of each row
 	By      arrow.Array       // the second argument of the call
 	Retract bool              // the rows are retractions
+
+	whole   []int32 // see Split
+	batches uint64  // counts the calls of Split
+}
+
+// Split announces that, until its next call, all inputs are parts of the given rows of one batch. It is
+// optional, and lets accumulators prepare the batch once.
+func (p *Input) Split(rows []int32) {
+	p.whole = rows
+	p.batches++
 }
 
 // Locate sets the input to rows of b and finds or inserts the group of each.

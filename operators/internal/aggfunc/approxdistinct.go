@@ -36,11 +36,8 @@ var approxDistinctFunction = &Function{
 //
 // State: a sorted list of hashes or, above exactHashes, one register per byte of the blob.
 type approxDistinct struct {
-	list     wordList
-	encoder  columnar.KeyEncoder
-	keys     columnar.Keys
-	cols     [1]arrow.Array
-	selected columnar.Batch
+	list   wordList
+	values encodedValues
 }
 
 const (
@@ -51,16 +48,14 @@ const (
 )
 
 func (c *approxDistinct) Add(p *Input, arg arrow.Array) error {
-	c.cols[0] = arg
-	c.selected = columnar.Batch{Cols: c.cols[:], Rows: arg.Len(), Sel: p.Rows}
-	c.encoder.Encode(&c.selected, []int{0}, 1, &c.keys)
+	c.values.of(p, arg)
 	nulls := arg.NullN() > 0
 	for j, s := range p.Slots {
 		row := p.Rows[j]
 		if nulls && arg.IsNull(int(row)) {
 			continue
 		}
-		if err := c.addHash(p.Table, s, c.keys.Hash[row]); err != nil {
+		if err := c.addHash(p.Table, s, c.values.Hash[row]); err != nil {
 			return err
 		}
 	}

@@ -53,21 +53,16 @@ type collected struct {
 	blob int
 	kind [1]columnar.Kind
 
-	encoder  columnar.KeyEncoder
-	values   columnar.Keys
-	cols     [1]arrow.Array
-	selected columnar.Batch
-	entry    []byte
-	sorted   [][]byte
-	out      [1]*columnar.Buffer
+	values encodedValues
+	entry  []byte
+	sorted [][]byte
+	out    [1]*columnar.Buffer
 }
 
 const entryHeader = 8 * rankWords
 
 func (c *collected) Add(p *Input, arg arrow.Array) error {
-	c.cols[0] = arg
-	c.selected = columnar.Batch{Cols: c.cols[:], Rows: arg.Len(), Sel: p.Rows}
-	c.encoder.Encode(&c.selected, []int{0}, 1, &c.values)
+	c.values.of(p, arg)
 	pos := p.Batch.Pos
 	origins := pos.Origins()
 	for j, s := range p.Slots {

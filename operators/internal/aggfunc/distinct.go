@@ -42,17 +42,13 @@ var distinctFunction = &Function{
 type Distinct struct {
 	count    count
 	location Location
-	encoder  columnar.KeyEncoder
-	elements columnar.Keys
+	values   encodedValues
 	keys     statekey.Builder // group and element
-	rows     []int32          // that have a value
 	from     []int32          // by key: its index in Input.Rows or Merge.Src
 	slots    []statestore.Slot
 	at       []int32 // by slot of a merged group: its index in Merge.Src
 	group    []byte
 	fresh    []int32
-	cols     [1]arrow.Array
-	selected columnar.Batch
 }
 
 // CountWord returns the word of a group that holds its number of elements.
@@ -85,22 +81,13 @@ func (d *Distinct) find(g *Groups) (slots []statestore.Slot, err error) {
 
 // stageAll replaces the staged elements with the non-null values of arg.
 func (d *Distinct) stageAll(p *Input, arg arrow.Array) {
-	d.rows = d.rows[:0]
+	d.values.of(p, arg)
 	d.Reset()
 	nulls := arg.NullN() > 0
 	for j, row := range p.Rows {
 		if !nulls || arg.IsValid(int(row)) {
-			d.rows, d.from = append(d.rows, row), append(d.from, int32(j))
+			d.Stage(p, j, d.values.Key(row))
 		}
-	}
-	if len(d.rows) == 0 {
-		return
-	}
-	d.cols[0] = arg
-	d.selected = columnar.Batch{Cols: d.cols[:], Rows: arg.Len(), Sel: d.rows}
-	d.encoder.Encode(&d.selected, []int{0}, 1, &d.elements)
-	for _, row := range d.rows {
-		d.keys.Add(p.Keys.Partition[row], p.Keys.Key(row), d.elements.Key(row))
 	}
 }
 

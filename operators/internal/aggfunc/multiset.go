@@ -120,11 +120,14 @@ const (
 // tableExtreme is min, max, min_by and max_by over a table. State: the value, as in a key.
 type tableExtreme struct {
 	Multiset
-	by   int  // bytes of the second argument, which precedes the value
-	desc bool // the ordering bytes are inverted, so the largest comes first
-	cols [2]arrow.Array
-	key  []byte
-	out  [1]*columnar.Buffer
+	by       int  // bytes of the second argument, which precedes the value
+	desc     bool // the ordering bytes are inverted, so the largest comes first
+	cols     [2]arrow.Array
+	selected columnar.Batch
+	encoder  columnar.KeyEncoder
+	elements columnar.Keys
+	key      []byte
+	out      [1]*columnar.Buffer
 }
 
 func (k *tableExtreme) Add(p *Input, arg arrow.Array) error {

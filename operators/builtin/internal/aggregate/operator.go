@@ -129,6 +129,7 @@ func (a *aggregate) Process(_ int, b *columnar.Batch, out operators.Output) erro
 	if err != nil {
 		return err
 	}
+	a.part.Split(sel)
 	for _, g := range groups {
 		if s, ok := a.strategy.(*sliding); ok && g.Label <= s.closed.label {
 			for _, label := range s.reopened(g.Label) {

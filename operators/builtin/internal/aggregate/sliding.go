@@ -129,7 +129,6 @@ func (s *sliding) advance(watermark int64, out operators.Output, c *resultEmitte
 		if err := c.emit(result, label, s.accs, out); err != nil {
 			return err
 		}
-		s.merged.Drop(resultTable)
 		if err := s.close(label); err != nil {
 			return err
 		}
