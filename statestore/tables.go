@@ -195,7 +195,9 @@ func (ts *Tables) detach(t *Table) {
 // recycle pools the memory of an unused table in a new struct, so that a running
 // checkpoint cannot mistake it for the old one.
 func (ts *Tables) recycle(t *Table) {
-	if len(ts.spare) < maxSpare && (t.size <= smallTable || ts.large < maxLargeSpare) {
+	// Clearing a large index for a few keys would slow all windows that follow a burst.
+	worthKeeping := t.size <= smallTable || ts.large < maxLargeSpare && t.idx.limit <= 64*int(t.next)
+	if len(ts.spare) < maxSpare && worthKeeping {
 		t.idx.clear()
 		spare := &Table{family: ts, rows: t.rows, free: t.free[:0], idx: t.idx, undo: t.undo[:0], arena: t.arena.emptied(), size: t.size}
 		_ = spare.account() // the next write fails if the budget is exceeded
