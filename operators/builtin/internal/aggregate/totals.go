@@ -96,16 +96,17 @@ type totals struct {
 	limits     []float64           // by argument: the largest retractable value; 0 means no limit
 
 	changed  []statestore.Changed
-	old      results // results at the start of the epoch
-	now      results
+	results  results
+	old, now []statestore.Slot // groups with a result at the start of the epoch, and at its end
+	oldKeys  []statestore.Slot // where the keys of old are now
 	out      table.Changes
 	traces   table.Traces
-	contexts columnar.Traces // of the failed results in now
+	contexts columnar.Traces // of the failed results
 }
 
 func newTotals(output *columnar.Schema, keys int, c *computation) *totals {
 	t := &totals{compute: c, accs: c.accumulators(), eval: verb.NewEvaluator(c.programs), limits: make([]float64, len(c.programs)),
-		old: newResults(output, keys), now: newResults(output, keys), out: table.NewChanges(output)}
+		results: newResults(output, keys), out: table.NewChanges(output)}
 	for i, call := range c.calls {
 		if k, ok := t.accs[i].(aggfunc.Finalizer); ok && !call.shared {
 			t.finalizers = append(t.finalizers, k)
@@ -213,58 +214,57 @@ func (t *totals) FlushEpoch(out operators.Output) error {
 }
 
 func (t *totals) emit(was, groups *statestore.Table, changed []statestore.Changed, out operators.Output) error {
-	t.old.reset()
-	t.now.reset()
+	t.old, t.oldKeys, t.now = t.old[:0], t.oldKeys[:0], t.now[:0]
 	for _, c := range changed {
 		if c.WasLive && was.Words()[c.Was] != 0 {
-			t.old.add(c.Was, c.Is)
+			t.old, t.oldKeys = append(t.old, c.Was), append(t.oldKeys, c.Is)
 		}
 		if c.IsLive && groups.Words()[c.Is] != 0 {
-			t.now.add(c.Is, c.Is)
+			t.now = append(t.now, c.Is)
 		}
 	}
-	if err := errors.Join(t.old.compute(was, groups, t.accs), t.now.compute(groups, groups, t.accs)); err != nil {
+	r := &t.results
+	r.reset()
+	if err := errors.Join(r.add(groups, t.now, groups, t.now, t.accs), r.add(was, t.old, groups, t.oldKeys, t.accs)); err != nil {
 		return err
 	}
+	r.encode()
 	t.contexts.Reset()
-	for i, cause := range t.now.causes {
+	for i, cause := range r.causes[:len(t.now)] {
 		if cause != nil {
-			t.contexts.Add(i, t.traces.Of(table.ThisEpoch, groups, t.now.of[i]))
-			t.now.batch.Traces = t.contexts.OrNil()
-			out.RowError(&t.now.batch, int32(i), cause)
+			t.contexts.Add(i, t.traces.Of(table.ThisEpoch, groups, t.now[i]))
+			r.batch.Traces = t.contexts.OrNil()
+			out.RowError(&r.batch, int32(i), cause)
 		}
 	}
 	old, now := 0, 0
 	for _, c := range changed {
-		had, has := t.old.next(&old, c.Is), t.now.next(&now, c.Is)
-		if had >= 0 && has >= 0 && string(t.old.text.Key(had)) == string(t.now.text.Key(has)) {
+		had, has := r.next(t.oldKeys, len(t.now), &old, c.Is), r.next(t.now, 0, &now, c.Is)
+		if had >= 0 && has >= 0 && string(r.text.Key(had)) == string(r.text.Key(has)) {
 			continue
 		}
 		t.out.Trace = t.traces.Of(table.ThisEpoch, groups, c.Is)
-		t.old.copyTo(&t.out, had, true)
-		t.now.copyTo(&t.out, has, false)
+		r.pick(&t.out, had, true)
+		r.pick(&t.out, has, false)
 	}
-	return t.out.Flush(out)
+	return r.flush(&t.out, out)
 }
 
 // ScanTable implements operators.TableScanner. A result that has failed is no row of the table.
 func (t *totals) ScanTable(out operators.Output) error {
 	t.state.at(0, &t.part.Groups)
-	table := t.part.Table
+	table, r := t.part.Table, &t.results
 	t.out.Trace = nil
 	for groups := range slices.Chunk(table.Slots(nil), verb.ResultBatch) {
-		t.now.reset()
-		for _, s := range groups {
-			t.now.add(s, s)
-		}
-		if err := t.now.compute(table, table, t.accs); err != nil {
+		r.reset()
+		if err := r.add(table, groups, table, groups, t.accs); err != nil {
 			return err
 		}
 		at := 0
 		for _, s := range groups {
-			t.now.copyTo(&t.out, t.now.next(&at, s), false)
+			r.pick(&t.out, r.next(groups, 0, &at, s), false)
 		}
-		if err := t.out.Flush(out); err != nil {
+		if err := r.flush(&t.out, out); err != nil {
 			return err
 		}
 	}
@@ -273,71 +273,86 @@ func (t *totals) ScanTable(out operators.Output) error {
 
 // results holds the output rows of groups: key columns, then computed columns.
 type results struct {
-	keys   int // number of leading key columns
-	cols   []*columnar.Buffer
-	batch  columnar.Batch
-	all    []int             // 0, 1, 2, ...
-	text   table.Encoded     // of whole rows, to compare them
-	slots  []statestore.Slot // of the groups
-	of     []statestore.Slot // where their keys are now
-	causes []error           // by row: why the result failed
-	key    []byte
+	keys     int // number of leading key columns
+	cols     []*columnar.Buffer
+	batch    columnar.Batch
+	computed []int         // the columns after the key
+	text     table.Encoded // of those, to compare rows
+	causes   []error       // by row: why the result failed
+	picked   []int32       // the rows to emit
+	key      []byte
 }
 
 func newResults(schema *columnar.Schema, keys int) results {
-	return results{keys: keys, cols: verb.NewBuffers(schema.Columns), batch: columnar.Batch{Schema: schema}, all: verb.AllColumns(schema)}
+	return results{keys: keys, cols: verb.NewBuffers(schema.Columns), batch: columnar.Batch{Schema: schema}, computed: verb.AllColumns(schema)[keys:]}
 }
 
-func (r *results) reset() { r.slots, r.of = r.slots[:0], r.of[:0] }
-
-func (r *results) add(slot, key statestore.Slot) {
-	r.slots, r.of = append(r.slots, slot), append(r.of, key)
-}
-
-// compute builds the rows of groups in t, whose keys are in now.
-func (r *results) compute(t, now *statestore.Table, accs []aggfunc.Accumulator) error {
+func (r *results) reset() {
 	for _, c := range r.cols {
 		c.Reset(c.Type)
 	}
-	r.causes = append(r.causes[:0], make([]error, len(r.slots))...)
-	for _, s := range r.of {
-		r.key = now.Key(r.key[:0], s)
-		if err := columnar.DecodeKey(r.key, r.cols[:r.keys]); err != nil {
-			return fmt.Errorf("aggregate: the key %x: %w", r.key, err)
+	r.causes, r.picked = r.causes[:0], r.picked[:0]
+}
+
+// add appends the rows of the groups in slots of t, whose keys are in the slots keys of now.
+func (r *results) add(t *statestore.Table, slots []statestore.Slot, now *statestore.Table, keys []statestore.Slot, accs []aggfunc.Accumulator) error {
+	var first, column int
+	fail := func(row int, cause error) {
+		r.causes[first+row] = fmt.Errorf("%s: %w", r.batch.Schema.Columns[column].Name, cause)
+	}
+	for len(slots) > 0 {
+		n := min(len(slots), statestore.PrefetchRows)
+		first, r.causes = len(r.causes), append(r.causes, make([]error, n)...)
+		now.Prefetch(keys[:n])
+		for _, s := range keys[:n] {
+			r.key = now.Key(r.key[:0], s)
+			if err := columnar.DecodeKey(r.key, r.cols[:r.keys]); err != nil {
+				return fmt.Errorf("aggregate: the key %x: %w", r.key, err)
+			}
 		}
+		for i, acc := range accs {
+			column = r.keys + i
+			acc.Emit(t, slots[:n], r.cols[column], fail)
+		}
+		slots, keys = slots[n:], keys[n:]
 	}
-	for i, acc := range accs {
-		column := r.batch.Schema.Columns[r.keys+i].Name
-		acc.Emit(t, r.slots, r.cols[r.keys+i], func(row int, cause error) { r.causes[row] = fmt.Errorf("%s: %w", column, cause) })
-	}
-	r.batch.Cols, r.batch.Rows = r.batch.Cols[:0], len(r.slots)
-	for _, c := range r.cols {
-		r.batch.Cols = append(r.batch.Cols, c.Array())
-	}
-	r.text.Of(&r.batch, r.all)
 	return nil
 }
 
-// next returns the row of the group whose key is in the given slot, -1 if it has none.
-// Groups must be requested in the order in which they were added.
-func (r *results) next(at *int, key statestore.Slot) int32 {
-	if *at == len(r.of) || r.of[*at] != key {
-		return -1
+// encode sets r.batch and r.text.
+func (r *results) encode() {
+	r.batch.Cols, r.batch.Rows = r.batch.Cols[:0], len(r.causes)
+	for _, c := range r.cols {
+		r.batch.Cols = append(r.batch.Cols, c.Array())
 	}
-	*at++
-	if r.causes[*at-1] != nil {
-		return -1
-	}
-	return int32(*at - 1)
+	r.text.Of(&r.batch, r.computed)
 }
 
-// copyTo adds a row to out; -1 is none.
-func (r *results) copyTo(out *table.Changes, row int32, retract bool) {
-	if row < 0 {
-		return
+// next returns the row of the group whose key is in the given slot, -1 if it has none. The rows of keys
+// begin at first. Groups must be requested in that order, and at counts those that were.
+func (r *results) next(keys []statestore.Slot, first int, at *int, key statestore.Slot) int32 {
+	if *at == len(keys) || keys[*at] != key {
+		return -1
 	}
-	out.Begin(retract)
-	for i, col := range out.Cols {
-		col.AppendFrom(r.batch.Cols[i], int(row))
+	row := first + *at
+	if *at++; r.causes[row] != nil {
+		return -1
 	}
+	return int32(row)
+}
+
+// pick begins a row of changes, whose values flush adds; -1 is none.
+func (r *results) pick(changes *table.Changes, row int32, retract bool) {
+	if row >= 0 {
+		changes.Begin(retract)
+		r.picked = append(r.picked, row)
+	}
+}
+
+// flush emits the picked rows.
+func (r *results) flush(changes *table.Changes, out operators.Output) error {
+	for i, col := range changes.Cols {
+		col.Take(r.cols[i], r.picked)
+	}
+	return changes.Flush(out)
 }
