@@ -1,6 +1,7 @@
 package aggfunc
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -48,6 +49,7 @@ type Distinct struct {
 	slots    []statestore.Slot
 	at       []int32 // by slot of a merged group: its index in Merge.Src
 	group    []byte
+	recent   [1024]int32 // by hash of group and value: an index in Input.Rows, possibly of an earlier input
 	fresh    []int32
 }
 
@@ -56,8 +58,29 @@ func (d *Distinct) CountWord() uint32 { return d.count.word }
 
 // Add implements Accumulator.
 func (d *Distinct) Add(p *Input, arg arrow.Array) error {
-	d.stageAll(p, arg)
+	d.values.of(p, arg)
+	d.Reset()
+	nulls := arg.NullN() > 0
+	for j, row := range p.Rows {
+		if (!nulls || arg.IsValid(int(row))) && !d.repeats(p, arg, j) {
+			d.Stage(p, j, d.values.Key(row))
+		}
+	}
 	return d.upsert(&p.Groups, p.Slots)
+}
+
+// repeats reports whether an earlier row of p is known to have the group and value of the j-th. Frequent
+// values are thus looked up once per batch.
+func (d *Distinct) repeats(p *Input, arg arrow.Array, j int) bool {
+	row, hashes := p.Rows[j], d.values.Hash
+	entry := &d.recent[(hashes[row]+p.Keys.Hash[row])%uint64(len(d.recent))]
+	if k := int(*entry); k < j && p.Slots[k] == p.Slots[j] {
+		if other := p.Rows[k]; hashes[other] == hashes[row] && arg.IsValid(int(other)) && bytes.Equal(d.values.Key(other), d.values.Key(row)) {
+			return true
+		}
+	}
+	*entry = int32(j)
+	return false
 }
 
 // upsert inserts the staged elements and counts the new ones in their groups.
