@@ -105,3 +105,26 @@ func TestEarlyResultsOfVersion1(t *testing.T) {
 	}
 	r.end()
 }
+
+type noOutput struct{ operators.Output }
+
+func (noOutput) Emit(*columnar.Batch) error { return nil }
+
+// TestEarlyResultsAllocatePerBatch: every changed key cost several allocations.
+func TestEarlyResultsAllocatePerBatch(t *testing.T) {
+	r, m := newSlidingRun(t, earlyPlan(t)), merger{t: t, schema: operatortest.Schema(t, eventSchema)}
+	events := make([]event, 2000)
+	for i := range events {
+		events[i] = event{ad: "a", page: int64(i), price: int64(1)}
+	}
+	rows := m.batch(events)
+	allocs := testing.AllocsPerRun(3, func() {
+		r.process(rows)
+		m.fail(r.op.(operators.EpochFlusher).FlushEpoch(noOutput{}))
+		r.task.Commit()
+	})
+	if allocs > float64(len(events)/10) {
+		t.Errorf("%v allocations for %d changed keys", allocs, len(events))
+	}
+	r.end()
+}
