@@ -187,6 +187,10 @@ func (r *reader) head(top spec.Config) {
 		StateMemory:         o.Get("state_memory").Int,
 		MaxSkew:             o.Get("max_skew").Duration,
 	}
+	if least, most := r.graph.Options.EpochMin, r.graph.Options.EpochMax; least > most && most > 0 {
+		r.errorf(o.Get("epoch_min").Pos, "range", "options.epoch_min is %s, but epoch_max is only %s",
+			spec.DurationText(least), spec.DurationText(most)).Hint = "raise epoch_max too"
+	}
 }
 
 // checkRenames checks that each `was` is unique and names a node that is gone or itself renamed.
