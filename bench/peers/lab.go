@@ -143,6 +143,7 @@ func (l *lab) java(side string, heapGiB int, args ...string) *exec.Cmd {
 	dir := l.kits[side]
 	return exec.Command("java", append([]string{
 		fmt.Sprintf("-Xms%dg", heapGiB), fmt.Sprintf("-Xmx%dg", heapGiB), "-XX:+ExitOnOutOfMemoryError", "-XX:-UsePerfData",
+		"-XX:-UseDynamicNumberOfCompilerThreads", // Side.java finds them once
 		"-Djava.io.tmpdir=" + l.dir, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
 		"-cp", dir + string(os.PathListSeparator) + filepath.Join(dir, "jars", "*"),
 	}, args...)...)

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/millrace/millrace/internal/ballast"
 )
 
 // options are the flags.
@@ -56,7 +58,7 @@ func main() {
 func drive() error {
 	var o options
 	cache, _ := os.UserCacheDir() // else the working directory
-	o.parts.flag("parts", []string{logPart, enginesPart, nexmarkPart})
+	o.parts.flag("parts", []string{enginesPart, nexmarkPart, logPart})
 	o.sides.flag("sides", []string{millrace, flink, streams, duckdb, kafka})
 	o.works.flag("works", workNames())
 	flag.IntVar(&o.rows, "rows", 1_000_000, "measured events of a work")
@@ -99,6 +101,7 @@ func compare(ctx context.Context, o options) error {
 		return err
 	}
 	defer l.close()
+	defer ballast.Load(1 << 30)() // collections would take much of the run, and disturb the latencies
 	r := newReport(o)
 	for range o.rounds {
 		for _, w := range works {

@@ -66,7 +66,8 @@ func (l *lab) stream(ctx context.Context, p *process, w work, input []stage, got
 // feed returns the engine's time for a stage. The events are one transaction, so the engine finds them
 // all at once, however slowly they were written. mark is the command that reads the clock before.
 func (j streamJob) feed(ctx context.Context, s stage, mark string) (time.Duration, error) {
-	client, err := j.broker.client(kgo.TransactionalID(j.id+"-input"), kgo.TransactionTimeout(10*time.Minute))
+	client, err := j.broker.client(kgo.TransactionalID(j.id+"-input"), kgo.TransactionTimeout(10*time.Minute),
+		kgo.ProducerBatchMaxBytes(512<<10), kgo.ProducerLinger(time.Second)) // full batches, however busy the machine is
 	if err != nil {
 		return 0, err
 	}

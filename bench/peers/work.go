@@ -44,15 +44,15 @@ const notRun = "Flink SQL cannot run q6 (a trailing window over updates). " +
 
 func allWorks() (works []work) {
 	bids, engines := oneTopic("bid", events.Bid), []string{millrace, flink, streams, duckdb}
-	for _, n := range []int{1, 100} {
-		works = append(works, work{logPart, fmt.Sprint("log", n), []string{millrace, kafka}, bids, measureLog(n)})
-	}
 	for _, name := range []string{"filter", "tumbling", "keys", "hopping"} {
 		works = append(works, work{enginesPart, name, engines, bids, measureEngines})
 	}
 	works = append(works, work{enginesPart, "orders", engines, oneTopic("order", events.Order), measureEngines})
 	for _, q := range []int{0, 1, 2, 3, 4, 5, 7, 8, 9, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22} {
 		works = append(works, work{nexmarkPart, fmt.Sprint("q", q), []string{millrace, flink}, nexmark, measureEngines})
+	}
+	for _, n := range []int{1, 100} { // last, when the other works have warmed Apache Kafka up
+		works = append(works, work{logPart, fmt.Sprint("log", n), []string{millrace, kafka}, bids, measureLog(n)})
 	}
 	return works
 }

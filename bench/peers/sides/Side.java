@@ -1,11 +1,17 @@
 import com.sun.management.OperatingSystemMXBean;
 import java.io.BufferedReader;
+import java.io.File;
+import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.lang.management.ManagementFactory;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
 
 /** The commands that process.go sends, for the sides that run in a JVM. */
 final class Side {
@@ -23,6 +29,7 @@ final class Side {
     System.setOut(System.err);
     OperatingSystemMXBean os = ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
     try (BufferedReader commands = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))) {
+      List<Path> compilers = compilers();
       AutoCloseable running = () -> {};
       for (String line; (line = commands.readLine()) != null; ) {
         String[] w = line.split("\t");
@@ -32,12 +39,31 @@ final class Side {
           running.close();
           System.gc(); // the next job does not pay for this one's garbage
         }
-        replies.println(os.getProcessCpuTime());
+        long ns = os.getProcessCpuTime();
+        for (Path compiler : compilers) {
+          ns -= Long.parseLong(Files.readString(compiler).split(" ")[0]);
+        }
+        replies.println(ns);
       }
     } catch (Throwable e) {
       fail(e);
     }
     Runtime.getRuntime().halt(0);
+  }
+
+  /**
+   * Returns the files that begin with the time of the JIT compiler's threads; only Linux has them. These threads
+   * stay busy for minutes, but cost a job of days nothing, so their time does not count.
+   */
+  private static List<Path> compilers() throws IOException {
+    List<Path> files = new ArrayList<>();
+    for (File thread : Objects.requireNonNullElse(new File("/proc/self/task").listFiles(), new File[0])) {
+      Path times = thread.toPath().resolve("schedstat");
+      if (Files.exists(times) && Files.readString(times.resolveSibling("comm")).contains("CompilerThre")) {
+        files.add(times);
+      }
+    }
+    return files;
   }
 
   /** Ends the process with the first cause of an error as its last words. */
