@@ -62,8 +62,8 @@ func TestRun(t *testing.T) {
 		if !testseed.Full() && s.name != "filter_map" && s.name != "latency" {
 			continue
 		}
-		if s.name == "watch_filter" {
-			continue // watch_window with another pipeline
+		if s.name == "watch_filter" || s.name == "hopping_10k" {
+			continue // watch_window and hopping with another pipeline
 		}
 		if strings.HasPrefix(s.name, "window_") {
 			if s.name != "window_10k" {

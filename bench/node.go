@@ -39,8 +39,8 @@ type target struct {
 	topic string // the current load's topic
 }
 
-// The partitions of the widest loads, and the groups that send heartbeats. Tests set fewer.
-var wide, groups = 1000, 200
+// The partitions of the widest loads, and the groups that send heartbeats.
+const wide, groups = 1000, 200
 
 // nodeLoadsOf lists the loads; quick ones have few requests.
 func nodeLoadsOf(quick bool) []load {

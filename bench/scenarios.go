@@ -22,6 +22,7 @@ var tidyScenarios = []scenario{
 		{"50 panes", "hopping: {size: 100s, slide: 2s}"},
 		{"tumbling", "tumbling: 10s"},
 	}}.run},
+	{"hopping_10k", kinds{"auction", [][2]string{{"5 panes", "hopping: {size: 10s, slide: 2s}"}, {"tumbling", "tumbling: 10s"}}}.run},
 	// Sessions have about as many results as the tumbling windows.
 	{"sessions", kinds{"auction", [][2]string{{"sessions", "session: 2s"}, {"tumbling", "tumbling: 10s"}}}.run},
 	{"dedup", ordered{"dedup", dedupOperators}.run},
