@@ -172,9 +172,10 @@ func (b *broker) client(opts ...kgo.Opt) (*kgo.Client, error) {
 
 // createTopics creates a job's topics, and waits until their partitions have a leader.
 func (b *broker) createTopics(ctx context.Context, j job, partitions int, names ...string) error {
+	forever := map[string]*string{"retention.ms": new("-1")} // Kafka Streams dates its results by event time
 	for _, name := range names {
 		topic := j.id + "-" + name
-		if _, err := b.admin.CreateTopic(ctx, int32(partitions), 1, nil, topic); err != nil {
+		if _, err := b.admin.CreateTopic(ctx, int32(partitions), 1, forever, topic); err != nil {
 			return fmt.Errorf("create topic %s: %w", name, err)
 		}
 		for ctx.Err() == nil {
