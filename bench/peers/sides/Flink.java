@@ -59,6 +59,8 @@ public final class Flink {
     c.setString("table.local-time-zone", "UTC");
     c.setString("taskmanager.memory.managed.size", "512 mb");
     c.setString("restart-strategy.type", "none");
+    c.setString("jobmanager.bind-host", "127.0.0.1");
+    c.setString("taskmanager.bind-host", "127.0.0.1");
     c.setString("rest.bind-address", "127.0.0.1");
     c.setString("rest.bind-port", "0");
     return c;
