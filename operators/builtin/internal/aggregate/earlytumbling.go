@@ -26,10 +26,15 @@ type earlyTumbling struct {
 	rows, stored []statestore.Changed
 	changeAt     []int32 // by slot: its index in early.changed, plus one
 	slots        []statestore.Slot
-	old          []int32 // by pending result: its earlier row in the computed columns, or -1
-	keyRows      []int32 // by row of the output: its row in the key and window columns
-	valueRows    []int32 // and in the computed columns
-	values       columnar.Batch
+	old          []int32        // by pending result: its earlier row in the computed columns, or -1
+	keyRows      []int32        // by row of the output: its row in the key and window columns
+	valueRows    []int32        // and in the computed columns
+	values       columnar.Batch // the computed columns
+}
+
+func newEarlyTumbling(output *columnar.Schema, keys int, state windowState) *earlyTumbling {
+	computed := &columnar.Schema{Columns: output.Columns[keys+2 : len(output.Columns)-1]}
+	return &earlyTumbling{early: *newEarly(output, keys, state), values: columnar.Batch{Schema: computed}}
 }
 
 // retractFrom is where the keys of one window and state partition have their emitted rows.
@@ -220,7 +225,7 @@ func (e *earlyTumbling) replaceFromUndo(was *statestore.Table, rows []statestore
 		for _, c := range values {
 			e.values.Cols = append(e.values.Cols, c.Array())
 		}
-		e.text.Of(&e.values, verb.AllColumns(e.now.Schema)[:len(values)])
+		e.text.Of(&e.values, verb.AllColumns(e.values.Schema))
 	}
 	if err := e.out.Reserve(2*len(rows), out); err != nil {
 		return err

@@ -40,16 +40,17 @@ func (e *earlyTable) Emit(b *columnar.Batch) error {
 
 func (*earlyTable) RowError(*columnar.Batch, int32, error) {}
 
-func earlyPlan(t *testing.T) *operators.Plan {
+func earlyPlan(t *testing.T, more ...[2]string) *operators.Plan {
+	compute := append(operatortest.Map{{"n", "sum(price)"}, {"name", "max(ad)"}}, more...)
 	return operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, eventSchema), Config: operatortest.Config{"by": []string{"ad", "page"},
-		"window": operatortest.Config{"tumbling": "1s"}, "emit": onChange, "compute": operatortest.Map{{"n", "sum(price)"}, {"name", "max(ad)"}}}}.Plan(t)
+		"window": operatortest.Config{"tumbling": "1s"}, "emit": onChange, "compute": compute}}.Plan(t)
 }
 
 // TestUndoAgainstStoredRows runs the same epochs with both ways to retract, and with sums that overflow
 // and recover. One run stores the rows of its first windows, as versions before undoVersion did.
 func TestUndoAgainstStoredRows(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	plan, m := earlyPlan(t), merger{t: t, schema: operatortest.Schema(t, eventSchema)}
+	plan, m := earlyPlan(t, [2]string{"prices", "collect(price)"}, [2]string{"distinct", "count_distinct(price)"}, [2]string{"middle", "median(page)"}), merger{t: t, schema: operatortest.Schema(t, eventSchema)}
 	for range testseed.Size(5, 100) {
 		runs := [2]*slidingRun{newSlidingRun(t, plan), newSlidingRun(t, plan)}
 		tables := [2]*earlyTable{{t: t, rows: map[string]string{}}, {t: t, rows: map[string]string{}}}

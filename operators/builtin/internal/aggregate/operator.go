@@ -73,7 +73,7 @@ func newAggregate(output *columnar.Schema, keys int, w window.Assigner, f *fill,
 	case w.Gap > 0:
 		a.strategy = &sessions{windowState: state}
 	case emit == onChange:
-		e := &earlyTumbling{early: *newEarly(output, keys, state)}
+		e := newEarlyTumbling(output, keys, state)
 		a.strategy, a.early = e, e
 	}
 	return a
