@@ -131,10 +131,13 @@ func growthTable(ctx context.Context, b *fixture) error {
 
 func (v growingVerb) measure(ctx context.Context, b *fixture) (growth, error) {
 	line := growth{Verb: v.name}
-	// What it costs to start and stop would hide growth, so it is taken off.
-	fixed, err := v.cost(ctx, b, dimensions[0].small, partitions)
-	if err != nil {
-		return line, err
+	// What it costs to start and stop would hide growth, so it is taken off. The first start warms up.
+	var fixed time.Duration
+	for range 2 {
+		var err error
+		if fixed, err = v.cost(ctx, b, dimensions[0].small, partitions); err != nil {
+			return line, err
+		}
 	}
 	for d, dim := range dimensions {
 		for i, s := range []shape{dim.small, dim.large} {
