@@ -106,7 +106,7 @@ func TestDocsLinks(t *testing.T) {
 			}
 		}
 	}
-	walk(t, ".md .png .json .yml .service .env", func(name, _ string) {
+	walk(t, ".md .png .svg .json .yml .service .env", func(name, _ string) {
 		if strings.HasPrefix(name, "docs/") && !slices.Contains(reached, name) {
 			t.Errorf("no links lead from docs/README.md to %s", name)
 		}
