@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -41,22 +40,11 @@ func TestMain(m *testing.M) {
 		}
 	}
 	_ = flag.Set("test.parallel", "16") // the tests mostly wait; -parallel still overrides this
-	if dir := memoryDir(); dir != "" {
+	if dir := testseed.MemoryDir(); dir != "" {
 		defer os.RemoveAll(dir)
 		os.Setenv("TMPDIR", dir)
 	}
 	m.Run()
-}
-
-// memoryDir returns a new directory in memory, or "" if there is no room or the tests run at full
-// size. Nodes sync their metadata and state under any policy, and on a disk that takes most of the time.
-func memoryDir() string {
-	var fs syscall.Statfs_t
-	if testseed.Full() || syscall.Statfs("/dev/shm", &fs) != nil || uint64(fs.Bavail)*uint64(fs.Bsize) < 1<<30 {
-		return ""
-	}
-	dir, _ := os.MkdirTemp("/dev/shm", "millrace-test-")
-	return dir
 }
 
 // outcome is what a command left behind.

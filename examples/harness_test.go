@@ -16,7 +16,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -36,22 +35,11 @@ func TestMain(m *testing.M) {
 	os.Unsetenv("MILLRACE_PASSWORD")
 	os.Setenv("MILLRACE_CONFIG_DIR", os.DevNull)
 	_ = flag.Set("test.parallel", "6") // the tests mostly wait; -parallel still overrides this
-	if dir := memoryDir(); dir != "" {
+	if dir := testseed.MemoryDir(); dir != "" {
 		defer os.RemoveAll(dir)
 		os.Setenv("TMPDIR", dir)
 	}
 	m.Run()
-}
-
-// memoryDir returns a new directory in memory, or "" if there is no room or the tests run at full
-// size. Nodes sync their metadata and state under any policy, and on a disk that takes most of the time.
-func memoryDir() string {
-	var fs syscall.Statfs_t
-	if testseed.Full() || syscall.Statfs("/dev/shm", &fs) != nil || uint64(fs.Bavail)*uint64(fs.Bsize) < 1<<30 {
-		return ""
-	}
-	dir, _ := os.MkdirTemp("/dev/shm", "millrace-test-")
-	return dir
 }
 
 // millrace runs a command to its end and fails the test if that is not a good one.
