@@ -48,6 +48,7 @@ var Layers = []Placement{
 	{"engine/internal/committed", 66},
 	{"engine/internal/dataflow", 66},
 	{"engine/internal/exchange", 65},
+	{"engine/internal/query", 65},
 	{"engine/internal/monitor", 64},
 	{"engine/internal/*", 63},
 	{"engine/internal/plan", 62},

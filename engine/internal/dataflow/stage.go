@@ -44,6 +44,7 @@ type task struct {
 	afterTable  int   // stream rows that wait for them
 	lateChanges lateChanges
 	load        loadProgress
+	reads       taskReads
 
 	closed int64 // see taskReport
 	// limit is the highest watermark that the operator gets.
@@ -65,9 +66,7 @@ func (t *task) run(ctx context.Context) error {
 		return err
 	}
 	for {
-		t.chain.clock.Set(stopwatch.Idle)
-		sender, m, aligned, err := t.inbox.Take()
-		t.chain.clock.Set(stopwatch.Busy)
+		sender, m, aligned, err := t.take()
 		if err == nil {
 			err = t.handle(sender, m)
 		}
@@ -217,6 +216,7 @@ func (t *task) startEpoch(e *Epoch) error {
 	if err := t.backend.Checkpoint(t.node, t.state, e.Number); err != nil {
 		return err
 	}
+	t.answerAfterCommit()
 	t.inbox.Release()
 	return nil
 }

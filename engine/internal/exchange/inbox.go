@@ -28,8 +28,9 @@ const (
 	RowsKind Kind = iota
 	WatermarkKind
 	BarrierKind
-	CompleteKind // all rows of a reading have been sent
-	EndedKind    // the sender, a table split, has ended but keeps its watermark
+	CompleteKind  // all rows of a reading have been sent
+	EndedKind     // the sender, a table split, has ended but keeps its watermark
+	InterruptKind // from no sender; see Inbox.Interrupt
 )
 
 // Rows carries rows that the exchange copied out of a batch. The receiver
@@ -74,6 +75,8 @@ type Inbox struct {
 	waiting   int // senders that wait for space
 	woken     int // the sender after the one that was woken last
 	err       error
+
+	interrupted bool
 }
 
 type senderQueue struct {
@@ -188,8 +191,20 @@ func (in *Inbox) Take() (sender int, m Message, aligned bool, err error) {
 			m := in.pop(sender)
 			return sender, m, in.blocked == len(in.senders), nil
 		}
+		if in.interrupted {
+			in.interrupted = false
+			return 0, Message{Kind: InterruptKind}, false, nil
+		}
 		in.ready.Wait()
 	}
+}
+
+// Interrupt makes Take return a message of InterruptKind the next time that it would wait.
+func (in *Inbox) Interrupt() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.interrupted = true
+	in.ready.Signal()
 }
 
 // Poll is a non-blocking take that starts its round-robin at sender first.

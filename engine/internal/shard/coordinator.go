@@ -44,6 +44,8 @@ func (s *Shard) Run(ctx context.Context) error {
 		return err
 	}
 	s.Progress.Life.Attempt(monitor.StatusRunning)
+	s.Reads.Open(g.Readers(), s.Last.Number.Load, s.tenure.Ended)
+	defer s.Reads.Close()
 	g.Run()
 	for {
 		done, err := s.runEpoch(ctx, g)
@@ -122,6 +124,7 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 	}
 	s.Announce(e)
 	if ended && !stopping {
+		s.Reads.Close() // what the closing does to state is never committed
 		return true, s.closingEpoch(ctx, g)
 	}
 	return stopping, nil

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/query"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/state"
 	"github.com/millrace/millrace/internal/vfs"
@@ -65,6 +66,7 @@ type Shard struct {
 	Log     *committed.Log
 	Last    *committed.Epoch
 	State   *state.Backend
+	Reads   *query.Service
 	txn     *transaction
 	Sources map[*dsl.Node]connectors.Source
 	// ExchangeBytes is the memory budget of all inboxes.
@@ -94,7 +96,7 @@ func New(o Options) *Shard {
 	s := &Shard{
 		Options: o, Log: committed.NewLog(o.Client, o.Plan, o.AtLeastOnce, o.Logger), Last: committed.NewEpoch(o.Plan),
 		txn: newTransaction(o.Plan, o.EpochMax), Sources: map[*dsl.Node]connectors.Source{}, ExchangeBytes: 32 << 20,
-		isolation: dataflow.NewIsolations(o.Plan.Graph),
+		isolation: dataflow.NewIsolations(o.Plan.Graph), Reads: query.NewService(o.Plan.Graph, o.Progress.Status),
 	}
 	s.State = &state.Backend{Options: state.Options{
 		FS: o.FS, Dir: o.StateDir, Parallelism: o.Parallelism, AtLeastOnce: o.AtLeastOnce, Plan: o.Plan, Log: s.Log, Last: s.Last, Logger: o.Logger,

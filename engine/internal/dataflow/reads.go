@@ -1,0 +1,77 @@
+package dataflow
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/query"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
+)
+
+// A task answers reads whenever its state is that of the last commit: right after a commit, and later
+// while it has nothing to take and the open epoch has not changed anything.
+const (
+	// readSlice is how long an idle task answers before it looks at its inbox again.
+	readSlice = 2 * time.Millisecond
+	// readShare limits the answers after a commit to one such part of the epoch before, or to readSlice.
+	readShare = 4
+)
+
+// taskReads is what a task needs to answer reads.
+type taskReads struct {
+	queue    *query.Queue // nil if it answers none
+	tookRows bool         // in the open epoch; an operator can keep their effect outside state until it ends
+	began    time.Time    // of the open epoch
+}
+
+// Readers gives each task a queue of reads, and returns them. Call it before Run.
+func (g *Generation) Readers() map[*dsl.Node]query.Stage {
+	stages := map[*dsl.Node]query.Stage{}
+	for n, st := range g.build.stages {
+		var stage query.Stage
+		_, _, stage.Owner = g.build.env.State.Of(n)
+		for _, t := range st.tasks {
+			t.reads = taskReads{queue: query.NewQueue(t.inbox.Interrupt), began: time.Now()}
+			stage.Queues = append(stage.Queues, t.reads.queue)
+		}
+		stages[n] = stage
+	}
+	return stages
+}
+
+// take waits for the next message of a sender, and answers reads meanwhile if it can.
+func (t *task) take() (sender int, m exchange.Message, aligned bool, err error) {
+	r := &t.reads
+	committed := r.queue != nil && !r.tookRows && !t.state.Changed()
+	if committed {
+		r.queue.SetIdle(true)
+		defer r.queue.SetIdle(false)
+	}
+	for {
+		t.chain.clock.Set(stopwatch.Idle)
+		sender, m, aligned, err = t.inbox.Take()
+		t.chain.clock.Set(stopwatch.Busy)
+		if m.Kind != exchange.InterruptKind {
+			r.tookRows = r.tookRows || m.Kind == exchange.RowsKind
+			return sender, m, aligned, err
+		}
+		if committed {
+			t.answerReads(readSlice)
+		}
+	}
+}
+
+// answerAfterCommit answers the reads that have waited for the epoch.
+func (t *task) answerAfterCommit() {
+	if r := &t.reads; r.queue != nil {
+		t.answerReads(max(readSlice, time.Since(r.began)/readShare))
+		r.tookRows, r.began = false, time.Now()
+	}
+}
+
+func (t *task) answerReads(budget time.Duration) {
+	if t.reads.queue.Answer(t.op, budget) {
+		t.inbox.Interrupt()
+	}
+}

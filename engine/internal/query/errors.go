@@ -1,0 +1,55 @@
+package query
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/millrace/millrace/engine/internal/monitor"
+)
+
+// The kinds of TableError.
+var (
+	ErrUnknownTable = errors.New("unknown table")
+	ErrNotReadable  = errors.New("not readable by key")
+	ErrBadKey       = errors.New("invalid key")
+	ErrBadCursor    = errors.New("invalid cursor")
+	ErrBusy         = errors.New("too many reads")
+	ErrUnavailable  = errors.New("the pipeline is not running here")
+)
+
+// TableError explains why a table was not read.
+type TableError struct {
+	Kind        error  // for errors.Is
+	Table       string // as it was requested
+	Message     string
+	Suggestions []string       // readable tables that the caller may have meant
+	Status      monitor.Status // set with ErrUnavailable
+}
+
+func (e *TableError) Error() string { return e.Message }
+
+func (e *TableError) Unwrap() error { return e.Kind }
+
+func errorf(kind error, table, format string, args ...any) *TableError {
+	return &TableError{Kind: kind, Table: table, Message: fmt.Sprintf(format, args...)}
+}
+
+// unavailable explains why a worker with this status answers no reads.
+func unavailable(table string, status monitor.Status) *TableError {
+	var why string
+	switch status {
+	case monitor.StatusStandby:
+		why = "another worker runs the pipeline; ask that one"
+	case monitor.StatusEnded, monitor.StatusStopped:
+		why = fmt.Sprintf("the pipeline has %s", status)
+	case monitor.StatusFailed:
+		why = "the pipeline has failed"
+	case monitor.StatusRetrying:
+		why = "the pipeline is recovering from a failure; try again shortly"
+	default:
+		why = fmt.Sprintf("the pipeline is %s; try again shortly", status)
+	}
+	e := errorf(ErrUnavailable, table, "cannot read %s: %s", table, why)
+	e.Status = status
+	return e
+}
