@@ -34,6 +34,17 @@ func (p Position) Fresh(now time.Time, tombstoneRetention time.Duration) error {
 	return nil
 }
 
+// Assembling reports whether Restore has seen only a part of a large entry. A checkpoint must not be
+// taken then, because a replay from its position would lack that part.
+func (t *Task) Assembling() bool {
+	for _, v := range t.views {
+		if len(v.assembly.content)+len(v.assembly.broken) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // The record of a position in Pebble: version(1)=1, offset(8), epoch(8),
 // microseconds(8), all big endian, then Meta.
 const (
