@@ -90,6 +90,13 @@ func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 	return upgrade.Plan(ctx, o.newShard(), o.State)
 }
 
+// RefusedState returns the part of PlanState that would keep a run from starting. Unlike PlanState,
+// it reads the changelog only if the pipeline has changed.
+func RefusedState(ctx context.Context, o Options) ([]OperatorState, error) {
+	o.setDefaults()
+	return upgrade.Refused(ctx, o.newShard(), o.State)
+}
+
 func (o *Options) setDefaults() {
 	if o.FS == nil {
 		o.FS = vfs.OS()
@@ -145,7 +152,7 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	if err == nil {
 		s.AwaitVisible(inner)
 	}
-	err = errors.Join(err, p.release())
+	err = p.release(err)
 	s.Progress.Returned(err)
 	return err
 }

@@ -49,6 +49,7 @@ func (p *Pipeline) takeOver(ctx context.Context) (err error) {
 	ctx, cancel := s.UntilStopped(ctx)
 	defer cancel()
 	s.Progress.Life.Attempt(StatusStarting)
+	p.work.Close()
 	if err := p.prepare(ctx); err != nil {
 		return err
 	}
@@ -105,7 +106,9 @@ func (p *Pipeline) prepare(ctx context.Context) error {
 const leaveTimeout = 2 * time.Second
 
 // release closes the writer, leaves the group, and only then closes the stores, which can be slow.
-func (p *Pipeline) release() error {
+// It returns the result of a run that has ended with outcome.
+func (p *Pipeline) release(outcome error) error {
+	clean := outcome == nil && p.shard.Owned
 	err := p.shard.Resign()
 	if p.group != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
@@ -115,5 +118,10 @@ func (p *Pipeline) release() error {
 		}
 		p.group = nil
 	}
-	return errors.Join(err, p.shard.State.Close())
+	p.work.Close()
+	if clean { // so that the next start replays nothing
+		p.shard.State.Abort() // a refresh may have been stopped
+		outcome = p.shard.State.CheckpointAll()
+	}
+	return errors.Join(outcome, err, p.shard.State.RemoveTemporary(), p.shard.State.Close())
 }

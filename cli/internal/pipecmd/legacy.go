@@ -64,12 +64,12 @@ func legacyGraph(ctx context.Context, o engine.Options) (best *dsl.Graph, notice
 // refusedOperators returns the operators whose state a run would refuse. ok is false if that cannot
 // be told; the run itself then reports why.
 func refusedOperators(ctx context.Context, o engine.Options) (names []string, ok bool) {
-	states, err := engine.PlanState(ctx, o)
+	states, err := engine.RefusedState(ctx, o)
 	if err != nil {
 		return nil, false
 	}
 	for _, s := range states {
-		if s.Refused && !s.Sink {
+		if !s.Sink {
 			names = append(names, s.Operator)
 		}
 	}

@@ -27,6 +27,9 @@ func showProgress(t *term.Terminal, p *engine.Pipeline, began time.Time, quiet b
 }
 
 func progressLine(s engine.Stats, in int64, rate float64) string {
+	if s.ToRestore > 0 {
+		return fmt.Sprintf("  restoring state: %d %% of about %s", 100*s.Restored/s.ToRestore, term.Quantity(s.ToRestore, "changelog record"))
+	}
 	if s.Reread > 0 {
 		return fmt.Sprintf("  rebuilding state: %s read again", term.Quantity(s.Reread, "row"))
 	}

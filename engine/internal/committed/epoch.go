@@ -41,6 +41,9 @@ type Epoch struct {
 	upstreamHashes map[string]string // see Record
 	Fingerprints   *Fingerprints     // as the next epoch records them
 
+	loaded  Record  // as Load has found it
+	interim *Record // what the next epoch records instead; see BeginReplacing
+
 	HasLedgers  bool                       // a sink is ahead of the state
 	Provisional map[string]provisionalRows // not yet in the ledgers, by stable name
 }
@@ -68,7 +71,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	for _, f := range c.plan.Stages {
 		moved = moved || c.StableName(f.Head) != names[dsl.Operator.String()][f.Head.Name].As
 	}
-	c.Names = names
+	c.Names, c.loaded, c.interim = names, log.Epoch, nil
 	c.Fingerprints = c.presentFingerprints(log)
 	c.renamed = log.Epoch.Epoch > 0 && (!maps.EqualFunc(names, log.Epoch.Names, maps.Equal) ||
 		len(c.Dropped) > len(log.Epoch.Dropped) || !c.Fingerprints.Equal(log.Epoch.Fingerprints))

@@ -54,6 +54,15 @@ type RecordFunc = func(partition int32, key, value []byte) error
 // markers reach partitions one by one, and replay must wait for a commit that the group already
 // shows. Nor would the last record, which may be a marker.
 func (l *Log) Replay(ctx context.Context, topic string, from []int64, do RecordFunc) error {
+	return l.ReplayOffsets(ctx, topic, from, func(partition int32, _ int64, key, value []byte) error { return do(partition, key, value) })
+}
+
+// replayBufferBytes limits what a replay fetches ahead. The default would be half of what a worker may
+// take beside its state.
+const replayBufferBytes = 16 << 20
+
+// ReplayOffsets is like Replay, and also passes each record's offset.
+func (l *Log) ReplayOffsets(ctx context.Context, topic string, from []int64, do func(partition int32, offset int64, key, value []byte) error) error {
 	all := partitionsOf(topic, len(from))
 	until := client.HighWatermark
 	if l.readOnly {
@@ -67,7 +76,7 @@ func (l *Log) Replay(ctx context.Context, topic string, from []int64, do RecordF
 	if err != nil {
 		return err
 	}
-	f := l.client.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted})
+	f := l.client.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, MaxBytes: replayBufferBytes / 2, BufferBytes: replayBufferBytes})
 	defer f.Close()
 	open := 0
 	for i, tp := range all {
@@ -83,7 +92,7 @@ func (l *Log) Replay(ctx context.Context, topic string, from []int64, do RecordF
 			return err
 		}
 		for records.Reset(got); records.Next(); {
-			if err := do(got.Partition.Partition, records.Key, records.Value); err != nil {
+			if err := do(got.Partition.Partition, records.Offset, records.Key, records.Value); err != nil {
 				return err
 			}
 		}
@@ -113,33 +122,6 @@ func (l *Log) Partitions(ctx context.Context, topic string) (int, error) {
 		return 0, err
 	}
 	return len(t.Partitions), nil
-}
-
-// TopicKey is a key of a compacted topic.
-type TopicKey struct {
-	Partition int32
-	Key       string
-}
-
-// KeysOf returns the live keys of a compacted topic that match ours.
-func (l *Log) KeysOf(ctx context.Context, topic string, ours func(key []byte) (bool, error)) (map[TopicKey]bool, error) {
-	n, err := l.Partitions(ctx, topic)
-	if err != nil {
-		return nil, err
-	}
-	keys := map[TopicKey]bool{}
-	err = l.Replay(ctx, topic, make([]int64, n), func(partition int32, key, value []byte) error {
-		if mine, err := ours(key); !mine || err != nil {
-			return err
-		}
-		if k := (TopicKey{partition, string(key)}); value != nil {
-			keys[k] = true
-		} else {
-			delete(keys, k)
-		}
-		return nil
-	})
-	return keys, err
 }
 
 // NeverWritten reports whether a topic has never had a record. That shows a new target where the last

@@ -94,6 +94,10 @@ func (o *Outcome) AddSplit(source *dsl.Node, split string, position []byte, wate
 // AddEpoch writes the epoch's own record. watermarks are those of the keyed operators.
 func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	c := o.last
+	if c.interim != nil {
+		c.interim.Epoch = o.Epoch
+		return c.write(o.w, epochKey, c.interim)
+	}
 	r := &Record{
 		Epoch: o.Epoch, Names: c.Names, Dropped: c.Dropped,
 		Emitted: c.recordEmitted(watermarks), UpstreamHashes: c.upstreamHashes, Fingerprints: c.Fingerprints, Ledgers: c.HasLedgers,

@@ -1,10 +1,13 @@
 package committed
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/offsetmeta"
@@ -20,6 +23,9 @@ type Survey struct {
 
 	Resume    Resumption
 	Changelog ChangelogLoss
+	// Stored holds the stable names that have records in the changelog. It is nil unless a review
+	// has read the changelog.
+	Stored map[string]bool
 }
 
 // Survey reads the last epoch, and fails if no run can continue from it. It changes nothing.
@@ -38,7 +44,7 @@ func (l *Log) Survey(ctx context.Context, policy ResumePolicy) (*Survey, error) 
 		return nil, fmt.Errorf("read the group's offsets: %w", err)
 	}
 	if _, exists := topics[l.plan.SplitsTopic()]; exists {
-		if err := l.Replay(ctx, l.plan.SplitsTopic(), []int64{0}, s.Recorded.Apply); err != nil {
+		if err := l.readSplitsTopic(ctx, s.Recorded); err != nil {
 			return nil, fmt.Errorf("read the splits topic: %w", err)
 		}
 	}
@@ -62,6 +68,34 @@ func (l *Log) Survey(ctx context.Context, policy ResumePolicy) (*Survey, error) 
 		s.Changelog, err = l.findChangelogLoss(ctx, s.extent(s.offsets[splitsPartition(l.plan)].Metadata), partitionsOf(changelog.Name, len(changelog.Partitions)), s.starts)
 	}
 	return s, err
+}
+
+// readSplitsTopic replays the splits topic. Its active segment holds the records of many thousands of
+// epochs, so only the last record of each key is decoded.
+func (l *Log) readSplitsTopic(ctx context.Context, into *Recorded) error {
+	type record struct {
+		key, value []byte
+		offset     int64
+	}
+	last := map[string]*record{}
+	err := l.ReplayOffsets(ctx, l.plan.SplitsTopic(), []int64{0}, func(_ int32, offset int64, key, value []byte) error {
+		if value == nil {
+			return nil // see Recorded.Apply
+		}
+		r := last[string(key)]
+		if r == nil {
+			r = &record{key: bytes.Clone(key), value: []byte{}}
+			last[string(key)] = r
+		}
+		r.value, r.offset = append(r.value[:0], value...), offset
+		return nil
+	})
+	for _, r := range slices.SortedFunc(maps.Values(last), func(a, b *record) int { return cmp.Compare(a.offset, b.offset) }) {
+		if err == nil {
+			err = into.Apply(0, r.key, r.value)
+		}
+	}
+	return err
 }
 
 // surveyTopics sets s.starts, and returns the existing topics that the pipeline reads. The value

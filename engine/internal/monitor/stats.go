@@ -24,6 +24,9 @@ type Stats struct {
 	Ended     bool // all sources are bounded and read to their end
 	// Reread is how many rows have been read again, while state is rebuilt.
 	Reread int64
+	// Restored is how many of the changelog's ToRestore offsets have been read, while state is restored.
+	// Both are 0 at other times.
+	Restored, ToRestore int64
 
 	Status      Status
 	StatusSince time.Time
@@ -91,6 +94,7 @@ func (p *Progress) Snapshot() Stats {
 	p.Life.report(&s) // first, so that a final status comes with final counters
 	s.Ended, s.RowsIn = p.Ended.Load(), p.RowsIn.Load()
 	s.Commits, s.Aborts, s.CommitMedian = p.Commits.Load(), p.Aborts.Load(), time.Duration(p.CommitMedian.Load())
+	s.Restored, s.ToRestore = p.Restored.Load(), p.ToRestore.Load()
 	if r := p.Replay.Load(); r != nil {
 		s.Reread = r.RowsIn.Load()
 	}

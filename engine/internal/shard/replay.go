@@ -9,14 +9,13 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/internal/vfs"
 )
 
-// NewReplay returns a shard that runs g under the names of s, with state in memory. It discards what
-// it writes to the log. The caller must give it sources, and close its state.
+// NewReplay returns a shard that runs g under the names of s, with state in a temporary directory. It
+// discards what it writes to the log. The caller must give it sources, and close its state.
 func (s *Shard) NewReplay(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	o := s.Options
-	o.Plan, o.Progress, o.Spans, o.FS, o.StateDir = plan.New(g), monitor.NewProgress(g, o.Logger), nil, vfs.Memory(), "/replay"
+	o.Plan, o.Progress, o.Spans, o.StateDir = plan.New(g), monitor.NewProgress(g, o.Logger), nil, s.State.TemporaryDir()
 	r := New(o)
 	r.txn.log, r.tenure, r.Owned, r.Last.Names, r.sinks = &replayLog{}, s.tenure, true, s.Last.Names, sinks
 	return r

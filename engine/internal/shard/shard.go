@@ -99,7 +99,8 @@ func New(o Options) *Shard {
 		isolation: dataflow.NewIsolations(o.Plan.Graph), Reads: query.NewService(o.Plan.Graph, o.Progress.Status),
 	}
 	s.State = &state.Backend{Options: state.Options{
-		FS: o.FS, Dir: o.StateDir, Parallelism: o.Parallelism, AtLeastOnce: o.AtLeastOnce, Plan: o.Plan, Log: s.Log, Last: s.Last, Logger: o.Logger,
+		FS: o.FS, Dir: o.StateDir, Parallelism: o.Parallelism, AtLeastOnce: o.AtLeastOnce, Plan: o.Plan, Log: s.Log, Last: s.Last,
+		Logger: o.Logger, Progress: o.Progress,
 	}}
 	return s
 }

@@ -95,6 +95,9 @@ func (s *Shard) Resume(ctx context.Context, found *committed.Survey) error {
 	if err := s.Last.ResumeAt(found, s.State.ChangelogID); err != nil {
 		return err
 	}
+	if err := s.State.Resume(found); err != nil {
+		return err
+	}
 	splits, err := s.Discover(ctx)
 	if err != nil {
 		return err

@@ -4,15 +4,20 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
-	"slices"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
+
+// Resume notes what the survey of a take-over has shown, once the last epoch has been set to it.
+func (b *Backend) Resume(found *committed.Survey) error {
+	b.stored, b.surveyedEnds = found.Stored, b.Last.Changelog.Ends
+	return b.RemoveTemporary()
+}
 
 // Load brings every keyed operator's state up to the last committed epoch:
 // the last checkpoint from disk, then the changelog's tail.
@@ -29,47 +34,27 @@ func (b *Backend) Load(ctx context.Context) (err error) {
 	if b.Last.Changelog.Ends, err = b.Log.ChangelogOffsets(ctx, client.HighWatermark); err != nil {
 		return err
 	}
-	restore, err := b.LoadCheckpoints()
+	r, err := b.newRestore()
 	if err != nil {
 		return err
 	}
-	from, err := b.tail(ctx)
+	starts, err := b.Log.ChangelogOffsets(ctx, client.Earliest)
 	if err != nil {
 		return err
 	}
-	return b.Log.Replay(ctx, b.Plan.ChangelogTopic(), from, func(partition int32, key, value []byte) error {
-		if err := b.Last.CheckSplitsTopic(1); err != nil && !b.AtLeastOnce {
-			return err // there is state, but no epoch record
+	for n, k := range b.states {
+		if r.from[k], err = b.tailOf(k, starts); err != nil {
+			return fmt.Errorf("load state of operator %s: %w", n.Name, err)
 		}
-		return restore(partition, key, value)
-	})
+	}
+	return r.replay(ctx, starts)
 }
 
 // LoadCheckpoints replaces the state in memory with that on disk. It returns a function that applies a
 // changelog record to it.
-func (b *Backend) LoadCheckpoints() (restore committed.RecordFunc, err error) {
-	if err := b.open(); err != nil {
-		return nil, err
-	}
-	owners := map[string]*keyedState{} // by stable name
-	for n, k := range b.states {
-		k.release()
-		owners[b.Last.StableName(n)] = k
-		if err := b.makeTasks(k); err != nil {
-			return nil, fmt.Errorf("load state of operator %s: %w", n.Name, err)
-		}
-	}
-	return func(partition int32, key, value []byte) error {
-		name, err := statestore.Operator(key)
-		if err != nil {
-			return fmt.Errorf("changelog %s/%d: %w", b.Plan.ChangelogTopic(), partition, err)
-		}
-		k := owners[name]
-		if k == nil {
-			return nil // state of an operator that the pipeline no longer has
-		}
-		return k.tasks[k.owner[partition]].Restore(partition, key, value)
-	}, nil
+func (b *Backend) LoadCheckpoints() (committed.RecordFunc, error) {
+	r, err := b.newRestore()
+	return func(partition int32, key, value []byte) error { return r.apply(partition, 0, key, value) }, err
 }
 
 // makeTasks assigns an operator's state partitions to tasks and loads their checkpoints.
@@ -96,47 +81,65 @@ func (b *Backend) makeTasks(k *keyedState) error {
 	return nil
 }
 
-// tail returns the offset in each changelog partition from which some checkpoint lacks the records.
-func (b *Backend) tail(ctx context.Context) ([]int64, error) {
-	starts, err := b.Log.ChangelogOffsets(ctx, client.Earliest)
-	if err != nil {
-		return nil, err
-	}
-	from := slices.Repeat([]int64{math.MaxInt64}, len(starts))
-	for n, k := range b.states {
-		for part, start := range starts {
-			at, err := b.restoreFrom(k.tasks[k.owner[part]], int32(part), start)
-			if err == nil && start > max(at, b.Last.Changelog.Start(part)) {
-				err = fmt.Errorf("%w: %s/%d has just lost its records before offset %d", connectors.ErrTransient, b.Plan.ChangelogTopic(), part, start)
+// tailOf returns the position in each changelog partition from which an operator lacks the records.
+// starts are the log start offsets.
+func (b *Backend) tailOf(k *keyedState, starts []int64) ([]statestore.Position, error) {
+	from := make([]statestore.Position, len(starts))
+	for _, t := range k.tasks {
+		holdsState := len(t.Operators()) > 0
+		for _, part := range t.Partitions() {
+			at, ok := b.restoreFrom(t, part, starts[part])
+			if empty := b.emptyAt(k.node, part); !ok || at.Offset < empty {
+				// Rows that were evicted before the first checkpoint are on disk without a position.
+				if _, had := t.Position(part); had || holdsState {
+					if err := t.Wipe(part); err != nil {
+						return nil, err
+					}
+				}
+				at = statestore.Position{Offset: empty, Time: b.Last.Changelog.At}
 			}
-			if err != nil {
-				return nil, fmt.Errorf("load state of operator %s: %w", n.Name, err)
+			if starts[part] > max(at.Offset, b.Last.Changelog.Start(int(part))) {
+				return nil, fmt.Errorf("%w: %s/%d has just lost its records before offset %d", connectors.ErrTransient, b.Plan.ChangelogTopic(), part, starts[part])
 			}
-			from[part] = min(from[part], at)
+			from[part] = at
 		}
 	}
 	return from, nil
 }
 
+// emptyAt returns an offset from which a replay over nothing gives a node's state. It is above 0 if the
+// survey has found the node without state, so that a new operator does not cost a whole restore.
+func (b *Backend) emptyAt(n *dsl.Node, partition int32) int64 {
+	empty := b.stored != nil && !b.stored[b.Last.StableName(n)] || n == LedgerNode && !b.Last.HasLedgers
+	if !empty || int(partition) >= len(b.surveyedEnds) {
+		return 0
+	}
+	return b.surveyedEnds[partition]
+}
+
+// restoreFrom returns the position of a partition's checkpoint, if the changelog continues it.
+func (b *Backend) restoreFrom(t *statestore.Task, partition int32, logStart int64) (statestore.Position, bool) {
+	pos, ok := t.Position(partition)
+	if !ok {
+		return pos, false
+	}
+	x := b.Last.Changelog
+	if end := x.Ends[partition]; pos.Offset >= logStart && pos.Offset <= end && b.usable(pos, end, x, b.Last.Number.Load()) {
+		return pos, true
+	}
+	b.Logger.Info("the changelog does not continue the checkpoint; restoring from its start", "partition", partition, "checkpoint", pos.Time)
+	return pos, false
+}
+
 // usable reports whether a checkpoint is old enough and new enough to continue with the changelog
 // of an epoch. It can be too new after the log was restored from a backup. An epoch that had
 // nothing to commit checkpoints under the next number.
-func (b *Backend) usable(pos statestore.Position, x committed.Extent, epoch uint64) bool {
-	return (x.Renewed == 0 || pos.Epoch > x.Renewed) && pos.Epoch <= epoch+1 && pos.Fresh(time.Now(), b.Tombstones) == nil
-}
-
-// restoreFrom returns the changelog offset at which a partition's restore starts. It drops a
-// checkpoint that the changelog no longer covers, and restores from the beginning.
-func (b *Backend) restoreFrom(t *statestore.Task, partition int32, logStart int64) (int64, error) {
-	pos, ok := t.Position(partition)
-	switch {
-	case !ok:
-		return 0, nil
-	case pos.Offset >= logStart && pos.Offset <= b.Last.Changelog.Ends[partition] && b.usable(pos, b.Last.Changelog, b.Last.Number.Load()):
-		return pos.Offset, nil
-	}
-	b.Logger.Info("the changelog does not continue the checkpoint; restoring from its start", "partition", partition, "checkpoint", pos.Time)
-	return 0, t.Wipe(partition)
+//
+// Its age does not matter if nothing was written after it, up to the partition's end: then it has
+// missed no tombstone. One offset cannot hold both a record and its commit marker.
+func (b *Backend) usable(pos statestore.Position, end int64, x committed.Extent, epoch uint64) bool {
+	current := pos.Offset == end || pos.Offset == end-1 && !b.AtLeastOnce
+	return (x.Renewed == 0 || pos.Epoch > x.Renewed) && pos.Epoch <= epoch+1 && (current || pos.Fresh(time.Now(), b.Tombstones) == nil)
 }
 
 // CheckpointsCover reports whether the checkpoints hold all that the changelog has lost.
@@ -148,6 +151,10 @@ func (b *Backend) CheckpointsCover(ctx context.Context, s *committed.Survey) (co
 	if b.Tombstones, err = b.Log.ReadRetention(ctx); err != nil {
 		return false, err
 	}
+	ends, err := b.Log.ChangelogOffsets(ctx, client.HighWatermark)
+	if err != nil {
+		return false, err
+	}
 	covered = true
 	for _, k := range b.states {
 		k.release()
@@ -156,7 +163,7 @@ func (b *Backend) CheckpointsCover(ctx context.Context, s *committed.Survey) (co
 		}
 		for part, need := range s.Changelog.Needs {
 			pos, ok := k.tasks[k.owner[part]].Position(int32(part))
-			covered = covered && (need == 0 || ok && pos.Offset >= need && b.usable(pos, s.Recorded.Epoch.Changelog, s.Recorded.Epoch.Epoch))
+			covered = covered && (need == 0 || ok && pos.Offset >= need && b.usable(pos, ends[part], s.Recorded.Epoch.Changelog, s.Recorded.Epoch.Epoch))
 		}
 		k.release()
 	}

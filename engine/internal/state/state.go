@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/statestore"
@@ -29,6 +30,7 @@ type Options struct {
 	Log         *committed.Log
 	Last        *committed.Epoch
 	Logger      *slog.Logger
+	Progress    *monitor.Progress
 }
 
 // Backend opens, restores and checkpoints the state of a pipeline's keyed operators.
@@ -42,6 +44,11 @@ type Backend struct {
 	budget       *statestore.Budget // of all operators; nil until the stores are open
 	keepsLedgers bool               // see storeOwners
 	Tombstones   time.Duration      // the changelog's delete.retention.ms
+	temporaries  int                // directories named so far
+
+	// What the survey of the take-over has shown; see Resume.
+	stored       map[string]bool
+	surveyedEnds []int64
 
 	checkpointDue  atomic.Bool // set by the coordinator, read by tasks
 	lastCheckpoint time.Time
@@ -85,10 +92,8 @@ func (b *Backend) openStore(n *dsl.Node) error {
 	if err != nil {
 		return err
 	}
-	// A store has up to four write buffers, which come on top of the budget.
-	memTable := min(max(b.Plan.Graph.Options.StateMemory/16/int64(max(len(b.Plan.Stages), 1)), 1<<20), 8<<20)
 	store, err := statestore.Open(statestore.Options{
-		FS: b.FS, Dir: dir, Logger: b.Logger, MemTableBytes: uint64(memTable),
+		FS: b.FS, Dir: dir, Logger: b.Logger, MemTableBytes: b.memTableBytes(),
 		Budget: b.budget, Overdraw: n == LedgerNode,
 		Identity: statestore.Identity{
 			ClusterID: b.Cluster, Pipeline: b.Plan.Graph.Name,
@@ -100,6 +105,11 @@ func (b *Backend) openStore(n *dsl.Node) error {
 	}
 	b.states[n] = &keyedState{node: n, store: store, flush: newFlusher(store)}
 	return nil
+}
+
+// memTableBytes returns the size of a store's write buffers. It has up to four, on top of the budget.
+func (b *Backend) memTableBytes() uint64 {
+	return uint64(min(max(b.Plan.Graph.Options.StateMemory/16/int64(max(len(b.Plan.Stages), 1)), 1<<20), 8<<20))
 }
 
 // Close flushes the checkpoints and closes the stores.

@@ -1,27 +1,30 @@
 package tablerows
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"io"
-	"maps"
+	"math"
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
 )
 
-// Copy holds the rows of a table in memory. It is filled as a sink, then read by Scan or as a source.
+// Copy holds the rows of a table of any size. It is filled as a sink, then read by Scan or as a source.
 // It counts rows instead of replacing them by key, so the order of the changes does not matter.
 type Copy struct {
-	schema    *columnar.Schema
-	open, net map[string]int // inserts less retractions, of the open epoch and of all before it
-	encoder   Encoder
+	schema  *columnar.Schema
+	open    map[string]int64 // inserts less retractions of the open epoch
+	net     *statestore.Bag  // those of all epochs before it
+	encoder Encoder
 }
 
-// NewCopy returns an empty copy.
-func NewCopy(schema *columnar.Schema) *Copy {
-	return &Copy{schema: schema, open: map[string]int{}, net: map[string]int{}}
+// NewCopy returns an empty copy that keeps its rows in an empty bag, which the caller closes.
+func NewCopy(schema *columnar.Schema, rows *statestore.Bag) *Copy {
+	return &Copy{schema: schema, open: map[string]int64{}, net: rows}
 }
 
 // Write implements connectors.AfterCommitSink.
@@ -51,8 +54,8 @@ func (c *Copy) Write(b *columnar.Batch, _ func(int32, error)) error {
 // Committed implements connectors.AfterCommitSink.
 func (c *Copy) Committed(context.Context) error {
 	for row, n := range c.open {
-		if c.net[row] += n; c.net[row] == 0 {
-			delete(c.net, row)
+		if err := c.net.Add([]byte(row), n); err != nil {
+			return err
 		}
 	}
 	clear(c.open)
@@ -68,15 +71,21 @@ func (*Copy) Close() error { return nil }
 // Scan emits all rows.
 func (c *Copy) Scan(emit func(*columnar.Batch) error) error {
 	out := NewBuilder(c.schema, nil, emit)
-	for _, row := range c.sorted() {
-		if err := out.Set([]byte(row)); err != nil {
-			return err
-		}
+	if err := c.each(nil, math.MaxInt, out.Set); err != nil {
+		return err
 	}
 	return out.Flush()
 }
 
-func (c *Copy) sorted() []string { return slices.Sorted(maps.Keys(c.net)) }
+// each calls do for at most limit rows from a row on, until it fails.
+func (c *Copy) each(from []byte, limit int, do func(row []byte) error) error {
+	var failed error
+	err := c.net.Each(from, func(row []byte) bool {
+		failed, limit = do(row), limit-1
+		return failed == nil && limit > 0
+	})
+	return cmp.Or(failed, err)
+}
 
 // Splits implements connectors.Source.
 func (*Copy) Splits(context.Context) ([]connectors.Split, error) {
@@ -85,40 +94,41 @@ func (*Copy) Splits(context.Context) ([]connectors.Split, error) {
 
 const splitID = "state"
 
-// Open implements connectors.Source. A position is the number of rows before it.
+// Open implements connectors.Source. A position is the number of rows before it, as a uvarint, and the
+// least encoding that the next row can have.
 func (c *Copy) Open(_ context.Context, _ connectors.Split, pos []byte) (connectors.Reader, error) {
-	next, _ := binary.Uvarint(pos)
-	return &reader{table: c, rows: c.sorted(), next: int(next)}, nil
+	offset, size := binary.Uvarint(pos)
+	return &reader{table: c, offset: int64(offset), from: slices.Clone(pos[size:])}, nil
 }
 
 type reader struct {
-	table *Copy
-	rows  []string
-	next  int
+	table  *Copy
+	offset int64
+	from   []byte
 }
 
 // Read implements connectors.Reader.
 func (r *reader) Read(context.Context) (*connectors.Read, error) {
-	rows := r.rows[r.next:min(r.next+BatchRows, len(r.rows))]
-	if len(rows) == 0 {
-		return nil, io.EOF
-	}
 	cols := make([]*columnar.Buffer, len(r.table.schema.Columns))
-	b := &columnar.Batch{Schema: r.table.schema, Rows: len(rows), Pos: &columnar.Positions{Split: splitID}}
+	b := &columnar.Batch{Schema: r.table.schema, Pos: &columnar.Positions{Split: splitID}}
 	for i, c := range b.Schema.Columns {
-		cols[i] = columnar.NewBuffer(c.Type, len(rows))
+		cols[i] = columnar.NewBuffer(c.Type, 0)
 	}
-	for i, row := range rows {
-		if err := columnar.DecodeKey([]byte(row), cols); err != nil {
-			return nil, err
-		}
-		b.Pos.Offset = append(b.Pos.Offset, int64(r.next+i))
+	var next []byte
+	err := r.table.each(r.from, BatchRows, func(row []byte) error {
+		b.Pos.Offset = append(b.Pos.Offset, r.offset+int64(b.Rows))
+		b.Rows++
+		next = append(append(next[:0], row...), 0)
+		return columnar.DecodeKey(row, cols)
+	})
+	if err != nil || b.Rows == 0 {
+		return nil, cmp.Or(err, io.EOF)
 	}
 	for _, c := range cols {
 		b.Cols = append(b.Cols, c.Array())
 	}
-	r.next += len(rows)
-	return &connectors.Read{Batch: b, Next: binary.AppendUvarint(nil, uint64(r.next))}, nil
+	r.offset, r.from = r.offset+int64(b.Rows), next
+	return &connectors.Read{Batch: b, Next: append(binary.AppendUvarint(nil, uint64(r.offset)), next...)}, nil
 }
 
 // Committed implements connectors.Reader.

@@ -18,14 +18,15 @@ import (
 // incompleteStates returns the operators whose state lacks rows that earlier runs have read, if
 // they need those rows or StatePolicy.Rebuild names them.
 func (p *planner) incompleteStates() []OperatorState {
-	if p.Recorded.Epoch.Names == nil {
-		return nil // the first release recorded no operators, and had no tables
-	}
 	var all []OperatorState
 	for _, f := range p.plan.Stages {
 		n := f.Head
 		s := OperatorState{Operator: n.Name, as: p.last.StableName(n), unreadable: n}
 		switch {
+		case p.interrupted(n):
+			s.Reason = "a rebuild of its state was interrupted"
+		case p.Recorded.Epoch.Names == nil:
+			continue // the first release recorded no operators, and had no tables
 		case p.retractsOtherRows(n):
 			s.Reason = "its expressions or the way from its table have changed, so updates and deletes would not match the rows that it holds"
 		case p.existed(n):
@@ -40,6 +41,21 @@ func (p *planner) incompleteStates() []OperatorState {
 		all = append(all, s)
 	}
 	return all
+}
+
+// interrupted reports whether a rebuild has replaced only a part of an operator's state.
+func (p *planner) interrupted(n *dsl.Node) bool {
+	return p.Recorded.Epoch.Replacing(p.last.StableName(n))
+}
+
+// abandoned returns the stable names whose state an interrupted rebuild began to write for operators
+// that neither the last epoch nor the file has. No later operator may find that state.
+func (p *planner) abandoned() []string {
+	last := &p.Recorded.Epoch
+	had, has := last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(last.Layouts)), func(as string) bool {
+		return !last.Replacing(as) || had[as] != "" || has[as] != "" || slices.Contains(p.last.Dropped, as)
+	})
 }
 
 // existed reports whether the last epoch had a keyed operator.

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
-	"github.com/millrace/millrace/engine/internal/state"
 	"github.com/millrace/millrace/engine/internal/tablerows"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -29,10 +29,10 @@ import (
 // watermarks, so its state is what the new version would have had there. If the windows differ,
 // it holds back results that the old version has not emitted.
 //
-// One epoch, which moves no position, then replaces the old state and records which sinks must be
-// refreshed. After a crash before that
-// commit, the next run restarts the rebuild. (To rebuild while the old version is running, a
-// replay would have to catch up with it repeatedly before replacing the state.)
+// Epochs that move no position then replace the old state, and the last records which sinks must be
+// refreshed. After a crash before that commit, the next run restarts the rebuild. (To rebuild while
+// the old version is running, a replay would have to catch up with it repeatedly before replacing
+// the state.)
 func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 	operators := slices.Clone(w.rebuilding)
 	for _, r := range w.refreshes {
@@ -65,7 +65,7 @@ func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 		err = s.ReplaceState(ctx, w.rebuilding, func(put committed.RecordFunc) error { return r.shard.State.Entries(computed, put) })
 	}
 	s.Progress.Replay.Store(nil)
-	if err = errors.Join(err, r.shard.State.Close()); err != nil {
+	if err = errors.Join(err, r.shard.State.Discard()); err != nil {
 		return fmt.Errorf("rebuild state: %w", err)
 	}
 	s.Logger.Info("state has been rebuilt", "operators", names, "rows", r.shard.Progress.RowsIn.Load(), "took", time.Since(began))
@@ -84,7 +84,7 @@ type replay struct {
 }
 
 func openReplay(ctx context.Context, s *shard.Shard, w *Work, graph *replayGraph) (*replay, error) {
-	scans, err := scanTables(ctx, s.State, graph)
+	scans, err := w.scanTables(ctx, s, graph)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func openReplay(ctx context.Context, s *shard.Shard, w *Work, graph *replayGraph
 	g := *s.Plan.Graph
 	g.Options.Checkpoint = 0
 	var sinks dataflow.Sinks
-	g.Nodes, sinks = replaySinks(graph, w.refreshes)
+	g.Nodes, sinks = w.replaySinks(s, graph)
 	r := &replay{s.NewReplay(&g, sinks), graph, shard.Splits{}, map[committed.SplitKey]committed.SplitState{}, map[committed.SplitKey]bool{}, s.Last}
 	splits, err := s.Discover(ctx)
 	if err != nil {
@@ -113,27 +113,29 @@ func openReplay(ctx context.Context, s *shard.Shard, w *Work, graph *replayGraph
 		}
 	}
 	if _, err := r.shard.State.LoadCheckpoints(); err != nil { // there are none
-		return nil, errors.Join(err, r.shard.State.Close())
+		return nil, errors.Join(err, r.shard.State.Discard())
 	}
 	return r, nil
 }
 
 // scanTables returns the rows of each source that stands for a table's state.
-func scanTables(ctx context.Context, backend *state.Backend, graph *replayGraph) (map[*dsl.Node]*tablerows.Copy, error) {
+func (w *Work) scanTables(ctx context.Context, s *shard.Shard, graph *replayGraph) (map[*dsl.Node]*tablerows.Copy, error) {
 	if len(graph.scans) == 0 {
 		return nil, nil
 	}
-	if err := backend.Load(ctx); err != nil {
+	if err := s.State.Load(ctx); err != nil {
 		return nil, err
 	}
 	scans := map[*dsl.Node]*tablerows.Copy{}
 	for source, table := range graph.scans {
-		rows := tablerows.NewCopy(source.Schema)
+		rows := w.newCopy(s, source.Schema)
 		if scans[source] = rows; table == nil {
 			continue
 		}
-		err := dataflow.ScanTable(backend, table, func(b *columnar.Batch) error { return rows.Write(b, nil) })
-		if err := errors.Join(err, rows.Committed(ctx)); err != nil {
+		err := dataflow.ScanTable(s.State, table, func(b *columnar.Batch) error {
+			return cmp.Or(rows.Write(b, nil), rows.Committed(ctx), ctx.Err())
+		})
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -142,7 +144,7 @@ func scanTables(ctx context.Context, backend *state.Backend, graph *replayGraph)
 
 // replaySinks returns the nodes of a replay and its sinks. The pipeline's own discard their rows.
 // Further ones collect the tables that a refresh needs and cannot scan.
-func replaySinks(graph *replayGraph, refreshes []*refresh) ([]*dsl.Node, dataflow.Sinks) {
+func (w *Work) replaySinks(s *shard.Shard, graph *replayGraph) ([]*dsl.Node, dataflow.Sinks) {
 	nodes, sinks := slices.Clone(graph.nodes), dataflow.Sinks{}
 	for i, n := range nodes {
 		if n.Kind == dsl.Sink {
@@ -151,13 +153,13 @@ func replaySinks(graph *replayGraph, refreshes []*refresh) ([]*dsl.Node, dataflo
 			sinks[&discard] = &dataflow.Sink{Node: &discard, After: discardSink{}}
 		}
 	}
-	for _, r := range refreshes {
+	for _, r := range w.refreshes {
 		if !r.replays {
 			continue
 		}
 		from := dsl.Edge{From: graph.node(r.table()), Port: plan.PathTo(r.sink.Inputs[0][0]).Edges[0].Port}
 		collect := &dsl.Node{Name: r.sink.Name + ".rows", Kind: dsl.Sink, Schema: from.Schema(), Inputs: [][]dsl.Edge{{from}}, Sink: &connectors.SinkPlan{}}
-		r.rows = tablerows.NewCopy(from.Schema())
+		r.rows = w.newCopy(s, from.Schema())
 		nodes, sinks[collect] = append(nodes, collect), &dataflow.Sink{Node: collect, After: r.rows}
 	}
 	return nodes, sinks

@@ -59,12 +59,13 @@ func rows(n int64) string {
 	return fmt.Sprintf("%d rows", n)
 }
 
-// rebuildRequested reports whether the options ask to rebuild an operator's unreadable state.
+// rebuildRequested reports whether the options ask to rebuild an operator's unreadable state. A request
+// stands until its rebuild is complete.
 func (p *planner) rebuildRequested(n *dsl.Node) bool {
 	if n == nil || slices.Contains(p.policy.Drop, n.Name) {
 		return false
 	}
-	return p.policy.rebuilds(n.Name)
+	return p.policy.rebuilds(n.Name) || p.interrupted(n) && !names(p.policy.Drop, n.Name)
 }
 
 // planRebuilds decides the fate of state that is unreadable or mixes rows of two versions.
@@ -109,7 +110,9 @@ func (s *OperatorState) follow(upstream *OperatorState) {
 }
 
 func (p *planner) planRebuild(ctx context.Context, s *OperatorState) error {
-	s.Remedy = p.remedy()
+	if s.Remedy = p.remedy(); p.interrupted(s.unreadable) {
+		s.Remedy = "nothing can bring its old state back"
+	}
 	with := p.plan.KeyedFrom(p.withNewTables(s.unreadable)...)
 	reads, err := p.rereads(ctx, with, nil)
 	if sink := p.unreplaceableSink(with); err == nil && sink != nil && s.mixed != nil {

@@ -39,6 +39,10 @@ func (p *planner) planAll(ctx context.Context) ([]OperatorState, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.Stored = map[string]bool{}
+	for as := range left {
+		p.Stored[as] = true
+	}
 	nodes := map[string]*dsl.Node{} // by stable name
 	for _, f := range p.plan.Stages {
 		nodes[p.last.StableName(f.Head)] = f.Head
@@ -47,16 +51,16 @@ func (p *planner) planAll(ctx context.Context) ([]OperatorState, error) {
 	all := p.incompleteStates()
 	for i := range all {
 		if state := left[all[i].as]; state != nil {
-			all[i].Entries = len(state.keys)
+			all[i].Entries = state.entries()
 			delete(left, all[i].as)
 		}
 	}
 	for as, state := range left {
 		n, was := nodes[as], had[as]
-		if len(state.keys) == 0 && !p.rebuildRequested(n) || n == nil && last != nil && was == "" {
+		if state.entries() == 0 && !p.rebuildRequested(n) || n == nil && last != nil && was == "" {
 			continue // nothing to lose, or lost by an earlier run
 		}
-		s := OperatorState{Operator: cmp.Or(was, as), Fate: StateKept, Entries: len(state.keys), as: as}
+		s := OperatorState{Operator: cmp.Or(was, as), Fate: StateKept, Entries: state.entries(), as: as}
 		if n == nil {
 			p.planOrphaned(&s, last != nil)
 		} else {
@@ -135,6 +139,16 @@ func (p *planner) mayDrop(s *OperatorState) bool { return names(p.policy.Drop, s
 type storedState struct {
 	keys   map[uint64]struct{} // by their hashes
 	layout *statestore.StateLayout
+	// overflowed is set once there were more keys than MaxEntries. Later tombstones may delete all that
+	// were counted and leave others, so the state then never passes for empty.
+	overflowed bool
+}
+
+func (s *storedState) entries() int {
+	if s.overflowed {
+		return MaxEntries
+	}
+	return len(s.keys)
 }
 
 // scanChangelog reads the whole changelog and counts the live entries by stable name.
@@ -166,10 +180,13 @@ func (p *planner) scanChangelog(ctx context.Context) (map[string]*storedState, e
 			layout, err := statestore.ReadLayout(value)
 			s.layout = &layout
 			return err
+		case s.overflowed:
 		case value == nil:
 			delete(s.keys, h)
-		case own && len(s.keys) < MaxEntries:
-			s.keys[h] = struct{}{}
+		default:
+			if s.keys[h] = struct{}{}; len(s.keys) >= MaxEntries {
+				s.keys, s.overflowed = nil, true
+			}
 		}
 		return nil
 	})

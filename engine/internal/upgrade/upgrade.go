@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/tablerows"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
 )
 
 // The engine cannot tell a removed operator from one renamed without `was`, which would lose its
@@ -26,6 +27,26 @@ type Work struct {
 	rebuilding []*dsl.Node // operators whose state must be rebuilt
 	reloading  []*dsl.Node // operators that must load their tables
 	refreshes  []*refresh  // sinks that must get their whole table
+
+	bags []*statestore.Bag // of the tables that were copied for it
+}
+
+// newCopy returns an empty copy of a table, which lasts until Close.
+func (w *Work) newCopy(s *shard.Shard, schema *columnar.Schema) *tablerows.Copy {
+	bag := s.State.NewBag()
+	w.bags = append(w.bags, bag)
+	return tablerows.NewCopy(schema, bag)
+}
+
+// Close discards the work's temporary state. It accepts a nil receiver, and may be called twice.
+func (w *Work) Close() {
+	if w == nil {
+		return
+	}
+	for _, bag := range w.bags {
+		_ = bag.Close() // the next take-over removes what is left
+	}
+	w.bags = nil
 }
 
 // Plan reports what a run would do with the state. The shard need not be open.
@@ -49,6 +70,16 @@ func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorS
 		p.reportAssumptions()
 	}
 	return all, err
+}
+
+// Refused returns the state that would keep a run from starting. The shard need not be open.
+func Refused(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorState, error) {
+	p, err := previewPlanner(ctx, s, policy)
+	if err != nil || p.Recorded.Epoch.Epoch == 0 || p.unchanged() {
+		return nil, err
+	}
+	all, err := p.planAll(ctx)
+	return slices.DeleteFunc(all, func(s OperatorState) bool { return !s.Refused }), err
 }
 
 // Check fails as Review would, but disturbs no worker that is running the pipeline.
@@ -157,6 +188,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 // schedule drops the state that may be dropped, warns, and returns the remaining work.
 func (p *planner) schedule(found []OperatorState) *Work {
 	w := &Work{}
+	p.last.Dropped = append(p.last.Dropped, p.abandoned()...)
 	for _, s := range found {
 		if s.dropped {
 			p.last.Dropped = append(p.last.Dropped, s.as)
@@ -216,5 +248,6 @@ func (w *Work) Refresh(ctx context.Context, s *shard.Shard) error {
 			return err
 		}
 	}
+	w.Close()
 	return nil
 }
