@@ -5,19 +5,30 @@ import (
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 	"sync"
 	"time"
 )
 
-// heapAllowance is what the Go runtime may take beyond 1.5 times the state budget. The rest of
-// the 128 MiB in docs/guide/workers.md is for the program's code, and for overshooting the soft limit.
-const heapAllowance = 56 << 20
+const (
+	// heapAllowance is what the Go runtime may take beyond 1.5 times the state budget. The rest of
+	// the 128 MiB in docs/guide/state.md is for the program's code, and for overshooting the soft limit.
+	heapAllowance = 56 << 20
+	// logAllowance is the room of a log in the same process, for its buffers and for compaction.
+	logAllowance = 64 << 20
+)
 
 // heapTarget is the soft memory limit for the pipelines that run in this process.
 var heapTarget struct {
 	sync.Mutex
 	stateBytes int64 // the sum of their budgets
 }
+
+// usesCgo reports whether Pebble allocates its block cache outside the Go heap.
+var usesCgo = sync.OnceValue(func() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "1"})
+})
 
 // userLimitsHeap reports whether the user or an embedding program has configured the collector.
 var userLimitsHeap = sync.OnceValue(func() bool {
@@ -26,34 +37,51 @@ var userLimitsHeap = sync.OnceValue(func() bool {
 
 // limitHeap makes the collector keep the process near a pipeline's state budget until stop is
 // called. Left alone, it lets the heap grow to twice what is live.
-func limitHeap(stateBytes int64) (stop func()) {
+func limitHeap(stateBytes int64, withLog bool) (stop func()) {
 	if userLimitsHeap() {
 		return func() {}
 	}
 	stateBytes = min(stateBytes, 1<<50) // against overflow
-	adjustHeapLimit(stateBytes)
-	stopAdjusting := every(200*time.Millisecond, func() { adjustHeapLimit(0) })
+	adjustHeapLimit(stateBytes, withLog)
+	stopAdjusting := every(200*time.Millisecond, func() { adjustHeapLimit(0, withLog) })
 	return func() {
 		stopAdjusting()
-		adjustHeapLimit(-stateBytes)
+		adjustHeapLimit(-stateBytes, withLog)
 	}
 }
 
 // adjustHeapLimit adds to the state budget of the process and sets the collector's limit.
-func adjustHeapLimit(stateBytes int64) {
+func adjustHeapLimit(stateBytes int64, withLog bool) {
 	heapTarget.Lock()
 	defer heapTarget.Unlock()
 	heapTarget.stateBytes += stateBytes
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(live)
-	debug.SetMemoryLimit(heapLimit(heapTarget.stateBytes, int64(live[0].Value.Uint64())))
+	debug.SetMemoryLimit(heapLimit(heapTarget.stateBytes, withLog, uncollectableBytes()))
 }
 
-// heapLimit stays above the live heap, which the built-in log's clients can raise at will. The
-// collector would otherwise run without pause.
-func heapLimit(stateBytes, liveBytes int64) int64 {
+// uncollectableBytes returns what counts against the limit and no collection can free: the live heap,
+// the gaps between its objects, stacks, and the runtime's own data.
+func uncollectableBytes() int64 {
+	samples := []metrics.Sample{
+		{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
+	}
+	metrics.Read(samples)
+	bytes := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
+	return bytes(0) + bytes(1) - bytes(2) - bytes(3) - bytes(4)
+}
+
+// heapLimit stays above what cannot be collected, which an epoch or the built-in log's clients can
+// raise at will. The collector would otherwise run without pause.
+func heapLimit(stateBytes int64, withLog bool, uncollectable int64) int64 {
 	if stateBytes == 0 {
 		return math.MaxInt64
 	}
-	return max(stateBytes+stateBytes/2+heapAllowance, liveBytes+liveBytes/8+32<<20)
+	limit := stateBytes + stateBytes/2 + heapAllowance
+	if usesCgo() {
+		limit -= stateBytes / 4 // the block cache
+	}
+	if withLog {
+		limit += logAllowance
+	}
+	return max(limit, uncollectable+uncollectable/8+32<<20)
 }
