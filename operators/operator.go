@@ -7,6 +7,7 @@
 package operators
 
 import (
+	"errors"
 	"time"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -185,11 +186,17 @@ type Operator interface {
 	// the watermark, in (time, key) order, before Watermark.
 	Timer(partition int32, key []byte, t int64, out Output) error
 	// Watermark signals that no row with event time < t will follow. t only increases; columnar.MaxTime
-	// means the end of input. Rows emitted here precede the watermark downstream.
+	// means the end of input. Rows emitted here precede the watermark downstream. See also ErrUnfinished.
 	Watermark(t int64, out Output) error
 	// Close releases what Open acquired. It is also called after an abort.
 	Close() error
 }
+
+// ErrUnfinished may be returned by Watermark, TableWatermark and TableLoaded, once Context.State.EpochFull,
+// to emit a large result in steps. The call must have made progress, and stored it per state partition. The
+// engine holds the watermark back, commits, and repeats the call: after an abort or a restart on a new
+// instance, which can have other partitions, and possibly with a later time. Rows can arrive in between.
+var ErrUnfinished = errors.New("the operator continues in the next epoch")
 
 // EpochFlusher is an Operator that needs to flush at the end of every epoch.
 type EpochFlusher interface {
@@ -215,7 +222,8 @@ type TableWatcher interface {
 // TableLoader is an Operator with Plan.Lookup, which buffers stream rows until its table is loaded.
 type TableLoader interface {
 	// TableLoaded is called once per instance, when Process has received the table as computed from
-	// all that its sources held at the start, or when state has no room for more stream rows.
+	// all that its sources held at the start. It is
+	// called again only after ErrUnfinished.
 	TableLoaded(out Output) error
 }
 

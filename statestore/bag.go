@@ -126,10 +126,8 @@ func (b *Bag) spill() (err error) {
 
 // write writes the changes of the first keys in one batch, and returns the other keys.
 func (b *Bag) write(keys []string) (rest []string, err error) {
-	if b.store.stalled() { // a stalled write would not return if the disk is full
-		if err := b.store.Flush(); err != nil {
-			return nil, err
-		}
+	if err := b.store.awaitRoom(); err != nil {
+		return nil, err
 	}
 	batch := b.store.db.NewBatch()
 	defer batch.Close()

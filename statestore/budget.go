@@ -4,87 +4,226 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
-// softLimit is the fraction of the budget above which OverBudget reports true.
-const softLimit = 0.8
+// Eviction begins above highWater and aims at lowWater, both fractions of the budget.
+const highWater, lowWater = 0.8, 0.6
 
-// Budget limits the live state of one or more stores together. Tables charge what they allocate
-// when they grow, undo lists and indexes included. It may be used concurrently.
+// overdraft is what an epoch may use beyond twice the budget. Rows that are already on their way to
+// a task must find room, however small the budget is.
+const overdraft = 64 << 20
+
+// unlimited is the budget of stores and pages that have none.
+const unlimited = math.MaxInt64 / 4
+
+// holding is a kind of memory that a view holds.
+type holding uint8
+
+const (
+	cached   holding = iota // tables that can be evicted
+	resident                // tables that must fit
+	derived                 // Charge and Scratch, which only the operator can free
+	holdings
+)
+
+// usage is bytes by holding.
+type usage [holdings]atomic.Int64
+
+func (u *usage) pinned() int64 { return u[resident].Load() + u[derived].Load() }
+func (u *usage) total() int64  { return u[cached].Load() + u.pinned() }
+
+// Budget is the memory of one or more stores together. Tables charge what they allocate when they
+// grow, undo lists and indexes included. The stores also share a block cache of a quarter of its
+// size, which comes on top. It may be used concurrently.
+//
+// A budget of 0 is for tests. It evicts everything after each epoch, and makes every step small.
 type Budget struct {
-	limit int64
-	used  atomic.Int64
+	limit     atomic.Int64
+	used      usage
+	operators atomic.Int64 // len(shares)
+	round     atomic.Int64 // counts the times that tasks were asked to evict
 
 	mu sync.Mutex
-	// shares is guarded by mu: the part of used that each operator takes.
-	shares map[string]*atomic.Int64
+	// The rest is guarded by mu.
+	shares map[string]*usage // by operator
+	tasks  map[*Task]bool
+	level  int64 // what a task may keep in this round
+	blocks *pebble.Cache
+	stores int // that use blocks
 }
 
 // NewBudget returns a budget of the given size.
 func NewBudget(limitBytes int64) *Budget {
-	return &Budget{limit: limitBytes, shares: map[string]*atomic.Int64{}}
+	b := &Budget{shares: map[string]*usage{}, tasks: map[*Task]bool{}}
+	b.SetLimit(limitBytes)
+	return b
 }
 
-// MemoryBytes returns the memory that all stores use, and the limit.
-func (b *Budget) MemoryBytes() (used, limit int64) { return b.used.Load(), b.limit }
+// SetLimit changes the size of the budget, but not that of the block cache of open stores.
+func (b *Budget) SetLimit(bytes int64) { b.limit.Store(min(bytes, unlimited)) }
 
-func (b *Budget) share(operator string) *atomic.Int64 {
+// MemoryBytes returns the memory that all stores use, and the limit.
+func (b *Budget) MemoryBytes() (used, limit int64) { return b.used.total(), b.limit.Load() }
+
+func (b *Budget) share(operator string) *usage {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.shares[operator] == nil {
-		b.shares[operator] = new(atomic.Int64)
+		b.shares[operator] = new(usage)
+		b.operators.Add(1)
 	}
 	return b.shares[operator]
 }
 
-// exceeded returns the error for a write of an operator. It also names the largest operator,
-// since the write that meets the limit can be any.
-func (b *Budget) exceeded(operator string) error {
+// openBlocks returns the block cache, for a store that calls closeBlocks in the end.
+func (b *Budget) openBlocks() *pebble.Cache {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	largest := slices.MaxFunc(slices.Sorted(maps.Keys(b.shares)), func(x, y string) int {
-		return cmp.Compare(b.shares[x].Load(), b.shares[y].Load())
-	})
-	return fmt.Errorf("operator %s: %w: live state takes %d MiB and may take %d MiB, and operator %s holds %d MiB of it; raise options.state_memory, or narrow that operator's windows or key",
-		operator, ErrMemory, b.used.Load()>>20, b.limit>>20, largest, b.shares[largest].Load()>>20)
+	if b.stores++; b.stores == 1 {
+		size := int64(minBlockCache)
+		if limit := b.limit.Load(); limit < unlimited {
+			size = max(size, limit/4)
+		}
+		b.blocks = pebble.NewCache(size)
+	}
+	return b.blocks
 }
 
-// charge adds bytes to the memory in use. It never fails while state is loaded, restored or
-// decoded: state that once fit must load again, although it is briefly held twice.
-func (v *View) charge(bytes int64) error {
-	v.uncharge(-bytes)
-	if b := v.task.store.budget; bytes > 0 && b.used.Load() > b.limit && !v.task.restoring {
-		return b.exceeded(v.operator)
+func (b *Budget) closeBlocks() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.stores--; b.stores == 0 {
+		b.blocks.Unref()
+	}
+}
+
+// enroll makes a task one of those that evict, or no longer.
+func (b *Budget) enroll(t *Task, member bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.tasks[t] = true; !member {
+		delete(b.tasks, t)
+	}
+}
+
+// evictionLevel returns what a task may keep cached, if it must evict. Tasks do so at different moments,
+// so the first one that finds memory short begins a round in which each has its turn.
+func (b *Budget) evictionLevel(t *Task) (keep int64, due bool) {
+	if t.round == b.round.Load() && !t.OverBudget() {
+		return 0, false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if t.round == b.round.Load() || b.limit.Load() == 0 {
+		b.level = b.fairLevel()
+		b.round.Add(1)
+	}
+	t.round = b.round.Load()
+	return b.level, true
+}
+
+// fairLevel returns the size to which the largest tasks must shrink, so that all together reach the low
+// water mark. Small tasks thus stay in memory.
+func (b *Budget) fairLevel() int64 {
+	limit := b.limit.Load()
+	room := max(int64(lowWater*float64(limit))-b.used.pinned(), limit/8)
+	var sizes []int64
+	for t := range b.tasks {
+		sizes = append(sizes, t.used[cached].Load())
+	}
+	slices.Sort(sizes)
+	for i, size := range sizes {
+		if share := room / int64(len(sizes)-i); size > share {
+			return share
+		}
+		room -= size
+	}
+	return limit
+}
+
+// check returns an error if memory of a kind may not grow to what it is.
+func (b *Budget) check(operator string, h holding) error {
+	switch used, limit := b.MemoryBytes(); {
+	case h == resident && limit > 0 && b.used[resident].Load() > limit:
+		return b.exceeded(operator, "the tables of custom operators, which cannot spill, take", b.used[resident].Load(), limit, "open them with View.Paged")
+	case used > 2*limit+overdraft:
+		return b.exceeded(operator, "what one epoch needs at once, which cannot spill, takes", used, 2*limit+overdraft, "let one row or window change fewer others")
 	}
 	return nil
 }
 
-func (v *View) uncharge(bytes int64) {
-	v.size -= bytes
-	v.task.charged -= bytes
-	v.share.Add(-bytes)
-	v.task.store.budget.used.Add(-bytes)
+// exceeded returns the error for a write of an operator. It also names the largest operator,
+// since the write that meets the limit can be any.
+func (b *Budget) exceeded(operator, what string, used, most int64, remedy string) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	largest := slices.MaxFunc(slices.Sorted(maps.Keys(b.shares)), func(x, y string) int {
+		return cmp.Compare(b.shares[x].total(), b.shares[y].total())
+	})
+	return fmt.Errorf("operator %s: %w: %s %d MiB of at most %d MiB, and operator %s holds %d MiB; raise options.state_memory, or %s",
+		operator, ErrMemory, what, used>>20, most>>20, largest, b.shares[largest].total()>>20, remedy)
 }
 
-// OverBudget reports whether the store's memory budget is nearly exhausted. The caller
-// should end the epoch, which frees undo lists and closed windows, and checkpoint,
-// which frees removed keys. Beyond the budget, writes fail with ErrMemory.
-func (t *Task) OverBudget() bool {
-	used, limit := t.store.budget.MemoryBytes()
-	return float64(used) > softLimit*float64(limit)
-}
-
-// dropSpares frees the memory pooled for new windows.
-func (t *Task) dropSpares() {
-	for _, v := range t.views {
-		for _, ts := range v.spaces {
-			for _, spare := range ts.spare {
-				v.uncharge(spare.size)
-			}
-			ts.spare, ts.large = nil, 0
-		}
+// charge adds bytes to the memory in use. It never fails while state is loaded, restored or
+// decoded: state that once fit must load again, although it is briefly held twice.
+func (v *View) charge(h holding, bytes int64) error {
+	v.uncharge(h, -bytes)
+	if bytes <= 0 || v.task.restoring {
+		return nil
 	}
+	return v.task.budget.check(v.operator, h)
+}
+
+func (v *View) uncharge(h holding, bytes int64) {
+	v.used[h] -= bytes
+	v.task.used[h].Add(-bytes)
+	v.share[h].Add(-bytes)
+	v.task.budget.used[h].Add(-bytes)
+}
+
+func (v *View) unchargeAll() {
+	for h := range holdings {
+		v.uncharge(h, v.used[h])
+	}
+}
+
+// OverBudget reports whether the memory budget is nearly exhausted. The caller should end the epoch,
+// which frees undo lists and closed windows, and call Evict.
+func (t *Task) OverBudget() bool {
+	used, limit := t.budget.MemoryBytes()
+	return float64(used) > highWater*float64(limit)
+}
+
+// Pressed reports whether the operator should free what it holds through Charge and Scratch: memory
+// that cannot be evicted takes half of the budget, and the operator has at least an even share of it.
+func (v *View) Pressed() bool {
+	b := v.task.budget
+	pinned, limit := b.used.pinned(), b.limit.Load()
+	return limit == 0 || pinned > limit/2 && v.share.pinned()*b.operators.Load() >= pinned
+}
+
+// LimitEpoch adds a condition to View.EpochFull, such as the size of the transaction.
+func (t *Task) LimitEpoch(full func() bool) { t.full = full }
+
+// EpochFull reports whether the open epoch has reached its limits. An operator that has much to emit
+// asks now and then, and continues in the next epoch; see operators.ErrUnfinished.
+func (v *View) EpochFull() bool {
+	t := v.task
+	used, limit := t.budget.MemoryBytes()
+	t.leastUsed = min(t.leastUsed, used) // ending the epoch frees only what it has added
+	return limit == 0 || used > max(limit, t.leastUsed+limit/16) || t.full != nil && t.full()
+}
+
+// portion returns how many rows to handle at once: n, or very few under a budget of 0.
+func (b *Budget) portion(n int) int {
+	if b.limit.Load() == 0 {
+		return 2
+	}
+	return n
 }

@@ -24,8 +24,11 @@ func TestSharedBudget(t *testing.T) {
 	if err := errors.Join(exempt.Charge(64<<20), large.Charge(7<<20), small.Charge(1<<19)); err != nil {
 		t.Fatal(err)
 	}
-	if err := small.Charge(1 << 20); !errors.Is(err, ErrMemory) || !strings.Contains(err.Error(), "operator large holds 7 MiB") {
-		t.Errorf("beyond the budget: %v", err)
+	if !large.Pressed() || small.Pressed() {
+		t.Errorf("pressed: large %v, small %v", large.Pressed(), small.Pressed())
+	}
+	if err := errors.Join(large.Charge(72<<20), small.Charge(1<<20)); !errors.Is(err, ErrMemory) || !strings.Contains(err.Error(), "operator large holds 79 MiB") {
+		t.Errorf("beyond what an epoch may overdraw: %v", err)
 	}
 	large.task.Release()
 	if used, _ := budget.MemoryBytes(); used != 3<<19 {

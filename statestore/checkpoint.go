@@ -44,7 +44,7 @@ func (t *Task) Checkpoint(positions map[int32]Position) error {
 		if done, err := t.StepCheckpoint(math.MaxInt); done || err != nil {
 			return err
 		}
-		if err := t.store.Flush(); err != nil {
+		if err := t.store.awaitRoom(); err != nil {
 			return err
 		}
 	}
@@ -88,36 +88,55 @@ func (t *Task) StepCheckpoint(maxBytes int) (done bool, err error) {
 	}
 	if err := t.store.health.failed(); err != nil && t.checkpoint != nil {
 		t.checkpoint = nil
-		return false, fmt.Errorf("checkpoint: %w", err)
+		return false, t.store.errWrite(err)
 	}
 	for t.checkpoint != nil && maxBytes > 0 && !t.store.stalled() {
-		written, err := t.writeSlice(min(maxBytes, int(t.store.memTable/4)))
+		written, done, err := t.writeSlice(t.checkpoint, maxBytes)
 		if err != nil {
 			t.checkpoint = nil
-			return false, fmt.Errorf("checkpoint: %w", t.store.health.fail(err))
+			return false, err
+		}
+		if done {
+			maps.Copy(t.positions, t.checkpoint.positions)
+			t.checkpoint = nil
 		}
 		maxBytes -= written
 	}
 	return t.checkpoint == nil, nil
 }
 
-// writeSlice writes one batch, and ends the checkpoint with the last one.
-func (t *Task) writeSlice(maxBytes int) (written int, err error) {
-	batch := t.store.db.NewBatch()
-	defer batch.Close()
-	done, err := t.checkpoint.step(t, batch, maxBytes)
-	if err != nil {
-		return 0, err
+// writeNow writes the dirty rows of some tables, without a position, and waits while Pebble is behind.
+func (t *Task) writeNow(tables []*Table) error {
+	c, total := &checkpoint{tables: tables}, 0
+	for done := len(tables) == 0; !done; {
+		err := t.store.awaitRoom()
+		if err != nil {
+			return err
+		}
+		written := 0
+		if written, done, err = t.writeSlice(c, math.MaxInt); err != nil {
+			return err
+		}
+		total += written
 	}
-	written = batch.Len()
-	if err := t.store.apply(batch); err != nil {
-		return 0, err
+	if running := t.checkpoint; running != nil && len(running.tables) > 0 && slices.Contains(tables, running.tables[0]) {
+		running.rest, running.started = nil, true // they are written, and their slots will change
 	}
-	if done {
-		maps.Copy(t.positions, t.checkpoint.positions)
-		t.checkpoint = nil
+	if total < int(t.store.memTable/4) {
+		return nil
 	}
-	return written, nil
+	_, err := t.store.db.AsyncFlush() // a memtable has no filter, so it slows the look-up of every new key
+	return t.store.errWrite(err)
+}
+
+// writeSlice writes one batch of a checkpoint.
+func (t *Task) writeSlice(c *checkpoint, maxBytes int) (written int, done bool, err error) {
+	err = t.write(func(batch *pebble.Batch) (err error) {
+		done, err = c.step(t, batch, min(maxBytes, int(t.store.memTable/4)))
+		written = batch.Len()
+		return err
+	})
+	return written, done, err
 }
 
 func (c *checkpoint) step(t *Task, batch *pebble.Batch, maxBytes int) (done bool, err error) {
@@ -137,9 +156,9 @@ func (c *checkpoint) step(t *Task, batch *pebble.Batch, maxBytes int) (done bool
 			return false, nil
 		}
 	}
-	for _, p := range t.partitions {
+	for p, position := range c.positions {
 		key := append(appendPartition(c.key[:0], p), positionMark)
-		if err := batch.Set(key, appendPosition(nil, c.positions[p]), nil); err != nil {
+		if err := batch.Set(key, appendPosition(nil, position), nil); err != nil {
 			return false, err
 		}
 	}
@@ -151,7 +170,7 @@ func (c *checkpoint) writeTable(t *Table, batch *pebble.Batch, maxBytes int) (fi
 	if t.family.by[t.ns] != t {
 		return true, nil // dropped since
 	}
-	if !c.started {
+	if !c.started && t.dirty > 0 {
 		c.rest, c.started = c.sorter.sortDirty(t), true
 	}
 	for len(c.rest) > 0 {
@@ -173,9 +192,7 @@ func (c *checkpoint) writeRow(t *Table, id uint32, batch *pebble.Batch) error {
 	if row[rowMeta]&flagDirty == 0 {
 		return nil // freed since
 	}
-	c.key = appendPartition(c.key[:0], rowPartition(row[rowMeta]))
-	c.key = appendNamespace(append(c.key, t.family.prefix...), t.ns)
-	c.key = t.appendKey(c.key, row)
+	c.key = t.appendKey(t.family.appendEntryKey(c.key[:0], rowPartition(row[rowMeta]), t.ns, nil), row)
 	t.clean(row)
 	if row[rowMeta]&flagLive == 0 {
 		t.release(id)
@@ -187,25 +204,31 @@ func (c *checkpoint) writeRow(t *Table, id uint32, batch *pebble.Batch) error {
 	return batch.Set(c.key, c.value, nil)
 }
 
-// prune detaches a table that has no rows left, live or dead.
+// prune detaches a table that has no rows left: live, dead or on disk.
 func (t *Table) prune() {
-	if t.idx.used == 0 && t.family.by[t.ns] == t {
+	if t.idx.used == 0 && !t.spill.partial && t.family.by[t.ns] == t {
 		t.family.detach(t)
 		t.family.recycle(t)
 	}
 }
 
-// deleteDropped deletes the namespaces dropped by committed epochs, in ranges that span no
-// existing namespace. A recreated namespace may bound a range, since none of it is on disk yet.
+// deleteDropped deletes the namespaces dropped by committed epochs, in ranges that span no existing
+// namespace and no sweep. A recreated namespace may bound a range, since none of it is on disk yet.
 func (ts *Tables) deleteDropped(batch *pebble.Batch) error {
+	if err := ts.deleteSwept(batch); err != nil {
+		return err
+	}
 	slices.Sort(ts.toDelete)
 	for rest := ts.toDelete; len(rest) > 0; {
 		n := 1
-		for n < len(rest) && !ts.anyBetween(rest[n-1], rest[n]) {
+		for n < len(rest) && len(ts.swept) == 0 && !ts.anyBetween(rest[n-1], rest[n]) {
 			n++
 		}
 		for _, p := range ts.view.task.partitions {
-			if err := batch.DeleteRange(entryPrefix(p, ts, rest[0]), afterNamespace(entryPrefix(p, ts, rest[n-1])), nil); err != nil {
+			if ts.hides(p, rest[0]) {
+				continue
+			}
+			if err := ts.deleteRange(batch, p, rest[0], rest[n-1]); err != nil {
 				return err
 			}
 		}
@@ -213,6 +236,11 @@ func (ts *Tables) deleteDropped(batch *pebble.Batch) error {
 	}
 	ts.toDelete = ts.toDelete[:0]
 	return nil
+}
+
+// deleteRange deletes a partition's namespaces from first to last, inclusive.
+func (ts *Tables) deleteRange(batch *pebble.Batch, partition int32, first, last int64) error {
+	return batch.DeleteRange(ts.appendEntryKey(nil, partition, first, nil), AfterPrefix(ts.appendEntryKey(nil, partition, last, nil)), nil)
 }
 
 // anyBetween reports whether a namespace in (from, to) exists.
@@ -224,18 +252,24 @@ func (ts *Tables) anyBetween(from, to int64) bool {
 	return i < len(ts.names) && ts.names[i] < to
 }
 
-// stalled reports whether Pebble is close to a write stall. The remaining memtable
-// space is left for slices that other tasks are writing.
-func (s *Store) stalled() bool {
-	return s.db.Metrics().MemTable.Size >= (maxMemTables-1)*s.memTable
+// write fills and applies one batch.
+func (t *Task) write(fill func(*pebble.Batch) error) error {
+	t.disk.close()
+	batch := t.store.db.NewBatch()
+	defer batch.Close()
+	if err := fill(batch); err != nil {
+		return t.store.errWrite(t.store.health.fail(err))
+	}
+	return t.store.apply(batch)
 }
 
+// apply writes a batch. After an error memory and disk may disagree, so the store stops writing.
 func (s *Store) apply(batch *pebble.Batch) error {
 	if err := s.health.failed(); err != nil {
-		return err
+		return s.errWrite(err)
 	}
 	if err := s.db.Apply(batch, pebble.NoSync); err != nil {
-		return err
+		return s.errWrite(s.health.fail(err))
 	}
-	return s.health.failed()
+	return s.errWrite(s.health.failed())
 }

@@ -37,6 +37,8 @@ const (
 	// These exist only in the changelog; see pieces.go.
 	spacePieces   = OperatorSpaces + 3
 	spaceLongKeys = OperatorSpaces + 4
+
+	spaceSweeps = OperatorSpaces + 5 // see sweep.go
 )
 
 // errRecord is wrapped by errors about malformed records in Pebble or the changelog.
@@ -102,6 +104,15 @@ func (t *Table) appendValue(dst []byte, row []uint64) []byte {
 		dst = append(dst, b...)
 	}
 	return dst
+}
+
+// decodeInto stores an encoded value in a row, as it is if the family is raw.
+func (t *Table) decodeInto(row []uint64, value []byte) error {
+	if t.family.raw {
+		row[rowHeader] = t.arena.add(value)
+		return nil
+	}
+	return t.setValue(row, value)
 }
 
 // setValue decodes a value into a row.

@@ -126,7 +126,7 @@ func FuzzRestore(f *testing.F) {
 		if rec.space < spaceKV {
 			layout = Layout{Words: 2, Blobs: 1}
 		}
-		ts, err := v.tables(rec.space, layout)
+		ts, err := v.tables(rec.space, layout, cached)
 		if err != nil {
 			return
 		}

@@ -18,7 +18,7 @@ const damagedDir = "db.damaged"
 // of the changelog, from whose start the tasks are then restored.
 func (s *Store) openIntact(o Options) error {
 	err := s.openDatabase(o)
-	if err == nil {
+	if err == nil && s.isSmall() {
 		if err = s.verify(); err != nil {
 			_ = s.db.Close() // err says more
 		}
@@ -46,7 +46,8 @@ func isDamage(err error) bool {
 }
 
 // verify reads the whole database, which checks every block's checksum. That adds a few percent to
-// the time that loading takes, and finds damage before any task holds a part of the state.
+// the time that loading takes, and finds damage before any task holds a part of the state. In a large
+// store, damage is found by the read that meets it.
 func (s *Store) verify() error {
 	iter, err := s.db.NewIter(nil)
 	if err != nil {
@@ -69,12 +70,13 @@ func (s *Store) setAside() error {
 	return s.fs.SyncDir(s.dir)
 }
 
-// errDamaged is wrapped by errors about damage that Pebble found while the store was open.
-var errDamaged = errors.New("a checkpoint is damaged")
+// ErrDamaged is wrapped by errors about damage that Pebble found while the store was open. Close the
+// store, which sets the database aside, and open it again to restore the state from the changelog.
+var ErrDamaged = errors.New("a checkpoint is damaged")
 
 // corrupted stops the store. Close then sets the database aside.
 func (h *health) corrupted(info pebble.DataCorruptionInfo) {
-	err := h.fail(fmt.Errorf("%w (%s); the next start restores the state from the changelog", errDamaged, info.Path))
+	err := h.fail(fmt.Errorf("%w (%s); the next start restores the state from the changelog", ErrDamaged, info.Path))
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.notify(err)

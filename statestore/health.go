@@ -26,8 +26,8 @@ type health struct {
 	mu sync.Mutex
 	// err is guarded by mu: the first fatal error.
 	err error
-	// watcher is guarded by mu: it receives the next background error.
-	watcher chan error
+	// next is guarded by mu; nil if nobody waits.
+	next *failure
 	// lastFailure and lastWarning are guarded by mu.
 	lastFailure, lastWarning time.Time
 }
@@ -36,12 +36,19 @@ func newHealth(logger *slog.Logger, fatal func(error)) *health {
 	return &health{logger: logger, fatal: fatal}
 }
 
-// watch returns a channel that receives the next background or fatal error.
-func (h *health) watch() <-chan error {
+// failure is the next background or fatal error, for all who wait for the disk.
+type failure struct {
+	happened chan struct{}
+	err      error // set before happened is closed
+}
+
+func (h *health) watch() *failure {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.watcher = make(chan error, 1)
-	return h.watcher
+	if h.next == nil {
+		h.next = &failure{happened: make(chan struct{})}
+	}
+	return h.next
 }
 
 func (h *health) failed() error {
@@ -61,9 +68,10 @@ func (h *health) fail(err error) error {
 }
 
 func (h *health) notify(err error) {
-	select {
-	case h.watcher <- err:
-	default: // already notified, or no watcher
+	if h.next != nil {
+		h.next.err = err
+		close(h.next.happened)
+		h.next = nil
 	}
 }
 

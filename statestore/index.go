@@ -1,5 +1,7 @@
 package statestore
 
+import "math/bits"
+
 // index maps the low half of a key's hash to a row id, using linear probing and
 // backward-shift deletion. It is at most half full, because each extra probe is a
 // mispredicted branch that costs more than the memory.
@@ -22,6 +24,9 @@ func (x *index) init(size int) {
 	x.limit = size / 2
 	x.used = 0
 }
+
+// reserve allocates an empty index for n ids.
+func (x *index) reserve(n int) { x.init(max(minIndex, 2<<bits.Len(uint(n)))) }
 
 // clear empties the index and keeps its memory.
 func (x *index) clear() {

@@ -1,8 +1,10 @@
 package statestore
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/zeebo/xxh3"
@@ -64,7 +66,7 @@ func (v *View) CheckLayout(version int, layout string) error {
 // CheckLayoutSince is like CheckLayout but also accepts versions back to oldest. It
 // updates the layout record, so that an older program rejects the state from now on.
 func (v *View) CheckLayoutSince(oldest, version int, layout string) error {
-	ts, err := v.tables(spaceLayout, kvLayout)
+	ts, err := v.tables(spaceLayout, kvLayout, resident)
 	if err != nil {
 		return err
 	}
@@ -80,7 +82,7 @@ func (v *View) CheckLayoutSince(oldest, version int, layout string) error {
 		}
 		if stored != "" && v.hasEntries() {
 			if err := parseLayout(stored).Check(v.operator, oldest, version, layout); err != nil {
-				return err
+				return cmp.Or(v.task.failed, err)
 			}
 		}
 		slot, err := t.upsertKey(p, nil, xxh3.Hash(nil))
@@ -96,10 +98,9 @@ func (v *View) CheckLayoutSince(oldest, version int, layout string) error {
 
 // hasEntries reports whether the view has any state besides its layout record.
 func (v *View) hasEntries() bool {
-	for space, ts := range v.spaces {
-		if _, found := ts.First(); found && space != spaceLayout {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(v.families(), func(ts *Tables) bool { return ts.space != spaceLayout && ts.hasKeys() })
+}
+
+func (ts *Tables) hasKeys() bool {
+	return slices.ContainsFunc(ts.names, func(ns int64) bool { return !ts.by[ns].isEmpty() })
 }

@@ -3,6 +3,7 @@ package statestore
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -95,33 +96,41 @@ func readTimers(t testing.TB, v *View, op string, got map[modelKey]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, chunk := range *timers.order.list(0) {
-		for _, ref := range chunk.refs {
-			id := uint32(ref)
-			key := timers.appendKey(nil, timers.row(id))
-			when := int64(timers.row(id)[rowKey0] ^ 1<<63)
-			got[modelKey{op, "timer", rowPartition(timers.row(id)[rowMeta]), when, string(key[8:])}] = ""
-		}
-	}
-}
-
-func readWords(t testing.TB, v *View, op string, got map[modelKey]string) {
-	ts, err := v.Tables(wordsSpace, wordsLayout)
+	err = timers.eachLive(new([]byte), func(p int32, entry, _ []byte) error {
+		rec, err := parseKey(entry)
+		got[modelKey{op, "timer", p, int64(binary.BigEndian.Uint64(rec.user) ^ 1<<63), string(rec.user[timeBytes:])}] = ""
+		return err
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	var sorter Sorter
+}
+
+func wordsText(table *Table, slot Slot) string {
+	w := table.Words()[slot:]
+	return fmt.Sprintf("%d %d %s", w[0], w[1], table.Blob(slot, 0))
+}
+
+func readWords(t testing.TB, v *View, op string, got map[modelKey]string) {
+	ts, err := v.Paged(wordsSpace, wordsLayout)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var c Cursor
 	for _, ns := range ts.Namespaces(nil) {
-		table := ts.At(ns)
-		last := ""
-		for _, slot := range sorter.Sort(table) {
-			key := string(table.Key(nil, slot))
-			if key < last {
-				t.Fatalf("Sort gives %q after %q", key, last)
+		last, n := "", len(got)
+		for c.Open(ts.At(ns), Span{Partition: AllPartitions}); c.Next(); {
+			for _, slot := range c.Slots {
+				key := string(c.Page.Key(nil, slot))
+				if key < last {
+					t.Fatalf("a cursor gives %q after %q", key, last)
+				}
+				last = key
+				got[modelKey{op, "words", c.Page.Partition(slot), ns, key}] = wordsText(c.Page, slot)
 			}
-			last = key
-			w := table.Words()[slot:]
-			got[modelKey{op, "words", table.Partition(slot), ns, key}] = fmt.Sprintf("%d %d %s", w[0], w[1], table.Blob(slot, 0))
+		}
+		if table := ts.At(ns); c.Err() != nil || !table.spill.rough && table.Estimate() != len(got)-n {
+			t.Fatalf("%d keys of %d, %v", len(got)-n, table.Estimate(), c.Err())
 		}
 	}
 }
@@ -143,6 +152,13 @@ func (a *actor) key() string {
 }
 
 func (a *actor) act() {
+	if err := a.try(); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+// try does one thing. After an error the model is undefined until the abort.
+func (a *actor) try() error {
 	op := operatorNames[a.rng.IntN(len(operatorNames))]
 	v := a.task.View(op)
 	p := a.task.Partitions()[a.rng.IntN(len(a.task.Partitions()))]
@@ -150,7 +166,7 @@ func (a *actor) act() {
 	key := a.key()
 	k := modelKey{op, "kv", p, ns, key}
 	var err error
-	switch a.rng.IntN(14) {
+	switch a.rng.IntN(17) {
 	case 0, 1, 2:
 		value := strings.Repeat("v", a.rng.IntN(50)) + fmt.Sprint(a.rng.IntN(10))
 		err = v.Put(p, ns, []byte(key), []byte(value))
@@ -159,7 +175,10 @@ func (a *actor) act() {
 		err = v.Delete(p, ns, []byte(key))
 		delete(a.m.now, k)
 	case 5:
-		got, _ := v.Get(p, ns, []byte(key))
+		got, err := v.Get(p, ns, []byte(key))
+		if err != nil {
+			return err
+		}
 		if want, ok := a.m.now[k]; ok != (got != nil) || string(got) != want {
 			a.t.Fatalf("get %v = %q, want %q %v", k, got, want, ok)
 		}
@@ -175,25 +194,70 @@ func (a *actor) act() {
 		err = v.DeleteTimer(p, ns*10, []byte(key))
 		delete(a.m.now, modelKey{op, "timer", p, ns * 10, key})
 	case 9:
-		a.popTimer(v, op, ns*10)
+		err = a.popTimer(v, op, ns*10)
 	case 10:
 		if a.rng.IntN(10) == 0 {
-			ts, _ := v.Tables(wordsSpace, wordsLayout)
+			ts, err := v.Paged(wordsSpace, wordsLayout)
+			if err != nil {
+				return err
+			}
 			ts.Drop(ns)
 			a.m.drop(op, "words", ns)
 		}
+	case 11, 12:
+		err = a.fetchRange(v, op, p, ns)
 	default:
 		err = a.words(v, op, ns)
 	}
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	return err
 }
 
-func (a *actor) popTimer(v *View, op string, upTo int64) {
+// fetchRange reads a random span both ways, and may remove its first key.
+func (a *actor) fetchRange(v *View, op string, p int32, ns int64) error {
+	ts, err := v.Paged(wordsSpace, wordsLayout)
+	if err != nil {
+		return err
+	}
+	s := Span{Partition: p, From: []byte(a.key()), Limit: a.rng.IntN(4), Reverse: a.rng.IntN(3) == 0}
+	s.To = [][]byte{nil, []byte(a.key()), After(s.From), AfterPrefix(s.From)}[a.rng.IntN(4)]
+	var want, paged, fetched []string
+	for k, value := range a.m.now {
+		if k.operator == op && k.kind == "words" && k.partition == p && k.ns == ns && k.key >= string(s.From) && !s.beyond([]byte(k.key)) {
+			want = append(want, k.key+"\x00"+value)
+		}
+	}
+	if slices.Sort(want); s.Reverse {
+		slices.Reverse(want)
+	}
+	want = want[:min(len(want), cmp.Or(s.Limit, len(want)))]
+	table := ts.At(ns)
+	var c Cursor
+	for c.Open(table, s); !s.Reverse && c.Next(); {
+		for _, slot := range c.Slots {
+			paged = append(paged, string(c.Page.Key(nil, slot))+"\x00"+wordsText(c.Page, slot))
+		}
+	}
+	slots, err := table.FetchRange(s, nil)
+	if err = cmp.Or(c.Err(), err); err != nil {
+		return err
+	}
+	for _, slot := range slots {
+		fetched = append(fetched, string(table.Key(nil, slot))+"\x00"+wordsText(table, slot))
+	}
+	if !slices.Equal(fetched, want) || !s.Reverse && !slices.Equal(paged, want) {
+		a.t.Fatalf("%+v: fetched %q, paged %q, want %q", s, fetched, paged, want)
+	}
+	if len(slots) == 0 || a.rng.IntN(2) == 0 {
+		return nil
+	}
+	delete(a.m.now, modelKey{op, "words", p, ns, string(table.Key(nil, slots[0]))})
+	return table.Remove(slots[0])
+}
+
+func (a *actor) popTimer(v *View, op string, upTo int64) error {
 	p, when, key, ok, err := v.PopTimer(upTo)
 	if err != nil {
-		a.t.Fatal(err)
+		return err
 	}
 	var due []modelKey
 	for k := range a.m.now {
@@ -205,7 +269,7 @@ func (a *actor) popTimer(v *View, op string, upTo int64) {
 		a.t.Fatalf("PopTimer = %v with %d due", ok, len(due))
 	}
 	if !ok {
-		return
+		return nil
 	}
 	first := slices.MinFunc(due, func(x, y modelKey) int {
 		return cmp.Or(cmp.Compare(x.ns, y.ns), strings.Compare(x.key, y.key), cmp.Compare(x.partition, y.partition))
@@ -215,11 +279,12 @@ func (a *actor) popTimer(v *View, op string, upTo int64) {
 		a.t.Fatalf("PopTimer = %v, want %v", got, first)
 	}
 	delete(a.m.now, got)
+	return nil
 }
 
 // words upserts a batch of keys and adds to their words, as an aggregate does.
 func (a *actor) words(v *View, op string, ns int64) error {
-	ts, err := v.Tables(wordsSpace, wordsLayout)
+	ts, err := v.Paged(wordsSpace, wordsLayout)
 	if err != nil {
 		return err
 	}
@@ -239,6 +304,17 @@ func (a *actor) words(v *View, op string, ns int64) error {
 	}
 	keys.Off = append(keys.Off, int32(len(keys.Data)))
 	slots := make([]Slot, len(sel))
+	if a.rng.IntN(3) == 0 {
+		if err := table.Fetch(&keys, sel, slots); err != nil {
+			return err
+		}
+		for j, i := range sel {
+			k := modelKey{op, "words", keys.Partition[i], ns, string(keys.Data[keys.Off[i]:keys.Off[i+1]])}
+			if want, ok := a.m.now[k]; ok != (slots[j] != 0) || ok && wordsText(table, slots[j]) != want {
+				a.t.Fatalf("Fetch of %v gives slot %d, want %q", k, slots[j], want)
+			}
+		}
+	}
 	if err := table.Upsert(&keys, sel, slots); err != nil {
 		return err
 	}
@@ -291,6 +367,7 @@ func (a *actor) check(when string) {
 type changelog struct {
 	records map[int32][]logRecord
 	last    map[string]string // the last value of each live key
+	spilled bool
 }
 
 type logRecord struct {
@@ -344,7 +421,8 @@ func restoreTask(t testing.TB, s *Store, partitions []int32, log *changelog) *Ta
 // that they name no key twice.
 func commitEpoch(t testing.TB, task *Task, log *changelog, epoch uint64) {
 	t.Helper()
-	seen := map[string]bool{}
+	// Timers and sweeps write without asking the disk.
+	seen, exact := map[string]bool{}, !log.spilled
 	err := task.Changes(func(p int32, key, value []byte) error {
 		if id := fmt.Sprint(p, string(key)); seen[id] {
 			t.Fatalf("changes name %q twice", key)
@@ -360,7 +438,7 @@ func commitEpoch(t testing.TB, task *Task, log *changelog, epoch uint64) {
 		}
 		id := fmt.Sprint(p, string(key))
 		// A namespace that is dropped and recreated in one epoch may get its old values.
-		if last, live := log.last[id]; len(task.dropped) == 0 && (!live && v == nil || live && v != nil && last == string(v)) {
+		if last, live := log.last[id]; exact && len(task.dropped) == 0 && (!live && v == nil || live && v != nil && last == string(v)) {
 			t.Fatalf("a change of %q that changes nothing: %q", key, v)
 		}
 		if log.last == nil {

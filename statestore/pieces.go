@@ -2,6 +2,7 @@ package statestore
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -149,9 +150,10 @@ func (v *View) restore(partition int32, key []byte, rec recordKey, value []byte)
 		return nil
 	case rec.space == spaceLongKeys && value == nil:
 		return v.restoreLongTombstone(partition, key, rec)
+	case rec.space == spaceSweeps && value == nil:
+		return cmp.Or(v.restoreSwept(partition, rec), v.restoreTombstone(partition, rec))
 	case value == nil:
-		v.restoreTombstone(partition, rec)
-		return nil
+		return v.restoreTombstone(partition, rec)
 	case len(value) != headBytes || value[0] != headVersion:
 		return v.restoreValue(partition, rec, value)
 	}
@@ -193,23 +195,26 @@ func (v *View) restoreLongTombstone(partition int32, key []byte, rec recordKey) 
 		return fmt.Errorf("%w: a stand-in of %d bytes", errRecord, len(rec.user))
 	}
 	ts, tag := v.spaces[rec.user[0]], uint32(binary.BigEndian.Uint64(rec.user[1+digestBytes:]))
-	if ts == nil || ts.by[rec.ns] == nil || ts.by[rec.ns].idx.used == 0 {
+	if ts == nil || ts.by[rec.ns] == nil {
 		return nil
 	}
 	t := ts.by[rec.ns]
-	for pos := tag & t.idx.mask; t.idx.entries[pos] != 0; pos = (pos + 1) & t.idx.mask {
-		e := t.idx.entries[pos]
-		if uint32(e>>32) != tag {
-			continue
-		}
-		full := t.appendKey(appendNamespace(slices.Clone(ts.prefix), t.ns), t.row(uint32(e)-1))
-		if bytes.Equal(standIn(full), key) {
-			entry, err := parseKey(full)
-			v.restoreTombstone(partition, entry)
-			return err
+	var found []byte
+	check := func(user []byte) {
+		if len(user)+len(ts.prefix)+8 > maxRecordKey && bytes.Equal(standIn(append(appendNamespace(slices.Clone(ts.prefix), t.ns), user...)), key) {
+			found = bytes.Clone(user)
 		}
 	}
-	return nil
+	for pos := tag & t.idx.mask; t.idx.used > 0 && t.idx.entries[pos] != 0; pos = (pos + 1) & t.idx.mask {
+		if e := t.idx.entries[pos]; uint32(e>>32) == tag {
+			check(t.appendKey(nil, t.row(uint32(e)-1)))
+		}
+	}
+	err := t.eachAway(partition, func(user, _ []byte) (bool, error) { check(user); return found == nil, nil })
+	if err != nil || found == nil {
+		return err
+	}
+	return v.restoreTombstone(partition, recordKey{space: ts.space, ns: t.ns, user: found})
 }
 
 // errBroken returns the error for a view whose changelog lacked pieces.

@@ -18,7 +18,7 @@ import (
 //
 // The bits of meta, lowest first:
 //
-//	32 bits  mark: the epoch in which the row was last saved for undo
+//	32 bits  mark: the epoch in which the row was last saved for undo, or the one before its last read
 //	16 bits  state partition
 //	 5 bits  key length, or longKey
 //	 flags
@@ -43,6 +43,9 @@ const (
 	flagLive  = 1 << 56 // the key exists; a dead row waits for a checkpoint or for its commit
 	flagDirty = 1 << 57 // committed and not yet in Pebble; the row is in Table.dirty
 	flagDisk  = 1 << 58 // Pebble holds some value of the key
+
+	flagLoaded = 1 << 59 // read from Pebble and not written since; see unshareBlobs
+	flagBlind  = 1 << 60 // written in the open epoch without asking Pebble, which may hold the key
 )
 
 // maxPartitions is the number of partitions that meta can represent.

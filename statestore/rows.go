@@ -35,7 +35,7 @@ func (t *Table) alloc() (id uint32, err error) {
 // while that is small or memory is plentiful, since adding a quarter copies every record four times.
 func (t *Table) grow(slab []uint64, width, least int) []uint64 {
 	n := len(slab) / width
-	if used, limit := t.family.view.task.store.budget.MemoryBytes(); n < 1<<16 || used+8*int64(len(slab)) < limit/4 {
+	if used, limit := t.family.view.task.budget.MemoryBytes(); n < 1<<16 || used+8*int64(len(slab)) < limit/4 {
 		n *= 2
 	} else {
 		n += n / 4
@@ -56,7 +56,8 @@ func (t *Table) fill(id uint32, p *probe) {
 	t.idx.add(p.tag, id)
 }
 
-// put finds or creates a row outside an epoch, for loading and restoring. A new row is dead.
+// put finds or creates a row outside an epoch, for restoring. A new row is dead. It does not ask the
+// disk, which in a partial table may hold the key.
 func (t *Table) put(partition int32, key []byte) (id uint32, err error) {
 	p := makeProbe(partition, key, xxh3.Hash(key))
 	if at, found := t.find(&p); found {
@@ -66,6 +67,10 @@ func (t *Table) put(partition int32, key []byte) (id uint32, err error) {
 		return 0, err
 	}
 	t.fill(id, &p)
+	if t.spill.partial {
+		t.row(id)[rowMeta] |= flagDisk
+		t.spill.rough = true
+	}
 	return id, t.account()
 }
 

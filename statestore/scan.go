@@ -13,6 +13,7 @@ func (t *Table) Under(partition int32, prefix []byte, dst []Slot) []Slot {
 
 // LeastUnder is like Under but appends only the first limit keys.
 func (t *Table) LeastUnder(partition int32, prefix []byte, limit int, dst []Slot) []Slot {
+	t.mustBeWhole()
 	for id := range t.sorted().from(partition, prefix) {
 		slot := id*t.width + rowHeader
 		if limit == 0 || !t.hasPrefix(slot, prefix) {
@@ -37,6 +38,7 @@ func (t *Table) FirstUnder(partition int32, prefix []byte) (slot Slot, ok bool) 
 // FirstFrom returns the slot of the first of a partition's keys that is not below key. Like Under
 // it keeps the table sorted.
 func (t *Table) FirstFrom(partition int32, key []byte) (slot Slot, ok bool) {
+	t.mustBeWhole()
 	for id := range t.sorted().from(partition, key) {
 		return id*t.width + rowHeader, true
 	}
@@ -45,21 +47,12 @@ func (t *Table) FirstFrom(partition int32, key []byte) (slot Slot, ok bool) {
 
 // LastUnder is like FirstUnder for the last key.
 func (t *Table) LastUnder(partition int32, prefix []byte) (slot Slot, ok bool) {
-	id, ok := t.sorted().before(partition, afterPrefix(prefix))
+	t.mustBeWhole()
+	id, ok := t.sorted().before(partition, AfterPrefix(prefix))
 	if slot = id*t.width + rowHeader; !ok || !t.hasPrefix(slot, prefix) {
 		return 0, false
 	}
 	return slot, true
-}
-
-// afterPrefix returns the least key above all that begin with prefix, or nil if there is none.
-func afterPrefix(prefix []byte) []byte {
-	for i := len(prefix) - 1; i >= 0; i-- {
-		if prefix[i] < 0xff {
-			return append(prefix[:i:i], prefix[i]+1)
-		}
-	}
-	return nil
 }
 
 func (t *Table) hasPrefix(slot Slot, prefix []byte) bool {
@@ -67,14 +60,48 @@ func (t *Table) hasPrefix(slot Slot, prefix []byte) bool {
 	return bytes.HasPrefix(t.keyBytes(t.rows[slot-rowHeader:], &buf), prefix)
 }
 
-// scan walks the live keys of a partition in [from, to).
-func (t *Table) scan(partition int32, from, to []byte, fn func(key, value []byte) bool) {
+// eachInSpan calls fn for the live rows in memory of one partition's span, in its order, until fn returns false.
+func (t *Table) eachInSpan(s Span, fn func(id uint32) bool) {
 	var buf [inlineKey]byte
-	for id := range t.sorted().from(partition, from) {
-		row := t.row(id)
-		key := t.keyBytes(row, &buf)
-		if to != nil && bytes.Compare(key, to) >= 0 || !fn(key, t.arena.get(row[rowHeader])) {
+	if !s.Reverse {
+		for id := range t.sorted().from(s.Partition, s.From) {
+			if s.beyond(t.keyBytes(t.row(id), &buf)) || !fn(id) {
+				return
+			}
+		}
+		return
+	}
+	for key := s.To; ; {
+		id, found := t.sorted().before(s.Partition, key)
+		if !found {
 			return
+		}
+		if key = t.keyBytes(t.row(id), &buf); bytes.Compare(key, s.From) < 0 || !fn(id) {
+			return
+		}
+	}
+}
+
+// scan walks the keys of one partition's span and their first blobs, until fn returns false.
+func (t *Table) scan(s Span, fn func(key, value []byte) bool) error {
+	var buf [inlineKey]byte
+	if !t.spill.partial {
+		t.eachInSpan(s, func(id uint32) bool { return fn(t.keyBytes(t.row(id), &buf), t.arena.get(t.row(id)[rowHeader])) })
+		return nil
+	}
+	// fn may read other keys, which changes the table, and often wants only the first. So the pages begin small.
+	var c Cursor
+	for s.Limit = 1; ; s.From, s.Limit = c.Rest(), min(8*s.Limit, pageRows) {
+		if c.Open(t, s); !c.Next() {
+			return c.Err()
+		}
+		for _, slot := range c.Slots {
+			if !fn(c.Page.keyBytes(c.Page.rows[slot-rowHeader:], &buf), bytes.Clone(c.Page.Blob(slot, 0))) {
+				return nil
+			}
+		}
+		if c.exhausted {
+			return nil
 		}
 	}
 }

@@ -4,14 +4,14 @@ package statestore
 // only in memory: they are not rolled back, logged or checkpointed. They count against
 // the budget until Discard.
 func (v *View) Scratch() *View {
-	t := newTask(v.task.store, v.task.partitions)
+	t := newTask(v.task.store, v.task.budget, v.task.partitions)
 	t.derived, t.mark = true, 0 // matches every row's mark, so no undo is saved
 	return t.View(v.operator)
 }
 
 // Discard frees a view returned by Scratch and invalidates its tables.
 func (v *View) Discard() {
-	v.uncharge(v.size)
+	v.unchargeAll()
 	v.spaces = nil
 }
 

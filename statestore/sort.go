@@ -26,7 +26,10 @@ const (
 
 // Sort returns the slots of all keys, ordered by key bytes and then by partition. The
 // slice is valid until the next Sort.
-func (s *Sorter) Sort(t *Table) []Slot { return s.result(t, s.sort(t, flagLive, true)) }
+func (s *Sorter) Sort(t *Table) []Slot {
+	t.mustBeWhole()
+	return s.result(t, s.sort(t, flagLive, true))
+}
 
 // sortDirty returns the slots of all dirty rows by (partition, key), as Pebble orders
 // them.

@@ -1,10 +1,10 @@
-// Package statestore holds the keyed state of one pipeline on one worker. State lives
+// Package statestore holds the keyed state of one pipeline on one worker. State is used
 // in open-addressing hash tables; its changes are captured per epoch, checkpointed to
 // Pebble and restored from the changelog.
 //
-// A Pebble access costs a microsecond or more, a table lookup ten nanoseconds. So the
-// tables hold the state, the changelog (one record per changed key and epoch) makes it
-// durable, and Pebble is a checkpoint that shortens replay after a restart. Pebble runs
+// A Pebble access costs a microsecond or more, a table lookup ten nanoseconds. So the tables
+// hold all that fits, the changelog (one record per changed key and epoch) makes it durable, and
+// Pebble holds the rows that were evicted and shortens replay after a restart. Pebble runs
 // without a write-ahead log and may lose recent writes in a crash; replay starts at the
 // position it holds.
 //
@@ -24,23 +24,26 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math"
 	"path"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
 
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/pebblefs"
 )
 
 const (
-	lockFile     = "LOCK"
-	databaseDir  = "db"
-	memTableSize = 8 << 20
-	maxMemTables = 4       // beyond this, writes stall
-	cacheSize    = 1 << 20 // the database is only ever scanned
+	lockFile       = "LOCK"
+	databaseDir    = "db"
+	memTableSize   = 8 << 20
+	maxMemTables   = 4  // beyond this, writes stall
+	maxSublevels   = 12 // of level 0; each adds to every read
+	compactionPoll = 5 * time.Millisecond
+	minBlockCache  = 1 << 20
 	// formatVersion pins Pebble's file format, so that a library upgrade does not make a
 	// directory unreadable for the previous release.
 	formatVersion = pebble.FormatValueSeparation
@@ -55,9 +58,8 @@ type Options struct {
 	Identity Identity     // must match the directory's identity file
 	Logger   *slog.Logger // default slog.Default()
 
-	// MemoryBytes is the budget for live state of all tasks together; default 256 MiB.
-	// State that was written within it always loads; beyond it writes fail with
-	// ErrMemory.
+	// MemoryBytes is the budget of all tasks together; default 256 MiB. Task.Evict keeps them
+	// within it. Writes fail with ErrMemory if what cannot be evicted is too large.
 	MemoryBytes int64
 	// Budget, if not nil, replaces MemoryBytes with a budget that other stores share.
 	Budget *Budget
@@ -81,6 +83,7 @@ type Store struct {
 	db     *pebble.DB
 	lock   io.Closer
 	budget *Budget
+	blocks *pebble.Cache // the budget's
 	health *health
 	fs     vfs.FS
 	dir    string
@@ -102,7 +105,7 @@ func Open(o Options) (*Store, error) {
 	o.FS = cmp.Or(o.FS, vfs.OS())
 	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.Overdraw {
-		o.Budget = NewBudget(math.MaxInt64)
+		o.Budget = NewBudget(unlimited)
 	} else if o.Budget == nil {
 		o.Budget = NewBudget(cmp.Or(o.MemoryBytes, defaultMemory))
 	}
@@ -121,8 +124,9 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("state directory %s: %w", o.Dir, err)
 	}
 	s := &Store{lock: lock, fs: o.FS, dir: o.Dir, total: o.Identity.Partitions, memTable: o.MemTableBytes, owned: map[int32]*Task{},
-		health: newHealth(o.Logger, o.Fatal), budget: o.Budget}
+		health: newHealth(o.Logger, o.Fatal), budget: o.Budget, blocks: o.Budget.openBlocks()}
 	if err := s.open(o); err != nil {
+		s.budget.closeBlocks()
 		return nil, errors.Join(err, lock.Close())
 	}
 	return s, nil
@@ -136,20 +140,28 @@ func (s *Store) open(o Options) error {
 }
 
 func (s *Store) openDatabase(o Options) (err error) {
-	cache := pebble.NewCache(cacheSize)
-	defer cache.Unref() // the database keeps its own reference
-	events := pebble.EventListener{BackgroundError: s.health.background, DataCorruption: s.health.corrupted}
-	s.db, err = pebble.Open(path.Join(o.Dir, databaseDir), &pebble.Options{
-		FS:                          backoffFS{pebblefs.New(o.FS), s.health},
-		Cache:                       cache,
+	s.db, err = pebble.Open(path.Join(o.Dir, databaseDir), s.databaseOptions())
+	return err
+}
+
+// databaseOptions are tuned for reads of single keys, most of which are absent.
+func (s *Store) databaseOptions() *pebble.Options {
+	const never = 1 << 20 // see stalled
+	o := &pebble.Options{
+		FS:                          backoffFS{pebblefs.New(s.fs), s.health},
+		Cache:                       s.blocks,
 		DisableWAL:                  true,
-		MemTableSize:                o.MemTableBytes,
-		MemTableStopWritesThreshold: maxMemTables,
+		MemTableSize:                s.memTable,
+		MemTableStopWritesThreshold: never,
+		L0StopWritesThreshold:       never,
 		FormatMajorVersion:          formatVersion,
 		Logger:                      s.health,
-		EventListener:               &events,
-	})
-	return err
+		EventListener:               &pebble.EventListener{BackgroundError: s.health.background, DataCorruption: s.health.corrupted},
+	}
+	o.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels inherit it
+	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
+	o.Experimental.ReadSamplingMultiplier = -1 // random reads would trigger compactions without end
+	return o
 }
 
 // Task returns a new task that owns the given state partitions. It fails if one is out
@@ -157,7 +169,7 @@ func (s *Store) openDatabase(o Options) (err error) {
 func (s *Store) Task(partitions []int32) (*Task, error) {
 	own := slices.Clone(partitions)
 	slices.Sort(own)
-	t := newTask(s, own)
+	t := newTask(s, s.budget, own)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, p := range own {
@@ -171,6 +183,7 @@ func (s *Store) Task(partitions []int32) (*Task, error) {
 	for _, p := range own {
 		s.owned[p] = t
 	}
+	s.budget.enroll(t, true)
 	return t, nil
 }
 
@@ -182,24 +195,60 @@ func (s *Store) release(t *Task) {
 	}
 }
 
-// Flush makes all earlier checkpoint writes durable. It blocks on the disk, may run
-// concurrently with tasks, and is meant for one goroutine per worker. It can be retried
-// after an error such as a full disk; unwritten data stays in memory.
+// Flush makes all earlier checkpoint writes durable. It blocks on the disk and may run concurrently
+// with tasks. It can be retried after an error such as a full disk; unwritten data stays in memory.
 func (s *Store) Flush() error {
-	if err := s.health.failed(); err != nil {
-		return err
-	}
 	failure := s.health.watch()
+	if err := s.health.failed(); err != nil {
+		return s.errWrite(err)
+	}
 	done, err := s.db.AsyncFlush()
 	if err != nil {
-		return fmt.Errorf("state directory %s: flush: %w", s.dir, err)
+		return s.errWrite(err)
 	}
 	select {
 	case <-done:
-		return s.health.failed()
-	case err := <-failure:
-		return fmt.Errorf("state directory %s: flush: %w", s.dir, err)
+		return s.errWrite(s.health.failed())
+	case <-failure.happened:
+		return s.errWrite(failure.err)
 	}
+}
+
+// stalled reports whether Pebble is too far behind for more writes. Its own write stall would block a
+// task forever if the disk fails. One memtable is left for slices that other tasks are writing.
+func (s *Store) stalled() bool {
+	m := s.db.Metrics()
+	return m.MemTable.Size >= (maxMemTables-1)*s.memTable || m.Levels[0].Sublevels >= maxSublevels
+}
+
+// awaitRoom waits until Pebble has caught up, or fails to.
+func (s *Store) awaitRoom() error {
+	for s.stalled() {
+		failure := s.health.watch()
+		if s.db.Metrics().Levels[0].Sublevels < maxSublevels {
+			if err := s.Flush(); err != nil {
+				return err
+			}
+			continue
+		}
+		if err := s.health.failed(); err != nil {
+			return s.errWrite(err)
+		}
+		select {
+		case <-time.After(compactionPoll):
+		case <-failure.happened:
+			return s.errWrite(failure.err)
+		}
+	}
+	return nil
+}
+
+// DiskBytes returns the size of the files that hold the store's rows.
+func (s *Store) DiskBytes() (bytes int64) {
+	for _, level := range s.db.Metrics().Levels {
+		bytes += level.TablesSize
+	}
+	return bytes
 }
 
 // MemoryBytes returns the memory used by all tasks that share the store's budget, and the budget.
@@ -214,8 +263,12 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.closed = true
+	for _, t := range s.owned {
+		t.disk.close()
+	}
 	err := s.db.Close()
-	if errors.Is(s.health.failed(), errDamaged) {
+	s.budget.closeBlocks()
+	if errors.Is(s.health.failed(), ErrDamaged) {
 		err = errors.Join(err, s.setAside())
 	}
 	return errors.Join(err, s.lock.Close())

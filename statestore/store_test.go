@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
@@ -79,6 +81,19 @@ func TestTasksShareNoPartition(t *testing.T) {
 
 // TestMemoryBudget fills a store beyond its budget: first the advice, then an error
 // that says what to do, and after the abort everything is as before.
+// putResident is Put for a family of View.Tables, which must fit.
+func putResident(v *View, ns int64, key, value []byte) error {
+	ts, err := v.Tables(0, kvLayout)
+	if err != nil {
+		return err
+	}
+	slot, err := ts.At(ns).upsertKey(0, key, xxh3.Hash(key))
+	if err != nil {
+		return err
+	}
+	return ts.At(ns).SetBlob(slot, 0, value)
+}
+
 func TestMemoryBudget(t *testing.T) {
 	s, err := Open(Options{FS: vfstest.NewMem(), Dir: "/state", Identity: testIdentity, MemoryBytes: 1 << 20})
 	if err != nil {
@@ -98,7 +113,7 @@ func TestMemoryBudget(t *testing.T) {
 			t.Fatal("2 MB went into a budget of 1 MiB")
 		}
 		advised = advised || task.OverBudget()
-		err = v.Put(0, 8, []byte{byte(i), byte(i >> 8)}, value)
+		err = putResident(v, 8, []byte{byte(i), byte(i >> 8)}, value)
 	}
 	if !errors.Is(err, ErrMemory) || !strings.Contains(err.Error(), "operator op") || !strings.Contains(err.Error(), "options.state_memory") {
 		t.Errorf("beyond the budget: %v", err)
@@ -110,7 +125,7 @@ func TestMemoryBudget(t *testing.T) {
 	if got, _ := v.Get(0, 7, []byte("first")); len(got) != 1000 {
 		t.Errorf("the committed value has %d bytes", len(got))
 	}
-	if got, _ := v.Get(0, 8, []byte{0, 0}); got != nil {
+	if ts, _ := v.Tables(0, kvLayout); ts.Lookup(8) != nil {
 		t.Error("an aborted value is there")
 	}
 	task.Release()
@@ -191,7 +206,7 @@ func TestFullStateComesBack(t *testing.T) {
 	task := restoreTask(t, s, []int32{0}, log)
 	keys := 0
 	for ; err == nil; keys++ {
-		err = task.View("op").Put(0, 0, []byte{byte(keys), byte(keys >> 8)}, make([]byte, 100))
+		err = putResident(task.View("op"), 0, []byte{byte(keys), byte(keys >> 8)}, make([]byte, 100))
 		if err == nil {
 			commitEpoch(t, task, log, 1)
 		}
@@ -212,8 +227,12 @@ func TestFullStateComesBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		task := restoreTask(t, s, []int32{0}, log)
-		if got, err := task.View("op").Get(0, 0, []byte{1, 0}); err != nil || len(got) != 100 {
-			t.Errorf("a value of %d bytes, %v", len(got), err)
+		ts, err := task.View("op").Tables(0, kvLayout)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if slot, ok := ts.At(0).Find(0, []byte{1, 0}); !ok || len(ts.At(0).Blob(slot, 0)) != 100 {
+			t.Error("a value is lost")
 		}
 		if got := task.Stats().Keys; got != int64(keys) {
 			t.Errorf("%d keys of %d", got, keys)

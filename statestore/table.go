@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/zeebo/xxh3"
 )
@@ -40,25 +41,31 @@ type Table struct {
 	order      *order   // nil until the first scan
 	onDisk     bool     // Pebble may hold keys of this namespace
 	created    bool     // created in the open epoch
+	spill      spill    // see fetch.go
+	loaded     bool     // rows were read since the arena's last commit
 	size       int64    // bytes accounted to the budget
 	prefetched uint64   // keeps prefetch's loads from being optimized away
 }
 
 // Slot identifies a row by the index of its first value word in Table.Words. It is
-// valid until the key is removed, the namespace dropped or the epoch aborted.
+// valid until the key is removed, the namespace dropped or the epoch aborted. In a family of
+// View.Paged it also ends with an eviction, which can follow any epoch.
 type Slot = uint32
 
 // Words returns the memory that slots point into: the value of slot s is
-// Words()[s : s+Layout.Words]. It is valid until the next Upsert.
+// Words()[s : s+Layout.Words]. It is valid until the next Upsert or Fetch.
 func (t *Table) Words() []uint64 { return t.rows }
 
 // Len returns the number of keys.
-func (t *Table) Len() int { return t.live }
+func (t *Table) Len() int {
+	t.mustBeWhole()
+	return t.live
+}
 
 // Upsert finds or creates the rows of the keys selected by sel and stores one slot per element;
 // slots must be as long as sel. New rows are zeroed. Every row is marked as written in this
 // epoch, so the caller may modify its value words (not its blob words) in place. It fails only
-// with ErrMemory or for a key above 16 MiB; the epoch must then be aborted.
+// with ErrMemory, ErrDisk or for a key above 16 MiB; the epoch must then be aborted.
 func (t *Table) Upsert(k *Keys, sel []int32, slots []Slot) error {
 	_, err := t.upsert(k, sel, slots, nil, false)
 	return err
@@ -71,6 +78,11 @@ func (t *Table) UpsertNew(k *Keys, sel []int32, slots []Slot, fresh []int32) ([]
 }
 
 func (t *Table) upsert(k *Keys, sel []int32, slots []Slot, fresh []int32, track bool) ([]int32, error) {
+	if t.spill.partial {
+		if err := t.loadMisses(k, sel, slots); err != nil {
+			return fresh, err
+		}
+	}
 	data, off, hashes, partitions := k.Data[:cap(k.Data)], k.Off, k.Hash, k.Partition
 	written := flagLive | uint64(t.family.view.task.mark)
 	rows, width := t.rows, t.width
@@ -147,7 +159,7 @@ func (t *Table) upsert(k *Keys, sel []int32, slots []Slot, fresh []int32, track 
 	return fresh, nil
 }
 
-// upsertKey is Upsert for one key of any length.
+// upsertKey is Upsert for one key of any length. It does not read the disk.
 func (t *Table) upsertKey(partition int32, key []byte, hash uint64) (Slot, error) {
 	if len(key) > maxString {
 		return 0, fmt.Errorf("operator %s: a key of %d bytes; at most %d fit into state", t.family.view.operator, len(key), maxString)
@@ -250,12 +262,19 @@ func (t *Table) account() error {
 		return nil
 	}
 	t.size = size
-	return t.family.view.charge(delta)
+	return t.family.view.charge(t.family.holding, delta)
 }
 
 // FindAll looks up the keys selected by sel and stores one slot per element, or 0 for a
 // missing key. Unlike Upsert, it marks no row as written.
 func (t *Table) FindAll(k *Keys, sel []int32, slots []Slot) {
+	t.findAll(k, sel, slots)
+	if t.spill.partial && slices.Contains(slots[:len(sel)], 0) {
+		t.mustBeWhole()
+	}
+}
+
+func (t *Table) findAll(k *Keys, sel []int32, slots []Slot) {
 	slots = slots[:len(sel)]
 	for j, i := range sel {
 		if j%PrefetchRows == 0 {
@@ -275,6 +294,7 @@ func (t *Table) FindAll(k *Keys, sel []int32, slots []Slot) {
 
 // Slots appends the slots of all keys to dst, in unspecified order.
 func (t *Table) Slots(dst []Slot) []Slot {
+	t.mustBeWhole()
 	for id := range t.next {
 		if at := id * t.width; t.rows[at+rowMeta]&flagLive != 0 {
 			dst = append(dst, at+rowHeader)
@@ -284,10 +304,16 @@ func (t *Table) Slots(dst []Slot) []Slot {
 }
 
 // Find returns the slot of a key, if it exists. The caller must not modify the row.
-func (t *Table) Find(partition int32, key []byte) (Slot, bool) { return t.lookup(partition, key) }
+func (t *Table) Find(partition int32, key []byte) (Slot, bool) {
+	slot, found := t.lookup(partition, key)
+	if !found && t.spill.partial && t.inMemory(partition, key) == nil {
+		t.mustBeWhole()
+	}
+	return slot, found
+}
 
 // UpsertFrom is like Upsert for the keys in other's slots theirs. t and other must be
-// distinct tables of the same task.
+// distinct tables of the same task, or pages of its cursors.
 func (t *Table) UpsertFrom(other *Table, theirs, slots []Slot) error {
 	k := &t.family.view.task.moving
 	for len(theirs) > 0 {

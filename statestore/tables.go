@@ -2,6 +2,7 @@ package statestore
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 )
@@ -25,8 +26,10 @@ type Keys struct {
 // Tables is a family of tables with one layout, one table per namespace. Like its task,
 // it is not safe for concurrent use. An abort invalidates everything that it returned.
 type Tables struct {
-	view   *View
-	layout Layout
+	view    *View
+	space   uint8
+	layout  Layout
+	holding holding
 	// raw means that the state was loaded or restored before the operator declared its
 	// layout. Each row then has one blob, the encoded value.
 	raw bool
@@ -40,6 +43,9 @@ type Tables struct {
 	toDelete []int64  // dropped by committed epochs, still in Pebble
 	spare    []*Table // memory of dropped tables
 	large    int      // spares above smallTable
+
+	swept     map[place]bool // the places that sweeps hide: true once they only await their range delete
+	evictions uint64
 }
 
 // These bound the dropped tables pooled for new windows. One batch of a quiet stream opens thousands of
@@ -50,19 +56,37 @@ const (
 	smallTable    = 2 << 10 // bytes
 )
 
-// Tables returns the table family in a space of the operator's state. Operators choose
+// Paged returns the table family in a space of the operator's state. Operators choose
 // spaces below OperatorSpaces. It fails if stored values do not match l, which the
 // operator's StateLayout should have caught.
+//
+// The family can be larger than memory, since rows may be evicted between epochs. So slots last for
+// one epoch, and a table can be Partial.
+func (v *View) Paged(space uint8, l Layout) (*Tables, error) {
+	checkFamily(space, l)
+	return v.tables(space, l, cached)
+}
+
+// Tables is like Paged for a family that is read whole and stays in memory. Its slots outlive the
+// epoch and its tables are never partial, but writes fail with ErrMemory once such families fill the
+// budget. Both read the same stored state.
 func (v *View) Tables(space uint8, l Layout) (*Tables, error) {
+	checkFamily(space, l)
+	return v.tables(space, l, resident)
+}
+
+func checkFamily(space uint8, l Layout) {
 	if space >= OperatorSpaces || l.Words < l.Blobs || l.Blobs < 0 {
 		panic(fmt.Sprintf("statestore: bad space %d or layout %+v", space, l))
 	}
-	return v.tables(space, l)
 }
 
-func (v *View) tables(space uint8, l Layout) (*Tables, error) {
+func (v *View) tables(space uint8, l Layout, h holding) (*Tables, error) {
 	if len(v.assembly.broken) > 0 {
 		return nil, v.errBroken()
+	}
+	if err := v.resumeSweeps(); err != nil {
+		return nil, err
 	}
 	ts := v.spaces[space]
 	if ts == nil {
@@ -77,13 +101,43 @@ func (v *View) tables(space uint8, l Layout) (*Tables, error) {
 	if ts.layout != l {
 		return nil, fmt.Errorf("operator %s: space %d holds values of layout %+v, not %+v", v.operator, space, ts.layout, l)
 	}
-	return ts, nil
+	if ts.holding == h || v.task.derived {
+		return ts, nil
+	}
+	return ts, ts.hold(h)
+}
+
+// hold makes a family resident, which reads all of it, or lets it be evicted.
+func (ts *Tables) hold(h holding) error {
+	for _, t := range ts.by {
+		if h == resident && t.spill.partial {
+			if err := t.FetchAll(); err != nil {
+				return err
+			}
+		}
+	}
+	ts.dropSpares()
+	for _, t := range slices.AppendSeq(slices.Clone(ts.dropped), maps.Values(ts.by)) {
+		ts.view.uncharge(ts.holding, t.size)
+		ts.view.uncharge(h, -t.size)
+	}
+	ts.holding = h
+	return nil
 }
 
 func newTables(v *View, space uint8, l Layout) *Tables {
-	return &Tables{view: v, layout: l, by: map[int64]*Table{},
-		prefix: appendFamilyPrefix(nil, v.operator, space)}
+	ts := &Tables{view: v, space: space, layout: l, by: map[int64]*Table{}, prefix: appendFamilyPrefix(nil, v.operator, space)}
+	if v.task.derived {
+		ts.holding = derived
+	} else if space == spaceLayout || space == spaceSweeps {
+		ts.holding = resident
+	}
+	return ts
 }
+
+// Evictions counts the times that the family's rows have moved. While it stays the same, slots of
+// earlier epochs are valid.
+func (ts *Tables) Evictions() uint64 { return ts.evictions }
 
 // At returns the table of a namespace, creating it if needed. The table is valid until
 // the epoch ends or the namespace is dropped. At is cheap enough to call per batch.
@@ -103,9 +157,10 @@ func (ts *Tables) At(ns int64) *Table {
 	return t
 }
 
-// Lookup returns the table of a namespace, or nil if it holds no key.
+// Lookup returns the table of a namespace, or nil if it holds no key. Here and in Namespaces and First,
+// a partial table counts as holding keys, although it may have none left.
 func (ts *Tables) Lookup(ns int64) *Table {
-	if t := ts.by[ns]; t != nil && t.live > 0 {
+	if t := ts.by[ns]; t != nil && t.holdsKeys() {
 		return t
 	}
 	return nil
@@ -123,7 +178,7 @@ func (ts *Tables) Between(first, last int64, dst []int64) []int64 {
 		if ns > last {
 			break
 		}
-		if ts.by[ns].live > 0 {
+		if ts.by[ns].holdsKeys() {
 			dst = append(dst, ns)
 		}
 	}
@@ -133,7 +188,7 @@ func (ts *Tables) Between(first, last int64, dst []int64) []int64 {
 // First returns the lowest namespace that holds keys.
 func (ts *Tables) First() (ns int64, ok bool) {
 	for _, ns := range ts.names {
-		if ts.by[ns].live > 0 {
+		if ts.by[ns].holdsKeys() {
 			return ns, true
 		}
 	}
@@ -141,7 +196,8 @@ func (ts *Tables) First() (ns int64, ok bool) {
 }
 
 // Drop deletes a namespace. It takes constant time, except for keys written in this epoch, and
-// costs one range delete in Pebble and one tombstone per key in the changelog.
+// costs one range delete in Pebble and one tombstone per key in the changelog. Those of
+// keys on disk are spread over the following epochs, unless the namespace is written again.
 func (ts *Tables) Drop(ns int64) {
 	t := ts.by[ns]
 	if t == nil {
@@ -206,7 +262,7 @@ func (ts *Tables) recycle(t *Table) {
 			ts.large++
 		}
 	} else {
-		ts.view.uncharge(t.size)
+		ts.view.uncharge(ts.holding, t.size)
 	}
 	*t = Table{family: ts, ns: t.ns, width: t.width} // the epoch's lists may still refer to it
 }

@@ -3,11 +3,13 @@ package statestore
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+	"time"
 )
 
-// ErrMemory is wrapped by writes that would take the store beyond its budget.
+// ErrMemory is wrapped by writes that would take what cannot spill beyond the budget.
 var ErrMemory = errors.New("state memory is used up")
 
 // Task is the live state of a set of state partitions. One goroutine at a time
@@ -19,39 +21,49 @@ var ErrMemory = errors.New("state memory is used up")
 //	Position(p), Restore(p, k, v)...  the changelog's tail, committed records only
 //	View(op)                          operators open
 //	{ writes; Changes; Commit | Abort }   epochs
-//	Checkpoint (between epochs), Store.Flush
+//	Checkpoint and Evict (between epochs), Store.Flush
 //	Release                           the partitions are free again
 //
 // Invariants:
 //
-//  1. Between epochs the tables hold exactly the state after the last committed
-//     epoch.
+//  1. Between epochs the tables, with what they have on disk, hold exactly the state after the
+//     last committed epoch.
 //  2. Applying an epoch's Changes in order to the state before it yields the state after it.
 //  3. Pebble never holds an uncommitted value. After a crash, replaying the changelog
 //     from its recorded position yields the state of invariant 1.
 type Task struct {
 	store      *Store
+	budget     *Budget
 	partitions []int32 // ascending
 	positions  map[int32]Position
 	views      map[string]*View
 
 	// State of the open epoch.
-	mark    uint32   // counts epochs; rows saved for undo carry it
-	touched []*Table // with undo records, in the order of first writes
-	created []*Table
-	dropped []*Table
+	mark      uint32   // counts epochs; rows saved for undo carry it
+	touched   []*Table // with undo records, in the order of first writes
+	created   []*Table
+	dropped   []*Table
+	failed    error       // a read has failed, so the epoch must not commit
+	leastUsed int64       // of the budget; see EpochFull
+	full      func() bool // see LimitEpoch
+
+	disk            diskReader
+	sweeps          []*sweep
+	round           int64 // the last in which it has evicted; see Budget.evictionLevel
+	misses, evicted int64
+	stalled         time.Duration
 
 	derived    bool        // there are no epochs; see View.Scratch
 	checkpoint *checkpoint // running, or nil
-	charged    int64       // bytes of the budget
+	used       usage       // bytes of the budget
 	restoring  bool        // existing state is being charged; see charge
 	released   bool
 	scratch    []byte
 	moving     movingKeys // scratch for UpsertFrom
 }
 
-func newTask(s *Store, partitions []int32) *Task {
-	return &Task{store: s, partitions: partitions, mark: 1,
+func newTask(s *Store, b *Budget, partitions []int32) *Task {
+	return &Task{store: s, budget: b, partitions: partitions, mark: 1, leastUsed: math.MaxInt64, round: b.round.Load(),
 		positions: map[int32]Position{}, views: map[string]*View{}}
 }
 
@@ -68,7 +80,7 @@ func (t *Task) View(operator string) *View {
 	v := t.views[operator]
 	if v == nil {
 		v = &View{task: t, operator: strings.Clone(operator), spaces: map[uint8]*Tables{}}
-		v.share = t.store.budget.share(v.operator)
+		v.share = t.budget.share(v.operator)
 		t.views[v.operator] = v
 	}
 	return v
@@ -79,11 +91,8 @@ func (t *Task) View(operator string) *View {
 func (t *Task) Operators() []string {
 	var names []string
 	for name, v := range t.views {
-		for _, ts := range v.spaces {
-			if _, found := ts.First(); found {
-				names = append(names, name)
-				break
-			}
+		if slices.ContainsFunc(v.families(), (*Tables).hasKeys) {
+			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
@@ -96,16 +105,28 @@ func (t *Task) Changed() bool { return len(t.touched)+len(t.dropped) > 0 }
 // Changes calls fn with the changelog records of each key changed since the last Commit or
 // Abort: one with its full value, or several if it is large. No record exceeds 1 MiB, and they
 // must stay in order. A nil value is a tombstone; other values are never empty. key and value
-// are valid only during the call. Changes stops at fn's first error and returns it.
+// are valid only during the call. Changes stops at fn's first error and returns it. It also fails if a
+// read of the epoch has.
 func (t *Task) Changes(fn func(partition int32, key, value []byte) error) error {
+	if t.failed != nil {
+		return t.failed
+	}
+	if err := t.sweep(fn); err != nil {
+		return err
+	}
 	for _, table := range t.dropped {
 		if err := table.eachDropped(&t.scratch, fn); err != nil {
 			return err
 		}
 	}
-	for _, table := range t.touched {
-		if err := table.eachChanged(&t.scratch, fn); err != nil {
-			return err
+	for _, marks := range []bool{true, false} { // see sweep
+		for _, table := range t.touched {
+			if marks != (table.family.space == spaceSweeps) {
+				continue
+			}
+			if err := table.eachChanged(&t.scratch, fn); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -121,7 +142,7 @@ func (t *Table) eachChanged(scratch *[]byte, fn func(partition int32, key, value
 		}
 		buf = t.appendKey(buf[:prefix], row)
 		end, wasLen := len(buf), 0
-		if was[undoMeta]&flagLive != 0 {
+		if was[undoMeta]&flagLive != 0 || row[rowMeta]&flagBlind != 0 {
 			wasLen = t.valueBound(was)
 		}
 		if what == removed {
@@ -132,8 +153,8 @@ func (t *Table) eachChanged(scratch *[]byte, fn func(partition int32, key, value
 	})
 }
 
-// eachDropped emits a tombstone for each committed key of a dropped table, except keys
-// that the epoch has recreated.
+// eachDropped emits a tombstone for each committed key that a dropped table has in memory, except
+// keys that the epoch has recreated.
 func (t *Table) eachDropped(scratch *[]byte, fn func(partition int32, key, value []byte) error) error {
 	buf := appendNamespace(append((*scratch)[:0], t.family.prefix...), t.ns)
 	prefix := len(buf)
@@ -145,18 +166,7 @@ func (t *Table) eachDropped(scratch *[]byte, fn func(partition int32, key, value
 			continue
 		}
 		buf = t.appendKey(buf[:prefix], row)
-		partition := rowPartition(row[rowMeta])
-		replaced := false
-		if recreated != nil {
-			_, replaced = recreated.lookup(partition, buf[prefix:])
-		}
-		var err error
-		if replaced {
-			err = deletePieces(fn, partition, buf, 0, t.valueBound(row))
-		} else {
-			err = writeEntry(fn, partition, buf, nil, t.valueBound(row))
-		}
-		if err != nil {
+		if err := deleteEntry(fn, rowPartition(row[rowMeta]), buf, buf[prefix:], t.valueBound(row), recreated); err != nil {
 			return err
 		}
 	}
@@ -165,6 +175,7 @@ func (t *Table) eachDropped(scratch *[]byte, fn func(partition int32, key, value
 
 // Commit makes the changes since the last Commit or Abort final.
 func (t *Task) Commit() {
+	t.commitSweeps()
 	for _, table := range t.touched {
 		table.commitTouched()
 		table.prune()
@@ -199,13 +210,17 @@ func (t *Task) Abort() {
 		table.family.abortDrops()
 	}
 	for _, v := range t.views {
-		v.uncharge(v.charged)
+		v.uncharge(derived, v.charged)
 		v.charged = 0
 	}
+	t.abortSweeps()
+	t.failed = nil
 	t.endEpoch()
 }
 
 func (t *Task) endEpoch() {
+	t.disk.close()
+	t.leastUsed = math.MaxInt64
 	clear(t.touched)
 	clear(t.created)
 	clear(t.dropped)
@@ -248,17 +263,23 @@ func (t *Task) eachFamily(fn func(*Tables)) {
 // Stats is a task's size, for metrics and for deciding on checkpoints.
 type Stats struct {
 	Bytes       int64 // live state in memory, including overhead
-	Keys        int64 // live keys
+	Keys        int64 // live keys, in memory or on disk
 	Dirty       int64 // committed entries that no checkpoint has written yet
 	Uncommitted int64 // bytes of undo records in the open epoch
 	Namespaces  int64 // tables, for instance open windows
+
+	KeysOnDisk int64         // the part of Keys that is not in memory; can be an estimate
+	Misses     int64         // keys and ranges that the task has looked for on disk
+	Evicted    int64         // rows that it has evicted
+	Stalled    time.Duration // that it has spent on evictions, including waits for the disk
 }
 
 // Stats returns the task's current size. It costs a few nanoseconds per table.
 func (t *Task) Stats() Stats {
-	s := Stats{Bytes: t.charged}
+	s := Stats{Bytes: t.used.total(), Misses: t.misses, Evicted: t.evicted, Stalled: t.stalled}
 	t.eachTable(func(table *Table) {
-		s.Keys += int64(table.live)
+		s.Keys += int64(table.Estimate())
+		s.KeysOnDisk += int64(table.spill.away)
 		s.Dirty += int64(table.dirty)
 		s.Namespaces++
 	})
@@ -273,15 +294,15 @@ func (t *Task) Stats() Stats {
 func (t *Task) Size() (keys, bytes int64) {
 	for _, v := range t.views {
 		for space, tables := range v.spaces {
-			if space == spaceTimers || space == spaceLayout {
+			if space > spaceKV {
 				continue
 			}
 			for _, table := range tables.by {
-				keys += int64(table.live)
+				keys += int64(table.Estimate())
 			}
 		}
 	}
-	return keys, t.charged
+	return keys, t.used.total()
 }
 
 // Release returns the partitions to the store. It rolls back an open epoch and drops
@@ -293,9 +314,10 @@ func (t *Task) Release() {
 	t.released = true
 	t.Abort()
 	for _, v := range t.views {
-		v.uncharge(v.size)
+		v.unchargeAll()
 	}
-	t.views, t.checkpoint = map[string]*View{}, nil
+	t.views, t.checkpoint, t.sweeps = map[string]*View{}, nil, nil
+	t.budget.enroll(t, false)
 	t.store.release(t)
 }
 
@@ -308,15 +330,14 @@ func (t *Task) errPartition(partition int32) error {
 // encoding of Task.Changes. Call it between epochs. key and value are valid only during
 // the call.
 func (v *View) Entries(fn func(partition int32, key, value []byte) error) error {
-	for _, space := range v.sortedSpaces() {
-		ts := v.spaces[space]
+	for _, ts := range v.families() {
 		for _, ns := range ts.names {
 			if err := ts.by[ns].eachLive(&v.scratch, fn); err != nil {
 				return err
 			}
 		}
 	}
-	return nil
+	return v.task.failed
 }
 
 func (t *Table) eachLive(scratch *[]byte, fn func(partition int32, key, value []byte) error) error {
@@ -332,6 +353,15 @@ func (t *Table) eachLive(scratch *[]byte, fn func(partition int32, key, value []
 		end := len(buf)
 		buf = t.appendValue(buf, row)
 		if err := writeEntry(fn, rowPartition(row[rowMeta]), buf[:end:end], buf[end:], 0); err != nil {
+			return err
+		}
+	}
+	for _, p := range t.family.view.task.partitions {
+		err := t.eachAway(p, func(key, value []byte) (bool, error) {
+			buf = append(buf[:prefix], key...)
+			return true, writeEntry(fn, p, buf, value, 0)
+		})
+		if err != nil {
 			return err
 		}
 	}

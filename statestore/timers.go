@@ -1,6 +1,7 @@
 package statestore
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/zeebo/xxh3"
@@ -8,14 +9,14 @@ import (
 
 // A timer is a key without a value. Its first eight bytes are its time, so key order is
 // firing order. Setting, firing and deleting are ordinary writes: they are logged to
-// the changelog and rolled back on abort.
+// the changelog and rolled back on abort. Once timers spill, those before a horizon are in memory.
 
 var timerLayout = Layout{}
 
 const timeBytes = 8
 
 func (v *View) timers() (*Table, error) {
-	ts, err := v.tables(spaceTimers, timerLayout)
+	ts, err := v.tables(spaceTimers, timerLayout, cached)
 	if err != nil {
 		return nil, err
 	}
@@ -42,8 +43,7 @@ func (v *View) SetTimer(partition int32, t int64, key []byte) error {
 	if !v.task.owns(partition) {
 		return v.errNotOwned(partition)
 	}
-	k := v.timerKey(t, key)
-	_, err = timers.upsertKey(partition, k, xxh3.Hash(k))
+	_, err = timers.upsertTimer(partition, v.timerKey(t, key))
 	return err
 }
 
@@ -53,10 +53,32 @@ func (v *View) DeleteTimer(partition int32, t int64, key []byte) error {
 	if err != nil {
 		return err
 	}
-	if slot, ok := timers.lookup(partition, v.timerKey(t, key)); ok {
-		return timers.Remove(slot)
+	k := v.timerKey(t, key)
+	slot, found := timers.lookup(partition, k)
+	if !found && v.task.owns(partition) && timers.mayBeAway(partition, k) {
+		slot, err = timers.upsertTimer(partition, k)
+		found = err == nil
 	}
-	return nil
+	if !found {
+		return err
+	}
+	return timers.Remove(slot)
+}
+
+// mayBeAway reports whether a timer can be on disk alone.
+func (t *Table) mayBeAway(partition int32, key []byte) bool {
+	return t.spill.partial && bytes.Compare(key, t.spill.horizon) >= 0 && t.inMemory(partition, key) == nil
+}
+
+// upsertTimer writes a timer without asking the disk, since a timer has no value to read.
+func (t *Table) upsertTimer(partition int32, key []byte) (Slot, error) {
+	blind := t.mayBeAway(partition, key)
+	slot, err := t.upsertKey(partition, key, xxh3.Hash(key))
+	if blind && err == nil {
+		t.rows[slot-rowHeader+rowMeta] |= flagBlind
+		t.spill.rough = true
+	}
+	return slot, err
 }
 
 // PopTimer removes and returns the first timer with time <= upTo, in (time, key, partition)
@@ -68,6 +90,9 @@ func (v *View) PopTimer(upTo int64) (partition int32, t int64, key []byte, ok bo
 	}
 	timers, err := v.timers()
 	if err != nil {
+		return 0, 0, nil, false, err
+	}
+	if err := timers.loadFirstTimer(upTo); err != nil {
 		return 0, 0, nil, false, err
 	}
 	id, found := timers.order.first()
@@ -85,4 +110,33 @@ func (v *View) PopTimer(upTo int64) (partition int32, t int64, key []byte, ok bo
 		return 0, 0, nil, false, err
 	}
 	return partition, t, v.popped[timeBytes:], true, nil
+}
+
+// loadFirstTimer makes sure that the first timer is in memory, if it is due. It moves the horizon by a page.
+func (t *Table) loadFirstTimer(upTo int64) error {
+	horizon := t.spill.horizon
+	if !t.spill.partial || len(horizon) >= timeBytes && int64(binary.BigEndian.Uint64(horizon)^1<<63) > upTo {
+		return nil
+	}
+	var buf [inlineKey]byte
+	if id, found := t.order.first(); found && bytes.Compare(t.keyBytes(t.row(id), &buf), horizon) < 0 {
+		return nil
+	}
+	var last, next []byte
+	left := t.family.view.task.budget.portion(pageRows)
+	err := t.merge(Span{Partition: AllPartitions, From: horizon}, false, func(s *source) (bool, error) {
+		if left--; left < 0 && !bytes.Equal(s.key, last) {
+			next = bytes.Clone(s.key)
+			return false, nil
+		}
+		last = append(last[:0], s.key...)
+		return true, t.load(s.partition, s.key, s.value)
+	})
+	if err != nil {
+		return err
+	}
+	if t.spill.horizon = next; next == nil {
+		t.spill = spill{}
+	}
+	return nil
 }

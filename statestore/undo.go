@@ -24,7 +24,10 @@ func (t *Table) touch(at uint32) error {
 	before := cap(t.undo)
 	if mark := uint64(task.mark); row[rowMeta]&markMask != mark {
 		t.save(at/t.width, row)
-		row[rowMeta] = row[rowMeta]&^markMask | mark
+		if row[rowMeta] = row[rowMeta]&^markMask | mark; row[rowMeta]&flagLoaded != 0 {
+			t.unshareBlobs(row)
+			before = -1
+		}
 	}
 	if row[rowMeta]&flagLive == 0 {
 		t.revive(at / t.width)
@@ -81,9 +84,9 @@ func (t *Table) eachTouched(fn func(id uint32, was, row []uint64, what change) e
 func (t *Table) compareUndo(rec, row []uint64) change {
 	was, is := rec[undoMeta]&flagLive != 0, row[rowMeta]&flagLive != 0
 	switch {
-	case !was && !is:
+	case !was && !is && row[rowMeta]&flagBlind == 0:
 		return vanished
-	case was && !is:
+	case !is:
 		return removed
 	case !was:
 		return changed
@@ -103,6 +106,9 @@ func (t *Table) compareUndo(rec, row []uint64) change {
 // rows that never reached the disk.
 func (t *Table) commitTouched() {
 	_ = t.eachTouched(func(id uint32, _, row []uint64, what change) error {
+		if row[rowMeta]&flagBlind != 0 {
+			row[rowMeta] = row[rowMeta]&^flagBlind | flagDisk
+		}
 		switch {
 		case what == unchanged:
 		case row[rowMeta]&(flagLive|flagDisk) == 0:
@@ -115,10 +121,7 @@ func (t *Table) commitTouched() {
 	})
 	t.undo = t.undo[:0]
 	t.created = false
-	t.arena.commit()
-	if t.arena.needsCompaction() {
-		t.compact()
-	}
+	t.commitArena()
 	_ = t.account() // only growth can fail
 }
 
@@ -141,6 +144,10 @@ func (t *Table) rollback() {
 		if is && !was && t.order != nil {
 			t.order.remove(id)
 		}
+		if row[rowMeta]&flagBlind != 0 { // the horizon may have passed it meanwhile
+			t.spill.add(0, t.appendKey(nil, row))
+			t.spill.rough = true
+		}
 		row[rowMeta] = rec[undoMeta]
 		copy(row[rowHeader:], rec[undoHeader:])
 		switch {
@@ -157,7 +164,11 @@ func (t *Table) rollback() {
 		}
 	}
 	t.undo = t.undo[:0]
-	t.arena.abort()
+	if t.loaded {
+		t.arena.commit() // the loaded rows' strings lie among those of the epoch, which stay as garbage
+	} else {
+		t.arena.abort()
+	}
 }
 
 // Changed is a key that the open epoch has changed.

@@ -3,14 +3,13 @@ package statestore
 import (
 	"fmt"
 	"slices"
-	"sync/atomic"
 
 	"github.com/zeebo/xxh3"
 )
 
 // View is the state of one operator in one task. It offers three things: byte
 // values by (partition, namespace, key) through Get, Put, Delete and Scan; timers;
-// and, for operators that work on whole batches, Tables.
+// and, for operators that work on whole batches, Paged tables. All three can be larger than memory.
 //
 // All of it is transactional: an aborted epoch's writes are rolled back, and committed
 // writes survive crashes and reassignment.
@@ -22,10 +21,11 @@ type View struct {
 	task     *Task
 	operator string
 	spaces   map[uint8]*Tables
-	size     int64         // bytes of the budget
-	charged  int64         // the part of size that comes from Charge
-	share    *atomic.Int64 // size, summed over the operator's tasks
-	popped   []byte        // backs the key that PopTimer returned
+	used     [holdings]int64 // bytes of the budget
+	charged  int64           // the part of used that comes from Charge
+	share    *usage          // used, summed over the operator's tasks
+	resumed  bool            // see resumeSweeps
+	popped   []byte          // backs the key that PopTimer returned
 	scratch  []byte
 	assembly assembly
 }
@@ -33,7 +33,7 @@ type View struct {
 // kvLayout is one blob per key.
 var kvLayout = Layout{Words: 1, Blobs: 1}
 
-func (v *View) kv() (*Tables, error) { return v.tables(spaceKV, kvLayout) }
+func (v *View) kv() (*Tables, error) { return v.tables(spaceKV, kvLayout, cached) }
 
 // Get returns the value of a key, or nil. The value is valid until the next write.
 func (v *View) Get(partition int32, ns int64, key []byte) ([]byte, error) {
@@ -42,15 +42,17 @@ func (v *View) Get(partition int32, ns int64, key []byte) ([]byte, error) {
 		return nil, err
 	}
 	if t := ts.Lookup(ns); t != nil {
-		if slot, ok := t.lookup(partition, key); ok {
-			return t.Blob(slot, 0), nil
+		slot, found, err := t.FetchKey(partition, key)
+		if !found {
+			return nil, err
 		}
+		return t.Blob(slot, 0), nil
 	}
 	return nil, nil
 }
 
 // Put sets a value, copying key and value. A nil value is stored as empty. It fails with
-// ErrMemory, for a partition that the task does not own, and for sizes above 16 MiB.
+// ErrMemory or ErrDisk, for a partition that the task does not own, and for sizes above 16 MiB.
 func (v *View) Put(partition int32, ns int64, key, value []byte) error {
 	ts, err := v.kv()
 	if err != nil {
@@ -60,6 +62,9 @@ func (v *View) Put(partition int32, ns int64, key, value []byte) error {
 		return v.errNotOwned(partition)
 	}
 	t := ts.At(ns)
+	if err := t.loadKey(partition, key); err != nil {
+		return err
+	}
 	slot, err := t.upsertKey(partition, key, xxh3.Hash(key))
 	if err != nil {
 		return err
@@ -77,23 +82,25 @@ func (v *View) Delete(partition int32, ns int64, key []byte) error {
 		return err
 	}
 	if t := ts.Lookup(ns); t != nil {
-		if slot, ok := t.lookup(partition, key); ok {
-			return t.Remove(slot)
+		slot, found, err := t.FetchKey(partition, key)
+		if !found {
+			return err
 		}
+		return t.Remove(slot)
 	}
 	return nil
 }
 
 // Scan calls fn for the keys in [from, to) of one partition and namespace, in ascending
 // byte order, until fn returns false. Nil bounds are open. fn must not write to state
-// or retain its arguments. The first scan sorts the namespace, which then stays sorted.
+// or retain the key; the value lasts like that of Get. The first scan sorts the namespace, which then stays sorted.
 func (v *View) Scan(partition int32, ns int64, from, to []byte, fn func(key, value []byte) bool) error {
 	ts, err := v.kv()
 	if err != nil {
 		return err
 	}
 	if t := ts.Lookup(ns); t != nil {
-		t.scan(partition, from, to, fn)
+		return t.scan(Span{Partition: partition, From: from, To: to}, fn)
 	}
 	return nil
 }
@@ -111,8 +118,7 @@ func (v *View) Drop(ns int64) error {
 // layout record. Handles from Tables stay valid.
 func (v *View) Clear() {
 	v.assembly = assembly{}
-	for _, space := range v.sortedSpaces() {
-		ts := v.spaces[space]
+	for _, ts := range v.families() {
 		for _, ns := range slices.Clone(ts.names) {
 			ts.Drop(ns)
 		}
@@ -124,7 +130,19 @@ func (v *View) Clear() {
 // releases all of it. The bytes are counted even if Charge returns ErrMemory.
 func (v *View) Charge(bytes int64) error {
 	v.charged += bytes
-	return v.charge(bytes)
+	return v.charge(derived, bytes)
+}
+
+// families returns those that hold the operator's state and its layout record, by space. After a failed
+// read it can be incomplete, and the epoch cannot commit.
+func (v *View) families() (all []*Tables) {
+	_ = v.resumeSweeps() // see Task.failed
+	for _, space := range v.sortedSpaces() {
+		if space != spaceSweeps {
+			all = append(all, v.spaces[space])
+		}
+	}
+	return all
 }
 
 func (v *View) sortedSpaces() []uint8 {

@@ -22,7 +22,7 @@ func (tr *trial) open(fsys *vfstest.Mem) {
 		tr.start(tr.instances[0])
 		return
 	}
-	store, err := statestore.Open(statestore.Options{FS: fsys, Dir: "/state", Logger: slog.New(slog.DiscardHandler),
+	store, err := statestore.Open(statestore.Options{FS: fsys, Dir: "/state", Budget: tr.budget, Logger: slog.New(slog.DiscardHandler),
 		Identity: statestore.Identity{Pipeline: "operatortest", Partitions: statePartitions}})
 	tr.must(err)
 	tr.store, tr.instances = store, nil
@@ -54,6 +54,7 @@ func (tr *trial) restore(inst *instance) {
 		for _, c := range tr.changelog[p][pos.Offset:] {
 			tr.must(task.Restore(p, c.key, c.value))
 		}
+		tr.must(task.Evict())
 	}
 }
 
@@ -72,11 +73,8 @@ func (tr *trial) start(inst *instance) {
 	if err := op.Open(ctx); err != nil {
 		tr.t.Fatalf("Open: %v", err)
 	}
-	if tr.plan.Lookup { // its sources hold nothing at the start
-		if err := op.(operators.TableLoader).TableLoaded(tr.out); err != nil {
-			tr.t.Fatalf("TableLoaded: %v", err)
-		}
-	}
+	inst.awaiting = tr.plan.Lookup
+	tr.loaded(inst) // its sources hold nothing at the start
 }
 
 // commit ends the epoch: it writes the changelog and commits output and positions.
@@ -98,6 +96,7 @@ func (tr *trial) commit() {
 		tr.must(err)
 		inst.task.Commit()
 	}
+	tr.evict()
 	for _, s := range tr.streams {
 		s.committed = s.taken
 	}

@@ -35,6 +35,8 @@ type trial struct {
 
 	fsys      *vfstest.Mem
 	store     *statestore.Store
+	budget    *statestore.Budget
+	spills    spilling
 	changelog map[int32][]change
 	epoch     uint64
 	instances []*instance
@@ -51,11 +53,13 @@ type instance struct {
 	op         operators.Operator
 	partitions []int32
 	task       *statestore.Task // nil if the operator is stateless
+	awaiting   bool             // TableLoaded has not finished
 }
 
 func newTrial(t testing.TB, c Case, plan *operators.Plan, rng *rand.Rand) *trial {
 	tr := &trial{t: t, c: &c, plan: plan, rng: rng, out: newOutput(t, plan),
 		changelog: map[int32][]change{}, forwarded: columnar.MinTime}
+	tr.chooseBudget()
 	tr.makeMonotonic()
 	tr.split()
 	tr.open(vfstest.NewMem())
@@ -130,7 +134,7 @@ func (tr *trial) run() *output {
 		}
 	}
 	for tr.chance(2) { // the final epoch can abort too
-		tr.advance(columnar.MaxTime)
+		tr.attempt(columnar.MaxTime)
 		tr.abort()
 		for tr.step() {
 		}
@@ -278,44 +282,4 @@ func (tr *trial) tableWatermark() int64 {
 		}
 	}
 	return low
-}
-
-// advance fires timers and passes the watermark on.
-func (tr *trial) advance(t int64) {
-	if tr.c.NoEventTime && t != columnar.MaxTime {
-		return
-	}
-	for _, inst := range tr.instances {
-		if w, ok := inst.op.(operators.TableWatcher); ok {
-			if err := w.TableWatermark(max(t, tr.tableWatermark()), tr.out); err != nil {
-				tr.t.Fatalf("TableWatermark: %v", err)
-			}
-		}
-		tr.fire(inst, t)
-		if err := inst.op.Watermark(t, tr.out); err != nil {
-			tr.t.Fatalf("Watermark(%d): %v", t, err)
-		}
-	}
-	if tr.plan.Timing != nil && t != columnar.MaxTime && t > columnar.MinTime+tr.plan.Timing.Hold {
-		tr.out.forwarded = max(tr.out.forwarded, t-tr.plan.Timing.Hold)
-	}
-}
-
-func (tr *trial) fire(inst *instance, upTo int64) {
-	if inst.task == nil {
-		return
-	}
-	view := inst.task.View("under_test")
-	for {
-		partition, t, key, ok, err := view.PopTimer(upTo)
-		if err != nil {
-			tr.t.Fatal(err)
-		}
-		if !ok {
-			return
-		}
-		if err := inst.op.Timer(partition, key, t, tr.out); err != nil {
-			tr.t.Fatalf("Timer(%d, %q, %d): %v", partition, key, t, err)
-		}
-	}
 }

@@ -88,6 +88,9 @@ func (b *Backend) Checkpoint(n *dsl.Node, t *statestore.Task, epoch uint64) erro
 			return fmt.Errorf("operator %s: checkpoint: %w", n.Name, err)
 		}
 	}
+	if err := t.Evict(); err != nil {
+		return fmt.Errorf("operator %s: %w", n.Name, err)
+	}
 	size, running := checkpointSlice, t.Checkpointing()
 	if t.OverBudget() {
 		size = 1 << 62 // what is over budget must be on disk before it can be evicted

@@ -93,7 +93,7 @@ func (d *dedup) Open(ctx *operators.Context) (err error) {
 	if d.rows, err = held.Open(ctx.State, 0, d.pruner.Held, d.pruner.Columns(d.key.Indexes)); err != nil {
 		return err
 	}
-	d.seen.tables, err = ctx.State.Tables(1, statestore.Layout{Words: 1})
+	d.seen.tables, err = ctx.State.Paged(1, statestore.Layout{Words: 1})
 	return err
 }
 
@@ -103,7 +103,11 @@ func (d *dedup) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	}
 	b = d.pruner.Prune(b)
 	if d.waits {
-		return d.rows.Add(d.seen.prefilter(b))
+		b, err := d.seen.prefilter(b)
+		if err != nil {
+			return err
+		}
+		return d.rows.Add(b)
 	}
 	rows, err := d.seen.first(b)
 	if err != nil || len(rows) == 0 {

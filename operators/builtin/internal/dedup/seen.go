@@ -63,9 +63,9 @@ func (s *seen) decide(b *columnar.Batch, start int64, sel []int32) ([]int32, err
 		s.evict(start)
 	}
 	end := start + s.within
-	sel = s.without(end+s.within, b, s.without(start, b, sel))
-	if len(sel) == 0 {
-		return nil, nil
+	sel, err := s.without(b, sel, start, end+s.within)
+	if err != nil || len(sel) == 0 {
+		return nil, err
 	}
 	table, slots := s.tables.At(end), s.scratchSlots(len(sel))
 	if err := table.Upsert((*statestore.Keys)(b.Keys), sel, slots); err != nil {
@@ -81,14 +81,25 @@ func (s *seen) decide(b *columnar.Batch, start int64, sel []int32) ([]int32, err
 	return rows, nil
 }
 
-// without removes from sel, in place, the duplicates of rows that passed in the pane ending at end.
-func (s *seen) without(end int64, b *columnar.Batch, sel []int32) []int32 {
+// without removes from sel, in place, the duplicates of rows that passed in the panes with the given ends.
+func (s *seen) without(b *columnar.Batch, sel []int32, ends ...int64) (_ []int32, err error) {
+	for _, end := range ends {
+		if sel, err = s.withoutPane(b, sel, end); err != nil {
+			return nil, err
+		}
+	}
+	return sel, nil
+}
+
+func (s *seen) withoutPane(b *columnar.Batch, sel []int32, end int64) ([]int32, error) {
 	table := s.tables.Lookup(end)
 	if table == nil || len(sel) == 0 {
-		return sel
+		return sel, nil
 	}
 	slots := s.scratchSlots(len(sel))
-	table.FindAll((*statestore.Keys)(b.Keys), sel, slots)
+	if err := table.Fetch((*statestore.Keys)(b.Keys), sel, slots); err != nil {
+		return nil, err
+	}
 	words, rows := table.Words(), sel[:0]
 	for j, i := range sel {
 		if slot := slots[j]; slot > 0 && words[slot] > 0 {
@@ -99,7 +110,7 @@ func (s *seen) without(end int64, b *columnar.Batch, sel []int32) []int32 {
 		}
 		rows = append(rows, i)
 	}
-	return rows
+	return rows, nil
 }
 
 func (s *seen) scratchSlots(n int) []statestore.Slot {
@@ -117,19 +128,19 @@ const (
 
 // prefilter removes known duplicates from a batch so that they need not be buffered. In
 // repetitive streams that is most rows.
-func (s *seen) prefilter(b *columnar.Batch) *columnar.Batch {
+func (s *seen) prefilter(b *columnar.Batch) (*columnar.Batch, error) {
 	if s.repeated*minHitRatio < s.probed && s.skipped < probeEvery {
 		s.skipped++
-		return b
+		return b, nil
 	}
-	_ = s.eachPane(b, func(b *columnar.Batch, start int64, sel []int32) ([]int32, error) {
-		return s.without(start+s.within, b, s.without(start, b, sel)), nil
+	err := s.eachPane(b, func(b *columnar.Batch, start int64, sel []int32) ([]int32, error) {
+		return s.without(b, sel, start, start+s.within)
 	})
 	if s.probed > probeHistory {
 		s.probed, s.repeated = s.probed/2, s.repeated/2
 	}
 	s.probed, s.repeated, s.skipped = s.probed+b.Len(), s.repeated+b.Len()-len(s.pass), 0
-	return b.Select(s.pass)
+	return b.Select(s.pass), err
 }
 
 // evict drops the panes that no row from t on can duplicate, except at the end of input,
