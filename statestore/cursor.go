@@ -112,6 +112,12 @@ func (c *Cursor) Err() error { return c.err }
 // Rest returns the From of a span that continues after the current page. It is valid until the next call.
 func (c *Cursor) Rest() []byte { return c.rest.From }
 
+// Last reports whether the span has no keys after the current page, even beyond its limit.
+func (c *Cursor) Last() bool { return c.exhausted }
+
+// Bytes returns about the size of the current page.
+func (c *Cursor) Bytes() int { return int(c.Page.neededBytes()) }
+
 // clearPage empties the page. It is outside the budget, which could not know when to take it back.
 func (c *Cursor) clearPage() {
 	of := c.table.family

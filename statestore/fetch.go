@@ -73,6 +73,9 @@ func (t *Table) FetchKey(partition int32, key []byte) (slot Slot, found bool, er
 	return slot, found, nil
 }
 
+// Cached is Find among the rows that are in memory, which include all that the open epoch has written.
+func (t *Table) Cached(partition int32, key []byte) (Slot, bool) { return t.lookup(partition, key) }
+
 // FetchRange appends to dst the slots of the keys in a span of one partition, in order. It reads them into
 // the table, so they must fit in memory; a Cursor has no such limit. Like Under it keeps the table sorted.
 func (t *Table) FetchRange(s Span, dst []Slot) ([]Slot, error) {
