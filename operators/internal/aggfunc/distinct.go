@@ -45,9 +45,8 @@ type Distinct struct {
 	location Location
 	values   encodedValues
 	keys     statekey.Builder // group and element
-	from     []int32          // by key: its index in Input.Rows or Merge.Src
-	slots    []statestore.Slot
-	at       []int32 // by slot of a merged group: its index in Merge.Src
+	from     []int32          // by key: its index in Input.Rows or in groups
+	groups   statekey.Builder // of merged elements
 	group    []byte
 	recent   [1024]int32 // by hash of group and value: an index in Input.Rows, possibly of an earlier input
 	fresh    []int32
@@ -126,31 +125,30 @@ func (d *Distinct) Reset() {
 	d.from = d.from[:0]
 }
 
-// Merge implements Accumulator. If From has elements, Src must list all of its groups.
-func (d *Distinct) Merge(m *Merge) error {
-	if len(m.From.Elements) == 0 {
-		return d.count.Merge(m) // correct for a new key; otherwise the caller must recount
-	}
-	d.Reset()
-	elements := m.From.Elements[d.location.Element]
-	d.at = append(d.at[:0], make([]int32, len(m.From.Table.Words()))...)
-	for i, s := range m.Src {
-		d.at[s] = int32(i)
-	}
-	d.slots = elements.Slots(d.slots[:0])
-	for _, e := range d.slots {
-		d.group = elements.Key(d.group[:0], e)
-		group, _ := m.From.Table.Find(elements.Partition(e), d.group[:columnar.KeyLen(d.group, d.location.Key)])
-		d.stageMerged(elements, e, d.at[group])
-	}
-	return d.upsert(&m.Into, m.Dst)
-}
+// Merge implements Accumulator by adding the counts, which is correct only for a new key. Otherwise the
+// caller must recount, or use MergeElements instead.
+func (d *Distinct) Merge(m *Merge) error { return d.count.Merge(m) }
 
-// stageMerged queues a stored element for the i-th group of a merge.
-func (d *Distinct) stageMerged(elements *statestore.Table, e statestore.Slot, i int32) {
-	d.from = append(d.from, i)
-	d.group = elements.Key(d.group[:0], e)
-	d.keys.Add(elements.Partition(e), d.group, nil)
+// MergeElements adds the elements in some slots of a table to g, and counts the new ones in their groups.
+// It is fastest for slots in key order.
+func (d *Distinct) MergeElements(g *Groups, elements *statestore.Table, slots []statestore.Slot) error {
+	d.Reset()
+	d.groups.Reset()
+	last := int32(-1)
+	for _, e := range slots {
+		d.group = elements.Key(d.group[:0], e)
+		d.keys.Add(elements.Partition(e), d.group, nil)
+		if last < 0 || !bytes.HasPrefix(d.group, d.groups.Key(last)) { // no key is the prefix of another
+			d.groups.Add(elements.Partition(e), d.group[:columnar.KeyLen(d.group, d.location.Key)], nil)
+			last++
+		}
+		d.from = append(d.from, last)
+	}
+	groups, err := d.groups.Upsert(g.Table)
+	if err != nil {
+		return err
+	}
+	return d.upsert(g, groups)
 }
 
 // Emit implements Accumulator.

@@ -32,6 +32,7 @@ const (
 	histogramVersion = 3 // percentiles have adaptive histograms; the fixed ones are still read
 	carriedVersion   = 4 // sessions keep the elements of earlier panes in one namespace
 	undoVersion      = 5 // tumbling windows do not store the early results that they emitted
+	stepsVersion     = 6 // windows close in steps, and store how far they are
 )
 
 //go:embed aggregate.md
@@ -104,7 +105,8 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		MayFail:        compute.mayFail || verb.AnyMayFail(compute.programs),
 		Key:            [][]string{by.Names},
 		Timing:         &operators.Timing{FirstEnd: w.FirstEnd, Lateness: w.Lateness, Hold: w.Lateness},
-		StateVersion:   windowsVersion,
+		StateVersion:   stepsVersion,
+		OldestState:    windowsVersion,
 		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", by, w, compute.layoutText()),
 		KeepsEventTime: true,
 		Positions:      compute.positions,
@@ -117,18 +119,6 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	plan.Warnings = append(plan.Warnings, window.Warnings(c.Get("window"))...)
 	plan.Warnings = append(plan.Warnings, f.warnings(c.Get("compute"), compute)...)
-	if w.Panes > 1 {
-		plan.StateVersion, plan.OldestState = panesVersion, windowsVersion
-	}
-	if compute.hasHistograms() {
-		plan.StateVersion, plan.OldestState = histogramVersion, windowsVersion
-	}
-	if w.Gap > 0 && compute.elements > 0 {
-		plan.StateVersion, plan.OldestState = carriedVersion, windowsVersion
-	}
-	if w.Gap == 0 && emit == onChange {
-		plan.StateVersion, plan.OldestState = undoVersion, windowsVersion
-	}
 	if emit == onChange {
 		plan.Table = &operators.Table{Key: append(slices.Clone(by.Names), windowStart)}
 		plan.Class, plan.KeepsEventTime = operators.Convergent, false

@@ -297,6 +297,18 @@ func (c *computation) accumulators() []aggfunc.Accumulator {
 	return accs
 }
 
+// splitDistinct returns the accumulators that keep elements, by the index of these, and a copy of accs
+// with nil in their place.
+func splitDistinct(accs []aggfunc.Accumulator) (distinct []*aggfunc.Distinct, others []aggfunc.Accumulator) {
+	others = slices.Clone(accs)
+	for i, acc := range accs {
+		if d, ok := acc.(*aggfunc.Distinct); ok {
+			distinct, others[i] = append(distinct, d), nil
+		}
+	}
+	return distinct, others
+}
+
 // addTo adds p's rows to all accumulators that are not nil; values holds the results of c.programs.
 func (c *computation) addTo(accs []aggfunc.Accumulator, p *aggfunc.Input, values []arrow.Array) error {
 	for i, acc := range accs {

@@ -57,6 +57,7 @@ type early struct {
 	changed   []statestore.Changed
 	key, upTo []byte
 	old       []emittedRow
+	oldText   []byte
 	oldKeys   []*columnar.Buffer
 	oldOthers []*columnar.Buffer
 }
@@ -73,7 +74,7 @@ type earlyResult struct {
 // emittedRow is a result in state, whose key is that of its group followed by first.
 type emittedRow struct {
 	first uint64 // by columnar.OrderedInt64
-	text  []byte // valid until the next write
+	text  []byte // in early.oldText
 }
 
 // emittedSpace is the state namespace of emitted rows.
@@ -197,11 +198,12 @@ func (e *early) replace(row int32, r earlyResult, group []byte, out operators.Ou
 
 // findOld sets e.old to the rows that a result supersedes.
 func (e *early) findOld(r earlyResult, group []byte) error {
-	e.old = e.old[:0]
+	e.old, e.oldText = e.old[:0], e.oldText[:0]
 	first := columnar.OrderedInt64(r.first)
 	e.upTo = append(e.upTo[:0], e.emittedKey(group, columnar.OrderedInt64(r.last)+1)...)
 	return e.emitted.Scan(r.partition, emittedSpace, e.emittedKey(group, first), e.upTo, func(key, text []byte) bool {
-		e.old = append(e.old, emittedRow{binary.BigEndian.Uint64(key[len(group):]), text})
+		e.oldText = append(e.oldText, text...)
+		e.old = append(e.old, emittedRow{binary.BigEndian.Uint64(key[len(group):]), e.oldText[len(e.oldText)-len(text):]})
 		return true
 	})
 }

@@ -2,7 +2,9 @@ package aggregate
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
+	"errors"
 	"slices"
 
 	"github.com/millrace/millrace/operators"
@@ -49,23 +51,36 @@ const (
 func (e *earlyTumbling) open(v *statestore.View) error {
 	e.emitted, e.sources = v, map[int64][]retractFrom{}
 	for _, label := range e.panes.rows.Namespaces(nil) {
-		t, sources := e.panes.rows.At(label), e.sourcesOf(label)
-		for _, s := range t.Slots(nil) {
-			p := t.Partition(s)
-			if sources[p] != unmarked {
-				continue
-			}
-			mark, err := v.Get(p, emittedSpace, markKey(label))
-			if err != nil {
-				return err
-			}
-			if sources[p] = fromUndo; bytes.Equal(mark, e.mark(label)) {
-				continue
-			}
-			sources[p] = fromStored
-			if err := v.Delete(p, emittedSpace, markKey(label)); err != nil {
-				return err
-			}
+		if err := e.readMarks(label); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readMarks sets the sources of an open window, and deletes its outdated marks.
+func (e *earlyTumbling) readMarks(label int64) error {
+	sources := e.sourcesOf(label)
+	var others []int32
+	for _, p := range e.emitted.Partitions() {
+		mark, err := e.emitted.Get(p, emittedSpace, markKey(label))
+		if err != nil {
+			return err
+		}
+		if bytes.Equal(mark, e.mark(label)) {
+			sources[p] = fromUndo
+		} else {
+			others = append(others, p)
+		}
+	}
+	stored, err := partitionsIn(e.panes.rows.At(label), others)
+	if err != nil {
+		return err
+	}
+	for _, p := range stored {
+		sources[p] = fromStored
+		if err := e.emitted.Delete(p, emittedSpace, markKey(label)); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -90,40 +105,36 @@ func (e *earlyTumbling) mark(label int64) []byte {
 }
 
 // advance emits the windows that are final at a watermark.
-func (e *earlyTumbling) advance(watermark int64, out operators.Output, c *resultEmitter) error {
-	for {
-		label, found := e.panes.rows.First()
-		if !found || !e.windows.Due(label, watermark) {
-			return e.out.Flush(out)
-		}
-		if err := e.close(label, &c.sorter, out); err != nil {
-			return err
-		}
-		e.panes.drop(label)
-		e.traces.Drop(label)
+func (e *earlyTumbling) advance(watermark int64, out operators.Output, _ *resultEmitter) error {
+	err := e.closeDue(watermark, e.panes.rows.First, func(label int64) error { return e.close(label, out) })
+	if err != nil && !errors.Is(err, operators.ErrUnfinished) {
+		return err
 	}
+	return cmp.Or(e.out.Flush(out), err)
 }
 
-// close emits a window's final rows in key order, and deletes its marks.
-func (e *earlyTumbling) close(label int64, sorter *statestore.Sorter, out operators.Output) error {
-	t := e.panes.rows.At(label)
+// close emits a window's final rows in key order, and drops it with its marks.
+func (e *earlyTumbling) close(label int64, out operators.Output) error {
+	groups := e.panes.rows.At(label)
 	var was *statestore.Table
-	was, e.changed = t.Changed(e.changed[:0])
-	e.changeAt = append(e.changeAt[:0], make([]int32, len(t.Words()))...)
+	was, e.changed = groups.Changed(e.changed[:0])
+	if e.changeAt = e.changeAt[:0]; len(e.changed) > 0 {
+		e.changeAt = append(e.changeAt, make([]int32, len(groups.Words()))...)
+	}
 	for i, c := range e.changed {
 		e.changeAt[c.Is] = int32(i) + 1
 	}
-	e.rows = e.rows[:0]
-	for _, s := range sorter.Sort(t) {
-		if at := e.changeAt[s]; at > 0 {
-			e.rows = append(e.rows, e.changed[at-1])
-		} else {
-			e.rows = append(e.rows, statestore.Changed{Is: s, WasLive: true})
+	err := e.closing.walk(label, 0, groups, func(t *statestore.Table, slots []statestore.Slot) error {
+		e.rows = e.rows[:0]
+		for _, s := range slots {
+			e.rows = append(e.rows, e.changeOf(groups, t, s))
 		}
-	}
-	if err := e.emit(label, was, e.rows, true, out); err != nil {
+		return e.emit(label, t, was, e.rows, true, out)
+	})
+	if err != nil {
 		return err
 	}
+	e.panes.drop(label)
 	for p, source := range e.sources[label] {
 		if source != fromUndo {
 			continue
@@ -136,12 +147,30 @@ func (e *earlyTumbling) close(label int64, sorter *statestore.Sorter, out operat
 	return nil
 }
 
+// changeOf returns how this epoch changed the key in a slot of t, which is groups or a page of it.
+func (e *earlyTumbling) changeOf(groups, t *statestore.Table, s statestore.Slot) statestore.Changed {
+	own, cached := s, len(e.changed) > 0
+	if cached && t != groups {
+		e.key = t.Key(e.key[:0], s)
+		own, cached = groups.Cached(t.Partition(s), e.key)
+	}
+	if !cached || e.changeAt[own] == 0 {
+		return statestore.Changed{Is: s, WasLive: true}
+	}
+	c := e.changed[e.changeAt[own]-1]
+	c.Is = s
+	return c
+}
+
 // emitChanges emits the open windows that changed in this epoch.
 func (e *earlyTumbling) emitChanges(out operators.Output) error {
 	for _, label := range e.panes.rows.Namespaces(nil) {
 		t, sources := e.panes.rows.At(label), e.sourcesOf(label)
 		var was *statestore.Table
 		was, e.changed = t.Changed(e.changed[:0])
+		if e.closing.bookmarks[label] != nil { // some keys have had their final rows
+			e.changed = slices.DeleteFunc(e.changed, func(c statestore.Changed) bool { return e.closing.visited(label, 0, t, c.Is) })
+		}
 		for _, c := range e.changed {
 			if p := t.Partition(c.Is); sources[p] == unmarked {
 				sources[p] = fromUndo
@@ -150,7 +179,7 @@ func (e *earlyTumbling) emitChanges(out operators.Output) error {
 				}
 			}
 		}
-		if err := e.emit(label, was, e.changed, false, out); err != nil {
+		if err := e.emit(label, t, was, e.changed, false, out); err != nil {
 			return err
 		}
 	}
@@ -158,8 +187,8 @@ func (e *earlyTumbling) emitChanges(out operators.Output) error {
 }
 
 // emit replaces the results of some keys of a window. A row without Was has not changed in this epoch.
-func (e *earlyTumbling) emit(label int64, was *statestore.Table, rows []statestore.Changed, final bool, out operators.Output) error {
-	t, sources := e.panes.rows.At(label), e.sources[label]
+func (e *earlyTumbling) emit(label int64, t, was *statestore.Table, rows []statestore.Changed, final bool, out operators.Output) error {
+	sources := e.sources[label]
 	if slices.Contains(sources, fromStored) {
 		e.stored = e.stored[:0]
 		rows = slices.DeleteFunc(rows, func(c statestore.Changed) bool {
@@ -170,7 +199,7 @@ func (e *earlyTumbling) emit(label int64, was *statestore.Table, rows []statesto
 			return stored
 		})
 		for some := range slices.Chunk(e.stored, verb.ResultBatch/2) {
-			if err := e.queue(label, some, final, out); err != nil {
+			if err := e.queue(label, t, some, final, out); err != nil {
 				return err
 			}
 			if err := e.flush(out); err != nil {
@@ -179,7 +208,7 @@ func (e *earlyTumbling) emit(label int64, was *statestore.Table, rows []statesto
 		}
 	}
 	for some := range slices.Chunk(rows, verb.ResultBatch/2) {
-		if err := e.queue(label, some, final, out); err != nil {
+		if err := e.queue(label, t, some, final, out); err != nil {
 			return err
 		}
 		if err := e.replaceFromUndo(was, some, final, out); err != nil {
@@ -190,17 +219,17 @@ func (e *earlyTumbling) emit(label int64, was *statestore.Table, rows []statesto
 }
 
 // queue computes the current results of rows.
-func (e *earlyTumbling) queue(label int64, rows []statestore.Changed, final bool, out operators.Output) error {
-	t, traced := e.panes.rows.At(label), e.traces.Has(label)
+func (e *earlyTumbling) queue(label int64, t *statestore.Table, rows []statestore.Changed, final bool, out operators.Output) error {
 	start, end := e.windows.Bounds(label)
 	for some := range slices.Chunk(rows, statestore.PrefetchRows) {
 		e.slots = e.slots[:0]
-		for i, c := range some {
-			if e.slots = append(e.slots, c.Is); traced {
-				e.contexts.Add(len(e.pending)+i, e.traces.Of(label, t, c.Is))
-			}
+		for _, c := range some {
+			e.slots = append(e.slots, c.Is)
 		}
 		t.Prefetch(e.slots)
+		if err := e.traces.AddTo(&e.contexts, len(e.pending), label, t, e.slots); err != nil {
+			return err
+		}
 		if err := e.add(t, earlyResult{first: start, last: start, final: final}, end, out, e.slots...); err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
 )
@@ -113,8 +114,7 @@ type filling struct {
 	blank   []aggfunc.Accumulator // replaces accs for empty windows
 	carried *statestore.Tables    // keys carried over, per window
 	last    uint32                // the word with a key's last window
-	idle    []statestore.Slot
-	key     []byte
+	found   statekey.Builder
 	pairs   aggfunc.Merge
 	repeat  aggfunc.Merge // the subset of pairs whose result one function repeats
 	result  columnar.Buffer
@@ -122,7 +122,7 @@ type filling struct {
 
 // carriedTables opens the tables of carried keys: the functions' state, plus one word.
 func carriedTables(v *statestore.View, c *computation) (*statestore.Tables, error) {
-	return v.Tables(paneSpace, statestore.Layout{Words: c.layout.Words + 1, Blobs: c.layout.Blobs})
+	return v.Paged(paneSpace, statestore.Layout{Words: c.layout.Words + 1, Blobs: c.layout.Blobs})
 }
 
 // dropCarried deletes carried keys left by an earlier version of the pipeline that had fill.
@@ -147,88 +147,105 @@ func (f *filling) open(v *statestore.View) (err error) {
 }
 
 func (f *filling) advance(watermark int64, out operators.Output, c *resultEmitter) error {
-	for {
-		label, found := f.panes.rows.First()
-		if carried, more := f.carried.First(); more && (!found || carried < label) {
-			label, found = carried, true
-		}
-		if !found || !f.windows.Due(label, watermark) {
-			return nil
-		}
-		if err := f.close(label, out, c); err != nil {
-			return err
-		}
-		f.panes.drop(label)
-		f.carried.Drop(label)
-	}
+	return f.closeDue(watermark, f.next, func(label int64) error { return f.close(label, out, c) })
 }
 
-// close emits a window and carries its keys over.
+// next returns the first window that has rows or carried keys.
+func (f *filling) next() (label int64, found bool) {
+	label, found = f.panes.rows.First()
+	if carried, more := f.carried.First(); more && (!found || carried < label) {
+		return carried, true
+	}
+	return label, found
+}
+
+// close emits a window and carries its keys over: in one phase those with rows, in another the idle ones.
 func (f *filling) close(label int64, out operators.Output, c *resultEmitter) error {
-	table, carried := f.panes.rows.Lookup(label), f.carried.Lookup(label)
-	if table != nil {
-		if err := c.emit(table, label, f.accs, out); err != nil {
+	groups, carried := f.panes.rows.Lookup(label), f.carried.Lookup(label)
+	err := f.closing.walk(label, 0, groups, func(t *statestore.Table, slots []statestore.Slot) error {
+		if err := c.emit(t, label, slots, f.accs, out); err != nil {
 			return err
 		}
-		if err := f.carry(label, table, carried, table.Slots(f.pairs.Src[:0]), func(statestore.Slot) int64 { return label }); err != nil {
+		if repeats, err := f.carry(label, t, slots, func(statestore.Slot) int64 { return label }); !repeats || err != nil {
 			return err
 		}
-	}
-	if carried == nil {
-		return nil
-	}
-	f.idle = f.idle[:0]
-	for _, s := range c.sorter.Sort(carried) {
-		if table != nil {
-			f.key = carried.Key(f.key[:0], s)
-			if _, has := table.Find(carried.Partition(s), f.key); has {
-				continue
-			}
-		}
-		f.idle = append(f.idle, s)
-	}
-	start, end := f.windows.Bounds(label)
-	if err := c.emitSlots(carried, label, f.idle, func(statestore.Slot) (int64, int64) { return start, end }, f.blank, out); err != nil {
+		return f.carryLastResults(carried)
+	})
+	if err != nil {
 		return err
 	}
-	return f.carry(label, carried, nil, append(f.pairs.Src[:0], f.idle...), func(s statestore.Slot) int64 { return int64(carried.Words()[s+f.last]) })
+	err = f.closing.walk(label, 1, carried, func(t *statestore.Table, slots []statestore.Slot) error {
+		return f.emitIdle(label, groups, t, slots, out, c)
+	})
+	if err != nil {
+		return err
+	}
+	f.panes.drop(label)
+	f.carried.Drop(label)
+	return nil
 }
 
-// carry copies the keys that are still to be filled to the next window. It compares labels,
-// not end times, so that seven days are seven windows across a daylight saving change.
-// earlier, if not nil, holds what was carried into this window.
-func (f *filling) carry(label int64, from, earlier *statestore.Table, slots []statestore.Slot, last func(statestore.Slot) int64) error {
+// emitIdle emits and carries over those of some carried keys that are not in groups.
+func (f *filling) emitIdle(label int64, groups, t *statestore.Table, slots []statestore.Slot, out operators.Output, c *resultEmitter) error {
+	found, err := f.found.FetchFrom(groups, t, slots)
+	if err != nil {
+		return err
+	}
+	idle := slots[:0]
+	for i, s := range slots {
+		if found[i] == 0 {
+			idle = append(idle, s)
+		}
+	}
+	if err := c.emit(t, label, idle, f.blank, out); err != nil {
+		return err
+	}
+	if repeats, err := f.carry(label, t, idle, func(s statestore.Slot) int64 { return int64(t.Words()[s+f.last]) }); !repeats || err != nil {
+		return err
+	}
+	return f.compute.merge(f.accs, &f.pairs)
+}
+
+// carry copies the keys that are still to be filled to the next window, and pairs them in f.pairs. It
+// reports whether their results must follow. It compares labels, not end times, so that seven days are
+// seven windows across a daylight saving change.
+func (f *filling) carry(label int64, from *statestore.Table, slots []statestore.Slot, last func(statestore.Slot) int64) (repeats bool, err error) {
 	m, next := &f.pairs, f.windows.Grid.Next(label, 1)
 	m.Src = slices.DeleteFunc(slots, func(s statestore.Slot) bool { return next-last(s) > f.fill.span })
 	if len(m.Src) == 0 {
-		return nil
+		return false, nil
 	}
 	m.From.Table, m.Into.Table = from, f.carried.At(next)
 	if err := m.Locate(); err != nil {
-		return err
+		return false, err
 	}
 	for i, s := range m.Src {
 		m.Into.Table.Words()[m.Dst[i]+f.last] = uint64(last(s))
 	}
-	if f.fill.with != "previous" {
-		return nil
-	}
-	if earlier == nil {
-		return f.compute.merge(f.accs, m)
+	return f.fill.with == "previous", nil
+}
+
+// carryLastResults carries over each function's last non-null result for the keys in f.pairs. earlier,
+// if not nil, holds what was carried into this window.
+func (f *filling) carryLastResults(earlier *statestore.Table) error {
+	before, err := f.found.FetchFrom(earlier, f.pairs.From.Table, f.pairs.Src)
+	if err != nil {
+		return err
 	}
 	for i, call := range f.compute.calls {
 		if call.shared || call.plan.Counts {
 			continue
 		}
-		if err := f.carryLastResult(f.accs[i], call.plan.Result, earlier); err != nil {
+		if err := f.carryLastResult(f.accs[i], call.plan.Result, earlier, before); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// carryLastResult carries over a function's last non-null result, from this window or from earlier.
-func (f *filling) carryLastResult(acc aggfunc.Accumulator, result columnar.Type, earlier *statestore.Table) error {
+// carryLastResult carries over a function's result from this window or, if that is null, from the
+// key's slot in earlier.
+func (f *filling) carryLastResult(acc aggfunc.Accumulator, result columnar.Type, earlier *statestore.Table, before []statestore.Slot) error {
 	m, all := &f.repeat, &f.pairs
 	f.result.Reset(result)
 	acc.Emit(all.From.Table, all.Src, &f.result, func(int, error) {})
@@ -243,14 +260,13 @@ func (f *filling) carryLastResult(acc aggfunc.Accumulator, result columnar.Type,
 		return err
 	}
 	m.From.Table, m.Src, m.Dst = earlier, m.Src[:0], m.Dst[:0]
-	for i, s := range all.Src {
-		if !f.result.IsNull(i) {
-			continue
+	for i, s := range before {
+		if s != 0 && f.result.IsNull(i) {
+			m.Src, m.Dst = append(m.Src, s), append(m.Dst, all.Dst[i])
 		}
-		f.key = all.From.Table.Key(f.key[:0], s)
-		if before, ok := earlier.Find(all.From.Table.Partition(s), f.key); ok {
-			m.Src, m.Dst = append(m.Src, before), append(m.Dst, all.Dst[i])
-		}
+	}
+	if len(m.Src) == 0 {
+		return nil
 	}
 	return acc.Merge(m)
 }

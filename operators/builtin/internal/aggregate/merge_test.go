@@ -68,7 +68,7 @@ func TestMergeIsAdding(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := merger{t: t, schema: schema, c: c, accs: c.accumulators()}
-	if err := m.state.open(task.View("merge"), rowSpace, c); err != nil {
+	if err := m.state.open(task.View("merge").Paged, rowSpace, c); err != nil {
 		t.Fatal(err)
 	}
 	for range testseed.Size(15, 200) {
@@ -164,7 +164,11 @@ func (m *merger) merge(into, from int64) {
 	g.Src = g.From.Table.Slots(nil)
 	g.Dst = make([]statestore.Slot, len(g.Src))
 	m.fail(g.Into.Table.UpsertFrom(g.From.Table, g.Src, g.Dst))
-	m.fail(m.c.merge(m.accs, &g))
+	distinct, others := splitDistinct(m.accs)
+	m.fail(m.c.merge(others, &g))
+	for i, d := range distinct {
+		m.fail(d.MergeElements(&g.Into, g.From.Elements[i], g.From.Elements[i].Slots(nil)))
+	}
 	m.state.drop(from)
 }
 

@@ -1,9 +1,11 @@
 package aggregate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -42,6 +44,34 @@ type windowState struct {
 	accs    []aggfunc.Accumulator
 	panes   *windowTables
 	traces  *table.Traces
+	closing *closing
+}
+
+// closeDue closes the windows that next returns while they are final at a watermark, and the epoch has room.
+func (s *windowState) closeDue(watermark int64, next func() (label int64, found bool), close func(label int64) error) error {
+	for {
+		label, found := next()
+		if !found || !s.windows.Due(label, watermark) {
+			return nil
+		}
+		if s.closing.stop() {
+			return operators.ErrUnfinished
+		}
+		if err := close(label); err != nil {
+			return err
+		}
+		s.traces.Drop(label)
+		if err := s.closing.finish(label); err != nil {
+			return err
+		}
+	}
+}
+
+// emit emits a window whose groups are in one table.
+func (s *windowState) emit(label int64, groups *statestore.Table, out operators.Output, c *resultEmitter) error {
+	return s.closing.walk(label, 0, groups, func(t *statestore.Table, slots []statestore.Slot) error {
+		return c.emit(t, label, slots, s.accs, out)
+	})
 }
 
 // discard is that of the strategies that derive no state of their own.
@@ -50,13 +80,14 @@ func (windowState) discard() {}
 // windowStrategy turns a windowState into results.
 type windowStrategy interface {
 	open(v *statestore.View) error
-	// advance emits what is final at a watermark.
+	// advance emits what is final at a watermark, or a part of it if it returns operators.ErrUnfinished.
 	advance(watermark int64, out operators.Output, c *resultEmitter) error
+	// discard frees what the strategy has derived from state.
 	discard()
 }
 
 func newAggregate(output *columnar.Schema, keys int, w window.Assigner, f *fill, c *computation, emit string) *aggregate {
-	state := windowState{windows: w, compute: c, accs: c.accumulators(), panes: &windowTables{}, traces: &table.Traces{}}
+	state := windowState{windows: w, compute: c, accs: c.accumulators(), panes: &windowTables{}, traces: &table.Traces{}, closing: &closing{}}
 	a := &aggregate{windowState: state, eval: verb.NewEvaluator(c.programs), emitter: newResultEmitter(output, keys, w, state.traces),
 		filled: f != nil, watermark: math.MinInt64}
 	switch {
@@ -87,7 +118,14 @@ func (a *aggregate) Open(ctx *operators.Context) error {
 	if a.windows.Panes > 1 || a.windows.Steps != nil {
 		space = paneSpace
 	}
-	if err := a.panes.open(ctx.State, space, a.compute); err != nil {
+	open := ctx.State.Paged
+	if a.windows.Gap > 0 {
+		open = ctx.State.Tables
+	}
+	if err := a.panes.open(open, space, a.compute); err != nil {
+		return err
+	}
+	if err := a.closing.open(ctx.State); err != nil {
 		return err
 	}
 	if err := a.compute.openTraces(ctx.State, a.traces); err != nil {
@@ -129,11 +167,14 @@ func (a *aggregate) Process(_ int, b *columnar.Batch, out operators.Output) erro
 	if err != nil {
 		return err
 	}
+	if err := a.closeBefore(groups, out); err != nil {
+		return err
+	}
 	a.part.Split(sel)
 	for _, g := range groups {
-		if s, ok := a.strategy.(*sliding); ok && g.Label <= s.closed.label {
+		if s, ok := a.strategy.(*sliding); ok && g.Label <= s.closed.highest {
 			for _, label := range s.reopened(g.Label) {
-				if err := a.add(&s.old, b, g.Rows, label, args); err != nil {
+				if err := a.add(&s.old, b, s.emitted(label, b.Keys, g.Rows), label, args); err != nil {
 					return err
 				}
 			}
@@ -148,8 +189,28 @@ func (a *aggregate) Process(_ int, b *columnar.Batch, out operators.Output) erro
 	return nil
 }
 
+// closeBefore finishes the half-closed windows if new rows may belong to them, which takes a restart
+// with more lateness or with older data. Such rows then open a window again, as they do a closed one.
+func (a *aggregate) closeBefore(groups []window.Group, out operators.Output) error {
+	label, found := a.closing.latest()
+	if !found || !slices.ContainsFunc(groups, func(g window.Group) bool { return g.Label <= label }) {
+		return nil
+	}
+	err := operators.ErrUnfinished
+	for errors.Is(err, operators.ErrUnfinished) {
+		err = a.step(a.windows.End(label)+a.windows.Lateness, out)
+	}
+	if a.strategy != nil {
+		a.strategy.discard()
+	}
+	return err
+}
+
 // add accumulates rows into the window with the given label.
 func (a *aggregate) add(to *windowTables, b *columnar.Batch, rows []int32, label int64, args []arrow.Array) error {
+	if len(rows) == 0 {
+		return nil
+	}
 	if a.windows.Due(label, a.watermark) {
 		return fmt.Errorf("aggregate: a row for the window that ends at %d us arrived behind the watermark %d us; the upstream operator emits late rows", a.windows.End(label), a.watermark)
 	}
@@ -170,26 +231,30 @@ func (a *aggregate) add(to *windowTables, b *columnar.Batch, rows []int32, label
 // Watermark emits and drops the windows that are final, by ascending end.
 func (a *aggregate) Watermark(t int64, out operators.Output) error {
 	a.watermark = t
-	if err := a.advance(t, out); err != nil {
+	return a.step(t, out)
+}
+
+// step emits results that are final at a watermark, until the epoch is full.
+func (a *aggregate) step(t int64, out operators.Output) error {
+	a.closing.progressed = false
+	err := a.advance(t, out)
+	if err != nil && !errors.Is(err, operators.ErrUnfinished) {
 		return err
 	}
-	return a.emitter.flush(out)
+	return cmp.Or(a.emitter.flush(out), err)
 }
 
 func (a *aggregate) advance(t int64, out operators.Output) error {
 	if a.strategy != nil {
 		return a.strategy.advance(t, out, &a.emitter)
 	}
-	for {
-		label, found := a.panes.rows.First()
-		if !found || !a.windows.Due(label, t) {
-			return nil
-		}
-		if err := a.emitter.emit(a.panes.rows.At(label), label, a.accs, out); err != nil {
+	return a.closeDue(t, a.panes.rows.First, func(label int64) error {
+		if err := a.emit(label, a.panes.rows.At(label), out, &a.emitter); err != nil {
 			return err
 		}
 		a.panes.drop(label)
-	}
+		return nil
+	})
 }
 
 func (a *aggregate) Close() error {
@@ -197,49 +262,4 @@ func (a *aggregate) Close() error {
 		a.strategy.discard()
 	}
 	return nil
-}
-
-// An element has no value, except in a multiset, where it has a row count.
-var (
-	elementLayout  = statestore.Layout{}
-	multisetLayout = statestore.Layout{Words: 1}
-)
-
-// windowTables holds the state tables of all windows, by window end.
-type windowTables struct {
-	rows     *statestore.Tables
-	elements []*statestore.Tables
-}
-
-// open opens a computation's tables: groups in the given space, elements in the following ones.
-func (f *windowTables) open(v *statestore.View, space uint8, c *computation) (err error) {
-	if f.rows, err = v.Tables(space, c.layout); err != nil {
-		return err
-	}
-	layout := elementLayout
-	if c.multisets {
-		layout = multisetLayout
-	}
-	f.elements = make([]*statestore.Tables, c.elements)
-	for i := range f.elements {
-		if f.elements[i], err = v.Tables(space+elementSpace+uint8(i), layout); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// at sets g to the groups of a window.
-func (f *windowTables) at(end int64, g *aggfunc.Groups) {
-	g.Table, g.Elements = f.rows.At(end), g.Elements[:0]
-	for _, e := range f.elements {
-		g.Elements = append(g.Elements, e.At(end))
-	}
-}
-
-func (f *windowTables) drop(end int64) {
-	f.rows.Drop(end)
-	for _, e := range f.elements {
-		e.Drop(end)
-	}
 }

@@ -39,7 +39,7 @@ func TestSlidingReadsTablesOfWindows(t *testing.T) {
 		old := newSlidingRun(t, plan)
 		c := old.op.(*aggregate).compute
 		m := merger{t: t, schema: schema, c: c, accs: c.accumulators()}
-		m.fail(m.state.open(old.view, rowSpace, c))
+		m.fail(m.state.open(old.view.Paged, rowSpace, c))
 		for _, e := range events[:before] {
 			first := old.op.(*aggregate).windows.Grid.At(e.at).Label
 			for i := range panes {

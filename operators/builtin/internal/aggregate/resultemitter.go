@@ -23,7 +23,6 @@ type resultEmitter struct {
 	cols    []*columnar.Buffer
 	arrs    []arrow.Array
 	times   []int64
-	sorter  statestore.Sorter
 	key     []byte
 	errs    []verb.Failure
 
@@ -35,29 +34,28 @@ func newResultEmitter(output *columnar.Schema, keys int, w window.Assigner, trac
 	return resultEmitter{schema: output, keys: keys, windows: w, traces: traces, cols: verb.NewBuffers(output.Columns), arrs: make([]arrow.Array, len(output.Columns))}
 }
 
-// emit queues the results of a window in the order of the key's bytes. Call it once per window.
-func (c *resultEmitter) emit(t *statestore.Table, label int64, accs []aggfunc.Accumulator, out operators.Output) error {
+// emit queues the results of some keys of a window.
+func (c *resultEmitter) emit(t *statestore.Table, label int64, slots []statestore.Slot, accs []aggfunc.Accumulator, out operators.Output) error {
 	start, end := c.windows.Bounds(label)
-	if err := c.emitSlots(t, label, c.sorter.Sort(t), func(statestore.Slot) (int64, int64) { return start, end }, accs, out); err != nil {
+	if err := c.emitSlots(t, label, slots, func(statestore.Slot) (int64, int64) { return start, end }, accs, out); err != nil {
 		return err
 	}
-	defer c.traces.Drop(label)
 	if !c.traces.Has(label) {
 		return nil
 	}
 	next := c.windows.Next(label)
-	since, _ := c.windows.Bounds(next)
-	return c.traces.Carry(label, next, since) // some rows may be in the next window too
+	if since, _ := c.windows.Bounds(next); since < end {
+		return c.traces.Carry(label, next, since, t, slots) // some rows may be in the next window too
+	}
+	return nil
 }
 
 // emitSlots queues the results of some keys, each with the bounds of its window.
 func (c *resultEmitter) emitSlots(t *statestore.Table, label int64, slots []statestore.Slot, bounds func(statestore.Slot) (start, end int64), accs []aggfunc.Accumulator, out operators.Output) error {
 	for len(slots) > 0 {
 		n := min(len(slots), verb.ResultBatch-len(c.times), statestore.PrefetchRows)
-		if c.traces.Has(label) {
-			for i, s := range slots[:n] {
-				c.contexts.Add(len(c.times)+i, c.traces.Of(label, t, s))
-			}
+		if err := c.traces.AddTo(&c.contexts, len(c.times), label, t, slots[:n]); err != nil {
+			return err
 		}
 		if err := c.add(t, slots[:n], bounds, accs); err != nil {
 			return err

@@ -1,28 +1,21 @@
 package aggregate
 
 import (
+	"cmp"
+	"errors"
+	"math"
 	"slices"
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
 )
 
 // sliding builds hopping windows from panes one slide long. A row is looked up once, in its
 // pane, instead of once per window that contains it.
 //
-// A window is the merge of its panes. The two-stacks algorithm needs three merges per window, however
-// many panes it has: each older pane is merged with all newer ones up to a split (the suffixes), and
-// the panes after the split form one running merge (the prefix). A window is one suffix plus the
-// prefix. When the suffixes run out, the prefix's panes become new ones.
-//
-//	panes        1   2   3   4 | 5   6
-//	suffixes   1-4 2-4 3-4   4 |
-//	prefix                     | 5-6          the window of panes 3 to 6 is 3-4 and 5-6
-//
-// Only panes are state. The merges are kept in memory and rebuilt when missing, and of the
-// suffixes only the current one is a table.
+// Only panes are state, and a window is their merge. twoStacks computes it while the panes and its own
+// tables fit in memory, and paneMerge otherwise.
 //
 //  1. A pane that belongs to a final window takes no more rows.
 //  2. All windows up to closed, which is also state, have been emitted. A pane is dropped
@@ -31,53 +24,57 @@ import (
 //  3. Per-window state from before panesVersion is merged into its window and dropped with it.
 type sliding struct {
 	windowState
-	old windowTables
+	view   *statestore.View
+	old    windowTables
+	closed *lastEmitted
 
-	closed lastEmitted
-
-	scratch  *statestore.View
-	merged   *statestore.Tables // the tables below
-	suffix   suffix
-	split    int64            // the last pane of the suffixes
-	reached  int64            // the last pane of the prefix
-	elements *slidingElements // nil if no function keeps elements
-	pairs    aggfunc.Merge
-	names    []int64
+	stacks    *twoStacks // nil until needed
+	paged     *paneMerge // likewise
+	spilled   int64      // windows with this pane, or an earlier one, do not use stacks
+	evictions uint64     // when spilled was last checked
+	parts     []windowPart
+	names     []int64
 }
-
-// Tables in sliding.merged.
-const (
-	prefixTable = iota
-	suffixTable
-	resultTable
-)
 
 func (s *sliding) open(v *statestore.View) (err error) {
-	if err := s.old.open(v, rowSpace, s.compute); err != nil {
+	if err := s.old.open(v.Paged, rowSpace, s.compute); err != nil {
 		return err
 	}
-	if err := s.closed.open(v, 0); err != nil {
+	if s.closed, err = openLastEmitted(v, 0); err != nil {
 		return err
 	}
-	s.scratch = v.Scratch()
-	s.split, s.reached = columnar.MinTime, columnar.MinTime
-	layout := s.compute.layout
-	layout.Words++ // for a savepoint's depth
-	if s.merged, err = s.scratch.Tables(rowSpace, layout); err != nil {
-		return err
-	}
-	s.suffix = suffix{view: s.scratch, tables: s.merged, layout: layout}
-	if s.compute.elements == 0 {
-		return nil
-	}
-	s.elements, err = newSlidingElements(s.scratch, s.compute, s.accs)
-	return err
+	s.view, s.spilled, s.evictions = v, columnar.MinTime, math.MaxUint64
+	return s.catchUp()
 }
 
-// discard frees the derived state.
+// catchUp skips the windows that some partitions have emitted, if the others have no rows in them.
+func (s *sliding) catchUp() error {
+	behind := slices.DeleteFunc(slices.Clone(s.view.Partitions()), func(p int32) bool { return s.closed.has(p, s.closed.highest) })
+	for _, pane := range s.panes.rows.Between(columnar.MinTime, s.closed.highest, nil) {
+		if found, err := partitionsIn(s.panes.rows.At(pane), behind); len(found) > 0 || err != nil {
+			return err
+		}
+	}
+	s.closed.reach(s.closed.highest)
+	return s.closed.save()
+}
+
 func (s *sliding) discard() {
-	if s.scratch != nil {
-		s.scratch.Discard()
+	s.discardStacks()
+	s.discardPaged()
+}
+
+func (s *sliding) discardStacks() {
+	if s.stacks != nil {
+		s.stacks.scratch.Discard()
+		s.stacks = nil
+	}
+}
+
+func (s *sliding) discardPaged() {
+	if s.paged != nil {
+		s.paged.scratch.Discard()
+		s.paged = nil
 	}
 }
 
@@ -85,8 +82,8 @@ func (s *sliding) discard() {
 func (s *sliding) next() (label int64, found bool) {
 	pane, found := s.panes.rows.First()
 	label = pane
-	if s.closed.label != columnar.MinTime {
-		label = max(label, s.windows.Grid.Next(s.closed.label, 1))
+	if s.closed.lowest != columnar.MinTime {
+		label = max(label, s.windows.Grid.Next(s.closed.lowest, 1))
 	}
 	if old, more := s.old.rows.First(); more && (!found || old < label) {
 		return old, true
@@ -94,160 +91,131 @@ func (s *sliding) next() (label int64, found bool) {
 	return label, found
 }
 
-// reopened returns the already emitted windows that contain a pane.
+// reopened returns the windows that contain a pane, and that some partition has emitted.
 func (s *sliding) reopened(pane int64) []int64 {
 	s.names = s.names[:0]
-	for label := pane; label <= s.closed.label && s.windows.First(label) <= pane; label = s.windows.Grid.Next(label, 1) {
+	for label := pane; label <= s.closed.highest && s.windows.First(label) <= pane; label = s.windows.Grid.Next(label, 1) {
 		s.names = append(s.names, label)
 	}
 	return s.names
 }
 
+// emitted returns those of some rows whose partitions have emitted a window.
+func (s *sliding) emitted(label int64, keys *columnar.Keys, rows []int32) []int32 {
+	if label <= s.closed.lowest {
+		return rows
+	}
+	return slices.DeleteFunc(slices.Clone(rows), func(row int32) bool { return !s.closed.has(keys.Partition[row], label) })
+}
+
 // needed reports whether a pane belongs to a window not yet emitted.
 func (s *sliding) needed(pane int64) bool {
-	return pane >= s.windows.First(s.windows.Grid.Next(s.closed.label, 1))
+	return s.closed.lowest == columnar.MinTime || pane >= s.windows.First(s.windows.Grid.Next(s.closed.lowest, 1))
 }
 
 // advance emits the windows that are final at a watermark, by ascending end.
 func (s *sliding) advance(watermark int64, out operators.Output, c *resultEmitter) error {
-	for {
-		label, found := s.next()
-		if !found || !s.windows.Due(label, watermark) {
-			break
+	s.findSpilled()
+	if s.stacks != nil && s.view.Pressed() {
+		s.spill(s.stacks.reached)
+	}
+	err := s.closeDue(watermark, s.next, func(label int64) error {
+		if err := s.emitWindow(label, out, c); err != nil {
+			return err
 		}
-		if label <= s.closed.label {
-			if err := c.emit(s.old.rows.At(label), label, s.accs, out); err != nil {
-				return err
+		return s.close(label)
+	})
+	return cmp.Or(s.closed.save(), err)
+}
+
+// findSpilled looks for tables that are partly on disk, if there can be new ones.
+func (s *sliding) findSpilled() {
+	evictions := s.panes.evictions() + s.old.evictions()
+	if evictions == s.evictions {
+		return
+	}
+	s.evictions = evictions
+	for _, tables := range [...]*windowTables{s.panes, &s.old} {
+		s.names = tables.rows.Namespaces(s.names[:0])
+		for _, label := range s.names {
+			if tables.partial(label) {
+				s.spill(label)
 			}
-			s.old.drop(label)
-			continue
 		}
+	}
+}
+
+// spill gives up the stacks until a pane has left the window.
+func (s *sliding) spill(pane int64) {
+	s.spilled = max(s.spilled, pane)
+	s.discardStacks()
+}
+
+// emitWindow emits a window in the cheapest way that memory allows.
+func (s *sliding) emitWindow(label int64, out operators.Output, c *resultEmitter) error {
+	if label <= s.closed.lowest {
+		return s.emit(label, s.old.rows.At(label), out, c)
+	}
+	if label > s.closed.highest && s.windows.First(label) > s.spilled {
 		result, err := s.merge(label)
-		if err != nil {
+		if err == nil {
+			return s.emit(label, result, out, c)
+		} else if !errors.Is(err, statestore.ErrMemory) {
 			return err
 		}
-		if err := c.emit(result, label, s.accs, out); err != nil {
-			return err
-		}
-		if err := s.close(label); err != nil {
-			return err
-		}
+		s.spill(label)
 	}
-	return s.closed.save()
+	return s.emitPages(label, out, c)
 }
 
-// merge returns the table of a window's results.
-func (s *sliding) merge(label int64) (*statestore.Table, error) {
-	first := s.windows.First(label)
-	if first > s.split {
-		if err := s.flip(first, label); err != nil {
-			return nil, err
-		}
-	} else if err := s.slide(first, label); err != nil {
-		return nil, err
-	}
-	s.reached = label
-	result := s.merged.At(resultTable)
-	if err := result.CopyFrom(s.suffix.table()); err != nil {
-		return nil, err
-	}
-	for _, more := range []*statestore.Table{s.merged.Lookup(prefixTable), s.old.rows.Lookup(label)} {
-		if more == nil {
-			continue
-		}
-		if err := s.add(result, more); err != nil {
+// merge returns the table of a window's results, or ErrMemory.
+func (s *sliding) merge(label int64) (result *statestore.Table, err error) {
+	if s.stacks == nil {
+		s.discardPaged()
+		if s.stacks, err = newTwoStacks(s.view, s.windowState, &s.old); err != nil {
 			return nil, err
 		}
 	}
-	if s.elements == nil {
-		return result, nil
-	}
-	return result, s.elements.count(s.panes, &s.old, s.labels(s.elements.entered, label), label, result)
+	return s.stacks.merge(label)
 }
 
-// flip builds a new suffix from the panes first to last, and empties the prefix.
-func (s *sliding) flip(first, last int64) error {
-	s.merged.Drop(prefixTable)
-	s.suffix.reset()
-	s.split = last
-	panes := s.labels(s.windows.Grid.Next(first, -1), last)
-	slices.Reverse(panes)
-	return s.extendSuffix(panes)
-}
-
-// slide makes the suffix begin at the pane first, and the prefix end at last.
-func (s *sliding) slide(first, last int64) error {
-	again, err := s.suffix.dropBefore(first)
-	if err == nil {
-		err = s.extendSuffix(again)
-	}
-	if err != nil {
-		return err
-	}
-	prefix := s.merged.At(prefixTable)
-	for _, pane := range s.labels(s.reached, last) {
-		if err := s.add(prefix, s.panes.rows.At(pane)); err != nil {
+// emitPages emits a window without holding all its keys.
+func (s *sliding) emitPages(label int64, out operators.Output, c *resultEmitter) (err error) {
+	if s.paged == nil {
+		if s.paged, err = newPaneMerge(s.view, s.windowState); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// extendSuffix merges earlier panes into the suffix, newest first.
-func (s *sliding) extendSuffix(panes []int64) error {
-	for _, pane := range panes {
-		m, err := s.locate(s.suffix.table(), s.panes.rows.At(pane))
-		if err == nil {
-			err = s.suffix.save(pane, m.From.Table, m.Src, m.Dst)
-		}
-		if err == nil {
-			err = s.compute.merge(s.accs, m)
-		}
-		if err != nil {
-			return err
-		}
+	var skip func(int32) bool
+	if label <= s.closed.highest {
+		skip = func(p int32) bool { return s.closed.has(p, label) }
 	}
-	return nil
-}
-
-// labels returns the non-empty panes in (behind, upTo].
-func (s *sliding) labels(behind, upTo int64) []int64 {
-	s.names = s.panes.rows.Between(behind+1, upTo, s.names[:0])
-	return s.names
-}
-
-// add merges one table into another, without elements.
-func (s *sliding) add(into, from *statestore.Table) error {
-	m, err := s.locate(into, from)
-	if err != nil {
-		return err
+	s.parts = append(s.parts[:0], windowPart{tables: &s.old, label: label})
+	s.names = s.panes.rows.Between(s.windows.First(label), label, s.names[:0])
+	for _, pane := range s.names {
+		s.parts = append(s.parts, windowPart{s.panes, pane, skip})
 	}
-	return s.compute.merge(s.accs, m)
-}
-
-// locate pairs each row of from with a row of into.
-func (s *sliding) locate(into, from *statestore.Table) (*aggfunc.Merge, error) {
-	m := &s.pairs
-	m.Into.Table, m.From.Table = into, from
-	m.Src = from.Slots(m.Src[:0])
-	return m, m.Locate()
+	return s.closing.walkPages(label, 0, s.paged.pages(label, s.parts), func(t *statestore.Table, slots []statestore.Slot) error {
+		return c.emit(t, label, slots, s.accs, out)
+	})
 }
 
 // close drops what no later window needs.
 func (s *sliding) close(label int64) error {
-	s.closed.label = label
+	s.closed.reach(label)
 	s.old.drop(label)
 	for {
 		pane, found := s.panes.rows.First()
 		if !found || s.needed(pane) {
-			break
+			return s.view.Drop(countingSpace)
 		}
-		if s.elements != nil {
-			if err := s.elements.move(s.panes, pane, -1); err != nil {
+		if s.stacks != nil {
+			if err := s.stacks.leave(pane); errors.Is(err, statestore.ErrMemory) {
+				s.spill(label)
+			} else if err != nil {
 				return err
 			}
 		}
 		s.panes.drop(pane)
 	}
-	return nil
 }

@@ -26,11 +26,7 @@ type slidingElements struct {
 
 func newSlidingElements(v *statestore.View, c *computation, accs []aggfunc.Accumulator) (e *slidingElements, err error) {
 	e = &slidingElements{entered: columnar.MinTime, kinds: c.key}
-	for _, acc := range accs {
-		if d, ok := acc.(*aggfunc.Distinct); ok {
-			e.distinct = append(e.distinct, d)
-		}
-	}
+	e.distinct, _ = splitDistinct(accs)
 	if e.groups, err = v.Tables(paneSpace, statestore.Layout{Words: 1 + len(e.distinct)}); err != nil {
 		return nil, err
 	}
@@ -44,14 +40,9 @@ func newSlidingElements(v *statestore.View, c *computation, accs []aggfunc.Accum
 	return e, nil
 }
 
-// count writes a window's distinct counts into its results. added lists its panes after
-// e.entered, and whole holds the windows that have tables of their own.
-func (e *slidingElements) count(panes, whole *windowTables, added []int64, label int64, result *statestore.Table) error {
-	for _, pane := range added {
-		if err := e.move(panes, pane, 1); err != nil {
-			return err
-		}
-	}
+// count writes a window's distinct counts into its results, once all its panes have been added.
+// whole holds the windows that have tables of their own.
+func (e *slidingElements) count(whole *windowTables, label int64, result *statestore.Table) error {
 	e.entered = label
 	old := whole.rows.Lookup(label) != nil
 	if old {

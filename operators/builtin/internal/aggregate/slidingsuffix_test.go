@@ -33,7 +33,7 @@ func TestSuffixMemoryFollowsThePanes(t *testing.T) {
 			if used, _ := r.store.MemoryBytes(); used > 12*before {
 				t.Fatalf("%s: panes of %d bytes take %d", call, before, used)
 			}
-			s.merged.Drop(resultTable)
+			s.stacks.merged.Drop(resultTable)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -30,11 +31,12 @@ type Traces struct {
 	slots  []statestore.Slot
 	moved  []statestore.Slot
 	key    []byte
+	found  statekey.Builder
 }
 
 // Open starts keeping contexts, in the last state space.
 func (g *Traces) Open(v *statestore.View) (err error) {
-	g.tables, err = v.Tables(traceSpace, traceLayout)
+	g.tables, err = v.Paged(traceSpace, traceLayout)
 	return err
 }
 
@@ -80,10 +82,11 @@ func (g *Traces) replace(b *columnar.Batch, row int32) error {
 	return t.SetBlob(g.slots[0], 0, context)
 }
 
-// Get returns the context of a key, or nil. It is valid until the next write.
+// Get returns the context of a key, or nil. It is valid until the next write. If a read from disk fails,
+// the store fails the epoch.
 func (g *Traces) Get(label int64, partition int32, key []byte) []byte {
 	if t := g.table(label); t != nil {
-		if s, ok := t.Find(partition, key); ok {
+		if s, ok, _ := t.FetchKey(partition, key); ok {
 			return t.Blob(s, 0)
 		}
 	}
@@ -99,29 +102,42 @@ func (g *Traces) Of(label int64, groups *statestore.Table, s statestore.Slot) []
 	return g.Get(label, groups.Partition(s), g.key)
 }
 
-// Carry passes the contexts of rows from an event time on to another label.
-func (g *Traces) Carry(label, into, since int64) error {
+// AddTo adds the contexts of the keys in some slots of groups to a batch, for the rows from first on.
+func (g *Traces) AddTo(batch *columnar.Traces, first int, label int64, groups *statestore.Table, slots []statestore.Slot) error {
 	t := g.table(label)
 	if t == nil {
 		return nil
 	}
-	g.moved = slices.DeleteFunc(t.Slots(g.moved[:0]), func(s statestore.Slot) bool { return columnar.FromOrderedInt64(t.Words()[s]) < since })
-	return g.offerMoved(t, into)
+	found, err := g.found.FetchFrom(t, groups, slots)
+	if err != nil {
+		return err
+	}
+	for i, s := range found {
+		if s != 0 {
+			batch.Add(first+i, t.Blob(s, 0))
+		}
+	}
+	return nil
 }
 
 // Merge passes the contexts of the keys in some slots of groups on to another label.
 func (g *Traces) Merge(label, into int64, groups *statestore.Table, slots []statestore.Slot) error {
+	return g.Carry(label, into, columnar.MinTime, groups, slots)
+}
+
+// Carry is like Merge for the contexts of rows from an event time on.
+func (g *Traces) Carry(label, into, since int64, groups *statestore.Table, slots []statestore.Slot) error {
 	t := g.table(label)
 	if t == nil {
 		return nil
 	}
-	g.moved = g.moved[:0]
-	for _, s := range slots {
-		g.key = groups.Key(g.key[:0], s)
-		if own, ok := t.Find(groups.Partition(s), g.key); ok {
-			g.moved = append(g.moved, own)
-		}
+	found, err := g.found.FetchFrom(t, groups, slots)
+	if err != nil {
+		return err
 	}
+	g.moved = slices.DeleteFunc(append(g.moved[:0], found...), func(s statestore.Slot) bool {
+		return s == 0 || columnar.FromOrderedInt64(t.Words()[s]) < since
+	})
 	return g.offerMoved(t, into)
 }
 
