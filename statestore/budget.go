@@ -208,6 +208,13 @@ func (v *View) Pressed() bool {
 	return limit == 0 || pinned > limit/2 && v.share.pinned()*b.operators.Load() >= pinned
 }
 
+// HasRoom reports whether the operator could hold that many more bytes through Charge and Scratch
+// without being Pressed. It reserves nothing.
+func (v *View) HasRoom(bytes int64) bool {
+	b := v.task.budget
+	return b.used.pinned()+bytes < b.limit.Load()/2
+}
+
 // LimitEpoch adds a condition to View.EpochFull, such as the size of the transaction.
 func (t *Task) LimitEpoch(full func() bool) { t.full = full }
 

@@ -24,6 +24,9 @@ func TestSharedBudget(t *testing.T) {
 	if err := errors.Join(exempt.Charge(64<<20), large.Charge(7<<20), small.Charge(1<<19)); err != nil {
 		t.Fatal(err)
 	}
+	if small.HasRoom(0) {
+		t.Error("there is room, although an operator is pressed")
+	}
 	if !large.Pressed() || small.Pressed() {
 		t.Errorf("pressed: large %v, small %v", large.Pressed(), small.Pressed())
 	}
