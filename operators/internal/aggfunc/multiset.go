@@ -6,6 +6,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -19,6 +20,11 @@ type Multiset struct {
 	Distinct
 	changed []statestore.Changed
 	Touched []statestore.Slot // groups affected by the last call to Changes
+
+	under   statekey.Prefix
+	cursor  statestore.Cursor
+	fetched []statestore.Slot
+	element []byte
 }
 
 // NewMultiset returns a multiset that uses the element table at p.
@@ -75,6 +81,62 @@ func (k *Multiset) Changes(g *Groups, fn func(group statestore.Slot, value []byt
 	return nil
 }
 
+// Each calls fn with a group's values and their row counts, in ascending order, until it returns
+// false or has had limit of them; 0 is no limit. Values that are on disk stay there, so the group
+// can have any size. fn must not retain a value.
+func (k *Multiset) Each(g *Groups, group statestore.Slot, limit int, fn func(value []byte, rows uint64) bool) (err error) {
+	elements, span := g.Elements[k.location.Element], k.spanOf(g, group, limit)
+	visit := func(page *statestore.Table, slots []statestore.Slot) bool {
+		for _, e := range slots {
+			k.element = page.Key(k.element[:0], e)
+			if !fn(k.element[len(k.group):], page.Words()[e]) {
+				return false
+			}
+		}
+		return true
+	}
+	if !elements.Partial() {
+		k.fetched, err = elements.FetchRange(span, k.fetched[:0])
+		visit(elements, k.fetched)
+		return err
+	}
+	c := &k.cursor
+	for c.Open(elements, span); c.Next() && visit(c.Page, c.Slots); {
+	}
+	return c.Err()
+}
+
+// spanOf returns the span of a group's elements, and sets k.group to its key.
+func (k *Multiset) spanOf(g *Groups, group statestore.Slot, limit int) statestore.Span {
+	k.group = g.Table.Key(k.group[:0], group)
+	return k.under.Of(g.Table.Partition(group), k.group, limit)
+}
+
+// first returns the least value of a group that is not below from, or nil. It is valid until the
+// next call.
+func (k *Multiset) first(g *Groups, group statestore.Slot, from []byte) ([]byte, error) {
+	span := k.spanOf(g, group, 1)
+	k.element = append(append(k.element[:0], k.group...), from...)
+	span.From = k.element
+	return k.fetchOne(g, span)
+}
+
+// last is like first for the greatest value.
+func (k *Multiset) last(g *Groups, group statestore.Slot) ([]byte, error) {
+	span := k.spanOf(g, group, 1)
+	span.Reverse = true
+	return k.fetchOne(g, span)
+}
+
+func (k *Multiset) fetchOne(g *Groups, span statestore.Span) (value []byte, err error) {
+	elements := g.Elements[k.location.Element]
+	if k.fetched, err = elements.FetchRange(span, k.fetched[:0]); err != nil || len(k.fetched) == 0 {
+		return nil, err
+	}
+	k.element = elements.Key(k.element[:0], k.fetched[0])
+	return k.element[len(k.group):], nil
+}
+
 // tableDistinct is count_distinct over a table.
 type tableDistinct struct{ Multiset }
 
@@ -94,109 +156,4 @@ func (k *tableDistinct) Finalize(g *Groups) error {
 		}
 		return nil
 	})
-}
-
-// planTableExtreme plans a function over a table that returns its first value, ordered by a
-// second argument of kind by, if any, and then by the value itself.
-func planTableExtreme(result columnar.Type, by columnar.Kind, desc bool) *Plan {
-	return &Plan{Result: result, Blobs: 1, Elements: true, New: func(p Location) Accumulator {
-		k := &tableExtreme{Multiset: NewMultiset(p), desc: desc}
-		if by != columnar.Invalid {
-			k.by = byWidth
-			if by == columnar.Bool {
-				k.by = byBoolWidth
-			}
-		}
-		return k
-	}}
-}
-
-// Encoded sizes of the second argument, which is neither text nor null.
-const (
-	byWidth     = 9
-	byBoolWidth = 2
-)
-
-// tableExtreme is min, max, min_by and max_by over a table. State: the value, as in a key.
-type tableExtreme struct {
-	Multiset
-	by       int  // bytes of the second argument, which precedes the value
-	desc     bool // the ordering bytes are inverted, so the largest comes first
-	cols     [2]arrow.Array
-	selected columnar.Batch
-	encoder  columnar.KeyEncoder
-	elements columnar.Keys
-	key      []byte
-	out      [1]*columnar.Buffer
-}
-
-func (k *tableExtreme) Add(p *Input, arg arrow.Array) error {
-	cols := []int{1}
-	k.cols[0], k.cols[1] = arg, arg
-	if k.by > 0 {
-		k.cols[0], cols = p.By, []int{0, 1}
-	}
-	k.selected = columnar.Batch{Cols: k.cols[:], Rows: arg.Len(), Sel: p.Rows}
-	k.encoder.Encode(&k.selected, cols, 1, &k.elements)
-	k.Reset()
-	for j, row := range p.Rows {
-		if k.cols[0].IsNull(int(row)) || arg.IsNull(int(row)) {
-			continue
-		}
-		k.key = append(k.key[:0], k.elements.Key(row)...)
-		k.invert(k.key)
-		k.Stage(p, j, k.key)
-	}
-	return k.Apply(p)
-}
-
-func (k *tableExtreme) invert(value []byte) {
-	if !k.desc {
-		return
-	}
-	if k.by > 0 {
-		value = value[:k.by]
-	}
-	for i := range value {
-		value[i] = ^value[i]
-	}
-}
-
-func (k *tableExtreme) Finalize(g *Groups) error {
-	if err := k.Changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {
-		return err
-	}
-	elements := g.Elements[k.location.Element]
-	for _, group := range k.Touched {
-		k.group = g.Table.Key(k.group[:0], group)
-		first, found := elements.FirstUnder(g.Table.Partition(group), k.group)
-		if !found {
-			if err := g.Table.SetBlob(group, k.location.Blob, nil); err != nil {
-				return err
-			}
-			continue
-		}
-		k.key = elements.Key(k.key[:0], first)
-		value := k.key[len(k.group):]
-		k.invert(value)
-		if err := g.Table.SetBlob(group, k.location.Blob, value[k.by:]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (k *tableExtreme) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {
-	k.out[0] = out
-	for i, s := range slots {
-		value := t.Blob(s, k.location.Blob)
-		if value == nil {
-			out.AppendNull()
-			continue
-		}
-		if err := columnar.DecodeKey(value, k.out[:]); err != nil {
-			out.AppendNull()
-			fail(i, err)
-		}
-	}
 }

@@ -1,8 +1,9 @@
 package aggfunc
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/binary"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -16,9 +17,7 @@ type tablePercentile struct {
 	Multiset
 	listed uint32 // the word with the number of values that the list was made of
 	value  [8]byte
-	under  []statestore.Slot
 	gone   map[statestore.Slot][]uint64 // per group, the keys whose last row left in this epoch
-	from   []byte
 }
 
 func (k *tablePercentile) Add(p *Input, arg arrow.Array) error {
@@ -42,12 +41,18 @@ func (k *tablePercentile) Finalize(g *Groups) error {
 	hasBuckets := func(group statestore.Slot) bool {
 		return t.Words()[group+k.tally.word] > exactValues && t.Words()[group+k.listed] > exactValues && !isEarlier(k.list.words(t, group))
 	}
+	staysExact := func(group statestore.Slot) bool {
+		return max(t.Words()[group+k.tally.word], t.Words()[group+k.listed]) <= exactValues
+	}
 	k.gone = map[statestore.Slot][]uint64{}
 	err := k.Changes(g, func(group statestore.Slot, value []byte, was, is uint64) error {
+		key := binary.BigEndian.Uint64(value)
+		if staysExact(group) {
+			return k.updateExact(t, group, key, int64(is-was))
+		}
 		if was == is || !hasBuckets(group) {
 			return nil
 		}
-		key := binary.BigEndian.Uint64(value)
 		if is == 0 {
 			k.gone[group] = append(k.gone[group], key)
 		}
@@ -60,7 +65,7 @@ func (k *tablePercentile) Finalize(g *Groups) error {
 		return err
 	}
 	for _, group := range k.Touched {
-		if !hasBuckets(group) {
+		if !hasBuckets(group) && !staysExact(group) {
 			err = k.relist(g, group)
 		} else if gone := k.gone[group]; gone != nil {
 			err = k.repair(g, group, gone)
@@ -69,6 +74,29 @@ func (k *tablePercentile) Finalize(g *Groups) error {
 			return err
 		}
 		t.Words()[group+k.listed] = t.Words()[group+k.tally.word]
+	}
+	return nil
+}
+
+// updateExact adds a key so many times to a list of exact values, or removes it if more is negative.
+func (k *tablePercentile) updateExact(t *statestore.Table, group statestore.Slot, key uint64, more int64) error {
+	for ; more > 0; more-- {
+		if err := k.list.add(t, group, key); err != nil {
+			return err
+		}
+	}
+	if more == 0 {
+		return nil
+	}
+	b, err := t.MutBlob(group, k.list.blob)
+	if err != nil {
+		return err
+	}
+	for at := k.list.words(t, group).len() - 1; at >= 0 && more < 0; at-- {
+		if packed(b).at(at) == key {
+			k.list.remove(t, group, b, at, 1)
+			more++
+		}
 	}
 	return nil
 }
@@ -93,79 +121,115 @@ func (k *tablePercentile) uncount(t *statestore.Table, group statestore.Slot, ke
 
 // repair replaces keys that are gone where the histogram names them, and refines it if it can.
 func (k *tablePercentile) repair(g *Groups, group statestore.Slot, gone []uint64) error {
-	t, elements := g.Table, g.Elements[k.location.Element]
+	t := g.Table
 	b, err := t.MutBlob(group, k.list.blob)
 	if err != nil {
 		return err
 	}
-	list, partition := packed(b[:8*t.Words()[group+k.list.used]]), t.Partition(group)
+	list := packed(b[:8*t.Words()[group+k.list.used]])
 	shift := list.at(0) >> widestShift
-	k.group = t.Key(k.group[:0], group)
-	if shift > 0 && list.len() <= histogramHeader+2*maxBuckets && k.fitsShift(elements, partition, shift-1) {
-		return k.relist(g, group)
+	if shift > 0 && list.len() <= histogramHeader+2*maxBuckets {
+		if fits, err := k.fitsShift(g, group, gone, shift-1); err != nil {
+			return err
+		} else if fits {
+			return k.relist(g, group)
+		}
 	}
 	for _, key := range gone {
 		if at, found := findBucket(list, key); found && list.at(at) == key {
-			least, _ := k.firstFrom(elements, partition, key>>shift<<shift)
+			least, _, err := k.firstFrom(g, group, key>>shift<<shift)
+			if err != nil {
+				return err
+			}
 			list.set(at, least)
 		}
 	}
-	if last, found := elements.LastUnder(partition, k.group); found {
-		list.set(1, k.keyOf(elements, last))
+	if !slices.Contains(gone, list.at(1)) {
+		return nil
 	}
-	return nil
+	greatest, err := k.last(g, group)
+	if greatest != nil {
+		list.set(1, binary.BigEndian.Uint64(greatest))
+	}
+	return err
 }
 
-// fitsShift reports whether the values of k.group fill at most maxBuckets at a shift.
-func (k *tablePercentile) fitsShift(elements *statestore.Table, partition int32, shift uint64) bool {
-	from := uint64(0)
-	for range maxBuckets + 1 {
-		key, found := k.firstFrom(elements, partition, from)
-		if !found {
-			return true
+// scanValues is the size up to which reading a group from disk costs less than a seek per bucket.
+const scanValues = 64 * maxBuckets
+
+// fitsShift reports whether the values of a group fill at most maxBuckets at a shift, at which
+// they filled more before some keys were gone.
+func (k *tablePercentile) fitsShift(g *Groups, group statestore.Slot, gone []uint64, shift uint64) (bool, error) {
+	if emptied, err := k.mayHaveEmptied(g, group, gone, shift); err != nil || !emptied {
+		return false, err
+	}
+	buckets, from := 0, uint64(0)
+	pass := func(key uint64) {
+		buckets, from = buckets+1, (key>>shift+1)<<shift // not even NaN is in the last possible bucket
+	}
+	if g.Elements[k.location.Element].Partial() && g.Table.Words()[group+k.tally.word] <= scanValues {
+		err := k.Each(g, group, 0, func(value []byte, _ uint64) bool {
+			if key := binary.BigEndian.Uint64(value); key >= from {
+				pass(key)
+			}
+			return buckets <= maxBuckets
+		})
+		return buckets <= maxBuckets, err
+	}
+	for buckets <= maxBuckets {
+		key, found, err := k.firstFrom(g, group, from)
+		if err != nil || !found {
+			return true, err
 		}
-		from = (key>>shift + 1) << shift // not even NaN is in the last possible bucket
+		pass(key)
 	}
-	return false
+	return false, nil
 }
 
-// firstFrom returns the least key of k.group that is not below from.
-func (k *tablePercentile) firstFrom(elements *statestore.Table, partition int32, from uint64) (uint64, bool) {
-	k.from = binary.BigEndian.AppendUint64(append(k.from[:0], k.group...), from)
-	slot, found := elements.FirstFrom(partition, k.from)
-	if !found {
-		return 0, false
+// mayHaveEmptied reports whether a key that is gone may have been the last of its bucket at a shift.
+func (k *tablePercentile) mayHaveEmptied(g *Groups, group statestore.Slot, gone []uint64, shift uint64) (bool, error) {
+	if len(gone) > maxBuckets {
+		return true, nil // counting the buckets costs less
 	}
-	key := k.keyOf(elements, slot)
-	return key, bytes.HasPrefix(k.from, k.group)
+	for _, key := range gone {
+		next, found, err := k.firstFrom(g, group, key>>shift<<shift)
+		if err != nil || !found || next>>shift != key>>shift {
+			return true, err
+		}
+	}
+	return false, nil
 }
 
-// keyOf returns an element's sort key, and leaves the whole element in k.from.
-func (k *tablePercentile) keyOf(elements *statestore.Table, slot statestore.Slot) uint64 {
-	k.from = elements.Key(k.from[:0], slot)
-	return binary.BigEndian.Uint64(k.from[len(k.from)-8:])
+// firstFrom returns the least key of a group that is not below from.
+func (k *tablePercentile) firstFrom(g *Groups, group statestore.Slot, from uint64) (key uint64, found bool, err error) {
+	binary.BigEndian.PutUint64(k.value[:], from)
+	value, err := k.first(g, group, k.value[:])
+	if value == nil {
+		return 0, false, err
+	}
+	return binary.BigEndian.Uint64(value), true, nil
 }
 
 // relist rebuilds a group's list from its multiset.
 func (k *tablePercentile) relist(g *Groups, group statestore.Slot) error {
-	t, elements := g.Table, g.Elements[k.location.Element]
-	k.group = t.Key(k.group[:0], group)
-	k.under = elements.Under(t.Partition(group), k.group, k.under[:0])
+	t := g.Table
 	if t.Words()[group+k.tally.word] > exactValues {
 		k.sum.reset()
-		for _, e := range k.under {
-			k.sum.push(bucket{k.keyOf(elements, e), elements.Words()[e]})
+		err := k.Each(g, group, 0, func(value []byte, rows uint64) bool {
+			k.sum.push(bucket{binary.BigEndian.Uint64(value), rows})
 			k.sum.coarsen()
+			return true
+		})
+		if err != nil {
+			return err
 		}
 		return k.store(t, group, &k.sum)
 	}
 	t.Words()[group+k.list.used] = 0
-	for _, e := range k.under {
-		for range elements.Words()[e] {
-			if err := k.list.add(t, group, k.keyOf(elements, e)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	var failed error
+	err := k.Each(g, group, 0, func(value []byte, rows uint64) bool {
+		failed = k.updateExact(t, group, binary.BigEndian.Uint64(value), int64(rows))
+		return failed == nil
+	})
+	return cmp.Or(err, failed)
 }

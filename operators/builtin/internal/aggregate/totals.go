@@ -20,8 +20,11 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// totalsVersion increases when the encoding changes under the same layout.
-const totalsVersion = 1
+// State versions of an aggregate without window, besides histogramVersion.
+const (
+	totalsVersion  = 1
+	orderedVersion = 4 // over a table, min_by and max_by store the second argument with the result
+)
 
 // planTotals plans an aggregate without window: a table with one row per key.
 func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators.Plan, error) {
@@ -75,6 +78,9 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 	}
 	if compute.hasHistograms() {
 		plan.StateVersion, plan.OldestState = histogramVersion, totalsVersion
+	}
+	if ofTable && slices.ContainsFunc(compute.calls, func(k call) bool { return k.by >= 0 }) {
+		plan.StateVersion, plan.OldestState = orderedVersion, totalsVersion
 	}
 	for _, p := range compute.programs {
 		plan.Notes = append(plan.Notes, verb.Note("argument", p))
@@ -251,13 +257,22 @@ func (t *totals) emit(was, groups *statestore.Table, changed []statestore.Change
 }
 
 // ScanTable implements operators.TableScanner. A result that has failed is no row of the table.
-func (t *totals) ScanTable(out operators.Output) error {
-	t.state.at(0, &t.part.Groups)
-	table, r := t.part.Table, &t.results
+func (t *totals) ScanTable(out operators.Output) error { return t.scan(table.AllKeys, out) }
+
+// scan emits the results whose keys are in a span.
+func (t *totals) scan(span statestore.Span, out operators.Output) error {
+	return table.EachPage(t.state.rows.At(0), span, func(page *statestore.Table, slots []statestore.Slot) error {
+		return t.emitRows(page, slots, out)
+	})
+}
+
+// emitRows emits the results of the groups in slots of a page.
+func (t *totals) emitRows(page *statestore.Table, slots []statestore.Slot, out operators.Output) error {
+	r := &t.results
 	t.out.Trace = nil
-	for groups := range slices.Chunk(table.Slots(nil), verb.ResultBatch) {
+	for groups := range slices.Chunk(slots, verb.ResultBatch) {
 		r.reset()
-		if err := r.add(table, groups, table, groups, t.accs); err != nil {
+		if err := r.add(page, groups, page, groups, t.accs); err != nil {
 			return err
 		}
 		at := 0

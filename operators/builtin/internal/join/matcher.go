@@ -21,7 +21,7 @@ type matcher struct {
 // joinedTable is the table's side of a join.
 type joinedTable interface {
 	// Locate looks up the keys of a batch.
-	Locate(b *columnar.Batch)
+	Locate(b *columnar.Batch) error
 	// Row returns the non-key columns of the match of that batch's n-th selected row.
 	Row(n int) (row []byte, ok bool)
 }
@@ -34,7 +34,9 @@ const (
 
 // join looks up each row in the table and emits the results.
 func (j *matcher) join(b *columnar.Batch, out operators.Output) error {
-	j.table.Locate(b)
+	if err := j.table.Locate(b); err != nil {
+		return err
+	}
 	n := -1
 	for i := range b.Selected() {
 		n++

@@ -13,12 +13,14 @@ import (
 // Table.Under does that too, but keeps the table sorted, which costs a binary search through cold
 // memory for each insert and delete. This is a hash table of doubly linked chains, in memory only.
 // It is built when a lookup needs it and dropped when the table outgrows it, so it costs nothing
-// while the other side does not change.
+// while the other side does not change. It serves only a table that is all in memory.
 type matchIndex struct {
-	view  *statestore.View
-	heads []statestore.Slot // by hash; nil if the index is not built
-	links []matchLink       // by row number; as long as heads
-	key   []byte
+	view      *statestore.View
+	family    *statestore.Tables
+	evictions uint64            // of family, at the last check
+	heads     []statestore.Slot // by hash; nil if the index is not built
+	links     []matchLink       // by row number; as long as heads
+	key       []byte
 }
 
 // matchLink holds a row's neighbours in its chain; 0 is none.
@@ -26,6 +28,19 @@ type matchLink struct{ previous, next statestore.Slot }
 
 // matchIndexBytes is the size of an element of heads and one of links.
 const matchIndexBytes = 12
+
+// check drops the index if an eviction has invalidated its slots. Call it first in each epoch.
+func (x *matchIndex) check() {
+	if n := x.family.Evictions(); n != x.evictions {
+		x.evictions = n
+		x.drop()
+	}
+}
+
+func (x *matchIndex) drop() {
+	_ = x.view.Charge(int64(-matchIndexBytes * len(x.heads))) // a negative charge cannot fail
+	x.heads, x.links = nil, nil
+}
 
 // find appends the slots of the rows whose `on` values are those given.
 func (x *matchIndex) find(dst []statestore.Slot, t *statestore.Table, on []byte) ([]statestore.Slot, error) {
@@ -58,8 +73,7 @@ func (x *matchIndex) build(t *statestore.Table) error {
 func (x *matchIndex) add(t *statestore.Table, s statestore.Slot, on []byte) {
 	if t.Number(s) >= len(x.links) {
 		if x.heads != nil {
-			_ = x.view.Charge(int64(-matchIndexBytes * len(x.heads))) // a negative charge cannot fail
-			x.heads, x.links = nil, nil
+			x.drop()
 		}
 		return
 	}

@@ -51,7 +51,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		Output: shape.schema, Class: operators.Arrival, Key: [][]string{on[0].Names, on[1].Names}, Positions: true,
 		Lookup:         !timed || !changes || whole,
 		Keeps:          "the current row of each key of the table; the stream's rows until the table has loaded",
-		StateVersion:   3,
+		StateVersion:   4,
 		OldestState:    1,
 		StateLayout:    fmt.Sprintf("join {%s} with the latest rows of a table of %s", on[stream], in.Inputs[other]),
 		KeepsEventTime: true,

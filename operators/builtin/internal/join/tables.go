@@ -36,9 +36,12 @@ type tablesJoin struct {
 	into   [2][]*columnar.Buffer // of out, by input and column
 	own    [2][]*columnar.Buffer // of out, by input: those that only this input supplies
 	paired []*columnar.Buffer    // into of the single side, with scratch buffers for `on`
-	seen   table.SlotSet         // many-side rows that have changed in this epoch
+	seen   slotSet               // many-side rows that have changed in this epoch
 	done   []bool                // by changed key of the single side: its results have been emitted
 	near   []statestore.Slot
+	under  statekey.Prefix
+	cursor statestore.Cursor
+	probe  []byte
 	sel    []int32
 	slots  []statestore.Slot
 	ons    statekey.Builder
@@ -78,11 +81,11 @@ func (j *tablesJoin) Open(ctx *operators.Context) (err error) {
 		return errors.New("join: opened without state")
 	}
 	for i := range j.tables {
-		if j.tables[i], err = ctx.State.Tables(uint8(i), joinedLayout); err != nil {
+		if j.tables[i], err = ctx.State.Paged(uint8(i), joinedLayout); err != nil {
 			return err
 		}
 	}
-	j.matches.view = ctx.State
+	j.matches.view, j.matches.family = ctx.State, j.tables[j.many]
 	return j.traces.Open(ctx.State)
 }
 
@@ -114,6 +117,7 @@ func (j *tablesJoin) FlushEpoch(out operators.Output) error {
 		defer j.changes[input].Reset()
 	}
 	j.seen, j.done = j.seen[:0], append(j.done[:0], make([]bool, j.changes[1-j.many].Len())...)
+	j.matches.check()
 	// The many side goes first, while the single side still has its old rows.
 	if err := j.eachChunk(j.many, j.applyMany, out); err != nil {
 		return err
@@ -124,14 +128,21 @@ func (j *tablesJoin) FlushEpoch(out operators.Output) error {
 	return j.out.Flush(out)
 }
 
-// chunkKeys is the number of keys that are looked up together; their rows fit the CPU's cache.
-const chunkKeys = 512
+// The number of keys that are looked up together. In memory their rows should fit the CPU's cache.
+// On disk, the more keys there are, the more of them share a block.
+const (
+	chunkKeys     = 512
+	diskChunkKeys = 16384
+)
 
 // eachChunk upserts the changed keys of an input, some at a time, and calls apply with their slots.
 func (j *tablesJoin) eachChunk(input int, apply func(keys []int32, slots []statestore.Slot, out operators.Output) error, out operators.Output) error {
-	n := &j.changes[input]
+	n, size := &j.changes[input], chunkKeys
+	if j.tables[0].At(0).Partial() || j.tables[1].At(0).Partial() {
+		size = diskChunkKeys
+	}
 	for k := int32(0); k < int32(n.Len()); {
-		for j.sel = j.sel[:0]; k < int32(n.Len()) && len(j.sel) < chunkKeys; k++ {
+		for j.sel = j.sel[:0]; k < int32(n.Len()) && len(j.sel) < size; k++ {
 			if n.Changed(k) {
 				j.sel = append(j.sel, k)
 			}
@@ -157,7 +168,9 @@ func (j *tablesJoin) applyMany(keys []int32, slots []statestore.Slot, out operat
 		j.ons.Add(n.Keys.Partition[k], key[:columnar.KeyLen(key, j.onKinds)], nil)
 	}
 	ons, all, partners := j.ons.Args()
-	single.FindAll(ons, all, partners)
+	if err := single.Fetch(ons, all, partners); err != nil {
+		return err
+	}
 	for i, k := range keys {
 		s, on := slots[i], j.ons.Key(int32(i))
 		var p partner
@@ -177,7 +190,7 @@ func (j *tablesJoin) applyMany(keys []int32, slots []statestore.Slot, out operat
 		if err := j.emit(before, after, p, out); err != nil {
 			return err
 		}
-		switch j.seen.Add(s); {
+		switch j.seen.add(s); {
 		case before == nil && after != nil:
 			j.matches.add(many, s, on)
 		case before != nil && after == nil:
@@ -199,7 +212,7 @@ func (j *tablesJoin) applySingle(keys []int32, slots []statestore.Slot, out oper
 		_, p.is = n.Rows(k)
 		j.out.Trace = j.traces.Get(int64(1-j.many), n.Keys.Partition[k], on)
 		if !j.done[k] {
-			if err := j.emitMatches(on, p, out); err != nil {
+			if err := j.emitMatches(n.Keys.Partition[k], on, p, out); err != nil {
 				return err
 			}
 		}
@@ -211,8 +224,11 @@ func (j *tablesJoin) applySingle(keys []int32, slots []statestore.Slot, out oper
 }
 
 // emitMatches emits what a change of a single-side row does to unchanged rows of the many side.
-func (j *tablesJoin) emitMatches(on []byte, p partner, out operators.Output) (err error) {
+func (j *tablesJoin) emitMatches(partition int32, on []byte, p partner, out operators.Output) (err error) {
 	many := j.tables[j.many].At(0)
+	if many.Partial() {
+		return j.emitStoredMatches(many, j.under.Of(partition, on, 0), p, out)
+	}
 	if j.near, err = j.matches.find(j.near[:0], many, on); err != nil {
 		return err
 	}
@@ -220,7 +236,7 @@ func (j *tablesJoin) emitMatches(on []byte, p partner, out operators.Output) (er
 		return j.emit(nil, nil, p, out)
 	}
 	for _, s := range j.near {
-		if j.seen.Has(s) {
+		if j.seen.has(s) {
 			continue
 		}
 		row := many.Blob(s, 0)
@@ -229,6 +245,28 @@ func (j *tablesJoin) emitMatches(on []byte, p partner, out operators.Output) (er
 		}
 	}
 	return nil
+}
+
+// emitStoredMatches is emitMatches for a many side that is partly on disk. The matches are those in
+// a span, and stay where they are, so there can be any number of them.
+func (j *tablesJoin) emitStoredMatches(many *statestore.Table, span statestore.Span, p partner, out operators.Output) error {
+	c, changes, matched := &j.cursor, &j.changes[j.many], false
+	for c.Open(many, span); c.Next(); {
+		for _, s := range c.Slots {
+			j.probe, matched = c.Page.Key(j.probe[:0], s), true
+			if k := changes.Find(columnar.HashKey(j.probe), j.probe); k >= 0 && changes.Changed(k) {
+				continue
+			}
+			row := c.Page.Blob(s, 0)
+			if err := j.emit(row, row, p, out); err != nil {
+				return err
+			}
+		}
+	}
+	if c.Err() != nil || matched {
+		return c.Err()
+	}
+	return j.emit(nil, nil, p, out)
 }
 
 // store sets the row in an upserted slot, or removes it if it is nil.
@@ -296,36 +334,16 @@ func (j *tablesJoin) unmatched(input int, row []byte) error {
 	return columnar.DecodeKey(row, j.into[input])
 }
 
-// ScanTable implements operators.TableScanner.
-func (j *tablesJoin) ScanTable(out operators.Output) error {
-	many, single := j.tables[j.many].At(0), j.tables[1-j.many].At(0)
-	j.out.Trace = nil
-	var key []byte
-	for _, s := range many.Slots(nil) {
-		var match partner
-		key = many.Key(key[:0], s)
-		if at, ok := single.Find(many.Partition(s), key[:many.Words()[s]]); ok {
-			match.is = single.Blob(at, 0)
-		}
-		if err := j.emit(nil, many.Blob(s, 0), match, out); err != nil {
-			return err
-		}
+// slotSet is a set of a table's slots.
+type slotSet []uint64
+
+func (s slotSet) has(at statestore.Slot) bool {
+	return int(at/64) < len(s) && s[at/64]&(1<<(at%64)) != 0
+}
+
+func (s *slotSet) add(at statestore.Slot) {
+	for int(at/64) >= len(*s) {
+		*s = append(*s, 0)
 	}
-	if !j.full {
-		return j.out.Flush(out)
-	}
-	for _, s := range single.Slots(nil) {
-		key = single.Key(key[:0], s)
-		matches, err := j.matches.find(nil, many, key)
-		if err != nil {
-			return err
-		}
-		if len(matches) > 0 {
-			continue
-		}
-		if err := j.emit(nil, nil, partner{is: single.Blob(s, 0)}, out); err != nil {
-			return err
-		}
-	}
-	return j.out.Flush(out)
+	(*s)[at/64] |= 1 << (at % 64)
 }

@@ -44,13 +44,17 @@ func (j *temporalJoin) Open(ctx *operators.Context) (err error) {
 	if j.rows, err = held.Open(ctx.State, waitingSpace, j.schema, j.key); err != nil {
 		return err
 	}
-	if j.released, err = ctx.State.Tables(releasedSpace, statestore.Layout{Words: 1}); err != nil {
+	if j.released, err = ctx.State.Paged(releasedSpace, statestore.Layout{Words: 1}); err != nil {
 		return err
 	}
 	j.known, j.saved, j.before = columnar.MinTime, columnar.MinTime, map[int32]int64{}
 	left := j.released.At(0)
 	for _, p := range ctx.State.Partitions() {
-		if slot, ok := left.Find(p, nil); ok {
+		slot, ok, err := left.FetchKey(p, nil)
+		if err != nil {
+			return err
+		}
+		if ok {
 			j.before[p] = int64(left.Words()[slot])
 		}
 	}

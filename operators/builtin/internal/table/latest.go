@@ -9,11 +9,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
-	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -32,12 +32,14 @@ type Latest struct {
 	order  int // index of the program; -1 for none
 	remove int
 
+	view     *statestore.View
 	state    *statestore.Tables // one table, the rows by key
 	rows     *statestore.Table  // the only table in state
-	deletes  *statestore.Tables // tombstoned keys, by the end of an event-time interval
+	deletes  tombstones
 	sel      []int32
+	deleted  []int32 // the rows of a batch whose tombstones expire
 	slots    []statestore.Slot
-	one      [1]statestore.Slot
+	keys     statekey.Builder
 	key      []byte
 	values   Encoded // of the columns that are not in the key
 	ranks    Encoded // of the order expression, if any
@@ -70,9 +72,6 @@ const (
 // State spaces of a table.
 const latestSpace, deletesSpace = 0, 1
 
-// deletesSpan is the event-time interval covered by one table of tombstones.
-const deletesSpan = int64(3600_000_000)
-
 // newLatest returns a table with the given columns as its key.
 func newLatest(schema *columnar.Schema, key []int, programs []*expr.Program, order, remove int) *Latest {
 	l := &Latest{eval: verb.NewEvaluator(programs), order: order, remove: remove, out: NewChanges(schema)}
@@ -101,11 +100,11 @@ func (l *Latest) Open(ctx *operators.Context) error {
 
 // OpenRows opens a table that is only looked up. It emits no changes, so it keeps no traces.
 func (l *Latest) OpenRows(v *statestore.View) (err error) {
-	if l.state, err = v.Tables(latestSpace, statestore.Layout{Words: latestWords + latestBlobs, Blobs: latestBlobs}); err != nil {
+	l.view = v
+	if l.state, err = v.Paged(latestSpace, statestore.Layout{Words: latestWords + latestBlobs, Blobs: latestBlobs}); err != nil {
 		return err
 	}
-	l.deletes, err = v.Tables(deletesSpace, statestore.Layout{})
-	return err
+	return l.deletes.open(v)
 }
 
 // evaluate sets l.values and l.ranks. It returns the rows that did not fail, and the result of the
@@ -133,8 +132,7 @@ func (l *Latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	}
 	l.rows = l.state.At(0)
 	if b.Pos != nil && b.Pos.Reading != 0 {
-		l.read(b, sel)
-		return nil
+		return explainSnapshot(l.read(b, sel))
 	}
 	l.slots = slices.Grow(l.slots[:0], len(sel))
 	slots := l.slots[:len(sel)]
@@ -142,6 +140,7 @@ func (l *Latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 		return err
 	}
 	next, origins := latestRow{byArrival: b.EventTime == nil && b.Pos == nil}, b.Pos.Origins()
+	l.deleted = l.deleted[:0]
 	traced := b.Traces != nil || l.traces.Has(ThisEpoch)
 	for j, i := range sel {
 		next.words[latestKind], next.values, next.rank = holdsRow, l.values.Key(i), nil
@@ -169,13 +168,10 @@ func (l *Latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 			return err
 		}
 		if next.words[latestKind] == isDeleted && l.order < 0 && b.EventTime != nil {
-			end := (calendar.FloorDiv(b.EventTime[i], deletesSpan) + 1) * deletesSpan
-			if err := l.deletes.At(end).Upsert((*statestore.Keys)(b.Keys), sel[j:j+1], l.one[:]); err != nil {
-				return err
-			}
+			l.deleted = append(l.deleted, i)
 		}
 	}
-	return nil
+	return l.deletes.add(b, l.deleted)
 }
 
 // latestRow is a row, or a delete, that may become the latest of its key.
@@ -253,44 +249,34 @@ func (l *Latest) emit(t *statestore.Table, s statestore.Slot, retract bool) erro
 // Watermark drops tombstones that no future row can precede, except at the end of input,
 // which may grow before the next run.
 func (l *Latest) Watermark(t int64, _ operators.Output) error {
-	for t != columnar.MaxTime {
-		end, found := l.deletes.First()
-		if !found || end > t {
-			return nil
-		}
-		l.rows = l.state.At(0)
-		deletes := l.deletes.At(end)
-		l.slots = deletes.Slots(l.slots[:0])
-		for _, s := range l.slots {
-			l.key = deletes.Key(l.key[:0], s)
-			at, ok := l.rows.Find(deletes.Partition(s), l.key)
-			if !ok {
-				continue
-			}
-			if w := l.rows.Words()[at:]; w[latestKind] == isDeleted && columnar.FromOrderedInt64(w[latestTime]) < end {
-				if err := l.rows.Remove(at); err != nil {
-					return err
-				}
-			}
-		}
-		l.deletes.Drop(end)
+	if t == columnar.MaxTime {
+		return nil
 	}
-	return nil
+	return l.deletes.expire(l.state, t)
 }
 
 // ScanTable implements operators.TableScanner.
-func (l *Latest) ScanTable(out operators.Output) error {
-	rows := l.state.At(0)
+func (l *Latest) ScanTable(out operators.Output) error { return l.scan(AllKeys, out) }
+
+// scan emits the rows whose keys are in a span.
+func (l *Latest) scan(span statestore.Span, out operators.Output) error {
+	return EachPage(l.state.At(0), span, func(page *statestore.Table, slots []statestore.Slot) error {
+		return l.emitRows(page, slots, out)
+	})
+}
+
+// emitRows emits the rows in slots of a page.
+func (l *Latest) emitRows(page *statestore.Table, slots []statestore.Slot, out operators.Output) error {
 	l.out.Trace = nil
-	for _, s := range rows.Slots(nil) {
-		if rows.Words()[s+latestKind] != holdsRow {
+	for _, s := range slots {
+		if page.Words()[s+latestKind] != holdsRow {
 			continue
 		}
 		if err := l.out.Reserve(1, out); err != nil {
 			return err
 		}
-		l.key = rows.Key(l.key[:0], s)
-		if err := l.emit(rows, s, false); err != nil {
+		l.key = page.Key(l.key[:0], s)
+		if err := l.emit(page, s, false); err != nil {
 			return err
 		}
 	}

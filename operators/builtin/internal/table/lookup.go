@@ -18,10 +18,10 @@ func NewLookup(schema *columnar.Schema, key []int) *Latest {
 }
 
 // Locate looks up the keys of a batch, for Row. That is faster than one at a time.
-func (l *Latest) Locate(b *columnar.Batch) {
+func (l *Latest) Locate(b *columnar.Batch) error {
 	l.rows, l.sel = l.state.At(0), slices.AppendSeq(l.sel[:0], b.Selected())
 	l.slots = slices.Grow(l.slots[:0], len(l.sel))[:len(l.sel)]
-	l.rows.FindAll((*statestore.Keys)(b.Keys), l.sel, l.slots)
+	return l.rows.Fetch((*statestore.Keys)(b.Keys), l.sel, l.slots)
 }
 
 // Row returns the match of the n-th selected row of the located batch, without the key's columns.
@@ -40,37 +40,30 @@ func (l *Latest) row(at statestore.Slot) ([]byte, bool) {
 // Inserts and retractions can arrive from several tasks in any order, so a row is removed
 // only when an identical row has been retracted as often as it was inserted.
 func (l *Latest) ApplyComputed(b *columnar.Batch) error {
-	l.rows = l.state.At(0)
+	l.rows, l.sel = l.state.At(0), slices.AppendSeq(l.sel[:0], b.Selected())
+	l.slots = slices.Grow(l.slots[:0], len(l.sel))[:len(l.sel)]
+	if err := l.rows.Upsert((*statestore.Keys)(b.Keys), l.sel, l.slots); err != nil {
+		return err
+	}
 	l.values.Of(b, l.others)
-	for i := range b.Selected() {
-		row := l.values.Key(i)
-		retract := b.Back != nil && b.Back[i]
-		if retract {
-			at, ok := l.rows.Find(b.Keys.Partition[i], b.Keys.Key(i))
-			if !ok || !bytes.Equal(l.rows.Blob(at, latestValues), row) {
-				continue
-			}
-			if l.rows.Words()[at+currentCopies] == 0 {
-				if err := l.rows.Remove(at); err != nil {
-					return err
-				}
-				continue
-			}
-		}
-		if err := l.rows.Upsert((*statestore.Keys)(b.Keys), []int32{i}, l.one[:]); err != nil {
-			return err
-		}
-		switch words := l.rows.Words()[l.one[0]:]; {
-		case retract:
-			words[currentCopies]--
-		case words[latestKind] == holdsRow && bytes.Equal(l.rows.Blob(l.one[0], latestValues), row):
-			words[currentCopies]++
-		default:
-			words[latestKind], words[currentCopies] = holdsRow, 0
-			if err := l.rows.SetBlob(l.one[0], latestValues, row); err != nil {
+	words := l.rows.Words()
+	for j, i := range l.sel {
+		s, row := l.slots[j], l.values.Key(i)
+		have, ok := l.row(s)
+		same, retract := ok && bytes.Equal(have, row), b.Back != nil && b.Back[i]
+		switch {
+		case same && !retract:
+			words[s+currentCopies]++
+		case same && words[s+currentCopies] > 0:
+			words[s+currentCopies]--
+		case same:
+			words[s+latestKind] = isDeleted
+		case !retract:
+			words[s+latestKind], words[s+currentCopies] = holdsRow, 0
+			if err := l.rows.SetBlob(s, latestValues, row); err != nil {
 				return err
 			}
 		}
 	}
-	return nil
+	return removeAll(l.rows, slices.DeleteFunc(l.slots, func(s statestore.Slot) bool { return words[s+latestKind] == holdsRow }))
 }

@@ -146,3 +146,22 @@ func (n *NetChanges) Reset() {
 	k.Off, k.Data, k.Hash, k.Partition = k.Off[:0], k.Data[:0], k.Hash[:0], k.Partition[:0]
 	n.index, n.newest, n.sums, n.rows.ends, n.rows.data = n.index[:0], n.newest[:0], n.sums[:0], n.rows.ends[:0], n.rows.data[:0]
 }
+
+// byteStrings packs many strings into one buffer.
+type byteStrings struct {
+	ends []int
+	data []byte
+}
+
+func (b *byteStrings) add(s []byte) {
+	b.data = append(b.data, s...)
+	b.ends = append(b.ends, len(b.data))
+}
+
+func (b *byteStrings) get(i int) []byte {
+	from := 0
+	if i > 0 {
+		from = b.ends[i-1]
+	}
+	return b.data[from:b.ends[i]]
+}

@@ -23,8 +23,9 @@ type rekeyed struct {
 	kinds    []columnar.Kind // of the key
 	ranked   []columnar.Kind // of the order expression, if any
 
-	keys  statekey.Builder // element keys in Process, changed table keys in FlushEpoch
 	moved []statestore.Changed
+	under statekey.Prefix
+	first []statestore.Slot
 	value []byte
 }
 
@@ -53,7 +54,7 @@ func newRekeyed(schema *columnar.Schema, key []int, programs []*expr.Program, or
 func (r *rekeyed) Open(ctx *operators.Context) error {
 	err := r.Latest.Open(ctx)
 	if err == nil {
-		r.elements, err = ctx.State.Tables(heldSpace, statestore.Layout{Words: heldWords})
+		r.elements, err = ctx.State.Paged(heldSpace, statestore.Layout{Words: heldWords})
 	}
 	return err
 }
@@ -140,14 +141,17 @@ func (r *rekeyed) FlushEpoch(out operators.Output) error {
 }
 
 // choose makes the first element of a key its row.
-func (r *rekeyed) choose(elements *statestore.Table, s statestore.Slot) error {
+func (r *rekeyed) choose(elements *statestore.Table, s statestore.Slot) (err error) {
 	r.key = r.rows.Key(r.key[:0], s)
-	first, found := elements.FirstUnder(r.rows.Partition(s), r.key)
-	if !found || elements.Words()[first+heldKind] != holdsRow {
+	span := r.under.Of(r.rows.Partition(s), r.key, 1)
+	if r.first, err = elements.FetchRange(span, r.first[:0]); err != nil {
+		return err
+	}
+	if len(r.first) == 0 || elements.Words()[r.first[0]+heldKind] != holdsRow {
 		r.rows.Words()[s+latestKind] = isDeleted
 		return r.rows.SetBlob(s, latestValues, nil)
 	}
-	r.value = elements.Key(r.value[:0], first)
+	r.value = elements.Key(r.value[:0], r.first[0])
 	row := r.value[len(r.key):]
 	invert(row)
 	r.rows.Words()[s+latestKind] = holdsRow

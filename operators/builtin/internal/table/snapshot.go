@@ -2,6 +2,9 @@ package table
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -13,113 +16,134 @@ import (
 // Nothing is applied until the snapshot is complete, so neither readers nor recovery see
 // half a file. Unchanged rows are only marked, so a file with one changed row costs one
 // state change. Within a snapshot, a key's last row wins.
+//
+// The table itself can spill. The snapshot's keys, and its new and changed rows, must fit in memory.
 type snapshot struct {
-	number int64
-	same   SlotSet // table rows that are unchanged in the snapshot
-	waits  SlotSet // table rows whose replacement is staged below
-
-	// New and changed rows, in snapshot order.
-	keys    statestore.Keys
-	values  byteStrings
-	deletes []bool
+	number  int64
+	scratch *statestore.View  // nil if no snapshot is in progress
+	staged  *statestore.Table // in scratch; see stagedLayout
+	slots   []statestore.Slot
 }
 
-// SlotSet is a set of a table's slots.
-type SlotSet []uint64
+// A staged key has one word, holdsRow, isDeleted or isUnchanged, and for holdsRow the non-key columns.
+var stagedLayout = statestore.Layout{Words: 2, Blobs: 1}
 
-// Has reports whether the set contains a slot.
-func (s SlotSet) Has(at statestore.Slot) bool {
-	return int(at/64) < len(s) && s[at/64]&(1<<(at%64)) != 0
-}
+const isUnchanged = 3
 
-// Add inserts a slot.
-func (s *SlotSet) Add(at statestore.Slot) {
-	for int(at/64) >= len(*s) {
-		*s = append(*s, 0)
+// begin starts a snapshot, unless it is the one in progress.
+func (r *snapshot) begin(v *statestore.View, number int64) error {
+	if r.scratch != nil && r.number == number {
+		return nil
 	}
-	(*s)[at/64] |= 1 << (at % 64)
-}
-
-// byteStrings packs many strings into one buffer.
-type byteStrings struct {
-	ends []int
-	data []byte
-}
-
-func (b *byteStrings) add(s []byte) {
-	b.data = append(b.data, s...)
-	b.ends = append(b.ends, len(b.data))
-}
-
-func (b *byteStrings) get(i int) []byte {
-	from := 0
-	if i > 0 {
-		from = b.ends[i-1]
+	r.discard()
+	r.number, r.scratch = number, v.Scratch()
+	tables, err := r.scratch.Tables(0, stagedLayout)
+	if err == nil {
+		r.staged = tables.At(0)
 	}
-	return b.data[from:b.ends[i]]
+	return err
+}
+
+func (r *snapshot) discard() {
+	if r.scratch != nil {
+		r.scratch.Discard()
+	}
+	*r = snapshot{}
 }
 
 // read stages rows of a snapshot.
-func (l *Latest) read(b *columnar.Batch, sel []int32) {
-	if l.snapshot.number != b.Pos.Reading {
-		l.snapshot = snapshot{number: b.Pos.Reading}
+func (l *Latest) read(b *columnar.Batch, sel []int32) error {
+	r, keys := &l.snapshot, (*statestore.Keys)(b.Keys)
+	if err := r.begin(l.view, b.Pos.Reading); err != nil {
+		return err
 	}
-	r := &l.snapshot
-	for _, i := range sel {
-		gone := b.Back != nil && b.Back[i]
-		key, values := b.Keys.Key(i), l.values.Key(i)
-		if at, ok := l.rows.Find(b.Keys.Partition[i], key); ok && !r.waits.Has(at) {
-			if !gone && l.rows.Words()[at+latestKind] == holdsRow && bytes.Equal(l.rows.Blob(at, latestValues), values) {
-				r.same.Add(at)
-				continue
-			}
-			r.waits.Add(at)
-		}
-		if len(r.keys.Off) == 0 {
-			r.keys.Off = append(r.keys.Off, 0)
-		}
-		r.keys.Data = append(r.keys.Data, key...)
-		r.keys.Off = append(r.keys.Off, int32(len(r.keys.Data)))
-		r.keys.Hash = append(r.keys.Hash, b.Keys.Hash[i])
-		r.keys.Partition = append(r.keys.Partition, b.Keys.Partition[i])
-		r.values.add(values)
-		r.deletes = append(r.deletes, gone)
+	l.slots, r.slots = slices.Grow(l.slots[:0], len(sel))[:len(sel)], slices.Grow(r.slots[:0], len(sel))[:len(sel)]
+	if err := l.rows.Fetch(keys, sel, l.slots); err != nil {
+		return err
 	}
+	if err := r.staged.Upsert(keys, sel, r.slots); err != nil {
+		return err
+	}
+	for j, i := range sel {
+		kind, values := uint64(holdsRow), l.values.Key(i)
+		if b.Back != nil && b.Back[i] {
+			kind, values = isDeleted, nil
+		} else if have, ok := l.row(l.slots[j]); ok && bytes.Equal(have, values) {
+			kind, values = isUnchanged, nil
+		}
+		r.staged.Words()[r.slots[j]] = kind
+		if err := r.staged.SetBlob(r.slots[j], 0, values); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Complete implements operators.Completer: it replaces the table with the snapshot.
 func (l *Latest) Complete(number int64) error {
-	if l.snapshot.number != number {
-		l.snapshot = snapshot{} // this task received none of its rows
+	defer l.snapshot.discard()
+	if err := l.snapshot.begin(l.view, number); err != nil { // this task may have received none of its rows
+		return err
 	}
-	r := &l.snapshot
 	l.rows = l.state.At(0)
-	had := r.same
-	for i := range r.deletes {
-		if err := l.rows.Upsert(&r.keys, []int32{int32(i)}, l.one[:]); err != nil {
-			return err
-		}
-		at := l.one[0]
-		had.Add(at)
-		words := l.rows.Words()[at:][:latestWords]
-		clear(words)
-		words[latestKind] = holdsRow
-		if r.deletes[i] {
-			words[latestKind] = isDeleted
-		}
-		if err := l.rows.SetBlob(at, latestValues, r.values.get(i)); err != nil {
-			return err
-		}
+	if err := l.removeMissing(l.snapshot.staged); err != nil {
+		return explainSnapshot(err)
 	}
-	l.slots = l.rows.Slots(l.slots[:0])
-	for _, at := range l.slots {
-		if !had.Has(at) || l.rows.Words()[at+latestKind] != holdsRow {
-			if err := l.rows.Remove(at); err != nil {
+	return explainSnapshot(l.storeChanged(l.snapshot.staged))
+}
+
+// removeMissing removes the rows that a snapshot lacks or deletes.
+func (l *Latest) removeMissing(staged *statestore.Table) error {
+	l.keys.Reset()
+	err := EachPage(l.rows, AllKeys, func(page *statestore.Table, slots []statestore.Slot) error {
+		for _, s := range slots {
+			l.key = page.Key(l.key[:0], s)
+			if at, ok := staged.Find(page.Partition(s), l.key); !ok || staged.Words()[at] == isDeleted {
+				l.keys.Add(page.Partition(s), l.key, nil)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	slots, err := l.keys.Upsert(l.rows)
+	if err != nil {
+		return err
+	}
+	return removeAll(l.rows, slots)
+}
+
+// storeChanged stores the new and changed rows of a snapshot.
+func (l *Latest) storeChanged(staged *statestore.Table) (err error) {
+	changed := slices.DeleteFunc(staged.Slots(nil), func(s statestore.Slot) bool { return staged.Words()[s] != holdsRow })
+	for theirs := range slices.Chunk(changed, pageRows) {
+		if l.slots, err = upsertFrom(l.rows, staged, theirs, l.slots); err != nil {
+			return err
+		}
+		for i, s := range l.slots {
+			words := l.rows.Words()[s:][:latestWords]
+			clear(words)
+			words[latestKind] = holdsRow
+			if err := l.rows.SetBlob(s, latestValues, staged.Blob(theirs[i], 0)); err != nil {
 				return err
 			}
 		}
 	}
-	l.snapshot = snapshot{}
+	return nil
+}
+
+// explainSnapshot names what did not fit, if err is about memory.
+func explainSnapshot(err error) error {
+	if !errors.Is(err, statestore.ErrMemory) {
+		return err
+	}
+	return fmt.Errorf("a file that is read as a table must fit in memory, because it takes effect at once; a table from a topic need not: %w", err)
+}
+
+// Close implements operators.Operator.
+func (l *Latest) Close() error {
+	l.snapshot.discard()
 	return nil
 }
 

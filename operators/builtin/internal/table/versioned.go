@@ -1,6 +1,7 @@
 package table
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
@@ -8,7 +9,6 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/held"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
@@ -16,35 +16,32 @@ import (
 // Versioned answers lookups as of any event time that can still be requested.
 //
 // Nearly all lookups want a key's latest row. Rows up to a horizon are therefore stored as in the
-// table operator, and only later changes have a version list per key. Once the horizon passes a
+// table operator, and only later changes are pending, one by one. Once the horizon passes a
 // change, it becomes the key's latest row. (Storing a key's versions in one value would rewrite them
 // on every change, and stall a table that is read far ahead of the streams.)
+//
+// Pending changes are indexed by key while they are all in memory. Once some are evicted they are
+// scanned instead, until they fit again. So a table can be any distance ahead of its stream.
 type Versioned struct {
 	lateness int64
 	rows     *Latest // as of the horizon, in spaces 0 and 1
 	horizon  int64   // no lookup asks for an earlier time
 
-	state *statestore.Tables // changes after the horizon; see laterLayout
-	later *statestore.Table  // the only table in state
-	by    map[string]*history
-	spare []*history
-	key   []byte
-	queue changeQueue
-	keys  statekey.Builder
-	now   []int32 // rows of a batch before the horizon
-	ahead []int32 // the other rows
+	view      *statestore.View
+	state     *statestore.Tables // the pending changes; see laterLayout
+	later     *statestore.Table  // the only table in state
+	indexed   bool               // index has all of later
+	evictions uint64             // of state, when index was built
+	index     changeIndex
+	scan      changeScan
 
-	located *columnar.Batch
+	key     []byte
+	keys    statekey.Builder
+	now     []int32           // rows of a batch before the horizon
+	ahead   []int32           // the other rows
+	matches []statestore.Slot // by located row: its pending change, or 0
+	due     []statestore.Slot // changes to promote
 }
-
-// history holds one key's changes after the horizon.
-type history struct {
-	held.SortedList[change]
-	lastRead change // the one with the highest offset; its slot is 0 if that is not known
-}
-
-// maxSpareHistories limits the empty histories kept for reuse.
-const maxSpareHistories = 1024
 
 // change is an update or delete that takes effect after the horizon.
 type change struct {
@@ -69,77 +66,83 @@ var laterLayout = statestore.Layout{Words: 2, Blobs: 1}
 
 const changeOrder = 24
 
+// order returns the beginning of a change's key in state.
+func (c change) order() (key [changeOrder]byte) {
+	binary.BigEndian.PutUint64(key[:], columnar.OrderedInt64(c.time))
+	binary.BigEndian.PutUint64(key[8:], c.origin)
+	binary.BigEndian.PutUint64(key[16:], c.offset)
+	return key
+}
+
+// decodeChange is the inverse of order.
+func decodeChange(key []byte, slot statestore.Slot) change {
+	word := func(i int) uint64 { return binary.BigEndian.Uint64(key[8*i:]) }
+	return change{time: columnar.FromOrderedInt64(word(0)), origin: word(1), offset: word(2), slot: slot}
+}
+
 // NewVersioned returns a table by the given columns, for lookups up to lateness behind the watermark.
 func NewVersioned(schema *columnar.Schema, key []int, lateness int64) *Versioned {
 	return &Versioned{lateness: lateness, rows: NewLookup(schema, key)}
 }
 
-// Open loads the table from state spaces 0 to 2.
+// Open opens the table in state spaces 0 to 2.
 func (p *Versioned) Open(v *statestore.View) (err error) {
 	if err := p.rows.OpenRows(v); err != nil {
 		return err
 	}
-	if p.state, err = v.Tables(laterSpace, laterLayout); err != nil {
-		return err
-	}
-	p.horizon, p.by = operators.SinceEver, map[string]*history{}
-	p.begin()
-	for _, slot := range p.later.Slots(nil) {
-		p.index(p.read(slot))
-	}
-	return nil
+	p.view, p.horizon = v, operators.SinceEver
+	p.state, err = v.Paged(laterSpace, laterLayout)
+	return err
 }
 
-// begin fetches the epoch's tables.
-func (p *Versioned) begin() {
+// begin gets the epoch's tables, and indexes the pending changes if they are all in memory.
+func (p *Versioned) begin() error {
 	p.rows.rows, p.later = p.rows.state.At(0), p.state.At(0)
+	if p.indexed && (p.later.Partial() || p.evictions != p.state.Evictions()) {
+		p.indexed = false
+		p.index.clear(p.view)
+	}
+	if p.indexed || p.later.Partial() {
+		return nil
+	}
+	p.indexed, p.evictions = true, p.state.Evictions()
+	for _, slot := range p.later.Slots(nil) {
+		p.index.add(p.read(slot))
+	}
+	return p.index.account(p.view)
+}
+
+// beginLookups is like begin, but first reads the pending changes back into memory if there is room.
+func (p *Versioned) beginLookups() error {
+	if err := p.begin(); err != nil || p.indexed {
+		return err
+	}
+	size, err := p.scan.size(p.later)
+	if err != nil || !p.view.HasRoom(size) {
+		return err
+	}
+	if err := p.later.FetchAll(); err != nil {
+		return err
+	}
+	return p.begin()
 }
 
 // read returns a stored change and the table key that it applies to, valid until the next call.
 func (p *Versioned) read(slot statestore.Slot) (change, []byte) {
 	p.key = p.later.Key(p.key[:0], slot)
-	key := p.key
-	word := func(i int) uint64 { return binary.BigEndian.Uint64(key[8*i:]) }
-	return change{time: columnar.FromOrderedInt64(word(0)), origin: word(1), offset: word(2), slot: slot}, key[changeOrder:]
+	return decodeChange(p.key, slot), p.key[changeOrder:]
 }
 
-// index adds a change to its key's version list and to the queue.
-func (p *Versioned) index(c change, key []byte) {
-	h := p.by[string(key)]
-	switch n := len(p.spare); {
-	case h != nil:
-	case n > 0:
-		h, p.spare = p.spare[n-1], p.spare[:n-1]
-		p.by[string(key)] = h
-	default:
-		h = &history{}
-		p.by[string(key)] = h
-	}
-	if h.Len() == 0 || h.lastRead.slot != 0 && c.offset > h.lastRead.offset {
-		h.lastRead = c
-	}
-	h.Add(c)
-	p.queue.push(c)
-}
-
-// unindex removes c, the oldest change of its key, from the key's version list.
-func (p *Versioned) unindex(c change, key []byte) {
-	h := p.by[string(key)]
-	if h.DropFirst(change.compare); h.lastRead == c {
-		h.lastRead.slot = 0
-	}
-	if h.Len() > 0 {
-		return
-	}
-	delete(p.by, string(key))
-	if len(p.spare) < maxSpareHistories {
-		p.spare = append(p.spare, h)
-	}
+// row returns the row of a pending change, unless it is a delete.
+func (p *Versioned) row(slot statestore.Slot) ([]byte, bool) {
+	return p.later.Blob(slot, 0), p.later.Words()[slot] == holdsRow
 }
 
 // Apply applies a batch of changes, and reports those that fail to out.
 func (p *Versioned) Apply(b *columnar.Batch, out operators.Output) error {
-	p.begin()
+	if err := p.begin(); err != nil {
+		return err
+	}
 	p.now, p.ahead = p.now[:0], p.ahead[:0]
 	for i := range b.Selected() {
 		if b.EventTime[i] < p.horizon {
@@ -156,167 +159,190 @@ func (p *Versioned) Apply(b *columnar.Batch, out operators.Output) error {
 	if len(p.ahead) == 0 {
 		return nil
 	}
-	return p.keep(b.Select(p.ahead), out)
+	b = b.Select(p.ahead)
+	if len(b.Unchanged) > 0 {
+		if err := p.locateReplaced(b); err != nil {
+			return err
+		}
+	}
+	if err := p.keep(b, out); err != nil {
+		return err
+	}
+	if !p.indexed {
+		p.index.clear(p.view)
+	}
+	return p.index.account(p.view)
 }
 
-// keep stores changes after the horizon.
+// locateReplaced prepares replaced for the rows of b. If the pending changes are not indexed, it
+// indexes just those that it needs.
+func (p *Versioned) locateReplaced(b *columnar.Batch) error {
+	if err := p.beginLookups(); err != nil {
+		return err
+	}
+	if err := p.rows.Locate(b); err != nil || p.indexed {
+		return err
+	}
+	return p.scan.lastRead(p.later, b, func(slot statestore.Slot) { p.index.add(p.read(slot)) })
+}
+
+// replaced returns the row that the n-th change of the located batch replaces in the database.
+func (p *Versioned) replaced(n int, key []byte) ([]byte, bool) {
+	if slot := p.index.lastRead(key); slot != 0 {
+		return p.row(slot)
+	}
+	return p.rows.Row(n)
+}
+
+// keep stores the changes of b, which are those in p.ahead.
 func (p *Versioned) keep(b *columnar.Batch, out operators.Output) error {
-	p.keys.Reset()
 	origin := columnar.NewOrigin(b.Pos.Source, b.Pos.Partition).Rank()
-	var order [changeOrder]byte
+	changeAt := func(i int32, slot statestore.Slot) change {
+		return change{time: b.EventTime[i], origin: origin, offset: uint64(b.Pos.Offset[i]), slot: slot}
+	}
+	p.keys.Reset()
 	for _, i := range p.ahead {
-		binary.BigEndian.PutUint64(order[:], columnar.OrderedInt64(b.EventTime[i]))
-		binary.BigEndian.PutUint64(order[8:], origin)
-		binary.BigEndian.PutUint64(order[16:], uint64(b.Pos.Offset[i]))
-		p.keys.Add(b.Keys.Partition[i], order[:], b.Keys.Key(i))
+		order := changeAt(i, 0).order()
+		if p.keys.Add(b.Keys.Partition[i], order[:], b.Keys.Key(i)); bytes.Compare(order[:], p.scan.floor) < 0 {
+			p.scan.floor = nil
+		}
 	}
 	slots, err := p.keys.Upsert(p.later)
 	if err != nil {
 		return err
 	}
 	p.rows.values.Of(b, p.rows.others)
+	words, omits := p.later.Words(), len(b.Unchanged) > 0
 	for n, i := range p.ahead {
-		slot, row := slots[n], p.rows.values.Key(i)
-		kind := &p.later.Words()[slot]
-		if *kind = holdsRow; b.Back != nil && b.Back[i] {
-			*kind, row = isDeleted, nil
-		} else if len(b.Unchanged) > 0 {
-			previous, found := p.lastRead(b.Keys.Partition[i], b.Keys.Key(i))
+		slot, kind, row := slots[n], uint64(holdsRow), p.rows.values.Key(i)
+		if b.Back != nil && b.Back[i] {
+			kind, row = isDeleted, nil
+		} else if omits {
+			previous, found := p.replaced(n, b.Keys.Key(i))
 			if row, err = p.rows.omitted.complete(b, i, p.rows.others, row, previous, found); err != nil {
 				out.RowError(b, i, err)
-				if err := p.later.Remove(slot); err != nil {
-					return err
-				}
 				continue
 			}
 		}
+		if words[slot] == 0 && (p.indexed || omits) {
+			p.index.add(changeAt(i, slot), b.Keys.Key(i))
+		}
+		words[slot] = kind
 		if err := p.later.SetBlob(slot, 0, row); err != nil {
 			return err
 		}
-		p.index(change{time: b.EventTime[i], origin: origin, offset: uint64(b.Pos.Offset[i]), slot: slot}, b.Keys.Key(i))
+	}
+	return removeAll(p.later, slices.DeleteFunc(slots, func(s statestore.Slot) bool { return words[s] != 0 })) // those that failed
+}
+
+// Locate looks up the keys of a batch, for Row.
+func (p *Versioned) Locate(b *columnar.Batch) error {
+	if err := p.beginLookups(); err != nil {
+		return err
+	}
+	if err := p.rows.Locate(b); err != nil {
+		return err
+	}
+	sel := p.rows.sel
+	p.matches = append(p.matches[:0], make([]statestore.Slot, len(sel))...)
+	if !p.indexed {
+		return p.scan.validAt(p.later, b, sel, p.matches)
+	}
+	for n, i := range sel {
+		p.matches[n] = p.index.validAt(b.Keys.Key(i), b.EventTime[i])
 	}
 	return nil
-}
-
-// lastRead returns the row that a key's next change replaces in the database.
-func (p *Versioned) lastRead(partition int32, key []byte) ([]byte, bool) {
-	h := p.by[string(key)]
-	if h == nil {
-		at, _ := p.rows.rows.Find(partition, key)
-		return p.rows.row(at)
-	}
-	if h.lastRead.slot == 0 {
-		h.lastRead = slices.MaxFunc(h.Items(change.compare), func(a, b change) int { return cmp.Compare(a.offset, b.offset) })
-	}
-	slot := h.lastRead.slot
-	return p.later.Blob(slot, 0), p.later.Words()[slot] == holdsRow
-}
-
-// Locate looks up the keys of a batch, for Row. The batch must stay valid until then.
-func (p *Versioned) Locate(b *columnar.Batch) {
-	p.begin()
-	p.rows.Locate(b)
-	p.located = b
 }
 
 // Row returns the match of the n-th selected row of the located batch as of its event time,
 // without the key's columns.
 func (p *Versioned) Row(n int) ([]byte, bool) {
-	i := p.rows.sel[n]
-	h := p.by[string(p.located.Keys.Key(i))]
-	if h == nil {
-		return p.rows.Row(n)
+	if slot := p.matches[n]; slot != 0 {
+		return p.row(slot)
 	}
-	list := h.Items(change.compare)
-	valid, _ := slices.BinarySearchFunc(list, p.located.EventTime[i], func(c change, t int64) int {
-		if c.time <= t {
-			return -1
-		}
-		return 1
-	})
-	if valid == 0 {
-		return p.rows.Row(n)
-	}
-	slot := list[valid-1].slot
-	return p.later.Blob(slot, 0), p.later.Words()[slot] == holdsRow
+	return p.rows.Row(n)
 }
 
 // Advance promotes the changes before the new horizon, except at the end of input, which
-// may grow before the next run.
+// may grow before the next run. It can return operators.ErrUnfinished.
 func (p *Versioned) Advance(watermark int64) error {
 	to := verb.Cutoff(watermark, p.lateness)
-	if to <= p.horizon || to == columnar.MaxTime {
+	if to < p.horizon || to == columnar.MaxTime {
 		return nil
 	}
-	p.horizon = to
-	p.begin()
-	for len(p.queue) > 0 && p.queue[0].time < p.horizon {
-		if err := p.promote(p.queue.pop()); err != nil {
-			return err
-		}
+	if err := p.begin(); err != nil {
+		return err
 	}
+	promoteBefore := p.promoteScanned
+	if p.indexed {
+		promoteBefore = p.promoteIndexed
+	}
+	if err := promoteBefore(to); err != nil {
+		return err
+	}
+	p.horizon = to // only now, so that no change overtakes an older one that is still pending
 	return p.rows.Watermark(p.horizon, nil)
 }
 
-// promote makes a key's oldest change its latest row. All future changes are later, so a
-// delete needs no tombstone.
-func (p *Versioned) promote(c change) error {
-	_, key := p.read(c.slot)
-	partition := p.later.Partition(c.slot)
-	p.unindex(c, key)
-	l := p.rows
-	if p.later.Words()[c.slot] == isDeleted {
-		if at, ok := l.rows.Find(partition, key); ok {
-			if err := l.rows.Remove(at); err != nil {
-				return err
-			}
+// promoteIndexed promotes the changes before t, while they are indexed.
+func (p *Versioned) promoteIndexed(t int64) error {
+	for {
+		p.due = p.due[:0]
+		c, more := p.index.oldest(t)
+		for ; more && len(p.due) < pageRows; c, more = p.index.oldest(t) {
+			_, key := p.read(c.slot)
+			p.index.removeOldest(key)
+			p.due = append(p.due, c.slot)
 		}
-		return p.later.Remove(c.slot)
+		if err := cmp.Or(p.index.account(p.view), p.promote(p.due)); err != nil || !more {
+			return err
+		}
+		if p.view.EpochFull() {
+			return operators.ErrUnfinished
+		}
 	}
-	slot, err := p.keys.UpsertOne(l.rows, partition, key)
+}
+
+// promoteScanned promotes the changes before t, while they are not indexed.
+func (p *Versioned) promoteScanned(t int64) (err error) {
+	c := p.scan.open(p.later, timeKey(t), 0)
+	for c.Next() {
+		if p.due, err = upsertFrom(p.later, c.Page, c.Slots, p.due); err != nil {
+			return err
+		}
+		if err := p.promote(p.due); err != nil {
+			return err
+		}
+		if p.view.EpochFull() {
+			return operators.ErrUnfinished
+		}
+	}
+	return c.Err()
+}
+
+// promote makes the oldest changes, which are in order, the latest rows of their keys. All future
+// changes are later, so a delete needs no tombstone.
+func (p *Versioned) promote(changes []statestore.Slot) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	p.keys.Reset()
+	for _, slot := range changes {
+		_, key := p.read(slot)
+		p.keys.Add(p.later.Partition(slot), key, nil)
+	}
+	p.scan.floor = slices.Clone(p.key[:changeOrder])
+	l := p.rows
+	rows, err := p.keys.Upsert(l.rows)
 	if err != nil {
 		return err
 	}
-	next := latestRow{words: [latestWords]uint64{holdsRow, columnar.OrderedInt64(c.time), c.origin, c.offset}, values: p.later.Blob(c.slot, 0)}
-	if err := l.offer(slot, &next); err != nil {
-		return err
-	}
-	return p.later.Remove(c.slot)
-}
-
-// changeQueue is a min-heap of changes.
-type changeQueue []change
-
-func (q *changeQueue) push(c change) {
-	*q = append(*q, c)
-	h := *q
-	for i := len(h) - 1; i > 0; {
-		up := (i - 1) / 2
-		if h[i].compare(h[up]) >= 0 {
-			return
+	for i, slot := range changes {
+		c, _ := p.read(slot)
+		next := latestRow{words: [latestWords]uint64{p.later.Words()[slot], columnar.OrderedInt64(c.time), c.origin, c.offset}, values: p.later.Blob(slot, 0)}
+		if err := cmp.Or(l.offer(rows[i], &next), p.later.Remove(slot)); err != nil {
+			return err
 		}
-		h[i], h[up] = h[up], h[i]
-		i = up
 	}
-}
-
-func (q *changeQueue) pop() change {
-	h := *q
-	first, last := h[0], len(h)-1
-	h[0] = h[last]
-	h = h[:last]
-	*q = h
-	for i := 0; ; {
-		least := i
-		for child := 2*i + 1; child <= 2*i+2 && child < len(h); child++ {
-			if h[child].compare(h[least]) < 0 {
-				least = child
-			}
-		}
-		if least == i {
-			return first
-		}
-		h[i], h[least] = h[least], h[i]
-		i = least
-	}
+	return removeAll(l.rows, slices.DeleteFunc(rows, func(s statestore.Slot) bool { return l.rows.Words()[s+latestKind] == holdsRow }))
 }

@@ -23,12 +23,11 @@ type tableRanker struct {
 
 	part        aggfunc.Input
 	key, ranked []byte
-	under       []statestore.Slot
 }
 
 func (r *tableRanker) open(v *statestore.View) (err error) {
 	r.all = aggfunc.NewMultiset(aggfunc.Location{Key: r.keyKinds})
-	r.elements, err = v.Tables(elementSpace, elementLayout)
+	r.elements, err = v.Paged(elementSpace, elementLayout)
 	return err
 }
 
@@ -94,17 +93,18 @@ func (r *tableRanker) settle() error {
 
 // rank stores a group's top rows in its state.
 func (r *tableRanker) rank(g *aggfunc.Groups, group statestore.Slot) error {
-	elements, limit := g.Elements[0], r.limit
-	r.key = g.Table.Key(r.key[:0], group)
-	n := len(r.key)
-	r.under, r.ranked = elements.LeastUnder(g.Table.Partition(group), r.key, limit, r.under[:0]), r.ranked[:0]
-	for _, e := range r.under {
-		r.key = elements.Key(r.key[:0], e)
-		_, values := splitElement(r.key[n:])
-		for rows := elements.Words()[e]; rows > 0 && limit > 0; rows-- {
+	left := r.limit
+	r.ranked = r.ranked[:0]
+	err := r.all.Each(g, group, r.limit, func(element []byte, rows uint64) bool {
+		_, values := splitElement(element)
+		for ; rows > 0 && left > 0; rows-- {
 			r.ranked = append(r.ranked, values...)
-			limit--
+			left--
 		}
+		return left > 0
+	})
+	if err != nil {
+		return err
 	}
 	return g.Table.SetBlob(group, rankedBlob, r.ranked)
 }

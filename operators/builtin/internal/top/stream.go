@@ -41,11 +41,14 @@ const minMergeBytes = 256 << 10
 
 // open moves the sort keys of state version 1 into the groups. It kept them as a table's elements.
 func (r *streamRanker) open(v *statestore.View) error {
-	tables, err := v.Tables(elementSpace, elementLayout)
+	tables, err := v.Paged(elementSpace, elementLayout)
 	if err != nil || tables.Lookup(0) == nil {
 		return err
 	}
 	elements, groups := tables.At(0), r.groups.At(0)
+	if err := elements.FetchAll(); err != nil { // that version held them all in memory
+		return err
+	}
 	var key []byte
 	var one statekey.Builder
 	for _, e := range elements.Slots(nil) {
@@ -68,7 +71,9 @@ func (r *streamRanker) open(v *statestore.View) error {
 func (r *streamRanker) add(b *columnar.Batch, sel []int32, order *columnar.Keys) error {
 	groups := r.groups.At(0)
 	r.slots, r.rows = slices.Grow(r.slots[:0], len(sel))[:len(sel)], r.rows[:0]
-	groups.FindAll((*statestore.Keys)(b.Keys), sel, r.slots)
+	if err := groups.Fetch((*statestore.Keys)(b.Keys), sel, r.slots); err != nil {
+		return err
+	}
 	words := groups.Words()
 	for j, i := range sel {
 		if s := r.slots[j]; s != 0 && int(uint32(words[s])) == r.limit {

@@ -89,7 +89,7 @@ func (l *topTable) Open(ctx *operators.Context) (err error) {
 	if err := l.traces.Open(ctx.State); err != nil {
 		return err
 	}
-	if l.groups, err = ctx.State.Tables(0, topTableLayout); err != nil {
+	if l.groups, err = ctx.State.Paged(0, topTableLayout); err != nil {
 		return err
 	}
 	return l.ranker.open(ctx.State)
@@ -171,11 +171,20 @@ func firstRow(list []byte, kinds []columnar.Kind) (row, rest []byte) {
 }
 
 // ScanTable implements operators.TableScanner.
-func (l *topTable) ScanTable(out operators.Output) error {
-	groups := l.groups.At(0)
+func (l *topTable) ScanTable(out operators.Output) error { return l.scan(table.AllKeys, out) }
+
+// scan emits the rows of the groups whose keys are in a span.
+func (l *topTable) scan(span statestore.Span, out operators.Output) error {
+	return table.EachPage(l.groups.At(0), span, func(page *statestore.Table, slots []statestore.Slot) error {
+		return l.emitRows(page, slots, out)
+	})
+}
+
+// emitRows emits the rows of the groups in slots of a page.
+func (l *topTable) emitRows(page *statestore.Table, slots []statestore.Slot, out operators.Output) error {
 	l.out.Trace = nil
-	for _, s := range groups.Slots(nil) {
-		if err := l.emit(nil, groups.Blob(s, rankedBlob), out); err != nil {
+	for _, s := range slots {
+		if err := l.emit(nil, page.Blob(s, rankedBlob), out); err != nil {
 			return err
 		}
 	}

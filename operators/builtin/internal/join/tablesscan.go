@@ -1,0 +1,71 @@
+package join
+
+import (
+	"bytes"
+	"cmp"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/statestore"
+)
+
+// ScanTable implements operators.TableScanner.
+func (j *tablesJoin) ScanTable(out operators.Output) error { return j.scan(table.AllKeys, out) }
+
+// scan emits the results whose `on` values are in a span, which must have no Limit. Both sides are
+// stored in the order of those values, so it merges them and keeps neither in memory.
+func (j *tablesJoin) scan(span statestore.Span, out operators.Output) error {
+	var many, single sideReader
+	many.open(j.tables[j.many].At(0), span)
+	single.open(j.tables[1-j.many].At(0), span)
+	j.out.Trace = nil
+	for matched := false; many.row != nil || single.row != nil && j.full; {
+		if err := cmp.Or(many.Err(), single.Err()); err != nil {
+			return err
+		}
+		var err error
+		switch order := bytes.Compare(many.on, single.on); {
+		case many.row != nil && single.row != nil && order == 0:
+			err, matched = j.emit(nil, many.row, partner{is: single.row}, out), true
+			many.next()
+		case single.row == nil || many.row != nil && order < 0:
+			err = j.emit(nil, many.row, partner{}, out)
+			many.next()
+		case !matched:
+			err = j.emit(nil, nil, partner{is: single.row}, out)
+			single.next()
+		default:
+			matched = false
+			single.next()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := cmp.Or(many.Err(), single.Err()); err != nil {
+		return err
+	}
+	return j.out.Flush(out)
+}
+
+// sideReader reads the stored rows of one side in order.
+type sideReader struct {
+	statestore.Cursor
+	on, row []byte            // of the current row; row is nil after the last, or after an error
+	left    []statestore.Slot // the rest of the page
+}
+
+func (r *sideReader) open(t *statestore.Table, span statestore.Span) {
+	r.Open(t, span)
+	r.next()
+}
+
+func (r *sideReader) next() {
+	for r.row = nil; len(r.left) == 0; r.left = r.Slots {
+		if !r.Next() {
+			return
+		}
+	}
+	s := r.left[0]
+	r.on, r.row, r.left = r.Page.Key(r.on[:0], s)[:r.Page.Words()[s]], r.Page.Blob(s, 0), r.left[1:]
+}

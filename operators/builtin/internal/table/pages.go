@@ -1,0 +1,51 @@
+package table
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/statestore"
+)
+
+// AllKeys is the span of a whole table.
+var AllKeys = statestore.Span{Partition: statestore.AllPartitions}
+
+// EachPage calls fn with the rows of a span, some at a time, and reads none of them into t. fn must
+// not write to t. The rows of AllKeys come in any order, and those of other spans in key order.
+func EachPage(t *statestore.Table, span statestore.Span, fn func(page *statestore.Table, slots []statestore.Slot) error) error {
+	if !t.Partial() && span.Partition == statestore.AllPartitions && span.From == nil && span.To == nil && span.Limit == 0 {
+		// A cursor would leave t sorted, which slows every later insert.
+		for slots := range slices.Chunk(t.Slots(nil), pageRows) {
+			if err := fn(t, slots); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	var c statestore.Cursor
+	for c.Open(t, span); c.Next(); {
+		if err := fn(c.Page, c.Slots); err != nil {
+			return err
+		}
+	}
+	return c.Err()
+}
+
+// pageRows is the number of rows that are read or written together.
+const pageRows = 4096
+
+// upsertFrom upserts the keys in some slots of another table. Their slots in t overwrite dst.
+func upsertFrom(t, other *statestore.Table, theirs, dst []statestore.Slot) ([]statestore.Slot, error) {
+	dst = slices.Grow(dst[:0], len(theirs))[:len(theirs)]
+	return dst, t.UpsertFrom(other, theirs, dst)
+}
+
+// removeAll removes the rows in slots, which may repeat. It reorders slots.
+func removeAll(t *statestore.Table, slots []statestore.Slot) error {
+	slices.Sort(slots)
+	for _, s := range slices.Compact(slots) {
+		if err := t.Remove(s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
