@@ -66,6 +66,7 @@ var Layers = []Placement{
 	{"connectors/connectortest", 61},
 
 	{"dsl", 50},
+	{"operators/internal/held", 45},
 
 	// The contracts, and what they are made of. A format and an expression are part
 	// of what a pipeline file says, so the dsl stands above both.
@@ -74,7 +75,6 @@ var Layers = []Placement{
 	{"connectors/codec", 30},
 	{"operators/expr", 30},
 	{"operators/internal/aggfunc", 30},
-	{"operators/internal/held", 30},
 	{"operators/internal/statekey", 25},
 	{"operators/internal/unpack", 20},
 

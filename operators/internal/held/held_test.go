@@ -1,37 +1,46 @@
 package held
 
 import (
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/operatortest"
 	"github.com/millrace/millrace/statestore"
 )
 
-const testPartitions = 4
+const (
+	testPartitions = 4
+	ample          = 1 << 30 // a budget under which nothing spills
+)
 
 // row is a row of a fixture. Its offset is its id.
 type row struct{ key, id, at int64 }
 
-// fixture is the state of some tasks, which a restart restores from their changelog.
+// fixture is the state of some tasks, which a restart restores from their checkpoint.
 type fixture struct {
 	*testing.T
-	schema    *columnar.Schema
-	store     *statestore.Store
-	tasks     []*statestore.Task
-	changelog [testPartitions][][2][]byte
+	schema   *columnar.Schema
+	store    *statestore.Store
+	budget   *statestore.Budget
+	padding  []byte // the trace context of every row
+	peak     int64  // the most memory that was in use at the end of an epoch
+	resident int64  // and at the start of one
+	tasks    []*statestore.Task
 }
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{T: t, schema: operatortest.Schema(t, "key: int64, id: int64")}
+	f := &fixture{T: t, schema: operatortest.Schema(t, "key: int64, id: int64"), budget: statestore.NewBudget(ample)}
 	var err error
-	f.store, err = statestore.Open(statestore.Options{FS: vfs.Memory(), Dir: "/state", Logger: slog.New(slog.DiscardHandler),
+	f.store, err = statestore.Open(statestore.Options{FS: vfs.Memory(), Dir: "/state", Budget: f.budget, Logger: slog.New(slog.DiscardHandler),
 		Identity: statestore.Identity{Pipeline: "test", Partitions: testPartitions}})
 	f.must(err)
 	t.Cleanup(func() {
@@ -50,7 +59,13 @@ func (f *fixture) must(err error) {
 
 // restart replaces the tasks by n others, and returns their views.
 func (f *fixture) restart(n int32) (views []*statestore.View) {
+	at := map[int32]statestore.Position{}
+	for p := range int32(testPartitions) {
+		at[p] = statestore.Position{Time: time.Unix(0, 0)}
+	}
 	for _, task := range f.tasks {
+		task.Abort()
+		f.must(task.Checkpoint(at))
 		task.Release()
 	}
 	f.tasks = nil
@@ -62,24 +77,54 @@ func (f *fixture) restart(n int32) (views []*statestore.View) {
 		task, err := f.store.Task(partitions)
 		f.must(err)
 		f.must(task.Load())
-		for _, p := range partitions {
-			for _, record := range f.changelog[p] {
-				f.must(task.Restore(p, record[0], record[1]))
-			}
-		}
 		f.tasks, views = append(f.tasks, task), append(views, task.View("held"))
 	}
 	return views
 }
 
 func (f *fixture) commit() {
+	used, _ := f.budget.MemoryBytes()
+	f.peak = max(f.peak, used)
 	for _, task := range f.tasks {
-		f.must(task.Changes(func(p int32, key, value []byte) error {
-			f.changelog[p] = append(f.changelog[p], [2][]byte{slices.Clone(key), slices.Clone(value)})
-			return nil
-		}))
+		f.must(task.Changes(func(int32, []byte, []byte) error { return nil }))
 		task.Commit()
+		f.must(task.Evict())
 	}
+	used, _ = f.budget.MemoryBytes()
+	f.resident = max(f.resident, used)
+}
+
+// changeBudget now and then switches between no memory and plenty. One seed in three has plenty throughout.
+func (f *fixture) changeBudget(seed uint64, rng *rand.Rand) {
+	if seed%3 > 0 && rng.IntN(8) == 0 {
+		f.budget.SetLimit(ample * rng.Int64N(2))
+	}
+}
+
+// unfinished reports whether a step has left work.
+func (f *fixture) unfinished(err error) bool {
+	f.Helper()
+	if errors.Is(err, operators.ErrUnfinished) {
+		return true
+	}
+	f.must(err)
+	return false
+}
+
+// endEpoch flushes the tasks' buffers and commits.
+func endEpoch[T interface{ Flush() error }](f *fixture, tasks ...T) {
+	for _, task := range tasks {
+		f.must(task.Flush())
+	}
+	f.commit()
+}
+
+// rowsOf returns the rows of a dense batch.
+func rowsOf(b *columnar.Batch) (rows []row) {
+	for i, at := range b.EventTime {
+		rows = append(rows, row{columnar.Int64s(b.Cols[0])[i], columnar.Int64s(b.Cols[1])[i], at})
+	}
+	return rows
 }
 
 // batch returns those of the rows that belong to a task.
@@ -91,6 +136,12 @@ func (f *fixture) batch(task int, rows []row) *columnar.Batch {
 	typ := f.schema.Columns[0].Type
 	b := &columnar.Batch{Schema: f.schema, Cols: []arrow.Array{columnar.Integers(typ, keys), columnar.Integers(typ, ids)}, Rows: len(rows),
 		EventTime: times, Keys: &columnar.Keys{}, Pos: &columnar.Positions{Source: "in", Offset: ids}}
+	if f.padding != nil {
+		b.Traces = &columnar.Traces{}
+		for i := range rows {
+			b.Traces.Add(i, f.padding)
+		}
+	}
 	new(columnar.KeyEncoder).Encode(b, []int{0}, testPartitions, b.Keys)
 	b.Sel = slices.DeleteFunc(slices.Collect(b.Selected()), func(i int32) bool { return int(b.Keys.Partition[i])%len(f.tasks) != task })
 	return b

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"sort"
 
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
@@ -13,16 +12,39 @@ import (
 // Index buffers one input of an interval join, finds its rows by key and tracks which are unmatched.
 //
 // Rows are grouped into event-time panes. Each pane has an insert-only hash table and is
-// evicted as a whole; a lookup probes the few panes in range. All rows are both in memory
-// and in state, from which the hash tables are rebuilt.
+// evicted as a whole; a lookup probes the few panes in range. These rows are both in memory
+// and in state, as batches, from which the hash tables are rebuilt.
+//
+// Under memory pressure the Index spills: new rows go to keyedPanes, and the others follow a few
+// megabytes an epoch. Lookups read both. A restart reads only the batches.
 type Index struct {
 	state *store
 	outer bool // unmatched rows are tracked
 
 	timeline[*Pane]
 	dirtyBytes int   // approximate size of the rows not yet in state
-	reported   int64 // unmatched rows before this time have been reported
+	reported   int64 // the panes' unmatched rows before this time have been reported
 	rows       []int32
+
+	keyed    *keyedPanes
+	waiting  *spool // the keyed rows that had no match when they were stored, until they are due
+	spilling bool   // new rows go to keyed
+	fitted   int    // the size of the panes when spilling began
+	arrived  int    // the size of the rows that have gone to keyed in this epoch
+	piece    *Pane  // rows on their way to keyed, or out of waiting
+	chosen   []int32
+}
+
+// Reach is how far before and after a row its partners can be, in event time.
+type Reach struct{ Back, Ahead int64 }
+
+// span returns the range of the partners of some rows.
+func (r Reach) span(times []int64, rows []int32) (low, high int64) {
+	low, high = maxTime, minTime
+	for _, i := range rows {
+		low, high = min(low, times[i]), max(high, times[i])
+	}
+	return low - r.Back, high + r.Ahead
 }
 
 // OpenIndex restores an Index from the given state space. length is the approximate length of
@@ -32,48 +54,77 @@ func OpenIndex(v *statestore.View, space uint8, schema *columnar.Schema, key []i
 	if err != nil {
 		return nil, err
 	}
-	x := &Index{state: state, outer: outer, reported: columnar.MinTime}
+	x := &Index{state: state, outer: outer, reported: columnar.MinTime, piece: &Pane{Block: newBlock(schema)}}
 	x.unit, x.full = (length+second-1)/second*second, paneBytes
 	x.create = func(start int64) *Pane { return newIndexPane(schema, start) }
-	for _, start := range state.tables.Namespaces(nil) {
-		if start == marks {
+	codec, err := openRowCodec(state)
+	if err != nil {
+		return nil, err
+	}
+	if x.keyed, err = openKeyedPanes(state, codec, x.unit); err != nil {
+		return nil, err
+	}
+	if x.waiting, err = openSpool(state, codec); err != nil {
+		return nil, err
+	}
+	return x, x.load()
+}
+
+// reportedSpace is the namespace whose marks are the times up to which the panes' unmatched rows have
+// been reported.
+const reportedSpace = math.MinInt64
+
+// load rebuilds the panes.
+func (x *Index) load() error {
+	reported, err := x.state.marks(reportedSpace)
+	if err != nil {
+		return err
+	}
+	for _, start := range x.state.tables.Between(reportedSpace+1, math.MaxInt64, nil) {
+		p := x.create(start)
+		err := x.state.read(start, statestore.AllPartitions, p.Block, func(read *page) error {
+			p.batches = append(p.batches, read.batches...)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		if p.saved = p.Len(); p.saved == 0 {
+			x.drop(p)
 			continue
 		}
-		p := x.create(start)
-		if _, err := state.load(start, p.Block, nil); err != nil {
-			return nil, err
-		}
-		p.saved = p.Len()
 		p.cover(p.Times)
 		x.panes = append(x.panes, p)
-		x.index(p, func(partition int32) int64 { return state.marked(marks, partition) })
-		if err := state.chargeRestored(p.Block, p.overhead()); err != nil {
-			return nil, err
+		x.index(p, reported)
+		if err := x.state.chargeRestored(p.Block, p.overhead()); err != nil {
+			return err
+		}
+		// The budget may have been lowered. The rows must be in memory until they have moved, but if
+		// they used up the budget, they could not move.
+		if x.checkPressure(); x.spilling {
+			x.state.release(p.Block)
 		}
 	}
-	return x, nil
+	return nil
 }
 
-// marks is the namespace that stores, per state partition and under the empty key, the time
-// up to which unmatched rows have been reported.
-const marks = math.MinInt64
-
-// Panes returns all panes, ascending. The slice is valid until the next call.
+// Panes returns all panes in memory, ascending. The slice is valid until the next call.
 func (x *Index) Panes() []*Pane { return x.panes }
 
-// Near returns panes among which are all that have rows in [low, high]. There can be thousands of
-// others if one partition lags.
-func (x *Index) Near(low, high int64) []*Pane {
-	before := x.panes[:x.after(high)]
-	return before[sort.Search(len(before), func(i int) bool { return before[i].reach >= low }):]
-}
+// Near returns panes among which are all in memory that have rows in [low, high]. There can be
+// thousands of others if one partition lags.
+func (x *Index) Near(low, high int64) []*Pane { return x.near(low, high) }
 
 // Add inserts a batch and calls fn for each run of rows added to a pane, with the index of the first.
+// The pane may be valid only during the call.
 func (x *Index) Add(b *columnar.Batch, fn func(p *Pane, from int) error) error {
 	if b.EventTime == nil || b.Keys == nil {
 		return errors.New("a batch without event time or keys")
 	}
 	x.rows = slices.AppendSeq(x.rows[:0], b.Selected())
+	if x.checkPressure(); x.spilling {
+		return x.addKeyed(b, x.rows, fn)
+	}
 	for rows := x.rows; len(rows) > 0; {
 		t := b.EventTime[rows[0]]
 		if err := inRange(t); err != nil {
@@ -90,7 +141,7 @@ func (x *Index) Add(b *columnar.Batch, fn func(p *Pane, from int) error) error {
 		rows = rows[n:]
 	}
 	if x.dirtyBytes > maxDirtyBytes {
-		return x.Flush()
+		return x.save()
 	}
 	return nil
 }
@@ -107,81 +158,63 @@ func (x *Index) put(p *Pane, b *columnar.Batch, rows []int32) error {
 		return err
 	}
 	x.dirtyBytes += p.bytes() - p.size
-	x.index(p, func(int32) int64 { return columnar.MinTime })
+	x.index(p, nil)
 	return x.state.charge(p.Block, p.overhead())
 }
 
-// index makes a pane's new rows known. Those before since(partition) have been reported already.
-func (x *Index) index(p *Pane, since func(partition int32) int64) {
+// index makes a pane's new rows known. Those before the marks have been reported already.
+func (x *Index) index(p *Pane, reported marks) {
 	p.size = p.bytes()
 	p.link(x.state.key)
 	if x.outer {
-		p.wait(since)
+		p.wait(reported)
 	}
-	i, reach := x.after(p.start)-1, p.last
-	if i > 0 {
-		reach = max(reach, x.panes[i-1].reach)
-	}
-	for ; i < len(x.panes) && x.panes[i].reach < reach; i++ {
-		x.panes[i].reach = reach
-	}
-}
-
-// Unmatched calls fn with the unmatched rows before t, reporting each once.
-func (x *Index) Unmatched(t int64, fn func(p *Pane, rows []int32) error) error {
-	for _, p := range x.Near(x.reported, t) {
-		x.rows = p.appendUnmatched(x.rows[:0], x.reported, t)
-		for rows := range slices.Chunk(x.rows, batchRows) {
-			if err := fn(p, rows); err != nil {
-				return err
-			}
-		}
-	}
-	x.reported = max(x.reported, t)
-	return nil
+	x.extend(p)
 }
 
 // Evict drops the panes whose rows are all before t.
 func (x *Index) Evict(t int64) {
-	kept := x.after(t) // the panes that stay move up to this index
-	for _, p := range slices.Backward(x.panes[:kept]) {
-		if p.last >= t {
-			kept--
-			x.panes[kept] = p
-			continue
-		}
-		x.state.tables.Drop(p.start)
-		x.state.release(p.Block)
-	}
-	x.panes = dropFirst(x.panes, kept)
+	x.expire(t, x.drop)
+	x.keyed.evict(t)
+}
+
+func (x *Index) drop(p *Pane) {
+	x.state.tables.Drop(p.start)
+	x.state.release(p.Block)
 }
 
 // Flush writes the epoch's remaining rows to state. Call it before every epoch ends.
 func (x *Index) Flush() error {
+	if err := x.save(); err != nil {
+		return err
+	}
+	if err := x.saveReported(); err != nil {
+		return err
+	}
+	return x.spill()
+}
+
+// save writes the panes' new rows to state.
+func (x *Index) save() error {
 	x.dirtyBytes = 0
 	for _, p := range x.panes {
 		if p.saved == p.Len() {
 			continue
 		}
-		x.rows = x.rows[:0]
-		for i := p.saved; i < p.Len(); i++ {
-			x.rows = append(x.rows, int32(i))
-		}
-		if err := x.state.save(p.start, p.Block, x.rows); err != nil {
+		x.rows = appendRange(x.rows[:0], p.saved, p.Len())
+		batches, err := x.state.save(p.start, p.Block, x.rows)
+		if err != nil {
 			return err
 		}
-		p.saved = p.Len()
-	}
-	if !x.outer || x.reported == columnar.MinTime || x.reported == columnar.MaxTime {
-		return nil // nothing has been reported, or nothing remains
-	}
-	for _, partition := range x.state.view.Partitions() {
-		if x.state.marked(marks, partition) >= x.reported {
-			continue
-		}
-		if err := x.state.mark(marks, partition, x.reported); err != nil {
-			return err
-		}
+		p.saved, p.batches = p.Len(), append(p.batches, batches...)
 	}
 	return nil
+}
+
+// appendRange appends the numbers in [from, to).
+func appendRange(dst []int32, from, to int) []int32 {
+	for i := from; i < to; i++ {
+		dst = append(dst, int32(i))
+	}
+	return dst
 }

@@ -8,84 +8,146 @@ import (
 
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
 )
 
-// TestIndexAgainstModel looks each new row up among the rows so far, and has every row reported as
-// unmatched once and on time, while small panes end, are halved, overlap and are evicted.
+// TestIndexAgainstModel joins two inputs. Each pair is found once, and each row without a partner is
+// reported once and on time, while small panes end, are halved, overlap, spill and are evicted.
 func TestIndexAgainstModel(t *testing.T) {
-	for seed := range testseed.Fresh(testseed.Size(6, 300)) {
+	for seed := range testseed.Fresh(testseed.Size(4, 200)) {
 		f, rng := newFixture(t), rand.New(rand.NewPCG(seed, 0))
 		span := []int64{0, 2000, 3 * second, 60 * second}[rng.IntN(4)]
-		var tasks []*Index
-		var byKey [6][]row
-		waiting := map[int64]row{}
+		var tasks [][2]*Index
+		restart := func() {
+			endEpoch(f, bothSides(tasks)...)
+			tasks = nil
+			for _, v := range f.restart(1 + rng.Int32N(3)) {
+				sides := openSides(f, v, span)
+				for _, x := range sides {
+					x.full, x.keyed.full = 100<<(seed%12), 100<<(seed%7)
+				}
+				for _, p := range sides[0].Panes() {
+					matchInMemory(sides[1], p, 0, span, func(int64, int64) {})
+				}
+				tasks = append(tasks, sides)
+			}
+		}
+		var all [2][]row
+		lonely := map[int64]row{}
 		now, id := int64(-50*second), int64(0)
-		for step := range 50 {
-			if step == 0 || rng.IntN(12) == 0 {
-				for _, x := range tasks {
-					f.must(x.Flush())
-				}
-				f.commit()
-				tasks = nil
-				for _, v := range f.restart(1 + rng.Int32N(3)) {
-					x, err := OpenIndex(v, 0, f.schema, []int{0}, max(1, span/2), true)
-					f.must(err)
-					x.full, tasks = 100<<(seed%12), append(tasks, x)
-				}
+		for step := range testseed.Size(40, 60) {
+			if f.changeBudget(seed, rng); step == 0 || rng.IntN(12) == 0 {
+				restart()
 			}
-			rows := randomRows(rng, now, id)
+			input, rows, pairs := rng.IntN(2), randomRows(rng, now, id), map[[2]int64]int{}
 			for _, r := range rows {
-				waiting[r.id], byKey[r.key] = r, append(byKey[r.key], r)
+				lonely[r.id] = r
+				for _, other := range all[1-input] {
+					if other.key == r.key && other.at >= r.at-span && other.at <= r.at+span {
+						pairs[[2]int64{r.id, other.id}]++
+						delete(lonely, r.id)
+						delete(lonely, other.id)
+					}
+				}
 			}
-			id, now = id+int64(len(rows)), now+rng.Int64N(20*second)
-			for i, x := range tasks {
-				f.must(x.Add(f.batch(i, rows), func(p *Pane, from int) error {
-					found := partners(x, p, from, span)
-					for j := from; j < p.Len(); j++ {
-						var want []int64
-						for _, r := range byKey[p.Cols[0].I64[j]] {
-							if r.id <= p.Cols[1].I64[p.Len()-1] && r.at >= p.Times[j]-span && r.at <= p.Times[j]+span {
-								want = append(want, r.id)
+			all[input], id, now = append(all[input], rows...), id+int64(len(rows)), now+rng.Int64N(20*second)
+			for i, sides := range tasks {
+				f.must(join(sides, input, f.batch(i, rows), span, func(own, other int64) { pairs[[2]int64{own, other}]-- }))
+			}
+			for pair, missing := range pairs {
+				if missing != 0 {
+					t.Fatalf("seed %d: the pair %v is missing %d times", seed, pair, missing)
+				}
+			}
+			for more := true; more; {
+				more = false
+				for _, sides := range tasks {
+					more = f.unfinished(advance(sides, now, span, func(p *Pane, rows []int32) error {
+						for _, j := range rows {
+							if _, ok := lonely[p.Cols[1].I64[j]]; !ok || p.Times[j] >= now-span {
+								t.Fatalf("seed %d: the row of %d is reported at %d; lonely: %t", seed, p.Times[j], now, ok)
 							}
+							delete(lonely, p.Cols[1].I64[j])
 						}
-						if got := slices.Sorted(slices.Values(found[int32(j)])); !slices.Equal(got, want) {
-							t.Fatalf("seed %d: row %d finds %v, want %v", seed, p.Cols[1].I64[j], got, want)
-						}
-					}
-					return nil
-				}))
-				f.must(x.Unmatched(now, func(p *Pane, rows []int32) error {
-					for _, j := range rows {
-						if _, ok := waiting[p.Cols[1].I64[j]]; !ok || p.Times[j] >= now {
-							t.Fatalf("seed %d: the row of %d is reported at %d; waiting: %t", seed, p.Times[j], now, ok)
-						}
-						delete(waiting, p.Cols[1].I64[j])
-					}
-					return nil
-				}))
-				x.Evict(now - span)
-				if slices.ContainsFunc(x.Panes(), func(p *Pane) bool { return p.last < now-span }) {
+						return nil
+					})) || more
+				}
+				if more && rng.IntN(20) == 0 {
+					restart()
+				} else if more && rng.IntN(3) == 0 {
+					endEpoch(f, bothSides(tasks)...)
+				}
+			}
+			for _, x := range bothSides(tasks) {
+				if slices.ContainsFunc(x.Panes(), func(p *Pane) bool { return p.last < now-2*span }) ||
+					slices.ContainsFunc(x.keyed.panes, func(p *keyedPane) bool { return p.last < now-2*span }) {
 					t.Fatalf("seed %d: an expired pane stays", seed)
 				}
 			}
-			if slices.ContainsFunc(slices.Collect(maps.Values(waiting)), func(r row) bool { return r.at < now }) {
+			if slices.ContainsFunc(slices.Collect(maps.Values(lonely)), func(r row) bool { return r.at < now-span }) {
 				t.Fatalf("seed %d: a row is not reported at %d", seed, now)
+			}
+			if rng.IntN(2) == 0 {
+				endEpoch(f, bothSides(tasks)...)
 			}
 		}
 	}
 }
 
-// partners returns the ids of the rows within span of each row of p, from the given one on.
-func partners(x *Index, p *Pane, from int, span int64) map[int32][]int64 {
-	found := map[int32][]int64{}
+// openSides opens the inputs of a full outer join.
+func openSides(f *fixture, v *statestore.View, span int64) (sides [2]*Index) {
+	for i := range sides {
+		var err error
+		sides[i], err = OpenIndex(v, uint8(i), f.schema, []int{0}, max(1, span/2), true)
+		f.must(err)
+	}
+	return sides
+}
+
+func bothSides(tasks [][2]*Index) (all []*Index) {
+	for _, sides := range tasks {
+		all = append(all, sides[:]...)
+	}
+	return all
+}
+
+// join adds a batch to one input, and calls fn with the ids of each pair.
+func join(sides [2]*Index, input int, b *columnar.Batch, span int64, fn func(own, other int64)) error {
+	return sides[input].Add(b, func(p *Pane, from int) error {
+		matchInMemory(sides[1-input], p, from, span, fn)
+		return sides[1-input].FindSpilled(p, from, Reach{span, span}, func(q *Pane, owners []int32) error {
+			for i, row := range owners {
+				fn(p.Cols[1].I64[row], q.Cols[1].I64[i])
+			}
+			return nil
+		})
+	})
+}
+
+// matchInMemory calls fn with the ids of the rows of p, from the given one on, and of their partners in x.
+func matchInMemory(x *Index, p *Pane, from int, span int64, fn func(own, other int64)) {
 	for _, q := range x.Near(slices.Min(p.Times[from:])-span, slices.Max(p.Times[from:])+span) {
-		for _, row := range q.Candidates(nil, p, from, span, span) {
+		for _, row := range q.Candidates(nil, p, from, Reach{span, span}) {
 			for _, i := range q.Find(nil, p, row, p.Times[row]-span, p.Times[row]+span) {
-				found[row] = append(found[row], q.Cols[1].I64[i])
+				if fn(p.Cols[1].I64[row], q.Cols[1].I64[i]); x.outer {
+					p.Settled[row], q.Settled[i] = true, true
+				}
 			}
 		}
 	}
-	return found
+}
+
+// advance passes a watermark to both inputs.
+func advance(sides [2]*Index, now, span int64, fn func(p *Pane, rows []int32) error) error {
+	for i, x := range sides {
+		if err := x.Unmatched(now-span, sides[1-i], Reach{span, span}, fn); err != nil {
+			return err
+		}
+	}
+	for _, x := range sides {
+		x.Evict(now - 2*span)
+	}
+	return nil
 }
 
 // A lookup once walked all rows of its key in a second, and a quiet stream had a pane for each row.
@@ -96,7 +158,10 @@ func TestIndexCostFollowsRows(t *testing.T) {
 		x, err := OpenIndex(f.restart(1)[0], 0, f.schema, []int{0}, 1, false)
 		f.must(err)
 		for rows := range slices.Chunk(steadyRows(n, step), 500) {
-			f.must(x.Add(f.batch(0, rows), func(p *Pane, from int) error { partners(x, p, p.Len()-1, step); return nil }))
+			f.must(x.Add(f.batch(0, rows), func(p *Pane, from int) error {
+				matchInMemory(x, p, p.Len()-1, step, func(int64, int64) {})
+				return nil
+			}))
 		}
 		if len(x.Panes()) > n/1000 {
 			t.Errorf("%d rows, %d us apart, take %d panes", n, step, len(x.Panes()))
@@ -113,7 +178,10 @@ func TestIndexCostFollowsRows(t *testing.T) {
 func TestLonelyRowsOfALongPane(t *testing.T) {
 	const length, rows = 1_000_003 * second, 1000
 	rng := rand.New(rand.NewPCG(1, 0))
-	x := &Index{state: &store{}, outer: true, reported: columnar.MinTime}
+	f := newFixture(t)
+	sides := openSides(f, f.restart(1)[0], 0)
+	x := sides[0]
+	x.state.key = nil // the rows have no columns
 	p := newIndexPane(&columnar.Schema{}, 0)
 	x.panes = append(x.panes, p)
 	pending := make([]int, rows)
@@ -122,9 +190,9 @@ func TestLonelyRowsOfALongPane(t *testing.T) {
 		p.Times = append(p.Times, now+rng.Int64N(length-now))
 		p.Keys.Hash, p.Keys.Partition = append(p.Keys.Hash, 0), append(p.Keys.Partition, 0)
 		p.cover(p.Times[n:])
-		x.index(p, func(int32) int64 { return columnar.MinTime })
+		x.index(p, nil)
 		now = (n + 1) * length / rows
-		err := x.Unmatched(now, func(_ *Pane, outer []int32) error {
+		err := x.Unmatched(now, sides[1], Reach{}, func(_ *Pane, outer []int32) error {
 			for _, i := range outer {
 				pending[i]++
 			}

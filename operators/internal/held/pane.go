@@ -17,10 +17,13 @@ import (
 type Pane struct {
 	*Block
 	extent
-	Matched []bool // by row; only in an outer Index
+	// Settled is true for the rows that have matched, or were reported as unmatched. It is nil unless the
+	// Index is outer.
+	Settled []bool
 
-	saved int   // number of leading rows already in state
-	reach int64 // no row of this pane or an earlier one is later
+	saved   int           // number of leading rows already in state
+	batches []storedBatch // those that hold them
+	moved   []bool        // by row: it is in a keyed pane instead; nil until one is
 
 	heads      []int32 // hash buckets: the newest row + 1, or the complement of an index into busy
 	links      []link  // by row
@@ -44,12 +47,12 @@ type link struct {
 const maxPassed = 16
 
 func newIndexPane(schema *columnar.Schema, start int64) *Pane {
-	return &Pane{Block: newBlock(schema), extent: extent{start: start, last: start}, reach: columnar.MinTime}
+	return &Pane{Block: newBlock(schema), extent: newExtent(start)}
 }
 
 // overhead returns the memory used by the pane's lookup structures.
 func (p *Pane) overhead() int {
-	n := 4*(cap(p.heads)+p.busyRows) + 8*cap(p.links) + 32*cap(p.busy) + cap(p.Matched)
+	n := 4*(cap(p.heads)+p.busyRows) + 8*cap(p.links) + 32*cap(p.busy) + cap(p.Settled) + 24*cap(p.batches)
 	if p.waiting != nil {
 		n += 24*len(p.waiting) + 4*p.Len()
 	}
@@ -92,11 +95,11 @@ func (p *Pane) hasNull(columns []int, row int) bool {
 }
 
 // Candidates sets into to the rows of another pane, from the given one on, that may have a match
-// in p no more than back before or ahead after them. It also loads what Find will read for them: no
+// in p within their reach. It also loads what Find will read for them: no
 // branch depends on a load here, so the CPU waits for many at once.
-func (p *Pane) Candidates(into []int32, of *Pane, from int, back, ahead int64) []int32 {
+func (p *Pane) Candidates(into []int32, of *Pane, from int, r Reach) []int32 {
 	into = slices.Grow(into[:0], of.Len()-from)[:of.Len()-from]
-	n, low, high := 0, p.start-ahead, p.last+back
+	n, low, high := 0, p.start-r.Ahead, p.last+r.Back
 	for row := from; row < of.Len(); row++ {
 		if t := of.Times[row]; t >= low && t <= high {
 			into[n] = int32(row)
@@ -124,7 +127,7 @@ func (p *Pane) Find(dst []int32, of *Pane, row int32, low, high int64) []int32 {
 		switch i := j - 1; {
 		case p.links[i].tag != tag || p.Times[i] < low || p.Times[i] > high:
 			passed++
-		case bytes.Equal(p.Keys.Key(i), of.Keys.Key(row)):
+		case p.holds(i, of.Keys.Key(row)):
 			dst = append(dst, i)
 		}
 	}
@@ -133,6 +136,13 @@ func (p *Pane) Find(dst []int32, of *Pane, row int32, low, high int64) []int32 {
 	}
 	return dst
 }
+
+// holds reports whether a row has a key, and has not moved.
+func (p *Pane) holds(row int32, key []byte) bool {
+	return bytes.Equal(p.Keys.Key(row), key) && !p.hasMoved(row)
+}
+
+func (p *Pane) hasMoved(row int32) bool { return p.moved != nil && p.moved[row] }
 
 // makeBusy replaces a chain by a list.
 func (p *Pane) makeBusy(head *int32) {
@@ -153,24 +163,32 @@ func (p *Pane) search(dst []int32, bucket *SortedList[int32], key []byte, low, h
 		if times[i] > high {
 			break
 		}
-		if bytes.Equal(p.Keys.Key(i), key) {
+		if p.holds(i, key) {
 			dst = append(dst, i)
 		}
 	}
 	return dst
 }
 
-// wait queues the new rows as candidates for appendUnmatched, except those before since(partition).
-func (p *Pane) wait(since func(partition int32) int64) {
+// wait queues the new rows as candidates for appendUnmatched, except those before the marks.
+func (p *Pane) wait(reported marks) {
 	if p.Len() > 2*p.bucketed || (p.last-p.start)/p.width >= int64(len(p.waiting)) {
 		p.rebucket()
 	}
-	for i := len(p.Matched); i < p.Len(); i++ {
-		p.Matched = append(p.Matched, false)
-		if p.Times[i] >= since(p.Keys.Partition[i]) {
+	for i := len(p.Settled); i < p.Len(); i++ {
+		p.Settled = append(p.Settled, reported != nil && p.Times[i] < reported.of(p.Keys.Partition[i]))
+		if !p.Settled[i] {
 			p.enqueue(int32(i))
 		}
 	}
+}
+
+// unsettle sets Settled to false for all rows.
+func (p *Pane) unsettle() { p.Settled = append(p.Settled[:0], make([]bool, p.Len())...) }
+
+// unsettled removes the settled rows from a list.
+func (p *Pane) unsettled(rows []int32) []int32 {
+	return slices.DeleteFunc(rows, func(i int32) bool { return p.Settled[i] })
 }
 
 // rebucket spreads the waiting rows over buckets that cover twice the pane's length. A pane can
@@ -202,7 +220,7 @@ func (p *Pane) appendUnmatched(dst []int32, since, t int64) []int32 {
 			switch {
 			case p.Times[i] >= t:
 				rest = append(rest, i)
-			case !p.Matched[i]:
+			case !p.Settled[i] && !p.hasMoved(i):
 				dst = append(dst, i)
 			}
 		}

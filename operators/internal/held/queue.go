@@ -18,7 +18,10 @@ type Queue struct {
 	rows   *Rows
 	schema *columnar.Schema
 	timed  bool
-	next   int64 // sequence number
+
+	next     int64              // sequence number
+	saved    int64              // its value at the last Flush
+	numbered *statestore.Tables // holds it under the empty keys
 
 	cols                  []arrow.Array
 	numbers, times, early []int64
@@ -44,15 +47,30 @@ func OpenQueue(v *statestore.View, space uint8, schema *columnar.Schema, key []i
 		return nil, err
 	}
 	q := &Queue{rows: rows, schema: schema, timed: timed}
-	for _, p := range rows.panes { // any can have the last row
-		b := newBlock(stored)
-		if _, err := rows.state.load(p.start, b, nil); err != nil {
-			return nil, err
-		}
-		p.cover(b.Times)
-		q.next = max(q.next, p.last+queueStep)
+	if q.numbered, err = rows.state.family(progressSpace, statestore.Layout{Words: 1}); err != nil {
+		return nil, err
 	}
-	return q, nil
+	return q, q.findNext()
+}
+
+// findNext sets next above the numbers of all stored rows. It reads them only in state partitions that
+// have not recorded it, as earlier versions did not.
+func (q *Queue) findNext() error {
+	state, table, recorded := q.rows.state, q.numbered.Lookup(0), map[int32]bool{}
+	err := state.readEach(table, func(partition int32, slot statestore.Slot) {
+		q.next, recorded[partition] = max(q.next, int64(table.Words()[slot])), true
+	})
+	b := newBlock(state.schema)
+	for _, partition := range state.view.Partitions() {
+		for i := 0; i < len(q.rows.panes) && !recorded[partition] && err == nil; i++ {
+			err = state.read(q.rows.panes[i].start, partition, b, func(*page) error {
+				q.next = max(q.next, slices.Max(b.Times)+queueStep)
+				b.reset()
+				return nil
+			})
+		}
+	}
+	return err
 }
 
 // Add appends the rows of a batch.
@@ -78,10 +96,10 @@ func (q *Queue) column(times []int64, rows int) arrow.Array {
 	return columnar.Integers(queuedTime, times[:rows])
 }
 
-// Drain calls fn with all rows, like Rows.Release. The Queue accepts no rows afterwards.
+// Drain calls fn with all rows, like Rows.Release. Rows that are added between its steps come last.
 func (q *Queue) Drain(fn func(b *columnar.Batch) error) error {
 	n := len(q.schema.Columns)
-	return q.rows.Release(columnar.MaxTime, func(b *columnar.Batch) error {
+	err := q.rows.Release(q.next, func(b *columnar.Batch) error {
 		var sorted []int64
 		if q.timed {
 			sorted = b.EventTime
@@ -91,6 +109,11 @@ func (q *Queue) Drain(fn func(b *columnar.Batch) error) error {
 		c.EventTime, c.Before = timesOf(&q.times, b.Cols[n], sorted), timesOf(&q.early, b.Cols[n+1], nil)
 		return fn(&c)
 	})
+	if err == nil {
+		q.numbered.Drop(0)
+		q.saved = q.next
+	}
+	return err
 }
 
 // timesOf copies an added column into *buf, with nulls taken from otherwise, if it is not nil.
@@ -114,4 +137,17 @@ func timesOf(buf *[]int64, column arrow.Array, otherwise []int64) []int64 {
 }
 
 // Flush writes the epoch's rows to state. Call it before every epoch ends.
-func (q *Queue) Flush() error { return q.rows.Flush() }
+func (q *Queue) Flush() error {
+	if q.next > q.saved {
+		table := q.numbered.At(0)
+		slots, err := q.rows.state.emptyKeys().Upsert(table)
+		if err != nil {
+			return err
+		}
+		for _, slot := range slots {
+			table.Words()[slot] = uint64(q.next)
+		}
+		q.saved = q.next
+	}
+	return q.rows.Flush()
+}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -15,6 +14,10 @@ import (
 // A row that ranks below the last row of a full key is dropped without copying. A key's live rows
 // form a heap with the worst on top. Evicted rows stay until they are more than half of a window,
 // which is then compacted in memory and in state.
+//
+// Under memory pressure a window spills: it leaves memory, and its batches stay in state until it
+// closes. The top rows of all are among the top rows of the parts, so later rows are still ranked in
+// memory, a few at a time, and the winners go to keyedRanks.
 type Ranked struct {
 	state *store
 	limit int32 // rows per key
@@ -22,17 +25,24 @@ type Ranked struct {
 	order func(b *columnar.Batch) (*columnar.Keys, error)
 
 	windows    []*ranking // ascending
+	spilled    []int64    // ascending labels; of these windows, memory holds only rows that are not in state
 	spare      []*ranking // memory of dropped windows
 	spareBytes int
 	dirtyBytes int // approximate size of the rows not yet in state
 	rows       []int32
 	of         []int32 // parallel to rows: the key's index, negative for a new key
 
-	out    *Block // results that Release has not passed on yet
-	ranks  []int64
-	sorted []place
-	batch  columnar.Batch
-	pos    columnar.Positions
+	keyed    *keyedRanks
+	keyKinds []columnar.Kind
+	progress *statestore.Tables // see closing
+	cursor   statestore.Cursor
+
+	batchRows int    // that constant, except in tests
+	out       *Block // results that Release has not passed on yet
+	ranks     []int64
+	sorted    []place
+	batch     columnar.Batch
+	pos       columnar.Positions
 }
 
 // OpenRanked restores a Ranked from the given state space.
@@ -41,28 +51,65 @@ func OpenRanked(v *statestore.View, space uint8, schema *columnar.Schema, key []
 	if err != nil {
 		return nil, err
 	}
-	r := &Ranked{state: state, limit: int32(limit), order: order, out: newBlock(schema)}
+	r := &Ranked{state: state, limit: int32(limit), order: order, batchRows: batchRows, out: newBlock(schema)}
+	for _, c := range key {
+		r.keyKinds = append(r.keyKinds, schema.Columns[c].Type.Kind)
+	}
+	if r.progress, err = state.family(progressSpace, blobLayout); err != nil {
+		return nil, err
+	}
+	if r.keyed, err = openKeyedRanks(state, limit); err != nil {
+		return nil, err
+	}
+	r.spilled = r.keyed.keys.Namespaces(nil)
 	for _, label := range state.tables.Namespaces(nil) {
-		b := newBlock(schema)
-		if _, err := state.load(label, b, nil); err != nil {
-			return nil, err
-		}
-		w := newRanking(b, label)
-		if err := r.fill(w); err != nil {
-			return nil, err
-		}
-		w.saved = w.Len()
-		r.windows = append(r.windows, w)
-		if err := state.chargeRestored(w.Block, w.overhead()); err != nil {
+		if err := r.load(label); err != nil {
 			return nil, err
 		}
 	}
 	return r, nil
 }
 
+// load reads a window's batches into memory, or else counts it as spilled.
+func (r *Ranked) load(label int64) error {
+	if r.isSpilled(label) || r.state.view.Pressed() {
+		r.markSpilled(label)
+		return nil
+	}
+	w := newRanking(newBlock(r.state.schema), label)
+	if _, err := r.state.load(label, w.Block, nil); errors.Is(err, errTooLarge) {
+		r.state.release(w.Block)
+		r.markSpilled(label)
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if err := r.fill(w); err != nil {
+		return err
+	}
+	w.saved, r.windows = w.Len(), append(r.windows, w)
+	return r.state.chargeRestored(w.Block, w.overhead())
+}
+
+func (r *Ranked) isSpilled(label int64) bool {
+	_, found := slices.BinarySearch(r.spilled, label)
+	return found
+}
+
+func (r *Ranked) markSpilled(label int64) {
+	if i, found := slices.BinarySearch(r.spilled, label); !found {
+		r.spilled = slices.Insert(r.spilled, i, label)
+	}
+}
+
+// orderOf returns the sort keys of a block's rows.
+func (r *Ranked) orderOf(b *Block) (*columnar.Keys, error) {
+	return r.order(&columnar.Batch{Schema: r.state.schema, Cols: b.Arrays(nil), Rows: b.Len()})
+}
+
 // fill ranks the rows of a window's block.
 func (r *Ranked) fill(w *ranking) error {
-	order, err := r.order(&columnar.Batch{Schema: r.state.schema, Cols: w.Arrays(nil), Rows: w.Len()})
+	order, err := r.orderOf(w.Block)
 	if err != nil {
 		return err
 	}
@@ -97,6 +144,11 @@ const maxSpareBytes = 2 << 20
 // retire drops a window from state and keeps its memory.
 func (r *Ranked) retire(w *ranking) {
 	r.state.tables.Drop(w.label)
+	r.recycle(w)
+}
+
+// recycle keeps the memory of a window for another.
+func (r *Ranked) recycle(w *ranking) {
 	for len(r.spare) > 0 && r.spareBytes+w.charged > maxSpareBytes {
 		r.state.release(r.popSpare().Block)
 	}
@@ -142,71 +194,17 @@ func (r *Ranked) Add(label int64, b *columnar.Batch, rows []int32, order *column
 	return r.state.charge(w.Block, w.overhead())
 }
 
+// maxSpillBytes replaces maxDirtyBytes while a window is spilled. Rows take several times as much memory
+// in the keyed layout, and the engine must see that grow to end the epoch in time.
+const maxSpillBytes = 1 << 20
+
 // FlushIfFull flushes if too many rows are unwritten. It may call order, which invalidates
 // earlier sort keys.
 func (r *Ranked) FlushIfFull() error {
-	if r.dirtyBytes <= maxDirtyBytes {
+	if r.dirtyBytes <= maxSpillBytes || r.dirtyBytes <= maxDirtyBytes && len(r.spilled) == 0 {
 		return nil
 	}
 	return r.Flush()
-}
-
-// Release drops the windows that are due, earliest first. due also returns the event time of a
-// window's results. fn gets their rows, ordered by key and rank, with the 1-based ranks; both are
-// valid only during the call. A batch can span several windows.
-func (r *Ranked) Release(due func(label int64) (at int64, ok bool), fn func(b *columnar.Batch, ranks []int64) error) error {
-	for len(r.windows) > 0 {
-		w := r.windows[0]
-		at, ok := due(w.label)
-		if !ok {
-			break
-		}
-		if err := r.collect(w, at, fn); err != nil {
-			return err
-		}
-		r.windows = dropFirst(r.windows, 1)
-		r.retire(w)
-	}
-	return r.emit(fn)
-}
-
-// collect adds a window's live rows to the results, and emits each full batch.
-func (r *Ranked) collect(w *ranking, at int64, fn func(b *columnar.Batch, ranks []int64) error) error {
-	r.sorted, r.rows = w.sortKeys(r.sorted[:0]), r.rows[:0]
-	for n, k := range r.sorted {
-		places := w.worstFirst(&w.heaps[k.row], r)
-		for i, p := range slices.Backward(places) {
-			r.rows, r.ranks = append(r.rows, p.row), append(r.ranks, int64(len(places)-i))
-		}
-		if len(r.ranks) < batchRows && n < len(r.sorted)-1 {
-			continue
-		}
-		from := r.out.Len()
-		r.out.takeValues(w.Block, r.rows)
-		for i := range r.rows {
-			r.out.Times[from+i] = at
-		}
-		if r.rows = r.rows[:0]; len(r.ranks) >= batchRows || r.out.bytes() > paneBytes {
-			if err := r.emit(fn); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (r *Ranked) emit(fn func(b *columnar.Batch, ranks []int64) error) error {
-	out := r.out
-	if out.Len() == 0 {
-		return nil
-	}
-	r.rows = statekey.Iota(r.rows[:0], out.Len())
-	r.batch = columnar.Batch{Schema: r.state.schema, Cols: out.Arrays(r.batch.Cols), Rows: out.Len(), EventTime: out.Times,
-		Pos: out.positions(&r.pos, r.rows, r.state.origins), Traces: out.Traces.OrNil()}
-	err := fn(&r.batch, r.ranks)
-	out.reset()
-	r.rows, r.ranks = r.rows[:0], r.ranks[:0]
-	return err
 }
 
 // compactSlack is the number by which evicted rows may exceed live rows before compaction.
@@ -214,25 +212,58 @@ const compactSlack = 100
 
 // Flush writes the epoch's remaining rows to state. Call it before every epoch ends.
 func (r *Ranked) Flush() error {
-	r.dirtyBytes = 0
-	for i, w := range r.windows {
-		if w.Len() > 2*w.live+compactSlack {
-			fresh := r.empty(w.label)
-			fresh.take(w.Block, w.appendLive(r.rows[:0], 0))
-			if err := r.fill(fresh); err != nil {
-				return err
+	pressed, kept := r.state.view.Pressed(), r.windows[:0]
+	for _, w := range r.windows {
+		var err error
+		switch {
+		case r.isSpilled(w.label):
+			err = r.moveToKeyed(w)
+		case pressed:
+			err = r.save(w)
+			r.markSpilled(w.label)
+			r.recycle(w)
+		default:
+			if w, err = r.compact(w); err == nil {
+				kept, err = append(kept, w), r.save(w)
 			}
-			if err := r.state.charge(fresh.Block, fresh.overhead()); err != nil {
-				return err
-			}
-			r.retire(w)
-			r.windows[i], w = fresh, fresh
 		}
-		r.rows = w.appendLive(r.rows[:0], w.saved)
-		if err := r.state.save(w.label, w.Block, r.rows); err != nil {
+		if err != nil {
 			return err
 		}
-		w.saved = w.Len()
+	}
+	clear(r.windows[len(kept):])
+	r.windows, r.dirtyBytes = kept, 0
+	for pressed && len(r.spare) > 0 {
+		r.state.release(r.popSpare().Block)
 	}
 	return nil
+}
+
+// compact returns a window without its evicted rows, if they are many.
+func (r *Ranked) compact(w *ranking) (*ranking, error) {
+	if w.Len() <= 2*w.live+compactSlack {
+		return w, nil
+	}
+	fresh := r.empty(w.label)
+	fresh.take(w.Block, w.appendLive(r.rows[:0], 0))
+	if err := r.fill(fresh); err != nil {
+		return nil, err
+	}
+	err := r.state.charge(fresh.Block, fresh.overhead())
+	r.retire(w)
+	return fresh, err
+}
+
+// save writes a window's new rows to state, as batches.
+func (r *Ranked) save(w *ranking) error {
+	r.rows, w.saved = w.appendLive(r.rows[:0], w.saved), w.Len()
+	_, err := r.state.save(w.label, w.Block, r.rows)
+	return err
+}
+
+// moveToKeyed stores the rows that memory holds of a spilled window.
+func (r *Ranked) moveToKeyed(w *ranking) error {
+	defer r.recycle(w)
+	r.rows = w.appendLive(r.rows[:0], 0)
+	return r.keyed.add(w.label, w.Block, r.rows, &w.order)
 }

@@ -14,12 +14,7 @@ import (
 func TestLongRankings(t *testing.T) {
 	const limit, keys = 300, 3
 	f, rng := newFixture(t), rand.New(rand.NewPCG(testseed.Get(t), 0))
-	order := func(b *columnar.Batch) (*columnar.Keys, error) {
-		byID := &columnar.Keys{}
-		new(columnar.KeyEncoder).Encode(b, []int{1}, 1, byID)
-		return byID, nil
-	}
-	r, err := OpenRanked(f.restart(1)[0], 0, f.schema, []int{0}, limit, order)
+	r, err := OpenRanked(f.restart(1)[0], 0, f.schema, []int{0}, limit, orderByID)
 	f.must(err)
 	var all []row
 	for _, id := range rng.Perm(5000) {
@@ -27,7 +22,7 @@ func TestLongRankings(t *testing.T) {
 	}
 	for rows := range slices.Chunk(all, 100) {
 		b := f.batch(0, rows)
-		byID, _ := order(b)
+		byID, _ := orderByID(b)
 		f.must(r.Add(0, b, b.Sel, byID))
 		f.must(r.Flush())
 		w := r.windows[0]

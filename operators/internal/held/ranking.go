@@ -25,6 +25,8 @@ type ranking struct {
 	heaps  []rankHeap    // by key
 	places []place       // the memory of all heaps
 
+	unemitted []place // the keys, in order, that remain once the window has begun to close
+
 	prefetched uint64 // keeps the loads of prefetch from being optimized away
 }
 
@@ -44,7 +46,7 @@ func newRanking(b *Block, label int64) *ranking {
 // reset empties the window and keeps its memory.
 func (w *ranking) reset(label int64) {
 	w.Block.reset()
-	w.label, w.live, w.saved = label, 0, 0
+	w.label, w.live, w.saved, w.unemitted = label, 0, 0, nil
 	w.order.Off, w.order.Data, w.evicted = w.order.Off[:1], w.order.Data[:0], w.evicted[:0]
 	w.keys.Off, w.keys.Data, w.keys.Hash = w.keys.Off[:1], w.keys.Data[:0], w.keys.Hash[:0]
 	clear(w.heads)
@@ -84,6 +86,9 @@ func (w *ranking) find(hash uint64, key []byte) int32 {
 	}
 	return -1
 }
+
+// partitionOf returns the state partition of key k.
+func (w *ranking) partitionOf(k int32) int32 { return w.Keys.Partition[w.places[w.heaps[k].at].row] }
 
 // rank adds a row to its key, which is new if k is negative.
 func (w *ranking) rank(row, k int32, order []byte, r *Ranked) {

@@ -10,6 +10,10 @@
 // that remain at the end of an epoch are written to state, one batch per pane and state partition.
 // Panes beyond the first few megabytes are then dropped from memory and reloaded when due.
 //
+// Only rows that exceed memory get a key each: a pane that is too large to sort (see spool), and the
+// rows of an Index or a Ranked under memory pressure (see keyedPanes and keyedRanks). Methods that
+// release rows return operators.ErrUnfinished when the epoch is full, and continue in the next call.
+//
 // Invariants:
 //
 //  1. Rows are released by event time, then source, partition and offset. Where rows
@@ -19,13 +23,12 @@
 package held
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"math/bits"
 	"slices"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -33,13 +36,17 @@ import (
 type Rows struct {
 	schema *columnar.Schema
 	state  *store
+	// spool takes the rows of a pane that is too large, and those of other panes that fall between them.
+	spool *spool
 
 	timeline[*pane]
 	spare      []*cached
-	released   int64  // all rows before this time have been released
+	released   int64  // no pane has unreleased rows before this time
 	dirtyBytes int    // approximate size of the rows not yet in state
 	unmarked   []bool // by state partition: rows of the first pane were released since the last Flush
 
+	batch   int    // batchRows, except in tests
+	piece   *Block // rows on their way into or out of the spool
 	scratch []int32
 	order   []uint64
 	out     sorted
@@ -51,7 +58,10 @@ type pane struct {
 	rows *cached // nil: none are in memory
 	// stored is true if state has rows that are not in memory.
 	stored bool
-	// marked is the time up to which an earlier run has released the rows of some state partition.
+	// large is true if they have turned out not to fit.
+	large bool
+	// marked is the time up to which an earlier run has released the rows of some state partition, or
+	// MaxTime until that has been read.
 	marked int64
 }
 
@@ -75,19 +85,26 @@ func Open(v *statestore.View, space uint8, schema *columnar.Schema, key []int) (
 	if err != nil {
 		return nil, err
 	}
-	r := &Rows{schema: schema, state: state, released: columnar.MinTime, out: newSorted(schema)}
+	codec, err := openRowCodec(state)
+	if err != nil {
+		return nil, err
+	}
+	r := &Rows{schema: schema, state: state, released: columnar.MinTime, batch: batchRows, piece: newBlock(schema), out: newSorted(schema)}
 	r.timeline = timeline[*pane]{unit: second, full: paneBytes, create: newPane}
 	for _, start := range state.tables.Namespaces(nil) {
 		p := newPane(start)
-		p.stored = true
-		p.size, p.marked = state.describe(start)
+		p.stored, p.marked, p.size = true, columnar.MaxTime, paneBytes
+		if size, known := state.size(start); known {
+			p.size = size
+		}
 		r.panes = append(r.panes, p)
 	}
-	return r, nil
+	r.spool, err = openSpool(state, codec)
+	return r, err
 }
 
 func newPane(start int64) *pane {
-	return &pane{extent: extent{start: start, last: start}, marked: columnar.MinTime}
+	return &pane{extent: newExtent(start), marked: columnar.MinTime}
 }
 
 // Add buffers the rows of a batch.
@@ -114,13 +131,23 @@ func (r *Rows) distribute(times []int64, rows []int32, add func(into *Block, row
 			return fmt.Errorf("a row at %d us arrived behind the watermark, %d us; the upstream operator emits late rows", t, r.released)
 		}
 		p, end := r.at(t)
-		if t < p.marked {
-			if err := r.unmark(p); err != nil {
+		if p.marked == columnar.MaxTime {
+			m, err := r.state.marks(p.start)
+			if err != nil {
 				return err
 			}
+			p.marked = m.latest()
 		}
-		n := p.admit(times, rows, max(r.released, p.marked), end)
-		if err := r.put(p, rows[:n], add); err != nil {
+		var n int
+		var err error
+		if t < p.marked {
+			n = p.admit(times, rows, r.released, min(end, p.marked))
+			err = r.bypass(rows[:n], add)
+		} else {
+			n = p.admit(times, rows, max(r.released, p.marked), end)
+			err = r.put(p, rows[:n], add)
+		}
+		if err != nil {
 			return err
 		}
 		rows = rows[n:]
@@ -128,15 +155,14 @@ func (r *Rows) distribute(times []int64, rows []int32, add func(into *Block, row
 	return nil
 }
 
-// unmark rewrites a pane without its marks, which would hide a row that is earlier. Such rows
-// arrive if lateness was raised between runs.
-func (r *Rows) unmark(p *pane) error {
-	if err := r.load(p); err != nil {
+// bypass spools rows that the marks of their pane could hide. Such rows arrive if lateness was raised
+// between runs, or if a restart has combined tasks of which one was ahead.
+func (r *Rows) bypass(rows []int32, add func(into *Block, rows []int32) error) error {
+	r.piece.reset()
+	if err := add(r.piece, rows); err != nil {
 		return err
 	}
-	r.state.tables.Drop(p.start)
-	p.rows.dirty, p.marked = append(p.rows.dirty[:0], p.rows.pending...), columnar.MinTime
-	return nil
+	return r.spool.add(r.piece, statekey.Iota(nil, len(rows)))
 }
 
 func (r *Rows) put(p *pane, rows []int32, add func(into *Block, rows []int32) error) error {
@@ -170,7 +196,7 @@ const maxSpare = 4
 
 // free drops a pane's rows from memory.
 func (r *Rows) free(p *pane) {
-	if c := p.rows; len(r.spare) < maxSpare {
+	if c := p.rows; len(r.spare) < maxSpare && !r.state.view.Pressed() {
 		c.reset()
 		c.pending, c.dirty = c.pending[:0], c.dirty[:0]
 		r.spare = append(r.spare, c)
@@ -178,149 +204,6 @@ func (r *Rows) free(p *pane) {
 		r.state.release(c.Block)
 	}
 	p.rows = nil
-}
-
-// Release calls fn with all unreleased rows before t, in order. The batches are dense, have
-// keys and positions, and are valid only during the call.
-func (r *Rows) Release(t int64, fn func(b *columnar.Batch) error) error {
-	return r.ReleaseSome(t, nil, fn)
-}
-
-// ReleaseSome is like Release with a filter. choose sees only keys and event times and
-// returns the rows to pass to fn; the rest are dropped without copying their columns.
-func (r *Rows) ReleaseSome(t int64, choose func(b *columnar.Batch) ([]int32, error), fn func(b *columnar.Batch) error) error {
-	for len(r.panes) > 0 && r.panes[0].start < t {
-		p, end := r.panes[0], t
-		if len(r.panes) > 1 {
-			end = min(t, r.panes[1].start)
-		}
-		if err := r.load(p); err != nil {
-			return err
-		}
-		rows := r.due(p.rows, end)
-		partly := end == t && len(p.rows.pending) > 0
-		if partly {
-			r.noteReleased(p, rows)
-		}
-		if err := r.emit(p.rows.Block, rows, choose, fn); err != nil {
-			return err
-		}
-		if partly {
-			break
-		}
-		if err := r.dropFirst(); err != nil {
-			return err
-		}
-	}
-	r.released = max(r.released, t)
-	return nil
-}
-
-// due removes the rows before t from the pending ones, and returns them in order.
-func (r *Rows) due(c *cached, t int64) []int32 {
-	rows, rest := r.scratch[:0], c.pending[:0]
-	low, high := columnar.MaxTime, columnar.MinTime
-	for _, i := range c.pending {
-		if at := c.Times[i]; at < t {
-			rows, low, high = append(rows, i), min(low, at), max(high, at)
-		} else {
-			rest = append(rest, i)
-		}
-	}
-	r.scratch, c.pending = rows, rest
-	// Plain numbers sort much faster, so time and row share one, unless the rows span years.
-	if shift := bits.Len(uint(c.Len())); bits.Len64(uint64(high-low))+shift <= 64 {
-		r.order = r.order[:0]
-		for _, i := range rows {
-			r.order = append(r.order, uint64(c.Times[i]-low)<<shift|uint64(i))
-		}
-		slices.Sort(r.order)
-		for j, o := range r.order {
-			rows[j] = int32(o & (1<<shift - 1))
-		}
-	} else {
-		slices.SortFunc(rows, func(i, j int32) int { return cmp.Compare(c.Times[i], c.Times[j]) })
-	}
-	r.breakTies(c.Block, rows)
-	return rows
-}
-
-// noteReleased notes the state partitions whose progress Flush must record.
-func (r *Rows) noteReleased(p *pane, rows []int32) {
-	if r.state.tables.Lookup(p.start) == nil {
-		return
-	}
-	for _, i := range rows {
-		partition := p.rows.Keys.Partition[i]
-		for int(partition) >= len(r.unmarked) {
-			r.unmarked = append(r.unmarked, false)
-		}
-		r.unmarked[partition] = true
-	}
-}
-
-// dropFirst removes the first pane. Its pending rows move to the later panes, which they overlap.
-func (r *Rows) dropFirst() error {
-	p := r.panes[0]
-	r.panes = dropFirst(r.panes, 1)
-	r.state.tables.Drop(p.start)
-	clear(r.unmarked)
-	defer r.free(p)
-	return r.distribute(p.rows.Times, r.due(p.rows, columnar.MaxTime), func(into *Block, rows []int32) error {
-		into.take(p.rows.Block, rows)
-		return into.check()
-	})
-}
-
-// emit passes rows of a block on in batches.
-func (r *Rows) emit(b *Block, rows []int32, choose func(b *columnar.Batch) ([]int32, error), fn func(b *columnar.Batch) error) error {
-	for batch := range slices.Chunk(rows, batchRows) {
-		if choose != nil {
-			chosen, err := choose(r.out.describe(b, batch))
-			if err != nil {
-				return err
-			}
-			if len(chosen) == 0 {
-				continue
-			}
-			for i, c := range chosen {
-				batch[i] = batch[c]
-			}
-			batch = batch[:len(chosen)]
-		}
-		if err := fn(r.out.take(b, batch, r.state.origins)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// breakTies orders the rows of each event time.
-func (r *Rows) breakTies(b *Block, rows []int32) {
-	for from := 0; from < len(rows); {
-		to := from + 1
-		for to < len(rows) && b.Times[rows[to]] == b.Times[rows[from]] {
-			to++
-		}
-		if to-from > 1 {
-			slices.SortFunc(rows[from:to], func(i, j int32) int { return b.compare(r.state.origins, i, j) })
-		}
-		from = to
-	}
-}
-
-// load reads a pane's stored rows into memory, if it has any.
-func (r *Rows) load(p *pane) (err error) {
-	c := r.cache(p)
-	if !p.stored {
-		return nil
-	}
-	if c.pending, err = r.state.load(p.start, c.Block, c.pending); err != nil {
-		return err
-	}
-	p.stored = false
-	p.cover(c.Times)
-	return r.state.chargeRestored(c.Block, 0)
 }
 
 // Flush writes the epoch's remaining rows to state. Call it before every epoch ends.
@@ -334,31 +217,32 @@ func (r *Rows) Flush() error {
 	}
 	clear(r.unmarked)
 	r.dirtyBytes = 0
-	kept := 0
+	kept, pressed := 0, r.state.view.Pressed()
 	for i, p := range r.panes {
 		if p.rows == nil {
 			continue
 		}
-		if err := r.state.save(p.start, p.rows.Block, r.unsaved(p.rows)); err != nil {
+		if err := r.save(p); err != nil {
 			return err
 		}
-		p.rows.dirty = p.rows.dirty[:0]
-		if kept += p.rows.bytes(); p.stored || i > 0 && kept > maxCachedBytes {
+		if kept += p.rows.bytes(); p.stored || pressed || i > 0 && kept > maxCachedBytes {
 			r.free(p)
 			p.stored = true
 		}
 	}
+	if pressed {
+		for _, c := range r.spare {
+			r.state.release(c.Block)
+		}
+		r.spare = nil
+	}
 	return nil
 }
 
-// unsaved returns the rows that are neither in state nor released.
-func (r *Rows) unsaved(c *cached) []int32 {
-	rows := r.scratch[:0]
-	for _, i := range c.dirty {
-		if c.Times[i] >= r.released {
-			rows = append(rows, i)
-		}
-	}
-	r.scratch = rows
-	return rows
+// save writes a pane's rows that are neither in state nor released.
+func (r *Rows) save(p *pane) error {
+	c := p.rows
+	_, err := r.state.save(p.start, c.Block, slices.DeleteFunc(c.dirty, func(i int32) bool { return c.Times[i] < r.released }))
+	c.dirty = c.dirty[:0]
+	return err
 }

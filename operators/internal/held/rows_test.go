@@ -11,54 +11,65 @@ import (
 )
 
 // TestRowsAgainstModel releases every row once, on time and in order, while small panes end, are
-// halved and overlap. A restart regroups the partitions and sets the watermark back.
+// halved, overlap and spill. A restart regroups the partitions, and sets the watermark back unless it
+// falls between steps.
 func TestRowsAgainstModel(t *testing.T) {
-	for seed := range testseed.Fresh(testseed.Size(8, 300)) {
+	for seed := range testseed.Fresh(testseed.Size(4, 200)) {
 		f, rng := newFixture(t), rand.New(rand.NewPCG(seed, 0))
 		var tasks []*Rows
+		restart := func() {
+			endEpoch(f, tasks...)
+			tasks = nil
+			for _, v := range f.restart(1 + rng.Int32N(3)) {
+				r, err := Open(v, 0, f.schema, []int{0})
+				f.must(err)
+				r.full, r.batch, tasks = 100<<(seed%6), 1+rng.IntN(100), append(tasks, r)
+			}
+		}
 		waiting := map[int64]row{}
-		now, id := int64(-50*second), int64(0)
-		for step := range 100 {
-			if step == 0 || rng.IntN(12) == 0 {
-				for _, r := range tasks {
-					f.must(r.Flush())
-				}
-				f.commit()
-				tasks, now = nil, now-rng.Int64N(20*second)
-				for _, v := range f.restart(1 + rng.Int32N(3)) {
-					r, err := Open(v, 0, f.schema, []int{0})
-					f.must(err)
-					r.full, tasks = 100<<(seed%6), append(tasks, r)
-				}
+		now, id, steps := int64(-50*second), int64(0), testseed.Size(50, 100)
+		for step := range steps {
+			if f.changeBudget(seed, rng); step == 0 || rng.IntN(12) == 0 {
+				restart()
+				now -= rng.Int64N(20 * second)
 			}
 			rows := randomRows(rng, now, id)
 			for _, r := range rows {
 				waiting[r.id] = r
 			}
 			id, now = id+int64(len(rows)), now+rng.Int64N(10*second)
-			if step == 99 {
+			if step == steps-1 {
 				now = columnar.MaxTime
 			}
 			for i, r := range tasks {
 				f.must(r.Add(f.batch(i, rows)))
-				var got []row
-				f.must(r.Release(now, func(b *columnar.Batch) error {
-					for j, at := range b.EventTime {
-						got = append(got, row{columnar.Int64s(b.Cols[0])[j], columnar.Int64s(b.Cols[1])[j], at})
+			}
+			byKey := map[int64][]row{}
+			for more := true; more; {
+				more = false
+				for _, r := range tasks {
+					var got []row
+					more = f.unfinished(r.Release(now, func(b *columnar.Batch) error { got = append(got, rowsOf(b)...); return nil })) || more
+					if !slices.IsSortedFunc(got, compareRows) {
+						t.Fatalf("seed %d: out of order: %v", seed, got)
 					}
-					return nil
-				}))
-				if !slices.IsSortedFunc(got, func(a, b row) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.id, b.id)) }) {
-					t.Fatalf("seed %d: out of order: %v", seed, got)
-				}
-				for _, g := range got {
-					if have, ok := waiting[g.id]; !ok || have != g || g.at >= now {
-						t.Fatalf("seed %d: %v is released at %d; waiting: %t", seed, g, now, ok)
+					for _, g := range got {
+						if have, ok := waiting[g.id]; !ok || have != g || g.at >= now {
+							t.Fatalf("seed %d: %v is released at %d; waiting: %t", seed, g, now, ok)
+						}
+						delete(waiting, g.id)
+						byKey[g.key] = append(byKey[g.key], g)
 					}
-					delete(waiting, g.id)
 				}
-				if rng.IntN(3) == 0 {
-					f.must(r.Flush())
+				if more && rng.IntN(20) == 0 {
+					restart()
+				} else if rng.IntN(3) == 0 {
+					endEpoch(f, tasks...)
+				}
+			}
+			for _, got := range byKey {
+				if !slices.IsSortedFunc(got, compareRows) {
+					t.Fatalf("seed %d: out of order between steps: %v", seed, got)
 				}
 			}
 			for _, r := range waiting {
@@ -69,6 +80,8 @@ func TestRowsAgainstModel(t *testing.T) {
 		}
 	}
 }
+
+func compareRows(a, b row) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.id, b.id)) }
 
 // A backfill with one row a second once took 5 kB and an output batch for each row.
 func TestQuietRowsSharePanes(t *testing.T) {

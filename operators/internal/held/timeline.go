@@ -43,7 +43,10 @@ type extent struct {
 	start int64 // no row is earlier; names the pane in state
 	last  int64 // the time of the latest row
 	size  int   // of the rows, in bytes
+	reach int64 // no row of this pane or an earlier one is later; see extend
 }
+
+func newExtent(start int64) extent { return extent{start: start, last: start, reach: columnar.MinTime} }
 
 func (e *extent) bounds() *extent { return e }
 
@@ -88,6 +91,45 @@ func (l *timeline[P]) at(t int64) (p P, end int64) {
 // after returns the index of the first pane that starts after t.
 func (l *timeline[P]) after(t int64) int {
 	return sort.Search(len(l.panes), func(i int) bool { return l.panes[i].bounds().start > t })
+}
+
+// extend makes the times of a pane's new rows known to near.
+func (l *timeline[P]) extend(p P) {
+	i, reach := l.after(p.bounds().start)-1, p.bounds().last
+	if i > 0 {
+		reach = max(reach, l.panes[i-1].bounds().reach)
+	}
+	for ; i < len(l.panes) && l.panes[i].bounds().reach < reach; i++ {
+		l.panes[i].bounds().reach = reach
+	}
+}
+
+// near returns panes among which are all that have rows in [low, high].
+func (l *timeline[P]) near(low, high int64) []P {
+	before := l.panes[:l.after(high)]
+	return before[sort.Search(len(before), func(i int) bool { return before[i].bounds().reach >= low }):]
+}
+
+// expire removes the panes whose rows are all before t, and calls drop for each.
+func (l *timeline[P]) expire(t int64, drop func(p P)) {
+	kept := l.after(t) // the panes that stay move up to this index
+	for _, p := range slices.Backward(l.panes[:kept]) {
+		if p.bounds().last < t {
+			drop(p)
+			continue
+		}
+		kept--
+		l.panes[kept] = p
+	}
+	l.panes = dropFirst(l.panes, kept)
+}
+
+// bytes returns the size of all rows.
+func (l *timeline[P]) bytes() (size int) {
+	for _, p := range l.panes {
+		size += p.bounds().size
+	}
+	return size
 }
 
 // newStart decides whether a row at t needs a new pane at index i, and where that starts.

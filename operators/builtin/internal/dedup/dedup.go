@@ -56,7 +56,7 @@ func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 	plan := &operators.Plan{
 		Output: schema, PassesThrough: true, Columns: [][]string{key.Names}, Class: operators.Exact, Key: [][]string{key.Names}, Positions: true,
 		Timing:       verb.PointTiming(lateness, 0),
-		StateVersion: 2, OldestState: 1, StateLayout: fmt.Sprintf("dedup by {%s} within %s", key, c.Get("within").Duration),
+		StateVersion: 3, OldestState: 1, StateLayout: fmt.Sprintf("dedup by {%s} within %s", key, c.Get("within").Duration),
 		KeepsEventTime: true,
 		Keeps:          fmt.Sprintf("rows until the watermark is %s, and the keys of those that pass for %s", verb.PastText(lateness), spec.DurationText(verb.Duration(within))),
 		KeepsTraces:    true,

@@ -12,30 +12,30 @@ import (
 	"github.com/millrace/millrace/operators/internal/held"
 )
 
-// joinSide is one input of a join. For a row with event time t, matches lie between t-back
-// and t+ahead.
+// joinSide is one input of a join.
 type joinSide struct {
-	schema      *columnar.Schema
-	on          verb.Key
-	back, ahead int64
-	outer       bool // its unmatched rows are emitted too
-	pruner      *verb.Pruner
-	rows        *held.Index
+	schema *columnar.Schema
+	on     verb.Key
+	reach  held.Reach // where its rows find matches
+	outer  bool       // its unmatched rows are emitted too
+	pruner *verb.Pruner
+	rows   *held.Index
 }
 
 // retention returns how far the watermark must pass a row of an input before it can be evicted.
 func retention(sides [2]joinSide, input int) int64 {
-	far := sides[input].ahead
+	far := sides[input].reach.Ahead
 	if other := sides[1-input]; other.outer {
-		far += other.ahead
+		far += other.reach.Ahead
 	}
 	return far
 }
 
 // join runs an interval join. Its sides use state spaces 0 and 1.
 //
-// Whether an outer row has matched is not stored but recomputed after a restart. The other
-// side's rows are therefore retained as long as any row that they may have matched.
+// Whether an outer row has matched is not stored but recomputed, after a restart or
+// when it has spilled. The other side's rows are therefore retained as long as any row that they
+// may have matched.
 type join struct {
 	verb.NoHooks
 	sides    [2]joinSide
@@ -54,7 +54,7 @@ func (j *join) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("join: opened without state")
 	}
-	length := max(1, (j.sides[0].back+j.sides[0].ahead)/panesWithin)
+	length := max(1, (j.sides[0].reach.Back+j.sides[0].reach.Ahead)/panesWithin)
 	for i := range j.sides {
 		s := &j.sides[i]
 		if s.pruner, err = verb.NewPruner(s.schema, ctx.WantedOf(i), s.on.Names); err != nil {
@@ -77,24 +77,29 @@ func (j *join) Open(ctx *operators.Context) (err error) {
 }
 
 func (j *join) Process(input int, b *columnar.Batch, out operators.Output) error {
-	return j.sides[input].rows.Add(j.sides[input].pruner.Prune(b), func(p *held.Pane, from int) error { return j.match(input, p, from, out) })
+	return j.sides[input].rows.Add(j.sides[input].pruner.Prune(b), func(p *held.Pane, from int) error {
+		if err := j.match(input, p, from, out); err != nil {
+			return err
+		}
+		return j.matchSpilled(input, p, from, out)
+	})
 }
 
-// match finds the matches of a pane's rows, starting at from. If out is nil it only marks
-// them as matched.
+// match finds the matches of a pane's rows, starting at from, among the rows in memory. If out is nil
+// it only marks them as matched.
 func (j *join) match(input int, p *held.Pane, from int, out operators.Output) error {
-	s := &j.sides[input]
-	for _, q := range j.sides[1-input].rows.Near(slices.Min(p.Times[from:])-s.back, slices.Max(p.Times[from:])+s.ahead) {
-		j.candidates = q.Candidates(j.candidates, p, from, s.back, s.ahead)
+	r := j.sides[input].reach
+	for _, q := range j.sides[1-input].rows.Near(slices.Min(p.Times[from:])-r.Back, slices.Max(p.Times[from:])+r.Ahead) {
+		j.candidates = q.Candidates(j.candidates, p, from, r)
 		for _, row := range j.candidates {
 			t := p.Times[row]
-			j.partners = q.Find(j.partners[:0], p, row, t-s.back, t+s.ahead)
+			j.partners = q.Find(j.partners[:0], p, row, t-r.Back, t+r.Ahead)
 			for _, partner := range j.partners {
-				if p.Matched != nil {
-					p.Matched[row] = true
+				if p.Settled != nil {
+					p.Settled[row] = true
 				}
-				if q.Matched != nil {
-					q.Matched[partner] = true
+				if q.Settled != nil {
+					q.Settled[partner] = true
 				}
 				if out != nil {
 					j.out.add(input, row, partner)
@@ -113,11 +118,26 @@ func (j *join) match(input int, p *held.Pane, from int, out operators.Output) er
 	return nil
 }
 
+// matchSpilled is like match for the other rows.
+func (j *join) matchSpilled(input int, p *held.Pane, from int, out operators.Output) error {
+	return j.sides[1-input].rows.FindSpilled(p, from, j.sides[input].reach, func(q *held.Pane, owners []int32) error {
+		for partner, row := range owners {
+			if p.Settled != nil {
+				p.Settled[row] = true
+			}
+			j.out.add(input, row, int32(partner))
+		}
+		return j.out.emit(input, p, q, out)
+	})
+}
+
 func (j *join) Watermark(t int64, out operators.Output) error {
 	for i := range j.sides {
 		s := &j.sides[i]
 		if s.outer {
-			err := s.rows.Unmatched(verb.Cutoff(t, j.lateness+s.ahead), func(p *held.Pane, rows []int32) error { return j.out.emitUnmatched(i, p, rows, out) })
+			err := s.rows.Unmatched(verb.Cutoff(t, j.lateness+s.reach.Ahead), j.sides[1-i].rows, s.reach, func(p *held.Pane, rows []int32) error {
+				return j.out.emitUnmatched(i, p, rows, out)
+			})
 			if err != nil {
 				return err
 			}

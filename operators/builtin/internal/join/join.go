@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/held"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -80,11 +81,11 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	sides := [2]joinSide{{ahead: after, back: before, outer: kept[0]}, {ahead: before, back: after, outer: kept[1]}}
+	sides := [2]joinSide{{reach: held.Reach{Back: before, Ahead: after}, outer: kept[0]}, {reach: held.Reach{Back: after, Ahead: before}, outer: kept[1]}}
 	behind, keys := int64(0), [][]string{on[0].Names, on[1].Names}
 	for i := range sides {
 		if kept[i] {
-			behind = max(behind, sides[i].ahead)
+			behind = max(behind, sides[i].reach.Ahead)
 		}
 		sides[i].schema, sides[i].on = in.Inputs[i], on[i]
 	}
@@ -99,7 +100,7 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	return &operators.Plan{
 		Output: shape.schema, Columns: keys, Through: through, Class: operators.Exact, Key: keys, Timing: verb.PointTiming(lateness, behind),
-		StateVersion: 2, OldestState: 1,
+		StateVersion: 3, OldestState: 1,
 		StateLayout:    fmt.Sprintf("join {%s} {%s} on %s before and %s after, keep %s", on[0], on[1], verb.Duration(before), verb.Duration(after), keep),
 		KeepsEventTime: true,
 		Keeps: fmt.Sprintf("left rows until the watermark is %s, right rows until it is %s",

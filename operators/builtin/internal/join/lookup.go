@@ -50,8 +50,9 @@ func (j *lookupJoin) Process(input int, b *columnar.Batch, out operators.Output)
 
 // TableLoaded implements operators.TableLoader.
 func (j *lookupJoin) TableLoaded(out operators.Output) error {
-	j.loaded = true
-	return j.waiting.Drain(func(b *columnar.Batch) error { return j.join(b, out) })
+	err := j.waiting.Drain(func(b *columnar.Batch) error { return j.join(b, out) })
+	j.loaded = err == nil // between steps, new rows queue behind the others
+	return err
 }
 
 // Complete implements operators.Completer.

@@ -76,7 +76,7 @@ func planTop(in operators.PlanInput) (*operators.Plan, error) {
 	return &operators.Plan{
 		Output: output, Columns: [][]string{reads}, Through: verb.AllThrough(schema), Class: operators.Exact, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{by.Names}, Positions: true,
 		Timing:       &operators.Timing{FirstEnd: w.FirstEnd, Lateness: w.Lateness, Hold: w.Lateness},
-		StateVersion: 1, StateLayout: fmt.Sprintf("top %d by {%s} %s order %s", limit, by, w, strings.Join(order.texts, ", ")),
+		StateVersion: 2, OldestState: 1, StateLayout: fmt.Sprintf("top %d by {%s} %s order %s", limit, by, w, strings.Join(order.texts, ", ")),
 		KeepsEventTime: true,
 		Warnings:       window.Warnings(given),
 		Keeps:          fmt.Sprintf("up to %d rows of each key until their window is final", limit),
