@@ -68,3 +68,5 @@ func (j *lookupJoin) TableWatermark(t int64, out operators.Output) error {
 
 // FlushEpoch implements operators.EpochFlusher.
 func (j *lookupJoin) FlushEpoch(operators.Output) error { return j.waiting.Flush() }
+
+func (j *lookupJoin) Close() error { return j.rows.Close() }
