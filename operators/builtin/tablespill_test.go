@@ -25,9 +25,11 @@ func verbsOverTables() map[string]operatortest.Case {
 			Config: operatortest.Config{"on": operatortest.Config{"left": left, "right": "k"}, "keep": keep, "prefix": "r_"}}
 	}
 	return map[string]operatortest.Case{
-		"table":     {Spec: tableSpec, Config: operatortest.Config{"key": "id"}},
-		"re-keyed":  {Spec: tableSpec, Table: byID, Config: operatortest.Config{"key": "k", "order": "v"}},
-		"top":       {Spec: topSpec, Table: byID, Config: operatortest.Config{"rows": 3, "by": "k", "order": "v desc"}},
+		"table":    {Spec: tableSpec, Config: operatortest.Config{"key": "id"}},
+		"re-keyed": {Spec: tableSpec, Table: byID, Config: operatortest.Config{"key": "k", "order": "v"}},
+		"top":      {Spec: topSpec, Table: byID, Config: operatortest.Config{"rows": 3, "by": "k", "order": "v desc"}},
+		"totals": {Spec: aggregateSpec, Table: byID, Config: operatortest.Config{"by": "k", "compute": operatortest.Map{
+			{"low", "min(v)"}, {"best", "max_by(id, v)"}, {"kinds", "count_distinct(v)"}, {"middle", "median(v)"}}}},
 		"left join": join("k", "left"),
 		"full join": join("id", "full"),
 	}
@@ -110,6 +112,36 @@ func TestTablesAtAnyBudget(t *testing.T) {
 				checkRigRows(t, "the scan of spilled state", p.spilled.scan(), p.plain.out)
 			}
 		})
+	}
+}
+
+// TestPercentilesOfASpilledTable lets a group shrink through all sizes at which its histogram gets
+// finer, and compares it with an aggregate that never retracts.
+func TestPercentilesOfASpilledTable(t *testing.T) {
+	compute := operatortest.Map{{"a", "percentile(v, 0)"}, {"b", "median(v)"}, {"c", "p90(v)"}, {"d", "percentile(v, 100)"}}
+	c := operatortest.Case{Spec: aggregateSpec, Table: &operators.Table{Key: []string{"id"}}, Config: operatortest.Config{"compute": compute}}
+	rng, p := rand.New(rand.NewPCG(testseed.Get(t), 0)), newRigPair(t, c)
+	rows := make([]rigRow, testseed.Size(700, 2500))
+	for i := range rows {
+		rows[i].v = 1_000_000 + rng.Int64N(50_000)
+	}
+	p.epoch(rng, func(r *tableRig) { r.send(0, 0, rows) })
+	for len(rows) > 0 {
+		n := min(len(rows), 1+rng.IntN(testseed.Size(200, 60)))
+		for i := range n {
+			rows[i].back = true
+		}
+		p.epoch(rng, func(r *tableRig) { r.send(0, 0, rows[:n]) })
+		rows = rows[n:]
+		left := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "v: int64"), Config: c.Config}
+		for _, row := range rows {
+			left.Rows = append(left.Rows, operatortest.Row{Values: []any{row.v}})
+		}
+		want := rigOutput{}
+		for _, row := range operatortest.Run(t, left) {
+			want[row+" "] = 1
+		}
+		checkRigRows(t, fmt.Sprintf("with %d rows left", len(rows)), p.spilled.out, want)
 	}
 }
 

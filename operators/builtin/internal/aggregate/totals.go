@@ -131,7 +131,7 @@ func (t *totals) Open(ctx *operators.Context) error {
 	if err := t.compute.openTraces(ctx.State, &t.traces); err != nil {
 		return err
 	}
-	return t.state.open(ctx.State.Tables, rowSpace, t.compute)
+	return t.state.open(ctx.State.Paged, rowSpace, t.compute)
 }
 
 func (t *totals) Process(_ int, b *columnar.Batch, out operators.Output) error {
