@@ -289,21 +289,39 @@ func (t *Task) Stats() Stats {
 	return s
 }
 
-// Size returns Stats.Bytes and the number of keys that operators have stored. Unlike Stats.Keys,
-// that excludes timers and layout records. It does not allocate.
-func (t *Task) Size() (keys, bytes int64) {
+// Usage is the part of Stats that users see. Its keys are those that operators have stored, without
+// timers and layout records.
+type Usage struct {
+	Bytes, Keys, KeysOnDisk int64
+	Misses, Evicted         int64
+	Stalled                 time.Duration
+}
+
+// Usage returns the task's current usage. It does not allocate.
+func (t *Task) Usage() Usage {
+	u := Usage{Bytes: t.used.total(), Misses: t.misses, Evicted: t.evicted, Stalled: t.stalled}
 	for _, v := range t.views {
 		for space, tables := range v.spaces {
 			if space > spaceKV {
 				continue
 			}
 			for _, table := range tables.by {
-				keys += int64(table.Estimate())
+				u.Keys += int64(table.Estimate())
+				u.KeysOnDisk += int64(table.spill.away)
 			}
 		}
 	}
-	return keys, t.used.total()
+	return u
 }
+
+// Size returns Usage.Keys and Usage.Bytes.
+func (t *Task) Size() (keys, bytes int64) {
+	u := t.Usage()
+	return u.Keys, u.Bytes
+}
+
+// DiskBytes returns Store.DiskBytes, which covers all tasks of the store.
+func (t *Task) DiskBytes() int64 { return t.store.DiskBytes() }
 
 // Release returns the partitions to the store. It rolls back an open epoch and drops
 // state that was not checkpointed, which the changelog still holds.

@@ -20,6 +20,7 @@ import (
 type Generation struct {
 	splits  []*splitTask
 	tasks   []*task
+	meters  []*stateMeter
 	parties int // number of splits and tasks that answer a barrier
 
 	build  *Builder
@@ -58,6 +59,9 @@ func Build(ctx context.Context, env Env, splits map[*dsl.Node][]Split) (*Generat
 	env.Progress.DiscardResults()
 	for n, gauges := range g.build.watermarks {
 		env.Progress.Node(n).Watermarks.Store(&gauges)
+	}
+	for n, st := range g.build.stages {
+		g.meters = append(g.meters, newStateMeter(env.Progress.Node(n), st.tasks))
 	}
 	g.MeasureState()
 	return g, nil
@@ -130,6 +134,9 @@ func (g *Generation) Stop() error {
 	for _, t := range g.tasks {
 		t.finalizeState()
 	}
+	for _, m := range g.meters {
+		m.count() // an aborted epoch has read the disk too
+	}
 	return g.build.Close()
 }
 
@@ -174,15 +181,8 @@ func (g *Generation) HasRows() bool {
 
 // MeasureState records the size of each operator's state. Tasks must be paused.
 func (g *Generation) MeasureState() {
-	for n, st := range g.build.stages {
-		var keys, bytes int64
-		for _, t := range st.tasks {
-			k, b := t.state.Size()
-			keys, bytes = keys+k, bytes+b
-		}
-		stats := g.build.env.Progress.Node(n)
-		stats.StateKeys.Store(keys)
-		stats.StateBytes.Store(bytes)
+	for _, m := range g.meters {
+		m.measure()
 	}
 }
 

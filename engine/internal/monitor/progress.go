@@ -49,6 +49,10 @@ type Node struct {
 	Time                  stopwatch.Account
 	Watermarks            atomic.Pointer[[]*Gauge] // of the latest generation
 	StateBytes, StateKeys atomic.Int64
+
+	StateDiskBytes, StateKeysOnDisk atomic.Int64
+	StateMisses, StateEvictions     atomic.Int64
+	StateStalled                    atomic.Int64 // in nanoseconds
 }
 
 type rowErrorText struct{ at, cause string }

@@ -68,9 +68,17 @@ type NodeStats struct {
 	// Watermark is the least watermark that the node's tasks have passed on; zero if one has none.
 	Watermark time.Time
 	Lag       Lag // of a source
-	// StateBytes and StateKeys measure a keyed operator's state in memory after the last epoch. A
-	// key counts once for each window that holds it.
+	// StateBytes is the memory of a keyed operator's state after the last epoch. StateKeys counts its
+	// keys, in memory or not, once for each window that holds them.
 	StateBytes, StateKeys int64
+	// StateDiskBytes is the size of the state's files, which also hold checkpoints of what is in memory.
+	// StateKeysOnDisk is the part of StateKeys that is not in memory, and can be an estimate.
+	StateDiskBytes, StateKeysOnDisk int64
+	// StateMisses counts the keys and key ranges that the operator has looked for on disk, and
+	// StateEvictions the entries that have left memory. StateStalled is the time of those evictions,
+	// including waits for the disk, summed over tasks.
+	StateMisses, StateEvictions int64
+	StateStalled                time.Duration
 }
 
 // EdgeStats counts what a port has sent to each node that reads it.
@@ -135,6 +143,8 @@ func (st *Node) snapshot(n *dsl.Node) NodeStats {
 		Name: n.Name, Kind: n.Kind, In: st.In.Load(), Late: st.Late.Load(), Errors: st.Errors.Load(), Outdated: st.Outdated.Load(),
 		Tasks: tasks, Busy: times[stopwatch.Busy], Idle: times[stopwatch.Idle], Backpressured: times[stopwatch.Blocked],
 		StateBytes: st.StateBytes.Load(), StateKeys: st.StateKeys.Load(),
+		StateDiskBytes: st.StateDiskBytes.Load(), StateKeysOnDisk: st.StateKeysOnDisk.Load(),
+		StateMisses: st.StateMisses.Load(), StateEvictions: st.StateEvictions.Load(), StateStalled: time.Duration(st.StateStalled.Load()),
 	}
 	for _, port := range st.inputs {
 		s.BytesIn += port.bytes.Load()
