@@ -127,16 +127,16 @@ func (d *Distinct) Track(m TrackerMemory) Tracker {
 	return &TrailingDistinct{elementCounts: elementCounts{TrackerMemory: m}, staged: d}
 }
 
-// Lift finds the elements of a dense batch, whose rows are listed in rows.
-func (d *TrailingDistinct) Lift(b *columnar.Batch, arg arrow.Array, rows []int32) (err error) {
-	d.staged.stageAll(&Input{Keys: b.Keys, Rows: rows}, arg)
+// Lift finds the elements of p's rows.
+func (d *TrailingDistinct) Lift(p *Input, arg arrow.Array) (err error) {
+	d.staged.stageAll(p, arg)
 	d.slots, err = d.find(&d.staged.keys)
 	d.passed = 0
 	return err
 }
 
-// Next selects the element of the batch's next row, whose key is given. It returns the encoded value,
-// or nil for null.
+// Next selects the element of the next row, given its index among the lifted rows and its key. It
+// returns the encoded value, or nil for null.
 func (d *TrailingDistinct) Next(row int32, key []byte) []byte {
 	if d.next = 0; d.passed == len(d.slots) || d.staged.from[d.passed] != row {
 		return nil

@@ -1,6 +1,8 @@
 package aggregate
 
 import (
+	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/millrace/millrace/operators"
@@ -19,13 +21,21 @@ type earlySessions struct {
 	pairs    aggfunc.Merge
 	parts    []fragment            // of one session
 	done     map[fragment]struct{} // in this epoch
+	absent   map[neighbor]struct{} // those that fetchAdjacent did not find
+	live     []statestore.Slot
+}
+
+// neighbor is the place of a fragment's key in the previous (-1) or next (1) pane.
+type neighbor struct {
+	of fragment
+	by int64
 }
 
 func (e *earlySessions) open(v *statestore.View) (err error) {
 	if err := e.sessions.open(v); err != nil {
 		return err
 	}
-	e.emitted, e.done = v, map[fragment]struct{}{}
+	e.emitted, e.done, e.absent = v, map[fragment]struct{}{}, map[neighbor]struct{}{}
 	e.whole, err = e.sessions.scratch.Tables(rowSpace, e.compute.layout)
 	return err
 }
@@ -33,10 +43,11 @@ func (e *earlySessions) open(v *statestore.View) (err error) {
 func (e *earlySessions) discard() { e.sessions.discard() }
 
 func (e *earlySessions) advance(watermark int64, out operators.Output, c *resultEmitter) error {
-	if err := e.sessions.advance(watermark, out, c); err != nil {
+	err := e.sessions.advance(watermark, out, c)
+	if err != nil && !errors.Is(err, operators.ErrUnfinished) {
 		return err
 	}
-	return e.flush(out)
+	return cmp.Or(e.flush(out), err)
 }
 
 // end emits the final rows of finished sessions.
@@ -58,12 +69,20 @@ func (e *earlySessions) emitChanges(out operators.Output) error {
 	for _, pane := range e.panes.rows.Namespaces(nil) {
 		table := e.panes.rows.At(pane)
 		_, e.changed = table.Changed(e.changed[:0])
+		e.live = e.live[:0]
 		for _, c := range e.changed {
-			if !c.IsLive {
-				continue
+			if c.IsLive {
+				e.live = append(e.live, c.Is)
 			}
-			if err := e.chain(fragment{pane, c.Is}, out); err != nil {
+		}
+		for slots := range slices.Chunk(e.live, sessionPage) {
+			if err := e.fetchAdjacent(pane, slots); err != nil {
 				return err
+			}
+			for _, slot := range slots {
+				if err := e.chain(fragment{pane, slot}, out); err != nil {
+					return err
+				}
 			}
 		}
 	}
@@ -76,19 +95,24 @@ func (e *earlySessions) chain(p fragment, out operators.Output) error {
 		return nil
 	}
 	for {
-		before, found := e.adjacent(p, -1)
-		if !found || !e.touch(before, p) {
+		before, found, err := e.touching(p, -1)
+		if err != nil {
+			return err
+		}
+		if !found {
 			break
 		}
 		p = before
 	}
 	for found := true; found; {
-		start := e.time(p, spanStart)
+		start := e.sessions.time(p, spanStart)
 		for e.parts = e.parts[:0]; ; {
 			e.parts, e.done[p] = append(e.parts, p), struct{}{}
-			next, has := e.adjacent(p, 1)
-			found = has && e.touch(p, next)
-			if p = next; !found || !e.sessions.reaches(start, next.pane) {
+			var err error
+			if p, found, err = e.touching(p, 1); err != nil {
+				return err
+			}
+			if !found || !e.sessions.reaches(start, p.pane) {
 				break
 			}
 		}
@@ -102,7 +126,7 @@ func (e *earlySessions) chain(p fragment, out operators.Output) error {
 // merge emits the session made up of e.parts.
 func (e *earlySessions) merge(start int64, out operators.Output) error {
 	last := e.parts[len(e.parts)-1]
-	r := earlyResult{first: start, last: e.time(last, spanLast)}
+	r := earlyResult{first: start, last: e.sessions.time(last, spanLast)}
 	end := r.last + e.windows.Gap
 	for _, p := range slices.Backward(e.parts) {
 		if context := e.traces.Of(p.pane, e.panes.rows.At(p.pane), p.slot); context != nil {
@@ -136,29 +160,42 @@ func (e *earlySessions) merge(start int64, out operators.Output) error {
 	return e.add(m.Into.Table, r, end, out, m.Dst[0])
 }
 
-// touch reports whether p starts less than a gap after before ends.
-func (e *earlySessions) touch(before, p fragment) bool {
-	return e.time(p, spanFirst) < e.time(before, spanLast)+e.windows.Gap
+// fetchAdjacent reads, in one batch each, the neighbors of a pane's fragments that can be on disk.
+func (e *earlySessions) fetchAdjacent(pane int64, slots []statestore.Slot) error {
+	clear(e.absent)
+	for _, by := range [...]int64{-1, 1} {
+		other := e.panes.rows.Lookup(pane + by*e.windows.Gap)
+		if other == nil || !other.Partial() {
+			continue
+		}
+		found, err := e.sessions.keys.FetchFrom(other, e.panes.rows.At(pane), slots)
+		if err != nil {
+			return err
+		}
+		for i, slot := range slots {
+			if found[i] == 0 {
+				e.absent[neighbor{fragment{pane, slot}, by}] = struct{}{}
+			}
+		}
+	}
+	return nil
 }
 
-// adjacent returns the same key's fragment in the previous (-1) or next (1) pane.
-func (e *earlySessions) adjacent(p fragment, by int64) (fragment, bool) {
-	pane := p.pane + by*e.windows.Gap
-	other := e.panes.rows.Lookup(pane)
-	if other == nil {
-		return fragment{}, false
+// touching returns the same key's fragment in the previous (-1) or next (1) pane, if it is less than a
+// gap away.
+func (e *earlySessions) touching(p fragment, by int64) (other fragment, found bool, err error) {
+	other.pane = p.pane + by*e.windows.Gap
+	t := e.panes.rows.Lookup(other.pane)
+	if _, absent := e.absent[neighbor{p, by}]; absent || t == nil {
+		return other, false, nil
 	}
 	table := e.panes.rows.At(p.pane)
 	e.key = table.Key(e.key[:0], p.slot)
-	slot, ok := other.Find(table.Partition(p.slot), e.key)
-	return fragment{pane, slot}, ok
-}
-
-// time returns one of a fragment's span times.
-func (e *earlySessions) time(p fragment, which uint32) int64 {
-	w := e.panes.rows.At(p.pane).Words()[p.slot+which]
-	if which != spanLast {
-		w = ^w
+	if other.slot, found, err = t.FetchKey(table.Partition(p.slot), e.key); !found {
+		return other, false, err
 	}
-	return columnar.FromOrderedInt64(w)
+	if by < 0 {
+		return other, e.sessions.touch(other, p), nil
+	}
+	return other, e.sessions.touch(p, other), nil
 }

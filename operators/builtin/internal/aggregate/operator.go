@@ -33,6 +33,7 @@ type aggregate struct {
 
 	strategy  windowStrategy                                   // nil for tumbling windows without fill or early results
 	early     interface{ emitChanges(operators.Output) error } // strategy, if it emits early results; else nil
+	sessions  *sessions                                        // strategy or its part, for session windows; else nil
 	filled    bool                                             // empty windows have results
 	watermark int64                                            // used only to detect late rows
 }
@@ -100,9 +101,10 @@ func newAggregate(output *columnar.Schema, keys int, w window.Assigner, f *fill,
 	case w.Gap > 0 && emit == onChange:
 		e := &earlySessions{early: *newEarly(output, keys, state)}
 		e.sessions = sessions{windowState: state, finished: e.end}
-		a.strategy, a.early = e, e
+		a.strategy, a.early, a.sessions = e, e, &e.sessions
 	case w.Gap > 0:
-		a.strategy = &sessions{windowState: state}
+		a.sessions = &sessions{windowState: state}
+		a.strategy = a.sessions
 	case emit == onChange:
 		e := newEarlyTumbling(output, keys, state)
 		a.strategy, a.early = e, e
@@ -118,11 +120,7 @@ func (a *aggregate) Open(ctx *operators.Context) error {
 	if a.windows.Panes > 1 || a.windows.Steps != nil {
 		space = paneSpace
 	}
-	open := ctx.State.Paged
-	if a.windows.Gap > 0 {
-		open = ctx.State.Tables
-	}
-	if err := a.panes.open(open, space, a.compute); err != nil {
+	if err := a.panes.open(ctx.State.Paged, space, a.compute); err != nil {
 		return err
 	}
 	if err := a.closing.open(ctx.State); err != nil {
@@ -219,8 +217,10 @@ func (a *aggregate) add(to *windowTables, b *columnar.Batch, rows []int32, label
 	if err := p.Locate(b, rows); err != nil {
 		return err
 	}
-	if a.windows.Gap > 0 {
-		addSpans(p)
+	if a.sessions != nil {
+		if err := a.sessions.extend(label, p); err != nil {
+			return err
+		}
 	}
 	if err := a.traces.Add(label, b, b.Keys, rows); err != nil {
 		return err

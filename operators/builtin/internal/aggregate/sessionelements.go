@@ -1,9 +1,12 @@
 package aggregate
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
 	"slices"
 
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/internal/statekey"
@@ -16,103 +19,261 @@ import (
 // element moves once, from its pane to the namespace carriedElements, and stays there until the
 // session ends. Its key there is the session's name (the group's key and spanStart), then the value.
 //
+// A session can have more elements than fit in memory or in an epoch, so they are moved (drain) and
+// deleted (sweep) a page at a time.
+//
 //  1. A fragment's elements are those in its pane and those carried under its name. They can overlap.
 //  2. The count in a fragment's row is exact only if the session began in its pane.
+//  3. The elements under a name in releasedElements belong to no session.
 type sessionElements struct {
 	rows, elements *statestore.Tables
-	seen           *statestore.Tables           // scratch
-	word           uint32                       // of the count
-	carried        map[string][]statestore.Slot // by session name; derived from state
+	word           uint32 // of the count
+	view           *statestore.View
+	closing        *closing
+	seen           *statestore.Tables // scratch
+	sizes          *statestore.Table  // scratch: by name, the number of carried elements if they are many
 
-	keys        statekey.Builder
-	under       []statestore.Slot
-	sel, fresh  []int32
-	name, other []byte
-	key         []byte
+	// removedTo is above the keys last removed from the namespace removedIn, which a range need not
+	// step over again.
+	removedTo []byte
+	removedIn int64
+
+	keys, one    statekey.Builder
+	cursor       statestore.Cursor
+	rest         []statestore.Slot // what drain has left in the pane
+	under, found []statestore.Slot
+	sel, fresh   []int32
+	name, other  []byte
+	key          []byte
 }
 
-// carriedElements is a namespace that no pane has.
-const carriedElements = columnar.MinTime
+// Namespaces that no pane has.
+const (
+	carriedElements = columnar.MinTime + iota
+	releasedElements
+)
+
+// manyElements is the number of carried elements from which early results remember it, and do not
+// count them in every epoch.
+const manyElements = 32
 
 // openSessionElements returns the sessionElements of each count_distinct.
-func openSessionElements(s *windowState, scratch *statestore.View) (all []*sessionElements, err error) {
+func openSessionElements(s *windowState, v, scratch *statestore.View) (all []*sessionElements, err error) {
 	seen, err := scratch.Tables(elementSpace, elementLayout)
 	if err != nil {
 		return nil, err
 	}
+	sizes, err := scratch.Tables(elementSpace+1, statestore.Layout{Words: 1})
+	if err != nil {
+		return nil, err
+	}
 	for _, acc := range s.accs {
-		d, ok := acc.(*aggfunc.Distinct)
-		if !ok {
-			continue
+		if d, ok := acc.(*aggfunc.Distinct); ok {
+			i := len(all)
+			all = append(all, &sessionElements{rows: s.panes.rows, elements: s.panes.elements[i], word: d.CountWord(), view: v, closing: s.closing, seen: seen, sizes: sizes.At(int64(i))})
 		}
-		e := &sessionElements{rows: s.panes.rows, elements: s.panes.elements[len(all)], seen: seen, word: d.CountWord(), carried: map[string][]statestore.Slot{}}
-		if t := e.elements.Lookup(carriedElements); t != nil {
-			for _, slot := range t.Slots(nil) {
-				e.key = t.Key(e.key[:0], slot)
-				name := string(e.key[:columnar.KeyLen(e.key, s.compute.key)+8])
-				e.carried[name] = append(e.carried[name], slot)
-			}
-		}
-		all = append(all, e)
 	}
 	return all, nil
+}
+
+// drain moves a fragment's elements out of its pane until less than a page is left. It must succeed
+// before carry or finish.
+func (e *sessionElements) drain(f fragment) (err error) {
+	t := e.elements.Lookup(f.pane)
+	for e.rest = e.rest[:0]; t != nil; e.closing.progressed = true {
+		if e.closing.stop() {
+			return operators.ErrUnfinished
+		}
+		e.begin(f)
+		if e.rest, err = e.page(f.pane, e.partition(f), e.group(), e.rest[:0]); err != nil || len(e.rest) < sessionPage {
+			return err
+		}
+		e.stage(t, e.rest, len(e.group()))
+		if err := cmp.Or(e.insert(e.partition(f)), e.remove(f.pane, e.rest)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // carry keeps the elements of a fragment that is about to be merged into another.
 func (e *sessionElements) carry(from, into fragment) error {
 	e.begin(from, into)
-	e.stagePane(from)
+	e.stage(e.elements.Lookup(from.pane), e.rest, len(e.group()))
 	for _, f := range [...]fragment{from, into} {
-		if e.stageCarried(f) {
-			if err := e.release(f); err != nil {
+		renamed, err := e.stageCarried(f, f == from)
+		if renamed && err == nil {
+			_, err = e.release(e.partition(f), e.other)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return e.insert(e.partition(from))
+}
+
+// finish returns the number of distinct elements of a session's last fragment, and deletes the
+// carried ones.
+func (e *sessionElements) finish(f fragment) (uint64, error) {
+	e.begin(f)
+	e.stage(e.elements.Lookup(f.pane), e.rest, len(e.group()))
+	if err := e.selectUncarried(); err != nil {
+		return 0, err
+	}
+	n, err := e.release(e.partition(f), e.name)
+	return n + uint64(len(e.sel)), err
+}
+
+// count returns the number of distinct elements of an open session's fragments.
+func (e *sessionElements) count(parts ...fragment) (uint64, error) {
+	e.begin(parts...)
+	partition := e.partition(parts[0])
+	for i, f := range parts {
+		err := e.each(f.pane, partition, e.group(), func(t *statestore.Table, slots []statestore.Slot) { e.stage(t, slots, len(e.group())) })
+		if err == nil {
+			_, err = e.stageCarried(f, i == 0)
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	n, err := e.size(partition, e.name)
+	if err = cmp.Or(err, e.selectUncarried()); err != nil || len(parts) == 1 {
+		return n + uint64(len(e.sel)), err
+	}
+	defer e.seen.Drop(0)
+	seen := e.seen.At(0)
+	keys, _, slots := e.keys.Args()
+	err = seen.Upsert(keys, e.sel, slots)
+	return n + uint64(seen.Len()), err
+}
+
+// insert carries the staged elements.
+func (e *sessionElements) insert(partition int32) (err error) {
+	keys, sel, slots := e.keys.Args()
+	e.fresh, err = e.elements.At(carriedElements).UpsertNew(keys, sel, slots, e.fresh[:0])
+	if slot, known := e.sizes.Find(partition, e.name); known {
+		e.sizes.Words()[slot] += uint64(len(e.fresh))
+	}
+	return err
+}
+
+// selectUncarried sets e.sel to the staged elements that are not carried.
+func (e *sessionElements) selectUncarried() error {
+	keys, sel, slots := e.keys.Args()
+	err := e.elements.At(carriedElements).Fetch(keys, sel, slots)
+	e.sel = slices.DeleteFunc(append(e.sel[:0], sel...), func(i int32) bool { return slots[i] != 0 })
+	return err
+}
+
+// size returns the number of elements that are carried under a name.
+func (e *sessionElements) size(partition int32, name []byte) (n uint64, err error) {
+	if slot, known := e.sizes.Find(partition, name); known {
+		return e.sizes.Words()[slot], nil
+	}
+	err = e.each(carriedElements, partition, name, func(_ *statestore.Table, slots []statestore.Slot) { n += uint64(len(slots)) })
+	if err != nil || n < manyElements || e.view.Pressed() {
+		return n, err
+	}
+	slot, err := e.one.UpsertOne(e.sizes, partition, name)
+	if err == nil {
+		e.sizes.Words()[slot] = n
+	}
+	return n, err
+}
+
+// release deletes the elements that are carried under a name, and returns their number. It leaves
+// all but a page of them to sweep.
+func (e *sessionElements) release(partition int32, name []byte) (n uint64, err error) {
+	if e.under, err = e.page(carriedElements, partition, name, e.under[:0]); err != nil {
+		return 0, err
+	}
+	if n = uint64(len(e.under)); n == sessionPage {
+		if _, err = e.one.UpsertOne(e.elements.At(releasedElements), partition, name); err == nil {
+			n, err = e.size(partition, name)
+		}
+	}
+	if slot, known := e.sizes.Find(partition, name); known && err == nil {
+		err = e.sizes.Remove(slot)
+	}
+	return n, cmp.Or(err, e.remove(carriedElements, e.under))
+}
+
+// sweep deletes the elements that release has left.
+func (e *sessionElements) sweep() error {
+	released := e.elements.Lookup(releasedElements)
+	if released == nil {
+		return nil
+	}
+	for _, partition := range e.view.Partitions() {
+		names, err := released.FetchRange(statestore.Span{Partition: partition}, nil)
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
+			e.other = released.Key(e.other[:0], name)
+			if err := e.sweepUnder(partition, e.other); err != nil {
+				return err
+			}
+			if err := released.Remove(name); err != nil {
 				return err
 			}
 		}
 	}
-	keys, sel, slots := e.keys.Args()
-	var err error
-	if e.fresh, err = e.elements.At(carriedElements).UpsertNew(keys, sel, slots, e.fresh[:0]); err != nil || len(e.fresh) == 0 {
-		return err
-	}
-	list := slices.Grow(e.carried[string(e.name)], len(e.fresh))
-	for _, j := range e.fresh {
-		list = append(list, slots[j])
-	}
-	e.carried[string(e.name)] = list
+	e.elements.Drop(releasedElements)
 	return nil
 }
 
-// count returns the number of distinct elements of a session's fragments.
-func (e *sessionElements) count(parts ...fragment) (uint64, error) {
-	e.begin(parts...)
-	for _, f := range parts {
-		e.stagePane(f)
-		e.stageCarried(f)
-	}
-	keys, sel, slots := e.keys.Args()
-	e.elements.At(carriedElements).FindAll(keys, sel, slots)
-	e.sel = slices.DeleteFunc(append(e.sel[:0], sel...), func(i int32) bool { return slots[i] != 0 })
-	n := len(e.carried[string(e.name)])
-	if len(parts) == 1 {
-		return uint64(n + len(e.sel)), nil
-	}
-	defer e.seen.Drop(0)
-	seen := e.seen.At(0)
-	err := seen.Upsert(keys, e.sel, slots)
-	return uint64(n + seen.Len()), err
-}
-
-// release deletes the elements that are carried under a fragment's name.
-func (e *sessionElements) release(f fragment) error {
-	e.other = e.appendName(e.other[:0], f, e.start(f))
-	t := e.elements.At(carriedElements)
-	for _, slot := range e.carried[string(e.other)] {
-		if err := t.Remove(slot); err != nil {
+func (e *sessionElements) sweepUnder(partition int32, name []byte) (err error) {
+	for more := true; more; more = len(e.under) == sessionPage {
+		if e.closing.stop() {
+			return operators.ErrUnfinished
+		}
+		if e.under, err = e.page(carriedElements, partition, name, e.under[:0]); err != nil {
 			return err
 		}
+		if err := e.remove(carriedElements, e.under); err != nil {
+			return err
+		}
+		e.closing.progressed = true
 	}
-	delete(e.carried, string(e.other))
 	return nil
+}
+
+// page appends to dst the first page of the elements in a namespace that begin with prefix.
+func (e *sessionElements) page(ns int64, partition int32, prefix []byte, dst []statestore.Slot) ([]statestore.Slot, error) {
+	span := statestore.Prefixed(partition, prefix)
+	if span.Limit = sessionPage; ns == e.removedIn && bytes.HasPrefix(e.removedTo, prefix) {
+		span.From = e.removedTo
+	}
+	return e.elements.At(ns).FetchRange(span, dst)
+}
+
+// remove deletes the elements that page has returned.
+func (e *sessionElements) remove(ns int64, slots []statestore.Slot) error {
+	t := e.elements.At(ns)
+	if len(slots) == sessionPage {
+		e.removedIn, e.removedTo = ns, t.Key(e.removedTo[:0], slots[len(slots)-1])
+	}
+	return removeAll(t, slots)
+}
+
+// each calls fn with pages of the elements in a namespace that begin with prefix. It keeps none in memory.
+func (e *sessionElements) each(ns int64, partition int32, prefix []byte, fn func(t *statestore.Table, slots []statestore.Slot)) error {
+	t := e.elements.Lookup(ns)
+	if t == nil {
+		return nil
+	}
+	if !t.Partial() {
+		e.found = t.Under(partition, prefix, e.found[:0])
+		fn(t, e.found)
+		return nil
+	}
+	c := &e.cursor
+	for c.Open(t, statestore.Prefixed(partition, prefix)); c.Next(); {
+		fn(c.Page, c.Slots)
+	}
+	return c.Err()
 }
 
 // begin discards the staged elements, and names the session that the fragments form.
@@ -125,25 +286,24 @@ func (e *sessionElements) begin(parts ...fragment) {
 	e.name = e.appendName(e.name[:0], parts[0], start)
 }
 
-// stagePane stages the elements in a fragment's pane.
-func (e *sessionElements) stagePane(f fragment) {
-	if t := e.elements.Lookup(f.pane); t != nil {
-		group := e.name[:len(e.name)-8]
-		e.under = t.Under(e.rows.At(f.pane).Partition(f.slot), group, e.under[:0])
-		e.stage(t, e.under, len(group))
-	}
-}
+// group returns the key of the session that begin has named.
+func (e *sessionElements) group() []byte { return e.name[:len(e.name)-8] }
 
 // stageCarried stages a fragment's carried elements, and reports true, if they are under another name
-// than the session's. That takes a later run that finds a file with older data.
-func (e *sessionElements) stageCarried(f fragment) bool {
-	e.other = e.appendName(e.other[:0], f, e.start(f))
-	if string(e.other) == string(e.name) {
-		return false
+// (e.other) than the session's. That takes a later run that finds a file with older data. A fragment that
+// begins in its pane has none, unless it can have been drained.
+func (e *sessionElements) stageCarried(f fragment, drained bool) (found bool, err error) {
+	if !drained && !continued(e.rows.At(f.pane).Words()[f.slot:]) {
+		return false, nil
 	}
-	slots := e.carried[string(e.other)]
-	e.stage(e.elements.At(carriedElements), slots, len(e.other))
-	return len(slots) > 0
+	if e.other = e.appendName(e.other[:0], f, e.start(f)); bytes.Equal(e.other, e.name) {
+		return false, nil
+	}
+	err = e.each(carriedElements, e.partition(f), e.other, func(t *statestore.Table, slots []statestore.Slot) {
+		e.stage(t, slots, len(e.other))
+		found = found || len(slots) > 0
+	})
+	return found, err
 }
 
 // stage queues elements under the session's name. Their values begin after prefix bytes.
@@ -153,6 +313,8 @@ func (e *sessionElements) stage(t *statestore.Table, slots []statestore.Slot, pr
 		e.keys.Add(t.Partition(slot), e.name, e.key[prefix:])
 	}
 }
+
+func (e *sessionElements) partition(f fragment) int32 { return e.rows.At(f.pane).Partition(f.slot) }
 
 func (e *sessionElements) start(f fragment) uint64 {
 	return e.rows.At(f.pane).Words()[f.slot+spanStart]

@@ -2,12 +2,12 @@ package aggregate
 
 import (
 	"cmp"
-	"math"
-	"slices"
+	"errors"
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -20,14 +20,16 @@ import (
 //
 //  1. Once the watermark reaches a pane's end plus lateness, the pane gets no more rows or
 //     merges, so its order by last row is final.
-//  2. A decided fragment is removed from its pane. An empty pane is dropped with its elements.
+//  2. A decided fragment is removed from its pane, which is the progress of a pane that is decided in
+//     steps. An empty pane is dropped with its elements.
 type sessions struct {
 	windowState
 	scratch  *statestore.View
+	order    sessionOrder
 	elements []*sessionElements
-	ending   map[int64][]statestore.Slot // per closed pane: the undecided keys, ordered by last row
 	over     []statestore.Slot
-	key      []byte
+	keys     statekey.Builder
+	stale    []int64
 	pairs    aggfunc.Merge
 	// finished, if not nil, takes the finished sessions in place of the emitter.
 	finished func(t *statestore.Table, pane int64, over []statestore.Slot, out operators.Output) error
@@ -49,24 +51,27 @@ const (
 	spanWords
 )
 
-// addSpans extends the spans of the groups by their new rows.
-func addSpans(p *aggfunc.Input) {
+// extend extends the spans of a pane's fragments by their new rows.
+func (s *sessions) extend(pane int64, p *aggfunc.Input) error {
 	w := p.Table.Words()
-	for j, s := range p.Slots {
+	for j, slot := range p.Slots {
 		at := columnar.OrderedInt64(p.Batch.EventTime[p.Rows[j]])
-		w[s+spanFirst] = max(w[s+spanFirst], ^at)
-		w[s+spanLast] = max(w[s+spanLast], at)
-		w[s+spanStart] = max(w[s+spanStart], ^at)
+		w[slot+spanFirst] = max(w[slot+spanFirst], ^at)
+		w[slot+spanLast] = max(w[slot+spanLast], at)
+		w[slot+spanStart] = max(w[slot+spanStart], ^at)
 	}
+	return s.order.update(pane, p.Table, p.Slots)
 }
 
 // continued reports whether the fragment whose words are w continues a session of an earlier pane.
 func continued(w []uint64) bool { return w[spanStart] != w[spanFirst] }
 
 func (s *sessions) open(v *statestore.View) (err error) {
-	s.ending, s.scratch = map[int64][]statestore.Slot{}, v.Scratch()
-	s.elements, err = openSessionElements(&s.windowState, s.scratch)
-	return err
+	s.scratch = v.Scratch()
+	if s.elements, err = openSessionElements(&s.windowState, v, s.scratch); err != nil {
+		return err
+	}
+	return s.order.open(&s.windowState, v)
 }
 
 func (s *sessions) discard() {
@@ -77,83 +82,130 @@ func (s *sessions) discard() {
 
 // advance decides, in pane order, the fragments whose gap has elapsed at the watermark.
 func (s *sessions) advance(watermark int64, out operators.Output, c *resultEmitter) error {
-	limit := int64(math.MaxInt64) // of last rows
-	if watermark != columnar.MaxTime {
-		limit = watermark - s.windows.Gap - s.windows.Lateness
-	}
-	for {
-		pane, found := s.panes.rows.First()
-		if !found || !s.windows.Due(pane, watermark) {
-			return nil
+	pane, found := s.panes.rows.First()
+	for ; found && s.windows.Due(pane, watermark); pane, found = s.panes.rows.First() {
+		end := s.windows.End(pane) - 1
+		limit := end // of last rows
+		if watermark != columnar.MaxTime {
+			limit = min(end, watermark-s.windows.Gap-s.windows.Lateness)
 		}
-		slots := s.ending[pane]
-		if slots == nil {
-			slots = s.sort(pane)
-		}
-		w := s.panes.rows.At(pane).Words()
-		n, _ := slices.BinarySearchFunc(slots, columnar.OrderedInt64(limit), func(slot statestore.Slot, limit uint64) int {
-			if w[slot+spanLast] <= limit {
-				return -1
-			}
-			return 1
-		})
-		if err := s.decide(pane, slots[:n], out, c); err != nil {
+		empty, err := s.order.each(pane, limit, limit == end, func(slots []statestore.Slot) (int, error) { return s.decide(pane, slots, out, c) })
+		if err != nil {
 			return err
 		}
-		if s.ending[pane] = slots[n:]; n < len(slots) {
-			return nil // the next pane still takes rows
+		if !empty {
+			break // the next pane still takes rows
 		}
 		s.panes.drop(pane)
 		s.traces.Drop(pane)
-		delete(s.ending, pane)
 	}
+	if !found {
+		pane = columnar.MaxTime
+	}
+	return s.tidy(pane)
 }
 
-func (s *sessions) sort(pane int64) []statestore.Slot {
-	t := s.panes.rows.At(pane)
-	slots, w := t.Slots(nil), t.Words()
-	slices.SortFunc(slots, func(a, b statestore.Slot) int { return cmp.Compare(w[a+spanLast], w[b+spanLast]) })
-	return slots
-}
-
-// decide merges fragments into the next pane or emits them, and removes them.
-func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Output, c *resultEmitter) error {
-	if len(slots) == 0 {
-		return nil
+// tidy deletes what belongs to no fragment, given the first pane that has one. A restart can give a task
+// only partitions whose fragments in a pane were all decided, so not every pane is dropped by advance.
+func (s *sessions) tidy(first int64) error {
+	s.traces.DropBefore(first)
+	if s.order.index != nil {
+		s.dropBefore(s.order.index, first)
 	}
-	m := &s.pairs
-	m.From.Table = s.panes.rows.At(pane)
-	s.over, m.Src = s.over[:0], m.Src[:0]
-	next := pane + s.windows.Gap
-	later := s.panes.rows.Lookup(next)
-	for _, slot := range slots {
-		if later != nil && s.continues(m.From.Table, slot, later, next) {
-			m.Src = append(m.Src, slot)
-		} else {
-			s.over = append(s.over, slot)
-		}
-	}
-	if len(m.Src) > 0 {
-		if err := s.merge(pane, next); err != nil {
-			return err
-		}
-	}
-	if err := s.emit(m.From.Table, pane, out, c); err != nil {
-		return err
-	}
-	for _, slot := range slots {
-		if err := m.From.Table.Remove(slot); err != nil {
+	for _, e := range s.elements {
+		s.dropBefore(e.elements, first)
+		if err := e.sweep(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+func (s *sessions) dropBefore(panes *statestore.Tables, first int64) {
+	s.stale = panes.Between(releasedElements+1, first-1, s.stale[:0])
+	for _, pane := range s.stale {
+		panes.Drop(pane)
+	}
+}
+
+// decide is a decider: it merges fragments into the next pane or emits them.
+func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Output, c *resultEmitter) (int, error) {
+	if s.closing.stop() {
+		return 0, operators.ErrUnfinished
+	}
+	n, stop := s.classify(pane, slots)
+	if stop != nil && !errors.Is(stop, operators.ErrUnfinished) {
+		return 0, stop
+	}
+	if len(s.pairs.Src) > 0 {
+		if err := s.merge(pane, pane+s.windows.Gap); err != nil {
+			return 0, err
+		}
+	}
+	t := s.panes.rows.At(pane)
+	if err := s.emit(t, pane, out, c); err != nil {
+		return 0, err
+	}
+	return n, cmp.Or(removeAll(t, slots[:n]), stop)
+}
+
+// classify divides the first n fragments between s.pairs.Src, if the next pane continues them, and s.over.
+// It settles their elements, which can fill the epoch before the last fragment.
+func (s *sessions) classify(pane int64, slots []statestore.Slot) (n int, err error) {
+	m, next := &s.pairs, pane+s.windows.Gap
+	s.over, m.Src = s.over[:0], m.Src[:0]
+	later, err := s.keys.FetchFrom(s.panes.rows.Lookup(next), s.panes.rows.At(pane), slots)
+	if err != nil {
+		return 0, err
+	}
+	for i, slot := range slots {
+		f, into := fragment{pane, slot}, fragment{next, later[i]}
+		merges := into.slot != 0 && s.touch(f, into) && s.reaches(s.time(f, spanStart), next)
+		if err := s.settle(f, into, merges); err != nil {
+			return i, err
+		}
+		if s.closing.progressed = true; merges {
+			m.Src = append(m.Src, slot)
+		} else {
+			s.over = append(s.over, slot)
+		}
+	}
+	return len(slots), nil
+}
+
+// settle carries the elements of a fragment that merges into another. Otherwise it makes the fragment's
+// distinct counts exact, and deletes its carried elements.
+func (s *sessions) settle(f, into fragment, merges bool) error {
+	if len(s.elements) == 0 {
+		return nil
+	}
+	t := s.panes.rows.At(f.pane)
+	if !merges && !continued(t.Words()[f.slot:]) {
+		return nil
+	}
+	for _, e := range s.elements {
+		if err := e.drain(f); err != nil {
+			return err
+		}
+	}
+	for _, e := range s.elements {
+		if merges {
+			if err := e.carry(f, into); err != nil {
+				return err
+			}
+			continue
+		}
+		n, err := e.finish(f)
+		if err = cmp.Or(err, t.Modify(f.slot)); err != nil {
+			return err
+		}
+		t.Words()[f.slot+e.word] = n
+	}
+	return nil
+}
+
 // emit sends the results of the keys in s.over.
 func (s *sessions) emit(t *statestore.Table, pane int64, out operators.Output, c *resultEmitter) error {
-	if err := s.countElements(t, pane); err != nil {
-		return err
-	}
 	if s.finished != nil {
 		return s.finished(t, pane, s.over, out)
 	}
@@ -163,33 +215,18 @@ func (s *sessions) emit(t *statestore.Table, pane int64, out operators.Output, c
 	}, s.accs, out)
 }
 
-// countElements makes the distinct counts of the keys in s.over exact, and deletes their carried elements.
-func (s *sessions) countElements(t *statestore.Table, pane int64) error {
-	for _, e := range s.elements {
-		for _, slot := range s.over {
-			if !continued(t.Words()[slot:]) {
-				continue
-			}
-			n, err := e.count(fragment{pane, slot})
-			if err = cmp.Or(err, e.release(fragment{pane, slot}), t.Modify(slot)); err != nil {
-				return err
-			}
-			t.Words()[slot+e.word] = n
-		}
+// time returns one of a fragment's span times.
+func (s *sessions) time(f fragment, which uint32) int64 {
+	w := s.panes.rows.At(f.pane).Words()[f.slot+which]
+	if which != spanLast {
+		w = ^w
 	}
-	return nil
+	return columnar.FromOrderedInt64(w)
 }
 
-// continues reports whether the next pane has rows of the same session.
-func (s *sessions) continues(t *statestore.Table, slot statestore.Slot, later *statestore.Table, next int64) bool {
-	s.key = t.Key(s.key[:0], slot)
-	other, ok := later.Find(t.Partition(slot), s.key)
-	if !ok {
-		return false
-	}
-	w := t.Words()[slot:]
-	first, last := columnar.FromOrderedInt64(^later.Words()[other+spanFirst]), columnar.FromOrderedInt64(w[spanLast])
-	return first < last+s.windows.Gap && s.reaches(columnar.FromOrderedInt64(^w[spanStart]), next)
+// touch reports whether f starts less than a gap after before ends.
+func (s *sessions) touch(before, f fragment) bool {
+	return s.time(f, spanFirst) < s.time(before, spanLast)+s.windows.Gap
 }
 
 // reaches reports whether a session that began at start may extend into a pane.
@@ -198,17 +235,12 @@ func (s *sessions) reaches(start, pane int64) bool { return pane-start <= s.wind
 // merge merges the fragments in s.pairs.Src into the next pane.
 func (s *sessions) merge(pane, next int64) error {
 	m := &s.pairs
-	m.Into.Table = s.panes.rows.At(next)
+	m.From.Table, m.Into.Table = s.panes.rows.At(pane), s.panes.rows.At(next)
 	if err := m.Locate(); err != nil {
 		return err
 	}
 	into, from := m.Into.Table.Words(), m.From.Table.Words()
 	for i, slot := range m.Src {
-		for _, e := range s.elements {
-			if err := e.carry(fragment{pane, slot}, fragment{next, m.Dst[i]}); err != nil {
-				return err
-			}
-		}
 		start := &into[m.Dst[i]+spanStart]
 		*start = max(*start, from[slot+spanStart])
 	}

@@ -1,7 +1,6 @@
 package aggregate
 
 import (
-	"encoding/binary"
 	"math"
 	"slices"
 
@@ -14,7 +13,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// trail holds each key's recent rows: those in its last row's window, or possibly in the next one's.
+// trail holds keys' recent rows in memory: those in a key's last row's window, or possibly in the
+// next one's. It is derived from the state that a trailHistory keeps.
 //
 // It uses the two-stacks algorithm instead of recomputing each window. Every row has a
 // partial aggregate. Up to a split, each partial is merged with all later ones; after the
@@ -30,18 +30,24 @@ import (
 //
 //  1. Rows arrive in window order (event time, or row number within the key), so a window's
 //     rows are contiguous.
-//  2. Rows stored before a restart are restored only when input reaches their time, because
-//     a later run can find a file with older data.
+//  2. Stored rows are restored only when input reaches their time, because a later run can find
+//     a file with older data.
 //  3. A merged partial covers its row and all later rows up to the split. The row's own
 //     partial then exists only in state.
 type trail struct {
 	window window.Trailing
+	accs   []aggfunc.Accumulator
 	states partials
 	keys   *statestore.Table // per key: the words below, then one per tracker
 	rows   []trailRow        // index 0 is unused
 	unused []int32           // free list for rows
-	visits []trailVisit      // by ascending pane; time windows only
-	stored trailStore
+
+	paneLength int64        // of visits; 0 if idle keys are not evicted
+	visits     []trailVisit // by ascending pane
+	queued     trailQueue
+
+	batch  columnar.Batch // see begin
+	values []arrow.Array
 
 	trackers []aggfunc.Tracker
 	tracked  []trackedCall   // by call
@@ -49,12 +55,22 @@ type trail struct {
 	taken    aggfunc.TrackedRow
 	slot     [1]statestore.Slot
 	scratch  *statestore.View
-	slots    []statestore.Slot // of keys, by row of the batch
+	slots    []statestore.Slot // the key of each row in process
 	lifted   []statestore.Slot
 	walk     []int32
-	record   []byte
+	entry    []byte
 	one      statekey.Builder
 	merged   statestore.Slot // the partial last returned by result
+}
+
+// trailWriter stores the entry of a batch's row.
+type trailWriter func(keys *columnar.Keys, row int32, at int64, entry []byte) error
+
+// trailOutput takes the results of rows: a value in each call's buffer. A result that fails is null,
+// and is reported to fail.
+type trailOutput struct {
+	results []*columnar.Buffer
+	fail    func(row int32, call int, cause error)
 }
 
 // Words of a key.
@@ -98,7 +114,7 @@ type trailDistinct struct {
 }
 
 func newTrail(w window.Trailing, c *computation) trail {
-	return trail{window: w, states: partials{compute: c, accs: c.accumulators()}, rows: make([]trailRow, 1)}
+	return trail{window: w, accs: c.accumulators(), states: partials{compute: c}}
 }
 
 // Spaces of the scratch state.
@@ -108,8 +124,12 @@ const (
 	trailElements // a namespace per tracker
 )
 
-func (t *trail) open(v *statestore.View, space uint8) error {
-	t.scratch = v.Scratch()
+// reset empties the trail and frees its memory, which it takes from the budget of v. paneLength is
+// the precision with which evict finds idle keys; with 0 it finds none.
+func (t *trail) reset(v *statestore.View, paneLength int64) error {
+	t.discard()
+	*t = trail{window: t.window, accs: t.accs, batch: t.batch, values: t.values, paneLength: paneLength, scratch: v.Scratch(), rows: make([]trailRow, 1),
+		states: partials{compute: t.states.compute, accs: slices.Clone(t.accs), part: t.states.part}}
 	if err := t.states.open(t.scratch, trailStates); err != nil {
 		return err
 	}
@@ -121,18 +141,6 @@ func (t *trail) open(v *statestore.View, space uint8) error {
 		return err
 	}
 	t.keys = keys.At(0)
-	if err := t.stored.open(v, space, t.window); err != nil || !t.window.Rows {
-		return err
-	}
-	rows, err := t.stored.readAll()
-	if err != nil {
-		return err
-	}
-	for i := range rows {
-		if err := t.restore(&rows[i]); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 
@@ -168,56 +176,84 @@ func (t *trail) discard() {
 	}
 }
 
-// process adds a dense, sorted batch and appends each row's results to a buffer per call. For a
-// result that fails it appends null and calls fail.
-func (t *trail) process(b *columnar.Batch, values []arrow.Array, results []*columnar.Buffer, fail func(row int32, call int, cause error)) error {
-	// Number the rows, so that first and last break ties as the window does.
-	ranked := *b
-	ranked.Pos = t.stored.positions(b.Rows)
-	var err error
-	if t.lifted, err = t.states.lift(&ranked, values, t.lifted[:0]); err != nil {
+// size returns the number of rows.
+func (t *trail) size() int { return len(t.rows) - 1 - len(t.unused) }
+
+// last returns the time or number of a key's last row, if the trail has the key.
+func (t *trail) last(partition int32, key []byte) (at int64, found bool) {
+	slot, found := t.keys.Find(partition, key)
+	if !found {
+		return 0, false
+	}
+	return int64(t.keys.Words()[slot+trailAt]), true
+}
+
+// begin announces the dense batch that process reads from. rows lists its rows, values holds the
+// programs' results, and first and last break ties by ranks.
+func (t *trail) begin(b *columnar.Batch, rows []int32, values []arrow.Array, ranks *columnar.Positions) {
+	t.batch, t.values = *b, values
+	t.batch.Pos = ranks
+	t.states.part.Split(rows)
+}
+
+// process adds some rows of the batch, in window order, and puts out the results of each.
+func (t *trail) process(rows []int32, store trailWriter, out trailOutput) error {
+	if err := t.lift(rows); err != nil {
 		return err
 	}
-	for _, d := range t.distinct {
-		if err := d.Lift(b, values[d.arg], t.states.all[:b.Rows]); err != nil {
+	var row int32
+	var call int
+	failed := func(_ int, cause error) { out.fail(row, call, cause) }
+	for j, key := range t.slots {
+		row = rows[j]
+		at, err := t.place(key, row)
+		if err != nil {
 			return err
 		}
-	}
-	t.slots = slices.Grow(t.slots[:0], b.Rows)[:b.Rows]
-	if err := t.keys.Upsert((*statestore.Keys)(b.Keys), t.states.all[:b.Rows], t.slots); err != nil {
-		return err
-	}
-	if !t.window.Rows {
-		t.stored.horizon = max(b.EventTime[b.Rows-1], columnar.MinTime+t.window.Size) - t.window.Size
-	}
-	var i, call int
-	failed := func(_ int, cause error) { fail(int32(i), call, cause) }
-	for ; i < b.Rows; i++ {
-		key := t.slots[i]
-		at := b.EventTime[i]
-		if t.window.Rows {
-			at = int64(t.keys.Words()[key+trailAt]) + 1
-		} else if err := t.restoreUpTo(at); err != nil {
+		keys := t.batch.Keys
+		if err := store(keys, row, at, t.encode(j, keys.Key(row), at)); err != nil {
 			return err
 		}
-		if err := t.store(b.Keys, int32(i), at, t.lifted[i]); err != nil {
-			return err
-		}
-		if err := t.enter(key, b.Keys.Partition[i], b.Keys.Key(int32(i)), at, t.lifted[i]); err != nil {
+		if err := t.enter(key, keys.Partition[row], keys.Key(row), at, t.lifted[j]); err != nil {
 			return err
 		}
 		if t.slot[0], err = t.result(key); err != nil {
 			return err
 		}
-		for call = range results {
+		for call = range out.results {
 			if c := t.tracked[call]; c.acc != nil {
-				t.trackers[c.tracker].Emit(c.acc, t.keys.Words()[int(key)+trailWords+c.tracker], results[call])
+				t.trackers[c.tracker].Emit(c.acc, t.keys.Words()[int(key)+trailWords+c.tracker], out.results[call])
 			} else {
-				t.states.accs[call].Emit(t.states.table, t.slot[:], results[call], failed)
+				t.states.accs[call].Emit(t.states.table, t.slot[:], out.results[call], failed)
 			}
 		}
 	}
 	return nil
+}
+
+// lift finds the partial, the elements and the key of each row.
+func (t *trail) lift(rows []int32) (err error) {
+	if t.lifted, err = t.states.lift(&t.batch, rows, t.values, t.lifted[:0]); err != nil {
+		return err
+	}
+	for _, d := range t.distinct {
+		if err := d.Lift(&t.states.part, t.values[d.arg]); err != nil {
+			return err
+		}
+	}
+	t.slots = slices.Grow(t.slots[:0], len(rows))[:len(rows)]
+	return t.keys.Upsert((*statestore.Keys)(t.batch.Keys), rows, t.slots)
+}
+
+// place returns the time or number of a row of the batch, and restores the stored rows before it.
+func (t *trail) place(key statestore.Slot, row int32) (at int64, err error) {
+	if t.window.Rows {
+		return int64(t.keys.Words()[key+trailAt]) + 1, nil
+	}
+	if at = t.batch.EventTime[row]; len(t.queued.records) > 0 {
+		err = t.restore(at-t.window.Size, at)
+	}
+	return at, err
 }
 
 // add allocates a row.
@@ -259,7 +295,7 @@ func (t *trail) enter(key statestore.Slot, partition int32, keyBytes []byte, at 
 		t.rows[k[trailTail]].next = row
 	}
 	k[trailTail], k[trailAt] = uint64(row), uint64(r.at)
-	if !t.window.Rows {
+	if t.paneLength > 0 {
 		t.registerKey(key, r.at)
 	}
 	for i, tracker := range t.trackers {
@@ -275,7 +311,7 @@ func (t *trail) enter(key statestore.Slot, partition int32, keyBytes []byte, at 
 
 // registerKey records in the pane of an event time that a key has rows there.
 func (t *trail) registerKey(key statestore.Slot, at int64) {
-	start := t.stored.pane(at)
+	start := paneOf(at, t.paneLength)
 	if seen := &t.keys.Words()[key+trailSeen]; *seen != columnar.OrderedInt64(start) {
 		*seen = columnar.OrderedInt64(start)
 		t.visits = append(t.visits, trailVisit{start, key})
@@ -397,13 +433,9 @@ func (t *trail) older(from, split int32) (statestore.Slot, error) {
 	return behind, nil
 }
 
-// evict drops the rows that no future window contains.
-func (t *trail) evict(now int64) error {
-	if t.window.Rows || now == columnar.MaxTime || now < columnar.MinTime/2 {
-		return nil // at the end of input: a later run continues from here
-	}
-	upTo := now - t.window.Size
-	for ; len(t.visits) > 0 && t.visits[0].pane+t.stored.length <= upTo; t.visits = t.visits[1:] {
+// evict drops the rows of idle keys up to an event time.
+func (t *trail) evict(upTo int64) error {
+	for ; len(t.visits) > 0 && t.visits[0].pane+t.paneLength <= upTo; t.visits = t.visits[1:] {
 		// The slot may now belong to another key, whose rows of that time have expired too.
 		key := t.visits[0].key
 		if t.keys.Words()[key+trailHead] == 0 {
@@ -418,73 +450,5 @@ func (t *trail) evict(now int64) error {
 			}
 		}
 	}
-	t.stored.evict(upTo)
 	return nil
-}
-
-// store persists a row for recovery.
-func (t *trail) store(keys *columnar.Keys, row int32, at int64, state statestore.Slot) error {
-	key := keys.Key(row)
-	b := append(binary.AppendUvarint(t.record[:0], uint64(len(key))), key...)
-	b = t.states.encode(binary.AppendVarint(b, at), state)
-	for _, d := range t.distinct {
-		b = appendMaybe(b, d.Next(row, key))
-	}
-	t.record = b
-	return t.stored.add(keys.Partition[row], at, b)
-}
-
-// restoreUpTo restores the stored rows up to now.
-func (t *trail) restoreUpTo(now int64) error {
-	s := &t.stored
-	if len(s.unread)+len(s.read) == 0 {
-		return nil
-	}
-	if err := s.loadUpTo(now); err != nil {
-		return err
-	}
-	for len(s.read) > 0 && s.read[0].at <= now {
-		if s.read[0].at > now-t.window.Size {
-			if err := t.restore(&s.read[0]); err != nil {
-				return err
-			}
-		}
-		s.read = s.read[1:]
-	}
-	return nil
-}
-
-// restore adds a stored row to the trail.
-func (t *trail) restore(r *trailRecord) error {
-	slot, err := t.one.UpsertOne(t.keys, r.partition, r.key)
-	if err != nil {
-		return err
-	}
-	state, err := t.states.allocOne()
-	if err != nil {
-		return err
-	}
-	if err := t.states.decode(&r.rest, state); err != nil {
-		return err
-	}
-	for _, d := range t.distinct {
-		if err := d.Restore(r.partition, r.key, readMaybe(&r.rest)); err != nil {
-			return err
-		}
-	}
-	if r.rest.Err != nil {
-		return r.rest.Err
-	}
-	return t.enter(slot, r.partition, r.key, r.at, state)
-}
-
-// flush writes the trail to state. Call it before every epoch ends.
-func (t *trail) flush() error {
-	if !t.window.Rows {
-		return t.stored.flush()
-	}
-	return t.stored.compact(len(t.rows)-1-len(t.unused), func(r *trailRecord) bool {
-		key, ok := t.keys.Find(r.partition, r.key)
-		return ok && r.at > int64(t.keys.Words()[key+trailAt])-t.window.Size
-	})
 }

@@ -1,6 +1,7 @@
 package aggregate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -42,7 +43,7 @@ func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 		Output: output, Columns: [][]string{verb.ColumnsOf(schema, compute.programs, by.Names...)}, Through: verb.AllThrough(schema), Class: operators.Exact, Key: [][]string{by.Names}, Positions: true,
 		MayFail:        compute.mayFail || verb.AnyMayFail(compute.programs),
 		Timing:         verb.PointTiming(w.Lateness, 0),
-		StateVersion:   2, // buffered rows can be in panes longer than a second
+		StateVersion:   3, // 2: buffered rows can be in panes longer than a second; 3: rows can be stored by key
 		OldestState:    1,
 		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", by, w, strings.Join(compute.notes, ", ")),
 		KeepsEventTime: true,
@@ -89,7 +90,7 @@ func trailingArguments(schema *columnar.Schema, programs []*expr.Program) (waiti
 }
 
 // trailing runs an aggregate with trailing windows. State space 0 holds rows waiting for
-// the watermark, space 1 the history of emitted rows.
+// the watermark, the following ones the history of emitted rows.
 type trailing struct {
 	verb.NoHooks
 	waiting, output *columnar.Schema
@@ -99,7 +100,7 @@ type trailing struct {
 	window          window.Trailing
 	pruner          *verb.Pruner
 	rows            *held.Rows
-	past            trail
+	past            *trailHistory
 
 	cols   []arrow.Array
 	values []arrow.Array
@@ -107,7 +108,7 @@ type trailing struct {
 }
 
 func newTrailing(waiting, output *columnar.Schema, key, args []int, eval *verb.Evaluator, w window.Trailing, c *computation) *trailing {
-	return &trailing{waiting: waiting, output: output, key: key, args: args, eval: eval, window: w, past: newTrail(w, c), added: verb.NewBuffers(c.columns)}
+	return &trailing{waiting: waiting, output: output, key: key, args: args, eval: eval, window: w, past: newTrailHistory(w, c), added: verb.NewBuffers(c.columns)}
 }
 
 func (t *trailing) Open(ctx *operators.Context) (err error) {
@@ -124,7 +125,7 @@ func (t *trailing) Open(ctx *operators.Context) (err error) {
 	if t.rows, err = held.Open(ctx.State, 0, t.pruner.Held, t.pruner.Columns(t.key)); err != nil {
 		return err
 	}
-	return t.past.open(ctx.State, 1)
+	return t.past.open(ctx.State)
 }
 
 func (t *trailing) Process(_ int, b *columnar.Batch, out operators.Output) error {
@@ -140,7 +141,14 @@ func (t *trailing) Process(_ int, b *columnar.Batch, out operators.Output) error
 
 func (t *trailing) Watermark(now int64, out operators.Output) error {
 	now = verb.Cutoff(now, t.window.Lateness)
-	if err := t.rows.Release(now, func(b *columnar.Batch) error { return t.emit(b, out) }); err != nil {
+	if err := t.past.prepare(); err != nil {
+		return err
+	}
+	err := t.rows.Release(now, func(b *columnar.Batch) error { return t.emit(b, out) })
+	switch {
+	case errors.Is(err, operators.ErrUnfinished):
+		return cmp.Or(t.past.pause(now), err)
+	case err != nil:
 		return err
 	}
 	return t.past.evict(now)
@@ -158,12 +166,13 @@ func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
 	}
 	inputs := len(t.output.Columns) - len(t.added)
 	var errs []verb.Failure
-	err := t.past.process(b, t.values, t.added, func(row int32, call int, cause error) {
+	err := t.past.process(b, t.values, trailOutput{t.added, func(row int32, call int, cause error) {
 		errs = append(errs, verb.Failure{Row: row, Cause: fmt.Errorf("%s: %w", t.output.Columns[inputs+call].Name, cause)})
-	})
+	}})
 	if err != nil {
 		return err
 	}
+	slices.SortStableFunc(errs, func(a, b verb.Failure) int { return cmp.Compare(a.Row, b.Row) })
 	t.cols = append(t.cols[:0], b.Cols[:inputs]...)
 	for _, c := range t.added {
 		t.cols = append(t.cols, c.Array())

@@ -21,7 +21,6 @@ type partials struct {
 	free    []statestore.Slot // empty partials
 	made    uint64
 	keys    statekey.Builder // sequence numbers of new partials
-	all     []int32          // 0, 1, 2, ...
 	part    aggfunc.Input
 	pair    aggfunc.Merge
 }
@@ -94,15 +93,14 @@ func (s *partials) words(slot statestore.Slot) (words, texts []uint64) {
 	return all[:l.Words-l.Blobs], all[l.Words-l.Blobs:]
 }
 
-// lift creates a partial for each row of a dense batch; values holds the programs' results.
-func (s *partials) lift(b *columnar.Batch, values []arrow.Array, dst []statestore.Slot) ([]statestore.Slot, error) {
-	dst, err := s.alloc(b.Rows, dst)
+// lift creates a partial for some rows of a batch; values holds the programs' results.
+func (s *partials) lift(b *columnar.Batch, rows []int32, values []arrow.Array, dst []statestore.Slot) ([]statestore.Slot, error) {
+	dst, err := s.alloc(len(rows), dst)
 	if err != nil {
 		return dst, err
 	}
-	s.all = statekey.Iota(s.all, b.Rows)
 	p := &s.part
-	p.Table, p.Batch, p.Keys, p.Rows, p.Slots = s.table, b, b.Keys, s.all[:b.Rows], dst
+	p.Table, p.Batch, p.Keys, p.Rows, p.Slots = s.table, b, b.Keys, rows, dst
 	return dst, s.compute.addTo(s.accs, p, values)
 }
 

@@ -148,6 +148,16 @@ func (g *Traces) Drop(label int64) {
 	}
 }
 
+// DropBefore deletes the contexts under all labels below one.
+func (g *Traces) DropBefore(label int64) {
+	if g.tables == nil {
+		return
+	}
+	for first, found := g.tables.First(); found && first < label; first, found = g.tables.First() {
+		g.tables.Drop(first)
+	}
+}
+
 // Has reports whether a label has any context.
 func (g *Traces) Has(label int64) bool { return g.table(label) != nil }
 
