@@ -58,6 +58,7 @@ func collectPipeline(e emitter, s engine.Stats) {
 	e.histogram(epochDuration, s.EpochDurations)
 	e.histogram(commitDuration, s.CommitDurations)
 	e.timestamp(lastCommit, s.LastCommit)
+	e.value(restoreLeft, float64(max(0, s.ToRestore-s.Restored)))
 }
 
 func collectNode(e emitter, node *dsl.Node, s engine.NodeStats) {
@@ -84,6 +85,11 @@ func collectNode(e emitter, node *dsl.Node, s engine.NodeStats) {
 	if s.Kind == dsl.Operator && node.Op.Key != nil {
 		e.value(stateBytes, float64(s.StateBytes))
 		e.value(stateKeys, float64(s.StateKeys))
+		e.value(stateDiskBytes, float64(s.StateDiskBytes))
+		e.value(stateKeysOnDisk, float64(s.StateKeysOnDisk))
+		e.value(stateMisses, float64(s.StateMisses))
+		e.value(stateEvictions, float64(s.StateEvictions))
+		e.value(stateStalled, s.StateStalled.Seconds())
 	}
 }
 
@@ -131,6 +137,7 @@ var (
 	epochDuration  = ofPipeline(histogram, "epoch_duration_seconds", "Duration of committed epochs, including the commit.")
 	commitDuration = ofPipeline(histogram, "commit_duration_seconds", "Duration of commits.")
 	lastCommit     = ofPipeline(gauge, "last_commit_timestamp_seconds", "When this process last committed an epoch, in Unix seconds. An idle pipeline rarely commits.")
+	restoreLeft    = ofPipeline(gauge, "restore_remaining_records", "About how many changelog records a restore has yet to read; 0 if none is running.")
 
 	rowsIn        = ofNode(counter, "rows_in_total", "Rows that the node received or read.")
 	rowsOut       = ofNode(counter, "rows_out_total", "Rows that a source or operator emitted, without late and failed ones.")
@@ -146,8 +153,14 @@ var (
 	watermarkLag  = ofNode(gauge, "watermark_lag_seconds", "How far the node's watermark is behind the clock.")
 	lagRows       = ofNode(gauge, "lag_rows", "Records in a source's topic that the pipeline has not committed.")
 	lagTime       = ofNode(gauge, "lag_seconds", "About how long the oldest uncommitted record of a source's topic has waited.")
-	stateBytes    = ofNode(gauge, "state_bytes", "Memory used by a keyed operator's state.")
-	stateKeys     = ofNode(gauge, "state_keys", "Keys in a keyed operator's state, counted once per window.")
+	stateBytes    = ofNode(gauge, "state_bytes", "Memory used by a keyed operator's state. It is a cache, so a sum near state_memory is normal.")
+	stateKeys     = ofNode(gauge, "state_keys", "Keys in a keyed operator's state, counted once per window. An estimate if some are only on disk.")
+
+	stateDiskBytes  = ofNode(gauge, "state_disk_bytes", "Size of the files that hold a keyed operator's state, including checkpoints of keys that are also in memory.")
+	stateKeysOnDisk = ofNode(gauge, "state_keys_on_disk", "The part of state_keys that is not in memory; an estimate.")
+	stateMisses     = ofNode(counter, "state_misses_total", "Keys and key ranges that a keyed operator looked for on disk, whether or not they were there.")
+	stateEvictions  = ofNode(counter, "state_evictions_total", "Entries that a keyed operator evicted from memory.")
+	stateStalled    = ofNode(counter, "state_stalled_seconds_total", "Time that a keyed operator spent evicting, including waits for the disk, summed over its tasks.")
 )
 
 // family is a metric, for all values of its labels.
