@@ -31,6 +31,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/pipecmd"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/cli/internal/workercmd"
 )
 
 // The exit statuses.
@@ -156,7 +157,8 @@ func rootCommand(t *term.Terminal) *cobra.Command {
 		commands  []*cobra.Command
 	}{
 		{"pipelines", "Pipelines", []*cobra.Command{
-			pipecmd.Create(t), pipecmd.Run(t, b), pipecmd.Lint(t, b.Version), pipecmd.Test(t), pipecmd.Eval(), pipecmd.Explain(t), pipecmd.Plan(t), pipecmd.List(t), pipecmd.Schema(),
+			pipecmd.Create(t), pipecmd.Run(t, b), pipecmd.Lint(t, b.Version), pipecmd.Test(t), pipecmd.Eval(), pipecmd.Explain(t), pipecmd.Plan(t),
+			workercmd.Pipeline(t), pipecmd.List(t), pipecmd.Schema(),
 		}},
 		{"log", "The log", []*cobra.Command{
 			nodecmd.Server(t, b), admincmd.Topic(t), admincmd.Produce(t), admincmd.Consume(t), admincmd.Group(t), admincmd.Txn(t), nodecmd.Log(),

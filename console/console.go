@@ -56,6 +56,8 @@ type Log struct {
 	Authenticate func(ctx context.Context, user, password, host string) (valid func() bool, err error)
 	// Token, if not "", is a random secret whose holder uses Cluster.
 	Token string
+	// ReadTokens are secrets whose holders can read the pipeline's tables, and nothing else.
+	ReadTokens []string
 }
 
 // Console is the http.Handler of the pages and the API. It is safe for concurrent use.
@@ -64,7 +66,8 @@ type Log struct {
 // with the ACLs. This one is a Kafka client that acts for its visitor:
 //
 //  1. A handler reaches the log only through the client.Cluster of its caller.
-//  2. A caller sees a pipeline's rows only if the brokers would let it read the pipeline's topics.
+//  2. A caller sees a pipeline's rows only if the brokers would let it read the pipeline's topics,
+//     and its tables only with the right to read its changelog, or with a read token.
 //  3. Without a login, only the static files, the API's description and /v1/session are served.
 //  4. No page of another origin can call the API, frame the console or run code in it.
 type Console struct {
@@ -94,7 +97,9 @@ func New(o Options) *Console {
 
 // SetLog connects the console to its log. Call it once.
 func (c *Console) SetLog(l Log) {
-	c.log.Store(&gatedLog{l, access.Gate{Anonymous: l.Anonymous && !c.options.Exposed, Token: l.Token, Authenticate: l.Authenticate}})
+	c.log.Store(&gatedLog{l, access.Gate{
+		Anonymous: l.Anonymous && !c.options.Exposed, Token: l.Token, ReadTokens: l.ReadTokens, Authenticate: l.Authenticate,
+	}})
 }
 
 // Show makes p, opened from g, the console's pipeline. Call ended once p has stopped running; it
@@ -116,7 +121,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		api.Fail(w, err)
 		return
 	}
-	c.mux.ServeHTTP(w, r)
+	c.mux.ServeHTTP(w, pipelines.FoldKey(r))
 }
 
 // Close sends open pages their last event. Call it before the log and the HTTP server close.

@@ -59,6 +59,7 @@ func TestOpenAPIMatchesTheRoutes(t *testing.T) {
 func TestEveryResourceIsGuarded(t *testing.T) {
 	open := newConsole(Options{}, Log{Anonymous: true})
 	locked := newConsole(Options{}, Log{Token: "t"})
+	shared := newConsole(Options{}, Log{ReadTokens: []string{"old", "new"}})
 	plaintext := newConsole(Options{Exposed: true}, Log{Anonymous: true, Token: "t"})
 	starting := New(Options{})
 	for _, route := range open.resources() {
@@ -73,7 +74,16 @@ func TestEveryResourceIsGuarded(t *testing.T) {
 		want(t, open, strings.Replace(r, " /", " http://other.example/", 1), 403, "use localhost")
 		want(t, plaintext, r, 403, "add --admin-tls-cert", "Authorization: Bearer t")
 		want(t, starting, r, 503, "starting")
+		want(t, shared, r, 401, "--admin-token-file")
+		want(t, shared, r, 401, "wrong", "Authorization: Bearer ne")
+		want(t, shared, r, 401, "", "Authorization: Bearer ")
+		if strings.HasPrefix(r, "GET /v1/pipelines/{name}/tables") {
+			want(t, shared, r, 503, "the pipeline is starting", "Authorization: Bearer old")
+		} else {
+			want(t, shared, r, 403, "only reads tables", "Authorization: Bearer new")
+		}
 	}
+	want(t, shared, `POST /v1/session {"token":"new"}`, 403, "only reads tables")
 	want(t, open, "GET /v1/pipelines", 200, "[]", "Origin: http://localhost:1")
 	want(t, open, "GET http://[::1]:1/v1/session", 200, "User:ANONYMOUS")
 	want(t, plaintext, "GET http://node.example/", 200, "<title>")

@@ -49,7 +49,6 @@ func (c *Console) withLog(serve func(http.ResponseWriter, *http.Request, *gatedL
 			serve(w, r, l)
 			return
 		}
-		w.Header().Set("Retry-After", "1")
 		api.Fail(w, api.Errorf(http.StatusServiceUnavailable, "the node is starting; /readyz shows what it waits for"))
 	}
 }
@@ -64,8 +63,13 @@ func (c *Console) serveResource(w http.ResponseWriter, r *http.Request, l *gated
 		l.refuse(w, r, err)
 		return
 	}
-	req := &api.Request{Request: bounded, Principal: caller.Principal, Cluster: l.Cluster, Unrestricted: caller.Owner || l.As == nil || l.NoACLs}
-	if !caller.Owner && l.As != nil {
+	if caller.Reader && !route.Readers {
+		api.Fail(w, access.ErrReadsTablesOnly)
+		return
+	}
+	asProcess := caller.Owner || caller.Reader || l.As == nil
+	req := &api.Request{Request: bounded, Principal: caller.Principal, Cluster: l.Cluster, Unrestricted: asProcess || l.NoACLs}
+	if !asProcess {
 		req.Cluster = l.As(caller.Principal, access.RemoteHost(r))
 	}
 	result, err := route.Handle(req)

@@ -20,6 +20,7 @@ var Layers = []Placement{
 	{"cli/internal/pipecmd", 89},
 	{"cli/internal/nodecmd", 88},
 	{"cli/internal/admincmd", 88},
+	{"cli/internal/workercmd", 88},
 	{"cli/internal/remote", 87},
 	{"cli/internal/term", 86},
 	{"cli/internal/scaffold", 86},
@@ -32,6 +33,7 @@ var Layers = []Placement{
 	{"cli/internal/pipemetrics", 85},
 	{"cli/internal/profile", 85},
 	{"cli/internal/recordfmt", 85},
+	{"cli/internal/tokenfile", 85},
 	{"cli/internal/watch", 85},
 
 	{"console/internal/consoletest", 81},

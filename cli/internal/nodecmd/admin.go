@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/cli/internal/tokenfile"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/internal/tlsfiles"
@@ -43,6 +45,7 @@ type adminFlags struct {
 	listen   string
 	insecure bool
 	pair     remote.KeyPair
+	tokens   string // the file of read tokens
 	build    Build
 	command  string      // run or server
 	given    func() bool // reports whether --admin-listen was set
@@ -57,6 +60,9 @@ func (f *adminFlags) flags(c *cobra.Command, b Build) {
 	flags.BoolVar(&f.insecure, "admin-insecure", false, "allow a non-loopback --admin-listen; anyone who can reach it can read metrics and health")
 	flags.StringVar(&f.pair.Cert, "admin-tls-cert", "", "PEM file with the certificate chain for HTTPS on --admin-listen; the console needs it beyond loopback")
 	flags.StringVar(&f.pair.Key, "admin-tls-key", "", "PEM file with the key of --admin-tls-cert")
+	if f.command == "run" {
+		flags.StringVar(&f.tokens, "admin-token-file", "", "file with tokens, one per line, that let applications read the pipeline's tables and nothing else")
+	}
 }
 
 // Admin is the process's HTTP server: /metrics for Prometheus, /livez and /readyz for health
@@ -74,18 +80,23 @@ type Admin struct {
 	pipeline     atomic.Pointer[prometheus.Collector]
 	done         chan struct{}
 
-	console  *console.Console
-	token    string // "" if the console needs none
-	linkFile string // where PrintLink has saved the token, or ""
+	console    *console.Console
+	token      string // "" if the console needs none
+	readTokens []string
+	linkFile   string // where PrintLink has saved the token, or ""
 }
 
 // open starts the server, or returns nil if it has no address. The server reports the node as
 // starting until setNode is called.
 func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
-	if f.listen == "none" {
+	if f.listen == "none" && f.tokens == "" {
 		return nil, nil
 	}
 	if err := f.check(); err != nil {
+		return nil, err
+	}
+	readTokens, err := f.loadTokens()
+	if err != nil {
 		return nil, err
 	}
 	certificates, err := f.loadCertificates(logger)
@@ -96,7 +107,7 @@ func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
 	if l == nil {
 		return nil, err
 	}
-	a := &Admin{listener: l, certificates: certificates, done: make(chan struct{})}
+	a := &Admin{listener: l, certificates: certificates, readTokens: readTokens, done: make(chan struct{})}
 	o := console.Options{Version: f.build.Version, Command: f.command, Exposed: a.exposed()}
 	if certificates != nil {
 		o.Certificate = certificates.Leaf
@@ -117,18 +128,19 @@ func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
 }
 
 // bind opens the listener. A default address that is in use stops nothing, so that processes can
-// share a machine: a run takes a free port, and a server gets a nil listener.
+// share a machine: a run takes a free port, and a server gets a nil listener. A run with read
+// tokens does not move, because applications would send them to whoever has the address.
 func (f *adminFlags) bind(logger *slog.Logger) (net.Listener, error) {
 	l, err := net.Listen("tcp", f.listen)
 	switch inUse := errno.Is(err, syscall.EADDRINUSE); {
 	case err == nil:
 		return l, nil
-	case !f.given() && f.command == "run":
+	case !f.given() && f.command == "run" && f.tokens == "":
 		if l, err = net.Listen("tcp", "127.0.0.1:0"); err != nil { // a sandbox without a network
 			logger.Warn("the console, metrics and health are not served", "error", err)
 		}
 		return l, nil
-	case !f.given() && inUse:
+	case !f.given() && f.command == "server" && inUse:
 		logger.Warn("the console, metrics and health are not served: the address is in use; choose another with --admin-listen HOST:PORT", "address", f.listen)
 		return nil, nil
 	case inUse:
@@ -152,8 +164,23 @@ func (f *adminFlags) loadCertificates(logger *slog.Logger) (*tlsfiles.Certificat
 	return c, nil
 }
 
-// check rejects a non-loopback address unless --admin-insecure is set.
+// loadTokens returns nil if there is no token file.
+func (f *adminFlags) loadTokens() ([]string, error) {
+	if f.tokens == "" {
+		return nil, nil
+	}
+	tokens, err := tokenfile.Read(f.tokens)
+	if err != nil {
+		return nil, term.Usagef("--admin-token-file: %w", err)
+	}
+	return tokens, nil
+}
+
+// check rejects a non-loopback address unless --admin-insecure is set, and tokens that nobody could use.
 func (f *adminFlags) check() error {
+	if f.listen == "none" {
+		return term.Usagef("--admin-token-file is a login to the console, which --admin-listen none turns off: give an address")
+	}
 	host, _, err := net.SplitHostPort(f.listen)
 	if err != nil {
 		return term.Usagef("--admin-listen %q is not HOST:PORT or none", f.listen)
@@ -161,6 +188,9 @@ func (f *adminFlags) check() error {
 	if !f.insecure && !isLocal(host) {
 		return term.Usagef("--admin-listen %s: other machines can reach this address, and metrics and health have no authentication: "+
 			"use 127.0.0.1, or allow it with --admin-insecure", f.listen)
+	}
+	if f.tokens != "" && !isLocal(host) && f.pair.Cert == "" {
+		return term.Usagef("--admin-token-file: other machines can reach %s, where tables are served only over TLS: add --admin-tls-cert and --admin-tls-key", f.listen)
 	}
 	return nil
 }
@@ -234,10 +264,17 @@ func (a *Admin) handler(b Build) http.Handler {
 	mux.HandleFunc("GET /readyz", a.readyz)
 	mux.Handle("GET /metrics", a.metrics(b))
 	mux.Handle("/", a.console)
+	all := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, "/v1/") { // mux would redirect a key such as "a//b" to another key
+			a.console.ServeHTTP(w, r)
+		} else {
+			mux.ServeHTTP(w, r)
+		}
+	})
 	if !a.exposed() {
-		return requireLocalHost(mux)
+		return requireLocalHost(all)
 	}
-	return mux
+	return all
 }
 
 // requireLocalHost rejects requests whose Host header is not local.

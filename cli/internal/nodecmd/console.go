@@ -88,6 +88,7 @@ func (a *Admin) openConsole(l console.Log) {
 		a.token = rand.Text()
 		l.Token = a.token
 	}
+	l.ReadTokens = a.readTokens
 	a.console.SetLog(l)
 }
 

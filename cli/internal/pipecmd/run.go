@@ -266,7 +266,7 @@ func (r *runner) open(ctx context.Context, cancel context.CancelFunc) error {
 func (r *runner) connect(ctx context.Context) error {
 	f := r.flags
 	f.remote.Security.Pair = f.node.KeyPair()
-	remote.WarnExposed(r.term, f.remote.Security.Secrets()...)
+	remote.WarnExposed(r.term, append(f.remote.Security.Secrets(), f.node.TokenFile())...)
 	conn, err := f.remote.Connect(ctx)
 	if err != nil {
 		return err

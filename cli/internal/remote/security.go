@@ -145,19 +145,28 @@ func (s *Security) checkSASL() error {
 	return nil
 }
 
-func (s *Security) tlsConfig() (*tls.Config, error) {
-	var errs []error
-	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: s.serverName}
-	if s.ca != "" {
-		pem, err := os.ReadFile(s.ca)
-		config.RootCAs = x509.NewCertPool()
-		if err == nil && !config.RootCAs.AppendCertsFromPEM(pem) {
-			err = fmt.Errorf("%s has no certificate in PEM form", s.ca)
-		}
-		if err != nil {
-			errs = append(errs, fmt.Errorf("--tls-ca: %w", err))
-		}
+// ClientTLS returns a configuration that trusts the file of --tls-ca, or the system's CAs if ca is "".
+// The configuration is not nil, even with an error.
+func ClientTLS(ca string) (*tls.Config, error) {
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if ca == "" {
+		return config, nil
 	}
+	pem, err := os.ReadFile(ca)
+	config.RootCAs = x509.NewCertPool()
+	if err == nil && !config.RootCAs.AppendCertsFromPEM(pem) {
+		err = fmt.Errorf("%s has no certificate in PEM form", ca)
+	}
+	if err != nil {
+		return config, fmt.Errorf("--tls-ca: %w", err)
+	}
+	return config, nil
+}
+
+func (s *Security) tlsConfig() (*tls.Config, error) {
+	config, err := ClientTLS(s.ca)
+	config.ServerName = s.serverName
+	errs := []error{err}
 	if s.Pair != (KeyPair{}) {
 		cert, err := s.Pair.Load()
 		errs = append(errs, err)

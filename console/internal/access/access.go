@@ -5,6 +5,7 @@ package access
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
 	"net"
@@ -16,11 +17,16 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
+// ErrReadsTablesOnly refuses a Reader everything else.
+var ErrReadsTablesOnly = api.Errorf(http.StatusForbidden, "this token only reads tables, with GET /v1/pipelines/NAME/tables; for anything else use the console's own login")
+
 // Caller is an authenticated visitor.
 type Caller struct {
-	Principal string // "" for the owner
+	Principal string // "" for the holder of a token
 	// Owner means that the caller has the token, and so acts as the process itself.
 	Owner bool
+	// Reader means that the caller has a read token. It has no principal, and can only read tables.
+	Reader bool
 	// Valid reports whether the login still holds.
 	Valid func() bool
 }
@@ -37,6 +43,7 @@ type Credentials struct {
 type Gate struct {
 	Anonymous    bool
 	Token        string
+	ReadTokens   []string
 	Authenticate func(ctx context.Context, user, password, host string) (valid func() bool, err error)
 
 	logins  logins
@@ -73,6 +80,8 @@ func (g *Gate) Identify(r *http.Request) (Caller, error) {
 		return Caller{Principal: "User:ANONYMOUS", Valid: always}, nil
 	case method == "password":
 		return Caller{}, unauthorized("log in with a user of the log")
+	case len(g.ReadTokens) > 0:
+		return Caller{}, unauthorized("send a token of --admin-token-file as Authorization: Bearer TOKEN, or open the link that Millrace gave when it started")
 	case g.Token == "":
 		return Caller{}, api.Errorf(http.StatusForbidden, "the console has no login, so it does not serve requests through a proxy; use an SSH tunnel, or add a SASL listener")
 	}
@@ -84,6 +93,9 @@ func (g *Gate) Login(w http.ResponseWriter, r *http.Request, with Credentials) (
 	c, err := g.check(r, with)
 	if err != nil {
 		return Caller{}, err
+	}
+	if c.Reader {
+		return Caller{}, ErrReadsTablesOnly
 	}
 	g.logins.remove(loginID(r))
 	setCookie(w, r, g.logins.add(c), int(loginLifetime.Seconds()))
@@ -108,10 +120,7 @@ func (g *Gate) Challenge(r *http.Request) string {
 func (g *Gate) check(r *http.Request, with Credentials) (Caller, error) {
 	switch {
 	case with.Token != "":
-		if subtle.ConstantTimeCompare([]byte(with.Token), []byte(g.Token)) != 1 {
-			return Caller{}, unauthorized("the token is wrong; it changes at each start, so use the newest link")
-		}
-		return Caller{Owner: true, Valid: always}, nil
+		return g.checkToken(with.Token)
 	case g.Authenticate == nil:
 		return Caller{}, unauthorized("this console takes no passwords; use the link that Millrace gave when it started")
 	}
@@ -127,6 +136,28 @@ func (g *Gate) check(r *http.Request, with Credentials) (Caller, error) {
 		return Caller{}, api.Errorf(http.StatusServiceUnavailable, "the password could not be checked: %v; try again", err)
 	}
 	return Caller{Principal: "User:" + with.User, Valid: valid}, nil
+}
+
+func (g *Gate) checkToken(token string) (Caller, error) {
+	switch {
+	case isAmong(token, g.Token):
+		return Caller{Owner: true, Valid: always}, nil
+	case isAmong(token, g.ReadTokens...):
+		return Caller{Reader: true, Valid: always}, nil
+	case len(g.ReadTokens) > 0:
+		return Caller{}, unauthorized("the token is wrong; use one that was in --admin-token-file when Millrace started, or the newest link")
+	}
+	return Caller{}, unauthorized("the token is wrong; it changes at each start, so use the newest link")
+}
+
+// isAmong compares digests, so that its time reveals neither a secret's bytes nor its length.
+func isAmong(token string, secrets ...string) bool {
+	got, found := sha256.Sum256([]byte(token)), 0
+	for _, secret := range secrets {
+		want := sha256.Sum256([]byte(secret))
+		found |= subtle.ConstantTimeCompare(got[:], want[:])
+	}
+	return found == 1
 }
 
 // RemoteHost returns the caller's IP address.

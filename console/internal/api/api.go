@@ -29,6 +29,9 @@ type Route struct {
 	Pattern string
 	// Handle returns a value to send as JSON, nil for no content, Bytes or a Stream.
 	Handle func(*Request) (any, error)
+	// Readers admits the holders of read tokens. They get the rights of the process, so the route must
+	// change nothing.
+	Readers bool
 }
 
 // Bytes is a response that browsers download and never interpret.

@@ -18,6 +18,18 @@ type Problem struct {
 	Detail string `json:"detail"`
 	// Position is set for an error in an expression.
 	Position *Position `json:"position,omitempty"`
+	// Code tells programs which of several problems with this status it is.
+	Code string `json:"code,omitempty"`
+	// Epoch is the committed epoch in which a key has no rows.
+	Epoch *uint64 `json:"epoch,omitempty"`
+	// Worker can answer in place of this process.
+	Worker *Worker `json:"worker,omitempty"`
+}
+
+// Worker is a pipeline's active worker, as the log knows it.
+type Worker struct {
+	Name string `json:"name"`
+	Host string `json:"host"`
 }
 
 // Position is the runes [From, To) of a text.
@@ -30,7 +42,12 @@ func (p *Problem) Error() string { return p.Detail }
 
 // Errorf returns a *Problem. Its text is one sentence for the user.
 func Errorf(status int, format string, args ...any) error {
-	return &Problem{Title: http.StatusText(status), Status: status, Detail: fmt.Sprintf(format, args...)}
+	return Codef(status, "", format, args...)
+}
+
+// Codef is Errorf for a problem with a code.
+func Codef(status int, code, format string, args ...any) *Problem {
+	return &Problem{Title: http.StatusText(status), Status: status, Code: code, Detail: fmt.Sprintf(format, args...)}
 }
 
 // Fail responds with err. An error that is no Problem is taken to come from the log.
@@ -42,6 +59,9 @@ func Fail(w http.ResponseWriter, err error) {
 		if status == http.StatusGatewayTimeout {
 			p.Detail = "the log did not answer in time; check that its nodes are up (" + p.Detail + ")"
 		}
+	}
+	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
+		w.Header().Set("Retry-After", "1")
 	}
 	writeJSON(w, p.Status, "application/problem+json", p)
 }

@@ -25,10 +25,11 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// The password of every user that As creates, and the console's token.
+// The password of every user that As creates, and the console's tokens.
 const (
-	Password = "correct horse"
-	Token    = "test-token"
+	Password  = "correct horse"
+	Token     = "test-token"
+	ReadToken = "test-read-token"
 )
 
 // Options configures Start.
@@ -63,7 +64,7 @@ func Start(t testing.TB, o Options) *Server {
 		return node.Session(log.SessionOptions{Principal: principal, Host: host})
 	}
 	s := &Server{Node: node, Cluster: as(log.EnginePrincipal, ""), Console: console.New(console.Options{Command: "server"}), t: t, header: http.Header{}}
-	s.Console.SetLog(console.Log{Cluster: s.Cluster, As: as, Anonymous: !o.Login, Token: Token, Authenticate: s.authenticate})
+	s.Console.SetLog(console.Log{Cluster: s.Cluster, As: as, Anonymous: !o.Login, Token: Token, ReadTokens: []string{ReadToken}, Authenticate: s.authenticate})
 	web := httptest.NewServer(s.Console)
 	s.URL = web.URL
 	t.Cleanup(func() {

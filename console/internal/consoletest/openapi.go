@@ -13,6 +13,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/console/internal/pipelines"
 )
 
 const documentURL = "http://localhost/v1/openapi.json"
@@ -73,7 +74,7 @@ func check(r *http.Request, data []byte, keys ...string) error {
 	if err != nil {
 		return err
 	}
-	_, path := d.paths.Handler(r)
+	_, path := d.paths.Handler(pipelines.FoldKey(r))
 	return validate(data, append([]string{"paths", path, strings.ToLower(r.Method), "responses"}, keys...)...)
 }
 

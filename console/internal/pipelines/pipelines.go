@@ -49,6 +49,9 @@ func (s *Resource) Routes() []api.Route {
 		{Pattern: "GET /v1/pipelines/{name}/graph", Handle: s.graph},
 		{Pattern: "GET /v1/pipelines/{name}/results/{node}", Handle: s.results},
 		{Pattern: "GET /v1/pipelines/{name}/rejected", Handle: s.rejected},
+		s.tableRoute("GET /v1/pipelines/{name}/tables", listTables),
+		s.tableRoute("GET /v1/pipelines/{name}/tables/{table}", queryTable),
+		s.tableRoute("GET /v1/pipelines/{name}/tables/{table}/{key}", getKey), // see FoldKey
 	}
 }
 

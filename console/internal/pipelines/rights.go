@@ -51,6 +51,21 @@ func mayRead(ctx context.Context, r *api.Request, g *dsl.Graph) error {
 	return forbidden(r, "read on topic "+g.Hide(strings.Join(missing, ", ")))
 }
 
+// mayReadState checks that the caller can read the pipeline's tables. Its changelog holds the same values.
+func mayReadState(ctx context.Context, r *api.Request, g *dsl.Graph) error {
+	if r.Unrestricted {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	changelog := g.Name + topicname.ChangelogSuffix
+	rights, err := r.Client().TopicRights(ctx, changelog)
+	if err == nil && rights[changelog].Allowed&client.ReadOperation == 0 {
+		return forbidden(r, "read on topic "+changelog)
+	}
+	return err
+}
+
 // guardingTopics returns the topics that a pipeline reads and writes. Other sources, such as
 // files, have no ACLs, so the topic that holds their positions stands in for them.
 func guardingTopics(g *dsl.Graph) []string {

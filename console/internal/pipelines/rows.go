@@ -56,12 +56,17 @@ type rejectedRow struct {
 }
 
 func newRows(s engine.Sample) Rows {
-	out := Rows{Columns: []column{}, Table: s.Table, Key: append([]string{}, s.Key...), Skipped: s.Skipped, Rows: make([]row, len(s.Rows))}
-	for _, c := range s.Columns {
-		out.Columns = append(out.Columns, column(c))
-	}
+	out := Rows{Columns: newColumns(s.Columns), Table: s.Table, Key: append([]string{}, s.Key...), Skipped: s.Skipped, Rows: make([]row, len(s.Rows))}
 	for i, r := range s.Rows {
 		out.Rows[i] = row{s.Cursor - uint64(len(s.Rows)-1-i), r.Values, r.EventTime, r.Retracted, r.Truncated}
+	}
+	return out
+}
+
+func newColumns(columns []engine.SampleColumn) []column {
+	out := make([]column, len(columns))
+	for i, c := range columns {
+		out[i] = column(c)
 	}
 	return out
 }

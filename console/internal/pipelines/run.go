@@ -106,6 +106,9 @@ func (r *run) describe() Pipeline {
 	case engine.StatusEnded, engine.StatusStopped, engine.StatusFailed:
 		p.Ended, from = jsonTime(now.StatusSince), now // all rates are zero
 	}
+	if now.ToRestore > 0 {
+		p.Restore = &restore{now.Restored, now.ToRestore}
+	}
 	if now.Lag.Known {
 		p.LagRows, p.LagSeconds = &now.Lag.Rows, new(now.Lag.Time.Seconds())
 	}

@@ -16,6 +16,7 @@ type Pipeline struct {
 	Run         int64         `json:"run"`
 	State       engine.Status `json:"state"`
 	Error       string        `json:"error,omitempty"`
+	Restore     *restore      `json:"restore,omitempty"`
 	Started     time.Time     `json:"started,omitzero"`
 	Ended       time.Time     `json:"ended,omitzero"`
 	RowsIn      *int64        `json:"rows_in,omitempty"`
@@ -34,6 +35,12 @@ type Pipeline struct {
 	Edges       []edgeStats   `json:"edges,omitempty"`
 }
 
+// restore is the progress of a restore, in offsets of the changelog.
+type restore struct {
+	Done  int64 `json:"done"`
+	Total int64 `json:"total"`
+}
+
 type point struct {
 	Time    time.Time `json:"time"`
 	In      float64   `json:"in"`
@@ -42,19 +49,30 @@ type point struct {
 }
 
 type nodeStats struct {
-	ID         string    `json:"id"`
-	RowsIn     int64     `json:"rows_in"`
-	RowsOut    int64     `json:"rows_out"`
-	RateIn     float64   `json:"rows_in_per_second"`
-	RateOut    float64   `json:"rows_out_per_second"`
-	Late       int64     `json:"late"`
-	Errors     int64     `json:"errors"`
-	Busy       float64   `json:"busy"`
-	Waiting    float64   `json:"waiting"`
-	StateBytes *int64    `json:"state_bytes,omitempty"`
-	StateKeys  *int64    `json:"state_keys,omitempty"`
-	Watermark  time.Time `json:"watermark,omitzero"`
-	LastError  string    `json:"last_error,omitempty"`
+	ID          string    `json:"id"`
+	RowsIn      int64     `json:"rows_in"`
+	RowsOut     int64     `json:"rows_out"`
+	RateIn      float64   `json:"rows_in_per_second"`
+	RateOut     float64   `json:"rows_out_per_second"`
+	Late        int64     `json:"late"`
+	Errors      int64     `json:"errors"`
+	Busy        float64   `json:"busy"`
+	Waiting     float64   `json:"waiting"`
+	Watermark   time.Time `json:"watermark,omitzero"`
+	LastError   string    `json:"last_error,omitempty"`
+	*StateStats           // of a keyed operator
+}
+
+// StateStats is the JSON of an operator's state.
+type StateStats struct {
+	Bytes          int64   `json:"state_bytes"`
+	Keys           int64   `json:"state_keys"`
+	DiskBytes      int64   `json:"state_disk_bytes"`
+	KeysOnDisk     int64   `json:"state_keys_on_disk"`
+	Misses         int64   `json:"state_misses"`
+	MissRate       float64 `json:"state_misses_per_second"`
+	Evictions      int64   `json:"state_evictions"`
+	StalledSeconds float64 `json:"state_stalled_seconds"`
 }
 
 type edgeStats struct {
@@ -106,7 +124,11 @@ func (v interval) nodes(g *dsl.Graph) []nodeStats {
 			Watermark: jsonTime(now.Watermark), LastError: g.Hide(now.LastError),
 		}
 		if n.Kind == dsl.Operator && n.Op.Key != nil {
-			all[i].StateBytes, all[i].StateKeys = &now.StateBytes, &now.StateKeys
+			all[i].StateStats = &StateStats{
+				Bytes: now.StateBytes, Keys: now.StateKeys, DiskBytes: now.StateDiskBytes, KeysOnDisk: now.StateKeysOnDisk,
+				Misses: now.StateMisses, MissRate: v.rate(now.StateMisses - was.StateMisses),
+				Evictions: now.StateEvictions, StalledSeconds: now.StateStalled.Seconds(),
+			}
 		}
 	}
 	return all

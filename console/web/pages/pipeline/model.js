@@ -15,6 +15,7 @@ const STALL_SECONDS = 10;
  * @property {number} run
  * @property {string} state
  * @property {string} [error]
+ * @property {{done: number, total: number}} [restore]
  * @property {string} [started]
  * @property {string} [ended]
  * @property {number} [rows_in]
@@ -43,7 +44,13 @@ const STALL_SECONDS = 10;
  * @property {number} busy
  * @property {number} waiting the share of time for which a later node blocks it
  * @property {number} [state_bytes]
- * @property {number} [state_keys]
+ * @property {number} [state_keys] in memory or on disk
+ * @property {number} [state_disk_bytes]
+ * @property {number} [state_keys_on_disk]
+ * @property {number} [state_misses]
+ * @property {number} [state_misses_per_second]
+ * @property {number} [state_evictions]
+ * @property {number} [state_stalled_seconds]
  * @property {string} [watermark]
  * @property {string} [last_error]
  */

@@ -1,6 +1,6 @@
 import { get, poll, subscribe, url } from "../../lib/api.js";
 import { fill, h, patch } from "../../lib/dom.js";
-import { compact, time } from "../../lib/format.js";
+import { compact, percent, time } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { Figures, failure, header, notice, tabs } from "../../ui/parts.js";
 import { graphTab, throughput } from "./flow.js";
@@ -8,6 +8,7 @@ import { isOver, isStalled, linkTo } from "./model.js";
 import { rejectedTab } from "./rejected.js";
 import { resultsTab } from "./results.js";
 import { commitFigure, countLink, flowFigure, lagFigure, noted, stateBadge, timeFigure } from "./status.js";
+import { tablesTab } from "./tables.js";
 
 /** @import { Page } from "../../lib/router.js" */
 /** @import { Graph, Part, Pipeline, Stats } from "./model.js" */
@@ -93,6 +94,7 @@ class Run {
     this.#tabs = [
       { view: null, title: "Graph", open: graphTab(page, graph) },
       { view: "results", title: "Results", open: resultsTab(page, graph) },
+      { view: "tables", title: "Tables", open: tablesTab(page) },
       { view: "errors", title: "Errors", open: rejectedTab(page, graph, "error") },
       { view: "late", title: "Late rows", open: rejectedTab(page, graph, "late") },
     ];
@@ -171,7 +173,11 @@ function head(page, badges) {
 
 /** @param {Stats} pipeline @param {boolean} exited */
 function stateNotice(pipeline, exited) {
-  const { state, error, ended } = pipeline;
+  const { state, error, ended, restore } = pipeline;
+  if (restore) {
+    const progress = `${percent(restore.done / restore.total)} of about ${compact(restore.total)} changelog records.`;
+    return notice("info", h("b", null, "State is being restored: "), progress);
+  }
   if (state === "retrying") return notice("warn", h("b", null, "The pipeline is retrying. "), error);
   if (state === "standby")
     return notice("info", "Another process runs this pipeline. This one takes over if that one stops.");

@@ -1,7 +1,7 @@
 // What opens below the diagram when a node or an edge is selected.
 
 import { h, patch, set, setText } from "../../lib/dom.js";
-import { bytes, compact, percent, plural, rate } from "../../lib/format.js";
+import { bytes, compact, duration, integer, percent, plural, rate } from "../../lib/format.js";
 import { codeBlock } from "../../ui/json.js";
 import { badge, Figures, iconButton, notice } from "../../ui/parts.js";
 import { Feed } from "./feed.js";
@@ -17,15 +17,27 @@ const TAP_ROWS = 50;
 /** @param {Page} page @param {Graph} graph @param {GraphNode} node @returns {Part} */
 export function nodePanel(page, graph, node) {
   const figures = nodeFigures(page, node);
+  const state = stateFigures();
+  state.el.hidden = true;
   const problem = h("div");
   const results = node.results && h("a", { href: linkTo(page, { view: "results", node: node.id }) }, "Show results");
   const about = [badge(`${node.verb} ${node.kind}`), h("span", { class: "muted" }, node.description), results];
   return {
-    el: panel(page, node.name, about, node.id !== ERROR_PORT && figures.el, problem, definition(page, graph, node)),
+    el: panel(
+      page,
+      node.name,
+      about,
+      node.id !== ERROR_PORT && figures.el,
+      state.el,
+      problem,
+      definition(page, graph, node),
+    ),
     update({ nodes }) {
       const stats = nodes.find(({ id }) => id === node.id);
       if (!stats) return;
       figures.update(stats);
+      state.el.hidden = stats.state_bytes == null;
+      if (!state.el.hidden) state.update(/** @type {Required<NodeStats>} */ (stats));
       // It has no role, or a screen reader would announce every failed row.
       patch(
         problem,
@@ -80,8 +92,18 @@ function nodeFigures(page, { id, kind }) {
     ["Rows out", (n) => (kind === "sink" ? flowFigure() : flowFigure(n.rows_out_per_second, n.rows_out))],
     ["Busy", (n) => noted(percent(n.busy), `${percent(n.waiting)} waiting`)],
     ["Watermark", (n) => timeFigure(n.watermark)],
-    ["State", (n) => noted(bytes(n.state_bytes), n.state_keys != null && plural(n.state_keys, "key"))],
     ["Errors", (n) => noted(countLink(n.errors, errors), `and ${compact(n.late)} late`)],
+  ]);
+}
+
+/** @returns {Figures<Required<NodeStats>>} */
+function stateFigures() {
+  return new Figures([
+    ["State in memory", (n) => noted(bytes(n.state_bytes), plural(n.state_keys - n.state_keys_on_disk, "key"))],
+    ["State on disk", (n) => noted(bytes(n.state_disk_bytes), `${plural(n.state_keys_on_disk, "key")} only there`)],
+    ["Misses", (n) => noted(rate(n.state_misses_per_second), `${integer(n.state_misses)} in total`)],
+    ["Evictions", (n) => noted(compact(n.state_evictions), "entries")],
+    ["Stalled", (n) => noted(duration(n.state_stalled_seconds), "by evictions")],
   ]);
 }
 

@@ -1,0 +1,177 @@
+package workercmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cli/internal/remote"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/cli/internal/tokenfile"
+)
+
+const (
+	// requestTimeout exceeds the console's own, whose message says more.
+	requestTimeout = 30 * time.Second
+	// maxResponseBytes bounds what a wrong address can make the command read.
+	maxResponseBytes = 256 << 20
+	// linkToken precedes the token in the link that a run prints or saves.
+	linkToken = "#token="
+)
+
+// consoleFlags says where a worker's console is, and how to log in.
+type consoleFlags struct {
+	address, user, tokenFile, ca string
+	password                     remote.PasswordFile
+}
+
+func (f *consoleFlags) add(c *cobra.Command) {
+	flags := c.Flags()
+	flags.StringVar(&f.address, "console", "127.0.0.1:9640", "address of the worker's console, as HOST:PORT or a URL")
+	flags.StringVar(&f.user, "user", "", "user of the log to log in to the console as")
+	f.password.AddFlag(c, "the console's --user")
+	flags.StringVar(&f.tokenFile, "token-file", "", "file with a token of the worker's --admin-token-file, or its console-PORT.link")
+	flags.StringVar(&f.ca, "tls-ca", "", "PEM file with the CAs for the console's certificate (default: the system's)")
+}
+
+// console is a client of one pipeline's API.
+type console struct {
+	origin   string // scheme and host
+	pipeline string
+	header   http.Header
+	client   *http.Client
+}
+
+// open checks the flags and reads their files. The caller must close the console.
+func (f *consoleFlags) open(t *term.Terminal, pipeline string) (*console, error) {
+	if pipeline == "" {
+		return nil, term.Usagef("the pipeline's name is empty")
+	}
+	address, token, _ := strings.Cut(f.address, linkToken)
+	origin, err := f.origin(address)
+	if err != nil {
+		return nil, term.Usage(err)
+	}
+	header, err := f.login(t.In, token)
+	if err != nil {
+		return nil, term.Usage(err)
+	}
+	config, err := remote.ClientTLS(f.ca)
+	if err != nil {
+		return nil, term.Usage(err)
+	}
+	remote.WarnExposed(t, f.tokenFile, f.password.Path)
+	return &console{origin, pipeline, header, &http.Client{
+		Transport: &http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment}, Timeout: requestTimeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // a console never redirects
+	}}, nil
+}
+
+// origin returns the scheme and host of an address. Its errors leave the address out, which can hold a secret.
+func (f *consoleFlags) origin(address string) (string, error) {
+	scheme, rest, hasScheme := strings.Cut(address, "://")
+	if !hasScheme {
+		scheme, rest = "https", address
+	}
+	u, err := url.Parse(scheme + "://" + rest)
+	if err != nil || u.Hostname() == "" || u.User != nil || u.Scheme != "http" && u.Scheme != "https" {
+		return "", errors.New("--console must be HOST:PORT or the http or https URL that the run printed, without a user or password")
+	}
+	local := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
+	switch {
+	case !hasScheme && local && f.ca == "":
+		u.Scheme = "http"
+	case u.Scheme == "http" && !local:
+		return "", fmt.Errorf("--console: beyond loopback a console is served only over TLS; use https://%s, or an SSH tunnel", u.Host)
+	}
+	return u.Scheme + "://" + u.Host, nil
+}
+
+// login returns the headers that authenticate a request. token is the one in the address, or "".
+func (f *consoleFlags) login(stdin io.Reader, token string) (http.Header, error) {
+	r := http.Request{Header: http.Header{}}
+	switch {
+	case f.user != "" && f.tokenFile != "":
+		return nil, errors.New("use either --user or --token-file")
+	case f.user != "":
+		password, err := f.password.Read(stdin)
+		r.SetBasicAuth(f.user, password)
+		return r.Header, err
+	case f.password.Path != "":
+		return nil, errors.New("--password-file needs --user")
+	case f.tokenFile != "":
+		tokens, err := tokenfile.Read(f.tokenFile)
+		if err != nil {
+			return nil, fmt.Errorf("--token-file: %w", err)
+		}
+		_, inLink, _ := strings.Cut(tokens[0], linkToken)
+		token = cmp.Or(inLink, tokens[0])
+	}
+	if token != "" {
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
+	return r.Header, nil
+}
+
+func (c *console) close() { c.client.CloseIdleConnections() }
+
+// get decodes a resource of the pipeline into v. path is escaped, and can have a query.
+func (c *console) get(ctx context.Context, path string, v any) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.origin+"/v1/pipelines/"+url.PathEscape(c.pipeline)+path, nil)
+	if err != nil {
+		return err
+	}
+	req.Header = c.header
+	resp, err := c.client.Do(req)
+	if err != nil {
+		return c.unreachable(errors.Unwrap(err))
+	}
+	defer resp.Body.Close()
+	body := json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes))
+	var p problem
+	switch contentType := resp.Header.Get("Content-Type"); {
+	case contentType == "application/json" && resp.StatusCode == http.StatusOK:
+		if err := body.Decode(v); err != nil {
+			return fmt.Errorf("read the answer of %s: %w", c.origin, err)
+		}
+		return nil
+	case contentType == "application/problem+json" && body.Decode(&p) == nil:
+		return c.refused(p)
+	}
+	return fmt.Errorf("%s answered %s, and not as a console does; check --console, and use https:// if the run has --admin-tls-cert", c.origin, resp.Status)
+}
+
+func (c *console) unreachable(err error) error {
+	advice := "check that the pipeline runs, and give the address that it printed as --console"
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		advice = "use a host that its certificate names, and give its CA as --tls-ca"
+	}
+	return fmt.Errorf("cannot reach the console at %s: %w; %s", c.origin, err, advice)
+}
+
+// problem is an error response of the API.
+type problem struct {
+	Status       int
+	Code, Detail string
+}
+
+func (c *console) refused(p problem) error {
+	switch {
+	case p.Status == http.StatusUnauthorized && len(c.header) == 0:
+		return fmt.Errorf("the console at %s needs a login: add --token-file, or --user and --password-file", c.origin)
+	case p.Status == http.StatusBadRequest, p.Code == "unknown_table":
+		return term.Usagef("%s", p.Detail)
+	}
+	return errors.New(p.Detail)
+}

@@ -1,0 +1,13 @@
+// Package workercmd has the commands that ask a running pipeline's worker, through its console's API.
+package workercmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cli/internal/term"
+)
+
+// Pipeline returns the command pipeline.
+func Pipeline(t *term.Terminal) *cobra.Command {
+	return term.Parent("pipeline", "Read a running pipeline's tables and status", get(t), status(t))
+}
