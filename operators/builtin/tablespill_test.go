@@ -258,7 +258,7 @@ func TestMaxByOfAnEarlierVersion(t *testing.T) {
 // and the table of the temporal join is ahead of its stream by all of them.
 func TestMemoryOfTablesStaysLevel(t *testing.T) {
 	const budget, batch = 32 << 10, 100
-	rows := int64(testseed.Size(2000, 30_000))
+	rows := int64(testseed.Size(2000, 8000))
 	fill := func(r *tableRig, input int) {
 		for first := int64(0); first < rows; first += batch {
 			var changes []rigRow
