@@ -3,7 +3,6 @@ package statestore
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -81,12 +80,16 @@ func (b *Bag) Each(from []byte, fn func(key []byte) bool) error {
 		return err
 	}
 	iter, err := b.store.db.NewIter(&pebble.IterOptions{LowerBound: bagKey(nil, string(from))})
+	if err == nil {
+		for ok := iter.First(); ok && (sumVarints(iter.Value()) == 0 || fn(iter.Key()[1:])); {
+			ok = iter.Next()
+		}
+		err = iter.Close()
+	}
 	if err != nil {
-		return b.failed(err)
+		return &DiskError{b.store.dir, "read", err}
 	}
-	for ok := iter.First(); ok && (sumVarints(iter.Value()) == 0 || fn(iter.Key()[1:])); ok = iter.Next() {
-	}
-	return b.failed(iter.Close())
+	return nil
 }
 
 // Close empties the bag and removes its directory. It may be called twice.
@@ -116,7 +119,7 @@ func (b *Bag) spill() (err error) {
 	}
 	for keys := b.pendingKeys(); len(keys) > 0; {
 		if keys, err = b.write(keys); err != nil {
-			return b.failed(err)
+			return b.store.errWrite(err)
 		}
 	}
 	clear(b.pending)
@@ -145,13 +148,6 @@ func (b *Bag) write(keys []string) (rest []string, err error) {
 		}
 	}
 	return keys, b.store.apply(batch)
-}
-
-func (b *Bag) failed(err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("temporary state in %s: %w", b.options.Dir, err)
 }
 
 // bagKey returns a key as it is stored. The first byte keeps it from being empty.

@@ -1,6 +1,7 @@
 package statestore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,6 +18,9 @@ const damagedDir = "db.damaged"
 // openIntact opens the database, or a new one in place of one that is damaged. It is only a cache
 // of the changelog, from whose start the tasks are then restored.
 func (s *Store) openIntact(o Options) error {
+	if err := s.probe(); err != nil {
+		return s.errWrite(err)
+	}
 	err := s.openDatabase(o)
 	if err == nil && s.isSmall() {
 		if err = s.verify(); err != nil {
@@ -31,10 +35,25 @@ func (s *Store) openIntact(o Options) error {
 			err = s.openDatabase(o)
 		}
 	}
+	if errors.Is(err, syscall.ENOSPC) {
+		return s.errWrite(err)
+	}
 	if err != nil {
 		return fmt.Errorf("state directory %s: open its database: %w; if it cannot be repaired, remove the directory to rebuild the state from the changelog", o.Dir, err)
 	}
 	return nil
+}
+
+// probe fails if the disk takes no writes. Pebble's Open would retry its first flush forever.
+func (s *Store) probe() error {
+	const size = 64 << 10
+	name := path.Join(s.dir, "probe")
+	f, err := s.fs.Create(name)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(make([]byte, size))
+	return cmp.Or(err, f.Close(), s.fs.Remove(name))
 }
 
 // isDamage reports whether an error is about the database's content, not about access to it.

@@ -13,13 +13,13 @@ import (
 // The open epoch must be aborted. Committed state is safe in the changelog.
 var ErrDisk = errors.New("the state directory has failed")
 
-// diskError is an ErrDisk as one sentence.
-type diskError struct {
+// DiskError is the type of every ErrDisk. Its text is one sentence: what has failed, where, and what to do.
+type DiskError struct {
 	dir, action string
 	cause       error
 }
 
-func (e *diskError) Error() string {
+func (e *DiskError) Error() string {
 	if errors.Is(e.cause, ErrDamaged) {
 		return fmt.Sprintf("state directory %s: %v", e.dir, e.cause)
 	}
@@ -31,14 +31,14 @@ func (e *diskError) Error() string {
 	return fmt.Sprintf("state directory %s: a %s failed (%s); nothing is lost, so %s, and start again", e.dir, e.action, cause, remedy)
 }
 
-func (e *diskError) Unwrap() []error { return []error{ErrDisk, e.cause} }
+func (e *DiskError) Unwrap() []error { return []error{ErrDisk, e.cause} }
 
 // errWrite wraps the error of a write or flush, if there is one.
 func (s *Store) errWrite(err error) error {
 	if err == nil || errors.Is(err, ErrDisk) {
 		return err
 	}
-	return &diskError{s.dir, "write", err}
+	return &DiskError{s.dir, "write", err}
 }
 
 // failRead records a failed read, so that the epoch cannot commit even if an operator ignores it.
@@ -46,7 +46,7 @@ func (t *Task) failRead(err error) error {
 	if damage := t.store.health.failed(); errors.Is(damage, ErrDamaged) {
 		err = damage
 	}
-	t.failed = &diskError{t.store.dir, "read", err}
+	t.failed = &DiskError{t.store.dir, "read", err}
 	return t.failed
 }
 

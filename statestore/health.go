@@ -117,7 +117,6 @@ func (h *health) Errorf(format string, args ...any) {
 // continues without having written, so the store rejects all further writes.
 func (h *health) Fatalf(format string, args ...any) {
 	err := fmt.Errorf("state: "+format, args...)
-	h.logger.Error(err.Error())
 	h.mu.Lock()
 	first := h.err == nil
 	if first {
@@ -125,6 +124,9 @@ func (h *health) Fatalf(format string, args ...any) {
 	}
 	h.notify(err)
 	h.mu.Unlock()
+	if first { // Pebble retries without pause
+		h.logger.Error(err.Error())
+	}
 	if first && h.fatal != nil {
 		h.fatal(err)
 	}
