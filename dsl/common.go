@@ -111,9 +111,9 @@ var optionFields = []spec.Field{
 	{Name: "uncommitted_max_bytes", Type: spec.Size, Default: "64MiB", Min: "64KiB", Max: "4GiB",
 		Doc: "The amount of uncommitted output that triggers a commit."},
 	{Name: "checkpoint", Type: spec.Duration, Default: "10s", Min: "100ms", Max: "10m",
-		Doc: "How often state is written to disk. A restart replays the changelog from the last checkpoint."},
+		Doc: "How often changed state is written to disk. After a crash, the changelog is replayed from the last checkpoint."},
 	{Name: "state_memory", Type: spec.Size, Default: "256MiB", Min: "1MiB",
-		Doc: "The memory limit for live state."},
+		Doc: "The size of the cache of state in memory. State beyond it spills to disk."},
 	{Name: "max_skew", Type: spec.Duration, Default: unlimited, Min: "1s", Values: []string{unlimited},
 		Doc: "How far a source partition may run ahead of the slowest one in event time before it is paused. Without a limit, it is paused only when state grows."},
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/upgrade"
+	"github.com/millrace/millrace/statestore"
 )
 
 // loop takes the pipeline over and runs generations, until it ends, is stopped, or fails permanently.
@@ -121,7 +123,14 @@ func (p *Pipeline) release(outcome error) error {
 	p.work.Close()
 	if clean { // so that the next start replays nothing
 		p.shard.State.Abort() // a refresh may have been stopped
-		outcome = p.shard.State.CheckpointAll()
+		if outcome = p.shard.State.CheckpointAll(); errors.Is(outcome, statestore.ErrDamaged) {
+			outcome = nil // Close reports it
+		}
 	}
-	return errors.Join(outcome, err, p.shard.State.RemoveTemporary(), p.shard.State.Close())
+	closing := errors.Join(p.shard.State.RemoveTemporary(), p.shard.State.Close())
+	// A disk that fails does so in every store and step. Its first error says it all.
+	if disk, ok := errors.AsType[*statestore.DiskError](cmp.Or(outcome, closing)); ok {
+		return disk
+	}
+	return errors.Join(outcome, err, closing)
 }

@@ -36,6 +36,7 @@ type site struct {
 	broker  *kfake.Cluster
 	cluster client.Cluster
 	client  *client.Client
+	tune    func(*Options) // changes the options of every worker, if not nil
 }
 
 func newSite(t *testing.T, opts ...kfake.Opt) *site {
@@ -47,7 +48,7 @@ func newSite(t *testing.T, opts ...kfake.Opt) *site {
 	}
 	t.Cleanup(broker.Close)
 	cluster := connect(t, broker)
-	return &site{t, broker, cluster, client.New(cluster, client.Options{})}
+	return &site{t, broker, cluster, client.New(cluster, client.Options{}), nil}
 }
 
 func (s *site) must(err error) {
@@ -139,6 +140,9 @@ func (s *site) options(file string, o Options) Options {
 	}
 	if o.SessionTimeout == 0 {
 		o.SessionTimeout = 4 * time.Minute // longer than any test waits
+	}
+	if s.tune != nil {
+		s.tune(&o)
 	}
 	return o
 }

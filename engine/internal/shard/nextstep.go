@@ -52,6 +52,7 @@ const (
 	yield           step = "warn, and take over again" // a successor may be the cause; if not, it fails likewise
 	reviewInput     step = "take over again, to explain or skip a gap"
 	shrinkEpoch     step = "wait, then take over again with smaller epochs"
+	restoreState    step = "take over again, and restore damaged state from the changelog"
 	rewriteState    step = "write the state to the changelog again"
 	findRefusedRows step = "retry, and send the refused records to the error port"
 	findFailingRow  step = "retry row by row"
@@ -69,6 +70,8 @@ func nextStep(err error, s situation) step {
 		return stopQuietly
 	case s.stopping:
 		return stopUncommitted
+	case errors.Is(err, statestore.ErrDisk):
+		return afterDiskFault(err)
 	case !regrouped && s.tenureEnded && !s.owned && !s.alone:
 		return yield
 	case errors.Is(err, errSplitsChanged):
@@ -105,6 +108,8 @@ func nextTakeOverStep(err error, s situation) step {
 	switch {
 	case s.stopping:
 		return stopQuietly
+	case errors.Is(err, statestore.ErrDisk):
+		return afterDiskFault(err)
 	case errors.Is(err, kerr.FencedInstanceID):
 		return reportDuplicate
 	case errors.Is(err, client.ErrNotAuthorized):
@@ -113,6 +118,15 @@ func nextTakeOverStep(err error, s situation) step {
 		return backOff
 	}
 	return giveUpTakeOver
+}
+
+// afterDiskFault ends the run unless the changelog can help. No row is to blame, and a standby may
+// have a better disk.
+func afterDiskFault(err error) step {
+	if errors.Is(err, statestore.ErrDamaged) {
+		return restoreState
+	}
+	return giveUp
 }
 
 func afterDenial(s situation) step {

@@ -35,6 +35,7 @@ func TestNextStep(t *testing.T) {
 		refused  = &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 		gap      = &client.OffsetOutOfRangeError{Offset: 3, LogStart: 5, End: 9}
 		cutTail  = &client.OffsetOutOfRangeError{Offset: 12, LogStart: 5, End: 9}
+		damage   = errors.Join(statestore.ErrDisk, statestore.ErrDamaged)
 		node     = &dsl.Node{}
 	)
 	for _, c := range []struct {
@@ -54,6 +55,10 @@ func TestNextStep(t *testing.T) {
 		{"an operator fails, whatever its cause", &dataflow.NodeFailure{Node: node, Cause: refused}, running, findFailingRow},
 		{"it fails on one row", &dataflow.PoisonRow{Node: node, Cause: refused}, running, skipFailingRow},
 		{"the log refuses records", &client.RefusedRecords{Cause: client.ErrRecordTooLarge}, running, findRefusedRows},
+
+		{"an operator cannot read its state", &dataflow.NodeFailure{Node: node, Cause: statestore.ErrDisk}, running, giveUp},
+		{"it finds damage", &dataflow.NodeFailure{Node: node, Cause: damage}, running, restoreState},
+		{"a take-over does", damage, starting, restoreState},
 
 		{"the changelog was trimmed", &committed.ChangelogLoss{}, running, rewriteState},
 		{"it was, and the state in memory is in doubt", &committed.ChangelogLoss{}, inDoubt, rejoin},

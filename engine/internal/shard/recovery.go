@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/statestore"
 )
 
 // ErrStopped ends a run that was asked to end.
@@ -81,9 +82,14 @@ func (s *Shard) take(ctx context.Context, next step, err error, written int64) e
 		s.Owned = false
 		s.txn.limits.timedOut(written)
 		return s.backOff(ctx, err)
+	case restoreState:
+		s.Owned = false
+		return s.State.SetDamagedAside(err)
 	case rewriteState:
 		if err := s.rewriteChangelog(ctx, as[*committed.ChangelogLoss](err)); err != nil {
-			s.Owned = false
+			if s.Owned = false; errors.Is(err, statestore.ErrDisk) {
+				return s.take(ctx, afterDiskFault(err), err, 0)
+			}
 			return s.backOff(ctx, err)
 		}
 	case findRefusedRows:

@@ -93,8 +93,20 @@ func (s *Shard) ReplaceState(ctx context.Context, operators []*dsl.Node, write f
 }
 
 // replaceRecords appends the records from write, then tombstones for the stale keys that it has not put.
+// Those of dropped namespaces' marks come first, or they would delete new records.
 func (s *Shard) replaceRecords(ctx context.Context, stale *topicKeys, write func(put committed.RecordFunc) error) error {
 	put := s.stateWriter(ctx)
+	deleteStale := func(marks bool) error {
+		return stale.each(func(partition int32, key []byte) error {
+			if statestore.MarksDrop(key) != marks {
+				return nil
+			}
+			return put(partition, key, nil)
+		})
+	}
+	if err := deleteStale(true); err != nil {
+		return err
+	}
 	err := write(func(partition int32, key, value []byte) error {
 		if err := stale.remove(partition, key); err != nil {
 			return err
@@ -104,5 +116,5 @@ func (s *Shard) replaceRecords(ctx context.Context, stale *topicKeys, write func
 	if err != nil {
 		return err
 	}
-	return stale.each(func(partition int32, key []byte) error { return put(partition, key, nil) })
+	return deleteStale(false)
 }

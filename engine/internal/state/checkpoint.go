@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -57,52 +58,80 @@ func (f *flusher) close() error {
 	return f.failed()
 }
 
-// ScheduleCheckpoint decides whether the tasks begin a checkpoint after this epoch.
-func (b *Backend) ScheduleCheckpoint() { b.checkpointDue.Store(b.wantsCheckpoint()) }
+// A checkpoint is written in slices, one between every two epochs.
+const (
+	checkpointSlice = 4 << 20 // about 10 ms
+	// maxCheckpointLag limits how often that is doubled for a checkpoint that does not keep up.
+	maxCheckpointLag = 6
+)
 
-// wantsCheckpoint reports whether a checkpoint should start after this epoch.
-func (b *Backend) wantsCheckpoint() bool {
-	if len(b.states) == 0 || b.Plan.Graph.Options.Checkpoint == 0 {
-		return false
+// ScheduleCheckpoint decides whether the tasks begin a checkpoint after this epoch. They must be paused.
+//
+// Memory is no reason for one, since eviction writes what it must. A checkpoint only keeps the changelog's
+// tail short, so its slices grow if it is still running when the next is due.
+func (b *Backend) ScheduleCheckpoint() {
+	every := b.Plan.Graph.Options.Checkpoint
+	due := every > 0 && time.Since(b.lastCheckpoint) >= every
+	if b.checkpointDue.Store(due); !due {
+		return
 	}
-	due := time.Since(b.lastCheckpoint) >= b.Plan.Graph.Options.Checkpoint
+	b.lastCheckpoint = time.Now()
+	lag := b.checkpointLag.Load() - 1
 	for _, k := range b.states {
-		for _, t := range k.tasks {
-			due = due || t.OverBudget()
+		if slices.ContainsFunc(k.tasks, (*statestore.Task).Checkpointing) {
+			lag = b.checkpointLag.Load() + 1
 		}
 	}
-	if due {
-		b.lastCheckpoint = time.Now()
-	}
-	return due
+	b.checkpointLag.Store(min(max(lag, 0), maxCheckpointLag))
 }
 
-// checkpointSlice is the number of checkpoint bytes written between two epochs: about 10 ms.
-const checkpointSlice = 4 << 20
-
-// Checkpoint runs on a task's goroutine between two epochs: it starts a
-// checkpoint if one is due, and writes a slice of the one that is running.
+// Checkpoint runs on a task's goroutine between two epochs: it starts a checkpoint if one is due, writes
+// a slice of the one that is running, and evicts. The slice comes first, because it yields to a busy disk.
 func (b *Backend) Checkpoint(n *dsl.Node, t *statestore.Task, epoch uint64) error {
 	if b.checkpointDue.Load() && !t.Checkpointing() {
 		if err := t.BeginCheckpoint(b.checkpointPositions(t, epoch)); err != nil {
 			return fmt.Errorf("operator %s: checkpoint: %w", n.Name, err)
 		}
 	}
-	if err := t.Evict(); err != nil {
-		return fmt.Errorf("operator %s: %w", n.Name, err)
-	}
-	size, running := checkpointSlice, t.Checkpointing()
-	if t.OverBudget() {
-		size = 1 << 62 // what is over budget must be on disk before it can be evicted
-	}
-	done, err := t.StepCheckpoint(size)
+	running := t.Checkpointing()
+	done, err := t.StepCheckpoint(checkpointSlice << b.checkpointLag.Load())
 	if err != nil {
 		return fmt.Errorf("operator %s: checkpoint: %w", n.Name, err)
 	}
 	if done && running {
 		b.states[n].flush.want.Notify()
 	}
+	if err := t.Evict(); err != nil {
+		return fmt.Errorf("operator %s: %w", n.Name, err)
+	}
 	return b.states[n].flush.failed()
+}
+
+// CheckpointAll writes a whole checkpoint of the last committed epoch, and has it flushed. No task may be
+// running or hold changes. Like an epoch that has nothing to commit, it takes the next number.
+func (b *Backend) CheckpointAll() error {
+	return b.checkpointAll(func(_ *keyedState, t *statestore.Task) map[int32]statestore.Position {
+		return b.checkpointPositions(t, b.Last.Number.Load()+1)
+	})
+}
+
+// checkpointAll writes the checkpoint of each task that has positions.
+func (b *Backend) checkpointAll(positions func(*keyedState, *statestore.Task) map[int32]statestore.Position) error {
+	// Until the loss of records has been committed, state restored without them would seem to cover it.
+	if b.Plan.Graph.Options.Checkpoint == 0 || b.Last.Changelog.Renewed > b.Last.Number.Load() {
+		return nil
+	}
+	for n, k := range b.states {
+		for _, t := range k.tasks {
+			if at := positions(k, t); at != nil {
+				if err := t.Checkpoint(at); err != nil {
+					return fmt.Errorf("operator %s: checkpoint: %w", n.Name, err)
+				}
+			}
+		}
+		k.flush.want.Notify()
+	}
+	return nil
 }
 
 // checkpointPositions returns the changelog offsets just after a committed epoch. A replay

@@ -135,6 +135,13 @@ func (r *restore) apply(partition int32, offset int64, key, value []byte) error 
 
 func (r *restore) evict() error {
 	r.unevicted = 0
+	for _, k := range r.owners {
+		for _, t := range k.tasks {
+			if err := t.Evict(); err != nil {
+				return fmt.Errorf("operator %s: %w", k.node.Name, err)
+			}
+		}
+	}
 	return nil
 }
 

@@ -86,12 +86,10 @@ func (b *Backend) makeTasks(k *keyedState) error {
 func (b *Backend) tailOf(k *keyedState, starts []int64) ([]statestore.Position, error) {
 	from := make([]statestore.Position, len(starts))
 	for _, t := range k.tasks {
-		holdsState := len(t.Operators()) > 0
 		for _, part := range t.Partitions() {
 			at, ok := b.restoreFrom(t, part, starts[part])
 			if empty := b.emptyAt(k.node, part); !ok || at.Offset < empty {
-				// Rows that were evicted before the first checkpoint are on disk without a position.
-				if _, had := t.Position(part); had || holdsState {
+				if _, had := t.Position(part); had {
 					if err := t.Wipe(part); err != nil {
 						return nil, err
 					}

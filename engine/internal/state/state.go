@@ -50,8 +50,11 @@ type Backend struct {
 	stored       map[string]bool
 	surveyedEnds []int64
 
-	checkpointDue  atomic.Bool // set by the coordinator, read by tasks
+	checkpointDue  atomic.Bool  // set by the coordinator, read by tasks
+	checkpointLag  atomic.Int32 // likewise; slices are doubled this often
 	lastCheckpoint time.Time
+
+	damages damages
 }
 
 // keyedState is the state of one keyed operator on this worker: a store on disk,
@@ -112,12 +115,17 @@ func (b *Backend) memTableBytes() uint64 {
 	return uint64(min(max(b.Plan.Graph.Options.StateMemory/16/int64(max(len(b.Plan.Stages), 1)), 1<<20), 8<<20))
 }
 
-// Close flushes the checkpoints and closes the stores.
+// Close flushes the checkpoints and closes the stores. One that is damaged is set aside.
 func (b *Backend) Close() error {
 	var errs []error
 	for _, k := range b.states {
 		k.release()
-		if err := errors.Join(k.flush.close(), k.store.Flush(), k.store.Close()); err != nil {
+		flushed := errors.Join(k.flush.close(), k.store.Flush())
+		if damage, ok := errors.AsType[*statestore.DiskError](flushed); ok && errors.Is(damage, statestore.ErrDamaged) {
+			b.Logger.Warn("an operator's state is damaged on disk, and will be restored from the changelog", "operator", k.node.Name, "error", damage)
+			flushed = nil
+		}
+		if err := errors.Join(flushed, k.store.Close()); err != nil {
 			errs = append(errs, fmt.Errorf("close state of operator %s: %w", k.node.Name, err))
 		}
 	}
