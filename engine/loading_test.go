@@ -154,13 +154,13 @@ func TestStreamThatCannotPause(t *testing.T) {
 	}
 }
 
-func TestLookupWithoutRoomStopsWaiting(t *testing.T) {
+// TestLookupWaitsBeyondItsMemory: the join stopped waiting at half of the budget, and rows got an old match.
+func TestLookupWaitsBeyondItsMemory(t *testing.T) {
 	t.Parallel()
-	yaml := strings.Replace(fmt.Sprintf(countedUsers, "filter: true", "users"), "{on: key}", "{on: key, keep: left}", 1)
-	j := newMemJob(t, yaml+"options: {state_memory: 8MiB}", map[string]*memSource{"clicks": {splits: [][]memRow{nil}}, "users": {step: 1000, splits: [][]memRow{memRows(0, 150_000)}}})
-	if got := j.run(0)["out"]; len(got) != 150_000 || !strings.Contains(j.log.String(), "stops waiting") {
-		t.Errorf("%d rows, and the log has:\n%s", len(got), &j.log)
-	}
+	const rows = 30_000
+	yaml := fmt.Sprintf(countedUsers, "filter: true", "users") + "options: {state_memory: 1MiB}"
+	j := newMemJob(t, yaml, map[string]*memSource{"clicks": {splits: [][]memRow{nil}}, "users": {step: 1000, splits: [][]memRow{memRows(0, rows)}}})
+	j.want(j.run(0)["out"], lookedUp(0, rows, rows/10)...)
 }
 
 // TestLookupLeavesLatenessToTheWindow: the join dropped every row that was out of order. Rows

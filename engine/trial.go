@@ -76,7 +76,7 @@ func (t *Trial) Rows(source string, b *columnar.Batch) error { return t.script.A
 func (t *Trial) Advance(source string, to int64) { t.script.Advance(source, to) }
 
 // Epoch processes and commits the input supplied since the last call. Like a Pipeline, it retries
-// after a crash or an operator failure.
+// after a crash or an operator failure, and adds epochs while an operator has steps left.
 func (t *Trial) Epoch(ctx context.Context, crash Crash) error {
 	if crash == BeforeEpoch {
 		if err := t.restart(ctx); err != nil {
@@ -85,11 +85,14 @@ func (t *Trial) Epoch(ctx context.Context, crash Crash) error {
 	}
 	for {
 		committed, err := t.epoch(ctx, crash)
-		if err == nil {
+		if err == nil && !t.p.shard.Unfinished() {
 			return nil
 		}
+		if err == nil {
+			continue
+		}
 		if errors.Is(err, errCrash) {
-			if err := t.restart(ctx); err != nil || committed {
+			if err := t.restart(ctx); err != nil || committed && !t.p.shard.Unfinished() {
 				return err
 			}
 			crash = NoCrash

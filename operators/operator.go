@@ -185,8 +185,9 @@ type Operator interface {
 	// Timer is called for each timer set through Context.State whose time is <=
 	// the watermark, in (time, key) order, before Watermark.
 	Timer(partition int32, key []byte, t int64, out Output) error
-	// Watermark signals that no row with event time < t will follow. t only increases; columnar.MaxTime
+	// Watermark signals that no row with event time < t will follow. t never decreases; columnar.MaxTime
 	// means the end of input. Rows emitted here precede the watermark downstream. See also ErrUnfinished.
+	// Timers that are too many for one epoch fire in several, each of which ends with a call of Watermark.
 	Watermark(t int64, out Output) error
 	// Close releases what Open acquired. It is also called after an abort.
 	Close() error
@@ -222,8 +223,7 @@ type TableWatcher interface {
 // TableLoader is an Operator with Plan.Lookup, which buffers stream rows until its table is loaded.
 type TableLoader interface {
 	// TableLoaded is called once per instance, when Process has received the table as computed from
-	// all that its sources held at the start. It is
-	// called again only after ErrUnfinished.
+	// all that its sources held at the start. It is called again only after ErrUnfinished.
 	TableLoaded(out Output) error
 }
 

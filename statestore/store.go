@@ -88,6 +88,7 @@ type Store struct {
 	fs     vfs.FS
 	dir    string
 	total  int32 // state partitions of the pipeline
+	forked bool  // see Fork
 	// memTable is the size of one Pebble memtable.
 	memTable uint64
 
@@ -134,6 +135,9 @@ func Open(o Options) (*Store, error) {
 
 func (s *Store) open(o Options) error {
 	if err := checkIdentity(o.FS, o.Dir, o.Identity); err != nil {
+		return err
+	}
+	if err := s.endFork(); err != nil {
 		return err
 	}
 	return s.openIntact(o)
@@ -270,6 +274,9 @@ func (s *Store) Close() error {
 	s.budget.closeBlocks()
 	if errors.Is(s.health.failed(), ErrDamaged) {
 		err = errors.Join(err, s.setAside())
+	}
+	if s.forked {
+		err = errors.Join(err, s.endFork())
 	}
 	return errors.Join(err, s.lock.Close())
 }

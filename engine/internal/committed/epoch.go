@@ -44,6 +44,9 @@ type Epoch struct {
 	loaded  Record  // as Load has found it
 	interim *Record // what the next epoch records instead; see BeginReplacing
 
+	Unfinished map[string]Unfinished // by stable name
+	Closing    bool                  // a closing has committed a part of its results
+
 	HasLedgers  bool                       // a sink is ahead of the state
 	Provisional map[string]provisionalRows // not yet in the ledgers, by stable name
 }
@@ -90,6 +93,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.loadEmitted(log)
 	c.loadUpstreamHashes(log)
 	c.loadLedgers(log)
+	c.loadSteps(log)
 	return moved, nil
 }
 

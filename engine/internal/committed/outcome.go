@@ -38,7 +38,7 @@ func (c *Epoch) write(w Writer, key string, v any) error {
 }
 
 // Outcome writes the records of the next epoch, and holds what they change if it commits. Its
-// methods are called in the order in which they stand here.
+// methods are called in the order in which they stand here, and AddSteps before AddEpoch.
 type Outcome struct {
 	Epoch uint64
 	Mark  string
@@ -51,6 +51,9 @@ type Outcome struct {
 	positions map[SplitKey]SplitState
 	handles   map[string][]byte // the latest handle of every staged sink
 	offsets   map[client.TopicPartition]client.Committed
+
+	unfinished map[string]Unfinished
+	closing    bool
 }
 
 // Next begins the commit of the epoch after c. attempt identifies the worker's take-over.
@@ -59,6 +62,7 @@ func (c *Epoch) Next(w Writer, attempt uint64) *Outcome {
 	return &Outcome{
 		Epoch: number, Mark: offsetmeta.Mark(number, attempt), last: c, w: w, began: time.Now(), refreshed: c.refreshed,
 		positions: maps.Clone(c.positions), handles: maps.Clone(c.Handles), offsets: map[client.TopicPartition]client.Committed{},
+		unfinished: c.Unfinished, closing: c.Closing,
 	}
 }
 
@@ -91,7 +95,7 @@ func (o *Outcome) AddSplit(source *dsl.Node, split string, position []byte, wate
 	return o.last.write(o.w, splitRecordKey(SplitKey{o.last.StableName(source), split}), r)
 }
 
-// AddEpoch writes the epoch's own record. watermarks are those of the keyed operators.
+// AddEpoch writes the epoch's own record. watermarks are those that keyed operators have finished.
 func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	c := o.last
 	if c.interim != nil {
@@ -101,7 +105,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	r := &Record{
 		Epoch: o.Epoch, Names: c.Names, Dropped: c.Dropped,
 		Emitted: c.recordEmitted(watermarks), UpstreamHashes: c.upstreamHashes, Fingerprints: c.Fingerprints, Ledgers: c.HasLedgers,
-		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.handles),
+		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.handles), Unfinished: o.unfinished, Closing: o.closing,
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
 	}
 	if id := c.topicIDs[c.plan.ChangelogTopic()]; id != "" && len(c.plan.Stages) > 0 {
@@ -145,6 +149,6 @@ func (o *Outcome) Seal() map[client.TopicPartition]client.Committed {
 // Advance moves on to an epoch that has just committed.
 func (c *Epoch) Advance(o *Outcome) {
 	c.positions, c.Handles, c.renamed, c.Mark = o.positions, o.handles, false, o.Mark
-	c.Changelog, c.refreshed = o.changelog, o.refreshed
+	c.Changelog, c.refreshed, c.Unfinished, c.Closing = o.changelog, o.refreshed, o.unfinished, o.closing
 	c.Number.Store(o.Epoch)
 }

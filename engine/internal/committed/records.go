@@ -48,6 +48,10 @@ type Record struct {
 	Views        map[string]string `json:"views,omitempty"`
 	// Ledgers is set if a sink's ledger has entries.
 	Ledgers bool `json:"ledgers,omitempty"`
+	// Unfinished holds the operators that have steps left, by stable name.
+	Unfinished map[string]Unfinished `json:"unfinished,omitempty"`
+	// Closing is set if the closing at the end of bounded input has steps left.
+	Closing bool `json:"closing,omitempty"`
 	// Layouts holds a hash of each operator's state format, by stable name.
 	Layouts   map[string]string `json:"layouts,omitempty"`
 	Changelog Extent            `json:"changelog,omitzero"`

@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -25,7 +25,6 @@ import (
 // Env is all that a generation is given. Positions come with its splits.
 type Env struct {
 	Plan     *plan.Plan
-	Logger   *slog.Logger
 	Progress *monitor.Progress
 	Spans    *spans.Recorder // nil records none
 
@@ -39,6 +38,9 @@ type Env struct {
 	Sinks     Sinks
 	// Ledger returns the ledger of a stream's or of a table's sink, if it has one.
 	Ledger func(sink *dsl.Node) (*ledger.Stream, *ledger.Table)
+
+	// EpochFull reports whether the open transaction has reached its size or its time.
+	EpochFull func() bool
 
 	Isolation     Isolations
 	Wakeup        wait.Signal // the epoch may be ready to end
@@ -81,6 +83,8 @@ type Builder struct {
 	ctx     context.Context // the generation's
 	stages  map[*dsl.Node]*stage
 	inboxes *exchange.Budget
+	pause   *pause
+	spilled atomic.Bool // see pacer
 	closers []func() error
 	readers findingReaders
 
@@ -91,7 +95,7 @@ type Builder struct {
 
 // NewBuilder returns a builder whose chains live until ctx ends.
 func NewBuilder(ctx context.Context, env Env) *Builder {
-	return &Builder{env: env, ctx: ctx, stages: map[*dsl.Node]*stage{}, watermarks: map[*dsl.Node][]*monitor.Gauge{}}
+	return &Builder{env: env, ctx: ctx, pause: &pause{wakeup: env.Wakeup}, stages: map[*dsl.Node]*stage{}, watermarks: map[*dsl.Node][]*monitor.Gauge{}}
 }
 
 // makeStages creates the stages and their inboxes for the given splits.
@@ -118,9 +122,10 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 		st := &stage{exchange: exchange.New(n, feeding[n], owner, shared, b.env.Progress.Node(n), &b.env.Isolation[n].rowByRow)}
 		for i, state := range tasks {
 			st.tasks = append(st.tasks, &task{
-				node: n, inbox: st.exchange.Inboxes[i], min: newMinWatermark(feeding[n]), view: state.View(name), state: state, backend: b.env.State,
-				closed: columnar.MinTime, limit: columnar.MaxTime, isolation: b.env.Isolation[n], gate: &gate{ctx: b.ctx},
+				node: n, inbox: st.exchange.Inboxes[i], min: newMinWatermark(feeding[n]), view: state.View(name), state: state, backend: b.env.State, spilled: &b.spilled,
+				closed: columnar.MinTime, limit: columnar.MaxTime, isolation: b.env.Isolation[n], gate: &gate{ctx: b.ctx}, steps: newSteps(b.pause),
 			})
+			state.LimitEpoch(b.env.EpochFull)
 			if n.Op.Changes != nil {
 				st.tasks[i].tables, st.tasks[i].lateChanges = newMinWatermark(feeding[n]), b.lateChanges(n)
 			}
@@ -299,7 +304,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 		return err
 	}
 	if t.tables != nil && !slices.ContainsFunc(t.tables.each, func(w int64) bool { return w != columnar.MaxTime }) {
-		return t.advanceTables(columnar.MaxTime) // a table without splits is complete
+		t.tables.raise(columnar.MaxTime) // a table without splits is complete
 	}
 	return nil
 }
@@ -337,7 +342,7 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 	}
 	t := &splitTask{
 		node: n, split: s, reader: reader, chain: c, gate: g, stats: b.env.Progress.Node(n),
-		wakeup: b.env.Wakeup, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
+		wakeup: b.env.Wakeup, pause: b.pause, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime,
 	}
 	t.table = newTableSplit(b.env.Plan, n, peers, at.Watermark)

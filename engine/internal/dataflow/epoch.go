@@ -16,7 +16,11 @@ type Epoch struct {
 	Number  uint64
 	decided chan struct{} // closed once the epoch has committed
 
-	Closing bool // it closes the windows that are open at the end of bounded input, and keeps no state
+	// Closing is set if it closes windows that are open at the end of bounded input. Its changes of state
+	// do not reach the changelog.
+	Closing bool
+	// Last is set, before the announcement, if it ends a closing. Its changes of state are rolled back.
+	Last bool
 }
 
 // NewEpoch returns an open epoch.
@@ -67,11 +71,12 @@ type SplitReport struct {
 
 // taskReport is a keyed task's answer to a barrier.
 type taskReport struct {
-	node    *dsl.Node
-	changed bool  // it changed state
-	closed  int64 // event time up to which MaxTime closed windows, or MinTime
-	// watermark is the same for all tasks of an operator.
-	watermark int64
+	node       *dsl.Node
+	changed    bool  // it changed state
+	closed     int64 // event time up to which MaxTime closed windows, or MinTime
+	reached    Reached
+	unfinished bool
+	sweeping   bool
 }
 
 // Acks collects the reports of one epoch's barrier.
@@ -80,13 +85,15 @@ type Acks struct {
 	missing    int // guarded by mu
 	Splits     []SplitReport
 	Changed    bool                // a task changed state
+	Sweeping   bool                // a task has tombstones left for later epochs
 	Closed     map[*dsl.Node]int64 // by operator
-	Watermarks map[*dsl.Node]int64 // by operator
+	Reached    map[*dsl.Node]Reached
+	Unfinished map[*dsl.Node]bool // the operators that have steps left
 	complete   chan struct{}
 }
 
 func newAcks(parties int) *Acks {
-	r := &Acks{missing: parties, Closed: map[*dsl.Node]int64{}, Watermarks: map[*dsl.Node]int64{}, complete: make(chan struct{})}
+	r := &Acks{missing: parties, Closed: map[*dsl.Node]int64{}, Reached: map[*dsl.Node]Reached{}, Unfinished: map[*dsl.Node]bool{}, complete: make(chan struct{})}
 	if parties == 0 {
 		close(r.complete)
 	}
@@ -103,8 +110,14 @@ func (r *Acks) split(s SplitReport) {
 func (r *Acks) task(t taskReport) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.Changed = r.Changed || t.changed
-	r.Watermarks[t.node] = t.watermark
+	r.Changed, r.Sweeping = r.Changed || t.changed, r.Sweeping || t.sweeping
+	// An operator's tasks differ only if some have stopped waiting for a table that has ended.
+	if other, ok := r.Reached[t.node]; !ok || t.reached.Tables > other.Tables {
+		r.Reached[t.node] = t.reached
+	}
+	if t.unfinished {
+		r.Unfinished[t.node] = true
+	}
 	if t.closed > columnar.MinTime {
 		r.Closed[t.node] = max(r.Closed[t.node], t.closed)
 	}

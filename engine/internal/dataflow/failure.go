@@ -51,7 +51,7 @@ func guard(node *dsl.Node, run func() error) (err error) {
 	if errors.As(err, &p) {
 		return p.error
 	}
-	if errors.Is(err, statestore.ErrMemory) {
+	if errors.Is(err, statestore.ErrMemory) || errors.Is(err, statestore.ErrDisk) {
 		return err // no single row is to blame, so a row-by-row retry cannot help
 	}
 	return &NodeFailure{Node: node, Cause: err}

@@ -17,6 +17,7 @@ import (
 type pacer struct {
 	memory  func() (used, limit int64) // of all state
 	queued  *atomic.Int64              // bytes in all inboxes
+	spilled *atomic.Bool               // an epoch has left so much state that it is evicted
 	maxSkew int64                      // microseconds; 0 means no limit
 
 	mu      sync.Mutex // guards the fields below, and all lanes and groups
@@ -64,7 +65,7 @@ func (l *lane) active() bool {
 
 // assignLanes gives the splits their lanes, under one pacer.
 func (b *Builder) assignLanes(splits []*splitTask) {
-	pc := &pacer{memory: b.env.State.Memory, queued: &b.inboxes.Used, maxSkew: b.env.Plan.Graph.Options.MaxSkew.Microseconds(), turns: 2 * runtime.GOMAXPROCS(0)}
+	pc := &pacer{memory: b.env.State.Memory, queued: &b.inboxes.Used, spilled: &b.spilled, maxSkew: b.env.Plan.Graph.Options.MaxSkew.Microseconds(), turns: 2 * runtime.GOMAXPROCS(0)}
 	sets, lanes := b.env.Plan.TimeSources(), map[*dsl.Node][]*lane{}
 	for _, s := range splits {
 		if !slices.ContainsFunc(sets, func(set map[*dsl.Node]bool) bool { return set[s.node] }) {

@@ -12,7 +12,7 @@ import (
 // testLanes returns the lanes of one group, in sources of the given sizes.
 func testLanes(memory func() (used, limit int64), sources ...int) []*lane {
 	g := &timeGroup{laggards: laggards{least: columnar.MinTime}}
-	p := &pacer{memory: memory, queued: new(atomic.Int64), groups: []*timeGroup{g}, turns: 2}
+	p := &pacer{memory: memory, queued: new(atomic.Int64), spilled: new(atomic.Bool), groups: []*timeGroup{g}, turns: 2}
 	for _, splits := range sources {
 		siblings := make([]*lane, splits)
 		for i := range siblings {
@@ -93,6 +93,21 @@ func TestSplitsAheadWait(t *testing.T) {
 		slow.update(step.status, step.watermark)
 		if got := passes(fast, fast.watermark+100); got != step.want {
 			t.Fatalf("step %d: passes is %t", i, got)
+		}
+	}
+}
+
+// State that spills keeps the memory full, and a wait for idle splits would allow one batch a second.
+func TestSpilledStateWaitsOnlyForBacklogs(t *testing.T) {
+	for status, want := range map[laneStatus]bool{laneBehind: false, laneQuiet: true, laneIdle: true, laneEnded: true} {
+		for _, used := range []int64{10, 200} {
+			lanes := testLanes(func() (int64, int64) { return used, 100 }, 2)
+			lanes[0].pacer.spilled.Store(true)
+			lanes[0].update(laneBehind, 50)
+			lanes[1].update(status, 0)
+			if got := passes(lanes[0], 60); got != want {
+				t.Errorf("beside a split of status %d, with %d in use: passes is %t", status, used, got)
+			}
 		}
 	}
 }

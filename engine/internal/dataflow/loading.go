@@ -2,25 +2,22 @@ package dataflow
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"sync"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
-	"github.com/millrace/millrace/operators"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // A lookup (see operators.Plan.Lookup) must not see its table before that has been computed from
 // what its sources held when the generation began. So:
 //
 //  1. A split is loaded once it has read that much. Its barriers say so from then on.
-//  2. A task passes this on when all its senders have. In a bounded pipeline, an operator that
-//     emits by watermark does so only in the closing epoch, which brings its last results.
+//  2. A task passes this on when all its senders have, and it has no steps left. In a bounded pipeline,
+//     an operator that emits by watermark does so only in the closing, which brings its last results.
 //  3. A lookup keeps stream rows in state, and gets no watermark, until the senders of its table
-//     are loaded. If those rows would use up the state's memory, it stops waiting and warns.
+//     are loaded.
 //  4. To keep those rows few, the stream's sources pause meanwhile, unless the table needs them
 //     to go on: they feed an awaited table too, or the table awaits the closing epoch.
 
@@ -30,6 +27,7 @@ type loadProgress struct {
 	tableSenders int          // how many of them do
 	untilClosing bool         // see rule 2
 	awaiting     bool         // the operator is a lookup, and TableLoaded was not called yet
+	ready        bool         // it is a lookup whose table is loaded
 	lookup       *lookup      // nil for other operators
 }
 
@@ -37,14 +35,12 @@ type loadProgress struct {
 type lookup struct {
 	loaded chan struct{} // closed once the table is loaded
 	once   sync.Once
-	warned sync.Once
-	logger *slog.Logger
 }
 
 // prepareLoading sets up the tasks of an operator, before their senders are registered.
 func (b *Builder) prepareLoading(n *dsl.Node, st *stage) {
 	if n.Op.Lookup {
-		st.lookup = &lookup{loaded: make(chan struct{}), logger: b.env.Logger}
+		st.lookup = &lookup{loaded: make(chan struct{})}
 	}
 	for _, t := range st.tasks {
 		t.load = loadProgress{unloaded: map[int]bool{}, untilClosing: b.env.Plan.Graph.Bounded() && plan.EmitsByWatermark(n), awaiting: n.Op.Lookup, lookup: st.lookup}
@@ -64,52 +60,20 @@ func (l *loadProgress) loadedIn(e *Epoch) bool {
 }
 
 // senderLoaded handles a barrier of a loaded sender.
-func (t *task) senderLoaded(sender int) error {
+func (t *task) senderLoaded(sender int) {
 	if t.load.unloaded[sender] {
 		t.load.tableSenders--
 	}
 	delete(t.load.unloaded, sender)
-	return t.checkLoaded()
+	t.checkLoaded()
 }
 
 // checkLoaded ends a lookup's wait if its table is loaded.
-func (t *task) checkLoaded() error {
-	l := t.load.lookup
-	if l == nil || t.load.tableSenders > 0 {
-		return nil
+func (t *task) checkLoaded() {
+	if l := t.load.lookup; l != nil && t.load.tableSenders == 0 {
+		l.once.Do(func() { close(l.loaded) })
+		t.load.ready = true
 	}
-	l.once.Do(func() { close(l.loaded) })
-	return t.stopAwaiting()
-}
-
-// checkRoom ends a lookup's wait if there is little room for the rows of an input.
-func (t *task) checkRoom(input int) error {
-	if !t.load.awaiting || plan.IsTableInput(t.node, input) {
-		return nil
-	}
-	l := t.load.lookup
-	if used, limit := t.backend.Memory(); used <= limit/2 {
-		return nil
-	}
-	l.warned.Do(func() {
-		l.logger.Warn("a join stops waiting for its table, because half of options.state_memory is in use; rows may miss their match or get an old one, so raise state_memory", "operator", t.node.Name)
-	})
-	return t.stopAwaiting()
-}
-
-// stopAwaiting lets a lookup emit the rows that have waited, then delivers its watermark.
-func (t *task) stopAwaiting() error {
-	if !t.load.awaiting {
-		return nil
-	}
-	t.load.awaiting = false
-	if err := t.call(func() error { return t.op.(operators.TableLoader).TableLoaded(t.out) }); err != nil {
-		return err
-	}
-	if t.min.min == columnar.MinTime {
-		return nil
-	}
-	return t.advance(min(t.min.min, t.limit))
 }
 
 // awaitTables blocks until the tables that the split pauses for are loaded, and reports whether

@@ -18,6 +18,9 @@ import (
 //     for those that have caught up or ended, until they are idle or follow. For those that have
 //     ended, which follow at the next barrier, it always waits above three quarters.
 //
+// Rule 3 is there to keep state in memory. Once state spills, memory stays full and the rule would slow
+// every split to the pace of idle ones. From then on it is off, and rule 1 always applies.
+//
 // A split waits only for lower watermarks, so there is no cycle. It waits after a read, because
 // only a row shows where a new split stands, and it needs one of a few turns to deliver: a
 // thousand splits that all find state small must not all add a batch.
@@ -87,11 +90,14 @@ func (p *pacer) admit() {
 		return
 	}
 	used, limit := p.memory()
-	pressure := used > limit/4
+	spilled := p.spilled.Load()
+	pressure := spilled || used > limit/4
 	free := !pressure && p.maxSkew == 0
 	if !free {
 		for _, g := range p.groups {
-			g.measure(used, p.queued.Load(), limit)
+			if g.measure(used, p.queued.Load(), limit); spilled {
+				g.stalled = columnar.MaxTime
+			}
 		}
 	}
 	p.waiting = slices.DeleteFunc(p.waiting, func(l *lane) bool {

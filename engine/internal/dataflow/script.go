@@ -117,15 +117,13 @@ func (t *Script) Advance(source string, to int64) { t.sources[source].advance(&t
 func (t *Script) Begin(g *Generation, loaded bool) error {
 	t.g = g
 	for _, task := range g.tasks {
-		if !loaded {
-			break
-		}
-		if err := task.stopAwaiting(); err != nil {
+		task.load.ready = loaded && task.load.awaiting
+		if err := task.catchUp(); err != nil {
 			return err
 		}
 	}
 	for _, s := range g.splits {
-		s.lane, s.awaits, s.chain.loaded = nil, nil, true // nothing waits, and an epoch reads all
+		s.lane, s.awaits, s.pause, s.chain.loaded = nil, nil, &pause{}, true // nothing waits, and an epoch reads all
 		if err := s.sendWatermark(); err != nil {
 			return err
 		}

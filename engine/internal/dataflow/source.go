@@ -33,6 +33,7 @@ type splitTask struct {
 	stats   *monitor.Node
 	wakeup  wait.Signal
 	lane    *lane
+	pause   *pause
 	awaits  []*lookup   // it reads nothing before their tables are loaded
 	bounded bool        // the pipeline is
 	table   *tableSplit // nil for a stream
@@ -125,7 +126,7 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 		}
 		s.committed = nil
 	}
-	if !s.awaitTables(readCtx) {
+	if !s.awaitSteps(readCtx) || !s.awaitTables(readCtx) {
 		return nil
 	}
 	if s.pending == nil {
@@ -402,8 +403,10 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 		return err
 	}
 	if req.epoch.Closing {
-		s.releasable.Store(true)
 		s.chain.loaded = true
+		if err := s.release(); err != nil {
+			return err
+		}
 	} else if err := s.followIfEnded(); err != nil {
 		return err
 	}

@@ -2,10 +2,11 @@ package dataflow
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/operators"
@@ -26,7 +27,7 @@ type stage struct {
 //     until the epoch has committed.
 //  2. Changes reach the changelog in the epoch's transaction and become final when it commits.
 //  3. The operator sees the lowest watermark of its senders. Rows that a watermark triggers are
-//     emitted before that watermark.
+//     emitted before that watermark, in several epochs if need be (see steps.go).
 type task struct {
 	node    *dsl.Node
 	inbox   *exchange.Inbox
@@ -37,6 +38,7 @@ type task struct {
 	view    *statestore.View
 	state   *statestore.Task
 	backend State
+	spilled *atomic.Bool // see pacer
 	min     *minWatermark
 	// tables tracks the lowest watermark of the senders of table changes; nil if there are none.
 	tables      *minWatermark
@@ -45,6 +47,7 @@ type task struct {
 	lateChanges lateChanges
 	load        loadProgress
 	reads       taskReads
+	steps       steps
 
 	closed int64 // see taskReport
 	// limit is the highest watermark that the operator gets.
@@ -62,7 +65,8 @@ func (t *task) run(ctx context.Context) error {
 	// This outlives the task, since senders may be blocked on the inbox of a failed task. It does
 	// not leak: every generation's ctx is canceled.
 	t.inbox.CloseOn(ctx)
-	if err := t.checkLoaded(); err != nil { // its table may have no splits
+	t.checkLoaded() // its table may have no splits
+	if err := t.catchUp(); err != nil {
 		return err
 	}
 	for {
@@ -84,24 +88,21 @@ func (t *task) handle(sender int, m exchange.Message) error {
 	switch m.Kind {
 	case exchange.RowsKind:
 		defer m.Rows.Release()
-		if err := t.checkRoom(m.Input); err != nil {
-			return err
-		}
 		t.lateChanges.check(t.node, m.Input, m.Rows.Batch)
 		if err := t.checkEndedTables(m.Input, m.Rows.Batch); err != nil {
 			return err
 		}
 		return t.process(m.Input, m.Rows.Batch)
 	case exchange.WatermarkKind:
-		if err := t.tablesAt(sender, m.Watermark); err != nil {
-			return err
+		if t.tables != nil {
+			t.tables.set(sender, m.Watermark)
 		}
-		if t.min.set(sender, m.Watermark) && !t.load.awaiting {
-			return t.advance(min(t.min.min, t.limit))
-		}
+		t.min.set(sender, m.Watermark)
+		return t.catchUp()
 	case exchange.BarrierKind:
 		if m.Loaded {
-			return t.senderLoaded(sender)
+			t.senderLoaded(sender)
+			return t.catchUp()
 		}
 	case exchange.EndedKind:
 		t.ended = append(t.ended, sender)
@@ -158,32 +159,6 @@ func rowID(input int, b *columnar.Batch, row int32) string {
 	return fmt.Sprintf("%d/%s/%s", input, b.Pos.Source, origin(b, row))
 }
 
-// advance lets timers and windows up to w fire, then passes the watermark on.
-func (t *task) advance(w int64) error {
-	if w == columnar.MaxTime {
-		t.out.latest = &t.closed
-	}
-	for {
-		partition, at, key, ok, err := t.view.PopTimer(w)
-		if err != nil {
-			return fmt.Errorf("operator %s: timers: %w", t.node.Name, err)
-		}
-		if !ok {
-			break
-		}
-		if err := guard(t.node, func() error { return t.op.Timer(partition, key, at, t.out) }); err != nil {
-			return err
-		}
-	}
-	if err := t.call(func() error { return t.op.Watermark(w, t.out) }); err != nil {
-		return err
-	}
-	if timing := t.node.Op.Timing; timing != nil {
-		w = eventtime.Sub(w, timing.Hold)
-	}
-	return t.chain.watermark(w)
-}
-
 // flushOperator calls the operator's end-of-epoch hook, if it has one.
 func (t *task) flushOperator() error {
 	s, ok := t.op.(operators.EpochFlusher)
@@ -210,15 +185,19 @@ func (t *task) endEpoch(ctx context.Context) error {
 // startEpoch resumes the task after the epoch e has committed.
 func (t *task) startEpoch(e *Epoch) error {
 	t.finalizeState()
-	if e.Closing {
+	if e.Last {
 		return nil // nothing comes after it
+	}
+	if t.state.OverBudget() {
+		t.spilled.Store(true)
 	}
 	if err := t.backend.Checkpoint(t.node, t.state, e.Number); err != nil {
 		return err
 	}
 	t.answerAfterCommit()
 	t.inbox.Release()
-	return nil
+	t.steps.spent = false
+	return t.catchUp()
 }
 
 // finalizeState makes the changes of a committed epoch final. generation.stop also calls it, for
@@ -227,7 +206,7 @@ func (t *task) finalizeState() {
 	switch e := t.reported; {
 	case e == nil || !e.committed():
 		return
-	case e.Closing:
+	case e.Last:
 		t.state.Abort()
 	default:
 		t.state.Commit()
@@ -240,20 +219,25 @@ func (t *task) report(req *barrierRequest) error {
 	if err := t.flushOperator(); err != nil {
 		return err
 	}
-	t.chain.loaded = t.load.loadedIn(req.epoch)
+	t.chain.loaded = t.load.loadedIn(req.epoch) && !t.steps.unfinished
 	if err := t.chain.barrier(); err != nil {
 		return err
 	}
-	report := taskReport{node: t.node, closed: t.closed, watermark: t.min.min}
+	report := taskReport{node: t.node, closed: t.closed, reached: t.reached(), unfinished: t.steps.unfinished}
+	err := t.state.Err()
 	if !req.epoch.Closing {
-		err := t.state.Changes(func(partition int32, key, value []byte) error {
+		err = t.state.Changes(func(partition int32, key, value []byte) error {
 			report.changed = true
 			return t.log.AppendChange(partition, key, value)
 		})
-		if err != nil {
-			return fmt.Errorf("operator %s: write changelog: %w", t.node.Name, err)
-		}
 	}
+	if errors.Is(err, statestore.ErrDisk) {
+		return fmt.Errorf("operator %s: %w", t.node.Name, err)
+	}
+	if err != nil {
+		return fmt.Errorf("operator %s: write changelog: %w", t.node.Name, err)
+	}
+	report.sweeping = t.state.Sweeping()
 	t.reported = req.epoch
 	req.acks.task(report)
 	return nil

@@ -27,7 +27,7 @@ import (
 //     committed meanwhile, are shifted below operators.SinceEver.
 //  5. When it ends in a bounded pipeline it keeps its watermark, because its file may grow. Later
 //     stream rows wait for the closing epoch, so their results are provisional. A task stops
-//     waiting beyond maxAfterTable such rows, or a quarter of the state's budget.
+//     waiting beyond maxAfterTable such rows.
 type tableSplit struct {
 	streams      *splitPeers
 	snapshot     bool // the initial snapshot is being read
@@ -134,14 +134,6 @@ func (st *stage) registerSender(n *dsl.Node, sender int, f *plan.Fragment) {
 	}
 }
 
-// tablesAt updates the table watermark with that of a sender.
-func (t *task) tablesAt(sender int, w int64) error {
-	if t.tables == nil || !t.tables.set(sender, w) {
-		return nil
-	}
-	return t.advanceTables(t.tables.min)
-}
-
 // endTable announces that a table split has ended but keeps its watermark.
 func (s *splitTask) endTable() error {
 	if err := s.sendWatermark(); err != nil {
@@ -171,7 +163,7 @@ func (t *task) checkEndedTables(input int, b *columnar.Batch) error {
 			t.afterTable++
 		}
 	}
-	if used, limit := t.backend.Memory(); used <= limit/4 && t.afterTable <= maxAfterTable {
+	if t.afterTable <= maxAfterTable {
 		return nil
 	}
 	for _, sender := range t.ended {
@@ -206,14 +198,6 @@ func (j *lateChanges) check(n *dsl.Node, input int, b *columnar.Batch) {
 			"append to a table before its stream, or run all input again with a new --data", eventtime.Time(j.until).Format(time.RFC3339), n.Name))
 		j.warn = nil
 	}
-}
-
-func (t *task) advanceTables(w int64) error {
-	watcher, ok := t.op.(operators.TableWatcher)
-	if !ok {
-		return nil
-	}
-	return t.call(func() error { return watcher.TableWatermark(w, t.out) })
 }
 
 // splitPeers holds the watermarks of the streams that a table follows; see tableSplit.

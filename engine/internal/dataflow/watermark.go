@@ -72,6 +72,13 @@ func (c *splitClock) tick(now time.Time, atEnd bool) {
 
 func (c *splitClock) wake() { c.atEndSince, c.sampled, c.isIdle = time.Time{}, time.Time{}, false }
 
+// skip leaves out the time since the split was paused: nobody has looked for its rows meanwhile.
+func (c *splitClock) skip(paused time.Time) {
+	if !c.atEndSince.IsZero() {
+		c.atEndSince = c.atEndSince.Add(time.Since(paused))
+	}
+}
+
 // idleStep is the minimum interval between advances of an idle split: each costs a commit.
 const idleStep = 500 * time.Millisecond
 
@@ -114,4 +121,12 @@ func (m *minWatermark) set(sender int, t int64) bool {
 	rose := least > m.min
 	m.min = least
 	return rose
+}
+
+// raise records that all senders have reached t.
+func (m *minWatermark) raise(t int64) {
+	for i, w := range m.each {
+		m.each[i] = max(w, t)
+	}
+	m.min = max(m.min, t)
 }

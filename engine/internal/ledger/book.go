@@ -1,6 +1,6 @@
 // Package ledger records how far a pipeline's sinks are ahead of its state.
 //
-// At the end of bounded input, the closing epoch emits the results of open windows and commits that
+// At the end of bounded input, the closing emits the results of open windows and commits that
 // output, but no operator state: the input may grow, and the next run resumes those windows. It then
 // emits the same results again, or others. Each sink's ledger holds what the closing wrote, so that
 // the sink gets only the difference. The package knows neither the log nor the sinks.
@@ -32,10 +32,14 @@ const (
 //
 //  1. A stream's sink has received the rows that committed state accounts for, plus its entries.
 //  2. A table's sink holds the table in committed state, except for the keys of its entries.
-//  3. Between epochs no entry is marked as seen. So a closing that repeats the last one changes nothing.
+//  3. An entry that a closing has seen is marked with its number, which no other closing has. So the
+//     marks of one that has failed mean nothing to the next.
+//  4. A closing of one epoch leaves no marks. So it changes nothing if it repeats the last one.
 type Book struct {
+	view       *statestore.View
 	partitions int32
-	closing    bool
+	closing    uint64 // its number; 0 outside a closing
+	keepMarks  bool
 
 	mu       sync.Mutex // serializes the Filter methods
 	families [2]*statestore.Tables
@@ -44,13 +48,18 @@ type Book struct {
 
 // Open returns the book in v, which must own all state partitions.
 func Open(v *statestore.View) (*Book, error) {
-	streams, err1 := v.Tables(streamSpace, statestore.Layout{Words: streamWords})
-	tables, err2 := v.Tables(tableSpace, statestore.Layout{Words: tableWords + 1, Blobs: 1})
-	return &Book{partitions: int32(len(v.Partitions())), families: [2]*statestore.Tables{streams, tables}}, errors.Join(err1, err2)
+	streams, err1 := v.Paged(streamSpace, statestore.Layout{Words: streamWords})
+	tables, err2 := v.Paged(tableSpace, statestore.Layout{Words: tableWords + 1, Blobs: 1})
+	return &Book{view: v, partitions: int32(len(v.Partitions())), families: [2]*statestore.Tables{streams, tables}}, errors.Join(err1, err2)
 }
 
-// BeginClosing makes the rows that follow provisional.
-func (b *Book) BeginClosing() { b.closing = true }
+// BeginClosing makes the rows that follow provisional. number must not be 0, nor that of a closing
+// which has committed anything.
+func (b *Book) BeginClosing(number uint64) { b.closing = number }
+
+// KeepMarks is called once a closing has needed a second epoch. Clearing its marks would then rewrite
+// every entry.
+func (b *Book) KeepMarks() { b.keepMarks = true }
 
 // DropUnopened deletes the ledgers that Stream and Table have not returned: their sinks are gone.
 func (b *Book) DropUnopened() {
@@ -79,6 +88,7 @@ type entries struct {
 	// inherited is set if an earlier closing left entries. Otherwise ordinary epochs skip the ledger.
 	inherited bool
 
+	pass  pass
 	slots []statestore.Slot
 	sel   []int32
 }
@@ -90,14 +100,4 @@ func (b *Book) entries(space int, name string) entries {
 	return e
 }
 
-func (e *entries) active() bool { return e.inherited || e.book.closing }
-
-// all returns the table and the slots of all entries.
-func (e *entries) all() (*statestore.Table, []statestore.Slot) {
-	t := e.family.Lookup(e.ns)
-	if t == nil {
-		e.inherited = false
-		return nil, nil
-	}
-	return t, t.Slots(nil)
-}
+func (e *entries) active() bool { return e.inherited || e.book.closing != 0 }

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -15,16 +16,16 @@ import (
 )
 
 func onSeeds(t *testing.T, test func(*testing.T, *rand.Rand, *statestore.Task)) {
-	for seed := range testseed.Range(50) {
-		task := newTask(t)
+	for seed := range testseed.Range(testseed.Size(16, 50)) {
+		task := newTask(t, []int64{0, 1 << 20}[seed%2])
 		if test(t, rand.New(rand.NewPCG(seed, 0)), task); t.Failed() {
 			t.Fatalf("seed %d; run again with -seed", seed)
 		}
 	}
 }
 
-func newTask(t *testing.T) *statestore.Task {
-	store, err := statestore.Open(statestore.Options{FS: vfs.Memory(), Dir: "/state", Identity: statestore.Identity{Pipeline: "p", Partitions: 3}})
+func newTask(t *testing.T, budget int64) *statestore.Task {
+	store, err := statestore.Open(statestore.Options{FS: vfs.Memory(), Dir: "/state", Budget: statestore.NewBudget(budget), Identity: statestore.Identity{Pipeline: "p", Partitions: 3}})
 	must(t, err)
 	t.Cleanup(func() { store.Close() })
 	task, err := store.Task([]int32{0, 1, 2})
@@ -49,7 +50,22 @@ func open(t *testing.T, task *statestore.Task) *Book {
 func commit(t *testing.T, task *statestore.Task) (records int) {
 	must(t, task.Changes(func(int32, []byte, []byte) error { records++; return nil }))
 	task.Commit()
+	must(t, task.Evict())
 	return records
+}
+
+// settle repeats step, each time in an epoch of its own, until it is done. It returns the number of
+// changelog records, or -1 if it took several epochs.
+func settle(t *testing.T, task *statestore.Task, book *Book, step func() (done bool, err error)) (records int) {
+	for {
+		done, err := step()
+		must(t, err)
+		if n := commit(t, task); done {
+			return cmp.Or(records, n)
+		}
+		book.KeepMarks()
+		records = -1
+	}
 }
 
 type change struct {
@@ -118,13 +134,22 @@ func TestTableFollowsEachClosing(t *testing.T) {
 				must(t, write(b))
 			}
 		}
+		closings := uint64(0)
 		closing := func(changes []change) (records int) {
+			if rng.IntN(3) == 0 { // an attempt fails after its first step
+				book := open(t, task)
+				closings++
+				book.BeginClosing(closings)
+				push(book.Table("out", schema, []int{0}), changes[:rng.IntN(len(changes)+1)])
+				commit(t, task)
+				records = -1
+			}
 			book := open(t, task)
 			l := book.Table("out", schema, []int{0})
-			book.BeginClosing()
+			closings++
+			book.BeginClosing(closings)
 			push(l, changes)
-			must(t, l.Settle(write))
-			return commit(t, task)
+			return cmp.Or(records, settle(t, task, book, func() (bool, error) { return l.Settle(write) }))
 		}
 		for range 20 {
 			push(open(t, task).Table("out", schema, []int{0}), edit(rng, state))
@@ -134,15 +159,17 @@ func TestTableFollowsEachClosing(t *testing.T) {
 			}
 			closed := maps.Clone(state)
 			changes := edit(rng, closed)
-			if closing(changes); !maps.Equal(sink, closed) {
+			first := closing(changes)
+			if !maps.Equal(sink, closed) {
 				t.Fatalf("the sink holds %v, want %v", sink, closed)
 			}
-			if records := closing(changes); records > 0 || !maps.Equal(sink, closed) {
+			if records := closing(changes); records > 0 && first >= 0 || !maps.Equal(sink, closed) {
 				t.Fatalf("the same closing again wrote %d records and left %v, want none and %v", records, sink, closed)
 			}
 		}
 		book := open(t, task)
-		must(t, book.Table("out", schema, []int{0}).Settle(write))
+		l := book.Table("out", schema, []int{0})
+		settle(t, task, book, func() (bool, error) { return l.Settle(write) })
 		if !maps.Equal(sink, state) || !book.Empty() {
 			t.Errorf("without a closing the sink holds %v, want %v; empty: %v", sink, state, book.Empty())
 		}
@@ -166,18 +193,19 @@ func TestStreamGetsEachRowOnce(t *testing.T) {
 				sink[c]++
 			}
 		}
-		for range 20 {
+		for closing := range uint64(20) {
 			book := open(t, task)
 			l := book.Stream("out")
 			push(l, final)
 			commit(t, task)
 			want := maps.Clone(final)
-			book.BeginClosing()
+			book.BeginClosing(closing + 1)
 			push(l, want)
-			outdated, err := l.Settle()
-			must(t, err)
-			commit(t, task)
-			surplus += outdated
+			settle(t, task, book, func() (bool, error) {
+				outdated, done, err := l.Settle()
+				surplus += outdated
+				return done, err
+			})
 			var extra int64
 			for row := range sink {
 				extra += int64(sink[row] - want[row])
@@ -192,18 +220,18 @@ func TestStreamGetsEachRowOnce(t *testing.T) {
 }
 
 func TestStreamExpiresBehindTheWatermark(t *testing.T) {
-	task := newTask(t)
+	task := newTask(t, 1<<20)
 	book := open(t, task)
 	l := book.Stream("out")
-	book.BeginClosing()
+	book.BeginClosing(1)
 	_, err := l.Filter(batch(change{1, 10, false}, change{1, 20, false}))
 	must(t, err)
-	_, err = l.Settle()
+	_, _, err = l.Settle()
 	must(t, err)
 	commit(t, task)
 
 	l = open(t, task).Stream("out")
-	if outdated, err := l.Expire(20); outdated != 1 || err != nil {
+	if outdated, done, err := l.Expire(20); outdated != 1 || !done || err != nil {
 		t.Errorf("%d rows are outdated (%v), want the one before the watermark", outdated, err)
 	}
 	b, err := l.Filter(batch(change{1, 10, false}, change{1, 20, false}))
@@ -214,7 +242,7 @@ func TestStreamExpiresBehindTheWatermark(t *testing.T) {
 }
 
 func TestLedgersOfRemovedSinksAreDropped(t *testing.T) {
-	task := newTask(t)
+	task := newTask(t, 1<<20)
 	must(t, open(t, task).Stream("old").Adopt(map[uint64]int{7: 2}))
 	commit(t, task)
 	book := open(t, task)

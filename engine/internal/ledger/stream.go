@@ -13,8 +13,9 @@ import (
 // An entry of a stream. Its key is the hash of a row and its event time, 8 bytes little endian.
 const (
 	copiesWritten = iota
-	copiesSeen    // in the open closing
+	copiesSeen    // in the closing of seenIn
 	eventTime     // MaxTime if unknown
+	seenIn        // the number of a closing, or 0
 	streamWords
 )
 
@@ -24,10 +25,15 @@ type Stream struct {
 	entries
 	rows tablerows.Encoder
 	keys statestore.Keys
+
+	// The earliest event times that Expire has kept, in its last pass and so far in this one.
+	earliest, keeps int64
 }
 
 // Stream returns the ledger of a stream's sink.
-func (b *Book) Stream(name string) *Stream { return &Stream{entries: b.entries(streamSpace, name)} }
+func (b *Book) Stream(name string) *Stream {
+	return &Stream{entries: b.entries(streamSpace, name), earliest: columnar.MinTime, keeps: columnar.MaxTime}
+}
 
 // Filter returns b without the rows that the sink already has.
 func (s *Stream) Filter(b *columnar.Batch) (*columnar.Batch, error) {
@@ -46,8 +52,8 @@ func (s *Stream) Filter(b *columnar.Batch) (*columnar.Batch, error) {
 	for row := range b.Selected() {
 		j++
 		fresh := slots[j] == 0
-		if s.book.closing {
-			fresh = countProvisional(t.Words()[slots[j]:], b, row)
+		if s.book.closing != 0 {
+			fresh = countProvisional(t.Words()[slots[j]:], s.book.closing, b, row)
 		} else if !fresh {
 			if fresh, err = s.countDown(t, int32(j)); err != nil {
 				return nil, err
@@ -63,15 +69,17 @@ func (s *Stream) Filter(b *columnar.Batch) (*columnar.Batch, error) {
 // find returns the slots of keys, 0 for those without an entry. In a closing it creates them.
 func (s *Stream) find(t *statestore.Table) ([]statestore.Slot, error) {
 	s.slots = slices.Grow(s.slots[:0], len(s.sel))[:len(s.sel)]
-	if s.book.closing {
+	if s.book.closing != 0 {
 		return s.slots, t.Upsert(&s.keys, s.sel, s.slots)
 	}
-	t.FindAll(&s.keys, s.sel, s.slots)
-	return s.slots, nil
+	return s.slots, t.Fetch(&s.keys, s.sel, s.slots)
 }
 
 // countProvisional counts a row of a closing, and reports whether the sink lacks this copy.
-func countProvisional(entry []uint64, b *columnar.Batch, row int32) bool {
+func countProvisional(entry []uint64, closing uint64, b *columnar.Batch, row int32) bool {
+	if entry[seenIn] != closing {
+		entry[seenIn], entry[copiesSeen] = closing, 0
+	}
 	entry[eventTime] = uint64(columnar.MaxTime)
 	if b.EventTime != nil {
 		entry[eventTime] = uint64(b.EventTime[row])
@@ -140,29 +148,45 @@ func (s *Stream) Adopt(rows map[uint64]int) error {
 }
 
 // Settle ends a closing. It forgets the rows that the closing did not repeat, and returns their
-// number: the sink holds them, but a single run over the input would not have written them.
-func (s *Stream) Settle() (outdated int64, err error) {
-	t, slots := s.all()
-	for _, at := range slots {
-		entry := t.Words()[at:]
-		outdated += int64(entry[copiesWritten] - entry[copiesSeen])
-		if entry[copiesSeen] > 0 { // the closing has upserted it, so it may be changed in place
-			entry[copiesWritten], entry[copiesSeen] = entry[copiesSeen], 0
-		} else if err := t.Remove(at); err != nil {
-			return 0, err
+// number: the sink holds them, but a single run over the input would not have written them. It stops when
+// the epoch is full, and must be called in the following ones until it is done.
+func (s *Stream) Settle() (outdated int64, done bool, err error) {
+	done, err = s.sweep(streamWords, func(page *statestore.Table, at statestore.Slot) (fate, error) {
+		entry, seen := page.Words()[at:], uint64(0)
+		if entry[seenIn] == s.book.closing {
+			seen = entry[copiesSeen]
 		}
-	}
-	return outdated, nil
+		outdated += int64(entry[copiesWritten] - seen)
+		switch {
+		case seen == 0:
+			return remove, nil
+		case !s.book.keepMarks:
+			entry[seenIn], entry[copiesSeen] = 0, 0
+		case seen == entry[copiesWritten]:
+			return keep, nil
+		}
+		entry[copiesWritten] = seen
+		return rewrite, nil
+	})
+	return outdated, done, err
 }
 
 // Expire is Settle for a pipeline that no longer ends: it forgets the rows behind the watermark.
-func (s *Stream) Expire(watermark int64) (outdated int64, err error) {
-	t, slots := s.all()
-	for _, at := range slices.DeleteFunc(slots, func(at statestore.Slot) bool { return int64(t.Words()[at+eventTime]) >= watermark }) {
-		outdated += int64(t.Words()[at+copiesWritten])
-		if err := t.Remove(at); err != nil {
-			return 0, err
-		}
+func (s *Stream) Expire(watermark int64) (outdated int64, done bool, err error) {
+	if watermark <= s.earliest {
+		return 0, true, nil
 	}
-	return outdated, nil
+	done, err = s.sweep(streamWords, func(page *statestore.Table, at statestore.Slot) (fate, error) {
+		entry := page.Words()[at:]
+		if t := int64(entry[eventTime]); t >= watermark {
+			s.keeps = min(s.keeps, t)
+			return keep, nil
+		}
+		outdated += int64(entry[copiesWritten])
+		return remove, nil
+	})
+	if done {
+		s.earliest, s.keeps, s.pass = s.keeps, columnar.MaxTime, pass{}
+	}
+	return outdated, done, err
 }

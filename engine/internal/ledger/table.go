@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/millrace/millrace/engine/internal/tablerows"
@@ -11,8 +12,8 @@ import (
 // An entry of a table. Its key is the table's key. Its blob is the base: the key's row in committed
 // state, or nil if it has none.
 const (
-	written = iota // rowHash of what the sink holds, or noRow
-	seen           // 1 if the open closing has changed the key
+	written   = iota // rowHash of what the sink holds, or noRow
+	changedIn        // the number of a closing that has changed the key, or 0
 	tableWords
 )
 
@@ -50,19 +51,26 @@ func (l *Table) Filter(changes, upserts *columnar.Batch) (*columnar.Batch, error
 	l.keys.Columns(changes, l.key, l.book.partitions)
 	l.rows.Rows(changes)
 	t := l.family.At(l.ns)
-	if l.book.closing {
+	if l.book.closing != 0 {
 		if err := l.keepBases(t, changes); err != nil {
 			return nil, err
 		}
 	}
+	l.selectRows(upserts)
+	if err := t.Fetch((*statestore.Keys)(&l.keys.Keys), l.sel, l.slots); err != nil {
+		return nil, err
+	}
 	write := make([]int32, 0, upserts.Len())
-	for i := range upserts.Selected() {
-		at, found := t.Find(l.keys.Partition[i], l.keys.Key(i))
+	for j, i := range l.sel {
+		at, found := l.slots[j], l.slots[j] != 0
+		if found && l.book.closing == 0 { // an earlier row of the batch may have removed it
+			at, found = t.Find(l.keys.Partition[i], l.keys.Key(i))
+		}
 		now := rowHash(l.row(upserts, i, false))
 		if !found || t.Words()[at+written] != now {
 			write = append(write, i)
 		}
-		if l.book.closing {
+		if l.book.closing != 0 {
 			t.Words()[at+written] = now
 		} else if found {
 			if err := t.Remove(at); err != nil {
@@ -71,6 +79,12 @@ func (l *Table) Filter(changes, upserts *columnar.Batch) (*columnar.Batch, error
 		}
 	}
 	return upserts.Select(write), nil
+}
+
+// selectRows sets sel to the rows of b, and makes room for their slots.
+func (l *Table) selectRows(b *columnar.Batch) {
+	l.sel = slices.AppendSeq(l.sel[:0], b.Selected())
+	l.slots = slices.Grow(l.slots[:0], len(l.sel))[:len(l.sel)]
 }
 
 // row returns the encoding of row i if it is a retraction and retracted is set, or neither; else nil.
@@ -83,8 +97,7 @@ func (l *Table) row(b *columnar.Batch, i int32, retracted bool) []byte {
 
 // keepBases creates the entries of a closing's changes. A key's base is what the closing first retracts.
 func (l *Table) keepBases(t *statestore.Table, changes *columnar.Batch) error {
-	l.sel = slices.AppendSeq(l.sel[:0], changes.Selected())
-	l.slots = slices.Grow(l.slots[:0], len(l.sel))[:len(l.sel)]
+	l.selectRows(changes)
 	fresh, err := t.UpsertNew((*statestore.Keys)(&l.keys.Keys), l.sel, l.slots, nil)
 	if err != nil {
 		return err
@@ -97,63 +110,69 @@ func (l *Table) keepBases(t *statestore.Table, changes *columnar.Batch) error {
 		}
 	}
 	for _, at := range l.slots {
-		t.Words()[at+seen] = 1
+		t.Words()[at+changedIn] = l.book.closing
 	}
 	return nil
 }
 
-// Settle writes the base of each key that the open epoch has not changed provisionally, and forgets
-// the key. After a closing, the sink then holds what a single run would have written. After an
-// ordinary epoch, it holds the committed table.
-func (l *Table) Settle(write func(*columnar.Batch) error) error {
+// Settle writes the base of each key that the open closing has not changed, and forgets the key. After
+// a closing, the sink then holds what a single run would have written. After an ordinary epoch, it holds
+// the committed table. Settle stops when the epoch is full, and must be called in the following ones
+// until it is done.
+func (l *Table) Settle(write func(*columnar.Batch) error) (done bool, err error) {
 	out := tablerows.NewBuilder(l.schema, l.key, write)
-	t, slots := l.all()
 	var key []byte
-	for _, at := range slots {
-		entry, base := t.Words()[at:], t.Blob(at, 0)
-		var err error
+	done, err = l.sweep(tableWords, func(page *statestore.Table, at statestore.Slot) (fate, error) {
+		entry, base := page.Words()[at:], page.Blob(at, 0)
+		changed := l.book.closing != 0 && entry[changedIn] == l.book.closing
 		switch {
 		case entry[written] == rowHash(base):
-		case entry[seen] == 1:
-			entry[seen] = 0
-			continue
+			return remove, nil
+		case changed && l.book.keepMarks:
+			return keep, nil
+		case changed:
+			entry[changedIn] = 0
+			return rewrite, nil
 		case base == nil:
-			key = t.Key(key[:0], at)
-			err = out.Delete(key)
-		default:
-			err = out.Set(base)
+			key = page.Key(key[:0], at)
+			return remove, out.Delete(key)
 		}
-		if err == nil {
-			err = t.Remove(at)
-		}
-		if err != nil {
-			return err
-		}
+		return remove, out.Set(base)
+	})
+	if err != nil {
+		return false, err
 	}
-	return out.Flush()
+	return done, out.Flush()
 }
 
 // Withdraw empties the ledger of a sink that is about to receive the whole table again, with other
-// columns or rows. It deletes the keys that only a closing had, since the table cannot name them.
+// columns or rows. It deletes the keys that only a closing had, since the table cannot name them. write
+// may commit the epoch.
 func (l *Table) Withdraw(write func(*columnar.Batch) error) error {
+	t := l.family.Lookup(l.ns)
+	if t == nil {
+		return nil
+	}
 	out := tablerows.NewBuilder(l.schema, l.key, write)
-	t, slots := l.all()
+	var c statestore.Cursor
 	var key []byte
-	for _, at := range slots {
-		if t.Blob(at, 0) != nil {
-			continue
-		}
-		key = t.Key(key[:0], at)
-		if err := out.Delete(key); err != nil {
-			return err
+	for c.Open(t, statestore.Span{Partition: statestore.AllPartitions}); c.Next(); {
+		for _, at := range c.Slots {
+			if c.Page.Blob(at, 0) != nil {
+				continue
+			}
+			key = c.Page.Key(key[:0], at)
+			if err := out.Delete(key); err != nil {
+				return err
+			}
 		}
 	}
+	if err := errors.Join(c.Err(), out.Flush()); err != nil {
+		return err
+	}
 	l.Forget()
-	return out.Flush()
+	return nil
 }
 
 // Forget empties the ledger.
-func (l *Table) Forget() {
-	l.family.Drop(l.ns)
-	l.inherited = false
-}
+func (l *Table) Forget() { l.drop() }

@@ -47,6 +47,9 @@ func (s *Shard) endIsolation() {
 
 // needsCommit reports whether the epoch changed anything, or the last one needs to be recorded anew.
 func (s *Shard) needsCommit(acks *dataflow.Acks) bool {
+	if s.Unfinished() || len(acks.Unfinished) > 0 {
+		return true
+	}
 	return acks.Changed || s.txn.uncommitted.Load() > 0 || s.Last.NeedsCommit() || slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
 		at := s.Last.Position(r.Node, r.Split.ID)
 		return r.Rows > 0 || !bytes.Equal(at.Position, r.Position) || r.Watermark > at.WatermarkOrMin()
@@ -104,7 +107,7 @@ func (s *Shard) record(ctx context.Context, c *pendingCommit, acks *dataflow.Ack
 			return err
 		}
 	}
-	return c.outcome.AddEpoch(acks.Watermarks)
+	return c.outcome.AddEpoch(s.recordSteps(c.outcome, acks))
 }
 
 // apply makes a committed epoch the shard's state, and staged rows visible.

@@ -28,36 +28,28 @@ type openEpoch struct {
 	tentative   bool           // it changes no operator's state
 	inDoubt     *pendingCommit // set if its commit has an unknown outcome
 	unannounced bool           // it has committed, but the tasks have not been told
+	sweeping    bool           // it has tombstones or corrections to write, even without input
 }
 
 // Run runs one generation: epochs until the input ends, the run is stopped, or the first failure.
 // After a failure the caller must call AfterFailure.
 func (s *Shard) Run(ctx context.Context) error {
-	splits, err := s.Discover(ctx)
-	if err != nil {
+	if err := s.finishSteps(ctx); err != nil {
 		return err
 	}
-	s.trackPositions(splits)
 	looked := time.Now()
-	g, err := s.Build(ctx, splits)
+	g, splits, err := s.newGeneration(ctx)
 	if err != nil {
 		return err
 	}
-	s.Progress.Life.Attempt(monitor.StatusRunning)
 	s.Reads.Open(g.Readers(), s.Last.Number.Load, s.tenure.Ended)
 	defer s.Reads.Close()
 	g.Run()
 	for {
-		done, err := s.runEpoch(ctx, g)
-		if err != nil {
-			defer s.traceFailure(g, err)
-			return errors.Join(err, g.Stop())
+		if done, err := s.runEpoch(ctx, g); done || err != nil {
+			return s.endGeneration(g, err)
 		}
-		if done {
-			defer g.MeasureState() // once the last epoch's changes are final
-			return g.Stop()
-		}
-		if time.Since(looked) < s.Plan.DiscoverEvery() {
+		if s.Unfinished() || time.Since(looked) < s.Plan.DiscoverEvery() {
 			continue
 		}
 		looked = time.Now()
@@ -65,6 +57,37 @@ func (s *Shard) Run(ctx context.Context) error {
 			return errors.Join(err, g.Stop())
 		}
 	}
+}
+
+// newGeneration builds a generation for the splits that the sources have now.
+func (s *Shard) newGeneration(ctx context.Context) (*dataflow.Generation, Splits, error) {
+	splits, err := s.Discover(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	s.trackPositions(splits)
+	g, err := s.Build(ctx, splits)
+	if err != nil {
+		return nil, nil, err
+	}
+	s.beginEpoch()
+	s.Progress.Life.Attempt(monitor.StatusRunning)
+	return g, splits, nil
+}
+
+// endGeneration stops a generation that is done, or has failed with cause.
+func (s *Shard) endGeneration(g *dataflow.Generation, cause error) error {
+	err := errors.Join(cause, g.Stop())
+	if cause != nil {
+		s.traceFailure(g, cause)
+	}
+	if s.closing.forked {
+		return errors.Join(err, s.endFork())
+	}
+	if cause == nil {
+		g.MeasureState() // now that the last epoch's changes are final
+	}
+	return err
 }
 
 // lookAround returns an error if the generation must end because the log or the splits have changed.
@@ -102,32 +125,32 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 		return false, err
 	}
 	stopping, ended, e := s.stopped(ctx), g.Ended(), s.NextEpoch()
+	if stopping {
+		g.StopReading()
+	}
 	acks, err := g.Barrier(e)
 	if err != nil {
 		return false, err
 	}
-	s.advanceReleased(acks, ended || stopping || time.Since(s.releasedAdvanced) >= advanceReleasedEvery)
+	s.advanceReleased(acks, ended || stopping || len(acks.Unfinished) > 0 || time.Since(s.releasedAdvanced) >= advanceReleasedEvery)
+	settled := true
 	if !s.Plan.Graph.Bounded() { // no closing will correct what an earlier one has written
-		if err := s.ledgers.expire(g, stopping); err != nil {
+		if settled, err = s.ledgers.expire(g, stopping); err != nil {
 			return false, err
 		}
 	}
 	if err := s.CommitIfNeeded(ctx, acks); err != nil {
 		return false, err
 	}
+	s.open.sweeping = acks.Sweeping || !settled || s.ledgers.sweeping()
 	s.epochSucceeded(g, acks)
-	s.State.ScheduleCheckpoint()
-	if s.ledgers != nil {
-		if err := s.State.Checkpoint(state.LedgerNode, s.ledgers.state, e.Number); err != nil {
-			return false, err
-		}
+	if ended && !stopping && !s.Unfinished() && !s.open.sweeping {
+		return true, s.endInput(ctx, g, e)
 	}
-	s.Announce(e)
-	if ended && !stopping {
-		s.Reads.Close() // what the closing does to state is never committed
-		return true, s.closingEpoch(ctx, g)
+	if err := s.resumeTasks(e); err != nil {
+		return false, err
 	}
-	return stopping, nil
+	return stopping && (!s.Unfinished() || s.outOfGrace(ctx)), nil
 }
 
 // awaitEpochEnd waits until the open epoch should close.
@@ -139,7 +162,8 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 	early := false // the minimum epoch duration has passed
 	var memory epochMemory
 	full := func() bool { return s.txn.full() || memory.full(s.State.Memory()) && g.HasRows() }
-	for !s.stopped(ctx) && !g.Ended() && !full() && !(early && g.Drained() && g.HasRows()) {
+	idle := func() bool { return early && g.Drained() && (g.HasRows() || s.open.sweeping) }
+	for !s.stopped(ctx) && !g.Ended() && !s.Unfinished() && !g.Paused() && !full() && !idle() {
 		select {
 		case <-longest.C:
 			return nil
@@ -155,6 +179,22 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 	}
 	return nil
 }
+
+// resumeTasks lets the stores checkpoint and evict after an epoch, and announces it.
+func (s *Shard) resumeTasks(e *dataflow.Epoch) error {
+	s.State.ScheduleCheckpoint()
+	if s.ledgers != nil {
+		if err := s.State.Checkpoint(state.LedgerNode, s.ledgers.state, e.Number); err != nil {
+			return err
+		}
+	}
+	s.beginEpoch()
+	s.Announce(e)
+	return nil
+}
+
+// beginEpoch starts the time after which operators must end their step. Tasks must be paused.
+func (s *Shard) beginEpoch() { s.txn.deadline = time.Now().Add(s.txn.limits.stepTime(s.EpochMax)) }
 
 // Announce lets the tasks continue after an epoch that has committed, or had nothing to commit.
 func (s *Shard) Announce(e *dataflow.Epoch) {
@@ -187,6 +227,8 @@ func (s *Shard) epochSucceeded(g *dataflow.Generation, acks *dataflow.Acks) {
 		return at
 	})
 	s.Progress.ShowResults()
-	g.MeasureState()
+	if !s.open.tentative {
+		g.MeasureState()
+	}
 	s.Progress.Life.Set(monitor.StatusRunning, "")
 }

@@ -11,48 +11,129 @@ import (
 
 // When bounded input ends, open windows must be emitted although no watermark closes them. But
 // the files may grow, and the next run must continue as if this one had never stopped. Committing
-// a MaxTime watermark would make all future rows late. So a run ends in two epochs:
+// a MaxTime watermark would make all future rows late. So a run ends in two parts:
 //
 //  1. The last regular epoch commits positions, state and watermarks as usual.
-//  2. The closing epoch sends MaxTime through the graph and commits the output, but no operator
-//     state. Its rows are provisional: the next run resumes the open windows and emits them again.
+//  2. The closing sends MaxTime through the graph and commits the output, but no operator state.
+//     Its rows are provisional: the next run resumes the open windows and emits them again.
 //
 // Only the sinks are then ahead of the state, and each has a ledger of the difference, which the
 // closing does commit (see package ledger).
+//
+// A closing that fits one epoch is rolled back in memory. A larger one takes steps, between which its
+// changes must be evicted, so the operators' stores are forked after the first. If it fails, the fork
+// is deleted and it begins again, before any input is read; the ledgers skip what it had written.
 
-// closingEpoch runs the closing epoch.
-func (s *Shard) closingEpoch(ctx context.Context, g *dataflow.Generation) error {
-	e := s.NextEpoch()
-	e.Closing, s.open.tentative, s.open.began = true, true, time.Now()
-	s.ledgers.beginClosing()
-	written := s.Progress.RowsOut()
+// closing is what the coordinator knows of the latest closing.
+type closing struct {
+	number  uint64 // of its first epoch
+	forked  bool   // the operators' state is on a fork
+	more    bool   // it has steps left after the open epoch
+	rowsOut int64  // how many rows the sinks had when that began
+	ended   uint64 // the last committed epoch when it was done
+}
+
+// endInput announces e, the last regular epoch, and runs the closing.
+func (s *Shard) endInput(ctx context.Context, g *dataflow.Generation, e *dataflow.Epoch) error {
+	if done := s.closing.ended; done > 0 && done == s.Last.Number.Load() { // finishSteps has closed this very input
+		s.Announce(e)
+		s.Progress.Ended.Store(true)
+		return nil
+	}
+	s.Reads.Close() // what the closing does to state is never committed
+	s.State.Finalize(true)
+	s.commitLedgers()
+	// A fork returns to this checkpoint. The end of the run would write it anyway.
+	if err := s.State.CheckpointAll(); err != nil {
+		return err
+	}
+	s.beginClosing()
+	if err := s.resumeTasks(e); err != nil {
+		return err
+	}
+	if err := s.runClosing(ctx, g); err != nil {
+		return err
+	}
+	s.Progress.Ended.Store(!s.closing.more)
+	return nil
+}
+
+// beginClosing makes the rows that follow provisional. No task may be running.
+func (s *Shard) beginClosing() {
+	s.closing = closing{number: s.Last.Number.Load() + 1, more: true, rowsOut: s.Progress.RowsOut()}
+	s.ledgers.beginClosing(s.closing.number)
+}
+
+// runClosing takes the steps of a closing. If the run is stopped, it may leave Last.Closing set.
+func (s *Shard) runClosing(ctx context.Context, g *dataflow.Generation) error {
+	s.open.tentative = true
+	for !s.outOfGrace(ctx) {
+		e := s.NextEpoch()
+		e.Closing = true
+		if err := s.closingStep(ctx, g, e); err != nil {
+			return err
+		}
+		if e.Last {
+			s.closing.ended = s.Last.Number.Load()
+			return nil
+		}
+	}
+	return nil
+}
+
+// closingStep runs and commits one epoch of a closing, and sets e.Last.
+func (s *Shard) closingStep(ctx context.Context, g *dataflow.Generation, e *dataflow.Epoch) error {
+	s.open.began = time.Now()
 	acks, err := g.Barrier(e)
 	if err != nil {
 		return err
 	}
 	s.advanceReleased(acks, false)
-	if err := s.ledgers.endClosing(g); err != nil {
-		return err
+	if len(acks.Unfinished) == 0 {
+		if e.Last, err = s.ledgers.endClosing(g); err != nil {
+			return err
+		}
 	}
+	s.closing.more = !e.Last
 	changed, err := s.recordLedgers(ctx)
 	if err != nil {
 		return err
 	}
-	if changed || s.Progress.RowsOut() > written {
+	if changed || s.Progress.RowsOut() > s.closing.rowsOut || s.Last.Closing == e.Last {
 		if err := s.commit(ctx, acks); err != nil {
 			return err
 		}
 		s.failures = 0
+	} else {
+		s.commitLedgers()
 	}
+	s.closing.rowsOut = s.Progress.RowsOut()
 	s.epochSucceeded(g, acks)
-	s.Announce(e)
-	s.Progress.Ended.Store(true)
-	return nil
+	if e.Last {
+		s.Announce(e)
+		return nil
+	}
+	if !s.closing.forked {
+		s.closing.forked = true
+		s.ledgers.keepMarks()
+		if err := s.State.Fork(); err != nil {
+			return err
+		}
+	}
+	return s.resumeTasks(e)
+}
+
+// endFork returns the operators' state to what it was before the closing. If their checkpoints do not hold
+// all of that, it must be restored.
+func (s *Shard) endFork() error {
+	loaded, err := s.State.EndFork(s.closing.number)
+	s.closing.forked, s.Owned = false, s.Owned && loaded
+	return err
 }
 
 // A split that has ended is released if the pipeline has unbounded sources: it sends MaxTime, so
 // that it holds no window open, and commits the watermark of the other splits, up to which windows
-// have closed. In a bounded pipeline it keeps its hold until the closing epoch, since a later run
+// have closed. In a bounded pipeline it keeps its hold until the closing, since a later run
 // may resume there, or until memory is short.
 
 // advanceReleasedEvery is how often released splits commit watermarks: each costs a record, and

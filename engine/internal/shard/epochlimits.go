@@ -26,6 +26,11 @@ func newEpochLimits(epoch time.Duration, most int64) epochLimits {
 	return epochLimits{maxBytes: most, bytes: most, timeout: min(time.Minute+2*epoch, txnTimeoutMax)}
 }
 
+// stepTime returns how long operators may work in an epoch. Most of the timeout is left for the commit.
+func (p *epochLimits) stepTime(epoch time.Duration) time.Duration {
+	return min(epoch+p.timeout/8, p.timeout/2)
+}
+
 // timedOut adapts the limits after a timeout. written is what the log acknowledged in time.
 func (p *epochLimits) timedOut(written int64) {
 	p.shrink(written)
@@ -74,11 +79,18 @@ func (c *commitTimes) shortestEpoch(epochMin time.Duration) time.Duration {
 }
 
 // epochMemory limits an epoch to half of the state's free memory. Undo lists, and the committed windows
-// that it closes, are freed only when it ends.
-type epochMemory struct{ mostFree int64 }
+// that it closes, are freed only when it ends, and only then can rows be evicted.
+type epochMemory struct {
+	least int64 // bytes in use
+	seen  bool
+}
+
+// epochMemoryMin is what an epoch may always take, so that it is worth its commit.
+const epochMemoryMin = 1 << 20
 
 func (m *epochMemory) full(used, limit int64) bool {
-	free := max(limit-used, 0)
-	m.mostFree = max(m.mostFree, free) // the tasks free the last epoch's memory after this one has begun
-	return free < m.mostFree/2
+	if !m.seen || used < m.least { // the tasks free the last epoch's memory after this one has begun
+		m.least, m.seen = used, true
+	}
+	return used-m.least > max((limit-m.least)/2, limit/16, epochMemoryMin)
 }

@@ -38,18 +38,26 @@ func TestEpochLimits(t *testing.T) {
 // A backfill ran out of state memory although its open windows fitted: those that an epoch had closed
 // stayed beside the new ones until the epoch's time was up.
 func TestEpochTakesHalfOfTheFreeMemory(t *testing.T) {
-	for name, used := range map[string][]int64{ // of 100; the epoch is full at the last
+	for name, used := range map[string][]int64{ // MiB of 100; the epoch is full at the last
 		"from empty":                     {0, 30, 50, 51},
 		"with open windows":              {60, 80, 81},
 		"after the last epoch was freed": {90, 20, 60, 61},
-		"after an overdraft":             {120, 130, 80, 91},
+		"after an overdraft":             {120, 125, 80, 91},
+		"while overdrawn":                {120, 126, 127},
 	} {
 		var m epochMemory
 		for i, bytes := range used {
-			if full := m.full(bytes, 100); full != (i == len(used)-1) {
+			if full := m.full(bytes<<20, 100<<20); full != (i == len(used)-1) {
 				t.Errorf("%s: full is %t at %d", name, full, bytes)
 			}
 		}
+	}
+}
+
+func TestEpochsOfATinyBudgetAreWorthACommit(t *testing.T) {
+	var m epochMemory
+	if m.full(1000, 0) || m.full(500_000, 0) || !m.full(2<<20, 0) {
+		t.Error("under a budget of 0 an epoch must end after a MiB, and not before")
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/ledger"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/state"
+	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -22,22 +23,24 @@ type ledgers struct {
 	streams map[*dsl.Node]*ledger.Stream
 	tables  map[*dsl.Node]*ledger.Table
 
-	outdated map[*dsl.Node]int64 // rows that the open epoch has found outdated, by sink
-	expired  time.Time           // see expireEvery
+	writers  map[*dsl.Node]func(*columnar.Batch) error // to the tables' sinks
+	outdated map[*dsl.Node]int64                       // rows that the open epoch has found outdated, by sink
+	expired  time.Time                                 // see expireEvery
 }
 
 // openLedgers opens the ledger of every sink, or returns nil if the pipeline keeps none.
-func openLedgers(g *dsl.Graph, backend *state.Backend, last *committed.Epoch) (*ledgers, error) {
+func openLedgers(g *dsl.Graph, backend *state.Backend, last *committed.Epoch, epochFull func() bool) (*ledgers, error) {
 	name, tasks, _ := backend.Of(state.LedgerNode)
 	if tasks == nil {
 		return nil, nil
 	}
+	tasks[0].LimitEpoch(epochFull)
 	book, err := ledger.Open(tasks[0].View(name))
 	if err != nil {
 		return nil, fmt.Errorf("open the sinks' ledgers: %w", err)
 	}
 	l := &ledgers{
-		state: tasks[0], book: book,
+		state: tasks[0], book: book, writers: map[*dsl.Node]func(*columnar.Batch) error{},
 		streams: map[*dsl.Node]*ledger.Stream{}, tables: map[*dsl.Node]*ledger.Table{}, outdated: map[*dsl.Node]int64{},
 	}
 	for _, n := range g.Nodes {
@@ -64,59 +67,81 @@ func (l *ledgers) of(sink *dsl.Node) (*ledger.Stream, *ledger.Table) {
 	return l.streams[sink], l.tables[sink]
 }
 
-func (l *ledgers) beginClosing() {
+// beginClosing begins the closing whose first epoch has the given number.
+func (l *ledgers) beginClosing(number uint64) {
 	if l != nil {
-		l.book.BeginClosing()
+		l.book.BeginClosing(number)
 	}
 }
 
-// endClosing is called once all rows of the closing epoch have reached the sinks.
-func (l *ledgers) endClosing(g *dataflow.Generation) error {
-	if l == nil || l.book.Empty() {
-		return nil
+// keepMarks is called if a closing takes more than one epoch.
+func (l *ledgers) keepMarks() {
+	if l != nil {
+		l.book.KeepMarks()
 	}
-	return l.settle(g, func(_ *dsl.Node, stream *ledger.Stream) (int64, error) { return stream.Settle() })
+}
+
+// endClosing is called once all rows of a closing have reached the sinks, in each epoch until it is done.
+func (l *ledgers) endClosing(g *dataflow.Generation) (done bool, err error) {
+	if l == nil || l.book.Empty() {
+		return true, nil
+	}
+	return l.settle(g, func(_ *dsl.Node, stream *ledger.Stream) (int64, bool, error) { return stream.Settle() })
 }
 
 // expireEvery is how often a pipeline that no longer ends looks through its streams' ledgers.
 const expireEvery = 10 * time.Second
 
 // expire is like endClosing for an epoch of a pipeline that no longer ends.
-func (l *ledgers) expire(g *dataflow.Generation, stopping bool) error {
+func (l *ledgers) expire(g *dataflow.Generation, stopping bool) (done bool, err error) {
 	if l == nil || l.book.Empty() {
-		return nil
+		return true, nil
 	}
 	if !stopping && time.Since(l.expired) < expireEvery {
 		return l.settle(g, nil)
 	}
-	l.expired = time.Now()
-	return l.settle(g, func(n *dsl.Node, stream *ledger.Stream) (int64, error) { return stream.Expire(g.WatermarkAt(n)) })
+	done, err = l.settle(g, func(n *dsl.Node, stream *ledger.Stream) (int64, bool, error) { return stream.Expire(g.WatermarkAt(n)) })
+	if done {
+		l.expired = time.Now()
+	}
+	return done, err
 }
 
-// settle corrects the tables' sinks. outdated, if not nil, counts the rows that a stream's sink cannot take back.
-func (l *ledgers) settle(g *dataflow.Generation, outdated func(*dsl.Node, *ledger.Stream) (int64, error)) (err error) {
+// settle corrects the tables' sinks, as far as the epoch has room. outdated, if not nil, counts the rows
+// that a stream's sink cannot take back.
+func (l *ledgers) settle(g *dataflow.Generation, outdated func(*dsl.Node, *ledger.Stream) (rows int64, done bool, err error)) (bool, error) {
+	all := true
 	for n, table := range l.tables {
-		if err := table.Settle(g.SideWriter(n)); err != nil {
-			return err
+		if l.writers[n] == nil {
+			l.writers[n] = g.SideWriter(n)
 		}
+		done, err := table.Settle(l.writers[n])
+		if err != nil {
+			return false, err
+		}
+		all = all && done
 	}
 	if outdated == nil {
-		return nil
+		return all, nil
 	}
 	for n, stream := range l.streams {
-		if l.outdated[n], err = outdated(n, stream); err != nil {
-			return fmt.Errorf("sink %s: %w", n.Name, err)
+		rows, done, err := outdated(n, stream)
+		if err != nil {
+			return false, fmt.Errorf("sink %s: %w", n.Name, err)
 		}
+		l.outdated[n], all = rows, all && done
 	}
-	return nil
+	return all, nil
 }
+
+// sweeping reports whether tombstones of dropped ledgers are left for later epochs.
+func (l *ledgers) sweeping() bool { return l != nil && l.state.Sweeping() }
 
 // recordLedgers adds the ledgers' changes to the open epoch, and reports whether there were any.
 func (s *Shard) recordLedgers(ctx context.Context) (changed bool, err error) {
 	if s.ledgers == nil {
 		return false, nil
 	}
-	s.Last.HasLedgers = !s.ledgers.book.Empty()
 	if changed, err = s.Last.RetireProvisional(s.txn.log); err != nil {
 		return false, err
 	}
@@ -128,6 +153,7 @@ func (s *Shard) recordLedgers(ctx context.Context) (changed bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("write the sinks' ledgers: %w", err)
 	}
+	s.Last.HasLedgers = !s.ledgers.book.Empty() || s.ledgers.sweeping()
 	return changed, nil
 }
 

@@ -40,13 +40,6 @@ func (s *Shard) RefreshSink(ctx context.Context, sink *dsl.Node, stale StaleKeys
 	if err != nil {
 		return err
 	}
-	if _, ledger := s.ledgers.of(sink); ledger != nil && stale == DeleteStale {
-		if err := ledger.Withdraw(side.Write); err != nil {
-			return err
-		}
-	} else if ledger != nil {
-		ledger.Forget()
-	}
 	push, rows := side.Push, 0
 	if stale == DeleteStale {
 		push = side.Deleting()
@@ -61,14 +54,14 @@ func (s *Shard) RefreshSink(ctx context.Context, sink *dsl.Node, stale StaleKeys
 		}
 		return ErrStopped
 	}
-	write := func() error {
-		return scan(func(batch *columnar.Batch) error {
-			if err := push(batch); err != nil {
-				return err
-			}
-			return wrote(batch.Len())
-		})
+	if _, ledger := s.ledgers.of(sink); ledger != nil && stale == DeleteStale {
+		if err := ledger.Withdraw(counted(side.Write, wrote)); err != nil {
+			return err
+		}
+	} else if ledger != nil {
+		ledger.Forget()
 	}
+	write := func() error { return scan(counted(push, wrote)) }
 	if stale == SweepStale {
 		err = s.sweep(ctx, sink, write, wrote)
 	} else {
@@ -85,6 +78,16 @@ func (s *Shard) RefreshSink(ctx context.Context, sink *dsl.Node, stale StaleKeys
 	s.endIsolation()
 	s.State.Finalize(false) // undoes what the operators did when they were opened
 	return nil
+}
+
+// counted returns a function that calls write, and then wrote with the number of rows.
+func counted(write func(*columnar.Batch) error, wrote func(rows int) error) func(*columnar.Batch) error {
+	return func(b *columnar.Batch) error {
+		if err := write(b); err != nil {
+			return err
+		}
+		return wrote(b.Len())
+	}
 }
 
 // sweep calls write, then deletes every key of the sink's topic that it has not written.

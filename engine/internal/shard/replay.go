@@ -21,7 +21,7 @@ func (s *Shard) NewReplay(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	return r
 }
 
-// Replay reads the splits to their ends, without a closing epoch. It retries after failures that need no
+// Replay reads the splits to their ends, without a closing. It retries after failures that need no
 // take-over. prepare is called before each generation runs.
 func (s *Shard) Replay(ctx context.Context, splits Splits, prepare func(*dataflow.Generation)) error {
 	s.Stop = ctx.Done()
@@ -47,7 +47,7 @@ func (s *Shard) replayOnce(ctx context.Context, splits Splits, prepare func(*dat
 	prepare(g)
 	g.Run()
 	defer func() { err = errors.Join(err, g.Stop()) }()
-	for ended := false; !ended; {
+	for ended := false; !ended || s.Unfinished(); {
 		if err := s.awaitEpochEnd(ctx, g); err != nil {
 			return err
 		}

@@ -85,6 +85,8 @@ type Shard struct {
 	Owned   bool   // the last epoch is loaded, and no other worker has committed since
 
 	open             openEpoch
+	closing          closing
+	stopSeen         time.Time // see outOfGrace
 	times            commitTimes
 	releasedAdvanced time.Time // see advanceReleased
 	failures         int       // since the last commit
@@ -187,11 +189,11 @@ func (s *Shard) trackPositions(splits Splits) {
 
 // env returns what the dataflow gets of the shard, after opening the sinks' ledgers anew.
 func (s *Shard) env() (env dataflow.Env, err error) {
-	s.ledgers, err = openLedgers(s.Plan.Graph, s.State, s.Last)
+	s.ledgers, err = openLedgers(s.Plan.Graph, s.State, s.Last, s.txn.exhausted)
 	return dataflow.Env{
-		Plan: s.Plan, Logger: s.Logger, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy,
+		Plan: s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy,
 		NewWriter: s.txn.newWriter, Connector: s.Connector, Sinks: s.sinks, Ledger: s.ledgers.of,
-		Isolation: s.isolation, Wakeup: s.txn.wakeup, ExchangeBytes: s.ExchangeBytes,
+		EpochFull: s.txn.exhausted, Isolation: s.isolation, Wakeup: s.txn.wakeup, ExchangeBytes: s.ExchangeBytes,
 	}, err
 }
 

@@ -97,7 +97,7 @@ func (b *Backend) openStore(n *dsl.Node) error {
 	}
 	store, err := statestore.Open(statestore.Options{
 		FS: b.FS, Dir: dir, Logger: b.Logger, MemTableBytes: b.memTableBytes(),
-		Budget: b.budget, Overdraw: n == LedgerNode,
+		Budget: b.budget,
 		Identity: statestore.Identity{
 			ClusterID: b.Cluster, Pipeline: b.Plan.Graph.Name,
 			ChangelogTopicID: b.ChangelogID, Partitions: int32(b.Plan.Graph.Options.StatePartitions),
@@ -208,8 +208,11 @@ func (b *Backend) Entries(operators []*dsl.Node, put committed.RecordFunc) error
 
 // Finalize keeps or rolls back the operators' changes of the open epoch.
 func (b *Backend) Finalize(keep bool) {
-	for _, f := range b.Plan.Stages {
-		for _, t := range b.states[f.Head].tasks {
+	for n, k := range b.states {
+		if n == LedgerNode {
+			continue
+		}
+		for _, t := range k.tasks {
 			if keep {
 				t.Commit()
 			} else {

@@ -80,7 +80,7 @@ func (p *planner) planAll(ctx context.Context) ([]OperatorState, error) {
 		return nil, err
 	}
 	sinks, err := p.planSinks(ctx, all)
-	return append(all, sinks...), err
+	return p.refuseUnfinished(append(all, sinks...)), err
 }
 
 // planOrphaned handles state without an operator. The first release did not record operators, so

@@ -1,0 +1,269 @@
+package dataflow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// One watermark can release more results than a transaction or the memory holds. The task then works
+// in steps, one an epoch: its operator returns operators.ErrUnfinished, or its timers stop firing.
+//
+//  1. While a task is unfinished, it passes on neither the watermark nor that it is loaded.
+//  2. It still takes rows, so that barriers reach it. A newer watermark waits.
+//  3. No split reads meanwhile, and the coordinator ends each epoch at once.
+//  4. The epoch commits what the operator had Reached. The sources' watermarks would not do: a
+//     released split has sent a later one than it commits, and a new file begins without any.
+//     After a failure, a generation that reads nothing takes the remaining steps.
+
+// Reached is how far the inputs of a keyed operator have come.
+type Reached struct {
+	Watermark int64
+	Tables    int64 // the watermark of its table changes
+	Loaded    bool  // it is a lookup whose table is loaded
+}
+
+// steps is how far a task has brought its operator.
+type steps struct {
+	tables    int64 // of the last TableWatermark that has finished
+	watermark int64 // of the last advance that has finished
+	given     int64 // of the last call of Watermark
+
+	repeat     timeCall // the operator has not finished it
+	unfinished bool     // the task holds the pause
+	spent      bool     // the open epoch has had its step
+	pause      *pause
+}
+
+// timeCall is a call that can take several steps.
+type timeCall struct {
+	kind callKind
+	at   int64
+}
+
+type callKind uint8
+
+const (
+	noCall callKind = iota
+	tablesCall
+	loadedCall
+	watermarkCall
+)
+
+func newSteps(p *pause) steps {
+	return steps{tables: columnar.MinTime, watermark: columnar.MinTime, given: columnar.MinTime, pause: p}
+}
+
+// catchUp makes the calls that the task's inputs have made due, until one is unfinished.
+func (t *task) catchUp() error {
+	for s := &t.steps; !s.spent; {
+		c := t.nextCall()
+		if c.kind == noCall {
+			s.setUnfinished(false)
+			return nil
+		}
+		s.repeat = timeCall{}
+		if err := t.makeCall(c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *task) nextCall() timeCall {
+	switch w := min(t.min.min, t.limit); {
+	case t.steps.repeat.kind != noCall:
+		return t.steps.repeat
+	case t.tables != nil && t.tables.min > t.steps.tables:
+		return timeCall{tablesCall, t.tables.min}
+	case t.load.awaiting && t.load.ready:
+		return timeCall{kind: loadedCall}
+	case !t.load.awaiting && w > t.steps.watermark:
+		return timeCall{watermarkCall, w}
+	}
+	return timeCall{}
+}
+
+func (t *task) makeCall(c timeCall) (err error) {
+	switch c.kind {
+	case tablesCall:
+		if watcher, ok := t.op.(operators.TableWatcher); ok {
+			err = t.try(c, func() error { return watcher.TableWatermark(c.at, t.out) })
+		}
+		t.steps.tables = c.at
+	case loadedCall:
+		err = t.try(c, func() error { return t.op.(operators.TableLoader).TableLoaded(t.out) })
+		t.load.awaiting = false
+	default:
+		err = t.advance(c.at)
+	}
+	return err
+}
+
+// try runs the operator's code for c, and ends the step if that is unfinished.
+func (t *task) try(c timeCall, f func() error) error {
+	return t.call(func() error {
+		err := f()
+		if !errors.Is(err, operators.ErrUnfinished) || errors.As(err, new(downstreamError)) {
+			return err
+		}
+		t.steps.repeat = c
+		t.steps.end()
+		return nil
+	})
+}
+
+// advance lets timers and windows up to w fire, then passes the watermark on.
+func (t *task) advance(w int64) error {
+	if w == columnar.MaxTime {
+		t.out.latest = &t.closed
+	}
+	// Timers that were cut short are followed by a watermark too, since an operator may hold their
+	// results until then.
+	fired, err := t.fireTimers(w)
+	if err != nil {
+		return err
+	}
+	given := max(t.steps.given, fired)
+	t.steps.given = given
+	if err := t.try(timeCall{watermarkCall, given}, func() error { return t.op.Watermark(given, t.out) }); err != nil || t.steps.spent {
+		return err
+	}
+	t.steps.watermark = w
+	if timing := t.node.Op.Timing; timing != nil {
+		w = eventtime.Sub(w, timing.Hold)
+	}
+	return t.chain.watermark(w)
+}
+
+// timersPerCheck is how many timers fire between two looks at the epoch's limits.
+const timersPerCheck = 16
+
+// fireTimers fires the timers up to w, or ends the step. It returns the time up to which all have fired.
+func (t *task) fireTimers(w int64) (int64, error) {
+	for n := 1; ; n++ {
+		partition, at, key, ok, err := t.view.PopTimer(w)
+		if err != nil {
+			return 0, fmt.Errorf("operator %s: timers: %w", t.node.Name, err)
+		}
+		if !ok {
+			return w, nil
+		}
+		if err := guard(t.node, func() error { return t.op.Timer(partition, key, at, t.out) }); err != nil {
+			return 0, err
+		}
+		if n%timersPerCheck == 0 && t.view.EpochFull() {
+			t.steps.end()
+			return eventtime.Sub(at, 1), nil
+		}
+	}
+}
+
+// end leaves the rest of the task's work to later epochs.
+func (s *steps) end() {
+	s.spent = true
+	s.setUnfinished(true)
+}
+
+func (s *steps) setUnfinished(unfinished bool) {
+	switch {
+	case unfinished == s.unfinished:
+	case unfinished:
+		s.pause.hold()
+	default:
+		s.pause.release()
+	}
+	s.unfinished = unfinished
+}
+
+func (t *task) reached() Reached {
+	r := Reached{Watermark: t.min.min, Tables: columnar.MinTime, Loaded: t.load.ready}
+	if t.tables != nil {
+		r.Tables = t.tables.min
+	}
+	return r
+}
+
+// Finish prepares a generation to read nothing, and to take the steps that its operators have left.
+func (g *Generation) Finish(unfinished map[*dsl.Node]Reached) {
+	g.StopReading()
+	for _, t := range g.tasks {
+		r, ok := unfinished[t.node]
+		if !ok {
+			continue
+		}
+		t.min.raise(r.Watermark)
+		if t.tables != nil {
+			t.tables.raise(r.Tables)
+		}
+		t.load.ready = r.Loaded
+	}
+}
+
+// StopReading pauses all splits for good.
+func (g *Generation) StopReading() { g.build.pause.hold() }
+
+// Paused reports whether the splits are paused, so that the epoch has no rows to wait for.
+func (g *Generation) Paused() bool { return g.build.pause.held() != nil }
+
+// pause keeps the splits of a generation from reading while anything holds it.
+type pause struct {
+	wakeup wait.Signal // of the coordinator
+	over   atomic.Pointer[chan struct{}]
+
+	mu      sync.Mutex // guards holders, and writes of over
+	holders int
+}
+
+func (p *pause) hold() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.holders++; p.holders == 1 {
+		over := make(chan struct{})
+		p.over.Store(&over)
+		p.wakeup.Notify()
+	}
+}
+
+func (p *pause) release() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.holders--; p.holders == 0 {
+		close(*p.over.Swap(nil))
+	}
+}
+
+// held returns a channel that is closed when the pause is over, or nil if there is no pause.
+func (p *pause) held() <-chan struct{} {
+	if over := p.over.Load(); over != nil {
+		return *over
+	}
+	return nil
+}
+
+// awaitSteps blocks while the splits are paused. It returns false if ctx ends first.
+func (s *splitTask) awaitSteps(ctx context.Context) bool {
+	over := s.pause.held()
+	if over == nil {
+		return true
+	}
+	s.chain.clock.Set(stopwatch.Blocked)
+	defer s.chain.clock.Set(stopwatch.Busy)
+	defer s.clock.skip(time.Now())
+	select {
+	case <-over:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

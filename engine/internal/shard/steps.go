@@ -1,0 +1,101 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+)
+
+// finishSteps takes the steps that the last committed epoch has left, of operators or of a closing, in a
+// generation that reads nothing. It returns ErrStopped if the run ends before they are done.
+func (s *Shard) finishSteps(ctx context.Context) error {
+	if !s.Unfinished() && !s.Last.Closing {
+		return nil
+	}
+	s.Logger.Info("emitting the rest of the results that were due, before any input is read")
+	if s.Last.Closing {
+		if err := s.State.CheckpointAll(); err != nil { // see endInput
+			return err
+		}
+	}
+	g, _, err := s.newGeneration(ctx)
+	if err != nil {
+		return err
+	}
+	reached := map[*dsl.Node]dataflow.Reached{}
+	for _, f := range s.Plan.Stages {
+		if u, ok := s.Last.Unfinished[s.Last.StableName(f.Head)]; ok {
+			reached[f.Head] = dataflow.Reached{Watermark: u.Watermark, Tables: u.Tables, Loaded: u.Loaded}
+		}
+	}
+	g.Finish(reached)
+	if s.Last.Closing {
+		s.beginClosing()
+		g.Run()
+		err = s.runClosing(ctx, g)
+	} else {
+		s.Reads.Open(g.Readers(), s.Last.Number.Load, s.tenure.Ended)
+		g.Run()
+		for done := false; s.Unfinished() && !done && err == nil; {
+			done, err = s.runEpoch(ctx, g)
+		}
+		s.Reads.Close()
+	}
+	if err := s.endGeneration(g, err); err != nil || s.stopped(ctx) {
+		return cmp.Or(err, ErrStopped)
+	}
+	if s.Owned {
+		s.State.Abort() // returns the memory of the generation's operators
+		return nil
+	}
+	restoring, cancel := s.UntilStopped(ctx)
+	defer cancel()
+	if err := s.Restore(restoring); !errors.Is(err, context.Canceled) || !s.stopped(ctx) {
+		return err
+	}
+	return ErrStopped
+}
+
+// Unfinished reports whether the last committed epoch has left steps of an operator.
+func (s *Shard) Unfinished() bool { return len(s.Last.Unfinished) > 0 }
+
+// recordSteps adds to an outcome the steps that are left after a barrier. It returns the watermarks of
+// the operators that have emitted all results up to them.
+func (s *Shard) recordSteps(o *committed.Outcome, acks *dataflow.Acks) map[*dsl.Node]int64 {
+	if acks.Reached == nil {
+		return nil // no task has run
+	}
+	finished, unfinished := map[*dsl.Node]int64{}, map[*dsl.Node]committed.Unfinished{}
+	for n, r := range acks.Reached {
+		switch {
+		case s.open.tentative: // a closing leaves nothing in the operators' state
+		case acks.Unfinished[n]:
+			unfinished[n] = committed.Unfinished{Watermark: r.Watermark, Tables: r.Tables, Loaded: r.Loaded}
+		default:
+			finished[n] = r.Watermark
+		}
+	}
+	o.AddSteps(unfinished, s.open.tentative && s.closing.more)
+	return finished
+}
+
+// stopGrace is how long a run that was asked to end still takes steps. It leaves the others to the next
+// run, which then cannot be of a changed pipeline.
+const stopGrace = 5 * time.Second
+
+// outOfGrace reports whether the run must end although steps are left.
+func (s *Shard) outOfGrace(ctx context.Context) bool {
+	if !s.stopped(ctx) {
+		s.stopSeen = time.Time{}
+		return false
+	}
+	if s.stopSeen.IsZero() {
+		s.stopSeen = time.Now()
+	}
+	return time.Since(s.stopSeen) >= stopGrace
+}

@@ -1,0 +1,45 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+)
+
+// A closing of several epochs commits and evicts changes that never reach the changelog. It does so on a
+// fork of the operators' stores. The ledgers are not forked.
+
+// Fork forks the operators' stores. Tasks must be paused.
+func (b *Backend) Fork() error {
+	for _, f := range b.Plan.Stages {
+		if err := b.states[f.Head].store.Fork(); err != nil {
+			return fmt.Errorf("operator %s: %w", f.Head.Name, err)
+		}
+	}
+	return nil
+}
+
+// EndFork discards the operators' state, in memory and on the forks, and loads the checkpoints that were
+// forked. It reports whether they are all of the given epoch. Otherwise the caller must call Load.
+func (b *Backend) EndFork(epoch uint64) (loaded bool, err error) {
+	for _, f := range b.Plan.Stages {
+		k := b.states[f.Head]
+		k.release()
+		delete(b.states, f.Head)
+		err = errors.Join(err, k.flush.close(), k.store.Close())
+	}
+	if err = errors.Join(err, b.open()); err != nil {
+		return false, fmt.Errorf("return from the fork of the state: %w", err)
+	}
+	for _, f := range b.Plan.Stages {
+		k := b.states[f.Head]
+		if err := b.makeTasks(k); err != nil {
+			return false, fmt.Errorf("load state of operator %s: %w", f.Head.Name, err)
+		}
+		for partition, task := range k.owner {
+			if at, ok := k.tasks[task].Position(int32(partition)); !ok || at.Epoch != epoch {
+				return false, nil
+			}
+		}
+	}
+	return true, nil
+}
