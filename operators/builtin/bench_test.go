@@ -88,6 +88,17 @@ func BenchmarkTrailing(b *testing.B) {
 	}
 }
 
+// BenchmarkSessions has long sessions (10 000 keys), and sessions of mostly one row.
+func BenchmarkSessions(b *testing.B) {
+	for _, f := range []string{"count()", "count_distinct(price)"} {
+		for _, distinct := range []int{10_000, 1_000_000} {
+			b.Run(fmt.Sprintf("%s/%d", f, distinct), func(b *testing.B) {
+				benchAggregate(b, operatortest.Config{"session": "2s", "longest": "20s"}, operatortest.Map{{"f", f}}, distinct)
+			})
+		}
+	}
+}
+
 func benchAggregate(b *testing.B, window operatortest.Config, compute operatortest.Map, distinct int) {
 	schema := operatortest.Schema(b, "ad: string, price: int64, share: float64")
 	plan := operatortest.Case{Spec: aggregateSpec, Schema: schema, Config: operatortest.Config{

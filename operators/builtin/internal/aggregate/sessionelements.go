@@ -32,6 +32,7 @@ type sessionElements struct {
 	closing        *closing
 	seen           *statestore.Tables // scratch
 	sizes          *statestore.Table  // scratch: by name, the number of carried elements if they are many
+	lists          carriedLists
 
 	// removedTo is above the keys last removed from the namespace removedIn, which a range need not
 	// step over again.
@@ -70,7 +71,8 @@ func openSessionElements(s *windowState, v, scratch *statestore.View) (all []*se
 	for _, acc := range s.accs {
 		if d, ok := acc.(*aggfunc.Distinct); ok {
 			i := len(all)
-			all = append(all, &sessionElements{rows: s.panes.rows, elements: s.panes.elements[i], word: d.CountWord(), view: v, closing: s.closing, seen: seen, sizes: sizes.At(int64(i))})
+			all = append(all, &sessionElements{rows: s.panes.rows, elements: s.panes.elements[i], word: d.CountWord(), view: v, closing: s.closing, seen: seen, sizes: sizes.At(int64(i)),
+				lists: carriedLists{view: v, scratch: scratch, elements: s.panes.elements[i], key: s.compute.key}})
 		}
 	}
 	return all, nil
@@ -149,13 +151,23 @@ func (e *sessionElements) count(parts ...fragment) (uint64, error) {
 }
 
 // insert carries the staged elements.
-func (e *sessionElements) insert(partition int32) (err error) {
+func (e *sessionElements) insert(partition int32) error {
+	listed, err := e.lists.usable()
+	if err != nil {
+		return err
+	}
 	keys, sel, slots := e.keys.Args()
 	e.fresh, err = e.elements.At(carriedElements).UpsertNew(keys, sel, slots, e.fresh[:0])
 	if slot, known := e.sizes.Find(partition, e.name); known {
 		e.sizes.Words()[slot] += uint64(len(e.fresh))
 	}
-	return err
+	if err != nil || !listed || len(e.fresh) == 0 {
+		return err
+	}
+	for i, j := range e.fresh {
+		slots[i] = slots[j]
+	}
+	return e.lists.add(e.name, slots[:len(e.fresh)]...)
 }
 
 // selectUncarried sets e.sel to the staged elements that are not carried.
@@ -168,6 +180,9 @@ func (e *sessionElements) selectUncarried() error {
 
 // size returns the number of elements that are carried under a name.
 func (e *sessionElements) size(partition int32, name []byte) (n uint64, err error) {
+	if listed, err := e.lists.usable(); listed || err != nil {
+		return uint64(len(e.lists.of(name))), err
+	}
 	if slot, known := e.sizes.Find(partition, name); known {
 		return e.sizes.Words()[slot], nil
 	}
@@ -185,6 +200,13 @@ func (e *sessionElements) size(partition int32, name []byte) (n uint64, err erro
 // release deletes the elements that are carried under a name, and returns their number. It leaves
 // all but a page of them to sweep.
 func (e *sessionElements) release(partition int32, name []byte) (n uint64, err error) {
+	listed, err := e.lists.usable()
+	if err != nil {
+		return 0, err
+	}
+	if list := e.lists.of(name); listed && len(list) < sessionPage {
+		return uint64(len(list)), cmp.Or(removeAll(e.elements.At(carriedElements), list), e.lists.forget(name))
+	}
 	if e.under, err = e.page(carriedElements, partition, name, e.under[:0]); err != nil {
 		return 0, err
 	}
@@ -196,7 +218,7 @@ func (e *sessionElements) release(partition int32, name []byte) (n uint64, err e
 	if slot, known := e.sizes.Find(partition, name); known && err == nil {
 		err = e.sizes.Remove(slot)
 	}
-	return n, cmp.Or(err, e.remove(carriedElements, e.under))
+	return n, cmp.Or(err, e.remove(carriedElements, e.under), e.lists.forget(name))
 }
 
 // sweep deletes the elements that release has left.

@@ -20,7 +20,7 @@ func TestSessionsAtAnyBudget(t *testing.T) {
 	for _, emit := range []string{"on_close", onChange} {
 		for range testseed.Size(1, 20) {
 			plan := windowPlan(t, secondSessions, emit, compute)
-			plain, short := newSteppedRun(t, plan, 1<<30), newSteppedRun(t, plan, 0)
+			plain, short := newSteppedRun(t, plan, 1<<30), newSteppedRun(t, plan, int64(rng.IntN(2))<<30)
 			for watermark, epochs := int64(0), testseed.Size(10, 25); watermark != columnar.MaxTime; epochs-- {
 				events := randomEvents(rng, 1+rng.IntN(25))
 				for i := range events {
@@ -31,6 +31,9 @@ func TestSessionsAtAnyBudget(t *testing.T) {
 				}
 				plain.process(events)
 				plain.advance(watermark)
+				if rng.IntN(3) == 0 {
+					short.budget.SetLimit(0)
+				}
 				for short.process(events); !short.step(watermark); short.budget.SetLimit(int64(rng.IntN(8)/7) << 30) {
 					if rng.IntN(5) == 0 {
 						short.restart()
