@@ -13,6 +13,7 @@ import (
 // The sides.
 const (
 	millrace = "millrace"
+	inMemory = "memory" // Millrace with a budget that its state fits in
 	flink    = "flink"
 	streams  = "streams"
 	duckdb   = "duckdb"
@@ -25,6 +26,7 @@ const duckdbVersion = "2.0.1"
 // titles names the sides in the report.
 var titles = map[string]string{
 	millrace: "Millrace",
+	inMemory: "Millrace in memory",
 	flink:    "Flink SQL 2.2",
 	streams:  "Kafka Streams 4.1",
 	duckdb:   "DuckDB 2.0",

@@ -88,6 +88,8 @@ func (l *lab) engine(side string) (p *process, cold bool, err error) {
 	switch side {
 	case millrace:
 		cmd = self("engine", l.cpuProfile)
+	case inMemory:
+		cmd = self("engine", "")
 	case flink:
 		cmd = l.java(side, heapGiB, "-XX:+UseParallelGC", // it takes less processor time than G1
 			"--add-opens=java.base/java.lang=ALL-UNNAMED", "--add-opens=java.base/java.util=ALL-UNNAMED", "Flink")

@@ -21,7 +21,7 @@ import (
 // options are the flags.
 type options struct {
 	parts, sides, works    choice
-	rows, rounds           int
+	rows, keys, rounds     int
 	commit, timeout        time.Duration
 	broker                 string
 	out, cache, cpuProfile string
@@ -58,10 +58,11 @@ func main() {
 func drive() error {
 	var o options
 	cache, _ := os.UserCacheDir() // else the working directory
-	o.parts.flag("parts", []string{enginesPart, nexmarkPart, logPart})
-	o.sides.flag("sides", []string{millrace, flink, streams, duckdb, kafka})
+	o.parts.flag("parts", []string{enginesPart, nexmarkPart, logPart, statePart})
+	o.sides.flag("sides", []string{millrace, inMemory, flink, streams, duckdb, kafka})
 	o.works.flag("works", workNames())
 	flag.IntVar(&o.rows, "rows", 1_000_000, "measured events of a work")
+	flag.IntVar(&o.keys, "keys", 10_000_000, "keys of the part state")
 	flag.IntVar(&o.rounds, "rounds", 1, "how often to measure everything; the tables show medians")
 	flag.DurationVar(&o.commit, "commit", time.Second, "the engines' time between commits")
 	flag.DurationVar(&o.timeout, "timeout", 5*time.Minute, "the longest time for one side of one work")
@@ -74,8 +75,8 @@ func drive() error {
 	switch {
 	case flag.NArg() > 0:
 		return fmt.Errorf("unexpected argument %q; see -help", flag.Arg(0))
-	case o.rows < 1000 || o.rounds < 1 || o.commit < 10*time.Millisecond:
-		return errors.New("-rows must be at least 1000, -rounds 1 and -commit 10ms")
+	case min(o.rows, o.keys) < 1000 || o.rounds < 1 || o.commit < 10*time.Millisecond:
+		return errors.New("-rows and -keys must be at least 1000, -rounds 1 and -commit 10ms")
 	case o.broker != kafka && o.broker != millrace:
 		return fmt.Errorf("-broker is %q, want kafka or millrace", o.broker)
 	case *from != "":

@@ -44,7 +44,7 @@ func serve(role string) error {
 			}
 			stop = background(append(args, "--data", filepath.Join(dir, "data"), "--admin-listen", "none"))
 		case "measure":
-			if err := profile(work); err != nil {
+			if err := profile(work + strings.Join(w[1:], "")); err != nil {
 				return err
 			}
 		case "stop":
@@ -83,6 +83,7 @@ func profile(work string) error {
 	if prefix == "" {
 		return nil
 	}
+	pprof.StopCPUProfile()
 	f, err := os.Create(prefix + "." + work)
 	if err != nil {
 		return err

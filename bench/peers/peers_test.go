@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"encoding/xml"
+	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -51,8 +53,8 @@ func TestClosersReachEveryPartition(t *testing.T) {
 }
 
 func TestWorks(t *testing.T) {
-	for _, w := range selected(options{parts: choice{enginesPart, nexmarkPart}}) {
-		if _, err := dsl.Parse(w.name+".yaml", []byte(w.pipeline("job")), dsl.Catalog{}); err != nil {
+	for _, w := range selected(options{parts: choice{enginesPart, nexmarkPart, statePart}}) {
+		if _, err := dsl.Parse(w.name+".yaml", []byte(w.pipeline("job", stateMiB)), dsl.Catalog{}); err != nil {
 			t.Error(err)
 		}
 		for _, topic := range w.inputs() {
@@ -63,6 +65,28 @@ func TestWorks(t *testing.T) {
 		if slices.Contains(w.sides, duckdb) && w.file(".duckdb.sql") == "" {
 			t.Errorf("%s has no query for DuckDB", w.name)
 		}
+	}
+}
+
+func TestCrowdChecksEveryResult(t *testing.T) {
+	c := newCrowd(2)
+	var results []string
+	for bidder := range between(0, 2) {
+		text, _, _ := c.bid(nil, bidder)
+		var bid struct{ Bidder, Price int64 }
+		if err := json.Unmarshal(text, &bid); err != nil {
+			t.Fatal(err)
+		}
+		results = append(results, fmt.Sprintf(`{"bidder":%d,"bids":1,"total":%d}`, bid.Bidder, bid.Price))
+	}
+	if c.check(strings.Replace(results[1], `"bids":1`, `"bids":2`, 1)) == nil {
+		t.Error("a wrong result passes")
+	}
+	if err := c.check(results[1]); err != nil || c.check(results[1]) == nil || c.missing() == nil {
+		t.Errorf("a repeated or missing result passes, or a right one fails: %v", err)
+	}
+	if err := errors.Join(c.check(results[0]), c.missing()); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 //
 //	start ID WORK DIR BROKERS COMMIT_MS    start a job
 //	time                                   do nothing
-//	measure                                the same; the warm-up has ended
+//	measure [SUFFIX]                       the same; what is measured and profiled begins
 //	stop                                   stop the job
 //
 // and answers each with the user and system time that it has used, in nanoseconds. It exits

@@ -17,6 +17,7 @@ import (
 const (
 	nsPerEvent   = "ns"
 	milliseconds = "ms"
+	mebibytes    = "MiB"
 )
 
 // A report is the JSON file. Tables and chart are made from it alone.
@@ -46,6 +47,7 @@ var sections = []struct {
 }{
 	{enginesPart, "Engines", []string{flink, streams, duckdb}},
 	{nexmarkPart, "Nexmark", []string{flink}},
+	{statePart, "State larger than memory", []string{inMemory, flink}},
 	{logPart, "The log", []string{kafka}},
 }
 
@@ -154,7 +156,7 @@ func (l *line) figure(side string) string {
 	case l.Unit == milliseconds:
 		return fmt.Sprintf("%.1f ms", l.median(side))
 	}
-	return fmt.Sprintf("%.0f ns", l.median(side))
+	return fmt.Sprintf("%.0f %s", l.median(side), l.Unit)
 }
 
 // ratio returns a peer's figure over Millrace's, or 0 if one is missing.

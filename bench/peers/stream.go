@@ -25,9 +25,10 @@ const (
 // A streamJob is a job of an engine that reads and writes topics.
 type streamJob struct {
 	job
-	work   work
-	engine *process
-	broker *broker
+	work    work
+	engine  *process
+	broker  *broker
+	results int64 // the least that the job must have written to be done
 }
 
 // stream feeds the stages to one job, and returns the engine's time for the last. It adds the
@@ -37,12 +38,9 @@ func (l *lab) stream(ctx context.Context, p *process, w work, input []stage, got
 	if err != nil {
 		return 0, err
 	}
-	j := streamJob{l.newJob(w.name, b.addr), w, p, b}
+	j := &streamJob{job: l.newJob(w.name, b.addr), work: w, engine: p, broker: b}
 	defer func() { err = errors.Join(err, b.deleteTopics(ctx, j.job), os.RemoveAll(j.dir)) }()
-	if err := writeFiles(j.dir, map[string][]byte{w.name + ".yaml": []byte(w.pipeline(j.id)), w.name + ".sql": []byte(w.file(".sql"))}); err != nil {
-		return 0, err
-	}
-	if err := b.createTopics(ctx, j.job, partitions, append(w.inputs(), "results")...); err != nil {
+	if err := j.prepare(ctx, heapGiB<<10); err != nil { // its state may take as much as a JVM's heap
 		return 0, err
 	}
 	if _, err := p.start(ctx, j.job); err != nil {
@@ -53,19 +51,29 @@ func (l *lab) stream(ctx context.Context, p *process, w work, input []stage, got
 		if i == len(input)-1 {
 			mark = "measure"
 		}
-		if cpu, err = j.feed(ctx, s, mark); err != nil {
+		if cpu, err = j.feed(ctx, s.events(), mark, nil); err != nil {
 			return 0, err
 		}
 	}
 	if _, err := p.ask(ctx, "stop"); err != nil || got == nil {
 		return 0, err
 	}
-	return cpu, j.readResults(ctx, got)
+	return cpu, j.readResults(ctx, got.add)
+}
+
+// prepare writes the job's files and creates its topics.
+func (j *streamJob) prepare(ctx context.Context, stateMiB int) error {
+	w := j.work
+	if err := writeFiles(j.dir, map[string][]byte{w.name + ".yaml": []byte(w.pipeline(j.id, stateMiB)), w.name + ".sql": []byte(w.file(".sql"))}); err != nil {
+		return err
+	}
+	return j.broker.createTopics(ctx, j.job, partitions, append(w.inputs(), "results")...)
 }
 
 // feed returns the engine's time for a stage. The events are one transaction, so the engine finds them
 // all at once, however slowly they were written. mark is the command that reads the clock before.
-func (j streamJob) feed(ctx context.Context, s stage, mark string) (time.Duration, error) {
+// meanwhile, unless nil, runs while the engine works.
+func (j *streamJob) feed(ctx context.Context, events iter.Seq[int], mark string, meanwhile func() error) (time.Duration, error) {
 	client, err := j.broker.client(kgo.TransactionalID(j.id+"-input"), kgo.TransactionTimeout(10*time.Minute),
 		kgo.ProducerBatchMaxBytes(512<<10), kgo.ProducerLinger(time.Second)) // full batches, however busy the machine is
 	if err != nil {
@@ -79,7 +87,7 @@ func (j streamJob) feed(ctx context.Context, s stage, mark string) (time.Duratio
 	for _, name := range j.work.inputs() {
 		topics[name] = j.id + "-" + name
 	}
-	if err := produce(ctx, client, j.work.event, s.events(), topics, partitions); err != nil {
+	if err := produce(ctx, client, j.work.event, events, topics, partitions); err != nil {
 		return 0, err
 	}
 	ends, err := j.broker.admin.ListEndOffsets(ctx, slices.Collect(maps.Values(topics))...)
@@ -92,6 +100,11 @@ func (j streamJob) feed(ctx context.Context, s stage, mark string) (time.Duratio
 	}
 	if err := client.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		return 0, err
+	}
+	if meanwhile != nil {
+		if err := meanwhile(); err != nil {
+			return 0, err
+		}
 	}
 	after, err := j.await(ctx, client, ends)
 	return after - before, err
@@ -115,7 +128,7 @@ func produce(ctx context.Context, client *kgo.Client, event generator, numbers i
 
 // await waits until the engine has committed its input up to ends, and its results. It returns the
 // engine's time at its last progress, so the wait for more does not count.
-func (j streamJob) await(ctx context.Context, producer *kgo.Client, ends kadm.ListedOffsets) (cpu time.Duration, err error) {
+func (j *streamJob) await(ctx context.Context, producer *kgo.Client, ends kadm.ListedOffsets) (cpu time.Duration, err error) {
 	quiet := pollEvery
 	if strings.Contains(j.work.file(".yaml"), "window") { // windows can close after their input is committed
 		quiet = j.commit + time.Second
@@ -154,7 +167,7 @@ type progress struct {
 	done            bool
 }
 
-func (j streamJob) progress(ctx context.Context, input kadm.ListedOffsets) (p progress, err error) {
+func (j *streamJob) progress(ctx context.Context, input kadm.ListedOffsets) (p progress, err error) {
 	read, err1 := j.broker.admin.FetchOffsets(ctx, j.id)
 	committed, err2 := j.broker.admin.ListCommittedOffsets(ctx, j.id+"-results")
 	ends, err3 := j.broker.admin.ListEndOffsets(ctx)
@@ -173,11 +186,11 @@ func (j streamJob) progress(ctx context.Context, input kadm.ListedOffsets) (p pr
 			p.unread += max(0, end.Offset-1-position.At) // of Kafka Streams; it ends with a transaction's marker
 		}
 	})
-	p.done = p.unread == 0 && uncommitted == 0
+	p.done = p.unread == 0 && uncommitted == 0 && p.written >= j.results
 	return p, nil
 }
 
-func (j streamJob) readResults(ctx context.Context, got *rows) error {
+func (j *streamJob) readResults(ctx context.Context, add func(key, value []byte)) error {
 	topic := j.id + "-results"
 	ends, err := j.broker.admin.ListCommittedOffsets(ctx, topic)
 	if err != nil {
@@ -200,7 +213,7 @@ func (j streamJob) readResults(ctx context.Context, got *rows) error {
 		for r := range fetches.RecordsAll() {
 			left[r.Partition] = ends[topic][r.Partition].Offset - r.Offset - 1
 			if !r.Attrs.IsControl() {
-				got.add(r.Key, r.Value)
+				add(r.Key, r.Value)
 			}
 		}
 	}

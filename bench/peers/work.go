@@ -16,6 +16,7 @@ const (
 	logPart     = "log"
 	enginesPart = "engines"
 	nexmarkPart = "nexmark"
+	statePart   = "state" // it takes long, and runs only if a flag names it
 )
 
 //go:embed works sides
@@ -51,6 +52,9 @@ func allWorks() (works []work) {
 	for _, q := range []int{0, 1, 2, 3, 4, 5, 7, 8, 9, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22} {
 		works = append(works, work{nexmarkPart, fmt.Sprint("q", q), []string{millrace, flink}, nexmark, measureEngines})
 	}
+	works = append(works,
+		work{statePart, "spill", []string{millrace, inMemory, flink}, nil, measureState((*stateJob).spill)},
+		work{statePart, "crash", []string{millrace}, nil, measureState((*stateJob).crash)})
 	for _, n := range []int{1, 100} { // last, when the other works have warmed Apache Kafka up
 		works = append(works, work{logPart, fmt.Sprint("log", n), []string{millrace, kafka}, bids, measureLog(n)})
 	}
@@ -68,7 +72,8 @@ func workNames() (names []string) {
 func selected(o options) (works []work) {
 	for _, w := range allWorks() {
 		w.sides = slices.DeleteFunc(slices.Clone(w.sides), func(side string) bool { return !o.sides.has(side) })
-		if o.parts.has(w.part) && o.works.has(w.name) && len(w.sides) > 0 {
+		asked := w.part != statePart || len(o.parts)+len(o.works) > 0
+		if asked && o.parts.has(w.part) && o.works.has(w.name) && len(w.sides) > 0 {
 			works = append(works, w)
 		}
 	}
@@ -77,7 +82,11 @@ func selected(o options) (works []work) {
 
 // file returns the work's file with this extension, or "".
 func (w work) file(ext string) string {
-	text, _ := files.ReadFile("works/" + w.part + "/" + w.name + ext)
+	name := w.name
+	if w.part == statePart {
+		name = "window"
+	}
+	text, _ := files.ReadFile("works/" + w.part + "/" + name + ext)
 	return string(text)
 }
 
@@ -100,7 +109,7 @@ func (w work) inputs() (topics []string) {
 	return topics
 }
 
-// pipeline returns the complete pipeline file of a job. Its state may take as much as a JVM's heap.
-func (w work) pipeline(id string) string {
-	return fmt.Sprintf("pipeline: %s\noptions: {state_memory: %dGiB}\n%s", id, heapGiB, placeholder.ReplaceAllString(w.file(".yaml"), id+"-$1"))
+// pipeline returns the complete pipeline file of a job.
+func (w work) pipeline(id string, stateMiB int) string {
+	return fmt.Sprintf("pipeline: %s\noptions: {state_memory: %dMiB}\n%s", id, stateMiB, placeholder.ReplaceAllString(w.file(".yaml"), id+"-$1"))
 }

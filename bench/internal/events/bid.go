@@ -69,14 +69,20 @@ var channels = [...]string{"apple", "google", "facebook", "baidu", "channel-17"}
 //	 "url":"https://…","dateTime":1767225600000,"extra":"…","hot":true}
 func Bid(b []byte, i int) []byte {
 	r := mix(uint64(i) + golden)
+	return BidOf(b, i, r>>24%Bidders, mix(r)%100_000, TimeMs(i))
+}
+
+// BidOf is like Bid with a given bidder, price and time.
+func BidOf(b []byte, i int, bidder, price uint64, timeMs int64) []byte {
+	r := mix(uint64(i) + golden)
 	s := mix(r)
 	b = number(b, `{"category":`, r%Categories)
 	b = number(b, `,"auction":`, r>>8%Auctions)
-	b = number(b, `,"bidder":`, r>>24%Bidders)
-	b = number(b, `,"price":`, s%100_000)
+	b = number(b, `,"bidder":`, bidder)
+	b = number(b, `,"price":`, price)
 	b = text(b, `,"channel":"`, channels[s>>20%uint64(len(channels))])
 	b = number(b, `","url":"https://www.example.com/item.htm?query=1&id=`, s>>30%10_000)
-	b = number(b, `","dateTime":`, uint64(TimeMs(i)))
+	b = number(b, `","dateTime":`, uint64(timeMs))
 	b = strconv.AppendUint(append(b, `,"extra":"`...), r, 36)
 	b = strconv.AppendUint(b, s, 36)
 	return append(b, `","hot":true}`...)

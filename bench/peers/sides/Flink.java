@@ -15,6 +15,8 @@ import org.apache.flink.util.ExceptionUtils;
 /** Runs a work's SQL in this process, with a slot for each processor and exactly once. */
 public final class Flink {
   private static final Pattern PLACEHOLDER = Pattern.compile("\\$\\{(\\w+)}");
+  /** A statement that only Flink's SQL client runs. */
+  private static final Pattern SET = Pattern.compile("SET '(.+)' = '(.+)';\n");
 
   private Flink() {}
 
@@ -23,8 +25,12 @@ public final class Flink {
   }
 
   private static AutoCloseable start(Side.Job job) throws Exception {
-    TableEnvironment tables = TableEnvironment.create(settings(job));
-    String script = Files.readString(job.dir().resolve(job.work() + ".sql"));
+    Configuration settings = settings(job);
+    String script = SET.matcher(Files.readString(job.dir().resolve(job.work() + ".sql"))).replaceAll(m -> {
+      settings.setString(m.group(1), m.group(2));
+      return "";
+    });
+    TableEnvironment tables = TableEnvironment.create(settings);
     TableResult last = null;
     for (String statement : PLACEHOLDER.matcher(script).replaceAll(m -> connector(job, m.group(1))).split(";\n")) {
       last = tables.executeSql(statement);
