@@ -180,6 +180,8 @@ func (j *stateJob) restarts(ctx context.Context) error {
 	if j.side != millrace {
 		return nil
 	}
+	usual := j.commit
+	j.commit = pollEvery / 10 // or the first commit would wait for its interval
 	took, _, err := j.restart(ctx, func() error { return nil })
 	if err != nil {
 		return err
@@ -191,6 +193,7 @@ func (j *stateJob) restarts(ctx context.Context) error {
 	}
 	records := int64(0)
 	ends.Each(func(end kadm.ListedOffset) { records += end.Offset })
+	j.commit = usual
 	_, cpu, err := j.restart(ctx, func() error { return os.RemoveAll(filepath.Join(j.dir, "data")) })
 	if err == nil {
 		j.note("restore from nothing, per record", nsPerEvent, float64(cpu)/float64(records))
