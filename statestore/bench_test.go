@@ -5,6 +5,7 @@ package statestore
 import (
 	"encoding/binary"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"syscall"
 	"testing"
@@ -167,5 +168,48 @@ func BenchmarkEpoch(b *testing.B) {
 			}
 			b.ReportMetric(float64(spent)/float64(b.N)/float64(keys), "cpu-ns/key")
 		})
+	}
+}
+
+// BenchmarkSpill reports processor time per row with five million keys in 128 MiB, compactions included.
+func BenchmarkSpill(b *testing.B) {
+	const size, batch, epoch = 5 << 20, 2048, 64
+	for b.Loop() {
+		s, err := Open(Options{Dir: b.TempDir(), Identity: testIdentity, MemoryBytes: 128 << 20, Logger: slog.New(slog.DiscardHandler)})
+		must(b, err)
+		task := restoreTask(b, s, []int32{0, 1, 2, 3, 4, 5}, &changelog{})
+		ts, err := task.View("totals").Paged(0, Layout{Words: 3})
+		must(b, err)
+		k, slots := &Keys{}, make([]Slot, batch)
+		var sel []int32
+		for i := range int32(batch) {
+			sel = append(sel, i)
+		}
+		run := func(unit string, rows int, next func(i int) int) {
+			began := cpu()
+			for i := 0; i < rows; i += batch {
+				k.Off, k.Data, k.Hash, k.Partition = append(k.Off[:0], 0), k.Data[:0], k.Hash[:0], k.Partition[:0]
+				for j := range batch {
+					k.Data = binary.BigEndian.AppendUint64(append(k.Data, 1), uint64(next(i+j))*0x9E3779B97F4A7C15>>16)
+					hash := xxh3.Hash(k.Data[k.Off[j]:])
+					k.Off, k.Hash, k.Partition = append(k.Off, int32(len(k.Data))), append(k.Hash, hash), append(k.Partition, int32(hash>>32%testPartitions))
+				}
+				table := ts.At(0)
+				must(b, table.Upsert(k, sel, slots))
+				for _, slot := range slots {
+					table.Words()[slot]++
+				}
+				if i/batch%epoch == 0 {
+					task.Commit()
+					must(b, task.Evict())
+				}
+			}
+			b.ReportMetric(float64(cpu()-began)/float64(rows), unit)
+		}
+		run("ns/first", size/2, func(i int) int { return i })
+		run("ns/new", size/2, func(i int) int { return size/2 + i })
+		run("ns/cold", size/8, func(int) int { return rand.IntN(size / 2) })
+		b.ReportMetric(float64(s.DiskBytes())/size, "bytes/key")
+		must(b, s.Close())
 	}
 }
