@@ -29,6 +29,7 @@ const (
 	cached   holding = iota // tables that can be evicted
 	resident                // tables that must fit
 	derived                 // Charge and Scratch, which only the operator can free
+	filters                 // see keyFilter
 	holdings
 )
 
@@ -36,7 +37,7 @@ const (
 type usage [holdings]atomic.Int64
 
 func (u *usage) pinned() int64 { return u[resident].Load() + u[derived].Load() }
-func (u *usage) total() int64  { return u[cached].Load() + u.pinned() }
+func (u *usage) total() int64  { return u[cached].Load() + u[filters].Load() + u.pinned() }
 
 // Budget is the memory of one or more stores together. Tables charge what they allocate when they
 // grow, undo lists and indexes included. The stores also share a block cache of a quarter of its
@@ -132,7 +133,7 @@ func (b *Budget) evictionLevel(t *Task) (keep int64, due bool) {
 // water mark. Small tasks thus stay in memory.
 func (b *Budget) fairLevel() int64 {
 	limit := b.limit.Load()
-	room := max(int64(lowWater*float64(limit))-b.used.pinned(), limit/8)
+	room := max(int64(lowWater*float64(limit))-b.used.pinned()-b.used[filters].Load(), limit/8)
 	var sizes []int64
 	for t := range b.tasks {
 		sizes = append(sizes, t.used[cached].Load())

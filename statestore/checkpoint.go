@@ -174,6 +174,9 @@ func (c *checkpoint) writeTable(t *Table, batch *pebble.Batch, maxBytes int) (fi
 		c.rest, c.started = c.sorter.sortDirty(t), true
 	}
 	for len(c.rest) > 0 {
+		if len(c.rest)%PrefetchRows == 0 {
+			t.Prefetch(c.rest[:PrefetchRows])
+		}
 		slot := c.rest[0]
 		c.rest = c.rest[1:]
 		if err := c.writeRow(t, (slot-rowHeader)/t.width, batch); err != nil {

@@ -85,9 +85,9 @@ func (t *Task) ageLimit(tables []*Table, keep int64) uint32 {
 	return ages[int64(len(ages))*keep/total]
 }
 
-// worthEvicting reports whether the table has old rows, or much more memory than its rows need.
+// worthEvicting reports whether the table has old rows, many deleted ones, or much more memory than its rows need.
 func (t *Table) worthEvicting(age uint32) bool {
-	if age == 0 || t.size > 2*t.neededBytes()+smallTable {
+	if age == 0 || t.idx.used-t.live > t.live/4 || t.size > 2*t.neededBytes()+smallTable {
 		return true
 	}
 	task := t.family.view.task
@@ -113,8 +113,9 @@ func (t *Table) shrink(age uint32) {
 			least = row
 		}
 	}
-	*t = Table{family: t.family, ns: t.ns, width: t.width, onDisk: t.onDisk, size: t.size, spill: t.spill}
+	*t = Table{family: t.family, ns: t.ns, width: t.width, onDisk: t.onDisk, size: t.size, spill: t.spill, filter: t.filter}
 	if least != nil {
+		t.reserveFilter(old.live - kept)
 		t.spill.add(old.live-kept, old.appendKey(nil, least))
 		task.evicted += int64(old.live - kept)
 	}
@@ -122,22 +123,27 @@ func (t *Table) shrink(age uint32) {
 	if kept > 0 {
 		t.rows = make([]uint64, (kept+kept/4)*int(t.width))
 		t.idx.reserve(kept)
-		t.copyRows(&old, func(row []uint64) bool { return task.age(row) < age })
 	}
+	t.moveRows(&old, age)
 	t.arena.commit()
 	_ = t.account() // only growth can fail, and the next write will
 	t.prune()
 }
 
-// copyRows fills an empty table, which has room, with some of another's live rows.
-func (t *Table) copyRows(from *Table, wanted func(row []uint64) bool) {
+// moveRows fills an empty table, which has room, with another's rows below an age. The rest go to the filter.
+func (t *Table) moveRows(from *Table, age uint32) {
 	var buf [inlineKey]byte
 	for id := range from.next {
 		was := from.row(id)
-		if was[rowMeta]&flagLive == 0 || !wanted(was) {
+		if was[rowMeta]&flagLive == 0 {
 			continue
 		}
-		row, key := t.row(t.next), from.keyBytes(was, &buf)
+		key := from.keyBytes(was, &buf)
+		if t.family.view.task.age(was) >= age {
+			t.filter.add(xxh3.Hash(key))
+			continue
+		}
+		row := t.row(t.next)
 		copy(row, was)
 		if len(key) > inlineKey {
 			row[rowKey1] = t.arena.add(key)

@@ -145,7 +145,7 @@ func (t *Table) loadMisses(k *Keys, sel []int32, scratch []Slot) error {
 			t.prefetch(k.Hash, sel[j:], scratch[j:])
 		}
 		p := makeProbe(k.Partition[i], key(i), k.Hash[i])
-		if _, found := t.find(&p); !found {
+		if _, found := t.find(&p); !found && !t.filter.excludes(k.Hash[i]) {
 			misses = append(misses, miss{k.Partition[i], i, p.key0})
 		}
 	}
@@ -173,7 +173,7 @@ func (t *Table) loadMisses(k *Keys, sel []int32, scratch []Slot) error {
 
 // loadKey reads a key unless it is in memory.
 func (t *Table) loadKey(partition int32, key []byte) error {
-	if !t.spill.partial || t.inMemory(partition, key) != nil {
+	if !t.spill.partial || t.inMemory(partition, key) != nil || t.filter.excludes(xxh3.Hash(key)) {
 		return nil
 	}
 	return t.read(partition, key)

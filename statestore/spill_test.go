@@ -193,7 +193,7 @@ func TestEvictionKeepsWhatIsUsed(t *testing.T) {
 			t.Fatalf("epoch %d: %d bytes of %d are in use", epoch, used, limit)
 		}
 	}
-	if stats := task.Stats(); stats.Keys != 20001 || stats.KeysOnDisk < 15000 {
+	if stats := task.Stats(); stats.Keys != 20001 || stats.KeysOnDisk < 15000 || stats.Misses > 10000 { // the filter knows most new keys
 		t.Errorf("%+v", stats)
 	}
 }

@@ -164,7 +164,9 @@ func (s *Store) databaseOptions() *pebble.Options {
 	}
 	o.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels inherit it
 	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
-	o.Experimental.ReadSamplingMultiplier = -1 // random reads would trigger compactions without end
+	o.Experimental.ReadSamplingMultiplier = -1                         // random reads would trigger compactions without end
+	o.Experimental.EnableColumnarBlocks = func() bool { return false } // blocks of rows are cheaper to write and to open
+	o.L0CompactionThreshold = 8                                        // four evictions are merged at once
 	return o
 }
 

@@ -225,6 +225,7 @@ func (s *sweep) resume() error {
 	if t := ts.by[s.ns]; t != nil {
 		if t.spill.rough = true; t.isEmpty() {
 			ts.detach(t)
+			ts.recycle(t)
 		}
 	}
 	return task.failed

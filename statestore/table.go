@@ -42,9 +42,10 @@ type Table struct {
 	onDisk     bool     // Pebble may hold keys of this namespace
 	created    bool     // created in the open epoch
 	spill      spill    // see fetch.go
-	loaded     bool     // rows were read since the arena's last commit
-	size       int64    // bytes accounted to the budget
-	prefetched uint64   // keeps prefetch's loads from being optimized away
+	filter     *keyFilter
+	loaded     bool   // rows were read since the arena's last commit
+	size       int64  // bytes accounted to the budget
+	prefetched uint64 // keeps prefetch's loads from being optimized away
 }
 
 // Slot identifies a row by the index of its first value word in Table.Words. It is

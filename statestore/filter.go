@@ -1,0 +1,69 @@
+package statestore
+
+import "math/bits"
+
+// keyFilter is a Bloom filter of the keys that a table has evicted. It recognizes a new key in 50 ns, for which
+// Pebble's filters need some microseconds. It exists only in memory: a table that was partial at the start
+// has none, and neither has one whose filter would take too much of the budget.
+type keyFilter struct {
+	// A key sets bits in one word of the last part. When that is full, one as large as all before it follows.
+	parts [][]uint64
+	room  int // keys
+	bytes int64
+}
+
+// keysPerWord gives one false positive in a hundred, per part.
+const keysPerWord = 5
+
+// filterBits returns what a hash sets in a part.
+func filterBits(hash uint64, part []uint64) (word *uint64, mask uint64) {
+	at, _ := bits.Mul64(hash*0x9E3779B97F4A7C15, uint64(len(part))) // a task's hashes have similar high bits
+	return &part[at], 1<<(hash&63) | 1<<(hash>>6&63) | 1<<(hash>>12&63) | 1<<(hash>>18&63) | 1<<(hash>>24&63)
+}
+
+// excludes reports whether the key with a hash was never evicted. A nil filter excludes nothing.
+func (f *keyFilter) excludes(hash uint64) bool {
+	if f == nil {
+		return false
+	}
+	least := uint64(1) // no branch waits for a load, so that they overlap
+	for _, part := range f.parts {
+		word, mask := filterBits(hash, part)
+		least = min(least, mask&^*word)
+	}
+	return least != 0
+}
+
+// add adds a key, for which there must be room.
+func (f *keyFilter) add(hash uint64) {
+	if f.excludes(hash) {
+		word, mask := filterBits(hash, f.parts[len(f.parts)-1])
+		*word |= mask
+		f.room--
+	}
+}
+
+// reserveFilter makes room for keys that are about to be evicted, or gives the filter up.
+func (t *Table) reserveFilter(keys int) {
+	if t.filter == nil && !t.spill.partial {
+		t.filter = &keyFilter{}
+	}
+	f, v := t.filter, t.family.view
+	if f == nil || keys <= f.room {
+		return
+	}
+	bytes := max(f.bytes, 8*int64(2*keys/keysPerWord+1))
+	if b := v.task.budget; b.used[filters].Load()+bytes > max(b.limit.Load()/8, 1<<10) {
+		t.dropFilter()
+		return
+	}
+	f.parts, f.room, f.bytes = append(f.parts, make([]uint64, bytes/8)), int(bytes/8)*keysPerWord, f.bytes+bytes
+	v.uncharge(filters, -bytes)
+}
+
+func (t *Table) dropFilter() {
+	if t.filter != nil {
+		t.family.view.uncharge(filters, t.filter.bytes)
+		t.filter = nil
+	}
+}
