@@ -8,8 +8,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // Eviction begins above highWater and aims at lowWater, both fractions of the budget.
@@ -49,14 +47,13 @@ type Budget struct {
 	used      usage
 	operators atomic.Int64 // len(shares)
 	round     atomic.Int64 // counts the times that tasks were asked to evict
+	blocks    blockCache
 
 	mu sync.Mutex
 	// The rest is guarded by mu.
 	shares map[string]*usage // by operator
 	tasks  map[*Task]bool
 	level  int64 // what a task may keep in this round
-	blocks *pebble.Cache
-	stores int // that use blocks
 }
 
 // NewBudget returns a budget of the given size.
@@ -80,28 +77,6 @@ func (b *Budget) share(operator string) *usage {
 		b.operators.Add(1)
 	}
 	return b.shares[operator]
-}
-
-// openBlocks returns the block cache, for a store that calls closeBlocks in the end.
-func (b *Budget) openBlocks() *pebble.Cache {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.stores++; b.stores == 1 {
-		size := int64(minBlockCache)
-		if limit := b.limit.Load(); limit < unlimited {
-			size = max(size, limit/4)
-		}
-		b.blocks = pebble.NewCache(size)
-	}
-	return b.blocks
-}
-
-func (b *Budget) closeBlocks() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.stores--; b.stores == 0 {
-		b.blocks.Unref()
-	}
 }
 
 // enroll makes a task one of those that evict, or no longer.

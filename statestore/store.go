@@ -43,7 +43,6 @@ const (
 	maxMemTables   = 4  // beyond this, writes stall
 	maxSublevels   = 12 // of level 0; each adds to every read
 	compactionPoll = 5 * time.Millisecond
-	minBlockCache  = 1 << 20
 	// formatVersion pins Pebble's file format, so that a library upgrade does not make a
 	// directory unreadable for the previous release.
 	formatVersion = pebble.FormatValueSeparation
@@ -125,9 +124,9 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("state directory %s: %w", o.Dir, err)
 	}
 	s := &Store{lock: lock, fs: o.FS, dir: o.Dir, total: o.Identity.Partitions, memTable: o.MemTableBytes, owned: map[int32]*Task{},
-		health: newHealth(o.Logger, o.Fatal), budget: o.Budget, blocks: o.Budget.openBlocks()}
+		health: newHealth(o.Logger, o.Fatal), budget: o.Budget, blocks: o.Budget.blocks.open(o.Budget.limit.Load(), o.MemTableBytes)}
 	if err := s.open(o); err != nil {
-		s.budget.closeBlocks()
+		s.budget.blocks.close(s.memTable)
 		return nil, errors.Join(err, lock.Close())
 	}
 	return s, nil
@@ -273,7 +272,7 @@ func (s *Store) Close() error {
 		t.disk.close()
 	}
 	err := s.db.Close()
-	s.budget.closeBlocks()
+	s.budget.blocks.close(s.memTable)
 	if errors.Is(s.health.failed(), ErrDamaged) {
 		err = errors.Join(err, s.setAside())
 	}

@@ -1,0 +1,55 @@
+package statestore
+
+import (
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+const (
+	minBlockCache = 8 << 20
+	// memTableRoom is more than the memtables of all stores take.
+	memTableRoom = 1<<31 - 1
+)
+
+// blockCache is the Pebble cache that the stores of a budget share. Pebble takes each store's memtables
+// out of it, which would leave nothing for the filters. A cache cannot grow when a store joins, so it is
+// created with room for any number, and what no store needs is kept reserved.
+type blockCache struct {
+	mu sync.Mutex
+	// The rest is guarded by mu.
+	cache     *pebble.Cache
+	memTables int64 // the bytes allowed for those of the open stores
+	unreserve func()
+}
+
+// open returns the cache for a store, which must call close with the same size of its memtables.
+func (c *blockCache) open(limit int64, memTable uint64) *pebble.Cache {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.cache == nil {
+		size := int64(minBlockCache)
+		if limit < unlimited {
+			size = max(size, limit/4)
+		}
+		c.cache, c.unreserve = pebble.NewCache(size+memTableRoom), func() {}
+	}
+	c.allow(int64(memTable))
+	return c.cache
+}
+
+func (c *blockCache) close(memTable uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.allow(-int64(memTable)); c.memTables == 0 {
+		c.unreserve()
+		c.cache.Unref()
+		c.cache = nil
+	}
+}
+
+func (c *blockCache) allow(memTable int64) {
+	c.memTables += (maxMemTables - 1) * memTable
+	c.unreserve()
+	c.unreserve = c.cache.Reserve(int(max(memTableRoom-c.memTables, 0)))
+}
