@@ -14,6 +14,8 @@
 //  3. A neutral step changes nothing, not even the order of rows with equal times.
 //  4. A replaced worker changes no state, checkpoint, file or topic.
 //  5. What is missing is noticed, and the message names the way on.
+//  6. Results do not depend on the memory budget, which may change from run to run. The exception:
+//     under pressure a finished file stops holding windows open, so old rows added to it are late.
 //
 // Streams are compared by their rows and tables by their last values. Where a result depends on
 // the order of arrival, the columns concerned are ignored, which leaves lost and doubled rows.
@@ -25,7 +27,7 @@
 // fixes the scenario but not the order of goroutines, so a rare failure may need -count.
 //
 // The model gives up where the manual allows several results, and such a scenario is not drawn.
-// Nor are idle partitions, floats and decimals, or state that exceeds its budget.
+// Nor are idle partitions, or floats and decimals.
 //
 // The files, without their suffix _test.go:
 //
@@ -35,6 +37,6 @@
 //	stateless, aggregate, select, join            the model of each operator
 //	source, sink                                  connectors: their model, and their real input and output
 //	world, worker, link, pause                    the real engine and log, and the means to interrupt them
-//	check, edit, neutral, replace, loss           laws 1 to 5, with their events
+//	check, edit, neutral, replace, loss, budget   laws 1 to 6, with their events
 //	shrink                                        smaller scenarios
 package lifecycle

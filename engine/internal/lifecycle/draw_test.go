@@ -48,6 +48,7 @@ func (d *drawer) drawScenario() {
 		d.drawLoss()
 	}
 	d.drawStdout()
+	d.drawBudgets()
 	d.evaluate()
 }
 
