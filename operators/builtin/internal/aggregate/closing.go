@@ -49,7 +49,7 @@ func (b bookmark) before(other bookmark) bool {
 // closingSpace is the state namespace of bookmarks. No window has it as its label.
 const closingSpace = columnar.MinTime
 
-// visitor handles some rows of a table, which are in key order. It may overwrite slots.
+// visitor handles some rows of a table. It may overwrite slots.
 type visitor func(t *statestore.Table, slots []statestore.Slot) error
 
 // pager passes the rows from a key on to visit, in key order and in pages that are not empty.
@@ -85,7 +85,7 @@ func (c *closing) of(label int64) []bookmark {
 // stop reports whether the rest of the work should wait for the next epoch.
 func (c *closing) stop() bool { return c.progressed && c.view.EpochFull() }
 
-// walk visits the rows of t, which may be nil, that a phase of a window has not visited yet.
+// walk visits, in key order, the rows of t that a phase of a window has not visited yet. t may be nil.
 func (c *closing) walk(label int64, phase uint8, t *statestore.Table, visit visitor) error {
 	if t == nil {
 		return nil
@@ -103,6 +103,17 @@ func (c *closing) walk(label int64, phase uint8, t *statestore.Table, visit visi
 		}
 	}
 	return nil
+}
+
+// walkAnyOrder is like walk for a phase that emits nothing. It does not sort a table that one epoch can
+// handle at once.
+func (c *closing) walkAnyOrder(label int64, phase uint8, t *statestore.Table, visit visitor) error {
+	const atOnce = 1 << 17 // rows; with their undo records, well within an epoch's overdraft
+	if t == nil || t.Partial() || t.Len() > atOnce || c.bookmarks[label] != nil {
+		return c.walk(label, phase, t, visit)
+	}
+	c.todo = t.Slots(c.todo[:0])
+	return visit(t, c.todo)
 }
 
 // pagesOf reads copies of a table's rows. A cursor does not sort them again at every step.

@@ -112,7 +112,7 @@ func (c *cumulative) close(label int64, out operators.Output, emitter *resultEmi
 func (c *cumulative) merge(whole, pane int64) error {
 	m := &c.pairs
 	c.sums.at(whole, &m.Into)
-	err := c.closing.walk(pane, 0, c.panes.rows.Lookup(pane), func(t *statestore.Table, slots []statestore.Slot) error {
+	err := c.closing.walkAnyOrder(pane, 0, c.panes.rows.Lookup(pane), func(t *statestore.Table, slots []statestore.Slot) error {
 		m.From.Table, m.Src = t, slots
 		if err := m.Locate(); err != nil {
 			return err
@@ -123,7 +123,7 @@ func (c *cumulative) merge(whole, pane int64) error {
 		return err
 	}
 	for i, d := range c.distinct {
-		err := c.closing.walk(pane, uint8(1+i), c.panes.elements[i].Lookup(pane), func(t *statestore.Table, slots []statestore.Slot) error {
+		err := c.closing.walkAnyOrder(pane, uint8(1+i), c.panes.elements[i].Lookup(pane), func(t *statestore.Table, slots []statestore.Slot) error {
 			return d.MergeElements(&m.Into, t, slots)
 		})
 		if err != nil {
