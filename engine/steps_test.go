@@ -8,8 +8,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -320,5 +323,52 @@ func TestFailedReadIsNoRowError(t *testing.T) {
 	defer p.Close()
 	if err := p.Run(t.Context()); !errors.Is(err, statestore.ErrDisk) || strings.Contains(err.Error(), "row") || len(g.fails.rows) > 0 {
 		t.Errorf("the run ends with %v, and %d rows have failed", err, len(g.fails.rows))
+	}
+}
+
+// countsFile counts each value of topic in in windows of six hours. Values are also the rows' times, in seconds.
+const countsFile = `pipeline: p
+options: {state_partitions: 2, epoch_max: 10ms, uncommitted_max_bytes: 64KiB}
+sources: {s: {topic: in, schema: {v: timestamp(s)}, event_time: v}}
+operators: {t: {from: s, aggregate: {by: [v], window: {tumbling: 6h}, compute: {n: count()}}}}
+sinks: {o: {from: t, topic: out}}
+`
+
+// TestFrozenBetweenSteps: a successor emits the rest of a window, and no edit comes between.
+func TestFrozenBetweenSteps(t *testing.T) {
+	testseed.Long(t)
+	const keys = 10_000
+	s := newSite(t)
+	a := s.start(countsFile, Options{Worker: "a", SessionTimeout: time.Second, Parallelism: 1})
+	var values []int
+	for v := range keys {
+		values = append(values, v)
+	}
+	frozen := make(chan struct{})
+	freeze, thaw := sync.OnceFunc(func() { a.paused.Lock(); close(frozen) }), sync.OnceFunc(a.paused.Unlock)
+	a.asked.Store(new(func(req kmsg.Request) {
+		if req.Key() == kmsg.EndTxn.Int16() && a.shard.Unfinished() { // on the coordinator's goroutine
+			freeze()
+		}
+	}))
+	s.add(append(values, 86_400)...)
+	<-frozen
+	defer thaw()
+	if n := len(s.results()); n == 0 || n >= keys {
+		t.Fatalf("%d results after the first step", n)
+	}
+
+	const why = "only a part of the results"
+	s.refused(strings.Replace(countsFile, "6h", "6h, lateness: 1h", 1), Options{Worker: "b"}, why)
+	s.refused(strings.Replace(countsFile, "6h", "3h", 1), Options{Worker: "b", State: &StatePolicy{Rebuild: []string{"t"}}}, why)
+
+	b := s.start(countsFile, Options{Worker: "b", Parallelism: 2})
+	s.until("the whole window", func() bool { return len(s.results()) >= keys })
+	thaw()
+	s.await(a, StatusStandby)
+	s.must(errors.Join(a.stop(), b.stop()))
+	got := s.results()
+	if slices.Sort(got); len(got) != keys || len(slices.Compact(got)) != keys {
+		t.Errorf("%d results, want each of %d once", len(s.results()), keys)
 	}
 }
