@@ -23,7 +23,7 @@ func newTightFixture(t *testing.T) (*fixture, []row) {
 		rows = append(rows, row{key: int64(id), id: int64(id)})
 	}
 	t.Cleanup(func() {
-		if f.resident > 4*smallBudget || f.peak > 20*smallBudget { // a step handles at least a page of 2 MiB, in a few copies
+		if f.resident > smallBudget || f.peak > 20*smallBudget { // a step handles at least a page of 2 MiB, in a few copies
 			t.Errorf("state took %d bytes between epochs, and %d within one", f.resident, f.peak)
 		}
 	})
