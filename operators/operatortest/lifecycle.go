@@ -102,6 +102,7 @@ func (tr *trial) commit() {
 	}
 	tr.out.commit()
 	tr.forwarded = tr.out.forwarded
+	tr.checkReads()
 }
 
 // abort rolls the epoch back: instances are recreated and rows will be replayed.

@@ -24,7 +24,8 @@
 //
 // It also checks that the operator neither modifies nor retains a batch (it is overwritten
 // after the call), that emitted batches are well formed, and that no result is behind a
-// watermark already sent downstream.
+// watermark already sent downstream. An operators.KeyReader must return the rows of its table, or
+// those that its open windows would emit.
 package operatortest
 
 import (

@@ -16,6 +16,9 @@ const (
 	readSlice = 2 * time.Millisecond
 	// readShare limits the answers after a commit to one such part of the epoch before, or to readSlice.
 	readShare = 4
+	// slowRead is the time by which answers may overrun before the task rests from them for as long. A
+	// single key can take any time, and the pipeline must still get its half.
+	slowRead = 50 * time.Millisecond
 )
 
 // taskReads is what a task needs to answer reads.
@@ -23,6 +26,7 @@ type taskReads struct {
 	queue    *query.Queue // nil if it answers none
 	tookRows bool         // in the open epoch; an operator can keep their effect outside state until it ends
 	began    time.Time    // of the open epoch
+	resting  time.Time    // until then it answers nothing
 }
 
 // Readers gives each task a queue of reads, and returns them. Call it before Run.
@@ -71,7 +75,15 @@ func (t *task) answerAfterCommit() {
 }
 
 func (t *task) answerReads(budget time.Duration) {
-	if t.reads.queue.Answer(t.op, budget) {
+	r, start := &t.reads, time.Now()
+	if start.Before(r.resting) {
+		return
+	}
+	if r.queue.Answer(t.op, budget) {
 		t.inbox.Interrupt()
+	}
+	if over := time.Since(start) - budget; over > slowRead {
+		r.resting = time.Now().Add(over)
+		time.AfterFunc(over, t.inbox.Interrupt)
 	}
 }

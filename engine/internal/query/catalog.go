@@ -44,7 +44,8 @@ type route struct {
 type table struct {
 	Table
 	route
-	shown []int // the columns of schema that are in Table.Columns
+	edge  dsl.Edge // carries the rows
+	shown []int    // the columns of schema that are in Table.Columns
 }
 
 // catalog knows what each name in a pipeline file stands for.
@@ -66,9 +67,13 @@ func newCatalog(g *dsl.Graph) *catalog {
 	for _, name := range names {
 		if r, why := c.routeOf(name, edges[name]); why != "" {
 			c.refusals[name] = errorf(ErrNotReadable, name, "%s cannot be read by key: %s", name, why)
-			c.refusals[name].Suggestions = c.readableUpstream(edges[name])
 		} else {
-			c.add(name, r, unused.On(edges[name]...))
+			c.add(name, edges[name][0], r, unused)
+		}
+	}
+	for name, refusal := range c.refusals {
+		if refusal.Suggestions = c.readableDownstream(edges[name][0].From); refusal.Suggestions == nil {
+			refusal.Suggestions = c.readableUpstream(edges[name])
 		}
 	}
 	return c
@@ -213,16 +218,17 @@ func (r route) through(e dsl.Edge) (next route, why string) {
 	return next, ""
 }
 
-func (c *catalog) add(name string, r route, unused preview.Columns) {
-	t := &table{Table: Table{Name: name, Windows: r.windows, Unique: r.unique}, route: r}
+func (c *catalog) add(name string, e dsl.Edge, r route, unused preview.Unused) {
+	t := &table{Table: Table{Name: name, Windows: r.windows, Unique: r.unique}, route: r, edge: e}
 	describe := func(col columnar.Column) monitor.SampleColumn {
 		return monitor.SampleColumn{Name: col.Name, Type: col.Type.String()}
 	}
 	for _, name := range r.key {
 		t.Key = append(t.Key, describe(r.schema.Columns[r.schema.Index(name)]))
 	}
+	pruned := unused.On(e)
 	for i, col := range r.schema.Columns {
-		if !unused[col.Name] {
+		if !pruned[col.Name] {
 			t.shown, t.Columns = append(t.shown, i), append(t.Columns, describe(col))
 		}
 	}
@@ -238,6 +244,17 @@ func (c *catalog) readableUpstream(edges []dsl.Edge) (names []string) {
 			names = append(names, e.String())
 		case e.From.Kind == dsl.Operator && (!plan.Keyed(e.From) || e.From.Op.Regroups):
 			names = append(names, c.readableUpstream(slices.Concat(e.From.Inputs...))...)
+		}
+	}
+	return names
+}
+
+// readableDownstream returns the readable tables that stateless operators compute from the rows of n,
+// or that leave it by a port.
+func (c *catalog) readableDownstream(n *dsl.Node) (names []string) {
+	for _, t := range c.list {
+		if e := c.tables[t.Name].edge; e.String() == t.Name && (e.From == n || plan.PathTo(e).Origin == n) {
+			names = append(names, t.Name)
 		}
 	}
 	return names

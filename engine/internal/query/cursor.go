@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/millrace/millrace/statestore"
 )
 
 // position is where a scan continues. State partitions and the order of keys are fixed for a
@@ -16,10 +18,8 @@ type position struct {
 
 // after returns the position behind a key, and behind all that begin with it.
 func after(partition int32, key []byte) position {
-	for i := len(key) - 1; i >= 0; i-- {
-		if key[i] < 0xff {
-			return position{partition, append(key[:i:i], key[i]+1)}
-		}
+	if from := statestore.AfterPrefix(key); from != nil {
+		return position{partition, from}
 	}
 	return position{partition: partition + 1}
 }

@@ -114,17 +114,18 @@ func (r *reading) key(partition int32, key []byte) error {
 // It always makes progress.
 func (r *reading) scan(end int32, deadline time.Time) error {
 	for r.at.partition < end {
-		partition, want := r.at.partition, min(listedKeys, r.limit)
+		partition, want, start := r.at.partition, min(listedKeys, r.limit), time.Now()
 		keys, err := r.reader.ListKeys(partition, r.at.from, want)
 		if err != nil {
 			return err
 		}
+		grace := time.Since(start) // keys that were slow to list should not have to be listed again
 		for i, key := range keys {
 			if err := r.key(partition, key); err != nil {
 				return err
 			}
 			r.at = after(partition, key)
-			if i < len(keys)-1 && (r.full() || time.Now().After(deadline)) {
+			if i < len(keys)-1 && (r.full() || time.Since(deadline) > 2*grace) {
 				return nil
 			}
 		}

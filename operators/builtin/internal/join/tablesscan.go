@@ -10,14 +10,16 @@ import (
 )
 
 // ScanTable implements operators.TableScanner.
-func (j *tablesJoin) ScanTable(out operators.Output) error { return j.scan(table.AllKeys, out) }
+func (j *tablesJoin) ScanTable(out operators.Output) error {
+	return j.scan(table.AllKeys, table.AllKeys, out)
+}
 
-// scan emits the results whose `on` values are in a span, which must have no Limit. Both sides are
+// scan joins a span of each side. They must cover the same `on` values, and have no Limit. Both sides are
 // stored in the order of those values, so it merges them and keeps neither in memory.
-func (j *tablesJoin) scan(span statestore.Span, out operators.Output) error {
+func (j *tablesJoin) scan(ofMany, ofSingle statestore.Span, out operators.Output) error {
 	var many, single sideReader
-	many.open(j.tables[j.many].At(0), span)
-	single.open(j.tables[1-j.many].At(0), span)
+	many.open(j.tables[j.many].At(0), ofMany)
+	single.open(j.tables[1-j.many].At(0), ofSingle)
 	j.out.Trace = nil
 	for matched := false; many.row != nil || single.row != nil && j.full; {
 		if err := cmp.Or(many.Err(), single.Err()); err != nil {

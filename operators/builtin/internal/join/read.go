@@ -1,0 +1,42 @@
+package join
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+// ReadKey implements operators.KeyReader. The key is the `on` values, since state is partitioned by
+// them, or a whole key of the many side from ListKeys.
+func (j *tablesJoin) ReadKey(partition int32, key []byte, out operators.Output) error {
+	on := key[:columnar.KeyLen(key, j.onKinds)]
+	many := statestore.Prefixed(partition, key)
+	if len(on) < len(key) {
+		many = table.OneKey(partition, key)
+	}
+	return j.scan(many, table.OneKey(partition, on), out)
+}
+
+// ListKeys implements operators.KeyReader. Any number of rows can share their `on` values, so it lists
+// them one by one, except in a full join, where they cannot.
+func (j *tablesJoin) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
+	if !j.full {
+		return table.LeastKeys(partition, from, limit, j.tables[j.many])
+	}
+	keys, err := table.LeastKeys(partition, from, 2*limit, j.tables[:]...) // each can be on both sides
+	for i, key := range keys {
+		keys[i] = key[:columnar.KeyLen(key, j.onKinds)]
+	}
+	keys = slices.CompactFunc(keys, bytes.Equal)
+	return keys[:min(len(keys), limit)], err
+}
+
+// HeldTable implements operators.TableHolder.
+func (j *lookupJoin) HeldTable(int) operators.KeyReader { return j.rows }
+
+// HeldTable implements operators.TableHolder.
+func (j *temporalJoin) HeldTable(int) operators.KeyReader { return j.versions.Reader() }
