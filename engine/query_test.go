@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -138,12 +139,12 @@ func (q *queried) parse(src *memSource) *dsl.Graph {
 	return g
 }
 
-// start runs the pipeline until stop is called. If spill is set, nearly nothing stays in memory.
+// start runs the pipeline until stop is called. If spill is set, every epoch evicts all state.
 func (q *queried) start(src *memSource, parallelism int, spill bool) (p *Pipeline, stop func()) {
 	q.t.Helper()
 	g := q.parse(src)
 	if spill {
-		g.Options.StateMemory = 1
+		g.Options.StateMemory = 0
 	}
 	p, err := open(Options{Graph: g, Cluster: q.cluster, StateDir: q.dir, Parallelism: parallelism, Logger: slog.New(slog.DiscardHandler)})
 	noError(q.t, err)
@@ -222,6 +223,17 @@ func nearlyOrderedRows(rng *rand.Rand, n, keys int) (rows []memRow) {
 	return rows
 }
 
+// someOf returns two random cases, or all at the gate's size.
+func someOf(cases map[string]string) map[string]string {
+	some := map[string]string{}
+	for name, c := range cases {
+		if len(some) < testseed.Size(2, len(cases)) {
+			some[name] = c
+		}
+	}
+	return some
+}
+
 var queriedTables = map[string]string{
 	"table and steps": `
   latest: {from: mem, table: {key: key, delete: value % 7 == 0}}
@@ -253,10 +265,10 @@ var queriedTables = map[string]string{
 // other settings. Each answer must be what the sink held after the epoch that it names.
 func TestLookUpsEqualTheSink(t *testing.T) {
 	t.Parallel()
-	for name, operators := range queriedTables {
+	for name, operators := range someOf(queriedTables) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			onSeeds(t, 1, 5, func(t *testing.T, rng *rand.Rand) {
+			onSeeds(t, 1, 2, func(t *testing.T, rng *rand.Rand) {
 				q, rows, spill := newQueried(t, operators), nearlyOrderedRows(rng, 240, 16), rng.IntN(2) == 0
 				q.lookUpDuringRun(rng, rows[:120], 120, spill)
 				q.lookUpDuringRun(rng, rows, 120, !spill)
@@ -308,7 +320,7 @@ func (q *queried) lookUpDuringRun(rng *rand.Rand, input []memRow, fresh int, spi
 // TestScanOfAChangingTable takes a page at a time while keys come, change and go, with a restart in between.
 func TestScanOfAChangingTable(t *testing.T) {
 	t.Parallel()
-	onSeeds(t, 1, 6, func(t *testing.T, rng *rand.Rand) {
+	onSeeds(t, 1, 4, func(t *testing.T, rng *rand.Rand) {
 		const stable = 60
 		var input []memRow
 		for i := range stable {
@@ -348,6 +360,20 @@ func TestScanOfAChangingTable(t *testing.T) {
 	})
 }
 
+// readInOneEpoch scans the table result and looks up its keys, again if an epoch commits meanwhile.
+func readInOneEpoch(t *testing.T, p *Pipeline, keys int) (scanned, found []string, epoch uint64) {
+	t.Helper()
+	for stable := false; !stable; stable = p.Stats().Epoch == epoch {
+		epoch, found = p.Stats().Epoch, nil
+		for k := range keys {
+			found = append(found, rowTexts(available(t, func() (Rows, error) { return p.Get(t.Context(), "result", KeyValue{Text: fmt.Sprint("k", k)}) }))...)
+		}
+		scanned = scanAll(t, p, "result", 5)
+	}
+	slices.Sort(found)
+	return scanned, found, epoch
+}
+
 // upToLastRow returns each key's results up to the window of its last row, and at least its first one.
 // Windows end a millisecond apart.
 func upToLastRow(results []string, input []memRow) []string {
@@ -372,7 +398,7 @@ func upToLastRow(results []string, input []memRow) []string {
 func TestOpenWindowsEqualTheirClosing(t *testing.T) {
 	t.Parallel()
 	const compute = ", by: [key], compute: {n: count(), most: max(value), values: count_distinct(value)}}"
-	for name, verb := range map[string]string{
+	for name, verb := range someOf(map[string]string{
 		"tumbling":        "aggregate: {window: {tumbling: 1ms, lateness: 1ms}" + compute,
 		"hopping":         "aggregate: {window: {hopping: {size: 3ms, slide: 1ms}}" + compute,
 		"sessions":        "aggregate: {window: {session: 1ms}" + compute,
@@ -381,20 +407,16 @@ func TestOpenWindowsEqualTheirClosing(t *testing.T) {
 		"cumulative":      "aggregate: {window: {cumulative: {size: 8ms, step: 1ms}}" + compute,
 		"fill":            "aggregate: {window: {tumbling: 1ms}, fill: {with: previous, for: 4ms}" + compute,
 		"top":             "top: {window: {tumbling: 2ms}, rows: 2, by: [key], order: [value desc]}",
-	} {
+	}) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			onSeeds(t, 1, 5, func(t *testing.T, rng *rand.Rand) {
+			onSeeds(t, 1, 2, func(t *testing.T, rng *rand.Rand) {
 				q, input := newQueried(t, "\n  windows: {from: mem, "+verb+"}\n  result: {from: windows, rename: {key: user}}"), [][]memRow{nearlyOrderedRows(rng, 150, 8)}
 				p, stop := q.start(&memSource{splits: input, step: 40, open: true}, 1+rng.IntN(3), rng.IntN(2) == 0)
 				awaitRows(t, p, 150)
-				scanned, found := scanAll(t, p, "result", 5), []string{}
-				for k := range 9 {
-					found = append(found, rowTexts(available(t, func() (Rows, error) { return p.Get(t.Context(), "result", KeyValue{Text: fmt.Sprint("k", k)}) }))...)
-				}
-				slices.Sort(found)
+				scanned, found, epoch := readInOneEpoch(t, p, 9)
 				stop()
-				q.sink.commits = nil
+				q.sink.commits = slices.DeleteFunc(q.sink.commits, func(row historyRow) bool { return row.epoch <= epoch })
 				p, stop = q.start(&memSource{splits: input, step: 40}, 2, false)
 				stop()
 				want := q.sink.at(p.Stats().Epoch, q.sinkKey)

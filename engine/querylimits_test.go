@@ -146,7 +146,7 @@ func TestKeysOfEveryType(t *testing.T) {
 func TestTableThatOnlyAJoinStores(t *testing.T) {
 	t.Parallel()
 	for _, stream := range []string{"", ", event_time: {field: at}"} {
-		for _, memory := range []int64{1, 64 << 20} {
+		for _, memory := range []int64{0, 64 << 20} {
 			t.Run(fmt.Sprint(stream, memory), func(t *testing.T) {
 				s := newSite(t)
 				g, err := dsl.Parse("p.yaml", []byte(`pipeline: p
