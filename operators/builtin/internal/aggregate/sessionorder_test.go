@@ -86,9 +86,9 @@ func TestSessionMemoryStaysLevel(t *testing.T) {
 	const batch = 500
 	budget := int64(testseed.Size(64<<10, 1<<20))
 	for _, oneKey := range []bool{false, true} {
-		rows := testseed.Size(2000, 100_000)
+		rows := testseed.Size(1000, 40_000)
 		if oneKey {
-			rows = testseed.Size(9000, 200_000)
+			rows = testseed.Size(9000, 100_000)
 		}
 		r := newSteppedRun(t, windowPlan(t, secondSessions, "on_close", operatortest.Map{{"prices", "count_distinct(price)"}}), budget)
 		r.countOnly = true

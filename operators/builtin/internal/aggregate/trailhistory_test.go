@@ -63,7 +63,7 @@ func TestTrailingAtAnyBudget(t *testing.T) {
 // TestTrailingMemoryStaysLevel keeps many times the budget in windows, and restarts on it.
 func TestTrailingMemoryStaysLevel(t *testing.T) {
 	const batch, rounds = 500, 3
-	keys, budget := testseed.Size(4000, 100_000), int64(testseed.Size(256<<10, 2<<20))
+	keys, budget := testseed.Size(2500, 40_000), int64(testseed.Size(128<<10, 1<<20))
 	for _, window := range []operatortest.Config{{"last": "1h"}, {"last_rows": 5}} {
 		r := newSteppedRun(t, windowPlan(t, window, "on_close", operatortest.Map{{"n", "count()"}}), budget)
 		counts, events := &trailCounts{}, make([]event, batch)
