@@ -48,6 +48,7 @@ func (s *Shard) endInput(ctx context.Context, g *dataflow.Generation, e *dataflo
 		return err
 	}
 	s.beginClosing()
+	e.Number = s.closing.number // a checkpoint that the tasks begin now must bear the same number
 	if err := s.resumeTasks(e); err != nil {
 		return err
 	}
