@@ -326,8 +326,8 @@ func TestFailedReadIsNoRowError(t *testing.T) {
 	}
 }
 
-// countsFile counts each value of topic in in windows of six hours. Values are also the rows' times, in seconds.
-const countsFile = `pipeline: p
+// wideWindowFile counts each value of topic in in windows of six hours. Values are also the rows' times, in seconds.
+const wideWindowFile = `pipeline: p
 options: {state_partitions: 2, epoch_max: 10ms, uncommitted_max_bytes: 64KiB}
 sources: {s: {topic: in, schema: {v: timestamp(s)}, event_time: v}}
 operators: {t: {from: s, aggregate: {by: [v], window: {tumbling: 6h}, compute: {n: count()}}}}
@@ -339,7 +339,7 @@ func TestFrozenBetweenSteps(t *testing.T) {
 	testseed.Long(t)
 	const keys = 10_000
 	s := newSite(t)
-	a := s.start(countsFile, Options{Worker: "a", SessionTimeout: time.Second, Parallelism: 1})
+	a := s.start(wideWindowFile, Options{Worker: "a", SessionTimeout: time.Second, Parallelism: 1})
 	var values []int
 	for v := range keys {
 		values = append(values, v)
@@ -359,10 +359,10 @@ func TestFrozenBetweenSteps(t *testing.T) {
 	}
 
 	const why = "only a part of the results"
-	s.refused(strings.Replace(countsFile, "6h", "6h, lateness: 1h", 1), Options{Worker: "b"}, why)
-	s.refused(strings.Replace(countsFile, "6h", "3h", 1), Options{Worker: "b", State: &StatePolicy{Rebuild: []string{"t"}}}, why)
+	s.refused(strings.Replace(wideWindowFile, "6h", "6h, lateness: 1h", 1), Options{Worker: "b"}, why)
+	s.refused(strings.Replace(wideWindowFile, "6h", "3h", 1), Options{Worker: "b", State: &StatePolicy{Rebuild: []string{"t"}}}, why)
 
-	b := s.start(countsFile, Options{Worker: "b", Parallelism: 2})
+	b := s.start(wideWindowFile, Options{Worker: "b", Parallelism: 2})
 	s.until("the whole window", func() bool { return len(s.results()) >= keys })
 	thaw()
 	s.await(a, StatusStandby)
