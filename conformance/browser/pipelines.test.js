@@ -112,6 +112,23 @@ test("pipelines, with no error in the browser's log", async (t) => {
     await until(async () => (await page.locator("tbody tr").count()) === 4);
   });
 
+  await t.test("a table is browsed and searched by key, and the address keeps the key", async () => {
+    await page.goto(`${shop.url}/#/pipelines/shop?view=tables`);
+    await see(page, /rows? of open windows at epoch/);
+    await page.getByRole("combobox", { name: "Table" }).selectOption("totals");
+    await see(page, /^4 rows at epoch/);
+    await page.getByRole("textbox", { name: "city" }).fill(MARKUP);
+    await press(page, "Enter");
+    await see(page, /^1 row at epoch/);
+    await page.reload();
+    await see(page, /^1 row at epoch/);
+    await page.getByRole("cell", { name: MARKUP }).waitFor();
+    assert.equal(await page.locator("main img").count(), 0);
+    await inspect(page, "tables");
+    await page.getByRole("button", { name: "Browse all" }).click();
+    await see(page, /^4 rows at epoch/);
+  });
+
   await t.test("errors and late rows have their cause and their record", async () => {
     await page.goto(`${shop.url}/#/pipelines/shop?view=errors`);
     const details = page.getByRole("button", { name: "Details" }).first();
