@@ -39,6 +39,7 @@ type steppedRun struct {
 	budget *statestore.Budget
 	task   *statestore.Task
 	op     operators.Operator
+	logTo  func(partition int32, key, value []byte) error // the changelog
 
 	rows, failed []string
 	countOnly    bool  // do not keep the rows
@@ -48,9 +49,17 @@ type steppedRun struct {
 }
 
 func newSteppedRun(t *testing.T, plan *operators.Plan, budget int64) *steppedRun {
+	r := newUnstartedRun(t, plan, budget)
+	r.restart()
+	return r
+}
+
+// newUnstartedRun returns a run without an instance, whose task can still be restored.
+func newUnstartedRun(t *testing.T, plan *operators.Plan, budget int64) *steppedRun {
 	r := &steppedRun{merger: merger{t: t, schema: operatortest.Schema(t, eventSchema)}, plan: plan, budget: statestore.NewBudget(256 << 20)}
 	store, err := statestore.Open(statestore.Options{FS: vfstest.NewMem(), Dir: "/s", Identity: statestore.Identity{Partitions: 4}, Budget: r.budget})
 	r.fail(err)
+	r.logTo = func(int32, []byte, []byte) error { return nil }
 	r.budget.SetLimit(budget) // the block cache keeps its size, which makes reads quick
 	r.task, err = store.Task([]int32{0, 1, 2, 3})
 	r.fail(err)
@@ -58,7 +67,6 @@ func newSteppedRun(t *testing.T, plan *operators.Plan, budget int64) *steppedRun
 		r.task.Release()
 		r.fail(store.Close())
 	})
-	r.restart()
 	return r
 }
 
@@ -86,7 +94,7 @@ func (r *steppedRun) process(events []event) {
 
 func (r *steppedRun) commit() {
 	r.fail(r.op.(operators.EpochFlusher).FlushEpoch(r))
-	r.fail(r.task.Changes(func(int32, []byte, []byte) error { return nil }))
+	r.fail(r.task.Changes(r.logTo))
 	used, _ := r.budget.MemoryBytes()
 	r.peak = max(r.peak, used)
 	r.task.Commit()
@@ -172,6 +180,50 @@ func TestStepsKeepResultsAndOrder(t *testing.T) {
 				}
 				if got, want := stepped.task.Stats().Keys, plain.task.Stats().Keys; got != want && !stepped.task.Sweeping() {
 					t.Errorf("%d keys are left, want %d", got, want)
+				}
+			})
+		}
+	}
+}
+
+// TestRegroupedPartitionsResume moves partitions into one task from two that have taken different numbers
+// of steps. Each result must still come exactly once.
+func TestRegroupedPartitionsResume(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	for _, kind := range slices.Sorted(maps.Keys(closingWindows)) {
+		plan := closingPlan(t, kind, operatortest.Map{{"n", "count()"}, {"prices", "count_distinct(price)"}})
+		for round := range testseed.Size(2, 30) {
+			t.Run(kind, func(t *testing.T) {
+				events := randomEvents(rng, 40)
+				for i := range events {
+					events[i].at = rng.Int64N(3e6)
+				}
+				plain, merged := newSteppedRun(t, plan, 1<<30), newUnstartedRun(t, plan, int64(rng.IntN(2))<<30)
+				plain.process(events)
+				plain.advance(columnar.MaxTime)
+				partitions := plain.batch(events).Keys.Partition
+				for half, steps := range []int{rng.IntN(1 + 10*round), 10 + rng.IntN(25)} {
+					r := newSteppedRun(t, plan, 0)
+					r.logTo = func(p int32, key, value []byte) error {
+						if int(p)%2 != half {
+							return nil
+						}
+						return merged.task.Restore(p, key, value)
+					}
+					for i, p := range partitions {
+						if int(p)%2 == half {
+							r.process(events[i : i+1])
+						}
+					}
+					for r.commit(); r.steps < steps && !r.step(columnar.MaxTime); {
+					}
+					merged.rows = append(merged.rows, r.rows...)
+				}
+				merged.restart()
+				merged.advance(columnar.MaxTime)
+				slices.Sort(plain.rows)
+				if slices.Sort(merged.rows); !slices.Equal(merged.rows, plain.rows) {
+					t.Errorf("regrouped:\n%v\nin one task:\n%v", merged.rows, plain.rows)
 				}
 			})
 		}
