@@ -223,11 +223,11 @@ func nearlyOrderedRows(rng *rand.Rand, n, keys int) (rows []memRow) {
 	return rows
 }
 
-// someOf returns two random cases, or all at the gate's size.
+// someOf returns a random case, or all at the gate's size.
 func someOf(cases map[string]string) map[string]string {
 	some := map[string]string{}
 	for name, c := range cases {
-		if len(some) < testseed.Size(2, len(cases)) {
+		if len(some) < testseed.Size(1, len(cases)) {
 			some[name] = c
 		}
 	}
