@@ -3,10 +3,12 @@ package cli
 import (
 	"archive/tar"
 	"compress/gzip"
+	"context"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -15,9 +17,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/client"
 )
@@ -34,18 +39,23 @@ func TestKilledReleaseResumes(t *testing.T) {
 	for _, release := range stateReleases(t) {
 		pipeline, whole := filepath.Join(release, "running.yaml"), t.TempDir()
 		want := runShop(t, pipeline, whole, 0)
-		for _, from := range []string{"checkpoint", "changelog"}[:testseed.Size(1, 2)] {
+		for _, from := range []string{"checkpoint", "changelog", "checkpoint, spilling", "changelog, spilling"}[:testseed.Size(1, 4)] {
 			t.Run(filepath.Base(release)+"/"+from, func(t *testing.T) {
 				t.Parallel()
 				old := t.TempDir()
 				unpack(t, filepath.Join(release, "running.tar.gz"), old)
-				if from == "changelog" {
+				if strings.HasPrefix(from, "changelog") {
 					if err := os.RemoveAll(filepath.Join(old, "state")); err != nil {
 						t.Fatal(err)
 					}
 				}
 				millrace(t, "", "plan", pipeline, "--data", old).want(t, 0)
-				got := runShop(t, pipeline, old, 1)
+				half := 1
+				if strings.HasSuffix(from, "spilling") {
+					runSpilling(t, pipeline, old, func(addr string, node *background) { feedShop(t, node, addr, 1, 2) })
+					half = 2
+				}
+				got := runShop(t, pipeline, old, half)
 				for topic, w := range want {
 					switch g := got[topic]; {
 					case len(w) == 0:
@@ -260,6 +270,57 @@ func runShop(t *testing.T, pipeline, dir string, from int) map[string][]string {
 		t.Fatalf("results in %d topics", len(results))
 	}
 	return results
+}
+
+// afterAllWindows is between the tests' rows and the last one, which is a week later.
+var afterAllWindows = time.Date(2026, 1, 4, 0, 0, 0, 0, time.UTC)
+
+// runSpilling runs a pipeline on a data directory with a budget of 0, which no file can ask for. It
+// returns once feed has, and the windows have closed, step by step.
+func runSpilling(t *testing.T, pipeline, dir string, feed func(addr string, node *background)) {
+	t.Helper()
+	addr, node := server(t, dir)
+	defer node.stop(t)
+	text, err := os.ReadFile(pipeline)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g, err := dsl.Parse(pipeline, text, dsl.Catalog{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.Options.StateMemory = 0
+	conn, err := client.Connect(t.Context(), client.ConnectOptions{ClientID: "releases-test", Seeds: []string{addr}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	p, err := engine.Open(engine.Options{
+		Graph: g, Cluster: conn.Cluster(), StateDir: filepath.Join(dir, "state", g.Name), Logger: slog.New(slog.NewTextHandler(&node.stderr, nil)),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := errors.Join(p.Run(ctx), p.Close()); err != nil {
+			t.Error(err)
+		}
+	})
+	defer running.Wait()
+	defer stop()
+	feed(addr, node)
+	for i, n := range g.Nodes {
+		for deadline := time.Now().Add(2 * time.Minute); n.Op != nil && n.Op.Timing != nil && p.Stats().Nodes[i].Watermark.Before(afterAllWindows); time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("%s does not close its windows:\n%s", n.Name, node.stderr.String())
+			}
+		}
+	}
+	if !slices.ContainsFunc(p.Stats().Nodes, func(n engine.NodeStats) bool { return n.StateEvictions > 0 }) {
+		t.Error("nothing was evicted: the test tests nothing")
+	}
 }
 
 // wantClose compares the numbers in rows of JSON. The release kept percentiles to within 1 %.

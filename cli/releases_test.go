@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -41,16 +42,27 @@ func TestDataOfReleasesOpens(t *testing.T) {
 				t.Fatalf("the release had read %d rows", len(before))
 			}
 			rest := clicks(len(before), 3*len(before))
-			millrace(t, "", "plan", pipeline, "--data", old).want(t, 0, "tumbling  kept", "hopping   migrated")
+			millrace(t, "", "plan", pipeline, "--data", old).want(t, 0, "tumbling  migrated", "hopping   migrated")
 			goOn(t, pipeline, old, rest, len(before)+len(rest))
 			whole := t.TempDir()
 			goOn(t, pipeline, whole, append(before, rest...), len(before)+len(rest))
 
+			dirs := []string{old}
+			if testseed.Full() {
+				spilled := t.TempDir()
+				unpack(t, filepath.Join(release, "data.tar.gz"), spilled)
+				runSpilling(t, pipeline, spilled, func(addr string, node *background) { feedClicks(t, node, addr, rest, len(before)+len(rest)) })
+				dirs = append(dirs, spilled)
+			}
+
 			results := []string{"tumbling", "hopping", "daily", "late"}
-			got, want := readTopics(t, old, results...), readTopics(t, whole, results...)
-			for _, topic := range results {
-				if g, w := sortedLines(got[topic]), sortedLines(want[topic]); !slices.Equal(g, w) {
-					t.Errorf("%s: %d rows, %d by one program, or others:\n%s\nwant\n%s", topic, len(g), len(w), got[topic], want[topic])
+			want := readTopics(t, whole, results...)
+			for _, dir := range dirs {
+				got := readTopics(t, dir, results...)
+				for _, topic := range results {
+					if g, w := sortedLines(got[topic]), sortedLines(want[topic]); !slices.Equal(g, w) {
+						t.Errorf("%s: %d rows, %d by one program, or others:\n%s\nwant\n%s", topic, len(g), len(w), got[topic], want[topic])
+					}
 				}
 			}
 			if n := strings.Count(want["hopping"], "\n"); n < 30 || want["daily"] == "" {
@@ -91,6 +103,15 @@ func goOn(t *testing.T, pipeline, dir string, rows []string, total int) {
 	addr := ownAddress(t)
 	b := start(t, "run", pipeline, "--data", dir, "--listen", addr, "--admin-listen", "none")
 	b.until(t, "running released")
+	feedClicks(t, b, addr, rows, total)
+	if status := b.stop(t); status != 0 {
+		t.Fatalf("it ended with status %d:\n%s", status, b.stderr.String())
+	}
+}
+
+// feedClicks produces rows, and waits until the pipeline has committed a total.
+func feedClicks(t *testing.T, b *background, addr string, rows []string, total int) {
+	t.Helper()
 	millrace(t, strings.Join(rows, ""), "produce", "clicks", "--brokers", addr).want(t, 0)
 	conn, err := client.Connect(t.Context(), client.ConnectOptions{ClientID: "releases-test", Seeds: []string{addr}})
 	if err != nil {
@@ -102,9 +123,6 @@ func goOn(t *testing.T, pipeline, dir string, rows []string, total int) {
 		if time.Now().After(deadline) {
 			t.Fatalf("the pipeline does not get to the end:\n%s", b.stderr.String())
 		}
-	}
-	if status := b.stop(t); status != 0 {
-		t.Fatalf("it ended with status %d:\n%s", status, b.stderr.String())
 	}
 }
 

@@ -39,7 +39,7 @@ func (d *drawer) drawBudgets() {
 		return
 	}
 	small := func() event {
-		return budget{pick[int64](d, 0, 0, 0, 4<<10, 64<<10), pick[int64](d, 300, 64<<20), pick(d, time.Second, 2*time.Second, time.Hour)}
+		return budget{pick[int64](d, 0, 0, 0, 16<<10, 64<<10), pick[int64](d, 300, 64<<20), pick(d, time.Second, 2*time.Second, time.Hour)}
 	}
 	for range d.IntN(4) {
 		d.history = slices.Insert(d.history, 1+d.IntN(len(d.history)), pick[event](d, small(), budget{256 << 20, 64 << 20, 2 * time.Second}))
