@@ -28,8 +28,12 @@ type pendingCommit struct {
 func (s *Shard) CommitIfNeeded(ctx context.Context, acks *dataflow.Acks) error {
 	s.publishWatermark(acks)
 	corrected, err := s.recordLedgers(ctx)
-	if err != nil || !corrected && !s.needsCommit(acks) {
+	if err != nil {
 		return err
+	}
+	if !corrected && !s.needsCommit(acks) {
+		s.commitLedgers() // they may have been written without a change
+		return nil
 	}
 	if err := s.commit(ctx, acks); err != nil {
 		return err
