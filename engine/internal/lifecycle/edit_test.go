@@ -48,7 +48,9 @@ func (e edit) play(w *world) {
 			violated("a remedy does not work", "with %+v, %s is still refused: %s", w.policy, refused[0].Operator, refused[0].Why())
 		}
 		w.expectRefusal(refused)
-		if slices.ContainsFunc(refused, func(s engine.OperatorState) bool { return strings.HasPrefix(s.Remedy, "first run the previous version") }) {
+		if slices.ContainsFunc(refused, func(s engine.OperatorState) bool {
+			return strings.HasPrefix(s.Remedy, "first run the previous version")
+		}) {
 			w.withOldFile(w.catchUp) // a window was closing in steps
 			w.behind = true
 			continue

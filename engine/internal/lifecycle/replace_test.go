@@ -65,10 +65,16 @@ func (wake) play(w *world) {
 	}
 }
 
-// allMessages returns the sorted messages of each sink.
+// allMessages returns the sorted messages of each sink. A woken worker may find the pipeline free, and
+// repeat its closing. In steps, that takes a table's rows through their earlier values again, so under a
+// budget only the last ones count.
 func (w *world) allMessages() map[string][]string {
-	all := map[string][]string{}
+	all, m := map[string][]string{}, w.model(w.played)
 	for _, s := range w.current().sinks {
+		if m[w.pipeline.sink(s.name).from].table && w.budget != nil && !w.current().follows() {
+			all[s.name] = w.results(m)[s.name].minus(nil)
+			continue
+		}
 		all[s.name] = nil
 		for _, m := range s.messages(w) {
 			all[s.name] = append(all[s.name], m.key+" "+strings.TrimSpace(string(m.value)))
