@@ -6,19 +6,16 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-const (
-	minBlockCache = 8 << 20
-	// memTableRoom is more than the memtables of all stores take.
-	memTableRoom = 1<<31 - 1
-)
+const minBlockCache = 8 << 20
 
 // blockCache is the Pebble cache that the stores of a budget share. Pebble takes each store's memtables
 // out of it, which would leave nothing for the filters. A cache cannot grow when a store joins, so it is
-// created with room for any number, and what no store needs is kept reserved.
+// created with room for many, and what no store needs is kept reserved.
 type blockCache struct {
 	mu sync.Mutex
 	// The rest is guarded by mu.
 	cache     *pebble.Cache
+	room      int64 // for memtables
 	memTables int64 // the bytes allowed for those of the open stores
 	unreserve func()
 }
@@ -32,7 +29,8 @@ func (c *blockCache) open(limit int64, memTable uint64) *pebble.Cache {
 		if limit < unlimited {
 			size = max(size, limit/4)
 		}
-		c.cache, c.unreserve = pebble.NewCache(size+memTableRoom), func() {}
+		c.room = size + 64<<20 // much more would make Pebble split the cache into shards that no filter fits in
+		c.cache, c.unreserve = pebble.NewCache(size+c.room), func() {}
 	}
 	c.allow(int64(memTable))
 	return c.cache
@@ -51,5 +49,5 @@ func (c *blockCache) close(memTable uint64) {
 func (c *blockCache) allow(memTable int64) {
 	c.memTables += (maxMemTables - 1) * memTable
 	c.unreserve()
-	c.unreserve = c.cache.Reserve(int(max(memTableRoom-c.memTables, 0)))
+	c.unreserve = c.cache.Reserve(int(max(c.room-c.memTables, 0)))
 }

@@ -17,6 +17,9 @@ const highWater, lowWater = 0.8, 0.6
 // a task must find room, however small the budget is.
 const overdraft = 64 << 20
 
+// leastResident leaves room for the store's own resident tables.
+const leastResident = 1 << 20
+
 // unlimited is the budget of stores and pages that have none.
 const unlimited = math.MaxInt64 / 4
 
@@ -126,7 +129,7 @@ func (b *Budget) fairLevel() int64 {
 // check returns an error if memory of a kind may not grow to what it is.
 func (b *Budget) check(operator string, h holding) error {
 	switch used, limit := b.MemoryBytes(); {
-	case h == resident && limit > 0 && b.used[resident].Load() > limit:
+	case h == resident && limit > 0 && b.used[resident].Load() > max(limit, leastResident):
 		return b.exceeded(operator, "the tables of custom operators, which cannot spill, take", b.used[resident].Load(), limit, "open them with View.Paged")
 	case used > 2*limit+overdraft:
 		return b.exceeded(operator, "what one epoch needs at once, which cannot spill, takes", used, 2*limit+overdraft, "let one row or window change fewer others")

@@ -31,6 +31,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/internal/vfs/pebblefs"
@@ -165,7 +166,9 @@ func (s *Store) databaseOptions() *pebble.Options {
 	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
 	o.Experimental.ReadSamplingMultiplier = -1                         // random reads would trigger compactions without end
 	o.Experimental.EnableColumnarBlocks = func() bool { return false } // blocks of rows are cheaper to write and to open
-	o.L0CompactionThreshold = 8                                        // four evictions are merged at once
+	o.Local.ReadaheadConfig = objstorageprovider.NewReadaheadConfig()
+	o.Local.ReadaheadConfig.Set(objstorageprovider.FadviseSequential, objstorageprovider.NoReadahead) // sorted seeks look like a scan
+	o.L0CompactionThreshold = 8                                                                       // four evictions are merged at once
 	return o
 }
 

@@ -54,7 +54,7 @@ func (j *stateJob) run(ctx context.Context, script func(*stateJob, context.Conte
 	}
 	j.job = j.lab.newJob(j.work.name, j.broker.addr)
 	defer func() { err = errors.Join(err, j.broker.deleteTopics(ctx, j.job), os.RemoveAll(j.dir)) }()
-	budget := stateMiB
+	budget := max(stateMiB, 8*j.lab.keys>>20) // the manual asks for eight bytes a key
 	if j.side == inMemory {
 		budget = 64 << 10
 	}

@@ -10,13 +10,9 @@ import (
 	"time"
 )
 
-const (
-	// heapAllowance is what the Go runtime may take beyond 1.5 times the state budget. The rest of
-	// the 128 MiB in docs/guide/state.md is for the program's code, and for overshooting the soft limit.
-	heapAllowance = 56 << 20
-	// logAllowance is the room of a log in the same process, for its buffers and for compaction.
-	logAllowance = 64 << 20
-)
+// heapAllowance is what the Go runtime may take beyond 1.5 times the state budget. The rest of
+// the 128 MiB in docs/guide/state.md is for the program's code, and for overshooting the soft limit.
+const heapAllowance = 56 << 20
 
 // heapTarget is the soft memory limit for the pipelines that run in this process.
 var heapTarget struct {
@@ -37,25 +33,25 @@ var userLimitsHeap = sync.OnceValue(func() bool {
 
 // limitHeap makes the collector keep the process near a pipeline's state budget until stop is
 // called. Left alone, it lets the heap grow to twice what is live.
-func limitHeap(stateBytes int64, withLog bool) (stop func()) {
+func limitHeap(stateBytes int64) (stop func()) {
 	if userLimitsHeap() {
 		return func() {}
 	}
 	stateBytes = min(stateBytes, 1<<50) // against overflow
-	adjustHeapLimit(stateBytes, withLog)
-	stopAdjusting := every(200*time.Millisecond, func() { adjustHeapLimit(0, withLog) })
+	adjustHeapLimit(stateBytes)
+	stopAdjusting := every(200*time.Millisecond, func() { adjustHeapLimit(0) })
 	return func() {
 		stopAdjusting()
-		adjustHeapLimit(-stateBytes, withLog)
+		adjustHeapLimit(-stateBytes)
 	}
 }
 
 // adjustHeapLimit adds to the state budget of the process and sets the collector's limit.
-func adjustHeapLimit(stateBytes int64, withLog bool) {
+func adjustHeapLimit(stateBytes int64) {
 	heapTarget.Lock()
 	defer heapTarget.Unlock()
 	heapTarget.stateBytes += stateBytes
-	debug.SetMemoryLimit(heapLimit(heapTarget.stateBytes, withLog, uncollectableBytes()))
+	debug.SetMemoryLimit(heapLimit(heapTarget.stateBytes, uncollectableBytes()))
 }
 
 // uncollectableBytes returns what counts against the limit and no collection can free: the live heap,
@@ -72,16 +68,13 @@ func uncollectableBytes() int64 {
 
 // heapLimit stays above what cannot be collected, which an epoch or the built-in log's clients can
 // raise at will. The collector would otherwise run without pause.
-func heapLimit(stateBytes int64, withLog bool, uncollectable int64) int64 {
+func heapLimit(stateBytes int64, uncollectable int64) int64 {
 	if stateBytes == 0 {
 		return math.MaxInt64
 	}
 	limit := stateBytes + stateBytes/2 + heapAllowance
 	if usesCgo() {
 		limit -= stateBytes / 4 // the block cache
-	}
-	if withLog {
-		limit += logAllowance
 	}
 	return max(limit, uncollectable+uncollectable/8+32<<20)
 }

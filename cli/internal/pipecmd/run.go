@@ -172,7 +172,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	if err != nil {
 		return err
 	}
-	defer limitHeap(g.Options.StateMemory, r.flags.remote.Brokers == "")()
+	defer limitHeap(g.Options.StateMemory)()
 	began := time.Now()
 	ended := r.admin.Show(g, p)
 	announced := r.announce(g, p)
