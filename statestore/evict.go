@@ -99,10 +99,9 @@ func (t *Table) worthEvicting(age uint32) bool {
 	return false
 }
 
-// shrink keeps the rows below an age in new memory, since slabs cannot shrink. No row may be dirty.
+// shrink keeps the rows below an age, and moves them to the front. No row may be dirty.
 func (t *Table) shrink(age uint32) {
-	task, old := t.family.view.task, *t
-	kept := 0
+	task, kept := t.family.view.task, 0
 	var least []uint64 // of the evicted rows
 	for id := range t.next {
 		switch row := t.row(id); {
@@ -113,50 +112,46 @@ func (t *Table) shrink(age uint32) {
 			least = row
 		}
 	}
-	*t = Table{family: t.family, ns: t.ns, width: t.width, onDisk: t.onDisk, size: t.size, spill: t.spill, filter: t.filter}
 	if least != nil {
-		t.reserveFilter(old.live - kept)
-		t.spill.add(old.live-kept, old.appendKey(nil, least))
-		task.evicted += int64(old.live - kept)
+		t.reserveFilter(t.live - kept)
+		t.spill.add(t.live-kept, t.appendKey(nil, least))
+		task.evicted += int64(t.live - kept)
 	}
 	t.family.evictions++
-	if kept > 0 {
-		t.rows = make([]uint64, (kept+kept/4)*int(t.width))
-		t.idx.reserve(kept)
-	}
-	t.moveRows(&old, age)
-	t.arena.commit()
+	t.keepYounger(age, kept)
+	t.free, t.undo, t.order = nil, nil, nil
+	t.compact()
 	_ = t.account() // only growth can fail, and the next write will
 	t.prune()
 }
 
-// moveRows fills an empty table, which has room, with another's rows below an age. The rest go to the filter.
-func (t *Table) moveRows(from *Table, age uint32) {
+// keepYounger leaves the n rows below an age in the table, and adds the others to its filter.
+//
+// A table that keeps a good part of its rows will soon be as large again. It keeps its memory too, and
+// is charged for the spare rows as it uses them. A copy would need as much again, and make garbage.
+func (t *Table) keepYounger(age uint32, n int) {
+	from, rows, words := t.rows, t.next, (n+n/4)*int(t.width)
+	if words <= cap(from) && 3*words > cap(from) && n < t.idx.limit {
+		t.rows = from[:words]
+		t.idx.clear()
+	} else if t.rows, t.idx = make([]uint64, words), (index{}); n > 0 {
+		t.idx.reserve(n)
+	}
+	t.next, t.live = 0, n
 	var buf [inlineKey]byte
-	for id := range from.next {
-		was := from.row(id)
-		if was[rowMeta]&flagLive == 0 {
+	for id := range rows {
+		row := from[id*t.width:][:t.width]
+		if row[rowMeta]&flagLive == 0 {
 			continue
 		}
-		key := from.keyBytes(was, &buf)
-		if t.family.view.task.age(was) >= age {
-			t.filter.add(xxh3.Hash(key))
+		hash := xxh3.Hash(t.keyBytes(row, &buf))
+		if t.family.view.task.age(row) >= age {
+			t.filter.add(hash)
 			continue
 		}
-		row := t.row(t.next)
-		copy(row, was)
-		if len(key) > inlineKey {
-			row[rowKey1] = t.arena.add(key)
-		}
-		blobs := t.blobWords(row)
-		for i, ref := range blobs {
-			if ref != 0 {
-				blobs[i] = t.arena.add(from.arena.whole(ref))
-			}
-		}
-		t.idx.add(uint32(xxh3.Hash(key)), t.next)
+		copy(t.row(t.next), row)
+		t.idx.add(uint32(hash), t.next)
 		t.next++
-		t.live++
 	}
 }
 

@@ -24,11 +24,20 @@ func (t *Table) alloc() (id uint32, err error) {
 		return 0, fmt.Errorf("operator %s: %w: more keys in one window than one task can address; raise parallelism", t.family.view.operator, ErrMemory)
 	}
 	if end > uint64(len(t.rows)) {
-		t.rows = t.grow(t.rows, int(t.width), 8)
+		t.growRows()
 	}
 	id = t.next
 	t.next++
 	return id, nil
+}
+
+// growRows makes room for more rows. It first uses what an eviction has left spare, a little at a time.
+func (t *Table) growRows() {
+	if words := len(t.rows) + int(t.width)*(1+int(t.next)/16); words <= cap(t.rows) {
+		t.rows = t.rows[:words]
+		return
+	}
+	t.rows = t.grow(t.rows, int(t.width), 8)
 }
 
 // grow returns a larger copy of a slab of records that have width words each. It doubles the slab

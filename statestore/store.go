@@ -42,7 +42,7 @@ const (
 	databaseDir    = "db"
 	memTableSize   = 8 << 20
 	maxMemTables   = 4  // beyond this, writes stall
-	maxSublevels   = 12 // of level 0; each adds to every read
+	maxSublevels   = 24 // of level 0; each adds to every read
 	compactionPoll = 5 * time.Millisecond
 	// formatVersion pins Pebble's file format, so that a library upgrade does not make a
 	// directory unreadable for the previous release.
@@ -168,7 +168,7 @@ func (s *Store) databaseOptions() *pebble.Options {
 	o.Experimental.EnableColumnarBlocks = func() bool { return false } // blocks of rows are cheaper to write and to open
 	o.Local.ReadaheadConfig = objstorageprovider.NewReadaheadConfig()
 	o.Local.ReadaheadConfig.Set(objstorageprovider.FadviseSequential, objstorageprovider.NoReadahead) // sorted seeks look like a scan
-	o.L0CompactionThreshold = 8                                                                       // four evictions are merged at once
+	o.L0CompactionThreshold, o.LBaseMaxBytes = 16, 1<<30                                              // each eviction overlaps all others, so eight are merged at once
 	return o
 }
 

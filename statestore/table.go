@@ -257,7 +257,7 @@ func (t *Table) Partition(s Slot) int32 { return rowPartition(t.rows[s-rowHeader
 
 // account charges the change in the table's size to the budget.
 func (t *Table) account() error {
-	size := 8*int64(cap(t.rows)+cap(t.undo)+cap(t.idx.entries)) + 4*int64(cap(t.free)) + int64(t.arena.size)
+	size := 8*int64(len(t.rows)+cap(t.undo)+cap(t.idx.entries)) + 4*int64(cap(t.free)) + int64(t.arena.size)
 	delta := size - t.size
 	if delta == 0 {
 		return nil

@@ -254,6 +254,7 @@ func (ts *Tables) recycle(t *Table) {
 	t.dropFilter()
 	// Clearing a large index for a few keys would slow all windows that follow a burst.
 	worthKeeping := t.size <= smallTable || ts.large < maxLargeSpare && t.idx.limit <= 64*int(t.next)
+	worthKeeping = worthKeeping && len(t.rows) == cap(t.rows) // the budget does not know the rest
 	if len(ts.spare) < maxSpare && worthKeeping {
 		t.idx.clear()
 		spare := &Table{family: ts, rows: t.rows, free: t.free[:0], idx: t.idx, undo: t.undo[:0], arena: t.arena.emptied(), size: t.size}
