@@ -76,7 +76,7 @@ func (l *lab) close() {
 func (l *lab) newJob(work, brokers string) job {
 	l.jobs++
 	id := fmt.Sprint("job", l.jobs)
-	return job{id, work, filepath.Join(l.dir, id), brokers, l.commit}
+	return job{id, work, filepath.Join(l.dir, id), brokers, l.commit, "none"}
 }
 
 // engine returns a side's process, and whether it has only just started.

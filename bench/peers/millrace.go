@@ -42,7 +42,10 @@ func serve(role string) error {
 			if role == "node" { // like Apache Kafka, it acknowledges before it syncs
 				args = []string{"server", "--listen", brokers, "--sync", "os"}
 			}
-			stop = background(append(args, "--data", filepath.Join(dir, "data"), "--admin-listen", "none"))
+			if w[6] != "none" {
+				args = append(args, "--admin-token-file", filepath.Join(dir, "token"))
+			}
+			stop = background(append(args, "--data", filepath.Join(dir, "data"), "--admin-listen", w[6]))
 		case "measure":
 			if err := profile(work + strings.Join(w[1:], "")); err != nil {
 				return err

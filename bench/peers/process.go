@@ -16,7 +16,7 @@ import (
 // A process is a side that runs. It outlives its jobs, so that a JVM keeps its compiled code.
 // It reads a command per line, with tabs between the words:
 //
-//	start ID WORK DIR BROKERS COMMIT_MS    start a job
+//	start ID WORK DIR BROKERS COMMIT_MS CONSOLE    start a job
 //	time                                   do nothing
 //	measure [SUFFIX]                       the same; what is measured and profiled begins
 //	stop                                   stop the job
@@ -36,6 +36,7 @@ type process struct {
 type job struct {
 	id, work, dir, brokers string
 	commit                 time.Duration
+	console                string // the address of Millrace's, or none
 }
 
 func startProcess(side string, cmd *exec.Cmd, dir string) (*process, error) {
@@ -58,7 +59,7 @@ func startProcess(side string, cmd *exec.Cmd, dir string) (*process, error) {
 }
 
 func (p *process) start(ctx context.Context, j job) (time.Duration, error) {
-	return p.ask(ctx, "start", j.id, j.work, j.dir, j.brokers, fmt.Sprint(j.commit.Milliseconds()))
+	return p.ask(ctx, "start", j.id, j.work, j.dir, j.brokers, fmt.Sprint(j.commit.Milliseconds()), j.console)
 }
 
 // ask sends a command and returns the processor time so far. After an error the process has ended.

@@ -58,11 +58,13 @@ func (j *stateJob) run(ctx context.Context, script func(*stateJob, context.Conte
 	if j.side == inMemory {
 		budget = 64 << 10
 	}
-	if err := j.prepare(ctx, budget); err != nil {
+	addrs, err := freeAddresses()
+	j.console = addrs[0]
+	if err := cmp.Or(err, j.prepare(ctx, budget), writeFiles(j.dir, map[string][]byte{"token": []byte(consoleToken)})); err != nil {
 		return err
 	}
 	defer j.kill()
-	if err := cmp.Or(j.start(ctx), ctx.Err()); err != nil {
+	if err := j.start(ctx); err != nil {
 		return err
 	}
 	if err := script(j, ctx); err != nil {
@@ -155,7 +157,9 @@ func (j *stateJob) spill(ctx context.Context) error {
 	}{
 		{"every key is new", keys - keys/2, func() (time.Duration, error) { return j.fill(ctx, keys/2, keys) }},
 		{"every row is cold", keys / 4, func() (time.Duration, error) { return j.fill(ctx, 0, keys/4) }},
-		{"", 0, func() (time.Duration, error) { return j.bid(ctx, j.crowd.mostlyHot(keys/10), nil) }},
+		{"", 0, func() (time.Duration, error) {
+			return j.bid(ctx, j.crowd.mostlyHot(keys/10), func() error { return j.lookUp(ctx) })
+		}},
 		{"one row in ten is cold", keys, func() (time.Duration, error) { return j.bid(ctx, j.crowd.mostlyHot(keys), nil) }},
 		{"", 0, func() (time.Duration, error) { return 0, j.restarts(ctx) }},
 		{"closing the window, per key", keys, func() (time.Duration, error) { return j.closeWindow(ctx, nil) }},
