@@ -95,7 +95,7 @@ var ErrDamaged = errors.New("a checkpoint is damaged")
 
 // corrupted stops the store. Close then sets the database aside.
 func (h *health) corrupted(info pebble.DataCorruptionInfo) {
-	err := h.fail(fmt.Errorf("%w (%s); the next start restores the state from the changelog", ErrDamaged, info.Path))
+	err := h.fail(fmt.Errorf("%w (%s); it is set aside, and the state is restored from the changelog", ErrDamaged, info.Path))
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.notify(err)

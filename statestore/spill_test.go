@@ -268,3 +268,21 @@ func TestFullDiskStopsEviction(t *testing.T) {
 		t.Errorf("a committed key is %q, %v", value, err)
 	}
 }
+
+// TestNeighboringFilesDoNotStall: eviction waited forever for a compaction that Pebble saw no need for.
+func TestNeighboringFilesDoNotStall(t *testing.T) {
+	s := openWithin(t, vfstest.NewMem(), NewBudget(0))
+	defer s.Close()
+	task := restoreTask(t, s, []int32{0}, &changelog{})
+	for i := range byte(40) {
+		must(t, task.View("a").Put(0, 0, []byte{i}, []byte{i}), task.View("a").Put(0, 0, []byte{i + 1}, []byte{i}))
+		task.Commit()
+		must(t, task.Evict(), s.Flush())
+		if m := s.db.Metrics(); s.stalled() && m.Compact.NumInProgress == 0 {
+			t.Fatalf("the store is stalled at %d sublevels, and nothing runs", m.Levels[0].Sublevels)
+		}
+	}
+	if n := s.db.Metrics().Levels[0].Sublevels; n < 30 {
+		t.Errorf("the files make only %d sublevels", n)
+	}
+}

@@ -42,7 +42,6 @@ const (
 	databaseDir    = "db"
 	memTableSize   = 8 << 20
 	maxMemTables   = 4  // beyond this, writes stall
-	maxSublevels   = 24 // of level 0; each adds to every read
 	compactionPoll = 5 * time.Millisecond
 	// formatVersion pins Pebble's file format, so that a library upgrade does not make a
 	// directory unreadable for the previous release.
@@ -226,14 +225,20 @@ func (s *Store) Flush() error {
 // task forever if the disk fails. One memtable is left for slices that other tasks are writing.
 func (s *Store) stalled() bool {
 	m := s.db.Metrics()
-	return m.MemTable.Size >= (maxMemTables-1)*s.memTable || m.Levels[0].Sublevels >= maxSublevels
+	return m.MemTable.Size >= (maxMemTables-1)*s.memTable || compactionIsBehind(m)
+}
+
+// compactionIsBehind reports whether level 0 has twice what starts a compaction, on top of a running one. Its
+// sublevels do not tell: files that overlap only their neighbors make many, and Pebble leaves those alone.
+func compactionIsBehind(m *pebble.Metrics) bool {
+	return m.Levels[0].FillFactor >= 2 && m.Compact.NumInProgress > 0
 }
 
 // awaitRoom waits until Pebble has caught up, or fails to.
 func (s *Store) awaitRoom() error {
 	for s.stalled() {
 		failure := s.health.watch()
-		if s.db.Metrics().Levels[0].Sublevels < maxSublevels {
+		if !compactionIsBehind(s.db.Metrics()) {
 			if err := s.Flush(); err != nil {
 				return err
 			}

@@ -154,7 +154,7 @@ var (
 	lagRows       = ofNode(gauge, "lag_rows", "Records in a source's topic that the pipeline has not committed.")
 	lagTime       = ofNode(gauge, "lag_seconds", "About how long the oldest uncommitted record of a source's topic has waited.")
 	stateBytes    = ofNode(gauge, "state_bytes", "Memory used by a keyed operator's state. It is a cache, so a sum near state_memory is normal.")
-	stateKeys     = ofNode(gauge, "state_keys", "Keys in a keyed operator's state, counted once per window. An estimate if some are only on disk.")
+	stateKeys     = ofNode(gauge, "state_keys", "Keys in a keyed operator's state, counted once per window, with the values that it keeps beside them, as for count_distinct. An estimate if some are only on disk.")
 
 	stateDiskBytes  = ofNode(gauge, "state_disk_bytes", "Size of the files that hold a keyed operator's state, including checkpoints of keys that are also in memory.")
 	stateKeysOnDisk = ofNode(gauge, "state_keys_on_disk", "The part of state_keys that is not in memory; an estimate.")
