@@ -111,7 +111,7 @@ func writeFiles(dir string, contents map[string][]byte) error {
 		return err
 	}
 	for name, text := range contents {
-		if err := os.WriteFile(filepath.Join(dir, name), text, 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
 			return err
 		}
 	}
