@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 )
 
-// Eviction begins above highWater and aims at lowWater, both fractions of the budget.
+// Eviction begins above highWater and aims at lowWater, both fractions of Budget.tableBytes.
 const highWater, lowWater = 0.8, 0.6
 
 // overdraft is what an epoch may use beyond twice the budget. Rows that are already on their way to
@@ -42,13 +42,14 @@ func (u *usage) total() int64  { return u[cached].Load() + u[filters].Load() + u
 
 // Budget is the memory of one or more stores together. Tables charge what they allocate when they
 // grow, undo lists and indexes included. The stores also share a block cache of a quarter of its
-// size, which comes on top. It may be used concurrently.
+// size, which is part of it once they read from disk. It may be used concurrently.
 //
 // A budget of 0 is for tests. It evicts everything after each epoch, and makes every step small.
 type Budget struct {
 	limit     atomic.Int64
 	used      usage
 	operators atomic.Int64 // len(shares)
+	reading   atomic.Bool  // the block cache is in use
 	round     atomic.Int64 // counts the times that tasks were asked to evict
 	blocks    blockCache
 
@@ -71,6 +72,15 @@ func (b *Budget) SetLimit(bytes int64) { b.limit.Store(min(bytes, unlimited)) }
 
 // MemoryBytes returns the memory that all stores use, and the limit.
 func (b *Budget) MemoryBytes() (used, limit int64) { return b.used.total(), b.limit.Load() }
+
+// tableBytes returns the part of the budget that the block cache leaves.
+func (b *Budget) tableBytes() float64 {
+	limit := b.limit.Load()
+	if b.reading.Load() {
+		limit -= limit / 4
+	}
+	return float64(limit)
+}
 
 func (b *Budget) share(operator string) *usage {
 	b.mu.Lock()
@@ -111,7 +121,7 @@ func (b *Budget) evictionLevel(t *Task) (keep int64, due bool) {
 // water mark. Small tasks thus stay in memory.
 func (b *Budget) fairLevel() int64 {
 	limit := b.limit.Load()
-	room := max(int64(lowWater*float64(limit))-b.used.pinned()-b.used[filters].Load(), limit/8)
+	room := max(int64(lowWater*b.tableBytes())-b.used.pinned()-b.used[filters].Load(), limit/8)
 	var sizes []int64
 	for t := range b.tasks {
 		sizes = append(sizes, t.used[cached].Load())
@@ -175,8 +185,7 @@ func (v *View) unchargeAll() {
 // OverBudget reports whether the memory budget is nearly exhausted. The caller should end the epoch,
 // which frees undo lists and closed windows, and call Evict.
 func (t *Task) OverBudget() bool {
-	used, limit := t.budget.MemoryBytes()
-	return float64(used) > highWater*float64(limit)
+	return float64(t.budget.used.total()) > highWater*t.budget.tableBytes()
 }
 
 // Pressed reports whether the operator should free what it holds through Charge and Scratch: memory

@@ -28,7 +28,6 @@ type checkpoint struct {
 	tables    []*Table
 	rest      []Slot // of tables[0], sorted, still to be written
 	started   bool   // rest is filled
-	sorter    Sorter
 	key       []byte
 	value     []byte
 }
@@ -171,7 +170,7 @@ func (c *checkpoint) writeTable(t *Table, batch *pebble.Batch, maxBytes int) (fi
 		return true, nil // dropped since
 	}
 	if !c.started && t.dirty > 0 {
-		c.rest, c.started = c.sorter.sortDirty(t), true
+		c.rest, c.started = sortDirty(t), true
 	}
 	for len(c.rest) > 0 {
 		if len(c.rest)%PrefetchRows == 0 {

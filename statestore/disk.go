@@ -80,6 +80,7 @@ func (t *Table) get(partition int32, key []byte) (value []byte, err error) {
 		return nil, nil
 	}
 	if d.iter == nil {
+		task.budget.reading.Store(true)
 		// Most keys that are not in memory are new, and only the last level's filters can say so.
 		if d.iter, err = task.store.db.NewIter(&pebble.IterOptions{UseL6Filters: true}); err != nil {
 			return nil, task.failRead(err)

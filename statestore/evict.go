@@ -131,7 +131,7 @@ func (t *Table) shrink(age uint32) {
 // is charged for the spare rows as it uses them. A copy would need as much again, and make garbage.
 func (t *Table) keepYounger(age uint32, n int) {
 	from, rows, words := t.rows, t.next, (n+n/4)*int(t.width)
-	if words <= cap(from) && 3*words > cap(from) && n < t.idx.limit {
+	if words <= cap(from) && 2*words > cap(from) && n < t.idx.limit {
 		t.rows = from[:words]
 		t.idx.clear()
 	} else if t.rows, t.idx = make([]uint64, words), (index{}); n > 0 {

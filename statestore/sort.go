@@ -33,11 +33,18 @@ func (s *Sorter) Sort(t *Table) []Slot {
 
 // sortDirty returns the slots of all dirty rows by (partition, key), as Pebble orders
 // them.
-func (s *Sorter) sortDirty(t *Table) []Slot { return s.result(t, s.sort(t, flagDirty, false)) }
+func sortDirty(t *Table) []Slot {
+	var s Sorter // its memory is outside the budget, and a checkpoint can last long
+	return s.result(t, s.sort(t, flagDirty, false))
+}
 
 // sort returns refs of the rows that have a flag, by (key, partition) or by (partition, key).
 func (s *Sorter) sort(t *Table, flag uint64, keyFirst bool) []uint64 {
-	s.refs = slices.Grow(s.refs[:0], t.live)
+	n := t.live
+	if flag == flagDirty {
+		n = t.dirty
+	}
+	s.refs = slices.Grow(s.refs[:0], n)
 	for id := range t.next {
 		if meta := t.rows[id*t.width+rowMeta]; meta&flag != 0 {
 			s.refs = append(s.refs, uint64(rowPartition(meta))<<32|uint64(id))

@@ -52,7 +52,7 @@ func TestSortAgainstComparison(t *testing.T) {
 			t.Fatalf("by key:\n%#v\nwant\n%#v", got, want)
 		}
 		slices.SortStableFunc(want, func(a, b entry) int { return cmp.Compare(a.partition, b.partition) })
-		if got := entries(sorter.sortDirty(table)); !slices.Equal(got, want) {
+		if got := entries(sortDirty(table)); !slices.Equal(got, want) {
 			t.Fatalf("by partition:\n%#v\nwant\n%#v", got, want)
 		}
 		ts.Drop(0)

@@ -41,7 +41,7 @@ const (
 	lockFile       = "LOCK"
 	databaseDir    = "db"
 	memTableSize   = 8 << 20
-	maxMemTables   = 4  // beyond this, writes stall
+	maxMemTables   = 4 // beyond this, writes stall
 	compactionPoll = 5 * time.Millisecond
 	// formatVersion pins Pebble's file format, so that a library upgrade does not make a
 	// directory unreadable for the previous release.

@@ -41,7 +41,7 @@ type job struct {
 
 func startProcess(side string, cmd *exec.Cmd, dir string) (*process, error) {
 	logFile := filepath.Join(dir, side+".log")
-	log, err := os.Create(logFile)
+	log, err := os.OpenFile(logFile, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -39,7 +39,8 @@ func (s *Shard) openWriter(ctx context.Context) error {
 }
 
 func (s *Shard) newProducer(id string) writer {
-	o := client.ProducerOptions{Logger: s.Logger}
+	// The buffers come on top of the budget, so they follow its size.
+	o := client.ProducerOptions{Logger: s.Logger, BufferBytes: min(max(s.Plan.Graph.Options.StateMemory/16, 16<<20), 64<<20)}
 	if s.AtLeastOnce {
 		return &plainWriter{s.Client.NewProducer(o), s.Client, o}
 	}

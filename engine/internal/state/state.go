@@ -112,7 +112,7 @@ func (b *Backend) openStore(n *dsl.Node) error {
 
 // memTableBytes returns the size of a store's write buffers. It has up to four, on top of the budget.
 func (b *Backend) memTableBytes() uint64 {
-	return uint64(min(max(b.Plan.Graph.Options.StateMemory/16/int64(max(len(b.Plan.Stages), 1)), 1<<20), 8<<20))
+	return uint64(min(max(b.Plan.Graph.Options.StateMemory/64/int64(max(len(b.Plan.Stages), 1)), 1<<20), 8<<20))
 }
 
 // Close flushes the checkpoints and closes the stores. One that is damaged is set aside.

@@ -1,5 +1,6 @@
 SET 'state.backend.type' = 'rocksdb';
 SET 'state.backend.rocksdb.use-bloom-filter' = 'true';
+SET 'state.backend.rocksdb.memory.partitioned-index-filters' = 'true';
 SET 'execution.checkpointing.incremental' = 'true';
 SET 'taskmanager.memory.managed.consumer-weights' = 'OPERATOR:50,STATE_BACKEND:50';
 
