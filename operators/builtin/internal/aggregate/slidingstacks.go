@@ -29,6 +29,7 @@ type twoStacks struct {
 	scratch  *statestore.View
 	merged   *statestore.Tables // the tables below
 	suffix   suffix
+	before   int64            // the last pane before the first window; an emptied one can still be on disk
 	split    int64            // the last pane of the suffixes
 	reached  int64            // the last pane of the prefix
 	elements *slidingElements // nil if no function keeps elements
@@ -64,6 +65,9 @@ func (s *twoStacks) merge(label int64) (*statestore.Table, error) {
 		return s.merged.At(resultTable), nil
 	}
 	first := s.windows.First(label)
+	if s.reached == columnar.MinTime {
+		s.before = s.windows.Grid.Next(first, -1)
+	}
 	if first > s.split {
 		if err := s.flip(first, label); err != nil {
 			return nil, err
@@ -87,7 +91,7 @@ func (s *twoStacks) merge(label int64) (*statestore.Table, error) {
 	if s.elements == nil {
 		return result, nil
 	}
-	for _, pane := range s.labels(s.elements.entered, label) {
+	for _, pane := range s.labels(max(s.elements.entered, s.before), label) {
 		if err := cmp.Or(s.elements.move(s.panes, pane, 1), s.fits()); err != nil {
 			return nil, err
 		}
@@ -176,7 +180,7 @@ func (s *twoStacks) fits() error {
 
 // leave forgets a pane that is about to be dropped.
 func (s *twoStacks) leave(pane int64) error {
-	if s.elements == nil {
+	if s.elements == nil || pane <= s.before {
 		return nil
 	}
 	return s.elements.move(s.panes, pane, -1)
