@@ -300,7 +300,11 @@ func (h *trailHistory) evict(now int64) error {
 	}
 	upTo := now - h.window.Size
 	dropPanes(h.batches.tables, h.batches.length, upTo)
-	h.keyed.evict(upTo)
+	if h.keyed.evict(upTo); h.byKey {
+		if err := h.keyed.expiry.raise(paneOf(upTo, h.batches.length)); err != nil {
+			return err
+		}
+	}
 	return h.trail.evict(upTo)
 }
 

@@ -60,6 +60,32 @@ func TestTrailingAtAnyBudget(t *testing.T) {
 	}
 }
 
+// A file of older data, read by a later run, saw more of the earlier run's rows in its windows once
+// they had spilled: the layout by key keeps rows beyond their window for longer.
+func TestOlderDataAtAnyBudget(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	plan := windowPlan(t, operatortest.Config{"last": "8s"}, "on_close", operatortest.Map{{"n", "count()"}})
+	plain, short := newSteppedRun(t, plan, 1<<30), newSteppedRun(t, plan, 0)
+	for _, seconds := range [][2]int64{{0, 23}, {10, 14}, {9, 20}, {11, 13}, {3, 31}, {18, 26}} {
+		for second := seconds[0]; second < seconds[1]; second++ {
+			events := make([]event, 4)
+			for i := range events {
+				events[i] = event{page: rng.Int64N(2), at: second*1e6 + rng.Int64N(1e6)}
+			}
+			for _, r := range []*steppedRun{plain, short} {
+				if second == seconds[0] || rng.IntN(8) == 0 {
+					r.restart()
+				}
+				r.process(events)
+				r.advance((second + 1) * 1e6)
+			}
+		}
+	}
+	if !short.op.(*trailing).past.byKey || !slices.Equal(short.rows, plain.rows) {
+		t.Errorf("stored by key:\n%v\nin batches:\n%v", short.rows, plain.rows)
+	}
+}
+
 // TestTrailingMemoryStaysLevel keeps many times the budget in windows, and restarts on it.
 func TestTrailingMemoryStaysLevel(t *testing.T) {
 	const batch, rounds = 500, 3

@@ -23,7 +23,7 @@ import (
 //
 //	head   key                      -> the words below, rows
 //	chunk  key, headLast, its index -> rows
-//	rows   of each: length (uvarint), entry (see trailRecord)
+//	rows   of each: generation (uvarint, see trailExpiry), length (uvarint), entry (see trailRecord)
 //
 // For time windows, a namespace is a pane at least as long as the window: a window lies in two panes,
 // and idle keys expire with their pane. For count windows there is one namespace, and a key's obsolete
@@ -34,6 +34,7 @@ type trailKeyed struct {
 	window        window.Trailing
 	length        int64 // of a pane; 0 if the window is a number of rows
 	heads, chunks *statestore.Tables
+	expiry        trailExpiry
 
 	// The head between begin and end.
 	pane int64
@@ -69,8 +70,10 @@ func (k *trailKeyed) open(v *statestore.View, space uint8, w window.Trailing, un
 	if k.heads, err = v.Paged(space, statestore.Layout{Words: headWords + 1, Blobs: 1}); err != nil {
 		return err
 	}
-	k.chunks, err = v.Paged(space+1, trailLayout)
-	return err
+	if k.chunks, err = v.Paged(space+1, trailLayout); err != nil {
+		return err
+	}
+	return k.expiry.open(v)
 }
 
 // paneOf returns the namespace of a row's time or number.
@@ -92,19 +95,19 @@ func (k *trailKeyed) read(pane int64, head statestore.Slot, after, upTo int64, f
 	if k.last(pane, head) <= after {
 		return nil
 	}
+	heads := k.heads.At(pane)
 	decode := func(rows []byte) error {
 		for rows = k.copy(rows); len(rows) > 0; {
-			at, entry, rest, err := nextEntry(rows)
+			generation, at, entry, rest, err := nextEntry(rows)
 			if err != nil {
 				return err
 			}
-			if rows = rest; after < at && at <= upTo {
+			if rows = rest; after < at && at <= upTo && !k.expiry.expired(heads.Partition(head), generation, at) {
 				fn(at, entry)
 			}
 		}
 		return done()
 	}
-	heads := k.heads.At(pane)
 	if columnar.FromOrderedInt64(heads.Words()[head+headSealed]) > after {
 		c := &k.cursor
 		for c.Open(k.chunks.At(pane), k.span(heads, head, after, math.MaxInt64-1)); c.Next(); {
@@ -142,15 +145,16 @@ func (k *trailKeyed) span(heads *statestore.Table, head statestore.Slot, after, 
 }
 
 // nextEntry splits the first row off.
-func nextEntry(rows []byte) (at int64, entry, rest []byte, err error) {
+func nextEntry(rows []byte) (generation uint64, at int64, entry, rest []byte, err error) {
 	src := unpack.Reader{Src: rows}
+	generation = src.Uvarint()
 	entry = src.Bytes(src.Uvarint())
 	row := unpack.Reader{Src: entry}
 	at = row.Varint()
 	if err := cmp.Or(src.Err, row.Err); err != nil {
-		return 0, nil, nil, fmt.Errorf("trailing window state: %w", err)
+		return 0, 0, nil, nil, fmt.Errorf("trailing window state: %w", err)
 	}
-	return at, entry, src.Src, nil
+	return generation, at, entry, src.Src, nil
 }
 
 // begin selects a head, upserted in this epoch, for the calls of write up to end.
@@ -161,8 +165,14 @@ func (k *trailKeyed) begin(pane int64, head statestore.Slot) {
 
 // write is a trailWriter for rows of the selected head.
 func (k *trailKeyed) write(_ *columnar.Keys, _ int32, at int64, entry []byte) error {
-	last := &k.heads.At(k.pane).Words()[k.head+headLast]
+	heads := k.heads.At(k.pane)
+	generation, err := k.expiry.generationOf(heads.Partition(k.head), at)
+	if err != nil {
+		return err
+	}
+	last := &heads.Words()[k.head+headLast]
 	*last = max(*last, columnar.OrderedInt64(at))
+	k.rows = binary.AppendUvarint(k.rows, generation)
 	if k.rows = append(binary.AppendUvarint(k.rows, uint64(len(entry))), entry...); len(k.rows) < trailBatch {
 		return nil
 	}
@@ -187,7 +197,7 @@ func (k *trailKeyed) end() error {
 func (k *trailKeyed) trim(upTo int64) error {
 	rows := k.rows
 	for len(rows) > 0 {
-		at, _, rest, err := nextEntry(rows)
+		_, at, _, rest, err := nextEntry(rows)
 		if err != nil {
 			return err
 		}
