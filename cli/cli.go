@@ -20,10 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	// Register the built-in connectors and operators.
-	_ "github.com/millrace/millrace/connectors/file"
-	_ "github.com/millrace/millrace/connectors/generate"
-	_ "github.com/millrace/millrace/connectors/stdout"
-	_ "github.com/millrace/millrace/connectors/topic"
+	_ "github.com/millrace/millrace/connectors/builtin"
 	_ "github.com/millrace/millrace/operators/builtin"
 
 	"github.com/millrace/millrace/cli/internal/admincmd"

@@ -13,6 +13,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -21,7 +22,7 @@ import (
 // Errors that the engine branches on. Everything else stops the pipeline.
 var (
 	// ErrTransient: try again with backoff.
-	ErrTransient = errors.New("transient")
+	ErrTransient = codec.ErrTransient
 	// ErrOutOfRange: retention has deleted the data at the position.
 	ErrOutOfRange = errors.New("position out of range")
 	// ErrRecordRefused: the topic permanently rejects this record. A LogSink reports it as a row
@@ -32,6 +33,16 @@ var (
 	ErrNoReplay = errors.New("cannot be read again")
 )
 
+// SetupError is a fault on the other side that only a person can correct. It stops the run.
+type SetupError = codec.SetupError
+
+// Transient returns an error that reads like err, and is also ErrTransient.
+func Transient(err error) error { return transientError{err} }
+
+type transientError struct{ error }
+
+func (e transientError) Unwrap() []error { return []error{e.error, ErrTransient} }
+
 // ---- sources ----
 
 // SourceSpec declares a source verb. Package dsl handles the common keys format, schema and
@@ -41,14 +52,21 @@ type SourceSpec struct {
 	Summary string
 	Doc     string
 	Fields  []spec.Field
-	Formats []string // supported formats; nil if the source generates rows and has no `format`
-	Default string   // the default format
+	// The source reads the formats that are named in Formats or are of FormatKinds. With neither, it has
+	// no `format`.
+	Formats     []string
+	FormatKinds codec.Kind
+	Default     string // the default format
 	// Record lists the metadata available to the common key `record`, if any. The source supplies
 	// the parts named in Env.Record.
 	Record  []Part
 	Example string
 	// Plan validates the configuration without side effects. It reports faults as *spec.Error.
 	Plan func(SourceInput) (*SourcePlan, error)
+	// Describer, if set, lets `millrace create` write the source's declaration.
+	Describer *Describer
+	// Fallback lets a program's own source of the same name replace this one.
+	Fallback bool
 }
 
 // Part is a piece of record metadata, such as the key.
@@ -65,7 +83,7 @@ type Part struct {
 type SourceInput struct {
 	Name   string
 	Config spec.Config
-	Format Format           // the zero Format if Formats is nil
+	Format Format           // the zero Format if the source has none
 	Schema *columnar.Schema // the declared schema, or nil
 	// Table marks the rows as table changes. A delete has Batch.Back and needs only key columns.
 	Table bool
@@ -104,6 +122,18 @@ type SourcePlan struct {
 	// New creates the source. want lists the columns used downstream (nil: all); the source may
 	// skip decoding the others and leave them null.
 	New func(env Env, want []string) (Source, error)
+
+	// Guarantee is what the source promises about the other side's rows, and Condition what that rests
+	// on, if anything: "within the session's expiry".
+	Guarantee Guarantee
+	Condition string
+	// Check, if set, compares the declaration with the other side and changes nothing there. It returns
+	// ErrTransient in an outage, and otherwise a *SetupError for each fault, joined. `lint --connect` and
+	// every start call it. A start continues through an outage, so the source must also check when it connects.
+	Check func(ctx context.Context, env Env) error
+	// Cleanup, if set, removes what runs have left on the other side, and returns a sentence for each
+	// thing. Its Env has no Ownership.
+	Cleanup func(ctx context.Context, env Env) (removed []string, err error)
 }
 
 // Env is the runtime environment that a worker provides to a connector.
@@ -176,6 +206,18 @@ type Resumer interface {
 	// Resume is called before each Splits, with the last committed position of every split
 	// that the source ever had, by the split's ID.
 	Resume(committed map[string][]byte)
+}
+
+// Marker is a Source that remembers more than fits a position, such as the objects that it has read.
+type Marker interface {
+	// OpenMarked replaces Open. marks holds the split's Read.Marks as of pos, and belongs to the Reader.
+	OpenMarked(ctx context.Context, s Split, pos []byte, marks map[string][]byte) (Reader, error)
+}
+
+// Mark is an entry that is committed with a split's position.
+type Mark struct {
+	Key   string
+	Value []byte // nil deletes the entry; valid until the next Read
 }
 
 // LagReporter is a Source that can count the records that wait to be read.
@@ -272,6 +314,13 @@ type Read struct {
 	Record []arrow.Array
 	// Complete numbers the reading that these rows finish, or is 0. See SourcePlan.Whole.
 	Complete int64
+	// Marks are the entries that a Marker sets or deletes along with Next.
+	Marks []Mark
+	// Partial is set if Next lies within a transaction of the other side. The epoch then waits for the
+	// rest, as far as its limits allow.
+	Partial bool
+	// Truncated empties a table before the rows of this result.
+	Truncated bool
 	// AtEnd is set if the reader is known to have caught up. It drives idle detection.
 	AtEnd bool
 	// Loaded is set once the reader has passed all that the split held when it was opened; AtEnd
@@ -295,7 +344,7 @@ type DecodeError struct {
 
 // ---- sinks ----
 
-// Guarantee is what a sink promises under crashes.
+// Guarantee is what a connector promises under crashes.
 type Guarantee uint8
 
 // The guarantees, strongest first.
@@ -318,9 +367,12 @@ type SinkSpec struct {
 	Summary string
 	Doc     string
 	Fields  []spec.Field
-	Formats []string
-	Default string
-	Example string
+	// Formats, FormatKinds, Default and Fallback are as in SourceSpec.
+	Formats     []string
+	FormatKinds codec.Kind
+	Default     string
+	Fallback    bool
+	Example     string
 	// Tables is set if the sink applies upserts and deletes (rows with Batch.Back). Other sinks
 	// receive table changes with a leading column `change`: ChangeSet or ChangeDelete.
 	Tables bool
@@ -347,7 +399,7 @@ type SinkInput struct {
 	Groups []string
 }
 
-// SinkPlan is a validated sink. Exactly one of Log, Staged and AfterCommit is set.
+// SinkPlan is a validated sink. Exactly one of Log, Staged, AfterCommit and Outbox is set.
 type SinkPlan struct {
 	Guarantee Guarantee // with AfterCommit, the zero value means AtMostOnce
 	Topic     string    // of a log sink, for explain and for creating the topic
@@ -362,6 +414,12 @@ type SinkPlan struct {
 	Staged func(Env) (StagedSink, error)
 	// AfterCommit creates a sink that delivers rows once the epoch has committed.
 	AfterCommit func(Env) (AfterCommitSink, error)
+	// Outbox describes a sink that gets committed rows until it has delivered them.
+	Outbox *OutboxPlan
+
+	// Condition and Check are as in SourcePlan.
+	Condition string
+	Check     func(ctx context.Context, env Env) error
 }
 
 // StagedSink is a two-phase commit sink: rows become durable first, and visible after the epoch

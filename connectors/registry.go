@@ -5,6 +5,9 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/fallback"
 )
 
 // Registry is a set of connectors by verb. The zero value is empty and ready.
@@ -18,7 +21,8 @@ type Registry struct {
 // Default is the registry that RegisterSource and RegisterSink fill.
 var Default = &Registry{}
 
-// RegisterSource adds a source to Default. It panics on a nil Plan or an empty or duplicate name.
+// RegisterSource adds a source to Default. It panics on a nil Plan, or a name that is empty or taken
+// by a source that is no Fallback.
 func RegisterSource(s *SourceSpec) {
 	if err := Default.AddSource(s); err != nil {
 		panic(err)
@@ -39,7 +43,7 @@ func (r *Registry) AddSource(s *SourceSpec) error {
 	if r.sources == nil {
 		r.sources = map[string]*SourceSpec{}
 	}
-	return add(r.sources, s.Name, s, s.Plan != nil)
+	return add(r.sources, s.Name, s, s.Plan != nil, func(s *SourceSpec) bool { return s.Fallback })
 }
 
 // AddSink adds a sink.
@@ -49,17 +53,16 @@ func (r *Registry) AddSink(s *SinkSpec) error {
 	if r.sinks == nil {
 		r.sinks = map[string]*SinkSpec{}
 	}
-	return add(r.sinks, s.Name, s, s.Plan != nil)
+	return add(r.sinks, s.Name, s, s.Plan != nil, func(s *SinkSpec) bool { return s.Fallback })
 }
 
-func add[T any](to map[string]*T, name string, s *T, planned bool) error {
+func add[T any](to map[string]*T, name string, s *T, planned bool, isFallback func(*T) bool) error {
 	if name == "" || !planned {
 		return fmt.Errorf("connectors: a spec needs a Name and a Plan (name %q)", name)
 	}
-	if _, taken := to[name]; taken {
+	if !fallback.Add(to, name, s, isFallback) {
 		return fmt.Errorf("connectors: %q is registered twice", name)
 	}
-	to[name] = s
 	return nil
 }
 
@@ -91,6 +94,26 @@ func (r *Registry) Sinks() []*SinkSpec {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return sortedByName(r.sinks)
+}
+
+// FormatsAmong returns the names of the formats that the source reads.
+func (s *SourceSpec) FormatsAmong(all []*codec.Format) []string {
+	return formatNames(s.Formats, all, func(f *codec.Format) bool { return f.Reads(s.FormatKinds) })
+}
+
+// FormatsAmong returns the names of the formats that the sink writes.
+func (s *SinkSpec) FormatsAmong(all []*codec.Format) []string {
+	return formatNames(s.Formats, all, func(f *codec.Format) bool { return f.Writes(s.FormatKinds) })
+}
+
+func formatNames(named []string, all []*codec.Format, fits func(*codec.Format) bool) []string {
+	names := slices.Clone(named)
+	for _, f := range all {
+		if fits(f) && !slices.Contains(names, f.Name) {
+			names = append(names, f.Name)
+		}
+	}
+	return names
 }
 
 func sortedByName[T any](specs map[string]*T) []*T {

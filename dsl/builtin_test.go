@@ -8,10 +8,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	_ "github.com/millrace/millrace/connectors/file"
-	_ "github.com/millrace/millrace/connectors/generate"
-	_ "github.com/millrace/millrace/connectors/stdout"
-	_ "github.com/millrace/millrace/connectors/topic"
+	_ "github.com/millrace/millrace/connectors/builtin"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/operators"
 	_ "github.com/millrace/millrace/operators/builtin"

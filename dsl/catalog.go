@@ -58,7 +58,7 @@ func (c Catalog) verb(k Kind, name string) (verb, bool) {
 	switch k {
 	case Source:
 		if s, ok := c.Connectors.Source(name); ok {
-			return verb{s.Summary, s.Doc, s.Example, s.Fields, s.Formats, s.Default, s.Record}, true
+			return verb{s.Summary, s.Doc, s.Example, s.Fields, s.FormatsAmong(c.Formats), s.Default, s.Record}, true
 		}
 	case Operator:
 		if s, ok := c.Operators.Lookup(name); ok {
@@ -66,7 +66,7 @@ func (c Catalog) verb(k Kind, name string) (verb, bool) {
 		}
 	case Sink:
 		if s, ok := c.Connectors.Sink(name); ok {
-			return verb{s.Summary, s.Doc, s.Example, s.Fields, s.Formats, s.Default, nil}, true
+			return verb{s.Summary, s.Doc, s.Example, s.Fields, s.FormatsAmong(c.Formats), s.Default, nil}, true
 		}
 	}
 	return verb{}, false

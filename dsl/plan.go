@@ -172,7 +172,7 @@ func (r *reader) planSink(d *draft) {
 		}
 	}
 	p, err := s.Plan(connectors.SinkInput{Name: d.Name, Config: d.Config, Format: d.Format, Schema: m.schema, Key: d.Key, Table: m.table != nil, Groups: groups(d.Inputs[0])})
-	if err == nil && (p == nil || p.Log == nil && p.Staged == nil && p.AfterCommit == nil) {
+	if err == nil && (p == nil || p.Log == nil && p.Staged == nil && p.AfterCommit == nil && p.Outbox == nil) {
 		err = fmt.Errorf("the connector %s returned no plan", d.Verb)
 	}
 	if err != nil {

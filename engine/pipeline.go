@@ -57,6 +57,14 @@ type Options struct {
 	// TracerProvider, if not nil, receives spans for epochs and sampled records. Trace contexts
 	// reach the sinks without it.
 	TracerProvider trace.TracerProvider
+	// Services, if not nil, adds to the Env of every connector, for example a codec.Registry.
+	Services Services
+}
+
+// Services offers connectors what the whole worker shares.
+type Services interface {
+	// Extend returns env with more services; see connectors.Env.WithService.
+	Extend(env connectors.Env) connectors.Env
 }
 
 // DefaultSessionTimeout is the shortest session that brokers allow by default.
@@ -123,6 +131,9 @@ func (o *Options) newShard() *shard.Shard {
 			env := connectors.Env{Pipeline: g.Name, Node: n.Name, Dir: o.Dir, Stdout: o.Stdout, Logger: logger.With("node", n.Name), Endless: !g.Bounded()}
 			if n.Record != nil {
 				env = env.WithService(connectors.RecordParts(n.Record.Want))
+			}
+			if o.Services != nil {
+				env = o.Services.Extend(env)
 			}
 			return env.WithService(o.Cluster)
 		},

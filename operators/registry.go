@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/millrace/millrace/internal/fallback"
 )
 
 // Registry is a set of operators by name. The zero value is empty and ready to use, so
@@ -37,10 +39,9 @@ func (r *Registry) Add(s *Spec) error {
 	if r.byName == nil {
 		r.byName = map[string]*Spec{}
 	}
-	if _, taken := r.byName[s.Name]; taken {
+	if !fallback.Add(r.byName, s.Name, s, func(s *Spec) bool { return s.Fallback }) {
 		return fmt.Errorf("operators: %q is registered twice", s.Name)
 	}
-	r.byName[s.Name] = s
 	return nil
 }
 

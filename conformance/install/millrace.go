@@ -15,8 +15,12 @@ func init() {
 	os.Setenv("MILLRACE_PROFILE", "none")
 }
 
-// Millrace returns the path of the millrace program, built on the first call. Remove deletes it.
+// Millrace returns the path of the millrace program, built on the first call unless CONFORMANCE_MILLRACE
+// names one. Remove deletes what was built.
 var Millrace = sync.OnceValues(func() (string, error) {
+	if path := os.Getenv("CONFORMANCE_MILLRACE"); path != "" {
+		return path, nil
+	}
 	dir, err := os.MkdirTemp("", "millrace-conformance-")
 	if err != nil {
 		return "", err

@@ -1,5 +1,6 @@
 // Package codec decodes records and lines into columns and encodes them back. It holds the format
-// registry and the formats json, csv, debezium and lines, and knows no connector.
+// registry and the formats json, csv, debezium and lines, and knows no connector. Formats that need a
+// library are packages below this one.
 //
 // To add a format, register a Format from a new file.
 package codec
@@ -7,12 +8,14 @@ package codec
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"iter"
 	"log/slog"
 	"maps"
 	"slices"
 	"sync"
 
+	"github.com/millrace/millrace/internal/fallback"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -23,6 +26,10 @@ type Format struct {
 	Summary string
 	Doc     string
 	Fields  []spec.Field // options under `format: {json: {…}}`
+	// Kinds lists where connectors accept the format without naming it.
+	Kinds Kind
+	// Fallback lets a program's own format of the same name replace this one.
+	Fallback bool
 
 	// Schema returns the row schema, given the declared one (nil if none). Errors are *spec.Error.
 	Schema func(declared *columnar.Schema, cfg spec.Config) (*columnar.Schema, error)
@@ -37,6 +44,15 @@ type Format struct {
 	// NewRecordEncoder, if set, replaces NewEncoder for the values of records. beside names the columns
 	// that their keys and headers hold.
 	NewRecordEncoder func(schema *columnar.Schema, beside []string, cfg spec.Config) (Encoder, error)
+
+	// Magic is how the files of a Container begin, and Extension how their names end: ".parquet".
+	Magic, Extension string
+	// OpenFile returns a reader of the columns want (nil for all); the others come out as nulls.
+	OpenFile func(f File, schema *columnar.Schema, want []string, cfg spec.Config) (FileReader, error)
+	// DescribeFile returns the declaration that reads all of a file's columns.
+	DescribeFile func(File) (*columnar.Schema, error)
+	// NewFileWriter begins a file. With io.Discard it checks a sink's schema and options.
+	NewFileWriter func(w io.Writer, schema *columnar.Schema, cfg spec.Config) (FileWriter, error)
 }
 
 // Decoder returns a decoder for a source. key is nil unless the source is a table.
@@ -150,17 +166,16 @@ var registry struct {
 	formats map[string]*Format
 }
 
-// Register adds a format. It panics if the name is empty or already registered.
+// Register adds a format. It panics if the name is empty, or taken by a format that is no Fallback.
 func Register(f *Format) {
 	registry.Lock()
 	defer registry.Unlock()
 	if registry.formats == nil {
 		registry.formats = map[string]*Format{}
 	}
-	if _, taken := registry.formats[f.Name]; taken || f.Name == "" {
+	if f.Name == "" || !fallback.Add(registry.formats, f.Name, f, func(f *Format) bool { return f.Fallback }) {
 		panic(fmt.Sprintf("codec: format %q is registered twice or has no name", f.Name))
 	}
-	registry.formats[f.Name] = f
 }
 
 // Lookup finds a format.

@@ -12,6 +12,7 @@ import (
 func init() {
 	Register(&Format{
 		Name:    "csv",
+		Kinds:   Text | Messages,
 		Summary: "Comma-separated values, quoted according to RFC 4180.",
 		Doc:     csvDoc,
 		Fields: []spec.Field{

@@ -10,6 +10,7 @@ import (
 func init() {
 	Register(&Format{
 		Name:       "debezium",
+		Kinds:      Text | Messages,
 		Summary:    "Changes of a database's table, as Debezium writes them in JSON.",
 		Doc:        debeziumDoc,
 		Fields:     []spec.Field{connectDecimalsField, datesField, timeFormatField, zoneField},

@@ -8,17 +8,17 @@ import (
 )
 
 func init() {
-	Register(jsonFormat("json", "JSON objects.", jsonDoc))
-	Register(jsonFormat("jsonl", "JSON Lines, one object per line. The same as `json`.",
+	Register(jsonFormat("json", Text|Messages, "JSON objects.", jsonDoc))
+	Register(jsonFormat("jsonl", Text, "JSON Lines, one object per line. The same as `json`.",
 		"See `json`."))
 }
 
 //go:embed json.md
 var jsonDoc string
 
-func jsonFormat(name, summary, doc string) *Format {
+func jsonFormat(name string, kinds Kind, summary, doc string) *Format {
 	return &Format{
-		Name: name, Summary: summary, Doc: doc,
+		Name: name, Kinds: kinds, Summary: summary, Doc: doc,
 		Fields: []spec.Field{rowsField, timeFormatField, zoneField, decimalsField},
 		Schema: needSchema(name),
 		NewDecoder: func(schema *columnar.Schema, want []string, cfg spec.Config) (Decoder, error) {

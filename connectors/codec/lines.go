@@ -15,6 +15,7 @@ const lineColumn = "line"
 func init() {
 	Register(&Format{
 		Name:    "lines",
+		Kinds:   Text | Messages,
 		Summary: "Text as it is, one row per record or line.",
 		Doc: "The one column, `line: string` unless `schema` gives it another name, is the text without its line end (LF or CR LF). " +
 			"Text that is not UTF-8 is an error row. Only rows of one string column can be written. A topic also takes one `bytes` column, which " +

@@ -36,6 +36,8 @@ var Layers = []Placement{
 	{"cli/internal/tokenfile", 85},
 	{"cli/internal/watch", 85},
 
+	{"registry", 80},
+	{"registry/internal/*", 78},
 	{"console/internal/consoletest", 81},
 	{"console", 80},
 	{"console/internal/*", 78},
@@ -58,7 +60,14 @@ var Layers = []Placement{
 	{"engine/internal/tablerows", 62},
 
 	// What the contracts are for: verbs.
+	{"connectors/builtin", 62},
 	{"connectors/*", 60},
+	{"connectors/file", 59},
+	{"connectors/topic", 59},
+	{"connectors/internal/*", 56},
+	{"connectors/internal/netconf", 55},
+	{"connectors/codec/*", 54},
+	{"connectors/codec/internal/*", 52},
 	{"operators/builtin", 60},
 	{"operators/builtin/internal/*", 58},
 	{"operators/builtin/internal/table", 56},
@@ -82,6 +91,9 @@ var Layers = []Placement{
 
 	// What the command line and the console show of a cluster.
 	{"internal/logview", 30},
+
+	// The schemas of a registry: their identity and compatibility.
+	{"internal/schemas/*", 20},
 
 	// What expressions, formats and windows know of time and of values in text.
 	{"internal/scalar", 21},

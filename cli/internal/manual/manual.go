@@ -46,7 +46,7 @@ type Field struct {
 func Pages() []Page {
 	var all []Page
 	for _, s := range connectors.Default.Sources() {
-		p := verb(Entry{"source", s.Name, s.Summary}, s.Doc, s.Example, s.Fields, s.Formats)
+		p := verb(Entry{"source", s.Name, s.Summary}, s.Doc, s.Example, s.Fields, s.FormatsAmong(codec.List()))
 		for _, part := range s.Record {
 			if part.Members {
 				part.Name += `["name"]`
@@ -61,7 +61,7 @@ func Pages() []Page {
 		all = append(all, p)
 	}
 	for _, s := range connectors.Default.Sinks() {
-		all = append(all, verb(Entry{"sink", s.Name, s.Summary}, s.Doc, s.Example, s.Fields, s.Formats))
+		all = append(all, verb(Entry{"sink", s.Name, s.Summary}, s.Doc, s.Example, s.Fields, s.FormatsAmong(codec.List())))
 	}
 	for _, f := range expr.Functions() {
 		all = append(all, function(f))

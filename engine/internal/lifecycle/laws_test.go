@@ -39,13 +39,17 @@ func TestLaws(t *testing.T) {
 func TestEveryVerbIsDrawn(t *testing.T) {
 	var missing []string
 	for _, spec := range connectors.Default.Sources() {
-		missing = append(missing, "source "+spec.Name)
+		if !spec.Fallback { // the others need a server
+			missing = append(missing, "source "+spec.Name)
+		}
 	}
 	for _, spec := range operators.Default.List() {
 		missing = append(missing, "operator "+spec.Name)
 	}
 	for _, spec := range connectors.Default.Sinks() {
-		missing = append(missing, "sink "+spec.Name)
+		if !spec.Fallback {
+			missing = append(missing, "sink "+spec.Name)
+		}
 	}
 	for seed := uint64(0); seed < 100 && len(missing) > 0; seed++ {
 		p := draw(seed).pipeline.in(nil)

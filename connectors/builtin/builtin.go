@@ -1,0 +1,9 @@
+// Package builtin registers every connector and format that ships with Millrace.
+package builtin
+
+import (
+	_ "github.com/millrace/millrace/connectors/file"
+	_ "github.com/millrace/millrace/connectors/generate"
+	_ "github.com/millrace/millrace/connectors/stdout"
+	_ "github.com/millrace/millrace/connectors/topic"
+)

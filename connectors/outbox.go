@@ -1,0 +1,98 @@
+package connectors
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// MaxBacklogField declares the option that sets OutboxPlan.MaxBacklog.
+var MaxBacklogField = spec.Field{Name: "max_backlog", Type: spec.Size, Default: "1GiB", Min: "1MiB",
+	Doc: "how much may wait for delivery before the sources pause"}
+
+// OutboxPlan is a sink that writes to a remote system.
+//
+// Such a system cannot join the epoch's transaction, and nothing there stops a worker that was frozen
+// and replaced. So the epoch writes the rows to a topic, the sink's outbox, and they are sent from there:
+//
+//  1. The range of a Delivery is committed before any of it is sent.
+//  2. So a retry, a successor and a replaced worker all send the same rows under the same ID.
+//  3. A partition has one open delivery, which begins where the last one ended.
+//
+// A sink that makes the repeat of a delivery harmless is therefore exactly once.
+type OutboxPlan struct {
+	// Writers is the number of partitions, which are delivered concurrently; 0 means 1. Rows with the
+	// same SinkInput.Key share a partition.
+	Writers int
+	// A delivery is opened once MaxRows or MaxBytes wait, or once the oldest row has waited for Every.
+	// It exceeds neither limit by more than one OutboxBatch. A limit of 0 is none, and without Every rows
+	// are delivered as soon as they are committed. Bytes are those of the columns in memory.
+	MaxRows, MaxBytes int64
+	Every             time.Duration
+	// MaxBacklog is the number of undelivered bytes at which the sources pause; 0 means 1 GiB.
+	MaxBacklog int64
+	// Layout describes the settings that decide what a delivery turns into, without addresses and
+	// credentials. Like the columns, SinkPlan.Target and Writers, it cannot change while rows wait.
+	Layout string
+	// Extra declares columns that follow the row's own. They are computed before the outbox, so that
+	// all attempts agree on them. NewExtender is set if there are any.
+	Extra       []columnar.Column
+	NewExtender func() (Extender, error)
+	// New creates the sink of one partition. It must not wait for the remote system.
+	New func(Env) (OutboxSink, error)
+}
+
+// Extender computes OutboxPlan.Extra. One goroutine at a time calls it.
+type Extender interface {
+	// Extend returns the columns, each b.Rows long and valid until the next call. Rows that it reports
+	// to rowError are left out of the outbox.
+	Extend(b *columnar.Batch, rowError func(row int32, err error)) ([]arrow.Array, error)
+}
+
+// OutboxSink sends the deliveries of one partition, one at a time and outside any epoch.
+type OutboxSink interface {
+	// Deliver returns nil once the target has every row, except those reported to rowError, which
+	// become error rows. What a failed attempt has reported is forgotten. After ErrTransient the engine
+	// shows the outage and calls again; any other error ends the run. A delivery may already have
+	// succeeded in an earlier run, or still be in progress on a replaced worker.
+	Deliver(ctx context.Context, d Delivery, rowError func(row RowID, err error)) error
+	Close() error
+}
+
+// Delivery is the committed rows at the offsets [From, To) of one partition of an outbox.
+type Delivery struct {
+	UID       UID // of the outbox
+	Partition int32
+	From, To  int64
+	// Start is the From of the partition's first delivery under this UID.
+	Start int64
+	// Read yields the batches of any offsets up to To, each valid until the next. If some were trimmed,
+	// it fails with ErrOutOfRange. It may be called any number of times.
+	Read func(ctx context.Context, from, to int64) iter.Seq2[OutboxBatch, error]
+}
+
+// ID names the delivery, in letters, digits and hyphens. Those of a partition sort in their order.
+func (d Delivery) ID() string { return fmt.Sprintf("%s-%d-%012d", d.UID, d.Partition, d.From) }
+
+// Batches yields the delivery's rows in order.
+func (d Delivery) Batches(ctx context.Context) iter.Seq2[OutboxBatch, error] {
+	return d.Read(ctx, d.From, d.To)
+}
+
+// OutboxBatch is one record of an outbox. It has no Sel, and Back marks the deletes of a table.
+type OutboxBatch struct {
+	*columnar.Batch
+	Offset int64
+}
+
+// RowID locates a row in its partition of an outbox.
+type RowID struct {
+	Offset int64 // of its OutboxBatch
+	Row    int32
+}
