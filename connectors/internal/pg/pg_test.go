@@ -1,0 +1,78 @@
+package pg
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/netconf"
+)
+
+func TestParseName(t *testing.T) {
+	for text, want := range map[string]string{
+		`Orders`: `"public"."orders"`, `shop.Größe`: `"shop"."größe"`, `"a.b"."x""; DROP"`: `"a.b"."x""; DROP"`,
+		``: "", `a.b.c`: "", `a b`: "", `"a`: "", `""`: "", strings.Repeat("x", 64): "",
+	} {
+		name, err := ParseName(text)
+		if (err != nil) != (want == "") || err == nil && name.SQL() != want {
+			t.Errorf("%s: got %s, %v; want %s", text, name.SQL(), err, want)
+		}
+		if again, _ := ParseName(name.String()); err == nil && again != name {
+			t.Errorf("%s is shown as %s", text, name)
+		}
+	}
+}
+
+func TestAPasswordFileIsReadOnlyIfTheURLNamesIt(t *testing.T) {
+	home := t.TempDir()
+	file := filepath.Join(home, ".pgpass")
+	if err := os.WriteFile(file, []byte("*:*:*:*:filed\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("HOME", home)
+	t.Setenv("PGPASSWORD", "")
+	for url, want := range map[string]string{
+		"postgres://u@127.0.0.1/db": "", "postgres://u:a?b@127.0.0.1?sslmode=disable": "a?b", "postgres://u@127.0.0.1/db?passfile=" + file: "filed",
+	} {
+		if config, err := (Target{URL: url}).config(Session{}); err != nil || config.Password != want {
+			t.Errorf("%s: got %+v, %v; want the password %q", url, config, err, want)
+		}
+	}
+}
+
+func TestATLSBlockLeavesNoPlainFallback(t *testing.T) {
+	config, err := Target{URL: "postgres://u@127.0.0.1/db?sslmode=prefer", TLS: netconf.TLS{Set: true}}.config(Session{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, host := range append(config.Fallbacks, &pgconn.FallbackConfig{TLSConfig: config.TLSConfig}) {
+		if c := host.TLSConfig; c == nil || c.InsecureSkipVerify || c.ServerName != "127.0.0.1" {
+			t.Errorf("a host has the configuration %+v", c)
+		}
+	}
+}
+
+func TestABadURLIsNotShown(t *testing.T) {
+	_, err := Target{URL: "postgres://u:hunter2@127.0.0.1:port/db"}.Connect(t.Context(), Session{})
+	if _, ok := errors.AsType[*connectors.SetupError](err); !ok || strings.Contains(err.Error(), "127.0.0.1") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestClassify(t *testing.T) {
+	for code, outage := range map[string]bool{"57P01": true, "40001": true, "55006": true, "28P01": false, "42P01": false, "23505": false} {
+		err := Classify(Classify(&pgconn.PgError{Code: code}))
+		if _, setup := errors.AsType[*connectors.SetupError](err); setup == outage || errors.Is(err, connectors.ErrTransient) != outage || Code(err) != code {
+			t.Errorf("%s: got %#v", code, err)
+		}
+	}
+	if err := Classify(io.ErrUnexpectedEOF); !errors.Is(err, connectors.ErrTransient) {
+		t.Errorf("a lost connection gives %#v", err)
+	}
+}
