@@ -157,6 +157,7 @@ var Importers = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kadm":        {"log/client", "cli/internal/remote", "cli/internal/admincmd"},
 	"github.com/twmb/franz-go/pkg/kfake":       {},
 	"github.com/jackc/pgx/v5":                  {"connectors/internal/pg", "connectors/postgres/...", "connectors/pgsink"},
+	"github.com/bufbuild/protocompile":         {"internal/schemas/protoschema"},
 	"github.com/expr-lang/expr":                {"operators/expr"},
 	"go.etcd.io/raft/v3":                       {"log/internal/meta/quorum", "log/internal/meta/raftlog", "log/internal/meta/host"},
 	"github.com/spf13/cobra":                   {"cli", "cli/internal/*"},
