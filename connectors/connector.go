@@ -319,8 +319,10 @@ type Read struct {
 	// Partial is set if Next lies within a transaction of the other side. The epoch then waits for the
 	// rest, as far as its limits allow.
 	Partial bool
-	// Truncated empties a table before the rows of this result.
-	Truncated bool
+	// Truncated empties a table of one split before the rows of this result. TruncatedAt is its time, like
+	// those in Timestamps.
+	Truncated   bool
+	TruncatedAt int64
 	// AtEnd is set if the reader is known to have caught up. It drives idle detection.
 	AtEnd bool
 	// Loaded is set once the reader has passed all that the split held when it was opened; AtEnd

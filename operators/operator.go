@@ -215,6 +215,14 @@ type Completer interface {
 	Complete(reading int64) error
 }
 
+// Truncater is an Operator that reads the changes of a table source which can be emptied at once.
+type Truncater interface {
+	// Truncate deletes all rows. at is later than the event time of every change so far, and no later than
+	// any that follows. It may return ErrUnfinished, and need not store its progress: no change arrives
+	// before it has finished, and after a failure it begins again.
+	Truncate(at int64) error
+}
+
 // TableWatcher is an Operator that tracks the progress of its Plan.Changes inputs.
 type TableWatcher interface {
 	// TableWatermark signals that no further change will take effect before t. Watermark is

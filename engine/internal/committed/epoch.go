@@ -28,6 +28,7 @@ type Epoch struct {
 	Mark   string // identifies the commit: its number, and the take-over that made it
 
 	positions   map[SplitKey]SplitState
+	marks       splitMarks
 	Handles     map[string][]byte // of staged sinks, by node name
 	topicSplits map[SplitKey]client.TopicPartition
 	topicIDs    map[string]string // in hex, by topic name
@@ -55,7 +56,7 @@ type Epoch struct {
 func NewEpoch(p *plan.Plan) *Epoch {
 	return &Epoch{
 		plan: p, positions: map[SplitKey]SplitState{}, Handles: map[string][]byte{}, emitted: map[string]int64{},
-		topicSplits: map[SplitKey]client.TopicPartition{}, topicIDs: map[string]string{},
+		topicSplits: map[SplitKey]client.TopicPartition{}, topicIDs: map[string]string{}, marks: splitMarks{},
 	}
 }
 
@@ -94,6 +95,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.loadUpstreamHashes(log)
 	c.loadLedgers(log)
 	c.loadSteps(log)
+	c.loadMarks(log)
 	return moved, nil
 }
 

@@ -49,6 +49,7 @@ type Outcome struct {
 	refreshed time.Time
 	changelog Extent
 	positions map[SplitKey]SplitState
+	marks     splitMarks        // those that change
 	handles   map[string][]byte // the latest handle of every staged sink
 	offsets   map[client.TopicPartition]client.Committed
 
@@ -62,7 +63,7 @@ func (c *Epoch) Next(w Writer, attempt uint64) *Outcome {
 	return &Outcome{
 		Epoch: number, Mark: offsetmeta.Mark(number, attempt), last: c, w: w, began: time.Now(), refreshed: c.refreshed,
 		positions: maps.Clone(c.positions), handles: maps.Clone(c.Handles), offsets: map[client.TopicPartition]client.Committed{},
-		unfinished: c.Unfinished, closing: c.Closing,
+		unfinished: c.Unfinished, closing: c.Closing, marks: splitMarks{},
 	}
 }
 
@@ -105,7 +106,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	r := &Record{
 		Epoch: o.Epoch, Names: c.Names, Dropped: c.Dropped,
 		Emitted: c.recordEmitted(watermarks), UpstreamHashes: c.upstreamHashes, Fingerprints: c.Fingerprints, Ledgers: c.HasLedgers,
-		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.handles), Unfinished: o.unfinished, Closing: o.closing,
+		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.handles) + o.markCount(), Unfinished: o.unfinished, Closing: o.closing,
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
 	}
 	if id := c.topicIDs[c.plan.ChangelogTopic()]; id != "" && len(c.plan.Stages) > 0 {
@@ -150,5 +151,6 @@ func (o *Outcome) Seal() map[client.TopicPartition]client.Committed {
 func (c *Epoch) Advance(o *Outcome) {
 	c.positions, c.Handles, c.renamed, c.Mark = o.positions, o.handles, false, o.Mark
 	c.Changelog, c.refreshed, c.Unfinished, c.Closing = o.changelog, o.refreshed, o.unfinished, o.closing
+	c.advanceMarks(o)
 	c.Number.Store(o.Epoch)
 }

@@ -17,6 +17,7 @@ import (
 //
 //	epoch                   the last epoch; see Record
 //	split/<source>/<split>  position and watermark of a split that has no group offset
+//	mark/<source>/<split>/<key>  a connectors.Mark, as it is
 //	sink/<name>             handle of a staged sink's last Prepare
 //	provisional/<name>/<n>  see provisional.go
 //
@@ -55,7 +56,7 @@ type Record struct {
 	// Layouts holds a hash of each operator's state format, by stable name.
 	Layouts   map[string]string `json:"layouts,omitempty"`
 	Changelog Extent            `json:"changelog,omitzero"`
-	// Records is the least number of split and sink records that the topic holds.
+	// Records is the least number of split, mark and sink records that the topic holds.
 	Records int `json:"records,omitempty"`
 	// Dropped lists the stable names of discarded operator state. They are never reused.
 	Dropped []string `json:"dropped,omitempty"`
@@ -109,6 +110,7 @@ func topicOffset(position []byte) (int64, error) {
 type Recorded struct {
 	Epoch  Record
 	Splits map[SplitKey]SplitState
+	marks  splitMarks
 	sinks  map[string][]byte
 	// provisional holds the rows of the last closing epoch, by sink.
 	provisional map[string]provisionalRows
@@ -117,10 +119,11 @@ type Recorded struct {
 
 // NewRecorded returns the content of an empty topic.
 func NewRecorded() *Recorded {
-	return &Recorded{Splits: map[SplitKey]SplitState{}, sinks: map[string][]byte{}, provisional: map[string]provisionalRows{}}
+	return &Recorded{Splits: map[SplitKey]SplitState{}, marks: splitMarks{}, sinks: map[string][]byte{}, provisional: map[string]provisionalRows{}}
 }
 
-// Apply replays one record. It ignores tombstones, which the engine never writes.
+// Apply replays one record. It ignores tombstones, which the engine writes only for marks, and which
+// their reader has resolved.
 func (l *Recorded) Apply(_ int32, key, value []byte) error {
 	kind, rest, _ := strings.Cut(string(key), "/")
 	if value == nil {
@@ -133,6 +136,8 @@ func (l *Recorded) Apply(_ int32, key, value []byte) error {
 		err = json.Unmarshal(value, &l.Epoch)
 	case "split":
 		err = l.applySplit(rest, value)
+	case markKind:
+		err = l.applyMark(rest, value)
 	case "sink":
 		var r sinkRecord
 		if err = json.Unmarshal(value, &r); err == nil {

@@ -80,6 +80,9 @@ func (l *Log) readSplitsTopic(ctx context.Context, into *Recorded) error {
 	last := map[string]*record{}
 	err := l.ReplayOffsets(ctx, l.plan.SplitsTopic(), []int64{0}, func(_ int32, offset int64, key, value []byte) error {
 		if value == nil {
+			if bytes.HasPrefix(key, []byte(markKind+"/")) {
+				delete(last, string(key))
+			}
 			return nil // see Recorded.Apply
 		}
 		r := last[string(key)]
@@ -153,7 +156,7 @@ func (l *Log) checkTopics(s *Survey, topics map[string]*client.Topic) error {
 			return err
 		}
 	}
-	if start := s.starts[splitsPartition(l.plan)]; start > 0 && (record.Epoch == 0 || len(s.Recorded.Splits)+len(s.Recorded.sinks) < record.Records) {
+	if start := s.starts[splitsPartition(l.plan)]; start > 0 && (record.Epoch == 0 || len(s.Recorded.Splits)+len(s.Recorded.sinks)+s.Recorded.marks.count() < record.Records) {
 		return fmt.Errorf("%w: topic %s has lost its records before offset %d, and with them how far sources were read and sinks written; %s",
 			connectors.ErrOutOfRange, l.plan.SplitsTopic(), start, startOver(l.plan))
 	}

@@ -75,6 +75,14 @@ type Split struct {
 	From      []byte // the position to open it at; nil for the source's configured start
 	Position  []byte // the committed one; nil if there is none
 	Watermark int64
+	Marks     map[string][]byte // the committed ones
+}
+
+func (s Split) open(ctx context.Context) (connectors.Reader, error) {
+	if m, ok := s.Source.(connectors.Marker); ok {
+		return m.OpenMarked(ctx, s.Split, s.From, s.Marks)
+	}
+	return s.Source.Open(ctx, s.Split, s.From)
 }
 
 // Builder instantiates fragments of the plan. Close releases all that it has built.
@@ -329,7 +337,7 @@ func openKeyed(n *dsl.Node, op operators.Operator, view *statestore.View) error 
 // split creates a split's task.
 func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTask, error) {
 	n, src, s := f.Head, at.Source, at.Split
-	reader, err := src.Open(b.ctx, s, at.From)
+	reader, err := at.open(b.ctx)
 	if err != nil {
 		return nil, fmt.Errorf("source %s, split %s: open: %w", n.Name, s.ID, err)
 	}
@@ -343,7 +351,7 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 	t := &splitTask{
 		node: n, split: s, reader: reader, chain: c, gate: g, stats: b.env.Progress.Node(n),
 		wakeup: b.env.Wakeup, pause: b.pause, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
-		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime,
+		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime, epochFull: b.env.EpochFull,
 	}
 	t.table = newTableSplit(b.env.Plan, n, peers, at.Watermark)
 	watermark := fromCommitted(at.Watermark)

@@ -204,13 +204,30 @@ func (c *chain) watermark(t int64) error {
 // complete notifies the operators that read a source's rows or changes that a reading has ended.
 func (c *chain) complete(source *dsl.Node, reading int64) error {
 	for _, s := range c.exchanges {
-		if s.Node.ReadsChanges(source) || slices.Contains(slices.Concat(s.Node.Inputs...), dsl.Edge{From: source}) {
+		if storesTable(s.Node, source) {
 			if err := s.Broadcast(exchange.Message{Kind: exchange.CompleteKind, Reading: reading}); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// truncate asks the operators that read a source's rows or changes to empty their table.
+func (c *chain) truncate(source *dsl.Node, t *exchange.Truncation) error {
+	defer t.Finish()
+	for _, s := range c.exchanges {
+		if storesTable(s.Node, source) {
+			if err := s.Truncate(t); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func storesTable(n, source *dsl.Node) bool {
+	return n.ReadsChanges(source) || slices.Contains(slices.Concat(n.Inputs...), dsl.Edge{From: source})
 }
 
 // barrier flushes error rows and sends the epoch barrier downstream.

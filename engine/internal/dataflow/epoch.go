@@ -61,8 +61,9 @@ type SplitReport struct {
 	Split     connectors.Split
 	Position  []byte // nil: nothing was read yet
 	Watermark int64
-	Rows      int64     // rows read in this epoch
-	ReadUpTo  time.Time // see lag.Progress.Time
+	Rows      int64             // rows read in this epoch
+	ReadUpTo  time.Time         // see lag.Progress.Time
+	Marks     map[string][]byte // those that changed in this epoch; nil is a delete
 
 	Holds    bool // it is a stream that holds windows open
 	Ended    bool // the split was read to its end

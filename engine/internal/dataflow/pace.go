@@ -61,7 +61,12 @@ func (l *lane) await(ctx context.Context) bool {
 	case <-l.turn:
 		return true
 	case <-ctx.Done():
+		return l.withdraw()
 	}
+}
+
+// withdraw stops waiting for the turn. It returns true if that has come meanwhile.
+func (l *lane) withdraw() bool {
 	p := l.pacer
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,6 +1,7 @@
 package dataflow
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/preview"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
@@ -45,10 +47,18 @@ type splitTask struct {
 	// Since the last barrier:
 	position  []byte
 	rows      int64
+	marks     map[string][]byte
 	committed []byte // position to confirm to the reader, once the gate is open
 
 	pending  *connectors.Read // read, but not delivered while the split is too far ahead
 	readUpTo time.Time        // see lag.Progress.Time
+
+	// See transactions.go.
+	partial     bool // position lies within a transaction
+	hurried     bool // a barrier waits for its end
+	epochFull   func() bool
+	truncation  *exchange.Truncation // of pending
+	truncatedAt int64
 
 	released bool // MaxTime was sent
 	// finalWatermark is a lower bound on the watermark once the split has ended.
@@ -102,6 +112,9 @@ func (s *splitTask) run(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 		if req != nil {
+			if err := s.finishTransaction(ctx); err != nil {
+				return err
+			}
 			if err := s.endEpoch(req); err != nil {
 				return err
 			}
@@ -166,17 +179,22 @@ func hasRows(rd *connectors.Read) bool { return rd.Batch != nil && rd.Batch.Rows
 // deliverPending delivers the pending read, unless readCtx ends while the split waits its turn.
 func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 	rd := s.pending
+	if rd.Truncated {
+		if done, err := s.awaitTruncation(readCtx, rd); !done {
+			return err
+		}
+	}
 	if hasRows(rd) && !s.awaitTurn(readCtx) {
 		return nil
 	}
-	s.pending = nil
+	s.pending, s.truncation = nil, nil
 	if err := s.deliver(ctx, rd); err != nil {
 		return err
 	}
 	if hasRows(rd) {
 		s.lane.leave()
 	}
-	drained := rd.AtEnd || !hasRows(rd)
+	drained := rd.AtEnd || !hasRows(rd) && !rd.Partial
 	switch {
 	case s.clock.isIdle:
 		s.lane.update(laneIdle, s.heldAt())
@@ -199,6 +217,9 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 func (s *splitTask) awaitTurn(ctx context.Context) bool {
 	if s.lane.enter(s.heldAt()) {
 		return true
+	}
+	if s.hurried {
+		return s.lane.withdraw()
 	}
 	s.drained.Store(true) // the epoch must not wait for its rows
 	s.wakeup.Notify()
@@ -339,12 +360,23 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 			return err
 		}
 	}
-	s.position = append(s.position[:0], rd.Next...)
+	s.position, s.partial = append(s.position[:0], rd.Next...), rd.Partial
+	s.keepMarks(rd.Marks)
 	if s.node.Source.Whole && rd.AtEnd {
 		return s.release()
 	}
 	s.idle(rd.AtEnd)
 	return s.sendWatermark()
+}
+
+// keepMarks adds to the marks that the next barrier reports.
+func (s *splitTask) keepMarks(marks []connectors.Mark) {
+	for _, m := range marks {
+		if s.marks == nil {
+			s.marks = map[string][]byte{}
+		}
+		s.marks[m.Key] = bytes.Clone(m.Value)
+	}
 }
 
 // idle advances an idle split's watermark, which the epoch commits with the position.
@@ -427,7 +459,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 		report.Position = append([]byte(nil), s.position...)
 		s.committed = report.Position
 	}
-	s.rows = 0
+	report.Marks, s.marks, s.rows = s.marks, nil, 0
 	s.dirty.Store(false)
 	s.gate.prev = req.epoch
 	req.acks.split(report)

@@ -106,6 +106,9 @@ func (t *task) handle(sender int, m exchange.Message) error {
 		}
 	case exchange.EndedKind:
 		t.ended = append(t.ended, sender)
+	case exchange.TruncateKind:
+		t.steps.truncation = m.Truncation
+		return t.catchUp()
 	case exchange.CompleteKind:
 		if c, ok := t.op.(operators.Completer); ok {
 			return guard(t.node, func() error { return c.Complete(m.Reading) })

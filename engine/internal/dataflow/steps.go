@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators"
@@ -39,6 +40,8 @@ type steps struct {
 	watermark int64 // of the last advance that has finished
 	given     int64 // of the last call of Watermark
 
+	truncation *exchange.Truncation // asked for and not finished
+
 	repeat     timeCall // the operator has not finished it
 	unfinished bool     // the task holds the pause
 	spent      bool     // the open epoch has had its step
@@ -55,6 +58,7 @@ type callKind uint8
 
 const (
 	noCall callKind = iota
+	truncateCall
 	tablesCall
 	loadedCall
 	watermarkCall
@@ -84,6 +88,8 @@ func (t *task) nextCall() timeCall {
 	switch w := min(t.min.min, t.limit); {
 	case t.steps.repeat.kind != noCall:
 		return t.steps.repeat
+	case t.steps.truncation != nil:
+		return timeCall{kind: truncateCall}
 	case t.tables != nil && t.tables.min > t.steps.tables:
 		return timeCall{tablesCall, t.tables.min}
 	case t.load.awaiting && t.load.ready:
@@ -96,6 +102,8 @@ func (t *task) nextCall() timeCall {
 
 func (t *task) makeCall(c timeCall) (err error) {
 	switch c.kind {
+	case truncateCall:
+		err = t.truncate()
 	case tablesCall:
 		if watcher, ok := t.op.(operators.TableWatcher); ok {
 			err = t.try(c, func() error { return watcher.TableWatermark(c.at, t.out) })

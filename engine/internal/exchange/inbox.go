@@ -18,6 +18,8 @@ type Message struct {
 	Rows      *Rows // for RowsKind
 	Watermark int64 // for WatermarkKind
 	Reading   int64 // for CompleteKind
+
+	Truncation *Truncation // for TruncateKind
 }
 
 // Kind says which fields of a message are set.
@@ -30,6 +32,7 @@ const (
 	BarrierKind
 	CompleteKind  // all rows of a reading have been sent
 	EndedKind     // the sender, a table split, has ended but keeps its watermark
+	TruncateKind  // the sender's table is emptied
 	InterruptKind // from no sender; see Inbox.Interrupt
 )
 

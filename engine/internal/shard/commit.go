@@ -56,7 +56,7 @@ func (s *Shard) needsCommit(acks *dataflow.Acks) bool {
 	}
 	return acks.Changed || s.txn.uncommitted.Load() > 0 || s.Last.NeedsCommit() || slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
 		at := s.Last.Position(r.Node, r.Split.ID)
-		return r.Rows > 0 || !bytes.Equal(at.Position, r.Position) || r.Watermark > at.WatermarkOrMin()
+		return r.Rows > 0 || len(r.Marks) > 0 || !bytes.Equal(at.Position, r.Position) || r.Watermark > at.WatermarkOrMin()
 	})
 }
 
@@ -108,6 +108,9 @@ func (s *Shard) record(ctx context.Context, c *pendingCommit, acks *dataflow.Ack
 	for _, r := range acks.Splits {
 		c.rows += r.Rows
 		if err := c.outcome.AddSplit(r.Node, r.Split.ID, r.Position, r.Watermark); err != nil {
+			return err
+		}
+		if err := c.outcome.AddMarks(r.Node, r.Split.ID, r.Marks); err != nil {
 			return err
 		}
 	}

@@ -216,7 +216,7 @@ func (s *Shard) Build(ctx context.Context, listed Splits) (*dataflow.Generation,
 			if !at.Known {
 				at.Watermark = arrival
 			}
-			splits[n] = append(splits[n], dataflow.Split{Split: split, Source: s.Sources[n], From: from, Position: at.Position, Watermark: at.Watermark})
+			splits[n] = append(splits[n], dataflow.Split{Split: split, Source: s.Sources[n], From: from, Position: at.Position, Watermark: at.Watermark, Marks: s.Last.MarksOf(n, split.ID)})
 		}
 	}
 	env, err := s.env()

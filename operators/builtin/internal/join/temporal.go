@@ -94,6 +94,9 @@ func (j *temporalJoin) releasedBefore(partition int32) int64 {
 	return columnar.MinTime
 }
 
+// Truncate implements operators.Truncater.
+func (j *temporalJoin) Truncate(at int64) error { return j.versions.Truncate(at) }
+
 // TableWatermark implements operators.TableWatcher.
 func (j *temporalJoin) TableWatermark(t int64, out operators.Output) error {
 	j.known = max(j.known, t)

@@ -49,6 +49,8 @@ type Latest struct {
 	changed  []statestore.Changed
 	snapshot snapshot // in progress, for a source that is read in full
 
+	truncating walk
+
 	keyColumns, otherColumns []*columnar.Buffer // of out
 }
 

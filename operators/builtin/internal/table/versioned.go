@@ -35,6 +35,9 @@ type Versioned struct {
 	index     changeIndex
 	scan      changeScan
 
+	truncating       walk
+	pendingTruncated bool // the walk has passed later, and is in rows
+
 	key     []byte
 	keys    statekey.Builder
 	now     []int32           // rows of a batch before the horizon

@@ -1,0 +1,101 @@
+package committed
+
+import (
+	"bytes"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+// Marks holds the connectors.Marks of one split, or changes to them, where nil is a delete. Each has
+// its own record, so an epoch writes only those that have changed.
+type Marks = map[string][]byte
+
+// splitMarks holds the marks of each split.
+type splitMarks map[SplitKey]Marks
+
+const markKind = "mark"
+
+func (m splitMarks) set(split SplitKey, key string, value []byte) {
+	if value == nil {
+		delete(m[split], key)
+		return
+	}
+	if m[split] == nil {
+		m[split] = Marks{}
+	}
+	m[split][key] = value
+}
+
+func (m splitMarks) count() (n int) {
+	for _, marks := range m {
+		n += len(marks)
+	}
+	return n
+}
+
+// MarksOf returns a copy of a split's committed marks. The values must not be modified.
+func (c *Epoch) MarksOf(source *dsl.Node, split string) Marks {
+	marks := Marks{}
+	maps.Copy(marks, c.marks[SplitKey{source.Name, split}])
+	return marks
+}
+
+// AddMarks records the marks that a split has changed, which it keeps.
+func (o *Outcome) AddMarks(source *dsl.Node, split string, changed Marks) error {
+	if len(changed) == 0 {
+		return nil
+	}
+	c, of := o.last, SplitKey{source.Name, split}
+	o.marks[of] = changed
+	prefix := markKind + "/" + c.StableName(source) + "/" + escape(split) + "/"
+	for key, value := range changed {
+		if err := o.w.Append(c.plan.SplitsTopic(), 0, time.Now().UnixMilli(), []byte(prefix+key), value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// markCount returns the number of marks after the commit.
+func (o *Outcome) markCount() int {
+	n := o.last.marks.count()
+	for split, changed := range o.marks {
+		for key, value := range changed {
+			if _, had := o.last.marks[split][key]; had && value == nil {
+				n--
+			} else if !had && value != nil {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+func (c *Epoch) advanceMarks(o *Outcome) {
+	for split, changed := range o.marks {
+		for key, value := range changed {
+			c.marks.set(split, key, value)
+		}
+	}
+}
+
+func (c *Epoch) loadMarks(log *Recorded) {
+	c.marks = splitMarks{}
+	sources := c.Names.Owners(dsl.Source)
+	for k, marks := range log.marks {
+		if node, ok := sources[k.Source]; ok {
+			c.marks[SplitKey{node, k.Split}] = maps.Clone(marks)
+		}
+	}
+}
+
+func (l *Recorded) applyMark(rest string, value []byte) error {
+	source, rest, _ := strings.Cut(rest, "/")
+	id, key, _ := strings.Cut(rest, "/")
+	split, err := unescape(id)
+	l.marks.set(SplitKey{source, split}, key, bytes.Clone(value))
+	return err
+}

@@ -1,0 +1,84 @@
+package dataflow
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/operators"
+)
+
+// This file holds what the changes of a database need: whole transactions, and TRUNCATE.
+
+// transactionWait is how long a barrier waits for the rest of a source's transaction.
+const transactionWait = time.Second
+
+// finishTransaction reads to the end of the transaction that a barrier would cut. It gives up rather
+// than wait for another split, since that one has stopped at the barrier.
+func (s *splitTask) finishTransaction(ctx context.Context) error {
+	within := func() bool { return s.partial || s.truncation != nil }
+	if !within() {
+		return nil
+	}
+	readCtx, cancel := context.WithTimeout(ctx, transactionWait)
+	defer cancel()
+	s.hurried = true
+	defer func() { s.hurried = false }()
+	for within() && !s.ended.Load() && readCtx.Err() == nil && !s.epochFull() && s.pause.held() == nil {
+		if err := s.step(ctx, readCtx); err != nil || s.pending != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitTruncation empties the split's table for a read that asks for it, and reports false if ctx ends first.
+//
+// A large table takes several epochs. They commit the position before the read, and none of its rows
+// is delivered meanwhile. So after a crash the table is simply emptied again, and no operator has to
+// tell older rows from newer ones.
+func (s *splitTask) awaitTruncation(ctx context.Context, rd *connectors.Read) (bool, error) {
+	if s.truncation == nil {
+		s.clock.tick(time.Now(), false)
+		s.truncatedAt = max(rd.TruncatedAt, eventtime.Add(s.clock.watermark, 1))
+		at := s.truncatedAt
+		if s.table != nil && s.table.snapshot {
+			at -= operators.Ever
+		}
+		s.truncation = exchange.NewTruncation(at)
+		s.dirty.Store(true)
+		if err := s.chain.truncate(s.node, s.truncation); err != nil {
+			return false, err
+		}
+	}
+	s.chain.clock.Set(stopwatch.Blocked)
+	defer s.chain.clock.Set(stopwatch.Busy)
+	select {
+	case <-s.truncation.Done():
+	case <-ctx.Done():
+		return false, nil
+	}
+	if s.table != nil {
+		s.clock.raise(s.truncatedAt) // later changes take effect after it
+	}
+	return true, nil
+}
+
+// truncate takes the next step of the task's truncation.
+func (t *task) truncate() error {
+	op, ok := t.op.(operators.Truncater)
+	if !ok {
+		return fmt.Errorf("operator %s: its table was truncated, but the verb %s does not implement operators.Truncater", t.node.Name, t.node.Verb)
+	}
+	s := &t.steps
+	err := t.try(timeCall{kind: truncateCall}, func() error { return op.Truncate(s.truncation.At) })
+	if err == nil && !s.spent {
+		s.truncation.Finish()
+		s.truncation = nil
+	}
+	return err
+}

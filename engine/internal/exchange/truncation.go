@@ -1,0 +1,33 @@
+package exchange
+
+import "sync/atomic"
+
+// Truncation asks tasks to empty a table, and tells its sender when all of them have.
+type Truncation struct {
+	At   int64 // the event time at which it takes effect
+	left atomic.Int64
+	done chan struct{}
+}
+
+// NewTruncation returns a truncation. Its sender calls Finish once it has sent it to all operators.
+func NewTruncation(at int64) *Truncation {
+	t := &Truncation{At: at, done: make(chan struct{})}
+	t.left.Store(1)
+	return t
+}
+
+// Truncate sends t to every task.
+func (s *Sender) Truncate(t *Truncation) error {
+	t.left.Add(int64(len(s.to.Inboxes)))
+	return s.Broadcast(Message{Kind: TruncateKind, Truncation: t})
+}
+
+// Finish reports that one party has done its part.
+func (t *Truncation) Finish() {
+	if t.left.Add(-1) == 0 {
+		close(t.done)
+	}
+}
+
+// Done is closed once all parties have finished.
+func (t *Truncation) Done() <-chan struct{} { return t.done }

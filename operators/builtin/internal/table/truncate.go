@@ -1,0 +1,98 @@
+package table
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/statestore"
+)
+
+// truncationStep is the most rows that one epoch deletes. Their retractions follow only at its end, so
+// the size of the transaction cannot end the step.
+const truncationStep = 16 * pageRows
+
+// walk passes over the keys of a table in steps.
+type walk struct {
+	cursor statestore.Cursor
+	from   []byte
+}
+
+// step calls fn with the next pages of t, up to a key. It can return operators.ErrUnfinished.
+func (w *walk) step(v *statestore.View, t *statestore.Table, to []byte, fn func(page *statestore.Table, slots []statestore.Slot) error) error {
+	c, rows := &w.cursor, 0
+	for c.Open(t, statestore.Span{Partition: statestore.AllPartitions, From: w.from, To: to}); c.Next(); {
+		if err := fn(c.Page, c.Slots); err != nil {
+			return err
+		}
+		if rows += len(c.Slots); rows >= truncationStep || v.EpochFull() {
+			w.from = slices.Clone(c.Rest())
+			return operators.ErrUnfinished
+		}
+	}
+	w.from = nil
+	return c.Err()
+}
+
+// Truncate implements operators.Truncater.
+func (l *Latest) Truncate(int64) (err error) {
+	if l.rows = l.state.At(0); !l.rows.Partial() && l.rows.Len() <= truncationStep {
+		l.truncating.from = nil
+		return removeAll(l.rows, l.rows.Slots(nil))
+	}
+	return l.truncating.step(l.view, l.rows, nil, func(page *statestore.Table, slots []statestore.Slot) error {
+		if l.slots, err = upsertFrom(l.rows, page, slots, l.slots); err != nil {
+			return err
+		}
+		return removeAll(l.rows, l.slots)
+	})
+}
+
+// Truncate deletes every key as of a time that is later than all changes so far. Lookups for earlier
+// times still find their rows. It can return operators.ErrUnfinished.
+func (p *Versioned) Truncate(at int64) error {
+	if at < p.horizon {
+		return p.rows.Truncate(at)
+	}
+	if err := p.begin(); err != nil {
+		return err
+	}
+	if !p.pendingTruncated {
+		if err := p.truncating.step(p.view, p.later, timeKey(at), p.deleteAt(at, changeOrder)); err != nil {
+			return err
+		}
+		p.pendingTruncated = true
+	}
+	if err := p.truncating.step(p.view, p.rows.rows, nil, p.deleteAt(at, 0)); err != nil {
+		return err
+	}
+	p.pendingTruncated = false
+	return nil
+}
+
+// deleteAt returns a function that adds a pending delete for each key of a page, without its first
+// skip bytes. The delete precedes all other changes of its time.
+func (p *Versioned) deleteAt(at int64, skip int) func(*statestore.Table, []statestore.Slot) error {
+	order := change{time: at}.order()
+	return func(page *statestore.Table, slots []statestore.Slot) error {
+		p.keys.Reset()
+		for _, s := range slots {
+			p.key = page.Key(p.key[:0], s)
+			p.keys.Add(page.Partition(s), order[:], p.key[skip:])
+		}
+		deletes, err := p.keys.Upsert(p.later)
+		if err != nil {
+			return err
+		}
+		for _, slot := range deletes {
+			if kind := &p.later.Words()[slot]; *kind == 0 {
+				if *kind = isDeleted; p.indexed {
+					p.index.add(p.read(slot))
+				}
+			}
+		}
+		p.scan.floor = nil
+		return p.index.account(p.view)
+	}
+}
+
+var _ operators.Truncater = (*Latest)(nil)
