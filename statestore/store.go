@@ -163,8 +163,8 @@ func (s *Store) databaseOptions() *pebble.Options {
 	}
 	o.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels inherit it
 	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
-	o.Experimental.ReadSamplingMultiplier = -1                         // random reads would trigger compactions without end
-	o.Experimental.EnableColumnarBlocks = func() bool { return false } // blocks of rows are cheaper to write and to open
+	o.Experimental.ReadSamplingMultiplier = -1          // random reads would trigger compactions without end
+	o.Experimental.EnableColumnarBlocks = inVirtualTime // otherwise blocks of rows, which are cheaper to write and to open
 	o.Local.ReadaheadConfig = objstorageprovider.NewReadaheadConfig()
 	o.Local.ReadaheadConfig.Set(objstorageprovider.FadviseSequential, objstorageprovider.NoReadahead) // sorted seeks look like a scan
 	o.L0CompactionThreshold, o.LBaseMaxBytes = 16, 1<<30                                              // each eviction overlaps all others, so eight are merged at once
@@ -288,4 +288,11 @@ func (s *Store) Close() error {
 		err = errors.Join(err, s.endFork())
 	}
 	return errors.Join(err, s.lock.Close())
+}
+
+// inVirtualTime reports whether the caller runs under testing/synctest, whose clock has no monotonic
+// reading. Pebble's writer of row blocks pools channels, which must not pass from one such test to another.
+func inVirtualTime() bool {
+	now := time.Now()
+	return now == now.Round(0)
 }

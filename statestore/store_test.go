@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/zeebo/xxh3"
 
@@ -286,4 +287,17 @@ func TestCheckpointOnADiskThatRefuses(t *testing.T) {
 	if err := errors.Join(s.Flush(), s.Close()); err != nil {
 		t.Error(err)
 	}
+}
+
+// Tests in virtual time crashed with "send on synctest channel from outside bubble", once two of them
+// had written a file of several blocks.
+func TestStoresInVirtualTime(t *testing.T) {
+	if inVirtualTime() {
+		t.Error("real time is taken for virtual")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		if !inVirtualTime() {
+			t.Error("virtual time is taken for real")
+		}
+	})
 }
