@@ -1,6 +1,10 @@
 package dsl
 
 import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
 	"regexp"
 	"strings"
 	"unicode/utf8"
@@ -68,6 +72,7 @@ func (t *tree) fill(write func(variable) string) {
 func (f *file) variable(t *tree, m []int) (string, bool) {
 	name := t.text[m[4]:m[5]]
 	value, ok := f.getenv(name)
+	path, inFile := f.getenv(name + fileSuffix)
 	var msg, hint string
 	switch {
 	case ownSecret.MatchString(name):
@@ -78,13 +83,41 @@ func (f *file) variable(t *tree, m []int) (string, bool) {
 		return value, true
 	case m[6] >= 0:
 		return t.text[m[6]+1 : m[7]], false
+	case inFile:
+		value, err := readSecret(path)
+		if err == nil {
+			return value, true
+		}
+		msg, hint = "%s"+fileSuffix+" names no usable file", err.Error()
 	default:
 		msg = "the environment variable %s is not set"
-		hint = "set it, give a default as ${" + name + ":default}, or write ${{" + name + "}} for the literal text"
+		hint = "set it, name a file with its value in " + name + fileSuffix + ", give a default as ${" + name + ":default}, or write ${{" + name + "}} for the literal text"
 	}
 	t.bad = true
 	f.errorf(t.locate(utf8.RuneCountInString(t.text[:m[0]])), "environment", msg, name).Hint = hint
 	return "", false
+}
+
+// fileSuffix turns the name of a variable into that of the one which names a file with its value.
+const fileSuffix = "_FILE"
+
+// readSecret returns the text of a file, without a byte order mark and the line ends after it.
+func readSecret(path string) (string, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
+	switch {
+	case err != nil:
+		return "", err
+	case len(text) > maxFileBytes:
+		return "", fmt.Errorf("%s is larger than %d bytes", path, maxFileBytes)
+	case !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0:
+		return "", fmt.Errorf("%s is not UTF-8; save it as that", path)
+	}
+	return strings.TrimRight(strings.TrimPrefix(string(text), "\uFEFF"), "\r\n"), nil
 }
 
 // substitution builds a scalar's new text from its old one, left to right, and

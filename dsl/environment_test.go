@@ -3,6 +3,8 @@ package dsl_test
 import (
 	"bytes"
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -103,5 +105,29 @@ func TestValuesAreNotShown(t *testing.T) {
 		if !errors.As(err, &errs) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v", operator, err)
 		}
+	}
+}
+
+func TestValuesFromFiles(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "secret")
+	for text, fault := range map[string]string{"hunter2": "", "\uFEFFhunter2\r\n": "", "\xff\xfeh\x00": "is not UTF-8"} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		g, err := withEnvironment(`filter: user == "${V}"`, map[string]string{"V_FILE": path})
+		if fault != "" {
+			if err == nil || !strings.Contains(err.Error(), fault) {
+				t.Errorf("%q: %v", text, err)
+			}
+		} else if err != nil || g.Hide("dial hunter2: refused") != "dial ${V}: refused" {
+			t.Errorf("%q is not read and hidden: %v", text, err)
+		}
+	}
+	// A release gave the default here, whatever V_FILE is for.
+	if _, err := withEnvironment(`filter: n > ${V:1}`, map[string]string{"V_FILE": "/nowhere"}); err != nil {
+		t.Error(err)
+	}
+	if _, err := withEnvironment(`filter: user == "${MILLRACE_PASSWORD}"`, map[string]string{"MILLRACE_PASSWORD_FILE": path}); err == nil {
+		t.Error("a pipeline reads the worker's own password")
 	}
 }

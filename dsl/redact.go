@@ -31,6 +31,16 @@ func (f *file) conceal(t *tree) {
 	}
 }
 
+// concealSecret registers a scalar of a secret field. Unless it is just one variable, what the file
+// says is secret too.
+func (f *file) concealSecret(t *tree) {
+	if t.shape != isScalar || len(t.text) < minRedactedLen || len(t.variables) == 1 && t.source == "${"+t.variables[0].name+"}" {
+		return
+	}
+	f.hidden = slices.DeleteFunc(f.hidden, func(r replacement) bool { return r.shown == t.source })
+	f.hidden.add(t.text, "***")
+}
+
 func (h *redactor) add(text, shown string) {
 	if text == "" || text == shown {
 		return

@@ -21,6 +21,7 @@ func (f *file) value(field spec.Field, t *tree, what string) spec.Value {
 	}
 	if field.Secret {
 		f.secrets = append(f.secrets, t)
+		t.each(f.concealSecret)
 	}
 	v := t.value(field.Type)
 	v.Secret = field.Secret
