@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -91,6 +92,7 @@ type nodeDescription struct {
 	Lateness    string              `json:"lateness,omitempty"`
 	DecidesLate bool                `json:"decides_late,omitempty"`
 	Guarantee   string              `json:"guarantee,omitempty"`
+	Condition   string              `json:"condition,omitempty"` // what the guarantee rests on
 	OnError     string              `json:"on_error"`
 	Expressions []expressionMode    `json:"expressions,omitempty"`
 	Config      map[string]any      `json:"config"`
@@ -139,6 +141,9 @@ func describeNode(g *Graph, n *Node) nodeDescription {
 			d.Reads = n.Schema.Names()
 		}
 		d.EventTime = n.EventTime.describe()
+		if s := n.Source; s.Guarantee != connectors.ExactlyOnce || s.Condition != "" {
+			d.Guarantee, d.Condition = s.Guarantee.String(), g.show(s.Condition)
+		}
 		if n.Record != nil {
 			first := len(n.Schema.Columns) - len(n.Record.Programs)
 			for i, p := range n.Record.Programs {
@@ -148,7 +153,7 @@ func describeNode(g *Graph, n *Node) nodeDescription {
 	case Operator:
 		describeOperator(g, n, &d)
 	case Sink:
-		d.Guarantee = n.Sink.Guarantee.String()
+		d.Guarantee, d.Condition = n.Sink.Guarantee.String(), g.show(n.Sink.Condition)
 		for _, k := range n.Key {
 			d.Key = append(d.Key, k.Show())
 		}

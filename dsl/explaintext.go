@@ -18,7 +18,7 @@ func (d *description) text() []byte {
 	b.WriteString("\n\n")
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "  class\t%s\n", d.Class)
-	fmt.Fprintf(w, "  guarantee\t%s\n", d.Guarantee)
+	fmt.Fprintf(w, "  guarantee\t%s%s\n", d.Guarantee, d.conditions())
 	fmt.Fprintf(w, "  bounded\t%s\n", map[bool]string{true: "yes", false: "no"}[d.Bounded])
 	if d.Zone != "UTC" {
 		fmt.Fprintf(w, "  time zone\t%s\n", d.Zone)
@@ -33,6 +33,20 @@ func (d *description) text() []byte {
 		n.text(&b)
 	}
 	return b.Bytes()
+}
+
+// conditions points to the nodes whose guarantee has a condition.
+func (d *description) conditions() string {
+	var nodes []string
+	for _, n := range d.Nodes {
+		if n.Condition != "" {
+			nodes = append(nodes, n.Kind+" "+n.Name)
+		}
+	}
+	if nodes == nil {
+		return ""
+	}
+	return "; see " + strings.Join(nodes, ", ")
 }
 
 // text lays out one node, omitting empty properties.
@@ -66,7 +80,7 @@ func (n *nodeDescription) text(b *bytes.Buffer) {
 	if n.Lateness != "" {
 		line("lateness", n.Lateness+map[bool]string{true: ", decided here", false: ", decided upstream"}[n.DecidesLate])
 	}
-	line("guarantee", n.Guarantee)
+	line("guarantee", strings.TrimSpace(n.Guarantee+" "+n.Condition))
 	line("on error", n.OnError)
 	for _, e := range n.Expressions {
 		line("in "+e.Mode, strings.Join(strings.Fields(e.Text), " "))

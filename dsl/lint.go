@@ -50,12 +50,14 @@ func (g *Graph) Class() operators.Class {
 	return class
 }
 
-// Guarantee returns the weakest delivery guarantee among the sinks.
+// Guarantee returns the weakest delivery guarantee among the sources and sinks.
 func (g *Graph) Guarantee() connectors.Guarantee {
 	guarantee := connectors.ExactlyOnce
 	for _, n := range g.Nodes {
 		if n.Kind == Sink {
 			guarantee = max(guarantee, n.Sink.Guarantee)
+		} else if n.Kind == Source {
+			guarantee = max(guarantee, n.Source.Guarantee)
 		}
 	}
 	return guarantee
@@ -174,7 +176,7 @@ func (l *linter) isMirror(n *Node) bool {
 }
 
 func (l *linter) sink(n *Node) {
-	if n.Kind == Sink && n.Sink.Guarantee != connectors.ExactlyOnce && !l.isMirror(n) {
+	if n.Kind == Sink && n.Sink.Guarantee != connectors.ExactlyOnce && n.Sink.Outbox == nil && !l.isMirror(n) {
 		verbs := map[connectors.Guarantee]string{connectors.AtLeastOnce: "repeat", connectors.AtMostOnce: "lose"}
 		l.warn(n.Pos, "guarantee", "%s writes %s: after a crash it may %s rows of the last epoch", n.Name, n.Sink.Guarantee, verbs[n.Sink.Guarantee])
 	}
