@@ -21,6 +21,8 @@ type (
 	EdgeStats = monitor.EdgeStats
 	// Lag is the input that a pipeline has not committed yet.
 	Lag = monitor.Lag
+	// Remote is what a connector has reported of the system behind it.
+	Remote = monitor.Remote
 	// Histogram is a distribution of durations, in the form that Prometheus uses.
 	Histogram = monitor.Histogram
 	// Bucket is a bucket of a Histogram.

@@ -122,22 +122,30 @@ func (o *Options) setDefaults() {
 
 func (o *Options) newShard() *shard.Shard {
 	g, logger := o.Graph, o.Logger.With("pipeline", o.Graph.Name)
+	progress := monitor.NewProgress(g, logger)
 	return shard.New(shard.Options{
 		Plan: plan.New(g), Client: client.New(o.Cluster, client.Options{Logger: o.Logger}), Logger: logger,
-		Progress: monitor.NewProgress(g, logger), Spans: spans.New(o.TracerProvider, g.Name),
+		Progress: progress, Spans: spans.New(o.TracerProvider, g.Name),
 		Worker: o.Worker, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce, EpochMax: o.Epoch,
 		FS: o.FS, StateDir: o.StateDir, Parallelism: o.Parallelism,
-		Connector: func(n *dsl.Node) connectors.Env {
-			env := connectors.Env{Pipeline: g.Name, Node: n.Name, Dir: o.Dir, Stdout: o.Stdout, Logger: logger.With("node", n.Name), Endless: !g.Bounded()}
-			if n.Record != nil {
-				env = env.WithService(connectors.RecordParts(n.Record.Want))
-			}
-			if o.Services != nil {
-				env = o.Services.Extend(env)
-			}
-			return env.WithService(o.Cluster)
-		},
+		Connector: func(n *dsl.Node) connectors.Env { return o.env(n).WithService(progress.Health(n)) },
 	})
+}
+
+// env returns the environment of a connector, without the services of a run.
+func (o *Options) env(n *dsl.Node) connectors.Env {
+	g := o.Graph
+	env := connectors.Env{Pipeline: g.Name, Node: n.Name, Dir: o.Dir, Stdout: o.Stdout, Logger: o.Logger.With("pipeline", g.Name, "node", n.Name), Endless: !g.Bounded()}
+	if n.Record != nil {
+		env = env.WithService(connectors.RecordParts(n.Record.Want))
+	}
+	if o.Services != nil {
+		env = o.Services.Extend(env)
+	}
+	if o.Cluster != nil {
+		env = env.WithService(o.Cluster)
+	}
+	return env
 }
 
 // stopTimeout is how long the last epoch may take after Run was asked to end.

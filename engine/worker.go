@@ -80,7 +80,7 @@ func (p *Pipeline) takeOver(ctx context.Context) (err error) {
 }
 
 // prepare checks the cluster, the ACLs and, before the worker first joins, its version of the
-// pipeline. Joining would fence a running worker of the same name. It then creates missing topics.
+// pipeline and the systems behind its connectors. Joining would fence a running worker of the same name. It then creates missing topics.
 func (p *Pipeline) prepare(ctx context.Context) error {
 	s := p.shard
 	if err := s.CheckCluster(ctx); err != nil {
@@ -90,6 +90,9 @@ func (p *Pipeline) prepare(ctx context.Context) error {
 		return s.CreateTopics(ctx)
 	}
 	if err := upgrade.Check(ctx, s, p.options.State); err != nil {
+		return err
+	}
+	if err := p.checkSetup(ctx); err != nil {
 		return err
 	}
 	if err := s.CreateTopics(ctx); err != nil {

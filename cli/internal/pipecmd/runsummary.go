@@ -37,6 +37,14 @@ func progressLine(s engine.Stats, in int64, rate float64) string {
 	if s.HasTime {
 		line += ", event time " + s.Watermark.Format(time.RFC3339)
 	}
+	for _, n := range s.Nodes {
+		if r := n.Remote; r.SnapshotTotal > 0 {
+			line += fmt.Sprintf(", snapshot of %s %d %%", n.Name, 100*r.SnapshotRows/r.SnapshotTotal)
+		}
+		if n.Remote.Outage != "" {
+			line += ", " + n.Name + " unavailable"
+		}
+	}
 	if s.Late > 0 {
 		line += fmt.Sprintf(", %s late", term.Thousands(s.Late))
 	}

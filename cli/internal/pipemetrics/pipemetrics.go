@@ -82,6 +82,7 @@ func collectNode(e emitter, node *dsl.Node, s engine.NodeStats) {
 		e.value(lagRows, float64(s.Lag.Rows))
 		e.value(lagTime, s.Lag.Time.Seconds())
 	}
+	collectRemote(e, s.Remote)
 	if s.Kind == dsl.Operator && node.Op.Key != nil {
 		e.value(stateBytes, float64(s.StateBytes))
 		e.value(stateKeys, float64(s.StateKeys))
@@ -90,6 +91,23 @@ func collectNode(e emitter, node *dsl.Node, s engine.NodeStats) {
 		e.value(stateMisses, float64(s.StateMisses))
 		e.value(stateEvictions, float64(s.StateEvictions))
 		e.value(stateStalled, s.StateStalled.Seconds())
+	}
+}
+
+func collectRemote(e emitter, r engine.Remote) {
+	if !r.Reported {
+		return
+	}
+	down := 0.0
+	if r.Outage != "" {
+		down = 1
+	}
+	e.value(outage, down)
+	if r.BacklogBytes >= 0 {
+		e.value(backlog, float64(r.BacklogBytes))
+	}
+	if r.SnapshotTotal > 0 {
+		e.value(snapshotLeft, float64(r.SnapshotTotal-r.SnapshotRows))
 	}
 }
 
@@ -153,6 +171,9 @@ var (
 	watermarkLag  = ofNode(gauge, "watermark_lag_seconds", "How far the node's watermark is behind the clock.")
 	lagRows       = ofNode(gauge, "lag_rows", "Records in a source's topic that the pipeline has not committed.")
 	lagTime       = ofNode(gauge, "lag_seconds", "About how long the oldest uncommitted record of a source's topic has waited.")
+	outage        = ofNode(gauge, "outage", "1 while the system behind a source or sink is unavailable, otherwise 0.")
+	backlog       = ofNode(gauge, "backlog_bytes", "What waits in a sink's outbox or a source's intake, or what a source's server retains for it.")
+	snapshotLeft  = ofNode(gauge, "snapshot_remaining_rows", "About how many rows a source's snapshot has yet to read; absent if none is running.")
 	stateBytes    = ofNode(gauge, "state_bytes", "Memory used by a keyed operator's state. It is a cache, so a sum near state_memory is normal.")
 	stateKeys     = ofNode(gauge, "state_keys", "Keys in a keyed operator's state, counted once per window, with the values that it keeps beside them, as for count_distinct. An estimate if some are only on disk.")
 

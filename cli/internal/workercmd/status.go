@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,7 +20,9 @@ type pipelineStatus struct {
 	Epoch              uint64
 	Restore            *struct{ Done, Total int64 }
 	Nodes              []struct {
-		ID         string
+		ID, Outage string
+		Backlog    *int64 `json:"backlog_bytes"`
+		Snapshot   *struct{ Done, Total int64 }
 		Bytes      *int64  `json:"state_bytes"` // nil for a node without state
 		Keys       int64   `json:"state_keys"`
 		DiskBytes  int64   `json:"state_disk_bytes"`
@@ -36,8 +39,8 @@ func status(t *term.Terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status PIPELINE",
 		Short: "Show a pipeline's status, and its state in memory and on disk",
-		Long: `Show a pipeline's status, how far a restore has come, and each operator's state in memory and on
-disk. It needs the console's own login; a token of --admin-token-file only reads tables.`,
+		Long: `Show a pipeline's status, how far a restore or snapshot has come, backlogs, and each operator's state in
+memory and on disk. It needs the console's own login; a token of --admin-token-file only reads tables.`,
 		Args:              term.ExactArgs("a pipeline's name"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -75,8 +78,18 @@ func (s *pipelineStatus) print(w io.Writer) error {
 	case s.Error != "":
 		line += "; " + s.Error
 	}
+	lines := []string{term.Printable(line)}
 	rows := [][]string{{"OPERATOR", "MEMORY", "KEYS IN MEMORY", "DISK", "KEYS ONLY ON DISK", "MISSES", "EVICTIONS", "STALLED"}}
 	for _, n := range s.Nodes {
+		if n.Snapshot != nil {
+			lines = append(lines, fmt.Sprintf("%s: snapshot at %s of about %s", n.ID, term.Thousands(n.Snapshot.Done), term.Quantity(n.Snapshot.Total, "row")))
+		}
+		if n.Backlog != nil {
+			lines = append(lines, fmt.Sprintf("%s: backlog of %s", n.ID, clusterctl.Bytes(*n.Backlog)))
+		}
+		if n.Outage != "" && n.Outage != s.Error {
+			lines = append(lines, term.Printable(n.Outage))
+		}
 		if n.Bytes != nil {
 			stalled := time.Duration(n.Stalled * float64(time.Second)).Round(time.Millisecond)
 			rows = append(rows, []string{
@@ -85,7 +98,7 @@ func (s *pipelineStatus) print(w io.Writer) error {
 			})
 		}
 	}
-	if _, err := fmt.Fprintln(w, term.Printable(line)); err != nil || len(rows) == 1 {
+	if _, err := fmt.Fprintln(w, strings.Join(lines, "\n")); err != nil || len(rows) == 1 {
 		return err
 	}
 	fmt.Fprintln(w)

@@ -107,7 +107,7 @@ func (r *run) describe() Pipeline {
 		p.Ended, from = jsonTime(now.StatusSince), now // all rates are zero
 	}
 	if now.ToRestore > 0 {
-		p.Restore = &restore{now.Restored, now.ToRestore}
+		p.Restore = &progress{now.Restored, now.ToRestore}
 	}
 	if now.Lag.Known {
 		p.LagRows, p.LagSeconds = &now.Lag.Rows, new(now.Lag.Time.Seconds())

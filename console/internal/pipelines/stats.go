@@ -16,7 +16,7 @@ type Pipeline struct {
 	Run         int64         `json:"run"`
 	State       engine.Status `json:"state"`
 	Error       string        `json:"error,omitempty"`
-	Restore     *restore      `json:"restore,omitempty"`
+	Restore     *progress     `json:"restore,omitempty"` // in offsets of the changelog
 	Started     time.Time     `json:"started,omitzero"`
 	Ended       time.Time     `json:"ended,omitzero"`
 	RowsIn      *int64        `json:"rows_in,omitempty"`
@@ -35,8 +35,8 @@ type Pipeline struct {
 	Edges       []edgeStats   `json:"edges,omitempty"`
 }
 
-// restore is the progress of a restore, in offsets of the changelog.
-type restore struct {
+// progress is how far a restore or a snapshot has come.
+type progress struct {
 	Done  int64 `json:"done"`
 	Total int64 `json:"total"`
 }
@@ -60,6 +60,9 @@ type nodeStats struct {
 	Waiting     float64   `json:"waiting"`
 	Watermark   time.Time `json:"watermark,omitzero"`
 	LastError   string    `json:"last_error,omitempty"`
+	Outage      string    `json:"outage,omitempty"`
+	Backlog     *int64    `json:"backlog_bytes,omitempty"`
+	Snapshot    *progress `json:"snapshot,omitempty"` // in rows
 	*StateStats           // of a keyed operator
 }
 
@@ -121,7 +124,13 @@ func (v interval) nodes(g *dsl.Graph) []nodeStats {
 		all[i] = nodeStats{
 			ID: nodeID(n), RowsIn: now.In, RowsOut: now.Out, RateIn: v.rate(now.In - was.In), RateOut: v.rate(now.Out - was.Out),
 			Late: now.Late, Errors: now.Errors, Busy: ratio(busy.Seconds(), total), Waiting: ratio(waiting.Seconds(), total),
-			Watermark: jsonTime(now.Watermark), LastError: g.Hide(now.LastError),
+			Watermark: jsonTime(now.Watermark), LastError: g.Hide(now.LastError), Outage: now.Remote.Outage,
+		}
+		if now.Remote.Reported && now.Remote.BacklogBytes >= 0 {
+			all[i].Backlog = new(now.Remote.BacklogBytes)
+		}
+		if now.Remote.SnapshotTotal > 0 {
+			all[i].Snapshot = &progress{now.Remote.SnapshotRows, now.Remote.SnapshotTotal}
 		}
 		if n.Kind == dsl.Operator && n.Op.Key != nil {
 			all[i].StateStats = &StateStats{

@@ -45,6 +45,7 @@ type Node struct {
 	Outdated         atomic.Int64 // see NodeStats
 	RecordBytes      atomic.Int64 // read by a source or written by a sink
 	lastError        atomic.Pointer[rowErrorText]
+	remote           remote
 
 	Time                  stopwatch.Account
 	Watermarks            atomic.Pointer[[]*Gauge] // of the latest generation
@@ -116,7 +117,7 @@ func (p *Progress) MeasureLag(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	for n, m := range p.meters {
-		running.Go(func() { m.Run(ctx, func(cause error) { p.noteOutage(n.Name, cause) }) })
+		running.Go(func() { m.Run(ctx, func(cause error) { p.noteOutage(outageKey{n, true}, cause) }) })
 	}
 	return func() {
 		cancel()

@@ -44,6 +44,7 @@ func TestStatusDuringAnOutage(t *testing.T) {
 	var logged strings.Builder
 	w := NewProgress(testedGraph(t), slog.New(slog.NewTextHandler(&logged, nil)))
 	down := errors.New("dial hunter2")
+	sources := map[string]*dsl.Node{"a": {Name: "a", Kind: dsl.Source}, "b": {Name: "b", Kind: dsl.Source}}
 	for i, step := range []struct {
 		source string
 		err    error
@@ -57,11 +58,30 @@ func TestStatusDuringAnOutage(t *testing.T) {
 		{"a", nil, StatusRetrying, "source b: dial ${TOKEN}", 1},
 		{"b", nil, StatusRunning, "", 2},
 	} {
-		w.noteOutage(step.source, step.err)
+		w.noteOutage(outageKey{node: sources[step.source]}, step.err)
 		w.Life.Set(StatusRunning, "") // empty epochs keep succeeding
 		if s := w.Snapshot(); s.Status != step.status || s.Cause != step.cause || strings.Count(logged.String(), "\n") != step.lines {
 			t.Errorf("step %d: status %s, cause %q, log %q", i, s.Status, s.Cause, &logged)
 		}
+	}
+}
+
+func TestHealthOfASink(t *testing.T) {
+	g := testedGraph(t)
+	w := NewProgress(g, slog.New(slog.DiscardHandler))
+	w.Life.Set(StatusRunning, "")
+	h := w.Health(g.Nodes[1])
+	h.Outage(errors.New("dial hunter2"))
+	h.Backlog(7)
+	h.Snapshot(12, 10)
+	want := Remote{Reported: true, Outage: "sink out: dial ${TOKEN}", BacklogBytes: 7, SnapshotRows: 12, SnapshotTotal: 12}
+	if s := w.Snapshot(); s.Status != StatusRetrying || s.Nodes[1].Remote != want || s.Nodes[0].Remote.Reported {
+		t.Errorf("%s, %+v", s.Status, s.Nodes)
+	}
+	h.Outage(nil)
+	h.Snapshot(12, 0)
+	if s := w.Snapshot(); s.Status != StatusRunning || s.Nodes[1].Remote != (Remote{Reported: true, BacklogBytes: 7}) {
+		t.Errorf("%s, %+v", s.Status, s.Nodes)
 	}
 }
 

@@ -67,7 +67,8 @@ type NodeStats struct {
 
 	// Watermark is the least watermark that the node's tasks have passed on; zero if one has none.
 	Watermark time.Time
-	Lag       Lag // of a source
+	Lag       Lag    // of a source
+	Remote    Remote // of a source or sink
 	// StateBytes is the memory of a keyed operator's state after the last epoch. StateKeys counts its
 	// keys, in memory or not, once for each window that holds them.
 	StateBytes, StateKeys int64
@@ -113,6 +114,7 @@ func (p *Progress) Snapshot() Stats {
 	s.Lag.Known = len(p.meters) > 0
 	for i, n := range p.graph.Nodes {
 		ns := p.Node(n).snapshot(n)
+		ns.Remote = p.remoteOf(n)
 		if m := p.meters[n]; m != nil {
 			ns.Lag.Rows, ns.Lag.Time, ns.Lag.Known = m.Lag()
 			s.Lag = s.Lag.plus(ns.Lag)

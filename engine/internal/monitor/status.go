@@ -1,11 +1,14 @@
 package monitor
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/millrace/millrace/dsl"
 )
 
 // Status is the stage of a pipeline's life.
@@ -18,7 +21,7 @@ const (
 	StatusRestoring  Status = "restoring"  // loading positions and state
 	StatusRebuilding Status = "rebuilding" // reading the input again for a changed operator
 	StatusRunning    Status = "running"    // processing rows, or waiting for them
-	StatusRetrying   Status = "retrying"   // a source is unavailable, or no epoch has succeeded since a transient failure
+	StatusRetrying   Status = "retrying"   // a source or sink is unavailable, or no epoch has succeeded since a transient failure
 	StatusEnded      Status = "ended"      // all input was read and committed
 	StatusStopped    Status = "stopped"    // the context of Run is done
 	StatusFailed     Status = "failed"     // Run returned an error
@@ -31,7 +34,7 @@ type Lifecycle struct {
 	cause             string
 	since, lastCommit time.Time
 	epochs, commits   histogram
-	outages           map[string]string // causes by source; any turns StatusRunning into StatusRetrying
+	outages           map[outageKey]string // causes; any turns StatusRunning into StatusRetrying
 }
 
 // Set sets the status. Only StatusRetrying and StatusFailed have a cause.
@@ -52,19 +55,32 @@ func (l *Lifecycle) Attempt(s Status) {
 	}
 }
 
-// setOutage records why a source is unavailable, or with "" that it is not. It reports whether
+// outageKey tells the reporters of outages apart: a source's lag meter does not end its connector's outage.
+type outageKey struct {
+	node  *dsl.Node
+	meter bool
+}
+
+// outageOf returns why a node is unavailable, or "".
+func (l *Lifecycle) outageOf(n *dsl.Node) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return cmp.Or(l.outages[outageKey{n, false}], l.outages[outageKey{n, true}])
+}
+
+// setOutage records why a node is unavailable, or with "" that it is not. It reports whether
 // the first outage began or the last one ended.
-func (l *Lifecycle) setOutage(source, cause string) (changed bool) {
+func (l *Lifecycle) setOutage(of outageKey, cause string) (changed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	was := len(l.outages) > 0
 	switch {
 	case cause == "":
-		delete(l.outages, source)
+		delete(l.outages, of)
 	case was:
-		l.outages[source] = cause
+		l.outages[of] = cause
 	default:
-		l.outages = map[string]string{source: cause}
+		l.outages = map[outageKey]string{of: cause}
 	}
 	changed = was != (len(l.outages) > 0)
 	if changed && l.status == StatusRunning {
@@ -92,18 +108,19 @@ func (l *Lifecycle) report(s *Stats) {
 	s.EpochDurations, s.CommitDurations = l.epochs.snapshot(), l.commits.snapshot()
 }
 
-// noteOutage shows that a source is unavailable, or with nil that it is not. Its readers retry in
+// noteOutage shows that a source or sink is unavailable, or with nil that it is not. It retries in
 // silence and an idle pipeline commits nothing, so no epoch fails that would show it.
-func (p *Progress) noteOutage(source string, err error) {
+func (p *Progress) noteOutage(of outageKey, err error) {
+	kind := of.node.Kind.String()
 	if err == nil {
-		if p.Life.setOutage(source, "") {
-			p.logger.Warn("the sources are available again") // whoever saw the warning must see its end
+		if p.Life.setOutage(of, "") {
+			p.logger.Warn("the " + kind + "s are available again") // whoever saw the warning must see its end
 		}
 		return
 	}
-	cause := p.graph.Hide(fmt.Sprintf("source %s: %v", source, err))
-	if p.Life.setOutage(source, cause) {
-		p.logger.Warn("a source is unavailable; retrying", "error", cause)
+	cause := p.graph.Hide(fmt.Sprintf("%s %s: %v", kind, of.node.Name, err))
+	if p.Life.setOutage(of, cause) {
+		p.logger.Warn("a "+kind+" is unavailable; retrying", "error", cause)
 	}
 }
 

@@ -43,6 +43,9 @@ const STALL_SECONDS = 10;
  * @property {number} errors
  * @property {number} busy
  * @property {number} waiting the share of time for which a later node blocks it
+ * @property {string} [outage]
+ * @property {number} [backlog_bytes]
+ * @property {{done: number, total: number}} [snapshot]
  * @property {number} [state_bytes]
  * @property {number} [state_keys] in memory or on disk
  * @property {number} [state_disk_bytes]

@@ -19,6 +19,7 @@ export function nodePanel(page, graph, node) {
   const figures = nodeFigures(page, node);
   const state = stateFigures();
   state.el.hidden = true;
+  const remote = remoteFigures();
   const problem = h("div");
   const results = node.results && h("a", { href: linkTo(page, { view: "results", node: node.id }) }, "Show results");
   const about = [badge(`${node.verb} ${node.kind}`), h("span", { class: "muted" }, node.description), results];
@@ -29,6 +30,7 @@ export function nodePanel(page, graph, node) {
       about,
       node.id !== ERROR_PORT && figures.el,
       state.el,
+      remote.el,
       problem,
       definition(page, graph, node),
     ),
@@ -38,6 +40,8 @@ export function nodePanel(page, graph, node) {
       figures.update(stats);
       state.el.hidden = stats.state_bytes == null;
       if (!state.el.hidden) state.update(/** @type {Required<NodeStats>} */ (stats));
+      remote.el.hidden = stats.backlog_bytes == null && !stats.snapshot && !stats.outage;
+      if (!remote.el.hidden) remote.update(stats);
       // It has no role, or a screen reader would announce every failed row.
       patch(
         problem,
@@ -105,6 +109,21 @@ function stateFigures() {
     ["Evictions", (n) => noted(compact(n.state_evictions), "entries")],
     ["Stalled", (n) => noted(duration(n.state_stalled_seconds), "by evictions")],
   ]);
+}
+
+/** @returns {Figures<NodeStats>} */
+function remoteFigures() {
+  return new Figures([
+    ["Connection", (n) => noted(n.outage ? "Retrying" : "Up", n.outage ?? "no outage")],
+    ["Backlog", (n) => noted(bytes(n.backlog_bytes), "waiting")],
+    ["Snapshot", ({ snapshot }) => snapshotFigure(snapshot)],
+  ]);
+}
+
+/** @param {NodeStats["snapshot"]} snapshot */
+function snapshotFigure(snapshot) {
+  if (!snapshot) return noted(percent(undefined), "none is running");
+  return noted(percent(snapshot.done / snapshot.total), `of about ${plural(snapshot.total, "row")}`);
 }
 
 /** @param {Page} page @param {Graph} graph @param {GraphNode} node */

@@ -1,0 +1,113 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+)
+
+// Fault is what the check of a source or sink has found. Its message has the pipeline's secrets hidden.
+type Fault struct {
+	Node *dsl.Node
+	// Problem says what is wrong, and Fix what to do about it, if that is known.
+	Problem, Fix string
+	// Outage is set if the other side did not answer, so that nothing is known of it.
+	Outage bool
+}
+
+func (f Fault) Error() string {
+	text := fmt.Sprintf("%s %s: %s", f.Node.Kind, f.Node.Name, f.Problem)
+	if f.Fix != "" {
+		text += "; " + f.Fix
+	}
+	return text
+}
+
+// checkTimeout bounds the check of one connector.
+const checkTimeout = 20 * time.Second
+
+// Check compares the sources and sinks with the systems behind them, and changes nothing there. It
+// requires only Graph.
+func Check(ctx context.Context, o Options) []Fault {
+	o.setDefaults()
+	found := make([][]Fault, len(o.Graph.Nodes))
+	var checks sync.WaitGroup
+	for i, n := range o.Graph.Nodes {
+		if check := checkOf(n); check != nil {
+			checks.Go(func() {
+				ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+				defer cancel()
+				found[i] = faultsIn(o.Graph, n, check(ctx, o.env(n)))
+			})
+		}
+	}
+	checks.Wait()
+	return slices.Concat(found...)
+}
+
+func checkOf(n *dsl.Node) func(context.Context, connectors.Env) error {
+	switch n.Kind {
+	case dsl.Source:
+		return n.Source.Check
+	case dsl.Sink:
+		return n.Sink.Check
+	}
+	return nil
+}
+
+// faultsIn takes the joined errors of a check apart.
+func faultsIn(g *dsl.Graph, n *dsl.Node, err error) (all []Fault) {
+	if err == nil {
+		return nil
+	}
+	if setup, ok := err.(*connectors.SetupError); ok {
+		return []Fault{{Node: n, Problem: g.Hide(setup.Problem), Fix: g.Hide(setup.Fix)}}
+	}
+	_, hasSetup := errors.AsType[*connectors.SetupError](err)
+	if joined, ok := err.(interface{ Unwrap() []error }); ok && hasSetup {
+		for _, err := range joined.Unwrap() {
+			all = append(all, faultsIn(g, n, err)...)
+		}
+		return all
+	}
+	silent := errors.Is(err, connectors.ErrTransient) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+	return []Fault{{Node: n, Problem: g.Hide(err.Error()), Outage: silent && !hasSetup}}
+}
+
+// checkSetup refuses a run whose setup is wrong. An outage does not: the connectors wait for its end.
+func (p *Pipeline) checkSetup(ctx context.Context) error {
+	var errs []error
+	for _, f := range Check(ctx, p.options) {
+		if f.Outage {
+			p.shard.Logger.Info("could not check the other side; continuing", "error", f.Error())
+		} else {
+			errs = append(errs, f)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Cleanup removes what the runs of a pipeline have left on the systems behind its sources, such as a
+// replication slot, and returns a sentence for each thing. It requires only Graph.
+func Cleanup(ctx context.Context, o Options) (removed []string, err error) {
+	o.setDefaults()
+	for _, n := range o.Graph.Nodes {
+		if n.Kind != dsl.Source || n.Source.Cleanup == nil {
+			continue
+		}
+		things, failed := n.Source.Cleanup(ctx, o.env(n))
+		for _, thing := range things {
+			removed = append(removed, o.Graph.Hide(fmt.Sprintf("source %s: %s", n.Name, thing)))
+		}
+		for _, f := range faultsIn(o.Graph, n, failed) {
+			err = errors.Join(err, f)
+		}
+	}
+	return removed, err
+}

@@ -1,0 +1,62 @@
+package monitor
+
+import (
+	"sync/atomic"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+)
+
+// Remote is what a connector has reported of the system behind it.
+type Remote struct {
+	Reported bool   // the connector has reported anything
+	Outage   string // why the system is unavailable, with secrets hidden; "" if it is not
+	// BacklogBytes wait in an outbox or intake, or on the source's server. It is -1 if unknown.
+	BacklogBytes int64
+	// SnapshotRows of about SnapshotTotal have been read, while a snapshot is. Both are 0 at other times.
+	SnapshotRows, SnapshotTotal int64
+}
+
+// remote holds a node's Remote, except its outage, which is part of the pipeline's status.
+type remote struct {
+	reported, hasBacklog atomic.Bool
+	backlog, rows, total atomic.Int64
+}
+
+// Health returns the connectors.Health of a node.
+func (p *Progress) Health(n *dsl.Node) connectors.Health { return health{p, n, &p.Node(n).remote} }
+
+type health struct {
+	progress *Progress
+	node     *dsl.Node
+	*remote
+}
+
+func (h health) Outage(err error) {
+	h.reported.Store(true)
+	h.progress.noteOutage(outageKey{h.node, false}, err)
+}
+
+func (h health) Backlog(bytes int64) {
+	h.backlog.Store(bytes)
+	h.hasBacklog.Store(true)
+	h.reported.Store(true)
+}
+
+func (h health) Snapshot(rows, total int64) {
+	if total == 0 {
+		rows = 0
+	}
+	h.rows.Store(rows)
+	h.total.Store(max(rows, total)) // an estimate may be too low
+	h.reported.Store(true)
+}
+
+func (p *Progress) remoteOf(n *dsl.Node) Remote {
+	r := &p.Node(n).remote
+	s := Remote{Reported: r.reported.Load(), Outage: p.Life.outageOf(n), BacklogBytes: -1, SnapshotRows: r.rows.Load(), SnapshotTotal: r.total.Load()}
+	if r.hasBacklog.Load() {
+		s.BacklogBytes = r.backlog.Load()
+	}
+	return s
+}
