@@ -42,7 +42,7 @@ func (d *csvDecoder) setOrder(order, absent []int) {
 	d.emptyRow = len(order) > 1 || order[0] != skipped
 	for _, i := range order {
 		if i != skipped {
-			t := d.schema.Columns[i].Type
+			t := d.Schema.Columns[i].Type
 			d.emptyRow = d.emptyRow && (t.Nullable || t.Kind == columnar.String && len(order) > 1)
 		}
 	}
@@ -50,12 +50,12 @@ func (d *csvDecoder) setOrder(order, absent []int) {
 
 // Decode implements Decoder.
 func (d *csvDecoder) Decode(value []byte) error {
-	d.begin()
+	d.Begin()
 	if err := d.row(trimReturns(trimEnd(value))); err != nil {
-		d.rollback()
+		d.Rollback()
 		return err
 	}
-	d.rows++
+	d.N++
 	return nil
 }
 
@@ -72,8 +72,8 @@ func (d *csvDecoder) row(line []byte) error {
 		if err != nil {
 			return fmt.Errorf("field %s: %w", d.fieldName(n), err)
 		}
-		if n < len(d.order) && d.order[n] != skipped && d.cols[d.order[n]] != nil {
-			if err := d.values.append(d.cols[d.order[n]], text, isQuoted); err != nil {
+		if n < len(d.order) && d.order[n] != skipped && d.Cols[d.order[n]] != nil {
+			if err := d.values.append(d.Cols[d.order[n]], text, isQuoted); err != nil {
 				return fmt.Errorf("field %s: %w", d.fieldName(n), err)
 			}
 		}
@@ -86,8 +86,8 @@ func (d *csvDecoder) row(line []byte) error {
 		return fmt.Errorf("the row has %s, not %d", count(n, "field"), len(d.order))
 	}
 	for _, i := range d.absent {
-		if d.cols[i] != nil {
-			d.cols[i].AppendNull()
+		if d.Cols[i] != nil {
+			d.Cols[i].AppendNull()
 		}
 	}
 	return nil
@@ -96,7 +96,7 @@ func (d *csvDecoder) row(line []byte) error {
 // fieldName returns a field's column name, or else its number, for messages.
 func (d *csvDecoder) fieldName(n int) string {
 	if n < len(d.order) && d.order[n] != skipped {
-		return d.schema.Columns[d.order[n]].Name
+		return d.Schema.Columns[d.order[n]].Name
 	}
 	return fmt.Sprint(n + 1)
 }

@@ -140,8 +140,8 @@ func (d *csvDecoder) match(row []byte, line int, delimiter byte) *csvHeader {
 		}
 	}
 	h.order = slices.Repeat([]int{skipped}, len(h.names))
-	for i, column := range d.schema.Columns {
-		if at := h.find(column.Name, d.schema); at >= 0 {
+	for i, column := range d.Schema.Columns {
+		if at := h.find(column.Name, d.Schema); at >= 0 {
 			h.order[at] = i
 		} else {
 			h.lacks = append(h.lacks, i)
@@ -208,8 +208,8 @@ func (d *csvDecoder) take(h *csvHeader) error {
 		return errors.New(h.twice)
 	}
 	for _, i := range h.lacks {
-		if !d.lacks || h.below > 0 || !d.schema.Columns[i].Type.Nullable {
-			return d.lacksColumn(h, d.schema.Columns[i])
+		if !d.lacks || h.below > 0 || !d.Schema.Columns[i].Type.Nullable {
+			return d.lacksColumn(h, d.Schema.Columns[i])
 		}
 	}
 	d.delimiter, d.spaced = h.delimiter, h.spaced && len(h.names) > 1
@@ -236,7 +236,7 @@ func (d *csvDecoder) lacksColumn(h *csvHeader, c columnar.Column) error {
 		text += fmt.Sprintf("; if the names are those in line %d, delete the lines above it", h.below)
 	case near != "":
 		text += "; is it " + near + "? If so, use that name in the schema"
-	case len(h.lacks) == len(d.schema.Columns):
+	case len(h.lacks) == len(d.Schema.Columns):
 		text += "; if the file begins with a row, set header: false"
 	case c.Type.Nullable:
 		text += "; if files can lack it, set missing_columns: true"

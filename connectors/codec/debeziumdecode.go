@@ -82,14 +82,14 @@ func buildDebeziumDecoder(schema *columnar.Schema, want, key, dates []string, li
 		c := columns{}
 		var taken []columnar.Column
 		for i, column := range whole.Columns {
-			if d.into.cols[i] != nil && takes(i) {
+			if d.into.Cols[i] != nil && takes(i) {
 				column.Type.Nullable = column.Type.Nullable || isKey[i]
 				change(&column)
-				taken, c.cols = append(taken, column), append(c.cols, d.into.cols[i])
+				taken, c.Cols = append(taken, column), append(c.Cols, d.into.Cols[i])
 			}
 		}
 		if err == nil {
-			c.schema, err = columnar.NewSchema(taken...)
+			c.Schema, err = columnar.NewSchema(taken...)
 		}
 		if err != nil {
 			return nil
@@ -148,7 +148,7 @@ func (d *debeziumDecoder) Decode(value []byte) error { return d.DecodeRecord(nil
 // DecodeRecord implements ChangeDecoder.
 func (d *debeziumDecoder) DecodeRecord(key, value []byte) error {
 	d.begin()
-	rows := d.into.rows
+	rows := d.into.N
 	if d.recordKey.set(key) {
 		d.learn()
 	}
@@ -159,7 +159,7 @@ func (d *debeziumDecoder) DecodeRecord(key, value []byte) error {
 		d.truncate(rows)
 		err = d.change(value)
 	}
-	if keyErr != nil && (err != nil || d.into.rows > rows) && err != errDocument && err != errRegistry {
+	if keyErr != nil && (err != nil || d.into.N > rows) && err != errDocument && err != errRegistry {
 		err = keyErr
 	}
 	if err != nil {
@@ -169,16 +169,16 @@ func (d *debeziumDecoder) DecodeRecord(key, value []byte) error {
 }
 
 func (d *debeziumDecoder) begin() {
-	if d.into.flushed {
+	if d.into.Flushed() {
 		d.retracted, d.unchanged = d.retracted[:0], d.unchanged[:0]
 	}
-	d.into.begin()
+	d.into.Begin()
 }
 
 // truncate drops all but the first rows.
 func (d *debeziumDecoder) truncate(rows int) {
-	d.into.rows, d.retracted = rows, d.retracted[:rows]
-	d.into.rollback()
+	d.into.N, d.retracted = rows, d.retracted[:rows]
+	d.into.Rollback()
 	for len(d.unchanged) > 0 && int(d.unchanged[len(d.unchanged)-1].Row) >= rows {
 		d.unchanged = d.unchanged[:len(d.unchanged)-1]
 	}
@@ -186,7 +186,7 @@ func (d *debeziumDecoder) truncate(rows int) {
 
 // read decodes the object at p with part and returns the index after it.
 func (d *debeziumDecoder) read(part *jsonDecoder, v []byte, p int) (int, error) {
-	part.rows, part.omitted = d.into.rows, part.omitted[:0]
+	part.N, part.omitted = d.into.N, part.omitted[:0]
 	return part.element(v, p)
 }
 
@@ -226,7 +226,7 @@ func (d *debeziumDecoder) change(value []byte) error {
 	case e.op != "":
 		return d.applyEvent(e, v, p)
 	}
-	d.into.rollback()
+	d.into.Rollback()
 	return d.readRow(v, p)
 }
 
@@ -289,7 +289,7 @@ func (d *debeziumDecoder) applyEvent(e envelope, v []byte, p int) error {
 	case e.op == "?":
 		return errors.New("op is not c, u, d or r: the event is not a row change")
 	case e.op == "d":
-		d.into.rollback()
+		d.into.Rollback()
 		if e.before > 0 {
 			if _, err := d.read(d.beforeKey, v, e.before); err != nil {
 				return err
@@ -306,7 +306,7 @@ func (d *debeziumDecoder) applyEvent(e envelope, v []byte, p int) error {
 	}
 	// A change of the primary key arrives as a delete and an insert, but a table need not have one.
 	if _, err := d.read(d.beforeKey, v, e.before); err != nil || !d.keyMoved() {
-		d.into.rollback()
+		d.into.Rollback()
 		return err
 	}
 	return cmp.Or(d.readMetadata(v, p), d.finishDelete())
@@ -335,13 +335,13 @@ func (d *debeziumDecoder) readRow(v []byte, p int) error {
 	if err == nil {
 		err = onlySpace(v, end)
 	}
-	if err == nil && !bitutil.BitIsSet(d.into.cols[len(d.into.cols)-1].Bits, d.into.rows) {
+	if err == nil && !bitutil.BitIsSet(d.into.Cols[len(d.into.Cols)-1].Bits, d.into.N) {
 		return d.finishRow(d.flat)
 	}
 	if err != nil && !hasDeletedMark(v, p) {
 		return err
 	}
-	d.into.rollback()
+	d.into.Rollback()
 	if _, err := d.read(d.flatDeletedKey, v, p); err != nil {
 		return err
 	}
@@ -379,9 +379,9 @@ func (d *debeziumDecoder) finishRow(part *jsonDecoder) error {
 		}
 	}
 	if len(part.omitted) > 0 {
-		for i, c := range d.into.cols[:len(d.schema.Columns)] {
+		for i, c := range d.into.Cols[:len(d.schema.Columns)] {
 			if slices.Contains(part.omitted, c) && !slices.Contains(d.key, i) {
-				d.unchanged = append(d.unchanged, columnar.Cell{Row: int32(d.into.rows), Column: int32(i)})
+				d.unchanged = append(d.unchanged, columnar.Cell{Row: int32(d.into.N), Column: int32(i)})
 			}
 		}
 	}
@@ -403,13 +403,13 @@ func (d *debeziumDecoder) finishDelete() error {
 
 // finish ends a row.
 func (d *debeziumDecoder) finish(deleted bool) {
-	for _, c := range d.into.cols {
-		if c != nil && c.Len() == d.into.rows {
+	for _, c := range d.into.Cols {
+		if c != nil && c.Len() == d.into.N {
 			c.AppendNull()
 		}
 	}
 	d.retracted, d.afterDelete = append(d.retracted, deleted), deleted
-	d.into.rows++
+	d.into.N++
 }
 
 // Rows implements Decoder.

@@ -76,7 +76,7 @@ func (k *recordKey) eachName(visit func(name []byte)) bool {
 func (k *recordKey) read(j, row int) error {
 	d := k.columns[j]
 	f := &d.fields[0]
-	d.rows = row
+	d.N = row
 	switch {
 	case k.v != nil && k.v[k.p] == '{' && k.eachName(func([]byte) {}):
 		_, err := d.element(k.v, k.p)
@@ -86,7 +86,7 @@ func (k *recordKey) read(j, row int) error {
 		if end, err := d.value(f, k.v, k.p); err == nil && end == len(k.v) {
 			return nil
 		}
-		if d.rollback(); f.typ.Kind == columnar.String && utf8.Valid(k.raw) {
+		if d.Rollback(); f.typ.Kind == columnar.String && utf8.Valid(k.raw) {
 			f.col.AppendBytes(k.raw)
 			return nil
 		}
@@ -98,9 +98,9 @@ func (k *recordKey) read(j, row int) error {
 // completeKey takes the key columns that the row being read lacks from the record's key. It returns
 // those that are still null.
 func (d *debeziumDecoder) completeKey() (null []string, err error) {
-	row := d.into.rows
+	row := d.into.N
 	for j, i := range d.key {
-		c := d.into.cols[i]
+		c := d.into.Cols[i]
 		if c.Len() > row && !c.IsNull(row) {
 			continue
 		}
@@ -126,7 +126,7 @@ func (d *debeziumDecoder) tombstone() error {
 		d.finish(true)
 		return nil
 	}
-	d.into.rollback()
+	d.into.Rollback()
 	if d.recordKey.v != nil || !d.afterDelete { // a table without a primary key repeats each delete like that
 		d.warning = fmt.Sprintf("tombstones are ignored because their keys lack %s", strings.Join(null, ", "))
 	}
@@ -135,9 +135,9 @@ func (d *debeziumDecoder) tombstone() error {
 
 // keyMoved reports whether the row being read has a whole key that differs from the previous row's.
 func (d *debeziumDecoder) keyMoved() (moved bool) {
-	row := d.into.rows
+	row := d.into.N
 	for _, i := range d.key {
-		c := d.into.cols[i]
+		c := d.into.Cols[i]
 		if c.IsNull(row) {
 			return false
 		}

@@ -152,7 +152,7 @@ func (d *debeziumDecoder) undeclared(column string) wireType {
 func (d *jsonDecoder) learn(f *jsonField, s connectschema.Node, undeclared wireType) {
 	if f.typ.Kind == columnar.List && f.typ.Elem.Plain() {
 		if f.elems == nil {
-			f.elems = d.over(columns{schema: f.typ.Elem, cols: f.col.Elems})
+			f.elems = d.over(columns{Schema: f.typ.Elem, Cols: f.col.Elems})
 		}
 		f.elems.learn(&f.elems.fields[0], *cmp.Or(s.Items, &connectschema.Node{}), undeclared)
 		return

@@ -4,8 +4,8 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"slices"
 
+	"github.com/millrace/millrace/connectors/codec/internal/fit"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -41,7 +41,10 @@ var errNotUnscaled = errors.New("not a decimal in Base64")
 
 // unscaled reads Kafka Connect's decimals: the unscaled value as a big-endian two's complement
 // integer of any width, in Base64. It reuses its memory.
-type unscaled struct{ bytes, digits []byte }
+type unscaled struct {
+	bytes []byte
+	fit.Speller
+}
 
 // appendTo appends the decimal to a column of numbers, or its digits to a column of strings.
 func (u *unscaled) appendTo(f *jsonField, text []byte, scale int) (err error) {
@@ -59,7 +62,7 @@ func (u *unscaled) appendTo(f *jsonField, text []byte, scale int) (err error) {
 		f.col.AppendInt64(units)
 		return nil
 	}
-	digits := u.spell(scale)
+	digits := u.Spell(u.bytes, scale)
 	n, _ := scalar.Scan(digits, 0)
 	switch f.typ.Kind {
 	case columnar.Int64:
@@ -71,59 +74,4 @@ func (u *unscaled) appendTo(f *jsonField, text []byte, scale int) (err error) {
 	}
 	f.col.AppendBytes(digits)
 	return nil
-}
-
-// spell returns the number in u.bytes, which it consumes, as a database prints it.
-func (u *unscaled) spell(scale int) []byte {
-	rest, negative := u.bytes, u.bytes[0] >= 0x80
-	if negative {
-		negate(rest)
-	}
-	d := u.digits[:0] // from the last digit to the first
-	for ; scale < 0; scale++ {
-		d = append(d, '0')
-	}
-	for len(rest) > 0 {
-		var group uint64
-		rest, group = divide(rest, 1e9)
-		for range 9 {
-			d, group = append(d, byte('0'+group%10)), group/10
-		}
-	}
-	for len(d) > 0 && d[len(d)-1] == '0' {
-		d = d[:len(d)-1]
-	}
-	for len(d) <= scale {
-		d = append(d, '0')
-	}
-	if scale > 0 {
-		d = slices.Insert(d, scale, '.')
-	}
-	if negative {
-		d = append(d, '-')
-	}
-	slices.Reverse(d)
-	u.digits = d
-	return d
-}
-
-// negate replaces a big-endian integer with its two's complement.
-func negate(n []byte) {
-	carry := 1
-	for i, b := range slices.Backward(n) {
-		sum := int(^b) + carry
-		n[i], carry = byte(sum), sum>>8
-	}
-}
-
-// divide divides a big-endian integer in place. The quotient has no leading zeros.
-func divide(n []byte, by uint64) (quotient []byte, remainder uint64) {
-	for i, b := range n {
-		remainder = remainder<<8 | uint64(b)
-		n[i], remainder = byte(remainder/by), remainder%by
-	}
-	for len(n) > 0 && n[0] == 0 {
-		n = n[1:]
-	}
-	return n, remainder
 }

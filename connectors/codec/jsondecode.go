@@ -83,7 +83,7 @@ func newJSONDecoder(schema *columnar.Schema, want []string, times timeReader) *j
 // over returns a new decoder with d's options that appends to c.
 func (d *jsonDecoder) over(c columns) *jsonDecoder {
 	d = &jsonDecoder{columns: c, times: d.times, base64Decimals: d.base64Decimals, connect: d.connect}
-	d.addObject("", 0, c.schema.Entries())
+	d.addObject("", 0, c.Schema.Entries())
 	return d
 }
 
@@ -106,8 +106,8 @@ func (d *jsonDecoder) addObject(key string, parent int, entries []columnar.Entry
 			d.addObject(e.Name, index, e.Entries)
 		default:
 			byName[e.Name] = len(d.fields)
-			c := d.schema.Columns[e.Column]
-			d.fields = append(d.fields, jsonField{name: c.Name, key: e.Name, object: index, typ: c.Type, col: d.cols[e.Column],
+			c := d.Schema.Columns[e.Column]
+			d.fields = append(d.fields, jsonField{name: c.Name, key: e.Name, object: index, typ: c.Type, col: d.Cols[e.Column],
 				shortcut: d.shortcutFor(c.Type.Kind), unit: plausible[c.Type.Unit], zoned: !d.connect})
 		}
 	}
@@ -115,17 +115,17 @@ func (d *jsonDecoder) addObject(key string, parent int, entries []columnar.Entry
 
 // wants reports whether a part of the row has a wanted column.
 func (d *jsonDecoder) wants(e columnar.Entry) bool {
-	return e.Column >= 0 && d.cols[e.Column] != nil || slices.ContainsFunc(e.Entries, d.wants)
+	return e.Column >= 0 && d.Cols[e.Column] != nil || slices.ContainsFunc(e.Entries, d.wants)
 }
 
 // Decode implements Decoder.
 func (d *jsonDecoder) Decode(value []byte) error {
-	d.begin()
+	d.Begin()
 	if err := d.document(value); err != nil {
-		d.rollback()
+		d.Rollback()
 		return err
 	}
-	d.rows++
+	d.N++
 	return nil
 }
 

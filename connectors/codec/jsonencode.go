@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"unicode/utf8"
 	"unsafe"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -54,7 +53,7 @@ func (e *jsonEncoder) object(schema *columnar.Schema, entries []columnar.Entry) 
 		if i > 0 {
 			e.tail = append(e.tail, ',')
 		}
-		e.tail = append(appendString(e.tail, []byte(entry.Name)), ':')
+		e.tail = append(jsonscan.AppendString(e.tail, []byte(entry.Name)), ':')
 		if entry.Column < 0 {
 			e.nested(schema, entry.Entries)
 			continue
@@ -130,7 +129,7 @@ func AppendJSON(dst []byte, t columnar.Type, col arrow.Array, row int) ([]byte, 
 			return appendInt(dst, a.Value(row)), nil
 		case *array.String:
 			if t.Kind == columnar.String {
-				return appendString(dst, scalar.Text(a.Value(row))), nil
+				return jsonscan.AppendString(dst, scalar.Text(a.Value(row))), nil
 			}
 		}
 	}
@@ -247,7 +246,7 @@ func (w *valueWriter) string(dst []byte, row int) []byte {
 	if from < w.plainFrom || to > w.plainTo {
 		w.plainFrom, w.plainTo = from, jsonscan.PlainEnd(w.data[:min(to+ahead, len(w.data))], from)
 		if to > w.plainTo {
-			return appendString(dst, w.data[from:to])
+			return jsonscan.AppendString(dst, w.data[from:to])
 		}
 	}
 	return append(appendPart(append(dst, '"'), w.data, from, to), '"')
@@ -273,48 +272,7 @@ func appendRaw(dst, raw []byte) []byte {
 	}
 	var line bytes.Buffer
 	if stdjson.Compact(&line, raw) != nil {
-		return appendString(dst, raw) // an operator produced invalid JSON
+		return jsonscan.AppendString(dst, raw) // an operator produced invalid JSON
 	}
 	return append(dst, line.Bytes()...)
-}
-
-// appendString appends s as a JSON string with minimal escaping. Invalid UTF-8 becomes U+FFFD.
-func appendString(dst, s []byte) []byte {
-	dst = append(dst, '"')
-	for {
-		n := jsonscan.PlainEnd(s, 0)
-		dst = append(dst, s[:n]...)
-		if s = s[n:]; len(s) == 0 {
-			return append(dst, '"')
-		}
-		dst, s = appendSpecial(dst, s)
-	}
-}
-
-// appendSpecial appends the first character of s, which is not plain, or all up to the next in ASCII.
-func appendSpecial(dst, s []byte) (out, rest []byte) {
-	const hex = "0123456789abcdef"
-	switch c := s[0]; {
-	case c == '"' || c == '\\':
-		return append(dst, '\\', c), s[1:]
-	case c == '\n':
-		return append(dst, '\\', 'n'), s[1:]
-	case c == '\r':
-		return append(dst, '\\', 'r'), s[1:]
-	case c == '\t':
-		return append(dst, '\\', 't'), s[1:]
-	case c < 0x20:
-		return append(dst, '\\', 'u', '0', '0', hex[c>>4], hex[c&15]), s[1:]
-	}
-	n := 1
-	for n < len(s) && s[n] >= utf8.RuneSelf {
-		n++
-	}
-	if utf8.Valid(s[:n]) {
-		return append(dst, s[:n]...), s[n:]
-	}
-	for _, r := range alias(s[:n]) {
-		dst = utf8.AppendRune(dst, r)
-	}
-	return dst, s[n:]
 }

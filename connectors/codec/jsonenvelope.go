@@ -44,7 +44,7 @@ func newEnvelopeDecoder(d *jsonDecoder, rows spec.Value) (Decoder, error) {
 	if slices.Contains(e.path, "") {
 		return nil, spec.Errorf(rows.Pos, "type-mismatch", "rows is %q; it must name a member, such as Records or data.items", rows.Text)
 	}
-	entries := d.schema.Entries()
+	entries := d.Schema.Entries()
 	if i := slices.IndexFunc(entries, func(e columnar.Entry) bool { return e.Name == EnvelopeColumn }); i >= 0 {
 		for _, member := range entries[i].Entries {
 			e.shared = append(e.shared, member.Name)

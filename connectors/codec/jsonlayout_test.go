@@ -117,7 +117,7 @@ func TestLayoutIsBounded(t *testing.T) {
 	d := newJSONDecoder(schemaOf(t, "n: int64"), nil, timeReader{})
 	l := &d.objects[0].layout
 	decode := func(row []byte, n int) {
-		if err := d.Decode(row); err != nil || d.cols[0].I64[d.rows-1] != int64(n) || l.parts > maxLayoutParts {
+		if err := d.Decode(row); err != nil || d.Cols[0].I64[d.N-1] != int64(n) || l.parts > maxLayoutParts {
 			t.Fatalf("%s: %v, with %d parts", row, err, l.parts)
 		}
 	}

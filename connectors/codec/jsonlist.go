@@ -17,15 +17,15 @@ func (d *jsonDecoder) list(f *jsonField, v []byte, p int) (int, error) {
 		return d.null(f, v, p)
 	}
 	if f.elems == nil {
-		f.elems = d.over(columns{schema: f.col.Type.Elem, cols: f.col.Elems})
+		f.elems = d.over(columns{Schema: f.col.Type.Elem, Cols: f.col.Elems})
 	}
 	e := f.elems
 	before := f.col.Elems[0].Len()
-	e.rows = before
+	e.N = before
 	end, err := e.array(v, p)
 	if err != nil {
-		e.rows = before
-		e.rollback()
+		e.N = before
+		e.Rollback()
 		return end, err
 	}
 	f.col.AppendList()
@@ -42,7 +42,7 @@ func (d *jsonDecoder) array(v []byte, p int) (int, error) {
 		if err != nil {
 			return p, fmt.Errorf("element %d: %w", n, err)
 		}
-		d.rows++
+		d.N++
 		if p = jsonscan.SkipSpace(v, end); p == len(v) {
 			return p, jsonscan.ErrEnd
 		}
@@ -61,7 +61,7 @@ func (d *jsonDecoder) element(v []byte, p int) (int, error) {
 	if p == len(v) {
 		return p, jsonscan.ErrEnd
 	}
-	if d.schema.Plain() {
+	if d.Schema.Plain() {
 		if end := d.fields[0].read(v, p); end > 0 {
 			return end, nil
 		}

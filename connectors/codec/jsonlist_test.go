@@ -30,7 +30,7 @@ func TestJSONLists(t *testing.T) {
 		if err := d.Decode([]byte(test.value)); err != nil {
 			got = "!" + err.Error()
 		} else {
-			got = encodeAll(t, newJSONEncoder(d.schema), d.Flush())[0]
+			got = encodeAll(t, newJSONEncoder(d.Schema), d.Flush())[0]
 		}
 		if !strings.HasPrefix(got, test.want) {
 			t.Errorf("%s: %s, want %s", test.value, got, test.want)

@@ -71,15 +71,15 @@ type lineDecoder struct{ columns }
 
 // Decode implements Decoder.
 func (d *lineDecoder) Decode(value []byte) error {
-	d.begin()
+	d.Begin()
 	value = trimEnd(value)
 	if !utf8.Valid(value) {
 		return jsonscan.ErrUTF8
 	}
-	if d.cols[0] != nil {
-		d.cols[0].AppendBytes(value)
+	if d.Cols[0] != nil {
+		d.Cols[0].AppendBytes(value)
 	}
-	d.rows++
+	d.N++
 	return nil
 }
 
