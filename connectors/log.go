@@ -2,6 +2,7 @@ package connectors
 
 import (
 	"cmp"
+	"context"
 
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -34,6 +35,12 @@ type LogSink interface {
 	// encoded are reported through rowError and left out.
 	Write(b *columnar.Batch, out LogWriter, rowError func(row int32, err error)) error
 	Close() error
+}
+
+// LogOpener is a LogSink that must reach another system, such as a schema registry, before it writes.
+type LogOpener interface {
+	// Open precedes the first Write. After ErrTransient the engine tries again with a new sink.
+	Open(ctx context.Context) error
 }
 
 // LogWriter is the epoch's open transaction.

@@ -10,7 +10,13 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// keyEncoder computes record keys.
+// recordKeys computes the keys of a sink's records.
+type recordKeys interface {
+	// encode returns a row's key, or nil if it has none. The key is valid until the next call.
+	encode(b *columnar.Batch, row int32) ([]byte, error)
+}
+
+// keyEncoder writes keys as text or JSON.
 type keyEncoder struct {
 	cols []int
 	// always gives every row a key, as a table requires. A null is then encoded as [null].
@@ -30,7 +36,6 @@ func newKeyEncoder(schema *columnar.Schema, names []string) *keyEncoder {
 	return k
 }
 
-// encode returns a row's key, or nil if it has none. The key is valid until the next call.
 func (k *keyEncoder) encode(b *columnar.Batch, row int32) ([]byte, error) {
 	var err error
 	if len(k.cols) == 1 {

@@ -28,8 +28,10 @@ var errTombstone = errors.New("the record has no value (a tombstone)")
 type reader struct {
 	cursor      *client.Cursor
 	decoder     codec.Decoder
-	changes     codec.ChangeDecoder // the decoder, if its format encodes deletes
-	unpacker    codec.Unpacker      // the decoder, if a record holds several rows
+	changes     codec.ChangeDecoder  // the decoder, if its format encodes deletes
+	unpacker    codec.Unpacker       // the decoder, if a record holds several rows
+	messages    codec.MessageDecoder // the decoder, if it looks up schemas
+	keys        *keyColumns          // nil: the decoder reads all columns
 	propagators tracecontext.Propagators
 	parts       *parts // nil: only values are read
 	table       bool   // a record without a value deletes a row
@@ -39,6 +41,8 @@ type reader struct {
 
 	fetched *client.Fetched // being decoded; nil between fetches
 	records client.Records
+	held    bool // the current record is yet to be decoded
+	message codec.Message
 	next    int64
 	begun   bool  // a fetch has arrived
 	backlog int64 // the last stable offset in the first one
@@ -87,8 +91,11 @@ func (r *reader) fill(ctx context.Context) error {
 			r.fetched = got
 			r.records.Reset(got)
 		}
-		n, err := r.decodeFetch(targetBytes - r.out.Bytes)
+		n, err := r.decodeFetch(ctx, targetBytes-r.out.Bytes)
 		r.out.Bytes += n
+		if r.held && r.taken() > 0 {
+			return nil // the next Read tries the record again, with its own context
+		}
 		if err != nil {
 			return err
 		}
@@ -131,11 +138,11 @@ func wrapError(err error) error {
 }
 
 // decodeFetch decodes records of the current fetch and returns their size in bytes.
-func (r *reader) decodeFetch(budget int) (int, error) {
+func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 	size := 0
 	it := &r.records
 	for r.taken() < r.batchRows && size < budget {
-		if !it.Next() {
+		if !r.held && !it.Next() {
 			if err := it.Err(); err != nil {
 				return size, err
 			}
@@ -146,30 +153,38 @@ func (r *reader) decodeFetch(budget int) (int, error) {
 			r.finishFetch(r.until)
 			return size, nil
 		}
+		var halt error
+		if r.unpacker != nil && it.Value != nil {
+			halt = r.addRows(ctx, it.Record)
+		} else {
+			halt = r.add(ctx, &it.Record)
+		}
+		if r.held = halt != nil; r.held {
+			return size, halt
+		}
 		r.next = it.Offset + 1
 		size += len(it.Key) + len(it.Value)
-		if r.unpacker != nil && it.Value != nil {
-			r.addRows(it.Record)
-		} else {
-			r.add(&it.Record)
-		}
 	}
 	return size, nil
 }
 
-// add adds a record to the batch, or else to the errors.
-func (r *reader) add(rec *record.Record) {
-	if err := r.decode(rec); err != nil {
+// add adds a record to the batch, or else to the errors. It returns an error that is not the record's fault.
+func (r *reader) add(ctx context.Context, rec *record.Record) error {
+	if err := r.decode(ctx, rec); err != nil {
+		if (r.messages != nil || r.keys != nil) && codec.Halts(err) {
+			return err
+		}
 		r.fail(rec, err)
-		return
+		return nil
 	}
 	if r.changes == nil {
 		r.describe(rec)
-		return
+		return nil
 	}
 	for len(r.pos.Offset) < r.decoder.Rows() { // a change is up to two rows
 		r.describe(rec)
 	}
+	return nil
 }
 
 // describe adds the record's position and metadata for its next row.
@@ -179,6 +194,9 @@ func (r *reader) describe(rec *record.Record) {
 	}
 	if r.table {
 		r.back = append(r.back, rec.Value == nil)
+		if r.keys != nil {
+			r.keys.keep()
+		}
 	}
 	if rec.HeaderCount > 0 {
 		r.trace = appendTrace(r.trace[:0], rec, r.propagators)
@@ -189,15 +207,18 @@ func (r *reader) describe(rec *record.Record) {
 }
 
 // addRows adds each row of an envelope as if it were the record's value.
-func (r *reader) addRows(rec record.Record) {
+func (r *reader) addRows(ctx context.Context, rec record.Record) error {
 	rows, err := r.unpacker.Unpack(rec.Value)
 	if err != nil {
 		r.fail(&rec, err)
-		return
+		return nil
 	}
 	for rec.Value = range rows {
-		r.add(&rec)
+		if halt := r.add(ctx, &rec); halt != nil {
+			return halt // at the first row, since all have the same key
+		}
 	}
+	return nil
 }
 
 func (r *reader) fail(rec *record.Record, cause error) {
@@ -222,7 +243,7 @@ func (r *reader) time(rec *record.Record) int64 {
 	return rec.Timestamp * 1000
 }
 
-func (r *reader) decode(rec *record.Record) error {
+func (r *reader) decode(ctx context.Context, rec *record.Record) error {
 	if rec.Value == nil && !r.table {
 		return errTombstone
 	}
@@ -231,11 +252,24 @@ func (r *reader) decode(rec *record.Record) error {
 			return err
 		}
 	}
+	if r.messages != nil || r.keys != nil {
+		if err := setMessage(&r.message, rec); err != nil {
+			return err
+		}
+		if r.keys != nil {
+			if err := r.keys.decode(ctx, &r.message); err != nil {
+				return err
+			}
+		}
+		if r.messages != nil && (rec.Value != nil || r.changes != nil) {
+			return r.messages.DecodeMessage(ctx, &r.message)
+		}
+	}
 	if r.changes != nil {
 		return r.changes.DecodeRecord(rec.Key, rec.Value)
 	}
 	if rec.Value == nil {
-		r.decoder.(codec.Nuller).DecodeNull() // planSource has checked that it can
+		r.decoder.(codec.Nuller).DecodeNull() // planDecoding has checked that it can
 		return nil
 	}
 	return r.decoder.Decode(rec.Value)
@@ -244,6 +278,9 @@ func (r *reader) decode(rec *record.Record) error {
 // result wraps what was decoded.
 func (r *reader) result() *connectors.Read {
 	b := r.decoder.Flush()
+	if r.keys != nil {
+		b = r.keys.join(b)
+	}
 	b.Pos, b.Traces = &r.pos, r.traces.OrNil()
 	if r.table && r.changes == nil {
 		b.Back = r.back

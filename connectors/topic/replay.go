@@ -20,7 +20,7 @@ func (s *source) Replay(ctx context.Context, split connectors.Split, from, until
 	if err != nil {
 		return nil, err
 	}
-	return s.read(split, r.from, r.until)
+	return s.read(ctx, split, r.from, r.until)
 }
 
 // Extent implements connectors.Replayer.

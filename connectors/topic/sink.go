@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -15,9 +16,11 @@ import (
 type sink struct {
 	topic         string
 	encoder       codec.Encoder
-	key           *keyEncoder // nil: records have no key
-	nextPartition int32       // partition of the next batch without keys
-	retention     *retention  // nil: records carry the time of writing, not the event time
+	env           codec.Env
+	opened        bool
+	key           recordKeys // nil: records have no key
+	nextPartition int32      // partition of the next batch without keys
+	retention     *retention // nil: records carry the time of writing, not the event time
 	headers       *headerEncoder
 	traces        traceEncoder
 
@@ -28,8 +31,37 @@ func newSink(topic string, e codec.Encoder, headers []headerProgram, kept *reten
 	return &sink{topic: topic, encoder: e, headers: newHeaderEncoder(headers), traces: newTraceEncoder(headers), retention: kept, value: []byte{}}
 }
 
+// Open implements connectors.LogOpener.
+func (s *sink) Open(ctx context.Context) error {
+	err := s.prepare(ctx, codec.Open)
+	s.opened = err == nil
+	return err
+}
+
+// opens reports whether the sink has an encoder that needs Open.
+func (s *sink) opens() bool {
+	_, values := s.encoder.(codec.Opener)
+	_, keys := s.key.(*formattedKeys)
+	return values || keys
+}
+
+// prepare opens or checks the encoders. The key's comes first, so that its refusal registers no value.
+func (s *sink) prepare(ctx context.Context, do prepare) error {
+	if keys, ok := s.key.(*formattedKeys); ok {
+		if err := do(ctx, keys.encoder, forKeys(s.env)); err != nil {
+			return err
+		}
+	}
+	return do(ctx, s.encoder, s.env)
+}
+
 // Write implements connectors.LogSink.
 func (s *sink) Write(b *columnar.Batch, out connectors.LogWriter, rowError func(row int32, err error)) error {
+	if !s.opened { // a sink that wraps this one may not pass Open on
+		if err := s.Open(context.Background()); err != nil {
+			return err
+		}
+	}
 	partitions, err := out.Partitions(s.topic)
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ type source struct {
 	node      string
 	topic     string
 	start     start
-	decoder   func() (codec.Decoder, error)
+	decoders  openDecoders
 	parts     []string // record metadata to read
 	table     bool     // a record without a value deletes a row
 	client    *client.Client
@@ -33,6 +33,9 @@ type source struct {
 	batchRows  int
 	partitions atomic.Int32
 }
+
+// openDecoders returns the decoders of a partition. keys may be nil.
+type openDecoders func(context.Context) (values codec.Decoder, keys *keyColumns, err error)
 
 // Each partition holds one batch in memory, plus whatever its chain derives from it. So batches
 // shrink as the partition count grows, down to minRows.
@@ -51,11 +54,11 @@ const (
 	fetchBytes  = 8 << 20 // of one fetch
 )
 
-func newSource(env connectors.Env, node, topic string, start start, batchRows int, decoder func() (codec.Decoder, error)) *source {
+func newSource(env connectors.Env, node, topic string, start start, batchRows int, decoders openDecoders) *source {
 	connect := func() *client.Client { return client.New(Cluster(env), client.Options{Logger: env.Logger}) }
 	c := connect()
 	return &source{
-		node: node, topic: topic, start: start, decoder: decoder, parts: env.Record(), client: c, batchRows: batchRows,
+		node: node, topic: topic, start: start, decoders: decoders, parts: env.Record(), client: c, batchRows: batchRows,
 		fetcher:   c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, BufferBytes: bufferBytes, MaxBytes: fetchBytes}),
 		refetcher: &refetcher{connect: connect},
 	}
@@ -87,7 +90,7 @@ func (s *source) Open(ctx context.Context, split connectors.Split, pos []byte) (
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.read(split, offset, math.MaxInt64)
+	r, err := s.read(ctx, split, offset, math.MaxInt64)
 	if err != nil {
 		return nil, err
 	}
@@ -95,14 +98,15 @@ func (s *source) Open(ctx context.Context, split connectors.Split, pos []byte) (
 }
 
 // read returns a reader of the offsets [offset, until).
-func (s *source) read(split connectors.Split, offset, until int64) (connectors.Reader, error) {
+func (s *source) read(ctx context.Context, split connectors.Split, offset, until int64) (connectors.Reader, error) {
 	tp := client.TopicPartition{Topic: s.topic, Partition: split.Partition}
-	d, err := s.decoder()
+	d, keys, err := s.decoders(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{table: s.table, parts: newParts(s.parts, tp), cursor: s.fetcher.Open(tp, offset), decoder: d, next: offset, until: until, batchRows: s.readRows()}
+	r := &reader{table: s.table, parts: newParts(s.parts, tp), cursor: s.fetcher.Open(tp, offset), decoder: d, keys: keys, next: offset, until: until, batchRows: s.readRows()}
 	r.changes, _ = d.(codec.ChangeDecoder)
+	r.messages, _ = d.(codec.MessageDecoder)
 	r.unpacker, _ = d.(codec.Unpacker)
 	r.propagators, _ = tracecontext.FromEnv()
 	r.pos = columnar.Positions{Source: s.node, Split: split.ID, Partition: split.Partition}

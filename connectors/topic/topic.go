@@ -7,6 +7,7 @@ package topic
 //lint:file-ignore SA1019 Connectors that wrap this one may still read the deprecated fields.
 
 import (
+	"context"
 	_ "embed"
 	"slices"
 	"sync"
@@ -36,7 +37,7 @@ func Cluster(env connectors.Env) client.Cluster {
 	return c
 }
 
-// formats are those in which a record's value is one row.
+// formats are accepted by name, for programs that extend or copy the specs. Others are accepted by kind.
 var formats = []string{"json", "csv", "lines"}
 
 // readFormats are those of the source.
@@ -59,10 +60,12 @@ var SourceSpec = &connectors.SourceSpec{
 			Doc: "where a new pipeline begins: `earliest`, `latest`, or a time (RFC 3339): the first record at or after it"},
 		{Name: "batch_rows", Type: spec.Int, Default: "4096", Min: "1", Max: "65536",
 			Doc: "the maximum number of rows per batch: smaller batches cost more per row"},
+		keyFormatField("for a `table`, the format of the records' keys, which then give its key columns"),
 	},
-	Formats: readFormats,
-	Default: "json",
-	Record:  recordParts,
+	Formats:     readFormats,
+	FormatKinds: codec.Messages,
+	Default:     "json",
+	Record:      recordParts,
 	Example: `clicks:
   topic: ad-clicks
   format: json
@@ -91,19 +94,17 @@ var SinkSpec = &connectors.SinkSpec{
 			Doc: "the records' timestamp. `event_time` suits consumers that rely on it, such as Kafka Streams; rows without one have the time of writing. The log deletes by it: a row that is older than the topic's `retention.ms` fails"},
 		{Name: "headers", Type: spec.ExprMap, Example: "{trace: trace}",
 			Doc: "the records' headers: name and expression. Text is written as it is, other values as JSON; a null leaves its header out. A row's `traceparent` and `tracestate` are added unless they are named here"},
+		keyFormatField("writes the records' keys with a schema of the registry"),
 	},
-	Formats: formats,
-	Default: "json",
-	Example: "minutes: {from: per_minute, topic: ad-minutes, key: ad, format: json}",
-	Tables:  true,
-	Plan:    planSink,
+	Formats:     formats,
+	FormatKinds: codec.Messages,
+	Default:     "json",
+	Example:     "minutes: {from: per_minute, topic: ad-minutes, key: ad, format: json}",
+	Tables:      true,
+	Plan:        planSink,
 }
 
 func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
-	f, fault := lookup(in.Format, in.Config)
-	if fault != nil {
-		return nil, fault
-	}
 	start, fault := parseStart(in.Config.Get("start"))
 	if fault != nil {
 		return nil, fault
@@ -112,27 +113,28 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	if fault != nil {
 		return nil, fault
 	}
-	schema, err := f.Schema(in.Schema, in.Format.Config)
+	d, err := planDecoding(in)
 	if err != nil {
 		return nil, err
 	}
-	d, err := f.Decoder(schema, nil, in.Key, in.Format.Config)
-	if err != nil {
-		return nil, err
-	}
-	_, changes := d.(codec.ChangeDecoder)
-	if _, ok := d.(codec.Nuller); in.Table && !changes && !ok {
-		return nil, spec.Errorf(in.Config.Pos, "format", "the format %s has no rows that are deleted, which a table needs", in.Format.Name)
-	}
-	return &connectors.SourcePlan{
-		Schema: schema, Origin: Origin(name), Topic: name, Changes: changes,
+	plan := &connectors.SourcePlan{
+		Schema: d.row, Origin: Origin(name), Topic: name, Changes: d.changes || d.keys != nil,
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
-			decoder := func() (codec.Decoder, error) { return f.Decoder(schema, want, in.Key, in.Format.Config) }
-			s := newSource(env, in.Name, name, start, int(in.Config.Get("batch_rows").Int), decoder)
+			open := func(ctx context.Context) (codec.Decoder, *keyColumns, error) {
+				return d.prepared(ctx, env.Codec(name), want, codec.Open)
+			}
+			s := newSource(env, in.Name, name, start, int(in.Config.Get("batch_rows").Int), open)
 			s.table = in.Table
 			return s, nil
 		},
-	}, nil
+	}
+	if d.opens {
+		plan.Check = func(ctx context.Context, env connectors.Env) error {
+			_, _, err := d.prepared(ctx, env.Codec(name), nil, codec.Check)
+			return err
+		}
+	}
+	return plan, nil
 }
 
 func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
@@ -156,26 +158,69 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	if err != nil {
 		return nil, err
 	}
+	newKeys, err := planKeys(in, keys)
+	if err != nil {
+		return nil, err
+	}
+	create := func(env connectors.Env) (*sink, error) {
+		e, err := newEncoder(env.Logger)
+		if err != nil {
+			return nil, err
+		}
+		s := newSink(name, e, headers, nil)
+		s.env = env.Codec(name)
+		s.key, err = newKeys()
+		return s, err
+	}
 	var kept *retention
 	var once sync.Once
-	return &connectors.SinkPlan{
+	plan := &connectors.SinkPlan{
 		Guarantee: connectors.ExactlyOnce, Topic: name,
 		Log: func(env connectors.Env) (connectors.LogSink, error) {
 			if in.Config.Values["timestamp"].Text == eventTime {
 				once.Do(func() { kept = &retention{client: client.New(Cluster(env), client.Options{Logger: env.Logger})} })
 			}
-			e, err := newEncoder(env.Logger)
+			s, err := create(env)
 			if err != nil {
 				return nil, err
 			}
-			s := newSink(name, e, headers, kept)
-			if in.Table || len(keys) > 0 {
-				s.key = newKeyEncoder(in.Schema, keys)
-				s.key.always = in.Table
-			}
+			s.retention = kept
 			return s, nil
 		},
-	}, nil
+	}
+	s, err := create(connectors.Env{})
+	if err == nil && s.opens() {
+		plan.Check = func(ctx context.Context, env connectors.Env) error {
+			s, err := create(env)
+			if err != nil {
+				return err
+			}
+			return s.prepare(ctx, codec.Check)
+		}
+	}
+	return plan, err
+}
+
+// planKeys returns the constructor of a sink's key encoders, which are nil if records have no key.
+func planKeys(in connectors.SinkInput, names []string) (func() (recordKeys, error), error) {
+	format, err := planKeyFormat(in.Config, in.Schema, names)
+	keyed := in.Table || len(names) > 0
+	if format != nil && !keyed {
+		e := spec.Errorf(format.config.Pos, "missing-key", "key_format is set, but the records have no key")
+		e.Hint = "add key: with the key's columns"
+		return nil, e
+	}
+	return func() (recordKeys, error) {
+		switch {
+		case format != nil:
+			return format.newEncoder(in.Table)
+		case keyed:
+			k := newKeyEncoder(in.Schema, names)
+			k.always = in.Table
+			return k, nil
+		}
+		return nil, nil
+	}, err
 }
 
 // besideValue lists the columns that a record holds in its key or headers.

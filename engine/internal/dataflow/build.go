@@ -291,6 +291,11 @@ func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (consumer, error) {
 	}
 	s.log, s.out = log, b.env.NewWriter(b.ctx)
 	b.closers = append(b.closers, log.Close)
+	if o, ok := log.(connectors.LogOpener); ok {
+		if err := o.Open(b.ctx); err != nil {
+			return nil, fmt.Errorf("open sink %s: %w", n.Name, err)
+		}
+	}
 	return s, nil
 }
 
