@@ -20,6 +20,18 @@ const (
 	SplitsSuffix    = ".splits"
 )
 
+// The kinds of internal topic that belong to one node of a pipeline.
+const (
+	Outbox = ".outbox."
+	Intake = ".intake."
+)
+
+// OfNode returns the name of a node's internal topic. A stable name may end in "~2", which a topic's
+// cannot; a node's name has no dot.
+func OfNode(pipeline, kind, stableName string) string {
+	return pipeline + kind + strings.ReplaceAll(stableName, "~", ".")
+}
+
 // MaxLength is Kafka's limit, which stems from its use of topic names in directory names.
 const MaxLength = 249
 

@@ -17,6 +17,7 @@ const (
 	ReadOperation   = Operations(1 << kmsg.ACLOperationRead)
 	WriteOperation  = Operations(1 << kmsg.ACLOperationWrite)
 	CreateOperation = Operations(1 << kmsg.ACLOperationCreate)
+	DeleteOperation = Operations(1 << kmsg.ACLOperationDelete)
 )
 
 // everyOperation is assumed if a broker reports none; a denied request then fails on its own.

@@ -177,6 +177,29 @@ func (s TopicSpec) wire() kmsg.CreateTopicsRequestTopic {
 	return t
 }
 
+// GrowTopic adds partitions to a topic until it has the given number, and returns as EnsureTopics does.
+func (c *Client) GrowTopic(ctx context.Context, name string, partitions int32) error {
+	req := kmsg.NewPtrCreatePartitionsRequest()
+	req.TimeoutMillis, req.Topics = createTimeoutMs, []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: partitions}}
+	resp, err := req.RequestWith(ctx, c.cluster)
+	if err != nil {
+		return fmt.Errorf("add partitions to topic %s: %w", name, err)
+	}
+	for _, t := range resp.Topics {
+		if err := brokerError(t.ErrorCode, t.ErrorMessage, "add partitions to topic %s", name); err != nil {
+			return err
+		}
+	}
+	for b := (backoff{}); ; {
+		if t, err := c.DescribeTopic(ctx, name); err == nil && len(t.Partitions) >= int(partitions) {
+			return c.EnsureTopics(ctx, TopicSpec{Name: name})
+		}
+		if err := b.wait(ctx); err != nil {
+			return fmt.Errorf("wait for the new partitions of topic %s: %w", name, err)
+		}
+	}
+}
+
 // DeleteTopics deletes topics; ErrUnknownTopic for one that does not exist.
 func (c *Client) DeleteTopics(ctx context.Context, names ...string) error {
 	req := kmsg.NewPtrDeleteTopicsRequest()

@@ -153,7 +153,7 @@ func operationNames(o client.Operations) string {
 	for _, op := range []struct {
 		client.Operations
 		name string
-	}{{client.CreateOperation, "create"}, {client.ReadOperation, "read"}, {client.WriteOperation, "write"}} {
+	}{{client.CreateOperation, "create"}, {client.DeleteOperation, "delete"}, {client.ReadOperation, "read"}, {client.WriteOperation, "write"}} {
 		if o&op.Operations != 0 {
 			names = append(names, op.name)
 		}

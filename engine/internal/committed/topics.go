@@ -52,6 +52,16 @@ func ChangelogSpec(p *plan.Plan) client.TopicSpec {
 	}
 }
 
+// TrimmedSpec returns the settings of an internal topic whose records stay until the pipeline deletes
+// them. Only whole segments leave the disk.
+func TrimmedSpec(name string, partitions int32) client.TopicSpec {
+	return client.TopicSpec{
+		Name: name, Partitions: partitions,
+		Configs: map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"},
+		Tuning:  map[string]string{"segment.bytes": strconv.Itoa(changelogSegmentBytes)},
+	}
+}
+
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
 // checkCleanupPolicy finds an internal topic whose records expire, as with a cluster's defaults. It

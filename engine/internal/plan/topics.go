@@ -20,6 +20,7 @@ type Topic struct {
 	Name          string
 	Reads, Writes bool
 	Own           bool // an internal topic, which only the pipeline creates
+	Trims         bool // the pipeline deletes the records that it no longer needs
 	Table         bool // the first node that names it reads or writes a table
 }
 

@@ -45,6 +45,9 @@ func (s *Shard) needs() access.Needs {
 		if t.Writes {
 			topic.Operations |= client.WriteOperation
 		}
+		if t.Trims {
+			topic.Operations |= client.DeleteOperation
+		}
 		n.Topics = append(n.Topics, topic)
 	}
 	if !s.AtLeastOnce {
