@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/console/internal/access"
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/logapi"
+	"github.com/millrace/millrace/internal/httpguard"
 )
 
 const (
@@ -70,7 +71,7 @@ func (c *Console) serveResource(w http.ResponseWriter, r *http.Request, l *gated
 	asProcess := caller.Owner || caller.Reader || l.As == nil
 	req := &api.Request{Request: bounded, Principal: caller.Principal, Cluster: l.Cluster, Unrestricted: asProcess || l.NoACLs}
 	if !asProcess {
-		req.Cluster = l.As(caller.Principal, access.RemoteHost(r))
+		req.Cluster = l.As(caller.Principal, httpguard.RemoteHost(r))
 	}
 	result, err := route.Handle(req)
 	cancel()

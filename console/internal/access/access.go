@@ -3,17 +3,16 @@
 package access
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
 
 	"github.com/millrace/millrace/console/internal/api"
+	"github.com/millrace/millrace/internal/httpguard"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -47,13 +46,13 @@ type Gate struct {
 	Authenticate func(ctx context.Context, user, password, host string) (valid func() bool, err error)
 
 	logins  logins
-	pending pending
+	pending httpguard.Pending
 }
 
 // Method returns what a visitor needs to get in: "none", "password" or "token".
 func (g *Gate) Method(r *http.Request) string {
 	switch {
-	case g.Anonymous && !proxied(r):
+	case g.Anonymous && !httpguard.Proxied(r):
 		return "none"
 	case g.Authenticate != nil:
 		return "password"
@@ -124,11 +123,11 @@ func (g *Gate) check(r *http.Request, with Credentials) (Caller, error) {
 	case g.Authenticate == nil:
 		return Caller{}, unauthorized("this console takes no passwords; use the link that Millrace gave when it started")
 	}
-	host := RemoteHost(r)
-	if !g.pending.begin(host) {
+	host := httpguard.RemoteHost(r)
+	if !g.pending.Begin(host) {
 		return Caller{}, api.Errorf(http.StatusTooManyRequests, "too many passwords are being checked at once; try again")
 	}
-	defer g.pending.end(host)
+	defer g.pending.End(host)
 	valid, err := g.Authenticate(r.Context(), with.User, with.Password, host)
 	if errors.Is(err, client.ErrAuthentication) {
 		return Caller{}, unauthorized("the user or the password is wrong")
@@ -158,12 +157,6 @@ func isAmong(token string, secrets ...string) bool {
 		found |= subtle.ConstantTimeCompare(got[:], want[:])
 	}
 	return found == 1
-}
-
-// RemoteHost returns the caller's IP address.
-func RemoteHost(r *http.Request) string {
-	host, _, _ := net.SplitHostPort(r.RemoteAddr)
-	return cmp.Or(host, "unknown")
 }
 
 func always() bool { return true }

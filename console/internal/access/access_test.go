@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/millrace/millrace/internal/httpguard"
 )
 
 func TestLoginsAreBoundedAndExpire(t *testing.T) {
@@ -39,7 +41,7 @@ func TestPendingPasswordChecksAreBounded(t *testing.T) {
 		}}
 		r := httptest.NewRequest("GET", "/", nil)
 		r.SetBasicAuth("alice", "secret")
-		for range maxPendingPerHost {
+		for range httpguard.MaxPendingPerHost {
 			go g.Identify(r)
 		}
 		synctest.Wait()

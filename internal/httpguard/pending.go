@@ -1,4 +1,4 @@
-package access
+package httpguard
 
 import "sync"
 
@@ -6,21 +6,21 @@ import "sync"
 // once. The total is that of a node's unauthenticated connections.
 const (
 	maxPending        = 512
-	maxPendingPerHost = 64
+	MaxPendingPerHost = 64
 )
 
-// pending counts the password checks in progress.
-type pending struct {
+// Pending counts the password checks in progress.
+type Pending struct {
 	mu     sync.Mutex
 	total  int
 	byHost map[string]int
 }
 
-// begin reports whether a check can start. If so, the caller must call end.
-func (p *pending) begin(host string) bool {
+// Begin reports whether a check can start. If so, the caller must call End.
+func (p *Pending) Begin(host string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.total >= maxPending || p.byHost[host] >= maxPendingPerHost {
+	if p.total >= maxPending || p.byHost[host] >= MaxPendingPerHost {
 		return false
 	}
 	if p.byHost == nil {
@@ -31,7 +31,8 @@ func (p *pending) begin(host string) bool {
 	return true
 }
 
-func (p *pending) end(host string) {
+// End ends a check that Begin has allowed.
+func (p *Pending) End(host string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.total--
