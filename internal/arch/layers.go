@@ -37,7 +37,8 @@ var Layers = []Placement{
 	{"cli/internal/watch", 85},
 
 	{"registry", 80},
-	{"registry/internal/*", 78},
+	{"registry/internal/store", 78},
+	{"registry/internal/catalog", 77},
 	{"console/internal/consoletest", 81},
 	{"console", 80},
 	{"console/internal/*", 78},
@@ -157,6 +158,7 @@ var Importers = map[string][]string{
 	"gopkg.in/yaml.v3":                         {"dsl"},
 	"github.com/twmb/franz-go/pkg/kgo":         {"log/client"},
 	"github.com/twmb/franz-go/pkg/kadm":        {"log/client", "cli/internal/remote", "cli/internal/admincmd"},
+	"github.com/twmb/franz-go/pkg/sr":          {"connectors/registryclient"},
 	"github.com/twmb/franz-go/pkg/kfake":       {},
 	"github.com/jackc/pgx/v5":                  {"connectors/internal/pg", "connectors/postgres/...", "connectors/pgsink"},
 	"github.com/bufbuild/protocompile":         {"internal/schemas/protoschema"},
@@ -167,12 +169,12 @@ var Importers = map[string][]string{
 	"go.opentelemetry.io/otel/sdk":             {"cli/internal/otlp"},
 	"go.opentelemetry.io/otel/exporters":       {"cli/internal/otlp"},
 	"github.com/prometheus/client_model":       {"log/internal/metrics"},
-	"github.com/santhosh-tekuri/jsonschema/v6": {"console/internal/consoletest"},
+	"github.com/santhosh-tekuri/jsonschema/v6": {"console/internal/consoletest", "internal/schemas/jsonschema"},
 	// The log itself: other packages use a client.Cluster.
 	module + "/log": {"cli/internal/nodecmd", "cli/internal/pipecmd", "console/internal/consoletest"},
 	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
 	module + "/log/client": {
-		"cli/...", "console/...", "connectors/...", "internal/logview", "engine", "engine/internal/upgrade",
+		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "engine", "engine/internal/upgrade",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/committed", "engine/internal/membership", "engine/internal/access",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},

@@ -1,0 +1,144 @@
+// Package jsonschema gives a registry the identity and the compatibility of JSON Schemas, drafts 4 to
+// 2020-12. A $ref resolves only within the schema and its imports: no URL or file is ever opened.
+package jsonschema
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	js "github.com/santhosh-tekuri/jsonschema/v6"
+)
+
+// Limits on one document. The compiler turns numbers into exact fractions, so an exponent is a size too.
+const (
+	maxBytes    = 1 << 20
+	maxDepth    = 128
+	maxValues   = 50_000
+	maxDigits   = 400
+	maxExponent = 400
+)
+
+// base is the address of a schema without an $id.
+const base = "registry:///"
+
+// Schema is a compiled schema. It is safe for concurrent use.
+type Schema struct {
+	root      *js.Schema
+	identity  string
+	unchecked []string
+}
+
+// Parse compiles a schema, by default of draft 7. imports holds the documents that it can refer to, by name.
+func Parse(text string, imports map[string]string) (*Schema, error) {
+	doc, err := decode(text)
+	if err != nil {
+		return nil, err
+	}
+	identity, err := json.Marshal(doc)
+	if err != nil {
+		return nil, err
+	}
+	s := &Schema{identity: string(identity)}
+	c := js.NewCompiler()
+	c.DefaultDraft(js.Draft7)
+	c.UseLoader(loader(imports))
+	c.UseRegexpEngine(s.compilePattern)
+	if err := c.AddResource(base+"schema", doc); err != nil {
+		return nil, err
+	}
+	if s.root, err = c.Compile(base + "schema"); err != nil {
+		return nil, errors.New(strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), base, "")), " "))
+	}
+	return s, nil
+}
+
+// Identity is equal for schemas that differ only in spacing and in the order of members.
+func (s *Schema) Identity() string { return s.identity }
+
+// Root returns the compiled schema, which must not be modified.
+func (s *Schema) Root() *js.Schema { return s.root }
+
+// Unchecked returns the patterns that package regexp cannot compile, such as those with a look-ahead.
+// Other languages can, so they are no reason to refuse a schema. In Root they match every string.
+func (s *Schema) Unchecked() []string { return s.unchecked }
+
+func (s *Schema) compilePattern(pattern string) (js.Regexp, error) {
+	if re, err := regexp.Compile(pattern); err == nil {
+		return re, nil
+	}
+	if s.root == nil && !slices.Contains(s.unchecked, pattern) { // later calls validate values of the format "regex"
+		s.unchecked = append(s.unchecked, pattern)
+	}
+	return uncheckedPattern(pattern), nil
+}
+
+type uncheckedPattern string
+
+func (p uncheckedPattern) String() string        { return string(p) }
+func (uncheckedPattern) MatchString(string) bool { return true }
+
+// loader finds a document among the imports. A relative name is the end of the URL that it resolves to.
+type loader map[string]string
+
+func (l loader) Load(url string) (any, error) {
+	best := ""
+	for _, name := range slices.Sorted(maps.Keys(l)) {
+		if strings.TrimSuffix(name, "#") == url {
+			return decode(l[name])
+		}
+		if strings.HasSuffix(url, path.Clean("/"+name)) && len(name) > len(best) {
+			best = name
+		}
+	}
+	if best == "" {
+		return nil, errors.New("it is not among the schema's references, and a $ref is never fetched")
+	}
+	return decode(l[best])
+}
+
+func decode(text string) (any, error) {
+	if len(text) > maxBytes {
+		return nil, fmt.Errorf("the schema exceeds %d MiB", maxBytes>>20)
+	}
+	if err := checkLimits(text); err != nil {
+		return nil, err
+	}
+	return js.UnmarshalJSON(strings.NewReader(text))
+}
+
+// checkLimits leaves syntax errors to the decoder.
+func checkLimits(text string) error {
+	d := json.NewDecoder(strings.NewReader(text))
+	d.UseNumber()
+	for depth, values := 0, 0; ; values++ {
+		token, err := d.Token()
+		if err != nil {
+			return nil
+		}
+		switch token {
+		case json.Delim('{'), json.Delim('['):
+			depth++
+		case json.Delim('}'), json.Delim(']'):
+			depth--
+		}
+		if depth > maxDepth || values > maxValues {
+			return fmt.Errorf("the schema is nested more than %d deep, or has more than %d tokens", maxDepth, maxValues)
+		}
+		if n, ok := token.(json.Number); ok && huge(string(n)) {
+			return fmt.Errorf("the number %.40s has more than %d digits or an exponent beyond %d", n, maxDigits, maxExponent)
+		}
+	}
+}
+
+func huge(number string) bool {
+	_, exponent, _ := strings.Cut(strings.ToLower(number), "e")
+	e, _ := strconv.Atoi(exponent) // saturates
+	return len(number) > maxDigits || e > maxExponent || e < -maxExponent
+}
