@@ -33,6 +33,7 @@ func TestMain(m *testing.M) {
 	os.Unsetenv("MILLRACE_BROKERS")
 	os.Unsetenv("MILLRACE_PROFILE")
 	os.Unsetenv("MILLRACE_PASSWORD")
+	os.Unsetenv("MILLRACE_REGISTRY")
 	os.Setenv("MILLRACE_CONFIG_DIR", os.DevNull)
 	for _, pair := range os.Environ() {
 		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "OTEL_") {
@@ -71,13 +72,13 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// withTestDefaults keeps a node off the default admin port, and spares it the wait for the disk.
+// withTestDefaults keeps a node off the default HTTP ports, and spares it the wait for the disk.
 // A test's own flags come later and win.
 func withTestDefaults(args []string) []string {
 	if len(args) == 0 || args[0] != "run" && args[0] != "server" {
 		return args
 	}
-	return slices.Concat(args[:1], []string{"--admin-listen=none", "--sync=os"}, args[1:])
+	return slices.Concat(args[:1], []string{"--admin-listen=none", "--registry-listen=none", "--sync=os"}, args[1:])
 }
 
 // millrace runs the command line in this process.

@@ -139,7 +139,7 @@ func (r *reader) start(command string) {
 func (r *reader) shell(command string) *exec.Cmd {
 	env := append(os.Environ(), "PATH="+r.bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 	if strings.Contains(command, "millrace run ") {
-		command += " --listen 127.0.0.1:0 --admin-listen 127.0.0.1:0"
+		command += " --listen 127.0.0.1:0 --admin-listen 127.0.0.1:0 --registry-listen none"
 	} else if r.job != nil {
 		command = strings.ReplaceAll(command, "$!", strconv.Itoa(r.job.Process.Pid))
 		env = append(env, "MILLRACE_BROKERS="+r.brokers)

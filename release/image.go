@@ -56,7 +56,7 @@ func imageConfig(b *bundle, rootfs []byte) object {
 			"User":         fmt.Sprintf("%d:%[1]d", imageUser),
 			"WorkingDir":   "/data",
 			"Env":          []string{"PATH=/usr/bin", "HOME=/tmp"},
-			"ExposedPorts": object{"9092/tcp": object{}, "9644/tcp": object{}},
+			"ExposedPorts": object{"8081/tcp": object{}, "9092/tcp": object{}, "9644/tcp": object{}},
 			"Labels": object{
 				"org.opencontainers.image.title":       "millrace",
 				"org.opencontainers.image.description": summary,

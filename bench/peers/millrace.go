@@ -45,7 +45,7 @@ func serve(role string) error {
 			if w[6] != "none" {
 				args = append(args, "--admin-token-file", filepath.Join(dir, "token"))
 			}
-			stop = background(append(args, "--data", filepath.Join(dir, "data"), "--admin-listen", w[6]))
+			stop = background(append(args, "--data", filepath.Join(dir, "data"), "--admin-listen", w[6], "--registry-listen", "none"))
 		case "measure":
 			if err := profile(work + strings.Join(w[1:], "")); err != nil {
 				return err

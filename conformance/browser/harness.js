@@ -59,7 +59,7 @@ export function millrace(args, input) {
  * @param {string[]} args
  */
 export async function start(args, cwd = directory()) {
-  const listeners = args.includes("--brokers") ? ["--admin-listen"] : ["--admin-listen", "--listen"];
+  const listeners = ["--admin-listen", ...(args.includes("--brokers") ? [] : ["--listen", "--registry-listen"])];
   const ports = listeners.flatMap((flag) => (args.includes(flag) ? [] : [flag, "127.0.0.1:0"]));
   const child = spawn(MILLRACE, [...args, ...ports], { env, cwd, stdio: ["ignore", "ignore", "pipe"] });
   const closed = once(child, "close");

@@ -16,9 +16,6 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// versionFeature is the feature whose level decides what a cluster writes and serves.
-const versionFeature = "millrace.version"
-
 type clusterCommands struct {
 	term   *term.Terminal
 	remote *remote.Cluster
@@ -71,7 +68,7 @@ If an older version created the data directory, the command first asks to raise 
 					if err := ask.Confirm(c, "A cluster needs a higher feature level.\n"+finalizeQuestion(s.NeedsLevel)); err != nil {
 						return err
 					}
-					if err := ctl.Finalize(ctx, versionFeature, s.NeedsLevel, false); err != nil {
+					if err := ctl.Finalize(ctx, remote.VersionFeature, s.NeedsLevel, false); err != nil {
 						return err
 					}
 				}
@@ -111,14 +108,14 @@ millrace cluster info shows the current level.`,
 					return err
 				}
 			}
-			if err := ctl.Finalize(ctx, versionFeature, level, dryRun); err != nil {
+			if err := ctl.Finalize(ctx, remote.VersionFeature, level, dryRun); err != nil {
 				return err
 			}
 			verb := "is"
 			if dryRun {
 				verb = "can be"
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s %d %s finalized\n", versionFeature, level, verb)
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s %d %s finalized\n", remote.VersionFeature, level, verb)
 			return err
 		})
 	}
@@ -147,7 +144,7 @@ func offerLatestLevel(ctx context.Context, c *cobra.Command, ctl *clusterctl.Cli
 	if err != nil {
 		return 0, err
 	}
-	i := slices.IndexFunc(features, func(f featureInfo) bool { return f.Name == versionFeature })
+	i := slices.IndexFunc(features, func(f featureInfo) bool { return f.Name == remote.VersionFeature })
 	if i < 0 {
 		return 0, clusterctl.ErrNoStatus
 	}
@@ -159,5 +156,5 @@ func offerLatestLevel(ctx context.Context, c *cobra.Command, ctl *clusterctl.Cli
 }
 
 func finalizeQuestion(level int16) string {
-	return fmt.Sprintf("Finalize %s %d? Older versions of millrace can then no longer open the data.", versionFeature, level)
+	return fmt.Sprintf("Finalize %s %d? Older versions of millrace can then no longer open the data.", remote.VersionFeature, level)
 }

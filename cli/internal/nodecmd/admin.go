@@ -205,10 +205,24 @@ func (a *Admin) serve() error {
 	if a.certificates == nil {
 		return a.server.Serve(a.listener)
 	}
-	a.server.TLSConfig = &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-		return &a.certificates.Current(time.Now()).Certificates[0], nil
-	}}
+	a.server.TLSConfig = reloading(a.certificates)
 	return a.server.ServeTLS(a.listener, "", "")
+}
+
+// reloading returns a configuration that follows the certificate's files.
+func reloading(c *tlsfiles.Certificates) *tls.Config {
+	return &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		return &c.Current(time.Now()).Certificates[0], nil
+	}}
+}
+
+// shutDown gives a server's requests one second to end.
+func shutDown(s *http.Server) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	if s.Shutdown(ctx) != nil {
+		_ = s.Close()
+	}
 }
 
 func (a *Admin) bound() *net.TCPAddr { return a.listener.Addr().(*net.TCPAddr) }
@@ -247,11 +261,7 @@ func (a *Admin) Close() {
 	if a.linkFile != "" {
 		_ = os.Remove(a.linkFile) // its token is worthless from now on
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	if a.server.Shutdown(ctx) != nil {
-		_ = a.server.Close()
-	}
+	shutDown(a.server)
 	<-a.done
 	if conn := a.brokers.Load(); conn != nil {
 		conn.Close()

@@ -37,7 +37,7 @@ func consoleLog(n *log.Node, listeners []log.ListenerOptions, authorize bool) co
 	l := console.Log{Cluster: as(log.EnginePrincipal, ""), As: as, NoACLs: !authorize}
 	for _, o := range listeners {
 		switch {
-		case o.TLS != nil && o.TLS.ClientCertificates == log.CertificatesRequire:
+		case requiresCertificate(o):
 		case o.SASL == nil:
 			l.Anonymous = true
 		default:

@@ -21,26 +21,28 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/registry"
 )
 
 // Flags configures an in-process log node.
 type Flags struct {
-	listen        listenFlags
-	cluster       clusterFlags
-	first         firstUser
-	sync          string
-	insecure      bool
-	noAutoCreate  bool
-	partitions    int32
-	authorize     bool
-	superUsers    []string
-	allowIfNoACL  bool
-	admin         adminFlags
-	limits        limitFlags
-	settings      settingFlags
-	compaction    int64
-	maxPartitions int // across all topics
-	offsets       time.Duration
+	listen         listenFlags
+	cluster        clusterFlags
+	first          firstUser
+	sync           string
+	insecure       bool
+	noAutoCreate   bool
+	partitions     int32
+	authorize      bool
+	superUsers     []string
+	allowIfNoACL   bool
+	admin          adminFlags
+	registryListen string
+	limits         limitFlags
+	settings       settingFlags
+	compaction     int64
+	maxPartitions  int // across all topics
+	offsets        time.Duration
 }
 
 // Add adds the flags to server or run.
@@ -50,6 +52,8 @@ func (n *Flags) Add(c *cobra.Command, b Build) {
 	n.cluster.flags(c)
 	n.first.flags(c)
 	n.admin.flags(c, b)
+	f.StringVar(&n.registryListen, "registry-listen", defaultRegistryListen,
+		"address for the schema registry, or none; the default is skipped if it is in use, and with --admin-listen none")
 	f.StringVar(&n.sync, "sync", "always", "acknowledge after fdatasync (always), or immediately (interval, os)")
 	f.BoolVar(&n.insecure, "insecure", false, "allow non-loopback listeners without encryption or authentication")
 	f.BoolVar(&n.noAutoCreate, "no-auto-create", false, "disable automatic topic creation")
@@ -72,9 +76,10 @@ type Node struct {
 	Addr  string // comma-separated listener addresses; "" if none
 	Admin *Admin // nil if disabled
 	// Failed is canceled by Close and by retirement, or with a cause when the node can no longer serve.
-	Failed  context.Context
-	stop    context.CancelCauseFunc
-	serving sync.WaitGroup
+	Failed   context.Context
+	stop     context.CancelCauseFunc
+	registry *registryServer // nil if disabled
+	serving  sync.WaitGroup
 }
 
 // open starts a node in dir and opens its listeners.
@@ -87,6 +92,10 @@ func (n *Flags) open(ctx context.Context, dir string, logger *slog.Logger) (*Nod
 		return nil, err
 	}
 	opts, err := n.options(dir, logger)
+	if err != nil {
+		return nil, err
+	}
+	registryServer, err := n.planRegistry(listeners, logger)
 	if err != nil {
 		return nil, err
 	}
@@ -111,14 +120,19 @@ func (n *Flags) open(ctx context.Context, dir string, logger *slog.Logger) (*Nod
 		return nil, err
 	}
 	adminServer.setNode(opened)
-	result := &Node{Node: opened, Admin: adminServer, Failed: failed, stop: fail}
+	result := &Node{Node: opened, Admin: adminServer, Failed: failed, stop: fail, registry: registryServer}
 	if err := n.first.add(ctx, opened, logger); err != nil {
 		return nil, errors.Join(err, result.Close(ctx))
 	}
 	if err := result.listen(listeners); err != nil {
 		return nil, errors.Join(err, result.Close(ctx))
 	}
-	adminServer.openConsole(consoleLog(opened, listeners, n.authorize))
+	users := consoleLog(opened, listeners, n.authorize)
+	schemas := registry.New(opened.Session(log.SessionOptions{ClientID: registryClient, Principal: log.EnginePrincipal}), logger)
+	if err := registryServer.start(ctx, schemas, users, logger); err != nil {
+		return nil, errors.Join(err, result.Close(ctx))
+	}
+	adminServer.openConsole(users)
 	result.serving.Go(func() {
 		select {
 		case <-opened.Retired():
@@ -211,6 +225,7 @@ func (n *Node) listen(listeners []log.ListenerOptions) error {
 // Close stops serving, then the node.
 func (n *Node) Close(ctx context.Context) error {
 	n.Admin.closeConsole()
+	n.registry.close()
 	err := n.Node.Close(context.WithoutCancel(ctx))
 	n.Admin.Close() // last, so that probes see the node become unready
 	n.stop(nil)
@@ -280,6 +295,7 @@ func serve(ctx context.Context, t *term.Terminal, flags *Flags, data string) err
 	if n.Admin != nil {
 		fmt.Fprintf(t.Errors(), "millrace: metrics and health at %s://%s\n", n.Admin.scheme(), n.Admin.addr())
 	}
+	n.PrintRegistry(t)
 	n.Admin.PrintLink(t, data)
 	select {
 	case <-ctx.Done():

@@ -39,8 +39,12 @@ The exit status is 1 if run would refuse to start because state would be lost or
 				return err
 			}
 			var states []engine.OperatorState
-			look := func(ctx context.Context, cluster client.Cluster) (err error) {
-				o := engine.Options{Graph: g, Cluster: cluster, State: state.policy(), AtLeastOnce: state.atLeastOnce, Logger: t.Logger()}
+			look := func(ctx context.Context, cluster client.Cluster) error {
+				registry, err := r.Registry(cluster)
+				if err != nil {
+					return err
+				}
+				o := engine.Options{Graph: g, Cluster: cluster, State: state.policy(), AtLeastOnce: state.atLeastOnce, Logger: t.Logger(), Services: services{registry}}
 				o.Graph = graphForState(ctx, t, o)
 				states, err = engine.PlanState(ctx, o)
 				return err
@@ -61,6 +65,7 @@ The exit status is 1 if run would refuse to start because state would be lost or
 	flags.StringVarP(&r.Brokers, "brokers", "b", "", "brokers that the pipeline runs on (host:port,...)")
 	state.flags(flags)
 	r.Security.AddFlags(c)
+	r.AddRegistryFlags(c)
 	term.OutputFlag(c, &output)
 	r.AddExplicitProfileFlag(c)
 	return c

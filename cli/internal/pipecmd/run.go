@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/otlp"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/topicname"
@@ -91,6 +92,7 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 	flags.BoolVarP(&f.watch, "watch", "w", false, "start again whenever the file is saved; implies --keep-open")
 	f.state.flags(flags)
 	f.remote.Security.AddFlagsWithoutKeyPair(c)
+	f.remote.AddRegistryFlags(c)
 	f.node.Add(c, b)
 	f.remote.AddExplicitProfileFlag(c)
 	return c
@@ -99,9 +101,10 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 // runner is one invocation of run. It holds what outlives a pipeline: the data directory, the
 // log and the admin server.
 type runner struct {
-	term    *term.Terminal
-	flags   *runFlags
-	tracing trace.TracerProvider // nil unless the environment configures an exporter
+	term      *term.Terminal
+	flags     *runFlags
+	tracing   trace.TracerProvider // nil unless the environment configures an exporter
+	temporary bool                 // the log ends with the run
 
 	// Set by open.
 	cluster  client.Cluster
@@ -111,6 +114,7 @@ type runner struct {
 	closeLog func() error
 
 	// Set by execute.
+	services   services
 	last       *dsl.Graph // the latest pipeline that was opened
 	failed     bool       // it failed
 	started    bool       // it read or committed something
@@ -136,7 +140,7 @@ func run(ctx context.Context, t *term.Terminal, g *dsl.Graph, f *runFlags, pipel
 	defer cancel()
 	tracing, stopTracing := otlp.Start(ctx, f.version, t.Logger())
 	defer stopTracing()
-	r := &runner{term: t, flags: f, tracing: tracing}
+	r := &runner{term: t, flags: f, tracing: tracing, temporary: temporary && f.remote.Brokers == ""}
 	if err := r.open(ctx, cancel); err != nil {
 		return errors.Join(err, f.discard(temporary))
 	}
@@ -167,6 +171,13 @@ func (r *runner) once(ctx context.Context, g *dsl.Graph) error {
 
 // execute runs one pipeline until it ends or ctx does, and prints its summary.
 func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
+	registry, err := r.flags.remote.Registry(r.cluster)
+	if err != nil {
+		return err
+	}
+	if r.services = (services{registry}); r.temporary {
+		r.services = append(r.services, connectors.TemporaryLog{})
+	}
 	g = graphForState(ctx, r.term, r.engineOptions(g))
 	p, err := engine.Open(r.engineOptions(g))
 	if err != nil {
@@ -204,7 +215,7 @@ func (r *runner) engineOptions(g *dsl.Graph) engine.Options {
 		Graph: g, Cluster: r.cluster, StateDir: f.stateDir(g), Stdout: r.term,
 		Worker: f.worker, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
 		SessionTimeout: f.session, AtLeastOnce: f.state.atLeastOnce,
-		State: f.state.policy(), Logger: r.term.Logger(), TracerProvider: r.tracing,
+		State: f.state.policy(), Logger: r.term.Logger(), TracerProvider: r.tracing, Services: r.services,
 	}
 }
 
@@ -247,6 +258,7 @@ func (r *runner) open(ctx context.Context, cancel context.CancelFunc) error {
 	}
 	if !f.quiet {
 		n.PrintMembership(r.term.Errors())
+		n.PrintRegistry(r.term)
 	}
 	r.admin, r.addr, r.where = n.Admin, n.Addr, "not listening"
 	if n.Addr != "" {
@@ -266,7 +278,7 @@ func (r *runner) open(ctx context.Context, cancel context.CancelFunc) error {
 func (r *runner) connect(ctx context.Context) error {
 	f := r.flags
 	f.remote.Security.Pair = f.node.KeyPair()
-	remote.WarnExposed(r.term, append(f.remote.Security.Secrets(), f.node.TokenFile())...)
+	remote.WarnExposed(r.term, append(f.remote.Secrets(), f.node.TokenFile())...)
 	conn, err := f.remote.Connect(ctx)
 	if err != nil {
 		return err

@@ -126,8 +126,13 @@ func (w *reloader) checkState(ctx context.Context, g, next *dsl.Graph) error {
 		return fmt.Errorf("as %s the pipeline would start without the state and positions of %s: restore the name, or run it again to confirm", next.Name, g.Name)
 	}
 	// A failed plan decides nothing: the engine checks again before it reads a row.
+	registry, err := w.flags.remote.Registry(w.cluster)
+	if err != nil {
+		return err
+	}
 	o := engine.Options{
 		Graph: next, Cluster: w.cluster, State: &engine.StatePolicy{Rebuild: w.flags.state.rebuild}, Logger: slog.New(slog.DiscardHandler),
+		Services: services{registry},
 	}
 	o.Graph, _ = legacyGraph(ctx, o)
 	states, _ := engine.PlanState(ctx, o)

@@ -32,8 +32,9 @@ var (
 	Flags = []string{
 		"brokers", "tls", "tls-ca", "tls-server-name", "tls-cert", "tls-key", "user", "sasl-mechanism", "password-file",
 		"token-file", "token-url", "token-scope", "sasl-extensions", "credentials-command",
+		"registry", "registry-password-file", "registry-ca", "registry-cert", "registry-key",
 	}
-	files = []string{"tls-ca", "tls-cert", "tls-key", "password-file", "token-file"}
+	files = []string{"tls-ca", "tls-cert", "tls-key", "password-file", "token-file", "registry-password-file", "registry-ca", "registry-cert", "registry-key"}
 )
 
 // Store is a directory of profiles:

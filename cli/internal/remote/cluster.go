@@ -31,6 +31,7 @@ type Cluster struct {
 	origin         string // where brokers came from, if not from its flag
 	Timeout        time.Duration
 	Security       Security
+	registry       registryFlags
 	silent         bool // print no notices or warnings
 	hasTimeoutFlag bool // the command has a --timeout flag
 

@@ -35,8 +35,9 @@ func profileCreate() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "create NAME --brokers HOST:PORT",
 		Short: "Save a cluster's connection flags",
-		Long: `Save --brokers and the TLS and SASL flags under a name. The profile holds the absolute paths of
-files, never a password or key. It applies once --profile or millrace profile use selects it.`,
+		Long: `Save --brokers and the TLS, SASL and registry flags under a name. The profile holds the absolute
+paths of files, never a password or key. It applies once --profile or millrace profile use
+selects it.`,
 		Example: "  millrace profile create prod -b log.example.com:9093 --tls --user ada --password-file secret",
 		Args:    term.ExactArgs("a name"),
 		RunE: withProfiles(func(c *cobra.Command, store profile.Store, args []string) error {
@@ -44,6 +45,9 @@ files, never a password or key. It applies once --profile or millrace profile us
 				return err
 			}
 			if _, err := r.Security.withoutPassword(); err != nil {
+				return err
+			}
+			if err := r.registry.checkForProfile(); err != nil {
 				return err
 			}
 			p := profile.Profile{}
@@ -61,6 +65,7 @@ files, never a password or key. It applies once --profile or millrace profile us
 	}
 	c.Flags().StringVarP(&r.Brokers, "brokers", "b", "", "the cluster's bootstrap brokers (host:port,...)")
 	r.Security.AddFlags(c)
+	r.AddRegistryFlags(c)
 	return c
 }
 

@@ -3,6 +3,7 @@ package remote
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -57,8 +58,10 @@ func (r *Cluster) resolve(flags *pflag.FlagSet) error {
 	if flags.Changed("user") && r.Security.user != choice.Flags["user"] {
 		delete(choice.Flags, "password-file") // it is another user's
 	}
+	// The profile's registry credentials go to no other registry.
+	ownRegistry := flags.Lookup("registry") != nil && (!flags.Changed("registry") || r.registry.url == choice.Flags["registry"])
 	for name, value := range choice.Flags {
-		if flags.Changed(name) {
+		if flags.Changed(name) || isRegistryFlag(name) && !ownRegistry {
 			continue
 		}
 		if err := flags.Set(name, value); err != nil {
@@ -94,6 +97,9 @@ func (r *Cluster) withOrigin(err error) error {
 
 // WarnOtherCluster warns, before a run on the built-in log, that produce and consume would go elsewhere.
 func (r *Cluster) WarnOtherCluster() {
+	if r.Brokers == "" && r.registry.url == "" && os.Getenv(registryVariable) != "" {
+		r.term.Warn("notice", "this run uses the built-in schema registry, while commands such as produce use "+registryVariable+"; to use that one, add --registry")
+	}
 	if r.Brokers != "" || r.Profile == profile.None {
 		return
 	}

@@ -44,7 +44,7 @@ func (r *Cluster) WithConnection(c *cobra.Command, do func(context.Context, *cli
 	r.term.SetGrace(term.StopGrace)
 	conn, err := r.Connect(c.Context())
 	if !r.silent {
-		WarnExposed(r.term, r.Security.Secrets()...)
+		WarnExposed(r.term, r.Secrets()...)
 	}
 	if err != nil {
 		return err

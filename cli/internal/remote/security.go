@@ -235,8 +235,9 @@ func (p *PasswordFile) Read(stdin io.Reader) (string, error) {
 }
 
 // Secrets returns the paths of a client's key and password files.
-func (s *Security) Secrets() []string {
-	return []string{s.Pair.Key, s.password.Path, s.oauth.File}
+func (r *Cluster) Secrets() []string {
+	s := &r.Security
+	return []string{s.Pair.Key, s.password.Path, s.oauth.File, r.registry.password.Path, r.registry.pair.Key}
 }
 
 // WarnExposed warns about each file that other local users can read. It does not fail: keys
