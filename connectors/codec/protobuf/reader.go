@@ -1,0 +1,129 @@
+package protobuf
+
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/fit"
+	"github.com/millrace/millrace/connectors/codec/internal/registered"
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// reader decodes the records of any number of writers' schemas into one set of columns.
+type reader struct {
+	*rows.Columns
+	options
+	renderer
+	text []byte // scratch: the value of a json column
+}
+
+func newReader(schema *columnar.Schema, want []string, cfg spec.Config) (registered.Reader, error) {
+	r := &reader{Columns: rows.New(schema, want), options: optionsOf(cfg)}
+	r.fit = fit.New(registered.Zone(cfg))
+	return r, nil
+}
+
+// Plan implements registered.Reader.
+func (r *reader) Plan(writer, pinned *codec.Schema) (registered.Decode, error) {
+	p := &schemaPlan{reader: r, plans: map[*message]read{}}
+	var err error
+	if p.writer, err = parse(writer); err != nil {
+		return nil, err
+	}
+	if r.bare {
+		m, err := p.writer.find(r.options.message)
+		if err != nil {
+			return nil, err
+		}
+		row := p.plan(m)
+		return func(_, payload []byte) error { return r.decode(row, payload) }, nil
+	}
+	if pinned != nil {
+		if p.pinned, err = parse(pinned); err != nil {
+			return nil, err
+		}
+	}
+	return p.decode, nil
+}
+
+func (r *reader) decode(row read, payload []byte) error {
+	root, err := r.begin(payload)
+	if err != nil {
+		return err
+	}
+	r.Begin()
+	return r.End(row(root))
+}
+
+// Faults implements registered.Reader. Records can name any message of a file, so unless the options
+// name one it judges the message that suits the columns best.
+func (r *reader) Faults(s *codec.Schema) (map[string]string, error) {
+	f, err := parse(s)
+	if err != nil {
+		return nil, err
+	}
+	m, err := f.find(r.options.message)
+	if err != nil {
+		return nil, err
+	}
+	best := r.faults(m)
+	if r.options.message == "" && !r.bare {
+		for _, m := range f.all() {
+			if faults := r.faults(m); len(faults) < len(best) {
+				best = faults
+			}
+		}
+	}
+	return best, nil
+}
+
+func (r *reader) faults(m *message) map[string]string {
+	p := planner{reader: r, faults: map[string]string{}}
+	p.object("", m, nil, r.Schema.Entries(), rows.New(r.Schema, nil).Cols)
+	return p.faults
+}
+
+// schemaPlan decodes the records of one writer's schema.
+type schemaPlan struct {
+	*reader
+	writer, pinned *file // pinned may be nil
+	plans          map[*message]read
+
+	current *message // of the last record
+	row     read
+}
+
+func (p *schemaPlan) decode(tail, payload []byte) (err error) {
+	var m *message
+	switch {
+	case tail == nil:
+		m, payload, err = p.writer.named(payload)
+	case len(tail) == 0: // a header without indexes
+		m, _, err = p.writer.named(zeroByte)
+	default:
+		m, _, err = p.writer.named(tail)
+	}
+	if err != nil {
+		return err
+	}
+	if m != p.current {
+		if p.plans[m] == nil {
+			p.plans[m] = p.plan(m)
+		}
+		p.current, p.row = m, p.plans[m]
+	}
+	return p.reader.decode(p.row, payload)
+}
+
+func (p *schemaPlan) plan(m *message) read {
+	if !m.is(p.options.message) {
+		return fail(fmt.Errorf("the record is a %s, not a %s", m.FullName(), p.options.message))
+	}
+	var pinned *message
+	if p.pinned != nil {
+		pinned, _ = p.pinned.find(m.localName()) // without it there are no defaults
+	}
+	return (&planner{reader: p.reader, faults: map[string]string{}}).object("", m, pinned, p.Schema.Entries(), p.Cols)
+}

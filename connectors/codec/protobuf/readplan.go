@@ -1,0 +1,334 @@
+package protobuf
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/millrace/millrace/connectors/codec/internal/fit"
+	"github.com/millrace/millrace/connectors/codec/internal/registered"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// read appends the content of a slot to one column, or to each column of an object.
+type read func(slot []value) error
+
+func fail(err error) read { return func([]value) error { return err } }
+
+// step fills one member of an object.
+type step struct {
+	name  string
+	slot  int  // negative if the writer has no such field
+	set   read // for a slot with values
+	unset read
+}
+
+// planner chooses the reads of one writer's message. A column that the message cannot give gets a read
+// that fails, and an entry in faults.
+//
+// Its methods take the path of a column, the writer's message or field, and the same in the pinned
+// version, which may be nil.
+type planner struct {
+	*reader
+	faults map[string]string
+}
+
+// object plans a message whose fields are columns. Those that are nil in cols are not wanted.
+func (p *planner) object(path string, m, pinned *message, entries []columnar.Entry, cols []*columnar.Buffer) read {
+	var steps []step
+	var fields []*field
+	for _, e := range entries {
+		if !wanted(e, cols) {
+			continue
+		}
+		f, pin := match(e.Name, m, pinned)
+		if f == nil {
+			p.blame(join(path, e.Name), e, registered.NoField)
+			steps = append(steps, step{name: e.Name, slot: -1, unset: p.missing(join(path, e.Name), pin, e, cols)})
+			continue
+		}
+		set := p.member(join(path, e.Name), f, pin, e, cols)
+		steps = append(steps, step{name: e.Name, slot: f.index, set: set, unset: p.unset(f, set, e, cols)})
+		fields = append(fields, f)
+	}
+	return p.run(m.table(fields), steps)
+}
+
+func (s *scanner) run(t *table, steps []step) read {
+	return func(parts []value) error {
+		slots, err := s.enter(t, parts)
+		if err != nil {
+			return err
+		}
+		for i := range steps {
+			if st := &steps[i]; st.slot >= 0 && len(slots[st.slot]) > 0 {
+				err = st.set(slots[st.slot])
+			} else {
+				err = st.unset(nil)
+			}
+			if err != nil {
+				return within(steps[i].name, err)
+			}
+		}
+		s.leave()
+		return nil
+	}
+}
+
+func wanted(e columnar.Entry, cols []*columnar.Buffer) bool {
+	return e.Column >= 0 && cols[e.Column] != nil || slices.ContainsFunc(e.Entries, func(e columnar.Entry) bool { return wanted(e, cols) })
+}
+
+// match returns the fields of a column. If the writer lacks the name that the pinned version has, the
+// field of the same number was renamed, unless the pinned version knows that field too.
+func match(name string, m, pinned *message) (f, pin *field) {
+	f = m.byName(name)
+	if pinned != nil {
+		pin = pinned.byName(name)
+	}
+	if f == nil && pin != nil {
+		if renamed := m.whole.find(uint64(pin.number)); renamed != nil && pinned.byName(renamed.name) == nil {
+			f = renamed
+		}
+	}
+	return f, pin
+}
+
+// blame records a fault of every column in e.
+func (p *planner) blame(path string, e columnar.Entry, why string) {
+	if e.Column >= 0 {
+		p.faults[path] = why
+	}
+	for _, member := range e.Entries {
+		p.blame(join(path, member.Name), member, why)
+	}
+}
+
+func (p *planner) mismatch(path string, e columnar.Entry, has, wants string) read {
+	why := fmt.Sprintf("is %s, which cannot be read as %s", has, wants)
+	p.blame(path, e, why)
+	return fail(errors.New("the writer's field " + why))
+}
+
+// member plans a whole field.
+func (p *planner) member(path string, f, pin *field, e columnar.Entry, cols []*columnar.Buffer) read {
+	if !f.repeated {
+		return p.one(path, f, pin, e, cols)
+	}
+	if e.Column < 0 {
+		return p.mismatch(path, e, f.declaredType(), "an object")
+	}
+	switch col := cols[e.Column]; {
+	case col.Type.Kind == columnar.JSON:
+		return p.json(col, f, p.appendField)
+	case col.Type.Kind == columnar.List && !f.isMap:
+		return p.list(path, f, pin, col)
+	default:
+		return p.mismatch(path, e, f.declaredType(), col.Type.Values())
+	}
+}
+
+func (p *planner) list(path string, f, pin *field, col *columnar.Buffer) read {
+	e := columnar.Entry{Column: 0}
+	if !col.Type.Elem.Plain() {
+		e = columnar.Entry{Column: -1, Entries: col.Type.Elem.Entries()}
+	}
+	element := p.one(path, f, pin, e, col.Elems)
+	return func(slot []value) error {
+		before := col.Elems[0].Len()
+		for i := range slot {
+			if err := element(slot[i : i+1]); err != nil {
+				for _, elems := range col.Elems { // a rollback only sees finished lists
+					elems.Truncate(before)
+				}
+				return withinElement(i, err)
+			}
+		}
+		col.AppendList()
+		return nil
+	}
+}
+
+// one plans a singular field, or an element of a repeated one.
+func (p *planner) one(path string, f, pin *field, e columnar.Entry, cols []*columnar.Buffer) read {
+	if e.Column < 0 {
+		if f.message == nil {
+			return p.mismatch(path, e, f.typeName(), "an object")
+		}
+		var pinned *message
+		if pin != nil {
+			pinned = pin.message
+		}
+		return p.object(path, f.message, pinned, e.Entries, cols)
+	}
+	col := cols[e.Column]
+	if col.Type.Kind == columnar.JSON && !f.isText() {
+		return p.json(col, f, p.appendOne)
+	}
+	if inner := f.wrapped(col.Type.Kind == columnar.List); inner != nil {
+		set := p.member(path, inner, nil, e, cols)
+		return p.run(f.message.whole, []step{{slot: inner.index, set: set, unset: p.unset(inner, set, e, cols)}})
+	}
+	if r := p.scalar(f, col); r != nil {
+		return r
+	}
+	return p.mismatch(path, e, f.typeName(), col.Type.Values())
+}
+
+func (r *reader) json(col *columnar.Buffer, f *field, render func([]byte, *field, []value) ([]byte, error)) read {
+	return func(slot []value) (err error) {
+		if r.text, err = render(r.text[:0], f, slot); err == nil {
+			col.AppendBytes(r.text)
+		}
+		return err
+	}
+}
+
+// unset plans a field that a record leaves out. set is the plan for its values.
+func (p *planner) unset(f *field, set read, e columnar.Entry, cols []*columnar.Buffer) read {
+	switch {
+	case f.repeated:
+		return set
+	case !f.presence:
+		return func([]value) error { return set(zero) }
+	case f.HasDefault() && e.Column >= 0 && !cols[e.Column].Type.Nullable:
+		data, slot := f.defaultValue()
+		return func([]value) error {
+			payload := p.data
+			p.data = data
+			err := set(slot)
+			p.data = payload
+			return err
+		}
+	}
+	return nulls(e, cols, "not set")
+}
+
+// missing plans a column that the writer's message lacks: it is what a reader of the pinned version sees.
+func (p *planner) missing(path string, pin *field, e columnar.Entry, cols []*columnar.Buffer) read {
+	if pin == nil {
+		return nulls(e, cols, "not in the writer's schema")
+	}
+	return p.unset(pin, p.member(path, pin, nil, e, cols), e, cols)
+}
+
+// nulls returns the read that appends null to the columns of e.
+func nulls(e columnar.Entry, cols []*columnar.Buffer, why string) read {
+	if e.Column >= 0 {
+		col := cols[e.Column]
+		if !col.Type.Nullable {
+			return fail(fmt.Errorf("%s; declare it %s|null if that is allowed", why, col.Type))
+		}
+		return func([]value) error { col.AppendNull(); return nil }
+	}
+	var steps []step
+	for _, member := range e.Entries {
+		if wanted(member, cols) {
+			steps = append(steps, step{name: member.Name, unset: nulls(member, cols, why)})
+		}
+	}
+	return func([]value) error {
+		for _, st := range steps {
+			if err := st.unset(nil); err != nil {
+				return within(st.name, err)
+			}
+		}
+		return nil
+	}
+}
+
+// defaultValue returns the default of a scalar as a payload and a slot.
+func (f *field) defaultValue() ([]byte, []value) {
+	var data []byte
+	var v value
+	switch d := f.Default().Interface().(type) {
+	case string:
+		data, v = []byte(d), span(0, len(d))
+	case []byte:
+		data, v = d, span(0, len(d))
+	case bool:
+		v = protowire.EncodeBool(d)
+	case float32:
+		v = value(math.Float32bits(d))
+	case float64:
+		v = math.Float64bits(d)
+	case protoreflect.EnumNumber:
+		v = value(d)
+	case int32, int64:
+		v = f.bits(f.Default().Int())
+	default:
+		v = f.Default().Uint()
+	}
+	return data, []value{v}
+}
+
+// scalar returns the read of one value into a column, or nil if their types do not match.
+func (r *reader) scalar(f *field, col *columnar.Buffer) read {
+	kind := col.Type.Kind
+	numeric := kind == columnar.Int64 || kind == columnar.Float64 || kind == columnar.Decimal
+	switch {
+	case f.kind == protoreflect.Int64Kind && kind == columnar.Int64:
+		return func(slot []value) error { col.AppendInt64(int64(slot[0])); return nil }
+	case f.kind == protoreflect.DoubleKind && kind == columnar.Float64:
+		return func(slot []value) error { col.AppendFloat64(math.Float64frombits(slot[0])); return nil }
+	case f.kind == protoreflect.BoolKind && kind == columnar.Bool:
+		return func(slot []value) error { col.AppendBool(slot[0] != 0); return nil }
+	case f.isText() && (kind == columnar.String || kind == columnar.Bytes || kind == columnar.JSON):
+		return func(slot []value) error { return fit.Text(col, r.bytes(slot[0])) }
+	case f.isFloat() && numeric:
+		return func(slot []value) error {
+			x, bits := f.float(slot[0])
+			return r.fit.Float(col, x, bits)
+		}
+	case f.enum != nil && kind == columnar.String:
+		return r.enumName(f, col)
+	case f.isInteger() && (numeric || kind == columnar.String || kind == columnar.Timestamp):
+		return r.integer(f, col)
+	case f.means(timestamp) && kind == columnar.Timestamp:
+		return func(parts []value) error {
+			seconds, nanos, err := r.timestamp(f.message, parts)
+			col.AppendInt64(seconds*1e6 + nanos/1e3)
+			return err
+		}
+	case f.means(decimal) && (numeric || kind == columnar.String):
+		return func(parts []value) error {
+			unscaled, scale, err := r.decimal(f.message, parts)
+			if err != nil {
+				return err
+			}
+			return r.fit.Decimal(col, unscaled, scale)
+		}
+	}
+	return nil
+}
+
+func (r *reader) integer(f *field, col *columnar.Buffer) read {
+	if f.isUint64() {
+		return func(slot []value) error { return r.fit.Uint(col, slot[0]) }
+	}
+	return func(slot []value) error {
+		n, err := f.integer(slot[0])
+		if err != nil {
+			return err
+		}
+		return r.fit.Int(col, n)
+	}
+}
+
+// enumName reads the name of an enum's value, or the digits of a number that has none.
+func (r *reader) enumName(f *field, col *columnar.Buffer) read {
+	return func(slot []value) error {
+		if name, ok := f.enum[int64(slot[0])]; ok {
+			col.AppendString(name)
+			return nil
+		}
+		r.text = strconv.AppendInt(r.text[:0], int64(slot[0]), 10)
+		col.AppendBytes(r.text)
+		return f.holds(int64(slot[0]))
+	}
+}
