@@ -20,7 +20,7 @@ const overdraft = 64 << 20
 // leastResident leaves room for the store's own resident tables.
 const leastResident = 1 << 20
 
-// unlimited is the budget of stores and pages that have none.
+// unlimited is the budget of pages, which have none.
 const unlimited = math.MaxInt64 / 4
 
 // holding is a kind of memory that a view holds.

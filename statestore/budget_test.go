@@ -12,16 +12,16 @@ import (
 // that ran alone.
 func TestSharedBudget(t *testing.T) {
 	budget := NewBudget(8 << 20)
-	view := func(name string, overdraw bool) *View {
-		s, err := Open(Options{FS: vfstest.NewMem(), Dir: "/state", Identity: testIdentity, Budget: budget, Overdraw: overdraw})
+	view := func(name string) *View {
+		s, err := Open(Options{FS: vfstest.NewMem(), Dir: "/state", Identity: testIdentity, Budget: budget})
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { s.Close() })
 		return restoreTask(t, s, []int32{0}, &changelog{}).View(name)
 	}
-	large, small, exempt := view("large", false), view("small", false), view("exempt", true)
-	if err := errors.Join(exempt.Charge(64<<20), large.Charge(7<<20), small.Charge(1<<19)); err != nil {
+	large, small := view("large"), view("small")
+	if err := errors.Join(large.Charge(7<<20), small.Charge(1<<19)); err != nil {
 		t.Fatal(err)
 	}
 	if small.HasRoom(0) {

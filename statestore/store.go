@@ -62,9 +62,6 @@ type Options struct {
 	MemoryBytes int64
 	// Budget, if not nil, replaces MemoryBytes with a budget that other stores share.
 	Budget *Budget
-	// Overdraw exempts the store from any budget: its writes never fail with ErrMemory, and
-	// never make those of another store fail.
-	Overdraw bool
 
 	// MemTableBytes is the size of Pebble's write buffers, which are not part of the budget;
 	// default 8 MiB. A store holds two, and up to four while the disk is behind.
@@ -104,9 +101,7 @@ type Store struct {
 func Open(o Options) (*Store, error) {
 	o.FS = cmp.Or(o.FS, vfs.OS())
 	o.Logger = cmp.Or(o.Logger, slog.Default())
-	if o.Overdraw {
-		o.Budget = NewBudget(unlimited)
-	} else if o.Budget == nil {
+	if o.Budget == nil {
 		o.Budget = NewBudget(cmp.Or(o.MemoryBytes, defaultMemory))
 	}
 	o.MemTableBytes = cmp.Or(o.MemTableBytes, memTableSize)
