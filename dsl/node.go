@@ -170,7 +170,7 @@ func (r *reader) verbHint(k Kind) string {
 	if verbs := r.catalog.verbs(k); len(verbs) > 0 {
 		return "use one of the verbs " + strings.Join(verbs, ", ")
 	}
-	packages := `connectors/topic" and its siblings file, generate and stdout`
+	packages := `connectors/builtin"`
 	if k == Operator {
 		packages = `operators/builtin"`
 	}
