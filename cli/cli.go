@@ -155,7 +155,7 @@ func rootCommand(t *term.Terminal) *cobra.Command {
 	}{
 		{"pipelines", "Pipelines", []*cobra.Command{
 			pipecmd.Create(t), pipecmd.Run(t, b), pipecmd.Lint(t, b.Version), pipecmd.Test(t), pipecmd.Eval(), pipecmd.Explain(t), pipecmd.Plan(t),
-			workercmd.Pipeline(t), pipecmd.List(t), pipecmd.Schema(),
+			pipecmd.Cleanup(t), workercmd.Pipeline(t), pipecmd.List(t), pipecmd.Schema(),
 		}},
 		{"log", "The log", []*cobra.Command{
 			nodecmd.Server(t, b), admincmd.Topic(t), admincmd.Produce(t), admincmd.Consume(t), admincmd.Group(t), admincmd.Txn(t), nodecmd.Log(),

@@ -18,7 +18,10 @@ import (
 	"github.com/millrace/millrace/operators/expr"
 )
 
-var errNoTime = errors.New("it has no event time")
+var (
+	errNoTime    = errors.New("it has no event time")
+	errTombstone = errors.New("it is a tombstone; if the topic holds a table, add table: {key: COLUMN}")
+)
 
 // check counts the rows that fit a Source and observes their event times.
 type check struct {
@@ -53,7 +56,7 @@ func (s *Source) checkFile(ctx context.Context) (misfits [][]byte, err error) {
 		return nil, err
 	}
 	size, totals := 0, totalsFinder{Source: s}
-	s.Whole, err = readNode(ctx, s.YAML(), "UTC", func(split connectors.Split, r *connectors.Read) bool {
+	s.Whole, err = readNode(ctx, s.YAML(), "UTC", nil, func(split connectors.Split, r *connectors.Read) bool {
 		file := filepath.Base(split.ID)
 		for _, e := range r.Errors {
 			c.fail(file+", line", e.Offset, e.Err)
@@ -118,7 +121,7 @@ func decodeRecord(d codec.Decoder, r Record) error {
 		return changes.DecodeRecord(r.Key, r.Value)
 	}
 	if r.Value == nil {
-		return errors.New("it is a tombstone; if the topic holds a table, add table: {key: COLUMN}")
+		return errTombstone
 	}
 	return d.Decode(r.Value)
 }

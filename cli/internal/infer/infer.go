@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -33,7 +34,7 @@ const (
 
 const lookedFor = "looked for JSON objects, Debezium changes, fields separated by commas, semicolons, tabs or |, W3C logs, and log lines with a time"
 
-// Source is a guess at the source node that reads a file or a topic.
+// Source is a guess at the source node that reads a file, a topic or a remote system.
 //
 // A guesser with its own parsers would disagree with the pipeline on the first odd row. This one
 // only proposes, and the real connector and decoders decide:
@@ -44,23 +45,31 @@ const lookedFor = "looked for JSON objects, Debezium changes, fields separated b
 //     not fit join the sample, and the guess is repeated.
 //  4. A choice that the data leaves open, such as day or month first, is named in Notes.
 type Source struct {
-	Path, Topic string // one is set
-	Format      string
-	Columns     []*Column // of a log: the fields that Column.Expr extracts
-	Key         []string  // set if the source is a table
-	Time        *Time     // nil if the rows have none
-	Filter      string    // an expression that leaves out rows of totals, or ""
-	Notes       []string  // what the user should check, a sentence each
+	// One of Path, Topic and Verb is set. Name and Options belong to Verb.
+	Path, Topic, Verb string
+	Name              string
+	Options           []connectors.Option
+
+	Format  string
+	Columns []*Column // of a log: the fields that Column.Expr extracts
+	Key     []string  // set if the source is a table
+	Time    *Time     // nil if the rows have none
+	Filter  string    // an expression that leaves out rows of totals, or ""
+	Notes   []string  // what the user should check, a sentence each
 
 	Rows, Failed int  // checked rows, and those of them that do not fit
 	Whole        bool // the check reached the end of the input
 
 	encoding string
+	binary   bool              // the file is a container
 	options  map[string]string // of the format
 }
 
 // File guesses how to read a file, or the files of a pattern, and checks the guess.
 func File(ctx context.Context, path string) (*Source, error) {
+	if s, err := container(ctx, path); s != nil || err != nil {
+		return s, err
+	}
 	in, err := sampleFile(ctx, path, SampleRecords)
 	if err != nil {
 		return nil, fmt.Errorf("%w; %s", err, lookedFor)
@@ -203,7 +212,10 @@ func (s *Source) readSample(in *sample) error {
 }
 
 func (s *Source) unreadable(cause error) error {
-	name := cmp.Or(s.Path, "topic "+s.Topic)
+	name := cmp.Or(s.Path, s.Name, "topic "+s.Topic)
+	if s.binary || s.Verb != "" {
+		return fmt.Errorf("cannot read %s: %w", name, cause)
+	}
 	return fmt.Errorf("cannot read %s: %w; %s", name, cause, lookedFor)
 }
 

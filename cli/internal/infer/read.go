@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 
 	"github.com/millrace/millrace/connectors"
-	_ "github.com/millrace/millrace/connectors/file" // the verbs of readNode's pipeline
-	_ "github.com/millrace/millrace/connectors/stdout"
+	_ "github.com/millrace/millrace/connectors/builtin" // the verbs of node's pipeline
 	"github.com/millrace/millrace/dsl"
 	_ "github.com/millrace/millrace/operators/builtin"
 	"github.com/millrace/millrace/operators/columnar"
@@ -17,21 +17,42 @@ import (
 // Read passes each batch of a file to do until it returns false. do must not retain the batch.
 // zone applies to times without one.
 func (s *Source) Read(ctx context.Context, zone string, do func(*columnar.Batch, []connectors.DecodeError) bool) error {
-	_, err := readNode(ctx, s.YAML(), zone, func(_ connectors.Split, r *connectors.Read) bool { return do(r.Batch, r.Errors) })
+	_, err := readNode(ctx, s.YAML(), zone, nil, func(_ connectors.Split, r *connectors.Read) bool { return do(r.Batch, r.Errors) })
 	return err
 }
 
 // visitor receives what a source has read, and reports whether it wants more.
 type visitor func(connectors.Split, *connectors.Read) bool
 
-// readNode reads the bounded source that node declares, and reports whether it reached the end.
-func readNode(ctx context.Context, node, zone string, visit visitor) (whole bool, err error) {
+// Getenv returns the environment in which the source's YAML is valid.
+func (s *Source) Getenv(name string) (string, bool) {
+	for _, o := range s.Options {
+		if o.Variable == name {
+			return o.Value, true
+		}
+	}
+	return os.LookupEnv(name)
+}
+
+// node returns the source as a pipeline has it.
+func (s *Source) node() (*dsl.Node, error) { return parseNode(s.YAML(), "UTC", s.Getenv) }
+
+func parseNode(node, zone string, getenv func(string) (string, bool)) (*dsl.Node, error) {
 	text := fmt.Sprintf("pipeline: sample\nzone: %s\nsinks: {out: {from: rows, stdout: {}}}\nsources:\n  rows:\n%s", Scalar(zone), Indent(node, 4))
-	g, err := dsl.Parse("the guessed source", []byte(text), dsl.Catalog{})
+	g, err := dsl.Parse("the guessed source", []byte(text), dsl.Catalog{Getenv: getenv})
+	if err != nil {
+		return nil, err
+	}
+	return g.Nodes[0], nil
+}
+
+// readNode reads the bounded source that node declares, and reports whether it reached the end.
+func readNode(ctx context.Context, node, zone string, getenv func(string) (string, bool), visit visitor) (whole bool, err error) {
+	n, err := parseNode(node, zone, getenv)
 	if err != nil {
 		return false, err
 	}
-	src, err := g.Nodes[0].Source.New(connectors.Env{Node: "rows"}, nil)
+	src, err := n.Source.New(connectors.Env{Node: "rows"}, nil)
 	if err != nil {
 		return false, err
 	}

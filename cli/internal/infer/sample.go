@@ -19,9 +19,10 @@ const headLines = 200
 
 // Record is a record of a topic.
 type Record struct {
-	Key, Value     []byte // nil for null
-	Partition      int32
-	Offset, TimeMs int64
+	Key, Value             []byte // nil for null
+	KeySchema, ValueSchema []byte // see codec.Message
+	Partition              int32
+	Offset, TimeMs         int64
 }
 
 // sample is the start of a topic, or of a file with a record for each line.
@@ -59,7 +60,7 @@ func (in *sample) readLines(ctx context.Context, lines int) (err error) {
 	}
 	// A JSON array is often a single line.
 	node := "file: {path: " + Scalar(in.path) + ", encoding: " + Scalar(in.encoding) + ", max_line: 64MiB}\n"
-	in.whole, err = readNode(ctx, node, "UTC", func(split connectors.Split, r *connectors.Read) bool {
+	in.whole, err = readNode(ctx, node, "UTC", nil, func(split connectors.Split, r *connectors.Read) bool {
 		if split.ID != file && r.Batch.Rows > 0 {
 			in.named = cmp.Or(in.named, namedFormat(split.ID))
 			file, in.fileStarts = split.ID, append(in.fileStarts, len(in.records))

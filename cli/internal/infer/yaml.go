@@ -19,9 +19,12 @@ const day = 24 * time.Hour
 // YAML returns the keys of the source's node, commented and not indented.
 func (s *Source) YAML() string {
 	var b strings.Builder
-	if s.Topic != "" {
+	switch {
+	case s.Verb != "":
+		s.writeVerb(&b)
+	case s.Topic != "":
 		fmt.Fprintf(&b, "topic:\n  name: %s\n  start: earliest # or latest, to read only new records\n", Scalar(s.Topic))
-	} else {
+	default:
 		fmt.Fprintf(&b, "file:\n  path: %s # a file or a pattern, from the directory in which you run\n", Scalar(s.Path))
 		if s.encoding != "" {
 			fmt.Fprintf(&b, "  encoding: %s\n", s.encoding)
@@ -29,9 +32,15 @@ func (s *Source) YAML() string {
 		if s.options["rows"] != "" {
 			b.WriteString("  max_line: 64MiB # the largest object around rows\n")
 		}
-		b.WriteString("  follow: false # true keeps reading as the file grows\n")
+		if s.binary {
+			b.WriteString("  follow: false # true waits for more files\n")
+		} else {
+			b.WriteString("  follow: false # true keeps reading as the file grows\n")
+		}
 	}
-	s.writeFormat(&b)
+	if s.Format != "" {
+		s.writeFormat(&b)
+	}
 	if s.Format != "lines" {
 		s.writeSchema(&b)
 	}
@@ -45,6 +54,17 @@ func (s *Source) YAML() string {
 		s.writeTime(&b)
 	}
 	return b.String()
+}
+
+func (s *Source) writeVerb(b *strings.Builder) {
+	fmt.Fprintf(b, "%s: # see: millrace list %[1]s\n", s.Verb)
+	for _, o := range s.Options {
+		if o.Variable != "" {
+			fmt.Fprintf(b, "  %s: ${%s} # or the file that %[2]s_FILE names\n", o.Name, o.Variable)
+		} else {
+			fmt.Fprintf(b, "  %s: %s\n", o.Name, Scalar(o.Value))
+		}
+	}
 }
 
 func (s *Source) writeFormat(b *strings.Builder) {

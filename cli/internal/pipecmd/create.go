@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,8 +38,9 @@ const schemaFile = "millrace.schema.json"
 type creator struct {
 	term               *term.Terminal
 	remote             *remote.Cluster
-	out                string
+	out, table         string
 	demo, topic, force bool
+	variables          []string // that the pipeline needs and the environment lacks
 	cluster            []string // the flags with which run reaches the topic
 }
 
@@ -46,8 +48,8 @@ type creator struct {
 func Create(t *term.Terminal) *cobra.Command {
 	cr := creator{term: t, remote: remote.New(t)}
 	c := &cobra.Command{
-		Use:   "create FILE|TOPIC",
-		Short: "Write a first pipeline for a file or a topic",
+		Use:   "create FILE|TOPIC|URL",
+		Short: "Write a first pipeline for a file, a topic, a table or a bucket",
 		Long: `Guess the format, schema and event time of a file, a pattern of files or a topic, and write a
 commented pipeline that summarizes it. Beside it goes ` + schemaFile + `, from which editors
 complete and check the keys.
@@ -56,10 +58,15 @@ It recognizes JSON and events in a JSON envelope, Debezium changes, CSV and its 
 access logs, W3C logs, syslog, logfmt and other logs with a time in their lines.
 The guess comes from the first 100 000 lines or records,
 or 8 MiB. For a file it is then checked, and corrected, on up to 2 million rows. What the
-data leaves open, such as whether the day or the month comes first, is printed for you to check.`,
+data leaves open, such as whether the day or the month comes first, is printed for you to check.
+
+Parquet and Avro files, topics with the schemas of a registry (or empty ones with a subject),
+PostgreSQL tables and Parquet on S3 declare their own columns.`,
 		Example: `  millrace create orders.csv
   millrace create 'logs/*.log.gz' --out web.yaml
   millrace create clicks --brokers kafka:9092
+  millrace create "$PG_URL" --table public.orders
+  millrace create 's3://lake/clicks/**.parquet'
   millrace create --demo`,
 		Args: cr.checkArgs,
 		RunE: cr.run,
@@ -72,7 +79,9 @@ data leaves open, such as whether the day or the month comes first, is printed f
 	}
 	remote.RequiresACL(c, "read", "topic")
 	cr.remote.AddFlags(c)
+	cr.remote.AddRegistryFlags(c)
 	c.Flags().StringVar(&cr.out, "out", "", "file to write, or - for standard output (default: named after the sample)")
+	c.Flags().StringVar(&cr.table, "table", "", "the table to read, if the URL is a database's")
 	c.Flags().BoolVar(&cr.force, "force", false, "replace the pipeline file and the schema file if they exist")
 	c.Flags().BoolVar(&cr.topic, "topic", false, "read a topic even if the name looks like a file's; --brokers and --profile imply it")
 	c.Flags().BoolVar(&cr.demo, "demo", false, "write an endless pipeline of generated rows, to try the console")
@@ -83,6 +92,8 @@ func (cr *creator) checkArgs(c *cobra.Command, args []string) error {
 	switch {
 	case cr.out != "" && (isFolder(cr.out) || os.IsPathSeparator(cr.out[len(cr.out)-1])):
 		return term.Usagef("--out %s is a folder; name a file, such as %s", cr.out, filepath.Join(cr.out, "pipeline.yaml"))
+	case cr.table != "" && (len(args) == 0 || !urlScheme.MatchString(args[0])):
+		return term.Usagef("--table needs the URL of a database, such as postgres://user@host/shop")
 	case cr.demo && len(args) > 0:
 		return term.Usagef("--demo takes no sample; to name the pipeline file, use --out")
 	case cr.demo:
@@ -102,6 +113,14 @@ func (cr *creator) run(c *cobra.Command, args []string) error {
 		return err
 	}
 	name := scaffold.FileName(source.Path)
+	if source.Verb != "" {
+		name = scaffold.Name(source.Name)
+	}
+	for _, o := range source.Options {
+		if o.Variable != "" && os.Getenv(o.Variable) != o.Value {
+			cr.variables = append(cr.variables, o.Variable+"=URL")
+		}
+	}
 	if cr.topic { // the name is also a consumer group's, and the topic's own may be taken
 		name = scaffold.Name(source.Topic) + "_summary"
 	}
@@ -127,6 +146,9 @@ func (cr *creator) wantsTopic(c *cobra.Command) bool {
 var dataExtension = regexp.MustCompile(`(?i)\.([ct]sv|jsonl?|ndjson|log|txt|gz|zst|bz2|zip|xlsx?|parquet)$`)
 
 func (cr *creator) guess(c *cobra.Command, name string) (source *infer.Source, err error) {
+	if m := urlScheme.FindStringSubmatch(name); m != nil {
+		return cr.describe(c.Context(), m[1], name)
+	}
 	_, statErr := os.Lstat(name)
 	certain := cr.wantsTopic(c)
 	cr.topic = certain || statErr != nil && name != "-" && topicname.Valid(name) && !dataExtension.MatchString(name)
@@ -134,8 +156,11 @@ func (cr *creator) guess(c *cobra.Command, name string) (source *infer.Source, e
 		return guessFile(c.Context(), name)
 	}
 	cr.cluster = cr.flagsForRun(c)
-	err = cr.remote.WithClient(c, func(ctx context.Context, cl *client.Client) (err error) {
-		source, err = guessTopic(ctx, cl, name)
+	err = cr.remote.WithConnection(c, func(ctx context.Context, conn *client.Connection) error {
+		registry, err := cr.remote.Registry(conn.Cluster())
+		if err == nil {
+			source, err = guessTopic(ctx, client.New(conn.Cluster(), client.Options{Logger: cr.term.Logger()}), registry, name)
+		}
 		return err
 	})
 	if cmp.Or(cr.remote.Profile, profile.None) == profile.None {
@@ -188,30 +213,6 @@ func checkSampleFile(path, command string) error {
 	return nil
 }
 
-var errSampleFull = errors.New("the sample is full")
-
-func guessTopic(ctx context.Context, cl *client.Client, topic string) (*infer.Source, error) {
-	var records []infer.Record
-	size := 0
-	all := remote.Selection{From: "start", Partition: -1}
-	err := all.Scan(ctx, cl, topic, func(tp client.TopicPartition, r *client.Records) error {
-		if len(records) == infer.SampleRecords || size >= infer.SampleBytes {
-			return errSampleFull
-		}
-		size += len(r.Key) + len(r.Value)
-		records = append(records, infer.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Partition: tp.Partition, Offset: r.Offset, TimeMs: r.Timestamp})
-		return nil
-	}, nil)
-	if err != nil && !errors.Is(err, errSampleFull) {
-		return nil, err
-	}
-	source, err := infer.Topic(topic, records, err == nil)
-	if err != nil {
-		return nil, term.Usage(err)
-	}
-	return source, nil
-}
-
 func printGuess(w io.Writer, s *infer.Source) {
 	rows, when := term.Quantity(int64(s.Rows), "row"), "no event time"
 	if !s.Whole {
@@ -220,7 +221,11 @@ func printGuess(w io.Writer, s *infer.Source) {
 	if s.Time != nil {
 		when = "event time from " + term.Printable(cmp.Or(s.Time.Field, "each line"))
 	}
-	fmt.Fprintf(w, "read %s as %s: %s, %s\n", rows, s.Format, term.Plural(max(len(s.Columns), 1), "column", "columns"), when)
+	what := fmt.Sprintf("read %s as %s", rows, s.Format)
+	if s.Rows == 0 {
+		what = "read the schema of " + term.Printable(cmp.Or(s.Name, s.Topic, s.Path))
+	}
+	fmt.Fprintf(w, "%s: %s, %s\n", what, term.Plural(max(len(s.Columns), 1), "column", "columns"), when)
 	for _, note := range s.Notes {
 		_ = style.Fprint(w, style.Warning("check:"), " ", term.Printable(note), "\n")
 	}
@@ -284,15 +289,18 @@ func (cr *creator) nextCommand(path string) string {
 	if strings.HasPrefix(path, "-") {
 		path = "./" + path
 	}
-	return strings.Join(append([]string{"millrace run", shell.Quote(path)}, cr.cluster...), " ")
+	return strings.Join(slices.Concat(cr.variables, []string{"millrace run", shell.Quote(path)}, cr.cluster), " ")
 }
+
+// urlPassword matches a URL up to the end of its password.
+var urlPassword = regexp.MustCompile(`^(\w+://[^:/@]*):.*@`)
 
 // flagsForRun returns the flags that are set and that run has too.
 func (cr *creator) flagsForRun(c *cobra.Command) (words []string) {
 	run := Run(cr.term, nodecmd.Build{}).Flags()
 	c.Flags().Visit(func(f *pflag.Flag) {
 		if run.Lookup(f.Name) != nil {
-			words = append(words, "--"+f.Name+"="+shell.Quote(f.Value.String()))
+			words = append(words, "--"+f.Name+"="+shell.Quote(urlPassword.ReplaceAllString(f.Value.String(), "$1:PASSWORD@")))
 		}
 	})
 	return words

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cli/internal/findings"
+	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/style"
@@ -16,16 +17,21 @@ import (
 // Lint returns the command lint. Its SARIF names the program's version.
 func Lint(t *term.Terminal, version string) *cobra.Command {
 	var output string
+	connect := connectFlags{remote: remote.New(t)}
 	c := &cobra.Command{
 		Use:   "lint FILE|FOLDER...",
 		Short: "Check pipelines and report all errors and warnings",
 		Long: `Check pipeline files, or all pipelines in a folder and below it; other YAML is skipped.
+
+--connect also compares each source and sink with the system behind it, changes nothing there,
+and prints the statement that fixes a fault.
 
 For code review, -o github annotates a pull request from GitHub Actions, and -o sarif prints
 SARIF 2.1.0. Run it from the repository's root, so that the paths match.
 
 The exit status is 2 if there is an error; warnings do not change it.`,
 		Example: `  millrace lint pipeline.yaml
+  millrace lint pipeline.yaml --connect
   millrace lint . -o github
   millrace lint pipelines -o sarif > millrace.sarif`,
 		Args: cobra.ArbitraryArgs,
@@ -37,15 +43,16 @@ The exit status is 2 if there is an error; warnings do not change it.`,
 			if err != nil {
 				return err
 			}
-			return lint(t, paths, output, version)
+			return connect.with(c, t, func(more checker) error { return lint(t, paths, more, output, version) })
 		},
 	}
 	c.Flags().StringVarP(&output, "output", "o", "text", "text, json, github or sarif")
 	term.OneOf(c, "output", &output, "text", "json", "github", "sarif")
+	connect.add(c)
 	return c
 }
 
-func lint(t *term.Terminal, paths []string, output, version string) error {
+func lint(t *term.Terminal, paths []string, more checker, output, version string) error {
 	var errs spec.Errors
 	all := []findings.Finding{}
 	for _, path := range paths {
@@ -59,12 +66,15 @@ func lint(t *term.Terminal, paths []string, output, version string) error {
 		case err != nil:
 			return err
 		}
-		warnings := dsl.Lint(g)
-		all = findings.Append(all, "warning", warnings)
+		found, warnings := more(g)
+		errs, warnings = append(errs, found...), append(dsl.Lint(g), warnings...)
+		all = findings.Append(findings.Append(all, "error", found), "warning", warnings)
 		if output == "text" {
 			for _, w := range warnings {
 				term.PrintDiagnostic(t, "warning", w)
 			}
+		}
+		if output == "text" && found == nil {
 			_ = style.Fprint(t, term.Printable(path), ": pipeline ", g.Name, " is ", style.Success("valid"), ", ", term.Plural(len(warnings), "warning", "warnings"), "\n")
 		}
 	}

@@ -41,7 +41,7 @@ func Pipeline(name string, source *infer.Source) (string, error) {
 	if err := t.Execute(&b, newPlan(name, source)); err != nil {
 		return "", err
 	}
-	_, err := dsl.Parse("the guessed pipeline", []byte(b.String()), dsl.Catalog{})
+	_, err := dsl.Parse("the guessed pipeline", []byte(b.String()), dsl.Catalog{Getenv: source.Getenv})
 	return b.String(), err
 }
 

@@ -39,8 +39,9 @@ func status(t *term.Terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status PIPELINE",
 		Short: "Show a pipeline's status, and its state in memory and on disk",
-		Long: `Show a pipeline's status, how far a restore or snapshot has come, backlogs, and each operator's state in
-memory and on disk. It needs the console's own login; a token of --admin-token-file only reads tables.`,
+		Long: `Show a pipeline's status, how far a restore or snapshot has come, backlogs, and each operator's
+state in memory and on disk. It needs the console's own login; a token of --admin-token-file only
+reads tables.`,
 		Args:              term.ExactArgs("a pipeline's name"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {

@@ -1,0 +1,106 @@
+package pipecmd
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cli/internal/nodecmd"
+	"github.com/millrace/millrace/cli/internal/remote"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// checker finds the errors and warnings of a pipeline that its file alone does not show.
+type checker func(*dsl.Graph) (errs, warnings spec.Errors)
+
+// connectFlags is lint's --connect, with the flags that name a schema registry.
+type connectFlags struct {
+	connect bool
+	data    string
+	remote  *remote.Cluster
+}
+
+func (f *connectFlags) add(c *cobra.Command) {
+	c.Flags().BoolVar(&f.connect, "connect", false, "also check the databases, buckets and schemas behind sources and sinks")
+	c.Flags().StringVar(&f.data, "data", "", "with --connect: the directory of a stopped node, for its schema registry")
+	c.Flags().StringVarP(&f.remote.Brokers, "brokers", "b", "", "with --connect: the brokers (host:port,...), for their schema registry")
+	f.remote.Security.AddFlags(c)
+	f.remote.AddRegistryFlags(c)
+	f.remote.AddExplicitProfileFlag(c)
+}
+
+// with calls do with the checker that the flags ask for.
+func (f *connectFlags) with(c *cobra.Command, t *term.Terminal, do func(checker) error) error {
+	named, err := f.remote.NamedRegistry()
+	onLog := func(ctx context.Context, cluster client.Cluster) error {
+		registry, err := f.remote.Registry(cluster)
+		if err != nil {
+			return err
+		}
+		return do(connecting(ctx, t, registry))
+	}
+	switch {
+	case err != nil:
+		return err
+	case !f.connect && (named != nil || f.data != "" || f.remote.Brokers != ""):
+		return term.Usagef("--brokers, --data and --registry need --connect")
+	case !f.connect:
+		return do(func(*dsl.Graph) (_, _ spec.Errors) { return nil, nil })
+	case named != nil:
+		return do(connecting(c.Context(), t, named))
+	case f.remote.Brokers != "":
+		return f.remote.WithConnection(c, func(ctx context.Context, conn *client.Connection) error { return onLog(ctx, conn.Cluster()) })
+	case f.data != "":
+		return nodecmd.WithReadOnlyLog(c.Context(), f.data, t.Logger(), onLog)
+	}
+	return do(connecting(c.Context(), t, noRegistry{}))
+}
+
+func connecting(ctx context.Context, t *term.Terminal, registry codec.Registry) checker {
+	return func(g *dsl.Graph) (errs, warnings spec.Errors) {
+		for _, f := range engine.Check(ctx, engine.Options{Graph: g, Logger: t.Logger(), Services: services{registry}}) {
+			e := spec.Errorf(f.Node.Pos, "setup", "%s %s: %s", f.Node.Kind, f.Node.Name, f.Problem)
+			switch e.Hint = f.Fix; {
+			case strings.Contains(f.Problem, errNoRegistry.Error()):
+				e.Hint = "name the registry with --registry, --brokers or --data"
+				warnings = append(warnings, e)
+				continue
+			case f.Outage:
+				e.Rule, e.Hint = "unreachable", "check the address, and that the server runs"
+			}
+			errs = append(errs, e)
+		}
+		return errs, warnings
+	}
+}
+
+var errNoRegistry = connectors.Transient(errors.New("its schemas were not checked"))
+
+// noRegistry stands for a registry that the command line has not named.
+type noRegistry struct{}
+
+func (noRegistry) Schema(context.Context, codec.SchemaID) (*codec.Schema, error) {
+	return nil, errNoRegistry
+}
+
+func (noRegistry) Version(context.Context, string, int) (*codec.Schema, error) {
+	return nil, errNoRegistry
+}
+
+func (noRegistry) Versions(context.Context, string) ([]*codec.Schema, error) {
+	return nil, errNoRegistry
+}
+
+func (noRegistry) Register(context.Context, string, string, string) (*codec.Schema, error) {
+	return nil, errNoRegistry
+}
+
+func (noRegistry) Compatible(context.Context, string, string, string) error { return errNoRegistry }
