@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/millrace/millrace/connectors"
 	_ "github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/log/client"
@@ -36,7 +37,9 @@ type site struct {
 	broker  *kfake.Cluster
 	cluster client.Cluster
 	client  *client.Client
-	tune    func(*Options) // changes the options of every worker, if not nil
+	tune    func(*Options)       // changes the options of every worker, if not nil
+	opened  func(*Pipeline)      // changes every worker before it runs, if not nil
+	verbs   *connectors.Registry // nil: the default
 }
 
 func newSite(t *testing.T, opts ...kfake.Opt) *site {
@@ -48,7 +51,7 @@ func newSite(t *testing.T, opts ...kfake.Opt) *site {
 	}
 	t.Cleanup(broker.Close)
 	cluster := connect(t, broker)
-	return &site{t, broker, cluster, client.New(cluster, client.Options{}), nil}
+	return &site{t: t, broker: broker, cluster: cluster, client: client.New(cluster, client.Options{})}
 }
 
 func (s *site) must(err error) {
@@ -131,7 +134,7 @@ func (b oneBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 
 func (s *site) options(file string, o Options) Options {
 	s.t.Helper()
-	g, err := dsl.Parse("p.yaml", []byte(file), dsl.Catalog{})
+	g, err := dsl.Parse("p.yaml", []byte(file), dsl.Catalog{Connectors: s.verbs})
 	s.must(err)
 	g.Options.Checkpoint = time.Nanosecond // after every epoch
 	o.Graph, o.Cluster, o.Logger = g, connect(s.t, s.broker), slog.New(slog.DiscardHandler)
@@ -160,6 +163,9 @@ func (s *site) start(file string, o Options) *worker {
 	var err error
 	w.Pipeline, err = open(o)
 	s.must(err)
+	if s.opened != nil {
+		s.opened(w.Pipeline)
+	}
 	ctx, cancel := context.WithCancel(s.t.Context())
 	result := make(chan error, 1)
 	go func() { result <- errors.Join(w.Run(ctx), w.Close()) }()

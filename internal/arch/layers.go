@@ -50,6 +50,7 @@ var Layers = []Placement{
 	{"engine/internal/upgrade", 69},
 	{"engine/internal/shard", 68},
 	{"engine/internal/state", 67},
+	{"engine/internal/outbox", 67},
 	{"engine/internal/committed", 66},
 	{"engine/internal/dataflow", 66},
 	{"engine/internal/exchange", 65},
@@ -175,7 +176,7 @@ var Importers = map[string][]string{
 	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
 	module + "/log/client": {
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "engine", "engine/internal/upgrade",
-		"engine/internal/shard", "engine/internal/state", "engine/internal/committed", "engine/internal/membership", "engine/internal/access",
+		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},
 }

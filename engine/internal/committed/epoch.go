@@ -48,6 +48,9 @@ type Epoch struct {
 	Unfinished map[string]Unfinished // by stable name
 	Closing    bool                  // a closing has committed a part of its results
 
+	Outboxes   map[string]Outbox // by stable name; the map is replaced, never changed
+	sourceUIDs map[string]UID    // likewise
+
 	HasLedgers  bool                       // a sink is ahead of the state
 	Provisional map[string]provisionalRows // not yet in the ledgers, by stable name
 }
@@ -95,6 +98,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.loadUpstreamHashes(log)
 	c.loadLedgers(log)
 	c.loadSteps(log)
+	c.Outboxes, c.sourceUIDs = log.Epoch.Outboxes, log.Epoch.UIDs
 	c.loadMarks(log)
 	return moved, nil
 }

@@ -55,6 +55,8 @@ type Outcome struct {
 
 	unfinished map[string]Unfinished
 	closing    bool
+	outboxes   map[string]Outbox
+	sourceUIDs map[string]UID
 }
 
 // Next begins the commit of the epoch after c. attempt identifies the worker's take-over.
@@ -63,7 +65,7 @@ func (c *Epoch) Next(w Writer, attempt uint64) *Outcome {
 	return &Outcome{
 		Epoch: number, Mark: offsetmeta.Mark(number, attempt), last: c, w: w, began: time.Now(), refreshed: c.refreshed,
 		positions: maps.Clone(c.positions), handles: maps.Clone(c.Handles), offsets: map[client.TopicPartition]client.Committed{},
-		unfinished: c.Unfinished, closing: c.Closing, marks: splitMarks{},
+		unfinished: c.Unfinished, closing: c.Closing, outboxes: c.Outboxes, sourceUIDs: c.sourceUIDs, marks: splitMarks{},
 	}
 }
 
@@ -108,6 +110,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 		Emitted: c.recordEmitted(watermarks), UpstreamHashes: c.upstreamHashes, Fingerprints: c.Fingerprints, Ledgers: c.HasLedgers,
 		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.handles) + o.markCount(), Unfinished: o.unfinished, Closing: o.closing,
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
+		Outboxes: o.outboxes, UIDs: o.sourceUIDs,
 	}
 	if id := c.topicIDs[c.plan.ChangelogTopic()]; id != "" && len(c.plan.Stages) > 0 {
 		r.TopicIDs[c.plan.ChangelogTopic()] = id
@@ -152,5 +155,6 @@ func (c *Epoch) Advance(o *Outcome) {
 	c.positions, c.Handles, c.renamed, c.Mark = o.positions, o.handles, false, o.Mark
 	c.Changelog, c.refreshed, c.Unfinished, c.Closing = o.changelog, o.refreshed, o.unfinished, o.closing
 	c.advanceMarks(o)
+	c.Outboxes, c.sourceUIDs = o.outboxes, o.sourceUIDs
 	c.Number.Store(o.Epoch)
 }

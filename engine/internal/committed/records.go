@@ -53,6 +53,10 @@ type Record struct {
 	Unfinished map[string]Unfinished `json:"unfinished,omitempty"`
 	// Closing is set if the closing at the end of bounded input has steps left.
 	Closing bool `json:"closing,omitempty"`
+	// Outboxes holds the progress of each sink's outbox, by stable name.
+	Outboxes map[string]Outbox `json:"outboxes,omitempty"`
+	// UIDs holds those of the sources that have asked for one, by stable name.
+	UIDs map[string]UID `json:"uids,omitempty"`
 	// Layouts holds a hash of each operator's state format, by stable name.
 	Layouts   map[string]string `json:"layouts,omitempty"`
 	Changelog Extent            `json:"changelog,omitzero"`

@@ -23,6 +23,8 @@ type Survey struct {
 
 	Resume    Resumption
 	Changelog ChangelogLoss
+	// OutboxLosses says, by stable name, what has happened to the topics of outboxes.
+	OutboxLosses map[string]string
 	// Stored holds the stable names that have records in the changelog. It is nil unless a review
 	// has read the changelog.
 	Stored map[string]bool
@@ -60,6 +62,9 @@ func (l *Log) Survey(ctx context.Context, policy ResumePolicy) (*Survey, error) 
 				return nil, err
 			}
 		}
+	}
+	if s.OutboxLosses, err = l.findOutboxLosses(ctx, s.Recorded.Epoch.Outboxes); err != nil {
+		return nil, err
 	}
 	if s.Resume, err = l.planResumption(s, policy); err != nil {
 		return nil, err

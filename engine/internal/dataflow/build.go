@@ -36,6 +36,8 @@ type Env struct {
 	NewWriter func(context.Context) Writer
 	Connector func(*dsl.Node) connectors.Env
 	Sinks     Sinks
+	// Outbox returns a writer to a sink's outbox, for one goroutine.
+	Outbox func(sink *dsl.Node) (connectors.LogSink, error)
 	// Ledger returns the ledger of a stream's or of a table's sink, if it has one.
 	Ledger func(sink *dsl.Node) (*ledger.Stream, *ledger.Table)
 
@@ -87,23 +89,28 @@ func (s Split) open(ctx context.Context) (connectors.Reader, error) {
 
 // Builder instantiates fragments of the plan. Close releases all that it has built.
 type Builder struct {
-	env     Env
-	ctx     context.Context // the generation's
-	stages  map[*dsl.Node]*stage
-	inboxes *exchange.Budget
-	pause   *pause
-	spilled atomic.Bool // see pacer
-	closers []func() error
-	readers findingReaders
+	env      Env
+	ctx      context.Context // the generation's
+	stages   map[*dsl.Node]*stage
+	inboxes  *exchange.Budget
+	pause    *pause
+	throttle *pause      // see Generation.Throttle
+	spilled  atomic.Bool // see pacer
+	closers  []func() error
+	readers  findingReaders
 
-	sideChains []*SideChain
+	sideChains  []*SideChain
+	errorChains map[*dsl.Node]*chain // see Reject
 
 	watermarks map[*dsl.Node][]*monitor.Gauge // of the chains that run each node
 }
 
 // NewBuilder returns a builder whose chains live until ctx ends.
 func NewBuilder(ctx context.Context, env Env) *Builder {
-	return &Builder{env: env, ctx: ctx, pause: &pause{wakeup: env.Wakeup}, stages: map[*dsl.Node]*stage{}, watermarks: map[*dsl.Node][]*monitor.Gauge{}}
+	return &Builder{
+		env: env, ctx: ctx, pause: &pause{wakeup: env.Wakeup}, throttle: &pause{}, stages: map[*dsl.Node]*stage{},
+		errorChains: map[*dsl.Node]*chain{}, watermarks: map[*dsl.Node][]*monitor.Gauge{},
+	}
 }
 
 // makeStages creates the stages and their inboxes for the given splits.
@@ -131,7 +138,7 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 		for i, state := range tasks {
 			st.tasks = append(st.tasks, &task{
 				node: n, inbox: st.exchange.Inboxes[i], min: newMinWatermark(feeding[n]), view: state.View(name), state: state, backend: b.env.State, spilled: &b.spilled,
-				closed: columnar.MinTime, limit: columnar.MaxTime, isolation: b.env.Isolation[n], gate: &gate{ctx: b.ctx}, steps: newSteps(b.pause),
+				closed: columnar.MinTime, limit: columnar.MaxTime, isolation: b.env.Isolation[n], gate: &gate{ctx: b.ctx}, steps: newSteps(b.pause, b.throttle),
 			})
 			state.LimitEpoch(b.env.EpochFull)
 			if n.Op.Changes != nil {
@@ -175,6 +182,9 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		s, err := b.sink(c, n, g)
 		if err != nil {
 			return nil, err
+		}
+		if f.Head.Kind != dsl.Sink { // a delivery's error rows are never provisional
+			s.streamLedger, s.tableLedger = b.env.Ledger(n)
 		}
 		inputs[plan.Input{Node: n, Index: 0}] = s
 		members = append(members, n)
@@ -269,11 +279,10 @@ func (b *Builder) output(c *chain, n *dsl.Node) *nodeOutput {
 	return o
 }
 
-func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (consumer, error) {
+func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (*sinkInput, error) {
 	s := &sinkInput{node: n, stats: b.env.Progress.Node(n), gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n)}
 	s.timer, s.results = b.measure(c, n), b.env.Progress.Results(n)
-	s.streamLedger, s.tableLedger = b.env.Ledger(n)
-	if n.Sink.Log == nil {
+	if n.Sink.Log == nil && n.Sink.Outbox == nil {
 		s.write = b.env.Sinks[n].write
 		if concurrent, ok := b.env.Sinks[n].staged.(connectors.ConcurrentSink); ok {
 			w, err := concurrent.NewWriter()
@@ -285,7 +294,7 @@ func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (consumer, error) {
 		}
 		return s, nil
 	}
-	log, err := n.Sink.Log(b.env.Connector(n))
+	log, err := b.logSink(n)
 	if err != nil {
 		return nil, fmt.Errorf("open sink %s: %w", n.Name, err)
 	}
@@ -297,6 +306,13 @@ func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (consumer, error) {
 		}
 	}
 	return s, nil
+}
+
+func (b *Builder) logSink(n *dsl.Node) (connectors.LogSink, error) {
+	if n.Sink.Outbox != nil {
+		return b.env.Outbox(n)
+	}
+	return n.Sink.Log(b.env.Connector(n))
 }
 
 // keyedTask opens a task's operator and builds its downstream chain.
@@ -355,7 +371,7 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 	}
 	t := &splitTask{
 		node: n, split: s, reader: reader, chain: c, gate: g, stats: b.env.Progress.Node(n),
-		wakeup: b.env.Wakeup, pause: b.pause, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
+		wakeup: b.env.Wakeup, pause: b.pause, throttle: b.throttle, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime, epochFull: b.env.EpochFull,
 	}
 	t.table = newTableSplit(b.env.Plan, n, peers, at.Watermark)

@@ -44,12 +44,17 @@ type RowFailure struct {
 	Source string // the split and offset of the row, such as clicks/0:1234 or orders.csv:8, if they are known
 	Cause  error
 	Rate   float64 // the rate that was exceeded; 0 if the policy is to fail at once
+
+	comesBack bool // it is an error row, so routing it cannot help
 }
 
 func (f *RowFailure) Error() string {
 	where := f.Node
 	if f.Source != "" {
 		where += ", row " + f.Source
+	}
+	if f.comesBack {
+		return fmt.Sprintf("%s: %v; correct the target, or set on_error: drop for this sink", where, f.Cause)
 	}
 	if f.Rate > 0 {
 		return fmt.Sprintf("%s: more than %g%% of the rows fail, the last one with: %v; nothing of this epoch was committed (raise on_error.max_rate, or fix the input)", where, f.Rate*100, f.Cause)

@@ -32,7 +32,7 @@ type Sinks map[*dsl.Node]*Sink
 func OpenSinks(g *dsl.Graph, env func(*dsl.Node) connectors.Env) (Sinks, error) {
 	sinks := Sinks{}
 	for _, n := range g.Nodes {
-		if n.Kind != dsl.Sink || n.Sink.Log != nil {
+		if n.Kind != dsl.Sink || n.Sink.Log != nil || n.Sink.Outbox != nil {
 			continue
 		}
 		s := &Sink{Node: n}

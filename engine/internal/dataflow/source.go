@@ -26,20 +26,21 @@ import (
 // It handles barriers between reads, so an epoch holds exactly the rows before its position. A
 // barrier interrupts a blocked read; the reader then resumes at the same row.
 type splitTask struct {
-	node    *dsl.Node
-	split   connectors.Split
-	reader  connectors.Reader
-	chain   *chain
-	gate    *gate
-	clock   *splitClock
-	stats   *monitor.Node
-	wakeup  wait.Signal
-	lane    *lane
-	pause   *pause
-	awaits  []*lookup   // it reads nothing before their tables are loaded
-	bounded bool        // the pipeline is
-	table   *tableSplit // nil for a stream
-	warn    func(source, text string)
+	node     *dsl.Node
+	split    connectors.Split
+	reader   connectors.Reader
+	chain    *chain
+	gate     *gate
+	clock    *splitClock
+	stats    *monitor.Node
+	wakeup   wait.Signal
+	lane     *lane
+	pause    *pause
+	throttle *pause
+	awaits   []*lookup   // it reads nothing before their tables are loaded
+	bounded  bool        // the pipeline is
+	table    *tableSplit // nil for a stream
+	warn     func(source, text string)
 
 	record *recordColumns // nil: all columns are the source's own
 	event  *eventTime     // nil: the source declares none

@@ -199,7 +199,7 @@ func (t *task) startEpoch(e *Epoch) error {
 	}
 	t.answerAfterCommit()
 	t.inbox.Release()
-	t.steps.spent = false
+	t.steps.spent = t.steps.unfinished && t.steps.throttle.held() != nil
 	return t.catchUp()
 }
 

@@ -1,6 +1,7 @@
 package dataflow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,7 @@ type steps struct {
 	unfinished bool     // the task holds the pause
 	spent      bool     // the open epoch has had its step
 	pause      *pause
+	throttle   *pause
 }
 
 // timeCall is a call that can take several steps.
@@ -64,8 +66,8 @@ const (
 	watermarkCall
 )
 
-func newSteps(p *pause) steps {
-	return steps{tables: columnar.MinTime, watermark: columnar.MinTime, given: columnar.MinTime, pause: p}
+func newSteps(p, throttle *pause) steps {
+	return steps{tables: columnar.MinTime, watermark: columnar.MinTime, given: columnar.MinTime, pause: p, throttle: throttle}
 }
 
 // catchUp makes the calls that the task's inputs have made due, until one is unfinished.
@@ -226,7 +228,7 @@ func (g *Generation) Paused() bool { return g.build.pause.held() != nil }
 
 // pause keeps the splits of a generation from reading while anything holds it.
 type pause struct {
-	wakeup wait.Signal // of the coordinator
+	wakeup wait.Signal // of the coordinator, or nil
 	over   atomic.Pointer[chan struct{}]
 
 	mu      sync.Mutex // guards holders, and writes of over
@@ -259,9 +261,11 @@ func (p *pause) held() <-chan struct{} {
 	return nil
 }
 
-// awaitSteps blocks while the splits are paused. It returns false if ctx ends first.
+func (s *splitTask) paused() bool { return s.pause.held() != nil || s.throttle.held() != nil }
+
+// awaitSteps blocks while the splits are paused. It returns false if ctx ends first, or they are paused again.
 func (s *splitTask) awaitSteps(ctx context.Context) bool {
-	over := s.pause.held()
+	over := cmp.Or(s.pause.held(), s.throttle.held())
 	if over == nil {
 		return true
 	}
@@ -270,7 +274,7 @@ func (s *splitTask) awaitSteps(ctx context.Context) bool {
 	defer s.clock.skip(time.Now())
 	select {
 	case <-over:
-		return true
+		return !s.paused()
 	case <-ctx.Done():
 		return false
 	}

@@ -36,8 +36,10 @@ type Progress struct {
 // The age of the oldest waiting record is estimated without reading it: the record is no older
 // than its predecessor, nor than the last time that its split had no lag.
 type Meter struct {
+	wake chan struct{}
+
+	asking sync.Mutex // held during a measurement, so that Replace waits for it
 	source connectors.LagReporter
-	wake   chan struct{}
 
 	mu      sync.Mutex
 	splits  map[connectors.Split]Progress // nil while this worker does not read the source
@@ -50,6 +52,13 @@ type Meter struct {
 // NewMeter returns a meter whose lag is unknown.
 func NewMeter(source connectors.LagReporter) *Meter {
 	return &Meter{source: source, wake: make(chan struct{}, 1)}
+}
+
+// Replace changes the source; nil is none. The old one is not used after it returns.
+func (m *Meter) Replace(source connectors.LagReporter) {
+	m.asking.Lock()
+	defer m.asking.Unlock()
+	m.source = source
 }
 
 // Track sets the committed progress of all splits, and keeps the map. Nil makes the lag unknown.
@@ -111,10 +120,12 @@ func (m *Meter) Lag() (rows int64, age time.Duration, known bool) {
 }
 
 func (m *Meter) measure(ctx context.Context) (tried bool, err error) {
+	m.asking.Lock()
+	defer m.asking.Unlock()
 	m.mu.Lock()
 	splits := maps.Clone(m.splits)
 	m.mu.Unlock()
-	if splits == nil {
+	if splits == nil || m.source == nil {
 		return false, nil
 	}
 	positions := make(map[connectors.Split][]byte, len(splits))

@@ -112,6 +112,14 @@ func (p *Progress) AddSource(n *dsl.Node, src connectors.Source) {
 	}
 }
 
+// ReplaceSource measures the lag of a source that was opened again, or with nil of none.
+func (p *Progress) ReplaceSource(n *dsl.Node, src connectors.Source) {
+	if m := p.meters[n]; m != nil {
+		r, _ := src.(connectors.LagReporter)
+		m.Replace(r)
+	}
+}
+
 // MeasureLag runs the meters until stop is called.
 func (p *Progress) MeasureLag(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)

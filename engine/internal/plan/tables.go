@@ -77,7 +77,12 @@ func (p *Plan) SideFragment(sink *dsl.Node) *Fragment {
 		p.addErrorHandlers(n, members)
 	}
 	p.addErrorHandlers(path.Origin, members)
-	f := &Fragment{Head: path.Origin}
+	return p.fragmentOf(path.Origin, members)
+}
+
+// fragmentOf returns the fragment of some stateless operators and sinks.
+func (p *Plan) fragmentOf(head *dsl.Node, members map[*dsl.Node]bool) *Fragment {
+	f := &Fragment{Head: head}
 	for _, n := range p.Graph.Nodes {
 		if members[n] && n.Kind == dsl.Sink {
 			f.Sinks = append(f.Sinks, n)

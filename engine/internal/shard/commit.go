@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/ownership"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/internal/wait"
 )
@@ -20,6 +21,7 @@ import (
 type pendingCommit struct {
 	outcome                 *committed.Outcome
 	staged                  map[*dsl.Node][]byte // the handles that staged sinks have prepared
+	questions               ownership.Questions
 	rows                    int64
 	epochBegan, commitBegan time.Time
 }
@@ -51,7 +53,7 @@ func (s *Shard) endIsolation() {
 
 // needsCommit reports whether the epoch changed anything, or the last one needs to be recorded anew.
 func (s *Shard) needsCommit(acks *dataflow.Acks) bool {
-	if s.Unfinished() || len(acks.Unfinished) > 0 {
+	if s.Unfinished() || len(acks.Unfinished) > 0 || s.commitWanted() {
 		return true
 	}
 	return acks.Changed || s.txn.uncommitted.Load() > 0 || s.Last.NeedsCommit() || slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
@@ -65,6 +67,7 @@ func (s *Shard) needsCommit(acks *dataflow.Acks) bool {
 func (s *Shard) commit(ctx context.Context, acks *dataflow.Acks) error {
 	w := s.txn.log
 	c := &pendingCommit{outcome: s.Last.Next(w, s.attempt), staged: map[*dsl.Node][]byte{}, epochBegan: s.open.began, commitBegan: time.Now()}
+	c.questions = s.Owner.Questions()
 	if err := s.record(ctx, c, acks); err != nil {
 		return err
 	}
@@ -90,12 +93,15 @@ func (s *Shard) commit(ctx context.Context, acks *dataflow.Acks) error {
 
 // record writes the epoch's records to the splits topic.
 func (s *Shard) record(ctx context.Context, c *pendingCommit, acks *dataflow.Acks) error {
-	if s.AtLeastOnce {
-		// Without a transaction a position could be in the log before its rows are.
+	if s.AtLeastOnce || s.Outboxes.Written() {
+		// Without a transaction a position could be in the log before its rows are. An outbox records
+		// where its rows end.
 		if err := s.txn.log.Flush(ctx); err != nil {
 			return err
 		}
 	}
+	s.Outboxes.Record(c.outcome, s.txn.log)
+	c.outcome.AddUIDs(c.questions.Users)
 	for n, sink := range s.sinks {
 		handle, err := sink.Prepare(ctx, c.outcome.Epoch)
 		if err == nil && handle != nil {
@@ -120,6 +126,8 @@ func (s *Shard) record(ctx context.Context, c *pendingCommit, acks *dataflow.Ack
 // apply makes a committed epoch the shard's state, and staged rows visible.
 func (s *Shard) apply(ctx context.Context, c *pendingCommit) error {
 	s.Last.Advance(c.outcome)
+	s.Outboxes.Committed(s.Last)
+	s.Owner.Answer(c.questions, s.Last.UIDs)
 	s.txn.reset()
 	s.Progress.ShowResults()
 	s.Progress.Commits.Add(1)
@@ -177,6 +185,7 @@ func (s *Shard) resolveEpoch(ctx context.Context) (bool, error) {
 		return false, nil // another worker has committed, so the state in memory is outdated
 	}
 	s.txn.reset()
+	s.Outboxes.Aborted()
 	s.State.Abort()
 	return true, s.recoverSinks(ctx)
 }

@@ -34,6 +34,9 @@ type openEpoch struct {
 // Run runs one generation: epochs until the input ends, the run is stopped, or the first failure.
 // After a failure the caller must call AfterFailure.
 func (s *Shard) Run(ctx context.Context) error {
+	if err := s.beginTerm(ctx); err != nil {
+		return err
+	}
 	if err := s.finishSteps(ctx); err != nil {
 		return err
 	}
@@ -70,6 +73,7 @@ func (s *Shard) newGeneration(ctx context.Context) (*dataflow.Generation, Splits
 	if err != nil {
 		return nil, nil, err
 	}
+	g.Throttle(s.Outboxes.Full())
 	s.beginEpoch()
 	s.Progress.Life.Attempt(monitor.StatusRunning)
 	return g, splits, nil
@@ -139,6 +143,9 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 			return false, err
 		}
 	}
+	if err := s.Outboxes.Complete(g.Reject); err != nil {
+		return false, err
+	}
 	if err := s.CommitIfNeeded(ctx, acks); err != nil {
 		return false, err
 	}
@@ -147,10 +154,13 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 	if ended && !stopping && !s.Unfinished() && !s.open.sweeping {
 		return true, s.endInput(ctx, g, e)
 	}
-	if err := s.resumeTasks(e); err != nil {
-		return false, err
+	if done = stopping && (!s.Unfinished() || s.outOfGrace(ctx)); done {
+		if err := s.deliverAll(ctx, g); err != nil {
+			return false, err
+		}
 	}
-	return stopping && (!s.Unfinished() || s.outOfGrace(ctx)), nil
+	g.Throttle(s.Outboxes.Full() && !stopping)
+	return done, s.resumeTasks(e)
 }
 
 // awaitEpochEnd waits until the open epoch should close.
@@ -163,7 +173,8 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 	var memory epochMemory
 	full := func() bool { return s.txn.full() || memory.full(s.State.Memory()) && g.HasRows() }
 	idle := func() bool { return early && g.Drained() && (g.HasRows() || s.open.sweeping) }
-	for !s.stopped(ctx) && !g.Ended() && !s.Unfinished() && !g.Paused() && !full() && !idle() {
+	noInput := func() bool { return g.Ended() || s.Unfinished() || g.Paused() }
+	for !s.stopped(ctx) && (g.Throttled() || !noInput()) && !full() && !idle() && !(early && s.commitUrgent(g)) && s.Outboxes.Err() == nil {
 		select {
 		case <-longest.C:
 			return nil
@@ -177,7 +188,7 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 			return memberLost{s.tenure.Err}
 		}
 	}
-	return nil
+	return s.Outboxes.Err()
 }
 
 // resumeTasks lets the stores checkpoint and evict after an epoch, and announces it.

@@ -37,16 +37,20 @@ type closing struct {
 func (s *Shard) endInput(ctx context.Context, g *dataflow.Generation, e *dataflow.Epoch) error {
 	if done := s.closing.ended; done > 0 && done == s.Last.Number.Load() { // finishSteps has closed this very input
 		s.Announce(e)
-		s.Progress.Ended.Store(true)
+		s.Progress.Ended.Store(!s.Outboxes.Waiting())
 		return nil
 	}
 	s.Reads.Close() // what the closing does to state is never committed
 	s.State.Finalize(true)
 	s.commitLedgers()
+	if err := s.awaitRoom(ctx, g); err != nil {
+		return err
+	}
 	// A fork returns to this checkpoint. The end of the run would write it anyway.
 	if err := s.State.CheckpointAll(); err != nil {
 		return err
 	}
+	g.Throttle(false) // the closing waits between its steps instead
 	s.beginClosing()
 	e.Number = s.closing.number // a checkpoint that the tasks begin now must bear the same number
 	if err := s.resumeTasks(e); err != nil {
@@ -55,7 +59,7 @@ func (s *Shard) endInput(ctx context.Context, g *dataflow.Generation, e *dataflo
 	if err := s.runClosing(ctx, g); err != nil {
 		return err
 	}
-	s.Progress.Ended.Store(!s.closing.more)
+	s.Progress.Ended.Store(!s.closing.more && !s.Outboxes.Waiting())
 	return nil
 }
 
@@ -108,8 +112,15 @@ func (s *Shard) closingStep(ctx context.Context, g *dataflow.Generation, e *data
 	} else {
 		s.commitLedgers()
 	}
-	s.closing.rowsOut = s.Progress.RowsOut()
 	s.epochSucceeded(g, acks)
+	deliver := s.awaitRoom
+	if e.Last {
+		deliver = s.deliverAll
+	}
+	if err := deliver(ctx, g); err != nil {
+		return err
+	}
+	s.closing.rowsOut = s.Progress.RowsOut()
 	if e.Last {
 		s.Announce(e)
 		return nil

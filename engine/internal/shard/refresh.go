@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,9 @@ const refreshEpochRows = 1 << 18
 // epochs as they need. Those commit no operator state, so an interrupted refresh can simply begin again.
 // It returns ErrStopped if the run was asked to end.
 func (s *Shard) RefreshSink(ctx context.Context, sink *dsl.Node, stale StaleKeys, scan func(emit func(*columnar.Batch) error) error) (err error) {
+	if err := s.beginTerm(ctx); err != nil {
+		return err
+	}
 	s.open.tentative, s.open.began = true, time.Now()
 	env, err := s.env()
 	if err != nil {
@@ -49,10 +53,14 @@ func (s *Shard) RefreshSink(ctx context.Context, sink *dsl.Node, stale StaleKeys
 			return nil
 		}
 		rows = 0
-		if err := s.commitRefresh(ctx, b); err != nil || !s.stopped(ctx) {
+		if err := s.commitRefresh(ctx, b); err != nil {
 			return err
 		}
-		return ErrStopped
+		if err := s.awaitRoom(ctx, b); err != nil || !s.stopped(ctx) {
+			s.open.began = time.Now()
+			return err
+		}
+		return cmp.Or(s.deliverAll(ctx, b), ErrStopped)
 	}
 	if _, ledger := s.ledgers.of(sink); ledger != nil && stale == DeleteStale {
 		if err := ledger.Withdraw(counted(side.Write, wrote)); err != nil {

@@ -16,6 +16,8 @@ import (
 	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/outbox"
+	"github.com/millrace/millrace/engine/internal/ownership"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/query"
 	"github.com/millrace/millrace/engine/internal/spans"
@@ -74,6 +76,11 @@ type Shard struct {
 	// Stop is closed to ask for the last epoch.
 	Stop <-chan struct{}
 
+	Owner    *ownership.Owner
+	Outboxes *outbox.Set
+	// DeliveryGrace is how long a run that was asked to end still delivers the rows that wait.
+	DeliveryGrace time.Duration
+
 	sinks     dataflow.Sinks
 	isolation dataflow.Isolations
 	ledgers   *ledgers // of the latest generation
@@ -86,7 +93,7 @@ type Shard struct {
 
 	open             openEpoch
 	closing          closing
-	stopSeen         time.Time // see outOfGrace
+	stopSeen         time.Time // see stoppedFor
 	times            commitTimes
 	releasedAdvanced time.Time // see advanceReleased
 	failures         int       // since the last commit
@@ -100,6 +107,10 @@ func New(o Options) *Shard {
 		txn: newTransaction(o.Plan, o.EpochMax), Sources: map[*dsl.Node]connectors.Source{}, ExchangeBytes: 32 << 20,
 		isolation: dataflow.NewIsolations(o.Plan.Graph), Reads: query.NewService(o.Plan.Graph, o.Progress.Status),
 	}
+	s.Owner, s.DeliveryGrace = ownership.New(s.txn.wakeup), defaultDeliveryGrace
+	s.Outboxes = &outbox.Set{Options: outbox.Options{
+		Plan: o.Plan, Client: o.Client, Logger: o.Logger, Env: s.Env, Wakeup: s.txn.wakeup, Keep: outbox.DefaultKeep,
+	}}
 	s.State = &state.Backend{Options: state.Options{
 		FS: o.FS, Dir: o.StateDir, Parallelism: o.Parallelism, AtLeastOnce: o.AtLeastOnce, Plan: o.Plan, Log: s.Log, Last: s.Last,
 		Logger: o.Logger, Progress: o.Progress,
@@ -110,12 +121,10 @@ func New(o Options) *Shard {
 // Open opens the sources, and the sinks outside the log. Close it also after an error.
 func (s *Shard) Open() (err error) {
 	for _, f := range s.Plan.Sources {
-		src, err := f.Head.Source.New(s.Connector(f.Head), plan.SourceColumns(f.Head))
-		if err != nil {
-			return fmt.Errorf("open source %s: %w", f.Head.Name, err)
+		if err := s.openSource(f.Head); err != nil {
+			return err
 		}
-		s.Sources[f.Head] = src
-		s.Progress.AddSource(f.Head, src)
+		s.Progress.AddSource(f.Head, s.Sources[f.Head])
 	}
 	s.sinks, err = dataflow.OpenSinks(s.Plan.Graph, s.Connector)
 	return err
@@ -192,7 +201,7 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 	s.ledgers, err = openLedgers(s.Plan.Graph, s.State, s.Last, s.txn.exhausted)
 	return dataflow.Env{
 		Plan: s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy,
-		NewWriter: s.txn.newWriter, Connector: s.Connector, Sinks: s.sinks, Ledger: s.ledgers.of,
+		NewWriter: s.txn.newWriter, Connector: s.Connector, Sinks: s.sinks, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,
 		EpochFull: s.txn.exhausted, Isolation: s.isolation, Wakeup: s.txn.wakeup, ExchangeBytes: s.ExchangeBytes,
 	}, err
 }

@@ -35,6 +35,7 @@ func (s *Shard) finishSteps(ctx context.Context) error {
 	}
 	g.Finish(reached)
 	if s.Last.Closing {
+		g.Throttle(false) // see endInput
 		s.beginClosing()
 		g.Run()
 		err = s.runClosing(ctx, g)
@@ -89,13 +90,16 @@ func (s *Shard) recordSteps(o *committed.Outcome, acks *dataflow.Acks) map[*dsl.
 const stopGrace = 5 * time.Second
 
 // outOfGrace reports whether the run must end although steps are left.
-func (s *Shard) outOfGrace(ctx context.Context) bool {
+func (s *Shard) outOfGrace(ctx context.Context) bool { return s.stoppedFor(ctx) >= stopGrace }
+
+// stoppedFor returns the time since the coordinator first saw that the run was asked to end, or 0.
+func (s *Shard) stoppedFor(ctx context.Context) time.Duration {
 	if !s.stopped(ctx) {
 		s.stopSeen = time.Time{}
-		return false
+		return 0
 	}
 	if s.stopSeen.IsZero() {
 		s.stopSeen = time.Now()
 	}
-	return time.Since(s.stopSeen) >= stopGrace
+	return time.Since(s.stopSeen)
 }

@@ -10,13 +10,17 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 )
 
 // The steps of a take-over, in the order in which a worker takes them.
 
-// CheckCluster fails if the cluster lacks transactions, or the pipeline lacks ACLs.
+// CheckCluster ends the last term. It fails if the cluster lacks transactions, or the pipeline lacks ACLs.
 func (s *Shard) CheckCluster(ctx context.Context) (err error) {
+	if err := s.endTerm(); err != nil {
+		return err
+	}
 	if s.State.Cluster, err = s.Client.ClusterID(ctx); err != nil {
 		return err
 	}
@@ -27,7 +31,14 @@ func (s *Shard) CheckCluster(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	needs := s.needs()
+	// The outboxes' names are a guess so far. That must not refuse the run, but it completes a refusal.
+	if err := s.checkRights(ctx, s.needsOf(s.Plan.Topics())); !is[*access.RightsMissing](err) {
+		return err
+	}
+	return s.checkRights(ctx, s.needs())
+}
+
+func (s *Shard) checkRights(ctx context.Context, needs access.Needs) error {
 	have, err := s.Client.TopicRights(ctx, needs.TopicNames()...)
 	if err != nil {
 		return err
@@ -36,8 +47,16 @@ func (s *Shard) CheckCluster(ctx context.Context) (err error) {
 }
 
 func (s *Shard) needs() access.Needs {
+	topics := s.Plan.Topics()
+	for _, n := range s.Plan.Outboxes() {
+		topics = append(topics, plan.Topic{Name: s.Plan.OutboxTopic(s.Last.StableName(n)), Reads: true, Writes: true, Own: true, Trims: true})
+	}
+	return s.needsOf(topics)
+}
+
+func (s *Shard) needsOf(topics []plan.Topic) access.Needs {
 	n := access.Needs{Pipeline: s.Plan.Graph.Name, Principal: s.Principal}
-	for _, t := range s.Plan.Topics() {
+	for _, t := range topics {
 		topic := access.Topic{Name: t.Name, Own: t.Own}
 		if t.Reads {
 			topic.Operations |= client.ReadOperation
@@ -56,8 +75,13 @@ func (s *Shard) needs() access.Needs {
 	return n
 }
 
-// CreateTopics creates the missing topics, and opens the state directory.
+// CreateTopics creates the missing topics, and opens the state directory. The stable names must be known.
 func (s *Shard) CreateTopics(ctx context.Context) error {
+	if len(s.Plan.Outboxes()) > 0 {
+		if err := s.checkRights(ctx, s.needs()); err != nil {
+			return err
+		}
+	}
 	if err := s.Log.EnsureTopics(ctx); err != nil {
 		return err
 	}
@@ -108,6 +132,9 @@ func (s *Shard) Resume(ctx context.Context, found *committed.Survey) error {
 	s.Last.LoadOffsets(&found.Resume)
 	s.trackPositions(splits)
 	s.txn.reset()
+	if err := s.Log.PrepareOutboxes(ctx, s.Last, found); err != nil {
+		return err
+	}
 	if err := s.recoverSinks(ctx); err != nil || !found.Changelog.Covered {
 		return err
 	}
@@ -127,5 +154,5 @@ func (s *Shard) Restore(ctx context.Context) error {
 // Resign discards what is not committed, and forgets the group. Another run must take over again.
 func (s *Shard) Resign() error {
 	s.group, s.Owned = nil, false
-	return s.txn.close()
+	return errors.Join(s.endTerm(), s.txn.close())
 }

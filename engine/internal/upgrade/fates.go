@@ -40,6 +40,7 @@ type OperatorState struct {
 	Sink bool `json:"sink,omitempty"`
 
 	as      string // stable name
+	outbox  string // stable name of a sink whose waiting rows are lost
 	dropped bool   // lost, and StatePolicy.Drop allows it
 	warn    bool   // the run starts with a warning
 	// unreadable is the operator, if it cannot use its state.

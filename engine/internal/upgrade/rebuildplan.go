@@ -180,7 +180,7 @@ func (p *planner) reportUnusedPolicy(found []OperatorState) {
 		named := func(n *dsl.Node) bool { return names([]string{name}, n.Name) }
 		used := slices.ContainsFunc(found, func(s OperatorState) bool {
 			if s.Sink {
-				return named(s.refresh.sink) || named(s.refresh.table())
+				return s.refresh != nil && (named(s.refresh.sink) || named(s.refresh.table()))
 			}
 			return s.unreadable != nil && named(s.unreadable) || slices.ContainsFunc(s.rebuilds, named)
 		})

@@ -19,6 +19,7 @@ type sinkChange struct {
 	isNew       bool // nothing was written to its target
 	rebuilt     bool // the table's state is being rebuilt
 	lost        bool // the state that the target mirrors is being dropped
+	discarded   bool // changes that waited in its outbox are lost
 	unchecked   bool // its fingerprint is assumed, and the user asks to make sure
 }
 
@@ -72,6 +73,10 @@ func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange
 		c.was, c.isNew = c.now, !assumed
 	}
 	for _, s := range operators {
+		if s.Sink {
+			c.discarded = c.discarded || !s.Refused && s.outbox == p.last.StableName(n)
+			continue
+		}
 		c.lost = c.lost || slices.Contains(s.reloads, c.table) || s.Fate == StateLost && (s.as == c.now.Table || s.as == c.was.Table && !p.existed(c.table))
 		c.rebuilt = c.rebuilt || slices.Contains(s.rebuilds, c.table)
 	}
@@ -81,7 +86,9 @@ func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange
 }
 
 // differs reports whether the target is known to differ from the table.
-func (c *sinkChange) differs() bool { return c.isNew || c.rebuilt || c.lost || c.was != c.now }
+func (c *sinkChange) differs() bool {
+	return c.isNew || c.rebuilt || c.lost || c.discarded || c.was != c.now
+}
 
 // reason returns why the sink needs the whole table, or "".
 func (c *sinkChange) reason() string {
@@ -92,6 +99,8 @@ func (c *sinkChange) reason() string {
 		return "its target keeps the rows of state that is dropped"
 	case c.rebuilt:
 		return fmt.Sprintf("%s is rebuilt", c.table.Name)
+	case c.discarded:
+		return "its target has missed changes"
 	case c.was.Table == "":
 		return "its target holds the rows of a sink that was removed"
 	case c.was.Keys != c.now.Keys:
@@ -114,7 +123,7 @@ func (p *planner) refreshRequested(c *sinkChange) bool {
 func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 	shared := p.plan.SharesTarget(c.sink)
 	sweepable := c.sink.Sink.Topic != "" && !shared
-	named := c.was.Keys == c.now.Keys && !c.was.Sweep && !c.rebuilt && !shared
+	named := c.was.Keys == c.now.Keys && !c.was.Sweep && !c.rebuilt && !c.discarded && !shared
 	switch {
 	case c.isNew:
 	case named && !(c.unchecked && sweepable):

@@ -79,6 +79,7 @@ func (p *planner) planAll(ctx context.Context) ([]OperatorState, error) {
 	if err := p.planRebuilds(ctx, all); err != nil {
 		return nil, err
 	}
+	all = append(all, p.planOutboxes()...)
 	sinks, err := p.planSinks(ctx, all)
 	return p.refuseUnfinished(append(all, sinks...)), err
 }

@@ -148,6 +148,7 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 func (p *planner) unchanged() bool {
 	last := &p.Recorded.Epoch
 	return last.Names != nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
+		len(p.planOutboxes()) == 0 &&
 		sameKeys(last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)) &&
 		maps.Equal(last.Layouts, p.last.LayoutHashes()) && p.last.Fingerprints.Equal(last.Fingerprints)
 }

@@ -1,0 +1,232 @@
+package committed
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+)
+
+// Outbox is the record of a sink's outbox. It is immutable once an epoch holds it.
+type Outbox struct {
+	UID        UID              `json:"uid"`
+	TopicID    string           `json:"topic_id,omitempty"` // in hex
+	Shape      OutboxShape      `json:"shape"`
+	Partitions []OutboxProgress `json:"partitions"`
+}
+
+// OutboxProgress is how far one partition has been written and delivered:
+//
+//	Start ≤ Kept ≤ Done ≤ To ≤ End
+//	               └ open ┘└ waiting ┘
+type OutboxProgress struct {
+	Start int64 `json:"start"` // where the UID began
+	Done  int64 `json:"done"`  // the target has everything before it
+	To    int64 `json:"to"`    // the end of the open delivery, or Done
+	End   int64 `json:"end"`   // the end of the last epoch that wrote rows
+
+	Open    Tally `json:"open,omitzero"`
+	Waiting Tally `json:"waiting,omitzero"`
+	// SinceMs is when the oldest waiting row was written.
+	SinceMs int64 `json:"since_ms,omitempty"`
+
+	// Kept is what Done was at KeptMs. The records before it are the next to be trimmed.
+	Kept   int64 `json:"kept"`
+	KeptMs int64 `json:"kept_ms"`
+}
+
+// Tally counts rows and their encoded bytes.
+type Tally struct {
+	Rows  int64 `json:"rows"`
+	Bytes int64 `json:"bytes"`
+}
+
+// Plus returns the sum of both.
+func (t Tally) Plus(o Tally) Tally { return Tally{t.Rows + o.Rows, t.Bytes + o.Bytes} }
+
+// Backlog returns what the target does not have yet, and whether there is any. Without
+// transactions the count may be too low: failed epochs leave rows that nobody has counted.
+func (o *Outbox) Backlog() (all Tally, waits bool) {
+	for _, p := range o.Partitions {
+		all, waits = all.Plus(p.Open).Plus(p.Waiting), waits || p.Done < p.End
+	}
+	return all, waits
+}
+
+// OutboxShape holds hashes of all that decides what a waiting row means and where it goes.
+type OutboxShape struct {
+	Target  string `json:"target"`
+	Columns string `json:"columns"`
+	Layout  string `json:"layout"`
+	Writers int    `json:"writers"`
+}
+
+// ShapeOf returns the shape of a sink's outbox.
+func ShapeOf(n *dsl.Node) OutboxShape {
+	p := n.Sink.Outbox
+	return OutboxShape{
+		Target: digest(func(w io.Writer) { fmt.Fprintf(w, "%q %q", n.Verb, n.Sink.Target) }),
+		Columns: digest(func(w io.Writer) {
+			for _, c := range slices.Concat(n.Schema.Columns, p.Extra) {
+				fmt.Fprintf(w, "%q %q %s\n", c.Name, c.Path(), c.Type)
+			}
+			for _, k := range n.Key {
+				fmt.Fprintf(w, "key %q\n", k.Text)
+			}
+			fmt.Fprint(w, n.Table != nil)
+		}),
+		Layout:  digest(func(w io.Writer) { io.WriteString(w, p.Layout) }),
+		Writers: plan.Writers(n),
+	}
+}
+
+// Change names what differs in a new shape, or returns "".
+func (s OutboxShape) Change(now OutboxShape) string {
+	switch {
+	case s.Target != now.Target:
+		return "its target has changed"
+	case s.Columns != now.Columns:
+		return "its columns or its key have changed"
+	case s.Layout != now.Layout:
+		return "the settings that lay out its rows have changed"
+	case s.Writers != now.Writers:
+		return fmt.Sprintf("writers has changed from %d to %d", s.Writers, now.Writers)
+	}
+	return ""
+}
+
+// SetOutboxes records the progress of all outboxes, by stable name. Without it, that stays as it was.
+func (o *Outcome) SetOutboxes(all map[string]Outbox) { o.outboxes = all }
+
+// findOutboxLosses returns, by stable name, why an outbox cannot continue where its record stands.
+func (l *Log) findOutboxLosses(ctx context.Context, recorded map[string]Outbox) (map[string]string, error) {
+	losses := map[string]string{}
+	for as, box := range recorded {
+		loss, err := l.findOutboxLoss(ctx, l.plan.OutboxTopic(as), box)
+		if err != nil && !l.mayIgnore(err) {
+			return nil, err
+		}
+		if loss != "" {
+			losses[as] = loss
+		}
+	}
+	return losses, nil
+}
+
+func (l *Log) findOutboxLoss(ctx context.Context, topic string, box Outbox) (string, error) {
+	t, err := l.client.DescribeTopic(ctx, topic)
+	switch {
+	case errors.Is(err, client.ErrUnknownTopic):
+		return fmt.Sprintf("topic %s was deleted", topic), nil
+	case err != nil:
+		return "", err
+	case !box.IsIn(t):
+		return fmt.Sprintf("topic %s was deleted and created again", topic), nil
+	}
+	all := partitionsOf(topic, len(box.Partitions))
+	starts, err := l.client.ListOffsets(ctx, client.Earliest, all...)
+	if err != nil {
+		return "", err
+	}
+	ends, err := l.client.ListOffsets(ctx, client.HighWatermark, all...)
+	if err != nil {
+		return "", err
+	}
+	for i, tp := range all {
+		if p := box.Partitions[i]; starts[tp] > p.Done {
+			return offsetRange(tp, p.Done, starts[tp]) + " are gone", nil
+		} else if ends[tp] < p.End-1 { // the commit marker may be on its way
+			return offsetRange(tp, ends[tp], p.End) + " are gone", nil
+		}
+	}
+	return "", nil
+}
+
+// IsIn reports whether t is the topic that the record describes, as far as the cluster tells.
+func (o *Outbox) IsIn(t *client.Topic) bool {
+	return len(t.Partitions) >= len(o.Partitions) && (o.TopicID == "" || t.ID == [16]byte{} || o.TopicID == hex.EncodeToString(t.ID[:]))
+}
+
+// PrepareOutboxes makes the next epoch record the outboxes of the present pipeline. One that is new,
+// has another shape or has lost records begins a new UID at its topic's end. The caller has made sure
+// that the rows which this discards may go.
+func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *Survey) error {
+	gone, now := maps.Clone(last.Outboxes), map[string]Outbox{}
+	for _, n := range l.plan.Outboxes() {
+		as := last.StableName(n)
+		box, known := gone[as]
+		if !known || box.Shape != ShapeOf(n) || found.OutboxLosses[as] != "" {
+			var err error
+			if box, err = l.newOutbox(ctx, n, l.plan.OutboxTopic(as)); err != nil {
+				return fmt.Errorf("sink %s: prepare its outbox: %w", n.Name, err)
+			}
+			last.renamed = true
+		}
+		now[as] = box
+		delete(gone, as)
+	}
+	for as := range gone {
+		l.logger.Info("no sink uses this outbox any longer; you can delete it", "topic", l.plan.OutboxTopic(as))
+		last.renamed = true
+	}
+	last.Outboxes = now
+	return nil
+}
+
+// newOutbox creates or widens a topic. A sink with fewer writers leaves the last partitions unused.
+func (l *Log) newOutbox(ctx context.Context, n *dsl.Node, topic string) (Outbox, error) {
+	box := Outbox{UID: UID(connectors.NewUID()), Shape: ShapeOf(n)}
+	has, err := l.Partitions(ctx, topic)
+	switch {
+	case errors.Is(err, client.ErrUnknownTopic):
+		err = l.client.EnsureTopics(ctx, TrimmedSpec(topic, int32(box.Shape.Writers)))
+	case err == nil:
+		if err = l.checkNoRetention(ctx, topic); err == nil && has < box.Shape.Writers {
+			err = l.client.GrowTopic(ctx, topic, int32(box.Shape.Writers))
+		} else if err == nil {
+			err = l.client.EnsureTopics(ctx, client.TopicSpec{Name: topic}) // the client may remember a deleted one
+		}
+	}
+	if err != nil {
+		return box, err
+	}
+	t, err := l.client.DescribeTopic(ctx, topic)
+	if err != nil {
+		return box, err
+	}
+	if t.ID != [16]byte{} {
+		box.TopicID = hex.EncodeToString(t.ID[:])
+	}
+	all := partitionsOf(topic, box.Shape.Writers)
+	ends, err := l.client.ListOffsets(ctx, client.HighWatermark, all...)
+	for _, tp := range all {
+		at := ends[tp]
+		box.Partitions = append(box.Partitions, OutboxProgress{Start: at, Done: at, To: at, End: at, Kept: at, KeptMs: time.Now().UnixMilli()})
+	}
+	return box, err
+}
+
+// checkNoRetention refuses a topic that someone else has created with a cluster's defaults.
+func (l *Log) checkNoRetention(ctx context.Context, topic string) error {
+	configs, err := l.client.TopicConfigs(ctx, topic)
+	if errors.Is(err, client.ErrNotAuthorized) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for name, want := range TrimmedSpec(topic, 0).Configs {
+		if has, ok := configs[name]; ok && has != want {
+			return fmt.Errorf("topic %s could lose rows that wait: run `millrace config set topic/%[1]s cleanup.policy=delete retention.ms=-1 retention.bytes=-1`", topic)
+		}
+	}
+	return nil
+}

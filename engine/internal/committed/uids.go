@@ -1,0 +1,54 @@
+package committed
+
+import (
+	"encoding/hex"
+	"fmt"
+	"maps"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+)
+
+// UID is a connectors.UID in an epoch record.
+type UID connectors.UID
+
+// MarshalText returns hexadecimal digits.
+func (u UID) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, u[:]), nil }
+
+// UnmarshalText reads what MarshalText writes.
+func (u *UID) UnmarshalText(text []byte) error {
+	if len(text) != hex.EncodedLen(len(u)) {
+		return fmt.Errorf("%q is not a UID", text)
+	}
+	_, err := hex.Decode(u[:], text)
+	return err
+}
+
+// UIDs returns the committed UIDs of sources and outboxes.
+func (c *Epoch) UIDs() map[*dsl.Node]connectors.UID {
+	uids := map[*dsl.Node]connectors.UID{}
+	for _, f := range c.plan.Sources {
+		if uid, ok := c.sourceUIDs[c.StableName(f.Head)]; ok {
+			uids[f.Head] = connectors.UID(uid)
+		}
+	}
+	for _, n := range c.plan.Outboxes() {
+		if box, ok := c.Outboxes[c.StableName(n)]; ok && !c.renamed { // or it may be new
+			uids[n] = connectors.UID(box.UID)
+		}
+	}
+	return uids
+}
+
+// AddUIDs gives a UID to each of these nodes that is a source and has none. Like its positions, a
+// source's UID outlasts its removal.
+func (o *Outcome) AddUIDs(nodes []*dsl.Node) {
+	for _, n := range nodes {
+		as := o.last.StableName(n)
+		if _, has := o.sourceUIDs[as]; !has && n.Kind == dsl.Source {
+			uids := map[string]UID{as: UID(connectors.NewUID())}
+			maps.Copy(uids, o.sourceUIDs)
+			o.sourceUIDs = uids
+		}
+	}
+}

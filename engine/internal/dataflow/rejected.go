@@ -1,0 +1,51 @@
+package dataflow
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Reject applies a sink's error policy to rows that its target has rejected, epochs after they passed
+// the sink. causes has an entry for each row. The coordinator calls it while no task writes.
+func (b *Builder) Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) error {
+	if sink.OnError.Action != dsl.Drop && slices.Contains(b.env.Plan.Consumers[plan.Port{Name: plan.ErrorsPort}], plan.Input{Node: sink}) {
+		return &RowFailure{Node: sink.Name, Cause: fmt.Errorf("its target rejects an error row, which would come back to it: %w", causes[0]), comesBack: true}
+	}
+	c := b.errorChains[sink]
+	if c == nil {
+		var err error
+		if c, err = b.chain(b.env.Plan.ErrorFragment(sink), &gate{ctx: b.ctx}); err != nil {
+			return fmt.Errorf("sink %s: %w", sink.Name, err)
+		}
+		c.reached.Set(columnar.MaxTime) // it holds nothing back
+		b.errorChains[sink] = c
+	}
+	for row, cause := range causes {
+		c.fails.row(sink, rows, int32(row), cause)
+	}
+	return c.fails.flush()
+}
+
+// Reject is Builder.Reject, between a barrier and its announcement.
+func (g *Generation) Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) error {
+	return g.build.Reject(sink, rows, causes)
+}
+
+// Throttle pauses the splits and the steps of operators while an outbox is full, or lets them continue.
+// Tasks must be paused. Unlike a pause for steps, it does not end epochs early.
+func (g *Generation) Throttle(full bool) {
+	switch p := g.build.throttle; {
+	case full == g.Throttled():
+	case full:
+		p.hold()
+	default:
+		p.release()
+	}
+}
+
+// Throttled reports the last argument of Throttle.
+func (g *Generation) Throttled() bool { return g.build.throttle.held() != nil }

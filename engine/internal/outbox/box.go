@@ -1,0 +1,124 @@
+package outbox
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// defaultBacklog is the default of connectors.MaxBacklogField.
+const defaultBacklog = 1 << 30
+
+// box is the outbox of one sink.
+type box struct {
+	set        *Set
+	node       *dsl.Node
+	name       string // its stable name
+	plan       *connectors.OutboxPlan
+	limits     limits
+	schema     *columnar.Schema // with the extra columns
+	health     connectors.Health
+	partitions []*partition
+
+	// The coordinator owns these.
+	record committed.Outbox // as committed
+	room   int64            // bytes until the backlog is at its limit
+	warned bool             // of that
+
+	mu      sync.Mutex
+	outages map[*partition]error
+}
+
+// openBox creates the sink of each partition. Close the result also after an error.
+func openBox(s *Set, n *dsl.Node, name string, record committed.Outbox) (*box, error) {
+	env, p := s.Env(n), n.Sink.Outbox
+	b := &box{set: s, node: n, name: name, plan: p, limits: limits{p}, schema: n.Schema, health: env.Health(), outages: map[*partition]error{}}
+	var err error
+	if len(p.Extra) > 0 {
+		if b.schema, err = columnar.NewSchema(slices.Concat(n.Schema.Columns, p.Extra)...); err != nil {
+			return b, err
+		}
+	}
+	for i := range record.Partitions {
+		sink, err := p.New(env)
+		if err != nil {
+			return b, err
+		}
+		id := client.TopicPartition{Topic: s.Plan.OutboxTopic(name), Partition: int32(i)}
+		b.partitions = append(b.partitions, &partition{
+			box: b, id: id, sink: sink, changed: wait.NewSignal(),
+			reader: reader{client: s.Client, id: id, outbox: record, idle: make(chan *client.Fetcher, 1)},
+		})
+	}
+	b.commit(record)
+	return b, nil
+}
+
+// commit hands a committed record to the partitions.
+func (b *box) commit(record committed.Outbox) {
+	for i, p := range b.partitions {
+		p.commit(record.Partitions[i])
+	}
+	backlog, _ := record.Backlog()
+	b.record, b.room = record, cmp.Or(b.plan.MaxBacklog, defaultBacklog)-backlog.Bytes
+	b.health.Backlog(backlog.Bytes)
+	if b.full() && !b.warned {
+		b.warned = true
+		b.set.Logger.Info("a sink has reached its max_backlog; the sources pause whenever it does", "sink", b.node.Name, "bytes", backlog.Bytes)
+	}
+}
+
+func (b *box) full() bool { return b.room <= 0 }
+
+// written returns the bytes of the open epoch.
+func (b *box) written() (bytes int64) {
+	for _, p := range b.partitions {
+		bytes += p.writtenBytes.Load()
+	}
+	return bytes
+}
+
+// due reports whether a commit would change the record. A full outbox hurries, since no further row
+// will fill its next delivery.
+func (b *box) due(hurry bool) bool {
+	return slices.ContainsFunc(b.partitions, func(p *partition) bool { return p.due(hurry || b.full()) })
+}
+
+// behind reports whether more than the open deliveries could be sent.
+func (b *box) behind() bool {
+	return b.full() || slices.ContainsFunc(b.record.Partitions, func(at committed.OutboxProgress) bool { return b.limits.reached(at.Waiting) })
+}
+
+// setOutage records why a partition cannot deliver, or with nil that it can. The sink has an outage
+// while any partition does.
+func (b *box) setOutage(p *partition, cause error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if cause != nil {
+		b.outages[p] = cause
+	} else if b.outages[p] == nil {
+		return
+	} else {
+		delete(b.outages, p)
+		cause = cmp.Or(slices.Collect(maps.Values(b.outages))...)
+	}
+	b.health.Outage(cause)
+}
+
+// close is called after the partitions' goroutines have ended.
+func (b *box) close() (err error) {
+	for _, p := range b.partitions {
+		err = errors.Join(err, p.sink.Close())
+		p.reader.close()
+	}
+	return err
+}

@@ -1,0 +1,208 @@
+package outbox
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/log/client"
+)
+
+const (
+	// retryFirst doubles up to retryMax while a target is unavailable. Each pause is shortened at random, by up to half.
+	retryFirst, retryMax = 20 * time.Millisecond, 10 * time.Second
+	// trimTimeout keeps a trim from delaying deliveries for long. The next trim makes up for it.
+	trimTimeout = 20 * time.Second
+)
+
+// partition is one partition of an outbox. Its goroutine acts only on committed records, and what it
+// finds takes effect only when the coordinator has committed it.
+type partition struct {
+	box     *box
+	id      client.TopicPartition
+	sink    connectors.OutboxSink
+	reader  reader
+	changed wait.Signal // a record was committed
+
+	writtenRows, writtenBytes atomic.Int64 // by the open epoch
+	completing                bool         // the open epoch has the error rows of done; the coordinator's
+
+	mu      sync.Mutex
+	at      committed.OutboxProgress // as committed
+	done    *completion              // of the open delivery, until that is committed
+	cut     *cut
+	trimmed int64
+}
+
+// completion is a delivery that the target has.
+type completion struct{ rejected []rejectedRows }
+
+// run trims, delivers and cuts until ctx ends or the sink fails for good.
+func (p *partition) run(ctx context.Context) error {
+	for {
+		p.mu.Lock()
+		at, done, cut, trimmed := p.at, p.done, p.cut, p.trimmed
+		p.mu.Unlock()
+		now, trimAt := time.Now(), time.UnixMilli(at.KeptMs).Add(p.box.set.Keep)
+		var err error
+		switch {
+		case trimmed < at.Kept && !now.Before(trimAt):
+			p.trim(ctx, at.Kept)
+		case at.Done < at.To && done == nil:
+			err = p.retry(ctx, func() error { return p.deliver(ctx, at) })
+		case p.box.limits.exceeded(at.Waiting) && (cut == nil || cut.from != at.To):
+			err = p.retry(ctx, func() error { return p.findCut(ctx, at) })
+		default:
+			p.box.set.Wakeup.Notify() // only now, so that one commit has the completion and the cut
+			err = p.idle(ctx, now, trimAt, p.box.limits.dueAt(at))
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// idle waits for a commit, or until the first of the times after now.
+func (p *partition) idle(ctx context.Context, now time.Time, times ...time.Time) error {
+	longest := time.Minute // in case the clock is set
+	for _, t := range times {
+		if t.After(now) {
+			longest = min(longest, t.Sub(now))
+		}
+	}
+	timer := time.NewTimer(longest)
+	defer timer.Stop()
+	select {
+	case <-p.changed:
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// retry calls try until it succeeds or fails for good, and shows the outage meanwhile.
+func (p *partition) retry(ctx context.Context, try func() error) error {
+	defer p.box.setOutage(p, nil)
+	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
+		err := try()
+		if ctx.Err() != nil || !errors.Is(err, connectors.ErrTransient) && !errors.As(err, new(*net.OpError)) && !errors.As(err, new(*net.DNSError)) {
+			return err
+		}
+		p.box.setOutage(p, err)
+		if err := wait.For(ctx, pause-rand.N(pause/2)); err != nil {
+			return err
+		}
+	}
+}
+
+// deliver makes one attempt at the open delivery.
+func (p *partition) deliver(ctx context.Context, at committed.OutboxProgress) error {
+	d := p.delivery(at)
+	var reported rejections
+	if err := p.sink.Deliver(ctx, d, reported.add); err != nil {
+		return err
+	}
+	rejected, err := reported.rows(ctx, d, p.box.node.Schema)
+	if err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.done = &completion{rejected}
+	return nil
+}
+
+// findCut finds the most waiting records that stay within the limits, but at least one.
+func (p *partition) findCut(ctx context.Context, at committed.OutboxProgress) error {
+	c := &cut{from: at.To, to: at.End, restMs: time.Now().UnixMilli()}
+	var invalid error
+	err := p.reader.scan(ctx, at.To, at.End, func(r *client.Records) bool {
+		rows, _, err := readHeader(r.Value)
+		if err != nil {
+			invalid = fmt.Errorf("%s, offset %d: %w", p.id, r.Offset, err)
+			return false
+		}
+		size := c.size.Plus(committed.Tally{Rows: int64(rows), Bytes: int64(len(r.Value))})
+		if c.size.Rows > 0 && p.box.limits.exceeded(size) {
+			c.to, c.restMs = r.Offset, r.Timestamp
+			return false
+		}
+		c.size = size
+		return true
+	})
+	if err := cmp.Or(err, invalid); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.cut = c
+	return nil
+}
+
+// trim deletes the records before an offset.
+func (p *partition) trim(ctx context.Context, before int64) {
+	limited, cancel := context.WithTimeout(ctx, trimTimeout)
+	defer cancel()
+	if err := p.reader.client.DeleteRecords(limited, p.id, before); err != nil && ctx.Err() == nil {
+		p.box.set.Logger.Warn("could not delete delivered rows from an outbox; trying again with later ones", "sink", p.box.node.Name, "error", err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.trimmed = before
+}
+
+// due reports whether a commit would change the record, even without new rows.
+func (p *partition) due(hurry bool) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.box.limits.advance(p.at, news{delivered: p.done != nil, cut: p.cut, trimmed: p.trimmed}, time.Now(), hurry) != p.at
+}
+
+// takeRejected adds the completed delivery, if any, to the open epoch, and returns its rejected rows.
+func (p *partition) takeRejected() []rejectedRows {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.done == nil || p.completing {
+		return nil
+	}
+	p.completing = true
+	return p.done.rejected
+}
+
+// next returns the record of the open epoch, whose rows w has flushed.
+func (p *partition) next(w committed.Writer, hurry bool) committed.OutboxProgress {
+	n := news{written: committed.Tally{Rows: p.writtenRows.Load(), Bytes: p.writtenBytes.Load()}, end: w.EndOffset(p.id), delivered: p.completing}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n.cut, n.trimmed = p.cut, p.trimmed
+	return p.box.limits.advance(p.at, n, time.Now(), hurry)
+}
+
+// commit hands a committed record to the goroutine.
+func (p *partition) commit(at committed.OutboxProgress) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.completing {
+		p.done = nil
+	}
+	if p.reset(); at != p.at {
+		p.at = at
+		p.changed.Notify()
+	}
+}
+
+// reset begins the next epoch.
+func (p *partition) reset() {
+	p.completing = false
+	p.writtenRows.Store(0)
+	p.writtenBytes.Store(0)
+}

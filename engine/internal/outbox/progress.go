@@ -1,0 +1,76 @@
+package outbox
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/engine/internal/committed"
+)
+
+// news is what has happened to a partition since its last commit.
+type news struct {
+	written   committed.Tally // by the open epoch
+	end       int64           // where that epoch ends, if it has written
+	delivered bool            // the target has the open delivery
+	cut       *cut            // of the waiting rows; it may be outdated
+	trimmed   int64           // no record before it is left to trim
+}
+
+// cut is the first delivery of rows that exceed a limit.
+type cut struct {
+	from, to int64
+	size     committed.Tally
+	restMs   int64 // when the first row after it was written
+}
+
+// limits decides when a delivery is opened.
+type limits struct{ *connectors.OutboxPlan }
+
+// exceeded reports whether these rows are too many for one delivery.
+func (l limits) exceeded(t committed.Tally) bool {
+	return l.MaxRows > 0 && t.Rows > l.MaxRows || l.MaxBytes > 0 && t.Bytes > l.MaxBytes
+}
+
+// reached reports whether these rows fill a delivery.
+func (l limits) reached(t committed.Tally) bool {
+	return l.exceeded(t.Plus(committed.Tally{Rows: 1, Bytes: 1}))
+}
+
+// dueAt returns when the waiting rows are old enough.
+func (l limits) dueAt(at committed.OutboxProgress) time.Time {
+	return time.UnixMilli(at.SinceMs).Add(l.Every)
+}
+
+// advance returns the record that the next epoch commits. With hurry, no row waits for its age.
+//
+// The epoch that writes rows may also open their delivery: both commit or neither does. Only rows
+// that exceed a limit must first be read, to find where to cut them.
+func (l limits) advance(at committed.OutboxProgress, n news, now time.Time, hurry bool) committed.OutboxProgress {
+	if n.written.Rows > 0 {
+		if at.To == at.End {
+			at.SinceMs = now.UnixMilli()
+		}
+		at.End, at.Waiting = n.end, at.Waiting.Plus(n.written)
+	}
+	if n.delivered {
+		at.Done, at.Open = at.To, committed.Tally{}
+	}
+	if n.trimmed >= at.Kept && at.Done > at.Kept {
+		at.Kept, at.KeptMs = at.Done, now.UnixMilli()
+	}
+	switch c := n.cut; {
+	case at.Done < at.To || at.To == at.End:
+		return at
+	case c != nil && c.from == at.To:
+		// Without transactions a cut can hold rows that were never counted.
+		rest := committed.Tally{Rows: max(at.Waiting.Rows-c.size.Rows, 0), Bytes: max(at.Waiting.Bytes-c.size.Bytes, 0)}
+		at.To, at.Open, at.Waiting, at.SinceMs = c.to, c.size, rest, c.restMs
+	case l.exceeded(at.Waiting):
+	case hurry || l.Every == 0 || l.reached(at.Waiting) || !now.Before(l.dueAt(at)):
+		at.To, at.Open = at.End, at.Waiting
+	}
+	if at.To == at.End {
+		at.Waiting, at.SinceMs = committed.Tally{}, 0
+	}
+	return at
+}

@@ -1,0 +1,119 @@
+package outbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/log/client"
+)
+
+// fetchOptions suit ranges that are already written: nothing to wait for, and little to read ahead.
+var fetchOptions = client.FetcherOptions{Isolation: client.ReadCommitted, MaxWait: 5 * time.Millisecond, BufferBytes: 4 << 20}
+
+// reader reads ranges of one partition. It is safe for concurrent use.
+type reader struct {
+	client *client.Client
+	id     client.TopicPartition
+	outbox committed.Outbox     // as at the start, for its topic's ID
+	idle   chan *client.Fetcher // holds one between reads; a fetcher serves one read at a time
+}
+
+// scan calls do for each committed record in [from, to), until that returns false. It reads either all
+// of them or fails: a replaced worker that sent the rest of a trimmed range would overwrite the whole.
+func (r *reader) scan(ctx context.Context, from, to int64, do func(*client.Records) bool) error {
+	err := r.fetch(ctx, from, to, do)
+	switch lost, outOfRange := errors.AsType[*client.OffsetOutOfRangeError](err); {
+	case err == nil:
+		return nil
+	case outOfRange:
+		return fmt.Errorf("%w: %v", connectors.ErrOutOfRange, lost)
+	case errors.Is(err, client.ErrRetriable):
+		err = connectors.Transient(err)
+	}
+	return fmt.Errorf("read the outbox: %w", err)
+}
+
+func (r *reader) fetch(ctx context.Context, from, to int64, do func(*client.Records) bool) error {
+	if t, err := r.client.DescribeTopic(ctx, r.id.Topic); err != nil {
+		return err
+	} else if !r.outbox.IsIn(t) {
+		return fmt.Errorf("%s: %w", r.id.Topic, client.ErrTopicRecreated)
+	}
+	f := r.borrow()
+	defer r.giveBack(f)
+	cursor := f.Open(r.id, from)
+	defer cursor.Close()
+	var records client.Records
+	defer records.Release()
+	for cursor.Position() < to {
+		got, err := cursor.Next(ctx)
+		if err != nil {
+			return err
+		}
+		for records.Reset(got); records.Next(); {
+			if records.Offset >= to || !do(&records) {
+				return nil
+			}
+		}
+		if err := records.Err(); err != nil {
+			return err
+		}
+		got.Release()
+	}
+	return nil
+}
+
+func (r *reader) borrow() *client.Fetcher {
+	select {
+	case f := <-r.idle:
+		return f
+	default:
+		return r.client.NewFetcher(fetchOptions)
+	}
+}
+
+func (r *reader) giveBack(f *client.Fetcher) {
+	select {
+	case r.idle <- f:
+	default:
+		f.Close()
+	}
+}
+
+// close is called after the last read.
+func (r *reader) close() {
+	select {
+	case f := <-r.idle:
+		f.Close()
+	default:
+	}
+}
+
+// delivery returns the open delivery of a committed record.
+func (p *partition) delivery(at committed.OutboxProgress) connectors.Delivery {
+	read := func(ctx context.Context, from, to int64) iter.Seq2[connectors.OutboxBatch, error] {
+		return func(yield func(connectors.OutboxBatch, error) bool) {
+			if from < at.Start || to > at.To {
+				yield(connectors.OutboxBatch{}, fmt.Errorf("%w: the outbox has the offsets %d to %d, not %d to %d", connectors.ErrOutOfRange, at.Start, at.To, from, to))
+				return
+			}
+			d := newDecoder(p.box.schema)
+			err := p.reader.scan(ctx, from, to, func(r *client.Records) bool {
+				b, err := d.decode(r.Value)
+				if err != nil {
+					err = fmt.Errorf("%s, offset %d: %w", p.id, r.Offset, err)
+				}
+				return yield(connectors.OutboxBatch{Batch: b, Offset: r.Offset}, err) && err == nil
+			})
+			if err != nil {
+				yield(connectors.OutboxBatch{}, err)
+			}
+		}
+	}
+	return connectors.Delivery{UID: connectors.UID(p.reader.outbox.UID), Partition: p.id.Partition, From: at.Done, To: at.To, Start: at.Start, Read: read}
+}

@@ -1,0 +1,94 @@
+package shard
+
+import (
+	"context"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Deliveries advance only by commits. An ordinary epoch carries their progress along. Where none follows,
+// or none may, epochs without tasks commit only that progress and its error rows.
+
+// defaultDeliveryGrace leaves a third of the time that a stop may take to the last commits.
+const defaultDeliveryGrace = 20 * time.Second
+
+// rejecter writes the error rows of a delivery: a generation whose tasks are paused, or a builder.
+type rejecter interface {
+	Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) error
+}
+
+// commitWanted reports whether a delivery or a connector waits for a commit.
+func (s *Shard) commitWanted() bool { return s.Outboxes.Due() || s.Owner.Wanted() }
+
+// commitUrgent reports whether the open epoch should end for them. Deliveries that keep up let it run
+// its course, since many small epochs would slow down a pipeline that is behind.
+func (s *Shard) commitUrgent(g *dataflow.Generation) bool {
+	return s.Owner.Wanted() || s.Outboxes.Urgent() || s.Outboxes.Due() && g.Drained()
+}
+
+// awaitRoom delivers until no outbox is full, or the run is asked to end.
+func (s *Shard) awaitRoom(ctx context.Context, r rejecter) error {
+	return s.deliverWhile(ctx, r, func() bool { return s.Outboxes.Full() && !s.stopped(ctx) })
+}
+
+// deliverAll delivers until no row waits, or a run that was asked to end is out of time.
+func (s *Shard) deliverAll(ctx context.Context, r rejecter) error {
+	s.Outboxes.Hurry = true
+	defer func() { s.Outboxes.Hurry = false }()
+	err := s.deliverWhile(ctx, r, s.Outboxes.Waiting)
+	if err == nil && s.Outboxes.Waiting() {
+		s.Logger.Warn("stopping although rows wait for delivery; the next run delivers them", "waited", s.DeliveryGrace)
+	}
+	return err
+}
+
+// deliverWhile commits what is due, and waits for more while unfinished. No task may write meanwhile.
+func (s *Shard) deliverWhile(ctx context.Context, r rejecter, unfinished func() bool) error {
+	for s.stoppedFor(ctx) < s.DeliveryGrace {
+		err := s.Outboxes.Err()
+		switch {
+		case err != nil:
+		case s.commitWanted():
+			err = s.commitDeliveries(ctx, r)
+		case !unfinished():
+			return nil
+		default:
+			err = s.awaitDeliveries(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Shard) commitDeliveries(ctx context.Context, r rejecter) error {
+	unannounced := s.open.unannounced // of the tasks' last epoch
+	s.open.began = time.Now()
+	if err := s.Outboxes.Complete(r.Reject); err != nil {
+		return err
+	}
+	if err := s.commit(ctx, &dataflow.Acks{}); err != nil {
+		return err
+	}
+	s.open.unannounced, s.failures = unannounced, 0
+	return nil
+}
+
+// stopPoll is how soon a wait for deliveries notices a stop, and then the end of its grace.
+const stopPoll = 50 * time.Millisecond
+
+func (s *Shard) awaitDeliveries(ctx context.Context) error {
+	select {
+	case <-s.txn.wakeup:
+	case <-time.After(stopPoll):
+	case <-s.tenure.Lost:
+		return memberLost{s.tenure.Err}
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	return nil
+}

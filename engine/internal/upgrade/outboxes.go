@@ -1,0 +1,61 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+)
+
+// The rows in an outbox belong to the sink that wrote them, and its open delivery may be half done. So
+// while any wait, only addresses and credentials can change.
+
+// planOutboxes returns the sinks whose waiting rows this pipeline cannot deliver.
+func (p *planner) planOutboxes() (all []OperatorState) {
+	last, sinks := &p.Recorded.Epoch, map[string]*dsl.Node{}
+	for _, n := range p.plan.Outboxes() {
+		sinks[p.last.StableName(n)] = n
+	}
+	for _, as := range slices.Sorted(maps.Keys(last.Outboxes)) {
+		box := last.Outboxes[as]
+		backlog, waits := box.Backlog()
+		if !waits {
+			continue
+		}
+		name := cmp.Or(p.last.Names.Owners(dsl.Sink)[as], last.Names.Owners(dsl.Sink)[as], as)
+		s := OperatorState{Operator: name, Sink: true, Fate: StateLost, Entries: int(min(backlog.Rows, MaxEntries)), outbox: as}
+		s.Remedy = "run the previous version of the file until they are delivered, and stop it cleanly; "
+		switch n := sinks[as]; {
+		case p.OutboxLosses[as] != "":
+			s.Reason, s.Remedy = p.OutboxLosses[as], ""
+		case n != nil:
+			s.Reason = box.Shape.Change(committed.ShapeOf(n))
+		case p.last.Names.Owners(dsl.Sink)[as] != "":
+			s.Reason = "its target has changed"
+		default:
+			s.Reason = "the file no longer has it"
+			s.Remedy = fmt.Sprintf("if it has another name now, give that sink `was: %s`; otherwise ", name) + s.Remedy
+		}
+		if s.Reason == "" {
+			continue
+		}
+		s.Reason = fmt.Sprintf("%s for delivery, and %s", rowsWait(backlog.Rows), s.Reason)
+		if p.mayDrop(&s) {
+			s.Reason, s.Remedy, s.warn = s.Reason+"; they are discarded", "", true
+		} else {
+			s.Refused, s.Remedy = true, s.Remedy+"to discard them, run with --drop-state "+name
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+func rowsWait(n int64) string {
+	if n == 1 {
+		return "1 row waits"
+	}
+	return fmt.Sprintf("%d rows wait", n)
+}
