@@ -48,7 +48,7 @@ func (o *Outbox) Next(batches ...*columnar.Batch) connectors.Delivery {
 				return
 			}
 			for _, b := range all {
-				if b.Offset >= from && b.Offset < to && (!yield(b, ctx.Err()) || ctx.Err() != nil) {
+				if err := ctx.Err(); b.Offset >= from && b.Offset < to && (!yield(b, err) || err != nil) {
 					return
 				}
 			}
