@@ -11,9 +11,9 @@ func init() {
 	Register(&Format{
 		Name:       "debezium",
 		Kinds:      Text | Messages,
-		Summary:    "Changes of a database's table, as Debezium writes them in JSON.",
+		Summary:    "Changes of a database's table, as Debezium writes them in JSON or Avro.",
 		Doc:        debeziumDoc,
-		Fields:     []spec.Field{connectDecimalsField, datesField, timeFormatField, zoneField},
+		Fields:     []spec.Field{encodingField, connectDecimalsField, datesField, timeFormatField, zoneField},
 		Schema:     needSchema("debezium"),
 		NewChanges: newDebeziumDecoder,
 	})
@@ -62,5 +62,9 @@ func newDebeziumDecoder(schema *columnar.Schema, want, key []string, cfg spec.Co
 	}
 	times.connect = true
 	like := &jsonDecoder{connect: true, times: times, base64Decimals: cfg.Values[connectDecimalsField.Name].Text != "number"}
-	return buildDebeziumDecoder(schema, want, key, dates, like)
+	d, err := buildDebeziumDecoder(schema, want, key, dates, like)
+	if encoding := cfg.Values[encodingField.Name]; err == nil && encoding.Text == "avro" {
+		return newAvroFeed(d, schema, key, encoding.Pos)
+	}
+	return d, err
 }

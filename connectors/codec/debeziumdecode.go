@@ -197,7 +197,7 @@ var (
 	errDocument = errors.New("the event holds a document as text, as the connector for MongoDB writes it; " +
 		"flatten it with the transformation ExtractNewDocumentState")
 	errRegistry = errors.New("the value begins with the id of a schema in a registry, as Avro and Protobuf do; " +
-		"set the connector's key.converter and value.converter to org.apache.kafka.connect.json.JsonConverter")
+		"for Avro write format: {debezium: {encoding: avro}}, or set the connector's key.converter and value.converter to org.apache.kafka.connect.json.JsonConverter")
 )
 
 // change decodes a record value.

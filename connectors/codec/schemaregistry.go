@@ -121,6 +121,18 @@ type Language struct {
 	Type          string // as in Schema.Type
 	Format        string // the name of its Format
 	NewTranslator func(*Schema) (Translator, error)
+	// NewConverter, if set, returns a Converter on behalf of a format. Opening it fails if no version of the
+	// subject has one of the columns, in the message or in the row of a change event.
+	NewConverter func(format string, columns *columnar.Schema) (Converter, error)
+}
+
+// Converter rewrites the messages of a Language as Kafka Connect's JSON converter would have written them,
+// with their schemas. It is not safe for concurrent use.
+type Converter interface {
+	Opener
+	// Convert returns the value, or with Env.Key the key. It is valid until the next call. Errors are as in
+	// MessageDecoder.
+	Convert(ctx context.Context, m *Message) ([]byte, error)
 }
 
 var languages sync.Map // of *Language, by Type

@@ -161,6 +161,7 @@ var Importers = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kadm":        {"log/client", "cli/internal/remote", "cli/internal/admincmd"},
 	"github.com/twmb/franz-go/pkg/sr":          {"connectors/registryclient"},
 	"github.com/twmb/franz-go/pkg/kfake":       {},
+	"github.com/twmb/avro":                     {},
 	"github.com/jackc/pgx/v5":                  {"connectors/internal/pg", "connectors/postgres/...", "connectors/pgsink"},
 	"github.com/bufbuild/protocompile":         {"internal/schemas/protoschema"},
 	"github.com/expr-lang/expr":                {"operators/expr"},

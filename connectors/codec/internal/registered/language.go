@@ -26,6 +26,7 @@ type Language struct {
 	NewReader     func(schema *columnar.Schema, want []string, cfg spec.Config) (Reader, error)
 	NewWriter     func(schema *columnar.Schema, cfg spec.Config) (Writer, error)
 	NewTranslator func(*codec.Schema) (codec.Translator, error)
+	NewConverter  func(format string, columns *columnar.Schema) (codec.Converter, error) // may be nil
 	// Load, if set, reads the option `file` along with its imports.
 	Load func(path string) (*codec.Schema, error)
 }
@@ -75,7 +76,7 @@ func (l *Language) Format() *codec.Format {
 // Register registers the language and its format f.
 func (l *Language) Register(f *codec.Format) {
 	codec.Register(f)
-	codec.RegisterLanguage(&codec.Language{Type: l.Type, Format: l.Name, NewTranslator: l.NewTranslator})
+	codec.RegisterLanguage(&codec.Language{Type: l.Type, Format: l.Name, NewTranslator: l.NewTranslator, NewConverter: l.NewConverter})
 }
 
 func (l *Language) needSchema(declared *columnar.Schema, cfg spec.Config) (*columnar.Schema, error) {

@@ -1,0 +1,297 @@
+package avro
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors/codec/internal/fit"
+	"github.com/millrace/millrace/connectors/codec/internal/registered"
+	"github.com/millrace/millrace/internal/schemas/avroschema"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// maxSteps bounds a program. Unions of records multiply the steps for each level of objects.
+const maxSteps = 1 << 18
+
+// step reads one value of the writer's schema, or fills columns that the schema lacks.
+type step struct {
+	op   op
+	typ  *avroschema.Type
+	col  *columnar.Buffer
+	name string // of the field, for messages
+
+	steps  []step // of opGroup, opPeek and opDefault; the branches of opUnion; an element of opList
+	factor int64  // of opTime: microseconds per unit
+	data   []byte // of opDefault
+	err    error  // of opFail
+}
+
+type op uint8
+
+const (
+	opSkip op = iota
+	// The usual values, which their columns hold as they are.
+	opLong
+	opTime
+	opDouble
+	opBoolean
+	opString
+
+	opConvert // any other value for a scalar column
+	opJSON
+	opList
+	opNull
+	opUnion
+	opGroup   // a record, or the nulls of an object
+	opPeek    // a value that the next step reads again, for another column
+	opDefault // reads data instead of the input
+	opFail
+)
+
+// target is the columns of a row, or of a list's elements.
+type target struct {
+	schema *columnar.Schema
+	cols   []*columnar.Buffer // nil where unwanted
+	list   string             // the name of the list; "" for the row
+}
+
+// name returns the full name of a column.
+func (to target) name(column int) string { return join(to.list, to.schema.Columns[column].Name) }
+
+func (to target) elements(column int) target {
+	return target{schema: to.schema.Columns[column].Type.Elem, cols: to.cols[column].Elems, list: to.name(column)}
+}
+
+// wanted returns the wanted columns of an entry.
+func (to target) wanted(e columnar.Entry) []int {
+	return slices.DeleteFunc(columnsIn(e), func(i int) bool { return to.cols[i] == nil })
+}
+
+// leaves returns the full names of an entry's wanted columns, with lists replaced by their elements'.
+func (to target) leaves(e columnar.Entry) (names []string) {
+	for _, i := range to.wanted(e) {
+		if t := to.schema.Columns[i].Type; t.Kind == columnar.List {
+			names = append(names, to.elements(i).leaves(element(t.Elem))...)
+		} else {
+			names = append(names, to.name(i))
+		}
+	}
+	return names
+}
+
+func join(outer, inner string) string {
+	if outer == "" || inner == "" {
+		return outer + inner
+	}
+	return outer + "." + inner
+}
+
+// compiler matches a writer's schema with columns. A value that does not suit its column compiles to a
+// step that fails, since it may be a branch of a union that never occurs.
+type compiler struct {
+	faults map[string]string // of the leaves that no value has suited so far
+	count  int
+}
+
+// compile returns the steps that read a value of the schema writer as a row, and the faults as in
+// registered.Reader. pinned may be nil.
+func compile(to target, writer, pinned *avroschema.Type) ([]step, map[string]string, error) {
+	c, row := &compiler{faults: map[string]string{}}, top(to.schema, writer)
+	for _, name := range to.leaves(row) {
+		c.faults[name] = registered.NoField
+	}
+	steps := appendStep(nil, c.part(to, row, row.Name, writer, pinned))
+	if c.count > maxSteps {
+		return nil, nil, fmt.Errorf("the schema has more than %d ways to reach the columns", maxSteps)
+	}
+	return steps, c.faults, nil
+}
+
+// appendStep adds a step to a sequence. A group dissolves in it.
+func appendStep(steps []step, s step) []step {
+	if s.op == opGroup {
+		return append(steps, s.steps...)
+	}
+	return append(steps, s)
+}
+
+// part compiles the reading of a value of t into an entry. pinned is the entry's type in the pinned schema.
+func (c *compiler) part(to target, e columnar.Entry, name string, t, pinned *avroschema.Type) step {
+	wanted := to.wanted(e)
+	if len(wanted) == 0 || c.count > maxSteps {
+		return step{op: opSkip, typ: t, name: name}
+	}
+	var branches []step
+	for _, b := range t.Choices() {
+		c.count++
+		s := step{op: opFail, typ: b, name: name}
+		switch {
+		case b.Kind == avroschema.Null:
+			s = nulls(to, wanted)
+		case e.Column < 0 && b.Kind == avroschema.Record:
+			s = c.record(to, e, name, b, choice(pinned, avroschema.Record))
+		case e.Column >= 0:
+			s.col = to.cols[e.Column]
+			c.column(&s, to, e.Column, t, pinned)
+		}
+		if s.op == opFail {
+			s.err = c.mismatch(to, e, b)
+		}
+		branches = append(branches, s)
+	}
+	if t.Kind == avroschema.Null {
+		for _, leaf := range to.leaves(e) {
+			delete(c.faults, leaf)
+		}
+	}
+	if t.Kind != avroschema.Union {
+		return branches[0]
+	}
+	return step{op: opUnion, name: name, steps: branches}
+}
+
+func nulls(to target, columns []int) step {
+	group := step{op: opGroup}
+	for _, i := range columns {
+		group.steps = append(group.steps, step{op: opNull, col: to.cols[i], name: to.schema.Columns[i].Name})
+	}
+	if len(columns) == 1 {
+		return group.steps[0]
+	}
+	return group
+}
+
+func (c *compiler) mismatch(to target, e columnar.Entry, t *avroschema.Type) error {
+	declared := "an object"
+	if e.Column >= 0 {
+		declared = strings.TrimSuffix(to.schema.Columns[e.Column].Type.String(), "|null")
+	}
+	reason := fmt.Sprintf("has the Avro type %s, which cannot be read as %s", t, declared)
+	for _, leaf := range to.leaves(e) {
+		if c.faults[leaf] != "" {
+			c.faults[leaf] = reason
+		}
+	}
+	return fmt.Errorf("it %s", reason)
+}
+
+// column sets the op of a step that reads a branch of the type whole, if that suits the column.
+func (c *compiler) column(s *step, to target, column int, whole, pinned *avroschema.Type) {
+	switch declared := s.col.Type; {
+	case declared.Kind == columnar.List && s.typ.Kind == avroschema.Array:
+		if pinned = choice(pinned, avroschema.Array); pinned != nil {
+			pinned = pinned.Elem
+		}
+		s.op, s.steps = opList, appendStep(nil, c.part(to.elements(column), element(declared.Elem), "", s.typ.Elem, pinned))
+		return
+	case declared.Kind == columnar.JSON && embedsJSON(whole):
+		s.op = opConvert
+	case declared.Kind == columnar.JSON:
+		s.op = opJSON
+	case suits(s.typ, declared.Kind):
+		s.op, s.factor = scalarOp(s.typ, declared)
+	default:
+		return
+	}
+	delete(c.faults, to.name(column))
+}
+
+// suits reports whether some values of t can be in a scalar column.
+func suits(t *avroschema.Type, k columnar.Kind) bool {
+	isNumber := k == columnar.Int64 || k == columnar.Float64 || k == columnar.Decimal
+	switch t.Kind {
+	case avroschema.Boolean:
+		return k == columnar.Bool
+	case avroschema.Int, avroschema.Long:
+		return isNumber || k == columnar.Timestamp
+	case avroschema.Float, avroschema.Double:
+		return isNumber
+	case avroschema.String:
+		return k == columnar.String || k == columnar.Bytes || k == columnar.Timestamp
+	case avroschema.Bytes, avroschema.Fixed:
+		return k == columnar.String || k == columnar.Bytes || isNumber && isDecimal(t)
+	case avroschema.Enum:
+		return k == columnar.String
+	}
+	return false
+}
+
+func scalarOp(t *avroschema.Type, declared columnar.Type) (_ op, factor int64) {
+	switch k := declared.Kind; {
+	case k == columnar.Bool:
+		return opBoolean, 0
+	case k == columnar.Int64 && (t.Kind == avroschema.Int || t.Kind == avroschema.Long):
+		return opLong, 0
+	case k == columnar.Float64 && t.Kind == avroschema.Double:
+		return opDouble, 0
+	case k == columnar.String && t.Kind == avroschema.String:
+		return opString, 0
+	case k == columnar.Timestamp && (t.Logical == avroschema.TimestampMillis || t.Logical == avroschema.TimestampMicros):
+		unit, _, _ := timeUnit(t)
+		factor, _ = fit.Micros(1, unit)
+		return opTime, factor
+	}
+	return opConvert, 0
+}
+
+// record compiles the fields of t in their order, and then the members of the object that t lacks.
+func (c *compiler) record(to target, object columnar.Entry, name string, t, pinned *avroschema.Type) step {
+	read := map[*avroschema.Field][]step{}
+	var absent []step
+	for _, member := range object.Entries {
+		if len(to.wanted(member)) == 0 {
+			continue
+		}
+		path := join(name, member.Name)
+		switch f, pin := match(member.Name, t, pinned); {
+		case f != nil:
+			read[f] = append(read[f], c.part(to, member, path, f.Type, pin.Type))
+		case pin.Default != nil:
+			absent = append(absent, step{op: opDefault, name: path, data: pin.Default, steps: appendStep(nil, c.part(to, member, path, pin.Type, pin.Type))})
+		default:
+			absent = append(absent, missing(to, member)...)
+		}
+	}
+	var steps []step
+	for _, f := range t.Fields {
+		readers := read[f]
+		if readers == nil {
+			readers = []step{{op: opSkip, typ: f.Type, name: join(name, f.Name)}}
+		}
+		for _, s := range readers[1:] {
+			steps = append(steps, step{op: opPeek, steps: appendStep(nil, s)})
+		}
+		steps = appendStep(steps, readers[0])
+	}
+	c.count += len(t.Fields)
+	return step{op: opGroup, steps: append(steps, absent...)}
+}
+
+// match returns the field of the writer's record that a name refers to, or nil, and that of the pinned
+// record, or an empty one.
+func match(name string, writer, pinned *avroschema.Type) (f, pin *avroschema.Field) {
+	f = writer.Field(name)
+	if pinned == nil || pinned.Field(name) == nil {
+		return f, &avroschema.Field{}
+	}
+	pin = pinned.Field(name)
+	for _, other := range append([]string{pin.Name}, pin.Aliases...) {
+		f = cmp.Or(f, writer.Field(other))
+	}
+	return f, pin
+}
+
+// missing returns the steps for an entry that has neither a field nor a default.
+func missing(to target, e columnar.Entry) (steps []step) {
+	for _, i := range to.wanted(e) {
+		column := to.schema.Columns[i]
+		s := step{op: opNull, col: to.cols[i], name: column.Name}
+		if !column.Type.Nullable {
+			s.op, s.err = opFail, fmt.Errorf("the record's schema lacks it; declare it %s|null, or set the format's version to one that has a default", column.Type)
+		}
+		steps = append(steps, s)
+	}
+	return steps
+}

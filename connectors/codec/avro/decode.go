@@ -1,0 +1,230 @@
+package avro
+
+import (
+	"fmt"
+	"unicode/utf8"
+
+	"github.com/google/uuid"
+
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/fit"
+	"github.com/millrace/millrace/connectors/codec/internal/registered"
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
+	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/schemas/avroschema"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// decoder runs steps, which append to its columns.
+type decoder struct {
+	*rows.Columns
+	in      cursor
+	fitter  *fit.Fitter
+	printer printer
+	framed  bool   // payloads are those of a registry
+	text    []byte // scratch, for one value
+	payload []byte // scratch
+}
+
+func newDecoder(schema *columnar.Schema, want []string, cfg spec.Config) *decoder {
+	return &decoder{Columns: rows.New(schema, want), fitter: fit.New(registered.Zone(cfg)), framed: !cfg.Values["file"].Set}
+}
+
+func newReader(schema *columnar.Schema, want []string, cfg spec.Config) (registered.Reader, error) {
+	return newDecoder(schema, want, cfg), refuseCompression(cfg)
+}
+
+// Plan implements registered.Reader.
+func (d *decoder) Plan(writer, pinned *codec.Schema) (registered.Decode, error) {
+	t, err := parse(writer)
+	var pin *avroschema.Type
+	if err == nil && pinned != nil {
+		pin, err = parse(pinned)
+	}
+	if err != nil {
+		return nil, err
+	}
+	steps, _, err := compile(target{schema: d.Schema, cols: d.Cols}, t, pin)
+	bare := d.framed && t.Kind == avroschema.Bytes
+	return func(_, payload []byte) error {
+		if bare {
+			d.payload = withLength(d.payload, payload)
+			payload = d.payload
+		}
+		d.Begin()
+		d.in = cursor{buf: payload}
+		err := d.run(steps)
+		if err == nil {
+			err = d.in.end()
+		}
+		return d.End(err)
+	}, err
+}
+
+// Faults implements registered.Reader.
+func (d *decoder) Faults(s *codec.Schema) (map[string]string, error) {
+	t, err := parse(s)
+	if err != nil {
+		return nil, err
+	}
+	_, faults, err := compile(target{schema: d.Schema, cols: rows.New(d.Schema, nil).Cols}, t, nil)
+	return faults, err
+}
+
+// run is where a pipeline that reads Avro spends its time, so it handles the usual values itself.
+func (d *decoder) run(steps []step) (err error) {
+	in := &d.in
+	for i := range steps {
+		s := &steps[i]
+		if s.op == opUnion {
+			branch := in.index(len(s.steps))
+			if branch < 0 {
+				return s.wrap(in.err)
+			}
+			s = &s.steps[branch]
+		}
+		switch s.op {
+		case opSkip:
+			in.skip(s.typ)
+		case opLong:
+			s.col.AppendInt64(in.long())
+		case opDouble:
+			s.col.AppendFloat64(in.double())
+		case opBoolean:
+			s.col.AppendBool(in.boolean())
+		case opString:
+			if text := in.take(in.long()); utf8.Valid(text) {
+				s.col.AppendBytes(text)
+			} else {
+				err = fit.Text(s.col, text)
+			}
+		case opTime:
+			if n := in.long(); uint64(n) < 1<<52 { // so that the product is in range
+				s.col.AppendInt64(n * s.factor)
+			} else {
+				err = d.integer(s, n)
+			}
+		case opNull:
+			err = fit.Null(s.col)
+		case opGroup, opPeek, opDefault:
+			if err := d.runNested(s); err != nil {
+				return err
+			}
+		default:
+			err = d.runRare(s)
+		}
+		if in.err != nil && s.op != opList { // the rest is only a consequence
+			err = in.err
+		}
+		if err != nil {
+			return s.wrap(err)
+		}
+	}
+	return nil
+}
+
+func (s *step) wrap(err error) error {
+	if s.name == "" {
+		return err
+	}
+	return fmt.Errorf("field %s: %w", s.name, err)
+}
+
+func (d *decoder) runNested(s *step) error {
+	if s.op == opGroup {
+		return d.run(s.steps)
+	}
+	before := d.in
+	if s.op == opDefault {
+		d.in = cursor{buf: s.data}
+	}
+	err := d.run(s.steps)
+	d.in = before
+	d.in.spend(len(s.data))
+	return err
+}
+
+func (d *decoder) runRare(s *step) error {
+	switch s.op {
+	case opList:
+		return d.list(s)
+	case opJSON:
+		if d.text = d.printer.value(d.text[:0], &d.in, s.typ); d.in.err == nil {
+			s.col.AppendBytes(d.text)
+		}
+		return nil
+	case opConvert:
+		return d.convert(s)
+	}
+	return s.err
+}
+
+func (d *decoder) list(s *step) (err error) {
+	before := s.col.Elems[0].Len()
+	for n, left := 1, int64(0); err == nil && d.in.item(&left); n++ {
+		if err = d.run(s.steps); err != nil {
+			err = fmt.Errorf("element %d: %w", n, err)
+		}
+	}
+	if err == nil {
+		err = d.in.err
+	}
+	if err == nil {
+		s.col.AppendList()
+		return nil
+	}
+	for _, elems := range s.col.Elems { // a rollback reaches only the elements of complete lists
+		elems.Truncate(before)
+	}
+	return err
+}
+
+// convert reads a value that its column holds in another form, or may not hold.
+func (d *decoder) convert(s *step) error {
+	t, kind := s.typ, s.col.Type.Kind
+	switch {
+	case t.Kind == avroschema.Int || t.Kind == avroschema.Long:
+		return d.integer(s, d.in.long())
+	case t.Kind == avroschema.Float || t.Kind == avroschema.Double:
+		x, bits := d.in.real(t)
+		return d.fitter.Float(s.col, x, bits)
+	case t.Kind == avroschema.Enum:
+		s.col.AppendString(d.in.symbol(t))
+		return nil
+	case isDecimal(t) && kind != columnar.Bytes:
+		unscaled, scale := d.in.decimal(t)
+		if kind == columnar.String && !d.in.spend(max(scale, -scale)) {
+			return nil
+		}
+		return d.fitter.Decimal(s.col, unscaled, scale)
+	}
+	text := d.in.bytes(t)
+	switch {
+	case d.in.err != nil:
+		return nil
+	case kind == columnar.Timestamp:
+		micros, local, err := scalar.Time(text)
+		if err != nil {
+			return fmt.Errorf("%q is %w", fit.Short(text), err)
+		}
+		return d.fitter.Time(s.col, micros, columnar.Microsecond, local)
+	case kind == columnar.String && t.Kind == avroschema.Fixed && t.Logical == avroschema.UUID:
+		d.text = appendUUID(d.text[:0], text)
+		text = d.text
+	}
+	return fit.Text(s.col, text)
+}
+
+func (d *decoder) integer(s *step, n int64) error {
+	if unit, local, ok := timeUnit(s.typ); ok {
+		return d.fitter.Time(s.col, n, unit, local)
+	}
+	if s.typ.Logical == avroschema.Date {
+		return d.fitter.Date(s.col, n)
+	}
+	return d.fitter.Int(s.col, n)
+}
+
+// appendUUID appends the notation of 16 bytes.
+func appendUUID(dst, id []byte) []byte { return append(dst, uuid.UUID(id).String()...) }

@@ -1,0 +1,123 @@
+package avro
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/schemas/avroschema"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// validName matches the names that all of Avro's libraries accept.
+var validName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+
+// checkNames refuses columns that cannot become fields.
+func checkNames(schema *columnar.Schema, pos spec.Pos) error {
+	for _, c := range schema.Columns {
+		path := c.Path()
+		if path == nil && !schema.Plain() {
+			path = []string{c.Name}
+		}
+		if slices.ContainsFunc(path, func(name string) bool { return !validName.MatchString(name) }) {
+			e := spec.Errorf(pos, "format", "column %q cannot be a field in Avro, whose names have only ASCII letters, digits and _, and no digit first", c.Name)
+			e.Hint = "give it another name with map"
+			return e
+		}
+		if c.Type.Kind == columnar.List {
+			if err := checkNames(c.Type.Elem, pos); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// definition is a record, field, array or logical type, for encoding/json.
+type definition struct {
+	Name      string          `json:"name,omitempty"`
+	Type      any             `json:"type"`
+	Fields    []definition    `json:"fields,omitzero"`
+	Items     any             `json:"items,omitempty"`
+	Logical   string          `json:"logicalType,omitempty"`
+	Precision int             `json:"precision,omitempty"`
+	Scale     *uint8          `json:"scale,omitempty"`
+	Default   json.RawMessage `json:"default,omitempty"`
+}
+
+// derive returns the schema of a record with the columns. Its records keep the names that they have in
+// earlier, which may be nil, since a renamed record is incompatible.
+func derive(schema *columnar.Schema, name string, earlier *avroschema.Type) (string, error) {
+	d := deriver{taken: map[string]bool{}}
+	text, err := json.Marshal(d.record(schema, schema.Entries(), name, earlier))
+	return string(text), err
+}
+
+type deriver struct{ taken map[string]bool }
+
+func (d deriver) record(schema *columnar.Schema, members []columnar.Entry, name string, earlier *avroschema.Type) definition {
+	if earlier = choice(earlier, avroschema.Record); earlier != nil {
+		name = earlier.Name
+	}
+	for base, n := name, 2; d.taken[name]; n++ {
+		name = fmt.Sprint(base, n)
+	}
+	d.taken[name] = true
+	record := definition{Type: "record", Name: name, Fields: []definition{}}
+	for _, m := range members {
+		var was *avroschema.Type
+		if earlier != nil && earlier.Field(m.Name) != nil {
+			was = earlier.Field(m.Name).Type
+		}
+		f := definition{Name: m.Name, Type: d.part(schema, m, name+strings.ToUpper(m.Name[:1])+m.Name[1:], was)}
+		if isNullable(schema, m) {
+			f.Default = json.RawMessage("null")
+		}
+		record.Fields = append(record.Fields, f)
+	}
+	return record
+}
+
+// part returns the type of a column or object. name is for a record in it.
+func (d deriver) part(schema *columnar.Schema, e columnar.Entry, name string, earlier *avroschema.Type) (t any) {
+	if e.Column < 0 {
+		t = d.record(schema, e.Entries, name, earlier)
+	} else {
+		t = d.column(schema.Columns[e.Column].Type, name, earlier)
+	}
+	if isNullable(schema, e) {
+		return []any{"null", t}
+	}
+	return t
+}
+
+func (d deriver) column(t columnar.Type, name string, earlier *avroschema.Type) any {
+	switch t.Kind {
+	case columnar.Bool:
+		return "boolean"
+	case columnar.Int64:
+		return "long"
+	case columnar.Float64:
+		return "double"
+	case columnar.Bytes:
+		return "bytes"
+	case columnar.Timestamp:
+		return definition{Type: "long", Logical: avroschema.TimestampMicros}
+	case columnar.Decimal:
+		return definition{Type: "bytes", Logical: avroschema.Decimal, Precision: columnar.DecimalDigits, Scale: &t.Scale}
+	case columnar.List:
+		if earlier = choice(earlier, avroschema.Array); earlier != nil {
+			earlier = earlier.Elem
+		}
+		return definition{Type: "array", Items: d.part(t.Elem, element(t.Elem), name, earlier)}
+	}
+	return "string"
+}
+
+// isNullable reports whether a column can be null, or all columns of an object, which then counts as null.
+func isNullable(schema *columnar.Schema, e columnar.Entry) bool {
+	return !slices.ContainsFunc(columnsIn(e), func(i int) bool { return !schema.Columns[i].Type.Nullable })
+}

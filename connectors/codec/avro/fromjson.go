@@ -1,0 +1,186 @@
+package avro
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/millrace/millrace/connectors/codec/internal/fit"
+	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/scalar"
+	"github.com/millrace/millrace/internal/schemas/avroschema"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+var errTries = errors.New("the value can be matched with the schema's unions in too many ways")
+
+// appendFromJSON encodes a document in the notation of printer. A union's value takes the first branch
+// that holds it.
+func appendFromJSON(dst []byte, t *avroschema.Type, text []byte) ([]byte, error) {
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	var v any
+	if err := d.Decode(&v); err != nil {
+		return dst, fmt.Errorf("not JSON: %w", err)
+	}
+	if _, err := d.Token(); err != io.EOF {
+		return dst, errors.New("not JSON: text follows its end")
+	}
+	e := jsonEncoder{tries: freeUnits + unitsPerByte*len(text)}
+	return e.value(dst, t, v, 0)
+}
+
+type jsonEncoder struct{ tries int }
+
+func (e *jsonEncoder) value(dst []byte, t *avroschema.Type, v any, depth int) ([]byte, error) {
+	if e.tries--; e.tries < 0 {
+		return dst, errTries
+	} else if depth > maxDepth {
+		return dst, errDepth
+	}
+	if t.Kind == avroschema.Union {
+		return e.union(dst, t, v, depth)
+	}
+	switch v := v.(type) {
+	case nil:
+		if t.Kind == avroschema.Null {
+			return dst, nil
+		}
+		return dst, cannotHold(t, "null")
+	case bool:
+		if t.Kind == avroschema.Boolean {
+			return appendBoolean(dst, v), nil
+		}
+	case json.Number:
+		return fromNumber(dst, t, string(v))
+	case string:
+		return fromString(dst, t, v)
+	case []any:
+		if t.Kind != avroschema.Array {
+			return dst, cannotHold(t, "an array")
+		}
+		return appendItems(dst, len(v), func(dst []byte, i int) ([]byte, error) { return e.value(dst, t.Elem, v[i], depth+1) })
+	case map[string]any:
+		return e.object(dst, t, v, depth+1)
+	}
+	return dst, cannotHold(t, v)
+}
+
+func (e *jsonEncoder) union(dst []byte, t *avroschema.Type, v any, depth int) ([]byte, error) {
+	for i, b := range t.Branches {
+		if x, ok := v.(json.Number); ok && only(t) == nil && rounds(b, x) && slices.ContainsFunc(t.Branches, func(b *avroschema.Type) bool { return holds(b, x) }) {
+			continue
+		}
+		out, err := e.value(appendLong(dst, i), b, v, depth)
+		if err == nil || b == only(t) && v != nil || e.tries < 0 {
+			return out, err
+		}
+	}
+	text, _ := json.Marshal(v)
+	return dst, cannotHold(t, fit.Short(text))
+}
+
+// rounds reports whether t is a floating-point type that prints a number differently.
+func rounds(t *avroschema.Type, x json.Number) bool {
+	if t.Kind != avroschema.Float && t.Kind != avroschema.Double {
+		return false
+	}
+	data, err := fromNumber(nil, t, string(x))
+	back, bits := (&cursor{buf: data}).real(t)
+	return err != nil || string(printReal(nil, back, bits)) != string(x)
+}
+
+func holds(t *avroschema.Type, x json.Number) bool {
+	_, err := fromNumber(nil, t, string(x))
+	return err == nil && !rounds(t, x)
+}
+
+func (e *jsonEncoder) object(dst []byte, t *avroschema.Type, members map[string]any, depth int) (_ []byte, err error) {
+	keys := slices.Sorted(maps.Keys(members))
+	if t.Kind == avroschema.Map {
+		return appendItems(dst, len(keys), func(dst []byte, i int) ([]byte, error) {
+			return e.value(appendSized(dst, []byte(keys[i])), t.Elem, members[keys[i]], depth)
+		})
+	} else if t.Kind != avroschema.Record {
+		return dst, cannotHold(t, "an object")
+	}
+	for _, key := range keys {
+		if f := t.Field(key); f == nil || f.Name != key {
+			return dst, fmt.Errorf("%s has no field %q", t, key)
+		}
+	}
+	for _, f := range t.Fields {
+		switch v, ok := members[f.Name]; {
+		case !ok && f.Default != nil:
+			dst, e.tries = append(dst, f.Default...), e.tries-len(f.Default)/unitsPerByte
+		case !ok && choice(f.Type, avroschema.Null) == nil:
+			return dst, fmt.Errorf("field %s is missing and has no default", f.Name)
+		default:
+			if dst, err = e.value(dst, f.Type, v, depth); err != nil {
+				return dst, fmt.Errorf("field %s: %w", f.Name, err)
+			}
+		}
+	}
+	return dst, nil
+}
+
+// appendItems encodes an array or map as one block.
+func appendItems(dst []byte, n int, item func(dst []byte, i int) ([]byte, error)) (_ []byte, err error) {
+	if n > 0 {
+		dst = appendLong(dst, n)
+	}
+	for i := range n {
+		if dst, err = item(dst, i); err != nil {
+			return dst, fmt.Errorf("element %d: %w", i+1, err)
+		}
+	}
+	return append(dst, 0), nil
+}
+
+func fromNumber(dst []byte, t *avroschema.Type, text string) ([]byte, error) {
+	switch {
+	case isDecimal(t):
+		return appendDigits(dst, t, text)
+	case t.Kind == avroschema.Int || t.Kind == avroschema.Long:
+		number, _ := scalar.Scan(scalar.Text(text), 0)
+		if n, err := number.Scaled(0, false); err == nil {
+			return appendInteger(dst, t, n)
+		}
+	case t.Kind == avroschema.Float:
+		if x, err := strconv.ParseFloat(text, 32); err == nil {
+			return appendReal(dst, t, x)
+		}
+	case t.Kind == avroschema.Double:
+		if x, err := strconv.ParseFloat(text, 64); err == nil {
+			return appendReal(dst, t, x)
+		}
+	}
+	return dst, cannotHold(t, fit.Short([]byte(text)))
+}
+
+func fromString(dst []byte, t *avroschema.Type, text string) ([]byte, error) {
+	switch {
+	case t.Kind == avroschema.String, t.Kind == avroschema.Enum, t.Logical == avroschema.UUID, isDecimal(t):
+		return appendText(dst, t, text)
+	case t.Kind == avroschema.Bytes || t.Kind == avroschema.Fixed:
+		if data, err := base64.StdEncoding.DecodeString(text); err == nil {
+			return appendBytes(dst, t, data)
+		}
+		return dst, fmt.Errorf("%q is not Base64", fit.Short([]byte(text)))
+	case isTime(t):
+		micros, _, err := scalar.Time([]byte(text))
+		if err != nil {
+			return dst, fmt.Errorf("%q is %w", fit.Short([]byte(text)), err)
+		}
+		return appendTime(dst, t, micros, columnar.Microsecond, new(calendar.NewClock(nil)))
+	case (t.Kind == avroschema.Float || t.Kind == avroschema.Double) && (text == "NaN" || text == "Infinity" || text == "-Infinity"):
+		return fromNumber(dst, t, text)
+	}
+	return dst, cannotHold(t, fmt.Sprintf("%q", fit.Short([]byte(text))))
+}
