@@ -6,6 +6,7 @@ import (
 	_ "github.com/millrace/millrace/connectors/codec/protobuf"
 	_ "github.com/millrace/millrace/connectors/file"
 	_ "github.com/millrace/millrace/connectors/generate"
+	_ "github.com/millrace/millrace/connectors/postgres"
 	_ "github.com/millrace/millrace/connectors/stdout"
 	_ "github.com/millrace/millrace/connectors/topic"
 )

@@ -40,7 +40,9 @@ type Column struct {
 	Name     string
 	Number   int    // pg_attribute.attnum
 	TypeName string // as in SQL: numeric(8,2)[]
-	Declared uint32 // the type's OID
+	// Declared is the type's OID, and DeclaredModifier its typmod.
+	Declared         uint32
+	DeclaredModifier int32
 	// Type is the OID of the values, or with Array of the elements, after resolving domains. Modifier is its
 	// typmod, or -1.
 	Type      uint32
@@ -81,7 +83,7 @@ const columnsQuery = `WITH RECURSIVE step(attnum, type, modifier, list, depth) A
 	FROM step s JOIN pg_catalog.pg_type t ON t.oid = s.type
 	WHERE t.typtype = 'd' OR NOT s.list AND t.typoutput = 'pg_catalog.array_out'::regproc)
 SELECT DISTINCT ON (a.attnum) a.attname, a.attnum, pg_catalog.format_type(a.atttypid, a.atttypmod), a.atttypid, s.type, s.modifier, s.list,
-	a.attnotnull, a.atthasdef OR a.attidentity <> '', a.attgenerated <> '', a.attidentity = 'a', a.attstorage <> 'p'
+	a.attnotnull, a.atthasdef OR a.attidentity <> '', a.attgenerated <> '', a.attidentity = 'a', a.attstorage <> 'p', a.atttypmod
 FROM step s JOIN pg_catalog.pg_attribute a ON a.attrelid = $1 AND a.attnum = s.attnum ORDER BY a.attnum, s.depth DESC`
 
 const keyQuery = `SELECT a.attname FROM pg_catalog.pg_constraint c, unnest(c.conkey) WITH ORDINALITY k(attnum, place), pg_catalog.pg_attribute a
@@ -103,6 +105,7 @@ func (c *Conn) Table(ctx context.Context, name Name) (*Table, error) {
 		t.Columns = append(t.Columns, Column{
 			Name: r[0], Number: int(Int(r[1])), TypeName: r[2], Declared: uint32(Int(r[3])), Type: uint32(Int(r[4])), Modifier: int32(Int(r[5])),
 			Array: r[6] == "t", NotNull: r[7] == "t", Default: r[8] == "t", Generated: r[9] == "t", Identity: r[10] == "t", Toastable: r[11] == "t",
+			DeclaredModifier: int32(Int(r[12])),
 		})
 	}
 	key, err := c.Query(ctx, keyQuery, oid)

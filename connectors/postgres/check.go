@@ -1,0 +1,238 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// generatedVersion is the first that can publish generated columns.
+const generatedVersion = 180000
+
+// insufficientPrivilege is a SQLSTATE.
+const insufficientPrivilege = "42501"
+
+func fault(problem, fix string) error { return &connectors.SetupError{Problem: problem, Fix: fix} }
+
+// check implements SourcePlan.Check.
+func (c *config) check(ctx context.Context, env connectors.Env) error {
+	conn, err := c.connect(ctx, pg.Session{Dir: env.Dir})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	names := c.namesIn(env)
+	f, err := c.inspect(ctx, conn, names.slot, names.publication)
+	if err != nil {
+		return err
+	}
+	faults := c.faults(f)
+	// Managed servers grant replication in ways of their own, so only an attempt tells.
+	replication, err := c.connect(ctx, pg.Session{Dir: env.Dir, Replication: true})
+	replication.Close()
+	switch {
+	case pg.Code(err) == insufficientPrivilege:
+		err = fault("the user may not use replication", "run: ALTER ROLE "+pg.Ident(f.User)+" REPLICATION")
+	case faults != nil && errors.Is(err, connectors.ErrTransient):
+		err = nil
+	}
+	return errors.Join(faults, err)
+}
+
+// checker collects what does not suit a source.
+type checker struct {
+	*config
+	*facts
+	found []error
+}
+
+// faults returns a SetupError for each fault, joined.
+func (c *config) faults(f *facts) error {
+	k := &checker{config: c, facts: f}
+	if f.Version < minVersion {
+		return fault(fmt.Sprintf("the server is PostgreSQL %d", f.Version/10000), fmt.Sprintf("upgrade it to %d or later", minVersion/10000))
+	}
+	k.checkServer()
+	if k.checkTable() {
+		k.checkColumns()
+		k.checkKey()
+		k.checkIdentity()
+		k.checkPublication()
+	}
+	return errors.Join(k.found...)
+}
+
+func (k *checker) add(fix, format string, args ...any) {
+	k.found = append(k.found, fault(fmt.Sprintf(format, args...), fix))
+}
+
+func (k *checker) checkServer() {
+	if k.Standby {
+		k.add("name the primary in the url", "the server is a standby")
+	}
+	if k.WALLevel != "logical" {
+		k.add("run this and restart the server: ALTER SYSTEM SET wal_level = logical", "the server's wal_level is %s", k.WALLevel)
+	}
+	switch slot := k.facts.slot; {
+	case slot == nil && k.FreeSlots < 1:
+		k.add(fmt.Sprint("drop one that is unused, or run this and restart the server: ALTER SYSTEM SET max_replication_slots = ", k.Slots+10),
+			"all %d replication slots of the server are taken", k.Slots)
+	case slot != nil && !slot.Usable:
+		k.add("set slot to another name", "the replication slot %s is for another database, or not for pgoutput", k.slotName)
+	}
+}
+
+// checkTable reports whether the table can be examined further.
+func (k *checker) checkTable() bool {
+	switch {
+	case k.table == nil || len(k.Members) == 0:
+		k.add("create it, or correct the option table", "the database has no table %v", k.Table)
+		return false
+	case k.table.Kind != 'r' && k.table.Kind != 'p':
+		k.add("read the tables behind it", "%v is not a table, so it has no changes", k.Table)
+		return false
+	}
+	for _, m := range k.Members {
+		if m.Kind == "f" {
+			k.add("read the other partitions, each with a source of its own", "the partition %s is a foreign table, which has no changes", m.Name)
+		} else if !m.Logged {
+			k.add("run: ALTER TABLE "+m.Name+" SET LOGGED", "%s is unlogged, so it has no changes", m.Name)
+		}
+	}
+	if !k.snapshot {
+		return true
+	}
+	if slices.ContainsFunc(k.columns(k.table.Key...), func(name string) bool { return slices.Contains(k.Unreadable, name) }) {
+		k.add("run: GRANT SELECT ON "+k.Table.SQL()+" TO "+pg.Ident(k.User), "the user may not read %v", k.Table)
+	}
+	if k.Hidden {
+		k.add("run: ALTER ROLE "+pg.Ident(k.User)+" BYPASSRLS", "row security may hide rows of %v from the snapshot", k.Table)
+	}
+	return true
+}
+
+func (k *checker) checkColumns() {
+	for i, name := range k.columns(k.rowKey(k.facts)...) {
+		switch column := k.table.Column(name); {
+		case column == nil:
+			var names []string
+			for _, c := range k.table.Columns {
+				names = append(names, c.Name)
+			}
+			k.add(cmp.Or(spec.DidYouMean(name, names), "its columns are "+strings.Join(names, ", ")), "%v has no column %s", k.Table, name)
+		case !k.sends(*column):
+			k.add("leave it out of the schema, and compute it in the pipeline", "the server does not send the generated column %s", name)
+		case i < len(k.schema.Columns) && !fits(*column, k.schema.Columns[i].Type):
+			k.add("declare it "+naturalType(*column).String(), "the column %s is %s, which cannot be read as %s", name, column.TypeName, k.schema.Columns[i].Type.Values())
+		}
+	}
+}
+
+func (k *checker) checkKey() {
+	switch primary := k.table.Key; {
+	case primary == nil && k.snapshot:
+		k.add("set snapshot: false, or run: ALTER TABLE "+k.Table.SQL()+" ADD PRIMARY KEY ("+cmp.Or(pg.Idents(k.key), "…")+")", "%v has no primary key, which a snapshot needs", k.Table)
+	case primary == nil || k.mode != asTable:
+	case len(primary) != len(k.key) || !containsAll(primary, k.key):
+		k.add("set table: {key: ["+strings.Join(primary, ", ")+"]}", "the source's key is not the primary key of %v", k.Table)
+	case k.DeferrableKey:
+		k.add("recreate it without DEFERRABLE, or read a stream with changes: all", "the primary key of %v is deferrable, so two rows can have one key for a while", k.Table)
+	}
+}
+
+func containsAll(all, some []string) bool {
+	return !slices.ContainsFunc(some, func(name string) bool { return !slices.Contains(all, name) })
+}
+
+// checkIdentity makes sure that updates and deletes come with the old values that the source needs. It also
+// protects the application, whose updates fail once a table without a valid replica identity is published.
+func (k *checker) checkIdentity() {
+	if k.mode == insertsOnly {
+		return
+	}
+	var why string
+	var statements []string
+	for _, m := range k.Members {
+		if m.Full && len(k.Virtual) > 0 {
+			k.add("read only its inserts, or make the column STORED", "%s has REPLICA IDENTITY FULL and the virtual column %s, so publishing it would make its updates fail", m.Name, k.Virtual[0])
+			return
+		}
+		if reason := k.needsFull(m); reason != "" && !m.Full {
+			why, statements = reason, append(statements, "ALTER TABLE "+m.Name+" REPLICA IDENTITY FULL")
+		}
+	}
+	if why == "" {
+		return
+	}
+	fix := "run: " + strings.Join(statements, "; ")
+	switch {
+	case len(k.Virtual) > 0:
+		fix = "first make the column " + k.Virtual[0] + " STORED, or the table's updates will fail; then " + fix
+	case len(k.Narrow) > 0:
+		fix = "first make the publication " + strings.Join(k.Narrow, ", ") + " publish all columns, or the table's updates will fail; then " + fix
+	}
+	k.add(fix, "%v needs REPLICA IDENTITY FULL, because %s", k.Table, why)
+}
+
+// needsFull returns why the replica identity of a member is not enough, or "".
+func (k *checker) needsFull(m member) string {
+	if len(m.Identity) == 0 || !containsAll(m.Identity, k.rowKey(k.facts)) {
+		return "its replica identity does not include a key"
+	}
+	for _, name := range k.columns() {
+		switch column := k.table.Column(name); {
+		case column == nil || slices.Contains(m.Identity, name):
+		case k.mode == allChanges:
+			return "a delete would lack the column " + name
+		case m.Toast && canBeLarge(*column) && !k.waiveToast:
+			return "an update omits a large value of " + name + " that it leaves unchanged (toast: error accepts that)"
+		}
+	}
+	return ""
+}
+
+func (k *checker) checkPublication() {
+	p, name := k.facts.publication, k.publicationName
+	alter := "run: ALTER PUBLICATION " + pg.Ident(name)
+	switch {
+	case p == nil && k.config.publication != "":
+		k.add("run: "+k.publishStatement(k.facts), "the database has no publication %s", name)
+	case p == nil && (!k.Owned || !k.MayCreate):
+		if strings.HasPrefix(name, temporaryPrefix) {
+			k.publicationName = "millrace"
+		}
+		k.add("set publication: "+k.publicationName+", and have the table's owner run: "+k.publishStatement(k.facts),
+			"the user may not create a publication, which takes owning %v and the right CREATE on the database", k.Table)
+	case p == nil:
+	case k.table.Kind == 'p' && !p.ViaRoot:
+		k.add(alter+" SET (publish_via_partition_root = true)", "the publication %s does not publish partitions as their table", name)
+	case p.Columns == nil:
+		k.add(alter+" ADD TABLE "+k.Table.SQL(), "the publication %s lacks %v", name, k.Table)
+	case !p.Inserts || !p.Rest && k.mode != insertsOnly:
+		k.add(alter+" SET (publish = '"+k.published()+"')", "the publication %s omits some kinds of change", name)
+	case p.Filtered:
+		k.add("use a publication without WHERE, and filter in the pipeline", "the publication %s omits rows of %v", name, k.Table)
+	default:
+		k.checkPublishedColumns(alter)
+	}
+}
+
+func (k *checker) checkPublishedColumns(alter string) {
+	for _, name := range k.columns(k.rowKey(k.facts)...) {
+		column, fix := k.table.Column(name), "use a publication without a list of columns"
+		if column == nil || !k.sends(*column) || slices.Contains(k.facts.publication.Columns, name) {
+			continue
+		}
+		if column.Generated {
+			fix = alter + " SET (publish_generated_columns = stored)"
+		}
+		k.add(fix, "the publication %s omits the column %s", k.publicationName, name)
+	}
+}

@@ -1,0 +1,103 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// maxListed bounds the tables in a message.
+const maxListed = 50
+
+const tablesQuery = `SELECT n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^(pg_|information_schema$)' ORDER BY 1, 2 LIMIT $1`
+
+// describe implements connectors.Describer.
+func describe(ctx context.Context, env connectors.Env, url, table string) (*connectors.Description, error) {
+	c := &config{Target: pg.Target{URL: url}}
+	conn, err := c.connect(ctx, pg.Session{Dir: env.Dir})
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	if table == "" {
+		return nil, listTables(ctx, conn, "name a table with --table")
+	}
+	if c.Table, err = pg.ParseName(table); err != nil {
+		return nil, fmt.Errorf("--table %s: %w", table, err)
+	}
+	f, err := c.inspect(ctx, conn, "", "")
+	switch {
+	case err != nil:
+		return nil, err
+	case f.Version < minVersion:
+		return nil, c.faults(f)
+	case f.table == nil:
+		return nil, listTables(ctx, conn, "the database has no table "+c.Table.String())
+	}
+	return c.description(f)
+}
+
+func listTables(ctx context.Context, conn *pg.Conn, problem string) error {
+	rows, err := conn.Query(ctx, tablesQuery, fmt.Sprint(maxListed+1))
+	if err != nil {
+		return err
+	}
+	if len(rows) == 0 {
+		return errors.New("the database has no tables")
+	}
+	var names []string
+	for _, row := range rows {
+		names = append(names, pg.Name{Schema: row[0], Table: row[1]}.String())
+	}
+	if len(names) > maxListed {
+		names[maxListed] = "…"
+	}
+	return fmt.Errorf("%s; its tables are %s", problem, strings.Join(names, ", "))
+}
+
+// description declares a table if there is a primary key, and otherwise a stream of new rows.
+func (c *config) description(f *facts) (_ *connectors.Description, err error) {
+	d := &connectors.Description{Name: c.Table.Table, Key: f.table.Key, Options: []connectors.Option{
+		{Name: "url", Value: c.URL, Variable: "PG_URL"}, {Name: "table", Value: c.Table.String()},
+	}}
+	note := func(format string, args ...any) { d.Notes = append(d.Notes, fmt.Sprintf(format, args...)) }
+	var columns []columnar.Column
+	for _, column := range f.table.Columns {
+		if !f.sends(column) {
+			note("The generated column %s is left out, because the server does not send it.", column.Name)
+			continue
+		}
+		t := naturalType(column)
+		if column.Type == pg.Numeric && t.Kind == columnar.String {
+			note("The column %s is %s; declare it decimal(2) or the like if all its values fit.", column.Name, column.TypeName)
+		}
+		if t.Nested() && slices.Contains(d.Key, column.Name) {
+			t = columnar.Type{Kind: columnar.String}
+		}
+		columns = append(columns, columnar.Column{Name: column.Name, Type: t})
+	}
+	if d.Schema, err = columnar.NewSchema(columns...); err != nil {
+		return nil, err
+	}
+	c.schema, c.key, c.snapshot = d.Schema, d.Key, d.Key != nil
+	if d.Key == nil {
+		d.Options = append(d.Options, connectors.Option{Name: "snapshot", Value: "false"})
+		note("The table has no primary key, so the source reads only the rows that are inserted from its first start on.")
+		return d, nil
+	}
+	// Without a change to the table, the source runs only if it accepts unknown large values.
+	c.mode = asTable
+	k := &checker{config: c, facts: f}
+	if slices.ContainsFunc(f.Members, func(m member) bool { return !m.Full && k.needsFull(m) != "" }) {
+		d.Options = append(d.Options, connectors.Option{Name: "toast", Value: "error"})
+		note("An update that changes the key of a row with a large value is an error row, unless the table has REPLICA IDENTITY FULL.")
+	}
+	return d, nil
+}

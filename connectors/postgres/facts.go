@@ -1,0 +1,156 @@
+package postgres
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/connectors/internal/pg"
+)
+
+// facts is what the catalog says about a source. Queries return them as JSON.
+type facts struct {
+	serverFacts
+	table       *pg.Table // nil if it is missing, like the next two
+	slot        *slotFacts
+	publication *publication
+	tableFacts
+
+	slotName, publicationName string
+}
+
+type serverFacts struct {
+	Version        int // 150004 for 15.4
+	User, Database string
+	WALLevel       string
+	Slots          int // the allowed number
+	FreeSlots      int
+	MayCreate      bool // a publication
+	Standby        bool
+	Head           lsn // the end of the durable log
+}
+
+const serverQuery = `SELECT current_setting('server_version_num')::int AS version, current_user AS user, current_database() AS database,
+	current_setting('wal_level') AS walLevel, current_setting('max_replication_slots')::int AS slots,
+	current_setting('max_replication_slots')::int - (SELECT count(*) FROM pg_replication_slots) AS freeSlots,
+	has_database_privilege(current_database(), 'CREATE') AS mayCreate, pg_is_in_recovery() AS standby,
+	CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() - '0/0' END AS head`
+
+type tableFacts struct {
+	Owned, Hidden bool     // the user owns it; row security applies to the user
+	DeferrableKey bool     // its primary key is
+	Unreadable    []string // columns
+	Virtual       []string // generated columns that are not stored
+	Collations    map[string]string
+	Rows          int64 // an estimate
+	Members       []member
+	Narrow        []string // publications that would make the server reject updates under REPLICA IDENTITY FULL
+}
+
+// member is the table, or one of its partitions at any depth.
+type member struct {
+	Name     string // for a statement
+	Kind     string // pg_class.relkind
+	File     int64  // it changes when the rows are rewritten
+	Logged   bool
+	Toast    bool // it can hold large values
+	Full     bool // its replica identity is
+	Identity []string
+}
+
+// members selects the table $1 and its partitions, without the locks of pg_partition_tree.
+const members = `WITH RECURSIVE tree(oid) AS (SELECT $1::oid UNION ALL
+	SELECT c.oid FROM tree JOIN pg_inherits i ON i.inhparent = tree.oid JOIN pg_class c ON c.oid = i.inhrelid WHERE c.relispartition)
+`
+
+const tableQuery = members + `SELECT pg_has_role(t.relowner, 'USAGE') AS owned, row_security_active(t.oid) AS hidden,
+	EXISTS (SELECT FROM pg_constraint WHERE conrelid = t.oid AND contype = 'p' AND condeferrable) AS deferrableKey,
+	ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = t.oid AND attnum > 0 AND NOT attisdropped
+		AND NOT has_column_privilege(t.oid, attnum, 'SELECT')) AS unreadable,
+	ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = t.oid AND attgenerated = 'v' AND NOT attisdropped) AS virtual,
+	(SELECT json_object_agg(attname, attcollation::regcollation) FROM pg_attribute WHERE attrelid = t.oid AND attcollation <> 0) AS collations,
+	(SELECT sum(greatest(c.reltuples::bigint, pg_stat_get_live_tuples(oid))) FROM tree JOIN pg_class c USING (oid) WHERE c.relkind = 'r') AS rows,
+	(SELECT json_agg(m) FROM (SELECT format('%s.%I', c.relnamespace::regnamespace, c.relname) AS name, c.relkind AS kind, c.relfilenode::bigint AS file,
+		c.relpersistence = 'p' AS logged, c.reltoastrelid <> 0 AS toast, c.relreplident = 'f' AS full,
+		ARRAY(SELECT a.attname FROM pg_index i JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = ANY (i.indkey[:i.indnkeyatts - 1])
+			WHERE i.indrelid = c.oid AND i.indimmediate AND i.indisvalid
+			AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident END) AS identity
+		FROM tree JOIN pg_class c USING (oid) ORDER BY 1) m) AS members,
+	ARRAY(SELECT DISTINCT p.pubname FROM pg_publication p LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid IN (TABLE tree)
+		WHERE (p.pubupdate OR p.pubdelete) AND (r.prattrs IS NOT NULL OR (r.oid IS NOT NULL OR p.puballtables) AND to_json(p)->>'pubgencols' = 'n'
+			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = t.oid AND attgenerated <> '' AND NOT attisdropped))) AS narrow
+FROM pg_class t WHERE t.oid = $1::oid`
+
+type slotFacts struct {
+	Usable    bool // it is for pgoutput and this database
+	Lost      bool
+	Confirmed lsn
+	Retained  int64  // bytes of the log
+	Reader    string // describes who has it open, if anyone
+}
+
+const slotQuery = `SELECT coalesce(plugin = 'pgoutput' AND database = current_database(), false) AS usable,
+	wal_status = 'lost' OR to_json(s)->>'invalidation_reason' IS NOT NULL AS lost, confirmed_flush_lsn - '0/0' AS confirmed,
+	CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_lsn() - restart_lsn END AS retained,
+	(SELECT format('process %s (%s)', pid, application_name) FROM pg_stat_activity WHERE pid = active_pid) AS reader
+FROM pg_replication_slots s WHERE slot_name = $1`
+
+type publication struct {
+	Identity      string // changes if it is recreated, or the table is removed and added again
+	Inserts, Rest bool   // it publishes them; the rest is updates, deletes and truncates
+	ViaRoot       bool
+	Columns       []string // nil if it lacks the table
+	Filtered      bool
+}
+
+const publicationQuery = `SELECT concat(p.oid, '/', (SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = $2::oid)) AS identity,
+	pubinsert AS inserts, pubupdate AND pubdelete AND pubtruncate AS rest, pubviaroot AS viaRoot, t.attnames AS columns, t.rowfilter IS NOT NULL AS filtered
+FROM pg_publication p LEFT JOIN (SELECT * FROM pg_publication_tables WHERE pubname = $1 AND schemaname = $3 AND tablename = $4) t ON true
+WHERE p.pubname = $1`
+
+// minVersion is the first whose catalog shows a publication's columns.
+const minVersion = 150000
+
+// inspect reads the facts, and changes nothing.
+func (c *config) inspect(ctx context.Context, conn *pg.Conn, slot, publication string) (f *facts, err error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	f = &facts{slotName: slot, publicationName: publication}
+	if err := queryJSON(ctx, conn, &f.serverFacts, serverQuery); err != nil || f.Version < minVersion {
+		return f, err
+	}
+	if err := queryJSON(ctx, conn, &f.slot, slotQuery, slot); err != nil {
+		return nil, err
+	}
+	if f.table, err = conn.Table(ctx, c.Table); err != nil || f.table == nil {
+		return f, err
+	}
+	oid := fmt.Sprint(f.table.OID)
+	if err := queryJSON(ctx, conn, &f.tableFacts, tableQuery, oid); err != nil {
+		return nil, err
+	}
+	return f, queryJSON(ctx, conn, &f.publication, publicationQuery, publication, oid, c.Table.Schema, c.Table.Table)
+}
+
+// queryJSON stores the row of a query in the fields of the same names. Without a row it changes nothing.
+func queryJSON(ctx context.Context, conn *pg.Conn, into any, query string, args ...string) error {
+	rows, err := conn.Query(ctx, "SELECT to_json(q) FROM ("+query+") q", args...)
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+	return json.Unmarshal([]byte(rows[0][0]), into)
+}
+
+// sends reports whether the server can send a column's values.
+func (f *facts) sends(c pg.Column) bool {
+	return !c.Generated || f.Version >= generatedVersion && !slices.Contains(f.Virtual, c.Name)
+}
+
+// rowKey returns the columns that identify a row, if there are any.
+func (c *config) rowKey(f *facts) []string {
+	if f.table.Key != nil {
+		return f.table.Key
+	}
+	return c.key
+}

@@ -1,0 +1,166 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/pg"
+)
+
+const (
+	// failoverVersion is the first that can copy a slot to its standbys.
+	failoverVersion = 170000
+	// releaseTimeout is how long the server may take to notice that a slot's reader has gone.
+	releaseTimeout = 5 * time.Second
+	// blockedAfter is how long a command waits before the user learns for whom.
+	blockedAfter = 2 * time.Second
+	// undefinedObject is a SQLSTATE.
+	undefinedObject = "42704"
+)
+
+// evict ends the connections of earlier sessions, such as a frozen worker's, which would hold the slot or a
+// snapshot for ever. It lists them before it confirms ownership, so a successor's are never among them.
+func (s *session) evict(ctx context.Context) error {
+	const earlier = `FROM pg_stat_activity WHERE application_name = $1 AND usename = session_user AND pid <> pg_backend_pid()`
+	found, err := s.catalog.Row(ctx, "SELECT max(backend_start) "+earlier, s.application)
+	if err != nil || found[0] == "" {
+		return err
+	}
+	if err := s.confirmOwnership(ctx); err != nil {
+		return err
+	}
+	_, err = s.catalog.Query(ctx, "SELECT pg_terminate_backend(pid, 5000) "+earlier+" AND backend_start <= $2", s.application, found[0])
+	return err
+}
+
+// awaitSlot makes sure that an existing slot is free, and that it can be read.
+func (s *session) awaitSlot(ctx context.Context) error {
+	f := s.facts
+	if f.slot == nil || s.names.temporary {
+		return nil
+	}
+	for slot, end := f.slot, time.Now().Add(releaseTimeout); slot.Reader != ""; {
+		if time.Now().After(end) {
+			if err := s.confirmOwnership(ctx); err != nil {
+				return err
+			}
+			return fault(slot.Reader+" is reading the replication slot "+s.slot, "stop that reader, or set slot to another name")
+		}
+		sleep(ctx, minBackoff)
+		slot = &slotFacts{}
+		if err := queryJSON(ctx, s.catalog, slot, slotQuery, s.slot); err != nil {
+			return err
+		}
+	}
+	switch {
+	case f.slot.Lost:
+		return fault("the server has invalidated the replication slot "+s.slot, "run: SELECT pg_drop_replication_slot("+pg.Literal(s.slot)+")")
+	case !s.pos.started():
+		warn(s.env, "taking over the existing replication slot %s; another pipeline that has been reading it cannot continue", s.slot)
+	}
+	return nil
+}
+
+// createSlot creates the session's slot, and returns where it begins.
+func (s *session) createSlot(ctx context.Context) (lsn, error) {
+	at, err := s.newSlot(ctx, s.replication, s.slot, s.names.temporary, !s.names.temporary && s.facts.Version >= failoverVersion)
+	if err == nil && s.names.temporary {
+		s.held.hold(s.replication, s.slot)
+	}
+	return at, err
+}
+
+// laterSnapshot returns the LSN of a new snapshot. Only a new slot tells that, so it creates one for a moment.
+func (s *session) laterSnapshot(ctx context.Context) (lsn, error) {
+	conn, err := s.connect(ctx, s.application, true)
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	return s.newSlot(ctx, conn, temporaryPrefix+connectors.NewUID().String(), true, false)
+}
+
+// newSlot creates a slot. If a snapshot is due, the connection work then sees the database as of its start.
+func (s *session) newSlot(ctx context.Context, conn *pg.Conn, name string, temporary, failover bool) (lsn, error) {
+	kind, options := "LOGICAL", "SNAPSHOT 'nothing'"
+	if s.pos.Snapshot {
+		options = "SNAPSHOT 'export'"
+	}
+	if temporary {
+		kind = "TEMPORARY LOGICAL"
+	}
+	if failover {
+		options += ", FAILOVER true"
+	}
+	var created []string // the name, the LSN and the snapshot
+	err := s.awaitLocks(ctx, conn, "creating a replication slot", func() (err error) {
+		created, err = conn.Row(ctx, fmt.Sprintf("CREATE_REPLICATION_SLOT %s %s pgoutput (%s)", pg.Ident(name), kind, options))
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	if s.pos.Snapshot {
+		err = s.beginSnapshot(ctx, created[2])
+	}
+	return parseLSN(created[1]), err
+}
+
+const blockersQuery = `SELECT CASE b.pid WHEN 0 THEN 'a prepared transaction (see pg_prepared_xacts)'
+	ELSE format('process %s (user %s, application %s)', b.pid, a.usename, quote_literal(a.application_name)) END
+FROM unnest(pg_blocking_pids($1)) b(pid) LEFT JOIN pg_stat_activity a USING (pid)`
+
+// awaitLocks runs a command on a connection, and names the transactions that it waits for.
+func (s *session) awaitLocks(ctx context.Context, conn *pg.Conn, what string, command func() error) error {
+	pid, done := fmt.Sprint(conn.PID()), make(chan error)
+	go func() { done <- command() }()
+	for told := ""; ; {
+		select {
+		case err := <-done:
+			return err
+		case <-time.After(blockedAfter):
+		}
+		rows, _ := s.catalog.Query(ctx, blockersQuery, pid) // if the server has gone, the command fails too
+		var blockers []string
+		for _, row := range rows {
+			blockers = append(blockers, row[0])
+		}
+		if who := strings.Join(blockers, ", "); who != "" && who != told {
+			told = who
+			s.env.Health().Outage(fmt.Errorf("%s waits for the open transaction of %s", what, who))
+		}
+	}
+}
+
+// copyHeldSlot gives the session a temporary slot at the place of the last session's, if that still exists.
+func (s *session) copyHeldSlot(ctx context.Context) error {
+	s.slot = fmt.Sprint(s.names.slot, "_", s.held.copies.Add(1))
+	// The server must wait for the next session, however long the engine takes to open it.
+	if err := s.replication.Run(ctx, "SET wal_sender_timeout = '1h'"); err != nil {
+		return err
+	}
+	_, from := s.held.get()
+	if from == "" {
+		return nil
+	}
+	_, err := s.command(ctx, "SELECT pg_copy_logical_replication_slot("+pg.Literal(from)+", "+pg.Literal(s.slot)+", true)")
+	switch {
+	case err == nil:
+		s.held.hold(s.replication, s.slot)
+	case pg.Code(err) == undefinedObject:
+		s.held.release()
+		return nil
+	}
+	return err
+}
+
+// command runs a quick command on the replication connection, and returns its row. The end of ctx does not
+// interrupt it, since that would close the connection, and with it a temporary slot.
+func (s *session) command(ctx context.Context, command string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), queryTimeout)
+	defer cancel()
+	return s.replication.Row(ctx, command)
+}

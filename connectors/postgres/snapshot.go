@@ -1,0 +1,151 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/pg"
+)
+
+// rewrittenQuery reports whether a table was rewritten after the snapshot, which would then see no rows. It
+// also returns the time.
+const rewrittenQuery = members + `SELECT bool_or(c.relfilenode <> pg_relation_filenode(oid)), (extract(epoch FROM now()) * 1000000)::bigint
+FROM tree JOIN pg_class c USING (oid)`
+
+var errRewritten = connectors.Transient(errors.New("the table was rewritten while its snapshot began"))
+
+func (s *session) beginSnapshot(ctx context.Context, name string) error {
+	conn, err := s.worker(ctx)
+	if err != nil {
+		return err
+	}
+	return conn.Run(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY; SET TRANSACTION SNAPSHOT "+pg.Literal(name))
+}
+
+// readSnapshot sends the rows after the position's last key, as of an LSN.
+func (s *session) readSnapshot(ctx context.Context, at lsn) error {
+	if err := s.work.Run(ctx, s.snapshotQuery()+" LIMIT 0"); err != nil { // for its locks
+		return err
+	}
+	found, err := s.work.Row(ctx, rewrittenQuery, fmt.Sprint(s.origin.Table))
+	if err != nil {
+		return err
+	}
+	if found[0] == "t" {
+		return errRewritten
+	}
+	if err := s.copyRows(ctx, at, pg.Int(found[1])); err != nil {
+		return err
+	}
+	s.pos.extend(at, nil)
+	if err := s.send(ctx, progress{}); err != nil {
+		return err
+	}
+	s.env.Health().Snapshot(s.pos.Offset, 0)
+	return s.work.Run(ctx, "COMMIT")
+}
+
+// copyRows sends all but the last chunk.
+func (s *session) copyRows(ctx context.Context, at lsn, time int64) error {
+	report := func() { s.env.Health().Snapshot(s.pos.Offset, max(s.facts.Rows, s.pos.Offset+1)) }
+	report()
+	rows := s.work.ExecParams(ctx, s.snapshotQuery(), nil, nil, nil, nil)
+	for rows.NextRow() {
+		s.beginRow(opSnapshot, time, at)
+		for _, text := range rows.Values() {
+			if text == nil {
+				s.chunk.add(value{presence: null})
+			} else {
+				s.chunk.add(value{present, text})
+			}
+		}
+		if !s.chunk.exceeds(2) {
+			continue
+		}
+		s.pos.extend(at, s.chunk.texts(len(s.chunk.rows)-1, s.key))
+		if s.send(ctx, progress{}) != nil {
+			break // ctx has ended, which also ends the query
+		}
+		report()
+	}
+	_, err := rows.Close()
+	return errors.Join(ctx.Err(), pg.Classify(err))
+}
+
+func (s *session) snapshotQuery() string {
+	var columns []string
+	for _, f := range s.fields {
+		columns = append(columns, f.Name)
+	}
+	from, key := s.Table.SQL(), pg.Idents(s.facts.table.Key)
+	if s.facts.table.Kind == 'r' {
+		from = "ONLY " + from // like the publication, without tables that inherit from it
+	}
+	if n := len(s.pos.Ranges); n > 0 {
+		from += " WHERE (" + key + ") > (" + s.typedKey(literals(s.pos.Ranges[n-1].Last)) + ")"
+	}
+	return "SELECT " + pg.Idents(columns) + " FROM " + from + " ORDER BY " + key
+}
+
+// typedKey gives expressions of text the types and collations of the key's columns.
+func (s *session) typedKey(expressions []string) string {
+	typed := make([]string, len(s.key))
+	for i, index := range s.key {
+		f := s.fields[index]
+		typed[i] = expressions[i] + "::" + f.TypeName
+		if collation := s.facts.Collations[f.Name]; collation != "" {
+			typed[i] += " COLLATE " + collation
+		}
+	}
+	return strings.Join(typed, ", ")
+}
+
+func literals(texts []string) []string {
+	quoted := make([]string, len(texts))
+	for i, text := range texts {
+		quoted[i] = pg.Literal(text)
+	}
+	return quoted
+}
+
+// dropKnownChanges removes the chunk's changes that a later range of the snapshot includes. The server
+// compares the keys, since only it knows their order.
+func (s *session) dropKnownChanges(ctx context.Context) error {
+	query := s.knownChangesQuery()
+	if query == "" {
+		return nil
+	}
+	conn, err := s.worker(ctx)
+	if err != nil {
+		return err
+	}
+	known, err := conn.Query(ctx, query)
+	offsets := make([]int64, len(known))
+	for i, row := range known {
+		offsets[i] = pg.Int(row[0])
+	}
+	s.chunk.drop(offsets)
+	return err
+}
+
+// knownChangesQuery returns a query for the offsets of those changes, or "" if there can be none.
+func (s *session) knownChangesQuery() string {
+	var values []string
+	for i, r := range s.chunk.rows {
+		if last := s.pos.lastKeyBefore(r.commit); last != nil && r.op != opTruncate {
+			values = append(values, fmt.Sprintf("(%d, %s)", r.offset, strings.Join(literals(append(s.chunk.texts(i, s.key), last...)), ", ")))
+		}
+	}
+	if values == nil {
+		return ""
+	}
+	columns := make([]string, 2*len(s.key)) // the row's key, then its limit
+	for i := range columns {
+		columns[i] = fmt.Sprint("column", i+2)
+	}
+	return fmt.Sprintf("SELECT column1 FROM (VALUES %s) v WHERE (%s) > (%s) ORDER BY 1",
+		strings.Join(values, ", "), s.typedKey(columns), s.typedKey(columns[len(s.key):]))
+}

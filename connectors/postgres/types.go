@@ -1,0 +1,91 @@
+package postgres
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// field is a column that a session reads.
+type field struct {
+	pg.Column
+	key bool // it identifies the row
+}
+
+// readable lists the types that each kind can hold, except strings, which hold the text of any.
+var readable = map[columnar.Kind][]uint32{
+	columnar.Bool:      {pg.Bool},
+	columnar.Int64:     {pg.Int2, pg.Int4, pg.Int8, pg.OID, pg.Numeric},
+	columnar.Float64:   {pg.Float4, pg.Float8, pg.Int2, pg.Int4},
+	columnar.Decimal:   {pg.Numeric, pg.Int2, pg.Int4, pg.Int8},
+	columnar.Bytes:     {pg.Bytea},
+	columnar.Timestamp: {pg.Timestamptz, pg.Timestamp, pg.Date},
+	columnar.JSON:      {pg.JSON, pg.JSONB},
+}
+
+// boxOID is the one type whose arrays have another delimiter than a comma.
+const boxOID = 603
+
+// fits reports whether a column can be declared with a type. Each value is still checked.
+func fits(c pg.Column, t columnar.Type) bool {
+	switch {
+	case t.Kind == columnar.String:
+		return true
+	case t.Kind == columnar.List && c.Array:
+		c.Array = false
+		return t.Elem.Plain() && c.Type != boxOID && fits(c, t.Elem.Columns[0].Type)
+	case t.Kind == columnar.List:
+		return slices.Contains(readable[columnar.JSON], c.Type)
+	}
+	return !c.Array && slices.Contains(readable[t.Kind], c.Type)
+}
+
+// naturalType returns the type to declare a column with.
+func naturalType(c pg.Column) columnar.Type {
+	t := columnar.Type{Kind: columnar.String, Nullable: !c.NotNull}
+	switch _, scale, scaled := c.Numeric(); {
+	case c.Array && c.Type == boxOID:
+	case c.Array:
+		c.Array, c.NotNull = false, false
+		elem, _ := columnar.NewSchema(columnar.Column{Type: naturalType(c)}) // one column has no duplicate
+		return columnar.ListOf(elem)
+	case c.Type == pg.Numeric:
+		if scaled && scale < columnar.DecimalDigits {
+			t.Kind, t.Scale = columnar.Decimal, uint8(max(scale, 0))
+		}
+	default:
+		for _, kind := range []columnar.Kind{columnar.Bool, columnar.Int64, columnar.Float64, columnar.Bytes, columnar.Timestamp, columnar.JSON} {
+			if slices.Contains(readable[kind], c.Type) {
+				if t.Kind = kind; kind == columnar.Timestamp {
+					t.Unit = columnar.Microsecond
+				}
+				break
+			}
+		}
+	}
+	return t
+}
+
+// maxInlinePrecision is the precision up to which a numeric is too short for TOAST to move it out of its row.
+const maxInlinePrecision = 32
+
+// canBeLarge reports whether an update may leave out the column's value.
+func canBeLarge(c pg.Column) bool {
+	precision, _, bounded := c.Numeric()
+	return c.Toastable && (c.Array || !bounded || precision > maxInlinePrecision)
+}
+
+// typeIdentity changes with a type, unless only the allowed length of a text changes, which keeps its values.
+func typeIdentity(oid uint32, modifier int32) string {
+	if oid == pg.Text || oid == pg.Varchar {
+		return "text"
+	}
+	return fmt.Sprintf("%d(%d)", oid, modifier)
+}
+
+// columnIdentity changes if a column's values may have been replaced without a change in the stream.
+func columnIdentity(c pg.Column) string {
+	return fmt.Sprint(c.Number, ":", typeIdentity(c.Declared, c.DeclaredModifier))
+}
