@@ -1,0 +1,113 @@
+//go:build unix
+
+package postgres
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/millrace/millrace/connectors"
+)
+
+// TestServer holds the tests that disturb a whole server, one after the other.
+func TestServer(t *testing.T) {
+	onEachVersion(t, func(t *testing.T, db *database) {
+		for _, test := range []func(*testing.T, *database){namesOpenTransactions, noticesLostCommits, noticesAnInvalidatedSlot, checksTheServer} {
+			test(t, db.another(t))
+		}
+	}, "--max_replication_slots=3", "--wal_keep_size=0")
+}
+
+func namesOpenTransactions(t *testing.T, db *database) {
+	db.must(createPlain)
+	open := db.session()
+	if err := open.Exec(t.Context(), "begin; insert into t values (1, 1)").Close(); err != nil {
+		t.Fatal(err)
+	}
+	p := db.tap("", plainTable)
+	p.until(p.says(fmt.Sprintf("waits for the open transaction of process %d (user postgres", open.PID())))
+	if err := open.Exec(t.Context(), "commit").Close(); err != nil {
+		t.Fatal(err)
+	}
+	p.expect("snapshot 1|1")
+	p.stop()
+}
+
+// noticesLostCommits restores a copy of the server, first as it is and then on a new timeline, as after a failover.
+func noticesLostCommits(t *testing.T, db *database) {
+	db.must(createPlain)
+	p := db.tap("", plainTable)
+	p.expect()
+	early, server, backup := p.pos, db.server, filepath.Join(t.TempDir(), "backup")
+	copyData := func(from, to string) {
+		if out, err := exec.Command("cp", "-a", from+"/.", to).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	_ = server.Stop(syscall.SIGINT) // a clean shutdown must not wait for the source
+	p.until(p.says("outage"))
+	if err := p.check(); !errors.Is(err, connectors.ErrTransient) || strings.Contains(err.Error(), "postgres://") {
+		t.Errorf("a check during the outage gives %v", err)
+	}
+	copyData(server.Dir, backup)
+	server.Restart()
+	db.must("insert into t select i, 0 from generate_series(1, 3000) i")
+	p.until(func() bool { return len(p.events) == 3000 })
+	p.interrupt()
+
+	_ = server.Stop(syscall.SIGQUIT)
+	if err := os.RemoveAll(server.Dir); err != nil {
+		t.Fatal(err)
+	}
+	copyData(backup, server.Dir)
+	server.Restart()
+	p.expectGap("it has lost commits")
+	p.interrupt()
+
+	if err := os.WriteFile(filepath.Join(server.Dir, "standby.signal"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	server.Restart()
+	expectFault(t, p.check(), "the server is a standby")
+	db.must("select pg_promote()", "create table noise as select generate_series(1, 50000)", "insert into t values (0, 0)")
+	p.expectGap("it has lost commits")
+	p.pos, p.events = early, nil
+	p.expect("insert 0|0")
+	p.stop()
+}
+
+func noticesAnInvalidatedSlot(t *testing.T, db *database) {
+	db.must(createPlain)
+	p := db.tap("", plainTable)
+	p.expect()
+	p.interrupt()
+	db.must("alter system set max_slot_wal_keep_size = 0", "select pg_reload_conf()")
+	for db.must("select wal_status from pg_replication_slots where slot_name = '" + db.slot() + "'")[0] != "lost" {
+		db.must("insert into t select count(*), 0 from t", "select pg_switch_wal()", "checkpoint")
+	}
+	p.expectGap("has invalidated")
+	expectFault(t, db.tap("", plainTable).readUntil(func() bool { return false }), "pg_drop_replication_slot")
+}
+
+func checksTheServer(t *testing.T, db *database) {
+	db.must(createPlain)
+	expectFault(t, db.tap("", plainTable).check(), "all 3 replication slots")
+	db.user = "nobody:hunter2"
+	err := db.tap("", plainTable).check()
+	if expectFault(t, err, "check the user"); strings.Contains(err.Error(), "hunter2") {
+		t.Errorf("the password is shown: %v", err)
+	}
+}
+
+func TestTheWALLevelIsChecked(t *testing.T) {
+	onEachVersion(t, func(t *testing.T, db *database) {
+		db.must(createPlain)
+		expectFault(t, db.tap("", plainTable).check(), "ALTER SYSTEM SET wal_level = logical")
+	}, "--wal_level=replica")
+}

@@ -1,0 +1,90 @@
+//go:build unix
+
+package postgres
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+const snapshotRows = 22_000
+
+// snapshotTests interrupt a snapshot four times while the table changes. An update adds 1 to n, so a change
+// that is repeated or lost shows at once.
+func snapshotTests() map[string]func(*testing.T, *database) {
+	tests := map[string]func(*testing.T, *database){}
+	for name, c := range map[string]struct{ columns, key, values, schema string }{
+		"integer": {"a int", "a", "i", "a: int64"},
+		// This collation orders neither like the bytes nor like the database.
+		"text":      {`a text collate "und-x-icu"`, "a", `(array['a', 'B', 'é', '''', '\', 'Z'])[1 + abs(i) % 6] || i`, "a: string"},
+		"composite": {"a numeric, b uuid", "b, a", "i, md5((abs(i) % 7)::text)::uuid", "a: int64, b: string"},
+	} {
+		tests["snapshot: "+name] = func(t *testing.T, db *database) {
+			db.must(fmt.Sprintf("create table t (%s, n int, id int unique, primary key (%s)); alter table t replica identity full", c.columns, c.key),
+				fmt.Sprintf("insert into t select %s, 0, i from generate_series(1, %d) i; analyze t", c.values, snapshotRows))
+			columns := "a"
+			if name == "composite" {
+				columns = "a, b"
+			}
+			some := fmt.Sprintf("(select (random() * %d)::int * (1 - 2 * (random() * 0.7)::int) i from generate_series(1, 20) group by 1) r", snapshotRows)
+			write := "update t set n = n + 1 from " + some + " where id = i; delete from t using " + some + " where id = i; " +
+				"insert into t select " + c.values + ", 0, i from " + some + " on conflict do nothing; " +
+				"update t set (" + columns + ", id) = (select " + c.values + ", i from (select -t.id i) x) from " + some + " where id = r.i and r.i > 0 and not exists (select from t where id = -r.i)"
+			p := db.tap("changes: all", "schema: {"+c.schema+", n: int64}")
+			stop := db.churn(write)
+			for range 4 {
+				had := len(p.events)
+				p.until(func() bool { return len(p.events) > had })
+				if p.interrupt(); p.last.Loaded || p.last.AtEnd {
+					t.Fatal("the source claims to be loaded during its snapshot")
+				}
+				db.must(fmt.Sprintf("update t set n = n + 1 where id %% 50 = %d", had%50))
+			}
+			for seen := 0; !p.last.Loaded; p.interrupt() { // also while the stream passes the ranges
+				p.until(func() bool { return len(p.events) > seen+1000 || p.last.Loaded })
+				seen = len(p.events)
+			}
+			stop()
+			p.catchUp()
+			sameRows(t, replay(t, p.events), db.must("select "+columns+", n from t"))
+			if strings.Contains(string(p.pos), "ranges") || !p.says("snapshot 0 of 22")() || !p.says(" of 0\n")() {
+				t.Errorf("at %s, the source has reported %s", p.pos, p.reported())
+			}
+		}
+	}
+	return tests
+}
+
+// replay returns the table that events lead to. Their last column counts the updates of a row.
+func replay(t *testing.T, events []string) (rows []string) {
+	table := map[string]int{}
+	for _, event := range events {
+		op, row, _ := strings.Cut(event, " ")
+		cut := strings.LastIndexByte(row, '|')
+		key, n := row[:cut], 0
+		_, _ = fmt.Sscan(row[cut+1:], &n)
+		had, exists := table[key]
+		if exists != (op == "update" || op == "delete") || op == "update" && n != had+1 || op == "delete" && n != had {
+			t.Fatalf("%s follows n = %d (the row exists: %v)", event, had, exists)
+		}
+		if table[key] = n; op == "delete" {
+			delete(table, key)
+		}
+	}
+	for key, n := range table {
+		rows = append(rows, fmt.Sprint(key, "|", n))
+	}
+	return rows
+}
+
+// truncatesDuringASnapshot: the truncate also removes the later range, which already had the rows that followed it.
+func truncatesDuringASnapshot(t *testing.T, db *database) {
+	db.must(createPlain, "insert into t select i, 0 from generate_series(1, 9000) i")
+	p := db.tap("", plainTable)
+	p.until(func() bool { return len(p.events) > 0 })
+	p.interrupt()
+	p.events = nil
+	db.must("update t set n = 1 where id in (1, 9000)", "truncate t", "insert into t values (1, 2), (9000, 2)")
+	p.expect("snapshot 9000|2", "update 1|1", "truncate", "insert 1|2", "insert 9000|2")
+}
