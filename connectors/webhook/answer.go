@@ -1,0 +1,73 @@
+package webhook
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+)
+
+const (
+	// maxRetryAfter keeps a wrong date or clock from pausing the sink for days.
+	maxRetryAfter = time.Hour
+	// maxExcerpt is the number of characters of an answer that an error row repeats.
+	maxExcerpt = 200
+)
+
+// answer is the receiver's response to a request.
+type answer struct {
+	status     int
+	retryAfter string
+	text       string
+}
+
+func (a answer) String() string {
+	return strings.TrimSpace(fmt.Sprintf("the receiver answers %d %s", a.status, http.StatusText(a.status)))
+}
+
+func (a answer) accepted() bool { return a.status/100 == 2 }
+
+// failure returns the outage or wrong setup that the answer shows, or nil if it judges the rows.
+func (a answer) failure() error {
+	switch a.status {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusProxyAuthRequired:
+		// A receiver also answers these while it is deployed, or while its secret is rotated.
+		return connectors.Transient(fmt.Errorf("%v; check url, headers and secret", a))
+	case http.StatusRequestTimeout, http.StatusMisdirectedRequest, http.StatusTooEarly, http.StatusTooManyRequests:
+		return connectors.Transient(fmt.Errorf("%v", a))
+	case http.StatusMethodNotAllowed, http.StatusGone, http.StatusRequestURITooLong, http.StatusUpgradeRequired:
+		return &connectors.SetupError{Problem: a.String(), Fix: "set url to an address that takes POST requests"}
+	case http.StatusUnsupportedMediaType, http.StatusRequestHeaderFieldsTooLarge:
+		return &connectors.SetupError{Problem: a.String(), Fix: "set format and headers to what it takes"}
+	}
+	switch a.status / 100 {
+	case 2, 4:
+		return nil
+	case 3:
+		return &connectors.SetupError{Problem: a.String() + ", and a redirect can lose the rows", Fix: "set url to the final address"}
+	}
+	return connectors.Transient(fmt.Errorf("%v", a))
+}
+
+// pause returns how long the receiver asks to be left alone.
+func (a answer) pause(now time.Time) time.Duration {
+	if seconds, err := strconv.ParseUint(a.retryAfter, 10, 32); err == nil {
+		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
+	}
+	if at, err := http.ParseTime(a.retryAfter); err == nil {
+		return min(max(at.Sub(now), 0), maxRetryAfter)
+	}
+	return 0
+}
+
+// rejection returns the error of the rows that the answer rejects.
+func (a answer) rejection(from *endpoint) error {
+	text := strings.TrimSpace(a.text)
+	if text == "" || from.repeatsSecret(text) {
+		return fmt.Errorf("%v", a)
+	}
+	return fmt.Errorf("%v: %.*q", a, maxExcerpt, text)
+}
