@@ -7,6 +7,8 @@ import (
 	_ "github.com/millrace/millrace/connectors/file"
 	_ "github.com/millrace/millrace/connectors/generate"
 	_ "github.com/millrace/millrace/connectors/postgres"
+	_ "github.com/millrace/millrace/connectors/pgsink"
 	_ "github.com/millrace/millrace/connectors/stdout"
 	_ "github.com/millrace/millrace/connectors/topic"
+	_ "github.com/millrace/millrace/connectors/webhook"
 )

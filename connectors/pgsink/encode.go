@@ -1,0 +1,128 @@
+package pgsink
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/flat"
+	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+var (
+	errNullKey = errors.New("a key cannot be null")
+	errNull    = errors.New("the column is NOT NULL")
+)
+
+// escapes maps each byte that needs a backslash to the byte that follows it.
+type escapes [256]byte
+
+var (
+	copyEscapes    = &escapes{'\\': '\\', '\t': 't', '\n': 'n', '\r': 'r'}
+	elementEscapes = &escapes{'\\': '\\', '"': '"'}
+)
+
+// apply escapes text[from:] in place.
+func (e *escapes) apply(text []byte, from int) []byte {
+	extra := 0
+	for _, c := range text[from:] {
+		if e[c] != 0 {
+			extra++
+		}
+	}
+	i := len(text) - 1
+	for text = append(text, make([]byte, extra)...); extra > 0; i-- {
+		if c := text[i]; e[c] == 0 {
+			text[i+extra] = c
+		} else {
+			text[i+extra-1], text[i+extra] = '\\', e[c]
+			extra--
+		}
+	}
+	return text
+}
+
+// encoder writes rows in the text format of COPY. Unlike the binary format, that suits every type of
+// column, such as an enum or one of an extension.
+type encoder struct {
+	fields  []field
+	staged  bool  // the rows go to stageTable
+	changes int64 // rows so far
+}
+
+type field struct {
+	*flat.Values
+	column  *pg.Column
+	key     bool
+	escaped bool // its text can hold any byte
+	render  renderer
+}
+
+// newEncoder returns a SetupError for each column that the table lacks or cannot take.
+func (t *target) newEncoder(table *pg.Table) (*encoder, error) {
+	e := &encoder{staged: t.upserts()}
+	var faults []error
+	for _, c := range t.rows.Columns {
+		f := field{Values: flat.NewValues(c.Type), column: table.Column(c.Name), key: c.Key, escaped: c.Type.Nested() || c.Type.Kind == columnar.String || c.Type.Kind == columnar.Bytes}
+		alter, name, typ := "ALTER TABLE "+t.Table.SQL(), pg.Ident(c.Name), typeName(c.Type)
+		if f.column == nil {
+			faults = append(faults, fault(fmt.Sprintf("%s ADD COLUMN %s %s;", alter, name, typ), "%s has no column %s", t.Table, name))
+		} else if f.column.Generated {
+			faults = append(faults, fault(fmt.Sprintf("remove it from the rows, or run %s ALTER COLUMN %s DROP EXPRESSION;", alter, name), "the column %s of %s is generated", name, t.Table))
+		} else if f.render = rendererOf(f.Values, *f.column, t.zone); f.render == nil {
+			faults = append(faults, fault(fmt.Sprintf("%s ALTER COLUMN %s TYPE %s USING %[2]s::text::%[3]s;", alter, name, typ),
+				"the column %s of %s is %s, which does not take values of %s", name, t.Table, f.column.TypeName, c.Type.Values()))
+		}
+		e.fields = append(e.fields, f)
+	}
+	return e, errors.Join(faults...)
+}
+
+func (e *encoder) bind(b *columnar.Batch) {
+	for i, f := range e.fields {
+		f.Bind(b.Cols[i])
+	}
+}
+
+// encode appends a row's line. After an error dst is as it was.
+func (e *encoder) encode(dst []byte, row int, deleted bool) (_ []byte, err error) {
+	begin := len(dst)
+	for i := range e.fields {
+		f := &e.fields[i]
+		if deleted && !f.key {
+			dst = append(dst, `\N`...)
+		} else if dst, err = f.encode(dst, row); err != nil {
+			return dst[:begin], fmt.Errorf("column %s (%s): %w", f.column.Name, f.column.TypeName, err)
+		}
+		dst = append(dst, '\t')
+	}
+	if !e.staged {
+		return append(dst[:len(dst)-1], '\n'), nil
+	}
+	e.changes++
+	dst = append(strconv.AppendInt(dst, e.changes, 10), '\t')
+	return append(appendBool(dst, deleted), '\n'), nil
+}
+
+func (f *field) encode(dst []byte, row int) ([]byte, error) {
+	switch {
+	case !f.Null(row):
+	case f.key:
+		return dst, errNullKey
+	case f.column.NotNull:
+		return dst, errNull
+	default:
+		return append(dst, `\N`...), nil
+	}
+	text, err := f.render(dst, row)
+	if err == nil && f.escaped {
+		text = copyEscapes.apply(text, len(dst))
+	}
+	return text, err
+}
+
+func fault(fix, format string, args ...any) error {
+	return &connectors.SetupError{Problem: fmt.Sprintf(format, args...), Fix: fix}
+}

@@ -1,0 +1,140 @@
+package pgsink
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/pg"
+)
+
+const (
+	// chunkBytes is the text of one COPY. It bounds the sink's memory, and what a rejected row makes it send again.
+	chunkBytes = 4 << 20
+	// fanOut is the number of parts into which rejected rows are split. Halving would send each row
+	// twice as often, and need twice the statements if all are bad.
+	fanOut = 8
+	// maxErrorText is the number of characters kept of a rejection, which may quote a value.
+	maxErrorText = 300
+)
+
+// rowFaults lists the SQLSTATEs and classes that a row causes: invalid data, a violated constraint, a value too
+// large for an index or too deep for the stack, and a trigger's RAISE EXCEPTION.
+var rowFaults = []string{"22", "23", "54000", "54001", "P0001"}
+
+// chunk is rows in the text format of COPY.
+type chunk struct {
+	text []byte
+	rows []chunkRow
+}
+
+type chunkRow struct {
+	id         connectors.RowID
+	begin, end int // in chunk.text
+	deleted    bool
+}
+
+// loader writes rows within one transaction.
+type loader struct {
+	*chunk
+	conn       *pg.Conn
+	encoder    *encoder
+	statements statements
+	staged     bool // the staging table may hold rows
+	rejected   []rejection
+}
+
+// newLoader reads the table's columns anew, since the server would round values for one that was narrowed.
+func (t *target) newLoader(ctx context.Context, conn *pg.Conn, buffer *chunk) (*loader, error) {
+	table, err := conn.Table(ctx, t.Table)
+	if err != nil {
+		return nil, err
+	}
+	if table == nil { // despite the lock, its schema can be renamed
+		return nil, t.missingTable()
+	}
+	e, err := t.newEncoder(table)
+	if err != nil {
+		return nil, err
+	}
+	buffer.text, buffer.rows = buffer.text[:0], buffer.rows[:0]
+	l := &loader{chunk: buffer, conn: conn, encoder: e, statements: t.statements()}
+	if t.upserts() {
+		err = conn.Run(ctx, l.statements.stage)
+	}
+	return l, err
+}
+
+func (l *loader) load(ctx context.Context, batches iter.Seq2[connectors.OutboxBatch, error]) error {
+	for b, err := range batches {
+		if err != nil {
+			return err
+		}
+		l.encoder.bind(b.Batch)
+		for i := range b.Rows {
+			r := chunkRow{id: connectors.RowID{Offset: b.Offset, Row: int32(i)}, begin: len(l.text), deleted: b.Back != nil && b.Back[i]}
+			if l.text, err = l.encoder.encode(l.text, i, r.deleted); err != nil {
+				l.reject(r.id, err.Error())
+				continue
+			}
+			r.end = len(l.text)
+			if l.rows = append(l.rows, r); r.end >= chunkBytes {
+				if err := l.flush(ctx); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return l.flush(ctx)
+}
+
+func (l *loader) flush(ctx context.Context) (err error) {
+	if len(l.rows) > 0 {
+		err = l.apply(ctx, l.rows)
+	}
+	l.text, l.rows = l.text[:0], l.rows[:0]
+	return err
+}
+
+// apply writes rows under a savepoint. If the server rejects one, it finds it by applying them in parts, in order.
+func (l *loader) apply(ctx context.Context, rows []chunkRow) error {
+	sql := l.statements.write(l.staged, slices.ContainsFunc(rows, func(r chunkRow) bool { return r.deleted }))
+	l.staged = true
+	text := l.text[rows[0].begin:rows[len(rows)-1].end]
+	_, err := l.conn.CopyFrom(ctx, bytes.NewReader(text), "SAVEPOINT part; "+sql+"; RELEASE part")
+	server, ok := errors.AsType[*pgconn.PgError](err)
+	if !ok || !slices.ContainsFunc(rowFaults, func(code string) bool { return strings.HasPrefix(server.Code, code) }) {
+		return pg.Classify(err)
+	}
+	if err := l.conn.Run(ctx, "ROLLBACK TO part; RELEASE part"); err != nil {
+		return err
+	}
+	if len(rows) == 1 {
+		l.reject(rows[0].id, fmt.Sprintf("SQLSTATE %s: %s", server.Code, strings.TrimSuffix(server.Message+": "+server.Detail, ": ")))
+		return nil
+	}
+	for part := range slices.Chunk(rows, (len(rows)+fanOut-1)/fanOut) {
+		if err := l.apply(ctx, part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *loader) reject(id connectors.RowID, why string) {
+	l.rejected = append(l.rejected, rejection{id, fmt.Sprintf("%.*s", maxErrorText, why)})
+}
+
+// rejections returns the rejected rows in their order.
+func (l *loader) rejections() []rejection {
+	slices.SortFunc(l.rejected, func(a, b rejection) int { return cmp.Or(cmp.Compare(a.Offset, b.Offset), cmp.Compare(a.Row, b.Row)) })
+	return l.rejected
+}

@@ -1,0 +1,209 @@
+package pgsink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/pg"
+)
+
+const (
+	// sessionSQL selects the user, the database and the rights on a schema.
+	sessionSQL = `SELECT current_user, pg_catalog.current_database(), pg_catalog.has_database_privilege(pg_catalog.current_database(), 'TEMPORARY'),
+	n.oid IS NOT NULL, pg_catalog.has_schema_privilege(n.oid, 'USAGE'), pg_catalog.has_schema_privilege(n.oid, 'CREATE')
+FROM (SELECT) one LEFT JOIN pg_catalog.pg_namespace n ON n.nspname = $1`
+	// deniedSQL selects those of some rights on a table that the user lacks.
+	deniedSQL = `SELECT pg_catalog.string_agg(r, ', ') FROM unnest($2::text[]) r WHERE NOT pg_catalog.has_table_privilege($1::oid, r)`
+	// traitsSQL selects whether a table is unlogged and whether policies apply.
+	traitsSQL = `SELECT relpersistence <> 'p', pg_catalog.row_security_active(oid) FROM pg_catalog.pg_class WHERE oid = $1`
+	// uniqueSQL selects the column numbers of each index that ON CONFLICT can use.
+	uniqueSQL = `SELECT pg_catalog.array_to_string(indkey[0:indnkeyatts - 1], ' ') FROM pg_catalog.pg_index
+WHERE indrelid = $1 AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL AND indexprs IS NULL`
+	// createLockSQL keeps writers from creating a table at the same time, which fails despite IF NOT EXISTS.
+	createLockSQL = `SET LOCAL lock_timeout = '10s'; SELECT pg_catalog.pg_advisory_xact_lock(x'6d696c6c72616365'::bigint); `
+)
+
+// state is what the database says about a target.
+type state struct {
+	user, database             string
+	mayUseTemporary            bool
+	hasSchema, mayUse, mayMake bool      // of the table's schema
+	table, markers             *relation // nil if absent
+}
+
+// relation is a table, and what keeps the sink from writing to it.
+type relation struct {
+	*pg.Table
+	denied             string // rights, as GRANT lists them
+	unlogged, policies bool
+	unique             [][]string // the columns of each index
+}
+
+// check implements connectors.SinkPlan.Check.
+func (t *target) check(ctx context.Context, env connectors.Env) error {
+	conn, err := t.Connect(ctx, pg.Session{Dir: env.Dir})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	s, err := t.inspect(ctx, conn)
+	if err != nil {
+		return err
+	}
+	return t.faults(s)
+}
+
+// prepare checks the database, and creates the tables that are missing.
+func (t *target) prepare(ctx context.Context, conn *pg.Conn) error {
+	s, err := t.inspect(ctx, conn)
+	if err != nil {
+		return err
+	}
+	if err := t.faults(s); err != nil || s.table != nil && s.markers != nil {
+		return err
+	}
+	// One message is one transaction, which a frozen worker cannot hold open.
+	return conn.Run(ctx, createLockSQL+t.createSQL()+t.createMarkersSQL())
+}
+
+func (t *target) inspect(ctx context.Context, conn *pg.Conn) (*state, error) {
+	row, err := conn.Row(ctx, sessionSQL, t.Table.Schema)
+	if err != nil {
+		return nil, err
+	}
+	s := &state{user: row[0], database: row[1], mayUseTemporary: row[2] == "t", hasSchema: row[3] == "t", mayUse: row[4] == "t", mayMake: row[5] == "t"}
+	if s.table, err = inspectRelation(ctx, conn, t.Table, t.rights()); err != nil {
+		return nil, err
+	}
+	s.markers, err = inspectRelation(ctx, conn, t.markers(), upsertRights)
+	return s, err
+}
+
+func inspectRelation(ctx context.Context, conn *pg.Conn, name pg.Name, rights string) (*relation, error) {
+	table, err := conn.Table(ctx, name)
+	if err != nil || table == nil {
+		return nil, err
+	}
+	oid := fmt.Sprint(table.OID)
+	denied, err := conn.Row(ctx, deniedSQL, oid, "{"+rights+"}")
+	if err != nil {
+		return nil, err
+	}
+	traits, err := conn.Row(ctx, traitsSQL, oid)
+	if err != nil {
+		return nil, err
+	}
+	r := &relation{Table: table, denied: denied[0], unlogged: traits[0] == "t", policies: traits[1] == "t"}
+	indexes, err := conn.Query(ctx, uniqueSQL, oid)
+	for _, index := range indexes {
+		var names []string
+		for _, c := range table.Columns {
+			if slices.Contains(strings.Fields(index[0]), fmt.Sprint(c.Number)) {
+				names = append(names, c.Name)
+			}
+		}
+		r.unique = append(r.unique, names)
+	}
+	return r, err
+}
+
+const upsertRights = "SELECT, INSERT, UPDATE"
+
+// rights returns those that the sink needs on its table.
+func (t *target) rights() string {
+	switch {
+	case t.rows.Changes:
+		return upsertRights + ", DELETE"
+	case t.upserts():
+		return upsertRights
+	}
+	return "INSERT"
+}
+
+// faults returns a SetupError for everything that the sink cannot work with or create.
+func (t *target) faults(s *state) error {
+	var faults []error
+	user, schema := pg.Ident(s.user), pg.Ident(t.Table.Schema)
+	switch {
+	case !s.hasSchema:
+		return fault(fmt.Sprintf("CREATE SCHEMA %s AUTHORIZATION %s;", schema, user), "the schema %s does not exist", schema)
+	case !s.mayUse:
+		faults = append(faults, fault(fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s;", schema, user), "%s may not use the schema %s", user, schema))
+	}
+	if t.upserts() && !s.mayUseTemporary {
+		faults = append(faults, fault(fmt.Sprintf("GRANT TEMPORARY ON DATABASE %s TO %s;", pg.Ident(s.database), user), "%s may not create the temporary table that upserts need", user))
+	}
+	switch {
+	case s.table != nil:
+		faults = append(faults, s.table.faults(t.Table, user), t.columnFaults(s.table))
+	case !t.create:
+		faults = append(faults, t.missingTable())
+	case !s.mayMake:
+		faults = append(faults, fault(t.createSQL()+" "+grantSQL(t.rights(), t.Table, user), "%s does not exist, and %s may not create it", t.Table, user))
+	}
+	switch {
+	case s.markers != nil:
+		faults = append(faults, s.markers.faults(t.markers(), user))
+	case !s.mayMake:
+		faults = append(faults, fault(t.createMarkersSQL()+" "+grantSQL(upsertRights, t.markers(), user), "%s may not create %s, where the sink records its progress", user, t.markers()))
+	}
+	return errors.Join(faults...)
+}
+
+func (r *relation) faults(name pg.Name, user string) error {
+	if r.Kind != 'r' && r.Kind != 'p' {
+		return fault("name an ordinary or partitioned table", "%s is a view, a foreign table or another kind of relation", name)
+	}
+	var faults []error
+	if r.denied != "" {
+		faults = append(faults, fault(grantSQL(r.denied, name, user), "%s lacks rights on %s", user, name))
+	}
+	if r.unlogged {
+		faults = append(faults, fault("ALTER TABLE "+name.SQL()+" SET LOGGED;", "%s is unlogged, so a crash of the server would empty it", name))
+	}
+	if r.policies {
+		faults = append(faults, fault("ALTER ROLE "+user+" BYPASSRLS;", "row-level security on %s applies to %s", name, user))
+	}
+	return errors.Join(faults...)
+}
+
+func (t *target) columnFaults(r *relation) error {
+	_, err := t.newEncoder(r.Table)
+	faults := []error{err}
+	for _, c := range r.Columns {
+		if name := pg.Ident(c.Name); c.NotNull && !c.Default && t.rows.Index(c.Name) < 0 {
+			faults = append(faults, fault(fmt.Sprintf("ALTER TABLE %s ALTER COLUMN %s DROP NOT NULL;", t.Table.SQL(), name),
+				"the column %s of %s needs a value, but has no default and is not in the rows", name, t.Table))
+		}
+	}
+	if key := pg.Idents(t.rows.Key); t.upserts() && !slices.ContainsFunc(r.unique, t.rows.IsKey) {
+		faults = append(faults, fault(fmt.Sprintf("CREATE UNIQUE INDEX ON %s (%s);", t.Table.SQL(), key), "%s has no unique index on the key (%s)", t.Table, key))
+	}
+	return errors.Join(faults...)
+}
+
+func (t *target) missingTable() error {
+	return fault(t.createSQL(), "%s does not exist, and create is not set", t.Table)
+}
+
+// createSQL declares only the key NOT NULL, so that an edit can remove a column or make it nullable.
+func (t *target) createSQL() string {
+	var parts []string
+	for _, c := range t.rows.Columns {
+		parts = append(parts, pg.Ident(c.Name)+" "+typeName(c.Type))
+	}
+	if t.upserts() {
+		parts = append(parts, "PRIMARY KEY ("+pg.Idents(t.rows.Key)+")")
+	}
+	return fmt.Sprintf("CREATE TABLE IF NOT EXISTS %s (%s);", t.Table.SQL(), list(parts))
+}
+
+func (t *target) createMarkersSQL() string { return fmt.Sprintf(createMarkersSQL, t.markers().SQL()) }
+
+func grantSQL(rights string, table pg.Name, user string) string {
+	return fmt.Sprintf("GRANT %s ON %s TO %s;", rights, table.SQL(), user)
+}

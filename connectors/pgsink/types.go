@@ -1,0 +1,228 @@
+package pgsink
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/millrace/millrace/connectors/internal/flat"
+	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// The OIDs of types that package pg does not name.
+const (
+	oidChar     = 18 // "char", a single byte
+	oidName     = 19
+	oidMoney    = 790
+	oidTime     = 1083
+	oidInterval = 1186
+	oidTimetz   = 1266
+)
+
+var (
+	// noText lists the types that take no string, because the server would change some in silence.
+	noText = []uint32{pg.Bytea, pg.Float4, pg.Float8, pg.Date, pg.Timestamp, pg.Timestamptz, oidChar, oidName, oidMoney}
+	// roundedTimes are like them if they declare a precision.
+	roundedTimes = []uint32{oidTime, oidTimetz, oidInterval}
+
+	firstTime = calendar.DayNumber(1, 1, 1) * calendar.Day
+	endTime   = calendar.DayNumber(10000, 1, 1) * calendar.Day
+
+	errNUL       = errors.New("text cannot hold a NUL")
+	errTimeRange = errors.New("the time is outside of the years 1 to 9999")
+)
+
+// renderer appends the text of a value that is not null. It fails where the server would round or cut
+// the value; what the server rejects, such as a number that is too large, is left to it.
+type renderer func(dst []byte, row int) ([]byte, error)
+
+// typeName returns the type of the column that is created for values.
+func typeName(t columnar.Type) string {
+	switch {
+	case t.Kind == columnar.Decimal:
+		return fmt.Sprintf("numeric(%d,%d)", columnar.DecimalDigits, t.Scale)
+	case t.Kind == columnar.List && t.Elem.Plain() && t.Elem.Columns[0].Type.Kind != columnar.List:
+		return typeName(t.Elem.Columns[0].Type) + "[]"
+	}
+	return [...]string{columnar.Bool: "boolean", columnar.Int64: "bigint", columnar.Float64: "double precision", columnar.String: "text",
+		columnar.Bytes: "bytea", columnar.Timestamp: "timestamptz", columnar.JSON: "jsonb", columnar.List: "jsonb"}[t.Kind]
+}
+
+// rendererOf returns nil if the column takes no values of the type.
+func rendererOf(v *flat.Values, c pg.Column, zone *time.Location) renderer {
+	if c.Array {
+		return arrayRenderer(v, c, zone)
+	}
+	takesJSON := c.Type == pg.JSONB || c.Type == pg.JSON || c.Type == pg.Text
+	switch kind := v.Type.Kind; {
+	case kind == columnar.Bool && c.Type == pg.Bool:
+		return func(dst []byte, row int) ([]byte, error) { return appendBool(dst, v.Bool(row)), nil }
+	case kind == columnar.Int64, kind == columnar.Float64, kind == columnar.Decimal:
+		return numberRenderer(v, c)
+	case kind == columnar.Timestamp:
+		return timeRenderer(v, c, zone)
+	case kind == columnar.Bytes && c.Type == pg.Bytea:
+		return func(dst []byte, row int) ([]byte, error) {
+			return hex.AppendEncode(append(dst, `\x`...), v.Bytes(row)), nil
+		}
+	case kind == columnar.String, kind == columnar.JSON && takesJSON:
+		return textRenderer(v, c)
+	case kind == columnar.List && takesJSON:
+		return v.AppendJSON
+	}
+	return nil
+}
+
+func appendBool(dst []byte, b bool) []byte {
+	if b {
+		return append(dst, 't')
+	}
+	return append(dst, 'f')
+}
+
+func numberRenderer(v *flat.Values, c pg.Column) renderer {
+	_, places, limited := c.Numeric()
+	switch c.Type {
+	case pg.Float4:
+		return floatRenderer(v, 32)
+	case pg.Float8:
+		return floatRenderer(v, 64)
+	case pg.Int2, pg.Int4, pg.Int8:
+		places, limited = 0, true
+	case pg.Numeric:
+	default:
+		return nil
+	}
+	if v.Type.Kind != columnar.Float64 && (!limited || int(v.Type.Scale) <= places) {
+		return func(dst []byte, row int) ([]byte, error) {
+			return columnar.AppendDecimal(dst, v.Ints[row], v.Type.Scale), nil
+		}
+	}
+	return func(dst []byte, row int) ([]byte, error) {
+		text := v.AppendNumber(dst, row)
+		if limited {
+			return text, checkPlaces(text[len(dst):], places)
+		}
+		return text, nil
+	}
+}
+
+func floatRenderer(v *flat.Values, bits int) renderer {
+	return func(dst []byte, row int) ([]byte, error) {
+		f, ok := v.AsFloat(row, bits)
+		if !ok {
+			return dst, fmt.Errorf("%s would be rounded", v.AppendNumber(nil, row))
+		}
+		return strconv.AppendFloat(dst, f, 'g', -1, bits), nil
+	}
+}
+
+// checkPlaces fails unless all digits of a number are zero beyond some decimal places, which may be negative.
+func checkPlaces(number []byte, places int) error {
+	digits, exponent := bytes.TrimSpace(number), 0
+	if e := bytes.IndexAny(digits, "eE"); e >= 0 {
+		exponent, _ = strconv.Atoi(string(digits[e+1:])) // the server rejects what is no number
+		digits, exponent = digits[:e], min(max(exponent, math.MinInt32), math.MaxInt32)
+	}
+	point := bytes.IndexByte(digits, '.')
+	if point < 0 {
+		point = len(digits)
+	}
+	last := bytes.LastIndexAny(digits, "123456789")
+	used := last - point
+	if last < point {
+		used++
+	}
+	if last >= 0 && used-exponent > places {
+		return fmt.Errorf("%s would be rounded", number)
+	}
+	return nil
+}
+
+func textRenderer(v *flat.Values, c pg.Column) renderer {
+	_, places, limited := c.Numeric()
+	length := math.MaxInt
+	switch {
+	case (c.Type == pg.Varchar || c.Type == pg.Char) && c.Modifier >= 0:
+		length = int(c.Modifier) - 4
+	case slices.Contains(noText, c.Type), c.Modifier >= 0 && slices.Contains(roundedTimes, c.Type):
+		return nil
+	}
+	return func(dst []byte, row int) ([]byte, error) {
+		text := v.Bytes(row)
+		switch {
+		case bytes.IndexByte(text, 0) >= 0:
+			return dst, errNUL
+		case len(text) > length && utf8.RuneCount(text) > length: // the server would drop spaces
+			return dst, fmt.Errorf("the text has %d characters", utf8.RuneCount(text))
+		case limited:
+			return append(dst, text...), checkPlaces(text, places)
+		}
+		return append(dst, text...), nil
+	}
+}
+
+func timeRenderer(v *flat.Values, c pg.Column, zone *time.Location) renderer {
+	unit, suffix := int64(1), ""
+	if c.Modifier >= 0 && c.Modifier < 6 {
+		unit = columnar.PowersOfTen[6-c.Modifier]
+	}
+	switch c.Type {
+	case pg.Timestamptz:
+		zone, suffix = time.UTC, "Z"
+	case pg.Date:
+		unit = calendar.Day
+	case pg.Timestamp: // the server would ignore an offset
+	default:
+		return nil
+	}
+	clock := calendar.NewClock(zone)
+	return func(dst []byte, row int) ([]byte, error) {
+		wall := clock.Read(min(max(v.Ints[row], firstTime-calendar.Day), endTime+calendar.Day))
+		if wall < firstTime || wall >= endTime {
+			return dst, errTimeRange
+		}
+		text := time.UnixMicro(wall).UTC().AppendFormat(dst, time.RFC3339Nano)
+		if text = append(text[:len(text)-1], suffix...); wall%unit != 0 {
+			return dst, fmt.Errorf("%s would be rounded", text[len(dst):])
+		}
+		return text, nil
+	}
+}
+
+func arrayRenderer(v *flat.Values, c pg.Column, zone *time.Location) renderer {
+	if c.Array = false; v.Elem == nil {
+		return nil
+	}
+	render := rendererOf(v.Elem, c, zone)
+	if render == nil {
+		return nil
+	}
+	return func(dst []byte, row int) ([]byte, error) {
+		dst = append(dst, '{')
+		from, to := v.Range(row)
+		for i := from; i < to; i++ {
+			if i > from {
+				dst = append(dst, ',')
+			}
+			if v.Elem.Null(i) {
+				dst = append(dst, "NULL"...)
+				continue
+			}
+			text, err := render(append(dst, '"'), i)
+			if err != nil {
+				return dst, err
+			}
+			dst = append(elementEscapes.apply(text, len(dst)+1), '"')
+		}
+		return append(dst, '}'), nil
+	}
+}
