@@ -5,6 +5,7 @@ import (
 	_ "github.com/millrace/millrace/connectors/codec/avro"
 	_ "github.com/millrace/millrace/connectors/codec/protobuf"
 	_ "github.com/millrace/millrace/connectors/clickhouse"
+	_ "github.com/millrace/millrace/connectors/codec/protobuf"
 	_ "github.com/millrace/millrace/connectors/file"
 	_ "github.com/millrace/millrace/connectors/generate"
 	_ "github.com/millrace/millrace/connectors/postgres"

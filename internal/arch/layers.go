@@ -77,7 +77,7 @@ var Layers = []Placement{
 	{"operators/builtin/internal/verb", 54},
 	{"operators/operatortest", 60},
 	{"connectors/connectortest", 61},
-	{"internal/sinktest", 56},
+	{"internal/sinktest", 61},
 
 	{"dsl", 50},
 	{"operators/internal/held", 45},
