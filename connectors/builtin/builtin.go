@@ -2,14 +2,13 @@
 package builtin
 
 import (
-	_ "github.com/millrace/millrace/connectors/codec/avro"
-	_ "github.com/millrace/millrace/connectors/codec/protobuf"
 	_ "github.com/millrace/millrace/connectors/clickhouse"
+	_ "github.com/millrace/millrace/connectors/codec/avro"
 	_ "github.com/millrace/millrace/connectors/codec/protobuf"
 	_ "github.com/millrace/millrace/connectors/file"
 	_ "github.com/millrace/millrace/connectors/generate"
-	_ "github.com/millrace/millrace/connectors/postgres"
 	_ "github.com/millrace/millrace/connectors/pgsink"
+	_ "github.com/millrace/millrace/connectors/postgres"
 	_ "github.com/millrace/millrace/connectors/stdout"
 	_ "github.com/millrace/millrace/connectors/topic"
 	_ "github.com/millrace/millrace/connectors/webhook"
