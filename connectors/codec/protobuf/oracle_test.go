@@ -23,14 +23,14 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-var samples = []string{"proto3", "proto2", "editions"}
+var samples = []string{"proto3", "proto2", "editions", "flat"}
 
 func sample(name string) string { return string(must(os.ReadFile("testdata/" + name + ".proto"))) }
 
 // stricter matches the errors for what the library accepts by skipping, cutting or not looking at a value.
 var stricter = regexp.MustCompile(`has wire type|out of range for|not UTF-8|a Timestamp|a Decimal`)
 
-// oracle compares this package with dynamicpb on one message, all of whose fields are columns.
+// oracle compares this package with dynamicpb on one message, whose fields are columns unless they are named unread.
 type oracle struct {
 	schema     *codec.Schema
 	desc       protoreflect.MessageDescriptor
@@ -43,7 +43,8 @@ func newOracle(t testing.TB, name string) *oracle {
 	tp := newTopic(t)
 	o := &oracle{schema: tp.add(sample(name))}
 	o.desc, o.translator = newMessage(o.schema, "").Descriptor(), must(newTranslator(o.schema))
-	columns := must(columnar.ParseSchema(strings.ReplaceAll(must(o.translator.Columns(nil)).String(), "u64: int64", "u64: string")))
+	declare := strings.NewReplacer("u64: int64", "u64: string", "unread: string, ", "", "unread_too: [int64], ", "")
+	columns := must(columnar.ParseSchema(declare.Replace(must(o.translator.Columns(nil)).String())))
 	o.decoder, o.encoder = tp.decoder(columns.String(), nil), must(tp.openEncoder(columns, map[string]any{"version": 1}))
 	return o
 }
@@ -74,7 +75,10 @@ func (o *oracle) compare(t *testing.T, payload []byte) bool {
 	o.checkRow(t, payload, b, want)
 
 	// JSON is lossless, and depends only on the message.
-	text := must(o.translator.AppendJSON(nil, append([]byte{0}, payload...)))
+	text, err := o.translator.AppendJSON(nil, append([]byte{0}, payload...))
+	if err != nil && strings.Contains(err.Error(), "unread") {
+		return false
+	}
 	if canonical := must(o.translator.AppendJSON(nil, must(proto.MarshalOptions{}.MarshalAppend([]byte{0}, want)))); string(canonical) != string(text) {
 		t.Fatalf("%q is\n%s\nand after the library has rewritten it\n%s", payload, text, canonical)
 	}
@@ -251,15 +255,21 @@ func TestAgreesWithTheLibrary(t *testing.T) {
 	for _, name := range samples {
 		o := newOracle(t, name)
 		for seed := range testseed.Range(testseed.Size(2, 40)) {
-			const rounds = 500
+			const rounds = 300
 			r, accepted := rand.New(rand.NewPCG(seed, 0)), 0
 			for range rounds {
 				payload := randomMessage(r, o.desc, 0)
-				if o.compare(t, payload) {
-					accepted++
+				if !o.compare(t, payload) {
+					continue
 				}
-				for range 4 {
+				accepted++
+				ordered := must(proto.MarshalOptions{Deterministic: true}.Marshal(must(o.unmarshal(payload))))
+				if !o.compare(t, ordered) {
+					t.Fatalf("%q is refused as the library writes it", payload)
+				}
+				for range 2 {
 					o.compare(t, mutate(r, payload))
+					o.compare(t, mutate(r, ordered))
 				}
 			}
 			if accepted < rounds/2 {

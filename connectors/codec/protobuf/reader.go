@@ -27,7 +27,7 @@ func newReader(schema *columnar.Schema, want []string, cfg spec.Config) (registe
 
 // Plan implements registered.Reader.
 func (r *reader) Plan(writer, pinned *codec.Schema) (registered.Decode, error) {
-	p := &schemaPlan{reader: r, plans: map[*message]read{}}
+	p := &schemaPlan{reader: r, plans: map[*message]*rowPlan{}}
 	var err error
 	if p.writer, err = parse(writer); err != nil {
 		return nil, err
@@ -48,13 +48,26 @@ func (r *reader) Plan(writer, pinned *codec.Schema) (registered.Decode, error) {
 	return p.decode, nil
 }
 
-func (r *reader) decode(row read, payload []byte) error {
+// rowPlan reads the records of one message.
+type rowPlan struct {
+	general  read
+	shortcut *inOrder // may be nil
+}
+
+func (r *reader) decode(row *rowPlan, payload []byte) error {
 	root, err := r.begin(payload)
 	if err != nil {
 		return err
 	}
 	r.Begin()
-	return r.End(row(root))
+	if row.shortcut != nil {
+		if r.depth = 1; row.shortcut.read() {
+			return r.End(nil)
+		}
+		r.Rollback()
+		r.depth = 0
+	}
+	return r.End(row.general(root))
 }
 
 // Faults implements registered.Reader. Records can name any message of a file, so unless the options
@@ -89,10 +102,10 @@ func (r *reader) faults(m *message) map[string]string {
 type schemaPlan struct {
 	*reader
 	writer, pinned *file // pinned may be nil
-	plans          map[*message]read
+	plans          map[*message]*rowPlan
 
 	current *message // of the last record
-	row     read
+	row     *rowPlan
 }
 
 func (p *schemaPlan) decode(tail, payload []byte) (err error) {
@@ -117,13 +130,14 @@ func (p *schemaPlan) decode(tail, payload []byte) (err error) {
 	return p.reader.decode(p.row, payload)
 }
 
-func (p *schemaPlan) plan(m *message) read {
+func (p *schemaPlan) plan(m *message) *rowPlan {
 	if !m.is(p.options.message) {
-		return fail(fmt.Errorf("the record is a %s, not a %s", m.FullName(), p.options.message))
+		return &rowPlan{general: fail(fmt.Errorf("the record is a %s, not a %s", m.FullName(), p.options.message))}
 	}
 	var pinned *message
 	if p.pinned != nil {
 		pinned, _ = p.pinned.find(m.localName()) // without it there are no defaults
 	}
-	return (&planner{reader: p.reader, faults: map[string]string{}}).object("", m, pinned, p.Schema.Entries(), p.Cols)
+	t, steps := (&planner{reader: p.reader, faults: map[string]string{}}).steps("", m, pinned, p.Schema.Entries(), p.Cols)
+	return &rowPlan{general: p.run(t, steps), shortcut: newInOrder(&p.scanner, t, steps)}
 }

@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/millrace/millrace/connectors/codec/internal/fit"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -23,8 +21,9 @@ func fail(err error) read { return func([]value) error { return err } }
 // step fills one member of an object.
 type step struct {
 	name  string
-	slot  int  // negative if the writer has no such field
-	set   read // for a slot with values
+	field *field           // nil if the writer has none
+	col   *columnar.Buffer // nil for an object
+	set   read             // for a slot with values
 	unset read
 }
 
@@ -40,6 +39,10 @@ type planner struct {
 
 // object plans a message whose fields are columns. Those that are nil in cols are not wanted.
 func (p *planner) object(path string, m, pinned *message, entries []columnar.Entry, cols []*columnar.Buffer) read {
+	return p.run(p.steps(path, m, pinned, entries, cols))
+}
+
+func (p *planner) steps(path string, m, pinned *message, entries []columnar.Entry, cols []*columnar.Buffer) (*table, []step) {
 	var steps []step
 	var fields []*field
 	for _, e := range entries {
@@ -49,14 +52,17 @@ func (p *planner) object(path string, m, pinned *message, entries []columnar.Ent
 		f, pin := match(e.Name, m, pinned)
 		if f == nil {
 			p.blame(join(path, e.Name), e, registered.NoField)
-			steps = append(steps, step{name: e.Name, slot: -1, unset: p.missing(join(path, e.Name), pin, e, cols)})
+			steps = append(steps, step{name: e.Name, unset: p.missing(join(path, e.Name), pin, e, cols)})
 			continue
 		}
 		set := p.member(join(path, e.Name), f, pin, e, cols)
-		steps = append(steps, step{name: e.Name, slot: f.index, set: set, unset: p.unset(f, set, e, cols)})
-		fields = append(fields, f)
+		st := step{name: e.Name, field: f, set: set, unset: p.unset(f, set, e, cols)}
+		if e.Column >= 0 {
+			st.col = cols[e.Column]
+		}
+		steps, fields = append(steps, st), append(fields, f)
 	}
-	return p.run(m.table(fields), steps)
+	return m.table(fields), steps
 }
 
 func (s *scanner) run(t *table, steps []step) read {
@@ -66,8 +72,8 @@ func (s *scanner) run(t *table, steps []step) read {
 			return err
 		}
 		for i := range steps {
-			if st := &steps[i]; st.slot >= 0 && len(slots[st.slot]) > 0 {
-				err = st.set(slots[st.slot])
+			if st := &steps[i]; st.field != nil && len(slots[st.field.index]) > 0 {
+				err = st.set(slots[st.field.index])
 			} else {
 				err = st.unset(nil)
 			}
@@ -172,7 +178,7 @@ func (p *planner) one(path string, f, pin *field, e columnar.Entry, cols []*colu
 	}
 	if inner := f.wrapped(col.Type.Kind == columnar.List); inner != nil {
 		set := p.member(path, inner, nil, e, cols)
-		return p.run(f.message.whole, []step{{slot: inner.index, set: set, unset: p.unset(inner, set, e, cols)}})
+		return p.run(f.message.whole, []step{{field: inner, set: set, unset: p.unset(inner, set, e, cols)}})
 	}
 	if r := p.scalar(f, col); r != nil {
 		return r
@@ -265,70 +271,4 @@ func (f *field) defaultValue() ([]byte, []value) {
 		v = f.Default().Uint()
 	}
 	return data, []value{v}
-}
-
-// scalar returns the read of one value into a column, or nil if their types do not match.
-func (r *reader) scalar(f *field, col *columnar.Buffer) read {
-	kind := col.Type.Kind
-	numeric := kind == columnar.Int64 || kind == columnar.Float64 || kind == columnar.Decimal
-	switch {
-	case f.kind == protoreflect.Int64Kind && kind == columnar.Int64:
-		return func(slot []value) error { col.AppendInt64(int64(slot[0])); return nil }
-	case f.kind == protoreflect.DoubleKind && kind == columnar.Float64:
-		return func(slot []value) error { col.AppendFloat64(math.Float64frombits(slot[0])); return nil }
-	case f.kind == protoreflect.BoolKind && kind == columnar.Bool:
-		return func(slot []value) error { col.AppendBool(slot[0] != 0); return nil }
-	case f.isText() && (kind == columnar.String || kind == columnar.Bytes || kind == columnar.JSON):
-		return func(slot []value) error { return fit.Text(col, r.bytes(slot[0])) }
-	case f.isFloat() && numeric:
-		return func(slot []value) error {
-			x, bits := f.float(slot[0])
-			return r.fit.Float(col, x, bits)
-		}
-	case f.enum != nil && kind == columnar.String:
-		return r.enumName(f, col)
-	case f.isInteger() && (numeric || kind == columnar.String || kind == columnar.Timestamp):
-		return r.integer(f, col)
-	case f.means(timestamp) && kind == columnar.Timestamp:
-		return func(parts []value) error {
-			seconds, nanos, err := r.timestamp(f.message, parts)
-			col.AppendInt64(seconds*1e6 + nanos/1e3)
-			return err
-		}
-	case f.means(decimal) && (numeric || kind == columnar.String):
-		return func(parts []value) error {
-			unscaled, scale, err := r.decimal(f.message, parts)
-			if err != nil {
-				return err
-			}
-			return r.fit.Decimal(col, unscaled, scale)
-		}
-	}
-	return nil
-}
-
-func (r *reader) integer(f *field, col *columnar.Buffer) read {
-	if f.isUint64() {
-		return func(slot []value) error { return r.fit.Uint(col, slot[0]) }
-	}
-	return func(slot []value) error {
-		n, err := f.integer(slot[0])
-		if err != nil {
-			return err
-		}
-		return r.fit.Int(col, n)
-	}
-}
-
-// enumName reads the name of an enum's value, or the digits of a number that has none.
-func (r *reader) enumName(f *field, col *columnar.Buffer) read {
-	return func(slot []value) error {
-		if name, ok := f.enum[int64(slot[0])]; ok {
-			col.AppendString(name)
-			return nil
-		}
-		r.text = strconv.AppendInt(r.text[:0], int64(slot[0]), 10)
-		col.AppendBytes(r.text)
-		return f.holds(int64(slot[0]))
-	}
 }

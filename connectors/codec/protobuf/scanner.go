@@ -214,11 +214,18 @@ func next(data []byte, p int, number protowire.Number, wire protowire.Type) (val
 	return 0, -1
 }
 
-// varint is next for a varint.
+// varint is next for a varint. Unlike the library's it is small enough to be inlined.
 func varint(data []byte, p int) (uint64, int) {
-	v, n := protowire.ConsumeVarint(data[p:])
-	if n < 0 {
-		return 0, -1
+	var v uint64
+	for shift := uint(0); p < len(data); shift += 7 {
+		b := data[p]
+		if shift == 63 && b > 1 {
+			break
+		}
+		p++
+		if v |= uint64(b&0x7f) << (shift & 63); b < 0x80 {
+			return v, p
+		}
 	}
-	return v, p + n
+	return 0, -1
 }

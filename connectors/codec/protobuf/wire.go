@@ -129,7 +129,7 @@ func appendNumberField(dst []byte, index int, n int64) []byte {
 	if n == 0 {
 		return dst
 	}
-	return protowire.AppendVarint(protowire.AppendTag(dst, protowire.Number(index+1), protowire.VarintType), uint64(n))
+	return binary.AppendUvarint(append(dst, byte(index+1)<<3), uint64(n))
 }
 
 func appendTimestamp(dst []byte, seconds, nanos int64) ([]byte, error) {

@@ -72,6 +72,9 @@ type member struct {
 	write   write // with its tags
 	ifNull  error
 	against []*member // those of its rivals that are written too
+
+	natural columnar.Kind // see appendNatural
+	tag     uint64
 }
 
 func isNull(columns []int, cols []arrow.Array, row int) bool {
@@ -108,6 +111,10 @@ func writeObject(m *message, schema *columnar.Schema, entries []columnar.Entry) 
 	members, err := planMembers(m, schema, entries)
 	return func(dst []byte, cols []arrow.Array, row int) (_ []byte, err error) {
 		for _, m := range members {
+			if out, ok := m.appendNatural(dst, cols[m.columns[0]], row); ok {
+				dst = out
+				continue
+			}
 			if isNull(m.columns, cols, row) {
 				if m.ifNull != nil {
 					return dst, within(m.name, m.ifNull)
@@ -141,7 +148,10 @@ func planMembers(m *message, schema *columnar.Schema, entries []columnar.Entry) 
 		if err != nil {
 			return nil, within(e.Name, err)
 		}
-		planned[f] = &member{field: f, columns: columnsOf(e), write: w}
+		planned[f] = &member{field: f, columns: columnsOf(e), write: w, tag: protowire.EncodeTag(f.number, f.wire)}
+		if e.Column >= 0 {
+			planned[f].natural = natural(f, schema.Columns[e.Column].Type.Kind)
+		}
 		if f.required {
 			planned[f].ifNull = errRequired
 		} else if !f.presence && !f.repeated {

@@ -62,10 +62,7 @@ func fromInt64(f *field, t columnar.Type) func(dst []byte, n int64) ([]byte, err
 	case t.Kind == columnar.Decimal && f.kind == protoreflect.StringKind:
 		return func(dst []byte, units int64) ([]byte, error) { return columnar.AppendDecimal(dst, units, t.Scale), nil }
 	case t.Kind == columnar.Timestamp && f.means(timestamp):
-		return func(dst []byte, micros int64) ([]byte, error) {
-			seconds := calendar.FloorDiv(micros, 1e6)
-			return appendTimestamp(dst, seconds, (micros-seconds*1e6)*1e3)
-		}
+		return appendMicros
 	case t.Kind == columnar.Timestamp && f.isInteger():
 		return func(dst []byte, micros int64) ([]byte, error) {
 			n, err := fit.InUnit(micros, t.Unit)
@@ -76,6 +73,11 @@ func fromInt64(f *field, t columnar.Type) func(dst []byte, n int64) ([]byte, err
 		}
 	}
 	return nil
+}
+
+func appendMicros(dst []byte, micros int64) ([]byte, error) {
+	seconds := calendar.FloorDiv(micros, 1e6)
+	return appendTimestamp(dst, seconds, (micros-seconds*1e6)*1e3)
 }
 
 func digits(n int64) int {
