@@ -4,6 +4,7 @@ package builtin
 import (
 	_ "github.com/millrace/millrace/connectors/clickhouse"
 	_ "github.com/millrace/millrace/connectors/codec/avro"
+	_ "github.com/millrace/millrace/connectors/codec/jsonschema"
 	_ "github.com/millrace/millrace/connectors/codec/protobuf"
 	_ "github.com/millrace/millrace/connectors/file"
 	_ "github.com/millrace/millrace/connectors/generate"

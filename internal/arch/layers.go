@@ -172,7 +172,7 @@ var Importers = map[string][]string{
 	"go.opentelemetry.io/otel/sdk":             {"cli/internal/otlp"},
 	"go.opentelemetry.io/otel/exporters":       {"cli/internal/otlp"},
 	"github.com/prometheus/client_model":       {"log/internal/metrics"},
-	"github.com/santhosh-tekuri/jsonschema/v6": {"console/internal/consoletest", "internal/schemas/jsonschema"},
+	"github.com/santhosh-tekuri/jsonschema/v6": {"connectors/codec/jsonschema", "console/internal/consoletest", "internal/schemas/jsonschema"},
 	// The log itself: other packages use a client.Cluster.
 	module + "/log": {"cli/internal/nodecmd", "cli/internal/pipecmd", "console/internal/consoletest"},
 	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
