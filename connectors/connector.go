@@ -210,8 +210,9 @@ type Resumer interface {
 
 // Marker is a Source that remembers more than fits a position, such as the objects that it has read.
 type Marker interface {
-	// OpenMarked replaces Open. marks holds the split's Read.Marks as of pos, and belongs to the Reader.
-	OpenMarked(ctx context.Context, s Split, pos []byte, marks map[string][]byte) (Reader, error)
+	// ResumeMarks hands over a split's committed Read.Marks before the split is opened at its committed
+	// position, or replayed up to it. The values must not be modified.
+	ResumeMarks(split string, marks map[string][]byte)
 }
 
 // Mark is an entry that is committed with a split's position.

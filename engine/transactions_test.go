@@ -34,23 +34,22 @@ type database struct {
 	reads  []dbRead
 	before func(read int) error // may be nil
 	opened func(read int, marks map[string][]byte)
+	marks  map[string][]byte
 }
 
 func (d *database) Splits(context.Context) ([]connectors.Split, error) {
 	return []connectors.Split{{ID: "wal"}}, nil
 }
 
-func (d *database) Open(context.Context, connectors.Split, []byte) (connectors.Reader, error) {
-	panic("a Marker is opened with its marks")
-}
+func (d *database) ResumeMarks(_ string, marks map[string][]byte) { d.marks = marks }
 
-func (d *database) OpenMarked(_ context.Context, _ connectors.Split, pos []byte, marks map[string][]byte) (connectors.Reader, error) {
+func (d *database) Open(_ context.Context, _ connectors.Split, pos []byte) (connectors.Reader, error) {
 	r := &dbReader{db: d}
 	if pos != nil {
 		r.next = int(binary.BigEndian.Uint64(pos))
 	}
 	if d.opened != nil {
-		d.opened(r.next, marks)
+		d.opened(r.next, d.marks)
 	}
 	return r, nil
 }

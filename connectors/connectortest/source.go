@@ -25,8 +25,24 @@ const readTimeout = 20 * time.Second
 
 // readResult holds the rows of one Read and the position after them.
 type readResult struct {
-	rows []string
-	next []byte
+	rows  []string
+	next  []byte
+	marks []connectors.Mark
+}
+
+// resumeMarks gives a Marker the marks that the results have left.
+func resumeMarks(src connectors.Source, split connectors.Split, results []readResult) {
+	marks := map[string][]byte{}
+	for _, r := range results {
+		for _, m := range r.marks {
+			if marks[m.Key] = m.Value; m.Value == nil {
+				delete(marks, m.Key)
+			}
+		}
+	}
+	if m, ok := src.(connectors.Marker); ok {
+		m.ResumeMarks(split.ID, marks)
+	}
 }
 
 // TestSource checks that
@@ -83,7 +99,11 @@ func (s Source) readAll(t *testing.T, r connectors.Reader) []readResult {
 		if err != nil {
 			t.Fatal(err)
 		}
-		results = append(results, readResult{contents(t, got), slices.Clone(got.Next)})
+		marks := slices.Clone(got.Marks)
+		for i := range marks {
+			marks[i].Value = slices.Clone(marks[i].Value)
+		}
+		results = append(results, readResult{contents(t, got), slices.Clone(got.Next), marks})
 		if got.AtEnd {
 			return results
 		}
@@ -176,6 +196,7 @@ func (s Source) resumes(t *testing.T) {
 			if rng.IntN(2) == 0 {
 				other = s.New(t)
 			}
+			resumeMarks(other, split, results[:i+1])
 			r := s.open(t, other, split, at.next)
 			if rest := flatten(s.readAll(t, r)); !slices.Equal(rest, all[taken:]) {
 				t.Fatalf("split %s from %x: %d rows, want the %d after the first %d", split.ID, at.next, len(rest), len(all)-taken, taken)
@@ -210,6 +231,7 @@ func (s Source) replays(t *testing.T) {
 		r.Close()
 		for _, i := range rng.Perm(len(results))[:min(len(results), 5)] {
 			until, want := results[i].next, flatten(results[:i+1])
+			resumeMarks(src, split, results[:i+1])
 			got := replay(nil, until)
 			if len(got) > 0 && slices.Equal(flatten(got), want) {
 				cut := rng.IntN(len(got))

@@ -43,6 +43,9 @@ func (c *Epoch) MarksOf(source *dsl.Node, split string) Marks {
 	return marks
 }
 
+// MarksOf is Epoch.MarksOf, by the stable name of the source.
+func (l *Recorded) MarksOf(split SplitKey) Marks { return maps.Clone(l.marks[split]) }
+
 // AddMarks records the marks that a split has changed, which it keeps.
 func (o *Outcome) AddMarks(source *dsl.Node, split string, changed Marks) error {
 	if len(changed) == 0 {

@@ -82,7 +82,7 @@ type Split struct {
 
 func (s Split) open(ctx context.Context) (connectors.Reader, error) {
 	if m, ok := s.Source.(connectors.Marker); ok {
-		return m.OpenMarked(ctx, s.Split, s.From, s.Marks)
+		m.ResumeMarks(s.ID, s.Marks)
 	}
 	return s.Source.Open(ctx, s.Split, s.From)
 }

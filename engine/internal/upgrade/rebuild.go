@@ -187,6 +187,9 @@ func (r *replay) addSource(ctx context.Context, p *plan.Plan, rebuilding []*dsl.
 			at.Watermark = max(at.Watermark, reached)
 		}
 		r.ends[key] = at
+		if m, ok := source.(connectors.Marker); ok {
+			m.ResumeMarks(s.ID, r.last.MarksOf(n, s.ID))
+		}
 		if releases {
 			e, err := src.Extent(ctx, s, at.Position)
 			if err != nil {

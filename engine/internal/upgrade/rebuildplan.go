@@ -244,6 +244,7 @@ func (p *planner) reread(ctx context.Context, n *dsl.Node) (Reread, error) {
 		return r, fmt.Errorf("source %s: list splits: %w", n.Name, err)
 	}
 	for _, s := range withRetired(n, src, splits, committed) {
+		p.resumeMarks(src, n, s)
 		e, err := again.Extent(ctx, s, p.stoppedAt(n, s))
 		if errors.Is(err, connectors.ErrNoReplay) {
 			return r, notRebuildable(fmt.Sprintf("source %s %v", n.Name, err))
@@ -261,6 +262,12 @@ func (p *planner) reread(ctx context.Context, n *dsl.Node) (Reread, error) {
 		}
 	}
 	return r, nil
+}
+
+func (p *planner) resumeMarks(src connectors.Source, n *dsl.Node, s connectors.Split) {
+	if m, ok := src.(connectors.Marker); ok {
+		m.ResumeMarks(s.ID, p.Recorded.MarksOf(committed.SplitKey{Source: p.last.StableName(n), Split: s.ID}))
+	}
 }
 
 // stoppedAt returns the position of a split in the last epoch, or nil.
