@@ -1,0 +1,292 @@
+package parquet
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/parquet-go/bitpack"
+	"github.com/parquet-go/parquet-go/encoding/delta"
+	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+var errShortPage = damaged("a page has fewer values than its header says")
+
+// sized returns n elements of undefined content, in the memory of s if that suffices.
+func sized[T any](s []T, n int) []T { return slices.Grow(s[:0], n)[:n] }
+
+// decoder decodes the values of pages. Each method reads a known number of values, whereas the
+// library's decoders allocate for any number that the data states.
+type decoder struct {
+	padded  []byte // the assembly of bitpack reads beyond its input
+	plain   []byte
+	int32s  []int32
+	lengths []int32
+}
+
+// values fills dst, which has the leaf's stored type, with n values.
+func (d *decoder) values(dst *columnar.Buffer, t *leafType, encoding format.Encoding, src []byte, n int) (err error) {
+	dst.Reset(dst.Type)
+	integers, bytes := t.physical == format.Int32 || t.physical == format.Int64, dst.Type.Kind == columnar.Bytes
+	switch {
+	case n == 0:
+	case encoding == format.Plain:
+		err = decodePlain(dst, t, src, n)
+	case encoding == format.RLE && t.physical == format.Boolean:
+		err = d.booleans(dst, src, n)
+	case encoding == format.ByteStreamSplit && t.width > 0:
+		err = d.byteStreams(dst, t, src, n)
+	case encoding == format.DeltaBinaryPacked && integers:
+		err = d.deltas(dst, t, src, n)
+	case encoding == format.DeltaLengthByteArray && bytes:
+		err = d.suffixes(dst, t, src, n, nil)
+	case encoding == format.DeltaByteArray && bytes:
+		if src, err = deltaInt32s(&d.int32s, src, n); err == nil {
+			err = d.suffixes(dst, t, src, n, d.int32s)
+		}
+	default:
+		return fmt.Errorf("the encoding %s of %s is not supported", encoding, t.physical)
+	}
+	dst.SetLen(n)
+	return err
+}
+
+func decodePlain(dst *columnar.Buffer, t *leafType, src []byte, n int) error {
+	if len(src) < n*t.width || len(src) < (n+7)/8 {
+		return errShortPage
+	}
+	switch dst.Type.Kind {
+	case columnar.Int64:
+		dst.I64 = sized(dst.I64, n)
+		plainIntegers(dst.I64, src, t.width)
+	case columnar.Float64:
+		dst.F64 = sized(dst.F64, n)
+		plainFloats(dst.F64, src, t.width)
+	default:
+		dst.Off = sized(dst.Off, n+1)
+		if t.width == 0 {
+			return plainByteArrays(dst, src)
+		}
+		dst.Data = append(dst.Data, src[:n*t.width]...)
+		for i := range dst.Off {
+			dst.Off[i] = int32(i * t.width)
+		}
+	}
+	return nil
+}
+
+func plainIntegers(dst []int64, src []byte, width int) {
+	switch width {
+	case 8:
+		for i := range dst {
+			dst[i] = int64(binary.LittleEndian.Uint64(src[8*i:]))
+		}
+	case 4:
+		for i := range dst {
+			dst[i] = int64(int32(binary.LittleEndian.Uint32(src[4*i:])))
+		}
+	default:
+		for i := range dst {
+			dst[i] = int64(src[i/8] >> (i % 8) & 1)
+		}
+	}
+}
+
+func plainFloats(dst []float64, src []byte, width int) {
+	if width == 4 {
+		for i := range dst {
+			dst[i] = float64(math.Float32frombits(binary.LittleEndian.Uint32(src[4*i:])))
+		}
+		return
+	}
+	for i := range dst {
+		dst[i] = math.Float64frombits(binary.LittleEndian.Uint64(src[8*i:]))
+	}
+}
+
+// plainByteArrays reads as many values as dst has offsets for.
+func plainByteArrays(dst *columnar.Buffer, src []byte) error {
+	const short = 16 // copied at a fixed size, which needs no call
+	data, ends, end := sized(dst.Data, len(src)), dst.Off[1:], 0
+	for i := range ends {
+		if len(src) < 4 || int64(binary.LittleEndian.Uint32(src)) > int64(len(src)-4) {
+			return errShortPage
+		}
+		n := int(binary.LittleEndian.Uint32(src))
+		if src = src[4:]; n <= short && len(src) >= short {
+			*(*[short]byte)(data[end:]) = *(*[short]byte)(src)
+		} else {
+			copy(data[end:], src[:n])
+		}
+		src, end = src[n:], end+n
+		ends[i] = int32(end)
+	}
+	dst.Data = data[:end]
+	return nil
+}
+
+func (d *decoder) byteStreams(dst *columnar.Buffer, t *leafType, src []byte, n int) error {
+	if len(src) != n*t.width {
+		return errShortPage
+	}
+	d.plain = sized(d.plain, len(src))
+	for k := range t.width {
+		for i, b := range src[k*n : (k+1)*n] {
+			d.plain[i*t.width+k] = b
+		}
+	}
+	return decodePlain(dst, t, d.plain, n)
+}
+
+func (d *decoder) booleans(dst *columnar.Buffer, src []byte, n int) error {
+	runs, _, err := cutSized(src)
+	if d.int32s = sized(d.int32s, n); err != nil {
+		return err
+	}
+	err = d.runs(d.int32s, runs, 1)
+	dst.I64 = widen(dst.I64, d.int32s)
+	return err
+}
+
+// cutSized splits src after the part whose length it begins with.
+func cutSized(src []byte) (part, rest []byte, err error) {
+	if len(src) < 4 || int64(binary.LittleEndian.Uint32(src)) > int64(len(src)-4) {
+		return nil, nil, errShortPage
+	}
+	end := 4 + int(binary.LittleEndian.Uint32(src))
+	return src[4:end], src[end:], nil
+}
+
+func widen(dst []int64, src []int32) []int64 {
+	dst = sized(dst, len(src))
+	for i, v := range src {
+		dst[i] = int64(v)
+	}
+	return dst
+}
+
+// runs fills dst from runs of repeated or packed numbers of a width in bits.
+func (d *decoder) runs(dst []int32, src []byte, width int) error {
+	if width > 32 {
+		return damaged("a page has numbers of %d bits", width)
+	}
+	d.padded = append(append(d.padded[:0], src...), make([]byte, 2*bitpack.PaddingInt32)...)
+	for src = d.padded[:len(src)]; len(dst) > 0; {
+		head, size := binary.Uvarint(src)
+		if size <= 0 || head > math.MaxUint32 {
+			return errShortPage
+		}
+		src = src[size:]
+		count, packed := int(head>>1), head&1 == 1
+		n, used, needed := min(count, len(dst)), (width+7)/8, (width+7)/8
+		if packed { // in groups of 8; writers may cut the last one short
+			n = min(8*count, len(dst))
+			used, needed = min(count*width, len(src)), (n*width+7)/8
+		}
+		if needed > len(src) {
+			return errShortPage
+		}
+		if packed && width > 0 {
+			bitpack.Unpack(dst[:n], src[:cap(src)], uint(width))
+		} else {
+			fill(dst[:n], int32(binary.LittleEndian.Uint32(src[:4])&(1<<(8*used)-1)))
+		}
+		dst, src = dst[n:], src[used:]
+	}
+	return nil
+}
+
+func fill(dst []int32, v int32) {
+	for i := range dst {
+		dst[i] = v
+	}
+}
+
+// isOneRun reports whether runs begin with n times the number v, which is below 256.
+func isOneRun(runs []byte, n int, v uint8) bool {
+	head, size := binary.Uvarint(runs)
+	return size > 0 && size < len(runs) && head&1 == 0 && head>>1 >= uint64(n) && runs[size] == v
+}
+
+func (d *decoder) deltas(dst *columnar.Buffer, t *leafType, src []byte, n int) error {
+	if t.physical == format.Int32 {
+		_, err := deltaInt32s(&d.int32s, src, n)
+		dst.I64 = widen(dst.I64, d.int32s)
+		return err
+	}
+	size, err := deltaSize(src, n, 64)
+	if err != nil {
+		return err
+	}
+	if dst.I64, err = new(delta.BinaryPackedEncoding).DecodeInt64(dst.I64, src[:size]); err != nil {
+		return damaged("%v", err)
+	}
+	return nil
+}
+
+// deltaInt32s reads n numbers in DELTA_BINARY_PACKED, and returns what follows them.
+func deltaInt32s(dst *[]int32, src []byte, n int) (rest []byte, err error) {
+	size, err := deltaSize(src, n, 32)
+	if err != nil {
+		return nil, err
+	}
+	if *dst, err = new(delta.BinaryPackedEncoding).DecodeInt32(*dst, src[:size]); err != nil {
+		return nil, damaged("%v", err)
+	}
+	return src[size:], nil
+}
+
+// deltaSize checks that src begins with n numbers in DELTA_BINARY_PACKED, and returns their length.
+func deltaSize(src []byte, n int, maxWidth byte) (int, error) {
+	w := thriftWalker{rest: src} // it has the same varints
+	block, parts, total, _ := w.uvarint(), w.uvarint(), w.uvarint(), w.uvarint()
+	if total != uint64(n) || parts == 0 || block > 1<<16 || block < parts || block%parts != 0 {
+		return 0, errShortPage
+	}
+	for left := n - 1; left > 0 && w.err == nil; {
+		w.uvarint()
+		widths := w.rest
+		w.skip(parts)
+		for i := 0; i < int(parts) && left > 0 && w.err == nil; i++ {
+			if widths[i] > maxWidth {
+				return 0, damaged("a page has differences of %d bits", widths[i])
+			}
+			w.skip(block / parts * uint64(widths[i]) / 8)
+			left -= int(block / parts)
+		}
+	}
+	if w.err != nil {
+		return 0, errShortPage
+	}
+	return len(src) - len(w.rest), nil
+}
+
+// suffixes reads values that follow all their lengths. With prefixes, each begins with that many bytes
+// of the one before.
+func (d *decoder) suffixes(dst *columnar.Buffer, t *leafType, src []byte, n int, prefixes []int32) error {
+	src, err := deltaInt32s(&d.lengths, src, n)
+	if err != nil {
+		return err
+	}
+	var last []byte
+	for i, length := range d.lengths {
+		var shared int32
+		if prefixes != nil {
+			shared = prefixes[i]
+		}
+		size := int(shared) + int(length)
+		if shared < 0 || int(shared) > len(last) || length < 0 || int(length) > len(src) || t.width > 0 && size != t.width {
+			return errShortPage
+		}
+		if len(dst.Data)+size > maxPageBytes {
+			return errLargePage
+		}
+		dst.Data = append(append(dst.Data, last[:shared]...), src[:length]...)
+		dst.Off = append(dst.Off, int32(len(dst.Data)))
+		last, src = dst.Data[len(dst.Data)-size:], src[length:]
+	}
+	return nil
+}

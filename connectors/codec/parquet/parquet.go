@@ -1,0 +1,48 @@
+// Package parquet implements the format `parquet`, a codec.Container.
+//
+// It takes the metadata's structures and some encodings from parquet-go, and handles pages itself: values
+// move between pages and columns in bulk, and no size that a file states is trusted.
+package parquet
+
+import (
+	_ "embed"
+
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+func init() { codec.Register(Format) }
+
+//go:embed parquet.md
+var doc string
+
+var (
+	zoneField = spec.Field{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin",
+		Doc: "the time zone of dates and times without one; defaults to the pipeline's"}
+	compressionField = spec.Field{Name: "compression", Type: spec.Enum, Values: []string{"snappy", "zstd", "gzip", "none"}, Default: "snappy",
+		Doc: "how a sink compresses pages"}
+)
+
+// Format declares the format.
+var Format = &codec.Format{
+	Name:      "parquet",
+	Summary:   "Apache Parquet files.",
+	Doc:       doc,
+	Fields:    []spec.Field{zoneField, compressionField},
+	Kinds:     codec.Container,
+	Fallback:  true,
+	Magic:     magic,
+	Extension: ".parquet",
+	Schema: func(declared *columnar.Schema, cfg spec.Config) (*columnar.Schema, error) {
+		if declared == nil || len(declared.Columns) == 0 {
+			e := spec.Errorf(cfg.Pos, "schema-missing", "format parquet needs a schema")
+			e.Hint = "add schema: {column: type, …}; `millrace create FILE` writes it"
+			return nil, e
+		}
+		return declared, nil
+	},
+	OpenFile:      newReader,
+	DescribeFile:  describeFile,
+	NewFileWriter: newWriter,
+}
