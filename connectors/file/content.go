@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/text/encoding"
 
+	"github.com/millrace/millrace/connectors/internal/textform"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
@@ -28,7 +29,7 @@ type input struct {
 	file      *os.File    // nil if it cannot be read twice
 	info      os.FileInfo // of the file, when it was opened
 	birthTime int64       // creation time in microseconds; 0 if unknown
-	form      form
+	form      textform.Form
 	head      []byte // the first bytes of the content, up to headBytes
 	formKnown bool   // form has been detected
 
@@ -75,8 +76,8 @@ func (in *input) ReadAt(p []byte, off int64) (int, error) {
 func (in *input) decompress() {
 	var head [16]byte
 	n, _ := in.file.ReadAt(head[:], 0)
-	if p := compressionOf(head[:n]); p != nil {
-		in.content = &decompressor{file: in.file, compression: p}
+	if p := textform.CompressionOf(head[:n]); p != nil {
+		in.content = &decompressor{file: in.file, Compression: p}
 	}
 }
 
@@ -88,20 +89,20 @@ func (in *input) detectForm(follow bool, declared encoding.Encoding) (bool, erro
 	if _, plain := in.content.(*os.File); plain {
 		in.decompress() // an empty file may have been filled meanwhile
 	}
-	head := make([]byte, lineSearch)
+	head := make([]byte, textform.LineSearch)
 	n, err := in.begin(head)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return false, err
 	}
 	head = head[:n]
 	whole := errors.Is(err, io.EOF) && !follow
-	if !whole && undecided(head) {
+	if !whole && textform.Undecided(head) {
 		return false, nil
 	}
-	if err := checkText(head); err != nil {
+	if err := textform.CheckText(head); err != nil {
 		return false, err
 	}
-	in.form, in.formKnown = formOf(head, whole, declared)
+	in.form, in.formKnown = textform.Of(head, whole, declared)
 	in.head = append([]byte(nil), head[:min(n, headBytes)]...)
 	return in.formKnown, nil
 }
@@ -130,7 +131,7 @@ func (in *input) learn(p []byte, off int64) {
 // decompressor decompresses a file sequentially. Seeking backwards restarts it.
 type decompressor struct {
 	file *os.File
-	*compression
+	*textform.Compression
 	from    io.ReadCloser // nil before the first read
 	at      int64         // decompressed bytes so far
 	size    int64         // file size at the start of this pass
@@ -175,7 +176,7 @@ func (p *decompressor) begin() error {
 		return err
 	}
 	p.size, p.at, p.err, p.took = info.Size(), 0, nil, 0
-	from, err := p.decompress(io.NewSectionReader(p.file, 0, 1<<62))
+	from, err := p.Decompress(io.NewSectionReader(p.file, 0, 1<<62))
 	if err != nil {
 		p.end(err)
 		from = io.NopCloser(bytes.NewReader(nil))
@@ -206,9 +207,9 @@ func (p *decompressor) damage() error {
 		return nil
 	}
 	if errors.Is(p.err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: the %s data ends early; replace the file and run again", errTruncated, p.name)
+		return fmt.Errorf("%w: the %s data ends early; replace the file and run again", errTruncated, p.Name)
 	}
-	return fmt.Errorf("the %s file is damaged after byte %d of its text: %w", p.name, p.at, p.err)
+	return fmt.Errorf("the %s file is damaged after byte %d of its text: %w", p.Name, p.at, p.err)
 }
 
 func (p *decompressor) close() {

@@ -1,6 +1,6 @@
 // Package file implements the `file` source and sink, which read and write rows in text files.
 //
-// A source position is the offset of the next row plus the file's identity. The sink is staged: it
+// Containers, such as Parquet files, are read by package lake. Otherwise a source position is the offset of the next row plus the file's identity. The sink is staged: it
 // writes an epoch's rows to a side file, and copies them to the output once the epoch has committed.
 package file
 
@@ -12,6 +12,8 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/internal/lake"
+	"github.com/millrace/millrace/connectors/internal/textform"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -32,19 +34,20 @@ var sourceDoc string
 // SourceSpec declares the source.
 var SourceSpec = &connectors.SourceSpec{
 	Name:    "file",
-	Summary: "Reads the lines of files.",
+	Summary: "Reads files of text, Parquet or Avro.",
 	Doc:     sourceDoc,
 	Fields: []spec.Field{
 		{Name: "path", Type: spec.String, Primary: true, Required: true, Doc: "the file, or a pattern with * ? [ ]"},
 		{Name: "follow", Type: spec.Boolean, Doc: "keep reading as the file grows"},
-		{Name: "max_line", Type: spec.Size, Default: "1MiB", Min: "1", Max: "64MiB", Doc: "a longer row is an error row"},
-		{Name: "encoding", Type: spec.String, Doc: "the encoding of text that is neither UTF-8 nor UTF-16 with a mark, by its WHATWG name, such as windows-1252"},
+		textform.MaxLineField,
+		textform.EncodingField,
 	},
-	Formats: readFormats,
-	Default: "lines",
-	Record:  recordParts,
-	Example: "log: {file: /var/log/auth.log, format: lines}",
-	Plan:    planSource,
+	Formats:     readFormats,
+	FormatKinds: codec.Container,
+	Default:     "lines",
+	Record:      recordParts,
+	Example:     "log: {file: /var/log/auth.log, format: lines}",
+	Plan:        planSource,
 }
 
 //go:embed sink.md
@@ -72,6 +75,9 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if f.Reads(codec.Container) {
+		return planContainers(in)
+	}
 	schema, err := f.Schema(in.Schema, in.Format.Config)
 	if err != nil {
 		return nil, err
@@ -81,7 +87,7 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 		return nil, err
 	}
 	_, changes := d.(codec.ChangeDecoder)
-	encoding, err := declaredEncoding(in.Config)
+	encoding, err := textform.DeclaredEncoding(in.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -101,6 +107,16 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 			return newSource(o, env)
 		},
 	}, nil
+}
+
+// planContainers reads files that are written once, as the objects of a store are.
+func planContainers(in connectors.SourceInput) (*connectors.SourcePlan, error) {
+	return lake.PlanSource(in, lake.SourceOptions{Readers: 1, Every: discoverInterval, Settle: quietPeriod,
+		Open: func(env connectors.Env) (lake.Store, *lake.Pattern, error) {
+			files := lake.Local{Dir: env.Dir}
+			pattern, err := files.Pattern(in.Config.Get("path").Text)
+			return files, pattern, err
+		}})
 }
 
 func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {

@@ -9,6 +9,8 @@ import (
 	"sort"
 	"strings"
 	"sync"
+
+	"github.com/millrace/millrace/connectors/internal/textform"
 )
 
 // folder is a lazily loaded listing of the directory of a file being read.
@@ -64,7 +66,7 @@ func (f *folder) rotations(path string, is func(base, name string) (string, bool
 // rotationOf reports whether name is a rotated name of base and returns the added part: 2 for
 // app.log.2.gz, 20260304 for app-20260304.log, or "" if base was only compressed.
 func rotationOf(base, name string) (added string, ok bool) {
-	plain := trimCompressedExt(name)
+	plain := textform.TrimCompressedExt(name)
 	if plain == base {
 		return "", name != base
 	}
@@ -163,7 +165,7 @@ func (f *folder) moved(path string, id identity, alike bool) (string, bool) {
 // nothing. If alike is set, an uncompressed copy must be strictly later.
 func (id identity) canBe(s sibling, alike bool) bool {
 	written := s.info.ModTime().UnixMicro()
-	return !id.short() || written > id.mtime || written == id.mtime && (!alike || trimCompressedExt(s.path) != s.path)
+	return !id.short() || written > id.mtime || written == id.mtime && (!alike || textform.TrimCompressedExt(s.path) != s.path)
 }
 
 // untouched reports whether the file at path is unchanged since it was last read.

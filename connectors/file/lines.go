@@ -3,8 +3,6 @@ package file
 import (
 	"bytes"
 	"errors"
-	"fmt"
-	"unicode/utf8"
 )
 
 // tryLines decodes lines for as long as each is a row, and reports whether the batch is full.
@@ -137,7 +135,7 @@ func (r *reader) readHead() error {
 }
 
 func (r *reader) readHeadAndSeek(to position) error {
-	if err := r.seek(position{offset: int64(r.in.form.mark), past: to.past}); err != nil {
+	if err := r.seek(position{offset: int64(r.in.form.Mark), past: to.past}); err != nil {
 		return err
 	}
 	for {
@@ -176,7 +174,7 @@ func (r *reader) readHeadAndSeek(to position) error {
 
 // lineStart moves a legacy position at the end of an unterminated line to the start of that line.
 func (r *reader) lineStart(at position) position {
-	if !at.old || r.in.form.decoder != nil {
+	if !at.old || r.in.form.Decoder != nil {
 		return at
 	}
 	before := make([]byte, min(at.offset, int64(r.source.maxLine)))
@@ -201,12 +199,4 @@ func (r *reader) reportBroken() {
 	}
 	r.over, r.final = true, r.here().bytes()
 	r.fail(r.buf[r.took:], r.at.line+1, r.broken)
-}
-
-// hint adds advice to err if text is not UTF-8.
-func (r *reader) hint(text []byte, err error) error {
-	if utf8.Valid(text) {
-		return err
-	}
-	return fmt.Errorf("%w; if the file is in another encoding, name it at the source, such as encoding: windows-1252", err)
 }

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"sync"
+
+	"github.com/millrace/millrace/connectors/internal/textform"
 )
 
 // pipe is an input that can be read only once: a named pipe, a terminal or standard input. An
@@ -54,7 +56,7 @@ func (p *pipe) run() error {
 	buffered := bufio.NewReaderSize(f, chunkBytes)
 	from := io.Reader(buffered)
 	if compression := peekCompression(buffered); compression != nil {
-		plain, err := compression.decompress(buffered)
+		plain, err := compression.Decompress(buffered)
 		if err != nil {
 			return err
 		}
@@ -73,10 +75,10 @@ func (p *pipe) run() error {
 }
 
 // peekCompression detects the compression, waiting for as few bytes as possible.
-func peekCompression(r *bufio.Reader) *compression {
+func peekCompression(r *bufio.Reader) *textform.Compression {
 	for n := 1; ; n++ {
 		head, err := r.Peek(n)
-		if p := compressionOf(head); p != nil || err != nil || !undecided(head) {
+		if p := textform.CompressionOf(head); p != nil || err != nil || !textform.Undecided(head) {
 			return p
 		}
 	}
@@ -86,7 +88,7 @@ func peekCompression(r *bufio.Reader) *compression {
 func (p *pipe) add(chunk []byte) bool {
 	p.mu.Lock()
 	p.buf = append(p.buf, chunk...)
-	p.first = append(p.first, chunk[:min(len(chunk), lineSearch-len(p.first))]...)
+	p.first = append(p.first, chunk[:min(len(chunk), textform.LineSearch-len(p.first))]...)
 	full := len(p.buf) > pipeBytes
 	p.mu.Unlock()
 	for full {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/internal/textform"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -226,7 +227,7 @@ func (r *reader) row(text []byte, line int64) {
 	r.rowBytes += len(text)
 	r.singleLine = false
 	if len(text) > r.source.maxLine {
-		r.fail(text, line, r.hint(text, fmt.Errorf("the row has more than %d bytes (max_line)", r.source.maxLine)))
+		r.fail(text, line, textform.Hint(text, fmt.Errorf("the row has more than %d bytes (max_line)", r.source.maxLine)))
 		return
 	}
 	unpacker, ok := r.decoder.(codec.Unpacker)
@@ -236,7 +237,7 @@ func (r *reader) row(text []byte, line int64) {
 	}
 	rows, err := unpacker.Unpack(text)
 	if err != nil {
-		r.fail(text, line, r.hint(text, err))
+		r.fail(text, line, textform.Hint(text, err))
 		return
 	}
 	for row := range rows {
@@ -247,7 +248,7 @@ func (r *reader) row(text []byte, line int64) {
 // decode adds a row to the batch, or else to the errors, and reports which.
 func (r *reader) decode(text []byte, line int64) (ok bool) {
 	if err := r.decoder.Decode(text); err != nil {
-		r.fail(text, line, r.hint(text, err))
+		r.fail(text, line, textform.Hint(text, err))
 		return false
 	}
 	first := len(r.pos.Offset)

@@ -6,19 +6,20 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
 // The metadata that a pipeline can read for each row.
 const (
-	pathPart = "path"
-	linePart = "line"
+	pathPart = lake.PathPart
+	linePart = lake.LinePart
 )
 
 var recordParts = []connectors.Part{
 	{Name: pathPart, Type: columnar.Type{Kind: columnar.String},
 		Doc: "the file's path, relative if the source's is; for a rotated file, its original path. `split(path, \"/\")[-1]` is its name"},
-	{Name: linePart, Type: columnar.Type{Kind: columnar.Int64}, Doc: "the number of the line in which the row begins, from 1"},
+	{Name: linePart, Type: columnar.Type{Kind: columnar.Int64}, Doc: "the number of the line in which the row begins, or of the row in a Parquet or Avro file, from 1"},
 }
 
 // parts builds the metadata columns listed in Env.Record.

@@ -167,7 +167,7 @@ func (r *replayReader) enter(end position) error {
 // endAt limits the content to the rows that had been read at end.
 func (in *input) endAt(end position) error {
 	rest := end.skip + end.cut // decoded bytes after the offset
-	if d := in.form.decoder; d != nil && rest > 0 {
+	if d := in.form.Decoder; d != nil && rest > 0 {
 		raw := make([]byte, utf8.UTFMax*(rest+1))
 		n, err := in.ReadAt(raw, end.offset)
 		if err != nil && !errors.Is(err, io.EOF) {

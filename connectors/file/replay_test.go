@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/text/encoding/unicode"
+
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
 	"github.com/millrace/millrace/internal/testseed"
@@ -99,7 +101,7 @@ func TestReplayWithinText(t *testing.T) {
 	for i := range testseed.Size(5000, 9000) {
 		rows = append(rows, fmt.Sprintf(`{"n":%d,"s":"ä😀"}`, i))
 	}
-	wide, err := utf16LE.NewEncoder().String("\ufeff" + strings.Join(rows, "\r\n"))
+	wide, err := unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewEncoder().String("\ufeff" + strings.Join(rows, "\r\n"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -67,7 +68,7 @@ const flushBytes = 256 << 10
 // newSink changes no file. It rejects an output with other columns, so that a pipeline does not
 // replace the running version only to stop.
 func newSink(stated string, env connectors.Env, newEncoder func() (codec.Encoder, error)) (connectors.ConcurrentSink, error) {
-	path, err := absolute(env.Dir, stated)
+	path, err := lake.Absolute(env.Dir, stated)
 	if err != nil {
 		return nil, err
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -68,7 +69,7 @@ type claim struct {
 }
 
 func newSource(o sourceOptions, env connectors.Env) (*source, error) {
-	target, err := absolute(env.Dir, o.path)
+	target, err := lake.Absolute(env.Dir, o.path)
 	if err != nil {
 		return nil, err
 	}
@@ -369,22 +370,4 @@ func (s *source) Close() error {
 	}
 	clear(s.pipes)
 	return errors.Join(errs...)
-}
-
-// absolute resolves path against dir and expands a leading ~ to the home directory.
-func absolute(dir, path string) (string, error) {
-	if rest, ok := strings.CutPrefix(path, "~"); ok {
-		if _, err := os.Lstat(filepath.Join(dir, "~")); err == nil || rest != "" && !os.IsPathSeparator(rest[0]) {
-			return filepath.Join(dir, path), nil // a directory is really named ~, or the name only begins with it
-		}
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return "", fmt.Errorf("path %s: ~ is the user's home directory, which is not known (%w): write it out", path, err)
-		}
-		return filepath.Join(home, rest), nil
-	}
-	if dir == "" || filepath.IsAbs(path) {
-		return path, nil
-	}
-	return filepath.Join(dir, path), nil
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -161,7 +162,7 @@ func TestForeignFiles(t *testing.T) {
 		{"PAR1\x15\x04", "is a Parquet file"},
 		{"\xfd7zXZ\x00\x00", "is compressed with xz, not text: unpack it: xz -dk FILE"},
 		{"\xff\xfe\x00\x00a\x00\x00\x00", "is text in UTF-32"},
-		{zipped(strings.Repeat("\x00", tarOffset) + "ustar\x0000"), "is a tar archive"},
+		{zipped(strings.Repeat("\x00", 257) + "ustar\x0000"), "is a tar archive"},
 	} {
 		put(t, dir, "f", test.content)
 		s := newTestSource(t, dir, "f", "lines", nil, false, 100)
@@ -189,14 +190,14 @@ func TestHome(t *testing.T) {
 	t.Setenv("HOME", "/home/anna")
 	dir := t.TempDir()
 	for path, want := range map[string]string{"~/x.csv": "/home/anna/x.csv", "~": "/home/anna", "~x": dir + "/~x", "a/~/b": dir + "/a/~/b", "/x": "/x"} {
-		if got, err := absolute(dir, path); err != nil || got != want {
+		if got, err := lake.Absolute(dir, path); err != nil || got != want {
 			t.Errorf("%s is %s, %v; want %s", path, got, err, want)
 		}
 	}
 	if err := os.Mkdir(dir+"/~", 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := absolute(dir, "~/x"); err != nil || got != dir+"/~/x" {
+	if got, err := lake.Absolute(dir, "~/x"); err != nil || got != dir+"/~/x" {
 		t.Errorf("with a directory ~: %s, %v", got, err)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/zeebo/xxh3"
+
+	"github.com/millrace/millrace/connectors/internal/textform"
 )
 
 // textReader reads a file's content as UTF-8 and tracks a position from which reading can resume.
@@ -58,7 +60,7 @@ func (t *textReader) seek(at position) error {
 	t.ahead, t.recent, t.end, t.broken = at.offset, near, false, nil
 	t.undecoded, t.pieces = t.undecoded[:0], nil
 	t.buf, t.took, t.at = t.buf[:0], 0, at
-	if t.in.form.decoder == nil {
+	if t.in.form.Decoder == nil {
 		return nil
 	}
 	for t.at.skip = 0; int64(len(t.buf)) < at.skip; {
@@ -80,7 +82,7 @@ func (t *textReader) take(n int) { t.takeLines(n, countLines(t.buf[t.took:t.took
 func (t *textReader) takeLines(n int, lines int64) {
 	t.at.line += lines
 	t.took += n
-	if t.in.form.decoder == nil {
+	if t.in.form.Decoder == nil {
 		t.at.offset += int64(n)
 		return
 	}
@@ -97,7 +99,7 @@ func (t *textReader) fill() (bool, error) {
 	t.buf = append(t.buf[:0], t.buf[t.took:]...)
 	t.took = 0
 	n := len(t.buf)
-	if t.in.form.decoder != nil {
+	if t.in.form.Decoder != nil {
 		return t.decode(max(chunkBytes>>t.shrink, n))
 	}
 	size := n + max(chunkBytes>>t.shrink, n)
@@ -118,24 +120,16 @@ func (t *textReader) decode(size int) (bool, error) {
 	raw = raw[:rest+got]
 	n := len(t.buf)
 	t.buf = append(t.buf, make([]byte, utf8.UTFMax*(len(raw)+1))...)
-	text, content, _ := t.in.form.decoder.Transform(t.buf[n:], raw, got == 0) // invalid bytes become U+FFFD
+	text, content, _ := t.in.form.Decoder.Transform(t.buf[n:], raw, got == 0) // invalid bytes become U+FFFD
 	t.buf = t.buf[:n+text]
-	if t.in.form.onlyCR {
-		replaceCR(t.buf[n:])
+	if t.in.form.OnlyCR {
+		textform.ReplaceCR(t.buf[n:])
 	}
 	if text > 0 {
 		t.pieces = append(t.pieces, piece{int64(content), int64(text)})
 	}
 	t.undecoded = append(t.undecoded[:0], raw[content:]...)
 	return text > 0 || got > 0, nil
-}
-
-func replaceCR(text []byte) {
-	for i, c := range text {
-		if c == '\r' {
-			text[i] = '\n'
-		}
-	}
 }
 
 // read reads the next content. It returns errReplaced if the bytes read earlier have changed.

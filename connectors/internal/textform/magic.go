@@ -1,4 +1,4 @@
-package file
+package textform
 
 import (
 	"bytes"
@@ -11,14 +11,14 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// compression is a compression format, detected by its magic number.
-type compression struct {
-	name       string
+// Compression is a compression format, detected by its magic number.
+type Compression struct {
+	Name       string
 	magic      string
-	decompress func(io.Reader) (io.ReadCloser, error)
+	Decompress func(io.Reader) (io.ReadCloser, error)
 }
 
-var compressions = []compression{
+var compressions = []Compression{
 	{"gzip", "\x1f\x8b\x08", func(r io.Reader) (io.ReadCloser, error) { return gzip.NewReader(r) }},
 	{"zstd", "\x28\xb5\x2f\xfd", func(r io.Reader) (io.ReadCloser, error) {
 		d, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
@@ -36,10 +36,10 @@ const maxWindow = 128 << 20
 // bzipBlock starts the first block of a non-empty bzip2 file. Checking it lets text start with BZh.
 const bzipBlock = "1AY&SY"
 
-// compressionOf returns the compression of a file that starts with head, or nil.
-func compressionOf(head []byte) *compression {
+// CompressionOf returns the compression of a file that starts with head, or nil.
+func CompressionOf(head []byte) *Compression {
 	for i, p := range compressions {
-		if bytes.HasPrefix(head, []byte(p.magic)) && (p.name != "bzip2" || len(head) >= 10 && string(head[4:10]) == bzipBlock) {
+		if bytes.HasPrefix(head, []byte(p.magic)) && (p.Name != "bzip2" || len(head) >= 10 && string(head[4:10]) == bzipBlock) {
 			return &compressions[i]
 		}
 	}
@@ -49,7 +49,8 @@ func compressionOf(head []byte) *compression {
 // compressedExts lists the extensions of compressed files.
 var compressedExts = []string{".gz", ".zst", ".bz2"}
 
-func trimCompressedExt(name string) string {
+// TrimCompressedExt removes such an extension from a name.
+func TrimCompressedExt(name string) string {
 	for _, end := range compressedExts {
 		if rest, ok := strings.CutSuffix(name, end); ok {
 			return rest
@@ -58,12 +59,12 @@ func trimCompressedExt(name string) string {
 	return name
 }
 
-// binaryFormats lists unsupported data and archive formats, with advice on converting them.
+// binaryFormats lists data and archive formats that are not text, with advice on reading them.
 var binaryFormats = []struct{ magic, name, advice string }{
 	{"PK\x03\x04", "a zip archive, or a workbook such as .xlsx", "unpack the archive (unzip -p FILE > rows.csv), or save the workbook as CSV"},
 	{"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "a workbook or document of older Office programs", "save it as CSV"},
-	{"PAR1", "a Parquet file", "export it as CSV or JSON lines, with DuckDB for instance: COPY 'FILE' TO 'rows.csv'"},
-	{"Obj\x01", "an Avro file", "export it as JSON lines: avro-tools tojson FILE > rows.jsonl"},
+	{"PAR1", "a Parquet file", "read it with format: parquet"},
+	{"Obj\x01", "an Avro file", "read it with format: avro"},
 	{"ARROW1", "an Arrow file", "export it as CSV or JSON lines"},
 	{"SQLite format 3\x00", "a SQLite database", "export a table: sqlite3 -csv -header FILE 'select * from t' > rows.csv"},
 	{"\xfd7zXZ\x00", "compressed with xz", "unpack it: xz -dk FILE"},
@@ -82,8 +83,8 @@ const (
 	tarOffset = 257
 )
 
-// checkText returns an error if head starts a known unsupported format.
-func checkText(head []byte) error {
+// CheckText returns an error if head starts a known format that is not text.
+func CheckText(head []byte) error {
 	for _, k := range binaryFormats {
 		if bytes.HasPrefix(head, []byte(k.magic)) {
 			return fmt.Errorf("is %s, not text: %s", k.name, k.advice)
@@ -95,8 +96,8 @@ func checkText(head []byte) error {
 	return nil
 }
 
-// undecided reports whether head is an incomplete prefix of a magic number or byte order mark.
-func undecided(head []byte) bool {
+// Undecided reports whether head is an incomplete prefix of a magic number or byte order mark.
+func Undecided(head []byte) bool {
 	if len(head) == 0 {
 		return true
 	}

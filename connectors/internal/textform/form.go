@@ -1,4 +1,5 @@
-package file
+// Package textform detects how a file holds its text: compression, encoding and line endings.
+package textform
 
 import (
 	"bytes"
@@ -14,12 +15,19 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// form describes a file's encoding and line endings. The zero value is UTF-8 with LF or CR LF.
-type form struct {
-	mark    int                   // length of the byte order mark
-	decoder transform.Transformer // converts to UTF-8; nil if not needed
-	onlyCR  bool                  // lines end with CR alone
+// Form describes a file's encoding and line endings. The zero value is UTF-8 with LF or CR LF.
+type Form struct {
+	Mark    int                   // length of the byte order mark
+	Decoder transform.Transformer // converts to UTF-8; nil if not needed
+	OnlyCR  bool                  // lines end with CR alone
 }
+
+// The options of a source that reads text.
+var (
+	MaxLineField  = spec.Field{Name: "max_line", Type: spec.Size, Default: "1MiB", Min: "1", Max: "64MiB", Doc: "a longer row is an error row"}
+	EncodingField = spec.Field{Name: "encoding", Type: spec.String,
+		Doc: "the encoding of text that is neither UTF-8 nor UTF-16 with a mark, by its WHATWG name, such as windows-1252"}
+)
 
 var (
 	utf16LE = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
@@ -35,43 +43,52 @@ var marks = []struct {
 	{"\xfe\xff", utf16BE},
 }
 
-// lineSearch is how many bytes are searched for an LF before CR line endings are assumed.
-const lineSearch = 64 << 10
+// LineSearch is how many bytes are searched for an LF before CR line endings are assumed.
+const LineSearch = 64 << 10
 
-// formOf detects the form of text that starts with head. whole means that head is all of it.
+// Of detects the form of text that starts with head. whole means that head is all of it.
 // declared, if not nil, applies if there is no byte order mark. ok is false if head is too short.
-func formOf(head []byte, whole bool, declared encoding.Encoding) (f form, ok bool) {
+func Of(head []byte, whole bool, declared encoding.Encoding) (f Form, ok bool) {
 	used := declared
 	for _, m := range marks {
 		if bytes.HasPrefix(head, []byte(m.bytes)) {
-			f.mark, used = len(m.bytes), m.encoding
+			f.Mark, used = len(m.bytes), m.encoding
 			break
 		}
 		if !whole && strings.HasPrefix(m.bytes, string(head)) {
-			return form{}, false
+			return Form{}, false
 		}
 	}
-	text := head[f.mark:]
-	if used == nil && f.mark == 0 {
+	text := head[f.Mark:]
+	if used == nil && f.Mark == 0 {
 		if bytes.IndexByte(text, 0) >= 0 && len(text) < 4 && !whole {
-			return form{}, false
+			return Form{}, false
 		}
 		used = unmarkedUTF16(text)
 	}
 	if used != nil {
-		f.decoder = used.NewDecoder()
-		text = decodeHead(f.decoder, text)
+		f.Decoder = used.NewDecoder()
+		text = decodeHead(f.Decoder, text)
 	}
 	if bytes.IndexByte(text, '\n') < 0 && bytes.IndexByte(text, '\r') >= 0 {
-		if !whole && len(head) < lineSearch {
-			return form{}, false
+		if !whole && len(head) < LineSearch {
+			return Form{}, false
 		}
-		f.onlyCR = true
-		if f.decoder == nil {
-			f.decoder = transform.Nop // only the decoding path replaces CR
+		f.OnlyCR = true
+		if f.Decoder == nil {
+			f.Decoder = transform.Nop // only the decoding path replaces CR
 		}
 	}
 	return f, true
+}
+
+// ReplaceCR turns the line ends of a Form with OnlyCR into LF.
+func ReplaceCR(text []byte) {
+	for i, c := range text {
+		if c == '\r' {
+			text[i] = '\n'
+		}
+	}
 }
 
 func decodeHead(d transform.Transformer, text []byte) []byte {
@@ -85,7 +102,7 @@ func decodeHead(d transform.Transformer, text []byte) []byte {
 // unmarkedUTF16 detects UTF-16 without a byte order mark, or returns nil. It recognizes only mostly
 // Latin text, in which every other byte is zero. UTF-8 text has no zero bytes.
 func unmarkedUTF16(text []byte) encoding.Encoding {
-	text = text[:min(len(text), headBytes)&^1]
+	text = text[:min(len(text), 1024)&^1]
 	var zeros [2]int
 	for i, c := range text {
 		if c == 0 {
@@ -103,8 +120,8 @@ func unmarkedUTF16(text []byte) encoding.Encoding {
 	return nil
 }
 
-// declaredEncoding resolves the `encoding` option. nil means UTF-8 or a detected encoding.
-func declaredEncoding(cfg spec.Config) (encoding.Encoding, error) {
+// DeclaredEncoding resolves the `encoding` option. nil means UTF-8 or a detected encoding.
+func DeclaredEncoding(cfg spec.Config) (encoding.Encoding, error) {
 	v := cfg.Get("encoding")
 	if v.Text == "" {
 		return nil, nil
@@ -126,4 +143,12 @@ func declaredEncoding(cfg spec.Config) (encoding.Encoding, error) {
 		return nil, spec.Errorf(v.Pos, "range", "encoding %s is not supported: convert the file (%s)", v.Text, fmt.Sprintf("iconv -f %s -t UTF-8", v.Text))
 	}
 	return e, nil
+}
+
+// Hint adds advice to the error of a row whose text is not UTF-8.
+func Hint(text []byte, err error) error {
+	if utf8.Valid(text) {
+		return err
+	}
+	return fmt.Errorf("%w; if the file is in another encoding, name it at the source, such as encoding: windows-1252", err)
 }

@@ -1,0 +1,148 @@
+package lake
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/millrace/millrace/internal/vfs"
+)
+
+// Local is a Store of files. A key is a path as a pipeline writes it, with slashes.
+type Local struct {
+	Dir string // the base of relative paths
+}
+
+// Pattern parses a path. One that exists is taken as it is, even if it has wildcards.
+func (l Local) Pattern(path string) (*Pattern, error) {
+	key := filepath.ToSlash(filepath.Clean(path))
+	if key == "." {
+		key = ""
+	}
+	if full, err := Absolute(l.Dir, path); err != nil {
+		return nil, err
+	} else if _, err := os.Stat(full); err == nil {
+		return Literal(key), nil
+	}
+	if strings.HasSuffix(filepath.ToSlash(path), "/") {
+		key += "/"
+	}
+	p, err := ParsePattern(key)
+	if err != nil {
+		return nil, fmt.Errorf("path %q is not a valid pattern: %w", path, err)
+	}
+	return p, nil
+}
+
+// Name implements Store.
+func (Local) Name(key string) string { return key }
+
+// List implements Store.
+func (l Local) List(ctx context.Context, p *Pattern, found func(Object) bool) error {
+	folder := p.Prefix[:strings.LastIndexByte(p.Prefix, '/')+1]
+	dir, err := Absolute(l.Dir, filepath.FromSlash(folder))
+	if err != nil {
+		return err
+	}
+	if err = walk(ctx, filepath.Clean(dir), folder, p, p.Depth, found); err == fs.SkipAll {
+		return nil
+	}
+	return err
+}
+
+// walk lists a directory and depth levels below it. folder is its key.
+func walk(ctx context.Context, dir, folder string, p *Pattern, depth int, found func(Object) bool) error {
+	entries, err := os.ReadDir(dir)
+	if err = errors.Join(unlessGone(err), ctx.Err()); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		key, path := folder+e.Name(), filepath.Join(dir, e.Name())
+		spelled := len(folder) < len(p.Prefix)
+		if spelled && !strings.HasPrefix(key, p.Prefix) || !spelled && isHidden(e.Name()) || p.text == p.Prefix && spelled && key != p.Prefix {
+			continue
+		}
+		switch info, statErr := os.Stat(path); {
+		case statErr != nil:
+			err = unlessGone(statErr)
+		case info.Mode().IsRegular() && !found(Object{Key: key, Size: info.Size(), Version: versionOf(info), Modified: info.ModTime()}):
+			err = fs.SkipAll
+		case info.IsDir() && (depth > 0 || depth < 0 && (e.IsDir() || key == p.Prefix)): // links could lead in circles
+			err = walk(ctx, path, key+"/", p, depth-1, found)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func unlessGone(err error) error {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+		return nil
+	}
+	return err
+}
+
+func versionOf(info fs.FileInfo) string {
+	return fmt.Sprintf("%d-%d", info.Size(), info.ModTime().UnixNano())
+}
+
+// Open implements Store.
+func (l Local) Open(_ context.Context, o Object) (Content, error) {
+	path, err := Absolute(l.Dir, filepath.FromSlash(o.Key))
+	if err != nil {
+		return nil, err
+	}
+	f, err := vfs.OpenShared(path, os.O_RDONLY)
+	switch {
+	case err == nil:
+		return localFile{f, o.Version}, nil
+	case unlessGone(err) == nil:
+		return nil, ErrChanged
+	}
+	return nil, err
+}
+
+// Close implements Store.
+func (Local) Close() error { return nil }
+
+type localFile struct {
+	*os.File
+	version string
+}
+
+// ReadAt checks the file after reading, so bytes of a rewritten one are never used.
+func (f localFile) ReadAt(p []byte, off int64) (int, error) {
+	n, err := f.File.ReadAt(p, off)
+	switch info, statErr := f.Stat(); {
+	case statErr != nil:
+		return 0, statErr
+	case versionOf(info) != f.version:
+		return 0, ErrChanged
+	}
+	return n, err
+}
+
+// Absolute resolves path against dir and expands a leading ~ to the home directory.
+func Absolute(dir, path string) (string, error) {
+	if rest, ok := strings.CutPrefix(path, "~"); ok {
+		if _, err := os.Lstat(filepath.Join(dir, "~")); err == nil || rest != "" && !os.IsPathSeparator(rest[0]) {
+			return filepath.Join(dir, path), nil // a directory is really named ~, or the name only begins with it
+		}
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return "", fmt.Errorf("path %s: ~ is the user's home directory, which is not known (%w): write it out", path, err)
+		}
+		return filepath.Join(home, rest), nil
+	}
+	if dir == "" || filepath.IsAbs(path) {
+		return path, nil
+	}
+	return filepath.Join(dir, path), nil
+}

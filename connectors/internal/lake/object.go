@@ -1,0 +1,219 @@
+package lake
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// batchRows limits the rows of one Read.
+const batchRows = 4096
+
+// toTheEnd is the limit of a reading that has none.
+const toTheEnd = math.MaxInt64
+
+// The metadata that a pipeline can read for each row.
+const (
+	PathPart = "path"
+	LinePart = "line"
+)
+
+// rows decodes one object.
+type rows interface {
+	// read returns rows before the offset until, with their numbers from 1 in Pos.Offset, or io.EOF.
+	read(until int64, fail func(number int64, raw []byte, err error)) (*columnar.Batch, error)
+	at() progress
+	// count returns the highest number that a row so far can have.
+	count() int64
+	warning() string
+	io.Closer
+}
+
+// objectReader reads the objects that it is given for a split, and keeps the position.
+type objectReader struct {
+	*source
+	at position
+
+	// The open object:
+	rows    rows // nil if there is none
+	content *watched
+	folders *folderColumns
+	path    *columnar.Constant
+
+	pos     columnar.Positions
+	numbers []int64
+	result  connectors.Read
+}
+
+func newObjectReader(s *source, split connectors.Split, at position) objectReader {
+	return objectReader{source: s, at: at, pos: columnar.Positions{Source: s.in.Name, Split: split.ID, Partition: split.Partition}}
+}
+
+// read returns the next rows of an object, or io.EOF. It continues at the position, which must be in that
+// object or between two. The result has no Next.
+func (r *objectReader) read(ctx context.Context, o Object, until int64) (*connectors.Read, error) {
+	name := r.store.Name(o.Key)
+	got, err := r.decode(ctx, o, name, until)
+	switch {
+	case err == nil:
+		r.at.name, r.at.version, r.at.progress = name, o.Version, r.rows.at()
+		return got, nil
+	case err == io.EOF:
+		return nil, err
+	}
+	err = r.explain(name, err)
+	_ = r.Close() // it was only read, and the next call opens it again
+	return nil, err
+}
+
+func (r *objectReader) decode(ctx context.Context, o Object, name string, until int64) (*connectors.Read, error) {
+	if r.rows == nil {
+		if err := r.enter(ctx, o); err != nil {
+			return nil, err
+		}
+	}
+	errs := r.result.Errors[:0]
+	b, err := r.rows.read(until, func(number int64, raw []byte, err error) {
+		errs = append(errs, connectors.DecodeError{Offset: r.at.first + number, Raw: raw, Err: fmt.Errorf("%s:%d: %w", name, number, err)})
+	})
+	if err != nil {
+		return nil, err
+	}
+	r.numbers, r.pos.Offset = b.Pos.Offset, r.pos.Offset[:0]
+	for _, number := range r.numbers {
+		r.pos.Offset = append(r.pos.Offset, r.at.first+number)
+	}
+	b = r.folders.complete(b)
+	b.Pos = &r.pos
+	r.result = connectors.Read{Batch: b, Errors: errs, Warning: r.rows.warning(), Record: r.record(r.result.Record[:0])}
+	return &r.result, nil
+}
+
+func (r *objectReader) enter(ctx context.Context, o Object) (err error) {
+	if r.folders, err = r.folderColumns(o.Key); err != nil {
+		return err
+	}
+	content, err := r.store.Open(ctx, o)
+	if err != nil {
+		return err
+	}
+	r.content = &watched{Content: content}
+	path := strings.ToValidUTF8(r.store.Name(o.Key), "\uFFFD")
+	r.path = columnar.NewConstant(columnar.Type{Kind: columnar.String}, func(b *columnar.Buffer) { b.AppendString(path) })
+	open := r.openText
+	if r.format.Reads(codec.Container) {
+		open = r.openContainer
+	}
+	r.rows, err = open(codec.File{ReaderAt: r.content, Size: o.Size}, r.folders.inside, r.at.progress)
+	return err
+}
+
+func (r *objectReader) record(parts []arrow.Array) []arrow.Array {
+	for _, name := range r.env.Record() {
+		if name == PathPart {
+			parts = append(parts, r.path.Array(len(r.numbers)))
+		} else {
+			parts = append(parts, columnar.Integers(columnar.Type{Kind: columnar.Int64}, r.numbers))
+		}
+	}
+	return parts
+}
+
+// unreadableError is a fault of an object's content.
+type unreadableError struct{ error }
+
+func (e unreadableError) Unwrap() error { return e.error }
+
+// explain names the object, and tells a fault of its content from one of the store or the declaration.
+func (r *objectReader) explain(name string, err error) error {
+	if r.content != nil && r.content.err != nil {
+		err = r.content.err
+	} else if _, setup := errors.AsType[*connectors.SetupError](err); !setup && r.content != nil {
+		err = unreadableError{&connectors.SetupError{Problem: err.Error(), Fix: "correct the source, or remove the file, or hide it by a name that begins with _"}}
+	}
+	return fmt.Errorf("%s: %w", name, err)
+}
+
+// leave moves the position past its object, and returns that object's mark.
+func (r *objectReader) leave(version string) mark {
+	m := mark{first: r.at.first, rows: r.at.row, version: version}
+	if r.rows != nil {
+		m.rows = r.rows.count()
+	} else if r.at.offset > r.at.row { // text, perhaps within a line
+		m.rows++
+	}
+	_ = r.Close() // it was only read
+	r.at = position{readers: r.at.readers, first: m.first + m.rows}
+	return m
+}
+
+// Close closes the open object, if any.
+func (r *objectReader) Close() (err error) {
+	if r.rows != nil {
+		err = r.rows.Close()
+	}
+	if r.content != nil {
+		err = errors.Join(err, r.content.Close())
+	}
+	r.rows, r.content = nil, nil
+	return err
+}
+
+// watched keeps the store's error, which a decoder or decompressor may not pass on.
+type watched struct {
+	Content
+	err error
+}
+
+func (m *watched) ReadAt(p []byte, off int64) (int, error) {
+	n, err := m.Content.ReadAt(p, off)
+	if err != nil && err != io.EOF {
+		m.err = err
+	}
+	return n, err
+}
+
+// container is the rows of a codec.Container.
+type container struct{ codec.FileReader }
+
+func (s *source) openContainer(f codec.File, schema *columnar.Schema, from progress) (rows, error) {
+	r, err := s.format.OpenFile(f, schema, s.want, s.in.Format.Config)
+	if err != nil {
+		return nil, err
+	}
+	return container{r}, r.SeekRow(from.row)
+}
+
+func (c container) read(until int64, fail func(int64, []byte, error)) (*columnar.Batch, error) {
+	if c.Row() >= until {
+		return nil, io.EOF
+	}
+	b, err := c.Read(int(min(batchRows, until-c.Row())), func(row int64, err error) { fail(row+1, nil, err) })
+	if err != nil {
+		return nil, err
+	}
+	for i := range b.Pos.Offset {
+		b.Pos.Offset[i]++
+	}
+	return b, nil
+}
+
+func (c container) at() progress { return progress{c.Row(), c.Row()} }
+
+func (c container) count() int64 { return c.Row() }
+
+func (c container) warning() string {
+	if w, ok := c.FileReader.(codec.Warner); ok {
+		return w.Warning()
+	}
+	return ""
+}

@@ -1,0 +1,50 @@
+// Package lake reads and writes rows as whole objects with names: those of an object store, or the files
+// of a directory. It is the source and sink `s3`, the sink `directory`, and `file` for containers.
+//
+// An object is written once. So the source remembers which objects it has read, and the sink names each
+// after its delivery, which makes a repeat harmless.
+package lake
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+)
+
+// ErrChanged means that an object was replaced or removed after it was listed.
+var ErrChanged = errors.New("it was replaced or removed while it was read")
+
+// Object is an entry of a listing.
+type Object struct {
+	Key      string // with / between folders
+	Size     int64
+	Version  string // changes with the content
+	Modified time.Time
+}
+
+// Store is where a source reads. Its methods may be called concurrently.
+type Store interface {
+	// Name returns what users call an object: its key after a fixed prefix. Marks are stored under it.
+	Name(key string) string
+	// List calls found, in any order, until it returns false. It may include objects that do not match.
+	List(ctx context.Context, p *Pattern, found func(Object) bool) error
+	// Open returns the listed version of an object, whose reads last as long as ctx. Either fails with
+	// ErrChanged if that version is gone.
+	Open(ctx context.Context, o Object) (Content, error)
+	Close() error
+}
+
+// Content is an open object.
+type Content interface {
+	io.ReaderAt
+	io.Closer
+}
+
+// Target is where a sink writes. One goroutine at a time calls it.
+type Target interface {
+	// Create stores what write produces, whole or not at all, and durably. If the key exists, it leaves that
+	// object alone and succeeds. If write fails, it returns that error.
+	Create(ctx context.Context, key string, write func(io.Writer) error) error
+	Close() error
+}
