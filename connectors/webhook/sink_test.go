@@ -2,12 +2,14 @@ package webhook
 
 import (
 	"context"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"math"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -61,6 +63,36 @@ func (r *receiver) keys(d connectors.Delivery) string {
 		keys = append(keys, strings.TrimPrefix(h.Get("Idempotency-Key"), d.ID()+"-"))
 	}
 	return strings.Join(keys, " ")
+}
+
+func TestContract(t *testing.T) {
+	var taken []int
+	var broken bool
+	r := newReceiver(t, func(w http.ResponseWriter, body string) {
+		var row struct{ N int }
+		if err := json.Unmarshal([]byte(body), &row); err != nil || row.N%7 == 0 {
+			w.WriteHeader(http.StatusBadRequest)
+		} else if taken = append(taken, row.N); broken {
+			broken = false
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	})
+	plan, err := sinktest.Plan(sinkSpec, numbers, fmt.Sprintf("http: %q", r.URL))
+	if err != nil {
+		t.Fatal(err)
+	}
+	connectortest.TestOutbox(t, connectortest.Remote{Plan: plan.Outbox, AtLeastOnce: true, Deliveries: 20,
+		Rejects: func(n int) bool { return n%7 == 0 },
+		Break: func(*testing.T, *rand.Rand) {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			broken = true
+		},
+		Contents: func(*testing.T) []int {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			return slices.Clone(taken)
+		}})
 }
 
 func TestBodies(t *testing.T) {

@@ -1,0 +1,242 @@
+//go:build unix
+
+package sinks
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/conformance/install"
+	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/sinktest"
+)
+
+const withWindow = " SETTINGS non_replicated_deduplication_window = 1000"
+
+// clickhouse is the engine behind clickhouse.py. Its database is empty at the start of each test.
+type clickhouse struct {
+	*rig.Process
+	t       *testing.T
+	address string
+}
+
+func startClickHouse(t *testing.T) clickhouse {
+	python, port, dir := install.Python(t), rig.FreePort(t), t.TempDir()
+	db := clickhouse{rig.Start(t, "clickhouse", func() *exec.Cmd { return exec.Command(python, "clickhouse.py", port, dir) }), t, "127.0.0.1:" + port}
+	rig.AwaitPort(t, db.address)
+	return db
+}
+
+func (db clickhouse) query(sql string) (string, error) {
+	resp, err := http.Post("http://"+db.address+"/?default_format=TabSeparatedRaw", "text/plain", strings.NewReader(sql))
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	out, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		return "", fmt.Errorf("%s: %s", sql, out)
+	}
+	return strings.ReplaceAll(string(out), "\t", "|"), err
+}
+
+func (db clickhouse) Must(sql string) string {
+	db.t.Helper()
+	out, err := db.query(sql)
+	if err != nil {
+		db.t.Fatal(err)
+	}
+	return out
+}
+
+// sink plans a sink to the table t.
+func (db clickhouse) sink(schema, source, options string) subject {
+	db.t.Helper()
+	return newSubject(db.t, "clickhouse", schema, source, fmt.Sprintf(`clickhouse: {url: "http://%s", table: t, %s}`, db.address, options))
+}
+
+func TestClickHouse(t *testing.T) {
+	t.Parallel()
+	db := startClickHouse(t)
+	for name, test := range map[string]func(*testing.T, clickhouse){
+		"contract": chContract, "every type": chTypes, "hostile names": chNames, "existing types": chExistingTypes, "window": chWindow, "partitions": chPartitions,
+		"views": chViews, "too many parts": chParts, "constraints": chConstraints, "versions": chVersions, "fixes": chFixes,
+	} {
+		t.Run(name, func(t *testing.T) {
+			db := clickhouse{db.Process, t, db.address}
+			db.Must("DROP DATABASE db SYNC; CREATE DATABASE db")
+			test(t, db)
+		})
+	}
+}
+
+func chContract(_ *testing.T, db clickhouse) {
+	db.Must("CREATE TABLE t (n Int64, CONSTRAINT c CHECK n % 37 <> 0) ENGINE = MergeTree ORDER BY n" + withWindow)
+	db.sink("n: int64", "", "").conforms(db)
+}
+
+func chTypes(t *testing.T, db clickhouse) {
+	db.sink(everyType, "", "create: true").send(fullRow, emptyRow)
+	text := "unhex('" + hex.EncodeToString([]byte(hostileText)) + "')"
+	expect(t, db, `SELECT ok, n, x, d, s = `+text+`, hex(b), at, j, user_name, tags = ['NULL', NULL, `+text+`], items, grid FROM t ORDER BY n`,
+		`true|-9223372036854775808|0.30000000000000004|-9999999999999999.99|1|005CFF|1938-01-02 03:04:05.000006|{"a":["\\"]}||1|[{"sku":"\""}]|[[1],[],[2,3]]`,
+		`\N|\N|\N|\N|\N|\N|\N|\N|\N|0|\N|[]`)
+}
+
+func chNames(t *testing.T, db clickhouse) {
+	s := newSubject(t, "clickhouse", "'k`), --': string|null, '%s {a:String}''\\': int64, select: int64", "table: {key: ['k`), --', select]}",
+		"clickhouse: {url: 'http://"+db.address+"', table: '`a''; b`.`c\\`\\\\`'}")
+	s.schema = "k: string|null, v: int64, select: int64"
+	s.repair(db, "CREATE DATABASE", "CREATE TABLE")
+	s.send(`{"v":1,"select":2}`, `{"k":"b","v":1,"select":2}`, `-{"k":"b","v":1,"select":2}`)
+	expect(t, db, "SELECT `k\\`), --`, `%s {a:String}'\\\\`, `select` FROM `a'; b`.`c\\`\\\\` FINAL", `\N|1|2`)
+}
+
+// The server would turn 300 into 44, 1.26 into 1.2, null into 0 and 1938 into 1970.
+func chExistingTypes(t *testing.T, db clickhouse) {
+	db.Must(`CREATE TABLE t (n UInt8, d Nullable(Decimal(8, 1)), at Nullable(DateTime('UTC')), day Nullable(Date), ns Nullable(DateTime64(9, 'UTC')), wide Nullable(Decimal(60, 20)),
+		u Nullable(UUID), e Nullable(Enum8('a\'b' = -1, 'c, d' = 2)), low LowCardinality(Nullable(String)), lows Array(LowCardinality(String)), f Nullable(Float32), other Int8 DEFAULT 7)
+		ENGINE = MergeTree ORDER BY n` + withWindow)
+	s := db.sink("n: int64|null, d: decimal(2)|null, at: timestamp|null, day: timestamp|null, ns: timestamp(us)|null, wide: decimal(2)|null, "+
+		"u: string|null, e: string|null, low: string|null, lows: [string], f: float64|null", "", "zone: Europe/Berlin")
+	s.deliver(sinktest.Delivery(s.rows(
+		`{"n":300,"lows":[]}`, `{"n":1,"d":1.26,"lows":[]}`, `{"lows":[]}`, `{"n":1,"at":"1938-01-01T00:00:00Z","lows":["x"]}`, `{"n":1}`, `{"n":0,"lows":[]}`,
+		`{"n":255,"d":-1.20,"at":"2106-02-07T06:28:15Z","day":"2026-06-30T22:00:00Z","ns":"1938-01-02T03:04:05.000006Z","wide":-9999999999999999.99,`+
+			`"u":"123e4567-e89b-12d3-a456-426614174000","e":"a'b","low":"x","lows":["y","y"],"f":0.1}`)),
+		"0/0: out of range", "0/1: rounded", "0/2: is null", "0/3: out of range", "0/4: list is null")
+	expect(t, db, "SELECT * FROM t ORDER BY n", `0|\N|\N|\N|\N|\N|\N|\N|\N|[]|\N|7`,
+		`255|-1.2|2106-02-07 06:28:15|2026-07-01|1938-01-02 03:04:05.000006000|-9999999999999999.99|123e4567-e89b-12d3-a456-426614174000|a'b|x|['y','y']|0.1|7`)
+}
+
+func chWindow(t *testing.T, db clickhouse) {
+	db.Must("CREATE TABLE t (n Int64) ENGINE = MergeTree ORDER BY n")
+	s := db.sink("n: int64", "", "")
+	s.refuses("no deduplication window")
+	d := sinktest.Delivery(s.rows(`{"n":1}`), s.rows(`{"n":1}`))
+	for range 2 {
+		db.sink("n: int64", "", "guarantee: at_least_once").deliver(part(d, 0, 1))
+	}
+	expect(t, db, "SELECT count() FROM t; TRUNCATE TABLE t", "2")
+
+	s.repair(db, "MODIFY SETTING non_replicated_deduplication_window")
+	for range 2 { // equal rows are kept, and repeats dropped
+		s.deliver(part(d, 0, 1))
+		s.deliver(part(d, 1, 2))
+	}
+	expect(t, db, "SELECT count() FROM t", "2")
+
+	db.Must("DROP TABLE t; CREATE TABLE t (n Int64) ENGINE = Memory")
+	s.refuses("guarantee: at_least_once")
+}
+
+func chPartitions(t *testing.T, db clickhouse) {
+	db.Must("CREATE TABLE t (n Int64) ENGINE = MergeTree PARTITION BY n ORDER BY n" + withWindow)
+	s := db.sink("n: int64", "", "")
+	var objects []string
+	for n := range 101 {
+		objects = append(objects, fmt.Sprintf(`{"n":%d}`, n))
+	}
+	d := sinktest.Delivery(s.rows(objects...))
+	if _, err := sinktest.Deliver(t, s.open(), d); !strings.Contains(fmt.Sprint(fixesOf(t, err)), "max_partitions_per_insert_block=1000") {
+		t.Fatalf("got %v", err)
+	}
+	s = newSubject(t, "clickhouse", s.schema, "", fmt.Sprintf(`clickhouse: {url: "http://%s/?max_partitions_per_insert_block=1000", table: t}`, db.address))
+	s.deliver(d)
+	db.Must("ALTER TABLE t DROP PARTITION 50") // which leaves what a partial insert would
+	s.deliver(d)
+	expect(t, db, "SELECT count(), uniqExact(n) FROM t", "101|101")
+}
+
+func chViews(t *testing.T, db clickhouse) {
+	db.Must(`CREATE TABLE t (n Int64) ENGINE = MergeTree ORDER BY n` + withWindow + `;
+		CREATE TABLE copy (n Int64) ENGINE = MergeTree ORDER BY n; CREATE MATERIALIZED VIEW first TO copy AS SELECT n FROM t;
+		CREATE MATERIALIZED VIEW second ENGINE = SummingMergeTree ORDER BY k AS SELECT 1 AS k, sum(n) AS total FROM copy`)
+	s := db.sink("n: int64", "", "")
+	s.refuses("the target of the view db.second")
+	s.repair(db, "`copy` MODIFY SETTING", ".inner")
+	d := sinktest.Delivery(s.rows(`{"n":5}`), s.rows(`{"n":5}`))
+	for range 2 {
+		s.deliver(part(d, 0, 1))
+		s.deliver(part(d, 1, 2))
+	}
+	expect(t, db, "SELECT (SELECT sum(n) FROM t), (SELECT sum(n) FROM copy), sum(total) FROM second", "10|10|10")
+}
+
+func chParts(t *testing.T, db clickhouse) {
+	db.Must("CREATE TABLE t (n Int64) ENGINE = MergeTree ORDER BY n" + withWindow + ", parts_to_throw_insert = 1")
+	s := db.sink("n: int64", "", "")
+	s.send(`{"n":1}`)
+	d := sinktest.Delivery(s.rows(`{"n":2}`))
+	if _, err := sinktest.Deliver(t, s.open(), d); !errors.Is(err, connectors.ErrTransient) {
+		t.Fatalf("got %v", err)
+	}
+	db.Must("ALTER TABLE t RESET SETTING parts_to_throw_insert")
+	s.deliver(d)
+	expect(t, db, "SELECT n FROM t ORDER BY n", "1", "2")
+}
+
+func chConstraints(t *testing.T, db clickhouse) {
+	db.Must("CREATE TABLE t (n Int8, CONSTRAINT positive CHECK n > 0) ENGINE = MergeTree ORDER BY n" + withWindow)
+	s := db.sink("n: int64", "", "")
+	d := sinktest.Delivery(s.rows(`{"n":300}`, `{"n":1}`, `{"n":-2}`), s.rows(`{"n":-3}`, `{"n":4}`))
+	for range 2 {
+		s.deliver(d, "0/0: out of range", "0/2: n = -2", "1/0: n = -3")
+	}
+	expect(t, db, "SELECT n FROM t ORDER BY n", "1", "4")
+}
+
+func chVersions(t *testing.T, db clickhouse) {
+	s := db.sink("k: string, v: int64|null", "table: k", "")
+	db.Must("CREATE TABLE t (k String, v Int64, _version UInt128, _deleted UInt8) ENGINE = ReplacingMergeTree(_version, _deleted) ORDER BY k")
+	d := sinktest.Delivery(s.rows(`{"k":"a","v":1}`, `{"k":"b","v":1}`, `{"k":"c","v":1}`), s.rows(`-{"k":"a","v":1}`, `{"k":"a","v":2}`, `-{"k":"b"}`))
+	s.deliver(part(d, 0, 1))
+	s.deliver(part(d, 1, 2))
+	db.Must("OPTIMIZE TABLE t FINAL")
+	s.deliver(part(d, 0, 1)) // by a replaced worker, and without a window
+	expect(t, db, "SELECT k, v FROM t FINAL ORDER BY k", "a|2", "c|1")
+	s.send(`{"k":"a","v":3}`) // after a fresh start
+	expect(t, db, "SELECT k, v FROM t FINAL ORDER BY k", "a|3", "c|1")
+}
+
+func chFixes(t *testing.T, db clickhouse) {
+	db.Must("CREATE TABLE t (k Int64, v Date, m Int64 MATERIALIZED k) ENGINE = MergeTree ORDER BY k" + withWindow)
+	db.sink("m: int64", "", "").refuses("is computed")
+	s := db.sink("k: int64, v: string, w: [int64]", "", "")
+	s.refuses("has no column `w`") // which the server would skip
+	s.repair(db, "MODIFY COLUMN `v` String", "ADD COLUMN `w` Array(Int64)")
+	s.send(`{"k":1,"v":"a","w":[2]}`)
+	expect(t, db, "SELECT * FROM t", "1|a|[2]")
+
+	for engine, want := range map[string]string{
+		"MergeTree ORDER BY k":                                             "must be a ReplacingMergeTree",
+		"ReplacingMergeTree(_version) ORDER BY k":                          "must be a ReplacingMergeTree",
+		"ReplacingMergeTree(_version, _deleted) ORDER BY (k, v)":           "ordered by (`k`)",
+		"ReplacingMergeTree(_version, _deleted) PARTITION BY v ORDER BY k": "partitioned by `v`",
+	} {
+		db.Must("DROP TABLE t; CREATE TABLE t (k Int64, v Int64, _version UInt128, _deleted UInt8) ENGINE = " + engine)
+		db.sink("k: int64, v: int64", "table: k", "").refuses(want)
+	}
+}
+
+func TestClickHouseSurvives(t *testing.T) {
+	t.Parallel()
+	db := startClickHouse(t)
+	survive(t, system{
+		address: db.address, midway: "INSERT+INTO+%60events",
+		restart: func() {
+			db.Kill()
+			db.Start()
+		},
+		sink: func(address, table string) string {
+			return fmt.Sprintf(`clickhouse: {url: "http://%s", table: %s, create: true, batch: {every: 300ms}}`, address, table)
+		},
+		tables: sqlTables{query: db.query, final: " FINAL"},
+	})
+}
