@@ -119,6 +119,8 @@ type SourcePlan struct {
 	Origin any
 	// Deprecated: Set Origin to a topic.Origin, and read it with LogTopic.
 	Topic string
+	// Intake is set for a source that cannot seek; New then reads its intake.
+	Intake *IntakePlan
 	// New creates the source. want lists the columns used downstream (nil: all); the source may
 	// skip decoding the others and leave them null.
 	New func(env Env, want []string) (Source, error)

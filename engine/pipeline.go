@@ -17,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/intake"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -76,6 +77,7 @@ const DefaultSessionTimeout = 6 * time.Second
 type Pipeline struct {
 	options Options
 	shard   *shard.Shard
+	intakes *intake.Set
 	group   *membership.Member // nil until the first take-over has passed its checks
 	work    *upgrade.Work      // of the latest take-over
 }
@@ -83,7 +85,7 @@ type Pipeline struct {
 // Open opens a pipeline's sources and its sinks outside the log. The caller must Close it.
 func Open(o Options) (*Pipeline, error) {
 	o.setDefaults()
-	p := &Pipeline{options: o, shard: o.newShard()}
+	p := o.newPipeline()
 	if err := p.shard.Open(); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
@@ -95,14 +97,14 @@ func Open(o Options) (*Pipeline, error) {
 // It fails as Run would if input or positions are gone.
 func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
 	o.setDefaults()
-	return upgrade.Plan(ctx, o.newShard(), o.State)
+	return upgrade.Plan(ctx, o.newPipeline().shard, o.State)
 }
 
 // RefusedState returns the part of PlanState that would keep a run from starting. Unlike PlanState,
 // it reads the changelog only if the pipeline has changed.
 func RefusedState(ctx context.Context, o Options) ([]OperatorState, error) {
 	o.setDefaults()
-	return upgrade.Refused(ctx, o.newShard(), o.State)
+	return upgrade.Refused(ctx, o.newPipeline().shard, o.State)
 }
 
 func (o *Options) setDefaults() {
@@ -120,16 +122,22 @@ func (o *Options) setDefaults() {
 	o.Epoch = cmp.Or(o.Epoch, o.Graph.Options.EpochMax)
 }
 
-func (o *Options) newShard() *shard.Shard {
+// newPipeline returns a pipeline whose sources and sinks are not open.
+func (o *Options) newPipeline() *Pipeline {
 	g, logger := o.Graph, o.Logger.With("pipeline", o.Graph.Name)
-	progress := monitor.NewProgress(g, logger)
-	return shard.New(shard.Options{
+	p, progress := &Pipeline{options: *o}, monitor.NewProgress(g, logger)
+	s := shard.New(shard.Options{
 		Plan: plan.New(g), Client: client.New(o.Cluster, client.Options{Logger: o.Logger}), Logger: logger,
 		Progress: progress, Spans: spans.New(o.TracerProvider, g.Name),
 		Worker: o.Worker, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce, EpochMax: o.Epoch,
 		FS: o.FS, StateDir: o.StateDir, Parallelism: o.Parallelism,
-		Connector: func(n *dsl.Node) connectors.Env { return o.env(n).WithService(progress.Health(n)) },
+		Connector: func(n *dsl.Node) connectors.Env { return p.intakes.Extend(n, o.env(n).WithService(progress.Health(n))) },
 	})
+	p.shard, p.intakes = s, intake.New(intake.Options{
+		Plan: s.Plan, Client: s.Client, Logger: logger, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce,
+		Running: s.Log.NewFollower().Intakes, AwaitTerm: s.Owner.Await, Connector: s.Env,
+	})
+	return p
 }
 
 // env returns the environment of a connector, without the services of a run.
@@ -155,8 +163,9 @@ const stopTimeout = 30 * time.Second
 // or ctx is done; in both cases it commits the last epoch and returns nil. Any
 // other end is an error, with nothing of the open epoch visible.
 //
-// When ctx is done Run finishes the epoch for at most stopTimeout.
+// When ctx is done Run lets the pipeline read its intakes, and then finishes the epoch for at most stopTimeout.
 func (p *Pipeline) Run(ctx context.Context) error {
+	ctx, finishIntakes := p.intakes.Start(ctx)
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopTimeout, cancel) })()
@@ -170,6 +179,9 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	}
 	if err == nil {
 		s.AwaitVisible(inner)
+	}
+	if failed := finishIntakes(); failed != nil {
+		err = errors.Join(failed, err)
 	}
 	err = p.release(err)
 	s.Progress.Returned(err)

@@ -10,6 +10,8 @@ import (
 	_ "github.com/millrace/millrace/connectors/directory"
 	_ "github.com/millrace/millrace/connectors/file"
 	_ "github.com/millrace/millrace/connectors/generate"
+	_ "github.com/millrace/millrace/connectors/httpsource"
+	_ "github.com/millrace/millrace/connectors/mqtt"
 	_ "github.com/millrace/millrace/connectors/pgsink"
 	_ "github.com/millrace/millrace/connectors/postgres"
 	_ "github.com/millrace/millrace/connectors/s3"

@@ -35,6 +35,8 @@ type reader struct {
 	propagators tracecontext.Propagators
 	parts       *parts // nil: only values are read
 	table       bool   // a record without a value deletes a row
+	intake      bool   // the records' keys are those of package intakelog
+	head        []byte // the last one that the decoder was given
 	// batchRows is the maximum number of rows per Read.
 	batchRows int
 	until     int64 // end offset; math.MaxInt64 if unbounded
@@ -154,9 +156,11 @@ func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 			return size, nil
 		}
 		var halt error
-		if r.unpacker != nil && it.Value != nil {
+		switch {
+		case r.intake && it.Key != nil && !r.takeKey(&it.Record):
+		case r.unpacker != nil && it.Value != nil:
 			halt = r.addRows(ctx, it.Record)
-		} else {
+		default:
 			halt = r.add(ctx, &it.Record)
 		}
 		if r.held = halt != nil; r.held {

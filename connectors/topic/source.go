@@ -26,6 +26,7 @@ type source struct {
 	decoders  openDecoders
 	parts     []string // record metadata to read
 	table     bool     // a record without a value deletes a row
+	intake    bool     // the topic is an intake
 	client    *client.Client
 	fetcher   *client.Fetcher
 	refetcher *refetcher
@@ -104,7 +105,7 @@ func (s *source) read(ctx context.Context, split connectors.Split, offset, until
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{table: s.table, parts: newParts(s.parts, tp), cursor: s.fetcher.Open(tp, offset), decoder: d, keys: keys, next: offset, until: until, batchRows: s.readRows()}
+	r := &reader{table: s.table, intake: s.intake, parts: newParts(s.parts, tp), cursor: s.fetcher.Open(tp, offset), decoder: d, keys: keys, next: offset, until: until, batchRows: s.readRows()}
 	r.changes, _ = d.(codec.ChangeDecoder)
 	r.messages, _ = d.(codec.MessageDecoder)
 	r.unpacker, _ = d.(codec.Unpacker)

@@ -56,6 +56,7 @@ var Layers = []Placement{
 	{"engine/internal/exchange", 65},
 	{"engine/internal/query", 65},
 	{"engine/internal/monitor", 64},
+	{"engine/internal/intake", 64},
 	{"engine/internal/*", 63},
 	{"engine/internal/plan", 62},
 	{"engine/internal/eventtime", 62},
@@ -168,6 +169,7 @@ var Importers = map[string][]string{
 	"github.com/bufbuild/protocompile":         {"internal/schemas/protoschema"},
 	"github.com/parquet-go/parquet-go":         {"connectors/codec/parquet"},
 	"github.com/minio/minio-go/v7":             {"connectors/s3"},
+	"github.com/eclipse/paho.golang":           {"connectors/mqtt"},
 	"github.com/expr-lang/expr":                {"operators/expr"},
 	"go.etcd.io/raft/v3":                       {"log/internal/meta/quorum", "log/internal/meta/raftlog", "log/internal/meta/host"},
 	"github.com/spf13/cobra":                   {"cli", "cli/internal/*"},
@@ -180,7 +182,7 @@ var Importers = map[string][]string{
 	module + "/log": {"cli/internal/nodecmd", "cli/internal/pipecmd", "console/internal/consoletest"},
 	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
 	module + "/log/client": {
-		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "engine", "engine/internal/upgrade",
+		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},

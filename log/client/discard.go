@@ -69,7 +69,7 @@ func (a *accumulator) shutdown() {
 	a.mu.Lock()
 	a.closed = true
 	a.mu.Unlock()
+	a.end() // first, since an Append that waits for a producer id holds its queue
 	a.discard(ErrClosed)
-	a.end()
 	a.wg.Wait()
 }

@@ -69,7 +69,7 @@ func refusedOperators(ctx context.Context, o engine.Options) (names []string, ok
 		return nil, false
 	}
 	for _, s := range states {
-		if !s.Sink {
+		if !s.Sink && !s.Source {
 			names = append(names, s.Operator)
 		}
 	}

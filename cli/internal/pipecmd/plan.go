@@ -74,18 +74,24 @@ The exit status is 1 if run would refuse to start because state would be lost or
 // showPlan prints the plan. It returns an error if run would refuse to start.
 func showPlan(t *term.Terminal, g *dsl.Graph, states []engine.OperatorState, output string) error {
 	rows := [][]string{{"OPERATOR", "STATE", "ENTRIES", "WHY"}}
-	losing, stale := 0, 0 // operators and sinks that refuse
+	losing, stale, unread := 0, 0, 0 // operators, sinks and sources that refuse
 	for i := range states {
 		s := &states[i]
 		s.Reason, s.Remedy = g.Hide(s.Reason), g.Hide(s.Remedy)
-		if s.Refused && s.Sink {
+		switch {
+		case !s.Refused:
+		case s.Sink:
 			stale++
-		} else if s.Refused {
+		case s.Source:
+			unread++
+		default:
 			losing++
 		}
 		name, entries := s.Operator, term.Thousands(int64(s.Entries))
 		if s.Sink {
 			name, entries = "sink "+name, "-"
+		} else if s.Source {
+			name = "source " + name
 		}
 		rows = append(rows, []string{name, string(s.Fate), entries, s.Why()})
 	}
@@ -100,6 +106,8 @@ func showPlan(t *term.Terminal, g *dsl.Graph, states []engine.OperatorState, out
 	}
 	if err == nil && losing > 0 {
 		err = fmt.Errorf("run would not start: %s would lose state", term.Plural(losing, "operator", "operators"))
+	} else if err == nil && unread > 0 {
+		err = fmt.Errorf("run would not start: %s would lose unread records", term.Plural(unread, "source", "sources"))
 	} else if err == nil && stale > 0 {
 		err = fmt.Errorf("run would not start: %s would be out of date", term.Plural(stale, "sink", "sinks"))
 	}

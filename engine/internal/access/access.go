@@ -69,9 +69,10 @@ func (e *RightsMissing) Commands() []string {
 
 // Needs lists what a pipeline must be allowed to use.
 type Needs struct {
-	Pipeline        string // also the name of its group
-	Principal       string // "" if unknown
-	TransactionalID string // "" if it has no transactions
+	Pipeline        string   // also the name of its group
+	Principal       string   // "" if unknown
+	TransactionalID string   // "" if it has no transactions
+	IntakeIDs       []string // the transactional IDs of its sources
 	Topics          []Topic
 }
 
@@ -123,7 +124,10 @@ func (a Needs) withMembership(permissions []permission) []permission {
 	if a.TransactionalID == "" {
 		return permissions
 	}
-	return append(permissions, permission{"write", "transactional-id", a.TransactionalID})
+	for _, id := range append([]string{a.TransactionalID}, a.IntakeIDs...) {
+		permissions = append(permissions, permission{"write", "transactional-id", id})
+	}
+	return permissions
 }
 
 // missingOnTopics returns the topic ACLs that the pipeline lacks. If cause is a topic

@@ -81,7 +81,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.Names, c.loaded, c.interim = names, log.Epoch, nil
 	c.Fingerprints = c.presentFingerprints(log)
 	c.renamed = log.Epoch.Epoch > 0 && (!maps.EqualFunc(names, log.Epoch.Names, maps.Equal) ||
-		len(c.Dropped) > len(log.Epoch.Dropped) || !c.Fingerprints.Equal(log.Epoch.Fingerprints))
+		len(c.Dropped) > len(log.Epoch.Dropped) || len(c.RemovedIntakes(&log.Epoch)) > 0 || !c.Fingerprints.Equal(log.Epoch.Fingerprints))
 	c.positions, c.Handles = map[SplitKey]SplitState{}, map[string][]byte{}
 	sources, sinks := names.Owners(dsl.Source), names.Owners(dsl.Sink)
 	for k, s := range log.Splits {
@@ -121,7 +121,7 @@ func (c *Epoch) ResumeAt(s *Survey, changelogID [16]byte) error {
 
 // AddSplits notes which of a source's splits are partitions. It fails if their topic was recreated.
 func (c *Epoch) AddSplits(source *dsl.Node, splits []connectors.Split) error {
-	topic := connectors.LogTopic(source.Source)
+	topic := c.plan.SourceTopic(source)
 	if topic == "" {
 		return nil
 	}

@@ -62,6 +62,8 @@ type Record struct {
 	Changelog Extent            `json:"changelog,omitzero"`
 	// Records is the least number of split, mark and sink records that the topic holds.
 	Records int `json:"records,omitempty"`
+	// Intakes lists the stable names of the sources that have an intake.
+	Intakes []string `json:"intakes,omitempty"`
 	// Dropped lists the stable names of discarded operator state. They are never reused.
 	Dropped []string `json:"dropped,omitempty"`
 }

@@ -78,7 +78,7 @@ type Resumption struct {
 func (l *Log) planResumption(s *Survey, policy ResumePolicy) (Resumption, error) {
 	r := Resumption{policy: policy, at: map[client.TopicPartition]SplitState{}, Moved: &OffsetsMoved{l.plan.Graph.Name, s.Recorded.Epoch.Offsets, map[string]int64{}}}
 	for _, f := range l.plan.Sources {
-		for tp := (client.TopicPartition{Topic: connectors.LogTopic(f.Head.Source)}); ; tp.Partition++ {
+		for tp := (client.TopicPartition{Topic: l.plan.SourceTopic(f.Head)}); ; tp.Partition++ {
 			start, exists := s.starts[tp]
 			if !exists {
 				break

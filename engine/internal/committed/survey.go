@@ -50,6 +50,9 @@ func (l *Log) Survey(ctx context.Context, policy ResumePolicy) (*Survey, error) 
 			return nil, fmt.Errorf("read the splits topic: %w", err)
 		}
 	}
+	if l.nameIntakes(&s.Recorded.Epoch) {
+		return l.Survey(ctx, policy) // it has looked at the wrong topics
+	}
 	if s.Recorded.tableTopics, err = l.tableTopicIDs(ctx); err != nil {
 		return nil, err
 	}
@@ -118,7 +121,7 @@ func (l *Log) surveyTopics(ctx context.Context, s *Survey) (map[string]*client.T
 		switch {
 		case errors.Is(err, client.ErrUnknownTopic):
 			continue
-		case !need.Own && l.mayIgnore(err):
+		case (!need.Own || need.Trims) && l.mayIgnore(err): // an intake may have another name, and its ACLs are checked later
 			topics[need.Name] = nil
 			continue
 		case err != nil:

@@ -100,6 +100,9 @@ func (l *Log) EnsureTopics(ctx context.Context) error {
 	if len(l.plan.Stages) > 0 {
 		specs = append(specs, ChangelogSpec(l.plan))
 	}
+	for _, n := range l.plan.Intakes() {
+		specs = append(specs, intakeSpec(l.plan.SourceTopic(n)))
+	}
 	absent := l.absentSources(ctx)
 	if err := l.client.EnsureTopics(ctx, specs...); err != nil {
 		return fmt.Errorf("create the pipeline's topics: %w", err)

@@ -4,6 +4,7 @@ package plan
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
@@ -23,6 +24,7 @@ type Plan struct {
 	Groups    map[*dsl.Node]*dsl.Node
 	hasErrors bool               // something reads the pipeline's own error port
 	Tables    map[*dsl.Node]bool // sources that an operator reads as raw table changes
+	intakes   sync.Map           // the stable names of sources with an intake, by node
 }
 
 // Input is one input of a node.

@@ -31,6 +31,9 @@ func (p *Plan) Topics() []Topic {
 		all = append(all, Topic{Name: p.ChangelogTopic(), Reads: true, Writes: true, Own: true})
 	}
 	for _, n := range p.Graph.Nodes {
+		if HasIntake(n) {
+			all = append(all, Topic{Name: p.SourceTopic(n), Reads: true, Writes: true, Own: true, Trims: true})
+		}
 		topic := topicOf(n)
 		if topic == "" {
 			continue

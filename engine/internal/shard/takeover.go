@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/engine/internal/committed"
@@ -31,8 +32,9 @@ func (s *Shard) CheckCluster(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	// The outboxes' names are a guess so far. That must not refuse the run, but it completes a refusal.
-	if err := s.checkRights(ctx, s.needsOf(s.Plan.Topics())); !is[*access.RightsMissing](err) {
+	// The names of outboxes and intakes are a guess so far. That must not refuse the run, but it completes a refusal.
+	known := slices.DeleteFunc(s.Plan.Topics(), func(t plan.Topic) bool { return t.Trims })
+	if err := s.checkRights(ctx, s.needsOf(known)); !is[*access.RightsMissing](err) {
 		return err
 	}
 	return s.checkRights(ctx, s.needs())
@@ -72,12 +74,17 @@ func (s *Shard) needsOf(topics []plan.Topic) access.Needs {
 	if !s.AtLeastOnce {
 		n.TransactionalID = s.transactionalID()
 	}
+	for _, source := range s.Plan.Intakes() {
+		if !source.Source.Intake.Push {
+			n.IntakeIDs = append(n.IntakeIDs, s.Plan.IntakeID(source))
+		}
+	}
 	return n
 }
 
 // CreateTopics creates the missing topics, and opens the state directory. The stable names must be known.
 func (s *Shard) CreateTopics(ctx context.Context) error {
-	if len(s.Plan.Outboxes()) > 0 {
+	if len(s.Plan.Outboxes())+len(s.Plan.Intakes()) > 0 {
 		if err := s.checkRights(ctx, s.needs()); err != nil {
 			return err
 		}

@@ -38,6 +38,8 @@ type OperatorState struct {
 	Refused bool `json:"refused"`
 	// Sink is set if Operator names a sink.
 	Sink bool `json:"sink,omitempty"`
+	// Source is set if Operator names a removed source. Entries then counts the unread records of its intake.
+	Source bool `json:"source,omitempty"`
 
 	as      string // stable name
 	outbox  string // stable name of a sink whose waiting rows are lost
@@ -115,7 +117,11 @@ func (e *StateLossError) Error() string {
 			fmt.Fprintf(&b, "\nsink %s: %s", s.Operator, s.Why())
 			continue
 		}
-		fmt.Fprintf(&b, "\noperator %s (%s): %s", s.Operator, s.Size(), s.Why())
+		kind := dsl.Operator
+		if s.Source {
+			kind = dsl.Source
+		}
+		fmt.Fprintf(&b, "\n%s %s (%s): %s", kind, s.Operator, s.Size(), s.Why())
 	}
 	return b.String()
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -89,7 +88,7 @@ func (p *planner) hadInput(nodes ...*dsl.Node) bool {
 			return false
 		}
 		for partition, offset := range p.Recorded.Epoch.Offsets {
-			if offset > 0 && strings.HasPrefix(partition, connectors.LogTopic(n.Source)+"/") {
+			if offset > 0 && strings.HasPrefix(partition, p.plan.SourceTopic(n)+"/") {
 				return true
 			}
 		}

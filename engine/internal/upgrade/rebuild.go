@@ -182,7 +182,7 @@ func (r *replay) addSource(ctx context.Context, p *plan.Plan, rebuilding []*dsl.
 			at.Watermark = arrival
 		}
 		// A new or retired file did not hold windows open in the last epoch.
-		absent := connectors.LogTopic(n.Source) == "" && !unread && (!at.Known || i >= len(listed[n]))
+		absent := p.SourceTopic(n) == "" && !unread && (!at.Known || i >= len(listed[n]))
 		if absent {
 			at.Watermark = max(at.Watermark, reached)
 		}

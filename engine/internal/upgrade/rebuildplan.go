@@ -272,10 +272,10 @@ func (p *planner) resumeMarks(src connectors.Source, n *dsl.Node, s connectors.S
 
 // stoppedAt returns the position of a split in the last epoch, or nil.
 func (p *planner) stoppedAt(n *dsl.Node, s connectors.Split) []byte {
-	if connectors.LogTopic(n.Source) == "" {
+	if p.plan.SourceTopic(n) == "" {
 		return p.Recorded.Splits[committed.SplitKey{Source: p.last.StableName(n), Split: s.ID}].Position
 	}
-	at, known := p.Recorded.Epoch.Position(client.TopicPartition{Topic: connectors.LogTopic(n.Source), Partition: s.Partition})
+	at, known := p.Recorded.Epoch.Position(client.TopicPartition{Topic: p.plan.SourceTopic(n), Partition: s.Partition})
 	if !known {
 		return nil
 	}

@@ -81,7 +81,11 @@ func (p *planner) planAll(ctx context.Context) ([]OperatorState, error) {
 	}
 	all = append(all, p.planOutboxes()...)
 	sinks, err := p.planSinks(ctx, all)
-	return p.refuseUnfinished(append(all, sinks...)), err
+	if err != nil {
+		return nil, err
+	}
+	intakes, err := p.planIntakes(ctx)
+	return append(p.refuseUnfinished(append(all, sinks...)), intakes...), err
 }
 
 // planOrphaned handles state without an operator. The first release did not record operators, so

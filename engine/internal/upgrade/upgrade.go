@@ -148,7 +148,7 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 func (p *planner) unchanged() bool {
 	last := &p.Recorded.Epoch
 	return last.Names != nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
-		len(p.planOutboxes()) == 0 &&
+		len(p.planOutboxes()) == 0 && len(p.last.RemovedIntakes(last)) == 0 &&
 		sameKeys(last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)) &&
 		maps.Equal(last.Layouts, p.last.LayoutHashes()) && p.last.Fingerprints.Equal(last.Fingerprints)
 }
@@ -176,6 +176,9 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	}
 	p.reportUnusedPolicy(found)
 	p.reportAssumptions()
+	if err := p.retireIntakes(ctx, s.Client, found); err != nil {
+		return nil, nil, err
+	}
 	w := p.schedule(found)
 	if err := s.LoadEpoch(p.Recorded); err != nil { // without the state that is dropped
 		return nil, nil, err

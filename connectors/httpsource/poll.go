@@ -1,0 +1,193 @@
+package httpsource
+
+import (
+	"bytes"
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/internal/netconf"
+	"github.com/millrace/millrace/connectors/topic"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// A poll is held in memory. These limits stop a server whose pages never end.
+const (
+	maxPollRows = 4_000_000
+	maxPages    = 10_000
+)
+
+//go:embed poll.md
+var pollDoc string
+
+var pollSpec = &connectors.SourceSpec{
+	Name:    "http_poll",
+	Summary: "Fetches a URL at an interval, as a table or a stream.",
+	Doc:     pollDoc,
+	Fields: slices.Concat(remoteFields, []spec.Field{
+		{Name: "every", Type: spec.Duration, Default: "1m", Min: "10ms", Doc: "the time from the start of one poll to the next"},
+		{Name: "rows", Type: spec.String, Example: "data.items", Doc: "the member of a JSON page that lists the rows; `data.items` is a member of a member"},
+		{Name: "timeout", Type: spec.Duration, Default: "1m", Min: "100ms", Doc: "how long one page may take"},
+		{Name: "max_size", Type: spec.Size, Default: "64MiB", Min: "1KiB", Doc: "the most that all pages of a poll may hold together"},
+	}, connectors.IntakeFields),
+	FormatKinds: codec.Text,
+	Default:     "json",
+	Record:      []connectors.Part{topic.ReceivedPart},
+	Example: `rates:
+  http_poll: {url: "http://127.0.0.1:8080/rates", every: 1m, rows: data.items}
+  schema: {code: string, rate: float64}
+  table: code`,
+	Plan:     planPoll,
+	Fallback: true,
+}
+
+// poller is a validated http_poll source.
+type poller struct {
+	remote
+	body           *bodyFormat
+	every, timeout time.Duration
+	maxSize        int64
+	table          bool
+}
+
+// poll is the rows of all pages.
+type poll struct {
+	rows []connectors.IntakeRecord
+	// etag is set only if there is one page: that the first is unchanged says nothing of the others.
+	etag      string
+	unchanged bool // the server has answered 304
+	size      int64
+	at        time.Time
+}
+
+func planPoll(in connectors.SourceInput) (_ *connectors.SourcePlan, err error) {
+	cfg := in.Config
+	p := &poller{every: cfg.Get("every").Duration, timeout: cfg.Get("timeout").Duration, maxSize: cfg.Get("max_size").Int, table: in.Table}
+	if p.remote, err = planRemote(cfg); err != nil {
+		return nil, err
+	}
+	if p.body, err = planBody(in, maxPollRows); err != nil {
+		return nil, err
+	}
+	if in.Table {
+		return p.planTable(in)
+	}
+	return topic.PlanIntake(in, connectors.SourcePlan{
+		Intake: &connectors.IntakePlan{Receive: p.receive}, Check: p.check,
+		Condition: "for the rows that the URL has when it is polled",
+	})
+}
+
+// check fetches the first page.
+func (p *poller) check(ctx context.Context, env connectors.Env) error {
+	s, err := p.open(env)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	_, err = p.fetchPage(ctx, s, p.url, "", &poll{})
+	return err
+}
+
+// receive implements connectors.IntakePlan.Receive. The cursor is the ETag.
+func (p *poller) receive(ctx context.Context, env connectors.Env, to connectors.Intake) error {
+	s, err := p.open(env)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	return p.repeat(ctx, s, string(to.Cursor()), func(got *poll) error {
+		return to.Append(ctx, got.rows, append([]byte{}, got.etag...))
+	})
+}
+
+// repeat passes each successful poll to take, until that fails, ctx ends or the setup proves wrong.
+func (p *poller) repeat(ctx context.Context, s *session, etag string, take func(*poll) error) error {
+	for {
+		got, err := p.fetch(ctx, s, etag)
+		if err != nil {
+			if err := s.failed(ctx, err); err != nil {
+				return err
+			}
+			continue
+		}
+		s.succeeded()
+		if err := take(got); err != nil {
+			return err
+		}
+		etag = got.etag
+		if err := wait.For(ctx, p.every-time.Since(got.at)); err != nil {
+			return err
+		}
+	}
+}
+
+// fetch returns all pages, or an error if any of them fails.
+func (p *poller) fetch(ctx context.Context, s *session, etag string) (*poll, error) {
+	got, seen := &poll{at: time.Now()}, map[string]bool{}
+	for page := p.url; page != nil; etag = "" {
+		if seen[page.String()] || len(seen) == maxPages {
+			return nil, &connectors.SetupError{Problem: fmt.Sprintf("the links to the next page have not ended after %d pages", len(seen)), Fix: "ask for larger pages, or fewer rows, in `url`"}
+		}
+		seen[page.String()] = true
+		var err error
+		if page, err = p.fetchPage(ctx, s, page, etag, got); err != nil {
+			return nil, err
+		}
+	}
+	if len(seen) > 1 {
+		got.etag = ""
+	}
+	return got, nil
+}
+
+// fetchPage adds a page to got, and returns the next one's URL, if any.
+func (p *poller) fetchPage(ctx context.Context, s *session, page *url.URL, etag string, got *poll) (next *url.URL, err error) {
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
+	defer cancel()
+	header := http.Header{}
+	if etag != "" {
+		header.Set("If-None-Match", etag)
+	}
+	response, err := s.get(ctx, page, header)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusNotModified && etag != "" {
+		got.unchanged, got.etag = true, etag
+		return nil, nil
+	}
+	body, err := readAtMost(response.Body, p.maxSize-got.size)
+	if err != nil && !errors.Is(err, errTooLarge) {
+		return nil, netconf.Failure(err)
+	}
+	if err == nil {
+		err = p.addPage(got, body)
+	}
+	switch {
+	case errors.Is(err, errTooLarge):
+		return nil, &connectors.SetupError{Problem: fmt.Sprintf("the pages have more than %d bytes or %d rows", p.maxSize, maxPollRows), Fix: "raise `max_size`, or ask for less in `url`"}
+	case err != nil:
+		return nil, &connectors.SetupError{Problem: "a page cannot be read: " + err.Error(), Fix: "check `url`, `format` and `rows`"}
+	}
+	got.etag = response.Header.Get("ETag")
+	return nextPage(page, response.Header.Values("Link"))
+}
+
+func (p *poller) addPage(got *poll, body []byte) (err error) {
+	if p.table && len(bytes.TrimSpace(bytes.TrimPrefix(body, byteOrderMark))) == 0 {
+		return errors.New("it is empty, whereas an empty table is [] or a line of column names")
+	}
+	got.size += int64(len(body))
+	got.rows, err = p.body.split(got.rows, body)
+	return err
+}

@@ -1,0 +1,111 @@
+package committed
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strconv"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/intakelog"
+	"github.com/millrace/millrace/log/client"
+)
+
+// An intake is read like any source topic, with offsets in the pipeline's group. Only its name is
+// special: it follows the source's stable name, and so depends on the last epoch.
+
+// intakeSpec returns the settings of an intake's topic.
+func intakeSpec(topic string) client.TopicSpec {
+	spec := TrimmedSpec(topic, 1)
+	spec.Tuning["max.message.bytes"] = strconv.Itoa(intakelog.MaxBatchBytes)
+	return spec
+}
+
+// intakeNames returns the stable names of the sources that have an intake.
+func (c *Epoch) intakeNames() (names []string) {
+	for _, n := range c.plan.Intakes() {
+		names = append(names, c.StableName(n))
+	}
+	return names
+}
+
+// RemovedIntakes returns the stable names of the intakes that the last epoch had, and that no source reads now.
+func (c *Epoch) RemovedIntakes(last *Record) []string {
+	now := c.intakeNames()
+	return slices.DeleteFunc(slices.Clone(last.Intakes), func(as string) bool { return slices.Contains(now, as) })
+}
+
+// Intake returns the intake of a stable name, as far as this epoch has read it.
+func (r *Record) Intake(p *plan.Plan, as string) plan.Intake {
+	topic := p.IntakeTopic(as)
+	return plan.Intake{Topic: topic, Read: r.Offsets[client.TopicPartition{Topic: topic}.String()]}
+}
+
+// intakesAfter returns the stable names that the sources with an intake have after an epoch. It returns none
+// if their `was` contradict each other, which Epoch.Load reports.
+func intakesAfter(p *plan.Plan, last *Record) map[*dsl.Node]string {
+	names, err := nameNodes(p.Graph, last.Names, last.Dropped)
+	if err != nil {
+		return nil
+	}
+	found := map[*dsl.Node]string{}
+	for _, n := range p.Intakes() {
+		found[n] = names[dsl.Source.String()][n.Name].As
+	}
+	return found
+}
+
+// nameIntakes tells the plan the stable names after an epoch, and reports whether a topic has changed.
+func (l *Log) nameIntakes(last *Record) (changed bool) {
+	for n, as := range intakesAfter(l.plan, last) {
+		changed = l.plan.NameIntake(n, as) || changed
+	}
+	return changed
+}
+
+// Follower keeps up with the epochs of whichever worker runs the pipeline. One goroutine at a time uses it.
+type Follower struct {
+	log  *Log
+	next int64 // offset in the splits topic
+	text []byte
+	last Record
+}
+
+// NewFollower returns a follower that has read nothing yet.
+func (l *Log) NewFollower() *Follower { return &Follower{log: l.Preview()} }
+
+// Intakes returns the intakes of the plan's sources that the last epoch has too. That epoch may be of
+// another version of the pipeline.
+func (f *Follower) Intakes(ctx context.Context) (map[*dsl.Node]plan.Intake, error) {
+	if err := f.catchUp(ctx); err != nil {
+		return nil, err
+	}
+	running := map[*dsl.Node]plan.Intake{}
+	for n, as := range intakesAfter(f.log.plan, &f.last) {
+		if slices.Contains(f.last.Intakes, as) {
+			running[n] = f.last.Intake(f.log.plan, as)
+		}
+	}
+	return running, nil
+}
+
+func (f *Follower) catchUp(ctx context.Context) error {
+	topic := f.log.plan.SplitsTopic()
+	if f.next == 0 { // asking for offsets would wait for the topic to appear
+		if _, err := f.log.Partitions(ctx, topic); err != nil {
+			return err
+		}
+	}
+	err := f.log.ReplayOffsets(ctx, topic, []int64{f.next}, func(_ int32, offset int64, key, value []byte) error {
+		if f.next = offset + 1; string(key) == epochKey && value != nil {
+			f.text = append(f.text[:0], value...)
+		}
+		return nil
+	})
+	if err != nil || f.text == nil {
+		return err
+	}
+	f.last = Record{}
+	return json.Unmarshal(f.text, &f.last)
+}

@@ -1,0 +1,203 @@
+// Package intake runs the receivers of sources that cannot seek, and keeps their topics; see
+// connectors.IntakePlan. It does not read those topics, and takes no part in any epoch.
+package intake
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/intakelog"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/log/client"
+)
+
+const (
+	// The last epoch is looked up this often, and as often as shortestLook allows while an append waits.
+	lookEvery    = time.Second
+	shortestLook = 50 * time.Millisecond
+	lookTimeout  = 10 * time.Second
+	// drainTimeout is how long a clean stop waits for the pipeline to read what this worker has received.
+	drainTimeout = 5 * time.Second
+	// The pause before a receiver is called again doubles between these.
+	minPause = 100 * time.Millisecond
+	maxPause = 10 * time.Second
+)
+
+// Options configures a Set.
+type Options struct {
+	Plan        *plan.Plan
+	Client      *client.Client
+	Logger      *slog.Logger
+	Principal   string // for the messages about ACLs
+	AtLeastOnce bool   // the log has no transactions, so nothing fences a receiver
+	// Running returns the intakes that the last committed epoch has, whichever worker has committed it.
+	Running func(context.Context) (map[*dsl.Node]plan.Intake, error)
+	// AwaitTerm waits until the worker is the active one. Its result is done when that ends.
+	AwaitTerm func(context.Context) (context.Context, error)
+	// Connector returns the environment of a source, with connectors.Ownership.
+	Connector func(*dsl.Node) connectors.Env
+}
+
+// Set is the intakes of one worker.
+//
+// A worker that stands by takes requests too, and may run another version than the active one. So all
+// that a Set knows of the pipeline comes from the last epoch in the log: which intakes exist, what they are
+// called, and how far they were read.
+//
+//  1. A record is acknowledged only once it is durable, and only if a recent epoch has its intake.
+//  2. A source with one owner appends in transactions, under an ID that it initializes after Confirm
+//     and before it reads the cursor. So a replaced worker cannot put old values after new ones.
+//  3. Trimming keeps every unread record, and the last cursor.
+type Set struct {
+	Options
+	queues map[*dsl.Node]*queue
+	hurry  wait.Signal             // asks for a look at the last epoch
+	fail   context.CancelCauseFunc // ends the receivers of the current run
+}
+
+// failure is the error with which a receiver has ended the run.
+type failure struct{ error }
+
+// New returns the intakes of a plan, of which there may be none.
+func New(o Options) *Set {
+	s := &Set{Options: o, queues: map[*dsl.Node]*queue{}, hurry: wait.NewSignal()}
+	for _, n := range o.Plan.Intakes() {
+		s.queues[n] = newQueue(n, o.Plan, o.Client, s.hurry)
+	}
+	return s
+}
+
+// Extend adds to a connector's environment what the reader of its intake needs, if it has one.
+func (s *Set) Extend(n *dsl.Node, env connectors.Env) connectors.Env {
+	if q := s.queues[n]; q != nil {
+		return env.WithService(intakelog.Reading(q))
+	}
+	return env
+}
+
+// Start starts the receivers, of which some wait until the worker is the active one.
+//
+// The worker should stop once ctx is done or a receiver has failed, but first read what it has
+// acknowledged: the result is done only then. finish ends all goroutines, and returns a receiver's failure.
+func (s *Set) Start(ctx context.Context) (stop context.Context, finish func() error) {
+	if len(s.queues) == 0 {
+		return ctx, func() error { return nil }
+	}
+	ctx, s.fail = context.WithCancelCause(ctx)
+	stop, stopped := context.WithCancel(context.WithoutCancel(ctx))
+	var receivers, all sync.WaitGroup
+	for n, q := range s.queues {
+		if n.Source.Intake.Push {
+			receivers.Go(func() { s.repeat(ctx, q, s.push) })
+		}
+	}
+	active := false
+	receivers.Go(func() { active = s.own(ctx) })
+	all.Go(func() { s.follow(stop) })
+	all.Go(func() {
+		defer stopped()
+		if receivers.Wait(); active {
+			s.drain(stop)
+		}
+	})
+	return stop, func() error {
+		s.fail(nil)
+		receivers.Wait() // the requests in progress need follow
+		stopped()
+		all.Wait()
+		f, _ := errors.AsType[failure](context.Cause(ctx))
+		return f.error
+	}
+}
+
+// own runs, in each term, what only the active worker does. It reports whether ctx has ended during a term.
+func (s *Set) own(ctx context.Context) bool {
+	for ctx.Err() == nil {
+		term, err := s.AwaitTerm(ctx)
+		if err != nil {
+			return false
+		}
+		var running sync.WaitGroup
+		for n, q := range s.queues {
+			running.Go(func() { s.trim(term, q) })
+			if !n.Source.Intake.Push {
+				running.Go(func() { s.repeat(term, q, s.pull) })
+			}
+		}
+		running.Wait()
+	}
+	return true
+}
+
+// repeat calls receive until ctx ends, the source has no more to receive, or its setup is wrong.
+func (s *Set) repeat(ctx context.Context, q *queue, receive func(context.Context, *queue, connectors.Env) error) {
+	env := s.Connector(q.node)
+	h := &health{Health: env.Health(), connected: &q.connected}
+	defer h.end()
+	for pause := minPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+		began := time.Now()
+		switch err := receive(ctx, q, env.WithService(h)); {
+		case ctx.Err() != nil:
+			return
+		case err == nil:
+			h.Outage(nil) // the source may become idle
+			<-ctx.Done()
+		case errors.Is(err, connectors.ErrTransient):
+			h.Outage(err)
+		default:
+			s.fail(failure{fmt.Errorf("source %s: %w", q.node.Name, err)})
+		}
+		if time.Since(began) > maxPause {
+			pause = minPause
+		}
+		_ = wait.For(ctx, pause)
+	}
+}
+
+// follow keeps the queues up to date until ctx ends.
+func (s *Set) follow(ctx context.Context) {
+	for wait.For(ctx, shortestLook) == nil {
+		if err := s.look(ctx); err != nil && ctx.Err() == nil {
+			s.Logger.Debug("could not look at the intakes", "error", err) // appends fail too, and show that
+		}
+		select {
+		case <-time.After(lookEvery):
+		case <-s.hurry:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (s *Set) look(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	began := time.Now()
+	running, err := s.Running(ctx)
+	if err != nil {
+		return err
+	}
+	for n, q := range s.queues {
+		err = errors.Join(err, q.update(ctx, running[n], began))
+		s.Connector(n).Health().Backlog(q.view().backlog)
+	}
+	return err
+}
+
+// drain waits until the pipeline has read what this worker has appended, so that a clean stop leaves
+// nothing unread.
+func (s *Set) drain(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	for n, q := range s.queues {
+		if _, err := q.await(ctx, func(v view) bool { return v.Read >= v.written }); errors.Is(err, context.DeadlineExceeded) {
+			s.Logger.Warn("stopping with unread records in an intake; the next run reads them", "source", n.Name)
+		}
+	}
+}

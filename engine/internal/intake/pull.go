@@ -1,0 +1,139 @@
+package intake
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/engine/internal/access"
+	"github.com/millrace/millrace/internal/intakelog"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/log/record"
+)
+
+// stopGrace is how long an append that has begun may take after its receiver was asked to end. Without
+// it, every clean stop could leave records that are stored but not acknowledged, and so come again.
+const stopGrace = 2 * time.Second
+
+// firstWindow is how many offsets before the end the search for a cursor begins.
+const firstWindow = 8
+
+// puller is the connectors.Intake of a source with one owner. Each append is a transaction that ends with the cursor.
+type puller struct {
+	*queue
+	out    encoder
+	commit func(context.Context) error
+	cursor []byte
+}
+
+// pull calls the Receive of a source with one owner, after fencing all earlier calls.
+func (s *Set) pull(ctx context.Context, q *queue, env connectors.Env) error {
+	if err := confirm(ctx, env); err != nil {
+		return connectors.Transient(err)
+	}
+	p := &puller{queue: q, out: encoder{topic: q.Topic()}}
+	err := s.fence(ctx, p)
+	defer p.out.Close()
+	if err != nil {
+		return err
+	}
+	if p.cursor, _, err = q.lastCursor(ctx, p.out.topic, client.HighWatermark); err != nil {
+		return connectors.Transient(fmt.Errorf("find where to resume: %w", err))
+	}
+	return q.node.Source.Intake.Receive(ctx, env, p)
+}
+
+func confirm(ctx context.Context, env connectors.Env) error {
+	owner, _ := connectors.Service[connectors.Ownership](env)
+	return owner.Confirm(ctx)
+}
+
+// fence gives p a producer, also if it fails.
+func (s *Set) fence(ctx context.Context, p *puller) error {
+	if s.AtLeastOnce {
+		plain := s.Client.NewProducer(client.ProducerOptions{})
+		p.out.producer, p.commit = plain, plain.Flush
+		return nil
+	}
+	id := s.Plan.IntakeID(p.node)
+	txn := s.Client.NewTxnProducer(client.TxnOptions{TransactionalID: id})
+	p.out.producer, p.commit = txn, func(ctx context.Context) error { return txn.End(ctx, true) }
+	switch err := txn.Init(ctx); {
+	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
+		return access.Needs{Pipeline: s.Plan.Graph.Name, Principal: s.Principal, TransactionalID: id}.Explain(err, nil, true)
+	case err != nil:
+		return connectors.Transient(fmt.Errorf("take over the intake: %w", err))
+	}
+	return nil
+}
+
+// Cursor implements connectors.Intake.
+func (p *puller) Cursor() []byte { return p.cursor }
+
+// Append implements connectors.Intake.
+func (p *puller) Append(ctx context.Context, records []connectors.IntakeRecord, cursor []byte) error {
+	if cursor == nil {
+		cursor = p.cursor
+	}
+	if len(records) == 0 && bytes.Equal(cursor, p.cursor) {
+		return nil
+	}
+	if _, err := p.await(ctx, func(v view) bool { return v.Topic == p.out.topic && v.backlog < p.maxBacklog }); err != nil {
+		return err
+	}
+	writing, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })()
+	if err := p.store(writing, records, cursor); err != nil {
+		return connectors.Transient(fmt.Errorf("append to the intake: %w", err))
+	}
+	p.cursor = bytes.Clone(cursor)
+	const cursorAndMarker = 2
+	p.appended(span{p.out.end(), int64(len(records)) + cursorAndMarker, sizeOf(records)})
+	return nil
+}
+
+func (p *puller) store(ctx context.Context, records []connectors.IntakeRecord, cursor []byte) error {
+	if cursor != nil {
+		cursor = append(p.cursorPrefix(), cursor...)
+	}
+	stop := closeAfter(ctx, p.out)
+	err := p.out.add(records)
+	if err == nil {
+		err = p.out.Append(p.out.topic, 0, time.Now().UnixMilli(), []byte(intakelog.CursorKey), cursor)
+	}
+	if !stop() {
+		return ctx.Err()
+	}
+	if err != nil {
+		return err
+	}
+	return p.commit(ctx)
+}
+
+// cursorPrefix begins a stored cursor, so that a source whose verb was changed ignores it.
+func (q *queue) cursorPrefix() []byte { return []byte(q.node.Verb + ":") }
+
+// lastCursor returns the last committed cursor and its offset, or else nil and the end. It searches
+// backwards in growing steps, since aborted records may follow it.
+func (q *queue) lastCursor(ctx context.Context, topic string, until client.OffsetSpec) (cursor []byte, offset int64, err error) {
+	start, end, err := extent(ctx, q.client, topic, until)
+	offset = end
+	for to, size := end, int64(firstWindow); err == nil && offset == end && to > start; to, size = to-size, 8*size {
+		err = scan(ctx, q.client, topic, max(to-size, start), to, func(r *record.Record) bool {
+			if string(r.Key) == intakelog.CursorKey {
+				cursor, offset = bytes.Clone(r.Value), r.Offset
+			}
+			return true
+		})
+	}
+	if cursor, ok := bytes.CutPrefix(cursor, q.cursorPrefix()); ok {
+		return cursor, offset, err
+	}
+	return nil, offset, err
+}

@@ -1,0 +1,218 @@
+package intake
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/intakelog"
+	"github.com/millrace/millrace/log/client"
+)
+
+const (
+	// pushTimeout is how long an append waits for its turn, and then again for the log.
+	pushTimeout = 5 * time.Second
+	// staleAfter is the age at which a view no longer shows that the running version has the source, as
+	// on a worker that was frozen.
+	staleAfter = 3 * lookEvery
+	// batchOverhead exceeds the header of a batch.
+	batchOverhead = 128
+)
+
+var (
+	errNotRunning = errors.New("the running version of the pipeline has no such source, or has not started yet")
+	errFull       = errors.New("its intake has reached max_backlog")
+	errNoAnswer   = errors.New("the log does not answer")
+)
+
+// pusher is the connectors.Intake of a source that receives on every worker.
+//
+// A flush for each request would cost each a round trip to the disks, one after the other. Instead one
+// goroutine writes all requests that wait as one batch, which also stores each of them whole or not at all.
+type pusher struct {
+	*queue
+	health   connectors.Health
+	requests chan *request
+
+	// These belong to the goroutine of write:
+	out      *encoder // nil before the first batch and after a failure
+	maxBytes int64    // of a batch
+}
+
+// request is one call of Append.
+type request struct {
+	topic   string
+	records []connectors.IntakeRecord
+	bytes   int64
+	done    chan error
+}
+
+// push calls the Receive of a source that receives on every worker.
+func (s *Set) push(ctx context.Context, q *queue, env connectors.Env) error {
+	p := &pusher{queue: q, health: env.Health(), requests: make(chan *request)}
+	writing, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer cancel()
+	writer.Go(func() { p.write(writing) })
+	return q.node.Source.Intake.Receive(ctx, env, p)
+}
+
+// Cursor implements connectors.Intake.
+func (p *pusher) Cursor() []byte { return nil }
+
+// Append implements connectors.Intake.
+func (p *pusher) Append(ctx context.Context, records []connectors.IntakeRecord, _ []byte) error {
+	if len(records) == 0 {
+		return nil
+	}
+	turn, cancel := context.WithTimeout(ctx, pushTimeout)
+	defer cancel()
+	err := p.submit(turn, records)
+	switch {
+	case err == nil:
+	case errors.Is(err, connectors.ErrRecordRefused), ctx.Err() != nil:
+		return err
+	case errors.Is(err, errNotRunning): // no outage of this worker
+		return connectors.Transient(err)
+	default:
+		err = connectors.Transient(err)
+	}
+	p.health.Outage(err)
+	return err
+}
+
+// submit waits for room and for the writer until ctx ends. The writer has a time limit of its own.
+func (p *pusher) submit(ctx context.Context, records []connectors.IntakeRecord) error {
+	at, err := p.await(ctx, func(v view) bool { return p.obstacle(v) == nil })
+	if err != nil {
+		return p.obstacle(at)
+	}
+	r := &request{at.Topic, records, sizeOf(records), make(chan error, 1)}
+	select {
+	case p.requests <- r:
+		return <-r.done
+	case <-ctx.Done():
+		return errNoAnswer
+	}
+}
+
+// obstacle returns why nothing can be appended, or nil.
+func (p *pusher) obstacle(v view) error {
+	switch {
+	case time.Since(v.seen) > staleAfter:
+		return errNoAnswer
+	case v.Topic == "":
+		return errNotRunning
+	case v.backlog >= p.maxBacklog:
+		return errFull
+	}
+	return nil
+}
+
+// write answers requests until ctx ends.
+func (p *pusher) write(ctx context.Context) {
+	defer p.closeProducer()
+	for ctx.Err() == nil {
+		select {
+		case next := <-p.requests:
+			for next != nil {
+				next = p.writeBatch(ctx, next)
+			}
+		case <-ctx.Done():
+		}
+	}
+}
+
+// writeBatch answers a request and those that wait behind it. It returns the first that did not fit, if any.
+func (p *pusher) writeBatch(ctx context.Context, first *request) (rest *request) {
+	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
+	defer cancel()
+	if err := p.openProducer(ctx, first.topic); err != nil {
+		first.done <- err
+		return nil
+	}
+	if first.bytes > p.maxBytes {
+		first.done <- fmt.Errorf("%w: a batch of topic %s has at most %d bytes", connectors.ErrRecordRefused, first.topic, p.maxBytes)
+		return nil
+	}
+	batch, rest := p.gather(first)
+	err := p.store(ctx, batch)
+	for _, r := range batch {
+		r.done <- err
+	}
+	return rest
+}
+
+func (p *pusher) gather(first *request) (batch []*request, rest *request) {
+	batch = []*request{first}
+	for bytes := first.bytes; ; {
+		select {
+		case r := <-p.requests:
+			if bytes += r.bytes; bytes > p.maxBytes || r.topic != first.topic {
+				return batch, r
+			}
+			batch = append(batch, r)
+		default:
+			return batch, nil
+		}
+	}
+}
+
+func (p *pusher) store(ctx context.Context, batch []*request) (err error) {
+	var stored span
+	stop := closeAfter(ctx, p.out)
+	for _, r := range batch {
+		if err == nil {
+			err = p.out.add(r.records)
+		}
+		stored.offsets, stored.bytes = stored.offsets+int64(len(r.records)), stored.bytes+r.bytes
+	}
+	if err == nil {
+		err = p.out.Flush(ctx)
+	}
+	if stored.end = p.out.end(); !stop() || err != nil {
+		p.closeProducer()
+	}
+	switch {
+	case err == nil:
+		p.appended(stored)
+	case ctx.Err() != nil:
+		err = errNoAnswer
+	}
+	return err
+}
+
+// closeAfter closes a producer when ctx ends, which is the only way to interrupt its Append. stop reports
+// whether the producer is still open.
+func closeAfter(ctx context.Context, p producer) (stop func() bool) {
+	return context.AfterFunc(ctx, func() { _ = p.Close() })
+}
+
+func (p *pusher) openProducer(ctx context.Context, topic string) error {
+	if p.out != nil && p.out.topic == topic {
+		return nil
+	}
+	p.closeProducer()
+	configs, err := p.client.TopicConfigs(ctx, topic)
+	if err != nil && !errors.Is(err, client.ErrNotAuthorized) {
+		return err
+	}
+	limit := intakelog.MaxBatchBytes
+	if n, err := strconv.Atoi(configs["max.message.bytes"]); err == nil { // some clusters do not let us set it
+		limit = min(limit, n)
+	}
+	p.out, p.maxBytes = &encoder{producer: p.client.NewProducer(client.ProducerOptions{BatchBytes: limit}), topic: topic}, int64(limit-batchOverhead)
+	return nil
+}
+
+func (p *pusher) closeProducer() {
+	if p.out != nil {
+		_ = p.out.Close() // only discards records
+		p.out = nil
+	}
+}

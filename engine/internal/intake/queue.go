@@ -1,0 +1,137 @@
+package intake
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/log/record"
+)
+
+const defaultMaxBacklog = 1 << 30
+
+// sampleRecords is how many records give the mean size of those that this worker has not written.
+const sampleRecords = 256
+
+// queue is what a worker knows of one intake.
+//
+// The log counts offsets, not bytes. So the backlog is the bytes of this worker's unread appends, and for
+// all other unread offsets the mean size of the first unread records.
+type queue struct {
+	node       *dsl.Node
+	plan       *plan.Plan
+	client     *client.Client
+	maxBacklog int64
+	hurry      wait.Signal
+	connected  atomic.Bool
+
+	mu      sync.Mutex // guards the rest
+	now     view
+	changed chan struct{} // closed by each update
+	appends []span        // unread ones of this worker, merged between two updates
+	merging bool          // the last of them is since the last update
+}
+
+// view is the state of an intake. Its Topic is empty if the running version lacks it.
+type view struct {
+	plan.Intake
+	seen    time.Time // when the last epoch was looked up
+	backlog int64     // bytes
+	written int64     // the offset after this worker's last record
+}
+
+// span is some offsets before end, and the bytes of their records.
+type span struct{ end, offsets, bytes int64 }
+
+func newQueue(n *dsl.Node, p *plan.Plan, c *client.Client, hurry wait.Signal) *queue {
+	return &queue{node: n, plan: p, client: c, maxBacklog: cmp.Or(n.Source.Intake.MaxBacklog, defaultMaxBacklog), hurry: hurry, changed: make(chan struct{})}
+}
+
+// Topic implements intakelog.Reading.
+func (q *queue) Topic() string { return q.plan.SourceTopic(q.node) }
+
+// Connected implements intakelog.Reading.
+func (q *queue) Connected() bool { return q.connected.Load() }
+
+func (q *queue) view() view {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.now
+}
+
+// await returns the first view that is ready, or the last one if ctx ends.
+func (q *queue) await(ctx context.Context, ready func(view) bool) (view, error) {
+	for {
+		q.mu.Lock()
+		now, changed := q.now, q.changed
+		q.mu.Unlock()
+		if ready(now) {
+			return now, nil
+		}
+		q.hurry.Notify()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return now, ctx.Err()
+		}
+	}
+}
+
+// appended counts records that this worker has stored.
+func (q *queue) appended(s span) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.now.backlog, q.now.written = q.now.backlog+s.bytes, s.end
+	if !q.merging {
+		q.appends, q.merging = append(q.appends, span{}), true
+	}
+	last := &q.appends[len(q.appends)-1]
+	*last = span{s.end, last.offsets + s.offsets, last.bytes + s.bytes}
+}
+
+// update takes over what an epoch has recorded, and measures the backlog.
+func (q *queue) update(ctx context.Context, at plan.Intake, seen time.Time) error {
+	unread, mean, err := q.measure(ctx, at)
+	if err != nil {
+		return err
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if at.Topic != q.now.Topic {
+		q.appends, q.now.written = nil, 0
+	}
+	q.appends, q.merging = slices.DeleteFunc(q.appends, func(s span) bool { return s.end <= at.Read }), false
+	var own span
+	for _, s := range q.appends {
+		own.offsets, own.bytes = own.offsets+s.offsets, own.bytes+s.bytes
+	}
+	q.now = view{at, seen, own.bytes + max(unread-own.offsets, 0)*mean, q.now.written}
+	close(q.changed)
+	q.changed = make(chan struct{})
+	return nil
+}
+
+// measure returns the number of unread offsets, and the mean size of the first records among them.
+func (q *queue) measure(ctx context.Context, at plan.Intake) (unread, mean int64, err error) {
+	if at.Topic == "" {
+		return 0, 0, nil
+	}
+	start, end, err := extent(ctx, q.client, at.Topic, client.LastStable)
+	if err != nil {
+		return 0, 0, err
+	}
+	from := max(start, at.Read)
+	var records, bytes int64
+	err = scan(ctx, q.client, at.Topic, from, min(end, from+sampleRecords), func(r *record.Record) bool {
+		records, bytes = records+1, bytes+storedSize(r)
+		return bytes < scanBytes
+	})
+	return end - from, bytes / max(records, 1), err
+}

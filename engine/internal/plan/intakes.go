@@ -1,0 +1,57 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/topicname"
+)
+
+// Intake is a source's intake as an epoch has recorded it.
+type Intake struct {
+	Topic string
+	Read  int64 // the committed offset
+}
+
+// HasIntake reports whether a node is a source with an intake.
+func HasIntake(n *dsl.Node) bool { return n.Kind == dsl.Source && n.Source.Intake != nil }
+
+// Intakes returns the sources that have an intake.
+func (p *Plan) Intakes() []*dsl.Node {
+	return slices.DeleteFunc(slices.Clone(p.Graph.Nodes), func(n *dsl.Node) bool { return !HasIntake(n) })
+}
+
+// IntakeTopic returns the topic of the source with a stable name.
+func (p *Plan) IntakeTopic(stableName string) string {
+	return topicname.OfNode(p.Graph.Name, topicname.Intake, stableName)
+}
+
+// SourceTopic returns the topic that a source reads, which may be its intake, or "". It is safe for
+// concurrent use. Until NameIntake it takes the most likely stable name.
+func (p *Plan) SourceTopic(source *dsl.Node) string {
+	if !HasIntake(source) {
+		return connectors.LogTopic(source.Source)
+	}
+	return p.IntakeTopic(p.intakeName(source))
+}
+
+// IntakeID returns the transactional ID of a source with an intake and one owner.
+func (p *Plan) IntakeID(source *dsl.Node) string {
+	return p.Graph.Name + "/intake/" + p.intakeName(source)
+}
+
+func (p *Plan) intakeName(source *dsl.Node) string {
+	if name, ok := p.intakes.Load(source); ok {
+		return name.(string)
+	}
+	return cmp.Or(source.Was, source.Name)
+}
+
+// NameIntake sets the stable name of a source with an intake, and reports whether its topic has changed.
+func (p *Plan) NameIntake(source *dsl.Node, stableName string) (changed bool) {
+	changed = p.intakeName(source) != stableName
+	p.intakes.Store(source, stableName)
+	return changed
+}

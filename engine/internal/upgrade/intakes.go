@@ -1,0 +1,79 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/intakelog"
+	"github.com/millrace/millrace/log/client"
+)
+
+// The records of an intake were acknowledged, so their senders no longer have them. A source that has
+// unread ones is therefore removed only if the user discards them, like the state of an operator.
+
+// errEnough ends the count of unread records.
+var errEnough = errors.New("enough records were counted")
+
+// planIntakes returns the removed sources that have unread records.
+func (p *planner) planIntakes(ctx context.Context) (all []OperatorState, err error) {
+	last := &p.Recorded.Epoch
+	for _, as := range p.last.RemovedIntakes(last) {
+		name := cmp.Or(last.Names.Owners(dsl.Source)[as], as)
+		s := OperatorState{Operator: name, Source: true, Fate: StateLost, Reason: "its intake has records that were acknowledged but not read", as: as}
+		if s.Entries, err = p.countUnread(ctx, as); err != nil {
+			return nil, fmt.Errorf("source %s: read its intake: %w", name, err)
+		}
+		if s.Entries == 0 {
+			continue
+		}
+		if s.Refused = !p.mayDrop(&s); s.Refused {
+			s.Remedy = fmt.Sprintf("run the previous version and stop it cleanly; if the source has another name now, give it `was: %s`; to discard the records, run with --drop-state %[1]s", name)
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+func (p *planner) countUnread(ctx context.Context, as string) (count int, err error) {
+	intake := p.Recorded.Epoch.Intake(p.plan, as)
+	if _, err := p.topics.Partitions(ctx, intake.Topic); errors.Is(err, client.ErrUnknownTopic) {
+		return 0, nil
+	}
+	err = p.topics.Replay(ctx, intake.Topic, []int64{intake.Read}, func(_ int32, key, _ []byte) error {
+		if string(key) != intakelog.CursorKey {
+			count++
+		}
+		if count == MaxEntries {
+			return errEnough
+		}
+		return nil
+	})
+	if errors.Is(err, errEnough) {
+		err = nil
+	}
+	return count, err
+}
+
+// retireIntakes deletes the records that the user has given up. The topics stay: until an epoch has
+// committed, the previous version must be able to run again.
+func (p *planner) retireIntakes(ctx context.Context, c *client.Client, found []OperatorState) error {
+	for _, as := range p.last.RemovedIntakes(&p.Recorded.Epoch) {
+		tp := client.TopicPartition{Topic: p.plan.IntakeTopic(as)}
+		if i := slices.IndexFunc(found, func(s OperatorState) bool { return s.Source && s.as == as }); i >= 0 {
+			p.logger.Warn(fmt.Sprintf("discarding the unread records of source %s", found[i].Operator), "source", found[i].Operator, "entries", found[i].Entries)
+			ends, err := c.ListOffsets(ctx, client.HighWatermark, tp)
+			if err == nil {
+				err = c.DeleteRecords(ctx, tp, ends[tp])
+			}
+			if err != nil {
+				return fmt.Errorf("discard the intake of source %s: %w", found[i].Operator, err)
+			}
+		}
+		p.logger.Warn(fmt.Sprintf("no source reads the intake %s any longer, so nothing trims it; `millrace topic delete %[1]s` removes it", tp.Topic))
+	}
+	return nil
+}
