@@ -6,7 +6,9 @@ A request is a statement in the body, or an INSERT ... FORMAT Native in the para
 are its settings. The default database is db.
 """
 
+import os
 import re
+import signal
 import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -62,4 +64,11 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
 
+def stop(*_: object) -> None:
+    """Ends between two statements, like a clean shutdown."""
+    with one_at_a_time:
+        os._exit(0)
+
+
+signal.signal(signal.SIGTERM, stop)
 ThreadingHTTPServer(("127.0.0.1", port), Handler).serve_forever()

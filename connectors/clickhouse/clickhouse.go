@@ -46,7 +46,7 @@ var sinkSpec = &connectors.SinkSpec{
 		{Name: "table", Type: spec.String, Required: true, Doc: "the table, as `clicks` or `ads.clicks`, with backquotes around a name that has special characters"},
 		{Name: "create", Type: spec.Boolean, Default: "false", Doc: "creates the table if it does not exist; a table is never altered"},
 		{Name: "guarantee", Type: spec.Enum, Values: []string{exactlyOnce, atLeastOnce}, Default: exactlyOnce,
-			Doc: "`at_least_once` accepts tables and materialized views that do not drop repeated inserts"},
+			Doc: "`at_least_once` accepts tables and materialized views that do not drop repeated inserts, and prefers a doubled batch to a lost one"},
 		{Name: "zone", Type: spec.Zone, Doc: "the time zone of columns of type `Date` and `Date32`; the pipeline's if omitted"},
 		{Name: "timeout", Type: spec.Duration, Default: "2m", Min: "100ms", Max: "1h", Doc: "how long a request may take before it is repeated"},
 		netconf.TLSField,

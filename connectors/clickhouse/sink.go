@@ -3,6 +3,7 @@ package clickhouse
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/url"
@@ -47,7 +48,7 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 	if err != nil {
 		return err
 	}
-	s.watchWindow(d, table.window())
+	s.watchRepeat(d, table)
 	for violations := map[connectors.RowID]error{}; len(violations) <= maxViolations; {
 		b, err := s.newBlock(table.columns)
 		if err != nil {
@@ -56,7 +57,7 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 		if err := b.fill(ctx, d, violations); err != nil {
 			return err
 		}
-		if err = s.insert(ctx, d, b); err == nil {
+		if err = s.insert(ctx, s.token(d, table), b); err == nil {
 			for _, r := range b.rejected {
 				rowError(r.id, r.err)
 			}
@@ -80,14 +81,27 @@ func (s *sink) Close() error {
 	return nil
 }
 
-func (s *sink) insert(ctx context.Context, d connectors.Delivery, b *block) error {
+// token returns the deduplication token of an attempt.
+func (s *sink) token(d connectors.Delivery, t *table) string {
+	if t.window().lossy && !s.needsToken(t) {
+		return d.ID() + "-" + rand.Text() // without any, the server would use the block's hash
+	}
+	return d.ID()
+}
+
+// needsToken reports whether a repeat would break the guarantee. Versions protect a table, but not its views.
+func (s *sink) needsToken(t *table) bool {
+	return s.exactlyOnce && (!s.rows.Changes || len(t.Views) > 0)
+}
+
+func (s *sink) insert(ctx context.Context, token string, b *block) error {
 	if len(b.rows) == 0 {
 		return nil
 	}
 	answer, err := s.client.post(ctx, url.Values{
 		"query": {fmt.Sprintf("INSERT INTO %s (%s) FORMAT Native", s.table.SQL(), idents(b.names()))},
 
-		"insert_deduplication_token":                         {d.ID()},
+		"insert_deduplication_token":                         {token},
 		"insert_deduplicate":                                 {"1"},
 		"deduplicate_blocks_in_dependent_materialized_views": {"1"},
 		// The answer must mean that the rows are stored.
@@ -126,14 +140,24 @@ func violation(err error, table *table, rows int) (row int, why error) {
 	return row - 1, errors.New(e.Problem)
 }
 
-// watchWindow warns if the table may have forgotten an earlier attempt at the delivery, whose answer was lost.
-func (s *sink) watchWindow(d connectors.Delivery, w window) {
+// watchRepeat warns if the token may not tell the table whether an earlier attempt at the delivery has arrived.
+func (s *sink) watchRepeat(d connectors.Delivery, t *table) {
 	if s.first.delivery != d.ID() {
 		s.first = attempt{delivery: d.ID(), at: time.Now(), inserts: s.inserts.Load()}
+		return
 	}
-	passed := s.inserts.Load()-s.first.inserts >= w.blocks || w.age > 0 && time.Since(s.first.at) >= w.age
-	if logger := s.env.Logger; passed && s.exactlyOnce && !s.rows.Changes && !s.first.warned && logger != nil {
-		s.first.warned = true
-		logger.Warn("an insert is repeated beyond the deduplication window; if an earlier attempt arrived, its rows are doubled", "table", s.table.String(), "token", d.ID())
+	logger, w, age := s.env.Logger, t.window(), time.Since(s.first.at)
+	var warning string
+	switch {
+	case logger == nil || s.first.warned || !s.needsToken(t) || w.blocks == 0:
+		return
+	case s.inserts.Load()-s.first.inserts >= w.blocks, w.age > 0 && age >= w.age:
+		warning = "an insert is repeated beyond the deduplication window; if an earlier attempt arrived, its rows are doubled"
+	case w.lossy && t.UptimeSeconds < int64(age/time.Second):
+		warning = "the server has restarted during an insert; if it crashed while committing it, it drops the repeat and the rows are lost"
+	default:
+		return
 	}
+	s.first.warned = true
+	logger.Warn(warning, "table", s.table.String(), "token", d.ID())
 }

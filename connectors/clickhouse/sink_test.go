@@ -16,10 +16,12 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/connectors/internal/flat"
 	"github.com/millrace/millrace/internal/sinktest"
 )
 
 const (
+	uptime     = time.Hour
 	numbers    = "schema: {n: int64}"
 	withWindow = "MergeTree ORDER BY n SETTINGS non_replicated_deduplication_window = 2"
 )
@@ -46,7 +48,7 @@ func (m *mock) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	sql, _ := io.ReadAll(r.Body)
 	switch engine, _ := call(m.definition); {
 	case bytes.Contains(sql, []byte("system.tables")):
-		_ = json.NewEncoder(w).Encode(table{Database: "d", Name: "t", Engine: engine, Definition: m.definition})
+		_ = json.NewEncoder(w).Encode(table{Database: "d", Name: "t", Engine: engine, Definition: m.definition, UptimeSeconds: int64(uptime.Seconds())})
 	case bytes.HasPrefix(sql, []byte("DESCRIBE")):
 		fmt.Fprintln(w, `{"name": "n", "type": "Int64"}`)
 	case bytes.HasPrefix(sql, []byte("CHECK GRANT")):
@@ -130,9 +132,31 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func TestARepeatBeyondTheWindowIsAnnounced(t *testing.T) {
+// A server that was killed during an insert kept its token without its rows, and dropped the repeat.
+func TestATokenIsReusedOnlyWhereItIsNeededOrSafe(t *testing.T) {
+	for _, c := range []struct {
+		engine                     string
+		views                      []string
+		exactlyOnce, changes, want bool
+	}{
+		{"MergeTree", nil, true, false, true},
+		{"MergeTree", nil, false, false, false},
+		{"ReplicatedMergeTree", nil, false, false, true},
+		{"ReplacingMergeTree", nil, true, true, false},
+		{"ReplacingMergeTree", []string{"v"}, true, true, true},
+	} {
+		s, to := &sink{target: &target{exactlyOnce: c.exactlyOnce, rows: &flat.Table{Changes: c.changes}}}, &table{Engine: c.engine, Views: c.views}
+		d := sinktest.Delivery()
+		if first, second := s.token(d, to), s.token(d, to); (first == second) != c.want {
+			t.Errorf("%+v: got %s and %s", c, first, second)
+		}
+	}
+}
+
+func TestARepeatThatIsUnsafeIsAnnounced(t *testing.T) {
 	for definition, pass := range map[string]func(*sink){
-		withWindow: func(s *sink) { s.inserts.Add(2) },
+		withWindow:         func(s *sink) { s.inserts.Add(2) },
+		withWindow + "000": func(s *sink) { s.first.at = s.first.at.Add(-2 * uptime) },
 		"ReplicatedMergeTree ORDER BY n SETTINGS replicated_deduplication_window_seconds = 600": func(s *sink) { s.first.at = s.first.at.Add(-11 * time.Minute) },
 	} {
 		var log strings.Builder
@@ -142,7 +166,7 @@ func TestARepeatBeyondTheWindowIsAnnounced(t *testing.T) {
 		for want := range 2 {
 			_, _ = sinktest.Deliver(t, s, d)
 			_, _ = sinktest.Deliver(t, s, d)
-			if got := strings.Count(log.String(), "beyond the deduplication window"); got != want {
+			if got := strings.Count(log.String(), "level=WARN"); got != want {
 				t.Errorf("%s: %d warnings, want %d", definition, got, want)
 			}
 			pass(s)

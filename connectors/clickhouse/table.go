@@ -10,7 +10,7 @@ import (
 
 // tableSQL selects by a pattern, since older servers lack the columns of a view's target.
 const tableSQL = `SELECT COLUMNS('^(database|name|uuid|engine|engine_full|sorting_key|partition_key|dependencies_(database|table)|target_(database|table))$'),
-	(SELECT count() FROM system.settings WHERE name = 'deduplicate_insert' AND value = 'disable') > 0 ? 'yes' : '' AS disabled
+	(SELECT count() FROM system.settings WHERE name = 'deduplicate_insert' AND value = 'disable') > 0 ? 'yes' : '' AS disabled, uptime() AS uptime
 FROM system.tables WHERE `
 
 var windowSetting = regexp.MustCompile(`\b((?:non_)?replicated_deduplication_window(?:_seconds)?) = '?(\d+)`)
@@ -26,6 +26,7 @@ type table struct {
 	TargetDatabase               string   `json:"target_database"` // of a materialized view
 	Target                       string   `json:"target_table"`
 	Disabled                     string   // not empty if the user's settings turn deduplication off
+	UptimeSeconds                int64    `json:"uptime"` // of the server
 
 	columns []columnInfo
 }
@@ -41,6 +42,9 @@ type window struct {
 	setting string // of blocks; "" if the engine remembers none
 	blocks  int64  // an insert has one for each partition of the table that it writes to
 	age     time.Duration
+	// lossy is set for a table that is not replicated. It logs a token before it commits the rows, so
+	// after a crash of the server between the two, it drops the repeat of rows that it does not have.
+	lossy bool
 }
 
 // findTable returns nil if the table does not exist, or is hidden from the user.
@@ -66,7 +70,7 @@ func (t *table) window() (w window) {
 	case strings.HasPrefix(t.Engine, "Replicated"), strings.HasPrefix(t.Engine, "Shared"):
 		w = window{setting: "replicated_deduplication_window", blocks: 10_000, age: time.Hour}
 	default:
-		w = window{setting: "non_replicated_deduplication_window"}
+		w = window{setting: "non_replicated_deduplication_window", lossy: true}
 	}
 	for _, found := range windowSetting.FindAllStringSubmatch(t.Definition, -1) {
 		switch n, _ := strconv.ParseInt(found[2], 10, 32); found[1] {
