@@ -11,6 +11,9 @@ import (
 // change and whether it is a delete.
 const stageTable = "pg_temp.millrace_stage"
 
+// sortInMemory leaves room to sort chunkBytes, which the server's default does not.
+const sortInMemory = "SET LOCAL work_mem = '32MB'; "
+
 // statements write rows to the table. To append, only copy is set.
 type statements struct {
 	stage, copy, delete, upsert string
@@ -40,7 +43,7 @@ func (t *target) statements() statements {
 	// One statement cannot change a row twice, so only the last change of each key counts.
 	last := fmt.Sprintf("(SELECT DISTINCT ON (%s) * FROM %s ORDER BY %[1]s, change DESC) s", list(key), stageTable)
 	return statements{
-		stage: fmt.Sprintf("CREATE TEMPORARY TABLE %s ON COMMIT DROP AS SELECT %s, 0::bigint AS change, false AS deleted FROM %s WITH NO DATA",
+		stage: fmt.Sprintf(sortInMemory+"CREATE TEMPORARY TABLE %s ON COMMIT DROP AS SELECT %s, 0::bigint AS change, false AS deleted FROM %s WITH NO DATA",
 			stageTable, list(definitions), table),
 		copy:   "COPY " + stageTable + " FROM STDIN",
 		delete: fmt.Sprintf("DELETE FROM %s t USING %s WHERE s.deleted AND %s", table, last, strings.Join(match, " AND ")),
