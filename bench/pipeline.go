@@ -23,6 +23,9 @@ const (
 	atLeastOnce guarantee = true
 )
 
+// addRegistry gives a pipeline the schema registry of its log, if the revision has one.
+var addRegistry = func(*engine.Options) error { return nil }
+
 // millrace runs the pipeline of c in this process until it has read and committed n events.
 func (b *fixture) millrace(ctx context.Context, c comparison, input, output string, n int, g guarantee) error {
 	p, closer, err := b.open(fmt.Sprintf(c.yaml, b.unique("bench"), input, output), g, c.watch)
@@ -61,8 +64,11 @@ func (b *fixture) open(yaml string, g guarantee, watch string) (p *engine.Pipeli
 		return nil, nil, err
 	}
 	state := filepath.Join(b.data, "state", graph.Name)
-	p, err = engine.Open(engine.Options{Graph: graph, Cluster: b.session, StateDir: state, AtLeastOnce: bool(g)})
-	if err != nil {
+	options := engine.Options{Graph: graph, Cluster: b.session, StateDir: state, AtLeastOnce: bool(g)}
+	if err := addRegistry(&options); err != nil {
+		return nil, nil, err
+	}
+	if p, err = engine.Open(options); err != nil {
 		return nil, nil, err
 	}
 	stopWatching := func() error { return nil }

@@ -140,3 +140,11 @@ func LargeBid(b []byte, i int) []byte {
 	}
 	return append(b[:len(b)-1], "]}"...)
 }
+
+// TenFields is a bid with a tenth field, a float.
+func TenFields(b []byte, i int) []byte {
+	d := diceOf(i)
+	b = Bid(b, i)
+	b = strconv.AppendFloat(append(b[:len(b)-1], `,"rate":`...), float64(d.roll(100_000))/100, 'f', -1, 64)
+	return append(b, '}')
+}

@@ -15,7 +15,7 @@ func TestEvents(t *testing.T) {
 		size, fields int // fields is 0 if it varies, -1 if the event is not JSON
 	}{
 		{"bid", Bid, 200, 9}, {"sparse", SparseBid, 137, 0}, {"shuffled", ShuffledBid, 200, 9}, {"large", LargeBid, 2050, 10},
-		{"order", Order, 530, 0}, {"request", Request, 172, -1}, {"reading", Readings{1000, 10}.Append, 61, 4},
+		{"ten", TenFields, 214, 10}, {"order", Order, 530, 0}, {"request", Request, 172, -1}, {"reading", Readings{1000, 10}.Append, 61, 4},
 	} {
 		seen := map[string]bool{}
 		size := 0

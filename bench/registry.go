@@ -1,0 +1,28 @@
+package main
+
+import (
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/registryclient"
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/registry"
+
+	_ "github.com/millrace/millrace/connectors/codec/avro"
+	_ "github.com/millrace/millrace/connectors/codec/parquet"
+	_ "github.com/millrace/millrace/connectors/codec/protobuf"
+	_ "github.com/millrace/millrace/connectors/directory"
+)
+
+// This file holds all that older revisions cannot compile, and buildOn leaves it out for them.
+
+func init() {
+	addRegistry = func(o *engine.Options) error {
+		c, err := registryclient.New(registryclient.Options{URL: "http://built-in/", Transport: registry.New(o.Cluster, nil).Transport(nil)})
+		o.Services = withRegistry{c}
+		return err
+	}
+}
+
+type withRegistry struct{ codec.Registry }
+
+func (r withRegistry) Extend(env connectors.Env) connectors.Env { return env.WithService(r.Registry) }
