@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/bits"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -214,18 +215,24 @@ func next(data []byte, p int, number protowire.Number, wire protowire.Type) (val
 	return 0, -1
 }
 
-// varint is next for a varint. Unlike the library's it is small enough to be inlined.
+// highBits has the highest bit of each byte set.
+const highBits = 0x8080808080808080
+
+// varint is next for a varint. It reads up to eight bytes as one word, without a branch on the length,
+// which varies from row to row.
 func varint(data []byte, p int) (uint64, int) {
-	var v uint64
-	for shift := uint(0); p < len(data); shift += 7 {
-		b := data[p]
-		if shift == 63 && b > 1 {
-			break
-		}
-		p++
-		if v |= uint64(b&0x7f) << (shift & 63); b < 0x80 {
-			return v, p
+	if rest := data[p:]; len(rest) >= 8 {
+		w := binary.LittleEndian.Uint64(rest)
+		if last := ^w & highBits; last != 0 {
+			w &= last ^ (last - 1)
+			w = w&0x007f007f007f007f | w&0x7f007f007f007f00>>1 // close the gaps between groups of 7, 14 and 28 bits
+			w = w&0x00003fff00003fff | w&0x3fff00003fff0000>>2
+			return w&0x0fffffff | w>>32<<28, p + bits.TrailingZeros64(last)/8 + 1
 		}
 	}
-	return 0, -1
+	v, n := protowire.ConsumeVarint(data[p:])
+	if n < 0 {
+		return 0, -1
+	}
+	return v, p + n
 }

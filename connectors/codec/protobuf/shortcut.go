@@ -112,12 +112,12 @@ func (o *inOrder) read() bool {
 			st.col.AppendBool(v != 0)
 		case columnar.String:
 			text := data[v>>32 : uint32(v)]
-			if !utf8.Valid(text) {
+			if !isASCII(data[:uint32(v)], len(text)) && !utf8.Valid(text) {
 				return false
 			}
 			st.col.AppendBytes(text)
 		case columnar.Timestamp:
-			if micros, ok := usualTimestamp(data[v>>32 : uint32(v)]); ok {
+			if micros, ok := usualTimestamp(data, int(v>>32), int(uint32(v))); ok {
 				st.col.AppendInt64(micros)
 				break
 			}
@@ -156,18 +156,28 @@ func (o *inOrder) seek(p int, tag uint64) (_ int, found bool) {
 	return p, false
 }
 
-// usualTimestamp reads a Timestamp from 1970 on that has its seconds, then its nanoseconds if any.
-func usualTimestamp(b []byte) (micros int64, ok bool) {
+// isASCII reports whether the last n bytes of data are ASCII. It reads whole words, and gives up if data has none.
+func isASCII(data []byte, n int) bool {
+	var all uint64
+	for ; n > 8; n -= 8 {
+		all |= binary.LittleEndian.Uint64(data[len(data)-n:])
+	}
+	return len(data) >= 8 && (all|binary.LittleEndian.Uint64(data[len(data)-8:])>>(64-8*uint(n)))&highBits == 0
+}
+
+// usualTimestamp reads a Timestamp from 1970 on in data[p:end] that has its seconds, then its nanoseconds
+// if any. The bytes after it let varint read words.
+func usualTimestamp(data []byte, p, end int) (micros int64, ok bool) {
 	const secondsTag, nanosTag = (secondsField + 1) << 3, (nanosField + 1) << 3
-	if len(b) == 0 || b[0] != secondsTag {
+	if p == end || data[p] != secondsTag {
 		return 0, false
 	}
 	var nanos uint64
-	seconds, p := varint(b, 1)
-	if p > 0 && p < len(b) && b[p] == nanosTag {
-		nanos, p = varint(b, p+1)
+	seconds, p := varint(data, p+1)
+	if p > 0 && p < end && data[p] == nanosTag {
+		nanos, p = varint(data, p+1)
 	}
-	return int64(seconds*1e6 + nanos/1e3), p == len(b) && seconds <= maxSeconds && nanos < 1e9
+	return int64(seconds*1e6 + nanos/1e3), p == end && seconds <= maxSeconds && nanos < 1e9
 }
 
 // appendNatural appends a member whose field is natural, with its tag. It gives up on a null.
