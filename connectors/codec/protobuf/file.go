@@ -19,6 +19,7 @@ var errIndexes = errors.New("the message indexes after the schema's ID are malfo
 type file struct {
 	protoreflect.FileDescriptor
 	messages map[protoreflect.FullName]*message // those used so far, also of imports
+	enums    map[protoreflect.FullName]map[int64]string
 
 	// The last answer of named. Most topics hold one kind of message.
 	lastIndexes string
@@ -30,7 +31,7 @@ func parse(s *codec.Schema) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &file{FileDescriptor: parsed.File(), messages: map[protoreflect.FullName]*message{}}, nil
+	return &file{FileDescriptor: parsed.File(), messages: map[protoreflect.FullName]*message{}, enums: map[protoreflect.FullName]map[int64]string{}}, nil
 }
 
 // all returns the messages that the file declares, outer ones first.

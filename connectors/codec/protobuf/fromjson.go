@@ -213,8 +213,8 @@ func (m *message) objectFromJSON(dst []byte, object map[string]any, depth int) (
 		} else if !ok {
 			continue
 		}
-		for _, rival := range f.rivals {
-			if _, both := set[rival]; both {
+		for _, rival := range f.oneof {
+			if _, both := set[rival]; both && rival != f {
 				return dst, f.rivalry(rival)
 			}
 		}

@@ -46,7 +46,7 @@ type field struct {
 	packed   bool // when it is written; a reader accepts both forms
 	presence bool // unset differs from zero
 	required bool
-	rivals   []*field // the other fields of its oneof
+	oneof    []*field // all fields of its oneof, itself included
 	message  *message
 	enum     map[int64]string
 }
@@ -61,17 +61,23 @@ func (f *file) message(d protoreflect.MessageDescriptor) *message {
 	for i := range d.Fields().Len() {
 		m.fields = append(m.fields, f.field(d.Fields().Get(i)))
 	}
-	for _, x := range m.fields {
-		if o := x.ContainingOneof(); o != nil {
-			for i := range o.Fields().Len() {
-				if rival := m.fields[o.Fields().Get(i).Index()]; rival != x {
-					x.rivals = append(x.rivals, rival)
-				}
-			}
-		}
+	for i := range d.Oneofs().Len() {
+		m.link(d.Oneofs().Get(i).Fields())
 	}
-	m.whole = m.table(m.fields)
+	m.whole = newTable(m.fields)
 	return m
+}
+
+// link tells the fields of a oneof about each other. One that is alone, as proto3's `optional` is, excludes nothing.
+func (m *message) link(members protoreflect.FieldDescriptors) {
+	if members.Len() == 1 {
+		return
+	}
+	oneof := make([]*field, members.Len())
+	for i := range oneof {
+		oneof[i] = m.fields[members.Get(i).Index()]
+		oneof[i].oneof = oneof
+	}
 }
 
 func (f *file) field(d protoreflect.FieldDescriptor) *field {
@@ -84,13 +90,22 @@ func (f *file) field(d protoreflect.FieldDescriptor) *field {
 		x.message = f.message(d.Message())
 	}
 	if d.Enum() != nil {
-		x.enum = map[int64]string{}
-		for i := d.Enum().Values().Len() - 1; i >= 0; i-- { // the first of several aliases wins
-			v := d.Enum().Values().Get(i)
-			x.enum[int64(v.Number())] = string(v.Name())
-		}
+		x.enum = f.enum(d.Enum())
 	}
 	return x
+}
+
+// enum returns the names of an enum's numbers. The first of several aliases wins.
+func (f *file) enum(d protoreflect.EnumDescriptor) map[int64]string {
+	names := f.enums[d.FullName()]
+	if names == nil {
+		names = map[int64]string{}
+		for i := d.Values().Len() - 1; i >= 0; i-- {
+			names[int64(d.Values().Get(i).Number())] = string(d.Values().Get(i).Name())
+		}
+		f.enums[d.FullName()] = names
+	}
+	return names
 }
 
 func meaningOf(d protoreflect.MessageDescriptor) meaning {

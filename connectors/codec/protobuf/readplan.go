@@ -62,7 +62,7 @@ func (p *planner) steps(path string, m, pinned *message, entries []columnar.Entr
 		}
 		steps, fields = append(steps, st), append(fields, f)
 	}
-	return m.table(fields), steps
+	return newTable(fields), steps
 }
 
 func (s *scanner) run(t *table, steps []step) read {

@@ -42,20 +42,25 @@ type table struct {
 	slots  int
 }
 
-// table returns the table of some fields, and of their rivals, which can unset them.
-func (m *message) table(fields []*field) *table {
+// newTable returns the table of some fields, and of the others in their oneofs, which can unset them.
+func newTable(fields []*field) *table {
 	t := &table{far: map[uint64]*field{}}
-	for _, wanted := range fields {
-		for _, f := range append([]*field{wanted}, wanted.rivals...) {
-			if n := uint64(f.number); t.find(n) == nil {
-				t.add(n, f)
-			}
+	for _, f := range fields {
+		if t.find(uint64(f.number)) != nil {
+			continue
+		}
+		if f.oneof == nil {
+			t.add(f)
+		}
+		for _, f := range f.oneof {
+			t.add(f)
 		}
 	}
 	return t
 }
 
-func (t *table) add(number uint64, f *field) {
+func (t *table) add(f *field) {
+	number := uint64(f.number)
 	t.fields, t.slots = append(t.fields, f), max(t.slots, f.index+1)
 	if number >= nearNumbers {
 		t.far[number] = f
@@ -170,8 +175,10 @@ func scan(t *table, slots [][]value, data []byte, p int) error {
 			*slot = (*slot)[:0]
 		}
 		*slot = append(*slot, v)
-		for _, rival := range f.rivals {
-			slots[rival.index] = slots[rival.index][:0]
+		for _, rival := range f.oneof {
+			if rival != f {
+				slots[rival.index] = slots[rival.index][:0]
+			}
 		}
 	}
 	return nil

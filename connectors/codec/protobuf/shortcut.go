@@ -21,7 +21,7 @@ import (
 // natural returns the kind of a column if f is the field that a sink would declare for it, and else Invalid.
 func natural(f *field, kind columnar.Kind) columnar.Kind {
 	switch {
-	case f.repeated || f.rivals != nil:
+	case f.repeated || f.oneof != nil:
 	case kind == columnar.Int64 && f.kind == protoreflect.Int64Kind,
 		kind == columnar.Float64 && f.kind == protoreflect.DoubleKind,
 		kind == columnar.String && f.kind == protoreflect.StringKind,
@@ -53,7 +53,7 @@ func newInOrder(s *scanner, t *table, steps []step) *inOrder {
 	for _, st := range steps {
 		ordered := orderedStep{step: st}
 		if f := st.field; f != nil {
-			if fields++; f.repeated || f.rivals != nil {
+			if fields++; f.repeated || f.oneof != nil {
 				return nil
 			}
 			ordered.tag = protowire.EncodeTag(f.number, f.wire)

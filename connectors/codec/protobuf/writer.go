@@ -71,7 +71,7 @@ type member struct {
 	columns []int // all null: the member is null
 	write   write // with its tags
 	ifNull  error
-	against []*member // those of its rivals that are written too
+	against []*member // the other members of its oneof
 
 	natural columnar.Kind // see appendNatural
 	tag     uint64
@@ -166,8 +166,8 @@ func planMembers(m *message, schema *columnar.Schema, entries []columnar.Entry) 
 		} else if p == nil {
 			continue
 		}
-		for _, rival := range f.rivals {
-			if planned[rival] != nil {
+		for _, rival := range f.oneof {
+			if rival != f && planned[rival] != nil {
 				p.against = append(p.against, planned[rival])
 			}
 		}

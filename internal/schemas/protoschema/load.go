@@ -19,12 +19,6 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// Limits on a schema with its imports. Compiling takes about a hundred times the text in memory.
-const (
-	maxTextBytes = 4 << 20
-	maxFiles     = 1000
-)
-
 // ErrNoImport is the answer of ParseWith's find for a path that it does not know.
 var ErrNoImport = errors.New("no reference has this name, and it is not built in")
 
@@ -44,13 +38,16 @@ func newLoader(find func(string) (string, error)) *loader {
 
 func (l *loader) compile(path, text string) (linker.File, error) {
 	if l.bytes += len(text); l.bytes > maxTextBytes {
-		return nil, fmt.Errorf("the schema and its imports are larger than %d MiB", maxTextBytes>>20)
+		return nil, errTextSize
 	}
 	// Text is never valid base64: every statement has a semicolon or a brace.
 	if raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text)); err == nil {
-		if text, err = l.descriptorText(path, raw); err != nil {
+		printed, err := l.descriptorText(path, raw)
+		if err != nil {
 			return nil, err
 		}
+		l.bytes -= len(text) // the printed text counts in its place
+		return l.compile(path, printed)
 	}
 	parsed, err := parseText(path, text)
 	if err != nil {
@@ -132,8 +129,11 @@ func (l *loader) descriptorText(path string, raw []byte) (string, error) {
 		return "", errors.New("the schema is empty")
 	}
 	d := new(descriptorpb.FileDescriptorProto)
-	if err := proto.Unmarshal(raw, d); err != nil {
+	if err := (proto.UnmarshalOptions{RecursionLimit: maxNesting}).Unmarshal(raw, d); err != nil {
 		return "", fmt.Errorf("the schema is neither .proto text nor a descriptor in base64: %w", err)
+	}
+	if hasLongName(d) {
+		return "", errNameSize
 	}
 	d.Name, d.SourceCodeInfo = &path, nil
 	if _, err := l.loadAll(d.Dependency); err != nil {
@@ -164,6 +164,9 @@ func parseText(path, text string) (parser.Result, error) {
 	}, nil))
 	tree, err := parser.Parse(path, strings.NewReader(text), h)
 	if err != nil {
+		return nil, err
+	}
+	if err := checkTree(tree, 0, 0); err != nil {
 		return nil, err
 	}
 	parsed, err := parser.ResultFromAST(tree, true, h)

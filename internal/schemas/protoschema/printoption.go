@@ -30,7 +30,7 @@ func (p *printer) options(options proto.Message) []string {
 		return nil
 	}
 	m := options.ProtoReflect().New()
-	if err := (proto.UnmarshalOptions{Resolver: p.types, AllowPartial: true}).Unmarshal(raw, m.Interface()); err != nil {
+	if err := (proto.UnmarshalOptions{Resolver: p.types, AllowPartial: true, RecursionLimit: maxNesting}).Unmarshal(raw, m.Interface()); err != nil {
 		return []string{"malformed = true"} // only a descriptor can hold this, and compiling its text fails here
 	}
 	return p.assignments(m, " = ", func(extension string) string {

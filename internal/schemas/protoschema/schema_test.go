@@ -3,14 +3,20 @@ package protoschema
 import (
 	"encoding/base64"
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 const proto3 = `syntax = "proto3"; `
@@ -98,11 +104,20 @@ func TestImportsInEitherForm(t *testing.T) {
 	}
 }
 
+func nestedDescriptor(name string, depth int) string {
+	var messages []*descriptorpb.DescriptorProto
+	for range depth {
+		messages = []*descriptorpb.DescriptorProto{{Name: &name, NestedType: messages}}
+	}
+	return base64.StdEncoding.EncodeToString(marshal(&descriptorpb.FileDescriptorProto{MessageType: messages}))
+}
+
 func TestParseRefuses(t *testing.T) {
 	imports := map[string]string{"loop.proto": `import "loop.proto";`}
 	for i := range maxFiles {
 		imports[fmt.Sprint(i)] = fmt.Sprintf(`import "%d";`, i+1)
 	}
+	long := strings.Repeat("M", maxNameBytes/2+1)
 	for text, want := range map[string]string{
 		"":                                   "empty",
 		"nonsense":                           "neither .proto text nor a descriptor",
@@ -114,10 +129,45 @@ func TestParseRefuses(t *testing.T) {
 		`import "0";`:                        "more than 1000 files",
 		`edition = "2024";`:                  "2024",
 		strings.Repeat(";", maxTextBytes+1):  "larger than 4 MiB",
-		strings.Repeat("message M {", 40) + strings.Repeat("}", 40): "nesting depth",
+		strings.Repeat("message M {", 40) + strings.Repeat("}", 40):                           "nesting depth",
+		"option (a) = " + strings.Repeat("{a", 1000) + "{}" + strings.Repeat("}", 1000) + ";": errNesting.Error(),
+		"option (a)" + strings.Repeat(".a", 1000) + " = 1;":                                   errNesting.Error(),
+		"message " + long + " { enum " + long + " {} }":                                       errNameSize.Error(),
+		nestedDescriptor(long, 2):                                                             errNameSize.Error(),
+		nestedDescriptor("M", 200):                                                            "recursion depth",
 	} {
 		if _, err := Parse(text, imports); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.40q: %.200v, want %q", text, err, want)
+		}
+	}
+}
+
+// What the registry stores and serves of a schema that it has accepted must be the same schema.
+func checkForms(t *testing.T, text string) {
+	s, err := Parse(text, nil)
+	if err != nil {
+		return
+	}
+	for _, form := range []string{s.Text(), s.Serialized()} {
+		if again := parse(t, form, nil); again.Identity() != s.Identity() {
+			t.Fatalf("the schema\n%s\nbecomes\n%s", text, again.Text())
+		}
+	}
+}
+
+func TestDamagedSchemas(t *testing.T) {
+	r := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	texts := samples(t)
+	for _, path := range slices.Sorted(maps.Keys(texts)) {
+		raw, _ := base64.StdEncoding.DecodeString(parse(t, texts[path], nil).Serialized())
+		damage := func(b []byte) []byte {
+			b = slices.Clone(b)
+			b[r.IntN(len(b))] ^= 1 << r.IntN(7)
+			return b
+		}
+		for range testseed.Size(100, 3000) {
+			checkForms(t, string(damage([]byte(texts[path]))))
+			checkForms(t, base64.StdEncoding.EncodeToString(damage(raw)))
 		}
 	}
 }
@@ -126,9 +176,5 @@ func FuzzParse(f *testing.F) {
 	for _, text := range samples(f) {
 		f.Add(text)
 	}
-	f.Fuzz(func(t *testing.T, text string) {
-		if s, err := Parse(text, nil); err == nil && parse(t, s.Text(), nil).Text() != s.Text() {
-			t.Errorf("the text changes when it is printed again:\n%s", s.Text())
-		}
-	})
+	f.Fuzz(checkForms)
 }
