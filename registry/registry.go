@@ -54,6 +54,17 @@ func (r *Registry) Foreign(ctx context.Context) (bool, error) {
 	return err == nil && c.Foreign(), err
 }
 
+// DeleteSubject soft-deletes a subject, if it has versions. Its schemas stay readable by ID.
+func (r *Registry) DeleteSubject(ctx context.Context, subject string) error {
+	return r.store.Update(ctx, func(c *catalog.Catalog) ([]catalog.Record, error) {
+		if _, err := c.Versions(subject, false); err != nil {
+			return nil, nil
+		}
+		_, records, err := c.DeleteSubject(subject, false)
+		return records, err
+	})
+}
+
 // Handler returns the API for clients on the network.
 func (r *Registry) Handler(a Access) http.Handler {
 	g := &gate{Access: a}

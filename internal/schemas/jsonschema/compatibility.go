@@ -29,7 +29,7 @@ var (
 // Confluent's registry it takes the alternatives of a oneOf to be disjoint, lets a default stand in for a
 // required property, and ignores format.
 func (s *Schema) CanRead(writer *Schema) []string {
-	c := comparison{open: map[[2]*js.Schema]bool{}}
+	c := comparison{open: map[[2]*js.Schema]bool{}, split: map[*js.Schema][]*js.Schema{}}
 	faults := c.compare("#", s.root, writer.root)
 	if c.steps > maxSteps {
 		return []string{"the schemas are too complex to compare"}
@@ -38,7 +38,8 @@ func (s *Schema) CanRead(writer *Schema) []string {
 }
 
 type comparison struct {
-	open  map[[2]*js.Schema]bool // pairs being compared, which recursion takes to be compatible
+	open  map[[2]*js.Schema]bool      // pairs being compared, which recursion takes to be compatible
+	split map[*js.Schema][]*js.Schema // see demands
 	steps int
 }
 
@@ -69,13 +70,39 @@ func (c *comparison) compare(at string, r, w *js.Schema) []string {
 	c.open[pair] = true
 	defer delete(c.open, pair)
 	f := &faults{at: at}
-	for _, part := range parts(r) {
-		f.add(c.compare(at, part, w))
+	if demands := c.demands(r); demands != nil {
+		for _, demand := range demands {
+			f.add(c.compare(at, demand, w))
+		}
+		return f.list
 	}
-	if f.add(c.direct(at, r, w)); len(f.list) == 0 {
+	if f.list = c.direct(at, r, w); f.list == nil {
 		return nil
 	}
 	return c.byParts(f, r, w)
+}
+
+// demands splits a reader that combines schemas into simpler ones, each of which a different part of the
+// writer may satisfy. It returns nil for one that has only plain keywords, or only one list of alternatives.
+func (c *comparison) demands(r *js.Schema) []*js.Schema {
+	all, known := c.split[r]
+	if known {
+		return all
+	}
+	all = parts(r)
+	for _, alternatives := range [][]*js.Schema{r.AnyOf, r.OneOf} {
+		if len(alternatives) > 0 {
+			choice := &js.Schema{AnyOf: alternatives}
+			all, c.split[choice] = append(all, choice), nil
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	plain := *r
+	plain.Ref, plain.RecursiveRef, plain.DynamicRef, plain.AllOf, plain.AnyOf, plain.OneOf = nil, nil, nil, nil, nil, nil
+	c.split[r] = append(all, &plain)
+	return c.split[r]
 }
 
 // byParts gives a writer a second chance: it is compatible if one of its parts is, or all of its
@@ -112,7 +139,7 @@ func parts(s *js.Schema) []*js.Schema {
 
 // byType splits a writer of several types, so that each can match another of the reader's alternatives.
 func byType(r, w *js.Schema) (split []*js.Schema) {
-	if names := types(w); w.Types != nil && len(names) > 1 && len(r.AnyOf)+len(r.OneOf) > 0 {
+	if names := types(w); w.Types != nil && len(names) > 1 && len(r.AnyOf) > 0 {
 		for _, name := range names {
 			one := *w
 			one.Types = new(js.Types)
@@ -130,10 +157,8 @@ func (c *comparison) direct(at string, r, w *js.Schema) []string {
 		f.when(true, "the reader allows no value here, but the writer does")
 		return f.list
 	}
-	for _, alternatives := range [][]*js.Schema{r.AnyOf, r.OneOf} {
-		reads := func(alternative *js.Schema) bool { return c.compare(at, alternative, w) == nil }
-		f.when(len(alternatives) > 0 && !slices.ContainsFunc(alternatives, reads), "no alternative of the reader accepts all of the writer's values")
-	}
+	reads := func(alternative *js.Schema) bool { return c.compare(at, alternative, w) == nil }
+	f.when(len(r.AnyOf) > 0 && !slices.ContainsFunc(r.AnyOf, reads), "no alternative of the reader accepts all of the writer's values")
 	for _, name := range types(w) {
 		f.when(!has(r, name) && (name != "integer" || !has(r, "number")), "the reader does not accept the type %s", name)
 	}

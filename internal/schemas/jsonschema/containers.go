@@ -53,7 +53,13 @@ func (c *comparison) objects(f *faults, r, w *js.Schema) {
 	}
 	read, written := patterns(r), patterns(w)
 	for _, pattern := range sortedKeys(read, written) {
-		f.add(c.compare(f.at+"/patternProperties/"+pattern, orOthers(read[pattern], r), orOthers(written[pattern], w)))
+		at := f.at + "/patternProperties/" + pattern
+		f.add(c.compare(at, orOthers(read[pattern], r), orOthers(written[pattern], w)))
+		if written[pattern] == nil && c.steps <= maxSteps { // a new pattern may overlap any of the writer's
+			for _, other := range sortedKeys(written) {
+				f.add(c.compare(at, read[pattern], written[other]))
+			}
+		}
 	}
 	f.add(c.compare(f.at+"/additionalProperties", others(r), others(w)))
 	f.add(c.compare(f.at+"/propertyNames", orAny(r.PropertyNames), orAny(w.PropertyNames)))
@@ -68,12 +74,12 @@ func (c *comparison) property(f *faults, name string, r, w *js.Schema) {
 	if c.steps > maxSteps {
 		return
 	}
-	written := governing(w, name)[0]
+	written := governing(w, name)
 	for _, read := range governing(r, name) {
-		found := c.compare(f.at+"/properties/"+name, read, written)
+		found := c.compare(f.at+"/properties/"+name, read, written[0])
 		switch {
-		case found == nil:
-		case written == anything && w.Properties[name] == nil:
+		case found == nil || slices.ContainsFunc(written[1:], func(also *js.Schema) bool { return c.compare("", read, also) == nil }):
+		case written[0] == anything && w.Properties[name] == nil:
 			f.when(true, "the reader adds the property %q, which the writer's open object can hold with any value; set additionalProperties to false from the first version on", name)
 		case isFalse(read) && r.Properties[name] == nil:
 			f.when(true, "the reader's closed object lacks the property %q", name)
