@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/console/internal/access"
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/pipelines"
@@ -48,6 +49,9 @@ type Log struct {
 	// NoACLs means that the log authorizes everything. The pipeline then stays visible while the
 	// log is down.
 	NoACLs bool
+	// Registry, if not nil, returns the schemas by which records are shown as JSON. caller is from As, or
+	// nil for the rights of this process.
+	Registry func(caller client.Cluster) codec.Registry
 
 	// Anonymous admits visitors from this machine as User:ANONYMOUS.
 	Anonymous bool

@@ -170,9 +170,9 @@ func TestUnusualRecords(t *testing.T) {
 	f.equal("[3 2 1 0] [0 1 2 3]", newest, oldest)
 	at := func(offset int) search.Record { return f.page("t", fmt.Sprint("limit=1&from=", offset)).Records[0] }
 	binary, cut, tombstone := at(0), at(1).Value, at(2)
-	f.equal("&{hex 00000007 4 false} &{hex ff61 2 false}", binary.Key, binary.Value)
+	f.equal("&{hex 00000007 4 false <nil>} &{hex ff61 2 false <nil>}", binary.Key, binary.Value)
 	f.equal("text 4095 10000000 true", cut.Encoding, len(cut.Data), cut.SizeBytes, cut.Truncated)
-	f.equal("<nil> 100 150 &{text  0 false}", tombstone.Value, len(tombstone.Headers), tombstone.HeaderCount, at(3).Value)
+	f.equal("<nil> 100 150 &{text  0 false <nil>}", tombstone.Value, len(tombstone.Headers), tombstone.HeaderCount, at(3).Value)
 
 	const path = "/v1/topics/t/partitions/0/records/"
 	var one search.Record

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/console/internal/access"
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/logapi"
@@ -73,6 +74,7 @@ func (c *Console) serveResource(w http.ResponseWriter, r *http.Request, l *gated
 	if !asProcess {
 		req.Cluster = l.As(caller.Principal, httpguard.RemoteHost(r))
 	}
+	req.Registry = func() codec.Registry { return l.registryFor(req) }
 	result, err := route.Handle(req)
 	cancel()
 	if stream, ok := result.(api.Stream); ok && err == nil {
@@ -80,6 +82,16 @@ func (c *Console) serveResource(w http.ResponseWriter, r *http.Request, l *gated
 		return
 	}
 	api.Respond(w, result, err)
+}
+
+func (l *gatedLog) registryFor(r *api.Request) codec.Registry {
+	switch {
+	case l.Registry == nil:
+		return nil
+	case r.Unrestricted:
+		return l.Registry(nil)
+	}
+	return l.Registry(r.Cluster)
 }
 
 // unknownOperation replaces http.ServeMux's plain-text 404 and 405.

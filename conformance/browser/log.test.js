@@ -2,8 +2,9 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { statSync } from "node:fs";
+import { statSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
+import { join } from "node:path";
 import { test } from "node:test";
 import { directory, inspect, millrace, open, start, until } from "./harness.js";
 
@@ -43,11 +44,31 @@ test("the log's pages", async (t) => {
   await sees(page, "No groups found");
   await t.test("a topic is paged, searched and tailed", () => searching(page));
   await t.test("markup stays text; large, binary and null values say what they are", () => oddRecords(page));
+  await t.test("records of a registered schema are shown and searched as JSON", () => framedRecords(page));
   await t.test("a group is reset as previewed, unless it has moved since", () => resetting(page));
   await t.test("a user leads to the user's ACLs", () => access(page));
   await t.test("a thousand topics are paged, sorted and filtered", () => manyTopics(page));
   await t.test("with a node gone, pages show the rest and say what is missing", () => nodeGone(page));
 });
+
+/** @param {Page} page */
+async function framedRecords(page) {
+  const schema = join(directory(), "click.proto");
+  writeFileSync(schema, 'syntax = "proto3"; message Click { int64 id = 1; string ad = 2; }');
+  node.run(`produce clicks --schema ${schema}`, `{"id":1,"ad":"a"}\n${JSON.stringify({ id: 2, ad: MARKUP })}\n`);
+  node.run("produce clicks", Buffer.from([0, 0, 0, 0, 99, 1]));
+  await page.goto(`${node.url}/#/topics/clicks`);
+  await sees(page, '{"id":1,"ad":"a"}');
+  await rows(page).first().click();
+  await sees(page, "Not decoded: schema 99");
+  await rows(page).nth(1).click();
+  await sees(page, "Protobuf schema 1");
+  assert.equal(await page.locator("main img").count(), 0);
+  await inspect(page, "records with a schema");
+  await page.fill("[name=filter]", "int(value.id) == 1");
+  await page.keyboard.press("Enter");
+  await sees(page, "1 record · searched 3 offsets");
+}
 
 /** @param {Page} page */
 async function searching(page) {

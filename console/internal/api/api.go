@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -45,6 +46,8 @@ type Request struct {
 	Cluster client.Cluster
 	// Unrestricted means that the caller has all the rights that this process has.
 	Unrestricted bool
+	// Registry returns the schema registry with the caller's rights, or nil.
+	Registry func() codec.Registry
 }
 
 // Client returns a new client of r.Cluster.

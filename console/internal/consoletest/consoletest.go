@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
@@ -38,6 +39,8 @@ type Options struct {
 	Authorize bool
 	// Login refuses anonymous visitors.
 	Login bool
+	// Registry is that of console.Log.
+	Registry func(caller client.Cluster) codec.Registry
 }
 
 // Server is a console and one caller of it.
@@ -64,7 +67,7 @@ func Start(t testing.TB, o Options) *Server {
 		return node.Session(log.SessionOptions{Principal: principal, Host: host})
 	}
 	s := &Server{Node: node, Cluster: as(log.EnginePrincipal, ""), Console: console.New(console.Options{Command: "server"}), t: t, header: http.Header{}}
-	s.Console.SetLog(console.Log{Cluster: s.Cluster, As: as, Anonymous: !o.Login, Token: Token, ReadTokens: []string{ReadToken}, Authenticate: s.authenticate})
+	s.Console.SetLog(console.Log{Cluster: s.Cluster, As: as, Anonymous: !o.Login, Token: Token, ReadTokens: []string{ReadToken}, Authenticate: s.authenticate, Registry: o.Registry})
 	web := httptest.NewServer(s.Console)
 	s.URL = web.URL
 	t.Cleanup(func() {

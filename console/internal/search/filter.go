@@ -7,7 +7,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/millrace/millrace/log/record"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )
@@ -22,19 +21,20 @@ const maxWork = 1 << 26
 // field is a column that a filter can read, and the way to get it from a record.
 type field struct {
 	column columnar.Column
-	add    func(to *columnar.Buffer, partition int32, r *record.Record)
+	add    func(to *columnar.Buffer, partition int32, r *entry)
 }
 
 // fields are named as in a topic source's record setting. What a record lacks, or has in another
-// format, is null: topics with mixed contents can be searched too.
+// format, is null: topics with mixed contents can be searched too. key, value and text are JSON
+// if the record names a schema.
 var fields = []field{
-	{column("key", columnar.String), func(b *columnar.Buffer, _ int32, r *record.Record) { addIf(b, r.Key, utf8.Valid(r.Key)) }},
-	{column("key_bytes", columnar.Bytes), func(b *columnar.Buffer, _ int32, r *record.Record) { addIf(b, r.Key, true) }},
-	{column("value", columnar.JSON), func(b *columnar.Buffer, _ int32, r *record.Record) { addIf(b, r.Value, json.Valid(r.Value)) }},
-	{column("text", columnar.String), func(b *columnar.Buffer, _ int32, r *record.Record) { addIf(b, r.Value, utf8.Valid(r.Value)) }},
-	{column("value_bytes", columnar.Bytes), func(b *columnar.Buffer, _ int32, r *record.Record) { addIf(b, r.Value, true) }},
-	{column("partition", columnar.Int64), func(b *columnar.Buffer, p int32, _ *record.Record) { b.AppendInt64(int64(p)) }},
-	{column("offset", columnar.Int64), func(b *columnar.Buffer, _ int32, r *record.Record) { b.AppendInt64(r.Offset) }},
+	{column("key", columnar.String), func(b *columnar.Buffer, _ int32, r *entry) { addIf(b, r.key.text, utf8.Valid(r.key.text)) }},
+	{column("key_bytes", columnar.Bytes), func(b *columnar.Buffer, _ int32, r *entry) { addIf(b, r.Key, true) }},
+	{column("value", columnar.JSON), func(b *columnar.Buffer, _ int32, r *entry) { addIf(b, r.value.text, json.Valid(r.value.text)) }},
+	{column("text", columnar.String), func(b *columnar.Buffer, _ int32, r *entry) { addIf(b, r.value.text, utf8.Valid(r.value.text)) }},
+	{column("value_bytes", columnar.Bytes), func(b *columnar.Buffer, _ int32, r *entry) { addIf(b, r.Value, true) }},
+	{column("partition", columnar.Int64), func(b *columnar.Buffer, p int32, _ *entry) { b.AppendInt64(int64(p)) }},
+	{column("offset", columnar.Int64), func(b *columnar.Buffer, _ int32, r *entry) { b.AppendInt64(r.Offset) }},
 	{column("time", columnar.Timestamp), addTime},
 }
 
@@ -80,7 +80,7 @@ func NewFilter(text string) (*Filter, error) {
 }
 
 // load makes records the ones that matches refers to.
-func (f *Filter) load(partition int32, records []record.Record) {
+func (f *Filter) load(partition int32, records []entry) {
 	batch := &f.batch
 	batch.Rows = len(records)
 	for i, field := range f.fields {
@@ -114,7 +114,7 @@ func column(name string, kind columnar.Kind) columnar.Column {
 // headerField reads the last header of a name.
 func headerField(name string) field {
 	text := columnar.Type{Kind: columnar.String, Nullable: true}
-	return field{columnar.Member(text, "headers", name), func(b *columnar.Buffer, _ int32, r *record.Record) {
+	return field{columnar.Member(text, "headers", name), func(b *columnar.Buffer, _ int32, r *entry) {
 		var value []byte
 		for h := r.Headers(); h.Next(); {
 			if string(h.Key) == name {
@@ -133,7 +133,7 @@ func addIf(b *columnar.Buffer, value []byte, valid bool) {
 	b.AppendBytes(value)
 }
 
-func addTime(b *columnar.Buffer, _ int32, r *record.Record) {
+func addTime(b *columnar.Buffer, _ int32, r *entry) {
 	if r.Timestamp < 0 || r.Timestamp > maxTimestampMs {
 		b.AppendNull()
 		return

@@ -41,10 +41,11 @@ type Header struct {
 
 // Payload is the beginning of a key or value. JSON stays text, so that its numbers keep their digits.
 type Payload struct {
-	Encoding  string `json:"encoding"` // text or hex
-	Data      string `json:"data"`
-	SizeBytes int    `json:"size_bytes"` // of the whole
-	Truncated bool   `json:"truncated"`
+	Encoding  string   `json:"encoding"` // text or hex
+	Data      string   `json:"data"`
+	SizeBytes int      `json:"size_bytes"` // of the whole
+	Truncated bool     `json:"truncated"`
+	Decoded   *Decoded `json:"decoded,omitempty"` // nil unless it names a schema
 }
 
 // Read returns the record at an offset, committed or not.
@@ -71,9 +72,14 @@ func Read(ctx context.Context, cl *client.Client, tp client.TopicPartition, offs
 }
 
 // Show copies a record. It keeps about limitBytes each of the key, the value and the headers.
-func Show(partition int32, r *record.Record, limitBytes int) Record {
+func Show(ctx context.Context, d *Decoder, partition int32, r *record.Record, limitBytes int) Record {
+	e := d.decode(ctx, *r)
+	return e.show(partition, limitBytes)
+}
+
+func (r *entry) show(partition int32, limitBytes int) Record {
 	shown := Record{Partition: partition, Offset: r.Offset, TimestampMs: r.Timestamp,
-		Key: newPayload(r.Key, limitBytes), Value: newPayload(r.Value, limitBytes), Headers: []Header{}, HeaderCount: r.HeaderCount}
+		Key: r.key.payload(r.Key, limitBytes), Value: r.value.payload(r.Value, limitBytes), Headers: []Header{}, HeaderCount: r.HeaderCount}
 	for h, room := r.Headers(), limitBytes; room > 0 && len(shown.Headers) < maxHeaders && h.Next(); {
 		shown.Headers = append(shown.Headers, Header{newPayload(h.Key, room), newPayload(h.Value, room)})
 		room -= len(h.Key) + len(h.Value)
@@ -91,11 +97,17 @@ func newPayload(b []byte, limitBytes int) *Payload {
 		p.Encoding, p.Data = "hex", hex.EncodeToString(b[:n])
 		return p
 	}
-	for p.Truncated && !utf8.RuneStart(b[n]) {
+	p.Data = string(b[:cutText(b, limitBytes)])
+	return p
+}
+
+// cutText returns how many bytes of whole characters fit into the limit.
+func cutText(b []byte, limitBytes int) int {
+	n := min(len(b), limitBytes)
+	for 0 < n && n < len(b) && !utf8.RuneStart(b[n]) {
 		n--
 	}
-	p.Data = string(b[:n])
-	return p
+	return n
 }
 
 // isBinary reports whether r is a control character that text does not contain. Small integers

@@ -1,7 +1,6 @@
 package search
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -22,6 +21,8 @@ const (
 	framingBytes = 8
 	// chunkRecords is how many records are turned into columns at once for a filter.
 	chunkRecords = 16
+	// checkRecords is how many records a search by key decodes between looks at its limits.
+	checkRecords = 256
 	// headerBytes is about the memory that even an empty header takes in a match.
 	headerBytes = 128
 )
@@ -42,7 +43,7 @@ type scan struct {
 	filterError    string
 
 	reader record.Reader
-	chunk  []record.Record
+	chunk  []entry
 }
 
 func newFetcher(cl *client.Client, level client.Isolation) *client.Fetcher {
@@ -202,13 +203,14 @@ func (s *scan) readBatch(ctx context.Context, l *lane, batch []byte, from int64)
 		if r.Offset < from {
 			continue
 		}
-		size := sizeOf(&r)
+		e := s.Decoder.decode(ctx, r)
+		size := sizeOf(&r) + e.key.grown() + e.value.grown()
 		l.window.count(r.Timestamp, size)
 		s.records, s.bytes = s.records+1, s.bytes+size
-		if s.Key == nil || r.Key != nil && bytes.Equal(r.Key, s.Key) {
-			s.chunk = append(s.chunk, r)
+		if s.Key == nil || r.Key != nil && e.hasKey(s.Key) {
+			s.chunk = append(s.chunk, e)
 		}
-		if len(s.chunk) == chunkRecords {
+		if len(s.chunk) == chunkRecords || s.Key != nil && s.records%checkRecords == 0 {
 			if s.flush(ctx, l); s.atLimit() || ctx.Err() != nil {
 				return ctx.Err()
 			}
@@ -232,7 +234,7 @@ func (s *scan) flush(ctx context.Context, l *lane) {
 			break
 		}
 		if r := &records[i]; r.Offset < l.window.to && s.accepts(l, i, r.Offset) {
-			l.keep(Show(l.Partition, r, previewBytes))
+			l.keep(r.show(l.Partition, previewBytes))
 		}
 	}
 	if s.Filter != nil {

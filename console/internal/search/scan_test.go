@@ -41,7 +41,7 @@ func TestScanStopsWithinAFetch(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, leave := context.WithCancel(t.Context())
-		filter.fields[filter.schema.Index("key")].add = func(b *columnar.Buffer, _ int32, _ *record.Record) {
+		filter.fields[filter.schema.Index("key")].add = func(b *columnar.Buffer, _ int32, _ *entry) {
 			b.AppendNull()
 			leave()
 		}
@@ -58,7 +58,7 @@ func TestCostlyFilterFailsAtOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &scan{Query: Query{Filter: filter}, chunk: []record.Record{{Offset: 3, Value: []byte("10")}}}
+	s := &scan{Query: Query{Filter: filter}, chunk: []entry{(*Decoder)(nil).decode(t.Context(), record.Record{Offset: 3, Value: []byte("10")})}}
 	if s.flush(t.Context(), &lane{window: window{span: span{0, 9}}}); !strings.Contains(s.filterError, "offset 3: the expression takes too much work") {
 		t.Errorf("the error is %q", s.filterError)
 	}
@@ -71,7 +71,7 @@ func TestFilterStopsAfterEachRecord(t *testing.T) {
 	}
 	ctx, leave := context.WithCancel(t.Context())
 	leave()
-	s, l := &scan{Query: Query{Filter: filter}, chunk: make([]record.Record, chunkRecords)}, &lane{limit: 100, window: window{span: span{0, 9}}}
+	s, l := &scan{Query: Query{Filter: filter}, chunk: make([]entry, chunkRecords)}, &lane{limit: 100, window: window{span: span{0, 9}}}
 	if s.flush(ctx, l); len(l.window.matches) > 1 {
 		t.Errorf("%d records were filtered after the visitor left", len(l.window.matches))
 	}

@@ -33,10 +33,11 @@ type Query struct {
 	// Cursor is the Next of the previous page, or the Newer of a page. It replaces From's offsets.
 	Cursor    string
 	Isolation client.Isolation
-	// Key, unless nil, must equal a record's key. All partitions are searched for it, because
+	// Key, unless nil, must equal a record's key or its JSON. All partitions are searched for it, because
 	// producers disagree about how to hash keys.
-	Key    []byte
-	Filter *Filter // nil accepts all records
+	Key     []byte
+	Filter  *Filter // nil accepts all records
+	Decoder *Decoder
 	// Limit is the size of a full page, and MaxScanned the number of records after which the
 	// search returns what it has.
 	Limit, MaxScanned int

@@ -7,7 +7,8 @@ import { href } from "../../lib/router.js";
 import { codeBlock, textView } from "../../ui/json.js";
 import { badge, failure } from "../../ui/parts.js";
 
-/** @typedef {{encoding: "text" | "hex", data: string, size_bytes: number, truncated: boolean}} Payload */
+/** @typedef {{schema_id?: number, schema_type?: string, json?: string, truncated?: boolean, error?: string}} Decoded */
+/** @typedef {{encoding: "text" | "hex", data: string, size_bytes: number, truncated: boolean, decoded?: Decoded}} Payload */
 /**
  * @typedef {object} LogRecord
  * @property {number} partition
@@ -20,6 +21,9 @@ import { badge, failure } from "../../ui/parts.js";
  */
 
 const MAX_DUMP_BYTES = 16 << 10;
+
+/** @type {Record<string, string>} */
+const SCHEMA_TYPES = { AVRO: "Avro", PROTOBUF: "Protobuf", JSON: "JSON" };
 
 /** @type {import("../../ui/table.js").Column<LogRecord>[]} */
 export const recordColumns = [
@@ -38,7 +42,7 @@ export const recordColumns = [
 export function recordDetail(topic, record, signal) {
   const el = h("div", { class: "stack record" }, describe(topic, record));
   const payloads = [record.key, record.value, ...record.headers.flatMap(({ key, value }) => [key, value])];
-  if (payloads.some((p) => p?.truncated) || record.headers.length < record.header_count) {
+  if (payloads.some((p) => p?.truncated || p?.decoded?.truncated) || record.headers.length < record.header_count) {
     get(address(topic, record), signal).then(
       (longer) => fill(el, describe(topic, longer)),
       (error) => signal.aborted || el.prepend(failure(error)),
@@ -69,18 +73,20 @@ function describe(topic, record) {
 function part(topic, record, name) {
   const payload = record[name];
   if (!payload) return null;
-  const binary = payload.encoding === "hex";
-  const data = binary ? payload.data.slice(0, 2 * MAX_DUMP_BYTES) : payload.data;
-  const shown = binary ? data.length / 2 : new Blob([data]).size;
+  const { decoded } = payload;
+  const { binary, text, truncated } = reading(payload);
+  const data = binary ? text.slice(0, 2 * MAX_DUMP_BYTES) : text;
+  const shown = bytes(binary ? data.length / 2 : new Blob([data]).size);
   const size = bytes(payload.size_bytes);
   const download = `${topic}-${record.partition}-${record.offset}.${name}`;
   const head = h(
     "div",
     { class: "toolbar" },
     h("b", null, name === "key" ? "Key" : "Value"),
-    shown < payload.size_bytes
-      ? badge(`Cut to ${bytes(shown)} of ${size}`, "warn")
+    truncated || data.length < text.length
+      ? badge(decoded?.json ? `Cut to ${shown} of JSON` : `Cut to ${shown} of ${size}`, "warn")
       : h("span", { class: "muted" }, size),
+    decoded?.schema_type && badge(schemaName(decoded), "info"),
     binary && badge("Not text: shown as hex", "info"),
     h("a", { href: `${address(topic, record)}/${name}`, download, "aria-label": `Download the ${name}` }, "Download"),
   );
@@ -88,6 +94,7 @@ function part(topic, record, name) {
     "div",
     { class: binary ? "payload dump" : "payload" },
     head,
+    decoded?.error && h("p", { class: "muted" }, `Not decoded: ${decoded.error}`),
     data && (binary ? codeBlock(hexDump(data)) : textView(data)),
   );
 }
@@ -109,14 +116,22 @@ function headers({ headers, header_count }) {
 
 /** Shows the beginning of a payload in one line. @param {Payload | null} payload @param {number} length */
 function inline(payload, length) {
-  if (!payload?.size_bytes) return h("i", { class: "muted" }, payload ? "empty" : "null");
-  const binary = payload.encoding === "hex";
-  const text = binary ? payload.data.slice(0, length).replace(/..(?!$)/g, "$& ") : payload.data;
-  return [
-    binary && badge("binary"),
-    binary && " ",
-    h("code", null, clip(payload.truncated ? `${text}…` : text, length)),
-  ];
+  if (!payload) return h("i", { class: "muted" }, "null");
+  const { binary, text, truncated } = reading(payload);
+  if (!text && !truncated) return h("i", { class: "muted" }, "empty");
+  const line = binary ? text.slice(0, length).replace(/..(?!$)/g, "$& ") : text;
+  return [binary && badge("binary"), binary && " ", h("code", null, clip(truncated ? `${line}…` : line, length))];
+}
+
+/** Returns what to show of a payload: its JSON if it has a schema, or else its text or hex. @param {Payload} payload */
+function reading({ decoded, encoding, data, truncated }) {
+  if (decoded?.json) return { binary: false, text: decoded.json, truncated: Boolean(decoded.truncated) };
+  return { binary: encoding === "hex", text: data, truncated };
+}
+
+/** @param {Decoded} decoded */
+function schemaName({ schema_type = "", schema_id }) {
+  return [SCHEMA_TYPES[schema_type] ?? schema_type, "schema", schema_id].join(" ");
 }
 
 /** Lays bytes out as `hexdump -C` does. @param {string} hex */
