@@ -63,3 +63,16 @@ func TestColour(t *testing.T) {
 		}
 	}
 }
+
+func TestConsumeDecodesOnATerminal(t *testing.T) {
+	brokers, _ := server(t, t.TempDir())
+	millrace(t, `{"id":3,"ad":"\u001b[2J"}`, "produce", "t", "-b", brokers, "--schema", file(t, "click.proto", clickProto)).want(t, 0)
+	for flag, want := range map[string]bool{"--keys": true, "--decode=false": false} {
+		shown := onScreen(t, func(screen *os.File) {
+			Run(t.Context(), []string{"consume", "t", "-b", brokers, flag}, nil, screen, screen)
+		})
+		if strings.Contains(shown, `{"id":3,`) != want || strings.Contains(shown, "\x1b[2J") {
+			t.Errorf("%s: the terminal got %q", flag, shown)
+		}
+	}
+}

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/pipemetrics"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
@@ -75,7 +76,15 @@ func (n *Flags) OpenAdmin(ctx context.Context, r *remote.Cluster, logger *slog.L
 		return nil, err
 	}
 	a.brokers.Store(conn)
-	a.openConsole(console.Log{Cluster: conn.Cluster(), Anonymous: r.Security.Principal() == remote.Anonymous})
+	schemas, err := r.Registry(conn.Cluster())
+	if err != nil {
+		a.Close()
+		return nil, err
+	}
+	a.openConsole(console.Log{
+		Cluster: conn.Cluster(), Anonymous: r.Security.Principal() == remote.Anonymous,
+		Registry: func(client.Cluster) codec.Registry { return schemas },
+	})
 	return a, nil
 }
 

@@ -19,13 +19,18 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/log"
+	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/registry"
 )
 
 // Flags configures an in-process log node.
 type Flags struct {
+	// Registry, if not nil, replaces the built-in schema registry in the console.
+	Registry codec.Registry
+
 	listen         listenFlags
 	cluster        clusterFlags
 	first          firstUser
@@ -131,6 +136,12 @@ func (n *Flags) open(ctx context.Context, dir string, logger *slog.Logger) (*Nod
 	schemas := registry.New(opened.Session(log.SessionOptions{ClientID: registryClient, Principal: log.EnginePrincipal}), logger)
 	if err := registryServer.start(ctx, schemas, users, logger); err != nil {
 		return nil, errors.Join(err, result.Close(ctx))
+	}
+	users.Registry = func(caller client.Cluster) codec.Registry {
+		if n.Registry != nil {
+			return n.Registry
+		}
+		return remote.BuiltInRegistry(schemas, caller)
 	}
 	adminServer.openConsole(users)
 	result.serving.Go(func() {

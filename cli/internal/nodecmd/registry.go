@@ -38,6 +38,7 @@ type registryServer struct {
 	access   registry.Access
 	server   *http.Server
 	url      atomic.Pointer[string] // set once it listens
+	decided  chan struct{}          // closed once an optional address is taken or given up
 	stop     context.CancelFunc
 	running  sync.WaitGroup
 }
@@ -114,15 +115,15 @@ func (s *registryServer) start(ctx context.Context, r *registry.Registry, users 
 		return s.listen(logger)
 	}
 	ctx, s.stop = context.WithCancel(ctx)
-	decided := make(chan struct{})
+	s.decided = make(chan struct{})
 	s.running.Go(func() {
-		defer close(decided)
+		defer close(s.decided)
 		if ownsTopic(ctx, r) {
 			_ = s.listen(logger) // nodes that share a machine cannot all have the address
 		}
 	})
 	select {
-	case <-decided:
+	case <-s.decided:
 	case <-time.After(registryStartDelay): // the topic's leader is another node, which may start later
 	}
 	return nil

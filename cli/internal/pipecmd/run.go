@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/otlp"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/cli/internal/watch"
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
@@ -115,9 +116,10 @@ type runner struct {
 
 	// Set by execute.
 	services   services
-	last       *dsl.Graph // the latest pipeline that was opened
-	failed     bool       // it failed
-	started    bool       // it read or committed something
+	subjects   *watch.Subjects // nil unless the next version starts without them
+	last       *dsl.Graph      // the latest pipeline that was opened
+	failed     bool            // it failed
+	started    bool            // it read or committed something
 	summarized bool
 }
 
@@ -175,8 +177,13 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	if err != nil {
 		return err
 	}
-	if r.services = (services{registry}); r.temporary {
+	r.services = services{registry}
+	if r.temporary {
 		r.services = append(r.services, connectors.TemporaryLog{})
+	}
+	if r.temporary && r.flags.watch && r.flags.node.Registry == nil {
+		r.subjects = &watch.Subjects{Registry: registry}
+		r.services[0] = r.subjects
 	}
 	g = graphForState(ctx, r.term, r.engineOptions(g))
 	p, err := engine.Open(r.engineOptions(g))
@@ -244,8 +251,11 @@ func (f *runFlags) principal() string {
 }
 
 // open opens the log and the admin server. cancel is called if the built-in log fails or retires.
-func (r *runner) open(ctx context.Context, cancel context.CancelFunc) error {
+func (r *runner) open(ctx context.Context, cancel context.CancelFunc) (err error) {
 	f := r.flags
+	if f.node.Registry, err = f.remote.NamedRegistry(); err != nil {
+		return err
+	}
 	if f.remote.Brokers != "" {
 		return r.connect(ctx)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/registry"
 )
 
 // clearTimeout bounds the removal of the previous version's data from the built-in log.
@@ -126,13 +127,13 @@ func (w *reloader) checkState(ctx context.Context, g, next *dsl.Graph) error {
 		return fmt.Errorf("as %s the pipeline would start without the state and positions of %s: restore the name, or run it again to confirm", next.Name, g.Name)
 	}
 	// A failed plan decides nothing: the engine checks again before it reads a row.
-	registry, err := w.flags.remote.Registry(w.cluster)
+	schemas, err := w.flags.remote.Registry(w.cluster)
 	if err != nil {
 		return err
 	}
 	o := engine.Options{
 		Graph: next, Cluster: w.cluster, State: &engine.StatePolicy{Rebuild: w.flags.state.rebuild}, Logger: slog.New(slog.DiscardHandler),
-		Services: services{registry},
+		Services: services{schemas},
 	}
 	o.Graph, _ = legacyGraph(ctx, o)
 	states, _ := engine.PlanState(ctx, o)
@@ -151,6 +152,9 @@ func (w *reloader) clear(ctx context.Context, g, next *dsl.Graph) error {
 	kept, err := watch.Clear(ctx, client.New(w.cluster, client.Options{Logger: w.term.Logger()}), g, next)
 	for _, topic := range kept {
 		w.term.Warn("notice", "topic "+g.Hide(topic)+" keeps the earlier results, because it may also hold your records")
+	}
+	if w.subjects != nil {
+		err = errors.Join(err, w.subjects.Clear(ctx, registry.New(w.cluster, w.term.Logger())))
 	}
 	warnRepeated(w.term, next)
 	return errors.Join(err, os.RemoveAll(w.flags.stateDir(g)))

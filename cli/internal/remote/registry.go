@@ -31,6 +31,7 @@ type registryFlags struct {
 	url, ca  string
 	password PasswordFile
 	pair     KeyPair
+	secret   string // the password, kept for further clients: a pipe can be read only once
 }
 
 // AddRegistryFlags adds the flags that Registry obeys.
@@ -80,12 +81,13 @@ func (r *Cluster) NamedRegistry() (codec.Registry, error) {
 		return nil, err
 	}
 	o := registryclient.Options{URL: g.url, CA: g.ca, Cert: g.pair.Cert, Key: g.pair.Key}
-	if g.password.Path != "" {
+	if g.password.Path != "" && g.secret == "" {
 		var err error
-		if o.Password, err = g.password.Read(nil); err != nil {
+		if r.registry.secret, err = g.password.Read(nil); err != nil {
 			return nil, term.Usage(err)
 		}
 	}
+	o.Password = r.registry.secret
 	c, err := registryclient.New(o)
 	if err != nil {
 		return nil, term.Usage(err)

@@ -64,6 +64,9 @@ func fit(s string, width int) string {
 	return s
 }
 
+// OutIsTerminal reports whether a person reads standard output.
+func (t *Terminal) OutIsTerminal() bool { return t.outIsTerminal }
+
 // OutWidth returns the width of standard output, or 0 if it is not a terminal.
 func (t *Terminal) OutWidth() int { return columns(t.out) }
 
