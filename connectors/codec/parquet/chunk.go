@@ -9,7 +9,6 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/parquet-go/parquet-go/compress"
 	"github.com/parquet-go/parquet-go/encoding/rle"
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"
@@ -30,7 +29,7 @@ const maxBoundBytes = 256
 // PLAIN or a dictionary.
 type chunkEncoder struct {
 	out        *output
-	compressor compress.Codec
+	compressor compressor
 	dictionary dictionary
 
 	meta               format.ColumnMetaData // of the current chunk

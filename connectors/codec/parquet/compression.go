@@ -10,11 +10,10 @@ import (
 
 	"github.com/andybalholm/brotli"
 	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"
-	"github.com/parquet-go/parquet-go/compress"
 	pqgzip "github.com/parquet-go/parquet-go/compress/gzip"
-	pqsnappy "github.com/parquet-go/parquet-go/compress/snappy"
 	"github.com/parquet-go/parquet-go/compress/uncompressed"
 	pqzstd "github.com/parquet-go/parquet-go/compress/zstd"
 	"github.com/parquet-go/parquet-go/format"
@@ -22,12 +21,25 @@ import (
 )
 
 // compressors is indexed by the option `compression`.
-var compressors = map[string]compress.Codec{
-	"snappy": &pqsnappy.Codec{},
+var compressors = map[string]compressor{
+	"snappy": fastSnappy{},
 	"zstd":   &pqzstd.Codec{},
 	"gzip":   &pqgzip.Codec{Level: pqgzip.DefaultCompression},
 	"none":   &uncompressed.Codec{},
 }
+
+// compressor is the part of the library's codecs that writing needs.
+type compressor interface {
+	CompressionCodec() format.CompressionCodec
+	Encode(dst, src []byte) ([]byte, error)
+}
+
+// fastSnappy searches less thoroughly for matches than the library's codec, which is slower in both directions.
+type fastSnappy struct{}
+
+func (fastSnappy) CompressionCodec() format.CompressionCodec { return format.Snappy }
+
+func (fastSnappy) Encode(dst, src []byte) ([]byte, error) { return s2.EncodeSnappy(dst, src), nil }
 
 var errPageSize = errors.New("it has another size than its header says")
 

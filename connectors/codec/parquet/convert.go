@@ -62,7 +62,7 @@ func newConversion(from *leafType, to columnar.Type, zone *time.Location) *conve
 // unchanged reports whether all stored values are already those of the type, as in most files.
 func (c *conversion) unchanged(v *columnar.Buffer) bool {
 	switch from, to := c.from, c.to.Kind; {
-	case from.meaning == signed && to == columnar.Int64, from.meaning == floating && to == columnar.Float64:
+	case from.meaning == boolean && to == columnar.Bool, from.meaning == signed && to == columnar.Int64, from.meaning == floating && to == columnar.Float64:
 		return true
 	case from.meaning == timestamp && to == columnar.Timestamp:
 		return from.unit == columnar.Microsecond && (!from.local || c.utc) && allWithin(v.I64, 1<<61)
@@ -95,11 +95,7 @@ func allUTF8(v *columnar.Buffer) bool {
 func (c *conversion) one(dst, src *columnar.Buffer, i int) error {
 	switch c.from.meaning {
 	case boolean:
-		if c.to.Kind == columnar.JSON {
-			dst.AppendString(strconv.FormatBool(src.I64[i] != 0))
-		} else {
-			dst.AppendBool(src.I64[i] != 0)
-		}
+		dst.AppendString(strconv.FormatBool(src.I64[i]&1 == 1)) // as JSON; see values.appendBools
 		return nil
 	case signed:
 		return c.fitter.Int(dst, src.I64[i])

@@ -46,7 +46,7 @@ func (w *workspace) hold(share *int, bytes int) error {
 // cursor passes over the slots of a leaf, a page at a time.
 //
 // The values of a page or dictionary are converted to the declared type once. A slot is then an index
-// into them, so that any encoding, with nulls or without, reaches a batch by one Buffer.Take.
+// into them, so that any encoding, with nulls or without, reaches a batch by one copy.
 type cursor struct {
 	pager
 	work *workspace
@@ -149,7 +149,7 @@ func (c *cursor) take(out *columnar.Buffer, n int, fault func(i int, err error))
 	}
 	picks := c.picks[c.at : c.at+n]
 	c.at += n
-	c.values.appendTo(out, picks)
+	c.values.appendTo(out, picks, c.values == &c.plain)
 	if !c.values.faulty {
 		return
 	}
@@ -197,8 +197,8 @@ func (c *cursor) decodePage(p page) (err error) {
 	}
 	if p.encoding == format.RLEDictionary || p.encoding == format.PlainDictionary {
 		c.values, err = &c.dictionary, c.decodeIndexes(p.values, n)
-	} else {
-		c.values, c.picks, err = &c.plain, c.work.count(n), c.plain.decode(c.work, p, n)
+	} else if err = c.plain.decode(c.work, p, n); err == nil {
+		c.values, c.picks = &c.plain, c.work.count(n)
 	}
 	if err != nil {
 		return err

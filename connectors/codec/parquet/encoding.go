@@ -109,15 +109,14 @@ func plainFloats(dst []float64, src []byte, width int) {
 
 // plainByteArrays reads as many values as dst has offsets for.
 func plainByteArrays(dst *columnar.Buffer, src []byte) error {
-	const short = 16 // copied at a fixed size, which needs no call
 	data, ends, end := sized(dst.Data, len(src)), dst.Off[1:], 0
 	for i := range ends {
 		if len(src) < 4 || int64(binary.LittleEndian.Uint32(src)) > int64(len(src)-4) {
 			return errShortPage
 		}
 		n := int(binary.LittleEndian.Uint32(src))
-		if src = src[4:]; n <= short && len(src) >= short {
-			*(*[short]byte)(data[end:]) = *(*[short]byte)(src)
+		if src = src[4:]; n <= shortBytes && len(src) >= shortBytes {
+			*(*[shortBytes]byte)(data[end:]) = *(*[shortBytes]byte)(src)
 		} else {
 			copy(data[end:], src[:n])
 		}

@@ -216,15 +216,15 @@ func (r *reader) fail(row int, err error) {
 
 // finish makes a batch of the rows that have no fault, and reports the others.
 func (r *reader) finish(rows int, rowError func(row int64, err error)) {
-	r.kept, r.pos.Offset = r.kept[:0], r.pos.Offset[:0]
+	kept, offsets := sized(r.kept, rows)[:0], sized(r.pos.Offset, rows)[:0]
 	for i := range rows {
 		if i < len(r.faults) && r.faults[i] != nil {
 			rowError(r.row+int64(i), r.faults[i])
 		} else {
-			r.kept, r.pos.Offset = append(r.kept, int32(i)), append(r.pos.Offset, r.row+int64(i))
+			kept, offsets = append(kept, int32(i)), append(offsets, r.row+int64(i))
 		}
 	}
-	r.batch.Rows, r.batch.Pos = len(r.kept), &r.pos
+	r.kept, r.pos.Offset, r.batch.Rows, r.batch.Pos = kept, offsets, len(kept), &r.pos
 	for i, c := range r.columns {
 		switch {
 		case c.null != nil:

@@ -1,6 +1,13 @@
 package parquet
 
-import "github.com/millrace/millrace/operators/columnar"
+import (
+	"slices"
+
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// shortBytes is the longest fixed size that is copied without a call.
+const shortBytes = 16
 
 // values holds those of a page or a dictionary, in the declared type.
 type values struct {
@@ -69,18 +76,72 @@ func (v *values) setNull(needed bool) bool {
 	return needed
 }
 
-func (v *values) appendTo(out *columnar.Buffer, picks []int32) {
-	if out.Type.Kind != columnar.Bool {
-		out.Take(v.typed, picks)
+// appendTo appends the values that picks name. In a page without a dictionary or nulls they are consecutive.
+func (v *values) appendTo(out *columnar.Buffer, picks []int32, consecutive bool) {
+	src, from, to := v.typed, int(picks[0]), int(picks[0])+len(picks)
+	switch kind := out.Type.Kind; {
+	case kind == columnar.Bool:
+		v.appendBools(out, picks)
+		return
+	case src.Len() > v.count:
+		out.Take(src, picks)
+		return
+	case len(src.Off) > 1 && consecutive:
+		appendRange(out, src, from, to)
+	case len(src.Off) > 1 && v.longest <= shortBytes:
+		appendShort(out, src, picks)
+	case kind == columnar.Float64 && consecutive:
+		out.F64 = append(out.F64, src.F64[from:to]...)
+	case consecutive:
+		out.I64 = append(out.I64, src.I64[from:to]...)
+	default:
+		out.Take(src, picks)
 		return
 	}
-	for _, i := range picks { // Take would allocate
-		if int(i) == v.count {
+	out.SetLen(out.Len() + len(picks))
+}
+
+// appendBools takes them from their stored numbers.
+func (v *values) appendBools(out *columnar.Buffer, picks []int32) {
+	stored := v.stored.I64
+	for ; v.typed.Len() == v.count && out.Len()%8 == 0 && len(picks) >= 8; picks = picks[8:] {
+		var bits byte
+		for i, pick := range picks[:8] {
+			bits |= byte(stored[pick]&1) << i
+		}
+		out.Bits = append(out.Bits, bits)
+		out.SetLen(out.Len() + 8)
+	}
+	for _, pick := range picks {
+		if int(pick) == v.count {
 			out.AppendNull()
 		} else {
-			out.AppendBool(v.typed.Bits[i/8]>>(i%8)&1 == 1)
+			out.AppendBool(stored[pick]&1 == 1)
 		}
 	}
+}
+
+func appendRange(out, src *columnar.Buffer, from, to int) {
+	shift, had := int32(len(out.Data))-src.Off[from], len(out.Off)
+	out.Data, out.Off = append(out.Data, src.Data[src.Off[from]:src.Off[to]]...), append(out.Off, src.Off[from+1:to+1]...)
+	for i := range out.Off[had:] {
+		out.Off[had+i] += shift
+	}
+}
+
+// appendShort copies shortBytes of each value, and lets the next one overwrite the excess.
+func appendShort(out, src *columnar.Buffer, picks []int32) {
+	src.Data = slices.Grow(src.Data, shortBytes)
+	at, had := len(out.Data), len(out.Off)
+	out.Off = slices.Grow(out.Off, len(picks))[:had+len(picks)]
+	from, to, ends := src.Data[:cap(src.Data)], slices.Grow(out.Data, shortBytes*len(picks)), out.Off[had:]
+	for i, pick := range picks {
+		start := int(src.Off[pick])
+		*(*[shortBytes]byte)(to[at : at+shortBytes]) = *(*[shortBytes]byte)(from[start:])
+		at += int(src.Off[pick+1]) - start
+		ends[i] = int32(at)
+	}
+	out.Data = to[:at]
 }
 
 // fault returns why a value does not fit the type, or nil.
