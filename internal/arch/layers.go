@@ -80,6 +80,7 @@ var Layers = []Placement{
 	{"operators/operatortest", 60},
 	{"connectors/connectortest", 61},
 	{"internal/sinktest", 61},
+	{"internal/sourcetest", 61},
 
 	{"dsl", 50},
 	{"operators/internal/held", 45},
