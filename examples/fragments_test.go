@@ -9,6 +9,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 )
 
@@ -78,9 +79,9 @@ func complete(fragment, previous string) string {
 		}
 	}
 	section := "operators"
-	if has := func(key string) bool { _, ok := nodes[name][key]; return ok }; !has("from") {
+	if _, ok := nodes[name]["from"]; !ok {
 		section = "sources"
-	} else if slices.ContainsFunc([]string{"file", "stdout", "topic"}, has) {
+	} else if slices.ContainsFunc(connectors.Default.Sinks(), func(s *connectors.SinkSpec) bool { _, ok := nodes[name][s.Name]; return ok }) {
 		section = "sinks"
 	}
 	for line := range strings.Lines(fragment) {
