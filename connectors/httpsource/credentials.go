@@ -42,7 +42,7 @@ func planCredentials(cfg spec.Config) (c credentials, err error) {
 	}
 	c = credentials{token: token.Text, key: []byte(secret.Text), header: http.CanonicalHeaderKey(header.Text)}
 	if encoded, ok := strings.CutPrefix(secret.Text, secretPrefix); ok && !header.Set {
-		if c.key, err = base64.StdEncoding.DecodeString(encoded); err != nil || len(c.key) == 0 {
+		if c.key, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "=")); err != nil || len(c.key) == 0 {
 			return c, spec.Errorf(secret.Pos, "type-mismatch", "a secret that begins with %s must continue in Base64", secretPrefix)
 		}
 	}

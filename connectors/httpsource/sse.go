@@ -36,6 +36,9 @@ var idPart, eventPart = []byte("id"), []byte("event")
 // errNoMoreEvents is the answer 204, by which a server tells clients not to reconnect.
 var errNoMoreEvents = errors.New("the server has no more events")
 
+// errSilent ends a connection. That is no outage yet: the stream may have nothing to send.
+var errSilent = errors.New("the server has sent nothing")
+
 //go:embed sse.md
 var sseDoc string
 
@@ -154,7 +157,7 @@ func (f *feed) connect(ctx context.Context, s *session, lastID []byte) (*stream,
 		header.Set("Last-Event-ID", string(lastID))
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	silence := time.AfterFunc(f.timeout, func() { cancel(fmt.Errorf("the server has sent nothing for %v", f.timeout)) })
+	silence := time.AfterFunc(f.timeout, func() { cancel(fmt.Errorf("%w for %v", errSilent, f.timeout)) })
 	defer silence.Stop()
 	response, err := s.get(ctx, f.url, header)
 	if err != nil {
@@ -200,7 +203,7 @@ func (l *listener) follow(ctx context.Context, s *session, from *stream) error {
 	if unstored != nil {
 		return unstored
 	}
-	if !errors.Is(ended, io.EOF) && ctx.Err() == nil {
+	if !errors.Is(ended, io.EOF) && !errors.Is(ended, errSilent) && ctx.Err() == nil {
 		s.health.Outage(netconf.Failure(ended))
 	}
 	l.retry = events.retry

@@ -1,9 +1,12 @@
 package intake
 
 import (
+	"context"
+	"errors"
 	"sync/atomic"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/engine/internal/ownership"
 )
 
 // health passes a receiver's reports on, and notes for its reader whether it is connected.
@@ -18,8 +21,10 @@ func (h *health) Outage(err error) {
 	h.Health.Outage(err)
 }
 
-// end is called once the receiver no longer runs. A worker that stands by has no outage to show.
-func (h *health) end() {
+// end is called once the receiver's context has ended.
+func (h *health) end(ctx context.Context) {
 	h.connected.Store(false)
-	h.Health.Outage(nil)
+	if errors.Is(context.Cause(ctx), ownership.ErrLost) { // a worker that stands by has no outage to show
+		h.Health.Outage(nil)
+	}
 }

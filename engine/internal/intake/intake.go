@@ -140,7 +140,7 @@ func (s *Set) own(ctx context.Context) bool {
 func (s *Set) repeat(ctx context.Context, q *queue, receive func(context.Context, *queue, connectors.Env) error) {
 	env := s.Connector(q.node)
 	h := &health{Health: env.Health(), connected: &q.connected}
-	defer h.end()
+	defer h.end(ctx)
 	for pause := minPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
 		began := time.Now()
 		switch err := receive(ctx, q, env.WithService(h)); {

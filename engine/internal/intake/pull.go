@@ -26,6 +26,7 @@ const firstWindow = 8
 // puller is the connectors.Intake of a source with one owner. Each append is a transaction that ends with the cursor.
 type puller struct {
 	*queue
+	health connectors.Health
 	out    encoder
 	commit func(context.Context) error
 	cursor []byte
@@ -36,7 +37,7 @@ func (s *Set) pull(ctx context.Context, q *queue, env connectors.Env) error {
 	if err := confirm(ctx, env); err != nil {
 		return connectors.Transient(err)
 	}
-	p := &puller{queue: q, out: encoder{topic: q.Topic()}}
+	p := &puller{queue: q, health: env.Health(), out: encoder{topic: q.Topic()}}
 	err := s.fence(ctx, p)
 	defer p.out.Close()
 	if err != nil {
@@ -83,7 +84,7 @@ func (p *puller) Append(ctx context.Context, records []connectors.IntakeRecord, 
 	if len(records) == 0 && bytes.Equal(cursor, p.cursor) {
 		return nil
 	}
-	if _, err := p.await(ctx, func(v view) bool { return v.Topic == p.out.topic && v.backlog < p.maxBacklog }); err != nil {
+	if err := p.pause(ctx); err != nil {
 		return err
 	}
 	writing, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -95,6 +96,24 @@ func (p *puller) Append(ctx context.Context, records []connectors.IntakeRecord, 
 	p.cursor = bytes.Clone(cursor)
 	const cursorAndMarker = 2
 	p.appended(span{p.out.end(), int64(len(records)) + cursorAndMarker, sizeOf(records)})
+	return nil
+}
+
+// pause waits for room. A long wait is shown as an outage, since the other side may drop what it cannot queue.
+func (p *puller) pause(ctx context.Context) error {
+	briefly, cancel := context.WithTimeout(ctx, appendTimeout)
+	defer cancel()
+	_, obstacle := p.awaitRoom(briefly)
+	if obstacle == nil {
+		return nil
+	}
+	if ctx.Err() == nil {
+		p.health.Outage(obstacle)
+	}
+	if _, obstacle = p.awaitRoom(ctx); obstacle != nil {
+		return connectors.Transient(obstacle)
+	}
+	p.health.Outage(nil)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -13,21 +14,8 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-const (
-	// pushTimeout is how long an append waits for its turn, and then again for the log.
-	pushTimeout = 5 * time.Second
-	// staleAfter is the age at which a view no longer shows that the running version has the source, as
-	// on a worker that was frozen.
-	staleAfter = 3 * lookEvery
-	// batchOverhead exceeds the header of a batch.
-	batchOverhead = 128
-)
-
-var (
-	errNotRunning = errors.New("the running version of the pipeline has no such source, or has not started yet")
-	errFull       = errors.New("its intake has reached max_backlog")
-	errNoAnswer   = errors.New("the log does not answer")
-)
+// batchOverhead exceeds the header of a batch.
+const batchOverhead = 128
 
 // pusher is the connectors.Intake of a source that receives on every worker.
 //
@@ -37,6 +25,7 @@ type pusher struct {
 	*queue
 	health   connectors.Health
 	requests chan *request
+	failed   atomic.Bool // an append has reported an outage
 
 	// These belong to the goroutine of write:
 	out      *encoder // nil before the first batch and after a failure
@@ -70,29 +59,26 @@ func (p *pusher) Append(ctx context.Context, records []connectors.IntakeRecord, 
 	if len(records) == 0 {
 		return nil
 	}
-	turn, cancel := context.WithTimeout(ctx, pushTimeout)
+	turn, cancel := context.WithTimeout(ctx, appendTimeout)
 	defer cancel()
 	err := p.submit(turn, records)
-	switch {
-	case err == nil:
-	case errors.Is(err, connectors.ErrRecordRefused), ctx.Err() != nil:
+	if err == nil || errors.Is(err, connectors.ErrRecordRefused) {
 		return err
-	case errors.Is(err, errNotRunning): // no outage of this worker
-		return connectors.Transient(err)
-	default:
-		err = connectors.Transient(err)
 	}
-	p.health.Outage(err)
-	return err
+	if ctx.Err() == nil && !errors.Is(err, errNotRunning) { // those are no outages of this worker
+		p.health.Outage(err)
+		p.failed.Store(true)
+	}
+	return connectors.Transient(err)
 }
 
 // submit waits for room and for the writer until ctx ends. The writer has a time limit of its own.
 func (p *pusher) submit(ctx context.Context, records []connectors.IntakeRecord) error {
-	at, err := p.await(ctx, func(v view) bool { return p.obstacle(v) == nil })
+	topic, err := p.awaitRoom(ctx)
 	if err != nil {
-		return p.obstacle(at)
+		return err
 	}
-	r := &request{at.Topic, records, sizeOf(records), make(chan error, 1)}
+	r := &request{topic, records, sizeOf(records), make(chan error, 1)}
 	select {
 	case p.requests <- r:
 		return <-r.done
@@ -101,24 +87,17 @@ func (p *pusher) submit(ctx context.Context, records []connectors.IntakeRecord) 
 	}
 }
 
-// obstacle returns why nothing can be appended, or nil.
-func (p *pusher) obstacle(v view) error {
-	switch {
-	case time.Since(v.seen) > staleAfter:
-		return errNoAnswer
-	case v.Topic == "":
-		return errNotRunning
-	case v.backlog >= p.maxBacklog:
-		return errFull
-	}
-	return nil
-}
-
 // write answers requests until ctx ends.
 func (p *pusher) write(ctx context.Context) {
 	defer p.closeProducer()
+	tick := time.NewTicker(appendTimeout)
+	defer tick.Stop()
 	for ctx.Err() == nil {
 		select {
+		case <-tick.C: // an outage must end even if no sender tries again
+			if p.obstacle(p.view()) == nil && p.failed.Swap(false) {
+				p.health.Outage(nil)
+			}
 		case next := <-p.requests:
 			for next != nil {
 				next = p.writeBatch(ctx, next)
@@ -130,7 +109,7 @@ func (p *pusher) write(ctx context.Context) {
 
 // writeBatch answers a request and those that wait behind it. It returns the first that did not fit, if any.
 func (p *pusher) writeBatch(ctx context.Context, first *request) (rest *request) {
-	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
+	ctx, cancel := context.WithTimeout(ctx, appendTimeout)
 	defer cancel()
 	if err := p.openProducer(ctx, first.topic); err != nil {
 		first.done <- err

@@ -3,6 +3,7 @@ package intake
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,10 +16,22 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-const defaultMaxBacklog = 1 << 30
+const (
+	defaultMaxBacklog = 1 << 30
+	// sampleRecords is how many records give the mean size of those that this worker has not written.
+	sampleRecords = 256
+	// appendTimeout is how long an append waits before that is an outage.
+	appendTimeout = 5 * time.Second
+	// staleAfter is the age at which a view no longer shows that the running version has the source, as
+	// on a worker that was frozen.
+	staleAfter = 3 * lookEvery
+)
 
-// sampleRecords is how many records give the mean size of those that this worker has not written.
-const sampleRecords = 256
+var (
+	errNotRunning = errors.New("the running version of the pipeline has no such source, or has not started yet")
+	errFull       = errors.New("its intake has reached max_backlog")
+	errNoAnswer   = errors.New("the log does not answer")
+)
 
 // queue is what a worker knows of one intake.
 //
@@ -82,6 +95,28 @@ func (q *queue) await(ctx context.Context, ready func(view) bool) (view, error) 
 			return now, ctx.Err()
 		}
 	}
+}
+
+// awaitRoom waits until records may be appended. If ctx ends first, it returns what is in the way.
+func (q *queue) awaitRoom(ctx context.Context) (topic string, obstacle error) {
+	at, _ := q.await(ctx, func(v view) bool {
+		obstacle = q.obstacle(v)
+		return obstacle == nil
+	})
+	return at.Topic, obstacle
+}
+
+// obstacle returns why nothing can be appended, or nil.
+func (q *queue) obstacle(v view) error {
+	switch {
+	case time.Since(v.seen) > staleAfter:
+		return errNoAnswer
+	case v.Topic == "":
+		return errNotRunning
+	case v.backlog >= q.maxBacklog:
+		return errFull
+	}
+	return nil
 }
 
 // appended counts records that this worker has stored.
