@@ -49,6 +49,7 @@ func (d *drawer) drawScenario() {
 	}
 	d.drawStdout()
 	d.drawBudgets()
+	d.drawFeeds()
 	d.evaluate()
 }
 

@@ -15,7 +15,7 @@ import (
 // which each arrival replaces.
 type source struct {
 	name       string
-	connector  string // "file", "topic" or "generate"
+	connector  string // "file", "topic", "feed" or "generate"
 	splits     int
 	outOfOrder int64
 	table      bool
@@ -61,6 +61,9 @@ func (s source) yaml(p pipeline) (source, operator string) {
 	name, keys := s.name, "topic: "+s.name
 	if s.connector == "file" {
 		keys = fmt.Sprintf("file: {path: '%s-*.json', follow: %t}", s.name, p.follows() && !s.table)
+	}
+	if s.connector == "feed" {
+		keys = fmt.Sprintf("feed: %s-0.json", s.name)
 	}
 	eventTime := fmt.Sprintf("event_time: {field: at, out_of_order: %s, idle: never}", duration(s.outOfOrder))
 	switch {
