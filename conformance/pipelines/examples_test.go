@@ -21,6 +21,10 @@ func examples(t *testing.T, k *kafka.Cluster) {
 	if err != nil || len(files) < 2 {
 		t.Fatalf("found the examples %v, %v", files, err)
 	}
+	files = slices.DeleteFunc(files, func(file string) bool { // one with a URL talks to other systems, and never ends
+		text, _ := os.ReadFile(file)
+		return strings.Contains(string(text), "://")
+	})
 	node := startNode(t)
 	own, over := newTopics(t, []string{node}), topicsOf(t, k)
 	for _, file := range append(files, "../../pipeline.example.yaml") {
