@@ -49,7 +49,9 @@ func TestPipelinesPrintWhatTheirReadmeShows(t *testing.T) {
 	t.Parallel()
 	var running sync.WaitGroup // all at once: they mostly wait
 	for _, dir := range folders(t) {
-		running.Go(func() { t.Run(dir, func(t *testing.T) { printsWhatItsReadmeShows(t, dir) }) })
+		if dir != "webhook" { // it waits for requests; see TestWebhook
+			running.Go(func() { t.Run(dir, func(t *testing.T) { printsWhatItsReadmeShows(t, dir) }) })
+		}
 	}
 	running.Wait()
 }
