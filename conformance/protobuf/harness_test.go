@@ -59,10 +59,10 @@ func (n node) pythonReads(command string, want ...string) {
 	}
 }
 
-// await waits until a topic of plain JSON holds the rows.
-func (n node) await(topic string, want ...string) {
+// await waits until `consume` with the flags prints the rows.
+func (n node) await(topic string, flags []string, want ...string) {
 	n.t.Helper()
-	rig.Until(n.t, func() error { return same(n.consume(topic), want) })
+	rig.Until(n.t, func() error { return same(n.consume(topic, flags...), want) })
 }
 
 func (n node) consume(topic string, flags ...string) string {

@@ -44,7 +44,7 @@ func TestWeReadPythonsJSON(t *testing.T) {
 
 	n.produceJSON(strings.Replace(eventSchema, `"total":`, `"shop": {"type": "string", "default": "main"}, "total":`, 1), "prefix", `{"id": 3, "shop": "web"}`)
 	n.Run(t, pipeline)
-	n.await("out",
+	n.await("out", nil,
 		`{"id":1,"at":"2026-01-31T10:00:00Z","total":19.99,"customer":{"name":"Zoë"},"tags":["a"],"shop":"main"}`,
 		`{"id":2,"at":null,"total":null,"customer":null,"tags":null,"shop":"main"}`,
 		`{"id":3,"at":null,"total":null,"customer":null,"tags":null,"shop":"web"}`)

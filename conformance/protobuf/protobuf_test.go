@@ -3,8 +3,12 @@
 package protobuf
 
 import (
+	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/conformance/rig"
 )
 
 // shop is the file of client.py as Confluent's Java serializer registers it.
@@ -90,7 +94,7 @@ func TestWeReadPythonsProtobuf(t *testing.T) {
 
 	n.produceProtobuf("shop.Order", "2", "prefix", `{"coupon": "x"}`)
 	n.Run(t, pipeline)
-	n.await("out", append(want, strings.Replace(empty, `"coupon":null`, `"coupon":"x"`, 1))...)
+	n.await("out", nil, append(want, strings.Replace(empty, `"coupon":null`, `"coupon":"x"`, 1))...)
 }
 
 func TestJavasTextAndPythonsDescriptorHaveOneID(t *testing.T) {
@@ -131,4 +135,41 @@ sinks:
 	n.pythonReads("consume_protobuf derived derived-value 2", `{"id":"1","status":"PAID"}`, `{"status":"NEW"}`, `{"id":"5","status":"PAID","twice":"10"}`)
 
 	n.refuses(strings.Replace(edited, "status: status", "status: 0.5", 1), "FIELD_SCALAR_KIND_CHANGED")
+}
+
+func TestProduceConsumeAndErrorRows(t *testing.T) {
+	n := start(t)
+	n.produceProtobuf("shop.Order", "1", "header", fullOrder)
+	n.await("orders", []string{"--decode"}, `{"id":1,"customer":{"name":"Zoë"},"at":"2026-01-31T10:00:00.123456789Z","total":-12.5,"tags":{"a":2,"b":-1},`+
+		`"lines":[{"id":7,"sizes":[1,-2]},{"id":0,"sizes":[]}],"status":"PAID","gift_note":""}`)
+
+	file := rig.WriteFile(t, "pay.proto", `syntax = "proto3"; import "confluent/type/decimal.proto"; message Pay { confluent.type.Decimal total = 1; }`)
+	produce := func(lines string, flags ...string) {
+		cmd := exec.Command(rig.Program(t), append([]string{"produce", "pay", "--brokers", n.Brokers}, flags...)...)
+		cmd.Stdin = strings.NewReader(lines)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("produce: %v\n%s", err, out)
+		}
+	}
+	produce(`{"total": 1.005}`+"\n"+`{"total": -2.5}`, "--schema", file)
+	n.pythonReads("consume_protobuf pay pay-value 1", `{"total":"1.005"}`, `{"total":"-2.5"}`)
+
+	produce("\x00\x00\x00\x07\x07\x00\nplain")
+	n.Run(t, `
+pipeline: pay
+sources: {pay: {topic: pay, format: protobuf, schema: {total: decimal(2)}}}
+sinks:
+  out: {from: pay, topic: out}
+  errors: {from: errors, topic: errors}
+`)
+	n.await("out", nil, `{"total":-2.50}`)
+	rig.Until(t, func() error {
+		rows := n.consume("errors")
+		for _, want := range []string{"field total: 1.005 has more digits after the point", "the registry has no such schema", "names no schema"} {
+			if !strings.Contains(rows, want) {
+				return fmt.Errorf("no %q in the error rows\n%s", want, rows)
+			}
+		}
+		return nil
+	})
 }

@@ -1,6 +1,7 @@
 package jsonschema
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registrytest"
@@ -232,9 +234,17 @@ func TestTranslator(t *testing.T) {
 	}
 }
 
+func tokens(text []byte) (n int) {
+	for d := json.NewDecoder(bytes.NewReader(text)); ; n++ {
+		if _, err := d.Token(); err != nil {
+			return n
+		}
+	}
+}
+
 // FuzzPatch compares a patch of text with the same edits of a tree.
 func FuzzPatch(f *testing.F) {
-	for _, seed := range []string{`{"a":null,"b":[{"a":null},[{}],1,null]}`, ` { "b" : { "a" : 1 } , "\u0061" : null } `, `[]`, `{"a":nul}`, `"\ud800"`, ``, `{"\ud800":1}`} {
+	for _, seed := range []string{`{"a":null,"b":[{"a":null},[{}],1,null]}`, ` { "b" : { "a" : 1 } , "\u0061" : null } `, `[]`, `{"a":1,"a":null}`, `{"a":nul}`, `"\ud800"`, ``, `{"\ud800":1}`} {
 		f.Add([]byte(seed))
 	}
 	inner := &patch{omitNull: map[string]bool{"a": true}}
@@ -257,8 +267,8 @@ func FuzzPatch(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in []byte) {
 		out := outer.apply(nil, in)
 		var got, want any
-		if json.Unmarshal(in, &want) != nil || string(out) == string(in) && !json.Valid(out) || strings.Count(string(in), `"a"`) > 2 {
-			return
+		if json.Unmarshal(in, &want) != nil || !utf8.Valid(in) || tokens(in) != tokens(must(json.Marshal(want))) {
+			return // a tree cannot hold it, or loses a member whose name comes twice
 		}
 		if edit(outer, want); json.Unmarshal(out, &got) != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s became %s", in, out)
