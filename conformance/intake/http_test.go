@@ -4,7 +4,6 @@ package intake
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -227,7 +226,7 @@ func TestPolledStreamKeepsItsETag(t *testing.T) {
 			w.WriteHeader(http.StatusNotModified)
 			return
 		}
-		_, _ = io.WriteString(w, fmt.Sprintf("note,n\n\"a,b\",%d\n", n))
+		fmt.Fprintf(w, "note,n\n\"a,b\",%d\n", n)
 	})
 	w := s.run(copying(`http_poll: {url: "%s", every: 50ms}, format: csv`, server.URL))
 	s.expect(1)
