@@ -25,6 +25,10 @@ const (
 	maxExponent = 400
 )
 
+// maxSubschemas bounds the objects and booleans of a schema with its imports. The compiler's time grows
+// with their square.
+const maxSubschemas = 5000
+
 // base is the address of a schema without an $id.
 const base = "registry:///"
 
@@ -37,7 +41,8 @@ type Schema struct {
 
 // Parse compiles a schema, by default of draft 7. imports holds the documents that it can refer to, by name.
 func Parse(text string, imports map[string]string) (*Schema, error) {
-	doc, err := decode(text)
+	l := &loader{imports: imports}
+	doc, err := l.decode(text)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +53,7 @@ func Parse(text string, imports map[string]string) (*Schema, error) {
 	s := &Schema{identity: string(identity)}
 	c := js.NewCompiler()
 	c.DefaultDraft(js.Draft7)
-	c.UseLoader(loader(imports))
+	c.UseLoader(l)
 	c.UseRegexpEngine(s.compilePattern)
 	if err := c.AddResource(base+"schema", doc); err != nil {
 		return nil, err
@@ -85,13 +90,16 @@ func (p uncheckedPattern) String() string        { return string(p) }
 func (uncheckedPattern) MatchString(string) bool { return true }
 
 // loader finds a document among the imports. A relative name is the end of the URL that it resolves to.
-type loader map[string]string
+type loader struct {
+	imports    map[string]string
+	subschemas int // in all documents so far
+}
 
-func (l loader) Load(url string) (any, error) {
+func (l *loader) Load(url string) (any, error) {
 	best := ""
-	for _, name := range slices.Sorted(maps.Keys(l)) {
+	for _, name := range slices.Sorted(maps.Keys(l.imports)) {
 		if strings.TrimSuffix(name, "#") == url {
-			return decode(l[name])
+			return l.decode(l.imports[name])
 		}
 		if strings.HasSuffix(url, path.Clean("/"+name)) && len(name) > len(best) {
 			best = name
@@ -100,21 +108,21 @@ func (l loader) Load(url string) (any, error) {
 	if best == "" {
 		return nil, errors.New("it is not among the schema's references, and a $ref is never fetched")
 	}
-	return decode(l[best])
+	return l.decode(l.imports[best])
 }
 
-func decode(text string) (any, error) {
+func (l *loader) decode(text string) (any, error) {
 	if len(text) > maxBytes {
 		return nil, fmt.Errorf("the schema exceeds %d MiB", maxBytes>>20)
 	}
-	if err := checkLimits(text); err != nil {
+	if err := l.checkLimits(text); err != nil {
 		return nil, err
 	}
 	return js.UnmarshalJSON(strings.NewReader(text))
 }
 
 // checkLimits leaves syntax errors to the decoder.
-func checkLimits(text string) error {
+func (l *loader) checkLimits(text string) error {
 	d := json.NewDecoder(strings.NewReader(text))
 	d.UseNumber()
 	for depth, values := 0, 0; ; values++ {
@@ -127,6 +135,12 @@ func checkLimits(text string) error {
 			depth++
 		case json.Delim('}'), json.Delim(']'):
 			depth--
+		}
+		if token == json.Delim('{') || token == true || token == false {
+			l.subschemas++
+		}
+		if l.subschemas > maxSubschemas {
+			return fmt.Errorf("the schema and its references have more than %d objects and booleans", maxSubschemas)
 		}
 		if depth > maxDepth || values > maxValues {
 			return fmt.Errorf("the schema is nested more than %d deep, or has more than %d tokens", maxDepth, maxValues)

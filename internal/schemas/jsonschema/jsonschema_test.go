@@ -58,6 +58,7 @@ func TestImports(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	for text, want := range map[string]string{
+		`{"allOf": [` + strings.Repeat("{},", maxSubschemas) + `{}]}`: "objects",
 		`{"type": "text"}`:        "/type",
 		`{"type": "string"} 1`:    "after top-level value",
 		`{"minimum": 1e99999999}`: "exponent",
