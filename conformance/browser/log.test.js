@@ -64,7 +64,7 @@ async function framedRecords(page) {
   await rows(page).nth(1).click();
   await sees(page, "Protobuf schema 1");
   assert.equal(await page.locator("main img").count(), 0);
-  await inspect(page, "records with a schema");
+  await inspect(page, "decoded-records");
   await page.fill("[name=filter]", "int(value.id) == 1");
   await page.keyboard.press("Enter");
   await sees(page, "1 record · searched 3 offsets");
