@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/parquet-go/bitpack"
-	"github.com/parquet-go/parquet-go/encoding/delta"
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -21,10 +20,11 @@ func sized[T any](s []T, n int) []T { return slices.Grow(s[:0], n)[:n] }
 // decoder decodes the values of pages. Each method reads a known number of values, whereas the
 // library's decoders allocate for any number that the data states.
 type decoder struct {
-	padded  []byte // the assembly of bitpack reads beyond its input
-	plain   []byte
-	int32s  []int32
-	lengths []int32
+	padded []byte // the assembly of bitpack reads beyond its input
+	plain  []byte
+	int32s []int32
+
+	prefixes, lengths []int64
 }
 
 // values fills dst, which has the leaf's stored type, with n values.
@@ -40,12 +40,14 @@ func (d *decoder) values(dst *columnar.Buffer, t *leafType, encoding format.Enco
 	case encoding == format.ByteStreamSplit && t.width > 0:
 		err = d.byteStreams(dst, t, src, n)
 	case encoding == format.DeltaBinaryPacked && integers:
-		err = d.deltas(dst, t, src, n)
+		dst.I64 = sized(dst.I64, n)
+		_, err = d.deltas(dst.I64, src, 8*t.width)
 	case encoding == format.DeltaLengthByteArray && bytes:
 		err = d.suffixes(dst, t, src, n, nil)
 	case encoding == format.DeltaByteArray && bytes:
-		if src, err = deltaInt32s(&d.int32s, src, n); err == nil {
-			err = d.suffixes(dst, t, src, n, d.int32s)
+		d.prefixes = sized(d.prefixes, n)
+		if src, err = d.deltas(d.prefixes, src, 32); err == nil {
+			err = d.suffixes(dst, t, src, n, d.prefixes)
 		}
 	default:
 		return fmt.Errorf("the encoding %s of %s is not supported", encoding, t.physical)
@@ -142,11 +144,14 @@ func (d *decoder) byteStreams(dst *columnar.Buffer, t *leafType, src []byte, n i
 
 func (d *decoder) booleans(dst *columnar.Buffer, src []byte, n int) error {
 	runs, _, err := cutSized(src)
-	if d.int32s = sized(d.int32s, n); err != nil {
+	if err != nil {
 		return err
 	}
+	d.int32s, dst.I64 = sized(d.int32s, n), sized(dst.I64, n)
 	err = d.runs(d.int32s, runs, 1)
-	dst.I64 = widen(dst.I64, d.int32s)
+	for i, v := range d.int32s {
+		dst.I64[i] = int64(v)
+	}
 	return err
 }
 
@@ -157,14 +162,6 @@ func cutSized(src []byte) (part, rest []byte, err error) {
 	}
 	end := 4 + int(binary.LittleEndian.Uint32(src))
 	return src[4:end], src[end:], nil
-}
-
-func widen(dst []int64, src []int32) []int64 {
-	dst = sized(dst, len(src))
-	for i, v := range src {
-		dst[i] = int64(v)
-	}
-	return dst
 }
 
 // runs fills dst from runs of repeated or packed numbers of a width in bits.
@@ -208,84 +205,4 @@ func fill(dst []int32, v int32) {
 func isOneRun(runs []byte, n int, v uint8) bool {
 	head, size := binary.Uvarint(runs)
 	return size > 0 && size < len(runs) && head&1 == 0 && head>>1 >= uint64(n) && runs[size] == v
-}
-
-func (d *decoder) deltas(dst *columnar.Buffer, t *leafType, src []byte, n int) error {
-	if t.physical == format.Int32 {
-		_, err := deltaInt32s(&d.int32s, src, n)
-		dst.I64 = widen(dst.I64, d.int32s)
-		return err
-	}
-	size, err := deltaSize(src, n, 64)
-	if err != nil {
-		return err
-	}
-	if dst.I64, err = new(delta.BinaryPackedEncoding).DecodeInt64(dst.I64, src[:size]); err != nil {
-		return damaged("%v", err)
-	}
-	return nil
-}
-
-// deltaInt32s reads n numbers in DELTA_BINARY_PACKED, and returns what follows them.
-func deltaInt32s(dst *[]int32, src []byte, n int) (rest []byte, err error) {
-	size, err := deltaSize(src, n, 32)
-	if err != nil {
-		return nil, err
-	}
-	if *dst, err = new(delta.BinaryPackedEncoding).DecodeInt32(*dst, src[:size]); err != nil {
-		return nil, damaged("%v", err)
-	}
-	return src[size:], nil
-}
-
-// deltaSize checks that src begins with n numbers in DELTA_BINARY_PACKED, and returns their length.
-func deltaSize(src []byte, n int, maxWidth byte) (int, error) {
-	w := thriftWalker{rest: src} // it has the same varints
-	block, parts, total, _ := w.uvarint(), w.uvarint(), w.uvarint(), w.uvarint()
-	if total != uint64(n) || parts == 0 || block > 1<<16 || block < parts || block%parts != 0 {
-		return 0, errShortPage
-	}
-	for left := n - 1; left > 0 && w.err == nil; {
-		w.uvarint()
-		widths := w.rest
-		w.skip(parts)
-		for i := 0; i < int(parts) && left > 0 && w.err == nil; i++ {
-			if widths[i] > maxWidth {
-				return 0, damaged("a page has differences of %d bits", widths[i])
-			}
-			w.skip(block / parts * uint64(widths[i]) / 8)
-			left -= int(block / parts)
-		}
-	}
-	if w.err != nil {
-		return 0, errShortPage
-	}
-	return len(src) - len(w.rest), nil
-}
-
-// suffixes reads values that follow all their lengths. With prefixes, each begins with that many bytes
-// of the one before.
-func (d *decoder) suffixes(dst *columnar.Buffer, t *leafType, src []byte, n int, prefixes []int32) error {
-	src, err := deltaInt32s(&d.lengths, src, n)
-	if err != nil {
-		return err
-	}
-	var last []byte
-	for i, length := range d.lengths {
-		var shared int32
-		if prefixes != nil {
-			shared = prefixes[i]
-		}
-		size := int(shared) + int(length)
-		if shared < 0 || int(shared) > len(last) || length < 0 || int(length) > len(src) || t.width > 0 && size != t.width {
-			return errShortPage
-		}
-		if len(dst.Data)+size > maxPageBytes {
-			return errLargePage
-		}
-		dst.Data = append(append(dst.Data, last[:shared]...), src[:length]...)
-		dst.Off = append(dst.Off, int32(len(dst.Data)))
-		last, src = dst.Data[len(dst.Data)-size:], src[length:]
-	}
-	return nil
 }

@@ -48,13 +48,13 @@ func (w *thriftWalker) value(t thrift.Type, depth int) {
 	}
 	switch t {
 	case thrift.TRUE, thrift.FALSE, thrift.I8:
-		w.skip(1)
+		w.take(1)
 	case thrift.I16, thrift.I32, thrift.I64:
 		w.uvarint()
 	case thrift.DOUBLE:
-		w.skip(8)
+		w.take(8)
 	case thrift.BINARY:
-		w.skip(w.uvarint())
+		w.take(w.uvarint())
 	case thrift.LIST, thrift.SET:
 		w.list(depth)
 	case thrift.STRUCT:
@@ -90,10 +90,9 @@ func (w *thriftWalker) fields(depth int) {
 }
 
 func (w *thriftWalker) byte() (b byte) {
-	if len(w.rest) > 0 {
-		b = w.rest[0]
+	if taken := w.take(1); taken != nil {
+		b = taken[0]
 	}
-	w.skip(1)
 	return b
 }
 
@@ -110,12 +109,13 @@ func (w *thriftWalker) uvarint() uint64 {
 	return v
 }
 
-func (w *thriftWalker) skip(n uint64) {
+func (w *thriftWalker) take(n uint64) (taken []byte) {
 	if n > uint64(len(w.rest)) {
 		w.fail(io.ErrUnexpectedEOF)
-		return
+		return nil
 	}
-	w.rest = w.rest[n:]
+	taken, w.rest = w.rest[:n], w.rest[n:]
+	return taken
 }
 
 func (w *thriftWalker) fail(err error) {

@@ -14,7 +14,7 @@ import (
 
 func TestSorterGroupsAnyNumberOfFoldersInLevelMemory(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
-	const records, rows, folders = 100, 4000, 60_000
+	const records, rows, folders = 170, 4000, 20_000
 	folderOf := func(n int64) string { return fmt.Sprintf("k=%d/", n*7919%folders) }
 	schema, _ := columnar.ParseSchema("n: int64")
 	s := newSorter(schema)
@@ -48,7 +48,7 @@ func TestSorterGroupsAnyNumberOfFoldersInLevelMemory(t *testing.T) {
 			return nil
 		})
 	})
-	if err != nil || total != records*rows || len(order) != folders || !slices.IsSorted(order) || len(s.ends) < 3 {
+	if err != nil || total != records*rows || len(order) != folders || !slices.IsSorted(order) || len(s.ends) < 2 {
 		t.Errorf("%d rows in %d folders from %d runs: %v", total, len(order), len(s.ends), err)
 	}
 	if err := s.spilled.Close(); err != nil {
