@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
+	_ "github.com/millrace/millrace/connectors/codec/avro"
 	_ "github.com/millrace/millrace/connectors/codec/parquet"
 	"github.com/millrace/millrace/connectors/connectortest"
 	"github.com/millrace/millrace/connectors/file"
@@ -49,12 +50,12 @@ func filesIn(dir string) (paths []string) {
 	return paths
 }
 
-func readBack(t *testing.T, dir, schema string) []string {
+func readBack(t *testing.T, dir, format, schema string) []string {
 	t.Helper()
-	if !slices.ContainsFunc(filesIn(dir), func(path string) bool { return strings.HasSuffix(path, ".parquet") }) {
+	if !slices.ContainsFunc(filesIn(dir), func(path string) bool { return strings.HasSuffix(path, "."+format) }) {
 		return nil
 	}
-	rows, err := (&sourcetest.Run{T: t, Spec: file.SourceSpec, Keys: "file: out, format: parquet, schema: {" + schema + "}", Env: connectors.Env{Dir: dir}}).Read(nil)
+	rows, err := (&sourcetest.Run{T: t, Spec: file.SourceSpec, Keys: "file: out, format: " + format + ", schema: {" + schema + "}", Env: connectors.Env{Dir: dir}}).Read(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,11 +63,11 @@ func readBack(t *testing.T, dir, schema string) []string {
 }
 
 func TestConformance(t *testing.T) {
-	for _, options := range []string{"", "partition_by: {k: n % 3}"} {
+	for format, options := range map[string]string{"avro": "", "parquet": "partition_by: {k: n % 3}"} {
 		dir := t.TempDir()
-		connectortest.TestOutbox(t, connectortest.Remote{Plan: planOf(t, "n: int64", "directory: {path: out, "+options+"}").Outbox, Env: connectors.Env{Dir: dir}, Deliveries: 25,
+		connectortest.TestOutbox(t, connectortest.Remote{Plan: planOf(t, "n: int64", "directory: {path: out, "+options+"}, format: "+format).Outbox, Env: connectors.Env{Dir: dir}, Deliveries: 25,
 			Contents: func(t *testing.T) (numbers []int) {
-				for _, row := range readBack(t, dir, "n: int64") {
+				for _, row := range readBack(t, dir, format, "n: int64") {
 					n, _ := strconv.Atoi(row)
 					numbers = append(numbers, n)
 				}
@@ -122,7 +123,7 @@ func TestValuesStayDataInPaths(t *testing.T) {
 	if want := "out/c=de/big=true/" + d.ID() + ".parquet"; !slices.Contains(files, want) || len(folded) != 7 {
 		t.Errorf("the files are %q, want 7 that differ in more than case, and %s", files, want)
 	}
-	got := readBack(t, dir, schema)
+	got := readBack(t, dir, "parquet", schema)
 	if slices.Sort(got); !slices.Equal(got, []string{"1 ../../up", "2 ", "3 (null)", "4 __HIVE_DEFAULT_PARTITION__", "5 a=b/c*%2F", "6 de", "7 DE"}) {
 		t.Errorf("read back %q", got)
 	}

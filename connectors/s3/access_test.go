@@ -1,8 +1,11 @@
 package s3
 
 import (
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -107,6 +110,24 @@ func TestAnswersAreOutagesOrNameTheirRemedy(t *testing.T) {
 				t.Errorf("the check returns %v", err)
 			}
 		})
+	}
+}
+
+func TestTLS(t *testing.T) {
+	m := newMock(t)
+	secure := httptest.NewUnstartedServer(m.Config.Handler)
+	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
+	secure.StartTLS()
+	defer secure.Close()
+	m.URL = secure.URL
+	ca := filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expectStop(t, checkSink(t, m.verb("", "")), "tls.ca")
+	s := sinktest.Open(t, SinkSpec, connectors.Env{}, numberRows, m.verb("", fmt.Sprintf("tls: {ca: %q}", ca)))
+	if _, err := sinktest.Deliver(t, s, sinktest.Delivery(sinktest.Rows(t, "n: int64", `{"n":1}`))); err != nil || len(m.contents()) != 1 {
+		t.Errorf("%v, with %d objects", err, len(m.contents()))
 	}
 }
 

@@ -304,8 +304,7 @@ func TestCheckAndDescribe(t *testing.T) {
 		return plan.Check(t.Context(), connectors.Env{})
 	}
 	expectStop(t, check(m.verb("clicks/", "")+", schema: {m: int64, n: bool}"), "has no column m", "declare it as int64")
-	expectStop(t, check(m.verb("click/", "")+ofNumbers), "nothing matches")
-	if err := errors.Join(check(m.verb("click/", "follow: true")+ofNumbers), check(m.verb("clicks/", "")+", schema: {n: int64, day: int64}")); err != nil {
+	if err := errors.Join(check(m.verb("emptied/", "")+ofNumbers), check(m.verb("clicks/", "")+", schema: {n: int64, day: int64}")); err != nil {
 		t.Error(err)
 	}
 

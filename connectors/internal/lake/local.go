@@ -26,7 +26,10 @@ func (l Local) Pattern(path string) (*Pattern, error) {
 	}
 	if full, err := Absolute(l.Dir, path); err != nil {
 		return nil, err
-	} else if _, err := os.Stat(full); err == nil {
+	} else if info, err := os.Stat(full); err == nil {
+		if info.IsDir() && key != "" {
+			key = strings.TrimSuffix(key, "/") + "/"
+		}
 		return Literal(key), nil
 	}
 	if strings.HasSuffix(filepath.ToSlash(path), "/") {

@@ -41,9 +41,8 @@ func (p *sourcePlan) check(ctx context.Context, env connectors.Env) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("list %s: %w", s.name(), err)
-	case !ok && !p.follow && !p.whole:
-		return noMatch(s.name())
-	case !ok:
+	case !ok: // only a first run can tell that this is a mistake
+		s.logger.Warn("nothing matches the pattern yet", "pattern", s.name())
 		return nil
 	}
 	r := newObjectReader(s, connectors.Split{}, position{})

@@ -126,7 +126,7 @@ func (s *source) resume(split connectors.Split, pos []byte) (at position, marks 
 	if at, err = parsePosition(pos); err != nil {
 		return at, nil, err
 	}
-	if at.first+at.offset > 0 && at.readers != int64(s.Readers) && !s.whole {
+	if pos != nil && at.readers != int64(s.Readers) {
 		return at, nil, &connectors.SetupError{Problem: fmt.Sprintf("the objects were shared among %d readers, and %d would read some of them again", at.readers, s.Readers),
 			Fix: fmt.Sprintf("set readers: %d, or give the source another name to read everything again", at.readers)}
 	}
@@ -148,7 +148,7 @@ func (s *source) Open(ctx context.Context, split connectors.Split, pos []byte) (
 	if err != nil {
 		return nil, err
 	}
-	return s.start(ctx, at.append(nil), newStreamReader(s, split, at, marks)), nil
+	return s.start(ctx, at.append(nil), newStreamReader(s, split, at, marks, pos == nil)), nil
 }
 
 // Close implements connectors.Source.

@@ -20,9 +20,10 @@ import (
 //     mounted must not make the split read everything again.
 type streamReader struct {
 	objectReader
-	split   connectors.Split
-	marks   map[string]mark
-	changed []connectors.Mark // since the last result
+	split    connectors.Split
+	firstRun bool
+	marks    map[string]mark
+	changed  []connectors.Mark // since the last result
 
 	queue   []Object
 	since   time.Time // the next listing must begin after
@@ -32,8 +33,9 @@ type streamReader struct {
 	noticed map[string]string // by name, the version that a warning was about
 }
 
-func newStreamReader(s *source, split connectors.Split, at position, marks map[string]mark) *streamReader {
-	return &streamReader{objectReader: newObjectReader(s, split, at), split: split, marks: marks, since: time.Now(), noticed: map[string]string{}}
+func newStreamReader(s *source, split connectors.Split, at position, marks map[string]mark, firstRun bool) *streamReader {
+	return &streamReader{objectReader: newObjectReader(s, split, at), split: split, marks: marks, firstRun: firstRun,
+		since: time.Now(), noticed: map[string]string{}}
 }
 
 func (r *streamReader) step(ctx context.Context) (*connectors.Read, error) {
@@ -108,7 +110,7 @@ func (r *streamReader) foundNothing() error {
 	switch {
 	case !r.follow && r.at.name != "":
 		return fmt.Errorf("%s was not read to its end, and %w", r.at.name, noMatch(r.name()))
-	case !r.follow && r.at.first == 0 && r.Readers == 1:
+	case !r.follow && r.firstRun:
 		return noMatch(r.name())
 	case !r.listed && r.split.Partition == 0:
 		r.logger.Warn("nothing matches the pattern", "pattern", r.name(), "waiting", r.follow)
