@@ -4,8 +4,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
-	"log"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -116,7 +115,7 @@ func TestAnswersAreOutagesOrNameTheirRemedy(t *testing.T) {
 func TestTLS(t *testing.T) {
 	m := newMock(t)
 	secure := httptest.NewUnstartedServer(m.Config.Handler)
-	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
+	secure.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	secure.StartTLS()
 	defer secure.Close()
 	m.URL = secure.URL
