@@ -14,7 +14,7 @@ import (
 func TestStores(t *testing.T) {
 	t.Parallel()
 	onEachStore(t, func(t *testing.T, s *store) {
-		for _, test := range []func(*testing.T, *store){keepsValuesInPaths, readsOnlyWhatIsNew, namesFixes, survives} {
+		for _, test := range []func(*testing.T, *store){keepsValuesInPaths, readsOnlyWhatIsNew, namesFixes, resumesWithinAnObject, survives} {
 			test(t, s)
 		}
 	})

@@ -54,6 +54,42 @@ func newDetour(t *testing.T, to string) *detour {
 	return d
 }
 
+// resumesWithinAnObject kills a worker that has committed a part of an object, and cannot get the rest.
+func resumesWithinAnObject(t *testing.T, s *store) {
+	const rows = "select id, md5(id::varchar) as text from range(300000) t(id)"
+	node, proxy := rig.StartNode(t), httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.address})
+	var stalled atomic.Bool
+	via := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var from, to int
+		if _, err := fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-%d", &from, &to); err == nil && from > 1<<20 && to-from > 1<<20 && stalled.Load() {
+			<-r.Context().Done()
+			return
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	t.Cleanup(via.Close)
+	for format, options := range map[string]string{"parquet": "compression uncompressed", "csv": "header"} {
+		dir := t.TempDir()
+		s.must("query", fmt.Sprintf("copy (%s) to '%s/in' (format %s, %s)", rows, dir, format, options))
+		s.must("upload", s.address, dir+"/in", "lake/large/"+format)
+		stalled.Store(true)
+		worker := node.Run(t, fmt.Sprintf(`pipeline: large-%s
+sources:
+  in: {s3: {url: "s3://lake/large/%[1]s", endpoint: %q}, format: %[1]s, schema: {id: int64, text: string}}
+sinks:
+  out: {from: in, directory: {path: %[3]s/out, roll: {every: 100ms}}}`, format, via.URL, dir))
+		rig.Until(t, func() error {
+			return s.compare("True", "select count(*) between 1 and 299999 from %s", filesIn(dir+"/out"))
+		})
+		worker.Kill()
+		stalled.Store(false)
+		if worker.Start(); worker.Wait() != nil {
+			t.Fatal("the second run failed")
+		}
+		s.expectSame("from "+filesIn(dir+"/out"), rows)
+	}
+}
+
 // survives runs numbered rows into the store, and from there into a directory. Both pipelines are killed, and
 // frozen until a successor has committed, and the store restarts under them.
 func survives(t *testing.T, s *store) {

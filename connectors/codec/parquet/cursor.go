@@ -195,6 +195,7 @@ func (c *cursor) decodePage(p page) (err error) {
 			n--
 		}
 	}
+	//lint:ignore SA1019 older writers use that name
 	if p.encoding == format.RLEDictionary || p.encoding == format.PlainDictionary {
 		c.values, err = &c.dictionary, c.decodeIndexes(p.values, n)
 	} else if err = c.plain.decode(c.work, p, n); err == nil {
