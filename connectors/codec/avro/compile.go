@@ -31,14 +31,16 @@ type step struct {
 type op uint8
 
 const (
-	opSkip op = iota
-	// The usual values, which their columns hold as they are.
-	opLong
+	// The usual values, which are skipped or appended as they are. Those up to opSkipSized begin with a long.
+	opLong op = iota
 	opTime
+	opString
+	opSkipLong
+	opSkipSized
 	opDouble
 	opBoolean
-	opString
 
+	opSkip
 	opConvert // any other value for a scalar column
 	opJSON
 	opList
@@ -121,7 +123,7 @@ func appendStep(steps []step, s step) []step {
 func (c *compiler) part(to target, e columnar.Entry, name string, t, pinned *avroschema.Type) step {
 	wanted := to.wanted(e)
 	if len(wanted) == 0 || c.count > maxSteps {
-		return step{op: opSkip, typ: t, name: name}
+		return skip(t, name)
 	}
 	var branches []step
 	for _, b := range t.Choices() {
@@ -150,6 +152,17 @@ func (c *compiler) part(to target, e columnar.Entry, name string, t, pinned *avr
 		return branches[0]
 	}
 	return step{op: opUnion, name: name, steps: branches}
+}
+
+func skip(t *avroschema.Type, name string) step {
+	s := step{op: opSkip, typ: t, name: name}
+	switch t.Kind {
+	case avroschema.Int, avroschema.Long, avroschema.Enum:
+		s.op = opSkipLong
+	case avroschema.String, avroschema.Bytes:
+		s.op = opSkipSized
+	}
+	return s
 }
 
 func nulls(to target, columns []int) step {
@@ -258,7 +271,7 @@ func (c *compiler) record(to target, object columnar.Entry, name string, t, pinn
 	for _, f := range t.Fields {
 		readers := read[f]
 		if readers == nil {
-			readers = []step{{op: opSkip, typ: f.Type, name: join(name, f.Name)}}
+			readers = []step{skip(f.Type, join(name, f.Name))}
 		}
 		for _, s := range readers[1:] {
 			steps = append(steps, step{op: opPeek, steps: appendStep(nil, s)})

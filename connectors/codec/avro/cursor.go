@@ -50,34 +50,38 @@ func (c *cursor) end() error {
 	return c.err
 }
 
-// long reads an int or long. Up to eight bytes are decoded without a loop.
+// long reads an int or long.
 func (c *cursor) long() int64 {
-	rest := c.buf[c.p:]
-	if len(rest) > 0 && rest[0] < 0x80 {
-		c.p++
-		return int64(rest[0]>>1) ^ -int64(rest[0]&1)
+	n, next := varint(c.buf, c.p)
+	switch {
+	case next == 0:
+		c.fail(errShort)
+	case next < 0:
+		c.fail(errVarint)
+	default:
+		c.p = next
 	}
-	if len(rest) >= 8 {
+	return n
+}
+
+// varint reads the long at buf[p], without a loop if it has at most eight bytes. next is the index after
+// it, 0 if it is cut off, and negative if it is too long.
+func varint(buf []byte, p int) (n int64, next int) {
+	if rest := buf[p:]; len(rest) >= 8 {
 		w := binary.LittleEndian.Uint64(rest)
 		if ends := ^w & 0x8080808080808080; ends != 0 {
-			c.p += bits.TrailingZeros64(ends)/8 + 1
 			w &= ends ^ (ends - 1)
 			w = w&0x007f007f007f007f | w&0x7f007f007f007f00>>1
 			w = w&0x00003fff00003fff | w&0x3fff00003fff0000>>2
 			w = w&0x000000000fffffff | w&0x0fffffff00000000>>4
-			return int64(w>>1) ^ -int64(w&1)
+			return int64(w>>1) ^ -int64(w&1), p + bits.TrailingZeros64(ends)/8 + 1
 		}
 	}
-	v, n := binary.Varint(rest)
-	switch {
-	case n == 0:
-		c.fail(errShort)
-	case n < 0:
-		c.fail(errVarint)
-	default:
-		c.p += n
+	n, size := binary.Varint(buf[p:])
+	if size <= 0 {
+		return 0, size
 	}
-	return v
+	return n, p + size
 }
 
 // take returns the next n bytes, without copying them.
@@ -109,17 +113,13 @@ func (c *cursor) boolean() bool {
 	return len(b) == 1 && b[0] == 1
 }
 
-func (c *cursor) double() float64 {
-	if b := c.take(8); len(b) == 8 {
-		return math.Float64frombits(binary.LittleEndian.Uint64(b))
-	}
-	return 0
-}
-
 // real reads a float or double, and returns its number of bits too.
 func (c *cursor) real(t *avroschema.Type) (x float64, bits int) {
 	if t.Kind == avroschema.Double {
-		return c.double(), 64
+		if b := c.take(8); len(b) == 8 {
+			x = math.Float64frombits(binary.LittleEndian.Uint64(b))
+		}
+		return x, 64
 	}
 	if b := c.take(4); len(b) == 4 {
 		x = float64(math.Float32frombits(binary.LittleEndian.Uint32(b)))

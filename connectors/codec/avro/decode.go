@@ -1,8 +1,8 @@
 package avro
 
 import (
+	"cmp"
 	"fmt"
-	"unicode/utf8"
 
 	"github.com/google/uuid"
 
@@ -72,60 +72,48 @@ func (d *decoder) Faults(s *codec.Schema) (map[string]string, error) {
 	return faults, err
 }
 
-// run is where a pipeline that reads Avro spends its time, so it handles the usual values itself.
-func (d *decoder) run(steps []step) (err error) {
-	in := &d.in
-	for i := range steps {
-		s := &steps[i]
-		if s.op == opUnion {
-			branch := in.index(len(s.steps))
-			if branch < 0 {
-				return s.wrap(in.err)
-			}
-			s = &s.steps[branch]
+func (d *decoder) run(steps []step) error {
+	for {
+		done, next := runUsual(steps, d.in.buf, d.in.p)
+		if d.in.p = next; done == len(steps) {
+			return nil
 		}
-		switch s.op {
-		case opSkip:
-			in.skip(s.typ)
-		case opLong:
-			s.col.AppendInt64(in.long())
-		case opDouble:
-			s.col.AppendFloat64(in.double())
-		case opBoolean:
-			s.col.AppendBool(in.boolean())
-		case opString:
-			if text := in.take(in.long()); utf8.Valid(text) {
-				s.col.AppendBytes(text)
-			} else {
-				err = fit.Text(s.col, text)
-			}
-		case opTime:
-			if n := in.long(); uint64(n) < 1<<52 { // so that the product is in range
-				s.col.AppendInt64(n * s.factor)
-			} else {
-				err = d.integer(s, n)
-			}
-		case opNull:
-			err = fit.Null(s.col)
-		case opGroup, opPeek, opDefault:
-			if err := d.runNested(s); err != nil {
-				return err
-			}
-		default:
-			err = d.runRare(s)
+		if err := d.runStep(&steps[done]); err != nil {
+			return err
 		}
-		if in.err != nil && s.op != opList { // the rest is only a consequence
-			err = in.err
-		}
-		if err != nil {
-			return s.wrap(err)
-		}
+		steps = steps[done+1:]
 	}
-	return nil
+}
+
+// runStep runs any step.
+func (d *decoder) runStep(s *step) (err error) {
+	switch s.op {
+	case opGroup, opPeek, opDefault:
+		return d.runNested(s)
+	case opList:
+		return s.wrap(d.list(s))
+	case opUnion:
+		if branch := d.in.index(len(s.steps)); branch >= 0 {
+			return d.run(s.steps[branch : branch+1])
+		}
+	case opSkip, opSkipLong, opSkipSized:
+		d.in.skip(s.typ)
+	case opNull:
+		err = fit.Null(s.col)
+	case opJSON:
+		if d.text = d.printer.value(d.text[:0], &d.in, s.typ); d.in.err == nil {
+			s.col.AppendBytes(d.text)
+		}
+	case opFail:
+		err = s.err
+	default:
+		err = d.convert(s)
+	}
+	return s.wrap(cmp.Or(d.in.err, err)) // after an error of the input, err is only a consequence
 }
 
 func (s *step) wrap(err error) error {
-	if s.name == "" {
+	if err == nil || s.name == "" {
 		return err
 	}
 	return fmt.Errorf("field %s: %w", s.name, err)
@@ -142,22 +130,7 @@ func (d *decoder) runNested(s *step) error {
 	err := d.run(s.steps)
 	d.in = before
 	d.in.spend(len(s.data))
-	return err
-}
-
-func (d *decoder) runRare(s *step) error {
-	switch s.op {
-	case opList:
-		return d.list(s)
-	case opJSON:
-		if d.text = d.printer.value(d.text[:0], &d.in, s.typ); d.in.err == nil {
-			s.col.AppendBytes(d.text)
-		}
-		return nil
-	case opConvert:
-		return d.convert(s)
-	}
-	return s.err
+	return cmp.Or(err, s.wrap(d.in.err))
 }
 
 func (d *decoder) list(s *step) (err error) {
@@ -180,10 +153,13 @@ func (d *decoder) list(s *step) (err error) {
 	return err
 }
 
-// convert reads a value that its column holds in another form, or may not hold.
+// convert reads a scalar, which its column may hold in another form or not at all.
 func (d *decoder) convert(s *step) error {
 	t, kind := s.typ, s.col.Type.Kind
 	switch {
+	case t.Kind == avroschema.Boolean:
+		s.col.AppendBool(d.in.boolean())
+		return nil
 	case t.Kind == avroschema.Int || t.Kind == avroschema.Long:
 		return d.integer(s, d.in.long())
 	case t.Kind == avroschema.Float || t.Kind == avroschema.Double:
