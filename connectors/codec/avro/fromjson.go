@@ -10,6 +10,8 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/millrace/millrace/connectors/codec/internal/fit"
 	"github.com/millrace/millrace/internal/calendar"
@@ -174,13 +176,25 @@ func fromString(dst []byte, t *avroschema.Type, text string) ([]byte, error) {
 		}
 		return dst, fmt.Errorf("%q is not Base64", fit.Short([]byte(text)))
 	case isTime(t):
-		micros, _, err := scalar.Time([]byte(text))
-		if err != nil {
-			return dst, fmt.Errorf("%q is %w", fit.Short([]byte(text)), err)
-		}
-		return appendTime(dst, t, micros, columnar.Microsecond, new(calendar.NewClock(nil)))
+		return fromTime(dst, t, text)
 	case (t.Kind == avroschema.Float || t.Kind == avroschema.Double) && (text == "NaN" || text == "Infinity" || text == "-Infinity"):
 		return fromNumber(dst, t, text)
 	}
 	return dst, cannotHold(t, fmt.Sprintf("%q", fit.Short([]byte(text))))
+}
+
+// fromTime encodes a time, which is in UTC if it names no zone.
+func fromTime(dst []byte, t *avroschema.Type, text string) ([]byte, error) {
+	if unit, _, _ := timeUnit(t); unit == columnar.Nanosecond {
+		for _, layout := range []string{time.RFC3339, strings.TrimSuffix(time.RFC3339, "Z07:00")} {
+			if at, err := time.Parse(layout, text); err == nil && time.Unix(0, at.UnixNano()).Equal(at) {
+				return appendInteger(dst, t, at.UnixNano())
+			}
+		}
+	}
+	micros, _, err := scalar.Time([]byte(text))
+	if err != nil {
+		return dst, fmt.Errorf("%q is %w", fit.Short([]byte(text)), err)
+	}
+	return appendTime(dst, t, micros, columnar.Microsecond, new(calendar.NewClock(nil)))
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"strconv"
+	"time"
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/connectors/codec/internal/fit"
@@ -13,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 var errUTF8 = errors.New("a string is not UTF-8")
@@ -127,7 +129,9 @@ func printTime(dst []byte, n int64, t *avroschema.Type) (_ []byte, ok bool) {
 		return bytes.TrimSuffix(dst, []byte("T00:00:00Z")), err == nil
 	}
 	micros, err := fit.Micros(n, unit)
-	if err == nil {
+	if unit == columnar.Nanosecond {
+		dst = time.Unix(0, n).UTC().AppendFormat(dst, time.RFC3339Nano)
+	} else if err == nil {
 		dst, err = fit.AppendTime(dst, micros)
 	}
 	if local {

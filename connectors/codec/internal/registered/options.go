@@ -31,14 +31,6 @@ func Zone(cfg spec.Config) *time.Location { return cmp.Or(cfg.Values["zone"].Zon
 // Derives reports whether a sink with these options makes its schema from its columns.
 func Derives(cfg spec.Config) bool { return !cfg.Values["version"].Set && !cfg.Values["file"].Set }
 
-// NoRegistry is the error of a format that needs a registry in a run without one.
-func NoRegistry(format string) error {
-	return &codec.SetupError{
-		Problem: "format " + format + " needs a schema registry, and the run has none",
-		Fix:     "pass --registry URL",
-	}
-}
-
 // options name the schemas of a source or sink.
 type options struct {
 	*Language
@@ -83,7 +75,7 @@ func (o *options) pinned(ctx context.Context, env codec.Env) (*codec.Schema, err
 	case o.file != "":
 		return o.loadFile(env.Dir)
 	case env.Registry == nil:
-		return nil, NoRegistry(o.Name)
+		return nil, &codec.SetupError{Problem: "format " + o.Name + " needs a schema registry, and the run has none", Fix: "pass --registry URL"}
 	case o.version == 0:
 		return nil, nil
 	case subject == "":
@@ -98,7 +90,7 @@ func (o *options) pinned(ctx context.Context, env codec.Env) (*codec.Schema, err
 		}
 		return nil, &codec.SetupError{Problem: fmt.Sprintf("subject %s has no %s", subject, version), Fix: "register it, or correct the options subject and version"}
 	case err != nil:
-		return nil, fmt.Errorf("look up subject %s: %w", subject, err)
+		return nil, err
 	case s.Type != o.Type:
 		return nil, otherType(s)
 	}
@@ -120,10 +112,10 @@ func (o *options) loadFile(dir string) (*codec.Schema, error) {
 // versions returns the versions of a subject; none if it does not exist.
 func versions(ctx context.Context, r codec.Registry, subject string) ([]*codec.Schema, error) {
 	all, err := r.Versions(ctx, subject)
-	if err != nil && !errors.Is(err, codec.ErrNoSubject) {
-		return nil, fmt.Errorf("look up subject %s: %w", subject, err)
+	if errors.Is(err, codec.ErrNoSubject) {
+		return nil, nil
 	}
-	return all, nil
+	return all, err
 }
 
 func otherType(s *codec.Schema) error {

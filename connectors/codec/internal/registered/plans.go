@@ -76,9 +76,9 @@ func (p *Plans[P]) add(ctx context.Context, id codec.SchemaID) (*plan[P], error)
 	case errors.Is(err, codec.ErrNoSchema):
 		added.err, added.expires = codec.ErrNoSchema, time.Now().Add(missingFor)
 	case codec.Halts(err) && (ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded)):
-		return nil, fmt.Errorf("look up schema %s: %w", id, err)
+		return nil, err
 	default: // nothing but the registry's own word makes an error row
-		return nil, fmt.Errorf("look up schema %s: %w (%w)", id, err, codec.ErrTransient)
+		return nil, fmt.Errorf("%w (%w)", err, codec.ErrTransient)
 	}
 	if added.err != nil {
 		added.err = fmt.Errorf("schema %s: %w", id, added.err)
