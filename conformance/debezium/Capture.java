@@ -1,27 +1,27 @@
+import io.debezium.embedded.Connect;
 import io.debezium.engine.ChangeEvent;
 import io.debezium.engine.DebeziumEngine;
-import io.debezium.engine.format.Json;
+import io.debezium.engine.format.JsonByteArray;
 import java.io.FileReader;
-import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
-import java.util.Objects;
+import java.util.Base64;
 import java.util.Properties;
+import org.apache.kafka.connect.source.SourceRecord;
 
 /**
  * Runs one Debezium engine for each file of properties in the arguments, until standard input ends.
- * Prints each record as a line of topic, key and value, separated by tabs. A null is empty.
+ * Prints each record as a line of topic, key and value, separated by tabs. Key and value are in Base64,
+ * and a null is empty. They are JSON, or Avro if the property avro.registry has a URL.
  */
 public class Capture {
     public static void main(String[] files) throws Exception {
-        PrintStream out = new PrintStream(System.out, true, StandardCharsets.UTF_8);
         for (String file : files) {
             Properties properties = new Properties();
             try (FileReader reader = new FileReader(file, StandardCharsets.UTF_8)) {
                 properties.load(reader);
             }
-            DebeziumEngine<ChangeEvent<String, String>> engine = DebeziumEngine.create(Json.class)
-                    .using(properties)
-                    .notifying(e -> out.println(e.destination() + "\t" + Objects.toString(e.key(), "") + "\t" + Objects.toString(e.value(), "")))
+            String registry = properties.getProperty("avro.registry");
+            DebeziumEngine<?> engine = (registry == null ? json(properties) : avro(properties, new AvroFeed(registry)))
                     .using((success, message, error) -> {
                         System.err.println(file + ": " + message);
                         Runtime.getRuntime().halt(1);
@@ -31,5 +31,24 @@ public class Capture {
         }
         System.in.readAllBytes();
         Runtime.getRuntime().halt(0);
+    }
+
+    static DebeziumEngine.Builder<?> json(Properties properties) {
+        return DebeziumEngine.create(JsonByteArray.class).using(properties).notifying(e -> print(e.destination(), e.key(), e.value()));
+    }
+
+    static DebeziumEngine.Builder<?> avro(Properties properties, AvroFeed feed) {
+        return DebeziumEngine.create(Connect.class).using(properties).notifying((ChangeEvent<SourceRecord, SourceRecord> e) -> {
+            SourceRecord r = e.value();
+            print(r.topic(), feed.convert(r.topic() + "-key", r.keySchema(), r.key()), feed.convert(r.topic() + "-value", r.valueSchema(), r.value()));
+        });
+    }
+
+    static void print(String topic, byte[] key, byte[] value) {
+        System.out.println(topic + "\t" + base64(key) + "\t" + base64(value));
+    }
+
+    static String base64(byte[] data) {
+        return data == null ? "" : Base64.getEncoder().encodeToString(data);
     }
 }

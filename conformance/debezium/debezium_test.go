@@ -5,6 +5,7 @@ package debezium
 import (
 	"bufio"
 	"context"
+	"encoding/base64"
 	"fmt"
 	"maps"
 	"os"
@@ -41,6 +42,8 @@ var feeds = []feed{
 		transforms.flatten.type=io.debezium.transforms.ExtractNewRecordState
 		transforms.flatten.delete.tombstone.handling.mode=rewrite-with-tombstone
 		transforms.flatten.replace.null.with.default=false`},
+	{name: "avro", variables: []string{"UNIT=s", "DECIMALS=base64", "ENCODING=avro"}, properties: `
+		avro.registry=http://%[3]s`},
 }
 
 const commonProperties = `
@@ -115,14 +118,14 @@ func startConnectors(t *testing.T, db *postgres, log *node) {
 	t.Helper()
 	install.Need(t, "java")
 	install.Need(t, "mvn")
-	dir := install.Once(t, "debezium", []string{"pom.xml", "Capture.java"},
+	dir := install.Once(t, "debezium", []string{"pom.xml", "Capture.java", "AvroFeed.java"},
 		[]string{"mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies", "-DoutputDirectory=jars"},
-		[]string{"javac", "-proc:none", "-cp", "jars/*", "-d", "classes", "Capture.java"})
+		[]string{"javac", "-proc:none", "-cp", "jars/*", "-d", "classes", "Capture.java", "AvroFeed.java"})
 	cmd := exec.Command("java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Duser.timezone=UTC",
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", "classes:jars/*", "Capture")
 	for _, f := range feeds {
 		path := filepath.Join(t.TempDir(), f.name+".properties")
-		if err := os.WriteFile(path, []byte(fmt.Sprintf(commonProperties, f.name, db.port)+f.properties), 0o644); err != nil {
+		if err := os.WriteFile(path, []byte(fmt.Sprintf(commonProperties+f.properties, f.name, db.port, log.registry)), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		cmd.Args = append(cmd.Args, path)
@@ -175,15 +178,16 @@ func millrace(t *testing.T, args ...string) *exec.Cmd {
 
 // node is a Millrace log with a client that follows all sinks.
 type node struct {
-	address string
-	client  *kgo.Client
-	tables  map[string]map[string]string // by topic and key
+	address  string
+	registry string
+	client   *kgo.Client
+	tables   map[string]map[string]string // by topic and key
 }
 
 func startLog(t *testing.T) *node {
 	t.Helper()
-	n := &node{address: "127.0.0.1:" + freePort(t), tables: map[string]map[string]string{}}
-	start(t, "the log", millrace(t, "server", "--listen", n.address, "--sync", "os"), syscall.SIGKILL)
+	n := &node{address: "127.0.0.1:" + freePort(t), registry: "127.0.0.1:" + freePort(t), tables: map[string]map[string]string{}}
+	start(t, "the log", millrace(t, "server", "--listen", n.address, "--registry-listen", n.registry, "--sync", "os"), syscall.SIGKILL)
 	var err error
 	n.client, err = kgo.NewClient(kgo.SeedBrokers(n.address), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumeRegex(), kgo.ConsumeTopics(`^[a-z]+\.[a-z]+$`), kgo.MetadataMinAge(100*time.Millisecond), kgo.MetadataMaxAge(time.Second))
@@ -208,7 +212,11 @@ func (n *node) produce(t *testing.T, lines *bufio.Scanner) {
 		if text == "" {
 			return nil
 		}
-		return []byte(text)
+		data, err := base64.StdEncoding.DecodeString(text)
+		if err != nil {
+			t.Error(err)
+		}
+		return data
 	}
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {

@@ -3,27 +3,27 @@ zone: America/New_York
 sources:
   times:
     topic: ${FEED}.public.times
-    format: {debezium: {dates: [day, days], time_format: epoch}} # for the feed without schemas
+    format: {debezium: {encoding: "${ENCODING:json}", dates: [day, days], time_format: epoch}} # for the feed without schemas
     schema: {id: int64, day: timestamp, micros: "timestamp(${UNIT})", millis: timestamp, zoned: timestamp, days: [timestamp]}
     table: {key: id}
   numbers:
     topic: ${FEED}.public.numbers
-    format: {debezium: {decimals: "${DECIMALS}"}}
+    format: {debezium: {encoding: "${ENCODING:json}", decimals: "${DECIMALS}"}}
     schema: {id: decimal(2), wide: decimal(2), free: float64, whole: int64, real: float64, prices: [decimal(2)|null], defaulted: int64|null}
     table: {key: id}
   documents:
     topic: ${FEED}.public.documents
-    format: debezium
+    format: {debezium: {encoding: "${ENCODING:json}"}}
     schema: {id: int64, status: string, body: string, doc: json, blob: bytes, words: [string], counts: [int64], ids: [string], days: [timestamp], tags: json}
     table: {key: id}
   shards:
     topic: ${FEED}.public.shards
-    format: debezium
+    format: {debezium: {encoding: "${ENCODING:json}"}}
     schema: {id: int64, v: string, __dbz__physicalTableIdentifier: string}
     table: {key: [id, __dbz__physicalTableIdentifier]}
   unkeyed:
     topic: ${FEED}.public.unkeyed
-    format: debezium
+    format: {debezium: {encoding: "${ENCODING:json}"}}
     schema: {source: string, op: string, code: int64}
     table: {key: code}
 operators:
