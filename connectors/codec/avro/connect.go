@@ -90,7 +90,7 @@ func connectSchema(whole *avroschema.Type, isRow bool) connectschema.Node {
 	if t == nil {
 		return connectschema.Node{Type: "struct"}
 	}
-	n := connectschema.Node{Type: t.Kind.String(), Name: connectName(t)}
+	n := connectschema.Node{Type: t.Kind.String(), Name: t.ConnectName()}
 	switch {
 	case t.Logical == avroschema.Decimal:
 		n.Name, n.Parameters = "org.apache.kafka.connect.data.Decimal", map[string]string{"scale": strconv.Itoa(t.Scale)}
@@ -115,10 +115,4 @@ func connectFields(t *avroschema.Type, outermost bool) (fields []connectschema.N
 		fields = append(fields, n)
 	}
 	return fields
-}
-
-// connectName returns the name of a type in Kafka Connect, such as io.debezium.time.MicroTimestamp.
-func connectName(t *avroschema.Type) string {
-	name, _ := t.Attributes["connect.name"].(string)
-	return name
 }

@@ -97,6 +97,18 @@ func TestLibraryReadsOurFiles(t *testing.T) {
 	}
 }
 
+func TestColumnsThatAFileCannotGive(t *testing.T) {
+	open := func(declared string) (codec.FileReader, error) {
+		return openFile(fileOf(libraryFile()), columns(declared), nil, spec.Config{})
+	}
+	_, err := open("v: int64, w: int64")
+	expectSetup(t, err, "no field w")
+	_, err = open("v: bool|null")
+	expectSetup(t, err, "cannot be read as bool")
+	r := must(open("v: int64, w: int64|null"))
+	expect(t, "the warning", r.(codec.Warner).Warning(), nil, "a file lacks columns, which are null in its rows: w")
+}
+
 func TestFileWithoutRows(t *testing.T) {
 	var out bytes.Buffer
 	must(0, must(newFileWriter(&out, columns("v: int64"), spec.Config{})).Close())

@@ -74,6 +74,7 @@ func TestReadTypes(t *testing.T) {
 		{logical("long", "timestamp-nanos"), "timestamp", "9e1f", "'1970-01-01T00:00:00.000001Z'"},
 		{logical("long", "local-timestamp-micros"), "timestamp", "00", "'1969-12-31T23:00:00Z'"},
 		{logical("int", "date"), "timestamp", "02", "'1970-01-01T23:00:00Z'"},
+		{"{'type':'long','connect.name':'io.debezium.time.MicroTimestamp'}", "timestamp(ms)", "02", "'1969-12-31T23:00:00.000001Z'"},
 		{logical("int", "time-millis"), "int64", "02", "1"},
 
 		// A union with null is no wrapper, in either order, and logical types count within it.

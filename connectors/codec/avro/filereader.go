@@ -4,8 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -22,6 +26,7 @@ type fileReader struct {
 	decoder *decoder
 	steps   []step
 	pos     columnar.Positions
+	warning string
 
 	row     int64  // the next one
 	next    int64  // the offset of the next block
@@ -40,11 +45,33 @@ func openFile(f codec.File, schema *columnar.Schema, want []string, cfg spec.Con
 		return nil, err
 	}
 	r := &fileReader{file: c, decoder: newDecoder(schema, want, cfg), next: c.first}
-	r.steps, _, err = compile(target{schema: schema, cols: r.decoder.Cols}, c.root, nil)
-	if err != nil {
+	to := target{schema: schema, cols: r.decoder.Cols}
+	var faults map[string]string
+	if r.steps, faults, err = compile(to, c.root, nil); err != nil {
+		return nil, err
+	}
+	if r.warning, err = judge(to, faults); err != nil {
 		return nil, err
 	}
 	return r, nil
+}
+
+// judge returns a warning about the columns that a file lacks, or an error if one would fail every row.
+func judge(to target, faults map[string]string) (warning string, _ error) {
+	var absent []string
+	for _, name := range slices.Sorted(maps.Keys(faults)) {
+		switch i := to.schema.Index(name); {
+		case faults[name] != registered.NoField:
+			return "", &codec.SetupError{Problem: fmt.Sprintf("the file's field %s %s", name, faults[name]), Fix: "declare a type that holds it"}
+		case i >= 0 && !to.schema.Columns[i].Type.Nullable:
+			return "", &codec.SetupError{Problem: "the file has no field " + name, Fix: fmt.Sprintf("correct the name, or declare it %s|null", to.schema.Columns[i].Type)}
+		}
+		absent = append(absent, name)
+	}
+	if absent == nil {
+		return "", nil
+	}
+	return "a file lacks columns, which are null in its rows: " + strings.Join(absent, ", "), nil
 }
 
 func refuseSchemaOptions(cfg spec.Config) error {
@@ -158,6 +185,9 @@ func (r *fileReader) skip() {
 	}
 	r.rest = r.rest[in.p:]
 }
+
+// Warning implements codec.Warner.
+func (r *fileReader) Warning() string { return r.warning }
 
 // Row implements codec.FileReader.
 func (r *fileReader) Row() int64 { return r.row }

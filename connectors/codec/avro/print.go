@@ -114,7 +114,7 @@ func printReal(dst []byte, x float64, bits int) []byte {
 
 // integer prints a number, or the time that it stands for if that is in the years 0 to 9999.
 func (p *printer) integer(dst []byte, n int64, t *avroschema.Type) []byte {
-	if isTime(t) && !(p.connect && connectName(t) != "") {
+	if isTime(t) && !(p.connect && t.ConnectName() != "") {
 		if text, ok := printTime(append(dst, '"'), n, t); ok {
 			return append(text, '"')
 		}

@@ -132,7 +132,7 @@ func columnType(t *avroschema.Type) columnar.Type {
 	unit, _, _ := timeUnit(t)
 	kind := columnar.JSON
 	switch {
-	case isTime(t):
+	case isTime(t), t.ConnectName() == "io.debezium.time.ZonedTimestamp":
 		return columnar.Type{Kind: columnar.Timestamp, Unit: unit}
 	case t.Logical == avroschema.Decimal && (t.Precision <= columnar.DecimalDigits || t.Scale <= maxWideScale):
 		return columnar.Type{Kind: columnar.Decimal, Scale: uint8(t.Scale)}

@@ -199,9 +199,20 @@ func (p *parser) record(t *Type, namespace string) (err error) {
 	return nil
 }
 
+// debeziumTimes are the types that Debezium names only by the attribute connect.name.
+var debeziumTimes = map[string]string{
+	"io.debezium.time.Date":           Date,
+	"io.debezium.time.Timestamp":      LocalTimestampMillis,
+	"io.debezium.time.MicroTimestamp": LocalTimestampMicros,
+	"io.debezium.time.NanoTimestamp":  LocalTimestampNanos,
+}
+
 // setLogical adopts the logical type if it is valid. The specification has any other ignored.
 func (t *Type) setLogical() {
-	name, _ := t.Attributes["logicalType"].(string)
+	name, ok := t.Attributes["logicalType"].(string)
+	if !ok {
+		name = debeziumTimes[t.ConnectName()]
+	}
 	valid := false
 	switch name {
 	case Decimal:

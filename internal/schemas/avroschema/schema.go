@@ -100,6 +100,12 @@ func (t *Type) String() string {
 	return t.Kind.String()
 }
 
+// ConnectName returns the type's name in Kafka Connect, such as io.debezium.time.MicroTimestamp, or "".
+func (t *Type) ConnectName() string {
+	name, _ := t.Attributes["connect.name"].(string)
+	return name
+}
+
 // Choices returns the branches of a union, and any other type by itself.
 func (t *Type) Choices() []*Type {
 	if t.Kind == Union {
