@@ -1,0 +1,260 @@
+package postgres
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+const recordedTable = 0x4003
+
+// recorded returns the messages of testdata/stream.hex.
+func recorded(t testing.TB) (messages [][]byte) {
+	text, err := os.ReadFile("testdata/stream.hex")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(text)) {
+		if data, err := hex.DecodeString(strings.TrimSpace(line)); err == nil {
+			messages = append(messages, wrap(data))
+		}
+	}
+	return messages
+}
+
+func wrap(data []byte) []byte { return slices.Concat([]byte{kindData}, make([]byte, 24), data) }
+
+func column(t testing.TB, name, typ string) columnar.Column {
+	parsed, err := columnar.ParseType(typ)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return columnar.Column{Name: name, Type: parsed}
+}
+
+// offline is a stream and its reader, without a server.
+type offline struct {
+	*stream
+	reads []*connectors.Read // without their rows
+	rows  [][]string         // by read
+}
+
+func newOffline(t testing.TB, m mode, at position, columns []columnar.Column, fields []field) *offline {
+	schema, _ := columnar.NewSchema(columns...)
+	src := &source{config: &config{schema: schema, mode: m}}
+	if m == asTable {
+		src.key = []string{"id"}
+	}
+	src.env = src.env.WithService(connectors.RecordParts{"op"})
+	r, err := newReader(src, at)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.filled, r.free = make(chan *chunk, 1), make(chan *chunk, 2)
+	r.free <- &chunk{}
+	at.Version = positionVersion
+	s := &session{source: src, reader: r, pos: at, origin: origin{Table: recordedTable}, fields: fields, key: []int{0}, chunk: &chunk{columns: fields}}
+	return &offline{stream: &stream{session: s, loadedAt: 1}}
+}
+
+func newRecorded(t testing.TB, m mode, at position) *offline {
+	return newOffline(t, m, at, []columnar.Column{column(t, "id", "int64"), column(t, "body", "string|null")}, []field{
+		{pg.Column{Name: "id", Declared: pg.Int4, DeclaredModifier: -1}, true}, {pg.Column{Name: "body", Declared: pg.Text}, false},
+	})
+}
+
+// feed handles the messages. With eager, it ends a chunk after each change.
+func (o *offline) feed(ctx context.Context, messages [][]byte, eager bool) error {
+	for _, data := range messages {
+		if err := o.step(ctx, data); err != nil {
+			return err
+		}
+		if o.take(); !o.chunk.empty() && (eager || !o.open) {
+			if err := o.flush(ctx); err != nil {
+				return err
+			}
+			o.take()
+		}
+	}
+	return nil
+}
+
+func (o *offline) take() {
+	if len(o.reader.filled) == 0 {
+		return
+	}
+	c := <-o.reader.filled
+	read := *o.reader.decoder.decode(c)
+	var rows []string
+	if read.Truncated {
+		rows = append(rows, "truncate")
+	}
+	for i, offset := range read.Batch.Pos.Offset {
+		rows = append(rows, fmt.Sprint(offset, " ", read.Record[0].ValueStr(i), " ", read.Batch.Cols[0].ValueStr(i), " ", read.Batch.Cols[1].ValueStr(i)))
+		if read.Batch.Back != nil && read.Batch.Back[i] {
+			rows[len(rows)-1] += " back"
+		}
+		if len(read.Batch.Unchanged.Of(int32(i))) > 0 {
+			rows[len(rows)-1] += " unchanged"
+		}
+	}
+	for _, e := range read.Errors {
+		rows = append(rows, fmt.Sprintf("%d error %s", e.Offset, e.Raw))
+	}
+	o.reads, o.rows = append(o.reads, &read), append(o.rows, rows)
+	o.reader.free <- c
+}
+
+func TestARecordedStream(t *testing.T) {
+	for m, want := range map[mode][]string{
+		asTable: {"0 insert 1 (null)", "1 update 1 a", "2 delete 1 (null) back", "3 insert 2 a", "4 delete 2 (null) back",
+			"5 update 3 (null) unchanged", "truncate", "6 insert 4 b", "7 update 4 c"},
+		insertsOnly: {"0 insert 1 (null)", "1 insert 4 b"},
+		allChanges: {"0 insert 1 (null)", "1 update 1 a", "3 insert 2 a", `2 error {"id":"1"}`, `4 error {"id":"2"}`,
+			"7 insert 4 b", "8 update 4 c", `5 error {"id":"3"}`, "6 error {}"},
+	} {
+		o := newRecorded(t, m, position{})
+		if err := o.feed(t.Context(), recorded(t), false); err != nil || !slices.Equal(slices.Concat(o.rows...), want) {
+			t.Errorf("mode %d: got %q, %v\nwant %q", m, o.rows, err, want)
+		}
+		if last := o.reads[len(o.reads)-1]; last.Partial || last.Timestamps[0] != 0x30683e78e45c6+serverEpoch {
+			t.Errorf("mode %d ends with %+v", m, last)
+		}
+	}
+}
+
+func TestEveryPositionResumes(t *testing.T) {
+	messages := recorded(t)
+	whole := newRecorded(t, asTable, position{})
+	if err := whole.feed(t.Context(), messages, true); err != nil {
+		t.Fatal(err)
+	}
+	for i, read := range whole.reads {
+		at, err := decodePosition(read.Next)
+		if err != nil || read.Partial != (at.Changes > 0) {
+			t.Fatalf("%s: %v, Partial %v", read.Next, err, read.Partial)
+		}
+		rest := messages
+		if at.LSN > 0x152d268 {
+			rest = nil
+		} else if at.LSN > 0 { // the server describes the table again
+			rest = slices.Concat(messages[2:3], messages[8:])
+		}
+		o := newRecorded(t, asTable, at)
+		if err := o.feed(t.Context(), rest, true); err != nil || !slices.Equal(slices.Concat(o.rows...), slices.Concat(whole.rows[i+1:]...)) {
+			t.Errorf("from %s: got %q, %v", read.Next, o.rows, err)
+		}
+	}
+}
+
+func TestAKeepaliveMovesThePositionOnlyBetweenTransactions(t *testing.T) {
+	keepalive := append(binary.BigEndian.AppendUint64([]byte{kindKeepalive}, 1<<40), make([]byte, 9)...)
+	for n, want := range map[int]lsn{4: 0, 8: 1 << 40} {
+		o := newRecorded(t, asTable, position{})
+		if err := o.feed(t.Context(), append(recorded(t)[:n], keepalive), false); err != nil || o.pos.LSN != want {
+			t.Errorf("after %d messages: at %v, %v", n, o.pos.LSN, err)
+		}
+	}
+}
+
+func TestAnotherTransactionThanTheHalfReadOneIsAGap(t *testing.T) {
+	o := newRecorded(t, asTable, position{Commit: 7, Changes: 1})
+	if err := o.feed(t.Context(), recorded(t), false); !errors.Is(err, connectors.ErrOutOfRange) {
+		t.Errorf("got %v", err)
+	}
+}
+
+// survive replaces one recorded message, and checks that the stream either reads it or rejects it.
+func survive(t *testing.T, messages [][]byte, at uint8, data []byte) {
+	if len(data) == 0 {
+		return
+	}
+	messages = slices.Clone(messages)
+	messages[int(at)%len(messages)] = data
+	var m message
+	if m.parse(data) == nil && m.kind == kindRelation {
+		return // the stream would consult the catalog
+	}
+	err := newRecorded(t, mode(at%3), position{}).feed(t.Context(), messages, false)
+	if err != nil && !errors.Is(err, errMalformed) && !errors.Is(err, connectors.ErrOutOfRange) {
+		t.Fatalf("%x: %v", data, err)
+	}
+}
+
+func FuzzStream(f *testing.F) {
+	messages := recorded(f)
+	for i, data := range messages {
+		f.Add(uint8(i), data)
+	}
+	f.Fuzz(func(t *testing.T, at uint8, data []byte) { survive(t, messages, at, data) })
+}
+
+func TestDamagedMessages(t *testing.T) {
+	messages, random := recorded(t), rand.New(rand.NewPCG(testseed.Get(t), 0))
+	for _, data := range messages {
+		for n := range data {
+			if err := new(message).parse(data[:n]); !errors.Is(err, errMalformed) && data[25] != kindType {
+				t.Errorf("%x, cut to %d bytes, gives %v", data, n, err)
+			}
+		}
+	}
+	for range testseed.Size(3000, 100_000) {
+		data := slices.Clone(messages[random.IntN(len(messages))])
+		for range 1 + random.IntN(3) {
+			data[25+random.IntN(len(data)-25)] = "\x00\x01\x02\x03\xfftnuKONIUDT"[random.IntN(15)]
+		}
+		survive(t, messages, uint8(random.Uint32()), data)
+	}
+}
+
+// inserts returns a function that reads a chunk's worth of rows with ten columns.
+func inserts(t testing.TB) func() {
+	var columns []columnar.Column
+	var fields []field
+	insert := binary.BigEndian.AppendUint16(append(binary.BigEndian.AppendUint32([]byte{kindInsert}, recordedTable), 'N'), 10)
+	for i, c := range slices.Repeat([][2]string{{"int64", "1234567"}, {"string", "some words"}, {"decimal(2)", "49.90"},
+		{"float64", "0.25"}, {"timestamp", "2026-01-31 10:00:00.123456+00"}}, 2) {
+		columns, fields = append(columns, column(t, fmt.Sprint("c", i), c[0])), append(fields, field{Column: pg.Column{Type: pg.Timestamptz}})
+		insert = append(binary.BigEndian.AppendUint32(append(insert, 't'), uint32(len(c[1]))), c[1]...)
+	}
+	o, insert := newOffline(t, insertsOnly, position{}, columns, fields), wrap(insert)
+	o.open, o.commit, o.columns, o.layout = true, 1, make([]relationColumn, 10), []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
+	return func() {
+		for range 2 * chunkRows {
+			if err := o.step(t.Context(), insert); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c := <-o.reader.filled
+		if read := o.reader.decoder.decode(c); read.Batch.Rows != 2*chunkRows {
+			t.Fatal(read.Errors[0].Err)
+		}
+		o.reader.free <- c
+	}
+}
+
+func TestRowsAllocateNothing(t *testing.T) {
+	if n := testing.AllocsPerRun(20, inserts(t)); n > chunkRows/10 {
+		t.Errorf("%v allocations for %d rows", n, 2*chunkRows)
+	}
+}
+
+func BenchmarkInserts(b *testing.B) {
+	read := inserts(b)
+	for b.Loop() {
+		read()
+	}
+	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*2*chunkRows), "ns/row")
+}
