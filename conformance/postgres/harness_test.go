@@ -104,10 +104,13 @@ func (db *database) must(transactions ...string) (rows []string) {
 	return rows
 }
 
-// await waits until a query selects true.
-func (db *database) await(sql string) {
+// await waits until a query selects true. The workers must not end meanwhile.
+func (db *database) await(sql string, workers ...*rig.Process) {
 	db.t.Helper()
 	rig.Until(db.t, func() error {
+		if slices.ContainsFunc(workers, (*rig.Process).Ended) {
+			db.t.Fatalf("a worker has ended before: %s", sql)
+		}
 		if rows, err := db.try(sql); err != nil || !slices.Equal(rows, []string{"t"}) {
 			return fmt.Errorf("%s gives %v, %v", sql, rows, err)
 		}

@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"encoding/base64"
 	"fmt"
 	"os"
 	"os/exec"
@@ -21,9 +22,10 @@ func equal(a, b string) string {
 }
 
 func (db *database) run(args ...string) *rig.Process {
+	temporary := db.t.TempDir()
 	return rig.Start(db.t, "millrace", func() *exec.Cmd {
 		cmd := exec.Command(rig.Program(db.t), args...)
-		cmd.Env = append(os.Environ(), "PG_URL="+db.urlOf("postgres"))
+		cmd.Env = append(os.Environ(), "PG_URL="+db.urlOf("postgres"), "TMPDIR="+temporary)
 		return cmd
 	})
 }
@@ -63,17 +65,18 @@ func TestWorkersUnderFaults(t *testing.T) {
 		const write = `update accounts set balance = balance + 1, branch = random() * 60 where id = (select md5((random() * 40000)::int::text));
 			update accounts set id = md5(id) where id = (select md5((random() * 40000)::int::text));
 			delete from accounts where id = (select md5((random() * 40000)::int::text)); insert into payments select from generate_series(1, 20)`
+		var worker *rig.Process
 		progress := func() {
 			t.Helper()
-			db.await("select max(id) > " + db.must("select max(id) from payments")[0] + " from seen")
+			db.await("select max(id) > "+db.must("select max(id) from payments")[0]+" from seen", worker)
 		}
 		compare := func() {
 			t.Helper()
-			db.await(equal("table seen", "table payments"))
-			db.await(equal("select branch, accounts, balance from totals", "select branch, count(*), sum(balance) from accounts group by 1"))
+			db.await(equal("table seen", "table payments"), worker)
+			db.await(equal("select branch, accounts, balance from totals", "select branch, count(*), sum(balance) from accounts group by 1"), worker)
 		}
 		node, pipeline, stop := rig.StartNode(t), fmt.Sprintf(faultsPipeline, db.urlOf("postgres")), db.churn(write)
-		worker := node.Run(t, pipeline)
+		worker = node.Run(t, pipeline)
 		db.await("select count(*) = 2 from pg_replication_slots")
 		worker.Kill() // about when the snapshots begin
 		worker.Start()
@@ -85,7 +88,7 @@ func TestWorkersUnderFaults(t *testing.T) {
 		progress()
 
 		worker.Freeze()
-		successor := node.Run(t, pipeline)
+		successor := node.Run(t, pipeline, "--worker", "1")
 		progress()
 		worker.Wake()
 		progress()
@@ -129,6 +132,7 @@ func runsTheExample(t *testing.T, db *database) {
 	db.must(read("setup.sql"))
 	blocks := strings.Split(read("README.md"), "```") // commands, what psql shows, and changes
 	worker := db.runAlone("../../examples/postgres/pipeline.yaml")
+	db.await("select count(*) > 0 from revenue", worker)
 	rig.Until(t, func() error {
 		out, _ := exec.Command(filepath.Join(db.server.Bin, "psql"), "-X", db.urlOf("postgres"), "-c", "TABLE revenue ORDER BY country").Output()
 		if shown := regexp.MustCompile(` *\n(\(3 rows\)\s*)?`).ReplaceAllString(string(out), "\n"); "\n"+shown != blocks[3] {
@@ -194,9 +198,9 @@ sinks:
   out: {from: shares, stdout: {}, format: json}
   errors: {from: errors, stdout: {}, format: json}
 `))
-	awaitOutput(t, worker, `{\"id\":\"1\",\"n\":\"NaN\"}`)
+	awaitOutput(t, worker, base64.StdEncoding.EncodeToString([]byte(`{"id":"1","n":"NaN"}`)))
 	db.must("insert into t values (2, 0), (3, 4000)")
-	awaitOutput(t, worker, `{\"id\":\"2\",\"n\":\"0\"}`)
+	awaitOutput(t, worker, base64.StdEncoding.EncodeToString([]byte(`{"id":"2","n":"0"}`)))
 	awaitOutput(t, worker, `"share":3770`)
 	stopCleanly(t, worker)
 }

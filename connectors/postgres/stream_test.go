@@ -231,9 +231,10 @@ func inserts(t testing.TB) func() {
 	}
 	o, insert := newOffline(t, insertsOnly, position{}, columns, fields), wrap(insert)
 	o.open, o.commit, o.columns, o.layout = true, 1, make([]relationColumn, 10), []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
+	ctx := t.Context()
 	return func() {
 		for range 2 * chunkRows {
-			if err := o.step(t.Context(), insert); err != nil {
+			if err := o.step(ctx, insert); err != nil {
 				t.Fatal(err)
 			}
 		}

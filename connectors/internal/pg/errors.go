@@ -3,6 +3,7 @@ package pg
 import (
 	"context"
 	"errors"
+	"io"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -38,6 +39,9 @@ func Classify(err error) error {
 	}
 	if strings.Contains(err.Error(), "server refused TLS") { // pgconn has no type for it
 		return &connectors.SetupError{Problem: "the server does not offer TLS", Fix: "set ssl = on in postgresql.conf, or remove tls and sslmode"}
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		err = errors.New("the server has closed the connection")
 	}
 	return netconf.Failure(err)
 }
