@@ -273,9 +273,10 @@ func (p *tap) expectGap(text string) {
 
 // observer is a tap's Health, Ownership and log.
 type observer struct {
-	uid      connectors.UID
-	replaced atomic.Bool
-	backlog  atomic.Int64
+	uid       connectors.UID
+	replaced  atomic.Bool
+	backlog   atomic.Int64
+	onConnect func() // runs once a session has its snapshot, and before it reads from it
 
 	mu   sync.Mutex
 	text strings.Builder
@@ -301,6 +302,8 @@ func (o *observer) says(text string) func() bool {
 func (o *observer) Outage(err error) {
 	if err != nil {
 		fmt.Fprintln(o, "outage:", err)
+	} else if o.onConnect != nil {
+		o.onConnect()
 	}
 }
 

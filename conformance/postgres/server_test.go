@@ -3,8 +3,11 @@
 package postgres
 
 import (
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,16 +15,17 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/connectors"
 )
 
 // TestServer holds the tests that disturb a whole server, one after the other.
 func TestServer(t *testing.T) {
 	onEachVersion(t, func(t *testing.T, db *database) {
-		for _, test := range []func(*testing.T, *database){namesOpenTransactions, noticesLostCommits, noticesAnInvalidatedSlot, checksTheServer} {
+		for _, test := range []func(*testing.T, *database){namesOpenTransactions, usesTLS, noticesLostCommits, noticesAnInvalidatedSlot, checksTheServer} {
 			test(t, db.another(t))
 		}
-	}, "--max_replication_slots=3", "--wal_keep_size=0")
+	}, "--max_replication_slots=4", "--wal_keep_size=0")
 }
 
 func namesOpenTransactions(t *testing.T, db *database) {
@@ -36,6 +40,36 @@ func namesOpenTransactions(t *testing.T, db *database) {
 		t.Fatal(err)
 	}
 	p.expect("snapshot 1|1")
+	p.stop()
+}
+
+func usesTLS(t *testing.T, db *database) {
+	db.must(createPlain)
+	// Package httptest has a certificate for 127.0.0.1.
+	web := httptest.NewTLSServer(nil)
+	web.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(web.TLS.Certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cert := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: web.Certificate().Raw}))
+	trusting := fmt.Sprintf("tls: {ca: %q}", rig.WriteFile(t, "ca.pem", cert))
+	expectFault(t, db.tap(trusting, plainTable).check(), "does not offer TLS")
+	for name, text := range map[string]string{"server.crt": cert, "server.key": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))} {
+		path := filepath.Join(db.server.Dir, name) // the server must own its key
+		db.must("copy (select string_to_table('" + text + "', E'\\n')) to '" + path + "'")
+		if err := os.Chmod(path, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	db.must("alter system set ssl = on")
+	db.server.Restart()
+	expectFault(t, db.tap("tls: {server_name: other.test}", plainTable).check(), "tls.ca")
+	p := db.tap(trusting, plainTable)
+	p.expect()
+	db.must("insert into t select i, 0 from generate_series(1, 9000) i")
+	p.until(func() bool { return len(p.events) == 9000 })
+	db.await("select ssl from pg_stat_ssl join pg_stat_replication using (pid)")
 	p.stop()
 }
 
@@ -97,7 +131,7 @@ func noticesAnInvalidatedSlot(t *testing.T, db *database) {
 
 func checksTheServer(t *testing.T, db *database) {
 	db.must(createPlain)
-	expectFault(t, db.tap("", plainTable).check(), "all 3 replication slots")
+	expectFault(t, db.tap("", plainTable).check(), "all 4 replication slots")
 	db.user = "nobody:hunter2"
 	err := db.tap("", plainTable).check()
 	if expectFault(t, err, "check the user"); strings.Contains(err.Error(), "hunter2") {

@@ -5,7 +5,10 @@ package postgres
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/millrace/millrace/connectors"
 )
 
 const snapshotRows = 22_000
@@ -76,6 +79,31 @@ func replay(t *testing.T, events []string) (rows []string) {
 		rows = append(rows, fmt.Sprint(key, "|", n))
 	}
 	return rows
+}
+
+// resumesATemporarySnapshot: the engine closes a reader whenever it repeats an epoch.
+func resumesATemporarySnapshot(t *testing.T, db *database) {
+	db.must(createPlain, "insert into t select i, 0 from generate_series(1, 9000) i")
+	p := db.tap("", plainTable, connectors.TemporaryLog{})
+	p.until(func() bool { return len(p.events) > 0 })
+	p.interrupt()
+	db.must("update t set n = 1 where id in (1, 9000)")
+	p.catchUp()
+	sameRows(t, replay(t, p.events), db.must("table t"))
+}
+
+// retriesAfterARewrite: a snapshot that is older than a table's rewrite sees none of its rows.
+func retriesAfterARewrite(t *testing.T, db *database) {
+	db.must(createPlain, "insert into t values (1, 1)")
+	p := db.tap("", plainTable)
+	rewritten := make(chan error, 1)
+	p.onConnect = sync.OnceFunc(func() {
+		_, err := db.try("alter table t add noise float default random()")
+		rewritten <- err
+	})
+	if p.expect("snapshot 1|1"); <-rewritten != nil || !p.says("was rewritten")() {
+		t.Errorf("the source has reported %s", p.reported())
+	}
 }
 
 // truncatesDuringASnapshot: the truncate also removes the later range, which already had the rows that followed it.

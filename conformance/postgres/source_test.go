@@ -4,7 +4,9 @@ package postgres
 
 import (
 	"fmt"
+	"maps"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/millrace/millrace/connectors"
@@ -24,19 +26,22 @@ func TestSource(t *testing.T) {
 		"new column": followsNewColumns, "other databases": releasesTheLog, "backpressure": survivesBackpressure,
 		"successor": evictsAFrozenWorker, "stranger": leavesAnotherReaderAlone, "temporary": leavesNothingBehind, "cleanup": cleansUp,
 		"describe": describes, "rights": needsFewRights, "truncate in snapshot": truncatesDuringASnapshot,
+		"temporary snapshot": resumesATemporarySnapshot, "rewrite": retriesAfterARewrite,
 	}
 	for _, group := range []map[string]func(*testing.T, *database){snapshotTests(), gapTests(), faultTests()} {
-		for name, test := range group {
-			tests[name] = test
-		}
+		maps.Copy(tests, group)
 	}
 	onEachVersion(t, func(t *testing.T, db *database) {
+		var running sync.WaitGroup
+		slots := make(chan struct{}, 8) // more than -parallel allows: the tests mostly wait
 		for name, test := range tests {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				test(t, db.another(t))
+			slots <- struct{}{}
+			running.Go(func() {
+				t.Run(name, func(t *testing.T) { test(t, db.another(t)) })
+				<-slots
 			})
 		}
+		running.Wait()
 	}, "--max_replication_slots=100", "--max_wal_senders=100", "--max_connections=300",
 		"--timezone=Asia/Kolkata", "--datestyle=German", "--bytea_output=escape", "--extra_float_digits=-5", "--intervalstyle=sql_standard")
 }

@@ -152,7 +152,7 @@ func (s *session) selectFields() {
 	key := s.rowKey(s.facts)
 	names := s.columns(key...)
 	for _, name := range names {
-		s.fields = append(s.fields, field{*s.facts.table.Column(name), slices.Contains(key, name)})
+		s.fields = append(s.fields, field{*s.facts.table.Column(name), slices.Contains(s.config.key, name)})
 	}
 	for _, name := range key {
 		s.key = append(s.key, slices.Index(names, name))

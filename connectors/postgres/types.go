@@ -11,7 +11,7 @@ import (
 // field is a column that a session reads.
 type field struct {
 	pg.Column
-	key bool // it identifies the row
+	key bool // of a table
 }
 
 // readable lists the types that each kind can hold, except strings, which hold the text of any.
