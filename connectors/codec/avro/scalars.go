@@ -96,7 +96,7 @@ func appendDigits(dst []byte, t *avroschema.Type, text string) ([]byte, error) {
 			}
 		}
 	}
-	return dst, fmt.Errorf("Avro's decimal(%d,%d) cannot hold %s", t.Precision, t.Scale, fit.Short([]byte(text)))
+	return dst, fmt.Errorf("the Avro type decimal(%d,%d) cannot hold %s", t.Precision, t.Scale, fit.Short([]byte(text)))
 }
 
 // rational parses a number in JSON's notation.
