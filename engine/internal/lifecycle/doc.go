@@ -36,7 +36,7 @@
 //	model, relation                               how the model evaluates a pipeline
 //	stateless, aggregate, select, join            the model of each operator
 //	source, sink                                  connectors: their model, and their real input and output
-//	feed                                          a source with an intake
+//	feed, remote                                  a source with an intake, and a sink with an outbox
 //	world, worker, link, pause                    the real engine and log, and the means to interrupt them
 //	check, edit, neutral, replace, loss, budget   laws 1 to 6, with their events
 //	shrink                                        smaller scenarios

@@ -50,6 +50,7 @@ func (d *drawer) drawScenario() {
 	d.drawStdout()
 	d.drawBudgets()
 	d.drawFeeds()
+	d.drawRemotes()
 	d.evaluate()
 }
 

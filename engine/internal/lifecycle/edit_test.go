@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"errors"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -33,6 +34,7 @@ func (e edit) play(w *world) {
 		}
 	})
 	w.policy, w.behind = engine.StatePolicy{}, true
+	moved := maps.Clone(w.moved)
 	for round := 0; ; round++ {
 		plan := w.plan()
 		for _, s := range plan {
@@ -49,10 +51,11 @@ func (e edit) play(w *world) {
 		}
 		w.expectRefusal(refused)
 		if slices.ContainsFunc(refused, func(s engine.OperatorState) bool {
-			return strings.HasPrefix(s.Remedy, "first run the previous version")
+			return strings.Contains(s.Remedy, "first run the previous version")
 		}) {
-			w.withOldFile(w.catchUp) // a window was closing in steps
-			w.behind = true
+			w.moved, moved = moved, w.moved
+			w.withOldFile(w.catchUp) // a window was closing in steps, or rows wait for delivery
+			w.moved, moved, w.behind = moved, w.moved, true
 			continue
 		}
 		w.followRemedies(refused)

@@ -16,8 +16,9 @@ const outputDir = "out"
 
 type sink struct {
 	name, from string
-	connector  string // "file", "topic" or "stdout"
+	connector  string // "file", "topic", "stdout" or "remote"
 	target     string
+	settings   string // of a remote
 	// addedBy and movedBy are the edits that add the sink and give it a new target; 0 if none does.
 	addedBy, movedBy int
 }
@@ -29,6 +30,8 @@ func (s sink) yaml() string {
 		target = outputDir + "/" + target
 	case "stdout":
 		target = "{}, format: json"
+	case "remote":
+		target = fmt.Sprintf("{table: %s, %s}", target, s.settings)
 	}
 	return fmt.Sprintf("  %s: {from: %s, %s: %s}\n", s.name, s.from, s.connector, target)
 }
@@ -45,6 +48,8 @@ func (s sink) messages(w *world) (all []message) {
 	switch s.connector {
 	case "topic":
 		return w.readTopic(s.target)
+	case "remote":
+		return w.database.read(s.target)
 	case "stdout":
 		content = []byte(w.stdout.String())
 	case "file":
@@ -69,7 +74,7 @@ func (s sink) rows(w *world, r relation) (rows []values) {
 		if m.value != nil && decoder.Decode(&v) != nil {
 			violated("a sink is damaged", "%s holds %q", s.name, m.value)
 		}
-		if s.connector != "topic" {
+		if s.connector != "topic" && s.connector != "remote" {
 			m.key = v.format(r.key)
 		}
 		switch {

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/log"
 )
@@ -41,6 +43,7 @@ func (w *world) newWorker(m *machine) *worker {
 	o.Cluster, o.Worker, o.FS, o.StateDir = k.link, m.worker, m.disk, "state"
 	o.Logger = slog.New(slog.NewTextHandler(&k.logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	addPauses(o.Graph, k)
+	w.database.connect(o.Graph, k.link)
 	var err error
 	if k.pipeline, err = engine.Open(o); err != nil {
 		violated("a run fails", "it cannot be opened: %v", err)
@@ -91,7 +94,8 @@ func (k *worker) settle() {
 		}
 		stats, before := k.pipeline.Stats(), progress
 		progress = stats.Commits + k.batches.Load()
-		if k.endless && progress == before && stats.Status == engine.StatusRunning && time.Since(stats.StatusSince) >= quietTime {
+		delivering := slices.ContainsFunc(stats.Nodes, func(n engine.NodeStats) bool { return n.Kind == dsl.Sink && n.Remote.BacklogBytes > 0 })
+		if k.endless && progress == before && !delivering && stats.Status == engine.StatusRunning && time.Since(stats.StatusSince) >= quietTime {
 			return
 		}
 	}

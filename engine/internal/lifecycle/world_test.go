@@ -26,6 +26,7 @@ type world struct {
 	ctx      context.Context
 	dir      string
 	stdout   syncBuffer
+	database *database
 	log      *log.Node
 	client   *client.Client
 	producer *client.Producer
@@ -108,6 +109,7 @@ func newWorld(t *testing.T, s scenario) *world {
 		scenario: s, ctx: t.Context(), dir: t.TempDir(), moved: map[string]int{},
 		here: &machine{"a", vfstest.NewMem()}, elsewhere: &machine{"b", vfstest.NewMem()},
 	}
+	w.database = &database{markers: map[string]int64{}, tables: map[string][]message{}}
 	check(os.Mkdir(filepath.Join(w.dir, outputDir), 0o755))
 	w.log = must(log.Open(w.ctx, log.Options{
 		DataDir: "log", FS: vfstest.NewMem(), Sync: log.SyncOS, Logger: slog.New(slog.DiscardHandler),
