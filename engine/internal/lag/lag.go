@@ -38,7 +38,7 @@ type Progress struct {
 type Meter struct {
 	wake chan struct{}
 
-	asking sync.Mutex // held during a measurement, so that Replace waits for it
+	asking chan struct{} // a lock on source, held during a measurement
 	source connectors.LagReporter
 
 	mu      sync.Mutex
@@ -51,13 +51,13 @@ type Meter struct {
 
 // NewMeter returns a meter whose lag is unknown.
 func NewMeter(source connectors.LagReporter) *Meter {
-	return &Meter{source: source, wake: make(chan struct{}, 1)}
+	return &Meter{source: source, wake: make(chan struct{}, 1), asking: make(chan struct{}, 1)}
 }
 
 // Replace changes the source; nil is none. The old one is not used after it returns.
 func (m *Meter) Replace(source connectors.LagReporter) {
-	m.asking.Lock()
-	defer m.asking.Unlock()
+	m.asking <- struct{}{}
+	defer func() { <-m.asking }()
 	m.source = source
 }
 
@@ -120,8 +120,8 @@ func (m *Meter) Lag() (rows int64, age time.Duration, known bool) {
 }
 
 func (m *Meter) measure(ctx context.Context) (tried bool, err error) {
-	m.asking.Lock()
-	defer m.asking.Unlock()
+	m.asking <- struct{}{}
+	defer func() { <-m.asking }()
 	m.mu.Lock()
 	splits := maps.Clone(m.splits)
 	m.mu.Unlock()

@@ -40,7 +40,7 @@ func (s *Shard) deliverAll(ctx context.Context, r rejecter) error {
 	defer func() { s.Outboxes.Hurry = false }()
 	err := s.deliverWhile(ctx, r, s.Outboxes.Waiting)
 	if err == nil && s.Outboxes.Waiting() {
-		s.Logger.Warn("stopping although rows wait for delivery; the next run delivers them", "waited", s.DeliveryGrace)
+		s.Logger.Warn("stopping although rows wait for delivery; they stay in the log for the next run", "waited", s.DeliveryGrace)
 	}
 	return err
 }

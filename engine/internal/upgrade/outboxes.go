@@ -27,7 +27,7 @@ func (p *planner) planOutboxes() (all []OperatorState) {
 		}
 		name := cmp.Or(p.last.Names.Owners(dsl.Sink)[as], last.Names.Owners(dsl.Sink)[as], as)
 		s := OperatorState{Operator: name, Sink: true, Fate: StateLost, Entries: int(min(backlog.Rows, MaxEntries)), outbox: as}
-		s.Remedy = "run the previous version of the file until they are delivered, and stop it cleanly; "
+		s.Remedy = "first run the previous version of the file until they are delivered, and stop it cleanly; "
 		switch n := sinks[as]; {
 		case p.OutboxLosses[as] != "":
 			s.Reason, s.Remedy = p.OutboxLosses[as], ""
