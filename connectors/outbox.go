@@ -31,8 +31,8 @@ type OutboxPlan struct {
 	// same SinkInput.Key share a partition.
 	Writers int
 	// A delivery is opened once MaxRows or MaxBytes wait, or once the oldest row has waited for Every.
-	// It exceeds neither limit by more than one OutboxBatch. A limit of 0 is none, and without Every rows
-	// are delivered as soon as they are committed. Bytes are those of the columns in memory.
+	// Only a single OutboxBatch exceeds MaxBytes, and none exceeds MaxRows. A limit of 0 is none, and without
+	// Every rows are delivered as soon as they are committed. Bytes are about those of the columns in memory.
 	MaxRows, MaxBytes int64
 	Every             time.Duration
 	// MaxBacklog is the number of undelivered bytes at which the sources pause; 0 means 1 GiB.
@@ -61,6 +61,8 @@ type OutboxSink interface {
 	// become error rows. What a failed attempt has reported is forgotten. After ErrTransient the engine
 	// shows the outage and calls again; any other error ends the run. A delivery may already have
 	// succeeded in an earlier run, or still be in progress on a replaced worker.
+	//
+	// rowError is safe for concurrent use. ctx is canceled when the worker loses the pipeline.
 	Deliver(ctx context.Context, d Delivery, rowError func(row RowID, err error)) error
 	Close() error
 }

@@ -29,6 +29,9 @@ func (u UID) Time() time.Time { return time.UnixMilli(int64(binary.BigEndian.Uin
 // Ownership tells a connector that its worker is the pipeline's active one. Its methods wait for a
 // commit, so call them from Deliver or from a goroutine of the connector, never where an epoch's end
 // would wait for them, as in Splits, Open, Read or Write.
+//
+// On a standby they wait until it takes over. They fail with ErrTransient if the worker loses the pipeline
+// meanwhile. A source that has called either is then closed, and created again.
 type Ownership interface {
 	// UID returns the node's UID, once it is committed.
 	UID(ctx context.Context) (UID, error)

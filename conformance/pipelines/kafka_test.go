@@ -25,6 +25,7 @@ func TestOnApacheKafka(t *testing.T) {
 		{"RefusedRows", refusedRows},
 		{"RightsOfAUser", rightsOfAUser},
 		{"Standbys", standbys},
+		{"Outbox", outbox},
 		{"KilledProcesses", killedProcesses},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, k) })

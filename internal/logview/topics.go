@@ -155,11 +155,12 @@ func (v *View) partitionsOf(topic string) []client.TopicPartition {
 // somebody's stock.splits, so there must be a group of that name too.
 func (v *View) pipelineTopics(ctx context.Context) map[string]bool {
 	groups, _ := v.ListGroups(ctx) // without its group, a topic merely counts as ordinary
-	found := map[string]bool{}
+	pipelines, found := map[string]bool{}, map[string]bool{}
 	for _, g := range groups {
-		if v.IsPipeline(g.Group) {
-			found[g.Group+topicname.SplitsSuffix], found[g.Group+topicname.ChangelogSuffix] = true, true
-		}
+		pipelines[g.Group] = v.IsPipeline(g.Group)
+	}
+	for name := range v.topics {
+		found[name] = pipelines[topicname.PipelineOf(name)]
 	}
 	return found
 }

@@ -32,6 +32,16 @@ func OfNode(pipeline, kind, stableName string) string {
 	return pipeline + kind + strings.ReplaceAll(stableName, "~", ".")
 }
 
+// PipelineOf returns the pipeline that would have an internal topic of this name, or "". A pipeline's
+// name has no dot.
+func PipelineOf(topic string) string {
+	pipeline, _, _ := strings.Cut(topic, ".")
+	if rest := topic[len(pipeline):]; rest == ChangelogSuffix || rest == SplitsSuffix || strings.HasPrefix(rest, Outbox) || strings.HasPrefix(rest, Intake) {
+		return pipeline
+	}
+	return ""
+}
+
 // MaxLength is Kafka's limit, which stems from its use of topic names in directory names.
 const MaxLength = 249
 

@@ -74,12 +74,14 @@ The exit status is 1 if run would refuse to start because state would be lost or
 // showPlan prints the plan. It returns an error if run would refuse to start.
 func showPlan(t *term.Terminal, g *dsl.Graph, states []engine.OperatorState, output string) error {
 	rows := [][]string{{"OPERATOR", "STATE", "ENTRIES", "WHY"}}
-	losing, stale, unread := 0, 0, 0 // operators, sinks and sources that refuse
+	losing, undelivered, stale, unread := 0, 0, 0, 0 // operators, sinks and sources that refuse
 	for i := range states {
 		s := &states[i]
 		s.Reason, s.Remedy = g.Hide(s.Reason), g.Hide(s.Remedy)
 		switch {
 		case !s.Refused:
+		case s.Sink && s.Fate == engine.StateLost:
+			undelivered++
 		case s.Sink:
 			stale++
 		case s.Source:
@@ -108,6 +110,8 @@ func showPlan(t *term.Terminal, g *dsl.Graph, states []engine.OperatorState, out
 		err = fmt.Errorf("run would not start: %s would lose state", term.Plural(losing, "operator", "operators"))
 	} else if err == nil && unread > 0 {
 		err = fmt.Errorf("run would not start: %s would lose unread records", term.Plural(unread, "source", "sources"))
+	} else if err == nil && undelivered > 0 {
+		err = fmt.Errorf("run would not start: %s would lose rows that wait", term.Plural(undelivered, "sink", "sinks"))
 	} else if err == nil && stale > 0 {
 		err = fmt.Errorf("run would not start: %s would be out of date", term.Plural(stale, "sink", "sinks"))
 	}

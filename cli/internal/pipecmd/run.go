@@ -120,6 +120,7 @@ type runner struct {
 	last       *dsl.Graph      // the latest pipeline that was opened
 	failed     bool            // it failed
 	started    bool            // it read or committed something
+	backlog    bool            // rows of a sink still wait in the log
 	summarized bool
 }
 
@@ -202,6 +203,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	err = errors.Join(err, p.Close())
 	stats := p.Stats()
 	r.last, r.failed, r.started = g, err != nil, stats.Commits > 0 || rowsRead(stats) > 0
+	r.backlog = slices.ContainsFunc(stats.Nodes, func(n engine.NodeStats) bool { return n.Kind == dsl.Sink && n.Remote.BacklogBytes > 0 })
 	if r.flags.quiet || r.failed && !r.started {
 		return err
 	}
@@ -229,7 +231,7 @@ func (r *runner) engineOptions(g *dsl.Graph) engine.Options {
 // lookupTimeout bounds log requests after a run, so unreachable brokers cannot stall the summary.
 const lookupTimeout = 3 * time.Second
 
-// dataWanted reports whether the data directory holds a failed run to inspect, or user topics.
+// dataWanted reports whether the data directory holds a failed run to inspect, undelivered rows or user topics.
 func (r *runner) dataWanted(ctx context.Context, first *dsl.Graph) bool {
 	switch {
 	case r.last == nil && !r.flags.watch:
@@ -239,7 +241,7 @@ func (r *runner) dataWanted(ctx context.Context, first *dsl.Graph) bool {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 	defer cancel()
-	return r.flags.remote.Brokers == "" && hasTopics(ctx, cmp.Or(r.last, first), r.cluster)
+	return r.flags.remote.Brokers == "" && (r.backlog || hasTopics(ctx, cmp.Or(r.last, first), r.cluster))
 }
 
 // principal returns the engine's principal, or "" if it is unknown.
@@ -329,7 +331,7 @@ func (f *runFlags) discard(remove bool) error {
 func hasTopics(ctx context.Context, g *dsl.Graph, cluster client.Cluster) bool {
 	all, err := client.New(cluster, client.Options{}).ListTopics(ctx)
 	return err != nil || slices.ContainsFunc(all, func(t *client.Topic) bool {
-		return !t.Internal && t.Name != g.Name+topicname.SplitsSuffix && t.Name != g.Name+topicname.ChangelogSuffix
+		return !t.Internal && topicname.PipelineOf(t.Name) != g.Name
 	})
 }
 

@@ -118,7 +118,7 @@ func New(o Options) *Shard {
 	return s
 }
 
-// Open opens the sources, and the sinks outside the log. Close it also after an error.
+// Open opens the sources, and the sinks that use no topic. Close it also after an error.
 func (s *Shard) Open() (err error) {
 	for _, f := range s.Plan.Sources {
 		if err := s.openSource(f.Head); err != nil {

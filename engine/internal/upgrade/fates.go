@@ -23,7 +23,7 @@ const (
 )
 
 // OperatorState is the state that the last run left for one operator, or the rows that it left
-// in a table's sink.
+// in a table's sink or in an outbox.
 type OperatorState struct {
 	// Operator is the name in the file or, for a removed operator, in the last run.
 	Operator string    `json:"operator"`
