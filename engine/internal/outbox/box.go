@@ -54,10 +54,7 @@ func openBox(s *Set, n *dsl.Node, name string, record committed.Outbox) (*box, e
 			return b, err
 		}
 		id := client.TopicPartition{Topic: s.Plan.OutboxTopic(name), Partition: int32(i)}
-		b.partitions = append(b.partitions, &partition{
-			box: b, id: id, sink: sink, changed: wait.NewSignal(),
-			reader: reader{client: s.Client, id: id, outbox: record, idle: make(chan *client.Fetcher, 1)},
-		})
+		b.partitions = append(b.partitions, &partition{box: b, id: id, sink: sink, reader: newReader(s.Client, id, record, p.MaxRows), changed: wait.NewSignal()})
 	}
 	b.commit(record)
 	return b, nil

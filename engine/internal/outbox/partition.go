@@ -30,7 +30,7 @@ type partition struct {
 	box     *box
 	id      client.TopicPartition
 	sink    connectors.OutboxSink
-	reader  reader
+	reader  *reader
 	changed wait.Signal // a record was committed
 
 	writtenRows, writtenBytes atomic.Int64 // by the open epoch

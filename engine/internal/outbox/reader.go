@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -12,15 +13,32 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// fetchOptions suit ranges that are already written: nothing to wait for, and little to read ahead.
-var fetchOptions = client.FetcherOptions{Isolation: client.ReadCommitted, MaxWait: 5 * time.Millisecond, BufferBytes: 4 << 20}
-
 // reader reads ranges of one partition. It is safe for concurrent use.
+//
+// On a remote log each fetch can wait behind the long poll of an idle source, which shares its connection.
+// So large deliveries are fetched in large pieces, and small ones come from the piece before.
 type reader struct {
-	client *client.Client
-	id     client.TopicPartition
-	outbox committed.Outbox     // as at the start, for its topic's ID
-	idle   chan *client.Fetcher // holds one between reads; a fetcher serves one read at a time
+	client  *client.Client
+	options client.FetcherOptions
+	id      client.TopicPartition
+	outbox  committed.Outbox               // as at the start, for its topic's ID
+	idle    chan *client.Fetcher           // holds one between reads; a fetcher serves one read at a time
+	last    atomic.Pointer[client.Fetched] // the piece in which the last read ended
+}
+
+// The bytes of a fetch: the least, and what the partitions of an outbox share.
+const fetchMin, fetchShared = 1 << 20, 8 << 20
+
+func newReader(c *client.Client, id client.TopicPartition, outbox committed.Outbox, maxRows int64) *reader {
+	bytes := int32(max(fetchShared/len(outbox.Partitions), fetchMin))
+	if maxRows > 0 && maxRows <= recordRows {
+		bytes = fetchMin
+	}
+	options := client.FetcherOptions{
+		Isolation: client.ReadCommitted, PartitionMaxBytes: bytes, BufferBytes: 2 * int64(bytes),
+		MaxWait: 5 * time.Millisecond, // a range is written before it is read
+	}
+	return &reader{client: c, options: options, id: id, outbox: outbox, idle: make(chan *client.Fetcher, 1)}
 }
 
 // scan calls do for each committed record in [from, to), until that returns false. It reads either all
@@ -39,6 +57,12 @@ func (r *reader) scan(ctx context.Context, from, to int64, do func(*client.Recor
 }
 
 func (r *reader) fetch(ctx context.Context, from, to int64, do func(*client.Records) bool) error {
+	if last := r.last.Load(); last != nil && last.From <= from && from < last.Next {
+		if more, err := each(last, from, to, do); !more {
+			return err
+		}
+		from = last.Next
+	}
 	if t, err := r.client.DescribeTopic(ctx, r.id.Topic); err != nil {
 		return err
 	} else if !r.outbox.IsIn(t) {
@@ -48,24 +72,29 @@ func (r *reader) fetch(ctx context.Context, from, to int64, do func(*client.Reco
 	defer r.giveBack(f)
 	cursor := f.Open(r.id, from)
 	defer cursor.Close()
-	var records client.Records
-	defer records.Release()
-	for cursor.Position() < to {
+	for {
 		got, err := cursor.Next(ctx)
 		if err != nil {
 			return err
 		}
-		for records.Reset(got); records.Next(); {
-			if records.Offset >= to || !do(&records) {
-				return nil
-			}
-		}
-		if err := records.Err(); err != nil {
+		if more, err := each(got, from, to, do); !more {
+			r.last.Store(got)
 			return err
 		}
 		got.Release()
 	}
-	return nil
+}
+
+// each is scan within one piece. It reports whether the scan continues with the next.
+func each(got *client.Fetched, from, to int64, do func(*client.Records) bool) (more bool, err error) {
+	var records client.Records
+	defer records.Release()
+	for records.Reset(got); records.Next(); {
+		if records.Offset >= to || records.Offset >= from && !do(&records) {
+			return false, nil
+		}
+	}
+	return got.Next < to && records.Err() == nil, records.Err()
 }
 
 func (r *reader) borrow() *client.Fetcher {
@@ -73,7 +102,7 @@ func (r *reader) borrow() *client.Fetcher {
 	case f := <-r.idle:
 		return f
 	default:
-		return r.client.NewFetcher(fetchOptions)
+		return r.client.NewFetcher(r.options)
 	}
 }
 

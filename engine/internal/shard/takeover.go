@@ -98,6 +98,9 @@ func (s *Shard) CreateTopics(ctx context.Context) error {
 // StandBy lets go of what only the active worker needs.
 func (s *Shard) StandBy(ctx context.Context) {
 	s.Progress.StandBy()
+	for _, n := range s.Plan.Outboxes() {
+		s.Progress.Health(n).Backlog(-1) // only the active worker knows it
+	}
 	if s.txn.log != nil {
 		s.abandonTransaction(ctx) // of a rebuild that was cut short
 	}
