@@ -26,6 +26,7 @@ func Lint(g *Graph) spec.Errors {
 		l.operator(n)
 		l.tableDeletes(n)
 		l.sink(n)
+		l.provisional(n)
 	}
 	if c := g.Class(); c != operators.Exact {
 		l.weakest(c)
@@ -180,6 +181,34 @@ func (l *linter) sink(n *Node) {
 		verbs := map[connectors.Guarantee]string{connectors.AtLeastOnce: "repeat", connectors.AtMostOnce: "lose"}
 		l.warn(n.Pos, "guarantee", "%s writes %s: after a crash it may %s rows of the last epoch", n.Name, n.Sink.Guarantee, verbs[n.Sink.Guarantee])
 	}
+}
+
+// provisional warns about a remote system that is sent the windows which are open at the end of bounded
+// input, and has no key by which to replace them.
+func (l *linter) provisional(n *Node) {
+	if n.Kind != Sink || n.Sink.Outbox == nil || n.Table != nil || len(n.Key) > 0 || !l.g.Bounded() {
+		return
+	}
+	if window := windowBefore(n, map[*Node]bool{}); window != nil {
+		l.warn(n.Pos, "provisional", "if the input grows after a run, %s keeps the outdated rows that %s emitted at its end", n.Name, window.Name).Hint =
+			"if the target can replace rows, give the sink a key or send it a table"
+	}
+}
+
+// windowBefore returns an operator upstream of n that emits its results by watermark, or nil.
+func windowBefore(n *Node, seen map[*Node]bool) *Node {
+	for _, e := range slices.Concat(n.Inputs...) {
+		if isErrors(e) || e.From.Kind != Operator || e.From.IsLate(e.Port) || seen[e.From] {
+			continue
+		}
+		if seen[e.From] = true; e.From.Op.Timing != nil && !e.From.Op.Lookup && len(e.From.Op.Changes) == 0 {
+			return e.From
+		}
+		if window := windowBefore(e.From, seen); window != nil {
+			return window
+		}
+	}
+	return nil
 }
 
 // weakest warns about the operator that determines the pipeline's class. Tables are convergent

@@ -61,6 +61,7 @@ var warnings = map[string]string{
 	"late-never":    "a `.late` port that never has rows is read",
 	"lateness":      "a window does not set `lateness`",
 	"out-of-order":  "a source does not set `out_of_order`",
+	"provisional":   "another system keeps results that growing input makes outdated",
 	"table-deletes": "tombstones do not identify the table row to delete",
 	"test-value":    "a test has a value that its column cannot hold",
 	"unused":        "nothing reads a node",

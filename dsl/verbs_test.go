@@ -33,6 +33,7 @@ func testCatalog() Catalog {
 	must(conns.AddSource(fileSource()))
 	must(conns.AddSink(topicSink()))
 	must(conns.AddSink(stdoutSink()))
+	must(conns.AddSink(uploadSink()))
 	return Catalog{
 		Operators:  ops,
 		Connectors: conns,
@@ -318,6 +319,15 @@ func topicSink() *connectors.SinkSpec {
 		},
 		Plan: func(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 			return &connectors.SinkPlan{Topic: in.Config.Get("name").Text, Log: func(connectors.Env) (connectors.LogSink, error) { return nil, nil }}, nil
+		},
+	}
+}
+
+func uploadSink() *connectors.SinkSpec {
+	return &connectors.SinkSpec{
+		Name: "upload", Summary: "Sends rows to another system.",
+		Plan: func(connectors.SinkInput) (*connectors.SinkPlan, error) {
+			return &connectors.SinkPlan{Outbox: &connectors.OutboxPlan{}}, nil
 		},
 	}
 }
