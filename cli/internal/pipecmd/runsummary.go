@@ -90,7 +90,11 @@ func printSummary(t *term.Terminal, g *dsl.Graph, s engine.Stats, took time.Dura
 		took.Round(time.Millisecond), term.Thousands(int64(float64(s.RowsIn)/took.Seconds())), term.Plural(int(s.Commits), "epoch", "epochs"))
 	for _, n := range s.Nodes {
 		if n.LastError != "" {
-			fmt.Fprintf(w, "last error at %s, row %s: %s\n", n.Name, n.LastErrorPosition, g.Hide(n.LastError))
+			at := n.Name
+			if n.LastErrorPosition != "" {
+				at += ", row " + n.LastErrorPosition
+			}
+			fmt.Fprintf(w, "last error at %s: %s\n", at, g.Hide(n.LastError))
 		}
 		if n.Outdated > 0 {
 			fmt.Fprintf(w, "sink %s holds %s that earlier runs wrote at the end of their input, now outdated; a stream cannot take rows back, so see \"Input that grows\" in docs/guide/pipelines.md\n",
