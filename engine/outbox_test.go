@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -82,6 +84,22 @@ func TestOutageIsShownAndRetried(t *testing.T) {
 	r.fail(nil)
 	s.start(remoteFile(""), Options{})
 	s.expectRows(r, 1, 2, 3, 4)
+}
+
+// A stop during an outage logged that the sinks were available again.
+func TestStopInAnOutage(t *testing.T) {
+	s, r := newRemoteSite(t)
+	var logged bytes.Buffer
+	s.tune = func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&logged, nil)) }
+	s.opened = func(p *Pipeline) { p.shard.DeliveryGrace = time.Millisecond }
+	r.fail(errDown)
+	w := s.start(remoteFile(""), Options{})
+	s.add(1)
+	s.await(w, StatusRetrying)
+	s.must(w.stop())
+	if text := logged.String(); !strings.Contains(text, "stopping although rows wait") || strings.Contains(text, "available again") {
+		t.Errorf("the run has logged\n%s", text)
+	}
 }
 
 func nodeOf(s Stats, name string) NodeStats {

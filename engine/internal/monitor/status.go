@@ -124,6 +124,9 @@ func (p *Progress) noteOutage(of outageKey, err error) {
 	}
 }
 
+// ForgetOutage stops showing what a connector has reported, without claiming that the outage is over.
+func (p *Progress) ForgetOutage(n *dsl.Node) { p.Life.setOutage(outageKey{n, false}, "") }
+
 // sourceWarning is a connectors.Read.Warning and its source.
 type sourceWarning struct{ source, text string }
 

@@ -91,17 +91,23 @@ func (p *partition) idle(ctx context.Context, now time.Time, times ...time.Time)
 
 // retry calls try until it succeeds or fails for good, and shows the outage meanwhile.
 func (p *partition) retry(ctx context.Context, try func() error) error {
-	defer p.box.setOutage(p, nil)
 	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
 		err := try()
-		if ctx.Err() != nil || !errors.Is(err, connectors.ErrTransient) && !errors.As(err, new(*net.OpError)) && !errors.As(err, new(*net.DNSError)) {
+		if err != nil && (ctx.Err() != nil || !transient(err)) {
 			return err
 		}
-		p.box.setOutage(p, err)
+		if p.box.setOutage(p, err); err == nil {
+			return nil
+		}
 		if err := wait.For(ctx, pause-rand.N(pause/2)); err != nil {
 			return err
 		}
 	}
+}
+
+// transient reports whether err is an outage. A network error is one even if the connector does not say so.
+func transient(err error) bool {
+	return errors.Is(err, connectors.ErrTransient) || errors.As(err, new(*net.OpError)) || errors.As(err, new(*net.DNSError))
 }
 
 // deliver makes one attempt at the open delivery.

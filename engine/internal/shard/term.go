@@ -29,6 +29,9 @@ func (s *Shard) endTerm() error {
 	if err := s.Outboxes.Stop(); err != nil {
 		s.Logger.Warn("could not close a sink", "error", s.Plan.Graph.Hide(err.Error()))
 	}
+	for _, n := range s.Plan.Outboxes() {
+		s.Progress.ForgetOutage(n)
+	}
 	var errs []error
 	for _, n := range users {
 		if src := s.Sources[n]; src != nil {
