@@ -84,7 +84,7 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	case t.rows.Changes:
 		p.Condition = "for queries with FINAL"
 	default:
-		p.Condition = "within the deduplication window"
+		p.Condition = "within the deduplication window, unless an unreplicated server crashes as it commits an insert"
 	}
 	return p, nil
 }
