@@ -73,8 +73,11 @@ func TestEveryRuleHasABadFile(t *testing.T) {
 		all.Write(text)
 	}
 	for rule := range rules {
-		if rule == "too-large" {
+		switch rule {
+		case "too-large":
 			continue // TestLimits: it would be a large file
+		case "setup", "unreachable":
+			continue // they need the other side; see TestLintConnect in package cli
 		}
 		if !strings.Contains(all.String(), "["+rule+"]") {
 			t.Errorf("no bad file shows the rule %s", rule)
