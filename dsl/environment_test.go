@@ -131,3 +131,22 @@ func TestValuesFromFiles(t *testing.T) {
 		t.Error("a pipeline reads the worker's own password")
 	}
 }
+
+// A missing space or pair of quotes made a secret a key or an alias, which the error then quoted.
+func TestSlipsShowNoSecret(t *testing.T) {
+	for _, source := range []string{
+		`postgres: {url:postgres://ada:hunter2@db/shop, table: t}`,
+		`postgres: {"postgres://ada:hunter2@db/shop", table: t}`,
+		`postgres: {table: t}, "postgres://ada:hunter2@db/shop"`,
+		`sse: {url: "http://127.0.0.1/", headers: {Authorization:hunter2}}`,
+		`sse: {url: "http://127.0.0.1/", headers: {"Authorization: Bearer hunter2"}}`,
+		`http_server: {listen: "127.0.0.1:1", token:hunter2}`,
+		`http_server: {listen: "127.0.0.1:1", token: *hunter2}`,
+		`http_poll: {url: http://127.0.0.1/a,b&k=hunter2}`,
+	} {
+		_, err := dsl.Parse("t.yaml", []byte("pipeline: p\nsources:\n  s: {"+source+", schema: {a: int64}}\nsinks:\n  out: {from: s, topic: out}\n"), catalog)
+		if err == nil || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: %v", source, err)
+		}
+	}
+}

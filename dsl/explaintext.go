@@ -46,7 +46,7 @@ func (d *description) conditions() string {
 	if nodes == nil {
 		return ""
 	}
-	return "; see " + strings.Join(nodes, ", ")
+	return "; conditions apply to " + strings.Join(nodes, ", ")
 }
 
 // text lays out one node, omitting empty properties.

@@ -59,6 +59,7 @@ func (f *file) report(e *spec.Error) {
 	if len(f.hidden) > 0 {
 		e.Msg = f.hidden.hide(e.Msg, minRedactedLen)
 	}
+	e.Msg = urlPassword.ReplaceAllString(e.Msg, "$1***@")
 	f.errs = append(f.errs, e)
 }
 

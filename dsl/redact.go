@@ -2,6 +2,7 @@ package dsl
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,6 +41,24 @@ func (f *file) concealSecret(t *tree) {
 	f.hidden = slices.DeleteFunc(f.hidden, func(r replacement) bool { return r.shown == t.source })
 	f.hidden.add(t.text, "***")
 }
+
+// straySecret reports an entry beside secrets that has no value, without quoting it. After a slip in the
+// YAML, such as a missing space, the secret itself is the key.
+func (f *file) straySecret(m member, what string) bool {
+	if m.value.shape != isNull {
+		return false
+	}
+	f.errorf(m.pos, "unknown-key", "%s has a key without a value here, which is not shown since it may be a secret", what).Hint =
+		"write key: value with a space after the colon, and put URLs and secrets in quotes"
+	return true
+}
+
+var (
+	// urlPassword finds the password of a URL, wherever a slip has put it.
+	urlPassword = regexp.MustCompile(`(\w://[^\s:/@]*:)[^\s$][^\s]*@`)
+	// secretKey matches text that ends where a secret is likely to begin.
+	secretKey = regexp.MustCompile(`(?i)(token|secret|password|authorization|key)["']?: *$`)
+)
 
 func (h *redactor) add(text, shown string) {
 	if text == "" || text == shown {

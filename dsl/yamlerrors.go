@@ -96,7 +96,12 @@ func (f *file) unknownAnchor(name string) {
 	for i := range f.lines {
 		text := string(f.lines[i])
 		if at := strings.Index(text, "*"+name); at >= 0 && !strings.HasPrefix(strings.TrimSpace(text), "#") {
-			f.errorf(f.pos(i+1, len([]rune(text[:at]))+1), "yaml-alias", "YAML reads *%s as an alias, and there is no &%s", name, name).Hint =
+			pos := f.pos(i+1, len([]rune(text[:at]))+1)
+			if secretKey.MatchString(text[:at]) {
+				f.errorf(pos, "yaml-alias", "YAML reads a value that begins with * as an alias").Hint = "put it in quotes"
+				return
+			}
+			f.errorf(pos, "yaml-alias", "YAML reads *%s as an alias, and there is no &%s", name, name).Hint =
 				"quote this expression if it is one"
 			return
 		}

@@ -29,6 +29,14 @@ func (f Fault) Error() string {
 	return text
 }
 
+// Unwrap returns a *connectors.SetupError, unless the fault is an outage.
+func (f Fault) Unwrap() error {
+	if f.Outage {
+		return connectors.ErrTransient
+	}
+	return &connectors.SetupError{Problem: f.Problem, Fix: f.Fix}
+}
+
 // checkTimeout bounds the check of one connector.
 const checkTimeout = 20 * time.Second
 

@@ -47,7 +47,7 @@ func planRemote(cfg spec.Config) (r remote, err error) {
 	r.header = http.Header{}
 	for _, h := range cfg.Get("headers").Map {
 		if h.Key == "" || strings.ContainsFunc(h.Key, notInHeaderName) || strings.ContainsFunc(h.Value.Text, isControl) {
-			return r, spec.Errorf(h.Pos, "type-mismatch", "the name or value of header %q has a character that HTTP does not allow there", h.Key)
+			return r, spec.Errorf(h.Pos, "type-mismatch", "the name or value of this header has a character that HTTP does not allow there; write {Name: value}")
 		}
 		r.header.Set(h.Key, h.Value.Text)
 	}

@@ -47,7 +47,7 @@ func planEndpoint(cfg spec.Config) (*endpoint, error) {
 	for _, h := range cfg.Get("headers").Map {
 		switch {
 		case !headerName.MatchString(h.Key):
-			return nil, spec.Errorf(h.Pos, "header", "%q cannot be the name of a header", h.Key)
+			return nil, spec.Errorf(h.Pos, "header", "this cannot be the name of a header; write {Name: value}") // it may hold the value
 		case slices.Contains(ownHeaders, http.CanonicalHeaderKey(h.Key)):
 			return nil, spec.Errorf(h.Pos, "header", "the sink sets the header %s itself", h.Key)
 		case !headerValue.MatchString(h.Value.Text):

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors"
@@ -23,8 +24,10 @@ func explainNoOutput(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster 
 		case n.Kind == dsl.Source && read > 0 || n.Kind != dsl.Source && (rowsRead(s) == 0 || s.RowsOut > 0):
 		case n.Kind == dsl.Source && connectors.LogTopic(n.Source) != "":
 			why = append(why, explainEmptyTopic(ctx, g, n, resumed, client.New(cluster, client.Options{})))
-		case n.Kind == dsl.Source && n.Verb == "file":
+		case n.Kind == dsl.Source && n.Verb == "file" && !strings.Contains(n.Config.Get("path").Text, "**"): // which Glob lacks
 			why = append(why, explainEmptyFile(n, resumed, remote))
+		case n.Kind == dsl.Source && !n.Source.Bounded:
+			why = append(why, n.Name+" had no new rows")
 		case n.Kind == dsl.Source && resumed:
 			why = append(why, n.Name+" was read to its end by an earlier run")
 		case n.Kind == dsl.Operator && read > 0 && s.Nodes[i].Out == 0:

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
@@ -55,6 +56,9 @@ func (s *Shard) take(ctx context.Context, next step, err error, written int64) e
 	case giveUpTakeOver:
 		if s.replacedMeanwhile(ctx) {
 			return s.backOff(ctx, err)
+		}
+		if errors.As(err, new(*connectors.SetupError)) {
+			return err
 		}
 		return fmt.Errorf("take over: %w", err)
 	case stopQuietly:
