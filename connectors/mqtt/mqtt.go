@@ -7,13 +7,11 @@ package mqtt
 import (
 	"cmp"
 	_ "embed"
-	"math"
 	"net"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
@@ -60,6 +58,7 @@ type source struct {
 	filters []string
 	expiry  time.Duration
 	table   bool // an empty message deletes a row
+	text    bool // a message can begin with a byte order mark
 }
 
 func plan(in connectors.SourceInput) (_ *connectors.SourcePlan, err error) {
@@ -67,17 +66,11 @@ func plan(in connectors.SourceInput) (_ *connectors.SourcePlan, err error) {
 	if s.broker, err = planBroker(in.Config); err != nil {
 		return nil, err
 	}
-	topics := in.Config.Get("topics")
-	for _, filter := range topics.Names {
-		if !isFilter(filter.Text) {
-			e := spec.Errorf(filter.Pos, "type-mismatch", "%q is not a topic filter", filter.Show())
-			e.Hint = "+ must be a whole level, and # the last one"
-			return nil, e
-		}
-		s.filters = append(s.filters, filter.Text)
+	if s.filters, err = planFilters(in.Config.Get("topics")); err != nil {
+		return nil, err
 	}
-	if len(s.filters) == 0 {
-		return nil, spec.Errorf(topics.Pos, "missing-key", "topics needs at least one filter")
+	if f, ok := codec.Lookup(in.Format.Name); ok {
+		s.text = f.Kinds&codec.Text != 0
 	}
 	return topic.PlanIntake(in, connectors.SourcePlan{
 		Intake: &connectors.IntakePlan{Receive: s.receive}, Check: s.check,
@@ -96,14 +89,4 @@ func planBroker(cfg spec.Config) (b broker, err error) {
 		err = spec.Errorf(cfg.Get("tls").Pos, "unknown-key", "tls needs a url that begins with mqtts://")
 	}
 	return b, err
-}
-
-func isFilter(filter string) bool {
-	levels := strings.Split(filter, "/")
-	for i, level := range levels {
-		if strings.ContainsAny(level, "+#\x00") && level != "+" && (level != "#" || i < len(levels)-1) {
-			return false
-		}
-	}
-	return filter != "" && len(filter) <= math.MaxUint16 && utf8.ValidString(filter)
 }

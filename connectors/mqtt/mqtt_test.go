@@ -221,3 +221,14 @@ func BenchmarkReadPacket(b *testing.B) {
 		}
 	}
 }
+
+// JSON with a byte order mark was an error row, although a file and a request can have one.
+func TestDropsAByteOrderMark(t *testing.T) {
+	b := newFakeBroker(t)
+	r := connectortest.NewInbox().Start(t, planOf(t, b.url, "a/+", "").Intake, connectors.Env{})
+	r.AwaitConnected()
+	b.publish("\ufeff{}")
+	if got := r.Await(1)[0].Value; string(got) != "{}" {
+		t.Errorf("stored %q", got)
+	}
+}

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -103,6 +104,8 @@ func (s *session) store(ctx context.Context, batch []packet) error {
 		}
 		if s.table && len(p.payload) == 0 {
 			p.payload = nil
+		} else if s.text {
+			p.payload = bytes.TrimPrefix(p.payload, []byte("\ufeff"))
 		}
 		s.parts = append(s.parts, connectors.IntakePart{Name: topicPart, Value: p.topic})
 		s.records = append(s.records, connectors.IntakeRecord{Value: p.payload, Parts: s.parts[len(s.parts)-1:], Fault: p.fault})
@@ -171,7 +174,7 @@ func (s *source) check(ctx context.Context, env connectors.Env) error {
 		return err
 	}
 	defer c.close()
-	filters := slices.DeleteFunc(slices.Clone(s.filters), func(filter string) bool { return strings.HasPrefix(filter, "$share/") })
+	filters := slices.DeleteFunc(slices.Clone(s.filters), func(filter string) bool { return strings.HasPrefix(filter, sharePrefix) })
 	if len(filters) == 0 {
 		return nil
 	}
