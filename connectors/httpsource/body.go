@@ -1,7 +1,6 @@
 package httpsource
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/internal/textform"
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -17,8 +17,6 @@ import (
 
 // errTooLarge marks a body with too many bytes or rows.
 var errTooLarge = errors.New("too large")
-
-var byteOrderMark = []byte("\ufeff")
 
 // jsonFormats are the formats whose rows are JSON values.
 var jsonFormats = []string{"json", "jsonl", "debezium"}
@@ -57,7 +55,19 @@ func (b *bodyFormat) decoder(want []string) (codec.Decoder, error) {
 	return b.format.Decoder(b.schema, want, b.key, b.config)
 }
 
-// split appends the rows of a body, which they alias.
+// decode converts a body of text as a file is converted, and leaves any other as it is.
+func (b *bodyFormat) decode(body []byte) ([]byte, error) {
+	if b.format.Kinds&codec.Text == 0 {
+		return body, nil
+	}
+	text, err := textform.Decode(body)
+	if err != nil {
+		return nil, fmt.Errorf("it %w", err)
+	}
+	return text, nil
+}
+
+// split appends the rows of a decoded body, which they alias.
 func (b *bodyFormat) split(rows []connectors.IntakeRecord, body []byte) ([]connectors.IntakeRecord, error) {
 	add := func(row, head []byte) error {
 		if len(rows) == b.maxRows {
@@ -67,13 +77,13 @@ func (b *bodyFormat) split(rows []connectors.IntakeRecord, body []byte) ([]conne
 		return nil
 	}
 	var err error
-	switch text := bytes.TrimPrefix(body, byteOrderMark); {
+	switch {
 	case b.format.Kinds&codec.Text == 0:
 		err = add(body, nil)
 	case b.isJSON():
-		err = splitJSON(text, b.path, func(row []byte) error { return add(row, nil) })
+		err = splitJSON(body, b.path, func(row []byte) error { return add(row, nil) })
 	default:
-		err = b.splitText(text, add)
+		err = b.splitText(body, add)
 	}
 	return rows, err
 }
@@ -85,6 +95,9 @@ func (b *bodyFormat) splitText(text []byte, add func(row, head []byte) error) er
 	}
 	framer := codec.FramerOf(d)
 	n, _, err := framer.Head(text, true)
+	if err != nil && beginsWithJSON(text) {
+		return fmt.Errorf("it is JSON, but the source's format is %s", b.format.Name)
+	}
 	for head, rest := text[:n], text[n:]; err == nil && len(rest) > 0; rest = rest[n:] {
 		var row []byte
 		if row, n = framer.Next(rest, len(rest), true); row != nil {
@@ -100,7 +113,7 @@ func splitJSON(text []byte, path []string, add func(row []byte) error) error {
 	for p := jsonscan.SkipSpace(text, 0); p < len(text); {
 		end := jsonscan.ValidEnd(text, p)
 		if end == 0 {
-			return fmt.Errorf("the text at byte %d is not valid JSON", p)
+			return jsonFault(text, p)
 		}
 		value := text[p:end]
 		for _, name := range path {

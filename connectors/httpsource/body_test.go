@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"unicode/utf8"
 )
@@ -45,4 +47,28 @@ func FuzzSplitJSON(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Each fault in JSON was reported at byte 0, and JSON for a CSV source as a misspelt column.
+func TestRefusalsNameTheFault(t *testing.T) {
+	for _, c := range []struct{ format, body, want string }{
+		{"json", "{}\n{\"é\":\"l\xe9\"}", "line 2, column 8: the byte 0xE9 is not UTF-8"},
+		{"json", `{} {"n":NaN}`, "line 1, column 9: JSON has no NaN"},
+		{"json", "[1,\n]", "line 2, column 1: invalid character ']'"},
+		{"json", `{"n":`, "column 6: it ends within a value"},
+		{"json", strings.Repeat("[", 5000) + strings.Repeat("]", 5000), "levels"},
+		{"json", gzipped("{}"), "compressed with gzip"},
+		{"csv", `{"id":"a","n1":1}`, "it is JSON, but the source's format is csv"},
+		{"csv", "PK\x03\x04", "zip archive"},
+	} {
+		_, url := listen(t, "", "format: "+c.format+", "+numbers)
+		response, err := http.Post(url, "", strings.NewReader(c.body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, _ := io.ReadAll(response.Body)
+		if _ = response.Body.Close(); response.StatusCode != http.StatusBadRequest || !strings.Contains(string(got), c.want) {
+			t.Errorf("%.40q: got %s %s, want %q", c.body, response.Status, got, c.want)
+		}
+	}
 }

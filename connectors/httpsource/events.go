@@ -111,7 +111,7 @@ func (r *eventReader) readLine() error {
 		}
 	}
 	if !r.begun {
-		r.begun, r.line = true, bytes.TrimPrefix(r.line, byteOrderMark)
+		r.begun, r.line = true, bytes.TrimPrefix(r.line, []byte("\ufeff"))
 	}
 	return nil
 }

@@ -130,7 +130,7 @@ func (h *handler) store(r *http.Request) *refusal {
 	return nil
 }
 
-// readBody returns the body, verified and decompressed.
+// readBody returns the body, verified, decompressed and decoded.
 func (h *handler) readBody(r *http.Request) ([]byte, *refusal) {
 	body, err := readAtMost(r.Body, h.maxBody)
 	if err != nil {
@@ -145,6 +145,9 @@ func (h *handler) readBody(r *http.Request) ([]byte, *refusal) {
 		body, err = gunzip(body, h.maxBody)
 	default:
 		return nil, &refusal{http.StatusUnsupportedMediaType, "Content-Encoding must be gzip or absent"}
+	}
+	if err == nil {
+		body, err = h.body.decode(body)
 	}
 	if err == nil && len(body) == 0 {
 		err = errors.New("it is empty")

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/netconf"
+	"github.com/millrace/millrace/connectors/internal/textform"
 	"github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/spec"
@@ -134,7 +135,11 @@ func (p *poller) repeat(ctx context.Context, s *session, etag string, take func(
 func (p *poller) fetch(ctx context.Context, s *session, etag string) (*poll, error) {
 	got, seen := &poll{at: time.Now()}, map[string]bool{}
 	for page := p.url; page != nil; etag = "" {
-		if seen[page.String()] || len(seen) == maxPages {
+		if seen[page.String()] {
+			return nil, &connectors.SetupError{
+				Problem: fmt.Sprintf("the Link header of page %d names that page or an earlier one as the next", len(seen)), Fix: `have the server leave out rel="next" on the last page`}
+		}
+		if len(seen) == maxPages {
 			return nil, &connectors.SetupError{Problem: fmt.Sprintf("the links to the next page have not ended after %d pages", len(seen)), Fix: "ask for larger pages, or fewer rows, in `url`"}
 		}
 		seen[page.String()] = true
@@ -151,7 +156,7 @@ func (p *poller) fetch(ctx context.Context, s *session, etag string) (*poll, err
 
 // fetchPage adds a page to got, and returns the next one's URL, if any.
 func (p *poller) fetchPage(ctx context.Context, s *session, page *url.URL, etag string, got *poll) (next *url.URL, err error) {
-	ctx, cancel := context.WithTimeout(ctx, p.timeout)
+	ctx, cancel := netconf.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	header := http.Header{}
 	if etag != "" {
@@ -184,10 +189,30 @@ func (p *poller) fetchPage(ctx context.Context, s *session, page *url.URL, etag 
 }
 
 func (p *poller) addPage(got *poll, body []byte) (err error) {
-	if p.table && len(bytes.TrimSpace(bytes.TrimPrefix(body, byteOrderMark))) == 0 {
-		return errors.New("it is empty, whereas an empty table is [] or a line of column names")
+	if body, err = unpack(body, p.maxSize-got.size); err != nil {
+		return err
 	}
 	got.size += int64(len(body))
+	if body, err = p.body.decode(body); err != nil {
+		return err
+	}
+	if p.table && len(bytes.TrimSpace(body)) == 0 {
+		return errors.New("it is empty, whereas an empty table is [] or a line of column names")
+	}
 	got.rows, err = p.body.split(got.rows, body)
 	return err
+}
+
+// unpack decompresses a page that is a compressed file, such as rates.csv.gz.
+func unpack(body []byte, limit int64) ([]byte, error) {
+	c := textform.CompressionOf(body)
+	if c == nil {
+		return body, nil
+	}
+	r, err := c.Decompress(bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	return readAtMost(r, limit)
 }

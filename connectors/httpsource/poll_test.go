@@ -77,7 +77,7 @@ func TestPollWrongSetup(t *testing.T) {
 		"no list data.items": page(`{"data": {}}`),
 		"not valid JSON":     pages(page(one), page(one[:20])),
 		"another scheme":     page(one, "Link", "<"+elsewhere+"/hunter2>; rel=next"),
-		"have not ended":     page(one, "Link", "</again>; rel=next"),
+		"an earlier one":     page(one, "Link", "</again>; rel=next"),
 		"raise `max_size`":   pages(page(one+strings.Repeat(" ", 600)), page(one+strings.Repeat(" ", 600))),
 	} {
 		box := connectortest.NewInbox()
@@ -221,4 +221,35 @@ func TestFailedPollKeepsTheTable(t *testing.T) {
 			p.expect("2 complete")
 		})
 	}
+}
+
+type outages struct {
+	connectors.Health
+	down atomic.Bool
+}
+
+func (o *outages) Outage(err error) { o.down.Store(err != nil) }
+
+// A rate of "n/a" beside good rows deleted its key, and a join then gave null.
+func TestABadRowDeletesNoKey(t *testing.T) {
+	t.Parallel()
+	p := newPolledTable(t, "", "schema: {n: int64, rate: float64}", page(`[{"n":1,"rate":1},{"n":2,"rate":1},{"n":3,"rate":"n/a"}]`))
+	p.expect("1 2 complete")
+	health := &outages{}
+	p.source.(*tableSource).env = connectors.Env{}.WithService(health)
+	p.reopen()
+	before := p.next
+	p.handler.Store(new(page(`[{"n":1,"rate":"n/a"},{"n":2,"rate":2}]`)))
+	p.readUntil(func(r *connectors.Read) bool { return len(r.Errors) == 1 })
+	if p.expectNothing(); !slices.Equal(p.next, before) || !health.down.Load() {
+		t.Errorf("the position went from %x to %x; outage: %v", before, p.next, health.down.Load())
+	}
+	p.handler.Store(new(page(`[{"n":1,"rate":3}]`)))
+	if p.expect("1 complete"); health.down.Load() {
+		t.Error("the outage has not ended")
+	}
+}
+
+func TestPagesAreReadLikeFiles(t *testing.T) {
+	newPolledTable(t, "", "format: csv, "+numbers, pages(page("\xff\xfen\x00\r\x001\x00\r\x00"), page(gzipped("n\r2\r")))).expect("1 2 complete")
 }

@@ -91,6 +91,9 @@ func TestServerSplitsBodies(t *testing.T) {
 		{"json", "{\"n\":1}\r\n\n{\"n\":\n2}\n", "{\"n\":1} | {\"n\":\n2}"},
 		{"json", `[]`, ``},
 		{"csv", "x,n\n\"a\nb\",1\n\nc,2", "x,n\n\"a\nb\",1 | x,n\nc,2"},
+		{"csv", "\xff\xfen\x00\n\x001\x00\n\x00", "n\n1"},
+		{"csv", "n\r1\r2\r", "n\n1 | n\n2"},
+		{"json", "\xfe\xff\x00{\x00}", "{}"},
 		{"{csv: {header: false}}", "1\n2\n", "1 | 2"},
 	} {
 		box, url := listen(t, "", "format: "+c.format+", "+numbers)

@@ -44,7 +44,8 @@ func (p *poller) planTable(in connectors.SourceInput) (*connectors.SourcePlan, e
 //
 //  1. A reading begins only once all pages have arrived, so a failed page changes nothing.
 //  2. A poll with the same rows as the last one is not read.
-//  3. A reading in which every row fails is not completed, so an error message with status 200 deletes no row.
+//  3. A reading in which a row fails is not completed, since that would delete the row's key. The first reading
+//     has no key to delete, and needs only one good row.
 type tableSource struct {
 	*poller
 	env  connectors.Env
@@ -66,7 +67,8 @@ func (t *tableSource) Open(ctx context.Context, _ connectors.Split, pos []byte) 
 	if err != nil {
 		return nil, err
 	}
-	s.worked, s.health = pos != nil, outageNotice{s.health, &r.failing}
+	r.health.Health = s.health
+	s.worked, s.health = pos != nil, &r.health
 	r.start(func(ctx context.Context, take func(*poll) error) error {
 		defer s.close()
 		return t.repeat(ctx, s, "", take)

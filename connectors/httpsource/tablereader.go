@@ -2,10 +2,12 @@ package httpsource
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"slices"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -27,7 +29,7 @@ type tableReader struct {
 	polled   bool   // a poll has arrived
 
 	polls   chan *poll // nil in a replay
-	failing atomic.Bool
+	health  tableHealth
 	stop    context.CancelFunc
 	stopped chan struct{}
 	cause   error // read after stopped is closed
@@ -42,16 +44,28 @@ type tableReader struct {
 	out connectors.Read
 }
 
-// outageNotice also tells a reader of outages.
-type outageNotice struct {
+// tableHealth shows an outage while polls fail, or while the last one has not replaced the table.
+type tableHealth struct {
 	connectors.Health
-	failing *atomic.Bool
+
+	mu            sync.Mutex
+	failed, unfit error
 }
 
 // Outage implements connectors.Health.
-func (o outageNotice) Outage(err error) {
-	o.failing.Store(err != nil)
-	o.Health.Outage(err)
+func (h *tableHealth) Outage(err error) { h.set(&h.failed, err) }
+
+func (h *tableHealth) set(cause *error, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	*cause = err
+	h.Health.Outage(cmp.Or(h.failed, h.unfit))
+}
+
+func (h *tableHealth) failing() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.failed != nil
 }
 
 func (t *tableSource) newReader(ctx context.Context, pos []byte) (*tableReader, error) {
@@ -90,16 +104,30 @@ func (r *tableReader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.out = connectors.Read{Errors: r.out.Errors[:0]}
 	switch {
 	case r.poll == nil: // streams wait for the first poll, unless it fails and an earlier table can serve
-		r.out.AtEnd = r.next != nil && (r.polled || r.failing.Load())
+		r.out.AtEnd = r.next != nil && (r.polled || r.health.failing())
 	case r.row < len(r.poll.rows):
 		r.decode()
-	case r.decoded == 0 && r.row > 0:
-		r.poll, r.out.Warning = nil, "no row of a poll fits the schema, so the table stays as it is"
 	default:
-		r.poll, r.next, r.out.Complete, r.out.AtEnd = nil, r.seen, r.pos.Reading, true
+		r.finish()
 	}
 	r.out.Next = r.next
 	return &r.out, nil
+}
+
+// finish ends a reading, and completes it unless the rows that failed would be deleted from the table.
+func (r *tableReader) finish() {
+	var unfit error
+	replay := r.polls == nil
+	if failed := r.row - r.decoded; failed > 0 && (r.decoded == 0 || r.next != nil && !replay) {
+		unfit = fmt.Errorf("the table stays as it is until all rows of a poll fit the schema; %d of %d failed", failed, r.row)
+	} else {
+		r.next, r.out.Complete, r.out.AtEnd = r.seen, r.pos.Reading, true
+	}
+	if r.poll = nil; !replay {
+		r.health.set(&r.health.unfit, unfit)
+	} else if unfit != nil {
+		r.out.Warning = unfit.Error()
+	}
 }
 
 // await waits briefly for a poll.

@@ -66,8 +66,11 @@ func (a answer) pause(now time.Time) time.Duration {
 // rejection returns the error of the rows that the answer rejects.
 func (a answer) rejection(from *endpoint) error {
 	text := strings.TrimSpace(a.text)
-	if text == "" || from.repeatsSecret(text) {
+	switch {
+	case text == "":
 		return fmt.Errorf("%v", a)
+	case from.repeatsSecret(text):
+		return fmt.Errorf("%v; its text is left out because it repeats part of url or headers, which may be secret", a)
 	}
 	return fmt.Errorf("%v: %.*q", a, maxExcerpt, text)
 }

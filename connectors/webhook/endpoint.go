@@ -89,7 +89,7 @@ func (e *endpoint) check(ctx context.Context, env connectors.Env) error {
 
 // post sends one request, and returns its answer.
 func (e *endpoint) post(ctx context.Context, client *http.Client, id, contentType string, body []byte) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	ctx, cancel := netconf.WithTimeout(ctx, e.timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url.String(), bytes.NewReader(body))
 	if err != nil {

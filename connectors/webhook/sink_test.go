@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -206,6 +207,13 @@ func TestRetryAfter(t *testing.T) {
 	}
 }
 
+func TestAnOmittedAnswerIsNoted(t *testing.T) {
+	from := &endpoint{url: &url.URL{Path: "/T0KEN-in-path"}}
+	if got := (answer{status: 400, text: "no /T0KEN-in-path"}).rejection(from).Error(); !strings.Contains(got, "left out") || strings.Contains(got, "T0KEN") {
+		t.Error(got)
+	}
+}
+
 func TestASilentOrAbsentReceiverIsAnOutage(t *testing.T) {
 	release := make(chan struct{})
 	r := newReceiver(t, func(http.ResponseWriter, string) { <-release })
@@ -214,6 +222,9 @@ func TestASilentOrAbsentReceiverIsAnOutage(t *testing.T) {
 	close(release)
 	r.Close()
 	_, absent := sinktest.Deliver(t, s, d)
+	if silent == nil || !strings.Contains(silent.Error(), "within 20ms; raise `timeout`") {
+		t.Errorf("got %v, want the option's name", silent)
+	}
 	for _, err := range []error{silent, absent} {
 		if !errors.Is(err, connectors.ErrTransient) || strings.Contains(err.Error(), "T0KEN") {
 			t.Errorf("got %v", err)

@@ -3,6 +3,7 @@
 package netconf
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -108,4 +109,9 @@ func Failure(err error) error {
 		return &connectors.SetupError{Problem: err.Error(), Fix: "name the server's authority in tls.ca, or its name in tls.server_name"}
 	}
 	return connectors.Transient(err)
+}
+
+// WithTimeout bounds an HTTP request by the option `timeout`, which the request's error then names.
+func WithTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v; raise `timeout` if the server needs longer", timeout))
 }

@@ -82,6 +82,30 @@ func Of(head []byte, whole bool, declared encoding.Encoding) (f Form, ok bool) {
 	return f, true
 }
 
+// Decode returns a whole text as UTF-8 without a byte order mark, and with LF for line ends of CR alone.
+// The result can alias text. An error continues a sentence about the text, like that of CheckText.
+func Decode(text []byte) ([]byte, error) {
+	head := text[:min(len(text), LineSearch)]
+	if c := CompressionOf(head); c != nil {
+		return nil, fmt.Errorf("is compressed with %s, not text", c.Name)
+	}
+	if err := CheckText(head); err != nil {
+		return nil, err
+	}
+	f, _ := Of(head, true, nil)
+	if f.Decoder == nil {
+		return text[f.Mark:], nil
+	}
+	text, _, err := transform.Bytes(f.Decoder, text[f.Mark:])
+	if err != nil {
+		return nil, fmt.Errorf("cannot be converted to UTF-8: %w", err)
+	}
+	if f.OnlyCR {
+		ReplaceCR(text)
+	}
+	return text, nil
+}
+
 // ReplaceCR turns the line ends of a Form with OnlyCR into LF.
 func ReplaceCR(text []byte) {
 	for i, c := range text {
