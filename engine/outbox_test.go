@@ -102,6 +102,31 @@ func TestStopInAnOutage(t *testing.T) {
 	}
 }
 
+// A stop during an outage was silent for as long as it waited.
+func TestStopNamesWhatItWaitsFor(t *testing.T) {
+	s, r := newRemoteSite(t)
+	s.tune = func(o *Options) {
+		o.Logger = slog.New(slog.NewTextHandler(writerFunc(func(line []byte) {
+			if bytes.Contains(line, []byte("waiting for rows to be delivered")) {
+				r.fail(nil)
+			}
+		}), nil))
+	}
+	r.fail(errDown)
+	w := s.start(remoteFile(""), Options{})
+	s.add(1)
+	s.await(w, StatusRetrying)
+	s.must(w.stop())
+	s.expectRows(r, 1)
+}
+
+type writerFunc func([]byte)
+
+func (f writerFunc) Write(p []byte) (int, error) {
+	f(p)
+	return len(p), nil
+}
+
 func nodeOf(s Stats, name string) NodeStats {
 	return s.Nodes[slices.IndexFunc(s.Nodes, func(n NodeStats) bool { return n.Name == name })]
 }

@@ -135,7 +135,7 @@ func (o *Options) newPipeline() *Pipeline {
 	})
 	p.shard, p.intakes = s, intake.New(intake.Options{
 		Plan: s.Plan, Client: s.Client, Logger: logger, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce,
-		Running: s.Log.NewFollower().Intakes, AwaitTerm: s.Owner.Await, Connector: s.Env,
+		Running: s.Log.NewFollower().Intakes, AwaitTerm: s.Owner.Await, Connector: s.Env, ForgetOutage: progress.ForgetOutage,
 	})
 	return p
 }

@@ -83,10 +83,10 @@ func (s *pipelineStatus) print(w io.Writer) error {
 	rows := [][]string{{"OPERATOR", "MEMORY", "KEYS IN MEMORY", "DISK", "KEYS ONLY ON DISK", "MISSES", "EVICTIONS", "STALLED"}}
 	for _, n := range s.Nodes {
 		if n.Snapshot != nil {
-			lines = append(lines, fmt.Sprintf("%s: snapshot at %s of about %s", n.ID, term.Thousands(n.Snapshot.Done), term.Quantity(n.Snapshot.Total, "row")))
+			lines = append(lines, fmt.Sprintf("%s: snapshot at %s of about %s", connectorName(n.ID), term.Thousands(n.Snapshot.Done), term.Quantity(n.Snapshot.Total, "row")))
 		}
 		if n.Backlog != nil {
-			lines = append(lines, fmt.Sprintf("%s: backlog of %s", n.ID, clusterctl.Bytes(*n.Backlog)))
+			lines = append(lines, fmt.Sprintf("%s: backlog of %s", connectorName(n.ID), clusterctl.Bytes(*n.Backlog)))
 		}
 		if n.Outage != "" && n.Outage != s.Error {
 			lines = append(lines, term.Printable(n.Outage))
@@ -104,4 +104,12 @@ func (s *pipelineStatus) print(w io.Writer) error {
 	}
 	fmt.Fprintln(w)
 	return term.PrintTable(w, rows)
+}
+
+// connectorName turns the API's ID of a source or sink into the name that its outages have.
+func connectorName(id string) string {
+	if name, ok := strings.CutPrefix(id, "sink."); ok {
+		return "sink " + name
+	}
+	return "source " + id
 }

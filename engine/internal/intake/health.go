@@ -13,6 +13,7 @@ import (
 type health struct {
 	connectors.Health
 	connected *atomic.Bool
+	forget    func() // hides an outage without reporting its end
 }
 
 // Outage implements connectors.Health.
@@ -25,6 +26,6 @@ func (h *health) Outage(err error) {
 func (h *health) end(ctx context.Context) {
 	h.connected.Store(false)
 	if errors.Is(context.Cause(ctx), ownership.ErrLost) { // a worker that stands by has no outage to show
-		h.Health.Outage(nil)
+		h.forget()
 	}
 }

@@ -43,6 +43,8 @@ type Options struct {
 	AwaitTerm func(context.Context) (context.Context, error)
 	// Connector returns the environment of a source, with connectors.Ownership.
 	Connector func(*dsl.Node) connectors.Env
+	// ForgetOutage stops showing a source's outage, without claiming that it is over.
+	ForgetOutage func(*dsl.Node)
 }
 
 // Set is the intakes of one worker.
@@ -139,7 +141,7 @@ func (s *Set) own(ctx context.Context) bool {
 // repeat calls receive until ctx ends, the source has no more to receive, or its setup is wrong.
 func (s *Set) repeat(ctx context.Context, q *queue, receive func(context.Context, *queue, connectors.Env) error) {
 	env := s.Connector(q.node)
-	h := &health{Health: env.Health(), connected: &q.connected}
+	h := &health{Health: env.Health(), connected: &q.connected, forget: func() { s.ForgetOutage(q.node) }}
 	defer h.end(ctx)
 	for pause := minPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
 		began := time.Now()

@@ -67,7 +67,8 @@ func (b *bench) start() connectors.Intake {
 	}
 	n := &dsl.Node{Name: "s", Source: &connectors.SourcePlan{Intake: &p}}
 	_, finish := New(Options{
-		Plan: plan.New(&dsl.Graph{Name: "p", Nodes: []*dsl.Node{n}}), Client: b.client, Logger: slog.New(slog.DiscardHandler),
+		ForgetOutage: func(*dsl.Node) {},
+		Plan:         plan.New(&dsl.Graph{Name: "p", Nodes: []*dsl.Node{n}}), Client: b.client, Logger: slog.New(slog.DiscardHandler),
 		Running: func(context.Context) (map[*dsl.Node]plan.Intake, error) {
 			return map[*dsl.Node]plan.Intake{n: {Topic: topic, Read: b.read.Load()}}, nil
 		},

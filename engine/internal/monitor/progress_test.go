@@ -54,14 +54,43 @@ func TestStatusDuringAnOutage(t *testing.T) {
 	}{
 		{"a", nil, StatusRunning, "", 0},
 		{"a", down, StatusRetrying, "source a: dial ${TOKEN}", 1},
-		{"b", down, StatusRetrying, "source a: dial ${TOKEN}", 1},
-		{"a", nil, StatusRetrying, "source b: dial ${TOKEN}", 1},
-		{"b", nil, StatusRunning, "", 2},
+		{"b", down, StatusRetrying, "source a: dial ${TOKEN}", 2},
+		{"a", nil, StatusRetrying, "source b: dial ${TOKEN}", 3},
+		{"b", nil, StatusRunning, "", 4},
 	} {
 		w.noteOutage(outageKey{node: sources[step.source]}, step.err)
 		w.Life.Set(StatusRunning, "") // empty epochs keep succeeding
 		if s := w.Snapshot(); s.Status != step.status || s.Cause != step.cause || strings.Count(logged.String(), "\n") != step.lines {
 			t.Errorf("step %d: status %s, cause %q, log %q", i, s.Status, s.Cause, &logged)
+		}
+	}
+}
+
+// While one node was down, the log showed neither the beginning nor the end of another's outage.
+func TestEachOutageIsLogged(t *testing.T) {
+	var logged strings.Builder
+	w := NewProgress(testedGraph(t), slog.New(slog.NewTextHandler(&logged, nil)))
+	down := errors.New("down")
+	a, b, out := &dsl.Node{Name: "a", Kind: dsl.Source}, &dsl.Node{Name: "b", Kind: dsl.Source}, &dsl.Node{Name: "out", Kind: dsl.Sink}
+	for i, step := range []struct {
+		of   outageKey
+		err  error
+		want string
+	}{
+		{outageKey{a, false}, down, `"a source is unavailable; retrying" error="source a: down"`},
+		{outageKey{a, true}, down, ""},
+		{outageKey{out, false}, down, `"a sink is unavailable; retrying" error="sink out: down"`},
+		{outageKey{b, false}, down, `"a source is unavailable; retrying" error="source b: down"`},
+		{outageKey{b, false}, down, ""},
+		{outageKey{a, false}, nil, ""},
+		{outageKey{a, true}, nil, `"a source is available again" source=a`},
+		{outageKey{b, false}, nil, `"the sources are available again" source=b`},
+		{outageKey{out, false}, nil, `"the sinks are available again" sink=out`},
+	} {
+		logged.Reset()
+		w.noteOutage(step.of, step.err)
+		if _, got, _ := strings.Cut(strings.TrimSpace(logged.String()), "msg="); got != step.want {
+			t.Errorf("step %d: logged %q, want %q", i, got, step.want)
 		}
 	}
 }

@@ -65,28 +65,34 @@ type outageKey struct {
 func (l *Lifecycle) outageOf(n *dsl.Node) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.causeOf(n)
+}
+
+func (l *Lifecycle) causeOf(n *dsl.Node) string {
 	return cmp.Or(l.outages[outageKey{n, false}], l.outages[outageKey{n, true}])
 }
 
-// setOutage records why a node is unavailable, or with "" that it is not. It reports whether
-// the first outage began or the last one ended.
-func (l *Lifecycle) setOutage(of outageKey, cause string) (changed bool) {
+// setOutage records why a node is unavailable, or with "" that it is not. It reports whether the node's
+// outage began or ended, and whether any node of its kind now has one.
+func (l *Lifecycle) setOutage(of outageKey, cause string) (changed, anyOfKind bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	was := len(l.outages) > 0
+	hadAny, had := len(l.outages) > 0, l.causeOf(of.node) != ""
 	switch {
 	case cause == "":
 		delete(l.outages, of)
-	case was:
+	case hadAny:
 		l.outages[of] = cause
 	default:
 		l.outages = map[outageKey]string{of: cause}
 	}
-	changed = was != (len(l.outages) > 0)
-	if changed && l.status == StatusRunning {
+	if hadAny != (len(l.outages) > 0) && l.status == StatusRunning {
 		l.since = time.Now()
 	}
-	return changed
+	for key := range l.outages {
+		anyOfKind = anyOfKind || key.node.Kind == of.node.Kind
+	}
+	return had != (l.causeOf(of.node) != ""), anyOfKind
 }
 
 // Committed records a commit that has just ended, given when it and its epoch began.
@@ -111,16 +117,19 @@ func (l *Lifecycle) report(s *Stats) {
 // noteOutage shows that a source or sink is unavailable, or with nil that it is not. It retries in
 // silence and an idle pipeline commits nothing, so no epoch fails that would show it.
 func (p *Progress) noteOutage(of outageKey, err error) {
-	kind := of.node.Kind.String()
-	if err == nil {
-		if p.Life.setOutage(of, "") {
-			p.logger.Warn("the " + kind + "s are available again") // whoever saw the warning must see its end
-		}
-		return
+	kind, cause := of.node.Kind.String(), ""
+	if err != nil {
+		cause = p.graph.Hide(fmt.Sprintf("%s %s: %v", kind, of.node.Name, err))
 	}
-	cause := p.graph.Hide(fmt.Sprintf("%s %s: %v", kind, of.node.Name, err))
-	if p.Life.setOutage(of, cause) {
+	// An end is a warning too: whoever saw the beginning must see it.
+	switch changed, anyOfKind := p.Life.setOutage(of, cause); {
+	case !changed:
+	case err != nil:
 		p.logger.Warn("a "+kind+" is unavailable; retrying", "error", cause)
+	case anyOfKind:
+		p.logger.Warn("a "+kind+" is available again", kind, of.node.Name)
+	default:
+		p.logger.Warn("the "+kind+"s are available again", kind, of.node.Name)
 	}
 }
 

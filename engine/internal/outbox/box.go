@@ -95,6 +95,11 @@ func (b *box) behind() bool {
 	return b.full() || slices.ContainsFunc(b.record.Partitions, func(at committed.OutboxProgress) bool { return b.limits.reached(at.Waiting) })
 }
 
+func (b *box) waiting() bool {
+	_, waits := b.record.Backlog()
+	return waits
+}
+
 // setOutage records why a partition cannot deliver, or with nil that it can. The sink has an outage
 // while any partition does.
 func (b *box) setOutage(p *partition, cause error) {

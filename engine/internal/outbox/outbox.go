@@ -143,11 +143,16 @@ func (s *Set) Urgent() bool {
 func (s *Set) Full() bool { return s.any((*box).full) }
 
 // Waiting reports whether a committed row is not known to be delivered.
-func (s *Set) Waiting() bool {
-	return s.any(func(b *box) bool {
-		_, waits := b.record.Backlog()
-		return waits
-	})
+func (s *Set) Waiting() bool { return s.any((*box).waiting) }
+
+// WaitingSinks returns the names of the sinks for which Waiting is true.
+func (s *Set) WaitingSinks() (names []string) {
+	for _, b := range s.boxes {
+		if b.waiting() {
+			names = append(names, b.node.Name)
+		}
+	}
+	return names
 }
 
 // Written reports whether the open epoch has written rows.

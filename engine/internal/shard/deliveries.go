@@ -2,10 +2,12 @@ package shard
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -14,6 +16,9 @@ import (
 
 // defaultDeliveryGrace leaves a third of the time that a stop may take to the last commits.
 const defaultDeliveryGrace = 20 * time.Second
+
+// quietWait is how long a stop waits for healthy sinks without a message.
+const quietWait = 2 * time.Second
 
 // rejecter writes the error rows of a delivery: a generation whose tasks are paused, or a builder.
 type rejecter interface {
@@ -38,11 +43,26 @@ func (s *Shard) awaitRoom(ctx context.Context, r rejecter) error {
 func (s *Shard) deliverAll(ctx context.Context, r rejecter) error {
 	s.Outboxes.Hurry = true
 	defer func() { s.Outboxes.Hurry = false }()
-	err := s.deliverWhile(ctx, r, s.Outboxes.Waiting)
+	announced := false
+	err := s.deliverWhile(ctx, r, func() bool {
+		waiting := s.Outboxes.Waiting()
+		announced = announced || waiting && s.announceWait(ctx)
+		return waiting
+	})
 	if err == nil && s.Outboxes.Waiting() {
 		s.Logger.Warn("stopping although rows wait for delivery; they stay in the log for the next run", "waited", s.DeliveryGrace)
 	}
 	return err
+}
+
+// announceWait logs what a stop waits for, if there is an outage or the wait is long. It reports whether it has.
+func (s *Shard) announceWait(ctx context.Context) bool {
+	if !s.stopped(ctx) || s.stoppedFor(ctx) < quietWait && s.Progress.Status() != monitor.StatusRetrying {
+		return false
+	}
+	s.Logger.Warn("waiting for rows to be delivered before stopping or restarting; to quit now, interrupt twice: the rows stay in the log",
+		"sinks", strings.Join(s.Outboxes.WaitingSinks(), ","), "at_most", s.DeliveryGrace)
+	return true
 }
 
 // deliverWhile commits what is due, and waits for more while unfinished. No task may write meanwhile.
