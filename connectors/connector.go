@@ -114,6 +114,9 @@ type SourcePlan struct {
 	// Whole is set for a table that is reread in full whenever it changes. Its rows have
 	// Positions.Reading, and Read.Complete ends each reading.
 	Whole bool
+	// ReplaysAhead is set for a table whose Replayer yields its present rows, which may be ahead of the position.
+	// The changes after the position must outrank those rows, by timestamp and by offset.
+	ReplaysAhead bool
 	// Origin optionally describes what the source reads. Its type is the connector's own;
 	// the engine looks for optional interfaces on it, such as LogOrigin.
 	Origin any
@@ -136,6 +139,9 @@ type SourcePlan struct {
 	// Cleanup, if set, removes what runs have left on the other side, and returns a sentence for each
 	// thing. Its Env has no Ownership.
 	Cleanup func(ctx context.Context, env Env) (removed []string, err error)
+	// Leftovers, if set, is called after every source's Cleanup. It returns a sentence for each thing that
+	// remains of sources that the pipeline no longer has, with the way to remove it.
+	Leftovers func(ctx context.Context, env Env) ([]string, error)
 }
 
 // Env is the runtime environment that a worker provides to a connector.

@@ -44,6 +44,9 @@ type OutboxPlan struct {
 	// all attempts agree on them. NewExtender is set if there are any.
 	Extra       []columnar.Column
 	NewExtender func() (Extender, error)
+	// Keys, if set, lists the keys in the target of a table's sink, as batches with the columns of SinkInput.Key.
+	// A refresh can then delete those that the table lacks.
+	Keys func(ctx context.Context, env Env, emit func(*columnar.Batch) error) error
 	// New creates the sink of one partition. It must not wait for the remote system.
 	New func(Env) (OutboxSink, error)
 }

@@ -102,7 +102,8 @@ func (p *Pipeline) checkSetup(ctx context.Context) error {
 }
 
 // Cleanup removes what the runs of a pipeline have left on the systems behind its sources, such as a
-// replication slot, and returns a sentence for each thing. It requires only Graph.
+// replication slot, and returns a sentence for each thing. Further sentences name what remains of
+// sources that were renamed or removed. It requires only Graph.
 func Cleanup(ctx context.Context, o Options) (removed []string, err error) {
 	o.setDefaults()
 	for _, n := range o.Graph.Nodes {
@@ -117,5 +118,28 @@ func Cleanup(ctx context.Context, o Options) (removed []string, err error) {
 			err = errors.Join(err, f)
 		}
 	}
-	return removed, err
+	if err != nil { // what remains may be of the sources that have failed
+		return removed, err
+	}
+	remaining, err := leftovers(ctx, o)
+	return append(removed, remaining...), err
+}
+
+// leftovers returns a sentence for each thing that remains of earlier sources. Several sources may see the same.
+func leftovers(ctx context.Context, o Options) (all []string, err error) {
+	for _, n := range o.Graph.Nodes {
+		if n.Kind != dsl.Source || n.Source.Leftovers == nil {
+			continue
+		}
+		things, failed := n.Source.Leftovers(ctx, o.env(n))
+		for _, thing := range things {
+			if thing = o.Graph.Hide(thing); !slices.Contains(all, thing) {
+				all = append(all, thing)
+			}
+		}
+		for _, f := range faultsIn(o.Graph, n, failed) {
+			err = errors.Join(err, f)
+		}
+	}
+	return all, err
 }

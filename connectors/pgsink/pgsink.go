@@ -52,6 +52,7 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	}
 	outbox := batching.Plan(in.Config)
 	outbox.Layout = "key (" + pg.Idents(t.rows.Key) + ")"
+	outbox.Keys = t.planKeys(in)
 	outbox.New = func(env connectors.Env) (connectors.OutboxSink, error) { return &sink{target: t, env: env}, nil }
 	return &connectors.SinkPlan{Guarantee: connectors.ExactlyOnce, Target: t.Table.String(), Outbox: outbox, Check: t.check}, nil
 }

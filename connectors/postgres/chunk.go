@@ -60,17 +60,21 @@ type progress struct {
 }
 
 type row struct {
-	op     op
-	offset int64
-	time   int64 // of the commit or snapshot
-	commit lsn
-	cell   int // the index of its first
+	op        op
+	was       op // what op becomes in chunk.complete
+	offset    int64
+	time      int64 // of the commit or snapshot
+	timestamp int64 // for the engine; see beginRow
+	commit    lsn
+	cell      int // the index of its first
 }
 
 type cell struct {
 	presence presence
 	from, to int // in data
 }
+
+func (c cell) isTooNew() bool { return c.presence == tooNew }
 
 func (c *chunk) reset(columns []field) {
 	if cap(c.data) > 8*chunkBytes { // after a huge row
@@ -93,6 +97,24 @@ func (c *chunk) add(v value) {
 func (c *chunk) value(row, column int) value {
 	cell := &c.cells[c.rows[row].cell+column]
 	return value{cell.presence, c.data[cell.from:cell.to]}
+}
+
+func (c *chunk) cellsOf(row int) []cell { return c.cells[c.rows[row].cell:][:len(c.columns)] }
+
+// complete fills the columns of a row that are newer than its change. A nil text is null.
+func (c *chunk) complete(row int, texts [][]byte) {
+	c.rows[row].op = c.rows[row].was
+	cells := c.cellsOf(row)
+	for i, text := range texts {
+		switch {
+		case !cells[i].isTooNew():
+		case text == nil:
+			cells[i].presence = null
+		default:
+			cells[i] = cell{present, len(c.data), len(c.data) + len(text)}
+			c.data = append(c.data, text...)
+		}
+	}
 }
 
 // texts returns a copy of some of a row's values.

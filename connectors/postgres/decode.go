@@ -77,7 +77,7 @@ func (d *decoder) decode(c *chunk) *connectors.Read {
 			continue
 		}
 		d.kept, d.pos.Offset = append(d.kept, i), append(d.pos.Offset, r.offset)
-		d.back, d.read.Timestamps = append(d.back, r.op == opDelete), append(d.read.Timestamps, r.time)
+		d.back, d.read.Timestamps = append(d.back, r.op == opDelete), append(d.read.Timestamps, r.timestamp)
 	}
 	d.batch.Rows = len(d.kept)
 	if d.table && slices.Contains(d.back, true) {

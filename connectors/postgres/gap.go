@@ -7,8 +7,19 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
+
+// gapError is connectors.ErrOutOfRange without its text, which would explain nothing here.
+type gapError struct{ error }
+
+func (gapError) Is(target error) bool { return target == connectors.ErrOutOfRange }
+
+// columnError is the cause of a gap that affects only one column.
+type columnError struct{ name, happened string }
+
+func (e columnError) Error() string { return "the column " + e.name + " " + e.happened }
 
 // continues returns an error unless the server has all changes of an origin's columns from an LSN on. The
 // server itself would send what it has, or nothing.
@@ -29,7 +40,7 @@ func (f *facts) continues(o origin, from lsn, columns []string) error {
 		switch was, now := o.Columns[name], f.table.Column(name); {
 		case was == "":
 		case now == nil:
-			return fmt.Errorf("the column %s was dropped or renamed (the source can continue if you remove it from the schema)", name)
+			return columnError{name, "was dropped or renamed"}
 		case was != columnIdentity(*now):
 			return errRetyped(name)
 		}
@@ -38,8 +49,7 @@ func (f *facts) continues(o origin, from lsn, columns []string) error {
 }
 
 func errRetyped(column string) error {
-	return fmt.Errorf("the column %s has changed its type or was recreated, and the server sends no rows for that "+
-		"(the source can continue if you remove it from the schema)", column)
+	return columnError{column, "has changed its type or was recreated, and the server sends no rows for that"}
 }
 
 // identify returns the origin of what the session reads. It fails if the server's log is not the position's.

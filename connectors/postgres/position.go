@@ -34,7 +34,8 @@ const positionVersion = 1
 type position struct {
 	Version int    `json:"version"`
 	Origin  origin `json:"origin"`
-	Offset  int64  `json:"offset"` // of the next row
+	Offset  int64  `json:"offset"`         // of the next row
+	Time    int64  `json:"time,omitempty"` // the latest of any row
 
 	LSN     lsn   `json:"lsn"`               // every transaction that committed before it has been read
 	Commit  lsn   `json:"commit,omitempty"`  // of the transaction that has been read in part

@@ -84,10 +84,14 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 		return nil, err
 	}
 	return &connectors.SourcePlan{
-		Schema: in.Schema, Changes: in.Table, Check: c.check, Cleanup: c.cleanup,
+		Schema: in.Schema, Changes: in.Table, ReplaysAhead: c.replayable(), Check: c.check, Cleanup: c.cleanup, Leftovers: c.leftovers,
 		Guarantee: connectors.ExactlyOnce, Condition: "while the server keeps the replication slot",
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
-			return &source{config: c, env: env, names: c.namesIn(env), want: want}, nil
+			s := &source{config: c, env: env, names: c.namesIn(env), want: want}
+			if c.replayable() {
+				return tableSource{s}, nil
+			}
+			return s, nil
 		},
 	}, nil
 }
@@ -128,6 +132,9 @@ func newConfig(in connectors.SourceInput) (*config, error) {
 	}
 	return c, nil
 }
+
+// replayable reports whether the source's rows are all of the table's, so that a snapshot can replace them.
+func (c *config) replayable() bool { return c.mode == asTable && c.snapshot }
 
 // columnName returns the database's name of a column: a_b for the member b of the object a.
 func columnName(c columnar.Column) string { return cmp.Or(strings.Join(c.Path(), "_"), c.Name) }
@@ -170,9 +177,12 @@ func defaultSlot(pipeline, node string) string {
 		return name
 	}
 	sum := fmt.Sprintf("_%08x", crc32.ChecksumIEEE([]byte(pipeline+"/"+node)))
-	name = notInSlots.ReplaceAllString(strings.ToLower(name), "_")
+	name = slotText(name)
 	return name[:min(len(name), pg.MaxName-len(sum))] + sum
 }
+
+// slotText replaces the characters that a slot's name cannot have.
+func slotText(text string) string { return notInSlots.ReplaceAllString(strings.ToLower(text), "_") }
 
 func warn(env connectors.Env, format string, args ...any) {
 	if logger := env.Logger; logger != nil {

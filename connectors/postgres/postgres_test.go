@@ -33,6 +33,19 @@ func TestWrongDeclarations(t *testing.T) {
 	}
 }
 
+func TestASlotBelongsToOnePipeline(t *testing.T) {
+	pipelines := []string{"shop", "shops", "shop_eu", "shop-eu"}
+	for _, owner := range pipelines {
+		for _, node := range []string{"orders", "eu_orders", "eu-orders"} {
+			for _, pipeline := range pipelines {
+				if slot := defaultSlot(owner, node); isDefaultSlot(pipeline, slot) != (pipeline == owner) {
+					t.Errorf("pipeline %s is wrong about the slot %s of %s", pipeline, slot, owner)
+				}
+			}
+		}
+	}
+}
+
 func TestDefaultSlotsAreValidAndDistinct(t *testing.T) {
 	long := strings.Repeat("x", 60)
 	var slots []string

@@ -83,7 +83,7 @@ func (c *config) cleanup(ctx context.Context, env connectors.Env) (removed []str
 	if err := queryJSON(ctx, conn, &slot, slotQuery, names.slot); err != nil {
 		return nil, err
 	}
-	switch drop := "SELECT pg_drop_replication_slot(" + pg.Literal(names.slot) + ")"; {
+	switch drop := dropSlot(names.slot); {
 	case slot == nil || !slot.Usable:
 	case slot.Reader != "":
 		return nil, fault(slot.Reader+" is reading the replication slot "+names.slot, "stop the pipeline first")

@@ -72,6 +72,9 @@ func (s *session) run(ctx context.Context) error {
 }
 
 func (s *session) read(ctx context.Context) error {
+	if until := s.reader.until; until != nil {
+		return s.replay(ctx, *until)
+	}
 	if err := s.open(ctx); err != nil {
 		return err
 	}
@@ -188,9 +191,18 @@ func (s *session) worker(ctx context.Context) (conn *pg.Conn, err error) {
 }
 
 // beginRow adds a row to the chunk. Its values follow.
+//
+// A table keeps the row with the latest timestamp, so its timestamps must not descend. The server's times do: a
+// snapshot learns its time only after its LSN, and the clock may be set back.
 func (s *session) beginRow(op op, time int64, commit lsn) {
-	s.chunk.begin(row{op: op, offset: s.pos.Offset, time: time, commit: commit})
-	s.pos.Offset++
+	r := row{op: op, offset: s.pos.Offset, time: time, timestamp: time, commit: commit}
+	s.pos.Offset, s.pos.Time = s.pos.Offset+1, max(s.pos.Time, time)
+	if until := s.reader.until; until != nil {
+		r.offset, r.timestamp = min(r.offset, until.Offset-1), until.Time
+	} else if s.mode == asTable {
+		r.timestamp = s.pos.Time
+	}
+	s.chunk.begin(r)
 }
 
 // send passes the chunk to Read, and waits for an empty one.
@@ -229,8 +241,9 @@ func (s *session) close() {
 }
 
 // confirmOwnership fails, like an outage, if another worker has taken over. The engine then closes the reader.
+// A replay cannot ask, since the pipeline commits nothing meanwhile.
 func (s *session) confirmOwnership(ctx context.Context) error {
-	if owner, ok := connectors.Service[connectors.Ownership](s.env); ok {
+	if owner, ok := connectors.Service[connectors.Ownership](s.env); ok && s.reader.until == nil {
 		if err := owner.Confirm(ctx); err != nil {
 			return connectors.Transient(fmt.Errorf("confirm that this worker still runs the pipeline: %w", err))
 		}
@@ -243,11 +256,16 @@ func (s *session) gap(ctx context.Context, cause error) error {
 	if err := s.confirmOwnership(ctx); err != nil { // a successor moves the slot too
 		return err
 	}
-	fix := "to read the table again, run the pipeline under another name, and drop the replication slot " + s.slot + " if it remains"
-	if s.names.temporary {
+	fix := "to start over, run `millrace cleanup`, and then the pipeline under another name"
+	switch _, column := errors.AsType[columnError](cause); {
+	case s.names.temporary:
 		fix = "a run without --data has only a temporary slot, so start it again"
+	case column && s.replayable():
+		fix = "remove it from the schema, and run with --rebuild-state " + s.env.Node
+	case column:
+		fix = "to continue, remove it from the schema; or, " + fix
 	}
-	return fmt.Errorf("%w: %w; %s", connectors.ErrOutOfRange, cause, fix)
+	return gapError{fmt.Errorf("%w; %s", cause, fix)}
 }
 
 // verify reads the catalog. It fails if that does not suit the declaration, or if the changes of an origin

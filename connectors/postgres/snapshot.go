@@ -75,19 +75,31 @@ func (s *session) copyRows(ctx context.Context, at lsn, time int64) error {
 	return errors.Join(ctx.Err(), pg.Classify(err))
 }
 
-func (s *session) snapshotQuery() string {
+// selectRows returns a query for the fields of all rows.
+func (s *session) selectRows() string {
 	var columns []string
 	for _, f := range s.fields {
 		columns = append(columns, f.Name)
 	}
-	from, key := s.Table.SQL(), pg.Idents(s.facts.table.Key)
+	from := s.Table.SQL()
 	if s.facts.table.Kind == 'r' {
 		from = "ONLY " + from // like the publication, without tables that inherit from it
 	}
-	if n := len(s.pos.Ranges); n > 0 {
-		from += " WHERE (" + key + ") > (" + s.typedKey(literals(s.pos.Ranges[n-1].Last)) + ")"
+	return "SELECT " + pg.Idents(columns) + " FROM " + from
+}
+
+func (s *session) snapshotQuery() string {
+	key, where := pg.Idents(s.facts.table.Key), "true"
+	limit := func(comparison string, ranges []keyRange) {
+		if n := len(ranges); n > 0 {
+			where += " AND (" + key + ") " + comparison + " (" + s.typedKey(literals(ranges[n-1].Last)) + ")"
+		}
 	}
-	return "SELECT " + pg.Idents(columns) + " FROM " + from + " ORDER BY " + key
+	limit(">", s.pos.Ranges)
+	if until := s.reader.until; until != nil && until.Snapshot {
+		limit("<=", until.Ranges)
+	}
+	return s.selectRows() + " WHERE " + where + " ORDER BY " + key
 }
 
 // typedKey gives expressions of text the types and collations of the key's columns.

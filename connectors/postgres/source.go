@@ -36,10 +36,16 @@ func (s *source) Open(ctx context.Context, _ connectors.Split, pos []byte) (conn
 	if err != nil {
 		return nil, err
 	}
+	return s.start(ctx, at, nil)
+}
+
+// start returns a running reader. With until it is a replay.
+func (s *source) start(ctx context.Context, at position, until *position) (connectors.Reader, error) {
 	r, err := newReader(s, at)
 	if err != nil {
 		return nil, err
 	}
+	r.until = until
 	ctx, r.stop = context.WithCancel(context.WithoutCancel(ctx))
 	go r.run(ctx)
 	return r, nil
@@ -62,6 +68,7 @@ func (s *source) connect(ctx context.Context, application string, replication bo
 // for good.
 type reader struct {
 	source *source
+	until  *position // the pipeline's, if this is a replay
 	stop   context.CancelFunc
 	ended  chan struct{} // closed with the goroutine's end, after err is set
 	err    error

@@ -21,6 +21,7 @@ type stream struct {
 	message message
 	layout  []int // by field: its index in the table's tuples, or -1
 	columns []relationColumn
+	lacking bool // the chunk has a new row that is older than a column
 
 	open    bool  // within a transaction
 	commit  lsn   // its commit's
@@ -137,12 +138,20 @@ func (s *stream) settle(ctx context.Context) error {
 }
 
 func (s *stream) flush(ctx context.Context) error {
-	if len(s.pos.Ranges) == 0 {
+	if len(s.pos.Ranges) > 0 {
+		if err := s.dropKnownChanges(ctx); err != nil {
+			return err
+		}
+	}
+	if s.lacking {
+		if err := s.completeOldChanges(ctx); err != nil {
+			return err
+		}
+	} else if len(s.pos.Ranges) == 0 {
 		s.work.Close()
 		s.work = nil
-	} else if err := s.dropKnownChanges(ctx); err != nil {
-		return err
 	}
+	s.lacking = false
 	s.state.partial = s.pos.Commit != 0
 	s.sentState, s.sentLSN, s.sentAt = s.state, s.pos.LSN, time.Now()
 	return s.send(ctx, s.state)
@@ -246,6 +255,7 @@ func (s *stream) addNew(op op) {
 		switch {
 		case i < 0:
 			s.chunk.add(value{presence: tooNew})
+			s.lacking = true
 		case m.new[i].presence == unchanged && len(m.old) > 0 && m.old[i].presence == present:
 			s.chunk.add(m.old[i])
 		default:

@@ -20,7 +20,7 @@ type StaleKeys uint8
 const (
 	IgnoreStale StaleKeys = iota // there are none, or the user accepts them
 	DeleteStale                  // they are the table's keys whose rows do not reach the sink
-	SweepStale                   // they are the topic's keys that the refresh does not write
+	SweepStale                   // they are the target's keys that the refresh does not write
 )
 
 // refreshEpochRows bounds an epoch of a refresh whose sink is outside the log, which counts no bytes.
@@ -70,10 +70,15 @@ func (s *Shard) RefreshSink(ctx context.Context, sink *dsl.Node, stale StaleKeys
 		ledger.Forget()
 	}
 	write := func() error { return scan(counted(push, wrote)) }
-	if stale == SweepStale {
-		err = s.sweep(ctx, sink, write, wrote)
-	} else {
+	switch {
+	case stale != SweepStale:
 		err = write()
+	case sink.Sink.Outbox == nil:
+		err = s.sweep(ctx, sink, write, wrote)
+	default:
+		if err = s.drainOutboxes(ctx, b); err == nil {
+			err = s.sweepRemote(ctx, sink, side, scan, wrote)
+		}
 	}
 	if err != nil {
 		return err

@@ -26,6 +26,8 @@ type Reread struct {
 	Missing []string `json:"missing,omitempty"`
 	// Changed is set for a reference file that is no longer the one that the pipeline has read.
 	Changed bool `json:"changed,omitempty"`
+
+	ahead bool // see connectors.SourcePlan.ReplaysAhead
 }
 
 func (r Reread) String() string {
@@ -37,6 +39,8 @@ func (r Reread) String() string {
 		s = "nothing of " + r.Source
 	}
 	switch {
+	case r.ahead && r.Rows > 0:
+		s += " (from a new snapshot of its table)"
 	case r.Changed:
 		s += " (its file has changed, and earlier rows are joined with the new version)"
 	case len(r.Missing) > 0:
@@ -114,6 +118,9 @@ func (p *planner) planRebuild(ctx context.Context, s *OperatorState) error {
 		s.Remedy = "nothing can bring its old state back"
 	}
 	with := p.plan.KeyedFrom(p.withNewTables(s.unreadable)...)
+	for ahead := p.keptAhead(with, nil); len(ahead) > 0; ahead = p.keptAhead(with, nil) {
+		with = p.plan.KeyedFrom(slices.Concat(with, ahead)...)
+	}
 	reads, err := p.rereads(ctx, with, nil)
 	if sink := p.unreplaceableSink(with); err == nil && sink != nil && s.mixed != nil {
 		err = notRebuildable(fmt.Sprintf("sink %s cannot be rebuilt in place (give it %s)", sink.Name, p.newTargetFor(sink)))
@@ -202,6 +209,9 @@ func (p *planner) rereads(ctx context.Context, operators, reloaded []*dsl.Node) 
 	if p.atLeastOnce {
 		return nil, notRebuildable("the pipeline has no transactions")
 	}
+	if ahead := p.keptAhead(operators, reloaded); len(ahead) > 0 {
+		return nil, notRebuildable(fmt.Sprintf("%s would be computed from a newer snapshot than its state", ahead[0].Name))
+	}
 	var all []Reread
 	for _, n := range newReplayGraph(p.plan.Graph, operators, reloaded).sources() {
 		r, err := p.reread(ctx, n)
@@ -216,8 +226,18 @@ func (p *planner) rereads(ctx context.Context, operators, reloaded []*dsl.Node) 
 	return all, nil
 }
 
+// keptAhead returns the tables that a replay would compute from a source's present rows, although their state
+// stays. They must be rebuilt too, or their readers would hold rows that they never retract.
+func (p *planner) keptAhead(operators, reloaded []*dsl.Node) []*dsl.Node {
+	graph := newReplayGraph(p.plan.Graph, operators, reloaded)
+	ahead := slices.DeleteFunc(graph.sources(), func(n *dsl.Node) bool { return !n.Source.ReplaysAhead })
+	return slices.DeleteFunc(p.plan.KeyedFrom(ahead...), func(n *dsl.Node) bool {
+		return n.Table == nil || !slices.Contains(graph.nodes, n) || slices.Contains(graph.operators, n)
+	})
+}
+
 func (p *planner) reread(ctx context.Context, n *dsl.Node) (Reread, error) {
-	src, r := p.sources[n], Reread{Source: n.Name}
+	src, r := p.sources[n], Reread{Source: n.Name, ahead: n.Source.ReplaysAhead}
 	if src == nil { // the pipeline is not open
 		opened, err := n.Source.New(p.env(n), plan.SourceColumns(n))
 		if err != nil {

@@ -122,7 +122,13 @@ func (p *planner) refreshRequested(c *sinkChange) bool {
 // planStaleKeys decides how the target loses the rows that it must no longer have.
 func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 	shared := p.plan.SharesTarget(c.sink)
-	sweepable := c.sink.Sink.Topic != "" && !shared
+	target, kind := "topic "+c.sink.Sink.Topic, "topic"
+	listed := c.sink.Sink.Outbox != nil && c.sink.Sink.Outbox.Keys != nil
+	if listed {
+		target, kind = c.sink.Sink.Target, "target"
+	}
+	// Others may write to a remote table too, so --drop-state can spare their rows.
+	sweepable := (c.sink.Sink.Topic != "" || listed && !p.mayDrop(s)) && !shared
 	named := c.was.Keys == c.now.Keys && !c.was.Sweep && !c.rebuilt && !c.discarded && !shared
 	switch {
 	case c.isNew:
@@ -132,12 +138,12 @@ func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 		}
 	case sweepable && (c.rebuilt || c.was.Sweep || p.refreshRequested(c)):
 		s.refresh.stale = shard.SweepStale
-		s.Reason += "; keys that the table lacks are deleted from topic " + c.sink.Sink.Topic
+		s.Reason += "; keys that the table lacks are deleted from " + target
 	case p.mayDrop(s):
 		s.Reason, s.warn = s.Reason+"; its old rows stay, unless the table has their keys", true
 	case sweepable:
 		s.Refused = true
-		s.Remedy = fmt.Sprintf("run with --rebuild-state %s to delete all other keys from topic %s; with --drop-state %[1]s to leave them; or give it a new topic", s.Operator, c.sink.Sink.Topic)
+		s.Remedy = fmt.Sprintf("run with --rebuild-state %s to delete all other keys from %s; with --drop-state %[1]s to leave them; or give it a new %[3]s", s.Operator, target, kind)
 	default:
 		s.Refused = true
 		s.Reason += "; it cannot be rebuilt in place, because old keys can be found only in a topic that no other sink writes"

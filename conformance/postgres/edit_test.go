@@ -1,0 +1,173 @@
+//go:build unix
+
+package postgres
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/conformance/rig"
+	"github.com/millrace/millrace/connectors"
+)
+
+const editedPipeline = `pipeline: edits
+sources:
+  orders:
+    postgres: {url: "${PG_URL}", table: orders}
+    schema: {id: int64, day: timestamp, country: string, total: decimal(2)%s}
+    table: {key: id}
+operators:
+  sums: {from: orders, aggregate: {by: [day, country], compute: {orders: count(), total: sum(total)}}}
+sinks:
+  revenue: {from: sums, postgres: {url: "${PG_URL}", table: revenue, zone: Asia/Kolkata}}
+  copy: {from: orders, postgres: {url: "${PG_URL}", table: copy}}
+`
+
+func TestEdits(t *testing.T) {
+	onEachVersion(t, func(t *testing.T, db *database) {
+		for name, test := range map[string]func(*testing.T, *database){
+			"columns": reloadsAnEditedTable, "join": reloadsAJoinedTable, "unfinished": replaysAnUnfinishedSnapshot, "leftovers": namesLeftovers,
+		} {
+			t.Run(name, func(t *testing.T) { test(t, db.another(t)) })
+		}
+	}, "--max_replication_slots=20")
+}
+
+// expectEnd waits for a run to fail with a text.
+func expectEnd(t *testing.T, p *rig.Process, text string) {
+	t.Helper()
+	if err := p.Wait(); err == nil || !strings.Contains(p.Output(), text) || strings.Contains(p.Output(), "out of range") {
+		t.Fatalf("the run has ended with %v, and should have said %q:\n%s", err, text, p.Output())
+	}
+}
+
+// reloadsAnEditedTable: a run refused any edit of the schema, unless the table's rows were dropped for good.
+func reloadsAnEditedTable(t *testing.T, db *database) {
+	db.must(`create table orders (id int primary key, day timestamptz, country varchar(8), total numeric(8,2));
+		create table copy (like orders including all); create table revenue (day timestamp, country text, orders int, total numeric, primary key (day, country));
+		insert into orders select i, '2024-01-01'::timestamptz + i % 3 * interval '1 day', i % 100, i from generate_series(1, 20000) i`)
+	data := t.TempDir()
+	run := func(columns string, flags ...string) *rig.Process {
+		return db.runAlone(rig.WriteFile(t, "pipeline.yaml", fmt.Sprintf(editedPipeline, columns)), append(flags, "--data", data)...)
+	}
+	compare := func(worker *rig.Process) {
+		t.Helper()
+		db.await(equal("table copy", "table orders"), worker)
+		db.await(equal("table revenue", "select day at time zone 'Asia/Kolkata', country, count(*), sum(total) from orders group by 1, 2"), worker)
+	}
+	worker := run("")
+	compare(worker)
+	stopCleanly(t, worker)
+
+	db.must("delete from orders where country = '7' or id = 1", "insert into orders values (1, now(), 'again', 1), (-1, now(), 'brief', 1)",
+		"update orders set total = 0 where id < 50", "delete from orders where id = -1",
+		"alter table orders add note int default 5; alter table copy add note int", "update orders set note = null where id = 2")
+	expectEnd(t, run(", note: int64|null"), "run with --rebuild-state orders")
+	stop := db.churn(`update orders set note = note + 1, country = (random() * 120)::int where id = (select (random() * 20000)::int);
+		delete from orders where id = (select 2 + (random() * 20000)::int)`)
+	for _, moment := range []string{"reading the input again", "writing a table to its sink again"} {
+		worker = run(", note: int64|null", "--rebuild-state", "orders", "--verbose")
+		awaitOutput(t, worker, moment)
+		worker.Kill()
+	}
+	worker = run(", note: int64|null", "--rebuild-state", "orders")
+	db.await("select count(*) > 0 from copy where note = 5", worker)
+	stop()
+	compare(worker)
+
+	db.must("alter table orders drop note", "delete from orders where country = '8'")
+	expectEnd(t, worker, "remove it from the schema, and run with --rebuild-state orders")
+	worker = run("", "--rebuild-state", "orders")
+	db.must("alter table copy drop note")
+	compare(worker)
+	stopCleanly(t, worker)
+}
+
+const joinedPipeline = `pipeline: joined
+sources:
+  clicks: {topic: clicks, schema: {n: int64, id: int64, at: timestamp}, event_time: at}
+  ads:
+    postgres: {url: %[1]q, table: ads}
+    schema: {id: int64, price: int64%[2]s}
+    table: {key: id}
+operators:
+  priced: {from: {left: clicks, right: ads}, join: {on: id}}
+sinks:
+  out: {from: priced, postgres: {url: %[1]q, table: priced}}
+`
+
+// reloadsAJoinedTable: a join keeps its own copy of the table, from the source's changes.
+func reloadsAJoinedTable(t *testing.T, db *database) {
+	db.must("create table ads (id int primary key, price int); insert into ads select i, i from generate_series(1, 5) i",
+		"create table priced (n int, id int, at timestamptz, price int, size int)")
+	node := rig.StartNode(t)
+	click := func(n int) {
+		rows := db.must(fmt.Sprintf("select json_build_object('n', %d, 'id', i, 'at', now() + interval '1 second') from generate_series(1, 6) i", n))
+		produce := exec.CommandContext(t.Context(), rig.Program(t), "produce", "clicks", "--brokers", node.Brokers)
+		produce.Stdin = strings.NewReader(strings.Join(rows, "\n") + "\n")
+		if out, err := produce.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	rig.Must(t, "topic", "create", "clicks", "--partitions", "1", "--brokers", node.Brokers)
+	click(1)
+	worker := node.Run(t, fmt.Sprintf(joinedPipeline, db.urlOf("postgres"), ""))
+	db.await("select count(*) = 5 from priced", worker)
+	stopCleanly(t, worker)
+
+	db.must("delete from ads where id < 3", "insert into ads values (2, 20), (6, 60)", "alter table ads add size int default 9", "update ads set size = 1 where id = 3")
+	worker = node.Run(t, fmt.Sprintf(joinedPipeline, db.urlOf("postgres"), ", size: int64"), "--rebuild-state", "all")
+	click(2)
+	db.await(equal("select id, price, size from priced where n = 2", "table ads"), worker)
+	db.must("update ads set price = price + 1")
+	click(3)
+	db.await(equal("select id, price, size from priced where n = 3", "table ads"), worker)
+	db.await("select count(*) = 15 from priced")
+	stopCleanly(t, worker)
+}
+
+// replaysAnUnfinishedSnapshot: the pipeline would never delete a row beyond its last key.
+func replaysAnUnfinishedSnapshot(t *testing.T, db *database) {
+	db.must(createPlain, "insert into t select i, 0 from generate_series(1, 10000) i")
+	p := db.tap("", plainTable)
+	p.until(func() bool { return len(p.events) > 0 })
+	p.interrupt()
+	db.must("delete from t where id = 1")
+	replay, err := p.source.(connectors.Replayer).Replay(t.Context(), connectors.Split{}, nil, p.pos)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := p.events[1:]
+	p.reader, p.events = replay, nil
+	if err := p.readUntil(func() bool { return false }); !errors.Is(err, io.EOF) {
+		t.Fatal(err)
+	}
+	sameRows(t, p.events, want)
+}
+
+// namesLeftovers: the slot of a renamed source kept the server's log after a cleanup that reported no problem.
+func namesLeftovers(t *testing.T, db *database) {
+	db.must(createPlain)
+	for _, env := range [][2]string{{"shop", "old"}, {"shop", "new"}, {"shop_eu", "old"}, {"shops", "old"}} {
+		p := db.tap("", plainTable)
+		p.env.Pipeline, p.env.Node = env[0], env[1]
+		p.edit("", plainTable)
+		p.expect()
+		p.stop()
+	}
+	db.await("select not bool_or(active) from pg_replication_slots where database = current_database()")
+	out := rig.Must(t, "cleanup", "--yes", rig.WriteFile(t, "pipeline.yaml", fmt.Sprintf(
+		"pipeline: shop\nsources:\n  new: {postgres: {url: %q, table: t}, %s}\nsinks:\n  out: {from: new, stdout: {}}\n", db.urlOf("postgres"), plainTable)))
+	for line := range strings.Lines(out) {
+		if _, statement, ok := strings.Cut(line, "run: "); ok {
+			db.must(statement)
+		}
+	}
+	const others = "select count(*) = 2 and bool_and(name ~ '^millrace_shop(s|_eu)_old') from "
+	db.await(others + "(select slot_name::text as name from pg_replication_slots where database = current_database()) s")
+	db.await(others + "(select pubname::text as name from pg_publication) p")
+}
