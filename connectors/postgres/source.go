@@ -86,6 +86,7 @@ type reader struct {
 	current *chunk
 	last    progress
 	timer   *time.Timer
+	warned  bool // of a replay's bad rows
 }
 
 func newReader(s *source, at position) (*reader, error) {
@@ -124,6 +125,10 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 		r.last = r.current.progress
 		read := r.decoder.decode(r.current)
 		read.Waited = waited
+		if r.until != nil && len(read.Errors) > 0 && !r.warned { // a replay writes no error rows
+			r.warned = true
+			warn(r.source.env, "the rebuilt table will lack rows that do not fit the schema, the first because of %v", read.Errors[0].Err)
+		}
 		return read, nil
 	}
 }
