@@ -56,6 +56,7 @@ func TestPostgres(t *testing.T) {
 			"contract": pgContract, "every type": pgTypes, "hostile names": pgNames, "existing types": pgExistingTypes, "last change wins": pgLastChange,
 			"rejections": pgRejections, "many chunks": pgChunks, "fixes": pgFixes, "refusals": pgRefusals, "altered table": pgAltered,
 			"lost commits": pgLostCommits, "racing writers": pgRace, "frozen in COPY": pgFrozen, "no session state": pgSession,
+			"swaps": pgSwaps, "swaps with a foreign key": pgReferencedSwaps, "old rows": pgOldRows, "silent server": pgSilent,
 		} {
 			t.Run(name, func(t *testing.T) {
 				db := postgres{server, t}
@@ -162,7 +163,7 @@ func pgFixes(t *testing.T, db postgres) {
 
 func pgRefusals(t *testing.T, db postgres) {
 	s := db.sink("n: int64", "", "", "")
-	s.refuses(`CREATE TABLE IF NOT EXISTS "public"."t" ("n" bigint);`)
+	s.refuses(`CREATE TABLE IF NOT EXISTS "public"."t" ("n" bigint); GRANT INSERT ON "public"."t" TO "postgres";`)
 	if err := db.sink("n: int64", "", "", "create: true").plan.Check(t.Context(), connectors.Env{}); err != nil {
 		t.Error(err)
 	}

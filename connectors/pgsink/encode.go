@@ -1,6 +1,7 @@
 package pgsink
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
@@ -70,7 +71,7 @@ func (t *target) newEncoder(table *pg.Table) (*encoder, error) {
 		if f.column == nil {
 			faults = append(faults, fault(fmt.Sprintf("%s ADD COLUMN %s %s;", alter, name, typ), "%s has no column %s", t.Table, name))
 		} else if f.column.Generated {
-			faults = append(faults, fault(fmt.Sprintf("remove it from the rows, or run %s ALTER COLUMN %s DROP EXPRESSION;", alter, name), "the column %s of %s is generated", name, t.Table))
+			faults = append(faults, fault(fmt.Sprintf("remove it from the rows, or run: %s ALTER COLUMN %s DROP EXPRESSION;", alter, name), "the column %s of %s is generated", name, t.Table))
 		} else if f.render = rendererOf(f.Values, *f.column, t.zone); f.render == nil {
 			faults = append(faults, fault(fmt.Sprintf("%s ALTER COLUMN %s TYPE %s USING %[2]s::text::%[3]s;", alter, name, typ),
 				"the column %s of %s is %s, which does not take values of %s", name, t.Table, f.column.TypeName, c.Type.Values()))
@@ -104,6 +105,19 @@ func (e *encoder) encode(dst []byte, row int, deleted bool) (_ []byte, err error
 	e.changes++
 	dst = append(strconv.AppendInt(dst, e.changes, 10), '\t')
 	return append(appendBool(dst, deleted), '\n'), nil
+}
+
+// key returns the key's part of a line.
+func (e *encoder) key(line []byte) string {
+	var key []byte
+	for i := range e.fields {
+		end := bytes.IndexByte(line, '\t') + 1
+		if e.fields[i].key {
+			key = append(key, line[:end]...)
+		}
+		line = line[end:]
+	}
+	return string(key)
 }
 
 func (f *field) encode(dst []byte, row int) ([]byte, error) {

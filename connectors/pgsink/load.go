@@ -42,31 +42,37 @@ type chunkRow struct {
 	deleted    bool
 }
 
+func (c *chunk) reset() { c.text, c.rows = c.text[:0], c.rows[:0] }
+
 // loader writes rows within one transaction.
 type loader struct {
 	*chunk
 	conn       *pg.Conn
+	target     *target
+	table      *pg.Table
 	encoder    *encoder
 	statements statements
-	staged     bool // the staging table may hold rows
+	progress   func() // postpones the timeout
+	staged     bool   // the staging table may hold rows
+	held       conflicts
 	rejected   []rejection
 }
 
 // newLoader reads the table's columns anew, since the server would round values for one that was narrowed.
-func (t *target) newLoader(ctx context.Context, conn *pg.Conn, buffer *chunk) (*loader, error) {
+func (t *target) newLoader(ctx context.Context, conn *pg.Conn, buffer *chunk, progress func()) (*loader, error) {
 	table, err := conn.Table(ctx, t.Table)
 	if err != nil {
 		return nil, err
 	}
 	if table == nil { // despite the lock, its schema can be renamed
-		return nil, t.missingTable()
+		return nil, connectors.Transient(fmt.Errorf("%s was renamed", t.Table))
 	}
 	e, err := t.newEncoder(table)
 	if err != nil {
 		return nil, err
 	}
-	buffer.text, buffer.rows = buffer.text[:0], buffer.rows[:0]
-	l := &loader{chunk: buffer, conn: conn, encoder: e, statements: t.statements()}
+	buffer.reset()
+	l := &loader{chunk: buffer, conn: conn, target: t, table: table, encoder: e, statements: t.statements(), progress: progress, held: conflicts{}}
 	if t.upserts() {
 		err = conn.Run(ctx, l.statements.stage)
 	}
@@ -82,7 +88,7 @@ func (l *loader) load(ctx context.Context, batches iter.Seq2[connectors.OutboxBa
 		for i := range b.Rows {
 			r := chunkRow{id: connectors.RowID{Offset: b.Offset, Row: int32(i)}, begin: len(l.text), deleted: b.Back != nil && b.Back[i]}
 			if l.text, err = l.encoder.encode(l.text, i, r.deleted); err != nil {
-				l.reject(r.id, err.Error())
+				l.rejected = append(l.rejected, newRejection(r.id, err.Error()))
 				continue
 			}
 			r.end = len(l.text)
@@ -93,23 +99,44 @@ func (l *loader) load(ctx context.Context, batches iter.Seq2[connectors.OutboxBa
 			}
 		}
 	}
-	return l.flush(ctx)
+	if err := l.flush(ctx); err != nil {
+		return err
+	}
+	return l.resolve(ctx)
 }
 
-func (l *loader) flush(ctx context.Context) (err error) {
-	if len(l.rows) > 0 {
-		err = l.apply(ctx, l.rows)
+func (l *loader) flush(ctx context.Context) error {
+	defer l.reset()
+	if len(l.rows) == 0 {
+		return nil
 	}
-	l.text, l.rows = l.text[:0], l.rows[:0]
-	return err
+	return l.apply(ctx, l.statements, l.rows, func(rows []chunkRow, fault *rowFault) {
+		switch {
+		case fault == nil:
+			l.supersede(rows)
+		case l.target.upserts() && slices.Contains(conflictCodes, fault.code):
+			l.hold(rows[0], newRejection(rows[0].id, fault.text))
+		default:
+			l.rejected = append(l.rejected, newRejection(rows[0].id, fault.text))
+		}
+	})
 }
+
+// rowFault is why the server rejects a row.
+type rowFault struct{ code, text string }
 
 // apply writes rows under a savepoint. If the server rejects one, it finds it by applying them in parts, in order.
-func (l *loader) apply(ctx context.Context, rows []chunkRow) error {
-	sql := l.statements.write(l.staged, slices.ContainsFunc(rows, func(r chunkRow) bool { return r.deleted }))
+// It calls done for each part that was written, and with a fault for each row that was not.
+func (l *loader) apply(ctx context.Context, s statements, rows []chunkRow, done func([]chunkRow, *rowFault)) error {
+	l.progress()
+	sql := s.write(l.staged, slices.ContainsFunc(rows, func(r chunkRow) bool { return r.deleted }))
 	l.staged = true
 	text := l.text[rows[0].begin:rows[len(rows)-1].end]
 	_, err := l.conn.CopyFrom(ctx, bytes.NewReader(text), "SAVEPOINT part; "+sql+"; RELEASE part")
+	if err == nil {
+		done(rows, nil)
+		return nil
+	}
 	server, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok || !slices.ContainsFunc(rowFaults, func(code string) bool { return strings.HasPrefix(server.Code, code) }) {
 		return pg.Classify(err)
@@ -118,23 +145,27 @@ func (l *loader) apply(ctx context.Context, rows []chunkRow) error {
 		return err
 	}
 	if len(rows) == 1 {
-		l.reject(rows[0].id, fmt.Sprintf("SQLSTATE %s: %s", server.Code, strings.TrimSuffix(server.Message+": "+server.Detail, ": ")))
+		done(rows, &rowFault{server.Code, fmt.Sprintf("SQLSTATE %s: %s", server.Code, strings.TrimSuffix(server.Message+": "+server.Detail, ": "))})
 		return nil
 	}
 	for part := range slices.Chunk(rows, (len(rows)+fanOut-1)/fanOut) {
-		if err := l.apply(ctx, part); err != nil {
+		if err := l.apply(ctx, s, part, done); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (l *loader) reject(id connectors.RowID, why string) {
-	l.rejected = append(l.rejected, rejection{id, fmt.Sprintf("%.*s", maxErrorText, why)})
+func newRejection(id connectors.RowID, why string) rejection {
+	return rejection{id, fmt.Sprintf("%.*s", maxErrorText, why)}
 }
 
 // rejections returns the rejected rows in their order.
 func (l *loader) rejections() []rejection {
-	slices.SortFunc(l.rejected, func(a, b rejection) int { return cmp.Or(cmp.Compare(a.Offset, b.Offset), cmp.Compare(a.Row, b.Row)) })
+	slices.SortFunc(l.rejected, func(a, b rejection) int { return compareIDs(a.RowID, b.RowID) })
 	return l.rejected
+}
+
+func compareIDs(a, b connectors.RowID) int {
+	return cmp.Or(cmp.Compare(a.Offset, b.Offset), cmp.Compare(a.Row, b.Row))
 }

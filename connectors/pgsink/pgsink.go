@@ -30,6 +30,7 @@ var sinkSpec = &connectors.SinkSpec{
 	Fields: slices.Concat(pg.Fields(
 		spec.Field{Name: "create", Type: spec.Boolean, Default: "false", Doc: "creates the table if it does not exist; a table is never altered"},
 		spec.Field{Name: "zone", Type: spec.Zone, Doc: "the time zone of columns of type `timestamp` and `date`; the pipeline's if omitted"},
+		spec.Field{Name: "timeout", Type: spec.Duration, Default: "1m", Min: "100ms", Max: "1h", Doc: "how long the server may take for up to 4 MiB of rows, or for a commit, before the batch is repeated"},
 	), batching.Fields("a transaction", "100000", "32MiB", "500ms")),
 	Tables:   true,
 	Fallback: true,
@@ -40,9 +41,10 @@ var sinkSpec = &connectors.SinkSpec{
 // target is a sink's table, and what is written to it.
 type target struct {
 	pg.Target
-	rows   *flat.Table
-	create bool
-	zone   *time.Location
+	rows    *flat.Table
+	create  bool
+	zone    *time.Location
+	timeout time.Duration
 }
 
 func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
@@ -58,7 +60,7 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 }
 
 func planTarget(in connectors.SinkInput) (t *target, err error) {
-	t = &target{create: in.Config.Get("create").Bool, zone: in.Config.Get("zone").Zone}
+	t = &target{create: in.Config.Get("create").Bool, zone: in.Config.Get("zone").Zone, timeout: in.Config.Get("timeout").Duration}
 	if t.Target, err = pg.Plan(in.Config); err != nil {
 		return nil, err
 	}

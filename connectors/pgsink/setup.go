@@ -141,7 +141,7 @@ func (t *target) faults(s *state) error {
 	case s.table != nil:
 		faults = append(faults, s.table.faults(t.Table, user), t.columnFaults(s.table))
 	case !t.create:
-		faults = append(faults, t.missingTable())
+		faults = append(faults, fault(t.createSQL()+" "+grantSQL(t.rights(), t.Table, user), "%s does not exist, and create is not set", t.Table))
 	case !s.mayMake:
 		faults = append(faults, fault(t.createSQL()+" "+grantSQL(t.rights(), t.Table, user), "%s does not exist, and %s may not create it", t.Table, user))
 	}
@@ -184,10 +184,6 @@ func (t *target) columnFaults(r *relation) error {
 		faults = append(faults, fault(fmt.Sprintf("CREATE UNIQUE INDEX ON %s (%s);", t.Table.SQL(), key), "%s has no unique index on the key (%s)", t.Table, key))
 	}
 	return errors.Join(faults...)
-}
-
-func (t *target) missingTable() error {
-	return fault(t.createSQL(), "%s does not exist, and create is not set", t.Table)
 }
 
 // createSQL declares only the key NOT NULL, so that an edit can remove a column or make it nullable.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
@@ -22,16 +23,35 @@ LOCK TABLE ONLY %s IN ROW EXCLUSIVE MODE`
 const rivalsSQL = `FROM pg_catalog.pg_stat_activity
 WHERE application_name = $1 AND datname = pg_catalog.current_database() AND pid <> pg_catalog.pg_backend_pid()`
 
+// oldRowsSQL selects whether a table has rows that no other writer of an outbox can have written.
+const oldRowsSQL = `SELECT EXISTS (SELECT FROM %s) AND NOT EXISTS (SELECT FROM %s WHERE outbox = $1 AND writer <> $2)`
+
 // sink delivers one partition over one connection, which it replaces after any failure.
 type sink struct {
 	*target
-	env    connectors.Env
-	conn   *pg.Conn
-	buffer chunk
+	env      connectors.Env
+	conn     *pg.Conn
+	buffer   chunk
+	deadline *time.Timer // ends the current attempt
 }
 
 // Deliver implements connectors.OutboxSink.
 func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func(connectors.RowID, error)) error {
+	attempt, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s.deadline = time.AfterFunc(s.timeout, cancel)
+	defer s.deadline.Stop()
+	err := s.deliver(attempt, d, rowError)
+	if err != nil && attempt.Err() != nil && ctx.Err() == nil {
+		return connectors.Transient(fmt.Errorf("the server has not answered for %v; if it is only slow, raise timeout", s.timeout))
+	}
+	return err
+}
+
+// progress restarts the timeout. One for the whole delivery would never let a large one finish.
+func (s *sink) progress() { s.deadline.Reset(s.timeout) }
+
+func (s *sink) deliver(ctx context.Context, d connectors.Delivery, rowError func(connectors.RowID, error)) error {
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
@@ -79,6 +99,9 @@ func (s *sink) transact(ctx context.Context, d connectors.Delivery) ([]rejection
 		return nil, err
 	}
 	if m.delivered < d.To {
+		if err := s.warnOfOldRows(ctx, d); err != nil {
+			return nil, err
+		}
 		if m.rejected, err = s.write(ctx, d, m.delivered); err != nil {
 			return nil, err
 		}
@@ -86,13 +109,28 @@ func (s *sink) transact(ctx context.Context, d connectors.Delivery) ([]rejection
 			return nil, err
 		}
 	}
+	s.progress()
 	return m.rejected, s.conn.Run(ctx, "COMMIT")
+}
+
+// warnOfOldRows warns if the copy of a table begins in a target that has rows. Nothing deletes those whose keys
+// the table has lost.
+func (s *sink) warnOfOldRows(ctx context.Context, d connectors.Delivery) error {
+	if !s.rows.Changes || d.From != d.Start || s.env.Logger == nil {
+		return nil
+	}
+	old, err := s.conn.Row(ctx, fmt.Sprintf(oldRowsSQL, s.Table.SQL(), s.markers().SQL()), d.UID.String(), fmt.Sprint(d.Partition))
+	if err == nil && old[0] == "t" {
+		s.env.Logger.Warn(fmt.Sprintf("sink %s: %s has rows from before this fresh start, and keeps those that were deleted meanwhile; "+
+			"for an exact copy, stop the pipeline and start it afresh after: TRUNCATE %[2]s;", s.env.Node, s.Table))
+	}
+	return err
 }
 
 // write copies the rows from an offset to the delivery's end. The offset precedes the delivery if the
 // database has lost commits, as in a failover to an asynchronous standby.
 func (s *sink) write(ctx context.Context, d connectors.Delivery, from int64) ([]rejection, error) {
-	l, err := s.newLoader(ctx, s.conn, &s.buffer)
+	l, err := s.newLoader(ctx, s.conn, &s.buffer, s.progress)
 	if err != nil {
 		return nil, err
 	}

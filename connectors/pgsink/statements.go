@@ -11,12 +11,16 @@ import (
 // change and whether it is a delete.
 const stageTable = "pg_temp.millrace_stage"
 
+// removedTable keeps the rows that are being replaced.
+const removedTable = "pg_temp.millrace_removed"
+
 // sortInMemory leaves room to sort chunkBytes, which the server's default does not.
 const sortInMemory = "SET LOCAL work_mem = '32MB'; "
 
 // statements write rows to the table. To append, only copy is set.
 type statements struct {
 	stage, copy, delete, upsert string
+	match                       string // compares the keys of a row t and a staged change s
 }
 
 func (t *target) statements() statements {
@@ -45,11 +49,32 @@ func (t *target) statements() statements {
 	return statements{
 		stage: fmt.Sprintf(sortInMemory+"CREATE TEMPORARY TABLE %s ON COMMIT DROP AS SELECT %s, 0::bigint AS change, false AS deleted FROM %s WITH NO DATA",
 			stageTable, list(definitions), table),
+		match:  strings.Join(match, " AND "),
 		copy:   "COPY " + stageTable + " FROM STDIN",
 		delete: fmt.Sprintf("DELETE FROM %s t USING %s WHERE s.deleted AND %s", table, last, strings.Join(match, " AND ")),
 		upsert: fmt.Sprintf("INSERT INTO %s AS t (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s WHERE NOT s.deleted ON CONFLICT (%s) DO %s",
 			table, names, list(all), last, pg.Idents(t.rows.Key), action),
 	}
+}
+
+// replacement returns the statements that stage some changes and remove the rows of their keys, and those that
+// then write the changes. The columns that the sink does not write get their values back.
+func (t *target) replacement(table *pg.Table) (remove string, restoring statements) {
+	var names, values []string
+	for _, c := range table.Columns {
+		if i := t.rows.Index(c.Name); i >= 0 {
+			names, values = append(names, c.Name), append(values, fmt.Sprint("s.c", i))
+		} else if !c.Generated {
+			names, values = append(names, c.Name), append(values, "t."+pg.Ident(c.Name))
+		}
+	}
+	s := t.statements()
+	remove = fmt.Sprintf("TRUNCATE %s; %s; CREATE TEMPORARY TABLE %s ON COMMIT DROP AS WITH gone AS (DELETE FROM %s t USING %[1]s s WHERE %[5]s RETURNING t.*) TABLE gone; "+
+		"CREATE INDEX ON %[3]s (%[6]s)", stageTable, s.copy, removedTable, t.Table.SQL(), s.match, pg.Idents(t.rows.Key))
+	// LIMIT makes the planner use the index. The upsert adds the keys that had no row.
+	s.upsert = fmt.Sprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s s, LATERAL (SELECT * FROM %s t WHERE %s LIMIT 1) t; %s",
+		t.Table.SQL(), pg.Idents(names), list(values), stageTable, removedTable, s.match, s.upsert)
+	return remove, s
 }
 
 // write returns the statements for some rows, given whether others were staged before and whether any is a delete.
