@@ -4,6 +4,7 @@ package postgres
 
 import (
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -36,11 +37,13 @@ func expectFault(t *testing.T, err error, text string) {
 	}
 }
 
+var statementInFix = regexp.MustCompile(`(?:;|run:) ((?:ALTER|CREATE|GRANT|SELECT) .*;)`)
+
 // fix runs the statements that faults name, and counts them.
 func (db *database) fix(faults error) (n int) {
 	for line := range strings.Lines(faults.Error()) {
-		if _, statement, ok := strings.Cut(line, "run: "); ok {
-			db.must(statement)
+		if found := statementInFix.FindStringSubmatch(line); found != nil {
+			db.must(found[1])
 			n++
 		}
 	}
@@ -56,6 +59,7 @@ func faultTests() map[string]func(*testing.T, *database) {
 		{"create unlogged table t (id int primary key, n int)", "", plainTable, "SET LOGGED"},
 		{"create table t (id int primary key, nn int)", "", plainTable, "has no column n"},
 		{"create table t (id int primary key, n text)", "", plainTable, "declare it string|null"},
+		{createPlain + "; create table child () inherits (t); create table grandchild () inherits (child)", "", plainTable, "public.child, public.grandchild; set only: true"},
 		{"create table t (id int, n int)", "", plainTable, "has no primary key"},
 		{"create table t (id int, n int)", "snapshot: false", plainTable, "does not include a key"},
 		{"create table t (id int, n int primary key)", "", plainTable, "set table: {key: [n]}"},
@@ -64,7 +68,7 @@ func faultTests() map[string]func(*testing.T, *database) {
 		{createPlain, "changes: all", plainStream, "a delete would lack the column n"},
 		{"create table t (id int primary key, body text)", "", body, "omits a large value of body"},
 		{"create table t (id int primary key, body text) partition by list (id); create table rest partition of t default; alter table t replica identity full",
-			"", body, "run: ALTER TABLE public.rest REPLICA IDENTITY FULL"},
+			"", body, "; ALTER TABLE public.rest REPLICA IDENTITY FULL;"},
 		{"create table t (id int primary key, body text); create publication theirs for table t (id)", "", body, "first make the publication theirs"},
 		{createPlain + "; create publication p", "publication: p", plainTable, "ADD TABLE"},
 		{createPlain + "; create publication p for table t with (publish = 'insert')", "publication: p", plainTable, "omits some kinds"},

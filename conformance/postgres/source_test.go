@@ -5,6 +5,7 @@ package postgres
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -333,7 +334,19 @@ func describes(t *testing.T, db *database) {
 			t.Errorf("--table %q gives %v", table, err)
 		}
 	}
+	db.must("create table wide (id int primary key, a numeric(38,10), b numeric(20,0), fits numeric(18,2)); create table heir () inherits (wide)")
+	notes := []string{"more than 8 digits", "more than 18 digits", "public.heir"}
+	if db.must("select current_setting('server_version_num')::int >= 180000")[0] == "t" {
+		db.must("create table virtual (id int primary key, twice int generated always as (2 * id) virtual); alter table virtual replica identity full")
+		if d, err := describe("virtual"); err != nil || !strings.Contains(fmt.Sprint(d.Notes), "does not run yet") {
+			t.Errorf("got %+v, %v", d, err)
+		}
+	}
+	if d, err := describe("wide"); err != nil || len(d.Notes) < len(notes) || !slices.EqualFunc(d.Notes[:len(notes)], notes, strings.Contains) {
+		t.Errorf("got %+v, %v; want the notes %q", d, err, notes)
+	}
 	for table, want := range map[string]string{
+		"wide":  "{id: int64, a: decimal(10)|null, b: decimal(0)|null, fits: decimal(2)|null}",
 		"t":     "{id: int64, total: decimal(2), free: string|null, at: timestamp(us)|null, tags: [string|null], doc: json|null, ok: bool}",
 		`"Log"`: "{line: string|null}",
 	} {

@@ -34,12 +34,15 @@ func (c *config) check(ctx context.Context, env connectors.Env) error {
 		return err
 	}
 	faults := c.faults(f)
+	if c.publication == "" && f.publication != nil && (!f.Owned || !f.MayCreate) {
+		warn(env, "a run without --data or --brokers fails, because the user may not create its temporary publication; set publication: %s", names.publication)
+	}
 	// Managed servers grant replication in ways of their own, so only an attempt tells.
 	replication, err := c.connect(ctx, pg.Session{Dir: env.Dir, Replication: true})
 	replication.Close()
 	switch {
 	case pg.Code(err) == insufficientPrivilege:
-		err = fault("the user may not use replication", "run: ALTER ROLE "+pg.Ident(f.User)+" REPLICATION")
+		err = fault("the user may not use replication", "ALTER ROLE "+pg.Ident(f.User)+" REPLICATION;")
 	case faults != nil && errors.Is(err, connectors.ErrTransient):
 		err = nil
 	}
@@ -78,11 +81,11 @@ func (k *checker) checkServer() {
 		k.add("name the primary in the url", "the server is a standby")
 	}
 	if k.WALLevel != "logical" {
-		k.add("run this and restart the server: ALTER SYSTEM SET wal_level = logical", "the server's wal_level is %s", k.WALLevel)
+		k.add("run this and restart the server: ALTER SYSTEM SET wal_level = logical;", "the server's wal_level is %s", k.WALLevel)
 	}
 	switch slot := k.facts.slot; {
 	case slot == nil && k.FreeSlots < 1:
-		k.add(fmt.Sprint("drop one that is unused, or run this and restart the server: ALTER SYSTEM SET max_replication_slots = ", k.Slots+10),
+		k.add(fmt.Sprint("drop one that is unused, or run this and restart the server: ALTER SYSTEM SET max_replication_slots = ", k.Slots+10, ";"),
 			"all %d replication slots of the server are taken", k.Slots)
 	case slot != nil && !slot.Usable:
 		k.add("set slot to another name", "the replication slot %s is for another database, or not for pgoutput", k.slotName)
@@ -103,19 +106,31 @@ func (k *checker) checkTable() bool {
 		if m.Kind == "f" {
 			k.add("read the other partitions, each with a source of its own", "the partition %s is a foreign table, which has no changes", m.Name)
 		} else if !m.Logged {
-			k.add("run: ALTER TABLE "+m.Name+" SET LOGGED", "%s is unlogged, so it has no changes", m.Name)
+			k.add("ALTER TABLE "+m.Name+" SET LOGGED;", "%s is unlogged, so it has no changes", m.Name)
 		}
+	}
+	if len(k.Heirs) > 0 && !k.only {
+		k.add("set only: true, and read each of those tables with a source of its own",
+			"the source would omit the rows of the tables that inherit from %v: %s", k.Table, k.heirs())
 	}
 	if !k.snapshot {
 		return true
 	}
 	if slices.ContainsFunc(k.columns(k.table.Key...), func(name string) bool { return slices.Contains(k.Unreadable, name) }) {
-		k.add("run: GRANT SELECT ON "+k.Table.SQL()+" TO "+pg.Ident(k.User), "the user may not read %v", k.Table)
+		k.add("GRANT SELECT ON "+k.Table.SQL()+" TO "+pg.Ident(k.User)+";", "the user may not read %v", k.Table)
 	}
 	if k.Hidden {
-		k.add("run: ALTER ROLE "+pg.Ident(k.User)+" BYPASSRLS", "row security may hide rows of %v from the snapshot", k.Table)
+		k.add("ALTER ROLE "+pg.Ident(k.User)+" BYPASSRLS;", "row security may hide rows of %v from the snapshot", k.Table)
 	}
 	return true
+}
+
+// heirs lists the tables that inherit from the source's, for a message.
+func (f *facts) heirs() string {
+	if len(f.Heirs) > maxListed {
+		return strings.Join(f.Heirs[:maxListed], ", ") + ", …"
+	}
+	return strings.Join(f.Heirs, ", ")
 }
 
 func (k *checker) checkColumns() {
@@ -138,7 +153,7 @@ func (k *checker) checkColumns() {
 func (k *checker) checkKey() {
 	switch primary := k.table.Key; {
 	case primary == nil && k.snapshot:
-		k.add("set snapshot: false, or run: ALTER TABLE "+k.Table.SQL()+" ADD PRIMARY KEY ("+cmp.Or(pg.Idents(k.key), "…")+")", "%v has no primary key, which a snapshot needs", k.Table)
+		k.add("set snapshot: false, or run: ALTER TABLE "+k.Table.SQL()+" ADD PRIMARY KEY ("+cmp.Or(pg.Idents(k.key), "…")+");", "%v has no primary key, which a snapshot needs", k.Table)
 	case primary == nil || k.mode != asTable:
 	case len(primary) != len(k.key) || !containsAll(primary, k.key):
 		k.add("set table: {key: ["+strings.Join(primary, ", ")+"]}", "the source's key is not the primary key of %v", k.Table)
@@ -165,18 +180,18 @@ func (k *checker) checkIdentity() {
 			return
 		}
 		if reason := k.needsFull(m); reason != "" && !m.Full {
-			why, statements = reason, append(statements, "ALTER TABLE "+m.Name+" REPLICA IDENTITY FULL")
+			why, statements = reason, append(statements, "ALTER TABLE "+m.Name+" REPLICA IDENTITY FULL;")
 		}
 	}
 	if why == "" {
 		return
 	}
-	fix := "run: " + strings.Join(statements, "; ")
+	fix := strings.Join(statements, " ")
 	switch {
 	case len(k.Virtual) > 0:
-		fix = "first make the column " + k.Virtual[0] + " STORED, or the table's updates will fail; then " + fix
+		fix = "first make the column " + k.Virtual[0] + " STORED, or the table's updates will fail; then run: " + fix
 	case len(k.Narrow) > 0:
-		fix = "first make the publication " + strings.Join(k.Narrow, ", ") + " publish all columns, or the table's updates will fail; then " + fix
+		fix = "first make the publication " + strings.Join(k.Narrow, ", ") + " publish all columns, or the table's updates will fail; then run: " + fix
 	}
 	k.add(fix, "%v needs REPLICA IDENTITY FULL, because %s", k.Table, why)
 }
@@ -200,23 +215,23 @@ func (k *checker) needsFull(m member) string {
 
 func (k *checker) checkPublication() {
 	p, name := k.facts.publication, k.publicationName
-	alter := "run: ALTER PUBLICATION " + pg.Ident(name)
+	alter := "ALTER PUBLICATION " + pg.Ident(name)
 	switch {
 	case p == nil && k.config.publication != "":
-		k.add("run: "+k.publishStatement(k.facts), "the database has no publication %s", name)
+		k.add(k.publishStatement(k.facts)+";", "the database has no publication %s", name)
 	case p == nil && (!k.Owned || !k.MayCreate):
 		if strings.HasPrefix(name, temporaryPrefix) {
 			k.publicationName = "millrace"
 		}
-		k.add("set publication: "+k.publicationName+", and have the table's owner run: "+k.publishStatement(k.facts),
+		k.add("set publication: "+k.publicationName+", and have the table's owner run: "+k.publishStatement(k.facts)+";",
 			"the user may not create a publication, which takes owning %v and the right CREATE on the database", k.Table)
 	case p == nil:
 	case k.table.Kind == 'p' && !p.ViaRoot:
-		k.add(alter+" SET (publish_via_partition_root = true)", "the publication %s does not publish partitions as their table", name)
+		k.add(alter+" SET (publish_via_partition_root = true);", "the publication %s does not publish partitions as their table", name)
 	case p.Columns == nil:
-		k.add(alter+" ADD TABLE "+k.Table.SQL(), "the publication %s lacks %v", name, k.Table)
+		k.add(alter+" ADD TABLE "+k.Table.SQL()+";", "the publication %s lacks %v", name, k.Table)
 	case !p.Inserts || !p.Rest && k.mode != insertsOnly:
-		k.add(alter+" SET (publish = '"+k.published()+"')", "the publication %s omits some kinds of change", name)
+		k.add(alter+" SET (publish = '"+k.published()+"');", "the publication %s omits some kinds of change", name)
 	case p.Filtered:
 		k.add("use a publication without WHERE, and filter in the pipeline", "the publication %s omits rows of %v", name, k.Table)
 	default:
@@ -231,7 +246,7 @@ func (k *checker) checkPublishedColumns(alter string) {
 			continue
 		}
 		if column.Generated {
-			fix = alter + " SET (publish_generated_columns = stored)"
+			fix = alter + " SET (publish_generated_columns = stored);"
 		}
 		k.add(fix, "the publication %s omits the column %s", k.publicationName, name)
 	}

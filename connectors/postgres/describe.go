@@ -75,8 +75,8 @@ func (c *config) description(f *facts) (_ *connectors.Description, err error) {
 			continue
 		}
 		t := naturalType(column)
-		if column.Type == pg.Numeric && t.Kind == columnar.String {
-			note("The column %s is %s; declare it decimal(2) or the like if all its values fit.", column.Name, column.TypeName)
+		if text := numericNote(column); text != "" {
+			note("The column %s is %s; %s.", column.Name, column.TypeName, text)
 		}
 		if t.Nested() && slices.Contains(d.Key, column.Name) {
 			t = columnar.Type{Kind: columnar.String}
@@ -85,6 +85,10 @@ func (c *config) description(f *facts) (_ *connectors.Description, err error) {
 	}
 	if d.Schema, err = columnar.NewSchema(columns...); err != nil {
 		return nil, err
+	}
+	if len(f.Heirs) > 0 {
+		d.Options = append(d.Options, connectors.Option{Name: "only", Value: "true"})
+		note("The source omits the rows of the tables that inherit from this one; read each with a source of its own: %s.", f.heirs())
 	}
 	c.schema, c.key, c.snapshot = d.Schema, d.Key, d.Key != nil
 	if d.Key == nil {
@@ -99,5 +103,23 @@ func (c *config) description(f *facts) (_ *connectors.Description, err error) {
 		d.Options = append(d.Options, connectors.Option{Name: "toast", Value: "error"})
 		note("An update that changes the key of a row with a large value is an error row, unless the table has REPLICA IDENTITY FULL.")
 	}
+	if len(f.Virtual) > 0 && slices.ContainsFunc(f.Members, func(m member) bool { return m.Full }) {
+		note("This file does not run yet: with REPLICA IDENTITY FULL and the virtual column %s, publishing the table would make its updates fail. "+
+			"Make the column STORED, or remove the source's key to read only new rows.", f.Virtual[0])
+	}
 	return d, nil
+}
+
+// numericNote returns what to check if the natural type of a numeric column, or of its elements, is a compromise.
+func numericNote(c pg.Column) string {
+	c.Array = false
+	precision, scale, _ := c.Numeric()
+	switch t := naturalType(c); {
+	case c.Type != pg.Numeric:
+	case t.Kind == columnar.String:
+		return "declare it decimal(2) or the like if all its values fit"
+	case precision-min(scale, 0) > columnar.DecimalDigits:
+		return fmt.Sprintf("a value with more than %d digits before the point is an error row, unless you declare it string", columnar.DecimalDigits-int(t.Scale))
+	}
+	return ""
 }

@@ -45,6 +45,7 @@ type tableFacts struct {
 	Collations    map[string]string
 	Rows          int64 // an estimate
 	Members       []member
+	Heirs         []string // tables that inherit from it at any depth, other than partitions
 	Narrow        []string // publications that would make the server reject updates under REPLICA IDENTITY FULL
 }
 
@@ -77,6 +78,9 @@ const tableQuery = members + `SELECT pg_has_role(t.relowner, 'USAGE') AS owned, 
 			WHERE i.indrelid = c.oid AND i.indimmediate AND i.indisvalid
 			AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident END) AS identity
 		FROM tree JOIN pg_class c USING (oid) ORDER BY 1) m) AS members,
+	ARRAY(WITH RECURSIVE heirs(oid) AS (SELECT t.oid UNION SELECT inhrelid FROM heirs JOIN pg_inherits ON inhparent = heirs.oid)
+		SELECT format('%s.%I', c.relnamespace::regnamespace, c.relname) FROM heirs JOIN pg_class c USING (oid)
+		WHERE c.oid <> t.oid AND NOT c.relispartition AND c.relpersistence <> 't' ORDER BY 1) AS heirs,
 	ARRAY(SELECT DISTINCT p.pubname FROM pg_publication p LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid IN (TABLE tree)
 		WHERE (p.pubupdate OR p.pubdelete) AND (r.prattrs IS NOT NULL OR (r.oid IS NOT NULL OR p.puballtables) AND to_json(p)->>'pubgencols' = 'n'
 			AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = t.oid AND attgenerated <> '' AND NOT attisdropped))) AS narrow

@@ -36,6 +36,7 @@ var sourceSpec = &connectors.SourceSpec{
 			Doc: "what a source without the key `table` beside `postgres` emits: only new rows, or also a row for each update and delete"},
 		spec.Field{Name: "toast", Type: spec.Enum, Values: []string{"full", "error"}, Default: "full",
 			Doc: "`full` requires `REPLICA IDENTITY FULL` if a column can hold large values; with `error`, an update whose large value is unknown is an error row"},
+		spec.Field{Name: "only", Type: spec.Boolean, Default: "false", Doc: "accepts a table from which others inherit; their rows are not read"},
 		spec.Field{Name: "slot", Type: spec.String, Doc: "the replication slot, which is created if it is missing; defaults to `millrace_PIPELINE_SOURCE`"},
 		spec.Field{Name: "publication", Type: spec.String, Doc: "an existing publication to use; by default the source creates one with the slot's name"},
 		spec.Field{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin", Doc: "the time zone of `timestamp` and `date` columns; defaults to the pipeline's"},
@@ -68,6 +69,7 @@ type config struct {
 	zone   spec.Value
 
 	snapshot    bool
+	only        bool // the user accepts that inheriting tables are not read
 	waiveToast  bool
 	slot        string // "" for the default
 	publication string // "" for one of our own
@@ -107,7 +109,7 @@ func newConfig(in connectors.SourceInput) (*config, error) {
 		return nil, e
 	}
 	get := in.Config.Get
-	c := &config{Target: target, schema: in.Schema, zone: get("zone"), snapshot: get("snapshot").Bool,
+	c := &config{Target: target, schema: in.Schema, zone: get("zone"), snapshot: get("snapshot").Bool, only: get("only").Bool,
 		waiveToast: get("toast").Text == "error", slot: get("slot").Text, publication: get("publication").Text}
 	switch changes := get("changes"); {
 	case c.slot != "" && !slotPattern.MatchString(c.slot):
