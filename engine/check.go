@@ -74,10 +74,10 @@ func faultsIn(g *dsl.Graph, n *dsl.Node, err error) (all []Fault) {
 	if err == nil {
 		return nil
 	}
-	if setup, ok := err.(*connectors.SetupError); ok {
+	setup, hasSetup := errors.AsType[*connectors.SetupError](err)
+	if hasSetup && setup.Error() == err.Error() { // it may be wrapped together with its cause
 		return []Fault{{Node: n, Problem: g.Hide(setup.Problem), Fix: g.Hide(setup.Fix)}}
 	}
-	_, hasSetup := errors.AsType[*connectors.SetupError](err)
 	if joined, ok := err.(interface{ Unwrap() []error }); ok && hasSetup {
 		for _, err := range joined.Unwrap() {
 			all = append(all, faultsIn(g, n, err)...)

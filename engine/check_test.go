@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"testing"
@@ -23,6 +24,7 @@ func TestChecksAtTheStart(t *testing.T) {
 	}{
 		{nil, nil, false},
 		{down, []string{"source mem: refused"}, false},
+		{fmt.Errorf("%w%.0w", &connectors.SetupError{Problem: "bad password", Fix: "correct it"}, errors.New("its cause")), []string{"source mem: bad password; correct it"}, true},
 		{wrong, []string{"source mem: no table; create it", "source mem: no right; grant it"}, true},
 	} {
 		g := parseAsOf(t, true, &memSource{step: 1, splits: [][]memRow{{{"a", 1, 1}}}}, &memSource{step: 1, splits: [][]memRow{{}}})

@@ -46,6 +46,7 @@ type RowFailure struct {
 	Rate   float64 // the rate that was exceeded; 0 if the policy is to fail at once
 
 	comesBack bool // it is an error row, so routing it cannot help
+	delivered bool // the sink's target has rejected it, and has taken the rows around it
 }
 
 func (f *RowFailure) Error() string {
@@ -56,10 +57,14 @@ func (f *RowFailure) Error() string {
 	if f.comesBack {
 		return fmt.Sprintf("%s: %v; correct the target, or set on_error: drop for this sink", where, f.Cause)
 	}
-	if f.Rate > 0 {
-		return fmt.Sprintf("%s: more than %g%% of the rows fail, the last one with: %v; nothing of this epoch was committed (raise on_error.max_rate, or fix the input)", where, f.Rate*100, f.Cause)
+	outcome := "nothing of this epoch was committed"
+	if f.delivered {
+		outcome = "the target has the other rows of its batch"
 	}
-	return fmt.Sprintf("%s: %v; nothing of this epoch was committed (set on_error: route to send such rows to the error port)", where, f.Cause)
+	if f.Rate > 0 {
+		return fmt.Sprintf("%s: more than %g%% of the rows fail, the last one with: %v; %s (raise on_error.max_rate, or fix the input)", where, f.Rate*100, f.Cause, outcome)
+	}
+	return fmt.Sprintf("%s: %v; %s (set on_error: route to send such rows to the error port)", where, f.Cause, outcome)
 }
 
 func (f *RowFailure) Unwrap() error { return f.Cause }

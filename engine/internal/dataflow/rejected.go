@@ -1,6 +1,7 @@
 package dataflow
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -27,7 +28,11 @@ func (b *Builder) Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) e
 	for row, cause := range causes {
 		c.fails.row(sink, rows, int32(row), cause)
 	}
-	return c.fails.flush()
+	err := c.fails.flush()
+	if row, ok := errors.AsType[*RowFailure](err); ok && row.Node == sink.Name {
+		row.delivered = true
+	}
+	return err
 }
 
 // Reject is Builder.Reject, between a barrier and its announcement.
