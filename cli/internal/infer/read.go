@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	_ "github.com/millrace/millrace/connectors/builtin" // the verbs of node's pipeline
@@ -38,12 +39,13 @@ func (s *Source) Getenv(name string) (string, bool) {
 func (s *Source) node() (*dsl.Node, error) { return parseNode(s.YAML(), "UTC", s.Getenv) }
 
 func parseNode(node, zone string, getenv func(string) (string, bool)) (*dsl.Node, error) {
-	text := fmt.Sprintf("pipeline: sample\nzone: %s\nsinks: {out: {from: rows, stdout: {}}}\nsources:\n  rows:\n%s", Scalar(zone), Indent(node, 4))
+	// The sink does not read the rows, since it would refuse a table with a column named change.
+	text := fmt.Sprintf("pipeline: sample\nzone: %s\nsinks: {out: {from: errors, stdout: {}}}\nsources:\n  rows:\n%s", Scalar(zone), Indent(node, 4))
 	g, err := dsl.Parse("the guessed source", []byte(text), dsl.Catalog{Getenv: getenv})
 	if err != nil {
 		return nil, err
 	}
-	return g.Nodes[0], nil
+	return g.Nodes[slices.IndexFunc(g.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Source })], nil
 }
 
 // readNode reads the bounded source that node declares, and reports whether it reached the end.

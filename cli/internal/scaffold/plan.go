@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cli/internal/infer"
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -34,6 +35,7 @@ type plan struct {
 	*infer.Source
 	Name    string
 	Fields  []*infer.Column // to extract from the lines of a log
+	Change  string          // the new name of a table's column `change`, or ""
 	Rows    string          // the node that has all columns
 	By      *infer.Column   // nil for a single group
 	Window  string          // "" for running totals
@@ -49,6 +51,9 @@ func newPlan(name string, s *infer.Source) *plan {
 	}
 	if s.Filter != "" {
 		p.Rows = "without_totals"
+	}
+	if free := s.FreeName(connectors.ChangeColumn); s.Key != nil && free != connectors.ChangeColumn {
+		p.Change, p.Rows = free, "renamed"
 	}
 	if s.Key != nil || s.Time == nil && p.By == nil && s.Rows <= maxPrinted {
 		return p
