@@ -36,7 +36,7 @@ func (c *config) leftovers(ctx context.Context, env connectors.Env) (found []str
 		}
 		for _, row := range rows {
 			if name := row[0]; name != kind.own && isDefaultSlot(env.Pipeline, name) {
-				found = append(found, fmt.Sprintf(kind.remains+"; if it is from a source that was renamed or removed, run: %s", name, kind.drop(name)))
+				found = append(found, fmt.Sprintf(kind.remains+"; if it is from a source that was renamed or removed, run: %s;", name, kind.drop(name)))
 			}
 		}
 	}

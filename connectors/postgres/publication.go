@@ -66,7 +66,7 @@ func (s *source) dropTemporaryPublication() {
 		err = conn.Run(ctx, dropPublication(s.names.publication))
 	}
 	if err != nil {
-		warn(s.env, "the temporary publication remains (%v); the next such run drops it, or run: %s", err, dropPublication(s.names.publication))
+		warn(s.env, "the temporary publication remains (%v); the next such run drops it, or run: %s;", err, dropPublication(s.names.publication))
 	}
 }
 
@@ -88,7 +88,7 @@ func (c *config) cleanup(ctx context.Context, env connectors.Env) (removed []str
 	case slot.Reader != "":
 		return nil, fault(slot.Reader+" is reading the replication slot "+names.slot, "stop the pipeline first")
 	case c.slot != "" && c.publication != "":
-		warn(env, "the replication slot %s remains, and keeps the server's log; to drop it, run: %s", names.slot, drop)
+		warn(env, "the replication slot %s remains, and keeps the server's log; to drop it, run: %s;", names.slot, drop)
 	default:
 		if err := conn.Run(ctx, drop); err != nil {
 			return nil, err

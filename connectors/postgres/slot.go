@@ -57,7 +57,7 @@ func (s *session) awaitSlot(ctx context.Context) error {
 	}
 	switch {
 	case f.slot.Lost:
-		return fault("the server has invalidated the replication slot "+s.slot, "run: "+dropSlot(s.slot))
+		return fault("the server has invalidated the replication slot "+s.slot, dropSlot(s.slot)+";")
 	case !s.pos.started():
 		warn(s.env, "taking over the existing replication slot %s, as is normal after an interrupted first start; "+
 			"if another deployment uses that slot, give one of them another with the option slot", s.slot)
