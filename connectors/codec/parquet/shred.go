@@ -10,6 +10,39 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
+// object takes the columns of a row, a list's element or an object in them apart.
+type object struct {
+	optional bool  // it is null where all its columns are, as in JSON and Avro
+	columns  []int // all of them, also those of inner
+	own      []int
+	inner    []*object
+	slots    []slot
+}
+
+func (o *object) add(fields []*field, cols []arrow.Array, in []slot) {
+	if o.optional {
+		o.slots = append(o.slots[:0], in...)
+		for i, s := range in {
+			if s.index != noValue && o.present(cols, int(s.index)) {
+				o.slots[i].def++
+			} else {
+				o.slots[i].index = noValue
+			}
+		}
+		in = o.slots
+	}
+	for _, i := range o.own {
+		fields[i].add(cols[i], in)
+	}
+	for _, inner := range o.inner {
+		inner.add(fields, cols, in)
+	}
+}
+
+func (o *object) present(cols []arrow.Array, row int) bool {
+	return slices.ContainsFunc(o.columns, func(i int) bool { return cols[i].IsValid(row) })
+}
+
 // field takes a column apart into the slots of its leaves; see node.
 type field struct {
 	optional bool
@@ -17,12 +50,13 @@ type field struct {
 
 	rep      uint8    // of a list's further elements
 	elements []*field // by column of the elements
+	element  *object
 	slots    []slot
 }
 
 // slot is a value of an array, and its levels above that array.
 type slot struct {
-	index    int32 // noValue within a null or empty list
+	index    int32 // noValue within a null object, or a null or empty list
 	def, rep uint8
 }
 
@@ -82,9 +116,7 @@ func (f *field) add(col arrow.Array, in []slot) {
 	for _, s := range in {
 		f.expand(lists, s)
 	}
-	for i, elements := range columnar.Elements(lists) {
-		f.elements[i].add(elements, f.slots)
-	}
+	f.element.add(f.elements, columnar.Elements(lists), f.slots)
 }
 
 // expand appends the slots of one list.

@@ -24,6 +24,7 @@ const groupBytes = 32 << 20
 type writer struct {
 	schema  *columnar.Schema
 	fields  []*field // by column
+	row     *object
 	leaves  []*leafBuffer
 	encoder chunkEncoder
 	meta    format.FileMetaData
@@ -42,7 +43,7 @@ func newWriter(w io.Writer, schema *columnar.Schema, cfg spec.Config) (codec.Fil
 	out.encoder = chunkEncoder{out: &output{w: w}, compressor: compressors[cmp.Or(cfg.Values[compressionField.Name].Text, compressionField.Default)]}
 	entries := schema.Entries()
 	out.meta.Schema = append(out.meta.Schema, format.SchemaElement{Name: "schema", NumChildren: thrift.New(int32(len(entries)))})
-	out.addMembers(schema, entries, out.fields, place{})
+	out.row = out.addMembers(schema, entries, out.fields, place{})
 	if _, _, err := parseSchema(out.meta.Schema); err != nil {
 		return nil, spec.Errorf(cfg.Pos, "range", "%v", err)
 	}
@@ -75,14 +76,38 @@ func groupOf(members int) format.SchemaElement {
 }
 
 // addMembers declares entries in their order, and puts their fields into byColumn.
-func (w *writer) addMembers(s *columnar.Schema, entries []columnar.Entry, byColumn []*field, at place) {
+func (w *writer) addMembers(s *columnar.Schema, entries []columnar.Entry, byColumn []*field, at place) *object {
+	o := &object{}
 	for _, e := range entries {
 		if e.Column < 0 {
-			w.addMembers(s, e.Entries, byColumn, w.add(at, e.Name, format.Required, groupOf(len(e.Entries))))
+			inner := w.addObject(e.Name, s, e.Entries, byColumn, at)
+			o.inner, o.columns = append(o.inner, inner), append(o.columns, inner.columns...)
 		} else {
 			byColumn[e.Column] = w.addField(e.Name, s.Columns[e.Column].Type, at)
+			o.own, o.columns = append(o.own, e.Column), append(o.columns, e.Column)
 		}
 	}
+	return o
+}
+
+// addObject declares a group, which is optional if all its columns can be null.
+func (w *writer) addObject(name string, s *columnar.Schema, entries []columnar.Entry, byColumn []*field, at place) *object {
+	repetition := format.Required
+	if allNullable(s, entries) {
+		repetition = format.Optional
+	}
+	o := w.addMembers(s, entries, byColumn, w.add(at, name, repetition, groupOf(len(entries))))
+	o.optional = repetition == format.Optional
+	return o
+}
+
+func allNullable(s *columnar.Schema, entries []columnar.Entry) bool {
+	for _, e := range entries {
+		if e.Column < 0 && !allNullable(s, e.Entries) || e.Column >= 0 && !s.Columns[e.Column].Type.Nullable {
+			return false
+		}
+	}
+	return true
 }
 
 func (w *writer) addField(name string, t columnar.Type, at place) *field {
@@ -105,9 +130,9 @@ func (w *writer) addList(name string, element *columnar.Schema, at place) *field
 	at = w.add(w.add(at, name, format.Optional, list), "list", format.Repeated, groupOf(1))
 	f := &field{optional: true, rep: at.rep, elements: make([]*field, len(element.Columns))}
 	if entries := element.Entries(); element.Plain() {
-		f.elements[0] = w.addField("element", element.Columns[0].Type, at)
+		f.elements[0], f.element = w.addField("element", element.Columns[0].Type, at), &object{own: []int{0}}
 	} else {
-		w.addMembers(element, entries, f.elements, w.add(at, "element", format.Required, groupOf(len(entries))))
+		f.element = w.addObject("element", element, entries, f.elements, at)
 	}
 	return f
 }
@@ -154,9 +179,7 @@ func (w *writer) Write(b *columnar.Batch, rowError func(row int32, err error)) e
 			w.slots = append(w.slots, slot{index: row})
 		}
 	}
-	for i, f := range w.fields {
-		f.add(b.Cols[i], w.slots)
-	}
+	w.row.add(w.fields, b.Cols, w.slots)
 	w.rows += int64(len(w.slots))
 	size := 0
 	for _, leaf := range w.leaves {

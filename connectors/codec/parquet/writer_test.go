@@ -97,3 +97,19 @@ func TestRowGroupsBoundTheWritersMemory(t *testing.T) {
 func TestAFileWithoutRows(t *testing.T) {
 	expectRows(t, must(read(write("", variedRows(0, 3).Select(nil)), everyType, spec.Config{})), nil)
 }
+
+// Other readers saw {"name": null, …} where JSON and Avro wrote null, since every group was required.
+func TestAnObjectOfNullsIsANullGroup(t *testing.T) {
+	const declared = "c: {name: string|null, at: {zip: string|null}}, l: [{s: string|null}]"
+	b := batchOf(declared, `{"l":[{},{"s":"a"}]}`, `{"c":{"name":"a"},"l":[]}`, `{"c":{"at":{"zip":"1"}}}`)
+	var out bytes.Buffer
+	w := must(newWriter(&out, b.Schema, spec.Config{})).(*writer)
+	must(0, w.Write(b, nil))
+	for i, want := range [][]uint8{{0, 2, 1}, {0, 1, 3}, {2, 4, 1, 0}} {
+		if leaf := w.leaves[i]; !slices.Equal(leaf.defs, want) {
+			t.Errorf("%v has the definition levels %v, want %v", leaf.path, leaf.defs, want)
+		}
+	}
+	must(0, w.Close())
+	expectRows(t, must(read(out.Bytes(), declared, spec.Config{})), asJSON(b))
+}
