@@ -31,7 +31,8 @@ func withTimeout(ctx context.Context, bytes int64) (context.Context, context.Can
 // bucket is a lake.Store. It reads its credentials when it is first used.
 type bucket struct {
 	access
-	dir string
+	dir    string
+	health connectors.Health
 
 	mu   sync.Mutex
 	conn *connection // guarded by mu
@@ -40,10 +41,13 @@ type bucket struct {
 type connection struct {
 	minio.Core
 	http        *http.Client
+	silence     *silenceReporter
 	credentials *credentials.Credentials
 }
 
-func newBucket(a access, env connectors.Env) *bucket { return &bucket{access: a, dir: env.Dir} }
+func newBucket(a access, env connectors.Env) *bucket {
+	return &bucket{access: a, dir: env.Dir, health: env.Health()}
+}
 
 func (b *bucket) connect() (_ *connection, err error) {
 	b.mu.Lock()
@@ -75,8 +79,9 @@ func (b *bucket) newConnection() (*connection, error) {
 	transport := c.http.Transport.(*http.Transport)
 	transport.ResponseHeaderTimeout = requestTimeout
 	transport.DisableCompression = true // a range counts the stored bytes
+	c.silence = &silenceReporter{next: transport, health: b.health, limit: silenceLimit}
 	c.Client, err = minio.New(endpoint.Host, &minio.Options{Creds: c.credentials, Secure: endpoint.Scheme == "https", Region: region,
-		Transport: transport, MaxRetries: 2}) // the engine shows longer outages
+		Transport: c.silence, MaxRetries: 2}) // the engine shows longer outages
 	if err != nil {
 		return nil, &connectors.SetupError{Problem: "the endpoint has no valid host", Fix: "correct it"}
 	}
@@ -175,6 +180,7 @@ func (b *bucket) Close() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.conn != nil {
+		b.conn.silence.report(nil)
 		b.conn.http.CloseIdleConnections()
 	}
 	return nil
