@@ -36,6 +36,14 @@ var (
 // SetupError is a fault on the other side that only a person can correct. It stops the run.
 type SetupError = codec.SetupError
 
+// PassableError is a fault, found by a source's Check, that stops only a pipeline that has not read past it,
+// such as a damaged object. `lint --connect` reports it, and a start leaves it to the reader.
+type PassableError struct{ Err error }
+
+func (e *PassableError) Error() string { return e.Err.Error() }
+
+func (e *PassableError) Unwrap() error { return e.Err }
+
 // Transient returns an error that reads like err, and is also ErrTransient.
 func Transient(err error) error { return transientError{err} }
 
@@ -117,6 +125,9 @@ type SourcePlan struct {
 	// ReplaysAhead is set for a table whose Replayer yields its present rows, which may be ahead of the position.
 	// The changes after the position must outrank those rows, by timestamp and by offset.
 	ReplaysAhead bool
+	// RowOptions names the options that, like those of a format, decide which rows the same data becomes.
+	// After an edit of one, state can be rebuilt.
+	RowOptions []string
 	// Origin optionally describes what the source reads. Its type is the connector's own;
 	// the engine looks for optional interfaces on it, such as LogOrigin.
 	Origin any

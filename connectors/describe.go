@@ -21,6 +21,7 @@ type Description struct {
 	Format  string   // "" if the verb has none
 	Schema  *columnar.Schema
 	Key     []string // set if the source is a table
+	Several bool     // it reads several objects one after another, so its first rows say little about order
 	Notes   []string // what the user should check, a sentence each
 }
 

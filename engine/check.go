@@ -19,6 +19,8 @@ type Fault struct {
 	Problem, Fix string
 	// Outage is set if the other side did not answer, so that nothing is known of it.
 	Outage bool
+
+	passable bool // see connectors.PassableError
 }
 
 func (f Fault) Error() string {
@@ -74,6 +76,13 @@ func faultsIn(g *dsl.Graph, n *dsl.Node, err error) (all []Fault) {
 	if err == nil {
 		return nil
 	}
+	if passable, ok := err.(*connectors.PassableError); ok {
+		all = faultsIn(g, n, passable.Err)
+		for i := range all {
+			all[i].passable = true
+		}
+		return all
+	}
 	setup, hasSetup := errors.AsType[*connectors.SetupError](err)
 	if hasSetup && setup.Error() == err.Error() { // it may be wrapped together with its cause
 		return []Fault{{Node: n, Problem: g.Hide(setup.Problem), Fix: g.Hide(setup.Fix)}}
@@ -94,7 +103,7 @@ func (p *Pipeline) checkSetup(ctx context.Context) error {
 	for _, f := range Check(ctx, p.options) {
 		if f.Outage {
 			p.shard.Logger.Info("could not check the other side; continuing", "error", f.Error())
-		} else {
+		} else if !f.passable {
 			errs = append(errs, f)
 		}
 	}

@@ -5,6 +5,7 @@
 package file
 
 import (
+	"context"
 	_ "embed"
 	"path/filepath"
 	"slices"
@@ -48,6 +49,12 @@ var SourceSpec = &connectors.SourceSpec{
 	Record:      recordParts,
 	Example:     "log: {file: /var/log/auth.log, format: lines}",
 	Plan:        planSource,
+	Describer:   &connectors.Describer{Describe: describeContainers},
+}
+
+// describeContainers takes a path in place of a URL. It returns nil for text, whose columns must be guessed.
+func describeContainers(ctx context.Context, env connectors.Env, path, _ string) (*connectors.Description, error) {
+	return lake.Local{Dir: env.Dir}.Describe(ctx, path)
 }
 
 //go:embed sink.md

@@ -142,6 +142,10 @@ func (s *source) mayWait() error {
 	if _, err := os.Stat(filepath.Dir(s.target)); s.follow && err == nil {
 		return nil
 	}
+	if strings.Contains(s.path, "**") {
+		return fmt.Errorf("no file matches %s: ** crosses folders only for Parquet and Avro, so write */ for each level of folders; "+
+			"a folder such as day=1 is no column of text either, but `record: {path: path}` gives the path", s.target)
+	}
 	return fmt.Errorf("no file matches %s: check the path (a relative one starts from the directory in which the command runs)", s.target)
 }
 

@@ -88,6 +88,7 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	return &connectors.SourcePlan{
 		Schema: in.Schema, Changes: in.Table, ReplaysAhead: c.replayable(), Check: c.check, Cleanup: c.cleanup, Leftovers: c.leftovers,
 		Guarantee: connectors.ExactlyOnce, Condition: "while the server keeps the replication slot",
+		RowOptions: []string{"changes", "toast", "zone"},
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
 			s := &source{config: c, env: env, names: c.namesIn(env), want: want}
 			if c.replayable() {

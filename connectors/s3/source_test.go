@@ -100,7 +100,7 @@ func TestEachObjectIsReadOnceWhateverItsName(t *testing.T) {
 	m.put("t/a.parquet", parquetOf(t, 4))
 	m.put("t/b.parquet", parquetOf(t, 5))
 	m.put("t/e.parquet", nil)
-	if e := r.Extent(); e.Rows != 2 || e.Deleted != 2 || e.Missing != "files of s3://lake/t/**.parquet" || !e.Ended {
+	if e := r.Extent(); e.Rows != 2 || e.Deleted != 2 || e.Missing != "s3://lake/t/b.parquet and 1 more" || !e.Ended {
 		t.Errorf("a replay would read %+v", e)
 	}
 	r.Expect("4")
@@ -304,7 +304,15 @@ func TestCheckAndDescribe(t *testing.T) {
 		return plan.Check(t.Context(), connectors.Env{})
 	}
 	expectStop(t, check(m.verb("clicks/", "")+", schema: {m: int64, n: bool}"), "has no column m", "declare it as int64")
-	if err := errors.Join(check(m.verb("emptied/", "")+ofNumbers), check(m.verb("clicks/", "")+", schema: {n: int64, day: int64}")); err != nil {
+	for keys, want := range map[string]string{
+		m.verb("emptied/", "") + ofNumbers:                        "nothing matches s3://lake/emptied/",
+		m.verb("text/", "") + ", format: csv, schema: {m: int64}": "s3://lake/text/a.csv",
+	} {
+		if passable, ok := errors.AsType[*connectors.PassableError](check(keys)); !ok || !strings.Contains(passable.Error(), want) {
+			t.Errorf("%s: got %v, want a fault that a start passes over, with %q", keys, passable, want)
+		}
+	}
+	if err := errors.Join(check(m.verb("emptied/", "follow: true")+ofNumbers), check(m.verb("clicks/", "")+", schema: {n: int64, day: int64}")); err != nil {
 		t.Error(err)
 	}
 

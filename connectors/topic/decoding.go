@@ -3,6 +3,7 @@ package topic
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
@@ -22,6 +23,8 @@ type decoding struct {
 
 	changes bool // the format encodes deletes
 	opens   bool // a decoder is a codec.Opener
+	// undeletable is the error of a table's tombstones if they cannot name their row.
+	undeletable error
 }
 
 func planDecoding(in connectors.SourceInput) (*decoding, error) {
@@ -45,16 +48,30 @@ func planDecoding(in connectors.SourceInput) (*decoding, error) {
 	if _, ok := values.(codec.Nuller); in.Table && !d.changes && !ok {
 		return nil, spec.Errorf(in.Config.Pos, "format", "the format %s has no rows that are deleted, which a table needs", in.Format.Name)
 	}
+	if _, registered := values.(codec.MessageDecoder); registered && in.Table && !d.changes && keys == nil {
+		d.undeletable = keyInValue(row, in.Key)
+	}
 	_, opens := values.(codec.Opener)
 	d.opens = opens || keys != nil
 	return d, nil
+}
+
+// keyInValue returns the error of a tombstone if a key column is read from the value, which it lacks.
+func keyInValue(value *columnar.Schema, key []string) error {
+	for _, name := range key {
+		if value.Index(name) >= 0 {
+			return fmt.Errorf("the tombstone deletes nothing, because the key column %s is read from the value; "+
+				"set the topic's key_format, or if keys are text, replace the column with record: {%[1]s: key}", name)
+		}
+	}
+	return nil
 }
 
 func (d *decoding) planKeys(cfg spec.Config) (err error) {
 	if d.keys, err = planKeyFormat(cfg, d.row, d.tableKey); d.keys == nil || err != nil {
 		return err
 	}
-	pos := cfg.Values["key_format"].Pos
+	pos := cfg.Values[keyFormatOption].Pos
 	switch {
 	case d.format.NewChanges != nil:
 		return spec.Errorf(pos, "format", "the format %s reads the records' keys itself, so it takes no key_format", d.format.Name)

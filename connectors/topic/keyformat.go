@@ -14,12 +14,14 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
+const keyFormatOption = "key_format"
+
 // keyFormatField returns the option key_format. Except for the name, its fields are options of the format.
 func keyFormatField(doc string) spec.Field {
-	return spec.Field{Name: "key_format", Type: spec.Mapping, Scalar: "name", Example: "avro", Doc: doc, Fields: []spec.Field{
+	return spec.Field{Name: keyFormatOption, Type: spec.Mapping, Scalar: "name", Example: "avro", Doc: doc, Fields: []spec.Field{
 		{Name: "name", Type: spec.Enum, Values: []string{"avro", "protobuf", "json_schema"}, Required: true, Doc: "the format"},
 		{Name: "subject", Type: spec.String, Doc: "the subject in the registry; defaults to the topic's name and `-key`"},
-		{Name: "version", Type: spec.Int, Min: "1", Max: "2147483647", Doc: "a version of the subject, as in `format`"},
+		{Name: "version", Type: spec.Int, Values: []string{"latest"}, Min: "1", Max: "2147483647", Doc: "a version of the subject or `latest`, as in `format`"},
 		{Name: "message", Type: spec.String, Doc: "the message, for `protobuf`"},
 		{Name: "zone", Type: spec.Zone, Doc: "the time zone of dates and of times without one; defaults to the pipeline's"},
 	}}
@@ -35,7 +37,7 @@ type keyFormat struct {
 
 // planKeyFormat returns nil if the option is not set. Names that the row lacks are left out of the key.
 func planKeyFormat(cfg spec.Config, row *columnar.Schema, names []string) (*keyFormat, error) {
-	v := cfg.Values["key_format"]
+	v := cfg.Values[keyFormatOption]
 	if !v.Set {
 		return nil, nil
 	}

@@ -35,6 +35,7 @@ type reader struct {
 	propagators tracecontext.Propagators
 	parts       *parts // nil: only values are read
 	table       bool   // a record without a value deletes a row
+	undeletable error  // see decoding
 	intake      bool   // the records' keys are those of package intakelog
 	head        []byte // the last one that the decoder was given
 	// batchRows is the maximum number of rows per Read.
@@ -250,6 +251,9 @@ func (r *reader) time(rec *record.Record) int64 {
 func (r *reader) decode(ctx context.Context, rec *record.Record) error {
 	if rec.Value == nil && !r.table {
 		return errTombstone
+	}
+	if rec.Value == nil && r.undeletable != nil {
+		return r.undeletable
 	}
 	if r.parts != nil {
 		if err := r.parts.check(rec); err != nil {

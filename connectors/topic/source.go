@@ -20,16 +20,17 @@ import (
 // source reads one topic. Its readers share a fetcher, so that one request per
 // broker serves all partitions.
 type source struct {
-	node      string
-	topic     string
-	start     start
-	decoders  openDecoders
-	parts     []string // record metadata to read
-	table     bool     // a record without a value deletes a row
-	intake    bool     // the topic is an intake
-	client    *client.Client
-	fetcher   *client.Fetcher
-	refetcher *refetcher
+	node        string
+	topic       string
+	start       start
+	decoders    openDecoders
+	parts       []string // record metadata to read
+	table       bool     // a record without a value deletes a row
+	undeletable error    // see decoding
+	intake      bool     // the topic is an intake
+	client      *client.Client
+	fetcher     *client.Fetcher
+	refetcher   *refetcher
 	// batchRows is the maximum number of rows per Read; see readRows.
 	batchRows  int
 	partitions atomic.Int32
@@ -105,7 +106,7 @@ func (s *source) read(ctx context.Context, split connectors.Split, offset, until
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{table: s.table, intake: s.intake, parts: newParts(s.parts, tp), cursor: s.fetcher.Open(tp, offset), decoder: d, keys: keys, next: offset, until: until, batchRows: s.readRows()}
+	r := &reader{table: s.table, undeletable: s.undeletable, intake: s.intake, parts: newParts(s.parts, tp), cursor: s.fetcher.Open(tp, offset), decoder: d, keys: keys, next: offset, until: until, batchRows: s.readRows()}
 	r.changes, _ = d.(codec.ChangeDecoder)
 	r.messages, _ = d.(codec.MessageDecoder)
 	r.unpacker, _ = d.(codec.Unpacker)

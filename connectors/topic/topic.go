@@ -118,13 +118,13 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 		return nil, err
 	}
 	plan := &connectors.SourcePlan{
-		Schema: d.row, Origin: Origin(name), Topic: name, Changes: d.changes || d.keys != nil,
+		Schema: d.row, Origin: Origin(name), Topic: name, Changes: d.changes || d.keys != nil, RowOptions: []string{keyFormatOption},
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
 			open := func(ctx context.Context) (codec.Decoder, *keyColumns, error) {
 				return d.prepared(ctx, env.Codec(name), want, codec.Open)
 			}
 			s := newSource(env, in.Name, name, start, int(in.Config.Get("batch_rows").Int), open)
-			s.table = in.Table
+			s.table, s.undeletable = in.Table, d.undeletable
 			return s, nil
 		},
 	}

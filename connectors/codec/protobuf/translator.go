@@ -65,7 +65,10 @@ func (t *translator) AppendPayload(dst, json []byte) ([]byte, error) {
 		return dst, err
 	}
 	out, err := m.fromJSON(append(dst, m.indexes()...), v, 0)
-	if err != nil {
+	switch {
+	case err != nil && len(t.file.all()) > 1:
+		return dst, fmt.Errorf("%w (JSON is written as the schema's first message, %s; a pipeline's sink can write another)", err, m.FullName())
+	case err != nil:
 		return dst, err
 	}
 	return out, nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
@@ -39,10 +40,29 @@ func (s *source) history(ctx context.Context, split connectors.Split, until []by
 		}
 	}
 	if e.Deleted = end.first + end.row - e.Rows; e.Deleted > 0 {
-		e.Missing = "files of " + s.name()
+		e.Missing = s.missing(marks, end, passages)
 	}
 	slices.SortStableFunc(passages, func(a, b passage) int { return cmp.Compare(a.first, b.first) })
 	return passages, e, nil
+}
+
+// missing names objects that were read and are not among the passages. A run forgets those that it finds gone.
+func (s *source) missing(marks map[string]mark, end position, passages []passage) string {
+	gone := maps.Clone(marks)
+	if end.name != "" {
+		gone[end.name] = mark{}
+	}
+	for _, p := range passages {
+		delete(gone, s.store.Name(p.Key))
+	}
+	switch names := slices.Sorted(maps.Keys(gone)); len(names) {
+	case 0:
+		return "what earlier runs read from " + s.name() + " and then found removed"
+	case 1:
+		return names[0]
+	default:
+		return fmt.Sprintf("%s and %d more", names[0], len(names)-1)
+	}
 }
 
 // Extent implements connectors.Replayer. It counts the lines of text as rows.

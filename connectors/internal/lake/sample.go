@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -15,9 +16,8 @@ import (
 // maxSampled limits the objects among which a sample is chosen.
 const maxSampled = 5000
 
-// sample returns a recent object that matches, if there is any.
-func sample(ctx context.Context, store Store, p *Pattern) (newest Object, ok bool, err error) {
-	matches := 0
+// sample returns a recent object that matches, and how many do, up to maxSampled.
+func sample(ctx context.Context, store Store, p *Pattern) (newest Object, matches int, err error) {
 	err = store.List(ctx, p, func(o Object) bool {
 		if o.Size > 0 && p.Match(o.Key) {
 			if matches++; !o.Modified.Before(newest.Modified) {
@@ -26,7 +26,7 @@ func sample(ctx context.Context, store Store, p *Pattern) (newest Object, ok boo
 		}
 		return matches < maxSampled
 	})
-	return newest, matches > 0, err
+	return newest, matches, err
 }
 
 // check lists the objects and compares one with the declaration. If that one is damaged, the pipeline may
@@ -37,11 +37,13 @@ func (p *sourcePlan) check(ctx context.Context, env connectors.Env) error {
 		return err
 	}
 	defer s.Close()
-	o, ok, err := sample(ctx, s.store, s.pattern)
+	o, matches, err := sample(ctx, s.store, s.pattern)
 	switch {
 	case err != nil:
 		return fmt.Errorf("list %s: %w", s.name(), err)
-	case !ok: // only a first run can tell that this is a mistake
+	case matches == 0 && !s.follow: // a mistake, unless earlier runs have read what is now gone
+		return &connectors.PassableError{Err: noMatch(s.name())}
+	case matches == 0:
 		s.logger.Warn("nothing matches the pattern yet", "pattern", s.name())
 		return nil
 	}
@@ -50,26 +52,53 @@ func (p *sourcePlan) check(ctx context.Context, env connectors.Env) error {
 	if err = r.enter(ctx, o); err != nil {
 		err = r.explain(s.store.Name(o.Key), err)
 	}
-	if _, unreadable := errors.AsType[unreadableError](err); unreadable || errors.Is(err, ErrChanged) {
+	switch _, unreadable := errors.AsType[unreadableError](err); {
+	case errors.Is(err, ErrChanged), unreadable && s.follow && s.unsettled(o):
 		return nil
+	case unreadable:
+		return &connectors.PassableError{Err: err}
 	}
 	return err
 }
 
 // Describe returns the format and schema of a recent object, with the columns in its folders' names.
 func Describe(ctx context.Context, store Store, p *Pattern) (*connectors.Description, error) {
-	o, ok, err := sample(ctx, store, p)
+	o, matches, err := sample(ctx, store, p)
 	if err != nil {
 		return nil, fmt.Errorf("list %s: %w", store.Name(p.text), err)
-	} else if !ok {
+	} else if matches == 0 {
 		return nil, noMatch(store.Name(p.text))
 	}
+	return describeSample(ctx, store, p, o, matches)
+}
+
+// Describe is like the function Describe, but returns nil if the path leads to no file with a schema. Reading
+// it as text then finds out why.
+func (l Local) Describe(ctx context.Context, path string) (*connectors.Description, error) {
+	p, err := l.Pattern(path)
+	if err != nil {
+		return nil, nil
+	}
+	o, matches, err := sample(ctx, l, p)
+	if err != nil || matches == 0 {
+		return nil, ctx.Err()
+	}
+	d, err := describeSample(ctx, l, p, o, matches)
+	if errors.Is(err, errNoSchema) || errors.Is(err, fs.ErrPermission) {
+		return nil, nil
+	}
+	return d, err
+}
+
+func describeSample(ctx context.Context, store Store, p *Pattern, o Object, matches int) (*connectors.Description, error) {
 	name := store.Name(o.Key)
 	d, err := describeObject(ctx, store, o)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	d.Notes = append(d.Notes, fmt.Sprintf("The schema is that of %s.", name))
+	if d.Several = matches > 1; o.Key != p.text {
+		d.Notes = append(d.Notes, fmt.Sprintf("The schema is that of %s.", name))
+	}
 	columns := d.Schema.Columns
 	for _, v := range folderValues(o.Key) {
 		if d.Schema.Find(v.name) == nil {
@@ -97,6 +126,8 @@ func describeObject(ctx context.Context, store Store, o Object) (*connectors.Des
 			return &connectors.Description{Format: f.Name, Schema: schema}, err
 		}
 	}
-	return nil, &connectors.SetupError{Problem: "it holds no schema, as Parquet and Avro files do",
-		Fix: "if it is text, download it, run `millrace create` on the copy, and replace `file:` with this URL under `s3:`"}
+	return nil, errNoSchema
 }
+
+var errNoSchema = &connectors.SetupError{Problem: "it holds no schema, as Parquet and Avro files do",
+	Fix: "if it is text, download it, run `millrace create` on the copy, and replace `file:` with this URL under `s3:`"}

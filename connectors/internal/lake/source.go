@@ -66,7 +66,8 @@ func PlanSource(in connectors.SourceInput, o SourceOptions) (_ *connectors.Sourc
 		p.Readers = 1 // a reading has one end, and changes have one order
 	}
 	return &connectors.SourcePlan{Schema: p.schema, Bounded: !p.follow, Whole: p.whole, Changes: p.changes, Check: p.check,
-		New: func(env connectors.Env, want []string) (connectors.Source, error) { return p.open(env, want) }}, nil
+		RowOptions: []string{textform.EncodingField.Name, textform.MaxLineField.Name},
+		New:        func(env connectors.Env, want []string) (connectors.Source, error) { return p.open(env, want) }}, nil
 }
 
 func lookup(f connectors.Format, cfg spec.Config) (*codec.Format, error) {

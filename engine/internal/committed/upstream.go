@@ -81,9 +81,19 @@ func (c *Epoch) SourceFormats(n *dsl.Node, rules dsl.Legacy) map[string]string {
 		formats[c.StableName(n)+" "+c.StableName(source)] = digest(func(w io.Writer) {
 			fmt.Fprintf(w, "%q in %q\n", source.Format.Name, source.FormatZone(rules))
 			describeConfig(w, source.Format.Config, func(v spec.Value) bool { return v.Type != spec.Zone })
+			describeConfig(w, rowOptions(source), nil)
 		})
 	}
 	return formats
+}
+
+// rowOptions returns the settings of a source that count like those of its format.
+func rowOptions(source *dsl.Node) spec.Config {
+	options := spec.Config{Values: map[string]spec.Value{}}
+	for _, name := range source.Source.RowOptions {
+		options.Values[name] = source.Config.Values[name]
+	}
+	return options
 }
 
 // FormatsOfState returns the SourceFormats that an operator's state was built with. The second

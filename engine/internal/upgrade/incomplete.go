@@ -124,7 +124,7 @@ func (p *planner) doubt(n *dsl.Node) string {
 	} else if made := p.last.Fingerprints.Expressions[as]; made != "" && made != committed.OwnExpressions(p.plan, n) {
 		return "its expressions have changed, so its state mixes rows of both versions"
 	} else if p.formatChanged(n) {
-		return "a source's format or zone has changed, so its state mixes rows of both versions"
+		return "a source's format, zone or way of reading rows has changed, so its state mixes rows of both versions"
 	}
 	return ""
 }
