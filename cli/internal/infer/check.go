@@ -20,7 +20,7 @@ import (
 
 var (
 	errNoTime    = errors.New("it has no event time")
-	errTombstone = errors.New("it is a tombstone; if the topic holds a table, add table: {key: COLUMN}")
+	errTombstone = errors.New("it is a tombstone; if the topic holds a table, take its key from the records' keys: record: {id: key} and table: {key: id}")
 )
 
 // check counts the rows that fit a Source and observes their event times.

@@ -1,16 +1,14 @@
 package infer
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/file"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -21,7 +19,7 @@ const declaredRows = 10_000
 
 // Remote returns the source that a connector has described. If the source has an end, its first rows are checked.
 func Remote(ctx context.Context, verb string, d *connectors.Description) (*Source, error) {
-	s := &Source{Verb: verb, Name: d.Name, Options: d.Options, Format: d.Format, Key: d.Key, Notes: d.Notes}
+	s := &Source{Verb: verb, Name: d.Name, Options: d.Options, Format: d.Format, Key: d.Key, Notes: d.Notes, several: d.Several}
 	s.declare(d.Schema)
 	if n, err := s.node(); err != nil || !n.Source.Bounded {
 		return s, err
@@ -29,34 +27,17 @@ func Remote(ctx context.Context, verb string, d *connectors.Description) (*Sourc
 	return s, s.checkDeclared(s.passOverNode(ctx))
 }
 
-// container returns the source of a file, or of the first one of a pattern, in a format that has its
-// own schema. It returns nil for other files.
-func container(ctx context.Context, pattern string) (*Source, error) {
-	path := pattern
-	if matches, _ := filepath.Glob(pattern); len(matches) > 0 {
-		path = matches[0]
-	}
-	f, err := os.Open(path)
+// Containers returns the source of a file, a folder or a pattern of files in a format that has its own
+// schema. It returns nil for other paths.
+func Containers(ctx context.Context, path string) (*Source, error) {
+	d, err := file.SourceSpec.Describer.Describe(ctx, connectors.Env{}, path, "")
 	if err != nil {
-		return nil, nil // reading it as text explains that
+		return nil, fmt.Errorf("cannot read %w", err)
+	} else if d == nil {
+		return nil, nil
 	}
-	defer f.Close()
-	head := make([]byte, 16)
-	n, _ := f.ReadAt(head, 0)
-	formats := codec.List()
-	i := slices.IndexFunc(formats, func(f *codec.Format) bool {
-		return f.DescribeFile != nil && f.Magic != "" && bytes.HasPrefix(head[:n], []byte(f.Magic))
-	})
-	info, err := f.Stat()
-	if i < 0 || err != nil {
-		return nil, err
-	}
-	schema, err := formats[i].DescribeFile(codec.File{ReaderAt: f, Size: info.Size()})
-	if err != nil {
-		return nil, fmt.Errorf("cannot read %s as %s: %w", path, formats[i].Name, err)
-	}
-	s := &Source{Path: pattern, Format: formats[i].Name, binary: true}
-	s.declare(schema)
+	s := &Source{Path: path, Format: d.Format, Notes: d.Notes, binary: true, several: d.Several}
+	s.declare(d.Schema)
 	return s, s.checkDeclared(s.passOverNode(ctx))
 }
 
@@ -88,11 +69,18 @@ func (s *Source) passOverNode(ctx context.Context) pass {
 	}
 }
 
-// checkDeclared collects values in one pass, chooses the event time, and checks the rows in another.
-func (s *Source) checkDeclared(decode pass) error {
-	rows := 0
-	err := decode(func(b *columnar.Batch, _ int32, _ string, _ []int64) {
-		rows += b.Rows
+// collected is what a pass has found, beside the columns' values.
+type collected struct {
+	rows   int
+	blamed []*Column // columns that the errors of rows name
+}
+
+func (s *Source) collect(decode pass) (got collected, err error) {
+	for _, c := range s.Columns {
+		c.Values = nil
+	}
+	err = decode(func(b *columnar.Batch, _ int32, _ string, _ []int64) {
+		got.rows += b.Rows
 		for i, c := range s.Columns {
 			for row := range b.Rows {
 				if col := b.Cols[i]; col.IsValid(row) && !c.Type.Nested() {
@@ -100,14 +88,66 @@ func (s *Source) checkDeclared(decode pass) error {
 				}
 			}
 		}
-	}, func(string, int64, error) {})
+	}, func(_ string, _ int64, cause error) {
+		if m := blame.FindStringSubmatch(cause.Error()); m != nil {
+			if c := s.column(m[1]); c != nil && !slices.Contains(got.blamed, c) {
+				got.blamed = append(got.blamed, c)
+			}
+		}
+	})
+	return got, err
+}
+
+// blame matches the column in the error of a row.
+var blame = regexp.MustCompile(`(?:^|: )(?:column|field) (.+?): `)
+
+// collectWidened is like collect, but first declares as text the numbers that are too wide for their columns.
+func (s *Source) collectWidened(decode pass) (collected, error) {
+	tried := map[*Column]bool{}
+	got, err := s.collect(decode)
+	for err == nil {
+		i := slices.IndexFunc(got.blamed, func(c *Column) bool {
+			return !tried[c] && (c.Type.Kind == columnar.Decimal || c.Type.Kind == columnar.Int64)
+		})
+		if i < 0 {
+			break
+		}
+		c, narrow := got.blamed[i], got.blamed[i].Type
+		tried[c], c.Type = true, columnar.Type{Kind: columnar.String, Nullable: narrow.Nullable}
+		if got, err = s.collect(decode); err == nil && !slices.Contains(got.blamed, c) {
+			narrow.Nullable = false
+			s.notef("%s has numbers that do not fit %s, so it is read as text", c.Name(), narrow)
+			continue
+		}
+		c.Type = narrow
+		got, err = s.collect(decode)
+	}
+	return got, err
+}
+
+// chooseTime takes the most promising timestamp that all rows have.
+func (s *Source) chooseTime(rows int) {
+	for _, c := range s.byPromise() {
+		if c.Type.Kind != columnar.Timestamp || len(c.Values) != rows {
+			continue
+		}
+		if s.several && !s.Whole {
+			s.notef("the files may overlap in time, and windows would then lose rows as late; for windows, add event_time: {field: %s} with an out_of_order that covers the overlap", c.Name())
+		} else {
+			s.Time = &Time{Field: c.Name()}
+		}
+		return
+	}
+}
+
+// checkDeclared collects values in one pass, chooses the event time, and checks the rows in another.
+func (s *Source) checkDeclared(decode pass) error {
+	got, err := s.collectWidened(decode)
 	if err != nil {
 		return err
 	}
-	for _, c := range s.byPromise() {
-		if s.Key == nil && s.Time == nil && c.Type.Kind == columnar.Timestamp && len(c.Values) == rows && rows > 0 {
-			s.Time = &Time{Field: c.Name()}
-		}
+	if s.Key == nil && s.keyFormat == "" && got.rows > 0 {
+		s.chooseTime(got.rows)
 	}
 	c, err := s.newCheck()
 	if err != nil {

@@ -60,16 +60,15 @@ type Source struct {
 	Rows, Failed int  // checked rows, and those of them that do not fit
 	Whole        bool // the check reached the end of the input
 
-	encoding string
-	binary   bool              // the file is a container
-	options  map[string]string // of the format
+	encoding  string
+	binary    bool              // the file is a container
+	several   bool              // see connectors.Description
+	keyFormat string            // of a topic's keys, if they give the table's
+	options   map[string]string // of the format
 }
 
-// File guesses how to read a file, or the files of a pattern, and checks the guess.
+// File guesses how to read a file of text, or the files of a pattern, and checks the guess.
 func File(ctx context.Context, path string) (*Source, error) {
-	if s, err := container(ctx, path); s != nil || err != nil {
-		return s, err
-	}
 	in, err := sampleFile(ctx, path, SampleRecords)
 	if err != nil {
 		return nil, fmt.Errorf("%w; %s", err, lookedFor)

@@ -1,10 +1,12 @@
 package infer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/operators/columnar"
@@ -25,9 +27,11 @@ func Framed(records []Record) bool {
 }
 
 // Registered returns the source of a topic whose records are Framed, or which has none but a subject. The
-// newest record decides the columns; those that an older one lacks can be null.
-func Registered(ctx context.Context, registry codec.Registry, topic string, records []Record, whole bool) (*Source, error) {
-	s := &Source{Topic: topic, Whole: whole}
+// newest record decides the columns; those that an older one lacks can be null. A topic that is compacted or
+// has tombstones is a table, if its keys are registered too.
+func Registered(ctx context.Context, registry codec.Registry, topic string, records []Record, whole, compacted bool) (*Source, error) {
+	s := &Source{Topic: topic, Whole: whole && len(records) <= declaredRows}
+	table := compacted || slices.ContainsFunc(records, isTombstone)
 	records = records[:min(len(records), declaredRows)]
 	env := codec.Env{Topic: topic, Registry: registry}
 	if err := s.declareRegistered(ctx, env, records); err != nil {
@@ -36,10 +40,14 @@ func Registered(ctx context.Context, registry codec.Registry, topic string, reco
 	if err := s.unwrapChanges(ctx, env, records); err != nil {
 		return nil, fmt.Errorf("cannot read the keys of topic %s, which has Debezium's changes: %w", topic, err)
 	}
+	if table && s.Key == nil {
+		return s, s.checkTable(ctx, env, records)
+	}
 	return s, s.checkDeclared(s.passOverRecords(ctx, env, records))
 }
 
 func (s *Source) declareRegistered(ctx context.Context, env codec.Env, records []Record) error {
+	var newest *codec.Schema
 	seen := map[codec.SchemaID]bool{}
 	for _, r := range slices.Backward(records) {
 		id, tail, payload, err := codec.Unframe(r.Value, r.ValueSchema)
@@ -56,9 +64,10 @@ func (s *Source) declareRegistered(ctx context.Context, env codec.Env, records [
 		if err := s.addRegistered(registered, slices.Concat(tail, payload)); err != nil {
 			return err
 		}
+		newest = cmp.Or(newest, registered)
 	}
-	if s.Columns != nil {
-		return nil
+	if newest != nil {
+		return s.followAliases(ctx, env, newest)
 	}
 	latest, err := env.Registry.Version(ctx, env.Subject(), codec.Latest)
 	if err != nil && len(seen) > 0 {
@@ -67,6 +76,23 @@ func (s *Source) declareRegistered(ctx context.Context, env codec.Env, records [
 		return fmt.Errorf("it is empty, and for subject %s: %w", env.Subject(), err)
 	}
 	return s.addRegistered(latest, nil)
+}
+
+// followAliases pins the schema that the columns come from if it renames fields, which older records
+// would otherwise lack.
+func (s *Source) followAliases(ctx context.Context, env codec.Env, newest *codec.Schema) error {
+	if s.Format != "avro" || !strings.Contains(newest.Text, `"aliases"`) {
+		return nil
+	}
+	switch latest, err := env.Registry.Version(ctx, env.Subject(), codec.Latest); {
+	case err == nil && latest.Text == newest.Text:
+		s.options = map[string]string{"version": "latest"}
+	case errors.Is(err, codec.ErrTransient):
+		return err
+	default:
+		s.notef("the schema has aliases; if older records use those names, set the format's subject and version to those of schema %d", newest.ID)
+	}
+	return nil
 }
 
 // addRegistered declares the columns of the first schema, and makes those nullable that a later one lacks.
@@ -108,13 +134,7 @@ func (s *Source) unwrapChanges(ctx context.Context, env codec.Env, records []Rec
 	if s.Format != "avro" || !has("op") || !has("before") || !has("after") || !has("source") {
 		return nil
 	}
-	env.Key = true
-	registered, err := env.Registry.Version(ctx, env.Subject(), codec.Latest)
-	if len(records) > 0 {
-		if id, _, _, unframed := codec.Unframe(records[0].Key, records[0].KeySchema); unframed == nil {
-			registered, err = env.Registry.Schema(ctx, id)
-		}
-	}
+	registered, _, err := keySchema(ctx, env, records)
 	if err != nil {
 		return err
 	}

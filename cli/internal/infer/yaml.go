@@ -24,6 +24,9 @@ func (s *Source) YAML() string {
 		s.writeVerb(&b)
 	case s.Topic != "":
 		fmt.Fprintf(&b, "topic:\n  name: %s\n  start: earliest # or latest, to read only new records\n", Scalar(s.Topic))
+		if s.keyFormat != "" && s.Key != nil {
+			fmt.Fprintf(&b, "  key_format: %s # the records' keys give the table's, so a tombstone deletes its row\n", s.keyFormat)
+		}
 	default:
 		fmt.Fprintf(&b, "file:\n  path: %s # a file or a pattern, from the directory in which you run\n", Scalar(s.Path))
 		if s.encoding != "" {
@@ -77,6 +80,8 @@ func (s *Source) writeFormat(b *strings.Builder) {
 		switch value := s.options[name]; name {
 		case "header", "quotes", "extra_field":
 			fmt.Fprintf(b, "    %s: %s\n", name, value)
+		case "version":
+			fmt.Fprintf(b, "    %s: %s # its aliases and defaults apply to older records\n", name, value)
 		case "rows":
 			fmt.Fprintf(b, "    %s: %s # each element of this list is a row\n", name, Scalar(value))
 		case "nulls":

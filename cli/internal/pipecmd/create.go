@@ -175,24 +175,52 @@ func (cr *creator) guess(c *cobra.Command, name string) (source *infer.Source, e
 }
 
 func guessFile(ctx context.Context, path string) (*infer.Source, error) {
-	switch matches, _ := filepath.Glob(path); {
-	case isFolder(path):
-		return nil, term.Usagef("%s is a folder; name a file in it, or a pattern such as %s", path, shell.Quote(filepath.Join(path, "*")))
-	case len(matches) == 0 && strings.Contains(path, "*"):
-		return nil, term.Usagef("no file matches the pattern %s", path)
-	case len(matches) == 0 || matches[0] == path: // not a pattern
-		if err := checkSampleFile(path, "create"); err != nil {
+	written := path
+	if strings.HasPrefix(path, "~") { // a name here, but the home directory in a pipeline
+		written = "./" + path
+	}
+	source, err := infer.Containers(ctx, written)
+	if source == nil && err == nil {
+		if err := checkText(path); err != nil {
 			return nil, err
 		}
+		source, err = infer.File(ctx, written)
 	}
-	if strings.HasPrefix(path, "~") { // a name here, but the home directory in a pipeline
-		path = "./" + path
-	}
-	source, err := infer.File(ctx, path)
 	if err != nil && ctx.Err() == nil {
 		err = term.Usage(err)
 	}
 	return source, err
+}
+
+// checkText checks that a path or pattern leads to files that can be read as text.
+func checkText(path string) error {
+	switch matches, _ := filepath.Glob(path); {
+	case isFolder(path):
+		return term.Usagef("%s is a folder; name a file in it, or a pattern such as %s", path, shell.Quote(patternIn(path)))
+	case len(matches) == 0 && strings.Contains(path, "**"):
+		return term.Usagef("no file matches the pattern %s; ** crosses folders only for Parquet and Avro, so for text write */ for each level", path)
+	case len(matches) == 0 && strings.Contains(path, "*"):
+		return term.Usagef("no file matches the pattern %s", path)
+	case len(matches) > 0 && matches[0] != path:
+		return nil
+	}
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
+		return term.Usagef("cannot read %s: it is empty", path)
+	}
+	return checkSampleFile(path, "create")
+}
+
+// patternIn returns the pattern of the first level of a folder that has files.
+func patternIn(folder string) string {
+	for pattern := filepath.Join(folder, "*"); ; pattern = filepath.Join(pattern, "*") {
+		matches, _ := filepath.Glob(pattern)
+		if len(matches) == 0 {
+			return filepath.Join(folder, "*")
+		}
+		if slices.ContainsFunc(matches, func(path string) bool { return !isFolder(path) }) {
+			return pattern
+		}
+	}
 }
 
 // checkSampleFile checks that a command can guess from a file and then read it again.

@@ -23,7 +23,7 @@ func guessTopic(ctx context.Context, cl *client.Client, registry codec.Registry,
 	}
 	switch empty := err == nil && len(records) == 0 || errors.Is(err, client.ErrUnknownTopic); {
 	case empty && hasSubject(ctx, registry, name) || err == nil && infer.Framed(records):
-		source, err = infer.Registered(ctx, registry, name, records, whole)
+		source, err = infer.Registered(ctx, registry, name, records, whole, isCompacted(ctx, cl, name))
 	case err != nil:
 		return nil, err
 	default:
@@ -33,6 +33,12 @@ func guessTopic(ctx context.Context, cl *client.Client, registry codec.Registry,
 		err = term.Usage(err)
 	}
 	return source, err
+}
+
+// isCompacted is also false if the user may not read the topic's configuration.
+func isCompacted(ctx context.Context, cl *client.Client, topic string) bool {
+	configs, _ := cl.TopicConfigs(ctx, topic)
+	return strings.Contains(configs["cleanup.policy"], "compact")
 }
 
 func hasSubject(ctx context.Context, registry codec.Registry, topic string) bool {
