@@ -12,7 +12,7 @@ import (
 
 // object takes the columns of a row, a list's element or an object in them apart.
 type object struct {
-	optional bool  // it is null where all its columns are, as in JSON and Avro
+	optional bool  // it is null where all its columns are, as in Avro
 	columns  []int // all of them, also those of inner
 	own      []int
 	inner    []*object
