@@ -334,6 +334,8 @@ type Read struct {
 	Record []arrow.Array
 	// Complete numbers the reading that these rows finish, or is 0. See SourcePlan.Whole.
 	Complete int64
+	// KeepsMissing, with Complete, keeps the keys that the reading lacks, since its failed rows may have them.
+	KeepsMissing bool
 	// Marks are the entries that a Marker sets or deletes along with Next.
 	Marks []Mark
 	// Partial is set if Next lies within a transaction of the other side. The epoch then waits for the

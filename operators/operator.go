@@ -215,6 +215,12 @@ type Completer interface {
 	Complete(reading int64) error
 }
 
+// Merger is a Completer that can apply a snapshot of which some rows are unknown.
+type Merger interface {
+	// Merge is like Complete, but keeps the rows that the snapshot lacks.
+	Merge(reading int64) error
+}
+
 // Truncater is an Operator that reads the changes of a table source which can be emptied at once.
 type Truncater interface {
 	// Truncate deletes all rows. at is later than the event time of every change so far, and no later than

@@ -238,8 +238,15 @@ func TestABadRowDeletesNoKey(t *testing.T) {
 	health := &outages{}
 	p.source.(*tableSource).env = connectors.Env{}.WithService(health)
 	p.reopen()
-	before := p.next
 	p.handler.Store(new(page(`[{"n":1,"rate":"n/a"},{"n":2,"rate":2}]`)))
+	p.readUntil(func(r *connectors.Read) bool {
+		if r.Complete != 0 && !r.KeepsMissing {
+			t.Error("the reading deletes the keys that it lacks")
+		}
+		return r.Complete != 0
+	})
+	before := p.next
+	p.handler.Store(new(page(`[{"n":1,"rate":"n/a"}]`)))
 	p.readUntil(func(r *connectors.Read) bool { return len(r.Errors) == 1 })
 	if p.expectNothing(); !slices.Equal(p.next, before) || !health.down.Load() {
 		t.Errorf("the position went from %x to %x; outage: %v", before, p.next, health.down.Load())

@@ -44,8 +44,7 @@ func (p *poller) planTable(in connectors.SourceInput) (*connectors.SourcePlan, e
 //
 //  1. A reading begins only once all pages have arrived, so a failed page changes nothing.
 //  2. A poll with the same rows as the last one is not read.
-//  3. A reading in which a row fails is not completed, since that would delete the row's key. The first reading
-//     has no key to delete, and needs only one good row.
+//  3. A reading in which a row fails deletes no key, since it may be that row's. One without a good row is not completed.
 type tableSource struct {
 	*poller
 	env  connectors.Env

@@ -114,14 +114,14 @@ func (r *tableReader) Read(ctx context.Context) (*connectors.Read, error) {
 	return &r.out, nil
 }
 
-// finish ends a reading, and completes it unless the rows that failed would be deleted from the table.
+// finish ends a reading, and completes it unless all its rows have failed.
 func (r *tableReader) finish() {
 	var unfit error
 	replay := r.polls == nil
-	if failed := r.row - r.decoded; failed > 0 && (r.decoded == 0 || r.next != nil && !replay) {
-		unfit = fmt.Errorf("the table stays as it is until all rows of a poll fit the schema; %d of %d failed", failed, r.row)
+	if r.row > 0 && r.decoded == 0 {
+		unfit = fmt.Errorf("the table stays as it is, since none of a poll's %d rows fits the schema", r.row)
 	} else {
-		r.next, r.out.Complete, r.out.AtEnd = r.seen, r.pos.Reading, true
+		r.next, r.out.Complete, r.out.KeepsMissing, r.out.AtEnd = r.seen, r.pos.Reading, r.decoded < r.row, true
 	}
 	if r.poll = nil; !replay {
 		r.health.set(&r.health.unfit, unfit)

@@ -202,10 +202,10 @@ func (c *chain) watermark(t int64) error {
 }
 
 // complete notifies the operators that read a source's rows or changes that a reading has ended.
-func (c *chain) complete(source *dsl.Node, reading int64) error {
+func (c *chain) complete(source *dsl.Node, reading int64, keepsMissing bool) error {
 	for _, s := range c.exchanges {
 		if storesTable(s.Node, source) {
-			if err := s.Broadcast(exchange.Message{Kind: exchange.CompleteKind, Reading: reading}); err != nil {
+			if err := s.Broadcast(exchange.Message{Kind: exchange.CompleteKind, Reading: reading, KeepsMissing: keepsMissing}); err != nil {
 				return err
 			}
 		}

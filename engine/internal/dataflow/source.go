@@ -357,7 +357,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		s.dirty.Store(true)
 	}
 	if rd.Complete != 0 {
-		if err := s.chain.complete(s.node, rd.Complete); err != nil {
+		if err := s.chain.complete(s.node, rd.Complete, rd.KeepsMissing); err != nil {
 			return err
 		}
 	}

@@ -110,6 +110,9 @@ func (t *task) handle(sender int, m exchange.Message) error {
 		t.steps.truncation = m.Truncation
 		return t.catchUp()
 	case exchange.CompleteKind:
+		if merger, ok := t.op.(operators.Merger); ok && m.KeepsMissing {
+			return guard(t.node, func() error { return merger.Merge(m.Reading) })
+		}
 		if c, ok := t.op.(operators.Completer); ok {
 			return guard(t.node, func() error { return c.Complete(m.Reading) })
 		}

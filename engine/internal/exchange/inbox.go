@@ -12,12 +12,13 @@ import (
 // Message is what one sender hands to one task, in order: rows, then the
 // watermark over them, and at the end of every epoch a barrier.
 type Message struct {
-	Kind      Kind
-	Loaded    bool  // for BarrierKind; see Sender.Barrier
-	Input     int   // which input of the keyed operator the rows are for
-	Rows      *Rows // for RowsKind
-	Watermark int64 // for WatermarkKind
-	Reading   int64 // for CompleteKind
+	Kind         Kind
+	Loaded       bool  // for BarrierKind; see Sender.Barrier
+	Input        int   // which input of the keyed operator the rows are for
+	Rows         *Rows // for RowsKind
+	Watermark    int64 // for WatermarkKind
+	Reading      int64 // for CompleteKind
+	KeepsMissing bool  // likewise
 
 	Truncation *Truncation // for TruncateKind
 }

@@ -58,6 +58,9 @@ func (j *lookupJoin) TableLoaded(out operators.Output) error {
 // Complete implements operators.Completer.
 func (j *lookupJoin) Complete(reading int64) error { return j.rows.Complete(reading) }
 
+// Merge implements operators.Merger.
+func (j *lookupJoin) Merge(reading int64) error { return j.rows.Merge(reading) }
+
 // Truncate implements operators.Truncater.
 func (j *lookupJoin) Truncate(at int64) error { return j.rows.Truncate(at) }
 

@@ -80,14 +80,21 @@ func (l *Latest) read(b *columnar.Batch, sel []int32) error {
 }
 
 // Complete implements operators.Completer: it replaces the table with the snapshot.
-func (l *Latest) Complete(number int64) error {
+func (l *Latest) Complete(number int64) error { return l.apply(number, true) }
+
+// Merge implements operators.Merger.
+func (l *Latest) Merge(number int64) error { return l.apply(number, false) }
+
+func (l *Latest) apply(number int64, whole bool) error {
 	defer l.snapshot.discard()
 	if err := l.snapshot.begin(l.view, number); err != nil { // this task may have received none of its rows
 		return err
 	}
 	l.rows = l.state.At(0)
-	if err := l.removeMissing(l.snapshot.staged); err != nil {
-		return explainSnapshot(err)
+	if whole {
+		if err := l.removeMissing(l.snapshot.staged); err != nil {
+			return explainSnapshot(err)
+		}
 	}
 	return explainSnapshot(l.storeChanged(l.snapshot.staged))
 }
