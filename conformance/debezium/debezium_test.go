@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/conformance/install"
+	"github.com/millrace/millrace/conformance/rig"
 )
 
 // feed is one way to configure the connector, and the pipeline that reads it.
@@ -85,7 +86,7 @@ func TestTablesEqualPostgres(t *testing.T) {
 		t.Helper()
 		text, err := os.ReadFile(filepath.Join("testdata", script+".sql"))
 		if err == nil {
-			_, err = db.query(string(text))
+			_, err = db.Query(string(text))
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -96,7 +97,7 @@ func TestTablesEqualPostgres(t *testing.T) {
 		for _, f := range feeds {
 			for _, sink := range sinks {
 				if sink != "unkeyed" || !f.flat || !skipUnkeyed {
-					until(t, func() error { return log.compare(db, f.name+"."+sink, "expected_"+sink) })
+					rig.Until(t, func() error { return log.compare(db, f.name+"."+sink, "expected_"+sink) })
 				}
 			}
 		}
@@ -125,7 +126,7 @@ func startConnectors(t *testing.T, db *postgres, log *node) {
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", "classes:jars/*", "Capture")
 	for _, f := range feeds {
 		path := filepath.Join(t.TempDir(), f.name+".properties")
-		if err := os.WriteFile(path, []byte(fmt.Sprintf(commonProperties+f.properties, f.name, db.port, log.registry)), 0o644); err != nil {
+		if err := os.WriteFile(path, []byte(fmt.Sprintf(commonProperties+f.properties, f.name, db.Port, log.registry)), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		cmd.Args = append(cmd.Args, path)
@@ -186,7 +187,7 @@ type node struct {
 
 func startLog(t *testing.T) *node {
 	t.Helper()
-	n := &node{address: "127.0.0.1:" + freePort(t), registry: "127.0.0.1:" + freePort(t), tables: map[string]map[string]string{}}
+	n := &node{address: "127.0.0.1:" + rig.FreePort(t), registry: "127.0.0.1:" + rig.FreePort(t), tables: map[string]map[string]string{}}
 	start(t, "the log", millrace(t, "server", "--listen", n.address, "--registry-listen", n.registry, "--sync", "os"), syscall.SIGKILL)
 	var err error
 	n.client, err = kgo.NewClient(kgo.SeedBrokers(n.address), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
@@ -195,7 +196,7 @@ func startLog(t *testing.T) *node {
 		t.Fatal(err)
 	}
 	t.Cleanup(n.client.Close)
-	until(t, func() error { return n.client.Ping(t.Context()) })
+	rig.Until(t, func() error { return n.client.Ping(t.Context()) })
 	for _, f := range feeds {
 		for _, table := range sources {
 			if _, err := kadm.NewClient(n.client).CreateTopic(t.Context(), 1, 1, nil, f.name+".public."+table); err != nil {

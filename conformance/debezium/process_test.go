@@ -3,17 +3,12 @@
 package debezium
 
 import (
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
-	"time"
 )
-
-// waitTimeout bounds every wait for something that comes by itself. A busy machine may need most of it.
-const waitTimeout = 3 * time.Minute
 
 // start runs a server until stop is called or the test ends. What it says is printed if the test
 // fails, which it does if the server ends by itself.
@@ -50,29 +45,4 @@ func start(t *testing.T, name string, cmd *exec.Cmd, signal os.Signal) (stop fun
 		}
 	})
 	return stop
-}
-
-// until calls try until it succeeds, or until the test has failed otherwise.
-func until(t *testing.T, try func() error) {
-	t.Helper()
-	for end := time.Now().Add(waitTimeout); ; time.Sleep(200 * time.Millisecond) {
-		err := try()
-		if err == nil {
-			return
-		}
-		if t.Failed() || time.Now().After(end) {
-			t.Fatal(err)
-		}
-	}
-}
-
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	return port
 }

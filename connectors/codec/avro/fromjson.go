@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors/codec/internal/fit"
+	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
@@ -95,7 +96,7 @@ func rounds(t *avroschema.Type, x json.Number) bool {
 	}
 	data, err := fromNumber(nil, t, string(x))
 	back, bits := (&cursor{buf: data}).real(t)
-	return err != nil || string(printReal(nil, back, bits)) != string(x)
+	return err != nil || string(registered.AppendFloat(nil, back, bits)) != string(x)
 }
 
 func holds(t *avroschema.Type, x json.Number) bool {

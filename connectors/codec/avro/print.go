@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"encoding/base64"
 	"errors"
-	"math"
 	"strconv"
 	"time"
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/connectors/codec/internal/fit"
+	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
@@ -37,7 +37,7 @@ func (p *printer) value(dst []byte, in *cursor, t *avroschema.Type) []byte {
 		return p.integer(dst, in.long(), t)
 	case avroschema.Float, avroschema.Double:
 		x, bits := in.real(t)
-		return printReal(dst, x, bits)
+		return registered.AppendFloat(dst, x, bits)
 	case avroschema.String:
 		return printString(dst, in)
 	case avroschema.Bytes, avroschema.Fixed:
@@ -96,20 +96,6 @@ func printString(dst []byte, in *cursor) []byte {
 		in.fail(errUTF8)
 	}
 	return jsonscan.AppendString(dst, text)
-}
-
-func printReal(dst []byte, x float64, bits int) []byte {
-	switch size := math.Abs(x); {
-	case math.IsNaN(x):
-		return append(dst, `"NaN"`...)
-	case math.IsInf(x, 1):
-		return append(dst, `"Infinity"`...)
-	case math.IsInf(x, -1):
-		return append(dst, `"-Infinity"`...)
-	case size == 0 || size >= 1e-6 && size < 1e21:
-		return strconv.AppendFloat(dst, x, 'f', -1, bits)
-	}
-	return strconv.AppendFloat(dst, x, 'e', -1, bits)
 }
 
 // integer prints a number, or the time that it stands for if that is in the years 0 to 9999.

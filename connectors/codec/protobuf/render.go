@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/millrace/millrace/connectors/codec/internal/fit"
+	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
 )
@@ -84,7 +84,7 @@ func (r *renderer) appendOne(dst []byte, f *field, slot []value) ([]byte, error)
 		return strconv.AppendBool(dst, v != 0), nil
 	case f.isFloat():
 		x, bits := f.float(v)
-		return appendFloatJSON(dst, x, bits), nil
+		return registered.AppendFloat(dst, x, bits), nil
 	case f.isUint64():
 		return strconv.AppendUint(dst, v, 10), nil
 	}
@@ -93,20 +93,6 @@ func (r *renderer) appendOne(dst []byte, f *field, slot []value) ([]byte, error)
 		return jsonscan.AppendString(dst, scalar.Text(name)), nil
 	}
 	return strconv.AppendInt(dst, n, 10), err
-}
-
-func appendFloatJSON(dst []byte, x float64, bits int) []byte {
-	switch size := math.Abs(x); {
-	case math.IsNaN(x):
-		return append(dst, `"NaN"`...)
-	case math.IsInf(x, 1):
-		return append(dst, `"Infinity"`...)
-	case math.IsInf(x, -1):
-		return append(dst, `"-Infinity"`...)
-	case size != 0 && size < 1e-6 || size >= 1e21:
-		return strconv.AppendFloat(dst, x, 'e', -1, bits)
-	}
-	return strconv.AppendFloat(dst, x, 'f', -1, bits)
 }
 
 func (r *renderer) appendMessage(dst []byte, m *message, parts []value) ([]byte, error) {
