@@ -31,7 +31,8 @@ func snapshotTests() map[string]func(*testing.T, *database) {
 				columns = "a, b"
 			}
 			some := fmt.Sprintf("(select (random() * %d)::int * (1 - 2 * (random() * 0.7)::int) i from generate_series(1, 20) group by 1) r", snapshotRows)
-			write := "update t set n = n + 1 from " + some + " where id = i; delete from t using " + some + " where id = i; " +
+			const inTurn = "select pg_advisory_xact_lock(1); " // or the test's two writers could deadlock
+			write := inTurn + "update t set n = n + 1 from " + some + " where id = i; delete from t using " + some + " where id = i; " +
 				"insert into t select " + c.values + ", 0, i from " + some + " on conflict do nothing; " +
 				"update t set (" + columns + ", id) = (select " + c.values + ", i from (select -t.id i) x) from " + some + " where id = r.i and r.i > 0 and not exists (select from t where id = -r.i)"
 			p := db.tap("changes: all", "schema: {"+c.schema+", n: int64}")
@@ -42,7 +43,7 @@ func snapshotTests() map[string]func(*testing.T, *database) {
 				if p.interrupt(); p.last.Loaded || p.last.AtEnd {
 					t.Fatal("the source claims to be loaded during its snapshot")
 				}
-				db.must(fmt.Sprintf("update t set n = n + 1 where id %% 50 = %d", had%50))
+				db.must(inTurn + fmt.Sprintf("update t set n = n + 1 where id %% 50 = %d", had%50))
 			}
 			for seen := 0; !p.last.Loaded; p.interrupt() { // also while the stream passes the ranges
 				p.until(func() bool { return len(p.events) > seen+1000 || p.last.Loaded })

@@ -49,7 +49,7 @@ func TestSource(t *testing.T) {
 
 func followsATable(t *testing.T, db *database) {
 	db.must(createPlain, "insert into t values (2, 20), (1, 10)", "create table child () inherits (t); insert into child values (7, 7)")
-	p := db.tap("", plainTable)
+	p := db.tap("only: true", plainTable)
 	p.expect("snapshot 1|10", "snapshot 2|20")
 	db.must("insert into t values (3, 30)", "update t set n = 11 where id = 1", "update t set id = 4 where id = 2", "delete from t where id = 3",
 		"begin; insert into t values (9, 9); rollback", "insert into child values (8, 8)", "insert into t values (5, 50); truncate t; insert into t values (6, 60)")
