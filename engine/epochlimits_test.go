@@ -48,6 +48,9 @@ type slowBroker struct {
 }
 
 func (b slowBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if f, ok := req.(*kmsg.FetchRequest); ok {
+		f.MaxBytes = 1 << 30 // kfake omits the aborted transactions of the partition that fills a response
+	}
 	if p, ok := req.(*kmsg.ProduceRequest); ok {
 		for _, topic := range p.Topics {
 			for _, part := range topic.Partitions {
