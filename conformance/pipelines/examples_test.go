@@ -15,16 +15,14 @@ import (
 	"github.com/millrace/millrace/conformance/kafka"
 )
 
-// Every example gives the same rows over Apache Kafka as over Millrace's own log.
+// Every example that ends gives the same rows over Apache Kafka as over Millrace's own log.
 func examples(t *testing.T, k *kafka.Cluster) {
 	files, err := filepath.Glob("../../examples/*/pipeline.yaml")
 	if err != nil || len(files) < 2 {
 		t.Fatalf("found the examples %v, %v", files, err)
 	}
-	files = slices.DeleteFunc(files, func(file string) bool { // one with a URL talks to other systems, and never ends
-		text, _ := os.ReadFile(file)
-		return strings.Contains(string(text), "://")
-	})
+	endless := []string{"clicks-to-parquet", "postgres", "webhook"} // the connectors' tests run these
+	files = slices.DeleteFunc(files, func(file string) bool { return slices.Contains(endless, filepath.Base(filepath.Dir(file))) })
 	node := startNode(t)
 	own, over := newTopics(t, []string{node}), topicsOf(t, k)
 	for _, file := range append(files, "../../pipeline.example.yaml") {
