@@ -41,10 +41,11 @@ func (s *session) readSnapshot(ctx context.Context, at lsn) error {
 		return err
 	}
 	s.pos.extend(at, nil)
+	// First, since a session that resumes after the last chunk has no snapshot whose end it could report.
+	s.env.Health().Snapshot(s.pos.Offset, 0)
 	if err := s.send(ctx, progress{}); err != nil {
 		return err
 	}
-	s.env.Health().Snapshot(s.pos.Offset, 0)
 	return s.work.Run(ctx, "COMMIT")
 }
 
