@@ -1,6 +1,7 @@
 package dsl
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -192,4 +193,8 @@ type Options struct {
 	Checkpoint          time.Duration // how often state is written back
 	StateMemory         int64         // bytes of live state per worker
 	MaxSkew             time.Duration // how far a split may run ahead in event time; 0 is no limit
+	Workers             int           // how many workers share the pipeline at most; 0 if the file does not say, which means 1
 }
+
+// AllWorkers is Options.Workers for `workers: all`.
+const AllWorkers = math.MaxInt32

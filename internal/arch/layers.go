@@ -59,6 +59,7 @@ var Layers = []Placement{
 	{"engine/internal/intake", 64},
 	{"engine/internal/*", 63},
 	{"engine/internal/plan", 62},
+	{"engine/internal/layout", 62},
 	{"engine/internal/eventtime", 62},
 	{"engine/internal/tablerows", 62},
 

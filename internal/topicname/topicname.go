@@ -4,6 +4,7 @@ package topicname
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -18,6 +19,8 @@ const (
 const (
 	ChangelogSuffix = ".changelog"
 	SplitsSuffix    = ".splits"
+	ShardsSuffix    = ".shards"
+	ExchangeSuffix  = ".exchange"
 )
 
 // The kinds of internal topic that belong to one node of a pipeline.
@@ -36,7 +39,8 @@ func OfNode(pipeline, kind, stableName string) string {
 // name has no dot.
 func PipelineOf(topic string) string {
 	pipeline, _, _ := strings.Cut(topic, ".")
-	if rest := topic[len(pipeline):]; rest == ChangelogSuffix || rest == SplitsSuffix || strings.HasPrefix(rest, Outbox) || strings.HasPrefix(rest, Intake) {
+	rest := topic[len(pipeline):]
+	if slices.Contains([]string{ChangelogSuffix, SplitsSuffix, ShardsSuffix, ExchangeSuffix}, rest) || strings.HasPrefix(rest, Outbox) || strings.HasPrefix(rest, Intake) {
 		return pipeline
 	}
 	return ""

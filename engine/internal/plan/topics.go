@@ -15,6 +15,12 @@ func (p *Plan) SplitsTopic() string { return p.Graph.Name + topicname.SplitsSuff
 // ChangelogTopic returns the name of the topic that holds the state.
 func (p *Plan) ChangelogTopic() string { return p.Graph.Name + topicname.ChangelogSuffix }
 
+// ShardsTopic returns the name of the topic that holds the epochs of a pipeline that is spread.
+func (p *Plan) ShardsTopic() string { return p.Graph.Name + topicname.ShardsSuffix }
+
+// ExchangeTopic returns the name of the topic that carries rows from shard to shard.
+func (p *Plan) ExchangeTopic() string { return p.Graph.Name + topicname.ExchangeSuffix }
+
 // Topic says how a pipeline uses one topic.
 type Topic struct {
 	Name          string

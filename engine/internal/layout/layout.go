@@ -1,0 +1,69 @@
+// Package layout decides which shard has what, and which worker runs which shard. It does no I/O.
+package layout
+
+// Layout says which shard has which partitions. It changes only at a cut: a moment at which no row is
+// between shards, so that the log holds what one process could have committed. A nil Layout has one shard.
+type Layout struct {
+	// Epoch is the epoch that has committed the layout. Its shards begin with the next.
+	Epoch  uint64 `json:"epoch"`
+	Shards int    `json:"shards"`
+	// Cut is set once the shards have ended, and the splits topic holds all that they have committed.
+	// Shard 0 then has the whole pipeline until it commits the next layout.
+	Cut bool `json:"cut,omitempty"`
+
+	// Version identifies the pipeline that runs. Another version with the same Shape can read its exchange.
+	Version string `json:"version"`
+	Shape   string `json:"shape,omitempty"`
+
+	// State holds the shard of each state partition.
+	State []int32 `json:"state,omitempty"`
+	// Input holds the shard of each partition of the source topics. Shard 0 has all other splits.
+	Input map[string][]int32 `json:"input,omitempty"`
+
+	// Exchange holds the offset at which the layout begins in each partition of the exchange topic.
+	Exchange []int64 `json:"exchange,omitempty"`
+	// TopicIDs holds the hex IDs of the exchange topic and the shards topic, by name.
+	TopicIDs map[string]string `json:"topic_ids,omitempty"`
+}
+
+// Spread reports whether several shards commit epochs in lockstep.
+func (l *Layout) Spread() bool { return l != nil && l.Shards > 1 && !l.Cut }
+
+// Partitions returns the state partitions that a placement gives to a shard, ascending.
+func Partitions(placement []int32, shard int) (own []int32) {
+	for partition, holder := range placement {
+		if int(holder) == shard {
+			own = append(own, int32(partition))
+		}
+	}
+	return own
+}
+
+// Place returns the shard of each state partition. The shares differ by at most one, and each further
+// shard only takes partitions from the others, so a rescale moves as few as possible.
+func Place(partitions, shards int) []int32 {
+	placement, own := make([]int32, partitions), make([][]int32, shards)
+	own[0] = Partitions(placement, 0)
+	for added := 1; added < shards; added++ {
+		for range partitions / (added + 1) {
+			richest := 0
+			for shard := range added {
+				if len(own[shard]) >= len(own[richest]) {
+					richest = shard
+				}
+			}
+			last := len(own[richest]) - 1
+			moved := own[richest][last]
+			own[richest], own[added], placement[moved] = own[richest][:last], append(own[added], moved), int32(added)
+		}
+	}
+	return placement
+}
+
+// Newer returns the later of two layouts.
+func Newer(a, b *Layout) *Layout {
+	if a == nil || b != nil && b.Epoch > a.Epoch {
+		return b
+	}
+	return a
+}
