@@ -80,6 +80,7 @@ var tableFields = []spec.Field{
 const (
 	never     = "never"
 	unlimited = "unlimited"
+	everyone  = "all"
 )
 
 var eventTimeFields = []spec.Field{
@@ -102,8 +103,10 @@ var policyFields = []spec.Field{
 }
 
 var optionFields = []spec.Field{
+	{Name: "workers", Type: spec.Int, Default: "1", Min: "1", Max: "1024", Values: []string{everyone},
+		Doc: "How many of the processes that run this file share its work, at most one for each state partition. Further processes stand by. `all` uses every process. It can change at any time."},
 	{Name: "state_partitions", Type: spec.Int, Default: "16", Min: "1", Max: "1024",
-		Doc: "The number of partitions that keyed state is hashed into. It cannot change while the pipeline has state."},
+		Doc: "The number of partitions that keyed state is hashed into. It limits `workers`, and cannot change while the pipeline has state."},
 	{Name: "epoch_min", Type: spec.Duration, Default: "1ms", Min: "1ms", Max: "1m",
 		Doc: "The shortest time between commits while the pipeline keeps up with its input. It also waits as long as a commit takes, but never beyond `epoch_max`. A higher value means later results and fewer transactions."},
 	{Name: "epoch_max", Type: spec.Duration, Default: "200ms", Min: "5ms", Max: "1m",

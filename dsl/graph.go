@@ -35,6 +35,8 @@ type Graph struct {
 	hidden   redactor            // see Hide
 	excerpts map[spec.Pos]string // see YAML
 
+	workersPos spec.Pos // of options.workers
+
 	withLegacy func(Legacy) (*Graph, error) // parses the file again; see WithLegacy
 }
 

@@ -142,7 +142,7 @@ func valueSchema(field spec.Field) object {
 	scalar := object{"type": []string{"string", "number", "boolean"}}
 	switch field.Type {
 	case spec.Int:
-		return orVariable(bounded(field, object{"type": "integer"}))
+		return orVariable(bounded(field, object{"type": "integer"}), field.Values...)
 	case spec.Float:
 		return orVariable(bounded(field, object{"type": "number"}))
 	case spec.Boolean:

@@ -31,6 +31,7 @@ func Lint(g *Graph) spec.Errors {
 	if c := g.Class(); c != operators.Exact {
 		l.weakest(c)
 	}
+	l.workers()
 	for _, t := range g.Tests {
 		for _, e := range t.Faults {
 			l.warn(e.Pos, e.Rule, "the test %q cannot be run: %s", t.Name, e.Msg)

@@ -186,7 +186,9 @@ func (r *reader) head(top spec.Config) {
 		Checkpoint:          o.Get("checkpoint").Duration,
 		StateMemory:         o.Get("state_memory").Int,
 		MaxSkew:             o.Get("max_skew").Duration,
+		Workers:             workers(o.Get("workers")),
 	}
+	r.graph.workersPos = o.Get("workers").Pos
 	if least, most := r.graph.Options.EpochMin, r.graph.Options.EpochMax; least > most && most > 0 {
 		r.errorf(o.Get("epoch_min").Pos, "range", "options.epoch_min is %s, but epoch_max is only %s",
 			spec.DurationText(least), spec.DurationText(most)).Hint = "raise epoch_max too"
