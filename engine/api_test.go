@@ -17,7 +17,7 @@ func TestAliasedAPI(t *testing.T) {
 		Monitor{}, Tap{}, Sample{}, SampleColumn{}, Row{}, RejectedRow{},
 		StatePolicy{}, FollowOffsets, OperatorState{}, StateKept, Reread{},
 		RowFailure{}, StateLossError{}, OffsetsMoved{}, RightsMissing{},
-		Table{}, KeyValue{}, Rows{}, TableError{},
+		Table{}, KeyValue{}, Rows{}, TableError{}, Owner{},
 	} {
 		typ := reflect.TypeOf(v)
 		fmt.Fprintln(&got, typ.Name(), typ.Kind())

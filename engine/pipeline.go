@@ -40,6 +40,9 @@ type Options struct {
 	Dir string
 	// Worker names this worker among those of the pipeline; default "0".
 	Worker string
+	// Console is the URL at which users reach this worker's console, if it has one. The other workers
+	// learn it from the group, and name it when they are asked for one of this worker's keys.
+	Console string
 	// Principal is this process's "User:name", if known. It only appears in ACL error messages.
 	Principal string
 	// State permits a changed pipeline to drop or rebuild state; nil permits neither.

@@ -16,6 +16,8 @@ type (
 	Rows = query.Rows
 	// TableError explains why a table was not read. errors.Is tells its kind.
 	TableError = query.TableError
+	// Owner is the shard that has a key, and the worker that runs it.
+	Owner = query.Owner
 )
 
 // The sizes of a scan's page, in rows.
@@ -31,7 +33,7 @@ var (
 	ErrBadKey       = query.ErrBadKey       // too few or too many values, or one of another type
 	ErrBadCursor    = query.ErrBadCursor    // it is not the Next of a page of this table
 	ErrBusy         = query.ErrBusy         // too many requests are waiting
-	ErrUnavailable  = query.ErrUnavailable  // this worker is not running the pipeline now
+	ErrUnavailable  = query.ErrUnavailable  // this worker is not running the key's shard now; see TableError.Owner
 )
 
 // Tables lists what Get and Scan can read: tables and open windows, also under the names of the

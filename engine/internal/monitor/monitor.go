@@ -33,10 +33,11 @@ const (
 //  2. Nothing that a Monitor keeps refers to a batch.
 //  3. Results come only from committed epochs. Taps and rejected rows include aborted ones.
 //  4. All text has passed through dsl.Graph.Hide.
+//  5. It has the rows of this worker's shards, and none of another worker's.
 //
 // Watchers share the contents of what they get, and must not modify them.
 type Monitor struct {
-	ports    map[plan.Port]*Port
+	ports    map[plan.Port]*tapPoint
 	results  map[*dsl.Node]*Sampler
 	rejected *Rejections
 }
@@ -74,12 +75,12 @@ type Row struct {
 
 func newMonitor(g *dsl.Graph) *Monitor {
 	unused := preview.FindUnused(g)
-	m := &Monitor{ports: map[plan.Port]*Port{}, results: map[*dsl.Node]*Sampler{}, rejected: newRejections(g, unused)}
+	m := &Monitor{ports: map[plan.Port]*tapPoint{}, results: map[*dsl.Node]*Sampler{}, rejected: newRejections(g, unused)}
 	shown := map[*dsl.Node]dsl.Edge{}
 	for _, n := range g.Nodes {
 		for _, e := range slices.Concat(plan.Outputs(n), slices.Concat(n.Inputs...)) {
 			if m.ports[plan.PortOf(e)] == nil {
-				m.ports[plan.PortOf(e)] = &Port{edge: e, render: preview.Renderer{Hide: g.Hide, Unused: unused.On(e)}}
+				m.ports[plan.PortOf(e)] = &tapPoint{edge: e, render: preview.Renderer{Hide: g.Hide, Unused: unused.On(e)}}
 			}
 		}
 		if n.Kind == dsl.Sink {
@@ -111,15 +112,15 @@ func (m *Monitor) Results(n *dsl.Node, after uint64) (Sample, bool) {
 
 // ShowResults shows the open epoch's results. No task may have begun the next epoch's output.
 func (p *Progress) ShowResults() {
-	for _, s := range p.Monitor.results {
-		s.rows.Commit()
+	for _, s := range p.results {
+		s.writer.Commit()
 	}
 }
 
 // DiscardResults forgets the open epoch's results.
 func (p *Progress) DiscardResults() {
-	for _, s := range p.Monitor.results {
-		s.rows.Abort()
+	for _, s := range p.results {
+		s.writer.Abort()
 	}
 }
 
@@ -128,10 +129,12 @@ type Sampler struct {
 	header Sample // without rows
 	render preview.Renderer
 	rows   *recent.Feed[Row]
+	writer *recent.Writer[Row]
 }
 
-func newSampler(p *Port, limit recent.Limit, floodRate int) *Sampler {
+func newSampler(p *tapPoint, limit recent.Limit, floodRate int) *Sampler {
 	s := &Sampler{render: p.render, rows: recent.NewFeed[Row](limit, floodRate)}
+	s.writer = s.rows.NewWriter()
 	for _, c := range p.edge.Schema().Columns {
 		if !p.render.Unused[c.Name] {
 			s.header.Columns = append(s.header.Columns, SampleColumn{c.Name, c.Type.String()})
@@ -146,9 +149,15 @@ func newSampler(p *Port, limit recent.Limit, floodRate int) *Sampler {
 	return s
 }
 
+// fork returns a sampler for a shard, which adds to the same sample but commits on its own.
+func (s Sampler) fork() *Sampler {
+	s.writer = s.rows.NewWriter()
+	return &s
+}
+
 // Offer samples the end of b, so it never keeps a retraction without the row that replaces it.
 func (s *Sampler) Offer(b *columnar.Batch) {
-	s.rows.Offer(b.Len(), func(i int) (Row, int) {
+	s.writer.Offer(b.Len(), func(i int) (Row, int) {
 		if b.Sel != nil {
 			i = int(b.Sel[i])
 		}

@@ -5,6 +5,7 @@ package monitor
 import (
 	"context"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,10 +20,10 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Progress holds what Stats reports. Tasks update it per batch, and the coordinator per epoch.
+// Progress holds what one shard adds to Stats. Tasks update it per batch, and the coordinator per epoch.
 type Progress struct {
-	Monitor *Monitor
-	Life    Lifecycle
+	*worker
+	Life Lifecycle
 
 	Watermark, CommitMedian atomic.Int64
 	Commits, Aborts, RowsIn atomic.Int64
@@ -30,12 +31,11 @@ type Progress struct {
 	Ended                   atomic.Bool
 	Replay                  atomic.Pointer[Progress] // of the replay that is rebuilding state
 
-	graph  *dsl.Graph
-	logger *slog.Logger
-	stats  map[*dsl.Node]*Node
-	edges  []*Port // the ports that a node reads
-	meters map[*dsl.Node]*lag.Meter
-	warned sync.Map // set of the sourceWarnings already logged
+	run     uint64 // random; tells these counters from the shard's in another process
+	stats   map[*dsl.Node]*Node
+	ports   map[plan.Port]*Port
+	edges   []*Port // the ports that a node reads
+	results map[*dsl.Node]*Sampler
 }
 
 // Node measures one node over all its instances.
@@ -46,6 +46,7 @@ type Node struct {
 	RecordBytes      atomic.Int64 // read by a source or written by a sink
 	lastError        atomic.Pointer[rowErrorText]
 	remote           remote
+	meter            atomic.Pointer[lag.Meter] // of a source that can report its lag
 
 	Time                  stopwatch.Account
 	Watermarks            atomic.Pointer[[]*Gauge] // of the latest generation
@@ -61,22 +62,35 @@ type rowErrorText struct{ at, cause string }
 // SetLastError records where the latest failed row came from, and why it failed.
 func (st *Node) SetLastError(at, cause string) { st.lastError.Store(&rowErrorText{at, cause}) }
 
-// NewProgress returns the progress of a pipeline that is starting.
+// NewProgress returns the progress of a worker that is starting, which is also that of its shard 0.
 func NewProgress(g *dsl.Graph, logger *slog.Logger) *Progress {
-	p := &Progress{graph: g, logger: logger, stats: map[*dsl.Node]*Node{}, meters: map[*dsl.Node]*lag.Meter{}, Monitor: newMonitor(g)}
-	p.Life.Set(StatusStarting, "")
+	w := &worker{graph: g, logger: logger, Monitor: newMonitor(g)}
+	p := w.newShard(StatusStarting)
+	w.shards = map[int]*Progress{0: p}
+	return p
+}
+
+func (w *worker) newShard(status Status) *Progress {
+	p := &Progress{worker: w, run: rand.Uint64(), stats: map[*dsl.Node]*Node{}, ports: map[plan.Port]*Port{}, results: map[*dsl.Node]*Sampler{}}
+	p.Life.Set(status, "")
 	p.Watermark.Store(columnar.MinTime)
-	for _, n := range g.Nodes {
+	for key, point := range w.Monitor.ports {
+		p.ports[key] = &Port{tapPoint: point}
+	}
+	for n, s := range w.Monitor.results {
+		p.results[n] = s.fork()
+	}
+	for _, n := range w.graph.Nodes {
 		st := &Node{}
 		for _, e := range slices.Concat(n.Inputs...) {
-			port := p.Monitor.ports[plan.PortOf(e)]
+			port := p.ports[plan.PortOf(e)]
 			st.inputs = append(st.inputs, port)
 			if !slices.Contains(p.edges, port) {
 				p.edges = append(p.edges, port)
 			}
 		}
 		for _, e := range slices.DeleteFunc(plan.Outputs(n), plan.CarriesRejected) {
-			st.outputs = append(st.outputs, p.Monitor.ports[plan.PortOf(e)])
+			st.outputs = append(st.outputs, p.ports[plan.PortOf(e)])
 		}
 		p.stats[n] = st
 	}
@@ -87,10 +101,10 @@ func NewProgress(g *dsl.Graph, logger *slog.Logger) *Progress {
 func (p *Progress) Node(n *dsl.Node) *Node { return p.stats[n] }
 
 // Port returns the counters of a port.
-func (p *Progress) Port(key plan.Port) *Port { return p.Monitor.ports[key] }
+func (p *Progress) Port(key plan.Port) *Port { return p.ports[key] }
 
 // Results returns the sample of a sink's or a keyed operator's rows, and nil for other nodes.
-func (p *Progress) Results(n *dsl.Node) *Sampler { return p.Monitor.results[n] }
+func (p *Progress) Results(n *dsl.Node) *Sampler { return p.results[n] }
 
 // Rejections returns the recent failed and late rows.
 func (p *Progress) Rejections() *Rejections { return p.Monitor.rejected }
@@ -105,22 +119,32 @@ func (p *Progress) RowsOut() (rows int64) {
 	return rows
 }
 
-// AddSource includes a source in the lag, if it can report its own.
+// AddSource includes a source in the lag, if it can report its own and the shard can have splits of it.
+// Call it before MeasureLag.
 func (p *Progress) AddSource(n *dsl.Node, src connectors.Source) {
-	if r, ok := src.(connectors.LagReporter); ok {
-		p.meters[n] = lag.NewMeter(r)
+	if r, ok := src.(connectors.LagReporter); ok && (p == p.Shard(0) || !plan.InShardZero(n)) {
+		p.Node(n).meter.Store(lag.NewMeter(r))
+	}
+}
+
+// meters yields the sources that have a lag meter.
+func (p *Progress) meters(yield func(*dsl.Node, *lag.Meter) bool) {
+	for n, st := range p.stats {
+		if m := st.meter.Load(); m != nil && !yield(n, m) {
+			return
+		}
 	}
 }
 
 // ReplaceSource measures the lag of a source that was opened again, or with nil of none.
 func (p *Progress) ReplaceSource(n *dsl.Node, src connectors.Source) {
-	if m := p.meters[n]; m != nil {
+	if m := p.Node(n).meter.Load(); m != nil {
 		r, _ := src.(connectors.LagReporter)
 		m.Replace(r)
 	}
 }
 
-// MeasureLag runs the meters until stop is called.
+// MeasureLag runs the shard's meters until stop is called.
 func (p *Progress) MeasureLag(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -133,7 +157,7 @@ func (p *Progress) MeasureLag(ctx context.Context) (stop func()) {
 	}
 }
 
-// StandBy records that another worker has the pipeline, and with it the current positions.
+// StandBy records that another worker has the shard, and with it the current positions.
 func (p *Progress) StandBy() {
 	p.Life.Set(StatusStandby, "")
 	for _, m := range p.meters {
@@ -141,15 +165,16 @@ func (p *Progress) StandBy() {
 	}
 }
 
-// Track tells the lag meters how far each split of a source has been committed.
+// Track tells the lag meters how far each of the shard's splits has been committed. Other splits do not count.
 func (p *Progress) Track(positions func(source *dsl.Node) map[connectors.Split]lag.Progress) {
 	for n, m := range p.meters {
 		m.Track(positions(n))
 	}
 }
 
-// Returned sets the final status.
+// Returned sets the final status of the worker.
 func (p *Progress) Returned(err error) {
+	p = p.Shard(0)
 	switch {
 	case err != nil:
 		p.Life.Set(StatusFailed, p.graph.Hide(err.Error()))

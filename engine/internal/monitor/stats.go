@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Stats holds a pipeline's counters since Open. Except in RowsIn, retried rows count again.
+// Stats holds a worker's counters since Open, over all shards that it has run. Except in RowsIn, retried rows count again.
 type Stats struct {
 	Nodes []NodeStats // in the graph's order
 	// RowsIn is the number of rows that sources read in committed epochs.
@@ -97,10 +97,10 @@ type Lag struct {
 	Time  time.Duration // about how long the oldest of those rows has waited
 }
 
-// Snapshot returns the current counters, except Epoch.
-func (p *Progress) Snapshot() Stats {
-	var s Stats
-	p.Life.report(&s) // first, so that a final status comes with final counters
+// measure returns the shard's current counters, except Epoch.
+func (p *Progress) measure() tally {
+	s := tally{metered: make([]bool, len(p.stats))}
+	p.Life.report(&s.Stats) // first, so that a final status comes with final counters
 	s.Ended, s.RowsIn = p.Ended.Load(), p.RowsIn.Load()
 	s.Commits, s.Aborts, s.CommitMedian = p.Commits.Load(), p.Aborts.Load(), time.Duration(p.CommitMedian.Load())
 	s.Restored, s.ToRestore = p.Restored.Load(), p.ToRestore.Load()
@@ -111,32 +111,20 @@ func (p *Progress) Snapshot() Stats {
 		s.Watermark, s.HasTime = time.UnixMicro(w).UTC(), true
 	}
 	s.Nodes, s.Edges = make([]NodeStats, len(p.stats)), make([]EdgeStats, len(p.edges))
-	s.Lag.Known = len(p.meters) > 0
 	for i, n := range p.graph.Nodes {
 		ns := p.Node(n).snapshot(n)
 		ns.Remote = p.remoteOf(n)
-		if m := p.meters[n]; m != nil {
+		if m := p.Node(n).meter.Load(); m != nil {
 			ns.Lag.Rows, ns.Lag.Time, ns.Lag.Known = m.Lag()
-			s.Lag = s.Lag.plus(ns.Lag)
+			s.metered[i] = true
 		}
-		if n.Kind == dsl.Sink {
-			s.RowsOut += ns.In
-		}
-		s.Late += ns.Late
-		s.Errors += ns.Errors
 		s.Nodes[i] = ns
 	}
 	for i, port := range p.edges {
 		s.Edges[i] = EdgeStats{port.edge, port.Rows.Load(), port.bytes.Load()}
 	}
+	s.total()
 	return s
-}
-
-func (l Lag) plus(o Lag) Lag {
-	if !l.Known || !o.Known {
-		return Lag{}
-	}
-	return Lag{true, l.Rows + o.Rows, max(l.Time, o.Time)}
 }
 
 func (st *Node) snapshot(n *dsl.Node) NodeStats {

@@ -17,7 +17,7 @@ type Status string
 // The statuses. The last three are final.
 const (
 	StatusStarting   Status = "starting"   // creating topics and joining the group
-	StatusStandby    Status = "standby"    // another worker runs the pipeline
+	StatusStandby    Status = "standby"    // other workers run the pipeline
 	StatusRestoring  Status = "restoring"  // loading positions and state
 	StatusRebuilding Status = "rebuilding" // reading the input again for a changed operator
 	StatusRunning    Status = "running"    // processing rows, or waiting for them
@@ -27,7 +27,17 @@ const (
 	StatusFailed     Status = "failed"     // Run returned an error
 )
 
-// Lifecycle holds a pipeline's Status and the times of its epochs. Only the coordinator writes status.
+// urgency orders the statuses of shards. A worker or a pipeline has the last that one of its shards has.
+var urgency = []Status{
+	StatusStandby, StatusRunning, StatusStarting, StatusRestoring, StatusRebuilding, StatusRetrying, StatusEnded, StatusStopped, StatusFailed,
+}
+
+// Final reports whether Run has returned.
+func Final(s Status) bool { return outranks(s, StatusRetrying) }
+
+func outranks(s, other Status) bool { return slices.Index(urgency, s) > slices.Index(urgency, other) }
+
+// Lifecycle holds a shard's Status and the times of its epochs.
 type Lifecycle struct {
 	mu                sync.Mutex
 	status            Status
@@ -41,6 +51,10 @@ type Lifecycle struct {
 func (l *Lifecycle) Set(s Status, cause string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.set(s, cause)
+}
+
+func (l *Lifecycle) set(s Status, cause string) {
 	if s != l.status {
 		l.since = time.Now()
 	}
@@ -50,8 +64,10 @@ func (l *Lifecycle) Set(s Status, cause string) {
 // Attempt sets a status that every retry passes through. It leaves StatusRetrying in place, so
 // that a pipeline that keeps failing does not look healthy between its failures.
 func (l *Lifecycle) Attempt(s Status) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if l.status != StatusRetrying {
-		l.Set(s, "")
+		l.set(s, "")
 	}
 }
 
@@ -147,8 +163,13 @@ func (p *Progress) WarnOnce(source, text string) {
 }
 
 // Status returns the Status of a snapshot, at a fraction of the cost.
-func (p *Progress) Status() Status {
-	var s Stats
-	p.Life.report(&s)
-	return s.Status
+func (w *worker) Status() Status {
+	status := StatusStandby
+	for _, shard := range w.all() {
+		var s Stats
+		if shard.Life.report(&s); outranks(s.Status, status) {
+			status = s.Status
+		}
+	}
+	return status
 }

@@ -21,7 +21,7 @@ const (
 // Tap is a live sample of the rows on an edge: up to 50 per second, in bursts of up to 100. One
 // goroutine at a time may use it.
 type Tap struct {
-	port    *Port // nil once closed
+	port    *tapPoint // nil once closed
 	sampler *Sampler
 	cursor  uint64
 }
@@ -65,15 +65,20 @@ func (t *Tap) Close() {
 	}
 }
 
-// Port counts and samples the rows of one port over all its instances.
-type Port struct {
-	edge        dsl.Edge
-	render      preview.Renderer
-	Rows, bytes atomic.Int64
-	tapped      atomic.Pointer[Sampler] // nil while no Tap is open
+// tapPoint is where the taps of one port get the rows of all shards.
+type tapPoint struct {
+	edge   dsl.Edge
+	render preview.Renderer
+	tapped atomic.Pointer[Sampler] // nil while no Tap is open
 
 	mu   sync.Mutex
 	taps int // guarded by mu
+}
+
+// Port counts and samples the rows of one port over all its instances in a shard.
+type Port struct {
+	*tapPoint
+	Rows, bytes atomic.Int64
 }
 
 // Observe counts the rows of b, and samples them for the taps.
@@ -82,6 +87,6 @@ func (p *Port) Observe(b *columnar.Batch) {
 	p.bytes.Add(int64(preview.Size(b)))
 	if s := p.tapped.Load(); s != nil {
 		s.Offer(b)
-		s.rows.Commit()
+		s.writer.Commit()
 	}
 }

@@ -24,6 +24,15 @@ type TableError struct {
 	Message     string
 	Suggestions []string       // readable tables that the caller may have meant
 	Status      monitor.Status // set with ErrUnavailable
+	// Owner is set with ErrUnavailable if the key, or the cursor's next key, is not this worker's.
+	Owner *Owner
+}
+
+// Owner is the shard that has a key, and the worker that the group has chosen to run it.
+type Owner struct {
+	Shard   int
+	Worker  string // "" if the shard has none now
+	Console string // that worker's Options.Console
 }
 
 func (e *TableError) Error() string { return e.Message }
@@ -32,6 +41,22 @@ func (e *TableError) Unwrap() error { return e.Kind }
 
 func errorf(kind error, table, format string, args ...any) *TableError {
 	return &TableError{Kind: kind, Table: table, Message: fmt.Sprintf(format, args...)}
+}
+
+// elsewhere names the worker to ask instead.
+func elsewhere(table string, status monitor.Status, owner *Owner) *TableError {
+	var why string
+	switch {
+	case owner.Worker == "":
+		why = fmt.Sprintf("shard %d has no worker now; try again shortly", owner.Shard)
+	case owner.Console == "":
+		why = fmt.Sprintf("worker %s runs shard %d, and has no console; ask that one", owner.Worker, owner.Shard)
+	default:
+		why = fmt.Sprintf("worker %s runs shard %d; ask it at %s", owner.Worker, owner.Shard, owner.Console)
+	}
+	e := errorf(ErrUnavailable, table, "cannot read %s here: %s", table, why)
+	e.Status, e.Owner = status, owner
+	return e
 }
 
 // unavailable explains why a worker with this status answers no reads.

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
@@ -49,24 +48,28 @@ type Rows struct {
 // last commit.
 //
 //  1. An answer shows exactly one committed epoch.
-//  2. A worker that knows that it has lost the pipeline answers nothing.
+//  2. A worker answers nothing for a shard that it knows it has lost.
 //  3. Requests change no state, and a busy task gives them a bounded share of its time.
-//  4. A request outlives an abort, as long as the pipeline continues to run here.
+//  4. A request outlives an abort, as long as its shard continues to run here.
 type Service struct {
+	// Locate, if not nil, returns the owner of a state partition, or nil if that is this worker. Set it
+	// before the first read.
+	Locate func(partition int32) *Owner
+
 	graph       *dsl.Graph
 	status      func() monitor.Status
 	catalog     func() *catalog
 	gets, scans chan struct{} // semaphores
-	session     atomic.Pointer[session]
+	sessions    sync.Map      // shard number to *session
 }
 
 // Stage is the tasks of a keyed operator.
 type Stage struct {
 	Queues []*Queue // by task
-	Owner  []int32  // the task of each state partition
+	Owner  []int32  // the task of each state partition, or -1 if another shard has it
 }
 
-// session is the time in which one set of tasks answers.
+// session is the time in which one set of a shard's tasks answers.
 type session struct {
 	stages map[*dsl.Node]Stage
 	epoch  func() uint64
@@ -79,18 +82,18 @@ func NewService(g *dsl.Graph, status func() monitor.Status) *Service {
 		gets: make(chan struct{}, maxGets), scans: make(chan struct{}, maxScans)}
 }
 
-// Open directs requests to the given tasks, until Close. epoch returns the number of the last commit,
-// and lost reports whether the worker has lost the pipeline.
-func (s *Service) Open(stages map[*dsl.Node]Stage, epoch func() uint64, lost func() bool) {
+// Open directs requests to a shard's tasks, until Close. epoch returns the number of the last commit,
+// and lost reports whether the worker has lost the shard.
+func (s *Service) Open(shard int, stages map[*dsl.Node]Stage, epoch func() uint64, lost func() bool) {
 	opened := &session{stages, epoch, lost}
 	opened.eachQueue(func(q *Queue) { q.attach(opened) })
-	s.session.Store(opened)
+	s.sessions.Store(shard, opened)
 }
 
-// Close takes the requests back from the tasks. It may be called twice.
-func (s *Service) Close() {
-	if closed := s.session.Swap(nil); closed != nil {
-		closed.eachQueue(func(q *Queue) { q.attach(nil) })
+// Close takes the requests back from a shard's tasks. It may be called twice.
+func (s *Service) Close(shard int) {
+	if closed, ok := s.sessions.LoadAndDelete(shard); ok {
+		closed.(*session).eachQueue(func(q *Queue) { q.attach(nil) })
 	}
 }
 
@@ -124,7 +127,7 @@ func (s *Service) Get(ctx context.Context, name string, values []KeyValue) (Rows
 	if err != nil {
 		return Rows{}, err
 	}
-	return s.admit(ctx, t, s.gets, func(stage Stage) (Rows, error) {
+	return s.admit(ctx, t, partition, s.gets, func(stage Stage) (Rows, error) {
 		p := &page{}
 		epoch, err := stage.Queues[stage.Owner[partition]].do(ctx, false, s.visit(t, p, func(r *reading, _ time.Time) error { return r.key(partition, key) }))
 		if err != nil {
@@ -147,17 +150,20 @@ func (s *Service) Scan(ctx context.Context, name, cursor string, limit int) (Row
 	if limit <= 0 {
 		limit = DefaultPageRows
 	}
-	return s.admit(ctx, t, s.scans, func(stage Stage) (Rows, error) {
+	return s.admit(ctx, t, at.partition, s.scans, func(stage Stage) (Rows, error) {
 		return s.scan(ctx, t, stage, page{limit: min(limit, MaxPageRows), at: at})
 	})
 }
 
 // scan fills a page. It waits for the first task only, and continues while tasks answer at once and
-// from the same epoch.
+// from the same epoch. It ends before a partition of another shard, to which the cursor then leads.
 func (s *Service) scan(ctx context.Context, t *table, stage Stage, p page) (Rows, error) {
 	var epoch uint64
 	for first := true; p.at.partition < s.partitions() && !p.full(); first = false {
 		task, end := stage.Owner[p.at.partition], p.at.partition
+		if task < 0 {
+			break
+		}
 		for end < s.partitions() && stage.Owner[end] == task {
 			end++
 		}
@@ -187,8 +193,8 @@ func (p *page) answer(epoch uint64) Rows {
 	return Rows{Rows: append([]json.RawMessage{}, p.rows...), Epoch: epoch, Truncated: p.truncated}
 }
 
-// admit takes a place in a semaphore, and calls read until the tasks that it asks have answered.
-func (s *Service) admit(ctx context.Context, t *table, places chan struct{}, read func(Stage) (Rows, error)) (Rows, error) {
+// admit takes a place in a semaphore, and calls read with the stage that has a partition until its tasks have answered.
+func (s *Service) admit(ctx context.Context, t *table, partition int32, places chan struct{}, read func(Stage) (Rows, error)) (Rows, error) {
 	select {
 	case places <- struct{}{}:
 		defer func() { <-places }()
@@ -196,13 +202,13 @@ func (s *Service) admit(ctx context.Context, t *table, places chan struct{}, rea
 		return Rows{}, errorf(ErrBusy, t.Name, "cannot read %s: %d such requests are waiting already; try again shortly", t.Name, cap(places))
 	}
 	for ctx.Err() == nil {
-		if current := s.session.Load(); current != nil {
-			if rows, err := read(current.stages[t.store]); !errors.Is(err, errClosed) {
+		if stage, ok := s.stageOf(t, partition); ok {
+			if rows, err := read(stage); !errors.Is(err, errClosed) {
 				return rows, err
 			}
 		}
-		if status := s.status(); status != monitor.StatusRunning {
-			return Rows{}, unavailable(t.Name, status)
+		if err := s.whyNotHere(t, partition); err != nil {
+			return Rows{}, err
 		}
 		select {
 		case <-ctx.Done():
@@ -210,6 +216,31 @@ func (s *Service) admit(ctx context.Context, t *table, places chan struct{}, rea
 		}
 	}
 	return Rows{}, ctx.Err()
+}
+
+// stageOf returns the tasks that store a table in the shard that has a partition, if it answers here.
+func (s *Service) stageOf(t *table, partition int32) (Stage, bool) {
+	for _, open := range s.sessions.Range {
+		open := open.(*session)
+		if stage := open.stages[t.store]; stage.Owner[partition] >= 0 && !open.lost() {
+			return stage, true
+		}
+	}
+	return Stage{}, false
+}
+
+// whyNotHere explains why no task has a partition, or returns nil if one is about to.
+func (s *Service) whyNotHere(t *table, partition int32) error {
+	status := s.status()
+	if s.Locate != nil && !monitor.Final(status) {
+		if owner := s.Locate(partition); owner != nil {
+			return elsewhere(t.Name, status, owner)
+		}
+	}
+	if status != monitor.StatusRunning {
+		return unavailable(t.Name, status)
+	}
+	return nil
 }
 
 // visit returns the work of a task that reads into p. Its failures are the caller's, not the pipeline's.

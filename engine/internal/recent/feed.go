@@ -45,13 +45,19 @@ func (l *Limit) drain(n int) {
 //
 //  1. Only admitted items are built, so a flood costs a constant amount per Offer.
 //  2. Readers see an item after Commit, and never after Abort.
-//  3. Committed and pending items each take at most Limit.Burst units, plus one item.
+//  3. The committed items, and those of each Writer, take at most Limit.Burst units, plus one item.
 //  4. A reader gets each committed item once, or finds it counted as skipped.
 type Feed[T any] struct {
-	mu                 sync.Mutex
-	limit              Limit // also charged for skipped items, so a flood keeps it empty
-	flood              Limit // admits items while limit is empty
-	committed, pending window[T]
+	mu        sync.Mutex
+	limit     Limit // also charged for skipped items, so a flood keeps it empty
+	flood     Limit // admits items while limit is empty
+	committed window[T]
+}
+
+// Writer adds items to a Feed, and commits or aborts only its own. It is safe for concurrent use.
+type Writer[T any] struct {
+	feed    *Feed[T]
+	pending window[T] // guarded by feed.mu; its indexes begin at 0
 }
 
 // window is the tail of a stream, with gaps.
@@ -72,12 +78,16 @@ func NewFeed[T any](l Limit, floodRate int) *Feed[T] {
 	return &Feed[T]{limit: l, flood: Limit{Burst: floodRate, PerSecond: floodRate}}
 }
 
+// NewWriter returns a writer without pending items.
+func (f *Feed[T]) NewWriter() *Writer[T] { return &Writer[T]{feed: f} }
+
 // Offer adds n items, of which it builds and keeps the last that the limit admits. Items must
 // not change afterwards.
-func (f *Feed[T]) Offer(n int, build func(i int) (item T, bytes int)) {
+func (wr *Writer[T]) Offer(n int, build func(i int) (item T, bytes int)) {
+	f := wr.feed
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	w, now := &f.pending, time.Now()
+	w, now := &wr.pending, time.Now()
 	available, taken, had := max(0, f.limit.Available(now), f.flood.Available(now)), 0, len(w.entries)
 	for i := n - 1; i >= 0 && taken < available; i-- {
 		item, bytes := build(i)
@@ -96,21 +106,26 @@ func (f *Feed[T]) Offer(n int, build func(i int) (item T, bytes int)) {
 }
 
 // Commit shows the pending items to readers.
-func (f *Feed[T]) Commit() {
+func (wr *Writer[T]) Commit() {
+	f := wr.feed
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	w := &f.committed
-	w.entries, w.units, w.end = append(w.entries, f.pending.entries...), w.units+f.pending.units, f.pending.end
+	for _, e := range wr.pending.entries {
+		w.entries = append(w.entries, entry[T]{e.item, w.end + e.index, e.units})
+	}
+	w.units, w.end = w.units+wr.pending.units, w.end+wr.pending.end
 	w.trim(f.limit.Burst)
-	f.pending = window[T]{end: w.end}
+	wr.pending = window[T]{}
 }
 
 // Abort drops the pending items and refunds their tokens, since a retry offers them again.
-func (f *Feed[T]) Abort() {
+func (wr *Writer[T]) Abort() {
+	f := wr.feed
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.limit.used = max(0, f.limit.used-float64(f.pending.units))
-	f.pending = window[T]{end: f.committed.end}
+	f.limit.used = max(0, f.limit.used-float64(wr.pending.units))
+	wr.pending = window[T]{}
 }
 
 // Read returns the items after a cursor, how many others there were, and the next cursor. The

@@ -45,8 +45,8 @@ func (s *Shard) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.Reads.Open(g.Readers(), s.Last.Number.Load, s.tenure.Ended)
-	defer s.Reads.Close()
+	s.Reads.Open(0, g.Readers(), s.Last.Number.Load, s.tenure.Ended)
+	defer s.Reads.Close(0)
 	g.Run()
 	for {
 		if done, err := s.runEpoch(ctx, g); done || err != nil {

@@ -40,12 +40,12 @@ func (s *Shard) finishSteps(ctx context.Context) error {
 		g.Run()
 		err = s.runClosing(ctx, g)
 	} else {
-		s.Reads.Open(g.Readers(), s.Last.Number.Load, s.tenure.Ended)
+		s.Reads.Open(0, g.Readers(), s.Last.Number.Load, s.tenure.Ended)
 		g.Run()
 		for done := false; s.Unfinished() && !done && err == nil; {
 			done, err = s.runEpoch(ctx, g)
 		}
-		s.Reads.Close()
+		s.Reads.Close(0)
 	}
 	if err := s.endGeneration(g, err); err != nil || s.stopped(ctx) {
 		return cmp.Or(err, ErrStopped)

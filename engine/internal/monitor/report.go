@@ -1,0 +1,74 @@
+package monitor
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+// report is what a shard tells the other workers of itself, as JSON. It has no text from rows or
+// errors: who may read the shards topic need not be allowed to read the input.
+type report struct {
+	Run          uint64        `json:"run"`
+	Status       Status        `json:"status"`
+	RowsIn       int64         `json:"rows_in,omitzero"`
+	Commits      int64         `json:"commits,omitzero"`
+	Aborts       int64         `json:"aborts,omitzero"`
+	CommitMedian time.Duration `json:"commit_ns,omitzero"`
+	Watermark    time.Time     `json:"watermark,omitzero"`
+	Nodes        []nodeReport  `json:"nodes"`
+	Edges        [][2]int64    `json:"edges"` // rows and bytes, in the order of Stats.Edges
+}
+
+// nodeReport has the numbers of a NodeStats.
+type nodeReport struct {
+	Name      string    `json:"name"`
+	Kind      dsl.Kind  `json:"kind"`
+	Counts    []int64   `json:"counts"` // see counts
+	Tasks     int       `json:"tasks,omitzero"`
+	Watermark time.Time `json:"watermark,omitzero"`
+	Metered   bool      `json:"metered,omitzero"`
+	LagKnown  bool      `json:"lag_known,omitzero"`
+	Remote    bool      `json:"remote,omitzero"`
+	Outage    bool      `json:"outage,omitzero"`
+}
+
+// counts returns the node's integers in the order of a report. Other versions read it, so add only at the end.
+func (s *NodeStats) counts() []*int64 {
+	return []*int64{
+		&s.In, &s.Out, &s.Late, &s.Errors, &s.Outdated, &s.BytesIn, &s.BytesOut,
+		(*int64)(&s.Busy), (*int64)(&s.Idle), (*int64)(&s.Backpressured), &s.Lag.Rows, (*int64)(&s.Lag.Time),
+		&s.StateBytes, &s.StateKeys, &s.StateDiskBytes, &s.StateKeysOnDisk, &s.StateMisses, &s.StateEvictions, (*int64)(&s.StateStalled),
+		&s.Remote.BacklogBytes, &s.Remote.SnapshotRows, &s.Remote.SnapshotTotal,
+	}
+}
+
+// Report returns this shard's counters, lag and watermark, for the other workers.
+func (p *Progress) Report() []byte {
+	s := p.measure()
+	r := report{Run: p.run, Status: s.Status, RowsIn: s.RowsIn, Commits: s.Commits, Aborts: s.Aborts, CommitMedian: s.CommitMedian, Watermark: printable(s.Watermark)}
+	for i, n := range s.Nodes {
+		node := nodeReport{
+			Name: n.Name, Kind: n.Kind, Tasks: n.Tasks, Watermark: printable(n.Watermark),
+			Metered: s.metered[i], LagKnown: n.Lag.Known, Remote: n.Remote.Reported, Outage: n.Remote.Outage != "",
+		}
+		for _, count := range n.counts() {
+			node.Counts = append(node.Counts, *count)
+		}
+		r.Nodes = append(r.Nodes, node)
+	}
+	for _, e := range s.Edges {
+		r.Edges = append(r.Edges, [2]int64{e.Rows, e.Bytes})
+	}
+	encoded, _ := json.Marshal(r) // only times can fail
+	return encoded
+}
+
+// printable returns t, or the zero time if RFC 3339 cannot express it.
+func printable(t time.Time) time.Time {
+	if year := t.UTC().Year(); year < 0 || year > 9999 {
+		return time.Time{}
+	}
+	return t.UTC()
+}

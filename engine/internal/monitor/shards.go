@@ -1,0 +1,77 @@
+package monitor
+
+import (
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+// worker is what the shards of one process share.
+//
+// Each shard counts on its own, since it reports to the other workers and can move to one of them.
+// A shard's Progress stays when the shard leaves, so a worker's counters never fall.
+type worker struct {
+	Monitor *Monitor
+
+	graph  *dsl.Graph
+	logger *slog.Logger
+	warned sync.Map // set of the sourceWarnings already logged
+
+	mu     sync.Mutex
+	shards map[int]*Progress // at most one per state partition
+}
+
+// Shard returns the progress of a shard. That of a shard other than 0 begins as StatusStandby.
+func (w *worker) Shard(k int) *Progress {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.shards[k] == nil {
+		w.shards[k] = w.newShard(StatusStandby)
+	}
+	return w.shards[k]
+}
+
+// Retire records that a shard has left this worker. Only its counters remain, and they continue if
+// it returns.
+func (w *worker) Retire(k int) {
+	p := w.Shard(k)
+	p.DiscardResults()
+	for n := range p.meters {
+		p.Life.setOutage(outageKey{n, true}, "")
+	}
+	if !Final(w.Status()) {
+		p.StandBy()
+	}
+}
+
+func (w *worker) all() map[int]*Progress {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return maps.Clone(w.shards)
+}
+
+// Snapshot returns the current counters of all the worker's shards, except Epoch.
+func (w *worker) Snapshot() Stats {
+	shards := w.all()
+	sum := shards[0].measure() // first, since it has the final status
+	for _, k := range slices.Sorted(maps.Keys(shards))[1:] {
+		sum.add(shards[k].measure())
+	}
+	return sum.Stats
+}
+
+// Snapshots returns the parts of Snapshot, by shard. A shard that has left is on standby.
+func (w *worker) Snapshots() map[int]Stats {
+	parts := map[int]Stats{}
+	for k, p := range w.all() {
+		part := p.measure()
+		if part.Status == StatusStandby {
+			part.dropLevels()
+		}
+		parts[k] = part.Stats
+	}
+	return parts
+}

@@ -1,0 +1,135 @@
+package monitor
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+// tally is the Stats of some shards of one graph, in a form that adds up.
+//
+// Counters only grow, and count also after their shard has left. Levels, such as lag, watermarks and
+// the size of state, describe the present, so a shard on standby has none.
+type tally struct {
+	Stats
+	metered []bool // by node: its Lag counts, known or not
+}
+
+// add adds the shards of o, which it may modify.
+func (t *tally) add(o tally) {
+	for _, part := range []*tally{t, &o} {
+		if part.Status == StatusStandby {
+			part.dropLevels()
+		}
+	}
+	if outranks(o.Status, t.Status) || o.Status == t.Status && o.StatusSince.After(t.StatusSince) {
+		t.Status, t.StatusSince, t.Cause = o.Status, o.StatusSince, o.Cause
+	}
+	if o.HasTime && (!t.HasTime || o.Watermark.Before(t.Watermark)) {
+		t.Watermark, t.HasTime = o.Watermark, true
+	}
+	if o.LastCommit.After(t.LastCommit) {
+		t.LastCommit = o.LastCommit
+	}
+	t.Epoch, t.CommitMedian, t.Ended = max(t.Epoch, o.Epoch), max(t.CommitMedian, o.CommitMedian), t.Ended || o.Ended
+	t.RowsIn += o.RowsIn
+	t.Commits += o.Commits
+	t.Aborts += o.Aborts
+	t.Reread += o.Reread
+	t.Restored += o.Restored
+	t.ToRestore += o.ToRestore
+	t.EpochDurations.add(o.EpochDurations)
+	t.CommitDurations.add(o.CommitDurations)
+	for i, n := range o.Nodes {
+		t.Nodes[i].add(n)
+		if o.metered[i] {
+			t.Nodes[i].Lag = addLag(t.Nodes[i].Lag, t.metered[i], n.Lag)
+			t.metered[i] = true
+		}
+	}
+	for i, e := range o.Edges {
+		t.Edges[i].Rows += e.Rows
+		t.Edges[i].Bytes += e.Bytes
+	}
+	t.total()
+}
+
+// total computes the sums over nodes.
+func (t *tally) total() {
+	t.RowsOut, t.Late, t.Errors, t.Lag = 0, 0, 0, Lag{}
+	metered := false
+	for i, n := range t.Nodes {
+		if n.Kind == dsl.Sink {
+			t.RowsOut += n.In
+		}
+		t.Late += n.Late
+		t.Errors += n.Errors
+		if t.metered[i] {
+			t.Lag, metered = addLag(t.Lag, metered, n.Lag), true
+		}
+	}
+}
+
+// dropLevels leaves the counters, and what connectors have reported: an intake also runs on a standby.
+func (t *tally) dropLevels() {
+	t.Watermark, t.HasTime, t.CommitMedian, t.Lag = time.Time{}, false, 0, Lag{}
+	clear(t.metered)
+	for i := range t.Nodes {
+		n := &t.Nodes[i]
+		n.Tasks, n.Watermark, n.Lag = 0, time.Time{}, Lag{}
+		n.StateBytes, n.StateKeys, n.StateDiskBytes, n.StateKeysOnDisk = 0, 0, 0, 0
+	}
+}
+
+// addLag adds o to a sum, which is empty unless begun is set. An unknown part makes the sum unknown.
+func addLag(sum Lag, begun bool, o Lag) Lag {
+	switch {
+	case !begun:
+		return o
+	case !sum.Known || !o.Known:
+		return Lag{}
+	}
+	return Lag{true, sum.Rows + o.Rows, max(sum.Time, o.Time)}
+}
+
+// add adds another shard's counters of the node, except its lag.
+func (s *NodeStats) add(o NodeStats) {
+	// A shard without tasks of the node, for example without a split of a source, holds nothing back.
+	if o.Tasks > 0 && (s.Tasks == 0 || o.Watermark.Before(s.Watermark)) || s.Tasks == 0 && s.Watermark.IsZero() {
+		s.Watermark = o.Watermark
+	}
+	if s.LastError == "" {
+		s.LastError, s.LastErrorPosition = o.LastError, o.LastErrorPosition
+	}
+	if !s.Remote.Reported || o.Remote.Reported && s.Tasks == 0 {
+		s.Remote, o.Remote = o.Remote, s.Remote
+	}
+	s.Remote.Outage = cmp.Or(s.Remote.Outage, o.Remote.Outage)
+	s.In += o.In
+	s.Out += o.Out
+	s.Late += o.Late
+	s.Errors += o.Errors
+	s.Outdated += o.Outdated
+	s.BytesIn += o.BytesIn
+	s.BytesOut += o.BytesOut
+	s.Tasks += o.Tasks
+	s.Busy += o.Busy
+	s.Idle += o.Idle
+	s.Backpressured += o.Backpressured
+	s.StateBytes += o.StateBytes
+	s.StateKeys += o.StateKeys
+	s.StateDiskBytes += o.StateDiskBytes
+	s.StateKeysOnDisk += o.StateKeysOnDisk
+	s.StateMisses += o.StateMisses
+	s.StateEvictions += o.StateEvictions
+	s.StateStalled += o.StateStalled
+}
+
+// add adds a histogram with the same buckets, or with none.
+func (h *Histogram) add(o Histogram) {
+	h.Count, h.Sum = h.Count+o.Count, h.Sum+o.Sum
+	for i, b := range o.Buckets {
+		h.Buckets[i].Count += b.Count
+	}
+}
