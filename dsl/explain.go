@@ -26,6 +26,7 @@ const (
 
 // Explain describes a pipeline to w: for every node what it reads, its schema, key,
 // parallelism, state, class, and whether each expression runs over whole columns.
+// If the file sets options.workers, it also describes the hops between them.
 // The text format may change; the JSON format only gains fields.
 // Secrets appear as ***, environment values as ${NAME}.
 func Explain(w io.Writer, g *Graph, format Format) error {
@@ -51,15 +52,16 @@ func Explain(w io.Writer, g *Graph, format Format) error {
 
 // description is the output of Explain, in its JSON layout.
 type description struct {
-	Pipeline    string            `json:"pipeline"`
-	Description string            `json:"description,omitempty"`
-	File        string            `json:"file"`
-	Class       string            `json:"class"`
-	Guarantee   string            `json:"guarantee"`
-	Bounded     bool              `json:"bounded"`
-	Zone        string            `json:"zone"`
-	Options     describedOptions  `json:"options"`
-	Nodes       []nodeDescription `json:"nodes"`
+	Pipeline    string              `json:"pipeline"`
+	Description string              `json:"description,omitempty"`
+	File        string              `json:"file"`
+	Class       string              `json:"class"`
+	Guarantee   string              `json:"guarantee"`
+	Bounded     bool                `json:"bounded"`
+	Zone        string              `json:"zone"`
+	Options     describedOptions    `json:"options"`
+	Workers     *workersDescription `json:"workers,omitempty"`
+	Nodes       []nodeDescription   `json:"nodes"`
 }
 
 type describedOptions struct {
@@ -112,7 +114,7 @@ func describe(g *Graph) *description {
 	d := &description{
 		Pipeline: g.show(g.Name), Description: g.show(g.Description), File: g.Path,
 		Class: g.Class().String(), Guarantee: g.Guarantee().String(), Bounded: g.Bounded(),
-		Zone: g.Zone.String(),
+		Zone: g.Zone.String(), Workers: describeWorkers(g),
 		Options: describedOptions{
 			StatePartitions: g.Options.StatePartitions, EpochMin: spec.DurationText(g.Options.EpochMin), EpochMax: spec.DurationText(g.Options.EpochMax),
 			UncommittedMaxBytes: g.Options.UncommittedMaxBytes, Checkpoint: spec.DurationText(g.Options.Checkpoint),

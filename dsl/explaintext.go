@@ -29,6 +29,9 @@ func (d *description) text() []byte {
 	fmt.Fprintf(w, "  state memory\t%s\n", bytesText(d.Options.StateMemoryBytes))
 	fmt.Fprintf(w, "  max skew\t%s\n", d.Options.MaxSkew)
 	w.Flush()
+	if d.Workers != nil {
+		d.Workers.text(&b)
+	}
 	for _, n := range d.Nodes {
 		n.text(&b)
 	}

@@ -6,8 +6,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// Hop is a way that rows take from shard to shard: from a fragment to a keyed operator, or to a sink
-// that only shard 0 has.
+// Hop is a dsl.Hop with the fragment that it leaves.
 type Hop struct {
 	From *Fragment
 	To   *dsl.Node
@@ -15,27 +14,13 @@ type Hop struct {
 
 // Hops returns all hops, in an order that depends only on the graph.
 func (p *Plan) Hops() (hops []Hop) {
-	for _, f := range slices.Concat(p.Sources, p.Stages) {
-		for _, n := range f.Keyed {
-			hops = append(hops, Hop{f, n})
-		}
-		for _, n := range f.Sinks {
-			if InShardZero(n) && !InShardZero(f.Head) {
-				hops = append(hops, Hop{f, n})
-			}
-		}
+	fragments := slices.Concat(p.Sources, p.Stages)
+	for _, h := range p.Graph.Hops() {
+		from := slices.IndexFunc(fragments, func(f *Fragment) bool { return f.Head == h.From })
+		hops = append(hops, Hop{fragments[from], h.To})
 	}
 	return hops
 }
 
-// InShardZero reports whether a node has one owner: a source or a sink that is not a topic. A path means
-// something else on each machine, and a remote system must be given one sequence of deliveries.
-func InShardZero(n *dsl.Node) bool {
-	switch n.Kind {
-	case dsl.Source:
-		return topicOf(n) == ""
-	case dsl.Sink:
-		return n.Sink.Log == nil
-	}
-	return false
-}
+// InShardZero reports whether a node has one owner; see dsl.Node.InShardZero.
+func InShardZero(n *dsl.Node) bool { return n.InShardZero() }

@@ -114,45 +114,9 @@ func (p *Plan) ErrorRoute(n *dsl.Node) (Port, bool) {
 
 // cut returns the fragment that starts at head.
 func (p *Plan) cut(head *dsl.Node) *Fragment {
-	reached := map[*dsl.Node]bool{}
-	var follow func(Port)
-	ports := func(n *dsl.Node, withLate bool) {
-		follow(Port{n, MainPort})
-		for name := range n.Ports {
-			if name != ErrorsPort && (!n.IsLate(name) || withLate) {
-				follow(Port{n, name})
-			}
-		}
-		if route, read := p.ErrorRoute(n); read {
-			follow(route)
-		}
-	}
-	follow = func(key Port) {
-		for _, in := range p.Consumers[key] {
-			if reached[in.Node] {
-				continue
-			}
-			reached[in.Node] = true
-			switch {
-			case Keyed(in.Node):
-				// Lateness is decided on this side of the exchange.
-				for _, late := range slices.Concat(in.Node.LatePorts...) {
-					follow(Port{in.Node, late})
-				}
-			case in.Node.Kind == dsl.Operator:
-				ports(in.Node, true)
-			case in.Node.Kind == dsl.Sink:
-				if route, read := p.ErrorRoute(in.Node); read {
-					follow(route)
-				}
-			}
-		}
-	}
-	ports(head, head.Kind == dsl.Source)
 	f := &Fragment{Head: head}
-	for _, n := range p.Graph.Nodes {
+	for _, n := range p.Graph.Fragment(head) {
 		switch {
-		case !reached[n]:
 		case n.Kind == dsl.Sink:
 			f.Sinks = append(f.Sinks, n)
 		case Keyed(n):

@@ -1,0 +1,85 @@
+package dsl
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"strings"
+	"text/tabwriter"
+)
+
+// workersDescription describes how workers share a pipeline that sets options.workers.
+type workersDescription struct {
+	AtMost       int              `json:"at_most"` // options.workers, within what the pipeline allows
+	Unspreadable string           `json:"unspreadable,omitempty"`
+	Hops         []hopDescription `json:"hops,omitempty"`
+	ShardZero    []string         `json:"shard_zero,omitempty"` // "source NAME" or "sink NAME"
+	// LatencyEpochs is how many epochs a row takes on its longest way from a source to a sink.
+	LatencyEpochs int `json:"latency_epochs"`
+}
+
+type hopDescription struct {
+	From     string `json:"from"`
+	To       string `json:"to"`
+	By       string `json:"by"` // "key", or "shard_zero" for the hop to a sink
+	Combines bool   `json:"combines"`
+}
+
+// describeWorkers returns nil if the file does not set options.workers.
+func describeWorkers(g *Graph) *workersDescription {
+	if g.Options.Workers == 0 {
+		return nil
+	}
+	d := &workersDescription{AtMost: min(g.Options.Workers, g.Options.StatePartitions), LatencyEpochs: 1}
+	if d.Unspreadable = g.Unspreadable(); d.Unspreadable != "" {
+		d.AtMost = 1
+	}
+	if d.AtMost == 1 {
+		return d
+	}
+	before := map[*Node]int{} // the most hops on a way to the node
+	for _, h := range g.Hops() {
+		by := "key"
+		if h.To.Kind == Sink {
+			by = "shard_zero"
+		}
+		d.Hops = append(d.Hops, hopDescription{From: h.From.Name, To: h.To.Name, By: by})
+		before[h.To] = max(before[h.To], before[h.From]+1)
+		d.LatencyEpochs = max(d.LatencyEpochs, before[h.To]+1)
+	}
+	for _, n := range where(g.Nodes, (*Node).InShardZero) {
+		d.ShardZero = append(d.ShardZero, n.Kind.String()+" "+n.Name)
+	}
+	return d
+}
+
+func (d *workersDescription) text(b *bytes.Buffer) {
+	if d.AtMost == 1 {
+		fmt.Fprintf(b, "\nworkers: %s\n", cmp.Or(d.Unspreadable, "one runs the whole pipeline, and others stand by"))
+		return
+	}
+	fmt.Fprintf(b, "\nworkers: up to %d share the pipeline, and others stand by\n", d.AtMost)
+	w := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
+	for _, h := range d.Hops {
+		fmt.Fprintf(w, "  hop\t%s\n", h)
+	}
+	if d.ShardZero != nil {
+		fmt.Fprintf(w, "  only in shard 0\t%s\n", strings.Join(d.ShardZero, ", "))
+	}
+	if d.LatencyEpochs == 1 {
+		fmt.Fprintf(w, "  latency\t1 epoch: no row changes shards\n")
+	} else {
+		fmt.Fprintf(w, "  latency\tup to %d epochs: one, and one more for each hop in a row\n", d.LatencyEpochs)
+	}
+	w.Flush()
+}
+
+func (h hopDescription) String() string {
+	switch {
+	case h.By != "key":
+		return fmt.Sprintf("%s -> sink %s, to shard 0", h.From, h.To)
+	case h.Combines:
+		return fmt.Sprintf("%s -> %s, by key; rows are combined first", h.From, h.To)
+	}
+	return fmt.Sprintf("%s -> %s, by key", h.From, h.To)
+}
