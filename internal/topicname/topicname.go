@@ -23,6 +23,9 @@ const (
 	ExchangeSuffix  = ".exchange"
 )
 
+// Suffixes lists them all.
+var Suffixes = []string{SplitsSuffix, ChangelogSuffix, ShardsSuffix, ExchangeSuffix}
+
 // The kinds of internal topic that belong to one node of a pipeline.
 const (
 	Outbox = ".outbox."
@@ -40,7 +43,7 @@ func OfNode(pipeline, kind, stableName string) string {
 func PipelineOf(topic string) string {
 	pipeline, _, _ := strings.Cut(topic, ".")
 	rest := topic[len(pipeline):]
-	if slices.Contains([]string{ChangelogSuffix, SplitsSuffix, ShardsSuffix, ExchangeSuffix}, rest) || strings.HasPrefix(rest, Outbox) || strings.HasPrefix(rest, Intake) {
+	if slices.Contains(Suffixes, rest) || strings.HasPrefix(rest, Outbox) || strings.HasPrefix(rest, Intake) {
 		return pipeline
 	}
 	return ""

@@ -35,14 +35,17 @@ func (r *runner) announce(g *dsl.Graph, p *engine.Pipeline) (stop func()) {
 	if r.last == nil && (!f.quiet || f.keepOpen) {
 		r.admin.PrintLink(r.term, f.data)
 	}
+	if g.Options.Workers > 1 && !shared && g.Unspreadable() == "" {
+		r.term.Warn("notice", "options.workers asks for several workers, but the built-in log belongs to this one; start `millrace server`, and run each worker with --brokers")
+	}
 	if f.quiet || !shared {
 		return func() {}
 	}
 	return watchRole(p, func(standby bool) {
 		if standby {
-			r.term.Notify("standby", fmt.Sprintf("worker %s is standing by: another worker runs %s", f.worker, g.Name), attrs...)
+			r.term.Notify("standby", fmt.Sprintf("worker %s is standing by: another worker runs %s", r.worker.name, g.Name), attrs...)
 		} else {
-			r.term.Notify("running", fmt.Sprintf("running %s as worker %s", g.Name, f.worker), attrs...)
+			r.term.Notify("running", fmt.Sprintf("running %s as worker %s", g.Name, r.worker.name), attrs...)
 		}
 	})
 }

@@ -61,6 +61,9 @@ scratch in a temporary directory, which a successful run removes unless it holds
 The console shows the pipeline in a browser, at the link that the run prints. If the default
 --admin-listen is in use, the run takes a free port. Without --data that also holds for --listen.
 
+Processes that run the same file on the same --brokers are the pipeline's workers. As many as
+options.workers share the work, and the others stand by. Each needs its own --data.
+
 A run that would lose operator state refuses to start; see millrace plan. With
 --rebuild-state it first replays the input for the operators that changed.
 
@@ -84,7 +87,7 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 	flags := c.Flags()
 	flags.StringVar(&f.data, "data", "", "directory for the log and the pipeline's state (default: a temporary one)")
 	flags.StringVarP(&f.remote.Brokers, "brokers", "b", "", "use these brokers (host:port,...) instead of the built-in log")
-	flags.StringVar(&f.worker, "worker", "0", "name of this worker within the pipeline")
+	flags.StringVar(&f.worker, "worker", "", "name of this worker within the pipeline (default: 0, or with options.workers a generated name that --data keeps)")
 	term.DurationVar(flags, &f.session, "session-timeout", engine.DefaultSessionTimeout, "how long a worker may be silent before a standby takes over; doubled while the brokers refuse it")
 	flags.IntVar(&f.parallelism, "parallelism", 0, "tasks per keyed operator (default: one per processor)")
 	term.DurationVar(flags, &f.epoch, "epoch", 0, "longest time between commits (default: the pipeline's options.epoch_max)")
@@ -115,6 +118,7 @@ type runner struct {
 	closeLog func() error
 
 	// Set by execute.
+	worker     *worker
 	services   services
 	subjects   *watch.Subjects // nil unless the next version starts without them
 	last       *dsl.Graph      // the latest pipeline that was opened
@@ -186,6 +190,10 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 		r.subjects = &watch.Subjects{Registry: registry}
 		r.services[0] = r.subjects
 	}
+	if r.worker, err = r.flags.claimWorker(r.term, g); err != nil {
+		return err
+	}
+	defer r.worker.release()
 	g = graphForState(ctx, r.term, r.engineOptions(g))
 	p, err := engine.Open(r.engineOptions(g))
 	if err != nil {
@@ -196,7 +204,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	ended := r.admin.Show(g, p)
 	announced := r.announce(g, p)
 	stopProgress := showProgress(r.term, p, began, r.flags.quiet)
-	err = p.Run(ctx)
+	err = r.worker.explain(p.Run(ctx))
 	stopProgress()
 	announced()
 	ended()
@@ -222,7 +230,7 @@ func (r *runner) engineOptions(g *dsl.Graph) engine.Options {
 	f := r.flags
 	return engine.Options{
 		Graph: g, Cluster: r.cluster, StateDir: f.stateDir(g), Stdout: r.term,
-		Worker: f.worker, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
+		Worker: r.worker.name, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
 		SessionTimeout: f.session, AtLeastOnce: f.state.atLeastOnce,
 		State: f.state.policy(), Logger: r.term.Logger(), TracerProvider: r.tracing, Services: r.services,
 	}

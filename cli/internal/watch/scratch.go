@@ -38,10 +38,9 @@ type scratch struct {
 //  2. So does a topic with a record from any other producer, even if a sink names it.
 func Clear(ctx context.Context, c *client.Client, g, next *dsl.Graph) (kept []string, err error) {
 	s := &scratch{client: c, pipeline: g.Name}
-	errs := []error{
-		s.deleteGroup(ctx),
-		s.deleteTopic(ctx, s.pipeline+topicname.SplitsSuffix),
-		s.deleteTopic(ctx, s.pipeline+topicname.ChangelogSuffix),
+	errs := []error{s.deleteGroup(ctx)}
+	for _, suffix := range topicname.Suffixes {
+		errs = append(errs, s.deleteTopic(ctx, s.pipeline+suffix))
 	}
 	scan, cancel := context.WithTimeout(ctx, scanTimeout)
 	defer cancel()
