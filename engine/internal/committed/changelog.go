@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/offsetmeta"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -71,6 +72,29 @@ func (l *Log) ChangelogOffsets(ctx context.Context, at client.OffsetSpec) ([]int
 		offsets[tp.Partition] = offset
 	}
 	return offsets, err
+}
+
+// markerPoll is how often ChangelogEnds looks for the end of a transaction.
+const markerPoll = 10 * time.Millisecond
+
+// ChangelogEnds returns the end offset of each partition of the changelog. In the given ones it waits for the
+// transaction that is open: a checkpoint counts the marker of its commit, which may still be on its way.
+func (l *Log) ChangelogEnds(ctx context.Context, partitions []int32) ([]int64, error) {
+	ends, err := l.ChangelogOffsets(ctx, client.HighWatermark)
+	for pause := markerPoll; err == nil && !l.atLeastOnce; pause = min(2*pause, 20*markerPoll) {
+		var stable []int64
+		if stable, err = l.ChangelogOffsets(ctx, client.LastStable); err != nil {
+			break
+		}
+		if !slices.ContainsFunc(partitions, func(p int32) bool { return stable[p] < ends[p] }) {
+			for _, p := range partitions {
+				ends[p] = stable[p]
+			}
+			break
+		}
+		err = wait.For(ctx, pause)
+	}
+	return ends, err
 }
 
 // ChangelogLoss describes the records that the changelog has lost since the last epoch.

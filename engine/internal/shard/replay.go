@@ -16,6 +16,7 @@ import (
 func (s *Shard) NewReplay(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	o := s.Options
 	o.Plan, o.Progress, o.Spans, o.StateDir = plan.New(g), monitor.NewProgress(g, o.Logger), nil, s.State.TemporaryDir()
+	o.Stores = nil
 	r := New(o)
 	r.txn.log, r.tenure, r.Owned, r.Last.Names, r.sinks = &replayLog{}, s.tenure, true, s.Last.Names, sinks
 	return r

@@ -42,6 +42,7 @@ type Options struct {
 
 	FS          vfs.FS
 	StateDir    string
+	Stores      *state.Stores // the worker's; if nil, the shard has its own
 	Parallelism int
 }
 
@@ -113,7 +114,7 @@ func New(o Options) *Shard {
 	}}
 	s.State = &state.Backend{Options: state.Options{
 		FS: o.FS, Dir: o.StateDir, Parallelism: o.Parallelism, AtLeastOnce: o.AtLeastOnce, Plan: o.Plan, Log: s.Log, Last: s.Last,
-		Logger: o.Logger, Progress: o.Progress,
+		Logger: o.Logger, Progress: o.Progress, Stores: o.Stores,
 	}}
 	return s
 }

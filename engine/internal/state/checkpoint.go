@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -89,7 +90,7 @@ func (b *Backend) ScheduleCheckpoint() {
 // a slice of the one that is running, and evicts. The slice comes first, because it yields to a busy disk.
 func (b *Backend) Checkpoint(n *dsl.Node, t *statestore.Task, epoch uint64) error {
 	if b.checkpointDue.Load() && !t.Checkpointing() {
-		if err := t.BeginCheckpoint(b.checkpointPositions(t, epoch)); err != nil {
+		if err := t.BeginCheckpoint(b.checkpointPositions(t.Partitions(), epoch)); err != nil {
 			return fmt.Errorf("operator %s: checkpoint: %w", n.Name, err)
 		}
 	}
@@ -99,38 +100,50 @@ func (b *Backend) Checkpoint(n *dsl.Node, t *statestore.Task, epoch uint64) erro
 		return fmt.Errorf("operator %s: checkpoint: %w", n.Name, err)
 	}
 	if done && running {
-		b.states[n].flush.want.Notify()
+		b.states[n].store.flush.want.Notify()
 	}
 	if err := t.Evict(); err != nil {
 		return fmt.Errorf("operator %s: %w", n.Name, err)
 	}
-	return b.states[n].flush.failed()
+	return cmp.Or(b.states[n].store.flush.failed(), b.stores().Err())
 }
 
 // CheckpointAll writes a whole checkpoint of the last committed epoch, and has it flushed. No task may be
 // running or hold changes. Like an epoch that has nothing to commit, it takes the next number.
 func (b *Backend) CheckpointAll() error {
 	return b.checkpointAll(func(_ *keyedState, t *statestore.Task) map[int32]statestore.Position {
-		return b.checkpointPositions(t, b.Last.Number.Load()+1)
+		return b.checkpointPositions(t.Partitions(), b.Last.Number.Load()+1)
 	})
 }
 
 // checkpointAll writes the checkpoint of each task that has positions.
 func (b *Backend) checkpointAll(positions func(*keyedState, *statestore.Task) map[int32]statestore.Position) error {
-	// Until the loss of records has been committed, state restored without them would seem to cover it.
-	if b.Plan.Graph.Options.Checkpoint == 0 || b.Last.Changelog.Renewed > b.Last.Number.Load() {
+	if !b.mayCheckpoint() {
 		return nil
 	}
-	for n, k := range b.states {
-		for _, t := range k.tasks {
-			if at := positions(k, t); at != nil {
-				if err := t.Checkpoint(at); err != nil {
-					return fmt.Errorf("operator %s: checkpoint: %w", n.Name, err)
-				}
+	for _, k := range b.states {
+		if err := k.checkpoint(func(t *statestore.Task) map[int32]statestore.Position { return positions(k, t) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayCheckpoint reports whether whole checkpoints are written. Until a loss of records has been committed,
+// state restored without them would seem to cover it.
+func (b *Backend) mayCheckpoint() bool {
+	return b.Plan.Graph.Options.Checkpoint > 0 && b.Last.Changelog.Renewed <= b.Last.Number.Load()
+}
+
+func (k *keyedState) checkpoint(positions func(*statestore.Task) map[int32]statestore.Position) error {
+	for _, t := range k.tasks {
+		if at := positions(t); at != nil {
+			if err := t.Checkpoint(at); err != nil {
+				return fmt.Errorf("operator %s: checkpoint: %w", k.node.Name, err)
 			}
 		}
-		k.flush.want.Notify()
 	}
+	k.store.flush.want.Notify()
 	return nil
 }
 
@@ -139,9 +152,9 @@ func (b *Backend) checkpointAll(positions func(*keyedState, *statestore.Task) ma
 //
 // They and their time are those of this worker's own restore or commit. The log's end would not
 // do: a worker that wakes from a pause would skip what its successor has written.
-func (b *Backend) checkpointPositions(t *statestore.Task, epoch uint64) map[int32]statestore.Position {
+func (b *Backend) checkpointPositions(partitions []int32, epoch uint64) map[int32]statestore.Position {
 	positions := map[int32]statestore.Position{}
-	for _, part := range t.Partitions() {
+	for _, part := range partitions {
 		positions[part] = statestore.Position{Offset: b.Last.Changelog.Ends[part], Epoch: epoch, Time: b.Last.Changelog.At}
 	}
 	return positions

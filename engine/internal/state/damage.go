@@ -6,9 +6,9 @@ type damages struct {
 	count   int
 }
 
-// SetDamagedAside closes the stores after cause, a statestore.ErrDamaged, so that the next take-over
-// restores the damaged one from the changelog. It returns cause if that cannot help: the stores that
-// were restored must have been damaged too.
+// SetDamagedAside lets go of the stores after cause, a statestore.ErrDamaged, so that the next take-over
+// reopens them and restores the damaged one from the changelog. It returns cause if that cannot help: the
+// stores that were restored must have been damaged too.
 func (b *Backend) SetDamagedAside(cause error) error {
 	if commits := b.Progress.Commits.Load(); commits != b.damages.commits {
 		b.damages = damages{commits: commits}
@@ -16,5 +16,17 @@ func (b *Backend) SetDamagedAside(cause error) error {
 	if b.damages.count++; b.damages.count > len(b.storeOwners()) {
 		return cause
 	}
+	b.stores().setBroken(cause)
 	return b.Close()
+}
+
+// setBroken makes the next hold reopen the stores. All holders must let go before that.
+func (s *Stores) setBroken(cause error) { s.broken.CompareAndSwap(nil, &cause) }
+
+// Err returns why all holders must let go, or nil.
+func (s *Stores) Err() error {
+	if cause := s.broken.Load(); cause != nil {
+		return *cause
+	}
+	return nil
 }

@@ -8,7 +8,7 @@ import (
 // A closing of several epochs commits and evicts changes that never reach the changelog. It does so on a
 // fork of the operators' stores. The ledgers are not forked.
 
-// Fork forks the operators' stores. Tasks must be paused.
+// Fork forks the operators' stores. Tasks must be paused, and the backend must have all partitions.
 func (b *Backend) Fork() error {
 	for _, f := range b.Plan.Stages {
 		if err := b.states[f.Head].store.Fork(); err != nil {
@@ -24,11 +24,16 @@ func (b *Backend) EndFork(epoch uint64) (loaded bool, err error) {
 	for _, f := range b.Plan.Stages {
 		k := b.states[f.Head]
 		k.release()
-		delete(b.states, f.Head)
-		err = errors.Join(err, k.flush.close(), k.store.Close())
+		err = errors.Join(err, b.stores().discard(k.name))
 	}
-	if err = errors.Join(err, b.open()); err != nil {
+	b.loaded = false
+	reopened, failed := b.open()
+	if err = errors.Join(err, failed); err != nil {
+		b.Release()
 		return false, fmt.Errorf("return from the fork of the state: %w", err)
+	}
+	for _, f := range b.Plan.Stages {
+		b.states[f.Head] = reopened[f.Head]
 	}
 	for _, f := range b.Plan.Stages {
 		k := b.states[f.Head]
@@ -41,5 +46,6 @@ func (b *Backend) EndFork(epoch uint64) (loaded bool, err error) {
 			}
 		}
 	}
+	b.loaded = true
 	return true, nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -36,18 +37,14 @@ type restore struct {
 	from    map[*keyedState][]statestore.Position // by partition; empty without a changelog
 
 	unevicted int64   // bytes applied since the last eviction
-	next      []int64 // by partition, the offset after the last record
+	next      []int64 // by partition, the offset after the last record; MaxInt64 for those of other shards
 }
 
-// newRestore replaces the state in memory with that on disk.
+// newRestore loads the checkpoints of the partitions that the backend has just acquired.
 func (b *Backend) newRestore() (*restore, error) {
-	if err := b.open(); err != nil {
-		return nil, err
-	}
-	b.Release() // first, since what fits the budget is loaded whole
 	r := &restore{backend: b, owners: map[string]*keyedState{}, from: map[*keyedState][]statestore.Position{}}
 	for n, k := range b.states {
-		r.owners[b.Last.StableName(n)] = k
+		r.owners[k.name] = k
 		if err := b.makeTasks(k); err != nil {
 			return nil, fmt.Errorf("load state of operator %s: %w", n.Name, err)
 		}
@@ -55,16 +52,42 @@ func (b *Backend) newRestore() (*restore, error) {
 	return r, nil
 }
 
-// replay reads the changelog from the earliest position of any operator. starts are the log start offsets.
-func (r *restore) replay(ctx context.Context, starts []int64) error {
+// findTails wipes the checkpoints that the changelog does not continue, and finds the earliest position of
+// any operator in each partition.
+func (r *restore) findTails(ctx context.Context) error {
 	b := r.backend
+	starts, err := b.Log.ChangelogOffsets(ctx, client.Earliest)
+	if err != nil {
+		return err
+	}
 	r.next = slices.Repeat([]int64{math.MaxInt64}, len(starts))
-	renew := false
-	for _, from := range r.from {
-		for part, at := range from {
-			r.next[part] = max(min(r.next[part], at.Offset), starts[part])
-			renew = renew || time.Since(at.Time) > b.Tombstones/2
+	for n, k := range b.states {
+		if r.from[k], err = b.tailOf(k, starts); err != nil {
+			return fmt.Errorf("load state of operator %s: %w", n.Name, err)
 		}
+		for _, part := range b.hold.partitions {
+			r.next[part] = max(min(r.next[part], r.from[k][part].Offset), starts[part])
+		}
+	}
+	return nil
+}
+
+// positions yields the position that each operator has begun from in each partition.
+func (r *restore) positions(yield func(*statestore.Position) bool) {
+	for _, from := range r.from {
+		for _, part := range r.backend.hold.partitions {
+			if !yield(&from[part]) {
+				return
+			}
+		}
+	}
+}
+
+// replay reads the tails to the changelog's end.
+func (r *restore) replay(ctx context.Context) error {
+	b, renew := r.backend, false
+	for at := range r.positions {
+		renew = renew || time.Since(at.Time) > b.Tombstones/2
 	}
 	began, total := time.Now(), r.left()
 	if total >= announcedOffsets {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -19,54 +20,62 @@ func (b *Backend) Resume(found *committed.Survey) error {
 	return b.RemoveTemporary()
 }
 
-// Load brings every keyed operator's state up to the last committed epoch:
-// the last checkpoint from disk, then the changelog's tail.
+// Load brings every keyed operator's state up to the last committed epoch: the last checkpoint from disk,
+// then the changelog's tail. It waits until other shards have let go of the backend's partitions.
 func (b *Backend) Load(ctx context.Context) (err error) {
-	b.lastCheckpoint = time.Now()
 	if len(b.Plan.Stages) == 0 {
 		return nil
 	}
 	if b.Tombstones, err = b.Log.ReadRetention(ctx); err != nil {
 		return err
 	}
-	// The replay below reads at least this far.
-	b.Last.Changelog.At = time.Now()
-	if b.Last.Changelog.Ends, err = b.Log.ChangelogOffsets(ctx, client.HighWatermark); err != nil {
+	if b.loaded, err = b.unpark(ctx); b.loaded || err != nil {
+		return err
+	}
+	if err := b.acquire(ctx); err != nil {
+		return err
+	}
+	b.lastCheckpoint = time.Now()
+	if err := b.findEnds(ctx); err != nil {
 		return err
 	}
 	r, err := b.newRestore()
 	if err != nil {
 		return err
 	}
-	starts, err := b.Log.ChangelogOffsets(ctx, client.Earliest)
-	if err != nil {
+	if err := r.findTails(ctx); err != nil {
 		return err
 	}
-	for n, k := range b.states {
-		if r.from[k], err = b.tailOf(k, starts); err != nil {
-			return fmt.Errorf("load state of operator %s: %w", n.Name, err)
-		}
-	}
-	return r.replay(ctx, starts)
+	err = r.replay(ctx)
+	b.loaded = err == nil
+	return err
 }
 
-// LoadCheckpoints replaces the state in memory with that on disk. It returns a function that applies a
-// changelog record to it.
+// findEnds looks up the ends of the changelog. A replay that follows reads at least this far.
+func (b *Backend) findEnds(ctx context.Context) (err error) {
+	b.Last.Changelog.At = time.Now()
+	b.Last.Changelog.Ends, err = b.Log.ChangelogEnds(ctx, b.partitions())
+	return err
+}
+
+// LoadCheckpoints replaces the state in memory with that in the backend's own stores. It returns a function
+// that applies a changelog record to it.
 func (b *Backend) LoadCheckpoints() (committed.RecordFunc, error) {
+	if err := b.acquire(context.Background()); err != nil {
+		return nil, err
+	}
 	r, err := b.newRestore()
 	return func(partition int32, key, value []byte) error { return r.apply(partition, 0, key, value) }, err
 }
 
-// makeTasks assigns an operator's state partitions to tasks and loads their checkpoints.
+// makeTasks divides the backend's partitions among an operator's tasks, and loads their checkpoints.
 func (b *Backend) makeTasks(k *keyedState) error {
-	partitions := b.Plan.Graph.Options.StatePartitions
-	tasks := min(cmp.Or(k.node.Parallelism, b.Parallelism), partitions)
-	owned := make([][]int32, tasks)
-	k.owner = make([]int32, partitions)
-	for i := range partitions {
-		t := i * tasks / partitions
-		k.owner[i] = int32(t)
-		owned[t] = append(owned[t], int32(i))
+	own := b.hold.partitions
+	owned := make([][]int32, min(cmp.Or(k.node.Parallelism, b.Parallelism), len(own)))
+	k.owner = slices.Repeat([]int32{-1}, b.Plan.Graph.Options.StatePartitions)
+	for i, partition := range own {
+		t := i * len(owned) / len(own)
+		k.owner[partition], owned[t] = int32(t), append(owned[t], partition)
 	}
 	for _, parts := range owned {
 		t, err := k.store.Task(parts)
@@ -140,7 +149,7 @@ func (b *Backend) usable(pos statestore.Position, end int64, x committed.Extent,
 	return (x.Renewed == 0 || pos.Epoch > x.Renewed) && pos.Epoch <= epoch+1 && (current || pos.Fresh(time.Now(), b.Tombstones) == nil)
 }
 
-// CheckpointsCover reports whether the checkpoints hold all that the changelog has lost.
+// CheckpointsCover reports whether the checkpoints hold all that the changelog has lost in the backend's partitions.
 func (b *Backend) CheckpointsCover(ctx context.Context, s *committed.Survey) (covered bool, err error) {
 	b.keepsLedgers = b.keepsLedgers || b.Last.HasLedgers
 	if err := b.Attach(ctx); err != nil {
@@ -149,17 +158,23 @@ func (b *Backend) CheckpointsCover(ctx context.Context, s *committed.Survey) (co
 	if b.Tombstones, err = b.Log.ReadRetention(ctx); err != nil {
 		return false, err
 	}
+	defer b.Release()
+	if err := b.acquire(ctx); err != nil {
+		return false, err
+	}
 	ends, err := b.Log.ChangelogOffsets(ctx, client.HighWatermark)
 	if err != nil {
 		return false, err
 	}
 	covered = true
 	for _, k := range b.states {
-		k.release()
 		if err := b.makeTasks(k); err != nil {
 			return false, err
 		}
 		for part, need := range s.Changelog.Needs {
+			if k.owner[part] < 0 {
+				continue
+			}
 			pos, ok := k.tasks[k.owner[part]].Position(int32(part))
 			covered = covered && (need == 0 || ok && pos.Offset >= need && b.usable(pos, ends[part], s.Recorded.Epoch.Changelog, s.Recorded.Epoch.Epoch))
 		}

@@ -3,8 +3,8 @@
 package state
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -31,20 +31,28 @@ type Options struct {
 	Last        *committed.Epoch
 	Logger      *slog.Logger
 	Progress    *monitor.Progress
+	// Stores are the worker's. If nil, the backend has its own in FS and Dir.
+	Stores *Stores
 }
 
-// Backend opens, restores and checkpoints the state of a pipeline's keyed operators.
+// Backend restores and checkpoints a shard's part of the state of a pipeline's keyed operators. It belongs
+// to the shard's coordinator.
 type Backend struct {
 	Options
+	// Partitions are the state partitions of the next Load, ascending; nil means all.
+	Partitions []int32
 	// Cluster and changelogID identify the changelog that the stores belong to.
 	Cluster     string
 	ChangelogID [16]byte
 
-	states       map[*dsl.Node]*keyedState
-	budget       *statestore.Budget // of all operators; nil until the stores are open
-	keepsLedgers bool               // see storeOwners
-	Tombstones   time.Duration      // the changelog's delete.retention.ms
-	temporaries  int                // directories named so far
+	private *Stores // see Options.Stores
+	hold    *hold
+	states  map[*dsl.Node]*keyedState // nil without a hold
+	loaded  bool                      // states hold the last committed epoch
+	parked  *parked                   // nil with a hold
+
+	keepsLedgers bool          // see storeOwners
+	Tombstones   time.Duration // the changelog's delete.retention.ms
 
 	// What the survey of the take-over has shown; see Resume.
 	stored       map[string]bool
@@ -57,14 +65,14 @@ type Backend struct {
 	damages damages
 }
 
-// keyedState is the state of one keyed operator on this worker: a store on disk,
+// keyedState is the state of one keyed operator in this shard: a store on disk,
 // and a task per goroutine that owns part of the state partitions.
 type keyedState struct {
 	node  *dsl.Node
-	store *statestore.Store
+	name  string // stable
+	store *store
 	tasks []*statestore.Task
-	owner []int32 // task of each state partition
-	flush *flusher
+	owner []int32 // task of each state partition; -1 for those of other shards
 }
 
 func (k *keyedState) release() {
@@ -74,63 +82,68 @@ func (k *keyedState) release() {
 	k.tasks = nil
 }
 
-// open opens the stores that are not open yet; they stay open until Run ends.
-func (b *Backend) open() error {
-	if b.states == nil {
-		b.states, b.budget = map[*dsl.Node]*keyedState{}, statestore.NewBudget(b.Plan.Graph.Options.StateMemory)
+// stores returns the stores that the backend uses.
+func (b *Backend) stores() *Stores {
+	if b.Stores == nil && b.private == nil {
+		b.private = NewStores(StoresOptions{FS: b.FS, Dir: b.Dir, Plan: b.Plan, Logger: b.Logger})
 	}
+	return cmp.Or(b.Stores, b.private)
+}
+
+func (b *Backend) identity() statestore.Identity {
+	return statestore.Identity{
+		ClusterID: b.Cluster, Pipeline: b.Plan.Graph.Name,
+		ChangelogTopicID: b.ChangelogID, Partitions: int32(b.Plan.Graph.Options.StatePartitions),
+	}
+}
+
+// partitions returns the backend's state partitions.
+func (b *Backend) partitions() []int32 {
+	if b.Partitions != nil {
+		return slices.Clone(b.Partitions)
+	}
+	all := make([]int32, b.Plan.Graph.Options.StatePartitions)
+	for i := range all {
+		all[i] = int32(i)
+	}
+	return all
+}
+
+// open opens the stores that are not open yet, and returns them without tasks.
+func (b *Backend) open() (map[*dsl.Node]*keyedState, error) {
+	states := map[*dsl.Node]*keyedState{}
 	for _, n := range b.storeOwners() {
-		if b.states[n] != nil {
-			continue
+		name := b.Last.StableName(n)
+		st, err := b.stores().store(name, b.identity())
+		if err != nil {
+			return nil, fmt.Errorf("open state of operator %s: %w", n.Name, err)
 		}
-		if err := b.openStore(n); err != nil {
-			return fmt.Errorf("open state of operator %s: %w", n.Name, err)
-		}
+		states[n] = &keyedState{node: n, name: name, store: st}
 	}
-	return nil
+	return states, nil
 }
 
-func (b *Backend) openStore(n *dsl.Node) error {
-	dir, err := stateDir(b.FS, b.Dir, b.Last.StableName(n))
-	if err != nil {
+// acquire drops the state in memory, and waits until the backend holds its partitions.
+func (b *Backend) acquire(ctx context.Context) (err error) {
+	b.Release()
+	h := &hold{partitions: b.partitions()}
+	if err := b.stores().take(ctx, h, b.identity()); err != nil {
 		return err
 	}
-	store, err := statestore.Open(statestore.Options{
-		FS: b.FS, Dir: dir, Logger: b.Logger, MemTableBytes: b.memTableBytes(),
-		Budget: b.budget,
-		Identity: statestore.Identity{
-			ClusterID: b.Cluster, Pipeline: b.Plan.Graph.Name,
-			ChangelogTopicID: b.ChangelogID, Partitions: int32(b.Plan.Graph.Options.StatePartitions),
-		},
-	})
-	if err != nil {
-		return err
-	}
-	b.states[n] = &keyedState{node: n, store: store, flush: newFlusher(store)}
-	return nil
+	b.hold = h
+	b.states, err = b.open()
+	return err
 }
 
-// memTableBytes returns the size of a store's write buffers. It has up to four, on top of the budget.
-func (b *Backend) memTableBytes() uint64 {
-	return uint64(min(max(b.Plan.Graph.Options.StateMemory/64/int64(max(len(b.Plan.Stages), 1)), 1<<20), 8<<20))
-}
-
-// Close flushes the checkpoints and closes the stores. One that is damaged is set aside.
+// Close lets go of the backend's partitions. If the stores are its own, it closes them too.
 func (b *Backend) Close() error {
-	var errs []error
-	for _, k := range b.states {
-		k.release()
-		flushed := errors.Join(k.flush.close(), k.store.Flush())
-		if damage, ok := errors.AsType[*statestore.DiskError](flushed); ok && errors.Is(damage, statestore.ErrDamaged) {
-			b.Logger.Warn("an operator's state is damaged on disk, and will be restored from the changelog", "operator", k.node.Name, "error", damage)
-			flushed = nil
-		}
-		if err := errors.Join(flushed, k.store.Close()); err != nil {
-			errs = append(errs, fmt.Errorf("close state of operator %s: %w", k.node.Name, err))
-		}
+	b.Release()
+	b.stores().forgetTemporary(b)
+	if private := b.private; private != nil {
+		b.private = nil
+		return private.Close()
 	}
-	b.states = nil
-	return errors.Join(errs...)
+	return nil
 }
 
 // LedgerNode owns the store of the sinks' ledgers, as an operator owns its state. No node of a
@@ -150,12 +163,21 @@ func (b *Backend) storeOwners() []*dsl.Node {
 	return owners
 }
 
-// Memory returns the bytes that all operators use, and their limit.
-func (b *Backend) Memory() (used, limit int64) {
-	if b.budget == nil {
-		return 0, b.Plan.Graph.Options.StateMemory
+// storeNames returns the stable names of the nodes that have a store.
+func (b *Backend) storeNames() map[*dsl.Node]string {
+	names := map[*dsl.Node]string{}
+	for _, n := range b.storeOwners() {
+		names[n] = b.Last.StableName(n)
 	}
-	return b.budget.MemoryBytes()
+	return names
+}
+
+// Memory returns the bytes that all operators of the worker use, and their limit.
+func (b *Backend) Memory() (used, limit int64) {
+	if stores := cmp.Or(b.Stores, b.private); stores != nil {
+		return stores.budget.MemoryBytes()
+	}
+	return 0, b.Plan.Graph.Options.StateMemory
 }
 
 // Attach opens the state directory, which must belong to the pipeline's changelog.
@@ -166,24 +188,24 @@ func (b *Backend) Attach(ctx context.Context) (err error) {
 	if b.ChangelogID, err = b.Log.ChangelogID(ctx); err != nil {
 		return err
 	}
-	return b.open()
+	_, err = b.open()
+	return err
 }
 
 // Follow adapts to an epoch that was just loaded. If renamed, the stores were opened under names that
-// were guessed, to detect early if another process holds them, and are reopened.
+// were guessed, to detect early if another process holds them.
 func (b *Backend) Follow(renamed bool) error {
 	b.keepsLedgers = b.Last.HasLedgers || b.Plan.Graph.Bounded()
 	if !renamed {
 		return nil
 	}
-	if err := b.Close(); err != nil {
-		return err
-	}
-	return b.open()
+	b.Release()
+	_, err := b.open()
+	return err
 }
 
-// Of returns an operator's stable name, its tasks, and the task of each state partition. There are no
-// tasks if it has no store.
+// Of returns an operator's stable name, its tasks, and the task of each state partition, which is -1 for those of
+// other shards. There are no tasks if it has no store.
 func (b *Backend) Of(n *dsl.Node) (name string, tasks []*statestore.Task, owner []int32) {
 	if k := b.states[n]; k != nil {
 		tasks, owner = k.tasks, k.owner
@@ -231,9 +253,16 @@ func (b *Backend) Abort() {
 	}
 }
 
-// Release frees the memory of all state, until it is loaded again.
+// Release frees the memory of all state, and lets go of its partitions until it is loaded again.
 func (b *Backend) Release() {
+	if b.parked != nil {
+		b.parked.yield()
+	}
 	for _, k := range b.states {
 		k.release()
 	}
+	if b.hold != nil {
+		b.stores().letGo(b.hold)
+	}
+	b.parked, b.hold, b.states, b.loaded = nil, nil, nil, false
 }

@@ -13,25 +13,39 @@ const temporaryDir = ".temporary"
 
 // TemporaryDir returns the name of a new directory, which RemoveTemporary removes.
 func (b *Backend) TemporaryDir() string {
-	b.temporaries++
-	return path.Join(b.Dir, temporaryDir, strconv.Itoa(b.temporaries))
+	s := b.stores()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.temporaries++
+	s.temporaryUsers[b] = true
+	return path.Join(s.options.Dir, temporaryDir, strconv.Itoa(s.temporaries))
 }
 
 // NewBag returns a bag that spills to a temporary directory, beyond an eighth of the budget.
 func (b *Backend) NewBag() *statestore.Bag {
 	return statestore.NewBag(statestore.Options{
-		FS: b.FS, Dir: b.TemporaryDir(), Logger: b.Logger, MemoryBytes: b.Plan.Graph.Options.StateMemory / 8, MemTableBytes: b.memTableBytes(),
+		FS: b.FS, Dir: b.TemporaryDir(), Logger: b.Logger, MemoryBytes: b.Plan.Graph.Options.StateMemory / 8, MemTableBytes: memTableBytes(b.Plan),
 	})
 }
 
 // Discard closes the stores of a backend whose directory is temporary, and removes that.
 func (b *Backend) Discard() error { return errors.Join(b.Close(), b.FS.RemoveAll(b.Dir)) }
 
-// RemoveTemporary removes all temporary directories, also those that a crash has left. None may be
-// in use. It does nothing unless the stores are open, since their locks keep other processes out.
+// RemoveTemporary removes all temporary directories, also those that a crash has left. None of the
+// backend's may be in use. It does nothing while another backend has some, or unless the stores are open, since
+// their locks keep other processes out.
 func (b *Backend) RemoveTemporary() error {
-	if len(b.states) == 0 {
+	s := b.stores()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if delete(s.temporaryUsers, b); len(s.open) == 0 || len(s.temporaryUsers) > 0 {
 		return nil
 	}
-	return b.FS.RemoveAll(path.Join(b.Dir, temporaryDir))
+	return s.options.FS.RemoveAll(path.Join(s.options.Dir, temporaryDir))
+}
+
+func (s *Stores) forgetTemporary(b *Backend) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.temporaryUsers, b)
 }

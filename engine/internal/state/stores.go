@@ -1,0 +1,121 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/statestore"
+)
+
+// StoresOptions configures Stores.
+type StoresOptions struct {
+	FS     vfs.FS
+	Dir    string
+	Plan   *plan.Plan
+	Logger *slog.Logger
+}
+
+// Stores is a worker's state directory and memory budget, which its shards and its follower share. It has a
+// store for each operator, with all state partitions. It may be used concurrently.
+//
+// Invariants:
+//
+//  1. A state partition has at most one holder. Only the holder has tasks for it, in any store.
+//  2. A store is used only under a hold, and closed only while nobody else has one.
+type Stores struct {
+	options StoresOptions
+	budget  *statestore.Budget
+	// broken is why the stores must be reopened before the next hold, or nil.
+	broken atomic.Pointer[error]
+
+	// mu is also held while a store is opened or closed, since everyone else would have to wait for that.
+	mu      sync.Mutex
+	open    map[string]*store // by stable name
+	slots   []slot            // by state partition
+	changed chan struct{}     // closed at the next change of slots
+
+	temporaries    int               // directories named so far
+	temporaryUsers map[*Backend]bool // those whose directories may be in use
+}
+
+// store is an operator's database.
+type store struct {
+	*statestore.Store
+	identity statestore.Identity
+	flush    *flusher
+}
+
+// NewStores returns stores that are opened when they are first needed. The caller must Close them.
+func NewStores(o StoresOptions) *Stores {
+	options := o.Plan.Graph.Options
+	return &Stores{
+		options: o, budget: statestore.NewBudget(options.StateMemory), open: map[string]*store{},
+		slots: make([]slot, options.StatePartitions), changed: make(chan struct{}), temporaryUsers: map[*Backend]bool{},
+	}
+}
+
+// Close flushes the checkpoints and closes the stores. One that is damaged is set aside. All backends must
+// be closed, and Follow must have returned. The stores can be used again afterwards.
+func (s *Stores) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.closeAll()
+}
+
+func (s *Stores) closeAll() error {
+	var errs []error
+	for name, st := range s.open {
+		flushed := errors.Join(st.flush.close(), st.Flush())
+		if damage, ok := errors.AsType[*statestore.DiskError](flushed); ok && errors.Is(damage, statestore.ErrDamaged) {
+			s.options.Logger.Warn("an operator's state is damaged on disk, and will be restored from the changelog", "operator", name, "error", damage)
+			flushed = nil
+		}
+		if err := errors.Join(flushed, st.Close()); err != nil {
+			errs = append(errs, fmt.Errorf("close state of operator %s: %w", name, err))
+		}
+	}
+	clear(s.open)
+	s.broken.Store(nil)
+	return errors.Join(errs...)
+}
+
+// store returns the store with a stable name, which it opens if need be.
+func (s *Stores) store(name string, identity statestore.Identity) (*store, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if st := s.open[name]; st != nil {
+		return st, nil
+	}
+	o := s.options
+	dir, err := stateDir(o.FS, o.Dir, name)
+	if err != nil {
+		return nil, err
+	}
+	opened, err := statestore.Open(statestore.Options{
+		FS: o.FS, Dir: dir, Logger: o.Logger, MemTableBytes: memTableBytes(o.Plan), Budget: s.budget, Identity: identity,
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.open[name] = &store{Store: opened, identity: identity, flush: newFlusher(opened)}
+	return s.open[name], nil
+}
+
+// discard closes a store without flushing it. The caller must hold all partitions.
+func (s *Stores) discard(name string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	st := s.open[name]
+	delete(s.open, name)
+	return errors.Join(st.flush.close(), st.Close())
+}
+
+// memTableBytes returns the size of a store's write buffers. It has up to four, on top of the budget.
+func memTableBytes(p *plan.Plan) uint64 {
+	return uint64(min(max(p.Graph.Options.StateMemory/64/int64(max(len(p.Stages), 1)), 1<<20), 8<<20))
+}
