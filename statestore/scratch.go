@@ -9,6 +9,25 @@ func (v *View) Scratch() *View {
 	return t.View(v.operator)
 }
 
+// NewScratch is like View.Scratch for a view that belongs to no store and has no memory limit. It owns all
+// of the given number of partitions, and need not be discarded.
+func NewScratch(partitions int32) *View {
+	t := newTask(nil, NewBudget(unlimited), make([]int32, partitions))
+	for p := range partitions {
+		t.partitions[p] = p
+	}
+	t.derived, t.mark = true, 0
+	return t.View("")
+}
+
+// MemoryBytes returns the memory that the view holds, including what it has counted with Charge.
+func (v *View) MemoryBytes() (bytes int64) {
+	for _, used := range v.used {
+		bytes += used
+	}
+	return bytes
+}
+
 // Discard frees a view returned by Scratch and invalidates its tables.
 func (v *View) Discard() {
 	v.unchargeAll()

@@ -79,6 +79,7 @@ func (tr *trial) start(inst *instance) {
 
 // commit ends the epoch: it writes the changelog and commits output and positions.
 func (tr *trial) commit() {
+	tr.flushCombiners()
 	tr.epoch++
 	for _, inst := range tr.instances {
 		if s, ok := inst.op.(operators.EpochFlusher); ok {
@@ -121,6 +122,7 @@ func (tr *trial) rewind() {
 	for _, s := range tr.streams {
 		s.taken = s.committed
 	}
+	clear(tr.combiners[:])
 	tr.out.abort()
 	tr.out.forwarded = tr.forwarded
 }

@@ -16,6 +16,7 @@ type emitted struct {
 	text    string
 	table   bool   // the row belongs to a table
 	retract bool   // the row is a retraction
+	input   bool   // the row is an input row that was late or has failed
 	key     string // the values of the key columns present in the output
 }
 
@@ -131,10 +132,10 @@ func (o *output) RowError(b *columnar.Batch, row int32, cause error) {
 		o.t.Errorf("RowError for row %d of %d", row, b.Rows)
 		return
 	}
-	o.open = append(o.open, emitted{text: rowText("errors", b, int(row)) + ": " + cause.Error()})
+	o.open = append(o.open, emitted{text: rowText("errors", b, int(row)) + ": " + cause.Error(), input: o.current != nil})
 }
 
-func (o *output) late(text string) { o.open = append(o.open, emitted{text: text}) }
+func (o *output) late(text string) { o.open = append(o.open, emitted{text: text, input: true}) }
 
 func (o *output) commit() {
 	o.committed = append(o.committed, o.open...)
@@ -153,10 +154,15 @@ func (o *output) texts() []string {
 	return texts
 }
 
-// lastPerKey returns the final row of each key, which is all that Convergent guarantees.
-func (o *output) lastPerKey() []string {
+// lastPerKey returns the final row of each key, which is all that Convergent guarantees, and the input
+// rows that were set aside.
+func (o *output) lastPerKey() (rows []string) {
 	last := map[string]string{}
 	for _, e := range o.committed {
+		if e.input {
+			rows = append(rows, e.text)
+			continue
+		}
 		held, holds := last[e.key]
 		switch {
 		case !e.table:
@@ -171,7 +177,7 @@ func (o *output) lastPerKey() []string {
 		}
 		last[e.key] = e.text
 	}
-	return slices.Collect(maps.Values(last))
+	return slices.AppendSeq(rows, maps.Values(last))
 }
 
 func compareWant(t testing.TB, plain *output, want []string) {

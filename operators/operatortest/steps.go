@@ -71,6 +71,7 @@ func (tr *trial) advance(t int64) {
 
 // attempt fires timers and passes a watermark on, and reports whether all instances have finished with it.
 func (tr *trial) attempt(t int64) (finished bool) {
+	tr.flushCombiners()
 	finished = true
 	for _, inst := range tr.instances {
 		finished = tr.finishes(inst, t) && finished

@@ -44,6 +44,7 @@ type trial struct {
 	// forwarded is what out.forwarded was at the last commit.
 	forwarded int64
 	encoder   columnar.KeyEncoder
+	combiners [2]operators.Combiner // nil until needed
 }
 
 type change struct{ key, value []byte }
@@ -154,7 +155,9 @@ func (tr *trial) step() bool {
 	n := tr.size(s)
 	rows, before := s.rows[s.taken:s.taken+n], s.before[s.taken:s.taken+n]
 	s.taken += n
-	rows = tr.withoutLate(s.input, rows, before)
+	if rows = tr.withoutLate(s.input, rows, before); len(rows) > 0 {
+		rows = tr.combine(rows)
+	}
 	if len(rows) == 0 {
 		return true
 	}
@@ -226,7 +229,7 @@ func (tr *trial) withoutLate(input int, rows []int, before []int64) []int {
 func (tr *trial) process(inst *instance, input int, rows []int) {
 	l := newOwnedBatch(tr.t, tr.c, input, rows, tr.rng)
 	if tr.plan.Key != nil {
-		tr.exchange(inst, input, l)
+		tr.exchange(inst, tr.keyColumns(input), &l.Batch)
 		if l.Len() == 0 {
 			return
 		}
@@ -244,24 +247,31 @@ func (tr *trial) process(inst *instance, input int, rows []int) {
 	l.poison()
 }
 
-// exchange encodes the keys and selects the rows in the instance's partitions.
-func (tr *trial) exchange(inst *instance, input int, l *ownedBatch) {
-	var cols []int
+func (tr *trial) keyColumns(input int) (cols []int) {
 	for _, name := range tr.plan.Key[input] {
-		cols = append(cols, l.Schema.Index(name))
+		cols = append(cols, tr.c.schemas()[input].Index(name))
 	}
-	l.Keys = &columnar.Keys{}
-	tr.encoder.Encode(&l.Batch, cols, statePartitions, l.Keys)
+	return cols
+}
+
+func (tr *trial) encodeKeys(b *columnar.Batch, cols []int) {
+	b.Keys = &columnar.Keys{}
+	tr.encoder.Encode(b, cols, statePartitions, b.Keys)
+}
+
+// exchange encodes the keys and selects the rows in the instance's partitions.
+func (tr *trial) exchange(inst *instance, key []int, b *columnar.Batch) {
+	tr.encodeKeys(b, key)
 	if len(inst.partitions) == statePartitions {
 		return
 	}
 	sel := []int32{}
-	for i := range l.Selected() {
-		if slices.Contains(inst.partitions, l.Keys.Partition[i]) {
+	for i := range b.Selected() {
+		if slices.Contains(inst.partitions, b.Keys.Partition[i]) {
 			sel = append(sel, i)
 		}
 	}
-	l.Sel = sel
+	b.Sel = sel
 }
 
 // watermark returns the minimum watermark of all streams.

@@ -33,7 +33,7 @@ var collectFunction = &Function{
 			Words:     1,
 			Blobs:     1,
 			MayFail:   true,
-			Positions: true,
+			Positions: true, KeepsValues: true,
 			New: func(p Location) Accumulator {
 				return &collected{size: p.Word, blob: p.Blob, kind: [1]columnar.Kind{arg.Kind}}
 			},

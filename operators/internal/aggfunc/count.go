@@ -60,3 +60,6 @@ func (c count) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.
 
 // CountRows updates the row count that the caller keeps in word 0 of each group.
 func (p *Input) CountRows() { tally{0}.add(p, nil) }
+
+// CountRows adds up the row counts that the caller keeps in word 0 of each group.
+func (m *Merge) CountRows() { tally{0}.merge(m) }

@@ -118,6 +118,8 @@ type Plan struct {
 	Blobs  int
 	// Elements is set if the function needs a table of elements in its own state space.
 	Elements bool
+	// KeepsValues is set if a group's state has an entry for each row.
+	KeepsValues bool
 	// Counts is set if the result is a count, and so 0 for no rows.
 	Counts bool
 	// MayFail is set if a result can fail even though its rows did not.

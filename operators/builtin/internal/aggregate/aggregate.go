@@ -117,6 +117,10 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 			return newAggregate(output, len(by.Names), w, f, compute, emit), nil
 		},
 	}
+	plan.Combine = compute.combining(by.Columns, func() (operators.Operator, *windowTables) {
+		a := newPaneFiller(w, compute)
+		return a, a.panes
+	})
 	plan.Warnings = append(plan.Warnings, window.Warnings(c.Get("window"))...)
 	plan.Warnings = append(plan.Warnings, f.warnings(c.Get("compute"), compute)...)
 	if emit == onChange {

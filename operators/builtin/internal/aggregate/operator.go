@@ -7,8 +7,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
@@ -26,10 +24,11 @@ import (
 type aggregate struct {
 	verb.NoHooks
 	windowState
-	eval    *verb.Evaluator
-	grouper window.Grouper
-	part    aggfunc.Input
-	emitter resultEmitter
+	eval     *verb.Evaluator
+	grouper  window.Grouper
+	part     aggfunc.Input
+	emitter  resultEmitter
+	partials partialReader
 
 	strategy  windowStrategy                                   // nil for tumbling windows without fill or early results
 	early     interface{ emitChanges(operators.Output) error } // strategy, if it emits early results; else nil
@@ -87,10 +86,16 @@ type windowStrategy interface {
 	discard()
 }
 
-func newAggregate(output *columnar.Schema, keys int, w window.Assigner, f *fill, c *computation, emit string) *aggregate {
+// newPaneFiller returns an aggregate that takes rows but cannot emit.
+func newPaneFiller(w window.Assigner, c *computation) *aggregate {
 	state := windowState{windows: w, compute: c, accs: c.accumulators(), panes: &windowTables{}, traces: &table.Traces{}, closing: &closing{}}
-	a := &aggregate{windowState: state, eval: verb.NewEvaluator(c.programs), emitter: newResultEmitter(output, keys, w, state.traces),
-		filled: f != nil, watermark: math.MinInt64}
+	return &aggregate{windowState: state, eval: verb.NewEvaluator(c.programs), watermark: math.MinInt64}
+}
+
+func newAggregate(output *columnar.Schema, keys int, w window.Assigner, f *fill, c *computation, emit string) *aggregate {
+	a := newPaneFiller(w, c)
+	state := a.windowState
+	a.emitter, a.filled = newResultEmitter(output, keys, w, state.traces), f != nil
 	switch {
 	case w.Panes > 1:
 		a.strategy = &sliding{windowState: state}
@@ -165,14 +170,24 @@ func (a *aggregate) Process(_ int, b *columnar.Batch, out operators.Output) erro
 	if err != nil {
 		return err
 	}
+	a.part.Split(sel)
+	return a.distribute(b, groups, out, func(p *aggfunc.Input) error {
+		if a.windows.Gap > 0 {
+			extendSpans(p)
+		}
+		return a.compute.addTo(a.accs, p, args)
+	})
+}
+
+// distribute finds the groups of b's rows or partials in each of their windows, and lets fold update them.
+func (a *aggregate) distribute(b *columnar.Batch, groups []window.Group, out operators.Output, fold func(*aggfunc.Input) error) error {
 	if err := a.closeBefore(groups, out); err != nil {
 		return err
 	}
-	a.part.Split(sel)
 	for _, g := range groups {
 		if s, ok := a.strategy.(*sliding); ok && g.Label <= s.closed.highest {
 			for _, label := range s.reopened(g.Label) {
-				if err := a.add(&s.old, b, s.emitted(label, b.Keys, g.Rows), label, args); err != nil {
+				if err := a.add(&s.old, b, s.emitted(label, b.Keys, g.Rows), label, fold); err != nil {
 					return err
 				}
 			}
@@ -180,7 +195,7 @@ func (a *aggregate) Process(_ int, b *columnar.Batch, out operators.Output) erro
 				continue
 			}
 		}
-		if err := a.add(a.panes, b, g.Rows, g.Label, args); err != nil {
+		if err := a.add(a.panes, b, g.Rows, g.Label, fold); err != nil {
 			return err
 		}
 	}
@@ -205,7 +220,7 @@ func (a *aggregate) closeBefore(groups []window.Group, out operators.Output) err
 }
 
 // add accumulates rows into the window with the given label.
-func (a *aggregate) add(to *windowTables, b *columnar.Batch, rows []int32, label int64, args []arrow.Array) error {
+func (a *aggregate) add(to *windowTables, b *columnar.Batch, rows []int32, label int64, fold func(*aggfunc.Input) error) error {
 	if len(rows) == 0 {
 		return nil
 	}
@@ -217,15 +232,15 @@ func (a *aggregate) add(to *windowTables, b *columnar.Batch, rows []int32, label
 	if err := p.Locate(b, rows); err != nil {
 		return err
 	}
+	if err := fold(p); err != nil {
+		return err
+	}
 	if a.sessions != nil {
-		if err := a.sessions.extend(label, p); err != nil {
+		if err := a.sessions.order.update(label, p.Table, p.Slots); err != nil {
 			return err
 		}
 	}
-	if err := a.traces.Add(label, b, b.Keys, rows); err != nil {
-		return err
-	}
-	return a.compute.addTo(a.accs, p, args)
+	return a.traces.Add(label, b, b.Keys, rows)
 }
 
 // Watermark emits and drops the windows that are final, by ascending end.

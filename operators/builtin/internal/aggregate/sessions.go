@@ -51,8 +51,8 @@ const (
 	spanWords
 )
 
-// extend extends the spans of a pane's fragments by their new rows.
-func (s *sessions) extend(pane int64, p *aggfunc.Input) error {
+// extendSpans extends the spans of a pane's fragments by their new rows.
+func extendSpans(p *aggfunc.Input) {
 	w := p.Table.Words()
 	for j, slot := range p.Slots {
 		at := columnar.OrderedInt64(p.Batch.EventTime[p.Rows[j]])
@@ -60,7 +60,16 @@ func (s *sessions) extend(pane int64, p *aggfunc.Input) error {
 		w[slot+spanLast] = max(w[slot+spanLast], at)
 		w[slot+spanStart] = max(w[slot+spanStart], ^at)
 	}
-	return s.order.update(pane, p.Table, p.Slots)
+}
+
+// mergeSpans is like extendSpans for other fragments of the same pane.
+func mergeSpans(m *aggfunc.Merge) {
+	into, from := m.Into.Table.Words(), m.From.Table.Words()
+	for i, s := range m.Src {
+		for word := range statestore.Slot(spanWords) {
+			into[m.Dst[i]+word] = max(into[m.Dst[i]+word], from[s+word])
+		}
+	}
 }
 
 // continued reports whether the fragment whose words are w continues a session of an earlier pane.

@@ -76,6 +76,10 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 		KeepsTraces: true,
 		New:         func() (operators.Operator, error) { return newTotals(output, len(key), compute), nil },
 	}
+	plan.Combine = compute.combining(by.Columns, func() (operators.Operator, *windowTables) {
+		t := newTotals(output, len(key), compute)
+		return t, &t.state
+	})
 	if compute.hasHistograms() {
 		plan.StateVersion, plan.OldestState = histogramVersion, totalsVersion
 	}
@@ -96,6 +100,7 @@ type totals struct {
 	accs       []aggfunc.Accumulator
 	eval       *verb.Evaluator
 	part       aggfunc.Input
+	partials   partialReader
 	rows       [2][]int32 // inserts and retractions
 	state      windowTables
 	finalizers []aggfunc.Finalizer // of accs

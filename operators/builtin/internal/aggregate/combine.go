@@ -1,0 +1,116 @@
+package aggregate
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+// combining returns how an aggregate combines, or nil if a call keeps every value. newFiller returns an
+// instance of the operator that only fills its groups, and the tables that hold them once it is open.
+func (c *computation) combining(by []columnar.Column, newFiller func() (operators.Operator, *windowTables)) *operators.Combining {
+	if slices.ContainsFunc(c.calls, func(k call) bool { return k.plan.Elements || k.plan.KeepsValues }) {
+		return nil
+	}
+	partials := &columnar.Schema{Columns: append(slices.Clone(by), columnar.Column{Name: "partial", Type: columnar.Type{Kind: columnar.Bytes}})}
+	return &operators.Combining{
+		Partials: partials,
+		Version:  partialsVersion,
+		New: func(scratch *statestore.View) (operators.Combiner, error) {
+			m := &combiner{layout: c.layout, cols: verb.NewBuffers(partials.Columns), batch: columnar.Batch{Schema: partials}}
+			m.filler, m.groups = newFiller()
+			return m, m.filler.Open(&operators.Context{State: scratch})
+		},
+	}
+}
+
+// combiner runs the operator's own Process on scratch state, so rows are accumulated by the same code on
+// both sides of the exchange. Each group of that state becomes a partial; see partials.go.
+type combiner struct {
+	filler operators.Operator
+	groups *windowTables
+	layout statestore.Layout
+	failed failedRows
+
+	batch  columnar.Batch
+	cols   []*columnar.Buffer
+	labels []int64
+	slots  []statestore.Slot
+	buffer []byte
+}
+
+// Add implements operators.Combiner. It leaves the rows that fail, so that the operator reports them.
+func (m *combiner) Add(b *columnar.Batch) ([]int32, error) {
+	m.failed.rows = m.failed.rows[:0]
+	err := m.filler.Process(0, b, &m.failed)
+	slices.Sort(m.failed.rows)
+	return m.failed.rows, err
+}
+
+// Flush implements operators.Combiner.
+func (m *combiner) Flush(emit func(*columnar.Batch) error) error {
+	m.labels = m.groups.rows.Namespaces(m.labels[:0])
+	for _, label := range m.labels {
+		t := m.groups.rows.At(label)
+		m.slots = t.Slots(m.slots[:0])
+		for _, s := range m.slots {
+			if err := m.queue(label, t, s); err != nil {
+				return err
+			}
+			if m.full() {
+				if err := m.send(emit); err != nil {
+					return err
+				}
+			}
+		}
+		m.groups.drop(label)
+	}
+	return m.send(emit)
+}
+
+// queue appends the partial of one group to the batch.
+func (m *combiner) queue(label int64, t *statestore.Table, s statestore.Slot) error {
+	keys := len(m.cols) - 1
+	m.buffer = t.Key(m.buffer[:0], s)
+	if err := columnar.DecodeKey(m.buffer, m.cols[:keys]); err != nil {
+		return fmt.Errorf("aggregate: the key %x: %w", m.buffer, err)
+	}
+	m.buffer = appendPartial(m.buffer[:0], m.layout, t, s)
+	m.cols[keys].AppendBytes(m.buffer)
+	m.batch.EventTime = append(m.batch.EventTime, label)
+	return nil
+}
+
+func (m *combiner) full() bool {
+	return len(m.batch.EventTime) == verb.ResultBatch || len(m.cols[len(m.cols)-1].Data) >= verb.ResultBytes
+}
+
+// send emits the queued partials, if there are any.
+func (m *combiner) send(emit func(*columnar.Batch) error) error {
+	b := &m.batch
+	if b.Rows = len(b.EventTime); b.Rows == 0 {
+		return nil
+	}
+	b.Cols = b.Cols[:0]
+	for _, c := range m.cols {
+		b.Cols = append(b.Cols, c.Array())
+	}
+	err := emit(b)
+	for _, c := range m.cols {
+		c.Reset(c.Type)
+	}
+	b.EventTime = b.EventTime[:0]
+	return err
+}
+
+// failedRows is the output of an operator that only fills its groups, and so emits nothing.
+type failedRows struct {
+	operators.Output
+	rows []int32
+}
+
+func (f *failedRows) RowError(_ *columnar.Batch, row int32, _ error) { f.rows = append(f.rows, row) }

@@ -1,0 +1,44 @@
+package operators
+
+import (
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+// Combining lets a keyed operator with one input reduce its rows before they travel to other workers,
+// so that a hot key does not load one machine. A Combiner turns many rows of a key into a partial
+// result, and the operator, which must be a PartialProcessor, takes that in their place.
+//
+// The engine combines only in a pipeline that is spread, and only while that halves the rows. It may
+// combine any subset of an epoch's rows, in any number of combiners, and delivers partials and the other
+// rows in any order. The operator's results must be the same in all cases. Late rows and rows with a trace
+// context are never combined.
+type Combining struct {
+	// Partials is the schema of partial results. It begins with the columns of Plan.Key, in that order.
+	Partials *columnar.Schema
+	// Version identifies the meaning of partials, together with Plan.StateVersion and Plan.StateLayout.
+	// Workers that differ in it do not run together.
+	Version int
+	// New creates a combiner. It keeps what it has absorbed in scratch, or counts it there with Charge:
+	// the engine flushes and drops a combiner that grows too large.
+	New func(scratch *statestore.View) (Combiner, error)
+}
+
+// Combiner absorbs rows within one epoch. One goroutine at a time calls it, and it needs no closing.
+// After an error or a panic the engine repeats the epoch without combining.
+type Combiner interface {
+	// Add absorbs the rows of b, which is like a batch of Operator.Process. It returns, ascending, those
+	// that it leaves to the operator, such as rows for the error port. They are valid until the next call.
+	Add(b *columnar.Batch) (left []int32, err error)
+	// Flush emits what has been absorbed since the last call, in batches of Combining.Partials without Sel,
+	// and forgets it. Besides the columns only EventTime is delivered, which the engine does not interpret.
+	Flush(emit func(*columnar.Batch) error) error
+}
+
+// PartialProcessor is an Operator with Plan.Combine.
+type PartialProcessor interface {
+	// ProcessPartials is like Process for the rows that a Combiner has absorbed: it is called in the epoch
+	// in which they would have arrived, and before any watermark that followed them. b has Keys. A partial
+	// stands for no single row, so it cannot go to the error port, and an error fails the pipeline.
+	ProcessPartials(b *columnar.Batch, out Output) error
+}
