@@ -55,14 +55,14 @@ func (p *Pipeline) takeOver(ctx context.Context) (err error) {
 	if err := p.prepare(ctx); err != nil {
 		return err
 	}
-	tenure, err := p.group.Acquire(ctx, func() {
+	tenure, err := p.group.Seat(0).Acquire(ctx, func() {
 		s.Logger.Info("another worker runs the pipeline; standing by")
 		s.StandBy(ctx)
 	})
 	if err != nil {
 		return err
 	}
-	if err := s.Fence(ctx, p.group, tenure); err != nil {
+	if err := s.Fence(ctx, p.group.Seat(0), tenure); err != nil {
 		return err
 	}
 	found, work, err := upgrade.Review(ctx, s, p.options.State)

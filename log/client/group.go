@@ -55,6 +55,9 @@ func (c *Client) NewGroup(o GroupOptions) *Group {
 	return &Group{c: c, o: o}
 }
 
+// Offer replaces GroupOptions.Assignors for later joins. It must not be called concurrently with Join.
+func (g *Group) Offer(assignors ...Assignor) { g.o.Assignors = assignors }
+
 // errRejoin means that the member must rejoin immediately.
 var errRejoin = errors.New("the group rebalanced again")
 

@@ -1,6 +1,9 @@
 // Package layout decides which shard has what, and which worker runs which shard. It does no I/O.
 package layout
 
+// ExchangeFormat is the version of the records that shards send each other.
+const ExchangeFormat = 1
+
 // Layout says which shard has which partitions. It changes only at a cut: a moment at which no row is
 // between shards, so that the log holds what one process could have committed. A nil Layout has one shard.
 type Layout struct {
@@ -28,6 +31,22 @@ type Layout struct {
 
 // Spread reports whether several shards commit epochs in lockstep.
 func (l *Layout) Spread() bool { return l != nil && l.Shards > 1 && !l.Cut }
+
+// Count returns the number of shards, also of a layout that is cut.
+func (l *Layout) Count() int {
+	if l == nil {
+		return 1
+	}
+	return max(l.Shards, 1)
+}
+
+// Summary returns the part of a layout that the group needs.
+func (l *Layout) Summary() *Layout {
+	if l == nil {
+		return nil
+	}
+	return &Layout{Epoch: l.Epoch, Shards: l.Shards, Cut: l.Cut, Version: l.Version}
+}
 
 // Partitions returns the state partitions that a placement gives to a shard, ascending.
 func Partitions(placement []int32, shard int) (own []int32) {
@@ -60,9 +79,9 @@ func Place(partitions, shards int) []int32 {
 	return placement
 }
 
-// Newer returns the later of two layouts.
+// Newer returns the later of two layouts, and a if neither is.
 func Newer(a, b *Layout) *Layout {
-	if a == nil || b != nil && b.Epoch > a.Epoch {
+	if a == nil || b != nil && (b.Epoch > a.Epoch || b.Epoch == a.Epoch && b.Cut && !a.Cut) {
 		return b
 	}
 	return a

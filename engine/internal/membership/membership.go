@@ -1,4 +1,5 @@
-// Package membership keeps a worker in its pipeline's consumer group, which chooses the active worker.
+// Package membership keeps a worker in its pipeline's consumer group, which says who should run which
+// shard. It fences nobody: the shards' transactional IDs do.
 package membership
 
 import (
@@ -9,11 +10,11 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
@@ -21,140 +22,123 @@ import (
 const (
 	// sessionTimeoutMax is the longest session that brokers allow by default (group.max.session.timeout.ms).
 	sessionTimeoutMax = 30 * time.Minute
-	// heartbeatEvery bounds how late a standby learns that the active worker has gone.
+	// heartbeatEvery bounds how late a worker learns that another has gone.
 	heartbeatEvery = 500 * time.Millisecond
+	// rebalanceSessions is the rebalance timeout in sessions. It must exceed one: a rebalance that times
+	// out keeps a dead static member, assigns it seats and renews its session.
+	rebalanceSessions = 2
 )
-
-// ErrReplaced means that the group has given the pipeline to another worker.
-var ErrReplaced = errors.New("another worker runs the pipeline")
 
 // Options configures a membership.
 type Options struct {
 	Client   *client.Client
 	Name     string        // of the group
-	Instance string        // the worker's group instance ID
-	Topic    string        // has one partition, which stands for the pipeline
+	Instance string        // the worker's group instance ID: the group's name, a slash and the worker's
+	Topic    string        // has one partition, which stands for seat 0
 	Session  time.Duration // doubled while the brokers refuse it
 	Logger   *slog.Logger
+
+	Version    string         // of the pipeline
+	Workers    int            // options.workers, or 1 if the pipeline cannot be spread; default 1
+	Partitions int            // options.state_partitions; default 1
+	Stateless  bool           // the pipeline has no keyed state, so the worker is always warm
+	Console    string         // the URL of the worker's console, or ""
+	Layout     *layout.Layout // the last one known, or nil
 }
 
-// Member keeps a worker in its pipeline's group. The member that is assigned the splits
-// topic's only partition should run the pipeline; the others stand by.
+// Member keeps a worker in its pipeline's group. It is safe for concurrent use.
 //
-// A worker that stopped its pipeline to rejoin would pause results whenever a standby comes or
-// goes. So a goroutine follows the group's rebalances, and the pipeline only sees tenures.
-//
-// The methods belong to the coordinator's goroutine.
+// A worker that stopped its shards to rejoin would pause results whenever a standby comes or
+// goes. So a goroutine follows the group's rebalances, and the shards only see tenures.
 type Member struct {
-	Options
-	group   *client.Group
-	stop    context.CancelFunc
-	done    chan struct{} // closed when follow has returned; nil before it starts
-	err     error         // why follow returned; read after done is closed
-	changed wait.Signal
+	o     Options // Session belongs to the goroutine
+	name  string
+	setup layout.Setup
+	news  wait.Signal  // hasNews may be true
+	claim layout.Claim // Seats and Generation of the last assignment; belongs to the goroutine
 
-	mu      sync.Mutex
-	current *client.Generation // guarded by mu; nil while joining
-	tenure  *Tenure            // guarded by mu; nil on a standby
+	mu        sync.Mutex // guards all below
+	group     *client.Group
+	run       *run // the latest
+	left      bool
+	current   *client.Generation // nil while joining
+	tenures   map[int]*Tenure    // by seat
+	published chan struct{}      // closed when current or tenures change
+
+	layout      *layout.Layout // the summary of the newest
+	warm        layout.Set
+	roster      *layout.Roster // the last; nil before the first
+	scaler      layout.Scaler
+	timer       *time.Timer // updates the view when the scaler is due
+	view        View
+	viewChanged chan struct{}
 }
 
-// Tenure is an unbroken series of generations that assign the pipeline to this worker. No other
-// worker has been told to run it since the first of them.
-type Tenure struct {
-	generation atomic.Pointer[client.Generation] // the latest of them
-	Lost       chan struct{}                     // closed when the tenure ends
-	Err        error                             // read after Lost is closed
+// run is one run of the goroutine.
+type run struct {
+	stop context.CancelFunc
+	done chan struct{}
+	err  error // why it has ended; guarded by Member.mu until done is closed
 }
 
-// NewTenure returns a tenure that begins with gen.
-func NewTenure(gen *client.Generation) *Tenure {
-	t := &Tenure{Lost: make(chan struct{})}
-	t.generation.Store(gen)
-	return t
-}
-
-// Meta returns what identifies the worker in an offset commit.
-func (t *Tenure) Meta() client.GroupMeta { return t.generation.Load().GroupMeta }
-
-// Ended reports whether the tenure is over.
-func (t *Tenure) Ended() bool {
-	select {
-	case <-t.Lost:
-		return true
-	default:
-		return false
-	}
-}
-
-// continuedBy reports whether gen extends the tenure.
-func (t *Tenure) continuedBy(gen *client.Generation) bool {
-	last := t.Meta()
-	return len(gen.Partitions) > 0 && gen.Member == last.Member && gen.Generation <= last.Generation+1
-}
-
-// New returns a member that joins at the first acquire.
+// New returns a member that joins at Start or at the first Acquire.
 func New(o Options) *Member {
-	m := &Member{Options: o, changed: wait.NewSignal()}
+	m := &Member{
+		o: o, name: nameOf(o.Name, o.Instance), layout: o.Layout.Summary(),
+		setup: layout.Setup{Version: o.Version, Console: o.Console, Workers: max(o.Workers, 1), Partitions: max(o.Partitions, 1), Stateless: o.Stateless},
+		news:  wait.NewSignal(), tenures: map[int]*Tenure{}, published: make(chan struct{}), viewChanged: make(chan struct{}),
+	}
 	m.group = m.newGroup()
 	return m
 }
 
 // newGroup returns a static membership, which a restarted worker resumes without a rebalance.
 func (m *Member) newGroup() *client.Group {
-	return m.Client.NewGroup(client.GroupOptions{
-		Group: m.Name, Instance: m.Instance, Topics: []string{m.Topic},
-		SessionTimeout: m.Session, Heartbeat: min(heartbeatEvery, m.Session/3), Logger: m.Logger,
-		// Workers of earlier releases offer only roundrobin, and follow whatever the leader assigns.
-		Assignors: []client.Assignor{stickyAssignor("millrace"), stickyAssignor("roundrobin")},
+	return m.o.Client.NewGroup(client.GroupOptions{
+		Group: m.o.Name, Instance: m.o.Instance, Topics: []string{m.o.Topic}, Logger: m.o.Logger,
+		SessionTimeout: m.o.Session, RebalanceTimeout: rebalanceSessions * m.o.Session, Heartbeat: min(heartbeatEvery, m.o.Session/3),
 	})
 }
 
-// Acquire returns the worker's tenure, which a heartbeat has just confirmed: a process that wakes
-// from a pause must not act on what it knew before. If another worker has the pipeline, acquire
-// calls standBy and waits, or returns ErrReplaced if standBy is nil.
-func (m *Member) Acquire(ctx context.Context, standBy func()) (*Tenure, error) {
-	if m.done == nil {
-		m.start()
+// Start joins the group in the background. If the group refuses the worker, Acquire says why.
+func (m *Member) Start() { m.start() }
+
+// start starts the goroutine, unless it runs or must not run again.
+func (m *Member) start() *run {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if r := m.run; r != nil && (r.err == nil || errors.Is(r.err, client.ErrFenced)) {
+		return r
 	}
-	for standingBy := false; ; {
-		m.mu.Lock()
-		gen, t, group := m.current, m.tenure, m.group
-		m.mu.Unlock()
-		switch {
-		case gen == nil:
-		case t != nil:
-			if err := group.Confirm(ctx, gen); err == nil {
-				return t, nil
-			}
-		case standBy == nil:
-			return nil, ErrReplaced
-		case !standingBy:
-			standingBy = true
-			standBy()
-		}
-		select {
-		case <-m.changed:
-		case <-m.done:
-			if !errors.Is(m.err, client.ErrFenced) {
-				m.done = nil // the next call joins again
-			}
-			return nil, m.err
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
+	r := &run{done: make(chan struct{})}
+	if m.left {
+		r.err = client.ErrClosed
+		close(r.done)
+		return r
 	}
+	ctx, stop := context.WithCancel(context.Background())
+	m.run, r.stop = r, stop
+	go func() {
+		defer close(r.done)
+		defer stop()
+		err := m.follow(ctx)
+		m.update(func() {
+			r.err = err
+			m.publish(nil, err)
+		})
+	}()
+	return r
 }
 
-func (m *Member) start() {
-	ctx, stop := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	m.stop, m.done = stop, done
-	go func() {
-		defer close(done)
-		defer stop()
-		m.err = m.follow(ctx)
-		m.publish(nil, m.err)
-	}()
+// Leave leaves the group for good, so that the others need not wait for the session to expire.
+func (m *Member) Leave(ctx context.Context) error {
+	var r *run
+	m.update(func() { m.left, r = true, m.run })
+	if r != nil {
+		r.stop()
+		<-r.done
+	}
+	return m.group.Leave(ctx)
 }
 
 // follow joins one generation after the other, until ctx ends or the group refuses the worker.
@@ -164,87 +148,139 @@ func (m *Member) follow(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		m.publish(gen, nil)
-		select {
-		case <-gen.Lost():
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if !m.accept(gen) {
+			continue
 		}
-		switch err := gen.Err(); {
+		switch err := m.awaitEnd(ctx, gen); {
 		case errors.Is(err, client.ErrRebalance):
-			m.publish(nil, nil)
+			m.update(func() { m.publish(nil, nil) })
 		case MustRejoin(err):
-			m.publish(nil, err)
+			m.update(func() { m.publish(nil, err) })
 		default:
 			return err
 		}
 	}
 }
 
+// awaitEnd returns why a generation has ended: ErrRebalance also if the worker has news for the group.
+func (m *Member) awaitEnd(ctx context.Context, gen *client.Generation) error {
+	for {
+		select {
+		case <-gen.Lost():
+			return gen.Err()
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-m.news:
+		}
+		m.mu.Lock()
+		rejoin := m.hasNews()
+		m.mu.Unlock()
+		if rejoin {
+			return cmp.Or(gen.Err(), client.ErrRebalance)
+		}
+	}
+}
+
 // join joins the next generation. It doubles the session timeout while the brokers refuse it.
 func (m *Member) join(ctx context.Context) (*client.Generation, error) {
-	for asked := m.Session; ; {
+	// A worker sends no heartbeats while it joins. If that outlasts a rebalance, it has been cut off.
+	overdue := time.AfterFunc((rebalanceSessions+1)*m.o.Session, func() {
+		m.update(func() {
+			if m.current == nil {
+				m.publish(nil, fmt.Errorf("join group %s: %w", m.o.Name, client.ErrSessionExpired))
+			}
+		})
+	})
+	defer overdue.Stop()
+	for asked, withReleased := m.o.Session, false; ; {
+		m.group.Offer(m.assignors(withReleased)...)
 		gen, err := m.group.Join(ctx)
 		switch {
+		case errors.Is(err, kerr.InconsistentGroupProtocol) && !withReleased:
+			withReleased = true
 		case !errors.Is(err, kerr.InvalidSessionTimeout):
-			if err == nil && m.Session != asked {
-				m.Logger.Warn("the brokers refuse a shorter session, so a standby takes over later", "session", m.Session, "wanted", asked)
+			if err == nil && m.o.Session != asked {
+				m.o.Logger.Warn("the brokers refuse a shorter session, so a standby takes over later", "session", m.o.Session, "wanted", asked)
 			}
 			return gen, err
-		case m.Session >= sessionTimeoutMax:
+		case m.o.Session >= sessionTimeoutMax:
 			return nil, fmt.Errorf("the brokers refuse a session timeout of %v or more: set --session-timeout between their group.min.session.timeout.ms and group.max.session.timeout.ms: %w", asked, err)
+		default:
+			m.o.Session = min(2*m.o.Session, sessionTimeoutMax)
+			m.update(func() { m.group = m.newGroup() })
 		}
-		m.Session = min(2*m.Session, sessionTimeoutMax)
-		m.mu.Lock()
-		m.group = m.newGroup()
-		m.mu.Unlock()
 	}
 }
 
-// publish records the current generation, or with nil that there is none. lost ends the tenure.
-func (m *Member) publish(gen *client.Generation, lost error) {
+// assignors returns the protocols to offer, with the worker's claim. Once a layout exists, they keep
+// released workers out of the group, unless one is in it already: as its leader it would assign no seats.
+func (m *Member) assignors(withReleased bool) []client.Assignor {
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	defer m.changed.Notify()
+	m.claim.Setup, m.claim.Warm, m.claim.Layout = m.setup, m.warm, m.layout
+	m.mu.Unlock()
+	own := assignor{protocol: protocol, group: m.o.Name, topic: m.o.Topic, claim: encode(m.claim)}
+	if m.claim.Layout != nil && !withReleased {
+		return []client.Assignor{own}
+	}
+	released := own
+	released.protocol = releasedProtocol
+	return []client.Assignor{own, released}
+}
+
+// accept publishes a generation, unless its roster was made for an earlier process of the worker's name.
+// A static member that restarts causes no rebalance, whatever it claims. It then joins again: the
+// claim's new Generation makes the coordinator see a change.
+func (m *Member) accept(gen *client.Generation) bool {
+	roster := readRoster(gen.Assignment)
+	if roster == nil {
+		roster = m.ownRoster(gen)
+	}
+	own, first := roster.Find(m.name), m.claim.Generation == 0
+	m.claim.Seats, m.claim.Generation = own.Seats, gen.Generation
+	if first && own.Setup != m.setup {
+		return false
+	}
+	m.update(func() {
+		m.roster = roster
+		m.publish(gen, nil)
+	})
+	return true
+}
+
+// ownRoster returns the roster that a released leader implies: whoever has the partition has all seats.
+func (m *Member) ownRoster(gen *client.Generation) *layout.Roster {
+	self := layout.Claim{Worker: layout.Worker{Name: m.name, Setup: m.setup}, Layout: m.claim.Layout}
+	if len(gen.Partitions) > 0 {
+		self.Seats = []int{0}
+	}
+	r := layout.Assign([]layout.Claim{self, {}})
+	r.Workers = slices.DeleteFunc(r.Workers, layout.Worker.Released)
+	if len(gen.Partitions) == 0 {
+		r.Workers[0].Seats = nil
+	}
+	return r
+}
+
+// publish records the current generation, or with nil that there is none. lost ends all tenures.
+// The caller holds mu.
+func (m *Member) publish(gen *client.Generation, lost error) {
+	defer broadcast(&m.published)
 	m.current = gen
-	if t := m.tenure; t != nil && (lost != nil || gen != nil && !t.continuedBy(gen)) {
-		t.Err, m.tenure = cmp.Or(lost, client.ErrRebalance), nil
-		close(t.Lost)
+	var seats []int
+	if gen != nil {
+		seats = m.roster.Find(m.name).Seats
 	}
-	switch {
-	case gen == nil || len(gen.Partitions) == 0:
-	case m.tenure == nil:
-		m.tenure = NewTenure(gen)
-	default:
-		m.tenure.generation.Store(gen)
+	for seat, t := range m.tenures {
+		if lost != nil || gen != nil && !(t.precedes(gen) && slices.Contains(seats, seat)) {
+			t.Err = cmp.Or(lost, client.ErrRebalance)
+			close(t.Lost)
+			delete(m.tenures, seat)
+		}
 	}
-}
-
-// Leave leaves the group, so that a standby need not wait for the session to expire.
-func (m *Member) Leave(ctx context.Context) error {
-	if m.done != nil {
-		m.stop()
-		<-m.done
+	for _, seat := range seats {
+		if m.tenures[seat] == nil {
+			m.tenures[seat] = NewTenure(gen)
+		}
+		m.tenures[seat].generation.Store(gen)
 	}
-	return m.group.Leave(ctx)
-}
-
-// stickyAssignor leaves the pipeline with the member that runs it, or else gives it to the first by
-// name. Its value is the protocol's name.
-type stickyAssignor string
-
-func (a stickyAssignor) Name() string   { return string(a) }
-func (stickyAssignor) UserData() []byte { return nil }
-
-func (stickyAssignor) Assign(members []client.GroupMember, partitions map[string]int32) (map[string]client.Assignment, error) {
-	owners := slices.DeleteFunc(slices.Clone(members), func(m client.GroupMember) bool { return len(m.Owned) == 0 })
-	if len(owners) > 0 {
-		members = owners
-	}
-	return client.RoundRobin().Assign(members, partitions)
-}
-
-// MustRejoin reports whether the worker must rejoin the group.
-func MustRejoin(err error) bool {
-	return errors.Is(err, client.ErrGeneration) || errors.Is(err, client.ErrRebalance) || errors.Is(err, client.ErrSessionExpired)
 }

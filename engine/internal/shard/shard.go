@@ -87,7 +87,7 @@ type Shard struct {
 	ledgers   *ledgers // of the latest generation
 
 	// Who may commit; see fencing.go.
-	group   *membership.Member // nil if the shard has its log to itself
+	group   *membership.Seat // nil if the shard has its log to itself
 	tenure  *membership.Tenure
 	attempt uint64 // identifies the latest take-over
 	Owned   bool   // the last epoch is loaded, and no other worker has committed since

@@ -108,7 +108,7 @@ func (s *Shard) StandBy(ctx context.Context) {
 }
 
 // Fence makes the holder of a tenure the only worker that can commit, and ends the last one's transaction.
-func (s *Shard) Fence(ctx context.Context, group *membership.Member, t *membership.Tenure) error {
+func (s *Shard) Fence(ctx context.Context, group *membership.Seat, t *membership.Tenure) error {
 	s.group, s.tenure, s.attempt = group, t, rand.Uint64()
 	s.Progress.Life.Attempt(monitor.StatusRestoring)
 	s.Progress.DiscardResults() // or the commit of a rebuild would show an abandoned epoch

@@ -1,0 +1,117 @@
+package layout
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Worker is a member of a pipeline's group.
+type Worker struct {
+	Name string `json:"name"`
+	Setup
+	// Seats are the shards that the worker may run. Those beyond the layout's wait for the next layout.
+	Seats []int `json:"seats,omitempty"`
+	// Cold is set if the worker holds such a seat and does not have its state yet.
+	Cold bool `json:"cold,omitempty"`
+}
+
+// Setup is what a worker's process is started with.
+type Setup struct {
+	Version    string `json:"version,omitempty"`
+	Console    string `json:"console,omitempty"`
+	Workers    int    `json:"workers,omitempty"`
+	Partitions int    `json:"partitions,omitempty"`
+	Stateless  bool   `json:"stateless,omitempty"`
+}
+
+// Released reports whether the worker is of a release that knows no seats. It can only hold seat 0.
+func (w Worker) Released() bool { return w.Setup == Setup{} }
+
+// Roster is the result of an assignment. Every worker gets all of it.
+type Roster struct {
+	Terms
+	Layout  *Layout  `json:"layout,omitempty"` // the Summary of the newest that a worker had seen
+	Workers []Worker `json:"workers"`          // by name
+}
+
+// Find returns the worker of a name, or the zero Worker.
+func (r *Roster) Find(name string) Worker {
+	if i := slices.IndexFunc(r.Workers, func(w Worker) bool { return w.Name == name }); i >= 0 {
+		return r.Workers[i]
+	}
+	return Worker{}
+}
+
+// OutdatedBy reports whether a layout could change the assignment.
+func (r *Roster) OutdatedBy(l *Layout) bool {
+	return Newer(r.Layout, l) != r.Layout && decide(r.Workers, l) != r.Terms
+}
+
+// IsCold reports whether a worker that has these partitions warm lacks some of a seat beyond the layout's.
+func (r *Roster) IsCold(w Worker, warm Set) bool {
+	if w.Stateless || len(w.Seats) == 0 || w.Seats[0] < r.Running {
+		return false
+	}
+	share := r.share(w.Seats[0])
+	return warm.count(share) < len(share)
+}
+
+// Follow returns the state partitions that a worker should keep warm while this many shards run: those
+// that its seats are going to have, or for a standby those of its share of the shards.
+func (r *Roster) Follow(w Worker, running int) (partitions []int32) {
+	if w.Stateless || w.Released() {
+		return nil
+	}
+	rank, standbys := r.rank(w)
+	now, next := Place(w.Partitions, running), Place(w.Partitions, r.Target)
+	for p := range now {
+		shard, wanted := int(now[p]), slices.Contains(w.Seats, int(next[p]))
+		if len(w.Seats) == 0 {
+			wanted = shard%standbys == rank%running
+		}
+		if wanted && !slices.Contains(w.Seats, shard) {
+			partitions = append(partitions, int32(p))
+		}
+	}
+	return partitions
+}
+
+// rank returns a standby's place among those of its version, and their number. Each version's standbys
+// cover all shards, because only one version can take over.
+func (r *Roster) rank(w Worker) (rank, standbys int) {
+	standbys = 1
+	for _, other := range r.Workers {
+		if other.Name != w.Name && other.Version == w.Version && len(other.Seats) == 0 {
+			standbys++
+			if other.Name < w.Name {
+				rank++
+			}
+		}
+	}
+	return rank, standbys
+}
+
+// Why returns why a worker runs no shard, or "" if it runs one.
+func (r *Roster) Why(w Worker) string {
+	switch {
+	case w.Cold:
+		return fmt.Sprintf("it is loading the state of shard %d", w.Seats[0])
+	case len(w.Seats) > 0 && w.Seats[0] >= r.Running:
+		return fmt.Sprintf("it runs shard %d after the next cut", w.Seats[0])
+	case len(w.Seats) > 0:
+		return ""
+	case w.Released():
+		return "it is of an earlier release, which cannot share a pipeline; upgrade or stop it"
+	case r.AnyVersion && w.Workers > 1:
+		return "a worker of an earlier release keeps the pipeline on one worker; upgrade or stop that one"
+	case r.AnyVersion:
+		return "another worker runs the pipeline"
+	case w.Version != r.Version:
+		return fmt.Sprintf("it has version %s of the pipeline, and no more workers have that than version %s; start it with the others' file, or them with its file", w.Version, r.Version)
+	case r.Runner != r.Version:
+		return fmt.Sprintf("version %s takes over once version %s has drained", r.Version, r.Runner)
+	case r.Limit == r.Partitions && w.Workers > r.Limit:
+		return fmt.Sprintf("state_partitions is %d, and each worker needs one; to use more workers, run the pipeline under a new name with more", r.Partitions)
+	}
+	return fmt.Sprintf("options.workers is %d for most workers; raise it to use this one", r.Limit)
+}

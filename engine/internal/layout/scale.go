@@ -1,0 +1,80 @@
+package layout
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// stableFor lets workers that are started together cause one rescale.
+	stableFor = 3 * time.Second
+	// missingFor lets a worker restart without a rescale. Meanwhile another runs its shard.
+	missingFor = time.Minute
+	// coldFor bounds the wait for a worker that never catches up with the changelog.
+	coldFor = 10 * time.Minute
+)
+
+// Scaler delays changes of the number of shards. The zero value is ready to use.
+type Scaler struct {
+	last *Roster
+	// Since when the group has had its workers, options.workers has been below the layout's shards, and
+	// the workers have been too few. The last two are zero while that is not so.
+	stable, lowered, missing time.Time
+	cold                     map[string]time.Time // since when, by worker
+}
+
+// Shards returns how many shards the next layout should have, and when that changes with time alone, or
+// the zero time. The caller calls it again then, and whenever the roster or the running shards change.
+func (s *Scaler) Shards(r *Roster, running int, now time.Time) (shards int, due time.Time) {
+	s.observe(r, running, now)
+	passed := func(t time.Time) bool {
+		if t.After(now) && (due.IsZero() || t.Before(due)) {
+			due = t
+		}
+		return !t.After(now)
+	}
+	switch {
+	case r.Target > running && passed(s.growsAt()), r.Target < running && passed(s.missing.Add(missingFor)):
+		return r.Target, due
+	case r.Limit < running && (r.Partitions < running || passed(s.lowered.Add(stableFor))):
+		return r.Limit, due
+	}
+	return running, due
+}
+
+func (s *Scaler) observe(r *Roster, running int, now time.Time) {
+	if s.last == nil {
+		s.lowered = now.Add(-stableFor) // a worker that starts with a lower value does not wait
+	}
+	same := func(a, b Worker) bool { return a.Name == b.Name && a.Setup == b.Setup }
+	if s.last == nil || !slices.EqualFunc(s.last.Workers, r.Workers, same) {
+		s.stable = now
+	}
+	since := func(holds bool, began time.Time) time.Time {
+		if !holds {
+			return time.Time{}
+		} else if began.IsZero() {
+			return now
+		}
+		return began
+	}
+	cold := map[string]time.Time{}
+	for _, w := range r.Workers {
+		if w.Cold {
+			cold[w.Name] = since(true, s.cold[w.Name])
+		}
+	}
+	s.last, s.cold = r, cold
+	s.lowered, s.missing = since(r.Limit < running, s.lowered), since(r.Target < running, s.missing)
+}
+
+// growsAt returns when the group is stable and no worker is waited for.
+func (s *Scaler) growsAt() time.Time {
+	at := s.stable.Add(stableFor)
+	for _, since := range s.cold {
+		if t := since.Add(coldFor); t.After(at) {
+			at = t
+		}
+	}
+	return at
+}

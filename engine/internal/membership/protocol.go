@@ -1,0 +1,102 @@
+package membership
+
+import (
+	"bytes"
+	"cmp"
+	"compress/flate"
+	"encoding/json"
+	"io"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/log/client"
+)
+
+// A subscription's user data is a layout.Claim, and an assignment's is the layout.Roster. Both are JSON,
+// compressed with DEFLATE: the coordinator stores a roster for every member, all in one record.
+// Seat 0 is also the splits topic's partition, which is all that a released worker understands.
+
+const (
+	protocol = "millrace"
+	// releasedProtocol is the only one that released workers offer. They follow whatever the leader assigns.
+	releasedProtocol = "roundrobin"
+
+	// maxUserData bounds decompressed user data. A worker takes about 150 bytes of a roster.
+	maxUserData = 1 << 20
+	// maxPartitions is the largest options.state_partitions.
+	maxPartitions = 1024
+)
+
+// assignor runs layout.Assign for the group's leader.
+type assignor struct {
+	protocol     string
+	group, topic string
+	claim        []byte
+}
+
+func (a assignor) Name() string     { return a.protocol }
+func (a assignor) UserData() []byte { return a.claim }
+
+func (a assignor) Assign(members []client.GroupMember, _ map[string]int32) (map[string]client.Assignment, error) {
+	members = slices.DeleteFunc(slices.Clone(members), func(m client.GroupMember) bool { return !slices.Contains(m.Topics, a.topic) })
+	var claims []layout.Claim
+	for _, m := range members {
+		claims = append(claims, readClaim(a.group, m))
+	}
+	roster := layout.Assign(claims)
+	data, plan := encode(roster), map[string]client.Assignment{}
+	for i, m := range members {
+		assignment := client.Assignment{UserData: data}
+		if slices.Contains(roster.Find(claims[i].Name).Seats, 0) {
+			assignment.Partitions = []client.TopicPartition{{Topic: a.topic}}
+		}
+		plan[m.ID] = assignment
+	}
+	return plan, nil
+}
+
+// nameOf returns the name of the worker with a group instance ID.
+func nameOf(group, instance string) string { return strings.TrimPrefix(instance, group+"/") }
+
+// readClaim returns a member's claim. A member without a valid one counts as a released worker.
+func readClaim(group string, m client.GroupMember) (c layout.Claim) {
+	if !decode(m.UserData, &c) || c.Released() || !valid(c.Worker) || !inRange(c.Layout.Count()) {
+		c = layout.Claim{Generation: math.MaxInt32}
+	}
+	c.Name = nameOf(group, cmp.Or(m.Instance, m.ID))
+	c.Seats = slices.DeleteFunc(c.Seats, func(seat int) bool { return seat == 0 })
+	if len(m.Owned) > 0 {
+		c.Seats = append(c.Seats, 0)
+	}
+	return c
+}
+
+// readRoster returns an assignment's roster, or nil if the leader is a released worker.
+func readRoster(a client.Assignment) *layout.Roster {
+	var r layout.Roster
+	if !decode(a.UserData, &r) || !inRange(r.Partitions) || !inRange(r.Running) || !inRange(r.Target) ||
+		slices.ContainsFunc(r.Workers, func(w layout.Worker) bool { return !valid(w) }) {
+		return nil
+	}
+	return &r
+}
+
+func valid(w layout.Worker) bool {
+	return (w.Released() || w.Workers > 0 && inRange(w.Partitions)) && (!w.Cold || len(w.Seats) > 0)
+}
+
+func inRange(count int) bool { return count > 0 && count <= maxPartitions }
+
+func encode(v any) []byte {
+	var data bytes.Buffer
+	w, _ := flate.NewWriter(&data, flate.DefaultCompression) // the level is valid, and a Buffer does not fail
+	_ = json.NewEncoder(w).Encode(v)
+	_ = w.Close()
+	return data.Bytes()
+}
+
+func decode(data []byte, v any) bool {
+	return json.NewDecoder(io.LimitReader(flate.NewReader(bytes.NewReader(data)), maxUserData)).Decode(v) == nil
+}
