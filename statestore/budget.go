@@ -137,11 +137,11 @@ func (b *Budget) fairLevel() int64 {
 }
 
 // check returns an error if memory of a kind may not grow to what it is.
-func (b *Budget) check(operator string, h holding) error {
+func (b *Budget) check(operator string, h holding, overdraws bool) error {
 	switch used, limit := b.MemoryBytes(); {
 	case h == resident && limit > 0 && b.used[resident].Load() > max(limit, leastResident):
 		return b.exceeded(operator, "the tables of custom operators, which cannot spill, take", b.used[resident].Load(), limit, "open them with View.Paged")
-	case used > 2*limit+overdraft:
+	case used > 2*limit+overdraft && !overdraws:
 		return b.exceeded(operator, "what one epoch needs at once, which cannot spill, takes", used, 2*limit+overdraft, "let one row or window change fewer others")
 	}
 	return nil
@@ -166,7 +166,7 @@ func (v *View) charge(h holding, bytes int64) error {
 	if bytes <= 0 || v.task.restoring {
 		return nil
 	}
-	return v.task.budget.check(v.operator, h)
+	return v.task.budget.check(v.operator, h, v.task.overdraws)
 }
 
 func (v *View) uncharge(h holding, bytes int64) {
@@ -202,6 +202,10 @@ func (v *View) HasRoom(bytes int64) bool {
 	b := v.task.budget
 	return b.used.pinned()+bytes < b.limit.Load()/2
 }
+
+// Overdraw lets the task's epochs take any amount of memory, for input that cannot be shortened. The tables
+// of View.Tables must still fit the budget, since no shorter epoch would free them.
+func (t *Task) Overdraw() { t.overdraws = true }
 
 // LimitEpoch adds a condition to View.EpochFull, such as the size of the transaction.
 func (t *Task) LimitEpoch(full func() bool) { t.full = full }

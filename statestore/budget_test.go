@@ -38,3 +38,23 @@ func TestSharedBudget(t *testing.T) {
 		t.Errorf("%d bytes in use, want those of small alone", used)
 	}
 }
+
+func TestOverdraw(t *testing.T) {
+	s, err := Open(Options{FS: vfstest.NewMem(), Dir: "/state", Identity: testIdentity, MemoryBytes: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	task := restoreTask(t, s, []int32{0}, &changelog{})
+	task.Overdraw()
+	v := task.View("op")
+	if v.EpochFull() {
+		t.Error("an empty epoch is full")
+	}
+	if err := errors.Join(v.Charge(1<<30), v.Scratch().Charge(1<<30), v.Put(0, 0, []byte("k"), []byte("v"))); err != nil {
+		t.Error(err)
+	}
+	if !v.Pressed() || !v.EpochFull() || !task.OverBudget() {
+		t.Error("an overdraft must still make operators free memory and end their steps")
+	}
+}

@@ -6,6 +6,7 @@ package statestore
 func (v *View) Scratch() *View {
 	t := newTask(v.task.store, v.task.budget, v.task.partitions)
 	t.derived, t.mark = true, 0 // matches every row's mark, so no undo is saved
+	t.overdraws = v.task.overdraws
 	return t.View(v.operator)
 }
 

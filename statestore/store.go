@@ -168,10 +168,13 @@ func (s *Store) databaseOptions() *pebble.Options {
 
 // Task returns a new task that owns the given state partitions. It fails if one is out
 // of range or already owned.
-func (s *Store) Task(partitions []int32) (*Task, error) {
+func (s *Store) Task(partitions []int32) (*Task, error) { return s.TaskWithin(s.budget, partitions) }
+
+// TaskWithin is like Task for a task whose tables count against another budget than the store's.
+func (s *Store) TaskWithin(budget *Budget, partitions []int32) (*Task, error) {
 	own := slices.Clone(partitions)
 	slices.Sort(own)
-	t := newTask(s, s.budget, own)
+	t := newTask(s, budget, own)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, p := range own {
@@ -185,7 +188,7 @@ func (s *Store) Task(partitions []int32) (*Task, error) {
 	for _, p := range own {
 		s.owned[p] = t
 	}
-	s.budget.enroll(t, true)
+	budget.enroll(t, true)
 	return t, nil
 }
 

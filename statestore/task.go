@@ -57,6 +57,7 @@ type Task struct {
 	checkpoint *checkpoint // running, or nil
 	used       usage       // bytes of the budget
 	restoring  bool        // existing state is being charged; see charge
+	overdraws  bool        // see Overdraw
 	released   bool
 	scratch    []byte
 	moving     movingKeys // scratch for UpsertFrom

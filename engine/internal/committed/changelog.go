@@ -145,6 +145,9 @@ func changelogPartitions(p *plan.Plan) []client.TopicPartition {
 	return partitionsOf(p.ChangelogTopic(), p.Graph.Options.StatePartitions)
 }
 
+// ClusterID returns the ID of the log's cluster.
+func (l *Log) ClusterID(ctx context.Context) (string, error) { return l.client.ClusterID(ctx) }
+
 // ChangelogID returns the changelog's topic ID.
 func (l *Log) ChangelogID(ctx context.Context) ([16]byte, error) {
 	t, err := l.client.DescribeTopic(ctx, l.plan.ChangelogTopic())

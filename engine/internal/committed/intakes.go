@@ -3,6 +3,7 @@ package committed
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -88,6 +89,24 @@ func (f *Follower) Intakes(ctx context.Context) (map[*dsl.Node]plan.Intake, erro
 		}
 	}
 	return running, nil
+}
+
+// Load gives an epoch what a standby needs of the last one: its number, the stable names, and all of the
+// changelog's extent except its ends. It fails if that epoch used another changelog.
+func (f *Follower) Load(ctx context.Context, into *Epoch, changelogID [16]byte) error {
+	if err := f.catchUp(ctx); err != nil {
+		return err
+	}
+	last := &f.last
+	names, err := nameNodes(into.plan.Graph, last.Names, last.Dropped)
+	if err != nil {
+		return err
+	}
+	into.Number.Store(last.Epoch)
+	into.Names, into.HasLedgers = names, last.Ledgers
+	into.Changelog.Starts, into.Changelog.Renewed = last.Changelog.Starts, last.Changelog.Renewed
+	maps.Copy(into.topicIDs, last.TopicIDs)
+	return into.checkTopicID(into.plan.ChangelogTopic(), changelogID)
 }
 
 func (f *Follower) catchUp(ctx context.Context) error {

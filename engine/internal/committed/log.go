@@ -76,12 +76,26 @@ func (l *Log) ReplayOffsets(ctx context.Context, topic string, from []int64, do 
 	if err != nil {
 		return err
 	}
-	f := l.client.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, MaxBytes: replayBufferBytes / 2, BufferBytes: replayBufferBytes})
+	first, last := make([]int64, len(all)), make([]int64, len(all))
+	for i, tp := range all {
+		first[i], last[i] = max(from[i], starts[tp]), ends[tp]
+	}
+	return l.ReplayRange(ctx, topic, first, last, do)
+}
+
+// ReplayRange reads each partition's committed records from exactly one offset to at least another. It fails
+// with a *client.OffsetOutOfRangeError if some have been deleted.
+func (l *Log) ReplayRange(ctx context.Context, topic string, from, until []int64, do func(partition int32, offset int64, key, value []byte) error) error {
+	o := client.FetcherOptions{Isolation: client.ReadCommitted, MaxBytes: replayBufferBytes / 2, BufferBytes: replayBufferBytes}
+	if l.readOnly {
+		o.MaxWait = 10 * time.Millisecond // its records exist, and a long poll would hold up the connection
+	}
+	f := l.client.NewFetcher(o)
 	defer f.Close()
 	open := 0
-	for i, tp := range all {
-		if at := max(from[i], starts[tp]); at < ends[tp] {
-			f.Open(tp, at)
+	for i, tp := range partitionsOf(topic, len(from)) {
+		if from[i] < until[i] {
+			f.Open(tp, from[i])
 			open++
 		}
 	}
@@ -99,7 +113,7 @@ func (l *Log) ReplayOffsets(ctx context.Context, topic string, from []int64, do 
 		if err := records.Err(); err != nil {
 			return err
 		}
-		if c.Position() >= ends[got.Partition] {
+		if c.Position() >= until[got.Partition.Partition] {
 			c.Close()
 			open--
 		}

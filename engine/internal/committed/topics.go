@@ -142,13 +142,15 @@ func (l *Log) ReadRetention(ctx context.Context) (time.Duration, error) {
 	retention, topic := tombstoneRetention, l.plan.ChangelogTopic()
 	configs, err := l.client.TopicConfigs(ctx, topic)
 	if errors.Is(err, client.ErrNotAuthorized) {
-		l.logger.Info("not authorized to read the changelog's configuration; assuming that tombstones are retained for a day", "topic", topic)
+		if !l.readOnly {
+			l.logger.Info("not authorized to read the changelog's configuration; assuming that tombstones are retained for a day", "topic", topic)
+		}
 		return retention, nil
 	}
 	if ms, err := strconv.ParseInt(configs[retentionConfig], 10, 64); err == nil {
 		retention = min(time.Duration(ms), math.MaxInt64/time.Millisecond) * time.Millisecond
 	}
-	if retention < shortRetention {
+	if retention < shortRetention && !l.readOnly {
 		l.logger.Warn("the changelog's tombstone retention is too short: if a restart takes longer to read it, closed windows come back; set the topic's "+retentionConfig+" to a day (86400000)",
 			"topic", topic, "retention", retention)
 	}

@@ -129,6 +129,14 @@ func (b *Backend) checkpointAll(positions func(*keyedState, *statestore.Task) ma
 	return nil
 }
 
+// flushFailure returns the error of an earlier checkpoint, if one has failed.
+func (b *Backend) flushFailure() (err error) {
+	for _, k := range b.states {
+		err = cmp.Or(err, k.store.flush.failed())
+	}
+	return err
+}
+
 // mayCheckpoint reports whether whole checkpoints are written. Until a loss of records has been committed,
 // state restored without them would seem to cover it.
 func (b *Backend) mayCheckpoint() bool {

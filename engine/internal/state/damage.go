@@ -1,5 +1,11 @@
 package state
 
+import (
+	"errors"
+
+	"github.com/millrace/millrace/statestore"
+)
+
 // damages counts how often a store was found damaged since an epoch last committed.
 type damages struct {
 	commits int64
@@ -22,6 +28,15 @@ func (b *Backend) SetDamagedAside(cause error) error {
 
 // setBroken makes the next hold reopen the stores. All holders must let go before that.
 func (s *Stores) setBroken(cause error) { s.broken.CompareAndSwap(nil, &cause) }
+
+// noteDamage returns err, unless it is about damage, which reopening the stores mends.
+func (s *Stores) noteDamage(err error) error {
+	if !errors.Is(err, statestore.ErrDamaged) {
+		return err
+	}
+	s.setBroken(err)
+	return nil
+}
 
 // Err returns why all holders must let go, or nil.
 func (s *Stores) Err() error {

@@ -27,7 +27,7 @@ func (b *Backend) EndFork(epoch uint64) (loaded bool, err error) {
 		err = errors.Join(err, b.stores().discard(k.name))
 	}
 	b.loaded = false
-	reopened, failed := b.open()
+	reopened, failed := b.openStores()
 	if err = errors.Join(err, failed); err != nil {
 		b.Release()
 		return false, fmt.Errorf("return from the fork of the state: %w", err)

@@ -20,6 +20,7 @@ type hold struct {
 type slot struct {
 	holder  *hold
 	waiting int // shards that wait for it
+	unused  int // sweeps since it last had a holder
 }
 
 // take waits until h has all of its partitions at once, in stores that are intact and have the identity.
@@ -69,8 +70,24 @@ func (s *Stores) tryTake(h *hold, identity statestore.Identity) (yields []func()
 			return nil, nil, err
 		}
 	}
-	s.changeLocked(h, func(p *slot) { p.holder = h })
+	s.changeLocked(h, func(p *slot) { p.holder, p.unused = h, 0 })
 	return nil, nil, nil
+}
+
+// divide returns the partitions that the follower can have, those that a shard runs, and a channel that closes
+// when that may have changed.
+func (s *Stores) divide(partitions []int32) (free, running []int32, changed <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, partition := range partitions {
+		switch p := s.slots[partition]; {
+		case p.holder != nil && p.holder.yield == nil:
+			running = append(running, partition)
+		case p.waiting == 0:
+			free = append(free, partition)
+		}
+	}
+	return free, running, s.changed
 }
 
 // letGo ends a hold, whose tasks must have been released.

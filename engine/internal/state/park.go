@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -26,7 +25,7 @@ type parked struct {
 // Park lets another shard or the follower have the partitions, with a checkpoint of the last committed epoch.
 // If nobody takes them and the changelog stays as it is, the next Load continues with the state in memory. No
 // task may be running or hold changes. Park returns the error of an earlier checkpoint, if one has failed.
-func (b *Backend) Park() (err error) {
+func (b *Backend) Park() error {
 	if b.parked != nil {
 		return nil
 	}
@@ -35,9 +34,7 @@ func (b *Backend) Park() (err error) {
 		return nil
 	}
 	b.Abort() // returns the memory of the operators
-	for _, k := range b.states {
-		err = cmp.Or(err, k.store.flush.failed())
-	}
+	err := b.flushFailure()
 	p := &parked{hold: b.hold, states: b.states, at: b.checkpointPositions(b.hold.partitions, b.Last.Number.Load()+1)}
 	stores, logger, checkpoints := b.stores(), b.Logger, b.mayCheckpoint()
 	p.giveUp = func() {

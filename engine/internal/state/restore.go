@@ -78,9 +78,12 @@ func (b *Backend) makeTasks(k *keyedState) error {
 		k.owner[partition], owned[t] = int32(t), append(owned[t], partition)
 	}
 	for _, parts := range owned {
-		t, err := k.store.Task(parts)
+		t, err := k.store.TaskWithin(cmp.Or(b.ownBudget, b.stores().budget), parts)
 		if err != nil {
 			return err
+		}
+		if len(own) < len(k.owner) {
+			t.Overdraw() // its input comes from other shards, which have committed it
 		}
 		k.tasks = append(k.tasks, t)
 		if err := t.Load(); err != nil {

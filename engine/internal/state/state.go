@@ -51,6 +51,10 @@ type Backend struct {
 	loaded  bool                      // states hold the last committed epoch
 	parked  *parked                   // nil with a hold
 
+	// Only a standby has these.
+	yield     func()
+	ownBudget *statestore.Budget
+
 	keepsLedgers bool          // see storeOwners
 	Tombstones   time.Duration // the changelog's delete.retention.ms
 
@@ -109,8 +113,8 @@ func (b *Backend) partitions() []int32 {
 	return all
 }
 
-// open opens the stores that are not open yet, and returns them without tasks.
-func (b *Backend) open() (map[*dsl.Node]*keyedState, error) {
+// openStores opens the stores that are not open yet, and returns them without tasks.
+func (b *Backend) openStores() (map[*dsl.Node]*keyedState, error) {
 	states := map[*dsl.Node]*keyedState{}
 	for _, n := range b.storeOwners() {
 		name := b.Last.StableName(n)
@@ -126,12 +130,12 @@ func (b *Backend) open() (map[*dsl.Node]*keyedState, error) {
 // acquire drops the state in memory, and waits until the backend holds its partitions.
 func (b *Backend) acquire(ctx context.Context) (err error) {
 	b.Release()
-	h := &hold{partitions: b.partitions()}
+	h := &hold{partitions: b.partitions(), yield: b.yield}
 	if err := b.stores().take(ctx, h, b.identity()); err != nil {
 		return err
 	}
 	b.hold = h
-	b.states, err = b.open()
+	b.states, err = b.openStores()
 	return err
 }
 
@@ -188,7 +192,7 @@ func (b *Backend) Attach(ctx context.Context) (err error) {
 	if b.ChangelogID, err = b.Log.ChangelogID(ctx); err != nil {
 		return err
 	}
-	_, err = b.open()
+	_, err = b.openStores()
 	return err
 }
 
@@ -200,7 +204,7 @@ func (b *Backend) Follow(renamed bool) error {
 		return nil
 	}
 	b.Release()
-	_, err := b.open()
+	_, err := b.openStores()
 	return err
 }
 

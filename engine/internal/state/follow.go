@@ -1,0 +1,164 @@
+package state
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/statestore"
+)
+
+// FollowOptions configures Stores.Follow.
+type FollowOptions struct {
+	Log         *committed.Log
+	AtLeastOnce bool
+	// Want returns the partitions to keep warm, ascending, and a channel that closes when they may have changed.
+	Want func() ([]int32, <-chan struct{})
+	// Warm is called with the wanted partitions that are caught up, whenever those change.
+	Warm func([]int32)
+}
+
+// follower keeps a standby running for the wanted partitions that no shard of the worker needs.
+type follower struct {
+	FollowOptions
+	stores *Stores
+	wake   wait.Signal
+
+	mu       sync.Mutex
+	caughtUp []int32 // guarded by mu; it outlasts a standby, so that a change of partitions cools no other
+}
+
+// Follow applies the changelog's committed records of the wanted partitions to the state directory, and wipes
+// partitions that have long been unused. It yields to a backend that loads. It returns nil when ctx ends, and an
+// error only if the directory cannot be used.
+func (s *Stores) Follow(ctx context.Context, o FollowOptions) error {
+	if len(s.options.Plan.Stages) == 0 || s.options.Plan.Graph.Options.Checkpoint == 0 {
+		return reportAllWarm(ctx, o)
+	}
+	f := &follower{FollowOptions: o, stores: s, wake: wait.NewSignal()}
+	sweeps := time.NewTicker(sweepEvery)
+	defer sweeps.Stop()
+	var current *shift
+	var reported []int32
+	for {
+		want, viewChanged := o.Want()
+		free, running, holdsChanged := s.divide(want)
+		if current == nil || !slices.Equal(current.partitions, free) {
+			if err := current.stop(); err != nil {
+				return err
+			}
+			current = f.start(ctx, free)
+		}
+		if warm := f.warm(free, running); !slices.Equal(warm, reported) {
+			reported = warm
+			o.Warm(warm)
+		}
+		select {
+		case <-viewChanged:
+		case <-holdsChanged:
+		case <-f.wake:
+		case <-sweeps.C:
+			if err := s.wipeUnused(); err != nil {
+				return errors.Join(err, current.stop())
+			}
+		case <-current.done:
+			return current.stop()
+		}
+	}
+}
+
+// reportAllWarm is Follow for a pipeline without checkpoints, which no waiting would make warmer.
+func reportAllWarm(ctx context.Context, o FollowOptions) error {
+	var reported []int32
+	for {
+		want, changed := o.Want()
+		if !slices.Equal(want, reported) {
+			reported = want
+			o.Warm(want)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// warm forgets the partitions that are no longer followed, and returns the others that are caught up or running.
+func (f *follower) warm(free, running []int32) []int32 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.caughtUp = slices.DeleteFunc(f.caughtUp, func(p int32) bool { return !slices.Contains(free, p) })
+	return slices.Sorted(slices.Values(slices.Concat(f.caughtUp, running)))
+}
+
+func (f *follower) setCaughtUp(partitions []int32) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !slices.Equal(partitions, f.caughtUp) {
+		f.caughtUp = slices.Clone(partitions)
+		f.wake.Notify()
+	}
+}
+
+// shift is the goroutine that follows one set of partitions.
+type shift struct {
+	partitions []int32
+	cancel     context.CancelFunc
+	done       chan struct{}
+	err        error // set before done is closed
+}
+
+func (f *follower) start(ctx context.Context, partitions []int32) *shift {
+	s := &shift{partitions: partitions, done: make(chan struct{})}
+	ctx, s.cancel = context.WithCancel(ctx)
+	go func() {
+		defer close(s.done)
+		if len(partitions) == 0 {
+			<-ctx.Done()
+			return
+		}
+		s.err = f.keepWarm(ctx, partitions)
+	}()
+	return s
+}
+
+// stop accepts a nil receiver.
+func (s *shift) stop() error {
+	if s == nil {
+		return nil
+	}
+	s.cancel()
+	<-s.done
+	return s.err
+}
+
+// keepWarm runs one standby after another, until ctx ends or the directory fails.
+func (f *follower) keepWarm(ctx context.Context, partitions []int32) error {
+	const shortest, longest = 100 * time.Millisecond, 30 * time.Second
+	for pause := shortest; ; pause = min(2*pause, longest) {
+		began := time.Now()
+		err := f.newStandby(partitions).run(ctx)
+		if err != nil || f.stores.Err() != nil {
+			f.setCaughtUp(nil)
+		}
+		if time.Since(began) > longest {
+			pause = shortest
+		}
+		switch err = f.stores.noteDamage(err); {
+		case errors.Is(err, statestore.ErrDisk), errors.As(err, new(directoryError)):
+			return err
+		case errors.Is(err, errOutdated):
+			f.stores.options.Logger.Info("the standby checks its state again", "reason", err)
+		case err != nil && ctx.Err() == nil:
+			f.stores.options.Logger.Warn("the standby could not follow the changelog; retrying", "error", err, "wait", pause)
+		}
+		if wait.For(ctx, pause) != nil {
+			return nil
+		}
+	}
+}
