@@ -63,7 +63,7 @@ func (o *FetcherOptions) defaults() {
 //  3. A cursor is fetched only while it has buffer space (see BufferBytes), is not
 //     paused and has a known leader.
 //  4. While a cursor waits for buffer space, its broker is polled only briefly: space may free
-//     up at any moment, and a second Fetch would queue behind the first on the connection.
+//     up at any moment, and the loop sends no second Fetch before the first has returned.
 //
 // A Fetcher may be used concurrently; a Cursor by one goroutine at a time.
 type Fetcher struct {

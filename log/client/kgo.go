@@ -32,6 +32,7 @@ const (
 type kgoCluster struct {
 	cl       *kgo.Client
 	watchdog watchdog
+	spares   spares
 	// txnVersion is the transaction protocol in the latest ApiVersions response; 0 if unknown.
 	txnVersion atomic.Int32
 }
@@ -40,14 +41,28 @@ type kgoCluster struct {
 // last. cl needs only seeds and security options; producer and consumer options have no
 // effect. A connection serves one request at a time and JoinGroup blocks until all
 // members join, so each member of a group needs its own client.
-func FromKgo(cl *kgo.Client) Cluster { return &kgoCluster{cl: cl, watchdog: watchdog{cl: cl}} }
+//
+// Concurrent fetches and InitProducerId use further connections, which close with cl. They are
+// dialled and authenticated like cl's, but its hooks and logger do not see them.
+func FromKgo(cl *kgo.Client) Cluster {
+	return &kgoCluster{cl: cl, watchdog: watchdog{cl: cl}, spares: spares{cl: cl, brokers: map[int32]*brokerSpares{}}}
+}
 
 // Request implements Cluster.
 func (k *kgoCluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	switch r := req.(type) {
 	case *kmsg.MetadataRequest:
 		resp, err := k.watchdog.metadata(ctx, r)
+		if err == nil {
+			for _, b := range resp.(*kmsg.MetadataResponse).Brokers {
+				k.spares.locate(b.NodeID, b.Host, b.Port)
+			}
+		}
 		return resp, lookUpError(err)
+	case *kmsg.InitProducerIDRequest:
+		if r.TransactionalID != nil {
+			return k.atKey(ctx, txnCoordinator, *r.TransactionalID, req)
+		}
 	case *kmsg.ApiVersionsRequest:
 		resp, err := k.watchdog.do(ctx, anyBroker, k.cl, req)
 		if err == nil {
@@ -109,7 +124,7 @@ func (k *kgoCluster) oldTransactions(ctx context.Context) bool {
 const groupCoordinator, txnCoordinator = 0, 1
 
 // atKey finds the coordinator itself, because cl routes only the request types
-// that it knows.
+// that it knows, and only over its own connections.
 func (k *kgoCluster) atKey(ctx context.Context, kind int8, key string, req kmsg.Request) (kmsg.Response, error) {
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorType, find.CoordinatorKey, find.CoordinatorKeys = kind, key, []string{key}
@@ -117,14 +132,15 @@ func (k *kgoCluster) atKey(ctx context.Context, kind int8, key string, req kmsg.
 	if err != nil {
 		return nil, err
 	}
-	node, code := resp.NodeID, resp.ErrorCode
+	found := kmsg.FindCoordinatorResponseCoordinator{NodeID: resp.NodeID, Host: resp.Host, Port: resp.Port, ErrorCode: resp.ErrorCode}
 	if len(resp.Coordinators) == 1 {
-		node, code = resp.Coordinators[0].NodeID, resp.Coordinators[0].ErrorCode
+		found = resp.Coordinators[0]
 	}
-	if code != 0 {
-		return nil, brokerError(code, nil, "find the coordinator of %q", key)
+	if found.ErrorCode != 0 {
+		return nil, brokerError(found.ErrorCode, nil, "find the coordinator of %q", key)
 	}
-	return k.Broker(node).Request(ctx, req)
+	k.spares.locate(found.NodeID, found.Host, found.Port)
+	return k.Broker(found.NodeID).Request(ctx, req)
 }
 
 type kgoBroker struct {
@@ -143,10 +159,24 @@ func (b kgoBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 		return b.produce(ctx, r)
 	case *kmsg.FetchRequest:
 		if len(r.Topics) > 0 && r.Topics[0].TopicID == ([16]byte{}) {
-			return b.k.watchdog.do(ctx, b.id, b.broker, cappedFetch{r, 12}) // version 13 requires topic ids
+			req = cappedFetch{r, 12} // version 13 requires topic ids
 		}
+		return b.alone(ctx, req)
+	case *kmsg.InitProducerIDRequest: // it may wait for the last transaction's markers
+		return b.alone(ctx, req)
 	}
 	return b.k.watchdog.do(ctx, b.id, b.broker, req)
+}
+
+// alone sends a request that the broker may hold, so that it holds up no other.
+func (b kgoBroker) alone(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	to, release := b.k.spares.borrow(b.id, req.Key() == kmsg.Fetch.Int16())
+	defer release()
+	resp, err := b.k.watchdog.do(ctx, b.id, to, req)
+	if errors.Is(err, kgo.ErrClientClosed) && b.k.cl.Context().Err() == nil {
+		err = fmt.Errorf("broker %d has another address: %w", b.id, ErrRetriable)
+	}
+	return resp, err
 }
 
 func (b kgoBroker) produce(ctx context.Context, r *kmsg.ProduceRequest) (kmsg.Response, error) {

@@ -166,6 +166,9 @@ func (p *TxnProducer) retry(ctx context.Context, f func() error) error {
 //
 // After the last two, and after any failed abort, call Init and then FetchOffsets with
 // requireStable to learn what was committed.
+//
+// With protocol version 1 an abort is an Init: it fences a successor, and succeeds although that
+// may have committed. Treat every abort as a take-over, or use Abandon.
 func (p *TxnProducer) End(ctx context.Context, commit bool) error {
 	if p.poisoned != nil {
 		return p.poisoned
