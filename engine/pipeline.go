@@ -11,18 +11,20 @@ import (
 	"log/slog"
 	"os"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/intake"
-	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/spans"
+	"github.com/millrace/millrace/engine/internal/state"
 	"github.com/millrace/millrace/engine/internal/upgrade"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
@@ -74,15 +76,14 @@ type Services interface {
 // DefaultSessionTimeout is the shortest session that brokers allow by default.
 const DefaultSessionTimeout = 6 * time.Second
 
-// Pipeline is one worker of a pipeline. It joins the pipeline's group, stands by while another worker
-// is active, and otherwise runs the graph in epochs. Each epoch is one transaction of the log: its
+// Pipeline is one worker of a pipeline. It joins the pipeline's group, and runs the shards that the
+// group gives it, or stands by. A shard runs the graph over its share of the input and the keys, in epochs. Each epoch is one transaction of the log: its
 // output, state changes, input positions and watermarks become visible together or not at all.
 type Pipeline struct {
 	options Options
-	shard   *shard.Shard
+	shard   *shard.Shard // shard 0
 	intakes *intake.Set
-	group   *membership.Member // nil until the first take-over has passed its checks
-	work    *upgrade.Work      // of the latest take-over
+	shift   atomic.Pointer[shift] // the latest run
 }
 
 // Open opens a pipeline's sources and its sinks outside the log. The caller must Close it.
@@ -129,18 +130,26 @@ func (o *Options) setDefaults() {
 func (o *Options) newPipeline() *Pipeline {
 	g, logger := o.Graph, o.Logger.With("pipeline", o.Graph.Name)
 	p, progress := &Pipeline{options: *o}, monitor.NewProgress(g, logger)
+	divided := plan.New(g)
 	s := shard.New(shard.Options{
-		Plan: plan.New(g), Client: client.New(o.Cluster, client.Options{Logger: o.Logger}), Logger: logger,
+		Version: committed.Version(divided), Shape: committed.Shape(divided),
+		Stores: state.NewStores(state.StoresOptions{FS: o.FS, Dir: o.StateDir, Plan: divided, Logger: logger}),
+		Plan:   divided, Client: client.New(o.Cluster, client.Options{Logger: o.Logger}), Logger: logger,
 		Progress: progress, Spans: spans.New(o.TracerProvider, g.Name),
 		Worker: o.Worker, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce, EpochMax: o.Epoch,
 		FS: o.FS, StateDir: o.StateDir, Parallelism: o.Parallelism,
-		Connector: func(n *dsl.Node) connectors.Env { return p.intakes.Extend(n, o.env(n).WithService(progress.Health(n))) },
+		Connector: func(n *dsl.Node) connectors.Env { return p.connector(progress, n) },
 	})
 	p.shard, p.intakes = s, intake.New(intake.Options{
 		Plan: s.Plan, Client: s.Client, Logger: logger, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce,
 		Running: s.Log.NewFollower().Intakes, AwaitTerm: s.Owner.Await, Connector: s.Env, ForgetOutage: progress.ForgetOutage,
 	})
 	return p
+}
+
+// connector returns the environment of a connector in the shard that reports to progress.
+func (p *Pipeline) connector(progress *monitor.Progress, n *dsl.Node) connectors.Env {
+	return p.intakes.Extend(n, p.options.env(n).WithService(progress.Health(n)))
 }
 
 // env returns the environment of a connector, without the services of a run.
@@ -172,21 +181,23 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopTimeout, cancel) })()
-	s := p.shard
-	s.Stop = ctx.Done()
-	stopMeasuring := s.Progress.MeasureLag(inner)
-	err := p.loop(inner)
-	stopMeasuring()
-	if errors.Is(err, shard.ErrStopped) {
-		err = nil
+	s, w := p.shard, p.newShift(inner)
+	p.shift.Store(w)
+	if ctx.Err() != nil {
+		w.leave()
+	} else {
+		defer context.AfterFunc(ctx, w.leave)()
 	}
+	stopMeasuring := s.Progress.MeasureLag(inner)
+	err := w.run()
+	stopMeasuring()
 	if err == nil {
 		s.AwaitVisible(inner)
 	}
 	if failed := finishIntakes(); failed != nil {
 		err = errors.Join(failed, err)
 	}
-	err = p.release(err)
+	err = w.release(err)
 	s.Progress.Returned(err)
 	return err
 }
@@ -194,7 +205,9 @@ func (p *Pipeline) Run(ctx context.Context) error {
 // Stats returns the current counters. It may be called concurrently with Run.
 func (p *Pipeline) Stats() Stats {
 	s := p.shard.Progress.Snapshot()
-	s.Epoch = p.shard.Last.Number.Load()
+	if w := p.shift.Load(); w != nil {
+		s.Epoch = w.epoch()
+	}
 	return s
 }
 

@@ -4,95 +4,96 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/upgrade"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/statestore"
 )
 
-// loop takes the pipeline over and runs generations, until it ends, is stopped, or fails permanently.
-func (p *Pipeline) loop(ctx context.Context) error {
-	s := p.shard
-	for {
-		for !s.Owned {
-			if err := p.takeOver(ctx); err != nil {
-				if err := s.AfterTakeOver(ctx, err); err != nil {
-					return err
-				}
-			}
-		}
-		err := p.work.Refresh(ctx, s)
-		if err == nil {
-			err = s.Run(ctx)
-		}
-		if err == nil || errors.Is(err, shard.ErrStopped) {
-			return nil
-		}
-		if err := s.AfterFailure(ctx, err); err != nil {
-			return err
-		}
-	}
+// shift is one run of a worker. Its own goroutine runs shard 0, or stands by for it. Others follow the group
+// and the layout, and run the further shards that the worker is given.
+type shift struct {
+	*Pipeline
+	team  *team
+	first *runner
+
+	ctx     context.Context // ends when the shards that are stopping must give up
+	helpers sync.WaitGroup
+
+	mu      sync.Mutex
+	further map[int]*shard.Shard // that are running
+	failure error                // of those
 }
 
-// takeOver makes this worker the active one and loads the last committed epoch, in this order:
-//
-//  1. check all that can refuse the run, while a refusal still disturbs no running worker;
-//  2. join the group, and stand by until it assigns the pipeline to this worker;
-//  3. initialize the transactional ID, which fences the previous worker and ends its transaction;
-//  4. fetch the group's offsets, waiting for pending transactional commits;
-//  5. only then find the end of the splits topic, read up to it, and review the state;
-//  6. recover staged sinks, which commit the last handle and discard the rest;
-//  7. rebuild state that a changed operator cannot read, in a separate epoch;
-//  8. replay the changelog to its end.
-func (p *Pipeline) takeOver(ctx context.Context) (err error) {
-	s := p.shard
-	ctx, cancel := s.UntilStopped(ctx)
-	defer cancel()
-	s.Progress.Life.Attempt(StatusStarting)
-	p.work.Close()
-	if err := p.prepare(ctx); err != nil {
-		return err
+func (p *Pipeline) newShift(ctx context.Context) *shift {
+	w := &shift{Pipeline: p, team: newTeam(p.shard.Version), ctx: ctx, further: map[int]*shard.Shard{}}
+	w.first = w.newRunner(p.shard)
+	w.first.await = w.awaitFirstSeat
+	return w
+}
+
+func (w *shift) newRunner(s *shard.Shard) *runner {
+	s.Team, s.Stop = w.team, w.team.stop
+	return &runner{Shard: s, team: w.team, policy: w.options.State}
+}
+
+// cutGrace is how long a worker that is asked to stop waits for a cut. A shard that is missing or has steps
+// left may keep that away, and the worker's shards then move as after a crash.
+const cutGrace = 5 * time.Second
+
+// leave asks the shards to stop, and returns once they have been told to.
+func (w *shift) leave() {
+	grace := cutGrace
+	if len(w.shard.Plan.Outboxes()) > 0 && w.team.holds(0) {
+		grace += w.shard.DeliveryGrace
 	}
-	tenure, err := p.group.Seat(0).Acquire(ctx, func() {
-		s.Logger.Info("another worker runs the pipeline; standing by")
-		s.StandBy(ctx)
+	w.team.leave(grace)
+}
+
+// run runs the shards until all have ended.
+func (w *shift) run() error {
+	err := w.first.run(w.ctx)
+	if errors.Is(err, shard.ErrStopped) {
+		err = nil
+	}
+	w.team.halt()
+	w.helpers.Wait()
+	return errors.Join(err, w.failure)
+}
+
+// awaitFirstSeat is runner.await for shard 0.
+func (w *shift) awaitFirstSeat(ctx context.Context) (*membership.Tenure, error) {
+	if err := w.prepare(ctx); err != nil {
+		return nil, err
+	}
+	return w.team.member.Seat(0).Acquire(ctx, func() {
+		if len(w.team.look().Seats) == 0 {
+			w.shard.Logger.Info("another worker runs the pipeline; standing by")
+		}
+		w.shard.StandBy(ctx)
 	})
-	if err != nil {
-		return err
-	}
-	if err := s.Fence(ctx, p.group.Seat(0), tenure); err != nil {
-		return err
-	}
-	found, work, err := upgrade.Review(ctx, s, p.options.State)
-	if err != nil {
-		return err
-	}
-	p.work = work
-	if err := s.Resume(ctx, found); err != nil {
-		return err
-	}
-	if err := work.Rebuild(ctx, s); err != nil {
-		return err
-	}
-	return s.Restore(ctx)
 }
 
 // prepare checks the cluster, the ACLs and, before the worker first joins, its version of the
 // pipeline and the systems behind its connectors. Joining would fence a running worker of the same name. It then creates missing topics.
-func (p *Pipeline) prepare(ctx context.Context) error {
-	s := p.shard
+func (w *shift) prepare(ctx context.Context) error {
+	s := w.shard
 	if err := s.CheckCluster(ctx); err != nil {
 		return err
 	}
-	if p.group != nil {
+	if w.team.member != nil {
 		return s.CreateTopics(ctx)
 	}
-	if err := upgrade.Check(ctx, s, p.options.State); err != nil {
+	if err := upgrade.Check(ctx, s, w.options.State); err != nil {
 		return err
 	}
-	if err := p.checkSetup(ctx); err != nil {
+	if err := w.checkSetup(ctx); err != nil {
 		return err
 	}
 	if err := s.CreateTopics(ctx); err != nil {
@@ -101,10 +102,122 @@ func (p *Pipeline) prepare(ctx context.Context) error {
 	if _, err := s.Discover(ctx); err != nil {
 		return err
 	}
-	p.group = membership.New(membership.Options{
-		Client: s.Client, Name: s.Plan.Graph.Name, Instance: s.WorkerID(), Topic: s.Plan.SplitsTopic(), Session: p.options.SessionTimeout, Logger: s.Logger,
-	})
+	w.join()
 	return nil
+}
+
+// join enters the group, and begins to follow it.
+func (w *shift) join() {
+	s, g := w.shard, w.options.Graph
+	w.team.learn(s.Last.Layout)
+	w.team.join(membership.New(membership.Options{
+		Client: s.Client, Name: g.Name, Instance: s.WorkerID(), Topic: s.Plan.SplitsTopic(), Session: w.options.SessionTimeout, Logger: s.Logger,
+		Version: s.Version, Workers: w.workers(), Partitions: g.Options.StatePartitions, Stateless: len(s.Plan.Stages) == 0,
+		Console: w.options.Console, Layout: s.Last.Layout,
+	}))
+	w.helpers.Go(w.supervise)
+}
+
+// workers returns how many workers may share the pipeline.
+func (w *shift) workers() int {
+	g := w.options.Graph
+	why := g.Unspreadable()
+	if why == "" && w.options.AtLeastOnce {
+		why = "shards need transactions: remove --at-least-once"
+	}
+	if g.Options.Workers > 1 && why != "" {
+		w.shard.Logger.Warn("one worker runs the whole pipeline, because " + why)
+		return 1
+	}
+	return max(g.Options.Workers, 1)
+}
+
+// supervise starts a shard for each further seat that the worker gets, until it stops.
+func (w *shift) supervise() {
+	ctx, cancel := w.shard.UntilStopped(w.ctx)
+	defer cancel()
+	watch := sync.OnceFunc(func() { w.helpers.Go(func() { w.watchLayout(ctx) }) })
+	for ended := wait.NewSignal(); ctx.Err() == nil; {
+		view, changed := w.team.member.View()
+		if view.Shards > 1 || len(view.Seats) > 1 || w.options.Graph.Options.Workers > 1 || w.team.Layout() != nil {
+			watch() // any other worker has no need to read each epoch's record
+		}
+		for _, seat := range view.Seats {
+			w.startShard(seat, ended)
+		}
+		w.team.member.SetWarm(view.Follow)
+		w.team.regrouped(view)
+		select {
+		case <-changed:
+		case <-ended:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// watchLayout keeps the team's layout current.
+func (w *shift) watchLayout(ctx context.Context) {
+	const pause = 250 * time.Millisecond
+	for ctx.Err() == nil {
+		if err := w.shard.Log.WatchLayout(ctx, w.team.learn); ctx.Err() == nil {
+			w.shard.Logger.Debug("could not follow the layout", "error", err) // shard 0 fails too, and shows that
+			_ = wait.For(ctx, pause)
+		}
+	}
+}
+
+// startShard runs a shard other than 0 unless it runs, and notifies ended afterwards.
+func (w *shift) startShard(index int, ended wait.Signal) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if index == 0 || w.further[index] != nil {
+		return
+	}
+	s := w.shard.NewSibling(index, spans.New(w.options.TracerProvider, w.options.Graph.Name), w.connector)
+	w.further[index] = s
+	w.helpers.Go(func() {
+		err := w.runShard(s)
+		if err != nil {
+			w.team.halt()
+		}
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		delete(w.further, index)
+		if err != nil && w.failure == nil {
+			w.failure = fmt.Errorf("shard %d: %w", index, err)
+		}
+		ended.Notify()
+	})
+}
+
+// runShard runs a shard other than 0 until the worker stops or loses its seat.
+func (w *shift) runShard(s *shard.Shard) error {
+	r := w.newRunner(s)
+	r.await = r.awaitShare
+	defer s.Progress.Retire(s.Index)
+	err := s.Open()
+	if err == nil {
+		stopMeasuring := s.Progress.MeasureLag(w.ctx)
+		err = r.run(w.ctx)
+		stopMeasuring()
+	}
+	if errors.Is(err, shard.ErrStopped) || errors.Is(err, membership.ErrReplaced) {
+		err = nil
+	}
+	owned := s.Owned
+	resigned := s.Resign(w.ctx)
+	return errors.Join(r.finish(err, owned), resigned, s.Close())
+}
+
+// epoch returns the last epoch that any of the worker's shards has committed.
+func (w *shift) epoch() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	last := w.shard.Last.Number.Load()
+	for _, s := range w.further {
+		last = max(last, s.Last.Number.Load())
+	}
+	return last
 }
 
 // leaveTimeout is how long the end of a run tries to leave the group.
@@ -112,25 +225,18 @@ const leaveTimeout = 2 * time.Second
 
 // release closes the writer, leaves the group, and only then closes the stores, which can be slow.
 // It returns the result of a run that has ended with outcome.
-func (p *Pipeline) release(outcome error) error {
-	clean := outcome == nil && p.shard.Owned
-	err := p.shard.Resign()
-	if p.group != nil {
+func (w *shift) release(outcome error) error {
+	owned := w.shard.Owned
+	err := w.shard.Resign(w.ctx)
+	if m := w.team.member; m != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 		defer cancel()
-		if err := p.group.Leave(ctx); err != nil {
-			p.shard.Logger.Debug("could not leave the group; a standby waits for the session to expire", "error", err)
-		}
-		p.group = nil
-	}
-	p.work.Close()
-	if clean { // so that the next start replays nothing
-		p.shard.State.Abort() // a refresh may have been stopped
-		if outcome = p.shard.State.CheckpointAll(); errors.Is(outcome, statestore.ErrDamaged) {
-			outcome = nil // Close reports it
+		if err := m.Leave(ctx); err != nil {
+			w.shard.Logger.Debug("could not leave the group; a standby waits for the session to expire", "error", err)
 		}
 	}
-	closing := errors.Join(p.shard.State.RemoveTemporary(), p.shard.State.Close())
+	outcome = w.first.finish(outcome, owned)
+	closing := w.shard.Stores.Close()
 	// A disk that fails does so in every store and step. Its first error says it all.
 	if disk, ok := errors.AsType[*statestore.DiskError](cmp.Or(outcome, closing)); ok {
 		return disk

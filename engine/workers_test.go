@@ -138,6 +138,9 @@ func (s *site) options(file string, o Options) Options {
 	s.must(err)
 	g.Options.Checkpoint = time.Nanosecond // after every epoch
 	o.Graph, o.Cluster, o.Logger = g, connect(s.t, s.broker), slog.New(slog.DiscardHandler)
+	if testing.Verbose() {
+		o.Logger = slog.New(slog.NewTextHandler(s.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("worker", o.Worker)
+	}
 	if o.StateDir == "" {
 		o.StateDir = s.t.TempDir()
 	}

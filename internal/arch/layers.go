@@ -185,7 +185,7 @@ var Importers = map[string][]string{
 	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
 	module + "/log/client": {
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "engine", "engine/internal/upgrade", "engine/internal/intake",
-		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access",
+		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},
 }

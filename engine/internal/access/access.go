@@ -4,6 +4,7 @@ package access
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -73,6 +74,7 @@ type Needs struct {
 	Principal       string   // "" if unknown
 	TransactionalID string   // "" if it has no transactions
 	IntakeIDs       []string // the transactional IDs of its sources
+	ShardIDs        []string // those of further shards
 	Topics          []Topic
 }
 
@@ -113,7 +115,9 @@ func (a Needs) Explain(cause error, have map[string]client.TopicRights, joined b
 	case errors.Is(cause, kerr.GroupAuthorizationFailed):
 		permissions = append(permissions, permission{"read", "group", a.Pipeline})
 	case errors.Is(cause, kerr.TransactionalIDAuthorizationFailed):
-		permissions = append(permissions, permission{"write", "transactional-id", a.TransactionalID})
+		for _, id := range append([]string{a.TransactionalID}, a.ShardIDs...) {
+			permissions = append(permissions, permission{"write", "transactional-id", id})
+		}
 	}
 	return &RightsMissing{Pipeline: a.Pipeline, Principal: a.Principal, Cause: cause, permissions: permissions}
 }
@@ -124,7 +128,7 @@ func (a Needs) withMembership(permissions []permission) []permission {
 	if a.TransactionalID == "" {
 		return permissions
 	}
-	for _, id := range append([]string{a.TransactionalID}, a.IntakeIDs...) {
+	for _, id := range slices.Concat([]string{a.TransactionalID}, a.ShardIDs, a.IntakeIDs) {
 		permissions = append(permissions, permission{"write", "transactional-id", id})
 	}
 	return permissions

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -24,8 +25,13 @@ import (
 // starts from it. The coordinator owns it; other goroutines may only read number.
 type Epoch struct {
 	plan   *plan.Plan
+	shard  int
 	Number atomic.Uint64
 	Mark   string // identifies the commit: its number, and the take-over that made it
+
+	Layout     *layout.Layout // nil if the pipeline has never been spread
+	Lockstep   *Lockstep      // nil unless the epoch is a shard's, in that layout
+	nextLayout *layout.Layout // see ChangeLayout
 
 	positions   map[SplitKey]SplitState
 	marks       splitMarks
@@ -63,6 +69,9 @@ func NewEpoch(p *plan.Plan) *Epoch {
 	}
 }
 
+// AsShard makes an epoch and a log that are new those of one shard.
+func AsShard(c *Epoch, l *Log, shard int) { c.shard, l.shard = shard, shard }
+
 // Load maps the contents of the splits topic to the nodes of the current graph. It reports
 // whether the stable name of any operator differs from the one assumed so far.
 func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
@@ -79,6 +88,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 		moved = moved || c.StableName(f.Head) != names[dsl.Operator.String()][f.Head.Name].As
 	}
 	c.Names, c.loaded, c.interim = names, log.Epoch, nil
+	c.Layout, c.Lockstep, c.nextLayout = log.Layout, log.Epoch.Lockstep, nil
 	c.Fingerprints = c.presentFingerprints(log)
 	c.renamed = log.Epoch.Epoch > 0 && (!maps.EqualFunc(names, log.Epoch.Names, maps.Equal) ||
 		len(c.Dropped) > len(log.Epoch.Dropped) || len(c.RemovedIntakes(&log.Epoch)) > 0 || !c.Fingerprints.Equal(log.Epoch.Fingerprints))
@@ -106,7 +116,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 // ResumeAt continues from the epoch that a survey has found, and that load has read.
 func (c *Epoch) ResumeAt(s *Survey, changelogID [16]byte) error {
 	c.Number.Store(s.Recorded.Epoch.Epoch)
-	c.Mark, c.refreshed, c.Changelog = s.offsets[splitsPartition(c.plan)].Metadata, time.Time{}, s.Recorded.Epoch.Changelog
+	c.Mark, c.refreshed, c.Changelog = s.offsets[c.Home()].Metadata, time.Time{}, s.Recorded.Epoch.Changelog
 	if len(s.Changelog.Lost) > 0 && !s.Changelog.Covered {
 		c.Changelog.Ends = nil
 		c.AcceptChangelog(&s.Changelog) // the review has dropped all state, or rebuilds it

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/intakelog"
 	"github.com/millrace/millrace/log/client"
@@ -71,6 +72,8 @@ type Follower struct {
 	next int64 // offset in the splits topic
 	text []byte
 	last Record
+
+	layout *layout.Layout
 }
 
 // NewFollower returns a follower that has read nothing yet.
@@ -117,8 +120,13 @@ func (f *Follower) catchUp(ctx context.Context) error {
 		}
 	}
 	err := f.log.ReplayOffsets(ctx, topic, []int64{f.next}, func(_ int32, offset int64, key, value []byte) error {
-		if f.next = offset + 1; string(key) == epochKey && value != nil {
+		switch f.next = offset + 1; {
+		case value == nil:
+		case string(key) == EpochKey:
 			f.text = append(f.text[:0], value...)
+		case string(key) == LayoutKey:
+			f.layout = new(layout.Layout)
+			return json.Unmarshal(value, f.layout)
 		}
 		return nil
 	})
@@ -126,5 +134,12 @@ func (f *Follower) catchUp(ctx context.Context) error {
 		return err
 	}
 	f.last = Record{}
-	return json.Unmarshal(f.text, &f.last)
+	if err := json.Unmarshal(f.text, &f.last); err != nil || !f.layout.Spread() {
+		return err
+	}
+	first, err := f.log.readShard(ctx, f.layout, 0) // it reads all intakes
+	if first.Epoch > 0 {
+		f.last.overlay(&first, true)
+	}
+	return err
 }

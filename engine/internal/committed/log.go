@@ -24,6 +24,7 @@ type Log struct {
 	logger      *slog.Logger
 	atLeastOnce bool
 	readOnly    bool // set in a preview
+	shard       int
 
 	warnedTopics *sync.Map // set of the topics whose cleanup policy was reported
 }
@@ -171,8 +172,8 @@ func (l *Log) StartOf(ctx context.Context, last *Epoch, source *dsl.Node, split 
 }
 
 // LastMark returns the mark of the last commit, once no commit is pending.
-func (l *Log) LastMark(ctx context.Context) (string, error) {
-	home := splitsPartition(l.plan)
+func (l *Log) LastMark(ctx context.Context, last *Epoch) (string, error) {
+	home := last.Home()
 	at, err := l.client.FetchOffsets(ctx, l.plan.Graph.Name, true, home)
 	return at[home].Metadata, err
 }

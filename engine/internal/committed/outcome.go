@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -30,11 +31,15 @@ type Writer interface {
 
 // write adds a record to the splits topic.
 func (c *Epoch) write(w Writer, key string, v any) error {
+	return writeTo(w, splitsPartition(c.plan), key, v)
+}
+
+func writeTo(w Writer, tp client.TopicPartition, key string, v any) error {
 	value, err := json.Marshal(v)
 	if err != nil {
 		return err
 	}
-	return w.Append(c.plan.SplitsTopic(), 0, time.Now().UnixMilli(), []byte(key), value)
+	return w.Append(tp.Topic, tp.Partition, time.Now().UnixMilli(), []byte(key), value)
 }
 
 // Outcome writes the records of the next epoch, and holds what they change if it commits. Its
@@ -57,6 +62,8 @@ type Outcome struct {
 	closing    bool
 	outboxes   map[string]Outbox
 	sourceUIDs map[string]UID
+	lockstep   *Lockstep
+	layout     *layout.Layout // if the epoch commits one
 }
 
 // Next begins the commit of the epoch after c. attempt identifies the worker's take-over.
@@ -103,7 +110,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	c := o.last
 	if c.interim != nil {
 		c.interim.Epoch = o.Epoch
-		return c.write(o.w, epochKey, c.interim)
+		return c.write(o.w, EpochKey, c.interim)
 	}
 	r := &Record{
 		Epoch: o.Epoch, Names: c.Names, Dropped: c.Dropped, Intakes: c.intakeNames(),
@@ -132,7 +139,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 			}
 		}
 	}
-	return c.write(o.w, epochKey, r)
+	return o.writeEpoch(r)
 }
 
 // Seal completes the mark once all records are flushed, and returns the offsets to commit.
@@ -144,8 +151,8 @@ func (o *Outcome) Seal() map[client.TopicPartition]client.Committed {
 		o.changelog.Ends[i] = max(o.changelog.Ends[i], o.w.EndOffset(tp))
 	}
 	o.Mark = offsetmeta.WithEnds(o.Mark, o.changelog.writtenSince(c.Changelog))
-	// The splits topic's offset is unused. Commit its end so that tools show no lag.
-	home := splitsPartition(c.plan)
+	// The offset of the records' partition is unused. Commit its end so that tools show no lag.
+	home := c.Home()
 	o.offsets[home] = client.Committed{Offset: o.w.EndOffset(home), LeaderEpoch: -1, Metadata: o.Mark}
 	return o.offsets
 }
@@ -156,5 +163,8 @@ func (c *Epoch) Advance(o *Outcome) {
 	c.Changelog, c.refreshed, c.Unfinished, c.Closing = o.changelog, o.refreshed, o.unfinished, o.closing
 	c.advanceMarks(o)
 	c.Outboxes, c.sourceUIDs = o.outboxes, o.sourceUIDs
+	if c.Lockstep = o.lockstep; o.layout != nil {
+		c.Layout, c.nextLayout = o.layout, nil
+	}
 	c.Number.Store(o.Epoch)
 }

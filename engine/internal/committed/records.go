@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -16,6 +17,7 @@ import (
 // compacted, has one partition, and holds JSON records written in the epoch's transaction:
 //
 //	epoch                   the last epoch; see Record
+//	layout                  which shard has what, once the pipeline has been spread; see shards.go
 //	split/<source>/<split>  position and watermark of a split that has no group offset
 //	mark/<source>/<split>/<key>  a connectors.Mark, as it is
 //	sink/<name>             handle of a staged sink's last Prepare
@@ -66,6 +68,8 @@ type Record struct {
 	Intakes []string `json:"intakes,omitempty"`
 	// Dropped lists the stable names of discarded operator state. They are never reused.
 	Dropped []string `json:"dropped,omitempty"`
+
+	Lockstep *Lockstep `json:"lockstep,omitempty"`
 }
 
 // Position returns the recorded offset and watermark of a partition.
@@ -89,7 +93,8 @@ type sinkRecord struct {
 	Handle []byte `json:"handle"`
 }
 
-const epochKey = "epoch"
+// EpochKey is the key of a Record.
+const EpochKey = "epoch"
 
 func splitRecordKey(k SplitKey) string { return "split/" + k.Source + "/" + escape(k.Split) }
 func sinkRecordKey(name string) string { return "sink/" + name }
@@ -115,6 +120,7 @@ func topicOffset(position []byte) (int64, error) {
 // Recorded is the content of the splits topic, replayed.
 type Recorded struct {
 	Epoch  Record
+	Layout *layout.Layout // nil if the pipeline has never been spread
 	Splits map[SplitKey]SplitState
 	marks  splitMarks
 	sinks  map[string][]byte
@@ -137,9 +143,12 @@ func (l *Recorded) Apply(_ int32, key, value []byte) error {
 	}
 	var err error
 	switch kind {
-	case epochKey:
+	case EpochKey:
 		l.Epoch = Record{} // or the fields that this record omits would keep older values
 		err = json.Unmarshal(value, &l.Epoch)
+	case LayoutKey:
+		l.Layout = new(layout.Layout)
+		err = json.Unmarshal(value, l.Layout)
 	case "split":
 		err = l.applySplit(rest, value)
 	case markKind:

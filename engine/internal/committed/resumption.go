@@ -83,6 +83,9 @@ func (l *Log) planResumption(s *Survey, policy ResumePolicy) (Resumption, error)
 			if !exists {
 				break
 			}
+			if !l.reads(s.Recorded.Layout, tp) {
+				continue
+			}
 			offset, at, err := r.resume(s, f.Head, tp, l.readOnly || l.atLeastOnce)
 			if err != nil {
 				return r, err

@@ -50,6 +50,9 @@ func (l *Log) Survey(ctx context.Context, policy ResumePolicy) (*Survey, error) 
 			return nil, fmt.Errorf("read the splits topic: %w", err)
 		}
 	}
+	if err := l.surveyShards(ctx, s); err != nil {
+		return nil, err
+	}
 	if l.nameIntakes(&s.Recorded.Epoch) {
 		return l.Survey(ctx, policy) // it has looked at the wrong topics
 	}
@@ -73,7 +76,7 @@ func (l *Log) Survey(ctx context.Context, policy ResumePolicy) (*Survey, error) 
 		return nil, err
 	}
 	if changelog := topics[l.plan.ChangelogTopic()]; changelog != nil {
-		s.Changelog, err = l.findChangelogLoss(ctx, s.extent(s.offsets[splitsPartition(l.plan)].Metadata), partitionsOf(changelog.Name, len(changelog.Partitions)), s.starts)
+		s.Changelog, err = l.findChangelogLoss(ctx, s.extent(s.offsets[home(l.plan, s.Recorded.Layout, l.shard)].Metadata), partitionsOf(changelog.Name, len(changelog.Partitions)), s.starts)
 	}
 	return s, err
 }

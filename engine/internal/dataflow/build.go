@@ -47,6 +47,8 @@ type Env struct {
 	Isolation     Isolations
 	Wakeup        wait.Signal // the epoch may be ready to end
 	ExchangeBytes int64       // the memory budget of all inboxes
+
+	Peers *Peers // nil unless the pipeline is spread
 }
 
 // State holds the state of the keyed operators.
@@ -96,6 +98,7 @@ type Builder struct {
 	pause    *pause
 	throttle *pause      // see Generation.Throttle
 	spilled  atomic.Bool // see pacer
+	link     *Link       // nil unless the pipeline is spread
 	closers  []func() error
 	readers  findingReaders
 
@@ -122,19 +125,23 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 	}
 	for _, f := range b.env.Plan.Sources {
 		for _, k := range f.Keyed {
-			feeding[k] += len(splits[f.Head])
+			feeding[k] += b.senders(len(splits[f.Head]))
 		}
 	}
 	for _, f := range b.env.Plan.Stages {
 		_, tasks, _ := b.env.State.Of(f.Head)
 		for _, k := range f.Keyed {
-			feeding[k] += len(tasks)
+			feeding[k] += b.senders(len(tasks))
 		}
 	}
 	for _, f := range b.env.Plan.Stages {
 		n := f.Head
 		name, tasks, owner := b.env.State.Of(n)
-		st := &stage{exchange: exchange.New(n, feeding[n], owner, shared, b.env.Progress.Node(n), &b.env.Isolation[n].rowByRow)}
+		rowByRow := &b.env.Isolation[n].rowByRow
+		if b.link != nil {
+			rowByRow = new(atomic.Bool) // the senders have committed what they carry
+		}
+		st := &stage{exchange: exchange.New(n, feeding[n], owner, shared, b.env.Progress.Node(n), rowByRow)}
 		for i, state := range tasks {
 			st.tasks = append(st.tasks, &task{
 				node: n, inbox: st.exchange.Inboxes[i], min: newMinWatermark(feeding[n]), view: state.View(name), state: state, backend: b.env.State, spilled: &b.spilled,
@@ -148,6 +155,15 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 		b.prepareLoading(n, st)
 		b.stages[n] = st
 	}
+}
+
+// senders returns how many senders the tasks have for that many chains of a fragment. The link stands in
+// for the chains of all shards.
+func (b *Builder) senders(chains int) int {
+	if b.link != nil {
+		return 1
+	}
+	return chains
 }
 
 // chain instantiates a fragment.
@@ -164,8 +180,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	inputs := map[plan.Input]consumer{}
 	members := append([]*dsl.Node{f.Head}, f.Nodes...)
 	for _, n := range f.Keyed {
-		s := b.sender(c, n)
-		b.stages[n].registerSender(n, s.Index, f)
+		s := b.sender(c, plan.Hop{From: f, To: n}, g)
 		if n.Op.RisingTimes {
 			s.OutOfOrder = b.env.Plan.OutOfOrder(f.Head)
 		}
@@ -179,6 +194,10 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		}
 	}
 	for _, n := range f.Sinks {
+		if b.link != nil && b.link.Shard != 0 && plan.InShardZero(n) {
+			inputs[plan.Input{Node: n}] = b.link.newOutlet(plan.Hop{From: f, To: n}, g)
+			continue
+		}
 		s, err := b.sink(c, n, g)
 		if err != nil {
 			return nil, err
@@ -220,14 +239,15 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 }
 
 // sender connects a chain with a keyed operator. Late rows stay in the chain, on the operator's late ports.
-func (b *Builder) sender(c *chain, n *dsl.Node) *exchange.Sender {
+func (b *Builder) sender(c *chain, hop plan.Hop, g *gate) (s *exchange.Sender) {
+	n := hop.To
 	late, rejections := make([][]*port, len(n.Inputs)), b.env.Progress.Rejections()
 	for i := range late {
 		for _, name := range n.LatePorts[i] {
 			late[i] = append(late[i], b.port(c, plan.Port{Node: n, Name: name}))
 		}
 	}
-	s := b.stages[n].exchange.NewSender(c.clock, func(input int, batch *columnar.Batch, rows []int32) error {
+	divert := func(input int, batch *columnar.Batch, rows []int32) error {
 		rejections.Late(n, batch, rows, &c.fails.read)
 		for _, p := range late[input] {
 			if err := p.Push(batch.Select(rows)); err != nil {
@@ -235,7 +255,13 @@ func (b *Builder) sender(c *chain, n *dsl.Node) *exchange.Sender {
 			}
 		}
 		return nil
-	})
+	}
+	if st := b.stages[n]; b.link != nil {
+		s = st.exchange.NewRemoteSender(b.link.newOutlet(hop, g), b.link.Placement, c.clock, divert)
+	} else {
+		s = st.exchange.NewSender(c.clock, divert)
+		st.registerSender(n, s.Index, hop.From)
+	}
 	c.exchanges = append(c.exchanges, s)
 	return s
 }
@@ -374,6 +400,7 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 		wakeup: b.env.Wakeup, pause: b.pause, throttle: b.throttle, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime, epochFull: b.env.EpochFull,
 	}
+	t.spread, t.over = b.link != nil, b.link.hasReleased(f)
 	t.table = newTableSplit(b.env.Plan, n, peers, at.Watermark)
 	watermark := fromCommitted(at.Watermark)
 	t.clock = newSplitClock(0, 0, watermark)

@@ -91,6 +91,9 @@ type Acks struct {
 	Reached    map[*dsl.Node]Reached
 	Unfinished map[*dsl.Node]bool // the operators that have steps left
 	complete   chan struct{}
+
+	// Elsewhere is Heard.Seen, or nil unless the pipeline is spread.
+	Elsewhere func(source *dsl.Node) int64
 }
 
 func newAcks(parties int) *Acks {

@@ -23,6 +23,8 @@ type Generation struct {
 	meters  []*stateMeter
 	parties int // number of splits and tasks that answer a barrier
 
+	Link *Link // nil unless the pipeline is spread
+
 	build  *Builder
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -30,6 +32,8 @@ type Generation struct {
 	Failed chan struct{} // closed with the first failure
 	once   sync.Once
 	Cause  error // read after Failed is closed
+
+	stopReading sync.Once
 
 	open atomic.Pointer[barrierRequest] // the barrier that tasks answer
 }
@@ -44,6 +48,9 @@ func (g *Generation) Run() {
 	}
 	for _, t := range g.tasks {
 		g.start(t.run)
+	}
+	if g.Link != nil {
+		g.start(g.Link.run)
 	}
 }
 
@@ -68,7 +75,11 @@ func Build(ctx context.Context, env Env, splits map[*dsl.Node][]Split) (*Generat
 }
 
 func (g *Generation) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error {
+	g.Link = g.build.newLink()
 	g.build.makeStages(splits)
+	if err := g.Link.openInlets(); err != nil {
+		return err
+	}
 	peers := map[*dsl.Node]*splitPeers{} // by source
 	for _, f := range p.Sources {
 		peers[f.Head] = &splitPeers{}
@@ -87,6 +98,7 @@ func (g *Generation) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 				of.seen = append(of.seen, &t.seen)
 			}
 		}
+		of.seen = append(of.seen, g.Link.seenElsewhere(sources)...)
 	}
 	paused := p.PausedFor()
 	for _, t := range g.splits {
@@ -94,7 +106,7 @@ func (g *Generation) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 			t.awaits = append(t.awaits, g.build.stages[n].lookup)
 		}
 	}
-	g.build.assignLanes(g.splits)
+	pacer := g.build.assignLanes(g.splits)
 	for _, f := range p.Stages {
 		for _, t := range g.build.stages[f.Head].tasks {
 			if err := g.build.keyedTask(t, f); err != nil {
@@ -104,6 +116,7 @@ func (g *Generation) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 			g.tasks = append(g.tasks, t)
 		}
 	}
+	g.Link.resume(g.splits, pacer)
 	g.parties = len(g.splits) + len(g.tasks)
 	return nil
 }
@@ -140,24 +153,36 @@ func (g *Generation) Stop() error {
 	return g.build.Close()
 }
 
-// Drained reports whether every split has caught up.
+// Drained reports whether every split has caught up, and all that other shards have sent is here.
 func (g *Generation) Drained() bool {
-	return !slices.ContainsFunc(g.splits, func(s *splitTask) bool { return !s.drained.Load() })
+	return g.Link.complete() && !slices.ContainsFunc(g.splits, func(s *splitTask) bool { return !s.drained.Load() })
 }
 
-// Ended reports whether every split is bounded and was read to its end.
+// Ended reports whether every split is bounded and was read to its end. A pipeline that is spread has no end.
 func (g *Generation) Ended() bool {
-	return !slices.ContainsFunc(g.splits, func(s *splitTask) bool { return !s.ended.Load() })
+	return g.Link == nil && !slices.ContainsFunc(g.splits, func(s *splitTask) bool { return !s.ended.Load() })
 }
 
 // Barrier injects the barrier of e into every split and waits for all splits and tasks to report.
 func (g *Generation) Barrier(e *Epoch) (*Acks, error) {
+	g.BeginBarrier(e)
+	return g.EndBarrier()
+}
+
+// BeginBarrier is the first half of Barrier. The splits put no further row into the epoch.
+func (g *Generation) BeginBarrier(e *Epoch) {
 	acks := newAcks(g.parties)
-	req := &barrierRequest{e, acks}
-	g.open.Store(req)
+	g.open.Store(&barrierRequest{e, acks})
 	for _, s := range g.splits {
 		s.injectBarrier(e, acks)
 	}
+}
+
+// EndBarrier is the second half. In a pipeline that is spread, the epoch's input must have been heard.
+func (g *Generation) EndBarrier() (*Acks, error) {
+	req := g.open.Load()
+	acks := req.acks
+	g.Link.passBarrier(req.epoch)
 	select {
 	case <-acks.complete:
 		return acks, nil
@@ -174,9 +199,10 @@ func (g *Generation) Barrier(e *Epoch) (*Acks, error) {
 	}
 }
 
-// HasRows reports whether any split has read rows since the last barrier. It is only a hint.
+// HasRows reports whether any split has read rows since the last barrier, or another shard waits for
+// the epoch. It is only a hint.
 func (g *Generation) HasRows() bool {
-	return slices.ContainsFunc(g.splits, func(s *splitTask) bool { return s.dirty.Load() })
+	return g.Link.due() || slices.ContainsFunc(g.splits, func(s *splitTask) bool { return s.dirty.Load() })
 }
 
 // MeasureState records the size of each operator's state. Tasks must be paused.

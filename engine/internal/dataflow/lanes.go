@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -24,11 +25,15 @@ type pacer struct {
 	groups  []*timeGroup
 	waiting []*lane // for a turn, in order of arrival
 	turns   int     // free ones
+
+	elsewhere map[*dsl.Node]exchange.Times // by source, its splits in other shards, as of their last barriers
 }
 
 // timeGroup is the splits whose watermarks meet in an operator that needs event time.
 type timeGroup struct {
-	lanes []*lane
+	lanes     []*lane
+	sources   map[*dsl.Node]bool
+	elsewhere exchange.Times // of all those sources
 	quietClock
 	laggards
 }
@@ -36,6 +41,7 @@ type timeGroup struct {
 // lane is a split as the other splits see it. A split without event time has a nil lane.
 type lane struct {
 	pacer    *pacer
+	source   *dsl.Node
 	groups   []*timeGroup
 	siblings []*lane // of its source, itself included
 	table    bool    // it carries a table's changes
@@ -64,21 +70,21 @@ func (l *lane) active() bool {
 }
 
 // assignLanes gives the splits their lanes, under one pacer.
-func (b *Builder) assignLanes(splits []*splitTask) {
+func (b *Builder) assignLanes(splits []*splitTask) *pacer {
 	pc := &pacer{memory: b.env.State.Memory, queued: &b.inboxes.Used, spilled: &b.spilled, maxSkew: b.env.Plan.Graph.Options.MaxSkew.Microseconds(), turns: 2 * runtime.GOMAXPROCS(0)}
 	sets, lanes := b.env.Plan.TimeSources(), map[*dsl.Node][]*lane{}
 	for _, s := range splits {
 		if !slices.ContainsFunc(sets, func(set map[*dsl.Node]bool) bool { return set[s.node] }) {
 			continue
 		}
-		s.lane = &lane{pacer: pc, table: s.table != nil, mayIdle: s.clock.idle > 0, turn: make(chan struct{}, 1), watermark: s.heldAt(), lead: columnar.MaxTime}
+		s.lane = &lane{pacer: pc, source: s.node, table: s.table != nil, mayIdle: s.clock.idle > 0, turn: make(chan struct{}, 1), watermark: s.heldAt(), lead: columnar.MaxTime}
 		if len(s.awaits) > 0 {
 			s.lane.status = lanePaused
 		}
 		lanes[s.node] = append(lanes[s.node], s.lane)
 	}
 	for _, set := range sets {
-		g := &timeGroup{laggards: laggards{least: columnar.MinTime}}
+		g := &timeGroup{sources: set, elsewhere: exchange.NoTimes, laggards: laggards{least: columnar.MinTime}}
 		for source := range set {
 			g.lanes = append(g.lanes, lanes[source]...)
 			for _, l := range lanes[source] {
@@ -87,6 +93,44 @@ func (b *Builder) assignLanes(splits []*splitTask) {
 		}
 		pc.groups = append(pc.groups, g)
 	}
+	return pc
+}
+
+// hear takes the watermarks of the other shards' splits. They are an epoch old, which only delays.
+func (p *pacer) hear(elsewhere map[*dsl.Node]exchange.Times) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.elsewhere = elsewhere
+	for _, g := range p.groups {
+		g.elsewhere = exchange.NoTimes
+		for source := range g.sources {
+			g.elsewhere = g.elsewhere.With(elsewhere[source])
+		}
+		if g.elsewhere.Active != columnar.MaxTime {
+			g.quietClock = quietClock{}
+		}
+	}
+	p.admit()
+}
+
+// times returns what other shards must know of the split. seen is splitTask.seen.
+func (l *lane) times(seen int64) exchange.Times {
+	t := exchange.NoTimes
+	if t.Seen = seen; l == nil {
+		return t
+	}
+	l.pacer.mu.Lock()
+	defer l.pacer.mu.Unlock()
+	if l.active() {
+		t.Active = l.watermark
+	}
+	if l.limitsSkew() {
+		t.Skew = l.watermark
+	}
+	if !l.table {
+		t.Highest = l.watermark
+	}
+	return t
 }
 
 // update publishes a split's status and watermark.
@@ -134,12 +178,16 @@ type quietClock struct {
 func (l *lane) idleTarget(now time.Time) int64 {
 	l.pacer.mu.Lock()
 	defer l.pacer.mu.Unlock()
-	if least := leastOf(l.siblings, (*lane).active); least != columnar.MaxTime {
-		return least
+	siblings := leastOf(l.siblings, (*lane).active)
+	if others, spread := l.pacer.elsewhere[l.source]; spread {
+		siblings = min(siblings, others.Active)
+	}
+	if siblings != columnar.MaxTime {
+		return siblings
 	}
 	target := columnar.MinTime
 	for _, g := range l.groups {
-		least := leastOf(g.lanes, (*lane).active)
+		least := min(leastOf(g.lanes, (*lane).active), g.elsewhere.Active)
 		if least == columnar.MaxTime {
 			least = g.quietTime(now)
 		}
@@ -150,7 +198,7 @@ func (l *lane) idleTarget(now time.Time) int64 {
 
 // quietTime reads the group's clock. It moves in whole seconds, because each step costs a commit.
 func (g *timeGroup) quietTime(now time.Time) int64 {
-	highest := columnar.MinTime
+	highest := g.elsewhere.Highest
 	for _, l := range g.lanes {
 		if !l.table {
 			highest = max(highest, l.watermark)

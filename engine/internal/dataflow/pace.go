@@ -118,9 +118,7 @@ func (p *pacer) admit() {
 // measure updates the group's laggards.
 func (g *timeGroup) measure(used, queued, limit int64) {
 	g.behind = leastOf(g.lanes, func(l *lane) bool { return l.status == laneBehind })
-	g.skew = min(g.behind, leastOf(g.lanes, func(l *lane) bool {
-		return l.status == laneQuiet && !l.table && l.watermark != columnar.MinTime
-	}))
+	g.skew = min(leastOf(g.lanes, (*lane).limitsSkew), g.elsewhere.Skew)
 	if least := leastOf(g.lanes, func(l *lane) bool { return l.status != laneReleased }); least > g.least {
 		g.least, g.baseline = least, used
 	}
@@ -131,6 +129,11 @@ func (g *timeGroup) measure(used, queued, limit int64) {
 	g.stalled = leastOf(g.lanes, func(l *lane) bool {
 		return grown && l.mayIdle && (l.status == laneQuiet || l.status == laneIdle) || full && l.status == laneEnded && l.watermark < unended
 	})
+}
+
+// limitsSkew reports whether options.max_skew makes other splits wait for this one.
+func (l *lane) limitsSkew() bool {
+	return l.status == laneBehind || l.status == laneQuiet && !l.table && l.watermark != columnar.MinTime
 }
 
 // queuedWeight estimates the bytes of state that a byte in the inboxes becomes if all keys are new.

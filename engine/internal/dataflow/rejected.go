@@ -43,13 +43,7 @@ func (g *Generation) Reject(sink *dsl.Node, rows *columnar.Batch, causes []error
 // Throttle pauses the splits and the steps of operators while an outbox is full, or lets them continue.
 // Tasks must be paused. Unlike a pause for steps, it does not end epochs early.
 func (g *Generation) Throttle(full bool) {
-	switch p := g.build.throttle; {
-	case full == g.Throttled():
-	case full:
-		p.hold()
-	default:
-		p.release()
-	}
+	g.build.throttle.change(g.Throttled(), full)
 }
 
 // Throttled reports the last argument of Throttle.

@@ -61,6 +61,11 @@ type splitTask struct {
 	truncation  *exchange.Truncation // of pending
 	truncatedAt int64
 
+	// See link.go.
+	spread     bool // the pipeline is
+	over       bool // the tasks were released from its source, so it must read nothing
+	midReading bool // it has delivered a part of a reading, in a pipeline that is spread
+
 	released bool // MaxTime was sent
 	// finalWatermark is a lower bound on the watermark once the split has ended.
 	finalWatermark int64
@@ -140,7 +145,10 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 		}
 		s.committed = nil
 	}
-	if !s.awaitSteps(readCtx) || !s.awaitTables(readCtx) {
+	if s.over {
+		return s.end()
+	}
+	if !s.midReading && (!s.awaitSteps(readCtx) || !s.awaitTables(readCtx)) {
 		return nil
 	}
 	if s.pending == nil {
@@ -185,14 +193,15 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 			return err
 		}
 	}
-	if hasRows(rd) && !s.awaitTurn(readCtx) {
+	turn := hasRows(rd) && !s.midReading
+	if turn && !s.awaitTurn(readCtx) {
 		return nil
 	}
 	s.pending, s.truncation = nil, nil
 	if err := s.deliver(ctx, rd); err != nil {
 		return err
 	}
-	if hasRows(rd) {
+	if turn {
 		s.lane.leave()
 	}
 	drained := rd.AtEnd || !hasRows(rd) && !rd.Partial
@@ -363,6 +372,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	}
 	s.position, s.partial = append(s.position[:0], rd.Next...), rd.Partial
 	s.keepMarks(rd.Marks)
+	s.midReading = s.spread && s.node.Source.Whole && !rd.AtEnd && rd.Complete == 0 && (s.midReading || rows > 0)
 	if s.node.Source.Whole && rd.AtEnd {
 		return s.release()
 	}

@@ -92,12 +92,9 @@ func (t *task) handle(sender int, m exchange.Message) error {
 		if err := t.checkEndedTables(m.Input, m.Rows.Batch); err != nil {
 			return err
 		}
-		return t.process(m.Input, m.Rows.Batch)
+		return t.process(m)
 	case exchange.WatermarkKind:
-		if t.tables != nil {
-			t.tables.set(sender, m.Watermark)
-		}
-		t.min.set(sender, m.Watermark)
+		t.senderReached(sender, m.Watermark)
 		return t.catchUp()
 	case exchange.BarrierKind:
 		if m.Loaded {
@@ -120,6 +117,13 @@ func (t *task) handle(sender int, m exchange.Message) error {
 	return nil
 }
 
+func (t *task) senderReached(sender int, watermark int64) {
+	if t.tables != nil {
+		t.tables.set(sender, watermark)
+	}
+	t.min.set(sender, watermark)
+}
+
 // call runs operator code, then flushes the rows that failed in it.
 func (t *task) call(f func() error) error {
 	if err := guard(t.node, f); err != nil {
@@ -128,18 +132,19 @@ func (t *task) call(f func() error) error {
 	return t.chain.fails.flush()
 }
 
-func (t *task) process(input int, b *columnar.Batch) error {
+func (t *task) process(m exchange.Message) error {
 	if t.isolation.rowByRow.Load() {
-		return t.processRowByRow(input, b)
+		return t.processRowByRow(m)
 	}
-	return t.call(func() error { return t.op.Process(input, b, t.out) })
+	return t.call(func() error { return t.op.Process(m.Input, m.Rows.Batch, t.out) })
 }
 
 // processRowByRow looks for the row that caused a failure. That row may have left state half
 // changed, so the epoch aborts once more, and the next attempt sends the row to the error port.
-func (t *task) processRowByRow(input int, b *columnar.Batch) error {
+func (t *task) processRowByRow(m exchange.Message) error {
+	input, b := m.Input, m.Rows.Batch
 	err := eachRow(b, func(one *columnar.Batch, row int32) error {
-		at := rowID(input, b, row)
+		at := rowID(m, row)
 		if cause, known := t.isolation.skip[at]; known {
 			t.out.RowError(b, row, cause)
 			return nil
@@ -158,11 +163,15 @@ func (t *task) processRowByRow(input int, b *columnar.Batch) error {
 
 // rowID identifies a row across attempts, or returns "" if its origin is unknown. It includes the
 // source because split IDs are unique only within one.
-func rowID(input int, b *columnar.Batch, row int32) string {
+func rowID(m exchange.Message, row int32) string {
+	b := m.Rows.Batch
+	if m.ID != 0 {
+		return fmt.Sprintf("%d/%d/%d", m.ID, b.Keys.Partition[row], row) // several tasks get a part of the message
+	}
 	if b.Pos == nil || b.Pos.From != nil {
 		return ""
 	}
-	return fmt.Sprintf("%d/%s/%s", input, b.Pos.Source, origin(b, row))
+	return fmt.Sprintf("%d/%s/%s", m.Input, b.Pos.Source, origin(b, row))
 }
 
 // flushOperator calls the operator's end-of-epoch hook, if it has one.

@@ -186,13 +186,7 @@ func (s *steps) end() {
 }
 
 func (s *steps) setUnfinished(unfinished bool) {
-	switch {
-	case unfinished == s.unfinished:
-	case unfinished:
-		s.pause.hold()
-	default:
-		s.pause.release()
-	}
+	s.pause.change(s.unfinished, unfinished)
 	s.unfinished = unfinished
 }
 
@@ -221,7 +215,7 @@ func (g *Generation) Finish(unfinished map[*dsl.Node]Reached) {
 }
 
 // StopReading pauses all splits for good.
-func (g *Generation) StopReading() { g.build.pause.hold() }
+func (g *Generation) StopReading() { g.stopReading.Do(g.build.pause.hold) }
 
 // Paused reports whether the splits are paused, so that the epoch has no rows to wait for.
 func (g *Generation) Paused() bool { return g.build.pause.held() != nil }
@@ -250,6 +244,17 @@ func (p *pause) release() {
 	defer p.mu.Unlock()
 	if p.holders--; p.holders == 0 {
 		close(*p.over.Swap(nil))
+	}
+}
+
+// change holds or releases the pause, for a party that has held it or not.
+func (p *pause) change(held, hold bool) {
+	switch {
+	case hold == held:
+	case hold:
+		p.hold()
+	default:
+		p.release()
 	}
 }
 

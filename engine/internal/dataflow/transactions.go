@@ -1,6 +1,7 @@
 package dataflow
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -20,8 +21,14 @@ const transactionWait = time.Second
 // finishTransaction reads to the end of the transaction that a barrier would cut. It gives up rather
 // than wait for another split, since that one has stopped at the barrier.
 func (s *splitTask) finishTransaction(ctx context.Context) error {
+	// Tasks stage a reading in memory. If only their shard failed, its second half would delete the first.
+	for s.midReading && !s.ended.Load() {
+		if err := cmp.Or(s.step(ctx, ctx), context.Cause(ctx)); err != nil {
+			return err
+		}
+	}
 	within := func() bool { return s.partial || s.truncation != nil }
-	if !within() {
+	if !within() || s.spread && s.truncation != nil { // other shards hear of it only with the barrier
 		return nil
 	}
 	readCtx, cancel := context.WithTimeout(ctx, transactionWait)

@@ -19,7 +19,7 @@ type Exchange struct {
 	Inboxes []*Inbox // of each task
 
 	node     *dsl.Node
-	owner    []int32 // task of each state partition
+	owner    []int32 // task of each state partition; -1 if another shard has it
 	stats    *monitor.Node
 	rowByRow *atomic.Bool // the operator's failure is being traced to a row
 	pools    []*batchPool // of each input
@@ -50,11 +50,13 @@ type Sender struct {
 
 	to     *Exchange
 	clock  *stopwatch.Task // of the chain
-	late   func(input int, b *columnar.Batch, rows []int32) error
+	late   LateFunc
+	owner  []int32 // where the rows of each state partition go: a task, or with an outlet a shard
+	outlet *Outlet // nil if the tasks are all in this shard
 	inputs []Input
 	encode columnar.KeyEncoder
 	keys   columnar.Keys
-	rows   [][]int32 // per task, the rows that go there
+	rows   [][]int32 // per task or shard, the rows that go there
 	all    []int32   // 0, 1, 2, ...
 	keep   []int32   // rows that are not late
 	drop   []int32   // late rows
@@ -71,13 +73,23 @@ type Input struct {
 	// changes is set if the operator reads this input as raw table changes.
 	changes bool
 	pool    *batchPool
+	decoder *Decoder // see Sender.Receive
 }
 
-// NewSender adds the next sender. It calls late with the rows that it does not send.
-func (x *Exchange) NewSender(clock *stopwatch.Task, late func(input int, b *columnar.Batch, rows []int32) error) *Sender {
-	n := x.node
-	s := &Sender{Node: n, Index: x.senders, to: x, clock: clock, late: late, rows: make([][]int32, len(x.Inboxes)), sent: columnar.MinTime}
+// LateFunc takes the rows of an input that are not sent because they are late.
+type LateFunc func(input int, b *columnar.Batch, rows []int32) error
+
+// NewSender adds the next sender.
+func (x *Exchange) NewSender(clock *stopwatch.Task, late LateFunc) *Sender {
+	s := x.newSender(x.owner, len(x.Inboxes), clock, late)
+	s.Index = x.senders
 	x.senders++
+	return s
+}
+
+func (x *Exchange) newSender(owner []int32, destinations int, clock *stopwatch.Task, late LateFunc) *Sender {
+	n := x.node
+	s := &Sender{Node: n, to: x, clock: clock, late: late, owner: owner, rows: make([][]int32, destinations), sent: columnar.MinTime}
 	for i, edges := range n.Inputs {
 		schema := edges[0].Schema()
 		in := Input{s: s, index: i, carry: make([]bool, len(schema.Columns)), changes: i < len(n.Op.Changes) && n.Op.Changes[i]}
@@ -126,19 +138,36 @@ func (in *Input) Push(b *columnar.Batch) error {
 	} else {
 		b = s.monotonicTimes(b)
 	}
-	s.encode.Encode(b, in.key, int32(len(s.to.owner)), &s.keys)
-	s.route(b)
+	if s.outlet != nil {
+		return in.ship(b)
+	}
+	s.route(b, in.key)
+	return in.deliver(b, 0)
+}
+
+// carried returns what the operator gets of b.
+func (in *Input) carried(b *columnar.Batch) Carry {
+	op := in.s.Node.Op
+	return Carry{
+		Columns: in.carry, Positions: op.MayFail || op.Positions || in.s.to.rowByRow.Load(),
+		Before: b.Before != nil && !in.changes && op.PassesTimes(),
+	}
+}
+
+// deliver copies the rows of b to the tasks that s.rows names. id becomes Message.ID.
+func (in *Input) deliver(b *columnar.Batch, id int64) error {
+	s, what := in.s, in.carried(b)
 	for t, rows := range s.rows {
 		if len(rows) == 0 {
 			continue
 		}
 		c := in.pool.get()
-		c.fill(b, &s.keys, rows, s.Node.Op.MayFail || s.Node.Op.Positions || s.to.rowByRow.Load())
-		if b.Before != nil && !in.changes && s.Node.Op.PassesTimes() {
+		c.fill(b, &s.keys, rows, what.Positions)
+		if what.Before {
 			c.fillBefore(b, rows)
 		}
 		s.clock.Set(stopwatch.Blocked)
-		err := s.to.Inboxes[t].put(s.Index, Message{Kind: RowsKind, Input: in.index, Rows: &c.message})
+		err := s.to.Inboxes[t].put(s.Index, Message{Kind: RowsKind, Input: in.index, Rows: &c.message, ID: id})
 		s.clock.Set(stopwatch.Busy)
 		if err != nil {
 			return err
@@ -147,8 +176,14 @@ func (in *Input) Push(b *columnar.Batch) error {
 	return nil
 }
 
-// route sets s.rows from the keys of b.
-func (s *Sender) route(b *columnar.Batch) {
+// route sets s.keys and s.rows from the key columns of b.
+func (s *Sender) route(b *columnar.Batch, key []int) {
+	s.encode.Encode(b, key, int32(len(s.owner)), &s.keys)
+	s.divide(b)
+}
+
+// divide sets s.rows from s.keys.
+func (s *Sender) divide(b *columnar.Batch) {
 	sel := b.Sel
 	if sel == nil {
 		for len(s.all) < b.Rows {
@@ -156,7 +191,7 @@ func (s *Sender) route(b *columnar.Batch) {
 		}
 		sel = s.all[:b.Rows]
 	}
-	rows, owner, partitions := s.rows, s.to.owner, s.keys.Partition
+	rows, owner, partitions := s.rows, s.owner, s.keys.Partition
 	if len(rows) == 1 {
 		rows[0] = sel
 		return
@@ -263,6 +298,9 @@ func (s *Sender) Barrier(loaded bool) error {
 
 // Broadcast sends a message without rows to every task.
 func (s *Sender) Broadcast(m Message) error {
+	if s.outlet != nil {
+		return s.outlet.broadcast(m, s.sent)
+	}
 	for _, in := range s.to.Inboxes {
 		if err := in.put(s.Index, m); err != nil {
 			return err

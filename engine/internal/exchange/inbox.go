@@ -16,6 +16,7 @@ type Message struct {
 	Loaded       bool  // for BarrierKind; see Sender.Barrier
 	Input        int   // which input of the keyed operator the rows are for
 	Rows         *Rows // for RowsKind
+	ID           int64 // for rows from another shard: the same in every attempt at the epoch, and not 0
 	Watermark    int64 // for WatermarkKind
 	Reading      int64 // for CompleteKind
 	KeepsMissing bool  // likewise

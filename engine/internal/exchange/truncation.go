@@ -18,7 +18,11 @@ func NewTruncation(at int64) *Truncation {
 
 // Truncate sends t to every task.
 func (s *Sender) Truncate(t *Truncation) error {
-	t.left.Add(int64(len(s.to.Inboxes)))
+	if s.outlet != nil {
+		t.left.Add(1) // the shard finishes it once all shards have
+	} else {
+		t.left.Add(int64(len(s.to.Inboxes)))
+	}
 	return s.Broadcast(Message{Kind: TruncateKind, Truncation: t})
 }
 

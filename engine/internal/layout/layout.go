@@ -48,6 +48,18 @@ func (l *Layout) Summary() *Layout {
 	return &Layout{Epoch: l.Epoch, Shards: l.Shards, Cut: l.Cut, Version: l.Version}
 }
 
+// Reader returns the shard that reads a partition of a source's topic, or -1 if that was added since.
+func (l *Layout) Reader(topic string, partition int32) int {
+	shards, shared := l.Input[topic]
+	switch {
+	case !shared:
+		return 0
+	case int(partition) >= len(shards):
+		return -1
+	}
+	return int(shards[partition])
+}
+
 // Partitions returns the state partitions that a placement gives to a shard, ascending.
 func Partitions(placement []int32, shard int) (own []int32) {
 	for partition, holder := range placement {

@@ -30,6 +30,11 @@ type Topic struct {
 	Table         bool // the first node that names it reads or writes a table
 }
 
+// SpreadTopics returns the topics that only a pipeline of several shards uses.
+func (p *Plan) SpreadTopics() []Topic {
+	return []Topic{{Name: p.ShardsTopic(), Reads: true, Writes: true, Own: true}, {Name: p.ExchangeTopic(), Reads: true, Writes: true, Own: true, Trims: true}}
+}
+
 // Topics returns the internal topics, then those of the nodes in the graph's order.
 func (p *Plan) Topics() []Topic {
 	all := []Topic{{Name: p.SplitsTopic(), Reads: true, Writes: true, Own: true}}

@@ -53,7 +53,7 @@ func (s *Shard) endIsolation() {
 
 // needsCommit reports whether the epoch changed anything, or the last one needs to be recorded anew.
 func (s *Shard) needsCommit(acks *dataflow.Acks) bool {
-	if s.Unfinished() || len(acks.Unfinished) > 0 || s.commitWanted() {
+	if s.Spread() || s.Unfinished() || len(acks.Unfinished) > 0 || s.commitWanted() {
 		return true
 	}
 	return acks.Changed || s.txn.uncommitted.Load() > 0 || s.Last.NeedsCommit() || slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
@@ -73,7 +73,7 @@ func (s *Shard) commit(ctx context.Context, acks *dataflow.Acks) error {
 	}
 	err := w.Flush(ctx)
 	if err == nil {
-		err = w.commit(ctx, s.tenure.Meta(), c.outcome.Seal())
+		err = w.commit(ctx, s.groupMeta(), c.outcome.Seal())
 	}
 	if err != nil {
 		if errors.As(err, new(inDoubtError)) {
@@ -102,6 +102,9 @@ func (s *Shard) record(ctx context.Context, c *pendingCommit, acks *dataflow.Ack
 	}
 	s.Outboxes.Record(c.outcome, s.txn.log)
 	c.outcome.AddUIDs(c.questions.Users)
+	if err := s.recordLockstep(c.outcome); err != nil {
+		return err
+	}
 	for n, sink := range s.sinks {
 		handle, err := sink.Prepare(ctx, c.outcome.Epoch)
 		if err == nil && handle != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/monitor"
@@ -25,6 +26,7 @@ var errSplitsChanged = errors.New("a source has new splits")
 // openEpoch is what the coordinator knows of the epoch that is not over yet.
 type openEpoch struct {
 	began       time.Time
+	waited      time.Duration  // for other shards
 	tentative   bool           // it changes no operator's state
 	inDoubt     *pendingCommit // set if its commit has an unknown outcome
 	unannounced bool           // it has committed, but the tasks have not been told
@@ -32,7 +34,7 @@ type openEpoch struct {
 }
 
 // Run runs one generation: epochs until the input ends, the run is stopped, or the first failure.
-// After a failure the caller must call AfterFailure.
+// After ErrCut the caller must call AfterCut, and after another failure AfterFailure.
 func (s *Shard) Run(ctx context.Context) error {
 	if err := s.beginTerm(ctx); err != nil {
 		return err
@@ -41,22 +43,29 @@ func (s *Shard) Run(ctx context.Context) error {
 		return err
 	}
 	looked := time.Now()
+	defer s.endLockstep()
 	g, splits, err := s.newGeneration(ctx)
 	if err != nil {
 		return err
 	}
-	s.Reads.Open(0, g.Readers(), s.Last.Number.Load, s.tenure.Ended)
-	defer s.Reads.Close(0)
+	s.Reads.Open(s.Index, g.Readers(), s.Last.Number.Load, s.tenure.Ended)
+	defer s.Reads.Close(s.Index)
 	g.Run()
 	for {
 		if done, err := s.runEpoch(ctx, g); done || err != nil {
 			return s.endGeneration(g, err)
 		}
-		if s.Unfinished() || time.Since(looked) < s.Plan.DiscoverEvery() {
+		if s.NextLayout(ctx) != nil {
+			return s.endGeneration(g, ErrCut)
+		}
+		if s.Unfinished() || s.Index != 0 || time.Since(looked) < s.Plan.DiscoverEvery() {
 			continue
 		}
 		looked = time.Now()
-		if err := s.lookAround(ctx, splits); err != nil {
+		switch err := s.lookAround(ctx, splits); {
+		case s.Spread() && (errors.Is(err, errSplitsChanged) || is[*committed.ChangelogLoss](err)):
+			s.cuts.needed = true
+		case err != nil:
 			return errors.Join(err, g.Stop())
 		}
 	}
@@ -68,8 +77,9 @@ func (s *Shard) newGeneration(ctx context.Context) (*dataflow.Generation, Splits
 	if err != nil {
 		return nil, nil, err
 	}
-	s.trackPositions(splits)
-	g, err := s.Build(ctx, splits)
+	own := s.share(splits)
+	s.trackPositions(own)
+	g, err := s.Build(ctx, own)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -82,7 +92,7 @@ func (s *Shard) newGeneration(ctx context.Context) (*dataflow.Generation, Splits
 // endGeneration stops a generation that is done, or has failed with cause.
 func (s *Shard) endGeneration(g *dataflow.Generation, cause error) error {
 	err := errors.Join(cause, g.Stop())
-	if cause != nil {
+	if cause != nil && !errors.Is(cause, ErrCut) && !errors.Is(cause, ErrStopped) {
 		s.traceFailure(g, cause)
 	}
 	if s.closing.forked {
@@ -124,6 +134,9 @@ func (s *Shard) NextEpoch() *dataflow.Epoch { return dataflow.NewEpoch(s.Last.Nu
 
 // runEpoch runs and commits one epoch, and reports whether it was the last.
 func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool, err error) {
+	if s.lockstep != nil {
+		return false, s.runLockstep(ctx, g)
+	}
 	s.open.began = time.Now()
 	if err := s.awaitEpochEnd(ctx, g); err != nil {
 		return false, err
@@ -167,11 +180,17 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error {
 	longest := time.NewTimer(s.EpochMax)
 	defer longest.Stop()
-	quick := time.NewTimer(s.times.shortestEpoch(s.Plan.Graph.Options.EpochMin))
+	quick := time.NewTimer(max(s.times.shortestEpoch(s.Plan.Graph.Options.EpochMin), s.lockstep.shortestEpoch()))
 	defer quick.Stop()
 	early := false // the minimum epoch duration has passed
 	var memory epochMemory
-	full := func() bool { return s.txn.full() || memory.full(s.State.Memory()) && g.HasRows() }
+	var leaving <-chan struct{}
+	if s.lockstep != nil {
+		leaving = s.Team.Leaving()
+	}
+	full := func() bool {
+		return s.txn.full() || s.lockstep.full(s.txn.limits.bytes) || memory.full(s.State.Memory()) && g.HasRows()
+	}
 	idle := func() bool { return early && g.Drained() && (g.HasRows() || s.open.sweeping) }
 	noInput := func() bool { return g.Ended() || s.Unfinished() || g.Paused() }
 	for !s.stopped(ctx) && (g.Throttled() || !noInput()) && !full() && !idle() && !(early && s.commitUrgent(g)) && s.Outboxes.Err() == nil {
@@ -182,6 +201,8 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 			early = true
 		case <-s.txn.wakeup:
 		case <-s.Stop:
+		case <-leaving:
+			return nil
 		case <-g.Failed:
 			return g.Cause
 		case <-s.tenure.Lost:

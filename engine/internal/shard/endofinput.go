@@ -165,6 +165,13 @@ func (s *Shard) advanceReleased(acks *dataflow.Acks, due bool) {
 			least[group] = r.Watermark
 		}
 	}
+	for _, f := range s.Plan.Sources {
+		if group := s.Plan.Groups[f.Head]; acks.Elsewhere != nil && !s.Plan.Tables[f.Head] {
+			if to, ok := least[group]; acks.Elsewhere(f.Head) != columnar.MaxTime && (!ok || acks.Elsewhere(f.Head) < to) {
+				least[group] = acks.Elsewhere(f.Head)
+			}
+		}
+	}
 	for i := range acks.Splits {
 		r := &acks.Splits[i]
 		if !r.Released {

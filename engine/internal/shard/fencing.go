@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,15 +14,25 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// All workers of a pipeline share one transactional ID. Whoever initialized it last has completed
+// All workers of a pipeline share one transactional ID for each shard. Whoever initialized it last has completed
 // its open transaction, and alone can commit the next; the group only says who should try. So
 // every initialization is a take-over, after which a worker must look up the last commit again.
 //
 // An epoch number does not tell whose commit that is, since a successor continues with the same
 // numbers. So each commit carries a mark: its number and a random ID of the take-over.
 
-// transactionalID returns the pipeline's transactional ID. The number is that of its only shard.
-func (s *Shard) transactionalID() string { return s.Plan.Graph.Name + "/0" }
+func (s *Shard) transactionalID() string { return s.shardID(s.Index) }
+
+func (s *Shard) shardID(shard int) string { return s.Plan.Graph.Name + "/" + strconv.Itoa(shard) }
+
+// groupMeta returns what identifies the worker in an offset commit. Once there is a layout, no worker of an
+// earlier release can run, so the transactional ID fences all others, and a rebalance need not abort an epoch.
+func (s *Shard) groupMeta() client.GroupMeta {
+	if s.Last.Layout == nil || s.AtLeastOnce || s.ownID != s.transactionalID() {
+		return s.tenure.Meta()
+	}
+	return client.GroupMeta{Group: s.Plan.Graph.Name, Generation: -1}
+}
 
 // WorkerID returns the worker's group instance ID, which was its transactional ID in earlier releases.
 func (s *Shard) WorkerID() string { return s.Plan.Graph.Name + "/" + s.Worker }
@@ -29,7 +40,7 @@ func (s *Shard) WorkerID() string { return s.Plan.Graph.Name + "/" + s.Worker }
 // openWriter fences all other workers and completes any transaction left open.
 func (s *Shard) openWriter(ctx context.Context) error {
 	err := s.initWriter(ctx, s.transactionalID())
-	if errors.Is(err, kerr.TransactionalIDAuthorizationFailed) && s.WorkerID() != s.transactionalID() {
+	if errors.Is(err, kerr.TransactionalIDAuthorizationFailed) && s.WorkerID() != s.transactionalID() && !s.othersRun() {
 		err = s.fallBackToWorkerID(ctx, err)
 	}
 	if err != nil {
@@ -50,13 +61,16 @@ func (s *Shard) newProducer(id string) writer {
 // initWriter replaces the writer by one with the given transactional ID.
 func (s *Shard) initWriter(ctx context.Context, id string) error {
 	_ = s.txn.close() // only discards records
-	s.txn.log = s.newProducer(id)
-	if err := s.txn.log.init(ctx); err != nil || s.AtLeastOnce {
+	s.txn.log, s.ownID = s.newProducer(id), id
+	if err := s.txn.log.init(ctx); err != nil || s.AtLeastOnce || s.othersRun() {
 		return err
 	}
 	s.abortForeign(ctx, id)
 	return nil
 }
+
+// othersRun reports whether other shards may be using the IDs that are otherwise those of workers.
+func (s *Shard) othersRun() bool { return s.Index != 0 || s.Team != nil && s.Team.Layout().Spread() }
 
 // fallBackToWorkerID serves ACLs that were written for an earlier release. The group's generation
 // still fences the other workers.
@@ -111,7 +125,7 @@ func (s *Shard) endTransaction(ctx context.Context, inDoubt bool) (mark string, 
 			return "", err
 		}
 	}
-	return s.Log.LastMark(ctx)
+	return s.Log.LastMark(ctx, s.Last)
 }
 
 // abandonTransaction aborts what a worker has written that no longer runs the pipeline. It fences

@@ -15,6 +15,7 @@ import (
 // UseMemoryLog gives a shard a log in memory, and an exchange that never makes a sender wait.
 func (s *Shard) UseMemoryLog() {
 	s.txn.log, s.tenure, s.Owned, s.ExchangeBytes = &memoryLog{}, membership.NewTenure(&client.Generation{}), true, exchange.Unbounded
+	s.State.Stores = nil // a crash loses them
 }
 
 // Crash makes a shard with a log in memory lose all else, and recover from that log.

@@ -89,7 +89,9 @@ func (s *Shard) take(ctx context.Context, next step, err error, written int64) e
 		s.outOfRange, s.Owned = s.Last.Number.Load()+1, false
 	case shrinkEpoch:
 		s.Owned = false
-		s.txn.limits.timedOut(written)
+		if s.open.waited < s.txn.limits.timeout/2 { // or another shard is to blame
+			s.txn.limits.timedOut(written)
+		}
 		return s.backOff(ctx, err)
 	case restoreState:
 		s.Owned = false
@@ -133,6 +135,15 @@ func (s *Shard) replacedMeanwhile(ctx context.Context) bool {
 	defer cancel()
 	tenure, err := s.group.Acquire(ctx, nil)
 	return errors.Is(err, membership.ErrReplaced) || err == nil && tenure != s.tenure
+}
+
+// explain adds to err which of the needs are denied, if it is an authorization error.
+func (s *Shard) explain(ctx context.Context, needs access.Needs, err error) error {
+	if errors.Is(err, client.ErrNotAuthorized) && !is[*access.RightsMissing](err) {
+		have, _ := s.Client.TopicRights(ctx, needs.TopicNames()...) // without them the explanation is shorter
+		return needs.Explain(err, have, true)
+	}
+	return err
 }
 
 // explainDenial adds the missing ACLs to an authorization error.

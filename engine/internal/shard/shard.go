@@ -36,6 +36,9 @@ type Options struct {
 	Spans     *spans.Recorder // nil records none
 	Connector func(*dsl.Node) connectors.Env
 
+	Index          int    // of the shard
+	Version, Shape string // of the pipeline; see layout.Layout
+
 	Worker, Principal string
 	AtLeastOnce       bool
 	EpochMax          time.Duration
@@ -70,6 +73,7 @@ type Shard struct {
 	Last    *committed.Epoch
 	State   *state.Backend
 	Reads   *query.Service
+	Team    Team // nil if the shard has its log to itself
 	txn     *transaction
 	Sources map[*dsl.Node]connectors.Source
 	// ExchangeBytes is the memory budget of all inboxes.
@@ -89,11 +93,14 @@ type Shard struct {
 	// Who may commit; see fencing.go.
 	group   *membership.Seat // nil if the shard has its log to itself
 	tenure  *membership.Tenure
+	ownID   string // the transactional ID that was initialized last
 	attempt uint64 // identifies the latest take-over
 	Owned   bool   // the last epoch is loaded, and no other worker has committed since
 
 	open             openEpoch
 	closing          closing
+	lockstep         *lockstep // nil unless a generation runs among other shards
+	cuts             cuts
 	stopSeen         time.Time // see stoppedFor
 	times            commitTimes
 	releasedAdvanced time.Time // see advanceReleased
@@ -108,6 +115,7 @@ func New(o Options) *Shard {
 		txn: newTransaction(o.Plan, o.EpochMax), Sources: map[*dsl.Node]connectors.Source{}, ExchangeBytes: 32 << 20,
 		isolation: dataflow.NewIsolations(o.Plan.Graph), Reads: query.NewService(o.Plan.Graph, o.Progress.Status),
 	}
+	committed.AsShard(s.Last, s.Log, o.Index)
 	s.Owner, s.DeliveryGrace = ownership.New(s.txn.wakeup), defaultDeliveryGrace
 	s.Outboxes = &outbox.Set{Options: outbox.Options{
 		Plan: o.Plan, Client: o.Client, Logger: o.Logger, Env: s.Env, Wakeup: s.txn.wakeup, Keep: outbox.DefaultKeep,
@@ -119,15 +127,30 @@ func New(o Options) *Shard {
 	return s
 }
 
+// NewSibling returns another shard of the same worker. env returns the environment of its connectors.
+func (s *Shard) NewSibling(index int, recorder *spans.Recorder, env func(*monitor.Progress, *dsl.Node) connectors.Env) *Shard {
+	o := s.Options
+	o.Index, o.Spans, o.Logger, o.Progress = index, recorder, o.Logger.With("shard", index), o.Progress.Shard(index)
+	o.Connector = func(n *dsl.Node) connectors.Env { return env(o.Progress, n) }
+	sibling := New(o)
+	sibling.Reads, sibling.ExchangeBytes = s.Reads, s.ExchangeBytes
+	return sibling
+}
+
 // Open opens the sources, and the sinks that use no topic. Close it also after an error.
 func (s *Shard) Open() (err error) {
 	for _, f := range s.Plan.Sources {
+		if s.Index != 0 && plan.InShardZero(f.Head) {
+			continue
+		}
 		if err := s.openSource(f.Head); err != nil {
 			return err
 		}
 		s.Progress.AddSource(f.Head, s.Sources[f.Head])
 	}
-	s.sinks, err = dataflow.OpenSinks(s.Plan.Graph, s.Connector)
+	if s.Index == 0 {
+		s.sinks, err = dataflow.OpenSinks(s.Plan.Graph, s.Connector)
+	}
 	return err
 }
 
@@ -210,6 +233,20 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 // Build builds a generation from the committed positions and state.
 func (s *Shard) Build(ctx context.Context, listed Splits) (*dataflow.Generation, error) {
 	s.open.tentative = false
+	splits, err := s.starts(ctx, listed)
+	if err != nil {
+		return nil, err
+	}
+	env, err := s.env()
+	if err != nil {
+		return nil, err
+	}
+	env.Peers = s.beginLockstep()
+	return dataflow.Build(ctx, env, splits)
+}
+
+// starts returns where each split begins, or continues.
+func (s *Shard) starts(ctx context.Context, listed Splits) (map[*dsl.Node][]dataflow.Split, error) {
 	splits := map[*dsl.Node][]dataflow.Split{}
 	for _, f := range s.Plan.Sources {
 		n := f.Head
@@ -229,9 +266,5 @@ func (s *Shard) Build(ctx context.Context, listed Splits) (*dataflow.Generation,
 			splits[n] = append(splits[n], dataflow.Split{Split: split, Source: s.Sources[n], From: from, Position: at.Position, Watermark: at.Watermark, Marks: s.Last.MarksOf(n, split.ID)})
 		}
 	}
-	env, err := s.env()
-	if err != nil {
-		return nil, err
-	}
-	return dataflow.Build(ctx, env, splits)
+	return splits, nil
 }

@@ -14,7 +14,7 @@ import (
 // finishSteps takes the steps that the last committed epoch has left, of operators or of a closing, in a
 // generation that reads nothing. It returns ErrStopped if the run ends before they are done.
 func (s *Shard) finishSteps(ctx context.Context) error {
-	if !s.Unfinished() && !s.Last.Closing {
+	if s.Spread() || !s.Unfinished() && !s.Last.Closing { // a shard among others takes its steps in ordinary epochs
 		return nil
 	}
 	s.Logger.Info("emitting the rest of the results that were due, before any input is read")

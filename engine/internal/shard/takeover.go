@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -53,7 +54,19 @@ func (s *Shard) needs() access.Needs {
 	for _, n := range s.Plan.Outboxes() {
 		topics = append(topics, plan.Topic{Name: s.Plan.OutboxTopic(s.Last.StableName(n)), Reads: true, Writes: true, Own: true, Trims: true})
 	}
+	if s.Spread() {
+		topics = append(topics, s.Plan.SpreadTopics()...)
+	}
 	return s.needsOf(topics)
+}
+
+// spreadNeeds returns what that many shards need besides.
+func (s *Shard) spreadNeeds(shards int) access.Needs {
+	n := s.needsOf(s.Plan.SpreadTopics())
+	for shard := 1; shard < shards; shard++ {
+		n.ShardIDs = append(n.ShardIDs, s.shardID(shard))
+	}
+	return n
 }
 
 func (s *Shard) needsOf(topics []plan.Topic) access.Needs {
@@ -95,6 +108,23 @@ func (s *Shard) CreateTopics(ctx context.Context) error {
 	return s.State.Attach(ctx)
 }
 
+// Attach is CheckCluster and CreateTopics for a shard other than 0, which finds its topics made.
+func (s *Shard) Attach(ctx context.Context) (err error) {
+	if s.State.Cluster == "" {
+		if s.State.Cluster, err = s.Client.ClusterID(ctx); err != nil {
+			return err
+		}
+	}
+	return s.State.Attach(ctx)
+}
+
+// AwaitLayout is called while the shard has a seat, but no layout has the shard. It lets others have the state.
+func (s *Shard) AwaitLayout() {
+	if !s.cuts.parked {
+		s.State.Release()
+	}
+}
+
 // StandBy lets go of what only the active worker needs.
 func (s *Shard) StandBy(ctx context.Context) {
 	s.Progress.StandBy()
@@ -121,7 +151,9 @@ func (s *Shard) LoadEpoch(recorded *committed.Recorded) error {
 	if err != nil {
 		return err
 	}
-	s.ledgers = nil
+	if s.ledgers, s.State.Partitions = nil, nil; s.Spread() {
+		s.State.Partitions = layout.Partitions(s.Last.Layout.State, s.Index)
+	}
 	return s.State.Follow(renamed)
 }
 
@@ -140,8 +172,11 @@ func (s *Shard) Resume(ctx context.Context, found *committed.Survey) error {
 		return err
 	}
 	s.Last.LoadOffsets(&found.Resume)
-	s.trackPositions(splits)
+	s.trackPositions(s.share(splits))
 	s.txn.reset()
+	if s.Index != 0 {
+		return nil
+	}
 	if err := s.Log.PrepareOutboxes(ctx, s.Last, found); err != nil {
 		return err
 	}
@@ -157,12 +192,15 @@ func (s *Shard) Resume(ctx context.Context, found *committed.Survey) error {
 // Restore loads the state, which completes the take-over.
 func (s *Shard) Restore(ctx context.Context) error {
 	err := s.State.Load(ctx)
-	s.Owned = err == nil
+	s.Owned, s.cuts.parked = err == nil, false
 	return err
 }
 
 // Resign discards what is not committed, and forgets the group. Another run must take over again.
-func (s *Shard) Resign() error {
+func (s *Shard) Resign(ctx context.Context) error {
+	if s.Spread() && s.txn.log != nil { // it has left in the middle of an epoch, which would block readers
+		s.abandonTransaction(ctx)
+	}
 	s.group, s.Owned = nil, false
 	return errors.Join(s.endTerm(), s.txn.close())
 }

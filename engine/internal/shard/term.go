@@ -18,6 +18,9 @@ func (s *Shard) Env(n *dsl.Node) connectors.Env { return s.Connector(n).WithServ
 
 // beginTerm begins a term and its deliveries, unless they have begun.
 func (s *Shard) beginTerm(ctx context.Context) error {
+	if s.Index != 0 {
+		return nil
+	}
 	s.Owner.Begin(s.Last.UIDs())
 	return s.Outboxes.Start(ctx, s.Last)
 }

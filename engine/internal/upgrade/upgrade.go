@@ -31,6 +31,9 @@ type Work struct {
 	bags []*statestore.Bag // of the tables that were copied for it
 }
 
+// Empty reports whether there is nothing to do.
+func (w *Work) Empty() bool { return len(w.rebuilding)+len(w.reloading)+len(w.refreshes) == 0 }
+
 // newCopy returns an empty copy of a table, which lasts until Close.
 func (w *Work) newCopy(s *shard.Shard, schema *columnar.Schema) *tablerows.Copy {
 	bag := s.State.NewBag()
@@ -169,6 +172,9 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	if err := s.LoadEpoch(p.Recorded); err != nil {
 		return nil, nil, err
 	}
+	if s.Spread() {
+		return p.Survey, &Work{}, p.reviewShard(s)
+	}
 	p.reportSources()
 	found, err := p.review(ctx, s.State.CheckpointsCover)
 	if err != nil {
@@ -187,6 +193,14 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 		s.Last.BeginRefresh(r.sink, r.stale == shard.SweepStale)
 	}
 	return p.Survey, w, nil
+}
+
+// reviewShard checks a take-over within a layout of several shards. What concerns the whole pipeline waits for the cut.
+func (p *planner) reviewShard(s *shard.Shard) error {
+	if lost := slices.DeleteFunc(p.planOutboxes(), func(s OperatorState) bool { return !s.Refused }); len(lost) > 0 {
+		return &StateLossError{Pipeline: p.plan.Graph.Name, Lost: lost}
+	}
+	return s.CheckLayout(p.Survey)
 }
 
 // schedule drops the state that may be dropped, warns, and returns the remaining work.

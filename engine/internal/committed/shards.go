@@ -1,0 +1,288 @@
+package committed
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/shuffle"
+	"github.com/millrace/millrace/internal/offsetmeta"
+	"github.com/millrace/millrace/log/client"
+)
+
+// While a pipeline is spread, the splits topic keeps the record of the epoch that has committed the layout.
+// Each shard writes its own to its partition of <pipeline>.shards, which is compacted:
+//
+//	epoch  a Record with what has changed since; one that is not after the layout's epoch is of an earlier layout
+//	stats  the shard's counters, once a second
+//
+// All other records belong to one shard and stay in the splits topic.
+
+// The keys of the layout in the splits topic, and of a shard's counters in the shards topic.
+const (
+	LayoutKey = "layout"
+	StatsKey  = "stats"
+)
+
+// Lockstep is the part of a Record that only a shard has.
+type Lockstep struct {
+	Offsets shuffle.Offsets  `json:"offsets"` // in the exchange topic
+	Fronts  []exchange.Front `json:"fronts"`  // that its tasks have been given, by hop
+	// Draining and Quiet are as its barrier has said. An epoch in which all shards are quiet is a cut.
+	Draining bool `json:"draining,omitempty"`
+	Quiet    bool `json:"quiet,omitempty"`
+}
+
+func shardPartition(p *plan.Plan, shard int) client.TopicPartition {
+	return client.TopicPartition{Topic: p.ShardsTopic(), Partition: int32(shard)}
+}
+
+// Home returns the partition that takes the epoch records. Its offset in the group carries the mark.
+func (c *Epoch) Home() client.TopicPartition { return home(c.plan, c.Layout, c.shard) }
+
+func home(p *plan.Plan, l *layout.Layout, shard int) client.TopicPartition {
+	if l.Spread() {
+		return shardPartition(p, shard)
+	}
+	return splitsPartition(p)
+}
+
+// ChangeLayout makes the next epoch commit a layout, whose Epoch it sets.
+func (c *Epoch) ChangeLayout(next *layout.Layout) { c.nextLayout, c.renamed = next, true }
+
+// AddShard records where a shard stands in the exchange, and its counters unless they are nil.
+func (o *Outcome) AddShard(at *Lockstep, stats []byte) error {
+	if o.lockstep = at; stats == nil {
+		return nil
+	}
+	tp := o.last.Home()
+	return o.w.Append(tp.Topic, tp.Partition, time.Now().UnixMilli(), []byte(StatsKey), stats)
+}
+
+// writeEpoch writes the epoch's record, after the layout that it commits.
+func (o *Outcome) writeEpoch(r *Record) error {
+	c := o.last
+	if c.Layout.Spread() {
+		own := Record{Lockstep: o.lockstep}
+		own.overlay(r, true)
+		return writeTo(o.w, c.Home(), EpochKey, own)
+	}
+	if c.nextLayout != nil {
+		next := *c.nextLayout
+		next.Epoch, o.layout = o.Epoch, &next
+		if err := c.write(o.w, LayoutKey, next); err != nil {
+			return err
+		}
+	}
+	return c.write(o.w, EpochKey, r)
+}
+
+// overlay adds what a shard has committed to the record of its layout. first is set for shard 0. What
+// describes the pipeline stays: a version that only drains a layout must still be reviewed at the cut.
+func (r *Record) overlay(shard *Record, first bool) {
+	r.Epoch = max(r.Epoch, shard.Epoch)
+	r.Offsets, r.Watermarks = merged(r.Offsets, shard.Offsets), merged(r.Watermarks, shard.Watermarks)
+	r.TopicIDs, r.Unfinished = merged(r.TopicIDs, shard.TopicIDs), merged(r.Unfinished, shard.Unfinished)
+	r.Emitted = merged(r.Emitted, nil)
+	for as, at := range shard.Emitted {
+		if was, known := r.Emitted[as]; !known || at > was {
+			r.Emitted[as] = at
+		}
+	}
+	ends := make([]int64, max(len(r.Changelog.Ends), len(shard.Changelog.Ends)))
+	copy(ends, r.Changelog.Ends)
+	for i, end := range shard.Changelog.Ends {
+		ends[i] = max(ends[i], end)
+	}
+	r.Changelog.Ends = ends
+	if first {
+		r.Outboxes, r.UIDs, r.Records = shard.Outboxes, shard.UIDs, shard.Records
+	}
+}
+
+// merged returns a new map with the entries of both. Those of b win.
+func merged[V any](a, b map[string]V) map[string]V {
+	all := make(map[string]V, len(a)+len(b))
+	maps.Copy(all, a)
+	maps.Copy(all, b)
+	return all
+}
+
+// readShard returns the last that a shard has committed in a layout, or the zero Record. It reads backwards, since the active
+// segment holds the records of many thousands of epochs.
+func (l *Log) readShard(ctx context.Context, of *layout.Layout, shard int) (r Record, err error) {
+	tp := shardPartition(l.plan, shard)
+	start, end, err := l.bounds(ctx, tp)
+	var epoch []byte
+	for from, back := end, int64(64); err == nil && from > start && epoch == nil; back *= 8 {
+		from = max(start, end-back)
+		err = l.readRange(ctx, tp, from, end, func(record *client.Records) {
+			if string(record.Key) == EpochKey {
+				epoch = append(epoch[:0], record.Value...)
+			}
+		})
+	}
+	if err == nil && epoch != nil {
+		err = json.Unmarshal(epoch, &r)
+	}
+	if err != nil {
+		return r, fmt.Errorf("read %s: %w", tp, err)
+	}
+	if r.Epoch <= of.Epoch {
+		return Record{}, nil
+	}
+	return r, nil
+}
+
+// bounds returns the offsets of a partition that a replay reads.
+func (l *Log) bounds(ctx context.Context, tp client.TopicPartition) (start, end int64, err error) {
+	until := client.HighWatermark
+	if l.readOnly {
+		until = client.LastStable
+	}
+	ends, err := l.client.ListOffsets(ctx, until, tp)
+	if err != nil {
+		return 0, 0, err
+	}
+	starts, err := l.client.ListOffsets(ctx, client.Earliest, tp)
+	return starts[tp], ends[tp], err
+}
+
+// readRange calls do for the committed records in [from, to), and perhaps for later ones.
+func (l *Log) readRange(ctx context.Context, tp client.TopicPartition, from, to int64, do func(*client.Records)) error {
+	f := l.client.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted})
+	defer f.Close()
+	var records client.Records
+	for cursor := f.Open(tp, from); cursor.Position() < to; {
+		got, err := cursor.Next(ctx)
+		if err != nil {
+			return err
+		}
+		for records.Reset(got); records.Next(); {
+			do(&records)
+		}
+		if err := records.Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readShards returns the records of all shards of a layout.
+func (l *Log) readShards(ctx context.Context, of *layout.Layout) ([]Record, error) {
+	all, errs := make([]Record, of.Shards), make([]error, of.Shards)
+	var reading sync.WaitGroup
+	for shard := range all {
+		reading.Go(func() { all[shard], errs[shard] = l.readShard(ctx, of, shard) })
+	}
+	reading.Wait()
+	return all, cmp.Or(errs...)
+}
+
+// surveyShards completes the survey of a pipeline that is spread. A preview sees all shards. A take-over
+// sees its own, and must not mistake the progress of the others for moved offsets.
+func (l *Log) surveyShards(ctx context.Context, s *Survey) error {
+	of, record := s.Recorded.Layout, &s.Recorded.Epoch
+	if l.shard != 0 && (!of.Spread() || l.shard >= of.Shards) {
+		return ErrNoShare
+	}
+	if !of.Spread() {
+		return nil
+	}
+	if err := l.checkSpreadTopics(ctx, of); l.mayIgnore(err) {
+		clear(s.offsets)
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if l.readOnly {
+		all, err := l.readShards(ctx, of)
+		for shard, r := range all {
+			if r.Epoch > 0 {
+				record.overlay(&r, shard == 0)
+			}
+		}
+		return err
+	}
+	own, err := l.readShard(ctx, of, l.shard)
+	if own.Epoch > 0 {
+		record.overlay(&own, l.shard == 0)
+		record.Lockstep = own.Lockstep
+	}
+	if l.shard != 0 {
+		record.Outboxes, record.Records = nil, 0
+	}
+	maps.DeleteFunc(s.offsets, func(tp client.TopicPartition, _ client.Committed) bool {
+		return tp != shardPartition(l.plan, l.shard) && (tp.Topic == l.plan.ShardsTopic() || !l.reads(of, tp))
+	})
+	return err
+}
+
+// ErrNoShare means that the layout has no such shard now.
+var ErrNoShare = errors.New("the layout has no share for this shard")
+
+// reads reports whether a survey concerns a partition of a source's topic.
+func (l *Log) reads(of *layout.Layout, tp client.TopicPartition) bool {
+	return l.readOnly || !of.Spread() || of.Reader(tp.Topic, tp.Partition) == l.shard
+}
+
+// Flusher is a Writer that can wait until the log has its records.
+type Flusher interface {
+	Writer
+	Flush(ctx context.Context) error
+}
+
+// Gather writes the epoch that ends a layout at its cut: the shards' records as one, so that the splits topic
+// holds what one process could have committed. It returns the layout as it is then, how far each
+// shard has read the exchange, and the offsets to commit. The last two are nil if a successor has done all that.
+func (l *Log) Gather(ctx context.Context, w Flusher, ended *layout.Layout, attempt uint64) (now *layout.Layout, read []shuffle.Offsets, offsets map[client.TopicPartition]client.Committed, err error) {
+	recorded := NewRecorded()
+	if err := l.readSplitsTopic(ctx, recorded); err != nil || recorded.Layout == nil || recorded.Layout.Epoch != ended.Epoch {
+		return recorded.Layout, nil, nil, err
+	}
+	all, err := l.readShards(ctx, ended)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	record := &recorded.Epoch
+	for shard, r := range all {
+		if r.Lockstep == nil || !r.Lockstep.Quiet || r.Epoch != all[0].Epoch {
+			return nil, nil, nil, fmt.Errorf("topic %s lacks the last epoch of shard %d: it has lost records; %s", l.plan.ShardsTopic(), shard, startOver(l.plan))
+		}
+		record.overlay(&r, shard == 0)
+		read = append(read, r.Lockstep.Offsets)
+	}
+	record.Epoch++
+	cut, tp := *ended, splitsPartition(l.plan)
+	cut.Epoch, cut.Cut = record.Epoch, true
+	if err := cmp.Or(writeTo(w, tp, LayoutKey, cut), writeTo(w, tp, EpochKey, record), w.Flush(ctx)); err != nil {
+		return nil, nil, nil, err
+	}
+	return &cut, read, map[client.TopicPartition]client.Committed{tp: {Offset: w.EndOffset(tp), LeaderEpoch: -1, Metadata: offsetmeta.Mark(record.Epoch, attempt)}}, nil
+}
+
+// WatchLayout calls seen with every layout that is committed, until ctx ends or the log fails.
+func (l *Log) WatchLayout(ctx context.Context, seen func(*layout.Layout)) error {
+	tp := splitsPartition(l.plan)
+	starts, err := l.client.ListOffsets(ctx, client.Earliest, tp)
+	if err != nil {
+		return err
+	}
+	return l.readRange(ctx, tp, starts[tp], math.MaxInt64, func(record *client.Records) {
+		if string(record.Key) != LayoutKey {
+			return
+		}
+		if next := new(layout.Layout); json.Unmarshal(record.Value, next) == nil { // a take-over reports any other
+			seen(next)
+		}
+	})
+}

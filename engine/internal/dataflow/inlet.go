@@ -1,0 +1,201 @@
+package dataflow
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// inlet is where a hop arrives in this shard. It is empty for the sink of another shard.
+type inlet struct {
+	sender *exchange.Sender // to the tasks of a keyed operator
+
+	sink    *sinkInput
+	decoder *exchange.Decoder // of the sink's rows
+}
+
+// openInlets builds the ends of all hops.
+func (l *Link) openInlets() error {
+	if l == nil {
+		return nil
+	}
+	clock, sinks := &stopwatch.Task{}, map[*dsl.Node]*inlet{}
+	clock.Timer(&stopwatch.Account{}) // no node is charged with the time
+	for _, hop := range l.hops {
+		in, n := &inlet{}, hop.To
+		switch {
+		case plan.Keyed(n):
+			st := l.build.stages[n]
+			in.sender = st.exchange.NewSender(clock, nil)
+			st.registerSender(n, in.sender.Index, hop.From)
+		case sinks[n] != nil:
+			in = sinks[n]
+		case l.Shard == 0:
+			var err error
+			if in.sink, err = l.build.loneSink(n); err != nil {
+				return err
+			}
+			in.decoder, sinks[n] = exchange.NewDecoder(n.Inputs[0][0].Schema()), in
+		}
+		l.inlets = append(l.inlets, in)
+	}
+	return nil
+}
+
+// loneSink builds a sink in a chain of its own, with the handlers of its failed rows.
+func (b *Builder) loneSink(n *dsl.Node) (*sinkInput, error) {
+	g := &gate{ctx: b.ctx}
+	c, err := b.chain(b.env.Plan.ErrorFragment(n), g)
+	if err != nil {
+		return nil, fmt.Errorf("sink %s: %w", n.Name, err)
+	}
+	c.reached.Set(columnar.MaxTime) // it holds nothing back
+	return b.sink(c, n, g)
+}
+
+// receiver is the goroutine that reads what the shards have sent.
+type receiver struct {
+	*Link
+	ctx    context.Context
+	epoch  uint64           // whose messages it reads
+	fronts []exchange.Front // that the tasks have been given
+	paused bool             // it holds the pause, for the steps of some shard
+}
+
+// run reads one epoch after the other until ctx ends.
+func (l *Link) run(ctx context.Context) error {
+	r := &receiver{Link: l, ctx: ctx, epoch: l.Epoch - 1, fronts: l.input.Fronts}
+	if l.Last == nil { // the first epoch of a layout has no input
+		r.publish(&Heard{Fronts: r.fronts})
+		l.dueIn.Store(l.Epoch)
+		r.epoch++
+	}
+	for ; ; r.epoch++ {
+		barriers, offsets, err := l.Read(ctx, r.epoch, r)
+		if err != nil {
+			return err
+		}
+		heard, err := r.hear(barriers)
+		if err != nil {
+			return err
+		}
+		heard.Offsets = offsets
+		r.publish(heard)
+	}
+}
+
+func (r *receiver) publish(h *Heard) {
+	r.Heard <- h
+	r.heardIn.Store(r.epoch + 1)
+	r.build.env.Wakeup.Notify()
+}
+
+// Begin implements shuffle.Handler. Another shard waits for this one to commit the epoch too, and so do its rows.
+func (r *receiver) Begin(epoch uint64) error {
+	if epoch < r.Epoch {
+		return nil
+	}
+	r.dueIn.Store(epoch)
+	r.build.env.Wakeup.Notify()
+	select {
+	case e := <-r.closed:
+		return e.wait(r.ctx)
+	case <-r.ctx.Done():
+		return context.Cause(r.ctx)
+	}
+}
+
+// Take implements shuffle.Handler.
+func (r *receiver) Take(offset int64, message []byte) error {
+	r.dueIn.Store(r.epoch + 1)
+	a, err := exchange.ReadArrival(message, len(r.hops))
+	if err != nil {
+		return fmt.Errorf("the exchange, offset %d: %w", offset, err)
+	}
+	switch in := r.inlets[a.Hop]; {
+	case in.sender != nil:
+		return in.sender.Receive(a, r.epoch, offset+1)
+	case in.sink != nil:
+		return in.write(a)
+	}
+	return fmt.Errorf("the exchange, offset %d: it has rows for sink %s, which only shard 0 has", offset, r.hops[a.Hop].To.Name)
+}
+
+func (in *inlet) write(a exchange.Arrival) error {
+	b, err := a.Rows(in.decoder)
+	if err != nil {
+		return fmt.Errorf("sink %s: rows from another shard: %w", in.sink.node.Name, err)
+	}
+	in.sink.gate.clock.Set(stopwatch.Busy)
+	defer in.sink.gate.clock.Set(stopwatch.Idle)
+	if err := in.sink.Push(b); err != nil {
+		return err
+	}
+	in.sink.spans.Barrier()
+	return in.sink.fails.flush()
+}
+
+// hear sums up the barriers of an epoch, and passes on what they mean for the tasks and the splits.
+func (r *receiver) hear(barriers [][]byte) (*Heard, error) {
+	sources := r.build.env.Plan.Sources
+	h := &Heard{All: ^exchange.Flags(0), Fronts: slices.Repeat([]exchange.Front{exchange.Complete}, len(r.hops)), times: map[*dsl.Node]exchange.Times{}}
+	for _, f := range sources {
+		h.times[f.Head] = exchange.NoTimes
+	}
+	for shard, encoded := range barriers {
+		b, err := exchange.ReadBarrier(encoded, len(r.hops), len(sources))
+		if err != nil {
+			return nil, fmt.Errorf("the exchange, epoch %d of shard %d: %w", r.epoch, shard, err)
+		}
+		h.Any, h.All = h.Any|b.Flags, h.All&b.Flags
+		for hop, front := range b.Fronts {
+			h.Fronts[hop] = h.Fronts[hop].Behind(front)
+		}
+		for i, times := range b.Times {
+			if source := sources[i].Head; shard != r.Shard {
+				h.times[source] = h.times[source].With(times)
+			}
+		}
+		if err := r.truncate(b.Truncations); err != nil {
+			return nil, err
+		}
+	}
+	r.share(h.times)
+	unfinished := h.Any&exchange.Unfinished != 0
+	r.build.pause.change(r.paused, unfinished)
+	r.paused = unfinished
+	return h, r.advance(h.Fronts)
+}
+
+func (r *receiver) truncate(all []exchange.TruncatedHop) error {
+	for _, t := range all {
+		r.dueIn.Store(r.epoch + 1)
+		if s := r.inlets[t.Hop].sender; s != nil {
+			if err := s.Truncate(exchange.NewTruncation(t.At)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// advance sends the watermarks to the tasks, after raising those that have fallen.
+func (r *receiver) advance(fronts []exchange.Front) error {
+	for hop, in := range r.inlets {
+		if fronts[hop] = fronts[hop].Ahead(r.fronts[hop]); in.sender == nil || fronts[hop] == r.fronts[hop] {
+			continue
+		}
+		r.dueIn.Store(r.epoch + 1)
+		if err := in.sender.Watermark(fronts[hop].Watermark); err != nil {
+			return err
+		}
+	}
+	r.fronts = fronts
+	return nil
+}

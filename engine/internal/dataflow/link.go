@@ -1,0 +1,243 @@
+package dataflow
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/shuffle"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Peers is what a generation is given if it is one of several shards.
+type Peers struct {
+	Shard, Shards int
+	Placement     []int32 // the shard of each state partition
+
+	// Send adds a message to the open epoch.
+	Send func(out connectors.LogWriter, shard int, message []byte) error
+	// Read is shuffle.Reader.Read, from the committed position.
+	Read func(ctx context.Context, epoch uint64, h shuffle.Handler) ([][]byte, shuffle.Offsets, error)
+
+	Epoch uint64 // the generation's first
+	// Last is what the last committed epoch has heard, or nil if it was not of this layout.
+	Last *Heard
+}
+
+// Heard sums up the input of an epoch: the barriers that all shards have sent in the epoch before.
+type Heard struct {
+	Any, All exchange.Flags
+	Fronts   []exchange.Front // by hop; the same in every shard
+	Offsets  shuffle.Offsets  // after that input
+
+	times map[*dsl.Node]exchange.Times // of the other shards
+}
+
+// Seen returns the least watermark of a source's splits in other shards, or MaxTime if none holds windows open.
+func (h *Heard) Seen(source *dsl.Node) int64 {
+	if t, known := h.times[source]; known {
+		return t.Seen
+	}
+	return columnar.MinTime
+}
+
+// Link connects a generation with those of the other shards. Its chains write keyed rows to outlets, and
+// its tasks get the rows that all shards have written an epoch earlier.
+//
+// Operators expect an epoch to be the difference of two whole tables, and all state partitions to end it at
+// one watermark. So shards do not run freely:
+//
+//  1. The tasks' input in epoch n is exactly what all shards have committed in epoch n-1.
+//  2. They have one sender for each hop. It sends the least watermark of all shards, after all rows.
+//  3. That watermark never falls, although the barriers of a shard that has restarted may. It is committed,
+//     and a generation begins with it.
+//
+// The unexported methods accept a nil receiver, which has no other shards.
+type Link struct {
+	*Peers
+	build   *Builder
+	hops    []plan.Hop
+	outlets [][]*exchange.Outlet // by hop
+	inlets  []*inlet             // by hop
+	splits  []*splitTask
+	pacer   *pacer
+	seen    map[*dsl.Node]*atomic.Int64 // see splitPeers
+
+	// Heard delivers the input of the open epoch, once the tasks have been sent all of it.
+	Heard  chan *Heard
+	closed chan *Epoch // epochs whose barrier the tasks have been sent
+	// heardIn is the last epoch whose input is complete, and dueIn the last that has a reason to end early.
+	heardIn, dueIn atomic.Uint64
+
+	// The coordinator owns these.
+	open        uint64
+	input       *Heard           // of the open epoch, or the last
+	said        []exchange.Front // in the last barrier; nil before the first
+	truncations []*truncation
+}
+
+// truncation is a table's truncation that a split of this shard waits for.
+type truncation struct {
+	*exchange.Truncation
+	hop    int
+	saidIn uint64 // the last epoch whose barrier has asked for it
+}
+
+func (b *Builder) newLink() *Link {
+	peers := b.env.Peers
+	if peers == nil {
+		return nil
+	}
+	l := &Link{
+		Peers: peers, build: b, hops: b.env.Plan.Hops(), seen: map[*dsl.Node]*atomic.Int64{},
+		Heard: make(chan *Heard, 1), closed: make(chan *Epoch, 1), open: peers.Epoch, input: peers.Last,
+	}
+	if l.input == nil {
+		l.input = &Heard{Fronts: slices.Repeat([]exchange.Front{{Watermark: columnar.MinTime}}, len(l.hops))}
+	}
+	for _, f := range b.env.Plan.Sources {
+		l.seen[f.Head] = new(atomic.Int64)
+	}
+	l.outlets, b.link = make([][]*exchange.Outlet, len(l.hops)), l
+	return l
+}
+
+// newOutlet returns a chain's end of a hop.
+func (l *Link) newOutlet(hop plan.Hop, g *gate) *exchange.Outlet {
+	i, out := slices.Index(l.hops, hop), l.build.env.NewWriter(l.build.ctx)
+	o := exchange.NewOutlet(i, l.Shards, func(shard int, message []byte) error {
+		if err := g.pass(); err != nil {
+			return err
+		}
+		return l.Send(out, shard, message)
+	})
+	l.outlets[i] = append(l.outlets[i], o)
+	return o
+}
+
+// hasReleased reports whether the tasks no longer wait for a source whose files have ended. What has been
+// appended to them since must wait for the next layout, or it could reach windows that have closed.
+func (l *Link) hasReleased(f *plan.Fragment) bool {
+	if l == nil || !f.Head.Source.Bounded || f.Head.Source.Whole || len(f.Keyed) == 0 {
+		return false
+	}
+	return l.input.Fronts[slices.Index(l.hops, plan.Hop{From: f, To: f.Keyed[0]})].Watermark == columnar.MaxTime
+}
+
+// seenElsewhere returns what stands for the other shards' splits of some sources among splitPeers.
+func (l *Link) seenElsewhere(sources map[*dsl.Node]bool) (seen []*atomic.Int64) {
+	for source, wanted := range sources {
+		if l != nil && wanted {
+			seen = append(seen, l.seen[source])
+		}
+	}
+	return seen
+}
+
+// resume puts the tasks where the last committed epoch has left them, so that they finish their steps
+// before they take a row. Until the other shards are heard, no idle split moves.
+func (l *Link) resume(splits []*splitTask, p *pacer) {
+	if l == nil {
+		return
+	}
+	l.splits, l.pacer = splits, p
+	unknown := map[*dsl.Node]exchange.Times{}
+	for source := range l.seen {
+		unknown[source] = exchange.Times{Active: columnar.MinTime, Skew: columnar.MinTime, Highest: columnar.MinTime, Seen: columnar.MinTime}
+	}
+	l.share(unknown)
+	for hop, in := range l.inlets {
+		if in.sender == nil {
+			continue
+		}
+		front := l.input.Fronts[hop]
+		for _, t := range l.build.stages[in.sender.Node].tasks {
+			if t.senderReached(in.sender.Index, front.Watermark); front.Loaded {
+				t.senderLoaded(in.sender.Index)
+			}
+		}
+	}
+}
+
+// share shows the splits where those of the other shards are.
+func (l *Link) share(elsewhere map[*dsl.Node]exchange.Times) {
+	for source, t := range elsewhere {
+		l.seen[source].Store(t.Seen)
+	}
+	l.pacer.hear(elsewhere)
+}
+
+// complete reports whether the tasks have been sent all input of the open epoch.
+func (l *Link) complete() bool { return l == nil || l.heardIn.Load() >= l.open }
+
+// due reports whether the open epoch has had input, or another shard has committed it already.
+func (l *Link) due() bool { return l != nil && l.dueIn.Load() >= l.open }
+
+// Accept takes what Heard has delivered, before EndBarrier.
+func (l *Link) Accept(input *Heard) { l.input = input }
+
+// passBarrier ends the tasks' epoch.
+func (l *Link) passBarrier(e *Epoch) {
+	if l == nil {
+		return
+	}
+	for hop, in := range l.inlets {
+		if in.sender != nil {
+			_ = in.sender.Barrier(l.input.Fronts[hop].Loaded) // fails only with the generation
+		}
+	}
+	l.closed <- e
+}
+
+// Barrier returns what the shard tells the others after EndBarrier, and whether any of it is news to their
+// tasks. The caller adds its flags.
+func (l *Link) Barrier() (b exchange.Barrier, news bool) {
+	b.Fronts = slices.Repeat([]exchange.Front{exchange.Complete}, len(l.hops))
+	for hop, outlets := range l.outlets {
+		if l.hops[hop].To.Kind == dsl.Sink {
+			continue
+		}
+		for _, o := range outlets {
+			if b.Fronts[hop] = b.Fronts[hop].Behind(o.Front); o.Truncation != nil {
+				l.truncations = append(l.truncations, &truncation{Truncation: o.Truncation, hop: hop})
+			}
+		}
+	}
+	times := map[*dsl.Node]exchange.Times{}
+	for source := range l.seen {
+		times[source] = exchange.NoTimes
+	}
+	for _, s := range l.splits {
+		times[s.node] = times[s.node].With(s.lane.times(s.seen.Load()))
+	}
+	for _, f := range l.build.env.Plan.Sources {
+		b.Times = append(b.Times, times[f.Head])
+	}
+	b.Truncations = l.askForTruncations()
+	news = l.said == nil || !slices.Equal(b.Fronts, l.said) || len(b.Truncations) > 0
+	l.said = b.Fronts
+	l.open++
+	return b, news
+}
+
+// askForTruncations returns the truncations that the open epoch's barrier asks for. The shards do so in the
+// next epoch, and this one hears in the epoch after that whether all have finished. If not, it asks again,
+// because a shard that restarts forgets what its steps were for.
+func (l *Link) askForTruncations() (asked []exchange.TruncatedHop) {
+	l.truncations = slices.DeleteFunc(l.truncations, func(t *truncation) bool {
+		switch {
+		case t.saidIn == l.open-1:
+		case t.saidIn != 0 && l.input.Any&exchange.Unfinished == 0:
+			t.Finish()
+			return true
+		default:
+			t.saidIn, asked = l.open, append(asked, exchange.TruncatedHop{Hop: t.hop, At: t.At})
+		}
+		return false
+	})
+	return asked
+}

@@ -1,0 +1,130 @@
+package exchange
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Barrier is the last thing that a shard tells every shard in an epoch. Watermarks travel only here, so
+// their cost does not depend on the number of partitions.
+type Barrier struct {
+	Flags       Flags
+	Fronts      []Front // by hop
+	Times       []Times // by source
+	Truncations []TruncatedHop
+}
+
+// Flags is what a shard says of itself.
+type Flags uint8
+
+// The flags.
+const (
+	Unfinished Flags = 1 << iota // a task has steps left, so no source may be read
+	Throttled                    // an outbox is full
+	Crowded                      // its input was too much for one epoch
+	Draining                     // it reads no source any longer, and nobody else should
+	Quiet                        // it drains, and has told nothing new
+)
+
+// Front is how far the senders of a hop have come.
+type Front struct {
+	Watermark int64 `json:"watermark"`
+	Loaded    bool  `json:"loaded,omitempty"` // see Sender.Barrier
+}
+
+// Behind returns how far both have come.
+func (f Front) Behind(o Front) Front {
+	return Front{min(f.Watermark, o.Watermark), f.Loaded && o.Loaded}
+}
+
+// Ahead returns how far either has come.
+func (f Front) Ahead(o Front) Front {
+	return Front{max(f.Watermark, o.Watermark), f.Loaded || o.Loaded}
+}
+
+// Complete is the front of no sender at all.
+var Complete = Front{columnar.MaxTime, true}
+
+// Times sums up the watermarks of some splits of a source, for the splits that follow or wait for them.
+type Times struct {
+	Active  int64 // the least of those that their own rows move
+	Skew    int64 // the least of those that options.max_skew waits for
+	Highest int64
+	Seen    int64 // the least of those that have one; MinTime if that is still open
+}
+
+// NoTimes is the Times of no split.
+var NoTimes = Times{Active: columnar.MaxTime, Skew: columnar.MaxTime, Highest: columnar.MinTime, Seen: columnar.MaxTime}
+
+// With returns the Times of both sets of splits.
+func (t Times) With(o Times) Times {
+	seen := min(t.Seen, o.Seen)
+	if other := max(t.Seen, o.Seen); seen == columnar.MinTime && other != columnar.MaxTime {
+		seen = other
+	}
+	return Times{min(t.Active, o.Active), min(t.Skew, o.Skew), max(t.Highest, o.Highest), seen}
+}
+
+// TruncatedHop asks the tasks at the end of a hop to empty their table, after the epoch's rows.
+type TruncatedHop struct {
+	Hop int
+	At  int64
+}
+
+// Append encodes the barrier: the flags, and then all numbers as varints.
+func (b *Barrier) Append(dst []byte) []byte {
+	dst = append(dst, byte(b.Flags))
+	put := func(numbers ...int64) {
+		for _, n := range numbers {
+			dst = binary.AppendVarint(dst, n)
+		}
+	}
+	for _, f := range b.Fronts {
+		if put(f.Watermark, 0); f.Loaded {
+			dst[len(dst)-1] = 2 // the varint of 1
+		}
+	}
+	for _, t := range b.Times {
+		put(t.Active, t.Skew, t.Highest, t.Seen)
+	}
+	for _, t := range b.Truncations {
+		put(int64(t.Hop), t.At)
+	}
+	return dst
+}
+
+var errBarrier = errors.New("a barrier does not fit this pipeline")
+
+// ReadBarrier decodes the barrier of a pipeline with that many hops and sources.
+func ReadBarrier(src []byte, hops, sources int) (b Barrier, err error) {
+	if len(src) == 0 {
+		return b, errBarrier
+	}
+	b.Flags, src = Flags(src[0]), src[1:]
+	next := func() int64 {
+		v, n := binary.Varint(src)
+		if n <= 0 {
+			src, err = nil, errBarrier
+			return 0
+		}
+		src = src[n:]
+		return v
+	}
+	b.Fronts, b.Times = make([]Front, hops), make([]Times, sources)
+	for i := range b.Fronts {
+		b.Fronts[i] = Front{next(), next() == 1}
+	}
+	for i := range b.Times {
+		b.Times[i] = Times{next(), next(), next(), next()}
+	}
+	for len(src) > 0 {
+		hop, at := next(), next()
+		if hop < 0 || hop >= int64(hops) {
+			return b, errBarrier
+		}
+		b.Truncations = append(b.Truncations, TruncatedHop{int(hop), at})
+	}
+	return b, err
+}

@@ -1,0 +1,166 @@
+package exchange
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// In a pipeline that is spread, a sender writes to an Outlet instead of the inboxes, also the rows of its
+// own shard. An epoch later, the shard that owns their keys hands them to its tasks. A message is:
+//
+//	hop       uvarint; see plan.Hops
+//	kind (1)  RowsKind or CompleteKind
+//	rows      the operator's input as a uvarint, and what Encoder.Append writes
+//	complete  the reading as a uvarint, and a byte that is 1 for KeepsMissing
+
+// Outlet is one chain's end of a hop.
+type Outlet struct {
+	// Front and Truncation are set at each barrier of the chain, for the shard's own barrier.
+	Front      Front
+	Truncation *Truncation
+
+	hop, shards int
+	send        func(shard int, message []byte) error
+
+	encoder    Encoder
+	message    []byte
+	selected   []int32
+	truncation *Truncation // since the last barrier
+}
+
+// NewOutlet returns an outlet to that many shards. send must not retain the message.
+func NewOutlet(hop, shards int, send func(shard int, message []byte) error) *Outlet {
+	return &Outlet{hop: hop, shards: shards, send: send}
+}
+
+// NewRemoteSender is like NewSender for a sender whose rows go to the shards that placement names.
+func (x *Exchange) NewRemoteSender(out *Outlet, placement []int32, clock *stopwatch.Task, late LateFunc) *Sender {
+	s := x.newSender(placement, out.shards, clock, late)
+	s.outlet = out
+	return s
+}
+
+func (o *Outlet) begin(kind Kind, number uint64) []byte {
+	return binary.AppendUvarint(append(binary.AppendUvarint(o.message[:0], uint64(o.hop)), byte(kind)), number)
+}
+
+func (o *Outlet) rows(shard, input int, b *columnar.Batch, rows []int32, what Carry) error {
+	o.message = o.encoder.Append(o.begin(RowsKind, uint64(input)), b, rows, what)
+	return o.send(shard, o.message)
+}
+
+// Push sends the rows of a sink to shard 0.
+func (o *Outlet) Push(b *columnar.Batch) error {
+	o.selected = slices.AppendSeq(o.selected[:0], b.Selected())
+	return o.rows(0, 0, b, o.selected, Carry{Positions: true})
+}
+
+// ship sends each row of b to the shard that owns its key.
+func (in *Input) ship(b *columnar.Batch) error {
+	s := in.s
+	s.route(b, in.key)
+	for shard, rows := range s.rows {
+		if len(rows) == 0 {
+			continue
+		}
+		if err := s.outlet.rows(shard, in.index, b, rows, in.carried(b)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// broadcast is Sender.Broadcast. Only the end of a reading needs its place among the rows.
+func (o *Outlet) broadcast(m Message, watermark int64) error {
+	switch m.Kind {
+	case BarrierKind:
+		o.Front, o.Truncation, o.truncation = Front{watermark, m.Loaded}, o.truncation, nil
+	case TruncateKind:
+		o.truncation = m.Truncation
+	case CompleteKind:
+		if o.message = append(o.begin(CompleteKind, uint64(m.Reading)), 0); m.KeepsMissing {
+			o.message[len(o.message)-1] = 1
+		}
+		for shard := range o.shards {
+			if err := o.send(shard, o.message); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Arrival is a message from an Outlet.
+type Arrival struct {
+	Hop    int
+	kind   Kind
+	number uint64
+	rest   []byte
+}
+
+var errMessage = errors.New("a message does not fit this pipeline")
+
+// ReadArrival reads the beginning of a message of a pipeline with that many hops. The result refers to it.
+func ReadArrival(message []byte, hops int) (Arrival, error) {
+	hop, n := binary.Uvarint(message)
+	if n <= 0 || n == len(message) || hop >= uint64(hops) {
+		return Arrival{}, errMessage
+	}
+	number, m := binary.Uvarint(message[n+1:])
+	if m <= 0 {
+		return Arrival{}, errMessage
+	}
+	return Arrival{int(hop), Kind(message[n]), number, message[n+1+m:]}, nil
+}
+
+// Rows decodes what Outlet.Push has sent.
+func (a Arrival) Rows(d *Decoder) (*columnar.Batch, error) {
+	if a.kind != RowsKind {
+		return nil, errMessage
+	}
+	return d.Decode(a.rest)
+}
+
+// Receive hands a message to the tasks, in place of the sender that has shipped it in the given epoch. id
+// tells it from the epoch's other messages, and is not 0.
+func (s *Sender) Receive(a Arrival, epoch uint64, id int64) error {
+	if a.kind == CompleteKind && len(a.rest) == 1 {
+		return s.Broadcast(Message{Kind: CompleteKind, Reading: readingIn(epoch, int64(a.number)), KeepsMissing: a.rest[0] == 1})
+	}
+	if a.number >= uint64(len(s.inputs)) {
+		return errMessage
+	}
+	in := &s.inputs[a.number]
+	if in.decoder == nil {
+		in.decoder = NewDecoder(s.Node.Inputs[in.index][0].Schema())
+	}
+	b, err := a.Rows(in.decoder)
+	if err != nil {
+		return err
+	}
+	for c, carried := range in.carry {
+		if carried && b.Cols[c] == nil {
+			return errMessage
+		}
+	}
+	if b.Pos != nil && b.Pos.Reading != 0 {
+		b.Pos.Reading = readingIn(epoch, b.Pos.Reading)
+	}
+	s.encode.Encode(b, in.key, int32(len(s.owner)), &s.keys)
+	for _, partition := range s.keys.Partition[:b.Rows] {
+		if s.owner[partition] < 0 {
+			return fmt.Errorf("%w: it has a row of state partition %d, which another shard owns", errMessage, partition)
+		}
+	}
+	s.divide(b)
+	return in.deliver(b, id)
+}
+
+// readingIn numbers a reading anew. Its source counts from 1 after a restart, but the tasks of other shards
+// may still have staged a reading that was never completed.
+func readingIn(epoch uint64, reading int64) int64 { return int64(epoch<<24) + reading }

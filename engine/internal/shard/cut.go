@@ -1,0 +1,264 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// A layout changes only at a cut, where the log holds what one process could have committed. So a rescale, a
+// new partition and a new version all begin with a take-over like any other:
+//
+//  1. The shards drain, and stop at the same epoch. A shard that runs alone is at a cut after any epoch.
+//  2. Shard 0 gathers their records in the splits topic. A pipeline that is stopped rests here.
+//  3. Shard 0 takes over alone, does what a changed pipeline needs, and commits the next layout.
+
+// ErrCut ends a generation at a cut. The caller must call AfterCut.
+var ErrCut = errors.New("the pipeline is at a cut")
+
+// Team is what a shard knows of the pipeline's workers. It is safe for concurrent use.
+type Team interface {
+	// Wanted returns the shards and the version that the next layout should have.
+	Wanted() (shards int, version string)
+	// Alone reports whether the group has no other worker.
+	Alone() bool
+	// Leaving is closed once this worker waits for a cut in order to stop.
+	Leaving() <-chan struct{}
+	// Layout returns the latest layout that this worker has seen.
+	Layout() *layout.Layout
+}
+
+// cuts is what a shard remembers about the next cut.
+type cuts struct {
+	needed     bool      // the layout lacks a split, or the changelog needs what only one shard can do
+	parked     bool      // the state is, since the last
+	delivering time.Time // since when deliveries have delayed it
+	refused    time.Time // when the log last refused what a layout of several shards needs
+	refusal    string    // as it was reported
+	allowed    int       // the shards whose transactional IDs are known to be allowed
+}
+
+func (s *Shard) leaving() bool {
+	select {
+	case <-s.Team.Leaving():
+		return true
+	default:
+		return false
+	}
+}
+
+// cutDue reports whether a shard among others should begin to drain.
+func (s *Shard) cutDue() bool {
+	of := s.Last.Layout
+	shards, version := s.Team.Wanted()
+	return s.cuts.needed || s.leaving() || of.Version != s.Version || s.Index == 0 && (shards != of.Shards || version != of.Version)
+}
+
+// handOverGrace is how long a cut waits for deliveries that another worker of this version can make too.
+const handOverGrace = 500 * time.Millisecond
+
+// deliversFirst reports whether the cut must wait for deliveries: the next version may be unable to make
+// them, and after a stop there may be nobody to.
+func (s *Shard) deliversFirst() bool {
+	_, version := s.Team.Wanted()
+	grace := s.DeliveryGrace
+	switch {
+	case version != s.Last.Layout.Version:
+	case !s.leaving():
+		return false
+	case !s.Team.Alone():
+		grace = min(grace, handOverGrace)
+	}
+	if s.Outboxes.Hurry = true; s.cuts.delivering.IsZero() {
+		s.cuts.delivering = time.Now()
+	}
+	return (s.Outboxes.Waiting() || s.Outboxes.Written()) && time.Since(s.cuts.delivering) < grace
+}
+
+// AfterCut discards the epoch that was open at a cut, and in shard 0 gathers the shards. It returns the
+// latest layout that it knows. The shard must take over again, which also makes up for any failure of the log.
+func (s *Shard) AfterCut(ctx context.Context) (*layout.Layout, error) {
+	ended := s.Last.Layout
+	s.Owned, s.Outboxes.Hurry, s.cuts.needed, s.cuts.delivering = false, false, false, time.Time{}
+	s.State.Abort()
+	s.cuts.parked = true
+	if err := errors.Join(s.endTerm(), s.State.Park()); err != nil {
+		return ended, err
+	}
+	if s.Index != 0 || !ended.Spread() {
+		s.abandonTransaction(ctx)
+		return ended, nil
+	}
+	gathering, cancel := s.UntilStopped(ctx)
+	defer cancel()
+	if err := s.txn.log.abort(gathering); err != nil {
+		return ended, err
+	}
+	now, read, offsets, err := s.Log.Gather(gathering, s.txn.log, ended, s.attempt)
+	if err == nil && offsets != nil {
+		err = s.txn.log.commit(gathering, s.groupMeta(), offsets)
+	}
+	if err != nil {
+		return ended, fmt.Errorf("gather the shards: %w", err)
+	}
+	for shard, at := range read {
+		s.trim(ctx, shard, at)
+	}
+	return now, nil
+}
+
+// refusalLasts is how long a pipeline stays in one shard before it tries again what the log has refused.
+const refusalLasts = 30 * time.Second
+
+// NextLayout returns a layout of several shards if one is wanted and possible now, or else nil. The shard
+// must have the whole pipeline, with nothing left to do about a changed one.
+func (s *Shard) NextLayout(ctx context.Context) *layout.Layout {
+	if s.Team == nil || s.Spread() || s.Unfinished() || s.Last.Closing || s.Last.HasLedgers || time.Since(s.cuts.refused) < refusalLasts {
+		return nil
+	}
+	shards, version := s.Team.Wanted()
+	if shards <= 1 || version != s.Version {
+		return nil
+	}
+	next := &layout.Layout{Shards: shards, Version: s.Version, Shape: s.Shape, State: layout.Place(s.Plan.Graph.Options.StatePartitions, shards)}
+	err := s.prepareSpread(ctx, next)
+	if err == nil {
+		s.cuts.refusal = ""
+		return next
+	}
+	if s.cuts.refused = time.Now(); err.Error() != s.cuts.refusal && ctx.Err() == nil {
+		s.cuts.refusal = err.Error()
+		s.Logger.Warn("one worker runs the whole pipeline, because it cannot be spread: " + s.cuts.refusal)
+	}
+	return nil
+}
+
+// prepareSpread makes sure that the shards of a layout can use their topics and transactional IDs.
+func (s *Shard) prepareSpread(ctx context.Context, next *layout.Layout) error {
+	needs := s.spreadNeeds(next.Shards)
+	if s.ownID != s.transactionalID() {
+		return needs.Explain(kerr.TransactionalIDAuthorizationFailed, nil, true)
+	}
+	err := s.checkRights(ctx, needs)
+	if err == nil {
+		err = s.Log.PrepareSpread(ctx, next)
+	}
+	if err == nil {
+		err = s.initShardIDs(ctx, next.Shards)
+	}
+	return s.explain(ctx, needs, err)
+}
+
+// initShardIDs tries the transactional IDs that this worker has not seen allowed yet. No shard is using them.
+func (s *Shard) initShardIDs(ctx context.Context, shards int) error {
+	errs := make([]error, shards)
+	var tries sync.WaitGroup
+	for shard := max(s.cuts.allowed, 1); shard < shards; shard++ {
+		tries.Go(func() {
+			w := s.newProducer(s.shardID(shard))
+			errs[shard] = errors.Join(w.init(ctx), w.Close())
+		})
+	}
+	tries.Wait()
+	err := cmp.Or(errs...)
+	if err == nil {
+		s.cuts.allowed = max(s.cuts.allowed, shards)
+	}
+	return err
+}
+
+// CommitLayout divides the splits among the shards of a layout, and commits it. The shard must take over again.
+//
+// The epoch records where every split begins, so that a new one starts at the least watermark of all
+// shards, and no shard has to know of another's splits.
+func (s *Shard) CommitLayout(ctx context.Context, next *layout.Layout) error {
+	listed, err := s.Discover(ctx)
+	if err != nil {
+		return err
+	}
+	splits, err := s.starts(ctx, listed)
+	if err != nil {
+		return err
+	}
+	acks, turn := &dataflow.Acks{}, 0
+	next.Input = map[string][]int32{}
+	for _, f := range s.Plan.Sources {
+		for _, at := range splits[f.Head] {
+			acks.Splits = append(acks.Splits, dataflow.SplitReport{Node: f.Head, Split: at.Split, Position: at.From, Watermark: at.Watermark})
+			if topic := s.Plan.SourceTopic(f.Head); !plan.InShardZero(f.Head) {
+				next.Input[topic] = append(next.Input[topic], int32(turn%next.Shards))
+				turn++
+			}
+		}
+	}
+	s.Last.ChangeLayout(next)
+	s.open.began = time.Now()
+	err = s.commit(ctx, acks)
+	if s.open.unannounced, s.open.inDoubt = false, nil; err == nil {
+		s.Logger.Info("the pipeline is spread", "shards", next.Shards)
+	}
+	return err
+}
+
+// StayAlone makes the next epoch record that the pipeline has one shard, if the layout still says otherwise.
+func (s *Shard) StayAlone() {
+	of := s.Last.Layout
+	if shards, _ := s.Team.Wanted(); of != nil && shards <= 1 && (of.Shards > 1 || of.Version != s.Version) {
+		s.Last.ChangeLayout(&layout.Layout{Shards: 1, Version: s.Version})
+	}
+}
+
+// share returns the splits that the layout gives to this shard. Those that it gives to none need a cut.
+func (s *Shard) share(listed Splits) Splits {
+	if !s.Spread() {
+		return listed
+	}
+	own := Splits{}
+	for n, splits := range listed {
+		own[n] = slices.DeleteFunc(slices.Clone(splits), func(split connectors.Split) bool {
+			reader := s.readerOf(n, split)
+			s.cuts.needed = s.cuts.needed || reader < 0
+			return reader != s.Index
+		})
+	}
+	return own
+}
+
+// readerOf returns the shard that reads a split, or -1 if that is new.
+func (s *Shard) readerOf(source *dsl.Node, split connectors.Split) int {
+	switch {
+	case !plan.InShardZero(source):
+		return s.Last.Layout.Reader(s.Plan.SourceTopic(source), split.Partition)
+	case s.Last.Position(source, split.ID).Known:
+		return 0
+	}
+	return -1
+}
+
+// CheckLayout fails if this worker cannot run a shard of the layout that a take-over has found.
+func (s *Shard) CheckLayout(found *committed.Survey) error {
+	switch of, name := found.Recorded.Layout, s.Plan.Graph.Name; {
+	case s.AtLeastOnce || s.ownID != s.transactionalID():
+		return fmt.Errorf("pipeline %s was not stopped cleanly while it was spread, and its shards need their transactions: run it without --at-least-once, and with the right to write %s, until it stops cleanly", name, s.transactionalID())
+	case of.Shape != s.Shape:
+		return fmt.Errorf("pipeline %s was not stopped cleanly while it was spread, and this version cannot take the rows that are between its shards: run the previous file until it stops cleanly", name)
+	case len(found.Resume.Rewound) > 0:
+		return fmt.Errorf("pipeline %s was not stopped cleanly while it was spread, so it cannot read rows again: %w", name, found.Resume.Moved)
+	}
+	// One shard cannot accept a loss for all. Its checkpoints may cover it until the cut.
+	s.cuts.needed, found.Changelog = len(found.Changelog.Lost) > 0, committed.ChangelogLoss{}
+	return nil
+}

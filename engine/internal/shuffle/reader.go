@@ -1,0 +1,107 @@
+package shuffle
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+
+	"github.com/millrace/millrace/log/client"
+)
+
+// Offsets is how far a shard has read its two partitions, for even and for odd epochs.
+type Offsets [2]int64
+
+// Reader reads what one shard is sent, an epoch at a time. One goroutine uses it.
+type Reader struct {
+	fetcher *client.Fetcher
+	cursors [2]*client.Cursor
+	at      Offsets
+	shards  int
+	records client.Records
+}
+
+// NewReader returns the reader of one of that many shards. The caller must Close it.
+func NewReader(c *client.Client, topic string, shard, shards int, from Offsets) *Reader {
+	f := c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, PartitionMaxBytes: 4 << 20, BufferBytes: 16 << 20})
+	r := &Reader{fetcher: f, at: from, shards: shards}
+	for parity, offset := range from {
+		r.cursors[parity] = f.Open(client.TopicPartition{Topic: topic, Partition: Partition(shard, uint64(parity))}, offset)
+	}
+	return r
+}
+
+// Handler takes the messages of an epoch.
+type Handler interface {
+	// Begin is called when the epoch's first record is there, and so another shard has committed the epoch.
+	Begin(epoch uint64) error
+	// Take must not retain the message. offset is the same in every attempt at the epoch.
+	Take(offset int64, message []byte) error
+}
+
+// round is the reading of one epoch.
+type round struct {
+	epoch    uint64
+	handler  Handler
+	begun    bool
+	parts    [][]byte // by sender, the beginning of a message that continues
+	barriers [][]byte // by sender
+	missing  int      // barriers
+}
+
+// Read passes all messages of an epoch to h, and returns the barrier of each shard and the position after
+// them. It waits until every shard has committed the epoch.
+func (r *Reader) Read(ctx context.Context, epoch uint64, h Handler) (barriers [][]byte, next Offsets, err error) {
+	cursor := r.cursors[epoch%2]
+	n := round{epoch: epoch, handler: h, parts: make([][]byte, r.shards), barriers: make([][]byte, r.shards), missing: r.shards}
+	for n.missing > 0 {
+		got, err := cursor.Next(ctx)
+		if err != nil {
+			return nil, r.at, fmt.Errorf("read the exchange: %w", err)
+		}
+		for r.records.Reset(got); r.records.Next(); {
+			if err := n.take(cursor.Partition, r.records.Offset, r.records.Value); err != nil {
+				return nil, r.at, err
+			}
+			r.at[epoch%2] = r.records.Offset + 1
+		}
+		if err := r.records.Err(); err != nil {
+			return nil, r.at, fmt.Errorf("read the exchange: %w", err)
+		}
+		got.Release()
+	}
+	return n.barriers, r.at, nil
+}
+
+func (n *round) take(tp client.TopicPartition, offset int64, value []byte) error {
+	h, message, err := readHeader(value, len(n.barriers))
+	if err == nil && (h.epoch != n.epoch || n.barriers[h.sender] != nil) {
+		err = fmt.Errorf("%w: shard %d has sent it in epoch %d, but the rest of epoch %d is due", ErrRecord, h.sender, h.epoch, n.epoch)
+	}
+	if err != nil {
+		return fmt.Errorf("%s, offset %d: %w", tp, offset, err)
+	}
+	if !n.begun {
+		if err := n.handler.Begin(n.epoch); err != nil {
+			return err
+		}
+		n.begun = true
+	}
+	if parts := &n.parts[h.sender]; h.flags&continues != 0 {
+		*parts = append(*parts, message...)
+		return nil
+	} else if *parts != nil {
+		message, *parts = append(*parts, message...), nil
+	}
+	if h.flags&isBarrier == 0 {
+		return n.handler.Take(offset, message)
+	}
+	n.barriers[h.sender] = bytes.Clone(message)
+	n.missing--
+	return nil
+}
+
+// Close ends the reading.
+func (r *Reader) Close() error {
+	r.records.Release()
+	return r.fetcher.Close()
+}

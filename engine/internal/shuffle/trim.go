@@ -1,0 +1,22 @@
+package shuffle
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/millrace/millrace/log/client"
+)
+
+// trimTimeout keeps a trim from outlasting the next, which makes up for it.
+const trimTimeout = 8 * time.Second
+
+// Trim deletes what a shard has read. The position must have been committed.
+func Trim(ctx context.Context, c *client.Client, topic string, shard int, read Offsets) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, trimTimeout)
+	defer cancel()
+	for parity, offset := range read {
+		err = errors.Join(err, c.DeleteRecords(ctx, client.TopicPartition{Topic: topic, Partition: Partition(shard, uint64(parity))}, offset))
+	}
+	return err
+}

@@ -1,0 +1,83 @@
+// Package shuffle carries messages from shard to shard, through a pipeline's exchange topic. In each epoch a
+// shard sends any number of them to every shard, itself included, and last a barrier. It knows nothing of
+// their content.
+package shuffle
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Partition returns the partition that holds what a shard is sent in an epoch.
+//
+// With one partition for each shard, a fast sender's open transaction could lie before a slow sender's
+// barrier of the epoch before. The last stable offset would hide that barrier, and all would wait for each
+// other. With two, each is sorted by epoch, so a position is one offset.
+func Partition(shard int, epoch uint64) int32 { return int32(2*shard) + int32(epoch%2) }
+
+// Appender adds a record to the transaction of the open epoch.
+type Appender interface {
+	Append(topic string, partition int32, timestampMs int64, key, value []byte) error
+}
+
+// Writer writes the messages of one shard. It is safe for concurrent use, within one epoch.
+type Writer struct {
+	topic  string
+	sender int
+	to     []receiver
+}
+
+type receiver struct {
+	bytes atomic.Int64 // of the open epoch's messages
+
+	mu    sync.Mutex // keeps the parts of a message together, and guards value
+	value []byte
+}
+
+// NewWriter returns the writer of one of that many shards.
+func NewWriter(topic string, sender, shards int) *Writer {
+	return &Writer{topic: topic, sender: sender, to: make([]receiver, shards)}
+}
+
+// Send sends a message to a shard. It does not retain the message.
+func (w *Writer) Send(out Appender, epoch uint64, shard int, message []byte) error {
+	w.to[shard].bytes.Add(int64(len(message)))
+	return w.write(out, header{epoch: epoch, sender: w.sender}, shard, message)
+}
+
+// EndEpoch sends a barrier to every shard. No message of the epoch may follow.
+func (w *Writer) EndEpoch(out Appender, epoch uint64, barrier []byte) error {
+	for shard := range w.to {
+		w.to[shard].bytes.Store(0)
+		if err := w.write(out, header{isBarrier, epoch, w.sender}, shard, barrier); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Sent returns the most bytes that any shard has been sent in the open epoch.
+func (w *Writer) Sent() (most int64) {
+	for shard := range w.to {
+		most = max(most, w.to[shard].bytes.Load())
+	}
+	return most
+}
+
+func (w *Writer) write(out Appender, h header, shard int, message []byte) error {
+	to, now := &w.to[shard], time.Now().UnixMilli()
+	to.mu.Lock()
+	defer to.mu.Unlock()
+	for more := true; more; {
+		part, next := message[:min(len(message), partBytes)], h
+		if message = message[len(part):]; len(message) > 0 {
+			next.flags |= continues
+		}
+		to.value, more = append(next.append(to.value[:0]), part...), len(message) > 0
+		if err := out.Append(w.topic, Partition(shard, h.epoch), now, nil, to.value); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,129 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/log/client"
+)
+
+// spreadFile counts rows by key in windows of ten seconds, and adds up each window under another key. So a
+// row takes two hops to topic out, and three to the file.
+const spreadFile = `pipeline: p
+options: {workers: 3, state_partitions: 6, epoch_max: 50ms}
+sources: {s: {topic: events, schema: {k: int64, t: timestamp}, event_time: {field: t, out_of_order: 0s}}}
+operators:
+  counts: {from: s, aggregate: {by: [k], window: {tumbling: 10s}, compute: {n: count()}}}
+  totals: {from: counts, aggregate: {window: {tumbling: 10s}, compute: {keys: count(), rows: sum(n)}}}
+  short: {from: totals, map: {keys: keys, rows: rows}}
+sinks:
+  o: {from: short, topic: out}
+  f: {from: short, file: totals.jsonl}
+`
+
+const eventPartitions, eventKeys = 4, 20
+
+// spreadSite runs spreadFile.
+type spreadSite struct {
+	*site
+	dir     string
+	windows int // that have been filled
+}
+
+func newSpreadSite(t *testing.T) *spreadSite {
+	return &spreadSite{site: newSite(t, kfake.SeedTopics(eventPartitions, "events")), dir: t.TempDir()}
+}
+
+func (s *spreadSite) join(name string, o Options) *worker {
+	o.Worker, o.Dir = name, s.dir
+	return s.start(spreadFile, o)
+}
+
+// fill writes each key to each partition, in the next window, which closes the one before.
+func (s *spreadSite) fill() {
+	s.t.Helper()
+	p := s.client.NewProducer(client.ProducerOptions{})
+	defer p.Close()
+	at := time.Unix(1_700_000_000+10*int64(s.windows), 0).UTC().Format(time.RFC3339)
+	for i := range int32(eventPartitions * eventKeys) {
+		s.must(p.Append("events", i%eventPartitions, time.Now().UnixMilli(), nil, fmt.Appendf(nil, `{"k":%d,"t":%q}`, i/eventPartitions, at)))
+	}
+	s.must(p.Flush(s.t.Context()))
+	s.windows++
+}
+
+// expectWindows waits until both sinks have every closed window, once and whole.
+func (s *spreadSite) expectWindows() {
+	s.t.Helper()
+	want := slices.Repeat([]string{fmt.Sprintf(`{"keys":%d,"rows":%d}`, eventKeys, eventKeys*eventPartitions)}, s.windows-1)
+	written := func() []string {
+		text, _ := os.ReadFile(filepath.Join(s.dir, "totals.jsonl"))
+		return strings.Fields(string(text))
+	}
+	s.until("the windows", func() bool { return len(s.results()) >= len(want) && len(written()) >= len(want) })
+	if !slices.Equal(s.results(), want) || !slices.Equal(written(), want) {
+		s.t.Fatalf("want %d times %s\ntopic: %v\nfile: %v", len(want), want[0], s.results(), written())
+	}
+}
+
+// awaitLayout waits until a worker has seen a layout that satisfies holds.
+func (s *site) awaitLayout(w *worker, what string, holds func(*layout.Layout) bool) (l *layout.Layout) {
+	s.t.Helper()
+	s.until(what, func() bool {
+		if w.Status() == StatusFailed {
+			s.t.Fatal(w.wait())
+		}
+		if shift := w.shift.Load(); shift != nil {
+			l = shift.team.Layout()
+		}
+		return holds(l)
+	})
+	return l
+}
+
+func (s *site) awaitShards(w *worker, shards int) *layout.Layout {
+	s.t.Helper()
+	return s.awaitLayout(w, fmt.Sprint(shards, " shards"), func(l *layout.Layout) bool { return l.Spread() && l.Shards == shards })
+}
+
+func TestWorkersShareAPipeline(t *testing.T) {
+	s := newSpreadSite(t)
+	a := s.join("a", Options{})
+	s.fill()
+	s.fill()
+	s.expectWindows()
+	b, c := s.join("b", Options{}), s.join("c", Options{})
+	first := s.awaitShards(a, 3)
+	s.fill()
+	s.fill()
+	s.expectWindows()
+	for _, w := range []*worker{b, c} {
+		if rows := w.Stats().RowsIn; rows == 0 {
+			t.Errorf("worker %s has read nothing", w.options.Worker)
+		}
+	}
+
+	s.must(a.stop()) // it runs shard 0
+	s.awaitLayout(b, "the next layout", func(l *layout.Layout) bool { return l.Spread() && l.Epoch > first.Epoch })
+	s.fill()
+	s.expectWindows()
+
+	s.fill() // and these rows may be anywhere
+	s.must(errors.Join(b.stop(), c.stop()))
+	if l := c.shift.Load().team.Layout(); l.Spread() {
+		t.Fatalf("the stopped pipeline does not rest at a cut: %+v", l)
+	}
+	alone := s.start(strings.Replace(spreadFile, "workers: 3, ", "", 1), Options{Dir: s.dir})
+	s.fill()
+	s.expectWindows()
+	s.awaitLayout(alone, "one shard", func(l *layout.Layout) bool { return l.Count() == 1 })
+}
