@@ -82,8 +82,10 @@ func (b *Barrier) Append(dst []byte) []byte {
 		}
 	}
 	for _, f := range b.Fronts {
-		if put(f.Watermark, 0); f.Loaded {
-			dst[len(dst)-1] = 2 // the varint of 1
+		if f.Loaded {
+			put(f.Watermark, 1)
+		} else {
+			put(f.Watermark, 0)
 		}
 	}
 	for _, t := range b.Times {

@@ -1,7 +1,6 @@
 package shuffle
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 
@@ -95,7 +94,7 @@ func (n *round) take(tp client.TopicPartition, offset int64, value []byte) error
 	if h.flags&isBarrier == 0 {
 		return n.handler.Take(offset, message)
 	}
-	n.barriers[h.sender] = bytes.Clone(message)
+	n.barriers[h.sender] = append([]byte{}, message...)
 	n.missing--
 	return nil
 }
