@@ -203,8 +203,10 @@ func TestAShardMovesWhole(t *testing.T) {
 	thaw()
 	s.fill()
 	s.expectWindows()
-	if now := s.awaitShards(workers[0], 3); now.Epoch != before.Epoch {
-		t.Errorf("the layout of epoch %d has become that of epoch %d", before.Epoch, now.Epoch)
+	for _, w := range workers {
+		if now := s.awaitShards(w, 3); now.Epoch != before.Epoch {
+			t.Errorf("the layout of epoch %d has become that of epoch %d", before.Epoch, now.Epoch)
+		}
 	}
 }
 
