@@ -68,7 +68,7 @@ type receiver struct {
 	paused bool             // it holds the pause, for the steps of some shard
 }
 
-// run reads one epoch after the other until ctx ends.
+// run reads one epoch after the other until ctx ends, or the last was quiet in all shards.
 func (l *Link) run(ctx context.Context) error {
 	r := &receiver{Link: l, ctx: ctx, epoch: l.Epoch - 1, fronts: l.input.Fronts}
 	if l.Last == nil { // the first epoch of a layout has no input
@@ -86,7 +86,9 @@ func (l *Link) run(ctx context.Context) error {
 			return err
 		}
 		heard.Offsets = offsets
-		r.publish(heard)
+		if r.publish(heard); heard.All&exchange.Quiet != 0 {
+			return nil // what follows is of another layout
+		}
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/shuffle"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
@@ -84,6 +85,8 @@ func nextStep(err error, s situation) step {
 		return rejoin // the take-over must load the state first
 	case is[*client.OffsetOutOfRangeError](err):
 		return afterOutOfRange(err, s)
+	case errors.Is(err, shuffle.ErrRecord) && !s.wasOutOfRange:
+		return reviewInput // a successor may have moved on
 	case is[*client.RefusedRecords](err):
 		return findRefusedRows
 	case is[*dataflow.PoisonRow](err):

@@ -17,6 +17,8 @@ type Reader struct {
 	at      Offsets
 	shards  int
 	records client.Records
+	// overtaken is set if others have gone on without this shard. That is no fault if the epoch was the layout's last.
+	overtaken error
 }
 
 // NewReader returns the reader of one of that many shards. The caller must Close it.
@@ -50,6 +52,9 @@ type round struct {
 // Read passes all messages of an epoch to h, and returns the barrier of each shard and the position after
 // them. It waits until every shard has committed the epoch.
 func (r *Reader) Read(ctx context.Context, epoch uint64, h Handler) (barriers [][]byte, next Offsets, err error) {
+	if r.overtaken != nil {
+		return nil, r.at, r.overtaken
+	}
 	cursor := r.cursors[epoch%2]
 	n := round{epoch: epoch, handler: h, parts: make([][]byte, r.shards), barriers: make([][]byte, r.shards), missing: r.shards}
 	for n.missing > 0 {
@@ -58,6 +63,10 @@ func (r *Reader) Read(ctx context.Context, epoch uint64, h Handler) (barriers []
 			return nil, r.at, fmt.Errorf("read the exchange: %w", err)
 		}
 		for r.records.Reset(got); r.records.Next(); {
+			if n.missing == 0 {
+				r.overtaken = fmt.Errorf("%s, offset %d: %w: it follows epoch %d too soon", cursor.Partition, r.records.Offset, ErrRecord, epoch)
+				break
+			}
 			if err := n.take(cursor.Partition, r.records.Offset, r.records.Value); err != nil {
 				return nil, r.at, err
 			}

@@ -137,6 +137,16 @@ func TestARecordOfAnotherEpochIsAnError(t *testing.T) {
 	}
 }
 
+// A shard that is slow to read the last epoch of a layout finds the next layout's first behind it.
+func TestWhatFollowsAnEpochIsNoPartOfIt(t *testing.T) {
+	c, shards := newShards(t)
+	shards[0].end(1, true)
+	shards[1].end(1, true)
+	shards[1].send(5, "later")
+	shards[1].end(5, true)
+	expect(t, c, Offsets{}, 1)
+}
+
 func TestTrimKeepsWhatIsUnread(t *testing.T) {
 	c, shards := newShards(t)
 	for epoch := range uint64(3) {
