@@ -116,14 +116,14 @@ func newConnection(o ConnectOptions) (*Connection, error) {
 	if err != nil {
 		return nil, err
 	}
-	contact := &progress{}
+	contact, d := &progress{}, &dialer{tls: o.Security.TLS}
 	cl, err := kgo.NewClient(append(opts, kgo.WithHooks(contact),
-		kgo.DialTimeout(dialTimeout), kgo.RequestRetries(requestRetries), kgo.RetryBackoffFn(retryPause),
+		kgo.Dialer(d.dial), kgo.RequestRetries(requestRetries), kgo.RetryBackoffFn(retryPause),
 		kgo.SeedBrokers(o.Seeds...), kgo.ClientID(o.ClientID), kgo.DisableIdempotentWrite())...)
 	if err != nil {
 		return nil, fmt.Errorf("brokers %s: %w", strings.Join(o.Seeds, ","), err)
 	}
-	return &Connection{kgo: cl, cluster: FromKgo(cl), security: o.Security, progress: contact}, nil
+	return &Connection{kgo: cl, cluster: newKgoCluster(cl, d), security: o.Security, progress: contact}, nil
 }
 
 // Cluster returns the cluster, for New and for raw requests. It is invalid after Close.

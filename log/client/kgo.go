@@ -44,8 +44,10 @@ type kgoCluster struct {
 //
 // Concurrent fetches and InitProducerId use further connections, which close with cl. They are
 // dialled and authenticated like cl's, but its hooks and logger do not see them.
-func FromKgo(cl *kgo.Client) Cluster {
-	return &kgoCluster{cl: cl, watchdog: watchdog{cl: cl}, spares: spares{cl: cl, brokers: map[int32]*brokerSpares{}}}
+func FromKgo(cl *kgo.Client) Cluster { return newKgoCluster(cl, nil) }
+
+func newKgoCluster(cl *kgo.Client, d *dialer) *kgoCluster {
+	return &kgoCluster{cl: cl, watchdog: watchdog{cl: cl, dialer: d}, spares: spares{cl: cl, brokers: map[int32]*brokerSpares{}}}
 }
 
 // Request implements Cluster.

@@ -34,26 +34,22 @@ type Security struct {
 	SASL sasl.Mechanism
 }
 
-// options returns the kgo options for s.
+// options returns the kgo options that authenticate. TLS is the dialer's job.
 func (s *Security) options() ([]kgo.Opt, error) {
-	var opts []kgo.Opt
-	if s.TLS != nil {
-		opts = append(opts, kgo.DialTLSConfig(s.TLS))
-	}
 	if s.SASL != nil {
-		return append(opts, kgo.SASL(ownMechanism{s.SASL})), nil
+		return []kgo.Opt{kgo.SASL(ownMechanism{s.SASL})}, nil
 	}
 	if s.User == "" {
 		if s.Mechanism != "" || s.Password != "" {
 			return nil, errors.New("a SASL mechanism or a password is given, but no user")
 		}
-		return opts, nil
+		return nil, nil
 	}
 	m, err := s.mechanism()
 	if err != nil {
 		return nil, err
 	}
-	return append(opts, kgo.SASL(m)), nil
+	return []kgo.Opt{kgo.SASL(m)}, nil
 }
 
 func (s *Security) mechanism() (sasl.Mechanism, error) {

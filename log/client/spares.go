@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"net"
-	"strconv"
 	"sync"
 	"time"
 
@@ -40,7 +39,7 @@ type brokerSpares struct {
 
 // locate records a broker's address.
 func (s *spares) locate(broker int32, host string, port int32) {
-	address := net.JoinHostPort(host, strconv.Itoa(int(port)))
+	address := address(host, port)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if old := s.brokers[broker]; old != nil {

@@ -35,12 +35,14 @@ const anyBroker = -1
 // Timeouts cannot do that: a Produce may rightly take half a minute, a JoinGroup longer. But
 // the cluster notices a lost broker within seconds and drops it from its metadata. So while
 // a request is overdue, the watchdog keeps asking for the list of brokers. kgo then closes
-// its connections to those that are gone and looks coordinators up again.
+// its connections to those that are gone and looks coordinators up again. The dialer
+// ends the connections that kgo would keep waiting on.
 //
 // kgo cannot be interrupted while it connects, so nothing waits for the watchdog's own
 // requests. They end after metadataTimeout or with the kgo client.
 type watchdog struct {
-	cl *kgo.Client
+	cl     *kgo.Client
+	dialer *dialer // nil if cl has its own
 
 	mu       sync.Mutex
 	askedAt  time.Time
@@ -89,9 +91,13 @@ func (w *watchdog) hasChoice() bool { return len(w.cl.DiscoveredBrokers()) > 1 }
 
 func (w *watchdog) listBrokers(now time.Time) {
 	resp, err := w.ask(kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+	if err != nil {
+		return
+	}
+	w.dialer.hangUp(now.Add(-overdueAfter/2), resp.Brokers)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err == nil && now.After(w.listedAt) {
+	if now.After(w.listedAt) {
 		w.brokers, w.listedAt = resp.Brokers, now
 	}
 }
