@@ -8,28 +8,23 @@
 //	c.Heal()
 //	c.StopAndCompare()
 //
+// A [Network] of machines also serves other programs, such as workers and Apache Kafka.
+//
 // It uses only what an operator has: the command line, Kafka's protocol and the documented files.
 package cluster
 
 import (
-	"context"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/conformance/install"
 )
-
-// timeout bounds every wait and command. It is generous because the machine may be busy.
-const timeout = 90 * time.Second
 
 // Options configures a Cluster.
 type Options struct {
@@ -49,18 +44,9 @@ type Options struct {
 // Cluster is a running cluster, of three nodes at first. Dial, Client, Brokers, Nodes, Node and View are safe
 // for concurrent use. All other methods, and those of its nodes, belong to the test's goroutine, and end the
 // test if they fail.
-//
-// An isolated cluster leaves nothing behind, even if the test is killed, and never changes the host's network
-// or mounts. Its namespaces have no names: threads of the test hold them. When those threads end, the kernel
-// kills the processes and removes the interfaces, filter rules, mounts and loop devices.
 type Cluster struct {
-	t    testing.TB
+	*Network
 	opts Options
-	dir  string
-	// hub holds the bridge and the clients. On loopback it is nil, and noHub is the reason.
-	hub       *namespace
-	noHub     error
-	processes []*Process
 
 	mu    sync.Mutex // guards nodes
 	nodes []*Node
@@ -75,9 +61,7 @@ func Start(t testing.TB, o Options) *Cluster {
 			t.Fatal(err)
 		}
 	}
-	c := &Cluster{t: t, opts: o, dir: t.TempDir()}
-	t.Cleanup(c.close)
-	c.noHub = c.createHub()
+	c := &Cluster{Network: NewNetwork(t, o.Isolated), opts: o}
 	first := c.addNode()
 	first.Start()
 	first.awaitMember()
@@ -141,17 +125,7 @@ func (c *Cluster) Brokers() []string {
 }
 
 // Client returns a client of the cluster. The end of the test closes it.
-func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
-	cl, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(c.Brokers()...), kgo.Dialer(c.Dial), kgo.DisableClientMetrics(), kgo.AlwaysRetryEOF(),
-		kgo.MetadataMinAge(100 * time.Millisecond),
-	}, opts...)...)
-	if err != nil {
-		panic(err) // conflicting options
-	}
-	c.t.Cleanup(cl.Close)
-	return cl
-}
+func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client { return c.ClientOf(c.Brokers(), opts...) }
 
 // Spawn starts millrace as a client of the cluster, for example a pipeline.
 func (c *Cluster) Spawn(name string, args ...string) *Process {
@@ -159,32 +133,9 @@ func (c *Cluster) Spawn(name string, args ...string) *Process {
 	return c.spawn(c.hub, name, c.opts.Program, append(args, "--brokers", strings.Join(c.Brokers(), ","))...)
 }
 
-// Await polls until the condition returns nil. It fails the test with the condition's last error after a
-// generous time, and at once if a process has ended unexpectedly.
-func (c *Cluster) Await(what string, condition func() error) {
-	c.t.Helper()
-	var last error
-	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
-		for _, p := range c.processes {
-			p.checkAlive()
-		}
-		err := condition()
-		if err == nil {
-			if took := time.Since(began); took > 10*time.Second && last != nil {
-				c.t.Logf("waited %.0f s for %s, last because: %v", took.Seconds(), what, last)
-			}
-			return
-		}
-		if last = err; time.Since(began) > timeout {
-			c.t.Fatalf("waited %v for %s: %v", timeout, what, err)
-		}
-	}
-}
-
 // Save copies the logs of all processes and the data directories to dir. It kills the processes first.
 func (c *Cluster) Save(dir string) error {
-	c.killAll()
-	if err := os.CopyFS(dir, os.DirFS(filepath.Join(c.dir, "logs"))); err != nil {
+	if err := c.SaveLogs(dir); err != nil {
 		return err
 	}
 	for _, n := range c.Nodes() {
@@ -193,55 +144,4 @@ func (c *Cluster) Save(dir string) error {
 		}
 	}
 	return nil
-}
-
-func (c *Cluster) killAll() {
-	for _, p := range slices.Backward(c.processes) { // a tracer before the node that it holds
-		p.kill()
-	}
-}
-
-func (c *Cluster) close() {
-	c.killAll()
-	for _, n := range c.Nodes() {
-		if c.t.Failed() && n.process != nil {
-			c.t.Logf("the log of %v ends:\n%s", n, n.process.tail(5))
-		}
-		n.ns.close()
-	}
-	c.hub.close()
-}
-
-// output runs a command in a namespace and returns its standard output.
-func output(ns *namespace, program string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	var stdout, stderr strings.Builder
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	err := ns.start(cmd)
-	if err == nil {
-		err = cmd.Wait()
-	}
-	if err != nil {
-		return "", fmt.Errorf("%s %s: %w\n%s%s", filepath.Base(program), strings.Join(args, " "), err, &stdout, &stderr)
-	}
-	return stdout.String(), nil
-}
-
-// configure runs a command that changes a namespace. It never runs on the host.
-func (c *Cluster) configure(ns *namespace, program string, args ...string) {
-	c.t.Helper()
-	if ns == nil {
-		c.t.Skipf("this fault needs namespaces: %v", c.noHub)
-	}
-	_, err := output(ns, install.Need(c.t, program), args...)
-	c.must(err)
-}
-
-func (c *Cluster) must(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
-	}
 }

@@ -11,9 +11,7 @@ import (
 // machines returns isolated nodes without processes. A fault that had no effect would let every test of the
 // product pass, so the tests below check the faults themselves.
 func machines(t *testing.T, disks bool) (c *Cluster, a, b *Node) {
-	c = &Cluster{t: t, opts: Options{Isolated: true, Disks: disks}, dir: t.TempDir()}
-	t.Cleanup(c.close)
-	c.noHub = c.createHub()
+	c = &Cluster{Network: NewNetwork(t, true), opts: Options{Disks: disks}}
 	if err := c.CanCut(); err != nil {
 		t.Skipf("needs namespaces and nft: %v", err)
 	}
@@ -33,7 +31,7 @@ func TestCuts(t *testing.T) {
 	}
 	dial := func(from *namespace, to *Node) func() error {
 		return func() error {
-			conn, err := (&Cluster{hub: from}).Dial(t.Context(), "tcp", to.peerAddr)
+			conn, err := (&Network{hub: from}).Dial(t.Context(), "tcp", to.peerAddr)
 			if err != nil {
 				return err
 			}
@@ -52,6 +50,12 @@ func TestCuts(t *testing.T) {
 	c.Await("a client's connection", dial(c.hub, a))
 	c.Heal()
 	c.Await("the cut to heal", dial(a.ns, b))
+	a.Disconnect()
+	if dial(c.hub, a)() == nil || dial(a.ns, b)() == nil {
+		t.Error("connected to or from a disconnected machine")
+	}
+	c.Heal()
+	c.Await("the machine to return", dial(c.hub, a))
 }
 
 func TestPowerCutDiscardsUnsyncedWrites(t *testing.T) {

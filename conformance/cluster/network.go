@@ -4,25 +4,128 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
-	"sync/atomic"
+	"syscall"
+	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/conformance/install"
 )
 
-// Addresses inside the namespaces, which have no route to anywhere else.
-const (
-	subnet     = "192.0.2." // reserved for documentation (RFC 5737)
-	clientPort = "9092"
-	peerPort   = "9190"
-)
+// subnet begins the addresses inside the namespaces, which have no route to anywhere else.
+const subnet = "192.0.2." // reserved for documentation (RFC 5737)
+
+// timeout bounds every command, and by default every wait. It is generous because the machine may be busy.
+const timeout = 90 * time.Second
+
+// Network is a set of machines on one bridge, with the test's clients beside them. Dial and ClientOf are safe
+// for concurrent use. All other methods, and those of its machines, belong to the test's goroutine, and end
+// the test if they fail.
+//
+// An isolated network leaves nothing behind, even if the test is killed, and never changes the host's network
+// or mounts. Its namespaces have no names: threads of the test hold them. When those threads end, the kernel
+// kills the processes and removes the interfaces, filter rules, mounts and loop devices.
+type Network struct {
+	// Timeout bounds Await, and the wait for a process to end.
+	Timeout time.Duration
+
+	t   testing.TB
+	dir string
+	// hub holds the bridge and the clients. On loopback it is nil, and noHub is the reason.
+	hub       *namespace
+	noHub     error
+	machines  []*Machine
+	processes []*Process
+}
+
+// NewNetwork returns a network without machines. If it is isolated, each machine gets a network and a mount
+// namespace. Without the rights for that they share loopback, and the first fault that needs a namespace
+// skips the test. The end of the test kills all processes.
+func NewNetwork(t testing.TB, isolated bool) *Network {
+	t.Helper()
+	nw := &Network{Timeout: timeout, t: t, dir: t.TempDir(), noHub: errors.New("the network is not isolated")}
+	t.Cleanup(nw.close)
+	if isolated {
+		nw.noHub = nw.createHub()
+	}
+	return nw
+}
+
+// Dial connects a client to a machine.
+func (nw *Network) Dial(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+	err = nw.hub.withNetwork(func() (err error) {
+		conn, err = (&net.Dialer{Timeout: time.Second}).DialContext(ctx, network, addr)
+		return err
+	})
+	return conn, err
+}
+
+// CanCut returns why the network cannot be cut, or nil.
+func (nw *Network) CanCut() error {
+	if nw.hub == nil {
+		return nw.noHub
+	}
+	_, err := output(nw.hub, "nft", "list", "ruleset")
+	return err
+}
+
+// ClientOf returns a client of the given brokers. The end of the test closes it.
+func (nw *Network) ClientOf(brokers []string, opts ...kgo.Opt) *kgo.Client {
+	cl, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(brokers...), kgo.Dialer(nw.Dial), kgo.DisableClientMetrics(), kgo.AlwaysRetryEOF(),
+		kgo.MetadataMinAge(100 * time.Millisecond),
+	}, opts...)...)
+	if err != nil {
+		panic(err) // conflicting options
+	}
+	nw.t.Cleanup(cl.Close)
+	return cl
+}
+
+// Await polls until the condition returns nil. It fails the test with the condition's last error after
+// Timeout, and at once if a process has ended unexpectedly.
+func (nw *Network) Await(what string, condition func() error) {
+	nw.t.Helper()
+	var last error
+	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+		for _, p := range nw.processes {
+			p.checkAlive()
+		}
+		err := condition()
+		if err == nil {
+			if took := time.Since(began); took > 10*time.Second && last != nil {
+				nw.t.Logf("waited %.0f s for %s, last because: %v", took.Seconds(), what, last)
+			}
+			return
+		}
+		if last = err; time.Since(began) > nw.Timeout {
+			nw.t.Fatalf("waited %v for %s: %v", nw.Timeout, what, err)
+		}
+	}
+}
+
+// SaveLogs copies the output of all processes to dir. It kills the processes first, but after a failure lets
+// them print their stacks.
+func (nw *Network) SaveLogs(dir string) error {
+	if nw.t.Failed() {
+		for _, p := range nw.processes {
+			_ = p.cmd.Process.Signal(syscall.SIGQUIT)
+		}
+		time.Sleep(time.Second)
+	}
+	nw.killAll()
+	return os.CopyFS(dir, os.DirFS(filepath.Join(nw.dir, "logs")))
+}
 
 // createHub creates the namespace for the bridge and the clients, or returns why it cannot.
-func (c *Cluster) createHub() error {
-	if !c.opts.Isolated {
-		return errors.New("the cluster was started without Options.Isolated")
-	}
+func (nw *Network) createHub() error {
 	hub, err := newNamespace()
 	if err != nil {
 		return err
@@ -32,111 +135,64 @@ func (c *Cluster) createHub() error {
 		hub.close()
 		return err
 	}
-	c.hub = hub
-	c.ip(hub, "address add %s254/24 dev hub", subnet)
-	c.ip(hub, "link set lo up")
+	nw.hub = hub
+	nw.ip(hub, "address add %s254/24 dev hub", subnet)
+	nw.ip(hub, "link set lo up")
 	return nil
 }
 
-// connect gives the node its addresses.
-func (n *Node) connect(number int) {
-	c := n.c
-	if c.hub == nil {
-		n.Addr, n.peerAddr = c.freeAddr(), c.freeAddr()
-		return
+func (nw *Network) ip(ns *namespace, format string, args ...any) {
+	nw.t.Helper()
+	nw.configure(ns, "ip", strings.Fields(fmt.Sprintf(format, args...))...)
+}
+
+func (nw *Network) killAll() {
+	for _, p := range slices.Backward(nw.processes) { // a tracer before the node that it holds
+		p.kill()
 	}
-	var err error
-	n.ns, err = newNamespace()
-	c.must(err)
-	n.ip = fmt.Sprint(subnet, number)
-	n.Addr, n.peerAddr = net.JoinHostPort(n.ip, clientPort), net.JoinHostPort(n.ip, peerPort)
-	c.ip(c.hub, "link add name %s type veth peer name eth0 netns %d", n.name, n.ns.thread)
-	c.ip(c.hub, "link set dev %s master hub up", n.name)
-	c.ip(n.ns, "address add %s/24 dev eth0", n.ip)
-	c.ip(n.ns, "link set eth0 up")
-	c.ip(n.ns, "link set lo up")
 }
 
-func (c *Cluster) ip(ns *namespace, format string, args ...any) {
-	c.t.Helper()
-	c.configure(ns, "ip", strings.Fields(fmt.Sprintf(format, args...))...)
-}
-
-// A node binds its ports again after each restart, so they lie below the range that systems assign to
-// connections, and a test process uses each only once.
-var (
-	firstPort = 10_000 + rand.Int32N(9_000)
-	usedPorts atomic.Int32
-)
-
-func (c *Cluster) freeAddr() string {
-	for tries := 0; ; tries++ {
-		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", firstPort+usedPorts.Add(1)))
-		if err == nil || tries == 100 {
-			c.must(err)
-			c.must(l.Close())
-			return l.Addr().String()
+func (nw *Network) close() {
+	nw.killAll()
+	for _, m := range nw.machines {
+		if nw.t.Failed() && m.process != nil {
+			nw.t.Logf("the log of %s ends:\n%s", m.name, m.process.tail(10))
 		}
+		m.ns.close()
 	}
+	nw.hub.close()
 }
 
-// Dial connects a client to a node.
-func (c *Cluster) Dial(ctx context.Context, network, addr string) (conn net.Conn, err error) {
-	err = c.hub.withNetwork(func() (err error) {
-		conn, err = (&net.Dialer{Timeout: time.Second}).DialContext(ctx, network, addr)
-		return err
-	})
-	return conn, err
-}
-
-// CanCut returns why this cluster's network cannot be cut, or nil.
-func (c *Cluster) CanCut() error {
-	if c.hub == nil {
-		return c.noHub
+// output runs a command in a namespace and returns its standard output.
+func output(ns *namespace, program string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	var stdout, stderr strings.Builder
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	err := ns.start(cmd)
+	if err == nil {
+		err = cmd.Wait()
 	}
-	_, err := output(c.hub, "nft", "list", "ruleset")
-	return err
-}
-
-// Cut drops all packets from one node to another. The sender gets no error.
-func (c *Cluster) Cut(from, to *Node) {
-	c.t.Helper()
-	to.drop("cut", "input", "ip saddr "+from.ip)
-}
-
-// CutConnections drops the connections that one node opens to another, like a wrong firewall rule. Those in
-// the other direction keep working.
-func (c *Cluster) CutConnections(from, to *Node) {
-	c.t.Helper()
-	to.drop("cut", "input", "ip saddr "+from.ip+" tcp dport "+peerPort)
-}
-
-// Isolate cuts a node off from all other nodes. Clients still reach it.
-func (c *Cluster) Isolate(n *Node) {
-	c.t.Helper()
-	for _, other := range c.Nodes() {
-		if other != n {
-			c.Cut(n, other)
-			c.Cut(other, n)
-		}
+	if err != nil {
+		return "", fmt.Errorf("%s %s: %w\n%s%s", filepath.Base(program), strings.Join(args, " "), err, &stdout, &stderr)
 	}
+	return stdout.String(), nil
 }
 
-// Heal ends all cuts.
-func (c *Cluster) Heal() {
-	c.t.Helper()
-	for _, n := range c.Nodes() {
-		n.deleteRules("cut")
+// configure runs a command that changes a namespace. It never runs on the host.
+func (nw *Network) configure(ns *namespace, program string, args ...string) {
+	nw.t.Helper()
+	if ns == nil {
+		nw.t.Skipf("this fault needs namespaces: %v", nw.noHub)
 	}
+	_, err := output(ns, install.Need(nw.t, program), args...)
+	nw.must(err)
 }
 
-// drop adds a filter rule to the named table in the node's namespace.
-func (n *Node) drop(table, hook, match string) {
-	n.c.t.Helper()
-	n.c.configure(n.ns, "nft", fmt.Sprintf("table ip %s { chain %s { type filter hook %[2]s priority 0; %s drop; }; }", table, hook, match))
-}
-
-func (n *Node) deleteRules(table string) {
-	n.c.t.Helper()
-	n.c.configure(n.ns, "nft", fmt.Sprintf("add table ip %s; delete table ip %[1]s", table))
+func (nw *Network) must(err error) {
+	nw.t.Helper()
+	if err != nil {
+		nw.t.Fatal(err)
+	}
 }

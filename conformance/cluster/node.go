@@ -9,15 +9,17 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Node is a machine of the cluster: an address, a disk and at most one millrace process.
+const clientPort, peerPort = 9092, 9190
+
+// Node is a machine of the cluster, whose process is millrace.
 type Node struct {
+	*Machine
 	// Addr is the address for clients, in plaintext.
 	Addr string
 	// Program, Command and Flags make up the command line of the next start. Command is "server" at first.
@@ -25,29 +27,23 @@ type Node struct {
 	Command, Flags []string
 
 	c          *Cluster
-	name       string
-	ns         *namespace // nil on loopback
-	ip         string
 	peerAddr   string
-	disk       string // the parent of the data directory, as the node sees it
 	invitation string
-	process    *Process
 	poweredOff bool
 	client     *kgo.Client
 	id         atomic.Int32
-	up         atomic.Bool // started, and not paused
 }
 
 func (c *Cluster) addNode() *Node {
 	c.t.Helper()
-	number := len(c.Nodes()) + 1
-	n := &Node{c: c, name: fmt.Sprint("machine", number), Program: c.opts.Program, Command: []string{"server"}, Flags: slices.Clone(c.opts.Flags)}
-	n.disk = filepath.Join(c.dir, n.name)
-	c.must(os.Mkdir(n.disk, 0o755))
+	m := c.AddMachine(fmt.Sprint("machine", len(c.Nodes())+1))
+	n := &Node{
+		Machine: m, Addr: m.Address(clientPort), Program: c.opts.Program, Command: []string{"server"}, Flags: slices.Clone(c.opts.Flags),
+		c: c, peerAddr: m.Address(peerPort),
+	}
 	c.mu.Lock()
 	c.nodes = append(c.nodes, n)
 	c.mu.Unlock()
-	n.connect(number)
 	if c.opts.Disks {
 		n.createDisk()
 	}
@@ -81,8 +77,7 @@ func (n *Node) Start() {
 	if n.invitation != "" {
 		args = append(args, "--join", n.invitation) // at every start, as in a service file
 	}
-	n.process = n.c.spawn(n.ns, n.name, n.Program, args...)
-	n.up.Store(true)
+	n.Launch(n.Program, args...)
 }
 
 // Join starts a node that has no data with a new invitation, and waits until it serves clients.
@@ -111,39 +106,6 @@ func (n *Node) awaitMember() {
 		n.id.Store(int32(binary.BigEndian.Uint32(file[idPosition:])))
 		return n.c.View().lists(n)
 	})
-}
-
-// Kill ends the process with SIGKILL.
-func (n *Node) Kill() {
-	n.c.t.Helper()
-	n.process.Kill()
-	n.up.Store(false)
-}
-
-// Stop shuts the node down cleanly.
-func (n *Node) Stop() {
-	n.c.t.Helper()
-	n.process.Stop()
-	n.up.Store(false)
-}
-
-// Wait waits for the process to end by itself, and returns its exit status and its output.
-func (n *Node) Wait() (status int, output string) {
-	n.c.t.Helper()
-	defer n.up.Store(false)
-	return n.process.Wait(), n.process.Output()
-}
-
-// Pause freezes the process, like a suspended virtual machine, but its kernel still accepts connections.
-func (n *Node) Pause() {
-	n.process.signal(syscall.SIGSTOP)
-	n.up.Store(false)
-}
-
-// Resume ends a Pause.
-func (n *Node) Resume() {
-	n.up.Store(true)
-	n.process.signal(syscall.SIGCONT)
 }
 
 // Run runs a millrace command with this node as --brokers, and returns its standard output.

@@ -13,7 +13,7 @@ import (
 
 // Process is one run of a program. The test fails if it ends without Kill, Stop or Wait.
 type Process struct {
-	c        *Cluster
+	nw       *Network
 	name     string
 	cmd      *exec.Cmd
 	log      string // shared by all processes of this name
@@ -22,50 +22,50 @@ type Process struct {
 	mayEnd   bool
 }
 
-func (c *Cluster) spawn(ns *namespace, name, program string, args ...string) *Process {
-	c.t.Helper()
-	p := &Process{c: c, name: name, cmd: exec.Command(program, args...), log: filepath.Join(c.dir, "logs", name+".log"), ended: make(chan struct{})}
-	c.must(os.MkdirAll(filepath.Dir(p.log), 0o755))
+func (nw *Network) spawn(ns *namespace, name, program string, args ...string) *Process {
+	nw.t.Helper()
+	p := &Process{nw: nw, name: name, cmd: exec.Command(program, args...), log: filepath.Join(nw.dir, "logs", name+".log"), ended: make(chan struct{})}
+	nw.must(os.MkdirAll(filepath.Dir(p.log), 0o755))
 	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	c.must(err)
+	nw.must(err)
 	defer log.Close() // the process has its own descriptor
 	fmt.Fprintf(log, "--- start at %s\n", time.Now().UTC().Format(time.RFC3339Nano))
 	p.logStart, err = log.Seek(0, io.SeekEnd)
-	c.must(err)
+	nw.must(err)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	c.must(ns.start(p.cmd))
+	nw.must(ns.start(p.cmd))
 	go func() {
 		_ = p.cmd.Wait()
 		close(p.ended)
 	}()
-	c.processes = append(c.processes, p)
+	nw.processes = append(nw.processes, p)
 	return p
 }
 
 // Kill ends the process with SIGKILL.
 func (p *Process) Kill() {
-	p.c.t.Helper()
+	p.nw.t.Helper()
 	p.checkAlive()
 	p.kill()
 }
 
 // Stop ends the process with SIGTERM and expects exit status 0.
 func (p *Process) Stop() {
-	p.c.t.Helper()
+	p.nw.t.Helper()
 	p.signal(syscall.SIGTERM)
 	p.awaitSuccess()
 }
 
 // Wait waits for the process to end and returns its exit status.
 func (p *Process) Wait() int {
-	p.c.t.Helper()
+	p.nw.t.Helper()
 	p.mayEnd = true
 	select {
 	case <-p.ended:
-	case <-time.After(timeout):
+	case <-time.After(p.nw.Timeout):
 		p.signal(syscall.SIGQUIT) // writes the goroutines to the log
 		time.Sleep(time.Second)
-		p.c.t.Fatalf("%s did not end within %v", p.name, timeout)
+		p.nw.t.Fatalf("%s did not end within %v", p.name, p.nw.Timeout)
 	}
 	return p.cmd.ProcessState.ExitCode()
 }
@@ -80,25 +80,25 @@ func (p *Process) Output() string {
 }
 
 func (p *Process) awaitSuccess() {
-	p.c.t.Helper()
+	p.nw.t.Helper()
 	if p.Wait() != 0 {
-		p.c.t.Fatalf("%s ended with %v:\n%s", p.name, p.cmd.ProcessState, p.tail(40))
+		p.nw.t.Fatalf("%s ended with %v:\n%s", p.name, p.cmd.ProcessState, p.tail(40))
 	}
 }
 
 func (p *Process) checkAlive() {
-	p.c.t.Helper()
+	p.nw.t.Helper()
 	select {
 	case <-p.ended:
 		if !p.mayEnd {
-			p.c.t.Fatalf("%s ended by itself with %v:\n%s", p.name, p.cmd.ProcessState, p.tail(40))
+			p.nw.t.Fatalf("%s ended by itself with %v:\n%s", p.name, p.cmd.ProcessState, p.tail(40))
 		}
 	default:
 	}
 }
 
 func (p *Process) signal(s syscall.Signal) {
-	p.c.t.Helper()
+	p.nw.t.Helper()
 	p.checkAlive()
 	_ = p.cmd.Process.Signal(s)
 }
@@ -110,6 +110,7 @@ func (p *Process) kill() {
 }
 
 func (p *Process) tail(n int) string {
-	lines := strings.Split(strings.TrimSpace(p.Output()), "\n")
+	output, _, _ := strings.Cut(p.Output(), "SIGQUIT: quit")
+	lines := strings.Split(strings.TrimSpace(output), "\n")
 	return strings.Join(lines[max(0, len(lines)-n):], "\n")
 }

@@ -1,4 +1,4 @@
-// Package kafka starts a cluster of real Apache Kafka brokers on loopback, for tests of what runs over it.
+// Package kafka starts a cluster of real Apache Kafka brokers, for tests of what runs over it.
 //
 // Every broker is also a controller, so a cluster of three survives the loss of one. Each has two
 // listeners: PLAINTEXT, whose clients may do everything, and SASL_SSL, whose users need ACLs. Topics are
@@ -7,10 +7,7 @@ package kafka
 
 import (
 	"bytes"
-	"context"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/conformance/cluster"
 	"github.com/millrace/millrace/conformance/install"
 )
 
@@ -29,6 +27,10 @@ type Options struct {
 	Brokers int
 	// Configs are added to each broker's server.properties.
 	Configs map[string]string
+	// Features are feature levels other than the newest, such as "transaction.version=1".
+	Features []string
+	// Network gets a machine for each broker; default loopback.
+	Network *cluster.Network
 }
 
 // Cluster is a running cluster. Its methods belong to one goroutine.
@@ -37,17 +39,13 @@ type Cluster struct {
 	Plain, Secure []string
 	// CA is the file with the authority that signed the brokers' certificates.
 	CA string
+	// Machines run the brokers. Clients find a relaunched broker again by themselves.
+	Machines []*cluster.Machine
 
-	t       testing.TB
-	jars    string
-	dir     string
-	brokers []*broker
-}
-
-type broker struct {
-	dir   string
-	cmd   *exec.Cmd
-	ended chan struct{} // closed when the process has ended
+	t    testing.TB
+	nw   *cluster.Network
+	jars string
+	dir  string
 }
 
 // startTime is how long brokers may take to answer. It is generous: the machine may be busy.
@@ -61,17 +59,21 @@ func Start(t testing.TB, o Options) *Cluster {
 	install.Need(t, "mvn")
 	jars := install.Once(t, "kafka", []string{pom(t)},
 		[]string{"mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies", "-DoutputDirectory=jars"})
-	c := &Cluster{t: t, jars: filepath.Join(jars, "jars", "*"), dir: t.TempDir()}
-	ports := freePorts(t, 3*o.Brokers)
+	c := &Cluster{t: t, nw: o.Network, jars: filepath.Join(jars, "jars", "*"), dir: t.TempDir()}
+	if c.nw == nil {
+		c.nw = cluster.NewNetwork(t, false)
+	}
+	c.nw.Timeout = startTime
+	var controllers []string
 	for i := range o.Brokers {
-		c.Plain = append(c.Plain, ports[3*i])
-		c.Secure = append(c.Secure, ports[3*i+1])
+		m := c.nw.AddMachine(fmt.Sprint("broker", i+1))
+		c.Machines = append(c.Machines, m)
+		c.Plain, c.Secure, controllers = append(c.Plain, m.Address(9092)), append(c.Secure, m.Address(9093)), append(controllers, m.Address(9094))
 	}
 	c.certificates()
-	c.configure(o, ports)
-	t.Cleanup(c.stop)
-	for i := range o.Brokers {
-		c.launch(i)
+	c.configure(o, controllers)
+	for _, m := range c.Machines {
+		m.Launch("java", c.java("kafka.Kafka", filepath.Join(m.Disk(), "server.properties"))...)
 	}
 	c.Await()
 	return c
@@ -89,104 +91,27 @@ func pom(t testing.TB) string {
 	return ""
 }
 
-// freePorts returns loopback addresses on which nobody listens now. A broker binds its own seconds later,
-// and again after a kill, so the ports are below those that systems hand out for connections.
-func freePorts(t testing.TB, n int) []string {
-	t.Helper()
-	var addrs []string
-	for tries := 0; len(addrs) < n; tries++ {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 20_000+rand.IntN(12_000)))
-		if err != nil && tries < 1000 {
-			continue
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close() // after all were taken, so that none comes twice
-		addrs = append(addrs, l.Addr().String())
-	}
-	return addrs
-}
-
-// Restart starts a broker that was killed. Its clients find it again by themselves.
-func (c *Cluster) Restart(i int) { c.launch(i) }
-
-func (c *Cluster) launch(i int) {
-	b := c.brokers[i]
-	said, err := os.OpenFile(filepath.Join(b.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	c.must(err)
-	defer said.Close() // the process has its own
-	b.cmd = c.java("kafka.Kafka", filepath.Join(b.dir, "server.properties"))
-	b.cmd.Stdout, b.cmd.Stderr = said, said
-	c.must(b.cmd.Start())
-	b.ended = make(chan struct{})
-	go func(cmd *exec.Cmd, ended chan struct{}) {
-		_ = cmd.Wait()
-		close(ended)
-	}(b.cmd, b.ended)
-}
-
-// java runs a class of Apache Kafka's, tuned for a short life.
-func (c *Cluster) java(class string, args ...string) *exec.Cmd {
-	return exec.Command("java", append([]string{"-Xmx400m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", c.jars, class}, args...)...)
-}
-
-// Kill ends a broker with SIGKILL.
-func (c *Cluster) Kill(i int) {
-	b := c.brokers[i]
-	if b.cmd == nil {
-		return
-	}
-	_ = b.cmd.Process.Kill()
-	<-b.ended
-	b.cmd = nil
-}
-
-func (c *Cluster) stop() {
-	for i, b := range c.brokers {
-		c.Kill(i)
-		if said, err := os.ReadFile(filepath.Join(b.dir, "log")); err == nil && c.t.Failed() {
-			c.t.Logf("broker %d said:\n%s", i+1, said[max(0, len(said)-4000):])
-		}
-	}
+// java returns the arguments that run a class of Apache Kafka's, tuned for a short life.
+func (c *Cluster) java(class string, args ...string) []string {
+	return append([]string{"-Xmx400m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", c.jars, class}, args...)
 }
 
 // Await returns when all brokers have joined the cluster.
 func (c *Cluster) Await() {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), startTime)
-	defer cancel()
 	client := c.Client()
 	defer client.Close()
-	again := time.NewTicker(200 * time.Millisecond)
-	defer again.Stop()
-	for {
-		meta, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
-		if err == nil && len(meta.Brokers) == len(c.brokers) {
-			return
+	c.nw.Await("the brokers of Apache Kafka", func() error {
+		meta, err := kmsg.NewPtrMetadataRequest().RequestWith(c.t.Context(), client)
+		if err == nil && len(meta.Brokers) < len(c.Machines) {
+			return fmt.Errorf("%d have joined", len(meta.Brokers))
 		}
-		for i, b := range c.brokers {
-			select {
-			case <-b.ended:
-				c.t.Fatalf("broker %d of Apache Kafka has ended", i+1)
-			default:
-			}
-		}
-		select {
-		case <-ctx.Done():
-			c.t.Fatalf("Apache Kafka does not answer after %v: %v", startTime, err)
-		case <-again.C:
-		}
-	}
+		return err
+	})
 }
 
-// Client returns a client of the PLAINTEXT listeners. The caller closes it.
-func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
-	c.t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Plain...), kgo.MetadataMinAge(100 * time.Millisecond)}, opts...)...)
-	c.must(err)
-	return client
-}
+// Client returns a client of the PLAINTEXT listeners. The end of the test closes it.
+func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client { return c.nw.ClientOf(c.Plain, opts...) }
 
 // Brokers is what the flag --brokers takes.
 func (c *Cluster) Brokers() string { return strings.Join(c.Plain, ",") }

@@ -5,33 +5,34 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/millrace/millrace/conformance/cluster"
 )
 
 // clusterID is any 16 bytes in base64.
 const clusterID = "AAAAAAAAAAAAAAAAAAAAAQ"
 
 // configure writes each broker's settings and formats its data directory.
-func (c *Cluster) configure(o Options, ports []string) {
+func (c *Cluster) configure(o Options, controllers []string) {
 	var voters []string
 	for i := range o.Brokers {
-		voters = append(voters, fmt.Sprintf("%d@%s", i+1, ports[3*i+2]))
+		voters = append(voters, fmt.Sprintf("%d@%s", i+1, controllers[i]))
 	}
 	copies, inSync := min(o.Brokers, 3), max(1, o.Brokers-1)
-	for i := range o.Brokers {
-		b := &broker{dir: filepath.Join(c.dir, fmt.Sprintf("broker-%d", i+1))}
-		c.brokers = append(c.brokers, b)
+	for i, b := range c.Machines {
 		configs := map[string]string{
 			"process.roles":                  "broker,controller",
 			"node.id":                        fmt.Sprint(i + 1),
 			"controller.quorum.voters":       strings.Join(voters, ","),
 			"controller.listener.names":      "CONTROLLER",
 			"inter.broker.listener.name":     "PLAINTEXT",
-			"listeners":                      fmt.Sprintf("PLAINTEXT://%s,SASL_SSL://%s,CONTROLLER://%s", ports[3*i], ports[3*i+1], ports[3*i+2]),
+			"listeners":                      fmt.Sprintf("PLAINTEXT://%s,SASL_SSL://%s,CONTROLLER://%s", c.Plain[i], c.Secure[i], controllers[i]),
 			"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT",
-			"log.dirs":                       filepath.Join(b.dir, "data"),
+			"log.dirs":                       filepath.Join(b.Disk(), "data"),
 
 			"sasl.enabled.mechanisms":                               "SCRAM-SHA-512",
 			"listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
@@ -55,7 +56,7 @@ func (c *Cluster) configure(o Options, ports []string) {
 		}
 		maps.Copy(configs, o.Configs)
 		c.write(b, "server.properties", properties(configs))
-		c.format(i)
+		c.format(i, o.Features)
 	}
 }
 
@@ -67,23 +68,27 @@ func properties(configs map[string]string) string {
 	return text.String()
 }
 
-func (c *Cluster) write(b *broker, name, text string) {
-	path := filepath.Join(b.dir, name)
+func (c *Cluster) write(b *cluster.Machine, name, text string) {
+	path := filepath.Join(b.Disk(), name)
 	c.must(os.MkdirAll(filepath.Dir(path), 0o755))
 	c.must(os.WriteFile(path, []byte(text), 0o644))
 }
 
 // format makes a data directory that a broker accepts. Kafka's tool does it for the first; the others are
 // copies that differ in who they belong to, since each run of the tool costs seconds.
-func (c *Cluster) format(i int) {
-	first, b := c.brokers[0], c.brokers[i]
+func (c *Cluster) format(i int, features []string) {
+	first, b := c.Machines[0], c.Machines[i]
 	if i == 0 {
-		if out, err := c.java("kafka.tools.StorageTool", "format", "--cluster-id", clusterID, "--config", filepath.Join(b.dir, "server.properties")).CombinedOutput(); err != nil {
+		args := c.java("kafka.tools.StorageTool", "format", "--cluster-id", clusterID, "--config", filepath.Join(b.Disk(), "server.properties"))
+		for _, feature := range features {
+			args = append(args, "--feature", feature)
+		}
+		if out, err := exec.Command("java", args...).CombinedOutput(); err != nil {
 			c.t.Fatalf("format the data of Apache Kafka: %v\n%s", err, out)
 		}
 		return
 	}
-	checkpoint, err := os.ReadFile(filepath.Join(first.dir, "data", "bootstrap.checkpoint"))
+	checkpoint, err := os.ReadFile(filepath.Join(first.Disk(), "data", "bootstrap.checkpoint"))
 	c.must(err)
 	c.write(b, "data/bootstrap.checkpoint", string(checkpoint))
 	// A directory is known by 16 bytes. Kafka keeps the first hundred numbers to itself.

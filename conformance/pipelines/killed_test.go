@@ -130,9 +130,9 @@ func killedProcesses(t *testing.T, k *kafka.Cluster) {
 			continue
 		}
 		broker := round / 4 % 3
-		k.Kill(broker)
+		k.Machines[broker].Kill()
 		time.Sleep(time.Duration(rng.IntN(1500)) * time.Millisecond)
-		k.Restart(broker)
+		k.Machines[broker].Relaunch()
 		k.Await()
 	}
 	// A row a day later in each partition closes all windows but its own.
