@@ -39,7 +39,7 @@ func TestKilledReleaseResumes(t *testing.T) {
 	for _, release := range stateReleases(t) {
 		pipeline, whole := filepath.Join(release, "running.yaml"), t.TempDir()
 		want := runShop(t, pipeline, whole, 0)
-		for _, from := range []string{"checkpoint", "changelog", "checkpoint, spilling", "changelog, spilling"}[:testseed.Size(1, 4)] {
+		for _, from := range []string{"checkpoint", "changelog", "checkpoint, spilling", "changelog, spilling", "checkpoint, spread"}[:testseed.Size(1, 5)] {
 			t.Run(filepath.Base(release)+"/"+from, func(t *testing.T) {
 				t.Parallel()
 				old := t.TempDir()
@@ -53,6 +53,10 @@ func TestKilledReleaseResumes(t *testing.T) {
 				half := 1
 				if strings.HasSuffix(from, "spilling") {
 					runSpilling(t, pipeline, old, func(addr string, node *background) { feedShop(t, node, addr, 1, 2) })
+					half = 2
+				}
+				if strings.HasSuffix(from, "spread") {
+					runSpread(t, pipeline, old)
 					half = 2
 				}
 				got := runShop(t, pipeline, old, half)
@@ -199,6 +203,12 @@ func produceAds(t *testing.T, addr string) {
 // feedShop produces halves of the input, a topic at a time, and waits until b has committed each.
 func feedShop(t *testing.T, b *background, addr string, from, to int) {
 	t.Helper()
+	feedShopWith(t, b, addr, from, to, func() {})
+}
+
+// feedShopWith calls beforeEnd before the clicks that close all windows.
+func feedShopWith(t *testing.T, b *background, addr string, from, to int, beforeEnd func()) {
+	t.Helper()
 	conn, err := client.Connect(t.Context(), client.ConnectOptions{ClientID: "releases-test", Seeds: []string{addr}})
 	if err != nil {
 		t.Fatal(err)
@@ -213,6 +223,9 @@ func feedShop(t *testing.T, b *background, addr string, from, to int) {
 				total[topic] += int64(len(rows))
 				if half < from {
 					continue
+				}
+				if half == 1 && topic == "clicks" && rows[0] != input[topic][0] {
+					beforeEnd()
 				}
 				if topic != "ads" { // see produceAds
 					millrace(t, strings.Join(rows, ""), "produce", topic, "--brokers", addr).want(t, 0)
@@ -321,6 +334,58 @@ func runSpilling(t *testing.T, pipeline, dir string, feed func(addr string, node
 	if !slices.ContainsFunc(p.Stats().Nodes, func(n engine.NodeStats) bool { return n.StateEvictions > 0 }) {
 		t.Error("nothing was evicted: the test tests nothing")
 	}
+}
+
+// runSpread feeds the second half to two workers, of which one has the release's checkpoints. While
+// windows are still open, it takes options.workers out of their file again.
+func runSpread(t *testing.T, pipeline, dir string) {
+	t.Helper()
+	text, err := os.ReadFile(pipeline)
+	data := [2]string{t.TempDir(), t.TempDir()}
+	if err = errors.Join(err, os.Rename(filepath.Join(dir, "state"), filepath.Join(data[0], "state"))); err != nil {
+		t.Fatal(err)
+	}
+	addr, node := server(t, dir)
+	defer node.stop(t)
+	var workers [2]*background
+	stop := func(i int) {
+		if workers[i] != nil && workers[i].stop(t) != 0 {
+			t.Fatalf("worker %d failed:\n%s", i, workers[i].stderr.String())
+		}
+	}
+	deploy := func(pipeline string, shards int) {
+		for i := range workers {
+			stop(i)
+			workers[i] = start(t, "run", pipeline, "--brokers", addr, "--data", data[i], "--worker", fmt.Sprint(i), "--epoch", "20ms")
+		}
+		for deadline := time.Now().Add(2 * time.Minute); lastLayout(t, addr) != (shardCount{Shards: shards}); time.Sleep(100 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("the pipeline does not get %d shards:\n%s%s", shards, workers[0].stderr.String(), workers[1].stderr.String())
+			}
+		}
+	}
+	deploy(file(t, "spread.yaml", strings.Replace(string(text), "options: {", "options: {workers: 2, ", 1)), 2)
+	feedShopWith(t, workers[0], addr, 1, 2, func() { deploy(pipeline, 1) })
+	stop(0)
+	stop(1)
+}
+
+type shardCount struct {
+	Shards int
+	Cut    bool
+}
+
+func lastLayout(t *testing.T, addr string) (last shardCount) {
+	t.Helper()
+	for line := range strings.Lines(millrace(t, "", "consume", "running.splits", "--brokers", addr, "--format", `%k\t%s\n`).stdout) {
+		if value, ok := strings.CutPrefix(line, "layout\t"); ok {
+			last = shardCount{}
+			if err := json.Unmarshal([]byte(value), &last); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	return last
 }
 
 // wantClose compares the numbers in rows of JSON. The release kept percentiles to within 1 %.

@@ -16,12 +16,17 @@
 //  5. What is missing is noticed, and the message names the way on.
 //  6. Results do not depend on the memory budget, which may change from run to run. The exception:
 //     under pressure a finished file stops holding windows open, so old rows added to it are late.
+//  7. Results do not depend on the number of workers, nor on any change of it. TestShards plays its
+//     histories on a fleet, whose workers join, stop, die and freeze while rows arrive, and take edits
+//     one after another. The pipeline gets the shards that its file asks for, an update switches once,
+//     and a stopped pipeline rests at a cut.
 //
 // Streams are compared by their rows and tables by their last values. Where a result depends on
 // the order of arrival, the columns concerned are ignored, which leaves lost and doubled rows.
 //
 //	go test ./engine/internal/lifecycle -seeds 5000 -timeout 1h
 //	go test ./engine/internal/lifecycle -seed 17 -seeds 1 -v
+//	go test ./engine/internal/lifecycle -run FaultAtEveryStep -every-step
 //
 // A failure prints its seed and the smallest scenario found that fails in the same way. A seed
 // fixes the scenario but not the order of goroutines, so a rare failure may need -count.
@@ -33,11 +38,13 @@
 //
 //	scenario, pipeline, history                   what a seed draws
 //	draw, drawhistory, drawverb, drawedit         how; a new operator gets an entry in drawverb
+//	drawfleet                                     the same for several workers
 //	model, relation                               how the model evaluates a pipeline
 //	stateless, aggregate, select, join            the model of each operator
 //	source, sink                                  connectors: their model, and their real input and output
-//	feed, remote                                  a source with an intake, and a sink with an outbox
-//	world, worker, link, pause                    the real engine and log, and the means to interrupt them
+//	feed, journal, remote                         sources with an intake and with truncations; a sink with an outbox
+//	world, worker, fleet, link, pause             the real engine and log, and the means to interrupt them
 //	check, edit, neutral, replace, loss, budget   laws 1 to 6, with their events
+//	shards, sweep, examples                       law 7: its events, a fault at every step of a cut, the examples
 //	shrink                                        smaller scenarios
 package lifecycle

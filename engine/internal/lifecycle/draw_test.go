@@ -14,24 +14,36 @@ type drawer struct {
 	scenario
 	ports model // after the whole history
 
+	keys  int   // how many different ones the input has
 	clock int64 // the highest event time so far
 	ids   int64
 }
 
-func draw(seed uint64) scenario {
+// draw draws a scenario in which one worker at a time runs the pipeline.
+func draw(seed uint64) scenario { return drawWith(seed, (*drawer).drawSingle) }
+
+// drawShared draws a scenario in which several workers share the pipeline.
+func drawShared(seed uint64) scenario { return drawWith(seed, (*drawer).drawFleet) }
+
+// drawWith completes a scenario whose sources and history come from begin.
+func drawWith(seed uint64, begin func(*drawer)) scenario {
 	random := rand.New(rand.NewPCG(seed, 0))
 	for {
-		if d := (&drawer{Rand: random}); determined(d.drawScenario) == nil {
+		if d := (&drawer{Rand: random}); determined(func() { begin(d); d.drawRest() }) == nil {
 			return d.scenario
 		}
 	}
 }
 
-func (d *drawer) drawScenario() {
+func (d *drawer) drawSingle() {
+	d.keys = 3
 	d.pipeline = pipeline{endless: d.IntN(5) < 2, tasks: 1 + d.IntN(3), statePartitions: 1 + d.IntN(3)}
 	d.pipeline.tied = !d.pipeline.endless && d.oneIn(8)
 	d.drawSources()
 	d.drawHistory()
+}
+
+func (d *drawer) drawRest() {
 	d.evaluate()
 	d.ports = d.model(len(d.history))
 	for range 1 + d.IntN(6) {
@@ -51,6 +63,9 @@ func (d *drawer) drawScenario() {
 	d.drawBudgets()
 	d.drawFeeds()
 	d.drawRemotes()
+	if d.pipeline.workers > 0 {
+		d.drawSkew()
+	}
 	d.evaluate()
 }
 

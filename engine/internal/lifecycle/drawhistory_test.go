@@ -70,13 +70,14 @@ func (d *drawer) drawPiece(sources []source, least int) (piece arrive) {
 	}
 	d.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 	for _, s := range order {
-		key := d.IntN(3)
+		key := d.IntN(d.keys)
 		r := record{source: s.name, values: values{
 			"k": string(rune('a' + key)), "g": pick[any](d, "a", "b", "b", "x", nil), "v": pick[any](d, d.Int64N(10), d.Int64N(10), d.Int64N(4), nil),
 		}}
 		if s.table {
 			d.clock += second // later than any row that may have been joined with the table
 			r.time, r.split, r.deletes = d.clock, key%s.splits, d.oneIn(5)
+			r.truncates = s.connector == "journal" && d.oneIn(8)
 		} else {
 			d.clock, d.ids = d.clock+d.seconds(0, 0, 0, 1, 1, 2, 3, 8), d.ids+1
 			r.time, r.split = d.clock-d.seconds(0, 0, 0, 0, 0, 0, 0, 1, 3, 6, 25), d.IntN(s.splits)

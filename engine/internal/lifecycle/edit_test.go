@@ -29,12 +29,17 @@ func (e edit) play(w *world) {
 	w.withOldFile(func() {
 		wake{}.play(w) // or it would return with the old file
 		w.refillReferenceFiles()
-		if w.active != nil || w.behind && (keepsState || hasReference) {
+		if w.running() || w.behind && (keepsState || hasReference) {
 			w.catchUp()
 		}
 	})
 	w.policy, w.behind = engine.StatePolicy{}, true
 	moved := maps.Clone(w.moved)
+	runOld := func() {
+		w.moved, moved = moved, w.moved
+		w.withOldFile(w.catchUp)
+		w.moved, moved, w.behind = moved, w.moved, true
+	}
 	for round := 0; ; round++ {
 		plan := w.plan()
 		for _, s := range plan {
@@ -43,28 +48,52 @@ func (e edit) play(w *world) {
 			}
 		}
 		refused := slices.DeleteFunc(plan, func(s engine.OperatorState) bool { return !s.Refused })
+		if len(refused) == 0 && w.fleet != nil && !w.running() && w.fleet.layout().spread() {
+			if !w.drainsOldLayout() {
+				runOld()
+			}
+			continue
+		}
 		if len(refused) == 0 {
 			break
 		}
-		if round == remedyRounds {
+		if round >= remedyRounds {
 			violated("a remedy does not work", "with %+v, %s is still refused: %s", w.policy, refused[0].Operator, refused[0].Why())
 		}
 		w.expectRefusal(refused)
 		if slices.ContainsFunc(refused, func(s engine.OperatorState) bool {
 			return strings.Contains(s.Remedy, "first run the previous version")
 		}) {
-			w.moved, moved = moved, w.moved
-			w.withOldFile(w.catchUp) // a window was closing in steps, or rows wait for delivery
-			w.moved, moved, w.behind = moved, w.moved, true
+			runOld() // a window was closing in steps, or rows wait for delivery
 			continue
 		}
 		w.followRemedies(refused)
 	}
-	w.stop()
+	if w.fleet != nil && e.rolls(w) {
+		w.fleet.roll()
+	} else {
+		w.stop()
+	}
 	if hasReference {
 		w.catchUp()
 	}
 }
+
+// drainsOldLayout starts the new version after a crash has left rows between the shards. It must either
+// take them to a cut, where they may turn out to be state that it refuses, or ask for the previous file.
+func (w *world) drainsOldLayout() bool {
+	err := w.tryRun(w.here)
+	if _, refused := errors.AsType[*engine.StateLossError](err); (err == nil || refused) && !w.fleet.layout().spread() {
+		return true
+	}
+	if err == nil || !strings.Contains(err.Error(), "run the previous file") {
+		violated("a run fails", "with the layout %+v of the previous version, it returned: %v", w.fleet.layout(), err)
+	}
+	return false
+}
+
+// rolls reports whether the workers of a fleet get the edit one after another, as most do.
+func (e edit) rolls(w *world) bool { return (w.pipeline.seed+uint64(e))%4 > 0 }
 
 // withOldFile calls do as if the event that is being played had not begun.
 func (w *world) withOldFile(do func()) {

@@ -30,14 +30,15 @@ func init() {
 	})
 }
 
-// drawFeeds gives some streams an intake in place of their topic.
+// drawFeeds gives some streams an intake in place of their topic. A pipeline that is shared keeps its last topic.
 func (d *drawer) drawFeeds() {
 	for i, s := range d.pipeline.sources {
 		loses := slices.ContainsFunc(d.history, func(e event) bool {
 			gap, ok := e.(retentionGap)
 			return ok && string(gap) == s.name
 		})
-		if s.connector == "topic" && !s.table && s.splits == 1 && !loses && !d.oneIn(3) {
+		needed := d.pipeline.workers > 0 && !slices.ContainsFunc(d.pipeline.sources[i+1:], func(o source) bool { return o.connector == "topic" })
+		if s.connector == "topic" && !s.table && s.splits == 1 && !loses && !needed && !d.oneIn(3) {
 			d.pipeline.sources[i].connector = "feed"
 		}
 	}

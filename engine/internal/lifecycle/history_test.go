@@ -30,6 +30,16 @@ func (h history) pieces() (all []arrive) {
 	return all
 }
 
+// count returns the number of events of one type.
+func count[E event](h history) (n int) {
+	for _, e := range h {
+		if _, ok := e.(E); ok {
+			n++
+		}
+	}
+	return n
+}
+
 func (h history) version() (v version) {
 	for _, e := range h {
 		switch e, ok := e.(edit); {
@@ -73,17 +83,24 @@ func (a arrive) of(source string) (records []record) {
 }
 
 func (a arrive) play(w *world) {
-	w.behind = true
+	trickles, first := w.fleet != nil && w.running(), w.played == 1
+	if w.fleet != nil {
+		<-w.fleet.arriving
+	}
 	// A quiet table counts as caught up, so its changes must not arrive after the rows that need them.
 	for _, tables := range []bool{true, false} {
 		for _, s := range w.pipeline.sources {
-			if records := a.of(s.name); records != nil && s.table == tables {
+			otherwise := trickles && s.canTrickle() || first && w.precedesOpening(s)
+			if records := a.of(s.name); records != nil && s.table == tables && !otherwise {
 				s.deliver(w, records)
-				if s.history && w.active != nil {
-					w.active.settle()
+				if s.history && w.running() {
+					w.settle()
 				}
 			}
 		}
+	}
+	if w.behind = true; trickles {
+		w.fleet.trickle(slices.DeleteFunc(slices.Clone(a), func(r record) bool { return !w.pipeline.source(r.source).canTrickle() }))
 	}
 }
 
@@ -114,13 +131,17 @@ func (w *world) interrupt(step int) *worker {
 	return k
 }
 
-// stop is SIGTERM.
+// stop is SIGTERM. Like crash and wipe, it happens to all workers of a fleet at once.
 type stop struct{ step int }
 
 func (s stop) String() string { return fmt.Sprintf("the worker is stopped at step %d", s.step) }
 
 func (s stop) play(w *world) {
-	w.interrupt(s.step)
+	if w.fleet != nil {
+		w.fleet.reach(moment{step: s.step})
+	} else {
+		w.interrupt(s.step)
+	}
 	w.stop()
 }
 
@@ -139,6 +160,11 @@ func (c crash) String() string {
 
 // play lets the worker end, and then takes back what it did to its files meanwhile.
 func (c crash) play(w *world) {
+	if w.fleet != nil {
+		w.fleet.reach(moment{step: c.step})
+		w.fleet.blackout(map[bool]diskFate{false: diskKept, true: diskPowerless}[c.powerCut])
+		return
+	}
 	k := w.interrupt(c.step)
 	if k == nil {
 		return
@@ -180,4 +206,9 @@ func (wipe) String() string { return "the worker is stopped, and its state direc
 func (wipe) play(w *world) {
 	w.stop()
 	w.here.disk = vfstest.NewMem()
+	if w.fleet != nil {
+		for _, m := range w.fleet.machines {
+			m.disk = vfstest.NewMem()
+		}
+	}
 }

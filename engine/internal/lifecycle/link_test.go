@@ -57,6 +57,12 @@ func (l *link) held() <-chan struct{} {
 	return l.holding
 }
 
+func (l *link) isHeld() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.released != nil
+}
+
 func (l *link) release() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

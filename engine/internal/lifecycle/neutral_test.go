@@ -33,13 +33,20 @@ func (s scenario) isNeutral() bool {
 }
 
 func compareWithPlain(t *testing.T, s scenario) *violation {
+	return compare(t, "a neutral step changes the output", s.plain(), s, func(w *world) map[string]bag {
+		w.settle()
+		w.stop()
+		return w.results(w.model(w.played))
+	})
+}
+
+// compare plays two scenarios, which finish must leave with the same results.
+func compare(t *testing.T, symptom string, reference, s scenario, finish func(*world) map[string]bag) *violation {
 	var results [2]map[string]bag
-	for i, variant := range []scenario{s.plain(), s} {
+	for i, variant := range []scenario{reference, s} {
 		v := inWorld(t, variant, func(w *world) {
 			w.playHistory()
-			w.start().settle()
-			w.stop()
-			results[i] = w.results(w.model(w.played))
+			results[i] = finish(w)
 		})
 		if v != nil {
 			return v
@@ -48,7 +55,7 @@ func compareWithPlain(t *testing.T, s scenario) *violation {
 	for _, name := range sortedKeys(results[0]) {
 		without, with := results[0][name], results[1][name]
 		if lost, gained := without.minus(with), with.minus(without); lost != nil || gained != nil {
-			return newViolation("a neutral step changes the output", "%s loses\n%s\nand gains\n%s", name, lines(lost), lines(gained))
+			return newViolation(symptom, "%s loses\n%s\nand gains\n%s", name, lines(lost), lines(gained))
 		}
 	}
 	return nil

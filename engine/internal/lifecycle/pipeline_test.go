@@ -1,9 +1,11 @@
 package lifecycle
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/dsl"
 )
@@ -18,6 +20,15 @@ type pipeline struct {
 	sources                []source
 	nodes                  []node // each after its inputs
 	sinks                  []sink
+	text                   string // of an example, which takes the place of nodes and sinks
+
+	// These are set only if a fleet runs it.
+	workers  int
+	maxSkew  int64
+	reworded bool // see reword
+	opening  opening
+	pace     time.Duration // the mean time between the records of an arrival
+	seed     uint64        // of the order of rolling updates
 }
 
 // A node is an operator. While its verb is nil, its readers read its first input instead.
@@ -160,12 +171,24 @@ func (p pipeline) String() string {
 	if operators != "" {
 		operators = "operators:\n" + operators
 	}
-	return fmt.Sprintf("pipeline: p\noptions: {state_partitions: %d, checkpoint: 2s}\nsources:\n%s%ssinks:\n%s",
-		p.statePartitions, sources, operators, sinks)
+	options := fmt.Sprintf("state_partitions: %d, checkpoint: 2s", p.statePartitions)
+	if p.workers > 0 {
+		options += fmt.Sprintf(", workers: %d, epoch_max: 500ms", p.workers) // shards commit even without input
+	}
+	if p.maxSkew > 0 {
+		options += ", max_skew: " + duration(p.maxSkew)
+	}
+	return fmt.Sprintf("pipeline: p\noptions: {%s}\n%s", options, cmp.Or(p.text, "sources:\n"+sources+operators+"sinks:\n"+sinks))
 }
 
 func (p pipeline) parse() (*dsl.Graph, error) {
-	return dsl.Parse("p.yaml", []byte(p.String()), dsl.Catalog{})
+	g, err := dsl.Parse("p.yaml", []byte(p.String()), dsl.Catalog{})
+	for i := 0; err == nil && p.text != "" && i < len(g.Nodes); i++ {
+		if t := g.Nodes[i].EventTime; t != nil {
+			t.Idle, t.MaxAhead = 0, 0 // an example must not depend on the clock
+		}
+	}
+	return g, err
 }
 
 func hasNode(g *dsl.Graph, name string) bool {

@@ -40,6 +40,9 @@ type wake struct{}
 func (wake) String() string { return "a successor catches up, and the frozen worker wakes" }
 
 func (wake) play(w *world) {
+	if w.fleet != nil {
+		w.fleet.thaw()
+	}
 	k := w.frozen
 	if k == nil {
 		return

@@ -16,6 +16,12 @@ func (s scenario) String() string {
 	var b strings.Builder
 	file := s.pipelineAfter(0).String()
 	fmt.Fprintf(&b, "%s# tasks per operator: up to %d\n\n", file, s.pipeline.tasks)
+	if s.pipeline.workers > 0 {
+		fmt.Fprintf(&b, "While workers run, records arrive about %v apart, and the history does not wait for them.\n", s.pipeline.pace)
+	}
+	if s.pipeline.opening != openingNone {
+		fmt.Fprintf(&b, "0. %s\n", s.pipeline.opening)
+	}
 	for i, e := range s.history {
 		fmt.Fprintf(&b, "%d. %v\n", i+1, e)
 		was := strings.Split(file, "\n")
@@ -34,13 +40,20 @@ func (s scenario) String() string {
 // pipelineAfter returns the pipeline as its file is after some events.
 func (s scenario) pipelineAfter(events int) pipeline {
 	p := s.pipeline.in(s.history[:events].version())
-	p.bounded = slices.ContainsFunc(s.history[events:], func(e event) bool { _, ok := e.(follow); return ok })
+	p.bounded = count[follow](s.history[events:]) > 0
+	p.reworded = count[reword](s.history[:events])%2 == 1
+	for _, e := range s.history[:events] {
+		if workers, ok := e.(rescale); ok {
+			p.workers = int(workers)
+		}
+	}
 	return p
 }
 
 // isValid reports whether a scenario has a right result to compare with.
 func (s scenario) isValid() bool {
-	return s.parses() == nil && determined(s.evaluate) == nil && (!s.pipeline.tied || s.isNeutral())
+	spreads := slices.ContainsFunc(s.pipeline.sources, func(src source) bool { return src.connector == "topic" })
+	return (spreads || s.pipeline.workers == 0) && s.parses() == nil && determined(s.evaluate) == nil && (!s.pipeline.tied || s.isNeutral())
 }
 
 // parses returns an error unless every version of the file is a valid pipeline.
@@ -57,12 +70,18 @@ func (s scenario) parses() error {
 
 // evaluate gives up unless the model has one right result after every event.
 func (s scenario) evaluate() {
+	crashes := s.pipeline.opening == openingKilled
 	for i, e := range s.history {
 		switch e := e.(type) {
 		case arrive:
 			s.model(i + 1)
 		case edit:
 			s.evaluateEdit(int(e), s.model(i), s.model(i+1))
+			if s.pipeline.maxSkew > 0 && s.keepsState(e) {
+				panic(undetermined("max_skew may hold back rows from before the edit"))
+			}
+		case grow:
+			e.evaluate(s, i)
 		case follow:
 			if !slices.ContainsFunc(s.pipeline.sources, func(src source) bool { return !src.table }) {
 				panic(undetermined("no file can be followed"))
@@ -70,12 +89,15 @@ func (s scenario) evaluate() {
 		case emptyReference:
 			s.model(i).at(string(e))
 		case retentionGap:
-			s.model(i).at(string(e))
-		case crash, freeze, changelogLoss:
-			if slices.ContainsFunc(s.pipeline.sinks, func(k sink) bool { return k.connector == "stdout" }) {
-				panic(undetermined("stdout is at most once"))
+			if s.model(i).at(string(e)); s.pipeline.maxSkew > 0 {
+				panic(undetermined("max_skew may hold back rows until retention deletes them"))
 			}
+		case crash, freeze, changelogLoss, kill, suspend:
+			crashes = true
 		}
+	}
+	if crashes && slices.ContainsFunc(s.pipeline.sinks, func(k sink) bool { return k.connector == "stdout" }) {
+		panic(undetermined("stdout is at most once"))
 	}
 }
 

@@ -136,8 +136,18 @@ func (s scenario) withFewerRows() (all []scenario) {
 }
 
 func (s scenario) withSimplerSettings() (all []scenario) {
-	if s.pipeline.tasks > 1 || s.pipeline.statePartitions > 1 {
-		all = append(all, s.changed(func(p *pipeline) { p.tasks, p.statePartitions = 1, 1 }))
+	least := max(1, min(2, s.pipeline.workers)) // a fleet stays able to spread
+	if s.pipeline.tasks > 1 || s.pipeline.statePartitions > least {
+		all = append(all, s.changed(func(p *pipeline) { p.tasks, p.statePartitions = 1, least }))
+	}
+	if s.pipeline.workers > least {
+		all = append(all, s.changed(func(p *pipeline) { p.workers = least }))
+	}
+	if s.pipeline.maxSkew > 0 {
+		all = append(all, s.changed(func(p *pipeline) { p.maxSkew = 0 }))
+	}
+	if s.pipeline.opening != openingNone {
+		all = append(all, s.changed(func(p *pipeline) { p.opening = openingNone }))
 	}
 	for i, src := range s.pipeline.sources {
 		if src.splits > 1 {

@@ -15,11 +15,11 @@ import (
 // which each arrival replaces.
 type source struct {
 	name       string
-	connector  string // "file", "topic", "feed" or "generate"
+	connector  string // "file", "topic", "feed", "journal" or "generate"
 	splits     int
 	outOfOrder int64
 	table      bool
-	history    bool // of a table in a topic
+	history    bool // of a table in a topic or journal
 }
 
 var (
@@ -40,18 +40,32 @@ type record struct {
 	time    int64
 	values  values
 	deletes bool // the row of its key
+
+	truncates bool   // it deletes all rows instead; only in a journal
+	line      string // of an example, in place of values
 }
 
 func (r record) String() string {
+	if r.truncates {
+		return fmt.Sprintf("%s is truncated at %s", r.source, timestamp(r.time))
+	}
 	if r.deletes {
 		return fmt.Sprintf("%s/%d deletes %v at %s", r.source, r.split, r.values["k"], timestamp(r.time))
 	}
 	return fmt.Sprintf("%s/%d %s", r.source, r.split, r.json())
 }
 
-func (r record) json() []byte { return must(json.Marshal(r.values)) }
+func (r record) json() []byte {
+	if r.line != "" {
+		return []byte(r.line)
+	}
+	return must(json.Marshal(r.values))
+}
 
 func (s source) isReferenceFile() bool { return s.table && s.connector == "file" }
+
+// canTrickle reports whether the model allows for the source's records arriving at any time.
+func (s source) canTrickle() bool { return !s.history && !s.isReferenceFile() }
 
 // yaml returns the source's line, and that of an operator if it needs one.
 //
@@ -70,6 +84,8 @@ func (s source) yaml(p pipeline) (source, operator string) {
 	case s.connector == "generate":
 		fields := fmt.Sprintf("{name: id, kind: sequence}, {name: k, kind: choice, values: [a]}, {name: at, kind: time, start: '%s', step: 1s}", timestamp(firstTime))
 		return fmt.Sprintf("  %s: {generate: {rows: %d, fields: [%s]}, %s}\n", name, generatedCount, fields, eventTime), ""
+	case s.connector == "journal":
+		return fmt.Sprintf("  %s: {journal: %[1]s-0.json, schema: {g: string|null, v: int64|null, at: timestamp, k: string}, table: {key: k, history: %t}}\n", name, s.history), ""
 	case s.isReferenceFile():
 		keys += ", schema: {g: string|null, v: int64|null, at: timestamp, k: string}, table: {key: k}"
 	case s.table:
@@ -77,7 +93,7 @@ func (s source) yaml(p pipeline) (source, operator string) {
 	default:
 		keys += ", schema: {id: int64, k: string, g: string|null, v: int64|null, xs: [int64], at: timestamp}, " + eventTime
 		if p.endless {
-			name, operator = s.name+"_all", fmt.Sprintf("  %s: {from: %[1]s_all, filter: id > 0}\n", s.name)
+			name, operator = s.name+"_all", fmt.Sprintf("  %s: {from: %[1]s_all, filter: %s}\n", s.name, map[bool]string{false: "id > 0", true: "id >= 1"}[p.reworded])
 		}
 	}
 	return fmt.Sprintf("  %s: {format: json, %s}\n", name, keys), operator
@@ -110,7 +126,7 @@ func (s source) read(sc scenario, past history) relation {
 	var r relation
 	if s.table {
 		r = s.tableAt(past, 1<<62)
-		r.versioned = s.connector == "topic"
+		r.versioned = !s.isReferenceFile()
 		if s.history {
 			r.asOf = func(t int64) relation { return s.tableAt(past, t) }
 		}
@@ -162,8 +178,8 @@ func (s source) tableAt(past history, t int64) relation {
 			if r.time > t {
 				continue
 			}
-			out.rows = slices.DeleteFunc(out.rows, func(o row) bool { return o.values["k"] == r.values["k"] })
-			if !r.deletes {
+			out.rows = slices.DeleteFunc(out.rows, func(o row) bool { return r.truncates || o.values["k"] == r.values["k"] })
+			if !r.deletes && !r.truncates {
 				out.rows = append(out.rows, row{values: r.values})
 			}
 		}
@@ -182,6 +198,9 @@ func (s source) path(w *world, split int) string {
 func (s source) create(w *world) {
 	switch {
 	case s.connector == "topic":
+		if slices.ContainsFunc(w.history, func(e event) bool { g, _ := e.(grow); return string(g) == s.name }) {
+			s.splits--
+		}
 		check(w.client.CreateTopics(w.ctx, client.TopicSpec{Name: s.name, Partitions: int32(s.splits)}))
 	case w.pipeline.endless:
 		s.createFiles(w, s.splits-1)
@@ -201,14 +220,21 @@ func (s source) deliver(w *world, records []record) {
 	switch {
 	case s.connector == "topic":
 		for _, r := range records {
-			value := r.json()
-			if r.deletes {
-				value = nil
+			var key, value []byte
+			if k, ok := r.values["k"].(string); ok {
+				key = []byte(k)
+			}
+			if !r.deletes {
+				value = r.json()
 			}
 			at := origin.UnixMilli() + r.time/1000
-			check(w.producer.Append(s.name, int32(r.split), at, []byte(r.values["k"].(string)), value))
+			check(w.producer.Append(s.name, int32(r.split), at, key, value))
 		}
 		check(w.producer.Flush(w.ctx))
+	case s.connector == "journal":
+		for _, r := range records {
+			appendTo(s.path(w, 0), r.change())
+		}
 	case s.table:
 		var lines []byte
 		for _, r := range s.tableAt(w.past(), 1<<62).rows {

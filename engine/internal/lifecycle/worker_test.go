@@ -31,6 +31,11 @@ type worker struct {
 	logged   syncBuffer
 	pipeline *engine.Pipeline
 
+	// In a fleet:
+	leaving   bool        // it got SIGTERM
+	abandoned atomic.Bool // it counts as killed
+	alarm     *time.Timer // ends a freeze; may be nil
+
 	cancel context.CancelFunc
 	done   chan struct{}
 	err    error // set before done is closed
@@ -102,7 +107,16 @@ func (k *worker) settle() {
 	violated("a run stalls", "worker %s is %v", k.machine.worker, k.pipeline.Stats().Status)
 }
 
+// leave sends SIGTERM, and does not wait.
+func (k *worker) leave() {
+	k.leaving = true
+	k.cancel()
+}
+
 func (k *worker) stop() error {
+	if k.alarm != nil {
+		k.alarm.Stop()
+	}
 	k.cancel()
 	k.link.release()
 	<-k.done

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -34,6 +35,7 @@ type world struct {
 	here, elsewhere *machine // the next worker starts here
 	active, frozen  *worker  // nil if there is none
 	workers         []*worker
+	fleet           *fleet // takes the place of active and frozen if the file sets options.workers
 
 	// What refusals have asked for: flags, and new targets for these sinks.
 	policy engine.StatePolicy
@@ -78,7 +80,10 @@ func must[T any](v T, err error) T {
 
 // play plays a scenario and returns its first violation, or nil.
 func play(t *testing.T, s scenario) *violation {
-	if s.pipeline.tied {
+	switch {
+	case s.pipeline.tied && s.pipeline.workers > 0:
+		return compareWithAlone(t, s)
+	case s.pipeline.tied:
 		return compareWithPlain(t, s)
 	}
 	return inWorld(t, s, func(w *world) {
@@ -120,10 +125,20 @@ func newWorld(t *testing.T, s scenario) *world {
 	for _, src := range s.pipeline.sources {
 		src.create(w)
 	}
+	if s.pipeline.workers > 0 {
+		w.fleet = newFleet(w)
+	}
 	return w
 }
 
 func (w *world) close() {
+	if w.fleet != nil {
+		<-w.fleet.arriving
+	}
+	for _, k := range w.workers {
+		k.link.cut()
+		k.cancel()
+	}
 	for _, k := range w.workers {
 		k.kill()
 	}
@@ -132,6 +147,7 @@ func (w *world) close() {
 }
 
 func (w *world) playHistory() {
+	w.pipeline.opening.play(w)
 	for _, e := range w.history {
 		w.played++
 		e.play(w)
@@ -159,27 +175,49 @@ func (w *world) start() *worker {
 	return w.active
 }
 
+// running reports whether a worker has started and not ended.
+func (w *world) running() bool {
+	return w.active != nil || w.fleet != nil && len(w.fleet.present()) > 0
+}
+
+// settle starts workers unless some are running, and waits until they make no progress.
+func (w *world) settle() {
+	if w.fleet != nil {
+		w.fleet.settle()
+	} else {
+		w.start().settle()
+	}
+}
+
 // tryRun lets a worker that may be refused catch up, and stops it.
 func (w *world) tryRun(m *machine) error {
 	k := w.newWorker(m)
 	k.start()
 	w.noteRun()
-	k.settle()
+	if w.fleet != nil {
+		w.fleet.await(func() []*worker { return slices.DeleteFunc([]*worker{k}, (*worker).ended) })
+	} else {
+		k.settle()
+	}
 	return k.stop()
 }
 
 // catchUp lets a worker process all input. The laws then apply to a run that has ended by itself.
 func (w *world) catchUp() {
-	w.start().settle()
+	w.settle()
 	w.behind = false
-	if w.active.ended() {
+	if w.active != nil && w.active.ended() {
 		w.stop()
 		w.checkSinks()
 	}
 }
 
-// stop ends the active worker, if any, as SIGTERM does.
+// stop ends the active worker or the fleet, if any, as SIGTERM does.
 func (w *world) stop() {
+	if w.fleet != nil {
+		w.interrupted = w.interrupted || w.behind
+		w.fleet.disband()
+	}
 	k := w.active
 	if k == nil {
 		return
@@ -192,16 +230,24 @@ func (w *world) stop() {
 
 // finish brings the pipeline to the point where its sinks must equal the model.
 func (w *world) finish() {
-	wake{}.play(w)
 	if w.pipeline.endless {
-		w.pipeline.lastRows().play(w)
-		w.catchUp()
-		w.stop()
+		w.drain()
 		w.checkSinks()
-	} else if w.behind {
+	} else if (wake{}).play(w); w.behind {
 		w.catchUp()
 	}
 	w.checkCounts()
+}
+
+// drain closes all windows of an endless pipeline, and stops it.
+func (w *world) drain() {
+	wake{}.play(w)
+	w.pipeline.lastRows().play(w)
+	w.catchUp()
+	w.stop()
+	if w.fleet != nil {
+		w.fleet.checkLayouts()
+	}
 }
 
 func (w *world) warnings() (text string) {
