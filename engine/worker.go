@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/spans"
+	"github.com/millrace/millrace/engine/internal/state"
 	"github.com/millrace/millrace/engine/internal/upgrade"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/statestore"
@@ -28,7 +29,7 @@ type shift struct {
 
 	mu      sync.Mutex
 	further map[int]*shard.Shard // that are running
-	failure error                // of those
+	failure error                // the first of any helper
 }
 
 func (p *Pipeline) newShift(ctx context.Context) *shift {
@@ -136,6 +137,7 @@ func (w *shift) workers() int {
 func (w *shift) supervise() {
 	ctx, cancel := w.shard.UntilStopped(w.ctx)
 	defer cancel()
+	w.helpers.Go(func() { w.keepWarm(ctx) })
 	watch := sync.OnceFunc(func() { w.helpers.Go(func() { w.watchLayout(ctx) }) })
 	for ended := wait.NewSignal(); ctx.Err() == nil; {
 		view, changed := w.team.member.View()
@@ -145,7 +147,6 @@ func (w *shift) supervise() {
 		for _, seat := range view.Seats {
 			w.startShard(seat, ended)
 		}
-		w.team.member.SetWarm(view.Follow)
 		w.team.regrouped(view)
 		select {
 		case <-changed:
@@ -153,6 +154,29 @@ func (w *shift) supervise() {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// keepWarm follows the changelog for the partitions that the worker may get.
+func (w *shift) keepWarm(ctx context.Context) {
+	m := w.team.member
+	w.fail(w.shard.Stores.Follow(ctx, state.FollowOptions{
+		Log: w.shard.Log, AtLeastOnce: w.options.AtLeastOnce, Warm: m.SetWarm,
+		Want: func() ([]int32, <-chan struct{}) {
+			view, changed := m.View()
+			return view.Follow, changed
+		},
+	}))
+}
+
+// fail ends the run with a helper's error, unless that is nil.
+func (w *shift) fail(err error) {
+	if err == nil {
+		return
+	}
+	w.team.halt()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.failure = cmp.Or(w.failure, err)
 }
 
 // watchLayout keeps the team's layout current.
@@ -176,16 +200,12 @@ func (w *shift) startShard(index int, ended wait.Signal) {
 	s := w.shard.NewSibling(index, spans.New(w.options.TracerProvider, w.options.Graph.Name), w.connector)
 	w.further[index] = s
 	w.helpers.Go(func() {
-		err := w.runShard(s)
-		if err != nil {
-			w.team.halt()
+		if err := w.runShard(s); err != nil {
+			w.fail(fmt.Errorf("shard %d: %w", index, err))
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		delete(w.further, index)
-		if err != nil && w.failure == nil {
-			w.failure = fmt.Errorf("shard %d: %w", index, err)
-		}
 		ended.Notify()
 	})
 }

@@ -81,7 +81,7 @@ func (h *health) background(err error) {
 	h.lastFailure = time.Now()
 	if h.lastFailure.Sub(h.lastWarning) > warnEvery && !pebble.IsCorruptionError(err) {
 		h.lastWarning = h.lastFailure
-		h.logger.Warn("state: a background write failed and is retried until it succeeds", "error", err)
+		h.logger.Warn("state: a background write failed and is retried until it succeeds", "error", err.Error()) // without Pebble's stack trace
 	}
 	h.notify(err)
 }

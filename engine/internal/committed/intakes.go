@@ -94,8 +94,8 @@ func (f *Follower) Intakes(ctx context.Context) (map[*dsl.Node]plan.Intake, erro
 	return running, nil
 }
 
-// Load gives an epoch what a standby needs of the last one: its number, the stable names, and all of the
-// changelog's extent except its ends. It fails if that epoch used another changelog.
+// Load gives an epoch what a standby needs of the last one: a number that every shard has reached, the layout, the
+// stable names, and the changelog's extent without its ends. It fails if that epoch used another changelog.
 func (f *Follower) Load(ctx context.Context, into *Epoch, changelogID [16]byte) error {
 	if err := f.catchUp(ctx); err != nil {
 		return err
@@ -105,8 +105,10 @@ func (f *Follower) Load(ctx context.Context, into *Epoch, changelogID [16]byte) 
 	if err != nil {
 		return err
 	}
-	into.Number.Store(last.Epoch)
-	into.Names, into.HasLedgers = names, last.Ledgers
+	if into.Number.Store(last.Epoch); f.layout.Spread() {
+		into.Number.Store(max(last.Epoch-1, f.layout.Epoch))
+	}
+	into.Names, into.HasLedgers, into.Layout = names, last.Ledgers, f.layout
 	into.Changelog.Starts, into.Changelog.Renewed = last.Changelog.Starts, last.Changelog.Renewed
 	maps.Copy(into.topicIDs, last.TopicIDs)
 	return into.checkTopicID(into.plan.ChangelogTopic(), changelogID)

@@ -148,6 +148,8 @@ func (s *Shard) awaitPeers(ctx context.Context, g *dataflow.Generation) (*datafl
 		return nil, ErrStopped
 	case <-g.Failed:
 		return nil, g.Cause
+	case <-s.Stores.Broken():
+		return nil, s.Stores.Err()
 	case <-s.tenure.Lost:
 		return nil, memberLost{s.tenure.Err}
 	case <-ctx.Done():

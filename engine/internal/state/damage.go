@@ -2,6 +2,7 @@ package state
 
 import (
 	"errors"
+	"sync"
 
 	"github.com/millrace/millrace/statestore"
 )
@@ -26,8 +27,27 @@ func (b *Backend) SetDamagedAside(cause error) error {
 	return b.Close()
 }
 
+// Broken returns a channel that closes when the stores must be reopened, and then Err says why. A shard must
+// not wait for another without it, since that one may be waiting for the stores.
+func (s *Stores) Broken() <-chan struct{} { return s.breakage.Load().happened }
+
+// breakage is the first reason to reopen the stores.
+type breakage struct {
+	once     sync.Once
+	happened chan struct{}
+	cause    error // set before happened is closed
+}
+
+func newBreakage() *breakage { return &breakage{happened: make(chan struct{})} }
+
 // setBroken makes the next hold reopen the stores. All holders must let go before that.
-func (s *Stores) setBroken(cause error) { s.broken.CompareAndSwap(nil, &cause) }
+func (s *Stores) setBroken(cause error) {
+	b := s.breakage.Load()
+	b.once.Do(func() {
+		b.cause = cause
+		close(b.happened)
+	})
+}
 
 // noteDamage returns err, unless it is about damage, which reopening the stores mends.
 func (s *Stores) noteDamage(err error) error {
@@ -40,8 +60,11 @@ func (s *Stores) noteDamage(err error) error {
 
 // Err returns why all holders must let go, or nil.
 func (s *Stores) Err() error {
-	if cause := s.broken.Load(); cause != nil {
-		return *cause
+	b := s.breakage.Load()
+	select {
+	case <-b.happened:
+		return b.cause
+	default:
+		return nil
 	}
-	return nil
 }

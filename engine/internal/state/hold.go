@@ -54,7 +54,7 @@ func (s *Stores) tryTake(h *hold, identity statestore.Identity) (yields []func()
 			s.setBroken(fmt.Errorf("state directory %s: %w: the changelog has been replaced", s.options.Dir, statestore.ErrIdentity))
 		}
 	}
-	broken := s.broken.Load() != nil
+	broken := s.Err() != nil
 	for partition, p := range s.slots {
 		if p.holder != nil && (broken || slices.Contains(h.partitions, int32(partition))) {
 			if changed = s.changed; p.holder.yield != nil {

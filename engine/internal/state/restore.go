@@ -133,8 +133,11 @@ func (b *Backend) restoreFrom(t *statestore.Task, partition int32, logStart int6
 	if !ok {
 		return pos, false
 	}
-	x := b.Last.Changelog
-	if end := x.Ends[partition]; pos.Offset >= logStart && pos.Offset <= end && b.usable(pos, end, x, b.Last.Number.Load()) {
+	x, epoch := b.Last.Changelog, b.Last.Number.Load()
+	if b.yield != nil && b.Last.Layout.Spread() {
+		epoch += 2 // a standby knows the slowest shard's epoch only from shard 0, and the fastest may have written this
+	}
+	if end := x.Ends[partition]; pos.Offset >= logStart && pos.Offset <= end && b.usable(pos, end, x, epoch) {
 		return pos, true
 	}
 	b.Logger.Info("the changelog does not continue the checkpoint; restoring from its start", "partition", partition, "checkpoint", pos.Time)

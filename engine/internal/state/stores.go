@@ -28,10 +28,9 @@ type StoresOptions struct {
 //  1. A state partition has at most one holder. Only the holder has tasks for it, in any store.
 //  2. A store is used only under a hold, and closed only while nobody else has one.
 type Stores struct {
-	options StoresOptions
-	budget  *statestore.Budget
-	// broken is why the stores must be reopened before the next hold, or nil.
-	broken atomic.Pointer[error]
+	options  StoresOptions
+	budget   *statestore.Budget
+	breakage atomic.Pointer[breakage] // of the stores that are open now
 
 	// mu is also held while a store is opened or closed, since everyone else would have to wait for that.
 	mu      sync.Mutex
@@ -53,10 +52,12 @@ type store struct {
 // NewStores returns stores that are opened when they are first needed. The caller must Close them.
 func NewStores(o StoresOptions) *Stores {
 	options := o.Plan.Graph.Options
-	return &Stores{
+	s := &Stores{
 		options: o, budget: statestore.NewBudget(options.StateMemory), open: map[string]*store{},
 		slots: make([]slot, options.StatePartitions), changed: make(chan struct{}), temporaryUsers: map[*Backend]bool{},
 	}
+	s.breakage.Store(newBreakage())
+	return s
 }
 
 // Close flushes the checkpoints and closes the stores. One that is damaged is set aside. All backends must
@@ -80,7 +81,7 @@ func (s *Stores) closeAll() error {
 		}
 	}
 	clear(s.open)
-	s.broken.Store(nil)
+	s.breakage.Store(newBreakage())
 	return errors.Join(errs...)
 }
 

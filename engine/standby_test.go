@@ -1,0 +1,196 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testseed"
+	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/statestore"
+)
+
+// changelogReads watches how a worker reads the changelog.
+type changelogReads struct {
+	mu     sync.Mutex
+	from   map[int32]int64 // the lowest offset that it has fetched, by partition
+	rounds int             // look-ups of offsets since it began to fetch a partition
+}
+
+func (r *changelogReads) note(req kmsg.Request) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch req := req.(type) {
+	case *kmsg.ListOffsetsRequest:
+		if len(req.Topics) > 0 && req.Topics[0].Topic == "p.changelog" && len(r.from) > 0 {
+			r.rounds++
+		}
+	case *kmsg.FetchRequest:
+		for _, topic := range req.Topics {
+			for _, p := range topic.Partitions {
+				if at, seen := r.from[p.Partition]; topic.Topic == "p.changelog" && (!seen || p.FetchOffset < at) {
+					r.from[p.Partition], r.rounds = p.FetchOffset, 0
+				}
+			}
+		}
+	}
+}
+
+// joinWarm starts a standby, and waits until it has read the changelog. The function that it returns fails
+// the test if the standby has read any of that again.
+func (s *spreadSite) joinWarm(running *worker, name string, o Options) (w *worker, readNothingTwice func()) {
+	s.t.Helper()
+	ends, err := running.shard.Log.ChangelogOffsets(s.t.Context(), client.LastStable)
+	s.must(err)
+	reads, tune := &changelogReads{from: map[int32]int64{}}, s.tune
+	s.tune = func(o *Options) { tune(o); o.Cluster = intercepted{spying{o.Cluster, reads.note}} }
+	defer func() { s.tune = tune }()
+	w = s.join(name, o)
+	s.until("a warm standby", func() bool {
+		reads.mu.Lock()
+		defer reads.mu.Unlock()
+		return reads.rounds > 1
+	})
+	reads.mu.Lock()
+	defer reads.mu.Unlock()
+	clear(reads.from)
+	return w, func() {
+		s.t.Helper()
+		reads.mu.Lock()
+		defer reads.mu.Unlock()
+		for partition, from := range reads.from {
+			if from < ends[partition] {
+				s.t.Errorf("the standby has read partition %d from %d, and had already reached %d", partition, from, ends[partition])
+			}
+		}
+	}
+}
+
+// sized makes the site's workers run with these options.
+func (s *spreadSite) sized(workers int, stateMemory int64) *spreadSite {
+	s.tune = func(o *Options) { o.Graph.Options.Workers, o.Graph.Options.StateMemory = workers, stateMemory }
+	return s
+}
+
+// fillAndExpect runs that many windows through the pipeline.
+func (s *spreadSite) fillAndExpect(windows int) {
+	s.t.Helper()
+	for range windows {
+		s.fill()
+	}
+	s.expectWindows()
+}
+
+// freeze holds up a worker's requests until the test ends.
+func (s *site) freeze(w *worker) {
+	w.paused.Lock()
+	s.t.Cleanup(w.paused.Unlock)
+}
+
+func TestWarmStandbyReplaysOnlyTheRest(t *testing.T) {
+	for _, test := range []struct {
+		workers int
+		memory  int64 // 0 evicts everything
+		frozen  bool
+	}{{1, 64 << 20, false}, {1, 0, true}, {2, 0, false}, {2, 64 << 20, true}} {
+		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
+			s := newSpreadSite(t).sized(test.workers, test.memory)
+			leaving := s.join("a", Options{SessionTimeout: 2 * time.Second})
+			if s.await(leaving, StatusRunning); test.workers > 1 {
+				s.join("b", Options{})
+				s.awaitShards(leaving, 2)
+			}
+			s.fillAndExpect(3)
+			_, readNothingTwice := s.joinWarm(leaving, "standby", Options{})
+			if s.fillAndExpect(1); test.frozen {
+				s.freeze(leaving)
+			} else {
+				s.must(leaving.stop())
+			}
+			s.fillAndExpect(2)
+			readNothingTwice()
+		})
+	}
+}
+
+func TestSwappedStateDirectoriesAreHarmless(t *testing.T) {
+	s := newSpreadSite(t).sized(2, 0)
+	dirs := []string{t.TempDir(), t.TempDir()}
+	for round := range testseed.Size(2, 4) {
+		a := s.join("a", Options{StateDir: dirs[round%2]})
+		s.fillAndExpect(2)
+		s.await(a, StatusRunning)
+		b := s.join("b", Options{StateDir: dirs[1-round%2]})
+		s.awaitShards(b, 2)
+		s.fillAndExpect(1)
+		s.fill()
+		s.must(errors.Join(a.stop(), b.stop()))
+	}
+}
+
+func TestStandbyWithAFullDiskEnds(t *testing.T) {
+	s, disk := newSpreadSite(t).sized(1, 64<<20), vfstest.NewMem()
+	a := s.join("a", Options{})
+	s.fillAndExpect(2)
+	standby, _ := s.joinWarm(a, "b", Options{FS: disk})
+	disk.Limit(disk.Used())
+	s.fillAndExpect(1)
+	s.until("the standby's end", func() bool { return standby.Status() == StatusFailed })
+	if err := standby.wait(); !errors.Is(err, statestore.ErrDisk) || !strings.HasSuffix(err.Error(), "and start again") || strings.Contains(err.Error(), "\n") {
+		t.Errorf("the standby ends with %v", err)
+	}
+	s.fillAndExpect(1)
+}
+
+// corruptingFS damages the next table that is written for operator counts, once it is armed.
+type corruptingFS struct {
+	vfs.FS
+	armed *atomic.Bool
+}
+
+type corruptingFile struct {
+	vfs.File
+	armed *atomic.Bool
+}
+
+func (c corruptingFS) Create(name string) (vfs.File, error) {
+	f, err := c.FS.Create(name)
+	if err == nil && strings.Contains(name, "/counts/") && path.Ext(name) == ".sst" {
+		f = corruptingFile{f, c.armed}
+	}
+	return f, err
+}
+
+func (c corruptingFile) Write(p []byte) (int, error) {
+	if c.armed.CompareAndSwap(true, false) {
+		p = append([]byte{^p[0]}, p[1:]...)
+	}
+	return c.File.Write(p)
+}
+
+// The shard that finds the damage waits for the other to let go of the store, and that one for its barrier.
+func TestShardsOfAWorkerRecoverFromDamageTogether(t *testing.T) {
+	s, disk := newSpreadSite(t).sized(2, 0), corruptingFS{vfs.Memory(), new(atomic.Bool)}
+	a := s.join("a", Options{FS: disk, StateDir: "/a"})
+	s.await(a, StatusRunning)
+	b := s.join("b", Options{SessionTimeout: time.Second})
+	s.awaitShards(a, 2)
+	s.freeze(b)
+	s.fillAndExpect(2) // a runs both shards now
+	disk.armed.Store(true)
+	s.until("the damage to be set aside", func() bool {
+		s.fillAndExpect(1)
+		_, err := disk.Stat("/a/counts/db.damaged")
+		return err == nil
+	})
+	s.fillAndExpect(2)
+}
