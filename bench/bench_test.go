@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/millrace/millrace/bench/internal/events"
 	"github.com/millrace/millrace/internal/testseed"
 )
 
@@ -45,6 +46,7 @@ func runAll(t *testing.T, wanted []scenario) *report {
 		all.Results, all.Latencies = append(all.Results, p.Results...), append(all.Latencies, p.Latencies...)
 		all.Rounds, all.Footprints = append(all.Rounds, p.Rounds...), append(all.Footprints, p.Footprints...)
 		all.Restarts, all.Steps = append(all.Restarts, p.Restarts...), append(all.Steps, p.Steps...)
+		all.Idle = append(all.Idle, p.Idle...)
 	}
 	return all
 }
@@ -113,6 +115,21 @@ func TestCluster(t *testing.T) {
 	rep := runAll(t, slices.DeleteFunc(slices.Clone(scenarios), func(s scenario) bool { return !strings.HasPrefix(s.name, "cluster_") }))
 	if len(rep.Results) != 4 || len(rep.Latencies) != 2 || len(rep.Steps) != 1 {
 		t.Errorf("%d results, %d latencies and %d fail-overs, want 4, 2 and 1", len(rep.Results), len(rep.Latencies), len(rep.Steps))
+	}
+}
+
+// TestWorkers is TestRun for the scenarios that wait for a pipeline to spread. Its windows are short,
+// so that some of them close.
+func TestWorkers(t *testing.T) {
+	testseed.Long(t)
+	t.Parallel()
+	wanted := []scenario{
+		{"workers_hot", spread{windows("bidder", 1, 1), hotBid, 2}.run},
+		{"workers_4", spread{windows("auction", 1, 1), events.Bid, 4}.run},
+		{"workers_idle", idleWorkers},
+	}
+	if rep := runAll(t, wanted); len(rep.Results) != 4 || len(rep.Idle) != 1 {
+		t.Errorf("%d results and %d idle costs, want 4 and 1", len(rep.Results), len(rep.Idle))
 	}
 }
 

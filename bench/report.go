@@ -30,6 +30,7 @@ type report struct {
 	Restarts    []restart   `json:"restarts,omitempty"`
 	Steps       []step      `json:"steps,omitempty"`
 	Growth      []growth    `json:"growth,omitempty"`
+	Idle        []idleCost  `json:"idle_workers,omitempty"`
 
 	steal stealClock
 }
@@ -86,6 +87,7 @@ func (r *report) print(w io.Writer) {
 	printGrowth(w, r.Growth)
 	printRounds(w, r.Rounds)
 	printFootprints(w, r.Footprints)
+	printIdleCosts(w, r.Idle)
 	printRestarts(w, r.Restarts)
 	printSteps(w, r.Steps)
 	fmt.Fprintln(w)

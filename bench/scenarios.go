@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-var scenarios = slices.Concat(tidyScenarios, workScenarios(), formatScenarios, otherScenarios)
+var scenarios = slices.Concat(tidyScenarios, workScenarios(), formatScenarios, workerScenarios, otherScenarios)
 
 var tidyScenarios = []scenario{
 	{"filter_map", comparison{yaml: filterMapYAML, naive: naiveFilterMap}.run},

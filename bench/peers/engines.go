@@ -79,7 +79,11 @@ func measureEngines(ctx context.Context, l *lab, w work, r *report) error {
 func (l *lab) run(ctx context.Context, w work, side string) (cpu time.Duration, got *rows, err error) {
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
-	p, cold, err := l.engine(side)
+	engine := l.engine
+	if w.instances == 2 {
+		engine = l.pair
+	}
+	p, cold, err := engine(side)
 	if err != nil {
 		return 0, nil, err
 	}

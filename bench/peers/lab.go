@@ -80,8 +80,11 @@ func (l *lab) newJob(work, brokers string) job {
 }
 
 // engine returns a side's process, and whether it has only just started.
-func (l *lab) engine(side string) (p *process, cold bool, err error) {
-	if p := l.engines[side]; p != nil && !p.ended {
+func (l *lab) engine(side string) (p *process, cold bool, err error) { return l.instance(side, side) }
+
+// instance is like engine for one of several processes of a side.
+func (l *lab) instance(side, name string) (p *process, cold bool, err error) {
+	if p := l.engines[name]; p != nil && !p.ended {
 		return p, false, nil
 	}
 	var cmd *exec.Cmd
@@ -101,7 +104,7 @@ func (l *lab) engine(side string) (p *process, cold bool, err error) {
 	if p, err = startProcess(side, cmd, l.dir); err != nil {
 		return nil, false, err
 	}
-	l.engines[side] = p
+	l.engines[name] = p
 	return p, true, nil
 }
 

@@ -53,7 +53,7 @@ func TestClosersReachEveryPartition(t *testing.T) {
 }
 
 func TestWorks(t *testing.T) {
-	for _, w := range selected(options{parts: choice{enginesPart, nexmarkPart, statePart}}) {
+	for _, w := range selected(options{parts: choice{enginesPart, workersPart, nexmarkPart, statePart}}) {
 		if _, err := dsl.Parse(w.name+".yaml", []byte(w.pipeline("job", stateMiB)), dsl.Catalog{}); err != nil {
 			t.Error(err)
 		}

@@ -30,6 +30,8 @@ type process struct {
 	out     *bufio.Scanner
 	logFile string
 	ended   bool
+	// second, if not nil, is another instance that gets the same commands. Its time is added.
+	second *process
 }
 
 // A job is one run of one side. Its topics and its consumer group are named by its id.
@@ -59,11 +61,33 @@ func startProcess(side string, cmd *exec.Cmd, dir string) (*process, error) {
 }
 
 func (p *process) start(ctx context.Context, j job) (time.Duration, error) {
-	return p.ask(ctx, "start", j.id, j.work, j.dir, j.brokers, fmt.Sprint(j.commit.Milliseconds()), j.console)
+	cpu, err := p.askAlone(ctx, "start", j.id, j.work, j.dir, j.brokers, fmt.Sprint(j.commit.Milliseconds()), j.console)
+	if err != nil || p.second == nil {
+		return cpu, err
+	}
+	first := j.dir
+	j.dir = filepath.Join(first, "second")
+	if err := os.Mkdir(j.dir, 0o700); err != nil {
+		return 0, err
+	}
+	if err := os.Link(filepath.Join(first, j.work+".yaml"), filepath.Join(j.dir, j.work+".yaml")); err != nil {
+		return 0, err
+	}
+	more, err := p.second.start(ctx, j)
+	return cpu + more, err
 }
 
 // ask sends a command and returns the processor time so far. After an error the process has ended.
 func (p *process) ask(ctx context.Context, words ...string) (time.Duration, error) {
+	cpu, err := p.askAlone(ctx, words...)
+	if err != nil || p.second == nil {
+		return cpu, err
+	}
+	more, err := p.second.ask(ctx, words...)
+	return cpu + more, err
+}
+
+func (p *process) askAlone(ctx context.Context, words ...string) (time.Duration, error) {
 	defer context.AfterFunc(ctx, func() { _ = p.cmd.Process.Kill() })()
 	if _, err := fmt.Fprintln(p.in, strings.Join(words, "\t")); err == nil && p.out.Scan() {
 		if ns, err := strconv.ParseInt(p.out.Text(), 10, 64); err == nil {
@@ -79,6 +103,9 @@ func (p *process) ask(ctx context.Context, words ...string) (time.Duration, erro
 }
 
 func (p *process) kill() {
+	if p.second != nil {
+		p.second.kill()
+	}
 	if !p.ended {
 		_ = p.cmd.Process.Kill() // it may have exited
 		_ = p.cmd.Wait()

@@ -46,6 +46,7 @@ var sections = []struct {
 	peers       []string
 }{
 	{enginesPart, "Engines", []string{flink, streams, duckdb}},
+	{workersPart, "Several workers", []string{streams}},
 	{nexmarkPart, "Nexmark", []string{flink}},
 	{statePart, "State larger than memory", []string{inMemory, flink}},
 	{logPart, "The log", []string{kafka}},

@@ -46,6 +46,11 @@ func (l *lab) stream(ctx context.Context, p *process, w work, input []stage, got
 	if _, err := p.start(ctx, j.job); err != nil {
 		return 0, err
 	}
+	if p.second != nil {
+		if err := j.awaitBoth(ctx); err != nil {
+			return 0, err
+		}
+	}
 	for i, s := range input {
 		mark := "time"
 		if i == len(input)-1 {
@@ -131,7 +136,7 @@ func produce(ctx context.Context, client *kgo.Client, event generator, numbers i
 func (j *streamJob) await(ctx context.Context, producer *kgo.Client, ends kadm.ListedOffsets) (cpu time.Duration, err error) {
 	quiet := pollEvery
 	if strings.Contains(j.work.file(".yaml"), "window") { // windows can close after their input is committed
-		quiet = j.commit + time.Second
+		quiet = time.Duration(max(j.work.instances, 1))*j.commit + time.Second // an epoch more between workers
 	}
 	var last progress
 	for changed := time.Now(); !last.done || time.Since(changed) < quiet; time.Sleep(pollEvery) {

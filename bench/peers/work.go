@@ -16,6 +16,7 @@ const (
 	logPart     = "log"
 	enginesPart = "engines"
 	nexmarkPart = "nexmark"
+	workersPart = "workers"
 	statePart   = "state" // it takes long, and runs only if a flag names it
 )
 
@@ -29,6 +30,8 @@ type work struct {
 	event      generator
 	// measure runs the sides in turn, and adds their figures to the report.
 	measure func(context.Context, *lab, work, *report) error
+	// instances is the number of processes of each side, if the work compares several numbers.
+	instances int
 }
 
 // A generator appends event i to b. Events with one key go to one partition of their topic.
@@ -46,24 +49,27 @@ const notRun = "Flink SQL cannot run q6 (a trailing window over updates). " +
 func allWorks() (works []work) {
 	bids, engines := oneTopic("bid", events.Bid), []string{millrace, flink, streams, duckdb}
 	for _, name := range []string{"filter", "tumbling", "keys", "hopping"} {
-		works = append(works, work{enginesPart, name, engines, bids, measureEngines})
+		works = append(works, work{part: enginesPart, name: name, sides: engines, event: bids, measure: measureEngines})
 	}
-	works = append(works, work{enginesPart, "orders", engines, oneTopic("order", events.Order), measureEngines})
+	works = append(works, work{part: enginesPart, name: "orders", sides: engines, event: oneTopic("order", events.Order), measure: measureEngines})
+	works = append(works, work{part: workersPart, name: "tumbling", sides: []string{millrace, streams}, event: bids, measure: measureInstances})
 	for _, q := range []int{0, 1, 2, 3, 4, 5, 7, 8, 9, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22} {
-		works = append(works, work{nexmarkPart, fmt.Sprint("q", q), []string{millrace, flink}, nexmark, measureEngines})
+		works = append(works, work{part: nexmarkPart, name: fmt.Sprint("q", q), sides: []string{millrace, flink}, event: nexmark, measure: measureEngines})
 	}
 	works = append(works,
-		work{statePart, "spill", []string{millrace, inMemory, flink}, nil, measureState((*stateJob).spill)},
-		work{statePart, "crash", []string{millrace}, nil, measureState((*stateJob).crash)})
+		work{part: statePart, name: "spill", sides: []string{millrace, inMemory, flink}, measure: measureState((*stateJob).spill)},
+		work{part: statePart, name: "crash", sides: []string{millrace}, measure: measureState((*stateJob).crash)})
 	for _, n := range []int{1, 100} { // last, when the other works have warmed Apache Kafka up
-		works = append(works, work{logPart, fmt.Sprint("log", n), []string{millrace, kafka}, bids, measureLog(n)})
+		works = append(works, work{part: logPart, name: fmt.Sprint("log", n), sides: []string{millrace, kafka}, event: bids, measure: measureLog(n)})
 	}
 	return works
 }
 
 func workNames() (names []string) {
 	for _, w := range allWorks() {
-		names = append(names, w.name)
+		if !slices.Contains(names, w.name) {
+			names = append(names, w.name)
+		}
 	}
 	return names
 }
@@ -82,18 +88,21 @@ func selected(o options) (works []work) {
 
 // file returns the work's file with this extension, or "".
 func (w work) file(ext string) string {
-	name := w.name
-	if w.part == statePart {
+	part, name := w.part, w.name
+	switch part {
+	case statePart:
 		name = "window"
+	case workersPart:
+		part = enginesPart
 	}
-	text, _ := files.ReadFile("works/" + w.part + "/" + name + ext)
+	text, _ := files.ReadFile("works/" + part + "/" + name + ext)
 	return string(text)
 }
 
 // title returns the comment in the pipeline's first line.
 func (w work) title() string {
 	line, _, _ := strings.Cut(w.file(".yaml"), "\n")
-	return strings.TrimPrefix(line, "# ")
+	return strings.TrimPrefix(line, "# ") + [...]string{"", ", one instance", ", two instances"}[w.instances]
 }
 
 // placeholder is a topic in a work's file. A job's topics begin with its id.
@@ -111,5 +120,9 @@ func (w work) inputs() (topics []string) {
 
 // pipeline returns the complete pipeline file of a job.
 func (w work) pipeline(id string, stateMiB int) string {
-	return fmt.Sprintf("pipeline: %s\noptions: {state_memory: %dMiB}\n%s", id, stateMiB, placeholder.ReplaceAllString(w.file(".yaml"), id+"-$1"))
+	options := fmt.Sprintf("state_memory: %dMiB", stateMiB)
+	if w.instances > 1 {
+		options += fmt.Sprint(", workers: ", w.instances)
+	}
+	return fmt.Sprintf("pipeline: %s\noptions: {%s}\n%s", id, options, placeholder.ReplaceAllString(w.file(".yaml"), id+"-$1"))
 }
