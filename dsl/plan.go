@@ -94,6 +94,9 @@ func (r *reader) planOperator(d *draft) {
 	if err == nil && (p == nil || p.Output == nil || p.New == nil) {
 		err = fmt.Errorf("the operator %s returned no plan", d.Verb)
 	}
+	if err == nil && p.Combine != nil && !canCombine(p, in) {
+		err = fmt.Errorf("the operator %s has Plan.Combine, which needs one keyed input, New, and Partials that begin with the key", d.Verb)
+	}
 	if err != nil {
 		r.reportPlanError(d, err)
 		return
@@ -114,6 +117,18 @@ func (r *reader) planOperator(d *draft) {
 		r.errorf(d.fromPos, "late-again", "late rows cannot be windowed: their windows are closed").Hint =
 			"raise lateness, or write them to a topic and window that in a separate pipeline"
 	}
+}
+
+// canCombine reports whether a plan's Combine is complete.
+func canCombine(p *operators.Plan, in operators.PlanInput) bool {
+	c := p.Combine
+	if len(p.Key) != 1 || len(in.Inputs) != 1 || c.New == nil || c.Partials == nil || len(c.Partials.Columns) < len(p.Key[0]) {
+		return false
+	}
+	return slices.EqualFunc(p.Key[0], c.Partials.Columns[:len(p.Key[0])], func(name string, partial columnar.Column) bool {
+		at := in.Inputs[0].Index(name)
+		return at >= 0 && partial.Type.SameValues(in.Inputs[0].Columns[at].Type)
+	})
 }
 
 // ports sets the schemas of an operator's side outputs. Late rows keep their input schema, so

@@ -93,6 +93,10 @@ func describeStageShape(w io.Writer, n *dsl.Node) {
 	for _, edges := range n.Inputs {
 		describeSchema(w, edges[0].Schema())
 	}
+	if c := op.Combine; c != nil {
+		fmt.Fprintf(w, "partials %d\n", c.Version)
+		describeSchema(w, c.Partials)
+	}
 }
 
 func describeSinkShape(w io.Writer, n *dsl.Node) {

@@ -69,3 +69,17 @@ func TestVersionAndShape(t *testing.T) {
 		}
 	}
 }
+
+func TestShapeCoversPartials(t *testing.T) {
+	g, err := dsl.Parse("p.yaml", []byte(versionedFile), dsl.Catalog{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := plan.New(g)
+	op, first := p.Stages[0].Head.Op, Shape(p)
+	op.Combine.Version++
+	second := Shape(p)
+	if op.Combine = nil; second == first || Shape(p) == first || Shape(p) == second {
+		t.Errorf("the shapes are %s, with other partials %s, and without any %s", first, second, Shape(p))
+	}
+}

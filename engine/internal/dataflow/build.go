@@ -258,6 +258,7 @@ func (b *Builder) sender(c *chain, hop plan.Hop, g *gate) (s *exchange.Sender) {
 	}
 	if st := b.stages[n]; b.link != nil {
 		s = st.exchange.NewRemoteSender(b.link.newOutlet(hop, g), b.link.Placement, c.clock, divert)
+		b.link.combine(s, hop, g)
 	} else {
 		s = st.exchange.NewSender(c.clock, divert)
 		st.registerSender(n, s.Index, hop.From)

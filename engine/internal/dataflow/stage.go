@@ -88,6 +88,9 @@ func (t *task) handle(sender int, m exchange.Message) error {
 	switch m.Kind {
 	case exchange.RowsKind:
 		defer m.Rows.Release()
+		if m.Input == len(t.node.Inputs) {
+			return t.processPartials(m.Rows.Batch)
+		}
 		t.lateChanges.check(t.node, m.Input, m.Rows.Batch)
 		if err := t.checkEndedTables(m.Input, m.Rows.Batch); err != nil {
 			return err

@@ -53,7 +53,7 @@ type Sender struct {
 	late   LateFunc
 	owner  []int32 // where the rows of each state partition go: a task, or with an outlet a shard
 	outlet *Outlet // nil if the tasks are all in this shard
-	inputs []Input
+	inputs []Input // those of the operator, and then that of its partials if it has any
 	encode columnar.KeyEncoder
 	keys   columnar.Keys
 	rows   [][]int32 // per task or shard, the rows that go there
@@ -62,14 +62,17 @@ type Sender struct {
 	drop   []int32   // late rows
 	sent   int64     // the watermark that was sent last
 	times  []int64   // buffer for adjusted event times
+
+	combining *combining // nil unless the sender combines its rows
 }
 
 // Input takes the rows of one input of the keyed operator.
 type Input struct {
-	s     *Sender
-	index int
-	key   []int  // columns of the key
-	carry []bool // columns that are copied
+	s      *Sender
+	index  int
+	schema *columnar.Schema
+	key    []int  // columns of the key
+	carry  []bool // columns that are copied
 	// changes is set if the operator reads this input as raw table changes.
 	changes bool
 	pool    *batchPool
@@ -92,18 +95,30 @@ func (x *Exchange) newSender(owner []int32, destinations int, clock *stopwatch.T
 	s := &Sender{Node: n, to: x, clock: clock, late: late, owner: owner, rows: make([][]int32, destinations), sent: columnar.MinTime}
 	for i, edges := range n.Inputs {
 		schema := edges[0].Schema()
-		in := Input{s: s, index: i, carry: make([]bool, len(schema.Columns)), changes: i < len(n.Op.Changes) && n.Op.Changes[i]}
+		in := Input{s: s, index: i, schema: schema, carry: make([]bool, len(schema.Columns)), changes: i < len(n.Op.Changes) && n.Op.Changes[i]}
 		for _, name := range n.Op.Key[i] {
 			in.key = append(in.key, schema.Index(name))
 		}
 		in.selectColumns(n, schema, x.rowByRow.Load())
-		if i == len(x.pools) { // the first sender
-			x.pools = append(x.pools, &batchPool{create: func() *pooledBatch { return newPooledBatch(schema, in.carry) }})
+		s.addInput(in)
+	}
+	if c := n.Op.Combine; c != nil {
+		in := Input{s: s, index: len(n.Inputs), schema: c.Partials, carry: slices.Repeat([]bool{true}, len(c.Partials.Columns))}
+		for column := range n.Op.Key[0] {
+			in.key = append(in.key, column)
 		}
-		in.pool = x.pools[i]
-		s.inputs = append(s.inputs, in)
+		s.addInput(in)
 	}
 	return s
+}
+
+func (s *Sender) addInput(in Input) {
+	x := s.to
+	if in.index == len(x.pools) { // the first sender
+		x.pools = append(x.pools, &batchPool{create: func() *pooledBatch { return newPooledBatch(in.schema, in.carry) }})
+	}
+	in.pool = x.pools[in.index]
+	s.inputs = append(s.inputs, in)
 }
 
 // Input returns the sender's end of an input of the operator.
@@ -137,6 +152,9 @@ func (in *Input) Push(b *columnar.Batch) error {
 		b = s.effectiveTimes(b)
 	} else {
 		b = s.monotonicTimes(b)
+	}
+	if s.combining != nil {
+		return in.combine(b)
 	}
 	if s.outlet != nil {
 		return in.ship(b)
@@ -293,6 +311,11 @@ func (s *Sender) Watermark(t int64) error {
 
 // Barrier ends the epoch. loaded says that the sender has delivered what its sources held at the start.
 func (s *Sender) Barrier(loaded bool) error {
+	if s.combining != nil {
+		if err := s.endCombining(); err != nil {
+			return err
+		}
+	}
 	return s.Broadcast(Message{Kind: BarrierKind, Loaded: loaded})
 }
 

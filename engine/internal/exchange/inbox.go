@@ -14,7 +14,7 @@ import (
 type Message struct {
 	Kind         Kind
 	Loaded       bool  // for BarrierKind; see Sender.Barrier
-	Input        int   // which input of the keyed operator the rows are for
+	Input        int   // which input of the keyed operator the rows are for; after the last: they are partials
 	Rows         *Rows // for RowsKind
 	ID           int64 // for rows from another shard: the same in every attempt at the epoch, and not 0
 	Watermark    int64 // for WatermarkKind

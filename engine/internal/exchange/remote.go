@@ -15,7 +15,8 @@ import (
 //
 //	hop       uvarint; see plan.Hops
 //	kind (1)  RowsKind or CompleteKind
-//	rows      the operator's input as a uvarint, and what Encoder.Append writes
+//	rows      the operator's input as a uvarint, and what Encoder.Append writes. The input after
+//	          the last has the operator's partials; see Combiners
 //	complete  the reading as a uvarint, and a byte that is 1 for KeepsMissing
 
 // Outlet is one chain's end of a hop.
@@ -137,7 +138,7 @@ func (s *Sender) Receive(a Arrival, epoch uint64, id int64) error {
 	}
 	in := &s.inputs[a.number]
 	if in.decoder == nil {
-		in.decoder = NewDecoder(s.Node.Inputs[in.index][0].Schema())
+		in.decoder = NewDecoder(in.schema)
 	}
 	b, err := a.Rows(in.decoder)
 	if err != nil {
