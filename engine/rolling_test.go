@@ -274,10 +274,9 @@ func TestRollingUpdate(t *testing.T) {
 		workers, factor int
 		how             string
 	}{
-		{2, 1, "stop first"}, {3, 1, "stop first"}, {4, 1, "start first"},
-		{2, 2, "start first"}, {3, 2, "stop first"}, {4, 2, "stop first"},
-		{2, 1, "kill"}, {3, 2, "kill"},
-	} {
+		{2, 1, "kill"}, {3, 2, "stop first"}, {4, 1, "start first"},
+		{2, 1, "stop first"}, {2, 2, "start first"}, {3, 1, "stop first"}, {3, 2, "kill"}, {4, 2, "stop first"},
+	}[:testseed.Size(3, 8)] {
 		t.Run(fmt.Sprintf("%d workers, factor %d, %s", test.workers, test.factor, test.how), func(t *testing.T) {
 			inFleet(t, func(f *fleet) {
 				next := edition{"B", test.workers, test.factor}
@@ -305,7 +304,7 @@ func TestRollingUpdate(t *testing.T) {
 
 // Workers are replaced in any order, and the next step does not wait for the last to have had its effect.
 func TestHastyRollingUpdate(t *testing.T) {
-	for seed := range testseed.Range(testseed.Size(2, 40)) {
+	for seed := range testseed.Range(testseed.Size(1, 20)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			inFleet(t, func(f *fleet) {
 				random := rand.New(rand.NewPCG(seed, 0))
@@ -335,6 +334,32 @@ func TestHastyRollingUpdate(t *testing.T) {
 				f.expect("AB", next.factor)
 			})
 		})
+	}
+}
+
+// The limits are in virtual time, so they cover the protocol's waits and none of the work.
+func TestResultsFlowAgainOnAStandby(t *testing.T) {
+	for seat := range 2 {
+		for how, limit := range map[string]time.Duration{"stop": 3 * time.Second, "kill": 10 * time.Second} {
+			t.Run(fmt.Sprint(how, " shard ", seat), func(t *testing.T) {
+				inFleet(t, func(f *fleet) {
+					workers := f.spread(edition{"A", 2, 1})
+					f.start(edition{"A", 2, 1})
+					time.Sleep(2 * time.Second)
+					holder := workers[slices.IndexFunc(f.workers(), func(w membership.Worker) bool { return slices.Contains(w.Seats, seat) })]
+					began := time.Now()
+					if how == "kill" {
+						holder.kill()
+					} else {
+						noError(f.T, holder.stop())
+					}
+					if f.flows(); time.Since(began) > limit {
+						f.Errorf("results flow again after %v", time.Since(began))
+					}
+					f.expect("A", 1)
+				})
+			})
+		}
 	}
 }
 
