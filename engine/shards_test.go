@@ -12,8 +12,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // spreadFile counts rows by key in windows of ten seconds, and adds up each window under another key. So a
@@ -126,4 +129,72 @@ func TestWorkersShareAPipeline(t *testing.T) {
 	s.fill()
 	s.expectWindows()
 	s.awaitLayout(alone, "one shard", func(l *layout.Layout) bool { return l.Count() == 1 })
+}
+
+// One partition of bad rows is a small part of the pipeline's input, but all of one shard's.
+func TestTheErrorRateIsThePipelines(t *testing.T) {
+	s := newSpreadSite(t)
+	workers := s.spread(`pipeline: p
+options: {workers: 3, state_partitions: 3, epoch_max: 50ms}
+on_error: {action: drop, max_rate: 0.4}
+sources: {s: {topic: events, schema: {v: int64}}}
+sinks: {o: {from: s, topic: out}}
+`, 0)
+	write := func(partition int32, rows int, value string) {
+		p := s.client.NewProducer(client.ProducerOptions{})
+		defer p.Close()
+		for range rows {
+			s.must(p.Append("events", partition, 0, nil, []byte(value)))
+		}
+		s.must(p.Flush(t.Context()))
+	}
+	write(0, 3000, `{"v":1}`)
+	s.until("the good rows", func() bool { return workers[0].Stats().RowsIn == 3000 })
+	s.awaitEpochs(workers, 2)
+	write(1, 1500, "bad")
+	s.until("the bad rows", func() bool { s.await(workers[1], StatusRunning); return workers[1].Stats().RowsIn == 1500 })
+	write(1, 1500, "bad")
+	if err := workers[1].wait(); !strings.Contains(fmt.Sprint(err), "more than 40% of the rows fail") {
+		t.Fatalf("got %v", err)
+	}
+}
+
+// A row that makes an operator fail was committed by its sender, so only its receiver can find it again.
+func TestAPoisonRowFromAnotherShard(t *testing.T) {
+	s := newSpreadSite(t)
+	s.tune = func(o *Options) {
+		counts := o.Graph.Nodes[slices.IndexFunc(o.Graph.Nodes, func(n *dsl.Node) bool { return n.Name == "counts" })]
+		plan := *counts.Op
+		healthy := plan.New
+		plan.Combine, plan.New = nil, func() (operators.Operator, error) {
+			op, err := healthy()
+			return poisoned{op}, err
+		}
+		counts.Op = &plan
+	}
+	workers := s.spread("on_error: drop\n"+spreadFile, 0)
+	s.event(poison, 0, 0, 1, 2, 3)
+	s.fill()
+	s.fill()
+	s.expectWindows()
+	var failed int64
+	for _, w := range workers {
+		failed += w.Stats().Nodes[1].Errors
+	}
+	if failed < eventPartitions {
+		t.Errorf("%d rows have failed", failed)
+	}
+}
+
+const poison = 666
+
+type poisoned struct{ operators.Operator }
+
+func (p poisoned) Process(input int, b *columnar.Batch, out operators.Output) error {
+	for row := range b.Selected() {
+		if b.Cols[0].ValueStr(int(row)) == fmt.Sprint(poison) {
+			panic("poison")
+		}
+	}
+	return p.Operator.Process(input, b, out)
 }

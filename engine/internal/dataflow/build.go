@@ -170,7 +170,7 @@ func (b *Builder) senders(chains int) int {
 func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	c := &chain{ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: monitor.NewGauge(), fails: &failureSink{
 		routes: map[*dsl.Node]*port{}, stats: b.env.Progress.Node, rows: map[*dsl.Node]*errorRows{}, hide: b.env.Plan.Graph.Hide,
-		recent: b.env.Progress.Rejections(),
+		recent: b.env.Progress.Rejections(), link: b.link,
 	}}
 	c.spans = b.env.Spans.NewTask()
 	c.fails.spans, c.fails.originals = c.spans, newOriginals(b.ctx, &b.readers)

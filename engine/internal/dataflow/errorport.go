@@ -32,6 +32,7 @@ type failureSink struct {
 	recent    *monitor.Rejections
 	read      liveRead
 	originals *originals
+	link      *Link       // nil unless the pipeline is spread
 	order     []*dsl.Node // nodes with rows waiting, in order of their first failure
 	depth     int         // of the error rows that flush is pushing; 0 outside of it
 	err       error       // the first failure of a node whose policy is to fail
@@ -152,7 +153,7 @@ func (s *failureSink) take(node *dsl.Node, cause error, at string, fill func(*er
 		s.fail(&RowFailure{Node: node.Name, Source: at, Cause: cause})
 		return
 	}
-	if seen := stats.In.Load(); policy.MaxRate > 0 && seen >= dsl.PolicyMinRows && float64(failed) > policy.MaxRate*float64(seen) {
+	if policy.MaxRate > 0 && s.exceedsRate(node, stats.In.Load(), failed) {
 		s.fail(&RowFailure{Node: node.Name, Source: at, Cause: cause, Rate: policy.MaxRate})
 		return
 	}
@@ -177,6 +178,12 @@ func (s *failureSink) take(node *dsl.Node, cause error, at string, fill func(*er
 	r.cols[0].AppendString(node.Name)
 	r.cols[1].AppendString(text)
 	fill(r)
+}
+
+func (s *failureSink) exceedsRate(node *dsl.Node, rows, failed int64) bool {
+	elsewhere, known := s.link.tally(node)
+	rows, failed = rows+elsewhere.Rows, failed+elsewhere.Failed
+	return known && rows >= dsl.PolicyMinRows && float64(failed) > node.OnError.MaxRate*float64(rows)
 }
 
 func (s *failureSink) fail(err error) {

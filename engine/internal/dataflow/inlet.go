@@ -146,6 +146,7 @@ func (in *inlet) write(a exchange.Arrival) error {
 // hear sums up the barriers of an epoch, and passes on what they mean for the tasks and the splits.
 func (r *receiver) hear(barriers [][]byte) (*Heard, error) {
 	sources := r.build.env.Plan.Sources
+	var tallies []exchange.Tally
 	h := &Heard{All: ^exchange.Flags(0), Fronts: slices.Repeat([]exchange.Front{exchange.Complete}, len(r.hops)), times: map[*dsl.Node]exchange.Times{}}
 	for _, f := range sources {
 		h.times[f.Head] = exchange.NoTimes
@@ -164,11 +165,15 @@ func (r *receiver) hear(barriers [][]byte) (*Heard, error) {
 				h.times[source] = h.times[source].With(times)
 			}
 		}
+		if shard != r.Shard {
+			tallies = append(tallies, b.Tallies...)
+		}
 		if err := r.truncate(b.Truncations); err != nil {
 			return nil, err
 		}
 	}
 	r.share(h.times)
+	r.tallies.Store(&tallies)
 	unfinished := h.Any&exchange.Unfinished != 0
 	r.build.pause.change(r.paused, unfinished)
 	r.paused = unfinished

@@ -2,6 +2,7 @@ package dataflow
 
 import (
 	"context"
+	"hash/crc32"
 	"slices"
 	"sync/atomic"
 
@@ -66,7 +67,8 @@ type Link struct {
 	combiners map[plan.Hop]*exchange.Combiners
 	splits    []*splitTask
 	pacer     *pacer
-	seen      map[*dsl.Node]*atomic.Int64 // see splitPeers
+	tallies   atomic.Pointer[[]exchange.Tally] // of the other shards
+	seen      map[*dsl.Node]*atomic.Int64      // see splitPeers
 
 	// Heard delivers the input of the open epoch, once the tasks have been sent all of it.
 	Heard  chan *Heard
@@ -172,6 +174,27 @@ func (l *Link) share(elsewhere map[*dsl.Node]exchange.Times) {
 	l.pacer.hear(elsewhere)
 }
 
+// tally returns a node's rows in the other shards, so that on_error.max_rate concerns the whole pipeline. It
+// returns false if they have not been heard yet.
+func (l *Link) tally(n *dsl.Node) (sum exchange.Tally, known bool) {
+	if l == nil {
+		return sum, true
+	}
+	all := l.tallies.Load()
+	if all == nil {
+		return sum, false
+	}
+	name := tallyName(n)
+	for _, t := range *all {
+		if t.Node == name {
+			sum.Rows, sum.Failed = sum.Rows+t.Rows, sum.Failed+t.Failed
+		}
+	}
+	return sum, true
+}
+
+func tallyName(n *dsl.Node) int64 { return int64(crc32.ChecksumIEEE([]byte(n.Name))) }
+
 // complete reports whether the tasks have been sent all input of the open epoch.
 func (l *Link) complete() bool { return l == nil || l.heardIn.Load() >= l.open }
 
@@ -217,6 +240,11 @@ func (l *Link) Barrier() (b exchange.Barrier, news bool) {
 	}
 	for _, f := range l.build.env.Plan.Sources {
 		b.Times = append(b.Times, times[f.Head])
+	}
+	for _, n := range l.build.env.Plan.Graph.Nodes {
+		if stats := l.build.env.Progress.Node(n); n.OnError.MaxRate > 0 {
+			b.Tallies = append(b.Tallies, exchange.Tally{Node: tallyName(n), Rows: stats.In.Load(), Failed: stats.Errors.Load()})
+		}
 	}
 	b.Truncations = l.askForTruncations()
 	news = l.said == nil || !slices.Equal(b.Fronts, l.said) || len(b.Truncations) > 0

@@ -13,6 +13,7 @@ type Barrier struct {
 	Flags       Flags
 	Fronts      []Front // by hop
 	Times       []Times // by source
+	Tallies     []Tally // of the nodes with an on_error.max_rate, which another version may have changed
 	Truncations []TruncatedHop
 }
 
@@ -67,6 +68,12 @@ func (t Times) With(o Times) Times {
 	return Times{min(t.Active, o.Active), min(t.Skew, o.Skew), max(t.Highest, o.Highest), seen}
 }
 
+// Tally counts the rows that have reached a node in a shard, and those that have failed there.
+type Tally struct {
+	Node         int64 // a hash of its name
+	Rows, Failed int64
+}
+
 // TruncatedHop asks the tasks at the end of a hop to empty their table, after the epoch's rows.
 type TruncatedHop struct {
 	Hop int
@@ -90,6 +97,10 @@ func (b *Barrier) Append(dst []byte) []byte {
 	}
 	for _, t := range b.Times {
 		put(t.Active, t.Skew, t.Highest, t.Seen)
+	}
+	put(int64(len(b.Tallies)))
+	for _, t := range b.Tallies {
+		put(t.Node, t.Rows, t.Failed)
 	}
 	for _, t := range b.Truncations {
 		put(int64(t.Hop), t.At)
@@ -120,6 +131,9 @@ func ReadBarrier(src []byte, hops, sources int) (b Barrier, err error) {
 	}
 	for i := range b.Times {
 		b.Times[i] = Times{next(), next(), next(), next()}
+	}
+	for n := next(); n > 0 && err == nil; n-- {
+		b.Tallies = append(b.Tallies, Tally{next(), next(), next()})
 	}
 	for len(src) > 0 {
 		hop, at := next(), next()

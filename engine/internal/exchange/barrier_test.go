@@ -8,7 +8,7 @@ import (
 )
 
 func FuzzBarrier(f *testing.F) {
-	seed := Barrier{Draining | Quiet, []Front{Complete, {Watermark: columnar.MinTime}}, []Times{NoTimes}, []TruncatedHop{{1, -7}}}
+	seed := Barrier{Draining | Quiet, []Front{Complete, {Watermark: columnar.MinTime}}, []Times{NoTimes}, []Tally{{-5, 9, 2}}, []TruncatedHop{{1, -7}}}
 	if got, err := ReadBarrier(seed.Append(nil), 2, 1); err != nil || !reflect.DeepEqual(got, seed) {
 		f.Fatalf("got %+v, %v", got, err)
 	}
