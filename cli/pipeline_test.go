@@ -91,9 +91,13 @@ func TestPipelineGetFromWorkersOverBrokers(t *testing.T) {
 		want(t, exitFailed, `does not run in this process; ask the console of worker "first", which connects to the log from 127.0.0.1`)
 
 	standby, next := worker("second")
-	untilOutput(t, `is a standby of pipeline stock; ask the console of worker "first"`, get(next, "items", "Lima", "7")...)
+	untilOutput(t, "Lima  7", get(next, "items", "Lima", "7")...) // from the first, with the same token
+	millrace(t, "", "pipeline", "get", "stock", "items", "--console", next.link, "--token-file", next.linkFile).want(t, exitFailed, at.link, "no other login is passed on")
+	status := append([]string{"pipeline", "status", "stock", "-b", addr}, login...)
+	untilOutput(t, next.link+"  standby", status...)
 	active.stop(t)
 	untilOutput(t, "Lima  7", get(next, "items", "Lima", "7")...)
+	untilOutput(t, next.link+"  shard 0", status...)
 	if strings.Contains(active.stderr.String()+standby.stderr.String(), readToken) {
 		t.Error("a worker has printed the token")
 	}
@@ -109,6 +113,8 @@ func TestBadTokenFilesAndConsoleFlags(t *testing.T) {
 		"line 1: a token must have 16":    slices.Concat(run, []string{short, "--admin-listen", "127.0.0.1:0"}),
 		"--admin-listen none turns off":   slices.Concat(run, []string{good}),
 		"tables are served only over TLS": slices.Concat(run, []string{good, "--admin-listen", "0.0.0.0:0", "--admin-insecure"}),
+		"is also in --admin-token-file":   slices.Concat(run, []string{good, "--admin-listen", "127.0.0.1:0", "--admin-login-file", good}),
+		"--admin-advertise must be":       slices.Concat(run, []string{good, "--admin-listen", "127.0.0.1:0", "--admin-advertise", "https://anna:hunter2@" + own}),
 		"--token-file: " + short:          slices.Concat(get, []string{"--token-file", short}),
 		"either --user or --token-file":   slices.Concat(get, []string{"--token-file", good, "--user", "anna"}),
 		"without a user or password":      slices.Concat(get, []string{"--console", "http://anna:hunter2@" + own}),

@@ -58,7 +58,7 @@ type Log struct {
 	// Authenticate, if not nil, checks a password, and throttles guessing. It returns
 	// client.ErrAuthentication for a wrong one. The login holds while valid returns true.
 	Authenticate func(ctx context.Context, user, password, host string) (valid func() bool, err error)
-	// Token, if not "", is a random secret whose holder uses Cluster.
+	// Token, if not "", is a secret whose holder uses Cluster.
 	Token string
 	// ReadTokens are secrets whose holders can read the pipeline's tables, and nothing else.
 	ReadTokens []string
@@ -69,7 +69,8 @@ type Log struct {
 // A console with its own credentials and roles would be a second set of rules to keep in step
 // with the ACLs. This one is a Kafka client that acts for its visitor:
 //
-//  1. A handler reaches the log only through the client.Cluster of its caller.
+//  1. A handler reaches the log only through the client.Cluster of its caller. What the local pipeline's
+//     other workers report counts as its own counters, and is read with the rights of the process.
 //  2. A caller sees a pipeline's rows only if the brokers would let it read the pipeline's topics,
 //     and its tables only with the right to read its changelog, or with a read token.
 //  3. Without a login, only the static files, the API's description and /v1/session are served.
@@ -91,6 +92,12 @@ type gatedLog struct {
 func New(o Options) *Console {
 	c := &Console{options: o, mux: http.NewServeMux()}
 	c.pipelines.Remote = o.Command == "server"
+	c.pipelines.Cluster = func() client.Cluster {
+		if l := c.log.Load(); l != nil {
+			return l.Cluster
+		}
+		return nil
+	}
 	for pattern, handler := range c.operations() {
 		c.mux.HandleFunc(pattern, handler)
 	}

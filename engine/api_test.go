@@ -18,6 +18,7 @@ func TestAliasedAPI(t *testing.T) {
 		StatePolicy{}, FollowOffsets, OperatorState{}, StateKept, Reread{},
 		RowFailure{}, StateLossError{}, OffsetsMoved{}, RightsMissing{},
 		Table{}, KeyValue{}, Rows{}, TableError{}, Owner{},
+		Overview{}, ShardOverview{}, WorkerOverview{},
 	} {
 		typ := reflect.TypeOf(v)
 		fmt.Fprintln(&got, typ.Name(), typ.Kind())

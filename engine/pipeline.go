@@ -140,6 +140,7 @@ func (o *Options) newPipeline() *Pipeline {
 		FS: o.FS, StateDir: o.StateDir, Parallelism: o.Parallelism,
 		Connector: func(n *dsl.Node) connectors.Env { return p.connector(progress, n) },
 	})
+	s.Reads.Locate = p.locate
 	p.shard, p.intakes = s, intake.New(intake.Options{
 		Plan: s.Plan, Client: s.Client, Logger: logger, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce,
 		Running: s.Log.NewFollower().Intakes, AwaitTerm: s.Owner.Await, Connector: s.Env, ForgetOutage: progress.ForgetOutage,

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 
 	"github.com/millrace/millrace/engine/internal/query"
 )
@@ -44,7 +45,7 @@ func (p *Pipeline) Tables() []Table { return p.shard.Reads.Tables() }
 func (p *Pipeline) Table(name string) (Table, error) { return p.shard.Reads.Table(name) }
 
 // Get returns the committed rows of a key, which has one value for each column of Table.Key. A key
-// without rows is not an error.
+// without rows is not an error. For another worker's key it returns a *TableError that names the Owner.
 //
 // Get and Scan may be called concurrently with Run and with each other. They wait until the open
 // epoch has committed, if it has changed the key's task, and longer only if more requests arrive
@@ -58,7 +59,30 @@ func (p *Pipeline) Get(ctx context.Context, table string, key ...KeyValue) (Rows
 //
 // Each page shows one committed epoch. A key that exists throughout a scan is in exactly one page;
 // others are in at most one. A page ends with the key that reaches limit rows; 0 means DefaultPageRows,
-// and MaxPageRows is the most. A page can be shorter, even empty, although more follow.
+// and MaxPageRows is the most. A page can be shorter, even empty, although more follow. It ends
+// where another shard's keys begin, and a cursor that leads to another worker fails as that worker's key does.
 func (p *Pipeline) Scan(ctx context.Context, table, cursor string, limit int) (Rows, error) {
 	return p.shard.Reads.Scan(ctx, table, cursor, limit)
+}
+
+// locate is query.Service.Locate. A key leads to a state partition, that by the layout to a shard, and
+// that by the group to a worker.
+func (p *Pipeline) locate(partition int32) *Owner {
+	w := p.shift.Load()
+	if w == nil {
+		return nil
+	}
+	owner, group := &Owner{}, w.team.look()
+	if l := w.team.Layout(); l.Spread() && int(partition) < len(l.State) {
+		owner.Shard = int(l.State[partition])
+	}
+	if len(group.Workers) == 0 || slices.Contains(group.Seats, owner.Shard) {
+		return nil
+	}
+	for _, peer := range group.Workers {
+		if peer.Name != p.options.Worker && slices.Contains(peer.Seats, owner.Shard) {
+			owner.Worker, owner.Console = peer.Name, peer.Console
+		}
+	}
+	return owner
 }

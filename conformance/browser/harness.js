@@ -79,7 +79,13 @@ export async function start(args, cwd = directory()) {
   }
   stops.push(stop);
   const link = await printed(/console.*?(https?:\/\/[^\s,;]+)/i);
-  return { link, url: new URL(link).origin, printed, stop };
+  return {
+    link,
+    url: new URL(link).origin,
+    printed,
+    stop,
+    signal: (/** @type {NodeJS.Signals} */ name) => child.kill(name),
+  };
 }
 
 /**

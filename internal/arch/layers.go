@@ -45,12 +45,14 @@ var Layers = []Placement{
 	{"console/internal/api", 76},
 	{"console/internal/search", 76},
 	{"pipetest", 80},
+	{"internal/pipeview", 75},
 
 	{"engine", 70},
 	{"engine/internal/upgrade", 69},
 	{"engine/internal/shard", 68},
 	{"engine/internal/state", 67},
 	{"engine/internal/outbox", 67},
+	{"engine/internal/overview", 67},
 	{"engine/internal/committed", 66},
 	{"engine/internal/dataflow", 66},
 	{"engine/internal/exchange", 65},
@@ -186,6 +188,7 @@ var Importers = map[string][]string{
 	module + "/log/client": {
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
+		"engine/internal/overview",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},
 }

@@ -22,8 +22,13 @@ func RemoteHost(r *http.Request) string {
 // gets another name may be the victim of DNS rebinding.
 func Host(r *http.Request) (host string, local bool) {
 	host = (&url.URL{Host: r.Host}).Hostname()
+	return host, Local(host)
+}
+
+// Local reports whether a host, without a port, is this machine.
+func Local(host string) bool {
 	ip, _ := netip.ParseAddr(host)
-	return host, host == "localhost" || ip.IsLoopback()
+	return host == "localhost" || ip.IsLoopback()
 }
 
 // CrossOrigin reports whether a browser sends the request for another origin's page. Unlike

@@ -95,7 +95,7 @@ func (v *View) IsPipeline(group string) bool {
 }
 
 func (v *View) hidden(group, topic string) bool {
-	return v.opts.HideSplits && topic == group+topicname.SplitsSuffix && v.IsPipeline(group)
+	return v.opts.HideSplits && (topic == group+topicname.SplitsSuffix || topic == group+topicname.ShardsSuffix) && v.IsPipeline(group)
 }
 
 // commits holds a group's committed offsets.

@@ -29,7 +29,7 @@ type Options struct {
 	Timeout time.Duration
 	// Topic restricts the View to one topic; "" means all.
 	Topic string
-	// HideSplits omits a pipeline's splits topic from its group. The pipeline commits an offset
+	// HideSplits omits a pipeline's splits and shards topics from its group. The pipeline commits offsets
 	// there only to store its epoch, which a reset would erase.
 	HideSplits bool
 }

@@ -31,9 +31,24 @@ type Generation struct {
 
 	counts map[string]int32 // partition counts used for the assignment
 
-	lost chan struct{}
-	mu   sync.Mutex
-	err  error // guarded by mu; set before lost is closed
+	lost    chan struct{}
+	mu      sync.Mutex
+	err     error     // guarded by mu; set before lost is closed
+	expires time.Time // guarded by mu; a session after the coordinator last answered
+}
+
+// Overdue reports whether a session has passed since the coordinator last answered. Unlike Lost, it holds at
+// once in a process that wakes from a pause, and also while the member tries to join the next generation.
+func (gen *Generation) Overdue() bool {
+	gen.mu.Lock()
+	defer gen.mu.Unlock()
+	return !gen.expires.IsZero() && time.Now().After(gen.expires)
+}
+
+func (gen *Generation) extend(until time.Time) {
+	gen.mu.Lock()
+	defer gen.mu.Unlock()
+	gen.expires = until
 }
 
 // Lost returns a channel that is closed when the generation ends.
@@ -76,7 +91,7 @@ func (g *Group) Confirm(ctx context.Context, gen *Generation) error {
 
 // begin makes gen the current generation and starts its heartbeats.
 func (g *Group) begin(gen *Generation) {
-	gen.lost = make(chan struct{})
+	gen.lost, gen.expires = make(chan struct{}), time.Now().Add(g.o.SessionTimeout)
 	ctx, stop := context.WithCancel(context.Background())
 	g.current, g.stop, g.done = gen, stop, make(chan struct{})
 	g.owned = gen.Partitions
@@ -132,6 +147,7 @@ func (g *Group) heartbeats(ctx context.Context, gen *Generation) {
 			gen.end(fmt.Errorf("group %s: %w (last: %w)", g.o.Group, ErrSessionExpired, err))
 			return
 		}
+		gen.extend(answered.Add(g.o.SessionTimeout))
 		if gen.Leader && time.Since(counted) >= countEvery {
 			counted = time.Now()
 			if g.changed(ctx, gen) {

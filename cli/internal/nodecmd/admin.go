@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -26,6 +27,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/tokenfile"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/internal/pipeview"
 	"github.com/millrace/millrace/internal/tlsfiles"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
@@ -42,13 +44,15 @@ type Build struct{ Version, Revision string }
 
 // adminFlags configures the admin HTTP server.
 type adminFlags struct {
-	listen   string
-	insecure bool
-	pair     remote.KeyPair
-	tokens   string // the file of read tokens
-	build    Build
-	command  string      // run or server
-	given    func() bool // reports whether --admin-listen was set
+	listen    string
+	insecure  bool
+	pair      remote.KeyPair
+	tokens    string // the file of read tokens
+	login     string // the file of the console's own token
+	advertise string
+	build     Build
+	command   string      // run or server
+	given     func() bool // reports whether --admin-listen was set
 }
 
 func (f *adminFlags) flags(c *cobra.Command, b Build) {
@@ -62,6 +66,8 @@ func (f *adminFlags) flags(c *cobra.Command, b Build) {
 	flags.StringVar(&f.pair.Key, "admin-tls-key", "", "PEM file with the key of --admin-tls-cert")
 	if f.command == "run" {
 		flags.StringVar(&f.tokens, "admin-token-file", "", "file with tokens, one per line, that let applications read the pipeline's tables and nothing else")
+		flags.StringVar(&f.login, "admin-login-file", "", "file with the token that logs in to the console, so that all workers accept the same (default: a new one at each start)")
+		flags.StringVar(&f.advertise, "admin-advertise", "", "URL of this console, for the links and redirects of other workers (default: from --admin-listen and --admin-tls-cert)")
 	}
 }
 
@@ -80,22 +86,28 @@ type Admin struct {
 	pipeline     atomic.Pointer[prometheus.Collector]
 	done         chan struct{}
 
-	console    *console.Console
-	token      string // "" if the console needs none
-	readTokens []string
-	linkFile   string // where PrintLink has saved the token, or ""
+	console     *console.Console
+	token       string // "" if the console needs none
+	sharedToken bool   // the token is from a file, so it is never printed or saved
+	advertise   string // "" for the default
+	readTokens  []string
+	linkFile    string // where PrintLink has saved the token, or ""
 }
 
 // open starts the server, or returns nil if it has no address. The server reports the node as
 // starting until setNode is called.
 func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
-	if f.listen == "none" && f.tokens == "" {
+	if f.listen == "none" && f.tokenFlag() == "" {
 		return nil, nil
 	}
 	if err := f.check(); err != nil {
 		return nil, err
 	}
-	readTokens, err := f.loadTokens()
+	readTokens, err := loadTokens("--admin-token-file", f.tokens)
+	if err != nil {
+		return nil, err
+	}
+	login, err := f.loadLogin(readTokens)
 	if err != nil {
 		return nil, err
 	}
@@ -108,6 +120,7 @@ func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
 		return nil, err
 	}
 	a := &Admin{listener: l, certificates: certificates, readTokens: readTokens, done: make(chan struct{})}
+	a.token, a.sharedToken, a.advertise = login, login != "", pipeview.Origin(f.advertise)
 	o := console.Options{Version: f.build.Version, Command: f.command, Exposed: a.exposed()}
 	if certificates != nil {
 		o.Certificate = certificates.Leaf
@@ -128,14 +141,14 @@ func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
 }
 
 // bind opens the listener. A default address that is in use stops nothing, so that processes can
-// share a machine: a run takes a free port, and a server gets a nil listener. A run with read
-// tokens does not move, because applications would send them to whoever has the address.
+// share a machine: a run takes a free port, and a server gets a nil listener. A run with tokens
+// from a file does not move, because their holders would send them to whoever has the address.
 func (f *adminFlags) bind(logger *slog.Logger) (net.Listener, error) {
 	l, err := net.Listen("tcp", f.listen)
 	switch inUse := errno.Is(err, syscall.EADDRINUSE); {
 	case err == nil:
 		return l, nil
-	case !f.given() && f.command == "run" && f.tokens == "":
+	case !f.given() && f.command == "run" && f.tokenFlag() == "":
 		if l, err = net.Listen("tcp", "127.0.0.1:0"); err != nil { // a sandbox without a network
 			logger.Warn("the console, metrics and health are not served", "error", err)
 		}
@@ -165,21 +178,49 @@ func (f *adminFlags) loadCertificates(logger *slog.Logger) (*tlsfiles.Certificat
 }
 
 // loadTokens returns nil if there is no token file.
-func (f *adminFlags) loadTokens() ([]string, error) {
-	if f.tokens == "" {
+func loadTokens(flag, path string) ([]string, error) {
+	if path == "" {
 		return nil, nil
 	}
-	tokens, err := tokenfile.Read(f.tokens)
+	tokens, err := tokenfile.Read(path)
 	if err != nil {
-		return nil, term.Usagef("--admin-token-file: %w", err)
+		return nil, term.Usagef("%s: %w", flag, err)
 	}
 	return tokens, nil
+}
+
+// loadLogin returns the token of --admin-login-file, or "".
+func (f *adminFlags) loadLogin(readTokens []string) (string, error) {
+	tokens, err := loadTokens("--admin-login-file", f.login)
+	switch {
+	case len(tokens) == 0:
+		return "", err
+	case len(tokens) > 1:
+		return "", term.Usagef("--admin-login-file: %s has %d tokens; keep one", f.login, len(tokens))
+	case slices.Contains(readTokens, tokens[0]):
+		return "", term.Usagef("--admin-login-file: its token is also in --admin-token-file, whose holders would get all rights of the process; use another")
+	}
+	return tokens[0], nil
+}
+
+// tokenFlag returns a flag that names a file of tokens, or "" if none is given.
+func (f *adminFlags) tokenFlag() string {
+	switch {
+	case f.tokens != "":
+		return "--admin-token-file"
+	case f.login != "":
+		return "--admin-login-file"
+	}
+	return ""
 }
 
 // check rejects a non-loopback address unless --admin-insecure is set, and tokens that nobody could use.
 func (f *adminFlags) check() error {
 	if f.listen == "none" {
-		return term.Usagef("--admin-token-file is a login to the console, which --admin-listen none turns off: give an address")
+		return term.Usagef("%s is a login to the console, which --admin-listen none turns off: give an address", f.tokenFlag())
+	}
+	if f.advertise != "" && pipeview.Origin(f.advertise) == "" {
+		return term.Usagef("--admin-advertise must be https://HOST:PORT, or http:// on loopback, without a user or a path")
 	}
 	host, _, err := net.SplitHostPort(f.listen)
 	if err != nil {
@@ -189,8 +230,8 @@ func (f *adminFlags) check() error {
 		return term.Usagef("--admin-listen %s: other machines can reach this address, and metrics and health have no authentication: "+
 			"use 127.0.0.1, or allow it with --admin-insecure", f.listen)
 	}
-	if f.tokens != "" && !isLocal(host) && f.pair.Cert == "" {
-		return term.Usagef("--admin-token-file: other machines can reach %s, where tables are served only over TLS: add --admin-tls-cert and --admin-tls-key", f.listen)
+	if f.tokenFlag() != "" && !isLocal(host) && f.pair.Cert == "" {
+		return term.Usagef("%s: other machines can reach %s, where tables are served only over TLS: add --admin-tls-cert and --admin-tls-key", f.tokenFlag(), f.listen)
 	}
 	return nil
 }

@@ -93,11 +93,10 @@ func (a *Admin) openConsole(l console.Log) {
 	if a == nil {
 		return
 	}
-	if l.Authenticate == nil && (!l.Anonymous || a.exposed()) {
+	if a.token == "" && l.Authenticate == nil && (!l.Anonymous || a.exposed()) {
 		a.token = rand.Text()
-		l.Token = a.token
 	}
-	l.ReadTokens = a.readTokens
+	l.Token, l.ReadTokens = a.token, a.readTokens
 	a.console.SetLog(l)
 }
 
@@ -106,7 +105,7 @@ func (a *Admin) Show(g *dsl.Graph, p *engine.Pipeline) (ended func()) {
 	if a == nil {
 		return func() {}
 	}
-	a.pipeline.Store(new(prometheus.Collector(pipemetrics.New(g, p.Stats))))
+	a.pipeline.Store(new(prometheus.Collector(pipemetrics.New(g, p))))
 	return a.console.Show(g, p)
 }
 
@@ -128,7 +127,7 @@ func (a *Admin) PrintLink(t *term.Terminal, dir string) {
 	switch {
 	case a.exposed() && a.certificates == nil:
 		t.Warn("notice", "the console is off: beyond loopback it needs --admin-tls-cert and --admin-tls-key")
-	case a.token == "":
+	case a.token == "" || a.sharedToken:
 		t.Notify("console", "console at "+link, "url", link)
 	case t.Live:
 		t.Notify("console", "console at "+withToken, "url", link)
@@ -142,13 +141,27 @@ func (a *Admin) PrintLink(t *term.Terminal, dir string) {
 	}
 }
 
-// link returns the console's URL. Beyond loopback it prefers a host that the certificate covers.
+// Address returns the console's URL for the other workers, or "" if the console is off. a may be nil.
+func (a *Admin) Address() string {
+	if a == nil || a.exposed() && a.certificates == nil {
+		return ""
+	}
+	return a.link()
+}
+
+// link returns the console's URL. Beyond loopback it prefers a host that the certificate covers, and of
+// those this machine's own name: workers may share a certificate.
 func (a *Admin) link() string {
+	if a.advertise != "" {
+		return a.advertise
+	}
 	host := a.bound().IP.String()
 	if a.exposed() && a.certificates != nil && a.certificates.Leaf().VerifyHostname(host) != nil {
 		leaf := a.certificates.Leaf()
 		host = "localhost"
-		if len(leaf.DNSNames) > 0 && !strings.HasPrefix(leaf.DNSNames[0], "*") {
+		if own, err := os.Hostname(); err == nil && leaf.VerifyHostname(own) == nil {
+			host = own
+		} else if len(leaf.DNSNames) > 0 && !strings.HasPrefix(leaf.DNSNames[0], "*") {
 			host = leaf.DNSNames[0]
 		} else if len(leaf.IPAddresses) > 0 {
 			host = leaf.IPAddresses[0].String()

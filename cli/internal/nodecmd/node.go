@@ -175,8 +175,8 @@ func (n *Flags) OpenForRun(ctx context.Context, t *term.Terminal, dir string) (*
 // KeyPair returns --tls-cert and --tls-key, which a run over --brokers presents to them.
 func (n *Flags) KeyPair() remote.KeyPair { return n.listen.pair }
 
-// TokenFile returns --admin-token-file.
-func (n *Flags) TokenFile() string { return n.admin.tokens }
+// TokenFiles returns the paths of --admin-token-file and --admin-login-file.
+func (n *Flags) TokenFiles() []string { return []string{n.admin.tokens, n.admin.login} }
 
 // options returns the node's options, except for the Fatal callback.
 func (n *Flags) options(dir string, logger *slog.Logger) (log.Options, error) {
@@ -318,5 +318,5 @@ func serve(ctx context.Context, t *term.Terminal, flags *Flags, data string) err
 
 // secrets returns the paths of a node's key and password files.
 func (n *Flags) secrets() []string {
-	return []string{n.listen.pair.Key, n.cluster.key, n.cluster.secret, n.first.password.Path, n.admin.tokens}
+	return []string{n.listen.pair.Key, n.cluster.key, n.cluster.secret, n.first.password.Path, n.admin.tokens, n.admin.login}
 }

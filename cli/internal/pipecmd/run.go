@@ -229,7 +229,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 func (r *runner) engineOptions(g *dsl.Graph) engine.Options {
 	f := r.flags
 	return engine.Options{
-		Graph: g, Cluster: r.cluster, StateDir: f.stateDir(g), Stdout: r.term,
+		Graph: g, Cluster: r.cluster, StateDir: f.stateDir(g), Stdout: r.term, Console: r.admin.Address(),
 		Worker: r.worker.name, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
 		SessionTimeout: f.session, AtLeastOnce: f.state.atLeastOnce,
 		State: f.state.policy(), Logger: r.term.Logger(), TracerProvider: r.tracing, Services: r.services,
@@ -298,7 +298,7 @@ func (r *runner) open(ctx context.Context, cancel context.CancelFunc) (err error
 func (r *runner) connect(ctx context.Context) error {
 	f := r.flags
 	f.remote.Security.Pair = f.node.KeyPair()
-	remote.WarnExposed(r.term, append(f.remote.Secrets(), f.node.TokenFile())...)
+	remote.WarnExposed(r.term, append(f.remote.Secrets(), f.node.TokenFiles()...)...)
 	conn, err := f.remote.Connect(ctx)
 	if err != nil {
 		return err

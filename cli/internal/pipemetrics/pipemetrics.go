@@ -2,6 +2,8 @@
 package pipemetrics
 
 import (
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -20,39 +22,62 @@ var statuses = []engine.Status{
 //
 //  1. Label values come from the pipeline file, never from rows, so the series are bounded.
 //  2. An unknown value is absent rather than zero: no lag must not be confused with no answer.
+//  3. Only a pipeline whose file asks for several workers has the label shard. The file decides, and
+//     not the layout, so that no series changes its labels during a run.
 type collector struct {
-	graph *dsl.Graph
-	stats func() engine.Stats
+	graph   *dsl.Graph
+	worker  Worker
+	byShard bool
 }
 
-// New returns a collector for the pipeline g, whose statistics stats returns.
-func New(g *dsl.Graph, stats func() engine.Stats) prometheus.Collector { return collector{g, stats} }
+// Worker is what a collector needs of an engine.Pipeline.
+type Worker interface {
+	Stats() engine.Stats
+	ShardStats() map[int]engine.Stats
+}
+
+// New returns a collector for a worker of the pipeline g.
+func New(g *dsl.Graph, w Worker) prometheus.Collector { return collector{g, w, g.Options.Workers > 1} }
 
 // Describe implements prometheus.Collector.
-func (collector) Describe(ch chan<- *prometheus.Desc) {
+func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, f := range families {
-		ch <- f.desc
+		if c.byShard && f != status && f != epoch {
+			ch <- f.shardDesc
+		} else {
+			ch <- f.desc
+		}
 	}
 }
 
 // Collect implements prometheus.Collector.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
-	s, name := c.stats(), c.graph.Name
+	s, name := c.worker.Stats(), c.graph.Name
 	for _, one := range statuses {
 		current := 0.0
 		if one == s.Status {
 			current = 1
 		}
-		emitter{ch, []string{name, string(one)}}.value(status, current)
+		emitter{ch, []string{name, string(one)}, ""}.value(status, current)
 	}
-	collectPipeline(emitter{ch, []string{name}}, s)
+	emitter{ch, []string{name}, ""}.value(epoch, float64(s.Epoch))
+	if !c.byShard {
+		c.collectShard(ch, "", s)
+		return
+	}
+	for k, s := range c.worker.ShardStats() {
+		c.collectShard(ch, strconv.Itoa(k), s)
+	}
+}
+
+func (c collector) collectShard(ch chan<- prometheus.Metric, shard string, s engine.Stats) {
+	collectPipeline(emitter{ch, []string{c.graph.Name}, shard}, s)
 	for i, n := range s.Nodes {
-		collectNode(emitter{ch, []string{name, n.Kind.String(), n.Name}}, c.graph.Nodes[i], n)
+		collectNode(emitter{ch, []string{c.graph.Name, n.Kind.String(), n.Name}, shard}, c.graph.Nodes[i], n)
 	}
 }
 
 func collectPipeline(e emitter, s engine.Stats) {
-	e.value(epoch, float64(s.Epoch))
 	e.value(aborts, float64(s.Aborts))
 	e.value(committedRows, float64(s.RowsIn))
 	e.histogram(epochDuration, s.EpochDurations)
@@ -115,6 +140,14 @@ func collectRemote(e emitter, r engine.Remote) {
 type emitter struct {
 	ch     chan<- prometheus.Metric
 	labels []string
+	shard  string // "" for no such label
+}
+
+func (e emitter) series(f *family) (*prometheus.Desc, []string) {
+	if e.shard == "" {
+		return f.desc, e.labels
+	}
+	return f.shardDesc, append(slices.Clip(e.labels), e.shard)
 }
 
 func (e emitter) value(f *family, v float64) {
@@ -122,7 +155,8 @@ func (e emitter) value(f *family, v float64) {
 	if f.kind == counter {
 		kind = prometheus.CounterValue
 	}
-	e.ch <- prometheus.MustNewConstMetric(f.desc, kind, v, e.labels...)
+	desc, labels := e.series(f)
+	e.ch <- prometheus.MustNewConstMetric(desc, kind, v, labels...)
 }
 
 // timestamp sends t in Unix seconds, unless it is zero.
@@ -137,7 +171,8 @@ func (e emitter) histogram(f *family, h engine.Histogram) {
 	for _, b := range h.Buckets {
 		buckets[b.UpTo.Seconds()] = b.Count
 	}
-	e.ch <- prometheus.MustNewConstHistogram(f.desc, h.Count, h.Sum.Seconds(), buckets, e.labels...)
+	desc, labels := e.series(f)
+	e.ch <- prometheus.MustNewConstHistogram(desc, h.Count, h.Sum.Seconds(), buckets, labels...)
 }
 
 // The kinds of metrics.
@@ -188,7 +223,7 @@ var (
 type family struct {
 	name, kind, help string
 	labels           []string
-	desc             *prometheus.Desc
+	desc, shardDesc  *prometheus.Desc
 }
 
 // families lists all metrics, in the order of the manual.
@@ -196,7 +231,7 @@ var families []*family
 
 func ofPipeline(kind, name, help string, labels ...string) *family {
 	name, labels = "millrace_pipeline_"+name, append([]string{"pipeline"}, labels...)
-	f := &family{name, kind, help, labels, prometheus.NewDesc(name, help, labels, nil)}
+	f := &family{name, kind, help, labels, prometheus.NewDesc(name, help, labels, nil), prometheus.NewDesc(name, help, append(slices.Clip(labels), "shard"), nil)}
 	families = append(families, f)
 	return f
 }

@@ -21,6 +21,34 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata and the table in the manual")
 
+// worker has the statistics of its shards. Those of shard 0 stand for the whole.
+type worker map[int]engine.Stats
+
+func (w worker) Stats() engine.Stats              { return w[0] }
+func (w worker) ShardStats() map[int]engine.Stats { return w }
+
+func TestShardLabel(t *testing.T) {
+	g := &dsl.Graph{Name: "p", Nodes: []*dsl.Node{{}}, Options: dsl.Options{Workers: 4}}
+	reading := func(rows int64) engine.Stats {
+		return engine.Stats{Status: engine.StatusRunning, Epoch: 9, Nodes: []engine.NodeStats{{Name: "in", Kind: dsl.Source, In: rows}}}
+	}
+	r := prometheus.NewPedanticRegistry()
+	r.MustRegister(New(g, worker{0: reading(5), 3: reading(7)}))
+	got, err := r.Gather()
+	var text strings.Builder
+	for _, f := range got {
+		_, _ = expfmt.MetricFamilyToText(&text, f)
+	}
+	for _, want := range []string{
+		`rows_in_total{kind="source",node="in",pipeline="p",shard="0"} 5`, `rows_in_total{kind="source",node="in",pipeline="p",shard="3"} 7`,
+		`commit_duration_seconds_count{pipeline="p",shard="3"} 0`, `_epoch{pipeline="p"} 9`, `_status{pipeline="p",status="running"} 1`,
+	} {
+		if err != nil || !strings.Contains(text.String(), want) {
+			t.Fatalf("no %s (%v):\n%s", want, err, &text)
+		}
+	}
+}
+
 func TestScrape(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const s = time.Second
@@ -37,7 +65,7 @@ func TestScrape(t *testing.T) {
 			},
 		}
 		r := prometheus.NewPedanticRegistry()
-		r.MustRegister(New(g, func() engine.Stats { return stats }))
+		r.MustRegister(New(g, worker{0: stats}))
 		got, err := r.Gather()
 		if err != nil || len(got) != len(families) {
 			t.Fatalf("gathered %d of %d metrics: %v", len(got), len(families), err)

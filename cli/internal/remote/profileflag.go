@@ -35,6 +35,15 @@ func (r *Cluster) AddExplicitProfileFlag(c *cobra.Command) {
 	}
 }
 
+// Named reports whether the command line, the environment or the current profile names brokers.
+func (r *Cluster) Named(flags *pflag.FlagSet) bool {
+	if flags.Changed("brokers") || flags.Changed("profile") && r.Profile != profile.None {
+		return true
+	}
+	choice, err := profile.Choose(r.Profile)
+	return err != nil || choice.Origin != "" // connecting reports the error
+}
+
 // resolve sets the connection flags that the command line omits, from the environment or a profile.
 func (r *Cluster) resolve(flags *pflag.FlagSet) error {
 	if flags.Changed("profile") && r.Profile == "" { // --profile "$UNSET" must not mean the current one

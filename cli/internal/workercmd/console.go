@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/cli/internal/tokenfile"
+	"github.com/millrace/millrace/internal/httpguard"
 )
 
 const (
@@ -30,6 +30,12 @@ const (
 	linkToken = "#token="
 )
 
+// Failures whose remedy depends on how the command came to the console; see explain.
+var (
+	errUnreachable = errors.New("cannot reach the console")
+	errNoLogin     = errors.New("no login")
+)
+
 // consoleFlags says where a worker's console is, and how to log in.
 type consoleFlags struct {
 	address, user, tokenFile, ca string
@@ -38,19 +44,25 @@ type consoleFlags struct {
 
 func (f *consoleFlags) add(c *cobra.Command) {
 	flags := c.Flags()
-	flags.StringVar(&f.address, "console", "127.0.0.1:9640", "address of the worker's console, as HOST:PORT or a URL")
+	f.addAddress(c)
 	flags.StringVar(&f.user, "user", "", "user of the log to log in to the console as")
 	f.password.AddFlag(c, "the console's --user")
-	flags.StringVar(&f.tokenFile, "token-file", "", "file with a token of the worker's --admin-token-file, or its console-PORT.link")
+	flags.StringVar(&f.tokenFile, "token-file", "", "file with a token of the worker's --admin-token-file or --admin-login-file, or its console-PORT.link")
 	flags.StringVar(&f.ca, "tls-ca", "", "PEM file with the CAs for the console's certificate (default: the system's)")
+}
+
+func (f *consoleFlags) addAddress(c *cobra.Command) {
+	c.Flags().StringVar(&f.address, "console", "127.0.0.1:9640", "address of a worker's console, as HOST:PORT or a URL")
 }
 
 // console is a client of one pipeline's API.
 type console struct {
-	origin   string // scheme and host
-	pipeline string
-	header   http.Header
-	client   *http.Client
+	origin    string // scheme and host
+	pipeline  string
+	header    http.Header
+	client    *http.Client
+	ownCA     bool // --tls-ca is given
+	fileToken bool // header has a token that other workers can accept too
 }
 
 // open checks the flags and reads their files. The caller must close the console.
@@ -63,7 +75,7 @@ func (f *consoleFlags) open(t *term.Terminal, pipeline string) (*console, error)
 	if err != nil {
 		return nil, term.Usage(err)
 	}
-	header, err := f.login(t.In, token)
+	header, fileToken, err := f.login(t.In, token)
 	if err != nil {
 		return nil, term.Usage(err)
 	}
@@ -74,8 +86,8 @@ func (f *consoleFlags) open(t *term.Terminal, pipeline string) (*console, error)
 	remote.WarnExposed(t, f.tokenFile, f.password.Path)
 	return &console{origin, pipeline, header, &http.Client{
 		Transport: &http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment}, Timeout: requestTimeout,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // a console never redirects
-	}}, nil
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // see follow
+	}, f.ca != "", fileToken}, nil
 }
 
 // origin returns the scheme and host of an address. Its errors leave the address out, which can hold a secret.
@@ -88,7 +100,7 @@ func (f *consoleFlags) origin(address string) (string, error) {
 	if err != nil || u.Hostname() == "" || u.User != nil || u.Scheme != "http" && u.Scheme != "https" {
 		return "", errors.New("--console must be HOST:PORT or the http or https URL that the run printed, without a user or password")
 	}
-	local := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
+	local := httpguard.Local(u.Hostname())
 	switch {
 	case !hasScheme && local && f.ca == "":
 		u.Scheme = "http"
@@ -98,36 +110,54 @@ func (f *consoleFlags) origin(address string) (string, error) {
 	return u.Scheme + "://" + u.Host, nil
 }
 
-// login returns the headers that authenticate a request. token is the one in the address, or "".
-func (f *consoleFlags) login(stdin io.Reader, token string) (http.Header, error) {
+// login returns the headers that authenticate a request. token is the one in the address, or "". fileToken
+// is set if they have a token from a file of tokens, rather than from a link.
+func (f *consoleFlags) login(stdin io.Reader, token string) (_ http.Header, fileToken bool, _ error) {
 	r := http.Request{Header: http.Header{}}
 	switch {
 	case f.user != "" && f.tokenFile != "":
-		return nil, errors.New("use either --user or --token-file")
+		return nil, false, errors.New("use either --user or --token-file")
 	case f.user != "":
 		password, err := f.password.Read(stdin)
 		r.SetBasicAuth(f.user, password)
-		return r.Header, err
+		return r.Header, false, err
 	case f.password.Path != "":
-		return nil, errors.New("--password-file needs --user")
+		return nil, false, errors.New("--password-file needs --user")
 	case f.tokenFile != "":
 		tokens, err := tokenfile.Read(f.tokenFile)
 		if err != nil {
-			return nil, fmt.Errorf("--token-file: %w", err)
+			return nil, false, fmt.Errorf("--token-file: %w", err)
 		}
 		_, inLink, _ := strings.Cut(tokens[0], linkToken)
-		token = cmp.Or(inLink, tokens[0])
+		token, fileToken = cmp.Or(inLink, tokens[0]), inLink == ""
 	}
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
-	return r.Header, nil
+	return r.Header, fileToken, nil
 }
 
 func (c *console) close() { c.client.CloseIdleConnections() }
 
-// get decodes a resource of the pipeline into v. path is escaped, and can have a query.
+// get decodes a resource of the pipeline into v, from the worker that has it. path is escaped, and can
+// have a query.
 func (c *console) get(ctx context.Context, path string, v any) error {
+	at, withheld := c, ""
+	for range maxRedirects {
+		err := at.ask(ctx, path, v)
+		moved, ok := errors.AsType[*redirect](err)
+		if !ok {
+			return at.explain(err, c, withheld)
+		}
+		if at, withheld, err = c.follow(moved.location); err != nil {
+			return err
+		}
+	}
+	return errors.New("the workers refer to each other in a circle; if their shards are not just moving, check their --admin-advertise")
+}
+
+// ask is get without following a redirect.
+func (c *console) ask(ctx context.Context, path string, v any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.origin+"/v1/pipelines/"+url.PathEscape(c.pipeline)+path, nil)
 	if err != nil {
 		return err
@@ -141,6 +171,8 @@ func (c *console) get(ctx context.Context, path string, v any) error {
 	body := json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes))
 	var p problem
 	switch contentType := resp.Header.Get("Content-Type"); {
+	case resp.StatusCode == http.StatusTemporaryRedirect:
+		return &redirect{resp.Header.Get("Location")}
 	case contentType == "application/json" && resp.StatusCode == http.StatusOK:
 		if err := body.Decode(v); err != nil {
 			return fmt.Errorf("read the answer of %s: %w", c.origin, err)
@@ -153,11 +185,10 @@ func (c *console) get(ctx context.Context, path string, v any) error {
 }
 
 func (c *console) unreachable(err error) error {
-	advice := "check that the pipeline runs, and give the address that it printed as --console"
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
-		advice = "use a host that its certificate names, and give its CA as --tls-ca"
+		return fmt.Errorf("cannot reach the console at %s: %w; use a host that its certificate names, and give its CA as --tls-ca", c.origin, err)
 	}
-	return fmt.Errorf("cannot reach the console at %s: %w; %s", c.origin, err, advice)
+	return fmt.Errorf("%w at %s: %w", errUnreachable, c.origin, err)
 }
 
 // problem is an error response of the API.
@@ -169,7 +200,7 @@ type problem struct {
 func (c *console) refused(p problem) error {
 	switch {
 	case p.Status == http.StatusUnauthorized && len(c.header) == 0:
-		return fmt.Errorf("the console at %s needs a login: add --token-file, or --user and --password-file", c.origin)
+		return errNoLogin
 	case p.Status == http.StatusBadRequest, p.Code == "unknown_table":
 		return term.Usagef("%s", p.Detail)
 	}

@@ -54,7 +54,8 @@ func get(t *term.Terminal) *cobra.Command {
 		Use:   "get PIPELINE [TABLE [KEY...]]",
 		Short: "Print the current rows of a table or of open windows",
 		Long: `Print the committed rows of a key, given as one value per key column. Without a key, print all
-rows, in no particular order. Without a table, list the tables and their keys.
+rows, in no particular order. Without a table, list the tables and their keys. Any worker will do:
+the command follows it to the one that has the rows.
 
 The exit status is 1 if the key has no rows. Put -- before a key that begins with a dash.`,
 		Example: `  millrace pipeline get shop

@@ -1,4 +1,4 @@
-// Package workercmd has the commands that ask a running pipeline's worker, through its console's API.
+// Package workercmd has the commands that ask about a pipeline: a worker through its console's API, or the log.
 package workercmd
 
 import (

@@ -146,7 +146,7 @@ func (g *Gate) checkToken(token string) (Caller, error) {
 	case len(g.ReadTokens) > 0:
 		return Caller{}, unauthorized("the token is wrong; use one that was in --admin-token-file when Millrace started, or the newest link")
 	}
-	return Caller{}, unauthorized("the token is wrong; it changes at each start, so use the newest link")
+	return Caller{}, unauthorized("the token is wrong; it changes at each start, so use the newest link, or the token of --admin-login-file if the run has one")
 }
 
 // isAmong compares digests, so that its time reveals neither a secret's bytes nor its length.

@@ -24,12 +24,16 @@ type Problem struct {
 	Epoch *uint64 `json:"epoch,omitempty"`
 	// Worker can answer in place of this process.
 	Worker *Worker `json:"worker,omitempty"`
+	// Location is the target of a redirect.
+	Location string `json:"-"`
 }
 
-// Worker is a pipeline's active worker, as the log knows it.
+// Worker is a worker of a pipeline, as the log knows it.
 type Worker struct {
-	Name string `json:"name"`
-	Host string `json:"host"`
+	Name    string `json:"name"`
+	Host    string `json:"host,omitempty"`
+	Shard   *int   `json:"shard,omitempty"`
+	Console string `json:"console,omitempty"`
 }
 
 // Position is the runes [From, To) of a text.
@@ -62,6 +66,9 @@ func Fail(w http.ResponseWriter, err error) {
 	}
 	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", "1")
+	}
+	if p.Location != "" {
+		w.Header().Set("Location", p.Location)
 	}
 	writeJSON(w, p.Status, "application/problem+json", p)
 }

@@ -60,7 +60,7 @@ func checkResponse(resp *http.Response, body []byte) error {
 	switch {
 	case !strings.HasPrefix(resp.Request.URL.Path, "/v1/"):
 		return nil
-	case resp.StatusCode >= http.StatusBadRequest:
+	case resp.StatusCode >= http.StatusTemporaryRedirect:
 		return validate(body, "components", "responses", "Problem", "content", contentType, "schema")
 	case contentType == "application/json":
 		return check(resp.Request, body, strconv.Itoa(resp.StatusCode), "content", contentType, "schema")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/pipeview"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -63,13 +64,10 @@ type expression struct {
 
 // nodeID is unique within a graph, where a sink can have the name of an operator.
 func nodeID(n *dsl.Node) string {
-	switch {
-	case n == nil:
+	if n == nil {
 		return errorsID
-	case n.Kind == dsl.Sink:
-		return "sink." + n.Name
 	}
-	return n.Name
+	return pipeview.NodeID(n.Kind, n.Name)
 }
 
 // edgesOf returns one edge per port and reader, even if a self-join reads the port twice.

@@ -12,19 +12,26 @@ import (
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/pipeview"
+	"github.com/millrace/millrace/log/client"
 )
 
 // lookupTimeout bounds one round of requests to the log, so that a dead node cannot freeze a page.
 const lookupTimeout = 5 * time.Second
 
-// Resource serves pipelines. The zero value is ready for concurrent use.
+// Resource serves pipelines. It is safe for concurrent use once its fields are set.
 type Resource struct {
 	// Remote also lists the pipelines that use the log from other processes.
 	Remote bool
+	// Cluster returns the log with the rights of this process, or nil while it starts.
+	Cluster func() client.Cluster
 
 	current atomic.Pointer[run]
 	surveys surveys
 }
+
+// Pipeline is the JSON of a pipeline's state.
+type Pipeline = pipeview.Pipeline
 
 // List is the JSON of all pipelines.
 type List struct {
@@ -34,7 +41,7 @@ type List struct {
 
 // Show replaces the local pipeline with p, and records its rates until ended is called.
 func (s *Resource) Show(g *dsl.Graph, p *engine.Pipeline) (ended func()) {
-	r := newRun(g, p)
+	r := newRun(g, p, s.Cluster)
 	s.current.Store(r)
 	return r.record()
 }
@@ -59,7 +66,7 @@ func (s *Resource) Routes() []api.Route {
 func (s *Resource) list(ctx context.Context, r *api.Request) List {
 	list := List{Pipelines: []Pipeline{}}
 	add := func(p Pipeline) {
-		p.History, p.Nodes, p.Edges = last(p.History, listPoints), nil, nil
+		p.History, p.Nodes, p.Edges, p.Shards = last(p.History, listPoints), nil, nil, nil
 		list.Pipelines = append(list.Pipelines, p)
 	}
 	local := s.current.Load()

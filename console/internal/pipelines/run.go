@@ -9,6 +9,8 @@ import (
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/pipeview"
+	"github.com/millrace/millrace/log/client"
 )
 
 const (
@@ -26,15 +28,15 @@ type run struct {
 	pipeline *engine.Pipeline
 	edges    []edge
 	started  time.Time
+	peers    *peers
 
-	mu      sync.Mutex
-	recent  []*reading // oldest first; never empty
-	history []point
+	mu  sync.Mutex
+	own trail // this worker's counters; never empty
 }
 
-func newRun(g *dsl.Graph, p *engine.Pipeline) *run {
-	r := &run{graph: g, pipeline: p, edges: edgesOf(g), started: time.Now()}
-	r.recent = []*reading{r.read()}
+func newRun(g *dsl.Graph, p *engine.Pipeline, cluster func() client.Cluster) *run {
+	r := &run{graph: g, pipeline: p, edges: edgesOf(g), started: time.Now(), peers: newPeers(p.Observe(), cluster)}
+	r.addPoint()
 	return r
 }
 
@@ -45,21 +47,22 @@ func (r *run) read() *reading { return &reading{r.pipeline.Stats(), time.Now()} 
 
 // record extends the history at each interval, and once more when stop is called.
 func (r *run) record() (stop func()) {
-	done := make(chan struct{})
+	ctx, cancel := context.WithCancel(context.Background())
 	var recording sync.WaitGroup
+	recording.Go(func() { r.peers.serve(ctx) })
 	recording.Go(func() {
 		defer r.addPoint()
 		for tick := time.Tick(statsInterval); ; {
 			select {
 			case <-tick:
 				r.addPoint()
-			case <-done:
+			case <-ctx.Done():
 				return
 			}
 		}
 	})
 	return sync.OnceFunc(func() {
-		close(done)
+		cancel()
 		recording.Wait()
 	})
 }
@@ -68,56 +71,66 @@ func (r *run) addPoint() {
 	now := r.read()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.history = last(append(r.history, interval{r.recent[len(r.recent)-1], now}.point()), historyPoints)
-	r.recent = last(append(r.recent, now), rateReadings)
+	r.own.add(now, 1)
 }
 
 // describeFor returns as much of the pipeline as the caller can see. Errors quote rows, so they
 // need the same rights.
 func (r *run) describeFor(ctx context.Context, caller *api.Request) (Pipeline, error) {
 	if err := mayRead(ctx, caller, r.graph); err == nil {
-		return r.describe(), nil
+		return r.describe(ctx), nil
 	} else if !denied(err) {
 		return Pipeline{}, err
 	}
 	if err := mayDescribe(ctx, caller, r.graph); err != nil {
 		return Pipeline{}, err
 	}
-	p := r.describe()
-	p.Description, p.Error = "", ""
+	p := r.describe(ctx)
+	p.Description, p.Error, p.Warning = "", "", ""
 	for i := range p.Nodes {
 		p.Nodes[i].LastError = ""
 	}
 	return p, nil
 }
 
-func (r *run) describe() Pipeline {
+// describe returns this worker's status, with the counters of all shards.
+func (r *run) describe(ctx context.Context) Pipeline {
+	seen := r.peers.get(ctx)
 	r.mu.Lock()
-	from, history := r.recent[0], append([]point{}, r.history...)
+	from, history := r.own.past()
 	r.mu.Unlock()
 	now := r.read()
 	p := Pipeline{
-		Name: r.graph.Name, Description: r.graph.Hide(r.graph.Description), Local: true, Run: r.id(),
-		State: now.Status, Error: now.Cause, Started: jsonTime(r.started), History: history,
-		RowsIn: new(now.rowsRead()), RowsOut: &now.RowsOut, Late: &now.Late, Errors: &now.Errors,
-		Watermark: jsonTime(now.Watermark), Epoch: now.Epoch, LastCommit: jsonTime(now.LastCommit),
-	}
-	switch now.Status {
-	case engine.StatusEnded, engine.StatusStopped, engine.StatusFailed:
-		p.Ended, from = jsonTime(now.StatusSince), now // all rates are zero
+		Name: r.graph.Name, Description: r.graph.Hide(r.graph.Description), Local: true, Run: r.id(), Worker: r.pipeline.Worker(),
+		State: now.Status, Error: now.Cause, Started: pipeview.Time(r.started), History: history, Sharing: seen.sharing,
 	}
 	if now.ToRestore > 0 {
-		p.Restore = &progress{now.Restored, now.ToRestore}
+		p.Restore = &pipeview.Progress{Done: now.Restored, Total: now.ToRestore}
 	}
+	switch {
+	case slices.Contains([]engine.Status{engine.StatusEnded, engine.StatusStopped, engine.StatusFailed}, now.Status):
+		p.Ended, from = pipeview.Time(now.StatusSince), now // all rates are zero
+	case seen.whole.to != nil:
+		from, now, p.History = seen.whole.from, seen.whole.to, seen.history
+	case seen.err != nil && r.graph.Options.Workers > 1:
+		p.Warning = r.graph.Hide("these figures are only this worker's: " + seen.err.Error())
+	}
+	r.fill(&p, interval{from, now})
+	return p
+}
+
+// fill sets a pipeline's counters and rates.
+func (r *run) fill(p *Pipeline, recent interval) {
+	now := recent.to
+	p.RowsIn, p.RowsOut, p.Late, p.Errors = new(now.rowsRead()), &now.RowsOut, &now.Late, &now.Errors
+	p.Watermark, p.Epoch, p.LastCommit = pipeview.Time(now.Watermark), now.Epoch, pipeview.Time(now.LastCommit)
 	if now.Lag.Known {
 		p.LagRows, p.LagSeconds = &now.Lag.Rows, new(now.Lag.Time.Seconds())
 	}
-	recent := interval{from, now}
 	rates := recent.point()
 	p.RateIn, p.RateOut, p.Nodes, p.Edges = &rates.In, &rates.Out, recent.nodes(r.graph), recent.edges(r.edges)
 	if i := slices.IndexFunc(r.edges, edge.fromErrors); i >= 0 {
 		e := p.Edges[i]
-		p.Nodes = slices.Insert(p.Nodes, 0, nodeStats{ID: errorsID, RowsIn: e.Rows, RowsOut: e.Rows, RateIn: e.Rate, RateOut: e.Rate})
+		p.Nodes = slices.Insert(p.Nodes, 0, pipeview.Node{ID: errorsID, RowsIn: e.Rows, RowsOut: e.Rows, RateIn: e.Rate, RateOut: e.Rate})
 	}
-	return p
 }

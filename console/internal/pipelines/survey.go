@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/console/internal/api"
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/pipeview"
 )
 
 // maxViewers bounds the callers whose history is kept. Beyond it, all histories start over.
@@ -24,8 +26,9 @@ type surveys struct {
 type viewer struct{ principal, host string }
 
 type trend struct {
-	recent  []position // oldest first
-	history []point
+	observer *engine.Observer
+	recent   []position // oldest first
+	history  []pipeview.Point
 }
 
 type position struct {
@@ -37,12 +40,16 @@ type position struct {
 func (s *surveys) get(ctx context.Context, r *api.Request) ([]Pipeline, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	found, err := readRemote(ctx, r.Client())
+	host, _, _ := net.SplitHostPort(r.RemoteAddr)
+	v := viewer{r.Principal, host}
+	s.mu.Lock()
+	earlier := s.viewers[v] // follow replaces the map, and does not change it
+	s.mu.Unlock()
+	found, err := readRemote(ctx, r.Client(), earlier)
 	if len(found) == 0 {
 		return nil, err
 	}
-	host, _, _ := net.SplitHostPort(r.RemoteAddr)
-	return s.follow(viewer{r.Principal, host}, found, time.Now()), err
+	return s.follow(v, found, time.Now()), err
 }
 
 func (s *surveys) follow(v viewer, found []*remote, now time.Time) []Pipeline {
@@ -62,6 +69,7 @@ func (s *surveys) follow(v viewer, found []*remote, now time.Time) []Pipeline {
 				p.History, p.RateIn = slices.Clone(t.history), new(t.history[n-1].In)
 			}
 		}
+		t.observer = p.observer
 		trends[p.Name], all = t, append(all, p.Pipeline)
 	}
 	return all
@@ -76,7 +84,7 @@ func (t *trend) add(now position, lag *int64) {
 			*t = trend{}
 		default:
 			rate := ratio(float64(now.offsets-t.recent[0].offsets), now.at.Sub(t.recent[0].at).Seconds())
-			t.history = last(append(t.history, point{Time: jsonTime(now.at), In: rate, LagRows: lag}), historyPoints)
+			t.history = last(append(t.history, pipeview.Point{Time: pipeview.Time(now.at), In: rate, LagRows: lag}), historyPoints)
 		}
 	}
 	t.recent = last(append(t.recent, now), rateReadings)

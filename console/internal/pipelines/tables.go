@@ -1,19 +1,14 @@
 package pipelines
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/logview"
-	"github.com/millrace/millrace/internal/topicname"
 )
 
 // Tables is the JSON of what a pipeline serves by key.
@@ -94,7 +89,7 @@ func queryTable(r *api.Request, p *engine.Pipeline) (any, error) {
 		return nil, err
 	}
 	page, err := p.Scan(r.Context(), r.PathValue("table"), query.Get("cursor"), int(limit))
-	return TableRows{page.Epoch, page.Rows, page.Next, page.Truncated}, err
+	return TableRows{page.Epoch, page.Rows, page.Next, page.Truncated}, refer(r, err, query)
 }
 
 func getKey(r *api.Request, p *engine.Pipeline) (any, error) {
@@ -116,7 +111,7 @@ func lookUp(r *api.Request, p *engine.Pipeline, key []engine.KeyValue) (any, err
 		absent.Epoch = &found.Epoch
 		return nil, absent
 	}
-	return TableRows{Epoch: found.Epoch, Rows: found.Rows, Truncated: found.Truncated}, err
+	return TableRows{Epoch: found.Epoch, Rows: found.Rows, Truncated: found.Truncated}, refer(r, err, url.Values{"key": {keyAsJSON(key)}})
 }
 
 // checkQuery refuses other parameters. A misspelt key would otherwise get the rows of other keys.
@@ -148,46 +143,4 @@ func (local *run) tableProblem(r *api.Request, err error) error {
 	}
 	kind := tableErrors[failed.Kind]
 	return api.Codef(kind.Status, kind.Code, "%s", local.graph.Hide(failed.Error()))
-}
-
-// notHere returns the response to a request for the tables of a pipeline that this process does not run.
-func (s *Resource) notHere(r *api.Request) error {
-	name := r.PathValue("name")
-	if !s.Remote && s.current.Load() == nil {
-		return api.Codef(http.StatusServiceUnavailable, "unavailable", "the pipeline is starting; try again")
-	}
-	detail := fmt.Sprintf("pipeline %.100q does not run in this process", name)
-	if w := activeWorker(r); w != nil {
-		return askWorker(http.StatusMisdirectedRequest, "elsewhere", detail, w)
-	}
-	return api.Codef(http.StatusNotFound, "unknown_pipeline", "%s; check the name, and ask the console of its millrace run", detail)
-}
-
-// askWorker returns a problem that refers the caller to w, which is nil if it is unknown.
-func askWorker(status int, code, detail string, w *api.Worker) error {
-	if w == nil {
-		return api.Codef(status, code, "%s; ask the console of the active worker", detail)
-	}
-	p := api.Codef(status, code, "%s; ask the console of worker %q, which connects to the log from %s", detail, w.Name, w.Host)
-	p.Worker = w
-	return p
-}
-
-// activeWorker returns the member of the pipeline's group that has its splits, or nil if there is
-// none or the caller cannot describe the group.
-func activeWorker(r *api.Request) *api.Worker {
-	ctx, cancel := context.WithTimeout(r.Context(), lookupTimeout)
-	defer cancel()
-	name := r.PathValue("name")
-	view, err := logview.Open(ctx, r.Cluster, logview.Options{Timeout: lookupTimeout})
-	if err != nil {
-		return nil
-	}
-	group, _ := view.Group(ctx, name) // the members are enough
-	for _, m := range group.Members {
-		if m.InstanceID != nil && len(m.Assigned[name+topicname.SplitsSuffix]) > 0 {
-			return &api.Worker{Name: strings.TrimPrefix(*m.InstanceID, name+"/"), Host: strings.TrimPrefix(m.Host, "/")}
-		}
-	}
-	return nil
 }

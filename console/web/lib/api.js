@@ -15,11 +15,13 @@ export class ApiError extends Error {
   /**
    * @param {number} status 0 if the server did not answer @param {string} message
    * @param {{from: number, to: number}} [position] the code points at fault in an expression
+   * @param {{name: string, console?: string}} [worker] can answer instead
    */
-  constructor(status, message, position) {
+  constructor(status, message, position, worker) {
     super(message);
     this.status = status;
     this.position = position;
+    this.worker = worker;
   }
 }
 
@@ -115,6 +117,7 @@ async function request(address, init) {
     response.status,
     problem?.detail ?? `The server answered with status ${response.status}.`,
     problem?.position,
+    problem?.worker,
   );
 }
 

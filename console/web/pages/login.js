@@ -20,7 +20,7 @@ export function loginPage({ root }, { login, token, enter }) {
     required: true,
   });
   const about = byToken
-    ? "Open the link that Millrace printed when it started, or paste its token."
+    ? "Open the link that Millrace printed when it started, or paste its token or that of --admin-login-file."
     : "Use the same user and password as for a Kafka client.";
   const problem = h("div");
   const form = h(

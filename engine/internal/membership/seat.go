@@ -83,6 +83,10 @@ func (t *Tenure) Ended() bool {
 	}
 }
 
+// Doubtful reports whether the tenure has ended, or has had no heartbeat for a session: the seat may then be
+// another worker's.
+func (t *Tenure) Doubtful() bool { return t.Ended() || t.generation.Load().Overdue() }
+
 // precedes reports whether no generation lies between the tenure and gen.
 func (t *Tenure) precedes(gen *client.Generation) bool {
 	last := t.Meta()

@@ -2,9 +2,11 @@ package monitor
 
 import (
 	"encoding/json"
+	"fmt"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 )
 
 // report is what a shard tells the other workers of itself, as JSON. It has no text from rows or
@@ -47,10 +49,11 @@ func (s *NodeStats) counts() []*int64 {
 // Report returns this shard's counters, lag and watermark, for the other workers.
 func (p *Progress) Report() []byte {
 	s := p.measure()
-	r := report{Run: p.run, Status: s.Status, RowsIn: s.RowsIn, Commits: s.Commits, Aborts: s.Aborts, CommitMedian: s.CommitMedian, Watermark: printable(s.Watermark)}
+	r := report{Run: p.run, Status: s.Status, RowsIn: s.RowsIn, Commits: s.Commits, Aborts: s.Aborts, CommitMedian: s.CommitMedian}
+	r.Watermark = eventtime.Time(p.Watermark.Load())
 	for i, n := range s.Nodes {
 		node := nodeReport{
-			Name: n.Name, Kind: n.Kind, Tasks: n.Tasks, Watermark: printable(n.Watermark),
+			Name: n.Name, Kind: n.Kind, Tasks: n.Tasks, Watermark: n.Watermark,
 			Metered: s.metered[i], LagKnown: n.Lag.Known, Remote: n.Remote.Reported, Outage: n.Remote.Outage != "",
 		}
 		for _, count := range n.counts() {
@@ -61,14 +64,34 @@ func (p *Progress) Report() []byte {
 	for _, e := range s.Edges {
 		r.Edges = append(r.Edges, [2]int64{e.Rows, e.Bytes})
 	}
-	encoded, _ := json.Marshal(r) // only times can fail
+	encoded, _ := json.Marshal(r) // eventtime.Time yields only years that JSON has
 	return encoded
 }
 
-// printable returns t, or the zero time if RFC 3339 cannot express it.
-func printable(t time.Time) time.Time {
-	if year := t.UTC().Year(); year < 0 || year > 9999 {
-		return time.Time{}
+// tally reverses Report. Its edges have no Edge.
+func (r *report) tally() tally {
+	t := tally{Stats: Stats{
+		Status: r.Status, RowsIn: r.RowsIn, Commits: r.Commits, Aborts: r.Aborts, CommitMedian: r.CommitMedian,
+		Watermark: r.Watermark, HasTime: !r.Watermark.IsZero(),
+	}}
+	for _, node := range r.Nodes {
+		n := NodeStats{
+			Name: node.Name, Kind: node.Kind, Tasks: node.Tasks, Watermark: node.Watermark,
+			Lag: Lag{Known: node.LagKnown}, Remote: Remote{Reported: node.Remote},
+		}
+		if node.Outage {
+			n.Remote.Outage = fmt.Sprintf("%s %s is unavailable; the worker that runs it has the cause", n.Kind, n.Name)
+		}
+		for i, count := range n.counts() {
+			if i < len(node.Counts) {
+				*count = node.Counts[i]
+			}
+		}
+		t.Nodes, t.metered = append(t.Nodes, n), append(t.metered, node.Metered)
 	}
-	return t.UTC()
+	for _, e := range r.Edges {
+		t.Edges = append(t.Edges, EdgeStats{Rows: e[0], Bytes: e[1]})
+	}
+	t.total()
+	return t
 }

@@ -54,13 +54,15 @@ func (w *worker) all() map[int]*Progress {
 }
 
 // Snapshot returns the current counters of all the worker's shards, except Epoch.
-func (w *worker) Snapshot() Stats {
+func (w *worker) Snapshot() Stats { return w.sum().Stats }
+
+func (w *worker) sum() tally {
 	shards := w.all()
 	sum := shards[0].measure() // first, since it has the final status
 	for _, k := range slices.Sorted(maps.Keys(shards))[1:] {
 		sum.add(shards[k].measure())
 	}
-	return sum.Stats
+	return sum
 }
 
 // Snapshots returns the parts of Snapshot, by shard. A shard that has left is on standby.

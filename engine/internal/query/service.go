@@ -48,7 +48,7 @@ type Rows struct {
 // last commit.
 //
 //  1. An answer shows exactly one committed epoch.
-//  2. A worker answers nothing for a shard that it knows it has lost.
+//  2. A worker answers nothing for a shard that it may have lost.
 //  3. Requests change no state, and a busy task gives them a bounded share of its time.
 //  4. A request outlives an abort, as long as its shard continues to run here.
 type Service struct {
@@ -83,7 +83,7 @@ func NewService(g *dsl.Graph, status func() monitor.Status) *Service {
 }
 
 // Open directs requests to a shard's tasks, until Close. epoch returns the number of the last commit,
-// and lost reports whether the worker has lost the shard.
+// and lost reports whether the worker may have lost the shard.
 func (s *Service) Open(shard int, stages map[*dsl.Node]Stage, epoch func() uint64, lost func() bool) {
 	opened := &session{stages, epoch, lost}
 	opened.eachQueue(func(q *Queue) { q.attach(opened) })
@@ -202,12 +202,13 @@ func (s *Service) admit(ctx context.Context, t *table, partition int32, places c
 		return Rows{}, errorf(ErrBusy, t.Name, "cannot read %s: %d such requests are waiting already; try again shortly", t.Name, cap(places))
 	}
 	for ctx.Err() == nil {
-		if stage, ok := s.stageOf(t, partition); ok {
-			if rows, err := read(stage); !errors.Is(err, errClosed) {
+		open, lost := s.sessionOf(t, partition)
+		if open != nil {
+			if rows, err := read(open.stages[t.store]); !errors.Is(err, errClosed) {
 				return rows, err
 			}
 		}
-		if err := s.whyNotHere(t, partition); err != nil {
+		if err := s.whyNotHere(t, partition, lost); err != nil {
 			return Rows{}, err
 		}
 		select {
@@ -218,20 +219,27 @@ func (s *Service) admit(ctx context.Context, t *table, partition int32, places c
 	return Rows{}, ctx.Err()
 }
 
-// stageOf returns the tasks that store a table in the shard that has a partition, if it answers here.
-func (s *Service) stageOf(t *table, partition int32) (Stage, bool) {
+// sessionOf returns the session that answers for a partition, or nil. lost is set if its shard is still
+// open, although the worker may have lost it.
+func (s *Service) sessionOf(t *table, partition int32) (_ *session, lost bool) {
 	for _, open := range s.sessions.Range {
-		open := open.(*session)
-		if stage := open.stages[t.store]; stage.Owner[partition] >= 0 && !open.lost() {
-			return stage, true
+		switch open := open.(*session); {
+		case open.stages[t.store].Owner[partition] < 0:
+		case open.lost():
+			lost = true
+		default:
+			return open, false
 		}
 	}
-	return Stage{}, false
+	return nil, lost
 }
 
 // whyNotHere explains why no task has a partition, or returns nil if one is about to.
-func (s *Service) whyNotHere(t *table, partition int32) error {
+func (s *Service) whyNotHere(t *table, partition int32, lost bool) error {
 	status := s.status()
+	if lost && status == monitor.StatusRunning { // without the log, the shard can take long to end
+		status = monitor.StatusRetrying
+	}
 	if s.Locate != nil && !monitor.Final(status) {
 		if owner := s.Locate(partition); owner != nil {
 			return elsewhere(t.Name, status, owner)

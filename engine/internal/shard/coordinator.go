@@ -48,7 +48,7 @@ func (s *Shard) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.Reads.Open(s.Index, g.Readers(), s.Last.Number.Load, s.tenure.Ended)
+	s.Reads.Open(s.Index, g.Readers(), s.Last.Number.Load, s.tenure.Doubtful)
 	defer s.Reads.Close(s.Index)
 	g.Run()
 	for {

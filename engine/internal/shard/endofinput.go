@@ -40,7 +40,7 @@ func (s *Shard) endInput(ctx context.Context, g *dataflow.Generation, e *dataflo
 		s.Progress.Ended.Store(!s.Outboxes.Waiting())
 		return nil
 	}
-	s.Reads.Close(0) // what the closing does to state is never committed
+	s.Reads.Close(s.Index) // what the closing does to state is never committed
 	s.State.Finalize(true)
 	s.commitLedgers()
 	if err := s.awaitRoom(ctx, g); err != nil {

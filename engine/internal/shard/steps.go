@@ -40,12 +40,12 @@ func (s *Shard) finishSteps(ctx context.Context) error {
 		g.Run()
 		err = s.runClosing(ctx, g)
 	} else {
-		s.Reads.Open(0, g.Readers(), s.Last.Number.Load, s.tenure.Ended)
+		s.Reads.Open(s.Index, g.Readers(), s.Last.Number.Load, s.tenure.Doubtful)
 		g.Run()
 		for done := false; s.Unfinished() && !done && err == nil; {
 			done, err = s.runEpoch(ctx, g)
 		}
-		s.Reads.Close(0)
+		s.Reads.Close(s.Index)
 	}
 	if err := s.endGeneration(g, err); err != nil || s.stopped(ctx) {
 		return cmp.Or(err, ErrStopped)

@@ -55,6 +55,33 @@ export function throughput(directions) {
   };
 }
 
+/** Returns a table of the counters that the shards of a pipeline in other processes report. */
+export function nodeTotals() {
+  /** @type {Table<NodeStats>} */
+  const table = new Table({
+    label: "Nodes",
+    key: (n) => n.id,
+    columns: [
+      { title: "Node", value: (n) => n.id, grow: true },
+      measure("Rows in", (n) => n.rows_in, integer),
+      measure("Rows out", (n) => n.rows_out, integer),
+      measure("Memory", (n) => n.state_bytes, bytes),
+      measure("Disk", (n) => n.state_disk_bytes, bytes),
+      measure("Late", (n) => n.late, integer),
+      measure("Errors", (n) => n.errors, integer),
+    ],
+  });
+  const el = section("Nodes", table.el);
+  return {
+    el,
+    /** @param {Pipeline} pipeline */
+    update({ nodes }) {
+      el.hidden = !nodes;
+      table.update(nodes ?? []);
+    },
+  };
+}
+
 /** @param {Page} page @param {Graph} graph @returns {Part} */
 function overview(page, graph) {
   const chart = throughput(["in", "out"]);

@@ -11,7 +11,8 @@ import { countLink, stateBadge } from "./status.js";
 /** @type {import("../../ui/table.js").Column<Pipeline>[]} */
 const COLUMNS = [
   { title: "Pipeline", value: (p) => p.name, cell: nameCell, grow: true },
-  { title: "State", value: (p) => p.state, cell: stateBadge },
+  { title: "State", value: (p) => p.state, cell: (p) => (p.waiting ? badge("waiting", "warn") : stateBadge(p)) },
+  { title: "Workers", value: (p) => p.workers?.length, numeric: true, optional: true },
   { title: "Last minute", cell: (p) => sparkline(p.history.map((point) => point.in)), optional: true },
   { title: "Rows in", value: (p) => p.rows_in_per_second, text: (p) => rate(p.rows_in_per_second), numeric: true },
   { title: "Rows out", value: (p) => p.rows_out_per_second, text: (p) => rate(p.rows_out_per_second), numeric: true },

@@ -12,9 +12,11 @@ const STALL_SECONDS = 10;
  * @property {string} name
  * @property {string} [description]
  * @property {boolean} local whether it runs in the process that serves the console
+ * @property {string} [worker] the name of that process
  * @property {number} run
  * @property {string} state
  * @property {string} [error]
+ * @property {string} [warning]
  * @property {{done: number, total: number}} [restore]
  * @property {string} [started]
  * @property {string} [ended]
@@ -30,6 +32,28 @@ const STALL_SECONDS = 10;
  * @property {number} [late]
  * @property {number} [errors]
  * @property {{time: string, in: number, out: number}[]} history
+ * @property {NodeStats[]} [nodes]
+ * @property {Worker[]} [workers]
+ * @property {Shard[]} [shards]
+ * @property {{for_shards: number[], seconds: number}} [waiting]
+ */
+
+/** @typedef {{name: string, version?: string, console?: string, shards?: number[], standby_reason?: string}} Worker */
+
+/**
+ * @typedef {object} Shard
+ * @property {number} shard
+ * @property {string} [worker]
+ * @property {string[]} [standbys]
+ * @property {number} [state_partitions]
+ * @property {number} input_partitions
+ * @property {number} epoch
+ * @property {string} [last_commit]
+ * @property {boolean} [draining]
+ * @property {number} [rows_in]
+ * @property {number} [lag_rows]
+ * @property {number} [lag_seconds]
+ * @property {string} [watermark]
  */
 
 /**

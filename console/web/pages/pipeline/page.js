@@ -3,12 +3,13 @@ import { fill, h, patch } from "../../lib/dom.js";
 import { compact, percent, time } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { Figures, failure, header, notice, tabs } from "../../ui/parts.js";
-import { graphTab, throughput } from "./flow.js";
+import { graphTab, nodeTotals, throughput } from "./flow.js";
 import { isOver, isStalled, linkTo } from "./model.js";
 import { rejectedTab } from "./rejected.js";
 import { resultsTab } from "./results.js";
 import { commitFigure, countLink, flowFigure, lagFigure, noted, stateBadge, timeFigure } from "./status.js";
 import { tablesTab } from "./tables.js";
+import { isShared, waitingNotice, workersPart } from "./workers.js";
 
 /** @import { Page } from "../../lib/router.js" */
 /** @import { Graph, Part, Pipeline, Stats } from "./model.js" */
@@ -50,6 +51,9 @@ function remoteView(page) {
   const state = h("span");
   const figures = new Figures(FIGURES.filter(([label]) => label !== "Rows out"));
   const chart = throughput(["in"]);
+  const waiting = h("div");
+  const workers = workersPart(page);
+  const nodes = nodeTotals();
   const group = h("a", { href: href(["groups", page.params.name]) }, "Its group");
   const about = [
     "This pipeline belongs to another process, whose console has its graph and results. ",
@@ -57,8 +61,12 @@ function remoteView(page) {
     " shows the lag by partition.",
   ];
   return (pipeline) => {
-    if (!state.isConnected) fill(page.root, head(page, state), figures.el, notice("info", about), chart.el);
+    if (!state.isConnected)
+      fill(page.root, head(page, state), waiting, figures.el, notice("info", about), workers.el, nodes.el, chart.el);
     patch(state, stateBadge(pipeline));
+    patch(waiting, waitingNotice(page, pipeline));
+    workers.update(pipeline);
+    nodes.update(pipeline);
     figures.update(pipeline);
     chart.el.hidden = pipeline.lag_rows == null; // the rate comes from its offsets in topics
     chart.update(pipeline);
@@ -84,6 +92,7 @@ class Run {
   #state = h("span", { role: "status" });
   #notice = h("div");
   #nav = h("div");
+  #scope = h("p", { class: "muted" }, "Rows are shown only from this worker's shards. The counters cover all workers.");
   #body = h("div");
 
   /** @param {Page} page @param {Graph} graph @param {Stats} stats */
@@ -91,12 +100,14 @@ class Run {
     this.#page = page;
     this.#stats = stats;
     this.#id = graph.run;
+    const workers = workersPart(page);
     this.#tabs = [
       { view: null, title: "Graph", open: graphTab(page, graph) },
       { view: "results", title: "Results", open: resultsTab(page, graph) },
       { view: "tables", title: "Tables", open: tablesTab(page) },
       { view: "errors", title: "Errors", open: rejectedTab(page, graph, "error") },
       { view: "late", title: "Late rows", open: rejectedTab(page, graph, "late") },
+      { view: "workers", title: "Workers", open: () => workers },
     ];
     const errors = linkTo(page, { view: "errors" });
     this.#figures = new Figures([
@@ -104,26 +115,29 @@ class Run {
       ["Errors", (p) => noted(countLink(p.errors, errors), `and ${compact(p.late)} late`)],
     ]);
     const about = h("span", { class: "muted" }, stats.description);
-    fill(page.root, head(page, [this.#state, about]), this.#notice, this.#figures.el, this.#nav, this.#body);
+    fill(
+      page.root,
+      head(page, [this.#state, about]),
+      this.#notice,
+      this.#figures.el,
+      this.#nav,
+      this.#scope,
+      this.#body,
+    );
     page.onQuery = () => this.follow();
   }
 
   /** Shows the part that the address names. */
   follow() {
-    const page = this.#page;
-    const current = this.#tabs.find((tab) => tab.view === page.query.get("view")) ?? this.#tabs[0];
-    patch(
-      this.#nav,
-      tabs(
-        "Views",
-        this.#tabs.map(({ view, title }) => [title, linkTo(page, { view }), view === current.view]),
-      ),
-    );
-    const part = current.open();
+    const part = this.#current().open();
     if (part.el !== this.#part?.el) fill(this.#body, part.el);
     this.#part = part;
     this.#draw();
     this.#listen(part);
+  }
+
+  #current() {
+    return this.#tabs.find((tab) => tab.view === this.#page.query.get("view")) ?? this.#tabs[0];
   }
 
   /** @param {Part} part */
@@ -160,9 +174,24 @@ class Run {
 
   #draw() {
     patch(this.#state, stateBadge(this.#stats));
-    patch(this.#notice, stateNotice(this.#stats, this.#exited));
+    patch(this.#notice, waitingNotice(this.#page, this.#stats) ?? stateNotice(this.#stats, this.#exited));
+    this.#drawTabs();
     this.#figures.update(this.#stats);
     this.#part?.update?.(this.#stats);
+  }
+
+  #drawTabs() {
+    const current = this.#current();
+    const shown = this.#tabs.filter((tab) => tab.view !== "workers" || tab === current || isShared(this.#stats));
+    patch(
+      this.#nav,
+      tabs(
+        "Views",
+        shown.map(({ view, title }) => [title, linkTo(this.#page, { view }), view === current.view]),
+      ),
+    );
+    const ownRows = this.#part?.query && (this.#stats.shards?.length ?? 0) > 1;
+    this.#scope.hidden = !ownRows;
   }
 }
 
@@ -173,12 +202,15 @@ function head(page, badges) {
 
 /** @param {Stats} pipeline @param {boolean} exited */
 function stateNotice(pipeline, exited) {
-  const { state, error, ended, restore } = pipeline;
+  const { state, error, warning, ended, restore } = pipeline;
   if (restore) {
     const progress = `${percent(restore.done / restore.total)} of about ${compact(restore.total)} changelog records.`;
     return notice("info", h("b", null, "State is being restored: "), progress);
   }
   if (state === "retrying") return notice("warn", h("b", null, "The pipeline is retrying. "), error);
+  if (warning) return notice("warn", warning);
+  if (state === "standby" && (pipeline.shards?.length ?? 0) > 1)
+    return notice("info", "Other workers run this pipeline. This one takes over a shard if one of them stops.");
   if (state === "standby")
     return notice("info", "Another process runs this pipeline. This one takes over if that one stops.");
   if (isStalled(pipeline))

@@ -1,6 +1,6 @@
 // The tab "Tables": the committed rows of a table or of open windows, by key or page by page.
 
-import { get, url } from "../../lib/api.js";
+import { ApiError, get, url } from "../../lib/api.js";
 import { fill, h, set } from "../../lib/dom.js";
 import { integer, plain, plural } from "../../lib/format.js";
 import { jsonView } from "../../ui/json.js";
@@ -38,7 +38,7 @@ export function tablesTab(page) {
     const key = keyInAddress(page);
     fill(el, keyForm(table, key, field("Table", chooser), rows), rows.el);
     if (choosing) chooser.focus();
-    return key ? rows.lookUp(key) : rows.browse();
+    return key ? rows.lookUp(key) : rows.browse([page.query.get("cursor") ?? ""]);
   }
   return () => {
     visit.abort();
@@ -65,7 +65,10 @@ function keyForm(table, key, chooser, rows) {
   /** @param {Event} event */
   function onsubmit(event) {
     event.preventDefault();
-    rows.lookUp(parts.map((part) => part.value()));
+    rows.lookUp(
+      parts.map((part) => part.value()),
+      true,
+    );
   }
   return h(
     "form",
@@ -73,7 +76,7 @@ function keyForm(table, key, chooser, rows) {
     chooser,
     parts.map((part) => part.el),
     parts.length > 0 && h("button", { class: "primary" }, "Look up"),
-    button("Browse all", () => rows.browse()),
+    button("Browse all", () => rows.browse([""], true)),
   );
 }
 
@@ -90,7 +93,12 @@ function keyPart({ name, type }, initial) {
   };
 }
 
-/** Reader shows one answer at a time. A new request cancels the one before it. */
+/**
+ * Reader shows one answer at a time. A new request cancels the one before it.
+ *
+ * A page can ask only its own console, so for another worker's rows it goes to that worker's page. It does so by
+ * itself only if follow is set, after a click: two workers that disagree must not send it back and forth.
+ */
 class Reader {
   #page;
   #table;
@@ -102,7 +110,7 @@ class Reader {
   #nextCursor;
   #summary = h("span", { class: "muted", role: "status" });
   #previous = button("Previous", () => this.#cursors.length > 1 && this.browse(this.#cursors.slice(0, -1)));
-  #next = button("Next", () => this.#nextCursor && this.browse([...this.#cursors, this.#nextCursor]));
+  #next = button("Next", () => this.#nextCursor && this.browse([...this.#cursors, this.#nextCursor], true));
   #pager = h("div", { class: "toolbar", hidden: true }, this.#previous, this.#next);
   #body = h("div", { class: "stack feed" });
   el = h("div", { class: "stack" }, h("div", { class: "toolbar summary" }, this.#summary, this.#pager), this.#body);
@@ -115,20 +123,29 @@ class Reader {
   }
 
   /** @param {Key} values */
-  lookUp(values) {
+  lookUp(values, follow = false) {
     const key = JSON.stringify(values);
-    this.#page.setQuery({ table: this.#table.name, key });
-    return this.#show([], (signal) => this.#get({ key }, signal));
+    this.#page.setQuery({ table: this.#table.name, key, cursor: null });
+    return this.#show([], follow, (signal) => this.#get({ key }, signal));
   }
 
-  /** Shows the page at the last cursor. A page of the API can be short, so it may take several. */
-  browse(cursors = [""]) {
-    this.#page.setQuery({ key: null });
-    return this.#show(cursors, async (signal) => {
+  /**
+   * Shows the page at the last cursor. A page of the API can be short, so it may take several. It ends where another
+   * worker's rows begin.
+   * @param {string[]} cursors
+   */
+  browse(cursors, follow = false) {
+    this.#page.setQuery({ key: null, cursor: cursors[0] });
+    return this.#show(cursors, follow, async (signal) => {
       /** @type {Answer} */
       let all = { epoch: 0, rows: [], next: cursors.at(-1) };
       do {
-        const more = await this.#get({ cursor: all.next, limit: PAGE_ROWS - all.rows.length }, signal);
+        const query = { cursor: all.next, limit: PAGE_ROWS - all.rows.length };
+        const more = await this.#get(query, signal).catch((error) => {
+          if (error instanceof Elsewhere && all.rows.length) return null;
+          throw error;
+        });
+        if (!more) break;
         all = { ...more, rows: [...all.rows, ...more.rows], truncated: all.truncated || more.truncated };
       } while (all.next && all.rows.length < PAGE_ROWS);
       return all;
@@ -136,12 +153,19 @@ class Reader {
   }
 
   /** @param {import("../../lib/address.js").Query} query @param {AbortSignal} signal @returns {Promise<Answer>} */
-  #get(query, signal) {
-    return get(url(["pipelines", this.#page.params.name, "tables", this.#table.name], query), signal);
+  async #get(query, signal) {
+    const table = this.#table.name;
+    try {
+      return await get(url(["pipelines", this.#page.params.name, "tables", table], query), signal);
+    } catch (error) {
+      if (!(error instanceof ApiError && error.worker?.console)) throw error;
+      const there = linkTo(this.#page, { view: "tables", table, key: query.key, cursor: query.cursor });
+      throw new Elsewhere(error.worker.name, error.worker.console, there);
+    }
   }
 
-  /** @param {string[]} cursors @param {(signal: AbortSignal) => Promise<Answer>} read */
-  async #show(cursors, read) {
+  /** @param {string[]} cursors @param {boolean} follow @param {(signal: AbortSignal) => Promise<Answer>} read */
+  async #show(cursors, follow, read) {
     this.#request.abort();
     this.#request = new AbortController();
     const signal = AbortSignal.any([this.#signal, this.#request.signal]);
@@ -157,7 +181,8 @@ class Reader {
       if (signal.aborted) return;
       this.#turnTo([]);
       fill(this.#summary);
-      fill(this.#body, failure(error));
+      fill(this.#body, error instanceof Elsewhere ? error.notice() : failure(error));
+      if (error instanceof Elsewhere && follow) location.assign(error.href);
     }
   }
 
@@ -168,6 +193,20 @@ class Reader {
     this.#pager.hidden = cursors.length < 2 && !next;
     set(this.#previous, { "aria-disabled": cursors.length < 2 });
     set(this.#next, { "aria-disabled": !next });
+  }
+}
+
+/** Elsewhere means that another worker has the rows. */
+class Elsewhere extends Error {
+  /** @param {string} worker @param {string} origin of its console @param {string} fragment */
+  constructor(worker, origin, fragment) {
+    super(`Worker ${worker} has these rows. `);
+    this.origin = origin;
+    this.href = `${origin}/${fragment}`;
+  }
+
+  notice() {
+    return notice("info", this.message, h("a", { href: this.href }, `Read them at ${this.origin}`));
   }
 }
 

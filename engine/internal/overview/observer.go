@@ -1,0 +1,209 @@
+package overview
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/offsetmeta"
+	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/client"
+)
+
+// ErrUnknownPipeline means that no pipeline of the name has run on the cluster.
+var ErrUnknownPipeline = errors.New("unknown pipeline")
+
+// Observer follows one pipeline, so that each Overview reads only what is new. It is safe for concurrent use.
+type Observer struct {
+	name string
+	own  *monitor.Progress // nil outside the pipeline's workers
+
+	turn           chan struct{} // a lock on the fields below, held across requests
+	splits, shards tail
+	reports        monitor.Reports
+}
+
+// New returns an observer of a pipeline. own is the progress of this process if it is one of the workers.
+func New(name string, own *monitor.Progress) *Observer {
+	return &Observer{
+		name: name, own: own, turn: make(chan struct{}, 1),
+		splits: tail{keys: []string{committed.EpochKey, committed.LayoutKey}},
+		shards: tail{keys: []string{committed.EpochKey, committed.StatsKey}, window: shardsWindow},
+	}
+}
+
+// Overview describes the pipeline as it is now.
+func (o *Observer) Overview(ctx context.Context, c *client.Client) (_ Overview, err error) {
+	select {
+	case o.turn <- struct{}{}:
+		defer func() { <-o.turn }()
+	case <-ctx.Done():
+		return Overview{}, ctx.Err()
+	}
+	f := &facts{shards: make([]shardFacts, 1)}
+	if f.workers, err = membership.Describe(ctx, c, o.name); err != nil {
+		return Overview{}, err
+	}
+	if err := o.readOffsets(ctx, c, f); err != nil {
+		return Overview{}, err
+	}
+	switch err := o.readLayout(ctx, c, f); {
+	case errors.Is(err, client.ErrNotAuthorized) && (len(f.workers) > 0 || f.shards[0].epoch > 0):
+		f.denied = true
+	case err != nil:
+		return Overview{}, err
+	case f.layout == nil:
+		f.shards[0].committed = lastWrite(ctx, c, o.name+topicname.SplitsSuffix)
+	}
+	f.now = time.Now()
+	all := f.overview()
+	if stats, ok := o.reports.Sum(o.own); ok && f.layout != nil {
+		stats.Epoch, stats.LastCommit = all.Epoch, all.LastCommit
+		all.Stats = &stats
+	}
+	return all, nil
+}
+
+// readOffsets finds how far the input has been committed, and the epoch of a single shard.
+func (o *Observer) readOffsets(ctx context.Context, c *client.Client, f *facts) error {
+	offsets, err := c.FetchOffsets(ctx, o.name, false)
+	if err != nil {
+		return err
+	}
+	home := client.TopicPartition{Topic: o.name + topicname.SplitsSuffix}
+	f.shards[0].epoch, _, _ = offsetmeta.Parse(offsets[home].Metadata)
+	maps.DeleteFunc(offsets, func(tp client.TopicPartition, _ client.Committed) bool {
+		return tp == home || tp.Topic == o.name+topicname.ShardsSuffix
+	})
+	if len(offsets) == 0 {
+		return nil
+	}
+	ends, err := c.ListOffsets(ctx, client.LastStable, slices.Collect(maps.Keys(offsets))...)
+	if err != nil {
+		return err
+	}
+	f.inputs = map[client.TopicPartition]input{}
+	for tp, at := range offsets {
+		_, watermark, _ := offsetmeta.Parse(at.Metadata)
+		f.inputs[tp] = input{at.Offset, ends[tp], watermark}
+	}
+	return nil
+}
+
+// readLayout reads the layout and its shards. It leaves the topics alone where the group shows that
+// there is one shard: their records need more rights, and the first reading can be long.
+func (o *Observer) readLayout(ctx context.Context, c *client.Client, f *facts) error {
+	maySpread := func(w membership.Worker) bool {
+		return w.Workers > 1 || slices.ContainsFunc(w.Seats, func(seat int) bool { return seat > 0 })
+	}
+	seated := slices.ContainsFunc(f.workers, func(w membership.Worker) bool { return len(w.Seats) > 0 })
+	if seated && !slices.ContainsFunc(f.workers, maySpread) {
+		return nil
+	}
+	shards, err := c.DescribeTopic(ctx, o.name+topicname.ShardsSuffix)
+	switch neverSpread := errors.Is(err, client.ErrUnknownTopic) || errors.Is(err, client.ErrNotAuthorized) && !seated; {
+	case neverSpread && (f.shards[0].epoch > 0 || len(f.workers) > 0):
+		return nil
+	case neverSpread: // the group's offsets have expired, or there is no such pipeline
+		_, err := o.readSplits(ctx, c, f)
+		return err
+	case err != nil:
+		return err
+	}
+	l, err := o.readSplits(ctx, c, f)
+	if err != nil || !l.Spread() {
+		return err
+	}
+	if l.Shards > len(shards.Partitions) {
+		return fmt.Errorf("topic %s has %d partitions, but the pipeline has %d shards", shards.Name, len(shards.Partitions), l.Shards)
+	}
+	if err := o.shards.catchUp(ctx, c, shards, l.Shards); err != nil {
+		return err
+	}
+	f.layout = l
+	f.shards, err = o.decodeShards(l)
+	return err
+}
+
+// readSplits returns the last layout, or nil, and sets the epoch of a single shard.
+func (o *Observer) readSplits(ctx context.Context, c *client.Client, f *facts) (l *layout.Layout, err error) {
+	topic, err := c.DescribeTopic(ctx, o.name+topicname.SplitsSuffix)
+	if errors.Is(err, client.ErrUnknownTopic) {
+		return nil, fmt.Errorf("%w %q", ErrUnknownPipeline, o.name)
+	} else if err != nil {
+		return nil, err
+	}
+	if err := o.splits.catchUp(ctx, c, topic, 1); err != nil {
+		return nil, err
+	}
+	var last committed.Record
+	err = errors.Join(o.splits.decode(0, committed.EpochKey, &last), o.splits.decode(0, committed.LayoutKey, &l))
+	f.shards[0].epoch = last.Epoch
+	return l, err
+}
+
+func (o *Observer) decodeShards(l *layout.Layout) ([]shardFacts, error) {
+	shards, reports := make([]shardFacts, l.Shards), make([][]byte, l.Shards)
+	for k := range shards {
+		var last committed.Record
+		if err := o.shards.decode(k, committed.EpochKey, &last); err != nil {
+			return nil, err
+		}
+		if last.Epoch <= l.Epoch { // of an earlier layout
+			shards[k] = shardFacts{epoch: l.Epoch, committed: o.splits.last(0, committed.LayoutKey).at}
+			continue
+		}
+		shards[k] = shardFacts{epoch: last.Epoch, committed: o.shards.last(k, committed.EpochKey).at}
+		if at := last.Lockstep; at != nil {
+			shards[k].draining, shards[k].quiet = at.Draining, at.Quiet
+		}
+		reports[k] = o.shards.last(k, committed.StatsKey).value
+	}
+	for k, report := range o.reports.Update(reports) {
+		shards[k].report = report
+	}
+	return shards, nil
+}
+
+// decode decodes the last value of a key, if it has one.
+func (t *tail) decode(partition int, key string, into any) error {
+	if value := t.last(partition, key).value; value != nil {
+		if err := json.Unmarshal(value, into); err != nil {
+			return fmt.Errorf("record %q in partition %d of topic %s: %w", key, partition, t.topic.Name, err)
+		}
+	}
+	return nil
+}
+
+// lastWrite returns the highest committed timestamp in a topic's first partition, or zero if it
+// is unknown. Every epoch of a single shard writes to the splits topic as it commits.
+func lastWrite(ctx context.Context, c *client.Client, topic string) time.Time {
+	const maxTimestamp = -3 // KIP-734
+	partition := kmsg.NewListOffsetsRequestTopicPartition()
+	partition.Timestamp = maxTimestamp
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.IsolationLevel = int8(client.ReadCommitted)
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}}}
+	resp, err := req.RequestWith(ctx, c.Cluster())
+	if err != nil {
+		return time.Time{}
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 && p.Timestamp > 0 {
+				return time.UnixMilli(p.Timestamp)
+			}
+		}
+	}
+	return time.Time{}
+}

@@ -1,0 +1,189 @@
+// Package overview describes a pipeline from what its workers leave in the log: the group, its offsets,
+// the layout, and each shard's last epoch and report. It needs no pipeline file, asks no worker, and
+// changes nothing.
+package overview
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/log/client"
+)
+
+// usualWait is how long a shard can be ahead of another while nothing is wrong: their epochs do not end
+// at the same moment.
+const usualWait = 2 * time.Second
+
+// Overview is a pipeline as the log knows it.
+type Overview struct {
+	// Status is StatusStopped without workers, StatusStarting while a shard has none, and else StatusRunning.
+	// A worker that has died or frozen counts until its session expires.
+	Status     monitor.Status
+	Epoch      uint64    // the last that every shard has committed
+	LastCommit time.Time // of the shard that has been silent longest; zero if unknown
+	Watermark  time.Time // the least of the shards'; zero if none has one
+	Lag        monitor.Lag
+	Offsets    int64 // the sum of the committed offsets of all input partitions
+
+	Shards  []Shard  // by number; empty only if the caller may not read the layout
+	Workers []Worker // by name
+
+	// Awaited lists the shards that the others have been waiting for since Waited, if that is longer than usual.
+	Awaited []int
+	Waited  time.Duration
+
+	// Stats adds up the shards' counters, which they report once a second. Each counts since it came to
+	// its worker. It is nil for a pipeline of one shard, which reports none.
+	Stats *monitor.Stats
+}
+
+// Shard is one shard of an Overview.
+type Shard struct {
+	Worker   string   // "" if it has none
+	Standbys []string // the other workers that keep some of its state warm
+	// StatePartitions and InputPartitions count its shares. The former is 0 if it is the only shard.
+	StatePartitions, InputPartitions int
+
+	Epoch      uint64
+	LastCommit time.Time
+	Draining   bool  // it reads no source, so that the layout can change
+	Rows       int64 // that its sources have read in committed epochs, counted as in Overview.Stats
+	// Lag counts offsets of its input partitions, whether or not its worker responds. Its Time is an
+	// estimate, and 0 if it is the only shard.
+	Lag       monitor.Lag
+	Watermark time.Time // the least of its input partitions; zero if none has one
+}
+
+// Worker is a member of a pipeline's group.
+type Worker struct {
+	Name    string
+	Version string // identifies the pipeline that it was started with; "" for a release that has no shards
+	Console string // see engine.Options.Console
+	Shards  []int  // that it runs
+	Why     string // why it stands by, if it runs none
+}
+
+// facts is what the log held at one moment.
+type facts struct {
+	now     time.Time
+	workers []membership.Worker
+	inputs  map[client.TopicPartition]input
+	layout  *layout.Layout // nil unless it is spread
+	shards  []shardFacts   // one without a layout
+	denied  bool           // there may be a layout
+}
+
+// input is how far a partition has been committed.
+type input struct{ offset, end, watermark int64 }
+
+type shardFacts struct {
+	epoch           uint64
+	committed       time.Time
+	draining, quiet bool
+	report          monitor.Stats
+}
+
+func (f *facts) overview() Overview {
+	o := Overview{Status: monitor.StatusRunning, Epoch: f.shards[0].epoch}
+	for k := range f.shards {
+		s := f.shard(k)
+		if s.Worker == "" {
+			o.Status = monitor.StatusStarting
+		}
+		o.Epoch, o.LastCommit, o.Watermark = min(o.Epoch, s.Epoch), earlier(o.LastCommit, s.LastCommit), earlier(o.Watermark, s.Watermark)
+		o.Lag = monitor.Lag{Known: o.Lag.Known || s.Lag.Known, Rows: o.Lag.Rows + s.Lag.Rows, Time: max(o.Lag.Time, s.Lag.Time)}
+		o.Shards = append(o.Shards, s)
+	}
+	for _, in := range f.inputs {
+		o.Offsets += in.offset
+	}
+	for _, w := range f.workers {
+		o.Workers = append(o.Workers, f.worker(w))
+	}
+	if f.denied {
+		o.Shards = nil
+	}
+	if len(f.workers) == 0 {
+		o.Status = monitor.StatusStopped
+	} else if awaited, since := f.awaited(o.Epoch); len(awaited) > 0 && f.now.Sub(since) > usualWait {
+		o.Awaited, o.Waited = awaited, f.now.Sub(since)
+	}
+	return o
+}
+
+func (f *facts) shard(k int) Shard {
+	known := f.shards[k]
+	s := Shard{Epoch: known.epoch, LastCommit: known.committed, Draining: known.draining, Rows: known.report.RowsIn}
+	var state []int32
+	if f.layout != nil {
+		state = layout.Partitions(f.layout.State, k)
+	}
+	isOwn := func(partition int32) bool { return f.layout == nil || slices.Contains(state, partition) }
+	for _, w := range f.workers {
+		if slices.Contains(w.Seats, k) {
+			s.Worker = w.Name
+		} else if slices.ContainsFunc(w.Follow, isOwn) {
+			s.Standbys = append(s.Standbys, w.Name)
+		}
+	}
+	s.StatePartitions, s.Lag.Known = len(state), len(f.inputs) > 0
+	for tp, in := range f.inputs {
+		if f.layout == nil || f.layout.Reader(tp.Topic, tp.Partition) == k {
+			s.InputPartitions++
+			s.Lag.Rows += max(0, in.end-in.offset)
+			s.Watermark = earlier(s.Watermark, eventtime.Time(in.watermark))
+		}
+	}
+	if s.Lag.Rows > 0 && f.layout != nil {
+		s.Lag.Time = known.report.Lag.Time + max(0, f.now.Sub(known.committed)) // a shard that stands still reports nothing
+	}
+	return s
+}
+
+func (f *facts) worker(w membership.Worker) Worker {
+	running := slices.DeleteFunc(slices.Clone(w.Seats), func(seat int) bool { return seat >= len(f.shards) && !f.denied })
+	if len(running) > 0 {
+		w.Why = ""
+	} else if len(w.Seats) > 0 && w.Why == "" {
+		w.Why = "it gets a shard in the next layout"
+	}
+	return Worker{Name: w.Name, Version: w.Version, Console: w.Console, Shards: running, Why: w.Why}
+}
+
+// awaited returns the shards that keep others from their next commit, and since when. A shard commits
+// an epoch only after all have committed the one before. At a cut, all wait for shard 0's next layout.
+func (f *facts) awaited(epoch uint64) (shards []int, since time.Time) {
+	quiet, latest := 0, time.Time{}
+	for k, s := range f.shards {
+		if s.epoch > epoch {
+			since = earlier(since, s.committed)
+			continue
+		}
+		shards = append(shards, k)
+		if s.quiet {
+			quiet++
+		}
+		if s.committed.After(latest) {
+			latest = s.committed
+		}
+	}
+	switch {
+	case quiet == len(f.shards):
+		return []int{0}, latest
+	case since.IsZero():
+		return nil, since
+	}
+	return shards, since
+}
+
+// earlier returns the earlier of two times, of which zero is none.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,115 @@
+package overview
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/log/client"
+)
+
+const (
+	// shardsWindow is how many offsets at the end of a partition of the shards topic are enough to read:
+	// several seconds of the shortest epochs, and so at least one report.
+	shardsWindow = 512
+	bufferBytes  = 8 << 20
+)
+
+// tail keeps the last committed record of some keys, in each partition of a compacted topic.
+type tail struct {
+	keys []string
+	// window, if not 0, is how far before its end a partition is read, as long as that finds the first key.
+	window int64
+
+	topic   *client.Topic
+	next    map[int32]int64
+	records map[slot]record
+}
+
+type slot struct {
+	partition int32
+	key       string
+}
+
+type record struct {
+	value  []byte // nil if there is none
+	at     time.Time
+	offset int64
+}
+
+func (t *tail) last(partition int, key string) record { return t.records[slot{int32(partition), key}] }
+
+// catchUp reads the first partitions of a topic up to their last stable offsets, so it never waits for a
+// worker's open transaction.
+func (t *tail) catchUp(ctx context.Context, c *client.Client, topic *client.Topic, partitions int) error {
+	if t.topic == nil || t.topic.ID != topic.ID {
+		t.topic, t.next, t.records = topic, map[int32]int64{}, map[slot]record{}
+	}
+	all := make([]client.TopicPartition, partitions)
+	for i := range all {
+		all[i] = client.TopicPartition{Topic: topic.Name, Partition: int32(i)}
+	}
+	starts, err := c.ListOffsets(ctx, client.Earliest, all...)
+	if err != nil {
+		return err
+	}
+	ends, err := c.ListOffsets(ctx, client.LastStable, all...)
+	if err != nil {
+		return err
+	}
+	near := map[client.TopicPartition]int64{}
+	for tp := range starts {
+		starts[tp] = max(starts[tp], t.next[tp.Partition])
+		if t.window > 0 && starts[tp] < ends[tp]-t.window {
+			near[tp] = ends[tp] - t.window
+		}
+	}
+	if err := t.read(ctx, c, near, ends); err != nil {
+		return err
+	}
+	for tp, from := range near {
+		if t.last(int(tp.Partition), t.keys[0]).offset >= from {
+			delete(starts, tp)
+		}
+	}
+	if err := t.read(ctx, c, starts, ends); err != nil {
+		return err
+	}
+	for tp, end := range ends {
+		t.next[tp.Partition] = end
+	}
+	return nil
+}
+
+func (t *tail) read(ctx context.Context, c *client.Client, from, to map[client.TopicPartition]int64) error {
+	f := c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, MaxBytes: bufferBytes / 2, BufferBytes: bufferBytes})
+	defer f.Close()
+	open := 0
+	for tp, at := range from {
+		if at < to[tp] {
+			f.Open(tp, at)
+			open++
+		}
+	}
+	var records client.Records
+	for open > 0 {
+		cursor, got, err := f.Next(ctx)
+		if err != nil {
+			return err
+		}
+		for records.Reset(got); records.Next(); {
+			if i := slices.Index(t.keys, string(records.Key)); i >= 0 {
+				t.records[slot{got.Partition.Partition, t.keys[i]}] = record{bytes.Clone(records.Value), time.UnixMilli(records.Timestamp), records.Offset}
+			}
+		}
+		if err := records.Err(); err != nil {
+			return err
+		}
+		if cursor.Position() >= to[got.Partition] {
+			cursor.Close()
+			open--
+		}
+	}
+	return nil
+}

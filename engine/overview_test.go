@@ -1,0 +1,130 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+)
+
+// awaitOverview returns the first overview that satisfies holds.
+func (s *site) awaitOverview(from *Observer, what string, holds func(Overview) bool) (o Overview) {
+	s.t.Helper()
+	s.until(what, func() bool {
+		var err error
+		o, err = from.Overview(s.t.Context(), s.cluster)
+		s.must(err)
+		return holds(o)
+	})
+	return o
+}
+
+func TestOverviewOfOneShard(t *testing.T) {
+	s, observer := newSite(t), Observe("p")
+	if _, err := observer.Overview(t.Context(), s.cluster); !errors.Is(err, ErrUnknownPipeline) {
+		t.Errorf("before the first run: %v", err)
+	}
+	a := s.start(totalsFile, Options{Worker: "a", Console: "https://a"})
+	s.addAndExpect(1, 1)
+	b := s.start(totalsFile, Options{Worker: "b"})
+	o := s.awaitOverview(observer, "the standby", func(o Overview) bool {
+		return len(o.Workers) == 2 && o.Status == StatusRunning && o.Offsets == 1
+	})
+	if len(o.Shards) != 1 || o.Shards[0].Worker != "a" || o.Workers[0].Console != "https://a" || o.Workers[1].Why == "" || o.Epoch == 0 || o.Stats != nil {
+		t.Errorf("%+v", o)
+	}
+	s.await(b, StatusStandby)
+	_, err := b.Get(t.Context(), "t")
+	if failed, _ := errors.AsType[*TableError](err); !errors.Is(err, ErrUnavailable) || failed.Owner == nil || *failed.Owner != (Owner{Worker: "a", Console: "https://a"}) {
+		t.Errorf("the standby answers: %v", err)
+	}
+	s.must(errors.Join(b.stop(), a.stop()))
+	s.add(2, 3)
+	o = s.awaitOverview(observer, "the stop", func(o Overview) bool { return o.Status == StatusStopped })
+	if o.Lag != (Lag{Known: true, Rows: 2}) || o.Epoch != a.Stats().Epoch || len(o.Workers) > 0 {
+		t.Errorf("%+v", o)
+	}
+}
+
+// A process that wakes from a pause has not noticed yet that its shard has moved.
+func TestNoReadsWithoutHeartbeats(t *testing.T) {
+	s := newSite(t)
+	w := s.start(totalsFile, Options{SessionTimeout: 300 * time.Millisecond})
+	s.addAndExpect(1, 1)
+	w.paused.Lock()
+	defer w.paused.Unlock()
+	s.until("a refusal", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond) // a commit may be stuck
+		defer cancel()
+		_, err := w.Get(ctx, "t")
+		return errors.Is(err, ErrUnavailable)
+	})
+}
+
+// askOwner repeats a read at the worker that its error names, or later, until one answers.
+func (s *site) askOwner(workers map[string]*worker, read func(*worker) (Rows, error)) (rows Rows, answered string) {
+	s.t.Helper()
+	answered = "a"
+	s.until("an answer", func() bool {
+		var err error
+		rows, err = read(workers[answered])
+		if failed, ok := errors.AsType[*TableError](err); ok && failed.Owner != nil && failed.Owner.Worker != "" {
+			answered = failed.Owner.Console
+		} else if !errors.Is(err, ErrUnavailable) {
+			s.must(err)
+		}
+		return err == nil
+	})
+	return rows, answered
+}
+
+func TestOverviewAndReadsOfSeveralShards(t *testing.T) {
+	s, observer, workers := newSpreadSite(t), Observe("p"), map[string]*worker{}
+	for _, name := range []string{"a", "b", "c"} {
+		workers[name] = s.join(name, Options{Console: name})
+	}
+	s.awaitShards(workers["a"], 3)
+	s.fill()
+	const rows = eventKeys * eventPartitions
+	counted := func(o Overview) bool {
+		return o.Stats != nil && o.Stats.RowsIn == rows && o.Stats.Nodes[1].In > 0 && o.Lag.Rows == 0
+	}
+	o := s.awaitOverview(observer, "the reports", counted)
+	for k, shard := range o.Shards {
+		if shard.StatePartitions != 2 || shard.Rows != int64(shard.InputPartitions*eventKeys) || workers[shard.Worker].ShardStats()[k].RowsIn != shard.Rows {
+			t.Errorf("shard %d: %+v", k, shard)
+		}
+	}
+	s.awaitOverview(workers["b"].Observe(), "a worker's sum", counted)
+
+	owners := map[string]bool{}
+	s.until("every key", func() bool {
+		for k := range eventKeys {
+			found, owner := s.askOwner(workers, func(w *worker) (Rows, error) { return w.Get(t.Context(), "counts", KeyValue{Text: fmt.Sprint(k)}) })
+			if owners[owner] = true; len(found.Rows) != 1 {
+				return false
+			}
+		}
+		return true
+	})
+	scanned := 0
+	for page, first := (Rows{}), true; first || page.Next != ""; first = false {
+		page, _ = s.askOwner(workers, func(w *worker) (Rows, error) { return w.Scan(t.Context(), "counts", page.Next, 3) })
+		scanned += len(page.Rows)
+	}
+	if len(owners) != 3 || scanned != eventKeys {
+		t.Errorf("%v have answered, and a scan has found %d keys", owners, scanned)
+	}
+
+	frozen := workers[o.Shards[1].Worker]
+	frozen.paused.Lock()
+	thaw := sync.OnceFunc(frozen.paused.Unlock)
+	defer thaw()
+	s.fill()
+	s.awaitOverview(observer, "the others to wait", func(o Overview) bool { return slices.Equal(o.Awaited, []int{1}) && o.Shards[1].Lag.Rows > 0 })
+	thaw()
+	s.awaitOverview(observer, "the pipeline to go on", func(o Overview) bool { return o.Awaited == nil && o.Lag.Rows == 0 })
+}

@@ -1,0 +1,151 @@
+// Package pipeview is the JSON in which the console and the command line show a pipeline.
+package pipeview
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
+)
+
+// Pipeline is the JSON of a pipeline's state. What is unknown is absent.
+type Pipeline struct {
+	Name        string        `json:"name"`
+	Description string        `json:"description,omitempty"`
+	Local       bool          `json:"local"`
+	Worker      string        `json:"worker,omitempty"` // of this process, if it is local
+	Run         int64         `json:"run"`
+	State       engine.Status `json:"state"`
+	Error       string        `json:"error,omitempty"`
+	Warning     string        `json:"warning,omitempty"` // why figures are missing
+	Restore     *Progress     `json:"restore,omitempty"` // in offsets of the changelog
+	Started     time.Time     `json:"started,omitzero"`
+	Ended       time.Time     `json:"ended,omitzero"`
+	RowsIn      *int64        `json:"rows_in,omitempty"`
+	RowsOut     *int64        `json:"rows_out,omitempty"`
+	RateIn      *float64      `json:"rows_in_per_second,omitempty"`
+	RateOut     *float64      `json:"rows_out_per_second,omitempty"`
+	LagRows     *int64        `json:"lag_rows,omitempty"`
+	LagSeconds  *float64      `json:"lag_seconds,omitempty"`
+	Watermark   time.Time     `json:"watermark,omitzero"`
+	Epoch       uint64        `json:"epoch"`
+	LastCommit  time.Time     `json:"last_commit,omitzero"`
+	Late        *int64        `json:"late,omitempty"`
+	Errors      *int64        `json:"errors,omitempty"`
+	History     []Point       `json:"history"`
+	Nodes       []Node        `json:"nodes,omitempty"`
+	Edges       []Edge        `json:"edges,omitempty"`
+	Sharing
+}
+
+// Progress is how far a restore or a snapshot has come.
+type Progress struct {
+	Done  int64 `json:"done"`
+	Total int64 `json:"total"`
+}
+
+// Point is the rates of one second.
+type Point struct {
+	Time    time.Time `json:"time"`
+	In      float64   `json:"in"`
+	Out     float64   `json:"out"`
+	LagRows *int64    `json:"lag_rows,omitempty"`
+}
+
+// Node is the JSON of a node's counters.
+type Node struct {
+	ID        string    `json:"id"`
+	RowsIn    int64     `json:"rows_in"`
+	RowsOut   int64     `json:"rows_out"`
+	RateIn    float64   `json:"rows_in_per_second"`
+	RateOut   float64   `json:"rows_out_per_second"`
+	Late      int64     `json:"late"`
+	Errors    int64     `json:"errors"`
+	Busy      float64   `json:"busy"`
+	Waiting   float64   `json:"waiting"`
+	Watermark time.Time `json:"watermark,omitzero"`
+	LastError string    `json:"last_error,omitempty"`
+	Outage    string    `json:"outage,omitempty"`
+	Backlog   *int64    `json:"backlog_bytes,omitempty"`
+	Snapshot  *Progress `json:"snapshot,omitempty"` // in rows
+	*State              // of a keyed operator
+}
+
+// State is the JSON of an operator's state.
+type State struct {
+	Bytes          int64   `json:"state_bytes"`
+	Keys           int64   `json:"state_keys"`
+	DiskBytes      int64   `json:"state_disk_bytes"`
+	KeysOnDisk     int64   `json:"state_keys_on_disk"`
+	Misses         int64   `json:"state_misses"`
+	MissRate       float64 `json:"state_misses_per_second"`
+	Evictions      int64   `json:"state_evictions"`
+	StalledSeconds float64 `json:"state_stalled_seconds"`
+}
+
+// Edge is the JSON of an edge's counters.
+type Edge struct {
+	ID   string  `json:"id"`
+	Rows int64   `json:"rows"`
+	Rate float64 `json:"rows_per_second"`
+}
+
+// Of returns a pipeline as the log knows it, without rates.
+func Of(name string, o engine.Overview) Pipeline {
+	p := Pipeline{
+		Name: name, State: o.Status, Epoch: o.Epoch, LastCommit: Time(o.LastCommit), Watermark: Time(o.Watermark),
+		History: []Point{}, Sharing: SharingOf(o),
+	}
+	p.LagRows, p.LagSeconds = lagOf(o.Lag, o.Stats != nil)
+	if s := o.Stats; s != nil {
+		p.RowsIn, p.RowsOut, p.Late, p.Errors = &s.RowsIn, &s.RowsOut, &s.Late, &s.Errors
+		for _, n := range s.Nodes {
+			p.Nodes = append(p.Nodes, NodeOf(n, n.StateBytes > 0 || n.StateKeys > 0))
+		}
+	}
+	return p
+}
+
+// NodeOf returns a node's counters, without rates and errors.
+func NodeOf(s engine.NodeStats, keyed bool) Node {
+	n := Node{ID: NodeID(s.Kind, s.Name), RowsIn: s.In, RowsOut: s.Out, Late: s.Late, Errors: s.Errors, Watermark: Time(s.Watermark), Outage: s.Remote.Outage}
+	if s.Remote.Reported && s.Remote.BacklogBytes >= 0 {
+		n.Backlog = &s.Remote.BacklogBytes
+	}
+	if s.Remote.SnapshotTotal > 0 {
+		n.Snapshot = &Progress{s.Remote.SnapshotRows, s.Remote.SnapshotTotal}
+	}
+	if keyed {
+		n.State = &State{
+			Bytes: s.StateBytes, Keys: s.StateKeys, DiskBytes: s.StateDiskBytes, KeysOnDisk: s.StateKeysOnDisk,
+			Misses: s.StateMisses, Evictions: s.StateEvictions, StalledSeconds: s.StateStalled.Seconds(),
+		}
+	}
+	return n
+}
+
+// NodeID returns the ID of a node. A sink can have an operator's name.
+func NodeID(kind dsl.Kind, name string) string {
+	if kind == dsl.Sink {
+		return "sink." + name
+	}
+	return name
+}
+
+// lagOf returns a lag's rows and, if it is timed, its seconds. Both are nil if it is unknown.
+func lagOf(l engine.Lag, timed bool) (rows *int64, seconds *float64) {
+	if l.Known {
+		if rows = &l.Rows; timed {
+			seconds = new(l.Time.Round(time.Millisecond).Seconds())
+		}
+	}
+	return rows, seconds
+}
+
+// Time returns t in UTC to the millisecond, or zero if RFC 3339 cannot write its year.
+func Time(t time.Time) time.Time {
+	if t = t.UTC(); t.Year() < 1 || t.Year() > 9999 {
+		return time.Time{}
+	}
+	return t.Truncate(time.Millisecond)
+}
