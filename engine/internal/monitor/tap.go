@@ -75,7 +75,7 @@ type tapPoint struct {
 	taps int // guarded by mu
 }
 
-// Port counts and samples the rows of one port over all its instances in a shard.
+// Port counts and samples the rows of one port over all its instances in a shard. The zero value only counts.
 type Port struct {
 	*tapPoint
 	Rows, bytes atomic.Int64
@@ -85,6 +85,9 @@ type Port struct {
 func (p *Port) Observe(b *columnar.Batch) {
 	p.Rows.Add(int64(b.Len()))
 	p.bytes.Add(int64(preview.Size(b)))
+	if p.tapPoint == nil {
+		return
+	}
 	if s := p.tapped.Load(); s != nil {
 		s.Offer(b)
 		s.writer.Commit()
