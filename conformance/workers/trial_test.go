@@ -131,7 +131,7 @@ func (tr *trial) awaitGroup(workers ...*cluster.Machine) (active []*cluster.Mach
 		groups, err := tr.admin.DescribeGroups(tr.briefly(), tr.file.name)
 		group := groups[tr.file.name]
 		if err != nil || group.State != "Stable" {
-			return fmt.Errorf("its state is %q: %w", group.State, errors.Join(err, group.Err))
+			return errors.Join(fmt.Errorf("its state is %q", group.State), err, group.Err)
 		}
 		active = nil
 		for _, m := range workers {

@@ -1,7 +1,7 @@
 # State of every kind, up to three hops deep. The test fills in the variables. A rolling update changes only
 # `copies`, so every other output is the same whenever the update takes effect.
 pipeline: $NAME
-options: {state_partitions: 6, workers: $WORKERS}
+options: {state_partitions: 6, workers: $WORKERS, epoch_min: 100ms} # more commits would only busy the brokers
 sources:
   readings:
     topic: readings
