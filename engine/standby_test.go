@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -45,16 +46,20 @@ func (r *changelogReads) note(req kmsg.Request) {
 	}
 }
 
-// joinWarm starts a standby, and waits until it has read the changelog. The function that it returns fails
+// startWarm starts a standby, and waits until it has read the changelog. The function that it returns fails
 // the test if the standby has read any of that again.
-func (s *spreadSite) joinWarm(running *worker, name string, o Options) (w *worker, readNothingTwice func()) {
+func (s *site) startWarm(running *worker, file string, o Options) (w *worker, readNothingTwice func()) {
 	s.t.Helper()
 	ends, err := running.shard.Log.ChangelogOffsets(s.t.Context(), client.LastStable)
 	s.must(err)
 	reads, tune := &changelogReads{from: map[int32]int64{}}, s.tune
-	s.tune = func(o *Options) { tune(o); o.Cluster = intercepted{spying{o.Cluster, reads.note}} }
+	s.tune = func(o *Options) {
+		if o.Cluster = (intercepted{spying{o.Cluster, reads.note}}); tune != nil {
+			tune(o)
+		}
+	}
 	defer func() { s.tune = tune }()
-	w = s.join(name, o)
+	w = s.start(file, o)
 	s.until("a warm standby", func() bool {
 		reads.mu.Lock()
 		defer reads.mu.Unlock()
@@ -110,7 +115,7 @@ func TestWarmStandbyReplaysOnlyTheRest(t *testing.T) {
 				s.awaitShards(leaving, 2)
 			}
 			s.fillAndExpect(3)
-			_, readNothingTwice := s.joinWarm(leaving, "standby", Options{})
+			_, readNothingTwice := s.startWarm(leaving, spreadFile, Options{Worker: "standby", Dir: s.dir})
 			if s.fillAndExpect(1); test.frozen {
 				s.freeze(leaving)
 			} else {
@@ -119,6 +124,56 @@ func TestWarmStandbyReplaysOnlyTheRest(t *testing.T) {
 			s.fillAndExpect(2)
 			readNothingTwice()
 		})
+	}
+}
+
+func TestStandbyFollowsAnotherVersionAndRebuilds(t *testing.T) {
+	s := newSite(t)
+	old := s.start(totalsFile, Options{Worker: "a"})
+	s.addAndExpect(1, 1)
+	doubled := strings.Replace(totalsFile, "sum(v)", "sum(2 * v)", 1)
+	next, _ := s.startWarm(old, doubled, Options{Worker: "b", State: &StatePolicy{Rebuild: []string{"t"}}})
+	s.addAndExpect(2, 3)
+	s.must(old.stop())
+	s.await(next, StatusRunning)
+	s.startWarm(next, doubled, Options{Worker: "c"})
+	s.must(next.stop())
+	s.add(4)
+	s.until("the rebuilt total", func() bool { return slices.Contains(s.results(), `{"total":14}`) })
+}
+
+func TestStandbyWithoutTransactions(t *testing.T) {
+	s := newSite(t)
+	a := s.start(totalsFile, Options{Worker: "a", AtLeastOnce: true})
+	s.addAndExpect(1, 1)
+	s.addAndExpect(2, 3)
+	_, readNothingTwice := s.startWarm(a, totalsFile, Options{Worker: "b", AtLeastOnce: true})
+	s.must(a.stop())
+	s.addAndExpect(4, 7)
+	readNothingTwice()
+}
+
+func TestShardRefusesATruncatedChangelog(t *testing.T) {
+	s := newSpreadSite(t).sized(2, 64<<20)
+	a := s.join("a", Options{})
+	s.await(a, StatusRunning)
+	b := s.join("b", Options{SessionTimeout: 2 * time.Second})
+	s.awaitShards(a, 2)
+	s.fillAndExpect(3)
+	s.freeze(b)
+	s.broker.ControlKey(kmsg.ListOffsets.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		s.broker.KeepControl()
+		asked := req.(*kmsg.ListOffsetsRequest).Topics[0]
+		resp, empty := req.ResponseKind().(*kmsg.ListOffsetsResponse), kmsg.ListOffsetsResponseTopic{Topic: asked.Topic}
+		for _, p := range asked.Partitions {
+			empty.Partitions = append(empty.Partitions, kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition})
+		}
+		resp.Topics = append(resp.Topics, empty)
+		return resp, nil, asked.Topic == "p.changelog"
+	})
+	s.until("a refusal", func() bool { return a.Status() == StatusFailed })
+	if err := a.wait(); !strings.Contains(fmt.Sprint(err), "while pipeline p was spread") {
+		t.Errorf("the worker ends with %v", err)
 	}
 }
 
@@ -141,7 +196,7 @@ func TestStandbyWithAFullDiskEnds(t *testing.T) {
 	s, disk := newSpreadSite(t).sized(1, 64<<20), vfstest.NewMem()
 	a := s.join("a", Options{})
 	s.fillAndExpect(2)
-	standby, _ := s.joinWarm(a, "b", Options{FS: disk})
+	standby, _ := s.startWarm(a, spreadFile, Options{Worker: "b", Dir: s.dir, FS: disk})
 	disk.Limit(disk.Used())
 	s.fillAndExpect(1)
 	s.until("the standby's end", func() bool { return standby.Status() == StatusFailed })

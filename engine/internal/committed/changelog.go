@@ -111,6 +111,15 @@ func (l *ChangelogLoss) Error() string {
 	return "the changelog has lost records (" + firstOf(l.Lost) + ")"
 }
 
+// CheckShard fails if one of a shard's partitions has lost its last records. No checkpoint covers that, and the
+// shard would run to the cut with wrong state.
+func (l *ChangelogLoss) CheckShard(p *plan.Plan, partitions []int32) error {
+	if !slices.ContainsFunc(partitions, func(p int32) bool { return int(p) < len(l.Needs) && l.Needs[p] == math.MaxInt64 }) {
+		return nil
+	}
+	return fmt.Errorf("%s while pipeline %s was spread, so its shards cannot continue: bring those records back, or, %s", l.Error(), p.Graph.Name, startOver(p))
+}
+
 // findChangelogLoss compares the changelog's partitions with the extent that an epoch had.
 func (l *Log) findChangelogLoss(ctx context.Context, had Extent, all []client.TopicPartition, starts map[client.TopicPartition]int64) (ChangelogLoss, error) {
 	var loss ChangelogLoss

@@ -258,6 +258,9 @@ func (s *Shard) CheckLayout(found *committed.Survey) error {
 	case len(found.Resume.Rewound) > 0:
 		return fmt.Errorf("pipeline %s was not stopped cleanly while it was spread, so it cannot read rows again: %w", name, found.Resume.Moved)
 	}
+	if err := found.Changelog.CheckShard(s.Plan, s.State.Partitions); err != nil {
+		return err
+	}
 	// One shard cannot accept a loss for all. Its checkpoints may cover it until the cut.
 	s.cuts.needed, found.Changelog = len(found.Changelog.Lost) > 0, committed.ChangelogLoss{}
 	return nil
