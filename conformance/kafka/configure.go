@@ -50,10 +50,6 @@ func (c *Cluster) configure(o Options, controllers []string) {
 			"transaction.state.log.min.isr":            fmt.Sprint(inSync),
 			"transaction.state.log.num.partitions":     "4",
 			"group.initial.rebalance.delay.ms":         "0",
-			// Three brokers share a few processors.
-			"num.network.threads":       "1",
-			"num.io.threads":            "2",
-			"group.coordinator.threads": "1",
 			// A killed broker is noticed soon, so that the tests are short.
 			"broker.heartbeat.interval.ms": "500",
 			"broker.session.timeout.ms":    "4000",
