@@ -401,7 +401,7 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 		wakeup: b.env.Wakeup, pause: b.pause, throttle: b.throttle, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime, epochFull: b.env.EpochFull,
 	}
-	t.spread, t.over = b.link != nil, b.link.hasReleased(f)
+	t.spread, t.over, t.reading = b.link != nil, b.link.hasReleased(f), b.link.newReading(n)
 	t.table = newTableSplit(b.env.Plan, n, peers, at.Watermark)
 	watermark := fromCommitted(at.Watermark)
 	t.clock = newSplitClock(0, 0, watermark)

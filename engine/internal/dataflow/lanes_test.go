@@ -6,12 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
 // testLanes returns the lanes of one group, in sources of the given sizes.
 func testLanes(memory func() (used, limit int64), sources ...int) []*lane {
-	g := &timeGroup{laggards: laggards{least: columnar.MinTime}}
+	g := &timeGroup{elsewhere: exchange.NoTimes, laggards: laggards{least: columnar.MinTime}}
 	p := &pacer{memory: memory, queued: new(atomic.Int64), spilled: new(atomic.Bool), groups: []*timeGroup{g}, turns: 2}
 	for _, splits := range sources {
 		siblings := make([]*lane, splits)

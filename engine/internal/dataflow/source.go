@@ -62,9 +62,9 @@ type splitTask struct {
 	truncatedAt int64
 
 	// See link.go.
-	spread     bool // the pipeline is
-	over       bool // the tasks were released from its source, so it must read nothing
-	midReading bool // it has delivered a part of a reading, in a pipeline that is spread
+	spread  bool // the pipeline is
+	over    bool // the tasks were released from its source, so it must read nothing
+	reading wholeReading
 
 	released bool // MaxTime was sent
 	// finalWatermark is a lower bound on the watermark once the split has ended.
@@ -148,7 +148,7 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 	if s.over {
 		return s.end()
 	}
-	if !s.midReading && (!s.awaitSteps(readCtx) || !s.awaitTables(readCtx)) {
+	if !s.reading.open && (!s.awaitSteps(readCtx) || !s.awaitTables(readCtx)) {
 		return nil
 	}
 	if s.pending == nil {
@@ -193,7 +193,7 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 			return err
 		}
 	}
-	turn := hasRows(rd) && !s.midReading
+	turn := hasRows(rd) && !s.reading.open
 	if turn && !s.awaitTurn(readCtx) {
 		return nil
 	}
@@ -372,7 +372,9 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 	}
 	s.position, s.partial = append(s.position[:0], rd.Next...), rd.Partial
 	s.keepMarks(rd.Marks)
-	s.midReading = s.spread && s.node.Source.Whole && !rd.AtEnd && rd.Complete == 0 && (s.midReading || rows > 0)
+	if err := s.reading.add(s.node, rd); err != nil {
+		return err
+	}
 	if s.node.Source.Whole && rd.AtEnd {
 		return s.release()
 	}

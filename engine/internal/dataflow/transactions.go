@@ -21,8 +21,7 @@ const transactionWait = time.Second
 // finishTransaction reads to the end of the transaction that a barrier would cut. It gives up rather
 // than wait for another split, since that one has stopped at the barrier.
 func (s *splitTask) finishTransaction(ctx context.Context) error {
-	// Tasks stage a reading in memory. If only their shard failed, its second half would delete the first.
-	for s.midReading && !s.ended.Load() {
+	for s.reading.open && !s.ended.Load() {
 		if err := cmp.Or(s.step(ctx, ctx), context.Cause(ctx)); err != nil {
 			return err
 		}

@@ -1,0 +1,39 @@
+package dataflow
+
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/preview"
+	"github.com/millrace/millrace/statestore"
+)
+
+// wholeReading keeps a reading of a reference file within one epoch, whatever the limits. Tasks stage it in
+// memory, so if only their shard failed, its second half would delete the first. The zero value does nothing.
+type wholeReading struct {
+	open  bool // a part has been delivered
+	bytes int64
+	limit int64 // the receivers cannot refuse what has been committed, so the sender must
+}
+
+func (l *Link) newReading(source *dsl.Node) wholeReading {
+	if l == nil || !source.Source.Whole {
+		return wholeReading{}
+	}
+	return wholeReading{limit: l.build.env.Plan.Graph.Options.StateMemory / 2 * int64(l.Shards)}
+}
+
+// add notes a read that has been delivered.
+func (r *wholeReading) add(source *dsl.Node, rd *connectors.Read) error {
+	if r.limit > 0 && hasRows(rd) {
+		r.open, r.bytes = true, r.bytes+int64(preview.Size(rd.Batch))
+	}
+	if r.bytes > r.limit {
+		return fmt.Errorf("source %s: a file that is read as a table takes effect at once, and this one exceeds half the state_memory of all workers; raise that, or read the table from a topic: %w", source.Name, statestore.ErrMemory)
+	}
+	if rd.AtEnd || rd.Complete != 0 {
+		r.open, r.bytes = false, 0
+	}
+	return nil
+}
