@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,13 +71,22 @@ func (s spread) side(ctx context.Context, b *fixture, workers int, same *outputC
 		},
 		run: func() error {
 			defer feeder.Close()
+			results := cmp.Or(same.first, &fingerprint{}).Rows // known after the warm-up
 			err := feeder.EndTransaction(ctx, kgo.TryCommit)
 			if err == nil {
-				err = c.await(ctx, func() bool { return c.rowsIn() >= int64(b.rows) })
+				err = c.await(ctx, func() bool { return c.reached(b.rows, results) })
 			}
-			return errors.Join(err, c.stop())
+			if err != nil {
+				return errors.Join(err, c.stop())
+			}
+			return nil
 		},
-		check: func() error { return errors.Join(same.check(ctx, c.output), b.client.DeleteTopics(ctx, c.input)) },
+		check: func() error {
+			if err := c.stop(); err != nil {
+				return err
+			}
+			return errors.Join(same.check(ctx, c.output), b.client.DeleteTopics(ctx, c.input))
+		},
 	}
 }
 
@@ -175,17 +185,19 @@ func (c *crew) await(ctx context.Context, done func() bool) error {
 			return errors.Join(errors.New("a worker has ended"), err)
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(time.Duration(len(c.workers)) * time.Millisecond):
+		case <-time.After(time.Duration(len(c.workers)) * 5 * time.Millisecond): // asking costs the same for any number
 		}
 	}
 	return nil
 }
 
-func (c *crew) rowsIn() (rows int64) {
+// reached reports whether the workers have read and written that many rows.
+func (c *crew) reached(in, out int) bool {
 	for _, p := range c.workers {
-		rows += p.Stats().RowsIn
+		stats := p.Stats()
+		in, out = in-int(stats.RowsIn), out-int(stats.RowsOut)
 	}
-	return rows
+	return in <= 0 && out <= 0
 }
 
 // stop lets the workers commit all that they have read, and removes their state.
