@@ -43,7 +43,7 @@ func describeWorkers(g *Graph) *workersDescription {
 		if h.To.Kind == Sink {
 			by = "shard_zero"
 		}
-		d.Hops = append(d.Hops, hopDescription{From: h.From.Name, To: h.To.Name, By: by})
+		d.Hops = append(d.Hops, hopDescription{From: h.From.Name, To: h.To.Name, By: by, Combines: isKeyed(h.To) && h.To.Op.Combine != nil})
 		before[h.To] = max(before[h.To], before[h.From]+1)
 		d.LatencyEpochs = max(d.LatencyEpochs, before[h.To]+1)
 	}
@@ -79,7 +79,7 @@ func (h hopDescription) String() string {
 	case h.By != "key":
 		return fmt.Sprintf("%s -> sink %s, to shard 0", h.From, h.To)
 	case h.Combines:
-		return fmt.Sprintf("%s -> %s, by key; rows are combined first", h.From, h.To)
+		return fmt.Sprintf("%s -> %s, by key; rows are combined first, where that halves them", h.From, h.To)
 	}
 	return fmt.Sprintf("%s -> %s, by key", h.From, h.To)
 }

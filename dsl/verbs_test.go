@@ -146,7 +146,7 @@ func aggregateSpec() *operators.Spec {
 		Plan: func(in operators.PlanInput) (*operators.Plan, error) {
 			window := in.Config.Get("window").Sub
 			size := window.Get("tumbling").Duration.Microseconds()
-			p := &operators.Plan{Columns: [][]string{{}}, Key: [][]string{{}}, KeepsEventTime: true, New: newNothing, StateVersion: 1, StateLayout: "counts",
+			p := &operators.Plan{Columns: [][]string{{}}, Key: [][]string{{}}, KeepsEventTime: true, New: newNothing, StateVersion: 1, StateLayout: "counts", Combine: &operators.Combining{},
 				Timing: &operators.Timing{FirstEnd: func(t int64) int64 { return t - t%size + size }, Lateness: window.Get("lateness").Duration.Microseconds()}}
 			var columns []columnar.Column
 			for _, k := range in.Config.Get("by").Names {
