@@ -3,6 +3,8 @@ package pipecmd
 import (
 	"cmp"
 	"fmt"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -10,13 +12,13 @@ import (
 	"github.com/millrace/millrace/engine"
 )
 
-// roleEvery is how often a run on a shared log looks whether it is the active worker.
+// roleEvery is how often a run on a shared log looks at this worker's role.
 const roleEvery = 100 * time.Millisecond
 
 // announce prints what runs where and, the first time, the console's link. --quiet omits the
 // link too, except with --keep-open.
 //
-// On a log that other workers can share, the group decides who runs the pipeline. There announce
+// On a log that other workers can share, the group decides who runs what. There announce
 // keeps reporting this worker's role until stop is called.
 func (r *runner) announce(g *dsl.Graph, p *engine.Pipeline) (stop func()) {
 	f := r.flags
@@ -41,25 +43,52 @@ func (r *runner) announce(g *dsl.Graph, p *engine.Pipeline) (stop func()) {
 	if f.quiet || !shared {
 		return func() {}
 	}
-	return watchRole(p, func(standby bool) {
-		if standby {
-			r.term.Notify("standby", fmt.Sprintf("worker %s is standing by: another worker runs %s", r.worker.name, g.Name), attrs...)
-		} else {
-			r.term.Notify("running", fmt.Sprintf("running %s as worker %s", g.Name, r.worker.name), attrs...)
+	var was string
+	return watchRole(p, func(role engine.Role) {
+		r.shared = r.shared || role.Of > 1
+		if event, text := describeRole(g, r.worker.name, role); text != was {
+			was = text
+			r.term.Notify(event, text, attrs...)
 		}
 	})
 }
 
-// watchRole calls changed whenever p becomes a standby or the active worker, until stop returns.
-func watchRole(p *engine.Pipeline, changed func(standby bool)) (stop func()) {
-	var known, was bool
+// describeRole returns the message about a worker's role.
+func describeRole(g *dsl.Graph, worker string, role engine.Role) (event, text string) {
+	switch {
+	case len(role.Shards) == 0:
+		return "standby", fmt.Sprintf("worker %s is standing by: %s", worker, cmp.Or(role.Why, "another worker runs "+g.Name))
+	case role.Of == 1:
+		return "running", fmt.Sprintf("running %s as worker %s", g.Name, worker)
+	}
+	return "running", fmt.Sprintf("running %s as worker %s, with %s", g.Name, worker, describeShare(role))
+}
+
+// describeShare returns "shard 1 of 3" or "shards 0, 2 of 3".
+func describeShare(role engine.Role) string {
+	numbers := make([]string, len(role.Shards))
+	for i, shard := range role.Shards {
+		numbers[i] = strconv.Itoa(shard)
+	}
+	noun := "shards"
+	if len(numbers) == 1 {
+		noun = "shard"
+	}
+	return fmt.Sprintf("%s %s of %d", noun, strings.Join(numbers, ", "), role.Of)
+}
+
+// watchRole keeps passing p's role to seen, until stop returns. A worker has no role
+// while it starts, or loads the state of a shard.
+func watchRole(p *engine.Pipeline, seen func(engine.Role)) (stop func()) {
 	look := func() {
-		status := p.Status()
-		standby := status == engine.StatusStandby
-		active := status == engine.StatusRunning || status == engine.StatusRebuilding || status == engine.StatusEnded
-		if (standby || active) && (!known || standby != was) {
-			known, was = true, standby
-			changed(standby)
+		status, role := p.Status(), p.Role()
+		standby := status == engine.StatusStandby && len(role.Shards) == 0
+		active := len(role.Shards) > 0 && (status == engine.StatusRunning || status == engine.StatusRebuilding)
+		if status == engine.StatusEnded { // it has left the group
+			active, role = true, engine.Role{Shards: []int{0}, Of: 1}
+		}
+		if standby || active {
+			seen(role)
 		}
 	}
 	stopLooking := every(roleEvery, look)

@@ -124,6 +124,7 @@ type runner struct {
 	last       *dsl.Graph      // the latest pipeline that was opened
 	failed     bool            // it failed
 	started    bool            // it read or committed something
+	shared     bool            // other workers had shares of it
 	backlog    bool            // rows of a sink still wait in the log
 	summarized bool
 }
@@ -201,6 +202,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	}
 	defer limitHeap(g.Options.StateMemory)()
 	began := time.Now()
+	r.shared = false
 	ended := r.admin.Show(g, p)
 	announced := r.announce(g, p)
 	stopProgress := showProgress(r.term, p, began, r.flags.quiet)
@@ -216,7 +218,9 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 		return err
 	}
 	var why []string
-	if !r.failed {
+	if r.shared {
+		why = []string{fmt.Sprintf("these are the counts of worker %s alone; `millrace pipeline status %s` has those of all workers", r.worker.name, g.Name)}
+	} else if !r.failed {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 		defer cancel()
 		why = explainNoOutput(ctx, g, stats, r.cluster, r.flags.remote.Brokers != "")
