@@ -85,7 +85,12 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 	}
 	found, work, err := upgrade.Review(ctx, r.Shard, r.policy)
 	r.team.learn(r.Last.Layout)
-	switch {
+	switch breach, breached := errors.AsType[*committed.Breach](err); {
+	case breached:
+		r.team.learn(breach.Layout)
+		now, err := r.AfterBreach(ctx, breach, upgrade.Resumes(r.policy))
+		r.team.learn(now)
+		return err
 	case errors.Is(err, committed.ErrNoShare):
 		r.ended = expected.Epoch
 		return nil

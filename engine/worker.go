@@ -124,10 +124,10 @@ func (w *shift) workers() int {
 	g := w.options.Graph
 	why := g.Unspreadable()
 	if why == "" && w.options.AtLeastOnce {
-		why = "shards need transactions: remove --at-least-once"
+		why = "one worker runs the whole pipeline, because shards need transactions; remove --at-least-once, or set options.workers to 1"
 	}
 	if g.Options.Workers > 1 && why != "" {
-		w.shard.Logger.Warn("one worker runs the whole pipeline, because " + why)
+		w.shard.Logger.Warn(why)
 		return 1
 	}
 	return max(g.Options.Workers, 1)

@@ -165,6 +165,9 @@ func (c *Client) DescribeTopic(ctx context.Context, name string) (*Topic, error)
 	}
 	for i := range resp.Topics {
 		if t := &resp.Topics[i]; t.Topic != nil && *t.Topic == name {
+			if cached := c.meta.get(name); cached != nil && cached.ID != t.TopicID {
+				c.meta.forget(name) // or a new reader would fail on the topic that was deleted
+			}
 			return newTopic(t)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/internal/wait"
@@ -111,23 +112,19 @@ func (l *ChangelogLoss) Error() string {
 	return "the changelog has lost records (" + firstOf(l.Lost) + ")"
 }
 
-// CheckShard fails if one of a shard's partitions has lost its last records. No checkpoint covers that, and the
-// shard would run to the cut with wrong state.
-func (l *ChangelogLoss) CheckShard(p *plan.Plan, partitions []int32) error {
-	if !slices.ContainsFunc(partitions, func(p int32) bool { return int(p) < len(l.Needs) && l.Needs[p] == math.MaxInt64 }) {
-		return nil
-	}
-	return fmt.Errorf("%s while pipeline %s was spread, so its shards cannot continue: bring those records back, or, %s", l.Error(), p.Graph.Name, startOver(p))
-}
-
-// findChangelogLoss compares the changelog's partitions with the extent that an epoch had.
-func (l *Log) findChangelogLoss(ctx context.Context, had Extent, all []client.TopicPartition, starts map[client.TopicPartition]int64) (ChangelogLoss, error) {
+// findChangelogLoss compares the changelog's partitions with the extent that an epoch had. A shard answers
+// only for its own.
+func (l *Log) findChangelogLoss(ctx context.Context, of *layout.Layout, had Extent, all []client.TopicPartition, starts map[client.TopicPartition]int64) (ChangelogLoss, error) {
 	var loss ChangelogLoss
 	ends, err := l.client.ListOffsets(ctx, client.HighWatermark, all...)
 	if err != nil {
 		return loss, err
 	}
 	for i, tp := range all {
+		if !l.readOnly && of.Spread() && i < len(of.State) && int(of.State[i]) != l.shard {
+			loss.starts, loss.Needs = append(loss.starts, had.Start(i)), append(loss.Needs, 0)
+			continue
+		}
 		var need int64
 		if starts[tp] > had.Start(i) {
 			need, loss.Lost = starts[tp], append(loss.Lost, offsetRange(tp, had.Start(i), starts[tp]))
@@ -179,7 +176,7 @@ func (l *Log) WatchChangelog(ctx context.Context, last *Epoch) error {
 	if err != nil {
 		return nil
 	}
-	loss, err := l.findChangelogLoss(ctx, Extent{Starts: last.Changelog.Starts}, all, starts)
+	loss, err := l.findChangelogLoss(ctx, last.Layout, Extent{Starts: last.Changelog.Starts}, all, starts)
 	if err != nil || len(loss.Lost) == 0 {
 		return nil
 	}

@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -37,6 +39,9 @@ const (
 type Lockstep struct {
 	Offsets shuffle.Offsets  `json:"offsets"` // in the exchange topic
 	Fronts  []exchange.Front `json:"fronts"`  // that its tasks have been given, by hop
+	// Balance is the rows that it has sent in this layout less those that it has taken, by hop. The sum over
+	// all shards is what the exchange holds.
+	Balance []int64 `json:"balance,omitempty"`
 	// Draining and Quiet are as its barrier has said. An epoch in which all shards are quiet is a cut.
 	Draining bool `json:"draining,omitempty"`
 	Quiet    bool `json:"quiet,omitempty"`
@@ -98,15 +103,23 @@ func (r *Record) overlay(shard *Record, first bool) {
 			r.Emitted[as] = at
 		}
 	}
-	ends := make([]int64, max(len(r.Changelog.Ends), len(shard.Changelog.Ends)))
-	copy(ends, r.Changelog.Ends)
-	for i, end := range shard.Changelog.Ends {
-		ends[i] = max(ends[i], end)
-	}
-	r.Changelog.Ends = ends
+	x, own := &r.Changelog, &shard.Changelog
+	x.Starts, x.Ends, x.Renewed = highest(x.Starts, own.Starts), highest(x.Ends, own.Ends), max(x.Renewed, own.Renewed)
 	if first {
 		r.Outboxes, r.UIDs, r.Records = shard.Outboxes, shard.UIDs, shard.Records
 	}
+}
+
+// highest returns a new slice with the greater offset of each partition.
+func highest(a, b []int64) []int64 {
+	if len(a) < len(b) {
+		a, b = b, a
+	}
+	all := slices.Clone(a)
+	for i, offset := range b {
+		all[i] = max(all[i], offset)
+	}
+	return all
 }
 
 // merged returns a new map with the entries of both. Those of b win.
@@ -190,30 +203,40 @@ func (l *Log) readShards(ctx context.Context, of *layout.Layout) ([]Record, erro
 
 // surveyShards completes the survey of a pipeline that is spread. A preview sees all shards. A take-over
 // sees its own, and must not mistake the progress of the others for moved offsets.
-func (l *Log) surveyShards(ctx context.Context, s *Survey) error {
+func (l *Log) surveyShards(ctx context.Context, s *Survey, policy ResumePolicy) error {
 	of, record := s.Recorded.Layout, &s.Recorded.Epoch
-	if l.shard != 0 && (!of.Spread() || l.shard >= of.Shards) {
+	s.LostRows = of != nil && of.LostRows
+	if l.shard != 0 && (!of.Spread() || l.shard >= of.Shards || of.Broken != "") {
 		return ErrNoShare
 	}
 	if !of.Spread() {
 		return nil
 	}
-	if err := l.checkSpreadTopics(ctx, of); l.mayIgnore(err) {
+	all, cause, err := l.inspect(ctx, of, s.offsets)
+	switch {
+	case l.mayIgnore(err):
 		clear(s.offsets)
 		return nil
-	} else if err != nil {
+	case err != nil:
 		return err
-	}
-	if l.readOnly {
-		all, err := l.readShards(ctx, of)
+	case cause != "" && l.readOnly:
+		salvage, err := l.Salvage(ctx, &Breach{of, cause})
+		if err != nil {
+			return err
+		}
+		*record, s.LostRows = salvage.record, salvage.lost != ""
+		return salvage.Refusal(policy)
+	case cause != "":
+		return &Breach{of, cause}
+	case l.readOnly:
 		for shard, r := range all {
 			if r.Epoch > 0 {
 				record.overlay(&r, shard == 0)
 			}
 		}
-		return err
+		return nil
 	}
-	own, err := l.readShard(ctx, of, l.shard)
+	own := all[0]
 	if own.Epoch > 0 {
 		record.overlay(&own, l.shard == 0)
 		record.Lockstep = own.Lockstep
@@ -224,7 +247,7 @@ func (l *Log) surveyShards(ctx context.Context, s *Survey) error {
 	maps.DeleteFunc(s.offsets, func(tp client.TopicPartition, _ client.Committed) bool {
 		return tp != shardPartition(l.plan, l.shard) && (tp.Topic == l.plan.ShardsTopic() || !l.reads(of, tp))
 	})
-	return err
+	return nil
 }
 
 // ErrNoShare means that the layout has no such shard now.
@@ -246,7 +269,7 @@ type Flusher interface {
 // shard has read the exchange, and the offsets to commit. The last two are nil if a successor has done all that.
 func (l *Log) Gather(ctx context.Context, w Flusher, ended *layout.Layout, attempt uint64) (now *layout.Layout, read []shuffle.Offsets, offsets map[client.TopicPartition]client.Committed, err error) {
 	recorded := NewRecorded()
-	if err := l.readSplitsTopic(ctx, recorded); err != nil || recorded.Layout == nil || recorded.Layout.Epoch != ended.Epoch {
+	if err := l.readSplitsTopic(ctx, recorded); err != nil || recorded.Layout == nil || layout.Newer(ended, recorded.Layout) != ended {
 		return recorded.Layout, nil, nil, err
 	}
 	all, err := l.readShards(ctx, ended)
@@ -256,18 +279,24 @@ func (l *Log) Gather(ctx context.Context, w Flusher, ended *layout.Layout, attem
 	record := &recorded.Epoch
 	for shard, r := range all {
 		if r.Lockstep == nil || !r.Lockstep.Quiet || r.Epoch != all[0].Epoch {
-			return nil, nil, nil, fmt.Errorf("topic %s lacks the last epoch of shard %d: it has lost records; %s", l.plan.ShardsTopic(), shard, startOver(l.plan))
+			return nil, nil, nil, fmt.Errorf("%w: topic %s lacks the last epoch of shard %d", connectors.ErrTransient, l.plan.ShardsTopic(), shard) // a take-over finds the breach
 		}
 		record.overlay(&r, shard == 0)
 		read = append(read, r.Lockstep.Offsets)
 	}
+	now, offsets, err = l.writeCut(ctx, w, *ended, record, attempt)
+	return now, read, offsets, err
+}
+
+// writeCut writes the record of all shards as the next epoch. It returns the layout then, and the offsets to commit.
+func (l *Log) writeCut(ctx context.Context, w Flusher, cut layout.Layout, record *Record, attempt uint64) (*layout.Layout, map[client.TopicPartition]client.Committed, error) {
 	record.Epoch++
-	cut, tp := *ended, splitsPartition(l.plan)
 	cut.Epoch, cut.Cut = record.Epoch, true
+	tp := splitsPartition(l.plan)
 	if err := cmp.Or(writeTo(w, tp, LayoutKey, cut), writeTo(w, tp, EpochKey, record), w.Flush(ctx)); err != nil {
-		return nil, nil, nil, err
+		return nil, nil, err
 	}
-	return &cut, read, map[client.TopicPartition]client.Committed{tp: {Offset: w.EndOffset(tp), LeaderEpoch: -1, Metadata: offsetmeta.Mark(record.Epoch, attempt)}}, nil
+	return &cut, map[client.TopicPartition]client.Committed{tp: {Offset: w.EndOffset(tp), LeaderEpoch: -1, Metadata: offsetmeta.Mark(record.Epoch, attempt)}}, nil
 }
 
 // WatchLayout calls seen with every layout that is committed, until ctx ends or the log fails.

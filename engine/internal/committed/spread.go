@@ -1,6 +1,7 @@
 package committed
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -26,21 +27,15 @@ func SpreadSpecs(p *plan.Plan) []client.TopicSpec {
 // where it begins in them. No other layout may be running.
 func (l *Log) PrepareSpread(ctx context.Context, next *layout.Layout) error {
 	specs := SpreadSpecs(l.plan)
-	if err := l.client.EnsureTopics(ctx, specs...); err != nil {
-		return err
-	}
 	next.TopicIDs = map[string]string{}
 	for _, spec := range specs {
-		t, err := l.client.DescribeTopic(ctx, spec.Name)
+		t, err := l.ensureWide(ctx, spec)
 		if err != nil {
 			return err
 		}
-		if len(t.Partitions) < int(spec.Partitions) {
-			return fmt.Errorf("topic %s has %d partitions but needs %d: delete it, and the pipeline creates it again", t.Name, len(t.Partitions), spec.Partitions)
-		}
 		next.TopicIDs[t.Name] = hex.EncodeToString(t.ID[:])
 	}
-	if err := errors.Join(l.checkCleanupPolicy(ctx, l.plan.ShardsTopic(), false), l.checkNoRetention(ctx, l.plan.ExchangeTopic())); err != nil {
+	if err := cmp.Or(l.checkCleanupPolicy(ctx, l.plan.ShardsTopic(), false), l.checkNoRetention(ctx, l.plan.ExchangeTopic())); err != nil {
 		return err
 	}
 	all := partitionsOf(l.plan.ExchangeTopic(), 2*next.Shards)
@@ -52,16 +47,19 @@ func (l *Log) PrepareSpread(ctx context.Context, next *layout.Layout) error {
 	return err
 }
 
-// checkSpreadTopics fails if a topic is not the one that a running layout began with.
-func (l *Log) checkSpreadTopics(ctx context.Context, of *layout.Layout) error {
-	for topic, id := range of.TopicIDs {
-		t, err := l.client.DescribeTopic(ctx, topic)
-		if err != nil && !errors.Is(err, client.ErrUnknownTopic) {
-			return err
-		}
-		if err != nil || id != hex.EncodeToString(t.ID[:]) && id != hex.EncodeToString(make([]byte, len(t.ID))) {
-			return fmt.Errorf("%w: topic %s was deleted while the shards of pipeline %s used it; %s", client.ErrTopicRecreated, topic, l.plan.Graph.Name, startOver(l.plan))
-		}
+// ensureWide creates a topic unless it exists. One that someone else has created may have more partitions.
+func (l *Log) ensureWide(ctx context.Context, spec client.TopicSpec) (*client.Topic, error) {
+	switch has, err := l.Partitions(ctx, spec.Name); {
+	case errors.Is(err, client.ErrUnknownTopic):
+	case err != nil:
+		return nil, err
+	case has < int(spec.Partitions):
+		return nil, fmt.Errorf("topic %s has %d partitions but needs %d: run `millrace topic delete %[1]s`, and the pipeline creates it again", spec.Name, has, spec.Partitions)
+	default:
+		spec.Partitions = int32(has)
 	}
-	return nil
+	if err := l.client.EnsureTopics(ctx, spec); err != nil {
+		return nil, err
+	}
+	return l.client.DescribeTopic(ctx, spec.Name)
 }

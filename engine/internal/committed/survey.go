@@ -23,6 +23,8 @@ type Survey struct {
 
 	Resume    Resumption
 	Changelog ChangelogLoss
+	// LostRows is set if the last layout ends, or has ended, without rows that were between its shards.
+	LostRows bool
 	// OutboxLosses says, by stable name, what has happened to the topics of outboxes.
 	OutboxLosses map[string]string
 	// Stored holds the stable names that have records in the changelog. It is nil unless a review
@@ -50,7 +52,7 @@ func (l *Log) Survey(ctx context.Context, policy ResumePolicy) (*Survey, error) 
 			return nil, fmt.Errorf("read the splits topic: %w", err)
 		}
 	}
-	if err := l.surveyShards(ctx, s); err != nil {
+	if err := l.surveyShards(ctx, s, policy); err != nil {
 		return nil, err
 	}
 	if l.nameIntakes(&s.Recorded.Epoch) {
@@ -76,7 +78,7 @@ func (l *Log) Survey(ctx context.Context, policy ResumePolicy) (*Survey, error) 
 		return nil, err
 	}
 	if changelog := topics[l.plan.ChangelogTopic()]; changelog != nil {
-		s.Changelog, err = l.findChangelogLoss(ctx, s.extent(s.offsets[home(l.plan, s.Recorded.Layout, l.shard)].Metadata), partitionsOf(changelog.Name, len(changelog.Partitions)), s.starts)
+		s.Changelog, err = l.findChangelogLoss(ctx, s.Recorded.Layout, s.extent(s.offsets[home(l.plan, s.Recorded.Layout, l.shard)].Metadata), partitionsOf(changelog.Name, len(changelog.Partitions)), s.starts)
 	}
 	return s, err
 }

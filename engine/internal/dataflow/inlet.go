@@ -65,6 +65,7 @@ type receiver struct {
 	ctx    context.Context
 	epoch  uint64           // whose messages it reads
 	fronts []exchange.Front // that the tasks have been given
+	taken  []int64          // the epoch's rows, by hop
 	paused bool             // it holds the pause, for the steps of some shard
 }
 
@@ -77,6 +78,7 @@ func (l *Link) run(ctx context.Context) error {
 		r.epoch++
 	}
 	for ; ; r.epoch++ {
+		r.taken = make([]int64, len(l.hops))
 		barriers, offsets, err := l.Read(ctx, r.epoch, r)
 		if err != nil {
 			return err
@@ -85,7 +87,7 @@ func (l *Link) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		heard.Offsets = offsets
+		heard.Offsets, heard.taken = offsets, r.taken
 		if r.publish(heard); heard.All&exchange.Quiet != 0 {
 			return nil // what follows is of another layout
 		}
@@ -120,6 +122,7 @@ func (r *receiver) Take(offset int64, message []byte) error {
 	if err != nil {
 		return fmt.Errorf("the exchange, offset %d: %w", offset, err)
 	}
+	r.taken[a.Hop] += exchange.Count(message)
 	switch in := r.inlets[a.Hop]; {
 	case in.sender != nil:
 		return in.sender.Receive(a, r.epoch, offset+1)

@@ -35,6 +35,7 @@ type Heard struct {
 	Fronts   []exchange.Front // by hop; the same in every shard
 	Offsets  shuffle.Offsets  // after that input
 
+	taken []int64                      // rows, by hop
 	times map[*dsl.Node]exchange.Times // of the other shards
 }
 
@@ -64,6 +65,7 @@ type Link struct {
 	hops      []plan.Hop
 	outlets   [][]*exchange.Outlet // by hop
 	inlets    []*inlet             // by hop
+	sent      []atomic.Int64       // the rows of the open epoch, by hop
 	combiners map[plan.Hop]*exchange.Combiners
 	splits    []*splitTask
 	pacer     *pacer
@@ -105,6 +107,7 @@ func (b *Builder) newLink() *Link {
 	for _, f := range b.env.Plan.Sources {
 		l.seen[f.Head] = new(atomic.Int64)
 	}
+	l.sent = make([]atomic.Int64, len(l.hops))
 	l.outlets, b.link = make([][]*exchange.Outlet, len(l.hops)), l
 	return l
 }
@@ -116,6 +119,7 @@ func (l *Link) newOutlet(hop plan.Hop, g *gate) *exchange.Outlet {
 		if err := g.pass(); err != nil {
 			return err
 		}
+		l.sent[i].Add(exchange.Count(message))
 		return l.Send(out, shard, message)
 	})
 	l.outlets[i] = append(l.outlets[i], o)
@@ -251,6 +255,19 @@ func (l *Link) Barrier() (b exchange.Barrier, news bool) {
 	l.said = b.Fronts
 	l.open++
 	return b, news
+}
+
+// Balance returns the rows that the epoch has sent less those that it has taken, by hop. It is called once,
+// after EndBarrier.
+func (l *Link) Balance() []int64 {
+	balance := make([]int64, len(l.hops))
+	for hop := range balance {
+		balance[hop] = l.sent[hop].Swap(0)
+	}
+	for hop, rows := range l.input.taken {
+		balance[hop] -= rows
+	}
+	return balance
 }
 
 // askForTruncations returns the truncations that the open epoch's barrier asks for. The shards do so in the

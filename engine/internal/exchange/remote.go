@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/millrace/millrace/engine/internal/stopwatch"
@@ -117,6 +118,16 @@ func ReadArrival(message []byte, hops int) (Arrival, error) {
 		return Arrival{}, errMessage
 	}
 	return Arrival{int(hop), Kind(message[n]), number, message[n+1+m:]}, nil
+}
+
+// Count returns how many rows a message of an Outlet has. The end of a reading counts as one.
+func Count(message []byte) int64 {
+	a, _ := ReadArrival(message, math.MaxInt)
+	if a.kind == CompleteKind {
+		return 1
+	}
+	rows, _ := binary.Uvarint(a.rest)
+	return int64(rows)
 }
 
 // Rows decodes what Outlet.Push has sent.

@@ -13,6 +13,10 @@ type Layout struct {
 	// Cut is set once the shards have ended, and the splits topic holds all that they have committed.
 	// Shard 0 then has the whole pipeline until it commits the next layout.
 	Cut bool `json:"cut,omitempty"`
+	// Broken says why the shards cannot reach a cut, so that shard 0 must end them by force. LostRows is
+	// set at that cut if rows were between them.
+	Broken   string `json:"broken,omitempty"`
+	LostRows bool   `json:"lost_rows,omitempty"`
 
 	// Version identifies the pipeline that runs. Another version with the same Shape can read its exchange.
 	Version string `json:"version"`
@@ -93,7 +97,7 @@ func Place(partitions, shards int) []int32 {
 
 // Newer returns the later of two layouts, and a if neither is.
 func Newer(a, b *Layout) *Layout {
-	if a == nil || b != nil && (b.Epoch > a.Epoch || b.Epoch == a.Epoch && b.Cut && !a.Cut) {
+	if a == nil || b != nil && (b.Epoch > a.Epoch || b.Epoch == a.Epoch && (b.Cut && !a.Cut || b.Broken != "" && a.Broken == "")) {
 		return b
 	}
 	return a

@@ -10,7 +10,6 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/monitor"
@@ -58,12 +57,12 @@ func (s *Shard) Run(ctx context.Context) error {
 		if s.NextLayout(ctx) != nil {
 			return s.endGeneration(g, ErrCut)
 		}
-		if s.Unfinished() || s.Index != 0 || time.Since(looked) < s.Plan.DiscoverEvery() {
+		if s.Unfinished() || time.Since(looked) < s.Plan.DiscoverEvery() {
 			continue
 		}
 		looked = time.Now()
 		switch err := s.lookAround(ctx, splits); {
-		case s.Spread() && (errors.Is(err, errSplitsChanged) || is[*committed.ChangelogLoss](err)):
+		case s.Spread() && errors.Is(err, errSplitsChanged):
 			s.cuts.needed = true
 		case err != nil:
 			return errors.Join(err, g.Stop())
@@ -106,7 +105,7 @@ func (s *Shard) endGeneration(g *dataflow.Generation, cause error) error {
 
 // lookAround returns an error if the generation must end because the log or the splits have changed.
 func (s *Shard) lookAround(ctx context.Context, splits Splits) error {
-	if err := s.Log.WatchChangelog(ctx, s.Last); err != nil {
+	if err := s.Log.WatchChangelog(ctx, s.Last); err != nil || s.Index != 0 {
 		return err
 	}
 	switch now, err := s.Discover(ctx); {

@@ -43,7 +43,7 @@ type Team interface {
 
 // cuts is what a shard remembers about the next cut.
 type cuts struct {
-	needed     bool      // the layout lacks a split, or the changelog needs what only one shard can do
+	needed     bool      // the layout lacks a split
 	parked     bool      // the state is, since the last
 	delivering time.Time // since when deliveries have delayed it
 	refused    time.Time // when the log last refused what a layout of several shards needs
@@ -141,7 +141,7 @@ func (s *Shard) NextLayout(ctx context.Context) *layout.Layout {
 	}
 	if s.cuts.refused = time.Now(); err.Error() != s.cuts.refusal && ctx.Err() == nil {
 		s.cuts.refusal = err.Error()
-		s.Logger.Warn("one worker runs the whole pipeline, because it cannot be spread: " + s.cuts.refusal)
+		s.Logger.Warn("one worker runs the whole pipeline, because " + s.cuts.refusal)
 	}
 	return nil
 }
@@ -157,27 +157,26 @@ func (s *Shard) prepareSpread(ctx context.Context, next *layout.Layout) error {
 		err = s.Log.PrepareSpread(ctx, next)
 	}
 	if err == nil {
-		err = s.initShardIDs(ctx, next.Shards)
+		err = s.initShardIDs(ctx, max(s.cuts.allowed, 1), next.Shards) // to see that they are allowed
+	}
+	if err == nil {
+		s.cuts.allowed = max(s.cuts.allowed, next.Shards)
 	}
 	return s.explain(ctx, needs, err)
 }
 
-// initShardIDs tries the transactional IDs that this worker has not seen allowed yet. No shard is using them.
-func (s *Shard) initShardIDs(ctx context.Context, shards int) error {
+// initShardIDs initializes the transactional IDs from one shard on, which fences any worker that uses them.
+func (s *Shard) initShardIDs(ctx context.Context, from, shards int) error {
 	errs := make([]error, shards)
 	var tries sync.WaitGroup
-	for shard := max(s.cuts.allowed, 1); shard < shards; shard++ {
+	for shard := from; shard < shards; shard++ {
 		tries.Go(func() {
 			w := s.newProducer(s.shardID(shard))
 			errs[shard] = errors.Join(w.init(ctx), w.Close())
 		})
 	}
 	tries.Wait()
-	err := cmp.Or(errs...)
-	if err == nil {
-		s.cuts.allowed = max(s.cuts.allowed, shards)
-	}
-	return err
+	return cmp.Or(errs...)
 }
 
 // CommitLayout divides the splits among the shards of a layout, and commits it. The shard must take over again.
@@ -248,20 +247,28 @@ func (s *Shard) readerOf(source *dsl.Node, split connectors.Split) int {
 	return -1
 }
 
+func (s *Shard) checkTransactional() error {
+	if !s.AtLeastOnce && s.ownID == s.transactionalID() {
+		return nil
+	}
+	return fmt.Errorf("pipeline %s is spread, and its shards need their transactions: run it without --at-least-once, and with the right to write %s, until it stops cleanly", s.Plan.Graph.Name, s.transactionalID())
+}
+
+// RewoundError returns the error of a pipeline whose offsets were moved back while it was spread.
+func RewoundError(pipeline string, found *committed.Survey) error {
+	return fmt.Errorf("pipeline %s was not stopped cleanly while it was spread, and can drop state to read rows again only after a clean stop: %w", pipeline, found.Resume.Moved)
+}
+
 // CheckLayout fails if this worker cannot run a shard of the layout that a take-over has found.
 func (s *Shard) CheckLayout(found *committed.Survey) error {
+	if err := s.checkTransactional(); err != nil {
+		return err
+	}
 	switch of, name := found.Recorded.Layout, s.Plan.Graph.Name; {
-	case s.AtLeastOnce || s.ownID != s.transactionalID():
-		return fmt.Errorf("pipeline %s was not stopped cleanly while it was spread, and its shards need their transactions: run it without --at-least-once, and with the right to write %s, until it stops cleanly", name, s.transactionalID())
 	case of.Shape != s.Shape:
 		return fmt.Errorf("pipeline %s was not stopped cleanly while it was spread, and this version cannot take the rows that are between its shards: run the previous file until it stops cleanly", name)
 	case len(found.Resume.Rewound) > 0:
-		return fmt.Errorf("pipeline %s was not stopped cleanly while it was spread, so it cannot read rows again: %w", name, found.Resume.Moved)
+		return RewoundError(name, found)
 	}
-	if err := found.Changelog.CheckShard(s.Plan, s.State.Partitions); err != nil {
-		return err
-	}
-	// One shard cannot accept a loss for all. Its checkpoints may cover it until the cut.
-	s.cuts.needed, found.Changelog = len(found.Changelog.Lost) > 0, committed.ChangelogLoss{}
 	return nil
 }

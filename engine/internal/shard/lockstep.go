@@ -140,20 +140,28 @@ func (s *Shard) awaitPeers(ctx context.Context, g *dataflow.Generation) (*datafl
 	if s.stopped(ctx) {
 		return nil, ErrStopped
 	}
-	select {
-	case heard := <-g.Link.Heard:
-		g.Link.Accept(heard)
-		return heard, nil
-	case <-s.Stop:
-		return nil, ErrStopped
-	case <-g.Failed:
-		return nil, g.Cause
-	case <-s.Stores.Broken():
-		return nil, s.Stores.Err()
-	case <-s.tenure.Lost:
-		return nil, memberLost{s.tenure.Err}
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+	look := time.NewTicker(outlivedEvery)
+	defer look.Stop()
+	for {
+		select {
+		case heard := <-g.Link.Heard:
+			g.Link.Accept(heard)
+			return heard, nil
+		case <-look.C:
+			if s.outlived() {
+				return nil, ErrCut
+			}
+		case <-s.Stop:
+			return nil, ErrStopped
+		case <-g.Failed:
+			return nil, g.Cause
+		case <-s.Stores.Broken():
+			return nil, s.Stores.Err()
+		case <-s.tenure.Lost:
+			return nil, memberLost{s.tenure.Err}
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
 	}
 }
 
@@ -172,9 +180,9 @@ func (s *Shard) sendBarrier(ctx context.Context, g *dataflow.Generation, heard *
 			b.Flags |= flag
 		}
 	}
-	l.next = &committed.Lockstep{Offsets: l.next.Offsets, Fronts: heard.Fronts, Draining: l.draining, Quiet: quiet}
+	l.next = &committed.Lockstep{Offsets: l.next.Offsets, Fronts: heard.Fronts, Balance: g.Link.Balance(), Draining: l.draining, Quiet: quiet}
 	if s.Last.Lockstep != nil { // or the epoch has had no input
-		l.next.Offsets = heard.Offsets
+		l.next.Offsets, l.next.Balance = heard.Offsets, committed.Sum(s.Last.Lockstep.Balance, l.next.Balance)
 	}
 	return l.writer.EndEpoch(s.txn.newWriter(ctx), s.Last.Number.Load()+1, b.Append(nil))
 }

@@ -25,6 +25,7 @@ type situation struct {
 	alone         bool // the shard has its log to itself, as in a replay or a trial
 	tenureEnded   bool // the group has taken the pipeline from this worker
 	owned         bool // the epoch's outcome is known, and no other worker has committed
+	breached      bool // the layout's shards cannot continue; see committed.Breach
 	timedOut      bool // the epoch has lasted as long as a transaction may
 	wasOutOfRange bool // an offset was missing in an earlier attempt at this epoch too
 }
@@ -73,6 +74,8 @@ func nextStep(err error, s situation) step {
 		return stopUncommitted
 	case errors.Is(err, statestore.ErrDisk):
 		return afterDiskFault(err)
+	case s.breached:
+		return rejoin
 	case !regrouped && s.tenureEnded && !s.owned && !s.alone:
 		return yield
 	case errors.Is(err, errSplitsChanged):

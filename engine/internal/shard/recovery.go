@@ -41,9 +41,10 @@ func (s *Shard) AfterFailure(ctx context.Context, err error) error {
 		return errors.Join(err, unresolvable)
 	}
 	s.Owned = s.Owned && resolved
+	breached := s.breached(ctx)
 	return s.take(ctx, nextStep(err, situation{
 		stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0,
-		alone: s.group == nil, tenureEnded: tenure.Ended(), owned: s.Owned,
+		alone: s.group == nil, tenureEnded: tenure.Ended(), owned: s.Owned, breached: breached,
 		timedOut: time.Since(s.open.began) >= s.txn.limits.timeout, wasOutOfRange: s.outOfRange == s.Last.Number.Load()+1,
 	}), err, written)
 }

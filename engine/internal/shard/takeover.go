@@ -174,11 +174,10 @@ func (s *Shard) Resume(ctx context.Context, found *committed.Survey) error {
 	s.Last.LoadOffsets(&found.Resume)
 	s.trackPositions(s.share(splits))
 	s.txn.reset()
-	if s.Index != 0 {
-		return nil
-	}
-	if err := s.Log.PrepareOutboxes(ctx, s.Last, found); err != nil {
-		return err
+	if s.Index == 0 {
+		if err := s.Log.PrepareOutboxes(ctx, s.Last, found); err != nil {
+			return err
+		}
 	}
 	if err := s.recoverSinks(ctx); err != nil || !found.Changelog.Covered {
 		return err

@@ -51,6 +51,10 @@ func (s *Shard) stateWriter(ctx context.Context) committed.RecordFunc {
 
 // commitState commits an epoch after whose failure the state is loaded again.
 func (s *Shard) commitState(ctx context.Context) error {
+	if s.Spread() { // An epoch needs all shards. These records change no value, so a transaction will do.
+		defer s.txn.reset()
+		return s.txn.log.commit(ctx, s.groupMeta(), nil)
+	}
 	err := s.commit(ctx, &dataflow.Acks{})
 	if s.open.unannounced, s.open.inDoubt = false, nil; err == nil {
 		s.open.began = time.Now()

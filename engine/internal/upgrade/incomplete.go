@@ -28,6 +28,8 @@ func (p *planner) incompleteStates() []OperatorState {
 			continue // the first release recorded no operators, and had no tables
 		case p.retractsOtherRows(n):
 			s.Reason = "its expressions or the way from its table have changed, so updates and deletes would not match the rows that it holds"
+		case p.existed(n) && p.LostRows && p.rebuildRequested(n):
+			s.Fate, s.Reason, s.unreadable, s.mixed = StateKept, "it may lack rows that were lost between shards", nil, n
 		case p.existed(n):
 			continue
 		case p.hadInput(p.olderTables(n)...):

@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,6 +92,12 @@ func Check(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
 	if err != nil {
 		return err
 	}
+	if s.Spread() {
+		if len(p.Resume.Rewound) > 0 {
+			return shard.RewoundError(p.plan.Graph.Name, p.Survey)
+		}
+		p.Changelog = committed.ChangelogLoss{} // each shard's worker may have what that shard has lost
+	}
 	if err := s.State.Close(); err != nil { // an earlier attempt may have used other names
 		return err
 	}
@@ -107,8 +114,13 @@ func previewPlanner(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*
 	return p, err
 }
 
+// Resumes returns the part of a policy that concerns the input.
+func Resumes(policy *StatePolicy) committed.ResumePolicy {
+	return committed.ResumePolicy{AcceptGap: policy.AcceptGap, Moved: policy.MovedOffsets}
+}
+
 func newPlanner(ctx context.Context, s *shard.Shard, log *committed.Log, policy *StatePolicy) (*planner, error) {
-	found, err := log.Survey(ctx, committed.ResumePolicy{AcceptGap: policy.AcceptGap, Moved: policy.MovedOffsets})
+	found, err := log.Survey(ctx, Resumes(policy))
 	return &planner{found, policy, s.Plan, s.Last, log, s.Logger, s.AtLeastOnce, s.Sources, s.Connector}, err
 }
 
@@ -173,7 +185,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 		return nil, nil, err
 	}
 	if s.Spread() {
-		return p.Survey, &Work{}, p.reviewShard(s)
+		return p.Survey, &Work{}, p.reviewShard(ctx, s)
 	}
 	p.reportSources()
 	found, err := p.review(ctx, s.State.CheckpointsCover)
@@ -196,11 +208,23 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 }
 
 // reviewShard checks a take-over within a layout of several shards. What concerns the whole pipeline waits for the cut.
-func (p *planner) reviewShard(s *shard.Shard) error {
+func (p *planner) reviewShard(ctx context.Context, s *shard.Shard) (err error) {
 	if lost := slices.DeleteFunc(p.planOutboxes(), func(s OperatorState) bool { return !s.Refused }); len(lost) > 0 {
 		return &StateLossError{Pipeline: p.plan.Graph.Name, Lost: lost}
 	}
-	return s.CheckLayout(p.Survey)
+	if err := s.CheckLayout(p.Survey); err != nil || len(p.Changelog.Lost) == 0 {
+		return err
+	}
+	if p.Changelog.Covered, err = s.State.CheckpointsCover(ctx, p.Survey); err != nil || p.Changelog.Covered {
+		return err
+	}
+	// Without its state the shard cannot even drain. The policy must say what becomes of the state at a cut.
+	breach := &committed.Breach{Layout: p.Recorded.Layout, Cause: p.Changelog.Error()}
+	whole, err := newPlanner(ctx, s, s.Log.Preview(), p.policy)
+	if err == nil {
+		_, err = whole.review(ctx, func(context.Context, *committed.Survey) (bool, error) { return false, nil })
+	}
+	return cmp.Or[error](err, breach)
 }
 
 // schedule drops the state that may be dropped, warns, and returns the remaining work.

@@ -1,0 +1,78 @@
+package shard
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/layout"
+)
+
+// AfterBreach does the shard's part in ending a layout by force; see committed.Breach. It fails if that loses
+// rows, unless the policy accepts that. It returns the latest layout that it knows, and the shard must take over again.
+func (s *Shard) AfterBreach(ctx context.Context, b *committed.Breach, policy committed.ResumePolicy) (*layout.Layout, error) {
+	if err := s.checkTransactional(); err != nil {
+		return b.Layout, err
+	}
+	if b.Layout.Broken == "" {
+		return b.Layout, s.markBroken(ctx, b, policy)
+	}
+	if err := s.initShardIDs(ctx, 1, b.Layout.Shards); err != nil {
+		return b.Layout, err
+	}
+	salvage, err := s.salvage(ctx, s.Log, b, policy)
+	if err != nil {
+		return b.Layout, err
+	}
+	cut, offsets, err := salvage.Write(ctx, s.Log, s.txn.log, s.attempt)
+	if err == nil {
+		err = s.txn.log.commit(ctx, s.groupMeta(), offsets)
+	}
+	if err != nil {
+		return b.Layout, fmt.Errorf("gather the shards: %w", err)
+	}
+	s.Logger.Warn(salvage.String())
+	return cut, nil
+}
+
+// markBroken cannot be undone, so a run that would refuse the loss does not do it.
+func (s *Shard) markBroken(ctx context.Context, b *committed.Breach, policy committed.ResumePolicy) error {
+	if _, err := s.salvage(ctx, s.Log.Preview(), b, policy); err != nil {
+		return err
+	}
+	if err := s.initWriter(ctx, s.shardID(0)); err != nil {
+		return err
+	}
+	if err := s.Log.MarkBroken(ctx, s.txn.log, b); err != nil {
+		return err
+	}
+	return s.txn.log.commit(ctx, s.groupMeta(), nil)
+}
+
+func (s *Shard) salvage(ctx context.Context, log *committed.Log, b *committed.Breach, policy committed.ResumePolicy) (*committed.Salvage, error) {
+	salvage, err := log.Salvage(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	return salvage, salvage.Refusal(policy)
+}
+
+// outlivedEvery is how often a shard that waits for the others looks whether they will never come.
+const outlivedEvery = time.Second
+
+// outlived reports whether the shard's layout is known to be broken or over.
+func (s *Shard) outlived() bool { return layout.Newer(s.Last.Layout, s.Team.Layout()) != s.Last.Layout }
+
+// breached reports whether a failed epoch cannot be repeated in its layout. If that is unknown, the shard
+// must take over again too.
+func (s *Shard) breached(ctx context.Context) bool {
+	if !s.Spread() || s.stopped(ctx) {
+		return false
+	}
+	ctx, cancel := s.UntilStopped(ctx)
+	defer cancel()
+	intact, err := s.Log.Intact(ctx, s.Last.Layout)
+	s.Owned = s.Owned && intact
+	return !intact && err == nil
+}
