@@ -46,6 +46,9 @@ func (r *runner) announce(g *dsl.Graph, p *engine.Pipeline) (stop func()) {
 	var was string
 	return watchRole(p, func(role engine.Role) {
 		r.shared = r.shared || role.Of > 1
+		if len(role.Shards) == 0 && role.Why == "" && (r.shared || g.Options.Workers > 1) {
+			return // it is between two roles, or leaving
+		}
 		if event, text := describeRole(g, r.worker.name, role); text != was {
 			was = text
 			r.term.Notify(event, text, attrs...)

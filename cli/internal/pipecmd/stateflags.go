@@ -19,7 +19,7 @@ type stateFlags struct {
 func (f *stateFlags) flags(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.rebuild, "rebuild-state", nil, "rebuild this changed operator's state by replaying the input (a name, or all); repeatable")
 	flags.StringArrayVar(&f.drop, "drop-state", nil, "allow this operator's state, or the undelivered rows of this changed sink, to be discarded (a name, or all); repeatable")
-	flags.BoolVar(&f.acceptGap, "accept-gap", false, "keep the state and continue if retention has deleted unread records")
+	flags.BoolVar(&f.acceptGap, "accept-gap", false, "keep the state and continue if retention has deleted unread records, or rows between workers are lost")
 	flags.BoolVar(&f.atLeastOnce, "at-least-once", false, "run without transactions, for clusters that lack them: a failure can repeat rows and count them twice")
 	flags.Var(&f.moved, "moved-offsets", "after a seek of the pipeline's group: undo it, or accept it and keep all state")
 }

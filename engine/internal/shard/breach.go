@@ -2,11 +2,13 @@ package shard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/log/client"
 )
 
 // AfterBreach does the shard's part in ending a layout by force; see committed.Breach. It fails if that loses
@@ -16,7 +18,11 @@ func (s *Shard) AfterBreach(ctx context.Context, b *committed.Breach, policy com
 		return b.Layout, err
 	}
 	if b.Layout.Broken == "" {
-		return b.Layout, s.markBroken(ctx, b, policy)
+		err := s.markBroken(ctx, b, policy)
+		if errors.Is(err, client.ErrFenced) { // by another shard that does the same
+			err = nil
+		}
+		return b.Layout, err
 	}
 	if err := s.initShardIDs(ctx, 1, b.Layout.Shards); err != nil {
 		return b.Layout, err
