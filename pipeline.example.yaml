@@ -9,6 +9,9 @@
 pipeline: ad_metrics
 description: What each ad earns per minute.
 
+options:
+  workers: 1                    # more can share a pipeline that reads a topic: see examples/many-workers
+
 sources:
   clicks:
     generate:
