@@ -17,7 +17,7 @@ func (d *drawer) drawFleet() {
 	}
 	d.drawSharedSources()
 	d.clock = firstTime
-	growing := slices.DeleteFunc(slices.Clone(d.pipeline.sources), func(s source) bool { return s.table && d.oneIn(3) })
+	growing := slices.DeleteFunc(slices.Clone(d.pipeline.sources), func(s source) bool { return s.ends || s.table && d.oneIn(3) })
 	d.history = history{d.drawPiece(d.pipeline.sources, 3), regroup{}}
 	if d.pipeline.opening != openingNone && d.oneIn(2) {
 		d.history = d.history[:1]
@@ -25,6 +25,9 @@ func (d *drawer) drawFleet() {
 	for range 1 + d.IntN(4) {
 		if d.oneIn(2) {
 			d.drawUpheaval()
+		}
+		if d.oneIn(2) {
+			d.history = append(d.history, stumble{d.IntN(d.pipeline.workers), 1 + d.IntN(8)})
 		}
 		d.history = append(d.history, d.drawPiece(growing, 1))
 		d.drawUpheaval()
@@ -39,8 +42,8 @@ func (d *drawer) drawSharedSources() {
 		s := source{name: fmt.Sprint("s", i+1), connector: "topic", splits: 1 + d.IntN(4), table: d.oneIn(5) || i > 0 && d.oneIn(3)}
 		if i != topic && s.table {
 			s.connector = pick(d, "topic", "file", "journal")
-		} else if i != topic && d.oneIn(4) {
-			s.connector = "file"
+		} else if i != topic && d.oneIn(3) {
+			s.connector, s.ends = "file", d.oneIn(2)
 		}
 		if s.table && s.connector != "topic" {
 			s.splits = 1
@@ -59,7 +62,8 @@ func (d *drawer) drawUpheaval() {
 		return moment{pick(d, 0, d.IntN(workers), d.IntN(workers), d.IntN(workers+1)), d.step()}
 	}
 	fault := func(at moment) event {
-		return pick[event](d, kill{at, pick(d, diskKept, diskPowerless, diskLost)}, suspend{at, pick(d, 2*time.Second, 6*time.Second, 9*time.Second, 20*time.Second)})
+		lasts := pick(d, time.Second, 6*time.Second, 9*time.Second, 20*time.Second)
+		return pick[event](d, kill{at, pick(d, diskKept, diskPowerless)}, kill{at, diskLost}, suspend{at, lasts}, disconnect{at, lasts})
 	}
 	one, other := when(), when()
 	back, joins, stable := boot{one.machine}, boot{d.IntN(machines)}, pass(2500*time.Millisecond)

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -78,11 +79,16 @@ func (f *fleet) staff() {
 func (f *fleet) reap() {
 	for i, k := range f.on {
 		if k != nil && k.ended() {
-			if f.on[i] = nil; k.err != nil || !k.leaving {
+			if f.on[i] = nil; !k.leaving || k.err != nil && !k.mayLoseLastEpoch() {
 				violated("a run fails", "worker %s returned: %v", k.machine.worker, k.err)
 			}
 		}
 	}
+}
+
+// mayLoseLastEpoch reports whether the worker's error says that a fault of the test has met its SIGTERM.
+func (k *worker) mayLoseLastEpoch() bool {
+	return strings.Contains(k.err.Error(), "the last epoch could not be committed") && (errors.Is(k.err, errNetwork) || strings.Contains(k.err.Error(), "stumbles"))
 }
 
 func (f *fleet) present() []*worker {
@@ -93,9 +99,10 @@ func (f *fleet) staying() []*worker {
 	return slices.DeleteFunc(f.present(), func(k *worker) bool { return k.leaving })
 }
 
-// thaw wakes the workers that are frozen.
+// thaw wakes the workers that are frozen, and reconnects those that are cut off.
 func (f *fleet) thaw() {
 	for _, k := range f.present() {
+		k.link.failFor(0)
 		f.resume(k)
 	}
 }
@@ -182,7 +189,7 @@ func (f *fleet) look(workers []*worker) (l look) {
 	var text strings.Builder
 	running := false
 	for _, k := range workers {
-		if l.busy = l.busy || k.leaving; k.link.isHeld() {
+		if l.busy = l.busy || k.leaving || k.link.isDown(); k.link.isHeld() {
 			continue
 		}
 		stats := k.pipeline.Stats()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -20,6 +21,7 @@ import (
 
 // The source `journal` stands for the changes of a database: a table of one split that is no topic, and
 // that can be truncated. Its other side is a file with a change in each line, and its position counts lines.
+// It loses its connection at random.
 
 func init() {
 	connectors.RegisterSource(&connectors.SourceSpec{
@@ -85,6 +87,9 @@ func (j *journal) Read(ctx context.Context) (*connectors.Read, error) {
 	unread := j.unread()
 	if len(unread) == 0 && wait.For(ctx, 100*time.Millisecond) == nil {
 		unread = j.unread()
+	}
+	if len(unread) > 0 && j.until < 0 && rand.N(10) == 0 {
+		return nil, connectors.Transient(errors.New("the connection is lost"))
 	}
 	read, batch := &connectors.Read{}, &columnar.Batch{Schema: j.schema, Pos: &columnar.Positions{Source: j.source, Split: "journal"}}
 	var columns []*columnar.Buffer

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"net"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,7 +14,10 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-var errCut = errors.New("the process was killed")
+var (
+	errCut     = errors.New("the process was killed")
+	errNetwork = &net.OpError{Op: "read", Net: "tcp", Err: syscall.ECONNRESET}
+)
 
 // A link connects a worker to the log. It can hold all traffic from a chosen step on, which is how
 // the log sees a frozen process. A step is a request that writes, the response to one, or a batch
@@ -25,6 +30,7 @@ type link struct {
 	holding  chan struct{} // closed while it holds
 	released chan struct{} // nil unless it holds
 	dead     bool
+	down     time.Time // until which it fails as a network does
 }
 
 func newLink(log client.Cluster) *link { return &link{log: log, holding: make(chan struct{})} }
@@ -79,7 +85,20 @@ func (l *link) cut() {
 	l.dead = true
 }
 
-// pass waits while the link holds, and fails if it is cut.
+// failFor fails all traffic for a time, including what is being held.
+func (l *link) failFor(d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.down = time.Now().Add(d)
+}
+
+func (l *link) isDown() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Now().Before(l.down)
+}
+
+// pass waits while the link holds, and fails if it is cut or down.
 func (l *link) pass(isStep bool) error {
 	l.mu.Lock()
 	if isStep && l.steps > 0 {
@@ -96,6 +115,9 @@ func (l *link) pass(isStep bool) error {
 	defer l.mu.Unlock()
 	if l.dead {
 		return errCut
+	}
+	if time.Now().Before(l.down) {
+		return errNetwork
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"errors"
 	"math/rand/v2"
 	"reflect"
 	"time"
@@ -22,7 +23,9 @@ func (p pausing) Process(input int, b *columnar.Batch, out operators.Output) err
 	if rand.N(2) == 0 {
 		time.Sleep(rand.N(300 * time.Millisecond))
 	}
-	p.worker.batches.Add(1)
+	if p.worker.batches.Add(1) == p.worker.stumblesAt.Load() {
+		return errors.New("the operator stumbles")
+	}
 	_ = p.worker.link.pass(true) // a killed worker fails at its next request
 	return p.Operator.Process(input, b, out)
 }

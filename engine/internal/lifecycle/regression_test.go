@@ -1,6 +1,9 @@
 package lifecycle
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // Faults that few seeds find are kept as shrunk scenarios, since a seed means something else after
 // every change to the draw.
@@ -26,6 +29,18 @@ func TestRegressions(t *testing.T) {
 		"the summary of a stopped run left out an outdated row": {
 			chain(true, "n2", sessions, filter{}),
 			history{click(1, 0, 0), run{}, follow{}, click(2, 5, 0), run{}},
+		},
+		"after a crash of all shards, a lookup did not wait for the table's backlog": {
+			pipeline{
+				endless: true, tasks: 1, statePartitions: 2, workers: 2, opening: openingKilled, pace: time.Millisecond,
+				sources: []source{{name: "s", connector: "topic", splits: 1}, {name: "t", connector: "topic", splits: 1, table: true}},
+				nodes: []node{
+					{name: "n1", inputs: [][]string{{"t"}}, verb: aggregate{by: []string{"g"}, compute: sessions.compute}},
+					{name: "n2", inputs: [][]string{{"s"}, {"n1"}}, verb: join{on: [2][]string{{"k"}, {"g"}}, keep: "inner", prefix: "t_", endless: true}},
+				},
+				sinks: []sink{{name: "out", from: "n2", connector: "topic", target: "out"}},
+			},
+			history{append(click(1, 0, 0), record{source: "t", time: firstTime, values: values{"k": "x", "g": "a", "at": timestamp(firstTime)}})},
 		},
 	} {
 		if v := play(t, s); v != nil {

@@ -143,7 +143,7 @@ func (s remoteSink) Deliver(ctx context.Context, d connectors.Delivery, _ func(c
 		_ = wait.For(ctx, rand.N(3*time.Second)) // a request that is on its way arrives all the same
 	}
 	if err := s.link.pass(true); err != nil {
-		return err
+		return connectors.Transient(err)
 	}
 	return s.database.write(s.table, d, messages)
 }

@@ -92,7 +92,7 @@ func (s scenario) evaluate() {
 			if s.model(i).at(string(e)); s.pipeline.maxSkew > 0 {
 				panic(undetermined("max_skew may hold back rows until retention deletes them"))
 			}
-		case crash, freeze, changelogLoss, kill, suspend:
+		case crash, freeze, changelogLoss, kill, suspend, disconnect:
 			crashes = true
 		}
 	}

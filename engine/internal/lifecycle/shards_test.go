@@ -112,6 +112,35 @@ func (s suspend) play(w *world) {
 	}
 }
 
+// disconnect loses one request or response of a worker, and all that follow for a time.
+type disconnect struct {
+	moment
+	lasts time.Duration
+}
+
+func (d disconnect) String() string { return fmt.Sprint(d.moment, " is cut off for ", d.lasts) }
+
+func (d disconnect) play(w *world) {
+	if k := w.fleet.reach(d.moment); k != nil {
+		w.crashed = true
+		k.link.failFor(d.lasts)
+		k.link.release()
+	}
+}
+
+// stumble makes an operator of a worker fail once, so that one shard repeats an epoch while the others go on.
+type stumble struct{ machine, batch int }
+
+func (s stumble) String() string {
+	return fmt.Sprintf("an operator of worker %s fails at batch %d from now", machineName(s.machine), s.batch)
+}
+
+func (s stumble) play(w *world) {
+	if k := w.fleet.on[s.machine]; k != nil { // a second failure could blame a row
+		k.stumblesAt.CompareAndSwap(0, k.batches.Load()+int64(s.batch))
+	}
+}
+
 // kill ends one worker at once.
 type kill struct {
 	moment
@@ -221,11 +250,11 @@ func (o opening) play(w *world) {
 	w.stop()
 }
 
-// precedesOpening reports whether a source must have its first rows before any worker starts: a reference
-// file must not be empty, and a temporal join takes what a table holds then as valid since ever.
+// precedesOpening reports whether a source must have its first rows before any worker starts: a file that
+// is not followed must not be empty, and a temporal join takes what a table holds then as valid since ever.
 func (s scenario) precedesOpening(src source) bool {
 	if s.pipeline.opening == openingNone || !src.table || src.history {
-		return false
+		return s.pipeline.opening != openingNone && src.ends
 	}
 	m := s.model(1)
 	return src.isReferenceFile() || slices.ContainsFunc(s.pipeline.nodes, func(n node) bool {

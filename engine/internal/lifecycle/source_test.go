@@ -19,6 +19,7 @@ type source struct {
 	splits     int
 	outOfOrder int64
 	table      bool
+	ends       bool // it is a file that an endless pipeline does not follow
 	history    bool // of a table in a topic or journal
 }
 
@@ -74,7 +75,7 @@ func (s source) canTrickle() bool { return !s.history && !s.isReferenceFile() }
 func (s source) yaml(p pipeline) (source, operator string) {
 	name, keys := s.name, "topic: "+s.name
 	if s.connector == "file" {
-		keys = fmt.Sprintf("file: {path: '%s-*.json', follow: %t}", s.name, p.follows() && !s.table)
+		keys = fmt.Sprintf("file: {path: '%s-*.json', follow: %t}", s.name, p.follows() && !s.table && !s.ends)
 	}
 	if s.connector == "feed" {
 		keys = fmt.Sprintf("feed: %s-0.json", s.name)
@@ -103,7 +104,7 @@ func (s source) yaml(p pipeline) (source, operator string) {
 func (p pipeline) lastRows() (rows arrive) {
 	const farFuture = 12 * 3600 * second
 	for _, s := range p.sources {
-		for split := 0; split < s.splits && !s.table; split++ {
+		for split := 0; split < s.splits && !s.table && !s.ends; split++ {
 			id := -1 - len(rows) // a file is known by its content, so no two may be equal
 			rows = append(rows, record{source: s.name, split: split, time: farFuture, values: values{"id": id, "k": "", "at": timestamp(farFuture)}})
 		}

@@ -32,9 +32,10 @@ type worker struct {
 	pipeline *engine.Pipeline
 
 	// In a fleet:
-	leaving   bool        // it got SIGTERM
-	abandoned atomic.Bool // it counts as killed
-	alarm     *time.Timer // ends a freeze; may be nil
+	leaving    bool         // it got SIGTERM
+	abandoned  atomic.Bool  // it counts as killed
+	stumblesAt atomic.Int64 // the batch at which an operator fails; 0 if none
+	alarm      *time.Timer  // ends a freeze; may be nil
 
 	cancel context.CancelFunc
 	done   chan struct{}
