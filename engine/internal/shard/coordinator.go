@@ -82,6 +82,9 @@ func (s *Shard) newGeneration(ctx context.Context) (*dataflow.Generation, Splits
 	if err != nil {
 		return nil, nil, err
 	}
+	if s.lockstep != nil && s.lockstep.draining {
+		g.StopReading()
+	}
 	g.Throttle(s.Outboxes.Full())
 	s.beginEpoch()
 	s.Progress.Life.Attempt(monitor.StatusRunning)

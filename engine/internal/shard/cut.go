@@ -43,7 +43,7 @@ type Team interface {
 
 // cuts is what a shard remembers about the next cut.
 type cuts struct {
-	needed     bool      // the layout lacks a split
+	needed     bool      // the layout lacks a split, or lookups must load their tables again
 	parked     bool      // the state is, since the last
 	delivering time.Time // since when deliveries have delayed it
 	refused    time.Time // when the log last refused what a layout of several shards needs
@@ -269,6 +269,10 @@ func (s *Shard) CheckLayout(found *committed.Survey) error {
 		return fmt.Errorf("pipeline %s was not stopped cleanly while it was spread, and this version cannot take the rows that are between its shards: run the previous file until it stops cleanly", name)
 	case len(found.Resume.Rewound) > 0:
 		return RewoundError(name, found)
+	}
+	// Tables may have a backlog now. Lookups wait for theirs only at the start of a layout, where all shards do.
+	if found.Recorded.Epoch.Lockstep != nil && slices.ContainsFunc(s.Plan.Stages, func(f *plan.Fragment) bool { return f.Head.Op.Lookup }) {
+		s.cuts.needed = true
 	}
 	return nil
 }

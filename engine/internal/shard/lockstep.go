@@ -55,7 +55,7 @@ func (s *Shard) beginLockstep() *dataflow.Peers {
 	peers := &dataflow.Peers{Shard: s.Index, Shards: of.Shards, Placement: of.State, Epoch: s.Last.Number.Load() + 1}
 	from := shuffle.Offsets(of.Exchange[2*s.Index:])
 	if last != nil {
-		from, l.draining, peers.Last = last.Offsets, last.Draining, &dataflow.Heard{Fronts: last.Fronts}
+		from, l.draining, peers.Last = last.Offsets, last.Draining || s.cuts.needed, &dataflow.Heard{Fronts: last.Fronts}
 	}
 	l.reader, l.next = shuffle.NewReader(s.Client, topic, s.Index, of.Shards, from), &committed.Lockstep{Offsets: from}
 	peers.Read, peers.Send = l.reader.Read, func(out connectors.LogWriter, shard int, message []byte) error {
