@@ -42,7 +42,11 @@ func TestOnMillrace(t *testing.T) {
 func TestOnApacheKafka(t *testing.T) {
 	nw := cluster.NewNetwork(t, true)
 	needCuts(t, nw)
-	k := kafka.Start(t, kafka.Options{Brokers: 3, Network: nw, Features: []string{"transaction.version=1"}})
+	k := kafka.Start(t, kafka.Options{
+		Brokers: 3, Network: nw, Features: []string{"transaction.version=1"},
+		// A coordinator waits this long for a silent broker to take a transaction's marker; by default 30 s.
+		Configs: map[string]string{"request.timeout.ms": "8000"},
+	})
 	tr := startTrial(t, nw, k.Machines, k.Plain)
 	tr.run(func() {
 		tr.step("upgrade the transaction protocol", func() {
