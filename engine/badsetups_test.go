@@ -159,6 +159,7 @@ func TestExchangeDeletedWhileEmpty(t *testing.T) {
 }
 
 func TestSpreadTopicsLostWithRows(t *testing.T) {
+	t.Parallel()
 	const remedy = "run with --accept-gap, and add --rebuild-state all"
 	for name, c := range map[string]struct {
 		lose  func(*badSite)
@@ -238,6 +239,7 @@ func TestSpreadTopicsDeletedAtACut(t *testing.T) {
 }
 
 func TestForeignSpreadTopics(t *testing.T) {
+	t.Parallel()
 	testseed.Long(t)
 	for remedy, spec := range map[string]client.TopicSpec{
 		"millrace config set topic/p.exchange cleanup.policy=delete retention.ms=-1": {Name: "p.exchange", Partitions: 12, Configs: map[string]string{"retention.ms": "60000"}},
@@ -255,6 +257,7 @@ func TestForeignSpreadTopics(t *testing.T) {
 }
 
 func TestWorkersThatCannotShare(t *testing.T) {
+	t.Parallel()
 	for want, spoil := range map[string]func(*Options){
 		"remove --at-least-once": func(o *Options) { o.AtLeastOnce = true },
 		"state_partitions is 1":  func(o *Options) { o.Graph.Options.StatePartitions = 1 },
@@ -354,6 +357,20 @@ func TestChangelogRepairedWhileSpread(t *testing.T) {
 	s.continues()
 }
 
+// Workers that stopped before their next look at the changelog left a loss that none of them could repair alone.
+func TestChangelogRepairedAtAStop(t *testing.T) {
+	testseed.Long(t)
+	s := newBadSite(t)
+	usual := s.tune
+	s.tune = func(o *Options) { usual(o); o.Graph.Nodes[0].Source.SplitsEvery = 0 }
+	a, b := s.spread(Options{})
+	s.continues()
+	s.trimChangelog()
+	s.must(errors.Join(a.stop(), b.stop()))
+	s.join("c", Options{FS: vfstest.NewMem(), StateDir: "/state"})
+	s.continues()
+}
+
 func TestChangelogLostWithTheState(t *testing.T) {
 	testseed.Long(t)
 	s := newBadSite(t)
@@ -405,6 +422,7 @@ func (s *badSite) asksFor(right string, texts ...string) {
 }
 
 func TestSpreadRightDeniedAtFirst(t *testing.T) {
+	t.Parallel()
 	for i, right := range spreadRights {
 		t.Run(right, func(t *testing.T) {
 			if i != 3 && i != 7 {
@@ -420,6 +438,7 @@ func TestSpreadRightDeniedAtFirst(t *testing.T) {
 }
 
 func TestSpreadRightDeniedLater(t *testing.T) {
+	t.Parallel()
 	testseed.Long(t)
 	for _, right := range spreadRights {
 		if strings.HasPrefix(right, "create") {

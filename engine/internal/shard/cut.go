@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -123,6 +124,9 @@ func (s *Shard) AfterCut(ctx context.Context) (*layout.Layout, error) {
 // refusalLasts is how long a pipeline stays in one shard before it tries again what the log has refused.
 const refusalLasts = 30 * time.Second
 
+// oneLine joins the commands of an error, since a log would show its line breaks escaped.
+var oneLine = strings.NewReplacer("with\n  ", "with: ", "\n  ", " && ")
+
 // NextLayout returns a layout of several shards if one is wanted and possible now, or else nil. The shard
 // must have the whole pipeline, with nothing left to do about a changed one.
 func (s *Shard) NextLayout(ctx context.Context) *layout.Layout {
@@ -141,7 +145,7 @@ func (s *Shard) NextLayout(ctx context.Context) *layout.Layout {
 	}
 	if s.cuts.refused = time.Now(); err.Error() != s.cuts.refusal && ctx.Err() == nil {
 		s.cuts.refusal = err.Error()
-		s.Logger.Warn("one worker runs the whole pipeline, because " + s.cuts.refusal)
+		s.Logger.Warn("one worker runs the whole pipeline, because " + oneLine.Replace(s.cuts.refusal))
 	}
 	return nil
 }

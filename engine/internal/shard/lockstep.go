@@ -172,6 +172,11 @@ func (s *Shard) sendBarrier(ctx context.Context, g *dataflow.Generation, heard *
 	l.draining = l.draining || heard.Any&exchange.Draining != 0
 	unfinished := len(acks.Unfinished) > 0
 	quiet := l.draining && !news && l.writer.Sent() == 0 && !unfinished && !s.deliversFirst()
+	if quiet && (s.Last.Lockstep == nil || !s.Last.Lockstep.Quiet) { // after the cut, no shard has all the state to repair a loss
+		if err := s.Log.WatchChangelog(ctx, s.Last); err != nil {
+			return err
+		}
+	}
 	for flag, set := range map[exchange.Flags]bool{
 		exchange.Unfinished: unfinished, exchange.Throttled: s.Outboxes.Full(), exchange.Crowded: s.crowded(),
 		exchange.Draining: l.draining, exchange.Quiet: quiet,
