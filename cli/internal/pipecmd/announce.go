@@ -45,7 +45,7 @@ func (r *runner) announce(g *dsl.Graph, p *engine.Pipeline) (stop func()) {
 	}
 	var was string
 	return watchRole(p, func(role engine.Role) {
-		r.shared = r.shared || role.Of > 1
+		r.shared = r.shared || role.Of > 1 || role.Why != ""
 		if len(role.Shards) == 0 && role.Why == "" && (r.shared || g.Options.Workers > 1) {
 			return // it is between two roles, or leaving
 		}
@@ -85,7 +85,7 @@ func describeShare(role engine.Role) string {
 func watchRole(p *engine.Pipeline, seen func(engine.Role)) (stop func()) {
 	look := func() {
 		status, role := p.Status(), p.Role()
-		standby := status == engine.StatusStandby && len(role.Shards) == 0
+		standby := len(role.Shards) == 0 && (status == engine.StatusStandby || status == engine.StatusStarting && role.Why != "")
 		active := len(role.Shards) > 0 && (status == engine.StatusRunning || status == engine.StatusRebuilding)
 		if status == engine.StatusEnded { // it has left the group
 			active, role = true, engine.Role{Shards: []int{0}, Of: 1}

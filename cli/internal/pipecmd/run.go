@@ -219,7 +219,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	}
 	var why []string
 	if r.shared {
-		why = []string{fmt.Sprintf("these are the counts of worker %s alone; `millrace pipeline status %s` has those of all workers", r.worker.name, g.Name)}
+		why = []string{fmt.Sprintf("these are the counts of worker %s alone; `millrace pipeline status %s` shows all workers", r.worker.name, g.Name)}
 	} else if !r.failed {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 		defer cancel()
