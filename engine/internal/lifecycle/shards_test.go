@@ -250,11 +250,17 @@ func (o opening) play(w *world) {
 	w.stop()
 }
 
-// precedesOpening reports whether a source must have its first rows before any worker starts: a file that
-// is not followed must not be empty, and a temporal join takes what a table holds then as valid since ever.
+// precedesOpening reports whether a source must have its first rows before any worker starts. A file that
+// is not followed must not be empty, and its rows need their tables. A temporal join takes what a table
+// without history holds then as valid since ever.
 func (s scenario) precedesOpening(src source) bool {
-	if s.pipeline.opening == openingNone || !src.table || src.history {
-		return s.pipeline.opening != openingNone && src.ends
+	switch {
+	case s.pipeline.opening == openingNone:
+		return false
+	case src.ends, src.table && slices.ContainsFunc(s.pipeline.sources, func(o source) bool { return o.ends }):
+		return true
+	case !src.table || src.history:
+		return false
 	}
 	m := s.model(1)
 	return src.isReferenceFile() || slices.ContainsFunc(s.pipeline.nodes, func(n node) bool {
