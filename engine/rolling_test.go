@@ -416,6 +416,9 @@ func TestANewVersionAfterACrash(t *testing.T) {
 			if err := refused.stop(); !strings.HasSuffix(err.Error(), "run the previous file until it stops cleanly") || strings.Contains(err.Error(), "\n") {
 				f.Fatal(err)
 			}
+			if _, err := PlanState(f.Context(), refused.options); !strings.Contains(fmt.Sprint(err), "run the previous file") {
+				f.Fatalf("the plan says: %v", err)
+			}
 			previous := f.start(edition{"A", 2, 1})
 			f.flows()
 			noError(f.T, previous.stop())

@@ -172,7 +172,7 @@ func TestShardRefusesATruncatedChangelog(t *testing.T) {
 		return resp, nil, asked.Topic == "p.changelog"
 	})
 	s.until("a refusal", func() bool { return a.Status() == StatusFailed })
-	if err := a.wait(); !strings.Contains(fmt.Sprint(err), "while pipeline p was spread") {
+	if err := a.wait(); !strings.Contains(fmt.Sprint(err), "the changelog has lost records") {
 		t.Errorf("the worker ends with %v", err)
 	}
 }

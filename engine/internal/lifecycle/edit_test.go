@@ -41,7 +41,13 @@ func (e edit) play(w *world) {
 		w.moved, moved, w.behind = moved, w.moved, true
 	}
 	for round := 0; ; round++ {
-		plan := w.plan()
+		plan, err := engine.PlanState(w.ctx, w.options())
+		if err != nil && round < remedyRounds && strings.Contains(err.Error(), "run the previous file") {
+			runOld() // a crash has left rows between the shards
+			continue
+		} else if err != nil {
+			violated("a plan fails", "%v", err)
+		}
 		for _, s := range plan {
 			if keepsState && s.Fate != engine.StateKept {
 				violated("an edit does not keep state", "%s is %s: %s", s.Operator, s.Fate, s.Why())
@@ -108,14 +114,6 @@ func (s scenario) keepsState(e edit) bool {
 	return slices.ContainsFunc(s.pipeline.nodes, func(n node) bool {
 		return n.edit == int(e) && !m[n.inputs[0][0]].table || n.renamedBy == int(e)
 	})
-}
-
-func (w *world) plan() []engine.OperatorState {
-	plan, err := engine.PlanState(w.ctx, w.options())
-	if err != nil {
-		violated("a plan fails", "%v", err)
-	}
-	return plan
 }
 
 // expectRefusal starts the new version beside the old one, if that is running, and under its name.

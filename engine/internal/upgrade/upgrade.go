@@ -67,6 +67,9 @@ func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorS
 	if err != nil || p.Recorded.Epoch.Epoch == 0 {
 		return nil, err
 	}
+	if err := s.CheckDrainable(ctx, p.Recorded.Layout); err != nil {
+		return nil, err
+	}
 	p.Resume.Report(p.logger)
 	all, err := p.planAll(ctx)
 	if err == nil {
