@@ -115,6 +115,9 @@ func (r *runner) settle(ctx context.Context) error {
 		return r.Restore(ctx)
 	}
 	r.team.rest()
+	if last := r.Last.Layout; last != nil && last.Cut && last.Version != r.Version {
+		r.Logger.Warn("this worker's file replaces the version that ran last", "version", r.Version, "replaces", last.Version)
+	}
 	if r.work.Empty() {
 		if next := r.NextLayout(ctx); next != nil {
 			if !r.team.engage() {

@@ -147,8 +147,9 @@ func (t *team) rest() {
 	}
 }
 
-// leave asks the worker to stop: at once, or if it is engaged at the next cut, but no later than grace.
-func (t *team) leave(grace time.Duration) {
+// leave asks the worker to stop: at once, or if it is engaged at the next cut, but no later than grace. It
+// calls uncut if that runs out.
+func (t *team) leave(grace time.Duration, uncut func()) {
 	t.mu.Lock()
 	t.asked = true
 	engaged := t.engaged
@@ -158,6 +159,7 @@ func (t *team) leave(grace time.Duration) {
 		select {
 		case <-t.stop:
 		case <-time.After(grace):
+			uncut()
 		}
 	}
 	t.halt()

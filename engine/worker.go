@@ -54,7 +54,10 @@ func (w *shift) leave() {
 	if len(w.shard.Plan.Outboxes()) > 0 && w.team.holds(0) {
 		grace += w.shard.DeliveryGrace
 	}
-	w.team.leave(grace)
+	w.team.leave(grace, func() {
+		w.shard.Logger.Warn("stopping with rows between the shards, because some shard has not answered or is still closing windows; " +
+			"nothing is lost, but if no other worker remains, run this file until it stops cleanly before you change it")
+	})
 }
 
 // run runs the shards until all have ended.

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 
 	"github.com/millrace/millrace/cli/internal/term"
 )
@@ -69,6 +71,7 @@ func (p *textPrinter) add(rows []json.RawMessage) error {
 		if err := json.Unmarshal(row, &values); err != nil {
 			return fmt.Errorf("the console sent an invalid row: %w", err)
 		}
+		p.addColumns(values)
 		cells := make([]string, len(p.columns))
 		for i, c := range p.columns {
 			cells[i] = cell(values[c.Name])
@@ -79,6 +82,19 @@ func (p *textPrinter) add(rows []json.RawMessage) error {
 		return p.flush()
 	}
 	return nil
+}
+
+// addColumns adds the columns that were not announced: the rows' owner may run another version than the worker
+// that was asked first.
+func (p *textPrinter) addColumns(row map[string]json.RawMessage) {
+	for _, name := range slices.Sorted(maps.Keys(row)) {
+		if !slices.ContainsFunc(p.columns, func(c column) bool { return c.Name == name }) {
+			p.columns = append(p.columns, column{Name: name})
+			for i := range p.pending {
+				p.pending[i] = append(p.pending[i], cell(nil))
+			}
+		}
+	}
 }
 
 func (p *textPrinter) finish(s summary) error {

@@ -100,8 +100,8 @@ func describeStageShape(w io.Writer, n *dsl.Node) {
 }
 
 func describeSinkShape(w io.Writer, n *dsl.Node) {
-	fmt.Fprintf(w, "sink %q\n", n.Name)
-	if plan.InShardZero(n) {
+	if plan.InShardZero(n) { // no row travels to any other
+		fmt.Fprintf(w, "sink %q\n", n.Name)
 		describeRows(w, n)
 	}
 	if n.Sink.Outbox != nil {

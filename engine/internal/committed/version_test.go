@@ -49,6 +49,7 @@ func TestVersionAndShape(t *testing.T) {
 		{"pipeline: p", "pipeline: p\non_error: drop", "version"},
 		{"out_of_order: 5s", "out_of_order: 6s", "version"},
 		{"topic: out", "topic: other", "version"},
+		{"  o: {from: t, topic: out}\n", "  o: {from: t, topic: out}\n  p: {from: f, topic: other}\n", "version"},
 		{"state_partitions: 4", "state_partitions: 8", "version and shape"},
 		{"topic: in", "topic: other", "version and shape"},
 		{"sum(v)", "sum(w)", "version and shape"},

@@ -113,5 +113,5 @@ func (r *Roster) Why(w Worker) string {
 	case r.Limit == r.Partitions && w.Workers > r.Limit:
 		return fmt.Sprintf("state_partitions is %d, and each worker needs one; to use more workers, run the pipeline under a new name with more", r.Partitions)
 	}
-	return fmt.Sprintf("options.workers is %d for most workers; raise it to use this one", r.Limit)
+	return fmt.Sprintf("options.workers is %d for most workers, so this one is a spare", r.Limit)
 }
