@@ -160,7 +160,7 @@ func TestExchangeDeletedWhileEmpty(t *testing.T) {
 
 func TestSpreadTopicsLostWithRows(t *testing.T) {
 	t.Parallel()
-	const remedy = "run with --accept-gap, and add --rebuild-state all"
+	const remedy = "run with --accept-gap; --rebuild-state all"
 	for name, c := range map[string]struct {
 		lose  func(*badSite)
 		wants []string

@@ -24,7 +24,7 @@ func (p *Pipeline) Role() Role {
 		}
 	}
 	for _, member := range view.Workers {
-		usual := member.Workers == 1 && role.Of == 1 && member.Version == view.Version
+		usual := p.options.Graph.Options.Workers <= 1 && role.Of == 1 && member.Version == view.Version
 		if member.Name == p.options.Worker && role.Shards == nil && !usual {
 			role.Why = member.Why
 		}

@@ -119,7 +119,11 @@ func (r *runner) settle(ctx context.Context) error {
 		r.Logger.Warn("this worker's file replaces the version that ran last", "version", r.Version, "replaces", last.Version)
 	}
 	if r.work.Empty() {
-		if next := r.NextLayout(ctx); next != nil {
+		next, err := r.NextLayout(ctx)
+		if err != nil {
+			return err
+		}
+		if next != nil {
 			if !r.team.engage() {
 				return shard.ErrStopped
 			}

@@ -420,3 +420,12 @@ func TestClusterWithoutTransactions(t *testing.T) {
 		t.Fatalf("the results differ, or %v", err)
 	}
 }
+
+// The run once advised deleting the changelog, after which the pipeline could never start again.
+func TestStatePartitionsCannotChange(t *testing.T) {
+	s := newSite(t)
+	s.start(totalsFile, Options{})
+	s.addAndExpect(1, 1)
+	_ = s.refused(strings.Replace(totalsFile, "state_partitions: 1", "state_partitions: 4", 1), Options{}, "set it back to 1")
+	s.addAndExpect(2, 3)
+}

@@ -17,6 +17,9 @@ import (
 // explainNoOutput returns notes on the sources that read nothing and on the first operator
 // that emitted nothing. Without them an empty run looks like a bug. remote is set with --brokers.
 func explainNoOutput(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster client.Cluster, remote bool) []string {
+	if remote && g.Options.Workers > 1 {
+		return nil // other workers may have had the rows
+	}
 	resumed := s.Epoch > uint64(s.Commits) // an earlier run has committed
 	var why []string
 	for i, n := range g.Nodes {

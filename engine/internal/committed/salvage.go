@@ -150,8 +150,8 @@ func (s *Salvage) Refusal(policy ResumePolicy) error {
 	if s.lost == "" || policy.AcceptGap {
 		return nil
 	}
-	return fmt.Errorf("%s, so pipeline %s has lost %s; to continue without them, run with --accept-gap, and add --rebuild-state all to put them into its state again from the input",
-		s.breach.Cause, s.pipeline, s.lost)
+	return fmt.Errorf("%s, so pipeline %s has lost %s; to continue without them, run with --accept-gap; --rebuild-state all then recovers those for operators, "+
+		"and only a seek back to their input those for sinks", s.breach.Cause, s.pipeline, s.lost)
 }
 
 // String says what happens to the pipeline.
@@ -159,7 +159,7 @@ func (s *Salvage) String() string {
 	if s.lost == "" {
 		return s.breach.Cause + "; no row was between them, so the pipeline continues and has lost nothing"
 	}
-	return s.breach.Cause + "; continuing without " + s.lost
+	return s.breach.Cause + "; continuing without " + s.lost + ", as far as no rebuild recovers them"
 }
 
 // Write is Log.Gather for a broken layout, all of whose shards are fenced.

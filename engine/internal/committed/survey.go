@@ -160,6 +160,9 @@ func (l *Log) checkTopics(s *Survey, topics map[string]*client.Topic) error {
 			return err
 		}
 	}
+	if t, wanted := topics[l.plan.ChangelogTopic()], l.plan.Graph.Options.StatePartitions; t != nil && record.Epoch > 0 && len(t.Partitions) != wanted {
+		return fmt.Errorf("options.state_partitions is %d, but the pipeline has state in %d partitions, so it cannot start: set it back to %[2]d", wanted, len(t.Partitions))
+	}
 	for _, o := range s.offsets {
 		epoch, _, _ := offsetmeta.Parse(o.Metadata)
 		if l.readOnly && epoch > 0 {

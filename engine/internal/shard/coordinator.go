@@ -54,7 +54,7 @@ func (s *Shard) Run(ctx context.Context) error {
 		if done, err := s.runEpoch(ctx, g); done || err != nil {
 			return s.endGeneration(g, err)
 		}
-		if s.NextLayout(ctx) != nil {
+		if next, _ := s.NextLayout(ctx); next != nil { // after an error it tries again with the next epoch
 			return s.endGeneration(g, ErrCut)
 		}
 		if s.Unfinished() || time.Since(looked) < s.Plan.DiscoverEvery() {

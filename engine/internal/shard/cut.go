@@ -129,26 +129,29 @@ const refusalLasts = 30 * time.Second
 var oneLine = strings.NewReplacer("with\n  ", "with: ", "\n  ", " && ")
 
 // NextLayout returns a layout of several shards if one is wanted and possible now, or else nil. The shard
-// must have the whole pipeline, with nothing left to do about a changed one.
-func (s *Shard) NextLayout(ctx context.Context) *layout.Layout {
+// must have the whole pipeline, with nothing left to do about a changed one. It fails only if a retry may succeed.
+func (s *Shard) NextLayout(ctx context.Context) (*layout.Layout, error) {
 	if s.Team == nil || s.Spread() || s.Unfinished() || s.Last.Closing || s.Last.HasLedgers || time.Since(s.cuts.refused) < refusalLasts {
-		return nil
+		return nil, nil
 	}
 	shards, version := s.Team.Wanted()
 	if shards <= 1 || version != s.Version {
-		return nil
+		return nil, nil
 	}
 	next := &layout.Layout{Shards: shards, Version: s.Version, Shape: s.Shape, State: layout.Place(s.Plan.Graph.Options.StatePartitions, shards)}
 	err := s.prepareSpread(ctx, next)
 	if err == nil {
 		s.cuts.refusal = ""
-		return next
+		return next, nil
 	}
-	if s.cuts.refused = time.Now(); err.Error() != s.cuts.refusal && ctx.Err() == nil {
+	if retriable(err) || ctx.Err() != nil {
+		return nil, err
+	}
+	if s.cuts.refused = time.Now(); err.Error() != s.cuts.refusal {
 		s.cuts.refusal = err.Error()
 		s.Logger.Warn("one worker runs the whole pipeline, because " + oneLine.Replace(s.cuts.refusal))
 	}
-	return nil
+	return nil, nil
 }
 
 // prepareSpread makes sure that the shards of a layout can use their topics and transactional IDs.

@@ -163,7 +163,7 @@ func (s *Shard) explainDenial(ctx context.Context, cause error) error {
 // retrying reports a failure and returns the time until the retry: 20 ms, doubling up to 10 s.
 func (s *Shard) retrying(cause error, failures int) time.Duration {
 	pause := min(10*time.Millisecond<<min(failures, 12), 10*time.Second)
-	s.Logger.Warn("the pipeline failed; retrying", "error", cause, "wait", pause)
+	s.Logger.Warn("the pipeline failed; retrying", "error", oneLine.Replace(cause.Error()), "wait", pause)
 	s.Progress.Life.Set(monitor.StatusRetrying, s.Plan.Graph.Hide(cause.Error()))
 	return pause
 }

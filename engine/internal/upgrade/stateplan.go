@@ -165,9 +165,6 @@ func (p *planner) scanChangelog(ctx context.Context) (map[string]*storedState, e
 	if err != nil {
 		return nil, err
 	}
-	if wanted := p.plan.Graph.Options.StatePartitions; len(p.plan.Stages) > 0 && n != wanted {
-		return nil, fmt.Errorf("options.state_partitions is %d, but the pipeline has state in %d partitions, so it cannot start: set it back to %d", wanted, n, n)
-	}
 	found, seed := map[string]*storedState{}, maphash.MakeSeed()
 	err = p.topics.Replay(ctx, p.plan.ChangelogTopic(), make([]int64, n), func(partition int32, key, value []byte) error {
 		operator, own, err := statestore.Owner(key)
