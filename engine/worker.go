@@ -24,12 +24,12 @@ type shift struct {
 	team  *team
 	first *runner
 
-	ctx     context.Context // ends when the shards that are stopping must give up
-	helpers sync.WaitGroup
+	ctx        context.Context // ends when the shards that are stopping must give up
+	background sync.WaitGroup
 
 	mu      sync.Mutex
 	further map[int]*shard.Shard // that are running
-	failure error                // the first of any helper
+	failure error                // the first of any goroutine but its own
 }
 
 func (p *Pipeline) newShift(ctx context.Context) *shift {
@@ -67,7 +67,7 @@ func (w *shift) run() error {
 		err = nil
 	}
 	w.team.halt()
-	w.helpers.Wait()
+	w.background.Wait()
 	return errors.Join(err, w.failure)
 }
 
@@ -119,7 +119,7 @@ func (w *shift) join() {
 		Version: s.Version, Workers: w.workers(), Partitions: g.Options.StatePartitions, Stateless: len(s.Plan.Stages) == 0,
 		Console: w.options.Console, Layout: s.Last.Layout,
 	}))
-	w.helpers.Go(w.supervise)
+	w.background.Go(w.supervise)
 }
 
 // workers returns how many workers may share the pipeline.
@@ -140,8 +140,8 @@ func (w *shift) workers() int {
 func (w *shift) supervise() {
 	ctx, cancel := w.shard.UntilStopped(w.ctx)
 	defer cancel()
-	w.helpers.Go(func() { w.keepWarm(ctx) })
-	watch := sync.OnceFunc(func() { w.helpers.Go(func() { w.watchLayout(ctx) }) })
+	w.background.Go(func() { w.keepWarm(ctx) })
+	watch := sync.OnceFunc(func() { w.background.Go(func() { w.watchLayout(ctx) }) })
 	for ended := wait.NewSignal(); ctx.Err() == nil; {
 		view, changed := w.team.member.View()
 		if view.Shards > 1 || len(view.Seats) > 1 || w.options.Graph.Options.Workers > 1 || w.team.Layout() != nil {
@@ -171,7 +171,7 @@ func (w *shift) keepWarm(ctx context.Context) {
 	}))
 }
 
-// fail ends the run with a helper's error, unless that is nil.
+// fail ends the run with the error of a goroutine in the background, unless that is nil.
 func (w *shift) fail(err error) {
 	if err == nil {
 		return
@@ -202,7 +202,7 @@ func (w *shift) startShard(index int, ended wait.Signal) {
 	}
 	s := w.shard.NewSibling(index, spans.New(w.options.TracerProvider, w.options.Graph.Name), w.connector)
 	w.further[index] = s
-	w.helpers.Go(func() {
+	w.background.Go(func() {
 		if err := w.runShard(s); err != nil {
 			w.fail(fmt.Errorf("shard %d: %w", index, err))
 		}

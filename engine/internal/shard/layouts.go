@@ -1,0 +1,201 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// refusalLasts is how long a pipeline stays in one shard before it tries again what the log has refused.
+const refusalLasts = 30 * time.Second
+
+// oneLine joins the commands of an error, since a log would show its line breaks escaped.
+var oneLine = strings.NewReplacer("with\n  ", "with: ", "\n  ", " && ")
+
+// NextLayout returns a layout of several shards if one is wanted and possible now, or else nil. The shard
+// must have the whole pipeline, with nothing left to do about a changed one. It fails only if a retry may succeed.
+func (s *Shard) NextLayout(ctx context.Context) (*layout.Layout, error) {
+	if s.Team == nil || s.AtLeastOnce || s.Spread() || s.Unfinished() || s.Last.Closing || s.Last.HasLedgers || time.Since(s.cuts.refused) < refusalLasts {
+		return nil, nil
+	}
+	shards, version := s.Team.Wanted()
+	if shards <= 1 || version != s.Version {
+		return nil, nil
+	}
+	next := &layout.Layout{Shards: shards, Version: s.Version, Shape: s.Shape, State: layout.Place(s.Plan.Graph.Options.StatePartitions, shards)}
+	err := s.prepareSpread(ctx, next)
+	if err == nil {
+		s.cuts.refusal = ""
+		return next, nil
+	}
+	if retriable(err) || ctx.Err() != nil {
+		return nil, err
+	}
+	if s.cuts.refused = time.Now(); err.Error() != s.cuts.refusal {
+		s.cuts.refusal = err.Error()
+		s.Logger.Warn("one worker runs the whole pipeline, because " + oneLine.Replace(s.cuts.refusal))
+	}
+	return nil, nil
+}
+
+// prepareSpread makes sure that the shards of a layout can use their topics and transactional IDs.
+func (s *Shard) prepareSpread(ctx context.Context, next *layout.Layout) error {
+	needs := s.spreadNeeds(next.Shards)
+	if s.ownID != s.transactionalID() {
+		return needs.Explain(kerr.TransactionalIDAuthorizationFailed, nil, true)
+	}
+	err := s.checkRights(ctx, needs)
+	if err == nil {
+		err = s.Log.PrepareSpread(ctx, next)
+	}
+	if err == nil {
+		err = s.initShardIDs(ctx, max(s.cuts.allowed, 1), next.Shards) // to see that they are allowed
+	}
+	if err == nil {
+		s.cuts.allowed = max(s.cuts.allowed, next.Shards)
+	}
+	return s.explain(ctx, needs, err)
+}
+
+// initShardIDs initializes the transactional IDs from one shard on, which fences any worker that uses them.
+func (s *Shard) initShardIDs(ctx context.Context, from, shards int) error {
+	errs := make([]error, shards)
+	var tries sync.WaitGroup
+	for shard := from; shard < shards; shard++ {
+		tries.Go(func() {
+			w := s.newProducer(s.shardID(shard))
+			errs[shard] = errors.Join(w.init(ctx), w.Close())
+		})
+	}
+	tries.Wait()
+	return cmp.Or(errs...)
+}
+
+// CommitLayout divides the splits among the shards of a layout, and commits it. The shard must take over again.
+//
+// The epoch records where every split begins, so that a new one starts at the least watermark of all
+// shards, and no shard has to know of another's splits.
+func (s *Shard) CommitLayout(ctx context.Context, next *layout.Layout) error {
+	listed, err := s.Discover(ctx)
+	if err != nil {
+		return err
+	}
+	splits, err := s.starts(ctx, listed)
+	if err != nil {
+		return err
+	}
+	acks, turn := &dataflow.Acks{}, 0
+	next.Input = map[string][]int32{}
+	for _, f := range s.Plan.Sources {
+		for _, at := range splits[f.Head] {
+			acks.Splits = append(acks.Splits, dataflow.SplitReport{Node: f.Head, Split: at.Split, Position: at.From, Watermark: at.Watermark})
+			if topic := s.Plan.SourceTopic(f.Head); !plan.InShardZero(f.Head) {
+				next.Input[topic] = append(next.Input[topic], int32(turn%next.Shards))
+				turn++
+			}
+		}
+	}
+	s.Last.ChangeLayout(next)
+	s.open.began = time.Now()
+	err = s.commit(ctx, acks)
+	if s.open.unannounced, s.open.inDoubt = false, nil; err == nil {
+		s.Logger.Info("the pipeline is spread", "shards", next.Shards)
+	}
+	return err
+}
+
+// StayAlone makes the next epoch record that the pipeline has one shard, if the layout still says otherwise.
+func (s *Shard) StayAlone() {
+	of := s.Last.Layout
+	if shards, _ := s.Team.Wanted(); of != nil && shards <= 1 && (of.Shards > 1 || of.Version != s.Version) {
+		s.Last.ChangeLayout(&layout.Layout{Shards: 1, Version: s.Version})
+	}
+}
+
+// share returns the splits that the layout gives to this shard. Those that it gives to none need a cut.
+func (s *Shard) share(listed Splits) Splits {
+	if !s.Spread() {
+		return listed
+	}
+	own := Splits{}
+	for n, splits := range listed {
+		own[n] = slices.DeleteFunc(slices.Clone(splits), func(split connectors.Split) bool {
+			reader := s.readerOf(n, split)
+			s.cuts.needed = s.cuts.needed || reader < 0
+			return reader != s.Index
+		})
+	}
+	return own
+}
+
+// readerOf returns the shard that reads a split, or -1 if that is new.
+func (s *Shard) readerOf(source *dsl.Node, split connectors.Split) int {
+	switch {
+	case !plan.InShardZero(source):
+		return s.Last.Layout.Reader(s.Plan.SourceTopic(source), split.Partition)
+	case s.Last.Position(source, split.ID).Known:
+		return 0
+	}
+	return -1
+}
+
+func (s *Shard) checkTransactional() error {
+	if !s.AtLeastOnce && s.ownID == s.transactionalID() {
+		return nil
+	}
+	return fmt.Errorf("pipeline %s is spread, and its shards need their transactions: run it without --at-least-once, and with the right to write %s, until it stops cleanly", s.Plan.Graph.Name, s.transactionalID())
+}
+
+// RewoundError returns the error of a pipeline whose offsets were moved back while it was spread.
+func RewoundError(pipeline string, found *committed.Survey) error {
+	return fmt.Errorf("pipeline %s was not stopped cleanly while it was spread, and can drop state to read rows again only after a clean stop: %w", pipeline, found.Resume.Moved)
+}
+
+func otherShapeError(pipeline string) error {
+	return fmt.Errorf("pipeline %s was not stopped cleanly while it was spread, and this version cannot take the rows that are between its shards: run the previous file until it stops cleanly", pipeline)
+}
+
+// CheckDrainable fails if a layout needs a cut that neither this version nor a running worker can make.
+func (s *Shard) CheckDrainable(ctx context.Context, of *layout.Layout) error {
+	if !of.Spread() || of.Shape == s.Shape {
+		return nil
+	}
+	workers, err := membership.Describe(ctx, s.Client, s.Plan.Graph.Name)
+	if err != nil || slices.ContainsFunc(workers, func(w membership.Worker) bool { return w.Version == of.Version }) {
+		return nil // a user who only plans may be unable to see the group
+	}
+	return otherShapeError(s.Plan.Graph.Name)
+}
+
+// CheckLayout fails if this worker cannot run a shard of the layout that a take-over has found.
+func (s *Shard) CheckLayout(found *committed.Survey) error {
+	if err := s.checkTransactional(); err != nil {
+		return err
+	}
+	switch of, name := found.Recorded.Layout, s.Plan.Graph.Name; {
+	case of.Shape != s.Shape:
+		return otherShapeError(name)
+	case len(found.Resume.Rewound) > 0:
+		return RewoundError(name, found)
+	}
+	// Tables may have a backlog now. Lookups wait for theirs only at the start of a layout, where all shards do.
+	if found.Recorded.Epoch.Lockstep != nil && slices.ContainsFunc(s.Plan.Stages, func(f *plan.Fragment) bool { return f.Head.Op.Lookup }) {
+		s.cuts.needed = true
+	}
+	return nil
+}
