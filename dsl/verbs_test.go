@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
+	"github.com/millrace/millrace/statestore"
 )
 
 // The verbs of this package's tests: small, and independent of the real ones, so
@@ -146,7 +147,7 @@ func aggregateSpec() *operators.Spec {
 		Plan: func(in operators.PlanInput) (*operators.Plan, error) {
 			window := in.Config.Get("window").Sub
 			size := window.Get("tumbling").Duration.Microseconds()
-			p := &operators.Plan{Columns: [][]string{{}}, Key: [][]string{{}}, KeepsEventTime: true, New: newNothing, StateVersion: 1, StateLayout: "counts", Combine: &operators.Combining{},
+			p := &operators.Plan{Columns: [][]string{{}}, Key: [][]string{{}}, KeepsEventTime: true, New: newNothing, StateVersion: 1, StateLayout: "counts",
 				Timing: &operators.Timing{FirstEnd: func(t int64) int64 { return t - t%size + size }, Lateness: window.Get("lateness").Duration.Microseconds()}}
 			var columns []columnar.Column
 			for _, k := range in.Config.Get("by").Names {
@@ -170,6 +171,7 @@ func aggregateSpec() *operators.Spec {
 			}
 			var err error
 			p.Output, err = columnar.NewSchema(columns...)
+			p.Combine = &operators.Combining{Partials: p.Output, New: func(*statestore.View) (operators.Combiner, error) { return nil, nil }}
 			return p, err
 		},
 	}
