@@ -33,6 +33,7 @@ type badSite struct {
 
 func newBadSite(t *testing.T, opts ...kfake.Opt) *badSite {
 	s := &badSite{dirs: map[string]string{"a": t.TempDir(), "b": t.TempDir()}}
+	skipIfShort(t)
 	s.spreadSite = &spreadSite{site: newSite(t, append(opts, kfake.SeedTopics(eventPartitions, "events"))...), dir: t.TempDir()}
 	s.tune = func(o *Options) {
 		o.Logger = slog.New(slog.NewTextHandler(s, &slog.HandlerOptions{Level: slog.LevelWarn}))

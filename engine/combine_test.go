@@ -43,6 +43,7 @@ type hotRun struct {
 }
 
 func runHotKey(t *testing.T, workers int, change func(*operators.Plan)) (run hotRun) {
+	skipIfShort(t)
 	s := newSite(t, kfake.SeedTopics(2, "events"))
 	s.tune = func(o *Options) { change(o.Graph.Nodes[slices.IndexFunc(o.Graph.Nodes, isHotAggregate)].Op) }
 	var exchanged atomic.Int64

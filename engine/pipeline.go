@@ -84,6 +84,8 @@ type Pipeline struct {
 	shard   *shard.Shard // shard 0
 	intakes *intake.Set
 	shift   atomic.Pointer[shift] // the latest run
+
+	cutGrace time.Duration
 }
 
 // Open opens a pipeline's sources and its sinks outside the log. The caller must Close it.
@@ -129,7 +131,7 @@ func (o *Options) setDefaults() {
 // newPipeline returns a pipeline whose sources and sinks are not open.
 func (o *Options) newPipeline() *Pipeline {
 	g, logger := o.Graph, o.Logger.With("pipeline", o.Graph.Name)
-	p, progress := &Pipeline{options: *o}, monitor.NewProgress(g, logger)
+	p, progress := &Pipeline{options: *o, cutGrace: defaultCutGrace}, monitor.NewProgress(g, logger)
 	divided := plan.New(g)
 	s := shard.New(shard.Options{
 		Version: committed.Version(divided), Shape: committed.Shape(divided),

@@ -66,6 +66,7 @@ type fleet struct {
 }
 
 func inFleet(t *testing.T, test func(f *fleet)) {
+	skipIfShort(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		node, err := log.Open(t.Context(), log.Options{

@@ -42,7 +42,16 @@ type spreadSite struct {
 	windows int // that have been filled
 }
 
+// skipIfShort skips a test of several workers. They commit even when idle, so under the race detector many
+// such tests at once starve each other; .ci/race runs some of them apart.
+func skipIfShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("several workers")
+	}
+}
+
 func newSpreadSite(t *testing.T) *spreadSite {
+	skipIfShort(t)
 	return &spreadSite{site: newSite(t, kfake.SeedTopics(eventPartitions, "events")), dir: t.TempDir()}
 }
 

@@ -44,13 +44,13 @@ func (w *shift) newRunner(s *shard.Shard) *runner {
 	return &runner{Shard: s, team: w.team, policy: w.options.State}
 }
 
-// cutGrace is how long a worker that is asked to stop waits for a cut. A shard that is missing or has steps
+// defaultCutGrace is how long a worker that is asked to stop waits for a cut. A shard that is missing or has steps
 // left may keep that away, and the worker's shards then move as after a crash.
-const cutGrace = 5 * time.Second
+const defaultCutGrace = 5 * time.Second
 
 // leave asks the shards to stop, and returns once they have been told to.
 func (w *shift) leave() {
-	grace := cutGrace
+	grace := w.cutGrace
 	if len(w.shard.Plan.Outboxes()) > 0 && w.team.holds(0) {
 		grace += w.shard.DeliveryGrace
 	}

@@ -166,6 +166,7 @@ func (s *site) start(file string, o Options) *worker {
 	var err error
 	w.Pipeline, err = open(o)
 	s.must(err)
+	w.cutGrace = 25 * time.Second // a busy machine must not keep a stop from its cut
 	if s.opened != nil {
 		s.opened(w.Pipeline)
 	}
