@@ -5,6 +5,7 @@ package rig
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -124,14 +125,19 @@ func Until(t testing.TB, try func() error) {
 }
 
 // FreePort returns a port of 127.0.0.1 that was free a moment ago.
+// It lies below the range from which the system picks, so no outgoing connection takes it meanwhile.
 func FreePort(t testing.TB) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	for tries := 0; ; tries++ {
+		port := fmt.Sprint(12_000 + rand.IntN(20_000))
+		l, err := net.Listen("tcp", "127.0.0.1:"+port)
+		if err == nil {
+			_ = l.Close()
+			return port
+		} else if tries == 100 {
+			t.Fatal(err)
+		}
 	}
-	defer l.Close()
-	return fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
 }
 
 // AwaitPort waits until something listens at an address.
