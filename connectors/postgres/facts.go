@@ -134,7 +134,13 @@ func (c *config) inspect(ctx context.Context, conn *pg.Conn, slot, publication s
 	if err := queryJSON(ctx, conn, &f.tableFacts, tableQuery, oid); err != nil {
 		return nil, err
 	}
-	return f, queryJSON(ctx, conn, &f.publication, publicationQuery, publication, oid, c.Table.Schema, c.Table.Table)
+	if err := queryJSON(ctx, conn, &f.publication, publicationQuery, publication, oid, c.Table.Schema, c.Table.Table); err != nil {
+		return nil, err
+	}
+	if f.publication != nil && len(f.publication.Columns) < len(f.table.Columns) {
+		f.table, err = conn.Table(ctx, c.Table) // a column that was dropped meanwhile is not one that the publication omits
+	}
+	return f, err
 }
 
 // queryJSON stores the row of a query in the fields of the same names. Without a row it changes nothing.
