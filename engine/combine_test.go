@@ -43,7 +43,6 @@ type hotRun struct {
 }
 
 func runHotKey(t *testing.T, workers int, change func(*operators.Plan)) (run hotRun) {
-	skipIfShort(t)
 	s := newSite(t, kfake.SeedTopics(2, "events"))
 	s.tune = func(o *Options) { change(o.Graph.Nodes[slices.IndexFunc(o.Graph.Nodes, isHotAggregate)].Op) }
 	var exchanged atomic.Int64
@@ -100,6 +99,7 @@ func producedBytes(req kmsg.Request, topic string) (bytes int64) {
 }
 
 func TestAHotKeyIsCombinedBeforeTheExchange(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	var alone, plain, combined, broken hotRun
 	var failed atomic.Bool

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,6 +31,14 @@ type puller struct {
 	out    encoder
 	commit func(context.Context) error
 	cursor []byte
+
+	storing sync.Mutex // a connector may leave an append behind when Receive returns
+}
+
+func (p *puller) close() {
+	p.storing.Lock()
+	defer p.storing.Unlock()
+	_ = p.out.Close() // only discards records
 }
 
 // pull calls the Receive of a source with one owner, after fencing all earlier calls.
@@ -39,7 +48,7 @@ func (s *Set) pull(ctx context.Context, q *queue, env connectors.Env) error {
 	}
 	p := &puller{queue: q, health: env.Health(), out: encoder{topic: q.Topic()}}
 	err := s.fence(ctx, p)
-	defer p.out.Close()
+	defer p.close()
 	if err != nil {
 		return err
 	}
@@ -118,6 +127,8 @@ func (p *puller) pause(ctx context.Context) error {
 }
 
 func (p *puller) store(ctx context.Context, records []connectors.IntakeRecord, cursor []byte) error {
+	p.storing.Lock()
+	defer p.storing.Unlock()
 	if cursor != nil {
 		cursor = append(p.cursorPrefix(), cursor...)
 	}

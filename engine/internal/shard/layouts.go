@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/layout"
@@ -43,7 +44,7 @@ func (s *Shard) NextLayout(ctx context.Context) (*layout.Layout, error) {
 		s.cuts.refusal = ""
 		return next, nil
 	}
-	if retriable(err) || ctx.Err() != nil {
+	if retriable(err) && !is[*access.RightsMissing](err) || ctx.Err() != nil {
 		return nil, err
 	}
 	if s.cuts.refused = time.Now(); err.Error() != s.cuts.refusal {
