@@ -7,7 +7,6 @@ package aggfunc
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -19,6 +18,8 @@ import (
 type Function struct {
 	Name string
 	Doc  string // empty if another function's Doc covers it
+	// Fallback lets a program's own function of the same name replace this one.
+	Fallback bool
 	// plan specializes the function for an argument type; Invalid means no argument. Errors are
 	// shown to the user and do not repeat the call.
 	plan func(arg columnar.Type) (*Plan, error)
@@ -27,27 +28,12 @@ type Function struct {
 	planAt func(arg columnar.Type, number float64) (*Plan, error)
 }
 
-// All lists the functions in documentation order.
-var All = []*Function{Count, Sum, minFunction, maxFunction, avgFunction, distinctFunction,
-	approxDistinctFunction, firstFunction, lastFunction, minByFunction, maxByFunction, collectFunction,
-	medianFunction, Percentile, p50Function, p75Function, p90Function, p95Function, p99Function,
-	stddevFunction, varianceFunction}
-
-func functionNames() []string {
-	names := make([]string, len(All))
-	for i, f := range All {
-		names[i] = f.Name
-	}
-	slices.Sort(names)
-	return names
-}
-
 // Hint suggests a replacement for an unknown function. For p80 the nearest name, p50, would
 // be another percentile.
 func Hint(name string) string {
 	percent, ok := strings.CutPrefix(name, "p")
 	if _, err := strconv.ParseUint(percent, 10, 64); !ok || err != nil {
-		return spec.DidYouMean(name, functionNames())
+		return spec.DidYouMean(name, Names())
 	}
 	if len(percent) > 2 && percent != "100" {
 		percent = percent[:2] + "." + percent[2:]

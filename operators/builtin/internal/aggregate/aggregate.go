@@ -63,7 +63,7 @@ var aggregateSpec = &operators.Spec{
 // withFunctions fills the list of aggregate functions into the reference text.
 func withFunctions(doc string) string {
 	var list strings.Builder
-	for _, f := range aggfunc.All {
+	for _, f := range aggfunc.Builtins {
 		if f.Doc != "" {
 			fmt.Fprintf(&list, "- `%s(%s)`: %s.\n", f.Name, f.Params(), f.Doc)
 		}

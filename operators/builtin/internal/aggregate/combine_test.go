@@ -38,7 +38,7 @@ func callsOf(t *testing.T, f *aggfunc.Function, table *operators.Table) (combine
 
 // combiningCalls returns the functions that combine, and a `compute` with all their calls.
 func combiningCalls(t *testing.T, table *operators.Table) (names []string, compute operatortest.Map) {
-	for _, f := range aggfunc.All {
+	for _, f := range aggfunc.Builtins {
 		calls, others := callsOf(t, f, table)
 		if len(calls) == 0 {
 			continue
@@ -67,7 +67,7 @@ func tameEvents(rng *rand.Rand, n int) []event {
 // The random runs of operatortest combine most rows, and must equal its plain run, which combines none.
 func TestCombinedRowsGiveTheSameResults(t *testing.T) {
 	names, compute := combiningCalls(t, nil)
-	if len(names) != len(aggfunc.All)-2 || slices.Contains(names, "count_distinct") || slices.Contains(names, "collect") {
+	if len(names) != len(aggfunc.Builtins)-2 || slices.Contains(names, "count_distinct") || slices.Contains(names, "collect") {
 		t.Errorf("the functions that combine are %v", names)
 	}
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))

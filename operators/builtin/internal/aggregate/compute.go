@@ -92,8 +92,8 @@ func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 	if err != nil {
 		return verb.WithPosition(e.Value, 0, err)
 	}
-	at := slices.IndexFunc(aggfunc.All, func(f *aggfunc.Function) bool { return f.Name == parsed.Name })
-	if at < 0 {
+	f, ok := aggfunc.Lookup(parsed.Name)
+	if !ok {
 		specErr := spec.Errorf(e.Value.At(parsed.From), "unknown-function", "unknown aggregate function %s", parsed.Name)
 		specErr.Hint = aggfunc.Hint(parsed.Name)
 		if inner := innerAggregate(parsed); inner != "" {
@@ -105,7 +105,6 @@ func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 		}
 		return specErr
 	}
-	f := aggfunc.All[at]
 	if limit := f.MaxArgs(); len(parsed.Args) > limit {
 		return spec.Errorf(e.Value.At(parsed.Args[limit].From), "arguments", "%s takes %s", f.Name, [...]string{1: "one argument", 2: "two arguments"}[limit])
 	}
@@ -155,7 +154,7 @@ func innerAggregate(outer *expr.Call) string {
 		if err != nil {
 			continue
 		}
-		if slices.ContainsFunc(aggfunc.All, func(f *aggfunc.Function) bool { return f.Name == inner.Name }) {
+		if _, ok := aggfunc.Lookup(inner.Name); ok {
 			return a.Text
 		}
 		if text := innerAggregate(inner); text != "" {

@@ -22,7 +22,7 @@ import (
 func everyCall(t *testing.T, schema *columnar.Schema, by []columnar.Column) *computation {
 	t.Helper()
 	v := spec.Value{Type: spec.ExprMap}
-	for _, f := range aggfunc.All {
+	for _, f := range aggfunc.Builtins {
 		calls := []string{f.Name + "()"}
 		for _, c := range schema.Columns {
 			calls = append(calls, fmt.Sprintf("%s(%s)", f.Name, c.Name), fmt.Sprintf("%s(%s, 99.9)", f.Name, c.Name), fmt.Sprintf("%s(%s) where ok", f.Name, c.Name))
