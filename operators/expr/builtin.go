@@ -89,13 +89,18 @@ var categories = []string{"strings", "numbers", "time", "conversion", "nulls", "
 
 func init() {
 	for _, list := range [][]builtin{stringFunctions, regexFunctions, numberFunctions, timeFunctions, parseFunctions, conversionFunctions, decimalFunctions, nullFunctions, jsonFunctions, arrayFunctions, closureFunctions} {
-		for i := range list {
-			b := &list[i]
-			for k := range b.overloads {
-				b.Signatures = append(b.Signatures, b.overloads[k].signature(b.Name))
-			}
-			builtins[b.Name] = b
+		addBuiltins(list)
+	}
+}
+
+// addBuiltins is called by an init function. Whatever a release adds is a fallback; see released.
+func addBuiltins(list []builtin) {
+	for i := range list {
+		b := &list[i]
+		for k := range b.overloads {
+			b.Signatures = append(b.Signatures, b.overloads[k].signature(b.Name))
 		}
+		builtins[b.Name] = b
 	}
 }
 

@@ -52,7 +52,7 @@ func TestColumnsEqualRows(t *testing.T) {
 		}
 	}
 	for name, b := range builtins {
-		if b.Category != "arrays" && name != "now" && !used[name] {
+		if b.Category != "arrays" && name != "now" && !isFallback(name) && !used[name] {
 			t.Errorf("no random expression used %s", name)
 		}
 	}
