@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/connectors/internal/batching"
 	"github.com/millrace/millrace/connectors/internal/flat"
 	"github.com/millrace/millrace/connectors/internal/netconf"
+	"github.com/millrace/millrace/internal/batching"
 	"github.com/millrace/millrace/operators/spec"
 )
 

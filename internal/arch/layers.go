@@ -36,6 +36,7 @@ var Layers = []Placement{
 	{"cli/internal/tokenfile", 85},
 	{"cli/internal/watch", 85},
 
+	{"internal/launch", 82},
 	{"registry", 80},
 	{"registry/internal/store", 78},
 	{"registry/internal/catalog", 77},
@@ -72,6 +73,7 @@ var Layers = []Placement{
 	{"connectors/topic", 59},
 	{"connectors/internal/lake", 57},
 	{"connectors/internal/*", 56},
+	{"internal/batching", 56},
 	{"connectors/internal/netconf", 55},
 	{"connectors/codec/*", 54},
 	{"connectors/codec/internal/*", 52},
@@ -186,7 +188,7 @@ var Importers = map[string][]string{
 	module + "/log": {"cli/internal/nodecmd", "cli/internal/pipecmd", "console/internal/consoletest"},
 	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
 	module + "/log/client": {
-		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "engine", "engine/internal/upgrade", "engine/internal/intake",
+		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/launch", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/overview",
 	},

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/internal/launch"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -68,7 +69,7 @@ If an older version created the data directory, the command first asks to raise 
 					if err := ask.Confirm(c, "A cluster needs a higher feature level.\n"+finalizeQuestion(s.NeedsLevel)); err != nil {
 						return err
 					}
-					if err := ctl.Finalize(ctx, remote.VersionFeature, s.NeedsLevel, false); err != nil {
+					if err := ctl.Finalize(ctx, launch.VersionFeature, s.NeedsLevel, false); err != nil {
 						return err
 					}
 				}
@@ -108,14 +109,14 @@ millrace cluster info shows the current level.`,
 					return err
 				}
 			}
-			if err := ctl.Finalize(ctx, remote.VersionFeature, level, dryRun); err != nil {
+			if err := ctl.Finalize(ctx, launch.VersionFeature, level, dryRun); err != nil {
 				return err
 			}
 			verb := "is"
 			if dryRun {
 				verb = "can be"
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s %d %s finalized\n", remote.VersionFeature, level, verb)
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s %d %s finalized\n", launch.VersionFeature, level, verb)
 			return err
 		})
 	}
@@ -144,7 +145,7 @@ func offerLatestLevel(ctx context.Context, c *cobra.Command, ctl *clusterctl.Cli
 	if err != nil {
 		return 0, err
 	}
-	i := slices.IndexFunc(features, func(f featureInfo) bool { return f.Name == remote.VersionFeature })
+	i := slices.IndexFunc(features, func(f featureInfo) bool { return f.Name == launch.VersionFeature })
 	if i < 0 {
 		return 0, clusterctl.ErrNoStatus
 	}
@@ -156,5 +157,5 @@ func offerLatestLevel(ctx context.Context, c *cobra.Command, ctl *clusterctl.Cli
 }
 
 func finalizeQuestion(level int16) string {
-	return fmt.Sprintf("Finalize %s %d? Older versions of millrace can then no longer open the data.", remote.VersionFeature, level)
+	return fmt.Sprintf("Finalize %s %d? Older versions of millrace can then no longer open the data.", launch.VersionFeature, level)
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/cli/internal/clusterctl"
-	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/internal/launch"
 	"github.com/millrace/millrace/internal/topicname"
 )
 
@@ -102,7 +102,7 @@ func describeCluster(ctx context.Context, ctl *clusterctl.Client) (info clusterI
 	if info.Features, err = describeFeatures(ctx, ctl); err != nil {
 		return info, err
 	}
-	if slices.ContainsFunc(info.Features, func(f featureInfo) bool { return f.Name == remote.VersionFeature }) {
+	if slices.ContainsFunc(info.Features, func(f featureInfo) bool { return f.Name == launch.VersionFeature }) {
 		switch s, err := ctl.Status(ctx); {
 		case err == nil:
 			info.Controller, info.Nodes, info.Replication, info.Problems = s.Controller, s.Nodes, &s.Replication, s.Problems()

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +20,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/internal/launch"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/registry"
@@ -141,7 +141,7 @@ func (n *Flags) open(ctx context.Context, dir string, logger *slog.Logger) (*Nod
 		if n.Registry != nil {
 			return n.Registry
 		}
-		return remote.BuiltInRegistry(schemas, caller)
+		return launch.BuiltInRegistry(schemas, caller)
 	}
 	adminServer.openConsole(users)
 	result.serving.Go(func() {
@@ -188,7 +188,7 @@ func (n *Flags) options(dir string, logger *slog.Logger) (log.Options, error) {
 		return log.Options{}, term.Usagef("--offsets-retention 0s: use a positive duration such as 24h, or -1s for forever")
 	}
 	o := log.Options{
-		DataDir: filepath.Join(dir, "log"), Logger: logger, Sync: log.Sync(n.sync), Insecure: n.insecure,
+		DataDir: launch.LogDir(dir), Logger: logger, Sync: log.Sync(n.sync), Insecure: n.insecure,
 		Authorize: n.authorize, SuperUsers: superUsers, AllowIfNoACL: n.allowIfNoACL,
 		CompactionBytesPerSecond: n.compaction, OffsetsRetention: n.offsets, NoAutoCreate: n.noAutoCreate, DefaultPartitions: n.partitions,
 		MaxPartitions: n.maxPartitions, Cluster: n.cluster.options(),

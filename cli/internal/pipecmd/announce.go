@@ -49,7 +49,7 @@ func (r *runner) announce(g *dsl.Graph, p *engine.Pipeline) (stop func()) {
 		if len(role.Shards) == 0 && role.Why == "" && (r.shared || g.Options.Workers > 1) {
 			return // it is between two roles, or leaving
 		}
-		if event, text := describeRole(g, r.worker.name, role); text != was {
+		if event, text := describeRole(g, r.worker.Name, role); text != was {
 			was = text
 			r.term.Notify(event, text, attrs...)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/launch"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -66,7 +67,7 @@ func (f *connectFlags) with(c *cobra.Command, t *term.Terminal, do func(checker)
 
 func connecting(ctx context.Context, t *term.Terminal, registry codec.Registry) checker {
 	return func(g *dsl.Graph) (errs, warnings spec.Errors) {
-		for _, f := range engine.Check(ctx, engine.Options{Graph: g, Logger: t.Logger(), Services: services{registry}}) {
+		for _, f := range engine.Check(ctx, engine.Options{Graph: g, Logger: t.Logger(), Services: launch.Services{registry}}) {
 			e := spec.Errorf(f.Node.Pos, "setup", "%s %s: %s", f.Node.Kind, f.Node.Name, f.Problem)
 			switch e.Hint = f.Fix; {
 			case strings.Contains(f.Problem, errNoRegistry.Error()):

@@ -2,6 +2,7 @@
 package pipecmd
 
 import (
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/launch"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -39,6 +42,15 @@ func load(t *term.Terminal, path string) (*dsl.Graph, error) {
 		return nil, term.Usage(pathErr)
 	}
 	return nil, term.Usage(err)
+}
+
+// graphForState is launch.GraphForState, and prints its warning.
+func graphForState(ctx context.Context, t *term.Terminal, o engine.Options) *dsl.Graph {
+	g, notice := launch.GraphForState(ctx, o)
+	if notice != "" {
+		t.Warn("notice", notice)
+	}
+	return g
 }
 
 // Explain returns the command explain.

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/launch"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -44,7 +45,7 @@ The exit status is 1 if run would refuse to start because state would be lost or
 				if err != nil {
 					return err
 				}
-				o := engine.Options{Graph: g, Cluster: cluster, State: state.policy(), AtLeastOnce: state.atLeastOnce, Logger: t.Logger(), Services: services{registry}}
+				o := engine.Options{Graph: g, Cluster: cluster, State: state.policy(), AtLeastOnce: state.atLeastOnce, Logger: t.Logger(), Services: launch.Services{registry}}
 				o.Graph = graphForState(ctx, t, o)
 				states, err = engine.PlanState(ctx, o)
 				return err

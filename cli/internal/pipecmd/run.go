@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/launch"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
@@ -118,8 +118,8 @@ type runner struct {
 	closeLog func() error
 
 	// Set by execute.
-	worker     *worker
-	services   services
+	worker     *launch.Worker
+	services   launch.Services
 	subjects   *watch.Subjects // nil unless the next version starts without them
 	last       *dsl.Graph      // the latest pipeline that was opened
 	failed     bool            // it failed
@@ -183,7 +183,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	if err != nil {
 		return err
 	}
-	r.services = services{registry}
+	r.services = launch.Services{registry}
 	if r.temporary {
 		r.services = append(r.services, connectors.TemporaryLog{})
 	}
@@ -191,10 +191,10 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 		r.subjects = &watch.Subjects{Registry: registry}
 		r.services[0] = r.subjects
 	}
-	if r.worker, err = r.flags.claimWorker(r.term, g); err != nil {
+	if r.worker, err = launch.ClaimWorker(g, r.flags.data, r.flags.worker, func(notice string) { r.term.Warn("notice", notice) }); err != nil {
 		return err
 	}
-	defer r.worker.release()
+	defer r.worker.Release()
 	g = graphForState(ctx, r.term, r.engineOptions(g))
 	p, err := engine.Open(r.engineOptions(g))
 	if err != nil {
@@ -206,7 +206,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	ended := r.admin.Show(g, p)
 	announced := r.announce(g, p)
 	stopProgress := showProgress(r.term, p, began, r.flags.quiet)
-	err = r.worker.explain(p.Run(ctx))
+	err = r.worker.Explain(p.Run(ctx))
 	stopProgress()
 	announced()
 	ended()
@@ -219,7 +219,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 	}
 	var why []string
 	if r.shared {
-		why = []string{fmt.Sprintf("these are the counts of worker %s alone; `millrace pipeline status %s` shows all workers", r.worker.name, g.Name)}
+		why = []string{fmt.Sprintf("these are the counts of worker %s alone; `millrace pipeline status %s` shows all workers", r.worker.Name, g.Name)}
 	} else if !r.failed {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 		defer cancel()
@@ -233,8 +233,8 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 func (r *runner) engineOptions(g *dsl.Graph) engine.Options {
 	f := r.flags
 	return engine.Options{
-		Graph: g, Cluster: r.cluster, StateDir: f.stateDir(g), Stdout: r.term, Console: r.admin.Address(),
-		Worker: r.worker.name, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
+		Graph: g, Cluster: r.cluster, StateDir: launch.StateDir(f.data, g), Stdout: r.term, Console: r.admin.Address(),
+		Worker: r.worker.Name, Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch,
 		SessionTimeout: f.session, AtLeastOnce: f.state.atLeastOnce,
 		State: f.state.policy(), Logger: r.term.Logger(), TracerProvider: r.tracing, Services: r.services,
 	}
@@ -289,7 +289,7 @@ func (r *runner) open(ctx context.Context, cancel context.CancelFunc) (err error
 		r.where = "Kafka clients can connect to " + n.Addr
 	}
 	stop := context.AfterFunc(n.Failed, cancel)
-	r.cluster = n.Session(log.SessionOptions{ClientID: "millrace-engine", Principal: log.EnginePrincipal})
+	r.cluster = n.Session(log.SessionOptions{ClientID: launch.EngineClient, Principal: log.EnginePrincipal})
 	r.closeLog = func() error {
 		stop()
 		defer n.PrintRetirement(r.term.Errors(), f.data)
@@ -328,8 +328,6 @@ func (f *runFlags) makeData(g *dsl.Graph) (err error) {
 	f.data, err = os.MkdirTemp("", "millrace-"+g.Name+"-")
 	return err
 }
-
-func (f *runFlags) stateDir(g *dsl.Graph) string { return filepath.Join(f.data, "state", g.Name) }
 
 // discard removes the data directory if remove is set.
 func (f *runFlags) discard(remove bool) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/watch"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/launch"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/registry"
 )
@@ -133,9 +134,9 @@ func (w *reloader) checkState(ctx context.Context, g, next *dsl.Graph) error {
 	}
 	o := engine.Options{
 		Graph: next, Cluster: w.cluster, State: &engine.StatePolicy{Rebuild: w.flags.state.rebuild}, Logger: slog.New(slog.DiscardHandler),
-		Services: services{schemas},
+		Services: launch.Services{schemas},
 	}
-	o.Graph, _ = legacyGraph(ctx, o)
+	o.Graph, _ = launch.GraphForState(ctx, o)
 	states, _ := engine.PlanState(ctx, o)
 	lost := slices.DeleteFunc(states, func(s engine.OperatorState) bool { return !s.Refused })
 	if len(lost) == 0 {
@@ -157,5 +158,5 @@ func (w *reloader) clear(ctx context.Context, g, next *dsl.Graph) error {
 		err = errors.Join(err, w.subjects.Clear(ctx, registry.New(w.cluster, w.term.Logger())))
 	}
 	warnRepeated(w.term, next)
-	return errors.Join(err, os.RemoveAll(w.flags.stateDir(g)))
+	return errors.Join(err, os.RemoveAll(launch.StateDir(w.flags.data, g)))
 }

@@ -1,30 +1,21 @@
 package remote
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"net/http"
 	"os"
-	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/registryclient"
+	"github.com/millrace/millrace/internal/launch"
 	"github.com/millrace/millrace/log/client"
-	"github.com/millrace/millrace/registry"
 )
 
 // registryVariable names a registry for brokers, unless --registry or their profile does.
 const registryVariable = "MILLRACE_REGISTRY"
-
-// VersionFeature is the feature whose level decides what a cluster writes and serves. Only Millrace's brokers have it.
-const VersionFeature = "millrace.version"
 
 // registryFlags names a schema registry other than the built-in one. It never gets the brokers' credentials.
 type registryFlags struct {
@@ -55,20 +46,7 @@ func (r *Cluster) Registry(cluster client.Cluster) (codec.Registry, error) {
 	if named, err := r.NamedRegistry(); named != nil || err != nil {
 		return named, err
 	}
-	return registryOver(&builtInTransport{next: registry.New(cluster, r.term.Logger()).Transport(nil), cluster: cluster}), nil
-}
-
-// BuiltInRegistry returns a client of a registry in this process, with the ACLs of caller.
-func BuiltInRegistry(of *registry.Registry, caller client.Cluster) codec.Registry {
-	return registryOver(of.Transport(caller))
-}
-
-func registryOver(transport http.RoundTripper) codec.Registry {
-	c, err := registryclient.New(registryclient.Options{URL: "http://built-in/", Transport: transport})
-	if err != nil {
-		panic(err) // the URL is valid, and there are no files
-	}
-	return c
+	return launch.RegistryOf(cluster, r.term.Logger()), nil
 }
 
 // NamedRegistry is Registry, but returns nil in place of the built-in one.
@@ -127,42 +105,3 @@ func (g *registryFlags) checkForProfile() error {
 }
 
 func isRegistryFlag(name string) bool { return strings.HasPrefix(name, "registry") }
-
-// builtInTransport explains why the brokers cannot serve as a registry.
-type builtInTransport struct {
-	next    http.RoundTripper
-	cluster client.Cluster
-	ours    atomic.Bool // the brokers are known to be Millrace's
-}
-
-func (t *builtInTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	if err := t.checkBrokers(req.Context()); err != nil {
-		return nil, err
-	}
-	resp, err := t.next.RoundTrip(req)
-	if err == nil && resp.StatusCode == http.StatusForbidden {
-		return nil, &codec.SetupError{
-			Problem: fmt.Sprintf("without --registry the schemas come straight from the topic %s, and the ACLs do not allow that", registry.Topic),
-			Fix: "add --registry https://USER@NODE:8081 with --registry-password-file, where each subject has the ACLs of its topic; " +
-				"or, to read all schemas: millrace acl create --allow PRINCIPAL --operation read --topic " + registry.Topic,
-		}
-	}
-	return resp, err
-}
-
-func (t *builtInTransport) checkBrokers(ctx context.Context) error {
-	if t.ours.Load() {
-		return nil
-	}
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "millrace", "unknown"
-	resp, err := req.RequestWith(ctx, t.cluster)
-	if err != nil {
-		return err
-	}
-	if !slices.ContainsFunc(resp.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.Name == VersionFeature }) {
-		return &codec.SetupError{Problem: "the brokers are not Millrace's, so they have no built-in schema registry", Fix: "name theirs with --registry URL"}
-	}
-	t.ours.Store(true)
-	return nil
-}

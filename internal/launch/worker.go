@@ -1,4 +1,4 @@
-package pipecmd
+package launch
 
 import (
 	"cmp"
@@ -14,17 +14,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/vfs"
 )
 
-// worker is the name under which a run joins its pipeline's group.
+// Worker is the name under which a run joins its pipeline's group.
 //
 // A process replaces a running one of the same name. So a name that is kept in a directory must not
 // follow the directory's copies: it is valid only on the host and at the path where it was generated.
-type worker struct {
-	name string
+type Worker struct {
+	Name string
 	file string    // keeps a generated name; "" for any other
 	lock io.Closer // keeps other processes from using the file
 }
@@ -36,32 +35,32 @@ type keptName struct {
 	Path string `json:"path"`
 }
 
-// claimWorker returns the worker that runs g: --worker if it is set, else one with a generated name if
-// the file sets options.workers, else "0". The caller must call release.
-func (f *runFlags) claimWorker(t *term.Terminal, g *dsl.Graph) (*worker, error) {
-	if f.worker != "" || g.Options.Workers == 0 {
-		return &worker{name: cmp.Or(f.worker, "0")}, nil
+// ClaimWorker returns the worker that runs g in a data directory: the named one, else one with a generated
+// name if the file sets options.workers, else "0". The caller must call Release.
+func ClaimWorker(g *dsl.Graph, data, name string, warn func(notice string)) (*Worker, error) {
+	if name != "" || g.Options.Workers == 0 {
+		return &Worker{Name: cmp.Or(name, "0")}, nil
 	}
-	w := &worker{file: f.stateDir(g) + ".worker"} // a pipeline's name has no dot
+	w := &Worker{file: StateDir(data, g) + ".worker"} // a pipeline's name has no dot
 	err := os.MkdirAll(filepath.Dir(w.file), 0o755)
 	if err == nil {
 		w.lock, err = vfs.OS().Lock(w.file + ".lock")
 	}
 	if errors.Is(err, vfs.ErrLocked) {
-		return nil, fmt.Errorf("another worker of %s is using %s; give each worker its own --data", g.Name, f.data)
+		return nil, fmt.Errorf("another worker of %s is using %s; give each worker its own --data", g.Name, data)
 	}
 	if err == nil {
-		err = w.load(t, f.data)
+		err = w.load(data, warn)
 	}
 	if err != nil {
-		w.release()
+		w.Release()
 		return nil, fmt.Errorf("keep the worker's name: %w; make the directory writable, or set --worker", err)
 	}
 	return w, nil
 }
 
 // load reads the worker's name from its file, or generates one and writes it there.
-func (w *worker) load(t *term.Terminal, data string) error {
+func (w *Worker) load(data string, warn func(string)) error {
 	host, _ := os.Hostname() // without it, the path alone identifies a copy
 	path, err := filepath.Abs(w.file)
 	if err != nil {
@@ -74,28 +73,29 @@ func (w *worker) load(t *term.Terminal, data string) error {
 	var kept keptName
 	_ = json.Unmarshal(text, &kept) // a damaged file only costs the name
 	if kept.Name != "" && kept.Host == host && kept.Path == path {
-		w.name = kept.Name
+		w.Name = kept.Name
 		return nil
 	}
 	label, _, _ := strings.Cut(host, ".")
-	w.name = fmt.Sprintf("%s-%06x", cmp.Or(label, "worker"), rand.N(1<<24))
+	w.Name = fmt.Sprintf("%s-%06x", cmp.Or(label, "worker"), rand.N(1<<24))
 	if kept.Name != "" {
-		t.Warn("notice", fmt.Sprintf("%s was copied or moved from worker %s, which may still run, so this worker takes the new name %s", data, kept.Name, w.name))
+		warn(fmt.Sprintf("%s was copied or moved from worker %s, which may still run, so this worker takes the new name %s", data, kept.Name, w.Name))
 	}
-	text, _ = json.Marshal(keptName{w.name, host, path})
+	text, _ = json.Marshal(keptName{w.Name, host, path})
 	return vfs.WriteFile(vfs.OS(), w.file, append(text, '\n'))
 }
 
-// explain replaces the error of a worker whose generated name another process has taken. That process has
+// Explain replaces the error of a worker whose generated name another process has taken. That process has
 // a copy of the directory on a clone of this host.
-func (w *worker) explain(err error) error {
+func (w *Worker) Explain(err error) error {
 	if w.file == "" || !errors.Is(err, kerr.FencedInstanceID) {
 		return err
 	}
-	return fmt.Errorf("another process runs worker %s now, from a copy of this worker's --data; delete %s and start this one again", w.name, w.file)
+	return fmt.Errorf("another process runs worker %s now, from a copy of this worker's --data; delete %s and start this one again", w.Name, w.file)
 }
 
-func (w *worker) release() {
+// Release lets another process claim the name.
+func (w *Worker) Release() {
 	if w.lock != nil {
 		_ = w.lock.Close() // the end of the process releases it too
 	}

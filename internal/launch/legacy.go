@@ -1,4 +1,4 @@
-package pipecmd
+package launch
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 )
@@ -23,18 +22,9 @@ var legacyChoices = []struct {
 		"decimals from lists as float64 and Debezium's times in UTC, so they stay that way; for exact decimals and the pipeline's zone"},
 }
 
-// graphForState returns o.Graph, unless its existing state needs the rules of dsl.Graph.WithLegacy.
-// An upgrade then keeps the state, and the user chooses when to rebuild it.
-func graphForState(ctx context.Context, t *term.Terminal, o engine.Options) *dsl.Graph {
-	g, notice := legacyGraph(ctx, o)
-	if notice != "" {
-		t.Warn("notice", notice)
-	}
-	return g
-}
-
-// legacyGraph is graphForState, but returns the warning. It takes the rules that keep the most state.
-func legacyGraph(ctx context.Context, o engine.Options) (best *dsl.Graph, notice string) {
+// GraphForState returns o.Graph, unless its existing state needs the rules of dsl.Graph.WithLegacy. It then takes
+// the rules that keep the most state, and returns a warning. The user chooses when to rebuild the state.
+func GraphForState(ctx context.Context, o engine.Options) (best *dsl.Graph, notice string) {
 	o.Logger = slog.New(slog.DiscardHandler)
 	best = o.Graph
 	var lost []string
