@@ -16,6 +16,7 @@ var Layers = []Placement{
 	{"bench/internal/events", 0},
 	{"bench/...", 95},
 	{"examples/*", 95},
+	{".", 92},
 	{"cli", 90},
 	{"cli/internal/pipecmd", 89},
 	{"cli/internal/nodecmd", 88},
@@ -151,6 +152,7 @@ var Layers = []Placement{
 	{"statestore", 20},
 
 	// Leaves.
+	{"internal/bind", 11},
 	{"internal/fielddoc", 11},
 	{"internal/vfs/pebblefs", 11},
 	{"internal/vfs/vfstest", 11},

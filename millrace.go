@@ -1,0 +1,43 @@
+// Package millrace extends Millrace in Go, and runs pipelines inside a program.
+//
+// A program registers its own functions, aggregates, operators and connectors, and then either calls Main, which
+// makes it the millrace command with those added, or Open. Schemas and configuration come from structs, as
+// docs/guide/go.md describes. Registering belongs in init or at the start of main, and panics on a mistake.
+//
+// The packages operators and connectors have the contracts beneath this one, on whole columns.
+package millrace
+
+import (
+	"os"
+
+	"github.com/millrace/millrace/cli"
+	"github.com/millrace/millrace/internal/bind"
+)
+
+// Main runs the millrace command line, with all that is built in and all that is registered, and exits.
+func Main() { os.Exit(cli.Main(os.Args[1:])) }
+
+// Decimal is the value of a decimal column, the exact number Units × 10^-Scale. A column that Go writes has two
+// places, unless its field has a tag such as `millrace:"rate,scale=6"`.
+type Decimal = bind.Decimal
+
+// JSON is the text of a json column. It is json.RawMessage.
+type JSON = bind.JSON
+
+// An Option adds to a registration.
+type Option func(*options)
+
+type options struct {
+	summary string
+}
+
+// Doc sets the sentence that `millrace list` and the JSON Schema show.
+func Doc(summary string) Option { return func(o *options) { o.summary = summary } }
+
+func apply(opts []Option) options {
+	o := options{summary: "Defined by this program."}
+	for _, set := range opts {
+		set(&o)
+	}
+	return o
+}
