@@ -168,7 +168,7 @@ func takesUserMap(fields []spec.Field) bool {
 
 // isUserMap reports whether t holds a mapping with user-chosen keys.
 func isUserMap(t spec.Type) bool {
-	return t == spec.ExprMap || t == spec.StringMap || t == spec.Schema || t == spec.Any
+	return t == spec.ExprMap || t == spec.StringMap || t == spec.Schema || t == spec.Mappings || t == spec.Any
 }
 
 func takesList(t spec.Type) bool { return t == spec.Names || t == spec.List || t == spec.Any }

@@ -167,6 +167,8 @@ func valueSchema(field spec.Field) object {
 		return object{"type": "object", "additionalProperties": typeReference}
 	case spec.Mapping:
 		return mappingSchema(field)
+	case spec.Mappings:
+		return object{"type": "object", "additionalProperties": mappingSchema(field)}
 	case spec.List:
 		return object{"type": "array", "items": verbSchema(field.Fields)}
 	case spec.Any:

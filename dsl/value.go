@@ -28,7 +28,7 @@ func (f *file) value(field spec.Field, t *tree, what string) spec.Value {
 	switch field.Type {
 	case spec.Names:
 		v.Names = f.names(t, what)
-	case spec.ExprMap, spec.StringMap:
+	case spec.ExprMap, spec.StringMap, spec.Mappings:
 		v.Map = f.userMap(field, t, what)
 	case spec.Schema:
 		v.Map = f.schema(field, t, what)
@@ -187,6 +187,11 @@ func (f *file) userMap(field spec.Field, t *tree, what string) []spec.Entry {
 	entries := make([]spec.Entry, 0, len(t.entries))
 	for _, m := range t.entries {
 		if m.value.bad {
+			continue
+		}
+		if field.Type == spec.Mappings {
+			one := spec.Field{Type: spec.Mapping, Fields: field.Fields, Scalar: field.Scalar}
+			entries = append(entries, spec.Entry{Key: m.key, Pos: m.pos, Value: f.value(one, m.value, what+"."+m.key)})
 			continue
 		}
 		typ := spec.String

@@ -137,6 +137,10 @@ type Plan struct {
 	StateLayout  string
 	// OldestState is the oldest readable version of the same layout; 0 means only StateVersion.
 	OldestState int
+	// ReadsLayout, if not nil, admits state of another StateLayout. It returns nil if the operator can
+	// read that state, and otherwise says what has changed and what to do. The stored layout is then
+	// replaced by StateLayout, although the values are as they were.
+	ReadsLayout func(stored string) error
 
 	// KeepsEventTime declares that output rows keep the event time of an input row (filter,
 	// map) or get one from the operator (aggregate on_close: end - 1).
@@ -286,7 +290,7 @@ type Output interface {
 	EmitTo(port string, b *columnar.Batch) error
 	// RowError sends a row to the error port with its cause; the operator must not also emit it. row is a
 	// physical index into b, the batch passed to Process. In Timer and Watermark, b instead has the
-	// Output schema and holds the failed result, with nulls for missing values.
+	// Output schema and holds the failed result, with nulls for missing values, or holds a buffered row.
 	RowError(b *columnar.Batch, row int32, cause error)
 }
 

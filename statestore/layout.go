@@ -66,6 +66,12 @@ func (v *View) CheckLayout(version int, layout string) error {
 // CheckLayoutSince is like CheckLayout but also accepts versions back to oldest. It
 // updates the layout record, so that an older program rejects the state from now on.
 func (v *View) CheckLayoutSince(oldest, version int, layout string) error {
+	return v.UpgradeLayout(oldest, version, layout, nil)
+}
+
+// UpgradeLayout is like CheckLayoutSince, but also accepts another layout if reads is not nil and
+// returns nil for it.
+func (v *View) UpgradeLayout(oldest, version int, layout string, reads func(stored string) error) error {
 	ts, err := v.tables(spaceLayout, kvLayout, resident)
 	if err != nil {
 		return err
@@ -81,7 +87,11 @@ func (v *View) CheckLayoutSince(oldest, version int, layout string) error {
 			continue
 		}
 		if stored != "" && v.hasEntries() {
-			if err := parseLayout(stored).Check(v.operator, oldest, version, layout); err != nil {
+			old, accepted := parseLayout(stored), layout
+			if old.Text != layout && reads != nil && reads(old.Text) == nil {
+				accepted = old.Text
+			}
+			if err := old.Check(v.operator, oldest, version, accepted); err != nil {
 				return cmp.Or(v.task.failed, err)
 			}
 		}

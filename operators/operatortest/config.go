@@ -2,6 +2,7 @@ package operatortest
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +23,7 @@ import (
 //	Names                string or []string
 //	ExprMap, StringMap   Map
 //	Mapping              Config
+//	Mappings             []Config, each with its name under the key ""
 //	List                 []Config
 //
 // Omitted fields get their defaults. In error positions, the file is the field's path and
@@ -168,6 +170,20 @@ func value(f spec.Field, given any, path string) (spec.Value, error) {
 		sub, err := m.build(f.Fields, path+".")
 		v.Sub = &sub
 		return v, err
+	case spec.Mappings:
+		list, ok := given.([]Config)
+		if !ok {
+			return v, wrong
+		}
+		for _, m := range list {
+			name, m := fmt.Sprint(m[""]), maps.Clone(m)
+			delete(m, "")
+			one, err := value(spec.Field{Type: spec.Mapping, Fields: f.Fields}, m, path+"."+name)
+			if err != nil {
+				return v, err
+			}
+			v.Map = append(v.Map, spec.Entry{Key: name, Pos: one.Pos, Value: one})
+		}
 	case spec.List:
 		list, ok := given.([]Config)
 		if !ok {

@@ -32,9 +32,10 @@ const (
 	Period                // 1d, 1w, 1mo, 1y of the calendar, or a Duration
 	Zone                  // the name of a time zone, such as Europe/Berlin; defaults to the pipeline's
 	Schema                // an ordered mapping from column to type: text, or for an object its members
+	Mappings              // an ordered mapping from name to a Mapping with Field.Fields and Field.Scalar
 )
 
-var typeNames = [...]string{"string", "int", "float", "bool", "duration", "size", "enum", "names", "expression", "expressions", "strings", "mapping", "list", "any", "period", "time zone", "schema"}
+var typeNames = [...]string{"string", "int", "float", "bool", "duration", "size", "enum", "names", "expression", "expressions", "strings", "mapping", "list", "any", "period", "time zone", "schema", "mappings"}
 
 func (t Type) String() string { return typeNames[t] }
 
@@ -47,8 +48,8 @@ type Field struct {
 	Primary  bool     // set by the scalar shorthand; at most one field
 	Default  string   // as YAML would write it; "" means the zero value
 	Values   []string // Enum's choices; for other scalars, keywords (such as never) returned in Text
-	Fields   []Field  // of Mapping and List
-	Scalar   string   // for Mapping: the field that the scalar shorthand sets
+	Fields   []Field  // of Mapping, Mappings and List
+	Scalar   string   // for Mapping and Mappings: the field that the scalar shorthand sets
 	Example  string
 	Min, Max string // bounds of Int, Float, Duration and Size, as YAML would write them
 	Secret   bool   // never echoed
@@ -87,7 +88,7 @@ type Value struct {
 	Duration time.Duration
 	Zone     *time.Location // Zone, never nil; for Expr, the pipeline's zone
 	Names    []Value        // Names, as String values; elements of an Any list
-	Map      []Entry        // ExprMap, StringMap, Schema; entries of an Any mapping
+	Map      []Entry        // ExprMap, StringMap, Schema, Mappings; entries of an Any mapping
 	Sub      *Config        // Mapping
 	List     []Config       // List
 

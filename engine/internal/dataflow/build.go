@@ -367,7 +367,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 
 // checkLayout fails if a keyed operator cannot read its state.
 func checkLayout(n *dsl.Node, view *statestore.View) error {
-	err := view.CheckLayoutSince(cmp.Or(n.Op.OldestState, n.Op.StateVersion), n.Op.StateVersion, n.Op.StateLayout)
+	err := view.UpgradeLayout(cmp.Or(n.Op.OldestState, n.Op.StateVersion), n.Op.StateVersion, n.Op.StateLayout, n.Op.ReadsLayout)
 	if changed, ok := errors.AsType[*statestore.LayoutError](err); ok {
 		changed.Operator = n.Name // rather than its stable name
 		return changed

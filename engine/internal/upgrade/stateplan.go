@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -107,15 +108,11 @@ func (p *planner) planOrphaned(s *OperatorState, recorded bool) {
 // planExisting handles the state of an operator that is still in the file.
 func (p *planner) planExisting(s *OperatorState, n *dsl.Node, layout *statestore.StateLayout, was string, recorded bool) {
 	if layout != nil {
-		if err := layout.Check(n.Name, cmp.Or(n.Op.OldestState, n.Op.StateVersion), n.Op.StateVersion, n.Op.StateLayout); err != nil {
-			s.Reason = fmt.Sprintf("its state has layout %q, and the file now needs %q", layout.Text, n.Op.StateLayout)
-			if layout.Text == n.Op.StateLayout {
-				s.Reason = fmt.Sprintf("its state has version %d, and this program reads version %d", layout.Version, n.Op.StateVersion)
-			}
-			s.unreadable = n
+		if why := whyUnreadable(n.Op, layout); why != "" {
+			s.Reason, s.unreadable = why, n
 			return
 		}
-		if layout.Version < n.Op.StateVersion {
+		if layout.Version < n.Op.StateVersion || layout.Text != n.Op.StateLayout {
 			s.Fate, s.Reason = StateMigrated, "it is written in a newer format, which older programs refuse"
 		}
 	}
@@ -125,6 +122,22 @@ func (p *planner) planExisting(s *OperatorState, n *dsl.Node, layout *statestore
 	case recorded && was != n.Name:
 		s.Reason = "it was " + was
 	}
+}
+
+// whyUnreadable returns why an operator cannot read stored state, or "" if it can.
+func whyUnreadable(op *operators.Plan, stored *statestore.StateLayout) string {
+	if stored.Text != op.StateLayout {
+		if op.ReadsLayout == nil {
+			return fmt.Sprintf("its state has layout %q, and the file now needs %q", stored.Text, op.StateLayout)
+		}
+		if err := op.ReadsLayout(stored.Text); err != nil {
+			return err.Error()
+		}
+	}
+	if stored.Version < cmp.Or(op.OldestState, op.StateVersion) || stored.Version > op.StateVersion {
+		return fmt.Sprintf("its state has version %d, and this program reads version %d", stored.Version, op.StateVersion)
+	}
+	return ""
 }
 
 // markLost marks state as lost. The run refuses to start unless StatePolicy.Drop allows it.
