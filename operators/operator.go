@@ -8,6 +8,7 @@ package operators
 
 import (
 	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -272,6 +273,26 @@ type Context struct {
 	// Wanted lists, per input of a keyed operator, the columns needed by it or downstream; nil
 	// means all. Other columns may be nil in batches and need not be stored.
 	Wanted *[][]string // a pointer keeps Context comparable
+
+	// Logger and Counters are nil for an instance that only reads state. Use Log and Counter.
+	Logger   *slog.Logger
+	Counters *Counters
+}
+
+// Log returns the pipeline's logger, with the node's name.
+func (c *Context) Log() *slog.Logger {
+	if c.Logger == nil {
+		return slog.New(slog.DiscardHandler)
+	}
+	return c.Logger
+}
+
+// Counter returns one of the node's counters, which are metrics. The result can be kept.
+func (c *Context) Counter(name string) *Counter {
+	if c.Counters == nil {
+		return &Counter{}
+	}
+	return c.Counters.Named(name)
 }
 
 // WantedOf returns Wanted for one input.

@@ -20,7 +20,7 @@ var statuses = []engine.Status{
 
 // collector takes one snapshot of the statistics per scrape, and costs nothing in between.
 //
-//  1. Label values come from the pipeline file, never from rows, so the series are bounded.
+//  1. Label values come from the pipeline file or the program, never from rows, so the series are bounded.
 //  2. An unknown value is absent rather than zero: no lag must not be confused with no answer.
 //  3. Only a pipeline whose file asks for several workers has the label shard. The file decides, and
 //     not the layout, so that no series changes its labels during a run.
@@ -74,6 +74,9 @@ func (c collector) collectShard(ch chan<- prometheus.Metric, shard string, s eng
 	collectPipeline(emitter{ch, []string{c.graph.Name}, shard}, s)
 	for i, n := range s.Nodes {
 		collectNode(emitter{ch, []string{c.graph.Name, n.Kind.String(), n.Name}, shard}, c.graph.Nodes[i], n)
+		for name, v := range s.Counters[n.Name] {
+			emitter{ch, []string{c.graph.Name, n.Name, name}, shard}.value(counted, float64(v))
+		}
 	}
 }
 
@@ -198,6 +201,7 @@ var (
 	bytesOut      = ofNode(counter, "out_bytes_total", "Size of the node's output: encoded records for a topic sink, otherwise an estimate.")
 	lateRows      = ofNode(counter, "late_rows_total", "Rows that reached the node too far behind the watermark.")
 	failedRows    = ofNode(counter, "failed_rows_total", "Rows that failed at the node, whatever on_error did with them.")
+	counted       = ofPipeline(counter, "counted_total", "What an operator counts itself, under at most 64 names.", "node", "counter")
 	tasks         = ofNode(gauge, "tasks", "Tasks that run the node.")
 	busy          = ofNode(counter, "busy_seconds_total", "Time in the node's own work, summed over its tasks.")
 	idle          = ofNode(counter, "idle_seconds_total", "Time waiting for input, summed over the node's tasks.")

@@ -291,7 +291,7 @@ func (b *Builder) node(c *chain, n *dsl.Node) (*opNode, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create operator %s: %w", n.Name, err)
 	}
-	if err := guard(n, func() error { return op.Open(&operators.Context{Name: n.Name}) }); err != nil {
+	if err := guard(n, func() error { return op.Open(b.env.Progress.Context(n)) }); err != nil {
 		return nil, err
 	}
 	b.closers = append(b.closers, op.Close)
@@ -356,7 +356,7 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 		return err
 	}
 	b.closers = append(b.closers, t.op.Close)
-	if err := openKeyed(t.node, t.op, t.view); err != nil {
+	if err := openKeyed(t.node, t.op, b.env.Progress.Context(t.node), t.view); err != nil {
 		return err
 	}
 	if t.tables != nil && !slices.ContainsFunc(t.tables.each, func(w int64) bool { return w != columnar.MaxTime }) {
@@ -378,8 +378,9 @@ func checkLayout(n *dsl.Node, view *statestore.View) error {
 	return nil
 }
 
-func openKeyed(n *dsl.Node, op operators.Operator, view *statestore.View) error {
-	return guard(n, func() error { return op.Open(&operators.Context{Name: n.Name, State: view, Wanted: &n.Needs}) })
+func openKeyed(n *dsl.Node, op operators.Operator, ctx *operators.Context, view *statestore.View) error {
+	ctx.State, ctx.Wanted = view, &n.Needs
+	return guard(n, func() error { return op.Open(ctx) })
 }
 
 // split creates a split's task.

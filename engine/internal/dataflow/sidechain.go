@@ -169,7 +169,7 @@ func scanView(n *dsl.Node, view *statestore.View, emit func(*columnar.Batch) err
 	if err := checkLayout(n, view); err != nil {
 		return err
 	}
-	if err = openKeyed(n, op, view); err == nil {
+	if err = openKeyed(n, op, &operators.Context{Name: n.Name}, view); err == nil {
 		err = guard(n, func() error { return scanner.ScanTable(scanOutput(emit)) })
 	}
 	return errors.Join(err, op.Close())

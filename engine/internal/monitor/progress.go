@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -44,6 +45,7 @@ type Node struct {
 	In, Late, Errors atomic.Int64
 	Outdated         atomic.Int64 // see NodeStats
 	RecordBytes      atomic.Int64 // read by a source or written by a sink
+	own              operators.Counters
 	lastError        atomic.Pointer[rowErrorText]
 	remote           remote
 	meter            atomic.Pointer[lag.Meter] // of a source that can report its lag
@@ -99,6 +101,11 @@ func (w *worker) newShard(status Status) *Progress {
 
 // Node returns the counters of a node.
 func (p *Progress) Node(n *dsl.Node) *Node { return p.stats[n] }
+
+// Context returns the context for an instance of an operator, with its logger and counters.
+func (p *Progress) Context(n *dsl.Node) *operators.Context {
+	return &operators.Context{Name: n.Name, Logger: p.logger.With("operator", n.Name), Counters: &p.Node(n).own}
+}
 
 // Port returns the counters of a port.
 func (p *Progress) Port(key plan.Port) *Port { return p.ports[key] }

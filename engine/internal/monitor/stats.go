@@ -40,6 +40,22 @@ type Stats struct {
 	LastCommit time.Time
 	// EpochDurations and CommitDurations cover committed epochs. An epoch includes its commit.
 	EpochDurations, CommitDurations Histogram
+
+	// Counters holds what operators count themselves, by node and name. It is nil if none does.
+	Counters map[string]map[string]int64
+}
+
+// count adds to the Counters of a node.
+func (s *Stats) count(node string, values map[string]int64) {
+	for name, v := range values {
+		if s.Counters == nil {
+			s.Counters = map[string]map[string]int64{}
+		}
+		if s.Counters[node] == nil {
+			s.Counters[node] = map[string]int64{}
+		}
+		s.Counters[node][name] += v
+	}
 }
 
 // NodeStats holds one node's counters.
@@ -119,6 +135,7 @@ func (p *Progress) measure() tally {
 			s.metered[i] = true
 		}
 		s.Nodes[i] = ns
+		s.count(n.Name, p.Node(n).own.Values())
 	}
 	for i, port := range p.edges {
 		s.Edges[i] = EdgeStats{port.edge, port.Rows.Load(), port.bytes.Load()}

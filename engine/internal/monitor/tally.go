@@ -48,6 +48,9 @@ func (t *tally) add(o tally) {
 			t.metered[i] = true
 		}
 	}
+	for node, values := range o.Counters {
+		t.count(node, values)
+	}
 	for i, e := range o.Edges {
 		t.Edges[i].Rows += e.Rows
 		t.Edges[i].Bytes += e.Bytes
