@@ -84,8 +84,10 @@ const (
 )
 
 var eventTimeFields = []spec.Field{
-	{Name: "field", Type: spec.String, Example: "at", Doc: "The timestamp column that holds the event time. Set either `field` or `expr`."},
+	{Name: "field", Type: spec.String, Example: "at", Doc: "The timestamp column that holds the event time. Set one of `field`, `expr` and `arrival`."},
 	{Name: "expr", Type: spec.Expr, Example: "at", Doc: "An expression over the source's columns whose value is a timestamp."},
+	{Name: "arrival", Type: spec.Boolean, Default: "false",
+		Doc: "Takes the time at which the pipeline reads a row: [processing time](../guide/pipelines.md#time-of-arrival). No row is late, so the settings below do not apply."},
 	{Name: "out_of_order", Type: spec.Duration, Default: "0s", Example: "5s",
 		Doc: "How far the watermark trails the highest event time seen. A row that lags further may be late."},
 	{Name: "idle", Type: spec.Duration, Default: "30s", Min: "1s", Values: []string{never},

@@ -1,6 +1,9 @@
 package dsl
 
 import (
+	"slices"
+
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
@@ -8,6 +11,9 @@ import (
 
 // eventTime reads `event_time`; checkEventTime validates it once the schema is known.
 func (r *reader) eventTime(c spec.Config, pos spec.Pos) *EventTime {
+	if c.Get("arrival").Bool {
+		return r.arrivalTime(c, pos)
+	}
 	et := &EventTime{
 		Pos:        pos,
 		Field:      c.Get("field").Text,
@@ -18,7 +24,7 @@ func (r *reader) eventTime(c spec.Config, pos spec.Pos) *EventTime {
 	field, expr := c.Get("field"), c.Get("expr")
 	switch {
 	case field.Set == expr.Set:
-		r.errorf(pos, "missing-key", "event_time takes either field or expr").Hint = "name the timestamp column: event_time: {field: at, out_of_order: 5s}"
+		r.errorf(pos, "missing-key", "event_time takes one of field, expr and arrival").Hint = "name the timestamp column: event_time: {field: at, out_of_order: 5s}"
 		return nil
 	case field.Set:
 		et.Pos = field.Pos
@@ -30,9 +36,34 @@ func (r *reader) eventTime(c spec.Config, pos spec.Pos) *EventTime {
 	return et
 }
 
+// arrivalTime reads an `event_time` that sets arrival.
+func (r *reader) arrivalTime(c spec.Config, pos spec.Pos) *EventTime {
+	for _, f := range eventTimeFields {
+		if v := c.Get(f.Name); v.Set && f.Name != "arrival" {
+			r.errorf(v.Pos, "event-time", "%s does not apply to the time of arrival, which the clock gives", f.Name).Hint = "remove it, or remove arrival"
+		}
+	}
+	return &EventTime{Pos: pos, Arrival: true}
+}
+
+// markArrivalTimes sets the class Arrival on operators whose results depend on when rows were read.
+func markArrivalTimes(g *Graph) {
+	fed := map[*Node]bool{}
+	for _, n := range g.Nodes {
+		fed[n] = n.EventTime != nil && n.EventTime.Arrival ||
+			slices.ContainsFunc(slices.Concat(n.Inputs...), func(e Edge) bool { return fed[e.From] && e.From.HasEventTime })
+		if op := n.Op; fed[n] && op != nil && op.Key != nil && (op.Timing != nil || op.RisingTimes || op.Positions) {
+			op.Class = operators.Arrival
+		}
+	}
+}
+
 // checkEventTime resolves a source's event-time column or compiles its expression.
 func (r *reader) checkEventTime(d *draft) {
 	et := d.EventTime
+	if et.Arrival {
+		return
+	}
 	if et.Field == "" {
 		p, err := expr.Compile(et.Expr.Text, d.Schema, expr.Options{Deterministic: true, Want: columnar.Timestamp, Zone: et.Expr.Zone})
 		if err != nil {
@@ -55,4 +86,20 @@ func (r *reader) checkEventTime(d *draft) {
 			e.Hint = "declare it as a timestamp, or give an expression: event_time: {expr: ...}"
 		}
 	}
+}
+
+// sourcesOf returns the sources upstream of a node.
+func sourcesOf(n *Node) (sources []*Node) {
+	seen := map[*Node]bool{nil: true}
+	for todo := []*Node{n}; len(todo) > 0; todo = todo[1:] {
+		if todo[0].Kind == Source {
+			sources = append(sources, todo[0])
+		}
+		for _, e := range slices.Concat(todo[0].Inputs...) {
+			if !seen[e.From] {
+				seen[e.From], todo = true, append(todo, e.From)
+			}
+		}
+	}
+	return sources
 }

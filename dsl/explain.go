@@ -268,6 +268,9 @@ func (et *EventTime) describe() string {
 	if et == nil {
 		return ""
 	}
+	if et.Arrival {
+		return "when a row is read"
+	}
 	parts := []string{cmp.Or(et.Field, et.Expr.Show()), "out of order by " + spec.DurationText(et.OutOfOrder)}
 	if et.Idle == 0 {
 		parts = append(parts, "never idle")

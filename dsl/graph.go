@@ -148,6 +148,8 @@ type EventTime struct {
 	// what it compiles to. Nil if Field gives the event time.
 	Expr    spec.Value
 	Program *expr.Program
+	// Arrival is set if a row's event time is when it is read. All else but Pos is then zero.
+	Arrival bool
 	// OutOfOrder is how far rows may lag behind the highest event time seen
 	// without being late.
 	OutOfOrder time.Duration

@@ -98,7 +98,7 @@ func (l *linter) unused(n *Node) {
 // eventTime warns about watermark settings left at their defaults.
 func (l *linter) eventTime(n *Node) {
 	et := n.EventTime
-	if et == nil {
+	if et == nil || et.Arrival {
 		return
 	}
 	if !et.Stated {
@@ -130,7 +130,7 @@ func (l *linter) late(n *Node) {
 		}
 	}
 	switch {
-	case n.DecidesLate && !read:
+	case n.DecidesLate && !read && mayBeLate(n):
 		l.warn(n.Pos, "late-dropped", "late rows of %s are counted and dropped", n.Name).Hint = "add a sink with `from: " + strings.Join(ports, "` or `") + "` to keep them"
 	case !n.DecidesLate && read:
 		why := "it is not windowed"
@@ -140,7 +140,7 @@ func (l *linter) late(n *Node) {
 		l.warn(n.Pos, "late-never", "%s never has late rows: %s", n.Name, why)
 	}
 	switch {
-	case !n.DecidesLate || n.Op.Timing.Lateness > 0 || !leftUnset(n.Config, "lateness"):
+	case !n.DecidesLate || !mayBeLate(n) || n.Op.Timing.Lateness > 0 || !leftUnset(n.Config, "lateness"):
 	case n.Op.Timing.FirstEnd(0) == 1:
 		l.warn(n.Pos, "late-early", "%s judges lateness by each row's own time, not by the end of a window", n.Name).Hint =
 			"set lateness: 10m to wait that long for delayed rows, or 0s not to wait"
@@ -148,6 +148,11 @@ func (l *linter) late(n *Node) {
 		l.warn(n.Pos, "lateness", "%s does not set lateness, so its windows close as soon as the watermark passes their end", n.Name).Hint =
 			"set the window's lateness, to 0s if that is intended"
 	}
+}
+
+// mayBeLate reports whether a source upstream of n has event times other than those of arrival.
+func mayBeLate(n *Node) bool {
+	return slices.ContainsFunc(sourcesOf(n), func(s *Node) bool { return s.EventTime != nil && !s.EventTime.Arrival })
 }
 
 // leftUnset reports whether the verb has the named field, at any depth, and the file does not set it.

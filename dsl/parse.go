@@ -154,6 +154,7 @@ func (r *reader) document(t *tree) {
 	}
 	if r.count == 0 {
 		markArrivalOrder(r.graph)
+		markArrivalTimes(r.graph)
 		prune(r.graph)
 		needPositions(r.graph)
 		needTimes(r.graph)

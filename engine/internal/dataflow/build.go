@@ -98,7 +98,8 @@ type Builder struct {
 	pause    *pause
 	throttle *pause      // see Generation.Throttle
 	spilled  atomic.Bool // see pacer
-	link     *Link       // nil unless the pipeline is spread
+	arrival  *arrivalClock
+	link     *Link // nil unless the pipeline is spread
 	closers  []func() error
 	readers  findingReaders
 
@@ -411,6 +412,7 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 			t.clock = newSplitClock(n.EventTime.OutOfOrder, n.EventTime.Idle, watermark)
 		}
 		t.event = newEventTime(n)
+		t.event.arrival = b.arrival
 		if n.Source.Rereads {
 			t.event.open = func(pos []byte) (connectors.Reader, error) { return src.Open(b.ctx, s, pos) }
 		}

@@ -28,7 +28,8 @@ type eventTime struct {
 	node     *dsl.Node
 	col      int // the event time column, or -1 to use eval
 	eval     *expr.Eval
-	maxAhead int64 // microseconds; 0: no limit
+	maxAhead int64         // microseconds; 0: no limit
+	arrival  *arrivalClock // if the source takes the time of arrival
 	// open opens the split for a second reader; nil if the source allows none.
 	open func(pos []byte) (connectors.Reader, error)
 
@@ -47,9 +48,9 @@ func newEventTime(n *dsl.Node) *eventTime {
 	e := &eventTime{node: n, col: -1, maxAhead: n.EventTime.MaxAhead.Microseconds()}
 	if n.EventTime.Field != "" {
 		e.col = n.Schema.Index(n.EventTime.Field)
-		return e
+	} else if !n.EventTime.Arrival {
+		e.eval = n.EventTime.Program.New()
 	}
-	e.eval = n.EventTime.Program.New()
 	return e
 }
 
@@ -60,7 +61,10 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 		return b, nil
 	}
 	if e.node.RecordTimes {
-		return e.useRecordTimes(b, rd, clock), nil
+		return e.use(b, rd.Timestamps, clock), nil
+	}
+	if byArrival(e.node) {
+		return e.useArrival(b, clock), nil
 	}
 	if e.eval != nil {
 		e.eval.Follow(clock.maxEventTime()) // committed with the position, so a replay finds the same years
@@ -99,6 +103,9 @@ func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connec
 	if e == nil || e.node.RecordTimes {
 		return columnar.MinTime, nil
 	}
+	if byArrival(e.node) {
+		return e.arrival.now(), nil
+	}
 	ignore := func(int32, error) {}
 	b, err := record.complete(rd, ignore)
 	if err != nil {
@@ -114,14 +121,14 @@ func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connec
 	return e.times[e.timed[0]], nil
 }
 
-// useRecordTimes uses record timestamps, if there are any, as event times.
-func (e *eventTime) useRecordTimes(b *columnar.Batch, rd *connectors.Read, clock *splitClock) *columnar.Batch {
-	if rd.Timestamps == nil {
+// use takes times, unless they are nil, as the event times of b.
+func (e *eventTime) use(b *columnar.Batch, times []int64, clock *splitClock) *columnar.Batch {
+	if times == nil {
 		return b
 	}
 	e.before = slices.Grow(e.before[:0], b.Rows)[:b.Rows]
 	out := *b
-	out.EventTime, out.Before = rd.Timestamps, e.before
+	out.EventTime, out.Before = times, e.before
 	clock.observe(out.EventTime, out.Before)
 	return &out
 }

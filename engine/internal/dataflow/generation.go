@@ -76,6 +76,7 @@ func Build(ctx context.Context, env Env, splits map[*dsl.Node][]Split) (*Generat
 
 func (g *Generation) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error {
 	g.Link = g.build.newLink()
+	g.build.arrival = newArrivalClock(splits, p.Tables)
 	g.build.makeStages(splits)
 	if err := g.Link.openInlets(); err != nil {
 		return err

@@ -124,6 +124,9 @@ func (t *Script) Begin(g *Generation, loaded bool) error {
 	}
 	for _, s := range g.splits {
 		s.lane, s.awaits, s.pause, s.chain.loaded = nil, nil, &pause{}, true // nothing waits, and an epoch reads all
+		if s.event != nil {
+			s.event.arrival = nil
+		}
 		if err := s.sendWatermark(); err != nil {
 			return err
 		}

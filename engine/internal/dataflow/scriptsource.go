@@ -38,7 +38,7 @@ type chunk struct {
 
 func newTrialSource(n *dsl.Node, partitions int) *trialSource {
 	s := &trialSource{node: n, partitions: make([][]chunk, partitions), top: columnar.MinTime, partitionOf: map[int64]int{}}
-	if n.EventTime != nil {
+	if n.EventTime != nil && !n.EventTime.Arrival {
 		s.times = newEventTime(n)
 	}
 	return s

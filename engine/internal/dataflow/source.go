@@ -455,6 +455,9 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	} else if err := s.followIfEnded(); err != nil {
 		return err
 	}
+	if err := s.followArrival(); err != nil {
+		return err
+	}
 	if s.table != nil && !s.ended.Load() {
 		s.table.followStreams(s.clock, time.Now())
 		if err := s.sendWatermark(); err != nil {

@@ -212,8 +212,12 @@ func (p *planner) rereads(ctx context.Context, operators, reloaded []*dsl.Node) 
 	if ahead := p.keptAhead(operators, reloaded); len(ahead) > 0 {
 		return nil, notRebuildable(fmt.Sprintf("%s would be computed from a newer snapshot than its state", ahead[0].Name))
 	}
+	graph := newReplayGraph(p.plan.Graph, operators, reloaded)
+	if err := graph.checkRepeatable(); err != nil {
+		return nil, err
+	}
 	var all []Reread
-	for _, n := range newReplayGraph(p.plan.Graph, operators, reloaded).sources() {
+	for _, n := range graph.sources() {
 		r, err := p.reread(ctx, n)
 		if err != nil {
 			return nil, err

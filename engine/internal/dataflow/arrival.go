@@ -1,0 +1,69 @@
+package dataflow
+
+import (
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// arrivalClock tells the time to the splits whose event time is when a row is read. A split's
+// watermark is the last time that it was told, so no row is late, and epochs commit that time.
+//
+// It follows the machine's clock, but never goes back. Standing still would keep windows open for as
+// long as that clock was set back, so it runs a tenth slower until the machine has caught up.
+type arrivalClock struct {
+	mu   sync.Mutex
+	last int64     // the latest reading
+	at   time.Time // when that was, on the monotonic clock
+}
+
+// newArrivalClock returns a clock that continues from the committed watermarks of the splits.
+func newArrivalClock(splits map[*dsl.Node][]Split, tables map[*dsl.Node]bool) *arrivalClock {
+	c := &arrivalClock{at: time.Now()}
+	for n, of := range splits {
+		for _, s := range of {
+			if byArrival(n) && !tables[n] && s.Watermark != columnar.MaxTime { // a table's follows other sources
+				c.last = max(c.last, s.Watermark)
+			}
+		}
+	}
+	return c
+}
+
+func byArrival(source *dsl.Node) bool { return source.EventTime != nil && source.EventTime.Arrival }
+
+// now reads the clock. A nil clock stands at 1970, so that only its script moves a trial's time.
+func (c *arrivalClock) now() int64 {
+	if c == nil {
+		return 0
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	at := time.Now()
+	elapsed := at.Sub(c.at)
+	c.last, c.at = max(at.UnixMicro(), c.last+(elapsed-elapsed/10).Microseconds()), at
+	return c.last
+}
+
+// useArrival gives all rows of b the present time.
+func (e *eventTime) useArrival(b *columnar.Batch, clock *splitClock) *columnar.Batch {
+	now := max(e.arrival.now(), clock.watermark)
+	e.times = e.times[:0]
+	for range b.Rows {
+		e.times = append(e.times, now)
+	}
+	return e.use(b, e.times, clock)
+}
+
+// followArrival advances a split that may still read rows to the present, in steps that are worth a
+// commit. While splits are paused time stands still, so that the pipeline can come to rest.
+func (s *splitTask) followArrival() error {
+	if !byArrival(s.node) || s.table != nil || s.ended.Load() || s.paused() {
+		return nil
+	}
+	now := s.event.arrival.now()
+	s.clock.raise(now - now%idleStep.Microseconds())
+	return s.sendWatermark()
+}
