@@ -90,7 +90,14 @@ func widenType(a, b columnar.Type) (_ columnar.Type, ok bool) {
 	if a.Kind != columnar.List || b.Kind != columnar.List {
 		return a, a.SameValues(b)
 	}
-	sameOrder := slices.Equal(a.Elem.Names(), b.Elem.Names())
+	if a.Map != nil && b.Map != nil {
+		values, ok := widenType(columnar.ListOf(a.Map), columnar.ListOf(b.Map))
+		if ok {
+			a = columnar.MapOf(values.Elem)
+		}
+		return a, ok
+	}
+	sameOrder := a.Map == b.Map && slices.Equal(a.Elem.Names(), b.Elem.Names())
 	a.Elem = widen(a.Elem, b.Elem)
 	return a, sameOrder && a.Elem != nil
 }

@@ -65,6 +65,10 @@ func (r *reader) columns(entries []spec.Entry, path []string) []columnar.Column 
 			if elem := r.elements(e.Value.Names[0].Map, path); elem != nil {
 				columns = append(columns, columnar.Member(columnar.ListOf(elem), path...))
 			}
+		case len(e.Value.Map) == 1 && e.Value.Map[0].Key == anyKey:
+			if values := r.elements(e.Value.Map, path); values != nil {
+				columns = append(columns, columnar.Member(columnar.MapOf(values), path...))
+			}
 		case len(e.Value.Map) > 0:
 			columns = append(columns, r.columns(e.Value.Map, path)...)
 		case e.Value.Text == "":
@@ -84,7 +88,10 @@ func (r *reader) columns(entries []spec.Entry, path []string) []columnar.Column 
 // elementKey is the placeholder column name for list elements.
 const elementKey = "[]"
 
-// elements returns the element schema of the list at path, or nil on error.
+// anyKey, as the only member of an object, makes it a map.
+const anyKey = "*"
+
+// elements returns the element schema of the list or map at path, or nil on error.
 func (r *reader) elements(entries []spec.Entry, path []string) *columnar.Schema {
 	before := r.count
 	columns := r.columns(entries, path)
@@ -123,7 +130,7 @@ var otherTypes = map[string]string{
 	"int": "int64", "integer": "int64", "long": "int64", "bigint": "int64", "int32": "int64", "uint64": "int64",
 	"float": "float64", "double": "float64", "number": "float64", "decimal": "decimal(2)", "numeric": "decimal(2)", "money": "decimal(2)", "float32": "float64",
 	"str": "string", "text": "string", "varchar": "string", "boolean": "bool", "binary": "bytes",
-	"time": "timestamp(ms)", "datetime": "timestamp(ms)", "date": "timestamp(ms)", "object": "json", "struct": "json", "map": "json", "array": "json", "any": "json",
+	"time": "timestamp(ms)", "datetime": "timestamp(ms)", "date": "timestamp(ms)", "object": "json", "struct": "json", "array": "json", "any": "json",
 }
 
 func typeHint(text string) string {
@@ -138,6 +145,9 @@ func typeHint(text string) string {
 	suffix := ""
 	if strings.TrimSpace(null) == "null" {
 		suffix = "|null"
+	}
+	if base == "map" || strings.HasPrefix(base, "map<") {
+		return `did you mean {"*": string}, or json` + suffix + "?"
 	}
 	if ours, ok := otherTypes[base]; ok {
 		return "did you mean " + ours + suffix + "?"

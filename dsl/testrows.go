@@ -174,6 +174,14 @@ func (r *testReader) read(c *testColumn, t *tree) error {
 	return nil
 }
 
+// elementType returns the type of a list's elements if they are not objects, and otherwise typ.
+func elementType(typ columnar.Type) columnar.Type {
+	if typ.Kind == columnar.List && typ.Elem.Plain() {
+		return typ.Elem.Columns[0].Type
+	}
+	return typ
+}
+
 // appendJSON appends t as JSON. Scalars become strings, which every column kind accepts,
 // except in a json column, where they keep their type. Inside a list element, typ is the
 // list's type and prefix is the path so far, such as "customer.".
@@ -186,15 +194,12 @@ func appendJSON(dst []byte, t *tree, typ columnar.Type, prefix string) []byte {
 		text, _ := json.Marshal(t.text)
 		return append(dst, text...)
 	case isList:
-		if typ.Kind == columnar.List && typ.Elem.Plain() {
-			typ = typ.Elem.Columns[0].Type
-		}
 		dst = append(dst, '[')
 		for i, item := range t.items {
 			if i > 0 {
 				dst = append(dst, ',')
 			}
-			dst = appendJSON(dst, item, typ, "")
+			dst = appendJSON(dst, item, elementType(typ), "")
 		}
 		return append(dst, ']')
 	case isMapping:
@@ -205,9 +210,12 @@ func appendJSON(dst []byte, t *tree, typ columnar.Type, prefix string) []byte {
 			}
 			key, _ := json.Marshal(m.key)
 			dst = append(append(dst, key...), ':')
-			if name := prefix + m.key; typ.Kind == columnar.List && typ.Elem.Index(name) >= 0 {
+			switch name := prefix + m.key; {
+			case typ.Map != nil:
+				dst = appendJSON(dst, m.value, elementType(columnar.ListOf(typ.Map)), "")
+			case typ.Kind == columnar.List && typ.Elem.Index(name) >= 0:
 				dst = appendJSON(dst, m.value, typ.Elem.Columns[typ.Elem.Index(name)].Type, "")
-			} else {
+			default:
 				dst = appendJSON(dst, m.value, typ, name+".")
 			}
 		}

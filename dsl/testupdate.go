@@ -361,13 +361,23 @@ func notJSONText(typ columnar.Type, values arrow.Array, row int) string {
 	var parts []string
 	elems := columnar.Elements(lists)
 	for i, end := lists.ValueOffsets(row); i < end; i++ {
-		if typ.Elem.Plain() {
-			parts = append(parts, cellText(typ.Elem.Columns[0].Type, elems[0], int(i)))
+		if typ.Map != nil {
+			parts = append(parts, cellText(typ.Elem.Columns[0].Type, elems[0], int(i))+": "+elementText(typ.Map, elems[1:], int(i)))
 		} else {
-			parts = append(parts, entriesText(typ.Elem, elems, int(i), typ.Elem.Entries()))
+			parts = append(parts, elementText(typ.Elem, elems, int(i)))
 		}
 	}
+	if typ.Map != nil {
+		return "{" + strings.Join(parts, ", ") + "}"
+	}
 	return "[" + strings.Join(parts, ", ") + "]"
+}
+
+func elementText(elem *columnar.Schema, columns []arrow.Array, i int) string {
+	if elem.Plain() {
+		return cellText(elem.Columns[0].Type, columns[0], i)
+	}
+	return entriesText(elem, columns, i, elem.Entries())
 }
 
 func cellText(typ columnar.Type, values arrow.Array, row int) string {

@@ -1,6 +1,7 @@
 package pipetest
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"math"
@@ -135,13 +136,18 @@ func sameDecimals(t columnar.Type, a, b any) bool {
 	if t.Kind != columnar.List {
 		return t.Kind != columnar.Decimal || a == b
 	}
-	as, _ := a.([]any)
-	bs, _ := b.([]any)
-	return slices.EqualFunc(as, bs, func(a, b any) bool {
-		return !slices.ContainsFunc(t.Elem.Columns, func(c columnar.Column) bool {
+	same := func(a, b any) bool {
+		return !slices.ContainsFunc(cmp.Or(t.Map, t.Elem).Columns, func(c columnar.Column) bool {
 			return !sameDecimals(c.Type, member(a, c), member(b, c))
 		})
-	})
+	}
+	if as, isMap := a.(map[string]any); isMap {
+		bs, _ := b.(map[string]any)
+		return maps.EqualFunc(as, bs, same)
+	}
+	as, _ := a.([]any)
+	bs, _ := b.([]any)
+	return slices.EqualFunc(as, bs, same)
 }
 
 // member returns the value of a column in an element of a list.

@@ -159,7 +159,7 @@ type valueWriter struct {
 func newValueWriter(t columnar.Type) valueWriter {
 	w := valueWriter{typ: t, time: newTimeWriter()}
 	if t.Kind == columnar.List {
-		w.list = &listWriter{elems: newJSONEncoder(t.Elem)}
+		w.list = newListWriter(t)
 	}
 	return w
 }

@@ -11,21 +11,29 @@ import (
 
 // List elements are decoded as rows, by a nested decoder with its own layout.
 
-// list reads an array into a column of lists.
-func (d *jsonDecoder) list(f *jsonField, v []byte, p int) (int, error) {
-	if v[p] != '[' {
+// list reads an array into a column of lists, or an object into one of maps.
+func (d *jsonDecoder) list(f *jsonField, v []byte, p int) (end int, err error) {
+	opening, elems := byte('['), columns{Schema: f.typ.Elem, Cols: f.col.Elems}
+	if f.typ.Map != nil {
+		opening, elems = '{', columns{Schema: f.typ.Map, Cols: f.col.Elems[1:]}
+	}
+	if v[p] != opening {
 		return d.null(f, v, p)
 	}
 	if f.elems == nil {
-		f.elems = d.over(columns{Schema: f.col.Type.Elem, Cols: f.col.Elems})
+		f.elems = d.over(elems)
 	}
 	e := f.elems
 	before := f.col.Elems[0].Len()
-	e.N = before
-	end, err := e.array(v, p)
+	if e.N = before; f.typ.Map != nil {
+		end, err = e.entries(f.col.Elems[0], v, p)
+	} else {
+		end, err = e.array(v, p)
+	}
 	if err != nil {
 		e.N = before
 		e.Rollback()
+		f.col.Elems[0].Truncate(before)
 		return end, err
 	}
 	f.col.AppendList()
@@ -102,21 +110,40 @@ func (r *textValues) textList(col *columnar.Buffer, text []byte) error {
 type listWriter struct {
 	elems *jsonEncoder
 	lists *array.List
-	batch columnar.Batch // the elements
+	batch columnar.Batch // the elements, or the values of a map
+	keys  *valueWriter   // of a map
+}
+
+func newListWriter(t columnar.Type) *listWriter {
+	if t.Map == nil {
+		return &listWriter{elems: newJSONEncoder(t.Elem)}
+	}
+	keys := newValueWriter(t.Elem.Columns[0].Type)
+	return &listWriter{elems: newJSONEncoder(t.Map), keys: &keys}
 }
 
 func (w *listWriter) bind(lists *array.List) {
 	w.lists, w.batch.Cols = lists, columnar.Elements(lists)
+	if w.keys != nil {
+		w.keys.bind(w.batch.Cols[0])
+		w.batch.Cols = w.batch.Cols[1:]
+	}
 }
 
-// json appends the list of a row as a JSON array.
+// json appends the list of a row as a JSON array, or its map as an object.
 func (w *listWriter) json(dst []byte, row int) ([]byte, error) {
-	begin := len(dst)
-	dst = append(dst, '[')
+	begin, brackets := len(dst), "[]"
+	if w.keys != nil {
+		brackets = "{}"
+	}
+	dst = append(dst, brackets[0])
 	from, to := w.lists.ValueOffsets(row)
 	for i := from; i < to; i++ {
 		if i > from {
 			dst = append(dst, ',')
+		}
+		if w.keys != nil {
+			dst = append(w.keys.string(dst, int(i)), ':')
 		}
 		var err error
 		if w.elems.plain {
@@ -130,5 +157,5 @@ func (w *listWriter) json(dst []byte, row int) ([]byte, error) {
 			return dst[:begin], fmt.Errorf("element %d: %w", i-from+1, err)
 		}
 	}
-	return append(dst, ']'), nil
+	return append(dst, brackets[1]), nil
 }

@@ -112,6 +112,8 @@ func (f *jsonField) appendFloat(n scalar.Number, text []byte) error {
 func (d *jsonDecoder) null(f *jsonField, v []byte, p int) (int, error) {
 	end := jsonscan.Literal(v, p, "null")
 	switch {
+	case end == 0 && f.typ.Map != nil:
+		return p, fmt.Errorf("%s is not an object", quoted(valueAt(v, p)))
 	case end == 0:
 		return p, fmt.Errorf("%s is not %s", quoted(valueAt(v, p)), article(f.typ.Kind))
 	case !f.typ.Nullable:

@@ -29,7 +29,8 @@ type Buffer struct {
 	valid []byte // bitmap of n bits, the rest 0; meaningless while there is no null
 	nulls int
 
-	picked []int32 // scratch: elements of lists
+	picked []int32   // scratch: elements of lists
+	moved  []*Buffer // scratch: the entries of a map that is being sorted
 }
 
 // NewBuffer returns an empty column with capacity for rows values.

@@ -50,8 +50,8 @@ type KeyEncoder struct {
 // into, whose memory is reused. Rows outside Sel get an empty key, and an
 // undefined hash and partition.
 func (e *KeyEncoder) Encode(b *Batch, cols []int, statePartitions int32, into *Keys) {
-	b = listsAsBytes(b, cols)
 	rows := e.rows(b)
+	b = listsAsBytes(b, cols, rows)
 	if len(cols) == 1 && encodeOne(b.Cols[cols[0]], rows, b.Rows, statePartitions, into) {
 		return
 	}

@@ -54,8 +54,11 @@ func Elements(lists *array.List) []arrow.Array {
 }
 
 // AppendList appends the list of all elements that were appended to Elems since the last
-// one.
+// one. The entries of a map can be in any order; if a key repeats, its last entry counts.
 func (b *Buffer) AppendList() {
+	if b.Type.Map != nil {
+		b.sortEntries()
+	}
 	b.Off = append(b.Off, int32(b.Elems[0].Len()))
 	b.added()
 }
@@ -149,9 +152,9 @@ func (b *Buffer) decodeLists(src []byte, n int) (rest []byte, err error) {
 	return src, nil
 }
 
-// listsAsBytes returns b with the list columns among cols encoded as bytes, so that whole
+// listsAsBytes returns b with the list columns among cols encoded as bytes in the given rows, so that whole
 // rows can be compared as keys.
-func listsAsBytes(b *Batch, cols []int) *Batch {
+func listsAsBytes(b *Batch, cols []int, rows []int32) *Batch {
 	out := b
 	for _, c := range cols {
 		lists, ok := b.Cols[c].(*array.List)
@@ -162,18 +165,29 @@ func listsAsBytes(b *Batch, cols []int) *Batch {
 			copied := *b
 			copied.Cols, out = slices.Clone(b.Cols), &copied
 		}
-		one, text, value, first := &Buffer{}, NewBuffer(Type{Kind: Bytes}, b.Rows), []byte(nil), []int32{0}
-		for i := range b.Rows {
-			if lists.IsNull(i) {
-				text.AppendNull()
-			} else {
-				one.Reset(b.Schema.Columns[c].Type) // separately, or nulls in other rows would change the bytes
-				one.AppendFrom(lists, i)
-				value = one.Encode(value[:0], first)
-				text.AppendBytes(value)
-			}
-		}
-		out.Cols[c] = text.Array()
+		out.Cols[c] = encodeEach(b.Schema.Columns[c].Type, lists, rows)
 	}
 	return out
+}
+
+// encodeEach returns the encoding of each list in rows, and null elsewhere.
+func encodeEach(t Type, lists *array.List, rows []int32) arrow.Array {
+	all, one, text := NewBuffer(t, 0), &Buffer{}, NewBuffer(Type{Kind: Bytes}, lists.Len())
+	all.gatherLists(lists, rows)
+	for j, i := range rows {
+		if all.IsNull(j) {
+			continue
+		}
+		for text.Len() < int(i) {
+			text.AppendNull()
+		}
+		one.Reset(t) // separately, or nulls in other rows would change the bytes
+		one.Take(all, []int32{int32(j)})
+		text.Data = one.Encode(text.Data, []int32{0})
+		text.AppendBytes(nil)
+	}
+	for text.Len() < lists.Len() {
+		text.AppendNull()
+	}
+	return text.Array()
 }

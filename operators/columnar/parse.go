@@ -36,7 +36,7 @@ func (p *schemaParser) members(path []string) ([]Column, error) {
 		}
 		p.rest = strings.TrimSpace(rest)
 		inner := append(slices.Clone(path), name)
-		if p.take('{') {
+		if p.takeObject() {
 			members, err := p.members(inner)
 			if err == nil && !p.take('}') {
 				err = fmt.Errorf("object %s is not closed", name)
@@ -69,6 +69,17 @@ func (p *schemaParser) typ() (Type, error) {
 		}
 		return ListOf(elem), nil
 	}
+	if rest, ok := strings.CutPrefix(p.rest, mapOpening); ok {
+		p.rest = strings.TrimSpace(rest)
+		values, err := p.element()
+		if err == nil && !p.take('}') {
+			err = errors.New("a map is not closed")
+		}
+		if err != nil {
+			return Type{}, err
+		}
+		return MapOf(values), nil
+	}
 	end := strings.IndexAny(p.rest, ",]}")
 	if end < 0 {
 		end = len(p.rest)
@@ -80,7 +91,7 @@ func (p *schemaParser) typ() (Type, error) {
 
 // element reads the columns of a list's elements.
 func (p *schemaParser) element() (*Schema, error) {
-	if !p.take('{') {
+	if !p.takeObject() {
 		t, err := p.typ()
 		if err != nil {
 			return nil, err
@@ -95,6 +106,11 @@ func (p *schemaParser) element() (*Schema, error) {
 		return nil, err
 	}
 	return NewSchema(columns...)
+}
+
+// takeObject consumes the opening of an object, but not that of a map.
+func (p *schemaParser) takeObject() bool {
+	return !strings.HasPrefix(p.rest, mapOpening) && p.take('{')
 }
 
 // take consumes mark and any following space, and reports whether it was present.

@@ -50,6 +50,7 @@ type Type struct {
 	Scale    uint8 // of Decimal only: the number of decimal places
 	Nullable bool
 	Elem     *Schema // of List only: see ListOf
+	Map      *Schema // of a List that is a map, else nil: its values; see MapOf
 }
 
 var kindNames = [...]string{"invalid", "bool", "int64", "float64", "string", "bytes", "timestamp", "json", "decimal", "list"}
@@ -72,10 +73,10 @@ func (u Unit) String() string {
 
 // SameValues reports whether both types have the same in-memory representation.
 func (t Type) SameValues(o Type) bool {
-	return t.Kind == o.Kind && t.Scale == o.Scale && (t.Kind != List || t.Elem.Equal(o.Elem))
+	return t.Kind == o.Kind && t.Scale == o.Scale && (t.Kind != List || t.Elem.Equal(o.Elem) && (t.Map == nil) == (o.Map == nil))
 }
 
-// Nested reports whether t is json or a list, which can be neither ordered nor used as a key.
+// Nested reports whether t is json, a list or a map, which can be neither ordered nor used as a key.
 func (t Type) Nested() bool { return t.Kind == JSON || t.Kind == List }
 
 // Values names what a column holds in memory and in state, the same for types with
@@ -85,6 +86,9 @@ func (t Type) Values() string {
 	case Decimal:
 		return fmt.Sprintf("decimal(%d)", t.Scale)
 	case List:
+		if t.Map != nil {
+			return mapOpening + " " + t.Map.elemText() + "}"
+		}
 		return "[" + t.Elem.elemText() + "]"
 	}
 	return t.Kind.String()
@@ -113,7 +117,7 @@ var TypeNames = []string{"bool", "int64", "float64", "decimal(2)", "string", "by
 func ParseType(text string) (Type, error) {
 	var t Type
 	s := strings.TrimSpace(text)
-	if strings.HasPrefix(s, "[") {
+	if strings.HasPrefix(s, "[") || strings.HasPrefix(s, mapOpening) {
 		p := schemaParser{rest: s}
 		t, err := p.typ()
 		if err == nil && p.rest != "" {

@@ -34,6 +34,12 @@ func vectorized(n node) bool {
 	switch n := n.(type) {
 	case *untypedCall:
 		return false
+	case *mapLookup:
+		return vectorized(n.key)
+	case *closureCall:
+		if n.reduce == nil {
+			return false
+		}
 	case *choice, *coalesce:
 		if i.t.kind.nested() {
 			return false

@@ -85,7 +85,7 @@ func (o *overload) signature(name string) string {
 var builtins = map[string]*builtin{}
 
 // categories is the order in which documentation shows them.
-var categories = []string{"strings", "numbers", "time", "conversion", "nulls", "json", "arrays"}
+var categories = []string{"strings", "numbers", "time", "conversion", "nulls", "json", "arrays", "maps"}
 
 func init() {
 	for _, list := range [][]builtin{stringFunctions, regexFunctions, numberFunctions, timeFunctions, parseFunctions, conversionFunctions, decimalFunctions, nullFunctions, jsonFunctions, arrayFunctions, closureFunctions} {

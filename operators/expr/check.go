@@ -21,6 +21,7 @@ type checker struct {
 
 	closures []*closure        // around the current node, innermost last
 	uses     map[ast.Node]bool // see usesElement
+	acc      *accumulator      // of the innermost reduce around the current node
 	// loose counts the array functions and literals around the current node. Inside one, JSON needs no
 	// conversion, and the branches of a choice may differ in kind.
 	loose int
@@ -181,8 +182,9 @@ func (c *checker) checkName(n *ast.IdentifierNode) (node, *Error) {
 func (c *checker) column(k int, at ast.Node) node {
 	l := at.Location()
 	t := c.schema.Columns[k].Type
-	out := &column{base: newBase(typeOf(t), l.From, l.To, 0), index: k}
-	out.shape, out.opaque = columnShape(t), t.Kind == columnar.List
+	s := columnShape(t)
+	out := &column{base: newBase(s.typ, l.From, l.To, 0), index: k}
+	out.shape, out.opaque = s, t.Kind == columnar.List
 	return out
 }
 
@@ -190,8 +192,8 @@ func (c *checker) columnNamed(name string, at ast.Node) (node, *Error) {
 	if k := c.schema.Index(name); k >= 0 {
 		return c.column(k, at), nil
 	}
-	if members := c.schema.Members(name); members != nil {
-		return nil, isObject(at, name, members)
+	if c.schema.Members(name) != nil {
+		return c.object([]string{name}, at), nil
 	}
 	switch name {
 	case "null", "NULL", "None", "none", "undefined":

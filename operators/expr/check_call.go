@@ -39,7 +39,7 @@ func (c *checker) checkCall(cl *call) (node, *Error) {
 	if !ok {
 		return nil, c.unknownFunction(cl)
 	}
-	if b.Category == "arrays" {
+	if b.Category == "arrays" || b.Category == "maps" {
 		c.loose++
 		defer func() { c.loose-- }()
 	}
@@ -110,8 +110,8 @@ var otherNames = map[string]string{
 	"mod": "write a % b", "pow": "write a ^ b", "power": "write a ^ b", "div": "write idiv(a, b)",
 	"date": "write timestamp(s) or parse_time(s, layout)", "strptime": "write parse_time(s, layout)", "to_timestamp": "write parse_time(s, layout) or from_unix(n, unit)",
 	"strftime": "write format_time(t, layout)", "date_trunc": `write truncate(t, "1h")`, "extract": "write year(t), hour(t) and the like",
-	"toJSON": "write json(x), or string(x) for the text of a JSON value", "keys": "the order of an object's members is not defined", "values": "the order of an object's members is not defined",
-	"toPairs": "the order of an object's members is not defined", "cast": "write int(x), float(x), string(x) or bool(x)",
+	"toJSON":  "write json(x), or string(x) for the text of a JSON value",
+	"toPairs": "write entries(m)", "fromPairs": "write to_map(entries)", "cast": "write int(x), float(x), string(x) or bool(x)",
 	"regexp_extract": "write regex_extract(s, pattern, group)", "regexp_matches": "write s matches pattern", "random": "expressions are deterministic", "rand": "expressions are deterministic",
 	"ln": noLogarithm, "log": noLogarithm, "log2": noLogarithm, "log10": noLogarithm, "exp": "write 2.718281828459045 ^ x",
 	"uuid": "expressions are deterministic", "contains": "write s contains sub", "startsWith": "write s startsWith prefix", "endsWith": "write s endsWith suffix",

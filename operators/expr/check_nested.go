@@ -129,17 +129,19 @@ func (c *checker) checkPart(n *ast.MemberNode, x, key node) (_ node, err *Error)
 	case s.kind == kList:
 		key, err = c.need(key, kInt, "the position in a list")
 		out, whole = s.elem, elementColumns
-	case s.kind == kObject && isName:
+	case s.kind == kObject && isName && !s.isMap():
 		if out = s.field(name.s); out == nil {
 			return nil, c.errorf(key.info(), "unknown-column", memberHint(name.s, s.names), "the object has no member %q", name.s)
 		}
 		whole = memberColumns(slices.Index(s.names, name.s))
 	case s.kind == kObject:
-		key, err = c.need(key, kString, "the name of a member")
-		out = plain(kNull).orNull(true)
-		for _, f := range s.fields {
-			out = common(out, f.shape)
+		if key, err = c.need(key, kString, "the name of a member"); err != nil {
+			return nil, err
 		}
+		if lookup := newMapLookup(x, key, false, spanOf(n)); lookup != nil {
+			return lookup, nil
+		}
+		out = s.anyMember().orNull(true)
 	}
 	if err != nil {
 		return nil, err
@@ -183,6 +185,9 @@ func part(_ *Eval, args []value) (value, error) {
 	}
 }
 
+// toTheEnd is the upper bound of a slice that names none.
+const toTheEnd = 1 << 62
+
 // checkSlice types x[from:to]. Text that comes from an array can be sliced too.
 func (c *checker) checkSlice(n *ast.SliceNode) (node, *Error) {
 	x, err := c.checkChain(n.Node)
@@ -193,7 +198,7 @@ func (c *checker) checkSlice(n *ast.SliceNode) (node, *Error) {
 	if s.kind != kList && s.kind != kAny && (s.kind != kString || c.loose == 0 && !x.info().opaque) {
 		return nil, errorAt(n, "type-mismatch", "for a part of a string write substr(s, from, n), which counts characters", "only arrays can be sliced")
 	}
-	args := []node{x, newConstant(typ{kind: kInt}, at.from, at.to, value{}), newConstant(typ{kind: kInt}, at.from, at.to, value{i: 1 << 62})}
+	args := []node{x, newConstant(typ{kind: kInt}, at.from, at.to, value{}), newConstant(typ{kind: kInt}, at.from, at.to, value{i: toTheEnd})}
 	for i, bound := range []ast.Node{n.From, n.To} {
 		if bound == nil {
 			continue
@@ -257,7 +262,15 @@ func (c *checker) taggedEqual(not bool, l, r node, at span) node {
 }
 
 // inNested types x in list, and name in object. Searching a literal takes no steps.
-func (c *checker) inNested(x, in node, literal bool, at span) (node, *Error) {
+func (c *checker) inNested(x, in node, literal bool, at span) (_ node, err *Error) {
+	if shapeOf(in).isMap() && !c.isUntyped(x) {
+		if x, err = c.need(x, kString, "the key of a map"); err != nil {
+			return nil, err
+		}
+		if lookup := newMapLookup(in, x, true, at); lookup != nil {
+			return lookup, nil
+		}
+	}
 	if s := shapeOf(in); s.kind == kList && !literal && !s.elem.null && s.elem.kind != kNull {
 		k, elem := x.info().t.kind, newVariable(s.elem, 0, at.from, at.to)
 		if k != kNull && k != kJSON && k != kDuration && !c.needsTags(x, elem) {

@@ -9,7 +9,7 @@ import (
 )
 
 // Members of objects are columns: customer.id is found by its path, and nothing is left
-// of the object when the expression runs.
+// of the object when the expression runs. It is put together only where it is used as a whole.
 
 // objectMember returns the column that x.name refers to, or nil if x is not an object.
 func (c *checker) objectMember(n *ast.MemberNode) (node, *Error) {
@@ -25,8 +25,8 @@ func (c *checker) objectMember(n *ast.MemberNode) (node, *Error) {
 	if members == nil {
 		return nil, nil
 	}
-	if inner := c.schema.Members(path...); inner != nil {
-		return nil, isObject(n, strings.Join(path, "."), inner)
+	if c.schema.Members(path...) != nil {
+		return c.object(path, n), nil
 	}
 	name := path[len(path)-1]
 	return nil, errorAt(n, "unknown-column", memberHint(name, members), "%s has no member %q", strings.Join(outer, "."), name)
@@ -54,9 +54,58 @@ func (c *checker) objectIsNull(n *ast.BinaryNode) (out node) {
 	return out
 }
 
-// isObject returns the error of an object where a value is needed.
-func isObject(n ast.Node, name string, members []string) *Error {
-	return errorAt(n, "type-mismatch", fmt.Sprintf("name one of its members, such as %s.%s", name, members[0]), "%s is an object", name)
+// object returns the object at a path of the schema as one value.
+func (c *checker) object(path []string, at ast.Node) node {
+	var fields []field
+	var members []node
+	null := true
+	for _, name := range c.schema.Members(path...) {
+		var m node
+		inner := append(slices.Clip(path), name)
+		if k := c.schema.Lookup(inner...); k >= 0 {
+			m = c.column(k, at)
+		} else {
+			m = c.object(inner, at)
+		}
+		fields, members = append(fields, field{name: name, shape: shapeOf(m).asPart()}), append(members, m)
+		null = null && m.info().t.null
+	}
+	s, sorted := objectOf(fields).orNull(null), make([]node, len(members))
+	for i, f := range s.fields {
+		sorted[f.place] = members[i]
+	}
+	return withColumns(lenientCall(s, spanOf(at), func(e *Eval, members []value) (value, error) {
+		if null && !slices.ContainsFunc(members, func(v value) bool { return !v.null }) {
+			return nullValue, nil
+		}
+		return e.compositeValue(kObject, s.names, e.values.clone(members)), nil
+	}, sorted...), func(e *Eval, _ *rowCall, members []vec, sel []int32) vec {
+		return e.objectsOf(members, null, sel)
+	})
+}
+
+// box returns the root of a program whose value is an object: a list that has it as its one element.
+func (c *checker) box(object node, syntax ast.Node) (node, *Error) {
+	i, s := object.info(), shapeOf(object)
+	switch path := c.path(syntax); {
+	case !c.opts.Objects && len(path) > 0 && c.schema.Members(path...) != nil:
+		name := strings.Join(path, ".")
+		return nil, c.errorf(i, "type-mismatch", fmt.Sprintf("name one of its members, such as %s.%s", name, s.fields[0].name), "%s is an object", name)
+	case !c.opts.Objects || s.elementSchema(0).Plain():
+		return nil, c.errorf(i, "type-mismatch", "name one of its members, or convert it with json(...)", "a computed object cannot be a column")
+	}
+	s.null = false // the list is null instead
+	return withColumns(exactCall(listOf(s), span{i.from, i.to}, func(e *Eval, args []value) (value, error) {
+		return e.listValue(e.values.clone(args)), nil
+	}, object), func(e *Eval, _ *rowCall, args []vec, sel []int32) vec {
+		out := listVec(e.positions(e.n), e.positions(e.n), args[0])
+		for _, i := range e.rows(sel) {
+			if out.parts.from[i], out.parts.to[i] = i, i+1; args[0].isNull(i) {
+				e.setNull(&out, i)
+			}
+		}
+		return e.hold(out)
+	}), nil
 }
 
 // path returns the names that lead from a column or object to a member. It returns nil for

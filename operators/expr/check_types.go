@@ -76,6 +76,9 @@ func castHint(from, to kind) string {
 	if from == kList {
 		return "pick an element with x[0], or test them with any(x, ...)"
 	}
+	if from == kObject {
+		return "name one of its members, as in x.name"
+	}
 	if from == kTime && to == kString || from == kString && to == kTime {
 		return `convert with timestamp("2026-01-02T03:04:05Z") or string(...)`
 	}

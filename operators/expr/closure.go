@@ -45,7 +45,7 @@ type closureCall struct {
 	*closure
 	list   node
 	visit  visitor
-	reduce reducer
+	reduce reducer // nil if there is no column program
 }
 
 // checkClosure types a closure over the elements of list. Without n, it is the element itself.
@@ -83,6 +83,10 @@ func (c *checker) checkPointer(n *ast.PointerNode) (node, *Error) {
 		return newVariable(f.elem, f.slot, at.from, at.to), nil
 	case "index":
 		return newVariable(plain(kInt), f.slot+1, at.from, at.to), nil
+	case "acc":
+		if c.acc != nil {
+			return newVariable(c.acc.shape, c.acc.slot, at.from, at.to), nil
+		}
 	}
 	return nil, errorAt(n, "syntax", "# is the element and #index its position", "unknown name #%s", n.Name)
 }

@@ -32,7 +32,7 @@ func (c *column) columns(e *Eval, _ []int32) vec {
 
 func (c *column) row(e *Eval, i int32) (value, *Fault) {
 	arr := e.b.Cols[c.index]
-	if c.t.kind != kList {
+	if !c.t.kind.nested() {
 		return cellAt(arr, int(i)), nil
 	}
 	v, err := e.readPart(arr, c.shape, int(i))

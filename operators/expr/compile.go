@@ -44,7 +44,14 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 		c.deepest = max(c.deepest, len(column.Path()))
 	}
 	root, err := c.check(tree.Node)
-	if err == nil {
+	if err != nil {
+		return nil, err
+	}
+	result := shapeOf(root)
+	isObject := result.kind == kObject && !result.isMap()
+	if isObject {
+		root, err = c.box(root, tree.Node)
+	} else {
 		root, err = c.want(root)
 	}
 	if err != nil {
@@ -64,7 +71,10 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 			prog.columns = append(prog.columns, schema.Columns[i].Name)
 		}
 	}
-	prog.typ = shapeOf(root).columnType(finestUnit(schema, prog.reads))
+	unit := finestUnit(schema, prog.reads)
+	if prog.typ = shapeOf(root).columnType(unit); isObject {
+		prog.members = result.memberColumns(nil, unit)
+	}
 	if column, ok := root.(*column); ok {
 		prog.typ = schema.Columns[column.index].Type
 	}
@@ -102,8 +112,6 @@ func (c *checker) want(root node) (node, *Error) {
 	switch k := i.t.kind; {
 	case k == kNull:
 		return nil, c.errorf(i, "type-mismatch", "give it a type, for instance int(nil)", "nil alone has no type")
-	case k == kObject:
-		return nil, c.errorf(i, "type-mismatch", "name one of its members, or convert it with json(...)", "a computed object cannot be a column")
 	case k == kJSON && c.opts.Want == columnar.List:
 		text := newApply(typ{kind: kString}, fn1[string, string](sameText), false, costLoop, at.from, at.to, root)
 		return c.strictCall(untypedList, at, jsonElements, text), nil

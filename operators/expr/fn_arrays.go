@@ -66,6 +66,8 @@ func (c *checker) checkKinds(cl *call, required int, kinds ...kind) ([]node, *Er
 	for i := 0; i < len(args) && err == nil; i++ {
 		if kinds[i] == kList {
 			args[i], err = c.needList(args[i], cl.name)
+		} else if kinds[i] == kObject {
+			args[i], err = c.needObject(args[i], cl.name)
 		} else if kinds[i] != kAny {
 			args[i], err = c.need(args[i], kinds[i], fmt.Sprintf("argument %d of %s", i+1, cl.name))
 		}

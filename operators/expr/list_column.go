@@ -35,6 +35,8 @@ func (e *Eval) readPart(arr arrow.Array, s *shape, row int) (_ value, err error)
 		return nullValue, nil
 	case s.kind == kAny:
 		return e.tagged(cellAt(arr, row), kJSON)
+	case s.isMap():
+		return e.readMap(arr.(*array.List), s, row)
 	case s.kind != kList:
 		return e.tagged(cellAt(arr, row), s.kind)
 	}
@@ -42,16 +44,18 @@ func (e *Eval) readPart(arr arrow.Array, s *shape, row int) (_ value, err error)
 	from, to := lists.ValueOffsets(row)
 	columns, elems := columnar.Elements(lists), e.values.get(int(to-from))
 	for i := range elems {
-		if s.elem.kind == kObject {
-			elems[i], err = e.readObject(columns, s.elem, int(from)+i)
-		} else {
-			elems[i], err = e.readPart(columns[0], s.elem, int(from)+i)
-		}
-		if err != nil {
+		if elems[i], err = e.readElement(columns, s.elem, int(from)+i); err != nil {
 			return nullValue, err
 		}
 	}
 	return e.listValue(elems), nil
+}
+
+func (e *Eval) readElement(columns []arrow.Array, s *shape, row int) (value, error) {
+	if s.hasColumns() {
+		return e.readObject(columns, s, row)
+	}
+	return e.readPart(columns[0], s, row)
 }
 
 func (e *Eval) readObject(columns []arrow.Array, s *shape, row int) (_ value, err error) {
@@ -149,6 +153,8 @@ func (w *listWriter) write(to *columnar.Buffer, s *shape, v *value) (err error) 
 	case s.kind == kList:
 		err = w.writeElements(to.Elems, s.elem, v.elems())
 		to.AppendList()
+	case s.isMap():
+		err = w.writeMap(to, s, v)
 	case s.kind == kBool:
 		to.AppendBool(v.i == 1)
 	case s.kind == kFloat:
@@ -163,7 +169,7 @@ func (w *listWriter) write(to *columnar.Buffer, s *shape, v *value) (err error) 
 
 func (w *listWriter) writeElements(columns []*columnar.Buffer, s *shape, elems []value) (err error) {
 	for i := 0; i < len(elems) && err == nil; i++ {
-		if s.kind == kObject {
+		if s.hasColumns() {
 			err = w.writeObject(columns, s, &elems[i])
 		} else {
 			err = w.write(columns[0], s, &elems[i])

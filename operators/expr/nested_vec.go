@@ -94,8 +94,16 @@ func (e *Eval) loadObjects(columns []arrow.Array, s *shape) vec {
 			members[f.place] = e.loadPart(columns[f.column], f.shape)
 		}
 	}
+	return e.objectsOf(members, s.null, nil)
+}
+
+// objectsOf returns the objects with the given members. If nullable, those of sel are null where all members are.
+func (e *Eval) objectsOf(members []vec, nullable bool, sel []int32) vec {
 	v := vec{mask: -1, parts: &parts{of: members}}
-	for i := int32(0); s.null && int(i) < e.n; i++ {
+	if !nullable {
+		return v
+	}
+	for _, i := range e.rows(sel) {
 		null := true
 		for k := range members {
 			null = null && members[k].nullAt(i)

@@ -15,6 +15,7 @@ type Program struct {
 	reads     []int // columns read, by index
 	typ       columnar.Type
 	shape     *shape // of a column of typ
+	members   []columnar.Column
 	maxWork   int64
 	columns   []string
 	mode      Mode
@@ -34,6 +35,9 @@ func (p *Program) Zone() string { return p.zone }
 
 // Type returns the type of the result, including its nullability.
 func (p *Program) Type() columnar.Type { return p.typ }
+
+// Members returns the columns of the result if it is an object, and otherwise nil; see Options.Objects.
+func (p *Program) Members() []columnar.Column { return p.members }
 
 // Columns lists the columns that the expression reads, each once, in the order
 // of the schema.

@@ -28,6 +28,12 @@ func (c *checker) strictCall(s *shape, at span, fn rowFunc, args ...node) node {
 	return &rowCall{rowOnly: newRowOnly(s, at, args...), fn: fn, strict: true}
 }
 
+// exactCall is a strictCall that is nullable only if an argument is. A nullable object would make all its
+// columns nullable.
+func exactCall(s *shape, at span, fn rowFunc, args ...node) node {
+	return &rowCall{rowOnly: newRowOnly(s.orNull(nullable(args...)), at, args...), fn: fn, strict: true}
+}
+
 // lenientCall returns a call whose function also gets null arguments.
 func lenientCall(s *shape, at span, fn rowFunc, args ...node) node {
 	return &rowCall{rowOnly: newRowOnly(s, at, args...), fn: fn}

@@ -13,7 +13,7 @@ const maxShapeParts = 1000
 // shape is a static type together with the types of its parts. It is immutable.
 type shape struct {
 	typ
-	elem   *shape   // of a list
+	elem   *shape   // of a list; the values of a map
 	fields []field  // of an object, in the order in which they were written
 	names  []string // of an object, sorted as in its values
 	parts  int
@@ -77,7 +77,7 @@ func (s *shape) typed() bool {
 	case kList:
 		return s.elem.typed()
 	case kObject:
-		return !slices.ContainsFunc(s.fields, func(f field) bool { return !f.typed() })
+		return !s.isMap() && !slices.ContainsFunc(s.fields, func(f field) bool { return !f.typed() })
 	}
 	return s.kind != kAny && s.kind != kNull
 }
@@ -110,6 +110,8 @@ func common(a, b *shape) *shape {
 		out = a
 	case a.kind == kList && b.kind == kList:
 		out = listOf(common(a.elem, b.elem))
+	case a.kind == b.kind && (a.isMap() || b.isMap()):
+		out = mapOf(common(a.anyMember(), b.anyMember()))
 	case a.kind == kObject && b.kind == kObject:
 		if slices.Equal(a.names, b.names) {
 			fields := slices.Clone(a.fields)
@@ -142,6 +144,8 @@ func columnShape(t columnar.Type) *shape {
 	switch {
 	case t.Kind != columnar.List:
 		return &shape{typ: typeOf(t)}
+	case t.Map != nil:
+		return mapOf(columnShape(columnar.ListOf(t.Map)).elem).orNull(true)
 	case t.Elem.Plain():
 		return listOf(elementShape(t.Elem.Columns[0].Type)).orNull(true)
 	}
@@ -171,10 +175,12 @@ func entriesShape(schema *columnar.Schema, entries []columnar.Entry) *shape {
 // columnType returns the type of a column that holds values of the shape. What has no type of its
 // own there is json.
 func (s *shape) columnType(unit columnar.Unit) columnar.Type {
-	switch s.kind {
-	case kList:
+	switch k := s.kind; {
+	case k == kList:
 		return columnar.ListOf(s.elem.elementSchema(unit))
-	case kAny, kNull, kObject:
+	case s.isMap():
+		return columnar.MapOf(s.elem.elementSchema(unit))
+	case k == kAny, k == kNull, k == kObject:
 		return columnar.Type{Kind: columnar.JSON, Nullable: true}
 	}
 	t := s.columnar()

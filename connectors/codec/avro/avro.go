@@ -91,6 +91,14 @@ func top(schema *columnar.Schema, t *avroschema.Type) columnar.Entry {
 	return columnar.Entry{Column: -1, Entries: schema.Entries()}
 }
 
+// collection returns the Avro type of a list or a map, and the columns of its elements or values.
+func collection(t columnar.Type) (avroschema.Kind, *columnar.Schema) {
+	if t.Map != nil {
+		return avroschema.Map, t.Map
+	}
+	return avroschema.Array, t.Elem
+}
+
 // element returns what each element of a list is: an object, or its only column.
 func element(elem *columnar.Schema) columnar.Entry {
 	if elem.Plain() {

@@ -62,8 +62,11 @@ type target struct {
 // name returns the full name of a column.
 func (to target) name(column int) string { return join(to.list, to.schema.Columns[column].Name) }
 
+// elements returns the columns of a list's elements, or of a map's values.
 func (to target) elements(column int) target {
-	return target{schema: to.schema.Columns[column].Type.Elem, cols: to.cols[column].Elems, list: to.name(column)}
+	_, schema := collection(to.schema.Columns[column].Type)
+	cols := to.cols[column].Elems
+	return target{schema: schema, cols: cols[len(cols)-len(schema.Columns):], list: to.name(column)}
 }
 
 // wanted returns the wanted columns of an entry.
@@ -74,8 +77,9 @@ func (to target) wanted(e columnar.Entry) []int {
 // leaves returns the full names of an entry's wanted columns, with lists replaced by their elements'.
 func (to target) leaves(e columnar.Entry) (names []string) {
 	for _, i := range to.wanted(e) {
-		if t := to.schema.Columns[i].Type; t.Kind == columnar.List {
-			names = append(names, to.elements(i).leaves(element(t.Elem))...)
+		if to.schema.Columns[i].Type.Kind == columnar.List {
+			inner := to.elements(i)
+			names = append(names, inner.leaves(element(inner.schema))...)
 		} else {
 			names = append(names, to.name(i))
 		}
@@ -190,14 +194,20 @@ func (c *compiler) mismatch(to target, e columnar.Entry, t *avroschema.Type) err
 	return fmt.Errorf("it %s", reason)
 }
 
+var mapKey = &avroschema.Type{Kind: avroschema.String}
+
 // column sets the op of a step that reads a branch of the type whole, if that suits the column.
 func (c *compiler) column(s *step, to target, column int, whole, pinned *avroschema.Type) {
-	switch declared := s.col.Type; {
-	case declared.Kind == columnar.List && s.typ.Kind == avroschema.Array:
-		if pinned = choice(pinned, avroschema.Array); pinned != nil {
+	declared := s.col.Type
+	switch kind, elem := collection(declared); {
+	case declared.Kind == columnar.List && s.typ.Kind == kind:
+		if pinned = choice(pinned, kind); pinned != nil {
 			pinned = pinned.Elem
 		}
-		s.op, s.steps = opList, appendStep(nil, c.part(to.elements(column), element(declared.Elem), "", s.typ.Elem, pinned))
+		if kind == avroschema.Map {
+			s.steps = []step{{op: opString, typ: mapKey, col: s.col.Elems[0]}}
+		}
+		s.op, s.steps = opList, appendStep(s.steps, c.part(to.elements(column), element(elem), "", s.typ.Elem, pinned))
 		return
 	case declared.Kind == columnar.JSON && embedsJSON(whole):
 		s.op = opConvert

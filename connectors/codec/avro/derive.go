@@ -36,12 +36,13 @@ func checkNames(schema *columnar.Schema, pos spec.Pos) error {
 	return nil
 }
 
-// definition is a record, field, array or logical type, for encoding/json.
+// definition is a record, field, array, map or logical type, for encoding/json.
 type definition struct {
 	Name      string          `json:"name,omitempty"`
 	Type      any             `json:"type"`
 	Fields    []definition    `json:"fields,omitzero"`
 	Items     any             `json:"items,omitempty"`
+	Values    any             `json:"values,omitempty"`
 	Logical   string          `json:"logicalType,omitempty"`
 	Precision int             `json:"precision,omitempty"`
 	Scale     *uint8          `json:"scale,omitempty"`
@@ -109,10 +110,15 @@ func (d deriver) column(t columnar.Type, name string, earlier *avroschema.Type) 
 	case columnar.Decimal:
 		return definition{Type: "bytes", Logical: avroschema.Decimal, Precision: columnar.DecimalDigits, Scale: &t.Scale}
 	case columnar.List:
-		if earlier = choice(earlier, avroschema.Array); earlier != nil {
+		kind, elem := collection(t)
+		if earlier = choice(earlier, kind); earlier != nil {
 			earlier = earlier.Elem
 		}
-		return definition{Type: "array", Items: d.part(t.Elem, element(t.Elem), name, earlier)}
+		items := d.part(elem, element(elem), name, earlier)
+		if kind == avroschema.Map {
+			return definition{Type: "map", Values: items}
+		}
+		return definition{Type: "array", Items: items}
 	}
 	return "string"
 }

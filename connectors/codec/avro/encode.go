@@ -202,8 +202,10 @@ func (w *writer) column(i int, declared columnar.Type, t *avroschema.Type) (put,
 		return each(i, func(dst []byte, a *array.String, row int) ([]byte, error) { return appendText(dst, t, a.Value(row)) }), nil
 	case k == columnar.Bytes && isBytes:
 		return each(i, func(dst []byte, a *array.Binary, row int) ([]byte, error) { return appendBytes(dst, t, a.Value(row)) }), nil
-	case k == columnar.List && t.Kind == avroschema.Array:
-		return w.list(i, declared.Elem, t)
+	case k == columnar.List:
+		if kind, elem := collection(declared); t.Kind == kind {
+			return w.list(i, elem, t)
+		}
 	}
 	return nil, nil
 }
@@ -215,6 +217,11 @@ func each[A arrow.Array](column int, f func(dst []byte, a A, row int) ([]byte, e
 
 func (w *writer) list(column int, elem *columnar.Schema, t *avroschema.Type) (put, error) {
 	item, err := w.part(elem, element(elem), t.Elem)
+	if values := item; t.Kind == avroschema.Map {
+		item = func(dst []byte, entries []arrow.Array, i int) ([]byte, error) {
+			return values(appendSized(dst, scalar.Text(entries[0].(*array.String).Value(i))), entries[1:], i)
+		}
+	}
 	var bound *array.List // arrays are immutable, so its elements are looked up once
 	var elems []arrow.Array
 	return each(column, func(dst []byte, a *array.List, row int) ([]byte, error) {

@@ -1,6 +1,7 @@
 package jsonschema
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -51,6 +52,7 @@ type earlierNode struct {
 	Items      json.RawMessage
 	Properties map[string]json.RawMessage
 	Required   []string
+	Additional json.RawMessage `json:"additionalProperties"`
 }
 
 // earlierOf returns nil if there is no text. What it cannot read counts as absent; the registry judges the outcome.
@@ -101,7 +103,7 @@ func derive(schema *columnar.Schema, e columnar.Entry, nullable bool, before *ea
 }
 
 func deriveColumn(t columnar.Type, before *earlierNode) *node {
-	n := &node{Type: written[t.Kind].String()}
+	n := &node{Type: typesIn(written, t).String()}
 	switch t.Kind {
 	case columnar.JSON:
 		n.Type = nil
@@ -112,12 +114,17 @@ func deriveColumn(t columnar.Type, before *earlierNode) *node {
 	case columnar.Decimal: // not multipleOf, which validators that compute with floats get wrong
 		n.Title = decimalTitle(t.Scale)
 	case columnar.List:
-		if before != nil {
-			before = earlierOf(before.Items)
+		if before = cmp.Or(before, &earlierNode{}); t.Map != nil {
+			n.Additional = deriveElement(t.Map, before.Additional)
+		} else {
+			n.Items = deriveElement(t.Elem, before.Items)
 		}
-		n.Items = derive(t.Elem, elementOf(t.Elem), t.Elem.Plain() && t.Elem.Columns[0].Type.Nullable, before)
 	}
 	return n
+}
+
+func deriveElement(elem *columnar.Schema, before json.RawMessage) *node {
+	return derive(elem, elementOf(elem), elem.Plain() && elem.Columns[0].Type.Nullable, earlierOf(before))
 }
 
 func decimalTitle(scale uint8) string { return fmt.Sprintf("decimal(%d)", scale) }

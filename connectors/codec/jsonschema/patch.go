@@ -1,6 +1,8 @@
 package jsonschema
 
 import (
+	"cmp"
+
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
@@ -13,16 +15,23 @@ type patch struct {
 	defaults []byte
 	omitNull map[string]bool
 	within   map[string]*patch
+	values   *patch // of a map
 	name     []byte // scratch
 }
 
 // newPatch returns the patch of e, or nil if there is nothing to edit. edit is called for each member of each object.
 func newPatch(s shape, schema *columnar.Schema, e columnar.Entry, edit func(p *patch, name string, member shape)) *patch {
 	if e.Column >= 0 {
-		if t := schema.Columns[e.Column].Type; t.Kind == columnar.List {
-			return newPatch(s.items(), t.Elem, elementOf(t.Elem), edit)
+		t := schema.Columns[e.Column].Type
+		if t.Kind != columnar.List {
+			return nil
 		}
-		return nil
+		inner, elem := s.inner(t)
+		p := newPatch(inner, elem, elementOf(elem), edit)
+		if p != nil && t.Map != nil {
+			return &patch{values: p}
+		}
+		return p
 	}
 	p := &patch{omitNull: map[string]bool{}, within: map[string]*patch{}}
 	for _, e := range e.Entries {
@@ -90,5 +99,5 @@ func (p *patch) member(dst, v []byte, i int) ([]byte, int) {
 	if v[value] == 'n' && p.omitNull[string(p.name)] {
 		return dst, value + len("null")
 	}
-	return p.within[string(p.name)].value(append(append(dst, ','), v[i:value]...), v, value)
+	return cmp.Or(p.values, p.within[string(p.name)]).value(append(append(dst, ','), v[i:value]...), v, value)
 }

@@ -104,14 +104,15 @@ func (f faults) find(path string, s shape, schema *columnar.Schema, e columnar.E
 	var t columnar.Type
 	if e.Column >= 0 {
 		t = schema.Columns[e.Column].Type
-		wanted, name = read[t.Kind], t.Values()
+		wanted, name = typesIn(read, t), t.Values()
 	}
 	if has := s.types(); has&wanted == 0 && has != null {
 		f.blame(path, e, fmt.Sprintf("is %s, which cannot be read as %s", has, name))
 		return
 	}
 	if t.Kind == columnar.List {
-		f.find(path, s.items(), t.Elem, elementOf(t.Elem))
+		inner, elem := s.inner(t)
+		f.find(path, inner, elem, elementOf(elem))
 	}
 	for _, e := range e.Entries {
 		if member, provided := s.property(e.Name); provided {

@@ -80,6 +80,14 @@ var (
 	}
 )
 
+// typesIn returns the entry of written or read for a column.
+func typesIn(table map[columnar.Kind]types, t columnar.Type) types {
+	if t.Map != nil {
+		return object
+	}
+	return table[t.Kind]
+}
+
 // types returns the types that a value can have.
 func (s shape) types() types { return typesOfAny(s.roots, map[*js.Schema]types{}) }
 
@@ -216,6 +224,23 @@ func (s shape) items() shape {
 		}
 	}
 	return shapeOf(items...)
+}
+
+// inner returns the shape and the columns of a list's elements, or of a map's values.
+func (s shape) inner(t columnar.Type) (shape, *columnar.Schema) {
+	if t.Map == nil {
+		return s.items(), t.Elem
+	}
+	var values []*js.Schema
+	for _, p := range s.parts {
+		each, ok := p.AdditionalProperties.(*js.Schema)
+		if len(p.Properties)+len(p.PatternProperties) > 0 {
+			return shape{}, t.Map // it depends on the key
+		} else if ok {
+			values = append(values, each)
+		}
+	}
+	return shapeOf(values...), t.Map
 }
 
 // isValue reports whether a payload is the value of the only column, and not an object of columns. The

@@ -76,10 +76,11 @@ func omitForbiddenNull(p *patch, name string, member shape) {
 func suits(path string, s shape, schema *columnar.Schema, e columnar.Entry) error {
 	if e.Column >= 0 {
 		switch t := schema.Columns[e.Column].Type; {
-		case s.types()&written[t.Kind] == 0:
-			return fmt.Errorf("column %s is written as %s, and the schema wants %s", path, written[t.Kind], s.types())
+		case s.types()&typesIn(written, t) == 0:
+			return fmt.Errorf("column %s is written as %s, and the schema wants %s", path, typesIn(written, t), s.types())
 		case t.Kind == columnar.List:
-			return suits(path, s.items(), t.Elem, elementOf(t.Elem))
+			inner, elem := s.inner(t)
+			return suits(path, inner, elem, elementOf(elem))
 		}
 		return nil
 	}

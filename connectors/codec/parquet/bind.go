@@ -60,8 +60,8 @@ func (b *binder) value(name string, t columnar.Type, n *node) (assembler, error)
 		}
 	case t.Kind == columnar.JSON:
 		return b.json(name, n), nil
-	case t.Kind == columnar.List && n.shape != objectShape:
-		return b.list(name, t.Elem, n)
+	case t.Kind == columnar.List && n.shape != objectShape && (t.Map == nil || n.shape == mapShape):
+		return b.list(name, t, n)
 	}
 	return nil, mismatch(name, t.String(), n)
 }
@@ -82,20 +82,28 @@ func (b *binder) branchFrom(n *node, first int) branch {
 	return branch{n, b.cursors[first:len(b.cursors):len(b.cursors)]}
 }
 
-func (b *binder) list(name string, element *columnar.Schema, n *node) (assembler, error) {
+func (b *binder) list(name string, t columnar.Type, n *node) (assembler, error) {
 	a, first, prefix := &listAssembler{}, len(b.cursors), name+"[]"
+	element, within := t.Elem, n.children[0]
+	if t.Map != nil { // writers name the key and the value as they like
+		key, err := b.value(name+"[].key", element.Columns[0].Type, within.children[0])
+		if err != nil {
+			return nil, err
+		}
+		a.columns, element, within = []assembler{key}, t.Map, within.children[1]
+	}
 	if !element.Plain() {
 		prefix += "."
 	}
 	for _, c := range element.Columns {
-		column, err := b.column(n.children[0], c, prefix)
+		column, err := b.column(within, c, prefix)
 		if err != nil {
 			return nil, err
 		}
 		a.columns = append(a.columns, column)
 	}
 	if a.branch = b.branchFrom(n, first); len(a.cursors) == 0 {
-		return nil, mismatch(name, columnar.ListOf(element).String(), n)
+		return nil, mismatch(name, t.String(), n)
 	}
 	return a, nil
 }

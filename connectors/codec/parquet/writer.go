@@ -111,6 +111,9 @@ func allNullable(s *columnar.Schema, entries []columnar.Entry) bool {
 }
 
 func (w *writer) addField(name string, t columnar.Type, at place) *field {
+	if t.Map != nil {
+		return w.addMap(name, t.Elem, at)
+	}
 	if t.Kind == columnar.List {
 		return w.addList(name, t.Elem, at)
 	}
@@ -134,6 +137,15 @@ func (w *writer) addList(name string, element *columnar.Schema, at place) *field
 	} else {
 		f.element = w.addObject("element", element, entries, f.elements, at)
 	}
+	return f
+}
+
+func (w *writer) addMap(name string, entry *columnar.Schema, at place) *field {
+	group := groupOf(1)
+	group.LogicalType.Value, group.ConvertedType = &format.MapType{}, thrift.New(deprecated.Map)
+	at = w.add(w.add(at, name, format.Optional, group), "key_value", format.Repeated, groupOf(2))
+	f := &field{optional: true, rep: at.rep, elements: make([]*field, len(entry.Columns))}
+	f.element = w.addMembers(entry, entry.Entries(), f.elements, at)
 	return f
 }
 

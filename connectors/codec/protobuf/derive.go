@@ -97,21 +97,35 @@ func (d *deriver) message(name string, past history, schema *columnar.Schema, en
 	return nil
 }
 
+// form is how a field's declaration encloses the type of its values.
+type form struct{ before, after string }
+
+var (
+	single   = form{}
+	optional = form{"optional ", ""}
+	repeated = form{"repeated ", ""}
+	mapped   = form{"map<string, ", ">"}
+)
+
+func (f form) of(typ string) string { return f.before + typ + f.after }
+
 // field writes a field, and its message under a name that is not taken.
 func (d *deriver) field(e columnar.Entry, number protowire.Number, past history, schema *columnar.Schema, taken map[string]bool) error {
-	label, entries := "", e.Entries
+	form, entries := single, e.Entries
 	if e.Column >= 0 {
 		t := schema.Columns[e.Column].Type
 		if t.Kind == columnar.List {
-			label, schema = "repeated", t.Elem
+			if form, schema = repeated, t.Elem; t.Map != nil {
+				form, schema = mapped, t.Map
+			}
 			t, entries = schema.Columns[0].Type, schema.Entries()
 		}
-		switch isObject := label != "" && !schema.Plain(); {
+		switch isObject := form != single && !schema.Plain(); {
 		case isObject:
-		case t.Kind == columnar.List: // a list of lists
+		case t.Kind == columnar.List: // lists and maps nest only by way of a message
 			entries = []columnar.Entry{{Name: "values", Column: 0}}
 		default:
-			d.scalar(label, t, e.Name, number)
+			d.scalar(form, t, e.Name, number)
 			return nil
 		}
 	}
@@ -120,7 +134,7 @@ func (d *deriver) field(e columnar.Entry, number protowire.Number, past history,
 		name += "_"
 	}
 	taken[name] = true
-	fmt.Fprintf(&d.out, "%s %s %s = %d;", label, name, e.Name, number)
+	fmt.Fprintf(&d.out, "%s %s = %d;", form.of(name), e.Name, number)
 	return d.message(name, past.nested(name), schema, entries)
 }
 
@@ -129,7 +143,7 @@ var scalarTypes = map[columnar.Kind]string{
 	columnar.String: "string", columnar.JSON: "string", columnar.Bytes: "bytes",
 }
 
-func (d *deriver) scalar(label string, t columnar.Type, name string, number protowire.Number) {
+func (d *deriver) scalar(form form, t columnar.Type, name string, number protowire.Number) {
 	typ, options := scalarTypes[t.Kind], ""
 	switch {
 	case t.Kind == columnar.Timestamp:
@@ -137,10 +151,10 @@ func (d *deriver) scalar(label string, t columnar.Type, name string, number prot
 	case t.Kind == columnar.Decimal: // the options are those of Kafka Connect
 		typ, d.imports["confluent/type/decimal.proto"], d.imports["confluent/meta.proto"] = ".confluent.type.Decimal", true, true
 		options = fmt.Sprintf(`[(confluent.field_meta) = {params: {key: "precision", value: "%d"}, params: {key: "scale", value: "%d"}}]`, columnar.DecimalDigits, t.Scale)
-	case t.Nullable && label == "":
-		label = "optional"
+	case t.Nullable && form == single:
+		form = optional
 	}
-	fmt.Fprintf(&d.out, "%s %s %s = %d %s;", label, typ, name, number, options)
+	fmt.Fprintf(&d.out, "%s %s = %d %s;", form.of(typ), name, number, options)
 }
 
 // messageName turns line_items into LineItems.

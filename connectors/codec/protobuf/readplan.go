@@ -132,7 +132,7 @@ func (p *planner) member(path string, f, pin *field, e columnar.Entry, cols []*c
 	switch col := cols[e.Column]; {
 	case col.Type.Kind == columnar.JSON:
 		return p.json(col, f, p.appendField)
-	case col.Type.Kind == columnar.List && !f.isMap:
+	case col.Type.Kind == columnar.List && (!f.isMap || col.Type.Map != nil): // on the wire, too, a map is a list of entries
 		return p.list(path, f, pin, col)
 	default:
 		return p.mismatch(path, e, f.declaredType(), col.Type.Values())

@@ -188,7 +188,7 @@ func writeField(f *field, schema *columnar.Schema, e columnar.Entry) (write, err
 	switch t := schema.Columns[e.Column].Type; {
 	case t.Kind == columnar.JSON:
 		return writeJSON(e.Column, f.fromJSON), nil
-	case t.Kind == columnar.List && !f.isMap:
+	case t.Kind == columnar.List && (!f.isMap || t.Map != nil):
 		return writeList(f, e.Column, t.Elem)
 	default:
 		return nil, fmt.Errorf("%s cannot be written as %s", t.Values(), f.declaredType())
