@@ -3,7 +3,6 @@ package aggfunc
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -14,49 +13,30 @@ import (
 
 var collectFunction = &Function{
 	Name: "collect",
-	Doc: "a list of the non-null values, ordered by event time, source partition and offset. A list " +
+	Doc: "a list of the non-null values, ordered by event time, source partition and offset; over a table, by value. A list " +
 		"over 8 MiB (250,000 numbers) sends the result to the `errors` port",
-	plan: func(arg columnar.Type) (*Plan, error) {
-		if err := needsArgument("collect", arg); err != nil {
-			return nil, err
-		}
-		if arg.Kind == columnar.List {
-			return nil, fmt.Errorf("collect does not accept lists; unnest them first")
-		}
-		arg.Nullable = false
-		elem, err := columnar.NewSchema(columnar.Column{Type: arg})
-		if err != nil {
-			return nil, err
-		}
-		return &Plan{
-			Result:    columnar.ListOf(elem),
-			Words:     1,
-			Blobs:     1,
-			MayFail:   true,
-			Positions: true, KeepsValues: true,
-			New: func(p Location) Accumulator {
-				return &collected{size: p.Word, blob: p.Blob, kind: [1]columnar.Kind{arg.Kind}}
-			},
-		}, nil
-	},
+	plan:       func(arg columnar.Type) (*Plan, error) { return planCollect(arg, false) },
+	planObject: func(box columnar.Type) (*Plan, error) { return planCollect(box, true) },
 }
 
-// maxCollected limits the size of a list's entries. State values can have up to 16 MiB, and
-// topics accept 1 MiB records by default.
-const maxCollected = 8 << 20
+func planCollect(arg columnar.Type, boxed bool) (*Plan, error) {
+	if err := needsArgument("collect", arg); err != nil {
+		return nil, err
+	}
+	form := newListForm(arg, boxed)
+	return &Plan{
+		Result: form.result, Words: 1, Blobs: 1, MayFail: true, Positions: true, KeepsValues: true,
+		OverTable: planTableList(form, false),
+		New:       func(p Location) Accumulator { return &collected{valueList: form.at(p)} },
+	}, nil
+}
 
 // collected stores a group's values, each prefixed with its event time, source, partition and offset.
 // State: the total size, and the entries in any order. Above maxCollected the entries are dropped but
 // the size keeps growing, so that overflow does not depend on row order.
 type collected struct {
-	size uint32 // index of the word
-	blob int
-	kind [1]columnar.Kind
-
-	values encodedValues
-	entry  []byte
-	sorted [][]byte
-	out    [1]*columnar.Buffer
+	valueList
+	entry []byte
 }
 
 const entryHeader = 8 * rankWords
@@ -76,7 +56,7 @@ func (c *collected) Add(p *Input, arg arrow.Array) error {
 		}
 		c.entry = binary.BigEndian.AppendUint64(c.entry[:0], columnar.OrderedInt64(p.Batch.EventTime[row]))
 		c.entry = binary.BigEndian.AppendUint64(c.entry, origins.At(row).Rank())
-		c.entry = append(binary.BigEndian.AppendUint64(c.entry, offset), c.values.Key(row)...)
+		c.entry = append(binary.BigEndian.AppendUint64(c.entry, offset), c.values.value(row)...)
 		if err := c.addEntries(p.Table, s, c.entry, uint64(len(c.entry))); err != nil {
 			return err
 		}
@@ -126,25 +106,12 @@ func (c *collected) Merge(m *Merge) error {
 }
 
 func (c *collected) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {
-	c.out[0] = out.Elems[0]
-	for j, s := range slots {
-		if size := t.Words()[s+c.size]; size > maxCollected {
-			out.AppendNull()
-			fail(j, fmt.Errorf("the values take %d MiB, but a list is limited to %d; add a condition or use shorter windows", size>>20+1, maxCollected>>20))
-			continue
+	c.emit(t, slots, out, fail, func(entries []byte) [][]byte {
+		sorted := c.split(entries, entryHeader)
+		slices.SortFunc(sorted, bytes.Compare)
+		for i, entry := range sorted {
+			sorted[i] = entry[entryHeader:]
 		}
-		c.sorted = c.sorted[:0]
-		for rest := c.entries(t, s); len(rest) > 0; {
-			n := entryHeader + columnar.KeyLen(rest[entryHeader:], c.kind[:])
-			c.sorted = append(c.sorted, rest[:n])
-			rest = rest[n:]
-		}
-		slices.SortFunc(c.sorted, bytes.Compare)
-		for _, entry := range c.sorted {
-			if err := columnar.DecodeKey(entry[entryHeader:], c.out[:]); err != nil {
-				fail(j, err)
-			}
-		}
-		out.AppendList()
-	}
+		return sorted
+	})
 }

@@ -12,30 +12,34 @@ import (
 )
 
 var firstFunction = &Function{
-	Name: "first",
-	Doc:  "the non-null value with the earliest event time; null if there is none. Ties go to the lower source partition, then the lower offset",
-	plan: func(arg columnar.Type) (*Plan, error) { return planFirstByRank("first", arg, columnar.Type{}, 0) },
+	Name:    "first",
+	selects: true,
+	Doc:     "the non-null value with the earliest event time; null if there is none. Ties go to the lower source partition, then the lower offset",
+	plan:    func(arg columnar.Type) (*Plan, error) { return planFirstByRank("first", arg, columnar.Type{}, 0) },
 }
 
 var lastFunction = &Function{
-	Name: "last",
-	Doc:  "the non-null value with the latest event time; ties are broken in the opposite order to `first`",
+	Name:    "last",
+	selects: true,
+	Doc:     "the non-null value with the latest event time; ties are broken in the opposite order to `first`",
 	plan: func(arg columnar.Type) (*Plan, error) {
 		return planFirstByRank("last", arg, columnar.Type{}, ^uint64(0))
 	},
 }
 
 var minByFunction = &Function{
-	Name: "min_by",
-	Doc:  "the `x` of the row with the smallest `y`, with ties broken as in `first`; rows where either is null are ignored",
+	Name:    "min_by",
+	selects: true,
+	Doc:     "the `x` of the row with the smallest `y`, with ties broken as in `first`; rows where either is null are ignored",
 	planBy: func(arg, by columnar.Type) (*Plan, error) {
 		return planFirstByRank("min_by", arg, by, 0)
 	},
 }
 
 var maxByFunction = &Function{
-	Name: "max_by",
-	Doc:  "the `x` of the row with the largest `y`, with ties broken as in `first`",
+	Name:    "max_by",
+	selects: true,
+	Doc:     "the `x` of the row with the largest `y`, with ties broken as in `first`",
 	planBy: func(arg, by columnar.Type) (*Plan, error) {
 		return planFirstByRank("max_by", arg, by, ^uint64(0))
 	},
@@ -47,20 +51,17 @@ func planFirstByRank(name string, arg, by columnar.Type, flip uint64) (*Plan, er
 	if err := needsArgument(name, arg); err != nil {
 		return nil, err
 	}
-	if arg.Kind == columnar.List || by.Kind == columnar.List {
-		return nil, fmt.Errorf("%s does not accept lists; extract a value first, or unnest them", name)
-	}
 	f := &Plan{Result: arg, Words: 1 + rankWords, Positions: true}
 	switch by.Kind {
 	case columnar.Invalid:
-	case columnar.String, columnar.Bytes, columnar.JSON:
+	case columnar.String, columnar.Bytes, columnar.JSON, columnar.List:
 		return nil, SecondArgError{fmt.Errorf("%s orders rows by a number, a time or a bool, not by %s", name, by)}
 	default:
 		f.Words++
 		f.Result.Nullable = arg.Nullable || by.Nullable
 		f.OverTable = planTableExtreme(f.Result, by.Kind, flip != 0)
 	}
-	text := arg.Kind == columnar.String || arg.Kind == columnar.Bytes || arg.Kind == columnar.JSON
+	text := arg.Kind == columnar.String || arg.Kind == columnar.Bytes || arg.Nested()
 	if text {
 		f.Blobs = 1
 	} else {
@@ -70,6 +71,9 @@ func planFirstByRank(name string, arg, by columnar.Type, flip uint64) (*Plan, er
 		c := &firstByRank{count: p.Word, rank: p.Word + 1, words: f.Words - 1, blob: -1, by: by.Kind != columnar.Invalid, flip: flip}
 		if text {
 			c.blob = p.Blob
+		}
+		if arg.Kind == columnar.List {
+			c.lists = &encodedValues{schema: &columnar.Schema{Columns: []columnar.Column{{Type: arg}}}}
 		}
 		return c
 	}
@@ -86,11 +90,12 @@ const rankWords = 3
 // since the results of a window have no position.
 type firstByRank struct {
 	count uint32
-	rank  uint32 // where the rank begins
-	words int    // of the rank, with the value if it is one word
-	blob  int    // holds a text value; otherwise -1
-	by    bool   // the rank begins with an argument's value
-	flip  uint64 // XOR mask for that argument or, without one, the whole rank
+	rank  uint32         // where the rank begins
+	words int            // of the rank, with the value if it is one word
+	blob  int            // holds a text value; otherwise -1
+	by    bool           // the rank begins with an argument's value
+	flip  uint64         // XOR mask for that argument or, without one, the whole rank
+	lists *encodedValues // of an argument of lists, which are stored as keys; else nil
 	next  [rankWords + 2]uint64
 }
 
@@ -104,9 +109,13 @@ func (c *firstByRank) Add(p *Input, arg arrow.Array) error {
 			return err
 		}
 	}
-	if c.blob >= 0 {
+	switch {
+	case c.lists != nil:
+		c.lists.of(p, arg)
+		off, data = c.lists.Off, c.lists.Data
+	case c.blob >= 0:
 		off, data, err = byteValues(arg)
-	} else {
+	default:
 		value, err = ordered(arg)
 	}
 	if err != nil {
@@ -192,12 +201,17 @@ func (c *firstByRank) Merge(m *Merge) error {
 	return nil
 }
 
-func (c *firstByRank) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+func (c *firstByRank) Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(int, error)) {
 	w := t.Words()
-	for _, s := range slots {
+	for j, s := range slots {
 		switch {
 		case w[s+c.count] == 0:
 			out.AppendNull()
+		case c.lists != nil:
+			if err := columnar.DecodeKey(t.Blob(s, c.blob), []*columnar.Buffer{out}); err != nil {
+				out.AppendNull()
+				fail(j, err)
+			}
 		case c.blob >= 0:
 			out.AppendBytes(t.Blob(s, c.blob))
 		default:

@@ -26,6 +26,10 @@ type Function struct {
 	// planBy replaces plan for functions of two columns, planAt for a column and a constant.
 	planBy func(arg, by columnar.Type) (*Plan, error)
 	planAt func(arg columnar.Type, number float64) (*Plan, error)
+	// planObject replaces plan for an object; see Argument.Object.
+	planObject func(box columnar.Type) (*Plan, error)
+	// selects is set if the result is one of the first argument's values, which can then be of any type.
+	selects bool
 }
 
 // Hint suggests a replacement for an unknown function. For p80 the nearest name, p50, would
@@ -65,11 +69,19 @@ func (f *Function) Params() string {
 // TakesConstant reports whether the second argument is a number, not an expression.
 func (f *Function) TakesConstant() bool { return f.planAt != nil }
 
+// TakesObject reports whether the first argument can be an object.
+func (f *Function) TakesObject() bool { return f.selects || f.planObject != nil || f == Count }
+
+// Selects reports whether the result is one of the first argument's values.
+func (f *Function) Selects() bool { return f.selects }
+
 // Argument is one of a call's two arguments.
 type Argument struct {
 	Text    string // as the user wrote it; empty if there is none
 	Type    columnar.Type
 	Program int // the caller's index of the compiled expression; -1 for none
+	// Object is set if the values are objects, each boxed in a list of one element; see expr.Options.Objects.
+	Object bool
 }
 
 // SecondArgError marks an error in a call's second argument.
@@ -77,6 +89,9 @@ type SecondArgError struct{ error }
 
 // Plan specializes the function for its arguments.
 func (f *Function) Plan(args [2]Argument) (*Plan, error) {
+	if args[0].Object && f.planObject != nil {
+		return f.planObject(args[0].Type)
+	}
 	if f.plan != nil {
 		return f.plan(args[0].Type)
 	}

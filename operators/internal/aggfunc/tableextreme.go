@@ -15,6 +15,7 @@ import (
 func planTableExtreme(result columnar.Type, by columnar.Kind, desc bool) *Plan {
 	return &Plan{Result: result, Blobs: 1, Elements: true, New: func(p Location) Accumulator {
 		k := &tableExtreme{Multiset: NewMultiset(p), desc: desc, kind: []columnar.Kind{result.Kind}}
+		k.selected.Schema = &columnar.Schema{Columns: []columnar.Column{1: {Type: result}}}
 		if by != columnar.Invalid {
 			k.by = byWidth
 			if by == columnar.Bool {
@@ -56,7 +57,7 @@ func (k *tableExtreme) Add(p *Input, arg arrow.Array) error {
 	if k.by > 0 {
 		k.cols[0], cols = p.By, []int{0, 1}
 	}
-	k.selected = columnar.Batch{Cols: k.cols[:], Rows: arg.Len(), Sel: p.Rows}
+	k.selected.Cols, k.selected.Rows, k.selected.Sel = k.cols[:], arg.Len(), p.Rows
 	k.encoder.Encode(&k.selected, cols, 1, &k.elements)
 	k.Reset()
 	for j, row := range p.Rows {

@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -22,10 +23,13 @@ var unnestDoc string
 
 var unnestSpec = &operators.Spec{
 	Name:    "unnest",
-	Summary: "Emits one row for each element of a list.",
+	Summary: "Emits one row for each element of a list, or entry of a map.",
 	Doc:     unnestDoc,
 	Fields: []spec.Field{
-		{Name: "list", Type: spec.String, Primary: true, Required: true, Doc: "a list column, or a json column that holds arrays", Example: "items"},
+		{Name: "list", Type: spec.Expr, Primary: true, Required: true, Doc: "a list, a map, or json that holds arrays: a column or an expression", Example: "items"},
+		{Name: "as", Type: spec.String, Doc: "the name of the element; required for an expression", Example: "item"},
+		{Name: "index", Type: spec.String, Doc: "the name of a new column with the element's position, from 0", Example: "i"},
+		{Name: "keep_empty", Type: spec.Boolean, Default: "false", Doc: "whether an empty or null list emits one row, whose element and position are null"},
 	},
 	Example: `lines:
   from: sales
@@ -35,87 +39,133 @@ var unnestSpec = &operators.Spec{
 	Plan:   planUnnest,
 }
 
+// unnesting is an unnest, planned. The output has the input's columns without those that the element
+// replaces, the element's columns at one place among them, and then the index.
+type unnesting struct {
+	schema    *columnar.Schema
+	kept      []bool // by column of the input
+	at        int    // the place of the element, among the input's columns
+	elem      []columnar.Column
+	indexed   bool
+	keepEmpty bool
+}
+
 func planUnnest(in operators.PlanInput) (*operators.Plan, error) {
 	c := verb.Read(in)
-	schema, name := c.Schema, c.Get("list")
-	at := schema.Index(name.Text)
-	if at < 0 {
-		e := c.UnknownColumn(name, schema)
-		if _, err := expr.Compile(name.Text, schema, expr.Options{Want: columnar.List}); err == nil {
-			e.Hint = verb.ComputeFirst(name.Text)
-		}
-		return nil, e
-	}
-	list := schema.Columns[at]
-	if !list.Type.Nested() {
-		e := spec.Errorf(name.Pos, "type-mismatch", "column %q is %s, not a list", name.Text, list.Type)
-		if list.Type.Kind == columnar.String {
-			e.Hint = "make it one with split or fromJSON in a set before this operator"
-		}
-		return nil, e
-	}
-	program, err := expr.Compile(fmt.Sprintf("$env[%q]", list.Name), schema, expr.Options{Want: columnar.List})
+	program, column, err := compileList(c)
 	if err != nil {
-		return nil, spec.Errorf(name.Pos, "expression", "%s", err)
+		return nil, err
 	}
-	elem := program.Type().Elem
-	path := list.Path()
-	if path == nil {
-		path = []string{list.Name}
-	}
-	var columns []columnar.Column
-	through := map[string]string{}
-	for i, c := range schema.Columns {
-		if i != at {
-			columns, through[c.Name] = append(columns, c), c.Name
-			continue
-		}
-		for _, e := range elem.Columns {
-			member := e.Path()
-			if member == nil && e.Name != "" {
-				member = []string{e.Name}
-			}
-			columns = append(columns, columnar.Member(e.Type, append(slices.Clone(path), member...)...))
-		}
-	}
-	output, err := columnar.NewSchema(columns...)
+	u, err := newUnnesting(c, program.Type().Elem, column)
 	if err != nil {
-		return nil, spec.Errorf(name.Pos, "duplicate", "%s", err)
+		return nil, err
 	}
-	var table *operators.Table
-	if in.Tables[0] != nil {
-		table = &operators.Table{} // several elements have the row's key
-	}
-	return &operators.Plan{
-		Output:         output,
-		Table:          table,
-		Columns:        [][]string{{list.Name}},
-		Through:        []map[string]string{through},
+	plan := &operators.Plan{
+		Output:         u.schema,
+		Columns:        [][]string{verb.ColumnsOf(c.Schema, []*expr.Program{program})},
+		Through:        []map[string]string{{}},
 		Class:          operators.Exact,
 		MayFail:        program.MayFail(),
 		KeepsEventTime: true,
 		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
-			with := slices.Repeat([]bool{true}, len(schema.Columns))
-			with[at] = false
-			return &unnest{schema: output, list: at, elem: elem, with: with, eval: verb.NewEvaluator([]*expr.Program{program})}, nil
+			return &unnest{unnesting: u, eval: verb.NewEvaluator([]*expr.Program{program}), values: verb.NewBuffers(u.elem)}, nil
 		},
-	}, nil
+	}
+	for i, name := range c.Schema.Names() {
+		if u.kept[i] {
+			plan.Through[0][name] = name
+		}
+	}
+	if column < 0 {
+		plan.Notes = []operators.Note{verb.Note("list", program)}
+	}
+	if in.Tables[0] != nil {
+		plan.Table = &operators.Table{} // several elements have the row's key
+	}
+	return plan, nil
 }
+
+// compileList returns the program of the list, and its position if it is a column, else -1.
+func compileList(c *verb.Reader) (_ *expr.Program, column int, err error) {
+	list := c.Get("list")
+	text, column := list.Text, c.Schema.Index(list.Text)
+	if column >= 0 {
+		if t := c.Schema.Columns[column].Type; !t.Nested() {
+			e := spec.Errorf(list.Pos, "type-mismatch", "column %q is %s, not a list", text, t)
+			if t.Kind == columnar.String {
+				e.Hint = fmt.Sprintf(`make it one with split or fromJSON, for instance {list: 'split(%s, " ")', as: word}`, text)
+			}
+			return nil, 0, e
+		}
+		text = fmt.Sprintf("$env[%q]", text) // its name need be no identifier
+	}
+	program, err := verb.Compile(list, text, 0, c.Schema, columnar.List)
+	if err == nil && column < 0 && !c.Get("as").Set {
+		e := spec.Errorf(list.Pos, "missing-key", "the elements of a computed list need a name")
+		e.Hint = fmt.Sprintf("write {list: '%s', as: element}", strings.ReplaceAll(text, "'", "''"))
+		return nil, 0, e
+	}
+	return program, column, err
+}
+
+func newUnnesting(c *verb.Reader, elem *columnar.Schema, column int) (*unnesting, error) {
+	in, name, index := c.Schema, c.Get("as"), c.Get("index")
+	if !name.Set {
+		name = c.Get("list")
+	}
+	for _, v := range []spec.Value{name, index} {
+		if v.Set && v.Text == "" {
+			return nil, spec.Errorf(v.Pos, "name", "a column needs a name")
+		}
+	}
+	u := &unnesting{kept: slices.Repeat([]bool{true}, len(in.Columns)), at: len(in.Columns), indexed: index.Set, keepEmpty: c.Get("keep_empty").Bool}
+	for _, i := range append(in.Find(name.Text), column) {
+		if i >= 0 {
+			u.kept[i], u.at = false, min(u.at, i)
+		}
+	}
+	for _, e := range elem.Columns {
+		e.Type.Nullable = e.Type.Nullable || u.keepEmpty
+		u.elem = append(u.elem, verb.Within(in.Place(name.Text), e))
+	}
+	columns := arrange(u, nil, in.Columns, u.elem)
+	if u.indexed {
+		columns = append(columns, columnar.Member(columnar.Type{Kind: columnar.Int64, Nullable: u.keepEmpty}, in.Place(index.Text)...))
+		name = index
+	}
+	var err error
+	if u.schema, err = columnar.NewSchema(columns...); err != nil {
+		return nil, spec.Errorf(name.Pos, "duplicate", "%s", err)
+	}
+	return u, nil
+}
+
+// arrange appends the columns of the input and of the element in the order of the output.
+func arrange[T any](u *unnesting, dst, input, elem []T) []T {
+	dst = append(append(dst, input[:u.at]...), elem...)
+	for i := u.at; i < len(input); i++ {
+		if u.kept[i] {
+			dst = append(dst, input[i])
+		}
+	}
+	return dst
+}
+
+// noElement stands for the element of an empty list.
+const noElement = -1
 
 type unnest struct {
 	verb.NoHooks
-	schema *columnar.Schema
-	list   int
-	elem   *columnar.Schema
-	with   []bool // by column of the input: all but the list
-
+	*unnesting
 	eval *verb.Evaluator // of the list
 
 	rows     []int32 // by element: its input row
 	elements []int32
 	repeater columnar.Repeater
 	values   []*columnar.Buffer // of the elements
+	indexes  columnar.Buffer
+	arrs     []arrow.Array // of values
 	cols     []arrow.Array
 }
 
@@ -127,11 +177,14 @@ func (u *unnest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	lists, size := computed[0].(*array.List), 0
 	u.rows, u.elements = u.rows[:0], u.elements[:0]
 	for _, row := range sel {
-		if lists.IsNull(int(row)) {
-			continue
+		from, to := lists.ValueOffsets(int(row))
+		if lists.IsNull(int(row)) || from == to {
+			if !u.keepEmpty {
+				continue
+			}
+			from, to = noElement, noElement+1
 		}
-		each := u.repeatedBytes(b, row)
-		for from, to := lists.ValueOffsets(int(row)); from < to; from++ {
+		for each := u.repeatedBytes(b, row); from < to; from++ {
 			u.rows, u.elements = append(u.rows, row), append(u.elements, int32(from))
 			if size += each; len(u.rows) < verb.ResultBatch && size < verb.ResultBytes {
 				continue
@@ -148,7 +201,7 @@ func (u *unnest) Process(_ int, b *columnar.Batch, out operators.Output) error {
 // repeatedBytes returns the size of the values that each element of a row gets a copy of.
 func (u *unnest) repeatedBytes(b *columnar.Batch, row int32) (size int) {
 	for i, c := range b.Cols {
-		if u.with[i] && c != nil {
+		if u.kept[i] && c != nil {
 			size += columnar.ValueBytes(c, int(row))
 		}
 	}
@@ -160,17 +213,43 @@ func (u *unnest) emit(b *columnar.Batch, lists *array.List, out operators.Output
 	if len(u.rows) == 0 {
 		return nil
 	}
-	c := u.repeater.Repeat(b, u.rows, u.with)
-	u.cols = append(u.cols[:0], c.Cols[:u.list]...)
+	u.arrs = u.arrs[:0]
 	for i, column := range columnar.Elements(lists) {
-		if i == len(u.values) {
-			u.values = append(u.values, &columnar.Buffer{})
-		}
-		u.values[i].Reset(u.elem.Columns[i].Type)
-		u.values[i].Gather(column, u.elements)
-		u.cols = append(u.cols, u.values[i].Array())
+		u.values[i].Reset(u.elem[i].Type)
+		u.gather(u.values[i], column)
+		u.arrs = append(u.arrs, u.values[i].Array())
 	}
-	u.cols = append(u.cols, c.Cols[u.list+1:]...)
+	c := u.repeater.Repeat(b, u.rows, u.kept)
+	if u.cols = arrange(u.unnesting, u.cols[:0], c.Cols, u.arrs); u.indexed {
+		u.cols = append(u.cols, u.positions(lists))
+	}
 	c.Schema, c.Cols = u.schema, u.cols
 	return out.Emit(c)
+}
+
+// gather appends the values that the elements have in one of their columns.
+func (u *unnest) gather(to *columnar.Buffer, column arrow.Array) {
+	for rest := u.elements; ; {
+		n := slices.Index(rest, noElement)
+		if n < 0 {
+			to.Gather(column, rest)
+			return
+		}
+		to.Gather(column, rest[:n])
+		to.AppendNull()
+		rest = rest[n+1:]
+	}
+}
+
+// positions returns the position of each element in its list.
+func (u *unnest) positions(lists *array.List) arrow.Array {
+	u.indexes.Reset(columnar.Type{Kind: columnar.Int64})
+	for j, element := range u.elements {
+		if first, _ := lists.ValueOffsets(int(u.rows[j])); element == noElement {
+			u.indexes.AppendNull()
+		} else {
+			u.indexes.AppendInt64(int64(element) - first)
+		}
+	}
+	return u.indexes.Array()
 }
