@@ -55,7 +55,7 @@ func TestUnnestFaults(t *testing.T) {
 	for _, c := range []struct{ list, want string }{
 		{"item", `unknown column "item"; did you mean items? [unknown-column]`},
 		{"n", `column "n" is int64, not a list [type-mismatch]`},
-		{"j.list", "set: {name: 'j.list'} [unknown-column]"},
+		{"j.list", "the elements of a computed list need a name; write {list: 'j.list', as: element} [missing-key]"},
 	} {
 		_, err := operatortest.Case{Spec: unnestSpec, Config: operatortest.Config{"list": c.list}, Schema: schema}.TryPlan()
 		checkFault(t, "unnest", err, c.want)
