@@ -18,4 +18,5 @@ import (
 	_ "github.com/millrace/millrace/connectors/stdout"
 	_ "github.com/millrace/millrace/connectors/topic"
 	_ "github.com/millrace/millrace/connectors/webhook"
+	_ "github.com/millrace/millrace/internal/program"
 )

@@ -37,6 +37,7 @@ var Layers = []Placement{
 	{"cli/internal/tokenfile", 85},
 	{"cli/internal/watch", 85},
 
+	{"internal/embedded", 83},
 	{"internal/launch", 82},
 	{"registry", 80},
 	{"registry/internal/store", 78},
@@ -70,6 +71,7 @@ var Layers = []Placement{
 	// What the contracts are for: verbs.
 	{"connectors/builtin", 62},
 	{"connectors/*", 60},
+	{"internal/program", 60},
 	{"connectors/file", 59},
 	{"connectors/topic", 59},
 	{"connectors/internal/lake", 57},
@@ -187,10 +189,10 @@ var Importers = map[string][]string{
 	"github.com/prometheus/client_model":       {"log/internal/metrics"},
 	"github.com/santhosh-tekuri/jsonschema/v6": {"connectors/codec/jsonschema", "console/internal/consoletest", "internal/schemas/jsonschema"},
 	// The log itself: other packages use a client.Cluster.
-	module + "/log": {"cli/internal/nodecmd", "cli/internal/pipecmd", "console/internal/consoletest"},
+	module + "/log": {"cli/internal/nodecmd", "cli/internal/pipecmd", "console/internal/consoletest", "internal/embedded"},
 	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
 	module + "/log/client": {
-		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/launch", "engine", "engine/internal/upgrade", "engine/internal/intake",
+		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/launch", "internal/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/overview",
 	},

@@ -20,6 +20,13 @@ const (
 // message that a source takes, which leaves room for headers.
 const MaxBatchBytes = 16 << 20
 
+// Unwritten is the error of a pushing source's Append that has given up before it wrote anything.
+type Unwritten struct{ Err error }
+
+func (e Unwritten) Error() string { return e.Err.Error() }
+
+func (e Unwritten) Unwrap() error { return e.Err }
+
 // Reading is the service that tells a source's reader about its intake. It is safe for concurrent use.
 type Reading interface {
 	// Topic returns the topic's name. It can change until the worker has taken over.

@@ -76,14 +76,14 @@ func (p *pusher) Append(ctx context.Context, records []connectors.IntakeRecord, 
 func (p *pusher) submit(ctx context.Context, records []connectors.IntakeRecord) error {
 	topic, err := p.awaitRoom(ctx)
 	if err != nil {
-		return err
+		return intakelog.Unwritten{Err: err}
 	}
 	r := &request{topic, records, sizeOf(records), make(chan error, 1)}
 	select {
 	case p.requests <- r:
 		return <-r.done
 	case <-ctx.Done():
-		return errNoAnswer
+		return intakelog.Unwritten{Err: errNoAnswer}
 	}
 }
 

@@ -1,0 +1,115 @@
+package embedded
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/program"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// startPoll is how often Get looks whether a pipeline has started.
+const startPoll = 5 * time.Millisecond
+
+// Get returns the committed rows of a key. Package millrace documents it.
+func Get[T any](ctx context.Context, w *Worker, name string, key []any) ([]T, error) {
+	table, err := w.pipeline.Table(name)
+	if err != nil {
+		return nil, err
+	}
+	node, schema := findRows(w.graph, name)
+	if schema, err = readable(schema, table); err != nil {
+		return nil, err
+	}
+	out, err := program.NewOutput[T](schema, nil)
+	if err != nil {
+		return nil, program.Mismatch(node, err)
+	}
+	values := make([]engine.KeyValue, len(key))
+	for i, v := range key {
+		values[i] = keyValue(v)
+	}
+	rows, err := w.get(ctx, name, values)
+	switch {
+	case err != nil:
+		return nil, err
+	case rows.Truncated:
+		return nil, fmt.Errorf("read %s: the key has more than the %d rows that fit an answer", name, len(rows.Rows))
+	}
+	return out.FromJSON(rows.Rows)
+}
+
+// get reads a key, once the pipeline has started.
+func (w *Worker) get(ctx context.Context, table string, key []engine.KeyValue) (engine.Rows, error) {
+	for {
+		if err := w.Link.Err(); err != nil {
+			return engine.Rows{}, err
+		}
+		rows, err := w.pipeline.Get(ctx, table, key...)
+		if e, ok := errors.AsType[*engine.TableError](err); !ok || !errors.Is(e, engine.ErrUnavailable) || e.Owner != nil || lasting(e.Status) {
+			return rows, err
+		}
+		if stopped := wait.For(ctx, startPoll); stopped != nil {
+			return rows, fmt.Errorf("%w: %w", err, stopped)
+		}
+	}
+}
+
+// lasting reports whether a worker can keep a status for any time, in which it answers no reads.
+func lasting(s engine.Status) bool { return s == engine.StatusStandby || s == engine.StatusRetrying }
+
+// findRows returns the node and the columns of a name that engine.Pipeline.Table knows. A sink yields to a namesake.
+func findRows(g *dsl.Graph, name string) (node *dsl.Node, schema *columnar.Schema) {
+	for _, n := range g.Nodes {
+		if n.Name == name && (node == nil || n.Kind != dsl.Sink) {
+			node, schema = n, n.Schema
+		}
+		for port, columns := range n.Ports {
+			if n.Name+"."+port == name {
+				return n, columns
+			}
+		}
+	}
+	return node, schema
+}
+
+// readable returns the part of a schema that a table has.
+func readable(s *columnar.Schema, t engine.Table) (*columnar.Schema, error) {
+	return columnar.NewSchema(slices.DeleteFunc(slices.Clone(s.Columns), func(c columnar.Column) bool {
+		return !slices.ContainsFunc(t.Columns, func(shown engine.SampleColumn) bool { return shown.Name == c.Name })
+	})...)
+}
+
+// keyValue writes a value as a row's JSON has it. It ignores the String method of a named type, as a column does.
+func keyValue(key any) engine.KeyValue {
+	v, text := reflect.Indirect(reflect.ValueOf(key)), ""
+	switch {
+	case !v.IsValid():
+		return engine.KeyValue{Null: true}
+	case v.Kind() == reflect.String:
+		text = v.String()
+	case v.Kind() == reflect.Bool:
+		text = fmt.Sprint(v.Bool())
+	case v.CanInt():
+		text = fmt.Sprint(v.Int())
+	case v.CanUint():
+		text = fmt.Sprint(v.Uint())
+	case v.CanFloat():
+		text = fmt.Sprint(v.Float())
+	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
+		text = base64.StdEncoding.EncodeToString(v.Bytes())
+	case v.CanConvert(reflect.TypeFor[time.Time]()):
+		text = v.Convert(reflect.TypeFor[time.Time]()).Interface().(time.Time).Truncate(time.Microsecond).Format(time.RFC3339Nano)
+	default:
+		text = fmt.Sprint(v) // a Decimal, or what the engine will refuse
+	}
+	return engine.KeyValue{Text: text}
+}

@@ -1,0 +1,104 @@
+package millrace
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/embedded"
+	"github.com/millrace/millrace/internal/program"
+	"github.com/millrace/millrace/log/client"
+)
+
+// ErrStopped is wrapped by the errors of a Pipeline whose Run has returned, or that is closed.
+var ErrStopped = embedded.ErrStopped
+
+// Pipeline is a worker of a pipeline inside this program. Send feeds its `app` sources, Subscribe reads its `app` sinks, and Get
+// its tables. All of them are safe for concurrent use.
+type Pipeline struct{ worker *embedded.Worker }
+
+// Open checks the text of a pipeline file and opens its log, which by default runs in this process and listens on no port.
+// Mistakes are reported as by `millrace lint`, in a spec.Errors. The caller must Close the pipeline.
+func Open(yaml string, opts ...OpenOption) (*Pipeline, error) {
+	o := embedded.Options{File: unnamedFile}
+	for _, set := range opts {
+		set(&o)
+	}
+	w, err := embedded.Open(yaml, o)
+	if err != nil {
+		return nil, err
+	}
+	return &Pipeline{w}, nil
+}
+
+// Run runs the pipeline until ctx ends, Close is called or all sources have ended, which an `app` source never does. It then
+// commits, gives the rows on their way a few seconds to arrive, and returns nil. Windows that are open stay so, for the next
+// run on the same data. Any other end is an error. A Pipeline runs once.
+func (p *Pipeline) Run(ctx context.Context) error { return p.worker.Run(ctx) }
+
+// Close stops Run, waits for it, and releases the data directory. It may be called twice, but not by a subscriber.
+func (p *Pipeline) Close() error { return p.worker.Close() }
+
+// Send gives rows to a source with the verb `app`, and returns nil once they are durable. T needs a field for each column of
+// the source's schema. Send waits until the pipeline runs, and while the source has reached its max_backlog.
+//
+// The rows of a call are stored together or not at all, and can have about 16 MiB as JSON. None is stored if one does not fit
+// the schema, or if the error is that of ctx or ErrStopped. After a failure of the log the outcome is unknown.
+func Send[T any](ctx context.Context, p *Pipeline, source string, rows ...T) error {
+	return program.Send(ctx, p.worker.Link, source, rows)
+}
+
+// Subscribe names the function that gets the committed rows of a sink with the verb `app`, one at a time and in order.
+// Each field of T reads the column of its name. Every such sink needs one subscriber before Run.
+//
+// A row comes again, after a pause, if handle returns an error. A Permanent error or a panic makes it an error row.
+// After a crash the last rows can come again, with the same ID. handle must return when ctx ends.
+func Subscribe[T any](p *Pipeline, sink string, handle func(ctx context.Context, c Change[T]) error) error {
+	return program.Subscribe(p.worker.Link, sink, handle)
+}
+
+// Get returns the committed rows of a key in a table or in open windows, as `millrace pipeline get` does. A key has a value for each of
+// its columns, with nil for null. Rows that were just sent may not count yet. Get waits while the pipeline starts.
+//
+// For a key of another worker, the error is an *engine.TableError that names the owner.
+func Get[T any](ctx context.Context, p *Pipeline, table string, key ...any) ([]T, error) {
+	return embedded.Get[T](ctx, p.worker, table, key)
+}
+
+// unnamedFile stands in the positions of a pipeline whose text has no name.
+const unnamedFile = "pipeline"
+
+// An OpenOption configures Open.
+type OpenOption func(*embedded.Options)
+
+// Data keeps the log and the state in a directory, as `millrace run --data` does, so that the next Open resumes.
+// Without it they are in a temporary one, which Close removes.
+func Data(dir string) OpenOption { return func(o *embedded.Options) { o.Data = dir } }
+
+// Brokers runs the pipeline on a cluster of Millrace or Kafka, given as host:port. Processes that do so with the same pipeline
+// are its workers, if it sets options.workers. Otherwise a new one replaces the last.
+func Brokers(addresses ...string) OpenOption {
+	return func(o *embedded.Options) { o.Brokers = append([]string{}, addresses...) }
+}
+
+// Security is the TLS configuration and the credentials for Brokers.
+type Security = client.Security
+
+// Secure sets the Security of the connections to Brokers.
+func Secure(s Security) OpenOption { return func(o *embedded.Options) { o.Security = s } }
+
+// Registry names a schema registry to use instead of the built-in one. Its URL can have a user and a password.
+func Registry(url string) OpenOption { return func(o *embedded.Options) { o.Registry = url } }
+
+// StatePolicy has the flags of `millrace run` that let a changed pipeline start: Rebuild for --rebuild-state, Drop for
+// --drop-state, AcceptGap and MovedOffsets.
+type StatePolicy = engine.StatePolicy
+
+// Allow says what a run may give up. Without it, Run fails if the pipeline would lose state.
+func Allow(policy StatePolicy) OpenOption { return func(o *embedded.Options) { o.State = policy } }
+
+// Logger receives the messages of the pipeline and its log. By default slog.Default gets the warnings and errors.
+func Logger(logger *slog.Logger) OpenOption { return func(o *embedded.Options) { o.Logger = logger } }
+
+// Named sets the file name that errors give with their positions.
+func Named(file string) OpenOption { return func(o *embedded.Options) { o.File = file } }
