@@ -2,6 +2,7 @@ package dsl
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/operators"
 )
@@ -16,7 +17,7 @@ const versionsSuffix = ".versions"
 
 // tableSource returns the source whose implicit table operator e reads, or nil.
 func (r *reader) tableSource(e Edge) *draft {
-	if e.From == nil || e.Port != "" || e.From.shown() == e.From.Name {
+	if e.From == nil || e.Port != "" || !strings.HasSuffix(e.From.Name, tableSuffix) {
 		return nil
 	}
 	return r.byName[e.From.shown()]

@@ -160,7 +160,11 @@ func valueSchema(field spec.Field) object {
 		}
 		return orVariable(object{"enum": words})
 	case spec.Names:
-		return object{"anyOf": []any{scalar, object{"type": "array", "items": scalar}}}
+		name := scalar
+		if field.Computed {
+			name = object{"anyOf": []any{scalar, valueSchema(spec.Field{Type: spec.ExprMap})}}
+		}
+		return object{"anyOf": []any{name, object{"type": "array", "items": name}}}
 	case spec.ExprMap, spec.StringMap:
 		return object{"type": "object", "additionalProperties": scalar}
 	case spec.Schema:

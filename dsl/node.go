@@ -245,7 +245,8 @@ func (r *reader) references(t *tree) map[string][]reference {
 
 func (r *reader) referenceList(t *tree) []reference {
 	var refs []reference
-	for _, name := range r.names(t, "from") {
+	names, _ := r.names(spec.Field{}, t, "from")
+	for _, name := range names {
 		ref := reference{name.Text, name.Pos}
 		if slices.ContainsFunc(refs, func(o reference) bool { return o.text == ref.text }) {
 			r.errorf(ref.pos, "duplicate-input", "%s is named twice; its rows would count twice", ref.text)

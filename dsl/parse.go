@@ -147,6 +147,7 @@ func (r *reader) document(t *tree) {
 	r.dropUnusedTables()
 	r.insertGathers()
 	r.insertAlignments()
+	r.insertStages()
 	r.policies()
 	r.tests(t.get("tests"))
 	for _, d := range r.drafts {

@@ -94,6 +94,12 @@ func (r *reader) planOperator(d *draft) {
 	if err == nil && (p == nil || p.Output == nil || p.New == nil) {
 		err = fmt.Errorf("the operator %s returned no plan", d.Verb)
 	}
+	if err == nil {
+		err = checkStages(d.Verb, p)
+	}
+	if err == nil && p.Before != nil {
+		in.Inputs = []*columnar.Schema{p.Before.Output}
+	}
 	if err == nil && p.Combine != nil && !canCombine(p, in) {
 		err = fmt.Errorf("the operator %s has Plan.Combine, which needs one keyed input, New, and Partials that begin with the key", d.Verb)
 	}
@@ -102,6 +108,9 @@ func (r *reader) planOperator(d *draft) {
 		return
 	}
 	d.Op, d.Schema, p.Class = p, p.Output, derivedClass(p)
+	if p.After != nil {
+		d.Schema = p.After.Output // until insertStages
+	}
 	if slices.ContainsFunc(in.Tables, isTable) && !r.takesTables(d, s, p, in.Tables) {
 		return
 	}

@@ -82,7 +82,9 @@ func (g *Graph) tableKey(source *Node) []string {
 }
 
 // shown returns the node's name as written in the file.
-func (n *Node) shown() string { return strings.TrimSuffix(n.Name, tableSuffix) }
+func (n *Node) shown() string {
+	return strings.TrimSuffix(strings.TrimSuffix(n.Name, tableSuffix), resultsSuffix)
+}
 
 // TableInputs returns the upstream tables that a keyed operator must have seen in full. A
 // gather has none, since it keeps nothing beyond an epoch.

@@ -27,7 +27,7 @@ func (f *file) value(field spec.Field, t *tree, what string) spec.Value {
 	v.Secret = field.Secret
 	switch field.Type {
 	case spec.Names:
-		v.Names = f.names(t, what)
+		v.Names, v.Map = f.names(field, t, what)
 	case spec.ExprMap, spec.StringMap, spec.Mappings:
 		v.Map = f.userMap(field, t, what)
 	case spec.Schema:
@@ -162,19 +162,25 @@ func (f *file) isSingle(t *tree, what string) bool {
 	return true
 }
 
-// names reads a list of names; a single value is a list of one.
-func (f *file) names(t *tree, what string) []spec.Value {
+// names reads a list of names, and the expressions of those that have one. A single value is a list of one.
+func (f *file) names(field spec.Field, t *tree, what string) (names []spec.Value, computed []spec.Entry) {
 	items := t.items
 	if t.shape != isList {
 		items = []*tree{t}
 	}
-	names := make([]spec.Value, 0, len(items))
+	names = make([]spec.Value, 0, len(items))
 	for _, item := range items {
-		if !item.bad && f.isSingle(item, what) {
+		switch {
+		case item.bad:
+		case field.Computed && item.shape == isMapping:
+			for _, e := range f.userMap(spec.Field{Type: spec.ExprMap}, item, what) {
+				names, computed = append(names, spec.Value{Type: spec.String, Pos: e.Pos, Set: true, Text: e.Key}), append(computed, e)
+			}
+		case f.isSingle(item, what):
 			names = append(names, item.value(spec.String))
 		}
 	}
-	return names
+	return names, computed
 }
 
 // userMap reads a mapping with user-chosen keys.

@@ -127,6 +127,12 @@ type Plan struct {
 	// non-nil list means one global key.
 	Key [][]string
 
+	// Before and After are stateless, InPlace stages around a keyed operator with one input. Before
+	// computes its keys: the rest of the plan reads Before.Output in place of the input. After reads
+	// Output, and gives the rows of the main port; state does not depend on it. They run as the nodes
+	// NAME.keys and NAME.results, whose failed rows count as the operator's.
+	Before, After *Plan
+
 	// Timing is set by a keyed operator that uses event time.
 	Timing *Timing
 	// Combine is set by a keyed operator whose rows can be reduced before they travel to other workers.

@@ -12,6 +12,7 @@ import (
 type Call struct {
 	Name   string
 	From   int // the name's first rune
+	To     int // the rune after the call and its condition
 	Args   []Arg
 	OpenAt int // the rune of the opening parenthesis
 	Where  Arg // the condition after `where`; Text is empty if there is none
@@ -35,7 +36,7 @@ func ParseCall(text string) (*Call, error) {
 	if end < 3 || toks[0].Kind != lexer.Identifier || !toks[1].Is(lexer.Bracket, "(") {
 		return nil, notACall(text)
 	}
-	c := &Call{Name: toks[0].Value, From: toks[0].From, OpenAt: toks[1].From}
+	c := &Call{Name: toks[0].Value, From: toks[0].From, To: toks[end-1].To, OpenAt: toks[1].From}
 	runes := []rune(text)
 	depth, start := 1, toks[1].To
 	add := func(to int) {

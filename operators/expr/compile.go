@@ -5,7 +5,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/expr-lang/expr/ast"
-	"github.com/expr-lang/expr/parser"
 
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -35,7 +34,7 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 	if err != nil {
 		return nil, err
 	}
-	tree, perr := parser.Parse(text)
+	tree, perr := opts.parse(text)
 	if perr != nil {
 		return nil, explainSyntax(toks, schema, syntaxError(perr))
 	}

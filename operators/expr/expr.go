@@ -14,7 +14,7 @@
 //	sel, rowErrs, err := ev.Filter(batch, sel)
 //
 // The package knows nothing of operators, pipelines or YAML. It does not evaluate aggregate
-// calls such as sum(price), but ParseCall parses them.
+// calls such as sum(price), but Calls finds them and CompileAround compiles what surrounds them.
 package expr
 
 import (
@@ -53,7 +53,8 @@ type Options struct {
 	// It is for pipelines whose state has that type.
 	FloatLists bool
 
-	noFold bool // in tests: leave operations on constants to the evaluation
+	results *map[*Call]string // see CompileAround; a pointer keeps Options comparable
+	noFold  bool              // in tests: leave operations on constants to the evaluation
 }
 
 // Mode is how a program is evaluated.

@@ -147,6 +147,9 @@ func (c Case) TryPlan() (*operators.Plan, error) {
 	if p.Output == nil || p.New == nil || p.Key != nil && len(p.Key) != len(schemas) {
 		return nil, fmt.Errorf("the plan lacks an Output, a New, or a Key for every input")
 	}
+	if p.Before != nil || p.After != nil {
+		return nil, fmt.Errorf("the plan has Before or After, which only a pipeline runs; test it with package pipetest")
+	}
 	for i, key := range p.Key {
 		for _, name := range key {
 			if schemas[i].Index(name) < 0 {

@@ -53,6 +53,9 @@ type Field struct {
 	Example  string
 	Min, Max string // bounds of Int, Float, Duration and Size, as YAML would write them
 	Secret   bool   // never echoed
+	// Computed lets Names come with expressions: {day: EXPR} or [user, day: EXPR]. Value.Names then has
+	// all names, and Value.Map those with an expression.
+	Computed bool
 }
 
 // Pos is a position in a pipeline file. Line and Col count from 1; Col counts runes. The

@@ -44,10 +44,10 @@ var aggregateSpec = &operators.Spec{
 	Tables:  true,
 	Doc:     withFunctions(aggregateDoc),
 	Fields: []spec.Field{
-		{Name: "by", Type: spec.Names, Doc: "the grouping columns; without them all rows form one group", Example: "[ad]"},
+		verb.By("the grouping columns; without them all rows form one group", "[ad]"),
 		{Name: "window", Type: spec.Mapping, Fields: window.Fields, Doc: "the event-time window; without it the aggregate covers all rows", Example: "{tumbling: 1m, lateness: 10s}"},
 		{Name: "fill", Type: spec.Mapping, Fields: fillFields, Doc: "emits a result for tumbling windows in which a key has no rows", Example: "{with: zero, for: 1h}"},
-		{Name: "compute", Type: spec.ExprMap, Required: true, Doc: "column name: aggregate function of an expression", Example: "{clicks: count(), spend: sum(spend)}"},
+		{Name: "compute", Type: spec.ExprMap, Required: true, Doc: "column name: an aggregate function, or an expression around some", Example: "{clicks: count(), spend: sum(spend)}"},
 		{Name: "emit", Type: spec.Enum, Values: []string{"on_close", onChange}, Default: "on_close", Doc: "when to emit results: once, when the window is final, or also early, at the end of each epoch that changes them (tumbling and session windows only)", Example: "on_change"},
 	},
 	Example: `per_ad_minute:
@@ -73,12 +73,12 @@ func withFunctions(doc string) string {
 
 func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	c := verb.Read(in)
-	by := c.Key("by")
+	if window.IsTrailing(c.Get("window")) {
+		return planTrailing(c, c.Key("by"))
+	}
+	by := c.ReplacingKey("by")
 	if !c.Get("window").Set {
 		return planTotals(c, in, by)
-	}
-	if window.IsTrailing(c.Get("window")) {
-		return planTrailing(c, by)
 	}
 	w, err := window.Plan(c.Get("window"))
 	var f *fill
@@ -122,12 +122,25 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		return a, a.panes
 	})
 	plan.Warnings = append(plan.Warnings, window.Warnings(c.Get("window"))...)
-	plan.Warnings = append(plan.Warnings, f.warnings(c.Get("compute"), compute)...)
+	plan.Warnings = append(plan.Warnings, f.warnings(compute)...)
 	if emit == onChange {
 		plan.Table = &operators.Table{Key: append(slices.Clone(by.Names), windowStart)}
 		plan.Class, plan.KeepsEventTime = operators.Convergent, false
 	}
-	return plan, nil
+	return compute.finish(c, by, plan)
+}
+
+// finish adds the stages around the operator to its plan.
+func (c *computation) finish(r *verb.Reader, by verb.Key, plan *operators.Plan) (*operators.Plan, error) {
+	for _, e := range by.Replaced {
+		if slices.Contains(verb.ColumnsOf(r.Schema, c.programs), e.Key) {
+			r.Errorf(e.Pos, "duplicate", "the key %s hides the column of that name, which compute reads", e.Key).Hint = "choose another name for the key"
+		}
+	}
+	if err := r.Err(); err != nil {
+		return nil, err
+	}
+	return c.withOuter(r, by.Attach(plan))
 }
 
 // resultSchema returns the key, window and computed columns.
@@ -149,12 +162,13 @@ func resultSchema(compute spec.Value, by []columnar.Column, w window.Assigner, f
 	if early {
 		taken[finalColumn] = "emit: " + onChange
 	}
-	for i, entry := range compute.Map {
+	for _, entry := range compute.Map {
 		if owner, dup := taken[entry.Key]; dup {
 			return nil, spec.Errorf(entry.Pos, "duplicate", "column %q is taken by %s", entry.Key, owner)
 		}
 		taken[entry.Key] = "compute"
-		column := c.columns[i]
+	}
+	for i, column := range c.columns {
 		if f != nil {
 			column.Type = f.column(c.calls[i].plan, column.Type)
 		}

@@ -29,8 +29,9 @@ const (
 
 // computation is the `compute` mapping, planned.
 type computation struct {
-	columns  []columnar.Column
-	programs []*expr.Program // distinct argument expressions
+	columns  []columnar.Column // by call
+	outer    []*entry          // nil if each entry is one call
+	programs []*expr.Program   // distinct argument expressions
 	// explained has a note per program.
 	explained []operators.Note
 	calls     []call
@@ -56,6 +57,8 @@ func (c *computation) hasHistograms() bool {
 
 // call is one computed column.
 type call struct {
+	function *aggfunc.Function
+	pos      spec.Pos
 	plan     *aggfunc.Plan
 	location aggfunc.Location
 	arg, by  int // indexes into programs; -1 for none
@@ -77,9 +80,7 @@ func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fil
 	if len(v.Map) == 0 {
 		r.Errorf(v.Pos, "empty", "compute needs at least one column, for instance {n: count()}")
 	}
-	for _, e := range v.Map {
-		r.Add(c.add(e, r.Schema))
-	}
+	c.addEntries(r, v)
 	if r.ErrorCount() > before {
 		return nil
 	}
@@ -87,24 +88,12 @@ func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fil
 	return c
 }
 
-func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
-	parsed, err := expr.ParseCall(e.Value.Text)
-	if err != nil {
-		return verb.WithPosition(e.Value, 0, err)
-	}
-	f, ok := aggfunc.Lookup(parsed.Name)
-	if !ok {
-		specErr := spec.Errorf(e.Value.At(parsed.From), "unknown-function", "unknown aggregate function %s", parsed.Name)
-		specErr.Hint = aggfunc.Hint(parsed.Name)
-		if inner := innerAggregate(parsed); inner != "" {
-			specErr.Msg = fmt.Sprintf("%s cannot be applied to an aggregate here", parsed.Name)
-			specErr.Hint = fmt.Sprintf("compute %s, then apply %s in an operator after this one: set: {%s: '%s'}",
-				inner, parsed.Name, e.Key, strings.Replace(e.Value.Text, inner, e.Key, 1))
-		} else if slices.ContainsFunc(expr.Functions(), func(f expr.Function) bool { return f.Name == parsed.Name }) && strings.Contains(e.Value.Text[len(parsed.Name)+1:], "(") {
-			specErr.Hint = "compute the aggregates here, and apply " + parsed.Name + " with set in an operator after this one"
-		}
-		return specErr
-	}
+// function finds an aggregate function by name.
+func function(name string) (*aggfunc.Function, bool) { return aggfunc.Lookup(name) }
+
+// add plans a call in the expression of e, whose result is the column e.Key.
+func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Schema) error {
+	f, _ := function(parsed.Name)
 	if limit := f.MaxArgs(); len(parsed.Args) > limit {
 		return spec.Errorf(e.Value.At(parsed.Args[limit].From), "arguments", "%s takes %s", f.Name, [...]string{1: "one argument", 2: "two arguments"}[limit])
 	}
@@ -140,28 +129,11 @@ func (c *computation) add(e spec.Entry, schema *columnar.Schema) error {
 		c.warnings = append(c.warnings, w)
 	}
 	c.columns = append(c.columns, columnar.Column{Name: e.Key, Type: plan.Result})
-	c.calls = append(c.calls, call{plan: plan, arg: args[0].Program, by: args[1].Program})
+	c.calls = append(c.calls, call{function: f, pos: e.Value.At(parsed.From), plan: plan, arg: args[0].Program, by: args[1].Program})
 	c.mayFail = c.mayFail || plan.MayFail
 	c.positions = c.positions || plan.Positions
 	c.notes = append(c.notes, describe(f.Name, parsed, args))
 	return nil
-}
-
-// innerAggregate returns the text of the first aggregate call among the nested arguments of a call, or "".
-func innerAggregate(outer *expr.Call) string {
-	for _, a := range outer.Args {
-		inner, err := expr.ParseCall(a.Text)
-		if err != nil {
-			continue
-		}
-		if _, ok := aggfunc.Lookup(inner.Name); ok {
-			return a.Text
-		}
-		if text := innerAggregate(inner); text != "" {
-			return text
-		}
-	}
-	return ""
 }
 
 // arguments compiles a call's arguments. Where a condition is not true they are null and

@@ -2,7 +2,6 @@ package aggregate
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
@@ -63,11 +62,10 @@ func (f *fill) zero(of *aggfunc.Plan) bool {
 }
 
 // warnings flags zero-filled columns that are neither counts nor sums.
-func (f *fill) warnings(compute spec.Value, c *computation) (found spec.Errors) {
-	for i, e := range compute.Map {
-		name, _, _ := strings.Cut(e.Value.Text, "(")
-		if of := c.calls[i].plan; f != nil && !of.Counts && f.zero(of) && strings.TrimSpace(name) != aggfunc.Sum.Name {
-			w := spec.Errorf(e.Value.Pos, "fill-zero", "%s is 0 in empty windows, which looks like a real result", e.Key)
+func (f *fill) warnings(c *computation) (found spec.Errors) {
+	for i, call := range c.calls {
+		if of := call.plan; f != nil && !of.Counts && f.zero(of) && call.function != aggfunc.Sum {
+			w := spec.Errorf(call.pos, "fill-zero", "%s is 0 in empty windows, which looks like a real result", c.columns[i].Name)
 			w.Hint = "use with: null or with: previous in fill"
 			found = append(found, w)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/operators/operatortest"
 	"github.com/millrace/millrace/operators/spec"
@@ -33,7 +34,7 @@ func everyCall(t *testing.T, schema *columnar.Schema, by []columnar.Column) *com
 		planned := 0
 		for _, call := range calls {
 			e := spec.Entry{Key: call, Value: spec.Value{Type: spec.Expr, Text: call, Locate: func(int) spec.Pos { return spec.Pos{} }}}
-			if (&computation{maxElements: 1}).add(e, schema) == nil {
+			if parsed, _ := expr.ParseCall(call); (&computation{maxElements: 1}).add(e, parsed, schema) == nil {
 				v.Map = append(v.Map, e)
 				planned++
 			}

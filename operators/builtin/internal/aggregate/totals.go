@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -40,20 +39,22 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 	if ofTable {
 		compute.overTable()
 	}
-	for i, e := range list.Map {
-		name, _, _ := strings.Cut(e.Value.Text, "(")
-		switch f := compute.calls[i].plan; {
-		case slices.Contains(taken, e.Key):
+	for _, e := range list.Map {
+		if slices.Contains(taken, e.Key) {
 			c.Errorf(e.Pos, "duplicate", "column %q is taken", e.Key)
-		case ofTable && f.Positions:
-			c.Errorf(e.Value.Pos, "table-function", "%s needs event time, which table rows do not have", name).
-				Hint = "order by a column instead, for instance max_by(status, changed_at)"
-		case ofTable && !f.Retractable && !f.Elements:
-			c.Errorf(e.Value.Pos, "table-function", "%s cannot retract a row when a table replaces it", name).Hint = "count_distinct can, and is exact"
-		case f.Positions && !in.EventTime[0]:
-			c.Errorf(e.Value.Pos, "event-time", "%s needs event time, which the input does not have", name)
 		}
 		taken = append(taken, e.Key)
+	}
+	for _, call := range compute.calls {
+		switch f, name := call.plan, call.function.Name; {
+		case ofTable && f.Positions:
+			c.Errorf(call.pos, "table-function", "%s needs event time, which table rows do not have", name).
+				Hint = "order by a column instead, for instance max_by(status, changed_at)"
+		case ofTable && !f.Retractable && !f.Elements:
+			c.Errorf(call.pos, "table-function", "%s cannot retract a row when a table replaces it", name).Hint = "count_distinct can, and is exact"
+		case f.Positions && !in.EventTime[0]:
+			c.Errorf(call.pos, "event-time", "%s needs event time, which the input does not have", name)
+		}
 	}
 	if err := c.Err(); err != nil {
 		return nil, err
@@ -89,7 +90,7 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 	for _, p := range compute.programs {
 		plan.Notes = append(plan.Notes, verb.Note("argument", p))
 	}
-	return plan, nil
+	return compute.finish(c, by, plan)
 }
 
 // totals runs an aggregate without a window. Its state is one group of tables, with the

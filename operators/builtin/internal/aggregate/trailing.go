@@ -39,7 +39,7 @@ func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &operators.Plan{
+	return compute.finish(c, by, &operators.Plan{
 		Output: output, Columns: [][]string{verb.ColumnsOf(schema, compute.programs, by.Names...)}, Through: verb.AllThrough(schema), Class: operators.Exact, Key: [][]string{by.Names}, Positions: true,
 		MayFail:        compute.mayFail || verb.AnyMayFail(compute.programs),
 		Timing:         verb.PointTiming(w.Lateness, 0),
@@ -54,7 +54,7 @@ func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 		New: func() (operators.Operator, error) {
 			return newTrailing(waiting, output, by.Indexes, args, verb.NewEvaluator(computed), w, compute), nil
 		},
-	}, nil
+	})
 }
 
 // trailingSchema returns the input's columns and those of compute.

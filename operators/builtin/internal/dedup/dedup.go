@@ -30,7 +30,7 @@ var dedupSpec = &operators.Spec{
 	Summary: "Drops duplicate rows.",
 	Doc:     dedupDoc,
 	Fields: []spec.Field{
-		{Name: "by", Type: spec.Names, Required: true, Doc: "the columns that identify duplicates", Example: "[shop, sold_at]"},
+		byField(),
 		{Name: "within", Type: spec.Duration, Required: true, Min: "1ms", Doc: "how long a row suppresses its duplicates, in event time", Example: "1h"},
 		verb.LatenessField,
 		{Name: "emit", Type: spec.Enum, Values: []string{inOrder, onArrival}, Default: inOrder, Doc: "whether to emit rows in event-time order or as they arrive"},
@@ -42,9 +42,16 @@ var dedupSpec = &operators.Spec{
 	Plan: planDedup,
 }
 
+func byField() spec.Field {
+	by := verb.By("the columns that identify duplicates", "[shop, sold_at]")
+	by.Required = true
+	return by
+}
+
 func planDedup(in operators.PlanInput) (*operators.Plan, error) {
-	c, schema := verb.Read(in), in.Inputs[0]
+	c := verb.Read(in)
 	key := c.Key("by")
+	schema := c.Schema
 	if len(c.Get("by").Names) == 0 {
 		c.Errorf(c.Get("by").Pos, "empty", "dedup needs at least one column")
 	}
@@ -68,7 +75,7 @@ func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 		plan.Class = operators.Arrival
 		plan.Keeps = "the keys of rows that pass for " + spec.DurationText(verb.Duration(within))
 	}
-	return plan, nil
+	return key.Attach(plan), nil
 }
 
 // dedup runs the dedup operator. State space 0 holds buffered rows, space 1 the keys seen.

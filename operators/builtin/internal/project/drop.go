@@ -28,13 +28,13 @@ var dropSpec = &operators.Spec{
 func planDrop(in operators.PlanInput) (*operators.Plan, error) {
 	c, schema := verb.Read(in), in.Inputs[0]
 	names := c.Get("columns")
-	columns := passThrough(schema)
+	columns := verb.PassThrough(schema)
 	for _, name := range names.Names {
 		dropped := schema.Find(name.Text)
 		if dropped == nil {
 			c.UnknownColumn(name, schema)
 		}
-		columns = slices.DeleteFunc(columns, func(c outColumn) bool { return slices.Contains(dropped, c.input) })
+		columns = slices.DeleteFunc(columns, func(c verb.OutColumn) bool { return slices.Contains(dropped, c.Input) })
 	}
 	if err := c.Err(); err != nil {
 		return nil, err
@@ -42,5 +42,5 @@ func planDrop(in operators.PlanInput) (*operators.Plan, error) {
 	if len(columns) == 0 {
 		return nil, spec.Errorf(names.Pos, "empty", "no column is left")
 	}
-	return planColumns(schema, columns, nil)
+	return verb.Project(schema, columns, nil)
 }

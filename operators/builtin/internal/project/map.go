@@ -38,5 +38,5 @@ func planMap(in operators.PlanInput) (*operators.Plan, error) {
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
-	return planColumns(schema, columns, notes)
+	return verb.Project(schema, columns, notes)
 }

@@ -31,7 +31,7 @@ func planRename(in operators.PlanInput) (*operators.Plan, error) {
 	if len(entries.Map) == 0 {
 		return nil, spec.Errorf(entries.Pos, "empty", "rename needs at least one column")
 	}
-	columns := passThrough(schema)
+	columns := verb.PassThrough(schema)
 	for _, e := range entries.Map {
 		renamed := schema.Rename(e.Key, e.Value.Text)
 		switch {
@@ -59,5 +59,5 @@ func planRename(in operators.PlanInput) (*operators.Plan, error) {
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
-	return planColumns(schema, columns, nil)
+	return verb.Project(schema, columns, nil)
 }

@@ -55,21 +55,21 @@ func planSet(in operators.PlanInput) (*operators.Plan, error) {
 			replaced[i] = e.Key
 		}
 	}
-	var columns []outColumn
+	var columns []verb.OutColumn
 	take := func(entry string) { // once
-		made = slices.DeleteFunc(made, func(c outColumn) bool {
-			if c.entry == entry {
+		made = slices.DeleteFunc(made, func(c verb.OutColumn) bool {
+			if c.Entry == entry {
 				columns = append(columns, c)
 			}
-			return c.entry == entry
+			return c.Entry == entry
 		})
 	}
-	for i, c := range passThrough(schema) {
+	for i, c := range verb.PassThrough(schema) {
 		if entry, ok := replaced[i]; ok {
 			take(entry)
 		} else {
 			columns = append(columns, c)
 		}
 	}
-	return planColumns(schema, append(columns, made...), notes)
+	return verb.Project(schema, append(columns, made...), notes)
 }

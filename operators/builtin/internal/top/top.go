@@ -34,7 +34,7 @@ var topSpec = &operators.Spec{
 	Doc:     topDoc,
 	Fields: []spec.Field{
 		{Name: "rows", Type: spec.Int, Required: true, Min: "1", Max: "10000", Doc: "how many rows to keep per key", Example: "3"},
-		{Name: "by", Type: spec.Names, Doc: "the grouping columns; without them all rows form one group", Example: "[city]"},
+		verb.By("the grouping columns; without them all rows form one group", "[city]"),
 		{Name: "order", Type: spec.Names, Required: true, Doc: "the sort expressions, each optionally followed by `desc`", Example: "[amount desc, at]"},
 		{Name: "window", Type: spec.Mapping, Fields: window.TumblingFields(), Doc: "the event-time window, tumbling only; without it all rows are ranked", Example: "{tumbling: 1d}"},
 	},
@@ -46,8 +46,18 @@ var topSpec = &operators.Spec{
 }
 
 func planTop(in operators.PlanInput) (*operators.Plan, error) {
-	c, schema := verb.Read(in), in.Inputs[0]
-	by, given := c.Key("by"), c.Get("window")
+	c := verb.Read(in)
+	by := c.Key("by")
+	in.Inputs = []*columnar.Schema{c.Schema}
+	plan, err := planRanking(c, in, by)
+	if err != nil {
+		return nil, err
+	}
+	return by.Attach(plan), nil
+}
+
+func planRanking(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators.Plan, error) {
+	schema, given := c.Schema, c.Get("window")
 	var w window.Assigner
 	var err error
 	if given.Set {

@@ -4,23 +4,100 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/spec"
 )
+
+// byField is the name of the field that By declares.
+const byField = "by"
+
+// By declares the field `by`, whose keys can be computed. doc says what its columns mean.
+func By(doc, example string) spec.Field {
+	return spec.Field{Name: byField, Type: spec.Names, Computed: true, Example: example,
+		Doc: doc + ". A key can be computed: `{day: 'truncate(at, \"1d\")'}`, or `[user, hour: hour(at)]`"}
+}
 
 // Key is the columns by which an operator groups or matches rows.
 type Key struct {
 	Columns []columnar.Column
 	Names   []string // not nil, even if there are no columns
 	Indexes []int    // in the input's schema
+	// Replaced holds the computed keys that take the place of an input column.
+	Replaced []spec.Entry
+
+	before   *operators.Plan // computes keys; nil if all are input columns
+	formulas []string        // of the computed keys, for a state layout
 }
 
-// Key reads a list of columns of the first input.
-func (r *Reader) Key(field string) Key { return r.KeyOf(r.Get(field), r.Schema) }
+// Key reads a list of columns of the first input. If the field is Computed, it adds the keys that have
+// an expression to r.Schema, and the verb must pass its plan to Attach.
+func (r *Reader) Key(field string) Key {
+	k := r.ReplacingKey(field)
+	for _, e := range k.Replaced {
+		r.Errorf(e.Pos, "duplicate", "column %q already exists", e.Key).Hint = "choose another name for the key: a row keeps its columns"
+	}
+	return k
+}
+
+// ReplacingKey is like Key for a verb that emits no input rows, so that a key can have the name of a column.
+func (r *Reader) ReplacingKey(field string) Key {
+	v, input, errs := r.Get(field), r.Schema, r.ErrorCount()
+	columns := PassThrough(input)
+	var notes []operators.Note
+	var formulas []string
+	var replaced []spec.Entry
+	for _, e := range v.Map {
+		p := r.Compile(e.Value, columnar.Invalid)
+		if p == nil {
+			continue
+		}
+		if name, ok := p.Column(); ok && name == e.Key {
+			continue
+		}
+		column := Computed(p, input, input.Place(e.Key)...)
+		if i := input.Index(e.Key); i >= 0 {
+			columns[i], replaced = column, append(replaced, e)
+		} else {
+			columns = append(columns, column)
+		}
+		formula := e.Key + " = " + p.Canonical()
+		if p.Zone() != "" {
+			formula += " in " + p.Zone()
+		}
+		notes, formulas = append(notes, Note(e.Key, p)), append(formulas, formula)
+	}
+	if r.ErrorCount() > errs {
+		return Key{Names: []string{}}
+	}
+	if len(formulas) == 0 {
+		return r.keyOf(v, input, field == byField)
+	}
+	before, err := Project(input, columns, notes)
+	if err != nil {
+		r.Errorf(v.Pos, "duplicate", "%s", err)
+		return Key{Names: []string{}}
+	}
+	r.Schema = before.Output
+	k := r.keyOf(v, r.Schema, true)
+	k.Replaced, k.before, k.formulas = replaced, before, formulas
+	return k
+}
+
+// Attach adds the computing of keys to the plan of the operator that groups by k, and returns it.
+func (k Key) Attach(plan *operators.Plan) *operators.Plan {
+	if plan.Before = k.before; k.before != nil {
+		plan.StateLayout += ", keys {" + strings.Join(k.formulas, ", ") + "}"
+	}
+	return plan
+}
 
 // KeyOf reads a list of columns of a schema.
-func (r *Reader) KeyOf(v spec.Value, schema *columnar.Schema) Key {
+func (r *Reader) KeyOf(v spec.Value, schema *columnar.Schema) Key { return r.keyOf(v, schema, false) }
+
+// keyOf is KeyOf. computable is set if the list could have expressions.
+func (r *Reader) keyOf(v spec.Value, schema *columnar.Schema, computable bool) Key {
 	k, seen := Key{Names: make([]string, 0, len(v.Names))}, map[string]bool{}
 	for _, name := range v.Names {
 		switch i := schema.Index(name.Text); {
@@ -28,6 +105,9 @@ func (r *Reader) KeyOf(v spec.Value, schema *columnar.Schema) Key {
 			e := r.UnknownColumn(name, schema)
 			if p, err := expr.Compile(name.Text, schema, expr.Options{}); strings.Contains(name.Text, "(") || err == nil && len(p.Columns()) > 0 {
 				e.Hint = ComputeFirst(name.Text)
+				if computable {
+					e.Hint = fmt.Sprintf("give the expression a name: {name: '%s'}", strings.ReplaceAll(name.Text, "'", "''"))
+				}
 			}
 		case seen[name.Text]:
 			r.Errorf(name.Pos, "duplicate", "column %q appears twice", name.Text)

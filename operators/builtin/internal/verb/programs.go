@@ -18,11 +18,18 @@ import (
 // Compile compiles an expression that starts at rune offset from in v. Errors carry the
 // file position.
 func Compile(v spec.Value, text string, from int, schema *columnar.Schema, want columnar.Kind) (*expr.Program, error) {
-	p, err := expr.Compile(text, schema, expr.Options{Deterministic: true, Want: want, Zone: v.Zone, FloatLists: v.FloatLists})
+	opts := Options(v)
+	opts.Want = want
+	p, err := expr.Compile(text, schema, opts)
 	if err != nil {
 		return nil, WithPosition(v, from, err)
 	}
 	return p, nil
+}
+
+// Options returns the options with which to compile the expression in v.
+func Options(v spec.Value) expr.Options {
+	return expr.Options{Deterministic: true, Zone: v.Zone, FloatLists: v.FloatLists}
 }
 
 // WithPosition converts an error from package expr into one with a file position.

@@ -1,0 +1,207 @@
+package aggregate
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// entry is an entry of `compute`: an aggregate call, or an expression around any number of them.
+//
+// The operator knows only calls. If each entry is one, it emits their results under the entries' names.
+// Otherwise it names them after the calls, and a stateless stage behind it computes the entries. So state
+// does not depend on what surrounds the calls, and no kind of window has to know about it.
+type entry struct {
+	spec.Entry
+	calls   []*expr.Call
+	err     error                 // why the calls are unknown
+	results map[*expr.Call]string // the column of each call
+}
+
+// isCall reports whether the entry is one call and nothing else.
+func (e *entry) isCall() bool {
+	return len(e.calls) == 1 && textOf(e.calls[0], e.Value) == strings.TrimSpace(e.Value.Text)
+}
+
+func textOf(c *expr.Call, v spec.Value) string { return string([]rune(v.Text)[c.From:c.To]) }
+
+// addEntries plans the calls in a `compute` mapping.
+func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
+	var entries []*entry
+	for _, e := range list.Map {
+		calls, err := aggregateCalls(e.Value, r.Schema)
+		entries = append(entries, &entry{Entry: e, calls: calls, err: err, results: map[*expr.Call]string{}})
+	}
+	if !slices.ContainsFunc(entries, func(e *entry) bool { return !e.isCall() }) {
+		for _, e := range entries {
+			r.Add(c.add(e.Entry, e.calls[0], r.Schema))
+		}
+		return
+	}
+	c.outer = entries
+	columns := map[string]string{} // by identity
+	for _, e := range entries {
+		r.Add(e.err)
+		identities := map[*expr.Call]string{}
+		for _, call := range e.calls {
+			identities[call] = identity(call, e.Value, r.Schema)
+		}
+		// Sorted, so that an expression can be rearranged without a change to the state's layout.
+		slices.SortStableFunc(e.calls, func(a, b *expr.Call) int { return strings.Compare(identities[a], identities[b]) })
+		for _, call := range e.calls {
+			id := identities[call]
+			if columns[id] == "" {
+				columns[id] = freeName(id, r.Schema)
+				r.Add(c.add(spec.Entry{Key: columns[id], Pos: e.Pos, Value: e.Value}, call, r.Schema))
+			}
+			e.results[call] = columns[id]
+		}
+	}
+}
+
+// identity returns a text that is the same for calls that differ only in their spelling.
+func identity(call *expr.Call, v spec.Value, schema *columnar.Schema) string {
+	canonical := func(a expr.Arg) string {
+		if p, err := verb.Compile(v, a.Text, a.From, schema, columnar.Invalid); err == nil {
+			return p.Canonical()
+		}
+		return a.Text
+	}
+	var args []string
+	for _, a := range call.Args {
+		args = append(args, canonical(a))
+	}
+	text := call.Name + "(" + strings.Join(args, ", ") + ")"
+	if call.Where.Text != "" {
+		text += " where " + canonical(call.Where)
+	}
+	return text
+}
+
+// freeName returns name, changed if schema has such a column.
+func freeName(name string, schema *columnar.Schema) string {
+	for schema.Find(name) != nil {
+		name += "'"
+	}
+	return name
+}
+
+// aggregateCalls returns the calls of aggregate functions in an expression. Some names, such as max and
+// sum, are also functions of expressions, so the arguments decide.
+func aggregateCalls(v spec.Value, schema *columnar.Schema) ([]*expr.Call, error) {
+	all, err := expr.Calls(v.Text, func(name string) bool { _, ok := function(name); return ok })
+	if err != nil {
+		return nil, verb.WithPosition(v, 0, err)
+	}
+	if whole, err := expr.ParseCall(v.Text); len(all) == 0 && err == nil && !isScalar(whole.Name) {
+		e := spec.Errorf(v.At(whole.From), "unknown-function", "unknown aggregate function %s", whole.Name)
+		e.Hint = aggfunc.Hint(whole.Name)
+		return nil, e
+	}
+	var calls []*expr.Call
+	for i, call := range all {
+		switch n := len(calls); {
+		case n > 0 && call.From < calls[n-1].To:
+			if !alsoScalar(call) || len(call.Args) == 1 && !mayBeList(call.Args[0], v, schema) {
+				return nil, nestedError(calls[n-1], call, v)
+			}
+		case !alsoScalar(call) || !takesMore(call, v, schema) && !takesCollected(call, all[i+1:]):
+			calls = append(calls, call)
+		}
+	}
+	return calls, nil
+}
+
+func isScalar(name string) bool {
+	return slices.ContainsFunc(expr.Functions(), func(f expr.Function) bool { return f.Name == name })
+}
+
+// alsoScalar reports whether a call has the form of one to a function of expressions.
+func alsoScalar(call *expr.Call) bool {
+	return len(call.Args) > 0 && call.Where.Text == "" && isScalar(call.Name)
+}
+
+// takesMore reports whether a call has more arguments than the aggregate function, and the function of
+// expressions may take them.
+func takesMore(call *expr.Call, v spec.Value, schema *columnar.Schema) bool {
+	fails := func(text string) bool {
+		_, err := expr.Compile(text, schema, verb.Options(v))
+		return err != nil
+	}
+	f, _ := function(call.Name)
+	return len(call.Args) > f.MaxArgs() && (!fails(textOf(call, v)) || slices.ContainsFunc(call.Args, func(a expr.Arg) bool { return fails(a.Text) }))
+}
+
+// takesCollected reports whether a call's arguments contain one of the later calls that collects a list.
+func takesCollected(call *expr.Call, later []*expr.Call) bool {
+	return slices.ContainsFunc(later, func(c *expr.Call) bool { return c.From < call.To && strings.HasPrefix(c.Name, "collect") })
+}
+
+// mayBeList reports whether an argument is not known to be a single value. One inside a closure
+// does not compile by itself.
+func mayBeList(a expr.Arg, v spec.Value, schema *columnar.Schema) bool {
+	p, err := verb.Compile(v, a.Text, a.From, schema, columnar.Invalid)
+	return err != nil || p.Type().Nested()
+}
+
+func nestedError(outer, inner *expr.Call, v spec.Value) error {
+	e := spec.Errorf(v.At(inner.From), "nested-aggregate", "%s cannot stand inside %s, whose arguments and condition are computed from single rows", inner.Name, outer.Name)
+	e.Hint = "compute " + textOf(inner, v) + " in an aggregate before this one"
+	if inner.From >= outer.Where.From && outer.Where.Text != "" {
+		e.Hint = "to end the condition sooner, put the call in parentheses: (" + outer.Name + "(...) where ...)"
+	}
+	return e
+}
+
+// withOuter gives an aggregate's plan the stage that computes the entries, if it needs one.
+func (c *computation) withOuter(r *verb.Reader, plan *operators.Plan) (*operators.Plan, error) {
+	if c.outer == nil {
+		return plan, nil
+	}
+	var computed []verb.OutColumn
+	var notes []operators.Note
+	for _, e := range c.outer {
+		p, err := expr.CompileAround(e.Value.Text, e.results, plan.Output, verb.Options(e.Value))
+		if err != nil {
+			r.Add(verb.WithPosition(e.Value, 0, explainOuter(err, e.Value.Text, r.Schema)))
+			continue
+		}
+		computed, notes = append(computed, verb.Computed(p, plan.Output, e.Key)), append(notes, verb.Note(e.Key, p))
+	}
+	if r.Err() == nil && len(c.calls) == 0 {
+		r.Errorf(r.Get("compute").Pos, "empty", "compute needs at least one aggregate function, for instance {n: count()}")
+	}
+	if err := r.Err(); err != nil {
+		return nil, err
+	}
+	first := plan.Output.Index(c.columns[0].Name)
+	columns := slices.Replace(verb.PassThrough(plan.Output), first, first+len(c.columns), computed...)
+	var err error
+	plan.After, err = verb.Project(plan.Output, columns, notes)
+	return plan, err
+}
+
+// explainOuter improves an error in the expression around aggregate calls.
+func explainOuter(err error, text string, input *columnar.Schema) error {
+	e, ok := errors.AsType[*expr.Error](err)
+	if !ok {
+		return err
+	}
+	switch name := string([]rune(text)[e.From:e.To]); {
+	case e.Rule == "unknown-column" && input.Find(name) != nil:
+		e.Rule, e.Msg = "not-aggregated", "column "+name+" has a value in each row, but stands outside of an aggregate function"
+		e.Hint = "write sum(" + name + "), last(" + name + ") or the like, or add it to by"
+	case e.Rule == "unknown-column" && !strings.HasPrefix(e.Hint, "write "):
+		e.Hint = "the columns of compute do not see each other: repeat the call, which is computed once"
+	case e.Rule == "unknown-function" && e.Hint == "":
+		e.Hint = aggfunc.Hint(name)
+	}
+	return e
+}

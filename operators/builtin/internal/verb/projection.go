@@ -1,0 +1,99 @@
+package verb
+
+import (
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+)
+
+// OutColumn is an output column of a projection.
+type OutColumn struct {
+	columnar.Column
+	Entry   string        // the mapping key that produced it, if any
+	Input   int           // the input column, if Program is nil
+	Program *expr.Program // computes it
+}
+
+// PassThrough returns all input columns unchanged.
+func PassThrough(schema *columnar.Schema) []OutColumn {
+	columns := make([]OutColumn, len(schema.Columns))
+	for i, c := range schema.Columns {
+		columns[i] = OutColumn{Column: c, Input: i}
+	}
+	return columns
+}
+
+// Computed returns the column with a path that holds the results of a program over schema.
+func Computed(p *expr.Program, schema *columnar.Schema, path ...string) OutColumn {
+	column := OutColumn{Column: columnar.Member(p.Type(), path...), Program: p}
+	if name, ok := p.Column(); ok {
+		column.Input, column.Program = schema.Index(name), nil
+	}
+	return column
+}
+
+// Project plans a projection with the given output columns.
+func Project(in *columnar.Schema, columns []OutColumn, notes []operators.Note) (*operators.Plan, error) {
+	var programs []*expr.Program
+	from := make([]int, len(columns))
+	named := make([]columnar.Column, len(columns))
+	through := map[string]string{}
+	for i, c := range columns {
+		named[i], from[i] = c.Column, c.Input
+		if c.Program != nil {
+			programs = append(programs, c.Program)
+			from[i] = -len(programs)
+		} else {
+			through[c.Name] = in.Columns[c.Input].Name
+		}
+	}
+	output, err := columnar.NewSchema(named...)
+	if err != nil {
+		return nil, err
+	}
+	return &operators.Plan{
+		Output:         output,
+		Columns:        [][]string{ColumnsOf(in, programs)},
+		Through:        []map[string]string{through},
+		InPlace:        true,
+		Class:          operators.Exact,
+		MayFail:        AnyMayFail(programs),
+		Notes:          notes,
+		KeepsEventTime: true,
+		KeepsTraces:    true,
+		New: func() (operators.Operator, error) {
+			return &projector{schema: output, from: from, eval: NewEvaluator(programs), cols: make([]arrow.Array, len(from))}, nil
+		},
+	}, nil
+}
+
+// projector runs a projection.
+type projector struct {
+	NoHooks
+	schema *columnar.Schema
+	from   []int // by column: a column of the input, or -1-i for what the i-th program computes
+	eval   *Evaluator
+	cols   []arrow.Array
+}
+
+func (r *projector) Process(_ int, b *columnar.Batch, out operators.Output) error {
+	computed, sel, err := r.eval.Run(b, out)
+	if err != nil || len(sel) == 0 {
+		return err
+	}
+	c := *b
+	if len(sel) < b.Len() {
+		c = *b.Select(sel)
+	}
+	for i, from := range r.from {
+		if from < 0 {
+			r.cols[i] = computed[-1-from]
+		} else {
+			r.cols[i] = b.Cols[from]
+		}
+	}
+	c.Schema, c.Cols = r.schema, r.cols
+	return out.Emit(&c)
+}
