@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // awaitOverview returns the first overview that satisfies holds.
@@ -52,7 +54,7 @@ func TestOverviewOfOneShard(t *testing.T) {
 // A process that wakes from a pause has not noticed yet that its shard has moved.
 func TestNoReadsWithoutHeartbeats(t *testing.T) {
 	s := newSite(t)
-	w := s.start(totalsFile, Options{SessionTimeout: 300 * time.Millisecond})
+	w := s.start(totalsFile, Options{SessionTimeout: time.Second})
 	s.addAndExpect(1, 1)
 	w.paused.Lock()
 	defer w.paused.Unlock()
@@ -62,6 +64,25 @@ func TestNoReadsWithoutHeartbeats(t *testing.T) {
 		_, err := w.Get(ctx, "t")
 		return errors.Is(err, ErrUnavailable)
 	})
+}
+
+func TestAWorkerThatCannotJoinAgainIsNotRunning(t *testing.T) {
+	s := newSite(t)
+	w := s.start(totalsFile, Options{Worker: "a"})
+	s.addAndExpect(1, 1)
+	mayJoin := make(chan struct{})
+	letJoin := sync.OnceFunc(func() { close(mayJoin) })
+	defer letJoin()
+	w.asked.Store(new(func(req kmsg.Request) {
+		if req.Key() == kmsg.JoinGroup.Int16() {
+			<-mayJoin
+		}
+	}))
+	s.expel("a")
+	s.await(w, StatusStarting)
+	letJoin()
+	s.await(w, StatusRunning)
+	s.addAndExpect(2, 3)
 }
 
 // askOwner repeats a read at the worker that its error names, or later, until one answers.

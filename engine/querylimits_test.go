@@ -299,9 +299,10 @@ func TestFailingReadLeavesThePipelineRunning(t *testing.T) {
 
 func TestReplacedWorkerAnswersNothing(t *testing.T) {
 	s := newSite(t)
-	a := s.start(totalsFile, Options{Worker: "a", SessionTimeout: 300 * time.Millisecond})
+	a := s.start(totalsFile, Options{Worker: "a"})
 	s.addAndExpect(1, 1)
 	a.paused.Lock()
+	s.expel("a")
 	b := s.start(totalsFile, Options{Worker: "b"})
 	s.addAndExpect(2, 3)
 	a.paused.Unlock()

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -191,6 +192,16 @@ func (s *site) await(w *worker, status Status) {
 		}
 		return w.Status() == status
 	})
+}
+
+// expel ends a worker's session. With a short session instead, a busy machine could keep the worker from ever joining again.
+func (s *site) expel(name string) {
+	s.t.Helper()
+	req := kmsg.NewPtrLeaveGroupRequest()
+	req.Group, req.Members = "p", []kmsg.LeaveGroupRequestMember{{InstanceID: new("p/" + name)}}
+	resp, err := req.RequestWith(s.t.Context(), s.cluster)
+	s.must(err)
+	s.must(kerr.ErrorForCode(resp.Members[0].ErrorCode))
 }
 
 // refused checks that PlanState and a run both refuse a file, and returns the run's error.

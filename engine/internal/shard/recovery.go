@@ -31,6 +31,9 @@ func (s *Shard) AfterFailure(ctx context.Context, err error) error {
 	s.Progress.Aborts.Add(1)
 	s.failures++
 	written, tenure := s.txn.uncommitted.Load()-s.txn.log.Unacknowledged(), s.tenure
+	if tenure.Ended() { // joining again can take long
+		s.Progress.Life.Attempt(monitor.StatusStarting)
+	}
 	if tenure.Ended() || s.Outboxes.Err() != nil { // at once: the log may be out of reach for long
 		if failed := s.endTerm(); failed != nil {
 			return errors.Join(err, failed)
