@@ -18,7 +18,7 @@ func (d *jsonDecoder) connectTime(f *jsonField, v []byte, p int) (end int, err e
 	n, end := scalar.Scan(v, p)
 	var t int64
 	d.times.skipped = 0
-	if end > 0 && (d.times.layout == "" || f.wire.encoding == wireDays || f.wire.encoding == wireTime) {
+	if end > 0 && (d.times.layout == nil || f.wire.encoding == wireDays || f.wire.encoding == wireTime) {
 		t, err = d.connectTimeNumber(f, n)
 	} else {
 		var text []byte

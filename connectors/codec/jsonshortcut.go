@@ -12,7 +12,7 @@ import (
 const noShortcut = columnar.Invalid
 
 func (d *jsonDecoder) shortcutFor(kind columnar.Kind) columnar.Kind {
-	if d.connect && kind == columnar.String || kind == columnar.Timestamp && d.times.layout != "" {
+	if d.connect && kind == columnar.String || kind == columnar.Timestamp && d.times.layout != nil {
 		return noShortcut
 	}
 	return kind

@@ -61,7 +61,7 @@ func (d *jsonDecoder) value(f *jsonField, v []byte, p int) (int, error) {
 		return end, appendDecimal(f.col, n, v[p:end])
 	case columnar.Timestamp:
 		n, end := scalar.Scan(v, p)
-		if end == 0 || d.times.layout != "" {
+		if end == 0 || d.times.layout != nil {
 			return d.text(f, v, p)
 		}
 		t, err := d.times.number(n, f.typ.Unit)

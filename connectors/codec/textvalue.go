@@ -88,7 +88,7 @@ func (r *textValues) fastPath(col *columnar.Buffer, text []byte) bool {
 		}
 	case columnar.Timestamp:
 		unit := &plausible[col.Type.Unit]
-		if n, end := jsonscan.ShortDigits(text, 0); end == len(text) && n >= unit.from && n < unit.end && r.times.layout == "" {
+		if n, end := jsonscan.ShortDigits(text, 0); end == len(text) && n >= unit.from && n < unit.end && r.times.layout == nil {
 			col.AppendInt64(n * unit.scale)
 			return true
 		}

@@ -3,7 +3,6 @@ package codec
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/calendar"
@@ -14,8 +13,8 @@ import (
 
 // timeFormatField is the option of all formats that read times from text.
 var timeFormatField = spec.Field{Name: "time_format", Type: spec.String, Example: "02/01/2006 15:04",
-	Doc: "the time format, if it is not one of the [defaults](#json): a [Go layout](https://pkg.go.dev/time#pkg-constants), " +
-		"which is 2 January 2006, 15:04:05 in that format. `epoch` reads every number as Unix time"}
+	Doc: "the time format, if it is not one of the [defaults](#json): a [layout](expressions.md#time-layouts) " +
+		"such as `%d/%m/%Y %H:%M` or `02/01/2006 15:04`. `epoch` reads every number as Unix time"}
 
 // zoneField accompanies timeFormatField.
 var zoneField = spec.Field{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin",
@@ -26,7 +25,7 @@ const epochs = "epoch"
 
 // timeReader parses times from text and numbers for all formats. The zero value uses the defaults.
 type timeReader struct {
-	layout  string         // tried first, unless it is empty
+	layout  *scalar.Layout // tried first, unless it is nil
 	local   bool           // the layout has no offset
 	epochs  bool           // every number is Unix time
 	connect bool           // the numbers are Debezium's, so none is a yyyymmdd date
@@ -43,17 +42,18 @@ func newTimeReader(cfg spec.Config) (timeReader, error) {
 	if v.Text == "" || r.epochs {
 		return r, nil
 	}
-	if hint, foreign := scalar.ForeignLayout(v.Text); foreign {
-		e := spec.Errorf(v.Pos, "type-mismatch", "time_format %q is not a Go layout", v.Text)
+	layout, hint, err := scalar.NewLayout(v.Text)
+	if err != nil {
+		e := spec.Errorf(v.Pos, "type-mismatch", "time_format %q %v", v.Text, err)
 		e.Hint = hint
 		return timeReader{}, e
 	}
-	if !scalar.HasYear(v.Text) || strings.Contains(v.Text, "MST") {
-		e := spec.Errorf(v.Pos, "type-mismatch", "time_format %q must be a layout with a year and no zone name", v.Text)
-		e.Hint = `write 2 January 2006, 15:04:05 as the times are written, such as "02/01/2006 15:04"`
+	if !layout.HasYear() || layout.HasZoneName() || layout.HasWeek() {
+		e := spec.Errorf(v.Pos, "type-mismatch", "time_format %q must be a layout with a year, and no zone name or week", v.Text)
+		e.Hint = `write for instance "%d/%m/%Y %H:%M", or the same as "02/01/2006 15:04"`
 		return timeReader{}, e
 	}
-	r.layout, r.local = v.Text, !calendar.HasOffset(v.Text)
+	r.layout, r.local = &layout, !layout.HasOffset()
 	return r, nil
 }
 
@@ -84,10 +84,10 @@ func (r *timeReader) text(text []byte) (int64, error) {
 }
 
 func (r *timeReader) byLayout(text []byte) (micros int64, ok bool) {
-	if r.layout == "" {
+	if r.layout == nil {
 		return 0, false
 	}
-	t, err := time.Parse(r.layout, string(text))
+	t, err := r.layout.Parse(string(text))
 	return r.instant(t.UnixMicro(), r.local), err == nil
 }
 

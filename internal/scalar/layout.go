@@ -1,89 +1,89 @@
 package scalar
 
 import (
-	"fmt"
+	"errors"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
 
-// A Go layout has no reserved characters, so Go accepts the layout of any other language and prints
-// most of it as it is.
-var (
-	// foreignPart matches a directive of strftime, or a word that can consist of Java's or SQL's elements.
-	foreignPart = regexp.MustCompile(`%[-_]?[A-Za-z]|HH24|HH12|[A-Za-z]+`)
-	// foreignElement matches Java's and SQL's elements of more than one letter.
-	foreignElement = regexp.MustCompile(`yyyy|YYYY|uuuu|MMMM|MMM|MON|EEEE|EEE|SSS|XXX|HH24|HH12|yy|YY|MM|MI|dd|DD|HH|hh|mm|ss|SS`)
-	// foreignLetters matches elements of one letter, as in PHP's Y-m-d.
-	foreignLetters = regexp.MustCompile(`\b[YyMmdHis][-/:.][YyMmdHis]\b`)
-	// label matches a word that names the Go element after it, as in yyyy=2006.
-	label = regexp.MustCompile(`(^|[^%A-Za-z])[A-Za-z]+=(\d|_2|Jan|Mon)`)
-	// firstOfMonth matches a month with a fixed day, which Go would read as the month.
-	firstOfMonth = regexp.MustCompile(`(MM|%m)[-/.]?01|mm[-/.]01`)
-)
-
-var goElements = map[string]string{
-	"%Y": "2006", "%y": "06", "%m": "01", "%-m": "1", "%b": "Jan", "%B": "January", "%d": "02", "%-d": "2", "%e": "_2", "%j": "002",
-	"%a": "Mon", "%A": "Monday", "%H": "15", "%I": "03", "%-I": "3", "%M": "04", "%S": "05", "%f": "000000", "%p": "PM",
-	"%z": "-0700", "%Z": "MST", "%F": "2006-01-02", "%T": "15:04:05", "%R": "15:04",
-
-	"yyyy": "2006", "YYYY": "2006", "uuuu": "2006", "yy": "06", "YY": "06", "MMMM": "January", "MMM": "Jan", "MON": "Jan", "MM": "01",
-	"dd": "02", "DD": "02", "EEEE": "Monday", "EEE": "Mon", "HH": "15", "HH24": "15", "hh": "03", "HH12": "03", "mm": "04", "MI": "04",
-	"ss": "05", "SS": "05", "SSS": "000", "XXX": "Z07:00",
+// Layout describes how times are written, in Go's notation or strftime's. It is immutable.
+type Layout struct {
+	text  string
+	parts []directive // nil for a Go layout
 }
 
-const layoutHint = `a Go layout spells out the moment Jan 2 15:04:05 2006, as in "2006-01-02 15:04:05"`
+var hasDirective = regexp.MustCompile(`%[-_]?[A-Za-z]`)
 
-// ForeignLayout reports whether a time layout has elements of strftime, Java or SQL, and returns
-// advice on how to write it for Go. A word is only text if it labels a Go element, or if the layout
-// also has the element that it would stand for.
-func ForeignLayout(layout string) (hint string, foreign bool) {
-	layout = label.ReplaceAllString(layout, "${1}=${2}")
-	exact := !foreignLetters.MatchString(layout) // the translation means the same
-	foreign = !exact
-	own := firstOfMonth.ReplaceAllString(layout, " ")
-	translate := func(element string) string {
-		exact = exact && goElements[element] != ""
-		if element == "mm" && !strings.ContainsAny(layout, "Hh:") { // a spreadsheet's month
-			element = "MM"
-		}
-		foreign = foreign || goElements[element] == "" || !strings.Contains(own, goElements[element])
-		return goElements[element]
-	}
-	translated := foreignPart.ReplaceAllStringFunc(layout, func(part string) string {
-		switch rest := foreignElement.ReplaceAllString(part, ""); {
-		case part[0] == '%':
-			return translate(part)
-		case part == "Mon": // SQL's month
-			return "Jan"
-		case rest == part || strings.Trim(rest, "TZ") != "":
-			exact = exact && len(part) == 1 && strings.Contains("TZ", part)
-			return part
-		}
-		return foreignElement.ReplaceAllStringFunc(part, translate)
-	})
-	fixed := foreignPart.ReplaceAllString(layout, " ")
+// NewLayout reads a layout. What passes for one of Go's is Go's, even with a percent sign in it. The
+// error continues a sentence that begins with the layout, and hint says what to write instead.
+func NewLayout(text string) (l Layout, hint string, err error) {
+	hint, foreign := foreignLayout(text)
 	switch {
 	case !foreign:
-		return "", false
-	case HasElement(fixed):
-		return layoutHint + `; digits are elements too, so keep fixed text apart: format_time(t, "2006-01") + "-01"`, true
-	case exact:
-		return fmt.Sprintf("write %q", strings.ReplaceAll(translated, "'", "")), true
+		return Layout{text: text}, "", nil
+	case !hasDirective.MatchString(text):
+		return l, hint, errors.New("is not a layout of Go or strftime")
 	}
-	return layoutHint, true
+	parts, err := splitStrftime(nil, text)
+	if err != nil {
+		return l, directivesHint, err
+	}
+	return Layout{text, parts}, "", nil
 }
 
-// HasElement reports whether two different moments look different in a Go layout.
-func HasElement(layout string) bool {
-	a := time.Date(2001, 2, 3, 4, 5, 6, 0, time.UTC)
-	b := time.Date(2012, 11, 12, 13, 14, 15, 0, time.UTC)
-	return a.Format(layout) != b.Format(layout)
+// String returns the layout as it was written.
+func (l Layout) String() string { return l.text }
+
+// Append appends t as it reads in its location.
+func (l Layout) Append(dst []byte, t time.Time) []byte {
+	if l.parts == nil {
+		return t.AppendFormat(dst, l.text)
+	}
+	for i := range l.parts {
+		dst = l.parts[i].append(dst, t)
+	}
+	return dst
 }
 
-// HasYear reports whether a Go layout shows the year. Both years that it compares begin on the same
+// Parse reads a time. Without an offset it is UTC, and without a year in the year 0.
+func (l Layout) Parse(s string) (time.Time, error) {
+	if l.parts == nil {
+		return time.Parse(l.text, s)
+	}
+	return parseStrftime(l.parts, s)
+}
+
+// Distinguishes reports whether two times look different.
+func (l Layout) Distinguishes(a, b time.Time) bool {
+	return string(l.Append(nil, a)) != string(l.Append(nil, b))
+}
+
+// HasElement reports whether the layout is more than fixed text.
+func (l Layout) HasElement() bool {
+	return l.has(knownLetters) || l.Distinguishes(time.Date(2001, 2, 3, 4, 5, 6, 0, time.UTC), time.Date(2012, 11, 12, 13, 14, 15, 0, time.UTC))
+}
+
+// HasYear reports whether the layout shows the year. Both years that it compares begin on the same
 // day of the week, and neither is a leap year.
-func HasYear(layout string) bool {
-	a, b := time.Date(2001, 3, 4, 5, 6, 7, 0, time.UTC), time.Date(2007, 3, 4, 5, 6, 7, 0, time.UTC)
-	return a.Format(layout) != b.Format(layout)
+func (l Layout) HasYear() bool {
+	return l.Distinguishes(time.Date(2001, 3, 4, 5, 6, 7, 0, time.UTC), time.Date(2007, 3, 4, 5, 6, 7, 0, time.UTC))
+}
+
+// HasOffset reports whether the layout fixes the offset from UTC.
+func (l Layout) HasOffset() bool {
+	return l.Distinguishes(time.Date(2001, 2, 3, 4, 5, 6, 0, time.UTC), time.Date(2001, 2, 3, 4, 5, 6, 0, time.FixedZone("", 3600)))
+}
+
+// HasZoneName reports whether the layout shows an abbreviation such as CST, which several zones share.
+func (l Layout) HasZoneName() bool {
+	return l.has("Z") || l.parts == nil && strings.Contains(l.text, "MST")
+}
+
+// HasWeek reports whether the layout counts weeks, which Parse does not read.
+func (l Layout) HasWeek() bool { return l.has(unreadLetters) }
+
+func (l Layout) has(letters string) bool {
+	return slices.ContainsFunc(l.parts, func(d directive) bool { return strings.IndexByte(letters, d.letter) >= 0 })
 }

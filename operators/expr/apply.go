@@ -8,7 +8,7 @@ import (
 // errNull is returned by a scalar function when the result is null.
 var errNull = errors.New("null")
 
-// apply is a strict function of one to three arguments: null in any of them makes
+// apply is a strict function of up to four arguments: null in any of them makes
 // the result null, otherwise the scalar function decides. There is one definition
 // of each scalar function; a kernel runs it over columns and over single values.
 type apply struct {
@@ -48,7 +48,7 @@ func (k *stateful) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
 }
 
 // maxArgs is the largest number of arguments of a kernel.
-const maxArgs = 3
+const maxArgs = 4
 
 func newApply(t typ, fn kernel, fails bool, cost, from, to int, args ...node) *apply {
 	n := &apply{base: newBase(t.orNull(nullable(args...)), from, to, cost, args...), fn: fn, args: args}
@@ -241,6 +241,30 @@ func (f fn3[A, B, C, R]) columns(e *Eval, n *apply, args []vec, sel []int32) vec
 			continue
 		}
 		dst[i] = r
+	}
+	if owned {
+		e.sels.put(rows)
+	}
+	return out
+}
+
+// fnValues is a scalar function of any arguments. It must not keep the slice.
+type fnValues func(e *Eval, args []value) (value, error)
+
+func (f fnValues) row(e *Eval, args []value) (value, error) { return f(e, args) }
+
+func (f fnValues) columns(e *Eval, n *apply, args []vec, sel []int32) vec {
+	out, rows, owned := n.prepare(e, args, sel)
+	values := e.args[:len(args)]
+	for _, i := range rows {
+		for k := range args {
+			values[k] = args[k].scalarAt(i)
+		}
+		if v, err := f(e, values); err != nil {
+			n.reject(e, &out, i, err)
+		} else if e.set(&out, i, v); e.tooMuch {
+			break
+		}
 	}
 	if owned {
 		e.sels.put(rows)

@@ -59,6 +59,9 @@ type param struct {
 	constant bool
 }
 
+// needsConstant reports whether only a constant will do. A zone is bound as one, but may come from the row.
+func (p param) needsConstant() bool { return p.constant && p.name != zoneParam }
+
 // argError is a constant argument that cannot be used.
 type argError struct {
 	arg       int
@@ -73,7 +76,7 @@ func (o *overload) signature(name string) string {
 	parts := make([]string, len(o.params))
 	for i, p := range o.params {
 		parts[i] = p.name + " " + p.kind.String()
-		if p.constant {
+		if p.needsConstant() {
 			parts[i] += " constant"
 		}
 	}
@@ -85,7 +88,7 @@ func (o *overload) signature(name string) string {
 var builtins = map[string]*builtin{}
 
 // categories is the order in which documentation shows them.
-var categories = []string{"strings", "numbers", "time", "conversion", "nulls", "json", "arrays", "maps"}
+var categories = []string{"strings", "numbers", "time", "conversion", "encoding", "network", "nulls", "json", "arrays", "maps"}
 
 func init() {
 	for _, list := range [][]builtin{stringFunctions, regexFunctions, numberFunctions, timeFunctions, parseFunctions, conversionFunctions, decimalFunctions, nullFunctions, jsonFunctions, arrayFunctions, closureFunctions} {
@@ -97,8 +100,10 @@ func init() {
 func addBuiltins(list []builtin) {
 	for i := range list {
 		b := &list[i]
-		for k := range b.overloads {
-			b.Signatures = append(b.Signatures, b.overloads[k].signature(b.Name))
+		if b.Signatures == nil {
+			for k := range b.overloads {
+				b.Signatures = append(b.Signatures, b.overloads[k].signature(b.Name))
+			}
 		}
 		builtins[b.Name] = b
 	}

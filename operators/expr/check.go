@@ -25,6 +25,9 @@ type checker struct {
 	// loose counts the array functions and literals around the current node. Inside one, JSON needs no
 	// conversion, and the branches of a choice may differ in kind.
 	loose int
+	tries int // calls of try around the current node
+
+	keys []ast.Node // arguments that may be secrets; see canonical
 
 	lets   []letVar // innermost last
 	slots  int      // variables so far
@@ -161,6 +164,9 @@ func (c *checker) fold(n node) (node, *Error) {
 		meter: meter{worked: c.worked, maxWork: c.opts.MaxWork}}
 	v, fault := n.row(e, 0)
 	c.worked = e.worked
+	if fault != nil && c.tries > 0 {
+		return n, nil
+	}
 	if fault != nil {
 		return nil, &Error{From: fault.From, To: max(fault.To, fault.From+1), Rule: "always-fails", Msg: "this fails for every row: " + fault.Msg}
 	}

@@ -99,8 +99,6 @@ func (c *checker) unknownFunction(cl *call) *Error {
 	return errorAt(cl.at, "unknown-function", hint, "unknown function %q", cl.name)
 }
 
-const noLogarithm = "there are no logarithms; for powers and roots write a ^ b"
-
 // otherNames maps function names from expr-lang and SQL to hints.
 var otherNames = map[string]string{
 	"uppercase": "write upper(s)", "toUpper": "write upper(s)", "lowercase": "write lower(s)", "toLower": "write lower(s)", "strip": "write trim(s)",
@@ -113,8 +111,10 @@ var otherNames = map[string]string{
 	"toJSON":  "write json(x), or string(x) for the text of a JSON value",
 	"toPairs": "write entries(m)", "fromPairs": "write to_map(entries)", "cast": "write int(x), float(x), string(x) or bool(x)",
 	"regexp_extract": "write regex_extract(s, pattern, group)", "regexp_matches": "write s matches pattern", "random": "expressions are deterministic", "rand": "expressions are deterministic",
-	"ln": noLogarithm, "log": noLogarithm, "log2": noLogarithm, "log10": noLogarithm, "exp": "write 2.718281828459045 ^ x",
-	"uuid": "expressions are deterministic", "contains": "write s contains sub", "startsWith": "write s startsWith prefix", "endsWith": "write s endsWith suffix",
+	"log": "write ln(x), log10(x) or log2(x)", "regexp_replace": "write regex_replace(s, pattern, with)", "regexp_extract_all": "write regex_extract_all(s, pattern)",
+	"lpad": "write pad(s, width, fill)", "rpad": "write pad(s, -width, fill)", "printf": "write format(template, ...)", "sprintf": "write format(template, ...)",
+	"toBase64": "write base64(s)", "fromBase64": "write from_base64(s)", "unhex": "write from_hex(s)", "week": "write iso_week(t)", "try_cast": "write try(int(x)) and the like",
+	"contains": "write s contains sub", "startsWith": "write s startsWith prefix", "endsWith": "write s endsWith suffix",
 }
 
 // overloaded types a call by the first overload that fits, or the first that fits
@@ -147,7 +147,7 @@ func (o *overload) fits(args []node, promote bool) bool {
 		if k := args[i].info().t.kind; !p.takes(k) && !(promote && k.numeric() && p.kind == kFloat) {
 			return false
 		}
-		if _, isConst := constOf(args[i]); p.constant && !isConst {
+		if _, isConst := constOf(args[i]); p.needsConstant() && !isConst {
 			return false
 		}
 	}
@@ -158,7 +158,7 @@ func (p param) takes(k kind) bool { return k == p.kind || p.kind == kDecimal && 
 
 // bind makes the node of a call to an overload that fits.
 func (c *checker) bind(o *overload, at span, args []node) (node, *Error) {
-	fn, result := o.fn, o.result
+	fn, result, fails := o.fn, o.result, o.fails
 	operands := args
 	if o.bind != nil || o.local != nil || o.typed != nil {
 		consts := make([]value, len(args))
@@ -172,6 +172,9 @@ func (c *checker) bind(o *overload, at span, args []node) (node, *Error) {
 		}
 		var fault *argError
 		switch {
+		case o.local != nil && o.params[len(args)-1].name == zoneParam && !isConst(args[len(args)-1]):
+			fn, fault = zoneByRow(o.local, consts[:len(consts)-1])
+			operands, fails = append(operands, args[len(args)-1]), true
 		case o.local != nil:
 			zone, named, err := c.zoneOf(o, args)
 			if err != nil {
@@ -195,7 +198,7 @@ func (c *checker) bind(o *overload, at span, args []node) (node, *Error) {
 			operands[i] = c.as(p.kind, args[i])
 		}
 	}
-	n := newApply(result, fn, o.fails, cmp.Or(o.cost, costCall), at.from, at.to, operands...)
+	n := newApply(result, fn, fails, cmp.Or(o.cost, costCall), at.from, at.to, operands...)
 	if o.weight != nil && c.opts.MaxWork > 0 {
 		n.weight = o.weight(args)
 	}
@@ -212,7 +215,7 @@ func (c *checker) noOverload(b *builtin, at span, args []node) *Error {
 			continue
 		}
 		i := 0
-		for i < len(args) && o.params[i].takes(args[i].info().t.kind) && (!o.params[i].constant || isConst(args[i])) {
+		for i < len(args) && o.params[i].takes(args[i].info().t.kind) && (!o.params[i].needsConstant() || isConst(args[i])) {
 			i++
 		}
 		if i > bestAt {

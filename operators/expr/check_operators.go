@@ -97,6 +97,9 @@ func (c *checker) checkBinary(n *ast.BinaryNode) (node, *Error) {
 			args[i] = c.convert(a, untyped)
 		}
 	}
+	if whole := func(x node) bool { return x.info().t.kind == kInt || x.info().t.kind == kAny }; n.Operator == "%" && whole(args[0]) && whole(args[1]) {
+		args[0], args[1] = c.narrow(args[0], kInt), c.narrow(args[1], kInt) // the result is an int64 in released pipelines
+	}
 	at := spanOf(n)
 	out, err := c.withUntyped(at, func(c *checker, args []node) (node, *Error) { return c.strictBinary(n, args[0], args[1]) }, args...)
 	if searches := textOperators[n.Operator] != nil || n.Operator == "matches"; err == nil && searches && len(c.closures) > 0 {
@@ -297,17 +300,27 @@ func (c *checker) checkArith(n *ast.BinaryNode, l, r node) (node, *Error) {
 	case !lk.numeric() || !rk.numeric():
 		return nil, c.arithMismatch(n, lk, rk)
 	case n.Operator == "%":
-		if lk != kInt || rk != kInt {
-			return nil, errorAt(n, "type-mismatch", "convert with int(...)", "%% needs two integers, not %s and %s", lk, rk)
-		}
-		d, known := constOf(r)
-		return newApply(typ{kind: kInt}, fn2[int64, int64, int64](modulo), !known || d.i == 0, costLoop, at.from, at.to, l, r), nil
+		return c.remainder(l, r, at)
 	case n.Operator == "^" || n.Operator == "**":
 		return newApply(typ{kind: kFloat}, fn2[float64, float64, float64](power), false, costCall, at.from, at.to, c.as(kFloat, l), c.as(kFloat, r)), nil
 	case op == opDiv || lk != kInt || rk != kInt:
 		return newFloatArith(op, c.as(kFloat, l), c.as(kFloat, r), at.from, at.to), nil
 	}
 	return newIntArith(kInt, op, l, r, at.from, at.to), nil
+}
+
+// remainder types % of two numbers.
+func (c *checker) remainder(l, r node, at span) (node, *Error) {
+	both, err := c.unify("both sides of %", l, r)
+	if err != nil {
+		return nil, err
+	}
+	k := both[0].info().t.kind
+	d, known := constOf(both[1])
+	if k == kFloat {
+		return newApply(typ{kind: k}, fn2[float64, float64, float64](floatModulo), !known || d.f == 0, costCall, at.from, at.to, both...), nil
+	}
+	return newApply(typ{kind: k}, fn2[int64, int64, int64](modulo), !known || d.i == 0, costLoop, at.from, at.to, both...), nil
 }
 
 // timeArith returns the kind of an operation with timestamps or durations on integers.

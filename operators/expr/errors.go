@@ -51,7 +51,7 @@ type Fault struct {
 }
 
 func (f *Fault) Error() string {
-	return fmt.Sprintf("%s (in %q at character %d)", f.Msg, clip(f.Text, 200), f.From+1)
+	return fmt.Sprintf("%s (in %q at character %d)", f.Msg, excerpt(f.Text), f.From+1)
 }
 
 // RowError is the fault of one row.

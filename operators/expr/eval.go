@@ -126,7 +126,7 @@ func (e *Eval) Filter(b *columnar.Batch, into []int32) ([]int32, *RowErrors, err
 
 func (e *Eval) runFilter(b *columnar.Batch, into []int32, mode Mode) ([]int32, *RowErrors, error) {
 	if k := e.p.root.info().t.kind; k != kBool {
-		return nil, nil, fmt.Errorf("filter by %q: the expression is %s, not bool", clip(e.p.text, 200), k)
+		return nil, nil, fmt.Errorf("filter by %q: the expression is %s, not bool", excerpt(e.p.text), k)
 	}
 	if err := e.begin(b); err != nil {
 		return nil, nil, err
@@ -182,7 +182,7 @@ func (e *Eval) begin(b *columnar.Batch) error {
 
 // wrap adds the expression to an error that affects the whole batch.
 func (e *Eval) wrap(err error) error {
-	return fmt.Errorf("evaluate %q: %w", clip(e.p.text, 200), err)
+	return fmt.Errorf("evaluate %q: %w", excerpt(e.p.text), err)
 }
 
 // end sorts the faults; nil if there were none.

@@ -162,6 +162,13 @@ func modulo(a, b int64) (int64, error) {
 	return a % b, nil
 }
 
+func floatModulo(a, b float64) (float64, error) {
+	if b == 0 {
+		return 0, errDivZero
+	}
+	return math.Mod(a, b), nil
+}
+
 func power(a, b float64) (float64, error) { return math.Pow(a, b), nil }
 
 // least and greatest are min and max of two cells; of floats, NaN wins.

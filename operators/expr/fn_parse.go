@@ -2,7 +2,6 @@ package expr
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/calendar"
@@ -12,10 +11,11 @@ import (
 var parseFunctions = []builtin{
 	{
 		Function: Function{Name: "parse_time", Category: "time",
-			Doc:    "Parses a time with a constant [Go layout](https://pkg.go.dev/time#pkg-constants), such as `2006-01-02 15:04:05` or `Jan _2 15:04:05`. A time without an offset is local time in the zone: an ambiguous time resolves to its first occurrence, and a skipped time moves forward by the gap. Zone abbreviations (MST) are ambiguous and rejected. A layout without a year needs `year`, or `since` for the first such time from then on. In `event_time` they date the first row of each file or partition, and [the year rolls over](pipelines.md#times-without-a-year).",
+			Doc:    "Parses a time with a constant [layout](#time-layouts), such as `%Y-%m-%d %H:%M:%S` or `Jan _2 15:04:05`. A time without an offset is local time in the zone: an ambiguous time resolves to its first occurrence, and a skipped time moves forward by the gap. Zone abbreviations (MST) are ambiguous and rejected. A layout without a year needs `year`, or `since` for the first such time from then on. In `event_time` they date the first row of each file or partition, and [the year rolls over](pipelines.md#times-without-a-year).",
 			Errors: "text that does not match the layout; a day that does not exist in that year",
 			Examples: []Example{
 				{`parse_time("2026-01-02 03:04:05", "2006-01-02 15:04:05")`, `timestamp("2026-01-02T03:04:05Z")`},
+				{`parse_time("2/1/2026 3:04 pm", "%d/%m/%Y %I:%M %p")`, `timestamp("2026-01-02T15:04:00Z")`},
 				{`parse_time("Dec 10 06:55:46", "Jan _2 15:04:05", 2025)`, `timestamp("2025-12-10T06:55:46Z")`},
 				{`parse_time("Jan  3 06:55:46", "Jan _2 15:04:05", timestamp("2025-11-01"))`, `timestamp("2026-01-03T06:55:46Z")`},
 				{`parse_time("02/Jan/2026:03:04:05 +0100", "02/Jan/2006:15:04:05 -0700")`, `timestamp("2026-01-02T02:04:05Z")`},
@@ -27,22 +27,23 @@ var parseFunctions = []builtin{
 		),
 	},
 	{
-		Function: Function{Name: "format_time", Category: "time", Doc: "Formats a time with a constant [Go layout](https://pkg.go.dev/time#pkg-constants). A layout of strftime, Java or SQL is refused with its translation.",
+		Function: Function{Name: "format_time", Category: "time", Doc: "Formats a time with a constant [layout](#time-layouts).",
 			Examples: []Example{{`format_time(timestamp("2026-01-02T03:04:05Z"), "2006-01-02")`, `"2026-01-02"`},
+				{`format_time(timestamp("2026-01-02T03:04:05Z"), "%Y-%m-01, week %V")`, `"2026-01-01, week 01"`},
 				{`format_time(timestamp("2026-01-02T03:04:05Z"), "15:04 -0700", "Europe/Berlin")`, `"04:04 +0100"`}}},
 		overloads: zoned(overload{params: []param{p("t", kTime), fixed("layout", kString)}, result: typ{kind: kString}, cost: costHeavy, local: bindFormatTime}),
 	},
 }
 
 func bindFormatTime(consts []value, zone *time.Location, _ bool) (kernel, *argError) {
-	layout := consts[1].s
-	if fault := checkLayout(layout); fault != nil {
+	layout, fault := checkLayout(consts[1].s)
+	if fault != nil {
 		return nil, fault
 	}
 	unit := layoutUnit(layout)
 	if unit == 0 {
 		return text1[int64](func(dst []byte, t int64) ([]byte, error) {
-			return time.UnixMicro(t).In(zone).AppendFormat(dst, layout), nil
+			return layout.Append(dst, time.UnixMicro(t).In(zone)), nil
 		}), nil
 	}
 	return withClock(zone, func(clock *calendar.Clock) kernel {
@@ -51,7 +52,7 @@ func bindFormatTime(consts []value, zone *time.Location, _ bool) (kernel, *argEr
 		return text1[int64](func(dst []byte, t int64) ([]byte, error) {
 			wall := clock.Read(t)
 			if p := calendar.FloorDiv(wall, unit); text == nil || p != period || wall-t != offset || t < scalar.EarliestTime || t > scalar.LatestTime {
-				text, period, offset = time.UnixMicro(t).In(zone).AppendFormat(text[:0], layout), p, wall-t
+				text, period, offset = layout.Append(text[:0], time.UnixMicro(t).In(zone)), p, wall-t
 			}
 			return append(dst, text...), nil
 		})
@@ -60,13 +61,13 @@ func bindFormatTime(consts []value, zone *time.Location, _ bool) (kernel, *argEr
 
 // layoutUnit returns the longest of a day, an hour, a minute and a second within which a layout shows
 // all wall times of one offset alike, or 0.
-func layoutUnit(layout string) (unit int64) {
-	if strings.Contains(layout, "MST") { // a zone can change its name and keep its offset
+func layoutUnit(layout scalar.Layout) (unit int64) {
+	if layout.HasZoneName() { // a zone can change its name and keep its offset
 		return 0
 	}
 	midnight := time.Date(2001, 2, 3, 0, 0, 0, 0, time.UTC)
 	for _, longer := range []int64{usPerSecond, 60 * usPerSecond, calendar.Hour, usPerDay} {
-		if last := midnight.Add(time.Duration(longer-1) * time.Microsecond); last.Format(layout) != midnight.Format(layout) {
+		if last := midnight.Add(time.Duration(longer-1) * time.Microsecond); layout.Distinguishes(last, midnight) {
 			break
 		}
 		unit = longer
@@ -74,41 +75,44 @@ func layoutUnit(layout string) (unit int64) {
 	return unit
 }
 
-func checkLayout(layout string) *argError {
-	if hint, foreign := scalar.ForeignLayout(layout); foreign {
-		return &argError{1, fmt.Sprintf("%q is not a Go layout", clip(layout, 40)), hint}
+func checkLayout(text string) (scalar.Layout, *argError) {
+	layout, hint, err := scalar.NewLayout(text)
+	switch {
+	case err != nil:
+		return layout, &argError{1, fmt.Sprintf("%q %v", clip(text, 40), err), hint}
+	case !layout.HasElement():
+		return layout, &argError{1, fmt.Sprintf("%q has no element of a time layout", clip(text, 40)),
+			`write for instance "%Y-%m-%d %H:%M:%S", or the same as "2006-01-02 15:04:05"`}
 	}
-	if !scalar.HasElement(layout) {
-		return &argError{1, fmt.Sprintf("%q has no element of a time layout", clip(layout, 40)),
-			`layouts spell out the moment Jan 2 15:04:05 2006, for instance "2006-01-02 15:04:05"`}
-	}
-	return nil
+	return layout, nil
 }
 
 // checkParseLayout checks the layout of parse_time. dated is set if the call says in which year
 // the times are.
-func checkParseLayout(layout string, named, dated bool) *argError {
-	switch fault, hasYear := checkLayout(layout), scalar.HasYear(layout); {
+func checkParseLayout(text string, named, dated bool) (scalar.Layout, *argError) {
+	layout, fault := checkLayout(text)
+	switch hasYear := layout.HasYear(); {
 	case fault != nil:
-		return fault
-	case strings.Contains(layout, "MST"):
-		return &argError{1, "zone abbreviations are ambiguous and not parsed", `use "-0700" or "Z07:00" where the text has an offset`}
-	case named && calendar.HasOffset(layout):
-		return &argError{1, "the layout has an offset, so no zone is needed", ""}
+	case layout.HasZoneName():
+		fault = &argError{1, "zone abbreviations are ambiguous and not parsed", `use "%z", "-0700" or "Z07:00" where the text has an offset`}
+	case layout.HasWeek():
+		fault = &argError{1, "weeks are formatted, but not parsed", "parse the date instead"}
+	case named && layout.HasOffset():
+		fault = &argError{1, "the layout has an offset, so no zone is needed", ""}
 	case hasYear && dated:
-		return &argError{2, "the layout has a year already", ""}
+		fault = &argError{2, "the layout has a year already", ""}
 	case !hasYear && !dated:
-		return &argError{1, "the layout has no year", `pass the year: parse_time(s, "` + layout + `", 2026)`}
+		fault = &argError{1, "the layout has no year", `pass the year: parse_time(s, "` + text + `", 2026)`}
 	}
-	return nil
+	return layout, fault
 }
 
 func bindParseTime(consts []value, zone *time.Location, named bool) (kernel, *argError) {
-	layout := consts[1].s
-	if fault := checkParseLayout(layout, named, false); fault != nil {
+	layout, fault := checkParseLayout(consts[1].s, named, false)
+	if fault != nil {
 		return nil, fault
 	}
-	local := !calendar.HasOffset(layout) && zone != time.UTC
+	local := !layout.HasOffset() && zone != time.UTC
 	return withClock(zone, func(clock *calendar.Clock) kernel {
 		p := timeParser{layout: layout}
 		return fn1[string, int64](func(s string) (int64, error) {
@@ -124,7 +128,7 @@ func bindParseTime(consts []value, zone *time.Location, named bool) (kernel, *ar
 // timeParser parses times in a layout. It remembers the last one, since a busy log has many lines
 // in each second.
 type timeParser struct {
-	layout string
+	layout scalar.Layout
 	text   []byte
 	time   time.Time
 }
@@ -134,7 +138,7 @@ func (p *timeParser) parse(s string) (time.Time, error) {
 	if s != "" && s == string(p.text) {
 		return p.time, nil
 	}
-	t, err := time.Parse(p.layout, s)
+	t, err := p.layout.Parse(s)
 	if err != nil {
 		return t, fmt.Errorf("%q does not fit the layout %q", clip(s, 60), p.layout)
 	}

@@ -19,6 +19,16 @@ var timeFunctions = []builtin{
 	datePart("minute", "The minute, 0 to 59.", "4", minuteOf),
 	datePart("second", "The second, 0 to 59.", "5", secondOf),
 	datePart("weekday", "The day of the week, 0 (Sunday) to 6 (Saturday).", "5", weekdayOf),
+	datePart("iso_week", "The week by ISO 8601, 1 to 53. Weeks begin on Monday, and the first has 4 January.", "1", isoWeekOf),
+	datePart("iso_year", "The year that `iso_week` counts in. Around New Year it can differ from `year`.", "2026", isoYearOf),
+	{
+		Function: Function{Name: "add_months", Category: "time",
+			Doc:    "The same local time `n` months later, or earlier if negative. A day that the month lacks becomes its last.",
+			Errors: "a time or result outside the years 0 to 9999",
+			Examples: []Example{{`add_months(timestamp("2026-01-31T03:04:05Z"), 1)`, `timestamp("2026-02-28T03:04:05Z")`},
+				{`add_months(timestamp("2026-01-15T11:00:00Z"), 6, "Europe/Berlin")`, `timestamp("2026-07-15T10:00:00Z")`}}},
+		overloads: zoned(overload{params: []param{p("t", kTime), p("n", kInt)}, result: typ{kind: kTime}, fails: true, local: bindAddMonths}),
+	},
 	{
 		Function: Function{Name: "truncate", Category: "time",
 			Doc:    "The start of the tumbling window of length `d` that contains the time. `d` is a duration, counted from 1970-01-01 UTC, or a string; `1d`, `1w` (from Monday), `1mo` and `1y` follow the zone's calendar.",
@@ -68,6 +78,19 @@ func datePart(name, doc, result string, f func(wall int64) (int64, error)) built
 		b.Examples = append(b.Examples, Example{`hour(timestamp("2026-01-02T03:04:05Z"), "Asia/Kathmandu")`, "8"})
 	}
 	return b
+}
+
+func bindAddMonths(_ []value, zone *time.Location, _ bool) (kernel, *argError) {
+	return withClock(zone, func(from *calendar.Clock) kernel {
+		to := *from // each stays in its own season
+		return fn2[int64, int64, int64](func(t, n int64) (int64, error) {
+			wall, err := addMonths(from.Read(t), n)
+			if n == 0 { // the second 02:30 of a night stays the second
+				return t, err
+			}
+			return to.Instant(wall), err
+		})
+	}), nil
 }
 
 var errNotPositive = errors.New("truncate: the duration must be positive")

@@ -130,8 +130,12 @@ func literals(t *testing.T, ct columnar.Type, texts []string) arrow.Array {
 
 // TestSemantics is the meaning of expressions by example: types, nulls, overflow,
 // evaluation by need. Each is evaluated as columns and row by row.
-func TestSemantics(t *testing.T) {
-	script(t, "testdata/semantics.txt", func(b *columnar.Batch, input string) string {
+func TestSemantics(t *testing.T) { runSemantics(t, "testdata/semantics.txt") }
+
+func TestFunctionSemantics(t *testing.T) { runSemantics(t, "testdata/functions.txt") }
+
+func runSemantics(t *testing.T, path string) {
+	script(t, path, func(b *columnar.Batch, input string) string {
 		p, cerr := compile(input, b.Schema, Options{})
 		if cerr != nil {
 			return cerr.Error()

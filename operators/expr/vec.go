@@ -54,6 +54,19 @@ func (v *vec) str(i int32) string {
 	return view(v.data, v.off[i], v.off[i+1])
 }
 
+// scalarAt returns row i, which must not be null.
+func (v *vec) scalarAt(i int32) value {
+	switch {
+	case v.ints != nil:
+		return value{i: v.ints[i&v.mask]}
+	case v.floats != nil:
+		return value{f: v.floats[i&v.mask]}
+	case v.tri != nil:
+		return value{i: int64(v.tri[i&v.mask])}
+	}
+	return value{s: v.str(i)}
+}
+
 // view returns data[from:to] as a string without a copy. The bytes must not change while it
 // is used: they belong to the batch, which is borrowed for the call.
 func view(data []byte, from, to int32) string {

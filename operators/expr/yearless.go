@@ -15,7 +15,7 @@ import (
 // gets the year of the latest time so far, or the year before or after if it would otherwise be
 // more than rollOver away.
 type yearless struct {
-	layout string
+	layout scalar.Layout
 	zone   *time.Location // UTC if the layout has an offset
 	year   int64          // 0 if the call has since
 }
@@ -46,11 +46,12 @@ func bindSince(consts []value, zone *time.Location, named bool) (kernel, *argErr
 	return perEval(k.reader), fault
 }
 
-func newYearless(layout string, zone *time.Location, named bool) (*yearless, *argError) {
-	if calendar.HasOffset(layout) {
+func newYearless(text string, zone *time.Location, named bool) (*yearless, *argError) {
+	layout, fault := checkParseLayout(text, named, true)
+	if layout.HasOffset() {
 		zone = time.UTC
 	}
-	return &yearless{layout: layout, zone: zone}, checkParseLayout(layout, named, true)
+	return &yearless{layout: layout, zone: zone}, fault
 }
 
 // reader returns the kernel of an Eval.

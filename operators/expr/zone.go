@@ -2,7 +2,9 @@ package expr
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/internal/calendar"
@@ -44,6 +46,33 @@ func (c *checker) zoneOf(o *overload, args []node) (zone *time.Location, named b
 		c.zone = zone.String()
 	}
 	return zone, false, nil
+}
+
+// zoneByRow returns the kernel of a call whose last operand is the zone. It binds the function once for
+// each zone that occurs, so the zones of the database bound its memory.
+func zoneByRow(local localBind, consts []value) (kernel, *argError) {
+	if _, fault := local(consts, time.UTC, true); fault != nil {
+		return nil, fault
+	}
+	return perEval(func(*Eval) kernel {
+		bound := map[string]kernel{}
+		return fnValues(func(e *Eval, args []value) (value, error) {
+			name, args := args[len(args)-1].s, args[:len(args)-1]
+			k := bound[name]
+			if k == nil {
+				zone, err := calendar.Zone(clip(name, 60))
+				if err != nil {
+					return nullValue, fmt.Errorf("unknown time zone %q", clip(name, 60))
+				}
+				var fault *argError
+				if k, fault = local(consts, zone, true); fault != nil {
+					return nullValue, errors.New(fault.msg)
+				}
+				bound[strings.Clone(name)] = k
+			}
+			return k.row(e, args)
+		})
+	}), nil
 }
 
 // converts reports whether o is timestamp(x). Its releases read no local times, so the layouts of

@@ -26,7 +26,7 @@ func TestForeignLayouts(t *testing.T) {
 		"%Y week %V":                "a Go layout spells out",
 		"M/d/yyyy":                  "a Go layout spells out",
 	} {
-		if hint, foreign := ForeignLayout(layout); !foreign || !strings.Contains(hint, want) {
+		if hint, foreign := foreignLayout(layout); !foreign || !strings.Contains(hint, want) {
 			t.Errorf("%s: foreign %v, hint %q, want %q", layout, foreign, hint, want)
 		}
 	}
@@ -35,7 +35,7 @@ func TestForeignLayouts(t *testing.T) {
 		"Mon", "20060102T150405Z", "15h04m05s", "summary of 2 January, 3 p.m.", "year=2006/month=01", "100% at 15:04",
 		"yyyy=2006/mm=01/dd=02", "yyyy=2006/MM=01/dd=02/hh=15/mm=04", "yyyy2006_mm01_dd02", "2006-01-02 (YYYY-MM-DD)",
 	} {
-		if hint, foreign := ForeignLayout(layout); foreign {
+		if hint, foreign := foreignLayout(layout); foreign {
 			t.Errorf("%s is refused: %s", layout, hint)
 		}
 	}

@@ -1,0 +1,62 @@
+package expr
+
+func init() {
+	addBuiltins([]builtin{{
+		Function: Function{Name: "try", Category: "nulls", Signatures: []string{"try(x T) T|null"},
+			Doc:      "`x`, or null where computing it would fail the row. `try(int(s)) ?? 0` gives a default.",
+			Examples: []Example{{`try(int("many"))`, "nil"}, {`try(int("7"))`, "7"}}},
+		special: checkTry,
+	}})
+}
+
+func checkTry(c *checker, cl *call) (node, *Error) {
+	c.tries++
+	args, err := c.checkKinds(cl, 1, kAny)
+	if c.tries--; err != nil {
+		return nil, err
+	}
+	x, at := args[0], spanOf(cl.at)
+	if isNil(x) {
+		return x, nil
+	}
+	n := &try{base: newBase(x.info().t.orNull(true), at.from, at.to, costLoop, x), arg: x}
+	n.shape, n.fails = x.info().shape, false
+	return n, nil
+}
+
+// try is null where its argument fails.
+type try struct {
+	base
+	arg node
+}
+
+func (n *try) row(e *Eval, i int32) (value, *Fault) {
+	v, fault := n.arg.row(e, i)
+	if fault != nil && e.work(0) == nil { // Options.MaxWork is not the expression's to waive
+		return nullValue, nil
+	}
+	return v, fault
+}
+
+func (n *try) columns(e *Eval, sel []int32) vec {
+	if e.attempting { // a marked row need not fail, so the interpreter decides
+		return n.arg.columns(e, sel)
+	}
+	outer := e.failed
+	e.failed, e.attempting = nil, true // faults only mark their rows
+	v := n.arg.columns(e, sel)
+	failed := e.failed
+	if e.failed, e.attempting = outer, false; failed == nil {
+		return v
+	}
+	out, rows := e.newVec(n.t.kind.lane()), e.rows(sel)
+	e.scatter(&out, &v, rows)
+	for _, i := range rows {
+		if failed[i] != 0 {
+			e.setNull(&out, i)
+		}
+	}
+	e.release(&v)
+	e.bytes.put(failed)
+	return out
+}
