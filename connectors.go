@@ -41,7 +41,7 @@ func Sink[C, T any](name string, open func(C) (Writer[T], error), opts ...Option
 		err = connectors.Default.AddSink(s)
 	}
 	if err != nil {
-		panic(fmt.Sprintf("millrace: sink %q: %v", name, err))
+		panic(fmt.Sprintf("millrace.Sink(%q): %v", name, err))
 	}
 }
 
@@ -60,6 +60,6 @@ func Source[C, P, T any](name string, read func(ctx context.Context, c C, from P
 		err = connectors.Default.AddSource(s)
 	}
 	if err != nil {
-		panic(fmt.Sprintf("millrace: source %q: %v", name, err))
+		panic(fmt.Sprintf("millrace.Source(%q): %v", name, err))
 	}
 }
