@@ -29,6 +29,7 @@ var tidyScenarios = []scenario{
 	{"top", ordered{"top", topOperators}.run},
 	{"join", ordered{"join", joinOperators}.run},
 	{"join_table", lookup},
+	{"go_aggregate", goAggregate},
 }
 
 var otherScenarios = []scenario{

@@ -81,6 +81,7 @@ var Layers = []Placement{
 	{"connectors/codec/*", 54},
 	{"connectors/codec/internal/*", 52},
 	{"operators/builtin", 60},
+	{"operators/typed", 60},
 	{"operators/builtin/internal/*", 58},
 	{"operators/builtin/internal/table", 56},
 	{"operators/builtin/internal/window", 56},

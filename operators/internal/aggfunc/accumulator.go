@@ -1,6 +1,7 @@
 package aggfunc
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -20,6 +21,12 @@ type Accumulator interface {
 	// fail with its index.
 	Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(j int, cause error))
 }
+
+// Screen reports the rows that an accumulator would fail on, before any function has added them.
+type Screen func(args []arrow.Array, rows []int32, fail func(row int32, cause error))
+
+// ErrUnscreened asks to repeat the epoch with a Screen.
+var ErrUnscreened = errors.New("rows are checked before they are added from now on")
 
 // Location tells an accumulator where its state is.
 type Location struct {
@@ -44,7 +51,10 @@ type Input struct {
 	Rows    []int32           // physical rows
 	Slots   []statestore.Slot // the group of each row
 	By      arrow.Array       // the second argument of the call
+	Args    []arrow.Array     // all its arguments
 	Retract bool              // the rows are retractions
+	// Unscreened is set if the rows have skipped the call's Screen. Add returns ErrUnscreened if one fails.
+	Unscreened bool
 
 	whole   []int32 // see Split
 	batches uint64  // counts the calls of Split

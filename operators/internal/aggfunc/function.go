@@ -30,6 +30,10 @@ type Function struct {
 	planObject func(box columnar.Type) (*Plan, error)
 	// selects is set if the result is one of the first argument's values, which can then be of any type.
 	selects bool
+
+	// PlanArgs replaces plan for a program's own function. It gets one type for each of ArgNames.
+	PlanArgs func(args []columnar.Type) (*Plan, error)
+	ArgNames []string
 }
 
 // Hint suggests a replacement for an unknown function. For p80 the nearest name, p50, would
@@ -47,7 +51,10 @@ func Hint(name string) string {
 
 // MaxArgs returns the maximum number of arguments.
 func (f *Function) MaxArgs() int {
-	if f.plan != nil {
+	switch {
+	case f.PlanArgs != nil:
+		return len(f.ArgNames)
+	case f.plan != nil:
 		return 1
 	}
 	return 2
@@ -58,6 +65,8 @@ func (f *Function) Params() string {
 	switch {
 	case f == Count:
 		return ""
+	case f.PlanArgs != nil:
+		return strings.Join(f.ArgNames, ", ")
 	case f.planBy != nil:
 		return "x, y"
 	case f.planAt != nil:
@@ -75,7 +84,7 @@ func (f *Function) TakesObject() bool { return f.selects || f.planObject != nil 
 // Selects reports whether the result is one of the first argument's values.
 func (f *Function) Selects() bool { return f.selects }
 
-// Argument is one of a call's two arguments.
+// Argument is one of a call's arguments.
 type Argument struct {
 	Text    string // as the user wrote it; empty if there is none
 	Type    columnar.Type
@@ -87,8 +96,11 @@ type Argument struct {
 // SecondArgError marks an error in a call's second argument.
 type SecondArgError struct{ error }
 
-// Plan specializes the function for its arguments.
-func (f *Function) Plan(args [2]Argument) (*Plan, error) {
+// Plan specializes the function for its arguments, which empty ones pad to MaxArgs, and to at least two.
+func (f *Function) Plan(args []Argument) (*Plan, error) {
+	if f.PlanArgs != nil {
+		return f.planOwn(args[:len(f.ArgNames)])
+	}
 	if args[0].Object && f.planObject != nil {
 		return f.planObject(args[0].Type)
 	}
@@ -112,6 +124,16 @@ func (f *Function) Plan(args [2]Argument) (*Plan, error) {
 	return f.planAt(args[0].Type, number)
 }
 
+func (f *Function) planOwn(args []Argument) (*Plan, error) {
+	types := make([]columnar.Type, len(args))
+	for i, a := range args {
+		if types[i] = a.Type; a.Text == "" {
+			return nil, fmt.Errorf("%s needs the argument %s; write %s(%s)", f.Name, f.ArgNames[i], f.Name, f.Params())
+		}
+	}
+	return f.PlanArgs(types)
+}
+
 // Plan is a function specialized for its argument types, with the state it needs per group.
 type Plan struct {
 	Result columnar.Type
@@ -121,6 +143,8 @@ type Plan struct {
 	Elements bool
 	// KeepsValues is set if a group's state has an entry for each row.
 	KeepsValues bool
+	// InOrder is set if a retraction must meet the state that has its row, so that rows cannot be combined.
+	InOrder bool
 	// Counts is set if the result is a count, and so 0 for no rows.
 	Counts bool
 	// MayFail is set if a result can fail even though its rows did not.
@@ -135,7 +159,11 @@ type Plan struct {
 	OverTable *Plan
 	// Shared names state that calls with the same Shared and arguments have in common.
 	Shared string
+	// Layout describes the state, where the function's name and arguments do not determine it.
+	Layout string
 	New    func(Location) Accumulator
+	// NewScreen is set if the accumulator can fail on a row.
+	NewScreen func() Screen
 }
 
 // needsArgument rejects a call without argument.

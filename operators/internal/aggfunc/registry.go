@@ -20,6 +20,9 @@ var registry = struct {
 	byName map[string]*Function
 }{byName: map[string]*Function{}}
 
+// Registered is called after each Register. The verb that documents the functions sets it.
+var Registered = func() {}
+
 func init() {
 	for _, f := range Builtins {
 		if err := Register(f); err != nil {
@@ -31,11 +34,26 @@ func init() {
 // Register adds a function. It replaces a fallback of the same name, and fails for any other.
 func Register(f *Function) error {
 	registry.Lock()
-	defer registry.Unlock()
-	if !fallback.Add(registry.byName, f.Name, f, func(f *Function) bool { return f.Fallback }) {
+	added := fallback.Add(registry.byName, f.Name, f, func(f *Function) bool { return f.Fallback })
+	registry.Unlock()
+	if !added {
 		return fmt.Errorf("an aggregate function named %s exists already", f.Name)
 	}
+	Registered()
 	return nil
+}
+
+// All returns the built-in functions that were not replaced, and then a program's own by name.
+func All() []*Function {
+	registry.RLock()
+	defer registry.RUnlock()
+	all := slices.DeleteFunc(slices.Clone(Builtins), func(f *Function) bool { return registry.byName[f.Name] != f })
+	for _, name := range slices.Sorted(maps.Keys(registry.byName)) {
+		if f := registry.byName[name]; !slices.Contains(Builtins, f) {
+			all = append(all, f)
+		}
+	}
+	return all
 }
 
 // Lookup finds a function by name.

@@ -60,10 +60,12 @@ var aggregateSpec = &operators.Spec{
 	Plan: planAggregate,
 }
 
+func init() { aggfunc.Registered = func() { aggregateSpec.Doc = withFunctions(aggregateDoc) } }
+
 // withFunctions fills the list of aggregate functions into the reference text.
 func withFunctions(doc string) string {
 	var list strings.Builder
-	for _, f := range aggfunc.Builtins {
+	for _, f := range aggfunc.All() {
 		if f.Doc != "" {
 			fmt.Fprintf(&list, "- `%s(%s)`: %s.\n", f.Name, f.Params(), f.Doc)
 		}

@@ -13,7 +13,7 @@ import (
 // combining returns how an aggregate combines, or nil if a call keeps every value. newFiller returns an
 // instance of the operator that only fills its groups, and the tables that hold them once it is open.
 func (c *computation) combining(by []columnar.Column, newFiller func() (operators.Operator, *windowTables)) *operators.Combining {
-	if slices.ContainsFunc(c.calls, func(k call) bool { return k.plan.Elements || k.plan.KeepsValues }) {
+	if slices.ContainsFunc(c.calls, func(k call) bool { return k.plan.Elements || k.plan.KeepsValues || k.plan.InOrder }) {
 		return nil
 	}
 	partials := &columnar.Schema{Columns: append(slices.Clone(by), columnar.Column{Name: "partial", Type: columnar.Type{Kind: columnar.Bytes}})}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -48,6 +49,8 @@ type computation struct {
 	positions bool
 	notes     []string // what each column is, for the state's layout
 	warnings  spec.Errors
+	// screening is set once a call has failed on a row; see screens.
+	screening atomic.Bool
 }
 
 // hasHistograms reports whether a call is a percentile.
@@ -61,9 +64,28 @@ type call struct {
 	pos      spec.Pos
 	plan     *aggfunc.Plan
 	location aggfunc.Location
-	arg, by  int // indexes into programs; -1 for none
+	args     []int // indexes into programs
+	arg, by  int   // the first two of them; -1 for none
 	// shared is set if an earlier call maintains this call's state.
 	shared bool
+}
+
+func newCall(f *aggfunc.Function, pos spec.Pos, plan *aggfunc.Plan, args []aggfunc.Argument) call {
+	k := call{function: f, pos: pos, plan: plan, arg: args[0].Program, by: args[1].Program}
+	for _, a := range args {
+		if a.Program >= 0 {
+			k.args = append(k.args, a.Program)
+		}
+	}
+	return k
+}
+
+// pick appends the call's arguments to dst; values holds the results of all programs.
+func (k *call) pick(dst, values []arrow.Array) []arrow.Array {
+	for _, program := range k.args {
+		dst = append(dst, values[program])
+	}
+	return dst
 }
 
 // planCompute reads the `compute` mapping, for rows grouped by the columns by and by windows. It
@@ -95,7 +117,7 @@ func function(name string) (*aggfunc.Function, bool) { return aggfunc.Lookup(nam
 func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Schema) error {
 	f, _ := function(parsed.Name)
 	if limit := f.MaxArgs(); len(parsed.Args) > limit {
-		return spec.Errorf(e.Value.At(parsed.Args[limit].From), "arguments", "%s takes %s", f.Name, [...]string{1: "one argument", 2: "two arguments"}[limit])
+		return spec.Errorf(e.Value.At(parsed.Args[limit].From), "arguments", "%s takes %s", f.Name, argumentCount(limit))
 	}
 	args, err := c.arguments(f, e.Value, parsed, schema)
 	if err != nil {
@@ -129,17 +151,24 @@ func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Sche
 		c.warnings = append(c.warnings, w)
 	}
 	c.columns = append(c.columns, columnar.Column{Name: e.Key, Type: plan.Result})
-	c.calls = append(c.calls, call{function: f, pos: e.Value.At(parsed.From), plan: plan, arg: args[0].Program, by: args[1].Program})
+	c.calls = append(c.calls, newCall(f, e.Value.At(parsed.From), plan, args))
 	c.mayFail = c.mayFail || plan.MayFail
 	c.positions = c.positions || plan.Positions
-	c.notes = append(c.notes, describe(f.Name, parsed, args))
+	c.notes = append(c.notes, describe(f.Name, parsed, args)+plan.Layout)
 	return nil
+}
+
+func argumentCount(n int) string {
+	if n > 2 {
+		return fmt.Sprint(n, " arguments")
+	}
+	return [...]string{"no argument", "one argument", "two arguments"}[n]
 }
 
 // arguments compiles a call's arguments. Where a condition is not true they are null and
 // not evaluated. All functions skip nulls, so they need not know about conditions.
-func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.Call, schema *columnar.Schema) (args [2]aggfunc.Argument, err error) {
-	args[0].Program, args[1].Program = -1, -1
+func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.Call, schema *columnar.Schema) (args []aggfunc.Argument, err error) {
+	args = slices.Repeat([]aggfunc.Argument{{Program: -1}}, max(f.MaxArgs(), 2))
 	if parsed.Where.Text != "" {
 		if _, err := verb.Compile(v, parsed.Where.Text, parsed.Where.From, schema, columnar.Bool); err != nil {
 			return args, err
@@ -174,7 +203,7 @@ func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.
 
 // describe formats a call for the state layout, including the argument types that determine
 // its state.
-func describe(name string, parsed *expr.Call, args [2]aggfunc.Argument) string {
+func describe(name string, parsed *expr.Call, args []aggfunc.Argument) string {
 	var list []string
 	for i, a := range parsed.Args {
 		text := verb.Unspaced(a.Text)
@@ -243,6 +272,7 @@ func (c *computation) sharedWith(i int) int {
 // overTable switches calls to their retractable forms where they have one.
 func (c *computation) overTable() {
 	c.multisets = true
+	c.screening.Store(true) // a retraction must fail if its row did, also in an earlier run
 	for i := range c.calls {
 		if f := c.calls[i].plan; f.OverTable != nil {
 			c.calls[i].plan = f.OverTable
@@ -294,7 +324,11 @@ func (c *computation) addTo(accs []aggfunc.Accumulator, p *aggfunc.Input, values
 		if call.by >= 0 {
 			p.By = values[call.by]
 		}
+		p.Args = call.pick(p.Args[:0], values)
 		if err := acc.Add(p, arg); err != nil {
+			if errors.Is(err, aggfunc.ErrUnscreened) {
+				c.screening.Store(true)
+			}
 			return err
 		}
 	}

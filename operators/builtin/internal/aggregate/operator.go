@@ -27,6 +27,7 @@ type aggregate struct {
 	eval     *verb.Evaluator
 	grouper  window.Grouper
 	part     aggfunc.Input
+	screens  screens
 	emitter  resultEmitter
 	partials partialReader
 
@@ -89,7 +90,7 @@ type windowStrategy interface {
 // newPaneFiller returns an aggregate that takes rows but cannot emit.
 func newPaneFiller(w window.Assigner, c *computation) *aggregate {
 	state := windowState{windows: w, compute: c, accs: c.accumulators(), panes: &windowTables{}, traces: &table.Traces{}, closing: &closing{}}
-	return &aggregate{windowState: state, eval: verb.NewEvaluator(c.programs), watermark: math.MinInt64}
+	return &aggregate{windowState: state, eval: verb.NewEvaluator(c.programs), screens: c.screens(), watermark: math.MinInt64}
 }
 
 func newAggregate(output *columnar.Schema, keys int, w window.Assigner, f *fill, c *computation, emit string) *aggregate {
@@ -165,6 +166,9 @@ func (a *aggregate) Process(_ int, b *columnar.Batch, out operators.Output) erro
 	args, sel, err := a.eval.Run(b, out)
 	if err != nil || len(sel) == 0 {
 		return err
+	}
+	if sel, a.part.Unscreened = a.screens.runIfNeeded(b, args, sel, out); len(sel) == 0 {
+		return nil
 	}
 	groups, err := a.grouper.Group(a.windows, b.EventTime, sel)
 	if err != nil {

@@ -51,7 +51,10 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 			c.Errorf(call.pos, "table-function", "%s needs event time, which table rows do not have", name).
 				Hint = "order by a column instead, for instance max_by(status, changed_at)"
 		case ofTable && !f.Retractable && !f.Elements:
-			c.Errorf(call.pos, "table-function", "%s cannot retract a row when a table replaces it", name).Hint = "count_distinct can, and is exact"
+			err := c.Errorf(call.pos, "table-function", "%s cannot retract a row when a table replaces it", name)
+			if err.Hint = "count_distinct can, and is exact"; call.function.PlanArgs != nil {
+				err.Hint = "give it a Retract function where the program registers it"
+			}
 		case f.Positions && !in.EventTime[0]:
 			c.Errorf(call.pos, "event-time", "%s needs event time, which the input does not have", name)
 		}
@@ -100,6 +103,7 @@ type totals struct {
 	compute    *computation
 	accs       []aggfunc.Accumulator
 	eval       *verb.Evaluator
+	screens    screens
 	part       aggfunc.Input
 	partials   partialReader
 	rows       [2][]int32 // inserts and retractions
@@ -117,7 +121,7 @@ type totals struct {
 }
 
 func newTotals(output *columnar.Schema, keys int, c *computation) *totals {
-	t := &totals{compute: c, accs: c.accumulators(), eval: verb.NewEvaluator(c.programs), limits: make([]float64, len(c.programs)),
+	t := &totals{compute: c, accs: c.accumulators(), eval: verb.NewEvaluator(c.programs), screens: c.screens(), limits: make([]float64, len(c.programs)),
 		results: newResults(output, keys), out: table.NewChanges(output)}
 	for i, call := range c.calls {
 		if k, ok := t.accs[i].(aggfunc.Finalizer); ok && !call.shared {
@@ -145,6 +149,7 @@ func (t *totals) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	if err != nil || len(sel) == 0 {
 		return err
 	}
+	sel, t.part.Unscreened = t.screens.runIfNeeded(b, args, sel, out)
 	t.rows[0], t.rows[1] = t.rows[0][:0], t.rows[1][:0]
 	for _, i := range sel {
 		switch {

@@ -97,6 +97,7 @@ type trailing struct {
 	key             []int
 	args            []int // by program: its column in waiting
 	eval            *verb.Evaluator
+	screens         screens
 	window          window.Trailing
 	pruner          *verb.Pruner
 	rows            *held.Rows
@@ -108,7 +109,7 @@ type trailing struct {
 }
 
 func newTrailing(waiting, output *columnar.Schema, key, args []int, eval *verb.Evaluator, w window.Trailing, c *computation) *trailing {
-	return &trailing{waiting: waiting, output: output, key: key, args: args, eval: eval, window: w, past: newTrailHistory(w, c), added: verb.NewBuffers(c.columns)}
+	return &trailing{waiting: waiting, output: output, key: key, args: args, eval: eval, screens: c.screens(), window: w, past: newTrailHistory(w, c), added: verb.NewBuffers(c.columns)}
 }
 
 func (t *trailing) Open(ctx *operators.Context) (err error) {
@@ -133,10 +134,22 @@ func (t *trailing) Process(_ int, b *columnar.Batch, out operators.Output) error
 	if err != nil || len(sel) == 0 {
 		return err
 	}
-	b = b.Select(sel)
 	t.cols = append(append(t.cols[:0], b.Cols...), computed...)
+	if sel = t.screens.run(b, t.arguments(t.cols), sel, out); len(sel) == 0 {
+		return nil
+	}
+	b = b.Select(sel)
 	b.Cols = t.cols
 	return t.rows.Add(t.pruner.Prune(b))
+}
+
+// arguments returns the result of each program, given the columns of waiting rows.
+func (t *trailing) arguments(cols []arrow.Array) []arrow.Array {
+	t.values = t.values[:0]
+	for _, c := range t.args {
+		t.values = append(t.values, cols[c])
+	}
+	return t.values
 }
 
 func (t *trailing) Watermark(now int64, out operators.Output) error {
@@ -157,16 +170,12 @@ func (t *trailing) Watermark(now int64, out operators.Output) error {
 // emit sends a sorted batch downstream, each row with the results of its window.
 func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
 	b = t.pruner.Expand(b)
-	t.values = t.values[:0]
-	for _, c := range t.args {
-		t.values = append(t.values, b.Cols[c])
-	}
 	for _, c := range t.added {
 		c.Reset(c.Type)
 	}
 	inputs := len(t.output.Columns) - len(t.added)
 	var errs []verb.Failure
-	err := t.past.process(b, t.values, trailOutput{t.added, func(row int32, call int, cause error) {
+	err := t.past.process(b, t.arguments(b.Cols), trailOutput{t.added, func(row int32, call int, cause error) {
 		errs = append(errs, verb.Failure{Row: row, Cause: fmt.Errorf("%s: %w", t.output.Columns[inputs+call].Name, cause)})
 	}})
 	if err != nil {
