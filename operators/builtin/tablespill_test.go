@@ -25,9 +25,11 @@ func verbsOverTables() map[string]operatortest.Case {
 			Config: operatortest.Config{"on": operatortest.Config{"left": left, "right": "k"}, "keep": keep, "prefix": "r_"}}
 	}
 	return map[string]operatortest.Case{
-		"table":    {Spec: tableSpec, Config: operatortest.Config{"key": "id"}},
-		"re-keyed": {Spec: tableSpec, Table: byID, Config: operatortest.Config{"key": "k", "order": "v"}},
-		"top":      {Spec: topSpec, Table: byID, Config: operatortest.Config{"rows": 3, "by": "k", "order": "v desc"}},
+		"table":         {Spec: tableSpec, Config: operatortest.Config{"key": "id"}},
+		"re-keyed":      {Spec: tableSpec, Table: byID, Config: operatortest.Config{"key": "k", "order": "v"}},
+		"top":           {Spec: topSpec, Table: byID, Config: operatortest.Config{"rows": 3, "by": "k", "order": "v desc"}},
+		"ties":          {Spec: topSpec, Table: byID, Config: operatortest.Config{"rows": 3, "ties": true, "by": "k", "order": "v % 3 desc"}},
+		"numbered ties": {Spec: topSpec, Table: &operators.Table{}, Config: operatortest.Config{"rows": 3, "ties": true, "by": "k", "order": "v % 3 desc"}},
 		"totals": {Spec: aggregateSpec, Table: byID, Config: operatortest.Config{"by": "k", "compute": operatortest.Map{
 			{"low", "min(v)"}, {"best", "max_by(id, v)"}, {"kinds", "count_distinct(v)"}, {"middle", "median(v)"}}}},
 		"left join": join("k", "left"),

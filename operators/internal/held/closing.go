@@ -79,9 +79,9 @@ func (r *Ranked) closeInMemory(c *closing) error {
 			w.unemitted = slices.DeleteFunc(r.sorted, func(k place) bool { return c.emitted(w.partitionOf(k.row), w.keys.Key(k.row)) })
 		}
 	}
-	for r.rows = r.rows[:0]; len(w.unemitted) > 0; {
+	for r.chosen = r.chosen[:0]; len(w.unemitted) > 0; {
 		r.choose(w, w.unemitted[0].row)
-		if w.unemitted = w.unemitted[1:]; len(r.ranks) < r.batchRows && len(w.unemitted) > 0 {
+		if w.unemitted = w.unemitted[1:]; len(r.ranks)+len(r.chosen) < r.batchRows && len(w.unemitted) > 0 {
 			continue
 		}
 		if err := r.collect(w.Block, c); err != nil {
@@ -97,23 +97,63 @@ func (r *Ranked) closeInMemory(c *closing) error {
 	return nil
 }
 
-// choose appends the rows of key k to r.rows, and their ranks to r.ranks.
-func (r *Ranked) choose(w *ranking, k int32) {
-	places := w.worstFirst(&w.heaps[k], r)
-	for i, p := range slices.Backward(places) {
-		r.rows, r.ranks = append(r.rows, p.row), append(r.ranks, int64(len(places)-i))
-	}
+// rankedRow is a result.
+type rankedRow struct {
+	row  int32
+	rank int64
 }
 
-// collect moves r.rows of a block to the results.
-func (r *Ranked) collect(b *Block, c *closing) error {
-	from := r.out.Len()
-	r.out.takeValues(b, r.rows)
-	for i := range r.rows {
-		r.out.Times[from+i] = c.at
+// rankCounter numbers the rows of a key, which it must get in order.
+type rankCounter struct {
+	rows, rank int64
+	order      []byte // of the last row
+}
+
+// next returns the rank of the next row. It ties with the one before if order is the same, and not nil.
+func (c *rankCounter) next(order []byte) int64 {
+	if c.rows++; c.rows == 1 || order == nil || !bytes.Equal(order, c.order) {
+		c.rank, c.order = c.rows, append(c.order[:0], order...)
 	}
-	r.rows = r.rows[:0]
-	return r.emitIfFull(c.fn)
+	return c.rank
+}
+
+// choose appends the rows of key k to r.chosen.
+func (r *Ranked) choose(w *ranking, k int32) {
+	rank, first := int64(0), len(r.chosen)
+	for _, p := range slices.Backward(w.worstFirst(&w.heaps[k], r)) {
+		if n := len(r.chosen); !r.ties || n == first || !bytes.Equal(w.order.Key(p.row), w.order.Key(r.chosen[n-1].row)) {
+			rank = int64(n - first + 1)
+		}
+		r.chosen = append(r.chosen, rankedRow{p.row, rank})
+	}
+	if !r.ties {
+		return
+	}
+	first = len(r.chosen)
+	for row := w.firstTied[k]; row > 0; row = w.nextTied[row-1] {
+		r.chosen = append(r.chosen, rankedRow{row - 1, rank})
+	}
+	slices.SortFunc(r.chosen[first:], func(a, b rankedRow) int { return w.compare(r.state.origins, a.row, b.row) })
+}
+
+// collect moves r.chosen of a block to the results.
+func (r *Ranked) collect(b *Block, c *closing) error {
+	for chosen := range slices.Chunk(r.chosen, batchRows) {
+		r.rows = r.rows[:0]
+		for _, result := range chosen {
+			r.rows, r.ranks = append(r.rows, result.row), append(r.ranks, result.rank)
+		}
+		from := r.out.Len()
+		r.out.takeValues(b, r.rows)
+		for i := range r.rows {
+			r.out.Times[from+i] = c.at
+		}
+		if err := r.emitIfFull(c.fn); err != nil {
+			return err
+		}
+	}
+	r.chosen = r.chosen[:0]
+	return nil
 }
 
 // closeSpilled moves all rows of the first spilled window to the keyed layout, and then reads that in order.
@@ -152,7 +192,8 @@ func (r *Ranked) collectKeyed(c *closing) error {
 		}
 	}
 	var key, entry []byte
-	rank, begun := int64(0), false
+	var ranks rankCounter
+	begun := false
 	for r.cursor.Open(r.keyed.rows.At(c.label), span); r.cursor.Next(); {
 		page, mayPause := r.cursor.Page, begun
 		for _, slot := range r.cursor.Slots {
@@ -165,13 +206,17 @@ func (r *Ranked) collectKeyed(c *closing) error {
 				if mayPause && r.state.view.EpochFull() {
 					return r.pause(c, next)
 				}
-				key, rank, begun, mayPause = append(key[:0], next...), 0, true, false
+				key, ranks.rows, begun, mayPause = append(key[:0], next...), 0, true, false
 			}
-			for last := min(rank+int64(page.Words()[slot]), int64(r.limit)); rank < last; rank++ {
+			for range page.Words()[slot] {
+				rank := ranks.next(r.keyed.tiedOrder(entry[len(key):]))
+				if rank > int64(r.limit) {
+					break
+				}
 				if err := r.keyed.codec.get(page, slot, r.out); err != nil {
 					return err
 				}
-				r.out.Times[r.out.Len()-1], r.ranks = c.at, append(r.ranks, rank+1)
+				r.out.Times[r.out.Len()-1], r.ranks = c.at, append(r.ranks, rank)
 				if err := r.emitIfFull(c.fn); err != nil {
 					return err
 				}

@@ -2,6 +2,7 @@ package held
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -17,9 +18,13 @@ import (
 //
 // A rank key is the sort key followed by the tie key. Finding the worst row for each that enters would
 // cost a seek. Instead a key may have twice as many rows as it needs, and is then trimmed.
+//
+// With ties, a rank key ends with the length of its sort key (4 bytes), and the one to beat is the least
+// above all that begin with the worst sort key.
 type keyedRanks struct {
 	codec      *rowCodec
 	limit      uint64
+	ties       bool
 	keys, rows *statestore.Tables
 
 	entries        statekey.Builder
@@ -28,8 +33,8 @@ type keyedRanks struct {
 	key, rank      []byte
 }
 
-func openKeyedRanks(state *store, limit int) (k *keyedRanks, err error) {
-	k = &keyedRanks{limit: uint64(limit)}
+func openKeyedRanks(state *store, limit Limit) (k *keyedRanks, err error) {
+	k = &keyedRanks{limit: uint64(limit.Rows), ties: limit.Ties}
 	if k.codec, err = openRowCodec(state); err != nil {
 		return nil, err
 	}
@@ -43,6 +48,10 @@ func openKeyedRanks(state *store, limit int) (k *keyedRanks, err error) {
 // add offers rows of a block to a window; order holds the block's sort keys.
 func (k *keyedRanks) add(label int64, b *Block, rows []int32, order *columnar.Keys) error {
 	keys, entries := k.keys.At(label), k.rows.At(label)
+	trim := k.trim
+	if k.ties {
+		trim = k.trimTied
+	}
 	for rows := range slices.Chunk(rows, batchRows) {
 		if err := k.choose(keys, b, rows, order); err != nil {
 			return err
@@ -61,7 +70,7 @@ func (k *keyedRanks) add(label int64, b *Block, rows []int32, order *columnar.Ke
 			if keys.Words()[slot] <= 2*k.limit {
 				continue
 			}
-			if err := k.trim(keys, slot, entries); err != nil {
+			if err := trim(keys, slot, entries); err != nil {
 				return err
 			}
 		}
@@ -81,6 +90,9 @@ func (k *keyedRanks) choose(keys *statestore.Table, b *Block, rows []int32, orde
 		k.rank = k.codec.appendTieKey(append(k.rank[:0], order.Key(i)...), b, i)
 		if slot := k.slots[j]; slot != 0 && keys.Blob(slot, 0) != nil && bytes.Compare(k.rank, keys.Blob(slot, 0)) >= 0 {
 			continue
+		}
+		if k.ties {
+			k.rank = binary.BigEndian.AppendUint32(k.rank, uint32(len(order.Key(i))))
 		}
 		k.entries.Add(b.Keys.Partition[i], b.Keys.Key(i), k.rank)
 		k.chosen = append(k.chosen, i)
@@ -110,6 +122,49 @@ func (k *keyedRanks) trim(keys *statestore.Table, slot statestore.Slot, entries 
 	}
 	keys.Words()[slot] = k.limit // further copies of the last row do no harm
 	return keys.SetBlob(slot, 0, k.rank[len(k.key):])
+}
+
+// trimTied is trim with ties. Any number of rows can tie, so it reads only the first, and removes only
+// some of those that they displace. The others have a rank beyond the limit, and leave with the window.
+func (k *keyedRanks) trimTied(keys *statestore.Table, slot statestore.Slot, entries *statestore.Table) (err error) {
+	k.key = keys.Key(k.key[:0], slot)
+	span := statestore.Prefixed(keys.Partition(slot), k.key)
+	if bar := keys.Blob(slot, 0); bar != nil {
+		span.To = slices.Concat(k.key, bar)
+	}
+	span.Limit = int(k.limit)
+	if k.members, err = entries.FetchRange(span, k.members[:0]); err != nil {
+		return err
+	}
+	kept := uint64(0)
+	for _, member := range k.members {
+		if kept += entries.Words()[member]; kept >= k.limit {
+			k.rank = entries.Key(k.rank[:0], member)
+			break
+		}
+	}
+	bar := statestore.AfterPrefix(k.tiedOrder(k.rank[len(k.key):])) // nil if no sort key is worse
+	if keys.Words()[slot] = k.limit; bar == nil || bytes.Equal(bar, keys.Blob(slot, 0)) {
+		return nil
+	}
+	span.From, span.Limit = slices.Concat(k.key, bar), batchRows+2*int(k.limit)
+	if k.members, err = entries.FetchRange(span, k.members[:0]); err != nil {
+		return err
+	}
+	for _, member := range k.members {
+		if err := entries.Remove(member); err != nil {
+			return err
+		}
+	}
+	return keys.SetBlob(slot, 0, bar)
+}
+
+// tiedOrder returns the sort key in a rank key, or nil if rows cannot tie.
+func (k *keyedRanks) tiedOrder(rank []byte) []byte {
+	if !k.ties {
+		return nil
+	}
+	return rank[:binary.BigEndian.Uint32(rank[len(rank)-4:])]
 }
 
 func (k *keyedRanks) drop(label int64) {

@@ -117,7 +117,7 @@ func TestJoinExceedsMemory(t *testing.T) {
 func TestWindowExceedsMemory(t *testing.T) {
 	testseed.Long(t)
 	f, rows := newTightFixture(t)
-	r, err := OpenRanked(f.restart(1)[0], 0, f.schema, []int{0}, 1, orderByID)
+	r, err := OpenRanked(f.restart(1)[0], 0, f.schema, []int{0}, Limit{Rows: 1}, orderByID)
 	f.must(err)
 	for rows := range slices.Chunk(rows, 200) {
 		offer(f, r, 0, 0, rows)

@@ -38,7 +38,7 @@ func (r *Ranked) peek(c *closing, partition int32, key []byte) (err error) {
 	if k < 0 {
 		return nil
 	}
-	r.rows = r.rows[:0]
+	r.chosen = r.chosen[:0]
 	r.choose(w, k)
 	if err := r.collect(w.Block, c); err != nil {
 		return err
@@ -52,7 +52,11 @@ func (r *Ranked) rankStored(label int64, partition int32, key []byte) (*ranking,
 	if table := r.keyed.rows.Lookup(label); table != nil {
 		for r.cursor.Open(table, statestore.Prefixed(partition, key)); r.cursor.Next(); {
 			for _, slot := range r.cursor.Slots {
-				for range min(r.cursor.Page.Words()[slot], r.keyed.limit) {
+				copies := r.cursor.Page.Words()[slot]
+				if !r.ties {
+					copies = min(copies, r.keyed.limit)
+				}
+				for range copies {
 					if err := r.keyed.codec.get(r.cursor.Page, slot, w.Block); err != nil {
 						return nil, err
 					}

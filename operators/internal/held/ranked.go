@@ -15,12 +15,15 @@ import (
 // form a heap with the worst on top. Evicted rows stay until they are more than half of a window,
 // which is then compacted in memory and in state.
 //
+// With Limit.Ties, rows that have lost their place only to a tie break stay alive beside the heap.
+//
 // Under memory pressure a window spills: it leaves memory, and its batches stay in state until it
 // closes. The top rows of all are among the top rows of the parts, so later rows are still ranked in
 // memory, a few at a time, and the winners go to keyedRanks.
 type Ranked struct {
 	state *store
 	limit int32 // rows per key
+	ties  bool  // see Limit
 	// order returns the sort key of each selected row.
 	order func(b *columnar.Batch) (*columnar.Keys, error)
 
@@ -40,18 +43,27 @@ type Ranked struct {
 	batchRows int    // that constant, except in tests
 	out       *Block // results that Release has not passed on yet
 	ranks     []int64
+	chosen    []rankedRow // results that are not in out yet
 	sorted    []place
 	batch     columnar.Batch
 	pos       columnar.Positions
 }
 
+// Limit says which rows of a key a Ranked keeps.
+type Limit struct {
+	Rows int // the highest rank
+	// Ties gives rows with equal sort keys the same rank, as SQL's RANK does. A key can then have any
+	// number of rows.
+	Ties bool
+}
+
 // OpenRanked restores a Ranked from the given state space.
-func OpenRanked(v *statestore.View, space uint8, schema *columnar.Schema, key []int, limit int, order func(b *columnar.Batch) (*columnar.Keys, error)) (*Ranked, error) {
+func OpenRanked(v *statestore.View, space uint8, schema *columnar.Schema, key []int, limit Limit, order func(b *columnar.Batch) (*columnar.Keys, error)) (*Ranked, error) {
 	state, err := openStore(v, space, schema, key)
 	if err != nil {
 		return nil, err
 	}
-	r := &Ranked{state: state, limit: int32(limit), order: order, batchRows: batchRows, out: newBlock(schema)}
+	r := &Ranked{state: state, limit: int32(limit.Rows), ties: limit.Ties, order: order, batchRows: batchRows, out: newBlock(schema)}
 	for _, c := range key {
 		r.keyKinds = append(r.keyKinds, schema.Columns[c].Type.Kind)
 	}

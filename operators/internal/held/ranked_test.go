@@ -25,20 +25,20 @@ func offer(f *fixture, r *Ranked, task int, label int64, rows []row) {
 	f.must(r.FlushIfFull())
 }
 
-// TestRankedAgainstModel emits the least ids of each key once, some of which repeat, while windows
+// TestRankedAgainstModel emits the least ids of each key once, some of which repeat or tie, while windows
 // spill, and close in steps between which a restart regroups the partitions. Peek and Keys agree with
 // what is still to come.
 func TestRankedAgainstModel(t *testing.T) {
 	type group struct{ label, key int64 }
-	for seed := range testseed.Fresh(testseed.Size(4, 200)) {
+	for seed := range testseed.Fresh(testseed.Size(6, 200)) {
 		f, rng := newFixture(t), rand.New(rand.NewPCG(seed, 0))
-		limit, keys := 1+rng.IntN(4), 1+rng.Int64N(20)
+		limit, keys, ties := 1+rng.IntN(4), 1+rng.Int64N(20), rng.IntN(2) == 0
 		var tasks []*Ranked
 		restart := func() {
 			endEpoch(f, tasks...)
 			tasks = nil
 			for _, v := range f.restart(1 + rng.Int32N(3)) {
-				r, err := OpenRanked(v, 0, f.schema, []int{0}, limit, orderByID)
+				r, err := OpenRanked(v, 0, f.schema, []int{0}, Limit{Rows: limit, Ties: ties}, orderByID)
 				f.must(err)
 				r.batchRows, tasks = 1+rng.IntN(10), append(tasks, r)
 			}
@@ -48,7 +48,12 @@ func TestRankedAgainstModel(t *testing.T) {
 			return func(b *columnar.Batch, ranks []int64) error {
 				for i, r := range rowsOf(b) {
 					g := group{r.at, r.key}
-					if into[g] = append(into[g], r.id); ranks[i] != int64(len(into[g])) || b.Pos.Offset[i] != r.id {
+					into[g] = append(into[g], r.id)
+					rank := len(into[g])
+					if ties {
+						rank = 1 + slices.Index(into[g], r.id)
+					}
+					if ranks[i] != int64(rank) || b.Pos.Offset[i] != r.id {
 						t.Fatalf("seed %d: %v has rank %d and offset %d in %v", seed, r, ranks[i], b.Pos.Offset[i], into[g])
 					}
 				}
@@ -82,7 +87,12 @@ func TestRankedAgainstModel(t *testing.T) {
 				for i := range rows {
 					rows[i] = row{key: rng.Int64N(keys), id: rng.Int64N(30) - now}
 					g := group{label, rows[i].key}
-					want[g] = slices.SortedFunc(slices.Values(append(want[g], rows[i].id)), cmp.Compare)[:min(limit, len(want[g])+1)]
+					ids := slices.SortedFunc(slices.Values(append(want[g], rows[i].id)), cmp.Compare)
+					n := min(limit, len(ids))
+					for ties && n < len(ids) && ids[n] == ids[n-1] {
+						n++
+					}
+					want[g] = ids[:n]
 				}
 				for i, r := range tasks {
 					offer(f, r, i, label, rows)

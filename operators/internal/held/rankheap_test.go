@@ -14,7 +14,7 @@ import (
 func TestLongRankings(t *testing.T) {
 	const limit, keys = 300, 3
 	f, rng := newFixture(t), rand.New(rand.NewPCG(testseed.Get(t), 0))
-	r, err := OpenRanked(f.restart(1)[0], 0, f.schema, []int{0}, limit, orderByID)
+	r, err := OpenRanked(f.restart(1)[0], 0, f.schema, []int{0}, Limit{Rows: limit}, orderByID)
 	f.must(err)
 	var all []row
 	for _, id := range rng.Perm(5000) {

@@ -25,6 +25,10 @@ type ranking struct {
 	heaps  []rankHeap    // by key
 	places []place       // the memory of all heaps
 
+	// With ties, each key has a chain of the rows outside its heap that tie with the worst in it.
+	firstTied []int32 // by key: a row + 1
+	nextTied  []int32 // by row: a row + 1
+
 	unemitted []place // the keys, in order, that remain once the window has begun to close
 
 	prefetched uint64 // keeps the loads of prefetch from being optimized away
@@ -35,7 +39,7 @@ const rankingBytes = 1 << 10
 
 // overhead returns the memory used by the window's ranking structures.
 func (w *ranking) overhead() int {
-	return 4*(cap(w.order.Off)+cap(w.keys.Off)+cap(w.heads)+cap(w.next)) + 8*cap(w.keys.Hash) + 16*(cap(w.heaps)+cap(w.places)) +
+	return 4*(cap(w.order.Off)+cap(w.keys.Off)+cap(w.heads)+cap(w.next)+cap(w.firstTied)+cap(w.nextTied)) + 8*cap(w.keys.Hash) + 16*(cap(w.heaps)+cap(w.places)) +
 		cap(w.order.Data) + cap(w.evicted) + cap(w.keys.Data) + rankingBytes
 }
 
@@ -51,6 +55,7 @@ func (w *ranking) reset(label int64) {
 	w.keys.Off, w.keys.Data, w.keys.Hash = w.keys.Off[:1], w.keys.Data[:0], w.keys.Hash[:0]
 	clear(w.heads)
 	w.next, w.heaps, w.places = w.next[:0], w.heaps[:0], w.places[:0]
+	w.firstTied, w.nextTied = w.firstTied[:0], w.nextTied[:0]
 }
 
 // manyKeys is the number of keys from which prefetch pays off.
@@ -98,13 +103,40 @@ func (w *ranking) rank(row, k int32, order []byte, r *Ranked) {
 	if k < 0 {
 		k = w.addKey(row)
 	}
+	if r.ties {
+		if w.nextTied = append(w.nextTied, 0); int(k) == len(w.firstTied) {
+			w.firstTied = append(w.firstTied, 0)
+		}
+	}
 	h, p := &w.heaps[k], place{orderPrefix(order), row}
-	if h.count < r.limit {
+	switch {
+	case h.count < r.limit:
 		w.push(h, p, r)
 		w.live++
-	} else {
+	case r.ties:
+		w.offerTied(k, p, r)
+	default:
 		w.evicted[w.replaceWorst(h, p, r)] = true
 	}
+}
+
+// offerTied offers a row to the full heap of key k, and keeps those that tie with the worst.
+func (w *ranking) offerTied(k int32, p place, r *Ranked) {
+	h := &w.heaps[k]
+	loser := w.replaceWorst(h, p, r)
+	if !w.ranksBelow(k, w.order.Key(loser)) {
+		w.nextTied[loser], w.firstTied[k] = w.firstTied[k], loser+1
+		w.live++
+		return
+	}
+	if w.evicted[loser] = true; loser == p.row {
+		return
+	}
+	for row := w.firstTied[k]; row > 0; row = w.nextTied[row-1] { // they tied with the loser
+		w.evicted[row-1] = true
+		w.live--
+	}
+	w.firstTied[k] = 0
 }
 
 // addKey adds the key of a row and returns its index.

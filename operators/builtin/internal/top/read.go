@@ -26,3 +26,13 @@ func (t *top) ReadKey(partition int32, key []byte, out operators.Output) error {
 func (t *top) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
 	return t.rows.Keys(partition, from, limit)
 }
+
+// ReadKey implements operators.KeyReader.
+func (t *tiedTable) ReadKey(partition int32, key []byte, out operators.Output) error {
+	return t.scan(table.OneKey(partition, key), out)
+}
+
+// ListKeys implements operators.KeyReader.
+func (t *tiedTable) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
+	return table.LeastKeys(partition, from, limit, t.groups)
+}

@@ -21,8 +21,11 @@ import (
 
 func init() { operators.Register(topSpec) }
 
-// rankColumn is the column that top adds.
-const rankColumn = "rank"
+// The columns that top adds.
+const (
+	rankColumn = "rank"
+	tieColumn  = "tie" // see planTiedTable
+)
 
 //go:embed top.md
 var topDoc string
@@ -36,7 +39,8 @@ var topSpec = &operators.Spec{
 		{Name: "rows", Type: spec.Int, Required: true, Min: "1", Max: "10000", Doc: "how many rows to keep per key", Example: "3"},
 		verb.By("the grouping columns; without them all rows form one group", "[city]"),
 		{Name: "order", Type: spec.Names, Required: true, Doc: "the sort expressions, each optionally followed by `desc`", Example: "[amount desc, at]"},
-		{Name: "window", Type: spec.Mapping, Fields: window.TumblingFields(), Doc: "the event-time window, tumbling only; without it all rows are ranked", Example: "{tumbling: 1d}"},
+		{Name: "ties", Type: spec.Boolean, Doc: "gives rows that are equal in `order` the same rank, as SQL's `RANK` does, and keeps all whose rank is at most `rows`", Example: "true"},
+		{Name: "window", Type: spec.Mapping, Scalar: "of", Fields: windowFields(), Doc: "the event-time window: tumbling, or `input` for the windows that the input has; without it all rows are ranked", Example: "{tumbling: 1d}"},
 	},
 	Example: `best:
   from: sales
@@ -58,11 +62,9 @@ func planTop(in operators.PlanInput) (*operators.Plan, error) {
 
 func planRanking(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators.Plan, error) {
 	schema, given := c.Schema, c.Get("window")
-	var w window.Assigner
-	var err error
+	var w windows
 	if given.Set {
-		w, err = window.Plan(given)
-		c.Add(err)
+		w = planWindows(c, given)
 	}
 	order := &rowOrder{}
 	for _, v := range c.Get("order").Names {
@@ -78,18 +80,27 @@ func planRanking(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operator
 	if err != nil {
 		return nil, err
 	}
-	limit := int(c.Get("rows").Int)
-	if !given.Set {
-		return planTopTable(in, by, order, limit, output)
+	limit := held.Limit{Rows: int(c.Get("rows").Int), Ties: c.Get("ties").Bool}
+	switch {
+	case !given.Set && limit.Ties:
+		return planTiedTable(in, by, order, limit.Rows, output)
+	case !given.Set:
+		return planTopTable(in, by, order, limit.Rows, output)
 	}
-	reads := verb.ColumnsOf(schema, order.programs, by.Names...)
+	by = w.key(by, schema)
+	reads := verb.ColumnsOf(schema, order.programs, w.columns(by)...)
+	rows, kept := fmt.Sprint(limit.Rows), fmt.Sprintf("up to %d rows of each key", limit.Rows)
+	if limit.Ties {
+		rows, kept = rows+" with ties", kept+", and those that tie with them,"
+	}
 	return &operators.Plan{
-		Output: output, Columns: [][]string{reads}, Through: verb.AllThrough(schema), Class: operators.Exact, MayFail: verb.AnyMayFail(order.programs), Key: [][]string{by.Names}, Positions: true,
+		Output: output, Columns: [][]string{reads}, Through: verb.AllThrough(schema), Class: operators.Exact, Key: [][]string{by.Names}, Positions: true,
+		MayFail:      w.ofInput() || verb.AnyMayFail(order.programs),
 		Timing:       &operators.Timing{FirstEnd: w.FirstEnd, Lateness: w.Lateness, Hold: w.Lateness},
-		StateVersion: 2, OldestState: 1, StateLayout: fmt.Sprintf("top %d by {%s} %s order %s", limit, by, w, strings.Join(order.texts, ", ")),
+		StateVersion: 2, OldestState: 1, StateLayout: fmt.Sprintf("top %s by {%s} %s order %s", rows, by, w, strings.Join(order.texts, ", ")),
 		KeepsEventTime: true,
-		Warnings:       window.Warnings(given),
-		Keeps:          fmt.Sprintf("up to %d rows of each key until their window is final", limit),
+		Warnings:       w.warnings,
+		Keeps:          kept + " until their window is final",
 		Notes:          order.notes,
 		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
@@ -177,8 +188,9 @@ type top struct {
 	input, output *columnar.Schema
 	reads         []string // columns of the key and of the order
 	key           []int
-	limit         int
-	windows       window.Assigner
+	limit         held.Limit
+	windows       windows
+	ends          windowEnds
 	eval          *verb.Evaluator
 	order         *rowSorter
 	grouper       window.Grouper
@@ -208,8 +220,14 @@ func (t *top) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	if err != nil || len(sel) == 0 {
 		return err
 	}
+	times := b.EventTime
+	if t.windows.ofInput() {
+		if times, sel = t.ends.read(b, t.windows.end, sel, out); len(sel) == 0 {
+			return nil
+		}
+	}
 	order := t.order.encode(cols, b.Rows, sel)
-	groups, err := t.grouper.Group(t.windows, b.EventTime, sel)
+	groups, err := t.grouper.Group(t.windows.Assigner, times, sel)
 	if err != nil {
 		return err
 	}
