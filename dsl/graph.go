@@ -111,6 +111,8 @@ type Node struct {
 	Source *connectors.SourcePlan
 	Op     *operators.Plan
 	Sink   *connectors.SinkPlan
+
+	tableKey []string // of a table source
 }
 
 // IsLate reports whether a port carries late rows.

@@ -72,7 +72,7 @@ func nameKeyZones(g *Graph) {
 			return i >= 0 && source.Schema.Columns[i].Type.Kind == columnar.Timestamp
 		}
 		zone := source.FormatZone(Legacy{}).String()
-		if zone == "UTC" || !slices.ContainsFunc(g.tableKey(source), isTime) {
+		if zone == "UTC" || !slices.ContainsFunc(source.tableKey, isTime) {
 			continue
 		}
 		for _, n := range g.Nodes {

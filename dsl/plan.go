@@ -33,10 +33,7 @@ func (r *reader) plan(d *draft) {
 
 func (r *reader) planSource(d *draft) {
 	s, _ := r.catalog.Connectors.Source(d.Verb)
-	in := connectors.SourceInput{Name: d.Name, Config: d.Config, Format: d.Format, Schema: d.schema, Table: d.table != nil, History: d.History}
-	if d.tableOp != nil {
-		in.Key = texts(d.tableOp.Config.Get("key").Names)
-	}
+	in := connectors.SourceInput{Name: d.Name, Config: d.Config, Format: d.Format, Schema: d.schema, Table: d.table != nil, Key: d.tableKey, History: d.History}
 	p, err := s.Plan(in)
 	if err == nil && (p == nil || p.Schema == nil || p.New == nil) {
 		err = fmt.Errorf("the connector %s returned no plan", d.Verb)

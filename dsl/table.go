@@ -29,6 +29,7 @@ func (r *reader) sourceTable(d *draft) {
 		Node:    &Node{Name: d.Name + tableSuffix, Kind: Operator, Verb: verb, Pos: d.Pos, Config: r.config(s.Fields, &own, d.table.pos, verb)},
 		fromPos: d.table.pos, verbPos: d.table.pos, own: d.own, ownPos: d.ownPos, broken: d.broken,
 	}
+	d.tableKey = texts(d.tableOp.Config.Get("key").Names)
 	d.tableOp.Inputs = [][]Edge{{{From: d.Node}}}
 	if d.Was != "" {
 		d.tableOp.Was = d.Was + tableSuffix
@@ -54,31 +55,13 @@ func (l *linter) tableDeletes(source *Node) {
 	if source.Kind != Source || connectors.LogTopic(source.Source) == "" || source.Source.Changes {
 		return
 	}
-	for _, name := range l.g.tableKey(source) {
+	for _, name := range source.tableKey {
 		if source.Source.Schema.Index(name) >= 0 {
 			l.warn(source.Pos, "table-deletes", "tombstones in %s delete nothing, because they lack the key column %s", source.Name, name).Hint =
 				"take the column from the record's key, record: {" + name + ": key}, instead of from its value; or set the topic's key_format if keys have a schema"
 			return
 		}
 	}
-}
-
-// tableKey returns the key of a table source, or nil for a stream.
-func (g *Graph) tableKey(source *Node) []string {
-	for _, n := range g.Nodes {
-		switch {
-		case n.Kind == Operator && n.Name == source.Name+tableSuffix:
-			return n.Table.Key
-		case n.ReadsChanges(source):
-			var key []string
-			input := slices.Index(n.Op.Changes, true)
-			for _, name := range n.Op.Key[input] {
-				key = append(key, n.SourceColumn(input, name))
-			}
-			return key
-		}
-	}
-	return nil
 }
 
 // shown returns the node's name as written in the file.

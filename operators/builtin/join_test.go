@@ -57,7 +57,7 @@ func TestJoinFaults(t *testing.T) {
 		}
 	}
 	same := operatortest.Case{Spec: joinSpec, Config: operatortest.Config{"on": operatortest.Config{"columns": "id"}, "within": hour}, Schemas: []*columnar.Schema{joinSchemas(t)[0], joinSchemas(t)[0]}}
-	if _, err := same.TryPlan(); err == nil || !operatortest.Contains(err, `both sides have a column "worth"; add a prefix for the right columns, for instance prefix: right  [duplicate]`) {
+	if _, err := same.TryPlan(); err == nil || !operatortest.Contains(err, `both sides have a column "worth"; add a prefix for the right columns, for instance prefix: right_ [duplicate]`) {
 		t.Errorf("two columns of one name: %v", err)
 	}
 }

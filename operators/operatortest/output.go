@@ -123,7 +123,8 @@ func (o *output) RowError(b *columnar.Batch, row int32, cause error) {
 	if !o.plan.MayFail {
 		o.t.Errorf("RowError(%v) was called, but Plan.MayFail is false", cause)
 	}
-	if o.current != nil {
+	input := o.current != nil && b.Schema == o.current.Schema // otherwise the row is a result, such as a join's pair
+	if input {
 		if !slices.Contains(slices.Collect(o.current.Selected()), row) {
 			o.t.Errorf("RowError for row %d, which is not selected: %v", row, cause)
 			return
@@ -132,7 +133,7 @@ func (o *output) RowError(b *columnar.Batch, row int32, cause error) {
 		o.t.Errorf("RowError for row %d of %d", row, b.Rows)
 		return
 	}
-	o.open = append(o.open, emitted{text: rowText("errors", b, int(row)) + ": " + cause.Error(), input: o.current != nil})
+	o.open = append(o.open, emitted{text: rowText("errors", b, int(row)) + ": " + cause.Error(), input: input})
 }
 
 func (o *output) late(text string) { o.open = append(o.open, emitted{text: text, input: true}) }

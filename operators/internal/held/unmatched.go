@@ -13,15 +13,71 @@ import (
 // State does not record matches, which would rewrite rows. Pane.Settled remembers those between rows
 // in memory; any others are looked up here. So the other input must keep its rows until then.
 func (x *Index) Unmatched(t int64, other *Index, r Reach, fn func(p *Pane, rows []int32) error) error {
-	begun := false
-	report := func(p *Pane, rows []int32) error {
-		for rows := range slices.Chunk(rows, batchRows) {
-			begun = true
-			if err := other.report(p, rows, r, fn); err != nil {
-				return err
+	return x.due(t, func(p *Pane, rows []int32, stored bool) error {
+		if stored {
+			other.settle(p, rows, r)
+		}
+		return eachChunk(rows, func(rows []int32) error { return other.report(p, rows, r, fn) })
+	})
+}
+
+// Due is like Unmatched for a caller that decides what matches. It calls fn with the rows before t that
+// are not Settled, each once, and then settles them.
+func (x *Index) Due(t int64, fn func(p *Pane, rows []int32) error) error {
+	return x.due(t, func(p *Pane, rows []int32, _ bool) error {
+		err := eachChunk(rows, func(rows []int32) error { return fn(p, rows) })
+		for _, i := range rows {
+			p.Settled[i] = true
+		}
+		return err
+	})
+}
+
+func eachChunk(rows []int32, fn func(rows []int32) error) error {
+	for rows := range slices.Chunk(rows, batchRows) {
+		if err := fn(rows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Partners calls fn with the partners of rows of the other input, in memory or not, some at a time: row
+// partners[i] of q has the key of row owners[i], and is within its reach. fn may overwrite both lists.
+func (x *Index) Partners(of *Pane, rows []int32, r Reach, fn func(q *Pane, owners, partners []int32) error) error {
+	for _, q := range x.near(r.span(of.Times, rows)) {
+		x.rows, x.chosen = x.rows[:0], x.chosen[:0]
+		for n, row := range rows {
+			if t := of.Times[row]; t+r.Ahead >= q.start && t-r.Back <= q.last {
+				x.chosen = q.Find(x.chosen, of, row, t-r.Back, t+r.Ahead)
+			}
+			for len(x.rows) < len(x.chosen) {
+				x.rows = append(x.rows, row)
+			}
+			if len(x.rows) >= batchRows || n == len(rows)-1 && len(x.rows) > 0 {
+				if err := fn(q, x.rows, x.chosen); err != nil {
+					return err
+				}
+				x.rows, x.chosen = x.rows[:0], x.chosen[:0]
 			}
 		}
+	}
+	if len(x.keyed.panes) == 0 {
 		return nil
+	}
+	return x.keyed.find(of.Block, rows, r, func(q *Pane, owners []int32) error {
+		x.chosen = appendRange(x.chosen[:0], 0, len(owners))
+		return fn(q, owners, x.chosen)
+	})
+}
+
+// due calls fn with the rows before t that are not Settled. If they were stored by key, they are all
+// rows of the pane, which knows none of their matches.
+func (x *Index) due(t int64, fn func(p *Pane, rows []int32, stored bool) error) error {
+	begun := false
+	report := func(p *Pane, rows []int32, stored bool) error {
+		begun = begun || len(rows) > 0
+		return fn(p, rows, stored)
 	}
 	for x.reported < t {
 		if begun && x.state.view.EpochFull() {
@@ -33,7 +89,7 @@ func (x *Index) Unmatched(t int64, other *Index, r Reach, fn func(p *Pane, rows 
 		}
 		for _, p := range x.near(x.reported, end) {
 			x.rows = p.appendUnmatched(x.rows[:0], x.reported, end)
-			if err := report(p, x.rows); err != nil {
+			if err := report(p, x.rows, false); err != nil {
 				return err
 			}
 		}
@@ -48,8 +104,7 @@ func (x *Index) Unmatched(t int64, other *Index, r Reach, fn func(p *Pane, rows 
 			return err
 		}
 		x.piece.unsettle()
-		other.settle(x.piece, rows, r)
-		if err := report(x.piece, rows); err != nil {
+		if err := report(x.piece, rows, true); err != nil {
 			return err
 		}
 	}

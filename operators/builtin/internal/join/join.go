@@ -1,5 +1,5 @@
-// Package join implements the verb join. Its inputs decide which of four operators runs: an interval
-// join of two streams, a temporal join or a lookup of a stream in a table, or a join of two tables.
+// Package join implements the verb join. Its inputs decide which operator runs: an interval
+// join of two streams, a temporal join or a lookup of a stream in a table, or one of two for two tables.
 package join
 
 import (
@@ -22,7 +22,13 @@ const (
 	keepLeft  = "left"
 	keepRight = "right"
 	keepFull  = "full"
+
+	keepMatched   = "matched"
+	keepUnmatched = "unmatched"
 )
+
+// isExistence reports whether a join emits left rows instead of pairs.
+func isExistence(keep string) bool { return keep == keepMatched || keep == keepUnmatched }
 
 //go:embed join.md
 var joinDoc string
@@ -33,7 +39,7 @@ var joinSpec = &operators.Spec{
 	Doc:     joinDoc,
 	Inputs:  []string{"left", "right"},
 	Fields: []spec.Field{
-		{Name: "on", Type: spec.Mapping, Required: true, Scalar: "columns", Doc: "the columns that must be equal", Example: "{left: id, right: order_id}", Fields: []spec.Field{
+		{Name: "on", Type: spec.Mapping, Required: true, Scalar: "columns", Doc: "the columns that must be equal; `[]` matches every row of a table", Example: "{left: id, right: order_id}", Fields: []spec.Field{
 			{Name: "columns", Type: spec.Names, Doc: "columns that have the same name on both sides", Example: "[user]"},
 			{Name: "left", Type: spec.Names, Doc: "columns of the left input", Example: "[id]"},
 			{Name: "right", Type: spec.Names, Doc: "the corresponding columns of the right input", Example: "[order_id]"},
@@ -43,7 +49,9 @@ var joinSpec = &operators.Spec{
 			{Name: "before", Type: spec.Duration, Min: "0s", Doc: "how much earlier the right row may be; 0s if only `after` is set", Example: "5m"},
 			{Name: "after", Type: spec.Duration, Min: "0s", Doc: "how much later the right row may be; 0s if only `before` is set", Example: "1h"},
 		}},
-		{Name: "keep", Type: spec.Enum, Values: []string{keepInner, keepLeft, keepRight, keepFull}, Default: keepInner, Doc: "the join type: which side's unmatched rows are emitted too"},
+		{Name: "where", Type: spec.Expr, Doc: "a further condition that a pair must satisfy to be a match, over the columns of both sides", Example: "at <= offer_until"},
+		{Name: "keep", Type: spec.Enum, Values: []string{keepInner, keepLeft, keepRight, keepFull, keepMatched, keepUnmatched}, Default: keepInner,
+			Doc: "the join type: which side's unmatched rows are emitted too; or, instead of pairs, the left rows that have a match or have none"},
 		{Name: "prefix", Type: spec.String, Doc: "a prefix for the names of the right columns", Example: "payment_"},
 		verb.LatenessField,
 	},
@@ -69,6 +77,10 @@ func planJoin(in operators.PlanInput) (*operators.Plan, error) {
 func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 	c := verb.Read(in)
 	on := planOn(c, in.Inputs)
+	if c.ErrorCount() == 0 && len(on[0].Names) == 0 {
+		c.Errorf(c.Get("on").Pos, "join-on", "a join of two streams needs a column in on").
+			Hint = "to pair the results of the same window, write on: window_end and within: 0s"
+	}
 	before, after, err := planWithin(in.Config)
 	c.Add(err)
 	lateness := c.Micros("lateness")
@@ -76,8 +88,8 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 		return nil, err
 	}
 	keep := c.Get("keep").Text
-	kept := [2]bool{keep == keepLeft || keep == keepFull, keep == keepRight || keep == keepFull}
-	shape, err := planPairs(in.Config, in.Inputs, on, kept)
+	kept := [2]bool{keep == keepLeft || keep == keepFull || isExistence(keep), keep == keepRight || keep == keepFull}
+	shape, where, err := planShape(in, on, kept)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +99,12 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 		if kept[i] {
 			behind = max(behind, sides[i].reach.Ahead)
 		}
-		sides[i].schema, sides[i].on = in.Inputs[i], on[i]
+		sides[i].schema, sides[i].on, sides[i].reads = in.Inputs[i], on[i], slices.Clone(on[i].Names)
+		for _, column := range where.columns(i) {
+			if !slices.Contains(on[i].Indexes, column) {
+				sides[i].reads = append(sides[i].reads, in.Inputs[i].Columns[column].Name)
+			}
+		}
 	}
 	through := make([]map[string]string, 2)
 	for i, in := range in.Inputs {
@@ -98,16 +115,18 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 			}
 		}
 	}
-	return &operators.Plan{
-		Output: shape.schema, Columns: keys, Through: through, Class: operators.Exact, Key: keys, Timing: verb.PointTiming(lateness, behind),
+	return where.describe(&operators.Plan{
+		Output: shape.schema, Columns: [][]string{sides[0].reads, sides[1].reads}, Through: through, Class: operators.Exact, Key: keys, Timing: verb.PointTiming(lateness, behind),
 		StateVersion: 3, OldestState: 1,
-		StateLayout:    fmt.Sprintf("join {%s} {%s} on %s before and %s after, keep %s", on[0], on[1], verb.Duration(before), verb.Duration(after), keep),
+		StateLayout:    fmt.Sprintf("join {%s} {%s} on %s before and %s after, keep %s%s", on[0], on[1], verb.Duration(before), verb.Duration(after), keep, where.layout()),
 		KeepsEventTime: true,
 		Keeps: fmt.Sprintf("left rows until the watermark is %s, right rows until it is %s",
 			verb.PastText(lateness+retention(sides, 0)), verb.PastText(lateness+retention(sides, 1))),
 		KeepsTraces: true,
-		New:         func() (operators.Operator, error) { return &join{sides: sides, shape: shape, lateness: lateness}, nil },
-	}, nil
+		New: func() (operators.Operator, error) {
+			return &join{sides: sides, shape: shape, lateness: lateness, condition: where, existence: isExistence(keep), keepsMatched: keep == keepMatched}, nil
+		},
+	}), nil
 }
 
 // planOn returns the columns that are compared, per input. Call it before reading other fields.
@@ -121,7 +140,7 @@ func planOn(c *verb.Reader, inputs []*columnar.Schema) (on [2]verb.Key) {
 		}
 		sides = [2]spec.Value{both, both}
 	}
-	if n := len(sides[0].Names); n == 0 || n != len(sides[1].Names) {
+	if n := len(sides[0].Names); n == 0 && !(sides[0].Set && sides[1].Set) || n != len(sides[1].Names) {
 		c.Errorf(v.Pos, "join-on", "on has %d columns of the left input and %d of the right one", n, len(sides[1].Names)).
 			Hint = "for instance on: {left: id, right: order_id}, or on: id if both have the name"
 		return on
@@ -143,10 +162,10 @@ func planOn(c *verb.Reader, inputs []*columnar.Schema) (on [2]verb.Key) {
 	return on
 }
 
-// isKey reports whether the join columns are a table's key. Otherwise a row of the other input
-// could match many rows, and the result would have no key.
+// isKey reports whether the join columns are a table's key, so that a row of the other input has
+// at most one match. A table of one row has the empty key.
 func isKey(on verb.Key, key []string) bool {
-	return len(key) > 0 && slices.Equal(slices.Sorted(slices.Values(on.Names)), slices.Sorted(slices.Values(key)))
+	return key != nil && slices.Equal(slices.Sorted(slices.Values(on.Names)), slices.Sorted(slices.Values(key)))
 }
 
 // conversions names the conversion function to suggest for each kind.
@@ -182,7 +201,27 @@ type pairShape struct {
 	from [][2]int
 }
 
-func planPairs(c spec.Config, inputs []*columnar.Schema, on [2]verb.Key, kept [2]bool) (*pairShape, error) {
+// planShape plans a join's output columns and its condition. kept says whose unmatched rows are emitted.
+func planShape(in operators.PlanInput, on [2]verb.Key, kept [2]bool) (*pairShape, *condition, error) {
+	shape, clashes, err := pairColumns(in.Config, in.Inputs, on, kept)
+	switch n := len(in.Inputs[0].Columns); {
+	case err != nil:
+		return nil, nil, err
+	case isExistence(in.Config.Get("keep").Text):
+		shape.from = shape.from[:n]
+		if shape.schema, err = columnar.NewSchema(in.Inputs[0].Columns...); err != nil {
+			return nil, nil, err
+		}
+	case len(clashes) > 0:
+		return nil, nil, errClash(in.Config.Pos, clashes[0])
+	}
+	where, err := planCondition(in, on)
+	return shape, where, err
+}
+
+// pairColumns returns the columns of a pair, and the names that both sides have. The right column of such
+// a name gets another.
+func pairColumns(c spec.Config, inputs []*columnar.Schema, on [2]verb.Key, kept [2]bool) (_ *pairShape, clashes []string, err error) {
 	s := &pairShape{}
 	var columns []columnar.Column
 	for i, col := range inputs[0].Columns {
@@ -202,14 +241,11 @@ func planPairs(c spec.Config, inputs []*columnar.Schema, on [2]verb.Key, kept [2
 		}
 		col.Name = prefix + col.Name
 		if slices.ContainsFunc(columns, func(l columnar.Column) bool { return l.Name == col.Name }) {
-			e := spec.Errorf(c.Pos, "duplicate", "both sides have a column %q", col.Name)
-			e.Hint = "add a prefix for the right columns, for instance prefix: right "
-			return nil, e
+			clashes, col.Name = append(clashes, col.Name), "right "+col.Name
 		}
 		col.Type.Nullable = col.Type.Nullable || kept[0]
 		columns, s.from = append(columns, col), append(s.from, [2]int{-1, i})
 	}
-	var err error
 	s.schema, err = columnar.NewSchema(columns...)
-	return s, err
+	return s, clashes, err
 }

@@ -32,6 +32,9 @@ func (j *lookupJoin) Open(ctx *operators.Context) (err error) {
 	if err := j.rows.OpenRows(ctx.State); err != nil {
 		return err
 	}
+	if err := j.withIndex(func(x *table.Index) error { return x.Open(ctx.State) }); err != nil {
+		return err
+	}
 	j.waiting, err = held.OpenQueue(ctx.State, waitingSpace, j.schema, j.key, j.timed)
 	return err
 }
@@ -39,9 +42,9 @@ func (j *lookupJoin) Open(ctx *operators.Context) (err error) {
 func (j *lookupJoin) Process(input int, b *columnar.Batch, out operators.Output) error {
 	switch {
 	case input != j.stream && j.computed:
-		return j.rows.ApplyComputed(b)
+		return j.change(b, j.rows.ApplyComputed)
 	case input != j.stream:
-		return j.rows.Process(0, b, out)
+		return j.change(b, func(b *columnar.Batch) error { return j.rows.Process(0, b, out) })
 	case j.loaded:
 		return j.join(b, out)
 	}
@@ -56,10 +59,18 @@ func (j *lookupJoin) TableLoaded(out operators.Output) error {
 }
 
 // Complete implements operators.Completer.
-func (j *lookupJoin) Complete(reading int64) error { return j.rows.Complete(reading) }
+func (j *lookupJoin) Complete(reading int64) error { return j.afterSnapshot(j.rows.Complete(reading)) }
 
 // Merge implements operators.Merger.
-func (j *lookupJoin) Merge(reading int64) error { return j.rows.Merge(reading) }
+func (j *lookupJoin) Merge(reading int64) error { return j.afterSnapshot(j.rows.Merge(reading)) }
+
+// afterSnapshot indexes the rows of a snapshot, unless applying it has failed.
+func (j *lookupJoin) afterSnapshot(err error) error {
+	if err != nil {
+		return err
+	}
+	return j.withIndex((*table.Index).Refresh)
+}
 
 // Truncate implements operators.Truncater.
 func (j *lookupJoin) Truncate(at int64) error { return j.rows.Truncate(at) }
@@ -73,6 +84,8 @@ func (j *lookupJoin) TableWatermark(t int64, out operators.Output) error {
 }
 
 // FlushEpoch implements operators.EpochFlusher.
-func (j *lookupJoin) FlushEpoch(operators.Output) error { return j.waiting.Flush() }
+func (j *lookupJoin) FlushEpoch(operators.Output) error {
+	return errors.Join(j.withIndex((*table.Index).Flush), j.waiting.Flush())
+}
 
 func (j *lookupJoin) Close() error { return j.rows.Close() }

@@ -4,6 +4,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -12,10 +13,14 @@ import (
 type matcher struct {
 	stream int // index of the input
 	schema *columnar.Schema
-	key    []int // columns of the stream that are matched
-	outer  bool  // unmatched stream rows are emitted too
+	on     []int // columns of the stream that are matched
+	key    []int // those of them by which it is partitioned
+	outer  bool  // unmatched stream rows are emitted
 	table  joinedTable
 	out    matches
+
+	index      *table.Index // nil if on is the table's key
+	candidates *candidates  // nil if a row's only candidate is its match, and pairs are emitted
 }
 
 // joinedTable is the table's side of a join.
@@ -32,8 +37,27 @@ const (
 	releasedSpace = 4
 )
 
+// withIndex calls fn with the index, if there is one.
+func (j *matcher) withIndex(fn func(*table.Index) error) error {
+	if j.index == nil {
+		return nil
+	}
+	return fn(j.index)
+}
+
+// change passes changes of the table to apply, by the table's key.
+func (j *matcher) change(b *columnar.Batch, apply func(*columnar.Batch) error) error {
+	if j.index == nil {
+		return apply(b)
+	}
+	return j.index.Apply(b, apply)
+}
+
 // join looks up each row in the table and emits the results.
 func (j *matcher) join(b *columnar.Batch, out operators.Output) error {
+	if j.candidates != nil {
+		return j.joinCandidates(b, out)
+	}
 	if err := j.table.Locate(b); err != nil {
 		return err
 	}
@@ -41,7 +65,7 @@ func (j *matcher) join(b *columnar.Batch, out operators.Output) error {
 	for i := range b.Selected() {
 		n++
 		row, met := []byte(nil), false
-		if !hasNull(b, j.key, i) {
+		if !hasNull(b, j.on, i) {
 			row, met = j.table.Row(n)
 		}
 		if !met && !j.outer {
@@ -76,6 +100,10 @@ type matches struct {
 	pos    columnar.Positions
 	traces columnar.Traces
 	batch  columnar.Batch
+
+	// repeated holds the long values of the stream's batch if a row can have several results. Their size
+	// then counts, and the results have no position.
+	repeated *table.Encoded
 }
 
 func newMatches(shape *pairShape, stream int) matches {
@@ -90,14 +118,22 @@ func newMatches(shape *pairShape, stream int) matches {
 	return m
 }
 
-// add appends a row of b and its match.
+// add appends a row of b and its match, after a flush if that is needed.
 func (m *matches) add(b *columnar.Batch, row int32, partner []byte, met bool, out operators.Output) error {
-	if len(m.rows) == verb.ResultBatch || m.bytes >= verb.ResultBytes {
+	if m.full() {
 		if err := m.flush(b, out); err != nil {
 			return err
 		}
 	}
-	m.rows, m.bytes = append(m.rows, row), m.bytes+len(partner)
+	return m.append(row, partner, met)
+}
+
+func (m *matches) full() bool { return len(m.rows) == verb.ResultBatch || m.bytes >= verb.ResultBytes }
+
+func (m *matches) append(row int32, partner []byte, met bool) error {
+	if m.rows, m.bytes = append(m.rows, row), m.bytes+len(partner); m.repeated != nil {
+		m.bytes += len(m.repeated.Key(row))
+	}
 	if met {
 		return columnar.DecodeKey(partner, m.table)
 	}
@@ -112,6 +148,12 @@ func (m *matches) flush(b *columnar.Batch, out operators.Output) error {
 	if len(m.rows) == 0 {
 		return nil
 	}
+	defer m.reset()
+	return out.Emit(m.build(b))
+}
+
+// build returns the collected rows, which must all come from b.
+func (m *matches) build(b *columnar.Batch) *columnar.Batch {
 	for i, col := range m.cols {
 		if m.from[i] >= 0 {
 			col.Reset(col.Type)
@@ -121,14 +163,18 @@ func (m *matches) flush(b *columnar.Batch, out operators.Output) error {
 	}
 	m.batch.Rows = len(m.rows)
 	m.batch.EventTime, m.batch.Before = timesAt(&m.times, b.EventTime, m.rows), timesAt(&m.before, b.Before, m.rows)
-	m.batch.Pos = m.pos.PassOn(b.Pos, m.rows)
+	if m.repeated == nil {
+		m.batch.Pos = m.pos.PassOn(b.Pos, m.rows)
+	}
 	m.batch.Traces = m.traces.Gather(b.Traces, m.rows)
-	err := out.Emit(&m.batch)
+	return &m.batch
+}
+
+func (m *matches) reset() {
 	m.rows, m.bytes = m.rows[:0], 0
 	for _, col := range m.table {
 		col.Reset(col.Type)
 	}
-	return err
 }
 
 // timesAt copies the times of rows into *buf and returns them, or nil if times is nil.

@@ -35,8 +35,27 @@ func (j *tablesJoin) ListKeys(partition int32, from []byte, limit int) ([][]byte
 	return keys[:min(len(keys), limit)], err
 }
 
-// HeldTable implements operators.TableHolder.
-func (j *lookupJoin) HeldTable(int) operators.KeyReader { return j.rows }
+// ReadKey implements operators.KeyReader, as for a tablesJoin.
+func (j *existenceJoin) ReadKey(partition int32, key []byte, out operators.Output) error {
+	if columnar.KeyLen(key, j.onKinds) < len(key) {
+		return j.scan(table.OneKey(partition, key), out)
+	}
+	return j.scan(statestore.Prefixed(partition, key), out)
+}
+
+// ListKeys implements operators.KeyReader. It lists the left rows one by one.
+func (j *existenceJoin) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
+	return table.LeastKeys(partition, from, limit, j.left)
+}
+
+// Only a join that is partitioned by its table's whole key can serve reads by that key.
+type (
+	keyedLookup   struct{ *lookupJoin }
+	keyedTemporal struct{ *temporalJoin }
+)
 
 // HeldTable implements operators.TableHolder.
-func (j *temporalJoin) HeldTable(int) operators.KeyReader { return j.versions.Reader() }
+func (j keyedLookup) HeldTable(int) operators.KeyReader { return j.rows }
+
+// HeldTable implements operators.TableHolder.
+func (j keyedTemporal) HeldTable(int) operators.KeyReader { return j.versions.Reader() }

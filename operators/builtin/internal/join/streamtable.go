@@ -2,6 +2,7 @@ package join
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/operators"
@@ -18,20 +19,20 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	c := verb.Read(in)
 	on := planOn(c, in.Inputs)
-	if key := in.Tables[other].Key; c.ErrorCount() == 0 && !isKey(on[other], key) {
-		names, known := strings.Join(on[other].Names, ", "), "its key is "+strings.Join(key, ", ")
-		if len(key) == 0 {
-			known = "it has no key"
-		}
-		c.Errorf(c.Get("on").Pos, "join-key", "the table is matched by %s, but %s", names, known).
-			Hint = "match it by its key, or re-key it with table by " + names + " first"
+	if in.Tables[other].Key == nil {
+		c.Errorf(c.Get("on").Pos, "join-key", "the table has lost a column of its key, so its rows cannot be told apart").
+			Hint = "keep the key columns, or give it a key with the verb table"
 	}
 	if v := c.Get("within"); v.Set {
 		c.Errorf(v.Pos, "join-within", "a stream is joined with the table as of each row's event time, so no interval applies").
 			Hint = "remove within"
 	}
 	keep := c.Get("keep")
-	if side := [2]string{keepLeft, keepRight}[stream]; keep.Text != keepInner && keep.Text != side {
+	switch side := [2]string{keepLeft, keepRight}[stream]; {
+	case isExistence(keep.Text) && stream == 1:
+		c.Errorf(keep.Pos, "join-keep", "keep: %s emits left rows, but a stream-table join cannot emit the table's rows", keep.Text).
+			Hint = "make the stream the left input"
+	case !isExistence(keep.Text) && keep.Text != keepInner && keep.Text != side:
 		c.Errorf(keep.Pos, "join-keep", "a stream-table join cannot emit unmatched table rows").
 			Hint = "use keep: " + side + " to emit unmatched stream rows"
 	}
@@ -40,15 +41,28 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		return nil, err
 	}
 	kept := [2]bool{}
-	kept[stream] = keep.Text != keepInner
-	shape, err := planPairs(in.Config, in.Inputs, on, kept)
+	kept[stream] = keep.Text != keepInner && keep.Text != keepMatched
+	shape, where, err := planShape(in, on, kept)
 	if err != nil {
 		return nil, err
 	}
 	timed, changes := in.EventTime[stream], in.Changes[other]
+	keyed, key, routed := isKey(on[other], in.Tables[other].Key), on[other].Indexes, on
+	if !keyed {
+		key = nil
+		for _, name := range in.Tables[other].Key {
+			key = append(key, in.Inputs[other].Index(name))
+		}
+		// A raw change names only the key of the row that it replaces, so only key columns can partition the
+		// join. A stream without event time gains nothing by that, and gets the retractions of the table.
+		within := withinKey(on, other, in.Tables[other].Key)
+		if changes = changes && (timed || len(within[0].Names) == len(on[0].Names)); changes {
+			routed = within
+		}
+	}
 	whole, derived := changes && in.Whole != nil && in.Whole[other], changes && in.Derived != nil && in.Derived[other]
 	plan := &operators.Plan{
-		Output: shape.schema, Class: operators.Arrival, Key: [][]string{on[0].Names, on[1].Names}, Positions: true,
+		Output: shape.schema, Class: operators.Arrival, Key: [][]string{routed[0].Names, routed[1].Names}, Positions: true,
 		Lookup:         !timed || !changes || whole,
 		Keeps:          "the current row of each key of the table; the stream's rows until the table has loaded",
 		StateVersion:   4,
@@ -79,16 +93,54 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	if timed && changes && !derived {
 		plan.StateLayout = fmt.Sprintf("join {%s} as of the event time with a table of %s", on[stream], in.Inputs[other])
 	}
-	plan.New = func() (operators.Operator, error) {
-		m := matcher{stream: stream, schema: in.Inputs[stream], key: on[stream].Indexes, outer: kept[stream], out: newMatches(shape, stream)}
-		if plan.Lookup {
-			rows := table.NewLookup(in.Inputs[other], on[other].Indexes)
-			m.table = rows
-			return &lookupJoin{matcher: m, rows: rows, computed: !changes, timed: timed}, nil
-		}
-		versions := table.NewVersioned(in.Inputs[other], on[other].Indexes, lateness)
-		m.table = versions
-		return &temporalJoin{matcher: m, versions: versions}, nil
+	if !keyed {
+		plan.Keeps += "; an index of the table by the columns of on"
+		plan.StateLayout = fmt.Sprintf("join {%s} with the rows by {%s} of a table by {%s} of %s, partitioned by {%s}, reads changes: %t, lookup: %t",
+			on[stream], on[other], strings.Join(in.Tables[other].Key, ", "), in.Inputs[other], routed[other], changes, plan.Lookup)
 	}
-	return plan, nil
+	plan.New = func() (operators.Operator, error) {
+		m := matcher{stream: stream, schema: in.Inputs[stream], on: on[stream].Indexes, key: routed[stream].Indexes, outer: kept[stream], out: newMatches(shape, stream)}
+		index := func(of func(key, indexed []int) *table.Index) {
+			if !keyed {
+				m.index = of(key, on[other].Indexes)
+			}
+			if !keyed || where != nil || isExistence(keep.Text) {
+				m.useCandidates(keep.Text, where)
+			}
+		}
+		if plan.Lookup {
+			rows := table.NewLookup(in.Inputs[other], key)
+			m.table = rows
+			index(rows.Index)
+			j := &lookupJoin{matcher: m, rows: rows, computed: !changes, timed: timed}
+			if keyed {
+				return keyedLookup{j}, nil
+			}
+			return j, nil
+		}
+		versions := table.NewVersioned(in.Inputs[other], key, lateness)
+		m.table = versions
+		index(versions.Index)
+		j := &temporalJoin{matcher: m, versions: versions}
+		if keyed {
+			return keyedTemporal{j}, nil
+		}
+		return j, nil
+	}
+	return where.describe(plan), nil
+}
+
+// withinKey returns the pairs of `on` columns in which that of the table belongs to its key.
+func withinKey(on [2]verb.Key, table int, key []string) [2]verb.Key {
+	within := [2]verb.Key{{Names: []string{}}, {Names: []string{}}}
+	for i, name := range on[table].Names {
+		if !slices.Contains(key, name) {
+			continue
+		}
+		for side, k := range on {
+			w := &within[side]
+			w.Columns, w.Names, w.Indexes = append(w.Columns, k.Columns[i]), append(w.Names, k.Names[i]), append(w.Indexes, k.Indexes[i])
+		}
+	}
+	return within
 }

@@ -32,6 +32,8 @@ type tablesJoin struct {
 	rows    table.Encoded
 	traces  table.Traces // of this epoch, with the input as label
 
+	unchecked *rowChanges // nil without a condition
+
 	out    table.Changes
 	into   [2][]*columnar.Buffer // of out, by input and column
 	own    [2][]*columnar.Buffer // of out, by input: those that only this input supplies
@@ -63,6 +65,9 @@ func newTablesJoin(s tablesShape) *tablesJoin {
 				j.own[i] = append(j.own[i], j.out.Cols[c])
 			}
 		}
+	}
+	if s.where != nil {
+		j.unchecked = &rowChanges{pairs: newEncodedPairs(s.where, s.inputs, j.columns)}
 	}
 	j.stored = slices.Concat(s.on[s.many], s.key)
 	for _, c := range s.on[s.many] {
@@ -118,6 +123,7 @@ func (j *tablesJoin) FlushEpoch(out operators.Output) error {
 	}
 	j.seen, j.done = j.seen[:0], append(j.done[:0], make([]bool, j.changes[1-j.many].Len())...)
 	j.matches.check()
+	j.begin(false)
 	// The many side goes first, while the single side still has its old rows.
 	if err := j.eachChunk(j.many, j.applyMany, out); err != nil {
 		return err
@@ -125,7 +131,7 @@ func (j *tablesJoin) FlushEpoch(out operators.Output) error {
 	if err := j.eachChunk(1-j.many, j.applySingle, out); err != nil {
 		return err
 	}
-	return j.out.Flush(out)
+	return j.flush(out)
 }
 
 // The number of keys that are looked up together. In memory their rows should fit the CPU's cache.
@@ -269,17 +275,17 @@ func (j *tablesJoin) emitStoredMatches(many *statestore.Table, span statestore.S
 	return j.emit(nil, nil, p, out)
 }
 
-// store sets the row in an upserted slot, or removes it if it is nil.
-func store(t *statestore.Table, s statestore.Slot, onLen int, row []byte) error {
+// store sets the word and the row in an upserted slot, or removes it if the row is nil.
+func store(t *statestore.Table, s statestore.Slot, word int, row []byte) error {
 	if row == nil {
 		return t.Remove(s)
 	}
-	t.Words()[s] = uint64(onLen)
+	t.Words()[s] = uint64(word)
 	return t.SetBlob(s, 0, row)
 }
 
-// emit retracts a many-side row's old result and emits its new one.
-func (j *tablesJoin) emit(before, after []byte, p partner, out operators.Output) error {
+// emitChecked is emit for partners that satisfy the condition.
+func (j *tablesJoin) emitChecked(before, after []byte, p partner, out operators.Output) error {
 	if err := j.out.Reserve(2, out); err != nil {
 		return err
 	}

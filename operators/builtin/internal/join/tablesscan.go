@@ -21,6 +21,7 @@ func (j *tablesJoin) scan(ofMany, ofSingle statestore.Span, out operators.Output
 	many.open(j.tables[j.many].At(0), ofMany)
 	single.open(j.tables[1-j.many].At(0), ofSingle)
 	j.out.Trace = nil
+	j.begin(true)
 	for matched := false; many.row != nil || single.row != nil && j.full; {
 		if err := cmp.Or(many.Err(), single.Err()); err != nil {
 			return err
@@ -47,7 +48,23 @@ func (j *tablesJoin) scan(ofMany, ofSingle statestore.Span, out operators.Output
 	if err := cmp.Or(many.Err(), single.Err()); err != nil {
 		return err
 	}
-	return j.out.Flush(out)
+	return j.flush(out)
+}
+
+// ScanTable implements operators.TableScanner.
+func (j *existenceJoin) ScanTable(out operators.Output) error { return j.scan(table.AllKeys, out) }
+
+// scan emits the results of a span of the left table.
+func (j *existenceJoin) scan(span statestore.Span, out operators.Output) error {
+	j.out.Trace = nil
+	return table.EachPage(j.left.At(0), span, func(page *statestore.Table, slots []statestore.Slot) error {
+		for _, s := range slots {
+			if err := j.emit(nil, j.kept(page, s, true), out); err != nil {
+				return err
+			}
+		}
+		return j.out.Flush(out)
+	})
 }
 
 // sideReader reads the stored rows of one side in order.

@@ -41,6 +41,9 @@ func (j *temporalJoin) Open(ctx *operators.Context) (err error) {
 	if err := j.versions.Open(ctx.State); err != nil {
 		return err
 	}
+	if err := j.withIndex(func(x *table.Index) error { return x.Open(ctx.State) }); err != nil {
+		return err
+	}
 	if j.rows, err = held.Open(ctx.State, waitingSpace, j.schema, j.key); err != nil {
 		return err
 	}
@@ -63,7 +66,7 @@ func (j *temporalJoin) Open(ctx *operators.Context) (err error) {
 
 func (j *temporalJoin) Process(input int, b *columnar.Batch, out operators.Output) error {
 	if input != j.stream {
-		return j.versions.Apply(b, out)
+		return j.change(b, func(b *columnar.Batch) error { return j.versions.Apply(b, out) })
 	}
 	if j.known == columnar.MaxTime {
 		return j.join(b, out)
@@ -113,7 +116,7 @@ func (j *temporalJoin) FlushEpoch(operators.Output) error {
 			return err
 		}
 	}
-	return j.rows.Flush()
+	return errors.Join(j.withIndex((*table.Index).Flush), j.rows.Flush())
 }
 
 // saveProgress persists the time up to which rows have been released.

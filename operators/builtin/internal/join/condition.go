@@ -1,0 +1,175 @@
+package join
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// condition is `where`, planned. It is nil if the join has none.
+type condition struct {
+	program *expr.Program
+	pairs   *pairShape // what it is evaluated on: the output of an inner join
+	read    []bool     // by column of pairs
+}
+
+// planCondition plans `where`. A join that emits only the left columns needs no prefix, unless the
+// condition reads a name that both sides have.
+func planCondition(in operators.PlanInput, on [2]verb.Key) (*condition, error) {
+	v := in.Config.Get("where")
+	if !v.Set {
+		return nil, nil
+	}
+	pairs, clashes, err := pairColumns(in.Config, in.Inputs, on, [2]bool{})
+	if err != nil {
+		return nil, err
+	}
+	c := &condition{pairs: pairs, read: make([]bool, len(pairs.from))}
+	if c.program, err = verb.Compile(v, v.Text, 0, pairs.schema, columnar.Bool); err != nil {
+		return nil, err
+	}
+	for _, name := range c.program.Columns() {
+		if slices.Contains(clashes, name) {
+			return nil, errClash(v.Pos, name)
+		}
+		c.read[pairs.schema.Index(name)] = true
+	}
+	return c, nil
+}
+
+// columns returns the columns that the condition reads of an input, ascending. Those of `on` count as
+// the left input's.
+func (c *condition) columns(input int) (read []int) {
+	if c == nil {
+		return nil
+	}
+	for column, from := range c.pairs.from {
+		if c.read[column] && from[input] >= 0 && (input == 0 || from[0] < 0) {
+			read = append(read, from[input])
+		}
+	}
+	return read
+}
+
+// describe adds the condition to a plan.
+func (c *condition) describe(plan *operators.Plan) *operators.Plan {
+	if c != nil {
+		plan.MayFail, plan.Notes = c.program.MayFail(), []operators.Note{verb.Note("where", c.program)}
+	}
+	return plan
+}
+
+// layout returns the end of the state layout of a join whose state depends on the condition.
+func (c *condition) layout() string {
+	if c == nil {
+		return ""
+	}
+	text := ", where " + verb.Unspaced(c.program.Text())
+	if zone := c.program.Zone(); zone != "" {
+		text += " in " + zone
+	}
+	for i, column := range c.pairs.schema.Columns { // a prefix decides which side a name means
+		if c.read[i] && c.pairs.from[i][0] < 0 {
+			text += ", " + column.Name + " of the right"
+		}
+	}
+	return text
+}
+
+func errClash(at spec.Pos, column string) error {
+	e := spec.Errorf(at, "duplicate", "both sides have a column %q", column)
+	e.Hint = "add a prefix for the right columns, for instance prefix: right_"
+	return e
+}
+
+// checker evaluates a condition on batches of pairs.
+type checker struct {
+	eval   *expr.Eval
+	passed []int32
+}
+
+func (c *condition) checker() checker { return checker{eval: c.program.New()} }
+
+// pass returns the pairs that match, valid until the next call. A pair for which the condition fails is
+// no match. It is reported to out, unless that is nil or the pair is a retraction.
+func (c *checker) pass(b *columnar.Batch, out operators.Output) ([]int32, error) {
+	passed, failed, err := c.eval.Filter(b, c.passed)
+	if c.passed = passed; err != nil || out == nil || failed.Len() == 0 {
+		return passed, err
+	}
+	for _, f := range failed.List {
+		if b.Back == nil || !b.Back[f.Row] {
+			out.RowError(b, f.Row, f.Err)
+		}
+	}
+	return passed, nil
+}
+
+// encodedPairs evaluates a condition on pairs of encoded rows, as joins of tables store them.
+type encodedPairs struct {
+	checker
+	into  [2][]*columnar.Buffer // by input and encoded column
+	cols  []*columnar.Buffer    // by column of batch; nil if no input has it encoded
+	nulls []*columnar.Constant
+	batch columnar.Batch
+	bytes int
+}
+
+// newEncodedPairs returns an empty batch of pairs. encoded lists the columns in the rows of each input.
+func newEncodedPairs(c *condition, inputs []*columnar.Schema, encoded [2][]int) *encodedPairs {
+	n := len(c.pairs.from)
+	p := &encodedPairs{checker: c.checker(), cols: make([]*columnar.Buffer, n), batch: columnar.Batch{Schema: c.pairs.schema, Cols: make([]arrow.Array, n)}}
+	for _, column := range c.pairs.schema.Columns {
+		p.nulls = append(p.nulls, columnar.NewConstant(column.Type, (*columnar.Buffer).AppendNull))
+	}
+	for input, columns := range encoded {
+		for _, column := range columns {
+			buffer := columnar.NewBuffer(inputs[input].Columns[column].Type, 0)
+			at := slices.IndexFunc(c.pairs.from, func(from [2]int) bool { return from[input] == column })
+			p.into[input], p.cols[at] = append(p.into[input], buffer), cmp.Or(p.cols[at], buffer)
+		}
+	}
+	return p
+}
+
+// add appends a pair. retract marks one that has been evaluated before.
+func (p *encodedPairs) add(rows [2][]byte, retract bool) error {
+	p.batch.Back, p.bytes = append(p.batch.Back, retract), p.bytes+len(rows[0])+len(rows[1])
+	return cmp.Or(columnar.DecodeKey(rows[0], p.into[0]), columnar.DecodeKey(rows[1], p.into[1]))
+}
+
+func (p *encodedPairs) full() bool {
+	return len(p.batch.Back) >= verb.ResultBatch || p.bytes >= verb.ResultBytes
+}
+
+// take returns the indexes of the pairs that match, and forgets all. See checker.pass.
+func (p *encodedPairs) take(out operators.Output) ([]int32, error) {
+	if p.batch.Rows = len(p.batch.Back); p.batch.Rows == 0 {
+		return nil, nil
+	}
+	defer p.reset()
+	for i, column := range p.cols {
+		if column == nil {
+			p.batch.Cols[i] = p.nulls[i].Array(p.batch.Rows)
+		} else {
+			p.batch.Cols[i] = column.Array()
+		}
+	}
+	return p.pass(&p.batch, out)
+}
+
+func (p *encodedPairs) reset() {
+	p.batch.Back, p.bytes = p.batch.Back[:0], 0
+	for _, buffers := range p.into {
+		for _, b := range buffers {
+			b.Reset(b.Type)
+		}
+	}
+}

@@ -1,0 +1,296 @@
+package join
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/statestore"
+)
+
+// planExistence plans keep: matched or unmatched for two tables. The result is a part of the left table,
+// so neither side needs to be matched by its key.
+func planExistence(in operators.PlanInput, on [2]verb.Key) (*operators.Plan, error) {
+	left, keep := in.Tables[0], in.Config.Get("keep").Text
+	if left.Key == nil {
+		return nil, errLostKey(in.Config.Pos, keepLeft)
+	}
+	shape, where, err := planShape(in, on, [2]bool{})
+	if err != nil {
+		return nil, err
+	}
+	stored, values := slices.Clone(on[0].Indexes), where.columns(1)
+	for _, name := range left.Key {
+		stored = append(stored, in.Inputs[0].Index(name))
+	}
+	var read verb.Key
+	for _, c := range values {
+		read.Columns = append(read.Columns, in.Inputs[1].Columns[c])
+	}
+	return where.describe(&operators.Plan{
+		Output: shape.schema, Table: &operators.Table{Key: left.Key}, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
+		StateVersion: 1,
+		StateLayout: fmt.Sprintf("join tables on {%s} {%s}, left by {%s}, of %s and {%s}, keep %s%s", on[0], on[1],
+			strings.Join(left.Key, ", "), in.Inputs[0], read, keep, where.layout()),
+		Keeps:       "the left table; of the right one, the distinct values that on and where read",
+		KeepsTraces: true,
+		New: func() (operators.Operator, error) {
+			j := &existenceJoin{matched: keep == keepMatched, columns: verb.AllColumns(in.Inputs[0]), stored: stored, on: on[1].Indexes,
+				element: slices.Concat(on[1].Indexes, values), onKinds: verb.Kinds(on[0].Columns), out: table.NewChanges(shape.schema)}
+			if where != nil {
+				j.where = newEncodedPairs(where, in.Inputs, [2][]int{j.columns, values})
+			}
+			return j, nil
+		},
+	}), nil
+}
+
+// existenceJoin keeps the rows of the left table that have a match in the right one, or those that have none.
+//
+// Right rows that agree in `on` and in what the condition reads are one element. Each left row counts the
+// elements that it matches, so a change of the right table concerns it only if an element appears or vanishes:
+//
+//	left    `on` values, key -> the number of matching elements, and the row
+//	right   `on` values, values for the condition -> the number of rows
+type existenceJoin struct {
+	verb.NoHooks
+	matched         bool
+	columns, stored []int // of the left input: all, and those of its key in state
+	on, element     []int // of the right input
+	onKinds         []columnar.Kind
+	where           *encodedPairs // nil without a condition
+
+	left, right *statestore.Tables
+	changes     table.NetChanges // of the left table
+	traces      table.Traces     // of this epoch, with the input as label
+	out         table.Changes
+
+	counted statekey.Builder // left rows whose count changes if the condition holds
+	deltas  []int64          // parallel to them
+
+	keys, rows table.Encoded
+	reader     table.PrefixReader
+	changed    []statestore.Changed
+	sel        []int32
+	slots      []statestore.Slot
+	key        []byte
+}
+
+func (j *existenceJoin) Open(ctx *operators.Context) (err error) {
+	if ctx.State == nil {
+		return errors.New("join: opened without state")
+	}
+	if j.left, err = ctx.State.Paged(0, statestore.Layout{Words: 2, Blobs: 1}); err != nil {
+		return err
+	}
+	if j.right, err = ctx.State.Paged(1, statestore.Layout{Words: 1}); err != nil {
+		return err
+	}
+	j.counted.Reset()
+	return j.traces.Open(ctx.State)
+}
+
+func (j *existenceJoin) Process(input int, b *columnar.Batch, _ operators.Output) error {
+	if input == 0 {
+		keys := j.encodeKeys(b, j.stored)
+		j.rows.Of(b, j.columns)
+		j.changes.Add(b, &keys, &j.rows.Keys)
+		return j.traces.Add(0, b, &keys, nil)
+	}
+	j.sel = slices.DeleteFunc(slices.AppendSeq(j.sel[:0], b.Selected()), func(i int32) bool { return hasNull(b, j.on, i) })
+	if len(j.sel) == 0 {
+		return nil
+	}
+	keys, right := j.encodeKeys(b, j.element), j.right.At(0)
+	j.slots = slices.Grow(j.slots[:0], len(j.sel))[:len(j.sel)]
+	if err := right.Upsert((*statestore.Keys)(&keys), j.sel, j.slots); err != nil {
+		return err
+	}
+	for n, i := range j.sel { // a count can be negative within an epoch
+		if b.Back != nil && b.Back[i] {
+			right.Words()[j.slots[n]]--
+		} else {
+			right.Words()[j.slots[n]]++
+		}
+	}
+	return j.traces.Add(1, b, b.Keys, j.sel)
+}
+
+// encodeKeys returns keys of some columns, in the partitions of b.
+func (j *existenceJoin) encodeKeys(b *columnar.Batch, columns []int) columnar.Keys {
+	j.keys.Of(b, columns)
+	keys := j.keys.Keys
+	keys.Partition = b.Keys.Partition
+	return keys
+}
+
+// FlushEpoch implements operators.EpochFlusher.
+func (j *existenceJoin) FlushEpoch(out operators.Output) error {
+	defer j.traces.Drop(0)
+	defer j.traces.Drop(1)
+	defer j.changes.Reset()
+	for _, step := range [...]func(operators.Output) error{j.applyRight, j.applyLeft, j.count, j.emitChanged} {
+		if err := step(out); err != nil {
+			return err
+		}
+	}
+	return j.out.Flush(out)
+}
+
+// applyRight counts the elements that have appeared or vanished, for the left rows that have not changed.
+func (j *existenceJoin) applyRight(out operators.Output) error {
+	right := j.right.At(0)
+	var was *statestore.Table
+	was, j.changed = right.Changed(j.changed[:0])
+	for _, c := range j.changed {
+		had, has := c.WasLive && was.Words()[c.Was] != 0, right.Words()[c.Is] != 0
+		if had == has {
+			continue
+		}
+		j.key = right.Key(j.key[:0], c.Is)
+		partition, n := right.Partition(c.Is), columnar.KeyLen(j.key, j.onKinds)
+		err := j.reader.Each(j.left.At(0), partition, j.key[:n], 0, func(key []byte, page *statestore.Table, s statestore.Slot) error {
+			if k := j.changes.Find(columnar.HashKey(key), key); k >= 0 && j.changes.Changed(k) {
+				return nil
+			}
+			return j.offer(partition, key, [2][]byte{page.Blob(s, 0), j.key[n:]}, had, out)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for _, c := range j.changed {
+		if right.Words()[c.Is] == 0 {
+			if err := right.Remove(c.Is); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// applyLeft stores the left rows that have changed, and counts their matches from 0.
+func (j *existenceJoin) applyLeft(out operators.Output) error {
+	left, keys := j.left.At(0), &j.changes.Keys
+	j.sel = j.sel[:0]
+	for k := range int32(j.changes.Len()) {
+		if j.changes.Changed(k) {
+			j.sel = append(j.sel, k)
+		}
+	}
+	if len(j.sel) == 0 {
+		return nil
+	}
+	j.slots = slices.Grow(j.slots[:0], len(j.sel))[:len(j.sel)]
+	if err := left.Upsert((*statestore.Keys)(keys), j.sel, j.slots); err != nil {
+		return err
+	}
+	for i, k := range j.sel {
+		_, row := j.changes.Rows(k)
+		if err := store(left, j.slots[i], 0, row); err != nil {
+			return err
+		}
+		if row == nil {
+			continue
+		}
+		key, n := keys.Key(k), columnar.KeyLen(keys.Key(k), j.onKinds)
+		err := j.reader.Each(j.right.At(0), keys.Partition[k], key[:n], 0, func(element []byte, _ *statestore.Table, _ statestore.Slot) error {
+			return j.offer(keys.Partition[k], key, [2][]byte{row, element[n:]}, false, out)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// offer notes that a pair of a left row and an element has appeared or, with retract, vanished.
+func (j *existenceJoin) offer(partition int32, key []byte, pair [2][]byte, retract bool, out operators.Output) error {
+	j.counted.Add(partition, key, nil)
+	if j.deltas = append(j.deltas, 1); retract {
+		j.deltas[len(j.deltas)-1] = -1
+	}
+	if j.where != nil {
+		if err := j.where.add(pair, retract); err != nil {
+			return err
+		}
+	}
+	if len(j.deltas) < verb.ResultBatch && (j.where == nil || !j.where.full()) {
+		return nil
+	}
+	return j.count(out)
+}
+
+// count applies the offered pairs that match to their left rows.
+func (j *existenceJoin) count(out operators.Output) (err error) {
+	keys, pairs, slots := j.counted.Args()
+	if j.where != nil {
+		if pairs, err = j.where.take(out); err != nil {
+			return err
+		}
+	}
+	left := j.left.At(0)
+	if err := left.Upsert(keys, pairs, slots[:len(pairs)]); err != nil {
+		return err
+	}
+	for n, i := range pairs {
+		left.Words()[slots[n]] += uint64(j.deltas[i])
+	}
+	j.counted.Reset()
+	j.deltas = j.deltas[:0]
+	return nil
+}
+
+// kept returns the row in a slot of the left table if it is in the result, else nil.
+func (j *existenceJoin) kept(left *statestore.Table, s statestore.Slot, live bool) []byte {
+	if !live || (left.Words()[s] > 0) != j.matched {
+		return nil
+	}
+	return left.Blob(s, 0)
+}
+
+// emitChanged emits what the epoch has changed in the result.
+func (j *existenceJoin) emitChanged(out operators.Output) error {
+	left := j.left.At(0)
+	var was *statestore.Table
+	was, j.changed = left.Changed(j.changed[:0])
+	for _, c := range j.changed {
+		before, after := j.kept(was, c.Was, c.WasLive), j.kept(left, c.Is, c.IsLive)
+		if bytes.Equal(before, after) {
+			continue
+		}
+		j.key = left.Key(j.key[:0], c.Is)
+		if j.out.Trace = j.traces.Get(0, left.Partition(c.Is), j.key); j.out.Trace == nil {
+			j.out.Trace = j.traces.Get(1, left.Partition(c.Is), j.key[:columnar.KeyLen(j.key, j.onKinds)])
+		}
+		if err := j.emit(before, after, out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// emit retracts a row and adds another. Either can be nil.
+func (j *existenceJoin) emit(before, after []byte, out operators.Output) error {
+	if err := j.out.Reserve(2, out); err != nil {
+		return err
+	}
+	for i, row := range [...][]byte{before, after} {
+		if row == nil {
+			continue
+		}
+		j.out.Begin(i == 0)
+		j.out.Bytes += len(row)
+		if err := columnar.DecodeKey(row, j.out.Cols); err != nil {
+			return err
+		}
+	}
+	return nil
+}

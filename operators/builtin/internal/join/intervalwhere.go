@@ -1,0 +1,81 @@
+package join
+
+import (
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/internal/held"
+)
+
+// panePairs evaluates a condition on pairs of buffered rows.
+type panePairs struct {
+	checker
+	*condition
+	probe pairs
+}
+
+func newPanePairs(c *condition, pruners [2]*verb.Pruner) *panePairs {
+	return &panePairs{checker: c.checker(), condition: c, probe: newPairs(c.pairs, pruners)}
+}
+
+// keep removes the pairs that do not match from rows, which are indexes into panes. See checker.pass.
+func (w *panePairs) keep(panes [2]*held.Pane, rows [2][]int32, out operators.Output) ([2][]int32, error) {
+	needed := w.read
+	if w.program.MayFail() {
+		needed = nil // an error row shows the whole pair
+	}
+	kept := 0
+	for from, to := 0, 0; from < len(rows[0]); from = to {
+		to = pieceEnd(panes, rows, from)
+		w.probe.choose(panes, rows, from, to)
+		w.probe.fill(panes, needed)
+		passed, err := w.pass(&w.probe.batch, out)
+		if err != nil {
+			return rows, err
+		}
+		for _, i := range passed {
+			rows[0][kept], rows[1][kept] = rows[0][from+int(i)], rows[1][from+int(i)]
+			kept++
+		}
+	}
+	return [2][]int32{rows[0][:kept], rows[1][:kept]}, nil
+}
+
+// decide looks up the partners of an outer side's rows, for which no more can arrive, and emits those of
+// the rows that the join keeps.
+func (j *join) decide(input int, p *held.Pane, rows []int32, out operators.Output) error {
+	var report operators.Output // other joins have reported a pair's failure when its rows met
+	if j.existence {
+		report = out
+	}
+	err := j.sides[1-input].rows.Partners(p, rows, j.sides[input].reach, func(q *held.Pane, own, partners []int32) (err error) {
+		found := bySide(input, own, partners)
+		if j.where != nil {
+			found, err = j.where.keep(bySide(input, p, q), found, report)
+		}
+		for _, row := range found[input] {
+			p.Settled[row] = true
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	j.candidates = j.candidates[:0]
+	for _, row := range rows {
+		if p.Settled[row] == j.keepsMatched {
+			j.candidates = append(j.candidates, row)
+		}
+	}
+	if len(j.candidates) == 0 {
+		return nil
+	}
+	return j.out.emitAlone(input, p, j.candidates, out)
+}
+
+// bySide orders something of an input and its counterpart of the other as left and right.
+func bySide[T any](input int, own, other T) [2]T {
+	if input == 0 {
+		return [2]T{own, other}
+	}
+	return [2]T{other, own}
+}

@@ -1,0 +1,90 @@
+package join
+
+import "github.com/millrace/millrace/operators"
+
+// rowChanges holds changes of many-side rows until the condition is evaluated for a batch of them. A
+// partner that does not satisfy it then counts as missing.
+type rowChanges struct {
+	pairs *encodedPairs
+	list  []rowChange
+	data  []byte // what list points to
+	quiet bool   // the pairs are not new, so their failures are not reported
+}
+
+// rowChange holds the arguments of tablesJoin.emit.
+type rowChange struct {
+	before, after, trace []byte
+	partner
+}
+
+// clone copies bytes, which may be nil.
+func (w *rowChanges) clone(b []byte) []byte {
+	if b == nil {
+		return nil
+	}
+	at := len(w.data)
+	w.data = append(w.data, b...)
+	return w.data[at:]
+}
+
+// emit retracts a many-side row's old result and emits its new one. Call flush after the last.
+func (j *tablesJoin) emit(before, after []byte, p partner, out operators.Output) error {
+	w := j.unchecked
+	if w == nil {
+		return j.emitChecked(before, after, p, out)
+	}
+	w.list = append(w.list, rowChange{w.clone(before), w.clone(after), w.clone(j.out.Trace), partner{w.clone(p.was), w.clone(p.is)}})
+	for i, pair := range [...][2][]byte{{before, p.was}, {after, p.is}} {
+		if pair[0] != nil && pair[1] != nil {
+			if err := w.pairs.add(bySide(j.many, pair[0], pair[1]), i == 0 || w.quiet); err != nil {
+				return err
+			}
+		}
+	}
+	if len(w.list) < chunkKeys && !w.pairs.full() {
+		return nil
+	}
+	return j.check(out)
+}
+
+// check emits the changes that wait for the condition.
+func (j *tablesJoin) check(out operators.Output) error {
+	w, trace := j.unchecked, j.out.Trace
+	passed, err := w.pairs.take(out)
+	pair := int32(-1)
+	matching := func(many, single []byte) []byte {
+		if many == nil || single == nil {
+			return nil
+		}
+		if pair++; len(passed) == 0 || passed[0] != pair {
+			return nil
+		}
+		passed = passed[1:]
+		return single
+	}
+	for i := 0; i < len(w.list) && err == nil; i++ {
+		c := w.list[i]
+		j.out.Trace = c.trace
+		err = j.emitChecked(c.before, c.after, partner{matching(c.before, c.was), matching(c.after, c.is)}, out)
+	}
+	w.list, w.data, j.out.Trace = w.list[:0], w.data[:0], trace
+	return err
+}
+
+// begin prepares a series of calls of emit, also after a read that has failed.
+func (j *tablesJoin) begin(quiet bool) {
+	if w := j.unchecked; w != nil {
+		w.list, w.data, w.quiet = w.list[:0], w.data[:0], quiet
+		w.pairs.reset()
+	}
+}
+
+// flush ends a series of calls of emit.
+func (j *tablesJoin) flush(out operators.Output) error {
+	if j.unchecked != nil {
+		if err := j.check(out); err != nil {
+			return err
+		}
+	}
+	return j.out.Flush(out)
+}
