@@ -56,6 +56,7 @@ const (
 var sampleSources = map[string]string{
 	"clicks": clickColumns, "paid": clickColumns, "spend": clickColumns, "per_minute": clickColumns,
 	"sales": saleColumns, "lines": saleColumns, "priced": saleColumns, "totals": saleColumns,
+	"per_ad":   "schema: {ad: string, window_start: timestamp, window_end: timestamp, n: int64, at: timestamp}, event_time: at",
 	"slim":     "schema: {at: timestamp, city: string}",
 	"readings": "schema: {device: string, status: string}",
 	"orders":   "schema: {id: int64, at: timestamp}, event_time: at",

@@ -34,6 +34,10 @@ func verbsOverTables() map[string]operatortest.Case {
 			{"low", "min(v)"}, {"best", "max_by(id, v)"}, {"kinds", "count_distinct(v)"}, {"middle", "median(v)"}}}},
 		"left join": join("k", "left"),
 		"full join": join("id", "full"),
+		"existence": {Spec: joinSpec, Tables: []*operators.Table{byID, byK}, NoEventTime: true,
+			Config: operatortest.Config{"on": operatortest.Config{"columns": "v"}, "where": "k < r_k", "keep": "unmatched", "prefix": "r_"}},
+		"many to many": {Spec: joinSpec, Tables: []*operators.Table{byID, byK}, NoEventTime: true,
+			Config: operatortest.Config{"on": operatortest.Config{"columns": "v"}, "where": "k < r_k", "prefix": "r_"}},
 	}
 }
 

@@ -18,14 +18,14 @@ import (
 // of a row share a prefix. Rows are stored whole, in encoded form.
 //
 // At the end of an epoch, each many-side row that changed, or whose match did, retracts its
-// old result and emits the new one.
+// old result and emits the new one. See applyBoth for two many sides.
 type tablesJoin struct {
 	verb.NoHooks
 	tablesShape
 	tables  [2]*statestore.Tables // by input
 	changes [2]table.NetChanges
 	columns [2][]int // all columns, by input
-	stored  []int    // the columns of the many side's key in state
+	stored  [2][]int // the columns of a many side's key in state
 	onKinds []columnar.Kind
 	matches matchIndex
 	keys    table.Encoded
@@ -43,6 +43,7 @@ type tablesJoin struct {
 	near   []statestore.Slot
 	under  statekey.Prefix
 	cursor statestore.Cursor
+	reader table.PrefixReader
 	probe  []byte
 	sel    []int32
 	slots  []statestore.Slot
@@ -55,7 +56,7 @@ var joinedLayout = statestore.Layout{Words: 2, Blobs: 1}
 func newTablesJoin(s tablesShape) *tablesJoin {
 	j := &tablesJoin{tablesShape: s, out: table.NewChanges(s.pairs.schema)}
 	for i, schema := range s.inputs {
-		j.columns[i] = verb.AllColumns(schema)
+		j.columns[i], j.stored[i] = verb.AllColumns(schema), slices.Concat(s.on[i], s.key[i])
 		j.into[i] = make([]*columnar.Buffer, len(schema.Columns))
 		for c, from := range s.pairs.from {
 			if from[i] >= 0 {
@@ -69,7 +70,6 @@ func newTablesJoin(s tablesShape) *tablesJoin {
 	if s.where != nil {
 		j.unchecked = &rowChanges{pairs: newEncodedPairs(s.where, s.inputs, j.columns)}
 	}
-	j.stored = slices.Concat(s.on[s.many], s.key)
 	for _, c := range s.on[s.many] {
 		j.onKinds = append(j.onKinds, s.inputs[s.many].Columns[c].Type.Kind)
 	}
@@ -97,10 +97,11 @@ func (j *tablesJoin) Open(ctx *operators.Context) (err error) {
 func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) error {
 	j.rows.Of(b, j.columns[input])
 	keys := *b.Keys
-	if input == j.many {
-		j.keys.Of(b, j.stored)
+	if input == j.many || j.bothMany {
+		j.keys.Of(b, j.stored[input])
 		keys.Off, keys.Data, keys.Hash = j.keys.Off, j.keys.Data, j.keys.Hash
-	} else if !j.full {
+	}
+	if input != j.many && !j.full {
 		// Null equals nothing, except in a full join: the two rows alone would have the same key.
 		j.sel = slices.DeleteFunc(slices.AppendSeq(j.sel[:0], b.Selected()), func(i int32) bool { return hasNull(b, j.on[input], i) })
 		if len(j.sel) == 0 {
@@ -123,7 +124,12 @@ func (j *tablesJoin) FlushEpoch(out operators.Output) error {
 	}
 	j.seen, j.done = j.seen[:0], append(j.done[:0], make([]bool, j.changes[1-j.many].Len())...)
 	j.matches.check()
-	j.begin(false)
+	if j.begin(false); j.bothMany {
+		if err := j.applyBoth(out); err != nil {
+			return err
+		}
+		return j.flush(out)
+	}
 	// The many side goes first, while the single side still has its old rows.
 	if err := j.eachChunk(j.many, j.applyMany, out); err != nil {
 		return err

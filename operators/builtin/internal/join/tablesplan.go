@@ -11,9 +11,9 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// planTables plans a join of two tables. One must be matched by its key, so each row of the
-// other has at most one match and the result has the other's key. If both are matched by
-// their keys, a full outer join is possible.
+// planTables plans a join of two tables. If one is matched by its key, each row of the other has
+// at most one match and the result has the other's key. If both are, a full outer join is possible.
+// If neither is, the result has both keys.
 func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	c := verb.Read(in)
 	on := planOn(c, in.Inputs)
@@ -32,19 +32,16 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	single := [2]bool{isKey(on[0], in.Tables[0].Key), isKey(on[1], in.Tables[1].Key)}
 	many := 0 // the "many" input of the many-to-one join
-	if !single[1] || single[0] && keep.Text == keepRight {
+	if single[0] && (!single[1] || keep.Text == keepRight) {
 		many = 1
 	}
-	full := keep.Text == keepFull && single[0] && single[1]
+	full, bothMany := keep.Text == keepFull && single[0] && single[1], !single[0] && !single[1]
 	switch {
-	case !single[1-many] && len(on[0].Names) == 0:
-		specErr := spec.Errorf(c.Get("on").Pos, "join-key", "on has no columns, but both tables can have several rows")
-		specErr.Hint = "one of them must have a single row, as the result of an aggregate without by has"
-		return nil, specErr
-	case !single[1-many]:
-		specErr := spec.Errorf(c.Get("on").Pos, "join-key", "neither side is matched by its table's key; the left key is %s, the right key is %s",
-			strings.Join(in.Tables[0].Key, ", "), strings.Join(in.Tables[1].Key, ", "))
-		specErr.Hint = "match one side by its key, or first re-key it with table by the on columns"
+	case bothMany && in.Tables[1].Key == nil:
+		return nil, errLostKey(c.Pos, keepRight)
+	case bothMany && keep.Text != keepInner:
+		specErr := spec.Errorf(keep.Pos, "join-keep", "neither table is matched by its key, so the result has both keys, and an unmatched row would lack one")
+		specErr.Hint = "match one side by its key, or find the unmatched rows with a second join that has keep: unmatched"
 		return nil, specErr
 	case in.Tables[many].Key == nil:
 		return nil, errLostKey(c.Pos, sides[many])
@@ -63,21 +60,31 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	shapes := tablesShape{many: many, outer: kept[many], full: full, pairs: shape, where: where, inputs: in.Inputs, on: [2][]int{on[0].Indexes, on[1].Indexes}}
+	shapes := tablesShape{many: many, outer: kept[many], full: full, bothMany: bothMany, pairs: shape, where: where, inputs: in.Inputs, on: [2][]int{on[0].Indexes, on[1].Indexes}}
 	known := &operators.Table{Key: []string{}}
-	for _, name := range in.Tables[many].Key {
-		at := in.Inputs[many].Index(name)
-		shapes.key = append(shapes.key, at)
-		out := slices.IndexFunc(shape.from, func(from [2]int) bool { return from[many] == at })
-		known.Key = append(known.Key, shape.schema.Columns[out].Name)
+	layout := sides[many] + " by {" + strings.Join(in.Tables[many].Key, ", ") + "}"
+	for input, t := range in.Tables {
+		if input != many && !bothMany {
+			continue
+		}
+		for _, name := range t.Key {
+			at := in.Inputs[input].Index(name)
+			shapes.key[input] = append(shapes.key[input], at)
+			out := slices.IndexFunc(shape.from, func(from [2]int) bool { return from[input] == at })
+			if name := shape.schema.Columns[out].Name; !slices.Contains(known.Key, name) {
+				known.Key = append(known.Key, name)
+			}
+		}
+	}
+	if bothMany {
+		layout += " and right by {" + strings.Join(in.Tables[1].Key, ", ") + "}"
 	}
 	return where.describe(&operators.Plan{
 		Output: shape.schema, Table: known, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
 		StateVersion: 1,
-		StateLayout: fmt.Sprintf("join tables on {%s} {%s}, %s by {%s}, of %s and %s, keep %s%s", on[0], on[1], sides[many],
-			strings.Join(in.Tables[many].Key, ", "), in.Inputs[0], in.Inputs[1], keep.Text, where.layout()),
-		KeepsTraces: true,
-		New:         func() (operators.Operator, error) { return newTablesJoin(shapes), nil },
+		StateLayout:  fmt.Sprintf("join tables on {%s} {%s}, %s, of %s and %s, keep %s%s", on[0], on[1], layout, in.Inputs[0], in.Inputs[1], keep.Text, where.layout()),
+		KeepsTraces:  true,
+		New:          func() (operators.Operator, error) { return newTablesJoin(shapes), nil },
 	}), nil
 }
 
@@ -94,5 +101,7 @@ type tablesShape struct {
 	where  *condition
 	inputs []*columnar.Schema
 	on     [2][]int // columns
-	key    []int    // key columns of the many side
+	key    [2][]int // key columns of a many side
+
+	bothMany bool // neither input is matched by its key
 }

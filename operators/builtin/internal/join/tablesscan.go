@@ -17,11 +17,13 @@ func (j *tablesJoin) ScanTable(out operators.Output) error {
 // scan joins a span of each side. They must cover the same `on` values, and have no Limit. Both sides are
 // stored in the order of those values, so it merges them and keeps neither in memory.
 func (j *tablesJoin) scan(ofMany, ofSingle statestore.Span, out operators.Output) error {
+	j.out.Trace = nil
+	if j.begin(true); j.bothMany {
+		return j.scanBoth(ofMany, out)
+	}
 	var many, single sideReader
 	many.open(j.tables[j.many].At(0), ofMany)
 	single.open(j.tables[1-j.many].At(0), ofSingle)
-	j.out.Trace = nil
-	j.begin(true)
 	for matched := false; many.row != nil || single.row != nil && j.full; {
 		if err := cmp.Or(many.Err(), single.Err()); err != nil {
 			return err

@@ -1,0 +1,74 @@
+package join
+
+import (
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+// If neither table is matched by its key, a tablesJoin stores the right one as it does the left, which
+// takes the part of the many side. Each pair is a row of the result, which is an inner join.
+
+// applyBoth stores the changes of both sides and emits their results.
+func (j *tablesJoin) applyBoth(out operators.Output) error {
+	// New right keys are stored first, without rows, so that a changed left row meets them too.
+	if err := j.eachChunk(1, func([]int32, []statestore.Slot, operators.Output) error { return nil }, out); err != nil {
+		return err
+	}
+	for input := range j.changes {
+		apply := func(keys []int32, slots []statestore.Slot, out operators.Output) error {
+			for i, k := range keys {
+				if err := j.applyRow(input, k, slots[i], out); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+		if err := j.eachChunk(input, apply, out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// applyRow stores the change of a key in its slot, and emits what becomes of its pairs. If both rows of a
+// pair have changed, that is done for the left one.
+func (j *tablesJoin) applyRow(input int, k int32, slot statestore.Slot, out operators.Output) error {
+	rows, changes, others := j.tables[input].At(0), &j.changes[input], &j.changes[1-input]
+	key, partition := changes.Keys.Key(k), changes.Keys.Partition[k]
+	on, own := key[:columnar.KeyLen(key, j.onKinds)], partner{was: rows.Blob(slot, 0)}
+	_, own.is = changes.Rows(k)
+	j.out.Trace = j.traces.Get(int64(input), partition, key)
+	err := j.reader.Each(j.tables[1-input].At(0), partition, on, 0, func(key []byte, page *statestore.Table, s statestore.Slot) error {
+		other := partner{page.Blob(s, 0), page.Blob(s, 0)}
+		if n := others.Find(columnar.HashKey(key), key); n >= 0 && others.Changed(n) {
+			if input == 1 {
+				return nil
+			}
+			_, other.is = others.Rows(n)
+		}
+		pair := bySide(input, own, other)
+		return j.emit(pair[0].was, pair[0].is, pair[1], out)
+	})
+	if err != nil {
+		return err
+	}
+	return store(rows, slot, len(on), own.is)
+}
+
+// scanBoth emits the pairs of a span of the left side.
+func (j *tablesJoin) scanBoth(span statestore.Span, out operators.Output) error {
+	return table.EachPage(j.tables[0].At(0), span, func(left *statestore.Table, slots []statestore.Slot) error {
+		for _, l := range slots {
+			j.probe = left.Key(j.probe[:0], l)
+			err := j.reader.Each(j.tables[1].At(0), left.Partition(l), j.probe[:left.Words()[l]], 0, func(_ []byte, right *statestore.Table, r statestore.Slot) error {
+				return j.emit(nil, left.Blob(l, 0), partner{is: right.Blob(r, 0)}, out)
+			})
+			if err != nil {
+				return err
+			}
+		}
+		return j.flush(out)
+	})
+}
