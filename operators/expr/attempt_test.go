@@ -19,7 +19,7 @@ var listColumns = append([]string{
 var listForms = map[string][]string{
 	"OBJECTS": {"items", "items", "items", "filter(OBJECTS, <o @b>)", "map(OBJECTS, #)", "(let l = OBJECTS; l)"},
 	"INTS": {"ints", "ints", "map(OBJECTS, <o @i>)", "map(WORDS, <w @i>)", "filter(INTS, <i @b>)", "[@i, @i]", "[1, 2, 7]", "(1..(@i % 4))",
-		"INTS[1:]", "sort(INTS)", "uniq(INTS)", "map(OBJECTS, {{a: <o @i>, b: <o @s>}.a})"},
+		"INTS[1:]", "slice(INTS, @i % 3)", "sort(INTS)", "uniq(INTS)", "map(OBJECTS, {{a: <o @i>, b: <o @s>}.a})"},
 	"WORDS": {"words", `split(@s, ",")`, `split("a,b", "")`, "map(INTS, <i @s>)", "first(OBJECTS).tags", "find(OBJECTS, <o @b>).tags", "reverse(WORDS)", `["a", @s]`},
 	"@b": {"any(OBJECTS, <o @b>)", "all(OBJECTS, <o @b>)", "none(INTS, <i @b>)", "one(WORDS, <w @b>)", "any(flags, #)", "(@i in INTS)", "(@s in WORDS)",
 		"(INTS == nil)", "(INTS == INTS)", "(last(OBJECTS).at == nil)", "find(flags, not #)", "any(OBJECTS, any(.tags, <w @b>))",

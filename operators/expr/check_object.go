@@ -91,7 +91,7 @@ func (c *checker) box(object node, syntax ast.Node) (node, *Error) {
 	case !c.opts.Objects && len(path) > 0 && c.schema.Members(path...) != nil:
 		name := strings.Join(path, ".")
 		return nil, c.errorf(i, "type-mismatch", fmt.Sprintf("name one of its members, such as %s.%s", name, s.fields[0].name), "%s is an object", name)
-	case !c.opts.Objects || s.elementSchema(0).Plain():
+	case !c.opts.Objects || s.asPart().elementSchema(0).Plain():
 		return nil, c.errorf(i, "type-mismatch", "name one of its members, or convert it with json(...)", "a computed object cannot be a column")
 	}
 	s.null = false // the list is null instead

@@ -103,7 +103,7 @@ func checkToMap(c *checker, cl *call) (node, *Error) {
 	case s.kind == kList && slices.Equal(s.elem.names, entryNames) && slices.Contains([]kind{kString, kAny}, s.elem.field("key").kind):
 		values = s.elem.field("value")
 	default:
-		return nil, c.errorf(args[0].info(), "type-mismatch", "for instance to_map(map(items, ({key: .sku, value: .qty})))",
+		return nil, c.errorf(args[0].info(), "type-mismatch", "for instance to_map(map(items, {{key: .sku, value: .qty}}))",
 			"to_map takes an object, or a list of {key: string, value: ...}")
 	}
 	return c.strictCall(mapOf(values.orUntyped()).orNull(s.null), spanOf(cl.at), toMap, args...), nil

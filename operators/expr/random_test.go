@@ -27,8 +27,8 @@ func mustSchema(t testing.TB, columns ...string) *columnar.Schema {
 	var cols []columnar.Column
 	for _, c := range columns {
 		space := strings.LastIndexByte(c, ' ')
-		if list := strings.Index(c, " ["); list >= 0 {
-			space = list
+		if nested := strings.IndexAny(c, "[{"); nested >= 0 {
+			space = nested - 1
 		}
 		name := c[:space]
 		ct, err := columnar.ParseType(c[space:])
@@ -242,6 +242,9 @@ func cellText(arr arrow.Array, t columnar.Type, i int) string {
 			if elems = append(elems, strings.Join(members, ", ")); !t.Elem.Plain() {
 				elems[len(elems)-1] = "{" + elems[len(elems)-1] + "}"
 			}
+		}
+		if t.Map != nil {
+			return "map[" + strings.Join(elems, ", ") + "]"
 		}
 		return "[" + strings.Join(elems, ", ") + "]"
 	}

@@ -130,13 +130,15 @@ func literals(t *testing.T, ct columnar.Type, texts []string) arrow.Array {
 
 // TestSemantics is the meaning of expressions by example: types, nulls, overflow,
 // evaluation by need. Each is evaluated as columns and row by row.
-func TestSemantics(t *testing.T) { runSemantics(t, "testdata/semantics.txt") }
+func TestSemantics(t *testing.T) { runSemantics(t, "testdata/semantics.txt", Options{}) }
 
-func TestFunctionSemantics(t *testing.T) { runSemantics(t, "testdata/functions.txt") }
+func TestFunctionSemantics(t *testing.T) { runSemantics(t, "testdata/functions.txt", Options{}) }
 
-func runSemantics(t *testing.T, path string) {
+func TestMapsAndObjects(t *testing.T) { runSemantics(t, "testdata/maps.txt", Options{Objects: true}) }
+
+func runSemantics(t *testing.T, path string, opts Options) {
 	script(t, path, func(b *columnar.Batch, input string) string {
-		p, cerr := compile(input, b.Schema, Options{})
+		p, cerr := compile(input, b.Schema, opts)
 		if cerr != nil {
 			return cerr.Error()
 		}
@@ -157,6 +159,9 @@ func runSemantics(t *testing.T, path string) {
 		mode := ""
 		if p.Mode() == Rows {
 			mode = " (rows)"
+		}
+		if members := p.Members(); members != nil {
+			return fmt.Sprintf("%s%s: %s", &columnar.Schema{Columns: members}, mode, strings.Join(out, "  "))
 		}
 		return fmt.Sprintf("%s%s: %s", p.Type(), mode, strings.Join(out, "  "))
 	})
