@@ -102,3 +102,15 @@ func (r renamer) Visit(n *ast.Node) {
 		}
 	}
 }
+
+// holdsObjects reports whether a column stands for a call with Object.
+func (o Options) holdsObjects(column string) bool {
+	if o.results != nil {
+		for c, name := range *o.results {
+			if name == column {
+				return c.Object
+			}
+		}
+	}
+	return false
+}

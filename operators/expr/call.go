@@ -15,6 +15,9 @@ type Call struct {
 	To     int // the rune after the call and its condition
 	Args   []Arg
 	OpenAt int // the rune of the opening parenthesis
+	// Object tells CompileAround that the call's column holds objects, in the form of Options.Objects. Such a
+	// column is null only if its type says so.
+	Object bool
 	Where  Arg // the condition after `where`; Text is empty if there is none
 }
 

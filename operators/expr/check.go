@@ -196,6 +196,9 @@ func (c *checker) column(k int, at ast.Node) node {
 
 func (c *checker) columnNamed(name string, at ast.Node) (node, *Error) {
 	if k := c.schema.Index(name); k >= 0 {
+		if c.opts.holdsObjects(name) {
+			return c.unbox(k, at), nil
+		}
 		return c.column(k, at), nil
 	}
 	if c.schema.Members(name) != nil {

@@ -108,6 +108,18 @@ func (c *checker) box(object node, syntax ast.Node) (node, *Error) {
 	}), nil
 }
 
+// unbox returns the objects in column k, which has the results of a program with Members.
+func (c *checker) unbox(k int, at ast.Node) node {
+	boxes := c.column(k, at)
+	s := shapeOf(boxes).elem.orNull(c.schema.Columns[k].Type.Nullable)
+	return withColumns(lenientCall(s, spanOf(at), func(_ *Eval, args []value) (value, error) {
+		if args[0].null {
+			return nullValue, nil
+		}
+		return args[0].elems()[0], nil
+	}, boxes), endColumns(false))
+}
+
 // path returns the names that lead from a column or object to a member. It returns nil for
 // other nodes, and for paths longer than any in the schema.
 func (c *checker) path(n ast.Node) []string {

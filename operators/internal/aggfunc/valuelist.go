@@ -25,7 +25,7 @@ type listForm struct {
 
 func newListForm(arg columnar.Type, boxed bool) listForm {
 	if boxed {
-		return listForm{boxed: true, result: arg}
+		return listForm{boxed: true, result: columnar.ListOf(arg.Elem)}
 	}
 	arg.Nullable = arg.Kind == columnar.List                  // as every list is
 	elem, _ := columnar.NewSchema(columnar.Column{Type: arg}) // one name cannot repeat

@@ -178,14 +178,18 @@ func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.
 		if args[i].Text = a.Text; i == 1 && f.TakesConstant() {
 			break // a number
 		}
-		p, err := verb.Compile(v, a.Text, a.From, schema, columnar.Invalid)
+		opts := verb.Options(v)
+		opts.Objects = i == 0 && f.TakesObject()
+		p, err := expr.Compile(a.Text, schema, opts)
 		if err != nil {
-			return args, err
+			return args, verb.WithPosition(v, a.From, err)
 		}
-		args[i].Type = p.Type()
+		if args[i].Type, args[i].Object = p.Type(), p.Members() != nil; args[i].Object {
+			args[i].Type.Nullable = !slices.ContainsFunc(p.Members(), func(c columnar.Column) bool { return !c.Type.Nullable })
+		}
 		if parsed.Where.Text != "" {
-			if p, err = verb.Compile(v, fmt.Sprintf("(%s) ? (%s) : nil", parsed.Where.Text, a.Text), 0, schema, columnar.Invalid); err != nil {
-				return args, err
+			if p, err = expr.Compile(fmt.Sprintf("(%s) ? (%s) : nil", parsed.Where.Text, a.Text), schema, opts); err != nil {
+				return args, verb.WithPosition(v, 0, err)
 			}
 			args[i].Type.Nullable = true
 		}

@@ -25,9 +25,9 @@ type entry struct {
 	results map[*expr.Call]string // the column of each call
 }
 
-// isCall reports whether the entry is one call and nothing else.
+// isCall reports whether the entry is one call and nothing else, whose result is one column.
 func (e *entry) isCall() bool {
-	return len(e.calls) == 1 && textOf(e.calls[0], e.Value) == strings.TrimSpace(e.Value.Text)
+	return len(e.calls) == 1 && !e.calls[0].Object && textOf(e.calls[0], e.Value) == strings.TrimSpace(e.Value.Text)
 }
 
 func textOf(c *expr.Call, v spec.Value) string { return string([]rune(v.Text)[c.From:c.To]) }
@@ -37,6 +37,9 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 	var entries []*entry
 	for _, e := range list.Map {
 		calls, err := aggregateCalls(e.Value, r.Schema)
+		for _, call := range calls {
+			call.Object = selectsObject(call, e.Value, r.Schema)
+		}
 		entries = append(entries, &entry{Entry: e, calls: calls, err: err, results: map[*expr.Call]string{}})
 	}
 	if !slices.ContainsFunc(entries, func(e *entry) bool { return !e.isCall() }) {
@@ -66,10 +69,19 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 	}
 }
 
+// selectsObject reports whether the result of a call is an object. The operator emits it as one column.
+func selectsObject(call *expr.Call, v spec.Value, schema *columnar.Schema) bool {
+	if f, _ := function(call.Name); !f.Selects() || len(call.Args) == 0 {
+		return false
+	}
+	p, err := expr.Compile(call.Args[0].Text, schema, verb.ObjectOptions(v))
+	return err == nil && p.Members() != nil
+}
+
 // identity returns a text that is the same for calls that differ only in their spelling.
 func identity(call *expr.Call, v spec.Value, schema *columnar.Schema) string {
 	canonical := func(a expr.Arg) string {
-		if p, err := verb.Compile(v, a.Text, a.From, schema, columnar.Invalid); err == nil {
+		if p, err := expr.Compile(a.Text, schema, verb.ObjectOptions(v)); err == nil {
 			return p.Canonical()
 		}
 		return a.Text
@@ -168,12 +180,12 @@ func (c *computation) withOuter(r *verb.Reader, plan *operators.Plan) (*operator
 	var computed []verb.OutColumn
 	var notes []operators.Note
 	for _, e := range c.outer {
-		p, err := expr.CompileAround(e.Value.Text, e.results, plan.Output, verb.Options(e.Value))
+		p, err := expr.CompileAround(e.Value.Text, e.results, plan.Output, verb.ObjectOptions(e.Value))
 		if err != nil {
 			r.Add(verb.WithPosition(e.Value, 0, explainOuter(err, e.Value.Text, r.Schema)))
 			continue
 		}
-		computed, notes = append(computed, verb.Computed(p, plan.Output, e.Key)), append(notes, verb.Note(e.Key, p))
+		computed, notes = append(computed, verb.ComputedAll(p, plan.Output, e.Key)...), append(notes, verb.Note(e.Key, p))
 	}
 	if r.Err() == nil && len(c.calls) == 0 {
 		r.Errorf(r.Get("compute").Pos, "empty", "compute needs at least one aggregate function, for instance {n: count()}")

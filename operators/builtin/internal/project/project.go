@@ -33,7 +33,7 @@ func computed(c *verb.Reader, entries spec.Value, explain func(text string, e *e
 			notes = append(notes, operators.Note{Text: e.Key + ": " + name, Mode: string(expr.Columns)})
 			continue
 		}
-		p, err := expr.Compile(e.Value.Text, schema, verb.Options(e.Value))
+		p, err := expr.Compile(e.Value.Text, schema, verb.ObjectOptions(e.Value))
 		if err != nil {
 			if specErr := (*expr.Error)(nil); explain != nil && errors.As(err, &specErr) {
 				explain(e.Value.Text, specErr)
@@ -42,9 +42,10 @@ func computed(c *verb.Reader, entries spec.Value, explain func(text string, e *e
 			continue
 		}
 		notes = append(notes, verb.Note(e.Key, p))
-		column := verb.Computed(p, schema, schema.Place(e.Key)...)
-		column.Entry = e.Key
-		columns = append(columns, column)
+		for _, column := range verb.ComputedAll(p, schema, schema.Place(e.Key)...) {
+			column.Entry = e.Key
+			columns = append(columns, column)
+		}
 	}
 	return columns, notes
 }

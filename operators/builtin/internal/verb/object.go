@@ -3,9 +3,12 @@ package verb
 import (
 	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/spec"
 )
 
 // Within returns a column of a list's elements as a member of the object at path. Elements that are not
@@ -18,18 +21,36 @@ func Within(path []string, c columnar.Column) columnar.Column {
 	return columnar.Member(c.Type, slices.Concat(path, member)...)
 }
 
-// unbox appends one member of the object in each row of boxes; see expr.Options.Objects. A row without
-// an object gets null, or zero if the column cannot be null: such a row is not selected.
-func unbox(to *columnar.Buffer, boxes *array.List, member int) {
-	values := columnar.Elements(boxes)[member]
+// ObjectOptions is Options for a place that also takes an object.
+func ObjectOptions(v spec.Value) expr.Options {
+	opts := Options(v)
+	opts.Objects = true
+	return opts
+}
+
+// unboxer makes a column of one member of the objects that a program computes.
+type unboxer struct {
+	column, member int
+	values         columnar.Buffer
+}
+
+// unbox returns the column. A row without an object gets null, or zero if it cannot be null and so is not selected.
+func (u *unboxer) unbox(computed arrow.Array, t columnar.Type) arrow.Array {
+	boxes := computed.(*array.List)
+	values := columnar.Elements(boxes)[u.member]
+	if values.Len() == boxes.Len() { // every row has its object
+		return values
+	}
+	u.values.Reset(t)
 	for row := range boxes.Len() {
 		switch from, end := boxes.ValueOffsets(row); {
 		case from < end:
-			to.AppendFrom(values, int(from))
-		case to.Type.Nullable:
-			to.AppendNull()
+			u.values.AppendFrom(values, int(from))
+		case t.Nullable:
+			u.values.AppendNull()
 		default:
-			to.AppendZero()
+			u.values.AppendZero()
 		}
 	}
+	return u.values.Array()
 }

@@ -14,6 +14,7 @@ type OutColumn struct {
 	Entry   string        // the mapping key that produced it, if any
 	Input   int           // the input column, if Program is nil
 	Program *expr.Program // computes it
+	member  int           // of the program's objects, if it has Members
 }
 
 // PassThrough returns all input columns unchanged.
@@ -34,6 +35,17 @@ func Computed(p *expr.Program, schema *columnar.Schema, path ...string) OutColum
 	return column
 }
 
+// ComputedAll is Computed for a program that may have Members, each of which gets a column.
+func ComputedAll(p *expr.Program, schema *columnar.Schema, path ...string) (columns []OutColumn) {
+	if p.Members() == nil {
+		return []OutColumn{Computed(p, schema, path...)}
+	}
+	for i, member := range p.Members() {
+		columns = append(columns, OutColumn{Column: Within(path, member), Program: p, member: i})
+	}
+	return columns
+}
+
 // Project plans a projection with the given output columns.
 func Project(in *columnar.Schema, columns []OutColumn, notes []operators.Note) (*operators.Plan, error) {
 	var programs []*expr.Program
@@ -43,7 +55,9 @@ func Project(in *columnar.Schema, columns []OutColumn, notes []operators.Note) (
 	for i, c := range columns {
 		named[i], from[i] = c.Column, c.Input
 		if c.Program != nil {
-			programs = append(programs, c.Program)
+			if c.member == 0 {
+				programs = append(programs, c.Program)
+			}
 			from[i] = -len(programs)
 		} else {
 			through[c.Name] = in.Columns[c.Input].Name
@@ -64,7 +78,13 @@ func Project(in *columnar.Schema, columns []OutColumn, notes []operators.Note) (
 		KeepsEventTime: true,
 		KeepsTraces:    true,
 		New: func() (operators.Operator, error) {
-			return &projector{schema: output, from: from, eval: NewEvaluator(programs), cols: make([]arrow.Array, len(from))}, nil
+			r := &projector{schema: output, from: from, eval: NewEvaluator(programs), cols: make([]arrow.Array, len(from))}
+			for i, c := range columns {
+				if c.Program != nil && c.Program.Members() != nil {
+					r.members = append(r.members, &unboxer{column: i, member: c.member})
+				}
+			}
+			return r, nil
 		},
 	}, nil
 }
@@ -72,10 +92,11 @@ func Project(in *columnar.Schema, columns []OutColumn, notes []operators.Note) (
 // projector runs a projection.
 type projector struct {
 	NoHooks
-	schema *columnar.Schema
-	from   []int // by column: a column of the input, or -1-i for what the i-th program computes
-	eval   *Evaluator
-	cols   []arrow.Array
+	schema  *columnar.Schema
+	from    []int // by column: a column of the input, or -1-i for what the i-th program computes
+	eval    *Evaluator
+	cols    []arrow.Array
+	members []*unboxer // for the columns that are members of computed objects
 }
 
 func (r *projector) Process(_ int, b *columnar.Batch, out operators.Output) error {
@@ -93,6 +114,9 @@ func (r *projector) Process(_ int, b *columnar.Batch, out operators.Output) erro
 		} else {
 			r.cols[i] = b.Cols[from]
 		}
+	}
+	for _, m := range r.members {
+		r.cols[m.column] = m.unbox(r.cols[m.column], r.schema.Columns[m.column].Type)
 	}
 	c.Schema, c.Cols = r.schema, r.cols
 	return out.Emit(&c)
