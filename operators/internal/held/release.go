@@ -20,9 +20,30 @@ func (r *Rows) Release(t int64, fn func(b *columnar.Batch) error) error {
 // ReleaseSome is like Release with a filter. choose sees only keys and event times and
 // returns the rows to pass to fn; the rest are dropped without copying their columns.
 func (r *Rows) ReleaseSome(t int64, choose func(b *columnar.Batch) ([]int32, error), fn func(b *columnar.Batch) error) error {
-	emit := func(b *Block, rows []int32) error { return r.emit(b, rows, choose, fn) }
+	return r.release(t, func(b *Block, rows []int32) error { return r.emit(b, rows, choose, fn) }, new(bool))
+}
+
+// ReleaseWhile is like Release for a caller that can fill the epoch within a batch. fn returns the number
+// of rows that it has taken. If that is not all, the others stay, and the result is operators.ErrUnfinished.
+func (r *Rows) ReleaseWhile(t int64, fn func(b *columnar.Batch) (int, error)) error {
+	stopped := false
+	return r.release(t, func(b *Block, rows []int32) error {
+		for len(rows) > 0 && !stopped {
+			batch := rows[:min(len(rows), batchRows)]
+			n, err := fn(r.out.take(b, batch, r.state.origins))
+			if err != nil {
+				return err
+			}
+			stopped, rows = n < len(batch), rows[n:]
+		}
+		return r.spool.add(b, rows) // marks are times, so a pane cannot take rows back
+	}, &stopped)
+}
+
+// release passes the rows before t to emit, which may set *stopped and spool them instead.
+func (r *Rows) release(t int64, emit func(b *Block, rows []int32) error, stopped *bool) error {
 	for first := true; r.spool.before(t) || r.frontier(t) < t; first = false {
-		if !first && r.state.view.EpochFull() {
+		if *stopped || !first && r.state.view.EpochFull() {
 			return operators.ErrUnfinished
 		}
 		if !r.spool.before(r.frontier(t)) {

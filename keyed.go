@@ -1,0 +1,37 @@
+package millrace
+
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/typed"
+)
+
+// Keyed registers a verb that keeps a State and a timer for each key. A node's keys are the fields of Config, and:
+//
+//	by        the key columns
+//	lateness  how far behind the watermark a row may arrive; later ones go to the port late
+//	expire    how long after its last row a key loses its state and its timer
+//
+// The fields of In are columns of the input. The output has the key columns, and then the fields of Out.
+// build is called when a pipeline is checked, and then for each instance, which runs on one goroutine.
+//
+// Stored state survives new fields of State; any other change needs [From]. Rows wait in state too, so a new
+// field of In must be a pointer at first, which is nil in those rows. Otherwise the pipeline refuses to start.
+func Keyed[Config, In, State, Out any](name string, build func(Config) Process[In, State, Out], opts ...Option) {
+	s, err := typed.Keyed(name, apply(opts).summary, build)
+	if err != nil {
+		panic(fmt.Sprintf("millrace.Keyed(%q): %v", name, err))
+	}
+	operators.Register(s)
+}
+
+// Process has the callbacks of [Keyed]: Row, Timer and Migrate. See [typed.Process] for their order.
+type Process[In, State, Out any] = typed.Process[In, State, Out]
+
+// Key is a callback's access to its key: the field State, and the methods Time, Emit, SetTimer, ClearTimer,
+// ClearState, Log and Count. See [typed.Key].
+type Key[State, Out any] = typed.Key[State, Out]
+
+// From returns a Process's Migrate, which converts state that an earlier program has stored as Old. See [typed.From].
+func From[Old, State any](convert func(Old) State) typed.Migration[State] { return typed.From(convert) }

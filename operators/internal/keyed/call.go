@@ -1,0 +1,107 @@
+package keyed
+
+import (
+	"fmt"
+	"runtime/debug"
+
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// noRow stands for the timer where a row is expected.
+const noRow = -1
+
+var (
+	errNoProgress = fmt.Errorf("the timer has set itself %d times without moving on; set it to a later time than its own", maxRepeats)
+	errNoEnd      = fmt.Errorf("the timer has set itself %d times after the end of input; set expire, which ends it", maxRepeats)
+)
+
+// callRow passes a row to the handler.
+func (o *operator) callRow(e entry, b *columnar.Batch, row int32) error {
+	at := b.EventTime[row]
+	if failure := o.try(e, at, row); failure != nil {
+		o.handler.Truncate(len(o.results.times))
+		o.out.RowError(b, row, failure)
+		return nil
+	}
+	e.setLast(max(e.last(), at))
+	e.words[repeatsWord] = 0
+	return o.accept(e, b.Traces.At(row))
+}
+
+// callTimer fires a key's timer. endless is set if neither a row, the watermark nor expiry will stop the key's timers.
+func (o *operator) callTimer(e entry, endless bool) error {
+	at, repeats := e.timer(), e.words[repeatsWord]+1
+	e.setTimer(Never)
+	failure := o.try(e, at, noRow)
+	switch next := o.call.Timer; {
+	case failure != nil:
+	case next == Never || next > at && !endless:
+		repeats = 0
+	case repeats > maxRepeats && next <= at:
+		failure = errNoProgress
+	case repeats > maxRepeats:
+		failure = errNoEnd
+	}
+	if failure != nil {
+		o.handler.Truncate(len(o.results.times))
+		return o.results.failTimer(e, at, failure, o.out)
+	}
+	e.words[repeatsWord] = repeats
+	return o.accept(e, nil)
+}
+
+// try runs the handler on a copy of an entry, and leaves the outcome in o.call.
+func (o *operator) try(e entry, at int64, row int32) (failure error) {
+	defer o.rescue(&failure)
+	c := &o.call
+	c.Time, c.Timer = at, e.timer()
+	if c.State, failure = o.formats.stateOf(e); failure != nil {
+		return failure
+	}
+	if row == noRow {
+		failure = o.handler.Timer(c)
+	} else {
+		failure = o.handler.Row(c, row)
+	}
+	if failure != nil {
+		return failure
+	}
+	return checkSize(c.State)
+}
+
+func checkSize(state []byte) error {
+	if len(state) > MaxStateBytes {
+		return fmt.Errorf("the state of this key would have %d bytes, and the limit is %d MiB", len(state), MaxStateBytes>>20)
+	}
+	return nil
+}
+
+// rescue turns a panic into a failure. The stack is too long for an error row, so the first one is logged.
+func (o *operator) rescue(failure *error) {
+	cause := recover()
+	if cause == nil {
+		return
+	}
+	if *failure = fmt.Errorf("panic: %v", cause); !o.panicked {
+		o.panicked = true
+		logger := o.ctx.Log()
+		logger.Warn("a callback has panicked", "stack", string(debug.Stack()))
+	}
+}
+
+// accept makes the outcome of a call take effect.
+func (o *operator) accept(e entry, trace []byte) error {
+	c := &o.call
+	e.setTimer(max(c.Timer, c.Time))
+	if err := e.setState(c.State, o.formats.present); err != nil {
+		return err
+	}
+	n := o.handler.Len()
+	if n == len(o.results.times) {
+		return nil
+	}
+	if err := o.results.extend(n, e, c.Time, trace); err != nil || n < resultRows {
+		return err
+	}
+	return o.results.flush(o.handler, o.out)
+}

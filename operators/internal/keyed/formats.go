@@ -1,0 +1,162 @@
+package keyed
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/unpack"
+	"github.com/millrace/millrace/statestore"
+)
+
+// formats lets the state of a Migrator outlive a change of its format or of Config.Expire.
+//
+// A key's state is converted when a call needs it. That alone would require every migration for as long as one
+// key is idle. So a sweep also visits all keys, some at the end of each epoch, and puts them on the agenda if
+// they now expire. Each state partition has a record of what its entries may be like:
+//
+//	expire     varint; -1 until the sweep is complete
+//	formats    each with its length, as uvarint
+type formats struct {
+	migrator Migrator
+	present  uint64            // the hash of its format
+	known    map[uint64]string // the formats that entries may have, by hash
+
+	sweeping bool
+	from     []byte // the sweep's next key; it begins again in a new instance
+	failed   error  // of a key that it could not convert
+	cursor   statestore.Cursor
+}
+
+var formatsKey = []byte("formats")
+
+// sweepPages limits an epoch's part of a sweep, if that finds too little to fill the epoch.
+const sweepPages = 64
+
+func (o *operator) loadFormats() error {
+	f := &o.formats
+	if f.migrator, _ = o.handler.(Migrator); f.migrator == nil {
+		return nil
+	}
+	f.present = columnar.HashKey([]byte(f.migrator.Format()))
+	f.known = map[uint64]string{f.present: f.migrator.Format()}
+	for _, p := range o.ctx.State.Partitions() {
+		record, err := o.ctx.State.Get(p, 0, formatsKey)
+		if err != nil {
+			return err
+		}
+		r := unpack.Reader{Src: record}
+		f.sweeping = record != nil && r.Varint() != o.config.Expire || f.sweeping
+		for len(r.Src) > 0 {
+			format := r.Text()
+			f.known[columnar.HashKey([]byte(format))] = format
+		}
+		if r.Err != nil {
+			return fmt.Errorf("the formats of state partition %d: %w", p, r.Err)
+		}
+	}
+	for _, format := range f.known {
+		if err := f.migrator.Reads(format); err != nil {
+			return fmt.Errorf("run the previous program until it logs that the state is migrated: %w",
+				&statestore.LayoutError{Operator: o.ctx.Name, StoredVersion: 1, StoredLayout: format, Version: 1, Layout: f.migrator.Format()})
+		}
+	}
+	f.sweeping = f.sweeping || len(f.known) > 1
+	return o.storeFormats()
+}
+
+func (o *operator) storeFormats() error {
+	expire := o.config.Expire
+	if o.formats.sweeping {
+		expire = -1
+	}
+	record := binary.AppendVarint(nil, expire)
+	for _, format := range slices.Sorted(maps.Values(o.formats.known)) {
+		record = append(binary.AppendUvarint(record, uint64(len(format))), format...)
+	}
+	for _, p := range o.ctx.State.Partitions() {
+		stored, err := o.ctx.State.Get(p, 0, formatsKey)
+		if err == nil && !bytes.Equal(stored, record) {
+			err = o.ctx.State.Put(p, 0, formatsKey, record)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stateOf returns an entry's state in the present format.
+func (f *formats) stateOf(e entry) ([]byte, error) {
+	state, format := e.state(), e.words[formatWord]
+	if state == nil || format == f.present {
+		return state, nil
+	}
+	return f.migrator.Migrate(f.known[format], state)
+}
+
+// sweep continues the visit of all keys, if one is under way.
+func (o *operator) sweep() error {
+	f := &o.formats
+	if !f.sweeping {
+		return nil
+	}
+	table := o.entries.At(0)
+	f.cursor.Open(table, statestore.Span{Partition: statestore.AllPartitions, From: f.from})
+	for pages := 1; f.cursor.Next(); pages++ {
+		if err := o.sweepPage(table, f.cursor.Page, f.cursor.Slots); err != nil {
+			return err
+		}
+		if !f.cursor.Last() && (pages == sweepPages || o.ctx.State.EpochFull()) {
+			f.from = append(f.from[:0], f.cursor.Rest()...)
+			return nil
+		}
+	}
+	if err := f.cursor.Err(); err != nil {
+		return err
+	}
+	return o.endSweep()
+}
+
+func (o *operator) sweepPage(table, page *statestore.Table, theirs []statestore.Slot) error {
+	theirs = slices.DeleteFunc(theirs, func(slot statestore.Slot) bool {
+		e := entryAt(page, slot)
+		return o.due(e) >= e.listed() && (e.state() == nil || e.words[formatWord] == o.formats.present)
+	})
+	o.slots = slices.Grow(o.slots[:0], len(theirs))[:len(theirs)]
+	if err := table.UpsertFrom(page, theirs, o.slots); err != nil {
+		return err
+	}
+	for _, slot := range o.slots {
+		e := entryAt(table, slot)
+		if state, failure := o.tryMigrate(e); failure != nil {
+			o.formats.failed = failure
+		} else if err := e.setState(state, o.formats.present); err != nil {
+			return err
+		}
+	}
+	return o.settle(table, o.slots)
+}
+
+func (o *operator) tryMigrate(e entry) (state []byte, failure error) {
+	defer o.rescue(&failure)
+	state, failure = o.formats.stateOf(e)
+	return state, cmp.Or(failure, checkSize(state))
+}
+
+// endSweep forgets the earlier formats, unless a key still has one.
+func (o *operator) endSweep() error {
+	f, logger := &o.formats, o.ctx.Log()
+	switch f.sweeping = false; {
+	case f.failed != nil:
+		logger.Warn("the migration fails for some keys, whose rows are error rows until it is corrected", "err", f.failed)
+	case len(f.known) > 1:
+		logger.Info("the state is migrated", "state_partitions", o.ctx.State.Partitions())
+		f.known = map[uint64]string{f.present: f.known[f.present]}
+	}
+	return o.storeFormats()
+}

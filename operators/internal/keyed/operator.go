@@ -1,0 +1,235 @@
+package keyed
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/statestore"
+)
+
+// The spaces of the state.
+const (
+	rowSpace = iota
+	entrySpace
+	agendaSpace
+)
+
+// A step ends when the epoch is full, which it checks every few timers. Timers that change nothing never fill
+// an epoch, so their number is limited too.
+const (
+	timersPerCheck = 16
+	timersPerStep  = 1 << 20
+)
+
+// operator is one instance. Between its calls, every entry has state or a timer, and is on the agenda no later
+// than it is due.
+type operator struct {
+	config  Config
+	held    *columnar.Schema // of buffered rows
+	ctx     *operators.Context
+	handler Handler
+
+	rows    *held.Rows
+	entries *statestore.Tables
+	agenda  agenda
+	results results
+	formats formats
+
+	// These describe the running call of Watermark.
+	out     operators.Output
+	ended   bool // the input has ended
+	fired   int  // timers
+	stopped bool // the step is over
+
+	call     Call
+	panicked bool
+	inputs   []int // by column of held: its index in the input
+	cols     []arrow.Array
+	all      []int32
+	slots    []statestore.Slot
+	emptied  []statestore.Slot
+	keys     statekey.Builder
+}
+
+func (o *operator) Open(ctx *operators.Context) (err error) {
+	if o.ctx = ctx; ctx.State == nil {
+		return errors.New("opened without state")
+	}
+	var key []int
+	for _, name := range o.config.By {
+		key = append(key, o.held.Index(name))
+	}
+	for _, c := range o.held.Columns {
+		o.inputs = append(o.inputs, o.config.Input.Index(c.Name))
+	}
+	if o.handler, err = o.config.New(ctx); err != nil {
+		return err
+	}
+	if o.rows, err = held.Open(ctx.State, rowSpace, o.held, key); err != nil {
+		return err
+	}
+	if o.entries, err = ctx.State.Paged(entrySpace, entryLayout); err != nil {
+		return err
+	}
+	return cmp.Or(o.agenda.open(ctx.State), o.loadFormats())
+}
+
+func (o *operator) Process(_ int, b *columnar.Batch, out operators.Output) error {
+	c := *b
+	if s, ok := o.handler.(Screener); ok {
+		rows, err := s.Screen(b, out)
+		if err != nil || len(rows) == 0 {
+			return err
+		}
+		c.Sel = rows
+	}
+	o.cols = o.cols[:0]
+	for _, i := range o.inputs {
+		o.cols = append(o.cols, b.Cols[i])
+	}
+	c.Schema, c.Cols = o.held, o.cols
+	return o.rows.Add(&c)
+}
+
+// Timer is never called: the operator sets none of the engine's timers.
+func (o *operator) Timer(int32, []byte, int64, operators.Output) error { return nil }
+
+func (o *operator) Watermark(t int64, out operators.Output) error {
+	o.out, o.ended, o.fired, o.stopped = out, t == columnar.MaxTime, 0, false
+	if !o.ended {
+		t = max(t, columnar.MinTime+o.config.Lateness) - o.config.Lateness
+	}
+	err := o.rows.ReleaseWhile(t, o.deliver)
+	for err == nil && o.agenda.due(t) {
+		if err = o.wake(t); err == nil && o.agenda.due(t) && (o.stopped || o.ctx.State.EpochFull()) {
+			err = operators.ErrUnfinished
+		}
+	}
+	if err != nil && !errors.Is(err, operators.ErrUnfinished) {
+		return err
+	}
+	return cmp.Or(o.results.flush(o.handler, out), err)
+}
+
+// FlushEpoch implements operators.EpochFlusher.
+func (o *operator) FlushEpoch(operators.Output) error { return cmp.Or(o.rows.Flush(), o.sweep()) }
+
+func (o *operator) Close() error { return nil }
+
+// deliver hands sorted rows to the handler, each after the timers before it. It returns how many rows
+// the step has had room for.
+func (o *operator) deliver(b *columnar.Batch) (n int, err error) {
+	table := o.entries.At(0)
+	o.all, o.slots = statekey.Iota(o.all, b.Rows), slices.Grow(o.slots[:0], b.Rows)[:b.Rows]
+	if err := cmp.Or(table.Upsert((*statestore.Keys)(b.Keys), o.all[:b.Rows], o.slots), o.begin(b)); err != nil {
+		return 0, err
+	}
+	for ; n < b.Rows; n++ {
+		e, at := entryAt(table, o.slots[n]), b.EventTime[n]
+		if o.due(e) <= at {
+			if err := o.advance(e, at); err != nil {
+				return 0, err
+			}
+			if o.stopped {
+				break
+			}
+		}
+		if err := o.callRow(e, b, int32(n)); err != nil {
+			return 0, err
+		}
+	}
+	return n, o.settle(table, o.slots)
+}
+
+// begin shows the handler a batch of buffered rows with the input's schema.
+func (o *operator) begin(b *columnar.Batch) error {
+	c := *b
+	c.Schema, c.Cols = o.config.Input, append(o.cols[:0], make([]arrow.Array, len(o.config.Input.Columns))...)
+	for at, i := range o.inputs {
+		c.Cols[i] = b.Cols[at]
+	}
+	o.cols = c.Cols
+	return o.handler.Begin(&c)
+}
+
+// wake advances a page of the keys that the agenda lists up to t.
+func (o *operator) wake(t int64) error {
+	if err := o.agenda.take(t, &o.keys); err != nil {
+		return err
+	}
+	table := o.entries.At(0)
+	slots, err := o.keys.Upsert(table)
+	if err != nil {
+		return err
+	}
+	for _, slot := range slots {
+		e := entryAt(table, slot)
+		e.setListed(Never)
+		if err := o.advance(e, t); err != nil {
+			return err
+		}
+	}
+	return o.settle(table, slots)
+}
+
+// advance fires a key's timers up to t and lets it expire, unless the step ends first. Nothing expires
+// at the end of input, which may grow before the next run.
+func (o *operator) advance(e entry, t int64) error {
+	expiry := o.expiry(e)
+	for !o.stopped && e.timer() <= min(t, expiry, Never-1) {
+		if err := o.callTimer(e, t == Never && expiry == Never); err != nil {
+			return err
+		}
+		o.fired++
+		o.stopped = o.fired == timersPerStep || o.fired%timersPerCheck == 0 && o.ctx.State.EpochFull()
+	}
+	if o.stopped || expiry > t || t == Never || e.empty() {
+		return nil
+	}
+	if e.timer() != Never {
+		o.ctx.Counter("expired_timers").Add(1)
+	}
+	e.setTimer(Never)
+	return e.setState(nil, 0)
+}
+
+func (o *operator) expiry(e entry) int64 {
+	if o.config.Expire == 0 {
+		return Never
+	}
+	return e.last() + o.config.Expire
+}
+
+// due returns the time at which something happens to a key that gets no row.
+func (o *operator) due(e entry) int64 {
+	if e.empty() {
+		return Never
+	}
+	return min(e.timer(), o.expiry(e))
+}
+
+// removing in repeatsWord marks an entry that settle has found empty.
+const removing = 1 << 63
+
+// settle restores the operator's invariant for some entries, which may repeat.
+func (o *operator) settle(table *statestore.Table, slots []statestore.Slot) error {
+	o.emptied = o.emptied[:0]
+	for _, slot := range slots {
+		e := entryAt(table, slot)
+		switch due := o.due(e); {
+		case e.empty() && e.words[repeatsWord] != removing:
+			o.agenda.move(e, Never)
+			e.words[repeatsWord], o.emptied = removing, append(o.emptied, slot)
+		case due < e.listed() && (!o.ended || due == e.timer()):
+			o.agenda.move(e, due)
+		}
+	}
+	return cmp.Or(removeAll(table, o.emptied), o.agenda.apply())
+}
