@@ -10,6 +10,7 @@ import (
 	_ "github.com/millrace/millrace/operators/builtin/internal/aggregate"
 	_ "github.com/millrace/millrace/operators/builtin/internal/dedup"
 	_ "github.com/millrace/millrace/operators/builtin/internal/join"
+	_ "github.com/millrace/millrace/operators/builtin/internal/match"
 	_ "github.com/millrace/millrace/operators/builtin/internal/project"
 	_ "github.com/millrace/millrace/operators/builtin/internal/table"
 	_ "github.com/millrace/millrace/operators/builtin/internal/top"

@@ -126,6 +126,10 @@ func value(f spec.Field, given any, path string) (spec.Value, error) {
 		}
 		v.Bool = b
 	case spec.Duration:
+		if word, ok := given.(string); ok && slices.Contains(f.Values, word) {
+			v.Text = word
+			break
+		}
 		d, err := durationOf(given)
 		if err != nil {
 			return v, fmt.Errorf("config: %s: %w", path, err)

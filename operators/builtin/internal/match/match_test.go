@@ -1,0 +1,97 @@
+package match
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/millrace/millrace/operators/operatortest"
+)
+
+type config = operatortest.Config
+
+const (
+	paymentSchema = "card: string|null, amount: int64, kind: string"
+	second        = 1_000_000
+)
+
+func where(name, condition string) config  { return config{"": name, "where": condition} }
+func absent(name, condition string) config { return config{"": name, "absent": condition} }
+
+// payments returns rows of one card from pairs of a second and an amount.
+func payments(pairs ...int) (rows []operatortest.Row) {
+	for pair := range slices.Chunk(pairs, 2) {
+		rows = append(rows, operatortest.Row{Values: []any{"a", pair[1], "sale"}, At: int64(pair[0]) * second})
+	}
+	return rows
+}
+
+func found(start, end int, values string) string {
+	return fmt.Sprintf("a %d %d %s @%[2]d", start*second, end*second, values)
+}
+
+func TestMatch(t *testing.T) {
+	probes := []config{{"": "probe", "where": "amount < 1", "times": 2}, where("large", "amount > 500")}
+	refunded := []config{where("large", "amount > 500"), absent("refund", "amount == -large.amount")}
+	adjacent := []config{where("probe", "amount < 1"), absent("other", "true"), where("large", "amount > 500")}
+	for name, c := range map[string]struct {
+		config config
+		rows   []operatortest.Row
+		want   []string
+	}{
+		"rows between are skipped":    {config{"steps": probes}, payments(1, 0, 2, 7, 3, 600, 4, 0, 5, 700, 6, 800), []string{found(1, 5, "700")}},
+		"within excludes its end":     {config{"steps": probes}, payments(1, 0, 2, 0, 3, 0, 11, 600), []string{found(2, 11, "600")}},
+		"no overlap":                  {config{"steps": probes}, payments(1, 0, 2, 0, 3, 0, 4, 600, 5, 0, 6, 700), []string{found(1, 4, "600")}},
+		"overlap":                     {config{"steps": probes, "overlap": true}, payments(1, 0, 2, 0, 3, 0, 4, 600), []string{found(1, 4, "600"), found(2, 4, "600")}},
+		"the oldest partials stay":    {config{"steps": probes, "overlap": true, "max_partial": 1}, payments(1, 0, 2, 0, 3, 0, 4, 600), []string{found(1, 4, "600")}},
+		"absence at the end":          {config{"steps": refunded}, payments(1, 600, 2, 700, 3, 800, 4, -700, 11, -600), []string{found(1, 11, "600"), found(3, 13, "800")}},
+		"absence between allows none": {config{"steps": adjacent}, payments(1, 0, 2, 7, 3, 600, 4, 0, 5, 700), []string{found(4, 5, "700")}},
+		"a failed condition has no effect": {
+			config{"steps": []config{where("probe", "10 % amount == 0"), where("large", "amount % (probe.amount - 1) > 500")}}, payments(1, 0, 2, 1, 3, 5),
+			[]string{`errors: a 0 sale @1000000: step probe: 10 % amount: division by zero`, `errors: a 5 @3000000: step large: amount % (probe.amount - 1): division by zero`},
+		},
+		"a failed column": {
+			config{"steps": probes, "compute": operatortest.Map{{"x", "large.amount % probe.amount"}}}, payments(1, 0, 2, 0, 3, 600),
+			[]string{"errors: " + found(1, 3, "null") + ": x: large.amount % probe.amount: division by zero"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if c.config["by"], c.config["within"] = "card", "10s"; c.config["compute"] == nil {
+				c.config["compute"] = operatortest.Map{{"amount", "large.amount"}}
+			}
+			operatortest.Test(t, operatortest.Case{Spec: matchSpec, Config: c.config, Schema: operatortest.Schema(t, paymentSchema), Rows: c.rows, Want: c.want})
+		})
+	}
+}
+
+func TestMatchKeepsObjectsAndLists(t *testing.T) {
+	operatortest.Test(t, operatortest.Case{
+		Spec: matchSpec, Schema: operatortest.Schema(t, "user: {city: string|null}, tags: [string]"),
+		Config: config{"within": "1s", "steps": []config{where("here", "true"), where("there", "user.city != here.user.city")},
+			"compute": operatortest.Map{{"from", "here.user.city"}, {"tags", "len(here.tags) + len(there.tags)"}}},
+		Rows: []operatortest.Row{{Values: []any{"Oslo", []any{"x", "y"}}, At: 1}, {Values: []any{nil, nil}, At: 2}, {Values: []any{"Lima", []any{"z"}}, At: 3}},
+		Want: []string{"1 3 Oslo 3 @3"},
+	})
+}
+
+func TestMatchFaults(t *testing.T) {
+	first := where("a", "amount < 1")
+	for want, c := range map[string]config{
+		"a pattern has 1 to 32 steps, not 0 [range]":                                                                   {"steps": []config{}},
+		"a pattern has 1 to 32 steps, not 33 [range]":                                                                  {"steps": slices.Repeat([]config{first}, 33)},
+		"use letters, digits and _, as expressions do [match-step]":                                                    {"steps": []config{where("a-b", "true")}},
+		`step "kind" has the name of a column; choose another name: expressions see both [duplicate]`:                  {"steps": []config{where("kind", "true")}},
+		"step a needs either where or absent [match-step]":                                                             {"steps": []config{{"": "a"}}},
+		"step b is absent, so it has no times [match-step]":                                                            {"steps": []config{first, {"": "b", "absent": "true", "times": 2}}},
+		"put the step first whose row begins the wait [match-step]":                                                    {"steps": []config{absent("a", "true")}},
+		"step a can refer only to earlier steps, not to a.amount; the row at hand has plain column names [match-step]": {"steps": []config{where("a", "a.amount > 1")}},
+		"step b is absent, so there is no b.kind [match-step]":                                                         {"steps": []config{first, absent("b", "true")}, "compute": operatortest.Map{{"x", "b.kind"}}},
+		"so amount needs the name of a step; write a.amount [match-step]":                                              {"steps": []config{first}, "compute": operatortest.Map{{"x", "amount"}}},
+		"a result has the columns of by, match_start and match_end already [duplicate]":                                {"steps": []config{first}, "compute": operatortest.Map{{"card", "a.card"}}},
+	} {
+		c["by"], c["within"] = "card", "1m"
+		if _, err := (operatortest.Case{Spec: matchSpec, Config: c, Schema: operatortest.Schema(t, paymentSchema)}).TryPlan(); err == nil || !operatortest.Contains(err, want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package match
+
+import (
+	"fmt"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/keyed"
+)
+
+// matcher is the keyed.Handler of a pattern. A key's timer is the end of its earliest partial match.
+type matcher struct {
+	*conditions
+	ctx  *operators.Context
+	rows keptRows // of the batch at hand
+
+	partials []partial // of the key at hand
+	values   []byte    // backs the values that the row at hand has extended
+	state    []byte
+
+	// The matches that are not emitted yet.
+	starts  []int64
+	matched keptRows
+	compute []*expr.Eval
+	results columnar.Batch
+}
+
+func newMatcher(p *pattern, ctx *operators.Context) *matcher {
+	m := &matcher{conditions: newConditions(p), ctx: ctx, rows: newKeptRows(p), matched: newKeptRows(p), results: newScope(p)}
+	for _, program := range p.compute {
+		m.compute = append(m.compute, program.New())
+	}
+	return m
+}
+
+func (m *matcher) Begin(b *columnar.Batch) error {
+	m.rows.gather(b)
+	return m.evaluate(b)
+}
+
+func (m *matcher) Row(c *keyed.Call, row int32) (err error) {
+	if m.partials, err = appendPartials(m.partials[:0], c.State, len(m.pattern.steps)); err != nil {
+		return err
+	}
+	number := uint64(1)
+	for i := range m.partials {
+		number = max(number, m.partials[i].last+1)
+	}
+	if m.holds[row]&1 != 0 {
+		m.partials = append(m.partials, partial{start: c.Time, first: number})
+	}
+	if err := m.judge(m.partials, row); err != nil {
+		return err
+	}
+	m.values = m.values[:0]
+	alive := m.partials[:0]
+	for _, p := range m.partials {
+		switch {
+		case p.holds == 0 || c.Time < p.start: // a later run can read a file of older rows
+		case p.holds>>p.step&1 != 0:
+			p.last = number
+			m.take(&p, row)
+		default:
+			continue
+		}
+		alive = append(alive, p)
+	}
+	return m.conclude(c, alive)
+}
+
+// take gives a row to the next step of a partial match.
+func (m *matcher) take(p *partial, row int32) {
+	if p.count++; p.count < m.pattern.steps[p.step].times {
+		return
+	}
+	from := len(m.values)
+	m.values = m.rows.encode(append(m.values, p.values...), p.step, row)
+	p.values, p.step, p.count = m.values[from:], m.pattern.after(p.step), 0
+}
+
+func (m *matcher) Timer(c *keyed.Call) (err error) {
+	if m.partials, err = appendPartials(m.partials[:0], c.State, len(m.pattern.steps)); err != nil {
+		return err
+	}
+	return m.conclude(c, m.partials)
+}
+
+// conclude reports the complete matches, and stores the partial ones that remain.
+func (m *matcher) conclude(c *keyed.Call, partials []partial) error {
+	pattern, overlapped := m.pattern, uint64(0)
+	for i := range partials {
+		p := &partials[i]
+		if !pattern.complete(p, c.Time) || p.first <= overlapped {
+			continue
+		}
+		if err := m.matched.decode(p.values, len(pattern.steps)); err != nil {
+			return err
+		}
+		if m.starts = append(m.starts, p.start); !pattern.overlap {
+			overlapped = p.last
+		}
+	}
+	m.state, c.Timer = m.state[:0], keyed.Never
+	for i, room := 0, pattern.maxPartial; i < len(partials); i++ {
+		switch p := &partials[i]; {
+		case pattern.complete(p, c.Time) || pattern.end(p) <= c.Time || p.first <= overlapped:
+		case room == 0:
+			m.ctx.Counter("skipped_starts").Add(1)
+		default:
+			m.state, c.Timer, room = p.appendTo(m.state), min(c.Timer, pattern.end(p)), room-1
+		}
+	}
+	c.State = m.state
+	return nil
+}
+
+func (m *matcher) Len() int { return len(m.starts) }
+
+func (m *matcher) Truncate(n int) {
+	m.starts = m.starts[:n]
+	m.matched.truncate(n)
+}
+
+func (m *matcher) Emit(b *columnar.Batch, out operators.Output) error {
+	b.Cols = append(b.Cols, columnar.Integers(bounds[0].Type, m.starts), columnar.Integers(bounds[1].Type, b.EventTime))
+	m.results.Rows = b.Rows
+	m.matched.show(&m.results, len(m.pattern.steps))
+	var failures []verb.Failure
+	for i, eval := range m.compute {
+		values, failed, err := eval.Run(&m.results)
+		if err != nil {
+			return err
+		}
+		if column := m.pattern.columns[i]; failed.Len() > 0 {
+			values = withNulls(values, column.Type, failed)
+			for _, f := range failed.List {
+				failures = append(failures, verb.Failure{Row: f.Row, Cause: fmt.Errorf("%s: %w", column.Name, f.Err)})
+			}
+		}
+		b.Cols = append(b.Cols, values)
+	}
+	return verb.EmitValid(b, failures, out)
+}
+
+// withNulls returns a copy of values in which those that have failed, and so are undefined, are null.
+func withNulls(values arrow.Array, t columnar.Type, failed *expr.RowErrors) arrow.Array {
+	b := columnar.NewBuffer(t, values.Len())
+	for row := range values.Len() {
+		if failed.Get(int32(row)) != nil {
+			b.AppendNull()
+		} else {
+			b.AppendFrom(values, row)
+		}
+	}
+	return b.Array()
+}
