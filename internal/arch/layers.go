@@ -86,12 +86,14 @@ var Layers = []Placement{
 	{"operators/builtin/internal/table", 56},
 	{"operators/builtin/internal/window", 56},
 	{"operators/builtin/internal/verb", 54},
+	{"operators/typed", 59},
 	{"operators/operatortest", 60},
 	{"connectors/connectortest", 61},
 	{"internal/sinktest", 61},
 	{"internal/sourcetest", 61},
 
 	{"dsl", 50},
+	{"operators/internal/keyed", 46},
 	{"operators/internal/held", 45},
 
 	// The contracts, and what they are made of. A format and an expression are part

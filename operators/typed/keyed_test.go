@@ -117,7 +117,7 @@ func TestKeyed(t *testing.T) {
 		"expiry follows its timer":              {4, rows{orderRow(1, "set", 4), orderRow(5, "set", 5)}, "a set 1 @1000|a timer 1 @5000|a set 1 @5000"},
 		"expiry ends a chain of timers":         {9, rows{orderRow(1, "forever", 1)}, "a forever 1 @1000"},
 		"a late row":                            {0, rows{orderRow(5, "", 0), orderRow(4, "set", 1)}, "a  1 @5000|late: a set 1 @4000"},
-		"a row that does not fit":               {0, rows{orderRow(1, "set", nil)}, `errors: a set null @1000: column "n" is null, which does not fit the int64 of typed.order.N; make that a pointer`},
+		"a row that does not fit":               {0, rows{orderRow(1, "set", nil)}, `errors: a set null @1000: column "n" is null, which does not fit the int64 of order.N; make that a pointer`},
 		"a timer too far":                       {0, rows{orderRow(1, "far", 0)}, "errors: a far 0 @1000: a timer in the year 10000; the last is 9999"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -17,6 +17,8 @@ var verbs = map[string]struct {
 	"gather":    {1, verbDrawer.gather},
 	"join":      {8, verbDrawer.join},
 	"map":       {1, verbDrawer.mapping},
+	"match":     {2, verbDrawer.match},
+	"quiet":     {2, verbDrawer.quiet},
 	"rename":    {1, func(d verbDrawer) verb { return rename{pick(d.drawer, d.in.names()...), d.node + "x"} }},
 	"set":       {3, verbDrawer.set},
 	"split":     {1, func(d verbDrawer) verb { return split{d.condition(), d.condition()} }},

@@ -24,7 +24,7 @@ var matchSpec = &operators.Spec{
 	Doc:      matchDoc,
 	Fallback: true,
 	Fields: []spec.Field{
-		{Name: "by", Type: spec.Names, Doc: "the columns that all rows of a match have in common", Example: "[card]"},
+		verb.By("the columns that all rows of a match have in common", "[card]"),
 		{Name: "within", Type: spec.Duration, Required: true, Min: "1ms", Doc: "how long a match may take from its first row, in event time", Example: "10m"},
 		{Name: "steps", Type: spec.Mappings, Required: true, Scalar: "where", Doc: "the steps in order, by name", Example: "{small: amount < 1, large: amount > 500}",
 			Fields: []spec.Field{
@@ -54,8 +54,8 @@ var matchSpec = &operators.Spec{
 
 // bounds are the columns that every result has.
 var bounds = []columnar.Column{
-	{Name: "match_start", Type: columnar.Type{Kind: columnar.Timestamp}},
-	{Name: "match_end", Type: columnar.Type{Kind: columnar.Timestamp}},
+	{Name: "match_start", Type: columnar.Type{Kind: columnar.Timestamp, Unit: columnar.Microsecond}},
+	{Name: "match_end", Type: columnar.Type{Kind: columnar.Timestamp, Unit: columnar.Microsecond}},
 }
 
 func planMatch(in operators.PlanInput) (*operators.Plan, error) {
@@ -79,5 +79,5 @@ func planMatch(in operators.PlanInput) (*operators.Plan, error) {
 	plan.StateLayout = fmt.Sprintf("match by {%s} of {%s} %s", by, p.describe(plan.Columns[0]), p)
 	plan.Keeps = fmt.Sprintf("rows until the watermark is %s, and up to %d partial matches of each key for %s",
 		verb.PastText(lateness), p.maxPartial, spec.DurationText(verb.Duration(p.within)))
-	return plan, nil
+	return by.Attach(plan), nil
 }

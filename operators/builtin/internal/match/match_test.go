@@ -48,11 +48,14 @@ func TestMatch(t *testing.T) {
 		"absence between allows none": {config{"steps": adjacent}, payments(1, 0, 2, 7, 3, 600, 4, 0, 5, 700), []string{found(4, 5, "700")}},
 		"a failed condition has no effect": {
 			config{"steps": []config{where("probe", "10 % amount == 0"), where("large", "amount % (probe.amount - 1) > 500")}}, payments(1, 0, 2, 1, 3, 5),
-			[]string{`errors: a 0 sale @1000000: step probe: 10 % amount: division by zero`, `errors: a 5 @3000000: step large: amount % (probe.amount - 1): division by zero`},
+			[]string{
+				`errors: a 0 sale @1000000: step probe: division by zero (in "10 % amount == 0" at character 4)`,
+				`errors: a 5 @3000000: step large: division by zero (in "amount % (probe.amount - 1) > 500" at character 8)`,
+			},
 		},
 		"a failed column": {
 			config{"steps": probes, "compute": operatortest.Map{{"x", "large.amount % probe.amount"}}}, payments(1, 0, 2, 0, 3, 600),
-			[]string{"errors: " + found(1, 3, "null") + ": x: large.amount % probe.amount: division by zero"},
+			[]string{"errors: " + found(1, 3, "null") + `: x: division by zero (in "large.amount % probe.amount" at character 14)`},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
