@@ -86,7 +86,6 @@ var Layers = []Placement{
 	{"operators/builtin/internal/table", 56},
 	{"operators/builtin/internal/window", 56},
 	{"operators/builtin/internal/verb", 54},
-	{"operators/typed", 59},
 	{"operators/operatortest", 60},
 	{"connectors/connectortest", 61},
 	{"internal/sinktest", 61},
