@@ -156,6 +156,7 @@ var Layers = []Placement{
 	{"statestore", 20},
 
 	// Leaves.
+	{"internal/gocall", 12},
 	{"internal/bind", 11},
 	{"internal/fielddoc", 11},
 	{"internal/vfs/pebblefs", 11},

@@ -122,11 +122,11 @@ func (f *field) appendTo(b *columnar.Buffer, src unsafe.Pointer) error {
 	case columnar.Bool:
 		b.AppendBool(*(*bool)(p))
 	case columnar.Timestamp:
-		t := *(*time.Time)(p)
-		if s := t.Unix(); s < firstSecond || s > lastSecond {
-			return f.where.errorf("the year %d is not between 0 and 9999", t.Year())
+		micros, err := microsOf(*(*time.Time)(p))
+		if err != nil {
+			return f.where.errorf("%w", err)
 		}
-		b.AppendInt64(t.UnixMicro())
+		b.AppendInt64(micros)
 	case columnar.Decimal:
 		units, err := (*Decimal)(p).unitsAt(f.column.Type.Scale)
 		if err != nil {
@@ -143,24 +143,41 @@ func (f *field) appendTo(b *columnar.Buffer, src unsafe.Pointer) error {
 	return nil
 }
 
+func microsOf(t time.Time) (int64, error) {
+	if s := t.Unix(); s < firstSecond || s > lastSecond {
+		return 0, fmt.Errorf("the year %d is not between 0 and 9999", t.Year())
+	}
+	return t.UnixMicro(), nil
+}
+
 func appendText(b *columnar.Buffer, text string) error {
-	switch {
-	case len(text) > maxBytes-len(b.Data):
+	if len(text) > maxBytes-len(b.Data) {
 		return fmt.Errorf("with these %d bytes the column has more than 1 GiB in one batch", len(text))
-	case b.Type.Kind != columnar.Bytes && !utf8.ValidString(text):
-		return errors.New("the text is not UTF-8; use []byte for other data")
-	case b.Type.Kind != columnar.JSON:
-		b.AppendString(text)
-	case text == "":
+	}
+	switch text, err := checkText(b.Type.Kind, text); {
+	case err != nil:
+		return err
+	case b.Type.Kind == columnar.JSON && text == "":
 		b.AppendZero()
 	default:
-		var line bytes.Buffer
-		if err := json.Compact(&line, []byte(text)); err != nil {
-			return fmt.Errorf("the text is not JSON: %w", err)
-		}
-		b.AppendBytes(line.Bytes())
+		b.AppendString(text)
 	}
 	return nil
+}
+
+// checkText returns text as a column of the kind holds it.
+func checkText(kind columnar.Kind, text string) (string, error) {
+	if kind != columnar.Bytes && !utf8.ValidString(text) {
+		return "", errors.New("the text is not UTF-8; use []byte for other data")
+	}
+	if kind != columnar.JSON || text == "" {
+		return text, nil
+	}
+	var line bytes.Buffer
+	if err := json.Compact(&line, []byte(text)); err != nil {
+		return "", fmt.Errorf("the text is not JSON: %w", err)
+	}
+	return line.String(), nil
 }
 
 // appendList writes a nil slice as an empty list: in Go it rarely means anything else.

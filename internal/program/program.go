@@ -8,12 +8,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
-	"runtime"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/gocall"
 	"github.com/millrace/millrace/internal/permanent"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -22,24 +20,10 @@ import (
 func call(f func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = permanent.Mark(fmt.Errorf("panic%s: %v", panicSite(), cause))
+			err = permanent.Mark(gocall.Recovered(cause))
 		}
 	}()
 	return f()
-}
-
-// panicSite returns " at file:line" to a function that was deferred and has recovered.
-func panicSite() string {
-	const recovering = 3 // runtime.Callers, panicSite and its caller
-	stack := make([]uintptr, 16)
-	frames := runtime.CallersFrames(stack[:runtime.Callers(recovering, stack)])
-	for more := true; more; {
-		var f runtime.Frame
-		if f, more = frames.Next(); !strings.HasPrefix(f.Function, "runtime.") && !strings.HasPrefix(f.Function, "internal/") {
-			return fmt.Sprintf(" at %s:%d", path.Base(f.File), f.Line)
-		}
-	}
-	return ""
 }
 
 // mendable reports whether err is an error of the program that calls for another attempt. Once ctx has ended

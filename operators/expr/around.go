@@ -77,14 +77,14 @@ func CompileAround(text string, results map[*Call]string, schema *columnar.Schem
 // given. Such a call need not be in the parser's grammar, so a name of the same length covers it.
 func (o Options) parse(text string) (*parser.Tree, error) {
 	if o.results == nil {
-		return parser.Parse(text)
+		return own.parse(text)
 	}
 	runes, names := []rune(text), renamer{}
 	for c, name := range *o.results {
 		copy(runes[c.From:c.To], []rune(strings.Repeat("_", c.To-c.From)))
 		names[c.From] = name
 	}
-	tree, err := parser.Parse(string(runes))
+	tree, err := own.parse(string(runes))
 	if err == nil {
 		ast.Walk(&tree.Node, names)
 	}

@@ -11,7 +11,7 @@ import (
 // `millrace list functions`.
 type Function struct {
 	Name       string
-	Category   string   // strings, numbers, time, conversion, nulls, json, arrays, operators
+	Category   string   // such as strings, time or operators; program for one from Register
 	Signatures []string // "substr(s string, from int64, n int64) string"
 	Doc        string   // one or two sentences of Markdown
 	Nulls      string   // what null does, where it is not "null in, null out"
@@ -109,13 +109,17 @@ func addBuiltins(list []builtin) {
 	}
 }
 
-// Functions lists every function, by category and name. The caller owns the slice.
+// Functions lists every function by category and name, the program's own first. The caller owns the slice.
 func Functions() []Function {
 	var out []Function
+	for _, name := range own.names() {
+		f := own.find(name)
+		out = append(out, Function{Name: name, Category: "program", Signatures: []string{f.signature()}, Doc: f.doc})
+	}
 	for _, c := range categories {
 		start := len(out)
 		for _, b := range builtins {
-			if b.Category == c {
+			if b.Category == c && own.find(b.Name) == nil {
 				f := b.Function
 				f.Signatures, f.Examples = slices.Clone(f.Signatures), slices.Clone(f.Examples)
 				out = append(out, f)

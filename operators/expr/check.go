@@ -147,7 +147,7 @@ func (c *checker) dispatch(n ast.Node) (node, *Error) {
 // fold replaces a node over constants by its value. A failure becomes a compile error.
 func (c *checker) fold(n node) (node, *Error) {
 	i := n.info()
-	if c.opts.noFold {
+	if _, own := n.(*ownCall); own || c.opts.noFold {
 		return n, nil
 	}
 	if len(i.children) == 0 || i.opaque {
@@ -222,7 +222,7 @@ func (c *checker) columnNamed(name string, at ast.Node) (node, *Error) {
 	hint := didYouMean(name, names)
 	if hint == "" {
 		switch _, isFunc := builtins[name]; {
-		case isFunc:
+		case isFunc || own.find(name) != nil:
 			hint = fmt.Sprintf("%s is a function: write %s(...)", name, name)
 		case len(names) == 0:
 			hint = "there are no columns here"

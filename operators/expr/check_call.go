@@ -35,6 +35,9 @@ func (c *checker) checkCallNode(n *ast.CallNode) (node, *Error) {
 }
 
 func (c *checker) checkCall(cl *call) (node, *Error) {
+	if f := own.find(cl.name); f != nil {
+		return f.check(c, cl)
+	}
 	b, ok := builtins[cl.name]
 	if !ok {
 		return nil, c.unknownFunction(cl)
@@ -92,7 +95,7 @@ func (c *checker) callWith(name string, at span, args []node) (node, *Error) {
 }
 
 func (c *checker) unknownFunction(cl *call) *Error {
-	hint := cmp.Or(aggregateHint(cl.name), otherNames[cl.name], didYouMean(cl.name, slices.Collect(maps.Keys(builtins))))
+	hint := cmp.Or(aggregateHint(cl.name), otherNames[cl.name], didYouMean(cl.name, slices.AppendSeq(own.names(), maps.Keys(builtins))))
 	if hint == "" && c.schema.Index(cl.name) >= 0 {
 		hint = cl.name + " is a column"
 	}

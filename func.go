@@ -1,0 +1,30 @@
+package millrace
+
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/operators/expr"
+)
+
+// Func adds a function to all expressions. fn has any number of parameters, and returns a value, or a value and an
+// error. An error or a panic makes the row an error row.
+//
+// Parameters and the result can be a bool, an integer, a float, a string, []byte, time.Time, Decimal or JSON, a
+// struct for an object, or a slice for a list. A pointer can be null. If any other parameter would be null, so is
+// the result, and fn is not called. A Decimal result has two places, or as many as a decimal argument with more.
+// fn may keep its arguments.
+//
+// fn must give equal results for equal arguments: it runs on many goroutines, again after a crash, and again to take
+// back the row of a table. It never runs while a pipeline is checked. Use Lookup to ask another system.
+//
+// A call takes neither reflection nor an allocation if fn has up to two parameters that are int, int64, uint, uint64,
+// float64, bool, string, time.Time, Decimal or pointers, or three that are such integers, float64 or string, or four of
+// float64, and a result from the first list. Types defined from these count too. Strings and what pointers point to are
+// copied into blocks that serve many calls. Other functions are called through package reflect, at about 150 ns more.
+//
+// The name wins over any function that a later Millrace adds. Func panics if the name is taken or a type is not supported.
+func Func(name string, fn any, opts ...Option) {
+	if err := expr.Register(name, apply(opts).summary, fn); err != nil {
+		panic(fmt.Sprintf("millrace: function %q: %v", name, err))
+	}
+}
