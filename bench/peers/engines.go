@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/bench/internal/events"
+	"github.com/millrace/millrace/internal/nexmark"
 )
 
 // A stage is a range of events, and then a few that are much later. Those move the watermark of
@@ -19,7 +20,7 @@ import (
 type stage struct{ first, rows int }
 
 const (
-	closers = 8 * cycle
+	closers = 8 * nexmark.Cycle
 	// pause is longer than any window, and a multiple of each.
 	pause = 200 * events.PerSecond
 )
@@ -103,6 +104,9 @@ func (l *lab) run(ctx context.Context, w work, side string) (cpu time.Duration, 
 	if err != nil {
 		p.kill()
 		return 0, nil, err
+	}
+	if w.alone {
+		return cpu, got, nil
 	}
 	return cpu, got, got.finish()
 }

@@ -12,13 +12,14 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/nexmark"
 )
 
 func TestNexmarkEvents(t *testing.T) {
 	counts := map[string]int{}
-	for i := range 10 * cycle {
-		text, topic, _ := nexmark(nil, i)
-		if again, _, _ := nexmark([]byte("x"), i); !bytes.Equal(again[1:], text) {
+	for i := range 10 * nexmark.Cycle {
+		text, topic, _ := auctionSite(nil, i)
+		if again, _, _ := auctionSite([]byte("x"), i); !bytes.Equal(again[1:], text) {
 			t.Fatalf("event %d is %s, then %s", i, text, again)
 		}
 		var e struct{ DateTime, Expires int64 }
@@ -42,7 +43,7 @@ func TestClosersReachEveryPartition(t *testing.T) {
 		for _, s := range []stage{warmUp, measured} {
 			reached := map[[2]any]bool{}
 			for i := range closers {
-				_, topic, key := nexmark(nil, s.firstCloser()+i)
+				_, topic, key := auctionSite(nil, s.firstCloser()+i)
 				reached[[2]any{topic, key % partitions}] = true
 			}
 			if len(reached) != 3*partitions {
@@ -58,7 +59,7 @@ func TestWorks(t *testing.T) {
 			t.Error(err)
 		}
 		for _, topic := range w.inputs() {
-			if !strings.Contains(w.file(".sql"), "${"+topic+"}") {
+			if !w.alone && !strings.Contains(w.file(".sql"), "${"+topic+"}") {
 				t.Errorf("%s.sql does not read %s", w.name, topic)
 			}
 		}

@@ -138,7 +138,11 @@ func (j *streamJob) await(ctx context.Context, producer *kgo.Client, ends kadm.L
 	if strings.Contains(j.work.file(".yaml"), "window") { // windows can close after their input is committed
 		quiet = time.Duration(max(j.work.instances, 1))*j.commit + time.Second // an epoch more between workers
 	}
+	if j.work.alone {
+		quiet = 2*j.commit + time.Second
+	}
 	var last progress
+	var polled time.Duration
 	for changed := time.Now(); !last.done || time.Since(changed) < quiet; time.Sleep(pollEvery) {
 		if j.engine.side == flink && !last.done {
 			if err := nudge(ctx, producer, ends); err != nil {
@@ -150,7 +154,8 @@ func (j *streamJob) await(ctx context.Context, producer *kgo.Client, ends kadm.L
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return 0, fmt.Errorf("%d records before the end: %w", last.unread, errors.Join(err, failed))
 		}
-		if failed == nil && p != last {
+		busy := j.work.alone && now-polled > pollEvery/5 // with files, which the log does not show
+		if polled = now; failed == nil && (p != last || busy) {
 			last, cpu, changed = p, now, time.Now()
 		}
 	}

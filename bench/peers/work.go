@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/bench/internal/events"
+	"github.com/millrace/millrace/internal/nexmark"
 )
 
 // The parts of the comparison.
@@ -32,6 +33,8 @@ type work struct {
 	measure func(context.Context, *lab, work, *report) error
 	// instances is the number of processes of each side, if the work compares several numbers.
 	instances int
+	// alone is set if the results cannot be compared: they go to files, or depend on the clock.
+	alone bool
 }
 
 // A generator appends event i to b. Events with one key go to one partition of their topic.
@@ -41,10 +44,10 @@ func oneTopic(topic string, event func([]byte, int) []byte) generator {
 	return func(b []byte, i int) ([]byte, string, int) { return event(b, i), topic, i }
 }
 
-// notRun says why the other queries of Nexmark are missing.
-const notRun = "Flink SQL cannot run q6 (a trailing window over updates). " +
-	"Millrace cannot run q10 (files partitioned by time), q12 (windows in processing time) " +
-	"and q23 (a join of many rows to many, without a time bound)."
+var auctionSite = nexmark.Generator{TimeMs: events.TimeMs, Prices: 6e6}.Event
+
+// notRun says why two queries of Nexmark have no ratio.
+const notRun = "Only Millrace runs q10 and q12 here: the one writes files and the other follows the clock, so the run cannot compare their rows."
 
 func allWorks() (works []work) {
 	bids, engines := oneTopic("bid", events.Bid), []string{millrace, flink, streams, duckdb}
@@ -53,8 +56,12 @@ func allWorks() (works []work) {
 	}
 	works = append(works, work{part: enginesPart, name: "orders", sides: engines, event: oneTopic("order", events.Order), measure: measureEngines})
 	works = append(works, work{part: workersPart, name: "tumbling", sides: []string{millrace, streams}, event: bids, measure: measureInstances})
-	for _, q := range []int{0, 1, 2, 3, 4, 5, 7, 8, 9, 11, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22} {
-		works = append(works, work{part: nexmarkPart, name: fmt.Sprint("q", q), sides: []string{millrace, flink}, event: nexmark, measure: measureEngines})
+	for q := range 24 {
+		w := work{part: nexmarkPart, name: fmt.Sprint("q", q), sides: []string{millrace, flink}, event: auctionSite, measure: measureEngines}
+		if w.alone = w.file(".sql") == ""; w.alone {
+			w.sides = w.sides[:1]
+		}
+		works = append(works, w)
 	}
 	works = append(works,
 		work{part: statePart, name: "spill", sides: []string{millrace, inMemory, flink}, measure: measureState((*stateJob).spill)},

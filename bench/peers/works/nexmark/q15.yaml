@@ -4,14 +4,10 @@ sources:
     topic: ${bid}
     schema: {auction: int64, bidder: int64, price: int64, dateTime: timestamp(ms)}
 operators:
-  dated:
-    from: bid
-    set:
-      date: format_time(dateTime, "2006-01-02")
   result:
-    from: dated
+    from: bid
     aggregate:
-      by: [date]
+      by: {date: 'format_time(dateTime, "%Y-%m-%d")'}
       compute:
         bids: count()
         low_bids: count() where price < 10000

@@ -4,16 +4,12 @@ sources:
     topic: ${bid}
     schema: {auction: int64, bidder: int64, price: int64, channel: string, dateTime: timestamp(ms)}
 operators:
-  dated:
-    from: bid
-    set:
-      date: format_time(dateTime, "2006-01-02")
   result:
-    from: dated
+    from: bid
     aggregate:
-      by: [channel, date]
+      by: {channel: channel, date: 'format_time(dateTime, "%Y-%m-%d")'}
       compute:
-        latest: max(format_time(dateTime, "15:04"))
+        latest: max(format_time(dateTime, "%H:%M"))
         bids: count()
         low_bids: count() where price < 10000
         mid_bids: count() where price >= 10000 and price < 1000000

@@ -4,14 +4,10 @@ sources:
     topic: ${bid}
     schema: {auction: int64, price: int64, dateTime: timestamp(ms)}
 operators:
-  dated:
+  result:
     from: bid
-    set:
-      date: format_time(dateTime, "2006-01-02")
-  prices:
-    from: dated
     aggregate:
-      by: [auction, date]
+      by: {auction: auction, date: 'format_time(dateTime, "%Y-%m-%d")'}
       compute:
         bids: count()
         low_bids: count() where price < 10000
@@ -19,8 +15,7 @@ operators:
         high_bids: count() where price >= 1000000
         lowest: min(price)
         highest: max(price)
-        mean: avg(price)
+        mean: int(avg(price))
         total: sum(price)
-  result: {from: prices, set: {mean: int(mean)}}
 sinks:
   results: {from: result, topic: "${results}", key: [auction, date]}

@@ -11,14 +11,12 @@ sources:
 operators:
   offers: # no auction lasts a second
     from: {left: auction, right: bid}
-    join: {on: {left: id, right: auction}, within: {after: 1s}, prefix: bid_}
-  valid: {from: offers, filter: bid_dateTime <= expires}
+    join: {on: {left: id, right: auction}, within: {after: 1s}, where: bid_dateTime <= expires, prefix: bid_}
   won:
-    from: valid
+    from: offers
     aggregate: {by: [id, category], compute: {price: max(bid_price)}}
-  means:
+  result:
     from: won
-    aggregate: {by: [category], compute: {price: avg(price)}}
-  result: {from: means, set: {price: int(price)}}
+    aggregate: {by: [category], compute: {price: int(avg(price))}}
 sinks:
   results: {from: result, topic: "${results}", key: category}

@@ -8,12 +8,9 @@ operators:
   counts:
     from: bid
     aggregate: {by: [auction], window: {hopping: {size: 10s, slide: 2s}}, compute: {bids: count()}}
-  most:
-    from: counts
-    aggregate: {window: {tumbling: 2s}, compute: {bids: max(bids)}}
   hottest:
-    from: {left: counts, right: most}
-    join: {on: [window_end, bids], within: 0s, prefix: most_}
-  result: {from: hottest, map: {auction: auction, bids: bids, window_end: window_end}}
+    from: counts
+    top: {rows: 1, ties: true, order: bids desc, window: input}
+  result: {from: hottest, drop: [window_start, rank]}
 sinks:
   results: {from: result, topic: "${results}"}

@@ -7,11 +7,7 @@ sources:
 operators:
   highest:
     from: bid
-    aggregate: {window: {tumbling: 10s}, compute: {price: max(price)}}
-  equal:
-    from: {left: bid, right: highest}
-    join: {on: price, within: {after: 10s}}
-  inside: {from: equal, filter: dateTime >= window_start}
-  result: {from: inside, drop: [window_start, window_end]}
+    top: {rows: 1, ties: true, order: price desc, window: {tumbling: 10s}}
+  result: {from: highest, drop: [window_start, window_end, rank]}
 sinks:
   results: {from: result, topic: "${results}"}

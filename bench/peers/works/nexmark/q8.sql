@@ -4,7 +4,7 @@ CREATE TABLE auction (seller BIGINT, `dateTime` BIGINT,
   ts AS TO_TIMESTAMP_LTZ(`dateTime`, 3), WATERMARK FOR ts AS ts - INTERVAL '4' SECOND) WITH (${auction});
 
 CREATE TABLE results WITH (${results}) AS
-SELECT p.id, p.name, p.window_start
+SELECT p.id, p.name, p.window_end
 FROM (
   SELECT id, name, window_start, window_end FROM TABLE(TUMBLE(TABLE person, DESCRIPTOR(ts), INTERVAL '10' SECOND))
   GROUP BY id, name, window_start, window_end) p

@@ -9,15 +9,16 @@ sources:
     schema: {seller: int64, dateTime: timestamp(ms)}
     event_time: *time
 operators:
-  joined:
-    from: person
-    aggregate: {by: [id, name], window: {tumbling: 10s}, compute: {times: count()}}
-  sold:
-    from: auction
-    aggregate: {by: [seller], window: {tumbling: 10s}, compute: {times: count()}}
-  both:
-    from: {left: joined, right: sold}
-    join: {on: {left: id, right: seller}, within: 0s, prefix: sold_}
-  result: {from: both, map: {id: id, name: name, window_start: window_start}}
+  sellers:
+    from: {left: person, right: auction}
+    join:
+      on: {left: id, right: seller}
+      within: 10s
+      where: truncate(dateTime, "10s") == truncate(a_dateTime, "10s")
+      prefix: a_
+      keep: matched
+  result:
+    from: sellers
+    map: {id: id, name: name, window_end: 'truncate(dateTime, "10s") + duration("10s")'}
 sinks:
   results: {from: result, topic: "${results}"}

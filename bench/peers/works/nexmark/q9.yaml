@@ -12,10 +12,9 @@ sources:
 operators:
   offers: # no auction lasts a second
     from: {left: auction, right: bid}
-    join: {on: {left: id, right: auction}, within: {after: 1s}, prefix: bid_}
-  valid: {from: offers, filter: bid_dateTime <= expires}
+    join: {on: {left: id, right: auction}, within: {after: 1s}, where: bid_dateTime <= expires, prefix: bid_}
   result:
-    from: valid
+    from: offers
     top: {rows: 1, by: [id], order: [bid_price desc, bid_dateTime, bid_extra]}
 sinks:
   results: {from: result, topic: "${results}", key: [id, rank]}

@@ -1,35 +1,41 @@
-package main
+// Package nexmark generates the events of the Nexmark benchmark, for bench and conformance.
+package nexmark
 
 import (
 	"math"
 	"math/rand/v2"
 	"strconv"
-
-	"github.com/millrace/millrace/bench/internal/events"
 )
 
 // Nexmark models an auction site. Of every 50 events the first is a person, the next three are
 // auctions, and the others are bids. They refer to recent people and auctions, to a few that are yet
 // to come, and often to a hot one, which changes with every hundredth.
 const (
-	cycle            = 50
+	Cycle            = 50
 	auctionsPerCycle = 3
 	firstID          = 1000
 	activePeople     = 1000
 	openAuctions     = 100
 	idsAhead         = 10
 	hotEvery         = 100
-	// longestAuctionMs is twice the time in which openAuctions begin.
-	longestAuctionMs = 2 * openAuctions * cycle / auctionsPerCycle * 1000 / events.PerSecond
+	// longestAuctionMs is twice the time in which openAuctions begin, at 10 000 events a second.
+	longestAuctionMs = 2 * openAuctions * Cycle / auctionsPerCycle / 10
 )
 
-// nexmark is the generator of the three topics. An event depends on nothing but i.
-func nexmark(b []byte, i int) (event []byte, topic string, key int) {
-	e := nexmarkEvent{text: append(b, '{')}
-	e.random.Seed(uint64(i), 0x9E3779B97F4A7C15*uint64(i))
-	lastPerson, place := i/cycle, i%cycle
+// Generator makes the events of the topics person, auction and bid.
+type Generator struct {
+	Seed   uint64
+	TimeMs func(i int) int64 // of event i
+	Prices int               // how many different prices can occur; few make ties
+}
+
+// Event appends event i to b, as JSON. It depends on nothing but g and i. Events with one key belong in one partition.
+func (g Generator) Event(b []byte, i int) (text []byte, topic string, key int) {
+	e := event{text: append(b, '{')}
+	e.random.Seed(g.Seed+uint64(i), 0x9E3779B97F4A7C15*uint64(i))
+	lastPerson, place := i/Cycle, i%Cycle
 	lastAuction := lastPerson*auctionsPerCycle + min(place, auctionsPerCycle) - 1
-	now := int(events.TimeMs(i))
+	now := int(g.TimeMs(i))
 	switch {
 	case place == 0:
 		topic, key = "person", lastPerson
@@ -42,12 +48,12 @@ func nexmark(b []byte, i int) (event []byte, topic string, key int) {
 		e.string("extra", e.letters(130))
 	case place <= auctionsPerCycle:
 		topic, key = "auction", lastAuction
-		opening := e.price()
+		opening := e.price(g.Prices)
 		e.number("id", firstID+key)
 		e.string("itemName", e.letters(12))
 		e.string("description", e.letters(50))
 		e.number("initialBid", opening)
-		e.number("reserve", opening+e.price())
+		e.number("reserve", opening+e.price(g.Prices))
 		e.number("expires", now+1+e.below(longestAuctionMs))
 		e.number("seller", firstID+e.recent(lastPerson, activePeople, 4, 0))
 		e.number("category", 10+e.below(5))
@@ -58,7 +64,7 @@ func nexmark(b []byte, i int) (event []byte, topic string, key int) {
 		e.number("id", i)
 		e.number("auction", firstID+auction)
 		e.number("bidder", firstID+e.recent(lastPerson, activePeople, 4, 1))
-		e.number("price", e.price())
+		e.number("price", e.price(g.Prices))
 		e.channel()
 		e.string("extra", e.letters(68))
 	}
@@ -66,21 +72,21 @@ func nexmark(b []byte, i int) (event []byte, topic string, key int) {
 	return append(e.text[:len(e.text)-1], '}'), topic, key
 }
 
-// nexmarkEvent is a JSON object under construction.
-type nexmarkEvent struct {
+// event is a JSON object under construction.
+type event struct {
 	text   []byte
 	random rand.PCG
 }
 
-func (e *nexmarkEvent) name(name string) []byte {
+func (e *event) name(name string) []byte {
 	return append(append(append(e.text, '"'), name...), `":`...)
 }
 
-func (e *nexmarkEvent) number(name string, n int) {
+func (e *event) number(name string, n int) {
 	e.text = append(strconv.AppendInt(e.name(name), int64(n), 10), ',')
 }
 
-func (e *nexmarkEvent) string(name string, parts ...string) {
+func (e *event) string(name string, parts ...string) {
 	e.text = append(e.name(name), '"')
 	for _, p := range parts {
 		e.text = append(e.text, p...)
@@ -89,7 +95,7 @@ func (e *nexmarkEvent) string(name string, parts ...string) {
 }
 
 // channel adds one of four large channels, or of 10 000 small ones, most of which have an id in their URL.
-func (e *nexmarkEvent) channel() {
+func (e *event) channel() {
 	name, query := e.pick("Apple", "Google", "Facebook", "Baidu"), ""
 	if e.below(2) == 0 {
 		n := e.below(10_000)
@@ -103,7 +109,7 @@ func (e *nexmarkEvent) channel() {
 }
 
 // recent returns one of the n ids up to last or just after it, once in so many times; otherwise the hot id.
-func (e *nexmarkEvent) recent(last, n, onceIn, hotOffset int) int {
+func (e *event) recent(last, n, onceIn, hotOffset int) int {
 	if e.below(onceIn) > 0 {
 		return last/hotEvery*hotEvery + hotOffset
 	}
@@ -112,22 +118,22 @@ func (e *nexmarkEvent) recent(last, n, onceIn, hotOffset int) int {
 }
 
 // price returns cents from one dollar to a million, evenly spread over the powers of ten.
-func (e *nexmarkEvent) price() int {
-	return int(math.Round(100 * math.Pow(10, float64(e.below(6e6))/1e6)))
+func (e *event) price(steps int) int {
+	return int(math.Round(100 * math.Pow(10, float64(e.below(steps))/(float64(steps)/6))))
 }
 
-func (e *nexmarkEvent) below(n int) int { return int(e.random.Uint64() % uint64(n)) }
+func (e *event) below(n int) int { return int(e.random.Uint64() % uint64(n)) }
 
-func (e *nexmarkEvent) pick(words ...string) string { return words[e.below(len(words))] }
+func (e *event) pick(words ...string) string { return words[e.below(len(words))] }
 
 // letters returns n random letters, give or take a fifth.
-func (e *nexmarkEvent) letters(n int) string {
+func (e *event) letters(n int) string {
 	n += e.below(2*(n/5)+1) - n/5
 	return alphabetSoup[e.below(len(alphabetSoup)-n):][:n]
 }
 
 var alphabetSoup = func() string {
-	var e nexmarkEvent
+	var e event
 	soup := make([]byte, 1<<18)
 	for i := range soup {
 		soup[i] = byte('a' + e.below(26))
