@@ -26,11 +26,12 @@ type field struct {
 	pointer bool
 	typ     reflect.Type // behind the pointer
 	integer integer      // of an Int64 column
-	elem    *Layout      // of a List
+	list    reflect.Type // of a List: typ, or for a map a slice of its entries
+	elem    *Layout      // of the elements of list
 }
 
 const (
-	rowTypes     = "use a bool, integer, float, string, []byte, time.Time, Decimal or JSON, a pointer to one, a struct or a slice"
+	rowTypes     = "use a bool, integer, float, string, []byte, time.Time, Decimal or JSON, a pointer to one, a struct, a slice or a map"
 	defaultScale = 2
 )
 
@@ -116,6 +117,8 @@ func (f *field) inspect(options []string) (typ columnar.Type, err error) {
 		typ.Kind = columnar.Bytes
 	case k == reflect.Slice:
 		return f.inspectList(options)
+	case k == reflect.Map:
+		return f.inspectMap(options)
 	case k == reflect.Struct:
 		return typ, f.where.unsupported(reflect.PointerTo(t), "an object is never null, so use the struct, with pointers in it")
 	default:
@@ -138,6 +141,7 @@ func (f *field) inspectDecimal(options []string) (columnar.Type, error) {
 }
 
 func (f *field) inspectList(options []string) (typ columnar.Type, err error) {
+	f.list = f.typ
 	if f.elem, err = layoutOf(f.typ.Elem(), "", options, f.where.element()); err != nil {
 		return typ, err
 	}

@@ -53,7 +53,7 @@ func (l *Layout) Match(input *columnar.Schema) (*RawMatch, error) {
 func (s *source) check() (err error) {
 	got, want := s.from.Type, s.column.Type.Kind
 	switch {
-	case got.Kind == columnar.List && want == columnar.List && got.Elem.Plain() == s.elem.single:
+	case got.Kind == columnar.List && want == columnar.List && got.Elem.Plain() == s.elem.single && (got.Map != nil || s.column.Type.Map == nil):
 		if s.elems, err = s.elem.Match(got.Elem); err != nil {
 			return s.wrap(err)
 		}
@@ -102,7 +102,7 @@ func (m *RawMatch) Reader() *RawReader {
 			c.slab = newSlab(c.typ)
 		}
 		if c.elems != nil {
-			c.list = c.elems.Reader()
+			c.elements = c.elems.Reader()
 		}
 	}
 	return r
@@ -115,7 +115,7 @@ type columnReader struct {
 	source
 	least, greatest int64
 	slab            slab
-	list            *RawReader
+	elements        *RawReader
 
 	array  arrow.Array
 	nulls  bool
@@ -135,7 +135,7 @@ func (r *RawReader) Reset(cols []arrow.Array) {
 		case *array.Float64:
 			c.floats = a.Float64Values()
 		case *array.List:
-			c.list.Reset(columnar.Elements(a))
+			c.elements.Reset(columnar.Elements(a))
 		}
 	}
 }
@@ -164,7 +164,7 @@ func (r *RawReader) Read(row int, dst unsafe.Pointer) error {
 
 func (c *columnReader) readNull(p unsafe.Pointer) error {
 	switch {
-	case c.pointer:
+	case c.pointer, c.typ.Kind() == reflect.Map:
 		*(*unsafe.Pointer)(p) = nil
 	case c.typ.Kind() == reflect.Slice:
 		*(*slice)(p) = slice{}
@@ -218,12 +218,16 @@ func (c *columnReader) float(row int) float64 {
 
 func (c *columnReader) readList(row int, p unsafe.Pointer) error {
 	from, to := c.array.(*array.List).ValueOffsets(row)
-	s, size := makeSlice(c.typ, int(to-from)), c.typ.Elem().Size()
+	s, size := makeSlice(c.list, int(to-from)), c.list.Elem().Size()
 	for i := range s.len {
-		if err := c.list.Read(int(from)+i, s.at(i, size)); err != nil {
+		if err := c.elements.Read(int(from)+i, s.at(i, size)); err != nil {
 			return c.wrap(err)
 		}
 	}
-	*(*slice)(p) = s
+	if c.typ.Kind() == reflect.Map {
+		*(*unsafe.Pointer)(p) = c.mapOf(s)
+	} else {
+		*(*slice)(p) = s
+	}
 	return nil
 }

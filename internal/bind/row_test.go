@@ -28,6 +28,8 @@ type order struct {
 	Customer struct{ HTTPStatus int8 }
 	Lines    []line
 	Grid     [][]int
+	Rates    map[string]Decimal `millrace:",scale=1"`
+	Visits   map[string]stamps
 	Skipped  func() `millrace:"-"`
 }
 
@@ -65,12 +67,14 @@ func second[T any](_ T, err error) error { return err }
 
 func TestRowsSurviveTheirColumns(t *testing.T) {
 	const schema = "{order_id: int64, at: timestamp(us), paid: bool, weight: float64, note: string|null, count: int64|null, raw: bytes, extra: json, " +
-		"customer: {http_status: int64}, lines: [{sku: string, unit_price: decimal(3), tags: [string]}], grid: [[int64]]}"
+		"customer: {http_status: int64}, lines: [{sku: string, unit_price: decimal(3), tags: [string]}], grid: [[int64]], " +
+		`rates: {"*": decimal(1)}, visits: {"*": {at: timestamp(us)}}}`
 	if got := must(Of[order]()).Schema().String(); got != schema {
 		t.Errorf("the schema is %s", got)
 	}
 	want := order{OrderID: -7, stamps: stamps{time.UnixMicro(-1).UTC()}, Paid: true, Weight: 1.5, Count: new(uint16(65535)), Raw: []byte{0xff},
 		Extra: JSON(`{"a":1}`), Lines: []line{{"a", Decimal{1150, 3}, []string{"x", "é"}}, {"b", Decimal{-1, 3}, []string{}}}, Grid: [][]int{{1}, {}, {2, 3}}}
+	want.Rates, want.Visits = map[string]Decimal{"c": {1, 1}, "a": {2, 1}, "b": {3, 1}}, map[string]stamps{"": want.stamps}
 	want.Customer.HTTPStatus = -128
 	if got, err := convert[order](want); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v", got, err)
@@ -105,6 +109,7 @@ func TestErrorsNameTheField(t *testing.T) {
 		"is -1, which does not fit":          second(convert[[]uint64]([]int{-1})),
 		"does not fit int64":                 second(convert[int](uint64(math.MaxUint64))),
 		"does not fit decimal(2)":            second(convert[Decimal](Decimal{1001, 3})),
+		"strings as keys":                    second(Of[map[int]int]()),
 		"not UTF-8":                          second(convert[string]("\xff")),
 		"not JSON":                           second(convert[JSON](JSON("{"))),
 		"the year 10000":                     second(convert[time.Time](time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC))),

@@ -134,6 +134,9 @@ func (f *field) appendTo(b *columnar.Buffer, src unsafe.Pointer) error {
 		}
 		b.AppendInt64(units)
 	case columnar.List:
+		if f.column.Type.Map != nil {
+			return f.appendList(b, f.entriesOf(p))
+		}
 		return f.appendList(b, *(*slice)(p))
 	default:
 		if err := appendText(b, *(*string)(p)); err != nil { // a slice of bytes begins like a string
@@ -182,7 +185,7 @@ func checkText(kind columnar.Kind, text string) (string, error) {
 
 // appendList writes a nil slice as an empty list: in Go it rarely means anything else.
 func (f *field) appendList(b *columnar.Buffer, s slice) error {
-	size := f.typ.Elem().Size()
+	size := f.list.Elem().Size()
 	for i := range s.len {
 		if err := f.elem.AppendTo(b.Elems, s.at(i, size)); err != nil {
 			for _, e := range b.Elems {
