@@ -33,7 +33,7 @@ create view q7 as from q0 where dateTime < horizon() qualify price = max(price) 
 
 create view q8 as
 select id, name, ten_seconds(dateTime) + 10000 window_end from person p
-where exists (from auction a where seller = p.id and ten_seconds(a.dateTime) = ten_seconds(p.dateTime));
+where dateTime < horizon() and exists (from auction a where seller = p.id and ten_seconds(a.dateTime) = ten_seconds(p.dateTime));
 
 create view q9 as
 select *, row_number() over (partition by id order by bid_price desc, bid_dateTime, bid_extra) "rank" from offers qualify "rank" = 1;

@@ -8,6 +8,6 @@ operators:
   highest:
     from: bid
     top: {rows: 1, ties: true, order: price desc, window: {tumbling: 10s}}
-  result: {from: highest, drop: [window_start, window_end, rank]}
+  result: {from: highest, drop: [rank]}
 sinks:
   results: {from: result, topic: "${results}"}
