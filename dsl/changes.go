@@ -27,7 +27,10 @@ func (r *reader) tableSource(e Edge) *draft {
 func (r *reader) changeSource(e Edge) *draft {
 	for ; e.From != nil && e.From.Table != nil && len(e.From.Table.Key) > 0; e = e.From.Inputs[0][0] {
 		if op := e.From.Op; op.Key != nil || !op.InPlace {
-			return r.tableSource(e)
+			if source := r.tableSource(e); source != nil && source.expire().Duration == 0 { // raw changes lack its deletes
+				return source
+			}
+			return nil
 		}
 	}
 	return nil

@@ -74,6 +74,8 @@ var tableFields = []spec.Field{
 	{Name: "key", Type: spec.Names, Required: true, Example: "id", Doc: "The primary key columns."},
 	{Name: "history", Type: spec.Boolean, Default: "false",
 		Doc: "For a `join` with a stream: the source has the table's full history, so each change applies from its own timestamp. Otherwise the source's contents at the pipeline's first start also apply to all earlier times."},
+	{Name: "expire", Type: spec.Duration, Default: never, Values: []string{never}, Min: "1ms", Example: "30d",
+		Doc: "[Deletes a key](../guide/state.md#expiry) that has had no row for this long, in event time."},
 }
 
 // Keywords accepted in place of a duration.

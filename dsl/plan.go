@@ -45,6 +45,7 @@ func (r *reader) planSource(d *draft) {
 	d.Source, d.Schema = p, p.Schema
 	d.Ports = map[string]*columnar.Schema{errorsPort: ErrorSchema}
 	r.checkSingleSource(d)
+	r.checkExpire(d)
 	if d.record.Set {
 		r.record(d)
 	}
@@ -80,6 +81,7 @@ func (r *reader) planOperator(d *draft) {
 		in.Inputs = append(in.Inputs, m.schema)
 		in.EventTime = append(in.EventTime, m.eventTime)
 		in.Tables = append(in.Tables, m.table)
+		in.Watermarks = append(in.Watermarks, m.table != nil && hasWatermarks(edges[0].From))
 		r.describeChanges(&in, edges[0])
 		d.late = d.late || m.late
 		if m.table == nil {
@@ -112,7 +114,7 @@ func (r *reader) planOperator(d *draft) {
 		return
 	}
 	d.Table = outputTable(p, in.Tables)
-	d.HasEventTime = p.KeepsEventTime && timed && !untimed
+	d.HasEventTime = p.KeepsEventTime && (timed || p.EmitsChanges) && !untimed
 	d.DecidesLate = p.Timing != nil && undecided
 	d.decided = p.Timing != nil || !undecided
 	r.ports(d, s.Inputs, in)

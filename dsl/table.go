@@ -38,6 +38,33 @@ func (r *reader) sourceTable(d *draft) {
 	r.byName[d.tableOp.Name] = d.tableOp
 }
 
+// expire returns the `expire` of a table source, or the zero Value.
+func (d *draft) expire() spec.Value {
+	if d.tableOp == nil {
+		return spec.Value{}
+	}
+	return d.tableOp.Config.Values["expire"]
+}
+
+// checkExpire rejects `expire` on the table sources whose keys cannot expire.
+func (r *reader) checkExpire(d *draft) {
+	switch expire := d.expire(); {
+	case expire.Duration == 0:
+	case d.Source.Whole:
+		r.errorf(expire.Pos, "table-expire", "%s always holds the whole table, so its keys do not expire", d.Name).Hint =
+			"remove their rows there"
+	case d.History:
+		r.errorf(expire.Pos, "table-expire", "a table that expires has no history for a join").Hint =
+			"remove history, or read the source as a stream into the verb table"
+	}
+}
+
+// hasWatermarks reports whether all sources of a table have event time. Reference files need none.
+func hasWatermarks(table *Node) bool {
+	sources := slices.DeleteFunc(sourcesOf(table), func(n *Node) bool { return n.Source.Whole })
+	return len(sources) > 0 && !slices.ContainsFunc(sources, func(n *Node) bool { return n.EventTime == nil })
+}
+
 // tableEdges redirects an edge from a table source to its implicit table operator.
 func (r *reader) tableEdges(e Edge) []Edge {
 	if e.From == nil || r.byName[e.From.Name].tableOp == nil {
@@ -70,9 +97,9 @@ func (n *Node) shown() string {
 }
 
 // TableInputs returns the upstream tables that a keyed operator must have seen in full. A
-// gather has none, since it keeps nothing beyond an epoch.
+// gather has none, since it keeps nothing beyond an epoch, and neither has one that emits changes.
 func (n *Node) TableInputs() []*Node {
-	if strings.HasSuffix(n.Name, gatherSuffix) {
+	if strings.HasSuffix(n.Name, gatherSuffix) || n.Op != nil && n.Op.EmitsChanges {
 		return nil
 	}
 	var tables []*Node

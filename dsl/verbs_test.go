@@ -211,7 +211,7 @@ func firstSpec() *operators.Spec {
 func tableSpec() *operators.Spec {
 	return &operators.Spec{
 		Name: "table", Summary: "Keeps the last row of each key, as a table.",
-		Fields: []spec.Field{{Name: "key", Type: spec.Names, Primary: true, Required: true, Doc: "The key."}},
+		Fields: []spec.Field{{Name: "key", Type: spec.Names, Primary: true, Required: true, Doc: "The key."}, {Name: "expire", Type: spec.Duration, Doc: "When."}},
 		Plan: func(in operators.PlanInput) (*operators.Plan, error) {
 			key := []string{}
 			for _, k := range in.Config.Get("key").Names {

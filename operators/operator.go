@@ -64,6 +64,9 @@ type PlanInput struct {
 	Whole     []bool             // whether such an input is always read in full, and so has no versions
 	Derived   []bool             // whether stateless operators run on its changes first
 	Config    spec.Config
+
+	// Watermarks tells of each input that is a table whether its sources have event time.
+	Watermarks []bool
 }
 
 // Table describes an input or output whose rows are valid until they are replaced.
@@ -93,6 +96,9 @@ type Plan struct {
 	// Regroups declares that a keyed operator emits the table that it reads, and keeps nothing
 	// beyond an epoch.
 	Regroups bool
+	// EmitsChanges declares that a keyed operator turns each epoch's changes of a table into a stream, in
+	// FlushEpoch. It needs none of the table's earlier rows, and the watermark is passed on after its own.
+	EmitsChanges bool
 	// OnlyPorts declares that the main port emits nothing, so no node may read it.
 	OnlyPorts bool
 
@@ -108,6 +114,8 @@ type Plan struct {
 	// Positions requests Batch.Pos, for instance to break ties. An operator that emits at most
 	// one row per input row should request it and pass it on; behind any other, Pos is nil.
 	Positions bool
+	// RowWatermarks requests Batch.Before for a keyed operator without Timing.
+	RowWatermarks bool
 	// RisingTimes makes event times non-decreasing within each split. If the source declares no
 	// event time, the record timestamp is used where there is one.
 	RisingTimes bool
@@ -184,6 +192,12 @@ type Timing struct {
 	Lateness int64
 	// Hold is subtracted from the watermark that is passed downstream.
 	Hold int64
+
+	// FormerLayout, unless empty, is a StateLayout whose windows lie on another grid, and which
+	// Plan.ReadsLayout accepts. Before any instance is created, the engine calls KeepFormer with the latest event
+	// time in that state, or MinTime if there never was any. The windows that hold it keep their grid.
+	FormerLayout string
+	KeepFormer   func(latest int64)
 }
 
 // Operator is one running instance. All calls come from one goroutine.

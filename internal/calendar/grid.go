@@ -30,6 +30,10 @@ type Grid struct {
 	shift int64 // wall time from midnight to the beginning of a day or month
 	about int64 // roughly the length of the shortest interval
 
+	// Of a grid that LocalHours has made; see hours.go.
+	utc        *Grid
+	changeover atomic.Pointer[changeover]
+
 	// known holds intervals that were asked for, by the time in units of about: the last
 	// two of each, since rows that are out of order go back and forth over a beginning.
 	known [64]atomic.Pointer[[2]Interval]
@@ -163,7 +167,8 @@ func after(t, d int64) int64 {
 	return t + d
 }
 
-func (g *Grid) find(t int64) Interval {
+// findLocal returns the interval that holds t by the zone's clock.
+func (g *Grid) findLocal(t int64) Interval {
 	if edge := farthest - 2*g.Longest(); t >= edge {
 		return Interval{edge, math.MaxInt64, math.MaxInt64}
 	} else if t < -edge {
@@ -185,6 +190,12 @@ func (g *Grid) find(t int64) Interval {
 func (g *Grid) End(label int64) int64 {
 	if g.step > 0 {
 		return label
+	}
+	if c := g.changeover.Load(); c != nil {
+		if label <= c.at {
+			return label
+		}
+		label -= c.skip
 	}
 	clock := NewClock(g.zone)
 	return clock.Reach(label)

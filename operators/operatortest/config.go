@@ -94,6 +94,9 @@ func defaultValue(f spec.Field, path string) (spec.Value, error) {
 func value(f spec.Field, given any, path string) (spec.Value, error) {
 	v := spec.Value{Type: f.Type, Pos: position(path), Set: true}
 	wrong := fmt.Errorf("config: %s is a %s and was given a %T", path, f.Type, given)
+	if word, ok := given.(string); ok && f.Type == spec.Duration && slices.Contains(f.Values, word) {
+		return text(word, f.Type, path), nil
+	}
 	switch f.Type {
 	case spec.String, spec.Enum, spec.Expr:
 		s, ok := given.(string)

@@ -46,6 +46,7 @@ type Epoch struct {
 	renamed        bool              // no epoch has recorded names, dropped and fingerprints yet
 	emitted        map[string]int64  // see Record
 	upstreamHashes map[string]string // see Record
+	formerGrids    map[string]int64  // see Record
 	Fingerprints   *Fingerprints     // as the next epoch records them
 
 	loaded  Record  // as Load has found it
@@ -105,6 +106,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 		}
 	}
 	c.loadEmitted(log)
+	c.loadFormerGrids(log)
 	c.loadUpstreamHashes(log)
 	c.loadLedgers(log)
 	c.loadSteps(log)
@@ -291,9 +293,13 @@ type SplitKey struct{ Source, Split string }
 func (c *Epoch) LayoutHashes() map[string]string {
 	hashes := map[string]string{}
 	for _, f := range c.plan.Stages {
-		h := fnv.New64a()
-		fmt.Fprint(h, f.Head.Op.StateVersion, " ", f.Head.Op.StateLayout)
-		hashes[c.StableName(f.Head)] = strconv.FormatUint(h.Sum64(), 16)
+		hashes[c.StableName(f.Head)] = layoutHash(f.Head.Op.StateVersion, f.Head.Op.StateLayout)
 	}
 	return hashes
+}
+
+func layoutHash(version int, layout string) string {
+	h := fnv.New64a()
+	fmt.Fprint(h, version, " ", layout)
+	return strconv.FormatUint(h.Sum64(), 16)
 }

@@ -43,6 +43,8 @@ type Record struct {
 	Names    StableNames       `json:"names,omitempty"`
 	// Emitted holds each operator's emittedUntil, by stable name.
 	Emitted map[string]int64 `json:"written,omitempty"`
+	// FormerGrids holds the formerReach of the operators that have one, by stable name.
+	FormerGrids map[string]int64 `json:"former_grids,omitempty"`
 	// UpstreamHashes holds the UpstreamHash that each state was built with, by stable name.
 	UpstreamHashes map[string]string `json:"made,omitempty"`
 	// Fingerprints describes what the readers of tables hold. Older records have Views instead: each

@@ -177,13 +177,18 @@ func rowID(m exchange.Message, row int32) string {
 	return fmt.Sprintf("%d/%s/%s", m.Input, b.Pos.Source, origin(b, row))
 }
 
-// flushOperator calls the operator's end-of-epoch hook, if it has one.
+// flushOperator calls the operator's end-of-epoch hook, if it has one. If that emits a stream, the
+// watermark has waited for its rows.
 func (t *task) flushOperator() error {
 	s, ok := t.op.(operators.EpochFlusher)
 	if !ok {
 		return nil
 	}
-	return t.call(func() error { return s.FlushEpoch(t.out) })
+	err := t.call(func() error { return s.FlushEpoch(t.out) })
+	if err != nil || !t.node.Op.EmitsChanges || t.steps.watermark == columnar.MinTime {
+		return err
+	}
+	return t.chain.watermark(t.steps.watermark)
 }
 
 // endEpoch reports to the epoch's barrier and waits for the outcome.

@@ -149,7 +149,9 @@ func (t *task) advance(w int64) error {
 	if err := t.try(timeCall{watermarkCall, given}, func() error { return t.op.Watermark(given, t.out) }); err != nil || t.steps.spent {
 		return err
 	}
-	t.steps.watermark = w
+	if t.steps.watermark = w; t.node.Op.EmitsChanges {
+		return nil // see flushOperator
+	}
 	if timing := t.node.Op.Timing; timing != nil {
 		w = eventtime.Sub(w, timing.Hold)
 	}

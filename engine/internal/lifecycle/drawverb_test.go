@@ -11,6 +11,7 @@ var verbs = map[string]struct {
 	draw   func(verbDrawer) verb
 }{
 	"aggregate": {9, verbDrawer.aggregate},
+	"changes":   {1, verbDrawer.changes},
 	"dedup":     {2, verbDrawer.dedup},
 	"drop":      {1, verbDrawer.drop},
 	"filter":    {2, func(d verbDrawer) verb { return filter{d.condition()} }},

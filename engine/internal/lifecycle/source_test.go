@@ -21,6 +21,7 @@ type source struct {
 	table      bool
 	ends       bool // it is a file that an endless pipeline does not follow
 	history    bool // of a table in a topic or journal
+	byArrival  bool // the model ignores its event times
 }
 
 var (
@@ -81,6 +82,9 @@ func (s source) yaml(p pipeline) (source, operator string) {
 		keys = fmt.Sprintf("feed: %s-0.json", s.name)
 	}
 	eventTime := fmt.Sprintf("event_time: {field: at, out_of_order: %s, idle: never}", duration(s.outOfOrder))
+	if s.byArrival {
+		eventTime = "event_time: {arrival: true}"
+	}
 	switch {
 	case s.connector == "generate":
 		fields := fmt.Sprintf("{name: id, kind: sequence}, {name: k, kind: choice, values: [a]}, {name: at, kind: time, start: '%s', step: 1s}", timestamp(firstTime))

@@ -182,7 +182,9 @@ func SourceColumns(n *dsl.Node) []string {
 
 // KeyedFrom returns the given operators and the keyed operators downstream of them.
 func (p *Plan) KeyedFrom(from ...*dsl.Node) []*dsl.Node {
-	changed := DownstreamOf(p.Graph, from...)
+	// A table that is computed again emits no changes.
+	nodes := slices.DeleteFunc(slices.Clone(p.Graph.Nodes), EmitsChanges)
+	changed := DownstreamOf(&dsl.Graph{Nodes: nodes}, from...)
 	return slices.DeleteFunc(slices.Clone(p.Graph.Nodes), func(n *dsl.Node) bool { return !changed[n] || !Keyed(n) })
 }
 

@@ -128,6 +128,9 @@ func (f *Fragment) InputKinds(n *dsl.Node) (stream, changes, table bool) {
 	return stream, changes, table
 }
 
+// EmitsChanges reports whether a node turns a table's changes into a stream.
+func EmitsChanges(n *dsl.Node) bool { return n.Kind == dsl.Operator && n.Op.EmitsChanges }
+
 // IsTable reports whether an edge carries a table that an operator emits.
 func IsTable(e dsl.Edge) bool { return !CarriesRejected(e) && e.From.Table != nil }
 

@@ -315,7 +315,7 @@ func (p *planner) planReloads(ctx context.Context, all []OperatorState) error {
 	var reloaded []*dsl.Node
 	for _, f := range p.plan.Stages {
 		n := f.Head
-		follows := slices.ContainsFunc(n.Inputs, func(edges []dsl.Edge) bool {
+		follows := !n.Op.EmitsChanges && slices.ContainsFunc(n.Inputs, func(edges []dsl.Edge) bool {
 			return plan.IsTable(edges[0]) && slices.Contains(reloaded, plan.PathTo(edges[0]).Origin)
 		})
 		s := &OperatorState{}

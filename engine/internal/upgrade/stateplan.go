@@ -115,6 +115,9 @@ func (p *planner) planExisting(s *OperatorState, n *dsl.Node, layout *statestore
 		if layout.Version < n.Op.StateVersion || layout.Text != n.Op.StateLayout {
 			s.Fate, s.Reason = StateMigrated, "it is written in a newer format, which older programs refuse"
 		}
+		if timing := n.Op.Timing; timing != nil && timing.FormerLayout != "" && layout.Text == timing.FormerLayout {
+			s.Reason = "its open windows finish on their old grid, and later ones follow the zone"
+		}
 	}
 	switch {
 	case recorded && was == "":

@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// The caller's state space, which must be below 8, holds batches of rows. Rows that are stored one
-// by one use the spaces at these distances from it.
+// The caller's state space, which must be below 31 and within 7 of an operator's others, holds batches
+// of rows. Rows that are stored one by one use the spaces at these distances from it.
 const (
 	shapeSpace    = 64 + 8*iota // see rowCodec
 	spoolSpace                  // see spool

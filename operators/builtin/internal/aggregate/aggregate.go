@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
@@ -48,6 +49,7 @@ var aggregateSpec = &operators.Spec{
 		{Name: "window", Type: spec.Mapping, Fields: window.Fields, Doc: "the event-time window; without it the aggregate covers all rows", Example: "{tumbling: 1m, lateness: 10s}"},
 		{Name: "fill", Type: spec.Mapping, Fields: fillFields, Doc: "emits a result for tumbling windows in which a key has no rows", Example: "{with: zero, for: 1h}"},
 		{Name: "compute", Type: spec.ExprMap, Required: true, Doc: "column name: an aggregate function, or an expression around some", Example: "{clicks: count(), spend: sum(spend)}"},
+		table.ExpireField,
 		{Name: "emit", Type: spec.Enum, Values: []string{"on_close", onChange}, Default: "on_close", Doc: "when to emit results: once, when the window is final, or also early, at the end of each epoch that changes them (tumbling and session windows only)", Example: "on_change"},
 	},
 	Example: `per_ad_minute:
@@ -81,6 +83,9 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	by := c.ReplacingKey("by")
 	if !c.Get("window").Set {
 		return planTotals(c, in, by)
+	}
+	if expire := c.Get("expire"); expire.Duration > 0 {
+		c.Errorf(expire.Pos, "window", "a window frees its keys when it closes, so expire does not apply").Hint = "remove expire, or the window"
 	}
 	w, err := window.Plan(c.Get("window"))
 	var f *fill
@@ -129,7 +134,10 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		plan.Table = &operators.Table{Key: append(slices.Clone(by.Names), windowStart)}
 		plan.Class, plan.KeepsEventTime = operators.Convergent, false
 	}
-	return compute.finish(c, by, plan)
+	if plan, err = compute.finish(c, by, plan); err == nil {
+		w.TakeOverUTC(plan)
+	}
+	return plan, err
 }
 
 // finish adds the stages around the operator to its plan.

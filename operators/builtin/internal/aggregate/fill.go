@@ -40,7 +40,7 @@ func planFill(v spec.Value, w window.Assigner) (*fill, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch windows := length / w.Grid.Longest(); {
+	switch windows := length / w.Grid.Length(); {
 	case windows < 1:
 		return nil, spec.Errorf(span.Pos, "range", "for is shorter than a window, %s, so nothing would be filled", w.Size)
 	case windows > window.MaxOverlap:

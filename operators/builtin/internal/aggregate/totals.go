@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
+	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
 )
@@ -78,12 +79,21 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 		MayFail: true, Positions: compute.positions && !ofTable, Warnings: compute.warnings,
 		StateVersion: totalsVersion, StateLayout: layout,
 		KeepsTraces: true,
-		New:         func() (operators.Operator, error) { return newTotals(output, len(key), compute), nil },
 	}
 	plan.Combine = compute.combining(by.Columns, func() (operators.Operator, *windowTables) {
 		t := newTotals(output, len(key), compute)
 		return t, &t.state
 	})
+	expires := table.PlanExpiry(c, in, by, true, plan)
+	if expire := c.Get("expire"); expire.Duration > 0 && compute.elements > maxExpiringElements {
+		c.Errorf(expire.Pos, "range", "with expire, at most %d functions may keep their distinct values", maxExpiringElements).Hint =
+			"compute the others in a second aggregate of the same rows"
+	}
+	plan.New = func() (operators.Operator, error) {
+		t := newTotals(output, len(key), compute)
+		t.expires = expires
+		return t, nil
+	}
 	if compute.hasHistograms() {
 		plan.StateVersion, plan.OldestState = histogramVersion, totalsVersion
 	}
@@ -111,6 +121,11 @@ type totals struct {
 	finalizers []aggfunc.Finalizer // of accs
 	limits     []float64           // by argument: the largest retractable value; 0 means no limit
 
+	expires table.ExpiryPlan
+	expiry  *table.Expiry // nil if no key expires
+	prefix  statekey.Prefix
+	expired []statestore.Slot
+
 	changed  []statestore.Changed
 	results  results
 	old, now []statestore.Slot // groups with a result at the start of the epoch, and at its end
@@ -134,17 +149,21 @@ func newTotals(output *columnar.Schema, keys int, c *computation) *totals {
 	return t
 }
 
-func (t *totals) Open(ctx *operators.Context) error {
+func (t *totals) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("aggregate: opened without state")
 	}
 	if err := t.compute.openTraces(ctx.State, &t.traces); err != nil {
 		return err
 	}
+	if t.expiry, err = t.expires.Open(ctx, t); err != nil {
+		return err
+	}
 	return t.state.open(ctx.State.Paged, rowSpace, t.compute)
 }
 
-func (t *totals) Process(_ int, b *columnar.Batch, out operators.Output) error {
+// Apply implements table.Expiring.
+func (t *totals) Apply(b *columnar.Batch, out operators.Output) error {
 	args, sel, err := t.eval.Run(b, out)
 	if err != nil || len(sel) == 0 {
 		return err
@@ -204,6 +223,9 @@ func (t *totals) add(b *columnar.Batch, rows []int32, args []arrow.Array, retrac
 // FlushEpoch emits the results that have changed and removes keys without rows.
 func (t *totals) FlushEpoch(out operators.Output) error {
 	defer t.traces.Drop(table.ThisEpoch)
+	if err := t.expiry.Flush(out); err != nil {
+		return err
+	}
 	t.state.at(0, &t.part.Groups)
 	groups := t.part.Table
 	for _, k := range t.finalizers {

@@ -24,7 +24,7 @@ import (
 // depend on arrival. For rows with neither time nor position, the last to arrive wins.
 //
 // A deleted key keeps a tombstone as long as an older row can arrive: until the watermark
-// passes the delete or, with `order`, forever.
+// passes the delete or, with `order`, until the key expires.
 type Latest struct {
 	verb.NoHooks
 	others []int // columns that are not in the key
@@ -50,6 +50,9 @@ type Latest struct {
 	snapshot snapshot // in progress, for a source that is read in full
 
 	truncating walk
+
+	expires ExpiryPlan
+	expiry  *Expiry // nil if no key expires
 
 	keyColumns, otherColumns []*columnar.Buffer // of out
 }
@@ -93,11 +96,12 @@ func newLatest(schema *columnar.Schema, key []int, programs []*expr.Program, ord
 }
 
 // Open implements operators.Operator.
-func (l *Latest) Open(ctx *operators.Context) error {
+func (l *Latest) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("table: opened without state")
 	}
-	return errors.Join(l.OpenRows(ctx.State), l.traces.Open(ctx.State))
+	l.expiry, err = l.expires.Open(ctx, l)
+	return errors.Join(err, l.OpenRows(ctx.State), l.traces.Open(ctx.State))
 }
 
 // OpenRows opens a table that is only looked up. It emits no changes, so it keeps no traces.
@@ -126,8 +130,22 @@ func (l *Latest) evaluate(b *columnar.Batch, out operators.Output) (sel []int32,
 	return sel, remove, nil
 }
 
-// Process offers each row to its key, or stages it if it is part of a snapshot.
+// Process implements operators.Operator.
 func (l *Latest) Process(_ int, b *columnar.Batch, out operators.Output) error {
+	if l.expiry != nil {
+		return l.expiry.Process(b, out)
+	}
+	return l.Apply(b, out)
+}
+
+// Keys implements Expiring.
+func (l *Latest) Keys() *statestore.Table { return l.state.At(0) }
+
+// Forget implements Expiring.
+func (l *Latest) Forget(keys *statekey.Builder) error { return RemoveKeys(l.Keys(), keys) }
+
+// Apply offers each row to its key, or stages it if it is part of a snapshot.
+func (l *Latest) Apply(b *columnar.Batch, out operators.Output) error {
 	sel, remove, err := l.evaluate(b, out)
 	if err != nil || len(sel) == 0 {
 		return err
@@ -211,6 +229,9 @@ func (l *Latest) offer(s statestore.Slot, next *latestRow) error {
 // FlushEpoch retracts the old row and emits the new row of each key that changed in the epoch.
 func (l *Latest) FlushEpoch(out operators.Output) error {
 	defer l.traces.Drop(ThisEpoch)
+	if err := l.expiry.Flush(out); err != nil {
+		return err
+	}
 	l.rows = l.state.At(0)
 	was, changed := l.rows.Changed(l.changed[:0])
 	l.changed = changed
@@ -248,9 +269,14 @@ func (l *Latest) emit(t *statestore.Table, s statestore.Slot, retract bool) erro
 	return columnar.DecodeKey(t.Blob(s, latestValues), l.otherColumns)
 }
 
-// Watermark drops tombstones that no future row can precede, except at the end of input,
-// which may grow before the next run.
-func (l *Latest) Watermark(t int64, _ operators.Output) error {
+// Watermark drops the keys that have expired and the tombstones that no future row can precede, except
+// at the end of input, which may grow before the next run.
+func (l *Latest) Watermark(t int64, out operators.Output) error {
+	if l.expiry != nil {
+		if err := l.expiry.Watermark(t, out); err != nil {
+			return err
+		}
+	}
 	if t == columnar.MaxTime {
 		return nil
 	}

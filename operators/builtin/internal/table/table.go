@@ -1,6 +1,6 @@
-// Package table implements the verbs table and gather, and the parts with which other verbs read or
+// Package table implements the verbs table, changes and gather, and the parts with which other verbs read or
 // emit a table: Latest and Versioned answer lookups, NetChanges consolidates an epoch's input, Changes
-// batches the output, and Traces picks its trace contexts.
+// batches the output, Traces picks its trace contexts, and Expiry deletes old keys.
 package table
 
 import (
@@ -31,6 +31,7 @@ var tableSpec = &operators.Spec{
 		{Name: "key", Type: spec.Names, Primary: true, Required: true, Doc: "the columns that identify a row", Example: "device"},
 		{Name: "order", Type: spec.Expr, Doc: "decides which row is newer; takes precedence over time", Example: "version"},
 		{Name: "delete", Type: spec.Expr, Doc: "a row for which this is true deletes its key", Example: `status == "gone"`},
+		ExpireField,
 	},
 	Example: `devices:
   from: readings
@@ -75,6 +76,7 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 			layout += " in " + p.Zone()
 		}
 	}
+	expiry := PlanExpiry(c, in, key, order >= 0, plan)
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
@@ -89,7 +91,9 @@ func planTable(in operators.PlanInput) (*operators.Plan, error) {
 		return plan, nil
 	}
 	plan.New = func() (operators.Operator, error) {
-		return newLatest(schema, key.Indexes, programs, order, remove), nil
+		l := newLatest(schema, key.Indexes, programs, order, remove)
+		l.expires = expiry
+		return l, nil
 	}
 	return plan, nil
 }

@@ -53,19 +53,20 @@ func planTop(in operators.PlanInput) (*operators.Plan, error) {
 	c := verb.Read(in)
 	by := c.Key("by")
 	in.Inputs = []*columnar.Schema{c.Schema}
-	plan, err := planRanking(c, in, by)
+	var w windows
+	if given := c.Get("window"); given.Set {
+		w = planWindows(c, given)
+	}
+	plan, err := planRanking(c, in, by, w)
 	if err != nil {
 		return nil, err
 	}
-	return by.Attach(plan), nil
+	w.TakeOverUTC(by.Attach(plan))
+	return plan, nil
 }
 
-func planRanking(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators.Plan, error) {
+func planRanking(c *verb.Reader, in operators.PlanInput, by verb.Key, w windows) (*operators.Plan, error) {
 	schema, given := c.Schema, c.Get("window")
-	var w windows
-	if given.Set {
-		w = planWindows(c, given)
-	}
 	order := &rowOrder{}
 	for _, v := range c.Get("order").Names {
 		c.Add(order.add(v, schema))

@@ -1,6 +1,7 @@
 package window
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -28,7 +29,7 @@ var Fields = []spec.Field{
 	trailingFields[0],
 	trailingFields[1],
 	{Name: "offset", Type: spec.Period, Default: "0s", Doc: "shifts the start of windows: `6h` starts days at 06:00, `6d` starts weeks on Sunday", Example: "6h"},
-	{Name: "zone", Type: spec.Zone, Doc: "the time zone of days, weeks, months and years; defaults to the pipeline's", Example: "Europe/Berlin"},
+	{Name: "zone", Type: spec.Zone, Doc: "the time zone whose clock the windows follow. Without it, days, weeks, months and years follow the pipeline's zone, and fixed lengths UTC", Example: "Europe/Berlin"},
 	{Name: "lateness", Type: spec.Duration, Default: "0s", Min: "0s", Doc: "how long after its end, in event time, a window waits for rows", Example: "10s"},
 }
 
@@ -70,6 +71,9 @@ func Plan(v spec.Value) (Assigner, error) {
 			at = offset.Pos
 		}
 		return w, spec.Errorf(at, "range", "%s", err)
+	}
+	if v.Sub.Get("zone").Set && pane.Unit == calendar.Elapsed {
+		w.Grid = cmp.Or(calendar.LocalHours(w.Grid, zone), w.Grid)
 	}
 	w.Size = period(size).In(zone)
 	if kind == "cumulative" {
@@ -152,8 +156,8 @@ func Warnings(v spec.Value) (found spec.Errors) {
 		return nil
 	}
 	switch p := period(length); {
-	case p.Unit == calendar.Elapsed && zone.Zone != time.UTC && (zone.Set || p.Count%calendar.Day == 0):
-		found = append(found, spec.Errorf(length.Pos, "window-zone", "hours are the same in every zone; write 1d for days in %s", zone.Zone))
+	case p.Unit == calendar.Elapsed && zone.Zone != time.UTC && !zone.Set && p.Count%calendar.Day == 0:
+		found = append(found, spec.Errorf(length.Pos, "window-zone", "hours follow UTC unless the window names a zone; write 1d for days in %s", zone.Zone))
 	case p.Unit == calendar.Days && p.Count%7 == 0 && !v.Sub.Get("offset").Set:
 		found = append(found, spec.Errorf(length.Pos, "window-week", "%s begins on Thursdays; for weeks write %dw", p, p.Count/7))
 	}

@@ -34,7 +34,7 @@ func planSteps(v spec.Value, whole *calendar.Grid, size, offset calendar.Period,
 		}
 		s.length, s.days, length = 0, days, days.Longest()
 	}
-	switch count := whole.Longest() / length; {
+	switch count := whole.Length() / length; {
 	case count < 1, all.Unit == part.Unit && all.Count%part.Count != 0:
 		return nil, spec.Errorf(v.Pos, "window", "size (%s) must be a multiple of step (%s)", size, step)
 	case count > MaxOverlap:

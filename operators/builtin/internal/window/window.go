@@ -5,8 +5,10 @@ package window
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -103,6 +105,29 @@ func (w Assigner) String() string {
 		return "tumbling " + w.Grid.String()
 	}
 	return fmt.Sprintf("hopping %s by %s", w.Size, w.Grid)
+}
+
+// TakeOverUTC completes a plan whose layout is final, if its windows are in local hours. Earlier releases ran
+// those on UTC's grid, and the windows that such state has open finish there.
+func (w Assigner) TakeOverUTC(plan *operators.Plan) {
+	if w.Grid == nil || w.Grid.UTC() == nil {
+		return
+	}
+	utc := w
+	utc.Grid = w.Grid.UTC()
+	plan.Timing.FormerLayout = strings.Replace(plan.StateLayout, w.String(), utc.String(), 1)
+	plan.ReadsLayout = func(stored string) error {
+		if stored != plan.Timing.FormerLayout {
+			return fmt.Errorf("its state has layout %q, and the file now needs %q", stored, plan.StateLayout)
+		}
+		return nil
+	}
+	plan.Timing.KeepFormer = func(latest int64) {
+		if latest != columnar.MinTime {
+			latest = utc.Grid.Next(utc.Grid.EndAt(latest), w.Panes-1)
+		}
+		w.Grid.KeepUTCUntil(latest)
+	}
 }
 
 // First returns the first pane of the window with a label.

@@ -1,0 +1,77 @@
+package committed
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// An operator can take over state whose windows lie on another grid; see operators.Timing.FormerLayout.
+// All tasks and senders must change grids at the same event time, in every later run too. So the first
+// epoch records how far the former state reaches, and the later ones repeat that.
+
+// loadFormerGrids tells the operators how far their former state reaches.
+func (c *Epoch) loadFormerGrids(log *Recorded) {
+	c.formerGrids = map[string]int64{}
+	for _, f := range c.plan.Stages {
+		n := f.Head
+		if n.Op.Timing == nil || n.Op.Timing.FormerLayout == "" {
+			continue
+		}
+		latest := c.formerReach(n, &log.Epoch)
+		if n.Op.Timing.KeepFormer(latest); latest != columnar.MinTime {
+			c.formerGrids[c.StableName(n)] = latest
+		}
+	}
+}
+
+// formerReach returns the latest event time that an operator has taken under its former layout, or MinTime.
+func (c *Epoch) formerReach(n *dsl.Node, last *Record) int64 {
+	as := c.StableName(n)
+	had := func(layout string) bool {
+		for version := cmp.Or(n.Op.OldestState, n.Op.StateVersion); version <= n.Op.StateVersion; version++ {
+			if last.Layouts[as] == layoutHash(version, layout) {
+				return true
+			}
+		}
+		return false
+	}
+	if latest, recorded := last.FormerGrids[as]; recorded && had(n.Op.StateLayout) {
+		return latest
+	}
+	// The first two releases recorded no layouts, and had only the former one.
+	if had(n.Op.Timing.FormerLayout) || last.Layouts == nil && (last.Names == nil || last.Names.Owners(dsl.Operator)[as] != "") {
+		return c.latestEventTime(n, last)
+	}
+	return columnar.MinTime
+}
+
+// latestEventTime returns the latest time that the committed watermarks upstream of n imply, or MinTime.
+func (c *Epoch) latestEventTime(n *dsl.Node, last *Record) int64 {
+	latest := columnar.MinTime
+	for _, source := range plan.UpstreamOf(c.plan.Graph, []*dsl.Node{n}) {
+		if source.EventTime == nil {
+			continue
+		}
+		note := func(watermark int64) {
+			if !eventtime.Time(watermark).IsZero() {
+				latest = max(latest, watermark+source.EventTime.OutOfOrder.Microseconds())
+			}
+		}
+		for key, at := range c.positions {
+			if key.Source == source.Name {
+				note(at.WatermarkOrMin())
+			}
+		}
+		for partition, watermark := range last.Watermarks {
+			if strings.HasPrefix(partition, c.plan.SourceTopic(source)+"/") {
+				note(watermark)
+			}
+		}
+	}
+	return latest
+}

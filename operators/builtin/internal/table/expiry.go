@@ -1,0 +1,284 @@
+package table
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/operators/spec"
+	"github.com/millrace/millrace/statestore"
+)
+
+// ExpireField is the key `expire` of the verbs that keep something per key.
+var ExpireField = spec.Field{Name: "expire", Type: spec.Duration, Default: "never", Values: []string{"never"}, Min: "1ms", Example: "30d",
+	Doc: "[forgets a key](../guide/state.md#expiry) that has had no row for this long, in event time"}
+
+// ExpirySpace is the first state space that an Expiry uses. Its owner keeps to those below it, and to that of Traces.
+const ExpirySpace = 24
+
+// The state spaces of an Expiry. The first two take further ones; see held.Open.
+const (
+	aheadSpace = ExpirySpace + iota
+	doubtfulSpace
+	lastSpace
+	dueSpace
+)
+
+// ExpiryPlan is a checked `expire`. Without one, it only clears up after an earlier version that had it.
+type ExpiryPlan struct {
+	after   int64 // microseconds; 0 means never
+	ordered bool
+	schema  *columnar.Schema
+	key     verb.Key
+}
+
+// PlanExpiry reads `expire` and completes plan. ordered says that a key's earlier rows affect its result,
+// so that it matters whether the key has expired between two rows.
+func PlanExpiry(c *verb.Reader, in operators.PlanInput, key verb.Key, ordered bool, plan *operators.Plan) ExpiryPlan {
+	v := c.Get(ExpireField.Name)
+	p := ExpiryPlan{after: c.Micros(ExpireField.Name), ordered: ordered, schema: c.Schema, key: key}
+	switch {
+	case p.after == 0:
+		return p
+	case in.Tables[0] != nil:
+		c.Errorf(v.Pos, "table-input", "expire needs event time, which table rows do not have").Hint =
+			"set expire on the table itself; the rows that it deletes are then retracted here"
+	case !in.EventTime[0]:
+		c.Errorf(v.Pos, "event-time", "expire needs event time, but the input has none").Hint =
+			"give the source an event_time, or event_time: {arrival: true} to go by the clock"
+	}
+	after := spec.DurationText(v.Duration)
+	plan.RowWatermarks, plan.Combine = !plan.RisingTimes, nil
+	plan.Keeps = "each key until the watermark is " + after + " past its last row"
+	plan.Notes = append(plan.Notes, operators.Note{Text: "expire: " + after, Mode: "columns", Zone: "UTC"})
+	return p
+}
+
+// Expiring is an operator whose keys can expire.
+type Expiring interface {
+	// Apply processes rows as if no key expired.
+	Apply(b *columnar.Batch, out operators.Output) error
+	// Forget deletes all state of some keys, which need not have any.
+	Forget(keys *statekey.Builder) error
+	// Keys returns the table that has a row for each key.
+	Keys() *statestore.Table
+}
+
+// Expiry deletes an operator's keys once the watermark is some time, E, past their last row.
+//
+// That suffices if the last row alone decides. A total also depends on whether its key has expired
+// between two rows, and a partition that lags may still fill the gap. Sorting all rows by time would
+// settle that, but delay every result by the watermark. Instead only the rows in doubt wait:
+//
+//  1. A row less than E after its key's last is applied at once: the key cannot have expired.
+//  2. So is a row without a key, if it is less than E ahead of the watermark: no row that is still to
+//     come lies E before it.
+//  3. Any other row that is E or more ahead waits until it no longer is, and is then judged again.
+//  4. The rest wait until the watermark has passed them. They are applied in order, each after its key
+//     has expired if the gap is still there.
+//
+// A row behind its partition's watermark counts as of that watermark, so none is late.
+type Expiry struct {
+	ExpiryPlan
+	owner Expiring
+	times lastTimes
+	// ahead and doubtful hold the rows of rules 3 and 4; nil unless the plan is ordered.
+	ahead, doubtful *waitingRows
+
+	watermark int64 // the last that was finished
+	horizon   int64 // E after the watermark that the keys have expired up to
+
+	at               []int64 // by row: its time
+	now, early, wait []int32
+	restarts         map[statestore.Slot]int32 // by key: the row of a batch with which it begins anew
+	gone             statekey.Builder
+}
+
+// Open returns the plan's Expiry for an instance, or nil if it would have nothing to do.
+func (p ExpiryPlan) Open(ctx *operators.Context, owner Expiring) (e *Expiry, err error) {
+	if p.after == 0 {
+		if had, err := hasLastTimes(ctx.State); !had {
+			return nil, err
+		}
+	}
+	e = &Expiry{ExpiryPlan: p, owner: owner, watermark: operators.SinceEver, horizon: columnar.MinTime, restarts: map[statestore.Slot]int32{}}
+	if err := e.times.open(ctx.State, owner); err != nil || !p.ordered {
+		return e, err
+	}
+	if e.ahead, err = openWaiting(ctx, aheadSpace, p); err == nil {
+		e.doubtful, err = openWaiting(ctx, doubtfulSpace, p)
+	}
+	return e, err
+}
+
+// Process applies the rows of a batch, or makes them wait.
+func (e *Expiry) Process(b *columnar.Batch, out operators.Output) error {
+	if e.after == 0 {
+		return e.owner.Apply(b, out)
+	}
+	if err := e.times.begin(); err != nil {
+		return err
+	}
+	e.at = slices.Grow(e.at[:0], b.Rows)[:b.Rows]
+	for i := range b.Selected() {
+		if e.at[i] = max(b.EventTime[i], e.watermark); b.Before != nil {
+			e.at[i] = max(e.at[i], b.Before[i])
+		}
+	}
+	return e.admit(b, e.at, out)
+}
+
+// admit judges rows, whose times are at.
+func (e *Expiry) admit(b *columnar.Batch, at []int64, out operators.Output) error {
+	e.now = slices.AppendSeq(e.now[:0], b.Selected())
+	if e.ordered {
+		if err := e.setAside(b, at); err != nil {
+			return err
+		}
+	}
+	slots, err := e.times.upsert(b.Keys, e.now, at)
+	if err != nil {
+		return err
+	}
+	for j, i := range e.now {
+		e.times.raise(slots[j], at[i])
+	}
+	return e.apply(b, e.now, out)
+}
+
+// setAside takes the rows that must wait out of e.now.
+func (e *Expiry) setAside(b *columnar.Batch, at []int64) error {
+	slots, err := e.times.fetch(b.Keys, e.now)
+	if err != nil {
+		return err
+	}
+	rows := e.now
+	e.now, e.early, e.wait = e.now[:0], e.early[:0], e.wait[:0]
+	for j, i := range rows {
+		switch known := slots[j] != 0; {
+		case known && !e.expired(slots[j], at[i]), !known && at[i] < e.horizon:
+			e.now = append(e.now, i)
+		case at[i] >= e.horizon:
+			e.early = append(e.early, i)
+		default:
+			e.wait = append(e.wait, i)
+		}
+	}
+	if err := e.ahead.add(b, e.early, at); err != nil {
+		return err
+	}
+	return e.doubtful.add(b, e.wait, at)
+}
+
+// expired reports whether the key in a slot has expired by the time t, unless it gets another row.
+func (e *Expiry) expired(s statestore.Slot, t int64) bool {
+	return e.times.of(s) <= verb.Cutoff(t, e.after)
+}
+
+func (e *Expiry) apply(b *columnar.Batch, rows []int32, out operators.Output) error {
+	if len(rows) == 0 {
+		return nil
+	}
+	return e.owner.Apply(b.Select(rows), out)
+}
+
+// Watermark applies the rows that are no longer in doubt, and deletes the keys that have expired. The end
+// of input deletes none, since the input may grow. It can return operators.ErrUnfinished.
+func (e *Expiry) Watermark(t int64, out operators.Output) error {
+	if e.after == 0 || t <= operators.SinceEver {
+		return nil
+	}
+	if t != columnar.MaxTime {
+		if err := e.times.adopt(t); err != nil {
+			return err
+		}
+	}
+	err := e.release(t, func(b *columnar.Batch, at []int64) error { return e.applyInOrder(b, at, out) })
+	if err != nil || t == columnar.MaxTime {
+		return err
+	}
+	if err := e.times.expire(verb.Cutoff(t, e.after)); err != nil {
+		return err
+	}
+	if e.watermark, e.horizon = t, max(t, t+e.after); !e.ordered {
+		return nil
+	}
+	return e.ahead.release(e.horizon, func(b *columnar.Batch, at []int64) error { return e.admit(b, at, out) })
+}
+
+// release calls fn with all waiting rows before t, in order.
+func (e *Expiry) release(t int64, fn func(b *columnar.Batch, at []int64) error) error {
+	if !e.ordered {
+		return nil
+	}
+	if err := e.ahead.rows.Release(t, e.doubtful.rows.Add); err != nil {
+		return err
+	}
+	return e.doubtful.release(t, fn)
+}
+
+// applyInOrder applies rows that no other can precede. Those of a key that expires within the batch are
+// applied too before it is deleted, because they may fail.
+func (e *Expiry) applyInOrder(b *columnar.Batch, at []int64, out operators.Output) error {
+	rows := slices.AppendSeq(e.now[:0], b.Selected())
+	slots, err := e.times.upsert(b.Keys, rows, at)
+	if err != nil {
+		return err
+	}
+	clear(e.restarts)
+	for j, i := range rows {
+		if e.expired(slots[j], at[i]) {
+			e.restarts[slots[j]] = i
+		}
+		e.times.raise(slots[j], at[i])
+	}
+	e.gone.Reset()
+	e.now, e.early = rows[:0], e.early[:0]
+	for j, i := range rows {
+		first, restarts := e.restarts[slots[j]]
+		if i < first {
+			e.early = append(e.early, i)
+			continue
+		}
+		if e.now = append(e.now, i); restarts && i == first {
+			e.gone.Add(b.Keys.Partition[i], b.Keys.Key(i), nil)
+		}
+	}
+	if err := e.apply(b, e.early, out); err != nil {
+		return err
+	}
+	if err := e.owner.Forget(&e.gone); err != nil {
+		return err
+	}
+	return e.apply(b, e.now, out)
+}
+
+// Flush must be called at the end of an epoch, before the owner emits its changes. A nil e does nothing.
+func (e *Expiry) Flush(out operators.Output) error {
+	if e == nil {
+		return nil
+	}
+	e.times.visited = 0
+	if e.after == 0 {
+		if err := e.retire(out); err != nil && err != operators.ErrUnfinished {
+			return err
+		}
+	}
+	if !e.ordered {
+		return nil
+	}
+	if err := e.ahead.rows.Flush(); err != nil {
+		return err
+	}
+	return e.doubtful.rows.Flush()
+}
+
+// retire applies the rows that a version with `expire` has left waiting, and drops the rest of its state.
+func (e *Expiry) retire(out operators.Output) error {
+	if err := e.release(columnar.MaxTime, func(b *columnar.Batch, _ []int64) error { return e.owner.Apply(b, out) }); err != nil {
+		return err
+	}
+	return e.times.drop()
+}
