@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -113,5 +114,49 @@ func TestUnnestBoundsItsBatches(t *testing.T) {
 		if err := op.Process(0, b, &got); err != nil || got.rows != c.samples || got.mostRows > verb.ResultBatch || got.mostBytes > verb.ResultBytes+2*len(long) {
 			t.Errorf("%d samples: %+v, %v", c.samples, got, err)
 		}
+	}
+}
+
+func TestUnnestOptions(t *testing.T) {
+	schema := operatortest.Schema(t, `line: string|null, m: {"*": int64}, n: int64`)
+	rows := []operatortest.Row{
+		{Values: []any{"a b", []any{}, 1}},
+		{Values: []any{nil, []any{[]any{"x", 5}, []any{"y", 6}}, 2}},
+		{Values: []any{"c", nil, 3}},
+	}
+	for _, c := range []struct {
+		config operatortest.Config
+		schema string
+		want   []string
+	}{
+		{operatortest.Config{"list": `split(line, " ")`, "as": "line", "index": "i"}, `{line: string, m: {"*": int64}, n: int64, i: int64}`,
+			[]string{"a [] 1 0", "b [] 1 1", "c null 3 0"}},
+		{operatortest.Config{"list": "m"}, "{line: string|null, m: {key: string, value: int64}, n: int64}", []string{"null x 5 2", "null y 6 2"}},
+		{operatortest.Config{"list": "m", "as": "e", "index": "i", "keep_empty": true},
+			"{line: string|null, e: {key: string|null, value: int64|null}, n: int64, i: int64|null}",
+			[]string{"a b null null 1 null", "null x 5 2 0", "null y 6 2 1", "c null null 3 null"}},
+	} {
+		test := operatortest.Case{Spec: unnestSpec, Config: c.config, Schema: schema, Rows: rows, NoEventTime: true, Want: c.want}
+		operatortest.Test(t, test)
+		if got := test.Plan(t).Output.String(); got != c.schema {
+			t.Errorf("the columns are %s, not %s", got, c.schema)
+		}
+	}
+	_, err := operatortest.Case{Spec: unnestSpec, Config: operatortest.Config{"list": "m", "index": "n"}, Schema: schema}.TryPlan()
+	checkFault(t, "unnest", err, `column "n" appears twice [duplicate]`)
+}
+
+func TestSetComputesObjects(t *testing.T) {
+	test := operatortest.Case{Spec: setSpec, Schema: operatortest.Schema(t, "c: {id: int64, mail: string}, n: int64"), NoEventTime: true,
+		Config: operatortest.Config{"columns": operatortest.Map{{"c", `merge(without(c, "mail"), {q: idiv(6, n)})`}, {"o", "n > 2 ? {on: true} : nil"}}},
+		Rows:   []operatortest.Row{{Values: []any{1, "x", 2}}, {Values: []any{2, "y", 0}}, {Values: []any{3, "z", 3}}},
+	}
+	operatortest.Test(t, test)
+	got := operatortest.Run(t, test)
+	if slices.Sort(got); len(got) != 3 || got[0] != "1 3 2 null" || got[1] != "3 2 3 true" || !strings.HasPrefix(got[2], "errors: 2 y 0") {
+		t.Errorf("the rows are %q", got)
+	}
+	if got := test.Plan(t).Output.String(); got != "{c: {id: int64, q: int64}, n: int64, o: {on: bool|null}}" {
+		t.Errorf("the columns are %s", got)
 	}
 }

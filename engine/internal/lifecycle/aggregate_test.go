@@ -10,9 +10,14 @@ import (
 type computed struct {
 	name, function, argument string
 	where                    expr
+	sorts                    bool // it collects values in their own order
+	packing                  packing
 }
 
 func (c computed) String() string {
+	if c.packing != (packing{}) {
+		return fmt.Sprintf("%s: '%s'", c.name, c.packed())
+	}
 	call := fmt.Sprintf("%s(%s)", c.function, c.argument)
 	if c.where.column != "" {
 		call += " where " + c.where.String()
@@ -22,7 +27,7 @@ func (c computed) String() string {
 
 func (c computed) column() column {
 	switch c.function {
-	case "collect":
+	case "collect", "collect_distinct":
 		return column{c.name, list}
 	case "avg":
 		return column{c.name, other}
@@ -42,6 +47,9 @@ func (c computed) over(group []row) any {
 	}
 	if c.function == "count" {
 		return int64(len(rows))
+	}
+	if c.sorts {
+		return c.sortedValues(rows)
 	}
 	if slices.Contains(orderedFunctions, c.function) {
 		rows = sorted(rows, byTime)

@@ -25,7 +25,7 @@ var verbs = map[string]struct {
 	"split":     {1, func(d verbDrawer) verb { return split{d.condition(), d.condition()} }},
 	"table":     {3, verbDrawer.table},
 	"top":       {3, verbDrawer.top},
-	"unnest":    {1, func(d verbDrawer) verb { return unnest{d.column(list)} }},
+	"unnest":    {1, verbDrawer.unnest},
 }
 
 // A verbDrawer draws the settings of one operator. Its methods give up if the input does not suit them.
@@ -134,6 +134,7 @@ func (d verbDrawer) aggregate() verb {
 		}
 		a.compute = append(a.compute, c)
 	}
+	a.compute = d.withValues(a.compute)
 	return a
 }
 
