@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/internal/regex"
 	"github.com/millrace/millrace/operators/columnar"
@@ -61,9 +62,10 @@ type Eval struct {
 	// Of the row interpreter.
 	meter
 	rowMemory
-	stack []value        // arguments of the calls in progress
-	args  [maxArgs]value // of the kernel that runs
-	typed map[untypedKey]typed
+	stack    []value        // arguments of the calls in progress
+	args     [maxArgs]value // of the kernel that runs
+	typed    map[untypedKey]typed
+	elements map[*array.List][]arrow.Array // see elementsOf
 }
 
 // New returns an evaluator with its own scratch memory.
@@ -167,6 +169,7 @@ func (e *Eval) begin(b *columnar.Batch) error {
 	}
 	e.out.release(e)
 	e.releaseHeld()
+	clear(e.elements)
 	e.b, e.n, e.now, e.tooMuch = b, b.Rows, 0, false
 	e.sels.minCap = b.Rows + 1
 	if e.arena = e.arena[:0]; cap(e.arena) > maxKeptText {

@@ -42,13 +42,25 @@ func (e *Eval) readPart(arr arrow.Array, s *shape, row int) (_ value, err error)
 	}
 	lists := arr.(*array.List)
 	from, to := lists.ValueOffsets(row)
-	columns, elems := columnar.Elements(lists), e.values.get(int(to-from))
+	columns, elems := e.elementsOf(lists), e.values.get(int(to-from))
 	for i := range elems {
 		if elems[i], err = e.readElement(columns, s.elem, int(from)+i); err != nil {
 			return nullValue, err
 		}
 	}
 	return e.listValue(elems), nil
+}
+
+// elementsOf is columnar.Elements, once for a batch.
+func (e *Eval) elementsOf(lists *array.List) []arrow.Array {
+	columns := e.elements[lists]
+	if columns == nil {
+		if columns = columnar.Elements(lists); e.elements == nil {
+			e.elements = map[*array.List][]arrow.Array{}
+		}
+		e.elements[lists] = columns
+	}
+	return columns
 }
 
 func (e *Eval) readElement(columns []arrow.Array, s *shape, row int) (value, error) {

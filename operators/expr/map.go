@@ -32,7 +32,7 @@ func (s *shape) anyMember() *shape {
 // readMap is readPart for a map that is not null.
 func (e *Eval) readMap(maps *array.List, s *shape, row int) (_ value, err error) {
 	from, to := maps.ValueOffsets(row)
-	columns := columnar.Elements(maps)
+	columns := e.elementsOf(maps)
 	names, values := e.names.get(int(to-from)), e.values.get(int(to-from))
 	for i := range names {
 		names[i] = cellAt(columns[0], int(from)+i).s

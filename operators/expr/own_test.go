@@ -72,7 +72,7 @@ var ownSamples = map[string]any{
 
 func TestOwnFunctions(t *testing.T) {
 	register(t, ownSamples)
-	runSemantics(t, "testdata/own.txt")
+	runSemantics(t, "testdata/own.txt", Options{})
 }
 
 func TestOwnFunctionsAreListed(t *testing.T) {
