@@ -235,7 +235,7 @@ func TestKeyedLimitsState(t *testing.T) {
 	}
 }
 
-func idle[C, In, State, Out any](C) Process[In, State, Out] {
+func inert[C, In, State, Out any](C) Process[In, State, Out] {
 	return Process[In, State, Out]{Row: func(*Key[State, Out], In) error { return nil }}
 }
 
@@ -244,11 +244,11 @@ func TestKeyedRefusesTypes(t *testing.T) {
 	type odd struct{ Pipe chan int }
 	failure := func(_ *operators.Spec, err error) string { return fmt.Sprint(err) }
 	for _, c := range [][2]string{
-		{failure(Keyed("x", "", idle[odd, order, none, report])), "Pipe"},
-		{failure(Keyed("x", "", idle[none, odd, none, report])), "Pipe"},
-		{failure(Keyed("x", "", idle[none, order, odd, report])), "Pipe"},
-		{failure(Keyed("x", "", idle[none, order, none, odd])), "Pipe"},
-		{failure(Keyed("x", "", idle[struct{ Expire int }, order, none, report])), "has the key expire"},
+		{failure(Keyed("x", "", inert[odd, order, none, report])), "Pipe"},
+		{failure(Keyed("x", "", inert[none, odd, none, report])), "Pipe"},
+		{failure(Keyed("x", "", inert[none, order, odd, report])), "Pipe"},
+		{failure(Keyed("x", "", inert[none, order, none, odd])), "Pipe"},
+		{failure(Keyed("x", "", inert[struct{ Expire int }, order, none, report])), "has the key expire"},
 	} {
 		if !strings.Contains(c[0], c[1]) {
 			t.Errorf("got %s, want %s", c[0], c[1])
@@ -264,8 +264,8 @@ func TestKeyedFaults(t *testing.T) {
 		spec *operators.Spec
 	}{
 		`unknown column "kay"; did you mean key?`: {"kay", mustKeyed(t, obey)},
-		`needs a column "price"`:                  {"key", mustKeyed(t, idle[none, struct{ Price int }, none, report])},
-		"results have the key's columns already":  {"key", mustKeyed(t, idle[none, order, none, struct{ Key string }])},
+		`needs a column "price"`:                  {"key", mustKeyed(t, inert[none, struct{ Price int }, none, report])},
+		"results have the key's columns already":  {"key", mustKeyed(t, inert[none, order, none, struct{ Key string }])},
 		"its Process has no Row":                  {"key", mustKeyed(t, func(none) process { return process{} })},
 		"panic: unprepared":                       {"key", mustKeyed(t, func(none) process { panic("unprepared") })},
 		"cannot be told apart": {"key", mustKeyed(t, func(none) process {
@@ -282,7 +282,7 @@ func TestKeyedFaults(t *testing.T) {
 
 func TestKeyedWarnsOfUnboundedState(t *testing.T) {
 	global, stateless := orderCase(t, 0), orderCase(t, 0)
-	global.Config["by"], stateless.Spec = []string{}, mustKeyed(t, idle[struct{}, order, struct{}, report])
+	global.Config["by"], stateless.Spec = []string{}, mustKeyed(t, inert[struct{}, order, struct{}, report])
 	for i, c := range []operatortest.Case{orderCase(t, 0), orderCase(t, 10), global, stateless} {
 		if got := c.Plan(t).Warnings; (len(got) == 1) != (i == 0) {
 			t.Errorf("case %d: %v", i, got)
