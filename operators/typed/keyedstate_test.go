@@ -167,8 +167,8 @@ func TestKeyedFiresManyTimersInSteps(t *testing.T) {
 	r.expect(6, 0)
 }
 
-// summing emits the sum of a key's values so far, which it keeps where sum says.
-func summing[State any](t *testing.T, sum func(*State) *int64, m Migration[State]) *operators.Spec {
+// runningTotal emits the sum of a key's values so far, which it keeps where sum says.
+func runningTotal[State any](t *testing.T, sum func(*State) *int64, m Migration[State]) *operators.Spec {
 	return mustKeyed(t, func(struct{}) Process[valued, State, int64] {
 		return Process[valued, State, int64]{Migrate: m, Row: func(k *Key[State, int64], row valued) error {
 			*sum(&k.State) += row.Value
@@ -184,11 +184,11 @@ type (
 )
 
 func inEuros(t *testing.T) *operators.Spec {
-	return summing(t, func(s *euros) *int64 { return &s.Euros }, Migration[euros]{})
+	return runningTotal(t, func(s *euros) *int64 { return &s.Euros }, Migration[euros]{})
 }
 
 func inCents(t *testing.T, m Migration[cents]) *operators.Spec {
-	return summing(t, func(s *cents) *int64 { return &s.Cents }, m)
+	return runningTotal(t, func(s *cents) *int64 { return &s.Cents }, m)
 }
 
 var toCents = From(func(old euros) cents { return cents{100 * old.Euros} })
