@@ -139,7 +139,7 @@ func TestKeyedDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// ticking has 100 timers after each row, a millisecond apart.
+// ticking has 100 timers after each row, a millisecond apart. Rows emit the number that they overtake, and the last timer 0.
 func ticking(struct{}) Process[valued, int, int] {
 	return Process[valued, int, int]{
 		Row: func(k *Key[int, int], _ valued) error {
@@ -150,6 +150,8 @@ func ticking(struct{}) Process[valued, int, int] {
 		Timer: func(k *Key[int, int]) error {
 			if k.State++; k.State%100 > 0 {
 				k.SetTimer(k.Time().Add(time.Millisecond))
+			} else {
+				k.Emit(0)
 			}
 			return nil
 		},
@@ -164,7 +166,7 @@ func TestKeyedFiresManyTimersInSteps(t *testing.T) {
 	if epochs := r.advance(2e6); epochs < 30 {
 		t.Errorf("600 timers took only %d epochs without memory", epochs)
 	}
-	r.expect(6, 0)
+	r.expect(12, 0)
 }
 
 // runningTotal emits the sum of a key's values so far, which it keeps where sum says.

@@ -3,114 +3,158 @@ package keyed
 import (
 	"bytes"
 	"encoding/binary"
-	"slices"
 
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
 
-// agenda lists keys by time, each at most once. An item is the time, in 8 bytes, followed by the key.
+// agenda finds the entries that are listed up to a time. It may also find others, which is harmless.
 //
-// A timeout moves with every row, and moving an item costs more than all else that a row does. So an item may be
-// earlier than its key is due. The key is then listed again when that time comes.
+// In state it is a sorted table of items: an entry's listed time, in 8 bytes, and its key. A timeout moves with every
+// row, and moving an item costs several times as much as all else that a row does. So items move seldom:
+//
+//  1. An entry stays listed too early if it becomes due later. It is listed again when that time comes.
+//  2. During an epoch, new listings are only in a heap. The table gets the net change at its end.
 type agenda struct {
-	tables *statestore.Tables
-	least  []byte // no item is below it; empty if there is none
+	entries, items *statestore.Tables
+	unread         []byte // the least item that next has not returned, or less; empty if there is none
+	recent         listings
 
-	added, removed statekey.Builder // until apply
-	item           []byte
 	slots          []statestore.Slot
+	item           []byte
+	keys           statekey.Builder
+	added, removed statekey.Builder
+	changed        []statestore.Changed
 	cursor         statestore.Cursor
 }
 
 const timeBytes = 8
 
+// wakePage is the most entries that next takes from the heap.
+const wakePage = 256
+
 func appendTime(dst []byte, t int64) []byte {
 	return binary.BigEndian.AppendUint64(dst, columnar.OrderedInt64(t))
 }
 
-func (a *agenda) open(v *statestore.View) (err error) {
-	a.added.Reset()
-	a.removed.Reset()
-	if a.tables, err = v.Paged(agendaSpace, statestore.Layout{}); err != nil || a.tables.Lookup(0) == nil {
+func (a *agenda) open(v *statestore.View, entries *statestore.Tables) (err error) {
+	a.entries = entries
+	if a.items, err = v.Paged(agendaSpace, statestore.Layout{}); err != nil {
 		return err
 	}
 	return a.seek(nil)
 }
 
-// due reports whether a key may be listed at t or before.
-func (a *agenda) due(t int64) bool {
-	return len(a.least) > 0 && columnar.FromOrderedInt64(binary.BigEndian.Uint64(a.least)) <= t
-}
-
-// move lists a key at another time, or not at all if that is Never. Apply must follow.
-func (a *agenda) move(e entry, to int64) {
-	if from := e.listed(); from != Never {
-		a.item = e.table.Key(appendTime(a.item[:0], from), e.slot)
-		a.removed.Add(e.table.Partition(e.slot), a.item, nil)
-	}
-	if e.setListed(to); to == Never {
-		return
-	}
-	a.item = e.table.Key(appendTime(a.item[:0], to), e.slot)
-	a.added.Add(e.table.Partition(e.slot), a.item, nil)
-	if len(a.least) == 0 || bytes.Compare(a.item, a.least) < 0 {
-		a.least = append(a.least[:0], a.item...)
+// list makes sure that an entry is found at t, or before.
+func (a *agenda) list(e entry, t int64) {
+	if t < e.listed() {
+		e.setListed(t)
+		a.recent.push(listing{t, e.slot})
 	}
 }
 
-// apply writes the moves, of which each key may have had one.
-func (a *agenda) apply() error {
-	if len(a.added.Hash)+len(a.removed.Hash) == 0 {
-		return nil
+// due reports whether next has anything to return.
+func (a *agenda) due(t int64) bool { return a.recent.due(t) || a.itemDue(t) }
+
+func (a *agenda) itemDue(t int64) bool {
+	return len(a.unread) > 0 && columnar.FromOrderedInt64(binary.BigEndian.Uint64(a.unread)) <= t
+}
+
+// next returns some of the entries up to t, upserted. They are valid until the next call.
+func (a *agenda) next(t int64) ([]statestore.Slot, error) {
+	if !a.itemDue(t) {
+		for a.slots = a.slots[:0]; a.recent.due(t) && len(a.slots) < wakePage; {
+			a.slots = append(a.slots, a.recent.pop().slot)
+		}
+		return a.slots, nil
 	}
-	defer a.added.Reset()
-	defer a.removed.Reset()
-	table := a.tables.At(0)
-	if _, err := a.added.Upsert(table); err != nil {
+	a.keys.Reset()
+	rest := appendTime(nil, min(t, Never-1)+1)
+	a.cursor.Open(a.items.At(0), statestore.Span{Partition: statestore.AllPartitions, From: a.unread, To: rest})
+	if a.cursor.Next() {
+		for _, slot := range a.cursor.Slots {
+			a.item = a.cursor.Page.Key(a.item[:0], slot)
+			a.keys.Add(a.cursor.Page.Partition(slot), a.item[timeBytes:], nil)
+		}
+		rest = statestore.After(a.item)
+	} else if err := a.cursor.Err(); err != nil {
+		return nil, err
+	}
+	if err := a.seek(rest); err != nil {
+		return nil, err
+	}
+	return a.keys.Upsert(a.entries.At(0))
+}
+
+// seek finds the least item that is not below from.
+func (a *agenda) seek(from []byte) error {
+	a.cursor.Open(a.items.At(0), statestore.Span{Partition: statestore.AllPartitions, From: from, Limit: 1})
+	if a.unread = a.unread[:0]; a.cursor.Next() {
+		a.unread = a.cursor.Page.Key(a.unread, a.cursor.Slots[0])
+	}
+	return a.cursor.Err()
+}
+
+// flush ends an epoch: it removes the entries that are empty, and moves the items of those that have changed.
+func (a *agenda) flush() error {
+	table := a.entries.At(0)
+	a.forgetRecent(table)
+	was, changed := table.Changed(a.changed[:0])
+	a.changed, a.slots = changed, a.slots[:0]
+	a.added.Reset()
+	a.removed.Reset()
+	for _, c := range changed {
+		e, from := entryAt(table, c.Is), Never
+		if c.WasLive {
+			from = entryAt(was, c.Was).listed()
+		}
+		if e.empty() {
+			e.setListed(Never)
+			a.slots = append(a.slots, c.Is)
+		}
+		a.move(e, from)
+	}
+	if _, err := a.added.Upsert(a.items.At(0)); err != nil {
 		return err
 	}
-	slots, err := a.removed.Upsert(table)
+	stale, err := a.removed.Upsert(a.items.At(0))
+	if err == nil {
+		err = removeAll(a.items.At(0), stale)
+	}
 	if err != nil {
 		return err
 	}
-	return removeAll(table, slots)
+	return removeAll(table, a.slots)
 }
 
-// take removes a page of the items up to t, and replaces keys with theirs.
-func (a *agenda) take(t int64, keys *statekey.Builder) error {
-	keys.Reset()
-	table, end := a.tables.At(0), appendTime(nil, min(t, Never-1)+1)
-	a.cursor.Open(table, statestore.Span{Partition: statestore.AllPartitions, From: a.least, To: end})
-	if !a.cursor.Next() {
-		if err := a.cursor.Err(); err != nil {
-			return err
+// move notes the change of an entry's item.
+func (a *agenda) move(e entry, from int64) {
+	to, partition := e.listed(), e.table.Partition(e.slot)
+	if from != to && from != Never {
+		a.removed.Add(partition, a.itemOf(e, from), nil)
+	}
+	if from != to && to != Never {
+		a.added.Add(partition, a.itemOf(e, to), nil)
+	}
+}
+
+// forgetRecent empties the heap, and makes its listings unread items.
+func (a *agenda) forgetRecent(table *statestore.Table) {
+	for _, l := range a.recent {
+		if a.itemDue(l.at - 1) {
+			continue
 		}
-		return a.seek(end)
+		if item := a.itemOf(entryAt(table, l.slot), l.at); len(a.unread) == 0 || bytes.Compare(item, a.unread) < 0 {
+			a.unread = append(a.unread[:0], item...)
+		}
 	}
-	page, n := a.cursor.Page, len(a.cursor.Slots)
-	for _, slot := range a.cursor.Slots {
-		a.item = page.Key(a.item[:0], slot)
-		keys.Add(page.Partition(slot), a.item[timeBytes:], nil)
-	}
-	a.slots = slices.Grow(a.slots[:0], n)[:n]
-	if err := table.UpsertFrom(page, a.cursor.Slots, a.slots); err != nil {
-		return err
-	}
-	if err := removeAll(table, a.slots); err != nil {
-		return err
-	}
-	return a.seek(a.item)
+	a.recent = a.recent[:0]
 }
 
-// seek finds the least item, which is not below from.
-func (a *agenda) seek(from []byte) error {
-	a.cursor.Open(a.tables.At(0), statestore.Span{Partition: statestore.AllPartitions, From: from, Limit: 1})
-	if a.least = a.least[:0]; a.cursor.Next() {
-		a.least = a.cursor.Page.Key(a.least, a.cursor.Slots[0])
-	}
-	return a.cursor.Err()
+func (a *agenda) itemOf(e entry, t int64) []byte {
+	a.item = e.table.Key(appendTime(a.item[:0], t), e.slot)
+	return a.item
 }
 
 func removeAll(t *statestore.Table, slots []statestore.Slot) error {

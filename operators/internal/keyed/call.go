@@ -23,7 +23,9 @@ func (o *operator) callRow(e entry, b *columnar.Batch, row int32) error {
 		o.out.RowError(b, row, failure)
 		return nil
 	}
-	e.setLast(max(e.last(), at))
+	if e.empty() || at > e.last() { // a later run can read a file of older rows
+		e.setLast(at)
+	}
 	e.words[repeatsWord] = 0
 	return o.accept(e, b.Traces.At(row))
 }

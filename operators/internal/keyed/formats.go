@@ -138,8 +138,9 @@ func (o *operator) sweepPage(table, page *statestore.Table, theirs []statestore.
 		} else if err := e.setState(state, o.formats.present); err != nil {
 			return err
 		}
+		o.schedule(e)
 	}
-	return o.settle(table, o.slots)
+	return nil
 }
 
 func (o *operator) tryMigrate(e entry) (state []byte, failure error) {

@@ -28,8 +28,8 @@ const (
 	timersPerStep  = 1 << 20
 )
 
-// operator is one instance. Between its calls, every entry has state or a timer, and is on the agenda no later
-// than it is due.
+// operator is one instance. Between its calls every entry is on the agenda no later than it is due, and between
+// epochs every entry has state or a timer.
 type operator struct {
 	config  Config
 	held    *columnar.Schema // of buffered rows
@@ -54,8 +54,6 @@ type operator struct {
 	cols     []arrow.Array
 	all      []int32
 	slots    []statestore.Slot
-	emptied  []statestore.Slot
-	keys     statekey.Builder
 }
 
 func (o *operator) Open(ctx *operators.Context) (err error) {
@@ -78,7 +76,7 @@ func (o *operator) Open(ctx *operators.Context) (err error) {
 	if o.entries, err = ctx.State.Paged(entrySpace, entryLayout); err != nil {
 		return err
 	}
-	return cmp.Or(o.agenda.open(ctx.State), o.loadFormats())
+	return cmp.Or(o.agenda.open(ctx.State, o.entries), o.loadFormats())
 }
 
 func (o *operator) Process(_ int, b *columnar.Batch, out operators.Output) error {
@@ -119,7 +117,12 @@ func (o *operator) Watermark(t int64, out operators.Output) error {
 }
 
 // FlushEpoch implements operators.EpochFlusher.
-func (o *operator) FlushEpoch(operators.Output) error { return cmp.Or(o.rows.Flush(), o.sweep()) }
+func (o *operator) FlushEpoch(operators.Output) error {
+	if err := cmp.Or(o.rows.Flush(), o.sweep()); err != nil {
+		return err
+	}
+	return o.agenda.flush()
+}
 
 func (o *operator) Close() error { return nil }
 
@@ -144,8 +147,9 @@ func (o *operator) deliver(b *columnar.Batch) (n int, err error) {
 		if err := o.callRow(e, b, int32(n)); err != nil {
 			return 0, err
 		}
+		o.schedule(e)
 	}
-	return n, o.settle(table, o.slots)
+	return n, nil
 }
 
 // begin shows the handler a batch of buffered rows with the input's schema.
@@ -161,22 +165,23 @@ func (o *operator) begin(b *columnar.Batch) error {
 
 // wake advances a page of the keys that the agenda lists up to t.
 func (o *operator) wake(t int64) error {
-	if err := o.agenda.take(t, &o.keys); err != nil {
-		return err
-	}
-	table := o.entries.At(0)
-	slots, err := o.keys.Upsert(table)
+	slots, err := o.agenda.next(t)
 	if err != nil {
 		return err
 	}
+	table := o.entries.At(0)
 	for _, slot := range slots {
 		e := entryAt(table, slot)
+		if e.listed() > t {
+			continue
+		}
 		e.setListed(Never)
 		if err := o.advance(e, t); err != nil {
 			return err
 		}
+		o.schedule(e)
 	}
-	return o.settle(table, slots)
+	return nil
 }
 
 // advance fires a key's timers up to t and lets it expire, unless the step ends first. Nothing expires
@@ -215,21 +220,9 @@ func (o *operator) due(e entry) int64 {
 	return min(e.timer(), o.expiry(e))
 }
 
-// removing in repeatsWord marks an entry that settle has found empty.
-const removing = 1 << 63
-
-// settle restores the operator's invariant for some entries, which may repeat.
-func (o *operator) settle(table *statestore.Table, slots []statestore.Slot) error {
-	o.emptied = o.emptied[:0]
-	for _, slot := range slots {
-		e := entryAt(table, slot)
-		switch due := o.due(e); {
-		case e.empty() && e.words[repeatsWord] != removing:
-			o.agenda.move(e, Never)
-			e.words[repeatsWord], o.emptied = removing, append(o.emptied, slot)
-		case due < e.listed() && (!o.ended || due == e.timer()):
-			o.agenda.move(e, due)
-		}
+// schedule puts an entry on the agenda. After the end of input only timers are due.
+func (o *operator) schedule(e entry) {
+	if due := o.due(e); !o.ended || due == e.timer() {
+		o.agenda.list(e, due)
 	}
-	return cmp.Or(removeAll(table, o.emptied), o.agenda.apply())
 }
