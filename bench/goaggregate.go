@@ -8,6 +8,7 @@ import (
 )
 
 func init() {
+	scenarios = append(scenarios, scenario{"go_aggregate", goAggregate})
 	millrace.Aggregate("go_sum", millrace.Agg[int64, int64, int64]{
 		Add:    func(sum *int64, v int64) { *sum += v },
 		Merge:  func(sum *int64, other int64) { *sum += other },

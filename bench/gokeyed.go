@@ -11,6 +11,7 @@ import (
 type offer struct{ Bidder, Price int64 }
 
 func init() {
+	scenarios = append(scenarios, scenario{"go_keyed", goKeyed})
 	type passed struct{ At time.Time }
 	millrace.Keyed("go_dedup", func(c struct{ Within time.Duration }) millrace.Process[offer, passed, offer] {
 		return millrace.Process[offer, passed, offer]{Row: func(k *millrace.Key[passed, offer], o offer) error {

@@ -13,7 +13,7 @@ import (
 	_ "github.com/millrace/millrace/connectors/directory"
 )
 
-// This file holds all that older revisions cannot compile, and buildOn leaves it out for them.
+// This file and go*.go hold all that older revisions cannot compile, and buildOn leaves them out for those.
 
 func init() {
 	addRegistry = func(o *engine.Options) error {

@@ -26,11 +26,9 @@ var tidyScenarios = []scenario{
 	// Sessions have about as many results as the tumbling windows.
 	{"sessions", kinds{"auction", [][2]string{{"sessions", "session: 2s"}, {"tumbling", "tumbling: 10s"}}}.run},
 	{"dedup", ordered{"dedup", dedupOperators}.run},
-	{"go_keyed", goKeyed},
 	{"top", ordered{"top", topOperators}.run},
 	{"join", ordered{"join", joinOperators}.run},
 	{"join_table", lookup},
-	{"go_aggregate", goAggregate},
 }
 
 var otherScenarios = []scenario{

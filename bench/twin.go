@@ -107,7 +107,8 @@ func buildOn(ctx context.Context, revision string) (string, error) {
 	dir := filepath.Join(cache, "millrace-bench", fmt.Sprintf("%.12s-%.4x", commit, sha256.Sum256([]byte(checkout))))
 	fmt.Fprintf(os.Stderr, "bench: building %s in %s\n", revision, dir)
 	const script = `mkdir -p "$1" && git archive "$2" | tar -x -C "$1" && rm -rf "$1/bench" && cp -R bench "$1" &&
-		cd "$1" && { [ -d connectors/directory ] || rm bench/registry.go; } && go build -buildvcs=false -o twin ./bench`
+		cd "$1" && { [ -d connectors/directory ] || rm bench/registry.go; } && { [ -f millrace.go ] || rm bench/go*.go; } &&
+		go build -buildvcs=false -o twin ./bench`
 	build := exec.CommandContext(ctx, "sh", "-c", script, "sh", dir, commit)
 	build.Dir, build.Stderr = checkout, os.Stderr
 	if err := build.Run(); err != nil {

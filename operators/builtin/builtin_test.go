@@ -31,6 +31,7 @@ var (
 	dropSpec      = registered("drop")
 	filterSpec    = registered("filter")
 	joinSpec      = registered("join")
+	matchSpec     = registered("match")
 	mapSpec       = registered("map")
 	renameSpec    = registered("rename")
 	setSpec       = registered("set")

@@ -23,7 +23,9 @@ func TestHeldRowsDoNotAllocate(t *testing.T) {
 		"top":           {Spec: topSpec, Schema: schema, Config: operatortest.Config{"rows": 3, "by": "k", "order": "id desc"}},
 		"top in window": {Spec: topSpec, Schema: schema, Config: operatortest.Config{"rows": 3, "order": "id desc", "window": operatortest.Config{"tumbling": "10s"}}},
 		"interval join": {Spec: joinSpec, Schemas: both, Config: operatortest.Config{"on": on, "prefix": "r_", "within": operatortest.Config{"apart": "1s"}}},
-		"two tables":    tablesCase(t, "left"),
+		"match": {Spec: matchSpec, Schema: schema, Config: operatortest.Config{"by": "k", "within": "1h", "compute": operatortest.Map{{"first", "a.id"}},
+			"steps": []operatortest.Config{{"": "a", "where": "id >= 0"}, {"": "b", "where": "id > 0"}}}},
+		"two tables": tablesCase(t, "left"),
 	} {
 		if got := allocsPerRow(t, c); got > 0.2 {
 			t.Errorf("%s: %.2f allocations per row", name, got)

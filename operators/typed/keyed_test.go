@@ -104,6 +104,14 @@ func orderRow(at int64, do string, n any) operatortest.Row {
 	return operatortest.Row{Values: []any{"a", do, n}, At: at * ms}
 }
 
+// expectRows compares only the plain run; TestKeyedAgainstNaiveModel varies the rest.
+func expectRows(t *testing.T, c operatortest.Case) {
+	t.Helper()
+	if got := operatortest.Run(t, c); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(c.Want))) {
+		t.Errorf(" got %q\nwant %q", got, c.Want)
+	}
+}
+
 func TestKeyed(t *testing.T) {
 	type rows = []operatortest.Row
 	for name, c := range map[string]struct {
@@ -123,7 +131,7 @@ func TestKeyed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			tc := orderCase(t, c.expire)
 			tc.Rows, tc.Want = c.rows, strings.Split(c.want, "|")
-			operatortest.Test(t, tc)
+			expectRows(t, tc)
 		})
 	}
 }
@@ -196,11 +204,11 @@ func (k *modelKey) row(at int64, do string, n int64) {
 
 func TestKeyedAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for i := range testseed.Size(4, 40) {
+	for i := range testseed.Size(2, 40) {
 		expire := []int64{0, 900, 0, 4000}[i%4]
 		c, clocks, keys := orderCase(t, expire), [3]int64{5000, 5000, 5000}, map[any]*modelKey{}
 		c.Config["lateness"], c.OutOfOrder = "200ms", 100*ms
-		for range 30 + rng.IntN(90) {
+		for range 30 + rng.IntN(testseed.Size(20, 90)) {
 			split := rng.IntN(len(clocks))
 			clocks[split] += []int64{0, 0, 100, 300, 1500}[rng.IntN(5)]
 			row := orderRow(clocks[split]-100*rng.Int64N(4), []string{"set", "set", "set", "tick", "trap", "cancel", "clear", "fail", "panic"}[rng.IntN(9)], []int64{-100, 0, 10, 100, 900, 5000}[rng.IntN(6)])

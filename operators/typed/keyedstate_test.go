@@ -234,6 +234,21 @@ func TestKeyedOutlivesAMigrationThatPanics(t *testing.T) {
 	r.expect(2, 101)
 }
 
+// The end of a file is committed if another source is unbounded, and the file can still grow.
+func TestKeyedExpiresKeysAfterTheEndOfInput(t *testing.T) {
+	r := newKeyedRig(t, 256<<20)
+	r.must(r.start(inEuros(t), "1s"))
+	r.send(20, 0)
+	r.advance(columnar.MaxTime)
+	r.must(r.start(inEuros(t), "1s"))
+	r.send(1, 1)
+	r.advance(2)
+	r.expect(1, 2)
+	if r.advance(2e6); r.task.Stats().Keys != 1 {
+		t.Errorf("%d keys are left", r.task.Stats().Keys)
+	}
+}
+
 func TestKeyedExpiresKeysThatAreOlderThanExpire(t *testing.T) {
 	r := newKeyedRig(t, 256<<20)
 	r.must(r.start(inEuros(t), "never"))

@@ -21,7 +21,8 @@ type Process[In, State, Out any] struct {
 	Row func(k *Key[State, Out], row In) error
 	// Timer is called when event time reaches the key's timer, which is then no longer set. It may be nil if no
 	// timer is ever set. All timers fire at the end of bounded input. One that sets itself 1000 times there
-	// fails unless the node has expire, and so does one that sets itself as often to its own time.
+	// fails unless the node has expire, and so does one that sets itself as often to its own time. A timer
+	// after its key's expiry does not fire, and adds to the counter expired_timers.
 	Timer func(k *Key[State, Out]) error
 	// Migrate converts the State of the previous program. A State that has only gained fields needs none.
 	Migrate Migration[State]

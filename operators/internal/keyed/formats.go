@@ -19,7 +19,7 @@ import (
 // key is idle. So a sweep also visits all keys, some at the end of each epoch, and puts them on the agenda if
 // they now expire. Each state partition has a record of what its entries may be like:
 //
-//	expire     varint; -1 until the sweep is complete
+//	expire     varint; -1 if a sweep is needed, also because the end of input has taken keys off the agenda
 //	formats    each with its length, as uvarint
 type formats struct {
 	migrator Migrator
@@ -71,7 +71,7 @@ func (o *operator) loadFormats() error {
 
 func (o *operator) storeFormats() error {
 	expire := o.config.Expire
-	if o.formats.sweeping {
+	if o.formats.sweeping || o.ended && expire > 0 {
 		expire = -1
 	}
 	record := binary.AppendVarint(nil, expire)
@@ -102,6 +102,9 @@ func (f *formats) stateOf(e entry) ([]byte, error) {
 // sweep continues the visit of all keys, if one is under way.
 func (o *operator) sweep() error {
 	f := &o.formats
+	if !f.sweeping && o.ended && f.migrator != nil {
+		return o.storeFormats()
+	}
 	if !f.sweeping {
 		return nil
 	}

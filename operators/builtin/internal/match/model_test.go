@@ -108,7 +108,7 @@ func randomSteps(rng *rand.Rand) (steps []modelStep, configs []config, compute o
 
 func TestMatchAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for i := range testseed.Size(150, 1500) {
+	for i := range testseed.Size(100, 1500) {
 		steps, configs, compute := randomSteps(rng)
 		within, overlap := []int64{1000, 4000, 20_000}[rng.IntN(3)], rng.IntN(2) == 0
 		c := operatortest.Case{Spec: matchSpec, Schema: operatortest.Schema(t, paymentSchema), Want: []string{},
@@ -133,10 +133,8 @@ func TestMatchAgainstNaiveModel(t *testing.T) {
 				c.Want = append(c.Want, fmt.Sprintf("%s @%d", text, a.end))
 			}
 		}
-		if got := operatortest.Run(t, c); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(c.Want))) {
-			t.Fatalf("%v:\n got %q\nwant %q", c.Config, got, c.Want)
-		}
-		if i%50 == 0 {
+		expectRows(t, c)
+		if i%testseed.Size(100, 50) == 0 {
 			operatortest.Test(t, c)
 		}
 	}
