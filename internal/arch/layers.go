@@ -16,6 +16,7 @@ var Layers = []Placement{
 	{"bench/internal/events", 0},
 	{"bench/...", 95},
 	{"examples/*", 95},
+	{"cli/internal/scaffold/starter", 95},
 	{".", 92},
 	{"cli", 90},
 	{"cli/internal/pipecmd", 89},

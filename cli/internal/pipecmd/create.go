@@ -39,6 +39,7 @@ type creator struct {
 	term               *term.Terminal
 	remote             *remote.Cluster
 	out, table         string
+	module, clone      string
 	demo, topic, force bool
 	variables          []string // that the pipeline needs and the environment lacks
 	cluster            []string // the flags with which run reaches the topic
@@ -61,13 +62,18 @@ or 8 MiB. For a file it is then checked, and corrected, on up to 2 million rows.
 data leaves open, such as whether the day or the month comes first, is printed for you to check.
 
 Parquet and Avro files, topics with the schemas of a registry (or empty ones with a subject),
-PostgreSQL tables and Parquet on S3 declare their own columns.`,
+PostgreSQL tables and Parquet on S3 declare their own columns.
+
+With --go it writes a Go module instead: Millrace with an operator of your own, a pipeline and a
+test. The module builds against a clone of Millrace, which is looked for above the new folder,
+the working directory and this program, and where this program was built.`,
 		Example: `  millrace create orders.csv
   millrace create 'logs/*.log.gz' --out web.yaml
   millrace create clicks --brokers kafka:9092
   millrace create "$PG_URL" --table public.orders
   millrace create 's3://lake/clicks/**.parquet'
-  millrace create --demo`,
+  millrace create --demo
+  millrace create --go my-operators`,
 		Args: cr.checkArgs,
 		RunE: cr.run,
 	}
@@ -82,14 +88,22 @@ PostgreSQL tables and Parquet on S3 declare their own columns.`,
 	cr.remote.AddRegistryFlags(c)
 	c.Flags().StringVar(&cr.out, "out", "", "file to write, or - for standard output (default: named after the sample)")
 	c.Flags().StringVar(&cr.table, "table", "", "the table to read, if the URL is a database's")
-	c.Flags().BoolVar(&cr.force, "force", false, "replace the pipeline file and the schema file if they exist")
+	c.Flags().BoolVar(&cr.force, "force", false, "replace files that exist")
 	c.Flags().BoolVar(&cr.topic, "topic", false, "read a topic even if the name looks like a file's; --brokers and --profile imply it")
 	c.Flags().BoolVar(&cr.demo, "demo", false, "write an endless pipeline of generated rows, to try the console")
+	c.Flags().StringVar(&cr.module, "go", "", "write a Go module with an operator and its test into this folder")
+	c.Flags().StringVar(&cr.clone, "clone", "", "with --go: the clone of Millrace to build against (default: the nearest)")
 	return c
 }
 
 func (cr *creator) checkArgs(c *cobra.Command, args []string) error {
-	switch {
+	switch module := c.Flags().Changed("go"); {
+	case module && (cr.module == "" || len(args) > 0 || cr.demo || cr.topic || cr.out != "" || cr.table != ""):
+		return term.Usagef("--go takes a folder, and no sample, --demo, --out, --table or --topic")
+	case module:
+		return nil
+	case cr.clone != "":
+		return term.Usagef("--clone needs --go")
 	case cr.out != "" && (isFolder(cr.out) || os.IsPathSeparator(cr.out[len(cr.out)-1])):
 		return term.Usagef("--out %s is a folder; name a file, such as %s", cr.out, filepath.Join(cr.out, "pipeline.yaml"))
 	case cr.table != "" && (len(args) == 0 || !urlScheme.MatchString(args[0])):
@@ -105,6 +119,9 @@ func (cr *creator) checkArgs(c *cobra.Command, args []string) error {
 }
 
 func (cr *creator) run(c *cobra.Command, args []string) error {
+	if cr.module != "" {
+		return cr.writeModule(c.OutOrStdout())
+	}
 	if cr.demo {
 		return cr.write(c, "demo", scaffold.Demo(time.Now()))
 	}

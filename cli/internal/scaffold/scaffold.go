@@ -1,5 +1,5 @@
-// Package scaffold writes first pipelines: one that summarizes a guessed source, and a demo that
-// needs no input. It returns text and touches no file.
+// Package scaffold writes first pipelines: one that summarizes a guessed source, a demo that
+// needs no input, and a Go module with an operator. It returns text and touches no file.
 package scaffold
 
 import (
