@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,6 +30,12 @@ func TestTry(t *testing.T) {
 	failed, err := millrace.Try[struct{ Node string }](pipeline(failing, "from: op.errors, app: {}"), rows...)
 	succeeds(t, err)
 	same(t, fmt.Sprint(failed), "[{op}]")
+
+	many := slices.Repeat(rows, 4000) // more than a batch has
+	counted, err := millrace.Try[sale](shopTotals, many...)
+	succeeds(t, err)
+	slices.SortFunc(counted, func(a, b sale) int { return strings.Compare(a.Shop, b.Shop) })
+	same(t, counted, []sale{{"a", 16000}, {"b", 8000}, {"c", 16000}})
 
 	none, err := millrace.Try[sale, sale](shopTotals)
 	succeeds(t, err)

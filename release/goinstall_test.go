@@ -25,7 +25,7 @@ func TestFromGit(t *testing.T) {
 	// These are the steps in the example's README.
 	t.Run("custom operator", func(t *testing.T) {
 		dir := t.TempDir()
-		copyFiles(t, dir, "examples/custom-operator", "ewma.go", "main.go", "pipeline.yaml")
+		copyFiles(t, dir, "examples/custom-operator", "ewma.go", "jumps.go", "main.go", "pipeline.yaml")
 		mustRun(t, dir, env, "go", "mod", "init", "example.com/mine")
 		mustRun(t, dir, env, "go", "get", module+"@latest")
 		mustRun(t, dir, env, "go", "mod", "tidy")

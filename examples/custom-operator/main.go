@@ -1,11 +1,7 @@
-// Command custom-operator is Millrace with one operator more, ewma: the whole command
-// line, with ewma known to lint, explain, run and the documentation.
+// Command custom-operator is Millrace with two more operators, jumps and ewma: the whole command
+// line, with both known to lint, explain, run and the documentation.
 package main
 
-import (
-	"os"
+import "github.com/millrace/millrace"
 
-	"github.com/millrace/millrace/cli"
-)
-
-func main() { os.Exit(cli.Main(os.Args[1:])) }
+func main() { millrace.Main() }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/cli"
 	"github.com/millrace/millrace/dsl"
 )
@@ -21,7 +22,7 @@ func TestPipelineKnowsEwma(t *testing.T) {
 	}
 	for _, n := range g.Nodes {
 		if n.Name == "smooth" {
-			if got := n.Schema.String(); got != "{ad: string, price: int64, ewma: float64|null}" {
+			if got := n.Schema.String(); got != "{ad: string, price: int64, at: timestamp(ms), ewma: float64|null}" {
 				t.Errorf("smooth has the columns %s", got)
 			}
 			return
@@ -30,13 +31,7 @@ func TestPipelineKnowsEwma(t *testing.T) {
 	t.Error("no node smooth")
 }
 
-// TestPipelinePassesItsTests: `go run . test pipeline.yaml` knows the operator too.
-func TestPipelinePassesItsTests(t *testing.T) {
-	var stdout, stderr bytes.Buffer
-	if status := cli.Run(t.Context(), []string{"test", "pipeline.yaml"}, strings.NewReader(""), &stdout, &stderr); status != 0 || !strings.Contains(stdout.String(), "1 test passed") {
-		t.Errorf("status %d\n%s%s", status, stdout.String(), stderr.String())
-	}
-}
+func TestPipelinePassesItsTests(t *testing.T) { millrace.RunTests(t, "pipeline.yaml") }
 
 // TestPipelineRuns runs this program's command line and works the averages out
 // again from the prices that it printed.
@@ -51,14 +46,14 @@ func TestPipelineRuns(t *testing.T) {
 	rows, averages := 0, map[string]float64{}
 	for line := range strings.Lines(stdout.String()) {
 		cells := strings.Fields(line)
-		if len(cells) != 3 || cells[0] == "ad" {
+		if len(cells) < 4 || cells[0] == "ad" {
 			continue
 		}
 		price, err := strconv.ParseFloat(cells[1], 64)
 		if err != nil {
 			t.Fatalf("%q: %v", line, err)
 		}
-		got, err := strconv.ParseFloat(cells[2], 64)
+		got, err := strconv.ParseFloat(cells[len(cells)-1], 64)
 		if err != nil {
 			t.Fatalf("%q: %v", line, err)
 		}
