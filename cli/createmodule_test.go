@@ -73,7 +73,7 @@ func TestCreatedModuleBuilds(t *testing.T) {
 	}
 	for _, c := range []struct{ args, want string }{
 		{"test", "ok"},
-		{"run . lint pipeline.yaml", "0 warnings"},
+		{"run . lint pipeline.yaml", "pipeline mine is valid"},
 		{"run . run pipeline.yaml --listen none --admin-listen none", "last_value"},
 	} {
 		cmd := exec.CommandContext(t.Context(), "go", strings.Fields(c.args)...)
