@@ -65,6 +65,19 @@ func (noHealth) Outage(error)          {}
 func (noHealth) Backlog(int64)         {}
 func (noHealth) Snapshot(int64, int64) {}
 
+// RowsInFlight is above 0 if a source's rows lead to calls of a remote service. An epoch cannot end within a Read's
+// rows, so the source should keep the batches of all its splits together near this number; see Env.BatchRows.
+type RowsInFlight int
+
+// BatchRows returns the most rows for a Read of one of several splits: usual, unless RowsInFlight asks for fewer.
+func (e Env) BatchRows(usual, splits int) int {
+	const fewest = 16
+	if rows, _ := Service[RowsInFlight](e); rows > 0 {
+		return min(usual, max(int(rows)/max(splits, 1), fewest))
+	}
+	return usual
+}
+
 // TemporaryLog is present if the log ends with the run. A connector should then leave nothing behind
 // on a remote system.
 type TemporaryLog struct{}

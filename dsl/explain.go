@@ -229,6 +229,12 @@ func plainValue(v spec.Value) any {
 	switch {
 	case v.Secret && v.Text != "":
 		return "***"
+	case v.Secret && v.Map != nil:
+		masked := map[string]any{}
+		for _, e := range v.Map {
+			masked[e.Key] = "***"
+		}
+		return masked
 	case v.Sub != nil:
 		return plainConfig(*v.Sub)
 	case v.Names != nil:

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -37,31 +36,6 @@ func durationError(text string, err error, what, examples string) error {
 		return fmt.Errorf("%q is not %s; a number with a unit is expected: %s", text, what, examples)
 	}
 	return nil
-}
-
-var (
-	sizeForm  = regexp.MustCompile(`^(\d+(?:\.\d+)?)\s*([A-Za-z]*)$`)
-	sizeUnits = map[string]int64{"": 1, "b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40}
-)
-
-// parseSize reads a number of bytes with an optional unit: 512, 10kB, 64MiB.
-func parseSize(text string) (int64, error) {
-	m := sizeForm.FindStringSubmatch(text)
-	if m == nil {
-		return 0, fmt.Errorf("%q is not a size; a number with a unit is expected: 512, 10kB, 64MiB, 1GiB", text)
-	}
-	unit, ok := sizeUnits[strings.ToLower(m[2])]
-	if !ok {
-		return 0, fmt.Errorf("%q is not a unit of size; use B, kB, MB, GB, TB, KiB, MiB, GiB or TiB", m[2])
-	}
-	n, err := strconv.ParseFloat(m[1], 64)
-	if err != nil || n*float64(unit) >= math.MaxInt64 {
-		return 0, fmt.Errorf("%q is too large", text)
-	}
-	if whole, err := strconv.ParseInt(m[1], 10, 64); err == nil { // avoid float rounding
-		return whole * unit, nil
-	}
-	return int64(n * float64(unit)), nil
 }
 
 // parseInt reads a decimal integer.

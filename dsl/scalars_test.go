@@ -18,18 +18,3 @@ func TestParseDuration(t *testing.T) {
 		}
 	}
 }
-
-func TestParseSize(t *testing.T) {
-	for text, want := range map[string]int64{
-		"0": 0, "512": 512, "10kB": 10_000, "10KB": 10_000, "64MiB": 64 << 20, "1.5GiB": 3 << 29, "2 TB": 2e12, "9007199254740993": 9007199254740993,
-	} {
-		if got, err := parseSize(text); err != nil || got != want {
-			t.Errorf("%q is %v (%v), not %v", text, got, err, want)
-		}
-	}
-	for _, text := range []string{"", "-1", "MiB", "1XB", "9223372036854775808", "9000000000TiB", "1e3", "NaN"} {
-		if got, err := parseSize(text); err == nil {
-			t.Errorf("%q is not refused but %v", text, got)
-		}
-	}
-}

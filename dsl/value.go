@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/bytesize"
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -104,7 +105,7 @@ func readScalar(field spec.Field, text string, v *spec.Value) (err error) {
 	case spec.Duration:
 		v.Duration, err = parseDuration(text)
 	case spec.Size:
-		v.Int, err = parseSize(text)
+		v.Int, err = bytesize.Parse(text)
 	case spec.Period:
 		v.Int, v.Unit, err = parsePeriod(text)
 	case spec.Zone:

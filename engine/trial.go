@@ -76,7 +76,7 @@ func (t *Trial) Rows(source string, b *columnar.Batch) error { return t.script.A
 func (t *Trial) Advance(source string, to int64) { t.script.Advance(source, to) }
 
 // Epoch processes and commits the input supplied since the last call. Like a Pipeline, it retries
-// after a crash or an operator failure, and adds epochs while an operator has steps left.
+// after a crash or an operator failure, but not after the outage of a lookup. It adds epochs while an operator has steps left.
 func (t *Trial) Epoch(ctx context.Context, crash Crash) error {
 	if crash == BeforeEpoch {
 		if err := t.restart(ctx); err != nil {
@@ -97,6 +97,9 @@ func (t *Trial) Epoch(ctx context.Context, crash Crash) error {
 			}
 			crash = NoCrash
 			continue
+		}
+		if errors.As(err, new(*dataflow.Outage)) {
+			return err // a run would wait for the service for ever
 		}
 		if err := errors.Join(t.g.Stop(), t.p.shard.AfterFailure(ctx, err)); err != nil {
 			return err

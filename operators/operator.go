@@ -127,6 +127,9 @@ type Plan struct {
 	// Lookup is set if the operator joins stream rows with whatever its table inputs hold at that
 	// moment. It must implement TableLoader, and gets no watermark before TableLoaded.
 	Lookup bool
+	// Calls is the number of calls to a remote service that a Caller has in flight at most. The engine then
+	// keeps the batches and queues before it short.
+	Calls int
 	// Warnings are lint findings for a valid configuration.
 	Warnings spec.Errors
 

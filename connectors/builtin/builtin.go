@@ -1,4 +1,4 @@
-// Package builtin registers every connector and format that ships with Millrace.
+// Package builtin registers every connector and format that ships with Millrace, and the verb lookup.
 package builtin
 
 import (
@@ -10,6 +10,7 @@ import (
 	_ "github.com/millrace/millrace/connectors/directory"
 	_ "github.com/millrace/millrace/connectors/file"
 	_ "github.com/millrace/millrace/connectors/generate"
+	_ "github.com/millrace/millrace/connectors/httplookup"
 	_ "github.com/millrace/millrace/connectors/httpsource"
 	_ "github.com/millrace/millrace/connectors/mqtt"
 	_ "github.com/millrace/millrace/connectors/pgsink"

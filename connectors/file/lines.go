@@ -9,7 +9,7 @@ import (
 func (r *reader) tryLines() (full bool) {
 	first, from := len(r.pos.Offset), r.took
 	for !full && r.tryLine() {
-		full = r.found() >= batchRows>>r.shrink
+		full = r.found() >= r.maxRows
 	}
 	p := passage{first: first, end: len(r.pos.Offset), text: r.buf[from:r.took], lines: true}
 	if full {

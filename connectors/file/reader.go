@@ -26,6 +26,7 @@ type reader struct {
 	history    history
 	originals  originals
 	bookmarks  bookmarks
+	maxRows    int // of a Read
 
 	singleLine bool      // the last row was one line, so the next one may be too
 	headRead   bool      // the header has been read
@@ -160,7 +161,7 @@ func (r *reader) claim() {
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.pos.Offset, r.errs, r.rowBytes = r.pos.Offset[:0], r.errs[:0], 0
 	r.originals.reset()
-	for r.found() < batchRows>>r.shrink && !r.originals.full() {
+	for r.found() < r.maxRows && !r.originals.full() {
 		if r.singleLine && r.tryLines() {
 			break
 		}

@@ -150,7 +150,7 @@ func (r *replayReader) enter(end position) error {
 	// Use a separate source, which neither follows nor claims the file.
 	alone := &source{sourceOptions: r.source.sourceOptions, logger: r.source.logger}
 	alone.follow = false
-	r.file = &reader{source: alone, path: r.path, parts: newParts(r.source.record, r.path), textReader: textReader{in: in}}
+	r.file = &reader{source: alone, path: r.path, parts: newParts(r.source.record, r.path), textReader: textReader{in: in}, maxRows: batchRows}
 	r.file.pos = columnar.Positions{Source: alone.name, Split: r.path, Partition: r.partition}
 	if head, _ := hashOf(in, 0, min(end.file.read, headBytes)); !end.old && head != end.file.head {
 		return errRotated

@@ -41,6 +41,7 @@ type sourceOptions struct {
 // what they have read (see holders).
 type source struct {
 	sourceOptions
+	env     connectors.Env
 	target  string // path, absolute
 	pattern bool
 	logger  *slog.Logger
@@ -76,7 +77,7 @@ func newSource(o sourceOptions, env connectors.Env) (*source, error) {
 	logger := cmp.Or(env.Logger, slog.New(slog.DiscardHandler))
 	_, err = os.Stat(target)
 	return &source{
-		sourceOptions: o, target: target, logger: logger, record: env.Record(), pattern: err != nil && strings.ContainsAny(target, "*?["),
+		sourceOptions: o, env: env, target: target, logger: logger, record: env.Record(), pattern: err != nil && strings.ContainsAny(target, "*?["),
 		committed: map[string]position{}, claims: map[string]claim{}, pipes: map[string]*pipe{},
 	}, nil
 }
@@ -284,6 +285,7 @@ func (s *source) Open(_ context.Context, split connectors.Split, pos []byte) (co
 	r := &reader{source: s, path: path, parts: newParts(s.record, path), history: earlier, before: slices.Clone(pos)}
 	r.pos = columnar.Positions{Source: s.name, Split: path, Partition: split.Partition}
 	r.shrink = shrinkFor(s.splits.Load())
+	r.maxRows = s.env.BatchRows(batchRows>>r.shrink, int(s.splits.Load()))
 	if err := r.start(at); err != nil {
 		return nil, errors.Join(explain(path, err), r.Close())
 	}

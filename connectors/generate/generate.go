@@ -55,6 +55,8 @@ type source struct {
 	seed   uint64
 	fields []field
 	schema *columnar.Schema
+
+	maxRows int64 // of a Read
 }
 
 func plan(in connectors.SourceInput) (*connectors.SourcePlan, error) {
@@ -86,7 +88,11 @@ func plan(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	s.schema = schema
 	return &connectors.SourcePlan{
 		Schema: schema, Bounded: s.rows > 0, Rereads: true,
-		New: func(connectors.Env, []string) (connectors.Source, error) { return s, nil },
+		New: func(env connectors.Env, _ []string) (connectors.Source, error) {
+			own := *s
+			own.maxRows = int64(env.BatchRows(batchRows, int(s.splits)))
+			return &own, nil
+		},
 	}, nil
 }
 
@@ -178,7 +184,7 @@ type reader struct {
 
 // Read implements connectors.Reader.
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
-	left := min(batchRows, r.end-r.row)
+	left := min(r.maxRows, r.end-r.row)
 	if left <= 0 {
 		return nil, io.EOF
 	}

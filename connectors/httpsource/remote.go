@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,11 +17,10 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// The pause after a failed request doubles between these. A server can ask for up to maxRetryAfter.
+// The pause after a failed request doubles between these. A server can ask for more.
 const (
-	minPause      = 250 * time.Millisecond
-	maxPause      = 30 * time.Second
-	maxRetryAfter = time.Hour
+	minPause = 250 * time.Millisecond
+	maxPause = 30 * time.Second
 )
 
 // remoteFields are the options of the sources that send requests.
@@ -110,22 +108,13 @@ func statusError(response *http.Response) error {
 	problem := fmt.Sprintf("the server answers %d %s", status, http.StatusText(status))
 	switch {
 	case status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || status >= 500:
-		return connectors.Transient(&busyError{problem, parseRetryAfter(response.Header.Get("Retry-After"), time.Now())})
+		return connectors.Transient(&busyError{problem, netconf.RetryAfter(response.Header.Get("Retry-After"), time.Now())})
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return &connectors.SetupError{Problem: problem, Fix: "check the credentials in `url` and `headers`"}
 	case status/100 == 3:
 		return &connectors.SetupError{Problem: problem, Fix: "redirects are not followed, so set `url` to the final address"}
 	}
 	return &connectors.SetupError{Problem: problem, Fix: "check `url`"}
-}
-
-// parseRetryAfter reads seconds or a date. It returns 0 for anything else.
-func parseRetryAfter(text string, now time.Time) time.Duration {
-	if at, err := http.ParseTime(text); err == nil {
-		return min(max(at.Sub(now), 0), maxRetryAfter)
-	}
-	seconds, _ := strconv.ParseUint(text, 10, 31)
-	return min(time.Duration(seconds)*time.Second, maxRetryAfter)
 }
 
 func (s *session) succeeded() {

@@ -207,7 +207,7 @@ func (l *listener) follow(ctx context.Context, s *session, from *stream) error {
 		s.health.Outage(netconf.Failure(ended))
 	}
 	l.retry = events.retry
-	return wait.For(ctx, min(max(l.retry, minRetry), maxRetryAfter))
+	return wait.For(ctx, min(max(l.retry, minRetry), netconf.MaxRetryAfter))
 }
 
 func (l *listener) store(ctx context.Context, batch []event) error {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
+	"github.com/millrace/millrace/connectors/internal/netconf"
 )
 
 // history is the messages that a test's server has.
@@ -135,10 +136,10 @@ func TestSSEOutageHidesTheURL(t *testing.T) {
 func TestRetryAfter(t *testing.T) {
 	now := time.Date(2026, 1, 31, 10, 0, 0, 0, time.UTC)
 	for text, want := range map[string]time.Duration{
-		"": 0, "soon": 0, "-1": 0, "7": 7 * time.Second, "99999999999999999999": maxRetryAfter,
+		"": 0, "soon": 0, "-1": 0, "7": 7 * time.Second, "99999999999999999999": netconf.MaxRetryAfter,
 		"Sat, 31 Jan 2026 10:02:00 GMT": 2 * time.Minute, "Sat, 31 Jan 2026 09:00:00 GMT": 0,
 	} {
-		if got := parseRetryAfter(text, now); got != want {
+		if got := netconf.RetryAfter(text, now); got != want {
 			t.Errorf("%q: got %v, want %v", text, got, want)
 		}
 	}

@@ -33,6 +33,7 @@ type source struct {
 	refetcher   *refetcher
 	// batchRows is the maximum number of rows per Read; see readRows.
 	batchRows  int
+	env        connectors.Env
 	partitions atomic.Int32
 }
 
@@ -47,7 +48,8 @@ const (
 )
 
 func (s *source) readRows() int {
-	return min(s.batchRows, max(sourceRows/max(int(s.partitions.Load()), 1), minRows))
+	partitions := max(int(s.partitions.Load()), 1)
+	return s.env.BatchRows(min(s.batchRows, max(sourceRows/partitions, minRows)), partitions)
 }
 
 // bufferBytes bounds the fetched, undecoded data of all partitions of a source.
@@ -60,7 +62,7 @@ func newSource(env connectors.Env, node, topic string, start start, batchRows in
 	connect := func() *client.Client { return client.New(Cluster(env), client.Options{Logger: env.Logger}) }
 	c := connect()
 	return &source{
-		node: node, topic: topic, start: start, decoders: decoders, parts: env.Record(), client: c, batchRows: batchRows,
+		node: node, topic: topic, start: start, decoders: decoders, parts: env.Record(), client: c, batchRows: batchRows, env: env,
 		fetcher:   c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, BufferBytes: bufferBytes, MaxBytes: fetchBytes}),
 		refetcher: &refetcher{connect: connect},
 	}

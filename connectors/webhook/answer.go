@@ -3,19 +3,15 @@ package webhook
 import (
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/netconf"
 )
 
-const (
-	// maxRetryAfter keeps a wrong date or clock from pausing the sink for days.
-	maxRetryAfter = time.Hour
-	// maxExcerpt is the number of characters of an answer that an error row repeats.
-	maxExcerpt = 200
-)
+// maxExcerpt is the number of characters of an answer that an error row repeats.
+const maxExcerpt = 200
 
 // answer is the receiver's response to a request.
 type answer struct {
@@ -54,13 +50,7 @@ func (a answer) failure() error {
 
 // pause returns how long the receiver asks to be left alone.
 func (a answer) pause(now time.Time) time.Duration {
-	if seconds, err := strconv.ParseUint(a.retryAfter, 10, 32); err == nil {
-		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
-	}
-	if at, err := http.ParseTime(a.retryAfter); err == nil {
-		return min(max(at.Sub(now), 0), maxRetryAfter)
-	}
-	return 0
+	return netconf.RetryAfter(a.retryAfter, now)
 }
 
 // rejection returns the error of the rows that the answer rejects.

@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -23,11 +22,7 @@ import (
 // maxAnswerBytes is how much of an answer is read. After a longer one the connection is not reused.
 const maxAnswerBytes = 64 << 10
 
-var (
-	headerName  = regexp.MustCompile("^[-!#$%&'*+.^_`|~0-9A-Za-z]+$")
-	headerValue = regexp.MustCompile(`^[^\x00-\x08\x0a-\x1f\x7f]*$`)
-	ownHeaders  = []string{"Content-Length", "Host", "Idempotency-Key", "Transfer-Encoding", "Webhook-Id", "Webhook-Signature", "Webhook-Timestamp"}
-)
+var ownHeaders = []string{"Idempotency-Key", "Webhook-Id", "Webhook-Signature", "Webhook-Timestamp"}
 
 // endpoint is the receiver, as the options describe it.
 type endpoint struct {
@@ -39,21 +34,13 @@ type endpoint struct {
 }
 
 func planEndpoint(cfg spec.Config) (*endpoint, error) {
-	e := &endpoint{header: http.Header{}, timeout: cfg.Get("timeout").Duration}
+	e := &endpoint{timeout: cfg.Get("timeout").Duration}
 	var err error
 	if e.url, err = url.Parse(cfg.Get("url").Text); err != nil || e.url.Hostname() == "" || e.url.Scheme != "http" && e.url.Scheme != "https" {
 		return nil, spec.Errorf(cfg.Get("url").Pos, "url", "url must begin with http:// or https:// and a host")
 	}
-	for _, h := range cfg.Get("headers").Map {
-		switch {
-		case !headerName.MatchString(h.Key):
-			return nil, spec.Errorf(h.Pos, "header", "this cannot be the name of a header; write {Name: value}") // it may hold the value
-		case slices.Contains(ownHeaders, http.CanonicalHeaderKey(h.Key)):
-			return nil, spec.Errorf(h.Pos, "header", "the sink sets the header %s itself", h.Key)
-		case !headerValue.MatchString(h.Value.Text):
-			return nil, spec.Errorf(h.Pos, "header", "the value of the header %s has a line break or another control character", h.Key)
-		}
-		e.header.Add(h.Key, h.Value.Text)
+	if e.header, err = netconf.PlanHeaders(cfg.Get("headers"), "sink", ownHeaders...); err != nil {
+		return nil, err
 	}
 	if e.keys, err = parseKeys(cfg.Get("secret")); err != nil {
 		return nil, err

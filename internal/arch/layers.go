@@ -95,6 +95,7 @@ var Layers = []Placement{
 	{"dsl", 50},
 	{"operators/internal/keyed", 46},
 	{"operators/internal/held", 45},
+	{"internal/lookup", 45},
 
 	// The contracts, and what they are made of. A format and an expression are part
 	// of what a pipeline file says, so the dsl stands above both.

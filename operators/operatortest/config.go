@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/bytesize"
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -74,8 +75,10 @@ func defaultValue(f spec.Field, path string) (spec.Value, error) {
 	var given any = f.Default
 	var err error
 	switch f.Type {
-	case spec.Int, spec.Size:
+	case spec.Int:
 		given, err = strconv.ParseInt(f.Default, 10, 64)
+	case spec.Size:
+		given, err = bytesize.Parse(f.Default)
 	case spec.Float:
 		given, err = strconv.ParseFloat(f.Default, 64)
 	case spec.Boolean:

@@ -183,21 +183,24 @@ func (m *watched) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // container is the rows of a codec.Container.
-type container struct{ codec.FileReader }
+type container struct {
+	codec.FileReader
+	maxRows int
+}
 
 func (s *source) openContainer(f codec.File, schema *columnar.Schema, from progress) (rows, error) {
 	r, err := s.format.OpenFile(f, schema, s.want, s.in.Format.Config)
 	if err != nil {
 		return nil, err
 	}
-	return container{r}, r.SeekRow(from.row)
+	return container{r, s.env.BatchRows(batchRows, 1)}, r.SeekRow(from.row)
 }
 
 func (c container) read(until int64, fail func(int64, []byte, error)) (*columnar.Batch, error) {
 	if c.Row() >= until {
 		return nil, io.EOF
 	}
-	b, err := c.Read(int(min(batchRows, until-c.Row())), func(row int64, err error) { fail(row+1, nil, err) })
+	b, err := c.Read(int(min(int64(c.maxRows), until-c.Row())), func(row int64, err error) { fail(row+1, nil, err) })
 	if err != nil {
 		return nil, err
 	}

@@ -38,6 +38,7 @@ type text struct {
 	progress
 	singleLine bool // the last row was one line, so the next one may be too
 	failed     int  // rows of this read
+	maxRows    int  // of a read
 	pos        columnar.Positions
 }
 
@@ -46,7 +47,7 @@ func (s *source) openText(f codec.File, schema *columnar.Schema, from progress) 
 	if err != nil {
 		return nil, err
 	}
-	t := &text{decoder: decoder, framer: codec.FramerOf(decoder), maxLine: s.maxLine}
+	t := &text{decoder: decoder, framer: codec.FramerOf(decoder), maxLine: s.maxLine, maxRows: s.env.BatchRows(batchRows, 1)}
 	raw := bufio.NewReaderSize(io.NewSectionReader(f, 0, f.Size), int(max(min(f.Size, requestBytes), textform.LineSearch)))
 	form, err := t.detect(raw, s)
 	if err == nil {
@@ -139,7 +140,7 @@ func (t *text) discard(n int64) error {
 func (t *text) read(until int64, fail func(int64, []byte, error)) (*columnar.Batch, error) {
 	t.pos.Offset, t.failed = t.pos.Offset[:0], 0
 	start, until := t.offset, min(until, t.offset+batchBytes)
-	for t.decoder.Rows()+t.failed < batchRows && t.offset < until && (len(t.unread) > 0 || !t.end) {
+	for t.decoder.Rows()+t.failed < t.maxRows && t.offset < until && (len(t.unread) > 0 || !t.end) {
 		if t.singleLine && t.tryLine() {
 			continue
 		}

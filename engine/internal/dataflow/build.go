@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -43,6 +44,10 @@ type Env struct {
 
 	// EpochFull reports whether the open transaction has reached its size or its time.
 	EpochFull func() bool
+	// EpochBegan returns when the first attempt at the open epoch began.
+	EpochBegan func() time.Time
+	// AwaitStopGrace returns an error once a run that was asked to end has waited enough for calls, or nil when ctx ends.
+	AwaitStopGrace func(ctx context.Context) error
 
 	Isolation     Isolations
 	Wakeup        wait.Signal // the epoch may be ready to end
@@ -91,6 +96,7 @@ func (s Split) open(ctx context.Context) (connectors.Reader, error) {
 
 // Builder instantiates fragments of the plan. Close releases all that it has built.
 type Builder struct {
+	calls    context.Context // see connect
 	env      Env
 	ctx      context.Context // the generation's
 	stages   map[*dsl.Node]*stage
@@ -122,7 +128,7 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 	feeding, shared := map[*dsl.Node]int{}, &exchange.Budget{Limit: b.env.ExchangeBytes}
 	if b.inboxes = shared; shared.Limit != exchange.Unbounded {
 		// Queued rows are state to be, which splits do not see when they decide to read ahead.
-		shared.Limit = min(shared.Limit, max(1, b.env.Plan.Graph.Options.StateMemory/8))
+		shared.Limit = b.inboxLimit(min(shared.Limit, max(1, b.env.Plan.Graph.Options.StateMemory/8)))
 	}
 	for _, f := range b.env.Plan.Sources {
 		for _, k := range f.Keyed {
@@ -292,6 +298,7 @@ func (b *Builder) node(c *chain, n *dsl.Node) (*opNode, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create operator %s: %w", n.Name, err)
 	}
+	b.connect(n, op)
 	if err := guard(n, func() error { return op.Open(b.env.Progress.Context(n)) }); err != nil {
 		return nil, err
 	}

@@ -54,6 +54,9 @@ func guard(node *dsl.Node, run func() error) (err error) {
 	if errors.Is(err, statestore.ErrMemory) || errors.Is(err, statestore.ErrDisk) {
 		return err // no single row is to blame, so a row-by-row retry cannot help
 	}
+	if failure := callFailure(node, err); failure != nil {
+		return failure
+	}
 	return &NodeFailure{Node: node, Cause: err}
 }
 

@@ -70,11 +70,11 @@ func (c computed) over(group []row) any {
 	return map[string]any{
 		"sum": sum, "avg": float64(sum) / float64(len(all)), "first": all[0], "last": all[len(all)-1],
 		"min": slices.MinFunc(all, compareNumbers), "max": slices.MaxFunc(all, compareNumbers),
-	}[c.function]
+	}[strings.TrimPrefix(c.function, "go_")]
 }
 
 var (
-	plainFunctions   = []string{"count", "sum", "min", "max", "avg", "count_distinct"}
+	plainFunctions   = []string{"count", "sum", "min", "max", "avg", "count_distinct", "go_sum", "go_min"}
 	orderedFunctions = []string{"first", "last", "collect"} // only over streams
 )
 

@@ -17,6 +17,7 @@ var verbs = map[string]struct {
 	"filter":    {2, func(d verbDrawer) verb { return filter{d.condition()} }},
 	"gather":    {1, verbDrawer.gather},
 	"join":      {8, verbDrawer.join},
+	"lookup":    {1, verbDrawer.lookup},
 	"map":       {1, verbDrawer.mapping},
 	"match":     {2, verbDrawer.match},
 	"quiet":     {2, verbDrawer.quiet},

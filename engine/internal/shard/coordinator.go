@@ -261,6 +261,7 @@ func (s *Shard) epochSucceeded(g *dataflow.Generation, acks *dataflow.Acks) {
 		return at
 	})
 	s.Progress.ShowResults()
+	s.firstAttempt.begin(s.Last.Number.Load())
 	if !s.open.tentative {
 		g.MeasureState()
 	}

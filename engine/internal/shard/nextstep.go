@@ -68,7 +68,7 @@ func nextStep(err error, s situation) step {
 	}
 	regrouped := membership.MustRejoin(err) || s.tenureEnded && (is[memberLost](err) || errors.Is(err, client.ErrFenced))
 	switch {
-	case s.stopping && regrouped:
+	case s.stopping && (regrouped || is[*dataflow.Outage](err)):
 		return stopQuietly
 	case s.stopping:
 		return stopUncommitted

@@ -66,6 +66,9 @@ func (s *Shard) take(ctx context.Context, next step, err error, written int64) e
 		}
 		return fmt.Errorf("take over: %w", err)
 	case stopQuietly:
+		if is[*dataflow.Outage](err) {
+			s.Logger.Warn("the last epoch still waits for a service; the next run repeats it", "error", err)
+		}
 		return ErrStopped
 	case stopUncommitted:
 		return fmt.Errorf("the last epoch could not be committed: %w", err)

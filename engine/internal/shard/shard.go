@@ -98,6 +98,7 @@ type Shard struct {
 	Owned   bool   // the last epoch is loaded, and no other worker has committed since
 
 	open             openEpoch
+	firstAttempt     firstAttempt
 	closing          closing
 	lockstep         *lockstep // nil unless a generation runs among other shards
 	cuts             cuts
@@ -223,10 +224,13 @@ func (s *Shard) trackPositions(splits Splits) {
 // env returns what the dataflow gets of the shard, after opening the sinks' ledgers anew.
 func (s *Shard) env() (env dataflow.Env, err error) {
 	s.ledgers, err = openLedgers(s.Plan.Graph, s.State, s.Last, s.txn.exhausted)
+	s.firstAttempt.resume(s.Last.Number.Load())
+	stop := s.Stop
 	return dataflow.Env{
 		Plan: s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy,
 		NewWriter: s.txn.newWriter, Connector: s.Connector, Sinks: s.sinks, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,
 		EpochFull: s.txn.exhausted, Isolation: s.isolation, Wakeup: s.txn.wakeup, ExchangeBytes: s.ExchangeBytes,
+		EpochBegan: s.firstAttempt.time, AwaitStopGrace: func(ctx context.Context) error { return awaitStopGrace(ctx, stop) },
 	}, err
 }
 

@@ -51,7 +51,7 @@ func (s *Shard) endTerm() error {
 }
 
 func (s *Shard) openSource(n *dsl.Node) error {
-	src, err := n.Source.New(s.Env(n), plan.SourceColumns(n))
+	src, err := n.Source.New(s.sourceEnv(n), plan.SourceColumns(n))
 	if err != nil {
 		return fmt.Errorf("open source %s: %w", n.Name, err)
 	}

@@ -1,0 +1,51 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/wait"
+)
+
+// firstAttempt is when the open epoch began, before any abort; see operators.CallEnv.
+type firstAttempt struct {
+	after uint64 // the last committed epoch then
+	began atomic.Pointer[time.Time]
+}
+
+func (f *firstAttempt) begin(after uint64) {
+	f.after = after
+	f.began.Store(new(time.Now()))
+}
+
+// resume keeps the time if the epoch is a repetition.
+func (f *firstAttempt) resume(after uint64) {
+	if f.began.Load() == nil || after != f.after {
+		f.begin(after)
+	}
+}
+
+func (f *firstAttempt) time() time.Time { return *f.began.Load() }
+
+var errStopGrace = errors.New("the run was asked to end")
+
+// awaitStopGrace returns errStopGrace once stopGrace has passed since stop was closed, or earlier nil if ctx ends.
+func awaitStopGrace(ctx context.Context, stop <-chan struct{}) error {
+	select {
+	case <-stop:
+		if wait.For(ctx, stopGrace) == nil {
+			return errStopGrace
+		}
+	case <-ctx.Done():
+	}
+	return nil
+}
+
+// sourceEnv returns the environment of a source, whose batches are small if they lead to calls.
+func (s *Shard) sourceEnv(n *dsl.Node) connectors.Env {
+	return s.Env(n).WithService(connectors.RowsInFlight(s.Plan.RowsInFlight(n)))
+}
