@@ -94,6 +94,9 @@ func (w window) String() string {
 	case "last_rows":
 		size = fmt.Sprint(w.size)
 	}
+	if w.size == unlimited {
+		size = "unlimited"
+	}
 	return fmt.Sprintf("window: {%s: %s, lateness: %s}", w.kind, size, duration(w.lateness))
 }
 
@@ -149,6 +152,8 @@ type aggregate struct {
 	window   window
 	onChange bool
 	fillFor  int64 // 0: empty windows are not filled
+	// These are of trailing windows: after how long a key expires, and how far next looks. 0 means none.
+	idle, next int64
 }
 
 func (a aggregate) String() string {
@@ -159,6 +164,12 @@ func (a aggregate) String() string {
 	s := fmt.Sprintf("by: %s, compute: {%s}", flow(a.by), strings.Join(entries, ", "))
 	if a.window.kind != "" {
 		s += ", " + a.window.String()
+	}
+	if a.next > 0 {
+		s = strings.TrimSuffix(s, "}") + ", next: " + duration(a.next) + "}"
+	}
+	if a.idle > 0 {
+		s += ", expire: " + duration(a.idle)
 	}
 	if a.onChange {
 		s += ", emit: on_change"
@@ -220,13 +231,24 @@ func (a aggregate) keyOf(group []row) row {
 func (a aggregate) total(group []row) []row { return []row{a.withResults(a.keyOf(group), group)} }
 
 func (a aggregate) trailing(group []row) (out []row) {
-	rows := sorted(group, byTime)
+	rows, begun := sorted(group, byTime), 0
 	for i, r := range rows {
+		if i > 0 && a.idle > 0 && r.time-rows[i-1].time >= a.idle {
+			begun = i
+		}
 		from := max(0, i+1-int(a.window.size))
 		if a.window.kind == "last" {
 			from = slices.IndexFunc(rows, func(o row) bool { return o.time > r.time-a.window.size })
 		}
-		out = append(out, a.withResults(r, rows[from:i+1]))
+		from = max(from, begun)
+		for _, c := range a.compute {
+			if c.function == "previous" || c.function == "next" {
+				r = r.with(c.name, c.neighbor(rows, from, i, a.next))
+			} else {
+				r = r.with(c.name, c.over(rows[from:i+1]))
+			}
+		}
+		out = append(out, r)
 	}
 	return out
 }

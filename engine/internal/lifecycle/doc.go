@@ -44,6 +44,7 @@
 //	keyed                                         the same for match and for a program's own keyed operator
 //	times                                         expiry, changes and the time of arrival, in pipelines of their own
 //	values                                        objects, maps and computed lists in aggregate and unnest
+//	formulas                                      expressions around an aggregate; previous and next
 //	source, sink                                  connectors: their model, and their real input and output
 //	feed, journal, remote                         sources with an intake and with truncations; a sink with an outbox
 //	world, worker, fleet, link, pause             the real engine and log, and the means to interrupt them

@@ -136,7 +136,7 @@ func (d verbDrawer) aggregate() verb {
 		a.compute = append(a.compute, c)
 	}
 	a.compute = d.withValues(a.compute)
-	return a
+	return d.withFormulas(d.withNeighbors(a))
 }
 
 func (d verbDrawer) window() window {

@@ -66,6 +66,7 @@ type call struct {
 	location aggfunc.Location
 	args     []int // indexes into programs
 	arg, by  int   // the first two of them; -1 for none
+	distance int   // of previous and next, in rows
 	// shared is set if an earlier call maintains this call's state.
 	shared bool
 }
@@ -103,6 +104,9 @@ func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fil
 		r.Errorf(v.Pos, "empty", "compute needs at least one column, for instance {n: count()}")
 	}
 	c.addEntries(r, v)
+	if given, ok := r.Values["window"]; !ok || !window.IsTrailing(given) {
+		c.refuseNeighbors(r)
+	}
 	if r.ErrorCount() > before {
 		return nil
 	}
@@ -110,12 +114,12 @@ func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fil
 	return c
 }
 
-// function finds an aggregate function by name.
-func function(name string) (*aggfunc.Function, bool) { return aggfunc.Lookup(name) }
-
 // add plans a call in the expression of e, whose result is the column e.Key.
 func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Schema) error {
 	f, _ := function(parsed.Name)
+	if isNeighbor(f) {
+		return c.addNeighbor(f, e, parsed, schema)
+	}
 	if limit := f.MaxArgs(); len(parsed.Args) > limit {
 		return spec.Errorf(e.Value.At(parsed.Args[limit].From), "arguments", "%s takes %s", f.Name, argumentCount(limit))
 	}

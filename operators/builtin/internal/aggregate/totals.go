@@ -15,7 +15,6 @@ import (
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
-	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
 )
@@ -123,8 +122,6 @@ type totals struct {
 
 	expires table.ExpiryPlan
 	expiry  *table.Expiry // nil if no key expires
-	prefix  statekey.Prefix
-	expired []statestore.Slot
 
 	changed  []statestore.Changed
 	results  results

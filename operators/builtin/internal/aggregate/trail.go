@@ -48,6 +48,8 @@ type trail struct {
 
 	batch  columnar.Batch // see begin
 	values []arrow.Array
+	// restarts tells, by row of the batch, that its key has expired before it; nil if keys never do.
+	restarts []bool
 
 	trackers []aggfunc.Tracker
 	tracked  []trackedCall   // by call
@@ -128,7 +130,7 @@ const (
 // the precision with which evict finds idle keys; with 0 it finds none.
 func (t *trail) reset(v *statestore.View, paneLength int64) error {
 	t.discard()
-	*t = trail{window: t.window, accs: t.accs, batch: t.batch, values: t.values, paneLength: paneLength, scratch: v.Scratch(), rows: make([]trailRow, 1),
+	*t = trail{window: t.window, accs: t.accs, batch: t.batch, values: t.values, restarts: t.restarts, paneLength: paneLength, scratch: v.Scratch(), rows: make([]trailRow, 1),
 		states: partials{compute: t.states.compute, accs: slices.Clone(t.accs), part: t.states.part}}
 	if err := t.states.open(t.scratch, trailStates); err != nil {
 		return err
@@ -190,8 +192,8 @@ func (t *trail) last(partition int32, key []byte) (at int64, found bool) {
 
 // begin announces the dense batch that process reads from. rows lists its rows, values holds the
 // programs' results, and first and last break ties by ranks.
-func (t *trail) begin(b *columnar.Batch, rows []int32, values []arrow.Array, ranks *columnar.Positions) {
-	t.batch, t.values = *b, values
+func (t *trail) begin(b *columnar.Batch, rows []int32, values []arrow.Array, restarts []bool, ranks *columnar.Positions) {
+	t.batch, t.values, t.restarts = *b, values, restarts
 	t.batch.Pos = ranks
 	t.states.part.Split(rows)
 }
@@ -248,7 +250,10 @@ func (t *trail) lift(rows []int32) (err error) {
 // place returns the time or number of a row of the batch, and restores the stored rows before it.
 func (t *trail) place(key statestore.Slot, row int32) (at int64, err error) {
 	if t.window.Rows {
-		return int64(t.keys.Words()[key+trailAt]) + 1, nil
+		if at = int64(t.keys.Words()[key+trailAt]) + 1; t.restarts != nil && t.restarts[row] {
+			at += t.window.Size // beyond the reach of all earlier rows
+		}
+		return at, nil
 	}
 	if at = t.batch.EventTime[row]; len(t.queued.records) > 0 {
 		err = t.restore(at-t.window.Size, at)

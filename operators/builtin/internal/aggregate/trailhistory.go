@@ -18,8 +18,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// trailHistory keeps the rows that trailing windows may still contain, and computes each new row's
-// results in a trail.
+// trailHistory is the history of windows with a length. It keeps the rows that they may still contain, and
+// computes each new row's results in a trail.
 //
 // While all rows fit, the trail has them all and state holds them in batches (trailStore), which is
 // fastest. Once memory is short, the batches move to a layout by key (trailKeyed), and the trail becomes
@@ -41,6 +41,7 @@ type trailHistory struct {
 	largest int   // the most rows that were read for one key since the cache was emptied
 	reached int64 // the event time of the last row
 
+	remover  prefixRemover
 	ranks    columnar.Positions
 	nextRank int64
 	all      []int32 // 0, 1, 2, ...
@@ -53,20 +54,15 @@ type trailHistory struct {
 	grouped        []*columnar.Buffer
 }
 
-// State spaces of a trailHistory.
-const (
-	trailBatchSpace = 1
-	trailKeyedSpace = 2 // and the next
-)
-
 // rankKey names the value in each state partition that pause writes.
 var rankKey = []byte("rank")
 
 // errPressed ends the loading of batches that do not fit.
 var errPressed = errors.New("memory is short")
 
-func newTrailHistory(w window.Trailing, c *computation) *trailHistory {
-	return &trailHistory{window: w, trail: newTrail(w, c), reached: columnar.MinTime, grouped: verb.NewBuffers(c.columns)}
+// newTrailHistory returns a history. If its keys expire, it stores all rows by key, where they can be found.
+func newTrailHistory(w window.Trailing, c *computation, expires bool) *trailHistory {
+	return &trailHistory{window: w, byKey: expires, trail: newTrail(w, c), reached: columnar.MinTime, grouped: verb.NewBuffers(c.columns)}
 }
 
 func (h *trailHistory) open(v *statestore.View) error {
@@ -86,14 +82,14 @@ func (h *trailHistory) open(v *statestore.View) error {
 			h.nextRank = max(h.nextRank, int64(binary.BigEndian.Uint64(rank)))
 		}
 	}
-	if _, h.byKey = h.keyed.heads.First(); h.byKey {
+	if _, found := h.keyed.heads.First(); found || h.byKey {
+		h.byKey = true
 		return h.emptyCache()
 	}
 	return h.trail.reset(v, h.batches.length)
 }
 
-// prepare must succeed before process is called for a watermark. It returns operators.ErrUnfinished
-// while batches are being moved.
+// prepare returns operators.ErrUnfinished while batches are being moved.
 func (h *trailHistory) prepare() error {
 	if !h.byKey {
 		if err := h.load(); !errors.Is(err, errPressed) {
@@ -154,15 +150,14 @@ func (h *trailHistory) emptyCache() error {
 	return h.trail.reset(h.view, 0)
 }
 
-// process adds a dense, sorted batch and puts out each row's results; values holds the programs' results.
-func (h *trailHistory) process(b *columnar.Batch, values []arrow.Array, out trailOutput) error {
+func (h *trailHistory) process(b *columnar.Batch, values []arrow.Array, restarts []bool, out trailOutput) error {
 	h.all, h.reached = statekey.Iota(h.all, b.Rows), b.EventTime[b.Rows-1]
 	h.ranks.Offset = h.ranks.Offset[:0]
 	for range b.Rows { // so that first and last break ties as the window does
 		h.ranks.Offset = append(h.ranks.Offset, h.nextRank)
 		h.nextRank++
 	}
-	h.trail.begin(b, h.all[:b.Rows], values, &h.ranks)
+	h.trail.begin(b, h.all[:b.Rows], values, restarts, &h.ranks)
 	if h.byKey {
 		return h.processByKey(b, out)
 	}

@@ -5,92 +5,46 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/statestore"
 )
 
-// planTrailing plans an aggregate with a trailing window.
-func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
-	w, err := window.PlanTrailing(c.Get("window"))
-	c.Add(err)
-	if fill := c.Get("fill"); fill.Set {
-		c.Errorf(fill.Pos, "window", "fill requires a tumbling window")
-	}
-	if emit := c.Get("emit"); emit.Text == onChange {
-		c.Errorf(emit.Pos, "emit", "a trailing window emits each row exactly once; remove emit")
-	}
-	schema, compute := c.Schema, planCompute(c, by.Columns, window.Assigner{}, nil)
-	if compute == nil {
-		return nil, c.Err()
-	}
-	output := trailingSchema(c, compute)
-	if err := c.Err(); err != nil {
-		return nil, err
-	}
-	waiting, args, computed, err := trailingArguments(schema, compute.programs)
-	if err != nil {
-		return nil, err
-	}
-	return compute.finish(c, by, &operators.Plan{
-		Output: output, Columns: [][]string{verb.ColumnsOf(schema, compute.programs, by.Names...)}, Through: verb.AllThrough(schema), Class: operators.Exact, Key: [][]string{by.Names}, Positions: true,
-		MayFail:        compute.mayFail || verb.AnyMayFail(compute.programs),
-		Timing:         verb.PointTiming(w.Lateness, 0),
-		StateVersion:   3, // 2: buffered rows can be in panes longer than a second; 3: rows can be stored by key
-		OldestState:    1,
-		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", by, w, strings.Join(compute.notes, ", ")),
-		KeepsEventTime: true,
-		Keeps:          fmt.Sprintf("rows until the watermark is %s, and what the functions need of the %s of each key", verb.PastText(w.Lateness), w),
-		Notes:          compute.explained,
-		Warnings:       compute.warnings,
-		KeepsTraces:    true,
-		New: func() (operators.Operator, error) {
-			return newTrailing(waiting, output, by.Indexes, args, verb.NewEvaluator(computed), w, compute), nil
-		},
-	})
+// State spaces of a trailing aggregate. Those from table.ExpirySpace serve its expiry.
+const (
+	waitingSpace    = 0
+	trailBatchSpace = 1
+	trailKeyedSpace = 2  // and the next
+	lookaheadSpace  = 4  // and the next two
+	runningSpace    = 32 // and those of its elements
+)
+
+// history keeps what windows need of the rows that have been emitted.
+type history interface {
+	table.Forgetful
+	open(v *statestore.View) error
+	// prepare must succeed before process is called for a watermark. It can return operators.ErrUnfinished.
+	prepare() error
+	// process adds a dense, sorted batch and puts out each row's results. values holds the programs'
+	// results. restarts, unless nil, marks the rows whose window has no earlier row, as their key has expired.
+	process(b *columnar.Batch, values []arrow.Array, restarts []bool, out trailOutput) error
+	// evict follows the processing of all rows before a time; pause does if only some were processed.
+	evict(now int64) error
+	pause(now int64) error
+	// flush is called before every epoch ends.
+	flush() error
+	discard()
 }
 
-// trailingSchema returns the input's columns and those of compute.
-func trailingSchema(c *verb.Reader, compute *computation) *columnar.Schema {
-	list, before := c.Get("compute"), c.ErrorCount()
-	for _, e := range list.Map {
-		if c.Schema.Index(e.Key) >= 0 {
-			c.Errorf(e.Pos, "duplicate", "column %q already exists", e.Key).Hint = "choose another name: a row keeps its columns"
-		}
-	}
-	output, err := columnar.NewSchema(slices.Concat(c.Schema.Columns, compute.columns)...)
-	if err != nil && c.ErrorCount() == before {
-		c.Errorf(list.Pos, "duplicate", "%s", err)
-	}
-	return output
-}
-
-// trailingArguments returns the schema of buffered rows: the input columns, then the computed
-// arguments, so that a row fails on arrival. args gives the column of each program.
-func trailingArguments(schema *columnar.Schema, programs []*expr.Program) (waiting *columnar.Schema, args []int, computed []*expr.Program, err error) {
-	columns := slices.Clone(schema.Columns)
-	for _, p := range programs {
-		if name, ok := p.Column(); ok {
-			args = append(args, schema.Index(name))
-			continue
-		}
-		args = append(args, len(columns))
-		columns = append(columns, columnar.Column{Name: "= " + p.Text(), Type: p.Type()})
-		computed = append(computed, p)
-	}
-	waiting, err = columnar.NewSchema(columns...)
-	return waiting, args, computed, err
-}
-
-// trailing runs an aggregate with trailing windows. State space 0 holds rows waiting for
-// the watermark, the following ones the history of emitted rows.
+// trailing runs an aggregate with trailing windows. Rows wait for the watermark, which sorts them, then
+// in the lookahead if there is one, and then enter the history.
 type trailing struct {
 	verb.NoHooks
 	waiting, output *columnar.Schema
@@ -101,15 +55,25 @@ type trailing struct {
 	window          window.Trailing
 	pruner          *verb.Pruner
 	rows            *held.Rows
-	past            *trailHistory
+	compute         *computation
+	ahead           *lookahead // nil without next
+	past            history
+	expire          int64 // microseconds; 0 means never
+	idle            *table.IdleKeys
 
 	cols   []arrow.Array
 	values []arrow.Array
 	added  []*columnar.Buffer // the computed columns
 }
 
-func newTrailing(waiting, output *columnar.Schema, key, args []int, eval *verb.Evaluator, w window.Trailing, c *computation) *trailing {
-	return &trailing{waiting: waiting, output: output, key: key, args: args, eval: eval, screens: c.screens(), window: w, past: newTrailHistory(w, c), added: verb.NewBuffers(c.columns)}
+func newTrailing(waiting, output *columnar.Schema, key, args []int, eval *verb.Evaluator, w window.Trailing, expire int64, c *computation) *trailing {
+	t := &trailing{waiting: waiting, output: output, key: key, args: args, eval: eval, screens: c.screens(), window: w, expire: expire, compute: c, added: verb.NewBuffers(c.columns)}
+	if w.Size > 0 {
+		t.past = newTrailHistory(w, c, expire > 0)
+	} else {
+		t.past = newRunning(c)
+	}
+	return t
 }
 
 func (t *trailing) Open(ctx *operators.Context) (err error) {
@@ -123,7 +87,15 @@ func (t *trailing) Open(ctx *operators.Context) (err error) {
 	if t.pruner, err = verb.NewPruner(t.waiting, ctx.WantedOf(0), own); err != nil {
 		return err
 	}
-	if t.rows, err = held.Open(ctx.State, 0, t.pruner.Held, t.pruner.Columns(t.key)); err != nil {
+	if t.rows, err = held.Open(ctx.State, waitingSpace, t.pruner.Held, t.pruner.Columns(t.key)); err != nil {
+		return err
+	}
+	if t.window.Next > 0 {
+		if t.ahead, err = openLookahead(ctx.State, t.window.Next, t.compute, t.pruner.Held, t.pruner.Columns(t.key), t.pruner.Columns(t.args)); err != nil {
+			return err
+		}
+	}
+	if t.idle, err = table.OpenIdleKeys(ctx.State, t.expire, t.past); err != nil {
 		return err
 	}
 	return t.past.open(ctx.State)
@@ -153,18 +125,33 @@ func (t *trailing) arguments(cols []arrow.Array) []arrow.Array {
 }
 
 func (t *trailing) Watermark(now int64, out operators.Output) error {
-	now = verb.Cutoff(now, t.window.Lateness)
+	sorted := verb.Cutoff(now, t.window.Lateness)
+	now = verb.Cutoff(sorted, t.window.Next)
 	if err := t.past.prepare(); err != nil {
 		return err
 	}
-	err := t.rows.Release(now, func(b *columnar.Batch) error { return t.emit(b, out) })
+	err := t.release(sorted, now, func(b *columnar.Batch) error { return t.emit(b, out) })
 	switch {
 	case errors.Is(err, operators.ErrUnfinished):
 		return cmp.Or(t.past.pause(now), err)
 	case err != nil:
 		return err
 	}
-	return t.past.evict(now)
+	if err := t.past.evict(now); err != nil {
+		return err
+	}
+	return t.idle.Expire(now)
+}
+
+// release sorts the rows before one time, and calls fn with those before another, which may be earlier.
+func (t *trailing) release(sorted, due int64, fn func(b *columnar.Batch) error) error {
+	if t.ahead == nil {
+		return t.rows.Release(due, fn)
+	}
+	if err := t.rows.Release(sorted, t.ahead.add); err != nil {
+		return err
+	}
+	return t.ahead.release(due, fn)
 }
 
 // emit sends a sorted batch downstream, each row with the results of its window.
@@ -174,8 +161,12 @@ func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
 		c.Reset(c.Type)
 	}
 	inputs := len(t.output.Columns) - len(t.added)
+	restarts, err := t.idle.Touch(b)
+	if err != nil {
+		return err
+	}
 	var errs []verb.Failure
-	err := t.past.process(b, t.arguments(b.Cols), trailOutput{t.added, func(row int32, call int, cause error) {
+	err = t.past.process(b, t.arguments(b.Cols), restarts, trailOutput{t.added, func(row int32, call int, cause error) {
 		errs = append(errs, verb.Failure{Row: row, Cause: fmt.Errorf("%s: %w", t.output.Columns[inputs+call].Name, cause)})
 	}})
 	if err != nil {
@@ -186,13 +177,23 @@ func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
 	for _, c := range t.added {
 		t.cols = append(t.cols, c.Array())
 	}
+	if t.ahead != nil {
+		for _, k := range t.ahead.calls {
+			t.cols[inputs+k.call] = k.values.Array()
+		}
+	}
 	result := &columnar.Batch{Schema: t.output, Cols: t.cols, Rows: b.Rows, EventTime: b.EventTime, Pos: b.Pos, Traces: b.Traces}
 	return verb.EmitWhole(result, func(column int) bool { return column < inputs && t.pruner.Lacking(column, t.cols[column]) }, out, errs...)
 }
 
 // FlushEpoch implements operators.EpochFlusher.
 func (t *trailing) FlushEpoch(operators.Output) error {
-	return errors.Join(t.rows.Flush(), t.past.flush())
+	t.idle.Flush()
+	err := errors.Join(t.rows.Flush(), t.past.flush())
+	if t.ahead != nil {
+		err = errors.Join(err, t.ahead.rows.Flush())
+	}
+	return err
 }
 
 func (t *trailing) Close() error {

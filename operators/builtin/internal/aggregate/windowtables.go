@@ -17,6 +17,7 @@ var (
 type windowTables struct {
 	rows     *statestore.Tables
 	elements []*statestore.Tables
+	remover  prefixRemover
 }
 
 // open opens a computation's tables: groups in the given space, elements in the following ones.

@@ -56,10 +56,15 @@ func PlanExpiry(c *verb.Reader, in operators.PlanInput, key verb.Key, ordered bo
 	return p
 }
 
-// Expiring is an operator whose keys can expire.
+// Expiring is an operator that leaves it to an Expiry when to apply its rows.
 type Expiring interface {
+	Forgetful
 	// Apply processes rows as if no key expired.
 	Apply(b *columnar.Batch, out operators.Output) error
+}
+
+// Forgetful is the state of an operator whose keys can expire.
+type Forgetful interface {
 	// Forget deletes all state of some keys, which need not have any.
 	Forget(keys *statekey.Builder) error
 	// Keys returns the table that has a row for each key.

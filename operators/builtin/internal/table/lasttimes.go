@@ -20,7 +20,7 @@ import (
 //  3. No time depends on `expire`, which can therefore change.
 type lastTimes struct {
 	view      *statestore.View
-	owner     Expiring
+	owner     Forgetful
 	last, due *statestore.Tables
 	earliest  int64 // no entry of due is earlier
 	visited   int   // entries of due, in this epoch
@@ -56,7 +56,7 @@ func hasLastTimes(v *statestore.View) (bool, error) {
 	return false, nil
 }
 
-func (l *lastTimes) open(v *statestore.View, owner Expiring) (err error) {
+func (l *lastTimes) open(v *statestore.View, owner Forgetful) (err error) {
 	l.view, l.owner, l.earliest = v, owner, columnar.MinTime
 	if l.last, err = v.Paged(lastSpace, statestore.Layout{Words: 1}); err == nil {
 		l.due, err = v.Paged(dueSpace, statestore.Layout{})

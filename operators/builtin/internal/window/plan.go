@@ -28,6 +28,7 @@ var Fields = []spec.Field{
 	{Name: "longest", Type: spec.Duration, Doc: "the maximum session length, accurate to one gap; at least twice the gap. Defaults to one day or twice the gap, whichever is longer", Example: "12h"},
 	trailingFields[0],
 	trailingFields[1],
+	trailingFields[2],
 	{Name: "offset", Type: spec.Period, Default: "0s", Doc: "shifts the start of windows: `6h` starts days at 06:00, `6d` starts weeks on Sunday", Example: "6h"},
 	{Name: "zone", Type: spec.Zone, Doc: "the time zone whose clock the windows follow. Without it, days, weeks, months and years follow the pipeline's zone, and fixed lengths UTC", Example: "Europe/Berlin"},
 	{Name: "lateness", Type: spec.Duration, Default: "0s", Min: "0s", Doc: "how long after its end, in event time, a window waits for rows", Example: "10s"},

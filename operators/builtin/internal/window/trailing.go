@@ -2,6 +2,7 @@ package window
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
@@ -11,37 +12,59 @@ import (
 const (
 	lastTime = "last"
 	lastRows = "last_rows"
+	next     = "next"
 )
+
+// unlimited is the value of `last` for all rows of the key so far.
+const unlimited = "unlimited"
 
 // trailingFields are the `window` fields for trailing windows.
 var trailingFields = []spec.Field{
-	{Name: lastTime, Type: spec.Duration, Min: "1us", Doc: "a trailing window per row: the rows of its key during this time, up to and including the row, which is emitted with the `compute` columns added", Example: "10m"},
+	{Name: lastTime, Type: spec.Duration, Min: "1us", Values: []string{unlimited}, Doc: "a trailing window per row: the rows of its key during this time, up to and including the row, which is emitted with the `compute` columns added. `unlimited` gives running totals", Example: "10m"},
 	{Name: lastRows, Type: spec.Int, Min: "1", Max: "10000", Doc: "like `last`, but over this many rows of the key", Example: "100"},
+	{Name: next, Type: spec.Duration, Min: "1us", Doc: "how far `next(x)` looks ahead, in event time; every row waits this long. It stands alone, or beside `last` or `last_rows`", Example: "10m"},
 }
 
 // IsTrailing reports whether a `window` mapping describes a trailing window.
 func IsTrailing(window spec.Value) bool {
-	return window.Sub.Get(lastTime).Set || window.Sub.Get(lastRows).Set
+	return window.Sub.Get(lastTime).Set || window.Sub.Get(lastRows).Set || window.Sub.Get(next).Set
 }
 
 // Trailing is a planned trailing window.
 type Trailing struct {
-	Size     int64 // microseconds, or rows
-	Rows     bool
-	Lateness int64
+	Size      int64 // microseconds, or rows
+	Rows      bool
+	Unlimited bool  // in place of a size
+	Next      int64 // how far it looks ahead, in microseconds
+	Lateness  int64
 }
+
+// OnlyNext reports whether the window has no earlier rows.
+func (w Trailing) OnlyNext() bool { return w.Size == 0 && !w.Unlimited }
+
+// KeepsKeys reports whether a key's state outlasts any time without rows.
+func (w Trailing) KeepsKeys() bool { return w.Rows || w.Unlimited }
 
 // PlanTrailing reads a `window` mapping for which IsTrailing is true.
 func PlanTrailing(v spec.Value) (w Trailing, err error) {
 	kind, length, err := windowKind(v)
-	if err != nil {
+	switch given := v.Sub.Get(next); {
+	case !slices.ContainsFunc(windowKinds, func(k string) bool { return v.Sub.Get(k).Set }):
+		kind, length = next, spec.Value{}
+	case err != nil:
 		return w, err
+	case kind != lastTime && kind != lastRows:
+		return w, spec.Errorf(given.Pos, "window", "next looks ahead from a row, so it does not apply to a %s window", kind)
 	}
 	for _, name := range []string{"longest", "offset", "zone"} {
 		if given := v.Sub.Get(name); given.Set {
 			return w, spec.Errorf(given.Pos, "window", "a %s window ends with its row, so %s does not apply", kind, name)
 		}
 	}
+	if w.Next, err = verb.Micros(v.Sub.Get(next)); err != nil {
+		return w, err
+	}
+	w.Unlimited = length.Text == unlimited
 	if w.Rows = kind == lastRows; w.Rows {
 		w.Size = length.Int
 	} else if w.Size, err = verb.Micros(length); err != nil {
@@ -51,10 +74,15 @@ func PlanTrailing(v spec.Value) (w Trailing, err error) {
 	return w, err
 }
 
-// String formats the window for the state layout.
+// String formats the window for the state layout. It omits how far it looks ahead, which may change.
 func (w Trailing) String() string {
-	if w.Rows {
+	switch {
+	case w.Rows:
 		return fmt.Sprintf("last %d rows", w.Size)
+	case w.Unlimited:
+		return "last " + unlimited
+	case w.OnlyNext():
+		return next
 	}
 	return "last " + spec.DurationText(verb.Duration(w.Size))
 }

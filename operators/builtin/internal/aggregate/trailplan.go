@@ -1,0 +1,140 @@
+package aggregate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/builtin/internal/window"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// planTrailing plans an aggregate with a trailing window.
+func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
+	w, err := window.PlanTrailing(c.Get("window"))
+	c.Add(err)
+	if fill := c.Get("fill"); fill.Set {
+		c.Errorf(fill.Pos, "window", "fill requires a tumbling window")
+	}
+	if emit := c.Get("emit"); emit.Text == onChange {
+		c.Errorf(emit.Pos, "emit", "a trailing window emits each row exactly once; remove emit")
+	}
+	schema, compute := c.Schema, planCompute(c, by.Columns, window.Assigner{}, nil)
+	if compute == nil {
+		return nil, c.Err()
+	}
+	output := trailingSchema(c, compute)
+	expire := c.Micros(table.ExpireField.Name)
+	if err == nil {
+		checkTrailing(c, w, compute, expire)
+	}
+	if w.Unlimited {
+		compute.reserved = 1 // the number of rows
+		compute.assignState()
+	}
+	if err := c.Err(); err != nil {
+		return nil, err
+	}
+	waiting, args, computed, err := trailingArguments(schema, compute.programs)
+	if err != nil {
+		return nil, err
+	}
+	return compute.finish(c, by, &operators.Plan{
+		Output: output, Columns: [][]string{verb.ColumnsOf(schema, compute.programs, by.Names...)}, Through: verb.AllThrough(schema), Class: operators.Exact, Key: [][]string{by.Names}, Positions: true,
+		MayFail:        compute.mayFail || verb.AnyMayFail(compute.programs),
+		Timing:         verb.PointTiming(w.Lateness, w.Next),
+		StateVersion:   3, // 2: buffered rows can be in panes longer than a second; 3: rows can be stored by key
+		OldestState:    1,
+		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", by, w, strings.Join(compute.notes, ", ")),
+		KeepsEventTime: true,
+		Keeps:          trailingKeeps(w, expire),
+		Notes:          compute.explained,
+		Warnings:       append(compute.warnings, trailingWarnings(c, by, w, compute)...),
+		KeepsTraces:    true,
+		New: func() (operators.Operator, error) {
+			return newTrailing(waiting, output, by.Indexes, args, verb.NewEvaluator(computed), w, expire, compute), nil
+		},
+	})
+}
+
+// checkTrailing checks that the calls and `expire` suit a trailing window.
+func checkTrailing(c *verb.Reader, w window.Trailing, compute *computation, expire int64) {
+	compute.checkNeighbors(c, w)
+	if expire > 0 && !w.KeepsKeys() {
+		c.Errorf(c.Get(table.ExpireField.Name).Pos, "window", "this window frees a key when its rows have left it, so expire does not apply").
+			Hint = "remove expire; it is for last: unlimited and last_rows"
+	}
+	if w.Unlimited && compute.elements > maxRunningElements {
+		c.Errorf(c.Get("compute").Pos, "range", "running totals have at most %d functions that keep distinct values", maxRunningElements)
+	}
+}
+
+// trailingWarnings flags state that grows without bound, unless the file says `expire: never`.
+func trailingWarnings(c *verb.Reader, by verb.Key, w window.Trailing, compute *computation) (found spec.Errors) {
+	expire := c.Get(table.ExpireField.Name)
+	if w.KeepsKeys() && len(by.Names) > 0 && !expire.Set {
+		e := spec.Errorf(c.Get("window").Pos, "state-unbounded", "this window keeps every key for ever")
+		e.Hint = "set expire: 30d to forget keys that are idle for that long, or expire: never if there are few"
+		found = append(found, e)
+	}
+	for _, k := range compute.calls {
+		if w.Unlimited && (k.plan.Elements || k.plan.KeepsValues) && !(expire.Set && expire.Duration == 0) {
+			e := spec.Errorf(k.pos, "state-unbounded", "%s keeps the values of a key for as long as the key has rows", k.function.Name)
+			e.Hint = "give the window a length, or set expire: never if that is intended"
+			found = append(found, e)
+		}
+	}
+	return found
+}
+
+// trailingKeeps describes the state for explain.
+func trailingKeeps(w window.Trailing, expire int64) string {
+	text := "rows until the watermark is " + verb.PastText(w.Lateness+w.Next)
+	switch {
+	case w.Unlimited:
+		text += ", and the running totals of each key"
+	case !w.OnlyNext():
+		text += fmt.Sprintf(", and what the functions need of the %s of each key", w)
+	}
+	if expire > 0 {
+		text += " until it has been idle for " + spec.DurationText(verb.Duration(expire))
+	}
+	return text
+}
+
+// trailingSchema returns the input's columns and those of compute.
+func trailingSchema(c *verb.Reader, compute *computation) *columnar.Schema {
+	list, before := c.Get("compute"), c.ErrorCount()
+	for _, e := range list.Map {
+		if c.Schema.Index(e.Key) >= 0 {
+			c.Errorf(e.Pos, "duplicate", "column %q already exists", e.Key).Hint = "choose another name: a row keeps its columns"
+		}
+	}
+	output, err := columnar.NewSchema(slices.Concat(c.Schema.Columns, compute.columns)...)
+	if err != nil && c.ErrorCount() == before {
+		c.Errorf(list.Pos, "duplicate", "%s", err)
+	}
+	return output
+}
+
+// trailingArguments returns the schema of buffered rows: the input columns, then the computed
+// arguments, so that a row fails on arrival. args gives the column of each program.
+func trailingArguments(schema *columnar.Schema, programs []*expr.Program) (waiting *columnar.Schema, args []int, computed []*expr.Program, err error) {
+	columns := slices.Clone(schema.Columns)
+	for _, p := range programs {
+		if name, ok := p.Column(); ok {
+			args = append(args, schema.Index(name))
+			continue
+		}
+		args = append(args, len(columns))
+		columns = append(columns, columnar.Column{Name: "= " + p.Text(), Type: p.Type()})
+		computed = append(computed, p)
+	}
+	waiting, err = columnar.NewSchema(columns...)
+	return waiting, args, computed, err
+}

@@ -1,0 +1,75 @@
+package table
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/statestore"
+)
+
+// IdleKeys is an Expiry for an operator that sorts its rows by event time, so that none is in doubt.
+type IdleKeys struct {
+	after    int64 // microseconds; 0 means never
+	times    lastTimes
+	stale    bool // an earlier version has left last times
+	all      []int32
+	restarts []bool
+}
+
+// OpenIdleKeys returns the IdleKeys of an owner whose keys expire after some microseconds, or never with 0.
+func OpenIdleKeys(v *statestore.View, after int64, owner Forgetful) (k *IdleKeys, err error) {
+	k = &IdleKeys{after: after}
+	if after == 0 {
+		if k.stale, err = hasLastTimes(v); !k.stale {
+			return k, err
+		}
+	}
+	return k, k.times.open(v, owner)
+}
+
+// Touch notes the rows of a dense, sorted batch. It returns, by row, whether the key has expired since its
+// last row, so that the owner must begin it anew; nil if keys never expire.
+func (k *IdleKeys) Touch(b *columnar.Batch) ([]bool, error) {
+	if k.after == 0 {
+		return nil, k.dropStale()
+	}
+	if err := k.times.begin(); err != nil {
+		return nil, err
+	}
+	k.all, k.restarts = statekey.Iota(k.all, b.Rows), slices.Grow(k.restarts[:0], b.Rows)[:b.Rows]
+	slots, err := k.times.upsert(b.Keys, k.all[:b.Rows], b.EventTime)
+	if err != nil {
+		return nil, err
+	}
+	for i, s := range slots {
+		k.restarts[i] = k.times.of(s) <= verb.Cutoff(b.EventTime[i], k.after)
+		k.times.raise(s, b.EventTime[i])
+	}
+	return k.restarts, nil
+}
+
+// dropStale drops the last times that an earlier version has left, before a row outdates them.
+func (k *IdleKeys) dropStale() error {
+	if !k.stale {
+		return nil
+	}
+	k.stale = false
+	return k.times.drop()
+}
+
+// Expire makes the owner forget the keys that have expired by t, before which all rows have been touched. The
+// end of input expires none, since the input may grow. It can return operators.ErrUnfinished.
+func (k *IdleKeys) Expire(t int64) error {
+	if k.after == 0 || t == columnar.MaxTime || t < columnar.MinTime/4 {
+		return nil
+	}
+	if err := k.times.adopt(t); err != nil {
+		return err
+	}
+	return k.times.expire(verb.Cutoff(t, k.after))
+}
+
+// Flush must be called at the end of an epoch.
+func (k *IdleKeys) Flush() { k.times.visited = 0 }
