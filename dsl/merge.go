@@ -140,6 +140,8 @@ func (e Edge) String() string {
 		return errorsName
 	case e.Port == "":
 		return e.From.shown()
+	case strings.HasSuffix(e.From.Name, resultsSuffix): // its errors are not those of its operator
+		return e.From.Name + "." + e.Port
 	}
 	return e.From.shown() + "." + e.Port
 }

@@ -128,7 +128,7 @@ func (r *reader) takesTables(d *draft, s *operators.Spec, p *operators.Plan, tab
 			"move it upstream of the table"
 	case p.Timing != nil && !slices.ContainsFunc(tables, isStream):
 		r.errorf(d.verbPos, "table-window", "%s is a table, whose rows may change after a window has closed", from).Hint =
-			`group by a column, for instance set: {day: 'truncate(at, "1d")'}`
+			`group by a time in its rows, for instance aggregate: {by: {day: 'truncate(at, "1d")'}, compute: {n: count()}}`
 	default:
 		return true
 	}

@@ -60,7 +60,7 @@ func (f formulas) apply(inputs ...relation) relation {
 }
 
 // changeOuter edits only the expression around a call of an aggregate that gives a table.
-func (d *drawer) changeOuter(number int) {
+func (d *drawer) changeOuter(edit int) {
 	i := d.IntN(len(d.pipeline.nodes) + 1)
 	at := slices.IndexFunc(d.pipeline.nodes[i:], func(n node) bool { return n.verb != nil && verbName(n.verb) == "aggregate" })
 	if at < 0 {
@@ -75,7 +75,16 @@ func (d *drawer) changeOuter(number int) {
 		panic(undetermined("the aggregate does not suit the edit"))
 	}
 	f.outer = expr{f.compute[0].name, "+", int64(10)}
-	n.edit, n.edited = number, f
+	n.edit, n.edited = edit, f
+}
+
+// followsOuter reports whether an edit changes the expression around a call of another node. Only that
+// node must keep its state: what reads its table is brought up to date.
+func (s scenario) followsOuter(e edit, name string) bool {
+	return slices.ContainsFunc(s.pipeline.nodes, func(n node) bool {
+		_, outer := n.edited.(formulas)
+		return outer && n.edit == int(e) && n.name != name
+	})
 }
 
 // neighbor returns the value of previous or next for row i of a key's sorted rows, whose window begins at from.

@@ -163,8 +163,8 @@ func (s scenario) withSimplerSettings() (all []scenario) {
 	for i, n := range s.pipeline.nodes {
 		a, _ := n.verb.(aggregate)
 		for j := 0; j < len(a.compute) && len(a.compute) > 1; j++ {
-			if a.compute[j].function == "next" {
-				continue // the window needs it
+			if _, outer := n.edited.(formulas); outer || a.compute[j].function == "next" {
+				continue // the edit or the window needs it
 			}
 			simpler := a
 			simpler.compute = removed(a.compute, j, j+1)

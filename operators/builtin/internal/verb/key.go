@@ -27,8 +27,8 @@ type Key struct {
 	// Replaced holds the computed keys that take the place of an input column.
 	Replaced []spec.Entry
 
-	before   *operators.Plan // computes keys; nil if all are input columns
-	formulas []string        // of the computed keys, for a state layout
+	before   *operators.Plan   // computes keys; nil if all are input columns
+	formulas map[string]string // by computed key: its expression, for a state layout
 }
 
 // Key reads a list of columns of the first input. If the field is Computed, it adds the keys that have
@@ -46,7 +46,7 @@ func (r *Reader) ReplacingKey(field string) Key {
 	v, input, errs := r.Get(field), r.Schema, r.ErrorCount()
 	columns := PassThrough(input)
 	var notes []operators.Note
-	var formulas []string
+	formulas := map[string]string{}
 	var replaced []spec.Entry
 	for _, e := range v.Map {
 		p := r.Compile(e.Value, columnar.Invalid)
@@ -62,11 +62,10 @@ func (r *Reader) ReplacingKey(field string) Key {
 		} else {
 			columns = append(columns, column)
 		}
-		formula := e.Key + " = " + p.Canonical()
+		notes, formulas[e.Key] = append(notes, Note(e.Key, p)), " = "+p.Canonical()
 		if p.Zone() != "" {
-			formula += " in " + p.Zone()
+			formulas[e.Key] += " in " + p.Zone()
 		}
-		notes, formulas = append(notes, Note(e.Key, p)), append(formulas, formula)
 	}
 	if r.ErrorCount() > errs {
 		return Key{Names: []string{}}
@@ -87,9 +86,7 @@ func (r *Reader) ReplacingKey(field string) Key {
 
 // Attach adds the computing of keys to the plan of the operator that groups by k, and returns it.
 func (k Key) Attach(plan *operators.Plan) *operators.Plan {
-	if plan.Before = k.before; k.before != nil {
-		plan.StateLayout += ", keys {" + strings.Join(k.formulas, ", ") + "}"
-	}
+	plan.Before = k.before
 	return plan
 }
 
@@ -126,7 +123,7 @@ func (r *Reader) keyOf(v spec.Value, schema *columnar.Schema, computable bool) K
 func (k Key) String() string {
 	parts := make([]string, len(k.Columns))
 	for i, c := range k.Columns {
-		parts[i] = c.Name + ": " + c.Type.Values()
+		parts[i] = c.Name + ": " + c.Type.Values() + k.formulas[c.Name]
 	}
 	return strings.Join(parts, ", ")
 }
