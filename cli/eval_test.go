@@ -22,6 +22,7 @@ func TestEval(t *testing.T) {
 		says   []string
 	}{
 		{[]string{"1 + 2"}, 0, []string{"type    int64\nresult  3\n"}},
+		{[]string{`merge({a: 1}, {b: to_map(o)})`, "--row", `{"o": {"k": 2}}`}, 0, []string{`type    {a: int64, b: {"*": json|null}}`, `result  {"a":1,"b":{"k":2}}`}},
 		{[]string{`hour(at) + n`, "--row", `{"at": "2026-01-01T10:00:00Z", "n": 1, "x": null, "o": {"a": 1}}`}, 0,
 			[]string{"row     {at: timestamp(ms), n: int64, x: string|null, o: json}\n", "result  11\n"}},
 		{[]string{`hour(at)`, "--row", `{"at": "2026-01-01T10:00:00Z"}`, "--zone", "Europe/Berlin"}, 0, []string{"result  11\n"}},

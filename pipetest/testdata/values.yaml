@@ -12,6 +12,8 @@ sources:
       stock: {"*": {price: decimal(2), extra: json|null}}
       line: string
   lines: {topic: lines, schema: {id: int64, order: int64, sku: string, qty: int64}, table: {key: id}}
+  strict: {topic: strict, schema: {m: {"*": int64}}}
+  loose: {topic: loose, schema: {m: {"*": int64|null}}}
 operators:
   shaped:
     from: sales
@@ -41,6 +43,7 @@ operators:
       by: [order]
       compute: {lines: 'collect({sku: sku, qty: qty})', skus: collect_distinct(sku), most: 'max_by({sku: sku, id: id}, qty)'}
 sinks:
+  merged: {from: [strict, loose], topic: merged}
   shaped: {from: shaped, topic: shaped}
   words: {from: words, topic: words}
   pairs: {from: pairs, topic: pairs}
@@ -75,6 +78,10 @@ tests:
               labels: [{}, {env: prod, tier: gold}]
               cities: {"1": Oslo, "2": null}
             - {window_start: "2026-01-01T12:01:00Z", who: {id: null, city: null}, stock: null, all: null}
+  - name: maps merge as their values do
+    steps:
+      - in: {strict: [{m: {a: 1}}], loose: [{m: {b: null}}]}
+      - expect: {merged: [{m: {a: 1}}, {m: {b: null}}]}
   - name: an order with its lines
     steps:
       - in: {lines: [{id: 1, order: 7, sku: b, qty: 1}, {id: 2, order: 7, sku: a, qty: 5}, {id: 3, order: 7, sku: b, qty: 1}]}

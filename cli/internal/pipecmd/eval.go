@@ -70,7 +70,7 @@ type evalOptions struct {
 
 // compile is expr.Compile with an error that underlines the position.
 func (o *evalOptions) compile(text string, schema *columnar.Schema) (*expr.Program, error) {
-	p, err := expr.Compile(text, schema, expr.Options{Zone: o.location})
+	p, err := expr.Compile(text, schema, expr.Options{Zone: o.location, Objects: true})
 	if exprErr, ok := errors.AsType[*expr.Error](err); ok {
 		msg := exprErr.Msg
 		if exprErr.Hint != "" {
@@ -126,11 +126,11 @@ func (o *evalOptions) one(out io.Writer, text string) error {
 	if len(b.Schema.Columns) > 0 {
 		fmt.Fprintln(out, "row    ", term.Printable(b.Schema.String()))
 	}
-	fmt.Fprintln(out, "type   ", p.Type())
+	fmt.Fprintln(out, "type   ", resultType(p))
 	if err := errs.Get(0); err != nil {
 		return underlineRowError(err)
 	}
-	fmt.Fprintln(out, "result ", valueText(p.Type(), values, 0))
+	fmt.Fprintln(out, "result ", resultText(p, values, 0))
 	return nil
 }
 
@@ -171,7 +171,7 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 	if err != nil {
 		return fmt.Errorf("%w\nthe file has the columns %s", err, schema)
 	}
-	fmt.Fprintf(out, "%s %s\ntype    %s\n\n", "row    ", term.Printable(schema.String()), p.Type())
+	fmt.Fprintf(out, "%s %s\ntype    %s\n\n", "row    ", term.Printable(schema.String()), resultType(p))
 	ev := p.New()
 	table := [][]string{append(append([]string{"ROW"}, p.Columns()...), "RESULT")}
 	n := 0
@@ -191,7 +191,7 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 			if err := errs.Get(int32(i)); err != nil {
 				cells = append(cells, "error: "+err.Error())
 			} else {
-				cells = append(cells, valueText(p.Type(), values, i))
+				cells = append(cells, resultText(p, values, i))
 			}
 			table = append(table, cells)
 			if n == o.count {
@@ -204,6 +204,23 @@ func (o *evalOptions) file(ctx context.Context, out io.Writer, text, path string
 		return true
 	})
 	return errors.Join(err, failed, term.PrintTable(out, table))
+}
+
+// resultType returns the type of an expression as a schema writes it.
+func resultType(p *expr.Program) string {
+	if members := p.Members(); members != nil {
+		return (&columnar.Schema{Columns: members}).String()
+	}
+	return p.Type().String()
+}
+
+// resultText formats a result as JSON. An object comes as a list of one element.
+func resultText(p *expr.Program, results arrow.Array, row int) string {
+	text := valueText(p.Type(), results, row)
+	if p.Members() != nil && results.IsValid(row) {
+		return text[1 : len(text)-1]
+	}
+	return text
 }
 
 // valueText formats a value as JSON.
