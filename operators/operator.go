@@ -114,8 +114,9 @@ type Plan struct {
 	// Positions requests Batch.Pos, for instance to break ties. An operator that emits at most
 	// one row per input row should request it and pass it on; behind any other, Pos is nil.
 	Positions bool
-	// RowWatermarks requests Batch.Before for a keyed operator without Timing.
-	RowWatermarks bool
+	// Expires declares that a keyed operator without Timing deletes keys by the watermark. It gets
+	// Batch.Before, and its last watermark before MaxTime is the highest that any of its splits has reached.
+	Expires bool
 	// RisingTimes makes event times non-decreasing within each split. If the source declares no
 	// event time, the record timestamp is used where there is one.
 	RisingTimes bool

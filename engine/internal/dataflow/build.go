@@ -153,6 +153,7 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 			st.tasks = append(st.tasks, &task{
 				node: n, inbox: st.exchange.Inboxes[i], min: newMinWatermark(feeding[n]), view: state.View(name), state: state, backend: b.env.State, spilled: &b.spilled,
 				closed: columnar.MinTime, limit: columnar.MaxTime, isolation: b.env.Isolation[n], gate: &gate{ctx: b.ctx}, steps: newSteps(b.pause, b.throttle),
+				highest: columnar.MinTime, feedsExpiry: b.env.Plan.FeedsExpiry(n),
 			})
 			state.LimitEpoch(b.env.EpochFull)
 			if n.Op.Changes != nil {

@@ -52,6 +52,10 @@ type task struct {
 	closed int64 // see taskReport
 	// limit is the highest watermark that the operator gets.
 	limit int64
+	// highest is the highest watermark of any sender before MaxTime, if keys expire here or downstream. Which
+	// of those the minimum meets on its way to MaxTime depends on the order in which the senders end.
+	highest     int64
+	feedsExpiry bool
 
 	reported *Epoch // the epoch whose changes are written but not yet final
 
@@ -124,7 +128,9 @@ func (t *task) senderReached(sender int, watermark int64) {
 	if t.tables != nil {
 		t.tables.set(sender, watermark)
 	}
-	t.min.set(sender, watermark)
+	if t.min.set(sender, watermark); t.feedsExpiry && watermark != columnar.MaxTime {
+		t.highest = max(t.highest, watermark)
+	}
 }
 
 // call runs operator code, then flushes the rows that failed in it.

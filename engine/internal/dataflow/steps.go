@@ -96,6 +96,8 @@ func (t *task) nextCall() timeCall {
 		return timeCall{tablesCall, t.tables.min}
 	case t.load.awaiting && t.load.ready:
 		return timeCall{kind: loadedCall}
+	case !t.load.awaiting && w == columnar.MaxTime && t.highest > t.steps.watermark:
+		return timeCall{watermarkCall, t.highest}
 	case !t.load.awaiting && w > t.steps.watermark:
 		return timeCall{watermarkCall, w}
 	}

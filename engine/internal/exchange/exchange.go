@@ -168,7 +168,7 @@ func (in *Input) carried(b *columnar.Batch) Carry {
 	op := in.s.Node.Op
 	return Carry{
 		Columns: in.carry, Positions: op.MayFail || op.Positions || in.s.to.rowByRow.Load(),
-		Before: b.Before != nil && !in.changes && (op.RowWatermarks || op.PassesTimes()),
+		Before: b.Before != nil && !in.changes && (op.Expires || op.PassesTimes()),
 	}
 }
 

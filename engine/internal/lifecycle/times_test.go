@@ -31,16 +31,16 @@ func drawTimes(seed uint64, begin func(*drawer)) scenario {
 
 func (d *drawer) drawTimedChain() {
 	s := &d.pipeline.sources[0]
-	if len(d.pipeline.sources) > 1 || s.table || s.ends || s.connector == "generate" || d.pipeline.tied {
+	if len(d.pipeline.sources) > 1 || s.table || s.ends || s.connector == "generate" || d.pipeline.tied || count[follow](d.history) > 0 {
 		panic(undetermined("the chain needs one stream"))
 	}
-	by, count := []string{"k"}, computed{name: "n", function: "count"}
+	by, n := []string{"k"}, computed{name: "n", function: "count"}
 	var chain []verb
 	if s.byArrival = !d.pipeline.endless && d.oneIn(4); s.byArrival { // one that follows its input never comes to rest
 		chain = []verb{perMillisecond{}, aggregate{by: by, compute: []computed{{name: "total", function: "sum", argument: "n"}}}}
 	} else {
 		e := expiring{source: *s, endless: d.pipeline.endless, after: d.seconds(2, 5, 12), verb: pick[verb](d, table{key: by}, table{key: by, order: "v"},
-			aggregate{by: by, compute: []computed{count, {name: "d", function: "count_distinct", argument: "v"}, {name: "l", function: "last", argument: "id"}}})}
+			aggregate{by: by, compute: []computed{n, {name: "d", function: "count_distinct", argument: "v"}, {name: "l", function: "last", argument: "id"}}})}
 		if e.endless { // its last rows would leave no key
 			e.after = d.pipeline.lastRows()[0].time - d.clock + d.seconds(0, 3, 8)
 		}
@@ -101,7 +101,7 @@ func (e expiring) lastWatermark(rows []row) int64 {
 	if e.endless {
 		return pipeline{sources: []source{e.source}}.lastRows()[0].time - e.source.outOfOrder
 	}
-	return slices.Min(latest) - e.source.outOfOrder
+	return slices.Max(latest) - e.source.outOfOrder
 }
 
 // The model of changes has only each key's last row. So nothing but a mirror may read it.

@@ -112,6 +112,12 @@ func (p *Plan) TimeSources() []map[*dsl.Node]bool {
 	return sets
 }
 
+// FeedsExpiry reports whether keys expire in an operator, or downstream of it.
+func (p *Plan) FeedsExpiry(n *dsl.Node) bool {
+	fed := DownstreamOf(p.Graph, n)
+	return slices.ContainsFunc(p.Stages, func(f *Fragment) bool { return fed[f.Head] && f.Head.Op.Expires })
+}
+
 // EmitsByWatermark reports whether an operator can hold results back until the end of time.
 func EmitsByWatermark(n *dsl.Node) bool {
 	return n.Kind == dsl.Operator && n.Op.Timing != nil && !n.Op.Lookup

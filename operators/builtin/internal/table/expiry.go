@@ -50,7 +50,7 @@ func PlanExpiry(c *verb.Reader, in operators.PlanInput, key verb.Key, ordered bo
 			"give the source an event_time, or event_time: {arrival: true} to go by the clock"
 	}
 	after := spec.DurationText(v.Duration)
-	plan.RowWatermarks, plan.Combine = !plan.RisingTimes, nil
+	plan.Expires, plan.Combine = true, nil
 	plan.Keeps = "each key until the watermark is " + after + " past its last row"
 	plan.Notes = append(plan.Notes, operators.Note{Text: "expire: " + after, Mode: "columns", Zone: "UTC"})
 	return p
@@ -189,8 +189,8 @@ func (e *Expiry) apply(b *columnar.Batch, rows []int32, out operators.Output) er
 	return e.owner.Apply(b.Select(rows), out)
 }
 
-// Watermark applies the rows that are no longer in doubt, and deletes the keys that have expired. The end
-// of input deletes none, since the input may grow. It can return operators.ErrUnfinished.
+// Watermark applies the rows that are no longer in doubt, and deletes the keys that have expired. MaxTime
+// deletes none, since the input may grow. It can return operators.ErrUnfinished.
 func (e *Expiry) Watermark(t int64, out operators.Output) error {
 	if e.after == 0 || t <= operators.SinceEver {
 		return nil
