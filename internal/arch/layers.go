@@ -86,7 +86,7 @@ var Layers = []Placement{
 	{"operators/builtin/internal/*", 58},
 	{"operators/builtin/internal/table", 56},
 	{"operators/builtin/internal/window", 56},
-	{"operators/builtin/internal/verb", 54},
+	{"operators/internal/verb", 54},
 	{"operators/operatortest", 60},
 	{"connectors/connectortest", 61},
 	{"internal/sinktest", 61},

@@ -8,14 +8,14 @@ import (
 
 	"github.com/millrace/millrace/internal/bind"
 	"github.com/millrace/millrace/operators"
-	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/keyed"
+	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
 
 // keyedFields are the keys of every keyed operator.
 var keyedFields = []spec.Field{
-	{Name: "by", Type: spec.Names, Example: "[device]", Doc: "the key columns; without any, all rows have one key"},
+	verb.By("the key columns; without any, all rows have one key", "[device]"),
 	{Name: "lateness", Type: spec.Duration, Default: "0s", Min: "0s", Example: "10s",
 		Doc: "how far behind the watermark a row may arrive, in event time; rows and timers wait this much longer"},
 	{Name: "expire", Type: spec.Duration, Default: "never", Min: "1ms", Values: []string{"never"}, Example: "30d",
@@ -53,9 +53,11 @@ type keyedVerb[Config, In, State, Out any] struct {
 }
 
 func (v *keyedVerb[Config, In, State, Out]) plan(in operators.PlanInput) (*operators.Plan, error) {
-	node, input := in.Config, in.Inputs[0]
-	core, err := readKeyed(node, input)
-	if err != nil {
+	r := verb.Read(in)
+	by := r.Key("by")
+	node, input := in.Config, r.Schema
+	core := keyed.Config{Input: input, By: by.Names, Lateness: r.Micros("lateness"), Expire: r.Micros("expire")}
+	if err := r.Err(); err != nil {
 		return nil, err
 	}
 	config, err := v.config.Decode(node)
@@ -78,10 +80,10 @@ func (v *keyedVerb[Config, In, State, Out]) plan(in operators.PlanInput) (*opera
 		e.Hint = fmt.Sprintf("results have the key's columns already; remove that field of %T", *new(Out))
 		return nil, e
 	}
-	layout := newKeyedLayout(v.name, core, v.in.Schema(), checked)
+	layout := newKeyedLayout(v.name, by, core, v.in.Schema(), checked)
 	plan.StateLayout, plan.ReadsLayout = layout.String(), layout.reads
 	describeExpiry(plan, in, v.state.Layout() != "" && len(core.By) > 0)
-	return plan, nil
+	return by.Attach(plan), nil
 }
 
 func (v *keyedVerb[Config, In, State, Out]) newHandler(c Config, match *bind.Match[In], ctx *operators.Context) (h *handler[In, State, Out], err error) {
@@ -96,27 +98,6 @@ func (v *keyedVerb[Config, In, State, Out]) newHandler(c Config, match *bind.Mat
 	}
 	h.evolution, err = newEvolution(v.state, h.process.Migrate)
 	return h, err
-}
-
-// readKeyed reads keyedFields.
-func readKeyed(node spec.Config, input *columnar.Schema) (keyed.Config, error) {
-	c := keyed.Config{Input: input, By: []string{}, Lateness: node.Get("lateness").Duration.Microseconds(), Expire: node.Get("expire").Duration.Microseconds()}
-	var errs spec.Errors
-	for _, name := range node.Get("by").Names {
-		switch i := input.Index(name.Text); {
-		case i < 0:
-			errs = append(errs, &spec.Error{Pos: name.Pos, Rule: "unknown-column", Msg: fmt.Sprintf("unknown column %q", name.Text), Hint: spec.DidYouMean(name.Text, input.Names())})
-		case slices.Contains(c.By, name.Text):
-			errs = append(errs, spec.Errorf(name.Pos, "duplicate", "column %q appears twice", name.Text))
-		case input.Columns[i].Type.Nested():
-			errs = append(errs, spec.Errorf(name.Pos, "type-mismatch", "column %q is %s, which is not comparable and cannot be a key", name.Text, input.Columns[i].Type.Values()))
-		}
-		c.By = append(c.By, name.Text)
-	}
-	if len(errs) > 0 {
-		return c, errs
-	}
-	return c, nil
 }
 
 // describeExpiry says for explain how long state stays, and warns if it can grow and the file does not mind that.

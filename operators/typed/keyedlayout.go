@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/keyed"
+	"github.com/millrace/millrace/operators/internal/verb"
 )
 
 // keyedLayout is the StateLayout of a keyed operator. It includes the columns of In, since rows wait in state.
@@ -22,13 +23,9 @@ const (
 	stateMark = "} state {"
 )
 
-func newKeyedLayout(verb string, c keyed.Config, in *columnar.Schema, state keyed.Migrator) keyedLayout {
+func newKeyedLayout(name string, by verb.Key, c keyed.Config, in *columnar.Schema, state keyed.Migrator) keyedLayout {
 	describe := func(name string) string { return name + ": " + c.Input.Columns[c.Input.Index(name)].Type.Values() }
-	var key []string
-	for _, name := range c.By {
-		key = append(key, describe(name))
-	}
-	l := keyedLayout{key: fmt.Sprintf("%s by {%s}", verb, strings.Join(key, ", ")), state: state}
+	l := keyedLayout{key: fmt.Sprintf("%s by {%s}", name, by), state: state}
 	for i, name := range c.Reads {
 		if slices.Contains(c.By, name) {
 			continue

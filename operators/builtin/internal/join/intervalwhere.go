@@ -2,8 +2,8 @@ package join
 
 import (
 	"github.com/millrace/millrace/operators"
-	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/verb"
 )
 
 // panePairs evaluates a condition on pairs of buffered rows.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
-	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/verb"
 )
 
 // matcher looks stream rows up in a table and emits the results.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
-	"github.com/millrace/millrace/operators/builtin/internal/verb"
+	"github.com/millrace/millrace/operators/internal/verb"
 )
 
 // planWithTable plans a stream-table join. A source table with versions is joined as of each

@@ -6,10 +6,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/operators"
-	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 	"github.com/millrace/millrace/operators/internal/keyed"
+	"github.com/millrace/millrace/operators/internal/verb"
 )
 
 // matcher is the keyed.Handler of a pattern. A key's timer is the end of its earliest partial match.

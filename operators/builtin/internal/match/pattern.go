@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/operators"
-	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
 

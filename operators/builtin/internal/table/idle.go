@@ -3,9 +3,9 @@ package table
 import (
 	"slices"
 
-	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/statestore"
 )
 

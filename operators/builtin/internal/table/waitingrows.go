@@ -7,9 +7,9 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/operators"
-	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/verb"
 )
 
 // waitingRows holds rows under the times that count for an Expiry. A row's own event time, which is

@@ -8,8 +8,8 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
-	"github.com/millrace/millrace/operators/builtin/internal/verb"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/verb"
 )
 
 // tiedResults collects the old and new results of one group, and emits those that differ. A row that

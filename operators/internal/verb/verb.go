@@ -1,4 +1,4 @@
-// Package verb holds what the built-in operators share: reading a configuration, evaluating
+// Package verb holds what the built-in and the typed operators share: reading a configuration, evaluating
 // expressions over a batch, and buffering only the columns that are needed. It knows no operator.
 package verb
 
