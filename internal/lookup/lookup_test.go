@@ -141,13 +141,16 @@ func TestContract(t *testing.T) {
 				return "", permanent.Mark(errors.New("refused"))
 			case 4:
 				panic("oops")
+			case 6:
+				return "", (*Busy)(nil)
 			}
 			return named(ctx, id)
 		}).test
-		for _, id := range []any{1, 2, 3, nil, 4, -1, 5, 1} {
+		for _, id := range []any{1, 2, 3, nil, 4, -1, 5, 1, 6} {
 			c.Rows = append(c.Rows, operatortest.Row{Values: []any{id}})
 		}
-		c.Want = append(want, "1 n1 @0", "1 n1 @0", "5 n5 @0", "errors: 3 @0: refused", "errors: 4 @0: panic: oops")
+		c.Want = append(want, "1 n1 @0", "1 n1 @0", "5 n5 @0", "errors: 3 @0: refused", "errors: 4 @0: panic: oops",
+			"errors: 6 @0: panic: runtime error: invalid memory address or nil pointer dereference")
 		c.Want = append(c.Want, slices.DeleteFunc(operatortest.Run(t, c), func(line string) bool { return !strings.HasPrefix(line, "errors: -1 ") })[0])
 		operatortest.Test(t, c)
 	}

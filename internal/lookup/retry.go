@@ -126,7 +126,9 @@ func guarded(ctx context.Context, do Call, done chan<- outcome) {
 		}
 		done <- o
 	}()
-	o.answer, o.err = do(ctx)
+	if o.answer, o.err = do(ctx); o.err != nil {
+		_ = o.err.Error() // a nil pointer in an error panics here, not in the engine
+	}
 }
 
 // receive waits for an outcome until abandonAfter has passed since the end of ctx.

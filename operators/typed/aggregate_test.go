@@ -154,6 +154,7 @@ func TestAggregatesEqualTheBuiltIn(t *testing.T) {
 		"session":    {"window": config{"session": "700ms"}},
 		"early":      {"window": config{"session": "700ms"}, "emit": "on_change"},
 		"last":       {"window": config{"last": "2s"}},
+		"running":    {"window": config{"last": "unlimited"}},
 		"last_rows":  {"window": config{"last_rows": 3}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -167,7 +168,7 @@ func TestAggregatesEqualTheBuiltIn(t *testing.T) {
 			builtin.Rows, builtin.Table, builtin.OutOfOrder = own.Rows, own.Table, own.OutOfOrder
 			own.Want = operatortest.Run(t, builtin)
 			operatortest.Test(t, own)
-			if combines := own.Plan(t).Combine != nil; combines == (name == "table" || strings.HasPrefix(name, "last")) {
+			if combines := own.Plan(t).Combine != nil; combines == (name == "table" || name == "running" || strings.HasPrefix(name, "last")) {
 				t.Errorf("combines: %v", combines)
 			}
 		})
