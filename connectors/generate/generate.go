@@ -55,8 +55,7 @@ type source struct {
 	seed   uint64
 	fields []field
 	schema *columnar.Schema
-
-	maxRows int64 // of a Read
+	env    connectors.Env
 }
 
 func plan(in connectors.SourceInput) (*connectors.SourcePlan, error) {
@@ -90,7 +89,7 @@ func plan(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 		Schema: schema, Bounded: s.rows > 0, Rereads: true,
 		New: func(env connectors.Env, _ []string) (connectors.Source, error) {
 			own := *s
-			own.maxRows = int64(env.BatchRows(batchRows, int(s.splits)))
+			own.env = env
 			return &own, nil
 		},
 	}, nil
@@ -184,7 +183,7 @@ type reader struct {
 
 // Read implements connectors.Reader.
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
-	left := min(r.maxRows, r.end-r.row)
+	left := min(int64(r.env.BatchRows(batchRows, int(r.splits))), r.end-r.row)
 	if left <= 0 {
 		return nil, io.EOF
 	}
