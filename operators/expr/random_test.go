@@ -2,6 +2,7 @@ package expr
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"math/rand"
 	"strings"
@@ -323,23 +324,22 @@ func checkPools(t testing.TB, p *Program, e *Eval) map[any]bool {
 	return seen
 }
 
-// checkLeaks runs a batch until all scratch memory is there, and then once more,
-// which must not make any.
+// checkLeaks runs a batch until a call makes no scratch memory. With closures that takes several, since
+// the pools then hand out slices of different sizes.
 func checkLeaks(t testing.TB, p *Program, b *columnar.Batch) {
 	t.Helper()
 	e := p.New()
-	var before map[any]bool
-	for range 3 {
-		before = checkPools(t, p, e)
+	for call := range 20 {
+		before := checkPools(t, p, e)
 		if _, _, err := e.run(b, p.mode); err != nil {
 			t.Fatal(err)
 		}
-	}
-	for first := range checkPools(t, p, e) {
-		if !before[first] {
-			t.Fatalf("%s: scratch memory is lost in every call", p.text)
+		after := checkPools(t, p, e)
+		if maps.DeleteFunc(after, func(first any, _ bool) bool { return before[first] }); call >= 2 && len(after) == 0 {
+			return
 		}
 	}
+	t.Fatalf("%s: scratch memory is lost in every call", p.text)
 }
 
 func note[T any](once func(any), slices [][]T) {
