@@ -20,7 +20,7 @@ import (
 // A call takes neither reflection nor an allocation if fn has up to two parameters that are int, int64, uint, uint64,
 // float64, bool, string, time.Time, Decimal or pointers, or three that are such integers, float64 or string, or four of
 // float64, and a result from the first list. Types defined from these count too. Strings and what pointers point to are
-// copied into blocks that serve many calls. Other functions are called through package reflect, at about 150 ns more.
+// copied into blocks that serve many calls. Other functions are called through package reflect, which takes a few times as long.
 //
 // The name wins over any function that a later Millrace adds. Func panics if the name is taken or a type is not supported.
 func Func(name string, fn any, opts ...Option) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -26,6 +27,7 @@ func Lint(g *Graph) spec.Errors {
 		l.operator(n)
 		l.tableDeletes(n)
 		l.sink(n)
+		l.topicLoop(n)
 		l.provisional(n)
 	}
 	if c := g.Class(); c != operators.Exact {
@@ -186,6 +188,17 @@ func (l *linter) sink(n *Node) {
 	if n.Kind == Sink && n.Sink.Guarantee != connectors.ExactlyOnce && n.Sink.Outbox == nil && !l.isMirror(n) {
 		verbs := map[connectors.Guarantee]string{connectors.AtLeastOnce: "repeat", connectors.AtMostOnce: "lose"}
 		l.warn(n.Pos, "guarantee", "%s writes %s: after a crash it may %s rows of the last epoch", n.Name, n.Sink.Guarantee, verbs[n.Sink.Guarantee])
+	}
+}
+
+// topicLoop warns about a sink whose rows can choose a topic that the pipeline reads. A loop through a
+// named topic is deliberate; this one depends on the data.
+func (l *linter) topicLoop(n *Node) {
+	for _, source := range l.g.Nodes {
+		if n.Kind == Sink && source.Kind == Source && topicname.InFamily(connectors.LogTopic(source.Source), n.Sink.TopicPrefix) {
+			l.warn(n.Pos, "topic-loop", "a row of %s can choose the topic %s, which %s reads", n.Name, connectors.LogTopic(source.Source), source.Name).Hint =
+				"give the sink a name with which no topic of a source begins"
+		}
 	}
 }
 

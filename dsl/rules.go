@@ -66,6 +66,7 @@ var warnings = map[string]string{
 	"shared-storage": "a pipeline with `workers` uses a path, which every worker must be able to reach",
 	"table-deletes":  "tombstones do not identify the table row to delete",
 	"test-value":     "a test has a value that its column cannot hold",
+	"topic-loop":     "rows can choose a topic that the pipeline reads",
 	"unspreadable":   "`workers` is set, but one worker would do all the work",
 	"unused":         "nothing reads a node",
 	"workers":        "`workers` exceeds `state_partitions`",

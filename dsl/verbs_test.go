@@ -320,7 +320,11 @@ func topicSink() *connectors.SinkSpec {
 			{Name: "partitions", Type: spec.Int, Min: "1", Doc: "Partitions of a new topic."},
 		},
 		Plan: func(in connectors.SinkInput) (*connectors.SinkPlan, error) {
-			return &connectors.SinkPlan{Topic: in.Config.Get("name").Text, Log: func(connectors.Env) (connectors.LogSink, error) { return nil, nil }}, nil
+			p := &connectors.SinkPlan{Topic: in.Config.Get("name").Text, Log: func(connectors.Env) (connectors.LogSink, error) { return nil, nil }}
+			if strings.HasSuffix(p.Topic, "-") { // stands for a sink with a suffix
+				p.Topic, p.TopicPrefix = "", p.Topic
+			}
+			return p, nil
 		},
 	}
 }

@@ -90,6 +90,10 @@ var SinkSpec = &connectors.SinkSpec{
 	Doc:     sinkDoc,
 	Fields: []spec.Field{
 		nameField,
+		{Name: "suffix", Type: spec.Expr, Example: "lower(kind)",
+			Doc: "chooses each row's topic: `name` followed by this string, int64 or bool"},
+		{Name: "max_topics", Type: spec.Int, Default: "100", Min: "1", Max: "10000",
+			Doc: "with `suffix`, the sink creates no topic once this many begin with `name`"},
 		{Name: "timestamp", Type: spec.Enum, Values: []string{writtenTime, eventTime}, Default: writtenTime,
 			Doc: "the records' timestamp. `event_time` suits consumers that rely on it, such as Kafka Streams; rows without one have the time of writing. The log deletes by it: a row that is older than the topic's `retention.ms` fails"},
 		{Name: "headers", Type: spec.ExprMap, Example: "{trace: trace}",
@@ -162,7 +166,7 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	create := func(env connectors.Env) (*sink, error) {
+	create := func(env connectors.Env, name string) (*sink, error) {
 		e, err := newEncoder(env.Logger)
 		if err != nil {
 			return nil, err
@@ -172,6 +176,15 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 		s.key, err = newKeys()
 		return s, err
 	}
+	if in.Config.Values["suffix"].Set {
+		if _, err := create(connectors.Env{}, name); err != nil {
+			return nil, err
+		}
+		return planRouter(in, name, create)
+	}
+	if limit := in.Config.Values["max_topics"]; limit.Set {
+		return nil, spec.Errorf(limit.Pos, "missing-key", "max_topics is set, but without suffix the sink writes one topic")
+	}
 	var kept *retention
 	var once sync.Once
 	plan := &connectors.SinkPlan{
@@ -180,7 +193,7 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 			if in.Config.Values["timestamp"].Text == eventTime {
 				once.Do(func() { kept = &retention{client: client.New(Cluster(env), client.Options{Logger: env.Logger})} })
 			}
-			s, err := create(env)
+			s, err := create(env, name)
 			if err != nil {
 				return nil, err
 			}
@@ -188,10 +201,10 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 			return s, nil
 		},
 	}
-	s, err := create(connectors.Env{})
+	s, err := create(connectors.Env{}, name)
 	if err == nil && s.opens() {
 		plan.Check = func(ctx context.Context, env connectors.Env) error {
-			s, err := create(env)
+			s, err := create(env, name)
 			if err != nil {
 				return err
 			}

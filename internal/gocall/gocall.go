@@ -1,6 +1,6 @@
 // Package gocall calls a function whose type is known only at run time, if possible without reflection.
 //
-// reflect.Call takes about 100 ns and allocates. A compiled call needs the function's type at compile time, and
+// reflect.Call is slow and allocates. A compiled call needs the function's type at compile time, and
 // there are too many. But types that are the same in memory are passed alike: a defined type and its underlying
 // type, all pointers, all integers of 64 bits. Go's own generics rely on that. So this package sorts types into a
 // few classes, and has a compiled call for each usual combination of them:

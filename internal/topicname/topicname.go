@@ -49,6 +49,12 @@ func PipelineOf(topic string) string {
 	return ""
 }
 
+// InFamily reports whether a sink whose rows append a suffix to prefix can write the topic. An empty prefix
+// is that of another sink.
+func InFamily(topic, prefix string) bool {
+	return prefix != "" && len(topic) > len(prefix) && strings.HasPrefix(topic, prefix) && PipelineOf(topic) == ""
+}
+
 // MaxLength is Kafka's limit, which stems from its use of topic names in directory names.
 const MaxLength = 249
 

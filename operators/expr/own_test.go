@@ -3,6 +3,7 @@ package expr
 import (
 	"errors"
 	"fmt"
+	"math/rand"
 	"net/netip"
 	"slices"
 	"strings"
@@ -140,5 +141,24 @@ func TestOwnFunctionsDoNotAllocate(t *testing.T) {
 		if n := allocationsPerRow(t, text, cells); n > 0.1 {
 			t.Errorf("%s allocates %.1f times a row", text, n)
 		}
+	}
+}
+
+func BenchmarkOwnCall(b *testing.B) {
+	register(b, map[string]any{"compiled": func(x, y float64) float64 { return x + y }, "reflected": func(x, y float32) float32 { return x + y }})
+	schema := mustSchema(b, "f float64", "g float64")
+	batch := (&data{r: rand.New(rand.NewSource(1))}).batch(schema, 1000)
+	batch.Sel = nil
+	for _, name := range own.names() {
+		p, _ := compile(name+"(f, g)", schema, Options{})
+		e := p.New()
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				if _, _, err := e.Run(batch); err != nil {
+					b.Fatal(err)
+				}
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*batch.Rows), "ns/row")
+		})
 	}
 }

@@ -44,11 +44,9 @@ func Clear(ctx context.Context, c *client.Client, g, next *dsl.Graph) (kept []st
 	}
 	scan, cancel := context.WithTimeout(ctx, scanTimeout)
 	defer cancel()
-	for _, n := range g.Nodes {
-		if n.Kind != dsl.Sink || n.Sink.Topic == "" || slices.Contains(kept, n.Sink.Topic) {
-			continue
-		}
-		topic := n.Sink.Topic
+	written, err := s.sinkTopics(ctx, g)
+	errs = append(errs, err)
+	for _, topic := range written {
 		switch filled, err := s.filled(ctx, topic); {
 		case err != nil:
 			errs = append(errs, err)
@@ -59,6 +57,19 @@ func Clear(ctx context.Context, c *client.Client, g, next *dsl.Graph) (kept []st
 		}
 	}
 	return kept, errors.Join(errs...)
+}
+
+// sinkTopics returns the topics that the sinks of g may have written.
+func (s *scratch) sinkTopics(ctx context.Context, g *dsl.Graph) (topics []string, err error) {
+	all, err := s.client.ListTopics(ctx)
+	for _, t := range all {
+		if slices.ContainsFunc(g.Nodes, func(n *dsl.Node) bool {
+			return n.Kind == dsl.Sink && (n.Sink.Topic == t.Name || topicname.InFamily(t.Name, n.Sink.TopicPrefix))
+		}) {
+			topics = append(topics, t.Name)
+		}
+	}
+	return topics, err
 }
 
 func reads(g *dsl.Graph, topic string) bool {

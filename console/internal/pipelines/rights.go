@@ -67,14 +67,14 @@ func mayReadState(ctx context.Context, r *api.Request, g *dsl.Graph) error {
 }
 
 // guardingTopics returns the topics that a pipeline reads and writes. Other sources, such as
-// files, have no ACLs, so the topic that holds their positions stands in for them.
+// files, have no ACLs, so the topic that holds their positions stands in for them, and for topics that rows choose.
 func guardingTopics(g *dsl.Graph) []string {
 	var topics []string
 	for _, n := range g.Nodes {
 		switch {
 		case n.Kind == dsl.Source && connectors.LogTopic(n.Source) != "":
 			topics = append(topics, connectors.LogTopic(n.Source))
-		case n.Kind == dsl.Source:
+		case n.Kind == dsl.Source, n.Kind == dsl.Sink && n.Sink.TopicPrefix != "":
 			topics = append(topics, g.Name+topicname.SplitsSuffix)
 		case n.Kind == dsl.Sink && n.Sink.Topic != "":
 			topics = append(topics, n.Sink.Topic)

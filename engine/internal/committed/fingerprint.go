@@ -164,8 +164,10 @@ func (c *Epoch) TargetRecord(sink *dsl.Node) TargetRecord {
 		for _, k := range sink.Key {
 			fmt.Fprintf(w, " %d", slices.Index(sink.Table.Key, k.Text))
 		}
-		if !path.KeepsKey() {
+		if !path.KeepsKey() || sink.Sink.PlacedBy != "" {
 			io.WriteString(w, r.Rows)
+		} else if sink.Sink.TopicPrefix != "" { // another suffix puts a key into another topic
+			describeConfig(w, sink.Config, func(v spec.Value) bool { return v.Type == spec.Expr })
 		}
 		if plan.Keyed(path.Origin) && !plan.Scannable(path.Origin) { // its state can be empty, and so change freely, while the target is not
 			io.WriteString(w, path.Origin.Op.StateLayout)

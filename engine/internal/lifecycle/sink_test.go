@@ -19,6 +19,7 @@ type sink struct {
 	connector  string // "file", "topic", "stdout" or "remote"
 	target     string
 	settings   string // of a remote
+	suffix     string // of a topic: the column that chooses it, if any
 	// addedBy and movedBy are the edits that add the sink and give it a new target; 0 if none does.
 	addedBy, movedBy int
 }
@@ -28,6 +29,10 @@ func (s sink) yaml() string {
 	switch s.connector {
 	case "file":
 		target = outputDir + "/" + target
+	case "topic":
+		if s.suffix != "" {
+			target = fmt.Sprintf("{name: %s., suffix: %s, max_topics: 1000}", target, s.suffix)
+		}
 	case "stdout":
 		target = "{}, format: json"
 	case "remote":
@@ -47,6 +52,9 @@ func (s sink) messages(w *world) (all []message) {
 	var content []byte
 	switch s.connector {
 	case "topic":
+		if s.suffix != "" {
+			return s.routedMessages(w)
+		}
 		return w.readTopic(s.target)
 	case "remote":
 		return w.database.read(s.target)

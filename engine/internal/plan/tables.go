@@ -53,10 +53,14 @@ func ReadsOnlyTables(n *dsl.Node) bool {
 	})
 }
 
-// KeyColumns returns where the key of a sink's table is in the rows that it receives.
+// KeyColumns returns where the key of a sink's table is in the rows that it receives. The column that
+// places a row in the target counts as a part of it.
 func KeyColumns(sink *dsl.Node) []int {
 	var key []int
 	for _, name := range sink.Table.Key {
+		key = append(key, sink.Inputs[0][0].Schema().Index(name))
+	}
+	if name := sink.Sink.PlacedBy; name != "" {
 		key = append(key, sink.Inputs[0][0].Schema().Index(name))
 	}
 	return key

@@ -74,6 +74,6 @@ func Target(sink *dsl.Node) string { return cmp.Or(sink.Sink.Topic, sink.Sink.Ta
 // SharesTarget reports whether another sink writes to the target of this one.
 func (p *Plan) SharesTarget(sink *dsl.Node) bool {
 	return Target(sink) != "" && slices.ContainsFunc(p.Graph.Nodes, func(n *dsl.Node) bool {
-		return n.Kind == dsl.Sink && n != sink && n.Verb == sink.Verb && Target(n) == Target(sink)
+		return n.Kind == dsl.Sink && n != sink && (n.Verb == sink.Verb && Target(n) == Target(sink) || topicname.InFamily(sink.Sink.Topic, n.Sink.TopicPrefix))
 	})
 }

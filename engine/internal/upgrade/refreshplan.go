@@ -133,7 +133,7 @@ func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 	switch {
 	case c.isNew:
 	case named && !(c.unchecked && sweepable):
-		if plan.PathTo(c.sink.Inputs[0][0]).KeepsKey() {
+		if plan.PathTo(c.sink.Inputs[0][0]).KeepsKey() && c.sink.Sink.PlacedBy == "" {
 			s.refresh.stale = shard.DeleteStale
 		}
 	case sweepable && (c.rebuilt || c.was.Sweep || p.refreshRequested(c)):
@@ -147,6 +147,9 @@ func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 	default:
 		s.Refused = true
 		s.Reason += "; it cannot be rebuilt in place, because old keys can be found only in a topic that no other sink writes"
+		if c.sink.Sink.TopicPrefix != "" {
+			s.Reason += ", and that has no suffix"
+		}
 		s.Remedy = fmt.Sprintf("give it %s; or run with --drop-state %s to add the table to whatever it holds", p.newTargetFor(c.sink), s.Operator)
 	}
 }
