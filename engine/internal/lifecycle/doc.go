@@ -45,6 +45,7 @@
 //	times                                         expiry, changes and the time of arrival, in pipelines of their own
 //	values                                        objects, maps and computed lists in aggregate and unnest
 //	formulas                                      expressions around an aggregate; previous and next
+//	joinwhere, ties                               join conditions and existence; top with ties
 //	source, sink                                  connectors: their model, and their real input and output
 //	feed, journal, remote                         sources with an intake and with truncations; a sink with an outbox
 //	world, worker, fleet, link, pause             the real engine and log, and the means to interrupt them

@@ -112,6 +112,9 @@ func (d verbDrawer) top() verb {
 		size := d.seconds(10, 30)
 		t.window = window{"tumbling", size, size, d.lateness()}
 	}
+	if d.oneIn(2) {
+		return d.tiedTop(t)
+	}
 	return t
 }
 
@@ -152,6 +155,9 @@ func (d verbDrawer) window() window {
 }
 
 func (d verbDrawer) join() verb {
+	if d.oneIn(2) {
+		return d.conditionalJoin()
+	}
 	j := join{prefix: d.node + "_", keep: pick(d.drawer, "inner", "left"), endless: d.pipeline.endless}
 	if d.right.table {
 		d.require(len(d.right.key) > 0 && (!d.in.table || d.in.key != nil))

@@ -13,7 +13,8 @@ var sides = [2]string{"left", "right"}
 type join struct {
 	on           [2][]string
 	keep, prefix string
-	within       *[2]int64 // before and after; only between streams
+	within       *[2]int64  // before and after; only between streams
+	where        *[2]string // a left column that must not exceed a right one
 	lateness     int64
 	endless      bool // the pipeline never reaches the end of its input
 }
@@ -22,6 +23,9 @@ func (j join) String() string {
 	s := fmt.Sprintf("on: {left: %s, right: %s}, keep: %s, prefix: %s", flow(j.on[left]), flow(j.on[right]), j.keep, j.prefix)
 	if j.within != nil {
 		s += fmt.Sprintf(", within: {before: %s, after: %s}", duration(j.within[0]), duration(j.within[1]))
+	}
+	if j.where != nil {
+		s += fmt.Sprintf(", where: %s <= %s%s", j.where[left], j.prefix, j.where[right])
 	}
 	if j.lateness > 0 {
 		s += ", lateness: " + duration(j.lateness)
@@ -33,7 +37,9 @@ func (j join) apply(in ...relation) relation {
 	out := in[left].keyedOutput()
 	out.lineage = out.and(in[right].lineage)
 	for _, name := range without(in[right].names(), j.on[right]...) {
-		out.columns = append(out.columns, column{j.prefix + name, in[right].column(name).kind})
+		if !j.existence() {
+			out.columns = append(out.columns, column{j.prefix + name, in[right].column(name).kind})
+		}
 	}
 	switch {
 	case in[left].table && in[right].table:
@@ -56,7 +62,7 @@ func (j join) matches(l, r row, nullIsKey bool) bool {
 			return false
 		}
 	}
-	return true
+	return j.holds(l, r)
 }
 
 // pair returns the output for two rows. One of them is nil if the other has no match.
@@ -83,11 +89,11 @@ func (j join) pair(columns []column, l, r values) values {
 func (j join) allPairs(out *relation, lefts, rights []row, match func(l, r row) bool) {
 	for _, l := range lefts {
 		for _, r := range rights {
-			if match(l, r) {
+			if match(l, r) && !j.existence() {
 				out.rows = append(out.rows, row{values: j.pair(out.columns, l.values, r.values), time: max(l.time, r.time)})
 			}
 		}
-		if j.keeps(left) && !slices.ContainsFunc(rights, func(r row) bool { return match(l, r) }) {
+		if j.keepsAlone(slices.ContainsFunc(rights, func(r row) bool { return match(l, r) })) {
 			out.rows = append(out.rows, row{values: j.pair(out.columns, l.values, nil), time: l.time})
 		}
 	}
@@ -107,10 +113,15 @@ func (j join) streams(out *relation, in []relation) {
 }
 
 func (j join) tables(out *relation, in []relation) {
-	if !slices.Equal(j.on[right], in[right].key) || j.keep == "right" {
-		panic(undetermined("the model matches the right table by its key"))
-	}
 	out.table, out.key = true, in[left].key
+	switch {
+	case j.existence():
+	case in[right].isKey(j.on[right]) && j.keep != "right":
+	case !in[left].isKey(j.on[left]) && in[right].key != nil && j.keep == "inner":
+		out.key = j.pairKey(in)
+	default:
+		panic(undetermined("the model matches the right table by its key, or neither"))
+	}
 	j.allPairs(out, in[left].rows, in[right].rows, func(l, r row) bool { return j.matches(l, r, j.keep == "full") })
 }
 
@@ -118,7 +129,8 @@ func (j join) tables(out *relation, in []relation) {
 // complete before the stream's first row. Otherwise the table's columns are guesses.
 func (j join) lookUp(out *relation, stream, table relation) {
 	exact := table.asOf != nil || !table.grows && !(table.waits && j.endless)
-	if !exact && !j.keeps(left) {
+	several := !table.isKey(j.on[right])
+	if table.key == nil || !exact && (!j.keeps(left) || several || j.where != nil) {
 		panic(undetermined("which rows find a match depends on the order of arrival"))
 	}
 	rows := stream.rows
@@ -131,13 +143,19 @@ func (j join) lookUp(out *relation, stream, table relation) {
 		if table.asOf != nil {
 			version = table.asOf(l.time)
 		}
-		var match values
-		if at := slices.IndexFunc(version.rows, func(r row) bool { return j.matches(l, r, false) }); at >= 0 {
-			match = version.rows[at].values
+		matches := slices.DeleteFunc(slices.Clone(version.rows), func(r row) bool { return !j.matches(l, r, false) })
+		if j.keepsAlone(len(matches) > 0) {
+			matches = []row{{}}
+		} else if j.existence() {
+			matches = nil
 		}
-		if match != nil || j.keeps(left) {
-			l.values = j.pair(out.columns, l.values, match)
-			out.rows = append(out.rows, l)
+		if several && !j.existence() {
+			l.place = place{}
+		}
+		for _, r := range matches {
+			result := l
+			result.values = j.pair(out.columns, l.values, r.values)
+			out.rows = append(out.rows, result)
 		}
 	}
 	if !exact {
