@@ -118,9 +118,7 @@ func TestTopWithTiesForgetsDisplacedRows(t *testing.T) {
 		r.commit()
 	}
 	checkRigRows(t, "the result", r.out, rigOutput{"0 1 49 1 1 ": 1, "0 2 49 1 2 ": 1, "0 3 49 1 3 ": 1})
-	entries := 0
-	r.must(r.task.View("op").Entries(func(int32, []byte, []byte) error { entries++; return nil }))
-	if entries != 5 {
+	if entries := r.entries(); entries != 5 {
 		t.Errorf("state has %d entries, want a group, a level and three rows", entries)
 	}
 }
@@ -136,6 +134,7 @@ func TestTopWindowFaults(t *testing.T) {
 		{"n: int64, window_end: int64", config{"of": "input"}, "the input has no windows"},
 		{"n: int64, window_end: timestamp", config{"of": "input", "tumbling": "1m"}, "the windows are those of the input, so tumbling does not apply; remove tumbling [window]"},
 		{"n: int64", config{"lateness": "1m"}, "the window has no length; write {tumbling: 1m}, or input for the windows that the input has"},
+		{"n: int64", config{"of": "1m"}, `"1m" is not a window; write {tumbling: 1m}, or input`},
 		{"n: int64, tie: int64", nil, `top adds a column "tie", which already exists; rename it first [duplicate]`},
 	} {
 		of := operatortest.Case{Spec: topSpec, Schema: operatortest.Schema(t, c.schema), Config: config{"rows": 1, "ties": true, "order": "n"}}

@@ -24,8 +24,8 @@ var errOutsideWindow = errors.New("window: input needs rows whose event time is 
 func windowFields() []spec.Field {
 	fields := window.TumblingFields()
 	fields[0].Required = false
-	return append(fields, spec.Field{Name: "of", Type: spec.Enum, Values: []string{"input"}, Example: "input",
-		Doc: "ranks the rows that have the same `window_start` and `window_end`, instead of tumbling windows; `window: input` is short for it"})
+	return append(fields, spec.Field{Name: "of", Type: spec.String, Example: "input",
+		Doc: "only `input`: ranks the rows that have the same `window_start` and `window_end`, instead of tumbling windows; `window: input` is short for it"})
 }
 
 // windows is the `window` mapping, planned.
@@ -39,9 +39,10 @@ type windows struct {
 }
 
 func planWindows(c *verb.Reader, v spec.Value) windows {
+	const hint = "write {tumbling: 1m}, or input for the windows that the input has"
 	of := v.Sub.Get("of")
 	if !of.Set && !v.Sub.Get("tumbling").Set {
-		c.Errorf(v.Pos, "missing-key", "the window has no length").Hint = "write {tumbling: 1m}, or input for the windows that the input has"
+		c.Errorf(v.Pos, "missing-key", "the window has no length").Hint = hint
 		return windows{}
 	}
 	if !of.Set {
@@ -50,6 +51,10 @@ func planWindows(c *verb.Reader, v spec.Value) windows {
 			return windows{}
 		}
 		return windows{w, -1, window.Warnings(v)}
+	}
+	if of.Text != "input" {
+		c.Errorf(of.Pos, "window", "%q is not a window", of.Text).Hint = hint
+		return windows{}
 	}
 	for _, f := range window.TumblingFields() {
 		if given := v.Sub.Get(f.Name); given.Set && f.Name != "lateness" {
