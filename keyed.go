@@ -9,7 +9,7 @@ import (
 
 // Keyed registers a verb that keeps a State and a timer for each key. A node's keys are the fields of Config, and:
 //
-//	by        the key columns
+//	by        the key columns, which can be computed
 //	lateness  how far behind the watermark a row may arrive; later ones go to the port late
 //	expire    how long after its last row a key loses its state and its timer
 //

@@ -59,7 +59,7 @@ func TestKeyedAcrossReleases(t *testing.T) {
 pipeline: visits
 options: {state_partitions: 1}
 sources: {in: {file: %q, format: json, schema: {user: string, pages: int64, bonus: int64, at: timestamp}, event_time: at}}
-operators: {seen: {from: in, visits: {by: user, expire: never}}}
+operators: {seen: {from: in, visits: {by: {name: upper(user)}, expire: never}}}
 sinks: {out: {from: seen, file: %q}}`, in, out), millrace.Data(filepath.Join(dir, "data")), millrace.Logger(slog.New(slog.DiscardHandler)))
 		if err == nil {
 			err = p.Run(t.Context())

@@ -86,6 +86,7 @@ var Layers = []Placement{
 	{"operators/builtin/internal/*", 58},
 	{"operators/builtin/internal/table", 56},
 	{"operators/builtin/internal/window", 56},
+	{"operators/internal/keyed", 55},
 	{"operators/internal/verb", 54},
 	{"operators/operatortest", 60},
 	{"connectors/connectortest", 61},
@@ -93,7 +94,6 @@ var Layers = []Placement{
 	{"internal/sourcetest", 61},
 
 	{"dsl", 50},
-	{"operators/internal/keyed", 46},
 	{"operators/internal/held", 45},
 	{"internal/lookup", 45},
 

@@ -16,8 +16,7 @@ import (
 // keyedFields are the keys of every keyed operator.
 var keyedFields = []spec.Field{
 	verb.By("the key columns; without any, all rows have one key", "[device]"),
-	{Name: "lateness", Type: spec.Duration, Default: "0s", Min: "0s", Example: "10s",
-		Doc: "how far behind the watermark a row may arrive, in event time; rows and timers wait this much longer"},
+	verb.LatenessField,
 	{Name: "expire", Type: spec.Duration, Default: "never", Min: "1ms", Values: []string{"never"}, Example: "30d",
 		Doc: "how long after its last row a key loses its state and its timer, in event time"},
 }
@@ -56,7 +55,7 @@ func (v *keyedVerb[Config, In, State, Out]) plan(in operators.PlanInput) (*opera
 	r := verb.Read(in)
 	by := r.Key("by")
 	node, input := in.Config, r.Schema
-	core := keyed.Config{Input: input, By: by.Names, Lateness: r.Micros("lateness"), Expire: r.Micros("expire")}
+	core := keyed.Config{Verb: v.name, Input: input, By: by, Lateness: r.Micros("lateness"), Expire: r.Micros("expire")}
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
@@ -80,10 +79,10 @@ func (v *keyedVerb[Config, In, State, Out]) plan(in operators.PlanInput) (*opera
 		e.Hint = fmt.Sprintf("results have the key's columns already; remove that field of %T", *new(Out))
 		return nil, e
 	}
-	layout := newKeyedLayout(v.name, by, core, v.in.Schema(), checked)
+	layout := newKeyedLayout(plan.StateLayout, core, v.in.Schema(), checked)
 	plan.StateLayout, plan.ReadsLayout = layout.String(), layout.reads
-	describeExpiry(plan, in, v.state.Layout() != "" && len(core.By) > 0)
-	return by.Attach(plan), nil
+	describeExpiry(plan, in, v.state.Layout() != "" && len(by.Names) > 0)
+	return plan, nil
 }
 
 func (v *keyedVerb[Config, In, State, Out]) newHandler(c Config, match *bind.Match[In], ctx *operators.Context) (h *handler[In, State, Out], err error) {

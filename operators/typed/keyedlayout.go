@@ -7,7 +7,6 @@ import (
 
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/keyed"
-	"github.com/millrace/millrace/operators/internal/verb"
 )
 
 // keyedLayout is the StateLayout of a keyed operator. It includes the columns of In, since rows wait in state.
@@ -23,11 +22,11 @@ const (
 	stateMark = "} state {"
 )
 
-func newKeyedLayout(name string, by verb.Key, c keyed.Config, in *columnar.Schema, state keyed.Migrator) keyedLayout {
+func newKeyedLayout(key string, c keyed.Config, in *columnar.Schema, state keyed.Migrator) keyedLayout {
 	describe := func(name string) string { return name + ": " + c.Input.Columns[c.Input.Index(name)].Type.Values() }
-	l := keyedLayout{key: fmt.Sprintf("%s by {%s}", name, by), state: state}
+	l := keyedLayout{key: key, state: state}
 	for i, name := range c.Reads {
-		if slices.Contains(c.By, name) {
+		if slices.Contains(c.By.Names, name) {
 			continue
 		}
 		if l.columns = append(l.columns, describe(name)); !in.Columns[i].Type.Nullable {

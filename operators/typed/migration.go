@@ -48,9 +48,9 @@ func newEvolution[State any](codec *bind.State[State], m Migration[State]) (evol
 	e := evolution[State]{codec: codec, migration: m, zero: codec.Append(nil, new(State)), converts: map[string]bool{}}
 	switch {
 	case m.err != nil:
-		return e, fmt.Errorf("Migrate: %w", m.err)
+		return e, fmt.Errorf("in Migrate, %w", m.err)
 	case m.convert != nil && m.format == codec.Layout():
-		return e, fmt.Errorf("Migrate: the old type has the fields of State (%s), so their values cannot be told apart; rename the field whose meaning changes", m.format)
+		return e, fmt.Errorf("in Migrate, the old type has the fields of State (%s), so their values cannot be told apart; rename the field whose meaning changes", m.format)
 	}
 	return e, nil
 }

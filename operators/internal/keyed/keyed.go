@@ -16,10 +16,12 @@
 package keyed
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/verb"
 )
 
 // Never is the time of a timer that is not set.
@@ -72,8 +74,9 @@ type Migrator interface {
 
 // Config describes an operator. Durations are microseconds.
 type Config struct {
-	Input    *columnar.Schema
-	By       []string          // the key columns; not nil
+	Verb     string
+	Input    *columnar.Schema // with the computed keys
+	By       verb.Key
 	Reads    []string          // the columns that the Handler reads
 	Results  []columnar.Column // those that it adds to the key columns
 	Lateness int64
@@ -81,20 +84,16 @@ type Config struct {
 	New      func(*operators.Context) (Handler, error)
 }
 
-// Plan returns the operator's plan, to which the caller adds StateLayout and Keeps. It fails if two
-// columns of the output have one name.
+// Plan returns the operator's plan, to which the caller adds Keeps, and to whose StateLayout it appends.
+// It fails if two columns of the output have one name.
 func (c Config) Plan() (*operators.Plan, error) {
-	var key, waiting []columnar.Column
-	for _, name := range c.By {
-		key = append(key, c.Input.Columns[c.Input.Index(name)])
-	}
-	output, err := columnar.NewSchema(slices.Concat(key, c.Results)...)
+	output, err := columnar.NewSchema(slices.Concat(c.By.Columns, c.Results)...)
 	if err != nil {
 		return nil, err
 	}
-	read := []string{}
+	waiting, read := []columnar.Column{}, []string{}
 	for _, column := range c.Input.Columns {
-		if slices.Contains(c.By, column.Name) || slices.Contains(c.Reads, column.Name) {
+		if slices.Contains(c.By.Names, column.Name) || slices.Contains(c.Reads, column.Name) {
 			column.Type.Nullable = true
 			waiting, read = append(waiting, column), append(read, column.Name)
 		}
@@ -103,12 +102,13 @@ func (c Config) Plan() (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &operators.Plan{
-		Output: output, Columns: [][]string{read}, Key: [][]string{c.By}, Class: operators.Exact, StateVersion: 1,
+	return c.By.Attach(&operators.Plan{
+		Output: output, Columns: [][]string{read}, Key: [][]string{c.By.Names}, Class: operators.Exact,
+		StateVersion: 1, StateLayout: fmt.Sprintf("%s by {%s}", c.Verb, c.By),
 		MayFail: true, Positions: true, KeepsEventTime: true, KeepsTraces: true,
-		Timing: &operators.Timing{FirstEnd: func(t int64) int64 { return t + 1 }, Lateness: c.Lateness, Hold: c.Lateness},
+		Timing: verb.PointTiming(c.Lateness, 0),
 		New: func() (operators.Operator, error) {
-			return &operator{config: c, held: held, results: newResults(output, len(key))}, nil
+			return &operator{config: c, held: held, results: results{schema: output, keys: verb.NewBuffers(c.By.Columns)}}, nil
 		},
-	}, nil
+	}), nil
 }

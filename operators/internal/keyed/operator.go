@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/held"
 	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -31,6 +32,7 @@ const (
 // operator is one instance. Between its calls every entry is on the agenda no later than it is due, and between
 // epochs every entry has state or a timer.
 type operator struct {
+	verb.NoHooks
 	config  Config
 	held    *columnar.Schema // of buffered rows
 	ctx     *operators.Context
@@ -61,7 +63,7 @@ func (o *operator) Open(ctx *operators.Context) (err error) {
 		return errors.New("opened without state")
 	}
 	var key []int
-	for _, name := range o.config.By {
+	for _, name := range o.config.By.Names {
 		key = append(key, o.held.Index(name))
 	}
 	for _, c := range o.held.Columns {
@@ -96,14 +98,9 @@ func (o *operator) Process(_ int, b *columnar.Batch, out operators.Output) error
 	return o.rows.Add(&c)
 }
 
-// Timer is never called: the operator sets none of the engine's timers.
-func (o *operator) Timer(int32, []byte, int64, operators.Output) error { return nil }
-
 func (o *operator) Watermark(t int64, out operators.Output) error {
 	o.out, o.ended, o.fired, o.stopped = out, t == columnar.MaxTime, 0, false
-	if !o.ended {
-		t = max(t, columnar.MinTime+o.config.Lateness) - o.config.Lateness
-	}
+	t = verb.Cutoff(t, o.config.Lateness)
 	err := o.rows.ReleaseWhile(t, o.deliver)
 	for err == nil && o.agenda.due(t) {
 		if err = o.wake(t); err == nil && o.agenda.due(t) && (o.stopped || o.ctx.State.EpochFull()) {
@@ -123,8 +120,6 @@ func (o *operator) FlushEpoch(operators.Output) error {
 	}
 	return o.agenda.flush()
 }
-
-func (o *operator) Close() error { return nil }
 
 // deliver hands sorted rows to the handler, each after the timers before it. It returns how many rows
 // the step has had room for.

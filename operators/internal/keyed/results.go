@@ -3,6 +3,7 @@ package keyed
 import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/verb"
 )
 
 // resultRows is the number of results at which they are emitted.
@@ -17,17 +18,6 @@ type results struct {
 
 	key   []byte
 	batch columnar.Batch
-}
-
-func newResults(schema *columnar.Schema, keyColumns int) results {
-	return results{schema: schema, keys: newBuffers(schema.Columns[:keyColumns])}
-}
-
-func newBuffers(columns []columnar.Column) (buffers []*columnar.Buffer) {
-	for _, c := range columns {
-		buffers = append(buffers, columnar.NewBuffer(c.Type, 0))
-	}
-	return buffers
 }
 
 // extend describes the results of one call, up to a total of n.
@@ -63,7 +53,7 @@ func (r *results) flush(h Handler, out operators.Output) error {
 
 // failTimer reports a timer's failure as a result that has only its key and time.
 func (r *results) failTimer(e entry, at int64, cause error, out operators.Output) error {
-	b, columns := &columnar.Batch{Schema: r.schema, Rows: 1, EventTime: []int64{at}}, newBuffers(r.schema.Columns)
+	b, columns := &columnar.Batch{Schema: r.schema, Rows: 1, EventTime: []int64{at}}, verb.NewBuffers(r.schema.Columns)
 	if err := columnar.DecodeKey(e.table.Key(nil, e.slot), columns[:len(r.keys)]); err != nil {
 		return err
 	}

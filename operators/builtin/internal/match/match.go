@@ -67,7 +67,7 @@ func planMatch(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	reads := p.columnsRead()
 	plan, err := keyed.Config{
-		Input: c.Schema, By: by.Names, Reads: reads, Results: slices.Concat(bounds, p.columns), Lateness: lateness, Expire: p.within,
+		Verb: "match", Input: c.Schema, By: by, Reads: reads, Results: slices.Concat(bounds, p.columns), Lateness: lateness, Expire: p.within,
 		New: func(ctx *operators.Context) (keyed.Handler, error) { return newMatcher(p, ctx), nil },
 	}.Plan()
 	if err != nil {
@@ -76,8 +76,8 @@ func planMatch(in operators.PlanInput) (*operators.Plan, error) {
 		return nil, e
 	}
 	plan.Notes = p.notes
-	plan.StateLayout = fmt.Sprintf("match by {%s} of {%s} %s", by, p.describe(plan.Columns[0]), p)
+	plan.StateLayout += fmt.Sprintf(" of {%s} %s", p.describe(plan.Columns[0]), p)
 	plan.Keeps = fmt.Sprintf("rows until the watermark is %s, and up to %d partial matches of each key for %s",
 		verb.PastText(lateness), p.maxPartial, spec.DurationText(verb.Duration(p.within)))
-	return by.Attach(plan), nil
+	return plan, nil
 }
