@@ -28,7 +28,7 @@ var changesSpec = &operators.Spec{
 		{Name: "before", Type: spec.String, Doc: "adds the columns of the old row, with this in front of their names", Example: "old_"},
 	},
 	Example: `moves:
-  from: orders_with_user
+  from: users
   changes: {before: old_}
 `,
 	Tables:   true,
