@@ -52,7 +52,7 @@ func markArrivalTimes(g *Graph) {
 	for _, n := range g.Nodes {
 		fed[n] = n.EventTime != nil && n.EventTime.Arrival ||
 			slices.ContainsFunc(slices.Concat(n.Inputs...), func(e Edge) bool { return fed[e.From] && e.From.HasEventTime })
-		if op := n.Op; fed[n] && op != nil && op.Key != nil && (op.Timing != nil || op.RisingTimes || op.Positions) {
+		if op := n.Op; fed[n] && op != nil && op.Key != nil && (op.Timing != nil || op.RisingTimes || op.Positions || op.Expires) {
 			op.Class = operators.Arrival
 		}
 	}
