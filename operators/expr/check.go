@@ -27,8 +27,6 @@ type checker struct {
 	loose int
 	tries int // calls of try around the current node
 
-	keys []ast.Node // arguments that may be secrets; see canonical
-
 	lets   []letVar // innermost last
 	slots  int      // variables so far
 	nodes  int      // nodes visited, against MaxNodes

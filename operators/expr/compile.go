@@ -57,7 +57,7 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 		return nil, err
 	}
 	info := root.info()
-	prog := &Program{text: text, canonical: c.canonical(tree.Node), zone: c.zone, schema: schema, root: root, slots: c.slots,
+	prog := &Program{text: text, canonical: Redact(tree.Node.String()), zone: c.zone, schema: schema, root: root, slots: c.slots,
 		mode: Columns, mayFail: info.fails || opts.MaxWork > 0, maxWork: max(opts.MaxWork, 0)}
 	if opts.MaxWork > 0 || info.opaque && !vectorized(root) {
 		prog.mode = Rows

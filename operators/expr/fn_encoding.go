@@ -31,12 +31,11 @@ var encodingFunctions = []builtin{
 	{
 		Function: Function{Name: "hmac", Category: "encoding", Signatures: []string{"hmac(s string, key string constant[, hash string constant]) string"},
 			Doc: "The HMAC in hexadecimal, with `sha256` or else the `hash` `sha512`, `sha1` or `md5`. `s` and `key` can also be bytes. " +
-				"Take the key from the environment, as in `hmac(email, \"${KEY}\")`: messages and `explain` then do not show it.",
+				"Take the key from the environment, as in `hmac(email, \"${KEY}\")`: messages, `explain` and stored state then do not show it.",
 			Examples: []Example{{`hmac("what do ya want for nothing?", "Jefe", "md5")`, `"750c783e6ab0b503eaa86e310a5db738"`}}},
 		overloads: orBytes(0, orBytes(1,
 			overload{params: []param{p("s", kString), fixed("key", kString)}, result: typ{kind: kString}, cost: costHeavy, bind: bindHMAC},
 			overload{params: []param{p("s", kString), fixed("key", kString), fixed("hash", kString)}, result: typ{kind: kString}, cost: costHeavy, bind: bindHMAC})...),
-		special: checkHMAC,
 	},
 	{
 		Function: Function{Name: "uuid", Category: "encoding",
@@ -94,15 +93,6 @@ func hashed(newHash func() stdhash.Hash, prefix []byte, write func(dst, sum []by
 }
 
 func digest(newHash func() stdhash.Hash) kernel { return hashed(newHash, nil, hex.AppendEncode) }
-
-func checkHMAC(c *checker, cl *call) (node, *Error) {
-	args, err := c.checkArgs(cl, 2)
-	if err != nil {
-		return nil, err
-	}
-	c.keys = append(c.keys, cl.args[1])
-	return c.callWith(cl.name, spanOf(cl.at), args)
-}
 
 var hashes = map[string]func() stdhash.Hash{"sha256": sha256.New, "sha512": sha512.New, "sha1": sha1.New, "md5": md5.New}
 

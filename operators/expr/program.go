@@ -27,7 +27,7 @@ func (p *Program) Text() string { return p.text }
 
 // Canonical returns the expression in a normal form: white space, redundant parentheses and
 // the spelling of operators do not show. Equal canonical texts over equal schemas, with an
-// equal Zone, mean equal programs, so both can identify state.
+// equal Zone, mean equal programs, so both can identify state. It has passed Redact.
 func (p *Program) Canonical() string { return p.canonical }
 
 // Zone returns the name of Options.Zone if that is not UTC and the result depends on it, else "".

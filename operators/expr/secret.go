@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/expr-lang/expr/ast"
+	"github.com/expr-lang/expr/file"
 	"github.com/expr-lang/expr/parser/lexer"
 )
 
@@ -39,19 +39,28 @@ func excerpt(text string) string {
 	return string(runes[:end]) + "…"
 }
 
-// canonical returns Program.Canonical, which is stored with state and so has digests in place of
-// keys. It changes the tree.
-func (c *checker) canonical(root ast.Node) string {
-	for i := range c.keys {
-		ast.Walk(&c.keys[i], digester{})
+// Redact returns the text of an expression for storing, as in the layout of state. If it calls hmac, each of
+// its strings is replaced by a digest, since one is the key. Other expressions stay as they are.
+func Redact(text string) string {
+	if !strings.Contains(text, "hmac") {
+		return text
 	}
-	return root.String()
-}
-
-type digester struct{}
-
-func (digester) Visit(n *ast.Node) {
-	if s, ok := (*n).(*ast.StringNode); ok {
-		s.Value = fmt.Sprintf("key %.8x", sha256.Sum256([]byte(s.Value)))
+	digest := func(s string) string { return fmt.Sprintf(`"#%.8x"`, sha256.Sum256([]byte(s))) }
+	toks, err := lexer.Lex(file.NewSource(text))
+	if err != nil {
+		return digest(text)
 	}
+	var out strings.Builder
+	runes, done, keyed := []rune(text), 0, false
+	for i, t := range toks {
+		keyed = keyed || t.Is(lexer.Identifier, "hmac") && toks[i+1].Is(lexer.Bracket, "(")
+		if t.Kind == lexer.String || t.Kind == lexer.Bytes {
+			out.WriteString(string(runes[done:t.From]) + digest(t.Value))
+			done = t.To
+		}
+	}
+	if !keyed {
+		return text
+	}
+	return out.String() + string(runes[done:])
 }

@@ -12,10 +12,18 @@ func TestKeysAreShownWholeOrNotAtAll(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, shown := range []string{(&Fault{Text: p.text}).Error(), p.New().wrap(errTooMuchText).Error(), p.Canonical()} {
+		for _, shown := range []string{(&Fault{Text: p.text}).Error(), p.New().wrap(errTooMuchText).Error(), p.Canonical(), Redact(p.text)} {
 			if strings.Contains(shown, "sesame") || !strings.Contains(shown, "hmac(s, ") {
 				t.Errorf("shown as %s", shown)
 			}
+		}
+	}
+}
+
+func TestRedact(t *testing.T) {
+	for text, changes := range map[string]bool{`let k = 'sesame'; s | hmac (k)`: true, `hmac(s, b"sesame")`: true, `hmac == "sesame"`: false, `s == "hmac(sesame)"`: false} {
+		if got := Redact(text); changes == strings.Contains(got, "sesame") || !changes && got != text {
+			t.Errorf("%s is stored as %s", text, got)
 		}
 	}
 }

@@ -146,10 +146,11 @@ func (e *Evaluator) rows(b *columnar.Batch) []int32 {
 	return e.all[:b.Rows]
 }
 
-// Unspaced normalizes the white space of an expression, unless it contains string literals.
+// Unspaced normalizes the white space of an expression, unless it contains string literals. It is for state
+// layouts, and so leaves out keys.
 func Unspaced(text string) string {
 	if strings.ContainsAny(text, "\"'`") {
-		return text
+		return expr.Redact(text)
 	}
 	return strings.Join(strings.Fields(text), " ")
 }

@@ -132,7 +132,7 @@ func trailingArguments(schema *columnar.Schema, programs []*expr.Program) (waiti
 			continue
 		}
 		args = append(args, len(columns))
-		columns = append(columns, columnar.Column{Name: "= " + p.Text(), Type: p.Type()})
+		columns = append(columns, columnar.Column{Name: "= " + expr.Redact(p.Text()), Type: p.Type()})
 		computed = append(computed, p)
 	}
 	waiting, err = columnar.NewSchema(columns...)
