@@ -25,6 +25,9 @@ func TestHeldRowsDoNotAllocate(t *testing.T) {
 		"interval join": {Spec: joinSpec, Schemas: both, Config: operatortest.Config{"on": on, "prefix": "r_", "within": operatortest.Config{"apart": "1s"}}},
 		"match": {Spec: matchSpec, Schema: schema, Config: operatortest.Config{"by": "k", "within": "1h", "compute": operatortest.Map{{"first", "a.id"}},
 			"steps": []operatortest.Config{{"": "a", "where": "id >= 0"}, {"": "b", "where": "id > 0"}}}},
+		"running totals": {Spec: aggregateSpec, Schema: schema, Config: operatortest.Config{"by": "k", "window": operatortest.Config{"last": "unlimited", "next": "1m"}, "expire": "1h",
+			"compute": operatortest.Map{{"total", "sum(id)"}, {"before", "previous(id)"}, {"after", "next(id)"}}}},
+		"previous":   {Spec: aggregateSpec, Schema: schema, Config: operatortest.Config{"by": "k", "window": operatortest.Config{"last_rows": 2}, "compute": operatortest.Map{{"before", "previous(id)"}}}},
 		"two tables": tablesCase(t, "left"),
 	} {
 		if got := allocsPerRow(t, c); got > 0.2 {

@@ -131,3 +131,27 @@ func TestIdleKeysLeaveNoState(t *testing.T) {
 		r.check(r.op.Close())
 	}
 }
+
+func TestExpireCanBeAddedAndRemoved(t *testing.T) {
+	for _, w := range []rowWindow{{}, {rows: 100}} {
+		r := newTrailingRun(t, operatortest.Config{"last_rows": 1})
+		for _, run := range []struct{ expire, key, at int64 }{
+			{0, 1, 0}, {0, 2, 10},
+			{1000, 1, 5000}, // older keys count from this run
+			{1000, 1, 5900}, {1000, 2, 7000}, {1000, 1, 7100},
+			{0, 1, 20_000},
+			{1000, 1, 30_000},
+		} {
+			w.expire = run.expire
+			config := w.config(0, operatortest.Map{{"n", "count()"}})
+			config["by"] = "key"
+			r.plan = operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "key: int64"), Config: config}.Plan(t)
+			r.open()
+			r.add(run.key, run.at+1, run.at)
+			r.check(r.op.Close())
+		}
+		if want := []int64{1, 1, 2, 3, 1, 1, 2, 3}; !slices.Equal(r.got, want) {
+			t.Errorf("%+v: counts %v, want %v", w, r.got, want)
+		}
+	}
+}
