@@ -95,6 +95,9 @@ func (t *task) handle(sender int, m exchange.Message) error {
 		if m.Input == len(t.node.Inputs) {
 			return t.processPartials(m.Rows.Batch)
 		}
+		if changes := t.node.Op.Changes; changes == nil || changes[m.Input] {
+			t.steps.emptied = false
+		}
 		t.lateChanges.check(t.node, m.Input, m.Rows.Batch)
 		if err := t.checkEndedTables(m.Input, m.Rows.Batch); err != nil {
 			return err

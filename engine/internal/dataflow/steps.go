@@ -42,6 +42,7 @@ type steps struct {
 	given     int64 // of the last call of Watermark
 
 	truncation *exchange.Truncation // asked for and not finished
+	emptied    bool                 // no change has arrived since the last one finished
 
 	repeat     timeCall // the operator has not finished it
 	unfinished bool     // the task holds the pause

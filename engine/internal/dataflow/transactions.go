@@ -81,10 +81,12 @@ func (t *task) truncate() error {
 		return fmt.Errorf("operator %s: its table was truncated, but the verb %s does not implement operators.Truncater", t.node.Name, t.node.Verb)
 	}
 	s := &t.steps
-	err := t.try(timeCall{kind: truncateCall}, func() error { return op.Truncate(s.truncation.At) })
-	if err == nil && !s.spent {
-		s.truncation.Finish()
-		s.truncation = nil
+	if !s.emptied { // shards ask until all have finished, so to begin again would never end
+		if err := t.try(timeCall{kind: truncateCall}, func() error { return op.Truncate(s.truncation.At) }); err != nil || s.spent {
+			return err
+		}
 	}
-	return err
+	s.truncation.Finish()
+	s.truncation, s.emptied = nil, true
+	return nil
 }

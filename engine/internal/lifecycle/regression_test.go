@@ -20,6 +20,13 @@ func TestRegressions(t *testing.T) {
 			sinks:   []sink{{name: "out", from: port, connector: "topic", target: "out"}},
 		}
 	}
+	changes := func(seconds int64, keys ...string) (a arrive) {
+		at := firstTime + seconds*second
+		for _, k := range keys {
+			a = append(a, record{source: "t", time: at, values: values{"k": k, "v": seconds, "at": timestamp(at)}})
+		}
+		return a
+	}
 	sessions := aggregate{compute: []computed{{name: "n", function: "count"}}, window: window{kind: "session", size: 8 * second}}
 	for name, s := range map[string]scenario{
 		"the second run wrote a provisional error row again, without its record": {
@@ -41,6 +48,18 @@ func TestRegressions(t *testing.T) {
 				sinks: []sink{{name: "out", from: "n2", connector: "topic", target: "out"}},
 			},
 			history{append(click(1, 0, 0), record{source: "t", time: firstTime, values: values{"k": "x", "g": "a", "at": timestamp(firstTime)}})},
+		},
+		"shards began a truncation of several steps again and again": {
+			pipeline{
+				endless: true, tasks: 1, statePartitions: 2, workers: 2, opening: openingStopped, pace: time.Millisecond,
+				sources: []source{{name: "s", connector: "topic", splits: 1}, {name: "t", connector: "journal", splits: 1, table: true}},
+				nodes:   []node{{name: "n1", inputs: [][]string{{"s"}, {"t"}}, verb: join{on: [2][]string{{"k"}, {"k"}}, keep: "left", prefix: "t_", endless: true}}},
+				sinks:   []sink{{name: "out", from: "n1", connector: "topic", target: "out"}},
+			},
+			history{
+				budget{epochBytes: 1 << 20, checkpoint: time.Second}, regroup{}, changes(1, "a", "b", "c", "d"), run{},
+				arrive{{source: "t", time: firstTime + 2*second, values: values{"at": timestamp(firstTime + 2*second)}, truncates: true}}, changes(3, "a"), click(1, 4, 0), click(2, 60, 0),
+			},
 		},
 	} {
 		if v := play(t, s); v != nil {
