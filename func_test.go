@@ -4,8 +4,27 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/dsl"
 )
+
+func init() { millrace.Func("collect_distinct", func(n int) int { return n + 1 }) }
+
+func TestFuncWinsOverNewerAggregate(t *testing.T) {
+	type row struct{ N int }
+	got, err := millrace.Try[row](`
+pipeline: p
+sources:
+  in: {app: {}, schema: {n: int64}}
+operators:
+  a: {from: in, aggregate: {compute: {n: collect_distinct(sum(n))}}}
+sinks:
+  out: {from: a, app: {}}
+`, row{1}, row{2})
+	if err != nil || len(got) != 1 || got[0].N != 4 {
+		t.Errorf("got %v, %v; want one row of 4", got, err)
+	}
+}
 
 // After the key of hmac was rotated, `plan` printed the old one: it was in the stored layout.
 func TestLayoutsHoldNoKey(t *testing.T) {

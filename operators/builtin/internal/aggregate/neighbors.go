@@ -26,7 +26,11 @@ const maxDistance = 1000
 
 // function finds a function of `compute` by name. A program's own comes first.
 func function(name string) (*aggfunc.Function, bool) {
-	if f, ok := aggfunc.Lookup(name); ok {
+	f, ok := aggfunc.Lookup(name)
+	if (!ok || f.Fallback) && isOwnScalar(name) { // a program's function wins over a newer aggregate
+		return nil, false
+	}
+	if ok {
 		return f, true
 	}
 	switch name {

@@ -135,6 +135,10 @@ func isScalar(name string) bool {
 	return slices.ContainsFunc(expr.Functions(), func(f expr.Function) bool { return f.Name == name })
 }
 
+func isOwnScalar(name string) bool {
+	return slices.ContainsFunc(expr.Functions(), func(f expr.Function) bool { return f.Name == name && f.Category == "program" })
+}
+
 // alsoScalar reports whether a call has the form of one to a function of expressions.
 func alsoScalar(call *expr.Call) bool {
 	return len(call.Args) > 0 && call.Where.Text == "" && isScalar(call.Name)
