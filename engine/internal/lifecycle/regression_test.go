@@ -20,6 +20,10 @@ func TestRegressions(t *testing.T) {
 			sinks:   []sink{{name: "out", from: port, connector: "topic", target: "out"}},
 		}
 	}
+	grouped := func(g string, a arrive) arrive {
+		a[0].values["g"] = g
+		return a
+	}
 	changes := func(seconds int64, keys ...string) (a arrive) {
 		at := firstTime + seconds*second
 		for _, k := range keys {
@@ -36,6 +40,21 @@ func TestRegressions(t *testing.T) {
 		"the summary of a stopped run left out an outdated row": {
 			chain(true, "n2", sessions, filter{}),
 			history{click(1, 0, 0), run{}, follow{}, click(2, 5, 0), run{}},
+		},
+		"a stop left out an outdated row that its pass had seen at an earlier watermark": {
+			pipeline{
+				tasks: 1, statePartitions: 1, endless: true, bounded: true,
+				sources: []source{{name: "s", connector: "file", splits: 1, outOfOrder: 5 * second}},
+				nodes: []node{{name: "n1", inputs: [][]string{{"s"}}, verb: aggregate{
+					by: []string{"g"}, compute: []computed{{name: "n1a", function: "avg", argument: "v"}},
+					window: window{kind: "hopping", size: 10 * second, step: 5 * second, lateness: 3 * second},
+				}}},
+				sinks: []sink{{name: "out1", from: "n1", connector: "topic", target: "out1"}},
+			},
+			history{
+				grouped("x", click(14, 25, 8)), grouped("b", click(15, 25, 3)), run{}, follow{},
+				grouped("x", click(20, 23, 9)), grouped("b", click(21, 27, 5)), budget{epochBytes: 64 << 20, checkpoint: time.Second},
+			},
 		},
 		"after a crash of all shards, a lookup did not wait for the table's backlog": {
 			pipeline{

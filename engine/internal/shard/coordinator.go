@@ -169,7 +169,7 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 	if ended && !stopping && !s.Unfinished() && !s.open.sweeping {
 		return true, s.endInput(ctx, g, e)
 	}
-	if done = stopping && (!s.Unfinished() || s.outOfGrace(ctx)); done {
+	if done = stopping && (!s.Unfinished() && settled || s.outOfGrace(ctx)); done {
 		if err := s.deliverAll(ctx, g); err != nil {
 			return false, err
 		}

@@ -100,7 +100,14 @@ func (l *ledgers) expire(g *dataflow.Generation, stopping bool) (done bool, err 
 	if !stopping && time.Since(l.expired) < expireEvery {
 		return l.settle(g, nil)
 	}
-	done, err = l.settle(g, func(n *dsl.Node, stream *ledger.Stream) (int64, bool, error) { return stream.Expire(g.WatermarkAt(n)) })
+	done, err = l.settle(g, func(n *dsl.Node, stream *ledger.Stream) (int64, bool, error) {
+		rows, done, err := stream.Expire(g.WatermarkAt(n))
+		if !done || !stopping {
+			return rows, done, err
+		}
+		more, done, err := stream.Expire(g.WatermarkAt(n)) // the pass may have begun at an earlier watermark
+		return rows + more, done, err
+	})
 	if done {
 		l.expired = time.Now()
 	}
