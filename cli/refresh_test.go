@@ -201,3 +201,29 @@ func TestEditedDeleteCanBeRebuilt(t *testing.T) {
 	j.wantTable("new", 1, "b")
 	j.do("run", version("100", "new"), "--rebuild-state", "latest").want(t, exitOK, "it is not needed")
 }
+
+// TestEditedExpireNeedsNoRebuild: plan took expire for an expression, also for the operators behind it.
+func TestEditedExpireNeedsNoRebuild(t *testing.T) {
+	j := newEditedJob(t, someSales...)
+	version := func(expire string) string {
+		return strings.ReplaceAll(`operators:
+  latest: {from: sales, table: {key: shop, expire: AFTER}}
+  totals: {from: sales, aggregate: {by: [shop], compute: {total: sum(amount)}, expire: AFTER}}
+  running: {from: sales, aggregate: {by: [shop], window: {last: unlimited}, compute: {total: sum(amount)}, expire: AFTER}}
+  most: {from: running, aggregate: {compute: {most: max(total)}}}
+sinks:
+  a: {from: latest, file: DIR/latest, format: csv}
+  b: {from: totals, file: DIR/totals, format: csv}
+  c: {from: most, file: DIR/most, format: csv}
+`, "AFTER", expire)
+	}
+	j.do("run", version("never")).want(t, exitOK)
+	for _, expire := range []string{"5h", "2h", "never"} {
+		plan := j.do("plan", version(expire))
+		if plan.want(t, exitOK); strings.Contains(plan.stdout+plan.stderr, "rebuild") {
+			t.Errorf("expire: %s:\n%s%s", expire, plan.stdout, plan.stderr)
+		}
+		j.do("run", version(expire)).want(t, exitOK)
+		j.wantTable("totals", 1, "a,20", "b,200", "c,2")
+	}
+}

@@ -52,7 +52,6 @@ func PlanExpiry(c *verb.Reader, in operators.PlanInput, key verb.Key, ordered bo
 	after := spec.DurationText(v.Duration)
 	plan.Expires, plan.Combine = true, nil
 	plan.Keeps = "each key until the watermark is " + after + " past its last row"
-	plan.Notes = append(plan.Notes, operators.Note{Text: "expire: " + after, Mode: "columns", Zone: "UTC"})
 	return p
 }
 
