@@ -73,3 +73,36 @@ func TestLocalHours(t *testing.T) {
 		}
 	}
 }
+
+// TestSkippedWindows: fill gave a row to a window of no length. Adelaide's clock goes from 02:00 to 03:00
+// at 16:30 UTC.
+func TestSkippedWindows(t *testing.T) {
+	type config = operatortest.Config
+	gap := time.Date(2026, 10, 3, 16, 30, 0, 0, time.UTC).UnixMicro()
+	const minute = calendar.Hour / 60
+	for _, c := range []struct {
+		kind   string
+		length any
+		fill   string
+		want   [][3]int64 // start and end in minutes after the gap, and the count
+	}{
+		{"tumbling", "1h", "2h", [][3]int64{{-60, 0, 1}, {0, 60, 1}, {60, 120, 0}, {120, 180, 0}}},
+		{"tumbling", "20m", "20m", [][3]int64{{-20, 0, 1}, {0, 20, 1}, {20, 40, 0}}},
+		{"hopping", config{"size": "2h", "slide": "1h"}, "", [][3]int64{{-120, 0, 1}, {-60, 0, 1}, {0, 60, 1}, {0, 120, 1}}},
+		{"hopping", config{"size": "3h", "slide": "1h"}, "", [][3]int64{{-180, 0, 1}, {-120, 0, 1}, {-60, 60, 2}, {0, 120, 1}, {0, 180, 1}}},
+		{"hopping", config{"size": "40m", "slide": "20m"}, "", [][3]int64{{-40, 0, 1}, {-20, 0, 1}, {0, 20, 1}, {0, 40, 1}}},
+		{"cumulative", config{"size": "1h", "step": "30m"}, "", [][3]int64{{-60, 0, 1}, {0, 30, 1}, {0, 60, 1}}},
+		{"cumulative", config{"size": "2h", "step": "30m"}, "", [][3]int64{{-120, 0, 1}, {0, 30, 1}, {0, 60, 1}}},
+	} {
+		test := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "n: int64"), OutOfOrder: 1 << 60,
+			Rows:   []operatortest.Row{{Values: []any{1}, At: gap - 1}, {Values: []any{1}, At: gap}},
+			Config: config{"window": config{c.kind: c.length, "zone": "Australia/Adelaide"}, "compute": operatortest.Map{{"n", "count()"}}}}
+		if c.fill != "" {
+			test.Config["fill"] = config{"for": c.fill}
+		}
+		for _, w := range c.want {
+			test.Want = append(test.Want, fmt.Sprintf("%d %d %d @%d", gap+w[0]*minute, gap+w[1]*minute, w[2], gap+w[1]*minute-1))
+		}
+		t.Run(fmt.Sprint(c.kind, c.length), func(t *testing.T) { operatortest.Test(t, test) })
+	}
+}

@@ -195,8 +195,10 @@ func (f *filling) emitIdle(label int64, groups, t *statestore.Table, slots []sta
 			idle = append(idle, s)
 		}
 	}
-	if err := c.emit(t, label, idle, f.blank, out); err != nil {
-		return err
+	if start, end := f.windows.Bounds(label); start < end { // else the clock skips the window
+		if err := c.emit(t, label, idle, f.blank, out); err != nil {
+			return err
+		}
 	}
 	if repeats, err := f.carry(label, t, idle, func(s statestore.Slot) int64 { return int64(t.Words()[s+f.last]) }); !repeats || err != nil {
 		return err
