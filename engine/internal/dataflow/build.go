@@ -212,6 +212,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		}
 		if f.Head.Kind != dsl.Sink { // a delivery's error rows are never provisional
 			s.streamLedger, s.tableLedger = b.env.Ledger(n)
+			s.onlyFinal = plan.EmitsChanges(f.Head) && b.resumable(n)
 		}
 		inputs[plan.Input{Node: n, Index: 0}] = s
 		members = append(members, n)
@@ -313,6 +314,12 @@ func (b *Builder) output(c *chain, n *dsl.Node) *nodeOutput {
 		o.ports[name] = b.port(c, plan.Port{Node: n, Name: name})
 	}
 	return o
+}
+
+// resumable reports whether a later run can continue what this one writes to a sink.
+func (b *Builder) resumable(sink *dsl.Node) bool {
+	_, temporary := connectors.Service[connectors.TemporaryLog](b.env.Connector(sink))
+	return !temporary
 }
 
 func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (*sinkInput, error) {

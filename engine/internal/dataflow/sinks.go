@@ -137,6 +137,7 @@ type sinkInput struct {
 	table        *tableRows // nil for a stream
 	streamLedger *ledger.Stream
 	tableLedger  *ledger.Table
+	onlyFinal    bool // see ledger.Stream.HoldBack
 
 	log   connectors.LogSink // this chain's own instance
 	out   Writer
@@ -167,6 +168,8 @@ func (s *sinkInput) missing(b *columnar.Batch) (*columnar.Batch, error) {
 			return nil, err
 		}
 		return b.Select(slices.Collect(fresh.Selected())), nil
+	case s.streamLedger != nil && s.onlyFinal && s.streamLedger.HoldBack(b.Len()):
+		return b.Select(nil), nil
 	case s.streamLedger != nil:
 		return s.streamLedger.Filter(b)
 	case s.tableLedger != nil:

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"slices"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/engine/internal/tablerows"
 	"github.com/millrace/millrace/operators/columnar"
@@ -25,6 +26,7 @@ type Stream struct {
 	entries
 	rows tablerows.Encoder
 	keys statestore.Keys
+	held atomic.Int64 // see HoldBack
 
 	// The earliest event times that Expire has kept, in its last pass and so far in this one.
 	earliest, keeps int64

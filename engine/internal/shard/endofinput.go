@@ -80,6 +80,7 @@ func (s *Shard) runClosing(ctx context.Context, g *dataflow.Generation) error {
 		}
 		if e.Last {
 			s.closing.ended = s.Last.Number.Load()
+			s.ledgers.warnOfHeld(s.Logger)
 			return nil
 		}
 	}

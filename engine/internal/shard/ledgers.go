@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
@@ -87,6 +88,19 @@ func (l *ledgers) endClosing(g *dataflow.Generation) (done bool, err error) {
 		return true, nil
 	}
 	return l.settle(g, func(_ *dsl.Node, stream *ledger.Stream) (int64, bool, error) { return stream.Settle() })
+}
+
+// warnOfHeld names the sinks that lack rows of the closing that has ended.
+func (l *ledgers) warnOfHeld(log *slog.Logger) {
+	if l == nil {
+		return
+	}
+	for n, stream := range l.streams {
+		if held := stream.Held(); held > 0 {
+			log.Warn("changes that only the end of input causes, such as those of open windows, are held back until later input makes them final; "+
+				"to get them now, write the table itself or run without --data", "sink", n.Name, "changes", held)
+		}
+	}
 }
 
 // expireEvery is how often a pipeline that no longer ends looks through its streams' ledgers.

@@ -1,0 +1,15 @@
+package ledger
+
+// HoldBack reports whether rows are provisional, and if so counts them. The caller then drops them in
+// place of calling Filter. That is for rows which each build on the one before, as a table's changes do:
+// the next run continues from committed state, and could not know what the sink has been told.
+func (s *Stream) HoldBack(rows int) bool {
+	if s.book.closing == 0 {
+		return false
+	}
+	s.held.Add(int64(rows))
+	return true
+}
+
+// Held returns how many rows HoldBack has counted.
+func (s *Stream) Held() int64 { return s.held.Load() }
