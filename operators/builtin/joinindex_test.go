@@ -13,11 +13,6 @@ func indexedCase(key ...string) operatortest.Case {
 		Config: operatortest.Config{"on": operatortest.Config{"columns": "v"}, "prefix": "r_"}}
 }
 
-func (r *tableRig) entries() (n int) {
-	r.must(r.task.View("op").Entries(func(int32, []byte, []byte) error { n++; return nil }))
-	return n
-}
-
 // The index follows rows that move, omit the indexed value or are truncated, and keeps nothing of them.
 func TestJoinIndexFollowsVersions(t *testing.T) {
 	for _, budget := range []int64{0, rigUnlimited} {
