@@ -231,7 +231,7 @@ func (g *Generation) EndSpans() {
 func (g *Generation) Bound(final func(source *dsl.Node, split string) (watermark int64, release bool), limit func(*dsl.Node) int64) {
 	for _, s := range g.splits {
 		watermark, release := final(s.node, s.split.ID)
-		s.finalWatermark = watermark
+		s.finalWatermark, s.replayed = watermark, true
 		s.releasable.Store(release)
 	}
 	for _, t := range g.tasks {

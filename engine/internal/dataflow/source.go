@@ -69,6 +69,7 @@ type splitTask struct {
 	released bool // MaxTime was sent
 	// finalWatermark is a lower bound on the watermark once the split has ended.
 	finalWatermark int64
+	replayed       bool // it must stay there: what a higher watermark closed would be discarded
 
 	dirty      atomic.Bool  // something was read since the last barrier
 	drained    atomic.Bool  // the last read caught up
@@ -290,7 +291,7 @@ func (s *splitTask) end() error {
 		}
 	}
 	s.markLoaded()
-	if s.releasable.Load() || s.table != nil || s.finalWatermark != columnar.MinTime {
+	if s.releasable.Load() || s.table != nil || s.replayed {
 		s.lane.update(laneReleased, s.heldAt())
 	} else {
 		s.lane.update(laneEnded, s.heldAt())

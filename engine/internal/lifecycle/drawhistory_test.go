@@ -99,7 +99,7 @@ func (d *drawer) drawLoss() {
 		case s.connector == "topic" && d.oneIn(2):
 			losses = append(losses, history{retentionGap(s.name)})
 		default:
-			loss := changelogLoss{d.IntN(d.pipeline.statePartitions)}
+			loss := changelogLoss{partition: d.IntN(d.pipeline.statePartitions)}
 			losses = append(losses, history{loss}, history{run{}, wipe{}, loss}, history{loss, wipe{}})
 		}
 	}

@@ -66,7 +66,10 @@ func (r retentionGap) play(w *world) {
 }
 
 // changelogLoss deletes the records of one partition of the changelog.
-type changelogLoss struct{ partition int }
+type changelogLoss struct {
+	partition int
+	wipes     bool // the state directory is lost too
+}
 
 func (c changelogLoss) String() string {
 	return fmt.Sprintf("partition %d of the changelog loses its records", c.partition)
@@ -78,7 +81,9 @@ func (c changelogLoss) play(w *world) {
 	if w.offsets(changelogTopic, client.HighWatermark)[lost] == 0 {
 		return
 	}
-	w.deleteRecords(lost)
+	if w.deleteRecords(lost); c.wipes {
+		wipe{}.play(w)
+	}
 	// The worker's checkpoint may hold what is lost. Then a warning is enough.
 	for round := 0; ; round++ {
 		err := w.tryRun(w.here)

@@ -56,6 +56,15 @@ func TestRegressions(t *testing.T) {
 				grouped("x", click(20, 23, 9)), grouped("b", click(21, 27, 5)), budget{epochBytes: 64 << 20, checkpoint: time.Second},
 			},
 		},
+		"short of memory, a rebuild closed the windows that an empty partition held open": {
+			pipeline{
+				endless: true, tasks: 1, statePartitions: 1,
+				sources: []source{{name: "s", connector: "topic", splits: 2}},
+				nodes:   []node{{name: "n1", inputs: [][]string{{"s"}}, verb: sessions}},
+				sinks:   []sink{{name: "out", from: "n1", connector: "topic", target: "out"}},
+			},
+			history{budget{epochBytes: 1 << 20, checkpoint: time.Hour}, click(1, 0, 0), click(2, 30, 0), click(3, 60, 0), run{}, changelogLoss{wipes: true}},
+		},
 		"after a crash of all shards, a lookup did not wait for the table's backlog": {
 			pipeline{
 				endless: true, tasks: 1, statePartitions: 2, workers: 2, opening: openingKilled, pace: time.Millisecond,
