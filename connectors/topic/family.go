@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -28,7 +27,7 @@ type family struct {
 	limit    int
 	compact  bool           // of the topics that it creates
 	client   *client.Client // nil if there is no log
-	creating *sync.Mutex    // shared by a worker's tasks, so that they do not pass the limit together
+	creating chan struct{}  // a semaphore shared by a worker's tasks, so that they do not pass the limit together
 
 	members map[string]bool
 	refused map[string]error
@@ -44,8 +43,12 @@ func (f *family) admit(ctx context.Context, topic string, create bool) error {
 	if err := f.refused[topic]; err != nil {
 		return err
 	}
-	f.creating.Lock()
-	defer f.creating.Unlock()
+	select {
+	case f.creating <- struct{}{}:
+		defer func() { <-f.creating }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 	if stale || !f.members[topic] && len(f.members) < f.limit {
 		if err := f.list(ctx); err != nil {
 			return err

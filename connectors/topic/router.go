@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/topicname"
@@ -25,7 +24,7 @@ func planRouter(in connectors.SinkInput, prefix string, create func(connectors.E
 	if fault != nil {
 		return nil, fault
 	}
-	creating := new(sync.Mutex)
+	creating := make(chan struct{}, 1)
 	return &connectors.SinkPlan{
 		Guarantee: connectors.ExactlyOnce, TopicPrefix: prefix, Target: prefix + "*", PlacedBy: placedBy,
 		Log: func(env connectors.Env) (connectors.LogSink, error) {
