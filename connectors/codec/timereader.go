@@ -43,6 +43,9 @@ func newTimeReader(cfg spec.Config) (timeReader, error) {
 		return r, nil
 	}
 	layout, hint, err := scalar.NewLayout(v.Text)
+	if err == nil {
+		hint, err = layout.CheckHours()
+	}
 	if err != nil {
 		e := spec.Errorf(v.Pos, "type-mismatch", "time_format %q %v", v.Text, err)
 		e.Hint = hint

@@ -47,7 +47,7 @@ func TestNumbersAsTimes(t *testing.T) {
 			t.Errorf("%s as %s with %q: %s, want %s", test.text, typ, test.format, got, test.want)
 		}
 	}
-	for _, bad := range []string{"dd.mm.yyyy", "02/01", "dd.MM.2006", "2006-01-02 MST"} {
+	for _, bad := range []string{"dd.mm.yyyy", "02/01", "dd.MM.2006", "2006-01-02 MST", "%F %H:%M %p", "%F %I:%M"} {
 		if _, err := newTimeReader(spec.Config{Values: map[string]spec.Value{"time_format": {Text: bad}}}); err == nil {
 			t.Errorf("the layout %q is accepted", bad)
 		}

@@ -84,6 +84,18 @@ func (l Layout) HasZoneName() bool {
 // HasWeek reports whether the layout counts weeks, which Parse does not read.
 func (l Layout) HasWeek() bool { return l.has(unreadLetters) }
 
+// CheckHours refuses a layout of strftime by which Parse would read times twelve hours off. Its results are
+// like NewLayout's.
+func (l Layout) CheckHours() (hint string, err error) {
+	switch twelve, half := l.has("Il"), l.has("p"); {
+	case half && !twelve:
+		return "write %I for the hour to 12, or leave out %p", errors.New("has AM or PM, but no hour to 12")
+	case twelve && !half:
+		return "add %p, or write %H for the hour to 23", errors.New("has an hour to 12, but no AM or PM")
+	}
+	return "", nil
+}
+
 func (l Layout) has(letters string) bool {
 	return slices.ContainsFunc(l.parts, func(d directive) bool { return strings.IndexByte(letters, d.letter) >= 0 })
 }

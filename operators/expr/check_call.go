@@ -95,7 +95,7 @@ func (c *checker) callWith(name string, at span, args []node) (node, *Error) {
 }
 
 func (c *checker) unknownFunction(cl *call) *Error {
-	hint := cmp.Or(aggregateHint(cl.name), otherNames[cl.name], didYouMean(cl.name, slices.AppendSeq(own.names(), maps.Keys(builtins))))
+	hint := cmp.Or(aggregateHint(cl.name), otherNameHint(cl), didYouMean(cl.name, slices.AppendSeq(own.names(), maps.Keys(builtins))))
 	if hint == "" && c.schema.Index(cl.name) >= 0 {
 		hint = cl.name + " is a column"
 	}
@@ -117,6 +117,7 @@ var otherNames = map[string]string{
 	"log": "write ln(x), log10(x) or log2(x)", "regexp_replace": "write regex_replace(s, pattern, with)", "regexp_extract_all": "write regex_extract_all(s, pattern)",
 	"lpad": "write pad(s, width, fill)", "rpad": "write pad(s, -width, fill)", "printf": "write format(template, ...)", "sprintf": "write format(template, ...)",
 	"toBase64": "write base64(s)", "fromBase64": "write from_base64(s)", "unhex": "write from_hex(s)", "week": "write iso_week(t)", "try_cast": "write try(int(x)) and the like",
+	"lag": "write previous(x) in an aggregate with window: {last: unlimited}", "lead": "write next(x) in an aggregate with window: {next: 10m}",
 	"contains": "write s contains sub", "startsWith": "write s startsWith prefix", "endsWith": "write s endsWith suffix",
 }
 

@@ -137,6 +137,9 @@ func microseconds(n, other node) node {
 func (c *checker) checkLogic(n *ast.BinaryNode, l, r node) (node, *Error) {
 	for _, side := range []node{l, r} {
 		if err := c.needBool(side, "a side of "+n.Operator); err != nil {
+			if n.Operator == "||" && side.info().t.kind == kString {
+				err.Hint = "|| means or; to join strings write a + b"
+			}
 			return nil, err
 		}
 	}

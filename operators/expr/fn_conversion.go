@@ -48,7 +48,7 @@ var conversionFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "string", Category: "conversion",
-			Doc:      "Converts to a string: numbers in their shortest form, decimals with all their digits, timestamps as RFC 3339 in UTC, bytes as UTF-8. A JSON string is unquoted; any other JSON value gives its JSON text.",
+			Doc:      "Converts to a string: numbers in their shortest form, decimals with all their digits, timestamps as RFC 3339 in UTC, durations as `1d2h30m`, bytes as UTF-8. A JSON string is unquoted; any other JSON value gives its JSON text.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "bytes that are not UTF-8",
 			Examples: []Example{{"string(42)", `"42"`}, {"string(1e6)", `"1000000"`}, {`string(fromJSON("{\"a\": \"x\"}").a)`, `"x"`}}},
@@ -62,6 +62,7 @@ var conversionFunctions = []builtin{
 			}},
 			{params: []param{p("b", kBool)}, result: typ{kind: kString}, fn: fn1[uint8, string](boolToText)},
 			{params: []param{p("t", kTime)}, result: typ{kind: kString}, fn: text1[int64](appendTimestamp)},
+			{params: []param{p("d", kDuration)}, result: typ{kind: kString}, fn: text1[int64](appendDuration)},
 			{params: []param{p("b", kBytes)}, result: typ{kind: kString}, fails: true, fn: fn1[string, string](bytesToText)},
 			{params: []param{p("j", kJSON)}, result: typ{kString, true}, fails: true, fn: text1[string](jsonToText)},
 		},

@@ -16,10 +16,10 @@ func init() { addBuiltins(formatFunctions) }
 var formatFunctions = []builtin{
 	{
 		Function: Function{Name: "format", Category: "strings", Signatures: []string{"format(template string constant, ...) string"},
-			Doc: "Fills a template as printf does: `%s` takes any value, `%d` and `%x` an integer, `%f` and `%e` a number, and `%%` is a percent sign. " +
-				"A width, a precision and the flags `-`, `+` and `0` work as in `%-10s` and `%+08.2f`.",
+			Doc: "Fills a template as printf does: `%s` takes any value and writes it as `string` does, `%d` and `%x` an integer, `%f` and `%e` a number, and `%%` is a percent sign. " +
+				"A width, a precision and the flags `-`, `+` and `0` work as in `%-10s` and `%+08.2f`. Unlike in printf, halves are rounded away from zero, as by `round`.",
 			Errors:   "a result longer than 1 MiB",
-			Examples: []Example{{`format("%s-%05d: %.1f%%", "A", 42, 99.44)`, `"A-00042: 99.4%"`}}},
+			Examples: []Example{{`format("%s-%05d: %.1f%%", "A", 42, 99.44)`, `"A-00042: 99.4%"`}, {`format("%.2f in %s", 2.675, duration("90m"))`, `"2.68 in 1h30m"`}}},
 		special: checkFormat,
 	},
 	{
@@ -188,7 +188,21 @@ func (h *placeholder) places() int {
 }
 
 func (h *placeholder) appendFloat(dst []byte, x float64) ([]byte, error) {
+	if h.isHalf(x) { // strconv would round the binary value, and that to even
+		x = math.Nextafter(x, math.Copysign(math.Inf(1), x))
+	}
 	return h.number(strconv.AppendFloat(dst, x, h.verb[0], h.places(), 64), len(dst), !math.IsNaN(x-x)), nil
+}
+
+// isHalf reports whether x, as it is printed, lies halfway between two results.
+func (h *placeholder) isHalf(x float64) bool {
+	var buf [32]byte
+	text := strconv.AppendFloat(buf[:0], math.Abs(x), 'e', -1, 64)
+	n, finite := readNumeral(view(text, 0, int32(len(text))))
+	if h.verb == "e" {
+		n.exponent = 0
+	}
+	return finite && strings.HasSuffix(n.digits, "5") && n.fractionDigits() == h.places()+1
 }
 
 // exact returns the kernel of %f for units of a scale, which a float64 might not hold.

@@ -91,8 +91,11 @@ func checkLayout(text string) (scalar.Layout, *argError) {
 // the times are.
 func checkParseLayout(text string, named, dated bool) (scalar.Layout, *argError) {
 	layout, fault := checkLayout(text)
+	hint, err := layout.CheckHours()
 	switch hasYear := layout.HasYear(); {
 	case fault != nil:
+	case err != nil:
+		fault = &argError{1, fmt.Sprintf("%q %v", clip(text, 40), err), hint}
 	case layout.HasZoneName():
 		fault = &argError{1, "zone abbreviations are ambiguous and not parsed", `use "%z", "-0700" or "Z07:00" where the text has an offset`}
 	case layout.HasWeek():

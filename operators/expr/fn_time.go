@@ -3,6 +3,7 @@ package expr
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -31,10 +32,11 @@ var timeFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "truncate", Category: "time",
-			Doc:    "The start of the tumbling window of length `d` that contains the time. `d` is a duration, counted from 1970-01-01 UTC, or a string; `1d`, `1w` (from Monday), `1mo` and `1y` follow the zone's calendar.",
+			Doc:    "The start of the tumbling window of length `d` that contains the time. `d` is a duration, counted from 1970-01-01 UTC, or a string; `1d`, `1w` (from Monday), `1mo` and `1y` follow the zone's calendar. As in a window, hours and minutes follow a zone's clock only if the call names that zone.",
 			Errors: "a length that is not positive (a constant length is checked before the pipeline runs)",
 			Examples: []Example{{`truncate(timestamp("2026-01-02T03:04:05Z"), "5m")`, `timestamp("2026-01-02T03:00:00Z")`},
-				{`truncate(timestamp("2026-07-02T03:04:05Z"), "1mo", "Europe/Berlin")`, `timestamp("2026-06-30T22:00:00Z")`}}},
+				{`truncate(timestamp("2026-07-02T03:04:05Z"), "1mo", "Europe/Berlin")`, `timestamp("2026-06-30T22:00:00Z")`},
+				{`truncate(timestamp("2026-01-02T03:04:05Z"), "1h", "Asia/Kolkata")`, `timestamp("2026-01-02T02:30:00Z")`}}},
 		overloads: append(zoned(overload{params: []param{p("t", kTime), fixed("d", kString)}, result: typ{kind: kTime}, local: bindTruncate}),
 			overload{params: []param{p("t", kTime), fixed("d", kDuration)}, result: typ{kind: kTime}, bind: func(consts []value) (kernel, *argError) {
 				return truncateBy(calendar.Period{Count: consts[1].i, Unit: calendar.Elapsed}, nil)
@@ -112,10 +114,29 @@ func bindTruncate(consts []value, zone *time.Location, named bool) (kernel, *arg
 	switch {
 	case err != nil:
 		return nil, &argError{1, err.Error(), ""}
-	case named && p.Unit == calendar.Elapsed:
-		return nil, &argError{1, "hours are the same in every zone", `write "1d" for days in ` + zone.String()}
+	case named && p.Unit == calendar.Elapsed && p.Count > 0:
+		return truncateByLocalHours(p, zone)
 	}
 	return truncateBy(p, zone)
+}
+
+// truncateByLocalHours cuts like a window in hours that names a zone.
+func truncateByLocalHours(p calendar.Period, zone *time.Location) (kernel, *argError) {
+	if p.Count > math.MaxInt64/1000 {
+		return nil, &argError{1, "with a zone the length is at most 292 years", ""}
+	}
+	utc, err := calendar.NewGrid(p, calendar.Period{}, zone)
+	if err != nil {
+		return nil, &argError{1, err.Error(), ""}
+	}
+	if local := calendar.LocalHours(utc, zone); local != nil {
+		return startIn(local), nil
+	}
+	return truncateBy(p, zone)
+}
+
+func startIn(grid *calendar.Grid) kernel {
+	return fn1[int64, int64](func(t int64) (int64, error) { return grid.At(t).Start, nil })
 }
 
 func truncateBy(p calendar.Period, zone *time.Location) (kernel, *argError) {
@@ -129,7 +150,7 @@ func truncateBy(p calendar.Period, zone *time.Location) (kernel, *argError) {
 	if err != nil {
 		return nil, &argError{1, err.Error(), ""}
 	}
-	return fn1[int64, int64](func(t int64) (int64, error) { return grid.At(t).Start, nil }), nil
+	return startIn(grid), nil
 }
 
 func bindDuration(consts []value) (kernel, *argError) {
@@ -166,6 +187,23 @@ func parseDuration(text string) (int64, error) {
 		d = -d
 	}
 	return d.Microseconds(), nil
+}
+
+// appendDuration writes microseconds as parseDuration reads them: 1d2h, 5m, 0.25s.
+func appendDuration(dst []byte, d int64) ([]byte, error) {
+	rest := uint64(d)
+	if d < 0 {
+		dst, rest = append(dst, '-'), -rest
+	}
+	for i, unit := range [...]uint64{uint64(usPerDay), uint64(calendar.Hour), uint64(60 * usPerSecond)} {
+		if rest >= unit {
+			dst, rest = append(strconv.AppendUint(dst, rest/unit, 10), "dhm"[i]), rest%unit
+		}
+	}
+	if rest > 0 || d == 0 {
+		dst = append(strconv.AppendFloat(dst, float64(rest)/1e6, 'f', -1, 64), 's')
+	}
+	return dst, nil
 }
 
 var usPerUnit = map[string]int64{"s": usPerSecond, "ms": 1000, "us": 1}

@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -68,6 +69,8 @@ func syntaxError(err error) *Error {
 	switch {
 	case fe.Message == "literal not terminated":
 		out.Msg = "a string is not closed: the quote at its end is missing"
+	case fe.Message == "invalid char escape":
+		out.Hint = "double the backslash, or write the pattern in backquotes: `\\d+`"
 	case strings.HasPrefix(fe.Message, "unrecognized character"):
 		if r, _, _ := strings.Cut(strings.TrimPrefix(fe.Message, "unrecognized character: U+"), " "); lookalikes[r] != "" {
 			out.Hint = "write " + lookalikes[r]
@@ -128,6 +131,7 @@ func explainSyntax(toks []lexer.Token, schema *columnar.Schema, err *Error) *Err
 		if t.Value == ">" && i > 0 && toks[i-1].Value == "<" {
 			err.Hint = foreignTokens["<>"]
 		}
+		err.Hint = cmp.Or(sqlHint(toks, i), err.Hint)
 		return err
 	}
 	return err
@@ -136,7 +140,7 @@ func explainSyntax(toks []lexer.Token, schema *columnar.Schema, err *Error) *Err
 // aggregateHint returns a hint if name is an aggregate function used outside an aggregate, else "".
 func aggregateHint(name string) string {
 	switch name {
-	case "count", "sum", "min", "max", "avg", "count_distinct":
+	case "count", "sum", "min", "max", "avg", "count_distinct", "previous", "next":
 		return name + " over rows belongs in the compute of an aggregate operator"
 	}
 	return ""

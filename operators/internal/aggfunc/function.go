@@ -39,6 +39,12 @@ type Function struct {
 // Hint suggests a replacement for an unknown function. For p80 the nearest name, p50, would
 // be another percentile.
 func Hint(name string) string {
+	switch strings.ToLower(name) {
+	case "lag":
+		return "write previous(x), with window: {last: unlimited}"
+	case "lead":
+		return "write next(x), with window: {next: 10m}"
+	}
 	percent, ok := strings.CutPrefix(name, "p")
 	if _, err := strconv.ParseUint(percent, 10, 64); !ok || err != nil {
 		return spec.DidYouMean(name, Names())

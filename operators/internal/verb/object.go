@@ -28,16 +28,17 @@ func ObjectOptions(v spec.Value) expr.Options {
 	return opts
 }
 
-// unboxer makes a column of one member of the objects that a program computes.
-type unboxer struct {
-	column, member int
-	values         columnar.Buffer
+// Unboxer makes a column of one member of the objects that a program computes.
+type Unboxer struct {
+	Member int // an index into the program's Members
+	column int // of a projection
+	values columnar.Buffer
 }
 
-// unbox returns the column. A row without an object gets null, or zero if it cannot be null and so is not selected.
-func (u *unboxer) unbox(computed arrow.Array, t columnar.Type) arrow.Array {
+// Unbox returns the column. A row without an object gets null, or zero if it cannot be null and so is not selected.
+func (u *Unboxer) Unbox(computed arrow.Array, t columnar.Type) arrow.Array {
 	boxes := computed.(*array.List)
-	values := columnar.Elements(boxes)[u.member]
+	values := columnar.Elements(boxes)[u.Member]
 	if values.Len() == boxes.Len() { // every row has its object
 		return values
 	}

@@ -81,7 +81,7 @@ func Project(in *columnar.Schema, columns []OutColumn, notes []operators.Note) (
 			r := &projector{schema: output, from: from, eval: NewEvaluator(programs), cols: make([]arrow.Array, len(from))}
 			for i, c := range columns {
 				if c.Program != nil && c.Program.Members() != nil {
-					r.members = append(r.members, &unboxer{column: i, member: c.member})
+					r.members = append(r.members, &Unboxer{column: i, Member: c.member})
 				}
 			}
 			return r, nil
@@ -96,7 +96,7 @@ type projector struct {
 	from    []int // by column: a column of the input, or -1-i for what the i-th program computes
 	eval    *Evaluator
 	cols    []arrow.Array
-	members []*unboxer // for the columns that are members of computed objects
+	members []*Unboxer // for the columns that are members of computed objects
 }
 
 func (r *projector) Process(_ int, b *columnar.Batch, out operators.Output) error {
@@ -116,7 +116,7 @@ func (r *projector) Process(_ int, b *columnar.Batch, out operators.Output) erro
 		}
 	}
 	for _, m := range r.members {
-		r.cols[m.column] = m.unbox(r.cols[m.column], r.schema.Columns[m.column].Type)
+		r.cols[m.column] = m.Unbox(r.cols[m.column], r.schema.Columns[m.column].Type)
 	}
 	c.Schema, c.Cols = r.schema, r.cols
 	return out.Emit(&c)

@@ -85,6 +85,22 @@ func TestMatchKeepsObjectsAndLists(t *testing.T) {
 	})
 }
 
+func TestMatchComputesObjects(t *testing.T) {
+	c := operatortest.Case{
+		Spec: matchSpec, Schema: operatortest.Schema(t, "user: {name: string|null, city: string|null}, n: int64"),
+		Config: config{"within": "1s", "steps": []config{where("a", "true"), where("b", "true")},
+			"compute": operatortest.Map{{"who", "a.user"}, {"both", "{rest: a.n % b.n, inner: {city: b.user.city}}"}, {"n", "b.n"}}},
+		Rows: []operatortest.Row{
+			{Values: []any{"Ada", "Oslo", 7}, At: 1}, {Values: []any{"Bo", "Lima", 4}, At: 2},
+			{Values: []any{nil, nil, 9}, At: 3}, {Values: []any{"Cy", nil, 5}, At: 4}},
+		Want: []string{"1 2 Ada Oslo 3 Lima 4 @2", "3 4 null null 4 null 5 @4"},
+	}
+	operatortest.Test(t, c)
+	c.Rows[1].Values[2] = 0
+	c.Want[0] = `errors: 1 2 Ada Oslo null null 0 @2: both: division by zero (in "{rest: a.n % b.n, inner: {city: b.user.city}}" at character 12)`
+	expectRows(t, c)
+}
+
 func TestMatchFaults(t *testing.T) {
 	first := where("a", "amount < 1")
 	for want, c := range map[string]config{

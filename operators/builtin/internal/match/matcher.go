@@ -26,13 +26,18 @@ type matcher struct {
 	starts  []int64
 	matched keptRows
 	compute []*expr.Eval
+	members [][]verb.Unboxer // by program; empty unless it computes objects
 	results columnar.Batch
 }
 
 func newMatcher(p *pattern, ctx *operators.Context) *matcher {
 	m := &matcher{conditions: newConditions(p), ctx: ctx, rows: newKeptRows(p), matched: newKeptRows(p), results: newScope(p)}
 	for _, program := range p.compute {
-		m.compute = append(m.compute, program.New())
+		members := make([]verb.Unboxer, len(program.Members()))
+		for i := range members {
+			members[i].Member = i
+		}
+		m.compute, m.members = append(m.compute, program.New()), append(m.members, members)
 	}
 	return m
 }
@@ -135,13 +140,20 @@ func (m *matcher) Emit(b *columnar.Batch, out operators.Output) error {
 		if err != nil {
 			return err
 		}
-		if column := m.pattern.columns[i]; failed.Len() > 0 {
-			values = withNulls(values, column.Type, failed)
+		program := m.pattern.compute[i]
+		if failed.Len() > 0 {
+			values = withNulls(values, program.Type(), failed)
 			for _, f := range failed.List {
-				failures = append(failures, verb.Failure{Row: f.Row, Cause: fmt.Errorf("%s: %w", column.Name, f.Err)})
+				failures = append(failures, verb.Failure{Row: f.Row, Cause: fmt.Errorf("%s: %w", m.pattern.names[i], f.Err)})
 			}
 		}
-		b.Cols = append(b.Cols, values)
+		if program.Members() == nil {
+			b.Cols = append(b.Cols, values)
+		}
+		for k, member := range program.Members() {
+			member.Type.Nullable = member.Type.Nullable || failed.Len() > 0
+			b.Cols = append(b.Cols, m.members[i][k].Unbox(values, member.Type))
+		}
 	}
 	return verb.EmitValid(b, failures, out)
 }

@@ -29,7 +29,8 @@ type pattern struct {
 	// scope is the schema of all expressions: the input's columns, and then the same as members of each step.
 	scope   *columnar.Schema
 	compute []*expr.Program
-	columns []columnar.Column // of compute
+	names   []string          // of compute
+	columns []columnar.Column // of compute; an object has one for each member
 	notes   []operators.Note
 }
 
@@ -67,7 +68,10 @@ func readPattern(c *verb.Reader) *pattern {
 	}
 	for _, e := range c.Get("compute").Map {
 		if program, _ := p.compile(c, e.Key, e.Value, len(p.steps)); program != nil {
-			p.compute, p.columns = append(p.compute, program), append(p.columns, columnar.Column{Name: e.Key, Type: program.Type()})
+			p.compute, p.names = append(p.compute, program), append(p.names, e.Key)
+			for _, out := range verb.ComputedAll(program, p.scope, e.Key) {
+				p.columns = append(p.columns, out.Column)
+			}
 		}
 	}
 	return p
@@ -114,12 +118,13 @@ func (p *pattern) inScope(step, column int) int { return (step+1)*len(p.input.Co
 // compile compiles the condition of a step, or after the last one a column of compute, and notes what it
 // reads from earlier steps.
 func (p *pattern) compile(c *verb.Reader, name string, v spec.Value, step int) (program *expr.Program, related bool) {
-	computed, want := step == len(p.steps), columnar.Bool
-	if computed {
-		want = columnar.Invalid
+	computed, opts := step == len(p.steps), verb.Options(v)
+	if opts.Objects = computed; !computed {
+		opts.Want = columnar.Bool
 	}
-	program, err := verb.Compile(v, v.Text, 0, p.scope, want)
-	if c.Add(err); err != nil {
+	program, err := expr.Compile(v.Text, p.scope, opts)
+	if err != nil {
+		c.Add(verb.WithPosition(v, 0, err))
 		return nil, false
 	}
 	p.notes = append(p.notes, verb.Note(name, program))

@@ -2,6 +2,7 @@
 package top
 
 import (
+	"cmp"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -126,6 +127,9 @@ func (o *rowOrder) add(v spec.Value, schema *columnar.Schema) error {
 	}
 	p, err := verb.Compile(v, bare, 0, schema, columnar.Invalid)
 	if err != nil {
+		if e, ok := errors.AsType[*spec.Error](err); ok && e.Rule == "syntax" {
+			e.Hint = cmp.Or(e.Hint, orderHint(text))
+		}
 		return err
 	}
 	if p.Type().Kind == columnar.JSON {
@@ -137,6 +141,19 @@ func (o *rowOrder) add(v spec.Value, schema *columnar.Schema) error {
 	o.programs, o.desc, o.texts = append(o.programs, p), append(o.desc, desc), append(o.texts, verb.Unspaced(text))
 	o.notes = append(o.notes, verb.Note("order", p))
 	return nil
+}
+
+// orderHint returns what to write for an entry of `order` that ends as only SQL allows, or "".
+func orderHint(text string) string {
+	switch text = strings.ToLower(text); {
+	case strings.HasSuffix(text, " nulls first"):
+		return "nulls come last; to put them first write order: [x != nil, x desc]"
+	case strings.HasSuffix(text, " nulls last"):
+		return "nulls always come last, so leave that out"
+	case strings.HasSuffix(text, " desc"), strings.HasSuffix(text, " asc"):
+		return "end with one asc or desc, in lower case"
+	}
+	return ""
 }
 
 func (o *rowOrder) sorter() *rowSorter {
