@@ -30,6 +30,7 @@ var scalarCalls = []string{
 	`regex_replace(sn, "([a-z])(.)", "$2$1")`, `regex_replace(sn, "x*", "-")`, `regex_extract_all(sn, "[a-z]")`,
 	`add_months(atn, im, "Europe/Berlin")`, `iso_week(atn)`, `format_time(atn, "%G-W%V %e %3f %s")`, `parse_time(sn, "%b %e %T", 2026)`,
 	`hour(atn, b ? "Asia/Tokyo" : sn)`, `truncate(atn, "1d", b ? "Asia/Tokyo" : "UTC")`, `format_time(at, "%F %R", c ? "Asia/Tokyo" : "America/Lima")`,
+	`truncate(atn, "8h", "Europe/Berlin")`, `truncate(atn, "1h", b ? "Asia/Kolkata" : "UTC")`, `format("%.0f %.1e %s", fn, g, duration(im))`,
 	`try(int(sn))`, `try(i + j) + int(s)`, `int(s) + (try(i * j) ?? 0)`, `try(bool(s) or try(int(u)) > i + j)`, `try(let x = s + u; from_hex(x))`, `try(fromJSON(s))`,
 	`try(map(split(s, ","), int(#)))`, `map(split(s, ","), try(int(#) + int(u)))`, `try(any(split(s, ""), int(#) > 0))`, `try(sum(p.c))`,
 }
