@@ -2,6 +2,7 @@ package millrace_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -10,10 +11,40 @@ import (
 
 func init() {
 	millrace.Aggregate("shares", millrace.Agg[int, int, int]{
-		Add:    func(sum *int, n int) { *sum += 12 / n },
+		Add:    func(sum *int, n int) { *sum += twelfths(n) },
 		Merge:  func(sum *int, other int) { *sum += other },
 		Result: func(sum int) int { return sum },
 	}, millrace.Doc("Adds up twelfths."))
+	larger := func(most *millrace.Decimal, d millrace.Decimal) {
+		if d.Units > most.Units {
+			*most = d
+		}
+	}
+	millrace.Aggregate("dearest", millrace.Agg[millrace.Decimal, millrace.Decimal, millrace.Decimal]{
+		Add: larger, Merge: larger, Result: func(most millrace.Decimal) millrace.Decimal { return most },
+	})
+}
+
+func twelfths(n int) int { return 12 / n }
+
+var lineNumbers = regexp.MustCompile(`:\d+`)
+
+func TestAggregateKeepsThePlacesOfItsArgument(t *testing.T) {
+	type row struct {
+		Rate millrace.Decimal `millrace:",scale=4"`
+	}
+	most := row{millrace.Decimal{Units: 99999, Scale: 4}}
+	got, err := millrace.Try[row](`
+pipeline: p
+sources:
+  in: {app: {}, schema: {rate: decimal(4)}}
+operators:
+  a: {from: in, aggregate: {compute: {rate: dearest(rate)}}}
+sinks:
+  out: {from: a, app: {}}
+`, most, row{millrace.Decimal{Units: 1}})
+	succeeds(t, err)
+	same(t, got, []row{most})
 }
 
 func TestAggregatePanicIsAnErrorRow(t *testing.T) {
@@ -34,7 +65,9 @@ sinks:
 	succeeds(t, millrace.Send(t.Context(), p, "orders", sale{"a", 3}, sale{"a", 0}, sale{"b", 0}, sale{"c", 6}))
 	same(t, receive(t, results).Row, result{2, 6})
 	for range 2 {
-		same(t, receive(t, failures).Row, errorRow{"total", "shares: panic in Add: runtime error: integer divide by zero"})
+		got := receive(t, failures).Row
+		got.Cause = lineNumbers.ReplaceAllString(got.Cause, "")
+		same(t, got, errorRow{"total", "shares: Add: panic at aggregate_test.go, called from aggregate_test.go: runtime error: integer divide by zero"})
 	}
 }
 
@@ -44,6 +77,9 @@ func TestCommandsKnowAggregates(t *testing.T) {
 		if out, _ := command(t, "", "list", name); !strings.Contains(out, "shares(value)") || !strings.Contains(out, "Adds up twelfths.") {
 			t.Errorf("list %s:\n%s", name, out)
 		}
+	}
+	if out, _ := command(t, "", "eval", "shares(1)"); !strings.Contains(out, "shares over rows belongs in the compute") {
+		t.Error(out)
 	}
 	yaml := strings.Replace(shopTotals, "sum(cents)", "shares(shop)", 1)
 	if out, status := command(t, yaml, "lint", "-"); status == 0 || !strings.Contains(out, "is string, which does not fit Go's int") {

@@ -287,7 +287,7 @@ func TestRegisteringConnectorsPanics(t *testing.T) {
 		`Source("y"): field bad.Done`: func() { millrace.Source[script, int, bad]("y", nil) },
 		`key batch is one that every`: func() { millrace.Sink[struct{ Batch int }, number]("x", nil) },
 		`"scripted" is registered`:    func() { millrace.Sink[script, number]("scripted", nil) },
-		`"topic" is registered twice`: func() { millrace.Source[script, int, number]("topic", nil) },
+		`that of a built-in verb`:     func() { millrace.Source[script, int, number]("topic", nil) },
 	} {
 		func() {
 			defer func() { failsWith(t, fmt.Errorf("%v", recover()), want) }()

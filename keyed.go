@@ -3,6 +3,7 @@ package millrace
 import (
 	"fmt"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/typed"
 )
@@ -20,10 +21,12 @@ import (
 // field of In must be a pointer at first, which is nil in those rows. Otherwise the pipeline refuses to start.
 func Keyed[Config, In, State, Out any](name string, build func(Config) Process[In, State, Out], opts ...Option) {
 	s, err := typed.Keyed(name, apply(opts).summary, build)
+	if err == nil {
+		err = addVerb(dsl.Operator, name, s, operators.Default.Add)
+	}
 	if err != nil {
 		panic(fmt.Sprintf("millrace.Keyed(%q): %v", name, err))
 	}
-	operators.Register(s)
 }
 
 // Process has the callbacks of [Keyed]: Row, Timer and Migrate. See [typed.Process] for their order.

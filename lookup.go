@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/lookup"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/typed"
@@ -22,9 +23,9 @@ var ErrNotFound = lookup.ErrNotFound
 //
 // The verb has the keys of the built-in lookup for concurrency, retries and the cache; see docs/guide/enrich.md.
 func Lookup[In, Out any](name string, fn func(ctx context.Context, in In) (Out, error), opts ...Option) {
-	verb, err := typed.Lookup(name, apply(opts).summary, fn)
+	s, err := typed.Lookup(name, apply(opts).summary, fn)
 	if err == nil {
-		err = operators.Default.Add(verb)
+		err = addVerb(dsl.Operator, name, s, operators.Default.Add)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("millrace.Lookup(%q): %v", name, err))

@@ -104,7 +104,8 @@ func TestLookupArguments(t *testing.T) {
 	succeeds(t, err)
 	same(t, got, []taxed{{9, 10}})
 	_, err = millrace.Try[taxed](taxYAML(""), sale{"fixed", 0})
-	failsWith(t, err, "panic: runtime error: integer divide by zero")
+	failsWith(t, err, "panic at lookup_test.go:")
+	failsWith(t, err, "runtime error: integer divide by zero")
 
 	type letter struct{ Letter string }
 	letters, err := millrace.Try[struct{ First letter }](strings.Replace(taxYAML(""), "tax: {}", `initial: 'cents > 0 ? shop : nil'`, 1), sale{"ab", 1}, sale{"cd", 0})

@@ -58,7 +58,7 @@ func Subscribe[T any](p *Pipeline, sink string, handle func(ctx context.Context,
 }
 
 // Get returns the committed rows of a key in a table or in open windows, as `millrace pipeline get` does. A key has a value for each of
-// its columns, with nil for null. Rows that were just sent may not count yet. Get waits while the pipeline starts.
+// its columns, of a type that fits the column, or nil for null. Rows that were just sent may not count yet. Get waits while the pipeline starts.
 //
 // For a key of another worker, the error is an *engine.TableError that names the owner.
 func Get[T any](ctx context.Context, p *Pipeline, table string, key ...any) ([]T, error) {

@@ -287,6 +287,7 @@ func TestMistakesHavePositions(t *testing.T) {
 		`pipeline:8:3: the Go type does not fit sink changed`:                                millrace.Subscribe(p, "changed", ignore),
 		`pipeline:9:3: sink shown has the verb stdout`:                                       millrace.Subscribe(p, "shown", ignore),
 		`pipeline:6:3: the Go type does not fit operator totals`:                             get(millrace.Get[wrong](ctx, p, "totals", "a")),
+		`the key column shop is string, which Go's int does not fit`:                         get(millrace.Get[sale](ctx, p, "totals", 1)),
 		`orders cannot be read by key`:                                                       get(millrace.Get[sale](ctx, p, "orders", "a")),
 	} {
 		failsWith(t, err, want)

@@ -1,6 +1,10 @@
 package dsl
 
-import "github.com/millrace/millrace/operators/spec"
+import (
+	"slices"
+
+	"github.com/millrace/millrace/operators/spec"
+)
 
 // This file declares the keys that belong to no verb. Parsing, the docs and the JSON Schema
 // all derive from these declarations.
@@ -68,6 +72,11 @@ func commonFor(k Kind) []spec.Field {
 		}
 	}
 	return fields
+}
+
+// HasKey reports whether every node of this kind can have a key of that name, which a verb therefore cannot have.
+func (k Kind) HasKey(name string) bool {
+	return slices.ContainsFunc(commonFor(k), func(f spec.Field) bool { return f.Name == name })
 }
 
 var tableFields = []spec.Field{

@@ -20,7 +20,7 @@ type Scalar struct {
 // Cell reads and writes one column's field in Go values, for callers that have no batch. Its methods take
 // the address of the whole value. It belongs to one goroutine.
 type Cell struct {
-	Elems []Cell // of a list
+	Elems []Cell // of a list; for a map, that of its keys and then those of its values
 
 	*field
 	slab  slab
@@ -61,14 +61,9 @@ func (c *Cell) find(base unsafe.Pointer) unsafe.Pointer {
 	return unsafe.Add(base, c.offset)
 }
 
-// SetNull makes a pointer or a slice nil, and fails for other fields.
+// SetNull makes the field nil, and fails if that does not stand for null.
 func (c *Cell) SetNull(base unsafe.Pointer) error {
-	switch p := unsafe.Add(base, c.offset); {
-	case c.pointer:
-		*(*unsafe.Pointer)(p) = nil
-	case c.elem != nil, c.Kind() == columnar.Bytes, c.Kind() == columnar.JSON:
-		*(*slice)(p) = slice{}
-	default:
+	if !c.storeNull(unsafe.Add(base, c.offset)) {
 		return c.where.errorf("null does not fit %s; make that a pointer", c.typ)
 	}
 	return nil
@@ -83,10 +78,8 @@ func (c *Cell) Set(base unsafe.Pointer, v Scalar) error {
 		}
 		c.integer.store(p, v.Int)
 	case columnar.Float64:
-		if c.integer.size == 8 {
-			*(*float64)(p) = v.Float
-		} else {
-			*(*float32)(p) = float32(v.Float)
+		if !c.storeFloat(p, v.Float) {
+			return c.where.errorf("%v does not fit %s", v.Float, c.typ)
 		}
 	case columnar.Bool:
 		*(*bool)(p) = v.Int != 0
@@ -151,7 +144,7 @@ func (c *Cell) Get(base unsafe.Pointer, scale uint8) (v Scalar, err error) {
 	return v, nil
 }
 
-// List is the slice in a field.
+// List is the slice in a field, or the entries of its map in any order.
 type List struct {
 	slice
 	size uintptr
@@ -163,17 +156,16 @@ func (l List) Len() int { return l.len }
 // At returns the address of an element, for Cell.Elems.
 func (l List) At(i int) unsafe.Pointer { return l.at(i, l.size) }
 
-// MakeList sets the field to a new slice of n elements.
-func (c *Cell) MakeList(base unsafe.Pointer, n int) List {
-	s := makeSlice(c.typ, n)
-	*(*slice)(c.place(base)) = s
-	return List{s, c.typ.Elem().Size()}
-}
+// MakeList returns n zero elements, to be filled and passed to SetList.
+func (c *Cell) MakeList(n int) List { return List{makeSlice(c.list, n), c.list.Elem().Size()} }
 
-// List returns the field's slice, or false for a nil pointer.
+// SetList sets the field, a slice or a map.
+func (c *Cell) SetList(base unsafe.Pointer, l List) { c.storeList(c.place(base), l.slice) }
+
+// List returns the field's elements, or false for a nil pointer.
 func (c *Cell) List(base unsafe.Pointer) (List, bool) {
 	if p := c.find(base); p != nil {
-		return List{*(*slice)(p), c.typ.Elem().Size()}, true
+		return List{c.loadList(p), c.list.Elem().Size()}, true
 	}
 	return List{}, false
 }

@@ -79,7 +79,9 @@ func keyOf(m member, at place) (f spec.Field, err error) {
 			f.Min, f.Max = strconv.FormatInt(least, 10), strconv.FormatInt(greatest, 10)
 		}
 	case k == reflect.Float32, k == reflect.Float64:
-		f.Type = spec.Float
+		if f.Type = spec.Float; k == reflect.Float32 {
+			f.Min, f.Max = "-3.4e38", "3.4e38"
+		}
 	case k == reflect.String:
 		f.Type = spec.String
 	case k == reflect.Bool:

@@ -3,7 +3,6 @@ package bind
 import (
 	"bytes"
 	"fmt"
-	"reflect"
 	"strings"
 	"time"
 	"unsafe"
@@ -146,8 +145,8 @@ func (r *RawReader) Read(row int, dst unsafe.Pointer) error {
 		c := &r.columns[i]
 		p := unsafe.Add(dst, c.offset)
 		if c.nulls && c.array.IsNull(row) {
-			if err := c.readNull(p); err != nil {
-				return err
+			if !c.storeNull(p) {
+				return fmt.Errorf("%s is null, which does not fit %s; make that a pointer", c.subject(), c.target())
 			}
 			continue
 		}
@@ -162,18 +161,6 @@ func (r *RawReader) Read(row int, dst unsafe.Pointer) error {
 	return nil
 }
 
-func (c *columnReader) readNull(p unsafe.Pointer) error {
-	switch {
-	case c.pointer, c.typ.Kind() == reflect.Map:
-		*(*unsafe.Pointer)(p) = nil
-	case c.typ.Kind() == reflect.Slice:
-		*(*slice)(p) = slice{}
-	default:
-		return fmt.Errorf("%s is null, which does not fit %s; make that a pointer", c.subject(), c.target())
-	}
-	return nil
-}
-
 func (c *columnReader) read(row int, p unsafe.Pointer) error {
 	switch c.column.Type.Kind {
 	case columnar.Int64:
@@ -183,10 +170,8 @@ func (c *columnReader) read(row int, p unsafe.Pointer) error {
 		}
 		c.integer.store(p, v)
 	case columnar.Float64:
-		if v := c.float(row); c.integer.size == 8 {
-			*(*float64)(p) = v
-		} else {
-			*(*float32)(p) = float32(v)
+		if v := c.float(row); !c.storeFloat(p, v) {
+			return fmt.Errorf("%s is %v, which does not fit %s", c.subject(), v, c.target())
 		}
 	case columnar.Bool:
 		*(*bool)(p) = c.array.(*array.Boolean).Value(row)
@@ -224,10 +209,6 @@ func (c *columnReader) readList(row int, p unsafe.Pointer) error {
 			return c.wrap(err)
 		}
 	}
-	if c.typ.Kind() == reflect.Map {
-		*(*unsafe.Pointer)(p) = c.mapOf(s)
-	} else {
-		*(*slice)(p) = s
-	}
+	c.storeList(p, s)
 	return nil
 }

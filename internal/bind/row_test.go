@@ -93,26 +93,39 @@ func TestNumbersWiden(t *testing.T) {
 	}
 }
 
+func TestFloat32KeepsItsExtremes(t *testing.T) {
+	for _, v := range []float64{math.Inf(-1), math.MaxFloat32} {
+		if got := must(convert[float32](v)); float64(got) != v {
+			t.Errorf("%v is %v", v, got)
+		}
+	}
+}
+
 func TestErrorsNameTheField(t *testing.T) {
 	type tree struct{ Children []tree }
 	type counted struct{ Count int }
 	for text, err := range map[string]error{
-		"field Inner.C: the type chan int":   second(Of[struct{ Inner struct{ C chan int } }]()),
-		"contains itself":                    second(Of[tree]()),
-		"field P: the type *bind.line":       second(Of[struct{ P *line }]()),
-		"no exported field":                  second(Of[struct{ n int }]()),
-		"ID and Id are both named id":        second(Of[struct{ ID, Id int }]()),
-		`counted.Count needs a column "coun`: second(convert[counted](struct{ Cont int }{})),
-		`"count" is string`:                  second(convert[counted](struct{ Count string }{})),
-		`"count" is null`:                    second(convert[counted](struct{ Count *int }{})),
-		"is 256, which does not fit":         second(convert[uint8](256)),
-		"is -1, which does not fit":          second(convert[[]uint64]([]int{-1})),
-		"does not fit int64":                 second(convert[int](uint64(math.MaxUint64))),
-		"does not fit decimal(2)":            second(convert[Decimal](Decimal{1001, 3})),
-		"strings as keys":                    second(Of[map[int]int]()),
-		"not UTF-8":                          second(convert[string]("\xff")),
-		"not JSON":                           second(convert[JSON](JSON("{"))),
-		"the year 10000":                     second(convert[time.Time](time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC))),
+		"field Inner.C: the type chan int":    second(Of[struct{ Inner struct{ C chan int } }]()),
+		"contains itself":                     second(Of[tree]()),
+		"field P: the type *bind.line":        second(Of[struct{ P *line }]()),
+		"no exported field":                   second(Of[struct{ n int }]()),
+		"ID and Id are both named id":         second(Of[struct{ ID, Id int }]()),
+		`counted.Count needs a column "coun`:  second(convert[counted](struct{ Cont int }{})),
+		`"count" is string`:                   second(convert[counted](struct{ Count string }{})),
+		`"count" is null`:                     second(convert[counted](struct{ Count *int }{})),
+		"is 256, which does not fit":          second(convert[uint8](256)),
+		"is -1, which does not fit":           second(convert[[]uint64]([]int{-1})),
+		"does not fit int64":                  second(convert[int](uint64(math.MaxUint64))),
+		"-0.00000000000000000001 does not":    second(convert[Decimal](Decimal{-1, 20})),
+		"which has at most 18 digits":         second(convert[Decimal](Decimal{1e17, 0})),
+		"`millrace:\",scale=3\"`":             second(convert[Decimal](Decimal{10010, 4})),
+		"is 1e+39, which does not fit":        second(convert[float32](1e39)),
+		"is null, which does not fit Go's []": second(convert[[]byte]((*[]byte)(nil))),
+		"1.001 does not fit decimal(2)":       second(convert[Decimal](Decimal{1001, 3})),
+		"strings as keys":                     second(Of[map[int]int]()),
+		"not UTF-8":                           second(convert[string]("\xff")),
+		"not JSON":                            second(convert[JSON](JSON("{"))),
+		"the year 10000":                      second(convert[time.Time](time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC))),
 	} {
 		wantError(t, err, text)
 	}

@@ -79,7 +79,7 @@ func (w *RawWriter) Arrays() []arrow.Array {
 	return w.arrays
 }
 
-// AppendTo is like a Writer's Append, for buffers of the caller that have the types of Schema.
+// AppendTo is like a Writer's Append, for buffers of the caller that have the types of Schema. A decimal may have another scale.
 func (l *Layout) AppendTo(buffers []*columnar.Buffer, src unsafe.Pointer) error {
 	for i := range l.fields {
 		if err := l.fields[i].appendTo(buffers[i], src); err != nil {
@@ -128,16 +128,13 @@ func (f *field) appendTo(b *columnar.Buffer, src unsafe.Pointer) error {
 		}
 		b.AppendInt64(micros)
 	case columnar.Decimal:
-		units, err := (*Decimal)(p).unitsAt(f.column.Type.Scale)
+		units, err := (*Decimal)(p).unitsAt(b.Type.Scale)
 		if err != nil {
 			return f.where.errorf("%w", err)
 		}
 		b.AppendInt64(units)
 	case columnar.List:
-		if f.column.Type.Map != nil {
-			return f.appendList(b, f.entriesOf(p))
-		}
-		return f.appendList(b, *(*slice)(p))
+		return f.appendList(b, f.loadList(p))
 	default:
 		if err := appendText(b, *(*string)(p)); err != nil { // a slice of bytes begins like a string
 			return f.where.errorf("%w", err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/bind"
 	"github.com/millrace/millrace/internal/program"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
@@ -35,6 +36,9 @@ func Get[T any](ctx context.Context, w *Worker, name string, key []any) ([]T, er
 	}
 	values := make([]engine.KeyValue, len(key))
 	for i, v := range key {
+		if i < len(table.Key) && !fitsKey(v, table.Key[i].Type) {
+			return nil, fmt.Errorf("read %s: the key column %s is %s, which Go's %T does not fit", name, table.Key[i].Name, table.Key[i].Type, v)
+		}
 		values[i] = keyValue(v)
 	}
 	rows, err := w.get(ctx, name, values)
@@ -88,6 +92,21 @@ func readable(s *columnar.Schema, t engine.Table) (*columnar.Schema, error) {
 	})...)
 }
 
+// fitsKey reports whether a value can be that of a key column. The engine takes keys as text, and so cannot tell 1 from "1".
+func fitsKey(key any, columnType string) bool {
+	want, err := columnar.ParseType(columnType)
+	if key == nil || err != nil {
+		return true // for the engine to judge
+	}
+	layout, err := bind.OfType(reflect.TypeOf(key))
+	if err != nil || !layout.Single() {
+		return false
+	}
+	have := layout.Schema().Columns[0].Type.Kind
+	fractional := func(k columnar.Kind) bool { return k == columnar.Float64 || k == columnar.Decimal }
+	return have == want.Kind || fractional(want.Kind) && (have == columnar.Int64 || fractional(have))
+}
+
 // keyValue writes a value as a row's JSON has it. It ignores the String method of a named type, as a column does.
 func keyValue(key any) engine.KeyValue {
 	v, text := reflect.Indirect(reflect.ValueOf(key)), ""
@@ -109,7 +128,7 @@ func keyValue(key any) engine.KeyValue {
 	case v.CanConvert(reflect.TypeFor[time.Time]()):
 		text = v.Convert(reflect.TypeFor[time.Time]()).Interface().(time.Time).Truncate(time.Microsecond).Format(time.RFC3339Nano)
 	default:
-		text = fmt.Sprint(v) // a Decimal, or what the engine will refuse
+		text = fmt.Sprint(v) // a Decimal
 	}
 	return engine.KeyValue{Text: text}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -149,9 +150,9 @@ func TestContract(t *testing.T) {
 		for _, id := range []any{1, 2, 3, nil, 4, -1, 5, 1, 6} {
 			c.Rows = append(c.Rows, operatortest.Row{Values: []any{id}})
 		}
-		c.Want = append(want, "1 n1 @0", "1 n1 @0", "5 n5 @0", "errors: 3 @0: refused", "errors: 4 @0: panic: oops",
-			"errors: 6 @0: panic: runtime error: invalid memory address or nil pointer dereference")
-		c.Want = append(c.Want, slices.DeleteFunc(operatortest.Run(t, c), func(line string) bool { return !strings.HasPrefix(line, "errors: -1 ") })[0])
+		c.Want = append(want, "1 n1 @0", "1 n1 @0", "5 n5 @0", "errors: 3 @0: refused")
+		varying := regexp.MustCompile(`^errors: (-1 |4 @0: panic at lookup_test.go:\d+: oops$|6 @0: panic at .*nil pointer dereference$)`)
+		c.Want = append(c.Want, slices.DeleteFunc(operatortest.Run(t, c), func(line string) bool { return !varying.MatchString(line) })...)
 		operatortest.Test(t, c)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/gocall"
 	"github.com/millrace/millrace/internal/permanent"
 	"github.com/millrace/millrace/internal/wait"
 )
@@ -122,7 +123,7 @@ func guarded(ctx context.Context, do Call, done chan<- outcome) {
 	o := outcome{err: permanent.Mark(errors.New("the function ended its goroutine"))}
 	defer func() {
 		if r := recover(); r != nil {
-			o.err = permanent.Mark(fmt.Errorf("panic: %v", r))
+			o.err = permanent.Mark(gocall.Recovered(r))
 		}
 		done <- o
 	}()

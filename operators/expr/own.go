@@ -48,7 +48,7 @@ func Register(name, doc string, fn any) error {
 		return errors.New("an expression cannot call that name; use letters, digits and underscores, and no keyword")
 	}
 	if !isFallback(name) {
-		return errors.New("the name is that of a built-in function")
+		return errors.New("the name is that of a built-in function; choose another")
 	}
 	f, err := inspect(reflect.ValueOf(fn))
 	if err != nil {
@@ -77,8 +77,11 @@ func isCallOf(n ast.Node, name string) bool {
 }
 
 func inspect(fn reflect.Value) (f *ownFunction, err error) {
-	if fn.Kind() != reflect.Func || fn.IsNil() {
-		return nil, fmt.Errorf("%v is not a function", fn)
+	switch {
+	case !fn.IsValid(), fn.Kind() == reflect.Func && fn.IsNil():
+		return nil, errors.New("nil is not a function")
+	case fn.Kind() != reflect.Func:
+		return nil, fmt.Errorf("a value of type %s is not a function", fn.Type())
 	}
 	t := fn.Type()
 	switch n := t.NumOut(); {
@@ -156,6 +159,8 @@ func goTypeName(s *shape, outermost bool) string {
 	switch {
 	case s.kind == kList:
 		name = "[" + goTypeName(s.elem, false) + "]"
+	case s.isMap():
+		name = "{" + goTypeName(s.elem, false) + "}"
 	case s.kind == kObject:
 		members := make([]string, len(s.fields))
 		for i, f := range s.fields {

@@ -104,7 +104,7 @@ func (e *Eval) toGo(cells []bind.Cell, s *shape, column int, dst unsafe.Pointer,
 	if !v.null && s.kind != kJSON && s.kind != kAny && !widens(v.k, s.kind) {
 		return fmt.Errorf("%s is needed here, got %s", goTypeName(s, false), v.k)
 	}
-	if s.kind == kObject {
+	if s.kind == kObject && !s.isMap() {
 		return e.objectToGo(cells, s, dst, v)
 	}
 	cell, scalar := &cells[column], bind.Scalar{Int: v.i, Text: v.s, Scale: fractionDigits(v.k)}
@@ -113,6 +113,8 @@ func (e *Eval) toGo(cells []bind.Cell, s *shape, column int, dst unsafe.Pointer,
 		return cell.SetNull(dst)
 	case s.kind == kList:
 		return e.listToGo(cell, s, dst, v.elems())
+	case s.isMap():
+		return e.mapToGo(cell, s, dst, v.x)
 	case s.kind == kFloat:
 		scalar.Float = v.float()
 	case cell.Kind() == columnar.JSON:
@@ -128,12 +130,30 @@ func (e *Eval) listToGo(cell *bind.Cell, s *shape, dst unsafe.Pointer, elems []v
 	if err := e.step(len(elems)); err != nil {
 		return err
 	}
-	list := cell.MakeList(dst, len(elems))
+	list := cell.MakeList(len(elems))
 	for i := range elems {
 		if err := e.toGo(cell.Elems, s.elem, 0, list.At(i), &elems[i]); err != nil {
 			return err
 		}
 	}
+	cell.SetList(dst, list)
+	return nil
+}
+
+var keyShape = plain(kString)
+
+func (e *Eval) mapToGo(cell *bind.Cell, s *shape, dst unsafe.Pointer, m *composite) error {
+	if err := e.step(len(m.names)); err != nil {
+		return err
+	}
+	entries := cell.MakeList(len(m.names))
+	for i, name := range m.names {
+		key, entry := value{k: kString, s: name}, entries.At(i)
+		if err := cmp.Or(e.toGo(cell.Elems, keyShape, 0, entry, &key), e.toGo(cell.Elems[1:], s.elem, 0, entry, &m.values[i])); err != nil {
+			return err
+		}
+	}
+	cell.SetList(dst, entries)
 	return nil
 }
 
@@ -154,10 +174,12 @@ func (e *Eval) objectToGo(cells []bind.Cell, s *shape, dst unsafe.Pointer, v *va
 
 // fromGo is the inverse of toGo. It copies all text, since the function may reuse its memory.
 func (e *Eval) fromGo(cells []bind.Cell, s *shape, column int, src unsafe.Pointer) (_ value, err error) {
-	switch s.kind {
-	case kList:
+	switch {
+	case s.kind == kList:
 		return e.listFromGo(&cells[column], s, src)
-	case kObject:
+	case s.isMap():
+		return e.mapFromGo(&cells[column], s, src)
+	case s.kind == kObject:
 		members := e.values.get(len(s.fields))
 		for _, f := range s.fields {
 			if members[f.place], err = e.fromGo(cells, f.shape, f.column, src); err != nil {
@@ -195,4 +217,23 @@ func (e *Eval) listFromGo(cell *bind.Cell, s *shape, src unsafe.Pointer) (value,
 		}
 	}
 	return e.listValue(elems), nil
+}
+
+func (e *Eval) mapFromGo(cell *bind.Cell, s *shape, src unsafe.Pointer) (value, error) {
+	entries, ok := cell.List(src)
+	if err := e.build(entries.Len()); !ok || err != nil {
+		return nullValue, err
+	}
+	names, values := e.names.get(entries.Len()), e.values.get(entries.Len())
+	for i := range names {
+		key, err := e.fromGo(cell.Elems, keyShape, 0, entries.At(i))
+		if err != nil {
+			return nullValue, err
+		}
+		names[i] = key.s
+		if values[i], err = e.fromGo(cell.Elems[1:], s.elem, 0, entries.At(i)); err != nil {
+			return nullValue, err
+		}
+	}
+	return e.objectValue(names, values), nil
 }

@@ -77,6 +77,15 @@ func misfit(want, have *shape) (where string, part, got *shape) {
 	case want.kind == kList && have.kind == kList:
 		where, part, got = misfit(want.elem, have.elem)
 		return where + "an element of ", part, got
+	case want.isMap() && have.isMap():
+		where, part, got = misfit(want.elem, have.elem)
+		return where + "a value of ", part, got
+	case want.isMap() && have.kind == kObject:
+		for _, f := range have.fields {
+			if where, part, got = misfit(want.elem, f.shape); part != nil {
+				return fmt.Sprintf("%s%s in ", where, f.name), part, got
+			}
+		}
 	case want.kind == kObject && have.kind == kObject:
 		for _, f := range want.fields {
 			member := have.field(f.name)

@@ -101,7 +101,7 @@ func TestRegisterRefuses(t *testing.T) {
 	}{
 		{"taken", fine, "twice"}, {"lower", fine, "built-in"},
 		{"", fine, "cannot call"}, {"a-b", fine, "cannot call"}, {"a.b", fine, "cannot call"}, {"in", fine, "cannot call"}, {"nil", fine, "cannot call"}, {" f", fine, "cannot call"},
-		{"f", nil, "not a function"}, {"f", 7, "not a function"}, {"f", (func() int)(nil), "not a function"},
+		{"f", nil, "nil is not a function"}, {"f", 7, "not a function"}, {"f", (func() int)(nil), "not a function"},
 		{"f", func() {}, "must return"}, {"f", func() error { return nil }, "must return"}, {"f", func() (int, bool) { return 0, false }, "must return"},
 		{"f", func(...int) int { return 0 }, "variadic"},
 		{"f", func(int, []bad) int { return 0 }, "parameter 2: field Queue"}, {"f", func() any { return 0 }, "result: the type interface {}"},

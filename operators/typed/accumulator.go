@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/internal/bind"
+	"github.com/millrace/millrace/internal/gocall"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
 	"github.com/millrace/millrace/statestore"
@@ -81,7 +82,7 @@ func (a *accumulator[In, Acc, Out]) skips(row int32) bool {
 // recovered is deferred, and turns a panic of one of the Agg's functions into an error.
 func (a *accumulator[In, Acc, Out]) recovered(function string, err *error) {
 	if r := recover(); r != nil {
-		*err = fmt.Errorf("%s: panic in %s: %v", a.name, function, r)
+		*err = fmt.Errorf("%s: %s: %w", a.name, function, gocall.Recovered(r))
 	}
 }
 

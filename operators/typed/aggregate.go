@@ -13,7 +13,8 @@ import (
 )
 
 // Agg defines an aggregate function. In is its argument, or a struct whose fields are its arguments in order.
-// Acc is what it keeps for a group, and starts as the zero value. Out is one column.
+// Acc is what it keeps for a group, and starts as the zero value. Out is one column. A Decimal has two places,
+// or as many as a decimal argument with more; in a struct it has those of its tag.
 //
 // The engine adds and merges in any order and grouping, on many goroutines, and may repeat a call on another
 // Acc. So the functions must have no other effect, and the result must depend only on the set of rows.
@@ -92,6 +93,9 @@ func (f *aggregate[In, Acc, Out]) plan(args []columnar.Type) (*aggfunc.Plan, err
 	columns := append([]columnar.Column(nil), f.in.Schema().Columns...)
 	for i, arg := range args {
 		columns[i].Type, result.Nullable = arg, result.Nullable || arg.Nullable
+		if f.out.Single() && result.Kind == columnar.Decimal && arg.Kind == columnar.Decimal {
+			result.Scale = max(result.Scale, arg.Scale)
+		}
 	}
 	given, err := columnar.NewSchema(columns...)
 	if err != nil {

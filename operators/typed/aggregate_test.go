@@ -195,7 +195,7 @@ func wantLines(t *testing.T, got []string, want ...string) {
 }
 
 func TestFailingRowsReachNoFunction(t *testing.T) {
-	zero, large := "errors: k 0 null null @1000000: fragile: panic in Add: runtime error: integer divide by zero", "is 300, which does not fit"
+	zero, large := "errors: k 0 null null @1000000: fragile: Add: panic at aggregate_test.go:", "is 300, which does not fit"
 	trailing := computing(t, operatortest.Config{"window": operatortest.Config{"last": "1m"}}, "count()", "fragile(a)")
 	trailing.Rows = values(6, 0, 300, 4)
 	wantLines(t, operatortest.Run(t, trailing), zero, large, "k 6 null null 1 2 @0", "k 4 null null 2 5 @3000000")
@@ -210,7 +210,7 @@ func TestFailingRowsReachNoFunction(t *testing.T) {
 func TestOtherPanicsFailTheResult(t *testing.T) {
 	c := computing(t, operatortest.Config{"window": operatortest.Config{"hopping": operatortest.Config{"size": "2s", "slide": "1s"}}}, "digit(a)")
 	c.Rows = values(6, 5, 2)
-	wantLines(t, operatortest.Run(t, c), " 6 @999999", "@1999999: c0: digit: panic in Merge", "@2999999: c0: digit: panic in Result", " 2 @3999999")
+	wantLines(t, operatortest.Run(t, c), " 6 @999999", "@1999999: c0: digit: Merge: panic at aggregate_test.go:", "@2999999: c0: digit: Result: panic at aggregate_test.go:", " 2 @3999999")
 
 	c = computing(t, tumbling("1s"), "hoard(a)")
 	c.Rows = values(maxAccBytes, 3)
@@ -243,7 +243,7 @@ func idle[In, Acc, Out any]() Agg[In, Acc, Out] {
 
 func TestAggregatesAreCheckedAtRegistration(t *testing.T) {
 	for want, err := range map[string]error{
-		"exists already":       idle[int, int, int]().Register("sum", ""),
+		"built-in aggregate":   idle[int, int, int]().Register("sum", ""),
 		"the name must":        idle[int, int, int]().Register("a-b", ""),
 		"needs Add, Merge":     Agg[int, int, int]{}.Register("x", ""),
 		"In: field Done":       idle[struct{ Done chan int }, int, int]().Register("x", ""),

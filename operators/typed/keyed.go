@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/internal/bind"
+	"github.com/millrace/millrace/internal/gocall"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/internal/keyed"
 	"github.com/millrace/millrace/operators/internal/verb"
@@ -88,7 +89,7 @@ func (v *keyedVerb[Config, In, State, Out]) plan(in operators.PlanInput) (*opera
 func (v *keyedVerb[Config, In, State, Out]) newHandler(c Config, match *bind.Match[In], ctx *operators.Context) (h *handler[In, State, Out], err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = fmt.Errorf("panic: %v", cause)
+			err = gocall.Recovered(cause)
 		}
 	}()
 	h = &handler[In, State, Out]{process: v.build(c), reader: match.Reader(), key: Key[State, Out]{ctx: ctx, writer: v.out.Writer()}}

@@ -2,6 +2,7 @@ package typed
 
 import (
 	"cmp"
+	_ "embed"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -159,6 +160,17 @@ func (k *modelKey) emit(what string, at int64) {
 	k.out = append(k.out, fmt.Sprintf("%s %s %d @%d", k.name, what, k.state.Rows, at*ms))
 }
 
+var trapped, panicked = panicOf("trapped"), panicOf("panicked")
+
+//go:embed keyed_test.go
+var thisFile string
+
+// panicOf returns the failure that this file's panic with that value becomes.
+func panicOf(value string) string {
+	before, _, _ := strings.Cut(thisFile, fmt.Sprintf("panic(%q)", value))
+	return fmt.Sprintf("panic at keyed_test.go:%d: %s", 1+strings.Count(before, "\n"), value)
+}
+
 func (k *modelKey) advance(to int64) {
 	expired := k.expire > 0 && k.last+k.expire <= to
 	if expired {
@@ -167,7 +179,7 @@ func (k *modelKey) advance(to int64) {
 	for k.timer >= 0 && k.timer <= to {
 		at := k.timer
 		if k.timer = -1; k.state.Ticks == 0 && k.state.Period < 0 {
-			k.out = append(k.out, fmt.Sprintf("errors: %s null null @%d: panic: trapped", k.name, at*ms))
+			k.out = append(k.out, fmt.Sprintf("errors: %s null null @%d: %s", k.name, at*ms, trapped))
 			continue
 		}
 		if k.emit("timer", at); k.state.Ticks > 0 {
@@ -181,7 +193,7 @@ func (k *modelKey) advance(to int64) {
 
 func (k *modelKey) row(at int64, do string, n int64) {
 	k.advance(at)
-	if cause := map[string]string{"fail": "failed", "panic": "panic: panicked"}[do]; cause != "" {
+	if cause := map[string]string{"fail": "failed", "panic": panicked}[do]; cause != "" {
 		k.out = append(k.out, fmt.Sprintf("errors: %s %s %d @%d: %s", k.name, do, n, at*ms, cause))
 		return
 	}
@@ -275,7 +287,7 @@ func TestKeyedFaults(t *testing.T) {
 		`needs a column "price"`:                  {"key", mustKeyed(t, inert[none, struct{ Price int }, none, report])},
 		"results have the key's columns already":  {"key", mustKeyed(t, inert[none, order, none, struct{ Key string }])},
 		"its Process has no Row":                  {"key", mustKeyed(t, func(none) process { return process{} })},
-		"panic: unprepared":                       {"key", mustKeyed(t, func(none) process { panic("unprepared") })},
+		panicOf("unprepared"):                     {"key", mustKeyed(t, func(none) process { panic("unprepared") })},
 		"cannot be told apart": {"key", mustKeyed(t, func(none) process {
 			return process{Row: obey(none{}).Row, Migrate: From(func(old tally) tally { return old })}
 		})},

@@ -45,7 +45,7 @@ func (l keyedLayout) reads(stored string) error {
 	rest, sameKey := strings.CutPrefix(stored, l.key+rowsMark)
 	columns, format, found := strings.Cut(strings.TrimSuffix(rest, "}"), stateMark)
 	if !sameKey || !found {
-		return fmt.Errorf("its state has layout %q, and the file now needs %q", stored, l)
+		return fmt.Errorf("its state has layout %q, and it now needs %q", stored, l)
 	}
 	for _, column := range l.required {
 		if !slices.Contains(strings.Split(columns, "; "), column) {

@@ -225,7 +225,7 @@ func TestKeyedOutlivesAMigrationThatPanics(t *testing.T) {
 	r.advance(1)
 	r.must(r.start(inCents(t, From(func(euros) cents { panic("no rate") })), "never"))
 	r.send(1, 1)
-	if r.advance(2); !slices.Equal(r.failures, []string{"panic: no rate"}) {
+	if r.advance(2); len(r.failures) != 1 || !strings.HasSuffix(r.failures[0], ": no rate") {
 		t.Errorf("failures: %q", r.failures)
 	}
 	r.must(r.start(inCents(t, toCents), "never"))

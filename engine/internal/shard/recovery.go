@@ -121,7 +121,11 @@ func (s *Shard) take(ctx context.Context, next step, err error, written int64) e
 		if !s.isolation.SingleRows(f) {
 			return f
 		}
-		s.Logger.Warn("operator failed; the epoch runs again row by row", "node", f.Node.Name, "error", f.Cause, "stack", string(f.Stack))
+		logger := s.Logger
+		if f.Stack != nil {
+			logger = logger.With("stack", string(f.Stack))
+		}
+		logger.Warn("operator failed; the epoch runs again row by row", "node", f.Node.Name, "error", f.Cause)
 	case skipFailingRow:
 		if row := as[*dataflow.PoisonRow](err); !s.isolation.SkipRow(row) {
 			return row

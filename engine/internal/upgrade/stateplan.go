@@ -131,7 +131,7 @@ func (p *planner) planExisting(s *OperatorState, n *dsl.Node, layout *statestore
 func whyUnreadable(op *operators.Plan, stored *statestore.StateLayout) string {
 	if stored.Text != op.StateLayout {
 		if op.ReadsLayout == nil {
-			return fmt.Sprintf("its state has layout %q, and the file now needs %q", stored.Text, op.StateLayout)
+			return fmt.Sprintf("its state has layout %q, and it now needs %q", stored.Text, op.StateLayout)
 		}
 		if err := op.ReadsLayout(stored.Text); err != nil {
 			return err.Error()
@@ -239,7 +239,7 @@ func (p *planner) planChangelogLoss(all []OperatorState) []OperatorState {
 // remedy returns the way to keep unreadable state as it is.
 func (p *planner) remedy() string {
 	if len(p.Changelog.Lost) == 0 || p.Changelog.Covered {
-		return "go back to the previous version of the file"
+		return "go back to the file and the program that wrote it"
 	}
 	return "start a worker whose state directory has a checkpoint from after the lost records"
 }

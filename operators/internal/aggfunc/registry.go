@@ -1,12 +1,14 @@
 package aggfunc
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
 
 	"github.com/millrace/millrace/internal/fallback"
+	"github.com/millrace/millrace/operators/internal/aggnames"
 )
 
 // Builtins lists Millrace's own functions in documentation order. A new one sets Fallback.
@@ -35,10 +37,15 @@ func init() {
 func Register(f *Function) error {
 	registry.Lock()
 	added := fallback.Add(registry.byName, f.Name, f, func(f *Function) bool { return f.Fallback })
+	holder := registry.byName[f.Name]
 	registry.Unlock()
-	if !added {
+	switch {
+	case !added && slices.Contains(Builtins, holder):
+		return errors.New("the name is that of a built-in aggregate function; choose another")
+	case !added:
 		return fmt.Errorf("an aggregate function named %s exists already", f.Name)
 	}
+	aggnames.Add(f.Name)
 	Registered()
 	return nil
 }

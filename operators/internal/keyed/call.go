@@ -2,8 +2,8 @@ package keyed
 
 import (
 	"fmt"
-	"runtime/debug"
 
+	"github.com/millrace/millrace/internal/gocall"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -78,16 +78,15 @@ func checkSize(state []byte) error {
 	return nil
 }
 
-// rescue turns a panic into a failure. The stack is too long for an error row, so the first one is logged.
+// rescue turns a panic into a failure. The first one is also logged, since error rows may be dropped.
 func (o *operator) rescue(failure *error) {
 	cause := recover()
 	if cause == nil {
 		return
 	}
-	if *failure = fmt.Errorf("panic: %v", cause); !o.panicked {
+	if *failure = gocall.Recovered(cause); !o.panicked {
 		o.panicked = true
-		logger := o.ctx.Log()
-		logger.Warn("a callback has panicked", "stack", string(debug.Stack()))
+		o.ctx.Log().Warn("a callback has panicked", "error", *failure)
 	}
 }
 

@@ -118,7 +118,7 @@ func (w Assigner) TakeOverUTC(plan *operators.Plan) {
 	plan.Timing.FormerLayout = strings.Replace(plan.StateLayout, w.String(), utc.String(), 1)
 	plan.ReadsLayout = func(stored string) error {
 		if stored != plan.Timing.FormerLayout {
-			return fmt.Errorf("its state has layout %q, and the file now needs %q", stored, plan.StateLayout)
+			return fmt.Errorf("its state has layout %q, and it now needs %q", stored, plan.StateLayout)
 		}
 		return nil
 	}
