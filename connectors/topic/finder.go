@@ -2,7 +2,6 @@ package topic
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -17,13 +16,17 @@ const refetchBytes = 256 << 10
 type refetcher struct {
 	connect func() *client.Client
 
-	mu      sync.Mutex // held during a fetch: a Fetcher allows one cursor per partition
+	turn    chan struct{} // full during a fetch: a Fetcher allows one cursor per partition
 	fetcher *client.Fetcher
 }
 
 func (r *refetcher) fetch(ctx context.Context, tp client.TopicPartition, offset int64) (*client.Fetched, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	select {
+	case r.turn <- struct{}{}:
+		defer func() { <-r.turn }()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
 	if r.fetcher == nil {
 		r.fetcher = r.connect().NewFetcher(client.FetcherOptions{MaxWait: time.Millisecond, PartitionMaxBytes: refetchBytes, BufferBytes: refetchBytes})
 	}
@@ -37,8 +40,8 @@ func (r *refetcher) fetch(ctx context.Context, tp client.TopicPartition, offset 
 }
 
 func (r *refetcher) close() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	r.turn <- struct{}{}
+	defer func() { <-r.turn }()
 	if r.fetcher == nil {
 		return nil
 	}

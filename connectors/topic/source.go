@@ -64,7 +64,7 @@ func newSource(env connectors.Env, node, topic string, start start, batchRows in
 	return &source{
 		node: node, topic: topic, start: start, decoders: decoders, parts: env.Record(), client: c, batchRows: batchRows, env: env,
 		fetcher:   c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, BufferBytes: bufferBytes, MaxBytes: fetchBytes}),
-		refetcher: &refetcher{connect: connect},
+		refetcher: &refetcher{connect: connect, turn: make(chan struct{}, 1)},
 	}
 }
 

@@ -102,7 +102,7 @@ func TestStateSurvivesAddedFields(t *testing.T) {
 }
 
 func TestWhatStateCannotHold(t *testing.T) {
-	type list struct{ next *list }
+	type list struct{ Next *list }
 	wantError(t, second(StateOf[struct{ v any }]()), "field v: the type interface {}")
 	wantError(t, second(StateOf[list]()), "contains itself")
 	if !must(StateOf[struct{ a [2]float64 }]()).Flat() || must(StateOf[visit]()).Flat() {

@@ -41,7 +41,7 @@ func receive[P any](t *testing.T, to *intake, read func(from P, emit func(P, ...
 func TestPositionSurvivesANewField(t *testing.T) {
 	type old struct{ page int }
 	type grown struct {
-		token string
+		Token string
 		page  int
 	}
 	var to intake

@@ -68,19 +68,19 @@ const maxWords = 32
 
 func (f *aggregate[In, Acc, Out]) inspect() (err error) {
 	if f.in, err = bind.Of[In](); err != nil {
-		return fmt.Errorf("In: %w", err)
+		return fmt.Errorf("its In: %w", err)
 	}
 	if f.state, err = bind.StateOf[Acc](); err != nil {
-		return fmt.Errorf("Acc: %w", err)
+		return fmt.Errorf("its Acc: %w", err)
 	}
 	if f.out, err = bind.Of[Out](); err != nil {
-		return fmt.Errorf("Out: %w", err)
+		return fmt.Errorf("its Out: %w", err)
 	}
 	if len(f.in.Schema().Columns) == 0 {
-		return errors.New("In has no field, but an aggregate function needs an argument")
+		return errors.New("its In has no field, but an aggregate function needs an argument")
 	}
 	if out := f.out.Schema(); len(out.Columns) != 1 {
-		return fmt.Errorf("Out has the columns %s, but a result is one; register a function for each", out)
+		return fmt.Errorf("its Out has the columns %s, but a result is one; register a function for each", out)
 	}
 	if words := int(reflect.TypeFor[Acc]().Size()+7) / 8; f.state.Flat() && words <= maxWords {
 		f.words = words
