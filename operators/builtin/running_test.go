@@ -98,6 +98,22 @@ func TestNeighborsAndRunningTotalsAgainstNaiveModel(t *testing.T) {
 	}
 }
 
+// Rows of one time keep their order when a window is restored, from memory's layout or the disk's.
+func TestPreviousAmongRowsOfOneTime(t *testing.T) {
+	c := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "key: int64, n: int64"), Config: operatortest.Config{
+		"by": "key", "window": operatortest.Config{"last": "3s"}, "compute": operatortest.Map{{"before", "previous(n)"}},
+	}}
+	for n := range 600 {
+		at, before := int64(n/40)*300_000, "null"
+		if n >= 10 {
+			before = fmt.Sprint(n - 10)
+		}
+		c.Rows = append(c.Rows, operatortest.Row{At: at, Values: []any{n % 10, n}})
+		c.Want = append(c.Want, fmt.Sprintf("%d %d %s @%d", n%10, n, before, at))
+	}
+	operatortest.Test(t, c)
+}
+
 func TestRunningTotalsGoOnInALaterRun(t *testing.T) {
 	r := newTrailingRun(t, operatortest.Config{"last": "unlimited"})
 	for _, times := range [][]int64{{100, 105}, {50}, {200}} {

@@ -29,7 +29,7 @@ import (
 // and idle keys expire with their pane. For count windows there is one namespace, and a key's obsolete
 // rows are deleted as it gets new ones.
 //
-//  1. A key's rows are in any order, but no row of a chunk is beyond the headLast in its name.
+//  1. A key's rows are in the order of writing, and no row of a chunk is beyond the headLast in its name.
 type trailKeyed struct {
 	window        window.Trailing
 	length        int64 // of a pane; 0 if the window is a number of rows
@@ -226,7 +226,7 @@ func (k *trailKeyed) seal(heads *statestore.Table) error {
 		}
 	}
 	k.key = binary.BigEndian.AppendUint64(heads.Key(k.key[:0], k.head), w[headLast])
-	k.key = binary.AppendUvarint(k.key, w[headChunks])
+	k.key = binary.BigEndian.AppendUint32(k.key, uint32(w[headChunks])) // keeps rows of one time in order
 	w[headSealed], w[headChunks] = w[headLast], w[headChunks]+1
 	chunk, err := k.one.UpsertOne(chunks, heads.Partition(k.head), k.key)
 	if err != nil {

@@ -58,9 +58,10 @@ func (t *trail) chargeQueue() error {
 	return t.scratch.Charge(more)
 }
 
-// sortQueue orders the queued rows. Those of a count window wait for nothing, and are restored.
+// sortQueue orders the queued rows, and those of one time as they were stored, which previous relies on.
+// Those of a count window wait for nothing, and are restored.
 func (t *trail) sortQueue() error {
-	slices.SortFunc(t.queued.records, func(a, b trailRecord) int { return cmp.Compare(a.at, b.at) })
+	slices.SortStableFunc(t.queued.records, func(a, b trailRecord) int { return cmp.Compare(a.at, b.at) })
 	if !t.window.Rows {
 		return nil
 	}
