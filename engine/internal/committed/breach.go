@@ -1,7 +1,6 @@
 package committed
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -89,8 +88,11 @@ func (l *Log) findLostRecords(ctx context.Context, of *layout.Layout, marks map[
 	} else {
 		all[0], err = l.readShard(ctx, of, l.shard)
 	}
-	ends, failed := l.client.ListOffsets(ctx, client.HighWatermark, exchange...)
-	if err := cmp.Or(err, failed); err != nil {
+	if err != nil {
+		return nil, "", err
+	}
+	ends, err := l.endsReaching(ctx, exchange, func(i int) int64 { return readUntil(of, first+i/2, &all[i/2])[i%2] })
+	if err != nil {
 		return nil, "", err
 	}
 	for i, r := range all {

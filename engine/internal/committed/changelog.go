@@ -116,12 +116,20 @@ func (l *ChangelogLoss) Error() string {
 // only for its own.
 func (l *Log) findChangelogLoss(ctx context.Context, of *layout.Layout, had Extent, all []client.TopicPartition, starts map[client.TopicPartition]int64) (ChangelogLoss, error) {
 	var loss ChangelogLoss
-	ends, err := l.client.ListOffsets(ctx, client.HighWatermark, all...)
+	foreign := func(i int) bool {
+		return !l.readOnly && of.Spread() && i < len(of.State) && int(of.State[i]) != l.shard
+	}
+	ends, err := l.endsReaching(ctx, all, func(i int) int64 {
+		if foreign(i) || i >= len(had.Ends) {
+			return 0
+		}
+		return had.Ends[i]
+	})
 	if err != nil {
 		return loss, err
 	}
 	for i, tp := range all {
-		if !l.readOnly && of.Spread() && i < len(of.State) && int(of.State[i]) != l.shard {
+		if foreign(i) {
 			loss.starts, loss.Needs = append(loss.starts, had.Start(i)), append(loss.Needs, 0)
 			continue
 		}

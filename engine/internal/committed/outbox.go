@@ -137,7 +137,7 @@ func (l *Log) findOutboxLoss(ctx context.Context, topic string, box Outbox) (str
 	if err != nil {
 		return "", err
 	}
-	ends, err := l.client.ListOffsets(ctx, client.HighWatermark, all...)
+	ends, err := l.endsReaching(ctx, all, func(i int) int64 { return box.Partitions[i].End - 1 })
 	if err != nil {
 		return "", err
 	}
