@@ -318,14 +318,14 @@ func TestOnlyCompletedRowsAreTrimmed(t *testing.T) {
 	r.after.Store(nil)
 	s.must(w.stop())
 
-	// By default they stay for a while, also across runs.
-	s.opened, done = nil, start()
+	// By default they stay for a while, also across runs. The first run's last trim may still be on its way.
+	s.opened, done = nil, s.outboxRecord(w).Done
 	w = s.start(remoteFile(""), Options{})
 	s.add(3)
 	s.expectRows(r, 1, 2, 3)
 	s.must(w.stop())
-	if got := start(); got != done {
-		t.Errorf("the outbox starts at %d, want %d", got, done)
+	if got := start(); got > done {
+		t.Errorf("the outbox starts at %d, want at most %d", got, done)
 	}
 }
 
