@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -85,6 +86,15 @@ func printVerified(w io.Writer, r *log.VerifyReport) error {
 
 // WithReadOnlyLog runs do on the log in a data directory without modifying any file.
 func WithReadOnlyLog(ctx context.Context, data string, logger *slog.Logger, do func(context.Context, client.Cluster) error) error {
+	return withLog(ctx, data, vfs.Scratch(vfs.OS(), logDir(data)), logger, do)
+}
+
+// WithStoppedLog is WithReadOnlyLog, but what do writes stays.
+func WithStoppedLog(ctx context.Context, data string, logger *slog.Logger, do func(context.Context, client.Cluster) error) error {
+	return withLog(ctx, data, vfs.OS(), logger, do)
+}
+
+func withLog(ctx context.Context, data string, files vfs.FS, logger *slog.Logger, do func(context.Context, client.Cluster) error) error {
 	dir := logDir(data)
 	if _, err := os.Stat(dir); err != nil {
 		return term.Usage(err)
@@ -94,13 +104,17 @@ func WithReadOnlyLog(ctx context.Context, data string, logger *slog.Logger, do f
 	if _, err := os.Stat(filepath.Join(dir, "cluster")); err == nil {
 		return term.Usagef("%s belongs to a cluster, whose nodes hold the state together: connect to it with --brokers", data)
 	}
-	n, err := log.Open(ctx, log.Options{DataDir: dir, FS: vfs.Scratch(vfs.OS(), dir), NoAutoCreate: true, Logger: logger})
+	const never = 365 * 24 * time.Hour // the node's settings are unknown here, so nothing may expire
+	n, err := log.Open(ctx, log.Options{
+		DataDir: dir, FS: files, NoAutoCreate: true, Logger: logger,
+		OffsetsRetention: -1, RetentionInterval: never, CompactionInterval: never,
+	})
 	if errors.Is(err, vfs.ErrLocked) {
 		return fmt.Errorf("%s is in use by another process: stop it, or connect to it with --brokers", data)
 	} else if err != nil {
 		return err
 	}
-	err = do(ctx, n.Session(log.SessionOptions{ClientID: "millrace-plan", Principal: log.EnginePrincipal}))
+	err = do(ctx, n.Session(log.SessionOptions{ClientID: "millrace-cli", Principal: log.EnginePrincipal}))
 	return errors.Join(err, n.Close(context.WithoutCancel(ctx)))
 }
 

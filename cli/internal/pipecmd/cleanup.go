@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/millrace/millrace/cli/internal/pipefile"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/engine"
 )
@@ -20,7 +21,7 @@ replication slot, which keeps the server from deleting its log. Stop the pipelin
 continue afterwards. Tables, files and topics stay.`,
 		Args: term.ExactArgs("a pipeline file"),
 		RunE: func(c *cobra.Command, args []string) error {
-			g, err := load(t, args[0])
+			g, err := pipefile.Load(t, args[0])
 			if err != nil {
 				return err
 			}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cli/internal/findings"
+	"github.com/millrace/millrace/cli/internal/pipefile"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
@@ -56,7 +57,7 @@ func lint(t *term.Terminal, paths []string, more checker, output, version string
 	var errs spec.Errors
 	all := []findings.Finding{}
 	for _, path := range paths {
-		g, err := load(t, path)
+		g, err := pipefile.Load(t, path)
 		var found spec.Errors
 		switch {
 		case errors.As(err, &found):

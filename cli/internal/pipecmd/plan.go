@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/millrace/millrace/cli/internal/nodecmd"
+	"github.com/millrace/millrace/cli/internal/pipefile"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
@@ -35,7 +36,7 @@ The exit status is 1 if run would refuse to start because state would be lost or
 			if data == "" && r.Brokers == "" {
 				return term.Usagef("plan needs --data or --brokers, as passed to run: without them a run has no earlier state")
 			}
-			g, err := load(t, args[0])
+			g, err := pipefile.Load(t, args[0])
 			if err != nil {
 				return err
 			}
@@ -46,7 +47,7 @@ The exit status is 1 if run would refuse to start because state would be lost or
 					return err
 				}
 				o := engine.Options{Graph: g, Cluster: cluster, State: state.policy(), AtLeastOnce: state.atLeastOnce, Logger: t.Logger(), Services: launch.Services{registry}}
-				o.Graph = graphForState(ctx, t, o)
+				o.Graph = pipefile.ForState(ctx, t, o)
 				states, err = engine.PlanState(ctx, o)
 				return err
 			}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/nodecmd"
 	"github.com/millrace/millrace/cli/internal/otlp"
+	"github.com/millrace/millrace/cli/internal/pipefile"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/cli/internal/watch"
@@ -77,7 +78,7 @@ it resumes; otherwise it starts from scratch, and input topics keep their record
 			if f.watch {
 				return runWatching(c.Context(), t, args[0], &f)
 			}
-			g, err := load(t, args[0])
+			g, err := pipefile.Load(t, args[0])
 			if err != nil {
 				return err
 			}
@@ -195,7 +196,7 @@ func (r *runner) execute(ctx context.Context, g *dsl.Graph) error {
 		return err
 	}
 	defer r.worker.Release()
-	g = graphForState(ctx, r.term, r.engineOptions(g))
+	g = pipefile.ForState(ctx, r.term, r.engineOptions(g))
 	p, err := engine.Open(r.engineOptions(g))
 	if err != nil {
 		return err

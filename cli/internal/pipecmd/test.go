@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/millrace/millrace/cli/internal/pipefile"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/style"
@@ -65,7 +66,7 @@ func (r *tester) test(ctx context.Context, args []string) error {
 	}
 	r.seed = cmp.Or(r.seed, 1+rand.Uint64N(1e6))
 	for _, path := range paths {
-		g, err := load(r.term, path)
+		g, err := pipefile.Load(r.term, path)
 		if err == nil && r.update {
 			g, err = r.updateTests(ctx, path, g)
 		}
@@ -124,7 +125,7 @@ func (r *tester) updateTests(ctx context.Context, path string, g *dsl.Graph) (*d
 		return nil, err
 	}
 	fmt.Fprintf(r.term, "%s: updated the expected rows of %s\n", path, term.Plural(len(changes), "sink", "sinks"))
-	return load(r.term, path)
+	return pipefile.Load(r.term, path)
 }
 
 // testOne runs a test if it matches --run, and prints the outcome.

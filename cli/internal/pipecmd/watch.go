@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/cli/internal/pipefile"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/cli/internal/watch"
 	"github.com/millrace/millrace/dsl"
@@ -41,8 +42,8 @@ func runWatching(ctx context.Context, t *term.Terminal, path string, f *runFlags
 		return term.Usagef("--watch cannot watch %s: give the path of an existing pipeline file", path)
 	}
 	w := &reloader{path: path, file: watch.File(path), fromScratch: f.data == "" && f.remote.Brokers == ""}
-	g, err := load(t, path)
-	for ; err != nil; g, err = load(t, path) {
+	g, err := pipefile.Load(t, path)
+	for ; err != nil; g, err = pipefile.Load(t, path) {
 		t.PrintError("rejected", err)
 		t.Notify("waiting", "waiting for a change to "+path)
 		if !w.file.Wait(ctx) {

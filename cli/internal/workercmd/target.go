@@ -1,0 +1,91 @@
+package workercmd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cli/internal/nodecmd"
+	"github.com/millrace/millrace/cli/internal/pipefile"
+	"github.com/millrace/millrace/cli/internal/remote"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/launch"
+	"github.com/millrace/millrace/log/client"
+)
+
+// target holds the flags that say which log a command acts on: that of brokers, or that of a stopped run.
+type target struct {
+	term    *term.Terminal
+	cluster *remote.Cluster
+	data    string
+	// readOnly keeps the log in a data directory as it is, whatever the command writes.
+	readOnly bool
+}
+
+func newTarget(t *term.Terminal) *target { return &target{term: t, cluster: remote.New(t)} }
+
+func (t *target) addFlags(c *cobra.Command) {
+	t.cluster.AddFlags(c)
+	c.Flags().StringVar(&t.data, "data", "", "the --data of a run; without --brokers or --profile, use the log in it, which must be stopped")
+}
+
+// withLog calls do with the log.
+func (t *target) withLog(c *cobra.Command, do func(context.Context, client.Cluster) error) error {
+	switch flags := c.Flags(); {
+	case t.data == "" || flags.Changed("brokers") || flags.Changed("profile"):
+		return t.cluster.WithConnection(c, func(ctx context.Context, conn *client.Connection) error { return do(ctx, conn.Cluster()) })
+	case t.readOnly:
+		return nodecmd.WithReadOnlyLog(c.Context(), t.data, t.term.Logger(), do)
+	}
+	t.term.SetGrace(term.StopGrace)
+	return nodecmd.WithStoppedLog(c.Context(), t.data, t.term.Logger(), do)
+}
+
+// pipeline is one on a command's log.
+type pipeline struct {
+	Name    string
+	Cluster client.Cluster
+
+	target *target
+	graph  *dsl.Graph // nil if the command line gave only the name
+}
+
+// with calls do with the pipeline that arg gives by its name or its file.
+func (t *target) with(c *cobra.Command, arg string, do func(context.Context, *pipeline) error) (err error) {
+	p := &pipeline{Name: arg, target: t}
+	switch {
+	case arg == "":
+		return term.Usagef("the pipeline's name is empty")
+	case strings.ContainsAny(arg, "./"+string(os.PathSeparator)): // a name has none of these
+		if p.graph, err = pipefile.Load(t.term, arg); err != nil {
+			return err
+		}
+		p.Name = p.graph.Name
+	}
+	return t.withLog(c, func(ctx context.Context, cluster client.Cluster) error {
+		p.Cluster = cluster
+		return do(ctx, p)
+	})
+}
+
+// options returns what the engine needs to open the pipeline. A command that calls it should have the
+// flags of remote.Cluster.AddRegistryFlags.
+func (p *pipeline) options(ctx context.Context) (engine.Options, error) {
+	t := p.target
+	o := engine.Options{Graph: p.graph, Cluster: p.Cluster, Principal: t.cluster.Security.Principal(), Logger: t.term.Logger()}
+	if o.Graph == nil {
+		return o, fmt.Errorf("this needs the file of pipeline %s: give that in place of the name", p.Name)
+	}
+	registry, err := t.cluster.Registry(p.Cluster)
+	if err != nil {
+		return o, err
+	}
+	o.Services = launch.Services{registry}
+	o.Graph = pipefile.ForState(ctx, t.term, o)
+	return o, nil
+}
