@@ -116,8 +116,16 @@ func (c *Console) SetLog(l Log) {
 // Show makes p, opened from g, the console's pipeline. Call ended once p has stopped running; it
 // stays visible until the next Show.
 func (c *Console) Show(g *dsl.Graph, p *engine.Pipeline) (ended func()) {
-	return c.pipelines.Show(g, p)
+	return c.pipelines.Show(g, p, true)
 }
+
+// Add is Show for a process with several pipelines: p replaces only the one of the same name.
+func (c *Console) Add(g *dsl.Graph, p *engine.Pipeline) (ended func()) {
+	return c.pipelines.Show(g, p, false)
+}
+
+// Remove undoes Add. The console then shows the pipeline as the log knows it.
+func (c *Console) Remove(name string) { c.pipelines.Remove(name) }
 
 // ServeHTTP implements http.Handler.
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {

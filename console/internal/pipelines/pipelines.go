@@ -6,7 +6,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/console/internal/api"
@@ -26,7 +25,7 @@ type Resource struct {
 	// Cluster returns the log with the rights of this process, or nil while it starts.
 	Cluster func() client.Cluster
 
-	current atomic.Pointer[run]
+	locals  locals
 	surveys surveys
 }
 
@@ -39,12 +38,16 @@ type List struct {
 	Warning   string     `json:"warning,omitempty"`
 }
 
-// Show replaces the local pipeline with p, and records its rates until ended is called.
-func (s *Resource) Show(g *dsl.Graph, p *engine.Pipeline) (ended func()) {
+// Show makes p a local pipeline, and records its rates until ended is called. It replaces the one of
+// the same name or, if alone, all others.
+func (s *Resource) Show(g *dsl.Graph, p *engine.Pipeline, alone bool) (ended func()) {
 	r := newRun(g, p, s.Cluster)
-	s.current.Store(r)
+	s.locals.put(r, alone)
 	return r.record()
 }
+
+// Remove forgets a local pipeline.
+func (s *Resource) Remove(name string) { s.locals.remove(name) }
 
 // Routes returns the resource's operations.
 func (s *Resource) Routes() []api.Route {
@@ -69,8 +72,7 @@ func (s *Resource) list(ctx context.Context, r *api.Request) List {
 		p.History, p.Nodes, p.Edges, p.Shards = last(p.History, listPoints), nil, nil, nil
 		list.Pipelines = append(list.Pipelines, p)
 	}
-	local := s.current.Load()
-	if local != nil {
+	for _, local := range s.locals.all() {
 		if p, err := local.describeFor(ctx, r); err == nil {
 			add(p)
 		} else if !denied(err) {
@@ -82,7 +84,7 @@ func (s *Resource) list(ctx context.Context, r *api.Request) List {
 		list.Warning = "the list may be incomplete: " + err.Error()
 	}
 	for _, p := range remote {
-		if local == nil || p.Name != local.graph.Name {
+		if s.locals.get(p.Name) == nil {
 			add(p)
 		}
 	}
@@ -134,12 +136,7 @@ func (s *Resource) rejected(r *api.Request) (any, error) {
 }
 
 // local returns the pipeline that r names if it belongs to this process, or nil.
-func (s *Resource) local(r *api.Request) *run {
-	if local := s.current.Load(); local != nil && local.graph.Name == r.PathValue("name") {
-		return local
-	}
-	return nil
-}
+func (s *Resource) local(r *api.Request) *run { return s.locals.get(r.PathValue("name")) }
 
 // readable is local for a caller who wants rows or YAML.
 func (s *Resource) readable(r *api.Request) (*run, error) {
