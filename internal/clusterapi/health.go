@@ -1,43 +1,96 @@
 package clusterapi
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
-// Problems lists what is wrong with a cluster, causes before their effects. If there is
-// nothing, every node is ready and every replica in sync.
+// Problem is one thing that is wrong with a cluster.
+type Problem struct {
+	Kind ProblemKind
+	Node int32 // that it is about; 0 if none
+	Text string
+	// Lasted is how long it has lasted at least; 0 if that is unknown.
+	Lasted time.Duration
+}
+
+// ProblemKind tells problems apart that need different remedies.
+type ProblemKind string
+
+// The kinds of problem.
+const (
+	NodeDown        ProblemKind = "node_down"
+	NodeUnreachable ProblemKind = "node_unreachable"
+	NodeChanging    ProblemKind = "node_changing" // joins, starts or stops
+	NodeFault       ProblemKind = "node_fault"
+	LinkCut         ProblemKind = "link_cut"
+	Damage          ProblemKind = "damage"
+	NoController    ProblemKind = "no_controller"
+	QuorumChanging  ProblemKind = "quorum_changing"
+	Offline         ProblemKind = "offline"
+	UnderReplicated ProblemKind = "under_replicated"
+	UnderMinISR     ProblemKind = "under_min_isr"
+)
+
+// Problems returns the texts of Diagnose.
 func (s *Status) Problems() []string {
-	var all []string
-	for _, n := range s.Nodes {
-		switch n.State {
-		case Up:
-		case Unreachable:
-			all = append(all, fmt.Sprintf("node %d does not answer node %d at %s", n.ID, s.From, n.Address))
-		case Joining:
-			all = append(all, fmt.Sprintf("node %d has not finished joining", n.ID))
-		default:
-			all = append(all, fmt.Sprintf("node %d is %s", n.ID, n.State))
-		}
-		for _, fault := range n.Faults {
-			all = append(all, fmt.Sprintf("node %d: %s", n.ID, fault))
-		}
+	var texts []string
+	for _, p := range s.Diagnose() {
+		texts = append(texts, p.Text)
+	}
+	return texts
+}
+
+// Diagnose lists what is wrong with a cluster, causes before their effects. If there is
+// nothing, every node is ready and every replica in sync.
+func (s *Status) Diagnose() []Problem {
+	var all []Problem
+	add := func(kind ProblemKind, format string, args ...any) {
+		all = append(all, Problem{Kind: kind, Text: fmt.Sprintf(format, args...)})
+	}
+	for i := range s.Nodes {
+		all = append(all, s.diagnoseNode(&s.Nodes[i])...)
 	}
 	if s.Controller < 0 {
-		all = append(all, s.WhyNoController())
+		add(NoController, "%s", s.WhyNoController())
 	}
 	for _, id := range s.RetiredVoters {
-		all = append(all, fmt.Sprintf("the metadata quorum still counts on node %d", id))
+		add(QuorumChanging, "the metadata quorum still counts on node %d", id)
 	}
 	r := s.Replication
 	if r.Offline > 0 {
-		all = append(all, partitionsHave(r.Offline)+" no leader")
+		add(Offline, "%s no leader", partitionsHave(r.Offline))
 	}
 	for _, f := range r.Shortfalls {
-		all = append(all, fmt.Sprintf("%s %d of %d replicas in sync", partitionsHave(f.Partitions), f.InSync, f.Replicas))
+		add(UnderReplicated, "%s %d of %d replicas in sync", partitionsHave(f.Partitions), f.InSync, f.Replicas)
 	}
 	if r.UnderMinISR > 0 {
-		all = append(all, partitionsHave(r.UnderMinISR)+" too few in-sync replicas for acks=all")
+		add(UnderMinISR, "%s too few in-sync replicas for acks=all", partitionsHave(r.UnderMinISR))
 	}
 	if len(all) == 0 && s.lacksVoters() {
-		all = append(all, "the metadata quorum has not grown to its full size yet")
+		add(QuorumChanging, "the metadata quorum has not grown to its full size yet")
+	}
+	return all
+}
+
+func (s *Status) diagnoseNode(n *Node) []Problem {
+	var all []Problem
+	add := func(kind ProblemKind, lastedMs int64, format string, args ...any) {
+		all = append(all, Problem{kind, n.ID, fmt.Sprintf(format, args...), time.Duration(lastedMs) * time.Millisecond})
+	}
+	switch n.State {
+	case Up:
+	case Down:
+		add(NodeDown, n.SilenceMs, "node %d is down", n.ID)
+	case Unreachable:
+		add(NodeUnreachable, 0, "node %d does not answer node %d at %s", n.ID, s.From, n.Address)
+	case Joining:
+		add(NodeChanging, 0, "node %d has not finished joining", n.ID)
+	default:
+		add(NodeChanging, 0, "node %d is %s", n.ID, n.State)
+	}
+	for _, fault := range n.Faults {
+		add(NodeFault, 0, "node %d: %s", n.ID, fault)
 	}
 	return all
 }
