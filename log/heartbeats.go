@@ -47,15 +47,3 @@ func (n *Node) backlog(ctx context.Context, index uint64) (partitions int, bytes
 // clockTrusted reports whether the node may delete by the time of day. A lone node has no other
 // clock to compare with.
 func (n *Node) clockTrusted(now time.Time) bool { return n.peers == nil || n.clock.Trusted(now) }
-
-// handOver gives the node's partitions to other nodes while it still serves clients, which so
-// learn the new leaders from its answers. Then it ends the heartbeats.
-func (n *Node) handOver(ctx context.Context) {
-	if n.heartbeats == nil {
-		return
-	}
-	defer n.heartbeats.Close()
-	if err := n.heartbeats.Drain(ctx); err != nil {
-		n.opts.Logger.Warn("shutting down without handing over partitions", "reason", err)
-	}
-}

@@ -11,7 +11,7 @@ import (
 // The node itself: readiness, metadata, coordinators, disk.
 var (
 	nodeReady = families.New(metrics.Gauge, "millrace_ready",
-		"1 if the node can serve every request, as /readyz says it.")
+		"1 if the node is ready, as /readyz says it.")
 	metadataTerm = families.New(metrics.Gauge, "millrace_metadata_term",
 		"Term of the metadata quorum: it rises with every election.")
 	metadataCommitted = families.New(metrics.Gauge, "millrace_metadata_committed_index",

@@ -79,6 +79,7 @@ type Node struct {
 	// certificates maps the names of TLS listeners to their *tlsfiles.Certificates.
 	certificates sync.Map
 	opened       atomic.Bool // Open has set every field
+	wasReady     atomic.Bool // Ready has returned nil
 	closing      atomic.Bool
 	closeOnce    sync.Once
 	closeErr     error
@@ -92,7 +93,8 @@ func (n *Node) ClusterID() string { return n.meta.Image().ClusterID().String() }
 
 // Close shuts the node down and marks the shutdown as clean, so that the next start skips
 // recovery. Requests in flight may finish until ctx ends; later calls fail with ErrClosed.
-// A member of a cluster first hands its partitions to other nodes, for 30 s at most.
+// A member of a cluster first hands its partitions to other nodes, for 30 s at most. It uses that
+// time if it is needed for min.insync.replicas until another replica has caught up.
 // Close is idempotent and safe after a partial Open. A failed node is closed as far as
 // possible, and Close returns ErrFailed.
 func (n *Node) Close(ctx context.Context) error {

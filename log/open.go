@@ -226,6 +226,7 @@ func (n *Node) followMetadata(ctx context.Context) error {
 	n.follow.Go(func() { l.run(following) })
 	n.follow.Go(func() { l.dropOrphans(following) })
 	n.follow.Go(func() { n.view.Run(following) })
+	n.follow.Go(func() { n.awaitReady(following) })
 	if member := n.membership.member; member != nil {
 		n.follow.Go(func() { member.ReplacePredecessors(following, n.meta) })
 	}

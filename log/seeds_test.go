@@ -147,7 +147,10 @@ func TestWipedSeedReplacesItself(t *testing.T) {
 	second := c.begin(c.machines[2])
 	c.awaitReason(wiped, "waits for a majority")
 	c.finish(c.begin(c.machines[3]), second, wiped)
-	c.await("node 4 to take the place of node 1", func() bool { return c.image().Retired(1) && slices.Equal(p.state().ISR, []int32{2, 3, 4}) })
+	c.await("node 4 to be ready", func() bool { return c.node(4).Ready() == nil })
+	if !c.image().Retired(1) || !p.state().Complete(4) {
+		t.Errorf("node 4 is ready before it has taken the place of node 1: %+v", p.state())
+	}
 	c.awaitFormed()
 	p.checkEqual(1)
 
@@ -159,6 +162,7 @@ func TestWipedSeedReplacesItself(t *testing.T) {
 	if c.image().Retired(2) {
 		t.Error("node 2 was retired")
 	}
+	c.awaitReady()
 }
 
 func TestSeedsThatDisagreeFormNothing(t *testing.T) {

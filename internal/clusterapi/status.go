@@ -1,6 +1,9 @@
 package clusterapi
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Status is the cluster as one node sees it. It names no topic, so DESCRIBE on the cluster
 // covers all of it.
@@ -17,6 +20,17 @@ type Status struct {
 	// Nodes is ordered by id.
 	Nodes       []Node      `json:"nodes"`
 	Replication Replication `json:"replication"`
+	// Cuts are the broken links between nodes that run, ordered by From and To.
+	Cuts []Cut `json:"cuts,omitempty"`
+}
+
+// Cut says that node From cannot reach node To, although both run.
+type Cut struct {
+	From  int32     `json:"from"`
+	To    int32     `json:"to"`
+	Since time.Time `json:"since"`
+	// Via is the node that relays From's requests, or 0 if none does.
+	Via int32 `json:"via,omitempty"`
 }
 
 // Node returns the node with an id, or nil.
@@ -37,6 +51,7 @@ const (
 	Starting    State = "starting"    // answers, but is still fenced
 	Stopping    State = "stopping"    // hands over its partitions
 	Unreachable State = "unreachable" // does not answer Status.From, but is not fenced
+	CutOff      State = "cut off"     // runs, but is fenced because it does not reach the controller
 	Down        State = "down"        // does not answer, and is fenced
 )
 
@@ -49,6 +64,8 @@ type Node struct {
 	State    State  `json:"state"`
 	Retiring bool   `json:"retiring,omitempty"`
 	Voter    bool   `json:"voter"`
+	// Since is when the node stopped being Up, as far back as a running node remembers.
+	Since time.Time `json:"since,omitzero"`
 	// Leads and Replicas count partitions, internal ones included.
 	Leads    int `json:"leads"`
 	Replicas int `json:"replicas"`
@@ -65,7 +82,9 @@ type Node struct {
 }
 
 // Answers reports whether Status.From reaches the node.
-func (n *Node) Answers() bool { return n.State == Up || n.State == Starting || n.State == Stopping }
+func (n *Node) Answers() bool {
+	return n.State == Up || n.State == Starting || n.State == Stopping || n.State == CutOff
+}
 
 // Stays reports whether the node has joined and is not leaving.
 func (n *Node) Stays() bool { return !n.Retiring && n.State != Joining }
@@ -78,6 +97,10 @@ type Replication struct {
 	// UnderReplicated partitions have fewer in-sync replicas than their replication factor,
 	// which excludes the replicas that a reassignment is adding.
 	UnderReplicated int `json:"under_replicated"`
+	// OfflineSince and UnderReplicatedSince belong to the partition that has been so the longest,
+	// as far back as a running node remembers.
+	OfflineSince         time.Time `json:"offline_since,omitzero"`
+	UnderReplicatedSince time.Time `json:"under_replicated_since,omitzero"`
 	// UnderMinISR partitions refuse acks=all; AtMinISR ones will after one more failure.
 	UnderMinISR int `json:"under_min_isr"`
 	AtMinISR    int `json:"at_min_isr"`

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,6 +24,11 @@ type Cluster struct {
 	Offline         int      `json:"offline"`
 	UnderReplicated int      `json:"under_replicated"`
 	Problems        []string `json:"problems"`
+
+	// Only a Detailed status has the rest; see clusterapi.Status.
+	Cuts                 []clusterapi.Cut `json:"cuts,omitempty"`
+	OfflineSince         time.Time        `json:"offline_since,omitzero"`
+	UnderReplicatedSince time.Time        `json:"under_replicated_since,omitzero"`
 }
 
 // Node is a broker. See clusterapi.Node for the fields.
@@ -31,6 +37,7 @@ type Node struct {
 	Address        string           `json:"address,omitempty"` // for clients
 	Rack           string           `json:"rack,omitempty"`
 	State          clusterapi.State `json:"state"`
+	Since          time.Time        `json:"since,omitzero"`
 	Controller     bool             `json:"controller,omitempty"`
 	Voter          bool             `json:"voter,omitempty"`
 	Retiring       bool             `json:"retiring,omitempty"`
@@ -80,10 +87,10 @@ func (v *View) status(ctx context.Context) (*clusterapi.Status, error) {
 func fromStatus(s *clusterapi.Status) Cluster {
 	r := s.Replication
 	c := Cluster{Detailed: true, Nodes: []Node{}, Partitions: r.Partitions, Offline: r.Offline, UnderReplicated: r.UnderReplicated,
-		Problems: append([]string{}, s.Problems()...)}
+		Problems: append([]string{}, s.Problems()...), Cuts: s.Cuts, OfflineSince: r.OfflineSince, UnderReplicatedSince: r.UnderReplicatedSince}
 	for _, n := range s.Nodes {
 		c.Nodes = append(c.Nodes, Node{ID: n.ID, Rack: n.Rack, State: n.State, Controller: n.ID == s.Controller, Voter: n.Voter,
-			Retiring: n.Retiring, Leads: n.Leads, Replicas: n.Replicas, OutOfSync: n.OutOfSync,
+			Since: n.Since, Retiring: n.Retiring, Leads: n.Leads, Replicas: n.Replicas, OutOfSync: n.OutOfSync,
 			DiskUsedBytes: n.DiskUsedBytes, DiskTotalBytes: n.DiskTotalBytes})
 	}
 	return c

@@ -47,15 +47,14 @@ func (m *Member) ReplacePredecessors(ctx context.Context, metadata *host.Meta) {
 	if m.seeder == nil {
 		return
 	}
-	warned := map[int32]bool{}
 	for left := m.predecessors(metadata.Image()); len(left) > 0; left = m.predecessors(metadata.Image()) {
 		for _, id := range left {
 			if b := metadata.Image().Broker(id); b != nil && !b.Fenced {
 				continue
 			}
 			_, err := host.Ask[any](ctx, metadata, meta.RetireNode{NodeID: id, Dead: true})
-			if rejection, ok := errors.AsType[*meta.Error](err); ok && !rejection.Code.Retriable && !warned[id] {
-				warned[id] = true
+			if rejection, ok := errors.AsType[*meta.Error](err); ok && !rejection.Code.Retriable && !m.irreplaceable(id) {
+				m.refusals.Store(id, true)
 				m.opts.Logger.Warn(`cannot replace the dead node that had this address: start it at another, or use "millrace cluster retire --dead"`, "other", id, "reason", err)
 			} else if err == nil {
 				m.opts.Logger.Info("replaced the dead node that had this address", "other", id)
@@ -65,6 +64,23 @@ func (m *Member) ReplacePredecessors(ctx context.Context, metadata *host.Meta) {
 			return
 		}
 	}
+}
+
+// Replacing returns a dead member that ReplacePredecessors has yet to retire, and whose replicas
+// this node is about to get.
+func (m *Member) Replacing(im *meta.Image) (id int32, ok bool) {
+	for _, id := range m.predecessors(im) {
+		if m.seeder != nil && !m.irreplaceable(id) {
+			return id, true
+		}
+	}
+	return 0, false
+}
+
+// irreplaceable reports whether the controller has refused to retire a predecessor.
+func (m *Member) irreplaceable(id int32) bool {
+	_, refused := m.refusals.Load(id)
+	return refused
 }
 
 // predecessors returns the older members that have this node's address.

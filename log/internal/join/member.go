@@ -96,6 +96,7 @@ type Member struct {
 	identity        storage.Identity
 	network         *peer.Network
 	issued          atomic.Pointer[peer.Credentials] // from state.Chain
+	refusals        sync.Map                         // node ids; see irreplaceable
 
 	saving sync.Mutex // serializes update
 	state  atomic.Pointer[state]
