@@ -21,10 +21,11 @@ const (
 	SplitsSuffix    = ".splits"
 	ShardsSuffix    = ".shards"
 	ExchangeSuffix  = ".exchange"
+	ReplaysSuffix   = ".pipeline-replays"
 )
 
 // Suffixes lists them all.
-var Suffixes = []string{SplitsSuffix, ChangelogSuffix, ShardsSuffix, ExchangeSuffix}
+var Suffixes = []string{SplitsSuffix, ChangelogSuffix, ShardsSuffix, ExchangeSuffix, ReplaysSuffix}
 
 // The kinds of internal topic that belong to one node of a pipeline.
 const (
