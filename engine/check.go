@@ -31,12 +31,17 @@ func (f Fault) Error() string {
 	return text
 }
 
-// Unwrap returns a *connectors.SetupError, unless the fault is an outage.
+// Unwrap returns a *connectors.SetupError, unless the fault is an outage. It is inside a
+// *connectors.PassableError if a run starts despite it.
 func (f Fault) Unwrap() error {
 	if f.Outage {
 		return connectors.ErrTransient
 	}
-	return &connectors.SetupError{Problem: f.Problem, Fix: f.Fix}
+	setup := &connectors.SetupError{Problem: f.Problem, Fix: f.Fix}
+	if f.passable {
+		return &connectors.PassableError{Err: setup}
+	}
+	return setup
 }
 
 // checkTimeout bounds the check of one connector.

@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -83,7 +84,7 @@ type Admin struct {
 	node         atomic.Pointer[log.Node]
 	waiting      atomic.Pointer[string]            // what the node waits for while it starts
 	brokers      atomic.Pointer[client.Connection] // in place of node, with --brokers
-	pipeline     atomic.Pointer[prometheus.Collector]
+	pipelines    sync.Map                          // of prometheus.Collector, by name
 	done         chan struct{}
 
 	console     *console.Console
@@ -380,13 +381,13 @@ func newBuildInfo(b Build) prometheus.Collector {
 	return g
 }
 
-// collect sends the metrics of the node and the pipeline. Both start after it is registered, which
+// collect sends the metrics of the node and the pipelines. They start after it is registered, which
 // makes it an unchecked collector.
 func (a *Admin) collect(ch chan<- prometheus.Metric) {
 	if n := a.node.Load(); n != nil {
 		n.Metrics().Collect(ch)
 	}
-	if c := a.pipeline.Load(); c != nil {
-		(*c).Collect(ch)
+	for _, c := range a.pipelines.Range {
+		c.(prometheus.Collector).Collect(ch)
 	}
 }

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/millrace/millrace/cli/internal/pipemetrics"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
@@ -100,13 +98,21 @@ func (a *Admin) openConsole(l console.Log) {
 	a.console.SetLog(l)
 }
 
-// Show puts a pipeline in the console and the metrics; see console.Console.Show.
+// Show puts a pipeline in the console and the metrics, in place of any of its name; see console.Console.Add.
 func (a *Admin) Show(g *dsl.Graph, p *engine.Pipeline) (ended func()) {
 	if a == nil {
 		return func() {}
 	}
-	a.pipeline.Store(new(prometheus.Collector(pipemetrics.New(g, p))))
-	return a.console.Show(g, p)
+	a.pipelines.Store(g.Name, pipemetrics.New(g, p))
+	return a.console.Add(g, p)
+}
+
+// Remove takes a pipeline that has ended out of the console and the metrics. a may be nil.
+func (a *Admin) Remove(name string) {
+	if a != nil {
+		a.pipelines.Delete(name)
+		a.console.Remove(name)
+	}
 }
 
 // closeConsole sends open pages their last event, for which the log must still be open.

@@ -19,8 +19,8 @@ const roleEvery = 100 * time.Millisecond
 // link too, except with --keep-open.
 //
 // On a log that other workers can share, the group decides who runs what. There announce
-// keeps reporting this worker's role until stop is called.
-func (r *runner) announce(g *dsl.Graph, p *engine.Pipeline) (stop func()) {
+// keeps reporting this worker's role until stop is called, which reports whether other workers had shares.
+func (r *runner) announce(g *dsl.Graph, p *engine.Pipeline, worker string) (stop func() (hadShares bool)) {
 	f := r.flags
 	shared := f.remote.Brokers != "" || f.member
 	attrs := []any{"pipeline", g.Name, "brokers", cmp.Or(f.remote.Brokers, r.addr), "data", f.data}
@@ -34,26 +34,38 @@ func (r *runner) announce(g *dsl.Graph, p *engine.Pipeline) (stop func()) {
 		}
 		r.term.Notify(event, fmt.Sprintf("%s %s; %s; %s in %s", event, g.Name, r.where, kept, f.data), attrs...)
 	}
-	if r.last == nil && (!f.quiet || f.keepOpen) {
-		r.admin.PrintLink(r.term, f.data)
-	}
+	r.printLink()
 	if g.Options.Workers > 1 && !shared && g.Unspreadable() == "" {
-		r.term.Warn("notice", "options.workers asks for several workers, but the built-in log belongs to this one; start `millrace server`, and run each worker with --brokers")
+		r.term.Warn("notice", r.about(g.Name, "options.workers asks for several workers, but the built-in log belongs to this one; start `millrace server`, and run each worker with --brokers"))
 	}
 	if f.quiet || !shared {
-		return func() {}
+		return func() bool { return false }
 	}
-	var was string
-	return watchRole(p, func(role engine.Role) {
-		r.shared = r.shared || role.Of > 1 || role.Why != ""
-		if len(role.Shards) == 0 && role.Why == "" && (r.shared || g.Options.Workers > 1) {
+	was, hadShares := "", false
+	stopWatching := watchRole(p, func(role engine.Role) {
+		hadShares = hadShares || role.Of > 1 || role.Why != ""
+		if len(role.Shards) == 0 && role.Why == "" && (hadShares || g.Options.Workers > 1) {
 			return // it is between two roles, or leaving
 		}
-		if event, text := describeRole(g, r.worker.Name, role); text != was {
+		if event, text := describeRole(g, worker, role); text != was {
 			was = text
+			if event == "standby" {
+				text = r.about(g.Name, text)
+			}
 			r.term.Notify(event, text, attrs...)
 		}
 	})
+	return func() bool {
+		stopWatching()
+		return hadShares
+	}
+}
+
+// printLink prints the console's link, unless it has already.
+func (r *runner) printLink() {
+	if f := r.flags; !f.quiet || f.keepOpen {
+		r.linked.Do(func() { r.admin.PrintLink(r.term, f.data) })
+	}
 }
 
 // describeRole returns the message about a worker's role.

@@ -24,47 +24,75 @@ func pipelineFiles(args []string) ([]string, error) {
 	var files []string
 	for _, arg := range args {
 		info, err := os.Stat(arg)
-		if err != nil || !info.IsDir() { // load reports a bad path
+		if err != nil || !info.IsDir() { // pipefile.Load reports a bad path
 			files = append(files, arg)
 			continue
 		}
-		before := len(files)
-		// The separator makes the walk follow arg if it is a link.
-		err = filepath.WalkDir(arg+string(filepath.Separator), func(path string, d fs.DirEntry, err error) error {
-			if err != nil {
-				return err
-			}
-			if d.IsDir() && (d.Name() == ".git" || d.Name() == "node_modules") {
-				return fs.SkipDir
-			}
-			is, err := isPipelineFile(path)
-			if is {
-				files = append(files, path)
-			}
-			return err
-		})
+		found, err := yamlFiles(arg, "")
 		if err != nil {
-			return nil, term.Usage(err)
+			return nil, err
 		}
-		if len(files) == before {
-			return nil, term.Usagef("no pipeline file in the folder %s; looked for .yaml and .yml files with a line \"pipeline: NAME\"", arg)
+		if found = slices.DeleteFunc(found, func(path string) bool { return !isPipelineFile(path) }); len(found) == 0 {
+			return nil, errNoPipelines(arg)
+		}
+		files = append(files, found...)
+	}
+	return files, nil
+}
+
+func errNoPipelines(folder string) error {
+	return term.Usagef("no pipeline file in the folder %s; looked for .yaml and .yml files with a line \"pipeline: NAME\"", folder)
+}
+
+// mountData is the link through which Kubernetes swaps all files of a mounted ConfigMap at once. Each entry of
+// the mount is a link into it, and the files themselves lie in a folder whose name also begins with two dots.
+const mountData = "..data/"
+
+// yamlFiles returns the YAML files in a folder and below it, except in the folder skip. It leaves out hidden
+// files, which is how editors and copying tools name their temporary ones.
+func yamlFiles(folder, skip string) (files []string, err error) {
+	entries, err := os.ReadDir(folder)
+	if err != nil {
+		return nil, term.Usage(err)
+	}
+	for _, e := range entries {
+		name, path := e.Name(), filepath.Join(folder, e.Name())
+		info, err := os.Stat(path)
+		switch {
+		case err != nil: // a dangling link, or a file that has just gone
+		case info.IsDir() && descends(e, path, info, skip):
+			below, err := yamlFiles(path, skip)
+			if err != nil {
+				return nil, err
+			}
+			files = append(files, below...)
+		case info.Mode().IsRegular() && name[0] != '.' && slices.Contains([]string{".yaml", ".yml"}, strings.ToLower(filepath.Ext(name))):
+			files = append(files, path)
 		}
 	}
 	return files, nil
 }
 
-func isPipelineFile(path string) (bool, error) {
-	if !slices.Contains([]string{".yaml", ".yml"}, strings.ToLower(filepath.Ext(path))) {
-		return false, nil
+// descends reports whether pipelines are looked for in a folder, or in the one that a link leads to.
+func descends(e fs.DirEntry, path string, info fs.FileInfo, skip string) bool {
+	if strings.HasPrefix(e.Name(), "..") || slices.Contains([]string{".git", "node_modules", "lost+found"}, e.Name()) {
+		return false
 	}
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // such as an editor's lock link
-		return false, nil
+	if !e.IsDir() {
+		target, _ := os.Readlink(path)
+		return target == mountData+e.Name()
 	}
+	skipped, err := os.Stat(skip)
+	return err != nil || !os.SameFile(info, skipped)
+}
+
+// isPipelineFile reports whether a YAML file is a pipeline. One that cannot be read may be, and loading it says why.
+func isPipelineFile(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
-		return false, err
+		return true
 	}
 	defer f.Close()
 	text, err := io.ReadAll(transform.NewReader(io.LimitReader(f, 1<<20), unicode.BOMOverride(transform.Nop)))
-	return pipelineText.Match(text), err
+	return err != nil || pipelineText.Match(text)
 }

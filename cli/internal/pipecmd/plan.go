@@ -40,13 +40,17 @@ The exit status is 1 if run would refuse to start because state would be lost or
 			if err != nil {
 				return err
 			}
+			allowed, err := readAllowed(args[0])
+			if err != nil {
+				return err
+			}
 			var states []engine.OperatorState
 			look := func(ctx context.Context, cluster client.Cluster) error {
 				registry, err := r.Registry(cluster)
 				if err != nil {
 					return err
 				}
-				o := engine.Options{Graph: g, Cluster: cluster, State: state.policy(), AtLeastOnce: state.atLeastOnce, Logger: t.Logger(), Services: launch.Services{registry}}
+				o := engine.Options{Graph: g, Cluster: cluster, State: state.extend(g.Name, allowed), AtLeastOnce: state.atLeastOnce, Logger: t.Logger(), Services: launch.Services{registry}}
 				o.Graph = pipefile.ForState(ctx, t, o)
 				states, err = engine.PlanState(ctx, o)
 				return err

@@ -2,11 +2,13 @@ package pipecmd
 
 import (
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/style"
 )
 
 // progressEvery is how often the progress line changes.
@@ -65,12 +67,33 @@ func rowsRead(s engine.Stats) int64 {
 	return n
 }
 
-func printSummary(t *term.Terminal, g *dsl.Graph, s engine.Stats, took time.Duration, why []string) {
+func printSummary(t *term.Terminal, g *dsl.Graph, s engine.Stats, took time.Duration, why []string, oneOfMany bool) {
 	if t.JSON {
 		logSummary(t, g, s, took, why)
 		return
 	}
-	w := t.Errors()
+	var text spanBuffer // so that no other pipeline's lines come between
+	writeSummary(&text, g, s, took, why)
+	if oneOfMany {
+		text = labelLines(style.Faint(g.Name+" | "), text)
+	}
+	_ = style.Fprint(t.Errors(), []style.Span(text))
+}
+
+// spanBuffer collects styled text.
+type spanBuffer []style.Span
+
+func (b *spanBuffer) Write(text []byte) (int, error) {
+	return len(text), b.WriteSpans(style.Links(string(text)))
+}
+
+// WriteSpans implements style.Writer.
+func (b *spanBuffer) WriteSpans(spans []style.Span) error {
+	*b = append(*b, spans...)
+	return nil
+}
+
+func writeSummary(w io.Writer, g *dsl.Graph, s engine.Stats, took time.Duration, why []string) {
 	rows := [][]string{{"", "ROWS IN", "OUT", "LATE", "ERRORS"}}
 	for _, n := range s.Nodes {
 		out := term.Thousands(n.Out)

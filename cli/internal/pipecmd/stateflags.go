@@ -1,10 +1,17 @@
 package pipecmd
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 
+	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/engine"
 )
 
@@ -17,15 +24,85 @@ type stateFlags struct {
 }
 
 func (f *stateFlags) flags(flags *pflag.FlagSet) {
-	flags.StringArrayVar(&f.rebuild, "rebuild-state", nil, "rebuild this changed operator's state by replaying the input (a name, or all); repeatable")
-	flags.StringArrayVar(&f.drop, "drop-state", nil, "allow this operator's state, or the undelivered rows of this changed sink, to be discarded (a name, or all); repeatable")
-	flags.BoolVar(&f.acceptGap, "accept-gap", false, "keep the state and continue if retention has deleted unread records, or rows between workers are lost")
+	f.policyFlags(flags)
 	flags.BoolVar(&f.atLeastOnce, "at-least-once", false, "run without transactions, for clusters that lack them: a failure can repeat rows and count them twice")
+}
+
+func (f *stateFlags) policyFlags(flags *pflag.FlagSet) {
+	flags.StringArrayVar(&f.rebuild, "rebuild-state", nil, "rebuild this changed operator's state by replaying the input (NAME or all, after PIPELINE/ for a folder); repeatable")
+	flags.StringArrayVar(&f.drop, "drop-state", nil, "allow this operator's state, or the undelivered rows of this changed sink, to be discarded (NAME or all, after PIPELINE/ for a folder); repeatable")
+	flags.BoolVar(&f.acceptGap, "accept-gap", false, "keep the state and continue if retention has deleted unread records, or rows between workers are lost")
 	flags.Var(&f.moved, "moved-offsets", "after a seek of the pipeline's group: undo it, or accept it and keep all state")
 }
 
 func (f *stateFlags) policy() *engine.StatePolicy {
 	return &engine.StatePolicy{Rebuild: f.rebuild, Drop: f.drop, AcceptGap: f.acceptGap, MovedOffsets: engine.MovedOffsets(f.moved)}
+}
+
+// extend returns what the flags allow a pipeline, together with what its file allows.
+func (f *stateFlags) extend(pipeline string, allowed *engine.StatePolicy) *engine.StatePolicy {
+	return &engine.StatePolicy{
+		Rebuild: append(namesFor(pipeline, f.rebuild), allowed.Rebuild...), Drop: append(namesFor(pipeline, f.drop), allowed.Drop...),
+		AcceptGap: f.acceptGap || allowed.AcceptGap, MovedOffsets: cmp.Or(allowed.MovedOffsets, engine.MovedOffsets(f.moved)),
+	}
+}
+
+// namesFor returns the names that apply to a pipeline, of those written as NAME or PIPELINE/NAME.
+func namesFor(pipeline string, all []string) (own []string) {
+	for _, name := range all {
+		if name = strings.TrimPrefix(name, pipeline+"/"); !strings.Contains(name, "/") {
+			own = append(own, name)
+		}
+	}
+	return own
+}
+
+// checkNames refuses a name whose pipeline is not among the files, or is not given for a folder. Pipelines
+// often have operators of the same name.
+func (f *stateFlags) checkNames(folder bool, files []*version) error {
+	for flag, names := range map[string][]string{"--rebuild-state": f.rebuild, "--drop-state": f.drop} {
+		for _, name := range names {
+			switch pipeline, _, qualified := strings.Cut(name, "/"); {
+			case qualified && !slices.ContainsFunc(files, func(v *version) bool { return v.name == pipeline }):
+				return term.Usagef("%s %s: no file defines the pipeline %s", flag, name, pipeline)
+			case !qualified && folder && (flag == "--drop-state" || name != engine.AllOperators):
+				return term.Usagef("%s %s: with a folder, name the pipeline too, as PIPELINE/%[2]s", flag, name)
+			}
+		}
+	}
+	return nil
+}
+
+// allowSuffix ends the name of the file that holds the flags of one pipeline's policy. A signal has no arguments,
+// and the command line of a running process cannot change.
+const allowSuffix = ".allow"
+
+// readAllowed returns what the file beside a pipeline file allows; nothing if there is none.
+func readAllowed(pipelineFile string) (*engine.StatePolicy, error) {
+	var f stateFlags
+	path := pipelineFile + allowSuffix
+	if info, err := os.Stat(path); pipelineFile == "-" || err != nil || !info.Mode().IsRegular() {
+		return f.policy(), nil
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, term.Usage(err)
+	}
+	var args []string
+	for line := range strings.Lines(string(text)) {
+		line, _, _ = strings.Cut(line, "#")
+		args = append(args, strings.Fields(line)...)
+	}
+	flags := pflag.NewFlagSet(path, pflag.ContinueOnError)
+	flags.SetOutput(io.Discard)
+	f.policyFlags(flags)
+	if err = flags.Parse(args); err == nil && flags.NArg() > 0 {
+		err = fmt.Errorf("unexpected %q", flags.Arg(0))
+	}
+	if err != nil {
+		return nil, term.Usagef("%s: %w; it takes --rebuild-state NAME, --drop-state NAME, --accept-gap and --moved-offsets HOW", path, err)
+	}
+	return f.policy(), nil
 }
 
 // movedOffsets is the value of --moved-offsets.

@@ -6,40 +6,47 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"os"
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/launch"
-	"github.com/millrace/millrace/operators/spec"
 )
 
 // Load reads a pipeline file. It returns spec.Errors if invalid, a usage error if unreadable.
 func Load(t *term.Terminal, path string) (*dsl.Graph, error) {
-	var g *dsl.Graph
-	var err error
-	if path == "-" {
-		var text []byte
-		if text, err = io.ReadAll(io.LimitReader(t.In, 2<<20)); err == nil {
-			g, err = dsl.Parse("stdin", text, dsl.Catalog{})
-		}
-	} else {
-		g, err = dsl.Load(path, dsl.Catalog{})
-	}
-	var errs spec.Errors
-	switch {
-	case err == nil:
+	_, g, err := Read(t, path)
+	if err == nil {
 		t.Conceal(g.Hide)
-		return g, nil
-	case errors.As(err, &errs):
-		return g, err
-	case errors.Is(err, fs.ErrNotExist):
-		return nil, term.Usagef("pipeline file %s does not exist: give a path, or - for standard input", path)
 	}
-	if pathErr, ok := errors.AsType[*fs.PathError](err); ok { // already includes the path
-		return nil, term.Usage(pathErr)
+	return g, err
+}
+
+// Read is Load that also returns the file's text, and leaves it to the caller to conceal the pipeline's secrets.
+func Read(t *term.Terminal, path string) (text []byte, g *dsl.Graph, err error) {
+	name, text, err := readText(t, path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, term.Usagef("pipeline file %s does not exist: give a path, or - for standard input", path)
+	} else if err != nil {
+		return nil, nil, term.Usage(err)
 	}
-	return nil, term.Usage(err)
+	g, err = dsl.Parse(name, text, dsl.Catalog{})
+	return text, g, err
+}
+
+func readText(t *term.Terminal, path string) (name string, text []byte, err error) {
+	in, name := t.In, "stdin"
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return "", nil, err
+		}
+		defer f.Close()
+		in, name = f, path
+	}
+	text, err = io.ReadAll(io.LimitReader(in, 2<<20)) // more than dsl accepts
+	return name, text, err
 }
 
 // ForState is launch.GraphForState, and prints its warning.

@@ -33,6 +33,8 @@ type Terminal struct {
 	JSON                                bool // every line on standard error is a JSON object
 	Verbose                             bool // the logger includes level Info
 
+	attached []any // the standard streams that were terminals at first
+
 	secrets atomic.Pointer[func(string) string] // see Conceal
 	graceNs atomic.Int64
 
@@ -49,7 +51,7 @@ func New(in io.Reader, out, err io.Writer) *Terminal {
 	return &Terminal{
 		out: out, outIsTerminal: isTerminal(out), outColour: colour && takesEscapes(out),
 		err: err, ErrIsTerminal: isTerminal(err), errColour: colour && live,
-		In: in, Live: live,
+		In: in, Live: live, attached: slices.DeleteFunc([]any{in, out, err}, func(stream any) bool { return !isTerminal(stream) }),
 	}
 }
 
@@ -83,8 +85,13 @@ func columns(w io.Writer) int {
 	return width
 }
 
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
+// HungUp reports whether the terminal that the command was started in has been closed.
+func (t *Terminal) HungUp() bool {
+	return slices.ContainsFunc(t.attached, func(stream any) bool { return !isTerminal(stream) })
+}
+
+func isTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 

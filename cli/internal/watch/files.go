@@ -15,6 +15,8 @@ import (
 
 const (
 	pollEvery = 100 * time.Millisecond
+	// maxSettlePolls keeps a file that never rests from holding up all others.
+	maxSettlePolls = 50
 	// maxInputs bounds the files that a poll looks at for each source.
 	maxInputs = 1000
 )
@@ -29,14 +31,12 @@ type Files struct {
 	seen  snapshot
 }
 
-// File watches one file from now on.
-func File(path string) *Files {
-	return newFiles(func() []string { return []string{path} })
-}
+// Paths watches the files that paths returns at each poll, from now on.
+func Paths(paths func() []string) *Files { return &Files{paths, stat(paths())} }
 
 // Inputs watches the files that g's sources read, including new matches of a pattern, from now on.
 func Inputs(g *dsl.Graph) *Files {
-	return newFiles(func() (paths []string) {
+	return Paths(func() (paths []string) {
 		for _, n := range g.Nodes {
 			if n.Kind == dsl.Source && n.Verb == "file" {
 				matches, _ := filepath.Glob(n.Config.Get("path").Text) // the source reports a bad pattern
@@ -46,8 +46,6 @@ func Inputs(g *dsl.Graph) *Files {
 		return paths
 	})
 }
-
-func newFiles(paths func() []string) *Files { return &Files{paths, stat(paths())} }
 
 // Wait returns true once the files have changed and then stayed the same for one poll, so that a
 // save in several steps counts once. It returns false when ctx ends.
@@ -61,6 +59,21 @@ func (f *Files) Wait(ctx context.Context) bool {
 		last = now
 	}
 	return false
+}
+
+// Settle waits until the files have stayed the same for one poll, or have kept changing for maxSettlePolls. It
+// returns false when ctx ends.
+func (f *Files) Settle(ctx context.Context) bool {
+	for range maxSettlePolls {
+		if wait.For(ctx, pollEvery) != nil {
+			break
+		}
+		last := f.seen
+		if f.seen = stat(f.paths()); f.seen.equal(last) {
+			break
+		}
+	}
+	return ctx.Err() == nil
 }
 
 // snapshot describes the files that exist, by path.

@@ -34,9 +34,9 @@ type scratch struct {
 // A new log for each version would be simpler, but it would disconnect clients and lose the records
 // that the user has produced to try the pipeline. So Clear removes only the pipeline's own data:
 //
-//  1. A topic that g or next reads keeps its records.
+//  1. A topic that g, next or one of the other pipelines reads keeps its records.
 //  2. So does a topic with a record from any other producer, even if a sink names it.
-func Clear(ctx context.Context, c *client.Client, g, next *dsl.Graph) (kept []string, err error) {
+func Clear(ctx context.Context, c *client.Client, g, next *dsl.Graph, others ...*dsl.Graph) (kept []string, err error) {
 	s := &scratch{client: c, pipeline: g.Name}
 	errs := []error{s.deleteGroup(ctx)}
 	for _, suffix := range topicname.Suffixes {
@@ -50,7 +50,7 @@ func Clear(ctx context.Context, c *client.Client, g, next *dsl.Graph) (kept []st
 		switch filled, err := s.filled(ctx, topic); {
 		case err != nil:
 			errs = append(errs, err)
-		case reads(g, topic) || !s.wroteAll(scan, filled):
+		case reads(g, topic) || slices.ContainsFunc(others, func(g *dsl.Graph) bool { return reads(g, topic) }) || !s.wroteAll(scan, filled):
 			kept = append(kept, topic)
 		case !reads(next, topic):
 			errs = append(errs, s.empty(ctx, topic, filled))

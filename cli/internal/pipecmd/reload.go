@@ -1,0 +1,266 @@
+package pipecmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/cli/internal/watch"
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/launch"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// step is what a reload does about one pipeline.
+type step struct {
+	old  *job     // nil if the file is new
+	file *version // nil if it is gone
+
+	next   *job // what runs afterwards
+	effect effect
+}
+
+// effect is the result of a step, as a reload's last message counts it.
+type effect string
+
+const (
+	started   effect = "started"
+	replaced  effect = "replaced"
+	removed   effect = "removed"
+	refused   effect = "refused"
+	unchanged effect = "unchanged"
+)
+
+// reload reads the files again and applies them. With force, a pipeline starts again even if its text is the same.
+func (s *supervisor) reload(ctx context.Context, force bool) {
+	if !watch.Paths(s.files.watched).Settle(ctx) {
+		return
+	}
+	if s.files.stream {
+		s.term.Warn("notice", "the pipeline came from a stream, which cannot be read again; nothing has changed")
+		return
+	}
+	var paths []string
+	for _, j := range s.jobs {
+		paths = append(paths, j.version().path)
+	}
+	files, err := s.files.read(paths)
+	if err != nil {
+		s.term.PrintError("rejected", fmt.Errorf("all pipelines stay as they are: %w", err))
+		return
+	}
+	steps := s.apply(ctx, files, force)
+	if ctx.Err() != nil || s.flags.watch && !s.flags.folder {
+		return
+	}
+	text, attrs := "reloaded "+s.files.path+":", []any{}
+	for _, e := range []effect{started, replaced, removed, refused, unchanged} {
+		n := len(slices.DeleteFunc(slices.Clone(steps), func(st *step) bool { return st.effect != e }))
+		text, attrs = fmt.Sprintf("%s %d %s,", text, n, e), append(attrs, string(e), n)
+	}
+	s.term.Notify("reloaded", text[:len(text)-1], attrs...)
+}
+
+// apply makes the jobs match the files. The pipelines that are gone stop first, since others may want their ports.
+func (s *supervisor) apply(ctx context.Context, files []*version, force bool) []*step {
+	s.conceal(files)
+	steps := s.match(files)
+	s.latest.Store(&files)
+	for _, gone := range []bool{true, false} {
+		var all sync.WaitGroup
+		for _, st := range steps {
+			if gone == (st.file == nil) {
+				all.Go(func() { st.next, st.effect = s.take(ctx, st, force) })
+			}
+		}
+		all.Wait()
+	}
+	s.jobs, s.rejected = nil, 0
+	for _, st := range steps {
+		if st.next != nil {
+			s.jobs = append(s.jobs, st.next)
+		} else if st.effect == refused {
+			s.rejected++
+		}
+		s.waiting = s.waiting && st.effect == unchanged
+	}
+	return steps
+}
+
+// match pairs jobs with files: by the pipeline's name, so that a file can be renamed, or else by path.
+func (s *supervisor) match(files []*version) (steps []*step) {
+	var current []*version
+	for _, j := range s.jobs {
+		current, steps = append(current, j.version()), append(steps, &step{old: j})
+	}
+	refuseRivals(files, current)
+	for _, same := range []func(old, v *version) bool{
+		func(old, v *version) bool { return v.name == old.name && v.err == nil },
+		func(old, v *version) bool { return v.path == old.path },
+		func(old, v *version) bool { return v.name == old.name },
+	} {
+		for i, old := range current {
+			if k := slices.IndexFunc(files, func(v *version) bool { return same(old, v) }); k >= 0 && steps[i].file == nil {
+				steps[i].file, files = files[k], slices.Concat(files[:k], files[k+1:])
+			}
+		}
+	}
+	for _, v := range files {
+		steps = append(steps, &step{file: v})
+	}
+	return steps
+}
+
+// take carries out one step.
+func (s *supervisor) take(ctx context.Context, st *step, force bool) (*job, effect) {
+	old, v := st.old, st.file
+	if v == nil {
+		s.remove(ctx, old)
+		return nil, removed
+	}
+	if v.err == nil {
+		v.policy = s.flags.state.extend(v.name, v.policy)
+	}
+	if old != nil {
+		return s.update(ctx, old, v, force)
+	}
+	if v.err != nil {
+		s.refuse(ctx, v, v.err, nil)
+		return nil, refused
+	}
+	return s.start(ctx, v, nil), started
+}
+
+// remove stops a pipeline whose file is gone. Its state and its topics stay.
+func (s *supervisor) remove(ctx context.Context, j *job) {
+	j.stop()
+	v := j.version()
+	s.admin.Remove(v.name)
+	s.term.Notify("removed", fmt.Sprintf("%s has stopped, because %s is gone", v.name, v.path), "pipeline", v.name)
+	if s.fromScratch {
+		s.clear(ctx, j, v)
+	}
+}
+
+// update replaces a job with one for v, if there is a reason to and nothing speaks against it.
+func (s *supervisor) update(ctx context.Context, old *job, v *version, force bool) (*job, effect) {
+	was, phase, last := old.look()
+	same := v.err == nil && v.path == was.path && bytes.Equal(v.text, was.text) && !force
+	switch {
+	case same && (phase == running || last.err == nil):
+		if old.refused.Swap(false) {
+			s.record(ctx, was.name, nil)
+		}
+		return old, unchanged
+	case same: // it has failed
+		old.stop()
+		return s.start(ctx, v, nil), started
+	}
+	err := v.err
+	if err == nil && !s.fromScratch {
+		err = s.check(ctx, was, v, phase == running)
+	}
+	if ctx.Err() != nil {
+		return old, unchanged
+	}
+	if err != nil {
+		s.refuse(ctx, v, err, was)
+		old.refused.Store(true)
+		return old, refused
+	}
+	if old.stop(); ctx.Err() != nil {
+		return old, unchanged
+	}
+	if v.name != was.name {
+		s.admin.Remove(was.name)
+	}
+	s.prepareRestart(ctx, old, v, v.path)
+	if phase != running || s.fromScratch {
+		was = nil
+	}
+	return s.start(ctx, v, was), replaced
+}
+
+// check returns an error if next must not replace was, which may still run.
+func (s *supervisor) check(ctx context.Context, was, next *version, runs bool) error {
+	if next.name != was.name {
+		confirm := "run it again"
+		if s.flags.folder {
+			confirm = "rename the file too"
+		}
+		return fmt.Errorf("as %s the pipeline would start without the state and positions of %s: restore the name, or %s to confirm", next.name, was.name, confirm)
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	o := s.engineOptions(next)
+	o.Logger = slog.New(slog.DiscardHandler)
+	cluster, hangUp, err := s.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer hangUp()
+	o.Cluster = cluster
+	if o.Services, err = s.services(o, nil); err != nil {
+		return err
+	}
+	if runs {
+		err = checkSetup(ctx, o, was.graph)
+	}
+	return errors.Join(err, checkState(ctx, o))
+}
+
+// checkTimeout bounds the checks of a changed file, for which later reloads wait.
+const checkTimeout = 30 * time.Second
+
+// checkSetup returns the faults of a pipeline's sources and sinks. A system that does not answer is a fault only
+// for a node that is new or changed since was, because its address may be wrong.
+func checkSetup(ctx context.Context, o engine.Options, was *dsl.Graph) (err error) {
+	for _, f := range engine.Check(ctx, o) {
+		known := slices.ContainsFunc(was.Nodes, func(n *dsl.Node) bool { return n.Kind == f.Node.Kind && was.YAML(n) == o.Graph.YAML(f.Node) })
+		if !(f.Outage && known) && !errors.As(f, new(*connectors.PassableError)) {
+			err = errors.Join(err, f)
+		}
+	}
+	return err
+}
+
+// checkState returns an error if a pipeline would lose state. A failed plan decides nothing: the engine checks
+// again before it reads a row, and the job then falls back.
+func checkState(ctx context.Context, o engine.Options) error {
+	o.Graph, _ = launch.GraphForState(ctx, o)
+	lost, _ := engine.RefusedState(ctx, o)
+	if len(lost) == 0 {
+		return nil
+	}
+	loss := &engine.StateLossError{Pipeline: o.Graph.Name, Lost: lost}
+	return fmt.Errorf("%w\nwithout a new process, write such flags into %s%s", loss, o.Graph.Path, allowSuffix)
+}
+
+// refuse reports why the file v does not run. kept is the version that stays, or nil.
+func (s *supervisor) refuse(ctx context.Context, v *version, why error, kept *version) {
+	name, verdict := v.name, v.path+" was not started"
+	if kept != nil {
+		name, verdict = kept.name, "the change to "+v.path+" was not applied"
+	}
+	recorded := fmt.Errorf("%s: %v", verdict, why)
+	if !errors.As(why, new(spec.Errors)) { // diagnostics name the file themselves
+		why = recorded
+	}
+	s.term.PrintError("rejected", why, "pipeline", name, "file", v.path)
+	if kept != nil {
+		s.term.Warn("notice", "the change was not applied; keeping the previous version of "+name)
+	}
+	s.record(ctx, name, recorded)
+}
+
+// record notes a failure that no worker has seen. nil withdraws it.
+func (s *supervisor) record(ctx context.Context, pipeline string, failure error) {
+	s.term.Logger().DebugContext(ctx, "the pipeline's last error has changed", "pipeline", pipeline, "error", failure)
+}

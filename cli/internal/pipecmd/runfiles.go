@@ -1,0 +1,197 @@
+package pipecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/cli/internal/pipefile"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/cli/internal/watch"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
+)
+
+// version is a pipeline file as it was read at one moment.
+type version struct {
+	path   string
+	text   []byte
+	name   string     // of the pipeline; for an invalid file a guess, or ""
+	graph  *dsl.Graph // nil if the file is invalid
+	policy *engine.StatePolicy
+	err    error // why it cannot run
+}
+
+// fileSet is the argument of run: one pipeline file, or those of a folder.
+type fileSet struct {
+	term   *term.Terminal
+	path   string
+	data   string // the data directory, which may lie in the folder
+	folder bool
+	stream bool         // standard input or a pipe, which can be read only once
+	saves  *watch.Files // nil without --watch
+}
+
+func newFileSet(t *term.Terminal, path, data string) *fileSet {
+	info, err := os.Stat(path)
+	exists := path != "-" && err == nil
+	folder := exists && info.IsDir()
+	return &fileSet{term: t, path: path, data: data, folder: folder, stream: !folder && !(exists && info.Mode().IsRegular())}
+}
+
+// readFirst returns the files that a run starts with, or an error if it has no reason to open the log.
+func (s *fileSet) readFirst(ctx context.Context, f *runFlags) ([]*version, error) {
+	if f.watch && s.stream {
+		return nil, term.Usagef("--watch cannot watch %s: give the path of an existing pipeline file or folder", s.path)
+	}
+	if f.watch {
+		s.saves = watch.Paths(s.watched)
+	}
+	for {
+		all, err := s.read(nil)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(all) == 0 && !f.keepOpen:
+			return nil, errNoPipelines(s.path)
+		case s.folder || all[0].err == nil:
+			return all, f.state.checkNames(s.folder, all)
+		case !f.watch:
+			return nil, all[0].err
+		}
+		s.term.PrintError("rejected", all[0].err)
+		s.term.Notify("waiting", "waiting for a change to "+s.path)
+		if !s.saves.Wait(ctx) {
+			return nil, term.Usagef("%s has errors, so nothing was started", s.path)
+		}
+	}
+}
+
+// watched returns the files whose change can change what read returns.
+func (s *fileSet) watched() (paths []string) {
+	files := []string{s.path}
+	if s.folder {
+		files, _ = yamlFiles(s.path, s.data) // read reports the error
+	}
+	for _, path := range files {
+		paths = append(paths, path, path+allowSuffix)
+	}
+	return paths
+}
+
+// read reads the files. It includes those of running, the paths in use, even if they no longer look like
+// pipelines: a file that is half written has not been removed.
+func (s *fileSet) read(running []string) (all []*version, err error) {
+	if !s.folder {
+		v := s.readFile(s.path)
+		if _, err := os.Stat(s.path); len(running) > 0 && errors.Is(err, os.ErrNotExist) {
+			v.err = fmt.Errorf("%s no longer exists: save it again under that name", s.path)
+		}
+		return []*version{v}, nil
+	}
+	paths, err := yamlFiles(s.path, s.data)
+	for _, path := range paths {
+		if slices.Contains(running, path) || isPipelineFile(path) {
+			all = append(all, s.readFile(path))
+		}
+	}
+	return all, err
+}
+
+// nameLine finds the name in a file that does not parse.
+var nameLine = regexp.MustCompile(`(?m)^["']?pipeline["']?[ \t]*:[ \t]*["']?([a-z0-9][a-z0-9_-]{0,99})["']?[ \t]*(?:#.*)?\r?$`)
+
+func (s *fileSet) readFile(path string) *version {
+	v := &version{path: path}
+	if v.text, v.graph, v.err = pipefile.Read(s.term, path); v.err == nil {
+		v.name = v.graph.Name
+		v.policy, v.err = readAllowed(path)
+	} else if m := nameLine.FindSubmatch(v.text); m != nil {
+		v.name = string(m[1])
+	}
+	return v
+}
+
+// refuseRivals sets the error of each file that wants a name or a port which another has. What runs keeps its
+// claims. Among the others, a file that is named after its pipeline comes first, and then the shortest path, since
+// copies get longer names.
+func refuseRivals(all []*version, running []*version) {
+	rank := func(v *version) int {
+		switch {
+		case slices.ContainsFunc(running, func(r *version) bool { return r.path == v.path && r.name == v.name }):
+			return 0
+		case v.err != nil:
+			return 3
+		case strings.TrimSuffix(filepath.Base(v.path), filepath.Ext(v.path)) == v.name:
+			return 1
+		}
+		return 2
+	}
+	slices.SortStableFunc(all, func(a, b *version) int { return cmp.Or(rank(a)-rank(b), len(a.path)-len(b.path)) })
+	names, ports := map[string]*version{}, map[address]*version{}
+	for _, r := range running { // unless its file is gone, or valid and without the port
+		i := slices.IndexFunc(all, func(v *version) bool { return v.path == r.path || v.name == r.name })
+		for _, at := range listens(r.graph) {
+			if i >= 0 && (all[i].err != nil || slices.Contains(listens(all[i].graph), at)) {
+				ports[at] = r
+			}
+		}
+		if i >= 0 && all[i].path == r.path && all[i].err != nil {
+			names[r.name] = all[i]
+		}
+	}
+	for _, v := range all {
+		if first := cmp.Or(names[v.name], v); first != v && v.err == nil {
+			v.err = term.Usagef("%s also defines the pipeline %s: give each file its own name in `pipeline:`, or remove one", first.path, v.name)
+		}
+		if v.err == nil {
+			names[v.name], v.err = v, claimPorts(v, ports)
+		}
+	}
+}
+
+// claimPorts adds the addresses of v to taken, unless another pipeline has one of them.
+func claimPorts(v *version, taken map[address]*version) error {
+	own := listens(v.graph)
+	for at, holder := range taken {
+		if holder.name != v.name && holder.path != v.path && slices.ContainsFunc(own, at.overlaps) {
+			return term.Usagef("pipeline %s in %s already takes requests on port %s: give each http_server source its own address in `listen`", holder.name, holder.path, at.port)
+		}
+	}
+	for _, at := range own {
+		taken[at] = v
+	}
+	return nil
+}
+
+// address is where an http_server source listens. An empty host stands for all.
+type address struct{ host, port string }
+
+func (a address) overlaps(b address) bool {
+	return a.port == b.port && (a.host == b.host || a.host == "" || b.host == "")
+}
+
+// listens returns the fixed addresses of a pipeline's sources.
+func listens(g *dsl.Graph) (all []address) {
+	aliases := map[string]string{"0.0.0.0": "", "::": "", "localhost": "127.0.0.1"}
+	for _, n := range g.Nodes {
+		if n.Kind != dsl.Source || n.Verb != "http_server" {
+			continue
+		}
+		host, port, err := net.SplitHostPort(n.Config.Get("listen").Text)
+		if alias, ok := aliases[host]; ok {
+			host = alias
+		}
+		if err == nil && port != "0" {
+			all = append(all, address{host, port})
+		}
+	}
+	return all
+}
