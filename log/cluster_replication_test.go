@@ -282,7 +282,7 @@ func TestDamagedReplicasAreCopiedAgain(t *testing.T) {
 	if _, err := f.WriteAt([]byte{1}, 100); errors.Join(err, f.Close()) != nil {
 		t.Fatal(err)
 	}
-	c.await("another leader", func() bool { return flipped.state().Leader != 2 })
+	flipped.awaitRepaired(2, 1)
 	c.disk(3).Inject(nil)
 	flipped.checkEqual(1)
 

@@ -31,6 +31,14 @@ var (
 		"Records that compactions have removed.")
 	cleanFailing = families.New(metrics.Gauge, "millrace_storage_compaction_failing_partitions",
 		"Partitions whose last compaction failed. They grow; each is tried again within the hour.")
+	scrubs = families.New(metrics.Counter, "millrace_storage_scrubs_total",
+		"Finished searches of all partitions for damage.")
+	scrubRead = families.New(metrics.Counter, "millrace_storage_scrub_read_bytes_total",
+		"Bytes of segments that those searches have read.")
+	damagedRanges = families.New(metrics.Gauge, "millrace_storage_damaged_ranges",
+		"Runs of damaged batches that are known and not repaired. Their records cannot be read from this node.")
+	repairedRanges = families.New(metrics.Counter, "millrace_storage_repaired_ranges_total",
+		"Runs of damaged batches that were replaced by another replica's.")
 )
 
 func collectStorage(e metrics.Emitter, s storage.Stats) {
@@ -47,4 +55,8 @@ func collectStorage(e metrics.Emitter, s storage.Stats) {
 	e.Value(cleanWritten, float64(s.CleanWrittenBytes), nil)
 	e.Value(cleanRemoved, float64(s.CleanRemovedRecords), nil)
 	e.Value(cleanFailing, float64(s.CleanFailing), nil)
+	e.Value(scrubs, float64(s.Scrubs), nil)
+	e.Value(scrubRead, float64(s.ScrubbedBytes), nil)
+	e.Value(damagedRanges, float64(s.Holes), nil)
+	e.Value(repairedRanges, float64(s.Repaired), nil)
 }

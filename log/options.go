@@ -121,6 +121,9 @@ type Options struct {
 	// AllowIfNoACL opens resources without ACLs to all (allow.everyone.if.no.acl.found).
 	AllowIfNoACL bool
 
+	// scrubRate and scrubInterval are those of replica.Options. Set changes them.
+	scrubRate     int64
+	scrubInterval time.Duration
 	// groups is the base that Groups and OffsetsRetention override. Tests set it.
 	groups group.Config
 	// authTimeout is server.Limits.AuthTimeout. Tests set it.

@@ -1,6 +1,7 @@
 package log
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -83,6 +84,12 @@ var settings = []Setting{
 		return err
 	}},
 	{"log.retention.check.interval.ms", "60000", "how often to look for segments to delete", durationSetting(1, func(o *Options) *time.Duration { return &o.RetentionInterval })},
+	{"log.scrub.bytes.per.second", "8388608", "how fast the node reads its partitions in search of damage; 0 for not at all", func(o *Options, v string) error {
+		n, err := parseInt(v, 0, 1<<40)
+		o.scrubRate = cmp.Or(n, -1)
+		return err
+	}},
+	{"log.scrub.interval.ms", "86400000", "how often that search begins", durationSetting(100, func(o *Options) *time.Duration { return &o.scrubInterval })},
 	{"max.connections", "4096", "connections of all listeners together", intSetting(1, func(o *Options) *int { return &o.MaxConnections })},
 	{"max.connections.per.ip", "", "connections from one address; by default a quarter of all, and no limit for loopback", intSetting(1, func(o *Options) *int { return &o.MaxConnectionsPerAddress })},
 	{"max.connections.per.ip.overrides", "", "limits for specific addresses, ADDRESS:N,...; 0 means no per-address limit", setOverrides},

@@ -66,6 +66,15 @@ groups:
         for: 10m
         annotations:
           summary: "{{ $value }} partitions have replicas out of sync: millrace cluster info shows on which node"
+      - alert: MillraceRecordsDamaged
+        expr: millrace_storage_damaged_ranges > 0
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} has damaged records that no replica has repaired: its log says which and why"
+      - alert: MillraceDiskDamagesData
+        expr: increase(millrace_storage_repaired_ranges_total[1h]) > 0
+        annotations:
+          summary: "{{ $labels.instance }} has repaired damaged records from another replica: check its disk"
       - alert: MillraceISRFlaps
         expr: increase(kafka_server_replicamanager_isrshrinks_total[5m]) > 0
         for: 20m

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/host"
+	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/server"
 	"github.com/millrace/millrace/log/internal/txn"
 )
@@ -74,6 +75,10 @@ func (b *Broker) brokerConfigs() []configEntry {
 	}
 	if o.Replicas != nil {
 		entries = append(entries, staticConfig("replica.lag.time.max.ms", meta.ConfigLong, milliseconds(o.Replicas.MaxLag()), "10000", "how long a follower may be behind and stay in the ISR"))
+		rate, interval := o.Replicas.Scrubbing()
+		entries = append(entries,
+			staticConfig("log.scrub.bytes.per.second", meta.ConfigLong, strconv.FormatInt(rate, 10), number(replica.DefaultScrubRate), "how fast the node reads its partitions in search of damage"),
+			staticConfig("log.scrub.interval.ms", meta.ConfigLong, milliseconds(interval), milliseconds(replica.DefaultScrubInterval), "how often that search begins"))
 	}
 	if o.Groups != nil {
 		entries = append(entries, groupConfigs(o.Groups.Config())...)

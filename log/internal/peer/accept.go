@@ -45,7 +45,7 @@ func (n *Network) serve(ctx context.Context, raw net.Conn) {
 	c, stream, err := n.authenticate(ctx, raw)
 	n.pending.remove(raw)
 	switch {
-	case hungUp(err), errors.Is(err, errNoHandler), ctx.Err() != nil: // a probe, a start, a shutdown
+	case hungUp(err), errors.Is(err, ErrNoHandler), ctx.Err() != nil: // a probe, a start, a shutdown
 	case isFinal(err): // reported by admit or Options.Rejected
 	case err != nil:
 		n.events.warn("rejected a connection to the node listener, which serves only this cluster's nodes", "from", raw.RemoteAddr().String(), "error", err)

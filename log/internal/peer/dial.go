@@ -38,7 +38,7 @@ func (n *Network) Dial(ctx context.Context, to int32, name string) (*Conn, error
 			return c, nil
 		}
 		err = fmt.Errorf("connect to node %d at %s: %w", to, address, err)
-		if ctx.Err() != nil || errors.Is(err, errNoHandler) || isFinal(err) || isClosed(n.closed) {
+		if ctx.Err() != nil || errors.Is(err, ErrNoHandler) || isFinal(err) || isClosed(n.closed) {
 			return nil, notSent{err}
 		}
 	}

@@ -44,8 +44,8 @@ type Rejection struct {
 // Error returns the reason.
 func (r *Rejection) Error() string { return r.Reason }
 
-// errNoHandler means that a node is reachable but does not serve a stream or method.
-var errNoHandler = errors.New("the node is still starting, or too old for this request")
+// ErrNoHandler means that a node is reachable but does not serve a stream or method.
+var ErrNoHandler = errors.New("the node is still starting, or too old for this request")
 
 // handshake is one of the three frames that open a connection. With the third, a node that
 // must stop learns so even if it never dials.
@@ -113,7 +113,7 @@ func (n *Network) sayHello(t *tls.Conn, credentials *Credentials, to int32, stre
 		return nil, err
 	}
 	if answer.NoHandler {
-		return nil, errNoHandler
+		return nil, ErrNoHandler
 	}
 	return c, nil
 }
@@ -143,7 +143,7 @@ func (n *Network) answerHello(t *tls.Conn, credentials *Credentials) (*Conn, str
 	case last.Rejection != nil:
 		return nil, "", n.rejectedBy(c.Node(), last.Rejection)
 	case answer.NoHandler:
-		return nil, "", errNoHandler
+		return nil, "", ErrNoHandler
 	}
 	n.addresses.learn(c.Node(), c.hello.Address)
 	return c, first.Stream, nil

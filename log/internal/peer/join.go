@@ -37,7 +37,7 @@ func (n *Network) serveJoin(ctx context.Context, t *tls.Conn) error {
 		handler = n.opts.Seed.answer
 	}
 	if handler == nil {
-		return errNoHandler
+		return ErrNoHandler
 	}
 	return serveOnce(ctx, t, handler)
 }

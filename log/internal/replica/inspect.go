@@ -87,8 +87,9 @@ type Stats struct {
 	// BacklogBytes an estimate of what they have yet to copy.
 	BacklogPartitions int
 	BacklogBytes      int64
-	// OutOfService is the number of replicas that are damaged or cannot be opened.
-	OutOfService int
+	// OutOfService is the number of replicas that are missing or cannot be opened, and WithHoles
+	// that of those with damaged batches.
+	OutOfService, WithHoles int
 }
 
 // Stats returns the current figures. It does no I/O.
@@ -100,6 +101,9 @@ func (m *Manager) Stats() Stats {
 	for _, r := range m.all() {
 		if r.err != nil {
 			s.OutOfService++
+		}
+		if r.log != nil && len(r.log.Holes()) > 0 {
+			s.WithHoles++
 		}
 		if r.follower == nil {
 			continue

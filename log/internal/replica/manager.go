@@ -50,6 +50,10 @@ type Options struct {
 	SyncPolicy string
 	// RetentionInterval is how often retention runs; 0 means one minute.
 	RetentionInterval time.Duration
+	// ScrubRate, in bytes per second, and ScrubInterval pace the search for damage; 0 means
+	// DefaultScrubRate and DefaultScrubInterval. A negative rate turns it off.
+	ScrubRate     int64
+	ScrubInterval time.Duration
 	// Logger reports opened, deleted, quarantined and damaged partitions; nil is slog.Default.
 	Logger *slog.Logger
 }
@@ -62,6 +66,7 @@ func (o *Options) setDefaults() error {
 	o.SyncPolicy = cmp.Or(o.SyncPolicy, storage.Always.String())
 	o.RetentionInterval = cmp.Or(o.RetentionInterval, time.Minute)
 	o.MaxLag = cmp.Or(o.MaxLag, 10*time.Second)
+	o.ScrubRate, o.ScrubInterval = cmp.Or(o.ScrubRate, DefaultScrubRate), cmp.Or(o.ScrubInterval, DefaultScrubInterval)
 	o.Logger = cmp.Or(o.Logger, slog.Default())
 	return nil
 }
@@ -75,9 +80,10 @@ func (o *Options) setDefaults() error {
 //     as moved. Directories of unknown topics are quarantined, so lost or stale metadata
 //     never destroys data; see FateOf.
 //  3. A log stays open through changes of role, which cost no sync and no request of their own.
-//  4. A replica that is damaged or missing is out of service, returns the reason to callers,
-//     and affects no other. It is copied again only after it has left the ISR and ELR. The
-//     last copy is never recreated.
+//  4. Damaged batches are fetched from another replica; see repairer. A replica that is missing,
+//     or damaged otherwise, is out of service, returns the reason to callers, and affects no
+//     other. It is copied again only after it has left the ISR and ELR. The last copy is never
+//     recreated.
 type Manager struct {
 	o      Options
 	broker *meta.Broker
@@ -85,6 +91,7 @@ type Manager struct {
 	reconciler *reconciler
 	deleter    *deleter
 	reporter   *reporter
+	repairer   *repairer
 	transport  *transport.Transport // nil on a lone node
 	rewriting  chan struct{}        // semaphore for follower.rewrite
 
@@ -110,6 +117,7 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	}
 	m := &Manager{o: o, rewriting: make(chan struct{}, rewriters), replicas: map[meta.PartitionRef]*local{}, advanced: make(chan struct{})}
 	m.reconciler, m.deleter, m.reporter = newReconciler(m), newDeleter(m), newReporter(m)
+	m.repairer = &repairer{m: m}
 	o.Disk.Replicas().SetClockCheck(o.ClockTrusted)
 	if err := m.createUnopened(o.Meta.Image()); err != nil {
 		return nil, err
@@ -128,7 +136,9 @@ func Open(ctx context.Context, o Options) (*Manager, error) {
 	}
 	m.start(running)
 	if o.Peers != nil {
-		o.Peers.Handle(methodLogEnds, m.serveLogEnds)
+		o.Peers.Handle(methodExcerpt, m.repairer.serveExcerpt)
+		o.Peers.Handle(methodVerify, m.repairer.serveVerify)
+		o.Peers.Handle(methodLogEnds, m.serveLogEnds) // last; see repairer.call
 	}
 	return m, nil
 }
@@ -147,6 +157,8 @@ func (m *Manager) start(ctx context.Context) {
 		m.reconciler.run(ctx)
 	})
 	m.work.Go(m.deleter.run)
+	m.work.Go(func() { m.repairer.run(ctx) })
+	m.work.Go(func() { m.repairer.scrub(ctx) })
 	m.reporter.start(ctx)
 	every(m.o.RetentionInterval, m.retain)
 	if m.transport != nil {

@@ -1,12 +1,10 @@
 package replica
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/log/internal/replica/transport"
 	"github.com/millrace/millrace/log/internal/replication"
-	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -33,22 +31,21 @@ func (p *Partition) Answer(s *transport.Subscription, u replication.Urgency, fra
 		return a, nil, false
 	}
 	read := p.machine.Wanted(s.Node())
-	var damage error
+	damaged := false
 	if read.From < read.To {
 		p.mu.Unlock()
-		// After an error the follower is refused and asks again. Storage logs the cause, and
-		// the next tick finds a damaged log.
+		// After an error the follower is refused and asks again. The repairer finds a hole,
+		// and the next tick any other damage.
 		batches, _, _ = p.log.ReadInto(frame, read.From, maxBytes, read.To)
-		if u == replication.Throttled {
-			damage = verify(batches)
+		if damaged = u == replication.Throttled && !intact(batches); damaged {
+			p.log.Suspect(read.From, endOf(batches))
 		}
 		p.mu.Lock()
 	}
 	if a, ok = p.machine.Answer(p.m.now(), s.Node(), read, len(batches) > 0); a.Verdict != replication.Records {
 		batches = nil
 	}
-	if ok && damage != nil {
-		p.m.reconciler.damaged(p.log, damage)
+	if ok && damaged {
 		return read.Fetch.Refusal(), nil, true
 	}
 	cuts := a.Verdict == replication.Diverged || a.Verdict == replication.Restart
@@ -60,17 +57,17 @@ func (p *Partition) Answer(s *transport.Subscription, u replication.Urgency, fra
 	return a, batches, ok
 }
 
-// verify checks the checksums of batches. Storage skips that for what this process has
+// intact checks the checksums of batches. Storage skips that for what this process has
 // written, and a follower that rejects such a batch would otherwise ask for it forever.
-func verify(batches []byte) error {
+func intact(batches []byte) bool {
 	for len(batches) > 0 {
 		h, err := record.ParseHeader(batches)
 		if err != nil || record.Checksum(batches[:h.Size()]) != h.CRC {
-			return fmt.Errorf("%w: bad batch at offset %d", storage.ErrCorrupt, h.BaseOffset)
+			return false
 		}
 		batches = batches[h.Size():]
 	}
-	return nil
+	return true
 }
 
 // Unsubscribe implements transport.Source.

@@ -232,7 +232,7 @@ func (p *cleanPass) filterMarker(h *record.Header, marker record.Control, final 
 }
 
 // eachBatch calls f for every batch of a segment, with its position; p.batch has its
-// bytes. Every checksum is verified, and damage takes the log out of service.
+// bytes. Every checksum is verified, and damage ends the pass.
 func (p *cleanPass) eachBatch(s *logSegment, f func(pos int64, h *record.Header, marker record.Control) error) error {
 	file, err := p.l.disk.o.FS.Open(s.path + segment.LogSuffix)
 	if err != nil {
@@ -278,7 +278,7 @@ func (p *cleanPass) classify(s *logSegment, err error) error {
 	case !p.l.reader.contains(s):
 		return errReplaced
 	case errors.As(err, &damage):
-		return p.l.markDamaged(damage)
+		return p.l.locate(s, 0, damage)
 	}
 	return fmt.Errorf("segment %s: %w", segment.Name(s.Base), err)
 }

@@ -50,8 +50,8 @@ func (r *cleanRange) end() int64 { return r.segments[len(r.segments)-1].End }
 func (r *cleanRange) ratio() float64 { return float64(r.dirtyBytes) / float64(max(r.bytes, 1)) }
 
 // cleanable returns the rolled, synced segments that are below the high watermark and the
-// last stable offset and at least Config.MinCompactionLag old. The range is empty if none
-// of them is dirty.
+// last stable offset and at least Config.MinCompactionLag old, up to the first with a
+// hole. The range is empty if none of them is dirty.
 func (lc *compactor) cleanable(now time.Time, highWatermark int64) (cleanRange, error) {
 	dirty, err := lc.firstDirty()
 	if err != nil {
@@ -69,7 +69,7 @@ func (lc *compactor) cleanable(now time.Time, highWatermark int64) (cleanRange, 
 	}
 	limit := min(lc.log.txns.lastStable(min(highWatermark, lc.log.end)), lc.log.commit.synced)
 	for _, s := range lc.log.segments[:len(lc.log.segments)-1] {
-		if s.End > limit || cfg.MinCompactionLag > 0 && now.UnixMilli()-s.NewestMs() < cfg.MinCompactionLag.Milliseconds() {
+		if s.End > limit || len(s.holes) > 0 || cfg.MinCompactionLag > 0 && now.UnixMilli()-s.NewestMs() < cfg.MinCompactionLag.Milliseconds() {
 			break
 		}
 		r.segments = append(r.segments, s)

@@ -75,6 +75,7 @@ type Disk struct {
 	housekeeper *housekeeper
 	cleaner     *cleaner
 	counters    counters
+	holeFound   chan struct{}
 
 	space    spaceMonitor
 	replicas Replicas
@@ -105,6 +106,7 @@ func Open(o Options) (*Disk, error) {
 		return nil, err
 	}
 	d := &Disk{o: o, lock: lock, closing: newIOLock(), logs: map[TopicPartition]*Log{}, replayed: map[TopicPartition]*Log{}}
+	d.holeFound = make(chan struct{}, 1)
 	d.watched = vfs.Watch(o.FS)
 	d.files = &reclaimingFS{FS: d.watched, failed: d.Err}
 	d.o.FS = d.files
@@ -323,13 +325,14 @@ func (d *Disk) close(mark func() error) error {
 
 // counters are a disk's lock-free totals since Open.
 type counters struct {
-	appended                 atomic.Int64
-	segmentSyncs             metrics.Histogram
-	journalSyncs             metrics.Histogram
-	cleanings, cleaningNanos atomic.Int64
-	cleanRead, cleanWritten  atomic.Int64
-	cleanRemoved             atomic.Int64
-	cleanFailing             atomic.Int64
+	appended                   atomic.Int64
+	segmentSyncs               metrics.Histogram
+	journalSyncs               metrics.Histogram
+	cleanings, cleaningNanos   atomic.Int64
+	cleanRead, cleanWritten    atomic.Int64
+	cleanRemoved               atomic.Int64
+	cleanFailing               atomic.Int64
+	scrubs, scrubbed, repaired atomic.Int64
 }
 
 // synced counts a round of the commit loop.
@@ -369,6 +372,10 @@ type Stats struct {
 	CleanRemovedRecords int64
 	// CleanFailing counts the logs whose last compaction failed and will be retried.
 	CleanFailing int64
+	// Scrubs counts the finished passes of Scrub, and ScrubbedBytes what all have read.
+	Scrubs, ScrubbedBytes int64
+	// Holes is the number of known holes, and Repaired that of the filled ones.
+	Holes, Repaired int64
 }
 
 // Stats returns the current statistics. It briefly takes each log's mu.
@@ -378,13 +385,14 @@ func (d *Disk) Stats() Stats {
 		AppendedBytes: c.appended.Load(), SegmentSyncs: c.segmentSyncs.Read(), JournalSyncs: c.journalSyncs.Read(),
 		Cleanings: c.cleanings.Load(), CleaningTime: time.Duration(c.cleaningNanos.Load()),
 		CleanReadBytes: c.cleanRead.Load(), CleanWrittenBytes: c.cleanWritten.Load(), CleanRemovedRecords: c.cleanRemoved.Load(),
-		CleanFailing: c.cleanFailing.Load(),
+		CleanFailing: c.cleanFailing.Load(), Scrubs: c.scrubs.Load(), ScrubbedBytes: c.scrubbed.Load(), Repaired: c.repaired.Load(),
 	}
 	if d.journal != nil {
 		s.JournalBytes = d.journal.WrittenBytes()
 	}
 	for _, l := range d.openLogs() {
 		s.Logs++
+		s.Holes += int64(len(l.Holes()))
 		l.mu.Lock()
 		s.Segments += len(l.segments)
 		for _, seg := range l.segments {

@@ -24,6 +24,15 @@ type epochEntry struct {
 // The slice is copy-on-write, so it can be saved while readers use it.
 type epochCache []epochEntry
 
+// at returns the epoch of the record at an offset, or -1 if that is before the first.
+func (c epochCache) at(offset int64) int32 {
+	i := sort.Search(len(c), func(i int) bool { return c[i].start > offset })
+	if i == 0 {
+		return -1
+	}
+	return c[i-1].epoch
+}
+
 func (c epochCache) latest() int32 {
 	if len(c) == 0 {
 		return -1

@@ -25,8 +25,8 @@ var (
 	ErrOffsetOutOfRange = errors.New("offset out of range")
 	// ErrStaleEpoch rejects an append from a former leader, whose epoch is below the latest.
 	ErrStaleEpoch = errors.New("stale leader epoch")
-	// ErrCorrupt reports damage to durable data. The replica goes out of service and its
-	// files are left untouched for an operator or a peer to repair.
+	// ErrCorrupt reports damage to durable data. Unless it is a Hole, the replica goes out of
+	// service and its files are left untouched for an operator or a peer to repair.
 	ErrCorrupt = errors.New("partition is damaged and out of service")
 	// ErrFull reports a full disk. Nothing was appended; retry once there is space.
 	ErrFull = errors.New("disk is full")

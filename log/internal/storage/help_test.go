@@ -2,18 +2,13 @@ package storage
 
 import (
 	"bytes"
-	"context"
-	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"math/rand/v2"
-	"sort"
 	"testing"
 
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs"
-	"github.com/millrace/millrace/log/internal/storage/segment"
 	"github.com/millrace/millrace/log/record"
 )
 
@@ -158,61 +153,11 @@ func readValues(l *Log, from, to int64, maxBytes int) ([]string, error) {
 	return list, nil
 }
 
-// Verify reads the whole log and checks every batch. Damage puts the log out of
-// service and is ErrCorrupt.
-func (l *Log) Verify(ctx context.Context) error {
-	return l.wrapError("verify", l.verify(ctx))
-}
-
-func (l *Log) verify(ctx context.Context) error {
-	for offset := l.LogStart(); ; {
-		v, err := l.reader.view(offset, offset+1, false)
-		if v == nil {
-			return err // the end
-		}
-		err = v.scan(ctx)
-		v.release()
-		if err != nil {
-			if err = v.classify(err); errors.Is(err, errReplaced) {
-				continue
-			}
-			return err
-		}
-		offset = v.end
-	}
-}
-
-// scan checks every batch of a segment.
-func (v *view) scan(ctx context.Context) error {
-	sc := segment.NewScanner(v.handle.file, 0, v.size, v.handle.seg.Base)
-	for ctx.Err() == nil {
-		_, _, err := sc.Next()
-		switch {
-		case err == io.EOF:
-			return nil
-		case errors.Is(err, segment.ErrBadBatch):
-			return &CorruptError{File: v.handle.file.Name(), Position: sc.Pos, Durable: v.end, Cause: err}
-		case err != nil:
-			return fmt.Errorf("read %s: %w", v.handle.file.Name(), err)
-		}
-	}
-	return ctx.Err()
-}
-
 // EpochAt is the leader epoch of the record at offset, -1 if it is not known.
 func (l *Log) EpochAt(offset int64) int32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.epochs.history.at(offset)
-}
-
-// at is the epoch of the record at an offset, -1 if that is before the first.
-func (c epochCache) at(offset int64) int32 {
-	i := sort.Search(len(c), func(i int) bool { return c[i].start > offset })
-	if i == 0 {
-		return -1
-	}
-	return c[i-1].epoch
 }
 
 // Producer is what is known of one producer.

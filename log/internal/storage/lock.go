@@ -5,7 +5,7 @@ import "sync"
 // logLocks are all the locks of a Log and its parts. They are acquired in this order:
 //
 //	lock         held to                                       by
-//	cleaning     run a compaction                              compactor
+//	cleaning     run a compaction or a repair                  compactor, Repair
 //	maintaining  change anything but the log end: caches, log  checkpointer, retention,
 //	             start, the set of rolled segments             segment swap
 //	writing      change the log end or the leader epochs       appender, leaderEpochs

@@ -22,8 +22,9 @@ import (
 //     sync follows later.
 //  3. All segments but the last two are synced, so recovery knows even without a
 //     checkpoint what cannot be a torn tail.
-//  4. Segments never move and rolled segments never change. Readers take a view under
-//     mu and read without it; see reader for segments that disappear meanwhile.
+//  4. Segments never move and rolled segments change only where they are damaged (see
+//     Hole). Readers take a view under mu and read without it; see reader for segments that
+//     disappear meanwhile.
 //
 // Log holds the state that its parts share. lock.go explains all locking.
 type Log struct {
@@ -165,7 +166,7 @@ func (l *Log) Producers() []ProducerState {
 }
 
 // logSegment is one file of batches. Log.mu guards the active segment's fields. After a
-// roll only index and snapshot change.
+// roll only index, snapshot and holes change.
 type logSegment struct {
 	segment.Info
 	path string // without suffix
@@ -184,6 +185,8 @@ type logSegment struct {
 	index *segment.Index
 	// snapshot is the payload of the .snapshot file until that is written.
 	snapshot []byte
+	// holes are in order. The slice is replaced, never edited. Guarded by Log.mu.
+	holes []Hole
 }
 
 // Close syncs the log, writes a checkpoint and closes the files. On a failed disk it only

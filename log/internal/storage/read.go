@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"sort"
 	"sync"
 
@@ -20,7 +21,7 @@ import (
 type reader struct {
 	log      *Log
 	removals int // incremented when segments are deleted or truncated
-	swaps    int // incremented when compaction replaces segments
+	swaps    int // incremented when compaction or a repair replaces bytes
 }
 
 // newView returns a view that has no segment yet. Requires mu.
@@ -38,6 +39,10 @@ type view struct {
 	verifyBelow int64  // bytes below it are checked when they are read
 	entries     []segment.OffsetEntry
 	recent      [4]segment.OffsetEntry // unused ones are zero, which locates the segment's base
+	holes       []Hole
+	sought      int64 // position at which the last seek began
+	gap         bool  // the read has skipped offsets, before position gapAt
+	gapAt       int64
 }
 
 // Read returns whole batches entirely below upTo, starting with the one that contains
@@ -74,10 +79,14 @@ func (rd *reader) read(alloc Allocator, offset int64, maxBytes int, upTo int64) 
 				atEnd = false
 				continue
 			}
-			if err = v.classify(err); errors.Is(err, errReplaced) {
-				continue
+			err = v.classify(err)
+			if h, ok := err.(Hole); ok && !slices.Contains(v.holes, h) || errors.Is(err, errReplaced) {
+				continue // what precedes a new hole can still be read
 			}
 			return nil, nil, err
+		}
+		if v.gapIsHole() {
+			continue
 		}
 		if next == offset {
 			return data, nil, nil
@@ -109,7 +118,7 @@ func (rd *reader) tryView(offset, upTo int64, atEnd bool) (*view, error) {
 	v := rd.newView()
 	if err == nil && offset >= start && offset < end {
 		s = rd.log.segments[segmentAt(rd.log.segments, offset)]
-		v.size, v.end, v.verifyBelow = s.Size, s.End, s.Size
+		v.size, v.end, v.verifyBelow, v.holes = s.Size, s.End, s.Size, s.holes
 		if s == rd.log.lastSegment() {
 			v.verifyBelow, v.recent = s.trustedFrom, s.recent
 			if atEnd && rd.log.commit.active != nil {
@@ -204,6 +213,8 @@ func (v *view) classify(err error) error {
 		return fmt.Errorf("%w: the log was truncated during the read", ErrOffsetOutOfRange)
 	case moved:
 		return errReplaced
+	case damage != nil && v.handle != nil:
+		return l.locate(v.handle.seg, v.sought, damage)
 	case damage != nil:
 		return l.markDamaged(damage)
 	}
@@ -213,6 +224,9 @@ func (v *view) classify(err error) error {
 // read is Log.Read within one segment. next is where to continue if the segment has
 // nothing at or after offset.
 func (v *view) read(alloc Allocator, offset int64, maxBytes int, upTo int64) (data []byte, unread *Stored, next int64, err error) {
+	if err := v.avoidHoles(offset); err != nil {
+		return nil, nil, 0, err
+	}
 	w := newWalker(v.handle.file, v.size)
 	defer w.done()
 	start, err := v.seek(w, offset)
@@ -220,6 +234,7 @@ func (v *view) read(alloc Allocator, offset int64, maxBytes int, upTo int64) (da
 		return nil, nil, 0, err
 	}
 	if start == v.size {
+		v.gap, v.gapAt = true, start
 		return nil, nil, v.end, nil
 	}
 	end := v.size
@@ -243,12 +258,12 @@ func (v *view) read(alloc Allocator, offset int64, maxBytes int, upTo int64) (da
 		return nil, unread, offset, err
 	}
 	if w.copy(data, start) {
-		return data, nil, offset, v.verify(data, start)
+		return data, nil, offset, v.verify(data, start, offset)
 	}
 	if n, err := v.handle.file.ReadAt(data, start); n < len(data) {
 		return nil, nil, 0, fmt.Errorf("read %s at %d: %w", v.handle.file.Name(), start, err)
 	}
-	return data, nil, offset, v.verify(data, start)
+	return data, nil, offset, v.verify(data, start, offset)
 }
 
 // seek finds the position of the first batch that ends at or after an offset, the
@@ -256,14 +271,20 @@ func (v *view) read(alloc Allocator, offset int64, maxBytes int, upTo int64) (da
 func (v *view) seek(w *walker, offset int64) (int64, error) {
 	for _, e := range v.recent {
 		if int64(e.Rel) == offset-v.handle.seg.Base {
-			return int64(e.Pos), nil
+			v.sought = int64(e.Pos)
+			return v.sought, nil
 		}
 	}
 	e, i := segment.FloorOffset(v.entries, offset-v.handle.seg.Base)
-	if i >= 0 && int64(e.Rel) == offset-v.handle.seg.Base {
-		return int64(e.Pos), nil
+	if v.sought = int64(e.Pos); i >= 0 && int64(e.Rel) == offset-v.handle.seg.Base {
+		return v.sought, nil
 	}
-	for pos := int64(e.Pos); pos < v.size; {
+	for _, h := range v.holes {
+		if h.Next <= offset {
+			v.sought = max(v.sought, h.end())
+		}
+	}
+	for pos := v.sought; pos < v.size; {
 		h, err := w.header(pos)
 		if err != nil {
 			return 0, err
@@ -289,6 +310,9 @@ func (v *view) limit(w *walker, start int64, maxBytes int, upTo int64) (int64, e
 		if err != nil {
 			return 0, err
 		}
+		if last := h.LastOffset(); last >= v.end || last < h.BaseOffset {
+			return 0, v.badBatch(pos, "offset %d", h.BaseOffset)
+		}
 		next := pos + int64(h.Size())
 		if h.LastOffset() >= upTo || next-start > int64(maxBytes) && pos > start {
 			break
@@ -308,29 +332,36 @@ func (v *view) lastEntry(pos, offset int64) int {
 // verify checks the batches just read for corruption on disk: clients may skip checksums,
 // and coordinators must reload exactly what they wrote. It costs less than the copy from
 // the page cache; see BenchmarkReadChecked.
-func (v *view) verify(data []byte, pos int64) error {
-	next := int64(-1)
-	for at := 0; at < len(data); {
-		b := data[at:]
+func (v *view) verify(data []byte, pos, offset int64) error {
+	for next := v.handle.seg.Base; len(data) > 0; offset = next {
 		size := int64(0)
-		if len(b) >= record.HeaderSize && b[16] == record.Magic {
-			size = int64(int32(binary.BigEndian.Uint32(b[8:]))) + 12
+		if len(data) >= record.HeaderSize && data[16] == record.Magic {
+			size = int64(int32(binary.BigEndian.Uint32(data[8:]))) + 12
 		}
-		base := int64(binary.BigEndian.Uint64(b[:8:8]))
-		if size < record.HeaderSize || size > int64(len(b)) || base < next {
-			return &CorruptError{File: v.handle.file.Name(), Position: pos + int64(at), Durable: v.end,
-				Cause: fmt.Errorf("%w: offset %d", segment.ErrBadBatch, base)}
+		if size < record.HeaderSize || size > int64(len(data)) {
+			return v.badBatch(pos, "after offset %d", offset)
 		}
-		if pos+int64(at) < v.verifyBelow {
-			if sum, want := record.Checksum(b[:size]), binary.BigEndian.Uint32(b[17:]); sum != want {
-				return &CorruptError{File: v.handle.file.Name(), Position: pos + int64(at), Durable: v.end,
-					Cause: fmt.Errorf("%w: checksum %08x at offset %d, the header says %08x", segment.ErrBadBatch, sum, base, want)}
+		base := int64(binary.BigEndian.Uint64(data))
+		if base < next || base >= v.end {
+			return v.badBatch(pos, "offset %d", base)
+		}
+		if base > offset {
+			v.gap, v.gapAt = true, pos
+		}
+		if pos < v.verifyBelow {
+			if sum, want := record.Checksum(data[:size]), binary.BigEndian.Uint32(data[17:]); sum != want {
+				return v.badBatch(pos, "checksum %08x at offset %d, the header says %08x", sum, base, want)
 			}
 		}
-		next = base + 1
-		at += int(size)
+		next = base + int64(int32(binary.BigEndian.Uint32(data[23:]))) + 1 // by the last offset delta
+		data, pos = data[size:], pos+size
 	}
 	return nil
+}
+
+// badBatch describes the damage at a position.
+func (v *view) badBatch(pos int64, format string, args ...any) error {
+	return &CorruptError{File: v.handle.file.Name(), Position: pos, Durable: v.end, Cause: fmt.Errorf("%w: %s", segment.ErrBadBatch, fmt.Sprintf(format, args...))}
 }
 
 // walkWindow is how much of a segment is read at once to see headers.

@@ -229,7 +229,7 @@ func TestDamagedLargeBatchIsFound(t *testing.T) {
 	if err := large.Check(); !errors.Is(err, ErrCorrupt) {
 		t.Error(err)
 	}
-	if _, err := l.Append(plainBatch("x"), AppendOptions{}); !errors.Is(err, ErrCorrupt) {
-		t.Error("the log is still in service", err)
+	if holes := l.Holes(); len(holes) != 1 || holes[0].First != 0 || holes[0].Next != 1 {
+		t.Error(holes)
 	}
 }

@@ -184,14 +184,13 @@ func TestDamageBelowDurableRefusesTheLog(t *testing.T) {
 }
 
 // TestFlippedBitIsFound flips a bit in every segment but leaves the caches: the
-// log opens, because nothing is read; whoever reads there finds out, and the log
-// is out of service from then on.
+// log opens, because nothing is read; whoever reads there finds the hole.
 func TestFlippedBitIsFound(t *testing.T) {
 	m := written(t, 30)
 	flipAt(t, m, testDir+"00000000000000000000.log", 8+len(plainBatch("value 0"))) // the length of the second batch
 	for _, find := range []func(*Log) error{
 		func(l *Log) error { return l.Verify(t.Context()) },
-		func(l *Log) error { _, err := l.Read(0, 10_000, 30); return err },
+		func(l *Log) error { _, err := readValues(l, 0, 30, 10_000); return err },
 		func(l *Log) error { _, err := l.Read(1, 10_000, 30); return err },
 		func(l *Log) error { _, err := l.Clean(t.Context(), time.Now(), l.LogEnd()); return err },
 	} {
@@ -201,8 +200,8 @@ func TestFlippedBitIsFound(t *testing.T) {
 		if err := find(l); !errors.Is(err, ErrCorrupt) {
 			t.Fatal(err)
 		}
-		if _, err := l.Append(plainBatch("x"), AppendOptions{}); !errors.Is(err, ErrCorrupt) {
-			t.Fatal(err)
+		if holes := l.Holes(); len(holes) != 1 || holes[0].First != 1 || holes[0].Next != 2 {
+			t.Fatal(holes)
 		}
 		if _, err := clone.Stat(testDir + "00000000000000000000.log"); err != nil {
 			t.Fatal("it was moved", err)
@@ -230,9 +229,7 @@ func TestFlippedBitInARecordIsFound(t *testing.T) {
 		if data, err := l.Read(base, 10_000, 30); !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("%s: read %d bytes, %v", file, len(data), err)
 		}
-		if _, err := l.Append(plainBatch("x"), AppendOptions{}); !errors.Is(err, ErrCorrupt) {
-			t.Fatal("the log is still in service", err)
-		}
+		mustAppend(t, l, plainBatch("x"))
 	}
 }
 

@@ -285,8 +285,8 @@ func TestDamagedReplicaIsReplaced(t *testing.T) {
 	noError(t, err)
 	_, err = f.WriteAt([]byte("rot"), record.HeaderSize)
 	noError(t, errors.Join(err, f.Close(), l.Replica().Damage()))
-	if _, err := l.Read(0, 1, 1); !errors.Is(err, ErrCorrupt) || !errors.Is(l.Replica().Damage(), ErrCorrupt) {
-		t.Fatalf("read: %v, damage: %v", err, l.Replica().Damage())
+	if _, err := l.Read(0, 1, 1); !errors.Is(err, ErrCorrupt) || len(l.Holes()) != 1 {
+		t.Fatalf("read: %v, holes: %v", err, l.Holes())
 	}
 	for range 2 { // the second finds nothing
 		noError(t, n.QuarantineLog(topic, 0, "damaged"))

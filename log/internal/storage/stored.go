@@ -126,10 +126,8 @@ func (s *Stored) Check() error {
 	if sum.Sum32() == s.Header.CRC {
 		return nil
 	}
-	return s.view.log.wrapError("read", s.view.classify(&CorruptError{
-		File: s.view.handle.file.Name(), Position: s.start, Durable: s.view.end,
-		Cause: fmt.Errorf("%w: checksum %08x at offset %d, the header says %08x", segment.ErrBadBatch, sum.Sum32(), s.Header.BaseOffset, s.Header.CRC),
-	}))
+	return s.view.log.wrapError("read", s.view.classify(
+		s.view.badBatch(s.start, "checksum %08x at offset %d, the header says %08x", sum.Sum32(), s.Header.BaseOffset, s.Header.CRC)))
 }
 
 // Close releases the file. It may be called more than once.

@@ -78,6 +78,9 @@ func (l *Log) truncateTo(to int64) error {
 	l.mu.Lock()
 	segments, checkpoint, served := slices.Clone(l.segments), l.checkpointer.lastEnd, newEnd < l.replica.highWatermark
 	l.mu.Unlock()
+	if err := l.refuseTruncation(segments, slices.Index(segments, s), pos); err != nil {
+		return err
+	}
 	// Records below the high watermark may be on their way to a client, from this file or from its
 	// pages in a socket's buffer (see Stored). Cutting the file would change them, so a copy replaces it.
 	shorten := func() error { return l.dir.truncateSegment(s, pos) }
@@ -209,6 +212,7 @@ func (l *Log) reload() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.reader.removals++
+	inheritHoles(fresh.segments, l.segments)
 	l.segments, l.start, l.logState = fresh.segments, fresh.start, fresh.logState
 	l.epochs.history, l.epochs.inFile, l.epochs.unsaved = fresh.epochs.history, fresh.epochs.inFile, fresh.epochs.unsaved
 	l.replica.horizon = fresh.replica.horizon
