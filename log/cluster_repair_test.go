@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -78,8 +77,8 @@ func TestHoleWaitsForTheIntactReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.awaitLog(1, "first_offset=4 last_offset=4")
-	if faults := fmt.Sprint(operator{node: c.node(1)}.report()); !strings.Contains(faults, "damaged records") || strings.Contains(faults, p.name) {
-		t.Errorf("the status, which names no topic, is %s", faults)
+	if r := (operator{node: c.node(1)}).report(); r.DamagedReplicas != 1 {
+		t.Errorf("the node reports %+v", r)
 	}
 	for _, offset := range []int64{0, 5} {
 		if r, err := p.led().Fetch(offset, 1<<20, replica.ReadUncommitted, true); err != nil || len(r.Batches) != 4*len(intact)/9 {

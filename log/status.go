@@ -39,12 +39,9 @@ func (o operator) report() status.Report {
 	}
 	faults := append(n.failures(), n.loadingCoordinators()...)
 	replicas := n.replicas.Stats()
-	r.BacklogBytes = replicas.BacklogBytes
+	r.BacklogBytes, r.DamagedReplicas = replicas.BacklogBytes, replicas.WithHoles
 	if replicas.OutOfService > 0 {
 		faults = append(faults, fmt.Errorf("%d of its replicas are out of service: its log says which and why", replicas.OutOfService))
-	}
-	if replicas.WithHoles > 0 {
-		faults = append(faults, fmt.Errorf("%d of its replicas have damaged records that no other has repaired: its log says which and why", replicas.WithHoles))
 	}
 	if disk.Full {
 		faults = append(faults, errors.New("its disk is full: delete topics, shorten their retention, or grow the disk"))

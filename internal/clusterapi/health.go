@@ -89,6 +89,9 @@ func (s *Status) diagnoseNode(n *Node) []Problem {
 	default:
 		add(NodeChanging, 0, "node %d is %s", n.ID, n.State)
 	}
+	if n.DamagedReplicas > 0 {
+		add(Damage, 0, "node %d has damaged records that no replica has repaired: its log says which and why", n.ID)
+	}
 	for _, fault := range n.Faults {
 		add(NodeFault, 0, "node %d: %s", n.ID, fault)
 	}

@@ -77,6 +77,8 @@ type Node struct {
 	// DiskUsedBytes and DiskTotalBytes describe the data directory's volume; 0 if unknown.
 	DiskUsedBytes  int64 `json:"disk_used_bytes"`
 	DiskTotalBytes int64 `json:"disk_total_bytes"`
+	// DamagedReplicas counts its replicas with damaged batches that await a repair.
+	DamagedReplicas int `json:"damaged_replicas,omitempty"`
 	// Faults are the reasons why a node that answers cannot do all its work.
 	Faults []string `json:"faults,omitempty"`
 }

@@ -29,6 +29,8 @@ type Report struct {
 	DiskUsedBytes, DiskTotalBytes int64
 	// BacklogBytes is what its replicas still have to copy.
 	BacklogBytes int64
+	// DamagedReplicas have batches that await a repair.
+	DamagedReplicas int
 	// Faults are the reasons why it cannot do all its work.
 	Faults []string
 }
@@ -179,6 +181,7 @@ func describe(n *clusterapi.Node, b *meta.Broker, r *Report) {
 	n.Rack, n.Retiring = b.Rack, b.Retiring
 	if r != nil {
 		n.DiskUsedBytes, n.DiskTotalBytes, n.BacklogBytes, n.Faults = r.DiskUsedBytes, r.DiskTotalBytes, r.BacklogBytes, r.Faults
+		n.DamagedReplicas = r.DamagedReplicas
 	}
 	switch {
 	case n.State != clusterapi.Up:

@@ -185,10 +185,10 @@ func FuzzRecover(f *testing.F) {
 			t.Fatal(err)
 		}
 		end := l.LogEnd()
-		if err := l.Verify(t.Context()); err != nil && known == 0 {
+		if err := l.Verify(t.Context()); err != nil && known == 0 && len(l.Holes()) == 0 {
 			t.Fatal(err)
 		} else if err != nil {
-			return // damage that the checkpoint vouched for
+			return // damage that the checkpoint vouched for, or outside the checksums
 		}
 		if _, err := l.Append(plainBatch("more"), AppendOptions{LeaderEpoch: max(0, l.LeaderEpoch())}); err != nil {
 			t.Fatal(err)

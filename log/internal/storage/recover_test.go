@@ -74,6 +74,7 @@ func lastSegment(t *testing.T, m *vfstest.Mem) string {
 func TestTornTailGoesToQuarantine(t *testing.T) {
 	whole := plainBatch("whole")
 	whole[7] = 30 // base offset
+	record.SetLeaderEpoch(whole, 0)
 	flipped := bytes.Clone(whole)
 	flipped[70] ^= 1
 	backwards := bytes.Clone(whole)
