@@ -43,7 +43,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	e := metrics.Emitter(ch)
 	im := c.n.meta.Image()
 	collectRequests(e, c.n.broker.Stats())
-	c.n.collectNode(e, im)
+	c.n.collectNode(ctx, e, im)
 	collectStorage(e, c.n.disk.Stats())
 	leaders := c.n.collectPartitions(e, im)
 	c.n.collectFollowers(e, leaders)

@@ -112,7 +112,7 @@ func TestMetricsAreWellNamed(t *testing.T) {
 		t.Errorf("%s: %s", p.Metric, p.Text)
 	}
 	for _, f := range families {
-		if f.Name == replicaLag.Name || f.Name == clockOffset.Name { // only in a cluster
+		if f.Name == replicaLag.Name || f.Name == clockOffset.Name || f.Name == unreachableSince.Name { // only in a cluster
 			continue
 		}
 		if scraped[f.Name] == nil && f.Name != "millrace_disk_size_bytes" { // which a file system in memory does not know

@@ -115,7 +115,7 @@ type ledOffsets struct {
 
 // serveOffsets answers the scrapes of other nodes. A request lists topics in order.
 func (n *Node) serveOffsets() {
-	n.peers.Handle(methodOffsets, func(_ context.Context, _ int32, request []byte) ([]byte, error) {
+	n.links.Handle(methodOffsets, func(_ context.Context, _ int32, request []byte) ([]byte, error) {
 		var topics []string
 		if err := json.Unmarshal(request, &topics); err != nil {
 			return nil, err
@@ -142,7 +142,7 @@ func (n *Node) addRemoteOffsets(ctx context.Context, im *meta.Image, topics map[
 	ctx, cancel := context.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
 	request, _ := json.Marshal(slices.Sorted(maps.Keys(topics))) // strings cannot fail
-	for _, led := range status.Gather[[]ledOffsets](ctx, n.peers, others, methodOffsets, request) {
+	for _, led := range status.Gather[[]ledOffsets](ctx, n.links, others, methodOffsets, request) {
 		for _, p := range *led {
 			// During a hand-over two nodes can claim a partition.
 			if key := (partitionKey{p.Topic, p.Index}); p.High >= offsets[key].high {

@@ -1,6 +1,8 @@
 package log
 
 import (
+	"context"
+	"strconv"
 	"time"
 
 	"github.com/millrace/millrace/internal/tlsfiles"
@@ -12,6 +14,8 @@ import (
 var (
 	nodeReady = families.New(metrics.Gauge, "millrace_ready",
 		"1 if the node is ready, as /readyz says it.")
+	unreachableSince = families.New(metrics.Gauge, "millrace_node_unreachable_since_timestamp_seconds",
+		"Since when this node cannot reach the other, in Unix seconds. Absent while it can.", "other")
 	metadataTerm = families.New(metrics.Gauge, "millrace_metadata_term",
 		"Term of the metadata quorum: it rises with every election.")
 	metadataCommitted = families.New(metrics.Gauge, "millrace_metadata_committed_index",
@@ -38,8 +42,11 @@ var (
 		"1 after the first failed sync: the node acknowledges nothing until it is restarted.")
 )
 
-func (n *Node) collectNode(e metrics.Emitter, im *meta.Image) {
+func (n *Node) collectNode(ctx context.Context, e metrics.Emitter, im *meta.Image) {
 	e.Bool(nodeReady, n.Ready() == nil, nil)
+	for _, o := range n.outages(ctx) {
+		e.Value(unreachableSince, float64(o.Since.Unix()), metrics.Label("other", strconv.Itoa(int(o.Node))))
+	}
 	q := n.meta.Quorum()
 	e.Value(metadataTerm, float64(q.Term), nil)
 	e.Value(metadataCommitted, float64(q.Committed), nil)

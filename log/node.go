@@ -28,6 +28,7 @@ import (
 	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/route"
 	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/log/internal/status"
 	"github.com/millrace/millrace/log/internal/storage"
 	"github.com/millrace/millrace/log/internal/txn"
 )
@@ -62,9 +63,11 @@ type Node struct {
 	view     *route.View
 	gate     *route.Gate
 	requests *route.Requests
+	observer *status.Observer
 
 	membership membership
 	peers      *peer.Network     // nil on a lone node
+	links      *route.Links      // likewise
 	heartbeats *heartbeat.Sender // likewise
 	clock      heartbeat.Clock
 

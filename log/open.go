@@ -8,6 +8,8 @@ import (
 	"path"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/internal/broker"
 	"github.com/millrace/millrace/log/internal/coord"
@@ -167,6 +169,8 @@ func (n *Node) openCoordinators() {
 	}
 	if n.peers != nil { // a nil pointer is not a nil interface
 		view.Peers = n.peers
+		n.links = route.NewLinks(view)
+		view.Peers = n.links
 	}
 	n.view = route.NewView(view)
 	n.gate = route.NewGate(n.view, n.replicas, n.groups.WriteMarker)
@@ -197,7 +201,11 @@ func (n *Node) openBroker() error {
 		CompactionInterval: n.opts.CompactionInterval, RetentionInterval: n.opts.RetentionInterval,
 		CompactionMemory: n.opts.CompactionMemory, Limits: n.limits(), Strict: n.opts.strict,
 	}
-	o.Operator = newOperator(n)
+	operator := newOperator(n)
+	o.Operator, n.observer = operator, operator.Observer
+	o.FetchOffsets = func(ctx context.Context, q route.OffsetQuery) (kmsg.Response, error) {
+		return n.requests.FetchOffsets(ctx, q) // which needs the broker in turn
+	}
 	n.broker = broker.New(o)
 	n.requests = route.NewRequests(n.view, n.serveSession)
 	return nil
@@ -228,6 +236,10 @@ func (n *Node) followMetadata(ctx context.Context) error {
 	n.follow.Go(func() { l.dropOrphans(following) })
 	n.follow.Go(func() { n.view.Run(following) })
 	n.follow.Go(func() { n.awaitReady(following) })
+	n.follow.Go(func() { n.observer.Run(following) })
+	if n.links != nil {
+		n.follow.Go(func() { n.links.Run(following) })
+	}
 	if member := n.membership.member; member != nil {
 		n.follow.Go(func() { member.ReplacePredecessors(following, n.meta) })
 	}

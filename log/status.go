@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/log/internal/meta"
+	"github.com/millrace/millrace/log/internal/route"
 	"github.com/millrace/millrace/log/internal/status"
 )
 
@@ -21,7 +22,11 @@ type operator struct {
 
 func newOperator(n *Node) operator {
 	o := operator{node: n}
-	o.Observer = status.NewObserver(n.opts.NodeID, n.meta, n.peers, o.report)
+	var links status.Network
+	if n.links != nil { // a nil pointer is not a nil interface
+		links = n.links
+	}
+	o.Observer = status.NewObserver(n.opts.NodeID, n.meta, n.NodeAddress(), links, o.report)
 	return o
 }
 
@@ -29,7 +34,7 @@ func newOperator(n *Node) operator {
 func (o operator) Invite(ctx context.Context) (string, error) { return o.node.Invite(ctx) }
 
 // report lists the faults that other nodes cannot see, also those with which the node is ready.
-func (o operator) report() status.Report {
+func (o operator) report(ctx context.Context) status.Report {
 	n := o.node
 	disk := n.disk.Health()
 	r := status.Report{DiskUsedBytes: disk.UsedBytes, DiskTotalBytes: disk.TotalBytes}
@@ -54,8 +59,20 @@ func (o operator) report() status.Report {
 			faults = append(faults, fmt.Errorf("its clock is %v off, so it deletes nothing by age: synchronize the clocks", offset.Round(time.Second)))
 		}
 	}
+	r.CutOff = n.view.CutOff()
+	for _, o := range n.outages(ctx) {
+		r.Silent = append(r.Silent, status.Silence{Node: o.Node, Via: o.Via, For: time.Since(o.Since)})
+	}
 	for _, err := range faults {
 		r.Faults = append(r.Faults, err.Error())
 	}
 	return r
+}
+
+// outages returns the nodes that this one does not reach.
+func (n *Node) outages(ctx context.Context) []route.Outage {
+	if n.links == nil {
+		return nil
+	}
+	return n.links.Outages(ctx)
 }

@@ -56,6 +56,10 @@ groups:
         for: 5m
         annotations:
           summary: "{{ $value }} nodes are down or cut off: millrace cluster info shows which"
+      - alert: MillraceNodeUnreachable
+        expr: time() - millrace_node_unreachable_since_timestamp_seconds > 300
+        annotations:
+          summary: "{{ $labels.instance }} has not reached node {{ $labels.other }} for {{ $value | humanizeDuration }}: if that node runs, check the network between them"
       - alert: MillraceUnderMinISR
         expr: sum by (job) (kafka_server_replicamanager_underminisrpartitioncount) > 0
         for: 1m

@@ -48,6 +48,13 @@ func (s *Status) Diagnose() []Problem {
 	add := func(kind ProblemKind, format string, args ...any) {
 		all = append(all, Problem{Kind: kind, Text: fmt.Sprintf(format, args...)})
 	}
+	lasting := func(since time.Time, kind ProblemKind, format string, args ...any) {
+		add(kind, format, args...)
+		all[len(all)-1].Lasted = age(since)
+	}
+	for _, c := range s.Cuts {
+		all = append(all, c.problem())
+	}
 	for i := range s.Nodes {
 		all = append(all, s.diagnoseNode(&s.Nodes[i])...)
 	}
@@ -59,10 +66,10 @@ func (s *Status) Diagnose() []Problem {
 	}
 	r := s.Replication
 	if r.Offline > 0 {
-		add(Offline, "%s no leader", partitionsHave(r.Offline))
+		lasting(r.OfflineSince, Offline, "%s no leader", partitionsHave(r.Offline))
 	}
 	for _, f := range r.Shortfalls {
-		add(UnderReplicated, "%s %d of %d replicas in sync", partitionsHave(f.Partitions), f.InSync, f.Replicas)
+		lasting(r.UnderReplicatedSince, UnderReplicated, "%s %d of %d replicas in sync", partitionsHave(f.Partitions), f.InSync, f.Replicas)
 	}
 	if r.UnderMinISR > 0 {
 		add(UnderMinISR, "%s too few in-sync replicas for acks=all", partitionsHave(r.UnderMinISR))
@@ -78,16 +85,19 @@ func (s *Status) diagnoseNode(n *Node) []Problem {
 	add := func(kind ProblemKind, lastedMs int64, format string, args ...any) {
 		all = append(all, Problem{kind, n.ID, fmt.Sprintf(format, args...), time.Duration(lastedMs) * time.Millisecond})
 	}
+	awayMs := age(n.Since).Milliseconds()
 	switch n.State {
 	case Up:
+	case CutOff:
+		add(NodeUnreachable, awayMs, "node %d is cut off from the controller", n.ID)
 	case Down:
-		add(NodeDown, n.SilenceMs, "node %d is down", n.ID)
+		add(NodeDown, max(awayMs, n.SilenceMs), "node %d is down", n.ID)
 	case Unreachable:
-		add(NodeUnreachable, 0, "node %d does not answer node %d at %s", n.ID, s.From, n.Address)
+		add(NodeUnreachable, awayMs, "node %d does not answer node %d at %s", n.ID, s.From, n.Address)
 	case Joining:
 		add(NodeChanging, 0, "node %d has not finished joining", n.ID)
 	default:
-		add(NodeChanging, 0, "node %d is %s", n.ID, n.State)
+		add(NodeChanging, awayMs, "node %d is %s", n.ID, n.State)
 	}
 	if n.DamagedReplicas > 0 {
 		add(Damage, 0, "node %d has damaged records that no replica has repaired: its log says which and why", n.ID)
@@ -96,6 +106,22 @@ func (s *Status) diagnoseNode(n *Node) []Problem {
 		add(NodeFault, 0, "node %d: %s", n.ID, fault)
 	}
 	return all
+}
+
+func (c Cut) problem() Problem {
+	text := fmt.Sprintf("node %d cannot reach node %d", c.From, c.To)
+	if c.Via != 0 {
+		text += fmt.Sprintf(" except through node %d", c.Via)
+	}
+	return Problem{Kind: LinkCut, Node: c.From, Text: text, Lasted: age(c.Since)}
+}
+
+// age returns the time that has passed since t, or 0 if t is zero or in the future.
+func age(t time.Time) time.Duration {
+	if t.IsZero() {
+		return 0
+	}
+	return max(time.Since(t), 0)
 }
 
 // lacksVoters reports whether the quorum is still smaller than the nodes allow.

@@ -33,10 +33,12 @@ type clusterInfo struct {
 	Offline    []offlinePartition `json:"offline,omitempty"`
 
 	// The rest needs Millrace nodes, and DESCRIBE on the cluster.
-	Nodes        []clusterapi.Node       `json:"nodes,omitempty"`
-	Replication  *clusterapi.Replication `json:"replication,omitempty"`
-	Problems     []string                `json:"problems,omitempty"`
-	Unreplicated []string                `json:"unreplicated_topics,omitempty"`
+	Nodes        []clusterapi.Node        `json:"nodes,omitempty"`
+	Replication  *clusterapi.Replication  `json:"replication,omitempty"`
+	Cuts         []clusterapi.Cut         `json:"cuts,omitempty"`
+	Problems     []string                 `json:"problems,omitempty"`
+	lasted       map[string]time.Duration // by problem
+	Unreplicated []string                 `json:"unreplicated_topics,omitempty"`
 }
 
 type brokerInfo struct {
@@ -106,6 +108,10 @@ func describeCluster(ctx context.Context, ctl *clusterctl.Client) (info clusterI
 		switch s, err := ctl.Status(ctx); {
 		case err == nil:
 			info.Controller, info.Nodes, info.Replication, info.Problems = s.Controller, s.Nodes, &s.Replication, s.Problems()
+			info.Cuts, info.lasted = s.Cuts, map[string]time.Duration{}
+			for _, p := range s.Diagnose() {
+				info.lasted[p.Text] = p.Lasted
+			}
 		case !errors.Is(err, clusterctl.ErrNoStatus) && !errors.Is(err, kerr.ClusterAuthorizationFailed):
 			return info, err
 		}
@@ -278,7 +284,7 @@ func printHealth(out io.Writer, info clusterInfo) {
 	if len(info.Problems) == 0 {
 		fmt.Fprintln(out, "problems    none")
 	} else {
-		fmt.Fprintf(out, "problems    %s\n", strings.Join(info.Problems, indent))
+		fmt.Fprintf(out, "problems    %s\n", strings.Join(datedProblems(info), indent))
 	}
 	var notes []string
 	if n := info.Replication.Reassigning; n > 0 {
@@ -294,6 +300,17 @@ func printHealth(out io.Writer, info clusterInfo) {
 	if len(notes) > 0 {
 		fmt.Fprintf(out, "notes       %s\n", strings.Join(notes, indent))
 	}
+}
+
+// datedProblems adds to the problems since when they last, where that is known.
+func datedProblems(info clusterInfo) (lines []string) {
+	for _, text := range info.Problems {
+		if lasted := info.lasted[text]; lasted >= time.Second {
+			text += ", since " + time.Now().Add(-lasted).Format("2006-01-02 15:04:05 MST")
+		}
+		lines = append(lines, text)
+	}
+	return lines
 }
 
 // someOf lists the first few of many names.

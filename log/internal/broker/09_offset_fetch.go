@@ -3,12 +3,14 @@ package broker
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/log/internal/acl"
 	"github.com/millrace/millrace/log/internal/group"
+	"github.com/millrace/millrace/log/internal/route"
 )
 
 // OffsetFetch (key 9) returns committed offsets. An unknown group gets -1 and no error.
@@ -27,7 +29,10 @@ func init() {
 			{9, "member id and epoch in groups of the consumer protocol (KIP-848)"},
 			{10, "topic ids instead of names"},
 		},
-		deviations: []string{"The coordinator first confirms with the controller that it has not been replaced, so it never returns an older offset, and answers COORDINATOR_NOT_AVAILABLE while there is no controller. Kafka answers from memory."},
+		deviations: []string{
+			"The coordinator first confirms with the controller that it has not been replaced, so it never returns an older offset. Kafka answers from memory.",
+			"Any node answers: it asks the coordinator, and waits up to 9 s while there is none or no controller. Kafka returns NOT_COORDINATOR or COORDINATOR_NOT_AVAILABLE at once, after which librdkafka does not ask again.",
+		},
 	}, offsetFetch)
 }
 
@@ -56,12 +61,30 @@ func fetchOffsets(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest, id
 		return group.ErrorResponse(req, kerr.GroupAuthorizationFailed), nil
 	}
 	if c.opts.Authorizer == nil {
-		return c.groups(ctx, req)
+		return askCoordinator(ctx, c, req)
 	}
 	if req.Version < 8 {
 		return fetchOffsetsV1(ctx, c, req)
 	}
 	return fetchOffsetsV8(ctx, c, req)
+}
+
+// askCoordinator returns the answer to a request for one group. An in-process client finds the
+// coordinator by itself.
+func askCoordinator(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) (resp kmsg.Response, err error) {
+	if c.InProcess || c.opts.FetchOffsets == nil {
+		return c.groups(ctx, req)
+	}
+	if c.holdsSince.IsZero() {
+		c.holdsSince = time.Now()
+	}
+	q := route.OffsetQuery{Caller: c.Caller, Group: req.Group, Request: req, Began: c.holdsSince,
+		Local: func(ctx context.Context) (kmsg.Response, error) { return c.opts.Groups.Handle(ctx, c.sender(), req) }}
+	if req.Version >= 8 {
+		q.Group = req.Groups[0].Group
+	}
+	c.uncharged(func() { resp, err = c.opts.FetchOffsets(ctx, q) })
+	return resp, err
 }
 
 // fetchOffsetsV1 handles versions 1 to 7.
@@ -71,7 +94,7 @@ func fetchOffsetsV1(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) 
 	if part.Topics = allowed; req.Topics != nil && allowed == nil {
 		part.Topics = []kmsg.OffsetFetchRequestTopic{} // null means all topics
 	}
-	r, err := c.groups(ctx, &part)
+	r, err := askCoordinator(ctx, c, &part)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +135,7 @@ func fetchOffsetsV8(ctx context.Context, c *call, req *kmsg.OffsetFetchRequest) 
 	}
 	part := *req
 	part.Groups = []kmsg.OffsetFetchRequestGroup{g}
-	r, err := c.groups(ctx, &part)
+	r, err := askCoordinator(ctx, c, &part)
 	if err != nil {
 		return nil, err
 	}

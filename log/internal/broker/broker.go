@@ -55,6 +55,8 @@ type Options struct {
 
 	// View tells how current Meta is; nil on a lone node.
 	View *route.View
+	// FetchOffsets is route.Requests.FetchOffsets; nil asks only this node's coordinator.
+	FetchOffsets func(context.Context, route.OffsetQuery) (kmsg.Response, error)
 	// Authorizer checks ACLs; nil allows everything.
 	Authorizer *acl.Authorizer
 	// AutoCreate lets a Metadata request create the topics that it names.

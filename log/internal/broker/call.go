@@ -22,6 +22,7 @@ type call struct {
 	key, version int16
 	result       result
 	freshness    freshness
+	holdsSince   time.Time     // when an OffsetFetch asked for its first group
 	buffers      *fetchBuffers // nil except for a Fetch over a connection
 
 	// Usage for quotas: record bytes moved, and time spent waiting rather than working.

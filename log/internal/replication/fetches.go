@@ -19,9 +19,10 @@ type follower struct {
 	unfit bool
 
 	connected bool
-	fetch     Fetch // the newest
-	waiting   bool  // fetch is not answered yet
-	offset    int64 // its durable end, or -1 unless its log is known to match
+	seenAt    time.Duration // the last Tick or fetch at which it was connected
+	fetch     Fetch         // the newest
+	waiting   bool          // fetch is not answered yet
+	offset    int64         // its durable end, or -1 unless its log is known to match
 
 	toldStart, toldHigh int64         // the offsets that it knows
 	answeredEnd         int64         // the leader's log end at the last answer with records
@@ -78,7 +79,7 @@ func (l *Leader) Fetched(now time.Duration, node int32, f Fetch) bool {
 // locate takes a follower's position from its newest fetch.
 func (l *Leader) locate(now time.Duration, r *follower) {
 	f := &r.fetch
-	r.connected, r.waiting = true, true
+	r.connected, r.waiting, r.seenAt = true, true, now
 	r.toldStart, r.toldHigh = f.LogStart, f.HighWatermark
 	r.unfit = r.inSync && f.Offset < l.high
 	if l.check(r).Verdict != Records {

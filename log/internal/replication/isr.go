@@ -28,6 +28,9 @@ func (l *Leader) Tick(now time.Duration) {
 	for i := range l.followers {
 		r := &l.followers[i]
 		r.joining = r.joining && now-r.caughtUpAt <= TickInterval(l.maxLag)
+		if r.connected {
+			r.seenAt = now
+		}
 	}
 	l.unsent = l.proposal != nil
 	l.propose(now)
@@ -76,9 +79,12 @@ func (l *Leader) propose(now time.Duration) {
 }
 
 // lags reports whether a follower does not belong in the ISR. One that has every record
-// stays without fetching again; if its node dies, the controller removes it.
+// stays without fetching again, but not without a connection: over a broken link each
+// partition of a transaction would otherwise wait for maxLag in turn. Such a link has been
+// silent for about the other half of maxLag when its connection ends.
 func (l *Leader) lags(now time.Duration, r *follower) bool {
-	return r.unfit || r.offset < l.end && now-r.caughtUpAt > l.maxLag
+	gone := !r.connected && r.offset >= 0 && now-r.seenAt >= l.maxLag/2
+	return r.unfit || gone || r.offset < l.end && now-r.caughtUpAt > l.maxLag
 }
 
 // mayJoin reports whether a follower has everything that any leader has committed, and

@@ -45,6 +45,7 @@ func (l *memLog) EpochEnd(epoch int32) (int32, int64) {
 //	fetch node=N offset=N [last=EPOCH] [start=N] [stamp=N] [epoch=N] [partition=N] [broker=N] [id=N]
 //	leave node=N [epoch=N]
 //	answer node=N
+//	disconnect node=N
 //	log [start=N] [horizon=N]                        a horizon is also its own stamp
 //	wait seconds=N                                   followers may lag for 10
 //	cancel id=N, refuse, resign, show
@@ -146,6 +147,8 @@ func (s *script) input(verb string) {
 		s.fetch(node, verb == "leave")
 	case "answer":
 		s.answer(node)
+	case "disconnect":
+		l.Disconnected(node)
 	case "log":
 		horizon := arg(s, "horizon", s.log.horizon.Offset)
 		s.log.start, s.log.horizon = arg(s, "start", s.log.start), Horizon{horizon, horizon}

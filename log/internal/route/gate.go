@@ -165,7 +165,7 @@ func (g *Gate) serveVerify(ctx context.Context, _ int32, request []byte) ([]byte
 // add passes a verification to this node's coordinator.
 func (g *Gate) add(ctx context.Context, p Producer, partitions []Leadership) (txn.AddResult, error) {
 	im := g.view.image()
-	state := partition(im, topicname.TransactionState, coord.PartitionFor(p.TransactionalID, meta.InternalPartitions))
+	state := coordinatorPartition(im, topicname.TransactionState, p.TransactionalID)
 	if state == nil || state.Leader != g.view.opts.NodeID {
 		return refuse(kerr.NotCoordinator, partitions), nil
 	}

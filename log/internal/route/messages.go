@@ -17,12 +17,14 @@ import (
 //	methodVerify   verifyHeader, []Leadership, transactional ID txn.Stamp, []int16 error codes
 //	methodMarkers  metadata index uint64, []marker              nothing, []int16 error codes
 //	methodRequest  see Requests.forward
+//	methodRelay    see Links.relay
 const (
 	methodIndex       = "metadata-index"
 	methodVerify      = "txn-verify"
 	methodMarkers     = "txn-markers"
 	methodRequest     = "session-request"
 	methodRequestFrom = "session-request-from"
+	methodRelay       = "relay"
 )
 
 var errMalformed = errors.New("malformed message from another node")

@@ -5,6 +5,7 @@
 //     coordinator and appends markers.
 //   - Markers takes a coordinator's markers to the Gates of the leaders.
 //   - Requests does for in-process clients what a Kafka client does for itself.
+//   - Links carries all of that through a third node while the direct link is broken.
 //
 // What is local is a function call, so a lone node runs the same code without a network.
 // Only package peer carries the rest; no client listener serves it.
@@ -288,6 +289,11 @@ func leader(im *meta.Image, topic string, index int32) int32 {
 		return p.Leader
 	}
 	return -1
+}
+
+// coordinatorPartition returns the partition of an internal topic that holds a key, or nil.
+func coordinatorPartition(im *meta.Image, topic, key string) *meta.Partition {
+	return partition(im, topic, coord.PartitionFor(key, meta.InternalPartitions))
 }
 
 // coordinator returns the node that coordinates a key of an internal topic, or -1.

@@ -33,6 +33,18 @@ type Report struct {
 	DamagedReplicas int
 	// Faults are the reasons why it cannot do all its work.
 	Faults []string
+	// CutOff is set while it has no contact with a controller.
+	CutOff bool
+	// Silent lists the nodes that it does not reach.
+	Silent []Silence
+	// Ages is added by the Observer.
+	Ages Ages
+}
+
+// Network carries calls between nodes, as route.Links does.
+type Network interface {
+	Handle(method string, h peer.Handler)
+	Call(ctx context.Context, to int32, method string, request []byte) ([]byte, error)
 }
 
 // Observer describes the cluster from one node. It is safe for concurrent use.
@@ -44,19 +56,27 @@ type Report struct {
 //  2. every node, asked now, for whether it runs and what it lacks;
 //  3. the controller, if one answers, for how long a node has been silent and how full it was.
 type Observer struct {
-	node   int32
-	meta   *host.Meta
-	peers  *peer.Network // nil on a lone node
-	report func() Report
+	node    int32
+	meta    *host.Meta
+	address string
+	peers   Network // nil on a lone node
+	report  func(context.Context) Report
+	history history
 }
 
 // NewObserver returns a node's Observer, and starts answering the other nodes' with report,
-// which must not block.
-func NewObserver(node int32, m *host.Meta, peers *peer.Network, report func() Report) *Observer {
-	if peers != nil {
-		peers.Handle(methodReport, func(context.Context, int32, []byte) ([]byte, error) { return json.Marshal(report()) })
+// which must return promptly. address is that of the node listener, if there is one.
+func NewObserver(node int32, m *host.Meta, address string, peers Network, report func(context.Context) Report) *Observer {
+	o := &Observer{node: node, meta: m, address: address, peers: peers}
+	o.report = func(ctx context.Context) Report {
+		r := report(ctx)
+		r.Ages = o.history.ages(time.Now())
+		return r
 	}
-	return &Observer{node: node, meta: m, peers: peers, report: report}
+	if peers != nil {
+		peers.Handle(methodReport, func(ctx context.Context, _ int32, _ []byte) ([]byte, error) { return json.Marshal(o.report(ctx)) })
+	}
+	return o
 }
 
 // Status returns the state of the cluster within askTimeout.
@@ -66,6 +86,7 @@ func (o *Observer) Status(ctx context.Context) clusterapi.Status {
 	s := clusterapi.Status{From: o.node, Controller: -1}
 	var heartbeats []meta.NodeStatus
 	var asking sync.WaitGroup
+	asked := time.Now()
 	asking.Go(func() { s.Controller, heartbeats = o.askController(ctx) })
 	reports := o.askNodes(ctx)
 	asking.Wait()
@@ -93,6 +114,7 @@ func (o *Observer) Status(ctx context.Context) clusterapi.Status {
 		describe(n, im.Broker(n.ID), reports[n.ID])
 	}
 	countByNode(im, s.Nodes)
+	addTimes(&s, reports, asked)
 	return s
 }
 
@@ -120,14 +142,15 @@ func (o *Observer) askNodes(ctx context.Context) map[int32]*Report {
 			others = append(others, n.NodeID)
 		}
 	}
+	own := o.report(ctx) // now, or its ages would include the wait for the others
 	reports := Gather[Report](ctx, o.peers, others, methodReport, nil)
-	reports[o.node] = new(o.report())
+	reports[o.node] = &own
 	return reports
 }
 
 // Gather calls a method on several nodes at once, and returns the JSON responses that arrive
 // before ctx ends.
-func Gather[T any](ctx context.Context, peers *peer.Network, nodes []int32, method string, request []byte) map[int32]*T {
+func Gather[T any](ctx context.Context, peers Network, nodes []int32, method string, request []byte) map[int32]*T {
 	var mu sync.Mutex
 	all := map[int32]*T{}
 	var asking sync.WaitGroup
@@ -153,10 +176,7 @@ func (o *Observer) members(im *meta.Image) []clusterapi.Node {
 		nodes = append(nodes, clusterapi.Node{ID: n.NodeID, Address: n.Address})
 	}
 	if len(nodes) == 0 {
-		nodes = append(nodes, clusterapi.Node{ID: o.node, Voter: true})
-		if o.peers != nil {
-			nodes[0].Address = o.peers.Address()
-		}
+		nodes = append(nodes, clusterapi.Node{ID: o.node, Address: o.address, Voter: true})
 	}
 	return nodes
 }
@@ -173,6 +193,8 @@ func describe(n *clusterapi.Node, b *meta.Broker, r *Report) {
 		n.State = clusterapi.Unreachable
 	case b.Draining:
 		n.State = clusterapi.Stopping
+	case b.Fenced && r.CutOff:
+		n.State = clusterapi.CutOff
 	case b.Fenced || r.Starting:
 		n.State = clusterapi.Starting
 	default:

@@ -1,0 +1,75 @@
+package route
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/log/internal/server"
+)
+
+// OffsetQuery is a network client's OffsetFetch for one group.
+type OffsetQuery struct {
+	Caller  server.Caller
+	Group   string
+	Request *kmsg.OffsetFetchRequest
+	// Began is when the node began to handle the client's request.
+	Began time.Time
+	// Local asks this node's coordinator.
+	Local func(context.Context) (kmsg.Response, error)
+}
+
+// FetchOffsets answers q wherever the group's coordinator is, and waits for one if necessary.
+//
+// librdkafka never repeats an OffsetFetch that fails because the coordinator has moved or is
+// not available; its consumer then reads nothing. The wait is one and a half session timeouts,
+// 9 s. That outlasts a fail-over, and ends before franz-go gives the connection up, which would
+// keep it from learning of the new coordinator.
+func (r *Requests) FetchOffsets(ctx context.Context, q OffsetQuery) (kmsg.Response, error) {
+	resp, err := q.Local(ctx)
+	if err != nil || !lacksCoordinator(resp) {
+		return resp, err
+	}
+	holding, cancel := context.WithDeadline(ctx, q.Began.Add(r.view.opts.SessionTimeout*3/2))
+	defer cancel()
+	for holding.Err() == nil {
+		if answer, err := r.askCoordinator(holding, q); err == nil && !lacksCoordinator(answer) {
+			return answer, nil
+		}
+		_ = wait.For(holding, pollInterval)
+	}
+	return resp, nil
+}
+
+// askCoordinator makes one attempt. The receiver takes the request for one of an in-process
+// client, and so neither holds it nor passes it on.
+func (r *Requests) askCoordinator(ctx context.Context, q OffsetQuery) (kmsg.Response, error) {
+	im := r.view.image()
+	node := coordinator(im, topicname.ConsumerOffsets, q.Group)
+	if r.view.CutOff() { // the metadata may be old: try the replicas in turn
+		if p := coordinatorPartition(im, topicname.ConsumerOffsets, q.Group); p != nil && len(p.Replicas) > 0 {
+			node = p.Replicas[rand.IntN(len(p.Replicas))].NodeID
+		}
+	}
+	if node < 0 || node == r.view.opts.NodeID {
+		return q.Local(ctx)
+	}
+	return r.forward(ctx, node, q.Caller, q.Request)
+}
+
+// lacksCoordinator reports whether the response for one group only says to ask elsewhere or later.
+func lacksCoordinator(resp kmsg.Response) bool {
+	r := resp.(*kmsg.OffsetFetchResponse)
+	code := r.ErrorCode
+	if len(r.Groups) > 0 {
+		code = r.Groups[0].ErrorCode
+	} else if code == 0 && len(r.Topics) > 0 && len(r.Topics[0].Partitions) > 0 {
+		code = r.Topics[0].Partitions[0].ErrorCode // version 1 has no other place for it
+	}
+	return code == kerr.NotCoordinator.Code || code == kerr.CoordinatorNotAvailable.Code || code == kerr.CoordinatorLoadInProgress.Code
+}
