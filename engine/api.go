@@ -31,17 +31,24 @@ type (
 	Status = monitor.Status
 )
 
-// The statuses. The last three are final.
+// The statuses of a worker. The last three are final.
 const (
 	StatusStarting   = monitor.StatusStarting
 	StatusStandby    = monitor.StatusStandby
 	StatusRestoring  = monitor.StatusRestoring
 	StatusRebuilding = monitor.StatusRebuilding
 	StatusRunning    = monitor.StatusRunning
+	StatusPaused     = monitor.StatusPaused
 	StatusRetrying   = monitor.StatusRetrying
 	StatusEnded      = monitor.StatusEnded
 	StatusStopped    = monitor.StatusStopped
 	StatusFailed     = monitor.StatusFailed
+)
+
+// The statuses that only an Overview has.
+const (
+	StatusFinished = monitor.StatusFinished
+	StatusLost     = monitor.StatusLost
 )
 
 // What Pipeline.Monitor shows.

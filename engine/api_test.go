@@ -18,7 +18,7 @@ func TestAliasedAPI(t *testing.T) {
 		StatePolicy{}, FollowOffsets, OperatorState{}, StateKept, Reread{},
 		RowFailure{}, StateLossError{}, OffsetsMoved{}, RightsMissing{},
 		Table{}, KeyValue{}, Rows{}, TableError{}, Owner{},
-		Overview{}, ShardOverview{}, WorkerOverview{},
+		Overview{}, ShardOverview{}, WorkerOverview{}, LastError{}, PauseInfo{},
 	} {
 		typ := reflect.TypeOf(v)
 		fmt.Fprintln(&got, typ.Name(), typ.Kind())
@@ -33,6 +33,7 @@ func TestAliasedAPI(t *testing.T) {
 	}
 	for _, c := range []any{
 		StatusStarting, StatusStandby, StatusRestoring, StatusRebuilding, StatusRunning, StatusRetrying, StatusEnded, StatusStopped, StatusFailed,
+		StatusPaused, StatusFinished, StatusLost,
 		StateKept, StateMigrated, StateRebuilt, StateLost, StateRefreshed, FollowOffsets, AcceptOffsets, UndoOffsets,
 	} {
 		fmt.Fprintf(&got, "const %s %q\n", reflect.TypeOf(c).Name(), c)

@@ -15,6 +15,8 @@ type (
 	ShardOverview = overview.Shard
 	// WorkerOverview is one worker of an Overview.
 	WorkerOverview = overview.Worker
+	// LastError is the last error that has ended a run, kept one from starting, or made one retry.
+	LastError = overview.LastError
 )
 
 // ErrUnknownPipeline means that no pipeline of a name has run on the cluster.
@@ -28,7 +30,7 @@ type Observer struct{ inner *overview.Observer }
 func Observe(pipeline string) *Observer { return &Observer{overview.New(pipeline, nil)} }
 
 // Observe returns an observer of this worker's pipeline. Its Overview.Stats has the graph's edges, and
-// counts this worker's shards as Stats does.
+// counts this worker's shards as Stats does. It is nil unless the pipeline is spread.
 func (p *Pipeline) Observe() *Observer {
 	return &Observer{overview.New(p.options.Graph.Name, p.shard.Progress)}
 }
@@ -36,8 +38,9 @@ func (p *Pipeline) Observe() *Observer {
 // Overview describes the pipeline as it is now. Later calls read only what is new, and their counters do
 // not fall when a shard moves.
 //
-// It needs describe on the pipeline's group and its source topics. The shards of a pipeline that is spread
-// over workers also need read on the topics NAME.splits and NAME.shards.
+// It needs describe on the pipeline's group and its source topics. Without read on the topic NAME.pipeline-status
+// it tells only running from stopped, and has a Warning. The shards of a pipeline that is spread over workers
+// also need read on the topics NAME.splits and NAME.shards.
 func (o *Observer) Overview(ctx context.Context, cluster client.Cluster) (Overview, error) {
 	return o.inner.Overview(ctx, client.New(cluster, client.Options{}))
 }

@@ -35,7 +35,7 @@ func TestOverviewOfOneShard(t *testing.T) {
 	o := s.awaitOverview(observer, "the standby", func(o Overview) bool {
 		return len(o.Workers) == 2 && o.Status == StatusRunning && o.Offsets == 1
 	})
-	if len(o.Shards) != 1 || o.Shards[0].Worker != "a" || o.Workers[0].Console != "https://a" || o.Workers[1].Why == "" || o.Epoch == 0 || o.Stats != nil {
+	if len(o.Shards) != 1 || o.Shards[0].Worker != "a" || o.Workers[0].Console != "https://a" || o.Workers[1].Why == "" || o.Epoch == 0 {
 		t.Errorf("%+v", o)
 	}
 	s.await(b, StatusStandby)

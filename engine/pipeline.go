@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/millrace/millrace/connectors"
@@ -25,6 +26,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/state"
+	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/engine/internal/upgrade"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
@@ -40,6 +42,8 @@ type Options struct {
 	Stdout   io.Writer // of the stdout sink; default os.Stdout
 	// Dir is the base of relative paths in the pipeline; default the working directory.
 	Dir string
+	// File is the absolute path of the pipeline's file, if it has one. It only appears in the Overview.
+	File string
 	// Worker names this worker among those of the pipeline; default "0".
 	Worker string
 	// Console is the URL at which users reach this worker's console, if it has one. The other workers
@@ -65,6 +69,9 @@ type Options struct {
 	TracerProvider trace.TracerProvider
 	// Services, if not nil, adds to the Env of every connector, for example a codec.Registry.
 	Services Services
+
+	// unreported is for the worker of a command that holds the pipeline: it ignores Pause and Hold, and writes no report.
+	unreported bool
 }
 
 // Services offers connectors what the whole worker shares.
@@ -83,8 +90,9 @@ type Pipeline struct {
 	options Options
 	shard   *shard.Shard // shard 0
 	intakes *intake.Set
-	shift   atomic.Pointer[shift] // the latest run
+	shift   atomic.Pointer[shift] // the latest
 
+	reporter *statuslog.Reporter // of the latest run; only its goroutines use it
 	cutGrace time.Duration
 }
 
@@ -93,6 +101,7 @@ func Open(o Options) (*Pipeline, error) {
 	o.setDefaults()
 	p := o.newPipeline()
 	if err := p.shard.Open(); err != nil {
+		p.reportUnopened(err)
 		return nil, errors.Join(err, p.Close())
 	}
 	return p, nil
@@ -146,6 +155,7 @@ func (o *Options) newPipeline() *Pipeline {
 	p.shard, p.intakes = s, intake.New(intake.Options{
 		Plan: s.Plan, Client: s.Client, Logger: logger, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce,
 		Running: s.Log.NewFollower().Intakes, AwaitTerm: s.Owner.Await, Connector: s.Env, ForgetOutage: progress.ForgetOutage,
+		Paused: p.paused,
 	})
 	return p
 }
@@ -179,31 +189,62 @@ const stopTimeout = 30 * time.Second
 // other end is an error, with nothing of the open epoch visible.
 //
 // When ctx is done Run lets the pipeline read its intakes, and then finishes the epoch for at most stopTimeout.
+//
+// It reports the run in the topic NAME.pipeline-status, and does not return for a Pause or a Hold.
 func (p *Pipeline) Run(ctx context.Context) error {
+	p.reporter = p.startReporter(context.WithoutCancel(ctx))
 	ctx, finishIntakes := p.intakes.Start(ctx)
+	policy := *p.options.State
+	for {
+		held, err := p.runShift(ctx, policy, finishIntakes)
+		if held && p.awaitHold(ctx, false) {
+			if p.shard.Progress.Commits.Load() > 0 { // the run has rebuilt what it was asked to
+				policy.Rebuild = nil
+			}
+			continue
+		}
+		if held {
+			err = finishIntakes()
+		}
+		p.shard.Progress.Returned(err)
+		p.reporter.Finish(replaced(err))
+		return err
+	}
+}
+
+// runShift runs the worker until it has left the group. Unless that is for a hold, the run is over, and
+// it has called finishIntakes.
+func (p *Pipeline) runShift(ctx context.Context, policy StatePolicy, finishIntakes func() error) (held bool, err error) {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopTimeout, cancel) })()
-	s, w := p.shard, p.newShift(inner)
+	s, w := p.shard, p.newShift(inner, &policy)
 	p.shift.Store(w)
-	if ctx.Err() != nil {
-		w.leave()
-	} else {
-		defer context.AfterFunc(ctx, w.leave)()
-	}
+	over := w.leaveWhenAsked(ctx, cancel)
 	stopMeasuring := s.Progress.MeasureLag(inner)
-	err := w.run()
+	err = w.run()
 	stopMeasuring()
 	if err == nil {
 		s.AwaitVisible(inner)
 	}
+	if over() && ctx.Err() == nil && !s.Progress.Ended.Load() {
+		s.Progress.Life.Set(StatusPaused, "")
+		p.reporter.Leaving(StatusPaused, "")
+		if err := w.release(err); err != nil { // if it lasts, it ends the next shift
+			s.Logger.Warn("the worker did not stop cleanly for the pause", "error", p.options.Graph.Hide(err.Error()))
+		}
+		return true, nil
+	}
 	if failed := finishIntakes(); failed != nil {
 		err = errors.Join(failed, err)
 	}
-	err = w.release(err)
-	s.Progress.Returned(err)
-	return err
+	if !replaced(err) {
+		p.reporter.Leaving(s.Progress.Outcome(err))
+	}
+	return false, w.release(err)
 }
+
+// replaced reports whether a run has ended because another process has taken its worker's name.
+func replaced(err error) bool { return errors.Is(err, kerr.FencedInstanceID) }
 
 // Stats returns the current counters. It may be called concurrently with Run.
 func (p *Pipeline) Stats() Stats {

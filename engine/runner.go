@@ -66,7 +66,7 @@ func (r *runner) run(ctx context.Context) error {
 //  7. rebuild state that a changed operator cannot read, in a separate epoch;
 //  8. replay the changelog to its end.
 //
-// It returns nil without the shard if it has found or made another layout, and must begin again.
+// It returns nil without the shard if it has found or made another layout, or has waited for a pause, and must begin again.
 func (r *runner) takeOver(ctx context.Context) (err error) {
 	ctx, cancel := r.UntilStopped(ctx)
 	defer cancel()
@@ -102,6 +102,15 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 	r.work = work
 	if err := r.Resume(ctx, found); err != nil {
 		return err
+	}
+	if paused, changed := r.Paused(); paused && (!work.Empty() || r.Last.Closing) { // both would write results
+		r.Progress.Life.Set(StatusPaused, "")
+		select {
+		case <-changed:
+		case <-tenure.Lost:
+		case <-ctx.Done():
+		}
+		return context.Cause(ctx)
 	}
 	return r.settle(ctx)
 }

@@ -138,6 +138,12 @@ func (t *team) engage() bool {
 	return t.engaged
 }
 
+func (t *team) isEngaged() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.engaged
+}
+
 // rest is called when no cut depends on this worker.
 func (t *team) rest() {
 	t.mu.Lock()

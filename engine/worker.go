@@ -17,12 +17,13 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// shift is one run of a worker. Its own goroutine runs shard 0, or stands by for it. Others follow the group
+// shift is a worker's time in the group: a run, or the part of one between holds. Its own goroutine runs shard 0, or stands by for it. Others follow the group
 // and the layout, and run the further shards that the worker is given.
 type shift struct {
 	*Pipeline
-	team  *team
-	first *runner
+	team   *team
+	first  *runner
+	policy *StatePolicy
 
 	ctx        context.Context // ends when the shards that are stopping must give up
 	background sync.WaitGroup
@@ -32,21 +33,47 @@ type shift struct {
 	failure error                // the first of any goroutine but its own
 }
 
-func (p *Pipeline) newShift(ctx context.Context) *shift {
-	w := &shift{Pipeline: p, team: newTeam(p.shard.Version), ctx: ctx, further: map[int]*shard.Shard{}}
+func (p *Pipeline) newShift(ctx context.Context, policy *StatePolicy) *shift {
+	w := &shift{Pipeline: p, team: newTeam(p.shard.Version), policy: policy, ctx: ctx, further: map[int]*shard.Shard{}}
 	w.first = w.newRunner(p.shard)
 	w.first.await = w.awaitFirstSeat
 	return w
 }
 
 func (w *shift) newRunner(s *shard.Shard) *runner {
-	s.Team, s.Stop = w.team, w.team.stop
-	return &runner{Shard: s, team: w.team, policy: w.options.State}
+	s.Team, s.Stop, s.Paused = w.team, w.team.stop, w.paused
+	return &runner{Shard: s, team: w.team, policy: w.policy}
 }
 
 // defaultCutGrace is how long a worker that is asked to stop waits for a cut. A shard that is missing or has steps
 // left may keep that away, and the worker's shards then move as after a crash.
 const defaultCutGrace = 5 * time.Second
+
+// leaveWhenAsked makes the worker leave once ctx is done or the pipeline is held, and calls giveUp stopTimeout later.
+// Call over when the shards have ended. It reports whether they were asked to.
+func (w *shift) leaveWhenAsked(ctx context.Context, giveUp func()) (over func() (asked bool)) {
+	leave := func() {
+		time.AfterFunc(stopTimeout, giveUp)
+		w.leave()
+	}
+	if ctx.Err() != nil {
+		leave()
+		return func() bool { return true }
+	}
+	watching, cancel := context.WithCancel(ctx)
+	asked := make(chan bool)
+	go func() {
+		leaves := w.awaitHold(watching, true) || ctx.Err() != nil
+		if leaves {
+			leave()
+		}
+		asked <- leaves
+	}()
+	return func() bool {
+		cancel()
+		return <-asked
+	}
+}
 
 // leave asks the shards to stop, and returns once they have been told to.
 func (w *shift) leave() {
@@ -76,12 +103,35 @@ func (w *shift) awaitFirstSeat(ctx context.Context) (*membership.Tenure, error) 
 	if err := w.prepare(ctx); err != nil {
 		return nil, err
 	}
-	return w.team.member.Seat(0).Acquire(ctx, func() {
+	tenure, err := w.team.member.Seat(0).Acquire(ctx, func() {
 		if len(w.team.look().Seats) == 0 {
 			w.shard.Logger.Info("another worker runs the pipeline; standing by")
 		}
 		w.shard.StandBy(ctx)
 	})
+	if err != nil {
+		return nil, err
+	}
+	return tenure, w.heed(ctx, w.reporter.Leading)
+}
+
+// heed reads the latest orders, and waits while they hold the pipeline. A holder gives its order and then waits for
+// an empty group, so a worker that has joined and then finds no hold cannot be overlooked.
+func (w *shift) heed(ctx context.Context, read func(context.Context) error) error {
+	if err := read(ctx); err != nil {
+		return err
+	}
+	for {
+		_, hold, changed := w.reporter.Orders()
+		if !hold.On || w.team.isEngaged() { // the others may need this worker to reach a cut
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done(): // see leaveWhenAsked
+			return context.Cause(ctx)
+		}
+	}
 }
 
 // prepare checks the cluster, the ACLs and, before the worker first joins, its version of the
@@ -94,7 +144,10 @@ func (w *shift) prepare(ctx context.Context) error {
 	if w.team.member != nil {
 		return s.CreateTopics(ctx)
 	}
-	if err := upgrade.Check(ctx, s, w.options.State); err != nil {
+	if err := w.heed(ctx, w.reporter.Refresh); err != nil { // a holder may be changing what is checked next
+		return err
+	}
+	if err := upgrade.Check(ctx, s, w.policy); err != nil {
 		return err
 	}
 	if err := w.checkSetup(ctx); err != nil {
@@ -104,6 +157,9 @@ func (w *shift) prepare(ctx context.Context) error {
 		return err
 	}
 	if _, err := s.Discover(ctx); err != nil {
+		return err
+	}
+	if err := w.heed(ctx, w.reporter.Joining); err != nil {
 		return err
 	}
 	w.join()
@@ -247,7 +303,7 @@ func (w *shift) epoch() uint64 {
 const leaveTimeout = 2 * time.Second
 
 // release closes the writer, leaves the group, and only then closes the stores, which can be slow.
-// It returns the result of a run that has ended with outcome.
+// It returns the result of a shift that has ended with outcome.
 func (w *shift) release(outcome error) error {
 	owned := w.shard.Owned
 	err := w.shard.Resign(w.ctx)

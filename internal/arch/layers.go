@@ -62,6 +62,7 @@ var Layers = []Placement{
 	{"engine/internal/dataflow", 66},
 	{"engine/internal/exchange", 65},
 	{"engine/internal/query", 65},
+	{"engine/internal/statuslog", 65},
 	{"engine/internal/monitor", 64},
 	{"engine/internal/intake", 64},
 	{"engine/internal/*", 63},
@@ -201,7 +202,7 @@ var Importers = map[string][]string{
 	module + "/log/client": {
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/launch", "internal/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
-		"engine/internal/overview",
+		"engine/internal/overview", "engine/internal/statuslog",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},
 }

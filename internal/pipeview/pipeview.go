@@ -16,7 +16,11 @@ type Pipeline struct {
 	Worker      string        `json:"worker,omitempty"` // of this process, if it is local
 	Run         int64         `json:"run"`
 	State       engine.Status `json:"state"`
-	Error       string        `json:"error,omitempty"`
+	Since       time.Time     `json:"since,omitzero"`
+	Version     string        `json:"version,omitempty"`
+	Error       string        `json:"error,omitempty"` // why it is failed or retrying
+	LastError   *LastError    `json:"last_error,omitempty"`
+	Pause       *Pause        `json:"pause,omitempty"`
 	Warning     string        `json:"warning,omitempty"` // why figures are missing
 	Restore     *Progress     `json:"restore,omitempty"` // in offsets of the changelog
 	Started     time.Time     `json:"started,omitzero"`
@@ -36,6 +40,21 @@ type Pipeline struct {
 	Nodes       []Node        `json:"nodes,omitempty"`
 	Edges       []Edge        `json:"edges,omitempty"`
 	Sharing
+}
+
+// LastError is the JSON of an engine.LastError.
+type LastError struct {
+	Text    string    `json:"text"`
+	Worker  string    `json:"worker,omitempty"`
+	At      time.Time `json:"at,omitzero"`
+	Refused bool      `json:"refused,omitempty"`
+}
+
+// Pause is the JSON of an engine.PauseInfo.
+type Pause struct {
+	By     string    `json:"by,omitempty"`
+	Reason string    `json:"reason,omitempty"`
+	At     time.Time `json:"at,omitzero"`
 }
 
 // Progress is how far a restore or a snapshot has come.
@@ -94,9 +113,18 @@ type Edge struct {
 func Of(name string, o engine.Overview) Pipeline {
 	p := Pipeline{
 		Name: name, State: o.Status, Epoch: o.Epoch, LastCommit: Time(o.LastCommit), Watermark: Time(o.Watermark),
-		History: []Point{}, Sharing: SharingOf(o),
+		History: []Point{}, Sharing: SharingOf(o), Since: Time(o.Since), Version: o.Version, Warning: o.Warning,
 	}
-	p.LagRows, p.LagSeconds = lagOf(o.Lag, o.Stats != nil)
+	if e := o.LastError; e.Text != "" {
+		p.LastError = &LastError{e.Text, e.Worker, Time(e.At), e.Refused}
+		if o.Status == engine.StatusFailed || o.Status == engine.StatusRetrying && !e.Refused {
+			p.Error = e.Text
+		}
+	}
+	if o.Pause != nil {
+		p.Pause = &Pause{o.Pause.By, o.Pause.Reason, Time(o.Pause.At)}
+	}
+	p.LagRows, p.LagSeconds = lagOf(o.Lag, o.Stats != nil && (o.Stats.Lag.Known || len(o.Shards) > 1))
 	if s := o.Stats; s != nil {
 		p.RowsIn, p.RowsOut, p.Late, p.Errors = &s.RowsIn, &s.RowsOut, &s.Late, &s.Errors
 		for _, n := range s.Nodes {

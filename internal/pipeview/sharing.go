@@ -22,6 +22,9 @@ type Worker struct {
 	Console string `json:"console,omitempty"` // has passed through Origin
 	Shards  []int  `json:"shards,omitempty"`
 	Why     string `json:"standby_reason,omitempty"`
+
+	State engine.Status `json:"state,omitempty"`
+	Host  string        `json:"host,omitempty"`
 }
 
 // Shard is the JSON of an engine.ShardOverview.
@@ -49,7 +52,7 @@ type Waiting struct {
 // SharingOf returns the workers and shards of an overview.
 func SharingOf(o engine.Overview) (s Sharing) {
 	for _, w := range o.Workers {
-		s.Workers = append(s.Workers, Worker{w.Name, w.Version, Origin(w.Console), w.Shards, w.Why})
+		s.Workers = append(s.Workers, Worker{w.Name, w.Version, Origin(w.Console), w.Shards, w.Why, w.Status, w.Host})
 	}
 	for k, from := range o.Shards {
 		shard := Shard{

@@ -21,11 +21,12 @@ const (
 	SplitsSuffix    = ".splits"
 	ShardsSuffix    = ".shards"
 	ExchangeSuffix  = ".exchange"
+	StatusSuffix    = ".pipeline-status"
 	ReplaysSuffix   = ".pipeline-replays"
 )
 
 // Suffixes lists them all.
-var Suffixes = []string{SplitsSuffix, ChangelogSuffix, ShardsSuffix, ExchangeSuffix, ReplaysSuffix}
+var Suffixes = []string{SplitsSuffix, ChangelogSuffix, ShardsSuffix, ExchangeSuffix, ReplaysSuffix, StatusSuffix}
 
 // The kinds of internal topic that belong to one node of a pipeline.
 const (

@@ -15,7 +15,7 @@ import (
 // statuses each have a series, so that none appears or vanishes when the status changes.
 var statuses = []engine.Status{
 	engine.StatusStarting, engine.StatusStandby, engine.StatusRestoring, engine.StatusRebuilding, engine.StatusRunning,
-	engine.StatusRetrying, engine.StatusEnded, engine.StatusStopped, engine.StatusFailed,
+	engine.StatusPaused, engine.StatusRetrying, engine.StatusEnded, engine.StatusStopped, engine.StatusFailed,
 }
 
 // collector takes one snapshot of the statistics per scrape, and costs nothing in between.

@@ -222,6 +222,9 @@ func (g *Generation) Finish(unfinished map[*dsl.Node]Reached) {
 // StopReading pauses all splits for good.
 func (g *Generation) StopReading() { g.stopReading.Do(g.build.pause.hold) }
 
+// Suspend pauses all splits for as long as the pipeline is paused, or lets them continue. Steps go on.
+func (g *Generation) Suspend(on bool) { g.build.pause.change(g.build.pause.suspended.Swap(on), on) }
+
 // Paused reports whether the splits are paused, so that the epoch has no rows to wait for.
 func (g *Generation) Paused() bool { return g.build.pause.held() != nil }
 
@@ -229,6 +232,8 @@ func (g *Generation) Paused() bool { return g.build.pause.held() != nil }
 type pause struct {
 	wakeup wait.Signal // of the coordinator, or nil
 	over   atomic.Pointer[chan struct{}]
+	// suspended is set while Generation.Suspend is one of the holders.
+	suspended atomic.Bool
 
 	mu      sync.Mutex // guards holders, and writes of over
 	holders int
@@ -278,6 +283,9 @@ func (s *splitTask) awaitSteps(ctx context.Context) bool {
 	over := cmp.Or(s.pause.held(), s.throttle.held())
 	if over == nil {
 		return true
+	}
+	if s.pause.suspended.Load() { // as after a restart, it is idle only once it has found nothing for long enough
+		s.clock.wake()
 	}
 	s.chain.clock.Set(stopwatch.Blocked)
 	defer s.chain.clock.Set(stopwatch.Busy)

@@ -45,6 +45,8 @@ type Options struct {
 	Connector func(*dsl.Node) connectors.Env
 	// ForgetOutage stops showing a source's outage, without claiming that it is over.
 	ForgetOutage func(*dsl.Node)
+	// Paused, if not nil, reports whether the pipeline reads nothing, and returns a channel that is closed when that may have changed.
+	Paused func() (bool, <-chan struct{})
 }
 
 // Set is the intakes of one worker.
@@ -193,8 +195,13 @@ func (s *Set) look(ctx context.Context) error {
 }
 
 // drain waits until the pipeline has read what this worker has appended, so that a clean stop leaves
-// nothing unread.
+// nothing unread, unless the pipeline is paused.
 func (s *Set) drain(ctx context.Context) {
+	if s.Paused != nil {
+		if paused, _ := s.Paused(); paused {
+			return
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	for n, q := range s.queues {

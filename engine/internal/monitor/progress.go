@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -66,7 +67,7 @@ func (st *Node) SetLastError(at, cause string) { st.lastError.Store(&rowErrorTex
 
 // NewProgress returns the progress of a worker that is starting, which is also that of its shard 0.
 func NewProgress(g *dsl.Graph, logger *slog.Logger) *Progress {
-	w := &worker{graph: g, logger: logger, Monitor: newMonitor(g)}
+	w := &worker{graph: g, logger: logger, Monitor: newMonitor(g), Changed: wait.NewSignal()}
 	p := w.newShard(StatusStarting)
 	w.shards = map[int]*Progress{0: p}
 	return p
@@ -74,6 +75,7 @@ func NewProgress(g *dsl.Graph, logger *slog.Logger) *Progress {
 
 func (w *worker) newShard(status Status) *Progress {
 	p := &Progress{worker: w, run: rand.Uint64(), stats: map[*dsl.Node]*Node{}, ports: map[plan.Port]*Port{}, results: map[*dsl.Node]*Sampler{}}
+	p.Life.changed = w.Changed
 	p.Life.Set(status, "")
 	p.Watermark.Store(columnar.MinTime)
 	for key, point := range w.Monitor.ports {
@@ -181,15 +183,18 @@ func (p *Progress) Track(positions func(source *dsl.Node) map[connectors.Split]l
 
 // Returned sets the final status of the worker.
 func (p *Progress) Returned(err error) {
-	p = p.Shard(0)
+	p.Shard(0).Life.Set(p.Outcome(err))
+}
+
+// Outcome returns the final status of a worker whose run returns err.
+func (p *Progress) Outcome(err error) (_ Status, cause string) {
 	switch {
 	case err != nil:
-		p.Life.Set(StatusFailed, p.graph.Hide(err.Error()))
-	case p.Ended.Load():
-		p.Life.Set(StatusEnded, "")
-	default:
-		p.Life.Set(StatusStopped, "")
+		return StatusFailed, p.graph.Hide(err.Error())
+	case p.Shard(0).Ended.Load():
+		return StatusEnded, ""
 	}
+	return StatusStopped, ""
 }
 
 // Gauge publishes the watermark of a chain.

@@ -47,8 +47,15 @@ func (s *NodeStats) counts() []*int64 {
 }
 
 // Report returns this shard's counters, lag and watermark, for the other workers.
-func (p *Progress) Report() []byte {
-	s := p.measure()
+func (p *Progress) Report() []byte { return p.encode(p.measure()) }
+
+// Summary returns Snapshot, and a function that returns it in the form of Report.
+func (p *Progress) Summary() (Stats, func() []byte) {
+	sum := p.sum()
+	return sum.Stats, func() []byte { return p.encode(sum) }
+}
+
+func (p *Progress) encode(s tally) []byte {
 	r := report{Run: p.run, Status: s.Status, RowsIn: s.RowsIn, Commits: s.Commits, Aborts: s.Aborts, CommitMedian: s.CommitMedian}
 	r.Watermark = eventtime.Time(p.Watermark.Load())
 	for i, n := range s.Nodes {

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // worker is what the shards of one process share.
@@ -15,6 +16,7 @@ import (
 // A shard's Progress stays when the shard leaves, so a worker's counters never fall.
 type worker struct {
 	Monitor *Monitor
+	Changed wait.Signal // the status of a shard has changed
 
 	graph  *dsl.Graph
 	logger *slog.Logger

@@ -9,36 +9,47 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // Status is the stage of a pipeline's life.
 type Status string
 
-// The statuses. The last three are final.
+// The statuses of a worker. The last three are final.
 const (
 	StatusStarting   Status = "starting"   // creating topics and joining the group
 	StatusStandby    Status = "standby"    // other workers run the pipeline
 	StatusRestoring  Status = "restoring"  // loading positions and state
 	StatusRebuilding Status = "rebuilding" // reading the input again for a changed operator
 	StatusRunning    Status = "running"    // processing rows, or waiting for them
+	StatusPaused     Status = "paused"     // reading no source until the pipeline is resumed
 	StatusRetrying   Status = "retrying"   // a source or sink is unavailable, or no epoch has succeeded since a transient failure
 	StatusEnded      Status = "ended"      // all input was read and committed
 	StatusStopped    Status = "stopped"    // the context of Run is done
 	StatusFailed     Status = "failed"     // Run returned an error
 )
 
+// The statuses that only the log tells, of a pipeline without workers.
+const (
+	StatusFinished Status = "finished" // its last worker has StatusEnded
+	StatusLost     Status = "lost"     // its last worker has left no final report: it was killed, froze or was cut off
+)
+
 // urgency orders the statuses of shards. A worker or a pipeline has the last that one of its shards has.
 var urgency = []Status{
-	StatusStandby, StatusRunning, StatusStarting, StatusRestoring, StatusRebuilding, StatusRetrying, StatusEnded, StatusStopped, StatusFailed,
+	StatusStandby, StatusPaused, StatusRunning, StatusStarting, StatusRestoring, StatusRebuilding, StatusRetrying, StatusEnded, StatusStopped, StatusFailed,
 }
 
 // Final reports whether Run has returned.
-func Final(s Status) bool { return outranks(s, StatusRetrying) }
+func Final(s Status) bool { return Outranks(s, StatusRetrying) }
 
-func outranks(s, other Status) bool { return slices.Index(urgency, s) > slices.Index(urgency, other) }
+// Outranks reports whether a status is more urgent than another.
+func Outranks(s, other Status) bool { return slices.Index(urgency, s) > slices.Index(urgency, other) }
 
 // Lifecycle holds a shard's Status and the times of its epochs.
 type Lifecycle struct {
+	changed wait.Signal // may be nil
+
 	mu                sync.Mutex
 	status            Status
 	cause             string
@@ -57,6 +68,7 @@ func (l *Lifecycle) Set(s Status, cause string) {
 func (l *Lifecycle) set(s Status, cause string) {
 	if s != l.status {
 		l.since = time.Now()
+		l.changed.Notify()
 	}
 	l.status, l.cause = s, cause
 }
@@ -104,6 +116,7 @@ func (l *Lifecycle) setOutage(of outageKey, cause string) (changed, anyOfKind bo
 	}
 	if hadAny != (len(l.outages) > 0) && l.status == StatusRunning {
 		l.since = time.Now()
+		l.changed.Notify()
 	}
 	for key := range l.outages {
 		anyOfKind = anyOfKind || key.node.Kind == of.node.Kind
@@ -167,7 +180,7 @@ func (w *worker) Status() Status {
 	status := StatusStandby
 	for _, shard := range w.all() {
 		var s Stats
-		if shard.Life.report(&s); outranks(s.Status, status) {
+		if shard.Life.report(&s); Outranks(s.Status, status) {
 			status = s.Status
 		}
 	}

@@ -23,7 +23,7 @@ func (t *tally) add(o tally) {
 			part.dropLevels()
 		}
 	}
-	if outranks(o.Status, t.Status) || o.Status == t.Status && o.StatusSince.After(t.StatusSince) {
+	if Outranks(o.Status, t.Status) || o.Status == t.Status && o.StatusSince.After(t.StatusSince) {
 		t.Status, t.StatusSince, t.Cause = o.Status, o.StatusSince, o.Cause
 	}
 	if o.HasTime && (!t.HasTime || o.Watermark.Before(t.Watermark)) {

@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
@@ -31,35 +32,54 @@ type Observer struct {
 	turn           chan struct{} // a lock on the fields below, held across requests
 	splits, shards tail
 	reports        monitor.Reports
+	status         *statuslog.Topic
 }
 
 // New returns an observer of a pipeline. own is the progress of this process if it is one of the workers.
 func New(name string, own *monitor.Progress) *Observer {
 	return &Observer{
-		name: name, own: own, turn: make(chan struct{}, 1),
+		name: name, own: own, turn: make(chan struct{}, 1), status: statuslog.NewTopic(name),
 		splits: tail{keys: []string{committed.EpochKey, committed.LayoutKey}},
 		shards: tail{keys: []string{committed.EpochKey, committed.StatsKey}, window: shardsWindow},
 	}
 }
 
 // Overview describes the pipeline as it is now.
-func (o *Observer) Overview(ctx context.Context, c *client.Client) (_ Overview, err error) {
+func (o *Observer) Overview(ctx context.Context, c *client.Client) (Overview, error) {
 	select {
 	case o.turn <- struct{}{}:
 		defer func() { <-o.turn }()
 	case <-ctx.Done():
 		return Overview{}, ctx.Err()
 	}
+	all, err := o.read(ctx, c)
+	if err == nil && all.Status == monitor.StatusLost { // or a worker has joined and reported since the group was read
+		return o.read(ctx, c)
+	}
+	return all, err
+}
+
+func (o *Observer) read(ctx context.Context, c *client.Client) (_ Overview, err error) {
 	f := &facts{shards: make([]shardFacts, 1)}
 	if f.workers, err = membership.Describe(ctx, c, o.name); err != nil {
+		return Overview{}, err
+	}
+	reported, warning := false, ""
+	switch err := o.status.CatchUp(ctx, c); {
+	case err == nil:
+		f.board, reported = o.status.Board(), true
+	case errors.Is(err, client.ErrNotAuthorized):
+		warning = "failures, pauses and counters are not shown: that needs read on the topic " + o.status.Name()
+	case !errors.Is(err, client.ErrUnknownTopic):
 		return Overview{}, err
 	}
 	if err := o.readOffsets(ctx, c, f); err != nil {
 		return Overview{}, err
 	}
 	switch err := o.readLayout(ctx, c, f); {
-	case errors.Is(err, client.ErrNotAuthorized) && (len(f.workers) > 0 || f.shards[0].epoch > 0):
+	case errors.Is(err, client.ErrNotAuthorized) && (len(f.workers) > 0 || f.shards[0].epoch > 0 || reported):
 		f.denied = true
+	case errors.Is(err, ErrUnknownPipeline) && reported: // it has never started
 	case err != nil:
 		return Overview{}, err
 	case f.layout == nil:
@@ -67,6 +87,9 @@ func (o *Observer) Overview(ctx context.Context, c *client.Client) (_ Overview, 
 	}
 	f.now = time.Now()
 	all := f.overview()
+	if all.Warning = warning; o.own != nil {
+		all.Stats = nil
+	}
 	if stats, ok := o.reports.Sum(o.own); ok && f.layout != nil {
 		stats.Epoch, stats.LastCommit = all.Epoch, all.LastCommit
 		all.Stats = &stats
@@ -89,7 +112,9 @@ func (o *Observer) readOffsets(ctx context.Context, c *client.Client, f *facts) 
 		return nil
 	}
 	ends, err := c.ListOffsets(ctx, client.LastStable, slices.Collect(maps.Keys(offsets))...)
-	if err != nil {
+	if errors.Is(err, client.ErrUnknownTopic) { // which may be why the pipeline has failed
+		return nil
+	} else if err != nil {
 		return err
 	}
 	f.inputs = map[client.TopicPartition]input{}

@@ -1,5 +1,5 @@
 // Package overview describes a pipeline from what its workers leave in the log: the group, its offsets,
-// the layout, and each shard's last epoch and report. It needs no pipeline file, asks no worker, and
+// the layout, each shard's last epoch and report, and the status topic. It needs no pipeline file, asks no worker, and
 // changes nothing.
 package overview
 
@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -20,7 +21,8 @@ const usualWait = 2 * time.Second
 
 // Overview is a pipeline as the log knows it.
 type Overview struct {
-	// Status is StatusStopped without workers, StatusStarting while a shard has none, and else StatusRunning.
+	// Status is StatusStarting while a shard has no worker, and else the most urgent that those workers report.
+	// Without workers it is StatusFailed, StatusFinished, StatusStopped, StatusLost or StatusPaused.
 	// A worker that has died or frozen counts until its session expires.
 	Status     monitor.Status
 	Epoch      uint64    // the last that every shard has committed
@@ -37,8 +39,19 @@ type Overview struct {
 	Waited  time.Duration
 
 	// Stats adds up the shards' counters, which they report once a second. Each counts since it came to
-	// its worker. It is nil for a pipeline of one shard, which reports none.
+	// its worker. A pipeline of one shard reports every two seconds, and keeps the counters of its last run.
+	// It is nil if nothing was reported.
 	Stats *monitor.Stats
+
+	// Since is when the pipeline got its Status; for StatusLost, its last sign of life. It is zero if unknown.
+	Since time.Time
+	// Version, File and Dir are those of the worker that has shard 0, or had it last; see engine.Options.
+	Version, File, Dir string
+	LastError          LastError
+	// Pause is set while a pause is ordered, also before the workers have paused and after they have failed.
+	Pause *PauseInfo
+	// Warning says why the status topic could not be read, or is "".
+	Warning string
 }
 
 // Shard is one shard of an Overview.
@@ -65,6 +78,10 @@ type Worker struct {
 	Console string // see engine.Options.Console
 	Shards  []int  // that it runs
 	Why     string // why it stands by, if it runs none
+
+	// Status and Host are "" if it writes no reports, and then it cannot be paused either.
+	Status monitor.Status
+	Host   string
 }
 
 // facts is what the log held at one moment.
@@ -75,6 +92,7 @@ type facts struct {
 	layout  *layout.Layout // nil unless it is spread
 	shards  []shardFacts   // one without a layout
 	denied  bool           // there may be a layout
+	board   statuslog.Board
 }
 
 // input is how far a partition has been committed.
@@ -112,6 +130,7 @@ func (f *facts) overview() Overview {
 	} else if awaited, since := f.awaited(o.Epoch); len(awaited) > 0 && f.now.Sub(since) > usualWait {
 		o.Awaited, o.Waited = awaited, f.now.Sub(since)
 	}
+	f.addReports(&o)
 	return o
 }
 

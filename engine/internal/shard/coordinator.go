@@ -87,7 +87,10 @@ func (s *Shard) newGeneration(ctx context.Context) (*dataflow.Generation, Splits
 	}
 	g.Throttle(s.Outboxes.Full())
 	s.beginEpoch()
-	s.Progress.Life.Attempt(monitor.StatusRunning)
+	s.pause = pausing{}
+	if s.followPause(g); !s.pause.on {
+		s.Progress.Life.Attempt(monitor.StatusRunning)
+	}
 	return g, splits, nil
 }
 
@@ -143,6 +146,7 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 	if err := s.awaitEpochEnd(ctx, g); err != nil {
 		return false, err
 	}
+	s.followPause(g)
 	stopping, ended, e := s.stopped(ctx), g.Ended(), s.NextEpoch()
 	if stopping {
 		g.StopReading()
@@ -194,9 +198,15 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 		return s.txn.full() || s.lockstep.full(s.txn.limits.bytes) || memory.full(s.State.Memory()) && g.HasRows()
 	}
 	idle := func() bool { return early && g.Drained() && (g.HasRows() || s.open.sweeping) }
-	noInput := func() bool { return g.Ended() || s.Unfinished() || g.Paused() }
+	resting := s.pause.settled() && (s.lockstep == nil || !s.lockstep.draining)
+	noInput := func() bool { return g.Ended() || s.Unfinished() || g.Paused() && !resting }
 	for !s.stopped(ctx) && (g.Throttled() || !noInput()) && !full() && !idle() && !(early && s.commitUrgent(g)) && s.Outboxes.Err() == nil {
+		paused, ordered := s.pauseWanted()
+		if paused != s.pause.on || s.pause.settling() && early {
+			break
+		}
 		select {
+		case <-ordered:
 		case <-longest.C:
 			return nil
 		case <-quick.C:
@@ -265,5 +275,5 @@ func (s *Shard) epochSucceeded(g *dataflow.Generation, acks *dataflow.Acks) {
 	if !s.open.tentative {
 		g.MeasureState()
 	}
-	s.Progress.Life.Set(monitor.StatusRunning, "")
+	s.Progress.Life.Set(s.settlePause(acks), "")
 }

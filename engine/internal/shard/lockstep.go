@@ -24,6 +24,7 @@ type lockstep struct {
 	reader *shuffle.Reader
 
 	draining bool
+	stepping bool                // some shard had steps left after the last epoch
 	next     *committed.Lockstep // what the open epoch commits
 	crowding int                 // the senders' share of an epoch is halved this often
 	calm     int                 // epochs since crowding has changed
@@ -98,6 +99,7 @@ func (s *Shard) runLockstep(ctx context.Context, g *dataflow.Generation) error {
 	if err := s.awaitEpochEnd(ctx, g); err != nil {
 		return err
 	}
+	s.followPause(g)
 	if l.draining = l.draining || s.cutDue(); l.draining {
 		g.StopReading()
 	}
@@ -171,6 +173,8 @@ func (s *Shard) sendBarrier(ctx context.Context, g *dataflow.Generation, heard *
 	b, news := g.Link.Barrier()
 	l.draining = l.draining || heard.Any&exchange.Draining != 0
 	unfinished := len(acks.Unfinished) > 0
+	l.stepping = heard.Any&exchange.Unfinished != 0
+	throttled := s.Outboxes.Full() || s.pause.on && !unfinished && !l.stepping // which also pauses a worker that cannot read the order
 	quiet := l.draining && !news && l.writer.Sent() == 0 && !unfinished && !s.deliversFirst()
 	if quiet && (s.Last.Lockstep == nil || !s.Last.Lockstep.Quiet) { // after the cut, no shard has all the state to repair a loss
 		if err := s.Log.WatchChangelog(ctx, s.Last); err != nil {
@@ -178,7 +182,7 @@ func (s *Shard) sendBarrier(ctx context.Context, g *dataflow.Generation, heard *
 		}
 	}
 	for flag, set := range map[exchange.Flags]bool{
-		exchange.Unfinished: unfinished, exchange.Throttled: s.Outboxes.Full(), exchange.Crowded: s.crowded(),
+		exchange.Unfinished: unfinished, exchange.Throttled: throttled, exchange.Crowded: s.crowded(),
 		exchange.Draining: l.draining, exchange.Quiet: quiet,
 	} {
 		if set {

@@ -80,6 +80,8 @@ type Shard struct {
 	ExchangeBytes int64
 	// Stop is closed to ask for the last epoch.
 	Stop <-chan struct{}
+	// Paused, if not nil, reports whether the pipeline is paused, and returns a channel that is closed when that may have changed.
+	Paused func() (bool, <-chan struct{})
 
 	Owner    *ownership.Owner
 	Outboxes *outbox.Set
@@ -102,6 +104,7 @@ type Shard struct {
 	closing          closing
 	lockstep         *lockstep // nil unless a generation runs among other shards
 	cuts             cuts
+	pause            pausing
 	stopSeen         time.Time // see stoppedFor
 	times            commitTimes
 	releasedAdvanced time.Time // see advanceReleased

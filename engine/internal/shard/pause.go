@@ -1,0 +1,61 @@
+package shard
+
+import (
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/monitor"
+)
+
+// A shard that is paused keeps its seat, its state and its term, and goes on with epochs in which no split reads.
+// So reads by key, lag, intakes and deliveries work as ever. It has paused once the results of all that was read
+// are committed, which can take steps, and among other shards an epoch for each exchange.
+
+// pausing is how far a generation has come with a pause.
+type pausing struct {
+	on   bool // its splits are suspended
+	left int  // how many epochs without steps must still pass
+}
+
+// settling reports whether results are under way, so that epochs should end at once.
+func (p pausing) settling() bool { return p.on && p.left > 0 }
+
+// settled reports whether the generation has paused.
+func (p pausing) settled() bool { return p.on && p.left == 0 }
+
+// pauseWanted reports whether the pipeline is paused, and returns a channel that is closed when that may have changed.
+func (s *Shard) pauseWanted() (bool, <-chan struct{}) {
+	if s.Paused == nil {
+		return false, nil
+	}
+	return s.Paused()
+}
+
+// followPause suspends the splits, or lets them read again. Call it before a barrier, which ends the reads in progress.
+func (s *Shard) followPause(g *dataflow.Generation) {
+	if wanted, _ := s.pauseWanted(); wanted != s.pause.on {
+		s.pause = pausing{on: wanted, left: s.epochsToSettle()}
+		g.Suspend(wanted)
+		if !wanted {
+			s.Progress.Life.Attempt(monitor.StatusRunning)
+		}
+	}
+}
+
+func (s *Shard) epochsToSettle() int {
+	if s.lockstep == nil {
+		return 1
+	}
+	return 3 + len(s.Plan.Stages) // a shard that knows of no pause stops reading two epochs after it is throttled
+}
+
+// settlePause counts an epoch that has succeeded, and returns the shard's status.
+func (s *Shard) settlePause(acks *dataflow.Acks) monitor.Status {
+	if len(acks.Unfinished) > 0 || s.open.sweeping || s.lockstep != nil && s.lockstep.stepping {
+		s.pause.left = s.epochsToSettle()
+	} else {
+		s.pause.left = max(s.pause.left-1, 0)
+	}
+	if s.pause.settled() {
+		return monitor.StatusPaused
+	}
+	return monitor.StatusRunning
+}

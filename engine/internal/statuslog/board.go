@@ -1,0 +1,168 @@
+// Package statuslog keeps a pipeline's status topic: what its workers report, its last error, and whether it is
+// paused. The records are JSON, written outside transactions. No result of the pipeline depends on them.
+package statuslog
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/monitor"
+)
+
+// The keys of the topic. docs/reference/status.md describes their values.
+const (
+	PauseKey   = "pause"
+	HoldKey    = "hold"
+	FailureKey = "error"
+	reportKey  = "worker/" // followed by a random ID of the run
+)
+
+// maxReports bounds the reports that a reader keeps. It is twice the most shards of a pipeline.
+const maxReports = 2048
+
+// Report is what one run of a worker says of itself.
+//
+// Each run has a key of its own, so neither a refused deploy nor a process that wakes from a freeze can
+// overwrite the report of another with the same name. Began and Led put runs in order without a clock: each
+// is greater than all that the topic had then.
+type Report struct {
+	Worker  string `json:"worker"`
+	Version string `json:"version"`
+	Host    string `json:"host,omitempty"`
+	Console string `json:"console,omitempty"`
+	File    string `json:"file,omitempty"`
+	Dir     string `json:"dir,omitempty"`
+
+	Began int64 `json:"began"`        // when it last joined the group
+	Led   int64 `json:"led,omitzero"` // when it last got shard 0
+
+	Status   monitor.Status  `json:"state"`
+	Since    time.Time       `json:"since"`
+	Obeys    int64           `json:"obeys,omitzero"` // the offset of the last pause or resumption that it has seen
+	Counters json.RawMessage `json:"counters,omitempty"`
+
+	Place `json:"-"`
+}
+
+// Failure is a pipeline's last error.
+type Failure struct {
+	Text   string `json:"text"`
+	Worker string `json:"worker,omitempty"`
+	// Fatal is set if it left the pipeline without workers, and Refused if it kept a version from
+	// starting while workers ran.
+	Fatal   bool      `json:"fatal,omitzero"`
+	Refused bool      `json:"refused,omitzero"`
+	At      time.Time `json:"at"`
+
+	Place `json:"-"`
+}
+
+// Order is a pause or a hold, or the end of one. An end is no tombstone, which a reader could miss.
+type Order struct {
+	On     bool      `json:"on"`
+	By     string    `json:"by,omitempty"`
+	Reason string    `json:"reason,omitempty"`
+	At     time.Time `json:"at"`
+	Holder string    `json:"holder,omitempty"` // random; tells a hold from the one that has replaced it
+
+	Place `json:"-"`
+}
+
+// Place is where a record lies in the topic.
+type Place struct {
+	Key     string
+	Offset  int64
+	Written time.Time // by the writer's clock
+}
+
+// Board is the last value of each key.
+type Board struct {
+	// Pause keeps the shards from reading. Hold also makes the workers leave the group.
+	Pause, Hold Order
+	Failure     Failure // Text is "" if there is none
+
+	reports map[string]Report // by key
+	next    int64             // the offset after the last record that was read
+}
+
+// apply takes a record. It ignores one that it does not understand, which a later release may have written.
+func (b *Board) apply(at Place, value []byte) {
+	switch {
+	case at.Key == PauseKey:
+		b.Pause = decode[Order](value)
+		b.Pause.Place = at
+	case at.Key == HoldKey:
+		b.Hold = decode[Order](value)
+		b.Hold.Place = at
+	case at.Key == FailureKey:
+		b.Failure = decode[Failure](value)
+		b.Failure.Place = at
+	case strings.HasPrefix(at.Key, reportKey):
+		delete(b.reports, at.Key)
+		if r := decode[Report](value); r.Worker != "" && len(b.reports) < maxReports {
+			r.Place = at
+			b.reports[at.Key] = r
+		}
+	}
+}
+
+func decode[T any](value []byte) (v T) {
+	if json.Unmarshal(value, &v) != nil {
+		return *new(T)
+	}
+	return v
+}
+
+// Leader returns the report of the run that had shard 0 last. Its end is the pipeline's, whenever the
+// standbys ended. If no run has had the shard, it returns the latest that has ended.
+func (b Board) Leader() (Report, bool) {
+	return b.latest(func(r Report) bool { return r.Led > 0 || monitor.Final(r.Status) }, func(r Report) int64 { return r.Led })
+}
+
+// Of returns the report of the run that is in the group under a name. It has none if its release is older than
+// the topic, or it lacks the ACLs.
+func (b Board) Of(worker, version string) (Report, bool) {
+	r, ok := b.latest(func(r Report) bool { return r.Worker == worker }, Report.stamp)
+	// While the group rebalances it does not tell versions.
+	return r, ok && !monitor.Final(r.Status) && (version == "" || version == r.Version)
+}
+
+// BegunSince reports whether a worker has joined the group since the record at an offset was written.
+func (b Board) BegunSince(offset int64) bool {
+	_, ok := b.latest(func(r Report) bool { return r.Began > offset+1 }, Report.stamp)
+	return ok
+}
+
+func (b Board) latest(match func(Report) bool, rank func(Report) int64) (last Report, found bool) {
+	for _, r := range b.reports {
+		if match(r) && (!found || cmp.Or(cmp.Compare(rank(r), rank(last)), cmp.Compare(r.Offset, last.Offset)) > 0) {
+			last, found = r, true
+		}
+	}
+	return last, found
+}
+
+func (r Report) stamp() int64 { return max(r.Began, r.Led) }
+
+// nextStamp returns a value for Began or Led. The offsets alone would begin again in a recreated topic.
+func (b Board) nextStamp() int64 {
+	last, _ := b.latest(func(Report) bool { return true }, Report.stamp)
+	return max(b.next, last.stamp()) + 1
+}
+
+// outdated returns the keys of the reports that are neither the leader's nor a member's.
+func (b Board) outdated(members []string) []string {
+	rest := maps.Clone(b.reports)
+	leader, _ := b.Leader()
+	delete(rest, leader.Key)
+	for _, name := range members {
+		if r, ok := b.Of(name, ""); ok {
+			delete(rest, r.Key)
+		}
+	}
+	return slices.Sorted(maps.Keys(rest))
+}

@@ -1,0 +1,339 @@
+package statuslog
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/log/client"
+)
+
+const (
+	// A worker reports a new status after reportGap at most, new counters after countEvery, and else after
+	// aliveEvery, which tells about when a lost worker was last alive.
+	reportGap  = 50 * time.Millisecond
+	countEvery = 2 * time.Second
+	aliveEvery = time.Minute
+	// writeTimeout bounds a report, so that a log that is out of reach does not hold up the end of a run.
+	writeTimeout = 3 * time.Second
+	// The pause before the topic is tried again doubles between these.
+	retryFirst, retryMax = 100 * time.Millisecond, time.Minute
+)
+
+// ReporterOptions configures a Reporter.
+type ReporterOptions struct {
+	Client    *client.Client
+	Pipeline  string
+	Principal string // for the warning about ACLs; "" if unknown
+	Logger    *slog.Logger
+	Progress  *monitor.Progress
+	Self      Report // the fields that describe the process
+	Mute      bool   // it reads and writes nothing, and so knows of no pause
+}
+
+// Reporter is one run's link to the status topic. It follows the orders there, and reports the run once that
+// joins the group. If the topic is denied, it warns once and the run goes on without it.
+type Reporter struct {
+	ReporterOptions
+	*Topic
+	key        string
+	readable   wait.Signal // the topic has been read, so it can be followed
+	warnOnce   sync.Once
+	background sync.WaitGroup
+	stop       context.CancelFunc
+
+	mu         sync.Mutex
+	began, led int64
+	usable     bool // the topic has been read
+	untidy     bool // reports may have become outdated
+
+	turn     chan struct{} // a lock on the fields below, held across requests
+	producer *client.Producer
+	last     gist
+	lastAt   time.Time
+}
+
+// gist is what is worth a new report when it changes.
+type gist struct {
+	status                              monitor.Status
+	cause                               string
+	began, led, obeys                   int64
+	in, out, late, errors, lag, backlog int64
+	lagKnown                            bool
+}
+
+// Start returns a reporter that works in the background, until Finish.
+func Start(ctx context.Context, o ReporterOptions) *Reporter {
+	r := &Reporter{ReporterOptions: o, Topic: NewTopic(o.Pipeline), key: reportKey + rand.Text(), readable: wait.NewSignal(), turn: make(chan struct{}, 1)}
+	if ctx, r.stop = context.WithCancel(ctx); !o.Mute {
+		r.background.Go(func() { r.follow(ctx) })
+		r.background.Go(func() { r.keepReporting(ctx) })
+	}
+	return r
+}
+
+// Refresh reads the orders that were given before the call. It fails only if another attempt may succeed.
+func (r *Reporter) Refresh(ctx context.Context) error {
+	if r.Mute {
+		return nil
+	}
+	err := r.CatchUp(ctx, r.Client)
+	if err == nil {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.usable = true
+		r.readable.Notify()
+	}
+	return r.tolerate(ctx, err)
+}
+
+// Joining creates the topic, and begins the reports. Call it before each time that the run joins the group.
+func (r *Reporter) Joining(ctx context.Context) error {
+	if r.Mute {
+		return nil
+	}
+	if err := r.tolerate(ctx, r.Create(ctx, r.Client)); err != nil {
+		return err
+	}
+	defer r.readable.Notify() // an ACL that is granted later takes effect
+	return r.stamp(ctx, &r.began)
+}
+
+// Leading is Refresh for a run that has just got shard 0.
+func (r *Reporter) Leading(ctx context.Context) error { return r.stamp(ctx, &r.led) }
+
+func (r *Reporter) stamp(ctx context.Context, stamp *int64) error {
+	if err := r.Refresh(ctx); err != nil {
+		return err
+	}
+	next := r.Board().nextStamp()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	*stamp, r.untidy = max(next, r.began+1), true
+	r.Progress.Changed.Notify()
+	return nil
+}
+
+// tolerate returns an error that may pass. It warns of any other, except that the topic does not exist yet.
+func (r *Reporter) tolerate(ctx context.Context, err error) error {
+	switch {
+	case err == nil, errors.Is(err, client.ErrUnknownTopic):
+		return nil
+	case ctx.Err() != nil, errors.Is(err, client.ErrRetriable), errors.As(err, new(*net.OpError)), errors.As(err, new(*net.DNSError)):
+		return err
+	case errors.Is(err, client.ErrNotAuthorized):
+		r.warn(fmt.Sprintf("an administrator can allow that with: millrace acl create --allow %s --operation create,read,write --topic %s",
+			shell.Quote(cmp.Or(r.Principal, "User:NAME")), r.Name()))
+	default:
+		r.Logger.Debug("could not use the status topic", "error", err) // follow tries again, and warns if that lasts
+	}
+	return nil
+}
+
+func (r *Reporter) warn(why string) {
+	r.warnOnce.Do(func() { r.Logger.Warn("this worker cannot report its status or be paused; " + why) })
+}
+
+// follow keeps the board current, from when the topic has been read or should exist.
+func (r *Reporter) follow(ctx context.Context) {
+	select {
+	case <-r.readable:
+	case <-ctx.Done():
+		return
+	}
+	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
+		began, err := time.Now(), r.open(ctx)
+		if err == nil {
+			err = r.Follow(ctx, r.Client)
+		}
+		if pause == retryMax && r.tolerate(ctx, err) == nil {
+			r.warn(err.Error())
+		}
+		if time.Since(began) > retryMax {
+			pause = retryFirst
+		}
+		select {
+		case <-time.After(pause):
+		case <-r.readable:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// open reads the topic, which it creates only if the run has never had it: whoever has deleted it
+// may be deleting the pipeline.
+func (r *Reporter) open(ctx context.Context) error {
+	r.mu.Lock()
+	usable := r.usable
+	r.mu.Unlock()
+	if !usable {
+		if err := r.Create(ctx, r.Client); err != nil {
+			return err
+		}
+	}
+	err := r.CatchUp(ctx, r.Client)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.usable = r.usable || err == nil
+	return err
+}
+
+func (r *Reporter) keepReporting(ctx context.Context) {
+	tick := time.NewTicker(countEvery)
+	defer tick.Stop()
+	for paused := false; wait.For(ctx, reportGap) == nil; {
+		pause, hold, changed := r.Orders()
+		if paused != (pause.On || hold.On) {
+			paused = !paused
+			r.announce(pause, hold)
+		}
+		r.report(ctx, "", "")
+		select {
+		case <-r.Progress.Changed:
+		case <-changed:
+		case <-tick.C:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// announce logs a pause or its end. An end is a warning too: whoever saw the beginning must see it.
+func (r *Reporter) announce(pause, hold Order) {
+	if hold.On {
+		pause = hold
+	}
+	if !pause.On {
+		r.Logger.Warn("the pipeline is resumed")
+		return
+	}
+	r.Logger.Warn("the pipeline is paused until `millrace pipeline resume "+r.Pipeline+"`", "by", pause.By, "reason", pause.Reason)
+}
+
+// Leaving reports the status that the run is about to have, and the cause of a failure. Call it before the run
+// leaves the group, or it would look lost until it has closed its stores.
+func (r *Reporter) Leaving(status monitor.Status, cause string) {
+	r.report(context.Background(), status, cause)
+}
+
+// report writes a report if there is news. status and cause, unless "", replace those that the run has now.
+func (r *Reporter) report(ctx context.Context, status monitor.Status, cause string) {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	select {
+	case r.turn <- struct{}{}:
+		defer func() { <-r.turn }()
+	case <-ctx.Done():
+		return
+	}
+	r.mu.Lock()
+	began, led, usable, untidy := r.began, r.led, r.usable, r.untidy
+	r.mu.Unlock()
+	if began == 0 || !usable {
+		return
+	}
+	stats, counters := r.Progress.Summary()
+	if status == "" && monitor.Final(r.last.status) && !monitor.Final(stats.Status) {
+		return // the run is ending
+	}
+	board, report := r.Board(), r.Self
+	report.Began, report.Led, report.Obeys = began, led, board.Pause.Offset
+	if report.Status, report.Since = stats.Status, stats.StatusSince; status != "" && status != stats.Status {
+		report.Status, report.Since, stats.Cause = status, time.Now(), cause
+	}
+	now := gistOf(report, stats)
+	if _, listed := board.reports[r.key]; now == r.last && !untidy && (listed || time.Since(r.lastAt) < countEvery) && time.Since(r.lastAt) < aliveEvery {
+		return
+	}
+	report.Counters = counters()
+	entries := []Entry{{r.key, report}}
+	if now.cause != "" && now.cause != r.last.cause {
+		entries = slices.Insert(entries, 0, Entry{FailureKey, Failure{Text: Shorten(now.cause), Worker: report.Worker, At: time.Now()}})
+	}
+	if untidy {
+		entries = append(entries, r.tidy(ctx, board, report)...)
+	}
+	if r.send(ctx, entries) {
+		r.last, r.lastAt = now, time.Now()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.untidy = r.began != began || r.led != led
+	}
+}
+
+func gistOf(r Report, s monitor.Stats) gist {
+	g := gist{r.Status, s.Cause, r.Began, r.Led, r.Obeys, s.RowsIn, s.RowsOut, s.Late, s.Errors, s.Lag.Rows, 0, s.Lag.Known}
+	for _, n := range s.Nodes {
+		g.backlog += n.Remote.BacklogBytes
+	}
+	return g
+}
+
+// tidy returns tombstones for the reports of runs that are gone. A run that only seems so, because it is
+// frozen or about to join, misses its report and writes it again.
+func (r *Reporter) tidy(ctx context.Context, board Board, own Report) (entries []Entry) {
+	workers, err := membership.Describe(ctx, r.Client, r.Pipeline)
+	if err != nil {
+		return nil // the next run does it
+	}
+	names := []string{own.Worker}
+	for _, w := range workers {
+		names = append(names, w.Name)
+	}
+	own.Key = r.key
+	board.reports[r.key] = own
+	for _, key := range board.outdated(names) {
+		if key != r.key {
+			entries = append(entries, Entry{Key: key})
+		}
+	}
+	return entries
+}
+
+// send reports whether the entries were written. The caller has the turn.
+func (r *Reporter) send(ctx context.Context, entries []Entry) bool {
+	if r.producer == nil {
+		r.producer = r.Client.NewProducer(client.ProducerOptions{Logger: slog.New(slog.DiscardHandler)}) // the shards tell of an outage
+	}
+	err := r.write(ctx, r.producer, entries)
+	if err != nil {
+		_, _ = r.tolerate(ctx, err), r.producer.Close()
+		r.producer = nil
+	}
+	return err == nil
+}
+
+// Finish writes how the run has ended, which its Progress must show, and ends the goroutines. If the run was
+// replaced by another process of its name, it only removes its report.
+func (r *Reporter) Finish(replaced bool) {
+	r.stop()
+	r.background.Wait()
+	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
+	defer cancel()
+	switch stats := r.Progress.Snapshot(); {
+	case r.Mute:
+	case replaced:
+		r.send(ctx, []Entry{{Key: r.key}})
+	case stats.Status == monitor.StatusFailed:
+		if err := r.Fail(ctx, r.Client, r.Self.Worker, stats.Cause, r.began > 0); err != nil {
+			r.Logger.Debug("could not report the failure", "error", err)
+		}
+		fallthrough
+	default:
+		r.report(ctx, stats.Status, stats.Cause)
+	}
+	if r.producer != nil {
+		_ = r.producer.Close() // it has nothing left to send
+	}
+}

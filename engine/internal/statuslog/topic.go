@@ -1,0 +1,213 @@
+package statuslog
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/client"
+)
+
+const (
+	// longPoll is how long a broker holds the fetch of a follower, to which it answers at once when there is news.
+	longPoll = 5 * time.Second
+	// MaxText is the most bytes of an error or a reason that a record has.
+	MaxText = 4 << 10
+)
+
+// Topic reads and writes the status topic of a pipeline. It is safe for concurrent use, and needs no closing.
+type Topic struct {
+	pipeline string
+	at       client.TopicPartition
+
+	mu      sync.Mutex
+	id      [16]byte
+	board   Board
+	changed chan struct{} // closed and replaced when the pause or the hold changes
+}
+
+// NewTopic returns the topic of a pipeline, of which it has read nothing.
+func NewTopic(pipeline string) *Topic {
+	return &Topic{
+		pipeline: pipeline, at: client.TopicPartition{Topic: pipeline + topicname.StatusSuffix},
+		board: Board{reports: map[string]Report{}}, changed: make(chan struct{}),
+	}
+}
+
+// Name returns the topic's name.
+func (t *Topic) Name() string { return t.at.Topic }
+
+// Create creates the topic unless it exists. Compaction skips the active segment, and every reader begins at
+// the start, so segments are small. Managed services that refuse that size accept the age.
+func (t *Topic) Create(ctx context.Context, c *client.Client) error {
+	return t.explain("create", c.EnsureTopics(ctx, client.TopicSpec{
+		Name: t.Name(), Partitions: 1, Configs: map[string]string{"cleanup.policy": "compact"},
+		Tuning: map[string]string{"segment.bytes": "1048576", "segment.ms": "14400000", "delete.retention.ms": "3600000"},
+	}))
+}
+
+// Board returns what has been read.
+func (t *Topic) Board() Board {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	b := t.board
+	b.reports = maps.Clone(b.reports)
+	return b
+}
+
+// Orders returns the pause and the hold as they have been read, and a channel that is closed when either changes.
+func (t *Topic) Orders() (pause, hold Order, changed <-chan struct{}) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.board.Pause, t.board.Hold, t.changed
+}
+
+// CatchUp reads all that was written before the call. It fails with client.ErrUnknownTopic if there is no topic.
+func (t *Topic) CatchUp(ctx context.Context, c *client.Client) error {
+	described, err := c.DescribeTopic(ctx, t.Name())
+	if err != nil {
+		return t.explain("read", err)
+	}
+	from := t.resume(described.ID)
+	ends, err := c.ListOffsets(ctx, client.HighWatermark, t.at)
+	if err == nil && from < ends[t.at] {
+		err = t.read(ctx, c, described.ID, from, ends[t.at])
+	}
+	return t.explain("read", err)
+}
+
+// Follow reads records as they come, until ctx ends or a request fails. Call CatchUp first.
+func (t *Topic) Follow(ctx context.Context, c *client.Client) error {
+	t.mu.Lock()
+	id, from := t.id, t.board.next
+	t.mu.Unlock()
+	return t.explain("read", t.read(ctx, c, id, from, -1))
+}
+
+// resume returns where reading continues. It forgets what it has read of an earlier topic of the name.
+func (t *Topic) resume(id [16]byte) int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.id != id {
+		t.id, t.board = id, Board{reports: map[string]Report{}}
+		t.notify()
+	}
+	return t.board.next
+}
+
+// read reads from one offset up to another, or with -1 without an end.
+func (t *Topic) read(ctx context.Context, c *client.Client, id [16]byte, from, to int64) error {
+	o := client.FetcherOptions{MaxBytes: 1 << 20, BufferBytes: 4 << 20}
+	if to < 0 {
+		o.MaxWait = longPoll
+	}
+	f := c.NewFetcher(o)
+	defer f.Close()
+	for cursor := f.Open(t.at, from); to < 0 || cursor.Position() < to; {
+		got, err := cursor.Next(ctx)
+		if gone, ok := errors.AsType[*client.OffsetOutOfRangeError](err); ok && gone.Offset < gone.LogStart {
+			cursor.SeekTo(gone.LogStart)
+			continue
+		}
+		if err == nil {
+			err = t.apply(id, got)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// apply takes the records that no other reader has brought yet.
+func (t *Topic) apply(id [16]byte, got *client.Fetched) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if id != t.id {
+		return client.ErrTopicRecreated
+	}
+	var records client.Records
+	for records.Reset(got); records.Next(); {
+		if records.Offset < t.board.next {
+			continue
+		}
+		at := Place{string(records.Key), records.Offset, time.UnixMilli(records.Timestamp)}
+		if t.board.apply(at, records.Value); at.Key == PauseKey || at.Key == HoldKey {
+			t.notify()
+		}
+	}
+	t.board.next = max(t.board.next, got.Next)
+	return records.Err()
+}
+
+func (t *Topic) notify() {
+	close(t.changed)
+	t.changed = make(chan struct{})
+}
+
+// Entry is a record to write. A nil Value deletes the key.
+type Entry struct {
+	Key   string
+	Value any
+}
+
+// Write writes entries, in their order.
+func (t *Topic) Write(ctx context.Context, c *client.Client, entries ...Entry) error {
+	p := c.NewProducer(client.ProducerOptions{})
+	defer p.Close()
+	return t.write(ctx, p, entries)
+}
+
+func (t *Topic) write(ctx context.Context, p *client.Producer, entries []Entry) error {
+	if _, err := p.Partitions(ctx, t.Name()); err != nil { // Append would ask without ctx
+		return t.explain("write", err)
+	}
+	for _, e := range entries {
+		var value []byte
+		var err error
+		if e.Value != nil {
+			value, err = json.Marshal(e.Value)
+		}
+		if err == nil {
+			err = p.Append(t.Name(), 0, time.Now().UnixMilli(), []byte(e.Key), value)
+		}
+		if err != nil {
+			return t.explain("write", err)
+		}
+	}
+	return t.explain("write", p.Flush(ctx))
+}
+
+// Fail records the error that has ended a run, which has joined the group or not. The run must have left it.
+func (t *Topic) Fail(ctx context.Context, c *client.Client, worker, text string, joined bool) error {
+	if err := t.Create(ctx, c); err != nil {
+		return err
+	}
+	others, _ := membership.Describe(ctx, c, t.pipeline) // if it is denied, so were the workers
+	return t.Write(ctx, c, Entry{FailureKey, Failure{
+		Text: Shorten(text), Worker: worker, At: time.Now(), Fatal: len(others) == 0, Refused: len(others) > 0 && !joined,
+	}})
+}
+
+// explain names the ACL that a denied operation needs.
+func (t *Topic) explain(operation string, err error) error {
+	if errors.Is(err, client.ErrNotAuthorized) {
+		return fmt.Errorf("that needs %s on the topic %s: %w", operation, t.Name(), err)
+	}
+	return err
+}
+
+// Shorten cuts a text to MaxText bytes.
+func Shorten(text string) string {
+	if len(text) <= MaxText {
+		return text
+	}
+	return strings.ToValidUTF8(text[:MaxText-len("…")], "") + "…"
+}

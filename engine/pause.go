@@ -1,0 +1,164 @@
+package engine
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/overview"
+	"github.com/millrace/millrace/engine/internal/statuslog"
+	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/log/client"
+)
+
+// PauseInfo says who has paused a pipeline, why and when. A zero At means now.
+type PauseInfo = overview.PauseInfo
+
+const (
+	// holdTimeout is how long Hold waits for workers: for their last epoch, or for their sessions to expire.
+	holdTimeout = 2 * time.Minute
+	// deafTimeout is how long it waits for one that writes no reports, and so will not leave unless it is dead.
+	deafTimeout = 30 * time.Second
+	holdPoll    = 100 * time.Millisecond
+	// undoTimeout bounds the release of a hold that has failed.
+	undoTimeout = 5 * time.Second
+)
+
+// Pause makes all workers of a pipeline stop reading their sources until Resume, also those that start later.
+// They keep their state, answer reads by key, accept what is sent to their intakes, and deliver what
+// waits in outboxes. Pause does not wait for them: the Overview has StatusPaused once all results are committed.
+//
+// It needs read and write on the topic NAME.pipeline-status, and fails with ErrUnknownPipeline if no such
+// pipeline has run. To pause a paused pipeline changes at most the reason.
+func Pause(ctx context.Context, cluster client.Cluster, name string, why PauseInfo) error {
+	c, topic, err := openStatus(ctx, cluster, name)
+	if err != nil {
+		return err
+	}
+	order := orderOf(why)
+	if was, _, _ := topic.Orders(); was.On {
+		if order.Reason == "" || order.Reason == was.Reason {
+			return nil
+		}
+		order.At = was.At
+	}
+	return topic.Write(ctx, c, statuslog.Entry{Key: statuslog.PauseKey, Value: order})
+}
+
+// Resume ends a pause, and also a Hold. It needs what Pause needs, and does nothing to a pipeline that is not paused.
+func Resume(ctx context.Context, cluster client.Cluster, name string) error {
+	c, topic, err := openStatus(ctx, cluster, name)
+	if err != nil {
+		return err
+	}
+	pause, hold, _ := topic.Orders()
+	var ends []statuslog.Entry
+	for _, order := range []statuslog.Order{pause, hold} {
+		if order.On {
+			ends = append(ends, statuslog.Entry{Key: order.Key, Value: statuslog.Order{At: time.Now()}})
+		}
+	}
+	return topic.Write(ctx, c, ends...)
+}
+
+// Hold makes all workers of a pipeline stop cleanly, leave its group and wait inside Run, so that the caller can
+// change its state and positions. It returns once the group is empty, and fails if that takes two minutes.
+// It needs what Pause needs, and describe on the group.
+//
+// release lets the workers return, to run or to be paused as before. Until then the pipeline shows as paused,
+// also if the caller dies. Resume ends a hold, and another Hold replaces it; release then does nothing.
+func Hold(ctx context.Context, cluster client.Cluster, name string, why PauseInfo) (release func(context.Context) error, err error) {
+	c, topic, err := openStatus(ctx, cluster, name)
+	if err != nil {
+		return nil, err
+	}
+	_, was, _ := topic.Orders()
+	order := orderOf(why)
+	order.Holder = rand.Text()
+	replace := func(ctx context.Context, next statuslog.Order) error {
+		switch err := topic.CatchUp(ctx, c); {
+		case errors.Is(err, client.ErrUnknownTopic): // the caller has deleted the pipeline
+			return nil
+		case err != nil:
+			return err
+		}
+		if _, now, _ := topic.Orders(); now.Holder != order.Holder {
+			return nil
+		}
+		return topic.Write(ctx, c, statuslog.Entry{Key: statuslog.HoldKey, Value: next})
+	}
+	if err = topic.Write(ctx, c, statuslog.Entry{Key: statuslog.HoldKey, Value: order}); err == nil {
+		err = awaitEmptyGroup(ctx, c, topic, name)
+	}
+	if err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+		defer cancel()
+		if !was.On { // otherwise its holder may have left work unfinished
+			was = statuslog.Order{At: time.Now()}
+		}
+		return nil, errors.Join(err, replace(ctx, was))
+	}
+	return func(ctx context.Context) error { return replace(ctx, statuslog.Order{At: time.Now()}) }, nil
+}
+
+// awaitEmptyGroup waits until all workers have left. One that joins afterwards reads the hold before it takes over.
+func awaitEmptyGroup(ctx context.Context, c *client.Client, topic *statuslog.Topic, name string) error {
+	for began := time.Now(); ; {
+		workers, err := membership.Describe(ctx, c, name)
+		if err != nil || len(workers) == 0 {
+			return err
+		}
+		if err := topic.CatchUp(ctx, c); err != nil {
+			return err
+		}
+		var names []string
+		for _, w := range workers {
+			if _, reports := topic.Board().Of(w.Name, w.Version); !reports && time.Since(began) > deafTimeout {
+				return fmt.Errorf("worker %s of pipeline %s cannot be paused: it is of an earlier release, or lacks read and write on the topic %s; stop it first", w.Name, name, topic.Name())
+			}
+			names = append(names, w.Name)
+		}
+		if time.Since(began) > holdTimeout {
+			return fmt.Errorf("these workers of pipeline %s have not stopped within %v: %s; see their logs, or stop them first", name, holdTimeout, strings.Join(names, ", "))
+		}
+		if err := wait.For(ctx, holdPoll); err != nil {
+			return err
+		}
+	}
+}
+
+func orderOf(why PauseInfo) statuslog.Order {
+	if why.At.IsZero() {
+		why.At = time.Now()
+	}
+	return statuslog.Order{On: true, By: statuslog.Shorten(why.By), Reason: statuslog.Shorten(why.Reason), At: why.At}
+}
+
+// openStatus reads a pipeline's status topic. It creates that for a pipeline that only an earlier release has run.
+func openStatus(ctx context.Context, cluster client.Cluster, name string) (*client.Client, *statuslog.Topic, error) {
+	c, topic := client.New(cluster, client.Options{}), statuslog.NewTopic(name)
+	if !isPipelineName(name) {
+		return nil, nil, fmt.Errorf("%w %q", ErrUnknownPipeline, name)
+	}
+	err := topic.CatchUp(ctx, c)
+	if !errors.Is(err, client.ErrUnknownTopic) {
+		return c, topic, err
+	}
+	switch _, err = c.DescribeTopic(ctx, name+topicname.SplitsSuffix); {
+	case errors.Is(err, client.ErrUnknownTopic):
+		err = fmt.Errorf("%w %q", ErrUnknownPipeline, name)
+	case err == nil:
+		err = topic.Create(ctx, c)
+	}
+	return c, topic, err
+}
+
+func isPipelineName(name string) bool {
+	topic := name + topicname.StatusSuffix
+	return name != "" && topicname.Valid(topic) && topicname.PipelineOf(topic) == name
+}

@@ -1,0 +1,122 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/engine/internal/statuslog"
+	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/client"
+)
+
+// ListPipelines returns the sorted names of the pipelines that have run on a cluster, or have failed to start. It
+// finds those whose status topic the caller may describe, or else their splits topic and their group.
+func ListPipelines(ctx context.Context, cluster client.Cluster) ([]string, error) {
+	topics, err := client.New(cluster, client.Options{}).ListTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var names, unreported []string
+	for _, t := range topics {
+		if name, ok := strings.CutSuffix(t.Name, topicname.StatusSuffix); ok && isPipelineName(name) {
+			names = append(names, name)
+		} else if name, ok := strings.CutSuffix(t.Name, topicname.SplitsSuffix); ok && isPipelineName(name) {
+			unreported = append(unreported, name)
+		}
+	}
+	if unreported = slices.DeleteFunc(unreported, func(name string) bool { return slices.Contains(names, name) }); len(unreported) > 0 {
+		listed, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, cluster)
+		if err == nil {
+			err = kerr.ErrorForCode(listed.ErrorCode)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("list groups: %w", err)
+		}
+		for _, g := range listed.Groups {
+			if slices.Contains(unreported, g.Group) {
+				names = append(names, g.Group)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+// ReportFailure records why a pipeline could not be started, for failures before Open; Open and Run report their own.
+// The caller hides secrets. A pipeline without workers then shows as failed. One that runs keeps its
+// status, and has LastError.Refused until a worker starts or ReportFailure is called with nil.
+func ReportFailure(ctx context.Context, cluster client.Cluster, name string, err error) error {
+	if !isPipelineName(name) {
+		return fmt.Errorf("%q cannot be the name of a pipeline", name)
+	}
+	c, topic := client.New(cluster, client.Options{}), statuslog.NewTopic(name)
+	if err != nil {
+		return topic.Fail(ctx, c, "", err.Error(), false)
+	}
+	if err := topic.CatchUp(ctx, c); err != nil && !errors.Is(err, client.ErrUnknownTopic) {
+		return err
+	}
+	last := topic.Board().Failure
+	if !last.Refused {
+		return nil
+	}
+	last.Refused = false
+	return topic.Write(ctx, c, statuslog.Entry{Key: statuslog.FailureKey, Value: last})
+}
+
+// reportTimeout bounds the report of a pipeline that could not be opened.
+const reportTimeout = 3 * time.Second
+
+// reportUnopened records why Open has failed.
+func (p *Pipeline) reportUnopened(cause error) {
+	o := &p.options
+	if o.Cluster == nil || o.unreported {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout)
+	defer cancel()
+	if err := statuslog.NewTopic(o.Graph.Name).Fail(ctx, p.shard.Client, o.Worker, o.Graph.Hide(cause.Error()), false); err != nil {
+		p.shard.Logger.Debug("could not report the failure", "error", err)
+	}
+}
+
+// startReporter returns the link of a run to the status topic.
+func (p *Pipeline) startReporter(ctx context.Context) *statuslog.Reporter {
+	o, s := &p.options, p.shard
+	self := statuslog.Report{Worker: o.Worker, Version: s.Version, Console: o.Console, File: o.File}
+	self.Host, _ = os.Hostname() // a report does without either
+	self.Dir, _ = filepath.Abs(o.Dir)
+	return statuslog.Start(ctx, statuslog.ReporterOptions{
+		Client: s.Client, Pipeline: o.Graph.Name, Principal: o.Principal, Logger: s.Logger, Progress: s.Progress, Self: self, Mute: o.unreported,
+	})
+}
+
+// paused reports whether the shards must not read, and returns a channel that is closed when that may have changed.
+func (p *Pipeline) paused() (bool, <-chan struct{}) {
+	pause, _, changed := p.reporter.Orders()
+	return pause.On, changed
+}
+
+// awaitHold waits until the pipeline is held, or until it is not. It returns false if ctx ends first.
+func (p *Pipeline) awaitHold(ctx context.Context, held bool) bool {
+	for ctx.Err() == nil {
+		_, hold, changed := p.reporter.Orders()
+		if hold.On == held {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
