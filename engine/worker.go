@@ -307,7 +307,7 @@ const leaveTimeout = 2 * time.Second
 func (w *shift) release(outcome error) error {
 	owned := w.shard.Owned
 	err := w.shard.Resign(w.ctx)
-	if m := w.team.member; m != nil {
+	if m := w.team.member; m != nil && !replaced(outcome) { // the name is now its successor's
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 		defer cancel()
 		if err := m.Leave(ctx); err != nil {

@@ -186,7 +186,7 @@ const (
 )
 
 var (
-	status         = ofPipeline(gauge, "status", "1 for the current status, 0 for the others: starting, standby, restoring, rebuilding, running, retrying, ended, stopped, failed.", "status")
+	status         = ofPipeline(gauge, "status", "1 for the current status, 0 for the others: starting, standby, restoring, rebuilding, running, paused, retrying, ended, stopped, failed.", "status")
 	epoch          = ofPipeline(gauge, "epoch", "Number of the last committed epoch.")
 	aborts         = ofPipeline(counter, "aborts_total", "Times that the pipeline went back to its last commit, after a failure or to read new partitions or files.")
 	committedRows  = ofPipeline(counter, "committed_rows_total", "Rows that sources read in committed epochs.")

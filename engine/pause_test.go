@@ -1,0 +1,174 @@
+package engine
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+)
+
+func (s *site) pause() {
+	s.t.Helper()
+	s.must(Pause(s.t.Context(), s.cluster, "p", PauseInfo{By: "ann", Reason: "backup"}))
+	s.awaitState(StatusPaused)
+}
+
+func (s *site) resume() {
+	s.t.Helper()
+	s.must(Resume(s.t.Context(), s.cluster, "p"))
+}
+
+// expectWaiting waits until a worker has measured that rows wait for it, and checks how many results there are.
+func (s *site) expectWaiting(w *worker, rows int64, results int) {
+	s.t.Helper()
+	s.await(w, StatusPaused)
+	s.until("the lag", func() bool { return w.Stats().Lag.Rows == rows })
+	if got := s.results(); len(got) != results {
+		s.t.Fatalf("while paused, the results are %v", got)
+	}
+}
+
+func TestAPauseOutlivesItsWorkers(t *testing.T) {
+	s := newSite(t)
+	a := s.start(totalsFile, Options{Worker: "a"})
+	s.addAndExpect(1, 1)
+	s.pause()
+	first := s.expectState(StatusPaused)
+	s.must(Pause(t.Context(), s.cluster, "p", PauseInfo{By: "bob"}))
+	if o := s.expectState(StatusPaused); *o.Pause != *first.Pause || o.Pause.Reason != "backup" || !o.Since.Equal(o.Pause.At) {
+		t.Errorf("paused twice: %+v, then %+v", first.Pause, o.Pause)
+	}
+	s.add(2)
+	b := s.start(totalsFile, Options{Worker: "b"})
+	s.expectWaiting(a, 1, 1)
+	s.must(a.stop())
+	s.expectWaiting(b, 1, 1)
+	if found, err := b.Get(t.Context(), "t"); err != nil || len(found.Rows) != 1 || !strings.Contains(string(found.Rows[0]), `"total":1`) {
+		t.Errorf("a read while paused: %s, %v", found.Rows, err)
+	}
+	s.must(b.stop())
+	s.expectState(StatusPaused)
+
+	c := s.start(totalsFile, Options{Worker: "c"})
+	s.expectWaiting(c, 1, 1)
+	s.resume()
+	s.resume()
+	s.expect(1, 3)
+	if o := s.awaitState(StatusRunning); o.Pause != nil {
+		t.Errorf("%+v", o.Pause)
+	}
+}
+
+func TestAChangedPipelineWaitsForTheEndOfAPause(t *testing.T) {
+	s := newSite(t)
+	w := s.start(totalsFile, Options{})
+	s.addAndExpect(1, 1)
+	s.pause()
+	s.must(w.stop())
+	w = s.start(strings.Replace(totalsFile, "sum(v)", "sum(v * 10)", 1), Options{State: &StatePolicy{Rebuild: []string{AllOperators}}})
+	s.expectWaiting(w, 0, 1)
+	s.awaitState(StatusPaused)
+	s.resume()
+	s.expect(1, 10)
+}
+
+func TestAHoldEmptiesTheGroup(t *testing.T) {
+	s := newSite(t)
+	a, b := s.start(totalsFile, Options{Worker: "a"}), s.start(totalsFile, Options{Worker: "b"})
+	s.addAndExpect(1, 1)
+	s.until("both runs", func() bool { return a.shift.Load() != nil && b.shift.Load() != nil })
+	// A worker that is stopped while it joins stays in the group for a session, which is long here.
+	joined := func() {
+		for _, w := range []*worker{a, b} {
+			s.until("both workers", func() bool {
+				team := w.shift.Load().team
+				select {
+				case <-team.Leaving(): // of the shift before the hold
+					return false
+				default:
+					return len(team.look().Workers) == 2
+				}
+			})
+		}
+	}
+	joined()
+	replacedHold, err := Hold(t.Context(), s.cluster, "p", PauseInfo{Reason: "dies"})
+	s.must(err)
+	release, err := Hold(t.Context(), s.cluster, "p", PauseInfo{Reason: "rewind"})
+	s.must(errors.Join(err, replacedHold(t.Context())))
+	late := s.start(totalsFile, Options{Worker: "c"})
+	for _, w := range []*worker{a, b, late} {
+		s.await(w, StatusPaused)
+	}
+	if o := s.expectState(StatusPaused); len(o.Workers) > 0 || o.Pause.Reason != "rewind" {
+		t.Errorf("%+v", o)
+	}
+	s.must(late.stop())
+
+	own := s.start(totalsFile, Options{Worker: "holder", unreported: true})
+	s.addAndExpect(2, 3)
+	s.expectState(StatusPaused)
+	s.must(errors.Join(own.stop(), release(t.Context())))
+	s.addAndExpect(3, 6)
+	joined()
+
+	s.pause()
+	release, err = Hold(t.Context(), s.cluster, "p", PauseInfo{})
+	s.must(err)
+	s.must(release(t.Context()))
+	s.awaitOverview(Observe("p"), "the pause from before", func(o Overview) bool { return o.Status == StatusPaused && len(o.Workers) == 2 })
+	joined()
+	_, err = Hold(t.Context(), s.cluster, "p", PauseInfo{})
+	s.must(err)
+	s.resume()
+	s.addAndExpect(4, 10)
+}
+
+func TestPauseAndHoldOfSeveralShards(t *testing.T) {
+	s := newSpreadSite(t)
+	a, b := s.join("a", Options{}), s.join("b", Options{})
+	s.awaitShards(a, 2)
+	s.fill()
+	s.fill()
+	s.pause() // with rows between the shards
+	results := len(s.results())
+	s.fill()
+	epoch := a.Stats().Epoch
+	s.until("some epochs", func() bool { return a.Stats().Epoch > epoch+5 })
+	if got := s.results(); len(got) != results || a.Status() != StatusPaused || b.Status() != StatusPaused {
+		t.Errorf("%d results became %v, while the workers are %s and %s", results, got, a.Status(), b.Status())
+	}
+	s.resume()
+	s.fill()
+	release, err := Hold(t.Context(), s.cluster, "p", PauseInfo{})
+	s.must(err)
+	if o := s.expectState(StatusPaused); len(o.Shards) != 1 {
+		t.Errorf("the workers have left no cut: %+v", o)
+	}
+	s.must(release(t.Context()))
+	s.fill()
+	s.expectWindows()
+	s.pause()
+	s.must(errors.Join(a.stop(), b.stop()))
+}
+
+// The clock of idle partitions would leap over the pause, and close the window that the next rows belong to.
+func TestEventTimeStandsStillDuringAPause(t *testing.T) {
+	s := newSite(t)
+	w := s.start(`pipeline: p
+options: {state_partitions: 1, epoch_max: 10ms}
+sources: {s: {topic: in, schema: {t: timestamp}, event_time: {field: t, out_of_order: 0s, idle: 1s}}}
+operators: {n: {from: s, aggregate: {window: {tumbling: 1h}, compute: {n: count()}}}}
+sinks: {o: {from: n, topic: out}}
+`, Options{})
+	s.addText(`{"t":"2024-01-01T00:00:00Z"}`)
+	s.until("the row", func() bool { return w.Stats().RowsIn == 1 })
+	watermark := w.Stats().Watermark
+	s.until("the partition to be idle", func() bool { return w.Stats().Watermark.After(watermark) })
+	s.pause()
+	before := w.Stats()
+	time.Sleep(1600 * time.Millisecond) // idle time moves in steps of a second, half a second late
+	if now := w.Stats(); !now.Watermark.Equal(before.Watermark) || now.Commits != before.Commits {
+		t.Errorf("the watermark has moved from %v to %v, in %d commits", before.Watermark, now.Watermark, now.Commits-before.Commits)
+	}
+}
