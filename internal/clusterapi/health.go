@@ -10,8 +10,8 @@ type Problem struct {
 	Kind ProblemKind
 	Node int32 // that it is about; 0 if none
 	Text string
-	// Lasted is how long it has lasted at least; 0 if that is unknown.
-	Lasted time.Duration
+	// Since is when it began at the latest; zero if that is unknown.
+	Since time.Time
 }
 
 // ProblemKind tells problems apart that need different remedies.
@@ -50,7 +50,7 @@ func (s *Status) Diagnose() []Problem {
 	}
 	lasting := func(since time.Time, kind ProblemKind, format string, args ...any) {
 		add(kind, format, args...)
-		all[len(all)-1].Lasted = age(since)
+		all[len(all)-1].Since = since
 	}
 	for _, c := range s.Cuts {
 		all = append(all, c.problem())
@@ -72,7 +72,7 @@ func (s *Status) Diagnose() []Problem {
 		lasting(r.UnderReplicatedSince, UnderReplicated, "%s %d of %d replicas in sync", partitionsHave(f.Partitions), f.InSync, f.Replicas)
 	}
 	if r.UnderMinISR > 0 {
-		add(UnderMinISR, "%s too few in-sync replicas for acks=all", partitionsHave(r.UnderMinISR))
+		lasting(r.UnderMinISRSince, UnderMinISR, "%s too few in-sync replicas for acks=all", partitionsHave(r.UnderMinISR))
 	}
 	if len(all) == 0 && s.lacksVoters() {
 		add(QuorumChanging, "the metadata quorum has not grown to its full size yet")
@@ -82,28 +82,27 @@ func (s *Status) Diagnose() []Problem {
 
 func (s *Status) diagnoseNode(n *Node) []Problem {
 	var all []Problem
-	add := func(kind ProblemKind, lastedMs int64, format string, args ...any) {
-		all = append(all, Problem{kind, n.ID, fmt.Sprintf(format, args...), time.Duration(lastedMs) * time.Millisecond})
+	add := func(kind ProblemKind, since time.Time, format string, args ...any) {
+		all = append(all, Problem{kind, n.ID, fmt.Sprintf(format, args...), since})
 	}
-	awayMs := age(n.Since).Milliseconds()
 	switch n.State {
 	case Up:
 	case CutOff:
-		add(NodeUnreachable, awayMs, "node %d is cut off from the controller", n.ID)
+		add(LinkCut, n.Since, "node %d is cut off from the controller", n.ID)
 	case Down:
-		add(NodeDown, max(awayMs, n.SilenceMs), "node %d is down", n.ID)
+		add(NodeDown, n.Since, "node %d is down", n.ID)
 	case Unreachable:
-		add(NodeUnreachable, awayMs, "node %d does not answer node %d at %s", n.ID, s.From, n.Address)
+		add(NodeUnreachable, n.Since, "node %d does not answer node %d at %s", n.ID, s.From, n.Address)
 	case Joining:
-		add(NodeChanging, 0, "node %d has not finished joining", n.ID)
+		add(NodeChanging, time.Time{}, "node %d has not finished joining", n.ID)
 	default:
-		add(NodeChanging, awayMs, "node %d is %s", n.ID, n.State)
+		add(NodeChanging, n.Since, "node %d is %s", n.ID, n.State)
 	}
 	if n.DamagedReplicas > 0 {
-		add(Damage, 0, "node %d has damaged records that no replica has repaired: its log says which and why", n.ID)
+		add(Damage, time.Time{}, "node %d has damaged records that no replica has repaired: its log says which and why", n.ID)
 	}
 	for _, fault := range n.Faults {
-		add(NodeFault, 0, "node %d: %s", n.ID, fault)
+		add(NodeFault, time.Time{}, "node %d: %s", n.ID, fault)
 	}
 	return all
 }
@@ -113,15 +112,7 @@ func (c Cut) problem() Problem {
 	if c.Via != 0 {
 		text += fmt.Sprintf(" except through node %d", c.Via)
 	}
-	return Problem{Kind: LinkCut, Node: c.From, Text: text, Lasted: age(c.Since)}
-}
-
-// age returns the time that has passed since t, or 0 if t is zero or in the future.
-func age(t time.Time) time.Duration {
-	if t.IsZero() {
-		return 0
-	}
-	return max(time.Since(t), 0)
+	return Problem{Kind: LinkCut, Node: c.From, Text: text, Since: c.Since}
 }
 
 // lacksVoters reports whether the quorum is still smaller than the nodes allow.

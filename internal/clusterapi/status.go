@@ -99,10 +99,11 @@ type Replication struct {
 	// UnderReplicated partitions have fewer in-sync replicas than their replication factor,
 	// which excludes the replicas that a reassignment is adding.
 	UnderReplicated int `json:"under_replicated"`
-	// OfflineSince and UnderReplicatedSince belong to the partition that has been so the longest,
+	// These times belong to the partition that has been so the longest,
 	// as far back as a running node remembers.
 	OfflineSince         time.Time `json:"offline_since,omitzero"`
 	UnderReplicatedSince time.Time `json:"under_replicated_since,omitzero"`
+	UnderMinISRSince     time.Time `json:"under_min_isr_since,omitzero"`
 	// UnderMinISR partitions refuse acks=all; AtMinISR ones will after one more failure.
 	UnderMinISR int `json:"under_min_isr"`
 	AtMinISR    int `json:"at_min_isr"`

@@ -33,12 +33,12 @@ type clusterInfo struct {
 	Offline    []offlinePartition `json:"offline,omitempty"`
 
 	// The rest needs Millrace nodes, and DESCRIBE on the cluster.
-	Nodes        []clusterapi.Node        `json:"nodes,omitempty"`
-	Replication  *clusterapi.Replication  `json:"replication,omitempty"`
-	Cuts         []clusterapi.Cut         `json:"cuts,omitempty"`
-	Problems     []string                 `json:"problems,omitempty"`
-	lasted       map[string]time.Duration // by problem
-	Unreplicated []string                 `json:"unreplicated_topics,omitempty"`
+	Nodes        []clusterapi.Node       `json:"nodes,omitempty"`
+	Replication  *clusterapi.Replication `json:"replication,omitempty"`
+	Cuts         []clusterapi.Cut        `json:"cuts,omitempty"`
+	Problems     []string                `json:"problems,omitempty"`
+	since        map[string]time.Time    // by problem
+	Unreplicated []string                `json:"unreplicated_topics,omitempty"`
 }
 
 type brokerInfo struct {
@@ -108,9 +108,9 @@ func describeCluster(ctx context.Context, ctl *clusterctl.Client) (info clusterI
 		switch s, err := ctl.Status(ctx); {
 		case err == nil:
 			info.Controller, info.Nodes, info.Replication, info.Problems = s.Controller, s.Nodes, &s.Replication, s.Problems()
-			info.Cuts, info.lasted = s.Cuts, map[string]time.Duration{}
+			info.Cuts, info.since = s.Cuts, map[string]time.Time{}
 			for _, p := range s.Diagnose() {
-				info.lasted[p.Text] = p.Lasted
+				info.since[p.Text] = p.Since
 			}
 		case !errors.Is(err, clusterctl.ErrNoStatus) && !errors.Is(err, kerr.ClusterAuthorizationFailed):
 			return info, err
@@ -305,8 +305,8 @@ func printHealth(out io.Writer, info clusterInfo) {
 // datedProblems adds to the problems since when they last, where that is known.
 func datedProblems(info clusterInfo) (lines []string) {
 	for _, text := range info.Problems {
-		if lasted := info.lasted[text]; lasted >= time.Second {
-			text += ", since " + time.Now().Add(-lasted).Format("2006-01-02 15:04:05 MST")
+		if since := info.since[text]; !since.IsZero() {
+			text += ", since " + since.Local().Format("2006-01-02 15:04:05 MST")
 		}
 		lines = append(lines, text)
 	}

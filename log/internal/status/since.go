@@ -18,8 +18,8 @@ const historyPause = 250 * time.Millisecond
 type Ages struct {
 	// Away has the nodes that are fenced or shutting down.
 	Away map[int32]time.Duration
-	// Offline and UnderReplicated are those of the partition that has been so the longest.
-	Offline, UnderReplicated time.Duration
+	// These are the ages of the partition that has been so the longest.
+	Offline, UnderReplicated, UnderMinISR time.Duration
 }
 
 // Silence says that a node does not reach another; see route.Outage.
@@ -31,9 +31,9 @@ type Silence struct {
 // history remembers when troubles began. The metadata has no times, so every node keeps its own
 // history in memory, and the longest memory counts. It is safe for concurrent use.
 type history struct {
-	mu                       sync.Mutex
-	away                     map[int32]time.Time
-	offline, underReplicated map[meta.PartitionRef]time.Time
+	mu                                    sync.Mutex
+	away                                  map[int32]time.Time
+	offline, underReplicated, underMinISR map[meta.PartitionRef]time.Time
 }
 
 // Run follows the metadata until ctx ends, so that Status can say since when a trouble lasts.
@@ -57,13 +57,20 @@ func (h *history) observe(im *meta.Image, now time.Time) {
 			away = append(away, b.NodeID)
 		}
 	}
-	var offline, underReplicated []meta.PartitionRef
+	var offline, underReplicated, underMinISR []meta.PartitionRef
 	for t := range im.Topics() {
 		for _, p := range t.Partitions {
-			if ref := (meta.PartitionRef{Topic: p.Topic, Index: p.Index}); p.Leader < 0 {
+			var r clusterapi.Replication
+			count(&r, p, t.MinInSync(p))
+			ref := meta.PartitionRef{Topic: p.Topic, Index: p.Index}
+			if r.Offline > 0 {
 				offline = append(offline, ref)
-			} else if len(p.ISR) < len(p.Replicas)-len(p.Adding) {
+			}
+			if r.UnderReplicated > 0 {
 				underReplicated = append(underReplicated, ref)
+			}
+			if r.UnderMinISR > 0 {
+				underMinISR = append(underMinISR, ref)
 			}
 		}
 	}
@@ -72,6 +79,7 @@ func (h *history) observe(im *meta.Image, now time.Time) {
 	h.away = carryOver(h.away, away, now)
 	h.offline = carryOver(h.offline, offline, now)
 	h.underReplicated = carryOver(h.underReplicated, underReplicated, now)
+	h.underMinISR = carryOver(h.underMinISR, underMinISR, now)
 }
 
 // carryOver returns when each of the present troubles began.
@@ -88,17 +96,18 @@ func carryOver[K comparable](before map[K]time.Time, present []K, now time.Time)
 func (h *history) ages(now time.Time) Ages {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	a := Ages{Away: map[int32]time.Duration{}}
+	a := Ages{map[int32]time.Duration{}, oldest(h.offline, now), oldest(h.underReplicated, now), oldest(h.underMinISR, now)}
 	for node, began := range h.away {
 		a.Away[node] = now.Sub(began)
 	}
-	for _, began := range h.offline {
-		a.Offline = max(a.Offline, now.Sub(began))
-	}
-	for _, began := range h.underReplicated {
-		a.UnderReplicated = max(a.UnderReplicated, now.Sub(began))
-	}
 	return a
+}
+
+func oldest(troubles map[meta.PartitionRef]time.Time, now time.Time) (age time.Duration) {
+	for _, began := range troubles {
+		age = max(age, now.Sub(began))
+	}
+	return age
 }
 
 // addTimes adds the broken links to a status, and since when its troubles last.
@@ -137,6 +146,14 @@ func addTimes(s *clusterapi.Status, reports map[int32]*Report, now time.Time) {
 		}
 		if s.Replication.UnderReplicated > 0 {
 			earliest(&s.Replication.UnderReplicatedSince, r.Ages.UnderReplicated)
+		}
+		if s.Replication.UnderMinISR > 0 {
+			earliest(&s.Replication.UnderMinISRSince, r.Ages.UnderMinISR)
+		}
+	}
+	for i := range s.Nodes {
+		if n := &s.Nodes[i]; n.State == clusterapi.Down {
+			earliest(&n.Since, time.Duration(n.SilenceMs)*time.Millisecond)
 		}
 	}
 }

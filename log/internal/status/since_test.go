@@ -13,7 +13,7 @@ func TestATroubleIsAsOldAsItsOldestPartition(t *testing.T) {
 	var h history
 	im, now, topic := meta.NewImage(), time.Now(), meta.ID{1}
 	state := func(index, epoch, leader int32) meta.Record {
-		return &meta.Partition{Topic: topic, Index: index, Epoch: epoch, Leader: leader}
+		return &meta.Partition{Topic: topic, Index: index, Epoch: epoch, Leader: leader, Replicas: []meta.Replica{{NodeID: 1}}}
 	}
 	for i, step := range []struct {
 		records []meta.Record
