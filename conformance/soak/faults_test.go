@@ -142,14 +142,14 @@ func cutOneWay(tr *trial) {
 	tr.Heal()
 }
 
-// cutOneLink separates two nodes that both reach the controller, so only leaders can shrink the ISR. As in
-// Kafka, a transaction waits while its coordinator cannot reach one of its leaders.
+// cutOneLink separates two nodes that both reach the controller, so only leaders can shrink the ISR.
+// Transactions go on through the third node.
 func cutOneLink(tr *trial) {
 	pair := tr.Others(tr.Controller())
 	tr.fault("cut between %v and %v", pair[0], pair[1])
 	tr.Cut(pair[0], pair[1])
 	tr.Cut(pair[1], pair[0])
-	tr.awaitWrites()
+	tr.awaitProgress()
 	tr.Heal()
 }
 
