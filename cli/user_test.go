@@ -44,6 +44,9 @@ func TestUsers(t *testing.T) {
 	}
 	as("anna", second, "topic", "list", "--sasl-mechanism", "SCRAM-SHA-256").want(t, 0)
 	as("anna", file(t, "wrong", "x"), "topic", "list").want(t, 1, "check --user")
+	as("admin", admin, "user", "password", "carl", "--create", "--new-password-file", first).want(t, 0, "created user carl")
+	as("admin", admin, "user", "password", "carl", "--create", "--new-password-file", second).want(t, 0, "set the password of user carl")
+	as("carl", second, "topic", "list").want(t, 0)
 	as("admin", admin, "user", "create", "x", "--mechanism", "MD5").want(t, 2, "MD5", "SCRAM-SHA-256 or SCRAM-SHA-512")
 	as("admin", admin, "user", "delete", "anna", "berta").want(t, 1, "unknown user berta")
 	as("admin", admin, "user", "delete", "anna").want(t, 0, "deleted anna")

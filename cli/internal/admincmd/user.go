@@ -38,6 +38,7 @@ const scramIterations = 16384
 type newPassword struct {
 	file       remote.PasswordFile
 	mechanisms []string
+	create     bool // of user password: the user need not exist
 }
 
 func (n *newPassword) flags(c *cobra.Command, r *remote.Cluster) {
@@ -71,7 +72,7 @@ func parseMechanism(name string) (kadm.ScramMechanism, error) {
 	return 0, term.Usagef("--mechanism %q: use SCRAM-SHA-256 or SCRAM-SHA-512", name)
 }
 
-// setPassword sets a user's password. It fails unless the user's existence matches exists.
+// setPassword sets a user's password. It fails unless the user's existence matches exists, or n.create is set.
 func (k userCommands) setPassword(c *cobra.Command, n *newPassword, name string, exists bool) error {
 	var upserts []kadm.UpsertSCRAM
 	password, generated, err := n.password(k.term)
@@ -88,16 +89,17 @@ func (k userCommands) setPassword(c *cobra.Command, n *newPassword, name string,
 		if err != nil {
 			return err
 		}
-		if _, found := users[name]; found && !exists {
+		_, found := users[name]
+		if found && !exists {
 			return fmt.Errorf("user %s already exists (millrace user password changes the password)", name)
-		} else if !found && exists {
+		} else if !found && exists && !n.create {
 			return fmt.Errorf("unknown user %s (see millrace user create)", name)
 		}
 		if err := alterUsers(ctx, adm, nil, upserts); err != nil {
 			return err
 		}
 		done := "created user"
-		if exists {
+		if found {
 			done = "set the password of user"
 		}
 		fmt.Fprintf(c.OutOrStdout(), "%s %s\n", done, name)
@@ -156,6 +158,7 @@ func (k userCommands) password() *cobra.Command {
 		RunE:  func(c *cobra.Command, args []string) error { return k.setPassword(c, &n, args[0], true) },
 	}
 	n.flags(c, k.remote)
+	c.Flags().BoolVar(&n.create, "create", false, "create the user if it does not exist, so that a script can be repeated")
 	c.ValidArgsFunction = k.remote.CompleteWith(userNames)
 	return c
 }

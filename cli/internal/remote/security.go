@@ -240,6 +240,10 @@ func (r *Cluster) Secrets() []string {
 	return []string{s.Pair.Key, s.password.Path, s.oauth.File, r.registry.password.Path, r.registry.pair.Key}
 }
 
+// containerSecrets is where container engines mount secrets. Its files belong to another user, so the
+// mode that WarnExposed recommends would lock the process out.
+const containerSecrets = "/run/secrets/"
+
 // WarnExposed warns about each file that other local users can read. It does not fail: keys
 // mounted into containers often have such a mode, and rejecting them would encourage copying.
 func WarnExposed(t *term.Terminal, files ...string) {
@@ -248,6 +252,9 @@ func WarnExposed(t *term.Terminal, files ...string) {
 	}
 	slices.Sort(files)
 	for _, name := range slices.Compact(files) {
+		if strings.HasPrefix(name, containerSecrets) {
+			continue
+		}
 		info, err := os.Stat(name)
 		if err != nil || !info.Mode().IsRegular() || info.Mode().Perm()&0o044 == 0 {
 			continue // a missing file is reported elsewhere; a pipe is private
