@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"os"
@@ -41,17 +42,25 @@ func gatherAssets(program string, s stamp) (assets, error) {
 		bash: completion("bash"), zsh: completion("zsh"), fish: completion("fish"), powershell: completion("powershell"),
 	}
 	for _, name := range documents() {
-		a.docs = append(a.docs, regular(name, read(name)))
+		text := read(name)
+		if strings.HasPrefix(name, "deploy/") { // they name the image of this release
+			text = bytes.ReplaceAll(text, []byte(untagged[1:]), []byte(s.number()))
+		}
+		a.docs = append(a.docs, regular(name, text))
 	}
 	return a, errors.Join(errs...)
 }
 
-// documents returns the paths of the manual, the examples and the other files that they link to.
+// documents returns the paths of the manual, the examples, the deployment files and the other files that they link to.
 // It leaves out what git does not track, such as the output of an example.
 func documents() []string {
 	names := []string{"README.md", "CHANGELOG.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "LICENSE", "pipeline.example.yaml", "docs/README.md"}
-	tracked := strings.Fields(git("ls-files", "docs", "examples"))
-	for _, pattern := range []string{"docs/*/*", "examples/*/*"} {
+	tracked := strings.Fields(git("ls-files", "docs", "examples", "deploy"))
+	// No pattern matches deploy/compose/secrets, which must stay out even without git.
+	for _, pattern := range []string{
+		"docs/*/*", "examples/*/*", "deploy/helm/millrace/*.*", "deploy/helm/millrace/templates/*",
+		"deploy/compose/*.*", "deploy/compose/pipelines/*", "deploy/compose/profiles/*",
+	} {
 		found, _ := fs.Glob(os.DirFS(repository), pattern) // the patterns are valid
 		names = append(names, slices.DeleteFunc(found, func(name string) bool { return len(tracked) > 0 && !slices.Contains(tracked, name) })...)
 	}

@@ -46,6 +46,13 @@ func TestArchive(t *testing.T) {
 	mustRun(t, dir, nil, "./millrace", "test", "examples/revenue")
 	contains(t, read(t, dir, "systemd/"+pipelineUnit), "ExecStart=/usr/local/bin/millrace run")
 	checkManual(t, os.DirFS(dir))
+	for name := range strings.FieldsSeq(git("ls-files", "deploy")) {
+		if strings.Contains(read(t, dir, name), untagged[1:]) {
+			t.Errorf("%s lacks the release's version", name)
+		}
+	}
+	contains(t, read(t, dir, "deploy/helm/millrace/Chart.yaml"), "appVersion: "+testVersion[1:])
+	contains(t, read(t, dir, "deploy/compose/compose.yaml"), imageName+":"+testVersion[1:])
 
 	notices := read(t, dir, "THIRD-PARTY-LICENSES")
 	contains(t, notices, "Go: LICENSE", "Apache Arrow")
@@ -91,7 +98,7 @@ func checkManual(t *testing.T, release fs.FS) {
 			to := path.Join(path.Dir(name), string(m[1]))
 			top, _, _ := strings.Cut(to, "/")
 			info, err := os.Stat(filepath.Join(repository, top))
-			code := path.Ext(to) == ".go" || err == nil && info.IsDir() && top != "docs" && top != "examples"
+			code := path.Ext(to) == ".go" || err == nil && info.IsDir() && top != "docs" && top != "examples" && top != "deploy"
 			if _, err := fs.Stat(release, to); err != nil && !code {
 				t.Errorf("%s links to %s, which the release lacks", name, to)
 			}

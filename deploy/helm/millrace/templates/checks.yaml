@@ -1,0 +1,35 @@
+{{- /* Combinations of values that values.schema.json could reject only with an obscure message. */ -}}
+{{- $kafka := .Values.kafka -}}
+{{- $workers := .Values.workers -}}
+
+{{- if .Values.nodes.enabled -}}
+  {{- if or $kafka.brokers $kafka.tls.caSecret $kafka.tls.clientSecret $kafka.sasl.user $kafka.sasl.passwordSecret (not $kafka.tls.enabled) -}}
+    {{- fail "kafka describes an existing cluster, but the chart's own nodes are on: set nodes.enabled=false, or remove kafka" -}}
+  {{- end -}}
+{{- else if not $kafka.brokers -}}
+  {{- fail "without nodes the workers need a cluster: set kafka.brokers" -}}
+{{- else if not (include "millrace.hasWorkers" .) -}}
+  {{- fail "without nodes and pipelines there is nothing to run: set workers.pipelines or workers.pipelinesConfigMap" -}}
+{{- else if and $kafka.tls.enabled (not $kafka.tls.caSecret) -}}
+  {{- fail "the image trusts no CA, not even a public one: set kafka.tls.caSecret to a Secret with the key ca.crt, or kafka.tls.enabled=false" -}}
+{{- else if and (not $kafka.tls.enabled) (or $kafka.tls.caSecret $kafka.tls.clientSecret) -}}
+  {{- fail "kafka.tls names a Secret, but is off: set kafka.tls.enabled=true" -}}
+{{- else if ne (empty $kafka.sasl.user) (empty $kafka.sasl.passwordSecret) -}}
+  {{- fail "set both kafka.sasl.user and kafka.sasl.passwordSecret, or neither" -}}
+{{- else if and $kafka.sasl.user (eq $kafka.sasl.mechanism "PLAIN") (not $kafka.tls.enabled) -}}
+  {{- fail "PLAIN would send the password unencrypted: set kafka.tls.enabled=true, or use SCRAM" -}}
+{{- end -}}
+
+{{- if and $workers.pipelines $workers.pipelinesConfigMap -}}
+  {{- fail "set workers.pipelines or workers.pipelinesConfigMap, not both" -}}
+{{- end -}}
+{{- $runnable := false -}}
+{{- range $file, $text := $workers.pipelines -}}
+  {{- if not (kindIs "string" $text) -}}
+    {{- fail (printf "workers.pipelines.%s must be the text of a file; with --set-file, escape the dot in its name: 'workers.pipelines.%s\\.yaml=FILE'" $file $file) -}}
+  {{- end -}}
+  {{- $runnable = or $runnable (regexMatch "\\.ya?ml$" $file) -}}
+{{- end -}}
+{{- if and $workers.pipelines (not $runnable) -}}
+  {{- fail "workers.pipelines has no pipeline: its keys are file names, and a pipeline's ends in .yaml" -}}
+{{- end -}}
