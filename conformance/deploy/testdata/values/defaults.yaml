@@ -1,0 +1,4 @@
+# want: requiredDuringSchedulingIgnoredDuringExecution
+# want: helm.sh/resource-policy: keep
+# not: component: worker
+{}
