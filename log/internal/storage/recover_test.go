@@ -73,8 +73,8 @@ func lastSegment(t *testing.T, m *vfstest.Mem) string {
 // whole batch.
 func TestTornTailGoesToQuarantine(t *testing.T) {
 	whole := plainBatch("whole")
-	whole[7] = 30 // base offset
-	record.SetLeaderEpoch(whole, 0)
+	whole[7] = 30                       // base offset
+	copy(whole[12:16], make([]byte, 4)) // leader epoch
 	flipped := bytes.Clone(whole)
 	flipped[70] ^= 1
 	backwards := bytes.Clone(whole)
