@@ -186,7 +186,7 @@ func (l *Log) splice(old *handle, h Hole, batches []byte, headers []record.Heade
 	l.mu.Lock()
 	fresh := &logSegment{Info: s.Info, path: s.path, holes: s.holes}
 	filler := record.Plain()
-	filler.BaseOffset, filler.LeaderEpoch, filler.MaxTimestamp = h.Next-1, l.epochs.history.at(h.Next-1), -1
+	filler.Magic, filler.BaseOffset, filler.LeaderEpoch, filler.MaxTimestamp = record.Magic, h.Next-1, l.epochs.history.at(h.Next-1), -1
 	truncations := l.compactor.truncations
 	l.mu.Unlock()
 	// An index entry needs a batch, and a segment one that ends where the next segment begins.
