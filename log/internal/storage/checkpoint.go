@@ -106,7 +106,7 @@ func (ck *checkpointer) writeSegmentCaches() error {
 	ck.log.mu.Lock()
 	for i, s := range ck.log.segments {
 		p := pending{s: s, snapshot: s.snapshot}
-		if i < len(ck.log.segments)-1 {
+		if i < len(ck.log.segments)-1 && s.End <= ck.log.commit.synced { // recovery takes index files as proof
 			p.index = s.index
 		}
 		if p.index != nil || p.snapshot != nil {

@@ -67,6 +67,9 @@ func (lc *compactor) cleanable(now time.Time, highWatermark int64) (cleanRange, 
 	if highWatermark < lc.recoveredEnd {
 		return r, nil // markers above it can still be lost, and recovery does not track them
 	}
+	if len(lc.log.lastSegment().holes) > 0 {
+		return r, nil
+	}
 	limit := min(lc.log.txns.lastStable(min(highWatermark, lc.log.end)), lc.log.commit.synced)
 	for _, s := range lc.log.segments[:len(lc.log.segments)-1] {
 		if s.End > limit || len(s.holes) > 0 || cfg.MinCompactionLag > 0 && now.UnixMilli()-s.NewestMs() < cfg.MinCompactionLag.Milliseconds() {

@@ -16,7 +16,9 @@ import (
 // ends a partition whose every batch is intact somewhere. So:
 //
 //  1. A log with holes stays in service. Reads end before a hole, and may begin after it.
-//  2. Compaction ends before the first segment with a hole, whose keys it cannot know.
+//  2. Compaction ends before the first segment with a hole, whose keys it cannot know. It does
+//     not begin if that is the active one; a swap removes the checkpoint, and a crash would
+//     then make the hole look like a torn tail.
 //  3. Holes are kept in memory only. They go with their segment, or by Log.Repair; after a
 //     restart a read or a scrub finds them again.
 type Hole struct {
@@ -48,6 +50,13 @@ func (l *Log) Holes() (holes []Hole) {
 
 // HoleFound signals that a log has a new hole. It serves one receiver.
 func (d *Disk) HoleFound() <-chan struct{} { return d.holeFound }
+
+func (d *Disk) signalHole() {
+	select {
+	case d.holeFound <- struct{}{}:
+	default:
+	}
+}
 
 // Suspect looks for holes among the offsets from first to below next, which a caller has found
 // damaged although Read trusts them.
@@ -120,10 +129,7 @@ func (l *Log) noteHoles(v *view, s *logSegment, from, to int64, holes []Hole) er
 		return errReplaced
 	}
 	if slices.ContainsFunc(holes, func(h Hole) bool { return !slices.Contains(s.holes, h) }) {
-		select {
-		case l.disk.holeFound <- struct{}{}:
-		default:
-		}
+		l.disk.signalHole()
 	}
 	s.holes = slices.Concat(holesWithin(s.holes, 0, from), holes, holesWithin(s.holes, max(from, to), s.Size))
 	return nil

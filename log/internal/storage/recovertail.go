@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/log/record"
 )
 
-// scan reads the batches that no cache covers and truncates the log at the first bad one.
+// scan reads the batches that no cache covers and truncates the log at the first bad one
+// that may be a torn write.
 func (r *recovery) scan() error {
 	first, err := r.scanStart()
 	if err != nil {
@@ -37,10 +38,48 @@ func (r *recovery) scan() error {
 		case !last && r.l.segments[i+1].Base <= r.l.start:
 			r.skip(r.l.segments[i+1].Base)
 		default:
-			return r.cut(i, cause)
+			if kept, err := r.keepWithHoles(i); err != nil {
+				return err
+			} else if !kept {
+				return r.cut(i, cause)
+			}
 		}
 	}
 	return nil
+}
+
+// keepWithHoles keeps segment i although it has a bad batch, if its index files prove that it was
+// once complete and synced, and the next segment's snapshot has the state at its end.
+func (r *recovery) keepWithHoles(i int) (kept bool, err error) {
+	l := r.l
+	if i == len(l.segments)-1 {
+		return false, nil
+	}
+	s, next := *l.segments[i], l.segments[i+1]
+	s.End, s.Size = next.Base, r.sizes[s.Base]
+	x, _, err := l.dir.readIndex(&s)
+	if x == nil {
+		if segment.IsUndecodable(err) {
+			err = nil
+		}
+		return false, err
+	}
+	f, err := r.fsys.Open(s.path + segment.LogSuffix)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	in := inspection{file: f, info: s.Info, entries: x.Offsets, start: l.start, epochs: l.epochs.history}
+	if s.holes, _, _, err = in.run(0, s.Size); err != nil || len(s.holes) == 0 {
+		return false, err
+	}
+	if found, err := r.loadSnapshot(next); !found {
+		return false, err
+	}
+	s.MaxMs, s.Aborted, s.index, s.LastMs = x.MaxMs, len(x.Aborted), nil, time.Now().UnixMilli()
+	*l.segments[i], l.end, r.producersPartial = s, next.Base, false
+	l.disk.signalHole()
+	return true, nil
 }
 
 // skip jumps over a gap that an interrupted deletion left below the log start.

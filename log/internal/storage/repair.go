@@ -176,7 +176,7 @@ func (l *Log) overwrite(s *logSegment, h Hole, batches []byte) error {
 // splice replaces old's segment by one that has batches in place of the hole. Requires cleaning.
 func (l *Log) splice(old *handle, h Hole, batches []byte, headers []record.Header) error {
 	s := old.seg
-	if err := l.rollIfActive(s); err != nil {
+	if err := l.rollIfDamaged(); err != nil {
 		return err
 	}
 	x, err := l.indexOf(old)
@@ -215,15 +215,16 @@ func (l *Log) splice(old *handle, h Hole, batches []byte, headers []record.Heade
 	return err
 }
 
-// rollIfActive makes s a rolled segment that the checkpoint covers.
-func (l *Log) rollIfActive(s *logSegment) error {
+// rollIfDamaged leaves all holes in rolled segments with index files. Only there can a segment be
+// swapped, and a hole be told from a torn tail while a swap has removed the checkpoint.
+func (l *Log) rollIfDamaged() error {
 	l.maintaining.lock()
 	defer l.maintaining.unlock()
 	l.writing.lock()
 	l.mu.Lock()
-	active, err := s == l.lastSegment(), l.usable()
+	damaged, err := len(l.lastSegment().holes) > 0, l.usable()
 	l.mu.Unlock()
-	if err == nil && active {
+	if err == nil && damaged {
 		err = l.appender.roll()
 	}
 	l.writing.unlock()

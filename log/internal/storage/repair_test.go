@@ -295,3 +295,22 @@ func TestScrubKeepsItsRate(t *testing.T) {
 		}
 	})
 }
+
+// Without a checkpoint, a start took a bad byte in the second-to-last segment for a torn tail, and
+// cut off all later records.
+func TestStartKeepsWhatFollowsAHole(t *testing.T) {
+	m, donor := twins(t, smallSegments, mixedBatches(randomSource(t))...)
+	batches := layout(t, donor)
+	b := batches[slices.IndexFunc(batches, func(b placed) bool { return b.BaseOffset == donor.lastSegment().Base })-2]
+	rot(t, m, b, 9, 1)
+	noError(t, m.Remove(testDir+checkpointFile))
+	l := reopen(t, m, smallSegments)
+	holes := l.Holes()
+	if len(holes) != 1 || holes[0].First != b.BaseOffset || l.LogEnd() != donor.LogEnd() {
+		t.Fatalf("the log ends at %d with %v", l.LogEnd(), holes)
+	}
+	noError(t, repairFrom(l, donor, holes[0]))
+	if got, want := contents(t, l), contents(t, donor); got != want {
+		t.Errorf("got %s\nwant %s", got, want)
+	}
+}
