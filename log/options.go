@@ -121,6 +121,8 @@ type Options struct {
 	// AllowIfNoACL opens resources without ACLs to all (allow.everyone.if.no.acl.found).
 	AllowIfNoACL bool
 
+	// defaultReplicas is default.replication.factor. Set changes it.
+	defaultReplicas int
 	// scrubRate and scrubInterval are those of replica.Options. Set changes them.
 	scrubRate     int64
 	scrubInterval time.Duration

@@ -115,7 +115,7 @@ func TestSeedsFormAClusterInAnyOrder(t *testing.T) {
 		all = append(all, c.begin(c.machine(c.seeds[i])))
 	}
 	c.finish(all[0])
-	if n := meta.DefaultReplicationFactor(all[0].node.meta.Image()); n != 3 {
+	if n := meta.ReplicationFactor(all[0].node.meta.Image(), meta.DefaultReplicas); n != 3 {
 		t.Errorf("the first client's topics would get %d replicas", n)
 	}
 	c.finish(all[1:]...)

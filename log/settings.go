@@ -61,6 +61,11 @@ var settings = []Setting{
 		return nil
 	}},
 	{"connections.max.idle.ms", "600000", "idle time after which a connection is closed", durationSetting(1, func(o *Options) *time.Duration { return &o.MaxIdle })},
+	{"default.replication.factor", "3", "replicas of a topic that asks for no number; with fewer nodes it gets them once they have joined", func(o *Options, v string) error {
+		n, err := parseInt(v, 1, 1<<10)
+		o.defaultReplicas = int(n)
+		return err
+	}},
 	{"group.consumer.heartbeat.interval.ms", "5000", "heartbeat interval of consumer group members", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerHeartbeat })},
 	{"group.consumer.max.heartbeat.interval.ms", "15000", "the longest interval that a single consumer group can be given", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerMaxHeartbeat })},
 	{"group.consumer.max.session.timeout.ms", "60000", "the longest session that a single consumer group can be given", durationSetting(1, func(o *Options) *time.Duration { return &o.Groups.ConsumerMaxSession })},

@@ -31,6 +31,7 @@ var others = map[string]string{
 	"group.min.session.timeout.ms":             "1000",
 	"log.cleaner.backoff.ms":                   "2000",
 	"log.cleaner.dedupe.buffer.size":           "2097152",
+	"default.replication.factor":               "2",
 	"log.scrub.bytes.per.second":               "1000",
 	"log.scrub.interval.ms":                    "5000",
 	"replica.lag.time.max.ms":                  "20000",

@@ -50,12 +50,11 @@ func (b *Broker) brokerConfigs() []configEntry {
 	var d server.Limits
 	d.SetDefaults()
 	number := strconv.Itoa
-	factor := number(meta.DefaultReplicationFactor(b.image()))
 	id := number(int(o.NodeID))
 	entries := []configEntry{
 		staticConfig("auto.create.topics.enable", meta.ConfigBoolean, strconv.FormatBool(o.AutoCreate), "true", "whether Metadata requests create topics"),
 		staticConfig("connections.max.idle.ms", meta.ConfigLong, milliseconds(o.Limits.Idle), milliseconds(d.Idle), "when a silent connection is closed"),
-		staticConfig("default.replication.factor", meta.ConfigInt, factor, factor, "default replication factor of new topics"),
+		b.replicationFactor(),
 		staticConfig("fetch.max.bytes", meta.ConfigInt, number(maxFetchBytes), number(maxFetchBytes), "the largest Fetch response"),
 		staticConfig("log.cleaner.backoff.ms", meta.ConfigLong, strconv.FormatInt(o.CompactionInterval.Milliseconds(), 10), "15000", "how often to look for partitions to compact"),
 		staticConfig("log.cleaner.dedupe.buffer.size", meta.ConfigLong, strconv.FormatInt(o.CompactionMemory, 10), "134217728", "bytes for compaction's key map"),
@@ -90,6 +89,17 @@ func (b *Broker) brokerConfigs() []configEntry {
 	entries = append(entries, throttleRates(b.image(), o.NodeID)...)
 	slices.SortFunc(entries, func(a, b configEntry) int { return cmp.Compare(a.Key, b.Key) })
 	return entries
+}
+
+// replicationFactor returns default.replication.factor. Its default is what the nodes allow, since
+// clients ask for that number.
+func (b *Broker) replicationFactor() configEntry {
+	follows := meta.ReplicationFactor(b.image(), meta.DefaultReplicas)
+	value := follows
+	if set := b.opts.Meta.DefaultReplicas(); set != meta.DefaultReplicas {
+		value = set
+	}
+	return staticConfig("default.replication.factor", meta.ConfigInt, strconv.Itoa(value), strconv.Itoa(follows), "default replication factor of new topics")
 }
 
 // perAddress returns max.connections.per.ip, whose default depends on max.connections.

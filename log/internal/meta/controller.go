@@ -22,6 +22,8 @@ type ControllerOptions struct {
 	Source *rand.Rand
 	// DefaultPartitions is the default partition count of a topic; 0 means 1.
 	DefaultPartitions int32
+	// DefaultReplicas is the default replication factor, given enough nodes; 0 means DefaultReplicas.
+	DefaultReplicas int
 	// MaxPartitions bounds the partitions of all topics together; 0 is 20 000.
 	MaxPartitions int
 	// MaxACLs bounds the access control entries; 0 is 50 000.
@@ -73,6 +75,7 @@ type Controller struct {
 // NewController returns a Controller that waits for a Lead.
 func NewController(o ControllerOptions) *Controller {
 	o.DefaultPartitions = cmp.Or(o.DefaultPartitions, 1)
+	o.DefaultReplicas = cmp.Or(o.DefaultReplicas, DefaultReplicas)
 	o.MaxPartitions = cmp.Or(o.MaxPartitions, 20_000)
 	o.MaxACLs = cmp.Or(o.MaxACLs, defaultMaxACLs)
 	o.Timing = o.Timing.WithDefaults()

@@ -1,12 +1,15 @@
 package meta
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"github.com/millrace/millrace/internal/placement"
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
-// DefaultReplicas is the replication factor of new and internal topics, given enough nodes.
+// DefaultReplicas is the replication factor of internal topics, and by default of new ones, given
+// enough nodes.
 const DefaultReplicas = 3
 
 // placer places new partitions. It follows the load of the nodes from image to image, so that
@@ -34,8 +37,27 @@ func eachAssignment(t *Topic, count func([]int32)) {
 	}
 }
 
-// DefaultReplicationFactor returns the number of replicas of a topic that asks for none.
-func DefaultReplicationFactor(im *Image) int { return min(DefaultReplicas, max(len(hosts(im)), 1)) }
+// ReplicationFactor returns how many of the wanted replicas the nodes allow.
+func ReplicationFactor(im *Image, wanted int) int { return min(wanted, max(len(hosts(im)), 1)) }
+
+// tagGrowsTo marks a Partition that has fewer replicas than the default, for lack of nodes. Its
+// value is that default, as a uvarint. Any move to another number of replicas removes it, so the
+// partition grows once, and not against an operator's choice.
+const tagGrowsTo = 100
+
+// growsTo returns the value of tagGrowsTo, or 0.
+func (r *Partition) growsTo() int {
+	n, _ := binary.Uvarint(field.Find(r.Tags, tagGrowsTo))
+	return int(n)
+}
+
+// growing marks a new partition that has fewer than wanted replicas.
+func growing(p *Partition, wanted int) *Partition {
+	if len(p.Replicas) < wanted {
+		p.Tags = []field.Tag{{Number: tagGrowsTo, Value: binary.AppendUvarint(nil, uint64(wanted))}}
+	}
+	return p
+}
 
 // hosts returns the nodes that may get replicas.
 func hosts(im *Image) []placement.Node {
@@ -67,6 +89,8 @@ func newPartition(im *Image, t *Topic, index int32, nodes []int32) *Partition {
 
 // planMoves queues the moves that need no operator: away from nodes that are retiring or were
 // removed, and those that give internal topics as many replicas as the cluster's size allows.
+// Other topics grow only when all their nodes are there: with two replicas of three, acks=all
+// would need both.
 func (c *Controller) planMoves() ([]Record, error) {
 	c.report.info("reassigning partitions because nodes have joined or are leaving", "nodes", len(hosts(c.image)))
 	return dueMoves(c.image)
@@ -75,8 +99,11 @@ func (c *Controller) planMoves() ([]Record, error) {
 // dueMoves returns the records of planMoves for an image.
 func dueMoves(im *Image) ([]Record, error) {
 	nodes := hosts(im)
-	factor := func(t *Topic, replicas []int32) int {
+	factor := func(t *Topic, p *Partition) int {
+		replicas := p.wanted()
 		switch {
+		case !t.Internal && p.growsTo() <= len(nodes):
+			return max(len(replicas), p.growsTo())
 		case !t.Internal:
 			return len(replicas)
 		case len(nodes) == 2 && len(replicas) >= DefaultReplicas && slices.ContainsFunc(replicas, im.Retired):
@@ -88,7 +115,7 @@ func dueMoves(im *Image) ([]Record, error) {
 	needed := false
 	for t, p := range partitionsOf(im) {
 		wanted := p.wanted()
-		needed = needed || len(wanted) != factor(t, wanted) || slices.ContainsFunc(wanted, leaving)
+		needed = needed || len(wanted) != factor(t, p) || slices.ContainsFunc(wanted, leaving)
 	}
 	if !needed {
 		return nil, nil
@@ -97,7 +124,10 @@ func dueMoves(im *Image) ([]Record, error) {
 	for t, p := range partitionsOf(im) {
 		partitions = append(partitions, placement.Partition{Topic: t.Name, Index: p.Index, Replicas: p.wanted()})
 	}
-	moves := placement.Resize(nodes, partitions, func(p placement.Partition) int { return factor(im.TopicByName(p.Topic), p.Replicas) })
+	moves := placement.Resize(nodes, partitions, func(p placement.Partition) int {
+		t := im.TopicByName(p.Topic)
+		return factor(t, t.Partitions[p.Index])
+	})
 	// A move that cannot be redirected yet is planned again after the next change.
 	_, records, err := reviseEach(im, moves,
 		func(m placement.Move) PartitionRef { return PartitionRef{im.TopicByName(m.Topic).ID, m.Index} },

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/log/internal/meta/field"
 )
 
 // maxIncoming is how many replicas a node copies at a time. They share one rate limit, so more
@@ -85,6 +87,9 @@ func (r *revision) retarget(target []int32) error {
 	if len(without(complete, dropped...)) < min(len(complete), r.topic.MinInSync(&r.Partition)) {
 		return Errorf(kerr.InvalidReplicaAssignment, "too few replicas would have all records without the added nodes %v: wait until nodes %v are in sync",
 			dropped, without(r.original(), complete...))
+	}
+	if len(target) != len(r.wanted()) {
+		r.Tags = slices.DeleteFunc(slices.Clone(r.Tags), func(t field.Tag) bool { return t.Number == tagGrowsTo })
 	}
 	r.keepReplicas(without(r.Nodes(), dropped...))
 	r.Target = slices.Clone(target)

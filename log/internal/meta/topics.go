@@ -151,8 +151,12 @@ func (c *Controller) createTopic(t NewTopic, internal bool) (ID, []Record, error
 	if err != nil {
 		return ID{}, nil, err
 	}
+	wanted := 0
+	if t.ReplicationFactor == -1 && len(t.Assignments) == 0 && !internal {
+		wanted = c.opts.DefaultReplicas
+	}
 	for i, nodes := range assignments {
-		records = append(records, newPartition(im, im.Topic(id), int32(i), nodes))
+		records = append(records, growing(newPartition(im, im.Topic(id), int32(i), nodes), wanted))
 	}
 	return id, records, nil
 }
@@ -202,7 +206,7 @@ func (c *Controller) assignmentsOf(t NewTopic) ([][]int32, error) {
 	}
 	nodes := len(hosts(c.image))
 	if factor == -1 {
-		factor = DefaultReplicationFactor(c.image)
+		factor = ReplicationFactor(c.image, c.opts.DefaultReplicas)
 	}
 	switch {
 	case factor < 1:
@@ -290,7 +294,7 @@ func (req CreatePartitions) decide(c *Controller) (any, []Record, error) {
 		}
 		var records []Record
 		for i, nodes := range assignments {
-			records = append(records, newPartition(c.image, t, int32(len(t.Partitions)+i), nodes))
+			records = append(records, growing(newPartition(c.image, t, int32(len(t.Partitions)+i), nodes), t.Partitions[0].growsTo()))
 		}
 		return t.ID, records, nil
 	})

@@ -14,10 +14,21 @@ var ErrMalformed = errors.New("malformed metadata record")
 // MaxStringBytes bounds a decoded string; config values are the longest.
 const MaxStringBytes = 1 << 16
 
-// Tag is a tagged field unknown to this program, added after the record's version was fixed.
+// Tag is a field that was added after the record's version was fixed. A program keeps those
+// that it does not know.
 type Tag struct {
 	Number uint64
 	Value  []byte
+}
+
+// Find returns the value of a tag, or nil.
+func Find(tags []Tag, number uint64) []byte {
+	for _, t := range tags {
+		if t.Number == number {
+			return t.Value
+		}
+	}
+	return nil
 }
 
 // Encoder appends fields to B. It cannot fail.

@@ -7,6 +7,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,8 +51,9 @@ type Options struct {
 	Joined bool
 	// Waiting, if set, is told why Open or RegisterBroker is still waiting for other nodes.
 	Waiting func(reason string)
-	// DefaultPartitions, MaxPartitions and Timing are as in meta.ControllerOptions.
+	// DefaultPartitions, DefaultReplicas, MaxPartitions and Timing are as in meta.ControllerOptions.
 	DefaultPartitions int32
+	DefaultReplicas   int
 	MaxPartitions     int
 	Timing            meta.Timing
 	// Source generates ids; if nil, one is seeded by the operating system.
@@ -83,6 +85,10 @@ type Meta struct {
 
 // Image returns the latest image, which reflects every completed call on m.
 func (m *Meta) Image() *meta.Image { return m.image.Load() }
+
+// DefaultReplicas returns the replication factor that this node, as the controller, wants for a
+// topic that asks for none.
+func (m *Meta) DefaultReplicas() int { return cmp.Or(m.opts.DefaultReplicas, meta.DefaultReplicas) }
 
 // Fresh reports whether Open found no metadata and bootstrapped a new cluster.
 func (m *Meta) Fresh() bool { return m.fresh }

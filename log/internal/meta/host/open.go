@@ -87,7 +87,7 @@ func (m *Meta) start(log *raftlog.Log) error {
 	}
 	m.duties = controllerHost{proposals: m.loop.proposals, peers: m.opts.Peers, logger: m.opts.Logger}
 	m.loop.controller = m.driver.Add(0, meta.NewController(meta.ControllerOptions{ClusterID: m.opts.ClusterID, Source: m.opts.Source,
-		DefaultPartitions: m.opts.DefaultPartitions, MaxPartitions: m.opts.MaxPartitions,
+		DefaultPartitions: m.opts.DefaultPartitions, DefaultReplicas: m.opts.DefaultReplicas, MaxPartitions: m.opts.MaxPartitions,
 		Clustered: m.opts.Peers != nil, Timing: m.opts.Timing}), &m.duties)
 	m.loop.goroutines.Go(m.loop.run)
 	if peers := m.opts.Peers; peers != nil {
