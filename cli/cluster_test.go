@@ -232,6 +232,8 @@ func TestReleasedNodeGrowsAndRetires(t *testing.T) {
 	first.join(t)
 	second.ask(t, "", "cluster wait").want(t, 0)
 	second.ask(t, "", "cluster info").want(t, 0, "topics have one replica", "clicks")
+	second.ask(t, "", "cluster rotate-ca").want(t, 0, "all nodes trust only the new authority")
+	second.ask(t, "", "cluster wait").want(t, 0)
 
 	second.ask(t, "", "topic alter clicks --replicas 4").want(t, 1, "only 3 nodes are up")
 	second.ask(t, "", "topic alter clocks --replicas 2").want(t, 1, "does not exist")
@@ -240,6 +242,7 @@ func TestReleasedNodeGrowsAndRetires(t *testing.T) {
 	if info := second.info(t); slices.Contains(info.Unreplicated, "clicks") {
 		t.Errorf("with one replica: %v", info.Unreplicated)
 	}
+	second.ask(t, "", "cluster info").want(t, 0, "1 topic has fewer than 3 replicas (clicks)")
 	second.ask(t, "", "cluster rebalance --dry-run").want(t, 0, "FROM", "RECEIVES")
 	second.ask(t, "", "cluster rebalance --yes").want(t, 0, "reassigned")
 	second.ask(t, "", "cluster rebalance").want(t, 0, "nothing to move")
@@ -298,6 +301,7 @@ func TestClusterCommandsRejectBadInput(t *testing.T) {
 	t.Parallel()
 	lone := startMember(t, t.TempDir(), "server")
 	lone.ask(t, "", "cluster invite").want(t, 1, "--node-listen")
+	lone.ask(t, "", "cluster rotate-ca").want(t, 1, "no authority to rotate")
 	lone.ask(t, "", "cluster wait").want(t, 0, "1 node is ready")
 	lone.ask(t, "", "cluster retire 1").want(t, 1, "the only node")
 	lone.ask(t, "", "cluster retire 7").want(t, 1, "no node 7")

@@ -97,7 +97,7 @@ func (n *Node) open(ctx context.Context, nodeID int32) error {
 	n.meta, err = n.membership.openMetadata(ctx, host.Options{
 		FS: n.opts.FS, Dir: path.Join(n.opts.DataDir, metadataDir),
 		ClusterID: identity.ClusterID, Directory: identity.DirectoryID, Used: len(held) > 0,
-		DefaultPartitions: n.opts.DefaultPartitions, MaxPartitions: n.opts.MaxPartitions,
+		DefaultPartitions: n.opts.DefaultPartitions, DefaultReplicas: n.opts.defaultReplicas, MaxPartitions: n.opts.MaxPartitions,
 		Peers: n.peers, Joined: n.membership.joined(), Waiting: n.opts.Cluster.Waiting, Timing: n.opts.Cluster.timing,
 		Logger: n.opts.Logger, Fatal: fatal,
 	})
@@ -242,6 +242,7 @@ func (n *Node) followMetadata(ctx context.Context) error {
 	}
 	if member := n.membership.member; member != nil {
 		n.follow.Go(func() { member.ReplacePredecessors(following, n.meta) })
+		n.follow.Go(func() { n.membership.sponsor.FollowAuthority(following) })
 	}
 	n.follow.Go(func() {
 		select {

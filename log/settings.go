@@ -61,7 +61,7 @@ var settings = []Setting{
 		return nil
 	}},
 	{"connections.max.idle.ms", "600000", "idle time after which a connection is closed", durationSetting(1, func(o *Options) *time.Duration { return &o.MaxIdle })},
-	{"default.replication.factor", "3", "replicas of a topic that asks for no number; with fewer nodes it gets them once they have joined", func(o *Options, v string) error {
+	{"default.replication.factor", "", "replicas of a topic that asks for no number; by default 3. With fewer nodes it has one on each until they have joined", func(o *Options, v string) error {
 		n, err := parseInt(v, 1, 1<<10)
 		o.defaultReplicas = int(n)
 		return err

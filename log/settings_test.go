@@ -69,6 +69,9 @@ func TestDescribeConfigsTellsWhatWasGivenAtTheStart(t *testing.T) {
 		if s.Key == "max.connections.per.ip" {
 			byDefault, usual = "1024", "25" // a quarter of all
 		}
+		if s.Key == "default.replication.factor" {
+			byDefault, usual = "1", "1" // on one node
+		}
 		want := fmt.Sprintf("%s from %d: %[3]s=%[1]s(%[2]d)", byDefault, kmsg.ConfigSourceDefaultConfig, s.Key)
 		if got := describe(plain, kmsg.ConfigResourceTypeBroker, "1", s.Key); got != want {
 			t.Errorf("given nothing: %s is %q, want %q", s.Key, got, want)

@@ -2,9 +2,12 @@ package log
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/route"
@@ -32,6 +35,16 @@ func newOperator(n *Node) operator {
 
 // Invite implements broker.Operator.
 func (o operator) Invite(ctx context.Context) (string, error) { return o.node.Invite(ctx) }
+
+// RotateAuthority implements broker.Operator.
+func (o operator) RotateAuthority(ctx context.Context) (string, error) {
+	sponsor := o.node.membership.sponsor
+	if sponsor == nil {
+		return "", meta.Errorf(kerr.InvalidRequest, "there is no authority to rotate: node %d is in no cluster", o.node.opts.NodeID)
+	}
+	fingerprint, err := sponsor.Rotate(ctx)
+	return hex.EncodeToString(fingerprint[:]), err
+}
 
 // report lists the faults that other nodes cannot see, also those with which the node is ready.
 func (o operator) report(ctx context.Context) status.Report {

@@ -1,5 +1,5 @@
 // Package clusterapi defines what the command line asks a node beyond Kafka's protocol: the
-// cluster's status, an invitation, and how to retire a node.
+// cluster's status, an invitation, a new authority, and how to retire a node.
 //
 // A port of its own would need its own TLS, users and ACLs, and client libraries do not send
 // keys that Kafka has not assigned. So each message is JSON in a tagged field (KIP-482) of a
@@ -8,6 +8,7 @@
 //	DescribeCluster (60)    StatusRequest   Status
 //	UnregisterBroker (64)   RetireRequest
 //	UpdateFeatures (57)     InviteRequest   Invitation
+//	UpdateFeatures (57)     RotateRequest   Rotation
 //
 // AddRaftVoter would suit an invitation better, but level 1 does not advertise it, and a client
 // keeps the versions that it learned before it finalized level 2.
@@ -23,8 +24,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// tag is far above Kafka's tags, which count from 0.
-const tag = 10_000
+// tagOf returns the tag of a message, far above Kafka's, which count from 0. The second message
+// in a request has a tag of its own, or an older node would take it for the first.
+func tagOf[M Message]() uint32 {
+	switch any(*new(M)).(type) {
+	case RotateRequest, Rotation:
+		return 10_001
+	}
+	return 10_000
+}
 
 // StatusRequest asks for a Status.
 type StatusRequest struct{}
@@ -35,6 +43,15 @@ type InviteRequest struct{}
 // Invitation lets one node join. Text is a secret.
 type Invitation struct {
 	Text string `json:"text"`
+}
+
+// RotateRequest asks to replace the certificate authority of the nodes.
+type RotateRequest struct{}
+
+// Rotation answers a RotateRequest once all nodes trust only the new authority.
+type Rotation struct {
+	// Fingerprint is the SHA-256 hash of its certificate, in hexadecimal.
+	Fingerprint string `json:"fingerprint"`
 }
 
 // RetireRequest says how a node leaves. The zero value first moves its replicas away.
@@ -51,17 +68,18 @@ type RetireRequest struct {
 
 // Message is the content of the tagged field.
 type Message interface {
-	StatusRequest | Status | InviteRequest | Invitation | RetireRequest
+	StatusRequest | Status | InviteRequest | Invitation | RetireRequest | RotateRequest | Rotation
 }
 
 // Put adds m to the tagged fields of a request or response.
 func Put[M Message](tags *kmsg.Tags, m M) {
 	text, _ := json.Marshal(m) // plain data cannot fail
-	tags.Set(tag, text)
+	tags.Set(tagOf[M](), text)
 }
 
 // Get returns the message in tags, or nil if there is none. The result does not alias tags.
 func Get[M Message](tags *kmsg.Tags) (m *M, err error) {
+	tag := tagOf[M]()
 	tags.Each(func(key uint32, text []byte) {
 		if key == tag {
 			m = new(M)

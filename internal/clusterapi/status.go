@@ -15,6 +15,10 @@ type Status struct {
 	Controller int32 `json:"controller"`
 	// NeedsLevel is the feature level to finalize before a node can join; 0 once it is.
 	NeedsLevel int16 `json:"needs_level,omitempty"`
+	// Rotating is set while the nodes trust two authorities.
+	Rotating bool `json:"rotating,omitempty"`
+	// DefaultReplicas is the replication factor that a new topic would get from From.
+	DefaultReplicas int `json:"default_replicas,omitempty"`
 	// RetiredVoters have left Nodes, but the metadata quorum still counts their votes.
 	RetiredVoters []int32 `json:"retired_voters,omitempty"`
 	// Nodes is ordered by id.

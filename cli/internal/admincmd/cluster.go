@@ -27,7 +27,7 @@ type clusterCommands struct {
 func Cluster(t *term.Terminal, recovery *cobra.Command) *cobra.Command {
 	k := clusterCommands{t, remote.New(t)}
 	return term.Parent("cluster", "Describe, grow, shrink, upgrade and repair the cluster",
-		k.info(), k.invite(), k.wait(), k.rebalance(), k.retire(), k.elect(), k.finalize(), recovery)
+		k.info(), k.invite(), k.wait(), k.rebalance(), k.retire(), k.elect(), k.finalize(), k.rotateCA(), recovery)
 }
 
 // connect connects, runs do and disconnects.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -39,6 +40,10 @@ type clusterInfo struct {
 	Problems     []string                `json:"problems,omitempty"`
 	since        map[string]time.Time    // by problem
 	Unreplicated []string                `json:"unreplicated_topics,omitempty"`
+	// FewReplicas lists the other topics that have fewer than DefaultReplicas.
+	FewReplicas     []string `json:"topics_with_few_replicas,omitempty"`
+	DefaultReplicas int      `json:"default_replicas,omitempty"`
+	Rotating        bool     `json:"rotating_authority,omitempty"`
 }
 
 type brokerInfo struct {
@@ -112,6 +117,7 @@ func describeCluster(ctx context.Context, ctl *clusterctl.Client) (info clusterI
 			for _, p := range s.Diagnose() {
 				info.since[p.Text] = p.Since
 			}
+			info.DefaultReplicas, info.Rotating = cmp.Or(s.DefaultReplicas, min(3, len(s.Nodes))), s.Rotating
 		case !errors.Is(err, clusterctl.ErrNoStatus) && !errors.Is(err, kerr.ClusterAuthorizationFailed):
 			return info, err
 		}
@@ -135,9 +141,9 @@ func describeCluster(ctx context.Context, ctl *clusterctl.Client) (info clusterI
 }
 
 func (info *clusterInfo) addTopic(t kmsg.MetadataResponseTopic) {
-	unreplicated := false
+	fewest := math.MaxInt
 	for _, p := range t.Partitions {
-		unreplicated = unreplicated || len(p.Replicas) == 1
+		fewest = min(fewest, len(p.Replicas))
 		if p.Leader < 0 {
 			info.Offline = append(info.Offline, offlinePartition{*t.Topic, p.Partition})
 		}
@@ -147,8 +153,10 @@ func (info *clusterInfo) addTopic(t kmsg.MetadataResponseTopic) {
 	}
 	info.Topics++
 	info.Partitions += len(t.Partitions)
-	if unreplicated && len(info.Nodes) > 1 {
+	if fewest == 1 && len(info.Nodes) > 1 {
 		info.Unreplicated = append(info.Unreplicated, *t.Topic)
+	} else if fewest < info.DefaultReplicas {
+		info.FewReplicas = append(info.FewReplicas, *t.Topic)
 	}
 }
 
@@ -296,6 +304,13 @@ func printHealth(out io.Writer, info clusterInfo) {
 	if n := len(info.Unreplicated); n > 0 {
 		notes = append(notes, fmt.Sprintf("%s one replica (%s): millrace topic alter TOPIC --replicas %d",
 			term.Plural(n, "topic has", "topics have"), someOf(info.Unreplicated), min(3, len(info.Nodes))))
+	}
+	if n := len(info.FewReplicas); n > 0 {
+		notes = append(notes, fmt.Sprintf("%s fewer than %d replicas (%s): millrace topic alter TOPIC --replicas %[2]d",
+			term.Plural(n, "topic has", "topics have"), info.DefaultReplicas, someOf(info.FewReplicas)))
+	}
+	if info.Rotating {
+		notes = append(notes, "a rotation is unfinished, so the old authority is still trusted: millrace cluster rotate-ca")
 	}
 	if len(notes) > 0 {
 		fmt.Fprintf(out, "notes       %s\n", strings.Join(notes, indent))

@@ -136,6 +136,25 @@ func (c *Client) Invite(ctx context.Context) (string, error) {
 	return invitation.Text, nil
 }
 
+// RotateAuthority replaces the certificate authority of the nodes.
+func (c *Client) RotateAuthority(ctx context.Context) (*clusterapi.Rotation, error) {
+	req := kmsg.NewPtrUpdateFeaturesRequest()
+	req.TimeoutMillis = changeTimeoutMs
+	clusterapi.Put(&req.UnknownTags, clusterapi.RotateRequest{})
+	resp, err := req.RequestWith(ctx, c.brokers[c.current])
+	if err != nil {
+		return nil, fmt.Errorf("%w: the rotation may be unfinished, so run the command again", err)
+	}
+	if err := responseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		return nil, err
+	}
+	done, err := clusterapi.Get[clusterapi.Rotation](&resp.UnknownTags)
+	if done == nil && err == nil {
+		err = errors.New("the node's version of millrace cannot rotate the authority: upgrade every node first")
+	}
+	return done, err
+}
+
 // Retire starts or cancels the removal of a node.
 func (c *Client) Retire(ctx context.Context, node int32, how clusterapi.RetireRequest) error {
 	req := kmsg.NewPtrUnregisterBrokerRequest()

@@ -25,7 +25,7 @@ func init() {
 			{2, "no results for each feature any more"},
 		},
 		deviations: []string{"Only `millrace.version` can be changed, and it never goes back; `transaction.version` and the other features of Kafka follow from it.",
-			"Tagged field 10000 asks for an invitation (`millrace cluster invite`)."},
+			"Tagged field 10000 asks for an invitation (`millrace cluster invite`), and 10001 for a new authority (`millrace cluster rotate-ca`)."},
 	}, updateFeatures)
 }
 
@@ -52,7 +52,11 @@ func updateFeatures(ctx context.Context, c *call, req *kmsg.UpdateFeaturesReques
 			resp.Results = append(resp.Results, r)
 		}
 	}
-	resp.ErrorCode, resp.ErrorMessage = errorCode(addInvitation(ctx, c, req, resp))
+	err := rotateAuthority(ctx, c, req, resp)
+	if err == nil {
+		err = addInvitation(ctx, c, req, resp)
+	}
+	resp.ErrorCode, resp.ErrorMessage = errorCode(err)
 	return resp, nil
 }
 

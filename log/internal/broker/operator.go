@@ -18,6 +18,8 @@ type Operator interface {
 	Status(context.Context) clusterapi.Status
 	// Invite returns an invitation for one node.
 	Invite(context.Context) (string, error)
+	// RotateAuthority replaces the nodes' certificate authority, and returns the new one's fingerprint.
+	RotateAuthority(context.Context) (string, error)
 }
 
 // tagged returns the message in a request's tagged fields, or nil. The key's spec must set
@@ -61,5 +63,21 @@ func addInvitation(ctx context.Context, c *call, req *kmsg.UpdateFeaturesRequest
 	}
 	c.opts.Logger.Info("created an invitation for one node", "principal", c.Caller.Principal, "client", c.Caller.Host)
 	clusterapi.Put(&resp.UnknownTags, clusterapi.Invitation{Text: text})
+	return nil
+}
+
+// rotateAuthority rotates the authority if req asks for that. The caller has authorized req.
+func rotateAuthority(ctx context.Context, c *call, req *kmsg.UpdateFeaturesRequest, resp *kmsg.UpdateFeaturesResponse) error {
+	asked, err := tagged[clusterapi.RotateRequest](&req.UnknownTags)
+	if asked == nil || req.ValidateOnly {
+		return err
+	}
+	var done clusterapi.Rotation
+	c.uncharged(func() { done.Fingerprint, err = c.opts.Operator.RotateAuthority(ctx) })
+	if err != nil {
+		return err
+	}
+	c.opts.Logger.Info("rotated the cluster's authority", "fingerprint", done.Fingerprint, "principal", c.Caller.Principal, "client", c.Caller.Host)
+	clusterapi.Put(&resp.UnknownTags, done)
 	return nil
 }

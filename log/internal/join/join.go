@@ -31,21 +31,26 @@ type request struct {
 	Features []meta.FeatureRange `json:"features"`
 	Time     time.Time           `json:"time"`
 	DryRun   bool                `json:"dry_run,omitempty"`
+	// Rotates is false for a program that takes the cluster's first authority for its only one.
+	Rotates bool `json:"rotates,omitempty"`
 }
 
 // response answers a request. That of a successful dry run is empty.
 type response struct {
-	Error     string           `json:"error,omitempty"`
-	Retriable bool             `json:"retriable,omitempty"`
-	NodeID    int32            `json:"node,omitempty"`
-	Chain     []byte           `json:"chain,omitempty"`
-	Members   map[int32]string `json:"members,omitempty"`
+	Error       string           `json:"error,omitempty"`
+	Retriable   bool             `json:"retriable,omitempty"`
+	NodeID      int32            `json:"node,omitempty"`
+	Chain       []byte           `json:"chain,omitempty"`
+	Members     map[int32]string `json:"members,omitempty"`
+	AlsoTrusted []byte           `json:"also_trusted,omitempty"`
+
+	untrusted bool // the inviting node has another authority than the invitation
 }
 
 // refusal is the error of a join that the cluster has turned down or not answered.
 type refusal struct {
 	error
-	retriable bool
+	elsewhere bool // another invitation may succeed
 }
 
 // join joins with Options.Invitation.
@@ -68,7 +73,7 @@ func (m *Member) join(ctx context.Context) error {
 // redeem uses an invitation, in the steps listed at Member. The listener must answer call backs.
 func (m *Member) redeem(ctx context.Context, i invitation) error {
 	key := m.state.Load().Key
-	req := request{Secret: i.secret, Key: key.Public(), Address: m.address, NodeID: m.opts.NodeID, Features: meta.SupportedFeatures(), DryRun: true}
+	req := request{Secret: i.secret, Key: key.Public(), Address: m.address, NodeID: m.opts.NodeID, Features: meta.SupportedFeatures(), DryRun: true, Rotates: true}
 	if _, err := m.ask(ctx, i, req); err != nil {
 		return err
 	}
@@ -90,7 +95,7 @@ func (m *Member) redeem(ctx context.Context, i invitation) error {
 		return err
 	}
 	if err := m.update(func(s *state) {
-		s.Cluster, s.NodeID, s.Chain, s.Seeds = i.cluster, resp.NodeID, resp.Chain, resp.Members
+		s.Cluster, s.NodeID, s.Chain, s.AlsoTrusted, s.Seeds = i.cluster, resp.NodeID, resp.Chain, resp.AlsoTrusted, resp.Members
 	}); err != nil {
 		return err
 	}
@@ -127,7 +132,7 @@ func (m *Member) ask(ctx context.Context, i invitation, req request) (response, 
 		if ctx.Err() == nil {
 			err := fmt.Errorf("join the cluster at %s: %s", i.address, resp.Error)
 			if !resp.Retriable || time.Now().After(deadline) {
-				return resp, refusal{err, resp.Retriable}
+				return resp, refusal{err, resp.Retriable || resp.untrusted}
 			}
 			if first {
 				m.opts.Logger.Info("cannot join the cluster yet; retrying", "address", i.address, "for", time.Until(deadline).Round(time.Second))
@@ -154,6 +159,8 @@ func (m *Member) send(ctx context.Context, i invitation, req request) (resp resp
 		return response{Error: err.Error()}
 	}
 	switch body, err = peer.CallJoin(ctx, i.address, i.authority, external, body); {
+	case errors.Is(err, peer.ErrUntrusted) && external == nil:
+		return response{untrusted: true, Error: fmt.Sprintf(`%v, or get a new invitation with "millrace cluster invite"`, err)}
 	case errors.Is(err, peer.ErrNotNode), errors.Is(err, peer.ErrUntrusted):
 		return response{Error: err.Error()}
 	case err != nil:

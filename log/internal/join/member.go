@@ -1,5 +1,6 @@
 // Package join makes a data directory a member of a cluster: it finds the cluster through seeds,
-// issues and redeems invitations, and keeps the node's certificate and address across restarts.
+// issues and redeems invitations, keeps the node's certificate and address across restarts, and
+// rotates the authority.
 // Votes and replicas are not its concern; package meta assigns them to the members.
 //
 //	member, err := join.Open(ctx, options)   // joins, if it must; nil for a lone node
@@ -324,7 +325,7 @@ func (m *Member) install(s state) error {
 		s.Key = peer.NewKey()
 	}
 	if s.Chain != nil {
-		credentials, err := peer.NewCredentials(s.Chain, s.Key)
+		credentials, err := peer.NewCredentials(s.Chain, cmp.Or(s.CertificateKey, s.Key), s.AlsoTrusted)
 		if err != nil {
 			return fmt.Errorf("read %s: %w", path.Join(m.opts.DataDir, File), err)
 		}

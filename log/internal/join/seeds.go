@@ -243,7 +243,7 @@ func (s *seeder) join(ctx context.Context, occupied []seedAnswer, round int) err
 	if !refused {
 		return err
 	}
-	if r.retriable { // the inviter may be cut off from the majority
+	if r.elsewhere { // the inviter may be cut off from the majority, or have a new authority
 		s.inviter = ""
 	}
 	return postponed{err}

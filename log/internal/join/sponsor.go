@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,16 +20,19 @@ import (
 )
 
 // Sponsor is a member's side of joining: it issues invitations and admits the nodes that bring
-// them back. It is safe for concurrent use.
+// them back, and it rotates the authority. It is safe for concurrent use.
 type Sponsor struct {
 	member *Member
 	meta   *host.Meta
+
+	adopting sync.Mutex // serializes adopt, so that no step undoes a later one
 }
 
 // Sponsor starts to answer joining nodes. Connect must have succeeded.
 func (m *Member) Sponsor(metadata *host.Meta) *Sponsor {
 	s := &Sponsor{member: m, meta: metadata}
 	m.network.HandleJoin(s.serve)
+	m.network.Handle(methodAdopt, s.serveAdopt)
 	if m.seeder != nil {
 		m.seeder.sponsor.Store(s)
 	}
@@ -50,7 +54,7 @@ func (s *Sponsor) Invite(ctx context.Context) (string, error) {
 	i := invitation{cluster: m.identity.ClusterID, address: m.address}
 	rand.Read(i.secret[:]) // never fails
 	if m.opts.External == nil {
-		i.authority = s.authority().Fingerprint()
+		i.authority = m.issued.Load().Issuer() // during a rotation the metadata may be a step ahead
 	}
 	if _, err := host.Ask[any](ctx, s.meta, meta.CreateInvitation{Hash: i.secret.hash(), TimeMs: m.opts.Now().UnixMilli()}); err != nil {
 		return "", err
@@ -74,7 +78,7 @@ func (s *Sponsor) found(ctx context.Context) error {
 			return err
 		}
 	}
-	chain, err := s.issue(id.NodeID, m.state.Load().Key.Public())
+	chain, err := s.issue(s.meta.Image(), id.NodeID, m.state.Load().Key.Public())
 	if err != nil {
 		return err
 	}
@@ -108,6 +112,9 @@ func (s *Sponsor) admit(ctx context.Context, req request) (response, error) {
 	if _, err := admit.Check(s.meta.Image()); err != nil {
 		return response{}, err
 	}
+	if a := s.meta.Image().Authority(); a != nil && a.Step() > 0 && !req.Rotates {
+		return response{}, meta.Errorf(kerr.UnsupportedVersion, "the cluster's authority was rotated, which this program cannot follow: install the version that the other nodes run")
+	}
 	if offset := req.Time.Sub(now).Abs(); offset > peer.MaxClockOffset {
 		return response{}, meta.Errorf(kerr.InvalidRequest, "this machine's clock differs from that of node %d by %v: synchronize both with NTP", s.member.identity.NodeID, offset.Round(time.Second))
 	}
@@ -119,11 +126,15 @@ func (s *Sponsor) admit(ctx context.Context, req request) (response, error) {
 		return response{}, err
 	}
 	s.member.opts.Logger.Info("a node has joined the cluster", "other", id, "address", req.Address)
-	resp := response{NodeID: id, Members: map[int32]string{}}
-	for n := range s.meta.Image().Nodes() {
+	// No rotation takes another step before the new member has started.
+	im, resp := s.meta.Image(), response{NodeID: id, Members: map[int32]string{}}
+	if a := im.Authority(); a != nil {
+		resp.AlsoTrusted = a.AlsoTrusted()
+	}
+	for n := range im.Nodes() {
 		resp.Members[n.NodeID] = n.Address
 	}
-	resp.Chain, err = s.issue(id, req.Key)
+	resp.Chain, err = s.issue(im, id, req.Key)
 	return resp, err
 }
 
@@ -150,16 +161,16 @@ func (s *Sponsor) checkAddress(ctx context.Context, req request) error {
 }
 
 // issue returns a node's certificate chain, or nil if the operator supplies the certificates.
-func (s *Sponsor) issue(node int32, key ed25519.PublicKey) ([]byte, error) {
+func (s *Sponsor) issue(im *meta.Image, node int32, key ed25519.PublicKey) ([]byte, error) {
 	if s.member.opts.External != nil {
 		return nil, nil
 	}
-	return s.authority().Issue(node, key)
+	return authorityOf(im).Issue(node, key)
 }
 
-// authority returns the cluster's authority, which exists once a node has a certificate from it.
-func (s *Sponsor) authority() (a peer.Authority) {
-	if r := s.meta.Image().Authority(); r != nil {
+// authorityOf returns the cluster's authority, which exists once a node has a certificate from it.
+func authorityOf(im *meta.Image) (a peer.Authority) {
+	if r := im.Authority(); r != nil {
 		a = peer.Authority{Certificate: r.Certificate, Key: r.Key}
 	}
 	return a

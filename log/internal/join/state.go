@@ -32,6 +32,11 @@ type state struct {
 	NodeID  int32   `json:"node,omitempty"`
 	// Chain is as peer.Authority.Issue returns it, or nil with external certificates.
 	Chain []byte `json:"chain,omitempty"`
+	// CertificateKey is the key of Chain once a rotation has replaced it. Key still determines the
+	// directory id.
+	CertificateKey peer.Key `json:"certificate_key,omitzero"`
+	// AlsoTrusted is the certificate of a second authority, during a rotation.
+	AlsoTrusted []byte `json:"also_trusted,omitempty"`
 	// Listen and Address are the node's listener and its advertised address.
 	Listen  string `json:"listen,omitempty"`
 	Address string `json:"address,omitempty"`

@@ -23,15 +23,6 @@ const (
 	inviteAgain = `get a new one with "millrace cluster invite"`
 )
 
-// Authority is the cluster's certificate authority. Every node has it, so every node can
-// invite. The first such record stands and later ones are ignored.
-type Authority struct {
-	// Certificate is in DER form, and Key is the seed of its Ed25519 key.
-	Certificate []byte
-	Key         [32]byte
-	Tags        []field.Tag
-}
-
 // Invitation lets one node join the cluster.
 type Invitation struct {
 	// Hash is the SHA-256 hash of the secret, which is not stored.
@@ -43,45 +34,14 @@ type Invitation struct {
 	Tags   []field.Tag
 }
 
-// The types of the admission records in the log.
-const (
-	TypeAuthority  RecordType = 24
-	TypeInvitation RecordType = 25
-)
+// TypeInvitation identifies Invitation in the log.
+const TypeInvitation RecordType = 25
 
 func init() {
-	registerRecord(func() Record { return new(Authority) })
 	registerRecord(func() Record { return new(Invitation) })
 	registerRequest[CreateInvitation, any](idempotent)
 	registerRequest[AdmitNode, int32](idempotent)
 }
-
-// Type implements Record.
-func (*Authority) Type() RecordType { return TypeAuthority }
-
-func (r *Authority) encode(e *field.Encoder) {
-	e.Text(string(r.Certificate))
-	e.Text(string(r.Key[:]))
-	e.Tags(r.Tags)
-}
-
-func (r *Authority) decode(d *field.Decoder) {
-	r.Certificate = []byte(d.Text())
-	key := d.Text()
-	if len(key) != len(r.Key) {
-		d.Fail("wrong key length")
-	}
-	copy(r.Key[:], key)
-	r.Tags = d.Tags()
-}
-
-func (r *Authority) apply(b *batch) error {
-	b.authority = cmp.Or(b.authority, r)
-	return nil
-}
-
-// Authority returns the cluster's certificate authority, or nil.
-func (im *Image) Authority() *Authority { return im.authority }
 
 // Type implements Record.
 func (*Invitation) Type() RecordType { return TypeInvitation }

@@ -9,6 +9,7 @@ import (
 	"crypto/x509/pkix"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -32,7 +33,8 @@ type Fingerprint [sha256.Size]byte
 // Authority is a cluster's built-in certificate authority.
 //
 // Its certificates are valid at any time, so neither a wrong clock nor a forgotten renewal can
-// split a cluster. A node loses access by leaving the membership, which every handshake checks.
+// split a cluster. A node loses access by leaving the membership, which every handshake checks;
+// a copy of the authority's key loses it when the authority is replaced.
 type Authority struct {
 	// Certificate is self-signed, in DER form.
 	Certificate []byte
@@ -65,9 +67,14 @@ func (a Authority) Issue(node int32, key ed25519.PublicKey) ([]byte, error) {
 	return append(leaf, a.Certificate...), nil
 }
 
-// NewCredentials returns the credentials for a chain that Authority.Issue has returned.
-func NewCredentials(chain []byte, key Key) (*Credentials, error) {
+// NewCredentials returns the credentials for a chain that Authority.Issue has returned. They trust
+// the chain's authority, and those with the certificates in alsoTrusted.
+func NewCredentials(chain []byte, key Key, alsoTrusted ...[]byte) (*Credentials, error) {
 	certificates, err := x509.ParseCertificates(chain)
+	if err != nil {
+		return nil, err
+	}
+	others, err := x509.ParseCertificates(slices.Concat(alsoTrusted...))
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +84,7 @@ func NewCredentials(chain []byte, key Key) (*Credentials, error) {
 	leaf, authority := certificates[0], certificates[1]
 	return &Credentials{
 		Certificate: tls.Certificate{Certificate: [][]byte{leaf.Raw, authority.Raw}, PrivateKey: key.signer(), Leaf: leaf},
-		Authorities: poolOf(authority),
+		Authorities: poolOf(append(others, authority)...),
 	}, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -37,6 +38,9 @@ const (
 type Conn struct {
 	socket *socket
 	hello  Hello
+	// chain is the other side's, and verifiedBy what it passed in the handshake.
+	chain      []*x509.Certificate
+	verifiedBy *Credentials
 
 	reading sync.Mutex // held while r is used
 	r       *bufio.Reader

@@ -84,6 +84,12 @@ func (c *Credentials) serverConfig() *tls.Config {
 	}
 }
 
+// Issuer returns the fingerprint of the Authority that has issued the certificate.
+func (c *Credentials) Issuer() Fingerprint {
+	chain := c.Certificate.Certificate
+	return Authority{Certificate: chain[len(chain)-1]}.Fingerprint()
+}
+
 // checkName checks that a verified certificate belongs to the sender of a Hello.
 func (c *Credentials) checkName(leaf *x509.Certificate, h Hello) error {
 	if !c.External {
@@ -120,7 +126,7 @@ func untrusted(err error) error {
 		return nil
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return fmt.Errorf("%w, so it is probably a node of another cluster: check its address and data directory", ErrUntrusted)
+		return fmt.Errorf("%w, so it is probably a node of another cluster, or from before the authority was rotated: check its address and data directory", ErrUntrusted)
 	}
 	return fmt.Errorf("%w: %w", ErrUntrusted, err)
 }

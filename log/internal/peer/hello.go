@@ -91,6 +91,7 @@ func (n *Network) hello() Hello {
 // sayHello is the dialer's side of the handshake.
 func (n *Network) sayHello(t *tls.Conn, credentials *Credentials, to int32, stream string) (*Conn, error) {
 	c := newConn(t)
+	c.chain, c.verifiedBy = t.ConnectionState().PeerCertificates, credentials
 	if err := writeHandshake(c, handshake{Hello: n.hello(), To: to, Stream: stream}); err != nil {
 		return nil, err
 	}
@@ -121,6 +122,7 @@ func (n *Network) sayHello(t *tls.Conn, credentials *Credentials, to int32, stre
 // answerHello is the acceptor's side of the handshake. It returns the name of the stream.
 func (n *Network) answerHello(t *tls.Conn, credentials *Credentials) (*Conn, string, error) {
 	c := newConn(t)
+	c.chain, c.verifiedBy = t.ConnectionState().PeerCertificates, credentials
 	first, err := readHandshake(c)
 	if err != nil {
 		return nil, "", err

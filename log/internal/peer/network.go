@@ -13,6 +13,7 @@ package peer
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"log/slog"
 	"maps"
@@ -157,6 +158,22 @@ func (n *Network) Disconnect(node int32) {
 	}
 }
 
+// DisconnectUntrusted closes the connections whose certificate Options.Credentials no longer accepts.
+func (n *Network) DisconnectUntrusted() {
+	for _, c := range n.openConns() {
+		n.closeIfUntrusted(c)
+	}
+}
+
+func (n *Network) closeIfUntrusted(c *Conn) {
+	if c.verifiedBy.External {
+		return
+	}
+	if now := n.opts.Credentials(); now != c.verifiedBy && verify(c.chain, now.Authorities, x509.ExtKeyUsageAny) != nil {
+		c.fail(ErrClosed)
+	}
+}
+
 // Close closes the listener and all connections, and waits for the handlers. It is idempotent.
 func (n *Network) Close() {
 	n.mu.Lock()
@@ -184,6 +201,7 @@ func (n *Network) spawn(f func(context.Context)) bool {
 
 // adopt watches an established connection until it ends. After Close it closes the connection.
 func (n *Network) adopt(c *Conn) {
+	defer n.closeIfUntrusted(c) // DisconnectUntrusted may have run during the handshake
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if isClosed(n.closed) {

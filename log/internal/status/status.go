@@ -95,6 +95,10 @@ func (o *Observer) Status(ctx context.Context) clusterapi.Status {
 	if im.Feature(meta.FeatureVersion) < meta.ClusterLevel {
 		s.NeedsLevel = meta.ClusterLevel
 	}
+	if a := im.Authority(); a != nil {
+		s.Rotating = a.AlsoTrusted() != nil
+	}
+	s.DefaultReplicas = meta.ReplicationFactor(im, o.meta.DefaultReplicas())
 	s.Nodes, s.Replication = o.members(im), Count(im, func(*meta.Partition) bool { return true })
 	q := o.meta.Quorum()
 	for _, m := range q.Members {
