@@ -77,7 +77,7 @@ func TestHoleWaitsForTheIntactReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.awaitLog(1, "first_offset=4 last_offset=4")
-	if r := (operator{node: c.node(1)}).report(); r.DamagedReplicas != 1 {
+	if r := (operator{node: c.node(1)}).report(within(t)); r.DamagedReplicas != 1 {
 		t.Errorf("the node reports %+v", r)
 	}
 	for _, offset := range []int64{0, 5} {
