@@ -17,6 +17,7 @@ func TestAliasedAPI(t *testing.T) {
 		Monitor{}, Tap{}, Sample{}, SampleColumn{}, Row{}, RejectedRow{},
 		StatePolicy{}, FollowOffsets, OperatorState{}, StateKept, Reread{},
 		RowFailure{}, StateLossError{}, OffsetsMoved{}, RightsMissing{},
+		ErrorFilter{}, ErrorReplay{}, ErrorCount{}, ErrorEffect{}, ErrorOutcomes{},
 		Table{}, KeyValue{}, Rows{}, TableError{}, Owner{},
 		Overview{}, ShardOverview{}, WorkerOverview{}, LastError{}, PauseInfo{},
 	} {

@@ -273,7 +273,9 @@ func tracesIn(t *testing.T, c *client.Client, topic string) string {
 			}
 			var headers []string
 			for h := records.Headers(); h.Next(); {
-				headers = append(headers, fmt.Sprintf("%s:%s", h.Key, h.Value))
+				if string(h.Key) != "millrace-failed-in" {
+					headers = append(headers, fmt.Sprintf("%s:%s", h.Key, h.Value))
+				}
 			}
 			if row.K != "z" {
 				all = append(all, row.K+shortHeaders(headers))

@@ -42,6 +42,7 @@ func (p *Pipeline) newShift(ctx context.Context, policy *StatePolicy) *shift {
 
 func (w *shift) newRunner(s *shard.Shard) *runner {
 	s.Team, s.Stop, s.Paused = w.team, w.team.stop, w.paused
+	s.ReplayAsked = w.reporter.ReplayAsked
 	return &runner{Shard: s, team: w.team, policy: w.policy}
 }
 

@@ -23,6 +23,7 @@ func TestOnApacheKafka(t *testing.T) {
 		{"AddedPartition", addedPartition},
 		{"RecreatedTopic", recreatedTopic},
 		{"RefusedRows", refusedRows},
+		{"ReplayedLetters", replayedLetters},
 		{"RightsOfAUser", rightsOfAUser},
 		{"Standbys", standbys},
 		{"Outbox", outbox},

@@ -62,10 +62,7 @@ type reader struct {
 
 // Read implements connectors.Reader.
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
-	r.out.Errors, r.out.Timestamps, r.pos.Offset = r.out.Errors[:0], r.out.Timestamps[:0], r.pos.Offset[:0]
-	r.back, r.out.Bytes, r.out.Waited = r.back[:0], 0, 0
-	r.parts.reset()
-	r.traces.Reset()
+	r.reset()
 	if r.failed == nil {
 		r.failed = r.fill(ctx)
 	}
@@ -75,6 +72,14 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 		return nil, err
 	}
 	return r.result(), nil
+}
+
+// reset begins the next result.
+func (r *reader) reset() {
+	r.out.Errors, r.out.Timestamps, r.pos.Offset = r.out.Errors[:0], r.out.Timestamps[:0], r.pos.Offset[:0]
+	r.back, r.out.Bytes, r.out.Waited = r.back[:0], 0, 0
+	r.parts.reset()
+	r.traces.Reset()
 }
 
 // fill decodes buffered records until the batch is full. It blocks only for an empty batch.
@@ -283,8 +288,18 @@ func (r *reader) decode(ctx context.Context, rec *record.Record) error {
 	return r.decoder.Decode(rec.Value)
 }
 
-// result wraps what was decoded.
+// result wraps what was decoded, and says where the reader is.
 func (r *reader) result() *connectors.Read {
+	out := r.decoded()
+	binary.BigEndian.PutUint64(r.posBuf[:], uint64(r.next))
+	out.Next = r.posBuf[:]
+	out.Loaded = r.begun && r.next >= r.backlog
+	out.AtEnd = r.fetched == nil && r.cursor.AtEnd()
+	return out
+}
+
+// decoded returns the rows and errors since the last reset.
+func (r *reader) decoded() *connectors.Read {
 	b := r.decoder.Flush()
 	if r.keys != nil {
 		b = r.keys.join(b)
@@ -296,10 +311,6 @@ func (r *reader) result() *connectors.Read {
 	r.out.Batch = b
 	r.out.Record = r.parts.result(r.pos.Offset, r.out.Timestamps)
 	r.out.Warning = codec.Warning(r.decoder)
-	binary.BigEndian.PutUint64(r.posBuf[:], uint64(r.next))
-	r.out.Next = r.posBuf[:]
-	r.out.Loaded = r.begun && r.next >= r.backlog
-	r.out.AtEnd = r.fetched == nil && r.cursor.AtEnd()
 	return &r.out
 }
 

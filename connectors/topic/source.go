@@ -103,12 +103,22 @@ func (s *source) Open(ctx context.Context, split connectors.Split, pos []byte) (
 
 // read returns a reader of the offsets [offset, until).
 func (s *source) read(ctx context.Context, split connectors.Split, offset, until int64) (connectors.Reader, error) {
+	r, err := s.newReader(ctx, split)
+	if err != nil {
+		return nil, err
+	}
+	r.cursor, r.next, r.until = s.fetcher.Open(client.TopicPartition{Topic: s.topic, Partition: split.Partition}, offset), offset, until
+	return r, nil
+}
+
+// newReader returns a reader that can decode, but has no cursor.
+func (s *source) newReader(ctx context.Context, split connectors.Split) (*reader, error) {
 	tp := client.TopicPartition{Topic: s.topic, Partition: split.Partition}
 	d, keys, err := s.decoders(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{table: s.table, undeletable: s.undeletable, intake: s.intake, parts: newParts(s.parts, tp), cursor: s.fetcher.Open(tp, offset), decoder: d, keys: keys, next: offset, until: until, batchRows: s.readRows()}
+	r := &reader{table: s.table, undeletable: s.undeletable, intake: s.intake, parts: newParts(s.parts, tp), decoder: d, keys: keys, batchRows: s.readRows()}
 	r.changes, _ = d.(codec.ChangeDecoder)
 	r.messages, _ = d.(codec.MessageDecoder)
 	r.unpacker, _ = d.(codec.Unpacker)

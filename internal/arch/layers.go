@@ -55,10 +55,12 @@ var Layers = []Placement{
 	{"engine", 70},
 	{"engine/internal/upgrade", 69},
 	{"engine/internal/shard", 68},
+	{"engine/internal/errorreplay", 68},
 	{"engine/internal/state", 67},
 	{"engine/internal/outbox", 67},
 	{"engine/internal/overview", 67},
 	{"engine/internal/committed", 66},
+	{"engine/internal/letters", 66},
 	{"engine/internal/dataflow", 66},
 	{"engine/internal/exchange", 65},
 	{"engine/internal/query", 65},
@@ -98,6 +100,7 @@ var Layers = []Placement{
 	{"dsl", 50},
 	{"operators/internal/held", 45},
 	{"internal/lookup", 45},
+	{"internal/redecode", 45},
 
 	// The contracts, and what they are made of. A format and an expression are part
 	// of what a pipeline file says, so the dsl stands above both.
@@ -202,6 +205,7 @@ var Importers = map[string][]string{
 	module + "/log/client": {
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/launch", "internal/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
+		"engine/internal/letters", "engine/internal/errorreplay",
 		"engine/internal/overview", "engine/internal/statuslog",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},

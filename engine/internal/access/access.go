@@ -103,6 +103,14 @@ func (a Needs) Check(have map[string]client.TopicRights) error {
 	return &RightsMissing{Pipeline: a.Pipeline, Principal: a.Principal, permissions: a.withMembership(permissions)}
 }
 
+// CheckTopics is Check for a user that needs neither the group nor a transactional ID.
+func (a Needs) CheckTopics(have map[string]client.TopicRights) error {
+	if permissions := a.missingOnTopics(have, nil); len(permissions) > 0 {
+		return &RightsMissing{Pipeline: a.Pipeline, Principal: a.Principal, permissions: permissions}
+	}
+	return nil
+}
+
 // Explain adds the missing ACLs to an authorization error. have is nil if the topics' rights are unknown.
 func (a Needs) Explain(cause error, have map[string]client.TopicRights, joined bool) *RightsMissing {
 	var permissions []permission

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/reentry"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -48,6 +49,8 @@ type Epoch struct {
 	upstreamHashes map[string]string // see Record
 	formerGrids    map[string]int64  // see Record
 	Fingerprints   *Fingerprints     // as the next epoch records them
+
+	rereads reentry.Rereads // see rereads.go
 
 	loaded  Record  // as Load has found it
 	interim *Record // what the next epoch records instead; see BeginReplacing
@@ -111,6 +114,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.loadLedgers(log)
 	c.loadSteps(log)
 	c.Outboxes, c.sourceUIDs = log.Epoch.Outboxes, log.Epoch.UIDs
+	c.rereads = log.Epoch.Rereads
 	c.loadMarks(log)
 	return moved, nil
 }
@@ -151,6 +155,9 @@ func (c *Epoch) LoadOffsets(r *Resumption) {
 	for k, tp := range c.topicSplits {
 		if at, ok := r.at[tp]; ok {
 			c.positions[k] = at
+		}
+		if to, moved := r.Moved.Current[tp.String()]; moved && to < r.Moved.Epoch[tp.String()] && r.policy.Moved != UndoOffsets {
+			c.MovedBack(k.Split, to)
 		}
 	}
 }

@@ -272,6 +272,7 @@ func (c *Epoch) EndRefresh(sink *dsl.Node) {
 func (c *Epoch) Rebuilt(n *dsl.Node) {
 	as := c.StableName(n)
 	c.upstreamHashes[as] = UpstreamHash(c.plan.Graph, n)
+	c.noteRebuild(n)
 	c.Fingerprints.confirm(as)
 	maps.Copy(c.Fingerprints.Formats, c.SourceFormats(n, dsl.Legacy{}))
 	if _, recorded := c.Fingerprints.Expressions[as]; recorded {

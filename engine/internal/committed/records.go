@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/reentry"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -71,7 +72,8 @@ type Record struct {
 	// Dropped lists the stable names of discarded operator state. They are never reused.
 	Dropped []string `json:"dropped,omitempty"`
 
-	Lockstep *Lockstep `json:"lockstep,omitempty"`
+	Rereads  reentry.Rereads `json:"rereads,omitzero"`
+	Lockstep *Lockstep       `json:"lockstep,omitempty"`
 }
 
 // Position returns the recorded offset and watermark of a partition.

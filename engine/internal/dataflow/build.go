@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/ledger"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/reentry"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/wait"
@@ -35,6 +36,9 @@ type Env struct {
 
 	// NewWriter returns a writer to the open epoch, for one goroutine.
 	NewWriter func(context.Context) Writer
+	// NewSinkWriter is NewWriter for the records of a sink.
+	NewSinkWriter func(ctx context.Context, sink *dsl.Node) Writer
+
 	Connector func(*dsl.Node) connectors.Env
 	Sinks     Sinks
 	// Outbox returns a writer to a sink's outbox, for one goroutine.
@@ -53,7 +57,8 @@ type Env struct {
 	Wakeup        wait.Signal // the epoch may be ready to end
 	ExchangeBytes int64       // the memory budget of all inboxes
 
-	Peers *Peers // nil unless the pipeline is spread
+	Peers    *Peers    // nil unless the pipeline is spread
+	Entering *Entering // nil unless dead letters are replayed
 }
 
 // State holds the state of the keyed operators.
@@ -85,6 +90,7 @@ type Split struct {
 	Position  []byte // the committed one; nil if there is none
 	Watermark int64
 	Marks     map[string][]byte // the committed ones
+	Entries   []*reentry.Entry  // the records of dead letters that enter before it is read
 }
 
 func (s Split) open(ctx context.Context) (connectors.Reader, error) {
@@ -180,6 +186,9 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		routes: map[*dsl.Node]*port{}, stats: b.env.Progress.Node, rows: map[*dsl.Node]*errorRows{}, hide: b.env.Plan.Graph.Hide,
 		recent: b.env.Progress.Rejections(), link: b.link,
 	}}
+	if f.Head.Kind != dsl.Source {
+		c.fails.entered = b.env.Entering
+	}
 	c.spans = b.env.Spans.NewTask()
 	c.fails.spans, c.fails.originals = c.spans, newOriginals(b.ctx, &b.readers)
 	b.closers = append(b.closers, c.fails.originals.close)
@@ -241,7 +250,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 			if !ok {
 				continue // another fragment feeds it
 			}
-			p.outs = append(p.outs, out)
+			p.outs, p.readers = append(p.outs, out), append(p.readers, in.Node)
 		}
 	}
 	return c, nil
@@ -258,6 +267,7 @@ func (b *Builder) sender(c *chain, hop plan.Hop, g *gate) (s *exchange.Sender) {
 	}
 	divert := func(input int, batch *columnar.Batch, rows []int32) error {
 		rejections.Late(n, batch, rows, &c.fails.read)
+		c.fails.entering.WasLate(n)
 		for _, p := range late[input] {
 			if err := p.Push(batch.Select(rows)); err != nil {
 				return err
@@ -341,7 +351,7 @@ func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (*sinkInput, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open sink %s: %w", n.Name, err)
 	}
-	s.log, s.out = log, b.env.NewWriter(b.ctx)
+	s.log, s.out = log, b.env.NewSinkWriter(b.ctx, n)
 	b.closers = append(b.closers, log.Close)
 	if o, ok := log.(connectors.LogOpener); ok {
 		if err := o.Open(b.ctx); err != nil {
@@ -419,6 +429,7 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime, epochFull: b.env.EpochFull,
 	}
 	t.spread, t.over, t.reading = b.link != nil, b.link.hasReleased(f), b.link.newReading(n)
+	t.entrance = entrance{source: src, table: b.env.Plan.TableKey(n) != nil, waiting: at.Entries}
 	t.table = newTableSplit(b.env.Plan, n, peers, at.Watermark)
 	watermark := fromCommitted(at.Watermark)
 	t.clock = newSplitClock(0, 0, watermark)

@@ -39,6 +39,7 @@ type consumer interface {
 // port counts a node's rows and fans them out to its consumers.
 type port struct {
 	outs    []consumer
+	readers []*dsl.Node // the node of each
 	stats   *monitor.Port
 	results *monitor.Sampler // of a keyed operator's main port; otherwise nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/reentry"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -85,6 +86,7 @@ type Acks struct {
 	mu         sync.Mutex
 	missing    int // guarded by mu
 	Splits     []SplitReport
+	Entered    []*reentry.Entry    // the records of replayed dead letters
 	Changed    bool                // a task changed state
 	Sweeping   bool                // a task has tombstones left for later epochs
 	Closed     map[*dsl.Node]int64 // by operator
@@ -104,10 +106,10 @@ func newAcks(parties int) *Acks {
 	return r
 }
 
-func (r *Acks) split(s SplitReport) {
+func (r *Acks) split(s SplitReport, entered []*reentry.Entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.Splits = append(r.Splits, s)
+	r.Splits, r.Entered = append(r.Splits, s), append(r.Entered, entered...)
 	r.arrived()
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/reentry"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -32,10 +33,12 @@ type failureSink struct {
 	recent    *monitor.Rejections
 	read      liveRead
 	originals *originals
-	link      *Link       // nil unless the pipeline is spread
-	order     []*dsl.Node // nodes with rows waiting, in order of their first failure
-	depth     int         // of the error rows that flush is pushing; 0 outside of it
-	err       error       // the first failure of a node whose policy is to fail
+	entering  *reentry.Entry // the replayed record whose rows are passing through a split's chain, or nil
+	entered   *Entering      // in other chains, finds such records; may be nil
+	link      *Link          // nil unless the pipeline is spread
+	order     []*dsl.Node    // nodes with rows waiting, in order of their first failure
+	depth     int            // of the error rows that flush is pushing; 0 outside of it
+	err       error          // the first failure of a node whose policy is to fail
 }
 
 // RowFailure is what Run returns when a row fails at a node whose policy is
@@ -95,8 +98,8 @@ func (r *errorRows) batch() *columnar.Batch {
 // row records a decoded row that failed at a node.
 func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause error) {
 	s.spans.Failed(node, b.Traces.At(row))
-	healthy := s.err == nil
-	s.take(node, cause, origin(b, row), func(r *errorRows) {
+	healthy, replayed := s.err == nil, s.entryOf(b.Pos, row)
+	s.take(node, cause, origin(b, row), replayed, func(r *errorRows) {
 		r.trace(b.Traces.At(row))
 		r.origin(b.Pos, row)
 		if b.EventTime != nil {
@@ -104,7 +107,12 @@ func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause er
 		} else {
 			r.cols[5].AppendNull()
 		}
-		key, value := s.originals.record(&s.read, b.Pos, row)
+		var key, value []byte
+		if replayed != nil {
+			key, value = shownKey(replayed.Source, replayed.Record), replayed.Record.Value
+		} else {
+			key, value = s.originals.record(&s.read, b.Pos, row)
+		}
 		appendOrNull(r.cols[6], key)
 		appendOrNull(r.cols[7], value)
 		r.cols[8].AppendBytes(rowJSON(s.withoutUnread(node, b, row), row))
@@ -130,7 +138,7 @@ func (s *failureSink) withoutUnread(node *dsl.Node, b *columnar.Batch, row int32
 func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connectors.DecodeError) {
 	s.spans.Failed(node, e.Trace)
 	healthy := s.err == nil
-	s.take(node, e.Err, fmt.Sprintf("%s:%d", split.ID, e.Offset), func(r *errorRows) {
+	s.take(node, e.Err, fmt.Sprintf("%s:%d", split.ID, e.Offset), s.entering, func(r *errorRows) {
 		r.trace(e.Trace)
 		r.cols[2].AppendString(node.Name)
 		r.cols[3].AppendString(split.ID)
@@ -145,10 +153,14 @@ func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connec
 	}
 }
 
-func (s *failureSink) take(node *dsl.Node, cause error, at string, fill func(*errorRows)) {
+// take applies a node's policy to a failed row. replayed is nil unless the row is of a dead letter.
+func (s *failureSink) take(node *dsl.Node, cause error, at string, replayed *reentry.Entry, fill func(*errorRows)) {
 	stats := s.stats(node)
-	failed := stats.Errors.Add(1)
+	failed := stats.Errors.Add(1) - stats.ReplayErrors.Load()
 	policy := node.OnError
+	if replayed != nil {
+		policy = s.failedAgain(replayed, node, cause)
+	}
 	if policy.Action == dsl.Fail {
 		s.fail(&RowFailure{Node: node.Name, Source: at, Cause: cause})
 		return

@@ -247,7 +247,7 @@ func (l *Link) Barrier() (b exchange.Barrier, news bool) {
 	}
 	for _, n := range l.build.env.Plan.Graph.Nodes {
 		if stats := l.build.env.Progress.Node(n); n.OnError.MaxRate > 0 {
-			b.Tallies = append(b.Tallies, exchange.Tally{Node: tallyName(n), Rows: stats.In.Load(), Failed: stats.Errors.Load()})
+			b.Tallies = append(b.Tallies, exchange.Tally{Node: tallyName(n), Rows: stats.In.Load(), Failed: stats.Errors.Load() - stats.ReplayErrors.Load()})
 		}
 	}
 	b.Truncations = l.askForTruncations()

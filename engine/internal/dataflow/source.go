@@ -45,6 +45,8 @@ type splitTask struct {
 	record *recordColumns // nil: all columns are the source's own
 	event  *eventTime     // nil: the source declares none
 
+	entrance entrance // see reentry.go
+
 	// Since the last barrier:
 	position  []byte
 	rows      int64
@@ -151,6 +153,9 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 	}
 	if !s.reading.open && (!s.awaitSteps(readCtx) || !s.awaitTables(readCtx)) {
 		return nil
+	}
+	if len(s.entrance.waiting) > 0 {
+		return s.enterNext(ctx)
 	}
 	if s.pending == nil {
 		rd, err := s.read(readCtx)
@@ -479,6 +484,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	report.Marks, s.marks, s.rows = s.marks, nil, 0
 	s.dirty.Store(false)
 	s.gate.prev = req.epoch
-	req.acks.split(report)
+	req.acks.split(report, s.entrance.entered)
+	s.entrance.entered = nil
 	return nil
 }

@@ -47,6 +47,7 @@ type Sender struct {
 	OutOfOrder     int64 // the source's out_of_order, in microseconds
 	TableWatermark int64 // table changes take effect no earlier
 	Snapshot       bool  // table changes are valid from the beginning of time
+	KeepsTimes     bool  // the rows are out of their split's order, so RisingTimes must not apply
 
 	to     *Exchange
 	clock  *stopwatch.Task // of the chain
@@ -240,7 +241,7 @@ func (in *Input) divertLate(b *columnar.Batch) (*columnar.Batch, error) {
 	s.keep, s.drop = s.keep[:0], s.drop[:0]
 	for i := range b.Selected() {
 		// FirstEnd(t) > t, so the first test spares most rows the division in FirstEnd.
-		if b.Before[i] <= b.EventTime[i] || b.Before[i] < eventtime.Add(timing.FirstEnd(b.EventTime[i]), timing.Lateness) {
+		if b.Before[i] <= b.EventTime[i] || !IsLate(timing, b.EventTime[i], b.Before[i]) {
 			s.keep = append(s.keep, i)
 		} else {
 			s.drop = append(s.drop, i)
@@ -254,6 +255,11 @@ func (in *Input) divertLate(b *columnar.Batch) (*columnar.Batch, error) {
 		return nil, err
 	}
 	return b.Select(s.keep), nil
+}
+
+// IsLate reports whether a row of an event time is late behind a watermark.
+func IsLate(timing *operators.Timing, eventTime, watermark int64) bool {
+	return watermark >= eventtime.Add(timing.FirstEnd(eventTime), timing.Lateness)
 }
 
 // inOrder reports whether no row of b, selected or not, is older than its watermark.
@@ -270,7 +276,7 @@ func inOrder(b *columnar.Batch) bool {
 // monotonicTimes makes event times non-decreasing within the split, if the operator asks for it.
 // It derives the running maximum from the watermark, which survives restarts.
 func (s *Sender) monotonicTimes(b *columnar.Batch) *columnar.Batch {
-	if !s.Node.Op.RisingTimes || b.Before == nil {
+	if !s.Node.Op.RisingTimes || b.Before == nil || s.KeepsTimes {
 		return b
 	}
 	s.times = slices.Grow(s.times[:0], b.Rows)[:b.Rows]

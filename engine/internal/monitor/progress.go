@@ -44,6 +44,7 @@ type Progress struct {
 type Node struct {
 	inputs, outputs  []*Port // outputs omits the late and error ports
 	In, Late, Errors atomic.Int64
+	ReplayErrors     atomic.Int64 // the Errors of replayed dead letters, which on_error.max_rate ignores
 	Outdated         atomic.Int64 // see NodeStats
 	RecordBytes      atomic.Int64 // read by a source or written by a sink
 	own              operators.Counters

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/ownership"
+	"github.com/millrace/millrace/engine/internal/reentry"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/internal/wait"
 )
@@ -22,6 +23,7 @@ type pendingCommit struct {
 	outcome                 *committed.Outcome
 	staged                  map[*dsl.Node][]byte // the handles that staged sinks have prepared
 	questions               ownership.Questions
+	entered                 []*reentry.Entry
 	rows                    int64
 	epochBegan, commitBegan time.Time
 }
@@ -53,7 +55,7 @@ func (s *Shard) endIsolation() {
 
 // needsCommit reports whether the epoch changed anything, or the last one needs to be recorded anew.
 func (s *Shard) needsCommit(acks *dataflow.Acks) bool {
-	if s.Spread() || s.Unfinished() || len(acks.Unfinished) > 0 || s.commitWanted() {
+	if s.Spread() || s.Unfinished() || len(acks.Unfinished)+len(acks.Entered) > 0 || s.commitWanted() {
 		return true
 	}
 	return acks.Changed || s.txn.uncommitted.Load() > 0 || s.Last.NeedsCommit() || slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
@@ -67,7 +69,7 @@ func (s *Shard) needsCommit(acks *dataflow.Acks) bool {
 func (s *Shard) commit(ctx context.Context, acks *dataflow.Acks) error {
 	w := s.txn.log
 	c := &pendingCommit{outcome: s.Last.Next(w, s.attempt), staged: map[*dsl.Node][]byte{}, epochBegan: s.open.began, commitBegan: time.Now()}
-	c.questions = s.Owner.Questions()
+	c.questions, c.entered = s.Owner.Questions(), acks.Entered
 	if err := s.record(ctx, c, acks); err != nil {
 		return err
 	}
@@ -99,6 +101,9 @@ func (s *Shard) record(ctx context.Context, c *pendingCommit, acks *dataflow.Ack
 		if err := s.txn.log.Flush(ctx); err != nil {
 			return err
 		}
+	}
+	if err := s.recordEntered(c.outcome.Epoch, c.entered); err != nil {
+		return err
 	}
 	s.Outboxes.Record(c.outcome, s.txn.log)
 	c.outcome.AddUIDs(c.questions.Users)
@@ -135,6 +140,7 @@ func (s *Shard) apply(ctx context.Context, c *pendingCommit) error {
 	s.Progress.ShowResults()
 	s.Progress.Commits.Add(1)
 	s.Progress.RowsIn.Add(c.rows)
+	s.enteredForGood(c.entered)
 	s.commitLedgers()
 	err := s.commitSinks(ctx, c.staged)
 	s.Progress.Life.Committed(c.epochBegan, c.commitBegan)

@@ -57,6 +57,9 @@ func (s *Shard) Run(ctx context.Context) error {
 		if next, _ := s.NextLayout(ctx); next != nil { // after an error it tries again with the next epoch
 			return s.endGeneration(g, ErrCut)
 		}
+		if !s.Spread() && !s.Unfinished() && s.replayAsked() {
+			return errors.Join(errReplayAsked, g.Stop())
+		}
 		if s.Unfinished() || time.Since(looked) < s.Plan.DiscoverEvery() {
 			continue
 		}
@@ -78,7 +81,14 @@ func (s *Shard) newGeneration(ctx context.Context) (*dataflow.Generation, Splits
 	}
 	own := s.share(splits)
 	s.trackPositions(own)
-	g, err := s.Build(ctx, own)
+	starts, err := s.starts(ctx, own)
+	if err == nil {
+		err = s.addEntries(ctx, splits, starts)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	g, err := s.build(ctx, starts)
 	if err != nil {
 		return nil, nil, err
 	}

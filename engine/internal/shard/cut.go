@@ -54,7 +54,7 @@ func (s *Shard) leaving() bool {
 func (s *Shard) cutDue() bool {
 	of := s.Last.Layout
 	shards, version := s.Team.Wanted()
-	return s.cuts.needed || s.leaving() || of.Version != s.Version || s.Index == 0 && (shards != of.Shards || version != of.Version)
+	return s.cuts.needed || s.replayAsked() || s.leaving() || of.Version != s.Version || s.Index == 0 && (shards != of.Shards || version != of.Version)
 }
 
 // handOverGrace is how long a cut waits for deliveries that another worker of this version can make too.

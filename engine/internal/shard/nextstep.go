@@ -67,8 +67,9 @@ func nextStep(err error, s situation) step {
 		return nextTakeOverStep(err, s)
 	}
 	regrouped := membership.MustRejoin(err) || s.tenureEnded && (is[memberLost](err) || errors.Is(err, client.ErrFenced))
+	newInput := errors.Is(err, errSplitsChanged) || errors.Is(err, errReplayAsked)
 	switch {
-	case s.stopping && (regrouped || is[*dataflow.Outage](err)):
+	case s.stopping && (regrouped || newInput || is[*dataflow.Outage](err)):
 		return stopQuietly
 	case s.stopping:
 		return stopUncommitted
@@ -78,7 +79,7 @@ func nextStep(err error, s situation) step {
 		return rejoin
 	case !regrouped && s.tenureEnded && !s.owned && !s.alone:
 		return yield
-	case errors.Is(err, errSplitsChanged):
+	case newInput:
 		return readNewSplits
 	case is[*dataflow.RowFailure](err), is[*statestore.LayoutError](err):
 		return giveUp

@@ -87,7 +87,7 @@ func (s *Shard) take(ctx context.Context, next step, err error, written int64) e
 	case awaitRights:
 		return s.backOff(ctx, s.explainDenial(ctx, err))
 	case readNewSplits:
-		s.Logger.Info("a source has new splits; reading them too")
+		s.Logger.Info(err.Error() + "; reading them too")
 	case rejoin:
 		s.Owned = false
 	case yield:

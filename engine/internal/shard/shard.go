@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/lag"
+	"github.com/millrace/millrace/engine/internal/letters"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/outbox"
@@ -42,6 +43,8 @@ type Options struct {
 	Worker, Principal string
 	AtLeastOnce       bool
 	EpochMax          time.Duration
+	// ReplayAsked, if not nil, returns a number that changes when dead letters wait to be replayed, and is 0 before.
+	ReplayAsked func() int64
 
 	FS          vfs.FS
 	StateDir    string
@@ -90,7 +93,9 @@ type Shard struct {
 
 	sinks     dataflow.Sinks
 	isolation dataflow.Isolations
-	ledgers   *ledgers // of the latest generation
+	ledgers   *ledgers      // of the latest generation
+	reentries reentries     // likewise
+	stamp     letters.Stamp // of its dead letters
 
 	// Who may commit; see fencing.go.
 	group   *membership.Seat // nil if the shard has its log to itself
@@ -231,7 +236,7 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 	stop := s.Stop
 	return dataflow.Env{
 		Plan: s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy,
-		NewWriter: s.txn.newWriter, Connector: s.Connector, Sinks: s.sinks, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,
+		NewWriter: s.txn.newWriter, NewSinkWriter: s.newSinkWriter, Connector: s.Connector, Sinks: s.sinks, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,
 		EpochFull: s.txn.exhausted, Isolation: s.isolation, Wakeup: s.txn.wakeup, ExchangeBytes: s.ExchangeBytes,
 		EpochBegan: s.firstAttempt.time, AwaitStopGrace: func(ctx context.Context) error { return awaitStopGrace(ctx, stop) },
 	}, err
@@ -239,16 +244,20 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 
 // Build builds a generation from the committed positions and state.
 func (s *Shard) Build(ctx context.Context, listed Splits) (*dataflow.Generation, error) {
-	s.open.tentative = false
 	splits, err := s.starts(ctx, listed)
 	if err != nil {
 		return nil, err
 	}
+	return s.build(ctx, splits)
+}
+
+func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split) (*dataflow.Generation, error) {
+	s.open.tentative = false
 	env, err := s.env()
 	if err != nil {
 		return nil, err
 	}
-	env.Peers = s.beginLockstep()
+	env.Peers, env.Entering = s.beginLockstep(), s.reentries.index
 	return dataflow.Build(ctx, env, splits)
 }
 

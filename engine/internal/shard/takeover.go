@@ -167,6 +167,9 @@ func (s *Shard) Resume(ctx context.Context, found *committed.Survey) error {
 	if err := s.State.Resume(found); err != nil {
 		return err
 	}
+	if err := s.loadStamp(ctx); err != nil {
+		return err
+	}
 	splits, err := s.Discover(ctx)
 	if err != nil {
 		return err

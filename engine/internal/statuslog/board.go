@@ -86,6 +86,7 @@ type Board struct {
 	Failure     Failure // Text is "" if there is none
 
 	reports map[string]Report // by key
+	replay  int64             // see Topic.ReplayAsked
 	next    int64             // the offset after the last record that was read
 }
 
@@ -98,6 +99,8 @@ func (b *Board) apply(at Place, value []byte) {
 	case at.Key == HoldKey:
 		b.Hold = decode[Order](value)
 		b.Hold.Place = at
+	case at.Key == replayKey:
+		b.replay = at.Offset + 1
 	case at.Key == FailureKey:
 		b.Failure = decode[Failure](value)
 		b.Failure.Place = at

@@ -1,0 +1,43 @@
+package file
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/redecode"
+)
+
+// NewRedecoder implements redecode.Source. A format with a header reads that of the file which is at the split's path now.
+func (s *source) NewRedecoder(_ context.Context, split connectors.Split) (redecode.Decoder, error) {
+	r := &reader{source: s, path: s.names.pathOf(split.ID)}
+	if err := r.newDecoder(); err != nil {
+		return nil, err
+	}
+	if redecode.NeedsHead(r.decoder) {
+		if err := r.readOnlyHead(); err != nil {
+			return nil, fmt.Errorf("%w: %w", redecode.ErrNoHead, err)
+		}
+	}
+	return &redecode.Text{Source: s.name, Split: split, Format: r.decoder, Parts: newParts(s.record, r.path).result}, nil
+}
+
+// readOnlyHead gives the decoder the file's header, without claiming the file.
+func (r *reader) readOnlyHead() error {
+	if info, err := os.Stat(r.path); err != nil {
+		return err
+	} else if !info.Mode().IsRegular() {
+		return fmt.Errorf("%s is no regular file", r.path)
+	}
+	in, err := openInput(r.path)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	r.textReader.begin(in, position{})
+	if err := r.readHead(); err != nil || r.headRead {
+		return err
+	}
+	return fmt.Errorf("%s has no header", r.path)
+}

@@ -1,0 +1,65 @@
+package topic
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/redecode"
+	"github.com/millrace/millrace/log/record"
+)
+
+// NewRedecoder implements redecode.Source.
+func (s *source) NewRedecoder(ctx context.Context, split connectors.Split) (redecode.Decoder, error) {
+	r, err := s.newReader(ctx, split)
+	return &redecoder{reader: r}, err
+}
+
+// NewRedecoder implements redecode.Source.
+func (s *intakeSource) NewRedecoder(ctx context.Context, split connectors.Split) (redecode.Decoder, error) {
+	return s.current().NewRedecoder(ctx, split)
+}
+
+// redecoder gives records to a reader that fetches none.
+type redecoder struct {
+	reader  *reader
+	builder record.Builder // only a record in a batch has headers
+}
+
+// Decode implements redecode.Decoder.
+func (d *redecoder) Decode(ctx context.Context, from *redecode.Record) (_ *connectors.Read, halt error) {
+	d.reader.reset()
+	d.builder.Reset()
+	d.builder.Append(from.TimestampMs, from.Key, from.Value, from.Headers)
+	err := record.Each(d.builder.Finish(record.Plain()), func(rec *record.Record) bool {
+		rec.Offset = from.Offset
+		halt = d.add(ctx, *rec, from)
+		return false
+	})
+	if err != nil {
+		return nil, err
+	}
+	return d.reader.decoded(), halt
+}
+
+// add adds the rows or the errors of rec, which is from in a batch. It returns an error that is not the record's fault.
+func (d *redecoder) add(ctx context.Context, rec record.Record, from *redecode.Record) error {
+	r := d.reader
+	if r.intake && from.Bare && redecode.NeedsHead(r.decoder) {
+		r.fail(&rec, redecode.ErrNoHead)
+		return nil
+	}
+	if r.intake && rec.Key != nil && !r.takeKey(&rec) {
+		return nil
+	}
+	rows, err := from.Rows(r.decoder)
+	if err != nil {
+		r.fail(&rec, err)
+		return nil
+	}
+	for rec.Value = range rows {
+		if halt := r.add(ctx, &rec); halt != nil {
+			return halt
+		}
+	}
+	return nil
+}

@@ -1,0 +1,59 @@
+package committed
+
+import (
+	"context"
+	"math"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/reentry"
+)
+
+// Only a pipeline with dead letters records what it has read again; see reentry.Rereads.
+
+// MovedBack makes the next epoch record that a partition is read again from an offset.
+func (c *Epoch) MovedBack(split string, offset int64) {
+	if c.plan.HasLetters() {
+		c.rereads = c.rereads.WithRewind(split, reentry.Rewind{Epoch: c.Number.Load() + 1, Offset: offset})
+	}
+}
+
+// noteRebuild makes the next epoch record that an operator's state was computed from the input.
+func (c *Epoch) noteRebuild(n *dsl.Node) {
+	if c.plan.HasLetters() {
+		c.rereads = c.rereads.WithRebuild(c.StableName(n), reentry.Rebuild{Epoch: c.Number.Load() + 1, Version: Version(c.plan)})
+	}
+}
+
+// Router returns a router for the dead letters that are replayed after this epoch.
+func (c *Epoch) Router() *reentry.Router {
+	return &reentry.Router{Plan: c.plan, Rereads: c.rereads, StableName: c.StableName}
+}
+
+// ReadEpoch returns what the splits topic says of the last epoch, without the checks of a survey.
+func (l *Log) ReadEpoch(ctx context.Context) (*Epoch, error) {
+	recorded, c := NewRecorded(), NewEpoch(l.plan)
+	if err := l.readSplitsTopic(ctx, recorded); err != nil {
+		return nil, err
+	}
+	if _, err := c.Load(recorded); err != nil {
+		return nil, err
+	}
+	for _, n := range l.plan.Intakes() {
+		l.plan.NameIntake(n, c.StableName(n))
+	}
+	return c, nil
+}
+
+// TakenBefore returns the epoch before which all rows that shards have sent each other have been processed.
+func (l *Log) TakenBefore(ctx context.Context) (uint64, error) {
+	recorded := NewRecorded()
+	if err := l.readSplitsTopic(ctx, recorded); err != nil || !recorded.Layout.Spread() {
+		return math.MaxUint64, err
+	}
+	all, err := l.readShards(ctx, recorded.Layout)
+	least := uint64(math.MaxUint64)
+	for _, r := range all {
+		least = min(least, max(r.Epoch, recorded.Layout.Epoch))
+	}
+	return least, err
+}

@@ -1,0 +1,109 @@
+package errorreplay
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/engine/internal/letters"
+	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/log/client"
+)
+
+// Outcomes counts records by what has become of them.
+type Outcomes struct {
+	Replayed      int `json:"replayed"`
+	Late          int `json:"late"`
+	FailedAgain   int `json:"failed_again"`
+	NotReplayable int `json:"not_replayable"`
+	Waiting       int `json:"waiting"` // for a worker
+	// Reasons counts the records that were not replayed, or not exactly once.
+	Reasons []Count `json:"reasons"`
+}
+
+// reasonPrefixes begin the Reasons of each result.
+var reasonPrefixes = map[reentry.Result]string{reentry.Replayed: "replayed, but ", reentry.Late: "late: ", reentry.Failed: "failed again at ", reentry.Refused: "not replayable: "}
+
+// sum counts each attempt at a record once. An outcome without a result waits.
+func sum(all []reentry.Outcome) (s Outcomes) {
+	type attempt struct {
+		record string
+		epoch  uint64
+		result reentry.Result
+	}
+	var reasons tally
+	seen := map[attempt]bool{}
+	counters := map[reentry.Result]*int{"": &s.Waiting, reentry.Replayed: &s.Replayed, reentry.Late: &s.Late, reentry.Failed: &s.FailedAgain, reentry.Refused: &s.NotReplayable}
+	for _, o := range all {
+		if at := (attempt{o.RecordID, o.Epoch, o.Result}); !seen[at] && counters[o.Result] != nil {
+			seen[at] = true
+			if *counters[o.Result]++; o.Why != "" {
+				reasons.add("", "", reasonPrefixes[o.Result]+o.Why, 1)
+			}
+		}
+	}
+	s.Reasons = reasons.counts()
+	return s
+}
+
+// earlier sums up the book before anything is added.
+func (r *Replay) earlier() Outcomes {
+	var all []reentry.Outcome
+	for _, key := range slices.Sorted(maps.Keys(r.book.Outcomes)) {
+		all = append(all, r.book.Outcomes[key])
+	}
+	for _, q := range r.book.Waiting() {
+		all = append(all, reentry.Outcome{RecordID: q.RecordID})
+	}
+	return sum(all)
+}
+
+// Outcomes returns what has become of the records so far, including those that were waiting before Start.
+// It does not wait for the workers.
+func (r *Replay) Outcomes(ctx context.Context) (Outcomes, error) {
+	if err := r.book.Read(ctx, client.LastStable); err != nil {
+		return Outcomes{}, err
+	}
+	all := make([]reentry.Outcome, len(r.awaited))
+	for i, q := range r.awaited {
+		if all[i] = r.book.Outcomes[q.Key]; r.tooLarge[q.Key] {
+			all[i] = reentry.Outcome{Result: reentry.Refused, Why: "the record is too large for the topic " + r.options.Plan.ReplaysTopic()}
+		}
+		all[i].RecordID = q.RecordID
+	}
+	if s := sum(all); s.Waiting > 0 || r.options.Plan.Graph.Options.Workers <= 1 {
+		return s, nil
+	}
+	err := r.followExchange(ctx, all)
+	return sum(all), err
+}
+
+// followExchange corrects the outcomes of a pipeline that is spread. A row that goes to another shard is processed an
+// epoch after its outcome was committed, so only a new letter shows that it has failed there.
+func (r *Replay) followExchange(ctx context.Context, all []reentry.Outcome) error {
+	taken, err := r.options.Log.TakenBefore(ctx)
+	if err != nil {
+		return err
+	}
+	for _, t := range r.topics {
+		err := t.Read(ctx, client.HighWatermark, func(l *letters.Letter) {
+			if l.Source != "" && r.stamp.SamePipeline(l.Stamp) && len(r.newLetters) < 2*r.options.MaxRecords {
+				r.newLetters[failure{l.Split, l.Offset, l.Stamp.Epoch}] = l.Node + ": " + l.Cause
+			}
+		})
+		if err != nil && !errors.Is(err, client.ErrUnknownTopic) {
+			return err
+		}
+	}
+	for i, o := range all {
+		switch why, failed := r.newLetters[failure{o.Split, o.Offset, o.Epoch + 1}]; {
+		case o.Result == reentry.Failed || o.Result == reentry.Refused:
+		case failed:
+			all[i].Result, all[i].Why = reentry.Failed, why
+		case o.Epoch >= taken:
+			all[i] = reentry.Outcome{RecordID: o.RecordID}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,163 @@
+// Package errorreplay is the command's side of a replay of dead letters. It chooses the letters, says what they will
+// do, asks the workers to replay them, and collects the outcomes.
+package errorreplay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/access"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/letters"
+	"github.com/millrace/millrace/engine/internal/overview"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/statuslog"
+	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/client"
+)
+
+// Filter selects dead letters. The zero value selects all.
+type Filter struct {
+	Since        time.Time // by the letter's timestamp
+	Source, Node string    // as the letter names them
+}
+
+// Options configures Plan.
+type Options struct {
+	Filter
+	Plan      *plan.Plan
+	Client    *client.Client
+	Log       *committed.Log
+	Connector func(*dsl.Node) connectors.Env
+	Principal string
+
+	// MaxRecords and MaxBytes bound the records that wait at once, since every worker holds them in memory.
+	MaxRecords, MaxBytes int
+}
+
+// Replay is a planned replay of a pipeline's dead letters. Its exported fields are the preview.
+type Replay struct {
+	Version string   `json:"version"` // of the pipeline that the preview is about
+	Topics  []string `json:"topics"`  // that hold the letters
+	// Records is how many records will enter. Letters counts their letters by source, node and cause.
+	Records int     `json:"records"`
+	Letters []Count `json:"letters"`
+	// Unreplayable counts the letters that cannot be replayed, by reason.
+	Unreplayable []Count `json:"not_replayable"`
+	// Left is the number of letters beyond the limit of one replay.
+	Left int `json:"left"`
+	// Effects says what the records do to each operator with state and to each sink.
+	Effects  []Effect `json:"effects"`
+	Warnings []string `json:"warnings"`
+	// Earlier is what has become of the records of earlier replays.
+	Earlier Outcomes `json:"earlier"`
+
+	options    Options
+	router     *reentry.Router
+	stamp      letters.Stamp
+	topics     []*letters.Topic
+	book       *letters.Book
+	requests   []*reentry.Request // to be made
+	awaited    []*reentry.Request // those, and the ones that earlier commands have left waiting
+	tooLarge   map[string]bool    // by key
+	newLetters map[failure]string // what the letters since the preview say; see followExchange
+}
+
+// Plan reads the dead letters, and changes nothing.
+func Plan(ctx context.Context, o Options) (*Replay, error) {
+	name := o.Plan.Graph.Name
+	if !o.Plan.HasLetters() {
+		return nil, fmt.Errorf("pipeline %s writes its error rows to no topic, and only those in a topic can be replayed: add a sink such as {from: errors, topic: %[1]s-errors}", name)
+	}
+	r := &Replay{Version: committed.Version(o.Plan), options: o, newLetters: map[failure]string{}, book: letters.NewBook(o.Client, o.Plan.ReplaysTopic())}
+	have, err := r.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !have[o.Plan.ReplaysTopic()].Missing {
+		if err := r.book.Read(ctx, client.HighWatermark); err != nil {
+			return nil, err
+		}
+	}
+	r.awaited, r.Earlier = r.book.Waiting(), r.earlier()
+	s := r.newSelection()
+	for _, t := range r.topics {
+		if r.Topics = append(r.Topics, t.Name); have[t.Name].Missing {
+			continue
+		}
+		if err := t.Read(ctx, client.LastStable, s.consider); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.fetchOriginals(ctx); err != nil {
+		return nil, err
+	}
+	r.describe(s)
+	return r, nil
+}
+
+// open checks the ACLs, and reads what the pipeline has committed. It returns the rights on the topics.
+func (r *Replay) open(ctx context.Context) (have map[string]client.TopicRights, err error) {
+	o := r.options
+	if r.topics, err = letters.OpenTopics(ctx, o.Client, o.Plan, o.Connector); err != nil {
+		return nil, err
+	}
+	needs := r.needs()
+	if have, err = o.Client.TopicRights(ctx, needs.TopicNames()...); err != nil {
+		return nil, err
+	}
+	if have[o.Plan.SplitsTopic()].Missing {
+		return nil, fmt.Errorf("%s: %w", o.Plan.Graph.Name, overview.ErrUnknownPipeline)
+	}
+	if err := needs.CheckTopics(have); err != nil {
+		return nil, err
+	}
+	last, err := o.Log.ReadEpoch(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r.router = last.Router()
+	r.stamp, err = letters.NewStamp(ctx, o.Client, o.Plan, r.Version)
+	return have, err
+}
+
+func (r *Replay) needs() access.Needs {
+	p := r.options.Plan
+	n := access.Needs{Pipeline: p.Graph.Name, Principal: r.options.Principal, Topics: []access.Topic{
+		{Name: p.ReplaysTopic(), Operations: client.ReadOperation | client.WriteOperation, Own: true},
+		{Name: p.Graph.Name + topicname.StatusSuffix, Operations: client.ReadOperation | client.WriteOperation, Own: true},
+		{Name: p.SplitsTopic(), Operations: client.ReadOperation},
+	}}
+	for _, t := range r.topics {
+		n.Topics = append(n.Topics, access.Topic{Name: t.Name, Operations: client.ReadOperation})
+	}
+	for _, f := range p.Sources {
+		if topic := p.SourceTopic(f.Head); topic != "" {
+			n.Topics = append(n.Topics, access.Topic{Name: topic, Operations: client.ReadOperation})
+		}
+	}
+	return n
+}
+
+// Start hands the records to the workers. If none runs, they enter at the next run. Any number of commands
+// may do this for the same letters, also at once or after a crash: each letter is replayed once.
+func (r *Replay) Start(ctx context.Context) error {
+	tooLarge, err := r.book.Ask(ctx, r.requests)
+	if errors.Is(err, client.ErrNotAuthorized) {
+		return fmt.Errorf("%w; a replay needs create, read and write on the topic %s", err, r.options.Plan.ReplaysTopic())
+	} else if err != nil {
+		return fmt.Errorf("write to %s: %w", r.options.Plan.ReplaysTopic(), err)
+	}
+	r.tooLarge = map[string]bool{}
+	for _, q := range tooLarge {
+		r.tooLarge[q.Key] = true
+	}
+	r.awaited, r.requests = slices.Concat(r.awaited, r.requests), nil
+	return statuslog.NewTopic(r.options.Plan.Graph.Name).AskForReplay(ctx, r.options.Client)
+}

@@ -1,0 +1,188 @@
+package errorreplay
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/letters"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/internal/redecode"
+)
+
+// selection turns the letters of a topic into requests.
+type selection struct {
+	*Replay
+	chosen  map[string]*choice // by the request's key
+	records map[string]bool    // that wait or are chosen, by ID
+	bytes   int                // of those
+	refused tally
+	// retried holds the nodes towards which a record was replayed when it failed again.
+	retried map[failure][]string
+}
+
+// choice is a request, and the letters that stand for it.
+type choice struct {
+	*reentry.Request
+	source  *dsl.Node
+	letter  *letters.Letter // the first
+	letters int
+}
+
+// failure identifies the attempt at a record in one epoch.
+type failure struct {
+	split  string
+	offset int64
+	epoch  uint64
+}
+
+func (r *Replay) newSelection() *selection {
+	s := &selection{Replay: r, chosen: map[string]*choice{}, records: map[string]bool{}, retried: map[failure][]string{}}
+	for _, q := range r.awaited {
+		s.records[q.RecordID], s.bytes = true, s.bytes+len(q.Record.Value)
+	}
+	for _, o := range r.book.Outcomes {
+		if at := (failure{o.Split, o.Offset, o.Epoch}); o.Result == reentry.Failed {
+			s.retried[at] = append(s.retried[at], o.Towards...)
+		}
+	}
+	return s
+}
+
+// consider chooses a letter, or counts why not.
+func (s *selection) consider(l *letters.Letter) {
+	if !s.selects(l) {
+		return
+	}
+	if why := s.lacksRecord(l); why != "" {
+		s.refused.add(l.Source, l.Node, why, 1)
+		return
+	}
+	source := s.router.Source(l.Source, l.Split)
+	q := s.request(l, source)
+	if c := s.chosen[q.Key]; c != nil {
+		c.letters++
+		return
+	}
+	if s.book.Has(q.Key) {
+		return
+	}
+	switch why := s.router.Refusal(source, q); {
+	case why != "":
+		s.refused.add(l.Source, l.Node, why, 1)
+	case !s.records[q.RecordID] && (len(s.records) >= s.options.MaxRecords || s.bytes >= s.options.MaxBytes):
+		s.Left++
+	default:
+		if s.router.Sifts(source, q) && q.Towards[0] == l.Node && json.Valid([]byte(l.Row)) {
+			q.Row = json.RawMessage(l.Row)
+		}
+		l.Row, s.chosen[q.Key] = "", &choice{q, source, l, 1}
+		s.records[q.RecordID], s.bytes = true, s.bytes+len(l.Raw)+len(q.Row)
+	}
+}
+
+// selects reports whether a letter is this pipeline's, and passes the filter. One without a stamp is taken to be
+// the pipeline's if that has its source, or else its node.
+func (s *selection) selects(l *letters.Letter) bool {
+	f := s.options.Filter
+	if l.Written.Before(f.Since) || f.Source != "" && f.Source != l.Source || f.Node != "" && f.Node != l.Node {
+		return false
+	}
+	if l.Stamp.Pipeline != "" {
+		return s.stamp.SamePipeline(l.Stamp)
+	}
+	if source := s.router.Source(l.Source, l.Split); l.Source != "" {
+		return source != nil && slices.Contains([]string{source.Name, source.Was, s.router.StableName(source)}, l.Source)
+	}
+	return slices.ContainsFunc(s.options.Plan.Graph.Nodes, func(n *dsl.Node) bool { return n.Name == l.Node })
+}
+
+// lacksRecord returns why a letter leads to no record of a source, or "".
+func (s *selection) lacksRecord(l *letters.Letter) string {
+	remote := func(n *dsl.Node) bool { return n.Name == l.Node && n.Kind == dsl.Sink && n.Sink.Outbox != nil }
+	switch {
+	case l.Unreadable:
+		return "the letter is not in the format that its sink has now"
+	case l.Source != "":
+		return ""
+	case slices.ContainsFunc(s.options.Plan.Graph.Nodes, remote):
+		return "the sink's target rejected the row after its epoch had committed, so the letter has no source record"
+	}
+	return "the row failed behind an operator with state, so the letter has no source record"
+}
+
+// request returns the request for a letter, with the record as far as the letter has it.
+func (s *selection) request(l *letters.Letter, source *dsl.Node) *reentry.Request {
+	q := &reentry.Request{
+		RecordID: l.RecordID(), Source: l.Source, Epoch: l.Stamp.Epoch, Version: l.Stamp.Version,
+		Record: redecode.Record{Split: l.Split, Offset: l.Offset, TimestampMs: l.Written.UnixMilli(), Key: l.Key, Value: l.Raw, Bare: true, Cause: l.Cause},
+	}
+	q.Key = fmt.Sprintf("%s/%s/%s/%d/%08x", q.RecordID, l.Source, l.Node, q.Epoch, crc32.ChecksumIEEE([]byte(l.Row)))
+	// If a replay has failed on its way to a node, the other branches behind the failure still have the record.
+	for _, node := range s.retried[failure{l.Split, l.Offset, q.Epoch}] {
+		if source != nil && s.router.Precedes(source, l.Node, node) {
+			q.Towards = append(q.Towards, node)
+		}
+	}
+	if q.Towards == nil {
+		q.Towards = []string{l.Node}
+	}
+	return q
+}
+
+// cutOff reports whether a letter may hold only the beginning of its record: the record was too large for the
+// dead-letter topic, or longer than a source of text reads.
+func cutOff(l *letters.Letter) bool {
+	return len(l.Raw) == monitor.ErrorPartBytes || strings.Contains(l.Cause, "(max_line)")
+}
+
+// useLetter returns why a choice cannot do with the record in its letter, or "".
+func (s *selection) useLetter(c *choice) string {
+	gone := ""
+	if s.options.Plan.SourceTopic(c.source) != "" {
+		gone = "the record is gone from its topic, and "
+	}
+	switch {
+	case c.letter.Raw == nil:
+		return gone + "the letter does not hold the record"
+	case cutOff(c.letter):
+		return gone + "the letter holds only the record's beginning"
+	case gone == "":
+		return ""
+	case c.source.RecordTimes && c.letter.Time == nil:
+		return gone + "the letter lacks its timestamp"
+	case c.source.RecordTimes:
+		c.Record.TimestampMs = *c.letter.Time / 1000
+	}
+	if c.source.Record != nil {
+		for _, part := range c.source.Record.Want {
+			if plan.HasIntake(c.source) || part == "time" || strings.HasPrefix(part, "headers.") {
+				return gone + "the letter lacks its " + part + ", which the source reads"
+			}
+		}
+	}
+	return ""
+}
+
+// refuse takes a choice back.
+func (s *selection) refuse(c *choice, why string) {
+	delete(s.chosen, c.Key)
+	s.refused.add(c.letter.Source, c.letter.Node, why, c.letters)
+}
+
+// inOrder returns the choices by split and offset.
+func (s *selection) inOrder() (all []*choice) {
+	for _, c := range s.chosen {
+		all = append(all, c)
+	}
+	slices.SortFunc(all, func(a, b *choice) int {
+		return cmp.Or(strings.Compare(a.Record.Split, b.Record.Split), cmp.Compare(a.Record.Offset, b.Record.Offset), strings.Compare(a.Key, b.Key))
+	})
+	return all
+}

@@ -1,0 +1,161 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/access"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/letters"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/log/client"
+)
+
+// errReplayAsked ends a generation, so that the next finds the dead letters that wait.
+var errReplayAsked = errors.New("dead letters wait to be replayed")
+
+// reentries is what a generation knows of the dead letters to replay. It reads them once, before it is built, and
+// each epoch commits the outcomes of those that have entered.
+type reentries struct {
+	asked   int64 // ReplayAsked before it has read them
+	index   *dataflow.Entering
+	left    int // entries of this shard without an outcome
+	results map[reentry.Result]int
+}
+
+// replayAsked reports whether a command has asked for a replay that the generation does not know.
+func (s *Shard) replayAsked() bool {
+	return s.ReplayAsked != nil && s.ReplayAsked() != s.reentries.asked
+}
+
+// addEntries gives the shard's splits the records that wait to enter them. listed has those of all shards.
+func (s *Shard) addEntries(ctx context.Context, listed Splits, own map[*dsl.Node][]dataflow.Split) error {
+	requests, err := s.waitingRequests(ctx)
+	if err != nil || len(requests) == 0 {
+		return err
+	}
+	entries := s.Last.Router().Entries(requests)
+	for _, e := range entries {
+		source, id := s.hostOf(e, listed)
+		if i := slices.IndexFunc(own[source], func(at dataflow.Split) bool { return at.ID == id }); i >= 0 {
+			own[source][i].Entries = append(own[source][i].Entries, e)
+			s.reentries.left++
+			if s.Last.Lockstep != nil && source.Source.Bounded {
+				s.cuts.needed = true // it may read nothing more in this layout
+			}
+		}
+	}
+	for source, splits := range own {
+		for _, at := range splits {
+			if key := s.Plan.TableKey(source); key != nil {
+				if err := dataflow.RefuseSuperseded(ctx, source, key, at); err != nil {
+					return fmt.Errorf("source %s, split %s: look for changes that follow dead letters: %w", source.Name, at.ID, err)
+				}
+			}
+		}
+	}
+	s.reentries.index, s.reentries.results = dataflow.NewEntering(entries), map[reentry.Result]int{}
+	return nil
+}
+
+// hostOf returns the split whose task takes an entry: its own, unless that is gone.
+func (s *Shard) hostOf(e *reentry.Entry, listed Splits) (source *dsl.Node, split string) {
+	if source = e.Source; source == nil {
+		source = s.Plan.Sources[0].Head // only to commit the refusal
+	}
+	splits := listed[source]
+	if len(splits) == 0 || slices.ContainsFunc(splits, func(at connectors.Split) bool { return at.ID == e.Record.Split }) {
+		return source, e.Record.Split
+	}
+	return source, splits[0].ID
+}
+
+// waitingRequests reads the replays topic, if there is one and the worker may use it.
+func (s *Shard) waitingRequests(ctx context.Context) ([]*reentry.Request, error) {
+	s.reentries = reentries{}
+	if s.ReplayAsked != nil {
+		s.reentries.asked = s.ReplayAsked()
+	}
+	asked, topic := s.reentries.asked > 0, s.Plan.ReplaysTopic()
+	if !asked && !s.Plan.HasLetters() {
+		return nil, nil
+	}
+	have, err := s.Client.TopicRights(ctx, topic)
+	if err != nil || have[topic].Missing || have[topic].Allowed == 0 && !asked {
+		return nil, err
+	}
+	needs := access.Needs{Pipeline: s.Plan.Graph.Name, Principal: s.Principal, Topics: []access.Topic{{Name: topic, Operations: client.ReadOperation | client.WriteOperation}}}
+	if missing := needs.CheckTopics(have); missing != nil {
+		s.Logger.Warn("no dead letter is replayed, because " + oneLine.Replace(missing.Error()))
+		return nil, nil
+	}
+	book := letters.NewBook(s.Client, topic)
+	err = book.Read(ctx, client.HighWatermark)
+	return book.Waiting(), err
+}
+
+// recordEntered writes the outcomes of the records that have entered in an epoch.
+func (s *Shard) recordEntered(epoch uint64, entered []*reentry.Entry) error {
+	for _, e := range entered {
+		if err := letters.WriteOutcome(s.txn.log, s.Plan.ReplaysTopic(), e, epoch); err != nil {
+			return fmt.Errorf("record a replayed dead letter: %w", err)
+		}
+	}
+	return nil
+}
+
+// enteredForGood counts the records of an epoch that has committed.
+func (s *Shard) enteredForGood(entered []*reentry.Entry) {
+	r := &s.reentries
+	for _, e := range entered {
+		result, _ := e.Result()
+		r.results[result]++
+	}
+	if r.left -= len(entered); r.left > 0 || len(entered) == 0 {
+		return
+	}
+	s.Logger.Info("dead letters have been replayed", "replayed", r.results[reentry.Replayed], "late", r.results[reentry.Late],
+		"failed_again", r.results[reentry.Failed], "not_replayable", r.results[reentry.Refused])
+	if !s.Spread() { // or their rows are still on the way
+		r.index.Clear()
+	}
+}
+
+// loadStamp prepares what the shard adds to dead letters.
+func (s *Shard) loadStamp(ctx context.Context) (err error) {
+	if s.Plan.HasLetters() {
+		s.stamp, err = letters.NewStamp(ctx, s.Client, s.Plan, s.Version)
+	}
+	return err
+}
+
+// newSinkWriter returns a sink's writer to the open epoch.
+func (s *Shard) newSinkWriter(ctx context.Context, sink *dsl.Node) dataflow.Writer {
+	w := s.txn.newWriter(ctx)
+	if !plan.WritesLetters(sink) {
+		return w
+	}
+	stamp := s.stamp
+	return letterWriter{w.(*epochWriter), func() client.Header { return stamp.Header(s.Last.Number.Load() + 1) }}
+}
+
+// letterWriter adds a stamp to each record.
+type letterWriter struct {
+	*epochWriter
+	stamp func() client.Header
+}
+
+// Append implements connectors.LogWriter.
+func (w letterWriter) Append(topic string, partition int32, timestampMs int64, key, value []byte) error {
+	return w.AppendWithHeaders(topic, partition, timestampMs, key, value, nil)
+}
+
+// AppendWithHeaders implements connectors.HeaderWriter.
+func (w letterWriter) AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error {
+	return w.epochWriter.AppendWithHeaders(topic, partition, timestampMs, key, value, append(slices.Clip(headers), w.stamp()))
+}

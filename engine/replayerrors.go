@@ -1,0 +1,41 @@
+package engine
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/errorreplay"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+)
+
+// What PlanErrorReplay takes and reports.
+type (
+	// ErrorFilter selects dead letters.
+	ErrorFilter = errorreplay.Filter
+	// ErrorReplay is the preview of a replay of dead letters, which its method Start begins.
+	ErrorReplay = errorreplay.Replay
+	// ErrorCount is a number of letters or records that have a reason in common.
+	ErrorCount = errorreplay.Count
+	// ErrorEffect is what an ErrorReplay does to a node.
+	ErrorEffect = errorreplay.Effect
+	// ErrorOutcomes counts replayed records by what has become of them.
+	ErrorOutcomes = errorreplay.Outcomes
+)
+
+// Every worker holds the records that wait in memory, beside its state.
+const (
+	maxReplayRecords = 100_000
+	maxReplayBytes   = 64 << 20
+)
+
+// PlanErrorReplay reads a pipeline's dead letters, and reports what a replay of those that were not replayed before
+// would do. It requires only Graph and Cluster, changes nothing, and is safe while the pipeline runs.
+func PlanErrorReplay(ctx context.Context, o Options, f ErrorFilter) (*ErrorReplay, error) {
+	o.setDefaults()
+	p, c := plan.New(o.Graph), client.New(o.Cluster, client.Options{Logger: o.Logger})
+	return errorreplay.Plan(ctx, errorreplay.Options{
+		Filter: f, Plan: p, Client: c, Log: committed.NewLog(c, p, false, o.Logger).Preview(), Connector: o.env, Principal: o.Principal,
+		MaxRecords: maxReplayRecords, MaxBytes: maxReplayBytes,
+	})
+}
