@@ -110,3 +110,21 @@ func TestUnfitReplicaIsCopiedAgain(t *testing.T) {
 		t.Error("node 1 has other bytes than before")
 	}
 }
+
+// A lone node has no other copy. It names the batch, serves all others, and keeps doing so after a restart.
+func TestLoneNodeServesAroundDamage(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, func(o *Options) { o.scrubInterval = 100 * time.Millisecond })
+	p, intact := newRotting(c, "rotting", 1)
+	p.rot(1, 4, 9)
+	c.awaitLog(1, "topic=rotting partition=0 first_offset=4 last_offset=4")
+	c.kill(1)
+	c.start(1)
+	c.await("the hole to be found again", func() bool { return c.node(1).disk.Stats().Holes == 1 })
+	for _, offset := range []int64{0, 5} {
+		if r, err := p.led().Fetch(offset, 1<<20, replica.ReadUncommitted, true); err != nil || len(r.Batches) != 4*len(intact)/9 {
+			t.Errorf("from offset %d: %d bytes, %v", offset, len(r.Batches), err)
+		}
+	}
+	p.commit("later", 100)
+}

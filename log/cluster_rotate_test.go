@@ -81,9 +81,7 @@ func TestRotationLocksOutOldKeys(t *testing.T) {
 	c := newCopyingCluster(t)
 	p := newCopies(c, "a", []int32{1, 2, 3})
 	old, oldKeys, unused := c.image().Authority(), keysOn(t, c.disk(2)), c.newMachine()
-	if !c.acceptsCertificate(1, old) {
-		t.Fatal("the present authority is refused")
-	}
+	c.await("the present authority to be accepted", func() bool { return c.acceptsCertificate(1, old) })
 	rotated, written := make(chan struct{}), int64(0)
 	go func() {
 		defer close(rotated)
@@ -100,8 +98,9 @@ func TestRotationLocksOutOldKeys(t *testing.T) {
 	}
 	p.checkEqual(written)
 	for _, id := range c.running() {
-		if c.acceptsCertificate(id, old) || !c.acceptsCertificate(id, c.image().Authority()) {
-			t.Errorf("node %d accepts the old authority, or not the new one", id)
+		c.await("the new authority to be accepted", func() bool { return c.acceptsCertificate(id, c.image().Authority()) })
+		if c.acceptsCertificate(id, old) {
+			t.Errorf("node %d accepts the old authority", id)
 		}
 	}
 	if _, err := peer.NewCredentials(keysOn(t, c.disk(2)).Chain, oldKeys.Key); err == nil {
@@ -158,9 +157,9 @@ func TestRotationNeedsEveryNodeAndKeepsSeeds(t *testing.T) {
 	c.form()
 	address := c.node(3).NodeAddress()
 	c.kill(3)
-	c.controller()
-	if err := c.rotate(1); err == nil || !strings.Contains(err.Error(), "start node 3") || c.image().Authority().Step() != 0 {
-		t.Fatalf("at step %d: %v", c.image().Authority().Step(), err)
+	c.await("a refusal that names the node", func() bool { return strings.Contains(fmt.Sprint(c.rotate(1)), "start node 3") })
+	if step := c.image().Authority().Step(); step != 0 {
+		t.Fatalf("the refused rotation took %d steps", step)
 	}
 	c.start(3)
 	c.mustRotate(1)

@@ -82,7 +82,8 @@ type Node struct {
 	DiskUsedBytes  int64 `json:"disk_used_bytes"`
 	DiskTotalBytes int64 `json:"disk_total_bytes"`
 	// DamagedReplicas counts its replicas with damaged batches that await a repair.
-	DamagedReplicas int `json:"damaged_replicas,omitempty"`
+	DamagedReplicas int       `json:"damaged_replicas,omitempty"`
+	DamagedSince    time.Time `json:"damaged_since,omitzero"`
 	// Faults are the reasons why a node that answers cannot do all its work.
 	Faults []string `json:"faults,omitempty"`
 }

@@ -90,11 +90,14 @@ type Stats struct {
 	// OutOfService is the number of replicas that are missing or cannot be opened, and WithHoles
 	// that of those with damaged batches.
 	OutOfService, WithHoles int
+	// HolesSinceMs is the Unix time since which repairs have failed, or 0.
+	HolesSinceMs int64
 }
 
 // Stats returns the current figures. It does no I/O.
 func (m *Manager) Stats() Stats {
 	s := Stats{ISRShrinks: m.isrShrinks.Load(), ISRExpands: m.isrExpands.Load(), FailedISRUpdates: m.failedISRUpdates.Load()}
+	s.HolesSinceMs = m.repairer.sinceMs.Load()
 	if m.transport != nil {
 		s.BytesIn, s.BytesOut = m.transport.Bytes()
 	}

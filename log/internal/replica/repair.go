@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/wait"
@@ -58,6 +59,7 @@ type excerptAnswer struct {
 type repairer struct {
 	m        *Manager
 	reported map[storage.Hole]bool // the holes that the last round has left
+	sinceMs  atomic.Int64          // when rounds began to leave any, in Unix time; else 0
 }
 
 // scrub reads all replicas once per interval, until ctx ends.
@@ -109,7 +111,11 @@ func (rp *repairer) round(ctx context.Context) (found bool) {
 			}
 		}
 	}
-	rp.reported = left
+	if rp.reported = left; len(left) == 0 {
+		rp.sinceMs.Store(0)
+	} else {
+		rp.sinceMs.CompareAndSwap(0, time.Now().UnixMilli())
+	}
 	return found
 }
 
@@ -188,7 +194,8 @@ func (rp *repairer) giveUp(ctx context.Context, r *local, h storage.Hole, nodes 
 	defer cancel()
 	intact := slices.ContainsFunc(nodes, func(node int32) bool {
 		_, err := rp.call(ctx, node, methodVerify, codec.Encode(r.ref))
-		return err == nil || errors.Is(err, errTooOld)
+		now := rp.m.local(r.ref) // that may have taken long
+		return (err == nil || errors.Is(err, errTooOld)) && now != nil && now.inSync(node)
 	})
 	if !intact || !slices.Contains(r.log.Holes(), h) {
 		return false

@@ -29,8 +29,9 @@ type Report struct {
 	DiskUsedBytes, DiskTotalBytes int64
 	// BacklogBytes is what its replicas still have to copy.
 	BacklogBytes int64
-	// DamagedReplicas have batches that await a repair.
+	// DamagedReplicas have batches that await a repair, since a Unix time if that is not 0.
 	DamagedReplicas int
+	DamagedSinceMs  int64
 	// Faults are the reasons why it cannot do all its work.
 	Faults []string
 	// CutOff is set while it has no contact with a controller.
@@ -207,7 +208,9 @@ func describe(n *clusterapi.Node, b *meta.Broker, r *Report) {
 	n.Rack, n.Retiring = b.Rack, b.Retiring
 	if r != nil {
 		n.DiskUsedBytes, n.DiskTotalBytes, n.BacklogBytes, n.Faults = r.DiskUsedBytes, r.DiskTotalBytes, r.BacklogBytes, r.Faults
-		n.DamagedReplicas = r.DamagedReplicas
+		if n.DamagedReplicas = r.DamagedReplicas; r.DamagedSinceMs != 0 {
+			n.DamagedSince = time.UnixMilli(r.DamagedSinceMs)
+		}
 	}
 	switch {
 	case n.State != clusterapi.Up:

@@ -62,23 +62,30 @@ func newCleanWriter(p *cleanPass, group []*logSegment) (*cleanWriter, error) {
 // source sets the segment that the next batches come from.
 func (w *cleanWriter) source(s *logSegment) { w.from = s }
 
-// begin creates the output file, provided the disk can take the group's full size and
-// still keep MinFreeBytes.
+// begin creates the output file, provided the disk has room for the group's full size.
 func (w *cleanWriter) begin() (err error) {
-	d := w.p.l.disk
-	if err := d.space.refresh(); err != nil {
-		return err
-	}
-	need := d.o.MinFreeBytes
+	size := int64(0)
 	for _, s := range w.group {
-		need += uint64(s.Size)
+		size += s.Size
 	}
-	if have := d.space.free.Load(); have < need {
-		return fmt.Errorf("%w: %d bytes are left, compaction of %v needs %d", ErrFull, have, w.p.l.id, need)
+	if err := w.p.l.needRoom(size); err != nil {
+		return err
 	}
 	w.changed = true
 	w.file, err = w.p.l.disk.o.FS.Create(w.path())
 	return onDisk("write compacted segment", err)
+}
+
+// needRoom returns ErrFull unless the disk can take a new segment and still keep MinFreeBytes.
+func (l *Log) needRoom(sizeBytes int64) error {
+	d := l.disk
+	if err := d.space.refresh(); err != nil {
+		return err
+	}
+	if have, need := d.space.free.Load(), d.o.MinFreeBytes+uint64(sizeBytes); have < need {
+		return fmt.Errorf("%w: %d bytes are left, rewriting a segment of %v needs %d", ErrFull, have, l.id, need)
+	}
+	return nil
 }
 
 func (w *cleanWriter) path() string { return w.seg.path + cleanedSuffix }

@@ -75,6 +75,7 @@ type Disk struct {
 	housekeeper *housekeeper
 	cleaner     *cleaner
 	counters    counters
+	hadHoles    atomic.Bool
 	holeFound   chan struct{}
 
 	space    spaceMonitor

@@ -40,6 +40,9 @@ func (h Hole) end() int64 { return h.Position + h.Size }
 
 // Holes returns the known holes that reach above the log start, in order.
 func (l *Log) Holes() (holes []Hole) {
+	if !l.disk.hadHoles.Load() { // each heartbeat asks every log
+		return nil
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.segments {
@@ -52,6 +55,7 @@ func (l *Log) Holes() (holes []Hole) {
 func (d *Disk) HoleFound() <-chan struct{} { return d.holeFound }
 
 func (d *Disk) signalHole() {
+	d.hadHoles.Store(true)
 	select {
 	case d.holeFound <- struct{}{}:
 	default:

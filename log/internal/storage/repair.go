@@ -69,9 +69,12 @@ func (l *Log) Repair(h Hole, e Excerpt) error {
 }
 
 func (l *Log) repair(h Hole, e Excerpt) error {
+	if err := l.checkUsable(); err != nil {
+		return err
+	}
 	l.mu.Lock()
 	s := l.segments[segmentAt(l.segments, h.First)]
-	known, horizon := slices.Contains(s.holes, h), max(e.Horizon, l.replica.horizon.Offset)
+	known, size, horizon := slices.Contains(s.holes, h), s.Size, max(e.Horizon, l.replica.horizon.Offset)
 	in := inspection{start: l.start, epochs: slices.Clone(l.epochs.history)}
 	l.mu.Unlock()
 	if !known {
@@ -93,6 +96,11 @@ func (l *Log) repair(h Hole, e Excerpt) error {
 	same := restores(h, damaged, e.Batches, headers)
 	if !same && horizon > h.First {
 		return fmt.Errorf("%w: compaction has removed different tombstones or markers from the two", ErrUnfit)
+	}
+	if !same {
+		if err := l.needRoom(size + int64(len(e.Batches))); err != nil {
+			return err
+		}
 	}
 	if _, err := l.disk.quarantineTail(old.file, h.Position, h.end(), fmt.Sprintf("%s-at-%d", l.id.fileName(path.Base(h.File)), h.Position)); err != nil {
 		return onDisk("keep damaged bytes", err)

@@ -35,6 +35,7 @@ type logVerifier struct {
 
 const (
 	adviceRestore = "restore the partition's directory from a replica or a backup; the node starts without this partition"
+	adviceBatch   = "a running node fetches damaged batches from another replica; without one, restore the partition's directory from a backup"
 	adviceRebuild = "nothing: the next start sets it aside and rebuilds it"
 )
 
@@ -254,7 +255,7 @@ func (p *logVerifier) checkEnd(i int, sc *segment.Scanner, index *indexVerifier)
 // reportBadBatch reports a bad batch as damage or as a torn tail.
 func (p *logVerifier) reportBadBatch(i int, pos int64, sc *segment.Scanner, cause error) {
 	f := Finding{Kind: Damaged, Partition: p.id.String(), File: p.rel(p.files[p.bases[i]]), Position: pos,
-		FirstOffset: sc.NextOffset, EndOffset: p.durable, What: cause.Error(), Do: adviceRestore}
+		FirstOffset: sc.NextOffset, EndOffset: p.durable, What: cause.Error(), Do: adviceBatch}
 	if i+1 < len(p.bases) {
 		f.EndOffset = p.bases[i+1]
 	}
