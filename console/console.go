@@ -28,8 +28,7 @@ import (
 
 // Options configures a Console. The zero value suits a plaintext listener on loopback.
 type Options struct {
-	// Version is the program's version, and Command is "run" or "server". A server's console
-	// also lists the pipelines that use its log from other processes.
+	// Version is the program's version, and Command is "run" or "server".
 	Version, Command string
 	// Exposed means that other machines can reach the listener. The console then serves only
 	// over TLS, and nobody is anonymous.
@@ -91,7 +90,7 @@ type gatedLog struct {
 // New returns a console. Its API answers 503 until SetLog is called.
 func New(o Options) *Console {
 	c := &Console{options: o, mux: http.NewServeMux()}
-	c.pipelines.Remote = o.Command == "server"
+	c.pipelines.Server = o.Command == "server"
 	c.pipelines.Cluster = func() client.Cluster {
 		if l := c.log.Load(); l != nil {
 			return l.Cluster

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/console/internal/access"
 	"github.com/millrace/millrace/console/internal/api"
+	"github.com/millrace/millrace/console/internal/health"
 	"github.com/millrace/millrace/console/internal/logapi"
 	"github.com/millrace/millrace/internal/httpguard"
 )
@@ -26,6 +27,7 @@ const (
 func (c *Console) resources() []api.Route {
 	return slices.Concat(
 		c.pipelines.Routes(),
+		health.Routes(&c.pipelines),
 		logapi.Routes(),
 	)
 }
@@ -71,6 +73,8 @@ func (c *Console) serveResource(w http.ResponseWriter, r *http.Request, l *gated
 	}
 	asProcess := caller.Owner || caller.Reader || l.As == nil
 	req := &api.Request{Request: bounded, Principal: caller.Principal, Cluster: l.Cluster, Unrestricted: asProcess || l.NoACLs}
+	// A process that is anonymous, or whose log has no ACLs, has no rights to lend.
+	req.Borrowed = asProcess && !l.NoACLs && !(l.As == nil && l.Anonymous)
 	if !asProcess {
 		req.Cluster = l.As(caller.Principal, httpguard.RemoteHost(r))
 	}

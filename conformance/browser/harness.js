@@ -124,6 +124,13 @@ export async function until(condition) {
   }
 }
 
+/** Checks that an element can be read without scrolling sideways. @param {import("playwright-core").Locator} element */
+export async function onScreen(element) {
+  const box = await element.boundingBox();
+  const width = element.page().viewportSize()?.width ?? 0;
+  assert.ok(box && box.x >= 0 && box.x + box.width <= width, `${element} is at ${JSON.stringify(box)}`);
+}
+
 /**
  * Checks the page as it stands: it fits a narrow and a wide screen, passes axe's rules, and has enough contrast in
  * both colour schemes. It saves the four pictures if asked.

@@ -6,7 +6,7 @@ import { statSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import { directory, inspect, millrace, open, start, until } from "./harness.js";
+import { directory, inspect, inspectVariant, millrace, onScreen, open, SCREENS, start, until } from "./harness.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -177,6 +177,9 @@ async function access(page) {
     /^User:anna\s+allow\s+read\s+topic\s+orders\s+literal\s+\*\s*$/,
   );
   await inspect(page, "acls");
+  await page.setViewportSize(SCREENS.narrow);
+  await onScreen(page.getByRole("cell", { name: "orders" }));
+  await page.setViewportSize(SCREENS.wide);
 }
 
 /** @param {Page} page */
@@ -212,6 +215,9 @@ async function nodeGone(page) {
   await page.goto(`${first.url}/#/topics/split`);
   await sees(page, /Records of partition \d are missing/);
   assert.equal(await rows(page).count(), 1);
+  await page.goto(first.url);
+  await page.getByRole("heading", { name: /Node 2 (is down|does not answer)/ }).waitFor();
+  await inspectVariant(page, "health-node-down");
   await page.goto(`${first.url}/#/cluster`);
   await sees(page, /Node 2 (is down|does not answer)/);
   await inspect(page, "nodes");

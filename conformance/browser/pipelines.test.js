@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { directory, inspect, inspectVariant, millrace, open, start, until } from "./harness.js";
+import { directory, inspect, inspectVariant, millrace, open, SCREENS, start, until } from "./harness.js";
 
 /** @import { Locator, Page } from "playwright-core" */
 
@@ -60,6 +60,7 @@ test("pipelines, with no error in the browser's log", async (t) => {
     await until(() => page.evaluate(() => document.getAnimations().length));
     await page.emulateMedia({ reducedMotion: "reduce" });
     await inspect(page, "graph");
+    assert.match(await page.getByTitle("sink revenue").innerText(), /topic\s+revenue/);
 
     await page.getByTitle("operator per_city").click();
     await see(page, `pipeline.yaml:${SHOP.split("\n").indexOf("  per_city:") + 1}`);
@@ -87,7 +88,7 @@ test("pipelines, with no error in the browser's log", async (t) => {
     await see(page, "Held while you read");
     await inspect(page, "tap");
     assert.equal(await page.evaluate(() => String(getSelection())), selection);
-    await page.getByRole("button", { name: "Pause" }).press("Escape");
+    await page.getByRole("button", { name: "Freeze" }).press("Escape");
     await see(page, "Throughput");
     assert.equal(await focused.getAttribute("title"), edge);
   });
@@ -132,7 +133,10 @@ test("pipelines, with no error in the browser's log", async (t) => {
   await t.test("errors and late rows have their cause and their record", async () => {
     await page.goto(`${shop.url}/#/pipelines/shop?view=errors`);
     const details = page.getByRole("button", { name: "Details" }).first();
+    await until(async () => Number(await page.locator('[data-title="Rows"]').innerText()) > 1);
+    assert.equal(await page.locator("tbody tr").count(), 1, "equal errors share a line");
     await details.press("Enter");
+    await page.getByLabel(/rows with this error/).selectOption("1");
     assert.match(await page.locator(".detail").innerText(), /int.*"quantity": "<img src=y>"/s);
     await inspect(page, "errors");
     await follow(page, "Late rows");
@@ -218,10 +222,35 @@ sinks: {out: {from: some, stdout: {}}}`;
     await stop();
   });
 
+  await t.test("the demo's graph opens whole, and cuts no verb", async () => {
+    const dir = directory();
+    millrace(["create", "--demo", "--out", join(dir, "demo.yaml")]);
+    const { url, stop } = await start(["run", "demo.yaml"], dir);
+    for (const [screen, size] of Object.entries(SCREENS)) {
+      await page.setViewportSize(size);
+      await page.goto(`${url}/#/pipelines/demo`);
+      await page
+        .locator(`[data-flow=${screen === "narrow" ? "down" : "right"}] .load`)
+        .first()
+        .getByText("%")
+        .waitFor();
+      await until(() =>
+        page
+          .locator(".viewport, .verb, .node b")
+          .evaluateAll((all) =>
+            all.every((el) => el.scrollWidth <= el.clientWidth && el.scrollHeight <= el.clientHeight + 2),
+          ),
+      );
+    }
+    await inspectVariant(page, "demo");
+    await page.goto("about:blank");
+    await stop();
+  });
+
   await t.test("the example runs to its end", async () => {
     const { url } = await example;
     await page.goto(url);
-    await see(page, "The pipeline ended");
+    await see(page, "The pipeline finished");
     await page.getByRole("link", { name: "clicks → paid: 24k" }).waitFor();
     await inspectVariant(page, "ended");
     await follow(page, "Results");

@@ -70,7 +70,7 @@ async function logOut() {
 }
 
 function drawMasthead() {
-  const [current = "pipelines"] = decode(location.hash).path;
+  const [current = "health"] = decode(location.hash).path;
   const links = Object.entries(sections).map(([path, text]) =>
     h("a", { href: href([path]), "aria-current": path === current ? "page" : null }, text),
   );

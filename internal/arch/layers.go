@@ -46,6 +46,7 @@ var Layers = []Placement{
 	{"registry/internal/catalog", 77},
 	{"console/internal/consoletest", 81},
 	{"console", 80},
+	{"console/internal/health", 79},
 	{"console/internal/*", 78},
 	{"console/internal/api", 76},
 	{"console/internal/search", 76},

@@ -24,6 +24,8 @@ type Cluster struct {
 	Offline         int      `json:"offline"`
 	UnderReplicated int      `json:"under_replicated"`
 	Problems        []string `json:"problems"`
+	// Diagnosis has the problems with their kinds. From the metadata, it also has those of partitions.
+	Diagnosis []clusterapi.Problem `json:"-"`
 
 	// Only a Detailed status has the rest; see clusterapi.Status.
 	Cuts                 []clusterapi.Cut `json:"cuts,omitempty"`
@@ -87,7 +89,8 @@ func (v *View) status(ctx context.Context) (*clusterapi.Status, error) {
 func fromStatus(s *clusterapi.Status) Cluster {
 	r := s.Replication
 	c := Cluster{Detailed: true, Nodes: []Node{}, Partitions: r.Partitions, Offline: r.Offline, UnderReplicated: r.UnderReplicated,
-		Problems: append([]string{}, s.Problems()...), Cuts: s.Cuts, OfflineSince: r.OfflineSince, UnderReplicatedSince: r.UnderReplicatedSince}
+		Problems: append([]string{}, s.Problems()...), Diagnosis: s.Diagnose(),
+		Cuts: s.Cuts, OfflineSince: r.OfflineSince, UnderReplicatedSince: r.UnderReplicatedSince}
 	for _, n := range s.Nodes {
 		c.Nodes = append(c.Nodes, Node{ID: n.ID, Rack: n.Rack, State: n.State, Controller: n.ID == s.Controller, Voter: n.Voter,
 			Since: n.Since, Retiring: n.Retiring, Leads: n.Leads, Replicas: n.Replicas, OutOfSync: n.OutOfSync,
@@ -120,8 +123,18 @@ func (v *View) fromMetadata(ctx context.Context) Cluster {
 	for _, id := range sortedKeys(nodes) {
 		c.Nodes = append(c.Nodes, *nodes[id])
 		if state := nodes[id].State; state != clusterapi.Up {
-			c.Problems = append(c.Problems, fmt.Sprintf("node %d is %s", id, state))
+			p := clusterapi.Problem{Kind: clusterapi.NodeDown, Node: id, Text: fmt.Sprintf("node %d is %s", id, state)}
+			if state == clusterapi.Unreachable {
+				p.Kind = clusterapi.NodeUnreachable
+			}
+			c.Problems, c.Diagnosis = append(c.Problems, p.Text), append(c.Diagnosis, p)
 		}
+	}
+	if c.Offline > 0 {
+		c.Diagnosis = append(c.Diagnosis, clusterapi.Problem{Kind: clusterapi.Offline, Text: fmt.Sprintf("no leader in %d of %d partitions", c.Offline, c.Partitions)})
+	}
+	if n := c.UnderReplicated; n > 0 {
+		c.Diagnosis = append(c.Diagnosis, clusterapi.Problem{Kind: clusterapi.UnderReplicated, Text: fmt.Sprintf("replicas are out of sync in %d of %d partitions", n, c.Partitions)})
 	}
 	return c
 }

@@ -56,8 +56,11 @@ type Setting struct {
 }
 
 // Topics sums up the topics, in order of name.
-func (v *View) Topics(ctx context.Context) []Topic {
-	partitions, ofPipeline := v.Partitions(ctx), v.pipelineTopics(ctx)
+func (v *View) Topics(ctx context.Context) []Topic { return v.SumUp(ctx, v.Partitions(ctx)) }
+
+// SumUp is Topics for a caller that has the result of Partitions.
+func (v *View) SumUp(ctx context.Context, partitions []Partition) []Topic {
+	ofPipeline := v.pipelineTopics(ctx)
 	topics := make([]Topic, 0, len(v.topics))
 	for _, name := range sortedKeys(v.topics) {
 		n := len(v.topics[name].Partitions)

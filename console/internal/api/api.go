@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -46,8 +47,19 @@ type Request struct {
 	Cluster client.Cluster
 	// Unrestricted means that the caller has all the rights that this process has.
 	Unrestricted bool
+	// Borrowed means that Cluster has rights that the brokers have granted to the process, and not to the caller.
+	Borrowed bool
 	// Registry returns the schema registry with the caller's rights, or nil.
 	Registry func() codec.Registry
+}
+
+// Viewer is what ACLs match. Callers that are the same Viewer see the same.
+type Viewer struct{ Principal, Host string }
+
+// Viewer returns who the caller is.
+func (r *Request) Viewer() Viewer {
+	host, _, _ := net.SplitHostPort(r.RemoteAddr)
+	return Viewer{r.Principal, host}
 }
 
 // Client returns a new client of r.Cluster.

@@ -21,7 +21,17 @@ import (
 const Secret = "swordfish"
 
 // Run runs a pipeline in the console until stop is called or the test ends.
-func (s *Server) Run(yaml string) (stop func()) {
+func (s *Server) Run(yaml string) (stop func()) { return s.run(yaml, s.Console.Show) }
+
+// RunBeside is Run that leaves the console's other pipelines in place.
+func (s *Server) RunBeside(yaml string) (stop func()) { return s.run(yaml, s.Console.Add) }
+
+// RunElsewhere is Run for a pipeline that the console knows only from the log.
+func (s *Server) RunElsewhere(yaml string) (stop func()) {
+	return s.run(yaml, func(*dsl.Graph, *engine.Pipeline) func() { return func() {} })
+}
+
+func (s *Server) run(yaml string, show func(*dsl.Graph, *engine.Pipeline) func()) (stop func()) {
 	s.t.Helper()
 	g, err := dsl.Parse("test.yaml", []byte(yaml), dsl.Catalog{Getenv: func(string) (string, bool) { return Secret, true }})
 	must(s.t, err)
@@ -31,7 +41,7 @@ func (s *Server) Run(yaml string) (stop func()) {
 	})
 	must(s.t, err)
 	ctx, cancel := context.WithCancel(s.t.Context())
-	ended := s.Console.Show(g, p)
+	ended := show(g, p)
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer ended()

@@ -5,6 +5,7 @@
 package logapi
 
 import (
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/console/internal/api"
@@ -20,10 +21,10 @@ type object = map[string]any
 // Routes returns the operations.
 func Routes() []api.Route {
 	const record = "GET /v1/topics/{topic}/partitions/{partition}/records/{offset}"
-	reads := make(readSlots, maxReads)
+	reads, counts := make(readSlots, maxReads), &counter{}
 	return []api.Route{
-		route("GET /v1/topics", listTopics),
-		route("GET /v1/topics/{topic}", getTopic),
+		route("GET /v1/topics", counts.listTopics),
+		route("GET /v1/topics/{topic}", counts.getTopic),
 		route("GET /v1/topics/{topic}/settings", getSettings),
 		route("GET /v1/topics/{topic}/records", reads.limit(searchRecords)),
 		route(record, reads.limit(getRecord)),
@@ -52,16 +53,38 @@ func route(pattern string, handle handler) api.Route {
 	}}
 }
 
-func listTopics(r *api.Request, v *logview.View) (any, error) {
-	topics := v.Topics(r.Context())
+// countedTopic is a topic with the number of its records, if that is known.
+type countedTopic struct {
+	logview.Topic
+	Committed *int64 `json:"committed_records,omitempty"`
+}
+
+func (c *counter) listTopics(r *api.Request, v *logview.View) (any, error) {
+	partitions := v.Partitions(r.Context())
+	summed := v.SumUp(r.Context(), partitions)
+	// Internal topics grow with every commit, and would leave no reading for the others.
+	internal := map[string]bool{}
+	for _, t := range summed {
+		internal[t.Name] = t.Internal
+	}
+	counts := c.count(r.Context(), r.Client(), v, slices.DeleteFunc(partitions, func(p logview.Partition) bool { return internal[p.Topic] }))
+	topics := make([]countedTopic, len(summed))
+	for i, t := range summed {
+		topics[i] = countedTopic{t, counts[t.Name]}
+	}
 	return object{"topics": topics, "missing": v.Missing()}, nil
 }
 
-func getTopic(r *api.Request, v *logview.View) (any, error) {
+func (c *counter) getTopic(r *api.Request, v *logview.View) (any, error) {
 	if _, err := v.Select(r.PathValue("topic")); err != nil {
 		return nil, err
 	}
-	return listPartitions(r, v)
+	partitions := v.Partitions(r.Context())
+	topic := object{"partitions": partitions, "missing": v.Missing()}
+	if n := c.count(r.Context(), r.Client(), v, partitions)[r.PathValue("topic")]; n != nil {
+		topic["committed_records"] = n
+	}
+	return topic, nil
 }
 
 func getSettings(r *api.Request, v *logview.View) (any, error) {

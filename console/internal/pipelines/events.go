@@ -12,8 +12,12 @@ import (
 	"github.com/millrace/millrace/engine"
 )
 
-// rowsInterval is how often a stream looks for new rows.
-const rowsInterval = 250 * time.Millisecond
+const (
+	// rowsInterval is how often a stream looks for new rows.
+	rowsInterval = 250 * time.Millisecond
+	// finalWait is how long the last step waits for the log. The console closes its streams soon after.
+	finalWait = 1500 * time.Millisecond
+)
 
 var errRestart = &api.End{Reason: "restart", Detail: "the pipeline has restarted"}
 
@@ -24,7 +28,9 @@ type sendFunc = func(event string, v any) error
 func repeat(ctx context.Context, interval time.Duration, step func(ctx context.Context, final bool) error) error {
 	err := api.Every(ctx, interval, func() error { return step(ctx, false) })
 	if context.Cause(ctx) == api.ErrShutdown {
-		return step(context.WithoutCancel(ctx), true)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalWait)
+		defer cancel()
+		return step(ctx, true)
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/pipeview"
@@ -31,6 +32,7 @@ type node struct {
 	Name        string       `json:"name"`
 	Kind        string       `json:"kind"`
 	Verb        string       `json:"verb"`
+	Topic       string       `json:"topic,omitempty"`
 	Description string       `json:"description,omitempty"`
 	Line        int          `json:"line"`
 	YAML        string       `json:"yaml"`
@@ -96,7 +98,7 @@ func (r *run) describeGraph() Graph {
 	}
 	for _, n := range r.graph.Nodes {
 		d := node{
-			ID: nodeID(n), Name: n.Name, Kind: n.Kind.String(), Verb: n.Verb, Description: r.graph.Hide(n.Description),
+			ID: nodeID(n), Name: n.Name, Kind: n.Kind.String(), Verb: n.Verb, Topic: r.graph.Hide(topicOf(n)), Description: r.graph.Hide(n.Description),
 			Line: n.Pos.Line, YAML: r.graph.YAML(n), Schema: columnsOf(n.Schema), Key: []string{},
 			Expressions: expressionsOf(n), Results: r.hasResults(n),
 		}
@@ -106,6 +108,19 @@ func (r *run) describeGraph() Graph {
 		g.Nodes = append(g.Nodes, d)
 	}
 	return g
+}
+
+// topicOf returns the topic that a node reads or writes, "PREFIX*" if its rows choose one, or "".
+func topicOf(n *dsl.Node) string {
+	switch {
+	case n.Kind == dsl.Source:
+		return connectors.LogTopic(n.Source)
+	case n.Kind != dsl.Sink:
+		return ""
+	case n.Sink.TopicPrefix != "":
+		return n.Sink.TopicPrefix + "*"
+	}
+	return n.Sink.Topic
 }
 
 func (r *run) hasResults(n *dsl.Node) bool {

@@ -59,7 +59,7 @@ func reachable(r *api.Request, console string) string {
 // notHere returns the response to a request for the tables of a pipeline that this process does not run.
 func (s *Resource) notHere(r *api.Request) error {
 	name := r.PathValue("name")
-	if !s.Remote && len(s.locals.all()) == 0 {
+	if !s.Server && len(s.locals.all()) == 0 {
 		return api.Codef(http.StatusServiceUnavailable, "unavailable", "the pipeline is starting; try again")
 	}
 	detail := fmt.Sprintf("pipeline %.100q does not run in this process", name)

@@ -1,11 +1,9 @@
-// Package pipelines is the console's /v1/pipelines. It shows the pipeline of this process in
+// Package pipelines is the console's /v1/pipelines. It shows the pipelines of this process in
 // full, and those that run elsewhere as far as the log knows them.
 package pipelines
 
 import (
-	"context"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/millrace/millrace/console/internal/api"
@@ -20,8 +18,8 @@ const lookupTimeout = 5 * time.Second
 
 // Resource serves pipelines. It is safe for concurrent use once its fields are set.
 type Resource struct {
-	// Remote also lists the pipelines that use the log from other processes.
-	Remote bool
+	// Server means that this process will have no pipeline of its own.
+	Server bool
 	// Cluster returns the log with the rights of this process, or nil while it starts.
 	Cluster func() client.Cluster
 
@@ -31,12 +29,6 @@ type Resource struct {
 
 // Pipeline is the JSON of a pipeline's state.
 type Pipeline = pipeview.Pipeline
-
-// List is the JSON of all pipelines.
-type List struct {
-	Pipelines []Pipeline `json:"pipelines"`
-	Warning   string     `json:"warning,omitempty"`
-}
 
 // Show makes p a local pipeline, and records its rates until ended is called. It replaces the one of
 // the same name or, if alone, all others.
@@ -59,51 +51,12 @@ func (s *Resource) Routes() []api.Route {
 		{Pattern: "GET /v1/pipelines/{name}/graph", Handle: s.graph},
 		{Pattern: "GET /v1/pipelines/{name}/results/{node}", Handle: s.results},
 		{Pattern: "GET /v1/pipelines/{name}/rejected", Handle: s.rejected},
+		{Pattern: "POST /v1/pipelines/{name}/pause", Handle: pause},
+		{Pattern: "POST /v1/pipelines/{name}/resume", Handle: resume},
 		s.tableRoute("GET /v1/pipelines/{name}/tables", listTables),
 		s.tableRoute("GET /v1/pipelines/{name}/tables/{table}", queryTable),
 		s.tableRoute("GET /v1/pipelines/{name}/tables/{table}/{key}", getKey), // see FoldKey
 	}
-}
-
-// list returns the pipelines that the caller can describe. Trouble with the log is only a warning.
-func (s *Resource) list(ctx context.Context, r *api.Request) List {
-	list := List{Pipelines: []Pipeline{}}
-	add := func(p Pipeline) {
-		p.History, p.Nodes, p.Edges, p.Shards = last(p.History, listPoints), nil, nil, nil
-		list.Pipelines = append(list.Pipelines, p)
-	}
-	for _, local := range s.locals.all() {
-		if p, err := local.describeFor(ctx, r); err == nil {
-			add(p)
-		} else if !denied(err) {
-			list.Warning = err.Error()
-		}
-	}
-	remote, err := s.remote(ctx, r)
-	if err != nil {
-		list.Warning = "the list may be incomplete: " + err.Error()
-	}
-	for _, p := range remote {
-		if s.locals.get(p.Name) == nil {
-			add(p)
-		}
-	}
-	return list
-}
-
-func (s *Resource) get(ctx context.Context, r *api.Request) (Pipeline, error) {
-	if local := s.local(r); local != nil {
-		return local.describeFor(ctx, r)
-	}
-	name := r.PathValue("name")
-	remote, err := s.remote(ctx, r)
-	if i := slices.IndexFunc(remote, func(p Pipeline) bool { return p.Name == name }); i >= 0 {
-		return remote[i], nil
-	}
-	if err == nil {
-		err = api.Errorf(http.StatusNotFound, "unknown pipeline %.100q; see the list of pipelines", name)
-	}
-	return Pipeline{}, err
 }
 
 func (s *Resource) graph(r *api.Request) (any, error) {
@@ -145,13 +98,6 @@ func (s *Resource) readable(r *api.Request) (*run, error) {
 		return nil, api.Errorf(http.StatusNotFound, "pipeline %.100q does not run in this process; open the console of its millrace run", r.PathValue("name"))
 	}
 	return local, mayRead(r.Context(), r, local.graph)
-}
-
-func (s *Resource) remote(ctx context.Context, r *api.Request) ([]Pipeline, error) {
-	if !s.Remote {
-		return nil, nil
-	}
-	return s.surveys.get(ctx, r)
 }
 
 // last returns the last n elements of s, or all if it has fewer.

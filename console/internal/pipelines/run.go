@@ -102,7 +102,7 @@ func (r *run) describe(ctx context.Context) Pipeline {
 	now := r.read()
 	p := Pipeline{
 		Name: r.graph.Name, Description: r.graph.Hide(r.graph.Description), Local: true, Run: r.id(), Worker: r.pipeline.Worker(),
-		State: now.Status, Error: now.Cause, Started: pipeview.Time(r.started), History: history, Sharing: seen.sharing,
+		State: now.Status, Since: pipeview.Time(now.StatusSince), Error: now.Cause, Started: pipeview.Time(r.started), History: history, Sharing: seen.sharing,
 	}
 	if now.ToRestore > 0 {
 		p.Restore = &pipeview.Progress{Done: now.Restored, Total: now.ToRestore}

@@ -3,6 +3,8 @@ package pipelines
 import (
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/console/internal/api"
 )
 
 func TestTrendOfARemotePipeline(t *testing.T) {
@@ -10,7 +12,7 @@ func TestTrendOfARemotePipeline(t *testing.T) {
 	began := time.Now()
 	look := func(principal string, after time.Duration) Pipeline {
 		found := &remote{Pipeline: Pipeline{Name: "shop", LagRows: new(int64)}, position: after.Milliseconds()}
-		return s.follow(viewer{principal: principal}, []*remote{found}, began.Add(after))[0]
+		return s.follow(api.Viewer{Principal: principal}, []*remote{found}, began.Add(after))[0]
 	}
 	var p Pipeline
 	for after := time.Duration(0); after <= 10*time.Minute; after += time.Second / 2 { // two tabs

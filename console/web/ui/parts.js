@@ -14,6 +14,7 @@ const ICONS = {
   bad: `${RING}M6 6l4 4M10 6l-4 4`,
   info: `${RING}M8 7.5V11M8 5v.1`,
   idle: `${RING}M5.5 8h5`,
+  paused: "M5.5 3.5v9M10.5 3.5v9",
   close: "M4 4l8 8M12 4l-8 8",
   next: "M6 3.5L10.5 8 6 12.5",
   previous: "M10 3.5L5.5 8l4.5 4.5",
@@ -64,9 +65,9 @@ export function tabs(label, items) {
   return h("nav", { class: "tabs", "aria-label": label }, links);
 }
 
-/** @param {string} text @param {Tone} [tone] without one the badge is a plain tag */
-export function badge(text, tone) {
-  return h("span", { class: `badge ${tone ?? "idle"}` }, tone && icon(tone), text);
+/** @param {string} text @param {Tone} [tone] without one the badge is a plain tag @param {keyof typeof ICONS} [shape] */
+export function badge(text, tone, shape = tone) {
+  return h("span", { class: `badge ${tone ?? "idle"}` }, shape && icon(shape), text);
 }
 
 /** @param {Tone} tone @param {Child[]} children */

@@ -34,6 +34,7 @@ const MAX_CELL_CHARACTERS = 300;
  * @property {string} [sort] a column's title, after "-" if descending; by default rows stay as given
  * @property {(row: T) => Child} [detail] what opens below a row
  * @property {Child} [tools] shown beside the filter
+ * @property {boolean} [stacked] on a narrow screen a row wraps, and its cells carry their titles
  */
 
 /**
@@ -82,7 +83,7 @@ export class Table {
     this.#scroller = h("div", { class: "scroller", tabindex: 0, hidden: true }, table);
     this.el = h(
       "div",
-      { class: "table" },
+      { class: options.stacked ? "table stacked" : "table" },
       (filter || tools) && h("div", { class: "toolbar" }, filter && this.#filterBox(), tools),
       h("div", { class: "frame" }, this.#scroller, this.#blank, this.#pager),
     );
@@ -204,7 +205,7 @@ export class Table {
   /** @param {T} row */
   #line(row) {
     const { columns, detail } = this.#options;
-    const cells = columns.map((column) => h("td", { class: classOf(column) }));
+    const cells = columns.map((column) => h("td", { class: classOf(column), "data-title": column.title }));
     const line = { row, cells, el: h("tr", null, cells) };
     if (detail) addOpener(line, detail);
     return line;

@@ -1,10 +1,12 @@
 import { h, onResize, set } from "../lib/dom.js";
 import { iconButton } from "./parts.js";
 
-const PADDING = 24;
+const PADDING = 16;
 const STEP = 1.25;
 const MAX_SCALE = 2;
 const LEGIBLE_SCALE = 0.8;
+// A drawing opens whole if that takes no smaller scale and no greater height than these.
+const WHOLE = { scale: 0.6, heightPx: 900 };
 
 /**
  * Viewport pans and zooms a drawing. Panning is the browser's own scrolling, so that touch, wheel and focus behave as
@@ -47,9 +49,12 @@ export class Viewport {
   show(size) {
     this.#size = size;
     this.#zoomed = false;
-    const byWidth = Math.min(1, Math.max(LEGIBLE_SCALE, (this.el.offsetWidth - 2 * PADDING) / size.width));
-    this.el.style.height = `${Math.ceil(size.height * byWidth) + 2 * PADDING}px`;
-    this.#setScale(Math.max(LEGIBLE_SCALE, this.#fitting));
+    const byWidth = Math.min(1, (this.el.offsetWidth - 2 * PADDING - 1) / size.width);
+    const whole = byWidth >= WHOLE.scale && size.height * byWidth <= WHOLE.heightPx;
+    const scale = whole ? byWidth : Math.max(LEGIBLE_SCALE, byWidth);
+    this.el.classList.toggle("whole", whole);
+    this.el.style.height = `${Math.ceil(size.height * scale) + 2 * PADDING}px`;
+    this.#setScale(whole ? scale : Math.max(LEGIBLE_SCALE, this.#fitting));
   }
 
   /**

@@ -10,7 +10,15 @@ import { live, sentences } from "./live.js";
 /** @import { Column } from "../../ui/table.js" */
 
 /** @type {Record<string, import("../../ui/parts.js").Tone>} of the states of nodes and partitions */
-const TONES = { up: "ok", online: "ok", "under-replicated": "warn", unreachable: "bad", down: "bad", offline: "bad" };
+const TONES = {
+  up: "ok",
+  online: "ok",
+  "under-replicated": "warn",
+  unreachable: "bad",
+  "cut off": "bad",
+  down: "bad",
+  offline: "bad",
+};
 
 /** @type {Column} */
 const STATE = { title: "State", value: (x) => x.state, cell: (x) => badge(x.state, TONES[x.state] ?? "info") };
@@ -84,7 +92,7 @@ export function nodesPage(page) {
     ["Under-replicated", (c) => partitionCount(c.under_replicated, c.partitions, "under-replicated")],
     ["Offline", (c) => partitionCount(c.offline, c.partitions, "offline")],
   ]);
-  const table = new Table({ label: "Nodes", columns: NODE_COLUMNS, key: (n) => n.id, page });
+  const table = new Table({ label: "Nodes", columns: NODE_COLUMNS, key: (n) => n.id, page, stacked: true });
   show(page, "Nodes", [problems, figures.el, table.el, id], (cluster) => {
     patch(problems, sentences("bad", cluster.problems));
     patch(id, "Cluster id ", h("code", null, cluster.id));
@@ -130,6 +138,7 @@ export function aclsPage(page) {
     label: "ACLs",
     columns: ACL_COLUMNS,
     key: (a) => JSON.stringify(a),
+    stacked: true,
     empty: none,
     filter: true,
     page,

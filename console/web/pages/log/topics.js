@@ -17,7 +17,7 @@ const TOPIC_COLUMNS = [
   { title: "Name", value: (t) => t.name, cell: topicName, grow: true },
   { title: "Partitions", value: (t) => t.partitions, numeric: true, optional: true },
   { title: "Replicas", value: (t) => t.replicas, numeric: true, optional: true },
-  { title: "Records", value: (t) => t.records, numeric: true },
+  { title: "Records", value: (t) => t.committed_records ?? t.records, cell: recordCount, numeric: true },
   { title: "Size", value: (t) => t.size_bytes, text: (t) => bytes(t.size_bytes), numeric: true },
 ];
 
@@ -72,9 +72,9 @@ export async function topicPage(page) {
   fill(page.root, header({ ...head, about }));
   try {
     if (!current) throw new Error(`A topic has no view “${tab}”.`);
-    const { partitions } = await get(url(["topics", topic]), page.signal);
-    setText(about, summary(partitions));
-    poll(url(["topics", topic]), page.signal, (data) => setText(about, summary(data.partitions)), { everyMs: 5000 });
+    const first = await get(url(["topics", topic]), page.signal);
+    setText(about, summary(first));
+    poll(url(["topics", topic]), page.signal, (data) => setText(about, summary(data)), { everyMs: 5000 });
     const link = (/** @type {string} */ name) =>
       href(name === names[0] ? ["topics", topic] : ["topics", topic, name.toLowerCase()]);
     page.root.append(
@@ -82,7 +82,7 @@ export async function topicPage(page) {
         "Views of the topic",
         names.map((name) => [name, link(name), name === current]),
       ),
-      ...TABS[current](page, topic, partitions.length),
+      ...TABS[current](page, topic, first.partitions.length),
     );
   } catch (error) {
     if (!page.signal.aborted) fill(page.root, header(head), failure(error));
@@ -104,12 +104,19 @@ function settingsTab(page, topic) {
   return live(page, url(["topics", topic, "settings"]), table.el, update);
 }
 
-/** @param {any[]} partitions */
-function summary(partitions) {
-  const records = sum(partitions.map((p) => difference(p.end, p.start)));
+/** Where the records are not counted, the offsets are their upper bound. @param {any} t */
+function recordCount({ committed_records: counted, records: offsets }) {
+  if (counted != null || !offsets) return integer(counted ?? offsets);
+  return h("span", { title: "Offsets, which include transaction markers" }, `≤ ${integer(offsets)}`);
+}
+
+/** @param {{partitions: any[], committed_records?: number}} topic */
+function summary({ partitions, committed_records: counted }) {
+  const offsets = sum(partitions.map((p) => difference(p.end, p.start)));
   const size = sum(partitions.map((p) => p.size_bytes));
   const facts = [plural(partitions.length, "partition"), plural(partitions[0].replicas.length, "replica")];
-  if (records !== null) facts.push(plural(records, "record"));
+  if (counted != null) facts.push(plural(counted, "record"));
+  else if (offsets !== null) facts.push(plural(offsets, "offset"));
   if (size !== null) facts.push(bytes(size));
   return facts.map((fact) => fact.replace(" ", "\u00a0")).join(" · ");
 }

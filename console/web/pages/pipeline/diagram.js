@@ -32,7 +32,7 @@ const ARROW_KEYS = {
 export class Diagram {
   #graph;
   #nodes;
-  #nodeSize;
+  #stage;
   #edges;
   #wires;
   #viewport;
@@ -46,7 +46,6 @@ export class Diagram {
   /** @param {Graph} graph @param {(query: Record<string, string>) => string} link */
   constructor(graph, link) {
     this.#graph = graph;
-    this.#nodeSize = nodeSize(graph);
     this.#nodes = errorsLast(graph).map((node) => nodeItem(node, link({ node: node.id })));
     this.#edges = graph.edges.map((edge) => edgeItem(edge, edgeName(graph, edge), link({ edge: edge.id })));
     this.#items = [...this.#nodes, ...this.#edges];
@@ -57,14 +56,13 @@ export class Diagram {
       this.#edges.map((edge) => edge.wire),
     );
     this.#wires.classList.toggle("animated", graph.edges.length <= MAX_ANIMATED_EDGES);
-    const stage = h(
+    this.#stage = h(
       "div",
       { class: "stage", onkeydown: (event) => this.#key(event) },
       this.#wires,
       this.#items.map((item) => item.el),
     );
-    for (const [side, px] of Object.entries(this.#nodeSize)) stage.style.setProperty(`--node-${side}`, `${px}px`);
-    this.#viewport = new Viewport(stage);
+    this.#viewport = new Viewport(this.#stage);
     const label = "Graph. The arrow keys move between nodes and edges; plus, minus and zero zoom.";
     this.el = h(
       "div",
@@ -102,7 +100,9 @@ export class Diagram {
     if (!this.el.isConnected || down === this.#down) return;
     this.#down = down;
     const ids = this.#nodes.map((item) => item.subject.id);
-    const { nodes, edges, ...size } = layout(ids, this.#graph.edges, { node: this.#nodeSize, label: LABEL, down });
+    const node = down ? narrowNodeSize(this.#graph) : nodeSize(this.#graph);
+    for (const [side, px] of Object.entries(node)) this.#stage.style.setProperty(`--node-${side}`, `${px}px`);
+    const { nodes, edges, ...size } = layout(ids, this.#graph.edges, { node, label: LABEL, down });
     for (const [i, at] of nodes.entries()) place(this.#nodes[i], at);
     for (const [i, { label, points }] of edges.entries()) {
       place(this.#edges[i], label);
@@ -158,10 +158,19 @@ function errorsLast({ nodes, edges }) {
     .flatMap((node) => (node.id === reader ? [...port, node] : node));
 }
 
-/** Returns a size that fits the longest name, up to about 24 characters. @param {Graph} graph */
+/** Returns a size that fits every verb, and names and topics of up to about 24 characters. @param {Graph} graph */
 function nodeSize({ nodes }) {
-  const characters = Math.min(24, Math.max(...nodes.map(({ name }) => name.length)));
-  return { width: Math.max(144, 48 + 8 * characters), height: 58 };
+  const widths = nodes.flatMap(({ name, verb, topic = "" }) => [
+    44 + 8 * Math.min(24, name.length),
+    26 + 6.5 * (verb.length + Math.min(24, topic.length)),
+  ]);
+  return { width: Math.ceil(Math.max(132, ...widths)), height: 62 };
+}
+
+/** Is nodeSize for a phone, where a node has no icon and its topic wraps. @param {Graph} graph */
+function narrowNodeSize({ nodes }) {
+  const widths = nodes.flatMap(({ name, verb }) => [14 + 7.6 * Math.min(16, name.length), 14 + 6.5 * verb.length]);
+  return { width: Math.ceil(Math.max(96, ...widths)), height: nodes.some((node) => node.topic) ? 82 : 66 };
 }
 
 /** @param {Item} item @param {Point} at */
@@ -180,8 +189,13 @@ function nodeItem(node, href) {
     "a",
     { class: port ? "node port" : "node", href, tabindex: -1, title: `${node.kind} ${node.name}` },
     h("span", null, icon(port ? "bad" : node.kind), h("b", null, node.name)),
-    h("small", null, h("span", { class: "verb" }, port ? "from any node" : node.verb), load),
-    !port && h("span", { class: "meter" }, busyBar, waitingBar),
+    h(
+      "small",
+      { class: "what" },
+      h("span", { class: "verb" }, port ? "from any node" : node.verb),
+      node.topic && [" ", h("span", { class: "topic" }, node.topic)],
+    ),
+    !port && h("small", null, h("span", { class: "meter" }, busyBar, waitingBar), load),
     flags,
   );
 

@@ -24,9 +24,9 @@ export class Feed {
   #paused = false;
   #blank = h("div", { class: "blank" });
   #status = h("span", { class: "muted" });
-  #pause = button("Pause", () => {
+  #pause = button("Freeze", () => {
     this.#paused = !this.#paused;
-    this.#pause.textContent = this.#paused ? "Resume" : "Pause";
+    this.#pause.textContent = this.#paused ? "Follow" : "Freeze";
     this.#draw();
   });
 

@@ -12,6 +12,11 @@ import { nodePanel, tapPanel } from "./panels.js";
 /** @import { Page } from "../../lib/router.js" */
 /** @import { Graph, NodeStats, Part, Pipeline } from "./model.js" */
 
+const STATE_COLUMNS = [
+  { ...measure("Memory", (n) => n.state_bytes, bytes), optional: true },
+  { ...measure("Disk", (n) => n.state_disk_bytes, bytes), optional: true },
+];
+
 /** @param {Page} page @param {Graph} graph @returns {() => Part} */
 export function graphTab(page, graph) {
   const diagram = new Diagram(graph, (query) => linkTo(page, query));
@@ -63,10 +68,9 @@ export function nodeTotals() {
     key: (n) => n.id,
     columns: [
       { title: "Node", value: (n) => n.id, grow: true },
-      measure("Rows in", (n) => n.rows_in, integer),
+      { ...measure("Rows in", (n) => n.rows_in, integer), optional: true },
       measure("Rows out", (n) => n.rows_out, integer),
-      measure("Memory", (n) => n.state_bytes, bytes),
-      measure("Disk", (n) => n.state_disk_bytes, bytes),
+      ...STATE_COLUMNS,
       measure("Late", (n) => n.late, integer),
       measure("Errors", (n) => n.errors, integer),
     ],
@@ -101,12 +105,11 @@ function overview(page, graph) {
     page,
     columns: [
       { title: "Node", value: (n) => n.id, link: (n) => linkTo(page, { node: n.id }), grow: true },
-      flow("In", "rows_in", "source"),
+      { ...flow("In", "rows_in", "source"), optional: true },
       flow("Out", "rows_out", "sink"),
       measure("Busy", (n) => n.busy, percent),
-      measure("Waiting", (n) => n.waiting, percent),
-      measure("Memory", (n) => n.state_bytes, bytes),
-      measure("Disk", (n) => n.state_disk_bytes, bytes),
+      { ...measure("Waiting", (n) => n.waiting, percent), optional: true },
+      ...STATE_COLUMNS,
       { title: "Late", value: (n) => n.late, numeric: true },
       { title: "Errors", value: (n) => n.errors, numeric: true },
     ],

@@ -1,39 +1,39 @@
-import { get, subscribe, url } from "../../lib/api.js";
+import { subscribe, url } from "../../lib/api.js";
 import { fill, h, patch, svg } from "../../lib/dom.js";
-import { ago, duration, rate, time } from "../../lib/format.js";
+import { ago, integer, rate } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { badge, empty, failure, header, notice } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
-import { countLink, stateBadge } from "./status.js";
+import { isOver } from "./model.js";
+import { consoleLinks, countLink, flowFigure, lagFigure, moment, noted, stateBadge, stateName } from "./status.js";
 
 /** @import { Pipeline } from "./model.js" */
 
 /** @type {import("../../ui/table.js").Column<Pipeline>[]} */
 const COLUMNS = [
   { title: "Pipeline", value: (p) => p.name, cell: nameCell, grow: true },
-  { title: "State", value: (p) => p.state, cell: (p) => (p.waiting ? badge("waiting", "warn") : stateBadge(p)) },
-  { title: "Workers", value: (p) => p.workers?.length, numeric: true, optional: true },
+  { title: "State", value: stateName, cell: stateCell },
+  { title: "Version", value: (p) => p.version, mono: true, optional: true },
+  { title: "Workers", value: (p) => p.workers?.length, cell: workersCell, optional: true },
   { title: "Last minute", cell: (p) => sparkline(p.history.map((point) => point.in)), optional: true },
-  { title: "Rows in", value: (p) => p.rows_in_per_second, text: (p) => rate(p.rows_in_per_second), numeric: true },
-  { title: "Rows out", value: (p) => p.rows_out_per_second, text: (p) => rate(p.rows_out_per_second), numeric: true },
-  { title: "Lag, rows", value: (p) => p.lag_rows, numeric: true },
-  { title: "Lag, time", value: (p) => p.lag_seconds, text: (p) => duration(p.lag_seconds), numeric: true },
-  { title: "Watermark (UTC)", value: (p) => p.watermark, text: (p) => time(p.watermark), numeric: true },
+  {
+    title: "Rows in",
+    value: (p) => p.rows_in_per_second,
+    cell: (p) => flowFigure(p.rows_in_per_second, p.rows_in, isOver(p)),
+    numeric: true,
+    optional: true,
+  },
+  {
+    title: "Rows out",
+    value: (p) => p.rows_out_per_second,
+    cell: (p) => flowFigure(p.rows_out_per_second, p.rows_out, isOver(p)),
+    numeric: true,
+  },
+  { title: "Lag", value: (p) => p.lag_rows, cell: lagFigure, numeric: true },
   { title: "Last commit", value: (p) => p.last_commit, text: (p) => ago(p.last_commit), numeric: true },
   { title: "Late", value: (p) => p.late, cell: (p) => countLink(p.late, link(p, "late")), numeric: true },
   { title: "Errors", value: (p) => p.errors, cell: (p) => countLink(p.errors, link(p, "errors")), numeric: true },
 ];
-
-/**
- * Leads to this process's pipeline if it has one, and otherwise to the list.
- * @param {import("../../lib/router.js").Page} page
- */
-export async function homePage(page) {
-  /** @type {{pipelines: Pipeline[]}} */
-  const { pipelines } = await get(url(["pipelines"]), page.signal);
-  const local = pipelines.find((pipeline) => pipeline.local);
-  location.replace(local ? link(local) : href(["pipelines"]));
-}
 
 /** @param {import("../../lib/router.js").Page} page */
 export function pipelinesPage(page) {
@@ -47,6 +47,7 @@ export function pipelinesPage(page) {
     columns: COLUMNS,
     key: (p) => p.name,
     filter: true,
+    stacked: true,
     page,
     empty: empty("No pipelines yet", hint),
   });
@@ -54,14 +55,13 @@ export function pipelinesPage(page) {
   /** @param {{pipelines: Pipeline[], warning?: string}} list */
   function pipelines(list) {
     table.update(list.pipelines);
-    const errors = list.pipelines.map((p) => Boolean(p.error) && notice("bad", h("b", null, p.name), `: ${p.error}`));
-    patch(problems, list.warning && notice("warn", list.warning), errors);
+    patch(problems, list.warning && notice("warn", list.warning));
   }
   /** @param {{reason: string, detail: string}} cause */
   function end({ reason, detail }) {
     if (reason === "error") patch(problems, notice("bad", detail));
   }
-  fill(page.root, header({ title: "Pipelines" }), table.el, problems);
+  fill(page.root, header({ title: "Pipelines" }), problems, h("div", { class: "pipelines" }, table.el));
   subscribe(url(["events"]), page.signal, { pipelines, end }, (error) => patch(problems, failure(error)));
 }
 
@@ -72,8 +72,30 @@ function link({ name }, view) {
 
 /** @param {Pipeline} pipeline */
 function nameCell(pipeline) {
-  const about = pipeline.local ? pipeline.description : badge("other process");
-  return [h("a", { href: link(pipeline) }, pipeline.name), h("span", { class: "aside optional" }, about)];
+  const { name, description, error, last_error: last, pause } = pipeline;
+  const text = error || last?.text;
+  return [
+    h("a", { href: link(pipeline) }, name),
+    h("span", { class: "aside optional" }, description),
+    pause && h("small", { class: "clamped" }, `Paused by ${pause.by}`, pause.reason && `: ${pause.reason}`),
+    text &&
+      h("small", { class: "clamped" }, last?.at && last.text === text && ["Error at ", moment(last.at), ": "], text),
+  ];
+}
+
+/** @param {Pipeline} pipeline */
+function stateCell(pipeline) {
+  const state = pipeline.waiting && pipeline.state === "running" ? badge("waiting", "warn") : stateBadge(pipeline);
+  const age = ago(pipeline.since).replace(/(.*) ago/, pipeline.state === "lost" ? "seen $&" : "for $1");
+  return noted(state, Boolean(pipeline.since) && age);
+}
+
+/** @param {Pipeline} pipeline */
+function workersCell(pipeline) {
+  const [first] = consoleLinks(pipeline);
+  const count = pipeline.workers?.length ?? 0;
+  if (pipeline.local || !first) return noted(integer(count), pipeline.local && "this process");
+  return noted(first, count > 1 && `and ${count - 1} more`);
 }
 
 /** @param {number[]} values one a second, at most 60 */

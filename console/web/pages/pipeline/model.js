@@ -15,6 +15,10 @@ const STALL_SECONDS = 10;
  * @property {string} [worker] the name of that process
  * @property {number} run
  * @property {string} state
+ * @property {string} [since] when it came into that state
+ * @property {string} [version]
+ * @property {{text: string, worker?: string, at?: string, refused?: boolean}} [last_error]
+ * @property {{by?: string, reason?: string, at?: string}} [pause]
  * @property {string} [error]
  * @property {string} [warning]
  * @property {{done: number, total: number}} [restore]
@@ -38,7 +42,16 @@ const STALL_SECONDS = 10;
  * @property {{for_shards: number[], seconds: number}} [waiting]
  */
 
-/** @typedef {{name: string, version?: string, console?: string, shards?: number[], standby_reason?: string}} Worker */
+/**
+ * @typedef {object} Worker
+ * @property {string} name
+ * @property {string} [state]
+ * @property {string} [host]
+ * @property {string} [version]
+ * @property {string} [console]
+ * @property {number[]} [shards]
+ * @property {string} [standby_reason]
+ */
 
 /**
  * @typedef {object} Shard
@@ -88,6 +101,7 @@ const STALL_SECONDS = 10;
  * @property {string} name
  * @property {"source" | "operator" | "sink"} kind
  * @property {string} verb
+ * @property {string} [topic]
  * @property {string} [description]
  * @property {number} line
  * @property {string} yaml
@@ -120,7 +134,7 @@ export function linkTo(page, query) {
 
 /** @param {Pipeline} pipeline */
 export function isOver({ state }) {
-  return ["ended", "stopped", "failed"].includes(state);
+  return ["ended", "finished", "stopped", "failed", "lost"].includes(state);
 }
 
 /**

@@ -1,13 +1,24 @@
 import { get, poll, subscribe, url } from "../../lib/api.js";
 import { fill, h, patch } from "../../lib/dom.js";
-import { compact, percent, time } from "../../lib/format.js";
+import { compact, integer, percent, time } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { Figures, failure, header, notice, tabs } from "../../ui/parts.js";
+import { factsLine, pauseButton, reportNotices } from "./control.js";
 import { graphTab, nodeTotals, throughput } from "./flow.js";
 import { isOver, isStalled, linkTo } from "./model.js";
 import { rejectedTab } from "./rejected.js";
 import { resultsTab } from "./results.js";
-import { commitFigure, countLink, flowFigure, lagFigure, noted, stateBadge, timeFigure } from "./status.js";
+import {
+  commitFigure,
+  consoleLinks,
+  countLink,
+  flowFigure,
+  lagFigure,
+  noted,
+  stateBadge,
+  stateName,
+  timeFigure,
+} from "./status.js";
 import { tablesTab } from "./tables.js";
 import { isShared, waitingNotice, workersPart } from "./workers.js";
 
@@ -49,26 +60,25 @@ export function pipelinePage(page) {
  */
 function remoteView(page) {
   const state = h("span");
-  const figures = new Figures(FIGURES.filter(([label]) => label !== "Rows out"));
-  const chart = throughput(["in"]);
-  const waiting = h("div");
+  const figures = new Figures([...FIGURES, ["Errors", (p) => noted(integer(p.errors), `and ${compact(p.late)} late`)]]);
+  const chart = throughput(["in", "out"]);
+  const [facts, notices, about] = [h("span"), h("div", { class: "stack" }), h("div")];
+  const pause = pauseButton();
   const workers = workersPart(page);
   const nodes = nodeTotals();
-  const group = h("a", { href: href(["groups", page.params.name]) }, "Its group");
-  const about = [
-    "This pipeline belongs to another process, whose console has its graph and results. ",
-    group,
-    " shows the lag by partition.",
-  ];
   return (pipeline) => {
     if (!state.isConnected)
-      fill(page.root, head(page, state), waiting, figures.el, notice("info", about), workers.el, nodes.el, chart.el);
+      fill(page.root, head(page, [state, facts], pause.el), notices, figures.el, about, workers.el, nodes.el, chart.el);
     patch(state, stateBadge(pipeline));
-    patch(waiting, waitingNotice(page, pipeline));
+    patch(facts, factsLine(pipeline));
+    patch(notices, loggedNotice(pipeline), reportNotices(pipeline), waitingNotice(page, pipeline));
+    patch(about, elsewhereNotice(pipeline));
+    pause.update(pipeline);
+    workers.el.hidden = !pipeline.workers;
     workers.update(pipeline);
     nodes.update(pipeline);
     figures.update(pipeline);
-    chart.el.hidden = pipeline.lag_rows == null; // the rate comes from its offsets in topics
+    chart.el.hidden = isOver(pipeline) || (pipeline.lag_rows ?? pipeline.rows_in) == null;
     chart.update(pipeline);
   };
 }
@@ -90,7 +100,10 @@ class Run {
   #stream = new AbortController();
   #exited = false;
   #state = h("span", { role: "status" });
+  #facts = h("span");
+  #pause = pauseButton();
   #notice = h("div");
+  #reports = h("div", { class: "stack" });
   #nav = h("div");
   #scope = h("p", { class: "muted" }, "Rows are shown only from this worker's shards. The counters cover all workers.");
   #body = h("div");
@@ -114,11 +127,11 @@ class Run {
       ...FIGURES,
       ["Errors", (p) => noted(countLink(p.errors, errors), `and ${compact(p.late)} late`)],
     ]);
-    const about = h("span", { class: "muted" }, stats.description);
     fill(
       page.root,
-      head(page, [this.#state, about]),
+      head(page, [this.#state, this.#facts], this.#pause.el, stats.description),
       this.#notice,
+      this.#reports,
       this.#figures.el,
       this.#nav,
       this.#scope,
@@ -175,6 +188,9 @@ class Run {
   #draw() {
     patch(this.#state, stateBadge(this.#stats));
     patch(this.#notice, waitingNotice(this.#page, this.#stats) ?? stateNotice(this.#stats, this.#exited));
+    patch(this.#facts, factsLine(this.#stats));
+    patch(this.#reports, reportNotices(this.#stats));
+    this.#pause.update(this.#stats);
     this.#drawTabs();
     this.#figures.update(this.#stats);
     this.#part?.update?.(this.#stats);
@@ -195,9 +211,32 @@ class Run {
   }
 }
 
-/** @param {Page} page @param {import("../../lib/dom.js").Child} [badges] */
-function head(page, badges) {
-  return header({ title: page.params.name, crumbs: [["Pipelines", href(["pipelines"])]], badges });
+/** @param {Page} page @param {Node[]} [badges] @param {Node} [actions] @param {string} [about] */
+function head(page, badges, actions, about) {
+  return header({ title: page.params.name, crumbs: [["Pipelines", href(["pipelines"])]], badges, actions, about });
+}
+
+/** Explains a state that was read from the log. @param {Pipeline} pipeline */
+function loggedNotice({ state, warning }) {
+  if (state === "unknown") return notice("warn", h("b", null, "The log has not answered about it: "), warning);
+  if (state !== "lost") return warning && notice("warn", warning);
+  const why = "Its worker has left without a last report: it was killed, is frozen, or cannot reach the log.";
+  return notice("bad", h("b", null, "The pipeline is lost. "), why);
+}
+
+/** @param {Pipeline} pipeline */
+function elsewhereNotice(pipeline) {
+  const links = consoleLinks(pipeline).flatMap((link, i) => [i > 0 && ", ", link]);
+  return notice(
+    "info",
+    pipeline.workers || pipeline.state === "unknown"
+      ? "This pipeline belongs to another process, whose console has its graph and results"
+      : "No worker runs this pipeline now",
+    links.length > 0 && [": ", ...links],
+    ". ",
+    h("a", { href: href(["groups", pipeline.name]) }, "Its group"),
+    " shows the lag by partition.",
+  );
 }
 
 /** @param {Stats} pipeline @param {boolean} exited */
@@ -208,7 +247,7 @@ function stateNotice(pipeline, exited) {
     return notice("info", h("b", null, "State is being restored: "), progress);
   }
   if (state === "retrying") return notice("warn", h("b", null, "The pipeline is retrying. "), error);
-  if (warning) return notice("warn", warning);
+  if (warning && !isOver(pipeline)) return notice("warn", warning);
   if (state === "standby" && (pipeline.shards?.length ?? 0) > 1)
     return notice("info", "Other workers run this pipeline. This one takes over a shard if one of them stops.");
   if (state === "standby")
@@ -223,7 +262,7 @@ function stateNotice(pipeline, exited) {
   const hint = [" Millrace has exited; ", h("code", null, "run --keep-open"), " keeps the console up after the end."];
   return notice(
     state === "failed" ? "bad" : "info",
-    h("b", null, `The pipeline ${state}`),
+    h("b", null, `The pipeline ${stateName(pipeline)}`),
     ended && ` at ${time(ended)} UTC`,
     ". These are its final figures.",
     exited && state !== "stopped" && hint,

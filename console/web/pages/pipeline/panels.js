@@ -2,6 +2,7 @@
 
 import { h, patch, set, setText } from "../../lib/dom.js";
 import { bytes, compact, duration, integer, percent, plural, rate } from "../../lib/format.js";
+import { href } from "../../lib/router.js";
 import { codeBlock } from "../../ui/json.js";
 import { badge, Figures, iconButton, notice } from "../../ui/parts.js";
 import { Feed } from "./feed.js";
@@ -22,7 +23,9 @@ export function nodePanel(page, graph, node) {
   const remote = remoteFigures();
   const problem = h("div");
   const results = node.results && h("a", { href: linkTo(page, { view: "results", node: node.id }) }, "Show results");
-  const about = [badge(`${node.verb} ${node.kind}`), h("span", { class: "muted" }, node.description), results];
+  const topic =
+    node.topic && /^[\w.-]+$/.test(node.topic) && h("a", { href: href(["topics", node.topic]) }, `Topic ${node.topic}`);
+  const about = [badge(`${node.verb} ${node.kind}`), h("span", { class: "muted" }, node.description), topic, results];
   return {
     el: panel(
       page,

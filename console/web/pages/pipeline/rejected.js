@@ -1,9 +1,11 @@
-// The tabs "Errors" and "Late rows": each row with its cause and its record.
+// The tabs "Errors" and "Late rows": each row with its cause and its record. Equal errors share a line.
 
-import { h, patch } from "../../lib/dom.js";
+import { groupAlike } from "../../lib/alike.js";
+import { fill, h, patch } from "../../lib/dom.js";
 import { integer, plural, time } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { codeBlock, textView } from "../../ui/json.js";
+import { field, select } from "../../ui/parts.js";
 import { Feed } from "./feed.js";
 import { linkTo } from "./model.js";
 
@@ -40,6 +42,11 @@ const KINDS = /** @type {const} */ ({
   late: { view: "late", noun: "late row", hint: "A row that arrives too far behind the watermark appears here." },
 });
 
+/** @typedef {Rejected & {alike: Rejected[]}} Group its newest row, and all its rows */
+
+/** @type {import("../../ui/table.js").Column<Group>} */
+const COUNT = { title: "Rows", value: (group) => group.alike.length, numeric: true };
+
 /** @param {Page} page @param {Graph} graph @param {Rejected["kind"]} kind @returns {() => Part} */
 export function rejectedTab(page, graph, kind) {
   const { view, noun, hint } = KINDS[kind];
@@ -52,11 +59,9 @@ export function rejectedTab(page, graph, kind) {
     function rejected(more) {
       const fresh = more.rows.filter((row) => row.kind === kind && row.seq > (kept[0]?.seq ?? -1));
       kept = newestPerNode([...fresh.reverse(), ...kept]);
-      feed.show(
-        columns(page),
-        kept.filter((row) => !node || row.node === node),
-        (row) => detail(graph, row),
-      );
+      const rows = kept.filter((row) => !node || row.node === node);
+      if (kind === "late") feed.show(columns(page), rows, (row) => detail(graph, row));
+      else feed.show([COUNT, ...columns(page)], groupAlike(rows), (group) => groupDetail(graph, group));
     }
     rejected({ rows: [] });
     const all = node && h("a", { href: linkTo(page, { view }) }, "Show all nodes");
@@ -70,7 +75,7 @@ export function rejectedTab(page, graph, kind) {
           summary,
           plural(total, noun),
           node && ` at ${node}`,
-          total > ROWS_PER_NODE && `; up to ${integer(ROWS_PER_NODE)} per node are shown`,
+          total > ROWS_PER_NODE && `; the last ${integer(ROWS_PER_NODE)} of each node are shown`,
         );
         feed.whenEmpty(total ? "Loading…" : `No ${noun}s`, hint);
       },
@@ -92,7 +97,12 @@ function columns(page) {
   return [
     { title: "Seen (UTC)", value: (row) => row.seq, text: (row) => time(row.time), mono: true, optional: true },
     { title: "Node", value: (row) => row.node, link: (row) => linkTo(page, { node: row.node }) },
-    { title: "Cause", value: (row) => row.cause, grow: true },
+    {
+      title: "Cause",
+      value: (row) => row.cause,
+      cell: (row) => h("span", { class: "clamped" }, row.cause),
+      grow: true,
+    },
     {
       title: "Record",
       text: (row) => (row.encoding === "text" ? (row.original ?? row.record) : "(not text)"),
@@ -100,6 +110,15 @@ function columns(page) {
       optional: true,
     },
   ];
+}
+
+/** @param {Graph} graph @param {Group} group */
+function groupDetail(graph, { alike }) {
+  const shown = h("div", { class: "stack" }, detail(graph, alike[0]));
+  if (alike.length === 1) return shown;
+  const options = alike.map((row, i) => [String(i), `${alike.length - i}: ${time(row.time)} ${row.position ?? ""}`]);
+  const chooser = select(options, "0", (i) => fill(shown, detail(graph, alike[Number(i)])));
+  return [h("div", { class: "toolbar" }, field(`One of ${alike.length} rows with this error`, chooser)), shown];
 }
 
 /** @param {Graph} graph @param {Rejected} row */

@@ -2,17 +2,47 @@
 
 import { h } from "../../lib/dom.js";
 import { ago, compact, duration, integer, NONE, plural, rate, time } from "../../lib/format.js";
+import { href } from "../../lib/router.js";
 import { badge } from "../../ui/parts.js";
 import { isOver } from "./model.js";
 
 /** @import { Pipeline } from "./model.js" */
 
 /** @type {Record<string, import("../../ui/parts.js").Tone>} the other states are steps towards running */
-const TONES = { running: "ok", retrying: "warn", failed: "bad", ended: "idle", stopped: "idle" };
+const TONES = {
+  running: "ok",
+  retrying: "warn",
+  unknown: "warn",
+  failed: "bad",
+  lost: "bad",
+  finished: "idle",
+  stopped: "idle",
+};
+
+/** A worker's own "ended" is "finished" in the log. @param {{state: string}} pipeline */
+export function stateName({ state }) {
+  return state === "ended" ? "finished" : state;
+}
 
 /** @param {{state: string}} pipeline */
-export function stateBadge({ state }) {
-  return badge(state, TONES[state] ?? "info");
+export function stateBadge(pipeline) {
+  const name = stateName(pipeline);
+  const shape = name === "paused" ? name : name === "finished" ? "ok" : undefined;
+  return badge(name, TONES[name] ?? "info", shape);
+}
+
+/** Returns "2026-01-01 12:00:03 UTC". @param {string} at */
+export function moment(at) {
+  return h("time", { datetime: at }, `${time(at)} UTC`);
+}
+
+/** Returns links to the consoles of the workers in other processes. @param {Pipeline} pipeline */
+export function consoleLinks({ name, worker: own, workers = [] }) {
+  return workers.flatMap(({ name: worker, console: origin }) =>
+    worker !== own && origin && /^https?:\/\//.test(origin) && origin !== location.origin
+      ? h("a", { href: `${origin}/${href(["pipelines", name])}`, title: origin }, worker)
+      : [],
+  );
 }
 
 /** @param {{late?: number, errors?: number}} counts */
@@ -56,7 +86,7 @@ export function commitFigure(pipeline) {
   return noted(local && isOver(pipeline) ? `${time(at).split(" ")[1]}Z` : ago(at), `epoch ${integer(epoch)}`);
 }
 
-/** Returns a count that links to its rows, if there are any. @param {number | undefined} count @param {string} href */
-export function countLink(count, href) {
-  return count ? h("a", { href }, integer(count)) : integer(count);
+/** Returns a count that links to its rows, if there are any. @param {number | undefined} count @param {string} to */
+export function countLink(count, to) {
+  return count ? h("a", { href: to }, integer(count)) : integer(count);
 }

@@ -5,6 +5,7 @@ import { ago, duration, integer, NONE, time } from "../../lib/format.js";
 import { badge, notice, section } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
 import { linkTo } from "./model.js";
+import { stateBadge } from "./status.js";
 
 /** @import { Page } from "../../lib/router.js" */
 /** @import { Pipeline, Shard, Worker } from "./model.js" */
@@ -26,6 +27,7 @@ export function workersPart(page) {
   /** @type {Table<Shard>} */
   const shards = new Table({
     label: "Shards",
+    stacked: true,
     key: (s) => s.shard,
     empty: "Its shards are not shown. That needs read on the pipeline's topics .splits and .shards.",
     columns: [
@@ -46,10 +48,13 @@ export function workersPart(page) {
   /** @type {Table<Worker>} */
   const workers = new Table({
     label: "Workers",
+    stacked: true,
     key: (w) => w.name,
     empty: "No workers",
     columns: [
       { title: "Worker", value: (w) => w.name, cell: (w) => workerLink(page, now, w.name) },
+      { title: "State", value: (w) => w.state, cell: ({ state }) => (state ? stateBadge({ state }) : NONE) },
+      { title: "Host", value: (w) => w.host, optional: true },
       { title: "Role", value: role, grow: true },
       { title: "Version", value: (w) => w.version, mono: true },
       { title: "Console", value: (w) => w.console, mono: true, optional: true },
@@ -94,11 +99,12 @@ function workerLink(page, pipeline, name) {
 }
 
 /** @param {Pipeline} pipeline @param {Shard} shard */
-function shardBadge({ waiting }, { shard, worker, draining }) {
+function shardBadge({ waiting, workers = [] }, { shard, worker, draining }) {
   if (waiting?.for_shards.includes(shard)) return badge("holds up the others", "warn");
   if (worker == null) return badge("no worker", "idle");
   if (waiting) return badge("waiting", "idle");
-  return draining ? badge("draining", "info") : badge("running", "ok");
+  const state = workers.find((w) => w.name === worker)?.state ?? "running";
+  return draining ? badge("draining", "info") : stateBadge({ state });
 }
 
 /** @param {Worker} worker */

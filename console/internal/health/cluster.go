@@ -1,0 +1,54 @@
+package health
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/internal/logview"
+	"github.com/millrace/millrace/log/client"
+)
+
+// nodeTimeout is how long a node may take before it counts as not answering.
+const nodeTimeout = 3 * time.Second
+
+// ofPartitions are the kinds that a node which is down explains.
+var ofPartitions = []clusterapi.ProblemKind{clusterapi.Offline, clusterapi.UnderMinISR, clusterapi.UnderReplicated}
+
+func (r *Report) checkCluster(ctx context.Context, cluster client.Cluster) {
+	v, err := logview.Open(ctx, cluster, logview.Options{Timeout: nodeTimeout})
+	if err != nil {
+		r.add(Problem{Kind: logUnreachable, Title: "The brokers do not answer", Cause: err.Error()})
+		r.Unchecked = append(r.Unchecked, "nodes and partitions: the brokers do not answer")
+		return
+	}
+	r.addCluster(v.Cluster(ctx))
+	r.Unchecked = append(r.Unchecked, v.Missing()...)
+}
+
+func (r *Report) addCluster(c logview.Cluster) {
+	var absent []string
+	for _, n := range c.Nodes {
+		r.Nodes[string(n.State)]++
+		if n.State != clusterapi.Up && n.OutOfSync > 0 {
+			absent = append(absent, fmt.Sprintf("node %d is %s", n.ID, n.State))
+		}
+	}
+	nth := map[string]int{} // a node can have several faults, and texts have numbers that change
+	for _, found := range c.Diagnosis {
+		subject := fmt.Sprint(found.Kind, found.Node)
+		nth[subject]++
+		p := Problem{Kind: string(found.Kind), Title: strings.ToUpper(found.Text[:1]) + found.Text[1:], subject: fmt.Sprint(found.Node, nth[subject])}
+		p.Since, p.estimated = found.Since, true
+		switch {
+		case found.Kind == clusterapi.NodeDown:
+			p.Cause = "it has stopped sending heartbeats, or was shut down"
+		case slices.Contains(ofPartitions, found.Kind):
+			p.Cause = strings.Join(absent, "; ")
+		}
+		r.add(p)
+	}
+}

@@ -1,0 +1,94 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/console/internal/pipelines"
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/pipeview"
+)
+
+const (
+	// maxLag is how long a record can wait for a running pipeline before that is a problem.
+	maxLag = time.Minute
+	// maxWait is how long shards can wait for one of them. A hand-over takes less.
+	maxWait = 10 * time.Second
+	// Lag rises and falls with each commit, so its trend needs readings this far apart.
+	minTrend, maxTrend = 10 * time.Second, time.Minute
+)
+
+func (r *Report) checkPipeline(p pipeview.Pipeline) {
+	if p.State == engine.StatusEnded {
+		p.State = engine.StatusFinished
+	}
+	r.Pipelines[string(p.State)]++
+	if p.Warning != "" && p.State != pipelines.StatusUnknown { // the list has that one's warning
+		r.Unchecked = append(r.Unchecked, "pipeline "+p.Name+": "+p.Warning)
+	}
+	add := func(kind, title, cause string, since time.Time) {
+		r.add(Problem{
+			Kind: kind, Title: fmt.Sprintf(title, p.Name), Cause: cause, Since: since, Link: "#/pipelines/" + url.PathEscape(p.Name),
+			Pipelines: []string{p.Name}, subject: p.Name, estimated: kind == lagging || kind == waiting,
+		})
+	}
+	if e := p.LastError; e != nil && e.Refused {
+		add(refused, "A new version of pipeline %s was refused", e.Text, e.At)
+	}
+	switch {
+	case p.State == engine.StatusFailed:
+		add(failed, "Pipeline %s has failed", p.Error, p.Since)
+	case p.State == engine.StatusLost:
+		add(lost, "Pipeline %s is lost", "its worker has left without a last report: it was killed, is frozen, or cannot reach the log", p.Since)
+	case p.State == engine.StatusRetrying:
+		add(retrying, "Pipeline %s is retrying", p.Error, p.Since)
+	case p.State != engine.StatusRunning:
+	case p.Waiting != nil && p.Waiting.Seconds >= maxWait.Seconds():
+		add(waiting, "Pipeline %s waits for a worker", awaited(p), before(r.Checked, p.Waiting.Seconds))
+	case p.LagSeconds != nil && *p.LagSeconds >= maxLag.Seconds() && p.LagRows != nil:
+		title, trend := lagTrend(p.History)
+		age := time.Duration(*p.LagSeconds) * time.Second
+		add(lagging, title, fmt.Sprintf("%d records wait, the oldest for %v%s", *p.LagRows, age, trend), before(r.Checked, *p.LagSeconds))
+	}
+	if why := p.Pause; why != nil {
+		r.Paused = append(r.Paused, Paused{p.Name, why.By, why.Reason, why.At})
+	} else if p.State == engine.StatusPaused {
+		r.Paused = append(r.Paused, Paused{Name: p.Name, Since: p.Since})
+	}
+}
+
+// awaited names the shards that hold up the others, and their workers.
+func awaited(p pipeview.Pipeline) string {
+	var shards []string
+	for _, k := range p.Waiting.Shards {
+		worker := "no worker"
+		if k < len(p.Shards) {
+			worker = cmp.Or(p.Shards[k].Worker, worker)
+		}
+		shards = append(shards, fmt.Sprintf("shard %d (%s)", k, worker))
+	}
+	return "the other shards wait for " + strings.Join(shards, " and ")
+}
+
+// lagTrend returns the title for a pipeline that is behind, and how its lag has changed if that is known.
+func lagTrend(history []pipeview.Point) (title, trend string) {
+	for _, was := range history {
+		now := history[len(history)-1]
+		span := now.Time.Sub(was.Time).Round(time.Second)
+		switch {
+		case was.LagRows == nil || now.LagRows == nil || span < minTrend || span > maxTrend:
+		case *now.LagRows > *was.LagRows:
+			return "The lag of pipeline %s is growing", fmt.Sprintf("; %d more than %v ago", *now.LagRows-*was.LagRows, span)
+		case *now.LagRows < *was.LagRows:
+			return "Pipeline %s is catching up", fmt.Sprintf("; %d fewer than %v ago", *was.LagRows-*now.LagRows, span)
+		}
+	}
+	return "Pipeline %s is behind its input", ""
+}
+
+func before(t time.Time, seconds float64) time.Time {
+	return t.Add(-time.Duration(seconds * float64(time.Second)))
+}

@@ -1,0 +1,161 @@
+// The first page: what is broken, since when, and what to do.
+
+import { connection, get, poll, url } from "../lib/api.js";
+import { fill, h, patch, setText } from "../lib/dom.js";
+import { duration, plural, time } from "../lib/format.js";
+import { href } from "../lib/router.js";
+import { badge, button, header, icon, notice, section } from "../ui/parts.js";
+import { askResume } from "./pipeline/control.js";
+import { moment } from "./pipeline/status.js";
+
+/** @import { Page } from "../lib/router.js" */
+/** @import { Tone } from "../ui/parts.js" */
+
+/**
+ * @typedef {object} Problem
+ * @property {string} kind
+ * @property {"critical" | "warning"} severity
+ * @property {string} title
+ * @property {string} [cause]
+ * @property {string} advice
+ * @property {string} link
+ * @property {string} since
+ * @property {boolean} [since_noticed]
+ * @property {string[]} [pipelines]
+ */
+
+/**
+ * @typedef {object} Health
+ * @property {string} checked
+ * @property {Problem[]} problems
+ * @property {{name: string, by?: string, reason?: string, since?: string}[]} paused
+ * @property {string[]} unchecked
+ * @property {Record<string, number>} nodes
+ * @property {Record<string, number>} pipelines
+ */
+
+const EVERY_MS = 2000;
+const STALE_MS = 15_000; // a check takes at most about ten seconds, even if no broker answers
+
+/**
+ * Shows the health, except in the console of one healthy pipeline, which opens with its graph.
+ * @param {Page} page
+ */
+export async function homePage(page) {
+  /** @type {[Health, {pipelines: {name: string, local: boolean}[]}]} */
+  const [health, { pipelines }] = await Promise.all([
+    get(url(["health"]), page.signal),
+    get(url(["pipelines"]), page.signal),
+  ]);
+  const own = pipelines.filter((pipeline) => pipeline.local);
+  location.replace(href(own.length === 1 && !health.problems.length ? ["pipelines", own[0].name] : ["health"]));
+}
+
+/** @param {Page} page */
+export function healthPage({ root, signal }) {
+  const verdict = h("div", { role: "status" }, h("p", { class: "muted" }, "Checking…"));
+  const checked = h("span", { class: "muted" });
+  const [problems, paused, unchecked] = [h("div", { class: "stack" }), h("div"), h("div")];
+  /** @type {Health | undefined} */
+  let last;
+  let watchdog = setTimeout(doubt, STALE_MS);
+
+  /** @param {Health} health */
+  function show(health) {
+    last = health;
+    clearTimeout(watchdog);
+    watchdog = setTimeout(doubt, STALE_MS);
+    setText(checked, `Checked at ${time(health.checked).slice(-8)} UTC`);
+    patch(verdict, judge(health));
+    patch(
+      problems,
+      health.problems.map((problem) => problemCard(problem, health.checked)),
+    );
+    patch(paused, health.paused.length > 0 && section("Paused", ...health.paused.map(pausedCard)));
+    patch(
+      unchecked,
+      health.unchecked.length > 0 && section("Not checked", notice("warn", health.unchecked.map(sentence).join("\n"))),
+    );
+  }
+
+  /** Withdraws the verdict, so that an old "nothing is broken" never stands. @param {unknown} [error] */
+  function doubt(error) {
+    const why = error instanceof Error ? sentence(error.message) : "This console has not answered.";
+    const old = last && ` Anything below is as of ${time(last.checked)} UTC.`;
+    fill(verdict, verdictCard("warn", "The state is unknown", why, old));
+  }
+
+  fill(root, header({ title: "Health", actions: checked }), verdict, problems, paused, unchecked);
+  connection.addEventListener("unreachable", doubt, { signal });
+  signal.addEventListener("abort", () => clearTimeout(watchdog));
+  poll(url(["health"]), signal, show, { everyMs: EVERY_MS, onError: doubt });
+}
+
+/** @param {Health} health */
+function judge({ problems, unchecked, nodes, pipelines }) {
+  const counts = [tally("Nodes", nodes, "cluster"), tally("Pipelines", pipelines, "pipelines")];
+  if (problems.length)
+    return verdictCard(
+      problems[0].severity === "critical" ? "bad" : "warn",
+      plural(problems.length, "problem"),
+      ...counts,
+    );
+  if (unchecked.length) return verdictCard("info", "Nothing is broken, as far as could be checked", ...counts);
+  return verdictCard("ok", "Nothing is broken", ...counts);
+}
+
+/** @param {Tone} tone @param {string} title @param {import("../lib/dom.js").Child[]} details */
+function verdictCard(tone, title, ...details) {
+  return h("div", { class: `notice verdict ${tone}` }, icon(tone), h("div", null, h("h2", null, title), ...details));
+}
+
+/** Returns "Nodes: 2 up, 1 down". @param {string} label @param {Record<string, number>} states @param {string} path */
+function tally(label, states, path) {
+  const counts = Object.entries(states).map(([state, n]) => `${n} ${state}`);
+  return counts.length > 0 && h("p", null, h("a", { href: href([path]) }, label), `: ${counts.join(", ")}`);
+}
+
+/** @param {Problem} problem @param {string} now the server's time */
+function problemCard(problem, now) {
+  const { kind, severity, title, cause, advice, link, since, since_noticed: noticed, pipelines = [] } = problem;
+  // In whole minutes, so that the card holds still.
+  const minutes = Math.floor((Date.parse(now) - Date.parse(since)) / 60_000);
+  const age = ` (${minutes > 0 ? duration(60 * minutes) : "less than a minute"} ago)`;
+  const tone = severity === "critical" ? "bad" : "warn";
+  const names = pipelines.map((name) => h("a", { href: href(["pipelines", name]) }, name));
+  const steps = advice.split("`").map((text, i) => (i % 2 ? h("code", null, text) : text));
+  /** @param {string} term @param {import("../lib/dom.js").Child[]} content */
+  const row = (term, ...content) => [h("dt", null, term), h("dd", null, ...content)];
+  return h(
+    "article",
+    { class: `card problem ${tone}` },
+    h("div", { class: "toolbar" }, badge(severity, tone), h("h3", null, h("a", { href: link }, title))),
+    h(
+      "dl",
+      { class: "facts" },
+      row(noticed ? "First seen" : kind === "pipeline_lost" ? "Last seen" : "Since", moment(since), age),
+      names.length > 1 && row("Pipelines", h("span", { class: "links" }, names)),
+      cause && row("Cause", h("span", { class: "cause" }, cause)),
+      row("What to do", steps),
+    ),
+  );
+}
+
+/** @param {Health["paused"][0]} paused */
+function pausedCard({ name, by, reason, since }) {
+  return h(
+    "div",
+    { class: "card toolbar paused" },
+    badge("paused", "info", "paused"),
+    h("a", { href: href(["pipelines", name]) }, name),
+    h("p", null, by && `by ${by} `, since && ["since ", moment(since)], reason && `: ${reason}`),
+    button(["Resume", h("span", { class: "spoken" }, ` ${name}`), "…"], () =>
+      askResume(name, { by, reason, at: since }),
+    ),
+  );
+}
+
+/** @param {string} text */
+function sentence(text) {
+  return `${text[0].toUpperCase()}${text.slice(1).replace(/\.$/, "")}.`;
+}

@@ -1,0 +1,89 @@
+// What the status topic says about a pipeline, and the button that pauses and resumes it.
+
+import { send, url } from "../../lib/api.js";
+import { h, setText } from "../../lib/dom.js";
+import { openDialog } from "../../ui/dialog.js";
+import { button, field, notice } from "../../ui/parts.js";
+import { isOver } from "./model.js";
+import { moment } from "./status.js";
+
+/** @import { Pipeline } from "./model.js" */
+/** @typedef {NonNullable<Pipeline["pause"]>} Pause */
+
+const MAX_REASON = 200;
+
+/** Returns one button for both, so that the focus stays on it when the state changes. */
+export function pauseButton() {
+  /** @type {Pipeline} */
+  let now;
+  const paused = () => Boolean(now.pause) || now.state === "paused";
+  const el = button("", () => (paused() ? askResume(now.name, now.pause) : askPause(now.name)));
+  return {
+    el,
+    /** @param {Pipeline} pipeline */
+    update(pipeline) {
+      now = pipeline;
+      el.hidden = isOver(now) && !paused();
+      setText(el, paused() ? "Resume pipeline…" : "Pause pipeline…");
+    },
+  };
+}
+
+/** @param {string} name */
+function askPause(name) {
+  const reason = h("input", { maxlength: MAX_REASON, autocomplete: "off" });
+  const effect =
+    "All its workers commit what they have read, and stop reading. Input waits at its sources for as long as they retain it.";
+  openDialog({
+    title: `Pause ${name}`,
+    body: [h("p", null, effect), field("Reason", reason, "Shown with your name to whoever finds it paused.")],
+    action: "Pause",
+    onSubmit: () => send("POST", url(["pipelines", name, "pause"]), { reason: reason.value }),
+  });
+}
+
+/** @param {string} name @param {Pause} [pause] */
+export function askResume(name, pause) {
+  openDialog({
+    title: `Resume ${name}`,
+    body: [pause && h("p", null, pausedBy(pause)), h("p", null, "Its workers continue from the last commit.")],
+    action: "Resume",
+    onSubmit: () => send("POST", url(["pipelines", name, "resume"])),
+  });
+}
+
+/** @param {Pause} pause */
+function pausedBy({ by, reason, at }) {
+  return ["Paused", by && ` by ${by}`, at && " at ", at && moment(at), reason ? `: ${reason}` : "."];
+}
+
+/** @param {Pipeline} pipeline */
+export function factsLine({ state, since, version }) {
+  return h(
+    "span",
+    { class: "muted" },
+    since && [state === "lost" ? "last seen " : "since ", moment(since)],
+    since && version && " · ",
+    version && ["version ", h("code", null, version)],
+  );
+}
+
+/** Returns who has paused the pipeline, and its last error unless the page shows that already. @param {Pipeline} pipeline */
+export function reportNotices(pipeline) {
+  const { state, local, pause, error, last_error: last } = pipeline;
+  const pending = state !== "paused" && !isOver(pipeline) && h("p", null, "Its workers have not stopped yet.");
+  const paused = pause && notice("info", pausedBy(pause), pending);
+  if (!last?.text || (local && last.text === error)) return [paused];
+  const tone = state === "failed" ? "bad" : last.refused || state === "retrying" ? "warn" : "idle";
+  const what = state === "failed" ? "The pipeline failed" : last.refused ? "A new version was refused" : "Last error";
+  return [
+    paused,
+    notice(
+      tone,
+      h("b", null, what),
+      last.at && [" at ", moment(last.at)],
+      last.worker && `, worker ${last.worker}`,
+      h("p", { class: "mono" }, last.text),
+    ),
+  ];
+}
