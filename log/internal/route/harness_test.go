@@ -31,7 +31,7 @@ func threeNodes(t *testing.T) *meta.Image {
 	for id, name := range map[meta.ID]string{ordersID: "orders", offsetsID: topicname.ConsumerOffsets, statesID: topicname.TransactionState} {
 		records = append(records, &meta.TopicRecord{ID: id, Name: name})
 		for i := range int32(meta.InternalPartitions) {
-			records = append(records, &meta.Partition{Topic: id, Index: i, Leader: 1 + i%3})
+			records = append(records, &meta.Partition{Topic: id, Index: i, Leader: 1 + i%3, Replicas: []meta.Replica{{NodeID: 1}, {NodeID: 2}, {NodeID: 3}}})
 		}
 	}
 	return apply(t, meta.NewImage(), records...)

@@ -2,7 +2,6 @@ package route
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,7 +28,8 @@ type OffsetQuery struct {
 // librdkafka never repeats an OffsetFetch that fails because the coordinator has moved or is
 // not available; its consumer then reads nothing. The wait is one and a half session timeouts,
 // 9 s. That outlasts a fail-over, and ends before franz-go gives the connection up, which would
-// keep it from learning of the new coordinator.
+// keep it from learning of the new coordinator. For that reason a node that hears nobody does not
+// wait at all.
 func (r *Requests) FetchOffsets(ctx context.Context, q OffsetQuery) (kmsg.Response, error) {
 	resp, err := q.Local(ctx)
 	if err != nil || !lacksCoordinator(resp) {
@@ -37,8 +37,8 @@ func (r *Requests) FetchOffsets(ctx context.Context, q OffsetQuery) (kmsg.Respon
 	}
 	holding, cancel := context.WithDeadline(ctx, q.Began.Add(r.view.opts.SessionTimeout*3/2))
 	defer cancel()
-	for holding.Err() == nil {
-		if answer, err := r.askCoordinator(holding, q); err == nil && !lacksCoordinator(answer) {
+	for attempt := 0; holding.Err() == nil && !r.view.isolated(); attempt++ {
+		if answer, err := r.askCoordinator(holding, q, attempt); err == nil && !lacksCoordinator(answer) {
 			return answer, nil
 		}
 		_ = wait.For(holding, pollInterval)
@@ -48,17 +48,19 @@ func (r *Requests) FetchOffsets(ctx context.Context, q OffsetQuery) (kmsg.Respon
 
 // askCoordinator makes one attempt. The receiver takes the request for one of an in-process
 // client, and so neither holds it nor passes it on.
-func (r *Requests) askCoordinator(ctx context.Context, q OffsetQuery) (kmsg.Response, error) {
+func (r *Requests) askCoordinator(ctx context.Context, q OffsetQuery, attempt int) (kmsg.Response, error) {
 	im := r.view.image()
 	node := coordinator(im, topicname.ConsumerOffsets, q.Group)
 	if r.view.CutOff() { // the metadata may be old: try the replicas in turn
 		if p := coordinatorPartition(im, topicname.ConsumerOffsets, q.Group); p != nil && len(p.Replicas) > 0 {
-			node = p.Replicas[rand.IntN(len(p.Replicas))].NodeID
+			node = p.Replicas[attempt%len(p.Replicas)].NodeID
 		}
 	}
 	if node < 0 || node == r.view.opts.NodeID {
 		return q.Local(ctx)
 	}
+	ctx, cancel := context.WithTimeout(ctx, r.view.opts.SessionTimeout/3) // another node may take over
+	defer cancel()
 	return r.forward(ctx, node, q.Caller, q.Request)
 }
 

@@ -18,6 +18,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -77,6 +78,9 @@ type View struct {
 
 	// witnesses lists the nodes of rule 2, including this one. It is nil unless cut off.
 	witnesses atomic.Pointer[[]int32]
+	// unheard means that the last search for witnesses met only silence. A node that has stopped
+	// refuses connections instead, so the others may be serving without this one.
+	unheard atomic.Bool
 
 	mu   sync.Mutex
 	next *round // has not started, so it serves everybody who asks now
@@ -151,6 +155,9 @@ func (v *View) Refresh(ctx context.Context) error {
 // CutOff reports whether the node has lost contact with the controller.
 func (v *View) CutOff() bool { return v.witnesses.Load() != nil }
 
+// isolated reports whether the node is cut off and hears nothing from any other.
+func (v *View) isolated() bool { return v.CutOff() && v.unheard.Load() }
+
 // InDoubt reports whether a partition may have a leader that this node has not heard of.
 func (v *View) InDoubt(p *meta.Partition) bool {
 	witnesses := v.witnesses.Load()
@@ -208,6 +215,7 @@ func (v *View) findWitnesses(ctx context.Context) []int32 {
 	defer cancel()
 	var mu sync.Mutex
 	var asking sync.WaitGroup
+	var heard atomic.Bool
 	witnesses := []int32{v.opts.NodeID}
 	for b := range v.image().Brokers() {
 		if b.NodeID == v.opts.NodeID {
@@ -215,6 +223,9 @@ func (v *View) findWitnesses(ctx context.Context) []int32 {
 		}
 		asking.Go(func() {
 			index, err := v.opts.Peers.Call(ctx, b.NodeID, methodIndex, nil)
+			if timeout, ok := errors.AsType[net.Error](err); !ok || !timeout.Timeout() {
+				heard.Store(true)
+			}
 			if err == nil && len(index) == 8 && binary.BigEndian.Uint64(index) <= v.image().Index() {
 				mu.Lock()
 				defer mu.Unlock()
@@ -223,6 +234,7 @@ func (v *View) findWitnesses(ctx context.Context) []int32 {
 		})
 	}
 	asking.Wait()
+	v.unheard.Store(!heard.Load())
 	return witnesses
 }
 
