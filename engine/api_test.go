@@ -20,6 +20,7 @@ func TestAliasedAPI(t *testing.T) {
 		ErrorFilter{}, ErrorReplay{}, ErrorCount{}, ErrorEffect{}, ErrorOutcomes{},
 		Table{}, KeyValue{}, Rows{}, TableError{}, Owner{},
 		Overview{}, ShardOverview{}, WorkerOverview{}, LastError{}, PauseInfo{},
+		RewindPlan{}, RewindEffect{},
 	} {
 		typ := reflect.TypeOf(v)
 		fmt.Fprintln(&got, typ.Name(), typ.Kind())

@@ -196,6 +196,9 @@ type Timing struct {
 	Lateness int64
 	// Hold is subtracted from the watermark that is passed downstream.
 	Hold int64
+	// Reach, unless 0, promises that a row of a stream with event time t has no effect on state or on
+	// further results once the watermark has passed t+Reach+Lateness. A rewind can then do without older input.
+	Reach int64
 
 	// FormerLayout, unless empty, is a StateLayout whose windows lie on another grid, and which
 	// Plan.ReadsLayout accepts. Before any instance is created, the engine calls KeepFormer with the latest event

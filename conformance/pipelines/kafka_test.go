@@ -27,6 +27,7 @@ func TestOnApacheKafka(t *testing.T) {
 		{"RightsOfAUser", rightsOfAUser},
 		{"Standbys", standbys},
 		{"Outbox", outbox},
+		{"Rewound", rewound},
 		{"KilledProcesses", killedProcesses},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, k) })

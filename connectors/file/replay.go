@@ -58,6 +58,18 @@ func (s *source) Extent(_ context.Context, split connectors.Split, until []byte)
 	return e, nil
 }
 
+// Restarts reports whether a split that is opened without a position has all rows up to until again. It
+// would not return to a file that was rotated.
+func (s *source) Restarts(split connectors.Split, until []byte) bool {
+	path := s.names.pathOf(split.ID)
+	h, err := replayed(path, until)
+	if err != nil || len(h.ends) > 1 || h.forgotten > 0 {
+		return false
+	}
+	found, exists := s.folderOf(path).locate(path, h.ends[0])
+	return !exists || found == path // Extent reports one that is gone
+}
+
 // replayed returns the history of a split, with until as its last end.
 func replayed(path string, until []byte) (history, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() && !info.IsDir() {

@@ -126,6 +126,9 @@ func (s *source) Extent(_ context.Context, split connectors.Split, until []byte)
 	return connectors.Extent{Rows: end, Ended: end >= s.share(split)}, err
 }
 
+// Restarts reports that a split which is opened without a position has its rows again.
+func (s *source) Restarts(connectors.Split, []byte) bool { return true }
+
 // rowAt decodes a position.
 func rowAt(split connectors.Split, pos []byte) (int64, error) {
 	if pos == nil {

@@ -49,6 +49,13 @@ func (s *source) Extent(ctx context.Context, split connectors.Split, until []byt
 	return e, nil
 }
 
+// Begin returns the offset of the configured start, and whether that moves with the partition's end. The
+// engine records it, so that a rewind reads no earlier record.
+func (s *source) Begin(ctx context.Context, split connectors.Split) (offset int64, moves bool, err error) {
+	offset, err = s.offset(ctx, client.TopicPartition{Topic: s.topic, Partition: split.Partition}, nil)
+	return offset, s.start.latest, err
+}
+
 // offsetRange is a range of offsets to replay.
 type offsetRange struct {
 	from, until int64

@@ -41,8 +41,9 @@ WHERE is one of
 
 Without --topic it applies to every topic for which the group has committed offsets.
 
-A pipeline's group has the pipeline's name, and its next run continues at the new offsets. After
-a rewind, state would count rows twice: run then needs --drop-state or --moved-offsets.`,
+A pipeline's group has the pipeline's name, and its next run continues at the new offsets. To
+reprocess input, use "millrace pipeline rewind", which sets the state back too. After a seek back,
+state would count rows twice: run then needs --drop-state or --moved-offsets.`,
 		Example: `  millrace group seek billing --to start
   millrace group seek billing --to -1h --topic orders --dry-run
   millrace group seek billing-new --to-group billing`,
@@ -108,7 +109,8 @@ func (f *seekFlags) seek(ctx context.Context, t *term.Terminal, conn *client.Con
 		return nil, fmt.Errorf("%w: name the topics with --topic", err)
 	}
 	if v.IsPipeline(reset.Group) && slices.ContainsFunc(moves, func(m logview.Move) bool { return m.Prior != nil && m.New < *m.Prior }) {
-		t.Warn("notice", reset.Group+" is a pipeline, and will write results for these records again. If it has state, its next run needs "+
+		t.Warn("notice", reset.Group+" is a pipeline, and will write results for these records again. To set its state back too, use `millrace pipeline rewind "+reset.Group+
+			" --to TIME` instead. Otherwise, if it has state, its next run needs "+
 			"--drop-state all to recompute from here, --moved-offsets accept to keep the state, or --moved-offsets undo to go back")
 	}
 	if err != nil || f.dryRun {

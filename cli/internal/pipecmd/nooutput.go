@@ -56,9 +56,9 @@ func explainSilentOperator(g *dsl.Graph, n *dsl.Node, s engine.NodeStats) string
 	return n.Name + " has no result yet: a window is emitted when the watermark passes its end plus lateness"
 }
 
-// readAgain always works. Another --data does not: it lacks the topics, and with --brokers the
+// readAgain does not suggest another --data: that lacks the topics, and with --brokers the
 // positions are not in it.
-const readAgain = "to read it again, rename the pipeline"
+const readAgain = "to read it again, rename the pipeline, or use `millrace pipeline rewind --to earliest`"
 
 // explainEmptyFile explains why a file source read nothing.
 func explainEmptyFile(n *dsl.Node, resumed, remote bool) string {

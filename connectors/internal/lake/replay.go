@@ -74,6 +74,9 @@ func (s *source) Extent(ctx context.Context, split connectors.Split, until []byt
 	return e, err
 }
 
+// Restarts reports that a split which is opened without a position and marks has its objects again.
+func (s *source) Restarts(connectors.Split, []byte) bool { return true }
+
 // tableExtent reads the table to count its rows.
 func (s *source) tableExtent(ctx context.Context, split connectors.Split, until []byte) (connectors.Extent, error) {
 	e, r := connectors.Extent{Ended: true}, newTableReader(s, split, nil, false)

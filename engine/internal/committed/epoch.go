@@ -38,6 +38,7 @@ type Epoch struct {
 	marks       splitMarks
 	Handles     map[string][]byte // of staged sinks, by node name
 	topicSplits map[SplitKey]client.TopicPartition
+	origins     map[string]Origin // see Record
 	topicIDs    map[string]string // in hex, by topic name
 	Changelog   Extent
 	refreshed   time.Time // when all positions were last committed
@@ -116,6 +117,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.Outboxes, c.sourceUIDs = log.Epoch.Outboxes, log.Epoch.UIDs
 	c.rereads = log.Epoch.Rereads
 	c.loadMarks(log)
+	c.origins = log.Epoch.Origins
 	return moved, nil
 }
 

@@ -39,6 +39,8 @@ type Record struct {
 	Offsets map[string]int64 `json:"offsets,omitempty"` // "topic/partition"
 	// Watermarks are those of the partitions in Offsets that have one, in microseconds.
 	Watermarks map[string]int64 `json:"watermarks,omitempty"`
+	// Origins holds where the pipeline has begun to read partitions, unless it was simply at offset 0.
+	Origins map[string]Origin `json:"origins,omitempty"`
 	// TopicIDs holds the hex IDs of the topics in Offsets and of the changelog, if any, by name.
 	TopicIDs map[string]string `json:"topic_ids,omitempty"`
 	Names    StableNames       `json:"names,omitempty"`
@@ -71,6 +73,8 @@ type Record struct {
 	Intakes []string `json:"intakes,omitempty"`
 	// Dropped lists the stable names of discarded operator state. They are never reused.
 	Dropped []string `json:"dropped,omitempty"`
+	// Rewinding is the time, in microseconds, of a rewind that has replaced only a part of the state.
+	Rewinding *int64 `json:"rewinding,omitempty"`
 
 	Rereads  reentry.Rereads `json:"rereads,omitzero"`
 	Lockstep *Lockstep       `json:"lockstep,omitempty"`

@@ -15,6 +15,7 @@ type tally struct {
 	forgotAt    int
 	interrupted bool // a worker was stopped, crashed or froze in the middle of a run
 	crashed     bool // a worker crashed or froze, and may not have counted its last commit
+	rewound     bool // streams may have their rows any number of times
 }
 
 func (w *world) noteRun() {
@@ -72,10 +73,13 @@ func (w *world) checkSinks() {
 			}
 		}
 		lacks, surplus := want.minus(got), got.minus(most)
+		if w.rewound && !r.table {
+			surplus = slices.DeleteFunc(surplus, func(row string) bool { return most[row] > 0 })
+		}
 		switch {
 		case lacks != nil:
 			violated("a "+what+" lacks rows", "%s lacks\n%s\nand should not have\n%s", s.name, lines(lacks), lines(surplus))
-		case surplus != nil:
+		case len(surplus) > 0:
 			violated("a "+what+" has too many rows", "%s should not have\n%s", s.name, lines(surplus))
 		}
 	}
@@ -103,6 +107,9 @@ func (w *world) withProvisionalRows(port string) bag {
 
 // checkCounts compares what the runs have counted with the model and the sinks.
 func (w *world) checkCounts() {
+	if w.rewound {
+		return
+	}
 	var late, aborts int64
 	outdated := map[string]int64{}
 	for _, k := range w.workers {

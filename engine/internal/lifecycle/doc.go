@@ -20,6 +20,8 @@
 //     histories on a fleet, whose workers join, stop, die and freeze while rows arrive, and take edits
 //     one after another. The pipeline gets the shards that its file asks for, an update switches once,
 //     and a stopped pipeline rests at a cut.
+//  8. A rewind, also after one that was killed, writes every row of a stream from its time on again, and
+//     none that an undisturbed run would not. Every table ends as in that run.
 //
 // Streams are compared by their rows and tables by their last values. Where a result depends on
 // the order of arrival, the columns concerned are ignored, which leaves lost and doubled rows.
@@ -51,5 +53,6 @@
 //	world, worker, fleet, link, pause             the real engine and log, and the means to interrupt them
 //	check, edit, neutral, replace, loss, budget   laws 1 to 6, with their events
 //	shards, sweep, examples                       law 7: its events, a fault at every step of a cut, the examples
+//	rewind, rewindcases                           law 8
 //	shrink                                        smaller scenarios
 package lifecycle

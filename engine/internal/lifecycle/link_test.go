@@ -142,6 +142,9 @@ func (l *link) forward(ctx context.Context, to kmsg.Requestor, req kmsg.Request)
 
 // Request implements client.Cluster.
 func (l *link) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if init, ok := req.(*kmsg.InitProducerIDRequest); ok && init.TransactionalID == nil {
+		return l.log.Request(ctx, req) // it fences nobody, and its producer holds a mutex, which would stop virtual time
+	}
 	return l.forward(ctx, l.log, req)
 }
 

@@ -16,6 +16,7 @@ type pipeline struct {
 	endless                bool // it follows topics and files; otherwise each run ends by itself
 	bounded                bool // it is endless, but does not follow its files yet
 	tied                   bool // it may have ties that the model cannot break; see compareWithPlain
+	maxAhead               bool // its topics promise that no row is ahead of its record, so a rewind can skip old ones
 	tasks, statePartitions int
 	sources                []source
 	nodes                  []node // each after its inputs

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/log/client"
@@ -82,6 +83,9 @@ func (s source) yaml(p pipeline) (source, operator string) {
 		keys = fmt.Sprintf("feed: %s-0.json", s.name)
 	}
 	eventTime := fmt.Sprintf("event_time: {field: at, out_of_order: %s, idle: never}", duration(s.outOfOrder))
+	if p.maxAhead && s.connector == "topic" {
+		eventTime = strings.TrimSuffix(eventTime, "}") + ", max_ahead: 1ms}"
+	}
 	if s.byArrival {
 		eventTime = "event_time: {arrival: true}"
 	}

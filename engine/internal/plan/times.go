@@ -156,3 +156,11 @@ func (p *Plan) PausedFor() map[*dsl.Node][]*dsl.Node {
 func (p *Plan) ReleasesAtEnd(source *dsl.Node) bool {
 	return !p.Graph.Bounded() || p.Tables[source] && source.Source.Whole
 }
+
+// JoinsByTime reports whether a join gives a stream's rows the version of a source's table as of their time.
+func (p *Plan) JoinsByTime(source *dsl.Node) bool {
+	return slices.ContainsFunc(p.Stages, func(f *Fragment) bool { return f.Head.ReadsChanges(source) && !f.Head.Op.Lookup })
+}
+
+// HasSnapshot reports whether what a source holds at its first start counts as valid since ever in such a join.
+func (p *Plan) HasSnapshot(source *dsl.Node) bool { return !source.History && p.JoinsByTime(source) }

@@ -148,6 +148,14 @@ func (s *Shard) NewSibling(index int, recorder *spans.Recorder, env func(*monito
 
 // Open opens the sources, and the sinks that use no topic. Close it also after an error.
 func (s *Shard) Open() (err error) {
+	if err = s.OpenSources(); err == nil && s.Index == 0 {
+		s.sinks, err = dataflow.OpenSinks(s.Plan.Graph, s.Connector)
+	}
+	return err
+}
+
+// OpenSources is Open for a shard that writes to no sink.
+func (s *Shard) OpenSources() error {
 	for _, f := range s.Plan.Sources {
 		if s.Index != 0 && plan.InShardZero(f.Head) {
 			continue
@@ -157,10 +165,7 @@ func (s *Shard) Open() (err error) {
 		}
 		s.Progress.AddSource(f.Head, s.Sources[f.Head])
 	}
-	if s.Index == 0 {
-		s.sinks, err = dataflow.OpenSinks(s.Plan.Graph, s.Connector)
-	}
-	return err
+	return nil
 }
 
 // Close closes the sources and sinks.
@@ -272,6 +277,9 @@ func (s *Shard) starts(ctx context.Context, listed Splits) (map[*dsl.Node][]data
 		}
 		for _, split := range listed[n] {
 			from, err := s.Log.StartOf(ctx, s.Last, n, split.ID)
+			if err == nil && from == nil {
+				from, err = s.Log.Begin(ctx, s.Last, n, s.Sources[n], split)
+			}
 			if err != nil {
 				return nil, fmt.Errorf("source %s, split %s: find its start: %w", n.Name, split.ID, err)
 			}

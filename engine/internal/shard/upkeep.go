@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Some epochs run without tasks. They move no position, and the coordinator writes their records.
+// Some epochs run without tasks. They read no row, and the coordinator writes their records.
 
 // rewriteChangelog writes all state to the changelog again, in epochs of its own. They change no value, and
 // only the last accepts the loss. So after a crash the next run finds it again, and the checkpoint covers it.
@@ -50,12 +50,12 @@ func (s *Shard) stateWriter(ctx context.Context) committed.RecordFunc {
 }
 
 // commitState commits an epoch after whose failure the state is loaded again.
-func (s *Shard) commitState(ctx context.Context) error {
+func (s *Shard) commitState(ctx context.Context, moved ...dataflow.SplitReport) error {
 	if s.Spread() { // An epoch needs all shards. These records change no value, so a transaction will do.
 		defer s.txn.reset()
 		return s.txn.log.commit(ctx, s.groupMeta(), nil)
 	}
-	err := s.commit(ctx, &dataflow.Acks{})
+	err := s.commit(ctx, &dataflow.Acks{Splits: moved})
 	if s.open.unannounced, s.open.inDoubt = false, nil; err == nil {
 		s.open.began = time.Now()
 	}
@@ -64,9 +64,19 @@ func (s *Shard) commitState(ctx context.Context) error {
 
 // ReplaceState replaces the operators' records in the changelog by those that write puts. If they need
 // several epochs, all but the last mark the operators as being replaced.
-func (s *Shard) ReplaceState(ctx context.Context, operators []*dsl.Node, write func(put committed.RecordFunc) error) (err error) {
+func (s *Shard) ReplaceState(ctx context.Context, operators []*dsl.Node, write func(put committed.RecordFunc) error) error {
+	return s.replaceState(ctx, operators, write, func() error {
+		for _, n := range operators {
+			s.Last.Rebuilt(n)
+		}
+		return s.commitState(ctx)
+	})
+}
+
+// replaceState is ReplaceState with a function that commits the last epoch.
+func (s *Shard) replaceState(ctx context.Context, owners []*dsl.Node, write func(put committed.RecordFunc) error, finish func() error) (err error) {
 	var names []string
-	for _, n := range operators {
+	for _, n := range owners {
 		names = append(names, s.Last.StableName(n))
 	}
 	stale := &topicKeys{bag: s.State.NewBag()}
@@ -84,10 +94,7 @@ func (s *Shard) ReplaceState(ctx context.Context, operators []*dsl.Node, write f
 	s.Last.BeginReplacing(names)
 	err = s.replaceRecords(ctx, stale, write)
 	if s.Last.EndReplacing(); err == nil {
-		for _, n := range operators {
-			s.Last.Rebuilt(n)
-		}
-		err = s.commitState(ctx)
+		err = finish()
 	}
 	if err != nil && time.Since(s.open.began) >= s.txn.limits.timeout {
 		s.txn.limits.timedOut(s.txn.uncommitted.Load())

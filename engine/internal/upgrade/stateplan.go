@@ -75,7 +75,7 @@ func (p *planner) planAll(ctx context.Context) ([]OperatorState, error) {
 		all = append(all, s)
 	}
 	all = p.planChangelogLoss(all)
-	p.planRewind(all)
+	p.planSeekBack(all)
 	slices.SortFunc(all, func(a, b OperatorState) int { return strings.Compare(a.Operator, b.Operator) })
 	if err := p.planRebuilds(ctx, all); err != nil {
 		return nil, err
@@ -244,8 +244,8 @@ func (p *planner) remedy() string {
 	return "start a worker whose state directory has a checkpoint from after the lost records"
 }
 
-// planRewind marks the state as lost that holds rows which a rewound source reads again.
-func (p *planner) planRewind(all []OperatorState) {
+// planSeekBack marks the state as lost that holds rows which a rewound source reads again.
+func (p *planner) planSeekBack(all []OperatorState) {
 	fed := plan.DownstreamOf(p.plan.Graph, p.Resume.Rewound...)
 	for i := range all {
 		s := &all[i]
@@ -254,7 +254,7 @@ func (p *planner) planRewind(all []OperatorState) {
 		}
 		s.unreadable, s.mixed = nil, nil
 		s.Reason = "its state holds rows that would be read again, because " + p.Resume.DescribeMoves()
-		s.Remedy = "to set them back, run with --moved-offsets undo; to keep its state and have those rows count twice or be late, with --moved-offsets accept"
+		s.Remedy = "to reprocess with the right state, use `millrace pipeline rewind`; to set them back, run with --moved-offsets undo; to keep its state and have those rows count twice or be late, with --moved-offsets accept"
 		p.markLost(s)
 	}
 }

@@ -1,5 +1,5 @@
 // Package upgrade carries state and sinks over to a changed pipeline. It plans what is kept, rebuilt or
-// lost, rebuilds state by replaying the input, and refreshes the sinks of tables.
+// lost, rebuilds state by replaying the input, refreshes the sinks of tables, and rewinds a pipeline.
 package upgrade
 
 import (
@@ -70,6 +70,9 @@ func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorS
 	if err := s.CheckDrainable(ctx, p.Recorded.Layout); err != nil {
 		return nil, err
 	}
+	if err := p.checkNoRewind(); err != nil {
+		return nil, err
+	}
 	p.Resume.Report(p.logger)
 	all, err := p.planAll(ctx)
 	if err == nil {
@@ -133,6 +136,9 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 	if p.Recorded.Epoch.Epoch == 0 || p.unchanged() {
 		return nil, nil
 	}
+	if err := p.checkNoRewind(); err != nil {
+		return nil, err
+	}
 	if len(p.Changelog.Lost) > 0 {
 		if p.Changelog.Covered, err = covered(ctx, p.Survey); err != nil {
 			return nil, err
@@ -165,7 +171,7 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 // unchanged reports whether the last epoch shows that every operator can use its state as it is.
 func (p *planner) unchanged() bool {
 	last := &p.Recorded.Epoch
-	return last.Names != nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
+	return last.Names != nil && last.Rewinding == nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
 		len(p.planOutboxes()) == 0 && len(p.last.RemovedIntakes(last)) == 0 &&
 		sameKeys(last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)) &&
 		maps.Equal(last.Layouts, p.last.LayoutHashes()) && p.last.Fingerprints.Equal(last.Fingerprints)

@@ -111,7 +111,7 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		Class:          operators.Exact,
 		MayFail:        compute.mayFail || verb.AnyMayFail(compute.programs),
 		Key:            [][]string{by.Names},
-		Timing:         &operators.Timing{FirstEnd: w.FirstEnd, Lateness: w.Lateness, Hold: w.Lateness},
+		Timing:         w.Timing(),
 		StateVersion:   stepsVersion,
 		OldestState:    windowsVersion,
 		StateLayout:    fmt.Sprintf("by {%s} %s compute %s", by, w, compute.layoutText()),
@@ -123,6 +123,9 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		New: func() (operators.Operator, error) {
 			return newAggregate(output, len(by.Names), w, f, compute, emit), nil
 		},
+	}
+	if f != nil {
+		plan.Timing.Reach = 0 // it carries keys from window to window
 	}
 	plan.Combine = compute.combining(by.Columns, func() (operators.Operator, *windowTables) {
 		a := newPaneFiller(w, compute)

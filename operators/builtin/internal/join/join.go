@@ -115,8 +115,10 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 			}
 		}
 	}
+	timing := verb.PointTiming(lateness, behind)
+	timing.Reach = max(before, 0) + max(after, 0) + 1
 	return where.describe(&operators.Plan{
-		Output: shape.schema, Columns: [][]string{sides[0].reads, sides[1].reads}, Through: through, Class: operators.Exact, Key: keys, Timing: verb.PointTiming(lateness, behind),
+		Output: shape.schema, Columns: [][]string{sides[0].reads, sides[1].reads}, Through: through, Class: operators.Exact, Key: keys, Timing: timing,
 		StateVersion: 3, OldestState: 1,
 		StateLayout:    fmt.Sprintf("join {%s} {%s} on %s before and %s after, keep %s%s", on[0], on[1], verb.Duration(before), verb.Duration(after), keep, where.layout()),
 		KeepsEventTime: true,

@@ -80,6 +80,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	if timed && (!plan.Lookup || lateness > 0) {
 		plan.Timing = verb.PointTiming(lateness, 0)
+		plan.Timing.Reach = 1
 	}
 	if !plan.Lookup {
 		plan.Keeps = "the latest row of each key of the table"

@@ -98,7 +98,7 @@ func planRanking(c *verb.Reader, in operators.PlanInput, by verb.Key, w windows)
 	return &operators.Plan{
 		Output: output, Columns: [][]string{reads}, Through: verb.AllThrough(schema), Class: operators.Exact, Key: [][]string{by.Names}, Positions: true,
 		MayFail:      w.ofInput() || verb.AnyMayFail(order.programs),
-		Timing:       &operators.Timing{FirstEnd: w.FirstEnd, Lateness: w.Lateness, Hold: w.Lateness},
+		Timing:       w.Timing(),
 		StateVersion: 2, OldestState: 1, StateLayout: fmt.Sprintf("top %s by {%s} %s order %s", rows, by, w, strings.Join(order.texts, ", ")),
 		KeepsEventTime: true,
 		Warnings:       w.warnings,

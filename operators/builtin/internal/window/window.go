@@ -40,6 +40,15 @@ func (w *Assigner) FirstEnd(t int64) int64 {
 	return w.At(t).End
 }
 
+// Timing returns that of an operator whose rows count only in their own windows.
+func (w *Assigner) Timing() *operators.Timing {
+	t := &operators.Timing{FirstEnd: w.FirstEnd, Lateness: w.Lateness, Hold: w.Lateness}
+	if w.Gap == 0 { // where a session begins can depend on any earlier row
+		t.Reach = w.Panes * w.Grid.Longest()
+	}
+	return t
+}
+
 // At returns the pane that holds t, or the step of a cumulative window.
 func (w *Assigner) At(t int64) calendar.Interval {
 	s := w.Grid.At(t)

@@ -1,0 +1,69 @@
+package committed
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/log/record"
+)
+
+// Compacted reports whether compaction has removed a record from a batch of the offsets [from, until). Nothing
+// but the gaps shows that, so it reads them all, unless the topic is known not to be compacted.
+func (l *Log) Compacted(ctx context.Context, tp client.TopicPartition, from, until int64) (bool, error) {
+	configs, err := l.client.TopicConfigs(ctx, tp.Topic)
+	if err != nil && !errors.Is(err, client.ErrNotAuthorized) || err == nil && !strings.Contains(configs["cleanup.policy"], "compact") {
+		return false, err
+	}
+	t, err := l.client.DescribeTopic(ctx, tp.Topic)
+	if err != nil {
+		return false, err
+	}
+	for from < until {
+		batches, err := l.fetchBatches(ctx, t, tp.Partition, from)
+		if err != nil {
+			return false, fmt.Errorf("look for compacted records in %s: %w", tp, err)
+		}
+		fetchedFrom := from
+		for from < until {
+			h, err := record.ParseHeader(batches)
+			if err != nil || h.Size() > len(batches) { // a response may end within a batch
+				break
+			}
+			if h.BaseOffset > from || h.Count <= h.LastOffsetDelta && !h.Control() {
+				return true, nil
+			}
+			from, batches = max(from, h.LastOffset()+1), batches[h.Size():]
+		}
+		if from == fetchedFrom { // no batch follows
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// fetchBatches returns the batches at an offset. A Fetcher would leave out transaction markers, which would then
+// look like gaps.
+func (l *Log) fetchBatches(ctx context.Context, t *client.Topic, partition int32, offset int64) ([]byte, error) {
+	at := kmsg.NewFetchRequestTopicPartition()
+	at.Partition, at.FetchOffset, at.PartitionMaxBytes = partition, offset, replayBufferBytes/2
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.SessionEpoch, req.MaxBytes = -1, -1, at.PartitionMaxBytes
+	req.MinBytes, req.MaxWaitMillis = 1, int32(LookUpTimeout.Milliseconds())
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{at}}}
+	resp, err := req.RequestWith(ctx, l.client.Cluster().Broker(t.Partitions[partition].Leader))
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the response lacks the partition"))
+	}
+	got := resp.Topics[0].Partitions[0]
+	return got.RecordBatches, kerr.ErrorForCode(got.ErrorCode)
+}

@@ -1,0 +1,39 @@
+package committed
+
+import (
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// PositionOf encodes an offset as the position of a topic's split.
+func PositionOf(offset int64) []byte { return topicPosition(offset) }
+
+// Offset returns the offset of a topic's split, if it has one.
+func (s SplitState) Offset() (offset int64, ok bool) {
+	offset, err := topicOffset(s.Position)
+	return offset, err == nil
+}
+
+// BeginRewind makes the epochs between BeginReplacing and EndReplacing record that they belong to a rewind.
+func (c *Epoch) BeginRewind(to int64) { c.loaded.Rewinding = &to }
+
+// EndRewind makes the next epoch record the state of a replay, in which the operators had at most the
+// watermarks that limit returns. Nothing that the old state had left to do remains.
+func (c *Epoch) EndRewind(w Writer, replay *Epoch, limit func(*dsl.Node) int64) error {
+	clear(c.emitted)
+	for _, f := range c.plan.Stages {
+		n := f.Head
+		c.Rebuilt(n)
+		if n.Op.Timing == nil {
+			continue
+		}
+		at := columnar.MinTime // rather than unknown, which would let a rebuild discard the results that are due
+		if reached, known := replay.EmittedBy(n); known && limit(n) != columnar.MinTime {
+			at = min(reached, emittedUntil(n.Op.Timing, limit(n), columnar.MinTime))
+		}
+		c.emitted[c.StableName(n)] = at
+	}
+	c.Unfinished, c.Closing, c.HasLedgers = nil, false, false
+	_, err := c.RetireProvisional(w)
+	return err
+}

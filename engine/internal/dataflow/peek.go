@@ -1,0 +1,55 @@
+package dataflow
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// NextEventTime returns the event time of the first row of a topic's reader that the source accepts, or
+// MaxTime if the reader ends before. A time without a year is taken to be close to near.
+func NextEventTime(ctx context.Context, n *dsl.Node, r connectors.Reader, near int64) (int64, error) {
+	for {
+		rd, err := r.Read(ctx)
+		if errors.Is(err, io.EOF) {
+			return columnar.MaxTime, nil
+		}
+		if err != nil {
+			return 0, err
+		}
+		if !hasRows(rd) {
+			continue
+		}
+		if n.RecordTimes {
+			return rd.Timestamps[0], nil
+		}
+		if t, found, err := newEventTime(n).firstAccepted(ctx, rd, near); found || err != nil {
+			return t, err
+		}
+	}
+}
+
+func (e *eventTime) firstAccepted(ctx context.Context, rd *connectors.Read, near int64) (t int64, found bool, err error) {
+	if e.eval != nil {
+		e.eval.Follow(near)
+	}
+	ignore := func(int32, error) {}
+	b, err := newRecordColumns(e.node).complete(rd, ignore)
+	if err == nil {
+		e.times, e.timed, err = e.read(b, rd.Timestamps, nil, nil, ignore)
+	}
+	if err != nil {
+		return 0, false, err
+	}
+	clock := newSplitClock(0, 0, columnar.MinTime)
+	for i, row := range e.timed {
+		if cause, err := e.checkMaxAhead(ctx, i, rd, clock); cause == nil {
+			return e.times[row], true, err
+		}
+	}
+	return 0, false, nil
+}

@@ -1,0 +1,68 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/access"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/state"
+	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/client"
+)
+
+// CheckGuest is CheckCluster for a command, which must also be able to hold the workers.
+func (s *Shard) CheckGuest(ctx context.Context) error {
+	status := plan.Topic{Name: s.Plan.Graph.Name + topicname.StatusSuffix, Reads: true, Writes: true, Own: true}
+	err := s.CheckCluster(ctx)
+	if err != nil && !is[*access.RightsMissing](err) {
+		return err
+	}
+	topics := slices.DeleteFunc(s.Plan.Topics(), func(t plan.Topic) bool { return t.Trims }) // see CheckCluster
+	return cmp.Or(s.checkRights(ctx, s.needsOf(append(topics, status))), err)
+}
+
+// FenceAsGuest is Fence for a command that does not join the group. A worker that takes over fences it in turn.
+func (s *Shard) FenceAsGuest(ctx context.Context) error {
+	outside := &client.Generation{GroupMeta: client.GroupMeta{Group: s.Plan.Graph.Name, Generation: -1}}
+	return s.Fence(ctx, nil, membership.NewTenure(outside))
+}
+
+// ExplainDenial adds the missing ACLs to err if it is an authorization error.
+func (s *Shard) ExplainDenial(ctx context.Context, err error) error {
+	return s.explain(ctx, s.needs(), err)
+}
+
+// Rewound is what a pipeline had at an earlier time, as a replay has computed it.
+type Rewound struct {
+	To       int64
+	Replay   *Shard
+	Computed []*dsl.Node           // the operators of the replay that have state
+	Limit    func(*dsl.Node) int64 // the highest watermark that each could get
+	Splits   []dataflow.SplitReport
+}
+
+// CommitRewind replaces all state and the sinks' ledgers. Only its last epoch moves the splits; any before it
+// mark the rewind as unfinished.
+func (s *Shard) CommitRewind(ctx context.Context, r Rewound) error {
+	finish := func() error {
+		if err := s.Last.EndRewind(s.txn.log, r.Replay.Last, r.Limit); err != nil {
+			return err
+		}
+		return s.commitState(ctx, r.Splits...)
+	}
+	if len(s.Plan.Stages) == 0 {
+		return finish()
+	}
+	owners := []*dsl.Node{state.LedgerNode}
+	for _, f := range s.Plan.Stages {
+		owners = append(owners, f.Head)
+	}
+	s.Last.BeginRewind(r.To)
+	return s.replaceState(ctx, owners, func(put committed.RecordFunc) error { return r.Replay.State.Entries(r.Computed, put) }, finish)
+}

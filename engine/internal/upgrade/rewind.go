@@ -1,0 +1,187 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// A rewind is a rebuild of all state whose replay ends early. Moving the offsets alone would count rows twice,
+// and dropping the state would leave the windows that were open incomplete.
+//
+//  1. Each split ends at a cut, with a watermark that makes no later row late which was not; see rewindsources.go.
+//  2. No operator gets a watermark beyond the time. So every window that ends after it is still open, even if
+//     its rows were written before, and the workers emit it as soon as they have sent the splits' watermarks.
+//  3. One epoch moves the positions and completes the state. Until then a rewind can simply begin again.
+//  4. The command writes to no sink. It marks those of tables for a refresh, which the workers do.
+
+// ErrUnfinishedRewind is wrapped by the error of a rewind after which the state may be unusable.
+var ErrUnfinishedRewind = errors.New("the rewind is unfinished")
+
+// ErrUncut means that a pipeline's shards have not come to rest.
+var ErrUncut = errors.New("rows may be between the pipeline's shards")
+
+// PlanRewind reports what Rewind would do, and changes nothing. The shard's sources must be open.
+func PlanRewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (*RewindPlan, error) {
+	p, err := previewPlanner(ctx, s, rewindPolicy(acceptGap))
+	if err != nil {
+		return nil, err
+	}
+	r, err := p.planRewind(ctx, s, to)
+	if err != nil {
+		return nil, err
+	}
+	return r.describe(), nil
+}
+
+// Rewind fences a pipeline's workers, and returns it to a time, or to its beginning if that is zero.
+func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) error {
+	if err := s.FenceAsGuest(ctx); err != nil {
+		return err
+	}
+	p, err := newPlanner(ctx, s, s.Log, rewindPolicy(acceptGap))
+	if err == nil {
+		_, err = s.Last.Load(p.Recorded)
+	}
+	if errors.As(err, new(*committed.Breach)) || err == nil && s.Spread() {
+		return ErrUncut
+	} else if err != nil {
+		return err
+	}
+	unfinished := p.Recorded.Epoch.Rewinding != nil
+	r, err := p.planRewind(ctx, s, to)
+	if err == nil {
+		err = r.takeOver(ctx)
+	}
+	if err == nil {
+		err = r.replay(ctx, func(rewound shard.Rewound) error {
+			err := s.CommitRewind(ctx, rewound)
+			unfinished = unfinished || s.Progress.Commits.Load() > 0 || !errors.Is(err, client.ErrNotAuthorized)
+			return err
+		})
+	}
+	if err != nil && unfinished {
+		return fmt.Errorf("%w: %w", ErrUnfinishedRewind, err)
+	}
+	s.AwaitVisible(ctx)
+	return err
+}
+
+// rewindPolicy ignores a seek: the state is that of the last epoch's offsets.
+func rewindPolicy(acceptGap bool) *StatePolicy {
+	return &StatePolicy{AcceptGap: acceptGap, MovedOffsets: committed.UndoOffsets}
+}
+
+// checkNoRewind refuses a run on what an interrupted rewind has left, unless it replaces all state.
+func (p *planner) checkNoRewind() error {
+	to := p.Recorded.Epoch.Rewinding
+	if to == nil || slices.Contains(p.policy.Rebuild, AllOperators) || slices.Contains(p.policy.Drop, AllOperators) {
+		return nil
+	}
+	return fmt.Errorf("a rewind of pipeline %s was interrupted, and has replaced only a part of its state: finish it with `millrace pipeline rewind %[1]s --to %s`, or give it up and run with --rebuild-state all",
+		p.plan.Graph.Name, timeText(*to))
+}
+
+// takeOver prepares the epoch that records the rewind.
+func (r *rewind) takeOver(ctx context.Context) error {
+	s := r.shard
+	s.Last.Dropped = slices.Concat(s.Last.Dropped, r.abandoned(), r.removed)
+	if err := s.CreateTopics(ctx); err != nil {
+		return err
+	}
+	if err := s.LoadEpoch(r.Recorded); err != nil {
+		return err
+	}
+	clear(r.Resume.Moved.Current) // the rewind moves them anyway, so they need no warning
+	if err := s.Resume(ctx, r.Survey); err != nil {
+		return err
+	}
+	for _, mark := range r.refreshes {
+		mark()
+	}
+	for _, c := range r.cuts {
+		if offset, ok := c.to.Offset(); ok && c.moves() {
+			s.Last.MovedBack(c.split.ID, offset)
+		}
+	}
+	return nil
+}
+
+// replay computes the state at the cuts, and passes it to commit.
+func (r *rewind) replay(ctx context.Context, commit func(shard.Rewound) error) (err error) {
+	w := &Work{rebuilding: r.operators}
+	defer w.Close()
+	again, err := openReplay(ctx, r.shard, w, r.graph)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, again.shard.State.Discard()) }()
+	for key, c := range r.cuts {
+		again.ends[key], again.releasable[key] = c.to, false
+	}
+	for n, source := range again.shard.Sources {
+		if whole, ok := source.(*replayedSource); ok {
+			again.shard.Sources[n] = &cutSource{whole, r.cuts}
+		}
+	}
+	err = again.shard.Replay(ctx, again.splits, func(g *dataflow.Generation) {
+		g.Bound(func(source *dsl.Node, split string) (int64, bool) {
+			key := committed.SplitKey{Source: source.Name, Split: split}
+			return again.ends[key].Watermark, again.releasable[key]
+		}, r.limit)
+	})
+	if err != nil {
+		return fmt.Errorf("rebuild state: %w", err)
+	}
+	rewound := shard.Rewound{To: r.to, Replay: again.shard, Computed: []*dsl.Node{}, Limit: r.limit}
+	for _, n := range r.operators {
+		rewound.Computed = append(rewound.Computed, r.graph.node(n))
+	}
+	for _, c := range r.cuts {
+		rewound.Splits = append(rewound.Splits, r.report(c, again.shard.Last))
+	}
+	return commit(rewound)
+}
+
+// limit returns the highest watermark that an operator gets in the replay. Besides the results after the
+// time, it holds back those that the pipeline has not written yet.
+func (r *rewind) limit(n *dsl.Node) int64 {
+	if n.Op.Timing == nil {
+		return columnar.MaxTime
+	}
+	at, known := r.last.EmittedBy(n)
+	_, inSteps := r.last.Unfinished[r.last.StableName(n)]
+	switch {
+	case known && at != columnar.MinTime:
+		return min(r.to, committed.HoldBack(n.Op.Timing, at))
+	case known || inSteps:
+		return columnar.MinTime
+	}
+	return r.to
+}
+
+// report returns where a split continues after the replay.
+func (r *rewind) report(c *cut, replay *committed.Epoch) dataflow.SplitReport {
+	report := dataflow.SplitReport{Node: c.source, Split: c.split, Position: c.to.Position, Watermark: c.to.Watermark}
+	inSnapshot := r.plan.Tables[c.source] && c.was.Watermark < operators.SinceEver
+	if c.to.Position != nil && !inSnapshot {
+		report.Watermark = max(report.Watermark, replay.Position(c.source, c.split.ID).WatermarkOrMin())
+	}
+	if c.to.Position == nil {
+		report.Marks = r.last.MarksOf(c.source, c.split.ID)
+		for key := range report.Marks {
+			report.Marks[key] = nil
+		}
+	}
+	return report
+}

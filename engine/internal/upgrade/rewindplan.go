@@ -1,0 +1,162 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// RewindPlan is what a rewind does.
+type RewindPlan struct {
+	// To is the time; zero for the beginning. It is earlier than the one asked for if an interrupted rewind's was.
+	To time.Time `json:"to,omitzero"`
+	// Edited is set if the pipeline ran last with another file. Its workers must then be started with this one.
+	Edited  bool           `json:"edited,omitempty"`
+	Effects []RewindEffect `json:"effects"`
+}
+
+// RewindEffect is what a rewind does to one node.
+type RewindEffect struct {
+	Kind string `json:"kind"` // "source", "operator" or "sink"
+	Name string `json:"name"`
+	// Rows is about how many rows of a source the workers read again, and Replayed how many the rewind
+	// reads to rebuild the state.
+	Rows     int64  `json:"rows,omitempty"`
+	Replayed int64  `json:"replayed,omitempty"`
+	Effect   string `json:"effect"`
+}
+
+// rewind is the plan of one.
+type rewind struct {
+	*planner
+	shard *shard.Shard
+	to    int64 // MinTime for the beginning
+
+	operators []*dsl.Node // whose state is computed
+	graph     *replayGraph
+	removed   []string // the stable names of operators that the file no longer has
+	cuts      map[committed.SplitKey]*cut
+	refreshes []func() // each marks a sink in the next epoch
+
+	effects  []RewindEffect
+	refusals []string
+	gaps     bool // StatePolicy.AcceptGap would lift a refusal
+}
+
+// planRewind plans a rewind of the epoch that s has loaded. It takes up the time of an interrupted one, since
+// the same relative time is later now.
+func (p *planner) planRewind(ctx context.Context, s *shard.Shard, to time.Time) (*rewind, error) {
+	at := columnar.MinTime
+	if !to.IsZero() {
+		at = max(to.UnixMilli(), 0) * 1000 // as precise as a record's timestamp
+	}
+	switch name := p.plan.Graph.Name; {
+	case to.After(time.Now()):
+		return nil, fmt.Errorf("pipeline %s cannot be rewound to %s, which is in the future", name, timeText(at))
+	case p.Recorded.Epoch.Epoch == 0:
+		return nil, fmt.Errorf("pipeline %s has not run on this log, so there is nothing to rewind", name)
+	}
+	splits, err := s.Discover(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.Last.LoadOffsets(&p.Resume)
+	if begun := p.Recorded.Epoch.Rewinding; begun != nil && *begun < at {
+		if r, err := p.planRewindTo(ctx, s, splits, *begun); err == nil {
+			return r, nil
+		}
+	}
+	return p.planRewindTo(ctx, s, splits, at)
+}
+
+func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard.Splits, to int64) (*rewind, error) {
+	r := &rewind{planner: p, shard: s, to: to, cuts: map[committed.SplitKey]*cut{}}
+	for _, f := range p.plan.Stages {
+		if !plan.EmitsChanges(f.Head) { // it keeps nothing beyond an epoch
+			r.operators = append(r.operators, f.Head)
+		}
+	}
+	r.graph = newReplayGraph(p.plan.Graph, r.operators, nil)
+	if err := r.graph.checkRepeatable(); err != nil {
+		r.refusals = append(r.refusals, fmt.Sprintf("its state cannot be rebuilt, because %v", err))
+	}
+	if err := r.planSources(ctx, splits); err != nil {
+		return nil, err
+	}
+	r.planOperators()
+	r.planSinkEffects()
+	intakes, err := p.planIntakes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, lost := range append(p.planOutboxes(), intakes...) {
+		r.refusals = append(r.refusals, fmt.Sprintf("%s: %s; first run this file, which says what to do about that", lost.Operator, lost.Reason))
+	}
+	return r, r.refusal()
+}
+
+func (r *rewind) refusal() error {
+	if len(r.refusals) == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("pipeline %s cannot be rewound to %s, so nothing was changed:\n%s", r.plan.Graph.Name, timeText(r.to), strings.Join(r.refusals, "\n"))
+	if r.gaps {
+		text += "\nto rewind with the input as it is now, although results and state may then differ, add --accept-gap"
+	}
+	return errors.New(r.plan.Graph.Hide(text))
+}
+
+func (r *rewind) refuse(n *dsl.Node, format string, args ...any) {
+	r.refusals = append(r.refusals, fmt.Sprintf("%s %s: %s", n.Kind, n.Name, fmt.Sprintf(format, args...)))
+}
+
+func (r *rewind) describe() *RewindPlan {
+	described := &RewindPlan{To: eventtime.Time(r.to), Effects: slices.Clone(r.effects)}
+	for i, e := range described.Effects {
+		described.Effects[i].Effect = r.plan.Graph.Hide(e.Effect)
+	}
+	return described
+}
+
+func (r *rewind) note(kind dsl.Kind, name, effect string) {
+	r.effects = append(r.effects, RewindEffect{Kind: kind.String(), Name: name, Effect: effect})
+}
+
+func (r *rewind) planOperators() {
+	for _, n := range r.operators {
+		effect := "its state is rebuilt as of that time"
+		if r.to == columnar.MinTime {
+			effect = "its state is set back to the beginning"
+		}
+		if n.Op.Lookup {
+			effect += "; rows that are read again meet its table as it is now"
+		}
+		r.note(dsl.Operator, n.Name, effect)
+	}
+	had, has := r.Recorded.Epoch.Names.Owners(dsl.Operator), r.last.Names.Owners(dsl.Operator)
+	for _, as := range slices.Sorted(maps.Keys(had)) {
+		if has[as] == "" {
+			r.removed = append(r.removed, as)
+			r.note(dsl.Operator, had[as], "the file no longer has it, so its state is dropped")
+		}
+	}
+}
+
+// timeText returns a time as the command takes it.
+func timeText(micros int64) string {
+	if micros == columnar.MinTime {
+		return "earliest"
+	}
+	return time.UnixMicro(micros).UTC().Format(time.RFC3339Nano)
+}

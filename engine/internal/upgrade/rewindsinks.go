@@ -1,0 +1,91 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// planSinkEffects decides what the workers must do for each sink after a rewind.
+func (r *rewind) planSinkEffects() {
+	for _, n := range r.plan.Graph.Nodes {
+		if n.Kind != dsl.Sink {
+			continue
+		}
+		effect := streamEffect(n)
+		if n.Table != nil {
+			effect = r.planTableSink(r.sinkChange(n, nil))
+		}
+		box := r.Recorded.Epoch.Outboxes[r.last.StableName(n)]
+		if backlog, waits := box.Backlog(); waits {
+			effect += fmt.Sprintf("; %s for delivery before that", rowsWait(backlog.Rows))
+		}
+		r.note(dsl.Sink, n.Name, effect)
+	}
+}
+
+func streamEffect(sink *dsl.Node) string {
+	what := "results"
+	if slices.ContainsFunc(sink.Inputs[0], plan.CarriesRejected) {
+		what = "failed or late rows"
+	}
+	switch {
+	case len(sink.Key) > 0 && sink.Sink.Topic != "":
+		return fmt.Sprintf("%s are appended again to %s, under their keys: consumers get duplicates, and a key's last record is right", what, targetText(sink))
+	case len(sink.Key) > 0:
+		return fmt.Sprintf("%s are written again to %s, under their keys: a target that upserts replaces them, any other gets duplicates", what, targetText(sink))
+	}
+	return fmt.Sprintf("%s are appended again to %s, which keeps the old ones: it gets duplicates", what, targetText(sink))
+}
+
+func targetText(sink *dsl.Node) string {
+	switch {
+	case sink.Sink.Topic != "":
+		return "topic " + sink.Sink.Topic
+	case sink.Sink.Target != "":
+		return sink.Sink.Target
+	}
+	return "its target"
+}
+
+// planTableSink makes a target hold the table as the rewind leaves it. Otherwise a row that the workers change and
+// change back within an epoch would keep the value from before the rewind.
+func (r *rewind) planTableSink(c *sinkChange) (effect string) {
+	n, shared := c.sink, r.plan.SharesTarget(c.sink)
+	if !listsRows(n) {
+		if plan.Keyed(c.table) && (c.isNew || c.was != c.now) {
+			r.refuse(n, "%s, and %s does not keep all of its rows; first run this file, which says what to do about that, and then rewind", c.reason(), c.table.Name)
+		}
+		return "the rows that change after that time are written again to " + targetText(n)
+	}
+	effect = "all rows in " + targetText(n) + " go back to their values of that time, and then forward again"
+	const staying = "; keys that are new since stay, even if the pipeline no longer produces them"
+	mark := func() { delete(r.last.Fingerprints.Targets, r.last.TargetID(n)) } // the workers take it for new
+	switch listed := n.Sink.Outbox != nil && n.Sink.Outbox.Keys != nil; {
+	case c.isNew:
+		effect = targetText(n) + " gets the table as of that time, and then its changes"
+	case (n.Sink.Topic != "" || listed) && !shared:
+		mark = func() { r.last.BeginRefresh(n, true) }
+		effect += "; every other key is deleted until it appears again, also one that something else has written"
+	case c.was.Keys != c.now.Keys || c.was.Sweep:
+		r.refuse(n, "its target holds rows of another table or key, and cannot list them; give it %s", r.newTargetFor(n))
+	case shared:
+		effect += staying
+	default:
+		mark = func() { r.last.BeginRefresh(n, false) }
+		effect += staying
+	}
+	r.refreshes = append(r.refreshes, mark)
+	return effect
+}
+
+// listsRows reports whether a sink gets a table that can be written to it whole.
+func listsRows(sink *dsl.Node) bool {
+	if sink.Table == nil {
+		return false
+	}
+	table := plan.PathTo(sink.Inputs[0][0]).Origin
+	return plan.Keyed(table) && plan.Scannable(table)
+}

@@ -1,0 +1,181 @@
+package upgrade
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Only a topic can be read from a time; see rewindtopics.go. Any other source can begin again, or stay where it is.
+// If it stays, the replay reads all of it, and the operators that wait for the watermark hold its later results.
+
+// cut is where a rewind leaves a split. One without a cut stays.
+type cut struct {
+	source  *dsl.Node
+	split   connectors.Split
+	was, to committed.SplitState // the replay may raise the watermark of to
+	// In a topic:
+	from     []byte // where the replay begins
+	snapshot []byte // where a table's snapshot ends; nil if it has none
+}
+
+func (c *cut) key() committed.SplitKey {
+	return committed.SplitKey{Source: c.source.Name, Split: c.split.ID}
+}
+
+func (c *cut) moves() bool { return !bytes.Equal(c.was.Position, c.to.Position) }
+
+// restarter is a source that can tell whether a split without position and marks yields the rows up to until again.
+type restarter interface {
+	Restarts(split connectors.Split, until []byte) bool
+}
+
+// sourcePlan collects what the user is told of a source.
+type sourcePlan struct {
+	node   *dsl.Node
+	splits []connectors.Split
+	effect RewindEffect
+	topic  *topicPlan // nil for another source
+}
+
+func (r *rewind) planSources(ctx context.Context, splits shard.Splits) error {
+	var all []*sourcePlan
+	for _, f := range r.plan.Sources {
+		n := f.Head
+		s := &sourcePlan{node: n, splits: splits[n], effect: RewindEffect{Kind: n.Kind.String(), Name: n.Name}}
+		cutSource := r.cutOther
+		if r.plan.SourceTopic(n) != "" {
+			cutSource = r.cutTopic
+		}
+		if err := cutSource(ctx, s); err != nil {
+			return fmt.Errorf("source %s: %w", n.Name, err)
+		}
+		all = append(all, s)
+	}
+	for _, s := range all { // how far back a topic is needed depends on all cuts
+		if s.topic != nil {
+			if err := r.planTopicReplay(ctx, s, splits); err != nil {
+				return fmt.Errorf("source %s: %w", s.node.Name, err)
+			}
+		}
+		r.effects = append(r.effects, s.effect)
+	}
+	return nil
+}
+
+// gap refuses a rewind for which a source's input is not as it was, unless the user accepts that.
+func (r *rewind) gap(s *sourcePlan, problem, remedy string) {
+	if r.policy.AcceptGap {
+		s.effect.Effect += "; " + problem
+		return
+	}
+	r.gaps = true
+	r.refuse(s.node, "%s", strings.TrimSuffix(problem+"; "+remedy, "; "))
+}
+
+// cutOther plans for a source that reads no topic.
+func (r *rewind) cutOther(ctx context.Context, s *sourcePlan) error {
+	n := s.node
+	if r.last.IsUnread(n) {
+		s.effect.Effect = "nothing of it has been read"
+		return nil
+	}
+	read, err := r.reread(ctx, n)
+	if cannot, is := errors.AsType[notRebuildable](err); is {
+		r.refusals = append(r.refusals, string(cannot)+"; to be able to rewind such input, let another pipeline copy it to a topic")
+		return nil
+	} else if err != nil {
+		return err
+	}
+	switch {
+	case r.isTable(n):
+		r.keepTable(s, read)
+		return nil
+	case r.to == columnar.MinTime:
+		s.effect.Rows, s.effect.Effect = read.Rows, "it is read again from its beginning"
+		r.restart(s)
+	default:
+		s.effect.Replayed, s.effect.Effect = read.Rows, "it has no time of writing, so it keeps its position; the windows that it feeds are opened again"
+		if sink := r.unheldSink(n); sink != nil {
+			r.refuse(n, "only a topic can be read from a time, and its rows reach sink %s without waiting for a window; rewind to earliest", sink.Name)
+		}
+	}
+	if read.Deleted > 0 && slices.Contains(r.graph.nodes, n) {
+		r.gap(s, fmt.Sprintf("the state needs about %s that it no longer has (%s)", rows(read.Deleted), strings.Join(read.Missing, ", ")), "put them back")
+	}
+	return nil
+}
+
+func (r *rewind) isTable(source *dsl.Node) bool {
+	return r.plan.Tables[source] || slices.ContainsFunc(r.operators, func(n *dsl.Node) bool { return slices.Contains(n.TableInputs(), source) })
+}
+
+// keepTable plans for a table outside the log, which stays as it is.
+func (r *rewind) keepTable(s *sourcePlan, read Reread) {
+	n := s.node
+	s.effect.Replayed, s.effect.Effect = read.Rows, "it keeps its position"
+	if !n.History {
+		s.effect.Effect += ", and rows are joined with the table as it is now"
+	}
+	switch {
+	case read.Changed && feedsTable(r.plan.Graph, n, r.operators):
+		r.refuse(n, "its file has changed since it was read; run the pipeline once more, and then rewind")
+	case n.Source.ReplaysAhead:
+		r.gap(s, "it no longer has the table as it was, only a new snapshot", "")
+	case read.Deleted > 0:
+		r.gap(s, fmt.Sprintf("its table needs about %s that it no longer has (%s)", rows(read.Deleted), strings.Join(read.Missing, ", ")), "put them back")
+	}
+}
+
+// restart cuts all splits of a source at their beginning.
+func (r *rewind) restart(s *sourcePlan) {
+	source := r.sources[s.node]
+	again, able := source.(restarter)
+	for _, split := range withRetired(s.node, source, s.splits, r.last.PositionsOf(s.node.Name)) {
+		was := r.last.Position(s.node, split.ID)
+		if !able || !again.Restarts(split, was.Position) {
+			r.refuse(s.node, "it cannot begin again at %s, as after a file was rotated; to read what it has now, give the source another name", split.ID)
+			return
+		}
+		c := &cut{source: s.node, split: split, was: was, to: committed.SplitState{Known: true, Watermark: columnar.MinTime}}
+		r.cuts[c.key()] = c
+	}
+}
+
+// unheldSink returns a sink that would not get the results of a node's rows again, unless those were read again.
+func (r *rewind) unheldSink(from *dsl.Node) *dsl.Node {
+	for _, e := range plan.Outputs(from) {
+		if plan.CarriesRejected(e) {
+			continue
+		}
+		for _, in := range r.plan.Consumers[plan.PortOf(e)] {
+			n := in.Node
+			if n.Kind == dsl.Sink && !listsRows(n) {
+				return n
+			}
+			if n.Kind == dsl.Operator && !holdsResults(n) {
+				if sink := r.unheldSink(n); sink != nil {
+					return sink
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// holdsResults reports whether an operator emits nothing before the watermark has passed it. A join of two
+// streams emits a pair as soon as it has both rows.
+func holdsResults(n *dsl.Node) bool {
+	return plan.EmitsByWatermark(n) && n.Table == nil && n.Op.Class == operators.Exact && (len(n.Inputs) == 1 || n.Op.Changes != nil)
+}

@@ -1,0 +1,164 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/engine/internal/statuslog"
+	"github.com/millrace/millrace/engine/internal/upgrade"
+	"github.com/millrace/millrace/log/client"
+)
+
+// What PlanRewind reports.
+type (
+	// RewindPlan is what a rewind does.
+	RewindPlan = upgrade.RewindPlan
+	// RewindEffect is what a rewind does to one node.
+	RewindEffect = upgrade.RewindEffect
+)
+
+// PlanRewind reports what Rewind would do, or fails as it would. It requires only Graph and Cluster, changes
+// nothing, and is safe while the pipeline runs.
+func PlanRewind(ctx context.Context, o Options, to time.Time) (plan *RewindPlan, err error) {
+	o.setDefaults()
+	err = o.asGuest(ctx, func(s *shard.Shard, last lastRun) error {
+		if plan, err = upgrade.PlanRewind(ctx, s, to, o.State.AcceptGap); err != nil {
+			return err
+		}
+		if plan.Edited = last.edited; s.Spread() && !last.running {
+			return checkDrainable(ctx, s)
+		}
+		return nil
+	})
+	return plan, err
+}
+
+// Rewind sets a pipeline's state and positions back to a time, or to the beginning if that is zero. Its workers wait
+// meanwhile, and then write the results from there again. They must run the same Graph. why is shown until then.
+//
+// It fails and changes nothing if a source no longer has the input for that, unless State.AcceptGap is set. Once it
+// has begun to replace the state, a failure leaves the pipeline paused, and another call finishes the rewind.
+// StateDir should be a temporary directory.
+func Rewind(ctx context.Context, o Options, to time.Time, why PauseInfo) error {
+	o.setDefaults()
+	return o.asGuest(ctx, func(s *shard.Shard, _ lastRun) error {
+		release, err := Hold(ctx, o.Cluster, o.Graph.Name, why)
+		if err != nil {
+			return err
+		}
+		if err = upgrade.Rewind(ctx, s, to, o.State.AcceptGap); errors.Is(err, upgrade.ErrUncut) {
+			if err = o.drain(ctx, s); err == nil {
+				err = upgrade.Rewind(ctx, s, to, o.State.AcceptGap)
+			}
+		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
+		defer cancel()
+		if err = errors.Join(err, s.Resign(ctx)); errors.Is(err, upgrade.ErrUnfinishedRewind) {
+			return fmt.Errorf("%w; pipeline %s stays paused until you repeat the rewind", err, o.Graph.Name)
+		}
+		return errors.Join(err, release(ctx))
+	})
+}
+
+// asGuest calls do with a shard that has its sources and a worker's ACLs, but no sinks and no seat in the group.
+func (o *Options) asGuest(ctx context.Context, do func(*shard.Shard, lastRun) error) (err error) {
+	s := o.newPipeline().shard
+	defer func() { err = errors.Join(err, s.State.Close(), s.Stores.Close(), s.Close()) }()
+	if err := s.OpenSources(); err != nil {
+		return err
+	}
+	if err := s.CheckGuest(ctx); err != nil {
+		return err
+	}
+	last, err := checkWorkers(ctx, s)
+	if err == nil {
+		err = do(s, last)
+	}
+	return s.ExplainDenial(ctx, err)
+}
+
+// lastRun is what the log knows of a pipeline's workers.
+type lastRun struct {
+	running bool // the group has some
+	edited  bool // the last had another version
+}
+
+// checkWorkers fails if a worker would continue with another version than the one whose state is rebuilt.
+func checkWorkers(ctx context.Context, s *shard.Shard) (lastRun, error) {
+	name := s.Plan.Graph.Name
+	workers, err := membership.Describe(ctx, s.Client, name)
+	if err != nil {
+		return lastRun{}, err
+	}
+	status := statuslog.NewTopic(name)
+	if err := status.CatchUp(ctx, s.Client); err != nil && !errors.Is(err, client.ErrUnknownTopic) {
+		return lastRun{}, err
+	}
+	leader, reported := status.Board().Leader()
+	last := lastRun{running: len(workers) > 0, edited: reported && leader.Version != s.Version && len(workers) == 0}
+	if status.Board().Hold.On && reported && !monitor.Final(leader.Status) { // it waits outside the group
+		workers = append(workers, membership.Worker{Name: leader.Worker, Version: leader.Version})
+	}
+	for _, w := range workers {
+		if report, reports := status.Board().Of(w.Name, w.Version); reports { // a group that rebalances tells no versions
+			w.Version = report.Version
+		}
+		if w.Version != "" && w.Version != s.Version {
+			return last, fmt.Errorf("worker %s of pipeline %s runs version %s, and this file is version %s, so nothing was changed: "+
+				"deploy the file and then rewind; or stop the workers, rewind, and start them with it", w.Name, name, w.Version, s.Version)
+		}
+	}
+	return last, nil
+}
+
+// checkDrainable fails unless a command can stand in for the workers of a layout. It must not take what is sent to
+// an intake, nor write to a file or server that may be another than theirs.
+func checkDrainable(ctx context.Context, s *shard.Shard) error {
+	outside := slices.ContainsFunc(s.Plan.Graph.Nodes, func(n *dsl.Node) bool {
+		return n.Kind == dsl.Sink && n.Sink.Log == nil || n.Kind == dsl.Source && n.Source.Intake != nil
+	})
+	if outside {
+		return fmt.Errorf("pipeline %s was not stopped cleanly, so %w, and only its workers can finish them: start those, and then rewind", s.Plan.Graph.Name, upgrade.ErrUncut)
+	}
+	return s.CheckDrainable(ctx, s.Last.Layout)
+}
+
+// drain brings the shards of workers that were killed to a cut, as the last worker to leave does. The replay
+// would restore the rows between them only to the state, not to the sinks.
+func (o Options) drain(ctx context.Context, s *shard.Shard) error {
+	if err := checkDrainable(ctx, s); err != nil {
+		return err
+	}
+	o.Worker, o.StateDir, o.unreported = "rewind", path.Join(o.StateDir, ".drain"), true
+	p, err := Open(o)
+	if err != nil {
+		return err
+	}
+	p.cutGrace = math.MaxInt64 // it has to restore the state of all shards first
+	ended := make(chan error, 1)
+	go func() { ended <- p.Run(context.WithoutCancel(ctx)) }()
+	for leaving := false; ; {
+		select {
+		case err := <-ended:
+			return errors.Join(err, context.Cause(ctx), p.Close())
+		case <-time.After(holdPoll):
+		}
+		switch w := p.shift.Load(); {
+		case w == nil:
+		case ctx.Err() != nil:
+			w.team.halt()
+		case !leaving && (w.team.isEngaged() || p.Status() == StatusRunning):
+			leaving = true
+			go w.leave() // it returns with the run
+		}
+	}
+}
