@@ -107,7 +107,7 @@ func (s scenario) evaluateEdit(edit int, before, after model) {
 	renames := false
 	for _, n := range s.pipeline.nodes {
 		reads := slices.ContainsFunc(slices.Concat(n.inputs...), func(port string) bool { return slices.Contains(changed, owner(port)) })
-		if reads || n.edit == edit && after[n.inputs[0][0]].table {
+		if reads || n.edit == edit && (after[n.inputs[0][0]].table || after[n.name].table) {
 			changed = append(changed, n.name)
 		}
 		if n.edit == edit && n.edited == nil && len(n.inputs[0]) > 1 {
