@@ -1,6 +1,7 @@
 package statestore
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -96,9 +97,10 @@ func (id *Identity) set(name, value string) (err error) {
 	return err
 }
 
-// checkIdentity compares the directory's identity with want, or records want in a
+// checkIdentity compares the directory's identity with o.Identity, or records that in a
 // new directory.
-func checkIdentity(fsys vfs.FS, dir string, want Identity) error {
+func checkIdentity(o Options) error {
+	fsys, dir, want := o.FS, o.Dir, o.Identity
 	name := path.Join(dir, identityFile)
 	b, err := vfs.ReadFile(fsys, name, identityMax)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -119,11 +121,29 @@ func checkIdentity(fsys vfs.FS, dir string, want Identity) error {
 	if got == want && adopt {
 		return vfs.WriteFile(fsys, name, want.encode())
 	}
+	if o.Supersede && got.ClusterID == want.ClusterID && got.Pipeline == want.Pipeline && got.ChangelogTopicID != want.ChangelogTopicID {
+		o.Logger.Info("discarding the checkpoint of a deleted pipeline of this name", "directory", dir)
+		return supersede(fsys, dir, want)
+	}
 	if got != want {
 		return fmt.Errorf("state directory %s: %w: it holds the state of %s, this is %s; give this pipeline another directory, or remove this one to rebuild the state from the changelog",
 			dir, ErrIdentity, got, want)
 	}
 	return nil
+}
+
+// supersede empties a directory, and only then gives it its new identity.
+func supersede(fsys vfs.FS, dir string, id Identity) error {
+	entries, err := fsys.List(dir)
+	for _, e := range entries {
+		if err == nil && e != lockFile && e != identityFile {
+			err = fsys.RemoveAll(path.Join(dir, e))
+		}
+	}
+	if err = cmp.Or(err, fsys.SyncDir(dir)); err != nil {
+		return fmt.Errorf("state directory %s: %w", dir, err)
+	}
+	return vfs.WriteFile(fsys, path.Join(dir, identityFile), id.encode())
 }
 
 func (id Identity) String() string {

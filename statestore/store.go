@@ -57,6 +57,10 @@ type Options struct {
 	Identity Identity     // must match the directory's identity file
 	Logger   *slog.Logger // default slog.Default()
 
+	// Supersede empties a directory that has the state of a deleted pipeline of this name, instead of
+	// refusing it: one with the same cluster and another changelog.
+	Supersede bool
+
 	// MemoryBytes is the budget of all tasks together; default 256 MiB. Task.Evict keeps them
 	// within it. Writes fail with ErrMemory if what cannot be evicted is too large.
 	MemoryBytes int64
@@ -128,7 +132,7 @@ func Open(o Options) (*Store, error) {
 }
 
 func (s *Store) open(o Options) error {
-	if err := checkIdentity(o.FS, o.Dir, o.Identity); err != nil {
+	if err := checkIdentity(o); err != nil {
 		return err
 	}
 	if err := s.endFork(); err != nil {

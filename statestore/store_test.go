@@ -301,3 +301,33 @@ func TestStoresInVirtualTime(t *testing.T) {
 		}
 	})
 }
+
+// TestSupersede: a pipeline that was deleted and deployed again could not start on a worker's old directory.
+func TestSupersede(t *testing.T) {
+	fsys := vfstest.NewMem()
+	open := func(change func(*Identity)) error {
+		id := testIdentity
+		change(&id)
+		s, err := Open(Options{FS: fsys, Dir: "/state", Identity: id, Supersede: true})
+		if err != nil {
+			return err
+		}
+		return s.Close()
+	}
+	const trace = "/state/db/trace"
+	if err := errors.Join(open(func(*Identity) {}), vfs.WriteFile(fsys, trace, nil)); err != nil {
+		t.Fatal(err)
+	}
+	if err := open(func(id *Identity) { id.ClusterID, id.ChangelogTopicID[3] = "other", 9 }); !errors.Is(err, ErrIdentity) {
+		t.Errorf("on another cluster: %v", err)
+	}
+	if _, err := fsys.Stat(trace); err != nil {
+		t.Errorf("a refusal has changed the directory: %v", err)
+	}
+	if err := open(func(id *Identity) { id.ChangelogTopicID[3], id.Partitions = 9, 7 }); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := fsys.Stat(trace); err == nil {
+		t.Error("the old database remains")
+	}
+}

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/log/client"
@@ -123,32 +122,18 @@ func TestFollowerOutlastsAFailingLog(t *testing.T) {
 	r.must(f.awaitWarm(0).stop())
 }
 
-func TestFollowerRefusesADirectoryThatItCannotUse(t *testing.T) {
-	for name, test := range map[string]struct {
-		spoil func(*testWorker)
-		is    error
-		says  string
-	}{
-		"a full disk": {func(w *testWorker) { w.disk.Limit(w.disk.Used()) }, statestore.ErrDisk, "free some space"},
-		"a recreated changelog": {func(w *testWorker) {
-			w.must(w.client.DeleteTopics(w.Context(), w.plan.ChangelogTopic()))
-			w.must(w.client.EnsureTopics(w.Context(), committed.ChangelogSpec(w.plan)))
-		}, statestore.ErrIdentity, "remove this one"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			r := newRig(t)
-			r.plan.Graph.Options.Checkpoint = time.Millisecond
-			r.worker(nil).shard().load().run(1)
-			w := r.worker(nil)
-			f := w.follow(0).awaitWarm(0)
-			test.spoil(w)
-			<-f.done
-			if err := f.stop(); !errors.Is(err, test.is) || !strings.Contains(err.Error(), test.says) || strings.Contains(err.Error(), "\n") {
-				t.Errorf("it ends with %v", err)
-			}
-			w.disk.Limit(0)
-		})
+func TestFollowerRefusesAFullDisk(t *testing.T) {
+	r := newRig(t)
+	r.plan.Graph.Options.Checkpoint = time.Millisecond
+	r.worker(nil).shard().load().run(1)
+	w := r.worker(nil)
+	f := w.follow(0).awaitWarm(0)
+	w.disk.Limit(w.disk.Used())
+	<-f.done
+	if err := f.stop(); !errors.Is(err, statestore.ErrDisk) || !strings.Contains(err.Error(), "free some space") || strings.Contains(err.Error(), "\n") {
+		t.Errorf("it ends with %v", err)
 	}
+	w.disk.Limit(0)
 }
 
 // Partitions move among workers that follow at random, lose power, and swap their directories.

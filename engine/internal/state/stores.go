@@ -98,7 +98,7 @@ func (s *Stores) store(name string, identity statestore.Identity) (*store, error
 		return nil, err
 	}
 	opened, err := statestore.Open(statestore.Options{
-		FS: o.FS, Dir: dir, Logger: o.Logger, MemTableBytes: memTableBytes(o.Plan), Budget: s.budget, Identity: identity,
+		FS: o.FS, Dir: dir, Logger: o.Logger, MemTableBytes: memTableBytes(o.Plan), Budget: s.budget, Identity: identity, Supersede: true,
 	})
 	if err != nil {
 		return nil, err
