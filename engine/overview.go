@@ -3,7 +3,10 @@ package engine
 import (
 	"context"
 
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/overview"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -44,6 +47,9 @@ func (p *Pipeline) Observe() *Observer {
 func (o *Observer) Overview(ctx context.Context, cluster client.Cluster) (Overview, error) {
 	return o.inner.Overview(ctx, client.New(cluster, client.Options{}))
 }
+
+// Version returns what an Overview has as the version of workers that run a graph.
+func Version(g *dsl.Graph) string { return committed.Version(plan.New(g)) }
 
 // Worker returns this worker's name, as an Overview has it.
 func (p *Pipeline) Worker() string { return p.options.Worker }

@@ -41,3 +41,16 @@ func (c *Client) DescribeGroup(ctx context.Context, group string) (members []Des
 	}
 	return members, nil
 }
+
+// DeleteGroup deletes a group and its offsets, if it exists. It fails with kerr.NonEmptyGroup while the group has
+// members, and needs DeleteOperation on it.
+func (c *Client) DeleteGroup(ctx context.Context, group string) error {
+	return retry(ctx, nil, func() error {
+		req := kmsg.DeleteGroupsRequest{Groups: []string{group}}
+		resp, err := req.RequestWith(ctx, c.cluster)
+		if err != nil || len(resp.Groups) == 0 || resp.Groups[0].ErrorCode == kerr.GroupIDNotFound.Code {
+			return err
+		}
+		return brokerError(resp.Groups[0].ErrorCode, nil, "delete group %s", group)
+	})
+}

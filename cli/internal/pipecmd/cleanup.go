@@ -18,7 +18,9 @@ func Cleanup(t *term.Terminal) *cobra.Command {
 		Short: "Remove what a retired pipeline has left on other systems",
 		Long: `Remove what the pipeline's sources have created on the systems that they read, such as PostgreSQL's
 replication slot, which keeps the server from deleting its log. Stop the pipeline first. It cannot
-continue afterwards. Tables, files and topics stay.`,
+continue afterwards. Tables, files and topics stay.
+
+millrace pipeline delete does this too, and also deletes the pipeline's state. cleanup needs no log.`,
 		Args: term.ExactArgs("a pipeline file"),
 		RunE: func(c *cobra.Command, args []string) error {
 			g, err := pipefile.Load(t, args[0])

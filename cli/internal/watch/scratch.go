@@ -193,15 +193,7 @@ func (s *scratch) tryDeleteGroup(ctx context.Context) error {
 	if err := s.removeMembers(ctx); err != nil {
 		return fmt.Errorf("leave group %s: %w", s.pipeline, err)
 	}
-	req := kmsg.DeleteGroupsRequest{Groups: []string{s.pipeline}}
-	resp, err := req.RequestWith(ctx, s.client.Cluster())
-	if err == nil {
-		err = ignore(kerr.ErrorForCode(resp.Groups[0].ErrorCode), kerr.GroupIDNotFound)
-	}
-	if err != nil {
-		return fmt.Errorf("delete group %s: %w", s.pipeline, err)
-	}
-	return nil
+	return s.client.DeleteGroup(ctx, s.pipeline)
 }
 
 // removeMembers empties the group. A worker is a static member, which stays after it has stopped.

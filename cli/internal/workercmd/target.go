@@ -75,17 +75,39 @@ func (t *target) with(c *cobra.Command, arg string, do func(context.Context, *pi
 
 // options returns what the engine needs to open the pipeline. A command that calls it should have the
 // flags of remote.Cluster.AddRegistryFlags.
-func (p *pipeline) options(ctx context.Context) (engine.Options, error) {
+//
+// For a name it reads the file that the workers have reported, if that is here too and has their version.
+func (p *pipeline) options(ctx context.Context) (o engine.Options, err error) {
 	t := p.target
-	o := engine.Options{Graph: p.graph, Cluster: p.Cluster, Principal: t.cluster.Security.Principal(), Logger: t.term.Logger()}
-	if o.Graph == nil {
-		return o, fmt.Errorf("this needs the file of pipeline %s: give that in place of the name", p.Name)
-	}
 	registry, err := t.cluster.Registry(p.Cluster)
 	if err != nil {
 		return o, err
 	}
-	o.Services = launch.Services{registry}
-	o.Graph = pipefile.ForState(ctx, t.term, o)
+	o = engine.Options{
+		Graph: p.graph, Cluster: p.Cluster, Principal: t.cluster.Security.Principal(), Logger: t.term.Logger(), Services: launch.Services{registry},
+	}
+	if o.Graph != nil {
+		o.Graph = pipefile.ForState(ctx, t.term, o)
+		return o, nil
+	}
+	ran, err := engine.Observe(p.Name).Overview(ctx, p.Cluster)
+	if err != nil {
+		return o, err
+	}
+	needsFile := func(why string) (engine.Options, error) {
+		return o, fmt.Errorf("this needs the file of pipeline %s, and %s: give the file in place of the name", p.Name, why)
+	}
+	if info, err := os.Stat(ran.File); ran.File == "" {
+		return needsFile("its workers have not reported one")
+	} else if err != nil || !info.Mode().IsRegular() {
+		return needsFile(ran.File + " is not here")
+	}
+	// The path comes from the log, so no error may quote what it leads to.
+	if o.Graph, err = pipefile.Load(t.term, ran.File); err != nil || o.Graph.Name != p.Name {
+		return needsFile(ran.File + " is not valid here, or is another pipeline's")
+	}
+	if o.Graph, o.Dir = pipefile.ForState(ctx, t.term, o), ran.Dir; engine.Version(o.Graph) != ran.Version {
+		return needsFile(ran.File + " is not the version that has run")
+	}
 	return o, nil
 }

@@ -24,6 +24,7 @@ type permission struct {
 type RightsMissing struct {
 	Pipeline  string
 	Principal string // "" if unknown
+	Action    string // of a command on the pipeline, such as "deleting"; "" for the pipeline's own run
 	Cause     error  // the denied request; nil if the startup check failed
 
 	permissions []permission // empty if they cannot be determined
@@ -31,6 +32,9 @@ type RightsMissing struct {
 
 func (e *RightsMissing) Error() string {
 	s := fmt.Sprintf("pipeline %s lacks rights on the log", e.Pipeline)
+	if e.Action != "" {
+		s = fmt.Sprintf("%s pipeline %s needs more rights on the log", e.Action, e.Pipeline)
+	}
 	if e.Cause != nil {
 		s += ": " + e.Cause.Error()
 	}

@@ -83,6 +83,16 @@ func (t *tail) catchUp(ctx context.Context, c *client.Client, topic *client.Topi
 }
 
 func (t *tail) read(ctx context.Context, c *client.Client, from, to map[client.TopicPartition]int64) error {
+	return scan(ctx, c, from, to, func(tp client.TopicPartition, r *client.Records) error {
+		if i := slices.Index(t.keys, string(r.Key)); i >= 0 {
+			t.records[slot{tp.Partition, t.keys[i]}] = record{bytes.Clone(r.Value), time.UnixMilli(r.Timestamp), r.Offset}
+		}
+		return nil
+	})
+}
+
+// scan visits the committed records of partitions from one offset to at least another.
+func scan(ctx context.Context, c *client.Client, from, to map[client.TopicPartition]int64, visit func(client.TopicPartition, *client.Records) error) error {
 	f := c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, MaxBytes: bufferBytes / 2, BufferBytes: bufferBytes})
 	defer f.Close()
 	open := 0
@@ -99,8 +109,8 @@ func (t *tail) read(ctx context.Context, c *client.Client, from, to map[client.T
 			return err
 		}
 		for records.Reset(got); records.Next(); {
-			if i := slices.Index(t.keys, string(records.Key)); i >= 0 {
-				t.records[slot{got.Partition.Partition, t.keys[i]}] = record{bytes.Clone(records.Value), time.UnixMilli(records.Timestamp), records.Offset}
+			if err := visit(got.Partition, &records); err != nil {
+				return err
 			}
 		}
 		if err := records.Err(); err != nil {

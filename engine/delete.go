@@ -1,0 +1,104 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/engine/internal/access"
+	"github.com/millrace/millrace/engine/internal/overview"
+	"github.com/millrace/millrace/log/client"
+)
+
+// Holdings is what a pipeline has in the log.
+type Holdings = overview.Holdings
+
+// Deletion is the removal of a pipeline from the log.
+type Deletion struct {
+	Holdings
+	needs  access.Needs
+	client *client.Client
+}
+
+// PlanDeletion returns what deleting a pipeline would remove, and changes nothing. It fails while the pipeline has
+// workers, if the caller lacks the rights on a topic, and with ErrUnknownPipeline if nothing is left of it. principal
+// only appears in errors.
+func PlanDeletion(ctx context.Context, cluster client.Cluster, pipeline, principal string) (*Deletion, error) {
+	d := &Deletion{needs: access.Needs{Pipeline: pipeline, Principal: principal}, client: client.New(cluster, client.Options{})}
+	var err error
+	if d.Holdings, err = overview.New(pipeline, nil).Holdings(ctx, d.client); err != nil {
+		return nil, err
+	}
+	if d.Held {
+		return nil, fmt.Errorf("an unfinished command holds pipeline %s, whose workers may be waiting: run `millrace pipeline resume %[1]s`, and stop them", pipeline)
+	}
+	if err := d.checkStopped(ctx); err != nil {
+		return nil, err
+	}
+	if err := d.checkRights(ctx); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+// Run deletes the group, calls elsewhere, and deletes the topics. After a failure or a crash, another
+// Deletion finds the rest.
+//
+// The brokers refuse to delete the group if a worker has joined meanwhile. Its loss harms nothing, since the
+// splits topic has copies of its offsets. So if elsewhere fails at once, the pipeline can still run.
+func (d *Deletion) Run(ctx context.Context, elsewhere func() error) error {
+	switch err := d.client.DeleteGroup(ctx, d.needs.Pipeline); {
+	case errors.Is(err, kerr.GroupAuthorizationFailed):
+		return d.needs.DeletionDenied(nil)
+	case errors.Is(err, kerr.NonEmptyGroup):
+		return fmt.Errorf("pipeline %s has a worker again, so nothing was deleted: stop it first", d.needs.Pipeline)
+	case err != nil:
+		return err
+	}
+	if err := elsewhere(); err != nil {
+		return err
+	}
+	for _, topic := range d.Topics {
+		if err := d.client.DeleteTopics(ctx, topic); err != nil && !errors.Is(err, client.ErrUnknownTopic) {
+			return fmt.Errorf("%w; repeat the command to delete the rest", err)
+		}
+	}
+	return nil
+}
+
+func (d *Deletion) checkStopped(ctx context.Context) error {
+	o, err := overview.New(d.needs.Pipeline, nil).Overview(ctx, d.client)
+	if err != nil && !errors.Is(err, ErrUnknownPipeline) {
+		return err
+	}
+	var names []string
+	for _, w := range o.Workers {
+		names = append(names, w.Name)
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return fmt.Errorf("pipeline %s still has workers (%s), which would start it from scratch: stop them, or remove its file from their directory "+
+		"and send them SIGHUP; one that was killed counts until its session expires", d.needs.Pipeline, strings.Join(names, ", "))
+}
+
+func (d *Deletion) checkRights(ctx context.Context) error {
+	rights, err := d.client.TopicRights(ctx, slices.Concat(d.Hidden, d.Topics)...)
+	if err != nil {
+		return err
+	}
+	var denied []string
+	for topic, has := range rights {
+		if !has.Missing && has.Allowed&client.DeleteOperation == 0 {
+			denied = append(denied, topic)
+		}
+	}
+	if len(denied) > 0 {
+		return d.needs.DeletionDenied(denied)
+	}
+	return nil
+}
