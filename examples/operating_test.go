@@ -1,0 +1,107 @@
+package examples
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// onlyLooks matches the commands that can be repeated until they print what a slower reader would see.
+var onlyLooks = regexp.MustCompile(`^(grep |millrace (consume|plan|pipeline (list|status))\b)`)
+
+// TestOperating types the commands of the page into one shell, and compares what they print with the page,
+// where "…" stands for anything.
+func TestOperating(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../docs/guide/operating.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, typed := newShell(t), 0
+	for _, block := range tutorialBlock.FindAllStringSubmatch(string(page), -1) {
+		lead, language, text := block[1], block[2], block[3]
+		if language != "console" {
+			s.edit(lead, language, text)
+			continue
+		}
+		for _, step := range strings.Split("\n"+text, "\n$ ")[1:] {
+			command, shown, _ := strings.Cut(step, "\n")
+			var printed string
+			var ok bool
+			same := func() bool {
+				printed, ok = s.enter(command)
+				return ok && likeness(shown).MatchString(squeeze(printed))
+			}
+			if !same() && !(onlyLooks.MatchString(command) && eventually(same)) {
+				t.Fatalf("$ %s\nprinted\n%s\nthe page shows\n%s\nthe workers said\n%s%s", command, printed, shown, s.read("a.log"), s.read("b.log"))
+			}
+			typed++
+		}
+	}
+	if want := strings.Count(string(page), "\n$ "); typed == 0 || typed != want {
+		t.Errorf("typed %d of the page's %d commands", typed, want)
+	}
+}
+
+func squeeze(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// likeness returns the pattern of a squeezed output.
+func likeness(shown string) *regexp.Regexp {
+	return regexp.MustCompile("^" + regexp.MustCompile(` ?… ?`).ReplaceAllString(regexp.QuoteMeta(squeeze(shown)), ".*") + "$")
+}
+
+// shell is a reader's terminal, which keeps its variables and jobs. Its log has a free port, and its processes no other.
+type shell struct {
+	*reader
+	in  io.Writer
+	out *bufio.Reader
+}
+
+func newShell(t *testing.T) *shell {
+	s := &shell{reader: newReader(t)}
+	s.brokers = freeAddress(t)
+	wrapper := t.TempDir()
+	s.must(os.WriteFile(filepath.Join(wrapper, "millrace.sh"), fmt.Appendf(nil, `case $1 in
+server) set -- "$@" --listen %s --admin-listen none --registry-listen none --sync os ;;
+run) set -- "$@" --admin-listen none ;;
+esac
+exec %q "$@"
+`, s.brokers, filepath.Join(s.bin, "millrace")), 0o644))
+	sh := exec.Command("sh")
+	sh.Dir, sh.Env = s.dir, append(os.Environ(), "MILLRACE_BROKERS="+s.brokers)
+	in, err := sh.StdinPipe()
+	s.must(err)
+	out, err := sh.StdoutPipe()
+	s.must(err)
+	s.must(sh.Start())
+	s.in, s.out = in, bufio.NewReader(out)
+	t.Cleanup(func() {
+		fmt.Fprintln(in, "kill -9 $started; wait; exit")
+		_ = sh.Wait() // that of the last job
+	})
+	fmt.Fprintf(in, "exec 2>&1; alias millrace='sh %s/millrace.sh'\n", wrapper)
+	return s
+}
+
+// enter runs a command, and returns what it has printed and whether it has succeeded.
+func (s *shell) enter(command string) (printed string, ok bool) {
+	const end = "exit status "
+	fmt.Fprintf(s.in, "{ %s\n} </dev/null\necho %s$?\n", strings.ReplaceAll(command, "127.0.0.1:9092", s.brokers), end)
+	if strings.Contains(command, " &") {
+		fmt.Fprintln(s.in, `started="$started $!"`)
+	}
+	for {
+		line, err := s.out.ReadString('\n')
+		s.must(err)
+		if status, last := strings.CutPrefix(line, end); last {
+			return strings.ReplaceAll(printed, s.brokers, "127.0.0.1:9092"), status == "0\n"
+		}
+		printed += line
+	}
+}
