@@ -90,8 +90,9 @@ func (f *flow) note(r *kgo.Record) {
 }
 
 // copyInTransactions copies "in" to a topic as a group's member, and aborts now and then. No
-// error may reach it but a refused connection: franz-go gives up when it has asked a dead node
-// for a coordinator twice in a row. It then starts again, as an application would.
+// error may reach it but those of a dead node: franz-go gives up when it has asked one for a
+// coordinator twice in a row, or when its coordinator has just left the metadata. It then starts
+// again, as an application would.
 func copyInTransactions(t *testing.T, c *testCluster, topic string, versions *kversion.Versions) {
 	opts := []kgo.Opt{kgo.SeedBrokers(c.addrs()...), kgo.MaxVersions(versions),
 		kgo.TransactionalID(keyLedBy(c, topicname.TransactionState, topic, 1)),
@@ -104,7 +105,7 @@ func copyInTransactions(t *testing.T, c *testCluster, topic string, versions *kv
 			if ctx.Err() != nil {
 				return
 			}
-			if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" {
+			if op, ok := errors.AsType[*net.OpError](err); (!ok || op.Op != "dial") && err.Error() != "unknown broker" {
 				t.Errorf("copy to %s: %v", topic, err)
 				return
 			}
