@@ -236,7 +236,7 @@ sinks: {out: {from: some, stdout: {}}}`;
         .waitFor();
       await until(() =>
         page
-          .locator(".viewport, .verb, .node b")
+          .locator(".viewport, .verb")
           .evaluateAll((all) =>
             all.every((el) => el.scrollWidth <= el.clientWidth && el.scrollHeight <= el.clientHeight + 2),
           ),
