@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -265,6 +266,15 @@ func TestOnlyTheFailedRowsOfARecordEnter(t *testing.T) {
 	}
 }
 
+func TestRowsOfAnEnvelopeEnterAlone(t *testing.T) {
+	s := newLetterSite(t, `topic: in, format: {json: {rows: all}}, schema: {v: string}`, summed)
+	s.fail(2, `{"all":[{"v":"1"},{"v":"10x"},{}]}`)
+	s.source = strings.Replace(s.source, "string", "string|null", 1)
+	s.deploy(`int(replace(v ?? "100", "x", ""))`, Options{})
+	s.replay(ErrorFilter{}, 2, 0, 0, 0)
+	s.wantTotal(111)
+}
+
 func TestPreviewWarnsOfWhatMayCountTwice(t *testing.T) {
 	for want, nodes := range map[string][2]string{
 		"reach n on several ways": {`a: {from: s, map: {v: v}}, b: {from: s, map: {v: '"1"'}}, n: {from: [a, b], map: {n: BROKEN}}`},
@@ -424,6 +434,44 @@ sinks: {o: {from: sum, topic: out}, dead: {from: errors, topic: dead}}`)
 	}
 	s.must(b.stop())
 	s.wantTotal(4)
+}
+
+func TestWorkerNeedsRightsOnlyForAReplay(t *testing.T) {
+	t.Parallel()
+	admin, anna := guarded(t)
+	s := &letterSite{site: &site{t: t, cluster: admin, client: client.New(admin, client.Options{})}, source: plainSource, nodes: oneBranch}
+	const allow = "millrace acl create --allow User:anna --operation create,read,write "
+	grant(t, admin, []string{allow + "--topic in --topic out --topic dead --topic p.splits --topic p.pipeline-status --group p --transactional-id p/0"})
+	s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}, client.TopicSpec{Name: "out", Partitions: 1}, client.TopicSpec{Name: "dead", Partitions: 1}))
+	g, err := dsl.Parse("p.yaml", []byte(s.version(brokenNumber)), dsl.Catalog{})
+	s.must(err)
+	warnings := &collector{}
+	p, err := open(Options{Graph: g, Cluster: anna, StateDir: t.TempDir(), Principal: "User:anna", Logger: slog.New(slog.NewTextHandler(linesOf{warnings}, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+	s.must(err)
+	defer startRun(t, p)()
+	s.write("in", `{"v":"1x"}`)
+	if s.awaitLetters(1); strings.Contains(fmt.Sprint(warnings.sorted()), "replay") {
+		t.Errorf("before any replay, the worker warns: %v", warnings.sorted())
+	}
+	r, err := PlanErrorReplay(t.Context(), Options{Graph: g, Cluster: admin}, ErrorFilter{})
+	s.must(err)
+	s.must(r.Start(t.Context()))
+	s.until("a warning", func() bool {
+		return strings.Contains(fmt.Sprint(warnings.sorted()), "read,write --topic p.pipeline-replays")
+	})
+	grant(t, admin, []string{allow + "--topic p.pipeline-replays"})
+	s.must(r.Start(t.Context()))
+	s.wantOutcomes(r, 0, 0, 1, 0)
+}
+
+// linesOf gives what is written to a collector.
+type linesOf struct{ *collector }
+
+func (l linesOf) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.rows = append(l.rows, string(line))
+	return len(line), nil
 }
 
 func TestReplayNamesTheRightsThatItLacks(t *testing.T) {

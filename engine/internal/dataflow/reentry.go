@@ -94,31 +94,37 @@ func shownKey(source *dsl.Node, r *redecode.Record) []byte {
 func (s *splitTask) enter(ctx context.Context, e *reentry.Entry, rd *connectors.Read) error {
 	sieve := newSieve(e)
 	defer s.chain.follow(e, sieve, s.entrance.table)()
-	s.stats.In.Add(int64(len(rd.Errors)))
+	rows := int64(len(rd.Errors))
 	if hasRows(rd) {
-		s.stats.In.Add(int64(rd.Batch.Rows))
-		b, err := s.timeOfEntry(ctx, rd)
-		if err != nil {
+		rows += int64(rd.Batch.Rows)
+	}
+	s.rows += rows
+	if s.stats.In.Add(rows); hasRows(rd) {
+		if err := s.enterRows(ctx, e, rd, sieve); err != nil {
 			return err
 		}
-		if s.table != nil {
-			s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
-		}
-		err = s.chain.pushRead(s.node, b)
-		if err == nil && sieve.missed() { // to count rows twice, as the preview has warned, is better than to lose one
-			sieve.inverted = true
-			e.WasRepeated(e.Route.Sifted)
-			err = s.chain.pushRead(s.node, b)
-		}
-		if err != nil {
-			return err
-		}
-		noteLateDownstream(e, b)
 	}
 	for _, fault := range rd.Errors {
 		s.chain.fails.undecoded(s.node, connectors.Split{ID: e.Record.Split}, fault)
 	}
 	return s.chain.fails.flush()
+}
+
+func (s *splitTask) enterRows(ctx context.Context, e *reentry.Entry, rd *connectors.Read, sieve *sieve) error {
+	b, err := s.timeOfEntry(ctx, rd)
+	if err != nil {
+		return err
+	}
+	if s.table != nil {
+		s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
+	}
+	noteLateDownstream(e, b)
+	if err := s.chain.pushRead(s.node, b); err != nil || !sieve.missed() {
+		return err
+	}
+	sieve.inverted = true // to count rows twice, as the preview has warned, is better than to lose one
+	e.WasRepeated(e.Route.Sifted)
+	return s.chain.pushRead(s.node, b)
 }
 
 // timeOfEntry returns the rows of a record with all their columns and times, and leaves the split's clock as it is.
