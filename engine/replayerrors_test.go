@@ -357,6 +357,22 @@ func TestRebuildAndReplayCountARecordOnce(t *testing.T) {
 			s.deploy(fixedNumber, Options{})
 			s.replay(ErrorFilter{}, 1, 0, 0, 0)
 		},
+		"replay, then rewind": func(s *letterSite) {
+			s.deploy(fixedNumber, Options{})
+			s.replay(ErrorFilter{}, 1, 0, 0, 0)
+			s.must(Rewind(s.t.Context(), s.options(s.file, Options{}), time.Time{}, PauseInfo{}))
+		},
+		"rewind, then replay": func(s *letterSite) {
+			s.deploy(fixedNumber, Options{})
+			s.must(Rewind(s.t.Context(), s.options(s.file, Options{}), time.Time{}, PauseInfo{}))
+			s.wantText(s.replay(ErrorFilter{}, 0, 0, 0, 0).Unreplayable, "was rewound since")
+		},
+		"rewind before the fix": func(s *letterSite) {
+			s.must(Rewind(s.t.Context(), s.options(s.file, Options{}), time.Time{}, PauseInfo{}))
+			s.awaitLetters(2)
+			s.deploy(fixedNumber, Options{})
+			s.replay(ErrorFilter{}, 1, 0, 0, 0)
+		},
 		"seek, then replay": func(s *letterSite) {
 			s.halt()
 			s.must(s.client.CommitOffsets(s.t.Context(), client.GroupMeta{Group: "p", Generation: -1}, map[client.TopicPartition]client.Committed{{Topic: "in"}: {Offset: 1}}))
