@@ -62,6 +62,7 @@ type Reporter struct {
 	producer *client.Producer
 	last     gist
 	lastAt   time.Time
+	deniedAt time.Time // a broker logs each denial, so a report is tried again only after retryMax
 }
 
 // gist is what is worth a new report when it changes.
@@ -157,7 +158,7 @@ func (r *Reporter) follow(ctx context.Context) {
 		if err == nil {
 			err = r.Follow(ctx, r.Client)
 		}
-		if pause == retryMax && r.tolerate(ctx, err) == nil {
+		if r.tolerate(ctx, err) == nil && pause == retryMax {
 			r.warn(err.Error())
 		}
 		if time.Since(began) > retryMax {
@@ -240,7 +241,7 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	r.mu.Lock()
 	began, led, usable, untidy := r.began, r.led, r.usable, r.untidy
 	r.mu.Unlock()
-	if began == 0 || !usable {
+	if began == 0 || !usable || time.Since(r.deniedAt) < retryMax {
 		return
 	}
 	stats, counters := r.Progress.Summary()
@@ -310,6 +311,9 @@ func (r *Reporter) send(ctx context.Context, entries []Entry) bool {
 	if err != nil {
 		_, _ = r.tolerate(ctx, err), r.producer.Close()
 		r.producer = nil
+	}
+	if errors.Is(err, client.ErrNotAuthorized) {
+		r.deniedAt = time.Now()
 	}
 	return err == nil
 }

@@ -165,10 +165,17 @@ func (t *Topic) Write(ctx context.Context, c *client.Client, entries ...Entry) e
 	return t.write(ctx, p, entries)
 }
 
+// write writes entries. After an error the producer is of no more use.
 func (t *Topic) write(ctx context.Context, p *client.Producer, entries []Entry) error {
-	if _, err := p.Partitions(ctx, t.Name()); err != nil { // Append would ask without ctx
-		return t.explain("write", err)
+	inTime := context.AfterFunc(ctx, func() { _ = p.Close() }) // only that ends an Append that waits for the brokers
+	err := t.produce(ctx, p, entries)
+	if !inTime() {
+		return context.Cause(ctx)
 	}
+	return t.explain("write", err)
+}
+
+func (t *Topic) produce(ctx context.Context, p *client.Producer, entries []Entry) error {
 	for _, e := range entries {
 		var value []byte
 		var err error
@@ -179,10 +186,10 @@ func (t *Topic) write(ctx context.Context, p *client.Producer, entries []Entry) 
 			err = p.Append(t.Name(), 0, time.Now().UnixMilli(), []byte(e.Key), value)
 		}
 		if err != nil {
-			return t.explain("write", err)
+			return err
 		}
 	}
-	return t.explain("write", p.Flush(ctx))
+	return p.Flush(ctx)
 }
 
 // Fail records the error that has ended a run, which has joined the group or not. The run must have left it.
