@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -171,4 +172,41 @@ sinks: {o: {from: n, topic: out}}
 	if now := w.Stats(); !now.Watermark.Equal(before.Watermark) || now.Commits != before.Commits {
 		t.Errorf("the watermark has moved from %v to %v, in %d commits", before.Watermark, now.Watermark, now.Commits-before.Commits)
 	}
+}
+
+func TestIntakesAcceptDuringAPause(t *testing.T) {
+	for _, verb := range []string{"pushed", "pulled"} {
+		t.Run(verb, func(t *testing.T) {
+			s, file := newIntakeSite(t), intakeFile("s", verb+": {}")
+			w, r := s.run(file, Options{})
+			s.sendAndExpect(r, 1, 1)
+			s.pause()
+			s.send(r, valueRecords(2)...)
+			s.must(w.stop())
+			w, r = s.run(file, Options{})
+			s.send(r, valueRecords(4)...)
+			if s.await(w, StatusPaused); len(s.results()) != 1 {
+				t.Fatalf("while paused, the results are %v", s.results())
+			}
+			s.resume()
+			s.until("the total", func() bool { return slices.Contains(s.results(), `{"total":7}`) })
+		})
+	}
+}
+
+func TestABacklogIsDeliveredDuringAPause(t *testing.T) {
+	s, r := newRemoteSite(t)
+	r.fail(errDown)
+	w := s.start(remoteFile(""), Options{})
+	s.add(1, 2)
+	s.awaitBacklog(w, 2)
+	s.awaitOverview(Observe("p"), "the outage", func(o Overview) bool {
+		return o.Status == StatusRetrying && strings.Contains(o.LastError.Text, "the target is down")
+	})
+	s.pause()
+	s.add(3)
+	r.fail(nil)
+	s.expectRows(r, 1, 2)
+	s.resume()
+	s.expectRows(r, 1, 2, 3)
 }

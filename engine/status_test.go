@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -178,5 +180,37 @@ func TestReportsDoNotPileUp(t *testing.T) {
 	})
 	if len(live) != 1 {
 		t.Errorf("the topic has the keys %v", live)
+	}
+}
+
+func TestWithoutRightsOnTheStatusTopic(t *testing.T) {
+	t.Parallel()
+	admin, anna := guarded(t)
+	const create = "millrace acl create --allow User:anna --operation "
+	grant(t, admin, []string{
+		create + "create,read,write --topic p.splits --topic p.changelog --topic out", create + "read --group p", create + "write --transactional-id p/0",
+	})
+	run := func() string {
+		var logged bytes.Buffer
+		g := newTestGraph("p", &memSource{step: 1, splits: [][]memRow{{{"a", 1, 1}}}})
+		p, err := open(Options{Graph: g.graph, Cluster: anna, StateDir: t.TempDir(), Principal: "User:anna", Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		noError(t, err)
+		noError(t, errors.Join(p.Run(t.Context()), p.Close()))
+		return logged.String()
+	}
+	const missing = create + "create,read,write --topic p.pipeline-status"
+	if logged := run(); strings.Count(logged, missing) != 1 {
+		t.Errorf("the run has logged\n%s", logged)
+	}
+	if o, err := Observe("p").Overview(t.Context(), anna); err != nil || o.Status != StatusStopped || !strings.Contains(o.Warning, "read on the topic p.pipeline-status") {
+		t.Errorf("%+v, %v", o, err)
+	}
+	if err := Pause(t.Context(), anna, "p", PauseInfo{}); !errors.Is(err, client.ErrNotAuthorized) || !strings.Contains(err.Error(), "on the topic p.pipeline-status") {
+		t.Errorf("pause: %v", err)
+	}
+	grant(t, admin, []string{missing})
+	run()
+	if o, err := Observe("p").Overview(t.Context(), anna); err != nil || o.Status != StatusFinished || o.Warning != "" {
+		t.Errorf("with the ACL: %+v, %v", o, err)
 	}
 }

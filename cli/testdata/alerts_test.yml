@@ -44,3 +44,18 @@ tests:
           - {labels: '{alertname="MillracePipelineRowsFail", pipeline="sick"}', value: 1}
           - {labels: '{alertname="MillracePipelineRowsLate", pipeline="sick"}', value: 1}
           - {labels: '{alertname="MillracePipelineSlowCommits", pipeline="sick"}', value: 1}
+  # A pause explains a growing lag, and is reported once it lasts.
+  - interval: 1m
+    input_series:
+      - {series: 'millrace_pipeline_epoch{pipeline="paused"}', values: 0+0x400}
+      - {series: 'millrace_pipeline_lag_rows{pipeline="paused", kind="source", node="in"}', values: 5+5x400}
+      - {series: 'millrace_pipeline_lag_seconds{pipeline="paused", kind="source", node="in"}', values: 0+60x400}
+      - {series: 'millrace_pipeline_status{pipeline="paused", status="paused"}', values: 1+0x400}
+    promql_expr_test:
+      - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: []
+      - expr: count by (alertname, pipeline) (ALERTS{alertstate="firing"})
+        eval_time: 390m
+        exp_samples:
+          - {labels: '{alertname="MillracePipelinePaused", pipeline="paused"}', value: 1}

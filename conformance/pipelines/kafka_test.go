@@ -26,6 +26,7 @@ func TestOnApacheKafka(t *testing.T) {
 		{"ReplayedLetters", replayedLetters},
 		{"RightsOfAUser", rightsOfAUser},
 		{"Standbys", standbys},
+		{"Statuses", statuses},
 		{"Outbox", outbox},
 		{"Rewound", rewound},
 		{"KilledProcesses", killedProcesses},

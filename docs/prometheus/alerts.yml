@@ -105,6 +105,11 @@ groups:
         for: 2m
         annotations:
           summary: "{{ $labels.pipeline }} keeps failing and retrying: its console and its log give the cause"
+      - alert: MillracePipelinePaused
+        expr: millrace_pipeline_status{status="paused"} == 1
+        for: 6h
+        annotations:
+          summary: "{{ $labels.pipeline }} has been paused for six hours, while retention may delete its input: `millrace pipeline list` says why"
       - alert: MillracePipelineStalled
         expr: >-
           changes(millrace_pipeline_epoch[5m]) == 0
@@ -114,10 +119,12 @@ groups:
         annotations:
           summary: "{{ $labels.pipeline }} has input waiting but commits nothing: its console shows which node is busy"
       - alert: MillracePipelineLagGrows
-        expr: millrace_pipeline_lag_seconds > 60 and deriv(millrace_pipeline_lag_seconds[10m]) > 0
+        expr: >-
+          millrace_pipeline_lag_seconds > 60 and deriv(millrace_pipeline_lag_seconds[10m]) > 0
+          unless on (instance, pipeline) millrace_pipeline_status{status="paused"} == 1
         for: 10m
         annotations:
-          summary: "{{ $labels.pipeline }} is {{ $value | humanizeDuration }} behind in {{ $labels.node }} and not catching up: its console shows which node is busy"
+          summary: "{{ $labels.pipeline }} is {{ $value | humanizeDuration }} behind and not catching up: its console shows which node is busy"
       - alert: MillracePipelineWatermarkStuck
         expr: changes(millrace_pipeline_watermark_timestamp_seconds{kind="source"}[15m]) == 0 and rate(millrace_pipeline_rows_in_total[5m]) > 0
         for: 10m

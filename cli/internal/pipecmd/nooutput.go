@@ -20,6 +20,11 @@ func explainNoOutput(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster 
 	if remote && g.Options.Workers > 1 {
 		return nil // other workers may have had the rows
 	}
+	if rowsRead(s) == 0 {
+		if o, err := engine.Observe(g.Name).Overview(ctx, cluster); err == nil && o.Pause != nil {
+			return []string{fmt.Sprintf("it has read nothing because it is paused; `millrace pipeline resume %s` ends that", g.Name)}
+		}
+	}
 	resumed := s.Epoch > uint64(s.Commits) // an earlier run has committed
 	var why []string
 	for i, n := range g.Nodes {

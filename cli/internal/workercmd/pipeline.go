@@ -9,5 +9,5 @@ import (
 
 // Pipeline returns the command pipeline.
 func Pipeline(t *term.Terminal) *cobra.Command {
-	return term.Parent("pipeline", "Read a running pipeline's tables and status", get(t), status(t), rewind(t), replayErrors(t), deleteCommand(t))
+	return term.Parent("pipeline", "List, inspect and operate pipelines", list(t), status(t), get(t), pause(t), resume(t), rewind(t), replayErrors(t), deleteCommand(t))
 }

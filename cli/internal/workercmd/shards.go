@@ -66,7 +66,7 @@ func shardRows(p pipeview.Pipeline) [][]string {
 }
 
 func workerRows(p pipeview.Pipeline) [][]string {
-	rows := [][]string{{"WORKER", "VERSION", "CONSOLE", "ROLE"}}
+	rows := [][]string{{"WORKER", "STATE", "HOST", "VERSION", "CONSOLE", "ROLE"}}
 	for _, w := range p.Workers {
 		role := strings.TrimSuffix("standby: "+w.Why, ": ")
 		for i, shard := range w.Shards {
@@ -76,7 +76,7 @@ func workerRows(p pipeview.Pipeline) [][]string {
 				role += fmt.Sprint(", shard ", shard)
 			}
 		}
-		rows = append(rows, []string{w.Name, cmp.Or(w.Version, none), cmp.Or(w.Console, none), role})
+		rows = append(rows, []string{w.Name, cmp.Or(string(w.State), none), cmp.Or(w.Host, none), cmp.Or(w.Version, none), cmp.Or(w.Console, none), role})
 	}
 	return rows
 }

@@ -16,26 +16,26 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/pipeview"
-	"github.com/millrace/millrace/log/client"
 )
 
 // statusFlags holds the flags of pipeline status.
 type statusFlags struct {
-	cluster *remote.Cluster
+	log     *target
 	console consoleFlags
 	output  string
 }
 
 func status(t *term.Terminal) *cobra.Command {
-	f := statusFlags{cluster: remote.New(t)}
+	f := statusFlags{log: newTarget(t)}
+	f.log.readOnly = true
 	c := &cobra.Command{
 		Use:   "status PIPELINE",
 		Short: "Show a pipeline's workers, shards, lag and state",
-		Long: `Show a pipeline's workers, each shard's share and lag, whom the others wait for, backlogs, and each
-operator's state in memory and on disk.
+		Long: `Show a pipeline's last error, its workers, each shard's share and lag, whom the others wait for,
+backlogs, and each operator's state in memory and on disk.
 
 If --brokers, --profile, the environment or the current profile names brokers, the command reads the
-log. That needs no worker, but shows the state only of a pipeline with several shards.
+log, which needs no worker. With --data it reads the log of a run that has ended.
 
 Otherwise, and with --console, it asks a console, which adds that worker's own status. --user,
 --password-file, --token-file and --tls-ca then apply to the console. It needs the console's own
@@ -55,9 +55,10 @@ login; a token of --admin-token-file only reads tables.`,
 			return printStatus(t, p)
 		},
 	}
-	f.cluster.AddFlags(c)
+	f.log.addFlags(c)
 	f.console.addAddress(c)
 	c.MarkFlagsMutuallyExclusive("console", "brokers")
+	c.MarkFlagsMutuallyExclusive("console", "data")
 	remote.RequiresACL(c, "describe", "group")
 	term.OutputFlag(c, &f.output)
 	return c
@@ -68,7 +69,7 @@ func (f *statusFlags) read(t *term.Terminal, c *cobra.Command, name string) (p p
 	switch {
 	case name == "":
 		return p, term.Usagef("the pipeline's name is empty")
-	case !flags.Changed("console") && f.cluster.Named(flags):
+	case !flags.Changed("console") && (f.log.data != "" || f.log.cluster.Named(flags)):
 		return f.readLog(c, name)
 	}
 	value := func(flag string) string { return flags.Lookup(flag).Value.String() }
@@ -85,26 +86,18 @@ func (f *statusFlags) read(t *term.Terminal, c *cobra.Command, name string) (p p
 	return p, err
 }
 
-func (f *statusFlags) readLog(c *cobra.Command, name string) (p pipeview.Pipeline, err error) {
-	err = f.cluster.WithConnection(c, func(ctx context.Context, conn *client.Connection) error {
-		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-		defer cancel()
-		o, err := engine.Observe(name).Overview(ctx, conn.Cluster())
-		switch {
-		case errors.Is(err, engine.ErrUnknownPipeline):
-			return fmt.Errorf("%w at %s: give the name that its file has under pipeline (see millrace group list)", err, f.cluster.Brokers)
-		case errors.Is(err, context.DeadlineExceeded):
-			return fmt.Errorf("the brokers did not answer within %v (see millrace cluster info): %w", requestTimeout, err)
-		}
-		p = pipeview.Of(name, o)
+func (f *statusFlags) readLog(c *cobra.Command, arg string) (view pipeview.Pipeline, err error) {
+	err = f.log.with(c, arg, func(ctx context.Context, p *pipeline) error {
+		o, err := f.log.overview(ctx, c, p.Cluster, engine.Observe(p.Name))
+		view = pipeview.Of(p.Name, o)
 		return err
 	})
-	return p, err
+	return view, err
 }
 
 // printStatus prints what needs attention, and then the tables that have rows.
 func printStatus(w io.Writer, p pipeview.Pipeline) error {
-	lines := slices.Concat([]string{headline(p)}, sharingNotes(p), connectorNotes(p))
+	lines := slices.Concat([]string{headline(p)}, stateNotes(p), sharingNotes(p), connectorNotes(p))
 	for _, line := range lines {
 		if _, err := fmt.Fprintln(w, term.Printable(line)); err != nil {
 			return err
@@ -133,10 +126,38 @@ func headline(p pipeview.Pipeline) string {
 	switch {
 	case p.Restore != nil:
 		line += fmt.Sprintf("; %s of about %s", term.Thousands(p.Restore.Done), term.Quantity(p.Restore.Total, "changelog record"))
-	case p.Error != "":
+	case p.Error != "" && !hasLastError(p):
 		line += "; " + p.Error
 	}
 	return line
+}
+
+// hasLastError reports whether the pipeline's present error is also its last one.
+func hasLastError(p pipeview.Pipeline) bool { return p.LastError != nil && p.LastError.Text == p.Error }
+
+// stateNotes returns since when the pipeline has its state, its counters, its pause and its last error.
+func stateNotes(p pipeview.Pipeline) (lines []string) {
+	if !p.Since.IsZero() {
+		since := "since"
+		if p.State == engine.StatusLost {
+			since = "last sign of life at"
+		}
+		lines = append(lines, fmt.Sprintf("%s %s (%s ago)", since, p.Since.Format(time.RFC3339), age(p.Since)))
+	}
+	if p.RowsOut != nil {
+		lines = append(lines, fmt.Sprintf("rows: %s in, %s out, %s late, %s failed", count(p.RowsIn), count(p.RowsOut), count(p.Late), count(p.Errors)))
+	}
+	if p.Pause != nil {
+		lines = append(lines, pauseNote(p))
+	}
+	if e := p.LastError; e != nil {
+		what := "last error"
+		if e.Refused {
+			what = "a new version was refused"
+		}
+		lines = append(lines, strings.Split(fmt.Sprintf("%s at %s (%s ago): %s", what, e.At.Format(time.RFC3339), age(e.At), e.Text), "\n")...)
+	}
+	return lines
 }
 
 func connectorNotes(p pipeview.Pipeline) (lines []string) {

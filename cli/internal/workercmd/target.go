@@ -34,10 +34,15 @@ func (t *target) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&t.data, "data", "", "the --data of a run; without --brokers or --profile, use the log in it, which must be stopped")
 }
 
+// inDirectory reports whether the log is that of a stopped run.
+func (t *target) inDirectory(c *cobra.Command) bool {
+	return t.data != "" && !c.Flags().Changed("brokers") && !c.Flags().Changed("profile")
+}
+
 // withLog calls do with the log.
 func (t *target) withLog(c *cobra.Command, do func(context.Context, client.Cluster) error) error {
-	switch flags := c.Flags(); {
-	case t.data == "" || flags.Changed("brokers") || flags.Changed("profile"):
+	switch {
+	case !t.inDirectory(c):
 		return t.cluster.WithConnection(c, func(ctx context.Context, conn *client.Connection) error { return do(ctx, conn.Cluster()) })
 	case t.readOnly:
 		return nodecmd.WithReadOnlyLog(c.Context(), t.data, t.term.Logger(), do)

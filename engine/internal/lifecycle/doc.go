@@ -1,7 +1,7 @@
 // Package lifecycle holds the property test of a pipeline's whole life. It has no code of its own.
 //
 // A seed draws a scenario: a pipeline composed of all verbs, its input, and a history of arrivals,
-// runs, stops, crashes, frozen workers, deleted state directories and edits. The test plays the
+// runs, stops, pauses, crashes, frozen workers, deleted state directories and edits. The test plays the
 // history on the real engine, connectors and log, in virtual time, and compares the sinks with a
 // naive model that sees all input at once. These laws must hold:
 //
@@ -51,6 +51,7 @@
 //	source, sink                                  connectors: their model, and their real input and output
 //	feed, journal, remote                         sources with an intake and with truncations; a sink with an outbox
 //	world, worker, fleet, link, pause             the real engine and log, and the means to interrupt them
+//	recess                                        a pause or a hold of the pipeline
 //	check, edit, neutral, replace, loss, budget   laws 1 to 6, with their events
 //	shards, sweep, examples                       law 7: its events, a fault at every step of a cut, the examples
 //	rewind, rewindcases                           law 8

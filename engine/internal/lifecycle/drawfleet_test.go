@@ -86,6 +86,7 @@ func (d *drawer) drawUpheaval() {
 		{reword{}},
 		{reword{}, fault(one), back},
 		{crash{d.step(), false}, reword{}},
+		{recess{hold: d.oneIn(2)}},
 		{stop{d.step()}},
 		{stop{d.step()}, wipe{}},
 		{crash{d.step(), d.oneIn(2)}},

@@ -52,6 +52,7 @@ func (d *drawer) drawInterlude() {
 		{stop{d.step()}},
 		{run{}, stop{d.step()}},
 		{run{}, wipe{}},
+		{recess{d.step(), d.oneIn(2)}},
 		{crash{d.step(), d.oneIn(2)}},
 		{crash{d.step(), d.oneIn(2)}, run{}},
 		{crash{d.step(), false}, wipe{}, crash{d.step(), d.oneIn(2)}},

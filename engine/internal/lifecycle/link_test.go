@@ -5,12 +5,14 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -124,8 +126,10 @@ func (l *link) pass(isStep bool) error {
 
 func (l *link) forward(ctx context.Context, to kmsg.Requestor, req kmsg.Request) (kmsg.Response, error) {
 	writes := false
-	switch req.(type) {
-	case *kmsg.InitProducerIDRequest, *kmsg.ProduceRequest, *kmsg.TxnOffsetCommitRequest, *kmsg.EndTxnRequest:
+	switch req := req.(type) {
+	case *kmsg.ProduceRequest:
+		writes = !strings.HasSuffix(req.Topics[0].Topic, topicname.StatusSuffix) // no result depends on a report
+	case *kmsg.InitProducerIDRequest, *kmsg.TxnOffsetCommitRequest, *kmsg.EndTxnRequest:
 		writes = true
 	case *kmsg.FetchRequest:
 		time.Sleep(rand.N(3 * time.Millisecond)) // so that sources interleave in different ways

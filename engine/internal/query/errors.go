@@ -69,6 +69,8 @@ func unavailable(table string, status monitor.Status) *TableError {
 		why = fmt.Sprintf("the pipeline has %s", status)
 	case monitor.StatusFailed:
 		why = "the pipeline has failed"
+	case monitor.StatusPaused:
+		why = "the pipeline is paused, and has not loaded its state; try again once it is resumed"
 	case monitor.StatusRetrying:
 		why = "the pipeline is recovering from a failure; try again shortly"
 	default:
