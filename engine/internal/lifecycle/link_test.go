@@ -129,7 +129,13 @@ func (l *link) forward(ctx context.Context, to kmsg.Requestor, req kmsg.Request)
 	switch req := req.(type) {
 	case *kmsg.ProduceRequest:
 		writes = !strings.HasSuffix(req.Topics[0].Topic, topicname.StatusSuffix) // no result depends on a report
-	case *kmsg.InitProducerIDRequest, *kmsg.TxnOffsetCommitRequest, *kmsg.EndTxnRequest:
+	case *kmsg.InitProducerIDRequest:
+		// Without a transactional ID it changes nothing, and is never held: its sender holds a mutex, and
+		// virtual time would stand still once another goroutine waited for that.
+		if writes = req.TransactionalID != nil; !writes {
+			return to.Request(ctx, req)
+		}
+	case *kmsg.TxnOffsetCommitRequest, *kmsg.EndTxnRequest:
 		writes = true
 	case *kmsg.FetchRequest:
 		time.Sleep(rand.N(3 * time.Millisecond)) // so that sources interleave in different ways
