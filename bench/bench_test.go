@@ -14,9 +14,9 @@ import (
 	"github.com/millrace/millrace/internal/testseed"
 )
 
-// TestMain lets the test's binary be a scenario's node or twin.
+// TestMain lets the test's binary be a scenario's node, twin or command.
 func TestMain(m *testing.M) {
-	if os.Getenv(childEnv) != "" || os.Getenv(twinEnv) != "" {
+	if os.Getenv(childEnv) != "" || os.Getenv(twinEnv) != "" || os.Getenv(commandEnv) != "" {
 		main()
 		return
 	}

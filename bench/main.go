@@ -27,6 +27,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/cli"
 	"github.com/millrace/millrace/internal/ballast"
 )
 
@@ -52,6 +53,9 @@ type config struct {
 }
 
 func main() {
+	if os.Getenv(commandEnv) != "" {
+		os.Exit(cli.Main(os.Args[1:]))
+	}
 	if dir := os.Getenv(childEnv); dir != "" {
 		if err := child(dir); err != nil {
 			fmt.Fprintln(os.Stderr, "bench: node:", err)

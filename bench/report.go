@@ -13,24 +13,25 @@ import (
 
 // report is a whole run.
 type report struct {
-	Time        time.Time   `json:"time"`
-	Seconds     float64     `json:"seconds"`
-	Go          string      `json:"go"`
-	CPU         string      `json:"cpu"`
-	CPUs        int         `json:"cpus"`
-	Sync        string      `json:"sync"`
-	LoadAtStart string      `json:"load_at_start"`
-	LoadAtEnd   string      `json:"load_at_end"`
-	StealShare  float64     `json:"steal_share"` // of the machine's processor time, during the run
-	Commit      string      `json:"commit,omitempty"`
-	Results     []*result   `json:"results"`
-	Latencies   []latency   `json:"latencies,omitempty"`
-	Rounds      []round     `json:"rounds,omitempty"`
-	Footprints  []footprint `json:"footprints,omitempty"`
-	Restarts    []restart   `json:"restarts,omitempty"`
-	Steps       []step      `json:"steps,omitempty"`
-	Growth      []growth    `json:"growth,omitempty"`
-	Idle        []idleCost  `json:"idle_workers,omitempty"`
+	Time        time.Time    `json:"time"`
+	Seconds     float64      `json:"seconds"`
+	Go          string       `json:"go"`
+	CPU         string       `json:"cpu"`
+	CPUs        int          `json:"cpus"`
+	Sync        string       `json:"sync"`
+	LoadAtStart string       `json:"load_at_start"`
+	LoadAtEnd   string       `json:"load_at_end"`
+	StealShare  float64      `json:"steal_share"` // of the machine's processor time, during the run
+	Commit      string       `json:"commit,omitempty"`
+	Results     []*result    `json:"results"`
+	Latencies   []latency    `json:"latencies,omitempty"`
+	Rounds      []round      `json:"rounds,omitempty"`
+	Footprints  []footprint  `json:"footprints,omitempty"`
+	Restarts    []restart    `json:"restarts,omitempty"`
+	Steps       []step       `json:"steps,omitempty"`
+	Growth      []growth     `json:"growth,omitempty"`
+	Idle        []idleCost   `json:"idle_workers,omitempty"`
+	Folders     []folderCost `json:"idle_folders,omitempty"`
 
 	steal stealClock
 }
@@ -88,6 +89,7 @@ func (r *report) print(w io.Writer) {
 	printRounds(w, r.Rounds)
 	printFootprints(w, r.Footprints)
 	printIdleCosts(w, r.Idle)
+	printFolderCosts(w, r.Folders)
 	printRestarts(w, r.Restarts)
 	printSteps(w, r.Steps)
 	fmt.Fprintln(w)

@@ -41,6 +41,7 @@ var otherScenarios = []scenario{
 	{"latency", latencies},
 	{"sync", syncRounds},
 	{"idle", idle},
+	{"folder_idle", idleFolder},
 	{"restart", restarts},
 	{"partitions", manyPartitions},
 	{"node", nodeLoads},

@@ -30,6 +30,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/upgrade"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/statestore"
 )
 
 // Options configures a Pipeline. Graph, Cluster and StateDir are required.
@@ -53,6 +54,9 @@ type Options struct {
 	Principal string
 	// State permits a changed pipeline to drop or rebuild state; nil permits neither.
 	State *StatePolicy
+	// StateBudget, if not nil, takes the place of a budget of the pipeline's options.state_memory. A process with
+	// several pipelines divides its memory through their budgets; see statestore.Budget.SetShare.
+	StateBudget *statestore.Budget
 	// Parallelism is the number of tasks per keyed operator; default GOMAXPROCS.
 	Parallelism int
 	// AtLeastOnce disables transactions: a crash repeats output and state changes since the last
@@ -144,7 +148,7 @@ func (o *Options) newPipeline() *Pipeline {
 	divided := plan.New(g)
 	s := shard.New(shard.Options{
 		Version: committed.Version(divided), Shape: committed.Shape(divided),
-		Stores: state.NewStores(state.StoresOptions{FS: o.FS, Dir: o.StateDir, Plan: divided, Logger: logger}),
+		Stores: state.NewStores(state.StoresOptions{FS: o.FS, Dir: o.StateDir, Plan: divided, Logger: logger, Budget: o.StateBudget}),
 		Plan:   divided, Client: client.New(o.Cluster, client.Options{Logger: o.Logger}), Logger: logger,
 		Progress: progress, Spans: spans.New(o.TracerProvider, g.Name),
 		Worker: o.Worker, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce, EpochMax: o.Epoch,

@@ -19,7 +19,8 @@ func archiveFiles(b *bundle) []file {
 		files = append(files, under("man/man1", b.manual...)...)
 	}
 	if b.os == "linux" {
-		files = append(files, regular("systemd/millrace.service", b.unit), regular("systemd/millrace.env", b.flags), regular("systemd/"+pipelineUnit, b.pipelineUnit))
+		files = append(files, regular("systemd/millrace.service", b.unit), regular("systemd/millrace.env", b.flags),
+			regular("systemd/"+pipelineUnit, b.pipelineUnit), regular("systemd/"+folderUnit, b.folderUnit))
 	}
 	return under(b.stem(), files...)
 }

@@ -10,15 +10,16 @@ import (
 	"strings"
 )
 
-const pipelineUnit = "millrace-pipeline@.service"
+// The units for one pipeline, and for a folder of them.
+const pipelineUnit, folderUnit = "millrace-pipeline@.service", "millrace-pipelines.service"
 
 // assets are the files that are the same for every target.
 type assets struct {
-	docs                        []file // at their paths in the repository, so that links work
-	manual                      []file // man pages
-	example                     file
-	unit, pipelineUnit, flags   []byte // for systemd
-	bash, zsh, fish, powershell []byte // completions
+	docs                                  []file // at their paths in the repository, so that links work
+	manual                                []file // man pages
+	example                               file
+	unit, pipelineUnit, folderUnit, flags []byte // for systemd
+	bash, zsh, fish, powershell           []byte // completions
 }
 
 // gatherAssets reads the repository, and asks program for its completions and help.
@@ -38,8 +39,9 @@ func gatherAssets(program string, s stamp) (assets, error) {
 	}
 	a := assets{
 		manual: manual, unit: read("docs/systemd/millrace.service"), flags: read("docs/systemd/millrace.env"),
-		pipelineUnit: read("docs/systemd/" + pipelineUnit), example: regular("pipeline.example.yaml", read("pipeline.example.yaml")),
-		bash: completion("bash"), zsh: completion("zsh"), fish: completion("fish"), powershell: completion("powershell"),
+		pipelineUnit: read("docs/systemd/" + pipelineUnit), folderUnit: read("docs/systemd/" + folderUnit),
+		example: regular("pipeline.example.yaml", read("pipeline.example.yaml")),
+		bash:    completion("bash"), zsh: completion("zsh"), fish: completion("fish"), powershell: completion("powershell"),
 	}
 	for _, name := range documents() {
 		text := read(name)

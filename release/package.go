@@ -35,7 +35,7 @@ func packageFiles(b *bundle) []file {
 	files := append(under(docDir, b.docs...),
 		executable("usr/bin/millrace", b.binary),
 		regular(flagsFile, b.flags),
-		unit("millrace.service", b.unit), unit(pipelineUnit, b.pipelineUnit),
+		unit("millrace.service", b.unit), unit(pipelineUnit, b.pipelineUnit), unit(folderUnit, b.folderUnit),
 		regular("usr/share/millrace/"+b.example.name, b.example.data), // minimal systems drop docDir
 		regular("usr/share/bash-completion/completions/millrace", b.bash),
 		regular("usr/share/fish/vendor_completions.d/millrace.fish", b.fish),

@@ -45,6 +45,7 @@ func TestArchive(t *testing.T) {
 	mustRun(t, dir, nil, "./millrace", "test", "pipeline.example.yaml")
 	mustRun(t, dir, nil, "./millrace", "test", "examples/revenue")
 	contains(t, read(t, dir, "systemd/"+pipelineUnit), "ExecStart=/usr/local/bin/millrace run")
+	contains(t, read(t, dir, "systemd/"+folderUnit), "ExecStart=/usr/local/bin/millrace run", "ExecReload=")
 	checkManual(t, os.DirFS(dir))
 	for name := range strings.FieldsSeq(git("ls-files", "deploy")) {
 		if strings.Contains(read(t, dir, name), untagged[1:]) {

@@ -15,8 +15,10 @@ type blockCache struct {
 	mu sync.Mutex
 	// The rest is guarded by mu.
 	cache     *pebble.Cache
-	room      int64 // for memtables
-	memTables int64 // the bytes allowed for those of the open stores
+	size      int64   // for blocks
+	yielded   float64 // the part of size that is kept reserved too
+	room      int64   // for memtables
+	memTables int64   // the bytes allowed for those of the open stores
 	unreserve func()
 }
 
@@ -29,7 +31,7 @@ func (c *blockCache) open(limit int64, memTable uint64) *pebble.Cache {
 		if limit < unlimited {
 			size = max(size, limit/4)
 		}
-		c.room = size + 64<<20 // much more would make Pebble split the cache into shards that no filter fits in
+		c.size, c.room = size, size+64<<20 // much more would make Pebble split the cache into shards that no filter fits in
 		c.cache, c.unreserve = pebble.NewCache(size+c.room), func() {}
 	}
 	c.allow(int64(memTable))
@@ -46,8 +48,17 @@ func (c *blockCache) close(memTable uint64) {
 	}
 }
 
+// yield gives up a part of the room for blocks, in place of the last such part.
+func (c *blockCache) yield(part float64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.yielded = part; c.cache != nil {
+		c.allow(0)
+	}
+}
+
 func (c *blockCache) allow(memTable int64) {
 	c.memTables += (maxMemTables - 1) * memTable
 	c.unreserve()
-	c.unreserve = c.cache.Reserve(int(max(c.room-c.memTables, 0)))
+	c.unreserve = c.cache.Reserve(int(max(c.room-c.memTables, 0) + int64(c.yielded*float64(c.size))))
 }

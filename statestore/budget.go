@@ -46,7 +46,8 @@ func (u *usage) total() int64  { return u[cached].Load() + u[filters].Load() + u
 //
 // A budget of 0 is for tests. It evicts everything after each epoch, and makes every step small.
 type Budget struct {
-	limit     atomic.Int64
+	size      atomic.Int64 // what writes may take before they fail
+	limit     atomic.Int64 // what eviction aims at: size, or a smaller share
 	used      usage
 	operators atomic.Int64 // len(shares)
 	reading   atomic.Bool  // the block cache is in use
@@ -68,9 +69,23 @@ func NewBudget(limitBytes int64) *Budget {
 }
 
 // SetLimit changes the size of the budget, but not that of the block cache of open stores.
-func (b *Budget) SetLimit(bytes int64) { b.limit.Store(min(bytes, unlimited)) }
+func (b *Budget) SetLimit(bytes int64) {
+	b.size.Store(min(bytes, unlimited))
+	b.limit.Store(min(bytes, unlimited))
+}
 
-// MemoryBytes returns the memory that all stores use, and the limit.
+// SetShare makes the stores evict, and shrinks their block cache, as if the budget had only that many bytes. It is
+// for budgets that divide some memory among them. It fails no write: what cannot be evicted may still take the
+// whole budget.
+func (b *Budget) SetShare(bytes int64) {
+	size := b.size.Load()
+	share := min(max(bytes, 1), size)
+	if b.limit.Swap(share) != share {
+		b.blocks.yield(1 - float64(share)/float64(size))
+	}
+}
+
+// MemoryBytes returns the memory that all stores use, and the limit or the share.
 func (b *Budget) MemoryBytes() (used, limit int64) { return b.used.total(), b.limit.Load() }
 
 // tableBytes returns the part of the budget that the block cache leaves.
@@ -138,7 +153,7 @@ func (b *Budget) fairLevel() int64 {
 
 // check returns an error if memory of a kind may not grow to what it is.
 func (b *Budget) check(operator string, h holding, overdraws bool) error {
-	switch used, limit := b.MemoryBytes(); {
+	switch used, limit := b.used.total(), b.size.Load(); {
 	case h == resident && limit > 0 && b.used[resident].Load() > max(limit, leastResident):
 		return b.exceeded(operator, "the tables of custom operators, which cannot spill, take", b.used[resident].Load(), limit, "open them with View.Paged")
 	case used > 2*limit+overdraft && !overdraws:

@@ -123,7 +123,7 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("state directory %s: %w", o.Dir, err)
 	}
 	s := &Store{lock: lock, fs: o.FS, dir: o.Dir, total: o.Identity.Partitions, memTable: o.MemTableBytes, owned: map[int32]*Task{},
-		health: newHealth(o.Logger, o.Fatal), budget: o.Budget, blocks: o.Budget.blocks.open(o.Budget.limit.Load(), o.MemTableBytes)}
+		health: newHealth(o.Logger, o.Fatal), budget: o.Budget, blocks: o.Budget.blocks.open(o.Budget.size.Load(), o.MemTableBytes)}
 	if err := s.open(o); err != nil {
 		s.budget.blocks.close(s.memTable)
 		return nil, errors.Join(err, lock.Close())
@@ -164,6 +164,8 @@ func (s *Store) databaseOptions() *pebble.Options {
 	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
 	o.Experimental.ReadSamplingMultiplier = -1          // random reads would trigger compactions without end
 	o.Experimental.EnableColumnarBlocks = inVirtualTime // otherwise blocks of rows, which are cheaper to write and to open
+	// The default scheduler looks ten times a second whether more compactions may run at once. Here it is always one.
+	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	o.Local.ReadaheadConfig = objstorageprovider.NewReadaheadConfig()
 	o.Local.ReadaheadConfig.Set(objstorageprovider.FadviseSequential, objstorageprovider.NoReadahead) // sorted seeks look like a scan
 	o.L0CompactionThreshold, o.LBaseMaxBytes = 16, 1<<30                                              // each eviction overlaps all others, so eight are merged at once

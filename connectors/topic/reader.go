@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/tracecontext"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 	"github.com/millrace/millrace/operators/columnar"
@@ -126,12 +127,12 @@ func (r *reader) nextFetch(ctx context.Context) (*client.Fetched, error) {
 	if got, ok, err := r.cursor.TryNext(); ok {
 		return got, wrapError(err)
 	}
-	wait, cancel := context.WithTimeout(ctx, connectors.Linger)
+	linger, cancel := context.WithTimeout(ctx, wait.ToTick(connectors.Linger))
 	defer cancel()
 	began := time.Now()
-	got, err := r.cursor.Next(wait)
+	got, err := r.cursor.Next(linger)
 	r.out.Waited += time.Since(began)
-	if err != nil && wait.Err() != nil {
+	if err != nil && linger.Err() != nil {
 		return nil, ctx.Err()
 	}
 	return got, wrapError(err)

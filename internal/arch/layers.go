@@ -38,6 +38,7 @@ var Layers = []Placement{
 	{"cli/internal/recordfmt", 85},
 	{"cli/internal/tokenfile", 85},
 	{"cli/internal/watch", 85},
+	{"cli/internal/memory", 85},
 
 	{"internal/embedded", 83},
 	{"internal/launch", 82},

@@ -25,11 +25,13 @@ const (
 // Kafka always sends the first batch whole; the cap is for brokers that do not.
 const maxPartitionBytes = 256 << 20
 
+const defaultMaxWait = 100 * time.Millisecond
+
 // FetcherOptions configures a Fetcher; the zero value reads uncommitted.
 type FetcherOptions struct {
 	Isolation Isolation
 	// MaxWait is how long a broker waits for data before it sends an empty response;
-	// default 100 ms. It also bounds the delay before a new cursor's first fetch.
+	// default 100 ms, and a second once nothing has arrived for a while. It also bounds the delay before a new cursor's first fetch.
 	MaxWait time.Duration
 	// PartitionMaxBytes limits one partition's data in a response; default 1 MiB.
 	PartitionMaxBytes int32
@@ -44,7 +46,7 @@ type FetcherOptions struct {
 }
 
 func (o *FetcherOptions) defaults() {
-	o.MaxWait = cmp.Or(o.MaxWait, 100*time.Millisecond)
+	o.MaxWait = cmp.Or(o.MaxWait, defaultMaxWait)
 	o.PartitionMaxBytes = cmp.Or(o.PartitionMaxBytes, 1<<20)
 	o.MaxBytes = cmp.Or(o.MaxBytes, 16<<20)
 	o.BufferBytes = cmp.Or(o.BufferBytes, 64<<20)

@@ -20,6 +20,13 @@ import (
 // space. It is short because that cursor cannot be fetched until the poll returns.
 const pollWithWaiters = 5 * time.Millisecond
 
+// A loop that has had idleAfter empty responses in a row asks less often. Records still end its fetch at once, but
+// a new cursor waits for it, so a change in their number starts the count again.
+const (
+	idleAfter   = 30
+	idleMaxWait = time.Second // less than staleAfter
+)
+
 // maxSharedPartitions is how many partitions may share one response's memory. Beyond it
 // each gets a copy, so that the slowest does not pin megabytes for a few records.
 const maxSharedPartitions = 8
@@ -30,6 +37,8 @@ type fetchLoop struct {
 	broker int32
 	wake   wait.Signal
 	turn   int // rotates the partitions, so that MaxBytes starves none
+	quiet  int // responses in a row without records
+	asked  int // partitions in the last request
 }
 
 // fetching is a cursor's state at the time a fetch was sent.
@@ -90,13 +99,12 @@ func (l *fetchLoop) build() (*kmsg.FetchRequest, []fetching) {
 	l.turn = (l.turn + 1) % len(mine)
 	mine = append(mine[l.turn:len(mine):len(mine)], mine[:l.turn]...)
 
-	wait := l.f.o.MaxWait
-	if waiting {
-		wait = min(wait, pollWithWaiters)
+	if len(mine) != l.asked {
+		l.quiet, l.asked = min(l.quiet, 1), len(mine)
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID = -1
-	req.MaxWaitMillis = int32(wait.Milliseconds())
+	req.MaxWaitMillis = int32(l.maxWait(waiting).Milliseconds())
 	req.MinBytes = 1
 	req.MaxBytes = l.f.o.MaxBytes
 	req.IsolationLevel = int8(l.f.o.Isolation)
@@ -108,6 +116,20 @@ func (l *fetchLoop) build() (*kmsg.FetchRequest, []fetching) {
 		appendPartition(req, c)
 	}
 	return req, parts
+}
+
+// maxWait returns how long the broker may hold the next fetch. waiting is set if a cursor lacks buffer space.
+func (l *fetchLoop) maxWait(waiting bool) time.Duration {
+	longest := l.f.o.MaxWait
+	switch {
+	case waiting || longest < 0:
+		return min(longest, pollWithWaiters)
+	case l.quiet == 0:
+		return longest
+	case l.quiet >= idleAfter && longest == defaultMaxWait:
+		longest = idleMaxWait
+	}
+	return min(longest, wait.ToTick(longest)+time.Millisecond) // rounded up, or the fetch would end just before its tick
 }
 
 func comparePartitions(a, b TopicPartition) int {
@@ -159,6 +181,9 @@ func (l *fetchLoop) deliver(resp *kmsg.FetchResponse, parts []fetching, pool rec
 	received := 0
 	for _, a := range answers {
 		received += len(a.RecordBatches)
+	}
+	if l.quiet++; received > 0 {
+		l.quiet = 0
 	}
 	for _, p := range parts {
 		var got *Fetched

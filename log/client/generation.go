@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // countEvery is how often the group leader checks for new partitions.
@@ -122,14 +124,12 @@ func (g *Group) endHeartbeats() {
 
 // heartbeats runs until ctx ends or the member is out of the group.
 func (g *Group) heartbeats(ctx context.Context, gen *Generation) {
-	tick := time.NewTicker(g.o.Heartbeat)
-	defer tick.Stop()
 	answered, counted := time.Now(), time.Now()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(wait.ToTick(g.o.Heartbeat)):
 		}
 		err := g.heartbeat(ctx, gen, time.Until(answered.Add(g.o.SessionTimeout)))
 		switch {

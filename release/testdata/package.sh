@@ -26,6 +26,7 @@ prints millrace bash -c '. /usr/share/bash-completion/completions/millrace; comp
 manual=/usr/share/doc/millrace
 ls $manual/docs/{README.md,guide/tutorial.md,grafana/millrace.json,prometheus/alerts.yml,systemd/pipeline.env} $manual/LICENSE
 prints "ExecStart=/usr/bin/millrace run" cat /usr/lib/systemd/system/millrace-pipeline@.service
+prints "ExecStart=/usr/bin/millrace run" cat /usr/lib/systemd/system/millrace-pipelines.service
 millrace test $manual/examples/revenue
 
 # The example runs for an ordinary user.
@@ -49,6 +50,7 @@ test "$(cat systemctl.log)" = $'daemon-reload\ntry-restart millrace.service'
 prints "remains in /var/lib/millrace" remove_package
 prints "disable --now millrace.service" cat systemctl.log
 prints "stop millrace-pipeline@" cat systemctl.log
+prints "millrace-pipelines.service" cat systemctl.log
 test -z "$(find /usr/bin /usr/lib/systemd /usr/share -maxdepth 3 -name '*millrace*')"
 
 # The next installation finds the data, and the password still fits.

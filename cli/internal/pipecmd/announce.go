@@ -10,10 +10,11 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/wait"
 )
 
-// roleEvery is how often a run on a shared log looks at this worker's role.
-const roleEvery = 100 * time.Millisecond
+// roleEvery is how often a run on a shared log looks at this worker's role. A folder has many to look at.
+const roleEvery, folderRoleEvery = 100 * time.Millisecond, time.Second
 
 // announce prints what runs where and, the first time, the console's link. --quiet omits the
 // link too, except with --keep-open.
@@ -41,8 +42,11 @@ func (r *runner) announce(g *dsl.Graph, p *engine.Pipeline, worker string) (stop
 	if f.quiet || !shared {
 		return func() bool { return false }
 	}
-	was, hadShares := "", false
-	stopWatching := watchRole(p, func(role engine.Role) {
+	was, hadShares, interval := "", false, roleEvery
+	if f.folder {
+		interval = folderRoleEvery
+	}
+	stopWatching := watchRole(p, interval, func(role engine.Role) {
 		hadShares = hadShares || role.Of > 1 || role.Why != ""
 		if len(role.Shards) == 0 && role.Why == "" && (hadShares || g.Options.Workers > 1) {
 			return // it is between two roles, or leaving
@@ -94,7 +98,7 @@ func describeShare(role engine.Role) string {
 
 // watchRole keeps passing p's role to seen, until stop returns. A worker has no role
 // while it starts, or loads the state of a shard.
-func watchRole(p *engine.Pipeline, seen func(engine.Role)) (stop func()) {
+func watchRole(p *engine.Pipeline, interval time.Duration, seen func(engine.Role)) (stop func()) {
 	look := func() {
 		status, role := p.Status(), p.Role()
 		standby := len(role.Shards) == 0 && (status == engine.StatusStandby || status == engine.StatusStarting && role.Why != "")
@@ -106,7 +110,7 @@ func watchRole(p *engine.Pipeline, seen func(engine.Role)) (stop func()) {
 			seen(role)
 		}
 	}
-	stopLooking := every(roleEvery, look)
+	stopLooking := every(interval, look)
 	return func() {
 		stopLooking()
 		look()
@@ -118,9 +122,9 @@ func every(interval time.Duration, do func()) (stop func()) {
 	done := make(chan struct{})
 	var ticking sync.WaitGroup
 	ticking.Go(func() {
-		for tick := time.Tick(interval); ; {
+		for {
 			select {
-			case <-tick:
+			case <-time.After(wait.ToTick(interval)):
 				do()
 			case <-done:
 				return

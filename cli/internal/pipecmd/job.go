@@ -39,7 +39,6 @@ type job struct {
 	fallback   *version        // the version that ran until this one replaced it, or nil
 	subjects   *watch.Subjects // nil unless the next version starts without them
 	everOpened atomic.Bool
-	refused    atomic.Bool // the log holds a refusal of a later version
 
 	mu      sync.Mutex
 	current *version
@@ -81,17 +80,16 @@ func (s *supervisor) keep(ctx context.Context, j *job) {
 			return
 		case last.err != nil && fallback != nil && !last.started && !settled:
 			s.refuse(ctx, v, last.err, fallback)
-			j.refused.Store(true)
 			v = fallback
 		case last.err != nil && s.flags.folder && retryCanHelp(last.err):
-			s.fail(ctx, j, last, fmt.Sprintf("starting again in %v", delay))
+			s.fail(j, last, fmt.Sprintf("starting again in %v", delay))
 			if !s.pause(ctx, j, delayed, func() bool { return wait.For(ctx, delay) == nil }) {
 				return
 			}
 			delay = min(2*delay, maxDelay)
 		default:
 			if last.err != nil {
-				s.fail(ctx, j, last, "it stays stopped until SIGHUP")
+				s.fail(j, last, "it stays stopped until SIGHUP")
 			}
 			if !s.rest(ctx, j) {
 				return
@@ -118,12 +116,9 @@ func retryCanHelp(err error) bool {
 }
 
 // fail reports a pipeline's failure, unless the process is about to end with it. next says what follows in a folder.
-func (s *supervisor) fail(ctx context.Context, j *job, last outcome, next string) {
+func (s *supervisor) fail(j *job, last outcome, next string) {
 	if f := s.flags; f.folder || f.watch || f.keepOpen && j.everOpened.Load() {
 		s.printFailure(j.version(), last.err, next)
-	}
-	if !last.opened { // otherwise its worker has written it to the log
-		s.record(ctx, j.version().name, last.err)
 	}
 }
 

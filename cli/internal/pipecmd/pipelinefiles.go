@@ -17,7 +17,8 @@ import (
 
 // pipelineText recognizes a pipeline by its name or, if that is missing, by a sink with an input.
 // The keys alone would not do: Benthos has a mapping named pipeline, and Vector has sinks.
-var pipelineText = regexp.MustCompile(`(?m)^["']?pipeline["']?[ \t]*:[ \t]*[^\s#{\[&]|^sinks:(?s:.*)\bfrom:`)
+var pipelineText = regexp.MustCompile(`(?m)^["']?pipeline["']?[ \t]*:[ \t]*[^\s#{\[&]|^sinks:(?s:.*)\bfrom:|` +
+	`\A(?:\s|#.*|---)*\{\s*["']?pipeline["']?\s*:\s*[^\s{\[]`) // in flow style
 
 // pipelineFiles expands folders recursively to the pipeline files in them.
 func pipelineFiles(args []string) ([]string, error) {

@@ -56,7 +56,15 @@ func (s *supervisor) reload(ctx context.Context, force bool) {
 		s.term.PrintError("rejected", fmt.Errorf("all pipelines stay as they are: %w", err))
 		return
 	}
+	for name := range s.refusals.Range {
+		s.refusals.Store(name, false)
+	}
 	steps := s.apply(ctx, files, force)
+	for name := range s.refusals.Range {
+		if s.refusals.CompareAndDelete(name, false) {
+			s.record(ctx, name.(string), nil)
+		}
+	}
 	if ctx.Err() != nil || s.flags.watch && !s.flags.folder {
 		return
 	}
@@ -155,9 +163,6 @@ func (s *supervisor) update(ctx context.Context, old *job, v *version, force boo
 	same := v.err == nil && v.path == was.path && bytes.Equal(v.text, was.text) && !force
 	switch {
 	case same && (phase == running || last.err == nil):
-		if old.refused.Swap(false) {
-			s.record(ctx, was.name, nil)
-		}
 		return old, unchanged
 	case same: // it has failed
 		old.stop()
@@ -172,7 +177,6 @@ func (s *supervisor) update(ctx context.Context, old *job, v *version, force boo
 	}
 	if err != nil {
 		s.refuse(ctx, v, err, was)
-		old.refused.Store(true)
 		return old, refused
 	}
 	if old.stop(); ctx.Err() != nil {
@@ -257,10 +261,6 @@ func (s *supervisor) refuse(ctx context.Context, v *version, why error, kept *ve
 	if kept != nil {
 		s.term.Warn("notice", "the change was not applied; keeping the previous version of "+name)
 	}
+	s.refusals.Store(name, true)
 	s.record(ctx, name, recorded)
-}
-
-// record notes a failure that no worker has seen. nil withdraws it.
-func (s *supervisor) record(ctx context.Context, pipeline string, failure error) {
-	s.term.Logger().DebugContext(ctx, "the pipeline's last error has changed", "pipeline", pipeline, "error", failure)
 }

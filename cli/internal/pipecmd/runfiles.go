@@ -21,12 +21,13 @@ import (
 
 // version is a pipeline file as it was read at one moment.
 type version struct {
-	path   string
-	text   []byte
-	name   string     // of the pipeline; for an invalid file a guess, or ""
-	graph  *dsl.Graph // nil if the file is invalid
-	policy *engine.StatePolicy
-	err    error // why it cannot run
+	path     string
+	absolute string // "" for a stream
+	text     []byte
+	name     string     // of the pipeline; for an invalid file a guess, or ""
+	graph    *dsl.Graph // nil if the file is invalid
+	policy   *engine.StatePolicy
+	err      error // why it cannot run
 }
 
 // fileSet is the argument of run: one pipeline file, or those of a folder.
@@ -110,6 +111,9 @@ var nameLine = regexp.MustCompile(`(?m)^["']?pipeline["']?[ \t]*:[ \t]*["']?([a-
 
 func (s *fileSet) readFile(path string) *version {
 	v := &version{path: path}
+	if !s.stream {
+		v.absolute, _ = filepath.Abs(path) // the pipeline's status does without
+	}
 	if v.text, v.graph, v.err = pipefile.Read(s.term, path); v.err == nil {
 		v.name = v.graph.Name
 		v.policy, v.err = readAllowed(path)

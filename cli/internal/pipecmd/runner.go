@@ -11,6 +11,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/millrace/millrace/cli/internal/memory"
 	"github.com/millrace/millrace/cli/internal/nodecmd"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
@@ -26,7 +27,8 @@ type runner struct {
 	term      *term.Terminal
 	flags     *runFlags
 	tracing   trace.TracerProvider // nil unless the environment configures an exporter
-	temporary bool                 // the log ends with the run
+	memory    *memory.Pool
+	temporary bool // the log ends with the run
 
 	// Set by open.
 	cluster  client.Cluster
@@ -94,8 +96,8 @@ func (r *runner) connect(ctx context.Context) error {
 	return err
 }
 
-// dial returns the log for one pipeline. Those of a folder each get a connection to the brokers, which
-// answer a connection's requests in order: one pipeline's wait for records would hold up all others.
+// dial returns the log for one pipeline. Those of a folder each get a connection to the brokers: joining a
+// group blocks a connection, and canceling a request closes it.
 func (r *runner) dial(ctx context.Context) (_ client.Cluster, hangUp func(), err error) {
 	if !r.flags.folder || r.flags.remote.Brokers == "" {
 		return r.cluster, func() {}, nil

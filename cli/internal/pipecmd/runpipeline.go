@@ -27,37 +27,45 @@ type outcome struct {
 	backlog bool // rows of a sink still wait in the log
 }
 
-// execute runs one pipeline until it ends or ctx does, and prints its summary.
+// execute runs one pipeline until it ends or ctx does, and prints its summary. A failure is in the log too.
 func (r *runner) execute(ctx context.Context, v *version, subjects *watch.Subjects) outcome {
-	cluster, hangUp, err := r.dial(ctx)
-	if err != nil && ctx.Err() != nil {
-		return outcome{}
-	} else if err != nil {
+	unopened := func(err error) outcome {
+		if ctx.Err() != nil {
+			return outcome{}
+		}
+		r.record(ctx, v.name, err)
 		return outcome{err: err}
+	}
+	cluster, hangUp, err := r.dial(ctx)
+	if err != nil {
+		return unopened(err)
 	}
 	defer hangUp()
 	worker, err := launch.ClaimWorker(v.graph, r.flags.data, r.flags.worker, func(notice string) { r.term.Warn("notice", r.about(v.name, notice)) })
 	if err != nil {
-		return outcome{err: err}
+		return unopened(err)
 	}
 	defer worker.Release()
 	o := r.engineOptions(v)
 	o.Cluster, o.Worker = cluster, worker.Name
 	if o.Services, err = r.services(o, subjects); err != nil {
-		return outcome{err: err}
+		return unopened(err)
 	}
 	o.Graph = pipefile.ForState(ctx, r.term, o)
+	share := r.memory.Join(v.graph.Options.StateMemory)
+	defer share.Leave()
+	o.StateBudget = share.Budget
 	p, err := engine.Open(o)
 	if err != nil {
 		return outcome{err: err}
 	}
+	share.Follow(func() int64 { return rowsRead(p.Stats()) })
 	return r.drive(ctx, o, p, worker)
 }
 
 // drive runs an open pipeline in view of the terminal and the console, and closes it.
 func (r *runner) drive(ctx context.Context, o engine.Options, p *engine.Pipeline, worker *launch.Worker) outcome {
 	f, g, began := r.flags, o.Graph, time.Now()
-	defer limitHeap(g.Options.StateMemory)()
 	ended := r.admin.Show(g, p)
 	announced := r.announce(g, p, worker.Name)
 	stopProgress := showProgress(r.term, p, began, f.quiet || f.folder)
@@ -97,7 +105,7 @@ func (r *runner) engineOptions(v *version) engine.Options {
 	return engine.Options{
 		Graph: v.graph, Cluster: r.cluster, StateDir: launch.StateDir(f.data, v.graph), Stdout: stdout, Console: r.admin.Address(),
 		Principal: f.principal(), Parallelism: f.parallelism, Epoch: f.epoch, SessionTimeout: f.session, AtLeastOnce: f.state.atLeastOnce,
-		State: v.policy, Logger: r.term.Logger(), TracerProvider: r.tracing,
+		File: v.absolute, State: v.policy, Logger: r.term.Logger(), TracerProvider: r.tracing,
 	}
 }
 
@@ -111,6 +119,24 @@ func (r *runner) services(o engine.Options, subjects *watch.Subjects) (launch.Se
 		return launch.Services{registry, connectors.TemporaryLog{}}, err
 	}
 	return launch.Services{registry}, err
+}
+
+// recordTimeout bounds the report of a failure to the log, which may itself be what has failed.
+const recordTimeout = 5 * time.Second
+
+// record writes a failure that no worker has seen to the log, for consoles and `pipeline list`. nil withdraws a refusal.
+func (r *runner) record(ctx context.Context, pipeline string, failure error) {
+	if pipeline == "" {
+		return
+	}
+	if failure != nil {
+		failure = errors.New(r.term.Redact(failure.Error()))
+	}
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	if err := engine.ReportFailure(ctx, r.cluster, pipeline, failure); err != nil {
+		r.term.Logger().Info("could not write the pipeline's status to the log", "pipeline", pipeline, "error", err)
+	}
 }
 
 // about names the pipeline in a message, if the process can have several.

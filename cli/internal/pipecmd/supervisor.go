@@ -28,7 +28,8 @@ type supervisor struct {
 	hangups     <-chan os.Signal
 	fromScratch bool // --watch with neither --data nor --brokers
 
-	latest atomic.Pointer[[]*version] // the files as they were last read
+	refusals sync.Map                   // by pipeline with a refusal in the log: whether that is from the last reload or later
+	latest   atomic.Pointer[[]*version] // the files as they were last read
 
 	jobs     []*job
 	rejected int         // files that the last reload has refused and that have no job
@@ -45,6 +46,7 @@ func (s *supervisor) run(ctx context.Context, first []*version) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	saved := wait.NewSignal()
+	watching.Go(func() { s.memory.Run(ctx) })
 	watching.Go(func() {
 		for s.files.saves != nil && s.files.saves.Wait(ctx) {
 			saved.Notify()

@@ -224,6 +224,8 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 	}
 	if drained != s.drained.Load() {
 		s.drained.Store(drained)
+	} else if rd.AtEnd && !s.dirty.Load() && !s.spread {
+		return nil // an idle split has no news for the coordinator
 	}
 	s.wakeup.Notify()
 	return nil

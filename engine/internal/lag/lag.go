@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 const (
@@ -84,14 +85,12 @@ func (m *Meter) Track(splits map[connectors.Split]Progress) {
 // It calls outage with the cause while the source keeps failing, and with nil whenever it answers.
 func (m *Meter) Run(ctx context.Context, outage func(cause error)) {
 	defer m.Track(nil)
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
 	var failing time.Time // since when
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(wait.ToTick(interval)):
 		case <-m.wake:
 		}
 		if failing.IsZero() {

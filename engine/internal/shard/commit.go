@@ -35,14 +35,14 @@ func (s *Shard) CommitIfNeeded(ctx context.Context, acks *dataflow.Acks) error {
 	if err != nil {
 		return err
 	}
-	if !corrected && !s.needsCommit(acks) {
+	if s.open.afterEmpty = !corrected && !s.needsCommit(acks) && !s.timeNeedsCommit(ctx, acks); s.open.afterEmpty {
 		s.commitLedgers() // they may have been written without a change
 		return nil
 	}
 	if err := s.commit(ctx, acks); err != nil {
 		return err
 	}
-	s.failures = 0
+	s.failures, s.lastCommit = 0, lastCommit{time.Now(), s.Progress.RowsOut()}
 	s.endIsolation()
 	return nil
 }
@@ -53,14 +53,35 @@ func (s *Shard) endIsolation() {
 	s.txn.rejected.clear()
 }
 
-// needsCommit reports whether the epoch changed anything, or the last one needs to be recorded anew.
+// needsCommit reports whether the epoch changed anything but watermarks, or the last one needs to be recorded anew.
 func (s *Shard) needsCommit(acks *dataflow.Acks) bool {
 	if s.Spread() || s.Unfinished() || len(acks.Unfinished)+len(acks.Entered) > 0 || s.commitWanted() {
 		return true
 	}
 	return acks.Changed || s.txn.uncommitted.Load() > 0 || s.Last.NeedsCommit() || slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
 		at := s.Last.Position(r.Node, r.Split.ID)
-		return r.Rows > 0 || len(r.Marks) > 0 || !bytes.Equal(at.Position, r.Position) || r.Watermark > at.WatermarkOrMin()
+		return r.Rows > 0 || len(r.Marks) > 0 || !bytes.Equal(at.Position, r.Position)
+	})
+}
+
+// commitTimeEvery is how often a shard commits watermarks that have moved without any effect.
+const commitTimeEvery = time.Minute
+
+// lastCommit is what timeNeedsCommit knows of the last epoch that committed.
+type lastCommit struct {
+	at      time.Time
+	rowsOut int64
+}
+
+// timeNeedsCommit reports whether an epoch must commit for its watermarks alone.
+//
+// Those of idle splits follow the clock, which would cost a transaction every second for ever. As long as that has
+// changed no state and emitted no row, nobody can tell if a crash takes it back: windows only close that much later.
+func (s *Shard) timeNeedsCommit(ctx context.Context, acks *dataflow.Acks) bool {
+	due := s.stopped(ctx) || s.Progress.RowsOut() != s.lastCommit.rowsOut || time.Since(s.lastCommit.at) >= commitTimeEvery
+	return slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
+		at := s.Last.Position(r.Node, r.Split.ID)
+		return r.Watermark > at.WatermarkOrMin() && (due || r.Ended || r.Released)
 	})
 }
 

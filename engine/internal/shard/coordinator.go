@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/state"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -30,6 +31,7 @@ type openEpoch struct {
 	inDoubt     *pendingCommit // set if its commit has an unknown outcome
 	unannounced bool           // it has committed, but the tasks have not been told
 	sweeping    bool           // it has tombstones or corrections to write, even without input
+	afterEmpty  bool           // the epoch before it had nothing to commit
 }
 
 // Run runs one generation: epochs until the input ends, the run is stopped, or the first failure.
@@ -198,6 +200,9 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 	defer longest.Stop()
 	quick := time.NewTimer(max(s.times.shortestEpoch(s.Plan.Graph.Options.EpochMin), s.lockstep.shortestEpoch()))
 	defer quick.Stop()
+	if s.open.afterEmpty {
+		longest.Reset(wait.ToTick(s.EpochMax))
+	}
 	early := false // the minimum epoch duration has passed
 	var memory epochMemory
 	var leaving <-chan struct{}

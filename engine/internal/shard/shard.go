@@ -113,8 +113,9 @@ type Shard struct {
 	stopSeen         time.Time // see stoppedFor
 	times            commitTimes
 	releasedAdvanced time.Time // see advanceReleased
-	failures         int       // since the last commit
-	outOfRange       uint64    // the last epoch in which an offset was not in the log
+	lastCommit       lastCommit
+	failures         int    // since the last commit
+	outOfRange       uint64 // the last epoch in which an offset was not in the log
 }
 
 // New returns a shard without sources and sinks.

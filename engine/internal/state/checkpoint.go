@@ -66,21 +66,28 @@ const (
 	maxCheckpointLag = 6
 )
 
+// idleCheckpointEvery spaces the checkpoints while nothing commits. They only keep the last one from expiring.
+const idleCheckpointEvery = 10 * time.Minute
+
 // ScheduleCheckpoint decides whether the tasks begin a checkpoint after this epoch. They must be paused.
 //
 // Memory is no reason for one, since eviction writes what it must. A checkpoint only keeps the changelog's
 // tail short, so its slices grow if it is still running when the next is due.
 func (b *Backend) ScheduleCheckpoint() {
 	every := b.Plan.Graph.Options.Checkpoint
+	epoch := b.Last.Number.Load()
+	if every > 0 && b.checkpointed == epoch+1 {
+		every = max(every, idleCheckpointEvery)
+	}
 	due := every > 0 && time.Since(b.lastCheckpoint) >= every
 	if b.checkpointDue.Store(due); !due {
 		return
 	}
-	b.lastCheckpoint = time.Now()
+	b.lastCheckpoint, b.checkpointed = time.Now(), epoch+1
 	lag := b.checkpointLag.Load() - 1
 	for _, k := range b.states {
 		if slices.ContainsFunc(k.tasks, (*statestore.Task).Checkpointing) {
-			lag = b.checkpointLag.Load() + 1
+			lag, b.checkpointed = b.checkpointLag.Load()+1, 0
 		}
 	}
 	b.checkpointLag.Store(min(max(lag, 0), maxCheckpointLag))

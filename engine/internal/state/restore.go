@@ -35,7 +35,7 @@ func (b *Backend) Load(ctx context.Context) (err error) {
 	if err := b.acquire(ctx); err != nil {
 		return err
 	}
-	b.lastCheckpoint = time.Now()
+	b.lastCheckpoint, b.checkpointed = time.Now(), 0
 	if err := b.findEnds(ctx); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,6 +19,7 @@ type StoresOptions struct {
 	Dir    string
 	Plan   *plan.Plan
 	Logger *slog.Logger
+	Budget *statestore.Budget // default one of options.state_memory
 }
 
 // Stores is a worker's state directory and memory budget, which its shards and its follower share. It has a
@@ -53,7 +55,7 @@ type store struct {
 func NewStores(o StoresOptions) *Stores {
 	options := o.Plan.Graph.Options
 	s := &Stores{
-		options: o, budget: statestore.NewBudget(options.StateMemory), open: map[string]*store{},
+		options: o, budget: cmp.Or(o.Budget, statestore.NewBudget(options.StateMemory)), open: map[string]*store{},
 		slots: make([]slot, options.StatePartitions), changed: make(chan struct{}), temporaryUsers: map[*Backend]bool{},
 	}
 	s.breakage.Store(newBreakage())
@@ -98,7 +100,7 @@ func (s *Stores) store(name string, identity statestore.Identity) (*store, error
 		return nil, err
 	}
 	opened, err := statestore.Open(statestore.Options{
-		FS: o.FS, Dir: dir, Logger: o.Logger, MemTableBytes: memTableBytes(o.Plan), Budget: s.budget, Identity: identity, Supersede: true,
+		FS: o.FS, Dir: dir, Logger: o.Logger, MemTableBytes: memTableBytes(o.Plan, s.limit()), Budget: s.budget, Identity: identity, Supersede: true,
 	})
 	if err != nil {
 		return nil, err
@@ -116,7 +118,13 @@ func (s *Stores) discard(name string) error {
 	return errors.Join(st.flush.close(), st.Close())
 }
 
+// limit returns the budget's present size.
+func (s *Stores) limit() int64 {
+	_, limit := s.budget.MemoryBytes()
+	return limit
+}
+
 // memTableBytes returns the size of a store's write buffers. It has up to four, on top of the budget.
-func memTableBytes(p *plan.Plan) uint64 {
-	return uint64(min(max(p.Graph.Options.StateMemory/64/int64(max(len(p.Stages), 1)), 1<<20), 8<<20))
+func memTableBytes(p *plan.Plan, budget int64) uint64 {
+	return uint64(min(max(budget/64/int64(max(len(p.Stages), 1)), 1<<20), 8<<20))
 }

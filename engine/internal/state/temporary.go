@@ -23,8 +23,9 @@ func (b *Backend) TemporaryDir() string {
 
 // NewBag returns a bag that spills to a temporary directory, beyond an eighth of the budget.
 func (b *Backend) NewBag() *statestore.Bag {
+	_, limit := b.Memory()
 	return statestore.NewBag(statestore.Options{
-		FS: b.FS, Dir: b.TemporaryDir(), Logger: b.Logger, MemoryBytes: b.Plan.Graph.Options.StateMemory / 8, MemTableBytes: memTableBytes(b.Plan),
+		FS: b.FS, Dir: b.TemporaryDir(), Logger: b.Logger, MemoryBytes: limit / 8, MemTableBytes: memTableBytes(b.Plan, limit),
 	})
 }
 

@@ -1,4 +1,4 @@
-package pipecmd
+package memory
 
 import (
 	"math"
@@ -18,6 +18,7 @@ const heapAllowance = 56 << 20
 var heapTarget struct {
 	sync.Mutex
 	stateBytes int64 // the sum of their budgets
+	pace       pace
 }
 
 // usesCgo reports whether Pebble allocates its block cache outside the Go heap.
@@ -31,27 +32,46 @@ var userLimitsHeap = sync.OnceValue(func() bool {
 	return os.Getenv("GOMEMLIMIT") != "" || os.Getenv("GOGC") != "" || debug.SetMemoryLimit(-1) != math.MaxInt64
 })
 
-// limitHeap makes the collector keep the process near a pipeline's state budget until stop is
-// called. Left alone, it lets the heap grow to twice what is live.
-func limitHeap(stateBytes int64) (stop func()) {
+// limitHeap adds to the state budget of the process, and makes the collector keep the process near it. Left
+// alone, the collector lets the heap grow to twice what is live.
+func limitHeap(stateBytes int64) {
 	if userLimitsHeap() {
-		return func() {}
+		return
 	}
-	stateBytes = min(stateBytes, 1<<50) // against overflow
-	adjustHeapLimit(stateBytes)
-	stopAdjusting := every(200*time.Millisecond, func() { adjustHeapLimit(0) })
-	return func() {
-		stopAdjusting()
-		adjustHeapLimit(-stateBytes)
-	}
-}
-
-// adjustHeapLimit adds to the state budget of the process and sets the collector's limit.
-func adjustHeapLimit(stateBytes int64) {
 	heapTarget.Lock()
 	defer heapTarget.Unlock()
 	heapTarget.stateBytes += stateBytes
-	debug.SetMemoryLimit(heapLimit(heapTarget.stateBytes, uncollectableBytes()))
+	debug.SetMemoryLimit(heapLimit(heapTarget.stateBytes, uncollectableBytes(), heapTarget.pace.quiet(time.Now(), allocatedBytes())))
+}
+
+// A process is quiet once it has taken quietTime to allocate quietBytes.
+const (
+	quietTime  = 3 * time.Second
+	quietBytes = 8 << 20
+)
+
+// pace follows how fast the process allocates.
+type pace struct {
+	since     time.Time
+	allocated int64 // until then
+	wasQuiet  bool
+}
+
+// quiet takes the bytes allocated so far, and reports whether the process is quiet.
+func (p *pace) quiet(now time.Time, allocated int64) bool {
+	switch {
+	case allocated-p.allocated > quietBytes || p.since.IsZero():
+		*p = pace{now, allocated, false}
+	case now.Sub(p.since) >= quietTime:
+		*p = pace{now, allocated, true}
+	}
+	return p.wasQuiet
+}
+
+func allocatedBytes() int64 {
+	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	metrics.Read(sample)
+	return int64(sample[0].Value.Uint64())
 }
 
 // uncollectableBytes returns what counts against the limit and no collection can free: the live heap,
@@ -67,10 +87,14 @@ func uncollectableBytes() int64 {
 }
 
 // heapLimit stays above what cannot be collected, which an epoch or the built-in log's clients can
-// raise at will. The collector would otherwise run without pause.
-func heapLimit(stateBytes int64, uncollectable int64) int64 {
+// raise at will. The collector would otherwise run without pause. A quiet process has little garbage to
+// collect, so it keeps no room for much.
+func heapLimit(stateBytes, uncollectable int64, quiet bool) int64 {
 	if stateBytes == 0 {
 		return math.MaxInt64
+	}
+	if quiet {
+		return uncollectable + uncollectable/8 + 2*quietBytes
 	}
 	limit := stateBytes + stateBytes/2 + heapAllowance
 	if usesCgo() {

@@ -1,0 +1,170 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/wait"
+)
+
+// commandEnv, if set, makes this program the millrace command.
+const commandEnv = "MILLRACE_BENCH_COMMAND"
+
+// folderYAML is one of the pipelines in the folder, by its number.
+const folderYAML = `pipeline: p%[1]d
+sources:
+  in: {topic: in%[1]d, format: json, schema: {k: string, n: int64, at: timestamp}, event_time: {field: at, out_of_order: 1s}}
+operators:
+  total: {from: in, aggregate: {by: [k], window: {tumbling: 1m}, compute: {sum: sum(n)}}}
+sinks:
+  out: {from: total, topic: out%[1]d, format: json}
+`
+
+// folderCost is what a process takes while its pipelines have no input.
+type folderCost struct {
+	Pipelines int     `json:"pipelines"`
+	Log       string  `json:"log"`  // built-in, which is included, or brokers, which are not
+	Rows      int     `json:"rows"` // that each has processed before
+	Cores     float64 `json:"cores"`
+	RSSBytes  int64   `json:"rss_bytes"` // the most, of a sample each second
+}
+
+// folderRun is the size of a measurement.
+type folderRun struct {
+	pipelines, rows int
+	rest, period    time.Duration // before a measurement, and of it
+}
+
+// idleFolder measures `millrace run FOLDER` from /proc, before and after its pipelines have had rows.
+func idleFolder(ctx context.Context, b *fixture) error {
+	if b.twin != nil || runtime.GOOS != "linux" {
+		return nil
+	}
+	r := folderRun{20, 5000, 35 * time.Second, 30 * time.Second} // the rest outlasts event_time.idle
+	if b.quick {
+		r = folderRun{2, 10, 100 * time.Millisecond, 100 * time.Millisecond}
+	}
+	dir := filepath.Join(b.data, "folder")
+	err := os.MkdirAll(filepath.Join(dir, "pipelines"), 0o755)
+	for i := range r.pipelines {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, "pipelines", fmt.Sprintf("p%d.yaml", i)), fmt.Appendf(nil, folderYAML, i), 0o644))
+	}
+	if err != nil {
+		return err
+	}
+	if err := r.measure(ctx, b.report, dir, "built-in", "--listen", "127.0.0.1:0", "--registry-listen", "none"); err != nil {
+		return err
+	}
+	node, err := startProcess(filepath.Join(dir, "node"))
+	if err != nil {
+		return err
+	}
+	return errors.Join(r.measure(ctx, b.report, dir, "brokers", "--brokers", node.addr), node.stop())
+}
+
+// measure runs the folder in dir on one kind of log.
+func (r folderRun) measure(ctx context.Context, rep *report, dir, log string, flags ...string) (err error) {
+	exe, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	cmd := exec.Command(exe, append([]string{"run", "pipelines", "--data", log, "--admin-listen", "127.0.0.1:0", "--log-format", "json"}, flags...)...)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), commandEnv+"=1")
+	messages, err := cmd.StderrPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return err
+	}
+	defer func() {
+		_ = cmd.Process.Signal(os.Interrupt) // Wait tells if it had ended
+		_, _ = io.Copy(io.Discard, messages)
+		err = errors.Join(err, cmd.Wait())
+	}()
+	brokers, err := awaitRunning(messages, r.pipelines)
+	for _, rows := range []int{0, r.rows} {
+		cost := folderCost{Pipelines: r.pipelines, Log: log, Rows: rows}
+		if err == nil {
+			err = errors.Join(r.feed(ctx, brokers, rows), wait.For(ctx, r.rest))
+		}
+		if err != nil {
+			return err
+		}
+		cost.Cores, cost.RSSBytes, err = sampleProcess(ctx, cmd.Process.Pid, r.period)
+		rep.Folders = append(rep.Folders, cost)
+	}
+	return err
+}
+
+// awaitRunning reads the command's messages until n pipelines run, and returns their brokers.
+func awaitRunning(messages io.Reader, n int) (brokers string, err error) {
+	for in := json.NewDecoder(messages); n > 0; {
+		var m struct{ Event, Level, Msg, Brokers string }
+		switch err := in.Decode(&m); {
+		case err != nil:
+			return "", fmt.Errorf("read the command's messages: %w", err)
+		case m.Level == "ERROR":
+			return "", errors.New(m.Msg)
+		case m.Event == "running":
+			n, brokers = n-1, m.Brokers
+		}
+	}
+	return brokers, nil
+}
+
+// feed writes rows with a thousand keys to each pipeline's input, a thousand to a minute.
+func (r folderRun) feed(ctx context.Context, brokers string, rows int) error {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers), kgo.AllowAutoTopicCreation())
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	var records []*kgo.Record
+	for i := range r.pipelines * rows {
+		row := i % rows
+		value := fmt.Appendf(nil, `{"k":"k%d","n":1,"at":"2026-01-01T00:%02d:00Z"}`, row%1000, row/1000)
+		records = append(records, &kgo.Record{Topic: fmt.Sprintf("in%d", i/rows), Value: value})
+	}
+	return cl.ProduceSync(ctx, records...).FirstErr()
+}
+
+// sampleProcess returns the cores that a process uses during a period, and its largest resident set.
+func sampleProcess(ctx context.Context, pid int, period time.Duration) (cores float64, rssBytes int64, err error) {
+	const ticksPerSecond = 100 // USER_HZ
+	ticks := func() (sum float64) {
+		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+		fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
+		for _, field := range fields[min(11, len(fields)):min(13, len(fields))] { // utime and stime
+			n, _ := strconv.ParseFloat(field, 64)
+			sum += n
+		}
+		return sum
+	}
+	began, before := time.Now(), ticks()
+	for err == nil && time.Since(began) < period {
+		err = wait.For(ctx, min(period, time.Second))
+		kb, _ := strconv.ParseInt(strings.TrimSuffix(procField(fmt.Sprintf("/proc/%d/status", pid), "VmRSS"), " kB"), 10, 64)
+		rssBytes = max(rssBytes, kb<<10)
+	}
+	return (ticks() - before) / ticksPerSecond / time.Since(began).Seconds(), rssBytes, err
+}
+
+func printFolderCosts(w io.Writer, costs []folderCost) {
+	for _, c := range costs {
+		fmt.Fprintf(w, "%-12s %d pipelines, %s, after %d rows each: %.1f %% of a core, resident %.0f MB\n",
+			"folder_idle", c.Pipelines, c.Log, c.Rows, 100*c.Cores, float64(c.RSSBytes)/1e6)
+	}
+}
