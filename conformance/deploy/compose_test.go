@@ -4,7 +4,6 @@ package deploy
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
@@ -31,10 +30,10 @@ func TestCompose(t *testing.T) {
 	for _, name := range append(nodes, "worker") {
 		p.awaitHealthy(name)
 	}
-	p.awaitCommand("node1", "millrace cluster wait --max-wait 2s")
+	p.awaitCommand("node1", "millrace cluster wait --max-wait 15s")
 	p.awaitCommand("node1", "millrace topic create in --partitions 6")
-	password := strings.TrimSpace(read(t, p.dir, "secrets/admin-password"))
-	load := startLoad(t, p.client([]string{"localhost:19091", "localhost:19092", "localhost:19093"}, []byte(read(t, p.dir, "secrets/nodes/ca.pem")), "admin", password))
+	ca, password := []byte(read(t, p.dir, "secrets/nodes/ca.pem")), strings.TrimSpace(read(t, p.dir, "secrets/admin-password"))
+	load := startLoad(t, p.client([]string{"localhost:19091", "localhost:19092", "localhost:19093"}, ca, "admin", password))
 	must(t, os.WriteFile(filepath.Join(p.dir, "pipelines/count.yaml"), []byte(read(t, "testdata/count.yaml")), 0o644))
 
 	for _, name := range []string{"node3", "node2", "node1"} {
@@ -45,20 +44,16 @@ func TestCompose(t *testing.T) {
 		p.start(name)
 		p.awaitHealthy(name)
 	}
-	p.awaitCommand("node1", "millrace cluster wait --max-wait 2s")
+	p.awaitCommand("node1", "millrace cluster wait --max-wait 15s")
 
 	load.finish()
 	p.Await("each row once", load.once("in"))
 	p.Await("each row's copy", load.once("copies"))
 	p.Await("the counts", load.counted("counts"))
-	example := load.reader("page-views")
-	p.Await("the example's results", func() error {
-		if len(example()) == 0 {
-			return errors.New("there are none")
-		}
-		return nil
-	})
-	p.awaitCommand("worker", "millrace pipeline status page_views", "running")
+	p.awaitCommand("worker", "millrace consume page-views --count 1", "views")
+	p.checkLogin("https://localhost:9644/v1/pipelines", ca, basic("admin", password))
+	p.checkLogin("https://localhost:8081/subjects", ca, basic("admin", password))
+	p.checkLogin("https://localhost:9640/v1/pipelines", []byte(read(t, p.dir, "secrets/worker/ca.pem")), "Bearer "+strings.TrimSpace(read(t, p.dir, "secrets/console-token")))
 	p.Services["worker"].process.Stop()
 	p.checkQuiet(password)
 }

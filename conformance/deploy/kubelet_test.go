@@ -23,6 +23,8 @@ type kubelet struct {
 	held   map[string]bool   // names of pods that are not scheduled
 	pods   map[string]*pod   // by name
 	claims map[string]string // directories, by the claim's UID
+
+	misconfigured string // the name of a pod that may refuse its command line
 }
 
 // pod is a pod that runs. Each gets a new machine, and so a new address.
@@ -39,7 +41,7 @@ type pod struct {
 }
 
 func newKubelet(n *namespace) *kubelet {
-	return &kubelet{n, newSite(n.t), map[string]bool{}, map[string]*pod{}, map[string]string{}}
+	return &kubelet{namespace: n, site: newSite(n.t), held: map[string]bool{}, pods: map[string]*pod{}, claims: map[string]string{}}
 }
 
 // await runs the pods until the condition holds.
@@ -73,11 +75,11 @@ func (k *kubelet) sync() {
 		}
 	}
 	k.publishNames()
+	k.refreshVolumes()
 	for _, p := range k.pods {
 		if p.Metadata.DeletionTimestamp != "" {
 			k.terminate(p)
 		} else {
-			k.refreshVolumes(p)
 			k.supervise(p)
 		}
 	}
@@ -128,6 +130,7 @@ func (k *kubelet) supervise(p *pod) {
 		k.setReady(p, k.probe(p, c))
 	case ended && initializing && status == 0:
 		p.step, p.process = p.step+1, nil
+	case ended && status == 2 && p.Metadata.Name == k.misconfigured: // and would at every restart
 	case ended && (status != 1 || c.Name == "node"):
 		k.t.Fatalf("%s of %s has ended with status %d", c.Name, p.Metadata.Name, status)
 	case ended: // the nodes were out of reach
@@ -174,6 +177,7 @@ func (k *kubelet) setReady(p *pod, ready bool) {
 		return
 	}
 	p.ready = ready
+	k.t.Logf("%s %s: ready %v", time.Now().Format(time.TimeOnly), p.Metadata.Name, ready)
 	condition := object{"type": "Ready", "status": map[bool]string{true: "True", false: "False"}[ready], "lastTransitionTime": time.Now().UTC().Format(time.RFC3339)}
 	must(k.t, k.call("PATCH", k.path("pods/"+p.Metadata.Name+"/status"), object{"status": object{"phase": "Running", "conditions": []object{condition}}}, nil))
 }
@@ -181,7 +185,7 @@ func (k *kubelet) setReady(p *pod, ready bool) {
 // terminate stops a deleted pod, which must end cleanly within its grace period.
 func (k *kubelet) terminate(p *pod) {
 	if p.process != nil {
-		if p.terminated.IsZero() {
+		if _, ended := p.process.Exited(); !ended && p.terminated.IsZero() {
 			k.setReady(p, false)
 			p.terminated = time.Now()
 			p.process.Terminate()
@@ -190,7 +194,7 @@ func (k *kubelet) terminate(p *pod) {
 		if !ended && time.Since(p.terminated) < time.Duration(p.Spec.TerminationGracePeriodSeconds)*time.Second {
 			return
 		}
-		if !ended || p.started && status != 0 {
+		if !ended || p.started && status != 0 && p.Spec.Containers[0].Name == "node" { // a worker may have lost its password
 			k.t.Fatalf("%s has not stopped cleanly: ended %v, status %d", p.Metadata.Name, ended, status)
 		}
 	}

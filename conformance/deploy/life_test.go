@@ -18,14 +18,17 @@ func testLife(t *testing.T, k *kubelet) {
 	install := []string{"upgrade", "--install", "millrace", chart, countPipeline, `--set=nodes.minReadySeconds=0,workers.minReadySeconds=0,nodes.config.num\.partitions=6`}
 	k.startInAnyOrder(install)
 	auth := k.secret("millrace-auth")
-	client := k.site.client([]string{"millrace.life.svc.cluster.local:9093"}, k.secret("millrace-node-tls")["ca.crt"], "admin", string(auth["admin-password"]))
-	k.awaitCommand("millrace-node-0", "millrace cluster wait --max-wait 2s")
+	ca, password := k.secret("millrace-node-tls")["ca.crt"], string(auth["admin-password"])
+	client := k.site.client([]string{"millrace.life.svc.cluster.local:9093"}, ca, "admin", password)
+	k.awaitCommand("millrace-node-0", "millrace cluster wait --max-wait 15s")
 	k.awaitCommand("millrace-worker-0", "millrace pipeline status count", "millrace-worker-0", "millrace-worker-1")
 	if _, err := k.exec("millrace-worker-0", "millrace user create anna"); err == nil || !strings.Contains(err.Error(), "CLUSTER_AUTHORIZATION_FAILED") {
 		t.Errorf("a worker creates a user: %v", err)
 	}
 	load := startLoad(t, client)
 
+	k.upgradeWithBadSetting(install)
+	auth = k.changeSecrets("node-secret", "workers-password", "console-token")
 	before := k.uids()
 	install = append(install, "--set-string=nodes.podAnnotations.restarted=1,workers.podAnnotations.restarted=1")
 	run(t, k.helm(install...))
@@ -53,8 +56,11 @@ func testLife(t *testing.T, k *kubelet) {
 		k.await("each row once in "+topic, load.once(topic))
 	}
 	k.await("the counts", load.counted("counts"))
-	k.awaitCommand("millrace-node-3", "millrace cluster wait --max-wait 2s")
-	k.site.checkQuiet(string(auth["admin-password"]), string(auth["workers-password"]), string(auth["node-secret"]), string(auth["console-token"]))
+	k.awaitCommand("millrace-node-3", "millrace cluster wait --max-wait 15s")
+	k.site.checkLogin("https://millrace.life.svc.cluster.local:8081/subjects", ca, basic("admin", password))
+	k.site.checkLogin("https://millrace-node-1.millrace-node.life.svc.cluster.local:9644/v1/pipelines", ca, basic("admin", password))
+	k.site.checkLogin("https://millrace-worker-1.millrace-worker.life.svc.cluster.local:9640/v1/pipelines", k.secret("millrace-worker-tls")["ca.crt"], "Bearer "+string(auth["console-token"]))
+	k.site.checkQuiet(password, string(auth["workers-password"]), string(auth["node-secret"]), string(auth["console-token"]))
 }
 
 // startInAnyOrder starts the workers first, and then one node after the other.
@@ -80,6 +86,29 @@ func (k *kubelet) startInAnyOrder(install []string) {
 		})
 	}
 	k.await("the installation", k.rolledOut("millrace-node", "millrace-worker"))
+}
+
+// upgradeWithBadSetting leaves a rollout stuck at its first pod.
+func (k *kubelet) upgradeWithBadSetting(install []string) {
+	const last = "millrace-node-2"
+	k.misconfigured = last
+	run(k.t, k.helm(append(install, `--set=nodes.config.no\.such\.setting=1`)...))
+	k.await("a node to refuse a setting", func() error {
+		if p := k.pods[last]; p != nil && p.process != nil && strings.Contains(p.process.Output(), "no.such.setting") {
+			return nil
+		}
+		return errors.New("it has not said so")
+	})
+}
+
+// changeSecrets gives keys of the generated Secret new values, and returns all.
+func (k *kubelet) changeSecrets(keys ...string) map[string][]byte {
+	values := object{}
+	for _, key := range keys {
+		values[key] = fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64())
+	}
+	must(k.t, k.call("PATCH", k.path("secrets/millrace-auth"), object{"stringData": values}, nil))
+	return k.secret("millrace-auth")
 }
 
 // wipeFirstNode replaces the volume of node 0. While that is away, the disruption budget protects the others.
@@ -110,7 +139,7 @@ func (k *kubelet) wipeFirstNode(admin *kadm.Client) {
 	if k.pods[first].volumes["data"] == volume {
 		k.t.Fatal("the node has kept its volume")
 	}
-	k.awaitCommand(first, "millrace cluster wait --max-wait 2s") // fails if the seeds belong to two clusters
+	k.awaitCommand(first, "millrace cluster wait --max-wait 15s") // fails if the seeds belong to two clusters
 	k.awaitCommand(first, "millrace cluster info -o json", before.Cluster)
 }
 

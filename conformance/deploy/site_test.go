@@ -6,11 +6,13 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -126,11 +128,44 @@ func (s *site) spawn(m *cluster.Machine, name string, c container) *cluster.Proc
 	return m.Supervise(name, self, enterFlag, string(spec))
 }
 
-// client returns a client with TLS and a login, which finds the brokers by their names.
+// client returns a maker of clients with TLS and a login.
 func (s *site) client(brokers []string, ca []byte, user, password string) clientFunc {
+	return func(opts ...kgo.Opt) *kgo.Client {
+		return s.ClientOf(brokers, append(opts, kgo.Dialer(s.dialer(ca)), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))...)
+	}
+}
+
+// checkLogin checks that an HTTPS address answers with the login, and only with it.
+func (s *site) checkLogin(url string, ca []byte, authorization string) {
+	s.t.Helper()
+	transport := &http.Transport{DialTLSContext: s.dialer(ca), DisableKeepAlives: true}
+	for header, want := range map[string]int{"": http.StatusUnauthorized, authorization: http.StatusOK} {
+		req, err := http.NewRequestWithContext(s.t.Context(), "GET", url, nil)
+		must(s.t, err)
+		if header != "" {
+			req.Header.Set("Authorization", header)
+		}
+		s.Await(url, func() error {
+			resp, err := transport.RoundTrip(req)
+			if err == nil {
+				if err = resp.Body.Close(); resp.StatusCode != want {
+					err = fmt.Errorf("got %s, want %d", resp.Status, want)
+				}
+			}
+			return err
+		})
+	}
+}
+
+func basic(user, password string) string {
+	return "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
+}
+
+// dialer connects with TLS to a name of the site, or to a published port.
+func (s *site) dialer(ca []byte) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
-	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		host, port, _ := net.SplitHostPort(addr)
 		s.mu.Lock()
 		to, ips := s.ports[addr], s.names[host]
@@ -145,9 +180,6 @@ func (s *site) client(brokers []string, ca []byte, user, password string) client
 			return nil, err
 		}
 		return tls.Client(conn, &tls.Config{RootCAs: roots, ServerName: host}), nil
-	}
-	return func(opts ...kgo.Opt) *kgo.Client {
-		return s.ClientOf(brokers, append(opts, kgo.Dialer(dial), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))...)
 	}
 }
 

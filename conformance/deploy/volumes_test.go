@@ -52,16 +52,22 @@ func (k *kubelet) secretFiles(v volumeObject) map[string]string {
 	return files
 }
 
-// refreshVolumes brings the files of a pod's ConfigMaps up to date.
-func (k *kubelet) refreshVolumes(p *pod) {
-	for _, v := range p.Spec.Volumes {
-		if v.ConfigMap != nil {
-			var m struct {
-				Metadata metadata
-				Data     map[string]string
+// refreshVolumes brings the files of all mounted ConfigMaps up to date.
+func (k *kubelet) refreshVolumes() {
+	var list struct {
+		Items []struct {
+			Metadata metadata
+			Data     map[string]string
+		}
+	}
+	must(k.t, k.call("GET", k.path("configmaps"), nil, &list))
+	for _, m := range list.Items {
+		for _, p := range k.pods {
+			for _, v := range p.Spec.Volumes {
+				if v.ConfigMap != nil && v.ConfigMap.Name == m.Metadata.Name {
+					k.project(p.volumes[v.Name], m.Metadata.ResourceVersion, m.Data, v.ConfigMap.DefaultMode)
+				}
 			}
-			must(k.t, k.call("GET", k.path("configmaps/"+v.ConfigMap.Name), nil, &m))
-			k.project(p.volumes[v.Name], m.Metadata.ResourceVersion, m.Data, v.ConfigMap.DefaultMode)
 		}
 	}
 }
