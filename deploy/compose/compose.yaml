@@ -84,6 +84,7 @@ services:
   worker:
     <<: *container
     restart: unless-stopped
+    mem_limit: 1g # the pipelines keep state in a third of it
     depends_on:
       worker-user: {condition: service_completed_successfully}
       worker-acl: {condition: service_completed_successfully}

@@ -62,8 +62,10 @@ workers:
   tlsSecret: "" # a Secret with tls.crt and tls.key for the consoles; by default generated
   extraArgs: [] # for millrace run; $(POD) is the pod's name
   storage: {size: 10Gi, className: ""} # a cache of the state; cannot change after the installation
+  # The pipelines keep state in a third of the memory limit, or without one of the machine's memory.
   resources:
     requests: {cpu: 500m, memory: 1Gi}
+    limits: {memory: 1Gi}
   antiAffinity: preferred
   # Time for a new worker to join its pipelines before the next one stops.
   minReadySeconds: 15
