@@ -194,7 +194,7 @@ func (k *kubelet) terminate(p *pod) {
 		if !ended && time.Since(p.terminated) < time.Duration(p.Spec.TerminationGracePeriodSeconds)*time.Second {
 			return
 		}
-		if !ended || p.started && status != 0 && p.Spec.Containers[0].Name == "node" { // a worker may have lost its password
+		if !ended || p.started && status != 0 {
 			k.t.Fatalf("%s has not stopped cleanly: ended %v, status %d", p.Metadata.Name, ended, status)
 		}
 	}

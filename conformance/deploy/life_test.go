@@ -28,7 +28,7 @@ func testLife(t *testing.T, k *kubelet) {
 	load := startLoad(t, client)
 
 	k.upgradeWithBadSetting(install)
-	auth = k.changeSecrets("node-secret", "workers-password", "console-token")
+	auth = k.changeSecrets("node-secret", "console-token")
 	before := k.uids()
 	install = append(install, "--set-string=nodes.podAnnotations.restarted=1,workers.podAnnotations.restarted=1")
 	run(t, k.helm(install...))
