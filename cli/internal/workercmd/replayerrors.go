@@ -39,15 +39,15 @@ func replayErrors(t *term.Terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "replay-errors PIPELINE",
 		Short: "Let a pipeline's dead letters enter again at their sources",
-		Long: `Let the records in a pipeline's dead-letter topics enter again at their sources, after you have deployed
-a fix. PIPELINE is its name or its file. Other readers of the sources see nothing.
+		Long: `Let the records in a pipeline's dead-letter topics enter again at their sources, after you have
+deployed a fix. PIPELINE is its name or its file. Other readers of the sources see nothing.
 
-The command first shows the letters by cause, and what they will do to state and to each sink. It then waits
-for the workers, and reports each record as replayed, late, failed again or not replayable. If no worker
-runs, the records enter at the next run.
+The command first shows the letters by cause, and what they will do to state and to each sink. It
+then waits for the workers, and reports each record as replayed, late, failed again or not
+replayable. If no worker runs, the records enter at the next run.
 
-A letter is replayed once, however often the command runs or is interrupted. A record that fails again gets a
-new letter, which a later command can replay.`,
+A letter is replayed once, however often the command runs or is interrupted. A record that fails
+again gets a new letter, which a later command can replay.`,
 		Example: `  millrace pipeline replay-errors shop --brokers kafka-1:9092 --dry-run
   millrace pipeline replay-errors shop.yaml --since -24h --node parse --yes`,
 		Args: term.ExactArgs("a pipeline's name or file"),
