@@ -110,7 +110,8 @@ func (r *rewind) takeOver(ctx context.Context) error {
 		mark()
 	}
 	for _, c := range r.cuts {
-		if offset, ok := c.to.Offset(); ok && c.moves() {
+		if c.moves() {
+			offset, _ := c.to.Offset() // 0 for a split that begins again
 			s.Last.MovedBack(c.split.ID, offset)
 		}
 	}
