@@ -158,7 +158,7 @@ func (r rewind) checkWrittenAgain(w *world, before map[string]bag) {
 		}
 		earlier := bag{} // a row that is still due can look like one of these
 		for _, x := range m[from].rows {
-			if x.time < r.to {
+			if x.time < r.to || x.time == r.to && m[from].waits { // a timer at the time is like a window that ends there
 				earlier[m[from].show(x.values)]++
 			}
 		}
