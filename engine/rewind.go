@@ -145,7 +145,7 @@ func (o Options) drain(ctx context.Context, s *shard.Shard) error {
 	}
 	p.cutGrace = math.MaxInt64 // it has to restore the state of all shards first
 	ended := make(chan error, 1)
-	go func() { ended <- p.Run(context.WithoutCancel(ctx)) }()
+	go func() { ended <- p.Run(ctx) }()
 	for leaving := false; ; {
 		select {
 		case err := <-ended:
@@ -158,7 +158,7 @@ func (o Options) drain(ctx context.Context, s *shard.Shard) error {
 			w.team.halt()
 		case !leaving && (w.team.isEngaged() || p.Status() == StatusRunning):
 			leaving = true
-			go w.leave() // it returns with the run
+			go w.leave() // unlike the end of ctx, this sets no deadline
 		}
 	}
 }

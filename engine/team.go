@@ -157,10 +157,12 @@ func (t *team) rest() {
 // calls uncut if that runs out.
 func (t *team) leave(grace time.Duration, uncut func()) {
 	t.mu.Lock()
+	if !t.asked {
+		close(t.leaving)
+	}
 	t.asked = true
 	engaged := t.engaged
 	t.mu.Unlock()
-	close(t.leaving)
 	if engaged {
 		select {
 		case <-t.stop:
