@@ -204,5 +204,6 @@ func (s *Shard) Resign(ctx context.Context) error {
 		s.abandonTransaction(ctx)
 	}
 	s.group, s.Owned = nil, false
+	s.closing.ended = 0 // after a hold it closes again, which also delivers the rows that still wait
 	return errors.Join(s.endTerm(), s.txn.close())
 }
