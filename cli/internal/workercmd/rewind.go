@@ -27,19 +27,17 @@ func rewind(t *term.Terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rewind PIPELINE --to TIME",
 		Short: "Set a pipeline's state back, and write its results from there again",
-		Long: `Rebuild a pipeline's state as of TIME from its input, and move its sources back. Its workers wait
-meanwhile, and then write all results from there again. PIPELINE is its name or its file.
+		Long: `Rebuild a pipeline's state as of TIME from its input, and move its sources back. Its workers
+wait meanwhile, and then write all results from there again. PIPELINE is its name or its file.
 
-TIME is one of
-  2026-01-31T12:00:00Z      RFC 3339
-  2026-01-31                midnight in the pipeline's zone
-  -24h                      relative to now
-  earliest                  the pipeline's beginning
+TIME is one of 2026-01-31T12:00:00Z RFC 3339 2026-01-31 midnight in the pipeline's zone -24h
+relative to now earliest the pipeline's beginning
 
-The command first shows what will happen to each source, operator and sink. It refuses if a source no
-longer has the input. If it is interrupted, run it again.
+The command first shows what will happen to each source, operator and sink. It refuses if a
+source no longer has the input. If it is interrupted, run it again.
 
-To reprocess with an edited file, deploy that first; or stop the workers, rewind with it, and start them with it.`,
+To reprocess with an edited file, deploy that first; or stop the workers, rewind with it, and
+start them with it.`,
 		Example: `  millrace pipeline rewind shop --to -24h --brokers kafka-1:9092 --dry-run
   millrace pipeline rewind shop.yaml --to 2026-01-31 --data data --yes`,
 		Args: term.ExactArgs("a pipeline's name or file"),
