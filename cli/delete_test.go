@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-const shopTotals = `pipeline: shop
+const cityCounts = `pipeline: shop
 options: {state_partitions: 2, workers: 2}
 sources:
   in: {topic: orders, schema: {city: string}}
@@ -26,7 +26,7 @@ func TestDeleteRemovesOnlyWhatIsThePipelinesOwn(t *testing.T) {
 	for _, topic := range others {
 		on(`{"city":"lima"}`, "produce", topic).want(t, exitOK)
 	}
-	pipeline, data, cache := file(t, "shop.yaml", shopTotals), t.TempDir(), t.TempDir()
+	pipeline, data, cache := file(t, "shop.yaml", cityCounts), t.TempDir(), t.TempDir()
 	a, b := start(t, "run", pipeline, "-b", addr, "--data", data), start(t, "run", pipeline, "-b", addr, "--data", cache)
 	untilOutput(t, "in 2 shards", "pipeline", "status", "shop", "-b", addr)
 	untilOutput(t, `"n":1`, "consume", "shop.totals", "-b", addr)
@@ -73,7 +73,7 @@ func TestDeleteRemovesOnlyWhatIsThePipelinesOwn(t *testing.T) {
 func TestDeleteInADataDirectory(t *testing.T) {
 	t.Parallel()
 	input, data := file(t, "in.json", `{"city":"lima"}`+"\n"), t.TempDir()
-	pipeline := file(t, "shop.yaml", strings.NewReplacer("topic: orders", "file: '"+input+"'", "topic: shop.totals", "stdout: {}", ", workers: 2", "").Replace(shopTotals))
+	pipeline := file(t, "shop.yaml", strings.NewReplacer("topic: orders", "file: '"+input+"'", "topic: shop.totals", "stdout: {}", ", workers: 2", "").Replace(cityCounts))
 	run := []string{"run", pipeline, "--data", data, "--listen", "127.0.0.1:0"}
 	millrace(t, "", run...).want(t, exitOK, "lima")
 	millrace(t, "", "pipeline", "delete", "shop", "--data", data, "--dry-run").want(t, exitOK, filepath.Join(data, "state", "shop"))
