@@ -13,7 +13,7 @@ import (
 )
 
 // onlyLooks matches the commands that can be repeated until they print what a slower reader would see.
-var onlyLooks = regexp.MustCompile(`^(grep |millrace (consume|plan|pipeline (list|status))\b)`)
+var onlyLooks = regexp.MustCompile(`^(grep |millrace (consume|plan|pipeline (list|status))\b)|--dry-run$`)
 
 // TestOperating types the commands of the page into one shell, and compares what they print with the page,
 // where "…" stands for anything.
