@@ -108,7 +108,7 @@ func TestWorkersUnderFaults(t *testing.T) {
 		compare()
 		stopCleanly(t, worker)
 		db.await("select not bool_or(active) from pg_replication_slots")
-		rig.Must(t, "pipeline", "delete", rig.WriteFile(t, "pipeline.yaml", pipeline), "--yes", "--brokers", node.Addr)
+		rig.Must(t, "pipeline", "delete", rig.WriteFile(t, "pipeline.yaml", pipeline), "--yes", "--brokers", node.Brokers)
 		db.await(nothingLeft)
 	})
 }
