@@ -17,6 +17,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/log/client"
@@ -124,9 +125,16 @@ func TestFolderReloads(t *testing.T) {
 	s := supervise(t, dir, "", addr, "--listen", addr, "--data", data)
 	s.produce("a-in", addOne)
 	s.printed("a1 set,a,1")
-	s.awaitStatus("broken", func(o engine.Overview) bool { return strings.Contains(o.LastError.Text, "broken.yaml") })
+	var since time.Time
+	s.awaitStatus("broken", func(o engine.Overview) bool {
+		since = o.Since
+		return o.Status == engine.StatusFailed && strings.Contains(o.LastError.Text, "broken.yaml")
+	})
+	s.reload("1 refused, 1 unchanged")
+	s.awaitStatus("broken", func(o engine.Overview) bool { return o.Since.Equal(since) })
 
 	s.reload("1 started, 0 replaced, 0 removed, 0 refused, 1 unchanged", "b.yaml", b, "broken.yaml", "-")
+	s.awaitStatus("broken", func(o engine.Overview) bool { return o.Status == engine.StatusStopped })
 	s.produce("b-in", addOne)
 	s.printed("b1 set,a,1")
 
@@ -134,7 +142,9 @@ func TestFolderReloads(t *testing.T) {
 		"": "a.yaml was not applied", a[:len(a)-9]: "a.yaml:", adding("a", "a2", "sum(n * 10)"): "would lose state", adding("c", "a2", "sum(n)"): "rename the file too",
 	} {
 		s.reload("1 refused, 1 unchanged", "a.yaml", text)
-		s.awaitStatus("a", func(o engine.Overview) bool { return o.LastError.Refused && strings.Contains(o.LastError.Text, why) })
+		s.awaitStatus("a", func(o engine.Overview) bool {
+			return o.LastError.Refused && strings.Contains(o.LastError.Text, why) && strings.Contains(o.LastError.Text, "before the process restarts")
+		})
 	}
 	s.reload("1 refused, 2 unchanged", "a.yaml", a, "a-copy.yaml", a)
 	s.until(t, "also defines the pipeline a")
@@ -144,7 +154,9 @@ func TestFolderReloads(t *testing.T) {
 		t.Errorf("%d starts, want one of each pipeline", n)
 	}
 
-	s.reload("1 replaced", "a.yaml", adding("a", "a3", "sum(n * 10)"), "a.yaml.allow", "--rebuild-state total # tenfold\n--drop-state shown\n")
+	const allow = "--rebuild-state total # tenfold\n--drop-state shown\n"
+	s.reload("1 refused", "a.yaml", adding("a", "a3", "sum(n * 10)"))
+	s.reload("1 replaced", "a.yaml.allow", allow+s.askedVersion())
 	s.produce("a-in", addOne)
 	s.printed("a3 set,a,20")
 
@@ -165,6 +177,58 @@ func TestFolderReloads(t *testing.T) {
 	s.reload("1 replaced", "renamed.yaml", adding("b", "b2", "sum(n)"))
 	s.produce("b-in", addOne)
 	s.printed("b2 set,a,2")
+}
+
+// askedVersion returns the flag --for-version of the last refusal.
+func (s *supervised) askedVersion() string {
+	s.t.Helper()
+	all := regexp.MustCompile(`--for-version \w+`).FindAllString(s.stderr.String(), -1)
+	if len(all) == 0 {
+		s.t.Fatalf("no refusal names a version:\n%s", s.stderr.String())
+	}
+	return all[len(all)-1]
+}
+
+// A forgotten --drop-state in the file beside a pipeline dropped the state again at a later edit.
+func TestFolderDropsStateForOneVersion(t *testing.T) {
+	t.Parallel()
+	addr, data := ownAddress(t), t.TempDir()
+	dir := folderOf(t, "a.yaml", adding("a", "v1", "sum(n)"), "a.yaml.allow", "--drop-state all")
+	s := supervise(t, dir, "", addr, "--listen", addr, "--data", data)
+	s.produce("a-in", addOne)
+	s.printed("v1 set,a,1")
+	s.reload("1 refused", "a.yaml", adding("a", "v2", "sum(n * 10)"))
+	s.reload("1 replaced", "a.yaml.allow", "--drop-state all "+s.askedVersion())
+	s.produce("a-in", addOne)
+	s.printed("v2 set,a,10")
+
+	s.reload("1 refused", "a.yaml", adding("a", "v3", "sum(n * 100)"))
+	asked := s.askedVersion()
+	s.stop(t)
+	millrace(t, "", "run", dir, "--listen", "none", "--data", data).want(t, exitFailed, "would lose state", asked)
+	millrace(t, "", "plan", filepath.Join(dir, "a.yaml"), "--data", data).want(t, exitFailed, "a.yaml.allow", asked)
+}
+
+func TestFolderStartsFinishedPipelinesAgain(t *testing.T) {
+	t.Parallel()
+	addr, input, output := ownAddress(t), file(t, "in.csv", "n\n1\n"), filepath.Join(t.TempDir(), "out.json")
+	once := fmt.Sprintf("pipeline: once\nsources: {in: {file: %q, format: csv, schema: {n: int64}}}\nsinks: {out: {from: in, file: %q, format: json}}", input, output)
+	s := supervise(t, folderOf(t, "once.yaml", once), "", addr, "--listen", addr, "--keep-open")
+	finished := func(times int) {
+		s.await("its end", func() bool { return len(s.events("waiting")) == times })
+	}
+	finished(1)
+	if err := os.WriteFile(input, []byte("n\n1\n2\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	s.reload("1 started")
+	finished(2)
+	if got, err := os.ReadFile(output); string(got) != "{\"n\":1}\n{\"n\":2}\n" {
+		t.Errorf("the output is %q, %v", got, err)
+	}
+
+	millrace(t, "", "pipeline", "delete", "once", "--yes", "-b", addr).want(t, exitOK)
+	s.await("a console without it", func() bool { return !strings.Contains(s.get("/v1/pipelines"), `"once"`) })
 }
 
 func TestFolderSurvivesFailures(t *testing.T) {
@@ -192,7 +256,7 @@ func TestFolderSurvivesFailures(t *testing.T) {
 
 	// No check sees that this sink's folder is a file, so the version before it starts again.
 	unwritable := strings.Replace(good, "sinks: {", fmt.Sprintf("sinks: {copy: {from: in, file: %q}, ", filepath.Join(input, "out.json")), 1)
-	s.reload("1 started", "good.yaml", unwritable)
+	s.reload("0 removed", "good.yaml", unwritable)
 	s.until(t, "keeping the previous version of good")
 	s.produce("good-in", addOne)
 	s.printed("good set,a,2")

@@ -53,23 +53,28 @@ func ListPipelines(ctx context.Context, cluster client.Cluster) ([]string, error
 
 // ReportFailure records why a pipeline could not be started, for failures before Open; Open and Run report their own.
 // The caller hides secrets. A pipeline without workers then shows as failed. One that runs keeps its
-// status, and has LastError.Refused until a worker starts or ReportFailure is called with nil.
+// status, and has LastError.Refused until a worker starts or ReportFailure is called with nil. That also ends
+// the state failed, if ReportFailure has caused it. An error that is reported again while it stands keeps its first time.
 func ReportFailure(ctx context.Context, cluster client.Cluster, name string, err error) error {
 	if !isPipelineName(name) {
 		return fmt.Errorf("%q cannot be the name of a pipeline", name)
 	}
 	c, topic := client.New(cluster, client.Options{}), statuslog.NewTopic(name)
 	if err != nil {
+		o, _ := Observe(name).Overview(ctx, cluster) // if that fails, the error is written again
+		if o.LastError.Text == statuslog.Shorten(err.Error()) && (o.LastError.Refused || o.Status == StatusFailed) {
+			return nil
+		}
 		return topic.Fail(ctx, c, "", err.Error(), false)
 	}
 	if err := topic.CatchUp(ctx, c); err != nil && !errors.Is(err, client.ErrUnknownTopic) {
 		return err
 	}
 	last := topic.Board().Failure
-	if !last.Refused {
+	if !last.Refused && (!last.Fatal || last.Worker != "") {
 		return nil
 	}
-	last.Refused = false
+	last.Refused, last.Fatal = false, false
 	return topic.Write(ctx, c, statuslog.Entry{Key: statuslog.FailureKey, Value: last})
 }
 

@@ -66,6 +66,9 @@ func (s *supervisor) keep(ctx context.Context, j *job) {
 	for ; ; fallback = nil {
 		began := time.Now()
 		last := s.execute(ctx, v, j.subjects)
+		if s.flags.folder || fallback != nil || v.allowed.dropIgnored { // otherwise the flags of run are the remedy
+			last.err = v.explainLoss(last.err)
+		}
 		j.everOpened.CompareAndSwap(false, last.opened)
 		j.enter(v, running, last)
 		settled := time.Since(began) > settleTime

@@ -40,17 +40,18 @@ The exit status is 1 if run would refuse to start because state would be lost or
 			if err != nil {
 				return err
 			}
-			allowed, err := readAllowed(args[0])
+			allowed, err := readAllowed(args[0], g)
 			if err != nil {
 				return err
 			}
+			allowed.announce(t, args[0], g)
 			var states []engine.OperatorState
 			look := func(ctx context.Context, cluster client.Cluster) error {
 				registry, err := r.Registry(cluster)
 				if err != nil {
 					return err
 				}
-				o := engine.Options{Graph: g, Cluster: cluster, State: state.extend(g.Name, allowed), AtLeastOnce: state.atLeastOnce, Logger: t.Logger(), Services: launch.Services{registry}}
+				o := engine.Options{Graph: g, Cluster: cluster, State: state.extend(g.Name, allowed.policy), AtLeastOnce: state.atLeastOnce, Logger: t.Logger(), Services: launch.Services{registry}}
 				o.Graph = pipefile.ForState(ctx, t, o)
 				states, err = engine.PlanState(ctx, o)
 				return err

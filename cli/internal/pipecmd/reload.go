@@ -38,8 +38,17 @@ const (
 	unchanged effect = "unchanged"
 )
 
-// reload reads the files again and applies them. With force, a pipeline starts again even if its text is the same.
-func (s *supervisor) reload(ctx context.Context, force bool) {
+// restart says which pipelines a reload starts again although their files are the same.
+type restart int
+
+const (
+	restartFailed restart = iota
+	restartEnded          // also those that have finished: they may have new input, or have been rewound
+	restartAll
+)
+
+// reload reads the files again and applies them.
+func (s *supervisor) reload(ctx context.Context, which restart) {
 	if !watch.Paths(s.files.watched).Settle(ctx) {
 		return
 	}
@@ -59,7 +68,7 @@ func (s *supervisor) reload(ctx context.Context, force bool) {
 	for name := range s.refusals.Range {
 		s.refusals.Store(name, false)
 	}
-	steps := s.apply(ctx, files, force)
+	steps := s.apply(ctx, files, which)
 	for name := range s.refusals.Range {
 		if s.refusals.CompareAndDelete(name, false) {
 			s.record(ctx, name.(string), nil)
@@ -77,7 +86,7 @@ func (s *supervisor) reload(ctx context.Context, force bool) {
 }
 
 // apply makes the jobs match the files. The pipelines that are gone stop first, since others may want their ports.
-func (s *supervisor) apply(ctx context.Context, files []*version, force bool) []*step {
+func (s *supervisor) apply(ctx context.Context, files []*version, which restart) []*step {
 	s.conceal(files)
 	steps := s.match(files)
 	s.latest.Store(&files)
@@ -85,7 +94,7 @@ func (s *supervisor) apply(ctx context.Context, files []*version, force bool) []
 		var all sync.WaitGroup
 		for _, st := range steps {
 			if gone == (st.file == nil) {
-				all.Go(func() { st.next, st.effect = s.take(ctx, st, force) })
+				all.Go(func() { st.next, st.effect = s.take(ctx, st, which) })
 			}
 		}
 		all.Wait()
@@ -127,17 +136,17 @@ func (s *supervisor) match(files []*version) (steps []*step) {
 }
 
 // take carries out one step.
-func (s *supervisor) take(ctx context.Context, st *step, force bool) (*job, effect) {
+func (s *supervisor) take(ctx context.Context, st *step, which restart) (*job, effect) {
 	old, v := st.old, st.file
 	if v == nil {
 		s.remove(ctx, old)
 		return nil, removed
 	}
 	if v.err == nil {
-		v.policy = s.flags.state.extend(v.name, v.policy)
+		v.policy = s.flags.state.extend(v.name, v.allowed.policy)
 	}
 	if old != nil {
-		return s.update(ctx, old, v, force)
+		return s.update(ctx, old, v, which)
 	}
 	if v.err != nil {
 		s.refuse(ctx, v, v.err, nil)
@@ -158,13 +167,13 @@ func (s *supervisor) remove(ctx context.Context, j *job) {
 }
 
 // update replaces a job with one for v, if there is a reason to and nothing speaks against it.
-func (s *supervisor) update(ctx context.Context, old *job, v *version, force bool) (*job, effect) {
+func (s *supervisor) update(ctx context.Context, old *job, v *version, which restart) (*job, effect) {
 	was, phase, last := old.look()
-	same := v.err == nil && v.path == was.path && bytes.Equal(v.text, was.text) && !force
+	same := v.err == nil && v.path == was.path && bytes.Equal(v.text, was.text) && which != restartAll
 	switch {
-	case same && (phase == running || last.err == nil):
+	case same && (phase == running || last.err == nil && (which == restartFailed || s.fromScratch)):
 		return old, unchanged
-	case same: // it has failed
+	case same:
 		old.stop()
 		return s.start(ctx, v, nil), started
 	}
@@ -217,7 +226,7 @@ func (s *supervisor) check(ctx context.Context, was, next *version, runs bool) e
 	if runs {
 		err = checkSetup(ctx, o, was.graph)
 	}
-	return errors.Join(err, checkState(ctx, o))
+	return errors.Join(err, next.explainLoss(checkState(ctx, o)))
 }
 
 // checkTimeout bounds the checks of a changed file, for which later reloads wait.
@@ -243,8 +252,7 @@ func checkState(ctx context.Context, o engine.Options) error {
 	if len(lost) == 0 {
 		return nil
 	}
-	loss := &engine.StateLossError{Pipeline: o.Graph.Name, Lost: lost}
-	return fmt.Errorf("%w\nwithout a new process, write such flags into %s%s", loss, o.Graph.Path, allowSuffix)
+	return &engine.StateLossError{Pipeline: o.Graph.Name, Lost: lost}
 }
 
 // refuse reports why the file v does not run. kept is the version that stays, or nil.
@@ -259,7 +267,10 @@ func (s *supervisor) refuse(ctx context.Context, v *version, why error, kept *ve
 	}
 	s.term.PrintError("rejected", why, "pipeline", name, "file", v.path)
 	if kept != nil {
+		advice := "mend or restore " + v.path + " before the process restarts, because the next one will not have the previous version"
 		s.term.Warn("notice", "the change was not applied; keeping the previous version of "+name)
+		s.term.Warn("notice", advice)
+		recorded = fmt.Errorf("%w\n%s", recorded, advice)
 	}
 	s.refusals.Store(name, true)
 	s.record(ctx, name, recorded)

@@ -66,9 +66,9 @@ With a folder, all pipelines in it and below it run in this process. One that fa
 stop the others, and starts again if that can help. The run ends when all have finished or
 failed for good. --rebuild-state and --drop-state then take PIPELINE/NAME.
 
-SIGHUP applies new, changed and removed files. A changed file is checked first; if it is
-refused, the running version continues. Flags such as --rebuild-state for one change go into
-FILE.allow, beside the pipeline's file.
+SIGHUP applies new, changed and removed files, and starts finished and failed pipelines again.
+A changed file is checked first; if it is refused, the running version continues. Flags such
+as --rebuild-state for one change go into FILE.allow, beside the pipeline's file.
 
 With --watch every valid save of a file starts its pipeline again. With --data or --brokers
 it resumes; otherwise it starts from scratch, and input topics keep their records.`,

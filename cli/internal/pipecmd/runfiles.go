@@ -26,8 +26,9 @@ type version struct {
 	text     []byte
 	name     string     // of the pipeline; for an invalid file a guess, or ""
 	graph    *dsl.Graph // nil if the file is invalid
-	policy   *engine.StatePolicy
-	err      error // why it cannot run
+	allowed  allowance
+	policy   *engine.StatePolicy // allowed, and the flags of run
+	err      error               // why it cannot run
 }
 
 // fileSet is the argument of run: one pipeline file, or those of a folder.
@@ -116,7 +117,7 @@ func (s *fileSet) readFile(path string) *version {
 	}
 	if v.text, v.graph, v.err = pipefile.Read(s.term, path); v.err == nil {
 		v.name = v.graph.Name
-		v.policy, v.err = readAllowed(path)
+		v.allowed, v.err = readAllowed(path, v.graph)
 	} else if m := nameLine.FindSubmatch(v.text); m != nil {
 		v.name = string(m[1])
 	}

@@ -3,9 +3,6 @@ package pipecmd
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 
@@ -71,38 +68,6 @@ func (f *stateFlags) checkNames(folder bool, files []*version) error {
 		}
 	}
 	return nil
-}
-
-// allowSuffix ends the name of the file that holds the flags of one pipeline's policy. A signal has no arguments,
-// and the command line of a running process cannot change.
-const allowSuffix = ".allow"
-
-// readAllowed returns what the file beside a pipeline file allows; nothing if there is none.
-func readAllowed(pipelineFile string) (*engine.StatePolicy, error) {
-	var f stateFlags
-	path := pipelineFile + allowSuffix
-	if info, err := os.Stat(path); pipelineFile == "-" || err != nil || !info.Mode().IsRegular() {
-		return f.policy(), nil
-	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, term.Usage(err)
-	}
-	var args []string
-	for line := range strings.Lines(string(text)) {
-		line, _, _ = strings.Cut(line, "#")
-		args = append(args, strings.Fields(line)...)
-	}
-	flags := pflag.NewFlagSet(path, pflag.ContinueOnError)
-	flags.SetOutput(io.Discard)
-	f.policyFlags(flags)
-	if err = flags.Parse(args); err == nil && flags.NArg() > 0 {
-		err = fmt.Errorf("unexpected %q", flags.Arg(0))
-	}
-	if err != nil {
-		return nil, term.Usagef("%s: %w; it takes --rebuild-state NAME, --drop-state NAME, --accept-gap and --moved-offsets HOW", path, err)
-	}
-	return f.policy(), nil
 }
 
 // movedOffsets is the value of --moved-offsets.

@@ -55,7 +55,7 @@ func (s *supervisor) run(ctx context.Context, first []*version) error {
 	if s.flags.folder {
 		s.printLink()
 	}
-	s.apply(ctx, first, false)
+	s.apply(ctx, first, restartFailed)
 	s.flags.state.drop = nil // the user agreed to lose the state of these versions, not of all later ones
 	for ctx.Err() == nil && !s.over() {
 		select {
@@ -63,9 +63,13 @@ func (s *supervisor) run(ctx context.Context, first []*version) error {
 			if s.term.HungUp() { // the signal's first meaning
 				cancel()
 			}
-			s.reload(ctx, false)
+			s.reload(ctx, restartEnded)
 		case <-saved:
-			s.reload(ctx, !s.flags.folder)
+			if s.flags.folder {
+				s.reload(ctx, restartFailed)
+			} else {
+				s.reload(ctx, restartAll)
+			}
 		case <-s.changed:
 		case <-ctx.Done():
 		}

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/cli/internal/watch"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/launch"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/registry"
 )
@@ -16,12 +19,20 @@ import (
 // clearTimeout bounds the removal of the previous version's data from the built-in log.
 const clearTimeout = 30 * time.Second
 
+// deletionPoll is how often the log is asked whether a pipeline that has ended still exists.
+const deletionPoll = 5 * time.Second
+
 // rest waits after a pipeline has ended, and reports whether it should run again: with --watch, once its input
 // files have changed. A running pipeline follows those by itself, and might even write them.
 func (s *supervisor) rest(ctx context.Context, j *job) bool {
-	v := j.version()
+	v, _, last := j.look()
+	ctx, cancel := context.WithCancel(ctx)
+	var polling sync.WaitGroup
+	defer polling.Wait()
+	defer cancel()
+	polling.Go(func() { s.hideOnceDeleted(ctx, v.name, last.started || last.err == nil) })
 	if !s.flags.watch {
-		return s.pause(ctx, j, resting, func() bool { return false })
+		return s.pause(ctx, j, resting, func() bool { <-ctx.Done(); return false })
 	}
 	inputs := watch.Inputs(v.graph)
 	if !s.pause(ctx, j, resting, func() bool { return inputs.Wait(ctx) }) {
@@ -29,6 +40,21 @@ func (s *supervisor) rest(ctx context.Context, j *job) bool {
 	}
 	s.prepareRestart(ctx, j, v, "an input file")
 	return true
+}
+
+// hideOnceDeleted takes a pipeline that has ended out of the console and the metrics when the log no longer has it.
+// known says that the log has had it: one that could not even report its failure must stay in view.
+func (s *supervisor) hideOnceDeleted(ctx context.Context, name string, known bool) {
+	observer := engine.Observe(name)
+	for s.admin != nil && wait.For(ctx, deletionPoll) == nil {
+		lookup, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout) // canceling would close a shared connection
+		_, err := observer.Overview(lookup, s.cluster)
+		cancel()
+		if known = known || err == nil; known && errors.Is(err, engine.ErrUnknownPipeline) {
+			s.admin.Remove(name)
+			return
+		}
+	}
 }
 
 // prepareRestart announces that next follows a job's pipeline, which has stopped, because something has changed.

@@ -68,7 +68,7 @@ func (f *RowFailure) Error() string {
 	if f.Rate > 0 {
 		return fmt.Sprintf("%s: more than %g%% of the rows fail, the last one with: %v; %s (raise on_error.max_rate, or fix the input)", where, f.Rate*100, f.Cause, outcome)
 	}
-	return fmt.Sprintf("%s: %v; %s (set on_error: route to send such rows to the error port)", where, f.Cause, outcome)
+	return fmt.Sprintf("%s: %v; %s (to set such rows aside, add a sink with `from: errors` and set on_error: route)", where, f.Cause, outcome)
 }
 
 func (f *RowFailure) Unwrap() error { return f.Cause }
