@@ -155,7 +155,7 @@ func TestReadmeClusterLosesNodes(t *testing.T) {
 	last.ask(t, "after\n", "produce orders").want(t, 0)
 	for _, step := range [][]string{
 		{"consume orders", "before", "after"},
-		{"cluster info", "node 1 is down", "35 partitions have 2 of 3 replicas in sync"},
+		{"cluster info", "node 1 is down (127.", "3 partitions (35 including internal topics)", "35 partitions have 2 of 3 replicas in sync"},
 		{"topic describe orders", "out of sync [1]"},
 		{"group list", "shop"},
 		{"group describe shop", "lag          2"},
@@ -174,7 +174,12 @@ func TestReadmeClusterLosesNodes(t *testing.T) {
 
 	nodes[1].stop(t)
 	last.untilPage(t, "/readyz", "1 of 3 voters")
-	last.ask(t, "", "cluster info").want(t, 0, "controller  none", "1 of 3 voters")
+	outage := last.ask(t, "", "cluster info")
+	outage.want(t, 0, "controller  none", "commits and pipelines stop", "1 of 3 voters", "in-sync replicas are unknown")
+	if strings.Contains(outage.stdout, "replicas in sync") {
+		t.Errorf("counts from before the outage are shown:\n%s", outage.stdout)
+	}
+	last.untilPage(t, "/v1/health", "commits and pipelines stop", "their state is unknown without a majority")
 	last.stop(t)
 	last.background = start(t, last.args...)
 	last.untilPage(t, "/readyz", "starting", "1 of 3 voters")

@@ -1,7 +1,9 @@
 package clusterapi
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -41,8 +43,8 @@ func (s *Status) Problems() []string {
 	return texts
 }
 
-// Diagnose lists what is wrong with a cluster, causes before their effects. If there is
-// nothing, every node is ready and every replica in sync.
+// Diagnose lists what is wrong with a cluster, causes before their effects, except that a lost
+// majority comes first. If there is nothing, every node is ready and every replica in sync.
 func (s *Status) Diagnose() []Problem {
 	var all []Problem
 	add := func(kind ProblemKind, format string, args ...any) {
@@ -57,6 +59,11 @@ func (s *Status) Diagnose() []Problem {
 	}
 	for i := range s.Nodes {
 		all = append(all, s.diagnoseNode(&s.Nodes[i])...)
+	}
+	if s.LacksMajority() { // the counts below would be those from before the outage
+		reached, voters := s.CountVoters()
+		return slices.Insert(all, 0, Problem{Kind: NoController, Text: fmt.Sprintf(
+			"writes with acks=all, commits and pipelines stop: node %d reaches only %d of %d voters", s.From, reached, voters)})
 	}
 	if s.Controller < 0 {
 		add(NoController, "%s", s.WhyNoController())
@@ -90,9 +97,9 @@ func (s *Status) diagnoseNode(n *Node) []Problem {
 	case CutOff:
 		add(LinkCut, n.Since, "node %d is cut off from the controller", n.ID)
 	case Down:
-		add(NodeDown, n.Since, "node %d is down", n.ID)
+		add(NodeDown, n.Since, "node %d is down (%s)", n.ID, cmp.Or(n.Address, "no address"))
 	case Unreachable:
-		add(NodeUnreachable, n.Since, "node %d does not answer node %d at %s", n.ID, s.From, n.Address)
+		add(NodeUnreachable, n.Since, "node %d does not answer at %s, as seen from node %d", n.ID, n.Address, s.From)
 	case Joining:
 		add(NodeChanging, time.Time{}, "node %d has not finished joining", n.ID)
 	default:
@@ -125,6 +132,13 @@ func (s *Status) lacksVoters() bool {
 		}
 	}
 	return staying >= 3 && voters < 3 || staying >= 5 && voters < 5
+}
+
+// LacksMajority reports whether From reaches too few voters to elect a controller. Nobody then
+// records who leads or is in sync, so Replication and the nodes' counts are out of date.
+func (s *Status) LacksMajority() bool {
+	reached, voters := s.CountVoters()
+	return s.Controller < 0 && 2*reached <= voters
 }
 
 // WhyNoController explains why a cluster accepts no changes.

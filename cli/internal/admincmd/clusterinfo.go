@@ -29,6 +29,7 @@ type clusterInfo struct {
 	Brokers    []brokerInfo       `json:"brokers"`
 	Topics     int                `json:"topics"` // excluding internal topics
 	Partitions int                `json:"partitions"`
+	internal   int                // partitions of internal topics
 	Features   []featureInfo      `json:"features"`
 	Quorum     *quorumInfo        `json:"quorum,omitempty"` // nil if unavailable
 	Offline    []offlinePartition `json:"offline,omitempty"`
@@ -44,6 +45,8 @@ type clusterInfo struct {
 	FewReplicas     []string `json:"topics_with_few_replicas,omitempty"`
 	DefaultReplicas int      `json:"default_replicas,omitempty"`
 	Rotating        bool     `json:"rotating_authority,omitempty"`
+	// Stale means that there is no majority, so leaders and in-sync replicas are out of date.
+	Stale bool `json:"stale,omitempty"`
 }
 
 type brokerInfo struct {
@@ -113,7 +116,7 @@ func describeCluster(ctx context.Context, ctl *clusterctl.Client) (info clusterI
 		switch s, err := ctl.Status(ctx); {
 		case err == nil:
 			info.Controller, info.Nodes, info.Replication, info.Problems = s.Controller, s.Nodes, &s.Replication, s.Problems()
-			info.Cuts, info.since = s.Cuts, map[string]time.Time{}
+			info.Cuts, info.Stale, info.since = s.Cuts, s.LacksMajority(), map[string]time.Time{}
 			for _, p := range s.Diagnose() {
 				info.since[p.Text] = p.Since
 			}
@@ -149,6 +152,7 @@ func (info *clusterInfo) addTopic(t kmsg.MetadataResponseTopic) {
 		}
 	}
 	if t.IsInternal {
+		info.internal += len(t.Partitions)
 		return
 	}
 	info.Topics++
@@ -210,7 +214,7 @@ func describeQuorum(ctx context.Context, broker kmsg.Requestor) (*quorumInfo, er
 
 func printCluster(c *cobra.Command, info clusterInfo) error {
 	out := c.OutOrStdout()
-	fmt.Fprintf(out, "cluster     %s\ncontroller  %s\ntopics      %d, with %s\n", info.ID, nodeText(info.Controller), info.Topics, term.Plural(info.Partitions, "partition", "partitions"))
+	fmt.Fprintf(out, "cluster     %s\ncontroller  %s\ntopics      %s\n", info.ID, nodeText(info.Controller), topicsText(info))
 	if q := info.Quorum; q != nil {
 		fmt.Fprintf(out, "quorum      leader %s in term %d, voters %v, committed up to %d\n", nodeText(q.Leader), q.LeaderEpoch, q.Voters, q.HighWatermark)
 	}
@@ -248,6 +252,15 @@ func printCluster(c *cobra.Command, info clusterInfo) error {
 	return nil
 }
 
+// topicsText also gives the total with internal topics, since problems and nodes count those.
+func topicsText(info clusterInfo) string {
+	text := fmt.Sprintf("%d, with %s", info.Topics, term.Plural(info.Partitions, "partition", "partitions"))
+	if info.internal > 0 {
+		text += fmt.Sprintf(" (%d including internal topics)", info.Partitions+info.internal)
+	}
+	return text
+}
+
 // nodeText formats a node id, of which -1 stands for none.
 func nodeText(id int32) string {
 	if id < 0 {
@@ -260,7 +273,7 @@ func nodeText(id int32) string {
 func printNodes(out io.Writer, info clusterInfo) error {
 	rows := [][]string{{"NODE", "STATE", "VOTES", "LEADS", "REPLICAS", "DISK", "ADDRESS", "CATCHING UP"}}
 	for _, n := range info.Nodes {
-		state, votes, disk, behind := string(n.State), "no", "-", "-"
+		state, votes, leads, disk, behind := string(n.State), "no", fmt.Sprint(n.Leads), "-", "-"
 		if n.State == clusterapi.Up && n.ID == info.Controller {
 			state = "controller"
 		} else if n.State == clusterapi.Down && n.SilenceMs >= 1000 {
@@ -275,13 +288,15 @@ func printNodes(out io.Writer, info clusterInfo) error {
 		if n.DiskTotalBytes > 0 {
 			disk = fmt.Sprintf("%3d%%", 100*n.DiskUsedBytes/n.DiskTotalBytes)
 		}
-		if n.OutOfSync > 0 {
+		if info.Stale {
+			leads = "-"
+		} else if n.OutOfSync > 0 && n.Answers() {
 			behind = term.Plural(n.OutOfSync, "partition", "partitions")
 			if n.BacklogBytes > 0 {
 				behind += ", " + clusterctl.Bytes(n.BacklogBytes)
 			}
 		}
-		rows = append(rows, []string{fmt.Sprint(n.ID), state, votes, fmt.Sprint(n.Leads), fmt.Sprint(n.Replicas), disk, cmp.Or(n.Address, "-"), behind})
+		rows = append(rows, []string{fmt.Sprint(n.ID), state, votes, leads, fmt.Sprint(n.Replicas), disk, cmp.Or(n.Address, "-"), behind})
 	}
 	return term.PrintTable(out, rows)
 }
@@ -295,6 +310,10 @@ func printHealth(out io.Writer, info clusterInfo) {
 		fmt.Fprintf(out, "problems    %s\n", strings.Join(datedProblems(info), indent))
 	}
 	var notes []string
+	if info.Stale {
+		notes = append(notes, "without a majority, leaders and in-sync replicas are unknown",
+			"start the other nodes; if they run, this one is cut off: add them to --brokers")
+	}
 	if n := info.Replication.Reassigning; n > 0 {
 		notes = append(notes, term.Plural(n, "partition is", "partitions are")+" moving: millrace cluster wait shows the progress")
 	}

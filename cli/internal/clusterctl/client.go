@@ -108,7 +108,7 @@ func (c *Client) Prepare(ctx context.Context) (*clusterapi.Status, error) {
 		if err != nil || s.Controller >= 0 {
 			return s, err
 		}
-		if reached, voters := s.CountVoters(); 2*reached <= voters || attempt == electionAttempts {
+		if s.LacksMajority() || attempt == electionAttempts {
 			return nil, errors.New(s.WhyNoController())
 		}
 		if err := Pause(ctx, time.Second); err != nil {

@@ -18,15 +18,18 @@ const nodeTimeout = 3 * time.Second
 // ofPartitions are the kinds that a node which is down explains.
 var ofPartitions = []clusterapi.ProblemKind{clusterapi.Offline, clusterapi.UnderMinISR, clusterapi.UnderReplicated}
 
-func (r *Report) checkCluster(ctx context.Context, cluster client.Cluster) {
+// checkCluster reports whether the cluster has lost its majority.
+func (r *Report) checkCluster(ctx context.Context, cluster client.Cluster) (noMajority bool) {
 	v, err := logview.Open(ctx, cluster, logview.Options{Timeout: nodeTimeout})
 	if err != nil {
 		r.add(Problem{Kind: logUnreachable, Title: "The brokers do not answer", Cause: err.Error()})
 		r.Unchecked = append(r.Unchecked, "nodes and partitions: the brokers do not answer")
-		return
+		return false
 	}
-	r.addCluster(v.Cluster(ctx))
+	c := v.Cluster(ctx)
+	r.addCluster(c)
 	r.Unchecked = append(r.Unchecked, v.Missing()...)
+	return c.Stale
 }
 
 func (r *Report) addCluster(c logview.Cluster) {
@@ -44,6 +47,9 @@ func (r *Report) addCluster(c logview.Cluster) {
 		p := Problem{Kind: string(found.Kind), Title: strings.ToUpper(found.Text[:1]) + found.Text[1:], subject: fmt.Sprint(found.Node, nth[subject])}
 		p.Since, p.estimated = found.Since, true
 		switch {
+		case found.Kind == clusterapi.NoController && c.Stale:
+			p.Cause = "without a majority of the voters there is no controller, and no leader can be replaced"
+			p.Advice = "Start the nodes that are down; writes then resume by themselves. If they run, that node is cut off: open another node's console."
 		case found.Kind == clusterapi.NodeDown:
 			p.Cause = "it has stopped sending heartbeats, or was shut down"
 		case slices.Contains(ofPartitions, found.Kind):

@@ -64,9 +64,18 @@ func check(ctx context.Context, r *api.Request, all *pipelines.Resource, seen *m
 	report := &Report{Problems: []Problem{}, Paused: []Paused{}, Unchecked: []string{}, Nodes: map[string]int{}, Pipelines: map[string]int{}}
 	var list pipelines.List
 	var asking sync.WaitGroup
-	asking.Go(func() { list = all.Whole(ctx, r) })
-	report.checkCluster(ctx, r.Cluster)
+	listing, stopListing := context.WithCancel(ctx)
+	defer stopListing()
+	asking.Go(func() { list = all.Whole(listing, r) })
+	noMajority := report.checkCluster(ctx, r.Cluster)
+	if noMajority {
+		stopListing() // it would wait for coordinators that nobody can elect
+	}
 	asking.Wait()
+	if noMajority {
+		list = pipelines.List{}
+		report.Unchecked = append(report.Unchecked, "partitions and pipelines: their state is unknown without a majority")
+	}
 
 	report.Checked = pipeview.Time(time.Now())
 	for _, p := range list.Pipelines {

@@ -35,7 +35,7 @@ var kinds = []kind{
 	{name: logUnreachable, severity: critical, link: nodesPage,
 		advice: "Check that the brokers run, and that this machine reaches them. Until then nothing else can be checked."},
 	{name: string(clusterapi.NoController), severity: critical, link: nodesPage,
-		advice: "Start the nodes that are down. Without a majority of the voters no leader can be replaced."},
+		advice: "An election takes seconds. If this lasts, read the voters' logs: until it ends no leader can be replaced."},
 	{name: string(clusterapi.Offline), severity: critical, link: partitionsPage + "?q=offline",
 		advice: "Start a node that has their replicas. Until then they can be neither read nor written."},
 	{name: string(clusterapi.UnderMinISR), severity: critical, link: partitionsPage + "?q=under-replicated",

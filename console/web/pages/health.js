@@ -37,18 +37,22 @@ import { moment } from "./pipeline/status.js";
 const EVERY_MS = 2000;
 const STALE_MS = 15_000; // a check takes at most about ten seconds, even if no broker answers
 
+/** @type {Health | undefined} what homePage has found, so that healthPage need not wait for it again */
+let handedOver;
+
 /**
  * Shows the health, except in the console of one healthy pipeline, which opens with its graph.
  * @param {Page} page
  */
-export async function homePage(page) {
-  /** @type {[Health, {pipelines: {name: string, local: boolean}[]}]} */
-  const [health, { pipelines }] = await Promise.all([
-    get(url(["health"]), page.signal),
-    get(url(["pipelines"]), page.signal),
-  ]);
+export async function homePage({ root, signal }) {
+  fill(root, h("p", { class: "muted" }, "Checking…"));
+  /** @type {Health} */
+  const health = await get(url(["health"]), signal);
+  /** @type {{pipelines: {name: string, local: boolean}[]}} in an outage the list is slow, and not needed */
+  const { pipelines } = health.problems.length ? { pipelines: [] } : await get(url(["pipelines"]), signal);
   const own = pipelines.filter((pipeline) => pipeline.local);
-  location.replace(href(own.length === 1 && !health.problems.length ? ["pipelines", own[0].name] : ["health"]));
+  if (health.problems.length) handedOver = health;
+  location.replace(href(own.length === 1 ? ["pipelines", own[0].name] : ["health"]));
 }
 
 /** @param {Page} page */
@@ -88,6 +92,8 @@ export function healthPage({ root, signal }) {
   fill(root, header({ title: "Health", actions: checked }), verdict, problems, paused, unchecked);
   connection.addEventListener("unreachable", doubt, { signal });
   signal.addEventListener("abort", () => clearTimeout(watchdog));
+  if (handedOver) show(handedOver);
+  handedOver = undefined;
   poll(url(["health"]), signal, show, { everyMs: EVERY_MS, onError: doubt });
 }
 

@@ -89,15 +89,16 @@ export function nodesPage(page) {
   const id = h("p", { class: "muted" });
   const figures = new Figures([
     ["Nodes up", (c) => `${c.nodes.filter((/** @type {any} */ n) => n.state === "up").length} of ${c.nodes.length}`],
-    ["Under-replicated", (c) => partitionCount(c.under_replicated, c.partitions, "under-replicated")],
-    ["Offline", (c) => partitionCount(c.offline, c.partitions, "offline")],
+    ["Under-replicated", (c) => partitionCount(c.under_replicated, c, "under-replicated")],
+    ["Offline", (c) => partitionCount(c.offline, c, "offline")],
   ]);
   const table = new Table({ label: "Nodes", columns: NODE_COLUMNS, key: (n) => n.id, page, stacked: true });
   show(page, "Nodes", [problems, figures.el, table.el, id], (cluster) => {
     patch(problems, sentences("bad", cluster.problems));
     patch(id, "Cluster id ", h("code", null, cluster.id));
     figures.update(cluster);
-    table.update(cluster.nodes);
+    const unknown = cluster.stale && { leads: null, out_of_sync: null };
+    table.update(cluster.nodes.map((/** @type {any} */ n) => ({ ...n, ...unknown })));
   });
 }
 
@@ -175,8 +176,9 @@ function show(page, tab, content, update) {
   fill(page.root, header({ title: "Cluster" }), links, live(page, url([tab.toLowerCase()]), content, update));
 }
 
-/** @param {number} count @param {number} total @param {string} state */
-function partitionCount(count, total, state) {
+/** @param {number} count @param {{partitions: number, stale?: boolean}} cluster @param {string} state */
+function partitionCount(count, { partitions: total, stale }, state) {
+  if (stale) return ["unknown", h("small", null, "without a majority")];
   const number = count ? h("a", { href: href(["cluster", "partitions"], { q: state }) }, integer(count)) : "0";
   return [number, h("small", null, `of ${integer(total)} partitions`)];
 }
