@@ -3,6 +3,7 @@ package pipelines
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"sync"
@@ -55,7 +56,9 @@ func (s *Resource) collect(ctx context.Context, r *api.Request, merge func(own, 
 	describing.Wait()
 
 	list := List{Pipelines: []Pipeline{}}
-	if err != nil {
+	if errors.Is(err, context.DeadlineExceeded) {
+		list.Warning = "the list may be incomplete: the brokers did not answer in time"
+	} else if err != nil {
 		list.Warning = "the list may be incomplete: " + err.Error()
 	}
 	for i, p := range own {
