@@ -371,7 +371,9 @@ func TestRebuildAndReplayCountARecordOnce(t *testing.T) {
 			s.must(Rewind(s.t.Context(), s.options(s.file, Options{}), time.Time{}, PauseInfo{}))
 			s.awaitLetters(2)
 			s.deploy(fixedNumber, Options{})
-			s.replay(ErrorFilter{}, 1, 0, 0, 0)
+			if r := s.replay(ErrorFilter{}, 1, 0, 0, 0); len(r.Unreplayable) > 0 {
+				s.t.Errorf("the record enters, and is also listed as %+v", r.Unreplayable)
+			}
 		},
 		"seek, then replay": func(s *letterSite) {
 			s.halt()

@@ -112,7 +112,7 @@ func (p *pipeline) options(ctx context.Context) (o engine.Options, err error) {
 		return needsFile(ran.File + " is not valid here, or is another pipeline's")
 	}
 	if o.Graph, o.Dir = pipefile.ForState(ctx, t.term, o), ran.Dir; engine.Version(o.Graph) != ran.Version {
-		return needsFile(ran.File + " is not the version that has run")
+		return o, fmt.Errorf("this needs the file of pipeline %s, and %s is not the version that has run: give the file of version %s in place of the name, or deploy the edit first", p.Name, ran.File, ran.Version)
 	}
 	return o, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/millrace/millrace/engine/internal/letters"
@@ -47,14 +48,20 @@ func sum(all []reentry.Outcome) (s Outcomes) {
 	return s
 }
 
-// earlier sums up the book before anything is added.
+// earlier sums up the book before anything is added. A failure counts only until its record is tried again.
 func (r *Replay) earlier() Outcomes {
 	var all []reentry.Outcome
-	for _, key := range slices.Sorted(maps.Keys(r.book.Outcomes)) {
-		all = append(all, r.book.Outcomes[key])
+	tried := map[string]uint64{} // the epoch of each record's last attempt
+	for _, o := range r.book.Outcomes {
+		tried[o.RecordID] = max(tried[o.RecordID], o.Epoch)
 	}
 	for _, q := range r.book.Waiting() {
-		all = append(all, reentry.Outcome{RecordID: q.RecordID})
+		all, tried[q.RecordID] = append(all, reentry.Outcome{RecordID: q.RecordID}), math.MaxUint64
+	}
+	for _, key := range slices.Sorted(maps.Keys(r.book.Outcomes)) {
+		if o := r.book.Outcomes[key]; o.Result != reentry.Failed || o.Epoch == tried[o.RecordID] {
+			all = append(all, o)
+		}
 	}
 	return sum(all)
 }

@@ -40,7 +40,7 @@ func (r *Replay) describe(s *selection) {
 			warnings[text]++
 		}
 	}
-	r.Letters, r.Unreplayable, r.Warnings = causes.counts(), s.refused.counts(), []string{}
+	r.Letters, r.Unreplayable, r.Warnings = causes.counts(), s.refusals(), []string{}
 	for _, text := range slices.Sorted(maps.Keys(warnings)) {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("%d of the records %s", warnings[text], text))
 	}

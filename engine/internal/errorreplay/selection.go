@@ -23,6 +23,8 @@ type selection struct {
 	records map[string]bool    // that wait or are chosen, by ID
 	bytes   int                // of those
 	refused tally
+	// outdated holds the letters that the router refuses, until it is known whether a newer one stands for them.
+	outdated []refusal
 	// retried holds the nodes towards which a record was replayed when it failed again.
 	retried map[failure][]string
 }
@@ -34,6 +36,9 @@ type choice struct {
 	letter  *letters.Letter // the first
 	letters int
 }
+
+// refusal is why a letter cannot be replayed.
+type refusal struct{ record, source, node, why string }
 
 // failure identifies the attempt at a record in one epoch.
 type failure struct {
@@ -74,6 +79,8 @@ func (s *selection) consider(l *letters.Letter) {
 		return
 	}
 	switch why := s.router.Refusal(source, q); {
+	case why != "" && len(s.outdated) < s.options.MaxRecords:
+		s.outdated = append(s.outdated, refusal{q.RecordID, l.Source, l.Node, why})
 	case why != "":
 		s.refused.add(l.Source, l.Node, why, 1)
 	case !s.records[q.RecordID] && (len(s.records) >= s.options.MaxRecords || s.bytes >= s.options.MaxBytes):
@@ -174,6 +181,21 @@ func (s *selection) useLetter(c *choice) string {
 func (s *selection) refuse(c *choice, why string) {
 	delete(s.chosen, c.Key)
 	s.refused.add(c.letter.Source, c.letter.Node, why, c.letters)
+}
+
+// refusals counts the letters that cannot be replayed. It omits one whose record has failed at that node
+// again, as after a rewind, and enters through the new letter.
+func (s *selection) refusals() []Count {
+	entering := map[[2]string]bool{}
+	for _, c := range s.chosen {
+		entering[[2]string{c.RecordID, c.letter.Node}] = true
+	}
+	for _, l := range s.outdated {
+		if !entering[[2]string{l.record, l.node}] {
+			s.refused.add(l.source, l.node, l.why, 1)
+		}
+	}
+	return s.refused.counts()
 }
 
 // inOrder returns the choices by split and offset.

@@ -11,12 +11,15 @@ import (
 type Count struct {
 	Source string `json:"source,omitempty"`
 	Node   string `json:"node,omitempty"`
-	Reason string `json:"reason"` // of the first; the others may quote other values
+	Reason string `json:"reason"` // of the first, marked as an example if others quote other values
 	Count  int    `json:"count"`
 }
 
 // maxReasons bounds the reasons that a tally tells apart.
 const maxReasons = 200
+
+// example ends the reason of a count whose members quote different values.
+const example = " (for example)"
 
 // values matches what differs between messages of one kind.
 var values = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\d+`)
@@ -36,7 +39,10 @@ func (t *tally) add(source, node, reason string, n int) {
 	if t.byKind[kind] == nil {
 		t.byKind[kind] = &Count{Source: source, Node: node, Reason: reason}
 	}
-	t.byKind[kind].Count += n
+	c := t.byKind[kind]
+	if c.Count += n; c.Reason != reason && !strings.HasSuffix(c.Reason, example) {
+		c.Reason += example
+	}
 }
 
 // counts returns the largest first.
