@@ -3,7 +3,11 @@ package shard
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/access"
@@ -24,7 +28,52 @@ func (s *Shard) CheckGuest(ctx context.Context) error {
 		return err
 	}
 	topics := slices.DeleteFunc(s.Plan.Topics(), func(t plan.Topic) bool { return t.Trims }) // see CheckCluster
-	return cmp.Or(s.checkRights(ctx, s.needsOf(append(topics, status))), err)
+	if err = cmp.Or(s.checkRights(ctx, s.needsOf(append(topics, status))), err); err != nil {
+		return err
+	}
+	return s.checkMembership(ctx)
+}
+
+// checkMembership fails if the group or the transactional ID is denied, which a worker finds out by using them.
+// A command would have stopped the workers by then. Whatever else goes wrong here shows again in use.
+func (s *Shard) checkMembership(ctx context.Context) error {
+	var denied []error
+	if s.deniesGroup(ctx) {
+		denied = append(denied, kerr.GroupAuthorizationFailed)
+	}
+	if !s.AtLeastOnce && s.deniesID(ctx, s.transactionalID()) && s.deniesID(ctx, s.WorkerID()) { // see fallBackToWorkerID
+		denied = append(denied, kerr.TransactionalIDAuthorizationFailed)
+	}
+	if denied == nil {
+		return nil
+	}
+	return s.needs().Explain(denied[0], nil, len(denied) == 1)
+}
+
+func (s *Shard) deniesGroup(ctx context.Context) bool {
+	req := kmsg.NewPtrDescribeGroupsRequest()
+	req.Groups, req.IncludeAuthorizedOperations = []string{s.Plan.Graph.Name}, true
+	resp, err := req.RequestWith(ctx, s.Client.Cluster())
+	if err != nil || len(resp.Groups) != 1 {
+		return errors.Is(err, kerr.GroupAuthorizationFailed)
+	}
+	g := resp.Groups[0] // its operations are not positive if the broker does not report them
+	return g.ErrorCode == kerr.GroupAuthorizationFailed.Code || g.AuthorizedOperations > 0 && g.AuthorizedOperations&(1<<kmsg.ACLOperationRead) == 0
+}
+
+// deniesID reports whether a transactional ID may not even be described. No request tells whether it may be written.
+func (s *Shard) deniesID(ctx context.Context, id string) bool {
+	const txnCoordinator = 1
+	req := kmsg.NewPtrFindCoordinatorRequest()
+	req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = txnCoordinator, id, []string{id}
+	resp, err := req.RequestWith(ctx, s.Client.Cluster())
+	if err != nil {
+		return errors.Is(err, kerr.TransactionalIDAuthorizationFailed)
+	}
+	if len(resp.Coordinators) == 1 {
+		resp.ErrorCode = resp.Coordinators[0].ErrorCode
+	}
+	return resp.ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code
 }
 
 // FenceAsGuest is Fence for a command that does not join the group. A worker that takes over fences it in turn.
