@@ -135,3 +135,15 @@ func TestRecordsAreCountedWithoutMarkers(t *testing.T) {
 		t.Errorf("without the right to read: %d offsets, and a count: %t", offsets, records != nil)
 	}
 }
+
+// A killed rewind left its pipeline standing, and the health without a problem.
+func TestHealthWarnsOfAHold(t *testing.T) {
+	s, _ := startShop(t)
+	if _, err := engine.Hold(t.Context(), s.Cluster, "shop", engine.PauseInfo{By: "ann", Reason: "a rewind"}); err != nil {
+		t.Fatal(err)
+	}
+	r := healthOf(s)
+	if p := r.Problems; len(p) != 1 || len(r.Paused) > 0 || p[0].Kind != "pipeline_held" || p[0].Cause != "a rewind, begun by ann" || !strings.Contains(p[0].Advice, "repeat it") {
+		t.Errorf("%+v", r)
+	}
+}

@@ -15,6 +15,9 @@ import (
 // maxTitle is how many lines are searched for the header.
 const maxTitle = 20
 
+// TakesHeader reports whether a file begins with the names of the columns.
+func (d *csvDecoder) TakesHeader() bool { return d.header }
+
 // Head implements Framer. It finds the header and maps it to the schema. The header is the first
 // line with all columns that is wider than the lines above it or follows a blank line. This skips
 // titles but never data rows.

@@ -31,17 +31,21 @@ func (s *source) Replay(_ context.Context, split connectors.Split, from, until [
 	return r, nil
 }
 
-// Extent implements connectors.Replayer. It counts lines as rows.
+// Extent implements connectors.Replayer. It counts lines as rows, except one for a header.
 func (s *source) Extent(_ context.Context, split connectors.Split, until []byte) (connectors.Extent, error) {
 	path := s.names.pathOf(split.ID)
 	h, err := replayed(path, until)
 	if err != nil {
 		return connectors.Extent{}, err
 	}
+	header, err := s.headerLines()
+	if err != nil {
+		return connectors.Extent{}, err
+	}
 	e, files := connectors.Extent{Deleted: h.forgotten}, s.folderOf(path)
 	for _, end := range h.ends {
 		if _, ok := files.locate(path, end); ok {
-			e.Rows += end.lines()
+			e.Rows += max(0, end.lines()-header)
 		} else {
 			e.Deleted += end.lines()
 		}
@@ -56,6 +60,15 @@ func (s *source) Extent(_ context.Context, split connectors.Split, until []byte)
 	last := h.ends[len(h.ends)-1]
 	e.Ended = !s.follow && until != nil && (last.cut > 0 || last.offset == last.file.read)
 	return e, nil
+}
+
+// headerLines returns 1 if the format begins each file with the names of the columns, and else 0.
+func (s *source) headerLines() (int64, error) {
+	d, err := s.decoder()
+	if h, ok := d.(interface{ TakesHeader() bool }); ok && h.TakesHeader() {
+		return 1, err
+	}
+	return 0, err
 }
 
 // Restarts reports whether a split that is opened without a position has all rows up to until again. It

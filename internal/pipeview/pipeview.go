@@ -55,6 +55,7 @@ type Pause struct {
 	By     string    `json:"by,omitempty"`
 	Reason string    `json:"reason,omitempty"`
 	At     time.Time `json:"at,omitzero"`
+	Held   bool      `json:"held,omitempty"` // by a command, which may have died
 }
 
 // Progress is how far a restore or a snapshot has come.
@@ -122,7 +123,7 @@ func Of(name string, o engine.Overview) Pipeline {
 		}
 	}
 	if o.Pause != nil {
-		p.Pause = &Pause{o.Pause.By, o.Pause.Reason, Time(o.Pause.At)}
+		p.Pause = &Pause{o.Pause.By, o.Pause.Reason, Time(o.Pause.At), o.Held}
 	}
 	p.LagRows, p.LagSeconds = lagOf(o.Lag, o.Stats != nil && (o.Stats.Lag.Known || len(o.Shards) > 1))
 	if s := o.Stats; s != nil {

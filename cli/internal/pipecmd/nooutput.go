@@ -21,7 +21,9 @@ func explainNoOutput(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster 
 		return nil // other workers may have had the rows
 	}
 	if rowsRead(s) == 0 {
-		if o, err := engine.Observe(g.Name).Overview(ctx, cluster); err == nil && o.Pause != nil {
+		if o, err := engine.Observe(g.Name).Overview(ctx, cluster); err == nil && o.Held {
+			return []string{"it has read nothing because a command holds it; if that command has ended, repeat it"}
+		} else if err == nil && o.Pause != nil {
 			return []string{fmt.Sprintf("it has read nothing because it is paused; `millrace pipeline resume %s` ends that", g.Name)}
 		}
 	}

@@ -88,8 +88,8 @@ func printList(t *term.Terminal, output string, all []pipeview.Pipeline) error {
 	var notes []string
 	for _, p := range all {
 		rows = append(rows, []string{
-			p.Name, string(p.State), age(p.Since), cmp.Or(p.Version, none), strconv.Itoa(len(p.Workers)),
-			count(p.RowsIn), count(p.RowsOut), count(p.LagRows), count(p.Late), count(p.Errors), shortError(p.LastError),
+			p.Name, string(p.State), age(p.Since), cmp.Or(p.Version, none), workerCount(p),
+			count(p.RowsIn), count(p.RowsOut), count(p.LagRows), count(p.Late), count(p.Errors), shortError(p),
 		})
 		if p.Pause != nil {
 			notes = append(notes, p.Name+": "+pauseNote(p))
@@ -107,7 +107,21 @@ func printList(t *term.Terminal, output string, all []pipeview.Pipeline) error {
 	return nil
 }
 
-func shortError(e *pipeview.LastError) string {
+// workerCount does not claim that a held pipeline has no workers: they wait outside the group.
+func workerCount(p pipeview.Pipeline) string {
+	if p.State == unknownState || p.Pause != nil && p.Pause.Held {
+		return none
+	}
+	return strconv.Itoa(len(p.Workers))
+}
+
+// errorIsPast reports whether a pipeline's last error no longer keeps it, or a new version of it, from running.
+func errorIsPast(p pipeview.Pipeline) bool {
+	return !p.LastError.Refused && p.State != engine.StatusFailed && p.State != engine.StatusRetrying
+}
+
+func shortError(p pipeview.Pipeline) string {
+	e := p.LastError
 	if e == nil {
 		return none
 	}
@@ -120,6 +134,9 @@ func shortError(e *pipeview.LastError) string {
 	}
 	if e.Refused {
 		text = "a new version was refused: " + text
+	}
+	if errorIsPast(p) {
+		return "past, " + age(e.At) + " ago: " + text
 	}
 	return age(e.At) + " ago: " + text
 }

@@ -70,6 +70,8 @@ func awaitPause(ctx context.Context, name string, timeout time.Duration, look fu
 			return "", fmt.Errorf("%s is asked to pause, but its workers cannot be seen: %w", name, err)
 		case o.Pause == nil:
 			return "", fmt.Errorf("someone has resumed %s meanwhile", name)
+		case o.Held:
+			return name + " is held by a command, and stays paused after that", nil
 		case len(o.Workers) == 0:
 			return name + " is paused; it has no worker now, and one that starts will wait", nil
 		case o.Status == engine.StatusPaused:
@@ -130,6 +132,8 @@ It needs read and write on the topic NAME.pipeline-status.`,
 				outcome := "is resumed"
 				if unseen == nil && before.Pause == nil {
 					outcome = "was not paused; it is " + string(before.Status)
+				} else if unseen == nil && before.Held { // its workers wait outside the group, where nothing shows them
+					outcome += "; workers that waited continue, unless a rewind has replaced only a part of the state: then repeat that"
 				} else if unseen == nil && len(before.Workers) == 0 {
 					outcome += "; it has no worker now"
 				}
@@ -142,10 +146,12 @@ It needs read and write on the topic NAME.pipeline-status.`,
 	return c
 }
 
-// pauseNote says who has paused a pipeline, and why.
+// pauseNote says who has paused or holds a pipeline, and why.
 func pauseNote(p pipeview.Pipeline) string {
 	note := "paused"
-	if p.State != engine.StatusPaused {
+	if p.Pause.Held {
+		note = "held"
+	} else if p.State != engine.StatusPaused {
 		note = "asked to pause"
 	}
 	note += " " + age(p.Pause.At) + " ago"
@@ -154,6 +160,9 @@ func pauseNote(p pipeview.Pipeline) string {
 	}
 	if p.Pause.Reason != "" {
 		note += ": " + p.Pause.Reason
+	}
+	if p.Pause.Held {
+		note += "; if that command has ended, repeat it"
 	}
 	return note
 }

@@ -165,6 +165,8 @@ func (f *replayFlags) await(ctx context.Context, p *pipeline, r *engine.ErrorRep
 // whenReplayed says when a pipeline that takes no records now will do so, and returns "" for any other.
 func whenReplayed(o engine.Overview) string {
 	switch {
+	case o.Held:
+		return "when the command that holds the pipeline is done"
 	case len(o.Workers) == 0:
 		return "at the next run, since no worker runs now"
 	case o.Pause != nil:
@@ -195,7 +197,7 @@ func (f *replayFlags) printPreview(name string, r *engine.ErrorReplay) error {
 		writeTable(&b, rows, width)
 	}
 	if len(r.Unreplayable) > 0 {
-		b.WriteString("\nNot replayable:\n")
+		b.WriteString("\nNot replayable, and left out of all other counts:\n")
 		writeTable(&b, countRows("WHY", r.Unreplayable), width)
 	}
 	for _, warning := range r.Warnings {

@@ -105,22 +105,35 @@ func (f *rewindFlags) rewind(ctx context.Context, c *cobra.Command, p *pipeline)
 	if err := f.consent.Confirm(c, fmt.Sprintf("Rewind %s to %s?", p.Name, rewindTimeText(plan.To))); err != nil {
 		return err
 	}
+	before, _ := engine.Observe(p.Name).Overview(ctx, p.Cluster) // only for the message
 	if o.StateDir, err = os.MkdirTemp("", "millrace-rewind-"); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.StateDir)) }()
-	if err := engine.Rewind(ctx, o, plan.To, engine.PauseInfo{Reason: "a rewind to " + rewindTimeText(plan.To)}); err != nil {
+	if err := engine.Rewind(ctx, o, plan.To, engine.PauseInfo{By: f.caller(), Reason: "a rewind to " + rewindTimeText(plan.To)}); err != nil {
 		return err
 	}
-	f.term.Notify("rewound", fmt.Sprintf("pipeline %s is rewound to %s; it writes its results from there again as soon as it runs", p.Name, rewindTimeText(plan.To)), "pipeline", p.Name)
+	f.term.Notify("rewound", fmt.Sprintf("pipeline %s is rewound to %s; it writes its results from there again %s", p.Name, rewindTimeText(plan.To), whenRewritten(before)), "pipeline", p.Name)
 	return nil
+}
+
+// whenRewritten says what makes a pipeline continue that was in this state before its rewind.
+func whenRewritten(before engine.Overview) string {
+	switch before.Status {
+	case engine.StatusFinished, engine.StatusFailed, engine.StatusStopped, engine.StatusLost:
+		return "at its next run: run it, or send SIGHUP to the `millrace run` of its folder"
+	}
+	if before.Pause != nil && !before.Held {
+		return "when it is resumed"
+	}
+	return "as soon as it runs"
 }
 
 func rewindTimeText(to time.Time) string {
 	if to.IsZero() {
 		return "its beginning"
 	}
-	return to.Format(time.RFC3339)
+	return to.Format(time.RFC3339Nano)
 }
 
 func (f *rewindFlags) print(name string, plan *engine.RewindPlan) error {
@@ -138,5 +151,13 @@ func (f *rewindFlags) print(name string, plan *engine.RewindPlan) error {
 		}
 		rows = append(rows, []string{e.Kind + " " + e.Name, replayed, again, e.Effect})
 	}
-	return term.PrintTable(f.term, term.WrapLastColumn(rows, f.term.OutWidth()))
+	if err := term.PrintTable(f.term, term.WrapLastColumn(rows, f.term.OutWidth())); err != nil {
+		return err
+	}
+	for _, gap := range plan.Gaps {
+		if _, err := fmt.Fprintf(f.term, "\nWarning: totals and other results can lack data or differ from now on: %s.\n", term.Printable(gap)); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -154,6 +154,8 @@ func stateNotes(p pipeview.Pipeline) (lines []string) {
 		what := "last error"
 		if e.Refused {
 			what = "a new version was refused"
+		} else if errorIsPast(p) {
+			what = "past error"
 		}
 		lines = append(lines, strings.Split(fmt.Sprintf("%s at %s (%s ago): %s", what, e.At.Format(time.RFC3339), age(e.At), e.Text), "\n")...)
 	}

@@ -14,6 +14,7 @@ const (
 	logUnreachable = "log_unreachable"
 	failed         = "pipeline_failed"
 	lost           = "pipeline_lost"
+	held           = "pipeline_held"
 	retrying       = "pipeline_retrying"
 	waiting        = "pipeline_waiting"
 	refused        = "version_refused"
@@ -54,6 +55,8 @@ var kinds = []kind{
 		advice: "Check the node's disk. Its log names the partitions, and says whether another replica had a good copy."},
 	{name: string(clusterapi.NodeFault), severity: warning, link: nodesPage,
 		advice: "Read the node's log, and check its disk and its clock."},
+	{name: held, severity: warning, many: "%d pipelines are held by a command",
+		advice: "It continues when the command is done. If that command has ended, repeat it."},
 	{name: retrying, severity: warning, many: "%d pipelines are retrying",
 		advice: "Bring back what it cannot reach. It then continues by itself."},
 	{name: waiting, severity: warning, many: "%d pipelines wait for a worker",

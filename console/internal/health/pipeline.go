@@ -53,9 +53,12 @@ func (r *Report) checkPipeline(p pipeview.Pipeline) {
 		age := time.Duration(*p.LagSeconds) * time.Second
 		add(lagging, title, fmt.Sprintf("%d records wait, the oldest for %v%s", *p.LagRows, age, trend), before(r.Checked, *p.LagSeconds))
 	}
-	if why := p.Pause; why != nil {
+	switch why := p.Pause; {
+	case why != nil && why.Held:
+		add(held, "Pipeline %s is held by a command", cmp.Or(why.Reason, "a command")+", begun by "+cmp.Or(why.By, "someone"), why.At)
+	case why != nil:
 		r.Paused = append(r.Paused, Paused{p.Name, why.By, why.Reason, why.At})
-	} else if p.State == engine.StatusPaused {
+	case p.State == engine.StatusPaused:
 		r.Paused = append(r.Paused, Paused{Name: p.Name, Since: p.Since})
 	}
 }

@@ -116,6 +116,9 @@ func (r *run) describe(ctx context.Context) Pipeline {
 		p.Warning = r.graph.Hide("these figures are only this worker's: " + seen.err.Error())
 	}
 	r.fill(&p, interval{from, now})
+	if now.Status == engine.StatusFailed { // the rows of its last epoch were not committed, and the log does not count them
+		p.RowsIn = &now.RowsIn
+	}
 	return p
 }
 

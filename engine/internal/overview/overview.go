@@ -50,6 +50,8 @@ type Overview struct {
 	LastError          LastError
 	// Pause is set while a pause is ordered, also before the workers have paused and after they have failed.
 	Pause *PauseInfo
+	// Held is set if Pause is that of a Hold. Workers then wait outside the group, and are not in Workers.
+	Held bool
 	// Warning says why the status topic could not be read, or is "".
 	Warning string
 }

@@ -32,7 +32,7 @@ type PauseInfo struct {
 func (f *facts) addReports(o *Overview) {
 	b := f.board
 	if order := f.order(); order.On {
-		o.Pause = &PauseInfo{order.By, order.Reason, order.At}
+		o.Pause, o.Held = &PauseInfo{order.By, order.Reason, order.At}, b.Hold.On
 	}
 	o.LastError = LastError{b.Failure.Text, b.Failure.Worker, b.Failure.At, b.Failure.Refused && len(f.workers) > 0 && !b.BegunSince(b.Failure.Offset)}
 	leader, reported := f.leader()

@@ -194,10 +194,10 @@ func (r *Reporter) open(ctx context.Context) error {
 func (r *Reporter) keepReporting(ctx context.Context) {
 	tick := time.NewTicker(countEvery)
 	defer tick.Stop()
-	for paused := false; wait.For(ctx, reportGap) == nil; {
+	for paused, held := false, false; wait.For(ctx, reportGap) == nil; {
 		pause, hold, changed := r.Orders()
-		if paused != (pause.On || hold.On) {
-			paused = !paused
+		if paused != (pause.On || hold.On) || held != hold.On {
+			paused, held = pause.On || hold.On, hold.On
 			r.announce(pause, hold)
 		}
 		r.report(ctx, "", "")
@@ -212,14 +212,14 @@ func (r *Reporter) keepReporting(ctx context.Context) {
 
 // announce logs a pause or its end. An end is a warning too: whoever saw the beginning must see it.
 func (r *Reporter) announce(pause, hold Order) {
-	if hold.On {
-		pause = hold
-	}
-	if !pause.On {
+	switch {
+	case hold.On:
+		r.Logger.Warn("the pipeline is held until a command is done; if that command has ended, repeat it", "by", hold.By, "reason", hold.Reason)
+	case pause.On:
+		r.Logger.Warn("the pipeline is paused until `millrace pipeline resume "+r.Pipeline+"`", "by", pause.By, "reason", pause.Reason)
+	default:
 		r.Logger.Warn("the pipeline is resumed")
-		return
 	}
-	r.Logger.Warn("the pipeline is paused until `millrace pipeline resume "+r.Pipeline+"`", "by", pause.By, "reason", pause.Reason)
 }
 
 // Leaving reports the status that the run is about to have, and the cause of a failure. Call it before the run

@@ -24,6 +24,8 @@ type RewindPlan struct {
 	// Edited is set if the pipeline ran last with another file. Its workers must then be started with this one.
 	Edited  bool           `json:"edited,omitempty"`
 	Effects []RewindEffect `json:"effects"`
+	// Gaps says which input is missing or has changed. Only StatePolicy.AcceptGap allows any.
+	Gaps []string `json:"gaps,omitempty"`
 }
 
 // RewindEffect is what a rewind does to one node.
@@ -50,6 +52,7 @@ type rewind struct {
 	refreshes []func() // each marks a sink in the next epoch
 
 	effects  []RewindEffect
+	accepted []string // the gaps
 	refusals []string
 	gaps     bool // StatePolicy.AcceptGap would lift a refusal
 }
@@ -125,6 +128,9 @@ func (r *rewind) describe() *RewindPlan {
 	described := &RewindPlan{To: eventtime.Time(r.to), Effects: slices.Clone(r.effects)}
 	for i, e := range described.Effects {
 		described.Effects[i].Effect = r.plan.Graph.Hide(e.Effect)
+	}
+	for _, gap := range r.accepted {
+		described.Gaps = append(described.Gaps, r.plan.Graph.Hide(gap))
 	}
 	return described
 }

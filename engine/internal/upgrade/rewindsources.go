@@ -78,6 +78,7 @@ func (r *rewind) planSources(ctx context.Context, splits shard.Splits) error {
 func (r *rewind) gap(s *sourcePlan, problem, remedy string) {
 	if r.policy.AcceptGap {
 		s.effect.Effect += "; " + problem
+		r.accepted = append(r.accepted, fmt.Sprintf("source %s: %s", s.node.Name, problem))
 		return
 	}
 	r.gaps = true

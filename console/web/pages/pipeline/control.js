@@ -53,8 +53,9 @@ export function askResume(name, pause) {
 }
 
 /** @param {Pause} pause */
-function pausedBy({ by, reason, at }) {
-  return ["Paused", by && ` by ${by}`, at && " at ", at && moment(at), reason ? `: ${reason}` : "."];
+function pausedBy({ by, reason, at, held }) {
+  const why = [by && ` by ${by}`, at && " at ", at && moment(at), reason ? `: ${reason}` : "."];
+  return held ? ["Held", ...why, reason && ".", " If that command has ended, repeat it."] : ["Paused", ...why];
 }
 
 /** @param {Pipeline} pipeline */

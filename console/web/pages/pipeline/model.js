@@ -18,7 +18,7 @@ const STALL_SECONDS = 10;
  * @property {string} [since] when it came into that state
  * @property {string} [version]
  * @property {{text: string, worker?: string, at?: string, refused?: boolean}} [last_error]
- * @property {{by?: string, reason?: string, at?: string}} [pause]
+ * @property {{by?: string, reason?: string, at?: string, held?: boolean}} [pause]
  * @property {string} [error]
  * @property {string} [warning]
  * @property {{done: number, total: number}} [restore]

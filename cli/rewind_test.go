@@ -1,0 +1,31 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestRewindOfAFinishedCSVPipeline(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir()
+	path := file(t, "p.yaml", "pipeline: once\nsources: {in: {file: "+file(t, "in.csv", "n\n1\n2\n")+", format: csv, schema: {n: int64}}}\nsinks: {out: {from: in, topic: out}}\n")
+	millrace(t, "", "run", path, "--data", data, "--listen", "none").want(t, exitOK)
+	shown := millrace(t, "", "pipeline", "rewind", path, "--to", "earliest", "--data", data, "--yes")
+	shown.want(t, exitOK, "at its next run: run it, or send SIGHUP")
+	if !strings.Contains(strings.Join(strings.Fields(shown.stdout), " "), "source in 0 2 it is read again") {
+		t.Errorf("the header counts as a row:\n%s", shown.stdout)
+	}
+}
+
+func TestRewindWarnsOfAnAcceptedGap(t *testing.T) {
+	t.Parallel()
+	addr, _ := server(t, t.TempDir())
+	path := file(t, "totals.yaml", shopTotals)
+	millrace(t, "{\"amount\":1}\n{\"amount\":2}", "produce", "orders", "-b", addr).want(t, exitOK)
+	w := start(t, "run", path, "-b", addr, "--data", t.TempDir(), "--listen", "none")
+	untilOutput(t, `"rows_in": 2,`, "pipeline", "list", "-b", addr, "-o", "json")
+	w.stop(t)
+	millrace(t, "", "topic", "trim", "orders", "--before", "1", "-b", addr).want(t, exitOK)
+	millrace(t, "", "pipeline", "rewind", path, "--to", "2020-01-31T12:00:00.125Z", "--accept-gap", "--dry-run", "-b", addr).
+		want(t, exitOK, "to 2020-01-31T12:00:00.125Z", "\nWarning: totals and other results can lack data")
+}
