@@ -13,11 +13,11 @@ import (
 // totals keeps state for many keys, so that a hash or a format that depends on the processor would show.
 const totals = `pipeline: totals
 sources:
-  in: {file: 'in-*.json', schema: {user: string, page: int64, price: float64}}
+  in: {file: 'in-*.json', format: json, schema: {user: string, page: int64, price: float64}}
 operators:
   per_user:
     from: in
-    aggregate: {by: [user], compute: {n: count(), sum: sum(price), pages: approx_distinct(page)}}
+    aggregate: {by: [user], compute: {n: count(), sum: sum(price), pages: approx_count_distinct(page)}}
 sinks:
   out: {from: per_user, stdout: {}, format: json}
 `
@@ -68,7 +68,7 @@ func TestArm64(t *testing.T) {
 			}
 			write(t, dir, fmt.Sprintf("in-%d.json", turn), input.String())
 			for _, row := range rows(program, dir, "totals.yaml", "data") {
-				user, _, _ := strings.Cut(row, ",")
+				user, _, _ := strings.Cut(row, `,"n"`)
 				last[user] = row
 			}
 		}
