@@ -49,15 +49,15 @@ func TestListAndPauseInADataDirectory(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
 	path := file(t, "p.yaml", "pipeline: once\nsources: {in: {file: "+file(t, "in.jsonl", `{"n":1}`+"\n")+", format: json, schema: {n: int64}}}\nsinks: {out: {from: in, topic: out}}\n")
-	millrace(t, "", "run", path, "--data", data).want(t, exitOK)
+	millrace(t, "", "run", path, "--data", data, "--listen", "none").want(t, exitOK)
 	millrace(t, "", "pipeline", "list", "--data", data).want(t, exitOK, "once  finished")
 	millrace(t, "", "pipeline", "pause", "once", "--data", data).want(t, exitOK, "one that starts will wait")
-	w := start(t, "run", path, "--data", data)
+	w := start(t, "run", path, "--data", data, "--listen", "none")
 	w.until(t, "the pipeline is paused")
 	if status := w.stop(t); status != exitOK {
 		t.Errorf("stopped while paused, the run has ended with %d", status)
 	}
 	millrace(t, "", "pipeline", "status", "once", "--data", data).want(t, exitOK, "once: paused")
 	millrace(t, "", "pipeline", "resume", "once", "--data", data).want(t, exitOK, "it has no worker now")
-	millrace(t, "", "run", path, "--data", data).want(t, exitOK)
+	millrace(t, "", "run", path, "--data", data, "--listen", "none").want(t, exitOK)
 }
