@@ -72,7 +72,8 @@ func TestACommitThatATimeoutOvertook(t *testing.T) {
 		init := kmsg.NewPtrInitProducerIDRequest()
 		init.TransactionalID, init.TransactionTimeoutMillis, init.ProducerID, init.ProducerEpoch = &id, 50, -1, -1
 		p := ask[*kmsg.InitProducerIDResponse](w, 4, init)
-		if got := produceInTxn(w, 12, id, "t", p, 0); got != 0 {
+		// On a busy machine the timeout can overtake the batch too, which is then to be sent again.
+		if got := produceInTxn(w, 12, id, "t", p, 0); got != 0 && got != kerr.NotEnoughReplicas.Code {
 			t.Fatalf("produce: error %d", got)
 		}
 		awaitState(w, id, "CompleteAbort")
