@@ -77,7 +77,13 @@ function nameCell(pipeline) {
   return [
     h("a", { href: link(pipeline) }, name),
     h("span", { class: "aside optional" }, description),
-    pause && h("small", { class: "clamped" }, `${pause.held ? "Held" : "Paused"} by ${pause.by}`, pause.reason && `: ${pause.reason}`),
+    pause &&
+      h(
+        "small",
+        { class: "clamped" },
+        `${pause.held ? "Held" : "Paused"} by ${pause.by}`,
+        pause.reason && `: ${pause.reason}`,
+      ),
     text &&
       h("small", { class: "clamped" }, last?.at && last.text === text && ["Error at ", moment(last.at), ": "], text),
   ];
