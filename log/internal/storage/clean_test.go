@@ -255,6 +255,53 @@ func TestCleanTransactions(t *testing.T) {
 	}
 }
 
+// A follower compacted its log and then had to truncate a producer's latest writes. Once it had lost
+// its snapshots too, it no longer knew the producer, and took any sequence and any epoch from it.
+func TestCleanKeepsWhatATruncationFallsBackOn(t *testing.T) {
+	for name, test := range map[string]struct {
+		bumped bool // the marker that stays raises the epoch
+		lost   []byte
+	}{
+		"batch after batch":  {false, keyed(txnHeader(1, 2), "a", "lost")},
+		"marker after batch": {false, record.ControlBatch(record.Control{Marker: record.Abort, CoordinatorEpoch: 5}, 1, 2, 1000)},
+		"batch after marker": {true, producerBatch(1, 1, 0, true, "lost")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fs := vfstest.NewMem()
+			n := openDisk(t, fs)
+			c := Config{Compact: true, DeleteRetention: time.Hour}
+			l := openTestLog(t, n, c)
+			mustAppend(t, l, keyed(txnHeader(1, 0), "a", "1"))
+			mustAppend(t, l, keyed(txnHeader(1, 1), "a", "2"))
+			if test.bumped {
+				mustMark(t, l, record.Commit, 1, 1, 5)
+			} else {
+				mustMark(t, l, record.Commit, 1, 0, 5)
+			}
+			want, _ := l.Producer(1)
+			for pass := range 3 { // empty the batches, set the marker's horizon, pass it
+				mustAppend(t, l, keyed(record.Plain(), "a", "newer"))
+				rollNow(t, l)
+				high := l.LogEnd()
+				_, err := l.Append(bytes.Clone(test.lost), AppendOptions{Origin: Coordinator})
+				noError(t, err)
+				_, err = l.Clean(t.Context(), time.Now().Add(time.Duration(2*pass)*time.Hour), high)
+				noError(t, err)
+				noError(t, l.Truncate(high))
+			}
+			noError(t, n.Close(1))
+			removeCaches(t, fs)
+			l = openTestLog(t, openDisk(t, fs), c)
+			if got, _ := l.Producer(1); got != want {
+				t.Errorf("the producer is %+v, want %+v; the log holds\n%s", got, want, contents(t, l))
+			}
+			if got := contents(t, l); strings.Contains(got, "0-0:") {
+				t.Errorf("more than the last batch was kept:\n%s", got)
+			}
+		})
+	}
+}
+
 // removeCaches removes everything that recovery can do without.
 func removeCaches(t *testing.T, fs *vfstest.Mem) {
 	t.Helper()

@@ -62,7 +62,7 @@ type cleanPass struct {
 
 func (p *cleanPass) run() error {
 	var err error
-	if p.txns, err = p.l.compactor.newCleanTxns(p.end()); err != nil {
+	if p.txns, err = p.l.compactor.newCleanTxns(p.end(), p.highWatermark); err != nil {
 		return err
 	}
 	if err := p.mapKeys(); err != nil {
@@ -96,13 +96,11 @@ func (p *cleanPass) mapKeys() error {
 
 // mapBatch notes the keys of one batch.
 func (p *cleanPass) mapBatch(_ int64, h *record.Header, _ record.Control) error {
-	switch {
-	case p.upTo != math.MaxInt64 || h.LastOffset() < p.dirty:
+	if p.upTo != math.MaxInt64 || h.LastOffset() < p.dirty {
 		return nil
-	case h.Control():
-		p.txns.noteMarker(h)
-		return nil
-	case h.Count == 0 || p.txns.isAborted(h):
+	}
+	p.txns.noteWrite(h)
+	if h.Control() || h.Count == 0 || p.txns.isAborted(h) {
 		return nil
 	}
 	// The sieve only iterates here; it keeps every record.
@@ -302,19 +300,24 @@ type cleanTxns struct {
 // lastWrite locates the batch that would rebuild a producer's state if the snapshot were
 // lost: its last batch with sequences or, failing that, its last marker.
 type lastWrite struct {
-	epoch  int16
-	data   int64 // last offset of the batch, or -1
-	marker int64 // offset of the marker; -1 matches any marker of the epoch
+	epoch int16
+	data  int64 // last offset of the batch, or -1
+	// revocable is set if a truncation can still remove the producer's last write. Its state
+	// would then rest on its last batch and marker before the cut, so the pass keeps both.
+	revocable bool
+	// dirtyData and dirtyMarker are the offsets of its last batch and marker in the dirty
+	// range. They are 0 without one, and then any earlier one may be the last.
+	dirtyData, dirtyMarker int64
 }
 
 // newCleanTxns collects all producers and the aborted transactions that start below before.
-func (lc *compactor) newCleanTxns(before int64) (*cleanTxns, error) {
+func (lc *compactor) newCleanTxns(before, highWatermark int64) (*cleanTxns, error) {
 	t := &cleanTxns{aborted: map[int64][]segment.AbortedEntry{}, hasData: map[int64]bool{}, last: map[int64]*lastWrite{}}
 	lc.log.mu.Lock()
 	segments := lc.log.segments
 	v := lc.log.reader.newView()
 	for id, p := range lc.log.producers.byID {
-		w := &lastWrite{epoch: p.epoch, data: -1, marker: -1}
+		w := &lastWrite{epoch: p.epoch, data: -1, revocable: p.written >= highWatermark}
 		if b := p.last(); b != nil {
 			w.data = b.offset
 		}
@@ -361,24 +364,27 @@ func (t *cleanTxns) endTxn(h *record.Header) (met bool) {
 	return met
 }
 
-// noteMarker tracks the last marker of a producer without sequences. It runs over the
-// dirty range before anything is removed.
-func (t *cleanTxns) noteMarker(h *record.Header) {
-	if w := t.last[h.ProducerID]; w != nil && w.data < 0 && w.epoch == h.ProducerEpoch {
-		w.marker = h.BaseOffset
+// noteWrite runs over the dirty range before anything is removed.
+func (t *cleanTxns) noteWrite(h *record.Header) {
+	switch w := t.last[h.ProducerID]; {
+	case w == nil:
+	case h.Control():
+		w.dirtyMarker = h.LastOffset()
+	case h.BaseSequence >= 0:
+		w.dirtyData = h.LastOffset()
 	}
 }
 
-// isLast reports whether a batch is its producer's lastWrite.
+// isLast reports whether a batch is, or can become, its producer's lastWrite.
 func (t *cleanTxns) isLast(h *record.Header) bool {
-	w := t.last[h.ProducerID]
-	switch {
-	case h.ProducerID < 0 || w == nil:
+	switch w := t.last[h.ProducerID]; {
+	case w == nil:
 		return false
-	case w.data >= 0:
-		return !h.Control() && h.LastOffset() == w.data
-	case w.marker >= 0:
-		return h.Control() && h.BaseOffset == w.marker
+	case h.Control():
+		return h.LastOffset() >= w.dirtyMarker && (w.revocable || w.data < 0 && h.ProducerEpoch == w.epoch)
+	case w.revocable:
+		return h.LastOffset() >= w.dirtyData
+	default:
+		return h.LastOffset() == w.data
 	}
-	return h.Control() && h.ProducerEpoch == w.epoch
 }

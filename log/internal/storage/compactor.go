@@ -33,6 +33,8 @@ type cleanRange struct {
 	// segments is the cleanable prefix of the log; a pass reads and replaces no others.
 	segments    []*logSegment
 	truncations int // compactor.truncations at the snapshot
+	// highWatermark is the offset from which the log can still be truncated.
+	highWatermark int64
 	// dirty is the first offset that no pass has seen yet.
 	dirty int64
 	// expirable is the offset below which tombstones and markers may be removed.
@@ -63,7 +65,7 @@ func (lc *compactor) cleanable(now time.Time, highWatermark int64) (cleanRange, 
 	if err := lc.log.usable(); err != nil {
 		return cleanRange{}, err
 	}
-	r := cleanRange{truncations: lc.truncations, dirty: max(dirty, lc.log.start), expirable: lc.log.replica.expirable()}
+	r := cleanRange{truncations: lc.truncations, highWatermark: highWatermark, dirty: max(dirty, lc.log.start), expirable: lc.log.replica.expirable()}
 	if highWatermark < lc.recoveredEnd {
 		return r, nil // markers above it can still be lost, and recovery does not track them
 	}

@@ -40,6 +40,7 @@ type producer struct {
 	txnFirst    int64 // first offset of the open transaction, or -1
 	timestampMs int64 // highest of the last batch
 	touchedMs   int64 // the broker's clock at the last append
+	written     int64 // last offset of its last batch or marker; not saved, so 0 in recovered state
 	n           int8
 	batches     [batchesKept]seenBatch // the first n, oldest first
 }
@@ -155,7 +156,7 @@ func (t *producerTable) apply(h *record.Header, marker record.Control, nowMs int
 	if h.ProducerEpoch != p.epoch {
 		p.epoch, p.n = h.ProducerEpoch, 0
 	}
-	p.timestampMs, p.touchedMs = h.MaxTimestamp, nowMs
+	p.timestampMs, p.touchedMs, p.written = h.MaxTimestamp, nowMs, h.LastOffset()
 	if h.Control() {
 		ended, p.txnFirst = p.txnFirst, -1
 		p.coordinator = max(p.coordinator, marker.CoordinatorEpoch)
