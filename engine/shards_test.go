@@ -50,9 +50,9 @@ func skipIfShort(t *testing.T) {
 	}
 }
 
-func newSpreadSite(t *testing.T) *spreadSite {
+func newSpreadSite(t *testing.T, opts ...kfake.Opt) *spreadSite {
 	skipIfShort(t)
-	return &spreadSite{site: newSite(t, kfake.SeedTopics(eventPartitions, "events")), dir: t.TempDir()}
+	return &spreadSite{site: newSite(t, append(opts, kfake.SeedTopics(eventPartitions, "events"))...), dir: t.TempDir()}
 }
 
 func (s *spreadSite) join(name string, o Options) *worker {

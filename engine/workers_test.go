@@ -225,27 +225,6 @@ func (s *site) refused(file string, o Options, want ...string) error {
 	return err
 }
 
-// A broker that had been cut off still answered as the leader, and its old offsets looked like lost state.
-func TestAReplacedLeadersOffsetsAreNoLoss(t *testing.T) {
-	s := newSite(t, kfake.NumBrokers(3))
-	w := s.start(totalsFile, Options{})
-	s.addAndExpect(1, 1)
-	s.must(w.stop())
-	var stale atomic.Int32
-	s.broker.ControlKey(kmsg.ListOffsets.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
-		s.broker.KeepControl()
-		req := r.(*kmsg.ListOffsetsRequest)
-		if asked := req.Topics[0]; asked.Topic != "p.changelog" || asked.Partitions[0].Timestamp != -1 || stale.Add(1) > 3 {
-			return nil, nil, false
-		}
-		resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
-		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "p.changelog", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{}}}}
-		return resp, nil, true
-	})
-	s.await(s.start(totalsFile, Options{}), StatusRunning)
-	s.addAndExpect(2, 3)
-}
-
 // A second worker whose name sorted first took the pipeline from a healthy one, and after a clean
 // stop the standby waited for the session to expire.
 func TestStandbyWaitsAndTakesOver(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/shuffle"
-	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
@@ -84,9 +83,9 @@ func (l *Log) findLostRecords(ctx context.Context, of *layout.Layout, marks map[
 		return nil, "", err
 	}
 	if all = make([]Record, 1); l.readOnly {
-		all, err = l.readShards(ctx, of)
+		all, err = l.readShards(ctx, of, marks)
 	} else {
-		all[0], err = l.readShard(ctx, of, l.shard)
+		all[0], err = l.readShard(ctx, of, l.shard, marks)
 	}
 	if err != nil {
 		return nil, "", err
@@ -118,11 +117,7 @@ func readUntil(of *layout.Layout, shard int, r *Record) shuffle.Offsets {
 
 // lacksRecord reports whether the group's offsets show a later commit of a shard than its record.
 func (l *Log) lacksRecord(of *layout.Layout, shard int, r *Record, marks map[client.TopicPartition]client.Committed) bool {
-	epoch, _, _ := offsetmeta.Parse(marks[shardPartition(l.plan, shard)].Metadata)
-	if l.readOnly && epoch > 0 {
-		epoch-- // its marker may not have reached the shards topic yet
-	}
-	return epoch > max(r.Epoch, of.Epoch)
+	return l.markedEpoch(marks[shardPartition(l.plan, shard)]) > max(r.Epoch, of.Epoch)
 }
 
 // Intact reports whether a shard can repeat an epoch that has failed. It must have ended that epoch's transaction.

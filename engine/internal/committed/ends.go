@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
@@ -35,4 +36,26 @@ func (l *Log) endsReaching(ctx context.Context, all []client.TopicPartition, lea
 			return nil, err
 		}
 	}
+}
+
+// markedEpoch returns the epoch that a partition of epoch records must hold, by the group's offset for it.
+func (l *Log) markedEpoch(mark client.Committed) uint64 {
+	epoch, _, _ := offsetmeta.Parse(mark.Metadata)
+	if l.readOnly && epoch > 0 {
+		epoch-- // its marker may not have reached the partition yet
+	}
+	return epoch
+}
+
+// readMarked calls read, which returns the last epoch in a partition of epoch records. If the group's offset for the
+// partition shows a later one, a replaced leader may have answered, and it reads again once the partition reaches that offset.
+func (l *Log) readMarked(ctx context.Context, tp client.TopicPartition, mark client.Committed, read func() (uint64, error)) error {
+	if epoch, err := read(); err != nil || epoch >= l.markedEpoch(mark) {
+		return err
+	}
+	if _, err := l.endsReaching(ctx, []client.TopicPartition{tp}, func(int) int64 { return mark.Offset }); err != nil {
+		return err
+	}
+	_, err := read()
+	return err
 }

@@ -139,7 +139,7 @@ func (f *Follower) catchUp(ctx context.Context) error {
 	if err := json.Unmarshal(f.text, &f.last); err != nil || !f.layout.Spread() {
 		return err
 	}
-	first, err := f.log.readShard(ctx, f.layout, 0) // it reads all intakes
+	first, err := f.log.readShard(ctx, f.layout, 0, nil) // it reads all intakes
 	if first.Epoch > 0 {
 		f.last.overlay(&first, true)
 	}

@@ -50,7 +50,7 @@ func (l *Log) TakenBefore(ctx context.Context) (uint64, error) {
 	if err := l.readSplitsTopic(ctx, recorded); err != nil || !recorded.Layout.Spread() {
 		return math.MaxUint64, err
 	}
-	all, err := l.readShards(ctx, recorded.Layout)
+	all, err := l.readShards(ctx, recorded.Layout, nil)
 	least := uint64(math.MaxUint64)
 	for _, r := range all {
 		least = min(least, max(r.Epoch, recorded.Layout.Epoch))

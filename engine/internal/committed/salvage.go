@@ -41,7 +41,7 @@ func (l *Log) Salvage(ctx context.Context, b *Breach) (*Salvage, error) {
 	var all []Record
 	blind, err := l.isGone(ctx, of, l.plan.ShardsTopic())
 	if err == nil && !blind {
-		all, err = l.readShards(ctx, of)
+		all, err = l.readShards(ctx, of, offsets)
 	}
 	if err != nil {
 		return nil, err

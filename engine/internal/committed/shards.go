@@ -130,10 +130,24 @@ func merged[V any](a, b map[string]V) map[string]V {
 	return all
 }
 
-// readShard returns the last that a shard has committed in a layout, or the zero Record. It reads backwards, since the active
-// segment holds the records of many thousands of epochs.
-func (l *Log) readShard(ctx context.Context, of *layout.Layout, shard int) (r Record, err error) {
+// readShard returns the last that a shard has committed in a layout, or the zero Record. marks are the group's offsets, or nil.
+func (l *Log) readShard(ctx context.Context, of *layout.Layout, shard int, marks map[client.TopicPartition]client.Committed) (r Record, err error) {
 	tp := shardPartition(l.plan, shard)
+	err = l.readMarked(ctx, tp, marks[tp], func() (uint64, error) {
+		r, err = l.readLastRecord(ctx, tp)
+		return max(r.Epoch, of.Epoch), err
+	})
+	if err != nil {
+		return Record{}, fmt.Errorf("read %s: %w", tp, err)
+	}
+	if r.Epoch <= of.Epoch {
+		return Record{}, nil
+	}
+	return r, nil
+}
+
+// readLastRecord reads backwards, since the active segment holds the records of many thousands of epochs.
+func (l *Log) readLastRecord(ctx context.Context, tp client.TopicPartition) (r Record, err error) {
 	start, end, err := l.bounds(ctx, tp)
 	var epoch []byte
 	for from, back := end, int64(64); err == nil && from > start && epoch == nil; back *= 8 {
@@ -147,13 +161,7 @@ func (l *Log) readShard(ctx context.Context, of *layout.Layout, shard int) (r Re
 	if err == nil && epoch != nil {
 		err = json.Unmarshal(epoch, &r)
 	}
-	if err != nil {
-		return r, fmt.Errorf("read %s: %w", tp, err)
-	}
-	if r.Epoch <= of.Epoch {
-		return Record{}, nil
-	}
-	return r, nil
+	return r, err
 }
 
 // bounds returns the offsets of a partition that a replay reads.
@@ -191,11 +199,11 @@ func (l *Log) readRange(ctx context.Context, tp client.TopicPartition, from, to 
 }
 
 // readShards returns the records of all shards of a layout.
-func (l *Log) readShards(ctx context.Context, of *layout.Layout) ([]Record, error) {
+func (l *Log) readShards(ctx context.Context, of *layout.Layout, marks map[client.TopicPartition]client.Committed) ([]Record, error) {
 	all, errs := make([]Record, of.Shards), make([]error, of.Shards)
 	var reading sync.WaitGroup
 	for shard := range all {
-		reading.Go(func() { all[shard], errs[shard] = l.readShard(ctx, of, shard) })
+		reading.Go(func() { all[shard], errs[shard] = l.readShard(ctx, of, shard, marks) })
 	}
 	reading.Wait()
 	return all, cmp.Or(errs...)
@@ -272,7 +280,7 @@ func (l *Log) Gather(ctx context.Context, w Flusher, ended *layout.Layout, attem
 	if err := l.readSplitsTopic(ctx, recorded); err != nil || recorded.Layout == nil || layout.Newer(ended, recorded.Layout) != ended {
 		return recorded.Layout, nil, nil, err
 	}
-	all, err := l.readShards(ctx, ended)
+	all, err := l.readShards(ctx, ended, nil)
 	if err != nil {
 		return nil, nil, nil, err
 	}

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -48,7 +47,13 @@ func (l *Log) Survey(ctx context.Context, policy ResumePolicy) (*Survey, error) 
 		return nil, fmt.Errorf("read the group's offsets: %w", err)
 	}
 	if _, exists := topics[l.plan.SplitsTopic()]; exists {
-		if err := l.readSplitsTopic(ctx, s.Recorded); err != nil {
+		tp := splitsPartition(l.plan)
+		err := l.readMarked(ctx, tp, s.offsets[tp], func() (uint64, error) {
+			s.Recorded = NewRecorded()
+			err := l.readSplitsTopic(ctx, s.Recorded)
+			return s.Recorded.Epoch.Epoch, err
+		})
+		if err != nil {
 			return nil, fmt.Errorf("read the splits topic: %w", err)
 		}
 	}
@@ -164,11 +169,7 @@ func (l *Log) checkTopics(s *Survey, topics map[string]*client.Topic) error {
 		return fmt.Errorf("options.state_partitions is %d, but the pipeline has state in %d partitions, so it cannot start: set it back to %[2]d", wanted, len(t.Partitions))
 	}
 	for _, o := range s.offsets {
-		epoch, _, _ := offsetmeta.Parse(o.Metadata)
-		if l.readOnly && epoch > 0 {
-			epoch-- // its marker may not have reached the splits topic yet
-		}
-		if err := last.CheckSplitsTopic(epoch); err != nil {
+		if err := last.CheckSplitsTopic(l.markedEpoch(o)); err != nil {
 			return err
 		}
 	}
