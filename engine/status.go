@@ -65,7 +65,7 @@ func ReportFailure(ctx context.Context, cluster client.Cluster, name string, err
 		if o.LastError.Text == statuslog.Shorten(err.Error()) && (o.LastError.Refused || o.Status == StatusFailed) {
 			return nil
 		}
-		return topic.Fail(ctx, c, "", err.Error(), false)
+		return topic.Fail(ctx, c, statuslog.Failure{Text: err.Error(), At: time.Now()}, false)
 	}
 	if err := topic.CatchUp(ctx, c); err != nil && !errors.Is(err, client.ErrUnknownTopic) {
 		return err
@@ -89,7 +89,8 @@ func (p *Pipeline) reportUnopened(cause error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout)
 	defer cancel()
-	if err := statuslog.NewTopic(o.Graph.Name).Fail(ctx, p.shard.Client, o.Worker, o.Graph.Hide(cause.Error()), false); err != nil {
+	failure := statuslog.Failure{Text: o.Graph.Hide(cause.Error()), Worker: o.Worker, At: time.Now()}
+	if err := statuslog.NewTopic(o.Graph.Name).Fail(ctx, p.shard.Client, failure, false); err != nil {
 		p.shard.Logger.Debug("could not report the failure", "error", err)
 	}
 }

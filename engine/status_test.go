@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/log/client"
 )
@@ -66,6 +68,26 @@ func TestTheLastErrorOutlivesARestart(t *testing.T) {
 	s.must(w.stop())
 	if o := s.expectState(StatusStopped); o.LastError != failed.LastError || o.Stats.RowsOut != 1 || o.Stats.Errors != 1 {
 		t.Errorf("after a stop: %+v, %+v", o, o.Stats)
+	}
+}
+
+// A console showed a pipeline as failed since one time, and a moment later since another.
+func TestAFailureHasOneTime(t *testing.T) {
+	s := newSite(t)
+	w := s.start(totalsFile, Options{})
+	s.addAndExpect(1, 1)
+	var early Overview
+	look := sync.OnceFunc(func() { early, _ = Observe("p").Overview(t.Context(), s.cluster) })
+	w.asked.Store(new(func(req kmsg.Request) {
+		if req.Key() == kmsg.DescribeGroups.Int16() && w.Status() == StatusFailed { // before its last words
+			look()
+		}
+	}))
+	s.addText(`{"v":"three"}`)
+	_ = w.wait()
+	late := s.expectState(StatusFailed)
+	if early.Status != StatusFailed || !late.Since.Equal(early.Since) || !late.LastError.At.Equal(early.Since) || late.LastError != early.LastError {
+		t.Errorf("first %s since %v with %+v, then since %v with %+v", early.Status, early.Since, early.LastError, late.Since, late.LastError)
 	}
 }
 

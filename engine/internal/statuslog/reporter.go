@@ -62,6 +62,7 @@ type Reporter struct {
 	producer *client.Producer
 	last     gist
 	lastAt   time.Time
+	since    time.Time // of the last report
 	deniedAt time.Time // a broker logs each denial, so a report is tried again only after retryMax
 }
 
@@ -253,6 +254,7 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	if report.Status, report.Since = stats.Status, stats.StatusSince; status != "" && status != stats.Status {
 		report.Status, report.Since, stats.Cause = status, time.Now(), cause
 	}
+	report.Since = r.date(report.Status, report.Since)
 	now := gistOf(report, stats)
 	if _, listed := board.reports[r.key]; now == r.last && !untidy && (listed || time.Since(r.lastAt) < countEvery) && time.Since(r.lastAt) < aliveEvery {
 		return
@@ -260,17 +262,29 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	report.Counters = counters()
 	entries := []Entry{{r.key, report}}
 	if now.cause != "" && now.cause != r.last.cause {
-		entries = slices.Insert(entries, 0, Entry{FailureKey, Failure{Text: Shorten(now.cause), Worker: report.Worker, At: time.Now()}})
+		failure := Failure{Text: Shorten(now.cause), Worker: report.Worker, At: time.Now()}
+		if report.Status == monitor.StatusFailed {
+			failure.At = report.Since
+		}
+		entries = slices.Insert(entries, 0, Entry{FailureKey, failure})
 	}
 	if untidy {
 		entries = append(entries, r.tidy(ctx, board, report)...)
 	}
 	if r.send(ctx, entries) {
-		r.last, r.lastAt = now, time.Now()
+		r.last, r.lastAt, r.since = now, time.Now(), report.Since
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.untidy = r.began != began || r.led != led
 	}
+}
+
+// date returns since, unless Leaving has already dated this end: the run takes its last status a moment later.
+func (r *Reporter) date(status monitor.Status, since time.Time) time.Time {
+	if monitor.Final(status) && status == r.last.status {
+		return r.since
+	}
+	return since
 }
 
 func gistOf(r Report, s monitor.Stats) gist {
@@ -330,7 +344,8 @@ func (r *Reporter) Finish(replaced bool) {
 	case replaced:
 		r.send(ctx, []Entry{{Key: r.key}})
 	case stats.Status == monitor.StatusFailed:
-		if err := r.Fail(ctx, r.Client, r.Self.Worker, stats.Cause, r.began > 0); err != nil {
+		failure := Failure{Text: stats.Cause, Worker: r.Self.Worker, At: r.date(stats.Status, stats.StatusSince)}
+		if err := r.Fail(ctx, r.Client, failure, r.began > 0); err != nil {
 			r.Logger.Debug("could not report the failure", "error", err)
 		}
 		fallthrough

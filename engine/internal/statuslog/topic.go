@@ -193,14 +193,13 @@ func (t *Topic) produce(ctx context.Context, p *client.Producer, entries []Entry
 }
 
 // Fail records the error that has ended a run, which has joined the group or not. The run must have left it.
-func (t *Topic) Fail(ctx context.Context, c *client.Client, worker, text string, joined bool) error {
+func (t *Topic) Fail(ctx context.Context, c *client.Client, f Failure, joined bool) error {
 	if err := t.Create(ctx, c); err != nil {
 		return err
 	}
 	others, _ := membership.Describe(ctx, c, t.pipeline) // if it is denied, so were the workers
-	return t.Write(ctx, c, Entry{FailureKey, Failure{
-		Text: Shorten(text), Worker: worker, At: time.Now(), Fatal: len(others) == 0, Refused: len(others) > 0 && !joined,
-	}})
+	f.Text, f.Fatal, f.Refused = Shorten(f.Text), len(others) == 0, len(others) > 0 && !joined
+	return t.Write(ctx, c, Entry{FailureKey, f})
 }
 
 // explain names the ACL that a denied operation needs.
