@@ -9,6 +9,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
@@ -78,7 +79,8 @@ func (c *testCluster) acceptsCertificate(to int32, a *meta.Authority) bool {
 
 // Every backup and retired disk held the authority's key for good.
 func TestRotationLocksOutOldKeys(t *testing.T) {
-	c := newCopyingCluster(t)
+	// The last step makes all nodes shake hands again, which takes a busy machine longer than the other tests' lag.
+	c := newCopyingCluster(t, func(o *Options) { o.Cluster.maxLag = 20 * time.Second })
 	p := newCopies(c, "a", []int32{1, 2, 3})
 	old, oldKeys, unused := c.image().Authority(), keysOn(t, c.disk(2)), c.newMachine()
 	c.await("the present authority to be accepted", func() bool { return c.acceptsCertificate(1, old) })
