@@ -190,7 +190,7 @@ func TestUnreadRecordsKeepTheirSource(t *testing.T) {
 
 func TestReplacedReceiverCannotAppend(t *testing.T) {
 	s, file := newIntakeSite(t), intakeFile("s", "pulled: {}")
-	a, zombie := s.run(file, Options{Worker: "a", SessionTimeout: time.Second})
+	a, zombie := s.run(file, Options{Worker: "a"})
 	s.must(zombie.Append(zombie.ctx, valueRecords(1), []byte("1")))
 	s.expect(0, 1)
 	b := s.start(file, Options{Worker: "b"})
@@ -209,6 +209,7 @@ func TestReplacedReceiverCannotAppend(t *testing.T) {
 		late <- zombie.Append(t.Context(), valueRecords(slices.Repeat([]int{100}, 100)...), []byte("stale"))
 	}()
 	<-frozen
+	s.expel("a")
 	r := s.next(b)
 	cursor := string(r.Cursor())
 	s.sendAndExpect(r, 2, 3)

@@ -240,7 +240,7 @@ func TestReplacedWorkerWakesInADelivery(t *testing.T) {
 				}
 				read <- failed
 			})
-			a := s.start(remoteFile("rows: 2, every: 1h"), Options{Worker: "a", SessionTimeout: time.Second})
+			a := s.start(remoteFile("rows: 2, every: 1h"), Options{Worker: "a"})
 			defer release()
 			s.add(13)
 			s.awaitBacklog(a, 1)
@@ -251,6 +251,7 @@ func TestReplacedWorkerWakesInADelivery(t *testing.T) {
 			a.paused.Lock()
 			thaw := sync.OnceFunc(a.paused.Unlock)
 			defer thaw()
+			s.expel("a")
 
 			b := s.start(remoteFile(""), Options{Worker: "b"})
 			s.expectRows(r, 1, 2, 3)

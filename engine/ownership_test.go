@@ -72,12 +72,13 @@ func TestUIDOutlastsRunsAndRenames(t *testing.T) {
 // A worker that wakes must not evict its successor from a remote system.
 func TestReplacedWorkerCannotConfirm(t *testing.T) {
 	s := newSite(t)
-	a, ofA := s.startOwning(totalsFile, Options{Worker: "a", SessionTimeout: time.Second})
+	a, ofA := s.startOwning(totalsFile, Options{Worker: "a"})
 	old := ofA()
 	uid := s.uidOf(old)
 	a.paused.Lock()
 	thaw := sync.OnceFunc(a.paused.Unlock)
 	defer thaw()
+	s.expel("a")
 	confirmed := make(chan error, 1)
 	go func() { confirmed <- old.Confirm(t.Context()) }()
 	b, ofB := s.startOwning(totalsFile, Options{Worker: "b"})

@@ -3,7 +3,6 @@ package engine
 import (
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -48,15 +47,14 @@ func TestAReplacedLeadersOffsetsAreNoLoss(t *testing.T) {
 // In the same way a shard's successor missed its last record, and broke a layout that was whole.
 func TestAReplacedLeaderBreaksNoLayout(t *testing.T) {
 	s := newSpreadSite(t, kfake.NumBrokers(3))
-	workers := s.spread(spreadFile, 2*time.Second)
+	workers := s.spread(spreadFile, 0)
 	before := s.awaitShards(workers[0], 3)
 	s.fill()
 	s.fill()
 	s.expectWindows()
 
 	asked := s.answerStale("p.shards")
-	workers[1].paused.Lock()
-	defer workers[1].paused.Unlock()
+	s.freeze(workers[1])
 	s.until("a successor to ask again", func() bool { return asked.Load() > 3 || workers[0].Status() == StatusFailed })
 	s.fill()
 	s.expectWindows()

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -95,10 +94,11 @@ func (s *spreadSite) fillAndExpect(windows int) {
 	s.expectWindows()
 }
 
-// freeze holds up a worker's requests until the test ends.
+// freeze holds up a worker's requests until the test ends, and ends its session.
 func (s *site) freeze(w *worker) {
 	w.paused.Lock()
 	s.t.Cleanup(w.paused.Unlock)
+	s.expel(w.options.Worker)
 }
 
 func TestWarmStandbyReplaysOnlyTheRest(t *testing.T) {
@@ -109,7 +109,7 @@ func TestWarmStandbyReplaysOnlyTheRest(t *testing.T) {
 	}{{1, 64 << 20, false}, {1, 0, true}, {2, 0, false}, {2, 64 << 20, true}} {
 		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
 			s := newSpreadSite(t).sized(test.workers, test.memory)
-			leaving := s.join("a", Options{SessionTimeout: 2 * time.Second})
+			leaving := s.join("a", Options{})
 			if s.await(leaving, StatusRunning); test.workers > 1 {
 				s.join("b", Options{})
 				s.awaitShards(leaving, 2)
@@ -157,7 +157,7 @@ func TestShardRefusesATruncatedChangelog(t *testing.T) {
 	s := newSpreadSite(t).sized(2, 64<<20)
 	a := s.join("a", Options{})
 	s.await(a, StatusRunning)
-	b := s.join("b", Options{SessionTimeout: 2 * time.Second})
+	b := s.join("b", Options{})
 	s.awaitShards(a, 2)
 	s.fillAndExpect(3)
 	s.freeze(b)
@@ -237,7 +237,7 @@ func TestShardsOfAWorkerRecoverFromDamageTogether(t *testing.T) {
 	s, disk := newSpreadSite(t).sized(2, 0), corruptingFS{vfs.Memory(), new(atomic.Bool)}
 	a := s.join("a", Options{FS: disk, StateDir: "/a"})
 	s.await(a, StatusRunning)
-	b := s.join("b", Options{SessionTimeout: time.Second})
+	b := s.join("b", Options{})
 	s.awaitShards(a, 2)
 	s.freeze(b)
 	s.fillAndExpect(2) // a runs both shards now

@@ -339,7 +339,7 @@ func TestFrozenBetweenSteps(t *testing.T) {
 	testseed.Long(t)
 	const keys = 10_000
 	s := newSite(t)
-	a := s.start(wideWindowFile, Options{Worker: "a", SessionTimeout: time.Second, Parallelism: 1})
+	a := s.start(wideWindowFile, Options{Worker: "a", Parallelism: 1})
 	var values []int
 	for v := range keys {
 		values = append(values, v)
@@ -354,6 +354,7 @@ func TestFrozenBetweenSteps(t *testing.T) {
 	s.add(append(values, 86_400)...)
 	<-frozen
 	defer thaw()
+	s.expel("a")
 	if n := len(s.results()); n == 0 || n >= keys {
 		t.Fatalf("%d results after the first step", n)
 	}

@@ -294,7 +294,7 @@ func TestFrozenDuringATakeOver(t *testing.T) {
 	s := stoppedAt11(t, Options{})
 	b := s.start(totalsFile, Options{Worker: "b"})
 	s.await(b, StatusRunning)
-	a := s.start(totalsFile, Options{Worker: "a", SessionTimeout: time.Second})
+	a := s.start(totalsFile, Options{Worker: "a"})
 	s.await(a, StatusStandby)
 	frozen := make(chan struct{})
 	freeze, thaw := sync.OnceFunc(func() { a.paused.Lock(); close(frozen) }), sync.OnceFunc(a.paused.Unlock)
@@ -309,6 +309,7 @@ func TestFrozenDuringATakeOver(t *testing.T) {
 	s.must(b.stop())
 	<-frozen
 	defer thaw()
+	s.expel("a")
 	s.start(totalsFile, Options{Worker: "b"})
 	s.addAndExpect(100, 111)
 	thaw()
@@ -331,11 +332,12 @@ func TestRefusedVersionDisturbsNothing(t *testing.T) {
 // of a newer version.
 func TestEveryTakeOverReviews(t *testing.T) {
 	s := newSite(t)
-	old := s.start(totalsFile, Options{Worker: "b", SessionTimeout: time.Second})
+	old := s.start(totalsFile, Options{Worker: "b"})
 	s.addAndExpect(1, 1)
 	old.paused.Lock()
 	thaw := sync.OnceFunc(old.paused.Unlock)
 	defer thaw()
+	s.expel("b")
 	newer := s.start(strings.NewReplacer("operators: {", "operators: {n: {from: s, aggregate: {compute: {n: count()}}}, ",
 		"sinks: {", "sinks: {counts: {from: n, topic: counts}, ").Replace(totalsFile), Options{Worker: "a"})
 	s.addAndExpect(2, 3)

@@ -119,9 +119,13 @@ type polledTable struct {
 func newPolledTable(t *testing.T, options, keys string, first http.HandlerFunc) *polledTable {
 	p := &polledTable{t: t}
 	p.handler.Store(&first)
+	var poll atomic.Pointer[http.HandlerFunc] // one handler serves all pages of a poll
 	url := serveURL(t, func(w http.ResponseWriter, r *http.Request) {
 		defer p.served.Add(1)
-		(*p.handler.Load())(w, r)
+		if r.URL.Path != "/2" {
+			poll.Store(p.handler.Load())
+		}
+		(*poll.Load())(w, r)
 	})
 	p.source, _ = planOf(t, `http_poll: {url: "%s", every: 10ms, %s}, table: n, %s`, url, options, keys).New(connectors.Env{}, nil)
 	p.reopen()
