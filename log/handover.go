@@ -43,6 +43,9 @@ func (n *Node) awaitRelief(ctx context.Context) {
 	logger := n.opts.Logger
 	// Without a controller no replica can join an ISR.
 	for first := true; n.failed.Load() == nil && !n.view.CutOff() && n.meta.Quorum().CheckMajority() == nil; first = false {
+		if first {
+			n.refreshImage(ctx)
+		}
 		needs := needsOf(n.meta.Image(), n.opts.NodeID, n.meta.Quorum())
 		if needs.relievable == 0 || ctx.Err() != nil {
 			if needs.partitions > 0 {
@@ -57,6 +60,13 @@ func (n *Node) awaitRelief(ctx context.Context) {
 		}
 		_ = wait.For(ctx, readyPoll)
 	}
+}
+
+// refreshImage catches up with the controller, so that a node that has only just started is not taken for one that is down.
+func (n *Node) refreshImage(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_ = n.meta.Barrier(ctx) // the image at hand must do then
 }
 
 // needs sums up the partitions that have too few in-sync replicas without a node.
