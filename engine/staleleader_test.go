@@ -1,11 +1,16 @@
 package engine
 
 import (
+	"errors"
 	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
 )
 
 // answerStale says three times that a topic's partitions are empty, like a leader that has been replaced
@@ -61,4 +66,24 @@ func TestAReplacedLeaderBreaksNoLayout(t *testing.T) {
 	if now := s.awaitShards(workers[0], 3); now.Epoch != before.Epoch || now.Broken != "" {
 		t.Errorf("the layout of epoch %d has become %+v", before.Epoch, now)
 	}
+}
+
+// unwritable is a writer for a call that must write nothing.
+type unwritable struct{ committed.Writer }
+
+func (unwritable) Append(topic string, _ int32, _ int64, key, value []byte, _ ...client.Header) error {
+	return errors.New("wrote " + string(key) + " to " + topic + ": " + string(value))
+}
+
+// A worker that woke up in a layout that had ended wrote it over the one that followed.
+func TestAReplacedLeaderRevivesNoLayout(t *testing.T) {
+	s := newSpreadSite(t, kfake.NumBrokers(3))
+	workers := s.spread(spreadFile, 0)
+	ended := s.awaitShards(workers[0], 3)
+	s.must(errors.Join(workers[0].stop(), workers[1].stop(), workers[2].stop()))
+
+	s.answerStale("p.splits")
+	o := workers[0].options
+	log := committed.NewLog(s.client, plan.New(o.Graph), false, o.Logger)
+	s.must(log.MarkBroken(t.Context(), unwritable{}, &committed.Breach{Layout: ended, Cause: "a topic is gone"}))
 }

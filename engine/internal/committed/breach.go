@@ -130,9 +130,11 @@ func (l *Log) Intact(ctx context.Context, of *layout.Layout) (bool, error) {
 }
 
 func (l *Log) readLayout(ctx context.Context) (*layout.Layout, error) {
-	recorded := NewRecorded()
-	err := l.readSplitsTopic(ctx, recorded)
-	return recorded.Layout, err
+	recorded, err := l.readSplits(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return recorded.Layout, nil
 }
 
 // MarkBroken writes that a layout is broken, unless it has ended. w must have just fenced shard 0.

@@ -31,10 +31,11 @@ func (c *Epoch) Router() *reentry.Router {
 
 // ReadEpoch returns what the splits topic says of the last epoch, without the checks of a survey.
 func (l *Log) ReadEpoch(ctx context.Context) (*Epoch, error) {
-	recorded, c := NewRecorded(), NewEpoch(l.plan)
-	if err := l.readSplitsTopic(ctx, recorded); err != nil {
+	recorded, err := l.readSplits(ctx)
+	if err != nil {
 		return nil, err
 	}
+	c := NewEpoch(l.plan)
 	if _, err := c.Load(recorded); err != nil {
 		return nil, err
 	}
@@ -46,8 +47,8 @@ func (l *Log) ReadEpoch(ctx context.Context) (*Epoch, error) {
 
 // TakenBefore returns the epoch before which all rows that shards have sent each other have been processed.
 func (l *Log) TakenBefore(ctx context.Context) (uint64, error) {
-	recorded := NewRecorded()
-	if err := l.readSplitsTopic(ctx, recorded); err != nil || !recorded.Layout.Spread() {
+	recorded, err := l.readSplits(ctx)
+	if err != nil || !recorded.Layout.Spread() {
 		return math.MaxUint64, err
 	}
 	all, err := l.readShards(ctx, recorded.Layout, nil)

@@ -27,12 +27,13 @@ type Salvage struct {
 
 // Salvage puts the shards' last commits together. Unless all shards are fenced, they may still commit more.
 func (l *Log) Salvage(ctx context.Context, b *Breach) (*Salvage, error) {
-	recorded, of := NewRecorded(), b.Layout
+	of := b.Layout
 	offsets, err := l.client.FetchOffsets(ctx, l.plan.Graph.Name, !l.readOnly)
 	if err != nil {
 		return nil, fmt.Errorf("read the group's offsets: %w", err)
 	}
-	if err := l.readSplitsTopic(ctx, recorded); err != nil {
+	recorded, err := l.readSplitsBy(ctx, offsets)
+	if err != nil {
 		return nil, fmt.Errorf("read the splits topic: %w", err)
 	}
 	if layout.Newer(of, recorded.Layout).Epoch != of.Epoch {

@@ -276,9 +276,12 @@ type Flusher interface {
 // holds what one process could have committed. It returns the layout as it is then, how far each
 // shard has read the exchange, and the offsets to commit. The last two are nil if a successor has done all that.
 func (l *Log) Gather(ctx context.Context, w Flusher, ended *layout.Layout, attempt uint64) (now *layout.Layout, read []shuffle.Offsets, offsets map[client.TopicPartition]client.Committed, err error) {
-	recorded := NewRecorded()
-	if err := l.readSplitsTopic(ctx, recorded); err != nil || recorded.Layout == nil || layout.Newer(ended, recorded.Layout) != ended {
-		return recorded.Layout, nil, nil, err
+	recorded, err := l.readSplits(ctx)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	if recorded.Layout == nil || layout.Newer(ended, recorded.Layout) != ended {
+		return recorded.Layout, nil, nil, nil
 	}
 	all, err := l.readShards(ctx, ended, nil)
 	if err != nil {

@@ -1,13 +1,10 @@
 package committed
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/log/client"
@@ -47,13 +44,7 @@ func (l *Log) Survey(ctx context.Context, policy ResumePolicy) (*Survey, error) 
 		return nil, fmt.Errorf("read the group's offsets: %w", err)
 	}
 	if _, exists := topics[l.plan.SplitsTopic()]; exists {
-		tp := splitsPartition(l.plan)
-		err := l.readMarked(ctx, tp, s.offsets[tp], func() (uint64, error) {
-			s.Recorded = NewRecorded()
-			err := l.readSplitsTopic(ctx, s.Recorded)
-			return s.Recorded.Epoch.Epoch, err
-		})
-		if err != nil {
+		if s.Recorded, err = l.readSplitsBy(ctx, s.offsets); err != nil {
 			return nil, fmt.Errorf("read the splits topic: %w", err)
 		}
 	}
@@ -86,37 +77,6 @@ func (l *Log) Survey(ctx context.Context, policy ResumePolicy) (*Survey, error) 
 		s.Changelog, err = l.findChangelogLoss(ctx, s.Recorded.Layout, s.extent(s.offsets[home(l.plan, s.Recorded.Layout, l.shard)].Metadata), partitionsOf(changelog.Name, len(changelog.Partitions)), s.starts)
 	}
 	return s, err
-}
-
-// readSplitsTopic replays the splits topic. Its active segment holds the records of many thousands of
-// epochs, so only the last record of each key is decoded.
-func (l *Log) readSplitsTopic(ctx context.Context, into *Recorded) error {
-	type record struct {
-		key, value []byte
-		offset     int64
-	}
-	last := map[string]*record{}
-	err := l.ReplayOffsets(ctx, l.plan.SplitsTopic(), []int64{0}, func(_ int32, offset int64, key, value []byte) error {
-		if value == nil {
-			if bytes.HasPrefix(key, []byte(markKind+"/")) {
-				delete(last, string(key))
-			}
-			return nil // see Recorded.Apply
-		}
-		r := last[string(key)]
-		if r == nil {
-			r = &record{key: bytes.Clone(key), value: []byte{}}
-			last[string(key)] = r
-		}
-		r.value, r.offset = append(r.value[:0], value...), offset
-		return nil
-	})
-	for _, r := range slices.SortedFunc(maps.Values(last), func(a, b *record) int { return cmp.Compare(a.offset, b.offset) }) {
-		if err == nil {
-			err = into.Apply(0, r.key, r.value)
-		}
-	}
-	return err
 }
 
 // surveyTopics sets s.starts, and returns the existing topics that the pipeline reads. The value
