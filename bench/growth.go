@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"strings"
 	"time"
 
@@ -131,13 +132,15 @@ func growthTable(ctx context.Context, b *fixture) error {
 
 func (v growingVerb) measure(ctx context.Context, b *fixture) (growth, error) {
 	line := growth{Verb: v.name}
-	// What it costs to start and stop would hide growth, so it is taken off. The first start warms up.
-	var fixed time.Duration
-	for range 2 {
-		var err error
-		if fixed, err = v.cost(ctx, b, dimensions[0].small, partitions); err != nil {
+	// What it costs to start and stop would hide growth, so it is taken off. The least of several
+	// counts: a disturbed one can exceed a whole run over the small input.
+	fixed := time.Duration(math.MaxInt64)
+	for range 3 {
+		cpu, err := v.cost(ctx, b, dimensions[0].small, partitions)
+		if err != nil {
 			return line, err
 		}
+		fixed = min(fixed, cpu)
 	}
 	for d, dim := range dimensions {
 		for i, s := range []shape{dim.small, dim.large} {
