@@ -59,7 +59,7 @@ type Log struct {
 	Authenticate func(ctx context.Context, user, password, host string) (valid func() bool, err error)
 	// Token, if not "", is a secret whose holder uses Cluster.
 	Token string
-	// ReadTokens are secrets whose holders can read the pipeline's tables, and nothing else.
+	// ReadTokens are secrets whose holders can read every pipeline's tables, and nothing else.
 	ReadTokens []string
 }
 

@@ -66,7 +66,7 @@ func (f *adminFlags) flags(c *cobra.Command, b Build) {
 	flags.StringVar(&f.pair.Cert, "admin-tls-cert", "", "PEM file with the certificate chain for HTTPS on --admin-listen; the console needs it beyond loopback")
 	flags.StringVar(&f.pair.Key, "admin-tls-key", "", "PEM file with the key of --admin-tls-cert")
 	if f.command == "run" {
-		flags.StringVar(&f.tokens, "admin-token-file", "", "file with tokens, one per line, that let applications read the pipeline's tables and nothing else")
+		flags.StringVar(&f.tokens, "admin-token-file", "", "file with tokens, one per line, that let applications read every pipeline's tables and nothing else")
 		flags.StringVar(&f.login, "admin-login-file", "", "file with the token that logs in to the console, so that all workers accept the same (default: a new one at each start)")
 		flags.StringVar(&f.advertise, "admin-advertise", "", "URL of this console, for the links and redirects of other workers (default: from --admin-listen and --admin-tls-cert)")
 	}
