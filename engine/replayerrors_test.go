@@ -357,6 +357,16 @@ func TestRebuildAndReplayCountARecordOnce(t *testing.T) {
 			s.deploy(fixedNumber, Options{})
 			s.replay(ErrorFilter{}, 1, 0, 0, 0)
 		},
+		"rebuild by an edit that is no fix": func(s *letterSite) {
+			s.deploy(brokenNumber+" + 0", rebuild)
+			s.deploy(fixedNumber, Options{})
+			s.replay(ErrorFilter{}, 1, 0, 0, 0)
+		},
+		"rebuild by no fix, then by the fix": func(s *letterSite) {
+			s.deploy(brokenNumber+" + 0", rebuild)
+			s.deploy(fixedNumber, rebuild)
+			s.wantText(s.replay(ErrorFilter{}, 0, 0, 0, 0).Unreplayable, "sum was rebuilt since")
+		},
 		"replay, then rewind": func(s *letterSite) {
 			s.deploy(fixedNumber, Options{})
 			s.replay(ErrorFilter{}, 1, 0, 0, 0)

@@ -116,6 +116,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.loadSteps(log)
 	c.Outboxes, c.sourceUIDs = log.Epoch.Outboxes, log.Epoch.UIDs
 	c.rereads = log.Epoch.Rereads
+	c.rereads.Missed = log.misses
 	c.loadMarks(log)
 	c.origins = log.Epoch.Origins
 	return moved, nil

@@ -23,6 +23,7 @@ import (
 //	mark/<source>/<split>/<key>  a connectors.Mark, as it is
 //	sink/<name>             handle of a staged sink's last Prepare
 //	provisional/<name>/<n>  see provisional.go
+//	missed/<operator>       the reentry.Misses of its last rebuild
 //
 // Topic positions are the group's committed offsets, with epoch and watermark in their metadata.
 // If they expire while the pipeline is stopped, the copies in the epoch record apply.
@@ -132,6 +133,7 @@ type Recorded struct {
 	Splits map[SplitKey]SplitState
 	marks  splitMarks
 	sinks  map[string][]byte
+	misses map[string]reentry.Misses
 	// provisional holds the rows of the last closing epoch, by sink.
 	provisional map[string]provisionalRows
 	tableTopics map[string]string // see tableTopicIDs; not from the topic
@@ -139,7 +141,10 @@ type Recorded struct {
 
 // NewRecorded returns the content of an empty topic.
 func NewRecorded() *Recorded {
-	return &Recorded{Splits: map[SplitKey]SplitState{}, marks: splitMarks{}, sinks: map[string][]byte{}, provisional: map[string]provisionalRows{}}
+	return &Recorded{
+		Splits: map[SplitKey]SplitState{}, marks: splitMarks{}, sinks: map[string][]byte{}, misses: map[string]reentry.Misses{},
+		provisional: map[string]provisionalRows{},
+	}
 }
 
 // Apply replays one record. It ignores tombstones, which the engine writes only for marks, and which
@@ -166,6 +171,10 @@ func (l *Recorded) Apply(_ int32, key, value []byte) error {
 		if err = json.Unmarshal(value, &r); err == nil {
 			l.sinks[rest] = r.Handle
 		}
+	case missesKind:
+		var m reentry.Misses
+		err = json.Unmarshal(value, &m)
+		l.misses[rest] = m
 	case provisionalKind:
 		var r provisionalRecord
 		if err = json.Unmarshal(value, &r); err == nil {

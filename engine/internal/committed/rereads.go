@@ -24,6 +24,18 @@ func (c *Epoch) noteRebuild(n *dsl.Node) {
 	}
 }
 
+const missesKind = "missed"
+
+// NoteMisses writes what an operator lacks after the rebuild that the same epoch records.
+func (c *Epoch) NoteMisses(w Writer, n *dsl.Node, m reentry.Misses) error {
+	if !c.plan.HasLetters() {
+		return nil
+	}
+	as := c.StableName(n)
+	c.rereads = c.rereads.WithMisses(as, m)
+	return c.write(w, missesKind+"/"+as, m)
+}
+
 // Router returns a router for the dead letters that are replayed after this epoch.
 func (c *Epoch) Router() *reentry.Router {
 	return &reentry.Router{Plan: c.plan, Rereads: c.rereads, StableName: c.StableName}

@@ -57,8 +57,9 @@ type Env struct {
 	Wakeup        wait.Signal // the epoch may be ready to end
 	ExchangeBytes int64       // the memory budget of all inboxes
 
-	Peers    *Peers    // nil unless the pipeline is spread
-	Entering *Entering // nil unless dead letters are replayed
+	Peers    *Peers            // nil unless the pipeline is spread
+	Entering *Entering         // nil unless dead letters are replayed
+	Failures *reentry.Failures // nil unless state is rebuilt
 }
 
 // State holds the state of the keyed operators.
@@ -184,7 +185,7 @@ func (b *Builder) senders(chains int) int {
 func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	c := &chain{ports: map[plan.Port]*port{}, clock: &stopwatch.Task{}, reached: monitor.NewGauge(), fails: &failureSink{
 		routes: map[*dsl.Node]*port{}, stats: b.env.Progress.Node, rows: map[*dsl.Node]*errorRows{}, hide: b.env.Plan.Graph.Hide,
-		recent: b.env.Progress.Rejections(), link: b.link,
+		recent: b.env.Progress.Rejections(), link: b.link, rebuild: b.env.Failures,
 	}}
 	if f.Head.Kind != dsl.Source {
 		c.fails.entered = b.env.Entering

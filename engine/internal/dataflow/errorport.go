@@ -33,12 +33,13 @@ type failureSink struct {
 	recent    *monitor.Rejections
 	read      liveRead
 	originals *originals
-	entering  *reentry.Entry // the replayed record whose rows are passing through a split's chain, or nil
-	entered   *Entering      // in other chains, finds such records; may be nil
-	link      *Link          // nil unless the pipeline is spread
-	order     []*dsl.Node    // nodes with rows waiting, in order of their first failure
-	depth     int            // of the error rows that flush is pushing; 0 outside of it
-	err       error          // the first failure of a node whose policy is to fail
+	entering  *reentry.Entry    // the replayed record whose rows are passing through a split's chain, or nil
+	entered   *Entering         // in other chains, finds such records; may be nil
+	rebuild   *reentry.Failures // nil unless the chain rebuilds state
+	link      *Link             // nil unless the pipeline is spread
+	order     []*dsl.Node       // nodes with rows waiting, in order of their first failure
+	depth     int               // of the error rows that flush is pushing; 0 outside of it
+	err       error             // the first failure of a node whose policy is to fail
 }
 
 // RowFailure is what Run returns when a row fails at a node whose policy is
@@ -98,6 +99,9 @@ func (r *errorRows) batch() *columnar.Batch {
 // row records a decoded row that failed at a node.
 func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause error) {
 	s.spans.Failed(node, b.Traces.At(row))
+	if b.Pos != nil && b.Pos.From == nil {
+		s.rebuild.Add(node, b.Pos.Split, b.Pos.Offset[row])
+	}
 	healthy, replayed := s.err == nil, s.entryOf(b.Pos, row)
 	s.take(node, cause, origin(b, row), replayed, func(r *errorRows) {
 		r.trace(b.Traces.At(row))
@@ -137,6 +141,7 @@ func (s *failureSink) withoutUnread(node *dsl.Node, b *columnar.Batch, row int32
 // undecoded records a source record that failed to decode.
 func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connectors.DecodeError) {
 	s.spans.Failed(node, e.Trace)
+	s.rebuild.Add(node, split.ID, e.Offset)
 	healthy := s.err == nil
 	s.take(node, e.Err, fmt.Sprintf("%s:%d", split.ID, e.Offset), s.entering, func(r *errorRows) {
 		r.trace(e.Trace)

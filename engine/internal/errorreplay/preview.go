@@ -1,6 +1,7 @@
 package errorreplay
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -44,9 +45,10 @@ func (r *Replay) describe(s *selection) {
 	for _, text := range slices.Sorted(maps.Keys(warnings)) {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("%d of the records %s", warnings[text], text))
 	}
+	behindRebuilt := plan.DownstreamOf(r.options.Plan.Graph, slices.Collect(maps.Keys(rebuilt))...)
 	for _, n := range r.options.Plan.Graph.Nodes {
 		if plan.Keyed(n) && !n.Op.Regroups || n.Kind == dsl.Sink {
-			r.Effects = append(r.Effects, Effect{n.Name, n.Kind == dsl.Sink, reached[n], effectOn(n, reached[n] > 0, rebuilt[n])})
+			r.Effects = append(r.Effects, Effect{n.Name, n.Kind == dsl.Sink, reached[n], effectOn(n, reached[n] > 0, behindRebuilt[n])})
 		}
 	}
 }
@@ -55,6 +57,9 @@ func (r *Replay) describe(s *selection) {
 func (r *Replay) warningsOf(e *reentry.Entry) (texts []string) {
 	for _, doubt := range e.Route.Doubts {
 		texts = append(texts, "may be counted twice: "+doubt)
+	}
+	for _, n := range e.Route.Rebuilt {
+		texts = append(texts, "do not enter "+n.Name+": "+cmp.Or(r.router.Unsure(n), "it was rebuilt since, from the records themselves"))
 	}
 	switch e.Requests[0].Version {
 	case r.Version:
@@ -77,6 +82,8 @@ func effectOn(n *dsl.Node, reached, rebuilt bool) string {
 	switch {
 	case n.Kind == dsl.Sink && n.Schema == dsl.ErrorSchema:
 		return "keeps its rows, and gets those that fail again"
+	case rebuilt && !reached && n.Kind == dsl.Sink:
+		return "is unchanged: the state before it was rebuilt since, from the records themselves"
 	case rebuilt && !reached:
 		return "is unchanged: it was rebuilt since, from the records themselves"
 	case !reached:

@@ -7,6 +7,8 @@ import "slices"
 type Rereads struct {
 	Rebuilt map[string]Rebuild  `json:"rebuilt,omitempty"` // the last of each operator, by stable name
 	Rewound map[string][]Rewind `json:"rewound,omitempty"` // by split; epochs and offsets ascend
+	// Missed belongs to Rebuilt. It can be large, so it is not written in every epoch.
+	Missed map[string]Misses `json:"-"`
 }
 
 // Rebuild says that an operator's state was computed from the input.
@@ -24,6 +26,12 @@ type Rewind struct {
 // WithRebuild returns a copy of r in which an operator has been rebuilt.
 func (r Rereads) WithRebuild(stableName string, b Rebuild) Rereads {
 	r.Rebuilt = with(r.Rebuilt, stableName, b)
+	return r
+}
+
+// WithMisses returns a copy of r that says what an operator lacks after its last rebuild.
+func (r Rereads) WithMisses(stableName string, m Misses) Rereads {
+	r.Missed = with(r.Missed, stableName, m)
 	return r
 }
 

@@ -77,7 +77,7 @@ func (r *Router) Refusal(source *dsl.Node, q *Request) string {
 	}
 	route := r.route(source, q)
 	if len(route.Rebuilt) > 0 && !slices.ContainsFunc(route.Nodes, isDestination) {
-		return fmt.Sprintf("the state of %s was rebuilt since, from the record itself", route.Rebuilt[0].Name)
+		return cmp.Or(r.Unsure(route.Rebuilt[0]), fmt.Sprintf("the state of %s was rebuilt since, from the record itself", route.Rebuilt[0].Name))
 	}
 	return ""
 }
@@ -96,8 +96,9 @@ func (r *Router) route(source *dsl.Node, requests ...*Request) *Route {
 	var rebuilt []*dsl.Node
 	id := fmt.Sprintf("%s %q", source.Name, failedAt)
 	for _, f := range r.Plan.Stages {
-		has := func(q *Request) bool { return r.Rereads.rebuilt(r.StableName(f.Head), q) }
-		if !f.Head.Op.Lookup && slices.ContainsFunc(requests, has) { // a lookup keeps no row of its stream
+		as := r.StableName(f.Head)
+		has := func(q *Request) bool { return r.Rereads.rebuilt(as, q) && !r.missed(as, source, q) }
+		if keepsRows := !f.Head.Op.Lookup && !plan.EmitsChanges(f.Head); keepsRows && slices.ContainsFunc(requests, has) {
 			rebuilt, id = append(rebuilt, f.Head), id+" "+f.Head.Name
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/reentry"
 )
 
 // NewReplay returns a shard that runs g under the names of s, with state in a temporary directory. It
@@ -19,7 +20,18 @@ func (s *Shard) NewReplay(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	o.Stores = nil
 	r := New(o)
 	r.txn.log, r.tenure, r.Owned, r.Last.Names, r.sinks = &replayLog{}, s.tenure, true, s.Last.Names, sinks
+	r.failedRows = reentry.NewFailures()
 	return r
+}
+
+// noteMisses makes the open epoch record what the operators that a replay has computed did not get.
+func (s *Shard) noteMisses(replay *Shard, computed []*dsl.Node) error {
+	for _, n := range computed {
+		if err := s.Last.NoteMisses(s.txn.log, n, replay.failedRows.MissesOf(n, replay.Plan.Graph, s.Plan.Graph)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Replay reads the splits to their ends, without a closing. It retries after failures that need no

@@ -103,6 +103,9 @@ func (s *Shard) CommitRewind(ctx context.Context, r Rewound) error {
 		if err := s.Last.EndRewind(s.txn.log, r.Replay.Last, r.Limit); err != nil {
 			return err
 		}
+		if err := s.noteMisses(r.Replay, r.Computed); err != nil {
+			return err
+		}
 		return s.commitState(ctx, r.Splits...)
 	}
 	if len(s.Plan.Stages) == 0 {

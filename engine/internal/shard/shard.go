@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/ownership"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/query"
+	"github.com/millrace/millrace/engine/internal/reentry"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/state"
 	"github.com/millrace/millrace/internal/vfs"
@@ -91,11 +92,12 @@ type Shard struct {
 	// DeliveryGrace is how long a run that was asked to end still delivers the rows that wait.
 	DeliveryGrace time.Duration
 
-	sinks     dataflow.Sinks
-	isolation dataflow.Isolations
-	ledgers   *ledgers      // of the latest generation
-	reentries reentries     // likewise
-	stamp     letters.Stamp // of its dead letters
+	sinks      dataflow.Sinks
+	isolation  dataflow.Isolations
+	ledgers    *ledgers          // of the latest generation
+	reentries  reentries         // likewise
+	stamp      letters.Stamp     // of its dead letters
+	failedRows *reentry.Failures // nil unless the shard is a replay
 
 	// Who may commit; see fencing.go.
 	group   *membership.Seat // nil if the shard has its log to itself
@@ -263,7 +265,7 @@ func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split
 	if err != nil {
 		return nil, err
 	}
-	env.Peers, env.Entering = s.beginLockstep(), s.reentries.index
+	env.Peers, env.Entering, env.Failures = s.beginLockstep(), s.reentries.index, s.failedRows
 	return dataflow.Build(ctx, env, splits)
 }
 

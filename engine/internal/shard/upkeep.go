@@ -62,12 +62,16 @@ func (s *Shard) commitState(ctx context.Context, moved ...dataflow.SplitReport) 
 	return err
 }
 
-// ReplaceState replaces the operators' records in the changelog by those that write puts. If they need
-// several epochs, all but the last mark the operators as being replaced.
-func (s *Shard) ReplaceState(ctx context.Context, operators []*dsl.Node, write func(put committed.RecordFunc) error) error {
+// ReplaceState replaces the operators' records in the changelog by those of the nodes that a replay has computed
+// for them. If they need several epochs, all but the last mark the operators as being replaced.
+func (s *Shard) ReplaceState(ctx context.Context, operators []*dsl.Node, replay *Shard, computed []*dsl.Node) error {
+	write := func(put committed.RecordFunc) error { return replay.State.Entries(computed, put) }
 	return s.replaceState(ctx, operators, write, func() error {
 		for _, n := range operators {
 			s.Last.Rebuilt(n)
+		}
+		if err := s.noteMisses(replay, computed); err != nil {
+			return err
 		}
 		return s.commitState(ctx)
 	})
