@@ -91,6 +91,44 @@ func TestAFailureHasOneTime(t *testing.T) {
 	}
 }
 
+// Each SIGHUP started a failed pipeline again, so one that had been down for long seemed to have just failed.
+func TestARepeatedFailureKeepsItsTime(t *testing.T) {
+	s := newSite(t)
+	fail := func(file string) Overview {
+		t.Helper()
+		_ = s.start(file, Options{}).wait()
+		return s.expectState(StatusFailed)
+	}
+	repeat := func(file string, first Overview) {
+		t.Helper()
+		for range 2 {
+			if o := fail(file); !o.Since.Equal(first.Since) || !o.LastError.At.Equal(first.Since) {
+				t.Errorf("first since %v with %+v, then since %v with %+v", first.Since, first.LastError, o.Since, o.LastError)
+			}
+		}
+	}
+	w := s.start(totalsFile, Options{})
+	s.addAndExpect(1, 1)
+	s.addText(`{"v":"three"}`)
+	_ = w.wait()
+	first := s.expectState(StatusFailed)
+	repeat(totalsFile, first)
+
+	changed := strings.Replace(totalsFile, "sum(v)", "max(v)", 1)
+	other := fail(changed)
+	if !other.Since.After(first.Since) {
+		t.Errorf("another error is since %v: %+v", other.Since, other.LastError)
+	}
+	repeat(changed, other)
+
+	w = s.start(strings.Replace(totalsFile, "topic: in,", "topic: in, on_error: drop,", 1), Options{})
+	s.addAndExpect(2, 3)
+	s.must(w.stop())
+	if o := fail(changed); !o.Since.After(other.Since) {
+		t.Errorf("after a good run, it has failed since %v", o.Since)
+	}
+}
+
 func TestBoundedInputFinishes(t *testing.T) {
 	t.Parallel()
 	cluster := newCluster(t)

@@ -61,6 +61,14 @@ type Failure struct {
 	Place `json:"-"`
 }
 
+// firstTime returns when f happened if it has this text, and else now.
+func (f Failure) firstTime(text string, now time.Time) time.Time {
+	if f.Text != "" && f.Text == Shorten(text) {
+		return f.At
+	}
+	return now
+}
+
 // Order is a pause or a hold, or the end of one. An end is no tombstone, which a reader could miss.
 type Order struct {
 	On     bool      `json:"on"`
@@ -124,6 +132,15 @@ func decode[T any](value []byte) (v T) {
 // standbys ended. If no run has had the shard, it returns the latest that has ended.
 func (b Board) Leader() (Report, bool) {
 	return b.latest(func(r Report) bool { return r.Led > 0 || monitor.Final(r.Status) }, func(r Report) int64 { return r.Led })
+}
+
+// standing returns the error that has ended the last run, unless another has had shard 0 since.
+func (b Board) standing() Failure {
+	leader, reported := b.Leader()
+	if leader.Status == monitor.StatusFailed || b.Failure.Fatal && (!reported || b.Failure.Offset > leader.Offset) {
+		return b.Failure
+	}
+	return Failure{}
 }
 
 // Of returns the report of the run that is in the group under a name. It has none if its release is older than

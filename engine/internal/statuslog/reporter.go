@@ -25,6 +25,8 @@ const (
 	reportGap  = 50 * time.Millisecond
 	countEvery = 2 * time.Second
 	aliveEvery = time.Minute
+	// recoveredAfter is how long a run without input must run or stand by for an earlier failure to be over.
+	recoveredAfter = time.Minute
 	// writeTimeout bounds a report, so that a log that is out of reach does not hold up the end of a run.
 	writeTimeout = 3 * time.Second
 	// The pause before the topic is tried again doubles between these.
@@ -55,8 +57,9 @@ type Reporter struct {
 
 	mu         sync.Mutex
 	began, led int64
-	usable     bool // the topic has been read
-	untidy     bool // reports may have become outdated
+	usable     bool    // the topic has been read
+	untidy     bool    // reports may have become outdated
+	inherited  Failure // of the run before, until this one has recovered from it
 
 	turn     chan struct{} // a lock on the fields below, held across requests
 	producer *client.Producer
@@ -119,10 +122,13 @@ func (r *Reporter) stamp(ctx context.Context, stamp *int64) error {
 	if err := r.Refresh(ctx); err != nil {
 		return err
 	}
-	next := r.Board().nextStamp()
+	board := r.Board()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	*stamp, r.untidy = max(next, r.began+1), true
+	if r.led == 0 {
+		r.inherited = board.standing()
+	}
+	*stamp, r.untidy = max(board.nextStamp(), r.began+1), true
 	r.Progress.Changed.Notify()
 	return nil
 }
@@ -254,7 +260,8 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	if report.Status, report.Since = stats.Status, stats.StatusSince; status != "" && status != stats.Status {
 		report.Status, report.Since, stats.Cause = status, time.Now(), cause
 	}
-	report.Since = r.date(report.Status, report.Since)
+	r.noteRecovery(stats)
+	report.Since = r.date(report.Status, stats.Cause, report.Since)
 	now := gistOf(report, stats)
 	if _, listed := board.reports[r.key]; now == r.last && !untidy && (listed || time.Since(r.lastAt) < countEvery) && time.Since(r.lastAt) < aliveEvery {
 		return
@@ -279,10 +286,26 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	}
 }
 
-// date returns since, unless Leaving has already dated this end: the run takes its last status a moment later.
-func (r *Reporter) date(status monitor.Status, since time.Time) time.Time {
-	if monitor.Final(status) && status == r.last.status {
+// noteRecovery forgets the failure of the run before, once this one has got further.
+func (r *Reporter) noteRecovery(s monitor.Stats) {
+	healthy := r.last.status == monitor.StatusRunning || r.last.status == monitor.StatusStandby
+	if s.RowsIn > 0 || healthy && time.Since(r.since) >= recoveredAfter {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.inherited = Failure{}
+	}
+}
+
+// date returns since, unless the status is older. Leaving may have dated this end already, for the run takes its
+// last status a moment later. And a failure that only repeats that of the run before keeps its time.
+func (r *Reporter) date(status monitor.Status, cause string, since time.Time) time.Time {
+	switch {
+	case monitor.Final(status) && status == r.last.status:
 		return r.since
+	case status == monitor.StatusFailed:
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return r.inherited.firstTime(cause, since)
 	}
 	return since
 }
@@ -344,7 +367,8 @@ func (r *Reporter) Finish(replaced bool) {
 	case replaced:
 		r.send(ctx, []Entry{{Key: r.key}})
 	case stats.Status == monitor.StatusFailed:
-		failure := Failure{Text: stats.Cause, Worker: r.Self.Worker, At: r.date(stats.Status, stats.StatusSince)}
+		r.noteRecovery(stats)
+		failure := Failure{Text: stats.Cause, Worker: r.Self.Worker, At: r.date(stats.Status, stats.Cause, stats.StatusSince)}
 		if err := r.Fail(ctx, r.Client, failure, r.began > 0); err != nil {
 			r.Logger.Debug("could not report the failure", "error", err)
 		}

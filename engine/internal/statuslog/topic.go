@@ -197,6 +197,9 @@ func (t *Topic) Fail(ctx context.Context, c *client.Client, f Failure, joined bo
 	if err := t.Create(ctx, c); err != nil {
 		return err
 	}
+	if !joined && t.CatchUp(ctx, c) == nil { // a Reporter dates the failure of a run that has joined
+		f.At = t.Board().standing().firstTime(f.Text, f.At)
+	}
 	others, _ := membership.Describe(ctx, c, t.pipeline) // if it is denied, so were the workers
 	f.Text, f.Fatal, f.Refused = Shorten(f.Text), len(others) == 0, len(others) > 0 && !joined
 	return t.Write(ctx, c, Entry{FailureKey, f})
