@@ -36,6 +36,11 @@ var (
 	errNoLogin     = errors.New("no login")
 )
 
+// notFound is a console's answer that it does not have what was asked for.
+type notFound string
+
+func (e notFound) Error() string { return string(e) }
+
 // consoleFlags says where a worker's console is, and how to log in.
 type consoleFlags struct {
 	address, user, tokenFile, ca string
@@ -203,6 +208,8 @@ func (c *console) refused(p problem) error {
 		return errNoLogin
 	case p.Status == http.StatusBadRequest, p.Code == "unknown_table":
 		return term.Usagef("%s", p.Detail)
+	case p.Status == http.StatusNotFound:
+		return notFound(p.Detail)
 	}
 	return errors.New(p.Detail)
 }

@@ -39,7 +39,8 @@ log, which needs no worker. With --data it reads the log of a run that has ended
 
 Otherwise, and with --console, it asks a console, which adds that worker's own status. --user,
 --password-file, --token-file and --tls-ca then apply to the console. It needs the console's own
-login; a token of --admin-token-file only reads tables.`,
+login; a token of --admin-token-file only reads tables. Without any of these flags, if the default
+console does not answer or does not know the pipeline, it reads the log at the default brokers.`,
 		Example: `  millrace pipeline status shop --brokers kafka-1:9092
   millrace pipeline status shop -o json --console worker-1:9640 --token-file login`,
 		Args:              term.ExactArgs("a pipeline's name"),
@@ -80,7 +81,15 @@ func (f *statusFlags) read(t *term.Terminal, c *cobra.Command, name string) (p p
 		return p, err
 	}
 	defer api.close()
-	if err = api.get(c.Context(), "", &p); errors.Is(err, errUnreachable) {
+	err = api.get(c.Context(), "", &p)
+	unreachable := errors.Is(err, errUnreachable)
+	chosen := slices.ContainsFunc([]string{"console", "user", "password-file", "token-file", "tls-ca"}, flags.Changed)
+	switch {
+	case !chosen && (unreachable || errors.As(err, new(notFound))):
+		if p, err = f.readLog(c, name); err != nil && unreachable {
+			err = fmt.Errorf("%w; no console answers at %s either (see --console)", err, api.origin)
+		}
+	case unreachable:
 		err = fmt.Errorf("%w, or read the log with --brokers", err)
 	}
 	return p, err
