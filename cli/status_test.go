@@ -57,3 +57,15 @@ func TestSeveralWorkersAreSeen(t *testing.T) {
 	}
 	untilOutput(t, "cities: stopped", status...)
 }
+
+// A run that had committed nothing showed "0 in, 2 out".
+func TestUncommittedRowsAreNotOut(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir()
+	path := file(t, "p.yaml", `pipeline: boom
+sources: {in: {file: `+file(t, "in.csv", "v\n1\noops\n2\n")+`, format: csv, schema: {v: string}}}
+operators: {parsed: {from: in, set: {n: int(v)}}}
+sinks: {all: {from: in, topic: all}, out: {from: parsed, topic: out}}`)
+	millrace(t, "", "run", path, "--data", data, "--listen", "none", "--admin-listen", "none").want(t, exitFailed)
+	millrace(t, "", "pipeline", "status", "boom", "--data", data).want(t, exitOK, "rows: 0 in, 0 out")
+}

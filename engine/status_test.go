@@ -56,7 +56,7 @@ func TestTheLastErrorOutlivesARestart(t *testing.T) {
 	cause := w.wait()
 	failed := s.expectState(StatusFailed)
 	if e := failed.LastError; e.Text != cause.Error() || e.Worker != "0" || e.At.IsZero() || e.Refused || failed.Since.IsZero() ||
-		failed.File != "/etc/p.yaml" || failed.Dir == "" || failed.Version != w.shard.Version || failed.Stats.RowsIn != 1 {
+		failed.File != "/etc/p.yaml" || failed.Dir == "" || failed.Version != w.shard.Version || failed.Stats.RowsIn != 1 || failed.Stats.RowsWritten != 1 {
 		t.Errorf("after %v: %+v", cause, failed)
 	}
 
@@ -66,7 +66,7 @@ func TestTheLastErrorOutlivesARestart(t *testing.T) {
 		t.Errorf("after a restart: %+v", o.LastError)
 	}
 	s.must(w.stop())
-	if o := s.expectState(StatusStopped); o.LastError != failed.LastError || o.Stats.RowsOut != 1 || o.Stats.Errors != 1 {
+	if o := s.expectState(StatusStopped); o.LastError != failed.LastError || o.Stats.RowsOut != 1 || o.Stats.RowsWritten != 1 || o.Stats.Errors != 1 {
 		t.Errorf("after a stop: %+v, %+v", o, o.Stats)
 	}
 }

@@ -127,7 +127,7 @@ func Of(name string, o engine.Overview) Pipeline {
 	}
 	p.LagRows, p.LagSeconds = lagOf(o.Lag, o.Stats != nil && (o.Stats.Lag.Known || len(o.Shards) > 1))
 	if s := o.Stats; s != nil {
-		p.RowsIn, p.RowsOut, p.Late, p.Errors = &s.RowsIn, &s.RowsOut, &s.Late, &s.Errors
+		p.RowsIn, p.RowsOut, p.Late, p.Errors = &s.RowsIn, &s.RowsWritten, &s.Late, &s.Errors
 		for _, n := range s.Nodes {
 			p.Nodes = append(p.Nodes, NodeOf(n, n.StateBytes > 0 || n.StateKeys > 0))
 		}

@@ -117,7 +117,7 @@ func (r *run) describe(ctx context.Context) Pipeline {
 	}
 	r.fill(&p, interval{from, now})
 	if now.Status == engine.StatusFailed { // the rows of its last epoch were not committed, and the log does not count them
-		p.RowsIn = &now.RowsIn
+		p.RowsIn, p.RowsOut = &now.RowsIn, &now.RowsWritten
 	}
 	return p
 }

@@ -29,6 +29,7 @@ type Progress struct {
 
 	Watermark, CommitMedian atomic.Int64
 	Commits, Aborts, RowsIn atomic.Int64
+	RowsWritten             atomic.Int64
 	Restored, ToRestore     atomic.Int64
 	Ended                   atomic.Bool
 	Replay                  atomic.Pointer[Progress] // of the replay that is rebuilding state

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -15,6 +16,7 @@ type report struct {
 	Run          uint64        `json:"run"`
 	Status       Status        `json:"status"`
 	RowsIn       int64         `json:"rows_in,omitzero"`
+	RowsWritten  *int64        `json:"rows_written"` // nil from an earlier release
 	Commits      int64         `json:"commits,omitzero"`
 	Aborts       int64         `json:"aborts,omitzero"`
 	CommitMedian time.Duration `json:"commit_ns,omitzero"`
@@ -56,7 +58,7 @@ func (p *Progress) Summary() (Stats, func() []byte) {
 }
 
 func (p *Progress) encode(s tally) []byte {
-	r := report{Run: p.run, Status: s.Status, RowsIn: s.RowsIn, Commits: s.Commits, Aborts: s.Aborts, CommitMedian: s.CommitMedian}
+	r := report{Run: p.run, Status: s.Status, RowsIn: s.RowsIn, RowsWritten: &s.RowsWritten, Commits: s.Commits, Aborts: s.Aborts, CommitMedian: s.CommitMedian}
 	r.Watermark = eventtime.Time(p.Watermark.Load())
 	for i, n := range s.Nodes {
 		node := nodeReport{
@@ -100,5 +102,6 @@ func (r *report) tally() tally {
 		t.Edges = append(t.Edges, EdgeStats{Rows: e[0], Bytes: e[1]})
 	}
 	t.total()
+	t.RowsWritten = *cmp.Or(r.RowsWritten, &t.RowsOut)
 	return t
 }

@@ -8,11 +8,14 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Stats holds a worker's counters since Open, over all shards that it has run. Except in RowsIn, retried rows count again.
+// Stats holds a worker's counters since Open, over all shards that it has run. Except in RowsIn and RowsWritten,
+// retried rows count again.
 type Stats struct {
 	Nodes []NodeStats // in the graph's order
 	// RowsIn is the number of rows that sources read in committed epochs.
 	RowsIn int64
+	// RowsWritten is the part of RowsOut that was in committed epochs.
+	RowsWritten int64
 	// RowsOut, Late and Errors are sums over sinks, and over all nodes.
 	RowsOut, Late, Errors int64
 	Epoch                 uint64 // the last committed epoch
@@ -117,7 +120,7 @@ type Lag struct {
 func (p *Progress) measure() tally {
 	s := tally{metered: make([]bool, len(p.stats))}
 	p.Life.report(&s.Stats) // first, so that a final status comes with final counters
-	s.Ended, s.RowsIn = p.Ended.Load(), p.RowsIn.Load()
+	s.Ended, s.RowsIn, s.RowsWritten = p.Ended.Load(), p.RowsIn.Load(), p.RowsWritten.Load()
 	s.Commits, s.Aborts, s.CommitMedian = p.Commits.Load(), p.Aborts.Load(), time.Duration(p.CommitMedian.Load())
 	s.Restored, s.ToRestore = p.Restored.Load(), p.ToRestore.Load()
 	if r := p.Replay.Load(); r != nil {

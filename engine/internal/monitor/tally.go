@@ -34,6 +34,7 @@ func (t *tally) add(o tally) {
 	}
 	t.Epoch, t.CommitMedian, t.Ended = max(t.Epoch, o.Epoch), max(t.CommitMedian, o.CommitMedian), t.Ended || o.Ended
 	t.RowsIn += o.RowsIn
+	t.RowsWritten += o.RowsWritten
 	t.Commits += o.Commits
 	t.Aborts += o.Aborts
 	t.Reread += o.Reread

@@ -24,7 +24,7 @@ type pendingCommit struct {
 	staged                  map[*dsl.Node][]byte // the handles that staged sinks have prepared
 	questions               ownership.Questions
 	entered                 []*reentry.Entry
-	rows                    int64
+	rows, rowsOut           int64
 	epochBegan, commitBegan time.Time
 }
 
@@ -91,6 +91,7 @@ func (s *Shard) commit(ctx context.Context, acks *dataflow.Acks) error {
 	w := s.txn.log
 	c := &pendingCommit{outcome: s.Last.Next(w, s.attempt), staged: map[*dsl.Node][]byte{}, epochBegan: s.open.began, commitBegan: time.Now()}
 	c.questions, c.entered = s.Owner.Questions(), acks.Entered
+	c.rowsOut = s.Progress.RowsOut() - s.rowsOutBefore
 	if err := s.record(ctx, c, acks); err != nil {
 		return err
 	}
@@ -160,6 +161,8 @@ func (s *Shard) apply(ctx context.Context, c *pendingCommit) error {
 	s.txn.reset()
 	s.Progress.ShowResults()
 	s.Progress.Commits.Add(1)
+	s.rowsOutBefore += c.rowsOut
+	s.Progress.RowsWritten.Add(c.rowsOut)
 	s.Progress.RowsIn.Add(c.rows)
 	s.enteredForGood(c.entered)
 	s.commitLedgers()

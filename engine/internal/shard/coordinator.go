@@ -90,6 +90,7 @@ func (s *Shard) newGeneration(ctx context.Context) (*dataflow.Generation, Splits
 	if err != nil {
 		return nil, nil, err
 	}
+	s.rowsOutBefore = s.Progress.RowsOut()
 	g, err := s.build(ctx, starts)
 	if err != nil {
 		return nil, nil, err

@@ -116,6 +116,7 @@ type Shard struct {
 	times            commitTimes
 	releasedAdvanced time.Time // see advanceReleased
 	lastCommit       lastCommit
+	rowsOutBefore    int64  // Progress.RowsOut at the last commit, or when the generation began
 	failures         int    // since the last commit
 	outOfRange       uint64 // the last epoch in which an offset was not in the log
 }

@@ -71,11 +71,12 @@ type Reporter struct {
 
 // gist is what is worth a new report when it changes.
 type gist struct {
-	status                              monitor.Status
-	cause                               string
-	began, led, obeys                   int64
-	in, out, late, errors, lag, backlog int64
-	lagKnown                            bool
+	status                     monitor.Status
+	cause                      string
+	began, led, obeys          int64
+	in, out, written           int64
+	late, errors, lag, backlog int64
+	lagKnown                   bool
 }
 
 // Start returns a reporter that works in the background, until Finish.
@@ -311,7 +312,7 @@ func (r *Reporter) date(status monitor.Status, cause string, since time.Time) ti
 }
 
 func gistOf(r Report, s monitor.Stats) gist {
-	g := gist{r.Status, s.Cause, r.Began, r.Led, r.Obeys, s.RowsIn, s.RowsOut, s.Late, s.Errors, s.Lag.Rows, 0, s.Lag.Known}
+	g := gist{r.Status, s.Cause, r.Began, r.Led, r.Obeys, s.RowsIn, s.RowsOut, s.RowsWritten, s.Late, s.Errors, s.Lag.Rows, 0, s.Lag.Known}
 	for _, n := range s.Nodes {
 		g.backlog += n.Remote.BacklogBytes
 	}
