@@ -30,8 +30,9 @@ func TestDeleteRemovesOnlyWhatIsThePipelinesOwn(t *testing.T) {
 	a, b := start(t, "run", pipeline, "-b", addr, "--data", data), start(t, "run", pipeline, "-b", addr, "--data", cache)
 	untilOutput(t, "in 2 shards", "pipeline", "status", "shop", "-b", addr)
 	untilOutput(t, `"n":1`, "consume", "shop.totals", "-b", addr)
-	on("", "pipeline", "delete", "shop", "--yes").want(t, exitFailed, "still has workers", "SIGHUP")
+	on("", "pipeline", "delete", "shop", "--yes").want(t, exitFailed, `still has the workers "`, "SIGHUP")
 	a.stop(t)
+	on("", "pipeline", "delete", "shop", "--yes").want(t, exitFailed, `still has the worker "`, "SIGHUP")
 	b.stop(t)
 
 	before := on("", "topic", "list").stdout

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -77,12 +78,16 @@ func (d *Deletion) checkStopped(ctx context.Context) error {
 	}
 	var names []string
 	for _, w := range o.Workers {
-		names = append(names, w.Name)
+		names = append(names, strconv.Quote(w.Name))
 	}
 	if len(names) == 0 {
 		return nil
 	}
-	return fmt.Errorf("pipeline %s still has workers (%s), which would start it from scratch: stop them, or remove its file from their directory "+
+	if len(names) == 1 {
+		return fmt.Errorf("pipeline %s still has the worker %s, which would start it from scratch: stop that worker, or remove the file from its directory "+
+			"and send it SIGHUP; one that was killed counts until its session expires", d.needs.Pipeline, names[0])
+	}
+	return fmt.Errorf("pipeline %s still has the workers %s, which would start it from scratch: stop them, or remove its file from their directory "+
 		"and send them SIGHUP; one that was killed counts until its session expires", d.needs.Pipeline, strings.Join(names, ", "))
 }
 
