@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -28,4 +29,25 @@ func TestRewindWarnsOfAnAcceptedGap(t *testing.T) {
 	millrace(t, "", "topic", "trim", "orders", "--before", "1", "-b", addr).want(t, exitOK)
 	millrace(t, "", "pipeline", "rewind", path, "--to", "2020-01-31T12:00:00.125Z", "--accept-gap", "--dry-run", "-b", addr).
 		want(t, exitOK, "to 2020-01-31T12:00:00.125Z", "\nWarning: totals and other results can lack data")
+}
+
+// From another working directory, a rewind said that an intact in.csv had lost its rows. It also spoke of windows
+// where there were none.
+func TestRewindNamesThePathThatItTried(t *testing.T) {
+	for window, reopens := range map[string]bool{"": false, "window: {tumbling: 1h}, ": true} {
+		data, elsewhere := t.TempDir(), t.TempDir()
+		path := file(t, "p.yaml", `pipeline: once
+sources: {in: {file: in.csv, format: csv, schema: {at: timestamp}, event_time: at}}
+operators: {total: {from: in, aggregate: {`+window+`compute: {n: count()}}}}
+sinks: {out: {from: total, topic: out}}`)
+		t.Chdir(filepath.Dir(file(t, "in.csv", "at\n2020-01-01T00:00:00Z\n")))
+		millrace(t, "", "run", path, "--data", data, "--listen", "none", "--admin-listen", "none").want(t, exitOK)
+		rewind := []string{"pipeline", "rewind", path, "--to", "-1h", "--data", data, "--dry-run"}
+		shown := millrace(t, "", rewind...)
+		if shown.want(t, exitOK, "keeps its position"); strings.Contains(shown.stdout, "windows that it feeds") != reopens {
+			t.Errorf("with %q:\n%s", window, shown.stdout)
+		}
+		t.Chdir(elsewhere)
+		millrace(t, "", rewind...).want(t, exitFailed, filepath.Join(elsewhere, "in.csv"))
+	}
 }

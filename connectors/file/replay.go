@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"unicode/utf8"
 
@@ -49,6 +50,9 @@ func (s *source) Extent(_ context.Context, split connectors.Split, until []byte)
 		} else {
 			e.Deleted += end.lines()
 		}
+	}
+	if full, err := filepath.Abs(path); err == nil { // the file may only be missing from this working directory
+		path = full
 	}
 	switch {
 	case e.Deleted > 0 && e.Rows > 0:

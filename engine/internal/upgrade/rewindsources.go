@@ -107,7 +107,10 @@ func (r *rewind) cutOther(ctx context.Context, s *sourcePlan) error {
 		s.effect.Rows, s.effect.Effect = read.Rows, "it is read again from its beginning"
 		r.restart(s)
 	default:
-		s.effect.Replayed, s.effect.Effect = read.Rows, "it has no time of writing, so it keeps its position; the windows that it feeds are opened again"
+		s.effect.Replayed, s.effect.Effect = read.Rows, "it has no time of writing, so it keeps its position"
+		if r.feedsWindows(n) {
+			s.effect.Effect += "; the windows that it feeds are opened again"
+		}
 		if sink := r.unheldSink(n); sink != nil {
 			r.refuse(n, "only a topic can be read from a time, and its rows reach sink %s without waiting for a window; rewind to earliest", sink.Name)
 		}
@@ -173,6 +176,21 @@ func (r *rewind) unheldSink(from *dsl.Node) *dsl.Node {
 		}
 	}
 	return nil
+}
+
+// feedsWindows reports whether a node's rows reach an operator that waits for the watermark.
+func (r *rewind) feedsWindows(from *dsl.Node) bool {
+	for _, e := range plan.Outputs(from) {
+		if plan.CarriesRejected(e) {
+			continue
+		}
+		for _, in := range r.plan.Consumers[plan.PortOf(e)] {
+			if plan.EmitsByWatermark(in.Node) || in.Node.Kind == dsl.Operator && r.feedsWindows(in.Node) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // holdsResults reports whether an operator emits nothing before the watermark has passed it. A join of two
