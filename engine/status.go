@@ -55,17 +55,23 @@ func ListPipelines(ctx context.Context, cluster client.Cluster) ([]string, error
 // The caller hides secrets. A pipeline without workers then shows as failed. One that runs keeps its
 // status, and has LastError.Refused until a worker starts or ReportFailure is called with nil. That also ends
 // the state failed, if ReportFailure has caused it. An error that is reported again while it stands keeps its first time.
+//
+// If err has a method Advice() string, its result follows the error's text for as long as the error applies.
 func ReportFailure(ctx context.Context, cluster client.Cluster, name string, err error) error {
 	if !isPipelineName(name) {
 		return fmt.Errorf("%q cannot be the name of a pipeline", name)
 	}
 	c, topic := client.New(cluster, client.Options{}), statuslog.NewTopic(name)
 	if err != nil {
+		failure := statuslog.Failure{Text: statuslog.Shorten(err.Error()), At: time.Now()}
+		if advised, ok := err.(interface{ Advice() string }); ok {
+			failure.Advice = statuslog.Shorten(advised.Advice())
+		}
 		o, _ := Observe(name).Overview(ctx, cluster) // if that fails, the error is written again
-		if o.LastError.Text == statuslog.Shorten(err.Error()) && (o.LastError.Refused || o.Status == StatusFailed) {
+		if o.LastError.Text == failure.WithAdvice() && (o.LastError.Refused || o.Status == StatusFailed) {
 			return nil
 		}
-		return topic.Fail(ctx, c, statuslog.Failure{Text: err.Error(), At: time.Now()}, false)
+		return topic.Fail(ctx, c, failure, false)
 	}
 	if err := topic.CatchUp(ctx, c); err != nil && !errors.Is(err, client.ErrUnknownTopic) {
 		return err

@@ -270,7 +270,7 @@ func (s *supervisor) refuse(ctx context.Context, v *version, why error, kept *ve
 		advice := "mend or restore " + v.path + " before the process restarts, because the next one will not have the previous version"
 		s.term.Warn("notice", "the change was not applied; keeping the previous version of "+name)
 		s.term.Warn("notice", advice)
-		recorded = fmt.Errorf("%w\n%s", recorded, advice)
+		recorded = advisedError{recorded, advice}
 	}
 	s.refusals.Store(name, true)
 	s.record(ctx, name, recorded)

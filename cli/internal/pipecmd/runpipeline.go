@@ -129,7 +129,9 @@ func (r *runner) record(ctx context.Context, pipeline string, failure error) {
 	if pipeline == "" {
 		return
 	}
-	if failure != nil {
+	if a, ok := errors.AsType[advisedError](failure); ok {
+		failure = advisedError{errors.New(r.term.Redact(a.Error())), r.term.Redact(a.advice)}
+	} else if failure != nil {
 		failure = errors.New(r.term.Redact(failure.Error()))
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
@@ -138,6 +140,15 @@ func (r *runner) record(ctx context.Context, pipeline string, failure error) {
 		r.term.Logger().Info("could not write the pipeline's status to the log", "pipeline", pipeline, "error", err)
 	}
 }
+
+// advisedError is an error with advice that the status shows only while the error applies.
+type advisedError struct {
+	error
+	advice string
+}
+
+// Advice is for engine.ReportFailure.
+func (e advisedError) Advice() string { return e.advice }
 
 // about names the pipeline in a message, if the process can have several.
 func (r *runner) about(pipeline, text string) string {

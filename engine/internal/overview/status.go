@@ -42,6 +42,9 @@ func (f *facts) addReports(o *Overview) {
 	} else {
 		o.Status, o.Since = f.end(leader, reported, o.LastCommit)
 	}
+	if o.LastError.Refused || o.Status == monitor.StatusFailed {
+		o.LastError.Text = b.Failure.WithAdvice()
+	}
 	if o.Status == monitor.StatusPaused {
 		o.Since = f.order().At
 	}

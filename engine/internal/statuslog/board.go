@@ -51,6 +51,7 @@ type Report struct {
 // Failure is a pipeline's last error.
 type Failure struct {
 	Text   string `json:"text"`
+	Advice string `json:"advice,omitempty"` // what to do, as long as the error applies
 	Worker string `json:"worker,omitempty"`
 	// Fatal is set if it left the pipeline without workers, and Refused if it kept a version from
 	// starting while workers ran.
@@ -59,6 +60,14 @@ type Failure struct {
 	At      time.Time `json:"at"`
 
 	Place `json:"-"`
+}
+
+// WithAdvice returns the text, and on a further line the advice.
+func (f Failure) WithAdvice() string {
+	if f.Advice == "" {
+		return f.Text
+	}
+	return f.Text + "\n" + f.Advice
 }
 
 // firstTime returns when f happened if it has this text, and else now.
