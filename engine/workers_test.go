@@ -41,6 +41,8 @@ type site struct {
 	tune    func(*Options)       // changes the options of every worker, if not nil
 	opened  func(*Pipeline)      // changes every worker before it runs, if not nil
 	verbs   *connectors.Registry // nil: the default
+
+	syncing sync.Map // by worker, an *atomic.Int32 with its SyncGroup requests in flight
 }
 
 func newSite(t *testing.T, opts ...kfake.Opt) *site {
@@ -124,6 +126,24 @@ func (c intercepted) Broker(id int32) kmsg.Requestor {
 	return spying{oneBroker{c.Cluster, id}, c.asked}
 }
 
+// countingSyncs counts a SyncGroup request off when it has its answer.
+type countingSyncs struct {
+	client.Cluster
+	open *atomic.Int32
+}
+
+func (c countingSyncs) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if req.Key() == kmsg.SyncGroup.Int16() {
+		defer c.open.Add(-1)
+	}
+	return c.Cluster.Request(ctx, req)
+}
+
+func (s *site) syncsOf(worker string) *atomic.Int32 {
+	n, _ := s.syncing.LoadOrStore(worker, new(atomic.Int32))
+	return n.(*atomic.Int32)
+}
+
 type oneBroker struct {
 	client.Cluster
 	id int32
@@ -157,12 +177,16 @@ func (s *site) options(file string, o Options) Options {
 func (s *site) start(file string, o Options) *worker {
 	s.t.Helper()
 	w, o := &worker{}, s.options(file, o)
-	o.Cluster = intercepted{spying{o.Cluster, func(req kmsg.Request) {
+	syncs := s.syncsOf(o.Worker)
+	o.Cluster = intercepted{spying{countingSyncs{o.Cluster, syncs}, func(req kmsg.Request) {
 		if f := w.asked.Load(); f != nil {
 			(*f)(req)
 		}
 		w.paused.RLock()
 		defer w.paused.RUnlock()
+		if req.Key() == kmsg.SyncGroup.Int16() {
+			syncs.Add(1)
+		}
 	}}}
 	var err error
 	w.Pipeline, err = open(o)
@@ -197,6 +221,8 @@ func (s *site) await(w *worker, status Status) {
 // expel ends a worker's session. With a short session instead, a busy machine could keep the worker from ever joining again.
 func (s *site) expel(name string) {
 	s.t.Helper()
+	// If kfake removes a member that waits for its assignment, it miscounts, and the next join takes the whole timeout.
+	s.until("the worker's assignment", func() bool { return s.syncsOf(name).Load() == 0 })
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group, req.Members = "p", []kmsg.LeaveGroupRequestMember{{InstanceID: new("p/" + name)}}
 	resp, err := req.RequestWith(s.t.Context(), s.cluster)
