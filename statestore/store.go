@@ -142,12 +142,15 @@ func (s *Store) open(o Options) error {
 }
 
 func (s *Store) openDatabase(o Options) (err error) {
-	s.db, err = pebble.Open(path.Join(o.Dir, databaseDir), s.databaseOptions())
+	scheduler := newCompactions()
+	if s.db, err = pebble.Open(path.Join(o.Dir, databaseDir), s.databaseOptions(scheduler)); err == nil {
+		scheduler.allow()
+	}
 	return err
 }
 
 // databaseOptions are tuned for reads of single keys, most of which are absent.
-func (s *Store) databaseOptions() *pebble.Options {
+func (s *Store) databaseOptions(scheduler pebble.CompactionScheduler) *pebble.Options {
 	const never = 1 << 20 // see stalled
 	o := &pebble.Options{
 		FS:                          backoffFS{pebblefs.New(s.fs), s.health},
@@ -164,8 +167,7 @@ func (s *Store) databaseOptions() *pebble.Options {
 	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
 	o.Experimental.ReadSamplingMultiplier = -1          // random reads would trigger compactions without end
 	o.Experimental.EnableColumnarBlocks = inVirtualTime // otherwise blocks of rows, which are cheaper to write and to open
-	// The default scheduler looks ten times a second whether more compactions may run at once. Here it is always one.
-	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
+	o.Experimental.CompactionScheduler = scheduler
 	o.Local.ReadaheadConfig = objstorageprovider.NewReadaheadConfig()
 	o.Local.ReadaheadConfig.Set(objstorageprovider.FadviseSequential, objstorageprovider.NoReadahead) // sorted seeks look like a scan
 	o.L0CompactionThreshold, o.LBaseMaxBytes = 16, 1<<30                                              // each eviction overlaps all others, so eight are merged at once
