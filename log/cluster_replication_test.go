@@ -191,11 +191,15 @@ func TestFollowerTruncatesCommittedRecordsAfterUncleanElection(t *testing.T) {
 	p.fill(3)
 	p.commit("lost", 10)
 	c.stop(2)
-	c.disk(3).Inject(nil)
 	c.await("the election", func() bool {
 		_, _ = host.Ask[[]error](within(t), c.node(1).meta, meta.ElectLeaders{Unclean: true, Partitions: []meta.PartitionRef{{Topic: p.id.TopicID}}})
 		return p.state().Leader == 3
 	})
+	p.led()
+	c.disk(3).Inject(nil) // as a follower, it could still have written an answer that was on its way
+	if end := p.log(3).LogEnd(); end != 1 {
+		t.Fatalf("the new leader's log ends at %d, want 1", end)
+	}
 	p.commit("in its place", 10)
 	c.start(2)
 	p.checkEqual(2)
