@@ -60,7 +60,7 @@ func (d *csvDecoder) Decode(value []byte) error {
 }
 
 // Warning implements Warner.
-func (d *csvDecoder) Warning() string { return d.values.times.warning }
+func (d *csvDecoder) Warning() string { return d.values.times.numbers.Warning }
 
 func (d *csvDecoder) row(line []byte) error {
 	if d.isComment(line) {

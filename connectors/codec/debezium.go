@@ -60,7 +60,7 @@ func newDebeziumDecoder(schema *columnar.Schema, want, key []string, cfg spec.Co
 	if err != nil {
 		return nil, err
 	}
-	times.connect = true
+	times.numbers.Debezium = true
 	like := &jsonDecoder{connect: true, times: times, base64Decimals: cfg.Values[connectDecimalsField.Name].Text != "number"}
 	d, err := buildDebeziumDecoder(schema, want, key, dates, like)
 	if encoding := cfg.Values[encodingField.Name]; err == nil && encoding.Text == "avro" {

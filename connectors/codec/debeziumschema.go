@@ -145,7 +145,7 @@ func (d *debeziumDecoder) undeclared(column string) wireType {
 	case eventPath(column) != nil:
 		return wireType{}
 	}
-	return wireType{wall: true, mayBeDay: d.dates == nil && !d.row.times.epochs}
+	return wireType{wall: true, mayBeDay: d.dates == nil && !d.row.times.numbers.Trusted}
 }
 
 // learn sets the encoding of a field, and of its elements, by s or else to undeclared.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/millrace/millrace/connectors/codec/internal/fit"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -75,7 +76,7 @@ func (d *jsonDecoder) connectTimeNumber(f *jsonField, n scalar.Number) (t int64,
 		}
 		t *= microsPerDay
 	case w.encoding == wireTime:
-		t, err = n.Scaled(unitShift(w.unit), true)
+		t, err = n.Scaled(fit.UnitShift(w.unit), true)
 	default:
 		t, err = d.times.number(n, f.typ.Unit)
 	}

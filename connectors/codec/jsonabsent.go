@@ -11,8 +11,8 @@ import (
 
 // Warning implements Warner.
 func (d *jsonDecoder) Warning() string {
-	if d.times.warning != "" {
-		return d.times.warning
+	if d.times.numbers.Warning != "" {
+		return d.times.numbers.Warning
 	}
 	known := 0
 	for i := range d.objects {

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/connectors/codec/internal/fit"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/columnar"
@@ -123,7 +124,7 @@ func firstOfEach(value []byte) (map[string]stdjson.RawMessage, error) {
 // anything must be valid JSON.
 func compare(t *testing.T, schema *columnar.Schema, value []byte) {
 	t.Helper()
-	times := timeReader{epochs: true} // or some of the random numbers would be refused
+	times := timeReader{numbers: fit.Epochs{Trusted: true}} // or some of the random numbers would be refused
 	general, learned := newJSONDecoder(schema, nil, times), newJSONDecoder(schema, nil, times)
 	errGeneral := general.Decode(value)
 	_ = learned.Decode(value) // teaches the layout, if it can

@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"github.com/millrace/millrace/internal/calendar"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 const (
@@ -16,19 +15,6 @@ const (
 )
 
 var errTimeRange = errors.New("a time outside of the years 0 to 9999")
-
-// unitShift returns the power of ten from a unit to microseconds.
-func unitShift(u columnar.Unit) int {
-	switch u {
-	case columnar.Second:
-		return 6
-	case columnar.Microsecond:
-		return 0
-	case columnar.Nanosecond:
-		return -3
-	}
-	return 3
-}
 
 // timeWriter supports the range [minTime, endTime).
 var (

@@ -23,6 +23,7 @@ func keyFormatField(doc string) spec.Field {
 		{Name: "subject", Type: spec.String, Doc: "the subject in the registry; defaults to the topic's name and `-key`"},
 		{Name: "version", Type: spec.Int, Values: []string{"latest"}, Min: "1", Max: "2147483647", Doc: "a version of the subject or `latest`, as in `format`"},
 		{Name: "message", Type: spec.String, Doc: "the message, for `protobuf`"},
+		{Name: "time_format", Type: spec.Enum, Values: []string{"epoch"}, Doc: "as in `format`"},
 		{Name: "zone", Type: spec.Zone, Doc: "the time zone of dates and of times without one; defaults to the pipeline's"},
 	}}
 }

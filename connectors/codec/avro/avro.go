@@ -147,6 +147,10 @@ func isTime(t *avroschema.Type) bool {
 	return ok || t.Logical == avroschema.Date
 }
 
+func isTimeOfDay(t *avroschema.Type) bool {
+	return t.Attributes["logicalType"] == "time-millis" || t.Attributes["logicalType"] == "time-micros"
+}
+
 func isDecimal(t *avroschema.Type) bool {
 	return t.Logical == avroschema.Decimal || t.Logical == avroschema.BigDecimal
 }

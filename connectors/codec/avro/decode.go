@@ -28,7 +28,7 @@ type decoder struct {
 }
 
 func newDecoder(schema *columnar.Schema, want []string, cfg spec.Config) *decoder {
-	return &decoder{Columns: rows.New(schema, want), fitter: fit.New(registered.Zone(cfg)), framed: !cfg.Values["file"].Set}
+	return &decoder{Columns: rows.New(schema, want), fitter: fit.For(cfg), framed: !cfg.Values["file"].Set}
 }
 
 func newReader(schema *columnar.Schema, want []string, cfg spec.Config) (registered.Reader, error) {
@@ -71,6 +71,9 @@ func (d *decoder) Faults(s *codec.Schema) (map[string]string, error) {
 	_, faults, err := compile(target{schema: d.Schema, cols: rows.New(d.Schema, nil).Cols}, t, nil)
 	return faults, err
 }
+
+// Warning implements codec.Warner.
+func (d *decoder) Warning() string { return d.fitter.Epochs.Warning }
 
 func (d *decoder) run(steps []step) error {
 	for {
@@ -198,6 +201,9 @@ func (d *decoder) integer(s *step, n int64) error {
 	}
 	if s.typ.Logical == avroschema.Date {
 		return d.fitter.Date(s.col, n)
+	}
+	if s.col.Type.Kind == columnar.Timestamp && isTimeOfDay(s.typ) { // its digits spell no date
+		return d.fitter.Time(s.col, n, s.col.Type.Unit, false)
 	}
 	return d.fitter.Int(s.col, n)
 }

@@ -46,6 +46,8 @@ func TestReadTypes(t *testing.T) {
 		{"'long'", "int64", "02 00", "!ends at byte 1 of 2"},
 		{"'long'", "float64", "8280808080808020", "!cannot hold 9007199254740993 exactly"},
 		{"'long'", "timestamp(s)", "78", "'1970-01-01T00:01:00Z'"},
+		{"'long'", "timestamp", "80e4ad950d", "!declare the column timestamp(s)"},
+		{logical("int", "time-millis"), "timestamp", "80b48913", "'1970-01-01T05:33:20Z'"},
 		{"'long'", "string", "02", "!has the Avro type long, which cannot be read as string"},
 		{"'float'", "float64", "0000c03f", "1.5"},
 		{"'double'", "decimal(2)", "000000000000f83f", "1.50"},

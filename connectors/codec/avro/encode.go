@@ -2,6 +2,7 @@ package avro
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -16,6 +17,8 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
+
+var errRounded = errors.New("a float would round the number")
 
 // put encodes a part of a row.
 type put func(dst []byte, cols []arrow.Array, row int) ([]byte, error)
@@ -121,6 +124,9 @@ func (w *writer) branches(schema *columnar.Schema, e columnar.Entry, t *avrosche
 		case e.Column >= 0:
 			b.put, err = w.column(e.Column, schema.Columns[e.Column].Type, c)
 		}
+		if b.put != nil && c.Kind == avroschema.Float && choice(t, avroschema.Double) != nil && schema.Columns[e.Column].Type.Kind == columnar.Float64 {
+			b.put = onlyExact(e.Column, b.put)
+		}
 		switch {
 		case b.put == nil || err != nil:
 			reason = cmp.Or(reason, err)
@@ -139,6 +145,16 @@ func (w *writer) branches(schema *columnar.Schema, e columnar.Entry, t *avrosche
 		return nil, cannotHold(t, "an object")
 	}
 	return nil, cannotHold(t, "values of "+schema.Columns[e.Column].Type.Values())
+}
+
+// onlyExact leaves the numbers that a float would round to the double beside it.
+func onlyExact(column int, float put) put {
+	return func(dst []byte, cols []arrow.Array, row int) ([]byte, error) {
+		if x := cols[column].(*array.Float64).Value(row); float64(float32(x)) != x {
+			return dst, errRounded
+		}
+		return float(dst, cols, row)
+	}
 }
 
 // record plans the fields of t. Each member needs a field, and each field a member or a default.

@@ -69,7 +69,10 @@ func TestWriteAnExistingVersion(t *testing.T) {
 		{"['long','null']", "int64|null", "null", "02"},
 		{"['double','int','long']", "int64", "2147483648", "048080808010"},
 		{"'float'", "float64", "1.5", "0000c03f"},
-		{"'float'", "float64", "0.1", "!exactly"},
+		{"'float'", "float64", "21.7", "9a99ad41"}, // it was refused, like nearly every measurement
+		{"'float'", "float64", "0.123456789", "!more digits than a float holds"},
+		{"['float','double']", "float64", "1.5", "000000c03f"},
+		{"['float','double']", "float64", "0.1", "029a9999999999b93f"},
 		{money, "decimal(2)", "12.5", "0a02e90edd00"},
 		{money, "decimal(0)", "-100000000000", "12fa9438a1d29cf00000"},
 		{money, "string", "'1e-9'", "0201"},

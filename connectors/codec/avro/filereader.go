@@ -1,6 +1,7 @@
 package avro
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -187,7 +188,7 @@ func (r *fileReader) skip() {
 }
 
 // Warning implements codec.Warner.
-func (r *fileReader) Warning() string { return r.warning }
+func (r *fileReader) Warning() string { return cmp.Or(r.decoder.Warning(), r.warning) }
 
 // Row implements codec.FileReader.
 func (r *fileReader) Row() int64 { return r.row }

@@ -56,13 +56,11 @@ func appendInteger(dst []byte, t *avroschema.Type, n int64) ([]byte, error) {
 
 // appendReal encodes x as a double or float.
 func appendReal(dst []byte, t *avroschema.Type, x float64) ([]byte, error) {
-	switch {
-	case t.Kind == avroschema.Double:
+	if t.Kind == avroschema.Double {
 		return binary.LittleEndian.AppendUint64(dst, math.Float64bits(x)), nil
-	case float64(float32(x)) == x || math.IsNaN(x):
-		return binary.LittleEndian.AppendUint32(dst, math.Float32bits(float32(x))), nil
 	}
-	return dst, fmt.Errorf("%w exactly", cannotHold(t, x))
+	narrow, err := fit.Float32(x)
+	return binary.LittleEndian.AppendUint32(dst, math.Float32bits(narrow)), err
 }
 
 // appendUnits encodes units × 10^-scale as a decimal.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/fit"
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -15,6 +16,7 @@ import (
 type binder struct {
 	work    *workspace
 	zone    *time.Location
+	fitter  *fit.Fitter
 	cursors []*cursor
 	absent  []string // the columns that the file lacks
 }
@@ -55,7 +57,7 @@ func (b *binder) missing(name string, t columnar.Type, step string, within *node
 func (b *binder) value(name string, t columnar.Type, n *node) (assembler, error) {
 	switch {
 	case n.shape == leafShape:
-		if c := newConversion(&n.typ, t, b.zone); c != nil {
+		if c := newConversion(&n.typ, t, b.zone, b.fitter); c != nil {
 			return scalarAssembler{b.cursor(name, n, c)}, nil
 		}
 	case t.Kind == columnar.JSON:
@@ -111,7 +113,7 @@ func (b *binder) list(name string, t columnar.Type, n *node) (assembler, error) 
 func (b *binder) json(name string, n *node) *jsonAssembler {
 	a, first := &jsonAssembler{name: name}, len(b.cursors)
 	if n.shape == leafShape {
-		c := newConversion(&n.typ, columnar.Type{Kind: columnar.JSON, Nullable: true}, b.zone)
+		c := newConversion(&n.typ, columnar.Type{Kind: columnar.JSON, Nullable: true}, b.zone, b.fitter)
 		c.quotes = true
 		b.cursor(name, n, c)
 	}

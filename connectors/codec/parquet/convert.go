@@ -51,11 +51,11 @@ type conversion struct {
 }
 
 // newConversion returns nil if no value of the leaf could fit the type.
-func newConversion(from *leafType, to columnar.Type, zone *time.Location) *conversion {
+func newConversion(from *leafType, to columnar.Type, zone *time.Location, fitter *fit.Fitter) *conversion {
 	if to.Kind != columnar.JSON && from.meaning != alwaysNull && !slices.Contains(accepted[from.meaning], to.Kind) {
 		return nil
 	}
-	return &conversion{from: from, to: to, utc: zone == nil || zone == time.UTC, fitter: fit.New(zone),
+	return &conversion{from: from, to: to, utc: zone == nil || zone == time.UTC, fitter: fitter,
 		instant: columnar.NewBuffer(columnar.Type{Kind: columnar.Timestamp}, 1)}
 }
 

@@ -8,6 +8,7 @@ import (
 	_ "embed"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/fit"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -29,7 +30,7 @@ var Format = &codec.Format{
 	Name:      "parquet",
 	Summary:   "Apache Parquet files.",
 	Doc:       doc,
-	Fields:    []spec.Field{zoneField, compressionField},
+	Fields:    []spec.Field{zoneField, fit.TimeFormat, compressionField},
 	Kinds:     codec.Container,
 	Fallback:  true,
 	Magic:     magic,

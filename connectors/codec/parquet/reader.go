@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/fit"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -28,6 +29,7 @@ type reader struct {
 	flat    []*column
 	nested  []*column
 	cursors []*cursor // in the order of their chunks
+	fitter  *fit.Fitter
 	warning string
 
 	row     int64
@@ -56,8 +58,8 @@ func newReader(in codec.File, schema *columnar.Schema, want []string, cfg spec.C
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{batch: columnar.Batch{Schema: schema, Cols: make([]arrow.Array, len(schema.Columns))}}
-	b := binder{work: &workspace{}, zone: cfg.Values[zoneField.Name].Zone}
+	r := &reader{fitter: fit.For(cfg), batch: columnar.Batch{Schema: schema, Cols: make([]arrow.Array, len(schema.Columns))}}
+	b := binder{work: &workspace{}, zone: cfg.Values[zoneField.Name].Zone, fitter: r.fitter}
 	var faults []error
 	for _, c := range schema.Columns {
 		var a assembler = nullAssembler{}
@@ -243,7 +245,7 @@ func (r *reader) finish(rows int, rowError func(row int64, err error)) {
 func (r *reader) Row() int64 { return r.row }
 
 // Warning implements codec.Warner.
-func (r *reader) Warning() string { return r.warning }
+func (r *reader) Warning() string { return cmp.Or(r.fitter.Epochs.Warning, r.warning) }
 
 // Close implements codec.FileReader.
 func (r *reader) Close() error { return nil }

@@ -21,7 +21,7 @@ type reader struct {
 
 func newReader(schema *columnar.Schema, want []string, cfg spec.Config) (registered.Reader, error) {
 	r := &reader{Columns: rows.New(schema, want), options: optionsOf(cfg)}
-	r.fit = fit.New(registered.Zone(cfg))
+	r.fit = fit.For(cfg)
 	return r, nil
 }
 
@@ -47,6 +47,9 @@ func (r *reader) Plan(writer, pinned *codec.Schema) (registered.Decode, error) {
 	}
 	return p.decode, nil
 }
+
+// Warning implements codec.Warner.
+func (r *reader) Warning() string { return r.fit.Epochs.Warning }
 
 // rowPlan reads the records of one message.
 type rowPlan struct {

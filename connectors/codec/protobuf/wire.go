@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/millrace/millrace/connectors/codec/internal/fit"
 	"github.com/millrace/millrace/internal/scalar"
 )
 
@@ -81,18 +82,13 @@ func (f *field) appendInt(dst []byte, n int64) ([]byte, error) {
 	return f.appendBits(dst, f.bits(n)), f.holds(n)
 }
 
-// appendFloat appends to a double or float. A float holds x if it is x, or prints as x does.
+// appendFloat appends to a double or float.
 func (f *field) appendFloat(dst []byte, x float64) ([]byte, error) {
 	if f.kind == protoreflect.DoubleKind {
 		return f.appendBits(dst, math.Float64bits(x)), nil
 	}
-	if narrow := float64(float32(x)); narrow != x && !math.IsNaN(x) {
-		var a, b [32]byte
-		if string(strconv.AppendFloat(a[:0], narrow, 'e', -1, 32)) != string(strconv.AppendFloat(b[:0], x, 'e', -1, 64)) {
-			return dst, fmt.Errorf("%v has more digits than a float holds", x)
-		}
-	}
-	return f.appendBits(dst, value(math.Float32bits(float32(x)))), nil
+	narrow, err := fit.Float32(x)
+	return f.appendBits(dst, value(math.Float32bits(narrow))), err
 }
 
 // takesText reports whether appendText can succeed.

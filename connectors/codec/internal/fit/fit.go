@@ -16,26 +16,35 @@ import (
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
 )
 
 // Fitter converts values. It is not safe for concurrent use.
 type Fitter struct {
 	Speller
-	clock calendar.Clock
-	text  []byte
+	Epochs Epochs
+	clock  calendar.Clock
+	text   []byte
 }
 
 // New returns a Fitter that reads times without a zone in zone; nil is UTC.
 func New(zone *time.Location) *Fitter { return &Fitter{clock: calendar.NewClock(zone)} }
 
-// Int appends an integer to a column of numbers, strings or JSON, or to one of times, in its declared unit.
+// For returns the Fitter of a format whose options include zone and TimeFormat.
+func For(cfg spec.Config) *Fitter {
+	f := New(cfg.Values["zone"].Zone)
+	f.Epochs.Trusted = cfg.Values[TimeFormat.Name].Text == Epoch
+	return f
+}
+
+// Int appends an integer to a column of numbers, strings or JSON, or to one of times, as Epochs reads it.
 func (f *Fitter) Int(col *columnar.Buffer, n int64) error {
 	switch col.Type.Kind {
 	case columnar.Int64:
 		col.AppendInt64(n)
 		return nil
 	case columnar.Timestamp:
-		return f.Time(col, n, col.Type.Unit, false)
+		return f.epoch(col, n)
 	case columnar.Float64:
 		x, err := ExactFloat(n)
 		if err == nil {
@@ -110,6 +119,17 @@ func ExactFloat(n int64) (float64, error) {
 		return 0, fmt.Errorf("a float64 cannot hold %d exactly", n)
 	}
 	return x, nil
+}
+
+// Float32 converts a number that a float of 32 bits holds: one that it is, or prints as, such as 21.7.
+func Float32(x float64) (float32, error) {
+	if narrow := float64(float32(x)); narrow != x && !math.IsNaN(x) {
+		var a, b [32]byte
+		if string(strconv.AppendFloat(a[:0], narrow, 'e', -1, 32)) != string(strconv.AppendFloat(b[:0], x, 'e', -1, 64)) {
+			return 0, fmt.Errorf("%v has more digits than a float holds", x)
+		}
+	}
+	return float32(x), nil
 }
 
 // Text appends text to a column of strings, of bytes, or of JSON, which it must then be.

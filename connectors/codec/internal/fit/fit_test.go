@@ -34,6 +34,13 @@ func TestValuesFitExactlyOrFail(t *testing.T) {
 		{"decimal(2)", integer(-3), "-3"},
 		{"decimal(2)", integer(1e16), "!out of range"},
 		{"timestamp(s)", integer(60), "1970-01-01T00:01:00Z"},
+		// Unix seconds became January 1970 without a word, unlike in JSON.
+		{"timestamp", integer(1767225600), "!1767225600 is a time of January 1970 as timestamp(ms), but of 2026 as timestamp(s)"},
+		{"timestamp(s)", integer(1767225600), "2026-01-01T00:00:00Z"},
+		{"timestamp(s)", integer(1767225600000), "!declare the column timestamp(ms)"},
+		{"timestamp", integer(20260102), "2026-01-01T23:00:00Z"},
+		{"timestamp(ns)", integer(-1), "1969-12-31T23:59:59.999999Z"},
+		{"timestamp", integer(math.MinInt64), "!out of range"},
 		{"bool", integer(1), "!no bool"},
 		{"int64", unsigned(1 << 63), "!out of range"},
 		{"string", unsigned(math.MaxUint64), "18446744073709551615"},

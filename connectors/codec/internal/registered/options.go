@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/fit"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -23,6 +24,7 @@ var fields = []spec.Field{
 		Doc: "a file with the schema, for messages that name none. No registry is used"},
 	{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin",
 		Doc: "the time zone of dates and of times without one; defaults to the pipeline's"},
+	fit.TimeFormat,
 }
 
 // Zone returns the option `zone`.
