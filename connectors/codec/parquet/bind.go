@@ -29,6 +29,9 @@ func (b *binder) column(within *node, c columnar.Column, prefix string) (assembl
 		path = []string{c.Name}
 	}
 	for _, step := range path {
+		if within.holdsOnlyNulls() {
+			return b.missing(name, c.Type, step, within)
+		}
 		if within.shape != objectShape {
 			return nil, mismatch(name, "a member of an object", within)
 		}
@@ -56,6 +59,8 @@ func (b *binder) missing(name string, t columnar.Type, step string, within *node
 
 func (b *binder) value(name string, t columnar.Type, n *node) (assembler, error) {
 	switch {
+	case n.holdsOnlyNulls() && t.Kind == columnar.List && n.rep == 0:
+		return nullAssembler{}, nil
 	case n.shape == leafShape:
 		if c := newConversion(&n.typ, t, b.zone, b.fitter); c != nil {
 			return scalarAssembler{b.cursor(name, n, c)}, nil

@@ -72,7 +72,7 @@ func newCursor(w *workspace, name string, leaf *node, c *conversion) *cursor {
 // enter begins a row group.
 func (c *cursor) enter(f *fetcher, group int) {
 	c.codec = f.groups[group].Chunks[c.leaf.column].Meta.Codec
-	c.hasDictionary, c.picks, c.at, c.err = false, nil, 0, nil
+	c.begun, c.hasDictionary, c.picks, c.at, c.err = false, false, nil, 0, nil
 	c.fail(f.open(&c.stream, group, c.leaf.column))
 }
 
@@ -169,7 +169,7 @@ func (c *cursor) nextPage() bool {
 		case err != nil:
 		case p.dictionary:
 			c.hasDictionary, err = true, c.dictionary.decode(c.work, p, p.slots)
-		case p.slots > 0:
+		default:
 			if err = c.decodePage(p); err == nil {
 				return true
 			}

@@ -33,6 +33,9 @@ func TestFilesThatLieAreRefusedCheaply(t *testing.T) {
 	corrupt.CRC.Set(1)
 	dictionary := rawPage{pageHeader{Type: format.DictionaryPage, Dictionary: thrift.New(format.DictionaryPageHeader{NumValues: 1})}, little(int32(1))}
 	deep := append(slices.Repeat([]format.SchemaElement{element("v", format.Optional, 1, nil)}, 300), number...)
+	longNames := append([]format.SchemaElement{element(strings.Repeat("v", 100_000), format.Required, 1000, nil)}, slices.Repeat(number, 1000)...)
+	empty := claiming(maxPageBytes, nil)
+	empty.V1.V.Slots = 0
 	for name, test := range map[string]struct {
 		data []byte
 		want string
@@ -44,6 +47,9 @@ func TestFilesThatLieAreRefusedCheaply(t *testing.T) {
 		"deep footer":    {withFooter([]byte(magic), bytes.Repeat([]byte{0xfc}, 1<<20)), "nested too deeply"},
 		"many groups":    {withFooter([]byte(magic), []byte("\x49\xfc\xff\xff\xff\x7f")), "more than 131072"},
 		"deep schema":    {craft(deep, 1, 0, good), "more than 64 levels"},
+		"long names":     {craft(longNames, 1, 0, good), "columns take more than"},
+		"empty pages":    {one(format.Zstd, empty, empty), "fewer rows"},
+		"dictionaries":   {one(0, dictionary, dictionary), "follows another page"},
 		"large page":     {one(format.Snappy, claiming(1<<30, nil)), "write smaller pages"},
 		"many values":    {one(0, dataPage(1<<30, format.Plain)), "write smaller pages"},
 		"missing values": {one(0, dataPage(1<<24, format.Plain)), "fewer values"},

@@ -37,12 +37,22 @@ func describe(n *node, path []string, inOptional bool) (columns []columnar.Colum
 		if element, err := columnar.NewSchema(describe(n.children[0], nil, false)...); err == nil {
 			t = columnar.ListOf(element)
 		}
+	case mapShape:
+		key, value := n.children[0].children[0], n.children[0].children[1]
+		if values, err := columnar.NewSchema(describe(value, nil, false)...); err == nil && spellsKeys(key) {
+			t = columnar.MapOf(values)
+		}
 	}
 	t.Nullable = t.Nullable || n.optional || inOptional
 	if path == nil {
 		return []columnar.Column{{Type: t}}
 	}
 	return []columnar.Column{columnar.Member(t, path...)}
+}
+
+// spellsKeys reports whether the keys of a map are text, or have one obvious spelling.
+func spellsKeys(key *node) bool {
+	return key.shape == leafShape && slices.Contains([]meaning{text, uuidBytes, signed, unsigned, date}, key.typ.meaning)
 }
 
 // describeText returns the declaration of a node, or "" if it has none.

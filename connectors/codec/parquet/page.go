@@ -59,9 +59,12 @@ type pager struct {
 	stream
 	leaf  *node
 	codec format.CompressionCodec
+	begun bool // a page of the chunk has been returned
 }
 
 // next returns the next page, or io.EOF. It is valid until the next use of the stream or of scratch.
+//
+// A few bytes can inflate to the largest page, so it inflates only pages that can contribute to a row.
 func (p *pager) next(scratch *[]byte) (page, error) {
 	for p.left() > 0 {
 		h, err := p.header()
@@ -75,13 +78,18 @@ func (p *pager) next(scratch *[]byte) (page, error) {
 		if h.CRC.Valid && crc32.ChecksumIEEE(body) != uint32(h.CRC.V) {
 			return page{}, damaged("a page does not match its checksum")
 		}
-		switch h.Type {
-		case format.DictionaryPage:
+		switch {
+		case h.Type == format.DictionaryPage && p.begun:
+			return page{}, damaged("a dictionary follows another page of its chunk")
+		case h.Type == format.DictionaryPage:
+			p.begun = true
 			body, err = p.inflate(scratch, body, int(h.Bytes))
 			return page{dictionary: true, slots: int(h.Dictionary.V.NumValues), encoding: format.Plain, values: body}, err
-		case format.DataPage:
+		case h.Type == format.DataPage && h.V1.V.Slots > 0:
+			p.begun = true
 			return p.version1(scratch, &h, body)
-		case format.DataPageV2:
+		case h.Type == format.DataPageV2 && h.V2.V.Slots > 0:
+			p.begun = true
 			return p.version2(scratch, &h, body)
 		}
 	}

@@ -189,13 +189,48 @@ func TestListsOfOlderWriters(t *testing.T) {
 		{elements{list, group("array", 1), number}, "[{n: int64}]", `[{"n":1},{"n":2}]`},
 		{elements{list, group("v_tuple", 1), number}, "[{n: int64}]", `[{"n":1},{"n":2}]`},
 		{elements{list, group("element", 2), number, element("m", format.Required, 0, nil)}, "[{n: int64, m: int64}]", `[{"n":1,"m":1},{"n":2,"m":2}]`},
-		{elements{oldMap, group("map", 2), number, element("m", format.Required, 0, nil)}, "json", `{"1":1,"2":2}`},
+		{elements{oldMap, group("map", 2), number, element("m", format.Required, 0, nil)}, `{"*": int64}`, `{"1":1,"2":2}`},
 	} {
 		data := craft(test.schema, 1, format.Uncompressed, dataPage(2, format.Plain, run(1, 0, 1, 1), run(2, 1), little(int32(1), int32(2))))
 		if got := must(describeFile(fileOf(data))).String(); got != "{v: "+test.described+"}" {
 			t.Errorf("described as %s, want %s", got, test.described)
 		}
 		expectRows(t, must(read(data, "v: "+test.described, spec.Config{})), []string{`{"v":` + test.row + "}"})
+	}
+}
+
+// A list of lists from parquet-avro, or from Spark's legacy mode, was called damaged.
+func TestNestedListsOfOlderWriters(t *testing.T) {
+	type elements = []format.SchemaElement
+	list, number := element("v", format.Required, 1, &format.ListType{}), element("n", format.Required, 0, nil)
+	page := dataPage(4, format.Plain, run(1, 0, 1, 2, 1, 1, 1, 0), run(4, 2), little(int32(7), int32(8), int32(9), int32(5)))
+	inner, plain := element("array", format.Repeated, 1, &format.ListType{}), []string{"[[7,8],[9]]", "[[5]]"}
+	for _, test := range []struct {
+		schema    elements
+		described string
+		rows      []string
+	}{
+		{elements{list, inner, element("array", format.Repeated, 0, nil)}, "[[int64]]", plain},
+		{elements{list, inner, element("list", format.Repeated, 1, nil), number}, "[[int64]]", plain},
+		{elements{list, element("array", format.Repeated, 1, &format.MapType{}), element("key_value", format.Repeated, 2, nil), number, element("m", format.Required, 0, nil)},
+			`[{"*": int64}]`, []string{`[{"7":7,"8":8},{"9":9}]`, `[{"5":5}]`}},
+	} {
+		data := craft(test.schema, 2, format.Uncompressed, page)
+		if got := must(describeFile(fileOf(data))).String(); got != "{v: "+test.described+"}" {
+			t.Errorf("described as %s, want %s", got, test.described)
+		}
+		for _, declared := range []string{test.described, "json"} {
+			expectRows(t, must(read(data, "v: "+declared, spec.Config{})), []string{`{"v":` + test.rows[0] + "}", `{"v":` + test.rows[1] + "}"})
+		}
+	}
+}
+
+func TestAColumnOfNullsReadsAsAnyType(t *testing.T) {
+	data := craft([]format.SchemaElement{element("v", format.Optional, 0, &format.NullType{})}, 1, format.Uncompressed, dataPage(1, format.Plain, run(1, 0)))
+	for _, declared := range []string{"bool|null", "timestamp|null", "[int64]", `{"*": string}`, "{a: int64|null}"} {
+		if rows, err := read(data, "v: "+declared, spec.Config{}); err != nil || len(rows) != 1 || !strings.Contains(rows[0], "null") {
+			t.Errorf("as %s: %q and %v", declared, rows, err)
+		}
 	}
 }
 

@@ -47,6 +47,9 @@ func (n *node) member(name string) *node {
 	return n.children[i]
 }
 
+// holdsOnlyNulls reports whether the writer has seen no value, and so could not tell the type.
+func (n *node) holdsOnlyNulls() bool { return n.shape == leafShape && n.typ.meaning == alwaysNull }
+
 // String names what the node holds, for messages.
 func (n *node) String() string {
 	if n.shape == leafShape {
@@ -59,6 +62,8 @@ func (n *node) String() string {
 type schemaParser struct {
 	rest   []format.SchemaElement
 	leaves int
+	path   int // bytes of the names around the current field
+	paths  int // bytes of the full names of all leaves so far
 }
 
 func parseSchema(elements []format.SchemaElement) (root *node, leaves int, err error) {
@@ -98,7 +103,8 @@ func (p *schemaParser) next(def, rep uint8, depth int) (*node, error) {
 		n.optional, n.def = true, def+1
 	case format.Repeated:
 		n.def, n.rep = def+1, rep+1
-		return &node{name: e.Name, shape: listShape, bare: true, def: def, rep: n.rep, children: []*node{n}}, p.content(n, e, depth)
+		// If the field is itself a list, content raises n.rep to that of its elements.
+		return &node{name: e.Name, shape: listShape, bare: true, def: def, rep: rep + 1, children: []*node{n}}, p.content(n, e, depth)
 	}
 	return n, p.content(n, e, depth)
 }
@@ -110,10 +116,15 @@ func (p *schemaParser) content(n *node, e *format.SchemaElement, depth int) (err
 		}
 		n.column = p.leaves
 		p.leaves++
+		if p.paths += p.path + len(e.Name); p.paths > maxFooterBytes { // a row group repeats them in the footer
+			return fmt.Errorf("the names of the Parquet file's columns take more than %d MiB", maxFooterBytes>>20)
+		}
 		n.typ, err = leafTypeOf(e)
 		return err
 	}
 	n.shape = objectShape
+	p.path += len(e.Name)
+	defer func() { p.path -= len(e.Name) }()
 	wraps := e.NumChildren.V == 1 && len(p.rest) > 0 && p.rest[0].RepetitionType.V == format.Repeated
 	if err := p.members(n, e.NumChildren.V, depth); err != nil || !wraps {
 		return err

@@ -41,7 +41,9 @@ func (v *values) decode(w *workspace, p page, n int) error {
 	}
 	v.count, v.failed, v.typed = n, v.failed[:0], v.stored
 	if !v.conversion.unchanged(v.stored) {
-		v.convert()
+		if err := v.convert(); err != nil {
+			return err
+		}
 	}
 	v.longest = 0
 	for i, end := range v.typed.Off[1:] {
@@ -52,10 +54,13 @@ func (v *values) decode(w *workspace, p page, n int) error {
 
 // convert puts a zero in place of each value that does not fit. Their errors could fill the memory, so
 // fault repeats them.
-func (v *values) convert() {
+func (v *values) convert() error {
 	v.typed = v.converted
 	v.typed.Reset(v.typed.Type)
 	for i := range v.count {
+		if len(v.typed.Data) > maxPageBytes { // a number of one bit can become a long text
+			return errLargePage
+		}
 		if v.conversion.one(v.typed, v.stored, i) == nil {
 			continue
 		}
@@ -65,6 +70,7 @@ func (v *values) convert() {
 		v.failed[i] = true
 		v.typed.AppendZero()
 	}
+	return nil
 }
 
 // setNull provides the null, if a page needs it, and returns needed. Take is faster without.
