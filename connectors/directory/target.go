@@ -47,7 +47,7 @@ func (t *target) Create(_ context.Context, key string, write func(io.Writer) err
 // sweep creates the directory, and removes what attempts of the same series have left in it. If a replaced
 // worker removes its successor's file, that one only tries again.
 func (t *target) sweep(name string) error {
-	if err := vfs.MkdirAll(vfs.OS(), t.root); err != nil {
+	if err := makeFolders(t.root); err != nil {
 		return err
 	}
 	entries, err := os.ReadDir(t.root)
@@ -59,6 +59,13 @@ func (t *target) sweep(name string) error {
 	}
 	return err
 }
+
+// makeFolders creates folders durably. They are for other programs to read, so only the umask limits their mode.
+func makeFolders(dir string) error { return vfs.MkdirAll(sharedFS{vfs.OS()}, dir) }
+
+type sharedFS struct{ vfs.FS }
+
+func (sharedFS) MkdirAll(dir string) error { return os.MkdirAll(dir, 0o777) }
 
 func fill(path string, write func(io.Writer) error) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
@@ -76,7 +83,7 @@ func fill(path string, write func(io.Writer) error) error {
 
 func publish(temp, final string) error {
 	dir := filepath.Dir(final)
-	if err := vfs.MkdirAll(vfs.OS(), dir); err != nil {
+	if err := makeFolders(dir); err != nil {
 		return err
 	}
 	if err := os.Link(temp, final); err != nil && !errors.Is(err, fs.ErrExist) {
