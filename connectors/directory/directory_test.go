@@ -111,7 +111,7 @@ func TestValuesStayDataInPaths(t *testing.T) {
 	}
 	dir := t.TempDir()
 	d, rejected := deliver(t, planOf(t, schema, "directory: {path: out, partition_by: {c: c, big: 10 % n > 1}}"), dir, sinktest.Rows(t, schema, append(objects, `{"n":0}`)...))
-	if len(rejected) != 2 || !strings.Contains(rejected[0], "partition_by.c: the value is too long") || !strings.Contains(rejected[1], "partition_by.big") {
+	if len(rejected) != 3 || !strings.Contains(rejected[0], "{by_c: c}") || !strings.Contains(rejected[1], "partition_by.c: the value is too long") || !strings.Contains(rejected[2], "partition_by.big") {
 		t.Errorf("rejected %q", rejected)
 	}
 	files, folded := filesIn(dir), map[string]bool{}
@@ -120,12 +120,41 @@ func TestValuesStayDataInPaths(t *testing.T) {
 			t.Errorf("a file is at %s", path)
 		}
 	}
-	if want := "out/c=de/big=true/" + d.ID() + ".parquet"; !slices.Contains(files, want) || len(folded) != 7 {
-		t.Errorf("the files are %q, want 7 that differ in more than case, and %s", files, want)
+	if want := "out/c=de/big=true/" + d.ID() + ".parquet"; !slices.Contains(files, want) || len(folded) != 6 {
+		t.Errorf("the files are %q, want 6 that differ in more than case, and %s", files, want)
 	}
 	got := readBack(t, dir, "parquet", schema)
-	if slices.Sort(got); !slices.Equal(got, []string{"1 ../../up", "2 ", "3 (null)", "4 __HIVE_DEFAULT_PARTITION__", "5 a=b/c*%2F", "6 de", "7 DE"}) {
+	if slices.Sort(got); !slices.Equal(got, []string{"1 ../../up", "3 (null)", "4 __HIVE_DEFAULT_PARTITION__", "5 a=b/c*%2F", "6 de", "7 DE"}) {
 		t.Errorf("read back %q", got)
+	}
+}
+
+// One empty text made the folder c=, for which Spark refuses the whole data set.
+func TestTheEmptyTextIsInTheFolderOfNull(t *testing.T) {
+	for schema, name := range map[string]string{"n: int64, c: string": "c", "n: int64, c: string|null": "by_c"} {
+		dir := t.TempDir()
+		_, rejected := deliver(t, planOf(t, schema, "directory: {path: out, partition_by: {"+name+": c}}"), dir, sinktest.Rows(t, schema, `{"n":1,"c":""}`))
+		if files := filesIn(dir); rejected != nil || len(files) != 1 || !strings.HasPrefix(files[0], "out/"+name+"=__HIVE_DEFAULT_PARTITION__/") {
+			t.Errorf("{%s}: wrote %q and rejected %q", schema, files, rejected)
+		}
+		if got := readBack(t, dir, "parquet", schema); !slices.Equal(got, []string{"1 "}) {
+			t.Errorf("{%s}: read back %q", schema, got)
+		}
+	}
+}
+
+// A query engine under another account saw nothing, because the folders had the mode 700.
+func TestFoldersFollowTheUmask(t *testing.T) {
+	dir := t.TempDir()
+	deliver(t, planOf(t, "n: int64", "directory: {path: out/t, partition_by: {k: n}}"), dir, sinktest.Rows(t, "n: int64", `{"n":1}`))
+	if err := os.Mkdir(filepath.Join(dir, "usual"), 0o777); err != nil {
+		t.Fatal(err)
+	}
+	usual, _ := os.Stat(filepath.Join(dir, "usual"))
+	for _, folder := range []string{"out", "out/t", "out/t/k=1"} {
+		if info, err := os.Stat(filepath.Join(dir, folder)); err != nil || info.Mode() != usual.Mode() {
+			t.Errorf("%s: %+v and %v, want the mode %s", folder, info, err, usual.Mode())
+		}
 	}
 }
 

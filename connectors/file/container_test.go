@@ -1,6 +1,7 @@
 package file
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -61,6 +62,21 @@ func TestPathsOfContainers(t *testing.T) {
 		"t/[a].pq": {"0"}, "./t/": {"0", "1", "2"}, "t/b/loop": {"0", "1", "2"}, "t*/*.pq": {"0", "4"}, "t/*/*/e.pq": {"2"}, "t/_x": {"3"}, dir + "/t/**/c.pq": {"1"},
 	} {
 		containerRun(t, dir, `file: "`+path+`", format: parquet, schema: {n: int64}`).Expect(want...)
+	}
+}
+
+func TestFilesAreTakenInTheOrderOfTheirNumbers(t *testing.T) {
+	dir := t.TempDir()
+	for _, n := range []int{2, 10} {
+		putSettled(t, dir, fmt.Sprint(n, ".pq"), parquetOf(t, n))
+		putSettled(t, dir, fmt.Sprint(n, ".json"), fmt.Appendf(nil, `{"n":%d}`, n))
+	}
+	containerRun(t, dir, `file: "*.pq", format: parquet, schema: {n: int64}`).Expect("2", "10")
+	table := containerRun(t, dir, `file: "*.json", format: json, schema: {n: int64}, table: {key: n}`)
+	table.Expect("2", "10", "complete")
+	splits, err := containerRun(t, dir, `file: "*.json", format: json, schema: {n: int64}`).New().Splits(t.Context())
+	if err != nil || len(splits) != 2 || filepath.Base(splits[0].ID) != "2.json" {
+		t.Errorf("the splits are %v and %v", splits, err)
 	}
 }
 

@@ -202,7 +202,7 @@ func (s *source) unread(matches []sibling) []string {
 			paths = append(paths, split)
 		}
 	}
-	slices.Sort(paths)
+	lake.SortByName(paths, func(path string) string { return path })
 	return paths
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/lake"
 )
 
 // tableSource reads a file, or all files of a pattern, as a table. Tailing would miss changed and
@@ -105,6 +106,7 @@ func (w *tableSource) look() (listing, error) {
 			text = binary.BigEndian.AppendUint64(text, v)
 		}
 	}
+	lake.SortByName(f.paths, func(path string) string { return path })
 	if len(all) > 0 {
 		f.fingerprint = max(1, xxh3.Hash(text))
 	}

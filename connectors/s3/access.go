@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,9 @@ import (
 )
 
 const scheme = "s3://"
+
+// schemes includes Hadoop's names for the same store.
+var schemes = []string{"s3", "s3a", "s3n"}
 
 // The values of `credentials`.
 const (
@@ -70,7 +74,8 @@ func planAccess(cfg spec.Config) (a access, key string, err error) {
 
 // parseURL takes the key as it is written, as Amazon's tools do: ? is a wildcard, and % a character.
 func parseURL(text string) (bucket, key string, err error) {
-	rest, ok := strings.CutPrefix(text, scheme)
+	given, rest, _ := strings.Cut(text, "://")
+	ok := slices.Contains(schemes, given)
 	bucket, key, _ = strings.Cut(rest, "/")
 	if !ok || s3utils.CheckValidBucketName(bucket) != nil || strings.Contains(bucket, ":") {
 		return "", "", errors.New("url must be s3://BUCKET/PATH; a server's address belongs in endpoint, and keys in access_key and secret_key")

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -33,6 +34,10 @@ type bucket struct {
 	access
 	dir    string
 	health connectors.Health
+
+	// weak is set once the store has answered with a weak ETag, as one behind a compressing proxy does. No
+	// If-Match holds for those.
+	weak atomic.Bool
 
 	mu   sync.Mutex
 	conn *connection // guarded by mu
@@ -150,21 +155,33 @@ func (content) Close() error { return nil }
 
 // readRange also checks the answer, since a store may ignore the condition or the range.
 func (b *bucket) readRange(ctx context.Context, c *connection, o lake.Object, p []byte, off int64) error {
-	request, cancel := withTimeout(ctx, int64(len(p)))
-	defer cancel()
-	var options minio.GetObjectOptions
-	if err := errors.Join(options.SetRange(off, off+int64(len(p))-1), options.SetMatchETag(o.Version)); err != nil {
+	if o.Version == "" {
 		return &connectors.SetupError{Problem: "the store lists it without an ETag", Fix: "use a store that has them"}
 	}
-	body, info, header, err := c.GetObject(request, b.bucket, o.Key, options)
-	if r := responseOf(err); r.StatusCode == http.StatusPreconditionFailed || r.StatusCode == http.StatusRequestedRangeNotSatisfiable || r.Code == minio.NoSuchKey {
+	request, cancel := withTimeout(ctx, int64(len(p)))
+	defer cancel()
+	get := func(conditional bool) (io.ReadCloser, minio.ObjectInfo, http.Header, error) {
+		var options minio.GetObjectOptions
+		if _ = options.SetRange(off, off+int64(len(p))-1); conditional { // p is not empty
+			_ = options.SetMatchETag(opaqueTag(o.Version))
+		}
+		return c.GetObject(request, b.bucket, o.Key, options)
+	}
+	body, info, header, err := get(!b.weak.Load())
+	if responseOf(err).StatusCode == http.StatusPreconditionFailed {
+		body, info, header, err = get(false)
+	}
+	if r := responseOf(err); r.StatusCode == http.StatusRequestedRangeNotSatisfiable || r.Code == minio.NoSuchKey {
 		return lake.ErrChanged
 	} else if err != nil {
 		return b.failure(ctx, c, err, "s3:GetObject")
 	}
 	defer body.Close()
+	if strings.HasPrefix(info.ETag, "W/") {
+		b.weak.Store(true)
+	}
 	switch {
-	case info.ETag != o.Version:
+	case opaqueTag(info.ETag) != opaqueTag(o.Version):
 		return lake.ErrChanged
 	case off > 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", off)):
 		return &connectors.SetupError{Problem: "the store does not serve ranges of it", Fix: "use an endpoint that passes on the header Range"}
@@ -174,6 +191,9 @@ func (b *bucket) readRange(ctx context.Context, c *connection, o lake.Object, p 
 	}
 	return nil
 }
+
+// opaqueTag returns an ETag without its quotes and its mark of weakness.
+func opaqueTag(etag string) string { return strings.Trim(strings.TrimPrefix(etag, "W/"), `"`) }
 
 // Close implements lake.Store.
 func (b *bucket) Close() error {

@@ -47,7 +47,7 @@ var SourceSpec = &connectors.SourceSpec{
 	},
 	Example:   `history: {s3: "s3://lake/clicks/**.parquet", format: parquet, schema: {ad: string, at: timestamp}}`,
 	Plan:      planSource,
-	Describer: &connectors.Describer{Schemes: []string{"s3"}, Describe: describe},
+	Describer: &connectors.Describer{Schemes: schemes, Describe: describe},
 	Fallback:  true,
 }
 

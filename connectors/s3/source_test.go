@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/text/encoding/unicode"
 
@@ -165,10 +166,11 @@ func TestRangesAreReadFromTheListedVersion(t *testing.T) {
 		m := newMock(t)
 		m.put("t/a", parquetOf(t, 1))
 		replacement := parquetOf(t, 2)
+		var conditional atomic.Bool
 		m.on(func(_ http.ResponseWriter, r *http.Request) bool {
 			if r.URL.Path == "/lake/t/a" {
-				if m.put("t/a", replacement); r.Header.Get("If-Match") == "" {
-					t.Error("a read has no condition")
+				if m.put("t/a", replacement); r.Header.Get("If-Match") != "" {
+					conditional.Store(true)
 				}
 				r.Header.Del(ignored)
 			}
@@ -178,8 +180,51 @@ func TestRangesAreReadFromTheListedVersion(t *testing.T) {
 		if got, err := r.Read(nil); len(got) > 0 || !errors.Is(err, connectors.ErrTransient) {
 			t.Errorf("read %q and %v", got, err)
 		}
-		r.Expect("2")
+		if r.Expect("2"); !conditional.Load() {
+			t.Error("no read has a condition")
+		}
 	}
+}
+
+// serveWithETag answers the requests for an object with an ETag of its own.
+func serveWithETag(m *mock, key, tag string) {
+	m.on(func(w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path != "/lake/"+key {
+			return false
+		}
+		w.Header().Set("ETag", tag)
+		http.ServeContent(w, r, "", time.Unix(1e9, 0), bytes.NewReader(m.contents()[key]))
+		return true
+	})
+}
+
+// Behind a proxy that weakens ETags, an object was retried without end as "replaced or removed".
+func TestAWeakETagNamesTheListedVersion(t *testing.T) {
+	m := newMock(t)
+	m.put("t/a", parquetOf(t, 1))
+	serveWithETag(m, "t/a", "W/"+etag(parquetOf(t, 1)))
+	newRun(t, m.verb("t/", "")+ofNumbers).Expect("1")
+
+	serveWithETag(m, "t/a", `W/"another"`)
+	reader, err := newRun(t, m.verb("t/", "")+ofNumbers).New().Open(t.Context(), connectors.Split{ID: "reader-0"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	for err == nil || errors.Is(err, connectors.ErrTransient) {
+		_, err = reader.Read(t.Context())
+	}
+	expectStop(t, err, "s3://lake/t/a: the store keeps listing a version")
+}
+
+func TestHadoopsSchemeNamesTheSameObjects(t *testing.T) {
+	m := newMock(t)
+	m.put("t/hour=10/a", parquetOf(t, 10))
+	m.put("t/hour=2/a", parquetOf(t, 2))
+	r := newRun(t, strings.Replace(m.verb("t/", ""), "s3://", "s3a://", 1)+ofNumbers)
+	r.Expect("2", "10")
+	r.Keys = m.verb("t/", "") + ofNumbers
+	r.Expect()
 }
 
 func TestAnOutageMakesNoErrorRowsAndLosesNothing(t *testing.T) {
@@ -253,6 +298,43 @@ func TestFoldersAreColumns(t *testing.T) {
 	m.put("u/n=5/x", []byte("s\nfirst\n"+strings.Repeat("x", 300_000)+"\nlast"))
 	newRun(t, m.verb("u/", "max_line: 100")+", format: csv, schema: {n: int64, s: string}").
 		Expect("5 first", "5 last", "! s3://lake/u/n=5/x:3: the row has more than 100 bytes (max_line)")
+}
+
+// A file below region=eu had that value in every row, although it had the column itself.
+func TestAFolderInThePathSuppliesOnlyWhatAnObjectLacks(t *testing.T) {
+	const own, schema = `{"n":1,"s":"own"}`, ", schema: {n: int64, s: string}, format: "
+	for format, objects := range map[string][2][]byte{
+		"parquet": {sourcetest.Container(t, "parquet", sinktest.Rows(t, "n: int64, s: string", own)), parquetOf(t, 2)},
+		"json":    {[]byte(own), []byte(`{"n":2}`)},
+		"csv":     {[]byte("n,s\n1,own\n"), []byte("n\n2\n")},
+	} {
+		m := newMock(t)
+		m.put("s=x/t/a", objects[0])
+		m.put("s=x/t/b", objects[1])
+		m.put("u/s=own/a", objects[0])
+		for _, path := range []string{"s=x", "s=x/t/", "s=x/*/?"} {
+			r := newRun(t, m.verb(path, "")+schema+format)
+			r.Expect("1 own", "2 x")
+			r.Await("contradicts the column s")
+		}
+		r := newRun(t, m.verb("s=*/t/?", "")+schema+format)
+		r.Expect("1 x", "2 x")
+		r.Await("replace the column s")
+		r = newRun(t, m.verb("u/s=own/", "")+schema+format)
+		if r.Expect("1 own"); r.Logged() != "" {
+			t.Errorf("%s: a folder that agrees draws %s", format, r.Logged())
+		}
+	}
+}
+
+// The folders in which Iceberg and Flink keep nulls stopped the run.
+func TestFoldersOfNull(t *testing.T) {
+	m := newMock(t)
+	for i, value := range []string{"", "NULL", "__DEFAULT_PARTITION__", "__HIVE_DEFAULT_PARTITION__", "null"} {
+		m.put("t/k="+value+"/s="+value+"/a", parquetOf(t, i))
+	}
+	newRun(t, m.verb("t/", "")+", schema: {n: int64, k: int64|null, s: string|null}").
+		Expect("0 (null) ", "1 (null) NULL", "2 (null) (null)", "3 (null) (null)", "4 (null) null")
 }
 
 func TestADamagedObjectStopsTheRun(t *testing.T) {

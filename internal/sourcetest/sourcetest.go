@@ -172,7 +172,9 @@ func (r *Run) readEach(ctx context.Context, rows []string) ([]string, error) {
 			err = reader.Close()
 		} else if err == nil {
 			rows = append(rows, rowsOf(got)...)
-			r.commit(split.ID, got)
+			if r.commit(split.ID, got); got.Warning != "" {
+				r.Env.Logger.Warn(got.Warning)
+			}
 		}
 		if err != nil {
 			return rows, err
@@ -194,7 +196,7 @@ func (r *Run) commit(split string, got *connectors.Read) {
 }
 
 func rowsOf(got *connectors.Read) (rows []string) {
-	for i := range got.Batch.Rows {
+	for i := 0; got.Batch != nil && i < got.Batch.Rows; i++ {
 		var values []string
 		for _, col := range slices.Concat(got.Batch.Cols, got.Record) {
 			values = append(values, col.ValueStr(i))

@@ -1,6 +1,7 @@
 package lake
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,9 @@ import (
 
 // batchRows limits the rows of one Read.
 const batchRows = 4096
+
+// maxRefusals is how often a listing may lag behind an object.
+const maxRefusals = 5
 
 // toTheEnd is the limit of a reading that has none.
 const toTheEnd = math.MaxInt64
@@ -49,6 +53,10 @@ type objectReader struct {
 	folders *folderColumns
 	path    *columnar.Constant
 
+	// An object that the store refuses as changed, although it lists it as before:
+	refused  Object
+	refusals int
+
 	pos     columnar.Positions
 	numbers []int64
 	result  connectors.Read
@@ -65,13 +73,22 @@ func (r *objectReader) read(ctx context.Context, o Object, until int64) (*connec
 	got, err := r.decode(ctx, o, name, until)
 	switch {
 	case err == nil:
-		r.at.name, r.at.version, r.at.progress = name, o.Version, r.rows.at()
+		r.at.name, r.at.version, r.at.progress, r.refusals = name, o.Version, r.rows.at(), 0
 		return got, nil
 	case err == io.EOF:
 		return nil, err
 	}
 	err = r.explain(name, err)
 	_ = r.Close() // it was only read, and the next call opens it again
+	if errors.Is(err, ErrChanged) {
+		if r.refused.Key != o.Key || r.refused.Version != o.Version {
+			r.refused, r.refusals = o, 0
+		}
+		if r.refusals++; r.refusals > maxRefusals {
+			return nil, &connectors.SetupError{Problem: name + ": the store keeps listing a version of it that it does not serve",
+				Fix: "use an endpoint without a cache or proxy that changes ETags"}
+		}
+	}
 	return nil, err
 }
 
@@ -94,26 +111,35 @@ func (r *objectReader) decode(ctx context.Context, o Object, name string, until 
 	}
 	b = r.folders.complete(b)
 	b.Pos = &r.pos
-	r.result = connectors.Read{Batch: b, Errors: errs, Warning: r.rows.warning(), Record: r.record(r.result.Record[:0])}
+	r.result = connectors.Read{Batch: b, Errors: errs, Warning: r.warning(), Record: r.record(r.result.Record[:0])}
 	return &r.result, nil
 }
 
-func (r *objectReader) enter(ctx context.Context, o Object) (err error) {
-	if r.folders, err = r.folderColumns(o.Key); err != nil {
-		return err
+func (r *objectReader) warning() string {
+	folders, rows := r.folders.warning, r.rows.warning()
+	if folders == "" || rows == "" {
+		return folders + rows
 	}
+	return folders + "; " + rows
+}
+
+func (r *objectReader) enter(ctx context.Context, o Object) (err error) {
 	content, err := r.store.Open(ctx, o)
 	if err != nil {
 		return err
 	}
 	r.content = &watched{Content: content}
+	file := codec.File{ReaderAt: r.content, Size: o.Size}
+	if r.folders, err = r.folderColumns(o.Key, r.columnsIn(file)); err != nil || r.content.err != nil {
+		return cmp.Or(r.content.err, err)
+	}
 	path := strings.ToValidUTF8(r.store.Name(o.Key), "\uFFFD")
 	r.path = columnar.NewConstant(columnar.Type{Kind: columnar.String}, func(b *columnar.Buffer) { b.AppendString(path) })
 	open := r.openText
 	if r.format.Reads(codec.Container) {
 		open = r.openContainer
 	}
-	r.rows, err = open(codec.File{ReaderAt: r.content, Size: o.Size}, r.folders.inside, r.at.progress)
+	r.rows, err = open(file, r.folders.inside, r.want, r.at.progress)
 	return err
 }
 
@@ -188,8 +214,8 @@ type container struct {
 	maxRows int
 }
 
-func (s *source) openContainer(f codec.File, schema *columnar.Schema, from progress) (rows, error) {
-	r, err := s.format.OpenFile(f, schema, s.want, s.in.Format.Config)
+func (s *source) openContainer(f codec.File, schema *columnar.Schema, want []string, from progress) (rows, error) {
+	r, err := s.format.OpenFile(f, schema, want, s.in.Format.Config)
 	if err != nil {
 		return nil, err
 	}

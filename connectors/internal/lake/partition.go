@@ -28,6 +28,9 @@ var partitionName = regexp.MustCompile(`^\p{L}[\p{L}\p{N}_]{0,63}$`)
 type partition struct {
 	name    string
 	program *expr.Program
+	// onlyHere is set for a column that the files leave out, and that can be null. The folder of null must then
+	// not get the empty text too.
+	onlyHere bool
 }
 
 func planPartitions(entries []spec.Entry, schema *columnar.Schema) (partitions []partition, err error) {
@@ -41,7 +44,8 @@ func planPartitions(entries []spec.Entry, schema *columnar.Schema) (partitions [
 		} else if fault := checkPartition(e, p, schema); fault != nil {
 			faults = append(faults, fault)
 		}
-		partitions = append(partitions, partition{e.Key, p})
+		column := schema.Index(e.Key)
+		partitions = append(partitions, partition{e.Key, p, column >= 0 && schema.Columns[column].Type.Nullable})
 	}
 	if len(faults) > 0 {
 		return nil, faults
@@ -114,6 +118,10 @@ func (n *folderNamer) name(row int32) error {
 		if err := n.faults[i].Get(row); err != nil {
 			return fmt.Errorf("partition_by.%s: %w", p.name, err)
 		}
+		if p.onlyHere && isEmptyText(n.values[i], int(row)) {
+			return fmt.Errorf("partition_by.%s: the empty text has no folder but that of null, so it would be read back as null; "+
+				"to keep the column in the files, give the folders another name, as in {by_%[1]s: %[1]s}", p.name)
+		}
 		start := len(n.folder)
 		n.folder = appendValue(append(append(n.folder, p.name...), '='), n.values[i], int(row))
 		if len(n.folder)-start > maxNameBytes || len(n.folder) >= maxFolderBytes {
@@ -124,8 +132,13 @@ func (n *folderNamer) name(row int32) error {
 	return nil
 }
 
+func isEmptyText(values arrow.Array, row int) bool {
+	texts, ok := values.(*array.String)
+	return ok && texts.IsValid(row) && texts.Value(row) == ""
+}
+
 func appendValue(dst []byte, values arrow.Array, row int) []byte {
-	if values.IsNull(row) {
+	if values.IsNull(row) || isEmptyText(values, row) { // Spark refuses a data set that has a folder without a value
 		return append(dst, nullFolder...)
 	}
 	switch values := values.(type) {

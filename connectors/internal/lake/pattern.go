@@ -96,6 +96,14 @@ func (p *Pattern) Match(key string) bool {
 	return true
 }
 
+// spelled returns the length of the folders of a matching key that the pattern names without a wildcard.
+func (p *Pattern) spelled(key string) int {
+	if p.text == p.Prefix && p.Prefix != "" && strings.HasPrefix(key, p.Prefix+"/") {
+		return len(p.Prefix) + 1
+	}
+	return strings.LastIndexByte(p.Prefix, '/') + 1
+}
+
 // isHidden reports whether a path begins with what writers name their side files, such as _SUCCESS.
 func isHidden(path string) bool {
 	name, _, _ := strings.Cut(path, "/")

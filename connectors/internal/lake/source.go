@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -178,7 +177,7 @@ func (s *source) list(ctx context.Context, since time.Time) ([]Object, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list %s: %w", s.name(), err)
 	}
-	slices.SortStableFunc(objects, func(a, b Object) int { return strings.Compare(a.Key, b.Key) })
+	SortByName(objects, func(o Object) string { return o.Key })
 	s.listed, s.listedAt = slices.CompactFunc(objects, func(a, b Object) bool { return a.Key == b.Key }), began
 	return s.listed, nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -41,9 +42,10 @@ func newTableReader(s *source, split connectors.Split, pos []byte, endless bool)
 	return r
 }
 
+// fingerprintOf is stored, so it does not depend on the order of reading.
 func fingerprintOf(objects []Object) string {
 	h := xxh3.New()
-	for _, o := range objects {
+	for _, o := range slices.SortedFunc(slices.Values(objects), func(a, b Object) int { return strings.Compare(a.Key, b.Key) }) {
 		_, _ = h.WriteString(o.Key + "\x00" + o.Version + "\x00")
 	}
 	return string(binary.BigEndian.AppendUint64(nil, h.Sum64()))

@@ -42,8 +42,8 @@ type text struct {
 	pos        columnar.Positions
 }
 
-func (s *source) openText(f codec.File, schema *columnar.Schema, from progress) (rows, error) {
-	decoder, err := s.format.Decoder(schema, s.want, s.in.Key, s.in.Format.Config)
+func (s *source) openText(f codec.File, schema *columnar.Schema, want []string, from progress) (rows, error) {
+	decoder, err := s.format.Decoder(schema, want, s.in.Key, s.in.Format.Config)
 	if err != nil {
 		return nil, err
 	}
