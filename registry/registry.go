@@ -15,6 +15,8 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/url"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/log/client"
@@ -90,7 +92,17 @@ type rightsKey struct{}
 func (r *Registry) serve(w http.ResponseWriter, req *http.Request, who *rights) {
 	ctx, cancel := context.WithTimeout(context.WithValue(req.Context(), rightsKey{}, who), requestTimeout)
 	defer cancel()
-	r.mux.ServeHTTP(w, req.WithContext(ctx))
+	req = req.WithContext(ctx)
+	req.URL = withoutFinalSlash(*req.URL)
+	r.mux.ServeHTTP(w, req)
+}
+
+// withoutFinalSlash turns /subjects/ into /subjects, as Confluent's registry does. An escaped slash is part of a subject.
+func withoutFinalSlash(u url.URL) *url.URL {
+	if escaped, ok := strings.CutSuffix(u.EscapedPath(), "/"); ok && escaped != "" {
+		u.Path, u.RawPath = strings.TrimSuffix(u.Path, "/"), escaped
+	}
+	return &u
 }
 
 // call checks the caller's right to an operation on the subject in its path, and runs it.

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/registry/internal/catalog"
@@ -9,19 +10,23 @@ import (
 // inherits reports whether the request is satisfied with the registry's default.
 func (c *call) inherits() bool { return c.subject == "" || c.flag("defaultToGlobal") }
 
-// setting returns the one member that a body can have. Any other, such as a default rule, would be ignored.
-func (c *call) setting(name string, code int) (string, error) {
-	var body map[string]any
+// settings returns the body of a request, which can set only the members known. Any other, such as a default
+// rule, would be ignored.
+func (c *call) settings(code int, known ...string) (body map[string]any, _ error) {
 	if err := c.decode(&body); err != nil {
-		return "", err
+		return nil, err
 	}
 	for member, value := range body {
-		if member != name && value != nil && value != false {
-			return "", catalog.Errorf(code, "This registry has no setting %.40q: send only %q", member, name)
+		if !slices.Contains(known, member) && value != nil && value != false {
+			return nil, catalog.Errorf(code, "This registry has no setting %.40q: send only %q", member, known[0])
 		}
 	}
-	value, _ := body[name].(string)
-	return strings.ToUpper(value), nil
+	return body, nil
+}
+
+func upper(setting any) string {
+	text, _ := setting.(string)
+	return strings.ToUpper(text)
 }
 
 func (c *call) getLevel() (any, error) {
@@ -35,12 +40,21 @@ func (c *call) getLevel() (any, error) {
 	return map[string]string{"compatibilityLevel": in.Level(c.subject)}, nil
 }
 
+// setLevel also takes normalize, which needs no record: this registry always compares schemas by their meaning.
 func (c *call) setLevel() (any, error) {
-	level, err := c.setting("compatibility", catalog.InvalidLevel)
+	body, err := c.settings(catalog.InvalidLevel, "compatibility", "normalize")
 	if err != nil {
 		return nil, err
 	}
-	return map[string]string{"compatibility": level}, c.store.Update(c.Context(), func(in *catalog.Catalog) ([]catalog.Record, error) {
+	answer := map[string]any{}
+	if normalize, ok := body["normalize"].(bool); ok {
+		if answer["normalize"] = normalize; body["compatibility"] == nil {
+			return answer, nil
+		}
+	}
+	level := upper(body["compatibility"])
+	answer["compatibility"] = level
+	return answer, c.store.Update(c.Context(), func(in *catalog.Catalog) ([]catalog.Record, error) {
 		return in.SetLevel(c.subject, level)
 	})
 }
@@ -65,10 +79,11 @@ func (c *call) getMode() (any, error) {
 }
 
 func (c *call) setMode() (any, error) {
-	mode, err := c.setting("mode", catalog.InvalidMode)
+	body, err := c.settings(catalog.InvalidMode, "mode")
 	if err != nil {
 		return nil, err
 	}
+	mode := upper(body["mode"])
 	return map[string]string{"mode": mode}, c.store.Update(c.Context(), func(in *catalog.Catalog) ([]catalog.Record, error) {
 		return in.SetMode(c.subject, mode, c.flag("force"))
 	})

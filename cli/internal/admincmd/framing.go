@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/framed"
+	"github.com/millrace/millrace/internal/schemas/schemafile"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -53,11 +53,11 @@ func (f *framer) check() (err error) {
 	if f.schemaType = schemaTypes[strings.ToLower(filepath.Ext(f.schema))]; f.schemaType == "" {
 		return term.Usagef("--%sschema %q: use latest, a version from 1, or a file that ends in .avsc (Avro), .proto (Protobuf) or .json (JSON Schema)", f.prefix, f.schema)
 	}
-	text, err := os.ReadFile(f.schema)
+	text, err := schemafile.Read(f.schema)
 	if err != nil {
 		return term.Usagef("--%sschema: %w", f.prefix, err)
 	}
-	f.text = string(text)
+	f.text = text
 	return nil
 }
 

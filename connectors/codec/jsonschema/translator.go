@@ -8,6 +8,7 @@ import (
 	"math/big"
 	"regexp"
 	"slices"
+	"sync"
 	"unicode/utf8"
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
@@ -29,16 +30,17 @@ var propertyName = regexp.MustCompile(`"([^"]*)"\s*:\s*\{`)
 
 // translator implements codec.Translator.
 type translator struct {
-	text   string
-	schema *schemas.Schema
-	root   shape
-	err    error // of compiling the schema, which AppendJSON does not need
+	text string
+	root shape
+	err  error // of compiling the schema, which AppendJSON does not need
+
+	validator func() (*schemas.Validator, error)
 }
 
 func newTranslator(s *codec.Schema) (codec.Translator, error) {
-	t := &translator{text: s.Text}
-	t.schema, t.root, t.err = parse(s)
-	return t, nil
+	parsed, root, err := parse(s)
+	validator := sync.OnceValues(func() (*schemas.Validator, error) { return newValidator(parsed, false) })
+	return &translator{text: s.Text, root: root, err: err, validator: validator}, nil
 }
 
 func (t *translator) AppendJSON(dst, payload []byte) ([]byte, error) {
@@ -53,7 +55,11 @@ func (t *translator) AppendPayload(dst, json []byte) ([]byte, error) {
 	if t.err != nil {
 		return dst, t.err
 	}
-	if err := cmp.Or(canValidate(t.schema), validate(t.schema, json)); err != nil {
+	validator, err := t.validator()
+	if err == nil {
+		err = validate(validator, json)
+	}
+	if err != nil {
 		return dst, err
 	}
 	return t.AppendJSON(dst, json)

@@ -23,15 +23,19 @@ const (
 	maxExplanation = 300
 )
 
-// canValidate returns an error if the validator would let invalid values pass.
-func canValidate(s *schemas.Schema) error {
-	if patterns := s.Unchecked(); len(patterns) > 0 {
-		return fmt.Errorf("values cannot be checked against the pattern %q, which is not in the syntax of RE2", patterns[0])
+// newValidator returns an error if the validator would let invalid values pass, or if a schema from a file is
+// one that the registry would refuse.
+func newValidator(s *schemas.Schema, fromFile bool) (*schemas.Validator, error) {
+	if faults := s.Faults(); fromFile && faults != nil {
+		return nil, errors.New(faults[0])
 	}
-	return nil
+	if patterns := s.Unchecked(); len(patterns) > 0 {
+		return nil, fmt.Errorf("values cannot be checked against the pattern %.200q, which is too large or not in the syntax of RE2", patterns[0])
+	}
+	return s.NewValidator(), nil
 }
 
-func validate(s *schemas.Schema, payload []byte) error {
+func validate(validator *schemas.Validator, payload []byte) error {
 	v, err := js.UnmarshalJSON(bytes.NewReader(payload))
 	switch {
 	case err != nil || !utf8.Valid(payload):
@@ -39,9 +43,10 @@ func validate(s *schemas.Schema, payload []byte) error {
 	case hasHugeNumber(v):
 		return fmt.Errorf("a number has more than %d digits, or an exponent beyond that", maxDigits)
 	}
-	invalid, ok := errors.AsType[*js.ValidationError](s.Root().Validate(v))
+	err = validator.Validate(v, len(payload))
+	invalid, ok := errors.AsType[*js.ValidationError](err)
 	if !ok {
-		return nil
+		return err
 	}
 	for len(invalid.Causes) == 1 {
 		invalid = invalid.Causes[0]

@@ -40,7 +40,8 @@ func (w *writer) Plan(s *codec.Schema) (registered.Encode, error) {
 	if isValue {
 		row = row.Entries[0]
 	}
-	if err := cmp.Or(canValidate(parsed), suits(row.Name, root, w.schema, row)); err != nil {
+	validator, err := newValidator(parsed, s.ID == 0)
+	if err := cmp.Or(err, suits(row.Name, root, w.schema, row)); err != nil {
 		return nil, err
 	}
 	nulls := newPatch(root, w.schema, row, omitForbiddenNull)
@@ -54,7 +55,7 @@ func (w *writer) Plan(s *codec.Schema) (registered.Encode, error) {
 			return dst, err
 		}
 		out := nulls.apply(dst, w.text)
-		return out, validate(parsed, out[len(dst):])
+		return out, validate(validator, out[len(dst):])
 	}, nil
 }
 

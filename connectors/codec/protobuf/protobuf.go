@@ -10,12 +10,12 @@ import (
 	_ "embed"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/internal/schemas/protoschema"
+	"github.com/millrace/millrace/internal/schemas/schemafile"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -52,11 +52,11 @@ func load(path string) (*codec.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := os.ReadFile(path)
+	text, err := schemafile.Read(path)
 	if err != nil {
 		return nil, err
 	}
-	s := &codec.Schema{Type: schemaType, Text: string(text), Imports: map[string]string{}}
+	s := &codec.Schema{Type: schemaType, Text: text, Imports: map[string]string{}}
 	_, err = protoschema.ParseWith(s.Text, func(name string) (string, error) {
 		text, err := readImport(filepath.Dir(path), name)
 		if err == nil {
@@ -71,9 +71,9 @@ func load(path string) (*codec.Schema, error) {
 // shop/v1/common.proto starts at the root of a tree of files.
 func readImport(dir, name string) (string, error) {
 	for filepath.IsLocal(name) {
-		text, err := os.ReadFile(filepath.Join(dir, name))
+		text, err := schemafile.Read(filepath.Join(dir, name))
 		if !errors.Is(err, fs.ErrNotExist) {
-			return string(text), err
+			return text, err
 		}
 		if dir == filepath.Dir(dir) {
 			break

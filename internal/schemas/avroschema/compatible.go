@@ -4,22 +4,32 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
-// maxProblems bounds the result of CanRead.
-const maxProblems = 100
+// Limits of CanRead.
+const (
+	maxProblems = 100
+	maxSteps    = 20_000_000 // branches, fields and symbols looked at; they multiply in unions
+	maxPath     = 200        // bytes
+)
 
 // CanRead returns the reasons why s cannot read all data of the schema writer, or nil if it can. It
-// follows the specification's rules of schema resolution.
+// follows the specification's rules of schema resolution, and also refuses what would be read as
+// another value: a decimal of another scale, and a time in another unit.
 func (s *Schema) CanRead(writer *Schema) []string {
 	c := &comparison{seen: map[[2]*Type]bool{}}
 	c.compare(s.Root, writer.Root, "")
+	if c.steps > maxSteps {
+		return []string{"the schemas are too complex to compare"}
+	}
 	return c.problems
 }
 
 type comparison struct {
 	seen     map[[2]*Type]bool // each pair is compared once, which also ends recursion
 	problems []string
+	steps    int
 }
 
 // report adds a problem of the field at path, which is "" for the whole schema.
@@ -34,6 +44,9 @@ func (c *comparison) report(path, format string, args ...any) {
 
 func (c *comparison) compare(reader, writer *Type, path string) {
 	for _, w := range writer.Choices() {
+		if c.steps += len(reader.Choices()); c.steps > maxSteps {
+			return
+		}
 		r := readerOf(w, reader.Choices())
 		switch pair := [2]*Type{r, w}; {
 		case r == nil:
@@ -71,6 +84,10 @@ func (c *comparison) compareMatching(r, w *Type, path string) {
 	if r.Logical == Decimal && w.Logical == Decimal && (r.Scale != w.Scale || r.Precision < w.Precision) {
 		c.report(path, "the reader's decimal(%d,%d) cannot read the writer's decimal(%d,%d)", r.Precision, r.Scale, w.Precision, w.Scale)
 	}
+	if read, written := timeUnit(r), timeUnit(w); read != written && read != "" && written != "" {
+		c.report(path, "the reader's %s would misread the writer's %s, which has another unit", r.Attributes["logicalType"], w.Attributes["logicalType"])
+	}
+	c.steps += len(r.Fields) + len(w.Fields) + len(r.Symbols) + len(w.Symbols)
 	switch r.Kind {
 	case Record:
 		c.compareRecords(r, w, path)
@@ -94,7 +111,22 @@ func (c *comparison) compareMatching(r, w *Type, path string) {
 	}
 }
 
+// timeUnit returns the unit of a date, a time of day or a timestamp, or "". Debezium's own names do not
+// count: it changes them with a column's precision, and its readers follow.
+func timeUnit(t *Type) string {
+	name, _ := t.Attributes["logicalType"].(string)
+	if kind, unit, ok := strings.Cut(strings.TrimPrefix(name, "local-"), "-"); ok && (kind == "time" || kind == "timestamp") {
+		return unit
+	} else if name == Date {
+		return "days"
+	}
+	return ""
+}
+
 func (c *comparison) compareRecords(r, w *Type, path string) {
+	if len(path) > maxPath {
+		path = "…" + strings.ToValidUTF8(path[len(path)-maxPath:], "")
+	}
 	if path != "" {
 		path += "."
 	}

@@ -13,6 +13,9 @@ import (
 // of its fields, so a short text can describe a vast value. Defaults beyond the bound count as none.
 const maxDefaults = 4 << 20
 
+// symbolsPerValue is how many symbols can be searched at the cost of one value.
+const symbolsPerValue = 32
+
 func encodeDefaults(fields []*Field) {
 	e := defaultEncoder{budget: maxDefaults}
 	for _, f := range fields {
@@ -26,8 +29,9 @@ func encodeDefaults(fields []*Field) {
 
 // defaultEncoder converts defaults from their notation in a schema to the binary encoding.
 type defaultEncoder struct {
-	out    []byte
-	budget int
+	out     []byte
+	budget  int
+	anyText bool // any string is a value of bytes, a fixed or an enum, as for Java's parser
 }
 
 // value appends v, and reports whether it is a value of t.
@@ -35,6 +39,9 @@ func (e *defaultEncoder) value(t *Type, v any, depth int) bool {
 	text, isText := v.(string)
 	if e.budget -= 1 + len(text); e.budget < 0 || depth > maxDepth {
 		return false
+	}
+	if e.anyText && (t.Kind == Bytes || t.Kind == Fixed || t.Kind == Enum) {
+		return isText
 	}
 	switch t.Kind {
 	case Null:
@@ -54,6 +61,7 @@ func (e *defaultEncoder) value(t *Type, v any, depth int) bool {
 	case Bytes, Fixed:
 		return isText && e.bytes(t, text)
 	case Enum:
+		e.budget -= len(t.Symbols) / symbolsPerValue
 		i := slices.Index(t.Symbols, text)
 		e.long(i)
 		return isText && i >= 0
@@ -67,6 +75,7 @@ func (e *defaultEncoder) value(t *Type, v any, depth int) bool {
 	if !ok || t.Kind == Record {
 		return ok && e.record(t, members, depth+1)
 	}
+	e.budget -= len(members)
 	keys := slices.Sorted(maps.Keys(members))
 	return e.block(len(keys), func(i int) bool {
 		return e.value(&Type{Kind: String}, keys[i], depth) && e.value(t.Elem, members[keys[i]], depth+1)

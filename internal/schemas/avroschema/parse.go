@@ -15,7 +15,11 @@ import (
 const (
 	MaxText  = 8 << 20 // bytes
 	maxDepth = 200     // of definitions within each other, also through imports
+	// maxNames bounds the bytes of all full names. Each has its own copy of a namespace, which can be long.
+	maxNames = 32 << 20
 )
+
+var errNames = fmt.Errorf("the names of types, with their namespaces, are longer than %d MiB in all", maxNames>>20)
 
 // Parse parses a schema. imports holds the schemas that define the names it uses, by any key.
 func Parse(text string, imports map[string]string) (*Schema, error) {
@@ -25,15 +29,18 @@ func Parse(text string, imports map[string]string) (*Schema, error) {
 		return nil, err
 	}
 	encodeDefaults(p.fields)
-	return &Schema{Root: root}, nil
+	return &Schema{Root: root, own: p.own}, nil
 }
 
 type parser struct {
-	imports map[string]string // those not parsed yet
-	named   map[string]*Type
-	defined map[string]bool // by the current document; two documents may define the same name
-	fields  []*Field        // of all records
-	depth   int
+	imports   map[string]string // those not parsed yet
+	named     map[string]*Type
+	defined   map[string]bool // by the current document; two documents may define the same name
+	fields    []*Field        // of all records
+	own       []*Type
+	depth     int
+	importing int // how many documents are open, besides the first
+	names     int // bytes of the full names so far
 }
 
 func (p *parser) document(text string) (*Type, error) {
@@ -76,7 +83,12 @@ func (p *parser) parse(v any, namespace string) (*Type, error) {
 
 // resolve finds a named type. It parses imports until one defines it, first that of the same name.
 func (p *parser) resolve(name, namespace string) (*Type, error) {
-	full := fullName(name, namespace)
+	full, err := p.qualify(name, namespace)
+	if err != nil {
+		return nil, err
+	}
+	p.importing++
+	defer func() { p.importing-- }()
 	for p.named[full] == nil && len(p.imports) > 0 {
 		key := full
 		if _, ok := p.imports[key]; !ok {
@@ -94,6 +106,14 @@ func (p *parser) resolve(name, namespace string) (*Type, error) {
 		}
 	}
 	return nil, fmt.Errorf("unknown type %q", full)
+}
+
+// qualify is fullName within maxNames.
+func (p *parser) qualify(name, namespace string) (string, error) {
+	if p.names += len(name) + len(namespace); p.names > maxNames {
+		return "", errNames
+	}
+	return fullName(name, namespace), nil
 }
 
 func (p *parser) union(branches []any, namespace string) (*Type, error) {
@@ -145,7 +165,9 @@ func (p *parser) define(t *Type, namespace string) (err error) {
 	if own, ok := take(t.Attributes, "namespace").(string); ok {
 		namespace = own
 	}
-	t.Name = fullName(name, namespace)
+	if t.Name, err = p.qualify(name, namespace); err != nil {
+		return err
+	}
 	namespace, name = splitName(t.Name)
 	switch {
 	case name == "":
@@ -154,9 +176,14 @@ func (p *parser) define(t *Type, namespace string) (err error) {
 		return fmt.Errorf("the name %s is defined twice", t.Name)
 	}
 	p.named[t.Name], p.defined[t.Name] = t, true
-	aliases, _ := texts(take(t.Attributes, "aliases"))
-	for _, alias := range aliases {
-		t.aliases = append(t.aliases, fullName(alias, namespace))
+	if p.importing == 0 {
+		p.own = append(p.own, t)
+	}
+	t.aliases, t.oddAliases = takeAliases(t.Attributes)
+	for i, alias := range t.aliases {
+		if t.aliases[i], err = p.qualify(alias, namespace); err != nil {
+			return err
+		}
 	}
 	ok := false
 	switch t.Kind {
@@ -191,9 +218,9 @@ func (p *parser) record(t *Type, namespace string) (err error) {
 			return fmt.Errorf("%s has the field %s twice", t, f.Name)
 		}
 		if f.Type, err = p.parse(take(def, "type"), namespace); err != nil {
-			return fmt.Errorf("field %s: %w", f.Name, err)
+			return fmt.Errorf("field %.200s: %w", f.Name, err)
 		}
-		f.Aliases, _ = texts(take(def, "aliases"))
+		f.Aliases, f.oddAliases = takeAliases(def)
 		seen[f.Name], t.Fields, p.fields = true, append(t.Fields, f), append(p.fields, f)
 	}
 	return nil
@@ -241,6 +268,13 @@ func take(def map[string]any, key string) any {
 	v := def[key]
 	delete(def, key)
 	return v
+}
+
+// takeAliases removes the aliases from a definition. They are odd, and count as none, unless they are strings.
+func takeAliases(def map[string]any) (_ []string, odd bool) {
+	_, present := def["aliases"]
+	aliases, ok := texts(take(def, "aliases"))
+	return aliases, present && !ok
 }
 
 // texts converts an array of strings.

@@ -3,7 +3,7 @@
 //
 // Schemas that were registered long ago must stay readable, so parsing is lenient where Avro's own
 // libraries once were: a name can have any characters, and a default that does not fit its type counts
-// as none.
+// as none. Schema.Faults reports what a new schema must not have.
 package avroschema
 
 import (
@@ -11,8 +11,12 @@ import (
 	"strings"
 )
 
-// Schema is a parsed schema. It is immutable.
-type Schema struct{ Root *Type }
+// Schema is a parsed schema. It is safe for concurrent use while nobody edits its types.
+type Schema struct {
+	Root *Type
+
+	own []*Type // the named types that the text itself defines, and not its imports
+}
 
 // Kind is one of Avro's types.
 type Kind uint8
@@ -69,7 +73,8 @@ type Type struct {
 	// Attributes holds the other members of the definition, as encoding/json decodes them with UseNumber.
 	Attributes map[string]any
 
-	aliases []string // with their namespaces
+	aliases    []string // with their namespaces
+	oddAliases bool     // see takeAliases
 }
 
 // Field is a field of a record.
@@ -81,7 +86,11 @@ type Field struct {
 	Default []byte
 
 	attributes map[string]any
+	oddAliases bool
 }
+
+// SetNullDefault makes null the default of a field whose type is a union that begins with null.
+func (f *Field) SetNullDefault() { f.attributes["default"], f.Default = nil, []byte{0} }
 
 // String describes the type for a message: "long (timestamp-millis)", "record shop.Order".
 func (t *Type) String() string {

@@ -29,7 +29,7 @@ var (
 // Confluent's registry it takes the alternatives of a oneOf to be disjoint, lets a default stand in for a
 // required property, and ignores format.
 func (s *Schema) CanRead(writer *Schema) []string {
-	c := comparison{open: map[[2]*js.Schema]bool{}, split: map[*js.Schema][]*js.Schema{}}
+	c := comparison{open: map[[2]*js.Schema]bool{}, split: map[*js.Schema][]*js.Schema{}, plain: map[*js.Schema]bool{}}
 	faults := c.compare("#", s.root, writer.root)
 	if c.steps > maxSteps {
 		return []string{"the schemas are too complex to compare"}
@@ -40,6 +40,7 @@ func (s *Schema) CanRead(writer *Schema) []string {
 type comparison struct {
 	open  map[[2]*js.Schema]bool      // pairs being compared, which recursion takes to be compatible
 	split map[*js.Schema][]*js.Schema // see demands
+	plain map[*js.Schema]bool         // those demands that are a reader without its subschemas
 	steps int
 }
 
@@ -70,6 +71,11 @@ func (c *comparison) compare(at string, r, w *js.Schema) []string {
 	c.open[pair] = true
 	defer delete(c.open, pair)
 	f := &faults{at: at}
+	if !c.plain[r] && len(evaluating(w)) > 0 {
+		if c.unevaluated(f, r, w); f.list != nil {
+			return f.list
+		}
+	}
 	if demands := c.demands(r); demands != nil {
 		for _, demand := range demands {
 			f.add(c.compare(at, demand, w))
@@ -101,7 +107,7 @@ func (c *comparison) demands(r *js.Schema) []*js.Schema {
 	}
 	plain := *r
 	plain.Ref, plain.RecursiveRef, plain.DynamicRef, plain.AllOf, plain.AnyOf, plain.OneOf = nil, nil, nil, nil, nil, nil
-	c.split[r] = append(all, &plain)
+	c.split[r], c.plain[&plain] = append(all, &plain), true
 	return c.split[r]
 }
 

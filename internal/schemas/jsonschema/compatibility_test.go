@@ -16,6 +16,11 @@ func TestCanRead(t *testing.T) {
 		a      = `"properties": {"a": {"type": "string"}}`
 		ab     = `"properties": {"a": {"type": "string"}, "b": {"type": "integer"}}`
 		closed = `, "additionalProperties": false`
+		modern = `"$schema": "https://json-schema.org/draft/2020-12/schema", `
+		one    = `"prefixItems": [{"type": "string"}]`
+		two    = `"prefixItems": [{"type": "string"}, {"type": "integer"}]`
+		noMore = `, "unevaluatedItems": false`
+		sealed = `, "unevaluatedProperties": false`
 		tree   = `"properties": {"v": {"type": "%s"}, "next": {"$ref": "#"}}`
 	)
 	for _, c := range []struct{ writer, reader, want string }{
@@ -40,6 +45,16 @@ func TestCanRead(t *testing.T) {
 		{fmt.Sprintf(tree, "number"), fmt.Sprintf(tree, "integer"), "#/properties/v"},
 		{`"$ref": "#/definitions/x", "definitions": {"x": {"type": "null"}}`, `"type": "null"`, ""},
 		{`"$ref": "#"`, `"type": "null"`, ""}, // it accepts nothing
+
+		// A reader passed whatever its tuple, as long as both had the same unevaluatedItems.
+		{modern + two + noMore, modern + one + noMore, "#/items/1"},
+		{modern + one + noMore, modern + two + noMore, ""},
+		{modern + one, modern + one + noMore, "#/items/1"},
+		{modern + `"items": {}` + noMore, modern + one + noMore, "#/items/0"},
+		{modern + `"allOf": [{` + two + `}]` + noMore, modern + `"allOf": [{` + one + `}]` + noMore, "#/unevaluatedItems"},
+		{modern + `"allOf": [{` + two + `}]` + noMore, modern + `"allOf": [{` + two + `}]` + noMore, ""},
+		{modern + `"allOf": [{` + ab + `}]` + sealed, modern + `"allOf": [{` + a + `}]` + sealed, `property "b"`},
+		{modern + `"allOf": [{` + ab + `}]` + sealed, modern + `"allOf": [{` + ab + `}]` + sealed, ""},
 	} {
 		got := strings.Join(parse(t, "{"+c.reader+"}", nil).CanRead(parse(t, "{"+c.writer+"}", nil)), "\n")
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {

@@ -1,6 +1,7 @@
 package jsonschema
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,20 +24,26 @@ func (c *comparison) arrays(f *faults, r, w *js.Schema) {
 		f.when(w.Contains == nil || c.compare(f.at, r.Contains, w.Contains) != nil, "the reader adds or tightens contains")
 		compareCounts(f, "Contains", r.MinContains, w.MinContains, r.MaxContains, w.MaxContains)
 	}
-	if r.UnevaluatedItems != nil && !isFalse(written[len(written)-1]) {
-		f.add(c.compare(f.at+"/unevaluatedItems", r.UnevaluatedItems, orAny(w.UnevaluatedItems)))
-	}
 }
 
 // items returns the schemas of an array's positions. The last one holds for all further positions.
 func items(s *js.Schema) []*js.Schema {
-	if tuple, ok := s.Items.([]*js.Schema); ok {
-		return append(slices.Clip(tuple), orAny(s.AdditionalItems))
+	tuple, rest := ownItems(s)
+	return append(slices.Clip(tuple), orAny(cmp.Or(rest, s.UnevaluatedItems)))
+}
+
+// ownItems returns the schemas of the first positions, and that of the others or nil, however the draft spells them.
+func ownItems(s *js.Schema) (tuple []*js.Schema, rest *js.Schema) {
+	switch items := s.Items.(type) {
+	case *js.Schema:
+		return nil, items
+	case []*js.Schema:
+		if s.AdditionalItems != nil {
+			rest = orAny(s.AdditionalItems)
+		}
+		return items, rest
 	}
-	if s.Items != nil {
-		return []*js.Schema{orAny(s.Items)}
-	}
-	return append(slices.Clip(s.PrefixItems), orAny(s.Items2020))
+	return s.PrefixItems, s.Items2020
 }
 
 func (c *comparison) objects(f *faults, r, w *js.Schema) {
@@ -51,7 +58,7 @@ func (c *comparison) objects(f *faults, r, w *js.Schema) {
 	for _, name := range sortedKeys(r.Properties, w.Properties) {
 		c.property(f, name, r, w)
 	}
-	read, written := patterns(r), patterns(w)
+	read, written := byPattern(r), byPattern(w)
 	for _, pattern := range sortedKeys(read, written) {
 		at := f.at + "/patternProperties/" + pattern
 		f.add(c.compare(at, orOthers(read[pattern], r), orOthers(written[pattern], w)))
@@ -124,7 +131,7 @@ func orOthers(own, object *js.Schema) *js.Schema {
 	return own
 }
 
-func patterns(s *js.Schema) map[string]*js.Schema {
+func byPattern(s *js.Schema) map[string]*js.Schema {
 	all := map[string]*js.Schema{}
 	for pattern, schema := range s.PatternProperties {
 		all[pattern.String()] = schema

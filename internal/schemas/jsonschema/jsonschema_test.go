@@ -58,7 +58,8 @@ func TestImports(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	for text, want := range map[string]string{
-		`{"allOf": [` + strings.Repeat("{},", maxSubschemas) + `{}]}`: "objects",
+		`{"allOf": [` + strings.Repeat("{},", maxSubschemas) + `{}]}`:                                               "objects",
+		`{"properties": {"` + strings.Repeat("n", 1<<19) + `": {"allOf": [` + strings.Repeat("{},", 100) + `{}]}}}`: "paths",
 		`{"type": "text"}`:        "/type",
 		`{"type": "string"} 1`:    "after top-level value",
 		`{"minimum": 1e99999999}`: "exponent",

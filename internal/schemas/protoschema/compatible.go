@@ -8,21 +8,24 @@ import (
 )
 
 // CanRead returns the reasons why s cannot replace writer in a reader, or nil. The rules are those of
-// Confluent's registry, and each reason begins with its name for the difference.
+// Confluent's registry, and each reason begins with its name for the difference. Oneofs are also followed
+// by their fields, since their names are not on the wire.
 //
 // Messages are matched by name within the package, and fields by number. Fields may be added, removed
 // and renamed, and enums may change freely.
 func (s *Schema) CanRead(writer *Schema) []string {
-	c := comparison{seen: map[[2]protoreflect.FullName]bool{}, packages: [2]protoreflect.FullName{s.file.Package(), writer.file.Package()}}
+	c := comparison{seen: map[[2]protoreflect.FullName]bool{}}
+	if r, w := s.file.Package(), writer.file.Package(); r != w {
+		c.faults = append(c.faults, fmt.Sprintf("PACKAGE_CHANGED: the package is %q in the reader's schema and %q in the writer's", r, w))
+	}
 	c.messages(s.file.Messages(), writer.file.Messages())
 	return c.faults
 }
 
 // comparison compares parts of a reader's schema, named r, with those of a writer's, named w.
 type comparison struct {
-	packages [2]protoreflect.FullName // of reader and writer
-	seen     map[[2]protoreflect.FullName]bool
-	faults   []string
+	seen   map[[2]protoreflect.FullName]bool
+	faults []string
 }
 
 func (c *comparison) fault(kind string, at protoreflect.Descriptor, format string, args ...any) {
@@ -55,11 +58,9 @@ func (c *comparison) message(r, w protoreflect.MessageDescriptor) {
 		} else if wf.Cardinality() == protoreflect.Required {
 			c.fault("REQUIRED_FIELD_REMOVED", wf, "is required, and missing from the reader's schema")
 		}
-		if o := realOneof(wf); o != nil {
-			if ro := r.Oneofs().ByName(o.Name()); ro != nil && ro.Fields().ByNumber(wf.Number()) == nil {
-				c.fault("ONEOF_FIELD_REMOVED", wf, "is missing from the reader's oneof %s", o.Name())
-			}
-		}
+	}
+	for o := range all(w.Oneofs()) {
+		c.oneofMembers(r, o)
 	}
 	for rf := range all(r.Fields()) {
 		if rf.Cardinality() == protoreflect.Required && w.Fields().ByNumber(rf.Number()) == nil {
@@ -71,21 +72,44 @@ func (c *comparison) message(r, w protoreflect.MessageDescriptor) {
 	}
 }
 
+// oneofMembers reports the fields that a writer's oneof loses while the reader still has it, under any name:
+// the reader would take the oneof for unset. A field can leave it to stand by itself.
+func (c *comparison) oneofMembers(r protoreflect.MessageDescriptor, o protoreflect.OneofDescriptor) {
+	if o.IsSynthetic() {
+		return
+	}
+	kept := r.Oneofs().ByName(o.Name())
+	for wf := range all(o.Fields()) {
+		if rf := r.Fields().ByNumber(wf.Number()); kept == nil && rf != nil {
+			kept = realOneof(rf)
+		}
+	}
+	for wf := range all(o.Fields()) {
+		rf := r.Fields().ByNumber(wf.Number())
+		if kept != nil && (rf == nil || kept.Name() == o.Name() && realOneof(rf) != nil && realOneof(rf) != kept) {
+			c.fault("ONEOF_FIELD_REMOVED", wf, "is missing from the reader's oneof %s", kept.Name())
+		}
+	}
+}
+
 // oneof reports fields that exclude each other in the reader, although the writer may set them together.
 func (c *comparison) oneof(o protoreflect.OneofDescriptor, w protoreflect.MessageDescriptor) {
-	moved, kept := 0, 0
+	moved, oneofs := 0, map[protoreflect.Name]bool{}
 	for rf := range all(o.Fields()) {
 		switch wf := w.Fields().ByNumber(rf.Number()); {
 		case wf == nil:
 		case realOneof(wf) == nil:
 			moved++
 		default:
-			kept++
+			oneofs[realOneof(wf).Name()] = true
 		}
 	}
-	if moved > 1 {
+	switch {
+	case moved > 1:
 		c.fault("MULTIPLE_FIELDS_MOVED_TO_ONEOF", o, "holds %d fields that the writer may set together", moved)
-	} else if moved == 1 && kept > 0 {
+	case len(oneofs) > 1:
+		c.fault("MULTIPLE_FIELDS_MOVED_TO_ONEOF", o, "holds fields of %d oneofs, which the writer may set together", len(oneofs))
+	case moved == 1 && len(oneofs) == 1:
 		c.fault("FIELD_MOVED_TO_EXISTING_ONEOF", o, "has gained a field that the writer may set beside the others")
 	}
 }
@@ -101,7 +125,7 @@ func (c *comparison) field(r, w protoreflect.FieldDescriptor) {
 		c.field(r.MapKey(), w.MapKey())
 		c.field(r.MapValue(), w.MapValue())
 	case r.Message() != nil:
-		if r.Kind() != w.Kind() || !c.sameName(r.Message().FullName(), w.Message().FullName()) {
+		if r.Kind() != w.Kind() || localName(r.Message()) != localName(w.Message()) {
 			changed("FIELD_NAMED_TYPE_CHANGED")
 		} else {
 			c.message(r.Message(), w.Message()) // it may be imported
@@ -113,8 +137,9 @@ func (c *comparison) field(r, w protoreflect.FieldDescriptor) {
 	}
 }
 
-func (c *comparison) sameName(r, w protoreflect.FullName) bool {
-	return r == w || strings.TrimPrefix(string(r), string(c.packages[0])+".") == strings.TrimPrefix(string(w), string(c.packages[1])+".")
+// localName returns the name of a message within its package.
+func localName(m protoreflect.MessageDescriptor) string {
+	return strings.TrimPrefix(string(m.FullName()), string(m.ParentFile().Package())+".")
 }
 
 // family returns one kind for all the kinds that can read each other's encoding.

@@ -2,6 +2,7 @@ package protoschema
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/bufbuild/protocompile/ast"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -21,6 +22,56 @@ var (
 	errNameSize = fmt.Errorf("the name of a package or type is longer than %d bytes", maxNameBytes)
 	errNesting  = fmt.Errorf("the schema is nested more than %d deep", maxNesting)
 )
+
+// checkText refuses text that checkTree would, but only after the parser has built a tree of over a thousand
+// bytes for each of its own: brackets that nest too deep, and a name of too many parts.
+func checkText(text string) error {
+	depth, dots := 0, 0
+	for i := 0; i < len(text); i = tokenEnd(text, i) {
+		switch text[i] {
+		case '{', '[', '<':
+			depth, dots = depth+1, 0
+		case '(': // it encloses a part of an option's name
+			depth++
+		case '}', ']', '>', ')':
+			depth = max(depth-1, 0)
+		case '.':
+			dots++
+		case ';', ',', '=', ':':
+			dots = 0
+		}
+		if depth > maxNesting {
+			return errNesting
+		}
+		if dots > 2*maxNameBytes {
+			return errNameSize
+		}
+	}
+	return nil
+}
+
+// tokenEnd returns the index after the string or comment at i, or else after its byte.
+func tokenEnd(text string, i int) int {
+	after := func(end string) int {
+		if n := strings.Index(text[i+2:], end); n >= 0 {
+			return i + 2 + n + len(end)
+		}
+		return len(text)
+	}
+	switch quote := text[i]; {
+	case strings.HasPrefix(text[i:], "//"):
+		return after("\n")
+	case strings.HasPrefix(text[i:], "/*"):
+		return after("*/")
+	case quote == '"' || quote == '\'':
+		for i++; i < len(text) && text[i] != quote && text[i] != '\n'; i++ {
+			if text[i] == '\\' {
+				i++
+			}
+		}
+	}
+	return i + 1
+}
 
 // checkTree checks the limits in a node of parsed text.
 func checkTree(n ast.Node, depth, nameBytes int) error {

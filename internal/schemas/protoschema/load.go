@@ -156,6 +156,9 @@ func (l *loader) descriptorText(path string, raw []byte) (string, error) {
 // parseText parses .proto text. It accepts two things that protoc does not, because Confluent's Java
 // client writes them: see markMapEntry and anchorOption.
 func parseText(path, text string) (parser.Result, error) {
+	if err := checkText(text); err != nil {
+		return nil, err
+	}
 	h := reporter.NewHandler(reporter.NewReporter(func(err reporter.ErrorWithPos) error {
 		if strings.Contains(err.Error(), "map_entry option should not be set explicitly") {
 			return nil

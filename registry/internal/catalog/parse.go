@@ -56,6 +56,14 @@ func (c *Catalog) parse(s *Schema) (p parsed, err error) {
 	return p, nil
 }
 
+// faultsOf returns what the parser has let pass in a schema.
+func faultsOf(p parsed) []string {
+	if lenient, ok := p.(interface{ Faults() []string }); ok {
+		return lenient.Faults()
+	}
+	return nil
+}
+
 // canRead returns why reader cannot read what writer wrote. Both are of one type.
 func canRead(reader, writer parsed) []string {
 	switch reader := reader.(type) {

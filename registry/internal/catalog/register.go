@@ -104,8 +104,11 @@ func (c *Catalog) room(bytes int) error {
 	return nil
 }
 
-// admit checks a new version's compatibility. It gives it the ID of an equal schema, or else the next one.
+// admit checks a new version and its compatibility. It gives it the ID of an equal schema, or else the next one.
 func (c *Catalog) admit(want *candidate) error {
+	if err := c.checkNew(want); err != nil {
+		return err
+	}
 	if faults := c.faults(want, c.predecessors(want.Subject)); len(faults) > 0 {
 		return Errorf(Incompatible, "The schema is incompatible with subject %q, whose level is %s: %s", want.Subject, c.Level(want.Subject), strings.Join(faults, "; "))
 	}
@@ -119,6 +122,33 @@ func (c *Catalog) admit(want *candidate) error {
 		return Errorf(NotPermitted, "The highest ID, %d, is taken: import new schemas with free IDs", c.highest)
 	}
 	want.ID = cmp.Or(want.ID, c.highest+1)
+	return nil
+}
+
+// checkNew applies the rules that stored schemas may break, since an earlier release or another registry
+// took them. Such a schema stays usable: it can join another subject, and the next version of its subject can
+// keep its faults, as compatibility may demand.
+func (c *Catalog) checkNew(want *candidate) error {
+	faults := faultsOf(want.parsed)
+	if len(faults) == 0 {
+		return nil
+	}
+	for _, versions := range c.byID {
+		if c.equal(versions[0], want) {
+			return nil
+		}
+	}
+	inherited := map[string]bool{}
+	if latest, err := c.Version(want.Subject, Latest, false); err == nil {
+		if p, err := c.parse(latest); err == nil {
+			for _, fault := range faultsOf(p) {
+				inherited[fault] = true
+			}
+		}
+	}
+	if i := slices.IndexFunc(faults, func(fault string) bool { return !inherited[fault] }); i >= 0 {
+		return Errorf(InvalidSchema, "Invalid schema: %s", faults[i])
+	}
 	return nil
 }
 
@@ -159,6 +189,9 @@ func (c *Catalog) assignGUID(want *candidate) {
 func (c *Catalog) Check(s Schema, version int) ([]string, error) {
 	want, err := c.candidate(s)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.checkNew(want); err != nil {
 		return nil, err
 	}
 	versions := live(c.subjects[s.Subject])

@@ -5,10 +5,10 @@
 package registered
 
 import (
-	"os"
 	"slices"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/schemas/schemafile"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -93,8 +93,8 @@ func (l *Language) load(path string) (*codec.Schema, error) {
 	if l.Load != nil {
 		return l.Load(path)
 	}
-	text, err := os.ReadFile(path)
-	return &codec.Schema{Type: l.Type, Text: string(text)}, err
+	text, err := schemafile.Read(path)
+	return &codec.Schema{Type: l.Type, Text: text}, err
 }
 
 // own returns the versions that are in this language.
