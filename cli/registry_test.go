@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -19,8 +18,7 @@ func withRegistry(t *testing.T, protocol string, flags ...string) (brokers, regi
 	t.Helper()
 	brokers = freeAddress(t)
 	b := start(t, append([]string{"server", "--data", t.TempDir(), "--listen", protocol + brokers, "--registry-listen", "127.0.0.1:0"}, flags...)...)
-	b.until(t, "schema registry at ")
-	return brokers, regexp.MustCompile(`schema registry at (\S+)`).FindStringSubmatch(b.stderr.String())[1]
+	return brokers, registryOf(t, b)
 }
 
 func TestProduceAndConsumeWithSchemas(t *testing.T) {

@@ -1,19 +1,15 @@
 package cli
 
 import (
-	"archive/tar"
-	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"log/slog"
 	"maps"
 	"math"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,10 +23,9 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// testdata/state has a directory for each release, with two pipelines and an archive of what the
-// release's own program wrote for each over the first half of shopInput.
-
-var keepState = flag.String("keep-state", "", "RELEASE=PROGRAM: write the archives of testdata/state/RELEASE with that program")
+// testdata/state has a directory for each release, with pipelines and an archive of what the
+// release's own program wrote for each over the first half of its input. A release that could spread
+// a pipeline also has spread.tar.gz: running.yaml on two workers.
 
 // TestKilledReleaseResumes: the release was killed with state of every kind, in a checkpoint and
 // in the changelog's tail. The results are those of today's program alone.
@@ -39,11 +34,18 @@ func TestKilledReleaseResumes(t *testing.T) {
 	for _, release := range stateReleases(t) {
 		pipeline, whole := filepath.Join(release, "running.yaml"), t.TempDir()
 		want := runShop(t, pipeline, whole, 0)
-		for _, from := range []string{"checkpoint", "changelog", "checkpoint, spilling", "changelog, spilling", "checkpoint, spread"}[:testseed.Size(1, 5)] {
+		for _, from := range []string{"checkpoint", "changelog", "checkpoint, spilling", "changelog, spilling", "checkpoint, spread", "shards"}[:testseed.Size(1, 6)] {
+			archive := filepath.Join(release, "running.tar.gz")
+			if from == "shards" {
+				archive = filepath.Join(release, "spread.tar.gz")
+				if _, err := os.Stat(archive); err != nil {
+					continue
+				}
+			}
 			t.Run(filepath.Base(release)+"/"+from, func(t *testing.T) {
 				t.Parallel()
 				old := t.TempDir()
-				unpack(t, filepath.Join(release, "running.tar.gz"), old)
+				unpack(t, archive, old)
 				if strings.HasPrefix(from, "changelog") {
 					if err := os.RemoveAll(filepath.Join(old, "state")); err != nil {
 						t.Fatal(err)
@@ -105,38 +107,49 @@ func TestEndedReleaseResumes(t *testing.T) {
 	}
 }
 
-// TestKeepState is no test: it writes a release's archives.
-func TestKeepState(t *testing.T) {
-	name, program, ok := strings.Cut(*keepState, "=")
-	if !ok {
-		t.Skip("needs -keep-state")
+// TestSpilledReleaseResumes: the release's state had spilled to disk, and then the file grew.
+func TestSpilledReleaseResumes(t *testing.T) {
+	for _, archive := range stateArchives(t, "spilled") {
+		old, whole := t.TempDir(), t.TempDir()
+		unpack(t, archive, old)
+		for _, dir := range []string{old, whole} {
+			t.Chdir(dir)
+			writeVisits(t, dir, 2)
+			millrace(t, "", "run", filepath.Join(filepath.Dir(archive), "spilled.yaml"), "--data", "data", "--listen", "none").want(t, 0)
+		}
+		for name, key := range map[string]int{"totals.csv": 2, "once.csv": 1, "best.csv": 1} {
+			got, want := lastRows(csvRows(t, filepath.Join(old, name)), key), lastRows(csvRows(t, filepath.Join(whole, name)), key)
+			if !slices.Equal(got, want) || len(want) < visitors {
+				t.Errorf("%s of %s has %d rows, and one run has %d or others", name, archive, len(got), len(want))
+			}
+		}
 	}
-	release, err := filepath.Abs(filepath.Join("testdata/state", name))
-	if err != nil {
+}
+
+const visitors = 6000
+
+// writeVisits writes a file with so many visits of each user, all on one day.
+func writeVisits(t *testing.T, dir string, rounds int) {
+	t.Helper()
+	var rows []byte
+	for i := range rounds * visitors {
+		at := time.Date(2026, 1, 1, 0, 0, i, 0, time.UTC)
+		rows = fmt.Appendf(rows, `{"user": %d, "page": "/%0100d", "at": %q}`+"\n", i%visitors, i%7, at.Format(time.RFC3339))
+	}
+	if err := os.WriteFile(filepath.Join(dir, "visits.jsonl"), rows, 0o644); err != nil {
 		t.Fatal(err)
 	}
+}
 
-	dir, addr := t.TempDir(), ownAddress(t)
-	running := exec.CommandContext(t.Context(), program, "run", filepath.Join(release, "running.yaml"), "--data", dir, "--listen", addr, "--admin-listen", "none")
-	b := &background{}
-	running.Stderr = &b.stderr
-	if err := running.Start(); err != nil {
-		t.Fatal(err)
+// stateArchives returns the archive of a pipeline from each release that has it.
+func stateArchives(t *testing.T, pipeline string) []string {
+	t.Helper()
+	dir, err := filepath.Abs("testdata/state")
+	archives, _ := filepath.Glob(filepath.Join(dir, "*", pipeline+".tar.gz"))
+	if err != nil || len(archives) == 0 {
+		t.Fatalf("no release has %s: %v", pipeline, err)
 	}
-	b.until(t, "running running")
-	produceAds(t, addr)
-	feedShop(t, b, addr, 0, 1)
-	_ = running.Process.Kill()
-	_ = running.Wait() // it reports the signal
-	pack(t, dir, filepath.Join(release, "running.tar.gz"))
-
-	ended := exec.CommandContext(t.Context(), program, "run", filepath.Join(release, "ended.yaml"), "--data", "data", "--listen", "none", "--admin-listen", "none")
-	ended.Dir = t.TempDir()
-	writeClicks(t, ended.Dir, 1)
-	if out, err := ended.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	pack(t, ended.Dir, filepath.Join(release, "ended.tar.gz"))
+	return archives
 }
 
 func stateReleases(t *testing.T) []string {
@@ -442,18 +455,4 @@ func surplus(a, b []string) []string {
 		}
 	}
 	return a
-}
-
-// pack is the inverse of unpack.
-func pack(t *testing.T, dir, archive string) {
-	t.Helper()
-	f, err := os.Create(archive)
-	if err != nil {
-		t.Fatal(err)
-	}
-	z, _ := gzip.NewWriterLevel(f, gzip.BestCompression) // the level is valid
-	w := tar.NewWriter(z)
-	if err := errors.Join(w.AddFS(os.DirFS(dir)), w.Close(), z.Close(), f.Close()); err != nil {
-		t.Fatal(err)
-	}
 }

@@ -1,0 +1,146 @@
+package cli
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"errors"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+var keepState = flag.String("keep-state", "", "RELEASE=PROGRAM: write the archives of testdata/state/RELEASE with that program")
+
+// TestKeepState is no test: it writes a release's archives.
+func TestKeepState(t *testing.T) {
+	name, program, ok := strings.Cut(*keepState, "=")
+	if !ok {
+		t.Skip("needs -keep-state")
+	}
+	dir, err := filepath.Abs(filepath.Join("testdata/state", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := release{dir, program}
+	t.Run("running", r.keepRunning)
+	t.Run("spread", r.keepSpread)
+	t.Run("remote", r.keepRemote)
+	t.Run("ended", func(t *testing.T) { r.keepEnded(t, "ended", writeClicks) })
+	t.Run("spilled", func(t *testing.T) { r.keepEnded(t, "spilled", writeVisits) })
+}
+
+// release is a released program, and the directory with its pipelines and archives.
+type release struct{ dir, program string }
+
+// start runs the program in a directory, until kill is called.
+func (r release) start(t *testing.T, dir string, args ...string) (b *background, kill func()) {
+	t.Helper()
+	cmd, b := exec.CommandContext(t.Context(), r.program, append(args, "--admin-listen", "none")...), &background{}
+	cmd.Dir, cmd.Stderr = dir, &b.stderr
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	return b, func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait() // it reports the signal
+	}
+}
+
+// pipeline copies a pipeline file with an edit. The log records its path, which must not be a developer's.
+func (r release) pipeline(t *testing.T, name, old, edited string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(r.dir, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return file(t, name, strings.Replace(string(text), old, edited, 1))
+}
+
+func (r release) keepRunning(t *testing.T) {
+	dir, addr := t.TempDir(), ownAddress(t)
+	b, kill := r.start(t, dir, "run", r.pipeline(t, "running.yaml", "", ""), "--data", ".", "--listen", addr)
+	b.until(t, "running running")
+	produceAds(t, addr)
+	feedShop(t, b, addr, 0, 1)
+	kill()
+	pack(t, dir, filepath.Join(r.dir, "running.tar.gz"))
+}
+
+func (r release) keepSpread(t *testing.T) {
+	dir, addr := t.TempDir(), ownAddress(t)
+	node, killNode := r.start(t, dir, "server", "--data", ".", "--listen", addr)
+	node.until(t, "listening on")
+	for _, topic := range shopTopics {
+		millrace(t, "", "topic", "create", topic, "--brokers", addr).want(t, 0)
+	}
+	produceAds(t, addr)
+	pipeline := r.pipeline(t, "running.yaml", "options: {", "options: {workers: 2, ")
+	b, killFirst := r.start(t, t.TempDir(), "run", pipeline, "--brokers", addr, "--data", ".", "--worker", "a")
+	_, killSecond := r.start(t, t.TempDir(), "run", pipeline, "--brokers", addr, "--data", ".", "--worker", "b")
+	b.until(t, "running")
+	for lastLayout(t, addr) != (shardCount{Shards: 2}) {
+		time.Sleep(100 * time.Millisecond)
+	}
+	feedShop(t, b, addr, 0, 1)
+	killFirst()
+	killSecond()
+	killNode()
+	pack(t, dir, filepath.Join(r.dir, "spread.tar.gz"))
+}
+
+func (r release) keepEnded(t *testing.T, name string, write func(t *testing.T, dir string, halves int)) {
+	cmd := exec.CommandContext(t.Context(), r.program, "run", r.pipeline(t, name+".yaml", "", ""), "--data", "data", "--listen", "none", "--admin-listen", "none")
+	cmd.Dir = t.TempDir()
+	write(t, cmd.Dir, 1)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	pack(t, cmd.Dir, filepath.Join(r.dir, name+".tar.gz"))
+}
+
+func (r release) keepRemote(t *testing.T) {
+	dir, addr := t.TempDir(), ownAddress(t)
+	if err := os.Mkdir(filepath.Join(dir, "archive"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	node, kill := r.start(t, dir, "server", "--data", "data", "--listen", addr, "--registry-listen", "127.0.0.1:0")
+	registry := registryOf(t, node)
+	for subject, schema := range lenientSchemas {
+		askRegistry(t, registry+"/subjects/"+subject+"/versions", map[string]string{"schema": schema})
+	}
+	millrace(t, "", "topic", "create", "orders", "--partitions", "1", "--brokers", addr).want(t, 0)
+	kill()
+
+	requests := receiveHooks(t, 1)
+	b, kill := r.start(t, dir, "run", r.pipeline(t, "remote.yaml", "", ""), "--data", "data", "--listen", addr, "--registry-listen", "none")
+	b.until(t, "running remote")
+	var last hookRequest
+	for id := 1; id <= 2; id++ {
+		produceOrder(t, addr, id)
+		last = <-requests
+	}
+	millrace(t, "", "consume", "reread", "--follow", "-n", "2", "--brokers", addr).want(t, 0)
+	kill()
+	if err := os.WriteFile(filepath.Join(dir, "open-key"), []byte(last.key), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	pack(t, dir, filepath.Join(r.dir, "remote.tar.gz"))
+}
+
+// pack is the inverse of unpack.
+func pack(t *testing.T, dir, archive string) {
+	t.Helper()
+	f, err := os.Create(archive)
+	if err != nil {
+		t.Fatal(err)
+	}
+	z, _ := gzip.NewWriterLevel(f, gzip.BestCompression) // the level is valid
+	w := tar.NewWriter(z)
+	if err := errors.Join(w.AddFS(os.DirFS(dir)), w.Close(), z.Close(), f.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
