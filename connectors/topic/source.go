@@ -135,7 +135,13 @@ func (s *source) offset(ctx context.Context, tp client.TopicPartition, pos []byt
 	if len(pos) != 0 {
 		return 0, fmt.Errorf("position %x of %s is not an offset (8 bytes)", pos, tp)
 	}
-	found, err := s.client.ListOffsets(ctx, s.start.spec(), tp)
+	var found map[client.TopicPartition]int64
+	var err error
+	if s.start.at.IsZero() {
+		found, err = s.client.ListOffsets(ctx, s.start.spec(), tp)
+	} else {
+		found, err = s.client.FindTime(ctx, s.start.at.UnixMilli(), tp)
+	}
 	if err != nil {
 		return 0, fmt.Errorf("find where to start in %s: %w", tp, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -75,7 +76,7 @@ func (v *View) Bounds(ctx context.Context, partitions []client.TopicPartition, t
 	ends := v.listOffsets(ctx, partitions, latest, level)
 	var timed map[client.TopicPartition]listedOffset
 	if to.kind == toTime {
-		timed = v.listOffsets(ctx, partitions, to.value, level)
+		timed = v.findTime(ctx, partitions, to.value, level)
 	}
 	all := make(map[client.TopicPartition]Bounds, len(partitions))
 	for _, tp := range partitions {
@@ -95,6 +96,21 @@ func (v *View) Bounds(ctx context.Context, partitions []client.TopicPartition, t
 type listedOffset struct {
 	offset int64
 	err    error
+}
+
+// findTime looks up the first record at or after a time. A leader's answer can be a transaction marker long
+// before it, so the client reads on in the partitions whose leaders have answered, if the user may read.
+func (v *View) findTime(ctx context.Context, partitions []client.TopicPartition, ms int64, level client.Isolation) map[client.TopicPartition]listedOffset {
+	timed := v.listOffsets(ctx, partitions, ms, level)
+	answered := slices.DeleteFunc(slices.Clone(partitions), func(tp client.TopicPartition) bool { return timed[tp].err != nil || timed[tp].offset < 0 })
+	found, err := client.New(v.cluster, client.Options{}).FindTime(ctx, ms, answered...)
+	if refused, ok := errors.AsType[*client.BrokerError](err); ok && refused.Code == kerr.TopicAuthorizationFailed.Code {
+		return timed
+	}
+	for _, tp := range answered {
+		timed[tp] = listedOffset{found[tp], err}
+	}
+	return timed
 }
 
 // listOffsets sends one request to each leader. The partitions of a topic must be adjacent.

@@ -26,7 +26,8 @@ var (
 )
 
 // AtTimestamp selects the first record whose timestamp is at or after ms (milliseconds
-// since the Unix epoch), or the high watermark if there is none.
+// since the Unix epoch), or the high watermark if there is none. A transaction marker counts
+// as a record; FindTime passes over markers.
 func AtTimestamp(ms int64) OffsetSpec { return OffsetSpec{timestamp: max(ms, 0)} }
 
 // ListOffsets looks up an offset in each partition. It retries until every leader has

@@ -40,6 +40,9 @@ func Consume(t *term.Terminal) *cobra.Command {
 Text output is one value per line. With -o json each line has a record's partition, offset,
 timestamp, key, value and headers; a record that is not UTF-8 is encoded and marked "base64".
 
+--from -10 prints the last ten records of each partition. With a time, --from leaves out every
+record whose timestamp is older, wherever it lies in the topic.
+
 On a terminal, or with --decode, keys and values of a registered schema are printed as JSON.
 
 --format takes the format strings of kcat -f, and adds no newline of its own:
@@ -78,7 +81,7 @@ On a terminal, or with --decode, keys and values of a registered schema are prin
 	c.ValidArgsFunction = r.CompleteOne(remote.TopicNames)
 	r.AddFlags(c)
 	flags := c.Flags()
-	flags.StringVar(&f.From, "from", "start", "where to begin: start, end, an offset, a time (RFC 3339), or a duration ago (-1h)")
+	flags.StringVar(&f.From, "from", "start", "where to begin: start, end, an offset, the last records (-10), a time (RFC 3339), or a duration ago (-1h)")
 	_ = c.RegisterFlagCompletionFunc("from", cobra.FixedCompletions([]string{"start", "end"}, cobra.ShellCompDirectiveNoFileComp))
 	flags.Int64VarP(&f.Count, "count", "n", 0, "stop after this many records (default: no limit)")
 	flags.BoolVarP(&f.Follow, "follow", "f", false, "keep waiting for new records")

@@ -2,6 +2,10 @@ package remote
 
 import (
 	"context"
+	"errors"
+	"maps"
+	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -17,13 +21,65 @@ type Selection struct {
 	Follow, Uncommitted bool
 }
 
+// offsets has an offset for each partition.
+type offsets = map[client.TopicPartition]int64
+
+// errEnough ends a read that has visited Count records.
+var errEnough = errors.New("enough records")
+
 // Scan passes each selected record to visit. With --follow it calls flush after each fetch.
 func (s *Selection) Scan(ctx context.Context, cl *client.Client, topic string, visit func(client.TopicPartition, *client.Records) error, flush func() error) error {
 	from, ends, err := s.bounds(ctx, cl, topic)
 	if err != nil {
 		return err
 	}
-	isolation := client.ReadCommitted
+	sinceMs, skip := int64(math.MinInt64), offsets{}
+	switch n, notNumber := strconv.ParseInt(s.From, 10, 64); {
+	case s.From == "start":
+	case s.From == "end":
+		from = ends
+	case notNumber != nil:
+		// The look-up only saves reading: older records can follow what it finds, a transaction marker included.
+		if sinceMs, err = s.timeMs(); err == nil {
+			from, err = cl.ListOffsets(ctx, client.AtTimestamp(sinceMs), slices.Collect(maps.Keys(from))...)
+		}
+	case s.From[0] == '-':
+		from, skip, err = s.last(ctx, cl, -max(n, -math.MaxInt64), from, ends)
+	default:
+		for tp, start := range from {
+			from[tp] = max(n, start)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if s.Follow {
+		ends = nil
+	}
+	var visited int64
+	err = s.read(ctx, cl, from, ends, func(tp client.TopicPartition, r *client.Records) error {
+		if len(skip) > 0 && skip[tp] > 0 {
+			skip[tp]--
+			return nil
+		}
+		if r.Timestamp < sinceMs {
+			return nil
+		}
+		err := visit(tp, r)
+		if visited++; err == nil && visited == s.Count {
+			return errEnough
+		}
+		return err
+	}, flush)
+	if err == errEnough {
+		return nil
+	}
+	return err
+}
+
+// read visits the records from some offsets up to others. Without ends it goes on, and calls flush after each fetch.
+func (s *Selection) read(ctx context.Context, cl *client.Client, from, ends offsets, visit func(client.TopicPartition, *client.Records) error, flush func() error) error {
+	isolation, follow := client.ReadCommitted, ends == nil
 	if s.Uncommitted {
 		isolation = client.ReadUncommitted
 	}
@@ -31,12 +87,11 @@ func (s *Selection) Scan(ctx context.Context, cl *client.Client, topic string, v
 	defer fetcher.Close()
 	open := 0
 	for tp, at := range from {
-		if s.Follow || at < ends[tp] {
+		if follow || at < ends[tp] {
 			fetcher.Open(tp, at)
 			open++
 		}
 	}
-	var visited int64
 	var records client.Records
 	for open > 0 {
 		cursor, got, err := fetcher.Next(ctx)
@@ -44,34 +99,55 @@ func (s *Selection) Scan(ctx context.Context, cl *client.Client, topic string, v
 			return err
 		}
 		for records.Reset(got); records.Next(); {
-			if !s.Follow && records.Offset >= ends[got.Partition] {
+			if !follow && records.Offset >= ends[got.Partition] {
 				break
 			}
 			if err := visit(got.Partition, &records); err != nil {
 				return err
 			}
-			if visited++; visited == s.Count {
-				return nil
-			}
 		}
 		if err := records.Err(); err != nil {
 			return err
 		}
-		if !s.Follow && cursor.Position() >= ends[got.Partition] {
-			cursor.Close()
-			open--
-		}
-		if s.Follow {
+		if follow {
 			if err := flush(); err != nil {
 				return err
 			}
+		} else if cursor.Position() >= ends[got.Partition] {
+			cursor.Close()
+			open--
 		}
 	}
 	return nil
 }
 
-// bounds returns each partition's first offset to read and its current end offset.
-func (s *Selection) bounds(ctx context.Context, cl *client.Client, topic string) (from, ends map[client.TopicPartition]int64, err error) {
+// last finds each partition's last n records: they begin after skip records from an offset. Markers,
+// aborted records and compaction leave offsets without a record, so it counts backwards in growing steps.
+func (s *Selection) last(ctx context.Context, cl *client.Client, n int64, starts, ends offsets) (from, skip offsets, err error) {
+	from, skip = maps.Clone(ends), offsets{}
+	for tp := range from {
+		skip[tp] = -n
+	}
+	for {
+		further := offsets{}
+		for tp, at := range from {
+			if skip[tp] < 0 && at > starts[tp] {
+				further[tp] = at - min(max(n, ends[tp]-at), at-starts[tp])
+			}
+		}
+		if len(further) == 0 {
+			return from, skip, nil
+		}
+		count := func(tp client.TopicPartition, _ *client.Records) error { skip[tp]++; return nil }
+		if err := s.read(ctx, cl, further, from, count, nil); err != nil {
+			return nil, nil, err
+		}
+		maps.Copy(from, further)
+	}
+}
+
+// bounds returns each selected partition's start offset and its current end offset.
+func (s *Selection) bounds(ctx context.Context, cl *client.Client, topic string) (starts, ends offsets, err error) {
 	t, err := cl.DescribeTopic(ctx, topic)
 	if err != nil {
 		return nil, nil, err
@@ -92,39 +168,18 @@ func (s *Selection) bounds(ctx context.Context, cl *client.Client, topic string)
 	if ends, err = cl.ListOffsets(ctx, end, all...); err != nil {
 		return nil, nil, err
 	}
-	starts, err := cl.ListOffsets(ctx, client.Earliest, all...)
-	if err != nil {
-		return nil, nil, err
-	}
-	switch {
-	case s.From == "start":
-		return starts, ends, nil
-	case s.From == "end":
-		return ends, ends, nil
-	}
-	if offset, err := strconv.ParseInt(s.From, 10, 64); err == nil {
-		from = map[client.TopicPartition]int64{}
-		for tp, start := range starts {
-			from[tp] = max(offset, start)
-		}
-		return from, ends, nil
-	}
-	at, err := s.time()
-	if err != nil {
-		return nil, nil, err
-	}
-	from, err = cl.ListOffsets(ctx, client.AtTimestamp(at.UnixMilli()), all...)
-	return from, ends, err
+	starts, err = cl.ListOffsets(ctx, client.Earliest, all...)
+	return starts, ends, err
 }
 
-// time parses --from as a time.
-func (s *Selection) time() (time.Time, error) {
+// timeMs parses --from as a time.
+func (s *Selection) timeMs() (int64, error) {
 	if at, ok := term.TimeAgo(s.From, time.Now()); ok {
-		return at, nil
+		return at.UnixMilli(), nil
 	}
 	at, err := time.Parse(time.RFC3339, s.From)
 	if err != nil {
-		return at, term.Usagef("--from %q: use start, end, an offset, a time such as 2026-01-31T12:00:00Z, or a duration ago such as -1h30m", s.From)
+		return 0, term.Usagef("--from %q: use start, end, an offset, a number of last records such as -10, a time such as 2026-01-31T12:00:00Z, or a duration ago such as -1h30m", s.From)
 	}
-	return at, nil
+	return at.UnixMilli(), nil
 }

@@ -78,11 +78,10 @@ func (r *rewind) offsetsAt(ctx context.Context, t *topicPlan, micros int64) (map
 	for _, p := range t.partitions {
 		all = append(all, p.tp)
 	}
-	at := client.Earliest
 	if micros > 0 {
-		at = client.AtTimestamp(micros / 1000)
+		return r.shard.Client.FindTime(ctx, micros/1000, all...)
 	}
-	return r.shard.Client.ListOffsets(ctx, at, all...)
+	return r.shard.Client.ListOffsets(ctx, client.Earliest, all...)
 }
 
 // cutPartition completes a cut at p.at, which it moves behind the origin and a table's snapshot.
