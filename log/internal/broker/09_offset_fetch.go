@@ -31,7 +31,7 @@ func init() {
 		},
 		deviations: []string{
 			"The coordinator first confirms with the controller that it has not been replaced, so it never returns an older offset. Kafka answers from memory.",
-			"Any node answers: it asks the coordinator, and waits up to 9 s while there is none or no controller. Kafka returns NOT_COORDINATOR or COORDINATOR_NOT_AVAILABLE at once, after which librdkafka does not ask again.",
+			"Any node answers: it asks the coordinator, and waits up to 9 s while there is none or no controller. Then the group gets its error, and from version 7 each requested partition gets UNSTABLE_OFFSET_COMMIT, for which librdkafka asks again. Kafka returns only NOT_COORDINATOR or COORDINATOR_NOT_AVAILABLE, at once, after which librdkafka does not.",
 		},
 	}, offsetFetch)
 }

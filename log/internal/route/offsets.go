@@ -25,11 +25,11 @@ type OffsetQuery struct {
 
 // FetchOffsets answers q wherever the group's coordinator is, and waits for one if necessary.
 //
-// librdkafka never repeats an OffsetFetch that fails because the coordinator has moved or is
+// librdkafka never repeats an OffsetFetch that fails only because the coordinator has moved or is
 // not available; its consumer then reads nothing. The wait is one and a half session timeouts,
 // 9 s. That outlasts a fail-over, and ends before franz-go gives the connection up, which would
 // keep it from learning of the new coordinator. For that reason a node that hears nobody does not
-// wait at all.
+// wait at all. If no coordinator appears, the answer is one that librdkafka does repeat.
 func (r *Requests) FetchOffsets(ctx context.Context, q OffsetQuery) (kmsg.Response, error) {
 	resp, err := q.Local(ctx)
 	if err != nil || !lacksCoordinator(resp) {
@@ -43,7 +43,33 @@ func (r *Requests) FetchOffsets(ctx context.Context, q OffsetQuery) (kmsg.Respon
 		}
 		_ = wait.For(holding, pollInterval)
 	}
+	markUnstable(q.Request, resp.(*kmsg.OffsetFetchResponse))
 	return resp, nil
+}
+
+// markUnstable adds the requested partitions to a response that lacks a coordinator, each with
+// UNSTABLE_OFFSET_COMMIT, which exists from version 7. For that code librdkafka repeats the request
+// without limit. Other clients act on the group's error, which stays, and look for the coordinator.
+func markUnstable(req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse) {
+	code := kerr.UnstableOffsetCommit.Code
+	switch {
+	case req.Version == 7:
+		for _, t := range req.Topics {
+			rt := kmsg.OffsetFetchResponseTopic{Topic: t.Topic, Partitions: []kmsg.OffsetFetchResponseTopicPartition{}}
+			for _, p := range t.Partitions {
+				rt.Partitions = append(rt.Partitions, kmsg.OffsetFetchResponseTopicPartition{Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: code})
+			}
+			resp.Topics = append(resp.Topics, rt)
+		}
+	case req.Version > 7:
+		for _, t := range req.Groups[0].Topics {
+			rt := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{}}
+			for _, p := range t.Partitions {
+				rt.Partitions = append(rt.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: code})
+			}
+			resp.Groups[0].Topics = append(resp.Groups[0].Topics, rt)
+		}
+	}
 }
 
 // askCoordinator makes one attempt. The receiver takes the request for one of an in-process

@@ -58,3 +58,32 @@ func TestFetchOffsets(t *testing.T) {
 		})
 	}
 }
+
+// A librdkafka consumer that started in an outage longer than the wait never read: it repeats an
+// OffsetFetch for an unstable partition, but not for a missing coordinator.
+func TestMissingCoordinatorMakesPartitionsUnstable(t *testing.T) {
+	for version := int16(6); version <= 10; version++ {
+		inCluster(t, func(t *testing.T, nodes cluster) {
+			req := &kmsg.OffsetFetchRequest{Version: version, Group: keyOf(1), Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{3}}},
+				Groups: []kmsg.OffsetFetchRequestGroup{{Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{3}}}}}}
+			got := &kmsg.OffsetFetchResponse{Version: version, ErrorCode: kerr.NotCoordinator.Code}
+			if version > 7 {
+				got.Groups = []kmsg.OffsetFetchResponseGroup{{ErrorCode: kerr.NotCoordinator.Code}}
+			}
+			resp, err := nodes[1].requests.FetchOffsets(t.Context(), OffsetQuery{Group: req.Group, Request: req, Began: time.Now(),
+				Local: func(context.Context) (kmsg.Response, error) { answer := *got; return &answer, nil }})
+			if err != nil || !lacksCoordinator(resp) {
+				t.Fatalf("version %d: %+v, %v", version, resp, err)
+			}
+			var code int16
+			if got = resp.(*kmsg.OffsetFetchResponse); len(got.Topics) > 0 {
+				code = got.Topics[0].Partitions[0].ErrorCode
+			} else if version > 7 {
+				code = got.Groups[0].Topics[0].Partitions[0].ErrorCode
+			}
+			if (code == kerr.UnstableOffsetCommit.Code) != (version >= 7) {
+				t.Errorf("version %d: the partition has error %d", version, code)
+			}
+		})
+	}
+}
