@@ -24,6 +24,7 @@ var MaxBacklogField = spec.Field{Name: "max_backlog", Type: spec.Size, Default: 
 //  1. The range of a Delivery is committed before any of it is sent.
 //  2. So a retry, a successor and a replaced worker all send the same rows under the same ID.
 //  3. A partition has one open delivery, which begins where the last one ended.
+//  4. An ID never stands for other rows. Offsets do, once the log has been restored from a backup.
 //
 // A sink that makes the repeat of a delivery harmless is therefore exactly once.
 type OutboxPlan struct {
@@ -77,13 +78,27 @@ type Delivery struct {
 	From, To  int64
 	// Start is the From of the partition's first delivery under this UID.
 	Start int64
+	// Nonce is random, and was committed with the range. Opened is when, to the millisecond. It never
+	// precedes that of an earlier delivery of the partition, or the UID's time. Both are zero if an earlier
+	// release has opened the delivery.
+	Nonce  string
+	Opened time.Time
+	// Resent is set if the engine has lost track of its deliveries, so that these very rows may have
+	// arrived under other IDs. A sink that counts offsets can trust them.
+	Resent bool
 	// Read yields the batches of any offsets up to To, each valid until the next. If some were trimmed,
 	// it fails with ErrOutOfRange. It may be called any number of times.
 	Read func(ctx context.Context, from, to int64) iter.Seq2[OutboxBatch, error]
 }
 
-// ID names the delivery, in letters, digits and hyphens. Those of a partition sort in their order.
-func (d Delivery) ID() string { return fmt.Sprintf("%s-%d-%012d", d.UID, d.Partition, d.From) }
+// ID names the delivery, in letters, digits and hyphens. Those of a partition sort by From.
+func (d Delivery) ID() string {
+	id := fmt.Sprintf("%s-%d-%012d", d.UID, d.Partition, d.From)
+	if d.Nonce == "" {
+		return id
+	}
+	return id + "-" + d.Nonce
+}
 
 // Batches yields the delivery's rows in order.
 func (d Delivery) Batches(ctx context.Context) iter.Seq2[OutboxBatch, error] {

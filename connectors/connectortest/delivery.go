@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"math/rand/v2"
+	"slices"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/operators/columnar"
@@ -21,6 +24,7 @@ type Outbox struct {
 
 	batches []connectors.OutboxBatch
 	end     int64
+	opened  time.Time
 }
 
 // outboxStart is not 0, as after an edit, so that a sink must heed Delivery.Start.
@@ -54,7 +58,19 @@ func (o *Outbox) Next(batches ...*columnar.Batch) connectors.Delivery {
 			}
 		}
 	}
-	return connectors.Delivery{UID: o.UID, Partition: o.Partition, From: from, To: o.end, Start: outboxStart, Read: read}
+	o.opened = time.UnixMilli(max(time.Now().UnixMilli(), o.opened.UnixMilli()))
+	return connectors.Delivery{
+		UID: o.UID, Partition: o.Partition, From: from, To: o.end, Start: outboxStart,
+		Nonce: fmt.Sprintf("%012x", rand.Uint64()>>16), Opened: o.opened, Read: read,
+	}
+}
+
+// Backup returns the partition as a log has it that is restored from a backup of this moment. Its next
+// delivery has the offsets of the original's.
+func (o *Outbox) Backup() *Outbox {
+	c := *o
+	c.batches = slices.Clone(o.batches)
+	return &c
 }
 
 // selected returns a copy of the selected rows.

@@ -34,6 +34,12 @@ type OutboxProgress struct {
 	To    int64 `json:"to"`    // the end of the open delivery, or Done
 	End   int64 `json:"end"`   // the end of the last epoch that wrote rows
 
+	// Of the delivery that was opened last; see connectors.Delivery.
+	Nonce    string `json:"nonce,omitempty"`
+	OpenedMs int64  `json:"opened_ms,omitempty"`
+	// Resent is the end of the rows that may have been delivered although Done does not say so.
+	Resent int64 `json:"resent,omitempty"`
+
 	Open    Tally `json:"open,omitzero"`
 	Waiting Tally `json:"waiting,omitzero"`
 	// SinceMs is when the oldest waiting row was written.

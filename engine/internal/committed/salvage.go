@@ -139,7 +139,8 @@ func (l *Log) followGroup(ctx context.Context, r *Record, of *layout.Layout, off
 		}
 		box.Partitions = slices.Clone(box.Partitions)
 		for tp, end := range ends {
-			box.Partitions[tp.Partition].End = end
+			p := &box.Partitions[tp.Partition]
+			p.End, p.Resent = end, end
 		}
 		r.Outboxes[as] = box
 	}

@@ -48,6 +48,7 @@ type Options struct {
 //  3. A range begins where the last one ended, and holds at least one row.
 //  4. A completion commits together with its error rows. Until then it may be sent again.
 //  5. Only records below a committed completion are trimmed, and a trimmed range cannot be read.
+//  6. A range gets its nonce in the epoch that opens it. So its ID differs from all that a restored log has lost.
 //
 // Its methods belong to the coordinator. Between Stop and Start it has no outboxes.
 type Set struct {

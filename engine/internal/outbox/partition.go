@@ -190,7 +190,13 @@ func (p *partition) next(w committed.Writer, hurry bool) committed.OutboxProgres
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n.cut, n.trimmed = p.cut, p.trimmed
-	return p.box.limits.advance(p.at, n, time.Now(), hurry)
+	now := time.Now()
+	next := p.box.limits.advance(p.at, n, now, hurry)
+	if next.To != p.at.To {
+		next.Nonce = fmt.Sprintf("%012x", rand.Uint64()>>16)
+		next.OpenedMs = max(now.UnixMilli(), p.at.OpenedMs, connectors.UID(p.box.record.UID).Time().UnixMilli())
+	}
+	return next
 }
 
 // commit hands a committed record to the goroutine.

@@ -144,5 +144,12 @@ func (p *partition) delivery(at committed.OutboxProgress) connectors.Delivery {
 			}
 		}
 	}
-	return connectors.Delivery{UID: connectors.UID(p.reader.outbox.UID), Partition: p.id.Partition, From: at.Done, To: at.To, Start: at.Start, Read: read}
+	d := connectors.Delivery{
+		UID: connectors.UID(p.reader.outbox.UID), Partition: p.id.Partition, From: at.Done, To: at.To, Start: at.Start,
+		Nonce: at.Nonce, Resent: at.Done < at.Resent, Read: read,
+	}
+	if at.Nonce != "" {
+		d.Opened = time.UnixMilli(at.OpenedMs)
+	}
+	return d
 }
