@@ -1,11 +1,15 @@
 package engine
 
 import (
+	"crypto/rand"
 	"errors"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/engine/internal/statuslog"
+	"github.com/millrace/millrace/log/client"
 )
 
 func (s *site) pause() {
@@ -209,4 +213,29 @@ func TestABacklogIsDeliveredDuringAPause(t *testing.T) {
 	s.expectRows(r, 1, 2)
 	s.resume()
 	s.expectRows(r, 1, 2, 3)
+}
+
+// After a rewind had ended, every worker that started hung: its first fetch of the status topic had the hold
+// but not its end, and obeying it cut the read short.
+func TestAHoldThatHasEndedStopsNoWorker(t *testing.T) {
+	s := newSite(t)
+	w := s.start(totalsFile, Options{})
+	s.addAndExpect(1, 1)
+	s.must(w.stop())
+	release, err := Hold(t.Context(), s.cluster, "p", PauseInfo{Reason: "rewind"})
+	s.must(err)
+	c, status := client.New(s.cluster, client.Options{}), statuslog.NewTopic("p")
+	for range 8 { // more than one fetch takes
+		noise := make([]byte, 256<<10)
+		rand.Read(noise)
+		s.must(status.Write(t.Context(), c, statuslog.Entry{Key: "unknown", Value: noise}))
+	}
+	held := s.start(totalsFile, Options{})
+	s.await(held, StatusPaused)
+	s.must(release(t.Context()))
+	s.addAndExpect(2, 3)
+	s.must(held.stop())
+
+	s.start(totalsFile, Options{})
+	s.addAndExpect(3, 6)
 }

@@ -27,10 +27,12 @@ type Topic struct {
 	pipeline string
 	at       client.TopicPartition
 
-	mu      sync.Mutex
-	id      [16]byte
-	board   Board
-	changed chan struct{} // closed and replaced when the pause or the hold changes
+	mu          sync.Mutex
+	id          [16]byte
+	resets      int // how often the board was forgotten, which ends the reads of that time
+	board       Board
+	pause, hold Order         // of the board, when it was last read to the topic's end
+	changed     chan struct{} // closed and replaced when the pause or the hold changes
 }
 
 // NewTopic returns the topic of a pipeline, of which it has read nothing.
@@ -62,11 +64,12 @@ func (t *Topic) Board() Board {
 	return b
 }
 
-// Orders returns the pause and the hold as they have been read, and a channel that is closed when either changes.
+// Orders returns the pause and the hold, and a channel that is closed when either changes. An order counts only
+// once the topic has been read to its end, since a later record may have ended it.
 func (t *Topic) Orders() (pause, hold Order, changed <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.board.Pause, t.board.Hold, t.changed
+	return t.pause, t.hold, t.changed
 }
 
 // CatchUp reads all that was written before the call. It fails with client.ErrUnknownTopic if there is no topic.
@@ -75,10 +78,16 @@ func (t *Topic) CatchUp(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return t.explain("read", err)
 	}
-	from := t.resume(described.ID)
+	resets, from := t.resume(described.ID, false)
 	ends, err := c.ListOffsets(ctx, client.HighWatermark, t.at)
+	if err == nil && from > ends[t.at] { // the log was restored from a backup
+		resets, from = t.resume(described.ID, true)
+	}
 	if err == nil && from < ends[t.at] {
-		err = t.read(ctx, c, described.ID, from, ends[t.at])
+		err = t.read(ctx, c, resets, from, ends[t.at])
+	}
+	if err == nil {
+		t.publish()
 	}
 	return t.explain("read", err)
 }
@@ -86,24 +95,23 @@ func (t *Topic) CatchUp(ctx context.Context, c *client.Client) error {
 // Follow reads records as they come, until ctx ends or a request fails. Call CatchUp first.
 func (t *Topic) Follow(ctx context.Context, c *client.Client) error {
 	t.mu.Lock()
-	id, from := t.id, t.board.next
+	resets, from := t.resets, t.board.next
 	t.mu.Unlock()
-	return t.explain("read", t.read(ctx, c, id, from, -1))
+	return t.explain("read", t.read(ctx, c, resets, from, -1))
 }
 
-// resume returns where reading continues. It forgets what it has read of an earlier topic of the name.
-func (t *Topic) resume(id [16]byte) int64 {
+// resume returns where reading continues. It forgets what it has read of an earlier topic of the name, or if told to.
+func (t *Topic) resume(id [16]byte, forget bool) (resets int, from int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.id != id {
-		t.id, t.board = id, Board{reports: map[string]Report{}}
-		t.notify()
+	if t.id != id || forget {
+		t.id, t.resets, t.board = id, t.resets+1, Board{reports: map[string]Report{}}
 	}
-	return t.board.next
+	return t.resets, t.board.next
 }
 
 // read reads from one offset up to another, or with -1 without an end.
-func (t *Topic) read(ctx context.Context, c *client.Client, id [16]byte, from, to int64) error {
+func (t *Topic) read(ctx context.Context, c *client.Client, resets int, from, to int64) error {
 	o := client.FetcherOptions{MaxBytes: 1 << 20, BufferBytes: 4 << 20}
 	if to < 0 {
 		o.MaxWait = longPoll
@@ -117,20 +125,23 @@ func (t *Topic) read(ctx context.Context, c *client.Client, id [16]byte, from, t
 			continue
 		}
 		if err == nil {
-			err = t.apply(id, got)
+			err = t.apply(resets, got)
 		}
 		if err != nil {
 			return err
+		}
+		if to < 0 && got.AtEnd {
+			t.publish()
 		}
 	}
 	return nil
 }
 
 // apply takes the records that no other reader has brought yet.
-func (t *Topic) apply(id [16]byte, got *client.Fetched) error {
+func (t *Topic) apply(resets int, got *client.Fetched) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if id != t.id {
+	if resets != t.resets {
 		return client.ErrTopicRecreated
 	}
 	var records client.Records
@@ -139,17 +150,20 @@ func (t *Topic) apply(id [16]byte, got *client.Fetched) error {
 			continue
 		}
 		at := Place{string(records.Key), records.Offset, time.UnixMilli(records.Timestamp)}
-		if t.board.apply(at, records.Value); at.Key == PauseKey || at.Key == HoldKey {
-			t.notify()
-		}
+		t.board.apply(at, records.Value)
 	}
 	t.board.next = max(t.board.next, got.Next)
 	return records.Err()
 }
 
-func (t *Topic) notify() {
-	close(t.changed)
-	t.changed = make(chan struct{})
+// publish puts the board's orders into effect.
+func (t *Topic) publish() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.pause != t.board.Pause || t.hold != t.board.Hold {
+		close(t.changed)
+		t.pause, t.hold, t.changed = t.board.Pause, t.board.Hold, make(chan struct{})
+	}
 }
 
 // Entry is a record to write. A nil Value deletes the key.
