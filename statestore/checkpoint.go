@@ -3,7 +3,6 @@ package statestore
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 
@@ -62,7 +61,7 @@ func (t *Task) BeginCheckpoint(positions map[int32]Position) error {
 	}
 	c := &checkpoint{positions: map[int32]Position{}}
 	for _, p := range t.partitions {
-		c.positions[p] = positions[p]
+		c.positions[p], t.meta[p] = positions[p], positions[p].Meta
 	}
 	t.eachTable(func(table *Table) {
 		if table.dirty > 0 {
@@ -96,7 +95,6 @@ func (t *Task) StepCheckpoint(maxBytes int) (done bool, err error) {
 			return false, err
 		}
 		if done {
-			maps.Copy(t.positions, t.checkpoint.positions)
 			t.checkpoint = nil
 		}
 		maxBytes -= written
@@ -156,8 +154,7 @@ func (c *checkpoint) step(t *Task, batch *pebble.Batch, maxBytes int) (done bool
 		}
 	}
 	for p, position := range c.positions {
-		key := append(appendPartition(c.key[:0], p), positionMark)
-		if err := batch.Set(key, appendPosition(nil, position), nil); err != nil {
+		if err := t.writePosition(batch, p, position); err != nil {
 			return false, err
 		}
 	}
@@ -259,7 +256,7 @@ func (t *Task) write(fill func(*pebble.Batch) error) error {
 	t.disk.close()
 	batch := t.store.db.NewBatch()
 	defer batch.Close()
-	if err := fill(batch); err != nil {
+	if err := errors.Join(t.writeMeta(batch), fill(batch)); err != nil {
 		return t.store.errWrite(t.store.health.fail(err))
 	}
 	return t.store.apply(batch)

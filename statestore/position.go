@@ -1,10 +1,13 @@
 package statestore
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
 // ErrStale is wrapped by Position.Fresh.
@@ -17,7 +20,7 @@ type Position struct {
 	Offset int64
 	Epoch  uint64    // the last committed epoch that the checkpoint includes
 	Time   time.Time // wall time of the checkpoint, for Fresh; kept to the microsecond
-	Meta   []byte    // opaque engine data: the source positions covered
+	Meta   []byte    // opaque engine data; see Task.SetMeta
 }
 
 // Fresh returns ErrStale if replaying the changelog from p is unsafe. After the
@@ -43,6 +46,29 @@ func (t *Task) Assembling() bool {
 		}
 	}
 	return false
+}
+
+// SetMeta replaces the Meta of a partition's position, and keeps the slice. It is stored with the task's next write of any
+// kind, so it can describe the rows that eviction or an unfinished checkpoint has written ahead of the position.
+func (t *Task) SetMeta(partition int32, meta []byte) { t.meta[partition] = meta }
+
+// writeMeta adds the positions whose Meta has changed to a batch.
+func (t *Task) writeMeta(batch *pebble.Batch) error {
+	for partition, meta := range t.meta {
+		if p, ok := t.positions[partition]; ok && !bytes.Equal(p.Meta, meta) {
+			if err := t.writePosition(batch, partition, p); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// writePosition adds a position to a batch, with the partition's latest Meta.
+func (t *Task) writePosition(batch *pebble.Batch, partition int32, p Position) error {
+	p.Meta = t.meta[partition]
+	t.positions[partition] = p // if the batch fails, the store writes no more
+	return batch.Set(append(appendPartition(nil, partition), positionMark), appendPosition(nil, p), nil)
 }
 
 // The record of a position in Pebble: version(1)=1, offset(8), epoch(8),

@@ -36,6 +36,7 @@ type Task struct {
 	budget     *Budget
 	partitions []int32 // ascending
 	positions  map[int32]Position
+	meta       map[int32][]byte // see SetMeta
 	views      map[string]*View
 
 	// State of the open epoch.
@@ -65,7 +66,7 @@ type Task struct {
 
 func newTask(s *Store, b *Budget, partitions []int32) *Task {
 	return &Task{store: s, budget: b, partitions: partitions, mark: 1, leastUsed: math.MaxInt64, round: b.round.Load(),
-		positions: map[int32]Position{}, views: map[string]*View{}}
+		positions: map[int32]Position{}, meta: map[int32][]byte{}, views: map[string]*View{}}
 }
 
 // Partitions returns the task's state partitions in ascending order. Do not modify the slice.

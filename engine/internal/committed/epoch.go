@@ -30,6 +30,9 @@ type Epoch struct {
 	Number atomic.Uint64
 	Mark   string // identifies the commit: its number, and the take-over that made it
 
+	history     History
+	lastCommits []Commit // by state partition; only for a standby of a pipeline that is spread
+
 	Layout     *layout.Layout // nil if the pipeline has never been spread
 	Lockstep   *Lockstep      // nil unless the epoch is a shard's, in that layout
 	nextLayout *layout.Layout // see ChangeLayout
@@ -92,7 +95,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	for _, f := range c.plan.Stages {
 		moved = moved || c.StableName(f.Head) != names[dsl.Operator.String()][f.Head.Name].As
 	}
-	c.Names, c.loaded, c.interim = names, log.Epoch, nil
+	c.Names, c.loaded, c.interim, c.history = names, log.Epoch, nil, log.Epoch.History()
 	c.Layout, c.Lockstep, c.nextLayout = log.Layout, log.Epoch.Lockstep, nil
 	c.Fingerprints = c.presentFingerprints(log)
 	c.renamed = log.Epoch.Epoch > 0 && (!maps.EqualFunc(names, log.Epoch.Names, maps.Equal) ||

@@ -74,6 +74,7 @@ type Follower struct {
 	last Record
 
 	layout *layout.Layout
+	before History // of the splits topic's record alone
 }
 
 // NewFollower returns a follower that has read nothing yet.
@@ -95,7 +96,7 @@ func (f *Follower) Intakes(ctx context.Context) (map[*dsl.Node]plan.Intake, erro
 }
 
 // Load gives an epoch what a standby needs of the last one: a number that every shard has reached, the layout, the
-// stable names, and the changelog's extent without its ends. It fails if that epoch used another changelog.
+// stable names, the history, and the changelog's extent without its ends. It fails if that epoch used another changelog.
 func (f *Follower) Load(ctx context.Context, into *Epoch, changelogID [16]byte) error {
 	if err := f.catchUp(ctx); err != nil {
 		return err
@@ -110,8 +111,32 @@ func (f *Follower) Load(ctx context.Context, into *Epoch, changelogID [16]byte) 
 	}
 	into.Names, into.HasLedgers, into.Layout = names, last.Ledgers, f.layout
 	into.Changelog.Starts, into.Changelog.Renewed = last.Changelog.Starts, last.Changelog.Renewed
+	if err := f.loadHistory(ctx, into); err != nil {
+		return err
+	}
 	maps.Copy(into.topicIDs, last.TopicIDs)
 	return into.checkTopicID(into.plan.ChangelogTopic(), changelogID)
+}
+
+// loadHistory notes each partition's last commit as its own shard has made it, since no other shard could confirm that.
+func (f *Follower) loadHistory(ctx context.Context, into *Epoch) error {
+	if !f.layout.Spread() {
+		into.history, into.lastCommits = f.before, nil
+		return nil
+	}
+	shards, err := f.log.readShards(ctx, f.layout, nil)
+	if err != nil {
+		return err
+	}
+	into.history, into.lastCommits = f.before, nil
+	var last []Commit
+	for _, r := range shards {
+		into.history, last = into.history.joined(r.History()), append(last, f.before.joined(r.History()).last())
+	}
+	for _, shard := range f.layout.State {
+		into.lastCommits = append(into.lastCommits, last[shard])
+	}
+	return nil
 }
 
 func (f *Follower) catchUp(ctx context.Context) error {
@@ -136,8 +161,11 @@ func (f *Follower) catchUp(ctx context.Context) error {
 		return err
 	}
 	f.last = Record{}
-	if err := json.Unmarshal(f.text, &f.last); err != nil || !f.layout.Spread() {
+	if err := json.Unmarshal(f.text, &f.last); err != nil {
 		return err
+	}
+	if f.before = f.last.History(); !f.layout.Spread() {
+		return nil
 	}
 	first, err := f.log.readShard(ctx, f.layout, 0, nil) // it reads all intakes
 	if first.Epoch > 0 {

@@ -53,6 +53,7 @@ type Outcome struct {
 	began     time.Time
 	refreshed time.Time
 	changelog Extent
+	history   History
 	positions map[SplitKey]SplitState
 	marks     splitMarks        // those that change
 	handles   map[string][]byte // the latest handle of every staged sink
@@ -73,6 +74,7 @@ func (c *Epoch) Next(w Writer, attempt uint64) *Outcome {
 		Epoch: number, Mark: offsetmeta.Mark(number, attempt), last: c, w: w, began: time.Now(), refreshed: c.refreshed,
 		positions: maps.Clone(c.positions), handles: maps.Clone(c.Handles), offsets: map[client.TopicPartition]client.Committed{},
 		unfinished: c.Unfinished, closing: c.Closing, outboxes: c.Outboxes, sourceUIDs: c.sourceUIDs, marks: splitMarks{},
+		history: c.History().with(commitOf(attempt, number), c.shardCount()),
 	}
 }
 
@@ -109,11 +111,11 @@ func (o *Outcome) AddSplit(source *dsl.Node, split string, position []byte, wate
 func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	c := o.last
 	if c.interim != nil {
-		c.interim.Epoch = o.Epoch
+		c.interim.Epoch, c.interim.Terms = o.Epoch, o.history
 		return c.write(o.w, EpochKey, c.interim)
 	}
 	r := &Record{
-		Epoch: o.Epoch, Names: c.Names, Dropped: c.Dropped, Intakes: c.intakeNames(),
+		Epoch: o.Epoch, Terms: o.history, Names: c.Names, Dropped: c.Dropped, Intakes: c.intakeNames(),
 		Emitted: c.recordEmitted(watermarks), UpstreamHashes: c.upstreamHashes, Fingerprints: c.Fingerprints, Ledgers: c.HasLedgers,
 		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.handles) + o.markCount(), Unfinished: o.unfinished, Closing: o.closing,
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
@@ -162,7 +164,7 @@ func (c *Epoch) Advance(o *Outcome) {
 	c.positions, c.Handles, c.renamed, c.Mark = o.positions, o.handles, false, o.Mark
 	c.Changelog, c.refreshed, c.Unfinished, c.Closing = o.changelog, o.refreshed, o.unfinished, o.closing
 	c.advanceMarks(o)
-	c.Outboxes, c.sourceUIDs = o.outboxes, o.sourceUIDs
+	c.Outboxes, c.sourceUIDs, c.history = o.outboxes, o.sourceUIDs, o.history
 	if c.Lockstep = o.lockstep; o.layout != nil {
 		c.Layout, c.nextLayout = o.layout, nil
 	}

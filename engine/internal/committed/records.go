@@ -38,6 +38,8 @@ func splitsPartition(p *plan.Plan) client.TopicPartition {
 type Record struct {
 	Epoch   uint64           `json:"epoch"`
 	Offsets map[string]int64 `json:"offsets,omitempty"` // "topic/partition"
+	// Terms is empty in the records of earlier releases; see Record.History.
+	Terms History `json:"terms,omitempty"`
 	// Watermarks are those of the partitions in Offsets that have one, in microseconds.
 	Watermarks map[string]int64 `json:"watermarks,omitempty"`
 	// Origins holds where the pipeline has begun to read partitions, unless it was simply at offset 0.

@@ -79,6 +79,7 @@ func (o *Outcome) writeEpoch(r *Record) error {
 	if c.Layout.Spread() {
 		own := Record{Lockstep: o.lockstep}
 		own.overlay(r, true)
+		own.Terms = own.Terms.after(c.Layout.Epoch)
 		return writeTo(o.w, c.Home(), EpochKey, own)
 	}
 	if c.nextLayout != nil {
@@ -94,6 +95,7 @@ func (o *Outcome) writeEpoch(r *Record) error {
 // overlay adds what a shard has committed to the record of its layout. first is set for shard 0. What
 // describes the pipeline stays: a version that only drains a layout must still be reviewed at the cut.
 func (r *Record) overlay(shard *Record, first bool) {
+	r.Terms = r.History().joined(shard.History())
 	r.Epoch = max(r.Epoch, shard.Epoch)
 	r.Offsets, r.Watermarks = merged(r.Offsets, shard.Offsets), merged(r.Watermarks, shard.Watermarks)
 	r.TopicIDs, r.Unfinished = merged(r.TopicIDs, shard.TopicIDs), merged(r.Unfinished, shard.Unfinished)
@@ -301,6 +303,7 @@ func (l *Log) Gather(ctx context.Context, w Flusher, ended *layout.Layout, attem
 
 // writeCut writes the record of all shards as the next epoch. It returns the layout then, and the offsets to commit.
 func (l *Log) writeCut(ctx context.Context, w Flusher, cut layout.Layout, record *Record, attempt uint64) (*layout.Layout, map[client.TopicPartition]client.Committed, error) {
+	record.Terms = record.History().with(commitOf(attempt, record.Epoch+1), cut.Shards)
 	record.Epoch++
 	cut.Epoch, cut.Cut = record.Epoch, true
 	tp := splitsPartition(l.plan)

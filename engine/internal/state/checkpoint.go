@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/statestore"
 )
@@ -101,6 +102,7 @@ func (b *Backend) Checkpoint(n *dsl.Node, t *statestore.Task, epoch uint64) erro
 			return fmt.Errorf("operator %s: checkpoint: %w", n.Name, err)
 		}
 	}
+	b.nameCommits(t)
 	running := t.Checkpointing()
 	done, err := t.StepCheckpoint(checkpointSlice << b.checkpointLag.Load())
 	if err != nil {
@@ -170,7 +172,23 @@ func (k *keyedState) checkpoint(positions func(*statestore.Task) map[int32]state
 func (b *Backend) checkpointPositions(partitions []int32, epoch uint64) map[int32]statestore.Position {
 	positions := map[int32]statestore.Position{}
 	for _, part := range partitions {
-		positions[part] = statestore.Position{Offset: b.Last.Changelog.Ends[part], Epoch: epoch, Time: b.Last.Changelog.At}
+		positions[part] = statestore.Position{Offset: b.Last.Changelog.Ends[part], Epoch: epoch, Time: b.Last.Changelog.At, Meta: b.Last.LastCommit(part).Bytes()}
 	}
 	return positions
+}
+
+// nameCommits makes whatever a task writes to its disk next name the last commit. Eviction writes rows that are
+// newer than the checkpoint, and a log that lacks their commit would never overwrite them.
+func (b *Backend) nameCommits(t *statestore.Task) {
+	for _, part := range t.Partitions() {
+		t.SetMeta(part, b.Last.LastCommit(part).Bytes())
+	}
+}
+
+// commitOf returns the newest commit whose rows a partition's store may hold.
+func commitOf(pos statestore.Position) committed.Commit {
+	if c, ok := committed.ParseCommit(pos.Meta); ok {
+		return c
+	}
+	return committed.Commit{Epoch: max(pos.Epoch, 1) - 1} // of an earlier release, which may have taken the next number
 }

@@ -76,8 +76,11 @@ func TestStandbyNoticesThatItsStateIsOutdated(t *testing.T) {
 			r.must(errors.Join(s.round(t.Context()), s.review(t.Context())))
 			change(r, s)
 			active.run(1)
-			r.must(s.round(t.Context()))
-			if err := s.review(t.Context()); !errors.Is(err, errOutdated) {
+			err := s.round(t.Context())
+			if err == nil {
+				err = s.review(t.Context())
+			}
+			if !errors.Is(err, errOutdated) {
 				t.Errorf("the review ends with %v", err)
 			}
 		})

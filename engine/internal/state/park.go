@@ -67,7 +67,7 @@ func (b *Backend) unpark(ctx context.Context) (resumed bool, err error) {
 	}
 	x := b.Last.Changelog
 	for partition, at := range p.at {
-		if end := x.Ends[partition]; at.Offset != end || !b.usable(at, end, x, b.Last.Number.Load()) {
+		if end := x.Ends[partition]; at.Offset != end || !b.usable(at, end, x, b.Last.Number.Load(), b.Last.History()) {
 			return false, nil
 		}
 	}

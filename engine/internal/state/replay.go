@@ -69,7 +69,17 @@ func (r *restore) findTails(ctx context.Context) error {
 			r.next[part] = max(min(r.next[part], r.from[k][part].Offset), starts[part])
 		}
 	}
+	r.nameCommits()
 	return nil
+}
+
+// nameCommits is Backend.nameCommits for all tasks. Their checkpoints must have been checked.
+func (r *restore) nameCommits() {
+	for _, k := range r.owners {
+		for _, t := range k.tasks {
+			r.backend.nameCommits(t)
+		}
+	}
 }
 
 // positions yields the position that each operator has begun from in each partition.
@@ -179,6 +189,7 @@ func (r *restore) checkpoint() error {
 		for _, part := range t.Partitions() {
 			at := r.from[k][part]
 			at.Offset, at.Epoch = max(at.Offset, min(r.next[part], b.Last.Changelog.Ends[part])), b.Last.Number.Load()+1
+			at.Meta = b.Last.LastCommit(part).Bytes()
 			positions[part] = at
 		}
 		return positions

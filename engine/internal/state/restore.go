@@ -137,7 +137,7 @@ func (b *Backend) restoreFrom(t *statestore.Task, partition int32, logStart int6
 	if b.yield != nil && b.Last.Layout.Spread() {
 		epoch += 2 // a standby knows the slowest shard's epoch only from shard 0, and the fastest may have written this
 	}
-	if end := x.Ends[partition]; pos.Offset >= logStart && pos.Offset <= end && b.usable(pos, end, x, epoch) {
+	if end := x.Ends[partition]; pos.Offset >= logStart && pos.Offset <= end && b.usable(pos, end, x, epoch, b.Last.History()) {
 		return pos, true
 	}
 	b.Logger.Info("the changelog does not continue the checkpoint; restoring from its start", "partition", partition, "checkpoint", pos.Time)
@@ -145,14 +145,14 @@ func (b *Backend) restoreFrom(t *statestore.Task, partition int32, logStart int6
 }
 
 // usable reports whether a checkpoint is old enough and new enough to continue with the changelog
-// of an epoch. It can be too new after the log was restored from a backup. An epoch that had
-// nothing to commit checkpoints under the next number.
+// of an epoch. After the log was restored from a backup it can be too new, or of commits that the log has
+// lost and numbered again. An epoch that had nothing to commit checkpoints under the next number.
 //
 // Its age does not matter if nothing was written after it, up to the partition's end: then it has
 // missed no tombstone. One offset cannot hold both a record and its commit marker.
-func (b *Backend) usable(pos statestore.Position, end int64, x committed.Extent, epoch uint64) bool {
+func (b *Backend) usable(pos statestore.Position, end int64, x committed.Extent, epoch uint64, h committed.History) bool {
 	current := pos.Offset == end || pos.Offset == end-1 && !b.AtLeastOnce
-	return (x.Renewed == 0 || pos.Epoch > x.Renewed) && pos.Epoch <= epoch+1 && (current || pos.Fresh(time.Now(), b.Tombstones) == nil)
+	return (x.Renewed == 0 || pos.Epoch > x.Renewed) && pos.Epoch <= epoch+1 && h.Has(commitOf(pos)) && (current || pos.Fresh(time.Now(), b.Tombstones) == nil)
 }
 
 // CheckpointsCover reports whether the checkpoints hold all that the changelog has lost in the backend's partitions.
@@ -172,7 +172,7 @@ func (b *Backend) CheckpointsCover(ctx context.Context, s *committed.Survey) (co
 	if err != nil {
 		return false, err
 	}
-	covered = true
+	covered, last := true, &s.Recorded.Epoch
 	for _, k := range b.states {
 		if err := b.makeTasks(k); err != nil {
 			return false, err
@@ -182,7 +182,7 @@ func (b *Backend) CheckpointsCover(ctx context.Context, s *committed.Survey) (co
 				continue
 			}
 			pos, ok := k.tasks[k.owner[part]].Position(int32(part))
-			covered = covered && (need == 0 || ok && pos.Offset >= need && b.usable(pos, ends[part], s.Recorded.Epoch.Changelog, s.Recorded.Epoch.Epoch))
+			covered = covered && (need == 0 || ok && pos.Offset >= need && b.usable(pos, ends[part], last.Changelog, last.Epoch, last.History()))
 		}
 		k.release()
 	}

@@ -44,6 +44,7 @@ func (e directoryError) Unwrap() error { return e.error }
 //  2. A checkpoint bears the number after an epoch that it was checked against. So any later renewal of the
 //     changelog discards it.
 //  3. It writes no checkpoint once it may have missed a tombstone.
+//  4. It reads the last commit after it has chosen a round's ends, so its disk names a commit that covers its rows.
 type standby struct {
 	*Backend
 	follower *follower
@@ -97,6 +98,9 @@ func (s *standby) open(ctx context.Context) (err error) {
 	if s.ChangelogID, err = s.Log.ChangelogID(ctx); err != nil {
 		return err
 	}
+	if s.Tombstones, err = s.Log.ReadRetention(ctx); err != nil {
+		return err
+	}
 	if err := s.readEpoch(ctx); err != nil {
 		return err
 	}
@@ -126,10 +130,7 @@ func (s *standby) open(ctx context.Context) (err error) {
 }
 
 // readEpoch learns the stable names, and what checkpoints are checked against.
-func (s *standby) readEpoch(ctx context.Context) (err error) {
-	if s.Tombstones, err = s.Log.ReadRetention(ctx); err != nil {
-		return err
-	}
+func (s *standby) readEpoch(ctx context.Context) error {
 	if err := s.epochs.Load(ctx, s.Last, s.ChangelogID); err != nil {
 		return err
 	}
@@ -139,9 +140,16 @@ func (s *standby) readEpoch(ctx context.Context) (err error) {
 // checkEpoch is readEpoch for a standby that holds its partitions.
 func (s *standby) checkEpoch(ctx context.Context) error {
 	number, renewed := s.Last.Number.Load(), s.Last.Changelog.Renewed
+	var had []committed.Commit
+	for _, p := range s.Partitions {
+		had = append(had, s.Last.LastCommit(p))
+	}
 	err := s.readEpoch(ctx)
 	if s.Last.Changelog.Renewed != renewed || s.Last.Number.Load() < number || !s.sameNames(s.states) {
 		return fmt.Errorf("%w: the pipeline's state has been replaced or renamed", errOutdated)
+	}
+	if h := s.Last.History(); slices.ContainsFunc(had, func(c committed.Commit) bool { return !h.Has(c) }) {
+		return fmt.Errorf("%w: the log no longer has commits that were read", errOutdated)
 	}
 	return err
 }
@@ -180,6 +188,13 @@ func (s *standby) round(ctx context.Context) error {
 	if slices.ContainsFunc(s.Partitions, func(p int32) bool { return ends[p] < r.next[p] }) {
 		return fmt.Errorf("%w: it ends before records that were read", errOutdated)
 	}
+	if !slices.ContainsFunc(s.Partitions, func(p int32) bool { return ends[p] > r.next[p] }) {
+		return nil
+	}
+	if err := s.checkEpoch(ctx); err != nil {
+		return err
+	}
+	r.nameCommits()
 	err = s.Log.ReplayRange(ctx, s.Plan.ChangelogTopic(), slices.Clone(r.next), ends, func(partition int32, offset int64, key, value []byte) error {
 		r.next[partition] = offset + 1
 		if err := r.apply(partition, offset, key, value); err != nil || r.unevicted > 0 {
@@ -204,7 +219,10 @@ func (s *standby) reviewDue() bool {
 }
 
 // review checks that the state is still valid, and writes a checkpoint.
-func (s *standby) review(ctx context.Context) error {
+func (s *standby) review(ctx context.Context) (err error) {
+	if s.Tombstones, err = s.Log.ReadRetention(ctx); err != nil {
+		return err
+	}
 	if err := s.checkEpoch(ctx); err != nil {
 		return err
 	}
@@ -216,7 +234,7 @@ func (s *standby) review(ctx context.Context) error {
 			at.Time = s.reached
 		}
 	}
-	err := s.checkpoint()
+	err = s.checkpoint()
 	s.reviewed = time.Now()
 	return err
 }
