@@ -51,6 +51,8 @@ type Format struct {
 	OpenFile func(f File, schema *columnar.Schema, want []string, cfg spec.Config) (FileReader, error)
 	// DescribeFile returns the declaration that reads all of a file's columns.
 	DescribeFile func(File) (*columnar.Schema, error)
+	// PrintFile, if set, lets error rows show the rows of a file.
+	PrintFile func(File) (RowPrinter, error)
 	// NewFileWriter begins a file. With io.Discard it checks a sink's schema and options.
 	NewFileWriter func(w io.Writer, schema *columnar.Schema, cfg spec.Config) (FileWriter, error)
 }

@@ -26,6 +26,10 @@ type FileReader interface {
 	Close() error
 }
 
+// RowPrinter appends a row of a Container, counted from 0, as JSON. It has all the file's columns, whatever a
+// source declares. It is quickest if the rows ascend, and not safe for concurrent use.
+type RowPrinter func(dst []byte, row int64) ([]byte, error)
+
 // FileWriter writes a Container. The same rows in the same batches give the same bytes.
 type FileWriter interface {
 	// Write adds the selected rows of b, except those that it reports to rowError.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -89,6 +90,18 @@ func TestASecondRunReadsOnlyNewContainers(t *testing.T) {
 	putSettled(t, dir, "b.pq", parquetOf(t, 3))
 	r.Expect("2")
 	r.Await("replaced after it was read")
+}
+
+func TestARowIsReadAgainOnlyIfItIsTheLetters(t *testing.T) {
+	dir := t.TempDir()
+	putSettled(t, dir, "a.pq", parquetOf(t, 1, 2))
+	r := containerRun(t, dir, `file: a.pq, format: parquet, schema: {n: int64}`)
+	r.Expect("1", "2")
+	for offset, want := range map[int64]string{1: "is not the one in its letter", 2: "2", 3: "is gone"} {
+		if got := r.Redecode(offset, `{"n":2}`); len(got) != 1 || !strings.Contains(got[0], want) || (offset == 2) != (got[0] == want) {
+			t.Errorf("offset %d is %q, want %q", offset, got, want)
+		}
+	}
 }
 
 func TestFollowWaitsForAnIncompleteContainer(t *testing.T) {

@@ -129,6 +129,49 @@ func TestAnEditOrAnEmptyListingForgetsNothing(t *testing.T) {
 	expectStop(t, err, "set readers: 1")
 }
 
+// The readers share the objects by their names, so a moved one was new to another reader.
+func TestMovedObjectsStayWithTheirReaders(t *testing.T) {
+	for format, content := range map[string]func(int) []byte{
+		"parquet": func(n int) []byte { return parquetOf(t, n) },
+		"json":    func(n int) []byte { return fmt.Appendf(nil, `{"n":%d}`, n) },
+	} {
+		m := newMock(t)
+		r := newRun(t, "")
+		for i, folder := range []string{"t/", "moved/", "t/again/"} {
+			for key := range m.contents() {
+				m.put(key, nil)
+			}
+			for n := range 6 + i {
+				m.put(fmt.Sprint(folder, n), content(n))
+			}
+			r.Keys = m.verb(folder, "readers: 3") + ofNumbers + ", format: " + format
+			if got, err := r.Read(nil); err != nil || i == 0 && len(got) != 6 || i > 0 && !slices.Equal(got, []string{fmt.Sprint(5 + i)}) {
+				t.Fatalf("%s in %s: read %q and %v", format, folder, got, err)
+			}
+		}
+		if r.Expect(); len(r.Marked()) != 8 {
+			t.Errorf("the marks are %q", r.Marked())
+		}
+	}
+}
+
+// A dead letter from an object was decoded without its header and its folders.
+func TestARowOfTextIsDecodedAgainWithItsObject(t *testing.T) {
+	m := newMock(t)
+	m.put("t/k=1/a", []byte("s,n\nx,1\n"))
+	m.put("t/k=2/a", []byte("n,s\n2,y\n3,z"))
+	r := newRun(t, m.verb("t/", "")+", format: csv, schema: {k: int64, n: int64, s: string}")
+	r.Env = r.Env.WithService(connectors.RecordParts{"line"})
+	r.Expect("1 1 x 2", "2 2 y 2", "2 3 z 3")
+	if got := r.Redecode(6, "3,z"); !slices.Equal(got, []string{"2 3 z 3"}) {
+		t.Errorf("decoded as %q", got)
+	}
+	m.put("t/k=2/a", nil)
+	if got := r.Redecode(6, "3,z"); len(got) != 1 || !strings.Contains(got[0], "is gone") {
+		t.Errorf("without its object, decoded as %q", got)
+	}
+}
+
 func TestFollowFindsLateObjectsAndSharesListings(t *testing.T) {
 	m := newMock(t)
 	r := newRun(t, m.verb("t/", "follow: true, every: 100ms")+ofNumbers)

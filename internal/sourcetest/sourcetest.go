@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/redecode"
 	_ "github.com/millrace/millrace/operators/builtin" // a table needs its verb
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -227,6 +228,56 @@ func (r *Run) Await(text string) {
 	if got, err := r.Read(func([]string) bool { return strings.Contains(r.Logged(), text) }); err != nil || len(got) > 0 || !strings.Contains(r.Logged(), text) {
 		r.T.Fatalf("read %.500q and %v, and want no rows and %q in\n%s", got, err, text, r.Logged())
 	}
+}
+
+// Replay returns the rows that a replay of the first split reads, each after its offset. It opens the source
+// anew for each result, as after a crash.
+func (r *Run) Replay() (rows []string) {
+	r.T.Helper()
+	source := r.New()
+	defer source.Close()
+	splits, err := source.Splits(r.T.Context())
+	for from := []byte(nil); err == nil; {
+		var reader connectors.Reader
+		if reader, err = source.(connectors.Replayer).Replay(r.T.Context(), splits[0], from, r.positions[splits[0].ID]); err != nil {
+			break
+		}
+		got := &connectors.Read{Next: from}
+		for err == nil && (got.Batch == nil || got.Batch.Rows+len(got.Errors) == 0) {
+			got, err = reader.Read(r.T.Context())
+		}
+		if err == nil {
+			for i, row := range rowsOf(got)[:got.Batch.Rows] {
+				rows = append(rows, fmt.Sprint(got.Batch.Pos.Offset[i], ": ", row))
+			}
+			from = slices.Clone(got.Next)
+		}
+		_ = reader.Close()
+	}
+	if err != io.EOF {
+		r.T.Fatal(err)
+	}
+	return rows
+}
+
+// Redecode returns what a run that begins now makes of a dead letter of the first split.
+func (r *Run) Redecode(offset int64, raw string) []string {
+	r.T.Helper()
+	defer r.Stop()
+	err := r.start()
+	splits, _ := r.source.Splits(r.T.Context())
+	var d redecode.Decoder
+	var got *connectors.Read
+	if err == nil {
+		d, err = r.source.(redecode.Source).NewRedecoder(r.T.Context(), splits[0])
+	}
+	if err == nil {
+		got, err = d.Decode(r.T.Context(), &redecode.Record{Offset: offset, Value: []byte(raw)})
+	}
+	if err != nil {
+		r.T.Fatal(err)
+	}
+	return rowsOf(got)
 }
 
 // Extent returns what a replay of the first split would read.

@@ -34,7 +34,7 @@ func init() {
 	f := language.Format()
 	f.Kinds |= codec.Container
 	f.Magic, f.Extension = magic, ".avro"
-	f.OpenFile, f.DescribeFile, f.NewFileWriter = openFile, describeFile, newFileWriter
+	f.OpenFile, f.DescribeFile, f.PrintFile, f.NewFileWriter = openFile, describeFile, printFile, newFileWriter
 	language.Register(f)
 }
 

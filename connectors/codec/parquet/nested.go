@@ -162,6 +162,10 @@ func (a *jsonAssembler) appendLeaf(dst []byte, row *nestedRow) []byte {
 	c.at++
 	if err := c.values.fault(pick); err != nil {
 		row.fail(0, fmt.Errorf("column %s: %w", a.name, err))
+		had := len(dst)
+		dst = c.values.appendStored(dst, int(pick))
+		row.bytes += len(dst) - had
+		return dst
 	}
 	text := texts.Data[texts.Off[pick]:texts.Off[pick+1]]
 	row.bytes += len(text)

@@ -45,5 +45,6 @@ var Format = &codec.Format{
 	},
 	OpenFile:      newReader,
 	DescribeFile:  describeFile,
+	PrintFile:     printFile,
 	NewFileWriter: newWriter,
 }

@@ -1,7 +1,9 @@
 package parquet
 
 import (
+	"encoding/base64"
 	"slices"
+	"strconv"
 
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -148,6 +150,18 @@ func appendShort(out, src *columnar.Buffer, picks []int32) {
 		ends[i] = int32(at)
 	}
 	out.Data = to[:at]
+}
+
+// appendStored appends a value that has no meaning as JSON in the way that the file stores it: as a number, or
+// in a string.
+func (v *values) appendStored(dst []byte, pick int) []byte {
+	switch v.stored.Type.Kind {
+	case columnar.Int64:
+		return strconv.AppendInt(dst, v.stored.I64[pick], 10)
+	case columnar.Float64:
+		return append(strconv.AppendFloat(append(dst, '"'), v.stored.F64[pick], 'g', -1, 64), '"')
+	}
+	return append(base64.StdEncoding.AppendEncode(append(dst, '"'), bytesAt(v.stored, pick)), '"')
 }
 
 // fault returns why a value does not fit the type, or nil.

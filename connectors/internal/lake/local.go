@@ -73,7 +73,7 @@ func walk(ctx context.Context, dir, folder string, p *Pattern, depth int, found 
 		switch info, statErr := os.Stat(path); {
 		case statErr != nil:
 			err = unlessGone(statErr)
-		case info.Mode().IsRegular() && !found(Object{Key: key, Size: info.Size(), Version: versionOf(info), Modified: info.ModTime()}):
+		case info.Mode().IsRegular() && !found(objectOf(key, info)):
 			err = fs.SkipAll
 		case info.IsDir() && (depth > 0 || depth < 0 && (e.IsDir() || key == p.Prefix)): // links could lead in circles
 			err = walk(ctx, path, key+"/", p, depth-1, found)
@@ -90,6 +90,12 @@ func unlessGone(err error) error {
 		return nil
 	}
 	return err
+}
+
+func objectOf(key string, info fs.FileInfo) Object {
+	o := Object{Key: key, Size: info.Size(), Version: versionOf(info), Modified: info.ModTime()}
+	o.Inode, o.Touched = inodeOf(info)
+	return o
 }
 
 func versionOf(info fs.FileInfo) string {

@@ -50,6 +50,7 @@ type objectReader struct {
 	// The open object:
 	rows    rows // nil if there is none
 	content *watched
+	opened  identity
 	folders *folderColumns
 	path    *columnar.Constant
 
@@ -73,7 +74,7 @@ func (r *objectReader) read(ctx context.Context, o Object, until int64) (*connec
 	got, err := r.decode(ctx, o, name, until)
 	switch {
 	case err == nil:
-		r.at.name, r.at.version, r.at.progress, r.refusals = name, o.Version, r.rows.at(), 0
+		r.at.name, r.at.identity, r.at.progress, r.refusals = name, r.opened, r.rows.at(), 0
 		return got, nil
 	case err == io.EOF:
 		return nil, err
@@ -102,8 +103,8 @@ func (r *objectReader) decode(ctx context.Context, o Object, name string, until 
 	b, err := r.rows.read(until, func(number int64, raw []byte, err error) {
 		errs = append(errs, connectors.DecodeError{Offset: r.at.first + number, Raw: raw, Err: fmt.Errorf("%s:%d: %w", name, number, err)})
 	})
-	if err != nil {
-		return nil, err
+	if r.content.err != nil || err != nil { // also if only an error row's values could not be fetched
+		return nil, cmp.Or(r.content.err, err)
 	}
 	r.numbers, r.pos.Offset = b.Pos.Offset, r.pos.Offset[:0]
 	for _, number := range r.numbers {
@@ -129,16 +130,20 @@ func (r *objectReader) enter(ctx context.Context, o Object) (err error) {
 		return err
 	}
 	r.content = &watched{Content: content}
-	file := codec.File{ReaderAt: r.content, Size: o.Size}
+	file, open := codec.File{ReaderAt: r.content, Size: o.Size}, r.openText
+	if r.opened = (identity{version: o.Version}); r.format.Reads(codec.Container) {
+		end, err := withTail(r.content, o.Size)
+		if err != nil {
+			r.content.err = err
+			return err
+		}
+		file.ReaderAt, open, r.opened = end, r.openContainer, identityOf(o, checksum(end.tail))
+	}
 	if r.folders, err = r.folderColumns(o.Key, r.columnsIn(file)); err != nil || r.content.err != nil {
 		return cmp.Or(r.content.err, err)
 	}
 	path := strings.ToValidUTF8(r.store.Name(o.Key), "\uFFFD")
 	r.path = columnar.NewConstant(columnar.Type{Kind: columnar.String}, func(b *columnar.Buffer) { b.AppendString(path) })
-	open := r.openText
-	if r.format.Reads(codec.Container) {
-		open = r.openContainer
-	}
 	r.rows, err = open(file, r.folders.inside, r.want, r.at.progress)
 	return err
 }
@@ -169,9 +174,9 @@ func (r *objectReader) explain(name string, err error) error {
 	return fmt.Errorf("%s: %w", name, err)
 }
 
-// leave moves the position past its object, and returns that object's mark.
-func (r *objectReader) leave(version string) mark {
-	m := mark{first: r.at.first, rows: r.at.row, version: version}
+// leave moves the position past its object, and returns what was read of it.
+func (r *objectReader) leave() span {
+	m := span{r.at.first, r.at.row}
 	if r.rows != nil {
 		m.rows = r.rows.count()
 	} else if r.at.offset > r.at.row { // text, perhaps within a line
@@ -206,43 +211,4 @@ func (m *watched) ReadAt(p []byte, off int64) (int, error) {
 		m.err = err
 	}
 	return n, err
-}
-
-// container is the rows of a codec.Container.
-type container struct {
-	codec.FileReader
-	maxRows int
-}
-
-func (s *source) openContainer(f codec.File, schema *columnar.Schema, want []string, from progress) (rows, error) {
-	r, err := s.format.OpenFile(f, schema, want, s.in.Format.Config)
-	if err != nil {
-		return nil, err
-	}
-	return container{r, s.env.BatchRows(batchRows, 1)}, r.SeekRow(from.row)
-}
-
-func (c container) read(until int64, fail func(int64, []byte, error)) (*columnar.Batch, error) {
-	if c.Row() >= until {
-		return nil, io.EOF
-	}
-	b, err := c.Read(int(min(int64(c.maxRows), until-c.Row())), func(row int64, err error) { fail(row+1, nil, err) })
-	if err != nil {
-		return nil, err
-	}
-	for i := range b.Pos.Offset {
-		b.Pos.Offset[i]++
-	}
-	return b, nil
-}
-
-func (c container) at() progress { return progress{c.Row(), c.Row()} }
-
-func (c container) count() int64 { return c.Row() }
-
-func (c container) warning() string {
-	if w, ok := c.FileReader.(codec.Warner); ok {
-		return w.Warning()
-	}
-	return ""
 }

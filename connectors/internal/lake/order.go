@@ -31,9 +31,9 @@ func sortKey(name string) string {
 			key, rest = appendNumber(key, rest[:n]), rest[n:]
 			continue
 		}
-		n = max(1, span(rest, isAlphanumeric))
+		n = max(1, leading(rest, isAlphanumeric))
 		for word := rest[:n]; word != ""; {
-			if digits := span(word, isDigit); digits > 0 {
+			if digits := leading(word, isDigit); digits > 0 {
 				key, word = appendNumber(key, word[:digits]), word[digits:]
 			} else {
 				key, word = append(key, word[0]), word[1:]
@@ -53,17 +53,17 @@ func appendNumber(key []byte, digits string) []byte {
 // number, although only some of its digits are decimal.
 func idLength(text string) int {
 	const uuid, ulid = 36, 26
-	switch word := span(text, isAlphanumeric); {
-	case len(text) >= uuid && text[8] == '-' && text[23] == '-' && span(text, func(c byte) bool { return isHex(c) || c == '-' }) >= uuid && strings.Count(text[:uuid], "-") == 4:
+	switch word := leading(text, isAlphanumeric); {
+	case len(text) >= uuid && text[8] == '-' && text[23] == '-' && leading(text, func(c byte) bool { return isHex(c) || c == '-' }) >= uuid && strings.Count(text[:uuid], "-") == 4:
 		return uuid
-	case word >= 8 && span(text, isHex) == word, word == ulid && text[0] == '0':
+	case word >= 8 && leading(text, isHex) == word, word == ulid && text[0] == '0':
 		return word
 	}
 	return 0
 }
 
-// span counts the bytes at the start of text that are of a class.
-func span(text string, is func(byte) bool) (n int) {
+// leading counts the bytes at the start of text that are of a class.
+func leading(text string, is func(byte) bool) (n int) {
 	for n < len(text) && is(text[n]) {
 		n++
 	}

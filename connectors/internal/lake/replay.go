@@ -3,6 +3,7 @@ package lake
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -12,49 +13,83 @@ import (
 	"github.com/millrace/millrace/connectors"
 )
 
-// passage is the part of an object that a split has read.
+// passage is a span of an object that a split has read.
 type passage struct {
 	Object
-	first int64 // see position
-	until int64
+	span
+	from  int64 // the rows before it
+	until int64 // see rows.read
 }
 
-// history returns what a split had read at a position and the store still holds, in the order of reading.
+// holds reports whether a row with an offset of the split was read in the passage.
+func (p passage) holds(offset int64) bool { return p.first+p.from < offset && offset <= p.first+p.rows }
+
+// passagesOf returns what the split has read of an object, which it knows by a name.
+func (m *memory) passagesOf(name string, o Object) (passages []passage) {
+	finished, marked := m.marks[name]
+	spans, last := finished.earlier, passage{Object: o, span: finished.span, until: toTheEnd}
+	switch {
+	case name == m.at.name:
+		spans, last.span, last.until = finished.spansBefore(m.at.first), span{m.at.first, m.at.row}, m.at.offset
+	case !marked:
+		return nil
+	case finished.size > 0: // a container may have grown
+		last.until = last.rows
+	}
+	for _, s := range spans {
+		passages, last.from = append(passages, passage{o, s, last.from, s.rows}), s.rows
+	}
+	return append(passages, last)
+}
+
+// locate returns what a split has read and the store still holds, in the order of reading, and the names by which
+// the split knows those objects.
+func (s *source) locate(ctx context.Context, split string, m *memory) (passages []passage, names map[string]bool, err error) {
+	objects, err := s.list(ctx, time.Now())
+	if err != nil {
+		return nil, nil, err
+	}
+	findings, err := s.recognize(ctx, objects, split, m, false)
+	if errors.Is(err, ErrChanged) {
+		err = connectors.Transient(err)
+	}
+	names = map[string]bool{}
+	for _, f := range findings {
+		if f.was.split == split && (f.verdict == same || f.verdict == grown) {
+			passages, names[f.was.name] = append(passages, m.passagesOf(f.was.name, f.Object)...), true
+		}
+	}
+	slices.SortStableFunc(passages, func(a, b passage) int { return cmp.Compare(a.first+a.from, b.first+b.from) })
+	return passages, names, err
+}
+
+// history returns the passages of a split up to a position.
 func (s *source) history(ctx context.Context, split connectors.Split, until []byte) (passages []passage, e connectors.Extent, err error) {
 	end, marks, err := s.resume(split, until)
 	if err != nil {
 		return nil, e, fmt.Errorf("%w: %w", connectors.ErrNoReplay, err)
 	}
-	objects, err := s.list(ctx, time.Now())
+	passages, found, err := s.locate(ctx, split.ID, &memory{marks, end})
 	if err != nil {
 		return nil, e, err
 	}
 	e.Ended = !s.follow && until != nil && end.name == ""
-	for _, o := range objects {
-		name := s.store.Name(o.Key)
-		switch m, finished := marks[name]; {
-		case finished && m.version == o.Version:
-			passages, e.Rows = append(passages, passage{o, m.first, toTheEnd}), e.Rows+m.rows
-		case name == end.name && o.Version == end.version:
-			passages, e.Rows = append(passages, passage{o, end.first, end.offset}), e.Rows+end.row
-		}
+	for _, p := range passages {
+		e.Rows += p.rows - p.from
 	}
 	if e.Deleted = end.first + end.row - e.Rows; e.Deleted > 0 {
-		e.Missing = s.missing(marks, end, passages)
+		e.Missing = s.missing(marks, end, found)
 	}
-	slices.SortStableFunc(passages, func(a, b passage) int { return cmp.Compare(a.first, b.first) })
 	return passages, e, nil
 }
 
-// missing names objects that were read and are not among the passages. A run forgets those that it finds gone.
-func (s *source) missing(marks map[string]mark, end position, passages []passage) string {
+// missing names objects that were read and not found. A run forgets those that it finds gone.
+func (s *source) missing(marks map[string]mark, end position, found map[string]bool) string {
 	gone := maps.Clone(marks)
 	if end.name != "" {
 		gone[end.name] = mark{}
 	}
-	for _, p := range passages {
-		delete(gone, s.store.Name(p.Key))
-	}
+	maps.DeleteFunc(gone, func(name string, _ mark) bool { return found[name] })
 	switch names := slices.Sorted(maps.Keys(gone)); len(names) {
 	case 0:
 		return "what earlier runs read from " + s.name() + " and then found removed"
@@ -108,7 +143,7 @@ func (s *source) Replay(ctx context.Context, split connectors.Split, from, until
 		return nil, err
 	}
 	passages = slices.DeleteFunc(passages, func(p passage) bool {
-		return p.first < at.first || p.first == at.first && at.name != "" && at.name != s.store.Name(p.Key)
+		return p.first+p.from < at.first+at.row && (p.first != at.first || at.name != s.store.Name(p.Key))
 	})
 	return s.start(ctx, at.append(nil), &replayReader{newObjectReader(s, split, at), passages}), nil
 }
@@ -122,8 +157,8 @@ type replayReader struct {
 func (r *replayReader) step(ctx context.Context) (*connectors.Read, error) {
 	for ; len(r.passages) > 0; r.passages = r.passages[1:] {
 		p := r.passages[0]
-		if r.at.first != p.first {
-			r.at = position{first: p.first}
+		if r.at.first != p.first || r.at.name != r.store.Name(p.Key) {
+			r.at = position{first: p.first, progress: progress{p.from, p.from}}
 		}
 		got, err := r.read(ctx, p.Object, p.until)
 		if err == nil {
@@ -132,7 +167,7 @@ func (r *replayReader) step(ctx context.Context) (*connectors.Read, error) {
 		if err != io.EOF {
 			return got, err
 		}
-		r.leave("")
+		r.leave()
 	}
 	return nil, io.EOF
 }

@@ -88,7 +88,11 @@ type source struct {
 	logger  *slog.Logger
 
 	mu    sync.Mutex
-	marks map[string]map[string][]byte // guarded by mu; by split
+	marks map[string]map[string][]byte // guarded by mu; as committed, by split
+	// memories is guarded by mu, and has the splits that were opened. A split's reader is the only one to change its own.
+	memories   map[string]*memory
+	sums       map[sumKey]int64      // guarded by mu
+	redecoders map[string]*redecoder // guarded by mu; the latest of each split
 
 	// The splits share their listings. Whoever holds the token may use these.
 	token    chan struct{}
@@ -102,7 +106,8 @@ func (p *sourcePlan) open(env connectors.Env, want []string) (*source, error) {
 		return nil, err
 	}
 	return &source{sourcePlan: p, store: store, pattern: pattern, env: env, want: want, logger: cmp.Or(env.Logger, slog.New(slog.DiscardHandler)),
-		marks: map[string]map[string][]byte{}, token: make(chan struct{}, 1)}, nil
+		marks: map[string]map[string][]byte{}, memories: map[string]*memory{}, sums: map[sumKey]int64{}, redecoders: map[string]*redecoder{},
+		token: make(chan struct{}, 1)}, nil
 }
 
 // Splits implements connectors.Source.
@@ -148,11 +153,22 @@ func (s *source) Open(ctx context.Context, split connectors.Split, pos []byte) (
 	if err != nil {
 		return nil, err
 	}
-	return s.start(ctx, at.append(nil), newStreamReader(s, split, at, marks, pos == nil)), nil
+	m := &memory{marks, at}
+	s.mu.Lock()
+	s.memories[split.ID] = m
+	s.mu.Unlock()
+	return findingReader{s.start(ctx, at.append(nil), newStreamReader(s, split, m, pos == nil)), s, m}, nil
 }
 
 // Close implements connectors.Source.
-func (s *source) Close() error { return s.store.Close() }
+func (s *source) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range s.redecoders {
+		_ = d.Close() // it has only read
+	}
+	return s.store.Close()
+}
 
 // list returns the objects that match, from a listing that began after since. They are sorted, which a
 // store's listing need not be. An empty object has no rows, and may be a file that is about to be written.

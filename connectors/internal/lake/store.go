@@ -21,6 +21,9 @@ type Object struct {
 	Size     int64
 	Version  string // changes with the content
 	Modified time.Time
+	// A file also has an inode, which a rename keeps, and the time of that inode's last change in nanoseconds,
+	// which no program can set back. They are 0 if unknown.
+	Inode, Touched int64
 }
 
 // Store is where a source reads. Its methods may be called concurrently.

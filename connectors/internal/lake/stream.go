@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,17 +13,18 @@ import (
 	"github.com/millrace/millrace/connectors"
 )
 
-// streamReader reads each object of its split once, in the order of the keys within a listing.
+// streamReader reads each object of its split once, in the order of the names within a listing.
 //
 //  1. An object is finished once it has a mark, whatever its key or age. So one that appears late is read.
 //  2. A mark is committed with the position after its object's last row.
-//  3. A mark is dropped when a listing lacks its object, unless that listing is empty: a volume that is not
+//  3. A mark follows its object to another name, and stays with its split; see recognize.
+//  4. A mark is dropped when a listing lacks its object, unless that listing is empty: a volume that is not
 //     mounted must not make the split read everything again.
 type streamReader struct {
 	objectReader
 	split    connectors.Split
 	firstRun bool
-	marks    map[string]mark
+	memory   *memory
 	changed  []connectors.Mark // since the last result
 
 	queue   []Object
@@ -33,8 +35,8 @@ type streamReader struct {
 	noticed map[string]string // by name, the version that a warning was about
 }
 
-func newStreamReader(s *source, split connectors.Split, at position, marks map[string]mark, firstRun bool) *streamReader {
-	return &streamReader{objectReader: newObjectReader(s, split, at), split: split, marks: marks, firstRun: firstRun,
+func newStreamReader(s *source, split connectors.Split, m *memory, firstRun bool) *streamReader {
+	return &streamReader{objectReader: newObjectReader(s, split, m.at), split: split, memory: m, firstRun: firstRun,
 		since: time.Now(), noticed: map[string]string{}}
 }
 
@@ -46,7 +48,7 @@ func (r *streamReader) step(ctx context.Context) (*connectors.Read, error) {
 	}
 	for ; len(r.queue) > 0; r.queue = r.queue[1:] {
 		o := r.queue[0]
-		got, err := r.read(ctx, o, toTheEnd)
+		got, err := r.readOn(ctx, o)
 		switch {
 		case err == nil:
 			return r.report(got), nil
@@ -68,15 +70,46 @@ func (r *streamReader) step(ctx context.Context) (*connectors.Read, error) {
 	return nil, pause(ctx)
 }
 
+// readOn reads the next rows of an object. If it has grown, those follow the rows that its mark counts.
+func (r *streamReader) readOn(ctx context.Context, o Object) (*connectors.Read, error) {
+	if r.at.name == "" {
+		r.at.skip(r.memory.marks[r.store.Name(o.Key)].rows)
+	}
+	got, err := r.read(ctx, o, toTheEnd)
+	if err != nil && err != io.EOF && r.at.name == "" {
+		r.at.skip(0)
+	}
+	return got, err
+}
+
 func (r *streamReader) report(got *connectors.Read) *connectors.Read {
+	r.mu.Lock()
+	r.memory.at = r.at
+	r.mu.Unlock()
 	got.Next, got.Marks, r.changed, r.atEnd = r.at.append(nil), r.changed, nil, got.AtEnd
 	return got
 }
 
 func (r *streamReader) finish(o Object) {
-	name, m := r.store.Name(o.Key), r.leave(o.Version)
-	r.marks[name], r.changed = m, append(r.changed, connectors.Mark{Key: name, Value: m.bytes()})
+	name, m := r.store.Name(o.Key), mark{identity: r.opened}
+	m.span = r.leave()
+	m.earlier = r.memory.marks[name].spansBefore(m.first)
+	r.remember(nil, map[string]mark{name: m})
 	delete(r.noticed, name)
+}
+
+// remember drops and then sets marks. Other splits see them change at once, along with the position.
+func (r *streamReader) remember(drop []string, set map[string]mark) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.memory.at = r.at
+	for _, name := range drop {
+		delete(r.memory.marks, name)
+		r.changed = append(r.changed, connectors.Mark{Key: name})
+	}
+	for name, m := range set {
+		r.memory.marks[name], r.changed = m, append(r.changed, connectors.Mark{Key: name, Value: m.bytes()})
+	}
 }
 
 // mayBeIncomplete reports whether an object that could not be opened is left until it changes.
@@ -89,7 +122,7 @@ func (r *streamReader) mayBeIncomplete(o Object, err error) bool {
 	return true
 }
 
-// refresh queues the objects that have no mark.
+// refresh queues the objects that have rows to read.
 func (r *streamReader) refresh(ctx context.Context) error {
 	objects, err := r.list(ctx, r.since)
 	if err != nil {
@@ -98,7 +131,7 @@ func (r *streamReader) refresh(ctx context.Context) error {
 	if len(objects) == 0 {
 		err = r.foundNothing()
 	} else {
-		err = r.compare(objects)
+		err = r.compare(ctx, objects)
 	}
 	if err == nil {
 		r.listed, r.since, r.due = true, time.Now(), time.Now().Add(r.Every)
@@ -118,52 +151,90 @@ func (r *streamReader) foundNothing() error {
 	return nil
 }
 
-func (r *streamReader) compare(objects []Object) error {
-	var queue []Object
-	present := map[string]bool{}
-	for _, o := range objects {
-		name := r.store.Name(o.Key)
-		if !r.owns(r.split, name) {
-			continue
+func (r *streamReader) compare(ctx context.Context, objects []Object) error {
+	findings, err := r.recognize(ctx, objects, r.split.ID, r.memory, r.follow)
+	if err != nil {
+		return err
+	}
+	own := slices.DeleteFunc(findings, func(f finding) bool {
+		if f.verdict == unknown {
+			return !r.owns(r.split, r.store.Name(f.Key))
 		}
-		present[name] = true
-		switch m, finished := r.marks[name]; {
-		case name == r.at.name && o.Version != r.at.version:
-			return &connectors.SetupError{Problem: fmt.Sprintf("%s was replaced after a part of it was read", name),
-				Fix: "restore it; or rename it, to read the new one from its start; or remove it"}
-		case name == r.at.name:
-			queue = slices.Insert(queue, 0, o)
-		case r.noticed[name] == o.Version:
-		case finished && m.version != o.Version:
-			r.noticed[name] = o.Version
-			r.logger.Warn("a file was replaced after it was read, and is not read again; give new data a new name", "file", name)
-		case !finished && !(r.follow && r.unsettled(o)):
-			queue = append(queue, o)
+		return f.was.split != r.split.ID
+	})
+	open := slices.IndexFunc(own, func(f finding) bool { return r.at.name != "" && f.was.name == r.at.name })
+	switch {
+	case open < 0 && r.at.name != "":
+		r.logger.Warn("a file is gone that was not read to its end; its remaining rows are lost", "file", r.at.name, "rows_read", r.at.row)
+		r.leave()
+		r.atEnd = false
+	case open < 0:
+	case own[open].verdict == undecided:
+		return nil // no other object can be read before it
+	case own[open].verdict == replaced:
+		return &connectors.SetupError{Problem: fmt.Sprintf("%s was replaced after a part of it was read", r.at.name),
+			Fix: "restore it; or rename it, to read the new one from its start; or remove it"}
+	default:
+		r.at.name, r.at.identity, r.queue = r.store.Name(own[open].Key), own[open].now, []Object{own[open].Object}
+	}
+	r.moveMarks(own)
+	listed := map[string]bool{}
+	for i, f := range own {
+		if listed[r.store.Name(f.Key)] = true; i != open && r.isDue(f) {
+			r.queue = append(r.queue, f.Object)
 		}
 	}
-	r.queue = queue
-	r.forget(present)
+	maps.DeleteFunc(r.noticed, func(name, _ string) bool { return !listed[name] })
 	return nil
 }
 
-// forget drops what is known about objects that are gone. Marks outside the pattern stay, since an edit
-// may widen it again.
-func (r *streamReader) forget(present map[string]bool) {
-	if r.at.name != "" && !present[r.at.name] {
-		r.logger.Warn("a file is gone that was not read to its end; its remaining rows are lost", "file", r.at.name, "rows_read", r.at.row)
-		r.leave("")
-		r.atEnd = false
+// isDue reports whether an object has rows that can be read now. It warns once of rows that never will be.
+func (r *streamReader) isDue(f finding) bool {
+	switch name := r.store.Name(f.Key); {
+	case f.verdict == same || f.verdict == undecided || r.noticed[name] == f.Version:
+		return false
+	case f.verdict == replaced || f.verdict == grown && len(r.memory.marks[name].earlier) >= maxSpans:
+		r.noticed[name] = f.Version
+		r.logger.Warn("a file was replaced after it was read, and is not read again; give new data a new name", "file", name)
+		return false
 	}
-	for name := range r.marks {
-		if !present[name] && r.matches(name) {
-			delete(r.marks, name)
-			r.changed = append(r.changed, connectors.Mark{Key: name})
+	return !(r.follow && r.unsettled(f.Object))
+}
+
+// moveMarks updates the marks of the objects that were found, and drops those of the others. Marks outside the
+// pattern stay, since an edit may widen it again.
+func (r *streamReader) moveMarks(findings []finding) {
+	var drop []string
+	var copies []finding // nothing but their content shows that they were read
+	set, found := map[string]mark{}, map[string]bool{}
+	for _, f := range findings {
+		name := r.store.Name(f.Key)
+		found[f.was.name] = true
+		if f.verdict != same && f.verdict != grown || name == f.was.name && f.now == f.was.identity {
+			continue
+		}
+		if f.verdict == same && (f.Version != f.was.version || name != f.was.name && (f.Inode == 0 || f.Inode != f.was.inode)) {
+			copies = append(copies, f)
+		}
+		m, marked := r.memory.marks[f.was.name]
+		if !marked {
+			continue // it is being read
+		}
+		if m.identity == f.was.identity {
+			m.identity = f.now
+		}
+		if set[name] = m; name != f.was.name {
+			drop = append(drop, f.was.name)
 		}
 	}
-	for name := range r.noticed {
-		if !present[name] {
-			delete(r.noticed, name)
+	for name := range r.memory.marks {
+		if !found[name] && r.matches(name) {
+			drop = append(drop, name)
 		}
+	}
+	if r.remember(drop, set); len(copies) > 0 {
+		r.logger.Warn("files with another name or time match those that were read, and are not read again",
+			"files", len(copies), "file", r.store.Name(copies[0].Key), "read_as", copies[0].was.name)
 	}
 }
 

@@ -80,7 +80,7 @@ func (r *tableReader) advance(ctx context.Context) (*connectors.Read, error) {
 		if got, err := r.read(ctx, r.queue[0], toTheEnd); err != io.EOF {
 			return got, err
 		}
-		r.leave("")
+		r.leave()
 	}
 	if r.canWait() {
 		if now, err := r.list(ctx, time.Now()); err != nil {
@@ -90,7 +90,7 @@ func (r *tableReader) advance(ctx context.Context) (*connectors.Read, error) {
 		}
 	}
 	r.done, r.fingerprint, r.warned = r.fingerprint, "", ""
-	r.next = position{readers: 1, version: r.done}.append(nil)
+	r.next = position{readers: 1, identity: identity{version: r.done}}.append(nil)
 	return &connectors.Read{Complete: r.reading, AtEnd: true}, nil
 }
 

@@ -1,0 +1,133 @@
+package lake
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sort"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/redecode"
+)
+
+// maxPassedRows is how many rows a redecoder decodes and discards rather than seek.
+const maxPassedRows = 100_000
+
+var errObjectGone = errors.New("the record cannot be replayed, because the file that it was read from is gone or was replaced")
+
+// redecoder decodes the records of dead letters. A row of a container is read from its file again, since its JSON
+// would not convert to the columns as the stored values do. A row of text only needs its object's header and key.
+type redecoder struct {
+	objectReader
+	split    connectors.Split
+	passages []passage
+	object   Object // the open one
+}
+
+// NewRedecoder implements redecode.Source. It ends the split's previous decoder.
+func (s *source) NewRedecoder(ctx context.Context, split connectors.Split) (redecode.Decoder, error) {
+	d := &redecoder{objectReader: newObjectReader(s, split, position{}), split: split}
+	s.mu.Lock()
+	m, previous := s.memories[split.ID], s.redecoders[split.ID]
+	s.redecoders[split.ID] = d
+	s.mu.Unlock()
+	if previous != nil {
+		_ = previous.Close() // it has only read
+	}
+	if m == nil {
+		return d, nil
+	}
+	var err error
+	d.passages, _, err = s.locate(ctx, split.ID, m) // the split's reader waits until all records have entered
+	return d, err
+}
+
+// Decode implements redecode.Decoder.
+func (d *redecoder) Decode(ctx context.Context, r *redecode.Record) (*connectors.Read, error) {
+	read, err := d.decodeRecord(ctx, r)
+	switch {
+	case err == nil:
+		return read, nil
+	case errors.Is(err, connectors.ErrTransient) || ctx.Err() != nil:
+		return nil, err
+	}
+	return &connectors.Read{Errors: []connectors.DecodeError{{Offset: r.Offset, Raw: r.Value, Err: err}}}, nil
+}
+
+func (d *redecoder) decodeRecord(ctx context.Context, r *redecode.Record) (*connectors.Read, error) {
+	i := sort.Search(len(d.passages), func(i int) bool { return d.passages[i].first+d.passages[i].rows >= r.Offset })
+	found := i < len(d.passages) && d.passages[i].holds(r.Offset)
+	switch inContainer := d.format.Reads(codec.Container); {
+	case found && inContainer:
+		return d.readAgain(ctx, d.passages[i], r)
+	case found:
+		return d.decodeText(ctx, d.passages[i], r)
+	case inContainer:
+		return nil, errObjectGone
+	}
+	decoder, err := d.format.Decoder(d.schema, d.want, d.in.Key, d.in.Format.Config)
+	if err != nil {
+		return nil, err
+	}
+	if redecode.NeedsHead(decoder) || len(d.env.Record()) > 0 {
+		return nil, errObjectGone
+	}
+	return (&redecode.Text{Source: d.in.Name, Split: d.split, Format: decoder}).Decode(ctx, r)
+}
+
+// openAt opens the object of a passage after some rows.
+func (d *redecoder) openAt(ctx context.Context, p passage, rows int64) error {
+	_ = d.Close() // it was only read
+	d.object, d.at = p.Object, position{progress: progress{rows, rows}}
+	err := d.enter(ctx, p.Object)
+	if err != nil {
+		err = d.explain(d.store.Name(p.Key), err)
+		_ = d.Close()
+	}
+	return err
+}
+
+func (d *redecoder) readAgain(ctx context.Context, p passage, r *redecode.Record) (read *connectors.Read, err error) {
+	number := r.Offset - p.first
+	if d.rows == nil || d.object != p.Object || d.at.row >= number || number-d.at.row > maxPassedRows {
+		err = d.openAt(ctx, p, number-1)
+	}
+	for d.at.first = p.first; err == nil && d.at.row < number-1; {
+		_, err = d.read(ctx, p.Object, number-1)
+	}
+	if err == nil {
+		read, err = d.read(ctx, p.Object, number)
+	}
+	if err == io.EOF {
+		return nil, errObjectGone
+	} else if err != nil {
+		return nil, err
+	}
+	if raw := d.rows.(container).raws.get(number); d.content.err != nil {
+		return nil, errors.Join(d.content.err, d.Close())
+	} else if !bytes.HasPrefix(raw, r.Value) {
+		return nil, fmt.Errorf("the record cannot be replayed, because row %d of %s is not the one in its letter", number, d.at.name)
+	}
+	return read, nil
+}
+
+func (d *redecoder) decodeText(ctx context.Context, p passage, r *redecode.Record) (*connectors.Read, error) {
+	if d.rows == nil || d.object != p.Object {
+		if err := d.openAt(ctx, p, 0); err != nil {
+			return nil, err
+		}
+	}
+	read, err := (&redecode.Text{Source: d.in.Name, Split: d.split, Format: d.rows.(*text).decoder}).Decode(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	d.numbers = slices.Repeat([]int64{r.Offset - p.first}, read.Batch.Rows)
+	read.Batch, read.Record = d.folders.complete(read.Batch), d.record(nil)
+	return read, nil
+}
+
+var _ redecode.Source = (*source)(nil)
