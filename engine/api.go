@@ -21,6 +21,8 @@ type (
 	EdgeStats = monitor.EdgeStats
 	// Lag is the input that a pipeline has not committed yet.
 	Lag = monitor.Lag
+	// Loss is the rows or results that one node has lost for one reason.
+	Loss = monitor.Loss
 	// Remote is what a connector has reported of the system behind it.
 	Remote = monitor.Remote
 	// Histogram is a distribution of durations, in the form that Prometheus uses.

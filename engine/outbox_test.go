@@ -343,7 +343,7 @@ func TestTargetRejectsRows(t *testing.T) {
 
 	w = s.start(strings.Replace(remoteFile(""), "from: s,", "from: s, on_error: fail,", 1), Options{})
 	s.add(130, 15)
-	if err := w.wait(); !errors.As(err, new(*RowFailure)) || !strings.Contains(err.Error(), "the target has the other rows") {
+	if err := w.wait(); !errors.As(err, new(*RowFailure)) || !strings.Contains(err.Error(), "the row waits") {
 		t.Fatalf("with on_error: fail the run ends with %v", err)
 	}
 	w = s.start(remoteFile(""), Options{}) // the delivery is still open

@@ -1,6 +1,7 @@
 package operators
 
 import (
+	"maps"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ func (c *Counter) Add(n int64) { c.n.Add(max(n, 0)) }
 type Counters struct {
 	mu     sync.Mutex
 	byName map[string]*Counter // guarded by mu
+	losses map[string]string   // guarded by mu; the texts of those that count losses
 }
 
 // maxCounters bounds a node's series of metrics, should names ever come from rows.
@@ -40,6 +42,32 @@ func (c *Counters) Named(name string) *Counter {
 		c.byName[strings.Clone(name)] = &Counter{}
 	}
 	return c.byName[name]
+}
+
+// Loss is Counter for rows or results that the operator gives up, for example at a limit. The run's output, the
+// pipeline's status and the console name the loss once its epoch has committed. text says why, and what to do.
+func (c *Context) Loss(name, text string) *Counter {
+	counter, all := c.Counter(name), c.Counters
+	if all == nil {
+		return counter
+	}
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.losses == nil {
+		all.losses = map[string]string{}
+	}
+	if all.byName[name] != counter {
+		name = "other"
+	}
+	all.losses[name] = text
+	return counter
+}
+
+// Losses returns the text of each counter that Context.Loss has named.
+func (c *Counters) Losses() map[string]string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.losses)
 }
 
 // Values returns each counter's value.

@@ -36,6 +36,7 @@ type Pipeline struct {
 	LastCommit  time.Time     `json:"last_commit,omitzero"`
 	Late        *int64        `json:"late,omitempty"`
 	Errors      *int64        `json:"errors,omitempty"`
+	Losses      []Loss        `json:"losses,omitempty"`
 	History     []Point       `json:"history"`
 	Nodes       []Node        `json:"nodes,omitempty"`
 	Edges       []Edge        `json:"edges,omitempty"`
@@ -48,6 +49,17 @@ type LastError struct {
 	Worker  string    `json:"worker,omitempty"`
 	At      time.Time `json:"at,omitzero"`
 	Refused bool      `json:"refused,omitempty"`
+}
+
+// Loss is the JSON of an engine.Loss.
+type Loss struct {
+	Node    string    `json:"node"`
+	Kind    string    `json:"kind"`
+	Rows    int64     `json:"rows,omitempty"`
+	Text    string    `json:"text"` // with the node and the number
+	First   time.Time `json:"first"`
+	Last    time.Time `json:"last"`
+	Serious time.Time `json:"serious,omitzero"`
 }
 
 // Pause is the JSON of an engine.PauseInfo.
@@ -114,7 +126,7 @@ type Edge struct {
 func Of(name string, o engine.Overview) Pipeline {
 	p := Pipeline{
 		Name: name, State: o.Status, Epoch: o.Epoch, LastCommit: Time(o.LastCommit), Watermark: Time(o.Watermark),
-		History: []Point{}, Sharing: SharingOf(o), Since: Time(o.Since), Version: o.Version, Warning: o.Warning,
+		History: []Point{}, Sharing: SharingOf(o), Since: Time(o.Since), Version: o.Version, Warning: o.Warning, Losses: LossesOf(o.Losses),
 	}
 	if e := o.LastError; e.Text != "" {
 		p.LastError = &LastError{e.Text, e.Worker, Time(e.At), e.Refused}
@@ -133,6 +145,14 @@ func Of(name string, o engine.Overview) Pipeline {
 		}
 	}
 	return p
+}
+
+// LossesOf returns the JSON of losses.
+func LossesOf(losses []engine.Loss) (all []Loss) {
+	for _, l := range losses {
+		all = append(all, Loss{NodeID(l.NodeKind, l.Node), l.Kind, l.Rows, l.String(), Time(l.First), Time(l.Last), Time(l.Serious)})
+	}
+	return all
 }
 
 // NodeOf returns a node's counters, without rates and errors.

@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/pipeview"
 	"github.com/millrace/millrace/internal/style"
 )
 
@@ -124,6 +125,11 @@ func writeSummary(w io.Writer, g *dsl.Graph, s engine.Stats, took time.Duration,
 				n.Name, term.Quantity(n.Outdated, "row"))
 		}
 	}
+	for _, l := range s.Losses { // a warning has given the reason
+		if l.Kind != "late" && l.Kind != "failed" && l.Rows > 0 {
+			fmt.Fprintf(w, "%s %s lost %s (%s)\n", l.NodeKind, l.Node, term.Quantity(l.Rows, "row"), l.Kind)
+		}
+	}
 	for _, reason := range why {
 		fmt.Fprintln(w, reason)
 	}
@@ -153,5 +159,6 @@ func logSummary(t *term.Terminal, g *dsl.Graph, s engine.Stats, took time.Durati
 		notes = append(notes, g.Hide(reason))
 	}
 	t.Notify("summary", "summary of "+g.Name, "pipeline", g.Name, "rows_in", s.RowsIn, "rows_out", s.RowsOut,
-		"late", s.Late, "errors", s.Errors, "epochs", s.Commits, "seconds", took.Seconds(), "nodes", nodes, "notes", notes)
+		"late", s.Late, "errors", s.Errors, "epochs", s.Commits, "seconds", took.Seconds(), "nodes", nodes, "notes", notes,
+		"losses", append([]pipeview.Loss{}, pipeview.LossesOf(s.Losses)...))
 }

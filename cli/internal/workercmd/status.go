@@ -144,7 +144,7 @@ func headline(p pipeview.Pipeline) string {
 // hasLastError reports whether the pipeline's present error is also its last one.
 func hasLastError(p pipeview.Pipeline) bool { return p.LastError != nil && p.LastError.Text == p.Error }
 
-// stateNotes returns since when the pipeline has its state, its counters, its pause and its last error.
+// stateNotes returns since when the pipeline has its state, its counters and losses, its pause and its last error.
 func stateNotes(p pipeview.Pipeline) (lines []string) {
 	if !p.Since.IsZero() {
 		since := "since"
@@ -155,6 +155,9 @@ func stateNotes(p pipeview.Pipeline) (lines []string) {
 	}
 	if p.RowsOut != nil {
 		lines = append(lines, fmt.Sprintf("rows: %s in, %s out, %s late, %s failed", count(p.RowsIn), count(p.RowsOut), count(p.Late), count(p.Errors)))
+	}
+	for _, l := range p.Losses {
+		lines = append(lines, fmt.Sprintf("%s (since %s, last %s ago)", l.Text, l.First.Format(time.RFC3339), age(l.Last)))
 	}
 	if p.Pause != nil {
 		lines = append(lines, pauseNote(p))

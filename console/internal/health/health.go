@@ -20,6 +20,7 @@ type Report struct {
 	Checked  time.Time `json:"checked"`
 	Problems []Problem `json:"problems"` // worst first
 	Paused   []Paused  `json:"paused"`
+	Losses   []Loss    `json:"losses"` // those that are no problem
 	// Unchecked says what the check could not see. Only without it does an empty Problems mean that all is well.
 	Unchecked []string       `json:"unchecked"`
 	Nodes     map[string]int `json:"nodes"`     // how many are in each state
@@ -61,7 +62,7 @@ func Routes(all *pipelines.Resource) []api.Route {
 }
 
 func check(ctx context.Context, r *api.Request, all *pipelines.Resource, seen *memory) *Report {
-	report := &Report{Problems: []Problem{}, Paused: []Paused{}, Unchecked: []string{}, Nodes: map[string]int{}, Pipelines: map[string]int{}}
+	report := &Report{Problems: []Problem{}, Paused: []Paused{}, Losses: []Loss{}, Unchecked: []string{}, Nodes: map[string]int{}, Pipelines: map[string]int{}}
 	var list pipelines.List
 	var asking sync.WaitGroup
 	listing, stopListing := context.WithCancel(ctx)

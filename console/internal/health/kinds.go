@@ -19,6 +19,7 @@ const (
 	waiting        = "pipeline_waiting"
 	refused        = "version_refused"
 	lagging        = "pipeline_lagging"
+	losing         = "rows_lost"
 	other          = "other"
 )
 
@@ -65,6 +66,8 @@ var kinds = []kind{
 		advice: "Start the nodes that are down; replicas then catch up by themselves. Stop no other node meanwhile."},
 	{name: refused, severity: warning, many: "New versions of %d pipelines were refused",
 		advice: "The earlier version still applies. Correct the file, check it with `millrace plan`, and deploy it again."},
+	{name: losing, severity: warning, many: "%d pipelines have lost rows",
+		advice: "Results lack these rows. Remove the cause; `millrace pipeline rewind` then reads again what the sources still have."},
 	{name: lagging, severity: warning, many: "%d pipelines are behind their input",
 		advice: "Look for the busiest node in its graph. If it does not catch up, give it more cores or more workers."},
 	{name: string(clusterapi.NodeChanging), severity: warning, link: nodesPage,

@@ -53,6 +53,7 @@ func (r *Report) checkPipeline(p pipeview.Pipeline) {
 		age := time.Duration(*p.LagSeconds) * time.Second
 		add(lagging, title, fmt.Sprintf("%d records wait, the oldest for %v%s", *p.LagRows, age, trend), before(r.Checked, *p.LagSeconds))
 	}
+	r.checkLosses(p)
 	switch why := p.Pause; {
 	case why != nil && why.Held:
 		add(held, "Pipeline %s is held by a command", cmp.Or(why.Reason, "a command")+", begun by "+cmp.Or(why.By, "someone"), why.At)

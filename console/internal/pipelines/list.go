@@ -105,6 +105,9 @@ func withReports(own, logged Pipeline) Pipeline {
 	if logged.State != StatusUnknown {
 		own.Warning = cmp.Or(own.Warning, logged.Warning)
 	}
+	if logged.Losses != nil { // they include those of earlier runs and other workers
+		own.Losses = logged.Losses
+	}
 	if own.LastCommit.IsZero() {
 		own.LastCommit = logged.LastCommit
 	}

@@ -86,7 +86,7 @@ func (r *run) describeFor(ctx context.Context, caller *api.Request) (Pipeline, e
 		return Pipeline{}, err
 	}
 	p := r.describe(ctx)
-	p.Description, p.Error, p.Warning = "", "", ""
+	p.Description, p.Error, p.Warning, p.Losses = "", "", "", nil
 	for i := range p.Nodes {
 		p.Nodes[i].LastError = ""
 	}
@@ -103,6 +103,7 @@ func (r *run) describe(ctx context.Context) Pipeline {
 	p := Pipeline{
 		Name: r.graph.Name, Description: r.graph.Hide(r.graph.Description), Local: true, Run: r.id(), Worker: r.pipeline.Worker(),
 		State: now.Status, Since: pipeview.Time(now.StatusSince), Error: now.Cause, Started: pipeview.Time(r.started), History: history, Sharing: seen.sharing,
+		Losses: pipeview.LossesOf(now.Losses),
 	}
 	if now.ToRestore > 0 {
 		p.Restore = &pipeview.Progress{Done: now.Restored, Total: now.ToRestore}

@@ -6,7 +6,7 @@ import { duration, plural, time } from "../lib/format.js";
 import { href } from "../lib/router.js";
 import { badge, button, header, icon, notice, section } from "../ui/parts.js";
 import { askResume } from "./pipeline/control.js";
-import { moment } from "./pipeline/status.js";
+import { lossText, moment, withCode } from "./pipeline/status.js";
 
 /** @import { Page } from "../lib/router.js" */
 /** @import { Tone } from "../ui/parts.js" */
@@ -29,6 +29,7 @@ import { moment } from "./pipeline/status.js";
  * @property {string} checked
  * @property {Problem[]} problems
  * @property {{name: string, by?: string, reason?: string, since?: string}[]} paused
+ * @property {(import("./pipeline/model.js").Loss & {pipeline: string})[]} losses
  * @property {string[]} unchecked
  * @property {Record<string, number>} nodes
  * @property {Record<string, number>} pipelines
@@ -59,7 +60,7 @@ export async function homePage({ root, signal }) {
 export function healthPage({ root, signal }) {
   const verdict = h("div", { role: "status" }, h("p", { class: "muted" }, "Checking…"));
   const checked = h("span", { class: "muted" });
-  const [problems, paused, unchecked] = [h("div", { class: "stack" }), h("div"), h("div")];
+  const [problems, paused, losses, unchecked] = [h("div", { class: "stack" }), h("div"), h("div"), h("div")];
   /** @type {Health | undefined} */
   let last;
   let watchdog = setTimeout(doubt, STALE_MS);
@@ -76,6 +77,7 @@ export function healthPage({ root, signal }) {
       health.problems.map((problem) => problemCard(problem, health.checked)),
     );
     patch(paused, health.paused.length > 0 && section("Paused", ...health.paused.map(pausedCard)));
+    patch(losses, health.losses.length > 0 && section("Small or past losses", ...health.losses.map(lossCard)));
     patch(
       unchecked,
       health.unchecked.length > 0 && section("Not checked", notice("warn", health.unchecked.map(sentence).join("\n"))),
@@ -89,7 +91,7 @@ export function healthPage({ root, signal }) {
     fill(verdict, verdictCard("warn", "The state is unknown", why, old));
   }
 
-  fill(root, header({ title: "Health", actions: checked }), verdict, problems, paused, unchecked);
+  fill(root, header({ title: "Health", actions: checked }), verdict, problems, paused, losses, unchecked);
   connection.addEventListener("unreachable", doubt, { signal });
   signal.addEventListener("abort", () => clearTimeout(watchdog));
   if (handedOver) show(handedOver);
@@ -129,7 +131,6 @@ function problemCard(problem, now) {
   const age = ` (${minutes > 0 ? duration(60 * minutes) : "less than a minute"} ago)`;
   const tone = severity === "critical" ? "bad" : "warn";
   const names = pipelines.map((name) => h("a", { href: href(["pipelines", name]) }, name));
-  const steps = advice.split("`").map((text, i) => (i % 2 ? h("code", null, text) : text));
   /** @param {string} term @param {import("../lib/dom.js").Child[]} content */
   const row = (term, ...content) => [h("dt", null, term), h("dd", null, ...content)];
   return h(
@@ -142,7 +143,7 @@ function problemCard(problem, now) {
       row(noticed ? "First seen" : kind === "pipeline_lost" ? "Last seen" : "Since", moment(since), age),
       names.length > 1 && row("Pipelines", h("span", { class: "links" }, names)),
       cause && row("Cause", h("span", { class: "cause" }, cause)),
-      row("What to do", steps),
+      row("What to do", withCode(advice)),
     ),
   );
 }
@@ -159,6 +160,12 @@ function pausedCard({ name, by, reason, since }) {
       askResume(name, { by, reason, at: since }),
     ),
   );
+}
+
+/** @param {Health["losses"][0]} loss */
+function lossCard(loss) {
+  const link = h("a", { href: href(["pipelines", loss.pipeline]) }, loss.pipeline);
+  return h("div", { class: "card toolbar loss" }, link, h("p", null, lossText(loss)));
 }
 
 /** @param {string} text */

@@ -187,6 +187,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		routes: map[*dsl.Node]*port{}, stats: b.env.Progress.Node, rows: map[*dsl.Node]*errorRows{}, hide: b.env.Plan.Graph.Hide,
 		recent: b.env.Progress.Rejections(), link: b.link, rebuild: b.env.Failures,
 	}}
+	c.late, c.lose = lateRows{head: f.Head, total: &b.env.Progress.LateRows, pipeline: b.env.Plan.Graph.Name}, b.env.Progress.LoseInEpoch
 	if f.Head.Kind != dsl.Source {
 		c.fails.entered = b.env.Entering
 	}
@@ -246,6 +247,9 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		}
 	}
 	for key, p := range c.ports {
+		if key.Node == f.Head && key.Name != plan.ErrorsPort {
+			p.late = &c.late
+		}
 		for _, in := range b.env.Plan.Consumers[key] {
 			out, ok := inputs[in]
 			if !ok {
@@ -269,6 +273,7 @@ func (b *Builder) sender(c *chain, hop plan.Hop, g *gate) (s *exchange.Sender) {
 	divert := func(input int, batch *columnar.Batch, rows []int32) error {
 		rejections.Late(n, batch, rows, &c.fails.read)
 		c.fails.entering.WasLate(n)
+		c.late.add(n, batch, rows, slices.ContainsFunc(late[input], func(p *port) bool { return len(p.outs) > 0 }))
 		for _, p := range late[input] {
 			if err := p.Push(batch.Select(rows)); err != nil {
 				return err

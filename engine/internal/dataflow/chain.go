@@ -26,6 +26,8 @@ type chain struct {
 	derived   []*derivedChanges
 	loaded    bool         // see loading.go
 	fails     *failureSink // where row errors go
+	late      lateRows
+	lose      func(monitor.Lost)
 	spans     *spans.Task
 	clock     *stopwatch.Task
 	reached   *monitor.Gauge
@@ -42,6 +44,7 @@ type port struct {
 	readers []*dsl.Node // the node of each
 	stats   *monitor.Port
 	results *monitor.Sampler // of a keyed operator's main port; otherwise nil
+	late    *lateRows        // of a port of the chain's head; otherwise nil
 }
 
 func (p *port) Push(b *columnar.Batch) error {
@@ -56,6 +59,9 @@ func (p *port) Push(b *columnar.Batch) error {
 		if err := c.Push(b); err != nil {
 			return err
 		}
+	}
+	if p.late != nil {
+		p.late.endBatch(b)
 	}
 	return nil
 }
@@ -231,11 +237,22 @@ func storesTable(n, source *dsl.Node) bool {
 	return n.ReadsChanges(source) || slices.Contains(slices.Concat(n.Inputs...), dsl.Edge{From: source})
 }
 
+// reportLosses adds the rows that the chain has dropped to the open epoch. A split reads ahead while the last
+// epoch commits, so it cannot report them as they come.
+func (c *chain) reportLosses() {
+	c.late.report(c.lose)
+	for _, l := range c.fails.dropped {
+		c.lose(*l)
+	}
+	clear(c.fails.dropped)
+}
+
 // barrier flushes error rows and sends the epoch barrier downstream.
 func (c *chain) barrier() error {
 	if err := c.fails.flush(); err != nil {
 		return err
 	}
+	c.reportLosses()
 	c.spans.Barrier()
 	for _, s := range c.exchanges {
 		if err := s.Barrier(c.loaded); err != nil {

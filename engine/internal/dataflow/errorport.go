@@ -28,6 +28,7 @@ type failureSink struct {
 	routes    map[*dsl.Node]*port // each node's error port or the pipeline's
 	stats     func(*dsl.Node) *monitor.Node
 	rows      map[*dsl.Node]*errorRows
+	dropped   map[*dsl.Node]*monitor.Lost // since the last barrier
 	spans     *spans.Task
 	hide      func(string) string // dsl.Graph.Hide
 	recent    *monitor.Rejections
@@ -64,12 +65,12 @@ func (f *RowFailure) Error() string {
 	}
 	outcome := "nothing of this epoch was committed"
 	if f.delivered {
-		outcome = "the target has the other rows of its batch"
+		outcome = "the row waits, and the next run tries it again, so you can correct the target"
 	}
 	if f.Rate > 0 {
 		return fmt.Sprintf("%s: more than %g%% of the rows fail, the last one with: %v; %s (raise on_error.max_rate, or fix the input)", where, f.Rate*100, f.Cause, outcome)
 	}
-	return fmt.Sprintf("%s: %v; %s (to set such rows aside, add a sink with `from: errors` and set on_error: route)", where, f.Cause, outcome)
+	return fmt.Sprintf("%s: %v; %s (to set such rows aside, add a sink with `from: errors`, and remove any on_error: fail)", where, f.Cause, outcome)
 }
 
 func (f *RowFailure) Unwrap() error { return f.Cause }
@@ -177,6 +178,9 @@ func (s *failureSink) take(node *dsl.Node, cause error, at string, replayed *ree
 	text := s.hide(cause.Error())
 	stats.SetLastError(at, text)
 	if policy.Action == dsl.Drop || s.routes[node] == nil {
+		if replayed == nil { // a replay reports its own outcomes
+			s.drop(node, at, text)
+		}
 		return
 	}
 	if s.depth > len(s.routes) {
@@ -195,6 +199,21 @@ func (s *failureSink) take(node *dsl.Node, cause error, at string, replayed *ree
 	r.cols[0].AppendString(node.Name)
 	r.cols[1].AppendString(text)
 	fill(r)
+}
+
+// drop counts a failed row that goes nowhere.
+func (s *failureSink) drop(node *dsl.Node, at, cause string) {
+	if s.dropped == nil {
+		s.dropped = map[*dsl.Node]*monitor.Lost{}
+	}
+	if s.dropped[node] == nil {
+		if at != "" {
+			cause = "row " + at + ": " + cause
+		}
+		s.dropped[node] = &monitor.Lost{Node: node, Kind: monitor.LossFailed, Text: "on_error drops rows that fail, such as " +
+			shortText(cause, false) + "; to keep them, set on_error: route and add a sink with `from: errors`"}
+	}
+	s.dropped[node].Rows++
 }
 
 func (s *failureSink) exceedsRate(node *dsl.Node, rows, failed int64) bool {

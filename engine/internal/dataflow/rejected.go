@@ -29,6 +29,7 @@ func (b *Builder) Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) e
 		c.fails.row(sink, rows, int32(row), cause)
 	}
 	err := c.fails.flush()
+	c.reportLosses()
 	if row, ok := errors.AsType[*RowFailure](err); ok && row.Node == sink.Name {
 		row.delivered = true
 	}

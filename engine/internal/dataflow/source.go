@@ -362,6 +362,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		if err := s.chain.pushRead(s.node, b); err != nil {
 			return err
 		}
+		s.chain.late.follow(s.clock.maxEventTime(), b)
 	}
 	for _, e := range rd.Errors {
 		s.chain.fails.undecoded(s.node, s.split, e)

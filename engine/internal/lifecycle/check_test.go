@@ -114,8 +114,9 @@ func (w *world) checkCounts() {
 	outdated := map[string]int64{}
 	for _, k := range w.workers {
 		stats := k.pipeline.Stats()
-		late, aborts = late+stats.Late, aborts+stats.Aborts
+		aborts += stats.Aborts
 		for _, n := range stats.Nodes {
+			late += n.Late
 			outdated[n.Name] += n.Outdated
 		}
 	}

@@ -23,7 +23,7 @@ type remote struct {
 	backlog, rows, total atomic.Int64
 }
 
-// Health returns the connectors.Health of a node.
+// Health returns the connectors.Health of a node, which is also its connectors.Losses.
 func (p *Progress) Health(n *dsl.Node) connectors.Health { return health{p, n, &p.Node(n).remote} }
 
 type health struct {
@@ -36,6 +36,9 @@ func (h health) Outage(err error) {
 	h.reported.Store(true)
 	h.progress.noteOutage(outageKey{h.node, false}, err)
 }
+
+// Lose implements connectors.Losses.
+func (h health) Lose(kind string, rows int64, text string) { h.progress.Lose(h.node, kind, rows, text) }
 
 func (h health) Backlog(bytes int64) {
 	h.backlog.Store(bytes)

@@ -117,8 +117,9 @@ func (p *Progress) ShowResults() {
 	}
 }
 
-// DiscardResults forgets the open epoch's results.
+// DiscardResults forgets the open epoch's results and losses.
 func (p *Progress) DiscardResults() {
+	p.discardLosses()
 	for _, s := range p.results {
 		s.writer.Abort()
 	}

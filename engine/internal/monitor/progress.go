@@ -29,7 +29,7 @@ type Progress struct {
 
 	Watermark, CommitMedian atomic.Int64
 	Commits, Aborts, RowsIn atomic.Int64
-	RowsWritten             atomic.Int64
+	RowsWritten, LateRows   atomic.Int64
 	Restored, ToRestore     atomic.Int64
 	Ended                   atomic.Bool
 	Replay                  atomic.Pointer[Progress] // of the replay that is rebuilding state
@@ -39,6 +39,7 @@ type Progress struct {
 	ports   map[plan.Port]*Port
 	edges   []*Port // the ports that a node reads
 	results map[*dsl.Node]*Sampler
+	lost    shardLosses
 }
 
 // Node measures one node over all its instances.
@@ -70,6 +71,7 @@ func (st *Node) SetLastError(at, cause string) { st.lastError.Store(&rowErrorTex
 // NewProgress returns the progress of a worker that is starting, which is also that of its shard 0.
 func NewProgress(g *dsl.Graph, logger *slog.Logger) *Progress {
 	w := &worker{graph: g, logger: logger, Monitor: newMonitor(g), Changed: wait.NewSignal()}
+	w.losses.entries, w.losses.named = map[lossKey]*lossEntry{}, map[lossName]bool{}
 	p := w.newShard(StatusStarting)
 	w.shards = map[int]*Progress{0: p}
 	return p
@@ -77,6 +79,7 @@ func NewProgress(g *dsl.Graph, logger *slog.Logger) *Progress {
 
 func (w *worker) newShard(status Status) *Progress {
 	p := &Progress{worker: w, run: rand.Uint64(), stats: map[*dsl.Node]*Node{}, ports: map[plan.Port]*Port{}, results: map[*dsl.Node]*Sampler{}}
+	p.lost = shardLosses{counted: map[lossKey]int64{}, inBefore: map[*dsl.Node][2]int64{}, recent: map[lossKey][2]int64{}, in: map[*dsl.Node]int64{}}
 	p.Life.changed = w.Changed
 	p.Life.Set(status, "")
 	p.Watermark.Store(columnar.MinTime)
@@ -183,8 +186,9 @@ func (p *Progress) Track(positions func(source *dsl.Node) map[connectors.Split]l
 	}
 }
 
-// Returned sets the final status of the worker.
+// Returned names the run's losses, and sets the final status of the worker.
 func (p *Progress) Returned(err error) {
+	p.NameLosses()
 	p.Shard(0).Life.Set(p.Outcome(err))
 }
 

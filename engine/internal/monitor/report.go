@@ -17,6 +17,7 @@ type report struct {
 	Status       Status        `json:"status"`
 	RowsIn       int64         `json:"rows_in,omitzero"`
 	RowsWritten  *int64        `json:"rows_written"` // nil from an earlier release
+	Late         int64         `json:"late,omitzero"`
 	Commits      int64         `json:"commits,omitzero"`
 	Aborts       int64         `json:"aborts,omitzero"`
 	CommitMedian time.Duration `json:"commit_ns,omitzero"`
@@ -58,7 +59,7 @@ func (p *Progress) Summary() (Stats, func() []byte) {
 }
 
 func (p *Progress) encode(s tally) []byte {
-	r := report{Run: p.run, Status: s.Status, RowsIn: s.RowsIn, RowsWritten: &s.RowsWritten, Commits: s.Commits, Aborts: s.Aborts, CommitMedian: s.CommitMedian}
+	r := report{Run: p.run, Status: s.Status, RowsIn: s.RowsIn, RowsWritten: &s.RowsWritten, Late: s.Late, Commits: s.Commits, Aborts: s.Aborts, CommitMedian: s.CommitMedian}
 	r.Watermark = eventtime.Time(p.Watermark.Load())
 	for i, n := range s.Nodes {
 		node := nodeReport{
@@ -80,7 +81,7 @@ func (p *Progress) encode(s tally) []byte {
 // tally reverses Report. Its edges have no Edge.
 func (r *report) tally() tally {
 	t := tally{Stats: Stats{
-		Status: r.Status, RowsIn: r.RowsIn, Commits: r.Commits, Aborts: r.Aborts, CommitMedian: r.CommitMedian,
+		Status: r.Status, RowsIn: r.RowsIn, Late: r.Late, Commits: r.Commits, Aborts: r.Aborts, CommitMedian: r.CommitMedian,
 		Watermark: r.Watermark, HasTime: !r.Watermark.IsZero(),
 	}}
 	for _, node := range r.Nodes {

@@ -20,6 +20,7 @@ type worker struct {
 
 	graph  *dsl.Graph
 	logger *slog.Logger
+	losses lossBook
 	warned sync.Map // set of the sourceWarnings already logged
 
 	mu     sync.Mutex
@@ -64,6 +65,7 @@ func (w *worker) sum() tally {
 	for _, k := range slices.Sorted(maps.Keys(shards))[1:] {
 		sum.add(shards[k].measure())
 	}
+	sum.Losses, _ = w.Losses()
 	return sum
 }
 

@@ -16,7 +16,7 @@ type Stats struct {
 	RowsIn int64
 	// RowsWritten is the part of RowsOut that was in committed epochs.
 	RowsWritten int64
-	// RowsOut, Late and Errors are sums over sinks, and over all nodes.
+	// RowsOut is the sum over sinks, and Errors over all nodes. Late counts a row once, however many operators refuse it.
 	RowsOut, Late, Errors int64
 	Epoch                 uint64 // the last committed epoch
 	Commits, Aborts       int64  // since Open
@@ -46,6 +46,8 @@ type Stats struct {
 
 	// Counters holds what operators count themselves, by node and name. It is nil if none does.
 	Counters map[string]map[string]int64
+	// Losses are those of committed epochs, and those that connectors have reported.
+	Losses []Loss
 }
 
 // count adds to the Counters of a node.
@@ -121,6 +123,7 @@ func (p *Progress) measure() tally {
 	s := tally{metered: make([]bool, len(p.stats))}
 	p.Life.report(&s.Stats) // first, so that a final status comes with final counters
 	s.Ended, s.RowsIn, s.RowsWritten = p.Ended.Load(), p.RowsIn.Load(), p.RowsWritten.Load()
+	s.Late = p.LateRows.Load()
 	s.Commits, s.Aborts, s.CommitMedian = p.Commits.Load(), p.Aborts.Load(), time.Duration(p.CommitMedian.Load())
 	s.Restored, s.ToRestore = p.Restored.Load(), p.ToRestore.Load()
 	if r := p.Replay.Load(); r != nil {

@@ -35,6 +35,7 @@ func (t *tally) add(o tally) {
 	t.Epoch, t.CommitMedian, t.Ended = max(t.Epoch, o.Epoch), max(t.CommitMedian, o.CommitMedian), t.Ended || o.Ended
 	t.RowsIn += o.RowsIn
 	t.RowsWritten += o.RowsWritten
+	t.Late += o.Late
 	t.Commits += o.Commits
 	t.Aborts += o.Aborts
 	t.Reread += o.Reread
@@ -61,13 +62,13 @@ func (t *tally) add(o tally) {
 
 // total computes the sums over nodes.
 func (t *tally) total() {
-	t.RowsOut, t.Late, t.Errors, t.Lag = 0, 0, 0, Lag{}
+	t.RowsOut, t.Errors, t.Lag = 0, 0, Lag{}
 	metered := false
 	for i, n := range t.Nodes {
 		if n.Kind == dsl.Sink {
 			t.RowsOut += n.In
 		}
-		t.Late += n.Late
+		t.Late = max(t.Late, n.Late) // a record can become several rows, and an earlier release reports only nodes
 		t.Errors += n.Errors
 		if t.metered[i] {
 			t.Lag, metered = addLag(t.Lag, metered, n.Lag), true

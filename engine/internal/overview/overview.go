@@ -48,6 +48,8 @@ type Overview struct {
 	// Version, File and Dir are those of the worker that has shard 0, or had it last; see engine.Options.
 	Version, File, Dir string
 	LastError          LastError
+	// Losses are the totals of all workers and runs. One that has not happened for a week is left out.
+	Losses []monitor.Loss
 	// Pause is set while a pause is ordered, also before the workers have paused and after they have failed.
 	Pause *PauseInfo
 	// Held is set if Pause is that of a Hold. Workers then wait outside the group, and are not in Workers.

@@ -35,6 +35,7 @@ func (f *facts) addReports(o *Overview) {
 		o.Pause, o.Held = &PauseInfo{order.By, order.Reason, order.At}, b.Hold.On
 	}
 	o.LastError = LastError{b.Failure.Text, b.Failure.Worker, b.Failure.At, b.Failure.Refused && len(f.workers) > 0 && !b.BegunSince(b.Failure.Offset)}
+	o.Losses = b.Losses(f.now)
 	leader, reported := f.leader()
 	o.Version, o.File, o.Dir = leader.Version, leader.File, leader.Dir
 	if len(f.workers) > 0 {

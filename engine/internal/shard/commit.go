@@ -160,6 +160,7 @@ func (s *Shard) apply(ctx context.Context, c *pendingCommit) error {
 	s.Owner.Answer(c.questions, s.Last.UIDs)
 	s.txn.reset()
 	s.Progress.ShowResults()
+	s.Progress.SettleLosses(s.open.tentative)
 	s.Progress.Commits.Add(1)
 	s.rowsOutBefore += c.rowsOut
 	s.Progress.RowsWritten.Add(c.rowsOut)

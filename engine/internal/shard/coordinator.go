@@ -287,6 +287,7 @@ func (s *Shard) epochSucceeded(g *dataflow.Generation, acks *dataflow.Acks) {
 		return at
 	})
 	s.Progress.ShowResults()
+	s.Progress.SettleLosses(s.open.tentative)
 	s.firstAttempt.begin(s.Last.Number.Load())
 	if !s.open.tentative {
 		g.MeasureState()

@@ -1,5 +1,5 @@
-// Package statuslog keeps a pipeline's status topic: what its workers report, its last error, and whether it is
-// paused. The records are JSON, written outside transactions. No result of the pipeline depends on them.
+// Package statuslog keeps a pipeline's status topic: what its workers report, its losses and last error, and
+// whether it is paused. The records are JSON, written outside transactions. No result of the pipeline depends on them.
 package statuslog
 
 import (
@@ -102,9 +102,14 @@ type Board struct {
 	Pause, Hold Order
 	Failure     Failure // Text is "" if there is none
 
-	reports map[string]Report // by key
-	replay  int64             // see Topic.ReplayAsked
-	next    int64             // the offset after the last record that was read
+	reports map[string]Report         // by key
+	losses  map[string][]monitor.Loss // by key
+	replay  int64                     // see Topic.ReplayAsked
+	next    int64                     // the offset after the last record that was read
+}
+
+func newBoard() Board {
+	return Board{reports: map[string]Report{}, losses: map[string][]monitor.Loss{}}
 }
 
 // apply takes a record. It ignores one that it does not understand, which a later release may have written.
@@ -121,6 +126,8 @@ func (b *Board) apply(at Place, value []byte) {
 	case at.Key == FailureKey:
 		b.Failure = decode[Failure](value)
 		b.Failure.Place = at
+	case strings.HasPrefix(at.Key, lossesKey):
+		b.applyLosses(at.Key, value)
 	case strings.HasPrefix(at.Key, reportKey):
 		delete(b.reports, at.Key)
 		if r := decode[Report](value); r.Worker != "" && len(b.reports) < maxReports {

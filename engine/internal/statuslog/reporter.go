@@ -41,7 +41,7 @@ type ReporterOptions struct {
 	Logger    *slog.Logger
 	Progress  *monitor.Progress
 	Self      Report // the fields that describe the process
-	Mute      bool   // it reads and writes nothing, and so knows of no pause
+	Mute      bool   // it writes only its losses, at the end, and knows of no pause
 }
 
 // Reporter is one run's link to the status topic. It follows the orders there, and reports the run once that
@@ -64,6 +64,7 @@ type Reporter struct {
 	turn     chan struct{} // a lock on the fields below, held across requests
 	producer *client.Producer
 	last     gist
+	losses   lossTotals
 	lastAt   time.Time
 	since    time.Time // of the last report
 	deniedAt time.Time // a broker logs each denial, so a report is tried again only after retryMax
@@ -264,7 +265,8 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	r.noteRecovery(stats)
 	report.Since = r.date(report.Status, stats.Cause, report.Since)
 	now := gistOf(report, stats)
-	if _, listed := board.reports[r.key]; now == r.last && !untidy && (listed || time.Since(r.lastAt) < countEvery) && time.Since(r.lastAt) < aliveEvery {
+	losses, lossState := r.losses.update(board, report.Worker, r.Progress, stats)
+	if _, listed := board.reports[r.key]; now == r.last && losses == nil && !untidy && (listed || time.Since(r.lastAt) < countEvery) && time.Since(r.lastAt) < aliveEvery {
 		return
 	}
 	report.Counters = counters()
@@ -279,7 +281,8 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	if untidy {
 		entries = append(entries, r.tidy(ctx, board, report)...)
 	}
-	if r.send(ctx, entries) {
+	if r.send(ctx, append(entries, losses...)) {
+		r.losses.written = lossState
 		r.last, r.lastAt, r.since = now, time.Now(), report.Since
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -330,6 +333,7 @@ func (r *Reporter) tidy(ctx context.Context, board Board, own Report) (entries [
 	for _, w := range workers {
 		names = append(names, w.Name)
 	}
+	entries = board.expiredLosses(time.Now())
 	own.Key = r.key
 	board.reports[r.key] = own
 	for _, key := range board.outdated(names) {
@@ -365,6 +369,10 @@ func (r *Reporter) Finish(replaced bool) {
 	defer cancel()
 	switch stats := r.Progress.Snapshot(); {
 	case r.Mute:
+		if len(stats.Losses) > 0 && r.CatchUp(ctx, r.Client) == nil {
+			losses, _ := r.losses.update(r.Board(), r.Self.Worker, r.Progress, stats)
+			r.send(ctx, losses)
+		}
 	case replaced:
 		r.send(ctx, []Entry{{Key: r.key}})
 	case stats.Status == monitor.StatusFailed:

@@ -39,7 +39,7 @@ type Topic struct {
 func NewTopic(pipeline string) *Topic {
 	return &Topic{
 		pipeline: pipeline, at: client.TopicPartition{Topic: pipeline + topicname.StatusSuffix},
-		board: Board{reports: map[string]Report{}}, changed: make(chan struct{}),
+		board: newBoard(), changed: make(chan struct{}),
 	}
 }
 
@@ -60,7 +60,7 @@ func (t *Topic) Board() Board {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	b := t.board
-	b.reports = maps.Clone(b.reports)
+	b.reports, b.losses = maps.Clone(b.reports), maps.Clone(b.losses)
 	return b
 }
 
@@ -105,7 +105,7 @@ func (t *Topic) resume(id [16]byte, forget bool) (resets int, from int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.id != id || forget {
-		t.id, t.resets, t.board = id, t.resets+1, Board{reports: map[string]Report{}}
+		t.id, t.resets, t.board = id, t.resets+1, newBoard()
 	}
 	return t.resets, t.board.next
 }

@@ -194,7 +194,7 @@ func (o *operator) advance(e entry, t int64) error {
 		return nil
 	}
 	if e.timer() != Never {
-		o.ctx.Counter("expired_timers").Add(1)
+		o.ctx.Loss("expired_timers", "their keys expired before their timers were due, so those never fired; raise expire").Add(1)
 	}
 	e.setTimer(Never)
 	return e.setState(nil, 0)

@@ -5,7 +5,7 @@ import { h, setText } from "../../lib/dom.js";
 import { openDialog } from "../../ui/dialog.js";
 import { button, field, notice } from "../../ui/parts.js";
 import { isOver } from "./model.js";
-import { moment } from "./status.js";
+import { lossText, moment } from "./status.js";
 
 /** @import { Pipeline } from "./model.js" */
 /** @typedef {NonNullable<Pipeline["pause"]>} Pause */
@@ -69,16 +69,21 @@ export function factsLine({ state, since, version }) {
   );
 }
 
-/** Returns who has paused the pipeline, and its last error unless the page shows that already. @param {Pipeline} pipeline */
+/**
+ * Returns who has paused the pipeline, what it has lost, and its last error unless the page shows that already.
+ * @param {Pipeline} pipeline
+ */
 export function reportNotices(pipeline) {
   const { state, local, pause, error, last_error: last } = pipeline;
   const pending = state !== "paused" && !isOver(pipeline) && h("p", null, "Its workers have not stopped yet.");
   const paused = pause && notice("info", pausedBy(pause), pending);
-  if (!last?.text || (local && last.text === error)) return [paused];
+  const losses = pipeline.losses?.map((loss) => notice(loss.serious ? "warn" : "idle", lossText(loss)));
+  if (!last?.text || (local && last.text === error)) return [paused, losses];
   const tone = state === "failed" ? "bad" : last.refused || state === "retrying" ? "warn" : "idle";
   const what = state === "failed" ? "The pipeline failed" : last.refused ? "A new version was refused" : "Last error";
   return [
     paused,
+    losses,
     notice(
       tone,
       h("b", null, what),

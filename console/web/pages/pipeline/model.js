@@ -35,12 +35,15 @@ const STALL_SECONDS = 10;
  * @property {string} [last_commit]
  * @property {number} [late]
  * @property {number} [errors]
+ * @property {Loss[]} [losses]
  * @property {{time: string, in: number, out: number}[]} history
  * @property {NodeStats[]} [nodes]
  * @property {Worker[]} [workers]
  * @property {Shard[]} [shards]
  * @property {{for_shards: number[], seconds: number}} [waiting]
  */
+
+/** @typedef {{node: string, kind: string, rows?: number, text: string, first: string, last: string, serious?: string}} Loss */
 
 /**
  * @typedef {object} Worker

@@ -36,6 +36,17 @@ export function moment(at) {
   return h("time", { datetime: at }, `${time(at)} UTC`);
 }
 
+/** Returns a text with its backquoted parts as code. @param {string} text */
+export function withCode(text) {
+  return text.split("`").map((part, i) => (i % 2 ? h("code", null, part) : part));
+}
+
+/** Returns what a node has lost, why and when. @param {import("./model.js").Loss} loss */
+export function lossText({ text, first, last }) {
+  const sentence = `${text[0].toUpperCase()}${text.slice(1)}. `;
+  return [withCode(sentence), h("span", { class: "muted" }, "First at ", moment(first), ", last at ", moment(last), ".")];
+}
+
 /** Returns links to the consoles of the workers in other processes. @param {Pipeline} pipeline */
 export function consoleLinks({ name, worker: own, workers = [] }) {
   return workers.flatMap(({ name: worker, console: origin }) =>

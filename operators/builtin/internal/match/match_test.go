@@ -47,13 +47,16 @@ func TestMatch(t *testing.T) {
 		rows   []operatortest.Row
 		want   []string
 	}{
-		"rows between are skipped":    {config{"steps": probes}, payments(1, 0, 2, 7, 3, 600, 4, 0, 5, 700, 6, 800), []string{found(1, 5, "700")}},
-		"within excludes its end":     {config{"steps": probes}, payments(1, 0, 2, 0, 3, 0, 11, 600), []string{found(2, 11, "600")}},
-		"no overlap":                  {config{"steps": probes}, payments(1, 0, 2, 0, 3, 0, 4, 600, 5, 0, 6, 700), []string{found(1, 4, "600")}},
-		"overlap":                     {config{"steps": probes, "overlap": true}, payments(1, 0, 2, 0, 3, 0, 4, 600), []string{found(1, 4, "600"), found(2, 4, "600")}},
-		"the oldest partials stay":    {config{"steps": probes, "overlap": true, "max_partial": 1}, payments(1, 0, 2, 0, 3, 0, 4, 600), []string{found(1, 4, "600")}},
-		"absence at the end":          {config{"steps": refunded}, payments(1, 600, 2, 700, 3, 800, 4, -700, 11, -600), []string{found(1, 11, "600"), found(3, 13, "800")}},
-		"absence between allows none": {config{"steps": adjacent}, payments(1, 0, 2, 7, 3, 600, 4, 0, 5, 700), []string{found(4, 5, "700")}},
+		"rows between are skipped": {config{"steps": probes}, payments(1, 0, 2, 7, 3, 600, 4, 0, 5, 700, 6, 800), []string{found(1, 5, "700")}},
+		"within excludes its end":  {config{"steps": probes}, payments(1, 0, 2, 0, 3, 0, 11, 600), []string{found(2, 11, "600")}},
+		"no overlap":               {config{"steps": probes}, payments(1, 0, 2, 0, 3, 0, 4, 600, 5, 0, 6, 700), []string{found(1, 4, "600")}},
+		"overlap":                  {config{"steps": probes, "overlap": true}, payments(1, 0, 2, 0, 3, 0, 4, 600), []string{found(1, 4, "600"), found(2, 4, "600")}},
+		"the oldest partials stay": {config{"steps": probes, "overlap": true, "max_partial": 1}, payments(1, 0, 2, 0, 3, 0, 4, 600), []string{found(1, 4, "600")}},
+		// A key's first starts filled max_partial and expired, and the purchase after them found no match.
+		"the newest partial stays too":  {config{"steps": probes, "max_partial": 3}, payments(1, 0, 2, 0, 3, 0, 4, 0, 5, 0, 6, 0, 7, 0, 14, 600), []string{found(6, 14, "600")}},
+		"the first to begin still wins": {config{"steps": probes, "max_partial": 3}, payments(1, 0, 2, 0, 3, 0, 4, 0, 5, 0, 6, 0, 7, 600), []string{found(1, 7, "600")}},
+		"absence at the end":            {config{"steps": refunded}, payments(1, 600, 2, 700, 3, 800, 4, -700, 11, -600), []string{found(1, 11, "600"), found(3, 13, "800")}},
+		"absence between allows none":   {config{"steps": adjacent}, payments(1, 0, 2, 7, 3, 600, 4, 0, 5, 700), []string{found(4, 5, "700")}},
 		"a failed condition has no effect": {
 			config{"steps": []config{where("probe", "10 % amount == 0"), where("large", "amount % (probe.amount - 1) > 500")}}, payments(1, 0, 2, 1, 3, 5),
 			[]string{

@@ -2,6 +2,7 @@ package match
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -15,8 +16,9 @@ import (
 // matcher is the keyed.Handler of a pattern. A key's timer is the end of its earliest partial match.
 type matcher struct {
 	*conditions
-	ctx  *operators.Context
-	rows keptRows // of the batch at hand
+	ctx     *operators.Context
+	rows    keptRows // of the batch at hand
+	skipped string   // explains the counter skipped_starts
 
 	partials []partial // of the key at hand
 	values   []byte    // backs the values that the row at hand has extended
@@ -32,6 +34,8 @@ type matcher struct {
 
 func newMatcher(p *pattern, ctx *operators.Context) *matcher {
 	m := &matcher{conditions: newConditions(p), ctx: ctx, rows: newKeptRows(p), matched: newKeptRows(p), results: newScope(p)}
+	m.skipped = fmt.Sprintf("their partial matches were skipped, because a key had %d others, so matches can be missing or begin too late; "+
+		"raise max_partial, shorten within, or add a column to `by`", p.maxPartial)
 	for _, program := range p.compute {
 		members := make([]verb.Unboxer, len(program.Members()))
 		for i := range members {
@@ -109,18 +113,39 @@ func (m *matcher) conclude(c *keyed.Call, partials []partial) error {
 			overlapped = p.last
 		}
 	}
-	m.state, c.Timer = m.state[:0], keyed.Never
-	for i, room := 0, pattern.maxPartial; i < len(partials); i++ {
-		switch p := &partials[i]; {
-		case pattern.complete(p, c.Time) || pattern.end(p) <= c.Time || p.first <= overlapped:
-		case room == 0:
-			m.ctx.Counter("skipped_starts").Add(1)
-		default:
-			m.state, c.Timer, room = p.appendTo(m.state), min(c.Timer, pattern.end(p)), room-1
+	open := partials[:0]
+	for i := range partials {
+		if p := &partials[i]; !pattern.complete(p, c.Time) && pattern.end(p) > c.Time && p.first > overlapped {
+			open = append(open, *p)
 		}
+	}
+	for len(open) > pattern.maxPartial {
+		i := m.dispensable(open)
+		open = slices.Delete(open, i, i+1)
+		m.ctx.Loss("skipped_starts", m.skipped).Add(1)
+	}
+	m.state, c.Timer = m.state[:0], keyed.Never
+	for i := range open {
+		m.state, c.Timer = open[i].appendTo(m.state), min(c.Timer, pattern.end(&open[i]))
 	}
 	c.State = m.state
 	return nil
+}
+
+// dispensable returns the partial match that a key with too many gives up.
+//
+// Without overlap or related conditions, of two that have come equally far the newer completes whenever the older
+// would, and also after that has expired. So giving up the older loses no match; at worst it begins later. The
+// oldest ones stay, since the first to begin wins. In other patterns each is a result of its own.
+func (m *matcher) dispensable(open []partial) int {
+	if !m.pattern.overlap && m.related == 0 {
+		for i := len(open) - 2; i > 0; i-- {
+			if open[i].step == open[i+1].step && open[i].count == open[i+1].count {
+				return i
+			}
+		}
+	}
+	return len(open) - 1
 }
 
 func (m *matcher) Len() int { return len(m.starts) }

@@ -1,0 +1,157 @@
+package dataflow
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// blameRows late rows behind one watermark suggest that a misdated row has set it, even if most rows are in time.
+const blameRows = 100
+
+// lateRows counts the late rows of one chain, each once however many operators refuse it. In a split's chain it
+// also finds the row that has moved the watermark past the most of them.
+type lateRows struct {
+	head     *dsl.Node
+	total    *atomic.Int64 // of the shard
+	pipeline string
+
+	batch   []lateRow // of the head's batch that is passing through the chain
+	dropped []string  // the operators whose late rows no sink reads
+
+	rows, late int64 // since the chain was built
+	lost, kept int64 // since the last barrier
+	leader     mover // the row with the split's highest event time
+	current    mover // that of the latest late row
+	worst      mover // since the last barrier
+}
+
+type lateRow struct {
+	id, time, watermark int64
+	dropped             bool
+}
+
+// mover is a row that has moved the watermark.
+type mover struct {
+	time   int64
+	split  string // "" if this chain has not seen it
+	offset int64
+	late   int64 // the rows that were late behind it
+	newest int64 // the highest event time among those
+}
+
+// add notes rows of b that are late at an operator. kept is set if a sink reads them.
+func (l *lateRows) add(at *dsl.Node, b *columnar.Batch, rows []int32, kept bool) {
+	if !kept && !slices.Contains(l.dropped, at.Name) {
+		l.dropped = append(l.dropped, at.Name)
+	}
+	for _, i := range rows {
+		row := lateRow{id: int64(i), time: b.EventTime[i], watermark: columnar.MinTime, dropped: !kept}
+		if b.Pos != nil && b.Pos.From == nil {
+			row.id = b.Pos.Offset[i] // an operator may have moved the row
+		}
+		if b.Before != nil {
+			row.watermark = b.Before[i]
+		}
+		l.batch = append(l.batch, row)
+	}
+}
+
+// endBatch counts the late rows of a batch of the head, which all branches have had.
+func (l *lateRows) endBatch(b *columnar.Batch) {
+	l.rows += int64(b.Len())
+	slices.SortFunc(l.batch, func(a, b lateRow) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.time, b.time)) })
+	late := l.late
+	for rest := l.batch; len(rest) > 0; l.late++ {
+		row := rest[0]
+		for ; len(rest) > 0 && rest[0].id == row.id && rest[0].time == row.time; rest = rest[1:] {
+			row.dropped = row.dropped || rest[0].dropped
+		}
+		if row.dropped {
+			l.lost++
+		} else {
+			l.kept++
+		}
+		l.blame(row, b)
+	}
+	if l.batch = l.batch[:0]; l.late > late {
+		l.total.Add(l.late - late)
+	}
+}
+
+// blame adds a late row to the row that has set its watermark.
+func (l *lateRows) blame(row lateRow, b *columnar.Batch) {
+	if l.head.EventTime == nil || row.watermark <= row.time {
+		return
+	}
+	if t := eventtime.Add(row.watermark, l.head.EventTime.OutOfOrder.Microseconds()); t != l.current.time || l.current.late == 0 {
+		l.current = l.find(t, b)
+	}
+	if l.current.late++; l.current.late == 1 || row.time > l.current.newest {
+		l.current.newest = row.time
+	}
+	if l.current.late > l.worst.late {
+		l.worst = l.current
+	}
+}
+
+// follow notes the split's highest event time after a batch.
+func (l *lateRows) follow(highest int64, b *columnar.Batch) { l.leader = l.find(highest, b) }
+
+// find returns the row that has raised the highest event time to t, in b or before.
+func (l *lateRows) find(t int64, b *columnar.Batch) mover {
+	if l.leader.time == t && l.leader.split != "" {
+		return l.leader
+	}
+	if i := slices.Index(b.EventTime, t); i >= 0 && b.Pos != nil {
+		return mover{time: t, split: b.Pos.Split, offset: b.Pos.Offset[i]}
+	}
+	return mover{time: t}
+}
+
+// report adds the late rows since the last barrier to the open epoch.
+func (l *lateRows) report(lose func(monitor.Lost)) {
+	if l.lost+l.kept == 0 {
+		return
+	}
+	most := 2*l.late > l.rows
+	if l.lost > 0 {
+		lost := monitor.Lost{Node: l.head, Kind: monitor.LossLate, Rows: l.lost, Text: "late at " + strings.Join(l.dropped, ", ")}
+		if l.worst.late >= blameRows || most && l.worst.late > 0 {
+			lost.Text, lost.Blamed = lost.Text+"; "+l.explain(), l.worst.late
+		} else {
+			lost.Text += "; raise out_of_order or lateness to wait for such rows, or add a sink with `from: " + l.dropped[0] + ".late` to keep them"
+		}
+		lose(lost)
+	} else if most && l.worst.late > 0 {
+		lose(monitor.Lost{Node: l.head, Kind: monitor.LossLateKept, Text: "most rows are late; " + l.explain(), Blamed: l.worst.late})
+	}
+	l.lost, l.kept, l.worst = 0, 0, mover{}
+}
+
+// explain names the worst mover, and the remedies.
+func (l *lateRows) explain() string {
+	m := l.worst
+	dated := time.UnixMicro(m.time).UTC().Format(time.RFC3339Nano)
+	cause := fmt.Sprintf("row %s:%d, dated %s, moved the watermark", m.split, m.offset, dated)
+	if m.split == "" {
+		cause = "a row of an earlier run, or the time that the source was idle, moved event time to " + dated
+	}
+	gap := time.Duration(min(m.time-m.newest, int64(time.Duration(1<<62)/time.Microsecond))) * time.Microsecond
+	limit := min(time.Hour, max((gap/2).Truncate(time.Second), time.Millisecond))
+	if set := l.head.EventTime.MaxAhead; set > 0 && set <= limit {
+		return cause + ". If the rows are not sorted, raise out_of_order"
+	}
+	return fmt.Sprintf("%s. If the rows are not sorted, raise out_of_order. If that row is misdated, set `max_ahead: %s` in event_time "+
+		"and add a sink with `from: errors` for such rows; if the pipeline keeps its state, then run `millrace pipeline rewind %s --to earliest`",
+		cause, spec.DurationText(limit), l.pipeline)
+}

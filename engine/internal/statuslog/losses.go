@@ -1,0 +1,89 @@
+package statuslog
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/monitor"
+)
+
+// A run's report goes when the run does, but a restart must not hide what was lost. So each worker keeps its
+// totals under a key of its name, and each run continues them.
+const (
+	lossesKey = "losses/" // followed by the worker's name
+	// lossesKept is how long a loss is shown after it last happened.
+	lossesKept = 7 * 24 * time.Hour
+)
+
+// Losses returns the totals of all workers and runs, as of now.
+func (b Board) Losses(now time.Time) []monitor.Loss {
+	var all []monitor.Loss
+	for _, key := range slices.Sorted(maps.Keys(b.losses)) {
+		all = append(all, current(b.losses[key], now)...)
+	}
+	return monitor.SumLosses(all)
+}
+
+func (b *Board) applyLosses(key string, value []byte) {
+	delete(b.losses, key)
+	if losses := decode[[]monitor.Loss](value); len(losses) > 0 && len(b.losses) < maxReports {
+		b.losses[key] = losses
+	}
+}
+
+// current returns a copy of losses without those that have expired.
+func current(losses []monitor.Loss, now time.Time) []monitor.Loss {
+	return slices.DeleteFunc(slices.Clone(losses), func(l monitor.Loss) bool { return now.Sub(l.Last) > lossesKept })
+}
+
+// expiredLosses returns tombstones for the workers whose losses have all expired.
+func (b Board) expiredLosses(now time.Time) (entries []Entry) {
+	for key, losses := range b.losses {
+		if len(current(losses, now)) == 0 {
+			entries = append(entries, Entry{Key: key})
+		}
+	}
+	return entries
+}
+
+// lossTotals continues the totals of a worker's earlier runs.
+type lossTotals struct {
+	earlier []monitor.Loss
+	loaded  bool
+	written lossState
+}
+
+// lossState changes whenever the totals do.
+type lossState struct {
+	revision int64
+	reopened bool // the run has read on, so what the last one lost at the end of its input is open again
+}
+
+// update returns the worker's record if it has changed, and the state to note once that is written.
+func (t *lossTotals) update(b Board, worker string, p *monitor.Progress, s monitor.Stats) ([]Entry, lossState) {
+	key := lossesKey + worker
+	if !t.loaded {
+		t.earlier, t.loaded = current(b.losses[key], time.Now()), true
+	}
+	own, revision := p.Losses()
+	provisional := slices.ContainsFunc(t.earlier, func(l monitor.Loss) bool { return l.Provisional > 0 })
+	state := lossState{revision, provisional && (s.RowsIn > 0 || s.Ended)}
+	if state == t.written {
+		return nil, state
+	}
+	var earlier []monitor.Loss
+	for _, l := range t.earlier {
+		if state.reopened && l.Provisional > 0 {
+			if l.Rows, l.Provisional = l.Rows-l.Provisional, 0; l.Rows == 0 {
+				continue
+			}
+		}
+		earlier = append(earlier, l)
+	}
+	totals := monitor.SumLosses(earlier, own)
+	for i := range totals {
+		totals[i].Text = Shorten(totals[i].Text)
+	}
+	return []Entry{{key, totals}}, state
+}
