@@ -120,9 +120,12 @@ func describe(ctx context.Context, env connectors.Env, url, _ string) (*connecto
 	}
 	b := newBucket(access{bucket: name}, env)
 	defer b.Close()
-	d, err := lake.Describe(ctx, b, pattern)
+	d, narrowed, err := lake.Describe(ctx, b, pattern)
 	if err != nil {
 		return nil, err
+	}
+	if narrowed != "" {
+		url = b.Name(narrowed)
 	}
 	d.Name, d.Options = nameOf(name+"/"+pattern.Prefix), []connectors.Option{{Name: "url", Value: url}}
 	if variable, _ := firstVariable(endpointVariables...); variable != "" {

@@ -18,6 +18,8 @@ type Column struct {
 	Type   columnar.Type
 	Values []string // those of the sample that are not null
 	Expr   string   // for a field of a log, the expression that extracts it from line
+	// SerialDate is set for numbers that seem to be a spreadsheet's days, and so are no quantity.
+	SerialDate bool
 }
 
 // Name returns the column's name in a pipeline.

@@ -37,6 +37,9 @@ func Containers(ctx context.Context, path string) (*Source, error) {
 		return nil, nil
 	}
 	s := &Source{Path: path, Format: d.Format, Notes: d.Notes, binary: true, several: d.Several}
+	if len(d.Options) > 0 {
+		s.Path = d.Options[0].Value
+	}
 	s.declare(d.Schema)
 	return s, s.checkDeclared(s.passOverNode(ctx))
 }

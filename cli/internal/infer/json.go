@@ -67,7 +67,7 @@ func (s *Source) readJSON(in *sample) error {
 		switch k := c.Type.Kind; {
 		case k == columnar.Float64 && allIntegers(c.Values):
 			c.Type.Kind = columnar.JSON // beyond int64, where a float would lose digits
-		case k == columnar.Float64 && isMoney(c.Values, "."):
+		case k == columnar.Float64 && c.isMoney("."):
 			s.adopt(c, money)
 		case k != columnar.String && k != columnar.JSON || slices.ContainsFunc(c.Values, isNested):
 		case s.findQuotedNumbers(c):

@@ -43,7 +43,7 @@ func (s *Source) findNumbers() {
 		case !t.fits():
 			s.notef("%s is read as text because of %.40q; if that means no value, add it to the format's nulls and declare a number", c.Name(), t.rejected[0])
 		case anyHas(c.Values, mark) == "" && (s.adopt(c, integer) || allIntegers(c.Values)): // beyond int64 they stay text
-		case isMoney(c.Values, mark) && s.adopt(c, money):
+		case c.isMoney(mark) && s.adopt(c, money):
 		default:
 			c.Type = t.typ
 		}
@@ -130,18 +130,29 @@ func (s *Source) adopt(c *Column, typ columnar.Type) bool {
 	return t.fits()
 }
 
-// isMoney reports whether no fraction has more than two digits, and one is padded to two with a
-// zero, which a program would not print for a float.
-func isMoney(values []string, mark string) (padded bool) {
-	for _, v := range values {
-		if _, fraction, ok := strings.Cut(strings.TrimRight(v, " -)"), mark); ok {
-			if len(fraction) > 2 {
-				return false
-			}
-			padded = padded || len(fraction) == 2 && fraction[1] == '0'
+// moneyWords are the words that name an amount of money.
+var moneyWords = []string{
+	"amount", "amt", "total", "subtotal", "price", "cost", "costs", "fee", "fees", "tax", "vat", "revenue", "sales", "balance", "fare", "tip", "toll", "tolls",
+	"charge", "surcharge", "discount", "refund", "payment", "paid", "spend", "profit", "salary", "wage", "income", "debit", "credit", "net", "gross",
+	"usd", "eur", "gbp", "chf", "betrag", "preis", "umsatz", "prix", "montant", "precio", "importe",
+}
+
+// enoughCents is how many numbers with two decimal places, and none with more, show that there are only two.
+const enoughCents = 10
+
+// isMoney reports whether no fraction has more than two digits, and that seems no accident: the name says so, or
+// many have two, or one is padded to two with a zero, which a program would not print for a float.
+func (c *Column) isMoney(mark string) bool {
+	cents, padded := 0, false
+	for _, v := range c.Values {
+		switch _, fraction, _ := strings.Cut(strings.TrimRight(v, " -)"), mark); {
+		case len(fraction) > 2:
+			return false
+		case len(fraction) == 2:
+			cents, padded = cents+1, padded || fraction[1] == '0'
 		}
 	}
-	return padded
+	return padded || cents >= enoughCents || c.Named(moneyWords...)
 }
 
 func allIntegers(numbers []string) bool { return anyHas(numbers, ".eE") == "" }

@@ -83,6 +83,7 @@ func (s *Source) findTimes() {
 			times = append(times, c)
 		}
 	}
+	s.findSerialDates()
 	for _, c := range candidates {
 		if c.Type.Kind == columnar.Timestamp {
 			s.Time = &Time{Field: c.Name(), Local: !zoned.MatchString(c.Values[0])}
@@ -94,7 +95,7 @@ func (s *Source) findTimes() {
 		}
 	}
 	if s.Time == nil {
-		if i := slices.IndexFunc(s.Columns, func(c *Column) bool { return len(c.Values) > 0 && c.Named(timeWords...) }); i >= 0 {
+		if i := slices.IndexFunc(s.Columns, func(c *Column) bool { return len(c.Values) > 0 && c.Named(timeWords...) && !c.SerialDate }); i >= 0 {
 			s.notef("found no event time: %s has values such as %.40q; if they are times, convert them in event_time.expr", s.Columns[i].Name(), s.Columns[i].Values[0])
 		}
 		return
@@ -127,11 +128,12 @@ func (s *Source) byPromise() []*Column {
 	for _, c := range s.Columns {
 		sparse := 10*len(c.Values) < 9*rows
 		constant := !slices.ContainsFunc(c.Values, func(v string) bool { return v != c.Values[0] }) && s.clockOf(c) == nil
+		onlyDays := count(c.Values, midnight.MatchString) == len(c.Values) && s.clockOf(c) == nil
 		word := slices.IndexFunc(timeWords, func(w string) bool { return c.Named(w) })
 		if word < 0 {
 			word = len(timeWords)
 		}
-		ranks[c] = []int{flaw(sparse), flaw(constant), flaw(s.InEnvelope(c)), flaw(c.Named(otherTimeWords...)), -len(c.Values), word}
+		ranks[c] = []int{flaw(sparse), flaw(constant), flaw(s.InEnvelope(c)), flaw(c.Named(otherTimeWords...)), flaw(onlyDays), -len(c.Values), word}
 	}
 	return slices.SortedStableFunc(slices.Values(s.Columns), func(a, b *Column) int { return slices.Compare(ranks[a], ranks[b]) })
 }

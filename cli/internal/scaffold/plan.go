@@ -109,7 +109,7 @@ func measures(columns []*infer.Column, by *infer.Column) []*infer.Column {
 	var sums, others []*infer.Column
 	for _, c := range columns {
 		switch {
-		case c == by || !isMeasure(c):
+		case c == by || c.SerialDate || !isMeasure(c):
 		case isAdditive(c):
 			sums = append(sums, c)
 		default:

@@ -96,6 +96,24 @@ func (p *Pattern) Match(key string) bool {
 	return true
 }
 
+// withExtension returns the text of a pattern that matches only those of the objects whose names end so.
+func (p *Pattern) withExtension(extension string) (text string, ok bool) {
+	escape := strings.NewReplacer("*", "[*]", "?", "[?]", "[", "[[]").Replace
+	switch {
+	case extension == "":
+		return "", false
+	case p.text == "":
+		text = "**"
+	case p.text == p.Prefix:
+		text = escape(strings.TrimSuffix(p.text, "/")) + "/**"
+	case strings.HasSuffix(p.text, "/"):
+		text = p.text + "**"
+	default:
+		text = p.text
+	}
+	return text + escape(extension), strings.HasSuffix(text, "*")
+}
+
 // spelled returns the length of the folders of a matching key that the pattern names without a wildcard.
 func (p *Pattern) spelled(key string) int {
 	if p.text == p.Prefix && p.Prefix != "" && strings.HasPrefix(key, p.Prefix+"/") {
