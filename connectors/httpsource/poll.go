@@ -6,9 +6,11 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -25,6 +27,10 @@ const (
 	maxPollRows = 4_000_000
 	maxPages    = 10_000
 )
+
+// recheckEvery is the number of polls after which one is sent without If-None-Match. An ETag does not cover the
+// header Link, and a 304 need not have it, so a full first page could hide a second one for good.
+const recheckEvery = 10
 
 //go:embed poll.md
 var pollDoc string
@@ -59,12 +65,18 @@ type poller struct {
 	table          bool
 }
 
+// validator is what tells whether the first page is unchanged.
+type validator struct {
+	etag  string // of the last poll; "" if there is none
+	local bool   // it is compared with the answer's, not sent
+}
+
 // poll is the rows of all pages.
 type poll struct {
 	rows []connectors.IntakeRecord
 	// etag is set only if there is one page: that the first is unchanged says nothing of the others.
 	etag      string
-	unchanged bool // the server has answered 304
+	unchanged bool // the only page is that of the last poll
 	size      int64
 	at        time.Time
 }
@@ -94,26 +106,36 @@ func (p *poller) check(ctx context.Context, env connectors.Env) error {
 		return err
 	}
 	defer s.close()
-	_, err = p.fetchPage(ctx, s, p.url, "", &poll{})
+	_, err = p.fetchPage(ctx, s, p.url, validator{}, &poll{})
 	return err
 }
 
-// receive implements connectors.IntakePlan.Receive. The cursor is the ETag.
+// receive implements connectors.IntakePlan.Receive. The cursor is the ETag, and a line that identifies the request.
 func (p *poller) receive(ctx context.Context, env connectors.Env, to connectors.Intake) error {
 	s, err := p.open(env)
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	return p.repeat(ctx, s, string(to.Cursor()), func(got *poll) error {
-		return to.Append(ctx, got.rows, append([]byte{}, got.etag...))
+	request := p.checksum()
+	etag, of, known := strings.Cut(string(to.Cursor()), "\n")
+	if known && of != request { // two resources can have the same ETag
+		etag = ""
+	}
+	return p.repeat(ctx, s, etag, func(got *poll) error {
+		return to.Append(ctx, got.rows, []byte(got.etag+"\n"+request))
 	})
+}
+
+// checksum tells requests apart, and is too short to give away a secret in them.
+func (r remote) checksum() string {
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(fmt.Append(nil, r.url.Redacted(), r.header)))
 }
 
 // repeat passes each successful poll to take, until that fails, ctx ends or the setup proves wrong.
 func (p *poller) repeat(ctx context.Context, s *session, etag string, take func(*poll) error) error {
-	for {
-		got, err := p.fetch(ctx, s, etag)
+	for polls := 1; ; {
+		got, err := p.fetch(ctx, s, validator{etag, polls%recheckEvery == 0})
 		if err != nil {
 			if err := s.failed(ctx, err); err != nil {
 				return err
@@ -124,7 +146,7 @@ func (p *poller) repeat(ctx context.Context, s *session, etag string, take func(
 		if err := take(got); err != nil {
 			return err
 		}
-		etag = got.etag
+		etag, polls = got.etag, polls+1
 		if err := wait.For(ctx, p.every-time.Since(got.at)); err != nil {
 			return err
 		}
@@ -132,9 +154,9 @@ func (p *poller) repeat(ctx context.Context, s *session, etag string, take func(
 }
 
 // fetch returns all pages, or an error if any of them fails.
-func (p *poller) fetch(ctx context.Context, s *session, etag string) (*poll, error) {
+func (p *poller) fetch(ctx context.Context, s *session, known validator) (*poll, error) {
 	got, seen := &poll{at: time.Now()}, map[string]bool{}
-	for page := p.url; page != nil; etag = "" {
+	for page := p.url; page != nil; known = (validator{}) {
 		if seen[page.String()] {
 			return nil, &connectors.SetupError{
 				Problem: fmt.Sprintf("the Link header of page %d names that page or an earlier one as the next", len(seen)), Fix: `have the server leave out rel="next" on the last page`}
@@ -144,7 +166,7 @@ func (p *poller) fetch(ctx context.Context, s *session, etag string) (*poll, err
 		}
 		seen[page.String()] = true
 		var err error
-		if page, err = p.fetchPage(ctx, s, page, etag, got); err != nil {
+		if page, err = p.fetchPage(ctx, s, page, known, got); err != nil {
 			return nil, err
 		}
 	}
@@ -155,21 +177,29 @@ func (p *poller) fetch(ctx context.Context, s *session, etag string) (*poll, err
 }
 
 // fetchPage adds a page to got, and returns the next one's URL, if any.
-func (p *poller) fetchPage(ctx context.Context, s *session, page *url.URL, etag string, got *poll) (next *url.URL, err error) {
+func (p *poller) fetchPage(ctx context.Context, s *session, page *url.URL, known validator, got *poll) (next *url.URL, err error) {
 	ctx, cancel := netconf.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	header := http.Header{}
-	if etag != "" {
-		header.Set("If-None-Match", etag)
+	if known.etag != "" && !known.local {
+		header.Set("If-None-Match", known.etag)
 	}
 	response, err := s.get(ctx, page, header)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
-	if response.StatusCode == http.StatusNotModified && etag != "" {
-		got.unchanged, got.etag = true, etag
+	if next, err = nextPage(page, response.Header.Values("Link")); err != nil {
+		return nil, err
+	}
+	notModified := response.StatusCode == http.StatusNotModified
+	switch {
+	case known.etag == "":
+	case next == nil && (notModified || known.local && response.Header.Get("ETag") == known.etag):
+		got.unchanged, got.etag = true, known.etag
 		return nil, nil
+	case notModified: // the list has grown beyond its first page, whose rows the poll needs too
+		return p.fetchPage(ctx, s, page, validator{}, got)
 	}
 	body, err := readAtMost(response.Body, p.maxSize-got.size)
 	if err != nil && !errors.Is(err, errTooLarge) {
@@ -185,7 +215,7 @@ func (p *poller) fetchPage(ctx context.Context, s *session, page *url.URL, etag 
 		return nil, &connectors.SetupError{Problem: "a page cannot be read: " + err.Error(), Fix: "check `url`, `format` and `rows`"}
 	}
 	got.etag = response.Header.Get("ETag")
-	return nextPage(page, response.Header.Values("Link"))
+	return next, nil
 }
 
 func (p *poller) addPage(got *poll, body []byte) (err error) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/connectortest"
@@ -67,6 +68,55 @@ func TestPollSendsTheETagOfASinglePage(t *testing.T) {
 		if all := sent.all(); all[0] != "k" || all[len(all)-1] != "k"+want {
 			t.Errorf("sent %q, want the ETag %q in the second run", all, want)
 		}
+	}
+}
+
+// A list filled its only page, and then grew. That page stayed the same, so no poll found the second.
+func TestAnUnchangedPageGetsASecond(t *testing.T) {
+	for _, linkIn304 := range []bool{true, false} {
+		var grown atomic.Bool
+		p := newPolledTable(t, "", numbers, func(w http.ResponseWriter, r *http.Request) {
+			same := r.Header.Get("If-None-Match") == `"1"`
+			if r.URL.Path == "/2" {
+				page(`{"n":2}`)(w, r)
+				return
+			}
+			if grown.Load() && (linkIn304 || !same) {
+				w.Header().Set("Link", `</2>; rel="next"`)
+			}
+			if same {
+				w.WriteHeader(http.StatusNotModified)
+			} else {
+				page(`{"n":1}`, "ETag", `"1"`)(w, r)
+			}
+		})
+		p.expect("1 complete")
+		grown.Store(true)
+		p.expect("1 2 complete")
+	}
+}
+
+// A stream sent the ETag of its old url to the new one, which had the same and answered 304.
+func TestAnETagBelongsToItsRequest(t *testing.T) {
+	var served atomic.Int32
+	url := serveURL(t, func(w http.ResponseWriter, r *http.Request) {
+		if served.Add(1); r.Header.Get("If-None-Match") == `"1"` {
+			w.WriteHeader(http.StatusNotModified)
+		} else {
+			page(`{"n":`+r.URL.Path[1:]+r.Header.Get("X-Shop")+`}`, "ETag", `"1"`)(w, r)
+		}
+	})
+	box := connectortest.NewInbox()
+	for i, options := range []string{`url: "%s/1"`, `url: "%s/2"`, `url: "%s/2", headers: {X-Shop: "3"}`} {
+		r := box.Start(t, planOf(t, `http_poll: {`+options+`, every: 10ms}, `+numbers, url).Intake, connectors.Env{})
+		r.Await(i + 1)
+		for until := served.Load() + recheckEvery + 1; i == 0 && served.Load() < until; { // which adds no row
+			time.Sleep(time.Millisecond)
+		}
+		_ = r.Stop()
+	}
+	if got, want := describe(box.Records()), `{"n":1} | {"n":2} | {"n":23}`; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 

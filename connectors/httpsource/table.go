@@ -104,7 +104,7 @@ func (t *tableSource) fetchOnce(ctx context.Context) (*poll, error) {
 		return nil, err
 	}
 	defer s.close()
-	return t.fetch(ctx, s, "")
+	return t.fetch(ctx, s, validator{})
 }
 
 // Close implements connectors.Source.
