@@ -111,6 +111,10 @@ func statusError(response *http.Response) error {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired, http.StatusMethodNotAllowed:
 		// Every row would fail alike, for instance while a token is rotated.
 		return fmt.Errorf("%w; check url, method and headers", problem)
+	case http.StatusConflict:
+		if response.Header.Get("Retry-After") == "" {
+			return permanent.Mark(problem)
+		}
 	case http.StatusRequestTimeout, http.StatusMisdirectedRequest, http.StatusTooEarly, http.StatusTooManyRequests:
 	default:
 		switch status / 100 {

@@ -97,6 +97,9 @@ func TestAnswers(t *testing.T) {
 			w.WriteHeader(status)
 		} else if id == "busy" && busy.Add(1) == 1 {
 			w.WriteHeader(http.StatusTooManyRequests)
+		} else if id == "busy" && busy.Load() == 2 {
+			w.Header().Set("Retry-After", "0")
+			w.WriteHeader(http.StatusConflict)
 		}
 		io.WriteString(w, map[string]string{"busy": `{"v": 1}`, "list": "{\n \"v\": 2,\n \"l\": [3]\n}\n", "null": "null", "long": strings.Repeat(" ", 101), "400": "secret"}[id])
 	})

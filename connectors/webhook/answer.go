@@ -26,9 +26,19 @@ func (a answer) String() string {
 
 func (a answer) accepted() bool { return a.status/100 == 2 }
 
-// failure returns the outage or wrong setup that the answer shows, or nil if it judges the rows.
-func (a answer) failure() error {
+// inDoubt reports whether the receiver may still be working on the request, since a proxy has answered in its place.
+func (a answer) inDoubt() bool {
+	return a.status == http.StatusBadGateway || a.status == http.StatusGatewayTimeout
+}
+
+// failure returns the outage or wrong setup that the answer shows, or nil if it judges the rows. overlaps is set if the
+// receiver may still be working on an earlier attempt.
+func (a answer) failure(overlaps bool) error {
 	switch a.status {
+	case http.StatusConflict:
+		if overlaps || a.retryAfter != "" { // so receivers answer an Idempotency-Key that is in progress
+			return connectors.Transient(fmt.Errorf("%v, as if it were still working on an earlier attempt", a))
+		}
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusProxyAuthRequired:
 		// A receiver also answers these while it is deployed, or while its secret is rotated.
 		return connectors.Transient(fmt.Errorf("%v; check url, headers and secret", a))

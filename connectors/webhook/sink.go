@@ -11,6 +11,10 @@ import (
 	"github.com/millrace/millrace/internal/wait"
 )
 
+// overlapFor is how long a receiver is taken to be working on a request that it has not answered. After that, a
+// 409 without Retry-After judges the rows, or a receiver that means a conflict in them would never be done.
+const overlapFor = 5 * time.Minute
+
 // sink sends the requests of one partition, one at a time, which keeps the rows of a key in order.
 type sink struct {
 	env               connectors.Env
@@ -34,6 +38,8 @@ type progress struct {
 	delivery string
 	requests int
 	verdicts map[span]verdict
+	// unanswered is when the first request without a verdict last went without an answer, if ever.
+	unanswered time.Time
 }
 
 // span is the rows of a request, by their numbers in the delivery.
@@ -144,10 +150,13 @@ func (s *sink) request(ctx context.Context, rows []row) (verdict, error) {
 	}
 	id := fmt.Sprintf("%s-%d-%d", s.progress.delivery, sent.first, sent.last)
 	a, err := s.to.post(ctx, s.client, id, s.framing.contentType, s.framing.body(s.text, rows))
+	if err != nil || a.inDoubt() {
+		s.progress.unanswered = time.Now()
+	}
 	if err != nil {
 		return verdict{}, err
 	}
-	if err := a.failure(); err != nil {
+	if err := a.failure(time.Since(s.progress.unanswered) < overlapFor); err != nil {
 		s.notBefore = time.Now().Add(a.pause(time.Now()))
 		return verdict{}, err
 	}
@@ -155,7 +164,7 @@ func (s *sink) request(ctx context.Context, rows []row) (verdict, error) {
 	if !a.accepted() {
 		v.rejection = a.rejection(s.to)
 	}
-	s.progress.verdicts[sent] = v
+	s.progress.verdicts[sent], s.progress.unanswered = v, time.Time{}
 	return v, nil
 }
 

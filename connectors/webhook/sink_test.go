@@ -16,6 +16,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -143,6 +144,46 @@ func TestAnswers(t *testing.T) {
 			if !is[want] || len(r.bodies) != 1 || strings.Contains(fmt.Sprint(rejected, err), "T0KEN") {
 				t.Errorf("%d: want %s, got %d requests, %v, %v", status, want, len(r.bodies), rejected, err)
 			}
+		}
+	}
+}
+
+// A request timed out, and the receiver, still at work, answered its repeat with 409. The row failed, although it was delivered.
+func TestAConflictWithAnEarlierAttemptIsRepeated(t *testing.T) {
+	for _, c := range []struct {
+		answers  string // 0 is none, and + adds Retry-After
+		late     bool   // the last comes after overlapFor
+		rejected int
+	}{
+		{"409+ 409+ 200 200", false, 0},
+		{"0 409 409 200 200", false, 0},
+		{"504 409 200 409", false, 1}, // the next request has had no earlier attempt
+		{"503 409 200", false, 1},
+		{"200 504 409", true, 1},
+	} {
+		answers := strings.Fields(c.answers)
+		var r *receiver
+		r = newReceiver(t, func(w http.ResponseWriter, _ string) {
+			text, asks := strings.CutSuffix(answers[len(r.bodies)-1], "+")
+			if asks {
+				w.Header().Set("Retry-After", "0")
+			}
+			status, _ := strconv.Atoi(text)
+			if status == 0 {
+				panic(http.ErrAbortHandler)
+			}
+			w.WriteHeader(status)
+		})
+		s, d := r.sink(t, "").(*sink), sinktest.Delivery(connectortest.Rows(1, 2))
+		rejected, err := sinktest.Deliver(t, s, d)
+		for errors.Is(err, connectors.ErrTransient) {
+			if c.late {
+				s.progress.unanswered = s.progress.unanswered.Add(-overlapFor)
+			}
+			rejected, err = sinktest.Deliver(t, s, d)
+		}
+		if err != nil || len(rejected) != c.rejected || len(r.bodies) != len(answers) {
+			t.Errorf("%s: sent %s, rejected %q: %v", c.answers, r.keys(d), rejected, err)
 		}
 	}
 }
