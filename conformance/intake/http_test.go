@@ -180,6 +180,20 @@ func TestEventsArriveExactlyOnce(t *testing.T) {
 }
 
 // The server has ten rows in two pages. Each version deletes one row and adds one.
+// A heartbeat with empty data was an error row, which stopped the run.
+func TestEmptyEventsAreSkipped(t *testing.T) {
+	s := newSite(t)
+	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		fmt.Fprint(w, "data:\n\ndata: {\"n\": 1}\n\nevent: ping\ndata\ndata\n\ndata: {\"n\": 2}\n\n")
+		w.(http.Flusher).Flush()
+		<-r.Context().Done()
+	})
+	w := s.run(copying(`sse: "%s"`, server.URL))
+	s.expect(1, 2)
+	s.stop(w)
+}
+
 func TestPolledTableSurvives(t *testing.T) {
 	s := newSite(t)
 	version, stop := counter(t, 100*time.Millisecond)

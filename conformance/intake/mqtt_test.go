@@ -148,6 +148,19 @@ func TestRetainedMessagesAndEdits(t *testing.T) {
 	s.expect(upTo(5)...)
 }
 
+// Clearing a retained message sends an empty one, which was an error row and stopped the run.
+func TestClearingARetainedMessage(t *testing.T) {
+	s := newSite(t)
+	m := startMosquitto(t)
+	s.subscribed(m, m.pipeline("a"), "a")
+	m.publish("a", 1, 1, "-r")
+	if out, err := exec.Command(filepath.Join(m.prefix, "bin", "mosquitto_pub"), "-h", "127.0.0.1", "-p", m.port, "-q", "1", "-t", "a", "-r", "-n").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	m.publish("a", 2, 2)
+	s.expect(1, 2)
+}
+
 // Acknowledgements that wait for a timer slow a burst down, and those that a stop drops repeat its messages.
 func TestCleanStopsRepeatNothing(t *testing.T) {
 	s := newSite(t)

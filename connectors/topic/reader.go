@@ -165,6 +165,8 @@ func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 		var halt error
 		switch {
 		case r.intake && it.Key != nil && !r.takeKey(&it.Record):
+		case r.intake && it.Value != nil && len(bytes.TrimSpace(it.Value)) == 0:
+			halt = r.addBlank(ctx, &it.Record)
 		case r.unpacker != nil && it.Value != nil:
 			halt = r.addRows(ctx, it.Record)
 		default:
@@ -196,6 +198,15 @@ func (r *reader) add(ctx context.Context, rec *record.Record) error {
 		r.describe(rec)
 	}
 	return nil
+}
+
+// addBlank adds an empty message if its format makes a row of that. Otherwise it is no error: servers send such
+// messages as heartbeats, and MQTT's clients to clear a retained one.
+func (r *reader) addBlank(ctx context.Context, rec *record.Record) error {
+	failed := len(r.out.Errors)
+	halt := r.add(ctx, rec)
+	r.out.Errors = r.out.Errors[:failed]
+	return halt
 }
 
 // describe adds the record's position and metadata for its next row.
