@@ -86,6 +86,12 @@ type Delivery struct {
 	// Resent is set if the engine has lost track of its deliveries, so that these very rows may have
 	// arrived under other IDs. A sink that counts offsets can trust them.
 	Resent bool
+	// Continues is set if the pipeline has written to the same target under an earlier UID, as before an edit
+	// of the columns. Otherwise whatever the target held at Start is foreign to the pipeline.
+	Continues bool
+	// Strict is set if a rejected row stops the run. The delivery then stays open, and its repeat must write that
+	// row if the target has come to take it. A sink that could not do so later may hold back the other rows too.
+	Strict bool
 	// Read yields the batches of any offsets up to To, each valid until the next. If some were trimmed,
 	// it fails with ErrOutOfRange. It may be called any number of times.
 	Read func(ctx context.Context, from, to int64) iter.Seq2[OutboxBatch, error]

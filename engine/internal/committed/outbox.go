@@ -22,6 +22,8 @@ type Outbox struct {
 	TopicID    string           `json:"topic_id,omitempty"` // in hex
 	Shape      OutboxShape      `json:"shape"`
 	Partitions []OutboxProgress `json:"partitions"`
+	// Continues is set if an earlier outbox of the sink has delivered to the same target.
+	Continues bool `json:"continues,omitempty"`
 }
 
 // OutboxProgress is how far one partition has been written and delivered:
@@ -66,6 +68,11 @@ func (o *Outbox) Backlog() (all Tally, waits bool) {
 		all, waits = all.Plus(p.Open).Plus(p.Waiting), waits || p.Done < p.End
 	}
 	return all, waits
+}
+
+// reachedTarget reports whether the target has rows of this outbox, or of one that it continues.
+func (o *Outbox) reachedTarget() bool {
+	return o.Continues || slices.ContainsFunc(o.Partitions, func(p OutboxProgress) bool { return p.Done > p.Start })
 }
 
 // OutboxShape holds hashes of all that decides what a waiting row means and where it goes.
@@ -171,10 +178,12 @@ func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *Survey) e
 		as := last.StableName(n)
 		box, known := gone[as]
 		if !known || box.Shape != ShapeOf(n) || found.OutboxLosses[as] != "" {
+			continues := known && box.Shape.Target == ShapeOf(n).Target && box.reachedTarget()
 			var err error
 			if box, err = l.newOutbox(ctx, n, l.plan.OutboxTopic(as)); err != nil {
 				return fmt.Errorf("sink %s: prepare its outbox: %w", n.Name, err)
 			}
+			box.Continues = continues
 			last.renamed = true
 		}
 		now[as] = box

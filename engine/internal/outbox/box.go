@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -72,6 +73,12 @@ func (b *box) commit(record committed.Outbox) {
 		b.warned = true
 		b.set.Logger.Info("a sink has reached its max_backlog; the sources pause whenever it does", "sink", b.node.Name, "bytes", backlog.Bytes)
 	}
+}
+
+// strict reports whether a rejected row stops the run. One of the sink that reads errors cannot be routed.
+func (b *box) strict() bool {
+	action := b.node.OnError.Action
+	return action == dsl.Fail || action == dsl.Route && slices.Contains(b.set.Plan.Consumers[plan.Port{Name: plan.ErrorsPort}], plan.Input{Node: b.node})
 }
 
 func (b *box) full() bool { return b.room <= 0 }

@@ -147,6 +147,7 @@ func (p *partition) delivery(at committed.OutboxProgress) connectors.Delivery {
 	d := connectors.Delivery{
 		UID: connectors.UID(p.reader.outbox.UID), Partition: p.id.Partition, From: at.Done, To: at.To, Start: at.Start,
 		Nonce: at.Nonce, Resent: at.Done < at.Resent, Read: read,
+		Continues: p.reader.outbox.Continues, Strict: p.box.strict(),
 	}
 	if at.Nonce != "" {
 		d.Opened = time.UnixMilli(at.OpenedMs)
