@@ -12,10 +12,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/connectortest"
 	"github.com/millrace/millrace/internal/sinktest"
 )
 
@@ -69,6 +71,7 @@ func TestClickHouse(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, clickhouse){
 		"contract": chContract, "every type": chTypes, "hostile names": chNames, "existing types": chExistingTypes, "window": chWindow, "partitions": chPartitions,
 		"views": chViews, "too many parts": chParts, "constraints": chConstraints, "versions": chVersions, "fixes": chFixes,
+		"corrected table": chCorrected, "keys": chKeys, "old rows": chOldRows, "restored log": chRestored, "rebuild": chRebuild,
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := clickhouse{db.Process, t, db.address}
@@ -224,6 +227,84 @@ func chFixes(t *testing.T, db clickhouse) {
 		db.Must("DROP TABLE t; CREATE TABLE t (k Int64, v Int64, _version UInt128, _deleted UInt8) ENGINE = " + engine)
 		db.sink("k: int64, v: int64", "table: k", "").refuses(want)
 	}
+}
+
+// A row was rejected, which stopped the run. After the table was corrected, its token made it drop the repeat with that row.
+func chCorrected(t *testing.T, db clickhouse) {
+	db.Must("CREATE TABLE t (id Int64, n Int8, CONSTRAINT positive CHECK n > 0) ENGINE = MergeTree ORDER BY id" + withWindow)
+	s := db.sink("n: int64", "", "")
+	d := strict(sinktest.Delivery(s.rows(`{"n":1}`, `{"n":300}`, `{"n":-2}`)))
+	s.deliver(d, "0/1: out of range")
+	db.Must("ALTER TABLE t MODIFY COLUMN n Int64")
+	s.deliver(d, "0/2: n = -2")
+	db.Must("ALTER TABLE t DROP CONSTRAINT positive")
+	s.deliver(d)
+	s.deliver(d)
+	expect(t, db, "SELECT n FROM t ORDER BY n", "-2", "1", "300")
+}
+
+func chKeys(t *testing.T, db clickhouse) {
+	for _, c := range []struct{ declared, column, value, want string }{
+		{"string", "String", hostileJSON, hostileText}, {"string", "LowCardinality(String)", `""`, ""}, {"string|null", "Nullable(String)", "null", "(null)"},
+		{"string", "UUID", `"123e4567-e89b-12d3-a456-426614174000"`, "123e4567-e89b-12d3-a456-426614174000"}, {"string", "Enum8('a' = 5)", `"a"`, "a"},
+		{"bytes", "FixedString(2)", `"/wA="`, "/wA="}, {"bool", "Bool", "true", "true"}, {"bool", "UInt8", "false", "false"},
+		{"int64", "Int64", "-9223372036854775808", "-9223372036854775808"}, {"decimal(2)", "Decimal(38, 9)", "-1.25", "-1.25"}, {"float64", "Float32", "0.1", "0.1"},
+		{"timestamp(us)", "DateTime64(9, 'Asia/Tokyo')", `"1938-01-02T03:04:05.000006Z"`, "1938-01-02T03:04:05.000006Z"},
+		{"timestamp", "DateTime", `"2026-10-25T01:00:00Z"`, "2026-10-25T01:00:00Z"}, {"timestamp", "Date32", `"1969-06-30T23:00:00Z"`, "1969-06-30T23:00:00Z"},
+	} {
+		s := db.sink("id: int64, k: "+c.declared, "table: {key: [k, id]}", "zone: Europe/Berlin")
+		db.Must("DROP TABLE IF EXISTS t; CREATE TABLE t (id Int64, k " + c.column + ", _version UInt128, _deleted UInt8) " +
+			"ENGINE = ReplacingMergeTree(_version, _deleted) ORDER BY (id, k) SETTINGS allow_nullable_key = 1")
+		s.send(`{"id":1,"k":`+c.value+`}`, `{"id":2,"k":`+c.value+`}`)
+		s.send(`-{"id":2,"k":` + c.value + `}`)
+		if got := s.keys(); len(got) != 1 || got[0] != c.want+"|1" {
+			t.Errorf("%s: got %q, want %q", c.column, got, c.want)
+		}
+	}
+	if warning := db.sink("id: int64|null, k: timestamp", "table: {key: [k, id]}", "").warnings(); !strings.Contains(warning, "`id` can be null") {
+		t.Errorf("the warning is %q", warning)
+	}
+}
+
+func chOldRows(t *testing.T, db clickhouse) {
+	warnsOfOldRows(t, func() subject { return db.sink(emails, "table: id", "create: true") }, "TRUNCATE TABLE t;")
+}
+
+func chRestored(t *testing.T, db clickhouse) {
+	s, box := db.sink(emails, "table: id", "create: true"), connectortest.NewOutbox()
+	backup := box.Backup()
+	s.deliver(box.Next(s.rows(changes("1a")...), s.rows(changes("1b")...)))
+	d := backup.Next(s.rows(changes("1c")...))
+	d.Opened = d.Opened.Add(time.Second)
+	s.deliver(d)
+	expect(t, db, "SELECT email FROM t FINAL", "c")
+}
+
+// Adding a column to a copied table was refused, and with --drop-state a row that was deleted meanwhile stayed.
+func chRebuild(t *testing.T, db clickhouse) {
+	input, data := rig.WriteFile(t, "in.csv", "id,a,b\n1,1,1\n2,2,2\n"), t.TempDir()
+	run := func(filter, more string, flags ...string) string {
+		pipeline := fmt.Sprintf(`pipeline: p
+sources:
+  rows: {file: %q, format: csv, schema: {id: int64, a: int64, b: int64}}
+operators:
+  some: {from: rows, filter: %s}
+  sums: {from: some, aggregate: {by: id, compute: {a: sum(a)%s}}}
+sinks:
+  out: {from: sums, clickhouse: {url: "http://%s", table: t, create: true}}
+`, input, filter, more, db.address)
+		out, said, err := rig.Millrace(t, append([]string{"run", rig.WriteFile(t, "p.yaml", pipeline), "--data", data, "--listen", "none", "--admin-listen", "none"}, flags...)...)
+		if err != nil {
+			t.Fatalf("%v: %s", err, said)
+		}
+		return out + said
+	}
+	run("id > 0", "")
+	db.Must("ALTER TABLE t ADD COLUMN b Nullable(Int64)")
+	if said := run("id > 1", ", b: sum(b)", "--rebuild-state", "sums"); strings.Contains(said, "fresh start") {
+		t.Error(said)
+	}
+	expect(t, db, "SELECT id, a, b FROM t FINAL", "2|2|2")
 }
 
 func TestClickHouseSurvives(t *testing.T) {

@@ -62,16 +62,22 @@ func pgReferencedSwaps(t *testing.T, db postgres) {
 	expect(t, db, "SELECT count(*) FROM child", "4")
 }
 
-// After a fresh start, a copy kept the rows that had been deleted meanwhile, and nothing said so.
 func pgOldRows(t *testing.T, db postgres) {
-	s := db.sink(emails, "table: id", "", "create: true")
-	for want := range 2 {
+	warnsOfOldRows(t, func() subject { return db.sink(emails, "table: id", "", "create: true") }, "TRUNCATE public.t;")
+}
+
+// After a fresh start, a copy kept the rows that had been deleted meanwhile, and nothing said so. Later a
+// rebuild was taken for a fresh start.
+func warnsOfOldRows(t *testing.T, plan func() subject, advice string) {
+	for run, want := range []int{0, 1, 0} {
 		var log strings.Builder
+		s := plan()
 		sink, err := s.plan.Outbox.New(connectors.Env{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		if err != nil {
 			t.Fatal(err)
 		}
 		d := sinktest.Delivery(s.rows(changes("1a")...), s.rows(changes("2b")...))
+		d.Continues = run == 2
 		otherWriter := d
 		otherWriter.Partition++
 		for _, d := range []connectors.Delivery{part(d, 0, 1), part(d, 0, 1), part(d, 1, 2), otherWriter} {
@@ -79,7 +85,7 @@ func pgOldRows(t *testing.T, db postgres) {
 				t.Error(err)
 			}
 		}
-		if _ = sink.Close(); strings.Count(log.String(), "TRUNCATE public.t;") != want {
+		if _ = sink.Close(); strings.Count(log.String(), advice) != want {
 			t.Errorf("want %d warnings, got %q", want, &log)
 		}
 	}

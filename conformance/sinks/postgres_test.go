@@ -57,6 +57,7 @@ func TestPostgres(t *testing.T) {
 			"rejections": pgRejections, "many chunks": pgChunks, "fixes": pgFixes, "refusals": pgRefusals, "altered table": pgAltered,
 			"lost commits": pgLostCommits, "racing writers": pgRace, "frozen in COPY": pgFrozen, "no session state": pgSession,
 			"swaps": pgSwaps, "swaps with a foreign key": pgReferencedSwaps, "old rows": pgOldRows, "silent server": pgSilent,
+			"corrected table": pgCorrected, "corrected upserts": pgCorrectedUpserts, "null keys": pgNullKeys, "repeated hour": pgRepeatedHour, "restored log": pgRestored,
 		} {
 			t.Run(name, func(t *testing.T) {
 				db := postgres{server, t}
@@ -113,7 +114,7 @@ func pgLastChange(t *testing.T, db postgres) {
 		s.rows(`{"k":"a","v":1}`, `-{"k":"a","v":1}`, `{"k":"a","v":2}`, `{"k":"b","v":1}`, `-{"k":"gone"}`, `-{"k":"never"}`),
 		s.rows(`-{"k":"b"}`, `{"k":"c","v":3}`)))
 	expect(t, db, "SELECT * FROM t ORDER BY k", "a|2|kept", "c|3|new")
-	s.deliver(sinktest.Delivery(s.rows(`{"v":1}`)), "0/0: key cannot be null")
+	s.deliver(sinktest.Delivery(s.rows(`{"v":1}`, `-{}`)), "0/0: key cannot be null")
 
 	db.Must("DROP TABLE t")
 	onlyKeys := db.sink("a: int64, b: int64", "", "key: [b, a]", "create: true")

@@ -3,8 +3,10 @@
 package sinks
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
@@ -143,6 +145,44 @@ func fixesOf(t *testing.T, err error) (fixes []string) {
 func part(d connectors.Delivery, from, to int64) connectors.Delivery {
 	d.From, d.To = from, to
 	return d
+}
+
+// strict returns d as a sink gets it whose rejected rows stop the run.
+func strict(d connectors.Delivery) connectors.Delivery {
+	d.Strict = true
+	return d
+}
+
+// warnings returns what Check logs.
+func (s subject) warnings() string {
+	s.t.Helper()
+	var log strings.Builder
+	if err := s.plan.Check(s.t.Context(), connectors.Env{Logger: slog.New(slog.NewJSONHandler(&log, nil))}); err != nil {
+		s.t.Fatal(err)
+	}
+	var first struct{ Msg string }
+	_ = json.NewDecoder(strings.NewReader(log.String())).Decode(&first) // there may be none
+	return first.Msg
+}
+
+// keys returns the keys that the target lists, sorted.
+func (s subject) keys() (all []string) {
+	s.t.Helper()
+	err := s.plan.Outbox.Keys(s.t.Context(), connectors.Env{}, func(b *columnar.Batch) error {
+		for row := range b.Rows {
+			var values []string
+			for _, c := range b.Cols {
+				values = append(values, c.ValueStr(row))
+			}
+			all = append(all, strings.Clone(strings.Join(values, "|")))
+		}
+		return nil
+	})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	slices.Sort(all)
+	return all
 }
 
 // conforms runs the contract's own test on the table t, which rejects the multiples of 37.

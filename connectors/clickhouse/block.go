@@ -99,7 +99,7 @@ func (b *block) fill(ctx context.Context, d connectors.Delivery, known map[conne
 			b.leaveOut(batch, failed)
 			b.write(batch)
 		}
-		b.keep(d.UID, batch)
+		b.keep(d, batch)
 	}
 	return nil
 }
@@ -137,10 +137,10 @@ func (b *block) leaveOut(batch connectors.OutboxBatch, failed map[int]error) {
 	}
 }
 
-// keep completes the selected rows. A version is, from the highest bits: 48 of the outbox's creation time, so
-// that a fresh start wins over older rows, 48 of the offset, and 32 of the row.
-func (b *block) keep(outbox connectors.UID, batch connectors.OutboxBatch) {
-	high := uint64(outbox.Time().UnixMilli())<<16 | uint64(batch.Offset)>>32
+// keep completes the selected rows. A version is, from the highest bits: 48 of the delivery's time, so
+// that a fresh start or a restored log wins over older rows, 48 of the offset, and 32 of the row.
+func (b *block) keep(d connectors.Delivery, batch connectors.OutboxBatch) {
+	high := uint64(max(d.Opened.UnixMilli(), d.UID.Time().UnixMilli()))<<16 | uint64(batch.Offset)>>32
 	for _, row := range b.selected {
 		b.rows = append(b.rows, connectors.RowID{Offset: batch.Offset, Row: int32(row)})
 		if b.version != nil {

@@ -66,6 +66,7 @@ type target struct {
 	exactlyOnce bool
 	zone        *time.Location
 	inserts     atomic.Int64 // by all writers
+	examined    atomic.Bool  // one of them has looked for older rows
 }
 
 func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
@@ -76,6 +77,9 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	p := &connectors.SinkPlan{Target: t.table.String(), Outbox: batching.Plan(in.Config), Check: t.check}
 	if t.rows.Changes {
 		p.Outbox.Layout = "versions of (" + idents(t.rows.Key) + ")"
+	}
+	if key := t.rows.KeySchema(in); key != nil {
+		p.Outbox.Keys = keyLister{t, key}.list
 	}
 	p.Outbox.New = func(env connectors.Env) (connectors.OutboxSink, error) { return &sink{target: t, env: env}, nil }
 	switch {

@@ -35,6 +35,7 @@ const (
 	codeSyntax       = 62
 	codeTooManyParts = 252 // also for too many partitions in one insert
 	codeConstraint   = 469
+	codeDenied       = 497
 )
 
 // outages lists the codes of exceptions that pass with time.
@@ -49,12 +50,12 @@ var outages = []int{
 
 // fixes holds the remedies that need no context, by code.
 var fixes = map[int]string{
-	81:  "create the database, or correct it in the url",
-	164: "use a user whose setting readonly is 0",
-	192: "correct the user and password in the url",
-	194: "correct the user and password in the url",
-	497: "grant the right to the user in the url",
-	516: "correct the user and password in the url",
+	81:         "create the database, or correct it in the url",
+	164:        "use a user whose setting readonly is 0",
+	192:        "correct the user and password in the url",
+	194:        "correct the user and password in the url",
+	codeDenied: "grant the right to the user in the url",
+	516:        "correct the user and password in the url",
 }
 
 // exceptionText finds an exception, which can follow status 200 and a part of the result.
@@ -115,6 +116,16 @@ func query[Row any](ctx context.Context, c *client, sql string) (rows []Row, err
 func (c *client) post(ctx context.Context, parameters url.Values, body net.Buffers) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
+	resp, err := c.send(ctx, parameters, body)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	return readAnswer(resp)
+}
+
+// send is post for an answer of any size, whose body the caller must close.
+func (c *client) send(ctx context.Context, parameters url.Values, body net.Buffers) (*http.Response, error) {
 	u, all := c.url, c.url.Query()
 	maps.Copy(all, parameters)
 	all.Set("wait_end_of_query", "1") // or the status is sent before the outcome is known
@@ -132,7 +143,10 @@ func (c *client) post(ctx context.Context, parameters url.Values, body net.Buffe
 	if err != nil {
 		return nil, netconf.Failure(err)
 	}
-	defer resp.Body.Close()
+	return resp, nil
+}
+
+func readAnswer(resp *http.Response) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
 	if err != nil {
 		return nil, netconf.Failure(err)

@@ -80,8 +80,10 @@ func (in *inspection) run(ctx context.Context) (*table, error) {
 	if table.columns, err = query[columnInfo](ctx, in.client, "DESCRIBE TABLE "+in.table.SQL()); err != nil {
 		return nil, err
 	}
-	if _, err := in.newBlock(table.columns); err != nil {
+	if b, err := in.newBlock(table.columns); err != nil {
 		in.faults = append(in.faults, err)
+	} else {
+		in.checkNullKeys(b)
 	}
 	switch {
 	case in.rows.Changes && (in.exactlyOnce || table.Engine != "Distributed"):
@@ -97,6 +99,15 @@ func (in *inspection) run(ctx context.Context) (*table, error) {
 
 func (in *inspection) fault(fix, format string, args ...any) {
 	in.faults = append(in.faults, fault(fix, format, args...))
+}
+
+// checkNullKeys warns of each column of the key that can be null in the rows, but not in the table.
+func (in *inspection) checkNullKeys(b *block) {
+	for i, c := range in.rows.Columns {
+		if c.Key && c.Type.Nullable && !b.fields[i].nullable {
+			in.warnings = append(in.warnings, fmt.Sprintf("the key %s can be null, and such a row fails in %s; replace the null with ??, or write to a table in which it is Nullable", ident(c.Name), in.table))
+		}
+	}
 }
 
 func (in *inspection) checkAbsent(ctx context.Context) error {

@@ -48,6 +48,9 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 	if err != nil {
 		return err
 	}
+	if err := s.warnOfOldRows(ctx, d); err != nil {
+		return err
+	}
 	s.watchRepeat(d, table)
 	for violations := map[connectors.RowID]error{}; len(violations) <= maxViolations; {
 		b, err := s.newBlock(table.columns)
@@ -57,7 +60,12 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 		if err := b.fill(ctx, d, violations); err != nil {
 			return err
 		}
-		if err = s.insert(ctx, s.token(d, table), b); err == nil {
+		// The other rows wait with one that stops the run. They would use up the token, and once the table is
+		// corrected, it would drop the repeat with that row.
+		if !d.Strict || len(b.rejected) == 0 {
+			err = s.insert(ctx, s.token(d, table), b)
+		}
+		if err == nil {
 			for _, r := range b.rejected {
 				rowError(r.id, r.err)
 			}
@@ -77,6 +85,23 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 func (s *sink) Close() error {
 	if s.client != nil {
 		s.client.close()
+	}
+	return nil
+}
+
+// warnOfOldRows warns once if the copy of a table begins in a target that has rows. Nothing deletes those whose keys
+// the table has lost.
+func (s *sink) warnOfOldRows(ctx context.Context, d connectors.Delivery) error {
+	if !s.rows.Changes || d.From != d.Start || d.Continues || s.env.Logger == nil || s.examined.Load() {
+		return nil
+	}
+	old, err := query[struct{}](ctx, s.client, fmt.Sprintf("SELECT 1 FROM %s FINAL WHERE bitShiftRight(%s, 80) < %d LIMIT 1", s.table.SQL(), versionColumn, d.UID.Time().UnixMilli()))
+	if errors.Is(err, connectors.ErrTransient) { // any other fault, such as a lack of the right SELECT, need not stop an insert
+		return err
+	}
+	if !s.examined.Swap(true) && len(old) > 0 {
+		s.env.Logger.Warn(fmt.Sprintf("sink %s: %s has rows from before this fresh start, and keeps those that were deleted meanwhile; "+
+			"for an exact copy, stop the pipeline and start it afresh after: TRUNCATE TABLE %[2]s;", s.env.Node, s.table))
 	}
 	return nil
 }

@@ -209,7 +209,7 @@ func tickScalar(v *flat.Values, zone *time.Location, size int, tickMicros, facto
 		switch {
 		case ticks < first || ticks >= end:
 			why = "is out of range"
-		case ticks*tickMicros != wall:
+		case ticks*tickMicros != wall, tickMicros == calendar.Day && clock.Instant(wall) != v.Ints[row]: // some zones show a midnight twice
 			why = "would be rounded"
 		default:
 			return appendProduct(dst, ticks, factor, size), nil

@@ -94,7 +94,7 @@ func (l *loader) replace(ctx context.Context) error {
 	if row, err := l.conn.Row(ctx, replaceableSQL, fmt.Sprint(l.table.OID)); err != nil || row[0] != "t" {
 		return err
 	}
-	remove, restoring := l.target.replacement(l.table)
+	remove, restoring := l.target.replacement(l.table, l.encoder.nullKeys)
 	for rest, tried := maps.Clone(l.held), 0; len(rest) > 1 && tried < maxRetries; {
 		tried += len(rest)
 		l.fill(rest, false)

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	errNullKey = errors.New("a key cannot be null")
+	errNullKey = errors.New("the key cannot be null in this table; `millrace lint --connect` says how to allow that")
 	errNull    = errors.New("the column is NOT NULL")
 )
 
@@ -48,9 +48,10 @@ func (e *escapes) apply(text []byte, from int) []byte {
 // encoder writes rows in the text format of COPY. Unlike the binary format, that suits every type of
 // column, such as an enum or one of an extension.
 type encoder struct {
-	fields  []field
-	staged  bool  // the rows go to stageTable
-	changes int64 // rows so far
+	fields   []field
+	staged   bool  // the rows go to stageTable
+	nullKeys bool  // see takesNullKeys
+	changes  int64 // rows so far
 }
 
 type field struct {
@@ -75,6 +76,8 @@ func (t *target) newEncoder(table *pg.Table) (*encoder, error) {
 		} else if f.render = rendererOf(f.Values, *f.column, t.zone); f.render == nil {
 			faults = append(faults, fault(fmt.Sprintf("%s ALTER COLUMN %s TYPE %s USING %[2]s::text::%[3]s;", alter, name, typ),
 				"the column %s of %s is %s, which does not take values of %s", name, t.Table, f.column.TypeName, c.Type.Values()))
+		} else if c.Key && (f.column.Type == pg.Timestamp || f.column.Type == pg.Date) && c.Type.Kind == columnar.Timestamp {
+			f.render = t.withoutRepeatedTimes(f)
 		}
 		e.fields = append(e.fields, f)
 	}
@@ -94,7 +97,7 @@ func (e *encoder) encode(dst []byte, row int, deleted bool) (_ []byte, err error
 		f := &e.fields[i]
 		if deleted && !f.key {
 			dst = append(dst, `\N`...)
-		} else if dst, err = f.encode(dst, row); err != nil {
+		} else if dst, err = f.encode(dst, row, e.nullKeys); err != nil {
 			return dst[:begin], fmt.Errorf("column %s (%s): %w", f.column.Name, f.column.TypeName, err)
 		}
 		dst = append(dst, '\t')
@@ -120,10 +123,10 @@ func (e *encoder) key(line []byte) string {
 	return string(key)
 }
 
-func (f *field) encode(dst []byte, row int) ([]byte, error) {
+func (f *field) encode(dst []byte, row int, nullKeys bool) ([]byte, error) {
 	switch {
 	case !f.Null(row):
-	case f.key:
+	case f.key && !nullKeys:
 		return dst, errNullKey
 	case f.column.NotNull:
 		return dst, errNull

@@ -20,6 +20,8 @@ func numeric(precision, scale int32) pg.Column {
 	return pg.Column{Type: pg.Numeric, Modifier: precision<<16 | scale&0x7ff + 4}
 }
 
+func money(sample string) pg.Column { return pg.Column{Type: pg.Money, Modifier: -1, Money: sample} }
+
 func arrayOf(c pg.Column) pg.Column {
 	c.Array = true
 	return c
@@ -75,6 +77,21 @@ func TestValues(t *testing.T) {
 		{"string", `"1.26e1"`, numeric(30, 1), "1.26e1"},
 		{"string", `"12e-2"`, numeric(30, 1), rounded},
 		{"string", `"2026-01-01 12:00"`, of(pg.Date), mismatch},
+		{"string", `"12:30:45"`, pg.Column{Type: oidTime}, "12:30:45"},
+		{"string", `"12:30:45.5"`, pg.Column{Type: oidTime}, rounded},
+		{"string", `"12:30:45.50+05:30"`, pg.Column{Type: oidTimetz, Modifier: 1}, "12:30:45.50+05:30"},
+		{"string", `"-1 days +02:00:00.25"`, pg.Column{Type: oidInterval, Modifier: 0x7fff<<16 | 2}, "-1 days +02:00:00.25"},
+		{"string", `"0.00001 hours"`, pg.Column{Type: oidInterval, Modifier: 0x7fff<<16 | 2}, rounded},
+		{"string", `"1 day 02:00:00"`, pg.Column{Type: oidInterval, Modifier: fieldDay<<16 | 0xffff}, rounded},
+		{"string", `"-$1,234.50"`, money("$1,234,567.00"), "-$1,234.50"},
+		{"string", `"1.005"`, money("$1,234,567.00"), rounded},
+		{"string", `".005"`, money("$1,234,567.00"), rounded},
+		{"string", `"1,50"`, money("$1,234,567.00"), rounded},
+		{"string", `"-1.234,50 kr."`, money("1.234.567,00 kr."), "-1.234,50 kr."},
+		{"string", `"1.50"`, money("1.234.567,00 €"), rounded},
+		{"string", `"1.5"`, money("￥1,234,567"), rounded},
+		{"string", `"ab"`, of(oidChar), rounded},
+		{"string", `"` + strings.Repeat("ä", 32) + `"`, of(oidName), "! 64 bytes"},
 		{"bytes", `"AFw="`, of(pg.Bytea), `\\x005c`},
 		{"json", `{"a":"\n"}`, of(pg.JSONB), `{"a":"\\n"}`},
 		{"timestamp(us)", `1500001`, of(pg.Timestamptz), "1970-01-01T00:00:01.500001Z"},

@@ -23,7 +23,7 @@ const (
 	// twice as often, and need twice the statements if all are bad.
 	fanOut = 8
 	// maxErrorText is the number of characters kept of a rejection, which may quote a value.
-	maxErrorText = 300
+	maxErrorText = 500
 )
 
 // rowFaults lists the SQLSTATEs and classes that a row causes: invalid data, a violated constraint, a value too
@@ -52,8 +52,9 @@ type loader struct {
 	table      *pg.Table
 	encoder    *encoder
 	statements statements
-	progress   func() // postpones the timeout
-	staged     bool   // the staging table may hold rows
+	progress   func()     // postpones the timeout
+	staged     bool       // the staging table may hold rows
+	only       *secondTry // nil: all rows are written
 	held       conflicts
 	rejected   []rejection
 }
@@ -71,8 +72,15 @@ func (t *target) newLoader(ctx context.Context, conn *pg.Conn, buffer *chunk, pr
 	if err != nil {
 		return nil, err
 	}
+	if t.nullableKey() != nil {
+		indexes, err := uniqueIndexes(ctx, conn, table)
+		if err != nil {
+			return nil, err
+		}
+		e.nullKeys = t.takesNullKeys(table, indexes)
+	}
 	buffer.reset()
-	l := &loader{chunk: buffer, conn: conn, target: t, table: table, encoder: e, statements: t.statements(), progress: progress, held: conflicts{}}
+	l := &loader{chunk: buffer, conn: conn, target: t, table: table, encoder: e, statements: t.statements(e.nullKeys), progress: progress, held: conflicts{}}
 	if t.upserts() {
 		err = conn.Run(ctx, l.statements.stage)
 	}
@@ -86,13 +94,8 @@ func (l *loader) load(ctx context.Context, batches iter.Seq2[connectors.OutboxBa
 		}
 		l.encoder.bind(b.Batch)
 		for i := range b.Rows {
-			r := chunkRow{id: connectors.RowID{Offset: b.Offset, Row: int32(i)}, begin: len(l.text), deleted: b.Back != nil && b.Back[i]}
-			if l.text, err = l.encoder.encode(l.text, i, r.deleted); err != nil {
-				l.rejected = append(l.rejected, newRejection(r.id, err.Error()))
-				continue
-			}
-			r.end = len(l.text)
-			if l.rows = append(l.rows, r); r.end >= chunkBytes {
+			r := chunkRow{id: connectors.RowID{Offset: b.Offset, Row: int32(i)}, deleted: b.Back != nil && b.Back[i]}
+			if l.add(r); len(l.text) >= chunkBytes {
 				if err := l.flush(ctx); err != nil {
 					return err
 				}
@@ -103,6 +106,20 @@ func (l *loader) load(ctx context.Context, batches iter.Seq2[connectors.OutboxBa
 		return err
 	}
 	return l.resolve(ctx)
+}
+
+// add adds a row of the encoder's batch to the chunk, or to the rejections.
+func (l *loader) add(r chunkRow) {
+	r.begin = len(l.text)
+	text, err := l.encoder.encode(l.text, int(r.id.Row), r.deleted)
+	switch r.end = len(text); {
+	case l.only != nil && !l.only.takes(r.id, text[r.begin:], l.encoder):
+	case err == nil:
+		l.text, l.rows = text, append(l.rows, r)
+	case r.deleted && errors.Is(err, errNullKey): // the table cannot have that row
+	default:
+		l.rejected = append(l.rejected, newRejection(r.id, err.Error()))
+	}
 }
 
 func (l *loader) flush(ctx context.Context) error {

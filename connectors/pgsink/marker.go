@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
@@ -15,7 +16,7 @@ const (
 		`delivered bigint NOT NULL, rejected text NOT NULL DEFAULT 'null', updated timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (outbox, writer));`
 	// Since even a repeat writes, its commit waits for the synchronous standbys to have the first.
 	lockMarkerSQL = `INSERT INTO %s (outbox, writer, pipeline, target, delivered) VALUES ($1, $2, $3, $4, $5)
-ON CONFLICT (outbox, writer) DO UPDATE SET updated = now() RETURNING delivered, CASE delivered WHEN $6 THEN rejected ELSE 'null' END`
+ON CONFLICT (outbox, writer) DO UPDATE SET updated = now() RETURNING delivered, CASE WHEN delivered > $6 THEN rejected ELSE 'null' END`
 	moveMarkerSQL = `UPDATE %s SET delivered = $3, rejected = $4 WHERE outbox = $1 AND writer = $2`
 	skipSQL       = `INSERT INTO %s (outbox, writer, pipeline, target, delivered) VALUES ('%s', %d, %s, %s, %d) ` +
 		`ON CONFLICT (outbox, writer) DO UPDATE SET delivered = excluded.delivered;`
@@ -23,8 +24,14 @@ ON CONFLICT (outbox, writer) DO UPDATE SET updated = now() RETURNING delivered, 
 
 // marker is what the database has committed of one partition.
 type marker struct {
-	delivered int64       // the offset after its last row
-	rejected  []rejection // of the delivery at hand, if that was the last
+	delivered int64 // the offset after its last row
+	outcome         // of the last delivery, unless that precedes the one at hand
+}
+
+// outcome is the JSON in the column rejected. Earlier releases stored only the list.
+type outcome struct {
+	Nonce    string      `json:"nonce,omitempty"`
+	Rejected []rejection `json:"rows,omitempty"`
 }
 
 // rejection is a row that the table does not take. It is stored as JSON, so that a repeat reports it too.
@@ -41,19 +48,42 @@ func (t *target) markers() pg.Name {
 // lockMarker waits for any other attempt at the partition, and keeps later ones waiting.
 func (s *sink) lockMarker(ctx context.Context, d connectors.Delivery) (m marker, err error) {
 	row, err := s.conn.Row(ctx, fmt.Sprintf(lockMarkerSQL, s.markers().SQL()),
-		d.UID.String(), fmt.Sprint(d.Partition), s.env.Pipeline, s.Table.String(), fmt.Sprint(d.Start), fmt.Sprint(d.To))
+		d.UID.String(), fmt.Sprint(d.Partition), s.env.Pipeline, s.Table.String(), fmt.Sprint(d.Start), fmt.Sprint(d.From))
 	if err != nil {
 		return m, err
 	}
 	m.delivered = pg.Int(row[0])
-	if err := json.Unmarshal([]byte(row[1]), &m.rejected); err != nil {
+	if strings.HasPrefix(row[1], "[") {
+		row[1] = `{"rows":` + row[1] + "}"
+	}
+	if err := json.Unmarshal([]byte(row[1]), &m.outcome); err != nil {
 		return m, fmt.Errorf("read the column rejected of %s: %w", s.markers(), err)
+	}
+	if m.delivered != d.To {
+		m.Rejected = nil
+	}
+	if m.delivered > d.From && m.Nonce != d.Nonce && d.Nonce != "" && !d.Resent {
+		return s.markerAhead(ctx, d, m)
 	}
 	return m, nil
 }
 
+// markerAhead handles a marker that another delivery has moved past the start of d. Either this worker was replaced, or
+// the log was restored from a backup, and the same offsets now hold other rows.
+func (s *sink) markerAhead(ctx context.Context, d connectors.Delivery, m marker) (marker, error) {
+	owner, ok := connectors.Service[connectors.Ownership](s.env)
+	if !ok {
+		return m, nil
+	}
+	if err := owner.Confirm(ctx); err != nil {
+		return m, err
+	}
+	s.warn("the database is ahead of the log, which was restored from a backup; rows that the pipeline computes again are written to %s again", s.Table)
+	return marker{delivered: d.From}, nil
+}
+
 func (s *sink) moveMarker(ctx context.Context, d connectors.Delivery, rejected []rejection) error {
-	text, err := json.Marshal(rejected)
+	text, err := json.Marshal(outcome{d.Nonce, rejected})
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,8 @@
 //
 // A delivery is one transaction. It locks its row in the table millrace_deliveries, which holds the offset
 // up to which the database has the outbox's rows, copies the rows from there on, and moves the offset. So a
-// repeat, whether by a retry, a successor or a replaced worker, finds nothing left to do.
+// repeat, whether by a retry, a successor or a replaced worker, finds nothing left to do. Only if rejected rows have
+// stopped the run, it tries those again.
 package pgsink
 
 import (
@@ -54,7 +55,9 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	}
 	outbox := batching.Plan(in.Config)
 	outbox.Layout = "key (" + pg.Idents(t.rows.Key) + ")"
-	outbox.Keys = t.planKeys(in)
+	if key := t.rows.KeySchema(in); key != nil {
+		outbox.Keys = keyLister{t, key}.list
+	}
 	outbox.New = func(env connectors.Env) (connectors.OutboxSink, error) { return &sink{target: t, env: env}, nil }
 	return &connectors.SinkPlan{Guarantee: connectors.ExactlyOnce, Target: t.Table.String(), Outbox: outbox, Check: t.check}, nil
 }

@@ -5,24 +5,20 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
 const (
-	// sessionSQL selects the user, the database and the rights on a schema.
+	// sessionSQL selects the user, the database, the rights on a schema and the server's version.
 	sessionSQL = `SELECT current_user, pg_catalog.current_database(), pg_catalog.has_database_privilege(pg_catalog.current_database(), 'TEMPORARY'),
-	n.oid IS NOT NULL, pg_catalog.has_schema_privilege(n.oid, 'USAGE'), pg_catalog.has_schema_privilege(n.oid, 'CREATE')
+	n.oid IS NOT NULL, pg_catalog.has_schema_privilege(n.oid, 'USAGE'), pg_catalog.has_schema_privilege(n.oid, 'CREATE'), pg_catalog.current_setting('server_version_num')
 FROM (SELECT) one LEFT JOIN pg_catalog.pg_namespace n ON n.nspname = $1`
 	// deniedSQL selects those of some rights on a table that the user lacks.
 	deniedSQL = `SELECT pg_catalog.string_agg(r, ', ') FROM unnest($2::text[]) r WHERE NOT pg_catalog.has_table_privilege($1::oid, r)`
 	// traitsSQL selects whether a table is unlogged and whether policies apply.
 	traitsSQL = `SELECT relpersistence <> 'p', pg_catalog.row_security_active(oid) FROM pg_catalog.pg_class WHERE oid = $1`
-	// uniqueSQL selects the column numbers of each index that ON CONFLICT can use.
-	uniqueSQL = `SELECT pg_catalog.array_to_string(indkey[0:indnkeyatts - 1], ' ') FROM pg_catalog.pg_index
-WHERE indrelid = $1 AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL AND indexprs IS NULL`
 	// createLockSQL keeps writers from creating a table at the same time, which fails despite IF NOT EXISTS.
 	createLockSQL = `SET LOCAL lock_timeout = '10s'; SELECT pg_catalog.pg_advisory_xact_lock(x'6d696c6c72616365'::bigint); `
 )
@@ -31,6 +27,7 @@ WHERE indrelid = $1 AND indisunique AND indisvalid AND indimmediate AND indpred 
 type state struct {
 	user, database             string
 	mayUseTemporary            bool
+	hasNullKeys                bool      // the server has NULLS NOT DISTINCT
 	hasSchema, mayUse, mayMake bool      // of the table's schema
 	table, markers             *relation // nil if absent
 }
@@ -40,7 +37,7 @@ type relation struct {
 	*pg.Table
 	denied             string // rights, as GRANT lists them
 	unlogged, policies bool
-	unique             [][]string // the columns of each index
+	unique             []uniqueIndex
 }
 
 // check implements connectors.SinkPlan.Check.
@@ -54,6 +51,9 @@ func (t *target) check(ctx context.Context, env connectors.Env) error {
 	if err != nil {
 		return err
 	}
+	if warning := t.nullKeyWarning(s); warning != "" && env.Logger != nil {
+		env.Logger.Warn("sink " + env.Node + ": " + warning)
+	}
 	return t.faults(s)
 }
 
@@ -66,8 +66,12 @@ func (t *target) prepare(ctx context.Context, conn *pg.Conn) error {
 	if err := t.faults(s); err != nil || s.table != nil && s.markers != nil {
 		return err
 	}
+	create := t.createMarkersSQL()
+	if s.table == nil {
+		create += t.createSQL(s)
+	}
 	// One message is one transaction, which a frozen worker cannot hold open.
-	return conn.Run(ctx, createLockSQL+t.createSQL()+t.createMarkersSQL())
+	return conn.Run(ctx, createLockSQL+create)
 }
 
 func (t *target) inspect(ctx context.Context, conn *pg.Conn) (*state, error) {
@@ -75,7 +79,8 @@ func (t *target) inspect(ctx context.Context, conn *pg.Conn) (*state, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &state{user: row[0], database: row[1], mayUseTemporary: row[2] == "t", hasSchema: row[3] == "t", mayUse: row[4] == "t", mayMake: row[5] == "t"}
+	s := &state{user: row[0], database: row[1], mayUseTemporary: row[2] == "t", hasSchema: row[3] == "t", mayUse: row[4] == "t", mayMake: row[5] == "t",
+		hasNullKeys: pg.Int(row[6]) >= nullKeysVersion}
 	if s.table, err = inspectRelation(ctx, conn, t.Table, t.rights()); err != nil {
 		return nil, err
 	}
@@ -98,16 +103,7 @@ func inspectRelation(ctx context.Context, conn *pg.Conn, name pg.Name, rights st
 		return nil, err
 	}
 	r := &relation{Table: table, denied: denied[0], unlogged: traits[0] == "t", policies: traits[1] == "t"}
-	indexes, err := conn.Query(ctx, uniqueSQL, oid)
-	for _, index := range indexes {
-		var names []string
-		for _, c := range table.Columns {
-			if slices.Contains(strings.Fields(index[0]), fmt.Sprint(c.Number)) {
-				names = append(names, c.Name)
-			}
-		}
-		r.unique = append(r.unique, names)
-	}
+	r.unique, err = uniqueIndexes(ctx, conn, table)
 	return r, err
 }
 
@@ -141,9 +137,9 @@ func (t *target) faults(s *state) error {
 	case s.table != nil:
 		faults = append(faults, s.table.faults(t.Table, user), t.columnFaults(s.table))
 	case !t.create:
-		faults = append(faults, fault(t.createSQL()+" "+grantSQL(t.rights(), t.Table, user), "%s does not exist, and create is not set", t.Table))
+		faults = append(faults, fault(t.createSQL(s)+" "+grantSQL(t.rights(), t.Table, user), "%s does not exist, and create is not set", t.Table))
 	case !s.mayMake:
-		faults = append(faults, fault(t.createSQL()+" "+grantSQL(t.rights(), t.Table, user), "%s does not exist, and %s may not create it", t.Table, user))
+		faults = append(faults, fault(t.createSQL(s)+" "+grantSQL(t.rights(), t.Table, user), "%s does not exist, and %s may not create it", t.Table, user))
 	}
 	switch {
 	case s.markers != nil:
@@ -180,22 +176,26 @@ func (t *target) columnFaults(r *relation) error {
 				"the column %s of %s needs a value, but has no default and is not in the rows", name, t.Table))
 		}
 	}
-	if key := pg.Idents(t.rows.Key); t.upserts() && !slices.ContainsFunc(r.unique, t.rows.IsKey) {
+	if key := pg.Idents(t.rows.Key); t.upserts() && !slices.ContainsFunc(r.unique, func(i uniqueIndex) bool { return t.rows.IsKey(i.columns) }) {
 		faults = append(faults, fault(fmt.Sprintf("CREATE UNIQUE INDEX ON %s (%s);", t.Table.SQL(), key), "%s has no unique index on the key (%s)", t.Table, key))
 	}
 	return errors.Join(faults...)
 }
 
-// createSQL declares only the key NOT NULL, so that an edit can remove a column or make it nullable.
-func (t *target) createSQL() string {
+// createSQL declares at most the key NOT NULL, so that an edit can remove a column or make it nullable.
+func (t *target) createSQL(s *state) string {
 	var parts []string
 	for _, c := range t.rows.Columns {
 		parts = append(parts, pg.Ident(c.Name)+" "+typeName(c.Type))
 	}
-	if t.upserts() {
+	then := ""
+	if t.nullableKey() != nil && s.hasNullKeys {
+		// Without a primary key or that identity, a publication of all tables would make its updates fail.
+		parts, then = append(parts, t.uniqueKeySQL()), " ALTER TABLE "+t.Table.SQL()+" REPLICA IDENTITY FULL;"
+	} else if t.upserts() {
 		parts = append(parts, "PRIMARY KEY ("+pg.Idents(t.rows.Key)+")")
 	}
-	return fmt.Sprintf("CREATE TABLE IF NOT EXISTS %s (%s);", t.Table.SQL(), list(parts))
+	return fmt.Sprintf("CREATE TABLE IF NOT EXISTS %s (%s);%s", t.Table.SQL(), list(parts), then)
 }
 
 func (t *target) createMarkersSQL() string { return fmt.Sprintf(createMarkersSQL, t.markers().SQL()) }

@@ -98,31 +98,38 @@ func (s *sink) transact(ctx context.Context, d connectors.Delivery) ([]rejection
 	if err != nil {
 		return nil, err
 	}
-	if m.delivered < d.To {
-		if err := s.warnOfOldRows(ctx, d); err != nil {
-			return nil, err
-		}
-		if m.rejected, err = s.write(ctx, d, m.delivered); err != nil {
-			return nil, err
-		}
-		if err := s.moveMarker(ctx, d, m.rejected); err != nil {
-			return nil, err
-		}
+	switch {
+	case m.delivered < d.To:
+		m.Rejected, err = s.write(ctx, d, m.delivered)
+	case d.Strict && len(m.Rejected) > 0:
+		m.Rejected, err = s.writeRejected(ctx, d, m.Rejected)
+	default:
+		return m.Rejected, s.commit(ctx)
 	}
+	if err == nil {
+		err = s.moveMarker(ctx, d, m.Rejected)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return m.Rejected, s.commit(ctx)
+}
+
+func (s *sink) commit(ctx context.Context) error {
 	s.progress()
-	return m.rejected, s.conn.Run(ctx, "COMMIT")
+	return s.conn.Run(ctx, "COMMIT")
 }
 
 // warnOfOldRows warns if the copy of a table begins in a target that has rows. Nothing deletes those whose keys
 // the table has lost.
 func (s *sink) warnOfOldRows(ctx context.Context, d connectors.Delivery) error {
-	if !s.rows.Changes || d.From != d.Start || s.env.Logger == nil {
+	if !s.rows.Changes || d.From != d.Start || d.Continues || s.env.Logger == nil {
 		return nil
 	}
 	old, err := s.conn.Row(ctx, fmt.Sprintf(oldRowsSQL, s.Table.SQL(), s.markers().SQL()), d.UID.String(), fmt.Sprint(d.Partition))
 	if err == nil && old[0] == "t" {
-		s.env.Logger.Warn(fmt.Sprintf("sink %s: %s has rows from before this fresh start, and keeps those that were deleted meanwhile; "+
-			"for an exact copy, stop the pipeline and start it afresh after: TRUNCATE %[2]s;", s.env.Node, s.Table))
+		s.warn("%s has rows from before this fresh start, and keeps those that were deleted meanwhile; "+
+			"for an exact copy, stop the pipeline and start it afresh after: TRUNCATE %[1]s;", s.Table)
 	}
 	return err
 }
@@ -130,6 +137,9 @@ func (s *sink) warnOfOldRows(ctx context.Context, d connectors.Delivery) error {
 // write copies the rows from an offset to the delivery's end. The offset precedes the delivery if the
 // database has lost commits, as in a failover to an asynchronous standby.
 func (s *sink) write(ctx context.Context, d connectors.Delivery, from int64) ([]rejection, error) {
+	if err := s.warnOfOldRows(ctx, d); err != nil {
+		return nil, err
+	}
 	l, err := s.newLoader(ctx, s.conn, &s.buffer, s.progress)
 	if err != nil {
 		return nil, err
@@ -183,6 +193,12 @@ func (s *sink) evict(ctx context.Context, d connectors.Delivery) error {
 		return connectors.Transient(fmt.Errorf("a replaced worker holds a lock; end its session with SELECT pg_terminate_backend(%s): %v", rivals[0][0], err))
 	}
 	return connectors.Transient(errors.New("a replaced worker held a lock, and its session was ended"))
+}
+
+func (s *sink) warn(format string, args ...any) {
+	if logger := s.env.Logger; logger != nil {
+		logger.Warn("sink " + s.env.Node + ": " + fmt.Sprintf(format, args...))
+	}
 }
 
 func applicationName(d connectors.Delivery) string {

@@ -23,18 +23,24 @@ type statements struct {
 	match                       string // compares the keys of a row t and a staged change s
 }
 
-func (t *target) statements() statements {
+// statements takes whether null is a value of the key like any other.
+func (t *target) statements(nullKeys bool) statements {
 	table, names := t.Table.SQL(), pg.Idents(t.rows.Names())
 	if !t.upserts() {
 		return statements{copy: fmt.Sprintf("COPY %s (%s) FROM STDIN", table, names)}
 	}
-	var definitions, all, key, match, set []string
+	var definitions, all, key, equal, match, nulls, set []string
 	for i, c := range t.rows.Columns {
 		name, staged := pg.Ident(c.Name), fmt.Sprint("c", i)
 		all = append(all, staged)
 		if c.Key {
 			definitions = append(definitions, name+" AS "+staged)
-			key, match = append(key, staged), append(match, "t."+name+" = s."+staged)
+			same := "t." + name + " = s." + staged
+			key, equal = append(key, staged), append(equal, same)
+			if nullKeys && c.Type.Nullable { // IS NOT DISTINCT FROM would use no index
+				same, nulls = fmt.Sprintf("(%s OR t.%s IS NULL AND s.%s IS NULL)", same, name, staged), append(nulls, "s."+staged+" IS NULL")
+			}
+			match = append(match, same)
 		} else { // coalesce drops a domain, which could forbid the nulls of a delete
 			definitions = append(definitions, "coalesce("+name+", NULL) AS "+staged)
 			set = append(set, name+" = excluded."+name)
@@ -46,12 +52,17 @@ func (t *target) statements() statements {
 	}
 	// One statement cannot change a row twice, so only the last change of each key counts.
 	last := fmt.Sprintf("(SELECT DISTINCT ON (%s) * FROM %s ORDER BY %[1]s, change DESC) s", list(key), stageTable)
+	remove := fmt.Sprintf("DELETE FROM %s t USING %s WHERE s.deleted AND ", table, last)
+	deletes := remove + strings.Join(equal, " AND ")
+	if nulls != nil { // separately, since only the first can be a hash join
+		deletes += "; " + remove + "(" + strings.Join(nulls, " OR ") + ") AND " + strings.Join(match, " AND ")
+	}
 	return statements{
 		stage: fmt.Sprintf(sortInMemory+"CREATE TEMPORARY TABLE %s ON COMMIT DROP AS SELECT %s, 0::bigint AS change, false AS deleted FROM %s WITH NO DATA",
 			stageTable, list(definitions), table),
 		match:  strings.Join(match, " AND "),
 		copy:   "COPY " + stageTable + " FROM STDIN",
-		delete: fmt.Sprintf("DELETE FROM %s t USING %s WHERE s.deleted AND %s", table, last, strings.Join(match, " AND ")),
+		delete: deletes,
 		upsert: fmt.Sprintf("INSERT INTO %s AS t (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s WHERE NOT s.deleted ON CONFLICT (%s) DO %s",
 			table, names, list(all), last, pg.Idents(t.rows.Key), action),
 	}
@@ -59,7 +70,7 @@ func (t *target) statements() statements {
 
 // replacement returns the statements that stage some changes and remove the rows of their keys, and those that
 // then write the changes. The columns that the sink does not write get their values back.
-func (t *target) replacement(table *pg.Table) (remove string, restoring statements) {
+func (t *target) replacement(table *pg.Table, nullKeys bool) (remove string, restoring statements) {
 	var names, values []string
 	for _, c := range table.Columns {
 		if i := t.rows.Index(c.Name); i >= 0 {
@@ -68,7 +79,7 @@ func (t *target) replacement(table *pg.Table) (remove string, restoring statemen
 			names, values = append(names, c.Name), append(values, "t."+pg.Ident(c.Name))
 		}
 	}
-	s := t.statements()
+	s := t.statements(nullKeys)
 	remove = fmt.Sprintf("TRUNCATE %s; %s; CREATE TEMPORARY TABLE %s ON COMMIT DROP AS WITH gone AS (DELETE FROM %s t USING %[1]s s WHERE %[5]s RETURNING t.*) TABLE gone; "+
 		"CREATE INDEX ON %[3]s (%[6]s)", stageTable, s.copy, removedTable, t.Table.SQL(), s.match, pg.Idents(t.rows.Key))
 	// LIMIT makes the planner use the index. The upsert adds the keys that had no row.

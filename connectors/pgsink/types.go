@@ -21,7 +21,6 @@ import (
 const (
 	oidChar     = 18 // "char", a single byte
 	oidName     = 19
-	oidMoney    = 790
 	oidTime     = 1083
 	oidInterval = 1186
 	oidTimetz   = 1266
@@ -29,9 +28,7 @@ const (
 
 var (
 	// noText lists the types that take no string, because the server would change some in silence.
-	noText = []uint32{pg.Bytea, pg.Float4, pg.Float8, pg.Date, pg.Timestamp, pg.Timestamptz, oidChar, oidName, oidMoney}
-	// roundedTimes are like them if they declare a precision.
-	roundedTimes = []uint32{oidTime, oidTimetz, oidInterval}
+	noText = []uint32{pg.Bytea, pg.Float4, pg.Float8, pg.Date, pg.Timestamp, pg.Timestamptz}
 
 	firstTime = calendar.DayNumber(1, 1, 1) * calendar.Day
 	endTime   = calendar.DayNumber(10000, 1, 1) * calendar.Day
@@ -149,11 +146,11 @@ func checkPlaces(number []byte, places int) error {
 
 func textRenderer(v *flat.Values, c pg.Column) renderer {
 	_, places, limited := c.Numeric()
-	length := math.MaxInt
+	length, exact := math.MaxInt, exactForm(c)
 	switch {
 	case (c.Type == pg.Varchar || c.Type == pg.Char) && c.Modifier >= 0:
 		length = int(c.Modifier) - 4
-	case slices.Contains(noText, c.Type), c.Modifier >= 0 && slices.Contains(roundedTimes, c.Type):
+	case slices.Contains(noText, c.Type):
 		return nil
 	}
 	return func(dst []byte, row int) ([]byte, error) {
@@ -163,6 +160,10 @@ func textRenderer(v *flat.Values, c pg.Column) renderer {
 			return dst, errNUL
 		case len(text) > length && utf8.RuneCount(text) > length: // the server would drop spaces
 			return dst, fmt.Errorf("the text has %d characters", utf8.RuneCount(text))
+		case c.Type == oidName && len(text) > pg.MaxName:
+			return dst, fmt.Errorf("the text has %d bytes", len(text))
+		case exact != nil && !exact.Match(text):
+			return dst, fmt.Errorf("%.60q would be rounded or cut, or is not written as the server prints this type", text)
 		case limited:
 			return append(dst, text...), checkPlaces(text, places)
 		}
@@ -195,6 +196,26 @@ func timeRenderer(v *flat.Values, c pg.Column, zone *time.Location) renderer {
 			return dst, fmt.Errorf("%s would be rounded", text[len(dst):])
 		}
 		return text, nil
+	}
+}
+
+// withoutRepeatedTimes returns a renderer for a key without a zone. When the clocks are set back, two times have
+// one text. It stands for the first, so the second fails.
+func (t *target) withoutRepeatedTimes(f field) renderer {
+	clock := calendar.NewClock(t.zone)
+	return func(dst []byte, row int) ([]byte, error) {
+		text, err := f.render(dst, row)
+		if err != nil {
+			return dst, err
+		}
+		later := f.Ints[row] - clock.Instant(clock.Read(f.Ints[row]))
+		if later == 0 {
+			return text, nil
+		}
+		// By itself, AT TIME ZONE would take the row that the table has for the second of the two.
+		return dst, fmt.Errorf("the clocks of the zone show %s twice, so two keys would be one; run: ALTER TABLE %s ALTER %s TYPE timestamptz USING "+
+			"least(%[3]s::timestamp AT TIME ZONE %s, (%[3]s - interval '%[5]d s') AT TIME ZONE %[4]s + interval '%[5]d s');",
+			text[len(dst):], t.Table.SQL(), pg.Ident(f.column.Name), pg.Literal(t.zone.String()), later/calendar.Second)
 	}
 }
 

@@ -17,6 +17,7 @@ const (
 	JSON        = 114
 	Float4      = 700
 	Float8      = 701
+	Money       = 790
 	Char        = 1042
 	Varchar     = 1043
 	Date        = 1082
@@ -53,6 +54,8 @@ type Column struct {
 	Generated bool // GENERATED ALWAYS AS (expression)
 	Identity  bool // GENERATED ALWAYS AS IDENTITY
 	Toastable bool // its storage is not PLAIN
+	// Money is how the session prints 1234567 in that type, which depends on its locale.
+	Money string
 }
 
 // Numeric returns the precision and scale of a numeric column, if it declares them.
@@ -71,7 +74,7 @@ func (t *Table) Column(name string) *Column {
 	return nil
 }
 
-const tableQuery = `SELECT c.oid, c.relkind FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+const tableQuery = `SELECT c.oid, c.relkind, 1234567::pg_catalog.money FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 WHERE n.nspname = $1 AND c.relname = $2`
 
 // columnsQuery follows each column's type through domains and one array.
@@ -105,7 +108,7 @@ func (c *Conn) Table(ctx context.Context, name Name) (*Table, error) {
 		t.Columns = append(t.Columns, Column{
 			Name: r[0], Number: int(Int(r[1])), TypeName: r[2], Declared: uint32(Int(r[3])), Type: uint32(Int(r[4])), Modifier: int32(Int(r[5])),
 			Array: r[6] == "t", NotNull: r[7] == "t", Default: r[8] == "t", Generated: r[9] == "t", Identity: r[10] == "t", Toastable: r[11] == "t",
-			DeclaredModifier: int32(Int(r[12])),
+			DeclaredModifier: int32(Int(r[12])), Money: found[0][2],
 		})
 	}
 	key, err := c.Query(ctx, keyQuery, oid)

@@ -55,6 +55,13 @@ func lastAttempt(err error) error {
 }
 
 func classifyServer(err *pgconn.PgError) error {
+	if parameter, ok := strings.CutPrefix(err.Message, "unsupported startup parameter"); ok { // PgBouncer's, with the code of a lost connection
+		fix := "remove it from the url, or connect to the server directly"
+		if strings.Contains(parameter, "replication") {
+			fix = "a source needs a direct connection, so name the server itself in the url"
+		}
+		return serverFault{&connectors.SetupError{Problem: "the url leads to a connection pooler, which answers: " + err.Message, Fix: fix}, err}
+	}
 	for _, prefix := range outages {
 		if strings.HasPrefix(err.Code, prefix) {
 			return connectors.Transient(err)

@@ -76,3 +76,11 @@ func TestClassify(t *testing.T) {
 		t.Errorf("a lost connection gives %#v", err)
 	}
 }
+
+// A source behind PgBouncer was retried like an outage, with the advice to check that the server runs.
+func TestAPoolerThatRefusesReplicationIsAWrongSetup(t *testing.T) {
+	err := Classify(&pgconn.PgError{Severity: "FATAL", Code: "08P01", Message: "unsupported startup parameter: replication"})
+	if setup, ok := errors.AsType[*connectors.SetupError](err); !ok || errors.Is(err, connectors.ErrTransient) || !strings.Contains(setup.Fix, "direct connection") {
+		t.Errorf("got %v", err)
+	}
+}

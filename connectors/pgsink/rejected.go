@@ -1,0 +1,48 @@
+package pgsink
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/connectors"
+)
+
+// secondTry selects the rows of a delivery that are written again: those that were rejected, and the later
+// changes of their keys, which they would otherwise undo.
+type secondTry struct {
+	rejected map[connectors.RowID]bool
+	keys     map[string]bool // of the rejected rows so far; see encoder.key
+}
+
+// writeRejected tries the rejected rows of a committed delivery again, since the table may have been corrected.
+//
+// A successor with another policy may have made dead letters of them, so a replaced worker must not. It confirms
+// its ownership while it holds the marker's lock: any later successor finds the outcome in the marker.
+func (s *sink) writeRejected(ctx context.Context, d connectors.Delivery, rejected []rejection) ([]rejection, error) {
+	if owner, ok := connectors.Service[connectors.Ownership](s.env); ok {
+		if err := owner.Confirm(ctx); err != nil {
+			return nil, err
+		}
+	}
+	l, err := s.newLoader(ctx, s.conn, &s.buffer, s.progress)
+	if err != nil {
+		return nil, err
+	}
+	l.only = &secondTry{map[connectors.RowID]bool{}, map[string]bool{}}
+	for _, r := range rejected {
+		l.only.rejected[r.RowID] = true
+	}
+	err = l.load(ctx, d.Read(ctx, rejected[0].Offset, d.To))
+	return l.rejections(), err
+}
+
+// takes is called for each row in order, with its line if it has one.
+func (t *secondTry) takes(id connectors.RowID, line []byte, e *encoder) bool {
+	if !e.staged || len(line) == 0 {
+		return t.rejected[id]
+	}
+	key := e.key(line)
+	if t.rejected[id] {
+		t.keys[key] = true
+	}
+	return t.keys[key]
+}
