@@ -128,6 +128,10 @@ type SourcePlan struct {
 	// RowOptions names the options that, like those of a format, decide which rows the same data becomes.
 	// After an edit of one, state can be rebuilt.
 	RowOptions []string
+	// Outdated, if set, recognizes a position from which the source reads rows in an earlier release's way, since the
+	// state holds them so. It returns the same place under today's rules, and the old way in words; otherwise nil.
+	// A rebuild of all state behind the source continues from the renewed position.
+	Outdated func(position []byte) (renewed []byte, how string)
 	// Origin optionally describes what the source reads. Its type is the connector's own;
 	// the engine looks for optional interfaces on it, such as LogOrigin.
 	Origin any

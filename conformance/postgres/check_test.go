@@ -14,13 +14,13 @@ import (
 
 // needsFewRights starts with a user who may do nothing, and runs the statements that the faults name.
 func needsFewRights(t *testing.T, db *database) {
-	db.must(createPlain, "insert into t values (1, 1); alter table t enable row level security; create role "+db.name+" login")
+	db.must(createPlain, "insert into t values (1, 1); alter table t enable row level security; revoke usage on schema public from public; create role "+db.name+" login")
 	db.user = db.name
 	p := db.tap("", plainTable)
 	expectFault(t, p.check(), "set publication: "+db.slot())
 	p.edit("publication: "+db.slot(), plainTable)
-	if fixes := db.fix(p.check()); fixes != 4 {
-		t.Errorf("%d fixes, want those of SELECT, row security, the publication and REPLICATION", fixes)
+	if fixes := db.fix(p.check()); fixes != 5 {
+		t.Errorf("%d fixes, want those of USAGE, SELECT, row security, the publication and REPLICATION", fixes)
 	}
 	p.expect("snapshot 1|1")
 	successor := db.tap("publication: "+db.slot(), plainTable)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"path"
 	"strings"
 	"testing"
 
@@ -31,6 +32,7 @@ func TestEdits(t *testing.T) {
 	onEachVersion(t, func(t *testing.T, db *database) {
 		for name, test := range map[string]func(*testing.T, *database){
 			"columns": reloadsAnEditedTable, "join": reloadsAJoinedTable, "unfinished": replaysAnUnfinishedSnapshot, "leftovers": namesLeftovers,
+			"corrected target": writesARejectedRowLater, "same types": copiesIntoTheSameTypes,
 		} {
 			t.Run(name, func(t *testing.T) { test(t, db.another(t)) })
 		}
@@ -84,6 +86,43 @@ func reloadsAnEditedTable(t *testing.T, db *database) {
 	worker = run("", "--rebuild-state", "orders")
 	db.must("alter table copy drop note")
 	compare(worker)
+	if stopCleanly(t, worker); strings.Contains(worker.Output(), "fresh start") {
+		t.Errorf("a rebuild is taken for a fresh start:\n%s", worker.Output())
+	}
+}
+
+// copyPipeline keeps the table copy a copy of t.
+func copyPipeline(t *testing.T, columns string) string {
+	return rig.WriteFile(t, "pipeline.yaml", `pipeline: `+strings.ToLower(path.Base(t.Name()))+`
+sources:
+  t: {postgres: {url: "${PG_URL}", table: t}, schema: {id: int64, `+columns+`}, table: id}
+sinks:
+  copy: {from: t, postgres: {url: "${PG_URL}", table: copy}}
+`)
+}
+
+// writesARejectedRowLater: a value was too long, and after the column was widened, every run failed with the old message.
+func writesARejectedRowLater(t *testing.T, db *database) {
+	db.must(`create table t (id int primary key, name text); alter table t replica identity full; insert into t values (1, 'Ann'), (2, 'Maximilian');
+		create table copy (id int primary key, name varchar(5))`)
+	pipeline, data := copyPipeline(t, "name: string"), t.TempDir()
+	for range 2 {
+		expectEnd(t, db.runAlone(pipeline, "--data", data), "10 characters")
+	}
+	db.must("alter table copy alter name type text")
+	worker := db.runAlone(pipeline, "--data", data)
+	db.await(equal("table copy", "table t"), worker)
+	stopCleanly(t, worker)
+}
+
+// copiesIntoTheSameTypes: the sink refused columns of money and time(0).
+func copiesIntoTheSameTypes(t *testing.T, db *database) {
+	db.must(`create table t (id int primary key, a money, b time(0), c timetz(2), d interval(1), e interval year to month, f interval day to minute, g name, h "char", i money[]);
+		alter table t replica identity full; create table copy (like t including all);
+		insert into t values (1, -1234567.89, '24:00', '1:02:03.456+05:30', '-1 year 2 days -3.25 s', '14 months', '-3 days 100:05:06', 'pg', 'x', '{1.5}'),
+			(2, 0, '0:00', '0:00+0', '0', '0', '0', '', '', '{}')`)
+	worker := db.runAlone(copyPipeline(t, "a: string, b: string, c: string, d: string, e: string, f: string, g: string, h: string, i: [string]"))
+	db.await(equal("select copy::text from copy", "select t::text from t"), worker)
 	stopCleanly(t, worker)
 }
 

@@ -126,6 +126,7 @@ func noticesAnInvalidatedSlot(t *testing.T, db *database) {
 		db.must("insert into t select count(*), 0 from t", "select pg_switch_wal()", "checkpoint")
 	}
 	p.expectGap("has invalidated")
+	expectFault(t, p.check(), "has invalidated")
 	expectFault(t, db.tap("", plainTable).readUntil(func() bool { return false }), "pg_drop_replication_slot")
 }
 

@@ -117,3 +117,44 @@ func truncatesDuringASnapshot(t *testing.T, db *database) {
 	db.must("update t set n = 1 where id in (1, 9000)", "truncate t", "insert into t values (1, 2), (9000, 2)")
 	p.expect("snapshot 9000|2", "update 1|1", "truncate", "insert 1|2", "insert 9000|2")
 }
+
+// readsByAUniqueIndex: a table whose replica identity is a unique index had no snapshot.
+func readsByAUniqueIndex(t *testing.T, db *database) {
+	db.must("create table t (id int not null, n int, other int unique); create unique index k on t (id); alter table t replica identity using index k",
+		"insert into t select i, 0 from generate_series(9000, 1, -1) i")
+	p := db.tap("", plainTable)
+	p.until(func() bool { return len(p.events) > 0 })
+	p.interrupt()
+	db.must("update t set n = 1 where id in (1, 9000)")
+	p.catchUp()
+	sameRows(t, replay(t, p.events), db.must("select id, n from t"))
+}
+
+// resumesWithoutAKey: a table without a key had no snapshot. New rows fill the holes among those that were read.
+func resumesWithoutAKey(t *testing.T, db *database) {
+	db.must(`create table t (id int, n int) partition by list (n); create table odd partition of t for values in (1); create table rest partition of t default;
+		create index on t (id, n); insert into t select i % 100, i % 2 from generate_series(1, 16000) i; delete from t where id < 10`, "vacuum t")
+	p := db.tap("", plainStream)
+	stop := db.churn("insert into t values (1, 1); savepoint s; insert into t values (2, 0)")
+	for range 3 {
+		had := len(p.events)
+		p.until(func() bool { return len(p.events) > had })
+		p.interrupt()
+		db.must("insert into t select i, i % 2 from generate_series(1, 50) i", "vacuum freeze t")
+	}
+	stop()
+	p.catchUp()
+	for i, event := range p.events {
+		_, p.events[i], _ = strings.Cut(event, " ")
+	}
+	sameRows(t, p.events, db.must("table t"))
+}
+
+func noticesChangesWithoutAKey(t *testing.T, db *database) {
+	db.must("create table t (id int, n int); insert into t select i, 0 from generate_series(1, 9000) i")
+	p := db.tap("", plainStream)
+	p.until(func() bool { return len(p.events) > 0 })
+	p.interrupt()
+	db.must("update t set n = 1 where id = 9000")
+	p.expectGap("the table has no key")
+}

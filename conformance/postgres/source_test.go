@@ -28,6 +28,8 @@ func TestSource(t *testing.T) {
 		"successor": evictsAFrozenWorker, "stranger": leavesAnotherReaderAlone, "temporary": leavesNothingBehind, "cleanup": cleansUp,
 		"describe": describes, "rights": needsFewRights, "truncate in snapshot": truncatesDuringASnapshot,
 		"temporary snapshot": resumesATemporarySnapshot, "rewrite": retriesAfterARewrite,
+		"new partition": followsANewPartition, "unique index": readsByAUniqueIndex, "no key": resumesWithoutAKey, "no key, changed": noticesChangesWithoutAKey,
+		"SQL_ASCII": readsSQLASCII, "padding": keepsOldPadding,
 	}
 	for _, group := range []map[string]func(*testing.T, *database){snapshotTests(), gapTests(), faultTests()} {
 		maps.Copy(tests, group)
@@ -83,6 +85,8 @@ func readsTypes(t *testing.T, db *database) {
 		{"numeric", "1e30", "string", "1" + strings.Repeat("0", 30)},
 		{"text", `E'a\t\\é'`, "string", "a\t\\é"},
 		{"text", "''", "string", ""},
+		{"char(8)", "' paid'", "string", " paid"},
+		{"char(3)[]", "array['a', '']", "[string]", `["a",""]`},
 		{"text", "null", "string|null", "(null)"},
 		{"mood", "'glad'", "string", "glad"},
 		{"interval", "'1 day 2 hours'", "string", "1 day 02:00:00"},
@@ -181,12 +185,74 @@ func readsPartitions(t *testing.T, db *database) {
 		create table high (n int, id int primary key); alter table t attach partition high for values from (10) to (20); insert into t values (11, 1), (1, 1)`)
 	p := db.tap("", plainTable)
 	p.expect("snapshot 1|1", "snapshot 11|1")
+	for options, warns := range map[string]bool{"": true, "changes: inserts": false} {
+		stream := db.tap("slot: other_"+db.name+", "+options, plainStream)
+		if err := stream.check(); err != nil || stream.says("moves to another partition")() != warns {
+			t.Errorf("%q: %v; reported: %s", options, err, stream.reported())
+		}
+	}
 	db.must("update t set id = 12 where id = 1", "update high set n = 2 where id = 11")
 	p.expect("delete 1|(null)", "insert 12|1", "update 11|2")
 	db.must("truncate high")
 	p.until(p.says("the partition public.high was dropped, detached, truncated"))
 	db.must("truncate t")
 	p.expect("truncate")
+}
+
+// followsANewPartition: a partition without REPLICA IDENTITY FULL stopped the run, and after the remedy its deletes had null for their values.
+func followsANewPartition(t *testing.T, db *database) {
+	db.must(`create table t (id int primary key, n int, m int) partition by range (id); create table low partition of t for values from (0) to (10);
+		alter table t replica identity full; alter table low replica identity full; insert into t values (1, null, 1), (2, null, null), (3, null, null)`)
+	p := db.tap("changes: all, snapshot: false", "schema: {id: int64, n: int64|null}")
+	lacking := func(id string) string {
+		return `error {"id":"` + id + `"}: column n: the server did not log the deleted value; for later deletes, set REPLICA IDENTITY FULL for the table and each of its partitions`
+	}
+	p.expect()
+	db.must("create table high (m int, n int, id int not null); alter table t attach partition high for values from (10) to (20)")
+	p.until(p.says("run: ALTER TABLE public.high REPLICA IDENTITY FULL;"))
+	db.must("insert into t values (11, 50), (12, 50), (13, 50)", "delete from t where id = 1", "delete from t where id = 11")
+	p.catchUp()
+	sameRows(t, p.events, []string{"insert 11|50", "insert 12|50", "insert 13|50", "delete 1|(null)", lacking("11")})
+	if err := p.check(); err != nil {
+		t.Error(err)
+	}
+
+	p.interrupt()
+	p.events = nil
+	db.must("delete from t where id = 12", "alter table high replica identity full")
+	p.expect(lacking("12"))
+	db.must("delete from t where id = 2", "delete from t where id = 13")
+	p.until(func() bool { return len(p.events) == 2 })
+	sameRows(t, p.events, []string{"delete 2|(null)", "delete 13|50"})
+}
+
+// readsSQLASCII: one byte that is not UTF-8 stopped the source, although an errors sink would have taken its row.
+func readsSQLASCII(t *testing.T, db *database) {
+	db.must("create database " + db.name + "_ascii encoding SQL_ASCII template template0")
+	db.name += "_ascii"
+	db.must(`create table t (id text primary key); insert into t values ('é'), (E'caf\xe9')`)
+	p := db.tap("", "schema: {id: string}")
+	const bad = `error {"id":"caf\ufffd"}: column id: "caf\xe9" is not UTF-8`
+	p.expect("snapshot é", bad)
+	db.must(`delete from t; insert into t values ('ü'), (E'caf\xe9')`)
+	p.expect("insert ü", bad)
+}
+
+// keepsOldPadding: an earlier release's state has keys with their spaces, which the changes must match.
+func keepsOldPadding(t *testing.T, db *database) {
+	db.must("create domain code as char(3); create table t (id code primary key)")
+	p := db.tap("", "schema: {id: string}, table: {key: id}")
+	p.expect()
+	p.interrupt()
+	p.pos = []byte(strings.Replace(string(p.pos), `,"padding":"trimmed"`, "", 1))
+	db.must("insert into t values ('a')")
+	if p.expect("insert a  "); !p.says("run once with --rebuild-state rows")() {
+		t.Errorf("the source has reported %s", p.reported())
+	}
+	p.interrupt()
+	p.pos, _ = p.plan.Outdated(p.pos)
+	db.must("insert into t values ('b')")
+	p.expect("insert b")
 }
 
 // readsGeneratedColumns: on 18, updates fail if a publication omits a generated column of a table with REPLICA IDENTITY FULL.

@@ -37,6 +37,10 @@ func (c *config) check(ctx context.Context, env connectors.Env) error {
 	if c.publication == "" && f.publication != nil && (!f.Owned || !f.MayCreate) {
 		warn(env, "a run without --data or --brokers fails, because the user may not create its temporary publication; set publication: %s", names.publication)
 	}
+	if faults == nil {
+		c.warnOfPartitions(env, f, nil)
+		c.warnOfMoves(env, f)
+	}
 	// Managed servers grant replication in ways of their own, so only an attempt tells.
 	replication, err := c.connect(ctx, pg.Session{Dir: env.Dir, Replication: true})
 	replication.Close()
@@ -46,7 +50,14 @@ func (c *config) check(ctx context.Context, env connectors.Env) error {
 	case faults != nil && errors.Is(err, connectors.ErrTransient):
 		err = nil
 	}
-	return errors.Join(faults, err)
+	if f.slot == nil || !f.slot.Lost {
+		return errors.Join(faults, err)
+	}
+	lost := fault(errInvalidated(names.slot).Error(), "run `millrace cleanup`; a pipeline that has read from the slot must then start over under another name")
+	if faults == nil && err == nil {
+		return &connectors.PassableError{Err: lost} // a run knows whether it has
+	}
+	return errors.Join(lost, faults, err)
 }
 
 // checker collects what does not suit a source.
@@ -113,10 +124,17 @@ func (k *checker) checkTable() bool {
 		k.add("set only: true, and read each of those tables with a source of its own",
 			"the source would omit the rows of the tables that inherit from %v: %s", k.Table, k.heirs())
 	}
+	if !k.MayUseSchema && (k.snapshot || k.facts.publication == nil && k.config.publication == "") {
+		k.add("GRANT USAGE ON SCHEMA "+pg.Ident(k.Table.Schema)+" TO "+pg.Ident(k.User)+";", "the user may not use the schema of %v", k.Table)
+	}
 	if !k.snapshot {
 		return true
 	}
-	if slices.ContainsFunc(k.columns(k.table.Key...), func(name string) bool { return slices.Contains(k.Unreadable, name) }) {
+	read := k.columns(k.table.Key...)
+	if k.table.Key == nil {
+		read = append(read, "ctid", "xmin", "tableoid") // see unkeyedSnapshot
+	}
+	if slices.ContainsFunc(read, func(name string) bool { return slices.Contains(k.Unreadable, name) }) {
 		k.add("GRANT SELECT ON "+k.Table.SQL()+" TO "+pg.Ident(k.User)+";", "the user may not read %v", k.Table)
 	}
 	if k.Hidden {
@@ -152,14 +170,20 @@ func (k *checker) checkColumns() {
 
 func (k *checker) checkKey() {
 	switch primary := k.table.Key; {
-	case primary == nil && k.snapshot:
-		k.add("set snapshot: false, or run: ALTER TABLE "+k.Table.SQL()+" ADD PRIMARY KEY ("+cmp.Or(pg.Idents(k.key), "…")+");", "%v has no primary key, which a snapshot needs", k.Table)
-	case primary == nil || k.mode != asTable:
-	case len(primary) != len(k.key) || !containsAll(primary, k.key):
+	case k.mode != asTable, primary == nil && !k.snapshot:
+	case primary == nil:
+		k.add("set snapshot: false, or run: ALTER TABLE "+k.Table.SQL()+" ADD PRIMARY KEY ("+pg.Idents(k.key)+");",
+			"%v has no primary key, and no unique index on the source's key with NOT NULL columns; the snapshot of a table needs one", k.Table)
+	case !k.isKey(primary):
 		k.add("set table: {key: ["+strings.Join(primary, ", ")+"]}", "the source's key is not the primary key of %v", k.Table)
 	case k.DeferrableKey:
 		k.add("recreate it without DEFERRABLE, or read a stream with changes: all", "the primary key of %v is deferrable, so two rows can have one key for a while", k.Table)
 	}
+}
+
+// isKey reports whether columns are those of the table's declared key, in any order.
+func (c *config) isKey(columns []string) bool {
+	return len(columns) == len(c.key) && containsAll(columns, c.key)
 }
 
 func containsAll(all, some []string) bool {
@@ -179,8 +203,8 @@ func (k *checker) checkIdentity() {
 			k.add("read only its inserts, or make the column STORED", "%s has REPLICA IDENTITY FULL and the virtual column %s, so publishing it would make its updates fail", m.Name, k.Virtual[0])
 			return
 		}
-		if reason := k.needsFull(m); reason != "" && !m.Full {
-			why, statements = reason, append(statements, "ALTER TABLE "+m.Name+" REPLICA IDENTITY FULL;")
+		if reason := k.needsFull(m); reason != "" && !m.Full && !k.isLatePartition(m) {
+			why, statements = reason, append(statements, m.fullSQL())
 		}
 	}
 	if why == "" {
@@ -196,9 +220,16 @@ func (k *checker) checkIdentity() {
 	k.add(fix, "%v needs REPLICA IDENTITY FULL, because %s", k.Table, why)
 }
 
+func (m member) fullSQL() string { return "ALTER TABLE " + m.Name + " REPLICA IDENTITY FULL;" }
+
+// identifiesRows reports whether the replica identity of a member includes the key.
+func (k *checker) identifiesRows(m member) bool {
+	return len(m.Identity) > 0 && containsAll(m.Identity, k.rowKey(k.facts))
+}
+
 // needsFull returns why the replica identity of a member is not enough, or "".
 func (k *checker) needsFull(m member) string {
-	if len(m.Identity) == 0 || !containsAll(m.Identity, k.rowKey(k.facts)) {
+	if !k.identifiesRows(m) {
 		return "its replica identity does not include a key"
 	}
 	for _, name := range k.columns() {

@@ -20,7 +20,7 @@ var recordParts = []connectors.Part{
 var (
 	errTruncated = errors.New("the table was truncated, and the server does not send the rows that it had")
 	errUnchanged = errors.New("the server did not send the value, which is large and has not changed; set REPLICA IDENTITY FULL for the table")
-	errUnsent    = errors.New("the server did not send the deleted value; set REPLICA IDENTITY FULL for the table")
+	errUnsent    = errors.New("the server did not log the deleted value; for later deletes, set REPLICA IDENTITY FULL for the table and each of its partitions")
 	errTooNew    = errors.New("the change is older than the column")
 )
 

@@ -62,8 +62,11 @@ func listTables(ctx context.Context, conn *pg.Conn, problem string) error {
 	return fmt.Errorf("%s; its tables are %s", problem, strings.Join(names, ", "))
 }
 
-// description declares a table if there is a primary key, and otherwise a stream of new rows.
+// description declares a table if there is a primary key or an index as the replica identity, and otherwise a stream of new rows.
 func (c *config) description(f *facts) (_ *connectors.Description, err error) {
+	if len(f.Unique) > 0 && f.Unique[0].Identity {
+		f.table.Key = f.Unique[0].Columns
+	}
 	d := &connectors.Description{Name: c.Table.Table, Key: f.table.Key, Options: []connectors.Option{
 		{Name: "url", Value: c.URL, Variable: "PG_URL"}, {Name: "table", Value: c.Table.String()},
 	}}
@@ -90,10 +93,9 @@ func (c *config) description(f *facts) (_ *connectors.Description, err error) {
 		d.Options = append(d.Options, connectors.Option{Name: "only", Value: "true"})
 		note("The source omits the rows of the tables that inherit from this one; read each with a source of its own: %s.", f.heirs())
 	}
-	c.schema, c.key, c.snapshot = d.Schema, d.Key, d.Key != nil
+	c.schema, c.key, c.snapshot = d.Schema, d.Key, true
 	if d.Key == nil {
-		d.Options = append(d.Options, connectors.Option{Name: "snapshot", Value: "false"})
-		note("The table has no primary key, so the source reads only the rows that are inserted from its first start on.")
+		note("The table has no primary key, so the source reads its rows and then the new ones, but no updates or deletes.")
 		return d, nil
 	}
 	// Without a change to the table, the source runs only if it accepts unknown large values.

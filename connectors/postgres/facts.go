@@ -12,7 +12,7 @@ import (
 // facts is what the catalog says about a source. Queries return them as JSON.
 type facts struct {
 	serverFacts
-	table       *pg.Table // nil if it is missing, like the next two
+	table       *pg.Table // nil if it is missing, like the next two; its Key is that of chooseKey
 	slot        *slotFacts
 	publication *publication
 	tableFacts
@@ -38,8 +38,10 @@ const serverQuery = `SELECT current_setting('server_version_num')::int AS versio
 	CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() - '0/0' END AS head`
 
 type tableFacts struct {
-	Owned, Hidden bool     // the user owns it; row security applies to the user
-	DeferrableKey bool     // its primary key is
+	Owned, Hidden bool // the user owns it; row security applies to the user
+	MayUseSchema  bool
+	DeferrableKey bool // its primary key is
+	Unique        []uniqueKey
 	Unreadable    []string // columns
 	Virtual       []string // generated columns that are not stored
 	Collations    map[string]string
@@ -49,11 +51,18 @@ type tableFacts struct {
 	Narrow        []string // publications that would make the server reject updates under REPLICA IDENTITY FULL
 }
 
+// uniqueKey is a unique index that can stand in for a primary key.
+type uniqueKey struct {
+	Columns  []string
+	Identity bool // it is the replica identity
+}
+
 // member is the table, or one of its partitions at any depth.
 type member struct {
 	Name     string // for a statement
 	Kind     string // pg_class.relkind
 	File     int64  // it changes when the rows are rewritten
+	Root     bool   // it is the table itself
 	Logged   bool
 	Toast    bool // it can hold large values
 	Full     bool // its replica identity is
@@ -66,14 +75,20 @@ const members = `WITH RECURSIVE tree(oid) AS (SELECT $1::oid UNION ALL
 `
 
 const tableQuery = members + `SELECT pg_has_role(t.relowner, 'USAGE') AS owned, row_security_active(t.oid) AS hidden,
+	has_schema_privilege(t.relnamespace, 'USAGE') AS mayUseSchema,
+	(SELECT json_agg(u) FROM (SELECT array_agg(a.attname ORDER BY k.place) AS columns, i.indisreplident AS identity
+		FROM pg_index i, unnest(i.indkey[:i.indnkeyatts - 1]) WITH ORDINALITY k(attnum, place), pg_attribute a
+		WHERE i.indrelid = t.oid AND i.indisunique AND i.indisvalid AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL
+			AND a.attrelid = t.oid AND a.attnum = k.attnum
+		GROUP BY i.indexrelid, i.indisreplident HAVING bool_and(a.attnotnull AND a.attgenerated = '') ORDER BY NOT i.indisreplident, i.indexrelid) u) AS unique,
 	EXISTS (SELECT FROM pg_constraint WHERE conrelid = t.oid AND contype = 'p' AND condeferrable) AS deferrableKey,
-	ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = t.oid AND attnum > 0 AND NOT attisdropped
+	ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = t.oid AND NOT attisdropped
 		AND NOT has_column_privilege(t.oid, attnum, 'SELECT')) AS unreadable,
 	ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = t.oid AND attgenerated = 'v' AND NOT attisdropped) AS virtual,
 	(SELECT json_object_agg(attname, attcollation::regcollation) FROM pg_attribute WHERE attrelid = t.oid AND attcollation <> 0) AS collations,
 	(SELECT sum(greatest(c.reltuples::bigint, pg_stat_get_live_tuples(oid))) FROM tree JOIN pg_class c USING (oid) WHERE c.relkind = 'r') AS rows,
 	(SELECT json_agg(m) FROM (SELECT format('%s.%I', c.relnamespace::regnamespace, c.relname) AS name, c.relkind AS kind, c.relfilenode::bigint AS file,
-		c.relpersistence = 'p' AS logged, c.reltoastrelid <> 0 AS toast, c.relreplident = 'f' AS full,
+		c.oid = t.oid AS root, c.relpersistence = 'p' AS logged, c.reltoastrelid <> 0 AS toast, c.relreplident = 'f' AS full,
 		ARRAY(SELECT a.attname FROM pg_index i JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = ANY (i.indkey[:i.indnkeyatts - 1])
 			WHERE i.indrelid = c.oid AND i.indimmediate AND i.indisvalid
 			AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident END) AS identity
@@ -140,7 +155,24 @@ func (c *config) inspect(ctx context.Context, conn *pg.Conn, slot, publication s
 	if f.publication != nil && len(f.publication.Columns) < len(f.table.Columns) {
 		f.table, err = conn.Table(ctx, c.Table) // a column that was dropped meanwhile is not one that the publication omits
 	}
+	if f.table != nil {
+		c.chooseKey(f)
+	}
 	return f, err
+}
+
+// chooseKey lets a unique index stand in for the primary key: for a table the one that it declares as its key, and
+// for a stream any by which its snapshot can resume.
+func (c *config) chooseKey(f *facts) {
+	if c.mode == asTable && c.isKey(f.table.Key) || c.mode != asTable && (f.table.Key != nil || !c.snapshot) {
+		return
+	}
+	for _, u := range f.Unique {
+		if c.mode != asTable || c.isKey(u.Columns) {
+			f.table.Key, f.DeferrableKey = u.Columns, false
+			return
+		}
+	}
 }
 
 // queryJSON stores the row of a query in the fields of the same names. Without a row it changes nothing.

@@ -28,9 +28,9 @@ func (f *facts) continues(o origin, from lsn, columns []string) error {
 	case f.slot == nil:
 		return fmt.Errorf("the replication slot %s no longer exists", f.slotName)
 	case f.slot.Lost:
-		return fmt.Errorf("the server has invalidated the replication slot %s, as it does beyond max_slot_wal_keep_size", f.slotName)
+		return errInvalidated(f.slotName)
 	case f.slot.Confirmed > from:
-		return fmt.Errorf("the replication slot %s is at %v, but the source has read only up to %v: it was recreated, or read by someone else", f.slotName, f.slot.Confirmed, from)
+		return fmt.Errorf("the replication slot %s is at %v, but the source has read only up to %v: it was recreated or read by someone else, or the log was restored from a backup", f.slotName, f.slot.Confirmed, from)
 	case f.table == nil || f.table.OID != o.Table:
 		return errors.New("the table is not the one that the source has been reading: that one was dropped or renamed, or the pipeline names another")
 	case f.publication == nil || f.publication.Identity != o.Publication:
@@ -46,6 +46,10 @@ func (f *facts) continues(o origin, from lsn, columns []string) error {
 		}
 	}
 	return nil
+}
+
+func errInvalidated(slot string) error {
+	return fmt.Errorf("the server has invalidated the replication slot %s, as it does beyond max_slot_wal_keep_size", slot)
 }
 
 func errRetyped(column string) error {

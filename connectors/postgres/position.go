@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"unicode/utf8"
 )
 
 // lsn is a place in the server's write-ahead log. As JSON it is a number, which is what subtracting 0/0 gives in SQL.
@@ -41,14 +42,51 @@ type position struct {
 	Commit  lsn   `json:"commit,omitempty"`  // of the transaction that has been read in part
 	Changes int64 `json:"changes,omitempty"` // how many of its changes
 
-	Snapshot bool       `json:"snapshot,omitempty"` // it is unfinished
-	Ranges   []keyRange `json:"ranges,omitempty"`   // until the stream has passed them
+	Snapshot bool             `json:"snapshot,omitempty"` // it is unfinished
+	Ranges   []keyRange       `json:"ranges,omitempty"`   // until the stream has passed them
+	Unkeyed  *unkeyedSnapshot `json:"unkeyed,omitempty"`  // in place of Ranges, while it is unfinished
+
+	Padding padding `json:"padding,omitempty"`
 }
 
 // keyRange holds the primary keys after the previous range's, up to Last. The final range has no Last.
 type keyRange struct {
-	Last []string `json:"last,omitempty"`
+	Last keyTexts `json:"last,omitempty"`
 	LSN  lsn      `json:"lsn"`
+}
+
+// keyTexts is the values of a key. As JSON each is a string, or if that would change it, an object with its bytes.
+type keyTexts []string
+
+type rawText struct {
+	Bytes []byte `json:"bytes"`
+}
+
+// MarshalJSON implements json.Marshaler.
+func (k keyTexts) MarshalJSON() ([]byte, error) {
+	values := make([]any, len(k))
+	for i, text := range k {
+		if values[i] = text; !utf8.ValidString(text) {
+			values[i] = rawText{[]byte(text)}
+		}
+	}
+	return json.Marshal(values)
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (k *keyTexts) UnmarshalJSON(data []byte) error {
+	var values []json.RawMessage
+	err := json.Unmarshal(data, &values)
+	for i := 0; i < len(values) && err == nil; i++ {
+		var text string
+		if json.Unmarshal(values[i], &text) != nil {
+			var raw rawText
+			err = json.Unmarshal(values[i], &raw)
+			text = string(raw.Bytes)
+		}
+		*k = append(*k, text)
+	}
+	return err
 }
 
 // origin identifies what a position refers to. The server reports no error if any of it is replaced.

@@ -68,11 +68,12 @@ type config struct {
 	mode   mode
 	zone   spec.Value
 
-	snapshot    bool
-	only        bool // the user accepts that inheriting tables are not read
-	waiveToast  bool
-	slot        string // "" for the default
-	publication string // "" for one of our own
+	statesChanges bool // the option changes is set
+	snapshot      bool
+	only          bool // the user accepts that inheriting tables are not read
+	waiveToast    bool
+	slot          string // "" for the default
+	publication   string // "" for one of our own
 }
 
 var (
@@ -88,7 +89,7 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	return &connectors.SourcePlan{
 		Schema: in.Schema, Changes: in.Table, ReplaysAhead: c.replayable(), Check: c.check, Cleanup: c.cleanup, Leftovers: c.leftovers,
 		Guarantee: connectors.ExactlyOnce, Condition: "while the server keeps the replication slot",
-		RowOptions: []string{"changes", "toast", "zone"},
+		RowOptions: []string{"changes", "toast", "zone"}, Outdated: c.outdated,
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
 			s := &source{config: c, env: env, names: c.namesIn(env), want: want}
 			if c.replayable() {
@@ -111,7 +112,7 @@ func newConfig(in connectors.SourceInput) (*config, error) {
 	}
 	get := in.Config.Get
 	c := &config{Target: target, schema: in.Schema, zone: get("zone"), snapshot: get("snapshot").Bool, only: get("only").Bool,
-		waiveToast: get("toast").Text == "error", slot: get("slot").Text, publication: get("publication").Text}
+		statesChanges: get("changes").Set, waiveToast: get("toast").Text == "error", slot: get("slot").Text, publication: get("publication").Text}
 	switch changes := get("changes"); {
 	case c.slot != "" && !slotPattern.MatchString(c.slot):
 		return nil, spec.Errorf(get("slot").Pos, "bad-value", "a slot's name has up to %d lower-case letters, digits and underscores", pg.MaxName)

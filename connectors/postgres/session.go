@@ -28,6 +28,10 @@ func (c *config) connect(ctx context.Context, s pg.Session) (*pg.Conn, error) {
 	if err == nil {
 		err = conn.Run(ctx, sessionSettings)
 	}
+	if err == nil && conn.ParameterStatus("server_encoding") == "SQL_ASCII" {
+		// Such a server converts nothing, but would end the stream at text that is not UTF-8. That is an error row instead.
+		err = conn.Run(ctx, "SET client_encoding = SQL_ASCII")
+	}
 	if err != nil {
 		conn.Close()
 		return nil, err
@@ -153,9 +157,9 @@ func (s *session) prepare(ctx context.Context) (published bool, err error) {
 
 func (s *session) selectFields() {
 	key := s.rowKey(s.facts)
-	names := s.columns(key...)
+	names, padded := s.columns(key...), s.decidePadding()
 	for _, name := range names {
-		s.fields = append(s.fields, field{*s.facts.table.Column(name), slices.Contains(s.config.key, name)})
+		s.fields = append(s.fields, field{Column: *s.facts.table.Column(name), key: slices.Contains(s.config.key, name), padded: padded})
 	}
 	for _, name := range key {
 		s.key = append(s.key, slices.Index(names, name))
@@ -175,7 +179,7 @@ func (s *session) establish(ctx context.Context, published bool) (snapshotAt lsn
 	default:
 		snapshotAt = s.facts.slot.Confirmed
 	}
-	if !s.pos.started() || s.pos.Snapshot && len(s.pos.Ranges) == 0 {
+	if !s.pos.started() || s.pos.Snapshot && len(s.pos.Ranges) == 0 && s.pos.Unkeyed == nil {
 		s.pos.LSN = snapshotAt
 	}
 	s.pos.Version, s.pos.Origin, s.start = positionVersion, s.origin, s.pos.LSN

@@ -27,7 +27,7 @@ func (s *session) beginSnapshot(ctx context.Context, name string) error {
 
 // readSnapshot sends the rows after the position's last key, as of an LSN.
 func (s *session) readSnapshot(ctx context.Context, at lsn) error {
-	if err := s.work.Run(ctx, s.snapshotQuery()+" LIMIT 0"); err != nil { // for its locks
+	if err := s.work.Run(ctx, s.selectRows()+" LIMIT 0"); err != nil { // for its locks
 		return err
 	}
 	found, err := s.work.Row(ctx, rewrittenQuery, fmt.Sprint(s.origin.Table))
@@ -37,10 +37,14 @@ func (s *session) readSnapshot(ctx context.Context, at lsn) error {
 	if found[0] == "t" {
 		return errRewritten
 	}
-	if err := s.copyRows(ctx, at, pg.Int(found[1])); err != nil {
+	if s.key == nil || s.pos.Unkeyed != nil {
+		err = s.copyUnkeyed(ctx, pg.Int(found[1]))
+	} else {
+		err = s.copyByKey(ctx, at, pg.Int(found[1]))
+	}
+	if err != nil {
 		return err
 	}
-	s.pos.extend(at, nil)
 	// First, since a session that resumes after the last chunk has no snapshot whose end it could report.
 	s.env.Health().Snapshot(s.pos.Offset, 0)
 	if err := s.send(ctx, progress{}); err != nil {
@@ -49,11 +53,26 @@ func (s *session) readSnapshot(ctx context.Context, at lsn) error {
 	return s.work.Run(ctx, "COMMIT")
 }
 
-// copyRows sends all but the last chunk.
-func (s *session) copyRows(ctx context.Context, at lsn, time int64) error {
+func (s *session) copyByKey(ctx context.Context, at lsn, time int64) error {
+	err := s.copyRows(ctx, s.snapshotQuery(), at, time, func() { s.pos.extend(at, s.chunk.texts(len(s.chunk.rows)-1, s.key)) })
+	s.pos.extend(at, nil)
+	return err
+}
+
+func (s *session) copyUnkeyed(ctx context.Context, time int64) error {
+	query, first, err := s.unkeyedQuery(ctx)
+	if err == nil {
+		err = s.copyRows(ctx, query, s.pos.LSN, time, func() { s.pos.Unkeyed = first })
+	}
+	s.pos.Snapshot, s.pos.Unkeyed = false, nil
+	return err
+}
+
+// copyRows sends all but the last chunk. Before each, advance records in the position how to resume after it.
+func (s *session) copyRows(ctx context.Context, query string, at lsn, time int64, advance func()) error {
 	report := func() { s.env.Health().Snapshot(s.pos.Offset, max(s.facts.Rows, s.pos.Offset+1)) }
 	report()
-	rows := s.work.ExecParams(ctx, s.snapshotQuery(), nil, nil, nil, nil)
+	rows := s.work.ExecParams(ctx, query, nil, nil, nil, nil)
 	for rows.NextRow() {
 		s.beginRow(opSnapshot, time, at)
 		for _, text := range rows.Values() {
@@ -66,8 +85,7 @@ func (s *session) copyRows(ctx context.Context, at lsn, time int64) error {
 		if !s.chunk.exceeds(2) {
 			continue
 		}
-		s.pos.extend(at, s.chunk.texts(len(s.chunk.rows)-1, s.key))
-		if s.send(ctx, progress{}) != nil {
+		if advance(); s.send(ctx, progress{}) != nil {
 			break // ctx has ended, which also ends the query
 		}
 		report()
@@ -82,11 +100,14 @@ func (s *session) selectRows() string {
 	for _, f := range s.fields {
 		columns = append(columns, f.Name)
 	}
-	from := s.Table.SQL()
+	return "SELECT " + pg.Idents(columns) + " FROM " + s.from()
+}
+
+func (s *session) from() string {
 	if s.facts.table.Kind == 'r' {
-		from = "ONLY " + from // like the publication, without tables that inherit from it
+		return "ONLY " + s.Table.SQL() // like the publication, without tables that inherit from it
 	}
-	return "SELECT " + pg.Idents(columns) + " FROM " + from
+	return s.Table.SQL()
 }
 
 func (s *session) snapshotQuery() string {

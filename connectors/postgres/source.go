@@ -23,6 +23,8 @@ type source struct {
 	names names
 	want  []string
 	held  heldSlot // if names.temporary
+
+	warnedOfPadding sync.Once
 }
 
 // Splits implements connectors.Source.

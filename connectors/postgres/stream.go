@@ -23,6 +23,10 @@ type stream struct {
 	columns []relationColumn
 	lacking bool // the chunk has a new row that is older than a column
 
+	partitioned bool
+	partial     partialIdentities
+	afterRoot   bool // the last relation was the source's partitioned table, and no change has followed
+
 	open    bool  // within a transaction
 	commit  lsn   // its commit's
 	time    int64 // its commit's
@@ -41,7 +45,7 @@ func (s *session) readStream(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	st := &stream{session: s}
+	st := &stream{session: s, partitioned: s.facts.table.Kind == 'p', partial: partialIdentities{}}
 	for ctx.Err() == nil {
 		wait := connectors.Linger
 		if !s.chunk.empty() {
@@ -110,6 +114,9 @@ func (s *stream) begin(ctx context.Context) error {
 	if s.pos.Commit != 0 && s.pos.Commit != m.lsn {
 		return s.gap(ctx, fmt.Errorf("the source has read a part of the transaction at %v, but the server continues with the one at %v", s.pos.Commit, m.lsn))
 	}
+	if len(s.partial) > 0 && s.commit < s.loadedAt && m.lsn >= s.loadedAt && !slices.ContainsFunc(s.facts.Members, func(m member) bool { return !m.Full }) {
+		clear(s.partial) // they were all altered before this session
+	}
 	s.open, s.commit, s.time, s.changes, s.state.atEnd = true, m.lsn, m.time, 0, false
 	return nil
 }
@@ -161,8 +168,13 @@ func (s *stream) flush(ctx context.Context) error {
 func (s *stream) relation(ctx context.Context) error {
 	m := &s.message
 	if m.table != s.origin.Table {
+		if s.afterRoot {
+			s.partial.describe(m.table, m.columns, s.columns)
+		}
+		s.afterRoot = false
 		return nil
 	}
+	s.afterRoot = s.partitioned
 	s.columns, s.layout = slices.Clone(m.columns), s.layout[:0]
 	for _, f := range s.fields {
 		i := slices.IndexFunc(s.columns, func(c relationColumn) bool { return c.name == f.Name })
@@ -179,7 +191,7 @@ func (s *stream) relation(ctx context.Context) error {
 
 func (s *stream) change(ctx context.Context) (err error) {
 	m := &s.message
-	if !s.open {
+	if s.afterRoot = false; !s.open {
 		return fmt.Errorf("%w: a change outside a transaction", errMalformed)
 	}
 	if m.kind == kindTruncate && !slices.Contains(m.tables, s.origin.Table) || m.kind != kindTruncate && m.table != s.origin.Table {
@@ -271,7 +283,7 @@ func (s *stream) addOld() {
 		switch {
 		case i < 0:
 			s.chunk.add(value{presence: tooNew})
-		case m.wholeOld || s.columns[i].identity:
+		case (m.wholeOld || s.columns[i].identity) && !s.partial.mayLack(m.old, i):
 			s.chunk.add(m.old[i])
 		default:
 			s.chunk.add(value{presence: unsent})

@@ -71,7 +71,7 @@ func newOffline(t testing.TB, m mode, at position, columns []columnar.Column, fi
 
 func newRecorded(t testing.TB, m mode, at position) *offline {
 	return newOffline(t, m, at, []columnar.Column{column(t, "id", "int64"), column(t, "body", "string|null")}, []field{
-		{pg.Column{Name: "id", Declared: pg.Int4, DeclaredModifier: -1}, true}, {pg.Column{Name: "body", Declared: pg.Text}, false},
+		{Column: pg.Column{Name: "id", Declared: pg.Int4, DeclaredModifier: -1}, key: true}, {Column: pg.Column{Name: "body", Declared: pg.Text}},
 	})
 }
 

@@ -11,7 +11,8 @@ import (
 // field is a column that a session reads.
 type field struct {
 	pg.Column
-	key bool // of a table
+	key    bool // of a table
+	padded bool // a char(n) keeps its trailing spaces; see padding
 }
 
 // readable lists the types that each kind can hold, except strings, which hold the text of any.

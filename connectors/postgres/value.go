@@ -95,6 +95,9 @@ func (p *parser) appendScalar(b *columnar.Buffer, f *field, text []byte) (err er
 		if !utf8.Valid(text) {
 			return errNotUTF8
 		}
+		if f.Type == pg.Char && !f.padded {
+			text = bytes.TrimRight(text, " ")
+		}
 	}
 	b.AppendBytes(text)
 	return nil
@@ -108,10 +111,24 @@ func appendExact(b *columnar.Buffer, text []byte) error {
 	}
 	units, err := n.Scaled(int(b.Type.Scale), false)
 	if err != nil || b.Type.Kind == columnar.Decimal && !columnar.IsDecimal(units) {
-		return fmt.Errorf("not a value of %s; declare the column with more decimal places, or as string", b.Type.Values())
+		return errInexact(b.Type, text)
 	}
 	b.AppendInt64(units)
 	return nil
+}
+
+// errInexact tells a number that is too large from one that is too precise.
+func errInexact(t columnar.Type, number []byte) error {
+	whole, fraction, _ := bytes.Cut(bytes.TrimLeft(number, "-0"), []byte("."))
+	places := len(bytes.TrimRight(fraction, "0"))
+	switch {
+	case len(whole)+places > columnar.DecimalDigits:
+		return fmt.Errorf("not a value of %s, and has more than the %d digits of any decimal; declare the column as string", t.Values(), columnar.DecimalDigits)
+	case places > int(t.Scale):
+		return fmt.Errorf("not a value of %s; declare the column with more decimal places, or as string", t.Values())
+	}
+	return fmt.Errorf("not a value of %s, which has %d digits before the point; declare the column with fewer decimal places, or as string",
+		t.Values(), columnar.DecimalDigits-int(t.Scale))
 }
 
 func appendFloat(b *columnar.Buffer, text []byte) (err error) {

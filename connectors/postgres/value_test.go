@@ -42,9 +42,15 @@ func TestValues(t *testing.T) {
 		{pg.JSONB, "[int64]", `{"a": 1}`, "field list"},
 		{pg.Bytea, "bytes", `\000`, "hexadecimal"},
 		{pg.Text, "string", "\xff", "not UTF-8"},
+		{pg.JSON, "json", "\"\xff\"", "not JSON"},
+		{pg.Char, "string", " paid   ", " paid"},
+		{pg.Varchar, "string", "paid ", "paid "},
+		{pg.Numeric, "decimal(2)", "-1.005", "more decimal places"},
+		{pg.Numeric, "decimal(2)", "10000000000000000.00", "16 digits before the point; declare the column with fewer decimal places"},
+		{pg.Numeric, "decimal(2)", "1000000000000000000", "of any decimal; declare the column as string"},
 	} {
 		p, b := newParser(spec.Value{Zone: berlin}), columnar.NewBuffer(column(t, "", c.typ).Type, 0)
-		if err := p.append(b, &field{pg.Column{Type: c.oid}, true}, []byte(c.text)); err != nil {
+		if err := p.append(b, &field{Column: pg.Column{Type: c.oid}, key: true}, []byte(c.text)); err != nil {
 			if !strings.Contains(err.Error(), c.want) || b.Len() > 0 {
 				t.Errorf("%.40s as %s: %v; want %s", c.text, c.typ, err, c.want)
 			}

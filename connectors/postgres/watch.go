@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/millrace/millrace/connectors/internal/pg"
@@ -26,6 +25,7 @@ func (s *session) watch(ctx context.Context) error {
 		}
 		s.verified.Store(committed)
 		s.warnOfLostPartitions(members, f.Members)
+		s.warnOfPartitions(s.env, f, members)
 		members = f.Members
 	}
 	return ctx.Err()
@@ -49,18 +49,6 @@ func (s *session) verifyNow(ctx context.Context) error {
 		_, err = s.verifyAgain(ctx, conn)
 	}
 	return err
-}
-
-func (s *session) warnOfLostPartitions(before, now []member) {
-	if s.mode == insertsOnly || s.facts.table.Kind != 'p' {
-		return
-	}
-	for _, m := range before {
-		if !slices.ContainsFunc(now, func(n member) bool { return n.File == m.File }) {
-			warn(s.env, "the partition %s was dropped, detached, truncated or rewritten; "+
-				"the server sends no deletes for that, unless the whole table is truncated", m.Name)
-		}
-	}
 }
 
 // sendStatuses keeps the server from ending the stream, also while the pipeline takes no rows.
