@@ -30,7 +30,13 @@ func (d Decimal) String() string {
 }
 
 // Float returns the nearest float64.
-func (d Decimal) Float() float64 { return columnar.DecimalToFloat(d.Units, d.Scale) }
+func (d Decimal) Float() float64 {
+	if d.Scale > columnar.DecimalDigits {
+		x, _ := strconv.ParseFloat(d.String(), 64)
+		return x
+	}
+	return columnar.DecimalToFloat(d.Units, d.Scale)
+}
 
 // MarshalJSON writes a JSON number with Scale places.
 func (d Decimal) MarshalJSON() ([]byte, error) { return []byte(d.String()), nil }

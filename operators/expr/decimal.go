@@ -65,9 +65,10 @@ func (n numeral) units(scale uint8) (int64, error) {
 			keep = 0
 			break
 		}
-		if units = units*10 + int64(c-'0'); units > columnar.MaxDecimal {
+		if units > columnar.MaxDecimal/10 {
 			return 0, errDecimalOverflow
 		}
+		units = units*10 + int64(c-'0')
 		keep--
 	}
 	for ; keep > 0 && units > 0; keep-- {
