@@ -36,7 +36,11 @@ func (d *jsonDecoder) list(f *jsonField, v []byte, p int) (end int, err error) {
 		f.col.Elems[0].Truncate(before)
 		return end, err
 	}
-	f.col.AppendList()
+	if f.typ.Map != nil {
+		f.col.AppendObject()
+	} else {
+		f.col.AppendList()
+	}
 	return end, nil
 }
 

@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,7 +12,7 @@ import (
 func TestJSONMaps(t *testing.T) {
 	const schema = `m: {"*": int64}, deep: {"*": {on: bool, in: {"*": [string]}}}`
 	for _, test := range []struct{ value, want string }{
-		{`{"m": { "b" : 1, "a\n":2, "":3, "b":4 }}`, `{"m":{"":3,"a\n":2,"b":4},"deep":null}`},
+		{`{"m": { "b" : 1, "a\n":2, "":3, "b":4 }}`, `{"m":{"":3,"a\n":2,"b":1},"deep":null}`},
 		{`{"m":{ },"deep":{"z":{"on":true,"in":{"y":["1"],"x":[]}},"a":{"on":false}}}`,
 			`{"m":{},"deep":{"a":{"on":false,"in":null},"z":{"on":true,"in":{"x":[],"y":["1"]}}}}`},
 		{`{"m":{"a":1,"b":null}}`, `!field m: key "b": null; declare it int64|null`},
@@ -43,15 +44,15 @@ func TestMapsRoundTrip(t *testing.T) {
 	var want []string
 	for i := range 1000 {
 		var written, sorted []string
-		last := map[int]string{}
+		first := map[int]string{}
 		for range rng.IntN(6) {
 			key := rng.IntN(6)
-			last[key] = fmt.Sprintf(`"k%d":{"on":%s,"ns":%s}`, key, []string{"true", "false", "null"}[rng.IntN(3)],
+			entry := fmt.Sprintf(`"k%d":{"on":%s,"ns":%s}`, key, []string{"true", "false", "null"}[rng.IntN(3)],
 				randomList(rng, func() string { return fmt.Sprint(rng.IntN(9)) }))
-			written = append(written, last[key])
+			written, first[key] = append(written, entry), cmp.Or(first[key], entry)
 		}
-		for _, key := range slices.Sorted(maps.Keys(last)) {
-			sorted = append(sorted, last[key])
+		for _, key := range slices.Sorted(maps.Keys(first)) {
+			sorted = append(sorted, first[key])
 		}
 		row := fmt.Sprintf(`{"m":{%s},"n":%d}`, strings.Join(written, ","), i)
 		if rng.IntN(3) == 0 && d.Decode([]byte(row[:rng.IntN(len(row))])) == nil {

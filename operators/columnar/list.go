@@ -57,8 +57,12 @@ func Elements(lists *array.List) []arrow.Array {
 // one. The entries of a map can be in any order; if a key repeats, its last entry counts.
 func (b *Buffer) AppendList() {
 	if b.Type.Map != nil {
-		b.sortEntries()
+		b.sortEntries(false)
 	}
+	b.endList()
+}
+
+func (b *Buffer) endList() {
 	b.Off = append(b.Off, int32(b.Elems[0].Len()))
 	b.added()
 }

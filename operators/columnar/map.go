@@ -28,8 +28,15 @@ func MapOf(values *Schema) Type {
 	return t
 }
 
-// sortEntries sorts the entries of the map that is being appended, and keeps the last of each key.
-func (b *Buffer) sortEntries() {
+// AppendObject is AppendList for a map whose entries are the members of a JSON object. If a key repeats, its
+// first entry counts, as it does for a field.
+func (b *Buffer) AppendObject() {
+	b.sortEntries(true)
+	b.endList()
+}
+
+// sortEntries sorts the entries of the map that is being appended, and keeps the first or the last of each key.
+func (b *Buffer) sortEntries(keepFirst bool) {
 	keys, first := b.Elems[0], b.Off[len(b.Off)-1]
 	compare := func(i, j int32) int {
 		return bytes.Compare(keys.Data[keys.Off[i]:keys.Off[i+1]], keys.Data[keys.Off[j]:keys.Off[j+1]])
@@ -41,6 +48,9 @@ func (b *Buffer) sortEntries() {
 		sorted = sorted && (i == first || compare(i-1, i) < 0)
 	}
 	if !sorted {
+		if keepFirst {
+			slices.Reverse(b.picked)
+		}
 		slices.SortStableFunc(b.picked, compare)
 		b.keepEntries(int(first), slices.CompactFunc(b.picked, func(i, j int32) bool { return compare(i, j) == 0 }))
 	}
