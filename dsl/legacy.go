@@ -5,28 +5,45 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
 )
 
-// Legacy selects rules of the second release, which the state that it wrote can depend on.
+// Legacy selects rules of earlier releases, which the state that they wrote can depend on.
 type Legacy struct {
 	// FloatLists makes a decimal that an expression takes from a list a float64.
 	FloatLists bool
 	// DebeziumUTC makes UTC the default zone of the format debezium, instead of the pipeline's.
 	DebeziumUTC bool
+	// FloatLiterals makes an expression of literals, such as 1 + 0.15, a float64 even next to a decimal.
+	FloatLiterals bool
+	// NoEmptyRow leaves an aggregate without `by` no row for an empty table, if its columns would have to
+	// allow null for that.
+	NoEmptyRow bool
+	// UntriedArguments lets a row fail in the argument of an aggregate function, even if that stands inside try.
+	UntriedArguments bool
 }
 
-// WithLegacy returns the same pipeline under older rules, or nil if they change the state layout
-// of no operator.
+// WithLegacy returns the same pipeline under older rules, or nil if they change the state layout,
+// the expressions and the columns of no operator.
 func (g *Graph) WithLegacy(rules Legacy) *Graph {
 	if g.withLegacy == nil {
 		return nil
 	}
 	old, err := g.withLegacy(rules)
-	sameState := func(a, b *Node) bool { return a.Op == nil || b.Op == nil || a.Op.StateLayout == b.Op.StateLayout }
+	sameState := func(a, b *Node) bool {
+		return a.Op == nil || b.Op == nil ||
+			a.Op.StateLayout == b.Op.StateLayout && slices.Equal(a.Op.Notes, b.Op.Notes) && a.Schema.String() == b.Schema.String()
+	}
 	if err != nil || slices.EqualFunc(g.Nodes, old.Nodes, sameState) {
 		return nil
 	}
 	return old
+}
+
+// applyToExpression tells the verb that compiles an expression of the rules.
+func (rules Legacy) applyToExpression(v *spec.Value) {
+	v.FloatLists, v.FloatLiterals = rules.FloatLists, rules.FloatLiterals
+	v.NoEmptyRow, v.UntriedArguments = rules.NoEmptyRow, rules.UntriedArguments
 }
 
 const debeziumFormat = "debezium"

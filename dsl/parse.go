@@ -53,10 +53,10 @@ func Load(path string, catalog Catalog) (*Graph, error) {
 // errors at once as spec.Errors. Nodes downstream of an invalid one are not checked, since
 // their input schema is unknown.
 func Parse(name string, text []byte, catalog Catalog) (*Graph, error) {
-	g, err := parse(name, text, catalog, Legacy{})
+	g, err := parseWithFallback(name, text, catalog, Legacy{})
 	if err == nil {
 		text := slices.Clone(text)
-		g.withLegacy = func(rules Legacy) (*Graph, error) { return parse(name, text, catalog, rules) }
+		g.withLegacy = func(rules Legacy) (*Graph, error) { return parseWithFallback(name, text, catalog, rules) }
 	}
 	return g, err
 }

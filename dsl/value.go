@@ -42,7 +42,8 @@ func (f *file) value(field spec.Field, t *tree, what string) spec.Value {
 		v = anyValue(t)
 		v.Secret = field.Secret
 	case spec.Expr: // read above
-		v.Zone, v.FloatLists = f.zone, f.legacy.FloatLists
+		v.Zone = f.zone
+		f.legacy.applyToExpression(&v)
 	default:
 		f.scalarValue(field, t, what, &v)
 	}
@@ -209,7 +210,8 @@ func (f *file) userMap(field spec.Field, t *tree, what string) []spec.Entry {
 			f.isSingle(m.value, what+"."+m.key)
 		}
 		v := m.value.value(typ)
-		v.Zone, v.FloatLists = f.zone, f.legacy.FloatLists
+		v.Zone = f.zone
+		f.legacy.applyToExpression(&v)
 		entries = append(entries, spec.Entry{Key: m.key, Pos: m.pos, Value: v})
 	}
 	return entries

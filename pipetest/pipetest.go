@@ -157,6 +157,9 @@ func (r *Report) run(ctx context.Context, g *dsl.Graph) (err error) {
 			}
 			crash = crashes[step.Crash]
 		case step.Expect != nil:
+			if i == 0 {
+				err = epoch() // an aggregate of a table has a row before any input
+			}
 			for j := range step.Expect {
 				e := &step.Expect[j]
 				r.Checks = append(r.Checks, compare(e, sinks[e.Node.Name].take(), r.Way))

@@ -11,57 +11,113 @@ import (
 	"github.com/millrace/millrace/engine"
 )
 
-// legacyChoices are the rules that existing state may need, fewest first, each with its effect.
-var legacyChoices = []struct {
-	rules  dsl.Legacy
-	effect string
-}{
-	{dsl.Legacy{FloatLists: true}, "decimals from lists as float64, so they stay floats in this pipeline; to make them exact"},
-	{dsl.Legacy{DebeziumUTC: true}, "keys with times in UTC, so Debezium's dates and times stay in UTC; to read them in the pipeline's zone"},
-	{dsl.Legacy{FloatLists: true, DebeziumUTC: true},
-		"decimals from lists as float64 and Debezium's times in UTC, so they stay that way; for exact decimals and the pipeline's zone"},
+// A legacyRule is a rule of an earlier release that existing state may need.
+type legacyRule struct {
+	set    func(*dsl.Legacy)
+	holds  string // what such state holds, and what follows from that
+	remedy string // the purpose of a rebuild
+}
+
+var legacyRules = []legacyRule{
+	{func(l *dsl.Legacy) { l.FloatLists = true },
+		"decimals from lists as float64, so they stay floats in this pipeline", "to make them exact"},
+	{func(l *dsl.Legacy) { l.DebeziumUTC = true },
+		"keys with times in UTC, so Debezium's dates and times stay in UTC", "to read them in the pipeline's zone"},
+	{func(l *dsl.Legacy) { l.FloatLiterals = true },
+		"results of literals such as 1 + 0.15 as float64, so those stay floats next to decimals in this pipeline", "to make them exact"},
+	{func(l *dsl.Legacy) { l.NoEmptyRow = true },
+		"totals that cannot be null, so an aggregate without `by` still has no row for an empty table", "to get that row"},
+	{func(l *dsl.Legacy) { l.UntriedArguments = true },
+		"no count of failed arguments, so a row still fails in the argument of an aggregate function inside try", "to get null instead"},
 }
 
 // GraphForState returns o.Graph, unless its existing state needs the rules of dsl.Graph.WithLegacy. It then takes
-// the rules that keep the most state, and returns a warning. The user chooses when to rebuild the state.
+// the fewest rules that keep the most state, and returns a warning. The user chooses when to rebuild the state.
 func GraphForState(ctx context.Context, o engine.Options) (best *dsl.Graph, notice string) {
 	o.Logger = slog.New(slog.DiscardHandler)
 	best = o.Graph
-	var lost []string
+	choices := legacyChoices(o.Graph)
+	if len(choices) == 0 {
+		return best, ""
+	}
+	lost, _ := refused(ctx, o)
 	most := 0
-	for _, choice := range legacyChoices {
-		old := o
-		if old.Graph = o.Graph.WithLegacy(choice.rules); old.Graph == nil {
-			continue
-		}
-		if lost == nil {
-			lost, _ = refusedOperators(ctx, o)
-		}
+	for _, choice := range choices {
 		if len(lost) == most {
 			break
 		}
-		stillLost, ok := refusedOperators(ctx, old)
-		kept := slices.DeleteFunc(slices.Clone(lost), func(name string) bool { return slices.Contains(stillLost, name) })
+		old := o
+		if old.Graph = withRules(o.Graph, choice...); old.Graph == nil {
+			continue
+		}
+		stillLost, ok := refused(ctx, old)
+		kept := slices.DeleteFunc(slices.Clone(lost), func(s refusal) bool { return slices.Contains(stillLost, s) })
 		if ok && len(kept) > most {
-			best, most = old.Graph, len(kept)
-			notice = fmt.Sprintf("the state of %s holds %s, run once with --rebuild-state %s",
-				strings.Join(kept, ", "), choice.effect, strings.Join(kept, " --rebuild-state "))
+			best, most, notice = old.Graph, len(kept), legacyNotice(kept, choice)
 		}
 	}
 	return best, notice
 }
 
-// refusedOperators returns the operators whose state a run would refuse. ok is false if that cannot
-// be told; the run itself then reports why.
-func refusedOperators(ctx context.Context, o engine.Options) (names []string, ok bool) {
+// legacyChoices returns the combinations of the rules that make a difference to g, smallest first.
+func legacyChoices(g *dsl.Graph) [][]legacyRule {
+	choices := [][]legacyRule{nil}
+	for _, rule := range legacyRules {
+		if withRules(g, rule) == nil {
+			continue
+		}
+		for _, without := range choices {
+			choices = append(choices, append(slices.Clone(without), rule))
+		}
+	}
+	slices.SortStableFunc(choices, func(a, b []legacyRule) int { return len(a) - len(b) })
+	return choices[1:]
+}
+
+func withRules(g *dsl.Graph, rules ...legacyRule) *dsl.Graph {
+	var legacy dsl.Legacy
+	for _, rule := range rules {
+		rule.set(&legacy)
+	}
+	return g.WithLegacy(legacy)
+}
+
+func legacyNotice(kept []refusal, rules []legacyRule) string {
+	var names, holds, remedies []string
+	for _, s := range kept {
+		if !s.sink || kept[0].sink { // a sink is rebuilt with its table
+			names = append(names, s.name)
+		}
+	}
+	for _, rule := range rules {
+		holds, remedies = append(holds, rule.holds), append(remedies, rule.remedy)
+	}
+	return fmt.Sprintf("the state of %s holds %s; %s, run once with --rebuild-state %s", strings.Join(names, ", "),
+		strings.Join(holds, "; and "), strings.Join(slices.Compact(remedies), " and "), strings.Join(names, " --rebuild-state "))
+}
+
+// A refusal names an operator whose state a run would refuse, or a sink that it could not bring up to date.
+type refusal struct {
+	name string
+	sink bool
+}
+
+// refused returns the refusals of a run, those of operators first. ok is false if that cannot be told; the
+// run itself then reports why.
+func refused(ctx context.Context, o engine.Options) (all []refusal, ok bool) {
 	states, err := engine.RefusedState(ctx, o)
 	if err != nil {
 		return nil, false
 	}
+	var sinks []refusal
 	for _, s := range states {
-		if !s.Sink && !s.Source {
-			names = append(names, s.Operator)
+		switch {
+		case s.Source:
+		case !s.Sink:
+			all = append(all, refusal{name: s.Operator})
+		case o.State == nil || len(o.State.Rebuild) == 0: // else the user must hear what the rebuild needs of a sink
+			sinks = append(sinks, refusal{s.Operator, true})
 		}
 	}
-	return names, true
+	return append(all, sinks...), true
 }

@@ -66,7 +66,7 @@ func decimalsWanted(shop any, prices []int64, scale uint8) string {
 	}
 	count := big.NewInt(int64(len(prices)))
 	mean, _ := new(big.Rat).SetFrac(sum, count.Mul(count, big.NewInt(columnar.PowersOfTen[scale]))).Float64()
-	total, port, cause := "null", "errors: ", ": total: "+aggfunc.ErrDecimalOverflow.Error()
+	total, port, cause := "null", "errors: ", failure("shop "+text(shop)+", window_start 1970-01-01T00:00:00Z", "total: "+aggfunc.ErrDecimalOverflow.Error())
 	if sum.IsInt64() && columnar.IsDecimal(sum.Int64()) {
 		total, port, cause = text(sum.Int64()), "", ""
 	}

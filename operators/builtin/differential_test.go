@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
@@ -122,9 +123,29 @@ func (n naive) result(key string, rows []event, end int64) string {
 	line := fmt.Sprintf("%s %d %d %s %s %s %s %s %s %s %s %d @%d", key, len(rows), len(prices), total, mean,
 		exactly(shares, 1), exactly(shares, int64(len(shares))), lowShare, highShare, firstAd(rows), lastSeen(rows), distinctShares(shares), end-1)
 	if overflow {
-		return "errors: " + line + ": total: " + aggfunc.ErrOverflow.Error()
+		return "errors: " + line + failure(n.group(key, rows[0]), "total: "+aggfunc.ErrOverflow.Error())
 	}
 	return line
+}
+
+// group returns how a message names the group of a row, given the text of its key and window.
+func (n naive) group(key string, row event) (text string) {
+	for _, column := range n.by {
+		if ad, ok := row.ad.(string); ok && column == "ad" {
+			text += fmt.Sprintf("ad %q, ", ad)
+		} else {
+			text += column + " " + show(map[string]any{"page": row.page}[column]) + ", "
+		}
+	}
+	fields := strings.Fields(key)
+	var start int64
+	fmt.Sscan(fields[len(fields)-2], &start)
+	return text + "window_start " + time.UnixMicro(start).UTC().Format(time.RFC3339Nano)
+}
+
+// failure returns the text that follows a failed result.
+func failure(group, cause string) string {
+	return ": for " + group + ": " + cause + "; try(...) around the expression gives null instead"
 }
 
 func values[T any](rows []event, of func(event) any) (out []T) {

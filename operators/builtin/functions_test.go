@@ -180,7 +180,8 @@ func distinctOf(texts []string) int {
 func TestCollectedListsEnd(t *testing.T) {
 	c := operatortest.Case{Spec: aggregateSpec, Schema: operatortest.Schema(t, "k: string, text: string"), OutOfOrder: 1 << 30,
 		Config: operatortest.Config{"by": "k", "window": operatortest.Config{"session": "1s"}, "compute": operatortest.Map{{"n", "count()"}, {"texts", "collect(text)"}}},
-		Want: []string{"errors: b 0 1000008 9 null @1000007: texts: the values take more than the 8 MiB that a list is limited to; add a condition or use smaller groups",
+		Want: []string{"errors: b 0 1000008 9 null @1000007" + failure(`k "b", window_start 1970-01-01T00:00:00Z`,
+			"texts: the values take more than the 8 MiB that a list is limited to; add a condition or use smaller groups"),
 			"a 0 1000001 2 [,b,] @1000000"}}
 	for i := range int64(9) {
 		c.Rows = append(c.Rows, operatortest.Row{Values: []any{"b", strings.Repeat("x", 1<<20-28)}, At: i, Split: int32(i % 2)})

@@ -147,6 +147,9 @@ func TestPercentilesOfASpilledTable(t *testing.T) {
 		for _, row := range operatortest.Run(t, left) {
 			want[row+" "] = 1
 		}
+		if len(rows) == 0 {
+			want["(null) (null) (null) (null) "] = 1
+		}
 		checkRigRows(t, fmt.Sprintf("with %d rows left", len(rows)), p.spilled.out, want)
 	}
 }

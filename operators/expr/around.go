@@ -38,9 +38,26 @@ func Calls(text string, wanted func(name string) bool) ([]*Call, error) {
 			return nil, err.(*Error).Shift(t.From)
 		}
 		c.shift(t.From)
+		c.Tried = insideTry(toks[:i])
 		calls = append(calls, c)
 	}
 	return calls, nil
+}
+
+// insideTry reports whether the tokens end within the parentheses of try.
+func insideTry(toks []lexer.Token) bool {
+	closed := 0
+	for i := len(toks) - 1; i > 0; i-- {
+		switch t := toks[i]; {
+		case t.Is(lexer.Bracket, ")", "]", "}"):
+			closed++
+		case t.Kind == lexer.Bracket && closed > 0:
+			closed--
+		case t.Is(lexer.Bracket, "(") && toks[i-1].Is(lexer.Identifier, "try") && own.find("try") == nil:
+			return true
+		}
+	}
+	return false
 }
 
 // endOfPlace returns the index of the first token from i on that closes a bracket opened before i, or
@@ -103,14 +120,33 @@ func (r renamer) Visit(n *ast.Node) {
 	}
 }
 
-// holdsObjects reports whether a column stands for a call with Object.
-func (o Options) holdsObjects(column string) bool {
-	if o.results != nil {
-		for c, name := range *o.results {
-			if name == column {
-				return c.Object
-			}
+// callOf returns the call that a name in the syntax tree stands for, or nil.
+func (o Options) callOf(column string, at ast.Node) (found *Call) {
+	if o.results == nil {
+		return nil
+	}
+	for c, name := range *o.results {
+		if name == column && (found == nil || c.From == at.Location().From) {
+			found = c
 		}
 	}
-	return false
+	return found
+}
+
+// result reads the result of a call from column k.
+func (c *checker) result(call *Call, k int, at ast.Node) (out node, err *Error) {
+	if out = c.column(k, at); call.Object {
+		out = c.unbox(k, at)
+	}
+	where := spanOf(at)
+	for _, name := range call.NullIf {
+		zero := newConstant(typ{kind: kInt}, where.from, where.to, value{})
+		positive := newCompare[int64](cmpGt, c.column(c.schema.Index(name), at), zero, where.from, where.to)
+		both, err := c.unify("the result", newConstant(typ{kNull, true}, where.from, where.to, nullValue), out)
+		if err != nil {
+			return nil, err
+		}
+		out = newChoice(both[1].info().t.orNull(true), positive, both[0], both[1], where.from, where.to)
+	}
+	return out, nil
 }

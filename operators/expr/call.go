@@ -19,6 +19,10 @@ type Call struct {
 	// column is null only if its type says so.
 	Object bool
 	Where  Arg // the condition after `where`; Text is empty if there is none
+	// Tried is set by Calls if the call stands inside try.
+	Tried bool
+	// NullIf names int64 columns for CompileAround. The call's result is null where one of them is positive.
+	NullIf []string
 }
 
 // Arg is the text of one argument.

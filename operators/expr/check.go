@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -8,6 +9,10 @@ import (
 
 	"github.com/millrace/millrace/operators/columnar"
 )
+
+// maxEvaluatedNodes bounds a typed tree. `x in [a, b]` evaluates x for each item, so a chain of such tests
+// doubles with each.
+const maxEvaluatedNodes = 100 * MaxNodes
 
 // checker turns expr's syntax tree into a typed tree of nodes. expr's own checker would give Go's
 // types and expr's rules for them: int64+int64 is int, and nil is an error.
@@ -18,6 +23,10 @@ type checker struct {
 
 	literals map[int]string // see literalTexts
 	deepest  int            // length of the longest path to a member of an object; 0 if there is none
+
+	typed     map[ast.Node]node // the parts so far
+	retyping  bool              // a part stands for its exact form; see addExactForm
+	exactUses int               // exact forms in the program, other than those of single literals
 
 	closures []*closure        // around the current node, innermost last
 	uses     map[ast.Node]bool // see usesElement
@@ -67,9 +76,24 @@ func (c *checker) check(n ast.Node) (node, *Error) {
 // checkChain types the left operand of a chain such as a + b + c, or the last
 // branch of an if-else-if, which do not count as nesting.
 func (c *checker) checkChain(n ast.Node) (node, *Error) {
+	if known := c.typed[n]; known != nil && c.retyping {
+		return cmp.Or(c.exactForm(known), known), nil
+	}
 	if err := c.count(n); err != nil {
 		return nil, err
 	}
+	out, err := c.checkOnce(n)
+	if err != nil {
+		return nil, err
+	}
+	if out.info().size > maxEvaluatedNodes {
+		return nil, errorAt(n, "too-large", "name a part that is compared many times with let", "%s", msgTooManyParts)
+	}
+	c.typed[n] = out
+	return out, nil
+}
+
+func (c *checker) checkOnce(n ast.Node) (node, *Error) {
 	if len(c.closures) > 0 && !c.usesElement(n) {
 		return c.hoist(n)
 	}
@@ -83,7 +107,10 @@ func (c *checker) checkChain(n ast.Node) (node, *Error) {
 			out = c.as(kFloat, out)
 		}
 	}
-	return c.fold(out)
+	if out, err = c.fold(out); err == nil {
+		c.addExactForm(n, out)
+	}
+	return out, err
 }
 
 // count bounds the work. The tree may share nodes (a ?: b, a < b < c), so that the
@@ -194,8 +221,8 @@ func (c *checker) column(k int, at ast.Node) node {
 
 func (c *checker) columnNamed(name string, at ast.Node) (node, *Error) {
 	if k := c.schema.Index(name); k >= 0 {
-		if c.opts.holdsObjects(name) {
-			return c.unbox(k, at), nil
+		if call := c.opts.callOf(name, at); call != nil {
+			return c.result(call, k, at)
 		}
 		return c.column(k, at), nil
 	}
@@ -241,13 +268,26 @@ func (c *checker) checkLet(n *ast.VariableDeclaratorNode) (node, *Error) {
 		return nil, err
 	}
 	if cst, ok := val.(*constant); ok {
-		return c.inScope(letVar{name: n.Name, inClosure: inClosure, bind: func(from, to int) node { return newConstant(cst.t, from, to, cst.v) }}, n.Expr)
+		bind := func(from, to int) node {
+			k := newConstant(cst.t, from, to, cst.v)
+			k.exact = cst.exact
+			return k
+		}
+		return c.inScope(letVar{name: n.Name, inClosure: inClosure, bind: bind}, n.Expr)
 	}
-	slot := c.slots
-	c.slots++
-	bind := func(from, to int) node {
+	slot, exact := c.slots, val.info().exact
+	exactSlot := slot + 1
+	c.slots += 1 + b2i(exact != nil)
+	read := func(val node, slot, from, to int) *variable {
 		v := newVariable(shapeOf(val), slot, from, to)
 		v.opaque = val.info().opaque
+		return v
+	}
+	bind := func(from, to int) node {
+		v := read(val, slot, from, to)
+		if exact != nil {
+			v.exact = read(exact, exactSlot, from, to)
+		}
 		return v
 	}
 	body, err := c.inScope(letVar{name: n.Name, inClosure: inClosure, bind: bind}, n.Expr)
@@ -255,7 +295,17 @@ func (c *checker) checkLet(n *ast.VariableDeclaratorNode) (node, *Error) {
 		return nil, err
 	}
 	l := n.Location()
-	return newLet(slot, val, body, l.From, l.To), nil
+	around := func(body node) node {
+		if exact != nil && readsSlot(body, exactSlot) {
+			body = newLet(exactSlot, exact, body, l.From, l.To)
+		}
+		return newLet(slot, val, body, l.From, l.To)
+	}
+	out := around(body)
+	if e := body.info().exact; e != nil {
+		out.info().exact = around(e)
+	}
+	return out, nil
 }
 
 func (c *checker) inScope(v letVar, body ast.Node) (node, *Error) {

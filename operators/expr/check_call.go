@@ -81,6 +81,9 @@ func (c *checker) nestedCall(name string, at span, args []node) node {
 
 // callWith types a call of an overloaded function, whose arguments may be untyped.
 func (c *checker) callWith(name string, at span, args []node) (node, *Error) {
+	if name == "decimal" && len(args) > 0 && args[0].info().exact != nil {
+		args[0] = c.exactly(args[0])
+	}
 	if len(args) > 0 && args[0].info().t.kind == kAny {
 		switch name {
 		case "json":

@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -15,9 +16,10 @@ import (
 
 // Typing rules for decimals:
 //
-//   - Next to a decimal, an integer or a literal such as 12.30 is a decimal too.
+//   - Next to a decimal, an integer or a literal such as 12.30 is a decimal too. So is what is
+//     computed from those alone; see exact.go.
 //   - + and - take the larger scale of their operands; * takes the sum of the scales.
-//   - / gives a float64, as does any operation with a non-literal float64.
+//   - / gives a float64, as does any operation with another float64.
 
 // literalTexts returns the source text of each float literal, by position.
 func literalTexts(toks []lexer.Token) map[int]string {
@@ -72,24 +74,27 @@ func literalDecimal(n node) (*constant, bool) {
 	return newConstant(typ{kind: decimalOf(uint8(scale))}, i.from, i.to, value{i: units}), true
 }
 
-// promoteLiterals converts literals to decimals if any node is a decimal. exact reports
-// whether all nodes are then decimals, integers or nil.
-func promoteLiterals(nodes []node) (out []node, exact bool) {
-	if !slices.ContainsFunc(nodes, func(n node) bool { return n.info().t.kind.isDecimal() }) {
+// promoteLiterals converts literals, and what is computed from them, to decimals if any node is a decimal.
+// exact reports whether all nodes are then decimals, integers or nil.
+func (c *checker) promoteLiterals(nodes []node) (out []node, exact bool) {
+	inexact := func(n node) bool {
+		k := cmp.Or(c.exactForm(n), n).info().t.kind
+		return !k.exact() && k != kNull
+	}
+	if !slices.ContainsFunc(nodes, func(n node) bool { return n.info().t.kind.isDecimal() }) || slices.ContainsFunc(nodes, inexact) {
 		return nodes, false
 	}
-	out, exact = append(out, nodes...), true
-	for i, n := range out {
-		if d, ok := literalDecimal(n); ok {
-			out[i] = d
-		}
-		k := out[i].info().t.kind
-		exact = exact && (k.isDecimal() || k == kInt || k == kNull)
-	}
-	if !exact {
-		return nodes, false
+	for _, n := range nodes {
+		out = append(out, c.exactly(n))
 	}
 	return out, true
+}
+
+// exceedsPlaces reports whether a product has too many places for a decimal only because an operand
+// is computed from literals. It then stays a float64.
+func (c *checker) exceedsPlaces(l, r node) bool {
+	places := func(n node) uint8 { return scaleOf(cmp.Or(c.exactForm(n), n)) }
+	return (l.info().exact != nil || r.info().exact != nil) && places(l)+places(r) > columnar.DecimalDigits
 }
 
 // fractionDigits returns the scale of a decimal, or 0 for an integer.

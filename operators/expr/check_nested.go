@@ -31,11 +31,11 @@ func (c *checker) checkListLiteral(n *ast.ArrayNode) (node, *Error) {
 	if err != nil {
 		return nil, err
 	}
-	return newListLiteral(spanOf(n), elems), nil
+	return c.listLiteral(spanOf(n), elems), nil
 }
 
-func newListLiteral(at span, elems []node) node {
-	elems, _ = promoteLiterals(elems)
+func (c *checker) listLiteral(at span, elems []node) node {
+	elems, _ = c.promoteLiterals(elems)
 	return lenientCall(listOf(commonOf(partShapes(elems))), at, func(e *Eval, args []value) (value, error) {
 		return e.listValue(e.values.clone(args)), e.build(len(args))
 	}, elems...)
@@ -254,7 +254,7 @@ func (c *checker) needsTags(l, r node) bool {
 }
 
 func (c *checker) taggedEqual(not bool, l, r node, at span) node {
-	both, _ := promoteLiterals([]node{l, r})
+	both, _ := c.promoteLiterals([]node{l, r})
 	return c.test(at, func(e *Eval, args []value) (value, error) {
 		same, err := e.equal(&args[0], &args[1])
 		return boolValue(same != not), err
@@ -263,6 +263,11 @@ func (c *checker) taggedEqual(not bool, l, r node, at span) node {
 
 // inNested types x in list, and name in object. Searching a literal takes no steps.
 func (c *checker) inNested(x, in node, literal bool, at span) (_ node, err *Error) {
+	if s := shapeOf(in); s.kind == kList && x.info().t.kind.isDecimal() {
+		in = c.exactly(in)
+	} else if s.kind == kList && s.elem.kind.isDecimal() && x.info().exact != nil {
+		x = c.exactly(x)
+	}
 	if shapeOf(in).isMap() && !c.isUntyped(x) {
 		if x, err = c.need(x, kString, "the key of a map"); err != nil {
 			return nil, err

@@ -214,7 +214,7 @@ func (c *checker) compare(op cmpOp, l, r node, at span) (node, *Error) {
 		return nil, &Error{From: at.from, To: at.to, Rule: "type-mismatch", Msg: "cannot compare " + lk.String() + " with " + rk.String(),
 			Hint: "to search a list write x in list"}
 	case lk.isDecimal() || rk.isDecimal():
-		if both, exact := promoteLiterals([]node{l, r}); exact {
+		if both, exact := c.promoteLiterals([]node{l, r}); exact {
 			return c.compareExact(op, both[0], both[1], at), nil
 		}
 		if !lk.numeric() || !rk.numeric() {
@@ -294,8 +294,10 @@ func (c *checker) checkArith(n *ast.BinaryNode, l, r node) (node, *Error) {
 			return newFloatArith(op, newToFloat(l), newToFloat(r), at.from, at.to), nil
 		}
 	}
-	if both, exact := promoteLiterals([]node{l, r}); exact && basic {
-		return c.decimalArith(op, both[0], both[1], at)
+	if basic && !(op == opMul && c.exceedsPlaces(l, r)) {
+		if both, exact := c.promoteLiterals([]node{l, r}); exact {
+			return c.decimalArith(op, both[0], both[1], at)
+		}
 	}
 	switch {
 	case op == opAdd && basic && lk == kString && rk == kString:

@@ -29,7 +29,7 @@ func (c *checker) unify(what string, nodes ...node) ([]node, *Error) {
 		}
 	}
 	k := kNull
-	nodes, exact := promoteLiterals(nodes)
+	nodes, exact := c.promoteLiterals(nodes)
 	for _, n := range nodes {
 		switch nk := n.info().t.kind; {
 		case nk == kNull || nk == k:

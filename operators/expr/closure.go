@@ -26,7 +26,8 @@ type closure struct {
 
 type outerValue struct {
 	node
-	slot int
+	slot     int
+	optional bool // the exact form of the value before it, which the body may not read
 }
 
 // outerVariable reads an outerValue. If that has failed, the fault counts only where the value is used.
@@ -107,15 +108,24 @@ func (c *checker) hoist(n ast.Node) (node, *Error) {
 	} else if _, ok := x.(*constant); ok {
 		return x, nil
 	}
-	slot, s := c.slots, shapeOf(x)
-	c.slots++
-	closures[0].outer = append(closures[0].outer, outerValue{x, slot})
-	v := &outerVariable{*newVariable(s, slot, x.info().from, x.info().to)}
-	if f := closures[len(closures)-1]; f.condition && needed {
-		f.needs, s.null, v.t.null = append(f.needs, &v.variable), false, false
+	v, f := c.addOuter(x, false), closures[len(closures)-1]
+	if f.condition && needed {
+		f.needs, v.shape.null, v.t.null = append(f.needs, &v.variable), false, false
 	}
-	v.fails = x.info().fails
+	if exact := x.info().exact; exact != nil {
+		e := c.addOuter(exact, true)
+		v.exact, e.shape.null, e.t.null = e, v.t.null, v.t.null
+	}
 	return v, nil
+}
+
+// addOuter returns the variable of a value that the outermost closure computes once for a row.
+func (c *checker) addOuter(x node, optional bool) *outerVariable {
+	v := &outerVariable{*newVariable(shapeOf(x), c.slots, x.info().from, x.info().to)}
+	c.closures[0].outer = append(c.closures[0].outer, outerValue{x, c.slots, optional})
+	c.slots++
+	v.fails = x.info().fails
+	return v
 }
 
 // usesElement reports whether a part of a closure can depend on an element.
@@ -169,6 +179,9 @@ func syntaxChildren(n ast.Node) []ast.Node {
 
 func newClosureCall(s *shape, at span, list node, f *closure, visit visitor, reduce reducer) *closureCall {
 	f.findInputs(f.body)
+	f.outer = slices.DeleteFunc(f.outer, func(o outerValue) bool {
+		return o.optional && !slices.ContainsFunc(f.inputs, func(v *variable) bool { return v.slot == o.slot })
+	})
 	children := []node{list, f.body}
 	for _, o := range f.outer {
 		children = append(children, o.node)

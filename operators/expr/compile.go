@@ -2,6 +2,7 @@ package expr
 
 import (
 	"fmt"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/expr-lang/expr/ast"
@@ -20,6 +21,12 @@ func Compile(text string, schema *columnar.Schema, opts Options) (*Program, erro
 
 func compile(text string, schema *columnar.Schema, opts Options) (*Program, *Error) {
 	prog, err := compileTree(text, schema, opts)
+	if err != nil && !opts.FloatLiterals && strings.ContainsAny(text, ".eE") {
+		opts.FloatLiterals = true // a constant may be too large for a decimal
+		if floats, floatErr := compileTree(text, schema, opts); floatErr == nil {
+			return floats, nil
+		}
+	}
 	if err != nil {
 		err.within(text)
 		if name := oddColumn(text, schema, err.From); name != "" && (err.Rule == "syntax" || err.Rule == "unknown-column") {
@@ -38,7 +45,7 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 	if perr != nil {
 		return nil, explainSyntax(toks, schema, syntaxError(perr))
 	}
-	c := &checker{text: text, schema: schema, opts: opts, literals: literalTexts(toks), uses: map[ast.Node]bool{}}
+	c := &checker{text: text, schema: schema, opts: opts, literals: literalTexts(toks), uses: map[ast.Node]bool{}, typed: map[ast.Node]node{}}
 	for _, column := range schema.Columns {
 		c.deepest = max(c.deepest, len(column.Path()))
 	}
@@ -58,7 +65,7 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 	}
 	info := root.info()
 	prog := &Program{text: text, canonical: Redact(tree.Node.String()), zone: c.zone, schema: schema, root: root, slots: c.slots,
-		mode: Columns, mayFail: info.fails || opts.MaxWork > 0, maxWork: max(opts.MaxWork, 0)}
+		exactLiterals: c.exactUses > 0, mode: Columns, mayFail: info.fails || opts.MaxWork > 0, maxWork: max(opts.MaxWork, 0)}
 	if opts.MaxWork > 0 || info.opaque && !vectorized(root) {
 		prog.mode = Rows
 	}

@@ -52,6 +52,9 @@ type Options struct {
 	// FloatLists makes a decimal that comes out of a list a float64, as it was in the second release.
 	// It is for pipelines whose state has that type.
 	FloatLists bool
+	// FloatLiterals makes an expression of literals, such as 1 + 0.15, a float64 even next to a decimal, as it
+	// was up to the third release. It is for pipelines whose state holds such values.
+	FloatLiterals bool
 
 	results *map[*Call]string // see CompileAround; a pointer keeps Options comparable
 	noFold  bool              // in tests: leave operations on constants to the evaluation

@@ -372,7 +372,7 @@ func (e *Eval) flatten(dst, values []value) (_ []value, err error) {
 
 // extremeOfLists types min and max where an argument is a list or untyped.
 func (c *checker) extremeOfLists(cl *call, args []node, greater bool) (node, *Error) {
-	args, _ = promoteLiterals(args)
+	args, _ = c.promoteLiterals(args)
 	s := leafShape(args)
 	if s.kind == kObject || s.kind == kBool {
 		return nil, c.errorf(args[0].info(), "type-mismatch", "", "%s has no order for %s", cl.name, s.kind)

@@ -21,17 +21,40 @@ func checkTry(c *checker, cl *call) (node, *Error) {
 	}
 	n := &try{base: newBase(x.info().t.orNull(true), at.from, at.to, costLoop, x), arg: x}
 	n.shape, n.fails = x.info().shape, false
+	n.widens = n.t.kind.nested() && n.shape.has(kind.isDecimal)
 	return n, nil
 }
 
 // try is null where its argument fails.
 type try struct {
 	base
-	arg node
+	arg    node
+	widens bool // parts of the value become decimals only when they are taken out
+}
+
+// fitsShape reports whether all numbers within a tagged value fit the types that s has for them.
+func fitsShape(v *value, s *shape) bool {
+	if v.null || !s.kind.nested() {
+		_, err := v.as(s.kind)
+		return err == nil
+	}
+	for k := range v.elems() {
+		part := s.elem
+		if part == nil {
+			part = s.field(v.x.names[k])
+		}
+		if part != nil && !fitsShape(&v.elems()[k], part) {
+			return false
+		}
+	}
+	return true
 }
 
 func (n *try) row(e *Eval, i int32) (value, *Fault) {
 	v, fault := n.arg.row(e, i)
+	if fault == nil && n.widens && !fitsShape(&v, n.shape) {
+		return nullValue, nil
+	}
 	if fault != nil && e.work(0) == nil { // Options.MaxWork is not the expression's to waive
 		return nullValue, nil
 	}

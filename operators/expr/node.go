@@ -36,19 +36,22 @@ type base struct {
 	fails    bool   // this node or one below may report a fault
 	opaque   bool   // this node or one below works on lists, objects or untyped values
 	cost     int    // a rough measure of the work per row
+	size     int    // nodes of the tree, with a shared one counted each time that it is evaluated
 	children []node
+	exact    node // see exact.go; nil if it has no exact form
 }
 
 func (b *base) info() *base { return b }
 
 // newBase combines the children's properties. The caller sets fails if the node itself can fail.
 func newBase(t typ, from, to, cost int, children ...node) base {
-	b := base{t: t, from: from, to: to, cost: cost, children: children}
+	b := base{t: t, from: from, to: to, cost: cost, size: 1, children: children}
 	for _, k := range children {
 		ki := k.info()
 		b.fails = b.fails || ki.fails
 		b.opaque = b.opaque || ki.opaque
 		b.cost += ki.cost
+		b.size += ki.size
 	}
 	return b
 }

@@ -40,7 +40,7 @@ func (f *ownFunction) check(c *checker, cl *call) (node, *Error) {
 func (f *ownFunction) argument(c *checker, i int, arg node) (node, *Error) {
 	p, info := f.params[i], arg.info()
 	want, have := p.shape, shapeOf(arg)
-	switch literal, isLiteral := literalDecimal(arg); {
+	switch {
 	case have.kind == kNull && !p.pointer:
 		return nil, c.errorf(info, "always-null", "usage: "+f.signature(), "%s of nil is always null", f.name)
 	case have.kind == kNull && want.kind.nested():
@@ -49,8 +49,8 @@ func (f *ownFunction) argument(c *checker, i int, arg node) (node, *Error) {
 		return c.as(want.kind, arg), nil
 	case want.kind == kJSON && have.kind != kJSON:
 		return c.toJSON(arg, kJSON, span{info.from, info.to}, appendOriginalJSON), nil
-	case want.kind.isDecimal() && isLiteral:
-		return literal, nil
+	case want.kind.isDecimal() && have.kind == kFloat && c.exactForm(arg) != nil:
+		return c.exactly(arg), nil
 	case want.kind.nested() && have.kind == kJSON:
 		return c.convert(arg, untyped), nil
 	case want.kind != kJSON && !want.kind.nested() && c.isUntyped(arg):

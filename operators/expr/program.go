@@ -20,6 +20,8 @@ type Program struct {
 	columns   []string
 	mode      Mode
 	mayFail   bool
+
+	exactLiterals bool
 }
 
 // Text returns the expression as it was written.
@@ -32,6 +34,9 @@ func (p *Program) Canonical() string { return p.canonical }
 
 // Zone returns the name of Options.Zone if that is not UTC and the result depends on it, else "".
 func (p *Program) Zone() string { return p.zone }
+
+// ExactLiterals reports whether Options.FloatLiterals would make it another program.
+func (p *Program) ExactLiterals() bool { return p.exactLiterals }
 
 // Type returns the type of the result, including its nullability.
 func (p *Program) Type() columnar.Type { return p.typ }

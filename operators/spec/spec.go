@@ -95,8 +95,10 @@ type Value struct {
 	Sub      *Config        // Mapping
 	List     []Config       // List
 
-	// FloatLists is the expr.Options.FloatLists to compile an Expr with.
-	FloatLists bool
+	// FloatLists and FloatLiterals are the expr.Options to compile an Expr with.
+	FloatLists, FloatLiterals bool
+	// NoEmptyRow and UntriedArguments are the rules of dsl.Legacy for an Expr that an aggregate computes.
+	NoEmptyRow, UntriedArguments bool
 
 	// Locate maps a rune offset in Text to a position in the file; it knows about YAML's
 	// quoting and block scalars. Nil where Text does not come from a file.

@@ -43,7 +43,7 @@ func (c computed) over(group []row) any {
 		}
 	}
 	if group == nil && !strings.HasPrefix(c.function, "count") {
-		return nil // a filled window
+		return nil // a filled window, or an empty table
 	}
 	if c.function == "count" {
 		return int64(len(rows))
@@ -207,6 +207,9 @@ func (a aggregate) apply(inputs ...relation) relation {
 	}
 	for _, group := range groups(rows, a.by) {
 		out.rows = append(out.rows, results(group)...)
+	}
+	if in.table && len(a.by) == 0 && len(rows) == 0 {
+		out.rows = a.total(nil)
 	}
 	return out
 }

@@ -62,7 +62,7 @@ func (r *Reader) ReplacingKey(field string) Key {
 		} else {
 			columns = append(columns, column)
 		}
-		notes, formulas[e.Key] = append(notes, Note(e.Key, p)), " = "+p.Canonical()
+		notes, formulas[e.Key] = append(notes, Note(e.Key, p)), " = "+p.Canonical()+Exactness(p)
 		if p.Zone() != "" {
 			formulas[e.Key] += " in " + p.Zone()
 		}

@@ -29,7 +29,7 @@ func Compile(v spec.Value, text string, from int, schema *columnar.Schema, want 
 
 // Options returns the options with which to compile the expression in v.
 func Options(v spec.Value) expr.Options {
-	return expr.Options{Deterministic: true, Zone: v.Zone, FloatLists: v.FloatLists}
+	return expr.Options{Deterministic: true, Zone: v.Zone, FloatLists: v.FloatLists, FloatLiterals: v.FloatLiterals}
 }
 
 // WithPosition converts an error from package expr into one with a file position.
@@ -43,7 +43,16 @@ func WithPosition(v spec.Value, from int, err error) error {
 
 // Note describes a program for explain.
 func Note(prefix string, p *expr.Program) operators.Note {
-	return operators.Note{Text: prefix + ": " + p.Text(), Mode: string(p.Mode()), Zone: cmp.Or(p.Zone(), "UTC")}
+	return operators.Note{Text: prefix + ": " + p.Text() + Exactness(p), Mode: string(p.Mode()), Zone: cmp.Or(p.Zone(), "UTC")}
+}
+
+// Exactness is what follows the text of a program wherever that identifies state. With it, state that was
+// computed with float literals is known to be of another expression.
+func Exactness(p *expr.Program) string {
+	if p.ExactLiterals() {
+		return " (literals as decimals)"
+	}
+	return ""
 }
 
 // ColumnsOf returns the columns that the programs read and extra, each once, in the order

@@ -153,7 +153,15 @@ func (c *computation) finish(r *verb.Reader, by verb.Key, plan *operators.Plan) 
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
-	return c.withOuter(r, by.Attach(plan))
+	if plan, err := c.withOuter(r, by.Attach(plan)); err != nil || plan.After == nil {
+		return plan, err
+	}
+	group := by.Columns
+	if i := plan.Output.Index(windowStart); i >= 0 && r.Get("window").Set && !window.IsTrailing(r.Get("window")) {
+		group = plan.Output.Columns[:i+1]
+	}
+	nameGroups(plan.After, group)
+	return plan, nil
 }
 
 // resultSchema returns the key, window and computed columns.

@@ -49,6 +49,8 @@ type computation struct {
 	positions bool
 	notes     []string // what each column is, for the state's layout
 	warnings  spec.Errors
+	emptyRow  bool     // there is a result for no input; see emptyrow.go
+	guarded   []string // the arguments of the last call that are null where they fail; see tried.go
 	// screening is set once a call has failed on a row; see screens.
 	screening atomic.Bool
 }
@@ -69,6 +71,8 @@ type call struct {
 	distance int   // of previous and next, in rows
 	// shared is set if an earlier call maintains this call's state.
 	shared bool
+	// tried is set if a result that fails is null.
+	tried bool
 }
 
 func newCall(f *aggfunc.Function, pos spec.Pos, plan *aggfunc.Plan, args []aggfunc.Argument) call {
@@ -154,8 +158,10 @@ func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Sche
 		w.Hint = fmt.Sprintf("did you mean %.10g?", percent*100)
 		c.warnings = append(c.warnings, w)
 	}
-	c.columns = append(c.columns, columnar.Column{Name: e.Key, Type: plan.Result})
-	c.calls = append(c.calls, newCall(f, e.Value.At(parsed.From), plan, args))
+	k, result := newCall(f, e.Value.At(parsed.From), plan, args), plan.Result
+	k.tried = parsed.Tried && plan.MayFail
+	result.Nullable = result.Nullable || k.tried
+	c.columns, c.calls = append(c.columns, columnar.Column{Name: e.Key, Type: result}), append(c.calls, k)
 	c.mayFail = c.mayFail || plan.MayFail
 	c.positions = c.positions || plan.Positions
 	c.notes = append(c.notes, describe(f.Name, parsed, args)+plan.Layout)
@@ -197,10 +203,18 @@ func (c *computation) arguments(f *aggfunc.Function, v spec.Value, parsed *expr.
 			}
 			args[i].Type.Nullable = true
 		}
-		args[i].Program = c.program(p, shown(a.Text, parsed))
+		guarded, err := c.tried(p, parsed, v, schema)
+		if err != nil {
+			return args, err
+		}
+		args[i].Type.Nullable = args[i].Type.Nullable || guarded != p
+		args[i].Program = c.program(guarded, shown(a.Text, parsed))
 	}
 	if len(parsed.Args) == 0 && parsed.Where.Text != "" {
 		p, err := verb.Compile(v, fmt.Sprintf("(%s) ? true : nil", parsed.Where.Text), 0, schema, columnar.Invalid)
+		if err == nil {
+			p, err = c.tried(p, parsed, v, schema)
+		}
 		if err != nil {
 			return args, err
 		}
@@ -246,7 +260,7 @@ func (c *computation) program(p *expr.Program, shown string) int {
 		}
 	}
 	c.programs = append(c.programs, p)
-	c.explained = append(c.explained, operators.Note{Text: "argument: " + shown, Mode: string(p.Mode())})
+	c.explained = append(c.explained, operators.Note{Text: "argument: " + shown + verb.Exactness(p), Mode: string(p.Mode())})
 	return len(c.programs) - 1
 }
 
@@ -301,7 +315,9 @@ func (c *computation) openTraces(v *statestore.View, t *table.Traces) error {
 func (c *computation) accumulators() []aggfunc.Accumulator {
 	accs := make([]aggfunc.Accumulator, len(c.calls))
 	for i, call := range c.calls {
-		accs[i] = call.plan.New(call.location)
+		if accs[i] = call.plan.New(call.location); call.tried {
+			accs[i] = tolerant{accs[i]}
+		}
 	}
 	return accs
 }

@@ -137,6 +137,11 @@ func (e *early) flush(out operators.Output) error {
 	return e.out.Flush(out)
 }
 
+// fail reports a pending result that cannot be computed.
+func (e *early) fail(row int32, cause error, out operators.Output) {
+	out.RowError(&e.now, row, failedResult(&e.now, row, e.now.Schema.Columns[:e.keys+1], cause))
+}
+
 // wrap sets e.now to the pending results.
 func (e *early) wrap() {
 	e.now.Cols, e.now.Rows, e.now.Traces = e.now.Cols[:0], len(e.pending), e.contexts.OrNil()
@@ -183,7 +188,7 @@ func (e *early) replace(row int32, r earlyResult, group []byte, out operators.Ou
 		}
 	}
 	if r.cause != nil {
-		out.RowError(&e.now, row, r.cause)
+		e.fail(row, r.cause, out)
 		return nil
 	}
 	e.out.Begin(false)

@@ -244,7 +244,7 @@ func (e *earlyTumbling) replaceFromUndo(was *statestore.Table, rows []statestore
 		e.wrap()
 		for i, r := range e.pending {
 			if r.cause != nil {
-				out.RowError(&e.now, int32(i), r.cause)
+				e.fail(int32(i), r.cause, out)
 			}
 		}
 	}

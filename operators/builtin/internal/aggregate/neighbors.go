@@ -67,6 +67,9 @@ func (c *computation) addNeighbor(f *aggfunc.Function, e spec.Entry, parsed *exp
 			return err
 		}
 		counts, err := verb.Compile(v, fmt.Sprintf("(%s) ? true : nil", where.Text), 0, schema, columnar.Invalid)
+		if err == nil {
+			counts, err = c.tried(counts, parsed, v, schema)
+		}
 		if err != nil {
 			return err
 		}
@@ -75,6 +78,10 @@ func (c *computation) addNeighbor(f *aggfunc.Function, e spec.Entry, parsed *exp
 		}
 		k.by, note = c.program(counts, shown("", parsed)), note+" where "+verb.Unspaced(where.Text)
 	}
+	if p, err = c.tried(p, parsed, v, schema); err != nil {
+		return err
+	}
+	c.guarded = nil // the result is that of one row, whatever happens to the others
 	k.arg, k.plan = c.program(p, shown(arg.Text, parsed)), aggfunc.PlanPrevious(result, k.distance, k.by >= 0)
 	if f == nextFunction {
 		k.plan = &aggfunc.Plan{Result: result, New: func(aggfunc.Location) aggfunc.Accumulator { return lookedAhead{} }}

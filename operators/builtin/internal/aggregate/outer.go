@@ -49,22 +49,26 @@ func (c *computation) addEntries(r *verb.Reader, list spec.Value) {
 		return
 	}
 	c.outer = entries
-	columns := map[string]string{} // by identity
+	identities := map[*expr.Call]string{}
 	for _, e := range entries {
-		r.Add(e.err)
-		identities := map[*expr.Call]string{}
 		for _, call := range e.calls {
 			identities[call] = identity(call, e.Value, r.Schema)
 		}
+	}
+	markUntried(entries, identities)
+	columns, failures := map[string]string{}, map[string][]string{} // by identity
+	for _, e := range entries {
+		r.Add(e.err)
 		// Sorted, so that an expression can be rearranged without a change to the state's layout.
 		slices.SortStableFunc(e.calls, func(a, b *expr.Call) int { return strings.Compare(identities[a], identities[b]) })
 		for _, call := range e.calls {
 			id := identities[call]
 			if columns[id] == "" {
-				columns[id] = freeName(id, r.Schema)
+				columns[id], c.guarded = freeName(id, r.Schema), nil
 				r.Add(c.add(spec.Entry{Key: columns[id], Pos: e.Pos, Value: e.Value}, call, r.Schema))
+				failures[id] = c.countFailures(r, e, c.guarded)
 			}
-			e.results[call] = columns[id]
+			e.results[call], call.NullIf = columns[id], slices.Clone(failures[id])
 		}
 	}
 }

@@ -109,7 +109,11 @@ func (c *resultEmitter) flush(out operators.Output) error {
 	for i, col := range c.cols {
 		c.arrs[i] = col.Array()
 	}
-	err := verb.EmitValid(&columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(c.times), EventTime: c.times, Traces: c.contexts.OrNil()}, c.errs, out)
+	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(c.times), EventTime: c.times, Traces: c.contexts.OrNil()}
+	for i, f := range c.errs {
+		c.errs[i].Cause = failedResult(b, f.Row, c.schema.Columns[:c.keys+1], f.Cause)
+	}
+	err := verb.EmitValid(b, c.errs, out)
 	for _, col := range c.cols {
 		col.Reset(col.Type)
 	}

@@ -62,6 +62,9 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
+	if ofTable && len(key) == 0 {
+		compute.planEmptyRow(list)
+	}
 	output, err := columnar.NewSchema(slices.Concat(by.Columns, compute.columns)...)
 	if err != nil {
 		return nil, err
@@ -120,6 +123,8 @@ type totals struct {
 	finalizers []aggfunc.Finalizer // of accs
 	limits     []float64           // by argument: the largest retractable value; 0 means no limit
 
+	only *onlyGroup // nil unless this task has the row for no input
+
 	expires table.ExpiryPlan
 	expiry  *table.Expiry // nil if no key expires
 
@@ -142,6 +147,9 @@ func newTotals(output *columnar.Schema, keys int, c *computation) *totals {
 		if limit := call.plan.MaxRetractable; limit > 0 && (t.limits[call.arg] == 0 || limit < t.limits[call.arg]) {
 			t.limits[call.arg] = limit
 		}
+		if c.emptyRow && !call.plan.Counts {
+			t.accs[i] = nullIfEmpty{t.accs[i]}
+		}
 	}
 	return t
 }
@@ -155,6 +163,9 @@ func (t *totals) Open(ctx *operators.Context) (err error) {
 	}
 	if t.expiry, err = t.expires.Open(ctx, t); err != nil {
 		return err
+	}
+	if t.compute.emptyRow {
+		t.only = openOnlyGroup(ctx.State)
 	}
 	return t.state.open(ctx.State.Paged, rowSpace, t.compute)
 }
@@ -225,6 +236,9 @@ func (t *totals) FlushEpoch(out operators.Output) error {
 	}
 	t.state.at(0, &t.part.Groups)
 	groups := t.part.Table
+	if err := t.only.create(groups); err != nil {
+		return err
+	}
 	for _, k := range t.finalizers {
 		if err := k.Finalize(&t.part.Groups); err != nil {
 			return err
@@ -246,16 +260,21 @@ func (t *totals) FlushEpoch(out operators.Output) error {
 			}
 		}
 	}
-	return nil
+	return t.only.create(groups) // again, so that nothing is left of the retracted rows
+}
+
+// hasResult reports whether a group in state is a row of the table.
+func (t *totals) hasResult(groups *statestore.Table, s statestore.Slot) bool {
+	return groups.Words()[s] != 0 || t.compute.emptyRow
 }
 
 func (t *totals) emit(was, groups *statestore.Table, changed []statestore.Changed, out operators.Output) error {
 	t.old, t.oldKeys, t.now = t.old[:0], t.oldKeys[:0], t.now[:0]
 	for _, c := range changed {
-		if c.WasLive && was.Words()[c.Was] != 0 {
+		if c.WasLive && t.hasResult(was, c.Was) {
 			t.old, t.oldKeys = append(t.old, c.Was), append(t.oldKeys, c.Is)
 		}
-		if c.IsLive && groups.Words()[c.Is] != 0 {
+		if c.IsLive && t.hasResult(groups, c.Is) {
 			t.now = append(t.now, c.Is)
 		}
 	}
@@ -270,7 +289,7 @@ func (t *totals) emit(was, groups *statestore.Table, changed []statestore.Change
 		if cause != nil {
 			t.contexts.Add(i, t.traces.Of(table.ThisEpoch, groups, t.now[i]))
 			r.batch.Traces = t.contexts.OrNil()
-			out.RowError(&r.batch, int32(i), cause)
+			out.RowError(&r.batch, int32(i), failedResult(&r.batch, int32(i), r.batch.Schema.Columns[:r.keys], cause))
 		}
 	}
 	old, now := 0, 0

@@ -1,0 +1,72 @@
+package aggregate
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/internal/aggfunc"
+	"github.com/millrace/millrace/operators/internal/verb"
+	"github.com/millrace/millrace/operators/spec"
+	"github.com/millrace/millrace/statestore"
+)
+
+// A call inside try(...) is null where it would fail: if its result does, or its argument for a row of the group.
+// That row still counts in the other calls. The argument is null for it, and a further call counts such rows, so
+// the result returns when they leave a window or a table.
+
+// markUntried clears Tried on the calls that also stand outside of try, where a failure fails the row anyway.
+func markUntried(entries []*entry, identities map[*expr.Call]string) {
+	untried := map[string]bool{}
+	for call, id := range identities {
+		untried[id] = untried[id] || !call.Tried
+	}
+	for _, e := range entries {
+		for _, call := range e.calls {
+			call.Tried = !untried[identities[call]]
+		}
+	}
+}
+
+// tried returns the program of a call's argument, made null where it fails if the call stands inside try.
+func (c *computation) tried(p *expr.Program, parsed *expr.Call, v spec.Value, schema *columnar.Schema) (*expr.Program, error) {
+	if !parsed.Tried || !p.MayFail() || v.UntriedArguments {
+		return p, nil
+	}
+	guarded, err := expr.Compile("try("+p.Text()+")", schema, verb.ObjectOptions(v))
+	if err != nil {
+		return nil, verb.WithPosition(v, 0, err)
+	}
+	c.guarded = append(c.guarded, p.Text())
+	return guarded, nil
+}
+
+// countFailures adds a call for each of the guarded arguments that counts the rows for which it fails, and
+// returns their columns.
+func (c *computation) countFailures(r *verb.Reader, e *entry, guarded []string) (columns []string) {
+	for _, text := range guarded {
+		name := freeName("failures of "+expr.Redact(text), r.Schema)
+		if columns = append(columns, name); slices.ContainsFunc(c.columns, func(o columnar.Column) bool { return o.Name == name }) {
+			continue
+		}
+		counter := &expr.Call{Name: aggfunc.Count.Name, Where: expr.Arg{Text: fmt.Sprintf("try((%s) == nil) == nil", text)}}
+		r.Add(c.add(spec.Entry{Key: name, Pos: e.Pos, Value: e.Value}, counter, r.Schema))
+	}
+	return columns
+}
+
+// tolerant emits null for a result that fails.
+type tolerant struct{ aggfunc.Accumulator }
+
+func (t tolerant) Emit(groups *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, _ func(int, error)) {
+	t.Accumulator.Emit(groups, slots, out, func(int, error) {})
+}
+
+// Finalize implements aggfunc.Finalizer.
+func (t tolerant) Finalize(g *aggfunc.Groups) error {
+	if f, ok := t.Accumulator.(aggfunc.Finalizer); ok {
+		return f.Finalize(g)
+	}
+	return nil
+}
