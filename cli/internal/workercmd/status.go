@@ -128,7 +128,9 @@ func headline(p pipeview.Pipeline) string {
 	if p.Local && len(p.Workers) > 1 {
 		line += " on worker " + p.Worker
 	}
-	line += fmt.Sprintf(", at epoch %d", p.Epoch)
+	if p.Epoch > 0 { // or it has none yet, or ACLs hide it
+		line += fmt.Sprintf(", at epoch %d", p.Epoch)
+	}
 	if len(p.Shards) > 1 {
 		line += fmt.Sprintf(", in %d shards", len(p.Shards))
 	}

@@ -1,11 +1,11 @@
 package overview
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -16,7 +16,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/statuslog"
-	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
@@ -31,6 +30,8 @@ type Observer struct {
 
 	turn           chan struct{} // a lock on the fields below, held across requests
 	splits, shards tail
+	last           lastRecord
+	records        []committed.Record // of the shards, as of the present read
 	reports        monitor.Reports
 	status         *statuslog.Topic
 }
@@ -41,6 +42,7 @@ func New(name string, own *monitor.Progress) *Observer {
 		name: name, own: own, turn: make(chan struct{}, 1), status: statuslog.NewTopic(name),
 		splits: tail{keys: []string{committed.EpochKey, committed.LayoutKey}},
 		shards: tail{keys: []string{committed.EpochKey, committed.StatsKey}, window: shardsWindow},
+		last:   lastRecord{tail: tail{keys: []string{committed.EpochKey}, window: recordWindow}},
 	}
 }
 
@@ -61,6 +63,7 @@ func (o *Observer) Overview(ctx context.Context, c *client.Client) (Overview, er
 
 func (o *Observer) read(ctx context.Context, c *client.Client) (_ Overview, err error) {
 	f := &facts{shards: make([]shardFacts, 1)}
+	o.records = nil
 	if f.workers, err = membership.Describe(ctx, c, o.name); err != nil {
 		return Overview{}, err
 	}
@@ -85,6 +88,17 @@ func (o *Observer) read(ctx context.Context, c *client.Client) (_ Overview, err 
 	case f.layout == nil:
 		f.shards[0].committed = lastWrite(ctx, c, o.name+topicname.SplitsSuffix)
 	}
+	if err := o.last.catchUp(ctx, c, o.name+topicname.SplitsSuffix); err != nil {
+		return Overview{}, err
+	}
+	if f.shards[0].epoch == 0 && o.last.denied {
+		warning = cmp.Or(warning, "the epoch is not shown: that needs read on the topic "+o.name+topicname.SplitsSuffix)
+	} else if f.shards[0].epoch == 0 {
+		f.shards[0].epoch = o.last.Epoch
+	}
+	if err := o.readEnds(ctx, c, f); err != nil {
+		return Overview{}, err
+	}
 	f.now = time.Now()
 	all := f.overview()
 	if all.Warning = warning; o.own != nil {
@@ -95,34 +109,6 @@ func (o *Observer) read(ctx context.Context, c *client.Client) (_ Overview, err 
 		all.Stats = &stats
 	}
 	return all, nil
-}
-
-// readOffsets finds how far the input has been committed, and the epoch of a single shard.
-func (o *Observer) readOffsets(ctx context.Context, c *client.Client, f *facts) error {
-	offsets, err := c.FetchOffsets(ctx, o.name, false)
-	if err != nil {
-		return err
-	}
-	home := client.TopicPartition{Topic: o.name + topicname.SplitsSuffix}
-	f.shards[0].epoch, _, _ = offsetmeta.Parse(offsets[home].Metadata)
-	maps.DeleteFunc(offsets, func(tp client.TopicPartition, _ client.Committed) bool {
-		return tp == home || tp.Topic == o.name+topicname.ShardsSuffix
-	})
-	if len(offsets) == 0 {
-		return nil
-	}
-	ends, err := c.ListOffsets(ctx, client.LastStable, slices.Collect(maps.Keys(offsets))...)
-	if errors.Is(err, client.ErrUnknownTopic) { // which may be why the pipeline has failed
-		return nil
-	} else if err != nil {
-		return err
-	}
-	f.inputs = map[client.TopicPartition]input{}
-	for tp, at := range offsets {
-		_, watermark, _ := offsetmeta.Parse(at.Metadata)
-		f.inputs[tp] = input{at.Offset, ends[tp], watermark}
-	}
-	return nil
 }
 
 // readLayout reads the layout and its shards. It leaves the topics alone where the group shows that
@@ -188,6 +174,7 @@ func (o *Observer) decodeShards(l *layout.Layout) ([]shardFacts, error) {
 			shards[k] = shardFacts{epoch: l.Epoch, committed: o.splits.last(0, committed.LayoutKey).at}
 			continue
 		}
+		o.records = append(o.records, last)
 		shards[k] = shardFacts{epoch: last.Epoch, committed: o.shards.last(k, committed.EpochKey).at}
 		if at := last.Lockstep; at != nil {
 			shards[k].draining, shards[k].quiet = at.Draining, at.Quiet

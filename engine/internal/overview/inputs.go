@@ -1,0 +1,101 @@
+package overview
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/internal/offsetmeta"
+	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+const (
+	// recordWindow is how many offsets at the end of the splits topic are searched first for the last epoch.
+	recordWindow = 16
+	// recordEvery is how often that is read. An offset cannot expire within a minute of its commit.
+	recordEvery = 30 * time.Second
+)
+
+// lastRecord follows the last epoch in the splits topic, which has copies of the group's offsets. Kafka lets
+// the offset of a quiet partition expire, although its pipeline runs.
+type lastRecord struct {
+	committed.Record
+	tail   tail
+	readAt time.Time
+	denied bool
+}
+
+func (r *lastRecord) catchUp(ctx context.Context, c *client.Client, name string) error {
+	topic, err := c.DescribeTopic(ctx, name)
+	if err == nil && time.Since(r.readAt) < recordEvery && r.tail.topic != nil && r.tail.topic.ID == topic.ID {
+		return nil
+	}
+	if r.Record = (committed.Record{}); err == nil {
+		if err = r.tail.catchUp(ctx, c, topic, 1); err == nil {
+			err = r.tail.decode(0, committed.EpochKey, &r.Record)
+		}
+	}
+	if r.denied = errors.Is(err, client.ErrNotAuthorized); err != nil && !r.denied && !errors.Is(err, client.ErrUnknownTopic) {
+		return err
+	}
+	r.readAt = time.Now()
+	return nil
+}
+
+// readOffsets finds how far the group says that the input has been committed, and the epoch of a single shard.
+func (o *Observer) readOffsets(ctx context.Context, c *client.Client, f *facts) error {
+	offsets, err := c.FetchOffsets(ctx, o.name, false)
+	if err != nil {
+		return err
+	}
+	f.inputs = map[client.TopicPartition]input{}
+	for tp, at := range offsets {
+		switch epoch, watermark, _ := offsetmeta.Parse(at.Metadata); tp.Topic {
+		case o.name + topicname.SplitsSuffix:
+			f.shards[0].epoch = epoch
+		case o.name + topicname.ShardsSuffix:
+		default:
+			f.inputs[tp] = input{offset: at.Offset, watermark: watermark}
+		}
+	}
+	return nil
+}
+
+// readEnds completes the inputs: with those whose offsets have expired, and with their ends.
+func (o *Observer) readEnds(ctx context.Context, c *client.Client, f *facts) error {
+	for _, r := range append(o.records, o.last.Record) {
+		for name, offset := range r.Offsets {
+			slash := strings.LastIndexByte(name, '/')
+			partition, _ := strconv.ParseInt(name[slash+1:], 10, 32)
+			tp := client.TopicPartition{Topic: name[:max(slash, 0)], Partition: int32(partition)}
+			if _, known := f.inputs[tp]; known {
+				continue
+			}
+			watermark, has := r.Watermarks[name]
+			if !has {
+				watermark = columnar.MinTime
+			}
+			f.inputs[tp] = input{offset: offset, watermark: watermark}
+		}
+	}
+	if len(f.inputs) == 0 {
+		return nil
+	}
+	ends, err := c.ListOffsets(ctx, client.LastStable, slices.Collect(maps.Keys(f.inputs))...)
+	if errors.Is(err, client.ErrUnknownTopic) || errors.Is(err, client.ErrNotAuthorized) { // the former may be why the pipeline has failed
+		f.inputs = nil
+		return nil
+	}
+	for tp, in := range f.inputs {
+		in.end = ends[tp]
+		f.inputs[tp] = in
+	}
+	return err
+}
