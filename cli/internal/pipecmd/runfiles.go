@@ -104,7 +104,22 @@ func (s *fileSet) read(running []string) (all []*version, err error) {
 			all = append(all, s.readFile(path))
 		}
 	}
+	for _, path := range running {
+		if target, dangles := danglingLink(path); dangles {
+			all = append(all, &version{path: path, err: fmt.Errorf("%s is a link to %s, which does not exist: restore that, or remove the link to stop the pipeline", path, target)})
+		}
+	}
 	return all, err
+}
+
+// danglingLink returns the target of a link that leads nowhere. In a ConfigMap such a link is about to be removed.
+func danglingLink(path string) (target string, dangles bool) {
+	target, err := os.Readlink(path)
+	if err != nil || strings.HasPrefix(target, mountData) {
+		return "", false
+	}
+	_, err = os.Stat(path)
+	return target, err != nil
 }
 
 // nameLine finds the name in a file that does not parse.
