@@ -42,6 +42,7 @@ func (f *file) substitute(t *tree) {
 		} else {
 			v.name = t.text[m[4]:m[5]]
 			v.value, v.set = f.variable(t, m)
+			f.variables = append(f.variables, v.name)
 		}
 		t.variables = append(t.variables, v)
 		if size += len(v.value); size > maxFileBytes {

@@ -18,14 +18,15 @@ const (
 
 // file holds a pipeline's text and the errors found in it.
 type file struct {
-	name    string
-	lines   [][]rune // without line breaks
-	getenv  func(string) (string, bool)
-	zone    *time.Location // the pipeline's
-	hidden  redactor
-	secrets []*tree // the values of secret fields
-	errs    spec.Errors
-	count   int // errors found, including those beyond maxErrors
+	name      string
+	lines     [][]rune // without line breaks
+	getenv    func(string) (string, bool)
+	zone      *time.Location // the pipeline's
+	hidden    redactor
+	variables []string // the names that it refers to
+	secrets   []*tree  // the values of secret fields
+	errs      spec.Errors
+	count     int // errors found, including those beyond maxErrors
 
 	legacy Legacy // see Graph.WithLegacy
 }

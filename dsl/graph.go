@@ -29,8 +29,9 @@ type Graph struct {
 	Nodes       []*Node
 	Zone        *time.Location // default for windows, time functions and times in text
 	Options     Options
-	OnError     Policy // the pipeline's default; each node has its effective policy
-	Tests       []Test // checked for names, not run
+	OnError     Policy   // the pipeline's default; each node has its effective policy
+	Tests       []Test   // checked for names, not run
+	Variables   []string // the names of the environment variables in the file, sorted
 
 	hidden   redactor            // see Hide
 	excerpts map[spec.Pos]string // see YAML

@@ -82,6 +82,7 @@ func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, er
 	if r.count > 0 {
 		return nil, r.sorted()
 	}
+	r.graph.Variables = slices.Compact(slices.Sorted(slices.Values(r.variables)))
 	r.graph.hidden, r.graph.excerpts = r.hidden, excerpts(text, t, r.secrets)
 	return r.graph, nil
 }

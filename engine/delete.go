@@ -21,6 +21,8 @@ type Holdings = overview.Holdings
 // Deletion is the removal of a pipeline from the log.
 type Deletion struct {
 	Holdings
+	// Lost is set if the last worker has vanished without a report, and so may only be frozen or cut off.
+	Lost   bool
 	needs  access.Needs
 	client *client.Client
 }
@@ -76,6 +78,7 @@ func (d *Deletion) checkStopped(ctx context.Context) error {
 	if err != nil && !errors.Is(err, ErrUnknownPipeline) {
 		return err
 	}
+	d.Lost = o.Status == StatusLost
 	var names []string
 	for _, w := range o.Workers {
 		names = append(names, strconv.Quote(w.Name))

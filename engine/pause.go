@@ -73,6 +73,21 @@ func Resume(ctx context.Context, cluster client.Cluster, name string) error {
 // release lets the workers return, to run or to be paused as before. Until then the pipeline shows as paused,
 // also if the caller dies. Resume ends a hold, and another Hold replaces it; release then does nothing.
 func Hold(ctx context.Context, cluster client.Cluster, name string, why PauseInfo) (release func(context.Context) error, err error) {
+	h, err := newHold(ctx, cluster, name, why)
+	if err != nil {
+		return nil, err
+	}
+	return h.release, nil
+}
+
+// hold is an order of Hold.
+type hold struct {
+	client *client.Client
+	topic  *statuslog.Topic
+	holder string
+}
+
+func newHold(ctx context.Context, cluster client.Cluster, name string, why PauseInfo) (*hold, error) {
 	c, topic, err := openStatus(ctx, cluster, name)
 	if err != nil {
 		return nil, err
@@ -80,18 +95,7 @@ func Hold(ctx context.Context, cluster client.Cluster, name string, why PauseInf
 	_, was, _ := topic.Orders()
 	order := orderOf(why)
 	order.Holder = rand.Text()
-	replace := func(ctx context.Context, next statuslog.Order) error {
-		switch err := topic.CatchUp(ctx, c); {
-		case errors.Is(err, client.ErrUnknownTopic): // the caller has deleted the pipeline
-			return nil
-		case err != nil:
-			return err
-		}
-		if _, now, _ := topic.Orders(); now.Holder != order.Holder {
-			return nil
-		}
-		return topic.Write(ctx, c, statuslog.Entry{Key: statuslog.HoldKey, Value: next})
-	}
+	h := &hold{c, topic, order.Holder}
 	if err = topic.Write(ctx, c, statuslog.Entry{Key: statuslog.HoldKey, Value: order}); err == nil {
 		err = awaitEmptyGroup(ctx, c, topic, name)
 	}
@@ -101,9 +105,30 @@ func Hold(ctx context.Context, cluster client.Cluster, name string, why PauseInf
 		if !was.On { // otherwise its holder may have left work unfinished
 			was = statuslog.Order{At: time.Now()}
 		}
-		return nil, errors.Join(err, replace(ctx, was))
+		return nil, errors.Join(err, h.replace(ctx, was))
 	}
-	return func(ctx context.Context) error { return replace(ctx, statuslog.Order{At: time.Now()}) }, nil
+	return h, nil
+}
+
+// stands reports whether nobody has ended or replaced the hold, or deleted the pipeline.
+func (h *hold) stands(ctx context.Context) (bool, error) {
+	err := h.topic.CatchUp(ctx, h.client)
+	if errors.Is(err, client.ErrUnknownTopic) {
+		return false, nil
+	}
+	_, now, _ := h.topic.Orders()
+	return now.Holder == h.holder, err
+}
+
+func (h *hold) release(ctx context.Context) error {
+	return h.replace(ctx, statuslog.Order{At: time.Now()})
+}
+
+func (h *hold) replace(ctx context.Context, next statuslog.Order) error {
+	if stands, err := h.stands(ctx); !stands || err != nil {
+		return err
+	}
+	return h.topic.Write(ctx, h.client, statuslog.Entry{Key: statuslog.HoldKey, Value: next})
 }
 
 // awaitEmptyGroup waits until all workers have left. One that joins afterwards reads the hold before it takes over.

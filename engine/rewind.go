@@ -7,6 +7,7 @@ import (
 	"math"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
@@ -17,6 +18,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/upgrade"
 	"github.com/millrace/millrace/log/client"
 )
+
+// rewindWorker is the name under which a rewind does a worker's job.
+const rewindWorker = "rewind"
 
 // What PlanRewind reports.
 type (
@@ -45,13 +49,13 @@ func PlanRewind(ctx context.Context, o Options, to time.Time) (plan *RewindPlan,
 // Rewind sets a pipeline's state and positions back to a time, or to the beginning if that is zero. Its workers wait
 // meanwhile, and then write the results from there again. They must run the same Graph. why is shown until then.
 //
-// It fails and changes nothing if a source no longer has the input for that, unless State.AcceptGap is set. Once it
+// It fails and changes nothing if a source no longer has the input for that, or a service fails rows of it, unless State.AcceptGap is set. Once it
 // has begun to replace the state, a failure leaves the pipeline paused, and another call finishes the rewind.
 // StateDir should be a temporary directory.
 func Rewind(ctx context.Context, o Options, to time.Time, why PauseInfo) error {
 	o.setDefaults()
 	return o.asGuest(ctx, func(s *shard.Shard, _ lastRun) error {
-		release, err := Hold(ctx, o.Cluster, o.Graph.Name, why)
+		h, err := newHold(ctx, o.Cluster, o.Graph.Name, why)
 		if err != nil {
 			return err
 		}
@@ -62,11 +66,29 @@ func Rewind(ctx context.Context, o Options, to time.Time, why PauseInfo) error {
 		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 		defer cancel()
-		if err = errors.Join(err, s.Resign(ctx)); errors.Is(err, upgrade.ErrUnfinishedRewind) {
+		if err = errors.Join(err, s.Resign(ctx)); err == nil {
+			o.reportLosses(ctx, s)
+		} else if stands, unknown := h.stands(ctx); !stands && unknown == nil && superseded(err) {
+			return fmt.Errorf("another rewind or a resume has taken pipeline %s over, so this rewind has ended unfinished; "+
+				"see `millrace pipeline status %[1]s`, and repeat it if you still need it", o.Graph.Name)
+		}
+		if errors.Is(err, upgrade.ErrUnfinishedRewind) {
 			return fmt.Errorf("%w; pipeline %s stays paused until you repeat the rewind", err, o.Graph.Name)
 		}
-		return errors.Join(err, release(ctx))
+		return errors.Join(err, h.release(ctx))
 	})
+}
+
+// superseded reports whether a rewind may have failed only because something else has changed the pipeline meanwhile.
+func superseded(err error) bool {
+	return errors.Is(err, client.ErrFenced) || errors.Is(err, upgrade.ErrUnfinishedRewind)
+}
+
+// reportLosses adds the rows that a command has lost to the pipeline's status.
+func (o *Options) reportLosses(ctx context.Context, s *shard.Shard) {
+	statuslog.Start(ctx, statuslog.ReporterOptions{
+		Client: s.Client, Pipeline: o.Graph.Name, Logger: s.Logger, Progress: s.Progress, Self: statuslog.Report{Worker: rewindWorker}, Mute: true,
+	}).Finish(false)
 }
 
 // asGuest calls do with a shard that has its sources and a worker's ACLs, but no sinks and no seat in the group.
@@ -76,7 +98,7 @@ func (o *Options) asGuest(ctx context.Context, do func(*shard.Shard, lastRun) er
 	if err := s.OpenSources(); err != nil {
 		return err
 	}
-	if err := s.CheckGuest(ctx); err != nil {
+	if err := s.CheckGuest(ctx, upgrade.SweptTopics(s.Plan)); err != nil {
 		return err
 	}
 	last, err := checkWorkers(ctx, s)
@@ -113,8 +135,11 @@ func checkWorkers(ctx context.Context, s *shard.Shard) (lastRun, error) {
 			w.Version = report.Version
 		}
 		if w.Version != "" && w.Version != s.Version {
-			return last, fmt.Errorf("worker %s of pipeline %s runs version %s, and this file is version %s, so nothing was changed: "+
-				"deploy the file and then rewind; or stop the workers, rewind, and start them with it", w.Name, name, w.Version, s.Version)
+			advice := "deploy the file and then rewind; or stop the workers, rewind, and start them with it"
+			if variables := s.Plan.Graph.Variables; len(variables) > 0 {
+				advice = fmt.Sprintf("if it is the workers' file, give its variables (%s) the values that they have; otherwise %s", strings.Join(variables, ", "), advice)
+			}
+			return last, fmt.Errorf("worker %s of pipeline %s runs version %s, and this file is version %s, so nothing was changed: %s", w.Name, name, w.Version, s.Version, advice)
 		}
 	}
 	return last, nil
@@ -138,7 +163,7 @@ func (o Options) drain(ctx context.Context, s *shard.Shard) error {
 	if err := checkDrainable(ctx, s); err != nil {
 		return err
 	}
-	o.Worker, o.StateDir, o.unreported = "rewind", path.Join(o.StateDir, ".drain"), true
+	o.Worker, o.StateDir, o.unreported = rewindWorker, path.Join(o.StateDir, ".drain"), true
 	p, err := Open(o)
 	if err != nil {
 		return err

@@ -18,6 +18,7 @@ func TestRewindWithoutRightsChangesNothing(t *testing.T) {
 	const create = "millrace acl create --allow User:anna --operation "
 	rights := map[string]string{
 		"--topic in":             "read --topic in",
+		"read --topic out":       "read --topic out", // or the workers could not refresh it
 		"--topic p.splits":       "read,write,describe_configs --topic p.splits",
 		"--topic p.changelog":    "read,write,describe_configs --topic p.changelog",
 		"p.pipeline-status":      "read,write --topic p.pipeline-status",
@@ -77,4 +78,36 @@ func commitARow(s *site, o Options) {
 	s.until("a row", func() bool { return p.Stats().RowsIn > 0 })
 	stop()
 	s.must(errors.Join(<-ended, p.Close()))
+}
+
+// An edit that deletes a topic's stale keys committed first, and then retried for ever without naming the ACL.
+func TestARefreshNamesTheRightToReadItsTopic(t *testing.T) {
+	t.Parallel()
+	admin, anna := guarded(t)
+	s := &site{t: t, cluster: admin, client: client.New(admin, client.Options{})}
+	s.must(s.client.EnsureTopics(t.Context(), client.TopicSpec{Name: "in", Partitions: 1}))
+	options := func(file string, as client.Cluster) Options {
+		g, err := dsl.Parse("p.yaml", []byte(file), dsl.Catalog{})
+		s.must(err)
+		return Options{Graph: g, Cluster: as, StateDir: t.TempDir(), Principal: "User:anna", Logger: slog.New(slog.DiscardHandler), State: &StatePolicy{Rebuild: []string{AllOperators}}}
+	}
+	s.add(1)
+	commitARow(s, options(totalsFile, admin))
+	const create = "millrace acl create --allow User:anna --operation "
+	grant(t, admin, []string{create + "read --topic in", create + "write --topic out", create + "read --group p", create + "write --transactional-id p/0",
+		create + "read,write,describe_configs --topic p.splits --topic p.changelog --topic p.pipeline-status"})
+	edited := strings.Replace(totalsFile, "sum(v)", "sum(v * 10)", 1)
+	p, err := open(options(edited, anna))
+	s.must(err)
+	err = errors.Join(p.Run(t.Context()), p.Close())
+	missing, ok := errors.AsType[*RightsMissing](err)
+	if !ok || !strings.Contains(err.Error(), "read --topic out") {
+		t.Fatalf("the run has returned %v", err)
+	}
+	grant(t, admin, missing.Commands())
+	s.add(2)
+	commitARow(s, options(edited, anna))
+	if rows := s.results(); rows[len(rows)-1] != `{"total":30}` {
+		t.Errorf("the results are %v", rows)
+	}
 }

@@ -186,7 +186,7 @@ func TestNewPipelineNeedsCompactedTopics(t *testing.T) {
 func TestSplitsTopicLosesRecords(t *testing.T) {
 	s := stoppedAt11(t, Options{})
 	s.trim("p.splits")
-	s.refused(totalsFile, Options{}, "p.splits", "under another name")
+	s.refused(totalsFile, Options{}, "p.splits", "millrace pipeline delete p")
 }
 
 // shortChangelog is a cluster whose changelog lacks its last record and commit marker.

@@ -143,6 +143,9 @@ func (w *shift) prepare(ctx context.Context) error {
 		return err
 	}
 	if w.team.member != nil {
+		if err := w.stopIfDeleted(ctx); err != nil {
+			return err
+		}
 		return s.CreateTopics(ctx)
 	}
 	if err := w.heed(ctx, w.reporter.Refresh); err != nil { // a holder may be changing what is checked next

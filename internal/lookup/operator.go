@@ -189,7 +189,10 @@ func (o *operator) takeNext() error {
 		return c.err
 	case c.outage && o.node.onOutage == hold:
 		return connectors.Transient(errors.New(c.err.Error())) // the engine must not take the cause for its own
-	case c.outage || !errors.Is(c.err, ErrNotFound):
+	case c.outage:
+		o.out.RowError(o.batch, row, outageError{c.err})
+		return nil
+	case !errors.Is(c.err, ErrNotFound):
 		o.out.RowError(o.batch, row, c.err)
 		return nil
 	}
@@ -267,3 +270,10 @@ func (o *operator) Close() error {
 }
 
 var _ operators.Caller = (*operator)(nil)
+
+// outageError is the cause of a row that the service has not judged. A rebuild of state refuses to lose such a row.
+type outageError struct{ error }
+
+func (outageError) Outage() {}
+
+func (e outageError) Unwrap() error { return e.error }

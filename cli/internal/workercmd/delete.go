@@ -141,6 +141,9 @@ func (f *deleteFlags) preview(name string, r removal) [][]string {
 	for _, source := range slices.Sorted(maps.Keys(r.log.Unread)) {
 		add("unread input", "LOST", fmt.Sprintf("about %s that source %s has accepted; run the pipeline to read them", term.Quantity(r.log.Unread[source], "record"), source))
 	}
+	if r.log.Lost {
+		add("its last worker", "lost", "it did not stop cleanly; if it is only frozen or cut off, it ends when it returns, and a restart would begin from scratch")
+	}
 	add("sources and sinks", "kept", "their topics, tables and files, with all that the pipeline has written")
 	if len(r.log.Namesakes) > 0 {
 		add("other topics", "kept", strings.Join(r.log.Namesakes, ", ")+", since nothing but the name shows them to be the pipeline's")

@@ -112,7 +112,16 @@ func (p *pipeline) options(ctx context.Context) (o engine.Options, err error) {
 		return needsFile(ran.File + " is not valid here, or is another pipeline's")
 	}
 	if o.Graph, o.Dir = pipefile.ForState(ctx, t.term, o), ran.Dir; engine.Version(o.Graph) != ran.Version {
-		return o, fmt.Errorf("this needs the file of pipeline %s, and %s is not the version that has run: give the file of version %s in place of the name, or deploy the edit first", p.Name, ran.File, ran.Version)
+		return o, fmt.Errorf("this needs the file of pipeline %s, and %s is not the version that has run: %sgive the file of version %s in place of the name, or deploy the edit first",
+			p.Name, ran.File, variablesAdvice(o.Graph), ran.Version)
 	}
 	return o, nil
+}
+
+// variablesAdvice begins the advice for a file that may differ only by its environment. It is empty if that has no variables.
+func variablesAdvice(g *dsl.Graph) string {
+	if len(g.Variables) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("if it is unchanged, give its variables (%s) the values that the workers have; otherwise ", strings.Join(g.Variables, ", "))
 }

@@ -296,7 +296,7 @@ func (c *Epoch) recreatedError(format string, args ...any) error {
 
 // startOver returns the advice for a pipeline that cannot continue.
 func startOver(p *plan.Plan) string {
-	return fmt.Sprintf("to start over, run the pipeline under another name, and delete group %s and the topics %[1]s.* once they are no longer needed", p.Graph.Name)
+	return fmt.Sprintf("to start over, stop its workers, run `millrace pipeline delete %s`, and start them again; or keep what is left, and run it under another name", p.Graph.Name)
 }
 
 // SplitKey names a split of a source node.

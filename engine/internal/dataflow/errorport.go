@@ -100,9 +100,11 @@ func (r *errorRows) batch() *columnar.Batch {
 // row records a decoded row that failed at a node.
 func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause error) {
 	s.spans.Failed(node, b.Traces.At(row))
+	failure := reentry.Failure{Node: node, Cause: cause}
 	if b.Pos != nil && b.Pos.From == nil {
-		s.rebuild.Add(node, b.Pos.Split, b.Pos.Offset[row])
+		failure.Place = reentry.Place{Split: b.Pos.Split, Offset: b.Pos.Offset[row]}
 	}
+	s.rebuild.Add(failure)
 	healthy, replayed := s.err == nil, s.entryOf(b.Pos, row)
 	s.take(node, cause, origin(b, row), replayed, func(r *errorRows) {
 		r.trace(b.Traces.At(row))
@@ -142,7 +144,7 @@ func (s *failureSink) withoutUnread(node *dsl.Node, b *columnar.Batch, row int32
 // undecoded records a source record that failed to decode.
 func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connectors.DecodeError) {
 	s.spans.Failed(node, e.Trace)
-	s.rebuild.Add(node, split.ID, e.Offset)
+	s.rebuild.Add(reentry.Failure{Node: node, Place: reentry.Place{Split: split.ID, Offset: e.Offset}, Cause: e.Err})
 	healthy := s.err == nil
 	s.take(node, e.Err, fmt.Sprintf("%s:%d", split.ID, e.Offset), s.entering, func(r *errorRows) {
 		r.trace(e.Trace)

@@ -1,10 +1,7 @@
 package reentry
 
 import (
-	"maps"
 	"slices"
-	"strconv"
-	"sync"
 
 	"github.com/millrace/millrace/dsl"
 )
@@ -17,69 +14,6 @@ type Misses struct {
 	Failed map[string]map[string][]int64 `json:"failed,omitempty"`
 	// Partial is set if more have failed than Failed holds.
 	Partial bool `json:"partial,omitempty"`
-}
-
-// failuresBytes keeps Misses well within the size of one record. It is room for about 50 000 offsets.
-const failuresBytes = 512 << 10
-
-// Failures collects the records that fail in a rebuild. It is safe for concurrent use, and nil collects nothing.
-type Failures struct {
-	mu      sync.Mutex
-	offsets map[failedAt][]int64
-	bytes   int
-	dropped map[*dsl.Node]bool // the nodes of the failures for which there was no room
-}
-
-type failedAt struct {
-	node  *dsl.Node
-	split string
-}
-
-// NewFailures returns an empty collection.
-func NewFailures() *Failures {
-	return &Failures{offsets: map[failedAt][]int64{}, dropped: map[*dsl.Node]bool{}}
-}
-
-// Add notes that a row of a record has failed at a node.
-func (f *Failures) Add(node *dsl.Node, split string, offset int64) {
-	if f == nil {
-		return
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	at, size := failedAt{node, split}, len(strconv.FormatInt(offset, 10))+1
-	if f.offsets[at] == nil {
-		size += len(strconv.QuoteToASCII(split+node.Name)) + len(`"":{:[]},`)
-	}
-	if f.bytes+size > failuresBytes {
-		f.dropped[node] = true
-		return
-	}
-	f.offsets[at], f.bytes = append(f.offsets[at], offset), f.bytes+size
-}
-
-// MissesOf returns what an operator lacks after a rebuild that ran the graph replay for a pipeline.
-func (f *Failures) MissesOf(operator *dsl.Node, replay, pipeline *dsl.Graph) Misses {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	feeds := upstreamOf(replay, []*dsl.Node{operator})
-	m := Misses{
-		All:     !slices.ContainsFunc(pipeline.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Source && feeds[n] }),
-		Failed:  map[string]map[string][]int64{},
-		Partial: slices.ContainsFunc(slices.Collect(maps.Keys(f.dropped)), func(n *dsl.Node) bool { return feeds[n] }),
-	}
-	for at, offsets := range f.offsets {
-		if !feeds[at.node] {
-			continue
-		}
-		if m.Failed[at.split] == nil {
-			m.Failed[at.split] = map[string][]int64{}
-		}
-		all := slices.Concat(m.Failed[at.split][at.node.Name], offsets) // a replay can have copies of a node
-		slices.Sort(all)
-		m.Failed[at.split][at.node.Name] = slices.Compact(all)
-	}
-	return m
 }
 
 // missed reports whether an operator's last rebuild has failed on a request's record, on the way that its letter

@@ -52,14 +52,15 @@ func with[V any](m map[string]V, key string, value V) map[string]V {
 	return c
 }
 
-// rewound reports whether the whole pipeline has read a record again since it failed, or is about to.
-func (r Rereads) rewound(q *Request) bool {
-	return slices.ContainsFunc(r.Rewound[q.Record.Split], func(w Rewind) bool { return q.Epoch < w.Epoch && q.Record.Offset >= w.Offset })
+// ReadAgain reports whether the whole pipeline has read a record again since it failed in an epoch, or is about to.
+func (r Rereads) ReadAgain(at Place, failedIn uint64) bool {
+	return slices.ContainsFunc(r.Rewound[at.Split], func(w Rewind) bool { return failedIn < w.Epoch && at.Offset >= w.Offset })
 }
 
-// rebuilt reports whether an operator may have got a record from a rebuild. The version that has failed on it has
-// failed there too.
+// rebuilt reports whether an operator may have got a record from a rebuild. Even the same version can
+// succeed there, once a service is mended. Only a rebuild that has recorded no Misses is assumed to have failed again.
 func (r Rereads) rebuilt(stableName string, q *Request) bool {
 	b, ok := r.Rebuilt[stableName]
-	return ok && q.Epoch < b.Epoch && q.Version != b.Version
+	_, recorded := r.Missed[stableName]
+	return ok && q.Epoch < b.Epoch && (recorded || q.Version != b.Version)
 }

@@ -70,7 +70,7 @@ func (r *Router) Refusal(source *dsl.Node, q *Request) string {
 	switch {
 	case source == nil:
 		return fmt.Sprintf("the pipeline no longer has the source %s, or that reads another topic", q.Source)
-	case r.Rereads.rewound(q):
+	case r.Rereads.ReadAgain(Place{q.Record.Split, q.Record.Offset}, q.Epoch):
 		return "the pipeline was rewound since, so it reads the record itself"
 	case r.Plan.TableKey(source) != nil && r.Plan.SourceTopic(source) == "":
 		return fmt.Sprintf("%s is a table, and an old change could overwrite a newer row; change the row again where it comes from", source.Name)

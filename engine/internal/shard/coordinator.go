@@ -67,7 +67,7 @@ func (s *Shard) Run(ctx context.Context) error {
 		}
 		looked = time.Now()
 		switch err := s.lookAround(ctx, splits); {
-		case s.Spread() && errors.Is(err, errSplitsChanged):
+		case s.Spread() && (errors.Is(err, errSplitsChanged) || errors.Is(err, errTargetRecreated)):
 			s.cuts.needed = true
 		case err != nil:
 			return errors.Join(err, g.Stop())
@@ -125,6 +125,9 @@ func (s *Shard) endGeneration(g *dataflow.Generation, cause error) error {
 // lookAround returns an error if the generation must end because the log or the splits have changed.
 func (s *Shard) lookAround(ctx context.Context, splits Splits) error {
 	if err := s.Log.WatchChangelog(ctx, s.Last); err != nil || s.Index != 0 {
+		return err
+	}
+	if err := s.checkTargets(ctx); err != nil {
 		return err
 	}
 	switch now, err := s.Discover(ctx); {

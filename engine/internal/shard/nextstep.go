@@ -69,13 +69,13 @@ func nextStep(err error, s situation) step {
 	regrouped := membership.MustRejoin(err) || s.tenureEnded && (is[memberLost](err) || errors.Is(err, client.ErrFenced))
 	newInput := errors.Is(err, errSplitsChanged) || errors.Is(err, errReplayAsked)
 	switch {
-	case s.stopping && (regrouped || newInput || is[*dataflow.Outage](err)):
+	case s.stopping && (regrouped || newInput || errors.Is(err, errTargetRecreated) || is[*dataflow.Outage](err)):
 		return stopQuietly
 	case s.stopping:
 		return stopUncommitted
 	case errors.Is(err, statestore.ErrDisk):
 		return afterDiskFault(err)
-	case s.breached:
+	case s.breached, errors.Is(err, errTargetRecreated):
 		return rejoin
 	case !regrouped && s.tenureEnded && !s.owned && !s.alone:
 		return yield

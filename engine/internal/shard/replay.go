@@ -24,6 +24,9 @@ func (s *Shard) NewReplay(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	return r
 }
 
+// FailedRows returns the rows that have failed in a replay.
+func (s *Shard) FailedRows() *reentry.Failures { return s.failedRows }
+
 // noteMisses makes the open epoch record what the operators that a replay has computed did not get.
 func (s *Shard) noteMisses(replay *Shard, computed []*dsl.Node) error {
 	for _, n := range computed {
@@ -40,6 +43,7 @@ func (s *Shard) Replay(ctx context.Context, splits Splits, prepare func(*dataflo
 	s.Stop = ctx.Done()
 	for {
 		err := s.replayOnce(ctx, splits, prepare)
+		s.failedRows.EndEpoch(false)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
@@ -76,6 +80,7 @@ func (s *Shard) replayOnce(ctx context.Context, splits Splits, prepare func(*dat
 		if err != nil {
 			return err
 		}
+		s.failedRows.EndEpoch(true)
 		s.Announce(e)
 	}
 	return nil

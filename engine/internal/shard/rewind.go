@@ -20,14 +20,18 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// CheckGuest is CheckCluster for a command, which must also be able to hold the workers.
-func (s *Shard) CheckGuest(ctx context.Context) error {
+// CheckGuest is CheckCluster for a command, which must also be able to hold the workers, and to read some of the
+// sinks' topics.
+func (s *Shard) CheckGuest(ctx context.Context, read []string) error {
 	status := plan.Topic{Name: s.Plan.Graph.Name + topicname.StatusSuffix, Reads: true, Writes: true, Own: true}
 	err := s.CheckCluster(ctx)
 	if err != nil && !is[*access.RightsMissing](err) {
 		return err
 	}
 	topics := slices.DeleteFunc(s.Plan.Topics(), func(t plan.Topic) bool { return t.Trims }) // see CheckCluster
+	for i, t := range topics {
+		topics[i].Reads = t.Reads || slices.Contains(read, t.Name)
+	}
 	if err = cmp.Or(s.checkRights(ctx, s.needsOf(append(topics, status))), err); err != nil {
 		return err
 	}

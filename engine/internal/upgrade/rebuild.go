@@ -57,7 +57,11 @@ func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 		return err
 	}
 	s.Progress.Replay.Store(r.shard.Progress)
-	if err = r.shard.Replay(ctx, r.splits, r.bound); err == nil && len(w.rebuilding) > 0 {
+	var failed []*failedRows
+	if err = r.shard.Replay(ctx, r.splits, r.bound); err == nil {
+		failed, err = r.failedRows(ctx, s, w.acceptGap)
+	}
+	if err == nil && len(w.rebuilding) > 0 {
 		var computed []*dsl.Node
 		for _, n := range w.rebuilding {
 			computed = append(computed, r.graph.node(n))
@@ -68,6 +72,7 @@ func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 	if err = errors.Join(err, r.shard.State.Discard()); err != nil {
 		return fmt.Errorf("rebuild state: %w", err)
 	}
+	reportFailedRows(s, failed)
 	s.Logger.Info("state has been rebuilt", "operators", names, "rows", r.shard.Progress.RowsIn.Load(), "took", time.Since(began))
 	s.Progress.Life.Set(monitor.StatusRestoring, "")
 	return nil

@@ -144,6 +144,10 @@ func (r *rewind) replay(ctx context.Context, commit func(shard.Rewound) error) (
 	if err != nil {
 		return fmt.Errorf("rebuild state: %w", err)
 	}
+	failed, err := again.failedRows(ctx, r.shard, r.policy.AcceptGap)
+	if err != nil {
+		return err
+	}
 	rewound := shard.Rewound{To: r.to, Replay: again.shard, Computed: []*dsl.Node{}, Limit: r.limit}
 	for _, n := range r.operators {
 		rewound.Computed = append(rewound.Computed, r.graph.node(n))
@@ -151,7 +155,11 @@ func (r *rewind) replay(ctx context.Context, commit func(shard.Rewound) error) (
 	for _, c := range r.cuts {
 		rewound.Splits = append(rewound.Splits, r.report(c, again.shard.Last))
 	}
-	return commit(rewound)
+	if err := commit(rewound); err != nil {
+		return err
+	}
+	reportFailedRows(r.shard, failed)
+	return nil
 }
 
 // limit returns the highest watermark that an operator gets in the replay. Besides the results after the

@@ -150,6 +150,16 @@ func (r *rewind) planOperators() {
 		}
 		r.note(dsl.Operator, n.Name, effect)
 	}
+	for _, n := range r.plan.Graph.Nodes {
+		if !callsService(n) {
+			continue
+		}
+		effect := "its service is asked again for the rows that are read again, and may answer otherwise now"
+		if slices.ContainsFunc(r.graph.nodes, func(c *dsl.Node) bool { return c.Kind == n.Kind && c.Name == n.Name }) {
+			effect += "; this command asks it for the rows of the state, and changes nothing if it is down"
+		}
+		r.note(dsl.Operator, n.Name, effect)
+	}
 	had, has := r.Recorded.Epoch.Names.Owners(dsl.Operator), r.last.Names.Owners(dsl.Operator)
 	for _, as := range slices.Sorted(maps.Keys(had)) {
 		if has[as] == "" {

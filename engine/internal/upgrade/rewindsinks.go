@@ -89,3 +89,13 @@ func listsRows(sink *dsl.Node) bool {
 	table := plan.PathTo(sink.Inputs[0][0]).Origin
 	return plan.Keyed(table) && plan.Scannable(table)
 }
+
+// SweptTopics returns the sinks' topics that the workers read after a rewind, to find the keys to delete.
+func SweptTopics(p *plan.Plan) (topics []string) {
+	for _, n := range p.TableSinks() {
+		if n.Sink.Topic != "" && listsRows(n) && !p.SharesTarget(n) {
+			topics = append(topics, n.Sink.Topic)
+		}
+	}
+	return topics
+}

@@ -28,6 +28,7 @@ type Work struct {
 	rebuilding []*dsl.Node // operators whose state must be rebuilt
 	reloading  []*dsl.Node // operators that must load their tables
 	refreshes  []*refresh  // sinks that must get their whole table
+	acceptGap  bool        // see StatePolicy
 
 	bags []*statestore.Bag // of the tables that were copied for it
 }
@@ -107,8 +108,21 @@ func Check(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
 	if err := s.State.Close(); err != nil { // an earlier attempt may have used other names
 		return err
 	}
-	_, err = p.review(ctx, s.State.CheckpointsCover)
-	return err
+	found, err := p.review(ctx, s.State.CheckpointsCover)
+	if err != nil {
+		return err
+	}
+	return s.CheckSweeps(ctx, sweptSinks(found))
+}
+
+// sweptSinks returns the sinks whose refresh lists the keys of their target.
+func sweptSinks(found []OperatorState) (sinks []*dsl.Node) {
+	for _, s := range found {
+		if s.refresh != nil && s.refresh.stale == shard.SweepStale {
+			sinks = append(sinks, s.refresh.sink)
+		}
+	}
+	return sinks
 }
 
 // previewPlanner returns a planner that is safe while another process runs the pipeline.
@@ -198,6 +212,9 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	}
 	p.reportSources()
 	found, err := p.review(ctx, s.State.CheckpointsCover)
+	if err == nil {
+		err = s.CheckSweeps(ctx, sweptSinks(found))
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -238,7 +255,7 @@ func (p *planner) reviewShard(ctx context.Context, s *shard.Shard) (err error) {
 
 // schedule drops the state that may be dropped, warns, and returns the remaining work.
 func (p *planner) schedule(found []OperatorState) *Work {
-	w := &Work{}
+	w := &Work{acceptGap: p.policy.AcceptGap}
 	p.last.Dropped = append(p.last.Dropped, p.abandoned()...)
 	for _, s := range found {
 		if s.dropped {

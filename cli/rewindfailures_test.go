@@ -1,0 +1,170 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// lookupTotals is a finished pipeline that has summed three rows behind a lookup.
+type lookupTotals struct {
+	*testing.T
+	pipeline, input, data string
+	answers               atomic.Pointer[map[string]int] // the status by path; 200 if it has none
+}
+
+const deadLetters = ", dead: {from: errors, topic: dead}"
+
+var (
+	allDown   = map[string]int{"/a": 503, "/b": 503, "/c": 503}
+	allDenied = map[string]int{"/a": 400, "/b": 400, "/c": 400}
+	bDown     = map[string]int{"/b": 503}
+	bRejected = map[string]int{"/b": 400}
+)
+
+func newLookupTotals(t *testing.T, errorSink string, answers map[string]int) *lookupTotals {
+	t.Parallel()
+	p := &lookupTotals{T: t, data: t.TempDir(), input: file(t, "in.csv", "k,v\na,1\nb,10\nc,100\n")}
+	p.answer(answers)
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if status := (*p.answers.Load())[r.URL.Path]; status != 0 {
+			w.WriteHeader(status)
+		}
+		fmt.Fprint(w, `{"plan":"gold"}`)
+	}))
+	t.Cleanup(service.Close)
+	policy := "drop"
+	if errorSink != "" {
+		policy = "route"
+	}
+	p.pipeline = file(t, "p.yaml", fmt.Sprintf(`pipeline: p
+sources: {s: {file: %q, format: csv, schema: {k: string, v: int64}}}
+operators:
+  asked: {from: s, lookup: {url: "%s/{k}", schema: {plan: string}, on_outage: error, retry_for: 0s}, on_error: %s}
+  t: {from: asked, aggregate: {compute: {total: sum(v)}}}
+sinks: {o: {from: t, stdout: {}, format: json}%s}
+`, filepath.ToSlash(p.input), service.URL, policy, errorSink))
+	p.run().want(t, exitOK)
+	return p
+}
+
+func (p *lookupTotals) answer(statuses map[string]int) { p.answers.Store(&statuses) }
+
+// edited returns the pipeline with a changed file.
+func (p *lookupTotals) edited(old, now string) *lookupTotals {
+	text, err := os.ReadFile(p.pipeline)
+	if err != nil {
+		p.Fatal(err)
+	}
+	return &lookupTotals{T: p.T, data: p.data, pipeline: file(p.T, "p.yaml", strings.Replace(string(text), old, now, 1))}
+}
+
+func (p *lookupTotals) run(flags ...string) outcome {
+	return millrace(p.T, "", append([]string{"run", p.pipeline, "--data", p.data, "--listen", "none"}, flags...)...)
+}
+
+func (p *lookupTotals) command(name string, flags ...string) outcome {
+	return millrace(p.T, "", append([]string{"pipeline", name, p.pipeline, "--data", p.data, "--yes"}, flags...)...)
+}
+
+func (p *lookupTotals) rewind(flags ...string) outcome {
+	return p.command("rewind", append(flags, "--to", "-1s")...)
+}
+
+// wantTotal adds 1000 to the total, and expects that result.
+func (p *lookupTotals) wantTotal(total int) {
+	p.Helper()
+	p.answer(nil)
+	text, err := os.ReadFile(p.input)
+	if err == nil {
+		err = os.WriteFile(p.input, append(text, "z,1000\n"...), 0o644)
+	}
+	if err != nil {
+		p.Fatal(err)
+	}
+	o := p.run()
+	if o.want(p.T, exitOK); !strings.HasSuffix(o.stdout, fmt.Sprintf("\"total\":%d}\n", total)) {
+		p.Fatalf("want the total %d at last:\n%s", total, o.stdout)
+	}
+}
+
+// A rewind or rebuild during an outage ended with 0, and every total was gone.
+func TestAServiceThatFailsRowsAnewLeavesTheState(t *testing.T) {
+	for name, test := range map[string]struct {
+		errorSink string
+		answers   map[string]int
+		want      string
+	}{
+		"an outage":                    {deadLetters, allDown, "3 rows have failed without a dead letter"},
+		"a new rejection":              {deadLetters, bRejected, "1 row has failed without a dead letter"},
+		"an outage without letters":    {"", bDown, "1 row has failed"},
+		"another service that rejects": {"", allDenied, "3 rows have failed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newLookupTotals(t, test.errorSink, nil)
+			p.answer(test.answers)
+			p.rewind().want(t, 1, "asked again", "operator asked: "+test.want, "the old state stays", "--accept-gap")
+			edited := p.edited("sum(v)", "sum(v * 2)")
+			edited.run("--rebuild-state", "all", "--drop-state", "o").want(t, 1, "operator asked: "+test.want, "--accept-gap")
+			p.wantTotal(1111)
+			p.answer(test.answers)
+			edited.run("--rebuild-state", "all", "--drop-state", "o", "--accept-gap").want(t, exitOK, "operator asked lost")
+		})
+	}
+}
+
+func TestAcceptedFailuresAreNamedAndCanBeMadeUpFor(t *testing.T) {
+	p := newLookupTotals(t, deadLetters, nil)
+	p.answer(bDown)
+	p.rewind("--accept-gap").want(t, exitOK, "operator asked lost 1 row", "rewind p --to -1s")
+	addr, node := server(t, p.data)
+	millrace(t, "", "pipeline", "status", "p", "-b", addr).want(t, exitOK, "while the state was rebuilt")
+	node.stop(t)
+	p.wantTotal(1101)
+	p.rewind().want(t, exitOK)
+	p.wantTotal(2111)
+}
+
+func TestRowsThatAlwaysFailedAllowARewind(t *testing.T) {
+	t.Run("with letters", func(t *testing.T) {
+		p := newLookupTotals(t, deadLetters, bDown)
+		p.rewind().want(t, exitOK, "1 row has failed again", "replay-errors p")
+		p.command("replay-errors").want(t, exitOK, "1 record will enter")
+		p.wantTotal(1111)
+		p.answer(bDown) // the letter is used up
+		p.rewind().want(t, 1, "1 row has failed without a dead letter")
+	})
+	t.Run("without", func(t *testing.T) {
+		p := newLookupTotals(t, "", bRejected)
+		p.rewind().want(t, exitOK, "operator asked lost 1 row", "perhaps not for the first time")
+		p.wantTotal(1101)
+	})
+}
+
+// The service was mended, a rewind took the row into the state, and its letter added it again, since the file was the same.
+func TestALetterDoesNotRepeatWhatARewindHasCounted(t *testing.T) {
+	p := newLookupTotals(t, deadLetters, bRejected)
+	p.answer(nil)
+	p.rewind().want(t, exitOK)
+	p.command("replay-errors").want(t, exitOK, "was rebuilt since")
+	p.wantTotal(1111)
+}
+
+// The command said that an unchanged file was another version, and advised deploying it.
+func TestRewindNamesTheVariablesOfAnotherVersion(t *testing.T) {
+	data := t.TempDir()
+	path := file(t, "p.yaml", "pipeline: p\nsources: {s: {file: "+file(t, "in.csv", "n\n1\n")+", format: csv, schema: {n: int64}}}\n"+
+		"operators: {t: {from: s, aggregate: {compute: {total: 'sum(n * ${FACTOR})'}}}}\nsinks: {o: {from: t, topic: out}}\n")
+	rewind := []string{"pipeline", "rewind", "p", "--to", "earliest", "--data", data, "--yes"}
+	t.Setenv("FACTOR", "2")
+	millrace(t, "", "run", path, "--data", data, "--listen", "none").want(t, exitOK)
+	t.Setenv("FACTOR", "3")
+	millrace(t, "", rewind...).want(t, 1, "give its variables (FACTOR) the values")
+	t.Setenv("FACTOR", "2")
+	millrace(t, "", rewind...).want(t, exitOK)
+}
