@@ -18,7 +18,8 @@ import (
 // build is called when a pipeline is checked, and then for each instance, which runs on one goroutine.
 //
 // Stored state survives new fields of State; any other change needs [From]. Rows wait in state too, so a new
-// field of In must be a pointer at first, which is nil in those rows. Otherwise the pipeline refuses to start.
+// field of In must be a pointer at first, which is nil in those rows, with a warning. Otherwise the pipeline
+// refuses to start until the state is rebuilt.
 func Keyed[Config, In, State, Out any](name string, build func(Config) Process[In, State, Out], opts ...Option) {
 	s, err := typed.Keyed(name, apply(opts).summary, build)
 	if err == nil {

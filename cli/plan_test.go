@@ -60,7 +60,7 @@ func TestPlan(t *testing.T) {
 		{"hourly", "count()", nil, exitOK, []string{"hourly    kept         2"}},
 		{"renamed", "count()", nil, exitFailed, []string{"hourly    lost         2  no operator", "`was: hourly`", "--drop-state hourly", "run would not start"}},
 		{"renamed", "count()", []string{"-o", "json"}, exitFailed, []string{`"operator": "hourly"`, `"state": "lost"`, `"entries": 2`, `"refused": true`}},
-		{"hourly", "count(user)", nil, exitFailed, []string{"hourly    rebuilt", "clicks again from", "about 2 rows", "go back", "--rebuild-state hourly", "--drop-state hourly"}},
+		{"hourly", "count(user)", nil, exitFailed, []string{"hourly    needs rebuild", "clicks again from", "about 2 rows", "go back", "--rebuild-state hourly", "--drop-state hourly"}},
 		{"hourly", "count(user)", []string{"--rebuild-state", "hourly"}, exitOK, []string{"hourly    rebuilt", "about 2 rows"}},
 		{"hourly", "count(user)", []string{"--drop-state", "hourly"}, exitOK, []string{"hourly    lost"}},
 	} {

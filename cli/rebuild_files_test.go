@@ -117,7 +117,7 @@ sinks:
 	j.must(os.Remove(j.path("shops.csv")))
 	j.plan("min(amount)").want(t, exitFailed, "lost", "shops.csv is missing")
 	j.write("shops.csv", "id,city", "a,Oslo", "b,Rome")
-	j.plan("min(amount)").want(t, exitFailed, "rebuilt", "its file has changed")
+	j.plan("min(amount)").want(t, exitFailed, "needs rebuild", "its file has changed")
 	run("min(amount)", `{"city":"Oslo","n":5}`, saleAt("03:10", 1))
 }
 
@@ -136,7 +136,7 @@ sinks:
 	j.write("shops.csv", "id,city,staff", "a,Oslo,10")
 	j.run("count()")
 	j.write("shops.csv", "id,city,staff", "a,Oslo,10", "b,Oslo,100")
-	j.plan("sum(staff)").want(t, exitFailed, "rebuilt", "its tables from their state")
+	j.plan("sum(staff)").want(t, exitFailed, "needs rebuild", "its tables from their state")
 	j.run("sum(staff)")
 	j.write("shops.csv", "id,city,staff", "b,Oslo,100", "c,Oslo,1000")
 	j.run("sum(staff)")

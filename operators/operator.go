@@ -160,6 +160,9 @@ type Plan struct {
 	// read that state, and otherwise says what has changed and what to do. The stored layout is then
 	// replaced by StateLayout, although the values are as they were.
 	ReadsLayout func(stored string) error
+	// Holds is set if the operator buffers rows whose columns StateLayout does not name. It returns a new
+	// HeldRows for an instance whose context has that Wanted.
+	Holds func(wanted [][]string) HeldRows
 
 	// KeepsEventTime declares that output rows keep the event time of an input row (filter,
 	// map) or get one from the operator (aggregate on_close: end - 1).

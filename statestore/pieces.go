@@ -154,12 +154,11 @@ func (v *View) restore(partition int32, key []byte, rec recordKey, value []byte)
 		return cmp.Or(v.restoreSwept(partition, rec), v.restoreTombstone(partition, rec))
 	case value == nil:
 		return v.restoreTombstone(partition, rec)
-	case len(value) != headBytes || value[0] != headVersion:
+	case !isHead(value):
 		return v.restoreValue(partition, rec, value)
 	}
-	content, keyLen := a.content[partition], int(binary.BigEndian.Uint32(value[1:]))
-	delete(a.content, partition)
-	if keyLen >= len(content) || !bytes.Equal(value, appendHead(nil, keyLen, content)) {
+	content, keyLen, whole := a.take(partition, value)
+	if !whole {
 		if a.broken == nil {
 			a.broken = map[headKey]bool{}
 		}
@@ -173,6 +172,15 @@ func (v *View) restore(partition int32, key []byte, rec recordKey, value []byte)
 		}
 	}
 	return v.restoreValue(partition, rec, content[keyLen:])
+}
+
+func isHead(value []byte) bool { return len(value) == headBytes && value[0] == headVersion }
+
+// take removes the content of a head, which begins with keyLen bytes of its key. whole is false if a piece is missing.
+func (a *assembly) take(partition int32, head []byte) (content []byte, keyLen int, whole bool) {
+	content, keyLen = a.content[partition], int(binary.BigEndian.Uint32(head[1:]))
+	delete(a.content, partition)
+	return content, keyLen, keyLen < len(content) && bytes.Equal(head, appendHead(nil, keyLen, content))
 }
 
 // add appends a piece. The head's checksum notices any that is missing.

@@ -73,6 +73,11 @@ func (v *keyedVerb[Config, In, State, Out]) plan(in operators.PlanInput) (*opera
 		return nil, spec.Errorf(node.Pos, "plan", "%s: %v", v.name, err)
 	}
 	core.Reads, core.Results = match.Columns(), v.out.Schema().Columns
+	for i, name := range core.Reads {
+		if v.in.Schema().Columns[i].Type.Nullable {
+			core.Optional = append(core.Optional, name)
+		}
+	}
 	core.New = func(ctx *operators.Context) (keyed.Handler, error) { return v.newHandler(config, match, ctx) }
 	plan, err := core.Plan()
 	if err != nil {

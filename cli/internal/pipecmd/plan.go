@@ -102,7 +102,7 @@ func showPlan(t *term.Terminal, g *dsl.Graph, states []engine.OperatorState, out
 		} else if s.Source {
 			name = "source " + name
 		}
-		rows = append(rows, []string{name, string(s.Fate), entries, s.Why()})
+		rows = append(rows, []string{name, s.Outlook(), entries, s.Why()})
 	}
 	var err error
 	switch {

@@ -52,6 +52,7 @@ type Epoch struct {
 	emitted        map[string]int64  // see Record
 	upstreamHashes map[string]string // see Record
 	formerGrids    map[string]int64  // see Record
+	stale          Verdicts          // see Record
 	Fingerprints   *Fingerprints     // as the next epoch records them
 
 	rereads reentry.Rereads // see rereads.go
@@ -117,6 +118,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.loadUpstreamHashes(log)
 	c.loadLedgers(log)
 	c.loadSteps(log)
+	c.loadVerdicts(log)
 	c.Outboxes, c.sourceUIDs = log.Epoch.Outboxes, log.Epoch.UIDs
 	c.rereads = log.Epoch.Rereads
 	c.rereads.Missed = log.misses

@@ -32,6 +32,8 @@ type Fingerprints struct {
 	Expressions map[string]string `json:"expressions,omitempty"`
 	// Formats holds the SourceFormats that each state was built with.
 	Formats map[string]string `json:"formats,omitempty"`
+	// Held holds a hash of the columns that each operator's buffered rows are known to have, by stable name.
+	Held map[string]string `json:"held,omitempty"`
 	// Assumed lists the operators and targets that are older than fingerprints, and so may have
 	// missed an edit.
 	Assumed []string `json:"assumed,omitempty"`
@@ -53,7 +55,7 @@ const Refreshing = "refreshing"
 func (f *Fingerprints) Equal(o *Fingerprints) bool {
 	return o != nil && maps.Equal(f.Operators, o.Operators) && maps.Equal(f.Targets, o.Targets) &&
 		maps.Equal(f.Topics, o.Topics) && maps.Equal(f.Expressions, o.Expressions) && maps.Equal(f.Formats, o.Formats) &&
-		slices.Equal(f.Assumed, o.Assumed)
+		maps.Equal(f.Held, o.Held) && slices.Equal(f.Assumed, o.Assumed)
 }
 
 // presentFingerprints returns the fingerprints of the graph, with what the last epoch knew of targets
@@ -61,7 +63,7 @@ func (f *Fingerprints) Equal(o *Fingerprints) bool {
 func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 	last, was := &log.Epoch, cmp.Or(log.Epoch.Fingerprints, &Fingerprints{})
 	f := &Fingerprints{Operators: map[string]string{}, Targets: map[string]TargetRecord{}, Topics: map[string]string{},
-		Expressions: map[string]string{}, Formats: map[string]string{}}
+		Expressions: map[string]string{}, Formats: map[string]string{}, Held: map[string]string{}}
 	for id := range was.Targets {
 		if !strings.HasPrefix(id, ownTarget) {
 			f.Targets[id] = TargetRecord{}
@@ -74,6 +76,12 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 		maps.Copy(f.Formats, c.FormatsOfState(n, last))
 		if n.Table != nil && !plan.ReadsOnlyTables(n) {
 			f.Expressions[as] = cmp.Or(was.Expressions[as], OwnExpressions(c.plan, n))
+		}
+		if n.Op.Holds != nil {
+			f.Held[as] = digest(func(w io.Writer) { io.WriteString(w, n.Op.Holds(n.Needs).Columns()) })
+		}
+		if plan.EmitsChanges(n) {
+			f.Operators[as] = digest(func(w io.Writer) { c.describePath(w, plan.PathTo(n.Inputs[0][0])) })
 		}
 		if len(n.TableInputs()) == 0 {
 			continue
@@ -273,6 +281,7 @@ func (c *Epoch) Rebuilt(n *dsl.Node) {
 	as := c.StableName(n)
 	c.upstreamHashes[as] = UpstreamHash(c.plan.Graph, n)
 	c.noteRebuild(n)
+	c.clearVerdict(n)
 	c.Fingerprints.confirm(as)
 	maps.Copy(c.Fingerprints.Formats, c.SourceFormats(n, dsl.Legacy{}))
 	if _, recorded := c.Fingerprints.Expressions[as]; recorded {

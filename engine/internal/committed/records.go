@@ -57,6 +57,8 @@ type Record struct {
 	// operator's TableView, by stable name.
 	Fingerprints *Fingerprints     `json:"fingerprints,omitempty"`
 	Views        map[string]string `json:"views,omitempty"`
+	// Stale holds the verdicts on the nodes that are not what a fresh start would have made them.
+	Stale Verdicts `json:"stale,omitempty"`
 	// Ledgers is set if a sink's ledger has entries.
 	Ledgers bool `json:"ledgers,omitempty"`
 	// Unfinished holds the operators that have steps left, by stable name.

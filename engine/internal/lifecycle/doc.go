@@ -8,7 +8,8 @@
 //  1. Pieces equal the whole. Runs over growing input leave every table as one run would, and write
 //     every row of a stream that one run would. Late rows are counted, and so are the provisional
 //     rows that a stream cannot take back.
-//  2. An edit behind a table equals a fresh start, or is refused with a remedy that works. An edit
+//  2. An edit behind a table equals a fresh start, or is refused with a remedy that works. So does one
+//     that reads or retypes a column of rows that an operator holds. Any other edit
 //     to a stream applies to later rows and keeps state. A plan agrees with the run, and a refused
 //     version does not disturb the running one.
 //  3. A neutral step changes nothing, not even the order of rows with equal times.
@@ -53,6 +54,7 @@
 //	world, worker, fleet, link, pause             the real engine and log, and the means to interrupt them
 //	recess                                        a pause or a hold of the pipeline
 //	check, edit, neutral, replace, loss, budget   laws 1 to 6, with their events
+//	held                                          law 2 for the columns of held rows
 //	shards, sweep, examples                       law 7: its events, a fault at every step of a cut, the examples
 //	rewind, rewindcases                           law 8
 //	shrink                                        smaller scenarios

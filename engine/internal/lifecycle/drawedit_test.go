@@ -10,7 +10,8 @@ import (
 func (d *drawer) drawEdits() {
 	kinds, behindTables := []func(int){d.insertStreamStep, d.changeStreamStep, d.renameNode}, !d.oneIn(4)
 	if behindTables {
-		kinds = []func(int){d.insertTableStep, d.changeTableStep, d.changeTableStep, d.removeTableStep, d.changeOuter, d.addTableSink, d.moveTableSink}
+		kinds = []func(int){d.insertTableStep, d.changeTableStep, d.changeTableStep, d.removeTableStep, d.changeOuter, d.addTableSink, d.moveTableSink,
+			d.readHeldColumn, d.retypeHeldColumn}
 	}
 	for i := range pick(d, 0, 1, 1, 2) {
 		number := i + 1

@@ -33,7 +33,7 @@ func (e edit) play(w *world) {
 			w.catchUp()
 		}
 	})
-	w.policy, w.behind = engine.StatePolicy{}, true
+	w.policy, w.behind = engine.StatePolicy{Rebuild: w.namedAtOnce(e)}, true
 	moved := maps.Clone(w.moved)
 	runOld := func() {
 		w.moved, moved = moved, w.moved
@@ -112,7 +112,7 @@ func (w *world) withOldFile(do func()) {
 func (s scenario) keepsState(e edit) bool {
 	m := s.model(1)
 	return slices.ContainsFunc(s.pipeline.nodes, func(n node) bool {
-		return n.edit == int(e) && !m[n.inputs[0][0]].table || n.renamedBy == int(e)
+		return n.edit == int(e) && !m[n.inputs[0][0]].table && n.rebuilds == "" || n.renamedBy == int(e)
 	})
 }
 

@@ -31,7 +31,7 @@ func (m model) add(n node, past history) {
 		in = append(in, union(merged...))
 	}
 	out := applyOrPass(n.verbIn(past.version()), in...)
-	if piece := past.piecesBefore(n.edit); piece >= 0 && !in[0].table && !out.table {
+	if piece := past.piecesBefore(n.edit); piece >= 0 && !in[0].table && !out.table && n.rebuilds == "" {
 		// An edit to a stream applies to later rows.
 		if in[0].keyed {
 			panic(undetermined("the model cannot tell which rows are later behind an operator with state"))

@@ -41,6 +41,8 @@ type node struct {
 
 	edit   int  // 0 if it never changes
 	edited verb // its verb after that edit
+	// rebuilds names the total that the edit changes. It then applies to all rows, although it is to a stream.
+	rebuilds string
 
 	renamedBy int // 0 if it keeps its name
 	was       string

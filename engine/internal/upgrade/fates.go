@@ -51,6 +51,17 @@ type OperatorState struct {
 	refresh    *refresh    // of a sink
 	reloads    []*dsl.Node // see planReloads
 	rebuilds   []*dsl.Node // all operators that a rebuild of this state includes
+	stale      []*dsl.Node // the operators that get the verdict, unless they are rebuilt
+	verdict    string
+	waits      bool // its fate follows from a rebuild that is refused
+}
+
+// Outlook returns the fate as a plan shows it: "needs rebuild" for a rebuild or refresh that a run would not begin.
+func (s *OperatorState) Outlook() string {
+	if (s.Refused || s.waits) && (s.Fate == StateRebuilt || s.Fate == StateRefreshed) {
+		return "needs rebuild"
+	}
+	return string(s.Fate)
 }
 
 // Why returns the reason and the remedy, if any.

@@ -117,6 +117,9 @@ func (p *planner) retractsOtherRows(n *dsl.Node) bool {
 // doubt returns why a rebuild may correct the readable state of an operator, or "".
 func (p *planner) doubt(n *dsl.Node) string {
 	as := p.last.StableName(n)
+	if v, stale := p.last.Verdict(n); stale {
+		return v.Reason
+	}
 	if plan.ReadsOnlyTables(n) { // it follows them, whatever happens further upstream
 		if p.Recorded.Epoch.Assumes(dsl.Operator, as, as) && p.rebuildRequested(n) {
 			return "an older Millrace built its state, and did not notice every edit"

@@ -69,7 +69,7 @@ func (p *planner) rebuildRequested(n *dsl.Node) bool {
 	if n == nil || slices.Contains(p.policy.Drop, n.Name) {
 		return false
 	}
-	return p.policy.rebuilds(n.Name) || p.interrupted(n) && !names(p.policy.Drop, n.Name)
+	return p.policy.rebuilds(n.Name) || (p.interrupted(n) || p.includedBehind(n)) && !names(p.policy.Drop, n.Name)
 }
 
 // planRebuilds decides the fate of state that is unreadable or mixes rows of two versions.
@@ -78,8 +78,8 @@ func (p *planner) planRebuilds(ctx context.Context, all []OperatorState) error {
 		s := &all[i]
 		if p.rebuildRequested(s.mixed) {
 			s.unreadable = s.mixed
-		} else if s.mixed != nil {
-			s.Remedy = "to recompute it with the new version, run with --rebuild-state " + s.Operator
+		} else if s.mixed != nil && p.repeatable(s.mixed) {
+			s.Remedy = "to recompute it from the input, run with --rebuild-state " + s.Operator
 		}
 		if s.unreadable == nil {
 			continue
@@ -100,7 +100,22 @@ func (p *planner) planRebuilds(ctx context.Context, all []OperatorState) error {
 			}
 		}
 	}
+	for i := range all {
+		all[i].waits = rebuildRefused(all, all[i].Operator)
+	}
 	return nil
+}
+
+// rebuildRefused reports whether an operator is part of a rebuild, but of none that the run would begin.
+func rebuildRefused(all []OperatorState, operator string) (refused bool) {
+	for _, s := range all {
+		if slices.ContainsFunc(s.rebuilds, func(n *dsl.Node) bool { return n.Name == operator }) {
+			if refused = true; !s.Refused {
+				return false
+			}
+		}
+	}
+	return refused
 }
 
 // follow marks s as rebuilt together with an upstream operator.

@@ -38,6 +38,7 @@ func (p *planner) planSinks(ctx context.Context, operators []OperatorState) ([]O
 			continue
 		}
 		s := OperatorState{Operator: n.Name, Sink: true, Fate: StateRefreshed, Reason: c.reason(), refresh: &refresh{sink: n}}
+		s.waits = rebuildRefused(operators, c.table.Name)
 		if !c.lost {
 			p.planStaleKeys(&s, c)
 		}

@@ -31,6 +31,8 @@ type planner struct {
 	atLeastOnce bool
 	sources     map[*dsl.Node]connectors.Source // empty if the pipeline is not open
 	env         func(*dsl.Node) connectors.Env  // to open one
+
+	lacks map[*dsl.Node]*operators.Lack // set by scanChangelog
 }
 
 // planAll decides the fate of all state in the changelog.
@@ -71,16 +73,17 @@ func (p *planner) planAll(ctx context.Context) ([]OperatorState, error) {
 				s.mixed, s.Reason = n, doubt
 				s.warn = s.warn || p.Recorded.Epoch.Fingerprints == nil && p.formatChanged(n) // by the upgrade, not by the user
 			}
+			p.planHeldRows(&s, n)
 		}
 		all = append(all, s)
 	}
-	all = p.planChangelogLoss(all)
+	all = p.planChangelogLoss(p.planAdded(all))
 	p.planSeekBack(all)
 	slices.SortFunc(all, func(a, b OperatorState) int { return strings.Compare(a.Operator, b.Operator) })
 	if err := p.planRebuilds(ctx, all); err != nil {
 		return nil, err
 	}
-	all = append(all, p.planOutboxes()...)
+	all = append(p.planMissedChanges(all), p.planOutboxes()...)
 	sinks, err := p.planSinks(ctx, all)
 	if err != nil {
 		return nil, err
@@ -172,7 +175,7 @@ func (s *storedState) entries() int {
 	return len(s.keys)
 }
 
-// scanChangelog reads the whole changelog and counts the live entries by stable name.
+// scanChangelog reads the whole changelog and counts the live entries by stable name. It also audits buffered rows.
 func (p *planner) scanChangelog(ctx context.Context) (map[string]*storedState, error) {
 	n, err := p.topics.Partitions(ctx, p.plan.ChangelogTopic())
 	if errors.Is(err, client.ErrUnknownTopic) {
@@ -181,12 +184,13 @@ func (p *planner) scanChangelog(ctx context.Context) (map[string]*storedState, e
 	if err != nil {
 		return nil, err
 	}
-	found, seed := map[string]*storedState{}, maphash.MakeSeed()
+	found, seed, audits := map[string]*storedState{}, maphash.MakeSeed(), p.newHeldAudits()
 	err = p.topics.Replay(ctx, p.plan.ChangelogTopic(), make([]int64, n), func(partition int32, key, value []byte) error {
 		operator, own, err := statestore.Owner(key)
 		if err != nil {
 			return err
 		}
+		audits.read(operator, partition, key, value)
 		s := found[operator]
 		if s == nil {
 			s = &storedState{keys: map[uint64]struct{}{}}
@@ -208,7 +212,10 @@ func (p *planner) scanChangelog(ctx context.Context) (map[string]*storedState, e
 		}
 		return nil
 	})
-	return found, err
+	if err != nil {
+		return nil, err
+	}
+	return found, p.finishAudits(ctx, audits, n)
 }
 
 // planChangelogLoss marks the state of every operator of the last epoch as unreadable: nothing tells

@@ -141,7 +141,7 @@ func Resumes(policy *StatePolicy) committed.ResumePolicy {
 
 func newPlanner(ctx context.Context, s *shard.Shard, log *committed.Log, policy *StatePolicy) (*planner, error) {
 	found, err := log.Survey(ctx, Resumes(policy))
-	return &planner{found, policy, s.Plan, s.Last, log, s.Logger, s.AtLeastOnce, s.Sources, s.Connector}, err
+	return &planner{found, policy, s.Plan, s.Last, log, s.Logger, s.AtLeastOnce, s.Sources, s.Connector, nil}, err
 }
 
 // review returns what the run does with the state, or a *StateLossError. It returns nothing if nothing calls
@@ -227,6 +227,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	if err := s.LoadEpoch(p.Recorded); err != nil { // without the state that is dropped
 		return nil, nil, err
 	}
+	p.markStale(found)
 	for _, r := range w.refreshes {
 		s.Last.BeginRefresh(r.sink, r.stale == shard.SweepStale)
 	}

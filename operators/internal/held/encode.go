@@ -81,6 +81,14 @@ func appendText[T string | []byte](dst []byte, s T) []byte {
 // decodeBatch appends a batch's rows to a block, without keys. Columns that were removed or
 // changed type are skipped; new columns are null.
 func decodeBatch(src []byte, schema *columnar.Schema, b *Block, start int64, o *origins) error {
+	if err := readBatch(src, schema, b, start, o); err != nil {
+		return err
+	}
+	return fillMissing(schema, b)
+}
+
+// readBatch is like decodeBatch, but appends nothing to the columns that the batch lacks.
+func readBatch(src []byte, schema *columnar.Schema, b *Block, start int64, o *origins) error {
 	d := &unpack.Reader{Src: src}
 	version := d.Byte()
 	if version != batchVersion && version != tracedVersion {
@@ -119,7 +127,7 @@ func decodeBatch(src []byte, schema *columnar.Schema, b *Block, start int64, o *
 	if d.Err != nil {
 		return fmt.Errorf("%w: %w", errBatch, d.Err)
 	}
-	return fillMissing(schema, b)
+	return nil
 }
 
 // fillMissing appends nulls for the columns that a stored batch lacks.

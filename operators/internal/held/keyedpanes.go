@@ -48,6 +48,8 @@ const (
 	keyWords = iota + 1 // with the first row
 )
 
+var keyLayout = statestore.Layout{Words: keyWords, Blobs: 1}
+
 // keyedPaneBytes is the size at which a keyed pane ends. There can be far more rows than in memory,
 // and a restart visits every pane.
 const keyedPaneBytes = 4 << 20
@@ -57,7 +59,7 @@ func openKeyedPanes(state *store, codec *rowCodec, unit int64) (k *keyedPanes, e
 	k.timeline = timeline[*keyedPane]{unit: unit, full: keyedPaneBytes, create: func(start int64) *keyedPane {
 		return &keyedPane{extent: newExtent(start), saved: columnar.MinTime}
 	}}
-	if k.keys, err = state.family(keySpace, statestore.Layout{Words: keyWords, Blobs: 1}); err != nil {
+	if k.keys, err = state.family(keySpace, keyLayout); err != nil {
 		return nil, err
 	}
 	if k.rows, err = state.family(rowSpace, blobLayout); err != nil {

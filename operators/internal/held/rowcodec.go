@@ -106,16 +106,8 @@ func (c *rowCodec) decode(src []byte, partition int32, b *Block) error {
 	if err != nil {
 		return err
 	}
-	for _, column := range columns {
-		into := column.discard
-		if into == nil {
-			into = b.Cols[column.at]
-		} else {
-			into.Reset(into.Type)
-		}
-		if d.Src, err = into.Decode(d.Src, 1); err != nil {
-			return err
-		}
+	if err := decodeColumns(&d, columns, b); err != nil {
+		return err
 	}
 	b.Times = append(b.Times, d.Varint())
 	b.Traces.Add(b.Len()-1, d.Bytes(d.Uvarint()))
@@ -128,6 +120,22 @@ func (c *rowCodec) decode(src []byte, partition int32, b *Block) error {
 		return d.Err
 	}
 	return fillMissing(c.state.schema, b)
+}
+
+// decodeColumns appends the values of one row to a block.
+func decodeColumns(d *unpack.Reader, columns []storedColumn, b *Block) (err error) {
+	for _, column := range columns {
+		into := column.discard
+		if into == nil {
+			into = b.Cols[column.at]
+		} else {
+			into.Reset(into.Type)
+		}
+		if d.Src, err = into.Decode(d.Src, 1); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // origin returns the number of an encoded split.
@@ -148,7 +156,7 @@ func (c *rowCodec) columns(partition int32, id []byte) ([]storedColumn, error) {
 	if ok {
 		return columns, nil
 	}
-	table, schema := c.tables.At(0), c.state.schema
+	table := c.tables.At(0)
 	slot, ok, err := table.FetchKey(partition, id)
 	if err != nil {
 		return nil, err
@@ -156,7 +164,15 @@ func (c *rowCodec) columns(partition int32, id []byte) ([]storedColumn, error) {
 	if !ok {
 		return nil, fmt.Errorf("its list of columns, %x, is missing", id)
 	}
-	for d := (unpack.Reader{Src: table.Blob(slot, 0)}); len(d.Src) > 0; {
+	if columns, err = parseShape(table.Blob(slot, 0), c.state.schema); err == nil {
+		c.shapes[string(id)] = columns
+	}
+	return columns, err
+}
+
+// parseShape matches the columns of a shape with those of a schema.
+func parseShape(shape []byte, schema *columnar.Schema) (columns []storedColumn, err error) {
+	for d := (unpack.Reader{Src: shape}); len(d.Src) > 0; {
 		column := storedColumn{at: schema.Index(d.Text())}
 		typ, err := columnar.ParseType(d.Text())
 		if err != nil {
@@ -167,6 +183,5 @@ func (c *rowCodec) columns(partition int32, id []byte) ([]storedColumn, error) {
 		}
 		columns = append(columns, column)
 	}
-	c.shapes[string(id)] = columns
 	return columns, nil
 }

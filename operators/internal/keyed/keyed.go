@@ -21,6 +21,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/held"
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
@@ -78,6 +79,7 @@ type Config struct {
 	Input    *columnar.Schema // with the computed keys
 	By       verb.Key
 	Reads    []string          // the columns that the Handler reads
+	Optional []string          // those of them that it takes as null from rows that were buffered without them
 	Results  []columnar.Column // those that it adds to the key columns
 	Lateness int64
 	Expire   int64 // 0 means never
@@ -98,7 +100,7 @@ func (c Config) Plan() (*operators.Plan, error) {
 			waiting, read = append(waiting, column), append(read, column.Name)
 		}
 	}
-	held, err := columnar.NewSchema(waiting...)
+	stored, err := columnar.NewSchema(waiting...)
 	if err != nil {
 		return nil, err
 	}
@@ -107,8 +109,11 @@ func (c Config) Plan() (*operators.Plan, error) {
 		StateVersion: 1, StateLayout: fmt.Sprintf("%s by {%s}", c.Verb, c.By),
 		MayFail: true, Positions: true, KeepsEventTime: true, KeepsTraces: true,
 		Timing: verb.PointTiming(c.Lateness, 0),
+		Holds: func([][]string) operators.HeldRows {
+			return held.Audit(held.Buffer{Space: rowSpace, Needs: verb.Kept(c.Input, read, nil), Optional: c.Optional})
+		},
 		New: func() (operators.Operator, error) {
-			return &operator{config: c, held: held, results: results{schema: output, keys: verb.NewBuffers(c.By.Columns)}}, nil
+			return &operator{config: c, held: stored, results: results{schema: output, keys: verb.NewBuffers(c.By.Columns)}}, nil
 		},
 	}), nil
 }

@@ -14,8 +14,8 @@ import (
 // nulls afterwards.
 //
 // State stores columns by name, so a new version of the pipeline can read rows buffered by
-// one that needed other columns. Missing values are null; if the column is not nullable,
-// the row goes to the error port on release.
+// one that needed more. If they lack a column, the engine refuses the state; see operators.HeldRows.
+// Should such a row get here all the same, the value is null, or the row goes to the error port.
 type Pruner struct {
 	Held      *columnar.Schema // the kept columns
 	At        []int            // by column of full: its index in Held, or -1 if pruned
@@ -30,7 +30,7 @@ func NewPruner(full *columnar.Schema, wanted, own []string) (*Pruner, error) {
 	var held []columnar.Column
 	for i, c := range full.Columns {
 		s.nulls[i] = columnar.NewConstant(c.Type, (*columnar.Buffer).AppendNull)
-		if wanted != nil && !slices.Contains(wanted, c.Name) && !slices.Contains(own, c.Name) {
+		if !keeps(c, wanted, own) {
 			s.At = append(s.At, -1)
 			continue
 		}
@@ -41,6 +41,15 @@ func NewPruner(full *columnar.Schema, wanted, own []string) (*Pruner, error) {
 	var err error
 	s.Held, err = columnar.NewSchema(held...)
 	return s, err
+}
+
+func keeps(c columnar.Column, wanted, own []string) bool {
+	return wanted == nil || slices.Contains(wanted, c.Name) || slices.Contains(own, c.Name)
+}
+
+// Kept returns the columns that a Pruner with these arguments keeps, with their types in full.
+func Kept(full *columnar.Schema, wanted, own []string) []columnar.Column {
+	return slices.DeleteFunc(slices.Clone(full.Columns), func(c columnar.Column) bool { return !keeps(c, wanted, own) })
 }
 
 // Columns maps column indexes from the full schema to the pruned one.

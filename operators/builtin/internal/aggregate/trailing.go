@@ -76,15 +76,19 @@ func newTrailing(waiting, output *columnar.Schema, key, args []int, eval *verb.E
 	return t
 }
 
+// ownColumns names the columns of waiting rows that the operator itself reads.
+func ownColumns(waiting *columnar.Schema, key, args []int) (names []string) {
+	for _, c := range slices.Concat(key, args) {
+		names = append(names, waiting.Columns[c].Name)
+	}
+	return names
+}
+
 func (t *trailing) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("aggregate: opened without state")
 	}
-	var own []string
-	for _, c := range append(slices.Clone(t.key), t.args...) {
-		own = append(own, t.waiting.Columns[c].Name)
-	}
-	if t.pruner, err = verb.NewPruner(t.waiting, ctx.WantedOf(0), own); err != nil {
+	if t.pruner, err = verb.NewPruner(t.waiting, ctx.WantedOf(0), ownColumns(t.waiting, t.key, t.args)); err != nil {
 		return err
 	}
 	if t.rows, err = held.Open(ctx.State, waitingSpace, t.pruner.Held, t.pruner.Columns(t.key)); err != nil {

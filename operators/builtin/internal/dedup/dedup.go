@@ -67,6 +67,9 @@ func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 		KeepsEventTime: true,
 		Keeps:          fmt.Sprintf("rows until the watermark is %s, and the keys of those that pass for %s", verb.PastText(lateness), spec.DurationText(verb.Duration(within))),
 		KeepsTraces:    true,
+		Holds: func(wanted [][]string) operators.HeldRows {
+			return held.Audit(held.Buffer{Needs: verb.Kept(schema, wanted[0], key.Names)})
+		},
 		New: func() (operators.Operator, error) {
 			return &dedup{schema: schema, key: key, lateness: lateness, waits: waits, seen: seen{within: within}}, nil
 		},

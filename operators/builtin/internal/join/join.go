@@ -125,6 +125,13 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 		Keeps: fmt.Sprintf("left rows until the watermark is %s, right rows until it is %s",
 			verb.PastText(lateness+retention(sides, 0)), verb.PastText(lateness+retention(sides, 1))),
 		KeepsTraces: true,
+		Holds: func(wanted [][]string) operators.HeldRows {
+			var buffers []held.Buffer
+			for i, s := range sides {
+				buffers = append(buffers, held.Buffer{Kind: held.OfIndex, Space: uint8(i), Needs: verb.Kept(s.schema, wanted[i], s.reads)})
+			}
+			return held.Audit(buffers...)
+		},
 		New: func() (operators.Operator, error) {
 			return &join{sides: sides, shape: shape, lateness: lateness, condition: where, existence: isExistence(keep), keepsMatched: keep == keepMatched}, nil
 		},

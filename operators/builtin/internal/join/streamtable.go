@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/operators/internal/held"
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
@@ -70,6 +71,9 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		StateLayout:    fmt.Sprintf("join {%s} with the latest rows of a table of %s", on[stream], in.Inputs[other]),
 		KeepsEventTime: true,
 		KeepsTraces:    true,
+		Holds: func([][]string) operators.HeldRows {
+			return held.Audit(held.Buffer{Space: waitingSpace, Needs: in.Inputs[stream].Columns})
+		},
 	}
 	if changes {
 		plan.Changes = make([]bool, 2)

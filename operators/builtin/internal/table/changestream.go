@@ -63,6 +63,7 @@ func planChanges(in operators.PlanInput) (*operators.Plan, error) {
 		Output: output, Class: operators.Arrival, Key: [][]string{table.Key}, EmitsChanges: true,
 		StateVersion: 1, StateLayout: "changes",
 		KeepsEventTime: timed, KeepsTraces: true,
+		Holds: func([][]string) operators.HeldRows { return held.Audit(held.Buffer{Needs: output.Columns}) },
 		New: func() (operators.Operator, error) {
 			return newChangeStream(c.Schema, output, oldAt, timed), nil
 		},
@@ -111,7 +112,7 @@ type changeStream struct {
 	pos      columnar.Positions
 
 	waiting   *held.Queue
-	pruner    *verb.Pruner // lets rows wait through an edit of their columns
+	pruner    *verb.Pruner // lets rows wait through an edit that removes columns
 	flowing   bool         // there is a watermark, and no result waits
 	watermark int64        // the last before the end of input
 	times     []int64

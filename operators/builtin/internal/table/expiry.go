@@ -39,6 +39,9 @@ type ExpiryPlan struct {
 func PlanExpiry(c *verb.Reader, in operators.PlanInput, key verb.Key, ordered bool, plan *operators.Plan) ExpiryPlan {
 	v := c.Get(ExpireField.Name)
 	p := ExpiryPlan{after: c.Micros(ExpireField.Name), ordered: ordered, schema: c.Schema, key: key}
+	if ordered && in.Tables[0] == nil { // rows can also wait from a version that had expire
+		plan.Holds = p.audit
+	}
 	switch {
 	case p.after == 0:
 		return p

@@ -35,6 +35,12 @@ func openWaiting(ctx *operators.Context, space uint8, p ExpiryPlan) (*waitingRow
 	return &waitingRows{rows: rows, pruner: pruner}, err
 }
 
+// audit is the operators.Plan.Holds of an operator with an Expiry.
+func (p ExpiryPlan) audit(wanted [][]string) operators.HeldRows {
+	needs := verb.Kept(p.schema, wanted[0], p.key.Names)
+	return held.Audit(held.Buffer{Space: aheadSpace, Needs: needs}, held.Buffer{Space: doubtfulSpace, Needs: needs})
+}
+
 // add holds some rows of b under the times at.
 func (w *waitingRows) add(b *columnar.Batch, rows []int32, at []int64) error {
 	if len(rows) == 0 {

@@ -105,6 +105,9 @@ func planRanking(c *verb.Reader, in operators.PlanInput, by verb.Key, w windows)
 		Keeps:          kept + " until their window is final",
 		Notes:          order.notes,
 		KeepsTraces:    true,
+		Holds: func(wanted [][]string) operators.HeldRows {
+			return held.Audit(held.Buffer{Kind: held.OfRanked, Needs: verb.Kept(schema, wanted[0], reads)})
+		},
 		New: func() (operators.Operator, error) {
 			return &top{input: schema, output: output, reads: reads, key: by.Indexes, limit: limit, windows: w, eval: verb.NewEvaluator(order.programs), order: order.sorter()}, nil
 		},

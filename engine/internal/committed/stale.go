@@ -1,0 +1,52 @@
+package committed
+
+import (
+	"maps"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+// A node is stale if it is not what a fresh start would have made it, and neither its file nor its state
+// shows that any longer. So the epoch that learns of it records a verdict, which later epochs repeat until
+// the node is rebuilt or gone.
+
+// Verdict is what is wrong with a stale node.
+type Verdict struct {
+	Reason string `json:"reason"`
+}
+
+// Verdicts holds the verdicts on stale nodes, by dsl.Kind string and then by stable name.
+type Verdicts map[string]map[string]Verdict
+
+// Verdict returns the verdict on a node, if it is stale.
+func (c *Epoch) Verdict(n *dsl.Node) (v Verdict, stale bool) {
+	v, stale = c.stale[n.Kind.String()][c.StableName(n)]
+	return v, stale
+}
+
+// MarkStale makes the next epoch record a verdict on a node.
+func (c *Epoch) MarkStale(n *dsl.Node, v Verdict) {
+	kind := n.Kind.String()
+	if c.stale[kind] == nil {
+		c.stale[kind] = map[string]Verdict{}
+	}
+	c.stale[kind][c.StableName(n)], c.renamed = v, true
+}
+
+func (c *Epoch) clearVerdict(n *dsl.Node) {
+	kind := n.Kind.String()
+	if delete(c.stale[kind], c.StableName(n)); len(c.stale[kind]) == 0 {
+		delete(c.stale, kind)
+	}
+}
+
+// loadVerdicts restores the verdicts on the nodes that still exist.
+func (c *Epoch) loadVerdicts(log *Recorded) {
+	c.stale = Verdicts{}
+	for _, kind := range []dsl.Kind{dsl.Source, dsl.Operator, dsl.Sink} {
+		owners, kept := c.Names.Owners(kind), maps.Clone(log.Epoch.Stale[kind.String()])
+		if maps.DeleteFunc(kept, func(as string, _ Verdict) bool { return owners[as] == "" }); len(kept) > 0 {
+			c.stale[kind.String()] = kept
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package upgrade
+
+import (
+	"context"
+	"maps"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/statestore"
+)
+
+// An operator that buffers rows stores only the columns that are needed then. An edit anywhere behind it
+// can need another, and one in front can change a type, while its layout stays the same. So if its needs
+// differ from those of the last epoch, the operator looks at the rows in its changelog.
+
+// heldAudits holds the audits of such operators, by stable name.
+type heldAudits map[string]*heldAudit
+
+type heldAudit struct {
+	operators.HeldRows
+	node    *dsl.Node
+	entries statestore.EntryReader
+	// err ends the audit. State of another layout or version need not be readable, and is refused for that.
+	err error
+}
+
+func (p *planner) newHeldAudits() heldAudits {
+	audits := heldAudits{}
+	for _, f := range p.plan.Stages {
+		n, as := f.Head, p.last.StableName(f.Head)
+		if was := p.Recorded.Epoch.Fingerprints; n.Op.Holds != nil && (was == nil || was.Held[as] != p.last.Fingerprints.Held[as]) {
+			audits[as] = &heldAudit{HeldRows: n.Op.Holds(n.Needs), node: n}
+		}
+	}
+	return audits
+}
+
+// read takes a record of the changelog, which belongs to the given stable name.
+func (audits heldAudits) read(as string, partition int32, key, value []byte) {
+	a := audits[as]
+	if a == nil || a.err != nil {
+		return
+	}
+	e, ok, err := a.entries.Read(partition, key, value)
+	if ok {
+		err = a.Read(e)
+	}
+	a.err = err
+}
+
+// finishAudits sets p.lacks, once the audits have read the changelog, which has so many partitions.
+func (p *planner) finishAudits(ctx context.Context, audits heldAudits, partitions int) error {
+	again := maps.Clone(audits)
+	maps.DeleteFunc(again, func(_ string, a *heldAudit) bool { return !a.Again() })
+	if len(again) > 0 {
+		err := p.topics.Replay(ctx, p.plan.ChangelogTopic(), make([]int64, partitions), func(partition int32, key, value []byte) error {
+			as, err := statestore.Operator(key)
+			again.read(as, partition, key, value)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	p.lacks = map[*dsl.Node]*operators.Lack{}
+	for _, a := range audits {
+		p.lacks[a.node] = a.Lack()
+	}
+	return nil
+}
+
+// planHeldRows handles readable state whose buffered rows lack a column.
+func (p *planner) planHeldRows(s *OperatorState, n *dsl.Node) {
+	switch lack := p.lacks[n]; {
+	case lack == nil || s.unreadable != nil:
+	case lack.Optional:
+		s.Reason, s.mixed, s.warn = lack.Text+"; it is null in them", n, true
+		s.stale, s.verdict = []*dsl.Node{n}, "it has taken buffered rows without a column that was added to its input"
+	default:
+		s.Reason, s.unreadable, s.mixed = lack.Text, n, nil
+	}
+}
