@@ -241,7 +241,9 @@ var ErrUnfinished = errors.New("the operator continues in the next epoch")
 // EpochFlusher is an Operator that needs to flush at the end of every epoch.
 type EpochFlusher interface {
 	// FlushEpoch is called after the epoch's last row and before its state changes are written.
-	// Rows emitted here belong to the epoch.
+	// Rows emitted here belong to the epoch. It may return ErrUnfinished once it has stored what is left. No
+	// source is then read until a later call returns nil. An operator that reads and emits only tables passes
+	// the end of input on no earlier; any other must hold its watermarks back itself.
 	FlushEpoch(out Output) error
 }
 

@@ -167,9 +167,11 @@ func TestJoinWithRowsOfATable(t *testing.T) {
 		}
 		c.Tables, c.Changes, c.Config["lateness"] = make([]*operators.Table, 2), versions, "20us"
 		c.Tables[1-stream] = &operators.Table{Key: table.key}
+		// A row that waits for the next step of a burst meets a lookup's table as it is by then.
+		bursts := !versions && !strings.HasSuffix(j.keep, "matched") && len(table.key) > 0 && (j.cross || i%4 > 0)
 		for at := range int64(150) {
 			switch {
-			case rng.IntN(2) == 0:
+			case bursts && at >= 75 || !bursts && rng.IntN(2) == 0:
 				row := operatortest.Row{Values: randomJoinRow(rng, int(at)), Input: stream, At: at, Split: rng.Int32N(2)}
 				c.Rows = append(c.Rows, row)
 				j.results(stream, row.Values, table.all(), func(text string, _ int) { c.Want = append(c.Want, fmt.Sprint(text, " @", at)) })

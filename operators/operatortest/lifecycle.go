@@ -77,15 +77,30 @@ func (tr *trial) start(inst *instance) {
 	tr.loaded(inst) // its sources hold nothing at the start
 }
 
-// commit ends the epoch: it writes the changelog and commits output and positions.
+// commit ends the epoch, and further ones until no FlushEpoch is unfinished. Rows and faults can come in between.
 func (tr *trial) commit() {
+	for steps := 0; !tr.commitOne(); steps++ {
+		switch {
+		case steps == maxSteps:
+			tr.t.Fatalf("FlushEpoch is unfinished after %d epochs", steps)
+		case tr.chance(10):
+			tr.abort()
+		case tr.chance(20):
+			tr.crash()
+		case tr.chance(4):
+			tr.step()
+		}
+	}
+}
+
+// commitOne writes the changelog and commits output and positions. It reports whether all instances have finished.
+func (tr *trial) commitOne() (finished bool) {
 	tr.flushCombiners()
+	finished = true
 	tr.epoch++
 	for _, inst := range tr.instances {
 		if s, ok := inst.op.(operators.EpochFlusher); ok {
-			if err := s.FlushEpoch(tr.out); err != nil {
-				tr.t.Fatalf("FlushEpoch: %v", err)
-			}
+			finished = tr.finished("FlushEpoch", s.FlushEpoch(tr.out)) && finished
 		}
 		if inst.task == nil {
 			continue
@@ -104,10 +119,12 @@ func (tr *trial) commit() {
 	tr.out.commit()
 	tr.forwarded = tr.out.forwarded
 	tr.checkReads()
+	return finished
 }
 
 // abort rolls the epoch back: instances are recreated and rows will be replayed.
 func (tr *trial) abort() {
+	tr.rewind() // first, since a lookup can emit when it starts
 	for _, inst := range tr.instances {
 		tr.closeOperator(inst)
 		if inst.task != nil {
@@ -115,7 +132,6 @@ func (tr *trial) abort() {
 		}
 		tr.start(inst)
 	}
-	tr.rewind()
 }
 
 func (tr *trial) rewind() {

@@ -186,15 +186,15 @@ func rowID(m exchange.Message, row int32) string {
 	return fmt.Sprintf("%d/%s/%s", m.Input, b.Pos.Source, origin(b, row))
 }
 
-// flushOperator calls the operator's end-of-epoch hook, if it has one. If that emits a stream, the
-// watermark has waited for its rows.
+// flushOperator calls the operator's end-of-epoch hook, if it has one, and then passes on a watermark
+// that has waited for its rows.
 func (t *task) flushOperator() error {
 	s, ok := t.op.(operators.EpochFlusher)
 	if !ok {
 		return nil
 	}
-	err := t.call(func() error { return s.FlushEpoch(t.out) })
-	if err != nil || !t.node.Op.EmitsChanges || t.steps.watermark == columnar.MinTime {
+	err := t.tryFlush(s)
+	if w := t.steps.watermark; err != nil || t.steps.flushing || !t.awaitsFlush(w) || w == columnar.MinTime {
 		return err
 	}
 	return t.chain.watermark(t.steps.watermark)

@@ -12,13 +12,14 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// One watermark can release more results than a transaction or the memory holds. The task then works
+// One watermark, or one epoch's changes, can have more results than a transaction or the memory holds. The task then works
 // in steps, one an epoch: its operator returns operators.ErrUnfinished, or its timers stop firing.
 //
 //  1. While a task is unfinished, it passes on neither the watermark nor that it is loaded.
@@ -46,6 +47,7 @@ type steps struct {
 
 	repeat     timeCall // the operator has not finished it
 	unfinished bool     // the task holds the pause
+	flushing   bool     // the last call of FlushEpoch was unfinished
 	spent      bool     // the open epoch has had its step
 	pause      *pause
 	throttle   *pause
@@ -76,7 +78,7 @@ func (t *task) catchUp() error {
 	for s := &t.steps; !s.spent; {
 		c := t.nextCall()
 		if c.kind == noCall {
-			s.setUnfinished(false)
+			s.setUnfinished(s.flushing)
 			return nil
 		}
 		s.repeat = timeCall{}
@@ -127,13 +129,41 @@ func (t *task) makeCall(c timeCall) (err error) {
 func (t *task) try(c timeCall, f func() error) error {
 	return t.call(func() error {
 		err := f()
-		if !errors.Is(err, operators.ErrUnfinished) || errors.As(err, new(downstreamError)) {
+		if !isUnfinished(err) {
 			return err
 		}
 		t.steps.repeat = c
 		t.steps.end()
 		return nil
 	})
+}
+
+func isUnfinished(err error) bool {
+	return errors.Is(err, operators.ErrUnfinished) && !errors.As(err, new(downstreamError))
+}
+
+// tryFlush calls FlushEpoch. While that is unfinished, so is the task.
+func (t *task) tryFlush(f operators.EpochFlusher) error {
+	return t.call(func() error {
+		s, err := &t.steps, f.FlushEpoch(t.out)
+		if left := isUnfinished(err); left || s.flushing {
+			s.flushing = left
+			s.setUnfinished(left || s.spent && t.nextCall().kind != noCall)
+		}
+		if s.flushing {
+			return nil
+		}
+		return err
+	})
+}
+
+// awaitsFlush reports whether a watermark is passed on only after the rows of FlushEpoch. The rows of a
+// table have no time, so they must precede only the end of input.
+func (t *task) awaitsFlush(w int64) bool {
+	if _, flushes := t.op.(operators.EpochFlusher); flushes && w == columnar.MaxTime && t.node.Table != nil {
+		return plan.ReadsOnlyTables(t.node)
+	}
+	return t.node.Op.EmitsChanges
 }
 
 // advance lets timers and windows up to w fire, then passes the watermark on.
@@ -152,7 +182,7 @@ func (t *task) advance(w int64) error {
 	if err := t.try(timeCall{watermarkCall, given}, func() error { return t.op.Watermark(given, t.out) }); err != nil || t.steps.spent {
 		return err
 	}
-	if t.steps.watermark = w; t.node.Op.EmitsChanges {
+	if t.steps.watermark = w; t.awaitsFlush(w) {
 		return nil // see flushOperator
 	}
 	if timing := t.node.Op.Timing; timing != nil {

@@ -98,8 +98,13 @@ func (q *Queue) column(times []int64, rows int) arrow.Array {
 
 // Drain calls fn with all rows, like Rows.Release. Rows that are added between its steps come last.
 func (q *Queue) Drain(fn func(b *columnar.Batch) error) error {
+	return q.DrainWhile(func(b *columnar.Batch) (int, error) { return b.Rows, fn(b) })
+}
+
+// DrainWhile is to Drain what Rows.ReleaseWhile is to Rows.Release.
+func (q *Queue) DrainWhile(fn func(b *columnar.Batch) (int, error)) error {
 	n := len(q.schema.Columns)
-	err := q.rows.Release(q.next, func(b *columnar.Batch) error {
+	err := q.rows.ReleaseWhile(q.next, func(b *columnar.Batch) (int, error) {
 		var sorted []int64
 		if q.timed {
 			sorted = b.EventTime

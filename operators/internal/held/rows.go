@@ -120,6 +120,12 @@ func (r *Rows) Add(b *columnar.Batch) error {
 	return r.Flush()
 }
 
+// AddDue is like Add for rows of any time, even one that has been released. It costs several times as much.
+func (r *Rows) AddDue(b *columnar.Batch) error {
+	r.scratch = slices.AppendSeq(r.scratch[:0], b.Selected())
+	return r.bypass(r.scratch, func(into *Block, rows []int32) error { return into.add(b, rows, r.state.origins) })
+}
+
 // distribute puts rows into the panes of their times. It calls add to copy each run of them.
 func (r *Rows) distribute(times []int64, rows []int32, add func(into *Block, rows []int32) error) error {
 	for len(rows) > 0 {

@@ -1,6 +1,7 @@
 package join
 
 import (
+	"errors"
 	"math"
 
 	"github.com/millrace/millrace/operators"
@@ -49,7 +50,7 @@ func (j *matcher) useCandidates(keep string, where *condition) {
 }
 
 // joinCandidates is join for a matcher with candidates.
-func (j *matcher) joinCandidates(b *columnar.Batch, out operators.Output) error {
+func (j *matcher) joinCandidates(b *columnar.Batch, out operators.Output) (int, error) {
 	c := j.candidates
 	c.rows, c.keyed = c.rows[:0], c.keyed[:0]
 	for i := range b.Selected() {
@@ -60,19 +61,27 @@ func (j *matcher) joinCandidates(b *columnar.Batch, out operators.Output) error 
 	if c.open, c.met = c.rows, false; j.index != nil {
 		c.sizes.Of(b, c.variable)
 	}
+	last, end := int32(-1), int32(math.MaxInt32)
 	if len(c.keyed) > 0 {
-		err := j.eachCandidate(b.Select(c.keyed), func(row int32, partner []byte) error { return j.offer(b, row, partner, out) })
-		if err != nil {
-			return err
+		err := j.eachCandidate(b.Select(c.keyed), func(row int32, partner []byte) error {
+			if row != last && j.burst.full() {
+				end = row
+				return errBurstFull
+			}
+			last = row
+			return j.offer(b, row, partner, out)
+		})
+		if err != nil && !errors.Is(err, errBurstFull) {
+			return 0, err
 		}
 	}
 	if err := j.check(b, out); err != nil {
-		return err
+		return 0, err
 	}
-	if err := j.completeBefore(b, math.MaxInt32, out); err != nil {
-		return err
+	if err := j.completeBefore(b, end, out); err != nil {
+		return 0, err
 	}
-	return j.out.flush(b, out)
+	return len(c.rows) - len(c.open), j.out.flush(b, out)
 }
 
 // eachCandidate calls fn with the candidates of the rows of b.
@@ -128,7 +137,11 @@ func (j *matcher) accept(b *columnar.Batch, row int32, partner []byte, out opera
 	if err := j.completeBefore(b, row, out); err != nil {
 		return err
 	}
-	if j.candidates.met = true; !j.candidates.pairs {
+	c := j.candidates
+	if c.met && c.pairs { // only with an index can a row have a second match
+		j.burst.add(len(partner) + len(c.sizes.Key(row)))
+	}
+	if c.met = true; !c.pairs {
 		return nil
 	}
 	return j.out.add(b, row, partner, true, out)

@@ -2,6 +2,7 @@ package join
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -72,6 +73,10 @@ type existenceJoin struct {
 	traces      table.Traces     // of this epoch, with the input as label
 	out         table.Changes
 
+	burst    burst
+	deferred deferred // changes of the counts of right
+	elements statekey.Builder
+
 	counted statekey.Builder // left rows whose count changes if the condition holds
 	deltas  []int64          // parallel to them
 
@@ -94,7 +99,8 @@ func (j *existenceJoin) Open(ctx *operators.Context) (err error) {
 		return err
 	}
 	j.counted.Reset()
-	return j.traces.Open(ctx.State)
+	j.burst.view = ctx.State
+	return errors.Join(j.deferred.open(ctx.State, 1), j.traces.Open(ctx.State))
 }
 
 func (j *existenceJoin) Process(input int, b *columnar.Batch, _ operators.Output) error {
@@ -136,30 +142,51 @@ func (j *existenceJoin) FlushEpoch(out operators.Output) error {
 	defer j.traces.Drop(0)
 	defer j.traces.Drop(1)
 	defer j.changes.Reset()
-	for _, step := range [...]func(operators.Output) error{j.applyRight, j.applyLeft, j.count, j.emitChanged} {
+	for _, step := range [...]func(operators.Output) error{j.resume, j.applyRight, j.applyLeft, j.count, j.emitChanged} {
 		if err := step(out); err != nil {
 			return err
 		}
 	}
-	return j.out.Flush(out)
+	return cmp.Or(j.out.Flush(out), unfinished(j.deferred.left))
 }
 
 // applyRight counts the elements that have appeared or vanished, for the left rows that have not changed.
+// Once the burst is full, such an element gets its old count back, and the difference is deferred.
 func (j *existenceJoin) applyRight(out operators.Output) error {
 	right := j.right.At(0)
 	var was *statestore.Table
 	was, j.changed = right.Changed(j.changed[:0])
+	j.burst.bytes, j.deferred.applied = 0, 0
 	for _, c := range j.changed {
-		had, has := c.WasLive && was.Words()[c.Was] != 0, right.Words()[c.Is] != 0
+		var before uint64
+		if c.WasLive {
+			before = was.Words()[c.Was]
+		}
+		had, has := before != 0, right.Words()[c.Is] != 0
 		if had == has {
+			j.deferred.applied++
 			continue
 		}
 		j.key = right.Key(j.key[:0], c.Is)
 		partition, n := right.Partition(c.Is), columnar.KeyLen(j.key, j.onKinds)
+		if j.burst.full() {
+			change := deferredChange{partition: partition, key: j.key, trace: j.traces.Get(1, partition, j.key[:n]), delta: right.Words()[c.Is] - before}
+			if err := j.deferred.put(change); err != nil {
+				return err
+			}
+			right.Words()[c.Is] = before
+			continue
+		}
+		j.deferred.applied++
+		met := false
 		err := j.reader.Each(j.left.At(0), partition, j.key[:n], 0, func(key []byte, page *statestore.Table, s statestore.Slot) error {
-			if k := j.changes.Find(columnar.HashKey(key), key); k >= 0 && j.changes.Changed(k) {
+			if changed(&j.changes, key) {
 				return nil
 			}
+			if met {
+				j.burst.add(2 * len(page.Blob(s, 0))) // the row is also fetched, to change its count
+			}
+			met = true
 			return j.offer(partition, key, [2][]byte{page.Blob(s, 0), j.key[n:]}, had, out)
 		})
 		if err != nil {
@@ -179,13 +206,7 @@ func (j *existenceJoin) applyRight(out operators.Output) error {
 // applyLeft stores the left rows that have changed, and counts their matches from 0.
 func (j *existenceJoin) applyLeft(out operators.Output) error {
 	left, keys := j.left.At(0), &j.changes.Keys
-	j.sel = j.sel[:0]
-	for k := range int32(j.changes.Len()) {
-		if j.changes.Changed(k) {
-			j.sel = append(j.sel, k)
-		}
-	}
-	if len(j.sel) == 0 {
+	if j.sel = j.changes.AppendChanged(j.sel[:0]); len(j.sel) == 0 {
 		return nil
 	}
 	j.slots = slices.Grow(j.slots[:0], len(j.sel))[:len(j.sel)]

@@ -19,6 +19,9 @@ type joinSide struct {
 	outer  bool       // its unmatched rows are emitted too
 	pruner *verb.Pruner
 	rows   *held.Index
+
+	backlog *held.Queue
+	piece   int // the rows to add at once
 }
 
 // retention returns how far the watermark must pass a row of an input before it can be evicted.
@@ -48,7 +51,10 @@ type join struct {
 	existence    bool       // left rows are emitted instead of pairs
 	keepsMatched bool       // those that have a match
 
-	candidates, partners []int32
+	burst     burst
+	uncounted int // see measure
+
+	candidates, partners, sel []int32
 }
 
 // panesWithin is the number of panes per join interval. More panes mean more probes per
@@ -68,7 +74,12 @@ func (j *join) Open(ctx *operators.Context) (err error) {
 		if s.rows, err = held.OpenIndex(ctx.State, uint8(i), s.pruner.Held, s.pruner.Columns(s.on.Indexes), length, s.outer); err != nil {
 			return err
 		}
+		if s.backlog, err = held.OpenQueue(ctx.State, backlogSpace+uint8(i), s.pruner.Held, s.pruner.Columns(s.on.Indexes), true); err != nil {
+			return err
+		}
+		s.piece = firstPiece
 	}
+	j.burst.view = ctx.State
 	j.out = newPairs(j.shape, [2]*verb.Pruner{j.sides[0].pruner, j.sides[1].pruner})
 	if j.condition != nil {
 		j.where = newPanePairs(j.condition, j.out.pruners)
@@ -87,8 +98,9 @@ func (j *join) Open(ctx *operators.Context) (err error) {
 // decidesItself reports whether the rows of an outer side go through decide.
 func (j *join) decidesItself() bool { return j.where != nil || j.existence }
 
-func (j *join) Process(input int, b *columnar.Batch, out operators.Output) error {
-	return j.sides[input].rows.Add(j.sides[input].pruner.Prune(b), func(p *held.Pane, from int) error {
+// add stores pruned rows, and emits their pairs.
+func (j *join) add(input int, b *columnar.Batch, out operators.Output) error {
+	return j.sides[input].rows.Add(b, func(p *held.Pane, from int) error {
 		if j.existence {
 			return nil
 		}
@@ -151,6 +163,7 @@ func (j *join) meet(panes [2]*held.Pane, out operators.Output) (err error) {
 		}
 	}
 	if out != nil {
+		j.measure(panes, rows)
 		err = j.out.emit(panes, rows, out)
 	}
 	j.out.rows = [2][]int32{rows[0][:0], rows[1][:0]}
@@ -170,6 +183,9 @@ func (j *join) emitDue(input int, watermark int64, out operators.Output) error {
 }
 
 func (j *join) Watermark(t int64, out operators.Output) error {
+	if err := j.drainBacklog(out); err != nil {
+		return err
+	}
 	for i := range j.sides {
 		if j.sides[i].outer {
 			if err := j.emitDue(i, t, out); err != nil {
@@ -186,9 +202,4 @@ func (j *join) Watermark(t int64, out operators.Output) error {
 		j.sides[i].rows.Evict(verb.Cutoff(t, j.lateness+retention(j.sides, i)))
 	}
 	return nil
-}
-
-// FlushEpoch implements operators.EpochFlusher.
-func (j *join) FlushEpoch(operators.Output) error {
-	return errors.Join(j.sides[0].rows.Flush(), j.sides[1].rows.Flush())
 }

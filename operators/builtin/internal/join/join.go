@@ -128,7 +128,8 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 		Holds: func(wanted [][]string) operators.HeldRows {
 			var buffers []held.Buffer
 			for i, s := range sides {
-				buffers = append(buffers, held.Buffer{Kind: held.OfIndex, Space: uint8(i), Needs: verb.Kept(s.schema, wanted[i], s.reads)})
+				needs := verb.Kept(s.schema, wanted[i], s.reads)
+				buffers = append(buffers, held.Buffer{Kind: held.OfIndex, Space: uint8(i), Needs: needs}, held.Buffer{Space: backlogSpace + uint8(i), Needs: needs})
 			}
 			return held.Audit(buffers...)
 		},

@@ -1,6 +1,7 @@
 package join
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/millrace/millrace/operators"
@@ -14,7 +15,7 @@ import (
 // or the stream has no event time.
 //
 // All sources start together, so the first rows would see an empty table, or after a restart a
-// stale one. They wait in state until the table is loaded.
+// stale one. They wait in state until the table is loaded. So do the rows that a burst has had no room for.
 type lookupJoin struct {
 	verb.NoHooks
 	matcher
@@ -23,6 +24,7 @@ type lookupJoin struct {
 	timed    bool // the stream has event time
 	waiting  *held.Queue
 	loaded   bool
+	flowing  bool // the table is loaded, and no row waits
 }
 
 func (j *lookupJoin) Open(ctx *operators.Context) (err error) {
@@ -35,6 +37,7 @@ func (j *lookupJoin) Open(ctx *operators.Context) (err error) {
 	if err := j.withIndex(func(x *table.Index) error { return x.Open(ctx.State) }); err != nil {
 		return err
 	}
+	j.burst.view = ctx.State
 	j.waiting, err = held.OpenQueue(ctx.State, waitingSpace, j.schema, j.key, j.timed)
 	return err
 }
@@ -45,16 +48,31 @@ func (j *lookupJoin) Process(input int, b *columnar.Batch, out operators.Output)
 		return j.change(b, j.rows.ApplyComputed)
 	case input != j.stream:
 		return j.change(b, func(b *columnar.Batch) error { return j.rows.Process(0, b, out) })
-	case j.loaded:
-		return j.join(b, out)
+	case !j.flowing:
+		return j.waiting.Add(b)
 	}
-	return j.waiting.Add(b)
+	n, err := j.join(b, out)
+	if j.flowing = n == b.Len(); j.flowing || err != nil {
+		return err
+	}
+	return j.waiting.Add(rowsFrom(b, n))
 }
 
 // TableLoaded implements operators.TableLoader.
 func (j *lookupJoin) TableLoaded(out operators.Output) error {
-	err := j.waiting.Drain(func(b *columnar.Batch) error { return j.join(b, out) })
-	j.loaded = err == nil // between steps, new rows queue behind the others
+	j.loaded = true
+	return j.drain(out)
+}
+
+// Watermark does not pass the rows that wait.
+func (j *lookupJoin) Watermark(_ int64, out operators.Output) error { return j.drain(out) }
+
+func (j *lookupJoin) drain(out operators.Output) error {
+	if !j.loaded || j.flowing {
+		return nil
+	}
+	err := j.waiting.DrainWhile(func(b *columnar.Batch) (int, error) { return j.join(b, out) })
+	j.flowing = err == nil // between steps, new rows queue behind the others
 	return err
 }
 
@@ -84,8 +102,14 @@ func (j *lookupJoin) TableWatermark(t int64, out operators.Output) error {
 }
 
 // FlushEpoch implements operators.EpochFlusher.
-func (j *lookupJoin) FlushEpoch(operators.Output) error {
-	return errors.Join(j.withIndex((*table.Index).Flush), j.waiting.Flush())
+func (j *lookupJoin) FlushEpoch(out operators.Output) (err error) {
+	if j.index != nil {
+		if err = j.drain(out); err != nil && !errors.Is(err, operators.ErrUnfinished) {
+			return err
+		}
+	}
+	j.burst.bytes = 0
+	return cmp.Or(j.withIndex((*table.Index).Flush), j.waiting.Flush(), err)
 }
 
 func (j *lookupJoin) Close() error { return j.rows.Close() }

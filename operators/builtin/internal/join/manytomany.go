@@ -12,24 +12,34 @@ import (
 
 // applyBoth stores the changes of both sides and emits their results.
 func (j *tablesJoin) applyBoth(out operators.Output) error {
-	// New right keys are stored first, without rows, so that a changed left row meets them too.
-	if err := j.eachChunk(1, func([]int32, []statestore.Slot, operators.Output) error { return nil }, out); err != nil {
+	// The left side must know which right changes are deferred, so their results are counted beforehand. That
+	// also stores new right keys, without rows, so that a changed left row meets them too.
+	if err := j.untilFull(1, j.measureRight); err != nil {
 		return err
 	}
-	for input := range j.changes {
-		apply := func(keys []int32, slots []statestore.Slot, out operators.Output) error {
-			for i, k := range keys {
-				if err := j.applyRow(input, k, slots[i], out); err != nil {
-					return err
-				}
-			}
-			return nil
-		}
-		if err := j.eachChunk(input, apply, out); err != nil {
-			return err
-		}
+	if err := j.untilFull(0, func(k int32, slot statestore.Slot) error { return j.applyRow(0, k, slot, out) }); err != nil {
+		return err
 	}
-	return nil
+	return j.eachChunk(1, func(keys []int32, slots []statestore.Slot) error {
+		for i, k := range keys {
+			if err := j.applyRow(1, k, slots[i], out); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// measureRight adds to the burst what a change of the right side does to the stored left rows.
+func (j *tablesJoin) measureRight(k int32, slot statestore.Slot) error {
+	changes := &j.changes[1]
+	key, own := changes.Keys.Key(k), partner{was: j.tables[1].At(0).Blob(slot, 0)}
+	_, own.is = changes.Rows(k)
+	j.met = false
+	return j.reader.Each(j.tables[0].At(0), changes.Keys.Partition[k], key[:columnar.KeyLen(key, j.onKinds)], 0, func(_ []byte, page *statestore.Table, s statestore.Slot) error {
+		j.meet(own, page.Blob(s, 0))
+		return nil
+	})
 }
 
 // applyRow stores the change of a key in its slot, and emits what becomes of its pairs. If both rows of a
@@ -39,7 +49,7 @@ func (j *tablesJoin) applyRow(input int, k int32, slot statestore.Slot, out oper
 	key, partition := changes.Keys.Key(k), changes.Keys.Partition[k]
 	on, own := key[:columnar.KeyLen(key, j.onKinds)], partner{was: rows.Blob(slot, 0)}
 	_, own.is = changes.Rows(k)
-	j.out.Trace = j.traces.Get(int64(input), partition, key)
+	j.out.Trace, j.met = j.traces.Get(int64(input), partition, key), false
 	err := j.reader.Each(j.tables[1-input].At(0), partition, on, 0, func(key []byte, page *statestore.Table, s statestore.Slot) error {
 		other := partner{page.Blob(s, 0), page.Blob(s, 0)}
 		if n := others.Find(columnar.HashKey(key), key); n >= 0 && others.Changed(n) {
@@ -47,6 +57,9 @@ func (j *tablesJoin) applyRow(input int, k int32, slot statestore.Slot, out oper
 				return nil
 			}
 			_, other.is = others.Rows(n)
+		}
+		if input == 0 {
+			j.meet(own, other.is)
 		}
 		pair := bySide(input, own, other)
 		return j.emit(pair[0].was, pair[0].is, pair[1], out)

@@ -21,6 +21,7 @@ type matcher struct {
 
 	index      *table.Index // nil if on is the table's key
 	candidates *candidates  // nil if a row's only candidate is its match, and pairs are emitted
+	burst      burst        // grows only with an index
 }
 
 // joinedTable is the table's side of a join.
@@ -53,11 +54,17 @@ func (j *matcher) change(b *columnar.Batch, apply func(*columnar.Batch) error) e
 	return j.index.Apply(b, apply)
 }
 
-// join looks up each row in the table and emits the results.
-func (j *matcher) join(b *columnar.Batch, out operators.Output) error {
+// join looks up rows in the table and emits the results, until the burst is full. It returns how many
+// of the selected rows it has joined.
+func (j *matcher) join(b *columnar.Batch, out operators.Output) (int, error) {
 	if j.candidates != nil {
 		return j.joinCandidates(b, out)
 	}
+	return b.Len(), j.joinByKey(b, out)
+}
+
+// joinByKey is join for a matcher without candidates.
+func (j *matcher) joinByKey(b *columnar.Batch, out operators.Output) error {
 	if err := j.table.Locate(b); err != nil {
 		return err
 	}

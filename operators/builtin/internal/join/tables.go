@@ -2,6 +2,7 @@ package join
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 
@@ -18,7 +19,8 @@ import (
 // of a row share a prefix. Rows are stored whole, in encoded form.
 //
 // At the end of an epoch, each many-side row that changed, or whose match did, retracts its
-// old result and emits the new one. See applyBoth for two many sides.
+// old result and emits the new one. See applyBoth for two many sides, and burst for changes that
+// have too many results for one epoch.
 type tablesJoin struct {
 	verb.NoHooks
 	tablesShape
@@ -32,22 +34,26 @@ type tablesJoin struct {
 	rows    table.Encoded
 	traces  table.Traces // of this epoch, with the input as label
 
+	burst    burst
+	deferred [2]deferred // by input
+
 	unchecked *rowChanges // nil without a condition
 
-	out    table.Changes
-	into   [2][]*columnar.Buffer // of out, by input and column
-	own    [2][]*columnar.Buffer // of out, by input: those that only this input supplies
-	paired []*columnar.Buffer    // into of the single side, with scratch buffers for `on`
-	seen   slotSet               // many-side rows that have changed in this epoch
-	done   []bool                // by changed key of the single side: its results have been emitted
-	near   []statestore.Slot
-	under  statekey.Prefix
-	cursor statestore.Cursor
-	reader table.PrefixReader
-	probe  []byte
-	sel    []int32
-	slots  []statestore.Slot
-	ons    statekey.Builder
+	out     table.Changes
+	into    [2][]*columnar.Buffer // of out, by input and column
+	own     [2][]*columnar.Buffer // of out, by input: those that only this input supplies
+	paired  []*columnar.Buffer    // into of the single side, with scratch buffers for `on`
+	singles []statestore.Slot     // by changed key of the single side
+	met     bool                  // the change that is being applied has had a match
+	done    []bool                // by changed key of the single side: its results have been emitted
+	near    []statestore.Slot
+	under   statekey.Prefix
+	cursor  statestore.Cursor
+	reader  table.PrefixReader
+	probe   []byte
+	sel     []int32
+	slots   []statestore.Slot
+	ons     statekey.Builder
 }
 
 // A stored row consists of the length of its key's `on` prefix and the encoded row.
@@ -89,8 +95,11 @@ func (j *tablesJoin) Open(ctx *operators.Context) (err error) {
 		if j.tables[i], err = ctx.State.Paged(uint8(i), joinedLayout); err != nil {
 			return err
 		}
+		if err := j.deferred[i].open(ctx.State, i); err != nil {
+			return err
+		}
 	}
-	j.matches.view, j.matches.family = ctx.State, j.tables[j.many]
+	j.burst.view, j.matches.view, j.matches.family = ctx.State, ctx.State, j.tables[j.many]
 	return j.traces.Open(ctx.State)
 }
 
@@ -121,23 +130,54 @@ func (j *tablesJoin) FlushEpoch(out operators.Output) error {
 	for input := range j.changes {
 		defer j.traces.Drop(int64(input))
 		defer j.changes[input].Reset()
-	}
-	j.seen, j.done = j.seen[:0], append(j.done[:0], make([]bool, j.changes[1-j.many].Len())...)
-	j.matches.check()
-	if j.begin(false); j.bothMany {
-		if err := j.applyBoth(out); err != nil {
+		if err := j.resume(input); err != nil {
 			return err
 		}
-		return j.flush(out)
 	}
-	// The many side goes first, while the single side still has its old rows.
-	if err := j.eachChunk(j.many, j.applyMany, out); err != nil {
+	j.matches.check()
+	j.begin(false)
+	j.burst.bytes = 0
+	apply := j.applyManyToOne
+	if j.bothMany {
+		apply = j.applyBoth
+	}
+	if err := apply(out); err != nil {
 		return err
 	}
-	if err := j.eachChunk(1-j.many, j.applySingle, out); err != nil {
-		return err
+	return cmp.Or(j.flush(out), unfinished(j.deferred[0].left || j.deferred[1].left))
+}
+
+// applyManyToOne stores the changes of both sides and emits their results.
+//
+// The single side goes first, since the many side must know which of its changes are deferred. But it keeps its
+// old rows until the end. A full join multiplies nothing, and needs to know which single rows are left alone.
+func (j *tablesJoin) applyManyToOne(out operators.Output) error {
+	n, single := &j.changes[1-j.many], j.tables[1-j.many].At(0)
+	j.done, j.singles = append(j.done[:0], make([]bool, n.Len())...), slices.Grow(j.singles[:0], n.Len())[:n.Len()]
+	steps := [...]func() error{
+		func() error {
+			return j.untilFull(1-j.many, func(k int32, slot statestore.Slot) error { return j.emitSingle(k, slot, out) })
+		},
+		func() error {
+			return j.eachChunk(j.many, func(keys []int32, slots []statestore.Slot) error { return j.applyMany(keys, slots, out) })
+		},
 	}
-	return j.flush(out)
+	if j.full {
+		slices.Reverse(steps[:])
+	}
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	j.sel = n.AppendChanged(j.sel[:0])
+	for _, k := range j.sel {
+		_, row := n.Rows(k)
+		if err := store(single, j.singles[k], len(n.Keys.Key(k)), row); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // The number of keys that are looked up together. In memory their rows should fit the CPU's cache.
@@ -148,7 +188,7 @@ const (
 )
 
 // eachChunk upserts the changed keys of an input, some at a time, and calls apply with their slots.
-func (j *tablesJoin) eachChunk(input int, apply func(keys []int32, slots []statestore.Slot, out operators.Output) error, out operators.Output) error {
+func (j *tablesJoin) eachChunk(input int, apply func(keys []int32, slots []statestore.Slot) error) error {
 	n, size := &j.changes[input], chunkKeys
 	if j.tables[0].At(0).Partial() || j.tables[1].At(0).Partial() {
 		size = diskChunkKeys
@@ -163,7 +203,7 @@ func (j *tablesJoin) eachChunk(input int, apply func(keys []int32, slots []state
 		if err := j.tables[input].At(0).Upsert((*statestore.Keys)(&n.Keys), j.sel, j.slots); err != nil {
 			return err
 		}
-		if err := apply(j.sel, j.slots, out); err != nil {
+		if err := apply(j.sel, j.slots); err != nil {
 			return err
 		}
 	}
@@ -202,7 +242,7 @@ func (j *tablesJoin) applyMany(keys []int32, slots []statestore.Slot, out operat
 		if err := j.emit(before, after, p, out); err != nil {
 			return err
 		}
-		switch j.seen.add(s); {
+		switch {
 		case before == nil && after != nil:
 			j.matches.add(many, s, on)
 		case before != nil && after == nil:
@@ -215,43 +255,50 @@ func (j *tablesJoin) applyMany(keys []int32, slots []statestore.Slot, out operat
 	return nil
 }
 
-// applySingle stores changes of the single side, and emits the results of the many-side rows that
-// have not changed themselves.
-func (j *tablesJoin) applySingle(keys []int32, slots []statestore.Slot, out operators.Output) error {
-	single, n := j.tables[1-j.many].At(0), &j.changes[1-j.many]
-	for i, k := range keys {
-		on, p := n.Keys.Key(k), partner{was: single.Blob(slots[i], 0)}
-		_, p.is = n.Rows(k)
-		j.out.Trace = j.traces.Get(int64(1-j.many), n.Keys.Partition[k], on)
-		if !j.done[k] {
-			if err := j.emitMatches(n.Keys.Partition[k], on, p, out); err != nil {
-				return err
-			}
+// emitSingle emits what a change of the single side does to the many-side rows that have not changed themselves.
+func (j *tablesJoin) emitSingle(k int32, slot statestore.Slot, out operators.Output) error {
+	if j.singles[k] = slot; j.done[k] {
+		return nil
+	}
+	n, many := &j.changes[1-j.many], j.tables[j.many].At(0)
+	on, p := n.Keys.Key(k), partner{was: j.tables[1-j.many].At(0).Blob(slot, 0)}
+	_, p.is = n.Rows(k)
+	j.out.Trace, j.met = j.traces.Get(int64(1-j.many), n.Keys.Partition[k], on), false
+	if err := j.emitMatches(many, n.Keys.Partition[k], on, p, out); err != nil || j.met {
+		return err
+	}
+	return j.emit(nil, nil, p, out)
+}
+
+// emitMatches calls emitPage for the rows of the many side that have some `on` values. Those on disk stay
+// where they are, so there can be any number of them.
+func (j *tablesJoin) emitMatches(many *statestore.Table, partition int32, on []byte, p partner, out operators.Output) (err error) {
+	if !many.Partial() {
+		if j.near, err = j.matches.find(j.near[:0], many, on); err != nil {
+			return err
 		}
-		if err := store(single, slots[i], len(on), p.is); err != nil {
+		return j.emitPage(many, j.near, p, out)
+	}
+	c := &j.cursor
+	for c.Open(many, j.under.Of(partition, on, 0)); c.Next(); {
+		if err := j.emitPage(c.Page, c.Slots, p, out); err != nil {
 			return err
 		}
 	}
-	return nil
+	return c.Err()
 }
 
-// emitMatches emits what a change of a single-side row does to unchanged rows of the many side.
-func (j *tablesJoin) emitMatches(partition int32, on []byte, p partner, out operators.Output) (err error) {
-	many := j.tables[j.many].At(0)
-	if many.Partial() {
-		return j.emitStoredMatches(many, j.under.Of(partition, on, 0), p, out)
-	}
-	if j.near, err = j.matches.find(j.near[:0], many, on); err != nil {
-		return err
-	}
-	if len(j.near) == 0 {
-		return j.emit(nil, nil, p, out)
-	}
-	for _, s := range j.near {
-		if j.seen.has(s) {
-			continue
+// emitPage emits the results of a changed partner with the unchanged rows in some slots.
+func (j *tablesJoin) emitPage(page *statestore.Table, slots []statestore.Slot, p partner, out operators.Output) error {
+	changes := &j.changes[j.many]
+	for _, s := range slots {
+		row := page.Blob(s, 0)
+		j.meet(p, row)
+		if changes.Len() > 0 {
+			if j.probe = page.Key(j.probe[:0], s); changed(changes, j.probe) {
+				continue
+			}
 		}
-		row := many.Blob(s, 0)
 		if err := j.emit(row, row, p, out); err != nil {
 			return err
 		}
@@ -259,26 +306,12 @@ func (j *tablesJoin) emitMatches(partition int32, on []byte, p partner, out oper
 	return nil
 }
 
-// emitStoredMatches is emitMatches for a many side that is partly on disk. The matches are those in
-// a span, and stay where they are, so there can be any number of them.
-func (j *tablesJoin) emitStoredMatches(many *statestore.Table, span statestore.Span, p partner, out operators.Output) error {
-	c, changes, matched := &j.cursor, &j.changes[j.many], false
-	for c.Open(many, span); c.Next(); {
-		for _, s := range c.Slots {
-			j.probe, matched = c.Page.Key(j.probe[:0], s), true
-			if k := changes.Find(columnar.HashKey(j.probe), j.probe); k >= 0 && changes.Changed(k) {
-				continue
-			}
-			row := c.Page.Blob(s, 0)
-			if err := j.emit(row, row, p, out); err != nil {
-				return err
-			}
-		}
+// meet counts the results of a changed row with one of its matches.
+func (j *tablesJoin) meet(p partner, match []byte) {
+	if j.met {
+		j.burst.add(len(p.was) + len(p.is) + 2*len(match))
 	}
-	if c.Err() != nil || matched {
-		return c.Err()
-	}
-	return j.emit(nil, nil, p, out)
+	j.met = true
 }
 
 // store sets the word and the row in an upserted slot, or removes it if the row is nil.
@@ -344,18 +377,4 @@ func (j *tablesJoin) unmatched(input int, row []byte) error {
 		c.AppendNull()
 	}
 	return columnar.DecodeKey(row, j.into[input])
-}
-
-// slotSet is a set of a table's slots.
-type slotSet []uint64
-
-func (s slotSet) has(at statestore.Slot) bool {
-	return int(at/64) < len(s) && s[at/64]&(1<<(at%64)) != 0
-}
-
-func (s *slotSet) add(at statestore.Slot) {
-	for int(at/64) >= len(*s) {
-		*s = append(*s, 0)
-	}
-	(*s)[at/64] |= 1 << (at % 64)
 }

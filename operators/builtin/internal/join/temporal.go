@@ -1,6 +1,7 @@
 package join
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/millrace/millrace/operators"
@@ -37,7 +38,7 @@ func (j *temporalJoin) Open(ctx *operators.Context) (err error) {
 	if ctx.State == nil {
 		return errors.New("join: opened without state")
 	}
-	j.view = ctx.State
+	j.view, j.burst.view = ctx.State, ctx.State
 	if err := j.versions.Open(ctx.State); err != nil {
 		return err
 	}
@@ -69,7 +70,7 @@ func (j *temporalJoin) Process(input int, b *columnar.Batch, out operators.Outpu
 		return j.change(b, func(b *columnar.Batch) error { return j.versions.Apply(b, out) })
 	}
 	if j.known == columnar.MaxTime {
-		return j.join(b, out)
+		return j.joinNow(b, out)
 	}
 	j.now, j.wait = j.now[:0], j.wait[:0]
 	for i := range b.Selected() {
@@ -80,7 +81,7 @@ func (j *temporalJoin) Process(input int, b *columnar.Batch, out operators.Outpu
 		}
 	}
 	if len(j.now) > 0 {
-		if err := j.join(b.Select(j.now), out); err != nil {
+		if err := j.joinNow(b.Select(j.now), out); err != nil {
 			return err
 		}
 	}
@@ -88,6 +89,15 @@ func (j *temporalJoin) Process(input int, b *columnar.Batch, out operators.Outpu
 		return nil
 	}
 	return j.rows.Add(b.Select(j.wait))
+}
+
+// joinNow joins rows that need not wait for the table. Those that the burst has no room for wait all the same.
+func (j *temporalJoin) joinNow(b *columnar.Batch, out operators.Output) error {
+	n, err := j.join(b, out)
+	if err != nil || n == b.Len() {
+		return err
+	}
+	return j.rows.AddDue(rowsFrom(b, n))
 }
 
 func (j *temporalJoin) releasedBefore(partition int32) int64 {
@@ -103,20 +113,41 @@ func (j *temporalJoin) Truncate(at int64) error { return j.versions.Truncate(at)
 // TableWatermark implements operators.TableWatcher.
 func (j *temporalJoin) TableWatermark(t int64, out operators.Output) error {
 	j.known = max(j.known, t)
-	return j.rows.Release(t, func(b *columnar.Batch) error { return j.join(b, out) })
+	return j.release(t, out)
 }
 
-func (j *temporalJoin) Watermark(t int64, _ operators.Output) error { return j.versions.Advance(t) }
+func (j *temporalJoin) release(t int64, out operators.Output) error {
+	return j.rows.ReleaseWhile(t, func(b *columnar.Batch) (int, error) { return j.join(b, out) })
+}
+
+// continueBurst joins the rows that wait only because a burst was full.
+func (j *temporalJoin) continueBurst(out operators.Output) error {
+	if j.index == nil {
+		return nil
+	}
+	return j.release(j.known, out)
+}
+
+func (j *temporalJoin) Watermark(t int64, out operators.Output) error {
+	if err := j.continueBurst(out); err != nil {
+		return err
+	}
+	return j.versions.Advance(t)
+}
 
 // FlushEpoch implements operators.EpochFlusher.
-func (j *temporalJoin) FlushEpoch(operators.Output) error {
+func (j *temporalJoin) FlushEpoch(out operators.Output) error {
+	left := j.continueBurst(out)
+	if j.burst.bytes = 0; left != nil && !errors.Is(left, operators.ErrUnfinished) {
+		return left
+	}
 	if j.known > j.saved && j.known != columnar.MaxTime {
 		j.saved = j.known
 		if err := j.saveProgress(); err != nil {
 			return err
 		}
 	}
-	return errors.Join(j.withIndex((*table.Index).Flush), j.rows.Flush())
+	return cmp.Or(j.withIndex((*table.Index).Flush), j.rows.Flush(), left)
 }
 
 // saveProgress persists the time up to which rows have been released.

@@ -41,11 +41,7 @@ func (n *NetChanges) Add(b *columnar.Batch, keys, rows *columnar.Keys) {
 		hash, key := keys.Hash[i], keys.Key(i)
 		entry := n.probe(hash, key)
 		if *entry == 0 {
-			k := &n.Keys
-			k.Data = append(k.Data, key...)
-			k.Off, k.Hash, k.Partition = append(k.Off, int32(len(k.Data))), append(k.Hash, hash), append(k.Partition, b.Keys.Partition[i])
-			n.newest = append(n.newest, 0)
-			*entry = hash<<32 | uint64(len(n.newest))
+			*entry = n.addKey(b.Keys.Partition[i], hash, key)
 		}
 		delta := int32(1)
 		if b.Back != nil && b.Back[i] {
@@ -53,6 +49,29 @@ func (n *NetChanges) Add(b *columnar.Batch, keys, rows *columnar.Keys) {
 		}
 		n.count(int32(*entry)-1, rows.Key(i), delta)
 	}
+}
+
+// Put records that a key without a change gets a row, or is deleted if that is nil.
+func (n *NetChanges) Put(partition int32, key, row []byte) {
+	n.reserve(1, len(key), len(row))
+	hash, delta := columnar.HashKey(key), int32(1)
+	entry := n.probe(hash, key)
+	if *entry == 0 {
+		*entry = n.addKey(partition, hash, key)
+	}
+	if row == nil {
+		delta = -1
+	}
+	n.count(int32(*entry)-1, row, delta)
+}
+
+// addKey appends a key, and returns its entry.
+func (n *NetChanges) addKey(partition int32, hash uint64, key []byte) uint64 {
+	k := &n.Keys
+	k.Data = append(k.Data, key...)
+	k.Off, k.Hash, k.Partition = append(k.Off, int32(len(k.Data))), append(k.Hash, hash), append(k.Partition, partition)
+	n.newest = append(n.newest, 0)
+	return hash<<32 | uint64(len(n.newest))
 }
 
 // reserve makes room for more changes, whose keys and rows have the given sizes.
@@ -124,6 +143,19 @@ func (n *NetChanges) Find(hash uint64, key []byte) int32 {
 
 // Changed reports whether any change of key k remains.
 func (n *NetChanges) Changed(k int32) bool { return n.newest[k] > 0 }
+
+// AppendChanged appends the keys of which a change remains.
+func (n *NetChanges) AppendChanged(keys []int32) []int32 {
+	for k := range int32(n.Len()) {
+		if n.Changed(k) {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+// Forget removes the changes of key k.
+func (n *NetChanges) Forget(k int32) { n.newest[k] = 0 }
 
 // Rows returns the row that key k retracts and the row that it inserts. Either can be nil.
 func (n *NetChanges) Rows(k int32) (old, now []byte) {

@@ -82,6 +82,19 @@ func (g *Traces) replace(b *columnar.Batch, row int32) error {
 	return t.SetBlob(g.slots[0], 0, context)
 }
 
+// Put offers a context, which may be nil, for one key of a table.
+func (g *Traces) Put(label int64, partition int32, key, context []byte) error {
+	if context == nil || g.tables == nil {
+		return nil
+	}
+	t := g.tables.At(label)
+	slot, err := g.found.UpsertOne(t, partition, key)
+	if err != nil {
+		return err
+	}
+	return offerTrace(t, slot, columnar.OrderedInt64(0), context)
+}
+
 // Get returns the context of a key, or nil. It is valid until the next write. If a read from disk fails,
 // the store fails the epoch.
 func (g *Traces) Get(label int64, partition int32, key []byte) []byte {

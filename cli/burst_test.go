@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// TestBurstsCommitInSteps: when all prices changed, the operator behind a join had to hold every result until
+// the epoch ended, and the run stopped with "state memory is used up", although no row had many partners.
+func TestBurstsCommitInSteps(t *testing.T) {
+	const keys, partners = 100, 10
+	const pipeline = `pipeline: shop
+options: {state_memory: 4MiB, state_partitions: 2}
+sources:
+  orders: {file: DIR/orders.jsonl, format: debezium, schema: {id: int64, product: int64, note: string}, table: {key: id}}
+  products: {file: DIR/products.jsonl, format: debezium, schema: {sku: int64, price: int64}, table: {key: sku}}
+operators:
+  priced: {from: {left: orders, right: products}, join: {on: {left: product, right: sku}, prefix: p_}}
+  again: {from: priced, table: {key: id}}
+  total: {from: again, aggregate: {compute: {revenue: sum(p_price), longest: max(len(note))}}}
+sinks:
+  out: {from: total, file: DIR/out.csv, format: {csv: {header: false}}}
+`
+	t.Parallel()
+	j := editedJob{changingJob{t, t.TempDir(), pipeline}}
+	var orders, products []string
+	for i := range keys * partners {
+		orders = append(orders, fmt.Sprintf(`{"op":"c","after":{"id":%d,"product":%d,"note":"%s"}}`, i, i%keys, strings.Repeat("x", 50_000)))
+	}
+	j.write("orders.jsonl", orders...)
+	for price := 1; price <= 2; price++ {
+		for i := range keys {
+			products = append(products, fmt.Sprintf(`{"op":"u","after":{"sku":%d,"price":%d}}`, i, price))
+		}
+		j.write("products.jsonl", products...)
+		j.do("run", "").want(t, exitOK)
+		j.wantLast("out.csv", fmt.Sprintf("set,%d,50000", price*keys*partners))
+	}
+}

@@ -1,0 +1,233 @@
+package join
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/builtin/internal/table"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/statekey"
+	"github.com/millrace/millrace/statestore"
+)
+
+// One change can have thousands of results, and one epoch can bring thousands of changes. The operators behind
+// the join would have to hold all those results until the epoch commits. So a join stops between two changes when
+// its burst is full, leaves the others in state, and returns operators.ErrUnfinished.
+
+// burst measures what a join has multiplied in the open epoch. The first result of each change does not count:
+// the epoch has had room for the change itself.
+type burst struct {
+	view  *statestore.View
+	bytes int
+}
+
+// resultOverhead is about what a result takes in another operator besides its values.
+const resultOverhead = 64
+
+func (b *burst) add(resultBytes int) { b.bytes += resultBytes + resultOverhead }
+func (b *burst) full() bool          { return b.view.OutputFull(b.bytes) }
+
+// errBurstFull ends a loop over changes.
+var errBurstFull = errors.New("the burst is full")
+
+// deferred holds the changes of one table that a join has not applied yet. Its results are always
+// the join of the rows that it has applied.
+type deferred struct {
+	view   *statestore.View
+	tables *statestore.Tables
+	left   bool // some remain after this epoch
+	// applied is the number of changes that the last epoch had room for. The next one takes twice as many
+	// out of state, since it must put back those that do not fit.
+	applied int
+
+	keys   statekey.Builder
+	key    []byte
+	slots  []statestore.Slot
+	cursor statestore.Cursor
+}
+
+// deferredChange is a key with its new row, which is nil for a delete, or with a change of its count.
+type deferredChange struct {
+	partition       int32
+	key, row, trace []byte
+	delta           uint64
+}
+
+// deferredSpace is the state space of the first input's deferred changes.
+const deferredSpace = 2
+
+// leastResumed is how many changes an epoch takes out of state at least.
+const leastResumed = 16
+
+func (d *deferred) open(v *statestore.View, input int) (err error) {
+	d.view = v
+	d.tables, err = v.Paged(deferredSpace+uint8(input), statestore.Layout{Words: 3, Blobs: 2})
+	return err
+}
+
+func (d *deferred) any() bool { return d.tables.Lookup(0) != nil }
+
+// put stores a change of a key that has none in state.
+func (d *deferred) put(c deferredChange) error {
+	t := d.tables.At(0)
+	slot, err := d.keys.UpsertOne(t, c.partition, c.key)
+	if err != nil {
+		return err
+	}
+	t.Words()[slot], d.left = c.delta, true
+	return errors.Join(t.SetBlob(slot, 0, c.row), t.SetBlob(slot, 1, c.trace))
+}
+
+// take removes the changes of some keys, and calls fn with the index in sel and the delta of each.
+func (d *deferred) take(keys *statestore.Keys, sel []int32, fn func(i int, delta uint64)) error {
+	t := d.tables.At(0)
+	d.slots = slices.Grow(d.slots[:0], len(sel))[:len(sel)]
+	err := t.Fetch(keys, sel, d.slots)
+	for i := 0; i < len(sel) && err == nil; i++ {
+		if slot := d.slots[i]; slot != 0 {
+			fn(i, t.Words()[slot])
+			err = t.Remove(slot)
+		}
+	}
+	return err
+}
+
+// resume removes the changes for one epoch, and calls fn with each. A change is valid during the call.
+func (d *deferred) resume(fn func(deferredChange) error) error {
+	t, c, taken := d.tables.At(0), &d.cursor, 0
+	d.left = false
+	for c.Open(t, statestore.Span{Partition: statestore.AllPartitions, Limit: max(leastResumed, 2*d.applied)}); !d.view.OutputFull(taken) && c.Next(); {
+		d.slots = slices.Grow(d.slots[:0], len(c.Slots))[:len(c.Slots)]
+		if err := t.UpsertFrom(c.Page, c.Slots, d.slots); err != nil {
+			return err
+		}
+		for i, s := range c.Slots {
+			d.key = c.Page.Key(d.key[:0], s)
+			err := fn(deferredChange{c.Page.Partition(s), d.key, c.Page.Blob(s, 0), c.Page.Blob(s, 1), c.Page.Words()[s]})
+			if err = errors.Join(err, t.Remove(d.slots[i])); err != nil {
+				return err
+			}
+		}
+		taken, d.left = taken+c.Bytes(), !c.Last()
+	}
+	if !d.left && c.Err() == nil {
+		d.tables.Drop(0)
+	}
+	return c.Err()
+}
+
+// resume adds deferred changes of an input to the epoch's. A newer change of a key replaces its deferred one.
+func (j *tablesJoin) resume(input int) error {
+	d, n := &j.deferred[input], &j.changes[input]
+	if !d.any() {
+		return nil
+	}
+	j.sel = n.AppendChanged(j.sel[:0])
+	if err := d.take((*statestore.Keys)(&n.Keys), j.sel, func(int, uint64) {}); err != nil {
+		return err
+	}
+	return d.resume(func(c deferredChange) error {
+		n.Put(c.partition, c.key, c.row)
+		return j.traces.Put(int64(input), c.partition, c.key, c.trace)
+	})
+}
+
+// untilFull upserts the changed keys of an input and calls apply with each, until the burst is full. It
+// defers the others, which then count as unchanged.
+func (j *tablesJoin) untilFull(input int, apply func(k int32, slot statestore.Slot) error) error {
+	d, n, rows := &j.deferred[input], &j.changes[input], j.tables[input].At(0)
+	from := int32(n.Len())
+	d.applied = 0
+	err := j.eachChunk(input, func(keys []int32, slots []statestore.Slot) error {
+		for i, k := range keys {
+			if j.burst.full() {
+				from = k
+				return cmp.Or(removeEmpty(rows, slots[i:]), errBurstFull)
+			}
+			if err := apply(k, slots[i]); err != nil {
+				return err
+			}
+			d.applied++
+		}
+		return nil
+	})
+	if !errors.Is(err, errBurstFull) {
+		return err
+	}
+	for k := from; k < int32(n.Len()); k++ {
+		if !n.Changed(k) {
+			continue
+		}
+		c := deferredChange{partition: n.Keys.Partition[k], key: n.Keys.Key(k)}
+		_, c.row = n.Rows(k)
+		c.trace = j.traces.Get(int64(input), c.partition, c.key)
+		if err := d.put(c); err != nil {
+			return err
+		}
+		n.Forget(k)
+	}
+	return nil
+}
+
+// removeEmpty removes the keys that were upserted for a row that they have not got.
+func removeEmpty(t *statestore.Table, slots []statestore.Slot) error {
+	for _, s := range slots {
+		if t.Blob(s, 0) == nil {
+			if err := t.Remove(s); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// changed reports whether a key has a change.
+func changed(n *table.NetChanges, key []byte) bool {
+	if n.Len() == 0 {
+		return false
+	}
+	k := n.Find(columnar.HashKey(key), key)
+	return k >= 0 && n.Changed(k)
+}
+
+// resume adds deferred changes of counts to the right table: all those of elements that have changed again, whose
+// counts could otherwise be negative, and some others.
+func (j *existenceJoin) resume(operators.Output) error {
+	if !j.deferred.any() {
+		return nil
+	}
+	right := j.right.At(0)
+	_, j.changed = right.Changed(j.changed[:0])
+	j.elements.Reset()
+	for _, c := range j.changed {
+		j.key = right.Key(j.key[:0], c.Is)
+		j.elements.Add(right.Partition(c.Is), j.key, nil)
+	}
+	keys, all, _ := j.elements.Args()
+	if err := j.deferred.take(keys, all, func(i int, delta uint64) { right.Words()[j.changed[i].Is] += delta }); err != nil {
+		return err
+	}
+	return j.deferred.resume(func(c deferredChange) error {
+		slot, err := j.elements.UpsertOne(right, c.partition, c.key)
+		if err != nil {
+			return err
+		}
+		right.Words()[slot] += c.delta
+		return j.traces.Put(1, c.partition, c.key[:columnar.KeyLen(c.key, j.onKinds)], c.trace)
+	})
+}
+
+// unfinished returns operators.ErrUnfinished if any changes are left.
+func unfinished(left bool) error {
+	if left {
+		return operators.ErrUnfinished
+	}
+	return nil
+}
+
+// rowsFrom returns the selected rows of a batch without the first n.
+func rowsFrom(b *columnar.Batch, n int) *columnar.Batch {
+	return b.Select(slices.Collect(b.Selected())[n:])
+}

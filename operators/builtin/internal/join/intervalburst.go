@@ -1,0 +1,89 @@
+package join
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/internal/held"
+)
+
+// An interval join stores and matches many rows at once, so it cannot stop between any two of them. It takes a
+// batch in pieces instead. They begin small in each epoch, and grow while they multiply little. Once the burst
+// is full, rows wait in a backlog, which no watermark passes.
+
+const (
+	backlogSpace = 2 // and the next, by input
+
+	firstPiece  = 16 // rows
+	pieceGrowth = 4
+	// pieceBurstBytes is what a piece may add to the burst if the next one is to be larger.
+	pieceBurstBytes = 256 << 10
+)
+
+func (j *join) Process(input int, b *columnar.Batch, out operators.Output) error {
+	s := &j.sides[input]
+	b = s.pruner.Prune(b)
+	n, err := j.addPieces(input, b, out)
+	if err != nil || n == b.Len() {
+		return err
+	}
+	return s.backlog.Add(rowsFrom(b, n))
+}
+
+// addPieces adds pruned rows until the burst is full, and returns their number.
+func (j *join) addPieces(input int, b *columnar.Batch, out operators.Output) (n int, err error) {
+	s := &j.sides[input]
+	for n < b.Len() && !j.burst.full() && err == nil {
+		piece, before := b, j.burst.bytes
+		if n > 0 || s.piece < b.Len() {
+			j.sel = slices.AppendSeq(j.sel[:0], b.Selected())
+			piece = b.Select(j.sel[n:min(n+s.piece, len(j.sel))])
+		}
+		j.uncounted = piece.Len()
+		n, err = n+piece.Len(), j.add(input, piece, out)
+		if j.burst.bytes-before > pieceBurstBytes {
+			s.piece = max(1, piece.Len()/pieceGrowth)
+		} else {
+			s.piece = max(s.piece, piece.Len()*pieceGrowth)
+		}
+	}
+	return n, err
+}
+
+// measure adds pairs to the burst, except as many as the piece has rows. The first stands for the size of all.
+func (j *join) measure(panes [2]*held.Pane, rows [2][]int32) {
+	more := len(rows[0]) - j.uncounted
+	if j.uncounted = max(0, -more); more > 0 {
+		j.burst.bytes += more * (paneBytes(panes[0], rows[0][:1]) + paneBytes(panes[1], rows[1][:1]) + resultOverhead)
+	}
+}
+
+// drainBacklog adds the rows that wait, or returns operators.ErrUnfinished.
+func (j *join) drainBacklog(out operators.Output) error {
+	for input := range j.sides {
+		if err := j.sides[input].backlog.DrainWhile(func(b *columnar.Batch) (int, error) { return j.addPieces(input, b, out) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// FlushEpoch implements operators.EpochFlusher.
+func (j *join) FlushEpoch(out operators.Output) error {
+	left := j.drainBacklog(out)
+	if left != nil && !errors.Is(left, operators.ErrUnfinished) {
+		return left
+	}
+	j.burst.bytes = 0
+	for i := range j.sides {
+		s := &j.sides[i]
+		s.piece = min(s.piece, firstPiece)
+		if err := cmp.Or(s.rows.Flush(), s.backlog.Flush()); err != nil {
+			return err
+		}
+	}
+	return left
+}
