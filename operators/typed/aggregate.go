@@ -125,7 +125,7 @@ func (f *aggregate[In, Acc, Out]) plan(args []columnar.Type) (*aggfunc.Plan, err
 // lack the earlier rows, and the result would be wrong without a sign.
 func (f *aggregate[In, Acc, Out]) layout() string {
 	if order := fieldOrder(reflect.TypeFor[Acc]()); f.state.Flat() && order != "" {
-		return f.state.Layout() + "; in the order " + order
+		return f.state.Layout() + aggfunc.FieldOrderMark + order
 	}
 	return f.state.Layout()
 }

@@ -48,6 +48,7 @@ func init() {
 		}.Register("own_sum", "Adds\nnumbers."),
 		summing(same[int64], func(acc *[40]int64) *int64 { return &acc[39] }).Register("wide_sum", "-"),
 		summing(term.value, same[*int64]).Register("own_terms", "-"),
+		summing(same[int64], func(acc *struct{ Sum, N int64 }) *int64 { return &acc.Sum }).Register("ordered_sum", "-"),
 		fragile.Register("fragile", "-"),
 		Agg[int64, map[int64]int, int64]{
 			Add: func(acc *map[int64]int, v int64) {
@@ -263,6 +264,18 @@ func layoutOfAcc[Acc any](t *testing.T) string {
 		t.Fatal(err)
 	}
 	return f.layout()
+}
+
+// Reordered fields were refused with two long layouts, and the user had to find the difference.
+func TestReorderedAccIsNamed(t *testing.T) {
+	plan := computing(t, nil, "count()", "ordered_sum(a)").Plan(t)
+	err := plan.ReadsLayout(strings.Replace(plan.StateLayout, "Sum N", "N Sum", 1))
+	if !strings.Contains(fmt.Sprint(err), "reordered from {N Sum} to {Sum N}") {
+		t.Errorf("got %v", err)
+	}
+	if err := plan.ReadsLayout(computing(t, nil, "count()").Plan(t).StateLayout); !strings.Contains(fmt.Sprint(err), "its state has layout") {
+		t.Errorf("another change: %v", err)
+	}
 }
 
 func TestEveryChangeOfAccChangesTheLayout(t *testing.T) {

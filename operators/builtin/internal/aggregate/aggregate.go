@@ -59,7 +59,7 @@ var aggregateSpec = &operators.Spec{
     window: {tumbling: 1m, lateness: 10s}
     compute: {clicks: count(), spend: sum(spend)}
 `,
-	Plan: planAggregate,
+	Plan: planNamingChanges,
 }
 
 func init() { aggfunc.Registered = func() { aggregateSpec.Doc = withFunctions(aggregateDoc) } }
