@@ -161,7 +161,7 @@ type Plan struct {
 	// replaced by StateLayout, although the values are as they were.
 	ReadsLayout func(stored string) error
 	// Holds is set if the operator buffers rows whose columns StateLayout does not name. It returns a new
-	// HeldRows for an instance whose context has that Wanted.
+	// HeldRows for the given Context.Wanted, which has an element for each input.
 	Holds func(wanted [][]string) HeldRows
 
 	// KeepsEventTime declares that output rows keep the event time of an input row (filter,

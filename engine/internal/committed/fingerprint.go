@@ -78,7 +78,7 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 			f.Expressions[as] = cmp.Or(was.Expressions[as], OwnExpressions(c.plan, n))
 		}
 		if n.Op.Holds != nil {
-			f.Held[as] = digest(func(w io.Writer) { io.WriteString(w, n.Op.Holds(n.Needs).Columns()) })
+			f.Held[as] = digest(func(w io.Writer) { io.WriteString(w, HeldRows(n).Columns()) })
 		}
 		if plan.EmitsChanges(n) {
 			f.Operators[as] = digest(func(w io.Writer) { c.describePath(w, plan.PathTo(n.Inputs[0][0])) })
@@ -99,6 +99,13 @@ func (c *Epoch) presentFingerprints(log *Recorded) *Fingerprints {
 		}
 	}
 	return f
+}
+
+// HeldRows returns a new operators.HeldRows of an operator that buffers rows.
+func HeldRows(n *dsl.Node) operators.HeldRows {
+	wanted := make([][]string, len(n.Inputs)) // all columns, in a graph that was not pruned
+	copy(wanted, n.Needs)
+	return n.Op.Holds(wanted)
 }
 
 // tableTopicIDs returns the hex ID of each topic that a table is written to, where the cluster tells it.

@@ -5,6 +5,7 @@ import (
 	"maps"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/statestore"
 )
@@ -29,7 +30,7 @@ func (p *planner) newHeldAudits() heldAudits {
 	for _, f := range p.plan.Stages {
 		n, as := f.Head, p.last.StableName(f.Head)
 		if was := p.Recorded.Epoch.Fingerprints; n.Op.Holds != nil && (was == nil || was.Held[as] != p.last.Fingerprints.Held[as]) {
-			audits[as] = &heldAudit{HeldRows: n.Op.Holds(n.Needs), node: n}
+			audits[as] = &heldAudit{HeldRows: committed.HeldRows(n), node: n}
 		}
 	}
 	return audits
