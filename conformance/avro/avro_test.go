@@ -112,8 +112,8 @@ func TestConfluentsSerializers(t *testing.T) {
 		}
 	}
 	copies(copyOrders, copiedOrders)
-	edited := strings.Replace(copyOrders, "upper(tier)", "upper(tier), zip: to.zip", 1)
-	copies(edited, strings.ReplaceAll(copiedOrders, `null}}`, `null},"zip":null}`))
+	edited := strings.Replace(copyOrders, "upper(tier)", "upper(tier), zip: to.zip, city: to.city", 1)
+	copies(edited, strings.ReplaceAll(copiedOrders, `null}}`, `null},"zip":null,"city":"Köln"}`))
 
 	created := n.Run(t, rig.Must(t, "create", "orders", "--out", "-", "--brokers", n.Brokers))
 	awaitOutput(t, created, "running")
@@ -123,7 +123,7 @@ func TestConfluentsSerializers(t *testing.T) {
 
 	for problem, pipeline := range map[string]string{
 		"column emial cannot be read":         strings.NewReplacer("pipeline: copy", "pipeline: typo", "email: string", "email: string, emial: string|null").Replace(edited),
-		"field city":                          strings.Replace(edited, "zip: to.zip", "zip: to.zip, city: to.city", 1),
+		"field city":                          strings.Replace(edited, "city: to.city", "city: len(to.city)", 1),
 		"would move keys to other partitions": strings.NewReplacer("pipeline: copy", "pipeline: other", "from: orders, set", "from: counts, set", "operators:", "operators:\n  counts: {from: orders, table: {key: email}}").Replace(edited),
 	} {
 		stdout, stderr, err := rig.Millrace(t, "lint", "--connect", rig.WriteFile(t, "pipeline.yaml", pipeline), "--brokers", n.Brokers)

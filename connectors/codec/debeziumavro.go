@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,4 +83,9 @@ func (f *convertedFeed) DecodeRecord(key, value []byte) error {
 func (f *convertedFeed) Decode(value []byte) error { return f.DecodeRecord(nil, value) }
 
 // Warning implements Warner.
-func (f *convertedFeed) Warning() string { return Warning(f.ChangeDecoder) }
+func (f *convertedFeed) Warning() string {
+	if w, ok := f.values.(Warner); ok {
+		return cmp.Or(w.Warning(), Warning(f.ChangeDecoder))
+	}
+	return Warning(f.ChangeDecoder)
+}

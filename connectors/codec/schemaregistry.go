@@ -116,6 +116,16 @@ type Translator interface {
 	Columns(sample []byte) (*columnar.Schema, error)
 }
 
+// TypeColumn is the member that holds the full name of an Avro record or a Protobuf message, unless that has
+// such a field.
+const TypeColumn = "__type"
+
+// TypeNamer is a Translator whose payloads have named types.
+type TypeNamer interface {
+	// TypeName returns the TypeColumn of a payload's row, or "" if it has none.
+	TypeName(payload []byte) string
+}
+
 // Language is a type of registered schema.
 type Language struct {
 	Type          string // as in Schema.Type

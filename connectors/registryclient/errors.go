@@ -85,7 +85,7 @@ func refusal(what string, e *sr.ResponseError) error {
 	case status == http.StatusForbidden:
 		fix = "ask the registry's administrator for the right"
 	case status == http.StatusConflict:
-		fix = `make the schema compatible (a new column must be nullable), use another subject, or lower the subject's level: PUT /config/SUBJECT with {"compatibility": "NONE"}`
+		fix = `make the schema compatible, use another subject, or lower the subject's level: PUT /config/SUBJECT with {"compatibility": "NONE"}`
 	case e.ErrorCode == sr.ErrOperationNotPermitted.Code:
 		fix = "have the registry's administrator allow writes, or use a version that is registered"
 	case e.ErrorCode == sr.ErrInvalidSchema.Code || e.ErrorCode == sr.ErrSchemaTooLarge.Code:

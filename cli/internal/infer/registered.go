@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/framed"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -27,7 +29,8 @@ func Framed(records []Record) bool {
 }
 
 // Registered returns the source of a topic whose records are Framed, or which has none but a subject. The
-// newest record decides the columns; those that an older one lacks can be null. A topic that is compacted or
+// newest schema decides the columns; those that an older one lacks can be null. Records of several types get
+// the columns of each, and one that names the type. A topic that is compacted or
 // has tombstones is a table, if its keys are registered too.
 func Registered(ctx context.Context, registry codec.Registry, topic string, records []Record, whole, compacted bool) (*Source, error) {
 	s := &Source{Topic: topic, Whole: whole && len(records) <= declaredRows}
@@ -46,64 +49,117 @@ func Registered(ctx context.Context, registry codec.Registry, topic string, reco
 	return s, s.checkDeclared(s.passOverRecords(ctx, env, records))
 }
 
-func (s *Source) declareRegistered(ctx context.Context, env codec.Env, records []Record) error {
-	var newest *codec.Schema
-	seen := map[codec.SchemaID]bool{}
-	for _, r := range slices.Backward(records) {
-		id, tail, payload, err := codec.Unframe(r.Value, r.ValueSchema)
-		if err != nil || seen[id] || len(seen) == maxSchemas {
-			continue // the check counts it
-		}
-		seen[id] = true
-		registered, err := env.Registry.Schema(ctx, id)
-		if errors.Is(err, codec.ErrNoSchema) {
-			continue
-		} else if err != nil {
-			return err
-		}
-		if err := s.addRegistered(registered, slices.Concat(tail, payload)); err != nil {
-			return err
-		}
-		newest = cmp.Or(newest, registered)
-	}
-	if newest != nil {
-		return s.followAliases(ctx, env, newest)
-	}
-	latest, err := env.Registry.Version(ctx, env.Subject(), codec.Latest)
-	if err != nil && len(seen) > 0 {
-		return errors.New("the registry does not have the schemas that its records name; pass theirs with --registry")
-	} else if err != nil {
-		return fmt.Errorf("it is empty, and for subject %s: %w", env.Subject(), err)
-	}
-	return s.addRegistered(latest, nil)
+// variant is a schema of a sample, or one of its messages.
+type variant struct {
+	schema   *codec.Schema
+	typeName string // as in codec.TypeNamer
+	sample   []byte
 }
 
-// followAliases pins the schema that the columns come from if it renames fields, which older records
-// would otherwise lack.
-func (s *Source) followAliases(ctx context.Context, env codec.Env, newest *codec.Schema) error {
-	if s.Format != "avro" || !strings.Contains(newest.Text, `"aliases"`) {
-		return nil
+// variantsIn returns the variants that records have, the last record's first, and whether any names a schema.
+func variantsIn(ctx context.Context, registry codec.Registry, records []Record) (all []variant, named bool, _ error) {
+	type known struct {
+		schema *codec.Schema // nil if the registry lacks it
+		namer  codec.TypeNamer
 	}
-	switch latest, err := env.Registry.Version(ctx, env.Subject(), codec.Latest); {
-	case err == nil && latest.Text == newest.Text:
-		s.options = map[string]string{"version": "latest"}
-	case errors.Is(err, codec.ErrTransient):
+	seen := map[codec.SchemaID]known{}
+	for _, r := range slices.Backward(records) {
+		id, tail, payload, err := codec.Unframe(r.Value, r.ValueSchema)
+		k, ok := seen[id]
+		if err != nil || !ok && len(seen) == maxSchemas {
+			continue // the check counts it
+		}
+		if !ok {
+			if k.schema, err = registry.Schema(ctx, id); err == nil {
+				translator, _ := framed.Translator(k.schema) // addRegistered reports its error
+				k.namer, _ = translator.(codec.TypeNamer)
+			} else if !errors.Is(err, codec.ErrNoSchema) {
+				return nil, true, err
+			}
+			seen[id] = k
+		}
+		v := variant{schema: k.schema, sample: slices.Concat(tail, payload)}
+		if k.namer != nil {
+			v.typeName = k.namer.TypeName(v.sample)
+		}
+		same := func(other variant) bool {
+			return other.schema == v.schema && (other.typeName == v.typeName || v.typeName == "")
+		}
+		if v.schema != nil && len(all) < maxSchemas && !slices.ContainsFunc(all, same) {
+			all = append(all, v)
+		}
+	}
+	return all, len(seen) > 0, nil
+}
+
+func (s *Source) declareRegistered(ctx context.Context, env codec.Env, records []Record) error {
+	variants, named, err := variantsIn(ctx, env.Registry, records)
+	if err != nil {
 		return err
+	}
+	versions, err := env.Registry.Versions(ctx, env.Subject())
+	switch {
+	case variants != nil && errors.Is(err, codec.ErrTransient):
+		return err
+	case variants != nil:
+	case err != nil && named:
+		return errors.New("the registry does not have the schemas that its records name; pass theirs with --registry")
+	case err != nil:
+		return fmt.Errorf("it is empty, and for subject %s: %w", env.Subject(), err)
 	default:
-		s.notef("the schema has aliases; if older records use those names, set the format's subject and version to those of schema %d", newest.ID)
+		variants = []variant{{schema: versions[len(versions)-1]}}
+	}
+	position := func(v variant) int {
+		return slices.IndexFunc(versions, func(s *codec.Schema) bool { return s.ID == v.schema.ID })
+	}
+	slices.SortStableFunc(variants, func(a, b variant) int { return cmp.Compare(position(b), position(a)) })
+	types := map[string]bool{}
+	for _, v := range variants {
+		if err := s.addRegistered(v, len(types) == 0 || v.typeName != "" && !types[v.typeName]); err != nil {
+			return err
+		}
+		types[v.typeName] = true
+	}
+	if delete(types, ""); len(types) < 2 {
+		s.pin(variants[0].schema, versions, position(variants[0]))
+	} else if s.column(codec.TypeColumn) == nil {
+		s.Columns = slices.Insert(s.Columns, 0, &Column{Path: []string{codec.TypeColumn}, Type: columnar.Type{Kind: columnar.String}})
+		s.notef("the records are of %d types, which the column %s names", len(types), codec.TypeColumn)
 	}
 	return nil
 }
 
-// addRegistered declares the columns of the first schema, and makes those nullable that a later one lacks.
-func (s *Source) addRegistered(registered *codec.Schema, sample []byte) error {
-	format, schema, err := columnsOf(registered, sample)
+// pin sets the format's version to the schema that the columns come from, so that its defaults and aliases apply to
+// older records. It is versions[i], or not among them. In Protobuf, a default would only turn null into 0.
+func (s *Source) pin(newest *codec.Schema, versions []*codec.Schema, i int) {
+	aliases := s.Format == "avro" && strings.Contains(newest.Text, `"aliases"`)
+	switch {
+	case i < 0 && aliases:
+		s.notef("the schema has aliases; if older records use those names, set the format's subject and version to those of schema %d", newest.ID)
+	case i < 0, s.Format == "protobuf", len(versions) == 1 && !aliases:
+	case i == len(versions)-1:
+		s.options = map[string]string{"version": "latest"}
+	default:
+		s.options = map[string]string{"version": strconv.Itoa(versions[i].Version)}
+	}
+}
+
+// addRegistered makes the columns nullable that a variant lacks. If it is the first of its type, it also
+// declares those of its fields that have none yet.
+func (s *Source) addRegistered(v variant, first bool) error {
+	format, schema, err := columnsOf(v.schema, v.sample)
 	if err != nil {
 		return err
 	}
 	if s.Columns == nil {
 		s.Format = format
 		s.declare(schema)
+	} else if first {
+		var other Source
+		other.declare(schema)
+		for _, c := range slices.DeleteFunc(other.Columns, func(c *Column) bool { return s.hasMember(c.Path[0]) }) {
+			c.Type.Nullable, s.Columns = true, append(s.Columns, c)
+		}
 	}
 	for _, c := range s.Columns {
 		if i := schema.Index(c.Name()); i < 0 || schema.Columns[i].Type.Nullable {
@@ -111,6 +167,11 @@ func (s *Source) addRegistered(registered *codec.Schema, sample []byte) error {
 		}
 	}
 	return nil
+}
+
+// hasMember reports whether a row has a column or an object of that name.
+func (s *Source) hasMember(name string) bool {
+	return slices.ContainsFunc(s.Columns, func(c *Column) bool { return c.Path[0] == name })
 }
 
 func columnsOf(registered *codec.Schema, sample []byte) (format string, _ *columnar.Schema, _ error) {
@@ -128,10 +189,7 @@ func columnsOf(registered *codec.Schema, sample []byte) (format string, _ *colum
 
 // unwrapChanges declares the table inside Debezium's envelope, if that is what the columns are.
 func (s *Source) unwrapChanges(ctx context.Context, env codec.Env, records []Record) error {
-	has := func(name string) bool {
-		return slices.ContainsFunc(s.Columns, func(c *Column) bool { return c.Path[0] == name })
-	}
-	if s.Format != "avro" || !has("op") || !has("before") || !has("after") || !has("source") {
+	if s.Format != "avro" || !s.hasMember("op") || !s.hasMember("before") || !s.hasMember("after") || !s.hasMember("source") {
 		return nil
 	}
 	registered, _, err := keySchema(ctx, env, records)

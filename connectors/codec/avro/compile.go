@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/fit"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
@@ -22,10 +23,11 @@ type step struct {
 	col  *columnar.Buffer
 	name string // of the field, for messages
 
-	steps  []step // of opGroup, opPeek and opDefault; the branches of opUnion; an element of opList
-	factor int64  // of opTime: microseconds per unit
-	data   []byte // of opDefault
-	err    error  // of opFail
+	steps  []step           // of opGroup, opPeek and opDefault; the branches of opUnion; an element of opList
+	union  *avroschema.Type // of opJSON: the type that typ is a branch of
+	factor int64            // of opTime: microseconds per unit
+	data   []byte           // of opDefault
+	err    error            // of opFail
 }
 
 type op uint8
@@ -102,13 +104,13 @@ type compiler struct {
 }
 
 // compile returns the steps that read a value of the schema writer as a row, and the faults as in
-// registered.Reader. pinned may be nil.
-func compile(to target, writer, pinned *avroschema.Type) ([]step, map[string]string, error) {
+// registered.Reader.
+func compile(to target, writer *avroschema.Type, others versions) ([]step, map[string]string, error) {
 	c, row := &compiler{faults: map[string]string{}}, top(to.schema, writer)
 	for _, name := range to.leaves(row) {
 		c.faults[name] = registered.NoField
 	}
-	steps := appendStep(nil, c.part(to, row, row.Name, writer, pinned))
+	steps := appendStep(nil, c.part(to, row, row.Name, writer, others))
 	if c.count > maxSteps {
 		return nil, nil, fmt.Errorf("the schema has more than %d ways to reach the columns", maxSteps)
 	}
@@ -123,8 +125,8 @@ func appendStep(steps []step, s step) []step {
 	return append(steps, s)
 }
 
-// part compiles the reading of a value of t into an entry. pinned is the entry's type in the pinned schema.
-func (c *compiler) part(to target, e columnar.Entry, name string, t, pinned *avroschema.Type) step {
+// part compiles the reading of a value of t into an entry. others are the entry's types in other schemas.
+func (c *compiler) part(to target, e columnar.Entry, name string, t *avroschema.Type, others versions) step {
 	wanted := to.wanted(e)
 	if len(wanted) == 0 || c.count > maxSteps {
 		return skip(t, name)
@@ -137,10 +139,10 @@ func (c *compiler) part(to target, e columnar.Entry, name string, t, pinned *avr
 		case b.Kind == avroschema.Null:
 			s = nulls(to, wanted)
 		case e.Column < 0 && b.Kind == avroschema.Record:
-			s = c.record(to, e, name, b, choice(pinned, avroschema.Record))
+			s = c.record(to, e, name, b, others.like(b))
 		case e.Column >= 0:
 			s.col = to.cols[e.Column]
-			c.column(&s, to, e.Column, t, pinned)
+			c.column(&s, to, e.Column, t, others)
 		}
 		if s.op == opFail {
 			s.err = c.mismatch(to, e, b)
@@ -194,25 +196,22 @@ func (c *compiler) mismatch(to target, e columnar.Entry, t *avroschema.Type) err
 	return fmt.Errorf("it %s", reason)
 }
 
-var mapKey = &avroschema.Type{Kind: avroschema.String}
+var plainString = &avroschema.Type{Kind: avroschema.String}
 
 // column sets the op of a step that reads a branch of the type whole, if that suits the column.
-func (c *compiler) column(s *step, to target, column int, whole, pinned *avroschema.Type) {
+func (c *compiler) column(s *step, to target, column int, whole *avroschema.Type, others versions) {
 	declared := s.col.Type
 	switch kind, elem := collection(declared); {
 	case declared.Kind == columnar.List && s.typ.Kind == kind:
-		if pinned = choice(pinned, kind); pinned != nil {
-			pinned = pinned.Elem
-		}
 		if kind == avroschema.Map {
-			s.steps = []step{{op: opString, typ: mapKey, col: s.col.Elems[0]}}
+			s.steps = []step{{op: opString, typ: plainString, col: s.col.Elems[0]}}
 		}
-		s.op, s.steps = opList, appendStep(s.steps, c.part(to.elements(column), element(elem), "", s.typ.Elem, pinned))
+		s.op, s.steps = opList, appendStep(s.steps, c.part(to.elements(column), element(elem), "", s.typ.Elem, others.elements(kind)))
 		return
-	case declared.Kind == columnar.JSON && embedsJSON(whole):
+	case declared.Kind == columnar.JSON && s.typ.Kind == avroschema.String && others.embedJSON(whole):
 		s.op = opConvert
 	case declared.Kind == columnar.JSON:
-		s.op = opJSON
+		s.op, s.union = opJSON, others.unionAround(s.typ, whole)
 	case suits(s.typ, declared.Kind):
 		s.op, s.factor = scalarOp(s.typ, declared)
 	default:
@@ -260,7 +259,7 @@ func scalarOp(t *avroschema.Type, declared columnar.Type) (_ op, factor int64) {
 }
 
 // record compiles the fields of t in their order, and then the members of the object that t lacks.
-func (c *compiler) record(to target, object columnar.Entry, name string, t, pinned *avroschema.Type) step {
+func (c *compiler) record(to target, object columnar.Entry, name string, t *avroschema.Type, others versions) step {
 	read := map[*avroschema.Field][]step{}
 	var absent []step
 	for _, member := range object.Entries {
@@ -268,11 +267,16 @@ func (c *compiler) record(to target, object columnar.Entry, name string, t, pinn
 			continue
 		}
 		path := join(name, member.Name)
-		switch f, pin := match(member.Name, t, pinned); {
+		constant := func(data []byte, t *avroschema.Type) step {
+			return step{op: opDefault, name: path, data: data, steps: appendStep(nil, c.part(to, member, path, t, others.field(member.Name, member.Name)))}
+		}
+		switch f, pin := match(member.Name, t, others.pinned); {
 		case f != nil:
-			read[f] = append(read[f], c.part(to, member, path, f.Type, pin.Type))
+			read[f] = append(read[f], c.part(to, member, path, f.Type, others.field(member.Name, f.Name)))
 		case pin.Default != nil:
-			absent = append(absent, step{op: opDefault, name: path, data: pin.Default, steps: appendStep(nil, c.part(to, member, path, pin.Type, pin.Type))})
+			absent = append(absent, constant(pin.Default, pin.Type))
+		case member.Name == codec.TypeColumn:
+			absent = append(absent, constant(appendSized(nil, []byte(t.Name)), plainString))
 		default:
 			absent = append(absent, missing(to, member)...)
 		}

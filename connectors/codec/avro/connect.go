@@ -39,8 +39,12 @@ func (c *converter) Convert(ctx context.Context, m *codec.Message) ([]byte, erro
 	return c.reader.text, err
 }
 
+// Warning implements codec.Warner.
+func (c *converter) Warning() string { return c.reader.absent.Warning() }
+
 type connectReader struct {
 	*rows.Columns
+	absent  registered.Absent
 	printer printer
 	text    []byte // of the last message
 	payload []byte // scratch
@@ -52,6 +56,7 @@ func (r *connectReader) Plan(writer, _ *codec.Schema) (registered.Decode, error)
 	if err != nil {
 		return nil, err
 	}
+	r.absent.Note(writer, "", registered.Missing(r.faults(t)))
 	schema, err := json.Marshal(connectSchema(t, true))
 	head := `{"schema":` + string(schema) + `,"payload":`
 	return func(_, payload []byte) error {
@@ -71,13 +76,17 @@ func (r *connectReader) Faults(s *codec.Schema) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	return r.faults(t), nil
+}
+
+func (r *connectReader) faults(t *avroschema.Type) map[string]string {
 	flat, faults := connectSchema(t, true), map[string]string{}
 	for _, e := range r.Schema.Entries() {
 		if flat.Member(e.Name).Type == "" && flat.Member(eventRow).Member(e.Name).Type == "" {
 			faults[e.Name] = registered.NoField
 		}
 	}
-	return faults, nil
+	return faults
 }
 
 // eventRow is the field of a change event that has the table's columns.

@@ -3,6 +3,8 @@ package avro
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"sync"
 
 	"github.com/google/uuid"
 
@@ -22,30 +24,50 @@ type decoder struct {
 	in      cursor
 	fitter  *fit.Fitter
 	printer printer
-	framed  bool   // payloads are those of a registry
-	text    []byte // scratch, for one value
-	payload []byte // scratch
+	absent  registered.Absent
+	subject func() []*avroschema.Type // its valid versions, which are parsed on demand
+	framed  bool                      // payloads are those of a registry
+	text    []byte                    // scratch, for one value
+	payload []byte                    // scratch
 }
 
 func newDecoder(schema *columnar.Schema, want []string, cfg spec.Config) *decoder {
-	return &decoder{Columns: rows.New(schema, want), fitter: fit.For(cfg), framed: !cfg.Values["file"].Set}
+	d := &decoder{Columns: rows.New(schema, want), fitter: fit.For(cfg), framed: !cfg.Values["file"].Set}
+	d.Follow(nil)
+	return d
 }
 
 func newReader(schema *columnar.Schema, want []string, cfg spec.Config) (registered.Reader, error) {
 	return newDecoder(schema, want, cfg), refuseCompression(cfg)
 }
 
+// Follow implements registered.Follower.
+func (d *decoder) Follow(versions []*codec.Schema) {
+	d.subject = sync.OnceValue(func() (roots []*avroschema.Type) {
+		for _, s := range versions {
+			if t, err := parse(s); err == nil {
+				roots = append(roots, t)
+			}
+		}
+		return roots
+	})
+}
+
 // Plan implements registered.Reader.
 func (d *decoder) Plan(writer, pinned *codec.Schema) (registered.Decode, error) {
 	t, err := parse(writer)
-	var pin *avroschema.Type
+	var others versions
 	if err == nil && pinned != nil {
-		pin, err = parse(pinned)
+		others.pinned, err = parse(pinned)
 	}
 	if err != nil {
 		return nil, err
 	}
-	steps, _, err := compile(target{schema: d.Schema, cols: d.Cols}, t, pin)
+	if hasJSON(d.Schema) {
+		others.all = d.subject()
+	}
+	steps, faults, err := compile(target{schema: d.Schema, cols: d.Cols}, t, others)
+	d.absent.Note(writer, "", d.unexpected(t, registered.Missing(faults)))
 	bare := d.framed && t.Kind == avroschema.Bytes
 	return func(_, payload []byte) error {
 		if bare {
@@ -62,18 +84,46 @@ func (d *decoder) Plan(writer, pinned *codec.Schema) (registered.Decode, error) 
 	}, err
 }
 
+func hasJSON(s *columnar.Schema) bool {
+	return slices.ContainsFunc(s.Columns, func(c columnar.Column) bool {
+		return c.Type.Kind == columnar.JSON || c.Type.Kind == columnar.List && hasJSON(c.Type.Elem)
+	})
+}
+
+// unexpected narrows the columns that t lacks. A source that asks for the type of its rows expects each type to lack
+// the columns of the others, so then only those count that t has in another version.
+func (d *decoder) unexpected(t *avroschema.Type, lacking []string) []string {
+	if d.Schema.Index(codec.TypeColumn) < 0 || len(lacking) == 0 {
+		return lacking
+	}
+	had := map[string]bool{}
+	for _, other := range d.subject() {
+		if other.Name == t.Name {
+			faults, _ := d.faults(other)
+			for _, column := range lacking {
+				had[column] = had[column] || faults[column] == ""
+			}
+		}
+	}
+	return slices.DeleteFunc(lacking, func(column string) bool { return !had[column] })
+}
+
 // Faults implements registered.Reader.
 func (d *decoder) Faults(s *codec.Schema) (map[string]string, error) {
 	t, err := parse(s)
 	if err != nil {
 		return nil, err
 	}
-	_, faults, err := compile(target{schema: d.Schema, cols: rows.New(d.Schema, nil).Cols}, t, nil)
+	return d.faults(t)
+}
+
+func (d *decoder) faults(t *avroschema.Type) (map[string]string, error) {
+	_, faults, err := compile(target{schema: d.Schema, cols: rows.New(d.Schema, nil).Cols}, t, versions{})
 	return faults, err
 }
 
 // Warning implements codec.Warner.
-func (d *decoder) Warning() string { return d.fitter.Epochs.Warning }
+func (d *decoder) Warning() string { return cmp.Or(d.absent.Warning(), d.fitter.Epochs.Warning) }
 
 func (d *decoder) run(steps []step) error {
 	for {
@@ -104,7 +154,7 @@ func (d *decoder) runStep(s *step) (err error) {
 	case opNull:
 		err = fit.Null(s.col)
 	case opJSON:
-		if d.text = d.printer.value(d.text[:0], &d.in, s.typ); d.in.err == nil {
+		if d.text = d.printer.branch(d.text[:0], &d.in, s.union, s.typ); d.in.err == nil {
 			s.col.AppendBytes(d.text)
 		}
 	case opFail:

@@ -147,7 +147,7 @@ func TestSchemasThatAreNoRecord(t *testing.T) {
 		{"'bytes'", "data: bytes", "ff", "{'data':'/w=='}"}, // without a length
 		{"'long'", "a: int64, b: int64", "02", "!cannot be read as an object"},
 		{"[" + point + "," + oneField("'long'") + "]", "x: int64|null, v: int64|null", "02 04", "{'x':null,'v':2}"},
-		{"[" + point + "," + oneField("'long'") + "]", "value: json", "02 04", "{'value':{'v':2}}"},
+		{"[" + point + "," + oneField("'long'") + "]", "value: json", "02 04", "{'value':{'__type':'R','v':2}}"},
 	} {
 		got, err := read(t, c.avro, c.declared, unhex(c.payload))
 		expect(t, c, got, err, c.want)

@@ -49,53 +49,54 @@ type definition struct {
 	Default   json.RawMessage `json:"default,omitempty"`
 }
 
-// derive returns the schema of a record with the columns. Its records keep the names that they have in
-// earlier, which may be nil, since a renamed record is incompatible.
-func derive(schema *columnar.Schema, name string, earlier *avroschema.Type) (string, error) {
+// derive returns the schema of a record with the columns.
+func derive(schema *columnar.Schema, name string) (string, error) {
 	d := deriver{taken: map[string]bool{}}
-	text, err := json.Marshal(d.record(schema, schema.Entries(), name, earlier))
+	text, err := json.Marshal(d.record(schema, schema.Entries(), name))
 	return string(text), err
 }
 
 type deriver struct{ taken map[string]bool }
 
-func (d deriver) record(schema *columnar.Schema, members []columnar.Entry, name string, earlier *avroschema.Type) definition {
-	if earlier = choice(earlier, avroschema.Record); earlier != nil {
-		name = earlier.Name
-	}
+func (d deriver) record(schema *columnar.Schema, members []columnar.Entry, name string) definition {
 	for base, n := name, 2; d.taken[name]; n++ {
 		name = fmt.Sprint(base, n)
 	}
 	d.taken[name] = true
 	record := definition{Type: "record", Name: name, Fields: []definition{}}
 	for _, m := range members {
-		var was *avroschema.Type
-		if earlier != nil && earlier.Field(m.Name) != nil {
-			was = earlier.Field(m.Name).Type
-		}
-		f := definition{Name: m.Name, Type: d.part(schema, m, name+strings.ToUpper(m.Name[:1])+m.Name[1:], was)}
-		if isNullable(schema, m) {
-			f.Default = json.RawMessage("null")
-		}
-		record.Fields = append(record.Fields, f)
+		record.Fields = append(record.Fields, d.field(schema, m, name, isNullable(schema, m)))
 	}
 	return record
 }
 
-// part returns the type of a column or object. name is for a record in it.
-func (d deriver) part(schema *columnar.Schema, e columnar.Entry, name string, earlier *avroschema.Type) (t any) {
-	if e.Column < 0 {
-		t = d.record(schema, e.Entries, name, earlier)
-	} else {
-		t = d.column(schema.Columns[e.Column].Type, name, earlier)
+func (d deriver) field(schema *columnar.Schema, m columnar.Entry, record string, nullable bool) definition {
+	f := definition{Name: m.Name, Type: d.part(schema, m, nestedName(record, m), nullable)}
+	if nullable {
+		f.Default = json.RawMessage("null")
 	}
-	if isNullable(schema, e) {
+	return f
+}
+
+// nestedName returns the name for a record within a member of another.
+func nestedName(record string, m columnar.Entry) string {
+	return record + strings.ToUpper(m.Name[:1]) + m.Name[1:]
+}
+
+// part returns the type of a column or object. name is for a record in it.
+func (d deriver) part(schema *columnar.Schema, e columnar.Entry, name string, nullable bool) (t any) {
+	if e.Column < 0 {
+		t = d.record(schema, e.Entries, name)
+	} else {
+		t = d.column(schema.Columns[e.Column].Type, name)
+	}
+	if nullable {
 		return []any{"null", t}
 	}
 	return t
 }
 
-func (d deriver) column(t columnar.Type, name string, earlier *avroschema.Type) any {
+func (d deriver) column(t columnar.Type, name string) any {
 	switch t.Kind {
 	case columnar.Bool:
 		return "boolean"
@@ -111,10 +112,7 @@ func (d deriver) column(t columnar.Type, name string, earlier *avroschema.Type) 
 		return definition{Type: "bytes", Logical: avroschema.Decimal, Precision: columnar.DecimalDigits, Scale: &t.Scale}
 	case columnar.List:
 		kind, elem := collection(t)
-		if earlier = choice(earlier, kind); earlier != nil {
-			earlier = earlier.Elem
-		}
-		items := d.part(elem, element(elem), name, earlier)
+		items := d.part(elem, element(elem), name, isNullable(elem, element(elem)))
 		if kind == avroschema.Map {
 			return definition{Type: "map", Values: items}
 		}

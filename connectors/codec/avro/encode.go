@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/fit"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/scalar"
@@ -18,7 +19,11 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-var errRounded = errors.New("a float would round the number")
+// The reasons why a branch leaves a value to the others.
+var (
+	errRounded   = errors.New("a float would round the number")
+	errOtherType = errors.New("the object names another record")
+)
 
 // put encodes a part of a row.
 type put func(dst []byte, cols []arrow.Array, row int) ([]byte, error)
@@ -40,11 +45,13 @@ func newWriter(schema *columnar.Schema, cfg spec.Config) (registered.Writer, err
 
 // Derive implements registered.Writer.
 func (w *writer) Derive(name string, earlier []*codec.Schema) (string, error) {
-	var last *avroschema.Type
 	if len(earlier) > 0 {
-		last, _ = parse(earlier[len(earlier)-1]) // an invalid one has no names to keep
+		latest := earlier[len(earlier)-1]
+		if parsed, err := avroschema.Parse(latest.Text, latest.Imports); err == nil { // an invalid one has nothing to keep
+			return w.evolve(name, latest.Text, parsed.Root)
+		}
 	}
-	return derive(w.schema, name, last)
+	return derive(w.schema, name)
 }
 
 // Plan implements registered.Writer.
@@ -66,6 +73,7 @@ func (w *writer) Plan(s *codec.Schema) (registered.Encode, error) {
 
 // branch is a choice of a type that can hold values of a column or object.
 type branch struct {
+	typ   *avroschema.Type
 	index []byte // empty outside of a union
 	put   put
 }
@@ -83,20 +91,53 @@ func (w *writer) part(schema *columnar.Schema, e columnar.Entry, t *avroschema.T
 	if e.Column < 0 && (null < 0 || len(columns) == 0) {
 		columns = nil // the object is never null, though its members may be
 	}
-	return func(dst []byte, cols []arrow.Array, row int) (out []byte, err error) {
+	selector := selectorOf(schema, e.Entries)
+	return func(dst []byte, cols []arrow.Array, row int) ([]byte, error) {
 		if columns != nil && allNull(cols, columns, row) {
 			if null < 0 {
 				return dst, cannotHold(t, "null")
 			}
 			return appendLong(dst, null), nil
 		}
-		for _, b := range branches {
-			if out, err = b.put(append(dst, b.index...), cols, row); err == nil {
-				break
-			}
+		out, err := putBranch(dst, branches, cols, row)
+		if err == errOtherType {
+			err = cannotHold(t, "a "+fit.Short([]byte(cols[selector].ValueStr(row)))+" with these columns")
 		}
 		return out, err
 	}, nil
+}
+
+// putBranch writes a value as the first branch that holds it. Named types differ in meaning, so only one of them may.
+func putBranch(dst []byte, branches []branch, cols []arrow.Array, row int) (out []byte, err error) {
+	for i, b := range branches {
+		var failure error
+		if out, failure = b.put(append(dst, b.index...), cols, row); failure != nil {
+			if err == nil || failure != errOtherType {
+				err = failure
+			}
+			continue
+		}
+		for _, rival := range branches[i+1:] {
+			if b.typ.Name == "" || rival.typ.Name == "" {
+				continue
+			}
+			if _, failure := rival.put(out, cols, row); failure == nil {
+				return dst, ambiguous(b.typ, rival.typ, nameAdvice(b.typ))
+			}
+		}
+		return out, nil
+	}
+	return dst, err
+}
+
+// selectorOf returns the column among an object's members that names its record, or -1.
+func selectorOf(schema *columnar.Schema, members []columnar.Entry) int {
+	for _, m := range members {
+		if m.Name == codec.TypeColumn && m.Column >= 0 && schema.Columns[m.Column].Type.Kind == columnar.String {
+			return m.Column
+		}
+	}
+	return -1
 }
 
 func allNull(cols []arrow.Array, columns []int, row int) bool {
@@ -113,7 +154,7 @@ func (w *writer) branches(schema *columnar.Schema, e columnar.Entry, t *avrosche
 	var own, others []branch
 	var reason error
 	for i, c := range t.Choices() {
-		var b branch
+		b := branch{typ: c}
 		var err error
 		if t.Kind == avroschema.Union {
 			b.index = appendLong(nil, i)
@@ -157,12 +198,23 @@ func onlyExact(column int, float put) put {
 	}
 }
 
-// record plans the fields of t. Each member needs a field, and each field a member or a default.
+// record plans the fields of t. Each field needs a member, a default or null. Each member needs a field, except in
+// an object that names its record: there the members of the other records must be null.
 func (w *writer) record(schema *columnar.Schema, members []columnar.Entry, t *avroschema.Type) (put, error) {
 	puts, names := make([]put, len(t.Fields)), make([]string, len(t.Fields))
+	selector, short := selectorOf(schema, members), t.ShortName()
+	if t.Field(codec.TypeColumn) != nil {
+		selector = -1
+	}
+	var foreign []int
 	for _, m := range members {
 		i := slices.Index(t.Fields, t.Field(m.Name))
 		switch {
+		case selector >= 0 && m.Column == selector:
+			continue
+		case selector >= 0 && i < 0 && isNullable(schema, m):
+			foreign = append(foreign, columnsIn(m)...)
+			continue
 		case i < 0:
 			return nil, fmt.Errorf("%s has no field %s", t, m.Name)
 		case puts[i] != nil:
@@ -175,15 +227,29 @@ func (w *writer) record(schema *columnar.Schema, members []columnar.Entry, t *av
 		names[i] = m.Name
 	}
 	for i, f := range t.Fields {
+		absent := f.Default
+		if null := indexOf(f.Type, avroschema.Null); absent == nil && null >= 0 && f.Type.Kind == avroschema.Union {
+			absent = appendLong(nil, null)
+		}
 		switch {
 		case puts[i] != nil:
-		case f.Default == nil:
+		case absent == nil:
 			return nil, fmt.Errorf("field %s has neither a column nor a default", f.Name)
 		default:
-			puts[i] = func(dst []byte, _ []arrow.Array, _ int) ([]byte, error) { return append(dst, f.Default...), nil }
+			puts[i] = func(dst []byte, _ []arrow.Array, _ int) ([]byte, error) { return append(dst, absent...), nil }
 		}
 	}
 	return func(dst []byte, cols []arrow.Array, row int) (_ []byte, err error) {
+		if selector >= 0 && cols[selector].IsValid(row) {
+			if name := cols[selector].(*array.String).Value(row); name != t.Name && name != short {
+				return dst, errOtherType
+			}
+		}
+		for _, i := range foreign {
+			if cols[i].IsValid(row) {
+				return dst, fmt.Errorf("%s has no field for column %s, which is not null", t, schema.Columns[i].Name)
+			}
+		}
 		for i, put := range puts {
 			if dst, err = put(dst, cols, row); err != nil {
 				return dst, fmt.Errorf("column %s: %w", names[i], err)

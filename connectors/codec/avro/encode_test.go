@@ -49,9 +49,9 @@ func TestSinkRegistersOnce(t *testing.T) {
 		must(p.encoder(t, "p: {x: int64}, n: decimal(0)|null", nil))
 	}
 	all := must(p.Versions(t.Context(), "t-value"))
-	expect(t, "the second version", fmt.Sprint(len(all), all[1].Text), nil, quotes("2{'name':'shop.Order','type':'record','fields':["+
-		"{'name':'p','type':{'name':'shop.P','type':'record','fields':[{'name':'x','type':'long'}]}},"+
-		"{'name':'n','type':['null',{'type':'bytes','logicalType':'decimal','precision':18,'scale':0}],'default':null}]}"))
+	expect(t, "the second version", fmt.Sprint(len(all), all[1].Text), nil, quotes("2{'fields':["+
+		"{'name':'p','type':{'fields':[{'name':'x','type':'int'},{'name':'y','type':['null','string']}],'name':'shop.P','type':'record'}},"+
+		"{'default':null,'name':'n','type':['null',{'logicalType':'decimal','precision':18,'scale':0,'type':'bytes'}]}],'name':'shop.Order','type':'record'}"))
 }
 
 func TestColumnsNeedAvroNames(t *testing.T) {

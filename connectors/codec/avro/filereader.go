@@ -48,7 +48,7 @@ func openFile(f codec.File, schema *columnar.Schema, want []string, cfg spec.Con
 	r := &fileReader{file: c, decoder: newDecoder(schema, want, cfg), next: c.first}
 	to := target{schema: schema, cols: r.decoder.Cols}
 	var faults map[string]string
-	if r.steps, faults, err = compile(to, c.root, nil); err != nil {
+	if r.steps, faults, err = compile(to, c.root, versions{}); err != nil {
 		return nil, err
 	}
 	if r.warning, err = judge(to, faults); err != nil {

@@ -37,7 +37,7 @@ func newFileWriter(out io.Writer, schema *columnar.Schema, cfg spec.Config) (cod
 	if err := checkNames(schema, cfg.Pos); err != nil {
 		return nil, err
 	}
-	text, err := derive(schema, "Row", nil)
+	text, err := derive(schema, "Row")
 	if err != nil {
 		return nil, err
 	}

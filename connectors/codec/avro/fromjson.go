@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/fit"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/internal/calendar"
@@ -23,9 +24,37 @@ import (
 
 var errTries = errors.New("the value can be matched with the schema's unions in too many ways")
 
-// appendFromJSON encodes a document in the notation of printer. A union's value takes the first branch
-// that holds it.
+// appendFromJSON encodes a document in the notation of printer.
 func appendFromJSON(dst []byte, t *avroschema.Type, text []byte) ([]byte, error) {
+	return new(jsonEncoder).document(dst, t, text)
+}
+
+// appendFromAnyJSON also takes Avro's own notation, in which a union's value is {"string": "x"}, and each character of
+// bytes and decimals is a byte. Since a mistake in Base64 or in a number also reads as such bytes, that takes
+// evidence: a character that is not printable ASCII, or a wrapper around each union's value.
+func appendFromAnyJSON(dst []byte, t *avroschema.Type, text []byte) ([]byte, error) {
+	out, err := appendFromJSON(dst, t, text)
+	if err == nil {
+		return out, nil
+	}
+	e := jsonEncoder{avro: true}
+	switch out, avroErr := e.document(dst, t, text); {
+	case e.printable && (!e.wrapped || e.unwrapped):
+	case avroErr == nil || e.wrapped:
+		return out, avroErr
+	}
+	return dst, err
+}
+
+type jsonEncoder struct {
+	tries int
+	avro  bool // the notation is Avro's own
+
+	wrapped, unwrapped bool // some union's value had a wrapper; one that is not null had none
+	printable          bool // some bytes were all printable ASCII
+}
+
+func (e *jsonEncoder) document(dst []byte, t *avroschema.Type, text []byte) ([]byte, error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	var v any
@@ -35,11 +64,9 @@ func appendFromJSON(dst []byte, t *avroschema.Type, text []byte) ([]byte, error)
 	if _, err := d.Token(); err != io.EOF {
 		return dst, errors.New("not JSON: text follows its end")
 	}
-	e := jsonEncoder{tries: freeUnits + unitsPerByte*len(text)}
+	e.tries = freeUnits + unitsPerByte*len(text)
 	return e.value(dst, t, v, 0)
 }
-
-type jsonEncoder struct{ tries int }
 
 func (e *jsonEncoder) value(dst []byte, t *avroschema.Type, v any, depth int) ([]byte, error) {
 	if e.tries--; e.tries < 0 {
@@ -47,7 +74,13 @@ func (e *jsonEncoder) value(dst []byte, t *avroschema.Type, v any, depth int) ([
 	} else if depth > maxDepth {
 		return dst, errDepth
 	}
-	if t.Kind == avroschema.Union {
+	members, _ := v.(map[string]any)
+	if i, inner := e.named(t, members); i >= 0 {
+		if t.Kind == avroschema.Union {
+			dst = appendLong(dst, i)
+		}
+		return e.value(dst, t.Choices()[i], inner, depth)
+	} else if t.Kind == avroschema.Union {
 		return e.union(dst, t, v, depth)
 	}
 	switch v := v.(type) {
@@ -63,6 +96,9 @@ func (e *jsonEncoder) value(dst []byte, t *avroschema.Type, v any, depth int) ([
 	case json.Number:
 		return fromNumber(dst, t, string(v))
 	case string:
+		if e.avro && (t.Kind == avroschema.Bytes || t.Kind == avroschema.Fixed) {
+			return e.characters(dst, t, v)
+		}
 		return fromString(dst, t, v)
 	case []any:
 		if t.Kind != avroschema.Array {
@@ -75,18 +111,17 @@ func (e *jsonEncoder) value(dst []byte, t *avroschema.Type, v any, depth int) ([
 	return dst, cannotHold(t, v)
 }
 
-func (e *jsonEncoder) union(dst []byte, t *avroschema.Type, v any, depth int) ([]byte, error) {
-	for i, b := range t.Branches {
-		if x, ok := v.(json.Number); ok && only(t) == nil && rounds(b, x) && slices.ContainsFunc(t.Branches, func(b *avroschema.Type) bool { return holds(b, x) }) {
-			continue
+// characters encodes text in which each character stands for a byte.
+func (e *jsonEncoder) characters(dst []byte, t *avroschema.Type, text string) ([]byte, error) {
+	var data []byte
+	for _, r := range text {
+		if r > 0xff {
+			return dst, fmt.Errorf("the character %q stands for no byte", r)
 		}
-		out, err := e.value(appendLong(dst, i), b, v, depth)
-		if err == nil || b == only(t) && v != nil || e.tries < 0 {
-			return out, err
-		}
+		data = append(data, byte(r))
 	}
-	text, _ := json.Marshal(v)
-	return dst, cannotHold(t, fit.Short(text))
+	e.printable = e.printable || !slices.ContainsFunc(data, func(b byte) bool { return b < ' ' || b > '~' })
+	return appendBytes(dst, t, data)
 }
 
 // rounds reports whether t is a floating-point type that prints a number differently.
@@ -114,7 +149,9 @@ func (e *jsonEncoder) object(dst []byte, t *avroschema.Type, members map[string]
 		return dst, cannotHold(t, "an object")
 	}
 	for _, key := range keys {
-		if f := t.Field(key); f == nil || f.Name != key {
+		if f := t.Field(key); f == nil && key == codec.TypeColumn {
+			return dst, cannotHold(t, fmt.Sprintf("a %.200v", members[key]))
+		} else if f == nil || f.Name != key {
 			return dst, fmt.Errorf("%s has no field %q", t, key)
 		}
 	}

@@ -19,12 +19,13 @@ import (
 
 var errUTF8 = errors.New("a string is not UTF-8")
 
-// printer converts values to plain JSON: unions have no wrappers, decimals are numbers, times are
-// RFC 3339 and bytes are Base64. Errors are left in the cursor.
+// printer converts values to plain JSON: decimals are numbers, times are RFC 3339, unions are as union.go
+// describes, and bytes are Base64. Errors are left in the cursor.
 type printer struct {
 	// connect keeps decimals, and the types that Kafka Connect has named, in their underlying types.
 	connect bool
 	speller fit.Speller
+	tag     []byte // scratch
 }
 
 func (p *printer) value(dst []byte, in *cursor, t *avroschema.Type) []byte {
@@ -45,7 +46,7 @@ func (p *printer) value(dst []byte, in *cursor, t *avroschema.Type) []byte {
 	case avroschema.Enum:
 		return jsonscan.AppendString(dst, scalar.Text(in.symbol(t)))
 	case avroschema.Union:
-		return p.value(dst, in, in.branch(t))
+		return p.branch(dst, in, t, in.branch(t))
 	}
 	if !in.enter() {
 		return dst

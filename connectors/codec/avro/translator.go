@@ -36,7 +36,7 @@ func (t *translator) AppendJSON(dst, payload []byte) ([]byte, error) {
 }
 
 func (t *translator) AppendPayload(dst, json []byte) ([]byte, error) {
-	out, err := appendFromJSON(dst, t.root, json)
+	out, err := appendFromAnyJSON(dst, t.root, json)
 	switch {
 	case err != nil:
 		return dst, err
@@ -44,6 +44,14 @@ func (t *translator) AppendPayload(dst, json []byte) ([]byte, error) {
 		return withoutLength(out, len(dst)), nil
 	}
 	return out, nil
+}
+
+// TypeName implements codec.TypeNamer. A union of records is declared json, which has the name.
+func (t *translator) TypeName([]byte) string {
+	if r := only(t.root); r != nil && r.Kind == avroschema.Record {
+		return r.Name
+	}
+	return ""
 }
 
 func (t *translator) Columns([]byte) (*columnar.Schema, error) { return declare(t.root) }
@@ -83,7 +91,7 @@ type declarer struct {
 
 // expands reports whether t becomes an object.
 func (d *declarer) expands(t *avroschema.Type) bool {
-	return t != nil && t.Kind == avroschema.Record && len(t.Fields) > 0 && !slices.Contains(d.open, t) && d.count < maxDeclared
+	return t != nil && t.Kind == avroschema.Record && len(t.Fields) > 0 && !slices.Contains(d.open, t) && d.count < maxDeclared && len(d.open) < maxDepth
 }
 
 func (d *declarer) columns(whole *avroschema.Type, path []string, nullable bool) (columns []columnar.Column, err error) {
@@ -104,8 +112,8 @@ func (d *declarer) columns(whole *avroschema.Type, path []string, nullable bool)
 	d.count++
 	declared := columnar.Type{Kind: columnar.JSON}
 	switch {
-	case t != nil && t.Kind == avroschema.Array:
-		if declared, err = d.list(t); err != nil {
+	case t != nil && t.Elem != nil:
+		if declared, err = d.collection(t); err != nil {
 			return nil, err
 		}
 	case t != nil:
@@ -118,12 +126,15 @@ func (d *declarer) columns(whole *avroschema.Type, path []string, nullable bool)
 	return []columnar.Column{columnar.Member(declared, path...)}, nil
 }
 
-func (d *declarer) list(t *avroschema.Type) (columnar.Type, error) {
+func (d *declarer) collection(t *avroschema.Type) (columnar.Type, error) {
 	columns, err := d.columns(t.Elem, nil, false)
 	if err != nil {
 		return columnar.Type{}, err
 	}
 	elem, err := columnar.NewSchema(columns...)
+	if err == nil && t.Kind == avroschema.Map {
+		return columnar.MapOf(elem), nil
+	}
 	return columnar.ListOf(elem), err
 }
 

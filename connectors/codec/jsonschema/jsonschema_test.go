@@ -209,6 +209,7 @@ func TestColumns(t *testing.T) {
 		`{'properties': {'at': {'oneOf': [{'type': 'null'}, {'type': 'integer', 'title': '` + connectTimestamp + `'}]}}}`:                           "{at: timestamp(ms)|null}",
 		`{'type': 'object', 'properties': {'next': {'$ref': '#'}, 'all': {'type': 'array', 'items': {'$ref': '#'}}, 'kind': {'enum': ['a', 'b']}}}`: "{next: json|null, all: json|null, kind: string|null}",
 		`{'type': 'string'}`: "{value: string}",
+		`{'properties': {'m': {'type': 'object', 'additionalProperties': {'type': 'integer'}}, 'o': {'type': 'object'}}}`: `{m: {"*": int64}, o: json|null}`,
 	} {
 		check(t, schema, must(must(newTranslator(newTopic(t, schema).latest())).Columns(nil)).String(), want)
 	}
@@ -274,4 +275,16 @@ func FuzzPatch(f *testing.F) {
 			t.Errorf("%s became %s", in, out)
 		}
 	})
+}
+
+// A column turned null without a word when a producer renamed its property.
+func TestASchemaThatLacksAColumnWarnsOnce(t *testing.T) {
+	tp := newTopic(t, `{'properties': {'a': {}, 'b': {'default': 1}}}`, `{'properties': {'c': {}}}`)
+	d := must(language.Format().NewDecoder(must(columnar.ParseSchema("{a: int64|null, b: int64}")), nil, registrytest.Config(pinned)))
+	must(0, codec.Open(t.Context(), d, tp.env()))
+	must(0, d.Decode(append(codec.AppendFrame(nil, tp.latest().ID), "{}"...)))
+	check(t, "the warning", codec.Warning(d), "schema 2 has no field for a, so")
+	if again := codec.Warning(d); again != "" {
+		t.Errorf("it warns again: %s", again)
+	}
 }

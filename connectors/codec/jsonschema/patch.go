@@ -2,6 +2,8 @@ package jsonschema
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
@@ -12,11 +14,12 @@ import (
 // omits nulls.
 type patch struct {
 	// defaults are members, each after a comma. They go last, because the decoder takes the first of a name.
-	defaults []byte
-	omitNull map[string]bool
-	within   map[string]*patch
-	values   *patch // of a map
-	name     []byte // scratch
+	defaults  []byte
+	defaulted []string // their names
+	omitNull  map[string]bool
+	within    map[string]*patch
+	values    *patch // of a map
+	name      []byte // scratch
 }
 
 // newPatch returns the patch of e, or nil if there is nothing to edit. edit is called for each member of each object.
@@ -45,6 +48,15 @@ func newPatch(s shape, schema *columnar.Schema, e columnar.Entry, edit func(p *p
 		return nil
 	}
 	return p
+}
+
+// supplies reports whether p has a default for the column at a path, or for an object around it. p may be nil.
+func (p *patch) supplies(path string) bool {
+	if p == nil {
+		return false
+	}
+	first, rest, _ := strings.Cut(path, ".")
+	return slices.Contains(p.defaulted, first) || p.values.supplies(path) || p.within[first].supplies(rest)
 }
 
 func appendName(dst []byte, name string) []byte {

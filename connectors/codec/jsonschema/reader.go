@@ -1,9 +1,11 @@
 package jsonschema
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
@@ -19,7 +21,7 @@ var errNotJSON = errors.New("the payload is not JSON")
 type reader struct {
 	codec.Decoder
 	codec.Nuller
-	codec.Warner
+	absent registered.Absent
 	schema *columnar.Schema
 	text   []byte // scratch: an edited payload
 }
@@ -29,7 +31,7 @@ func newReader(schema *columnar.Schema, want []string, cfg spec.Config) (registe
 	if err != nil {
 		return nil, err
 	}
-	return &reader{Decoder: d, Nuller: d.(codec.Nuller), Warner: d.(codec.Warner), schema: schema}, nil
+	return &reader{Decoder: d, Nuller: d.(codec.Nuller), schema: schema}, nil
 }
 
 func parse(s *codec.Schema) (*schemas.Schema, shape, error) {
@@ -43,8 +45,11 @@ func parse(s *codec.Schema) (*schemas.Schema, shape, error) {
 // Plan implements registered.Reader.
 func (r *reader) Plan(writer, pinned *codec.Schema) (registered.Decode, error) {
 	// JSON can be read without its schema, so one that does not compile here fails no record.
+	lacking := faults{}
 	if _, root, err := parse(writer); err == nil && root.isValue(r.schema) {
 		return r.decodeValue, nil
+	} else if err == nil {
+		lacking.find("", root, r.schema, rowOf(r.schema))
 	}
 	var defaults *patch
 	if pinned != nil {
@@ -54,6 +59,7 @@ func (r *reader) Plan(writer, pinned *codec.Schema) (registered.Decode, error) {
 		}
 		defaults = newPatch(root, r.schema, rowOf(r.schema), addDefault)
 	}
+	r.absent.Note(writer, "", slices.DeleteFunc(registered.Missing(lacking), defaults.supplies))
 	return func(_, payload []byte) error {
 		if defaults != nil {
 			r.text = defaults.apply(r.text[:0], payload)
@@ -63,10 +69,14 @@ func (r *reader) Plan(writer, pinned *codec.Schema) (registered.Decode, error) {
 	}, nil
 }
 
+// Warning implements codec.Warner.
+func (r *reader) Warning() string { return cmp.Or(r.absent.Warning(), codec.Warning(r.Decoder)) }
+
 func addDefault(p *patch, name string, member shape) {
 	for _, part := range member.parts {
 		if part.Default != nil {
 			value, _ := json.Marshal(*part.Default) // it was parsed from JSON
+			p.defaulted = append(p.defaulted, name)
 			p.defaults = append(appendName(append(p.defaults, ','), name), value...)
 			return
 		}

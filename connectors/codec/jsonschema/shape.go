@@ -243,6 +243,15 @@ func (s shape) inner(t columnar.Type) (shape, *columnar.Schema) {
 	return shapeOf(values...), t.Map
 }
 
+// mapValues returns the shape of the members of an object that names none. It has no roots for other values.
+func (s shape) mapValues() shape {
+	if s.types()&^null != object {
+		return shape{}
+	}
+	values, _ := s.inner(columnar.Type{Map: &columnar.Schema{}})
+	return values
+}
+
 // isValue reports whether a payload is the value of the only column, and not an object of columns. The
 // keys of topics often are.
 func (s shape) isValue(schema *columnar.Schema) bool {

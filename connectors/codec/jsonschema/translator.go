@@ -106,10 +106,14 @@ func (d *describer) enter(s shape) (leave func()) {
 	return func() { d.around = outer }
 }
 
-// expands reports whether s is of the type t, or null, and does not contain itself.
+// room reports whether s does not contain itself, and can still be declared in parts.
+func (d *describer) room(s shape) bool {
+	return d.expanded < maxExpanded && !slices.ContainsFunc(s.parts, func(p *js.Schema) bool { return slices.Contains(d.around, p) })
+}
+
+// expands reports whether s is of the type t, or null, and has room.
 func (d *describer) expands(s shape, t types) bool {
-	recursive := slices.ContainsFunc(s.parts, func(p *js.Schema) bool { return slices.Contains(d.around, p) })
-	if recursive || d.expanded >= maxExpanded {
+	if !d.room(s) {
 		return false
 	}
 	has := s.types() &^ null
@@ -123,16 +127,19 @@ func (d *describer) columns(path []string, s shape, nullable bool) []columnar.Co
 	}
 	t := scalarType(s)
 	if d.expands(s, array) {
-		t = d.list(s)
+		t = d.collection(s, s.items(), columnar.ListOf)
+	} else if values := s.mapValues(); d.room(s) && values.roots != nil {
+		t = d.collection(s, values, columnar.MapOf)
 	}
 	t.Nullable = t.Nullable || nullable
 	return []columnar.Column{columnar.Member(t, path...)}
 }
 
-func (d *describer) list(s shape) columnar.Type {
+// collection declares a list or a map.
+func (d *describer) collection(s, items shape, of func(*columnar.Schema) columnar.Type) columnar.Type {
 	defer d.enter(s)()
 	var columns []columnar.Column
-	if items := s.items(); d.expands(items, object) {
+	if d.expands(items, object) {
 		columns = d.members(nil, items, items.types()&null != 0)
 	} else {
 		columns = d.columns([]string{""}, items, false)
@@ -141,7 +148,7 @@ func (d *describer) list(s shape) columnar.Type {
 	if err != nil || elem.Plain() && columns[0].Type.Kind == columnar.JSON {
 		return columnar.Type{Kind: columnar.JSON}
 	}
-	return columnar.ListOf(elem)
+	return of(elem)
 }
 
 func scalarType(s shape) columnar.Type {

@@ -136,6 +136,9 @@ func (o *oracle) sameValue(t columnar.Type, col arrow.Array, row int, f protoref
 	if t.Kind == columnar.JSON {
 		return nil // compare checks the text of the whole message
 	}
+	if t.Map != nil {
+		return o.sameMap(t.Map, col.(*array.List), row, f, v.Map())
+	}
 	if lists, ok := col.(*array.List); ok {
 		from, to := lists.ValueOffsets(row)
 		if int(to-from) != v.List().Len() {
@@ -165,6 +168,27 @@ func (o *oracle) sameValue(t columnar.Type, col arrow.Array, row int, f protoref
 		return fmt.Errorf("got %v, want %v", got, want)
 	}
 	return nil
+}
+
+func (o *oracle) sameMap(values *columnar.Schema, maps *array.List, row int, f protoreflect.FieldDescriptor, m protoreflect.Map) (err error) {
+	want := map[string]protoreflect.Value{}
+	m.Range(func(k protoreflect.MapKey, v protoreflect.Value) bool {
+		want[k.String()] = v
+		return true
+	})
+	from, to := maps.ValueOffsets(row)
+	if int(to-from) != len(want) {
+		return fmt.Errorf("%d entries, want %d", to-from, len(want))
+	}
+	entries := columnar.Elements(maps)
+	for i := int(from); i < int(to) && err == nil; i++ {
+		if v := want[entries[0].ValueStr(i)]; values.Plain() {
+			err = o.sameValue(values.Columns[0].Type, entries[1], i, f.MapValue(), v)
+		} else {
+			err = o.sameObject(values, values.Entries(), entries[1:], i, v.Message())
+		}
+	}
+	return err
 }
 
 // plain returns a value of the library as a column should hold it.

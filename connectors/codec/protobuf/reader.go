@@ -1,7 +1,9 @@
 package protobuf
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/fit"
@@ -16,18 +18,20 @@ type reader struct {
 	*rows.Columns
 	options
 	renderer
-	text []byte // scratch: the value of a json column
+	subject *subject
+	absent  registered.Absent
+	text    []byte // scratch: the value of a json column
 }
 
 func newReader(schema *columnar.Schema, want []string, cfg spec.Config) (registered.Reader, error) {
-	r := &reader{Columns: rows.New(schema, want), options: optionsOf(cfg)}
+	r := &reader{Columns: rows.New(schema, want), options: optionsOf(cfg), subject: &subject{}}
 	r.fit = fit.For(cfg)
 	return r, nil
 }
 
 // Plan implements registered.Reader.
 func (r *reader) Plan(writer, pinned *codec.Schema) (registered.Decode, error) {
-	p := &schemaPlan{reader: r, plans: map[*message]*rowPlan{}}
+	p := &schemaPlan{reader: r, schema: writer, plans: map[*message]*rowPlan{}}
 	var err error
 	if p.writer, err = parse(writer); err != nil {
 		return nil, err
@@ -49,7 +53,10 @@ func (r *reader) Plan(writer, pinned *codec.Schema) (registered.Decode, error) {
 }
 
 // Warning implements codec.Warner.
-func (r *reader) Warning() string { return r.fit.Epochs.Warning }
+func (r *reader) Warning() string { return cmp.Or(r.absent.Warning(), r.fit.Epochs.Warning) }
+
+// Follow implements registered.Follower.
+func (r *reader) Follow(versions []*codec.Schema) { r.subject = &subject{versions: versions} }
 
 // rowPlan reads the records of one message.
 type rowPlan struct {
@@ -84,10 +91,10 @@ func (r *reader) Faults(s *codec.Schema) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	best := r.faults(m)
+	best := r.faults(s, m)
 	if r.options.message == "" && !r.bare {
 		for _, m := range f.all() {
-			if faults := r.faults(m); len(faults) < len(best) {
+			if faults := r.faults(s, m); len(faults) < len(best) {
 				best = faults
 			}
 		}
@@ -95,8 +102,8 @@ func (r *reader) Faults(s *codec.Schema) (map[string]string, error) {
 	return best, nil
 }
 
-func (r *reader) faults(m *message) map[string]string {
-	p := planner{reader: r, faults: map[string]string{}}
+func (r *reader) faults(s *codec.Schema, m *message) map[string]string {
+	p := planner{reader: r, schema: s, faults: map[string]string{}}
 	p.object("", m, nil, r.Schema.Entries(), rows.New(r.Schema, nil).Cols)
 	return p.faults
 }
@@ -104,6 +111,7 @@ func (r *reader) faults(m *message) map[string]string {
 // schemaPlan decodes the records of one writer's schema.
 type schemaPlan struct {
 	*reader
+	schema         *codec.Schema
 	writer, pinned *file // pinned may be nil
 	plans          map[*message]*rowPlan
 
@@ -141,6 +149,24 @@ func (p *schemaPlan) plan(m *message) *rowPlan {
 	if p.pinned != nil {
 		pinned, _ = p.pinned.find(m.localName()) // without it there are no defaults
 	}
-	t, steps := (&planner{reader: p.reader, faults: map[string]string{}}).steps("", m, pinned, p.Schema.Entries(), p.Cols)
+	row := &planner{reader: p.reader, schema: p.schema, faults: map[string]string{}}
+	t, steps := row.steps("", m, pinned, p.Schema.Entries(), p.Cols)
+	p.absent.Note(p.schema, "("+string(m.FullName())+")", p.unexpected(m, row.lacking))
 	return &rowPlan{general: p.run(t, steps), shortcut: newInOrder(&p.scanner, t, steps)}
+}
+
+// unexpected narrows the columns that m lacks. A source that asks for the type of its rows expects each type to lack
+// the columns of the others, so then only those count that m has in another version.
+func (p *schemaPlan) unexpected(m *message, lacking []string) []string {
+	if p.Schema.Index(codec.TypeColumn) < 0 || lacking == nil {
+		return lacking
+	}
+	var had []string
+	for i, other := range p.subject.versionsOf(m) {
+		if other != nil {
+			faults := p.faults(p.subject.versions[i], other)
+			had = append(had, slices.DeleteFunc(slices.Clone(lacking), func(column string) bool { return faults[column] != "" })...)
+		}
+	}
+	return slices.DeleteFunc(lacking, func(column string) bool { return !slices.Contains(had, column) })
 }

@@ -132,7 +132,7 @@ func TestEachRecordIsReadByItsWritersSchema(t *testing.T) {
 	old, recent := framed(v1, payload(v1, "", `id: 1 old: "a"`)), framed(v2, payload(v2, "", `id: 2 name: "b" count: 3`))
 	d := tp.decoder(schema, nil)
 	check(t, "v2", rowOf(d, recent), `{"id":2,"name":"b","count":3}`)
-	check(t, "v1", rowOf(d, old), `{"id":1,"name":null,"count":null}`)
+	check(t, "v1", rowOf(d, old), `{"id":1,"name":"a","count":null}`)
 	check(t, "v1 as v2", rowOf(tp.decoder(schema, map[string]any{"version": 2}), old), `{"id":1,"name":"a","count":0}`)
 }
 

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -34,7 +35,9 @@ type step struct {
 // version, which may be nil.
 type planner struct {
 	*reader
-	faults map[string]string
+	schema  *codec.Schema // the writer's
+	faults  map[string]string
+	lacking []string // the wanted columns that have neither a field nor a default
 }
 
 // object plans a message whose fields are columns. Those that are nil in cols are not wanted.
@@ -50,6 +53,16 @@ func (p *planner) steps(path string, m, pinned *message, entries []columnar.Entr
 			continue
 		}
 		f, pin := match(e.Name, m, pinned)
+		if f == nil && pin == nil {
+			f = p.subject.renamed(e.Name, m, p.schema)
+			if f != nil && slices.ContainsFunc(entries, func(other columnar.Entry) bool { return m.byName(other.Name) == f }) {
+				f = nil // the source declares both names, and tells them apart
+			}
+		}
+		if f == nil && e.Name == codec.TypeColumn && e.Column >= 0 && cols[e.Column].Type.Kind == columnar.String {
+			steps = append(steps, step{name: e.Name, unset: constant(cols[e.Column], string(m.FullName()))})
+			continue
+		}
 		if f == nil {
 			p.blame(join(path, e.Name), e, registered.NoField)
 			steps = append(steps, step{name: e.Name, unset: p.missing(join(path, e.Name), pin, e, cols)})
@@ -84,6 +97,10 @@ func (s *scanner) run(t *table, steps []step) read {
 		s.leave()
 		return nil
 	}
+}
+
+func constant(col *columnar.Buffer, text string) read {
+	return func([]value) error { col.AppendString(text); return nil }
 }
 
 func wanted(e columnar.Entry, cols []*columnar.Buffer) bool {
@@ -200,7 +217,7 @@ func (p *planner) unset(f *field, set read, e columnar.Entry, cols []*columnar.B
 	switch {
 	case f.repeated:
 		return set
-	case !f.presence:
+	case !f.presence, f.ContainingMessage().IsMapEntry() && !allowsNull(e, cols): // an entry can leave out its zeros
 		return func([]value) error { return set(zero) }
 	case f.HasDefault() && e.Column >= 0 && !cols[e.Column].Type.Nullable:
 		data, slot := f.defaultValue()
@@ -215,12 +232,33 @@ func (p *planner) unset(f *field, set read, e columnar.Entry, cols []*columnar.B
 	return nulls(e, cols, "not set")
 }
 
+func allowsNull(e columnar.Entry, cols []*columnar.Buffer) bool {
+	if e.Column >= 0 {
+		return cols[e.Column] == nil || cols[e.Column].Type.Nullable
+	}
+	return !slices.ContainsFunc(e.Entries, func(member columnar.Entry) bool { return !allowsNull(member, cols) })
+}
+
 // missing plans a column that the writer's message lacks: it is what a reader of the pinned version sees.
 func (p *planner) missing(path string, pin *field, e columnar.Entry, cols []*columnar.Buffer) read {
+	if pin == nil || pin.presence && !pin.HasDefault() {
+		p.lacking = appendPaths(p.lacking, path, e, cols)
+	}
 	if pin == nil {
 		return nulls(e, cols, "not in the writer's schema")
 	}
 	return p.unset(pin, p.member(path, pin, nil, e, cols), e, cols)
+}
+
+// appendPaths appends the paths of the wanted columns in e.
+func appendPaths(paths []string, path string, e columnar.Entry, cols []*columnar.Buffer) []string {
+	if e.Column >= 0 && cols[e.Column] != nil {
+		return append(paths, path)
+	}
+	for _, member := range e.Entries {
+		paths = appendPaths(paths, join(path, member.Name), member, cols)
+	}
+	return paths
 }
 
 // nulls returns the read that appends null to the columns of e.

@@ -12,7 +12,7 @@ func TestUsualRowsTakeTheShortcut(t *testing.T) {
 	s := newTopic(t).add(sample("flat"))
 	b := batchOf("{late: string|null, id: int64, at: timestamp, small: int64, part: {sku: string}, absent: bool|null}")
 	r := must(newReader(b.Schema, nil, registrytest.Config(nil))).(*reader)
-	row := (&schemaPlan{reader: r}).plan(must(must(parse(s)).find("")))
+	row := (&schemaPlan{schema: s, reader: r}).plan(must(must(parse(s)).find("")))
 	row.general = fail(errors.New("the general way"))
 	ordered := payload(s, "", `id: 300 unread: "x" at {seconds: 1 nanos: 1000} unread_too: 1 small: -1 part {} late: "ü" last: 1`)
 	if err := r.decode(row, ordered); err != nil {

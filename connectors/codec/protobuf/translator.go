@@ -74,6 +74,14 @@ func (t *translator) AppendPayload(dst, json []byte) ([]byte, error) {
 	return out, nil
 }
 
+// TypeName implements codec.TypeNamer.
+func (t *translator) TypeName(payload []byte) string {
+	if m, _, err := t.file.named(payload); err == nil {
+		return string(m.FullName())
+	}
+	return ""
+}
+
 func (t *translator) Columns(sample []byte) (*columnar.Schema, error) {
 	if len(sample) == 0 {
 		sample = zeroByte
@@ -140,6 +148,9 @@ func (d *describer) expands(f *field) bool {
 }
 
 func (d *describer) column(f *field, sample []value) (columnar.Type, error) {
+	if f.isMap && f.message.whole.find(1).kind != protoreflect.BoolKind { // a key must be read as text
+		return d.mapOf(f.message.whole.find(2))
+	}
 	if f.repeated && !f.isMap && d.expands(f) {
 		elem, err := d.schema(f.message, sample)
 		return columnar.ListOf(elem), err
@@ -150,6 +161,18 @@ func (d *describer) column(f *field, sample []value) (columnar.Type, error) {
 	}
 	elem, err := columnar.NewSchema(columnar.Column{Type: t})
 	return columnar.ListOf(elem), err
+}
+
+func (d *describer) mapOf(value *field) (columnar.Type, error) {
+	if d.expands(value) {
+		values, err := d.schema(value.message, nil)
+		if err != nil {
+			return columnar.Type{}, err
+		}
+		return columnar.MapOf(values), nil
+	}
+	values, err := columnar.NewSchema(columnar.Column{Type: d.one(value, nil)})
+	return columnar.MapOf(values), err
 }
 
 func (d *describer) one(f *field, sample []value) columnar.Type {

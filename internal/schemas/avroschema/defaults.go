@@ -27,6 +27,31 @@ func encodeDefaults(fields []*Field) {
 	}
 }
 
+// SetType changes the type of a field. Its default stays if it is a value of t, and otherwise becomes null if t
+// allows that. The default's branch moves to the front of a union, where Avro before 1.12 demands it.
+func (f *Field) SetType(t *Type) {
+	if t == f.Type {
+		return
+	}
+	var candidates []any
+	if v, ok := f.attributes["default"]; ok {
+		candidates = append(candidates, v)
+	}
+	f.Type, f.Default = t, nil
+	delete(f.attributes, "default")
+	e := defaultEncoder{budget: maxDefaults}
+	for _, v := range append(candidates, nil) {
+		if i := slices.IndexFunc(t.Choices(), func(b *Type) bool { return e.value(b, v, 0) }); i >= 0 {
+			if t.Kind == Union {
+				t.Branches = slices.Concat(t.Branches[i:i+1], t.Branches[:i], t.Branches[i+1:])
+			}
+			f.attributes["default"] = v
+			encodeDefaults([]*Field{f})
+			return
+		}
+	}
+}
+
 // defaultEncoder converts defaults from their notation in a schema to the binary encoding.
 type defaultEncoder struct {
 	out     []byte

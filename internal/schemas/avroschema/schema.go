@@ -89,9 +89,6 @@ type Field struct {
 	oddAliases bool
 }
 
-// SetNullDefault makes null the default of a field whose type is a union that begins with null.
-func (f *Field) SetNullDefault() { f.attributes["default"], f.Default = nil, []byte{0} }
-
 // String describes the type for a message: "long (timestamp-millis)", "record shop.Order".
 func (t *Type) String() string {
 	switch {
@@ -107,6 +104,12 @@ func (t *Type) String() string {
 		return t.Kind.String() + " " + t.Name
 	}
 	return t.Kind.String()
+}
+
+// ShortName returns Name without its namespace.
+func (t *Type) ShortName() string {
+	_, name := splitName(t.Name)
+	return name
 }
 
 // ConnectName returns the type's name in Kafka Connect, such as io.debezium.time.MicroTimestamp, or "".

@@ -16,6 +16,7 @@ import (
 type decoder struct {
 	Reader
 	options options
+	typed   bool           // it has a codec.TypeColumn, so it expects records that lack columns
 	keys    bool           // it reads the keys of messages
 	plans   *Plans[Decode] // nil with a file
 	bare    Decode         // with a file
@@ -35,12 +36,12 @@ func (l *Language) newDecoder(schema *columnar.Schema, want []string, cfg spec.C
 	if err != nil {
 		return nil, err
 	}
-	return &decoder{Reader: r, options: o}, nil
+	return &decoder{Reader: r, options: o, typed: schema.Index(codec.TypeColumn) >= 0}, nil
 }
 
 // Open implements codec.Opener.
 func (d *decoder) Open(ctx context.Context, env codec.Env) error {
-	pinned, err := d.check(ctx, env)
+	pinned, known, err := d.check(ctx, env)
 	if err != nil {
 		return err
 	}
@@ -51,46 +52,70 @@ func (d *decoder) Open(ctx context.Context, env codec.Env) error {
 		}
 		return nil
 	}
+	watch, followed := &subjectWatch{Registry: env.Registry, language: d.options.Language, subject: d.options.subjectIn(env)}, &known
+	watch.versions.Store(followed)
+	if _, follows := d.Reader.(Follower); follows && watch.subject != "" {
+		env.Registry = watch
+	}
 	d.plans = NewPlans(env.Registry, func(writer *codec.Schema) (Decode, error) {
 		if writer.Type != d.options.Type {
 			return nil, fmt.Errorf("it is for the format %s, not %s", formatOf(writer), d.options.Name)
+		}
+		if current := watch.versions.Load(); current != followed {
+			followed = current
+			d.follow(*current)
+			d.plans.forget()
 		}
 		return d.Plan(writer, pinned)
 	})
 	return nil
 }
 
-// Check implements codec.Opener.
-func (d *decoder) Check(ctx context.Context, env codec.Env) error {
-	_, err := d.check(ctx, env)
-	return err
+func (d *decoder) follow(versions []*codec.Schema) {
+	if f, ok := d.Reader.(Follower); ok {
+		f.Follow(versions)
+	}
 }
 
-// check compares the columns with the schemas that the options name, and returns the pinned one, if any.
-func (d *decoder) check(ctx context.Context, env codec.Env) (pinned *codec.Schema, err error) {
+// Check implements codec.Opener. It also warns of the columns that the subject's latest version lacks.
+func (d *decoder) Check(ctx context.Context, env codec.Env) error {
+	pinned, known, err := d.check(ctx, env)
+	if err != nil || len(known) == 0 || env.Logger == nil || d.typed {
+		return err
+	}
+	last := known[len(known)-1]
+	faults, _ := d.Faults(last) // an unusable version fails its records
+	if columns := Missing(faults); len(columns) > 0 && (pinned == nil || pinned.ID == last.ID) {
+		env.Logger.Warn(d.options.describe(last) + lacks(columns) + "; " + absentAdvice)
+	}
+	return nil
+}
+
+// check compares the columns with the schemas that the options name. It returns the pinned one, if any, and
+// the subject's versions.
+func (d *decoder) check(ctx context.Context, env codec.Env) (pinned *codec.Schema, own []*codec.Schema, err error) {
 	o := &d.options
 	if pinned, err = o.pinned(ctx, env); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	subject := o.subjectIn(env)
 	if o.file != "" {
-		return pinned, d.checkColumns([]*codec.Schema{pinned}, o.describe(pinned))
+		return pinned, nil, d.checkColumns([]*codec.Schema{pinned}, o.describe(pinned))
 	} else if subject == "" {
-		return nil, nil
+		return nil, nil, nil
 	}
 	all, err := versions(ctx, env.Registry, subject)
-	own := o.own(all)
-	switch {
+	switch own = o.own(all); {
 	case err != nil:
-		return nil, err
 	case len(own) > 0:
-		return pinned, d.checkColumns(own, "every version of subject "+subject)
+		d.follow(own)
+		err = d.checkColumns(own, "every version of subject "+subject)
 	case len(all) > 0:
-		return nil, otherType(all[len(all)-1])
+		err = otherType(all[len(all)-1])
 	case o.subject != "":
-		return nil, &codec.SetupError{Problem: "the registry has no subject " + subject, Fix: "register it, or correct the option subject"}
+		err = &codec.SetupError{Problem: "the registry has no subject " + subject, Fix: "register it, or correct the option subject"}
 	}
-	return pinned, nil // no producer has started yet, or they name their subjects otherwise
+	return pinned, own, err // without versions, no producer has started yet, or they name their subjects otherwise
 }
 
 // checkColumns reports the columns that none of the schemas can give. Each would otherwise be null or

@@ -80,8 +80,12 @@ func (e *encoder) choose(ctx context.Context, env codec.Env) (existing *codec.Sc
 		existing, err = e.keySchema(all)
 		return existing, "", err
 	}
-	if derived, err = e.writer.Derive(typeName(subject), o.own(all)); err != nil {
+	own := o.own(all)
+	if derived, err = e.writer.Derive(typeName(subject), own); err != nil {
 		return nil, "", &codec.SetupError{Problem: fmt.Sprintf("make a schema for subject %s: %v", subject, err), Fix: "change the sink's columns, or name another subject"}
+	}
+	if len(own) > 0 && own[len(own)-1].Text == derived { // it may have references, which a text does not
+		return own[len(own)-1], "", nil
 	}
 	return nil, derived, nil
 }

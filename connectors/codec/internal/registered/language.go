@@ -45,6 +45,13 @@ type Reader interface {
 	codec.Nuller
 }
 
+// Follower is a Reader that reads a schema in the light of its subject's other versions.
+type Follower interface {
+	// Follow passes the versions, oldest first. When the subject changes, it is called again, and all schemas
+	// are planned again.
+	Follow(versions []*codec.Schema)
+}
+
 // NoField is the fault of a column that a schema lacks.
 const NoField = "is missing"
 

@@ -68,6 +68,12 @@ func (p *Plans[P]) Get(ctx context.Context, id codec.SchemaID) (value P, err err
 	return found.value, found.err
 }
 
+// forget drops the plans so far.
+func (p *Plans[P]) forget() {
+	clear(p.byID)
+	p.last = nil
+}
+
 func (p *Plans[P]) add(ctx context.Context, id codec.SchemaID) (*plan[P], error) {
 	added := &plan[P]{id: id}
 	switch s, err := p.fetch(ctx, id); {
