@@ -214,7 +214,7 @@ func (t *target) withoutRepeatedTimes(f field) renderer {
 		}
 		// By itself, AT TIME ZONE would take the row that the table has for the second of the two.
 		return dst, fmt.Errorf("the clocks of the zone show %s twice, so two keys would be one; run: ALTER TABLE %s ALTER %s TYPE timestamptz USING "+
-			"least(%[3]s::timestamp AT TIME ZONE %s, (%[3]s - interval '%[5]d s') AT TIME ZONE %[4]s + interval '%[5]d s');",
+			"least(%[3]s::timestamp AT TIME ZONE %s, (%[3]s - interval '%[5]d s') AT TIME ZONE %[4]s + interval '%[5]d s')",
 			text[len(dst):], t.Table.SQL(), pg.Ident(f.column.Name), pg.Literal(t.zone.String()), later/calendar.Second)
 	}
 }

@@ -39,7 +39,7 @@ func (s *session) decidePadding() bool {
 		fix = "to drop them, run once with --rebuild-state " + s.env.Node
 	}
 	s.warnedOfPadding.Do(func() {
-		warn(s.env, "%s keeps its trailing spaces, unlike in SQL, because an earlier release has read it that way; %s", strings.Join(names, ", "), fix)
+		warn(s.env, "the trailing spaces of %s are kept, unlike in SQL, because an earlier release has kept them; %s", strings.Join(names, ", "), fix)
 	})
 	s.pos.Padding = padded
 	return true

@@ -63,8 +63,9 @@ func (s *Shard) commitState(ctx context.Context, moved ...dataflow.SplitReport) 
 }
 
 // ReplaceState replaces the operators' records in the changelog by those of the nodes that a replay has computed
-// for them. If they need several epochs, all but the last mark the operators as being replaced.
-func (s *Shard) ReplaceState(ctx context.Context, operators []*dsl.Node, replay *Shard, computed []*dsl.Node) error {
+// for them. If they need several epochs, all but the last mark the operators as being replaced. The last also
+// records the moved splits.
+func (s *Shard) ReplaceState(ctx context.Context, operators []*dsl.Node, replay *Shard, computed []*dsl.Node, moved []dataflow.SplitReport) error {
 	write := func(put committed.RecordFunc) error { return replay.State.Entries(computed, put) }
 	return s.replaceState(ctx, operators, write, func() error {
 		for _, n := range operators {
@@ -73,7 +74,7 @@ func (s *Shard) ReplaceState(ctx context.Context, operators []*dsl.Node, replay 
 		if err := s.noteMisses(replay, computed); err != nil {
 			return err
 		}
-		return s.commitState(ctx)
+		return s.commitState(ctx, moved...)
 	})
 }
 

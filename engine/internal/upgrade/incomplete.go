@@ -131,7 +131,7 @@ func (p *planner) doubt(n *dsl.Node) string {
 	} else if p.formatChanged(n) {
 		return "a source's format, zone or way of reading rows has changed, so its state mixes rows of both versions"
 	}
-	return ""
+	return p.renewal(n)
 }
 
 // formatChanged reports whether a source is no longer read as it was for an operator's state.

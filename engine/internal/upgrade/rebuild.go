@@ -56,6 +56,8 @@ func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 	if err != nil {
 		return err
 	}
+	renewed := renewedPositions(s.Plan, s.Last, w.rebuilding)
+	r.endAt(renewed)
 	s.Progress.Replay.Store(r.shard.Progress)
 	var failed []*failedRows
 	if err = r.shard.Replay(ctx, r.splits, r.bound); err == nil {
@@ -66,7 +68,7 @@ func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 		for _, n := range w.rebuilding {
 			computed = append(computed, r.graph.node(n))
 		}
-		err = s.ReplaceState(ctx, w.rebuilding, r.shard, computed)
+		err = s.ReplaceState(ctx, w.rebuilding, r.shard, computed, renewed)
 	}
 	s.Progress.Replay.Store(nil)
 	if err = errors.Join(err, r.shard.State.Discard()); err != nil {

@@ -69,6 +69,9 @@ func (p *planner) rebuildRequested(n *dsl.Node) bool {
 	if n == nil || slices.Contains(p.policy.Drop, n.Name) {
 		return false
 	}
+	if p.renewedSources(n) != nil {
+		return true
+	}
 	return p.policy.rebuilds(n.Name) || (p.interrupted(n) || p.includedBehind(n)) && !names(p.policy.Drop, n.Name)
 }
 
@@ -132,7 +135,7 @@ func (p *planner) planRebuild(ctx context.Context, s *OperatorState) error {
 	if s.Remedy = p.remedy(); p.interrupted(s.unreadable) {
 		s.Remedy = "nothing can bring its old state back"
 	}
-	with := p.plan.KeyedFrom(p.withNewTables(s.unreadable)...)
+	with := p.plan.KeyedFrom(append(p.withNewTables(s.unreadable), p.renewedSources(s.unreadable)...)...)
 	for ahead := p.keptAhead(with, nil); len(ahead) > 0; ahead = p.keptAhead(with, nil) {
 		with = p.plan.KeyedFrom(slices.Concat(with, ahead)...)
 	}
@@ -206,6 +209,7 @@ func (p *planner) reportUnusedPolicy(found []OperatorState) {
 			}
 			return s.unreadable != nil && named(s.unreadable) || slices.ContainsFunc(s.rebuilds, named)
 		})
+		used = used || slices.ContainsFunc(p.plan.Graph.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Source && named(n) && p.renewedSources(n) != nil })
 		if !slices.ContainsFunc(p.plan.Graph.Nodes, named) {
 			p.logger.Warn(fmt.Sprintf("--rebuild-state %s does nothing: the pipeline has no operator or sink of that name", name))
 		} else if !used {

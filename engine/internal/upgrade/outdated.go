@@ -1,0 +1,76 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// A source's position can keep it reading rows as an earlier release did, since the state holds them in that form;
+// see connectors.SourcePlan.Outdated. A rebuild of all state behind the source replays it from the renewed
+// position, and commits that with the state. Any other rebuild leaves both as they are.
+
+// renewedSources returns the outdated sources upstream of a node that the policy asks to rebuild.
+func (p *planner) renewedSources(n *dsl.Node) (sources []*dsl.Node) {
+	for _, up := range plan.UpstreamOf(p.plan.Graph, []*dsl.Node{n}) {
+		if up.Kind == dsl.Source && p.policy.rebuilds(up.Name) && p.oldWay(up) != "" {
+			sources = append(sources, up)
+		}
+	}
+	return sources
+}
+
+// renewal returns why those make an operator be rebuilt, or "".
+func (p *planner) renewal(n *dsl.Node) string {
+	if sources := p.renewedSources(n); sources != nil {
+		return fmt.Sprintf("source %s has read %s, as an earlier release did", sources[0].Name, p.oldWay(sources[0]))
+	}
+	return ""
+}
+
+// oldWay returns how a source reads rows if it is outdated, and otherwise "".
+func (p *planner) oldWay(source *dsl.Node) string {
+	if source.Source.Outdated == nil {
+		return ""
+	}
+	for key, at := range p.Recorded.Splits {
+		if key.Source == p.last.StableName(source) {
+			if renewed, how := source.Source.Outdated(at.Position); renewed != nil {
+				return how
+			}
+		}
+	}
+	return ""
+}
+
+// renewedPositions returns the positions that a rebuild of some operators replaces.
+func renewedPositions(p *plan.Plan, last *committed.Epoch, rebuilding []*dsl.Node) (all []dataflow.SplitReport) {
+	kept := func(n *dsl.Node) bool { return !slices.Contains(rebuilding, n) }
+	for _, f := range p.Sources {
+		source := f.Head
+		if behind := p.KeyedFrom(source); source.Source.Outdated == nil || len(behind) == 0 || slices.ContainsFunc(behind, kept) {
+			continue
+		}
+		for split, position := range last.PositionsOf(source.Name) {
+			if renewed, _ := source.Source.Outdated(position); renewed != nil {
+				all = append(all, dataflow.SplitReport{Node: source, Split: connectors.Split{ID: split}, Position: renewed, Watermark: last.Position(source, split).WatermarkOrMin()})
+			}
+		}
+	}
+	return all
+}
+
+// endAt makes the replay read up to renewed positions, and so under their rules.
+func (r *replay) endAt(renewed []dataflow.SplitReport) {
+	for _, s := range renewed {
+		key := committed.SplitKey{Source: s.Node.Name, Split: s.Split.ID}
+		end := r.ends[key]
+		end.Position = s.Position
+		r.ends[key] = end
+	}
+}
