@@ -177,7 +177,7 @@ func keepsLargeValues(t *testing.T, db *database) {
 	stream.expect()
 	db.must("alter table t replica identity default; update t set n = 3; delete from t; alter table t replica identity full")
 	stream.expect(`error {"id":"2"}: column body: the server did not send the value, which is large and has not changed; set REPLICA IDENTITY FULL for the table`,
-		`error {"id":"2"}: column body: the server did not send the deleted value; set REPLICA IDENTITY FULL for the table`)
+		`error {"id":"2"}: column body: the server did not log the deleted value; for later deletes, set REPLICA IDENTITY FULL for the table and each of its partitions`)
 }
 
 func readsPartitions(t *testing.T, db *database) {
