@@ -113,11 +113,11 @@ operators:
   a: {from: s, aggregate: {by: [k], compute: {n: count()}}}
   b: {from: a, aggregate: {by: [n], compute: {m: count()}}}
   c: {from: b, aggregate: {by: [m], compute: {l: count()}}}
-  d: {from: c, aggregate: {compute: {total: sum(l)}}}
+  d: {from: c, aggregate: {by: [l], compute: {total: sum(l)}}}
 sinks: {o: {from: d, topic: out}}
 `, 0)
 	s.stopAfterRead(workers, func() { s.event(1, 0, 1) })
-	s.expectNow(`{"total":1}`)
+	s.expectNow(`{"l":1,"total":1}`)
 }
 
 func TestACutWaitsForWatermarks(t *testing.T) {
