@@ -126,6 +126,13 @@ func RefusedState(ctx context.Context, o Options) ([]OperatorState, error) {
 	return upgrade.Refused(ctx, o.newPipeline().shard, o.State)
 }
 
+// MixedState returns the operators whose state was built by another version of the pipeline, and would not be
+// rebuilt by a run with these options. It reads the changelog only if they ask for a rebuild.
+func MixedState(ctx context.Context, o Options) ([]string, error) {
+	o.setDefaults()
+	return upgrade.Mixed(ctx, o.newPipeline().shard, o.State)
+}
+
 func (o *Options) setDefaults() {
 	if o.FS == nil {
 		o.FS = vfs.OS()

@@ -51,7 +51,9 @@ func GraphForState(ctx context.Context, o engine.Options) (best *dsl.Graph, noti
 			continue
 		}
 		stillLost, ok := refused(ctx, old)
-		kept := slices.DeleteFunc(slices.Clone(lost), func(s refusal) bool { return slices.Contains(stillLost, s) })
+		kept := slices.DeleteFunc(slices.Clone(lost), func(s refusal) bool {
+			return slices.Contains(stillLost, s) || s.mixed && !valuesDiffer(o.Graph, old.Graph, s.name)
+		})
 		if ok && len(kept) > most {
 			best, most, notice = old.Graph, len(kept), legacyNotice(kept, choice)
 		}
@@ -96,10 +98,25 @@ func legacyNotice(kept []refusal, rules []legacyRule) string {
 		strings.Join(holds, "; and "), strings.Join(slices.Compact(remedies), " and "), strings.Join(names, " --rebuild-state "))
 }
 
+// valuesDiffer reports whether an operator before the named one computes other values in old, which may be keys.
+// A filter does not count: its correction can apply at once, like an edit.
+func valuesDiffer(g, old *dsl.Graph, name string) bool {
+	differs := map[*dsl.Node]bool{} // in a node's output
+	for i, n := range g.Nodes {
+		inherits := slices.ContainsFunc(slices.Concat(n.Inputs...), func(e dsl.Edge) bool { return differs[e.From] })
+		if n.Kind == dsl.Operator && n.Name == name {
+			return inherits
+		}
+		differs[n] = inherits || n.Kind == dsl.Operator && !n.Op.PassesThrough && len(g.Nodes) == len(old.Nodes) && !slices.Equal(n.Op.Notes, old.Nodes[i].Op.Notes)
+	}
+	return false
+}
+
 // A refusal names an operator whose state a run would refuse, or a sink that it could not bring up to date.
 type refusal struct {
-	name string
-	sink bool
+	name  string
+	sink  bool
+	mixed bool // the run would take the state, and add rows of another version
 }
 
 // refused returns the refusals of a run, those of operators first. ok is false if that cannot be told; the
@@ -116,8 +133,14 @@ func refused(ctx context.Context, o engine.Options) (all []refusal, ok bool) {
 		case !s.Sink:
 			all = append(all, refusal{name: s.Operator})
 		case o.State == nil || len(o.State.Rebuild) == 0: // else the user must hear what the rebuild needs of a sink
-			sinks = append(sinks, refusal{s.Operator, true})
+			sinks = append(sinks, refusal{name: s.Operator, sink: true})
 		}
 	}
-	return append(all, sinks...), true
+	mixed, err := engine.MixedState(ctx, o)
+	for _, name := range mixed {
+		if !slices.Contains(all, refusal{name: name}) {
+			all = append(all, refusal{name: name, mixed: true})
+		}
+	}
+	return append(all, sinks...), err == nil
 }
