@@ -73,6 +73,10 @@ func (e *csvEncoder) Encode(dst []byte, b *columnar.Batch, row int32) ([]byte, e
 			return dst[:begin], fmt.Errorf("column %s: %w", e.names[i], err)
 		}
 	}
+	if len(e.cols) > 1 && e.header != nil && bytes.Equal(dst[begin:], e.header) && e.header[0] != '"' { // a reader would skip it as a repeated header
+		first := bytes.IndexByte(e.header, e.delimiter)
+		dst = append(appendQuoted(append(dst[:begin], '"'), e.header[:first]), e.header[first:]...)
+	}
 	return dst, nil
 }
 

@@ -60,3 +60,12 @@ func TestFormulaInAColumnName(t *testing.T) {
 		t.Errorf("header %s", got)
 	}
 }
+
+// A row whose values were the column names was skipped when the file was read.
+func TestCSVRowLikeTheHeader(t *testing.T) {
+	schema := schemaOf(t, "name: string, city: string")
+	e := newCSVEncoder(schema, csvOptions{csvSyntax: csvSyntax{delimiter: ',', quotes: true}, header: true})
+	if got := encodeAll(t, e, batchOf(schema, []any{"name", "city"})); got[0] != `"name",city` {
+		t.Errorf("the row is %q", got)
+	}
+}

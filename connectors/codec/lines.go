@@ -1,6 +1,8 @@
 package codec
 
 import (
+	"bytes"
+	"errors"
 	"slices"
 	"unicode/utf8"
 
@@ -18,7 +20,7 @@ func init() {
 		Kinds:   Text | Messages,
 		Summary: "Text as it is, one row per record or line.",
 		Doc: "The one column, `line: string` unless `schema` gives it another name, is the text without its line end (LF or CR LF). " +
-			"Text that is not UTF-8 is an error row. Only rows of one string column can be written. A topic also takes one `bytes` column, which " +
+			"Text that is not UTF-8 is an error row. Only rows of one string column can be written: null is an empty line, and text with a line break an error row. A topic also takes one `bytes` column, which " +
 			"becomes the value unchanged, and beside that column those that `key` and `headers` read.",
 		Schema: lineSchema,
 		NewDecoder: func(schema *columnar.Schema, want []string, _ spec.Config) (Decoder, error) {
@@ -99,21 +101,19 @@ type lineEncoder struct {
 	column int
 }
 
-// Encode implements Encoder. A null is an empty line; line ends within the text
-// become spaces, since a row is one line. Bytes stay as they are.
+var errLineBreak = errors.New(`the text has a line break, so it is not one line; remove that with regex_replace(s, "[\r\n]+", " "), or write json`)
+
+// Encode implements Encoder. A null is an empty line, and bytes stay as they are.
 func (e *lineEncoder) Encode(dst []byte, b *columnar.Batch, row int32) ([]byte, error) {
 	e.bind(b.Cols[e.column])
 	if e.null(int(row)) {
 		return dst, nil
 	}
-	begin := len(dst)
-	dst = append(dst, e.bytes(int(row))...)
-	for i := begin; i < len(dst) && e.typ.Kind == columnar.String; i++ {
-		if dst[i] == '\n' || dst[i] == '\r' {
-			dst[i] = ' '
-		}
+	text := e.bytes(int(row))
+	if e.typ.Kind == columnar.String && (bytes.IndexByte(text, '\n') >= 0 || bytes.IndexByte(text, '\r') >= 0) {
+		return dst, errLineBreak
 	}
-	return dst, nil
+	return append(dst, text...), nil
 }
 
 // Header implements Encoder.

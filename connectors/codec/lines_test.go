@@ -34,8 +34,11 @@ func TestLines(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := encodeAll(t, e, batchOf(schema, []any{"a\nb"}, []any{nil})); !slices.Equal(got, []string{"a b", ""}) {
+	if got := encodeAll(t, e, batchOf(schema, []any{"a b"}, []any{nil})); !slices.Equal(got, []string{"a b", ""}) {
 		t.Errorf("encoded %q", got)
+	}
+	if got, err := e.Encode(nil, batchOf(schema, []any{"a\nb"}), 0); err != errLineBreak { // it became a space, without a word
+		t.Errorf("encoded %q: %v", got, err)
 	}
 	for _, bad := range []*columnar.Schema{schemaOf(t, "a: int64"), schemaOf(t, "a: string, b: string")} {
 		if _, err := f.Schema(bad, spec.Config{}); err == nil {
