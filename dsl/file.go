@@ -13,6 +13,7 @@ const (
 	maxFileBytes = 1 << 20
 	maxDepth     = 64
 	maxValues    = 100_000 // scalars, mappings and lists, aliases counted at each use
+	maxTextBytes = 4 << 20 // of keys and scalars, likewise
 	maxErrors    = 200     // reported at once
 )
 

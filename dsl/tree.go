@@ -95,7 +95,7 @@ func parseTree(f *file, text []byte) *tree {
 		f.errorf(f.pos(1, 1), "empty", "the file is empty").Hint = "a pipeline begins with `pipeline: <name>`"
 		return nil
 	}
-	b := builder{f: f, left: maxValues}
+	b := builder{f: f, left: maxValues, textLeft: maxTextBytes}
 	t := b.build(doc.Content[0], 1)
 	if b.refused {
 		return nil
@@ -134,16 +134,17 @@ func (f *file) firstInvalid(text []byte) spec.Pos {
 
 // builder turns the library's nodes into a tree within the limits.
 type builder struct {
-	f       *file
-	left    int // remaining budget of values
-	refused bool
+	f        *file
+	left     int // remaining budget of values
+	textLeft int // and of their bytes
+	refused  bool
 }
 
 func (b *builder) build(n *yaml.Node, depth int) *tree {
 	t := &tree{pos: b.f.pos(n.Line, n.Column)}
 	t.written = t.pos
-	b.left--
-	if b.left < 0 || depth > maxDepth {
+	b.left, b.textLeft = b.left-1, b.textLeft-len(n.Value)
+	if b.left < 0 || b.textLeft < 0 || depth > maxDepth {
 		b.reject(t.pos, depth)
 		return t
 	}
@@ -184,6 +185,10 @@ func (b *builder) reject(p spec.Pos, depth int) {
 		b.f.errorf(p, "too-deep", "values are nested deeper than %d levels here", maxDepth)
 		return
 	}
+	if b.textLeft < 0 {
+		b.f.errorf(p, "too-large", "the file has more than %d bytes of text, aliases counted at each use", maxTextBytes)
+		return
+	}
 	b.f.errorf(p, "too-many-values", "the file has more than %d values, aliases counted at each use", maxValues)
 }
 
@@ -195,7 +200,10 @@ func (b *builder) mapping(t *tree, n *yaml.Node, depth int) {
 		if key.Kind == yaml.AliasNode {
 			key = key.Alias
 		}
-		switch {
+		switch b.textLeft -= 1 + len(key.Value); {
+		case b.textLeft < 0:
+			b.reject(p, depth)
+			continue
 		case key.Kind != yaml.ScalarNode:
 			b.f.errorf(p, "key", "a key must be a single word, not %s", map[yaml.Kind]shape{yaml.MappingNode: isMapping, yaml.SequenceNode: isList}[key.Kind])
 			t.bad = true
@@ -225,6 +233,9 @@ func (b *builder) mapping(t *tree, n *yaml.Node, depth int) {
 	}
 }
 
+// maxRejoinedBytes bounds a value that afterComma puts together, since it reads it again for each part.
+const maxRejoinedBytes = 4 << 10
+
 // afterComma detects a value split at a comma: in `{a: max(x, y)}` YAML reads `y)` as a key
 // without a value. It rejoins that key with the previous value, whose brackets are unbalanced.
 func (b *builder) afterComma(t *tree, m member) bool {
@@ -233,6 +244,9 @@ func (b *builder) afterComma(t *tree, m member) bool {
 	}
 	before := t.entries[len(t.entries)-1]
 	v := before.value
+	if v.bad && len(v.text) > maxRejoinedBytes {
+		return true
+	}
 	if v.shape != isScalar || !v.plain || balanced(v.text) {
 		return false
 	}

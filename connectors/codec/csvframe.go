@@ -153,6 +153,9 @@ func (s csvSyntax) rowEnd(text []byte, fields int, whole bool) (end int, found r
 			}
 			return lineEnd, rowWhole
 		}
+		if lines > 1 && fields > 0 && n >= fields { // at once, or each of many such lines would be read to the end of all
+			return 0, rowBroken
+		}
 		p += next + 1
 	}
 }

@@ -28,6 +28,9 @@ type jsonDecoder struct {
 	found   int    // the number of fields seen in it
 	scratch []byte
 
+	root    *jsonDecoder // of the row, if this one reads the elements of a list
+	absents int          // members that the elements within the row's current list lack; see maxAbsent
+
 	times          timeReader
 	numbers        scalar.Numbers
 	unscaled       unscaled

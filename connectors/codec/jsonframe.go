@@ -34,7 +34,7 @@ func (d *jsonDecoder) Next(text []byte, _ int, whole bool) (row []byte, n int) {
 	if text[0] != '{' {
 		return firstLine(text, whole)
 	}
-	end, found := objectEnd(text)
+	end, depth, found := objectEnd(text)
 	if found == rowWhole {
 		behind := skipBetween(text, end)
 		lineEnd := bytes.IndexByte(text[end:behind], '\n')
@@ -51,8 +51,15 @@ func (d *jsonDecoder) Next(text []byte, _ int, whole bool) (row []byte, n int) {
 	if found == rowOpen && !whole {
 		return nil, 0
 	}
+	if last := bytes.LastIndexByte(text[:end], '\n'); depth > maxRetriedDepth && last >= 0 {
+		return trimEnd(text[:last]), last + 1
+	}
 	return firstLine(text, whole)
 }
+
+// maxRetriedDepth is how deep an object can be where it breaks, and yet cost only its first line. Each of
+// the lines that opened it would be read to the same place again, so beyond this they are one row.
+const maxRetriedDepth = 32
 
 // endsInBracket reports whether text is just an opening bracket and whitespace.
 func endsInBracket(text []byte) bool {
@@ -84,10 +91,11 @@ func isBetween(c byte) bool {
 }
 
 // objectEnd finds the end of the first object in text. A newline in a string, or an object where
-// none is allowed, means that the line was truncated and the next one starts a new row.
-func objectEnd(text []byte) (end int, found rowFound) {
+// none is allowed, means that the line was truncated and the next one starts a new row. Unless the object
+// is whole, end and depth tell where the search has stopped.
+func objectEnd(text []byte) (end, depth int, found rowFound) {
 	var objects [jsonscan.MaxDepth / 64]uint64 // a bit per level: an object, not an array
-	depth, last := 0, byte(0)                  // last is the last non-space byte
+	last := byte(0)                            // last is the last non-space byte
 	for p := 0; p < len(text); p++ {
 		c := text[p]
 		switch c {
@@ -99,13 +107,13 @@ func objectEnd(text []byte) (end int, found rowFound) {
 				next = len(text)
 			}
 			if bytes.IndexByte(text[p:next], '\n') >= 0 {
-				return 0, rowBroken
+				return p, depth, rowBroken
 			}
 			p = next - 1
 		case '{', '[':
 			inObject := depth > 0 && objects[(depth-1)/64]>>((depth-1)%64)&1 == 1
 			if depth == jsonscan.MaxDepth || c == '{' && depth > 0 && last != ':' && last != '[' && (last != ',' || inObject) {
-				return 0, rowBroken
+				return p, depth, rowBroken
 			}
 			objects[depth/64] &^= 1 << (depth % 64)
 			if c == '{' {
@@ -115,15 +123,15 @@ func objectEnd(text []byte) (end int, found rowFound) {
 		case '}', ']':
 			depth--
 			if (objects[depth/64]>>(depth%64)&1 == 1) != (c == '}') {
-				return 0, rowBroken
+				return p, depth, rowBroken
 			}
 			if depth == 0 {
-				return p + 1, rowWhole
+				return p + 1, 0, rowWhole
 			}
 		}
 		last = c
 	}
-	return 0, rowOpen
+	return len(text), depth, rowOpen
 }
 
 // Skip implements Framer. It is a streaming version of objectEnd.

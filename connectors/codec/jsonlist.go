@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -22,7 +23,9 @@ func (d *jsonDecoder) list(f *jsonField, v []byte, p int) (end int, err error) {
 	}
 	if f.elems == nil {
 		f.elems = d.over(elems)
+		f.elems.root = cmp.Or(d.root, d)
 	}
+	d.absents = 0 // only the root's count
 	e := f.elems
 	before := f.col.Elems[0].Len()
 	if e.N = before; f.typ.Map != nil {
@@ -82,15 +85,31 @@ func (d *jsonDecoder) element(v []byte, p int) (int, error) {
 	d.row, d.found = d.row+1, 0
 	if v[p] != '{' {
 		if end := jsonscan.Literal(v, p, "null"); end > 0 {
-			return end, d.absent()
+			return end, d.absentMembers()
 		}
 		return p, fmt.Errorf("%s is not an object", quoted(valueAt(v, p)))
 	}
 	end, err := d.object(&d.objects[0], v, p)
 	if err == nil && d.found < len(d.fields) {
-		err = d.absent()
+		err = d.absentMembers()
 	}
 	return end, err
+}
+
+// maxAbsent bounds the members that the objects in one list lack. Each takes memory, though it has no text: a
+// megabyte of {} would take gigabytes.
+const maxAbsent = 4_000_000
+
+var errAbsent = fmt.Errorf("the objects in the list lack more than %d members in all; declare fewer members, or the list as json", maxAbsent)
+
+// absentMembers is absent for an element.
+func (d *jsonDecoder) absentMembers() error {
+	if d.root != nil { // Debezium's row is read as an element too
+		if d.root.absents += len(d.fields) - d.found; d.root.absents > maxAbsent {
+			return errAbsent
+		}
+	}
+	return d.absent()
 }
 
 // textList appends a list that is written as JSON text, as in a field of csv.

@@ -14,11 +14,17 @@ type Layout struct {
 	parts []directive // nil for a Go layout
 }
 
+// maxLayoutBytes bounds the work for each time that is read or written.
+const maxLayoutBytes = 1 << 10
+
 var hasDirective = regexp.MustCompile(`%[-_]?[A-Za-z]`)
 
 // NewLayout reads a layout. What passes for one of Go's is Go's, even with a percent sign in it. The
 // error continues a sentence that begins with the layout, and hint says what to write instead.
 func NewLayout(text string) (l Layout, hint string, err error) {
+	if len(text) > maxLayoutBytes {
+		return l, "", errors.New("is longer than 1 KiB")
+	}
 	hint, foreign := foreignLayout(text)
 	switch {
 	case !foreign:

@@ -24,10 +24,21 @@ func ParseSchema(text string) (*Schema, error) {
 	return NewSchema(columns...)
 }
 
-type schemaParser struct{ rest string }
+// maxNesting bounds the parser's recursion. A pipeline file has at most 64 levels.
+const maxNesting = 256
+
+var errNesting = fmt.Errorf("%w: it is nested more than %d levels deep", ErrType, maxNesting)
+
+type schemaParser struct {
+	rest  string
+	depth int
+}
 
 // members reads the columns of the object that path leads to.
 func (p *schemaParser) members(path []string) ([]Column, error) {
+	if p.depth+len(path) > maxNesting {
+		return nil, errNesting
+	}
 	var columns []Column
 	for {
 		name, rest, found := strings.Cut(p.rest, ":")
@@ -91,6 +102,10 @@ func (p *schemaParser) typ() (Type, error) {
 
 // element reads the columns of a list's elements.
 func (p *schemaParser) element() (*Schema, error) {
+	if p.depth++; p.depth > maxNesting {
+		return nil, errNesting
+	}
+	defer func() { p.depth-- }()
 	if !p.takeObject() {
 		t, err := p.typ()
 		if err != nil {

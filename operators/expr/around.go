@@ -102,10 +102,14 @@ func (o Options) parse(text string) (*parser.Tree, error) {
 		names[c.From] = name
 	}
 	tree, err := own.parse(string(runes))
-	if err == nil {
-		ast.Walk(&tree.Node, names)
+	if err != nil {
+		return nil, err
 	}
-	return tree, err
+	if !isWalkable(tree.Node) {
+		return nil, errTooManyParts
+	}
+	ast.Walk(&tree.Node, names)
+	return tree, nil
 }
 
 // renamer holds new names for identifiers, by their first rune.

@@ -14,6 +14,9 @@ import (
 // doubles with each.
 const maxEvaluatedNodes = 100 * MaxNodes
 
+// maxFoldWork bounds the work on constants, in the units of Options.MaxWork. The rest is left to the rows.
+const maxFoldWork = 32 << 20
+
 // checker turns expr's syntax tree into a typed tree of nodes. expr's own checker would give Go's
 // types and expr's rules for them: int64+int64 is int, and nil is an error.
 type checker struct {
@@ -186,10 +189,10 @@ func (c *checker) fold(n node) (node, *Error) {
 		}
 	}
 	e := &Eval{p: &Program{text: c.text}, n: 1, maxText: maxBatchText, kernels: map[*stateful]kernel{},
-		meter: meter{worked: c.worked, maxWork: c.opts.MaxWork}}
+		meter: meter{worked: c.worked, maxWork: cmp.Or(max(c.opts.MaxWork, 0), maxFoldWork)}}
 	v, fault := n.row(e, 0)
 	c.worked = e.worked
-	if fault != nil && c.tries > 0 {
+	if fault != nil && (c.tries > 0 || c.opts.MaxWork <= 0 && e.worked > maxFoldWork) {
 		return n, nil
 	}
 	if fault != nil {

@@ -206,7 +206,7 @@ func (c *checker) bind(o *overload, at span, args []node) (node, *Error) {
 		}
 	}
 	n := newApply(result, fn, fails, cmp.Or(o.cost, costCall), at.from, at.to, operands...)
-	if o.weight != nil && c.opts.MaxWork > 0 {
+	if o.weight != nil && (c.opts.MaxWork > 0 || isConst(args[0])) { // see maxFoldWork
 		n.weight = o.weight(args)
 	}
 	return n, nil

@@ -57,7 +57,7 @@ func Members(text, object string) []string {
 		return nil
 	}
 	tree, err := parser.Parse(text)
-	if err != nil {
+	if err != nil || !isWalkable(tree.Node) {
 		return nil
 	}
 	v := memberVisitor{object: object}

@@ -38,6 +38,11 @@ func TestLimits(t *testing.T) {
 		{"pattern that repeats", `s matches "((a{1000}){1000}){1000}"`, "bad-argument"},
 		{"nested closures", `any(j, ` + strings.Repeat(`any(#, `, MaxDepth) + "true" + strings.Repeat(")", MaxDepth+1), "too-deep"},
 		{"lets that double", "let v0 = s + s; " + doubled(60) + " v60", ""},
+		{"lists that test a test", "b" + strings.Repeat(" in [true, b]", 1000), "too-large"},
+		{"ranges that test a test", strings.Repeat("(", 30) + "a" + strings.Repeat(" in 1..2 ? 1 : 0)", 30), "too-large"},
+		{"large constants", "len([" + long(700, ",", `repeat("a", 1000000)`) + "])", ""},
+		{"slow constant", `repeat("a", 1000000) matches "` + strings.Repeat("(a?){100}", 100) + `b"`, ""},
+		{"layout", `parse_time(s, repeat("%Y", 500000))`, "bad-argument"},
 		{"null bytes", "a \x00", "syntax"},
 		{"no UTF-8", "a \xff", "syntax"},
 	} {
@@ -50,6 +55,18 @@ func TestLimits(t *testing.T) {
 		if test.rule != "" && rule != test.rule || err != nil && (rule == "" || err.Msg == "") {
 			t.Errorf("%s: rule %q, want %q: %v", test.name, rule, test.rule, err)
 		}
+	}
+}
+
+// The tree was walked before the checker counted its parts, which took for ever.
+func TestSharedSyntaxIsNotWalked(t *testing.T) {
+	text := strings.Repeat("(", 60) + "sum(a)" + strings.Repeat(" ?: 1)", 60)
+	if names := Members(text, "a"); names != nil {
+		t.Errorf("the members are %q", names)
+	}
+	_, err := CompileAround(text, map[*Call]string{{From: 60, To: 66}: "a"}, mustSchema(t, "a int64"), Options{})
+	if e, ok := err.(*Error); !ok || e.Rule != "too-large" {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/expr-lang/expr/ast"
 	"github.com/expr-lang/expr/file"
 	"github.com/expr-lang/expr/parser/lexer"
 
@@ -54,7 +55,29 @@ func checkBrackets(toks []lexer.Token) *Error {
 	return nil
 }
 
+// isWalkable reports whether a walk through a syntax tree ends soon. The tree shares the nodes of a ?: b and
+// a < b < c, so a short text can describe 2^60 of them.
+func isWalkable(root ast.Node) bool {
+	next := []ast.Node{root}
+	for left := 10 * MaxNodes; len(next) > 0 && left > 0; left-- {
+		n := next[len(next)-1]
+		switch next = next[:len(next)-1]; n := n.(type) {
+		case *ast.VariableDeclaratorNode:
+			next = append(next, n.Value, n.Expr)
+		case *ast.SequenceNode:
+			next = append(next, n.Nodes...)
+		case *ast.CallNode:
+			next = append(append(next, n.Callee), n.Arguments...)
+		default:
+			next = append(next, syntaxChildren(n)...)
+		}
+	}
+	return len(next) == 0
+}
+
 var msgTooManyParts = fmt.Sprintf("the expression has more than %d parts", MaxNodes)
+
+var errTooManyParts = errors.New(msgTooManyParts)
 
 func tooDeep(from, to int) *Error {
 	return &Error{From: from, To: to, Rule: "too-deep", Msg: fmt.Sprintf("the expression is nested more than %d levels deep", MaxDepth),
@@ -63,6 +86,9 @@ func tooDeep(from, to int) *Error {
 
 // syntaxError converts an error from expr-lang's lexer or parser.
 func syntaxError(err error) *Error {
+	if err == errTooManyParts {
+		return &Error{To: 1, Rule: "too-large", Msg: msgTooManyParts}
+	}
 	fe, ok := errors.AsType[*file.Error](err)
 	if !ok {
 		return &Error{To: 1, Rule: "syntax", Msg: err.Error()}
