@@ -3,6 +3,7 @@ package jsonschema
 import (
 	"regexp"
 	"regexp/syntax"
+	"strings"
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 )
@@ -37,7 +38,9 @@ func (p *patterns) compile(pattern string) (js.Regexp, error) {
 }
 
 func (p *patterns) withinLimit(pattern string) *regexp.Regexp {
-	if p.instructions > maxInstructions {
+	// The parser itself copies a table for each class of Unicode, such as \pL.
+	const instructionsPerClass = 128
+	if p.instructions += instructionsPerClass * (strings.Count(pattern, `\p`) + strings.Count(pattern, `\P`)); p.instructions > maxInstructions {
 		return nil
 	}
 	tree, err := syntax.Parse(pattern, syntax.Perl)

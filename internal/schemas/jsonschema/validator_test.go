@@ -55,8 +55,10 @@ func TestAValidatorKeepsFormatsAndTakesLargeValues(t *testing.T) {
 }
 
 func TestPatternsAreBounded(t *testing.T) {
-	s := parse(t, `{"pattern": "`+strings.Repeat("a{1000}", 2000)+`"}`, nil)
-	if faults := s.Faults(); len(faults) != 1 || len(s.Unchecked()) != 1 {
-		t.Errorf("the faults are %q", faults)
+	for _, pattern := range []string{strings.Repeat("a{1000}", 2000), strings.Repeat(`\\pL`, 200_000)} {
+		s := parse(t, `{"pattern": "`+pattern+`"}`, nil)
+		if faults := s.Faults(); len(faults) != 1 || len(s.Unchecked()) != 1 {
+			t.Errorf("%.20s: the faults are %q", pattern, faults)
+		}
 	}
 }

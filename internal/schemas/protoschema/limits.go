@@ -13,24 +13,25 @@ import (
 const (
 	maxTextBytes = 4 << 20 // with the imports; compiling takes about a hundred times that in memory
 	maxFiles     = 1000
-	maxNameBytes = 512 // of a package, and of a type with the messages around it
-	maxNesting   = 100 // of messages and options, in nodes of the syntax tree or descriptor
+	maxNameBytes = 512     // of a package, and of a type with the messages around it
+	maxNesting   = 100     // of messages and options, in nodes of the syntax tree or descriptor
+	maxBrackets  = 100_000 // pairs in a file; each costs the parser some kilobytes
 )
 
 var (
 	errTextSize = fmt.Errorf("the schema and its imports are larger than %d MiB", maxTextBytes>>20)
 	errNameSize = fmt.Errorf("the name of a package or type is longer than %d bytes", maxNameBytes)
 	errNesting  = fmt.Errorf("the schema is nested more than %d deep", maxNesting)
+	errBrackets = fmt.Errorf("the schema has more than %d pairs of brackets", maxBrackets)
 )
 
-// checkText refuses text that checkTree would, but only after the parser has built a tree of over a thousand
-// bytes for each of its own: brackets that nest too deep, and a name of too many parts.
+// checkText checks the limits whose breach would cost the parser a gigabyte for each megabyte of text.
 func checkText(text string) error {
-	depth, dots := 0, 0
+	depth, brackets, dots := 0, 0, 0
 	for i := 0; i < len(text); i = tokenEnd(text, i) {
 		switch text[i] {
 		case '{', '[', '<':
-			depth, dots = depth+1, 0
+			depth, brackets, dots = depth+1, brackets+1, 0
 		case '(': // it encloses a part of an option's name
 			depth++
 		case '}', ']', '>', ')':
@@ -43,7 +44,10 @@ func checkText(text string) error {
 		if depth > maxNesting {
 			return errNesting
 		}
-		if dots > 2*maxNameBytes {
+		if brackets > maxBrackets {
+			return errBrackets
+		}
+		if dots > 2*maxNameBytes { // a package and a type
 			return errNameSize
 		}
 	}

@@ -14,6 +14,7 @@ func TestLimitsHoldBeforeTheParserRuns(t *testing.T) {
 		"option (x) = " + strings.Repeat("{a:", n) + "1" + strings.Repeat("}", n) + ";": errNesting,
 		"option (x) = {" + strings.Repeat("a<", n):                                      errNesting,
 		"option (x) = {" + strings.Repeat(`a:"}" /*}*/ b:[{`, n):                        errNesting,
+		"option (x) = {" + strings.Repeat("a{}", n) + "};":                              errBrackets,
 		strings.Repeat("message M{", n):                                                 errNesting,
 		"option " + strings.Repeat("(a).", n) + "a = 1;":                                errNameSize,
 		"package " + strings.Repeat("a . ", n) + "a;":                                   errNameSize,
