@@ -2,7 +2,9 @@ package pipecmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -30,7 +32,8 @@ to a newer format, rebuild it from the input, or lose it, with the reason and th
 plan changes nothing. With --data the node must be stopped; with --brokers the pipeline
 can keep running.
 
-The exit status is 1 if run would refuse to start because state would be lost or input is gone.`,
+The exit status is 1 if run would refuse to start because state would be lost, input is gone,
+or the schema registry would refuse a sink's columns.`,
 		Args: term.ExactArgs("a pipeline file"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if data == "" && r.Brokers == "" {
@@ -46,6 +49,7 @@ The exit status is 1 if run would refuse to start because state would be lost or
 			}
 			allowed.announce(t, args[0], g)
 			var states []engine.OperatorState
+			var refusal error
 			look := func(ctx context.Context, cluster client.Cluster) error {
 				registry, err := r.Registry(cluster)
 				if err != nil {
@@ -53,6 +57,7 @@ The exit status is 1 if run would refuse to start because state would be lost or
 				}
 				o := engine.Options{Graph: g, Cluster: cluster, State: state.extend(g.Name, allowed.policy), AtLeastOnce: state.atLeastOnce, Logger: t.Logger(), Services: launch.Services{registry}}
 				o.Graph = pipefile.ForState(ctx, t, o)
+				refusal = checkSubjects(ctx, o)
 				states, err = engine.PlanState(ctx, o)
 				return err
 			}
@@ -64,7 +69,7 @@ The exit status is 1 if run would refuse to start because state would be lost or
 			if err != nil {
 				return err
 			}
-			return showPlan(t, g, states, output)
+			return errors.Join(showPlan(t, g, states, output), refusal)
 		},
 	}
 	flags := c.Flags()
@@ -76,6 +81,20 @@ The exit status is 1 if run would refuse to start because state would be lost or
 	term.OutputFlag(c, &output)
 	r.AddExplicitProfileFlag(c)
 	return c
+}
+
+// checkSubjects returns why run would not start with the schemas of the sinks to topics. It asks no other system.
+func checkSubjects(ctx context.Context, o engine.Options) error {
+	sinks := *o.Graph
+	sinks.Nodes = slices.DeleteFunc(slices.Clone(sinks.Nodes), func(n *dsl.Node) bool { return n.Kind != dsl.Sink || n.Sink.Topic == "" })
+	o.Graph = &sinks
+	var errs []error
+	for _, f := range engine.Check(ctx, o) {
+		if !f.Outage {
+			errs = append(errs, errors.New("run would not start: "+f.Error()))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // showPlan prints the plan. It returns an error if run would refuse to start.
