@@ -22,27 +22,3 @@ func TestNoVerbsAreRegistered(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
-
-// Lint told the user of a custom operator to set lateness, a key that it lacked.
-func TestLintAdvisesOnlyKeysThatExist(t *testing.T) {
-	for want, fields := range map[bool][]spec.Field{false: nil, true: {{Name: "lateness", Type: spec.Duration}}} {
-		verbs := &operators.Registry{}
-		verbs.Add(&operators.Spec{Name: "own", Summary: "Waits.", Fields: fields, Plan: func(in operators.PlanInput) (*operators.Plan, error) {
-			return &operators.Plan{
-				Output: in.Inputs[0], Key: [][]string{{}}, KeepsEventTime: true, Timing: &operators.Timing{FirstEnd: func(t int64) int64 { return t + 1 }},
-				New: func() (operators.Operator, error) { return nil, errors.ErrUnsupported },
-			}, nil
-		}})
-		g, err := Parse("p.yaml", []byte(withOwnOperator), Catalog{Operators: verbs})
-		if err != nil {
-			t.Fatal(err)
-		}
-		advised := false
-		for _, w := range Lint(g) {
-			advised = advised || strings.Contains(w.Hint, "lateness")
-		}
-		if advised != want {
-			t.Errorf("with fields %v: %v", fields, Lint(g))
-		}
-	}
-}

@@ -36,9 +36,7 @@ func TestPipelinesOfTheRepository(t *testing.T) {
 			continue
 		}
 		for _, w := range dsl.Lint(g) {
-			if w.Rule != "guarantee" {
-				t.Errorf("lint: %v", w)
-			}
+			t.Errorf("lint: %v", w)
 		}
 		var v any
 		if err := yaml.Unmarshal(text, &v); err != nil {

@@ -163,7 +163,7 @@ type EventTime struct {
 	// before the row is an error; 0 means no limit.
 	MaxAhead time.Duration
 
-	// Stated and IdleStated record whether the file sets OutOfOrder and Idle, for lint.
+	// Stated and IdleStated record whether the file sets OutOfOrder and Idle.
 	Stated, IdleStated bool
 }
 

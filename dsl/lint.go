@@ -97,7 +97,7 @@ func (l *linter) unused(n *Node) {
 	l.warn(n.Pos, "unused", "nothing reads %s", n.shown()).Hint = "add a sink for it, or remove it"
 }
 
-// eventTime warns about watermark settings left at their defaults.
+// eventTime warns about a source that does not say how unsorted its rows are.
 func (l *linter) eventTime(n *Node) {
 	et := n.EventTime
 	if et == nil || et.Arrival {
@@ -106,10 +106,6 @@ func (l *linter) eventTime(n *Node) {
 	if !et.Stated {
 		l.warn(et.Pos, "out-of-order", "%s does not set out_of_order, so any row older than the one before may be late", n.Name).Hint =
 			"set event_time.out_of_order, to 0s if the rows are sorted"
-	}
-	if !et.IdleStated && !n.Source.Bounded {
-		l.warn(et.Pos, "idle", "%s does not set idle, so a partition that is silent for %s stops holding windows open", n.Name, spec.DurationText(et.Idle)).Hint =
-			"set event_time.idle to a duration or to never"
 	}
 }
 
@@ -141,30 +137,11 @@ func (l *linter) late(n *Node) {
 		}
 		l.warn(n.Pos, "late-never", "%s never has late rows: %s", n.Name, why)
 	}
-	switch {
-	case !n.DecidesLate || !mayBeLate(n) || n.Op.Timing.Lateness > 0 || !leftUnset(n.Config, "lateness"):
-	case n.Op.Timing.FirstEnd(0) == 1:
-		l.warn(n.Pos, "late-early", "%s judges lateness by each row's own time, not by the end of a window", n.Name).Hint =
-			"set lateness: 10m to wait that long for delayed rows, or 0s not to wait"
-	default:
-		l.warn(n.Pos, "lateness", "%s does not set lateness, so its windows close as soon as the watermark passes their end", n.Name).Hint =
-			"set the window's lateness, to 0s if that is intended"
-	}
 }
 
 // mayBeLate reports whether a source upstream of n has event times other than those of arrival.
 func mayBeLate(n *Node) bool {
 	return slices.ContainsFunc(sourcesOf(n), func(s *Node) bool { return s.EventTime != nil && !s.EventTime.Arrival })
-}
-
-// leftUnset reports whether the verb has the named field, at any depth, and the file does not set it.
-func leftUnset(c spec.Config, name string) bool {
-	for key, v := range c.Values {
-		if key == name && !v.Set || v.Sub != nil && leftUnset(*v.Sub, name) {
-			return true
-		}
-	}
-	return false
 }
 
 // operator forwards the warnings of the operator's plan.
@@ -176,16 +153,15 @@ func (l *linter) operator(n *Node) {
 	}
 }
 
-// isMirror reports whether an at-most-once sink only mirrors an exactly-once sink, as stdout
-// does next to a topic.
-func (l *linter) isMirror(n *Node) bool {
-	return n.Sink.Guarantee == connectors.AtMostOnce && slices.ContainsFunc(l.g.Nodes, func(o *Node) bool {
+// isForShow reports whether an at-most-once sink only prints its rows, or mirrors an exactly-once sink.
+func (l *linter) isForShow(n *Node) bool {
+	return n.Sink.Guarantee == connectors.AtMostOnce && (n.Verb == "stdout" || slices.ContainsFunc(l.g.Nodes, func(o *Node) bool {
 		return o.Kind == Sink && o.Sink.Guarantee == connectors.ExactlyOnce && slices.Equal(o.Inputs[0], n.Inputs[0])
-	})
+	}))
 }
 
 func (l *linter) sink(n *Node) {
-	if n.Kind == Sink && n.Sink.Guarantee != connectors.ExactlyOnce && n.Sink.Outbox == nil && !l.isMirror(n) {
+	if n.Kind == Sink && n.Sink.Guarantee != connectors.ExactlyOnce && n.Sink.Outbox == nil && !l.isForShow(n) {
 		verbs := map[connectors.Guarantee]string{connectors.AtLeastOnce: "repeat", connectors.AtMostOnce: "lose"}
 		l.warn(n.Pos, "guarantee", "%s writes %s: after a crash it may %s rows of the last epoch", n.Name, n.Sink.Guarantee, verbs[n.Sink.Guarantee])
 	}

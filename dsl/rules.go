@@ -56,11 +56,8 @@ var rules = map[string]string{
 var warnings = map[string]string{
 	"class":          "the output depends on more than the input",
 	"guarantee":      "a sink may repeat rows after a crash",
-	"idle":           "a source does not set `idle`",
 	"late-dropped":   "late rows are dropped",
-	"late-early":     "without `lateness`, even slightly delayed rows are late",
 	"late-never":     "a `.late` port that never has rows is read",
-	"lateness":       "a window does not set `lateness`",
 	"out-of-order":   "a source does not set `out_of_order`",
 	"provisional":    "another system keeps results that growing input makes outdated",
 	"shared-storage": "a pipeline with `workers` uses a path, which every worker must be able to reach",

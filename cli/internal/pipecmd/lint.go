@@ -70,13 +70,17 @@ func lint(t *term.Terminal, paths []string, more checker, output, version string
 		found, warnings := more(g)
 		errs, warnings = append(errs, found...), append(dsl.Lint(g), warnings...)
 		all = findings.Append(findings.Append(all, "error", found), "warning", warnings)
+		kinds := findings.ByKind(g, warnings)
 		if output == "text" {
-			for _, w := range warnings {
-				term.PrintDiagnostic(t, "warning", w)
+			for _, k := range kinds {
+				term.PrintDiagnostic(t, "warning", k.First)
+				for _, line := range k.More {
+					_ = style.Fprint(t, "  ", term.Printable(line), "\n")
+				}
 			}
 		}
 		if output == "text" && found == nil {
-			_ = style.Fprint(t, term.Printable(path), ": pipeline ", g.Name, " is ", style.Success("valid"), ", ", term.Plural(len(warnings), "warning", "warnings"), "\n")
+			_ = style.Fprint(t, term.Printable(path), ": pipeline ", g.Name, " is ", style.Success("valid"), ", ", term.Plural(len(kinds), "warning", "warnings"), "\n")
 		}
 	}
 	if err := printFindings(t, all, output, version); err != nil || len(errs) == 0 {

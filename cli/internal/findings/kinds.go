@@ -1,0 +1,65 @@
+package findings
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// Kind is the warnings of one rule, for people to read.
+type Kind struct {
+	First *spec.Error
+	// More has a line for the nodes that draw the same warning, and one for each warning that says something else.
+	More []string
+}
+
+// ByKind groups the warnings about g by their rules, in the order of the first of each.
+func ByKind(g *dsl.Graph, warnings spec.Errors) (kinds []Kind) {
+	for rest := slices.Clone(warnings); len(rest) > 0; {
+		k := Kind{First: rest[0]}
+		var alike []string
+		rest = slices.DeleteFunc(rest[1:], func(w *spec.Error) bool {
+			switch name := nodeAt(g, w.Pos); {
+			case w.Rule != k.First.Rule:
+				return false
+			case name != "" && without(w.Msg, name) == without(k.First.Msg, nodeAt(g, k.First.Pos)):
+				alike = append(alike, fmt.Sprintf("%s (line %d)", name, w.Pos.Line))
+			default:
+				k.More = append(k.More, w.Pos.String()+": "+Finding{Message: w.Msg, Hint: w.Hint}.text())
+			}
+			return true
+		})
+		if alike != nil {
+			k.More = slices.Insert(k.More, 0, "likewise "+strings.Join(alike, ", "))
+		}
+		kinds = append(kinds, k)
+	}
+	return kinds
+}
+
+// nodeAt returns the name of the last node that begins at or before a position, or "".
+func nodeAt(g *dsl.Graph, p spec.Pos) (name string) {
+	before := func(a, b spec.Pos) bool { return a.Line < b.Line || a.Line == b.Line && a.Col < b.Col }
+	var at spec.Pos
+	for _, n := range g.Nodes {
+		if before(at, n.Pos) && !before(p, n.Pos) && !strings.Contains(n.Name, ".") { // a dot marks a part of a node
+			name, at = n.Name, n.Pos
+		}
+	}
+	return name
+}
+
+// without returns a message with the first mention of a node left out, whose name can also be one of its words.
+func without(message, name string) string {
+	quoted := regexp.QuoteMeta(name)
+	for _, pattern := range []string{`( of )` + quoted + `( |$)`, `(^| )` + quoted + `( |$)`} {
+		if at := regexp.MustCompile(pattern).FindStringSubmatchIndex(message); at != nil {
+			return message[:at[3]] + message[at[4]:]
+		}
+	}
+	return message
+}
