@@ -3,6 +3,7 @@ package console_test
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,7 +18,27 @@ import (
 
 func healthOf(s *consoletest.Server) (r health.Report) {
 	s.Get("/v1/health", &r)
+	r.Problems = slices.DeleteFunc(r.Problems, isLoss) // the shop has a late row
 	return r
+}
+
+func isLoss(p health.Problem) bool { return p.Kind == "rows_lost" }
+
+// Health said "Nothing is broken" of a pipeline that dropped its input as late, and a restart reset the count.
+func TestHealthNamesLateRows(t *testing.T) {
+	s, stop := startShop(t)
+	named := func() bool {
+		var r health.Report
+		s.Get("/v1/health", &r)
+		i := slices.IndexFunc(r.Problems, isLoss)
+		return i >= 0 && r.Problems[i].Title == "Pipeline shop has dropped late rows" && strings.HasPrefix(r.Problems[i].Cause, "source orders lost 1 row: late at totals")
+	}
+	s.Until("Health names the late row", named)
+	stop()
+	s.Run(shop)
+	awaitState(s, "shop", engine.StatusRunning)
+	s.Until("Health names it after a restart", named)
+	want(t, s, "/shop", 200, `"losses":[{"node":"orders","kind":"late","rows":1,`)
 }
 
 func awaitState(s *consoletest.Server, name string, state engine.Status) {

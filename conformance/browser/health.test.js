@@ -36,7 +36,7 @@ test("someone on call", async (t) => {
     await billing.stop(); // its session expires meanwhile
     millrace(["produce", "audit-in", ...brokers], JSON.stringify({ n: MARKUP }));
     await page.goto(`${node.url}/#/pipelines/orders`);
-    const link = page.locator(".notice").getByRole("link", { name: "orders-1" });
+    const link = page.locator(".notice").getByRole("link", { name: "worker orders-1" });
     assert.equal(await link.getAttribute("href"), `${orders.url}/#/pipelines/orders`);
     await page.getByRole("button", { name: "Pause pipeline…" }).press("Enter");
     await page.keyboard.type(MARKUP);
@@ -82,6 +82,27 @@ test("someone on call", async (t) => {
     await page.getByRole("button", { name: "Resume orders" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Resume" }).click();
     await see("1 running");
+  });
+
+  await t.test("sees rows that were dropped as late, and the row that has caused it", async () => {
+    const file = join(directory(), "views.yaml");
+    const source = "{topic: views, schema: {at: timestamp}, event_time: at}";
+    const counts = "{from: views, aggregate: {window: {tumbling: 1m}, compute: {n: count()}}}";
+    const sinks = "{out: {from: counts, topic: counts}}";
+    writeFileSync(
+      file,
+      `pipeline: views\nsources: {views: ${source}}\noperators: {counts: ${counts}}\nsinks: ${sinks}`,
+    );
+    millrace(["topic", "create", "views", "--partitions", "1", ...brokers]);
+    const rows = ["04", "03", "03", "03"].map((month) => JSON.stringify({ at: `2026-${month}-01T09:00:00Z` }));
+    millrace(["produce", "views", ...brokers], rows.join("\n"));
+    await start(["run", file, ...brokers]);
+    await page.getByRole("link", { name: "Pipeline views has dropped late rows" }).waitFor();
+    await inspectVariant(page, "health-late");
+    await page.getByRole("link", { name: "Pipeline views has dropped late rows" }).click();
+    await see(/Source views lost 3 rows: .*row views\/0:0, dated 2026-04-01/);
+    await inspect(page, "remote-late");
+    await page.getByRole("link", { name: "Health" }).click();
   });
 
   await t.test("is never left with an old verdict", async () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { directory, inspect, inspectVariant, millrace, open, SCREENS, start, until } from "./harness.js";
+import { directory, inspect, inspectVariant, millrace, onScreen, open, SCREENS, start, until } from "./harness.js";
 
 /** @import { Locator, Page } from "playwright-core" */
 
@@ -56,6 +56,9 @@ test("pipelines, with no error in the browser's log", async (t) => {
       .getByText(/\d late/)
       .waitFor();
     assert.equal(await page.evaluate(() => document.getAnimations().length), 0, "motion is reduced");
+    await page.setViewportSize({ width: 1360, height: 860 });
+    await onScreen(page.getByRole("table", { name: "Nodes" }).getByRole("columnheader", { name: "Errors" }));
+    await page.setViewportSize(SCREENS.wide);
     await page.emulateMedia({ reducedMotion: "no-preference" });
     await until(() => page.evaluate(() => document.getAnimations().length));
     await page.emulateMedia({ reducedMotion: "reduce" });

@@ -49,6 +49,7 @@ type edge struct {
 	Port string `json:"port"`
 
 	port dsl.Edge
+	more []dsl.Edge // the error ports of the node's other parts
 }
 
 func (e edge) fromErrors() bool { return e.port.From == nil }
@@ -76,12 +77,15 @@ func nodeID(n *dsl.Node) string {
 func edgesOf(g *dsl.Graph) []edge {
 	var all []edge
 	for _, n := range g.Nodes {
-		first := len(all)
 		for _, port := range slices.Concat(n.Inputs...) {
-			e := edge{From: nodeID(port.From), To: nodeID(n), Port: port.Port, port: port}
+			e := edge{From: boxID(port.From), To: boxID(n), Port: port.Port, port: port}
 			e.ID = dotted(e.From, e.Port) + "~" + e.To
-			if !slices.Contains(all[first:], e) {
+			switch i := slices.IndexFunc(all, func(o edge) bool { return o.ID == e.ID }); {
+			case e.From == e.To:
+			case i < 0:
 				all = append(all, e)
+			case e.Port == errorsID && port != all[i].port:
+				all[i].more = append(all[i].more, port)
 			}
 		}
 	}
@@ -97,13 +101,18 @@ func (r *run) describeGraph() Graph {
 		})
 	}
 	for _, n := range r.graph.Nodes {
+		if nodeID(n) != boxID(n) {
+			continue
+		}
 		d := node{
 			ID: nodeID(n), Name: n.Name, Kind: n.Kind.String(), Verb: n.Verb, Topic: r.graph.Hide(topicOf(n)), Description: r.graph.Hide(n.Description),
-			Line: n.Pos.Line, YAML: r.graph.YAML(n), Schema: columnsOf(n.Schema), Key: []string{},
-			Expressions: expressionsOf(n), Results: r.hasResults(n),
+			Line: n.Pos.Line, YAML: r.graph.YAML(n), Schema: columnsOf(outlet(r.graph, n).Schema), Key: []string{},
+			Expressions: expressionsOf(n), Results: slices.ContainsFunc(partsOf(r.graph, nodeID(n)), r.hasResults),
 		}
-		if n.Table != nil {
-			d.Key = append(d.Key, n.Table.Key...)
+		for _, part := range partsOf(r.graph, d.ID) {
+			if part.Table != nil {
+				d.Key = append([]string{}, part.Table.Key...)
+			}
 		}
 		g.Nodes = append(g.Nodes, d)
 	}
@@ -129,7 +138,7 @@ func (r *run) hasResults(n *dsl.Node) bool {
 }
 
 func (r *run) resultsNode(id string) (*dsl.Node, error) {
-	i := slices.IndexFunc(r.graph.Nodes, func(n *dsl.Node) bool { return nodeID(n) == id && r.hasResults(n) })
+	i := slices.IndexFunc(r.graph.Nodes, func(n *dsl.Node) bool { return (nodeID(n) == id || boxID(n) == id) && r.hasResults(n) })
 	if i < 0 {
 		return nil, api.Errorf(http.StatusNotFound, "pipeline %s keeps no results for %.100q; choose a sink (sink.NAME) or a keyed operator", r.graph.Name, id)
 	}
@@ -137,11 +146,17 @@ func (r *run) resultsNode(id string) (*dsl.Node, error) {
 }
 
 func (r *run) port(edgeID string) (dsl.Edge, error) {
-	i := slices.IndexFunc(r.edges, func(e edge) bool { return e.ID == edgeID })
-	if i < 0 {
-		return dsl.Edge{}, api.Errorf(http.StatusNotFound, "pipeline %s has no edge %.200q; choose one from its graph", r.graph.Name, edgeID)
+	if i := slices.IndexFunc(r.edges, func(e edge) bool { return e.ID == edgeID }); i >= 0 {
+		return r.edges[i].port, nil
 	}
-	return r.edges[i].port, nil
+	for _, n := range r.graph.Nodes { // earlier releases showed the edges of parts
+		for _, port := range slices.Concat(n.Inputs...) {
+			if dotted(nodeID(port.From), port.Port)+"~"+nodeID(n) == edgeID {
+				return port, nil
+			}
+		}
+	}
+	return dsl.Edge{}, api.Errorf(http.StatusNotFound, "pipeline %s has no edge %.200q; choose one from its graph", r.graph.Name, edgeID)
 }
 
 func columnsOf(s *columnar.Schema) []column {

@@ -76,7 +76,7 @@ func newRejected(rows []engine.RejectedRow) Rejected {
 	out := Rejected{Rows: []rejectedRow{}}
 	for _, r := range last(rows, maxRejected) {
 		d := rejectedRow{
-			Seq: r.Seq, Kind: "error", Node: nodeID(r.Node), Time: pipeview.Time(r.At), Cause: r.Cause, Watermark: r.Watermark,
+			Seq: r.Seq, Kind: "error", Node: boxID(r.Node), Time: pipeview.Time(r.At), Cause: r.Cause, Watermark: r.Watermark,
 			Record: string(r.Row), Encoding: "text", Truncated: r.Truncated, Decoded: r.Row != nil,
 		}
 		if r.Late {

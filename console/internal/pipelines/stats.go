@@ -73,7 +73,7 @@ func (v interval) nodes(g *dsl.Graph) []pipeview.Node {
 		}
 		all[i] = node
 	}
-	return all
+	return boxes(g, all)
 }
 
 func (v interval) edges(edges []edge) []pipeview.Edge {
@@ -85,6 +85,9 @@ func (v interval) edges(edges []edge) []pipeview.Edge {
 	for i, e := range edges {
 		all[i] = byPort[e.port]
 		all[i].ID = e.ID
+		for _, port := range e.more {
+			all[i].Rows, all[i].Rate = all[i].Rows+byPort[port].Rows, all[i].Rate+byPort[port].Rate
+		}
 	}
 	return all
 }

@@ -77,13 +77,13 @@ export function reportNotices(pipeline) {
   const { state, local, pause, error, last_error: last } = pipeline;
   const pending = state !== "paused" && !isOver(pipeline) && h("p", null, "Its workers have not stopped yet.");
   const paused = pause && notice("info", pausedBy(pause), pending);
-  const losses = pipeline.losses?.map((loss) => notice(loss.serious ? "warn" : "idle", lossText(loss)));
-  if (!last?.text || (local && last.text === error)) return [paused, losses];
+  const losses = (pipeline.losses ?? []).map((loss) => notice(loss.serious ? "warn" : "idle", lossText(loss)));
+  if (!last?.text || (local && last.text === error)) return [paused, ...losses];
   const tone = state === "failed" ? "bad" : last.refused || state === "retrying" ? "warn" : "idle";
   const what = state === "failed" ? "The pipeline failed" : last.refused ? "A new version was refused" : "Last error";
   return [
     paused,
-    losses,
+    ...losses,
     notice(
       tone,
       h("b", null, what),

@@ -115,7 +115,7 @@ function overview(page, graph) {
     ],
   });
   return {
-    el: h("div", { class: "halves" }, chart.el, section("Nodes", table.el)),
+    el: h("div", { class: "halves overview" }, chart.el, section("Nodes", table.el)),
     update(stats) {
       over = isOver(stats);
       chart.update(stats);

@@ -1,6 +1,6 @@
 import { get, poll, subscribe, url } from "../../lib/api.js";
 import { fill, h, patch } from "../../lib/dom.js";
-import { compact, integer, percent, time } from "../../lib/format.js";
+import { compact, percent, time } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { Figures, failure, header, notice, tabs } from "../../ui/parts.js";
 import { factsLine, pauseButton, reportNotices } from "./control.js";
@@ -11,10 +11,9 @@ import { resultsTab } from "./results.js";
 import {
   commitFigure,
   consoleLinks,
-  countLink,
   flowFigure,
   lagFigure,
-  noted,
+  rejectedFigure,
   stateBadge,
   stateName,
   timeFigure,
@@ -60,7 +59,11 @@ export function pipelinePage(page) {
  */
 function remoteView(page) {
   const state = h("span");
-  const figures = new Figures([...FIGURES, ["Errors", (p) => noted(integer(p.errors), `and ${compact(p.late)} late`)]]);
+  const figures = new Figures([
+    ...FIGURES,
+    ["Late", (p) => rejectedFigure(p.late)],
+    ["Errors", (p) => rejectedFigure(p.errors)],
+  ]);
   const chart = throughput(["in", "out"]);
   const [facts, notices, about] = [h("span"), h("div", { class: "stack" }), h("div")];
   const pause = pauseButton();
@@ -122,10 +125,10 @@ class Run {
       { view: "late", title: "Late rows", open: rejectedTab(page, graph, "late") },
       { view: "workers", title: "Workers", open: () => workers },
     ];
-    const errors = linkTo(page, { view: "errors" });
     this.#figures = new Figures([
       ...FIGURES,
-      ["Errors", (p) => noted(countLink(p.errors, errors), `and ${compact(p.late)} late`)],
+      ["Late", (p) => rejectedFigure(p.late, linkTo(page, { view: "late" }))],
+      ["Errors", (p) => rejectedFigure(p.errors, linkTo(page, { view: "errors" }))],
     ]);
     fill(
       page.root,
@@ -232,7 +235,7 @@ function elsewhereNotice(pipeline) {
     pipeline.workers || pipeline.state === "unknown"
       ? "This pipeline belongs to another process, whose console has its graph and results"
       : "No worker runs this pipeline now",
-    links.length > 0 && [": ", ...links],
+    links.length > 0 && [": open the console of ", ...links],
     ". ",
     h("a", { href: href(["groups", pipeline.name]) }, "Its group"),
     " shows the lag by partition.",

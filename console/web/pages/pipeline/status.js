@@ -44,14 +44,17 @@ export function withCode(text) {
 /** Returns what a node has lost, why and when. @param {import("./model.js").Loss} loss */
 export function lossText({ text, first, last }) {
   const sentence = `${text[0].toUpperCase()}${text.slice(1)}. `;
-  return [withCode(sentence), h("span", { class: "muted" }, "First at ", moment(first), ", last at ", moment(last), ".")];
+  return [
+    ...withCode(sentence),
+    h("span", { class: "muted" }, "First at ", moment(first), ", last at ", moment(last), "."),
+  ];
 }
 
 /** Returns links to the consoles of the workers in other processes. @param {Pipeline} pipeline */
 export function consoleLinks({ name, worker: own, workers = [] }) {
   return workers.flatMap(({ name: worker, console: origin }) =>
     worker !== own && origin && /^https?:\/\//.test(origin) && origin !== location.origin
-      ? h("a", { href: `${origin}/${href(["pipelines", name])}`, title: origin }, worker)
+      ? h("a", { href: `${origin}/${href(["pipelines", name])}`, title: origin }, `worker ${worker}`)
       : [],
   );
 }
@@ -95,6 +98,11 @@ export function commitFigure(pipeline) {
   const { last_commit: at, epoch, local } = pipeline;
   if (!at) return NONE;
   return noted(local && isOver(pipeline) ? `${time(at).split(" ")[1]}Z` : ago(at), `epoch ${integer(epoch)}`);
+}
+
+/** Returns a figure for late or failed rows. @param {number | undefined} count @param {string} [to] where they are shown */
+export function rejectedFigure(count, to) {
+  return noted(to ? countLink(count, to) : integer(count), "in this run");
 }
 
 /** Returns a count that links to its rows, if there are any. @param {number | undefined} count @param {string} to */
