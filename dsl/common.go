@@ -104,8 +104,8 @@ var eventTimeFields = []spec.Field{
 	{Name: "idle", Type: spec.Duration, Default: "30s", Min: "1s", Values: []string{never},
 		Doc: "How long a fully read partition must be silent before it stops holding windows open. Its watermark then follows the active partitions, or the wall clock if there are none. `never` disables this."},
 	{Name: "max_ahead", Type: spec.Duration, Default: unlimited, Values: []string{unlimited},
-		Doc: "How far a row's event time may be ahead of its log timestamp. A row further ahead fails instead of closing every window up to that time. " +
-			"Other sources have no log timestamp. There, a row that is more than this ahead of all earlier rows fails if its time is in the future, or if one of the next 1000 rows jumps back by more than this (after a real gap in the data, none does)."},
+		Doc: "How far a row's event time may be ahead of its record's timestamp, or jump ahead of the rows around it. A row further ahead fails instead of closing every window up to that time. " +
+			"A real gap in the data passes. See [rows from the future](../guide/pipelines.md#rows-from-the-future)."},
 }
 
 var policyFields = []spec.Field{

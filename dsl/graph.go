@@ -159,7 +159,7 @@ type EventTime struct {
 	// Idle is how long a split must have been at its end before its watermark
 	// follows the other splits or the clock; 0 is `never`.
 	Idle time.Duration
-	// MaxAhead is how far event time may lie after the record's own log timestamp
+	// MaxAhead is how far event time may lie after the record's own log timestamp, or jump ahead of the rows around it,
 	// before the row is an error; 0 means no limit.
 	MaxAhead time.Duration
 

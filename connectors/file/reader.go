@@ -91,13 +91,13 @@ func (r *reader) newDecoder() (err error) {
 	return err
 }
 
-// lost warns that the rest of a file cannot be found.
+// lost reports that the rest of a file cannot be found.
 func (r *reader) lost(id identity) {
 	if id.read == 0 {
 		return // nothing suggests that the file had content
 	}
-	r.source.logger.Warn("the file that was read before is gone or was rewritten; any unread rows in it are lost",
-		"file", r.path, "bytes_read", id.read)
+	r.source.env.Lose("file_gone", 0, fmt.Sprintf("the file that was read before is gone or was rewritten, with any rows after its first %d bytes: %s; "+
+		"keep files until they have been read", id.read, r.path))
 }
 
 // startPipe starts reading a non-regular file. Positions from earlier runs do not apply to it.

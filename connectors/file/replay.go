@@ -166,7 +166,7 @@ func (r *replayReader) enter(end position) error {
 	}
 	found, ok := r.source.folderOf(r.path).locate(r.path, end)
 	if !ok {
-		r.source.logger.Warn("a file that was read before is gone or was rewritten; the rebuilt state lacks its rows", "file", r.path, "lines", end.lines())
+		r.source.env.Lose("file_not_replayed", end.lines(), "a file that was read before is gone or was rewritten; the rebuilt state lacks its rows: "+r.path)
 		return nil
 	}
 	in, err := openInput(found)

@@ -107,7 +107,9 @@ func (f *feed) receive(ctx context.Context, env connectors.Env, to connectors.In
 		return err
 	}
 	defer s.close()
+	noIDs := false
 	l := &listener{feed: f, to: to, retry: defaultRetry, warnOfGaps: sync.OnceFunc(func() {
+		noIDs = true
 		loggerOf(env).Warn("the events have no IDs, so those that are sent while the source reconnects are lost")
 	})}
 	for {
@@ -120,7 +122,9 @@ func (f *feed) receive(ctx context.Context, env connectors.Env, to connectors.In
 		case err != nil:
 			err = s.failed(ctx, err)
 		default:
-			s.succeeded()
+			if s.succeeded(); noIDs {
+				env.Lose("reconnected", 0, "it has reconnected, and cannot ask for the events since then; make the server send IDs")
+			}
 			err = l.follow(ctx, s, stream)
 		}
 		if err != nil {

@@ -2,11 +2,9 @@ package mqtt
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 
@@ -61,7 +59,7 @@ func (s *source) receive(ctx context.Context, env connectors.Env, to connectors.
 	}
 	defer c.close()
 	if to.Cursor() != nil && !c.resumed {
-		cmp.Or(env.Logger, slog.Default()).Warn("the broker no longer has the session, so the messages since the last connection are lost; check session_expiry and the broker's persistence")
+		env.Lose("session_expired", 0, "the broker no longer has the session, and with it the messages since the last connection; check session_expiry and the broker's persistence")
 	}
 	ss := &session{source: s, conn: c, to: to, health: env.Health()}
 	if err := ss.subscribe(ctx); err != nil {

@@ -50,7 +50,7 @@ func (r *refetcher) close() error {
 
 // findingReader is a reader whose records can be fetched again.
 type findingReader struct {
-	*reader
+	splitReader
 	refetcher *refetcher
 }
 

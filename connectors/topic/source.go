@@ -98,17 +98,17 @@ func (s *source) Open(ctx context.Context, split connectors.Split, pos []byte) (
 	if err != nil {
 		return nil, err
 	}
-	return findingReader{r.(*reader), s.refetcher}, nil
+	return findingReader{r, s.refetcher}, nil
 }
 
 // read returns a reader of the offsets [offset, until).
-func (s *source) read(ctx context.Context, split connectors.Split, offset, until int64) (connectors.Reader, error) {
+func (s *source) read(ctx context.Context, split connectors.Split, offset, until int64) (splitReader, error) {
 	r, err := s.newReader(ctx, split)
 	if err != nil {
-		return nil, err
+		return splitReader{}, err
 	}
 	r.cursor, r.next, r.until = s.fetcher.Open(client.TopicPartition{Topic: s.topic, Partition: split.Partition}, offset), offset, until
-	return r, nil
+	return splitReader{r, s}, nil
 }
 
 // newReader returns a reader that can decode, but has no cursor.

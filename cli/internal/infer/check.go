@@ -27,7 +27,9 @@ var (
 type check struct {
 	*Source
 	eventTime *expr.Eval // nil if the values hold no time
-	failure   string     // where and why the first row failed
+	times     timelines
+	written   int64  // the timestamp of the record at hand, if it is known
+	failure   string // where and why the first row failed
 }
 
 func (s *Source) newCheck() (*check, error) {
@@ -98,9 +100,10 @@ func (s *Source) checkRecords(in *sample) error {
 				c.fail(place, r.Offset, err)
 				continue
 			}
+			c.written = 1000 * r.TimeMs
 			c.batch(d.Flush(), r.Partition, place, []int64{r.Offset})
 			if s.Time != nil && s.Time.ofRecord {
-				s.Time.observe(r.Partition, time.UnixMilli(r.TimeMs))
+				c.times.observe(r.Partition, place, r.Offset, c.written, c.written)
 			}
 		}
 	}
@@ -133,8 +136,8 @@ func (c *check) batch(b *columnar.Batch, partition int32, place string, offsets 
 		return
 	}
 	latest := columnar.MinTime
-	if at, ok := c.Time.highest[partition]; ok {
-		latest = at.UnixMicro()
+	if l := c.times.find(partition, place); l != nil {
+		latest = l.highest
 	}
 	c.eventTime.Follow(latest)
 	times, errs, err := c.eventTime.Run(b)
@@ -144,7 +147,7 @@ func (c *check) batch(b *columnar.Batch, partition int32, place string, offsets 
 			continue
 		}
 		c.Rows++
-		c.Time.observe(partition, time.UnixMicro(int64(times.(*array.Timestamp).Value(i))))
+		c.times.observe(partition, place, offsets[i], int64(times.(*array.Timestamp).Value(i)), c.written)
 	}
 }
 
@@ -164,6 +167,9 @@ func (c *check) finish() error {
 		return c.unreadable(fmt.Errorf("no row decodes as %s (%s)", c.Format, c.failure))
 	case c.Failed > 0:
 		c.notef("the guess does not fit %d of %d rows, such as %s", c.Failed, c.Rows, c.failure)
+	}
+	if c.Time != nil {
+		c.fitTimes(&c.times)
 	}
 	if t := c.Time; t != nil && t.Disorder > max(time.Minute, t.Last.Sub(t.First)/2) {
 		c.notef("the rows are not sorted by time, so windows stay open for out_of_order: %s", roundUp(t.Disorder))

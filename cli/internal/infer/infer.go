@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/operators/columnar"
@@ -63,6 +64,7 @@ type Source struct {
 	encoding  string
 	binary    bool              // the file is a container
 	several   bool              // see connectors.Description
+	maxAhead  time.Duration     // 0 if any would fail many rows
 	keyFormat string            // of a topic's keys, if they give the table's
 	options   map[string]string // of the format
 }

@@ -16,29 +16,12 @@ type Time struct {
 	Field string // the column; "" if the time is parsed from a log line
 	Local bool   // the times name no zone
 
-	First, Last time.Time     // the earliest and the latest
+	First, Last time.Time     // the earliest and the latest, except misdated ones
 	Disorder    time.Duration // the most that a row lags behind an earlier one of its partition
 
 	expr     string
 	clock    *Column // the time of day, if Field is only a date
 	ofRecord bool    // Field holds the record's timestamp
-	highest  map[int32]time.Time
-}
-
-func (t *Time) observe(partition int32, at time.Time) {
-	if t.highest == nil {
-		t.highest, t.First, t.Last = map[int32]time.Time{}, at, at
-	}
-	if at.Before(t.First) {
-		t.First = at
-	}
-	if at.After(t.Last) {
-		t.Last = at
-	}
-	if at.After(t.highest[partition]) {
-		t.highest[partition] = at
-	}
-	t.Disorder = max(t.Disorder, t.highest[partition].Sub(at))
 }
 
 var timestamp = columnar.Type{Kind: columnar.Timestamp}
@@ -226,11 +209,14 @@ func likelyLayouts(values []string) []string {
 
 // span returns the time between the earliest and the latest value.
 func span(values []string, layout string) time.Duration {
-	var seen Time
+	var seen []time.Time
 	for _, v := range values {
 		if at, err := time.Parse(layout, strings.TrimSpace(v)); err == nil {
-			seen.observe(0, at)
+			seen = append(seen, at)
 		}
 	}
-	return seen.Last.Sub(seen.First)
+	if len(seen) == 0 {
+		return 0
+	}
+	return slices.MaxFunc(seen, time.Time.Compare).Sub(slices.MinFunc(seen, time.Time.Compare))
 }

@@ -14,7 +14,10 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-const day = 24 * time.Hour
+const (
+	day     = 24 * time.Hour
+	century = 36500 * day
+)
 
 // YAML returns the keys of the source's node, commented and not indented.
 func (s *Source) YAML() string {
@@ -127,21 +130,32 @@ func (s *Source) writeTime(b *strings.Builder) {
 		seen = "the sample needs " + spec.DurationText(t.Disorder)
 	}
 	fmt.Fprintf(b, "  out_of_order: %s # how long to wait for delayed rows; %s\n", roundUp(t.Disorder), seen)
+	if s.maxAhead > 0 {
+		fmt.Fprintf(b, "  max_ahead: %s # a misdated row fails instead of making all after it late; a real gap passes\n", roundUp(s.maxAhead))
+	}
 	if s.Topic != "" {
 		b.WriteString("  idle: 30s # a partition that is silent for this long no longer holds windows open\n")
 	}
 }
 
-// roundUp returns a round duration of at least d, and at most a century.
+// roundUp returns rounded as text.
 func roundUp(d time.Duration) string {
+	if d = rounded(d); d >= day {
+		return fmt.Sprintf("%dd", d/day)
+	}
+	return spec.DurationText(d)
+}
+
+// rounded returns a round duration of at least d, and at most a century.
+func rounded(d time.Duration) time.Duration {
 	for _, unit := range []time.Duration{time.Second, time.Minute, time.Hour} {
 		for _, n := range []time.Duration{0, 1, 2, 5, 10, 30} {
 			if d <= n*unit && n*unit < day {
-				return spec.DurationText(n * unit)
+				return n * unit
 			}
 		}
 	}
-	return fmt.Sprintf("%dd", min((d-1)/day+1, 36500))
+	return min((d-1)/day+1, century/day) * day
 }
 
 var (

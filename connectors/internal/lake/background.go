@@ -24,6 +24,7 @@ type stepper interface {
 // The engine interrupts a Read at the end of each epoch. A request that takes longer would never complete
 // if it ended with the Read, so each step runs by itself and a later Read picks up its result.
 type background struct {
+	source  *source
 	stepper stepper
 	run     func()
 	stop    context.CancelFunc
@@ -44,7 +45,7 @@ func (s *source) start(ctx context.Context, pos []byte, st stepper) *background 
 		empty.Cols[i] = columnar.NullArray(c.Type, 0)
 	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	b := &background{stepper: st, stop: stop, done: make(chan stepResult, 1), idle: connectors.Read{Batch: empty, Next: append([]byte(nil), pos...)}}
+	b := &background{source: s, stepper: st, stop: stop, done: make(chan stepResult, 1), idle: connectors.Read{Batch: empty, Next: append([]byte(nil), pos...)}}
 	b.run = func() {
 		read, err := st.step(ctx)
 		b.done <- stepResult{read, err}

@@ -10,7 +10,7 @@ import (
 
 // findingReader is the reader of a stream, whose marks lead from the offset of a row back to its object.
 type findingReader struct {
-	connectors.Reader
+	*background
 	source *source
 	memory *memory
 }

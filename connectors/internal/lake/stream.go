@@ -165,7 +165,7 @@ func (r *streamReader) compare(ctx context.Context, objects []Object) error {
 	open := slices.IndexFunc(own, func(f finding) bool { return r.at.name != "" && f.was.name == r.at.name })
 	switch {
 	case open < 0 && r.at.name != "":
-		r.logger.Warn("a file is gone that was not read to its end; its remaining rows are lost", "file", r.at.name, "rows_read", r.at.row)
+		r.env.Lose("file_gone", 0, fmt.Sprintf("a file is gone that was read only to row %d: %s; keep files until they have been read", r.at.row, r.at.name))
 		r.leave()
 		r.atEnd = false
 	case open < 0:
@@ -195,7 +195,7 @@ func (r *streamReader) isDue(f finding) bool {
 		return false
 	case f.verdict == replaced || f.verdict == grown && len(r.memory.marks[name].earlier) >= maxSpans:
 		r.noticed[name] = f.Version
-		r.logger.Warn("a file was replaced after it was read, and is not read again; give new data a new name", "file", name)
+		r.env.Lose("file_replaced", 0, "a file was replaced after it was read, and is not read again: "+name+"; give new data a new name")
 		return false
 	}
 	return !(r.follow && r.unsettled(f.Object))

@@ -71,7 +71,22 @@ type Resumption struct {
 	at      map[client.TopicPartition]SplitState
 	Moved   *OffsetsMoved // Current holds only the offsets that were moved
 	Rewound []*dsl.Node   // sources that read rows again, unless the user has accepted that
-	gaps    []string      // the unread offsets that are gone
+	Gaps    []Gap
+}
+
+// Gap is unread records that are gone.
+type Gap struct {
+	Source  *dsl.Node
+	Records int64  // counted in offsets
+	Text    string // names them
+}
+
+func (r *Resumption) gapsText() string {
+	var texts []string
+	for _, gap := range r.Gaps {
+		texts = append(texts, gap.Text)
+	}
+	return firstOf(texts)
 }
 
 // planResumption decides where each partition of the source topics continues.
@@ -94,7 +109,7 @@ func (l *Log) planResumption(s *Survey, policy ResumePolicy) (Resumption, error)
 				continue
 			}
 			if offset < start {
-				r.gaps, offset = append(r.gaps, offsetRange(tp, offset, start)), start
+				r.Gaps, offset = append(r.Gaps, Gap{f.Head, start - offset, offsetRange(tp, offset, start)}), start
 			}
 			if at.Known || offset > 0 {
 				at.Position = topicPosition(offset)
@@ -102,9 +117,9 @@ func (l *Log) planResumption(s *Survey, policy ResumePolicy) (Resumption, error)
 			}
 		}
 	}
-	if len(r.gaps) > 0 && !policy.AcceptGap {
+	if len(r.Gaps) > 0 && !policy.AcceptGap {
 		return r, fmt.Errorf("%w: records that pipeline %s has not read are gone, removed by retention or DeleteRecords: %s; to keep its state and continue without them, run with --accept-gap",
-			connectors.ErrOutOfRange, l.plan.Graph.Name, firstOf(r.gaps))
+			connectors.ErrOutOfRange, l.plan.Graph.Name, r.gapsText())
 	}
 	return r, nil
 }
@@ -147,14 +162,18 @@ func (r *Resumption) DescribeMoves() string { return r.Moved.describe() }
 
 // Report warns about rows that the run skips or reads again.
 func (r *Resumption) Report(logger *slog.Logger) {
+	if r.ReportMoved(logger); len(r.Gaps) > 0 {
+		logger.Warn("continuing without unread records that are gone: " + r.gapsText())
+	}
+}
+
+// ReportMoved is Report without the gaps.
+func (r *Resumption) ReportMoved(logger *slog.Logger) {
 	switch {
 	case len(r.Moved.Current) == 0:
 	case r.policy.Moved == UndoOffsets:
 		logger.Warn(r.Moved.describe() + "; setting them back")
 	default:
 		logger.Warn(r.Moved.describe() + "; continuing there")
-	}
-	if len(r.gaps) > 0 {
-		logger.Warn("continuing without unread records that are gone: " + firstOf(r.gaps))
 	}
 }

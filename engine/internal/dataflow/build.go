@@ -187,7 +187,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		routes: map[*dsl.Node]*port{}, stats: b.env.Progress.Node, rows: map[*dsl.Node]*errorRows{}, hide: b.env.Plan.Graph.Hide,
 		recent: b.env.Progress.Rejections(), link: b.link, rebuild: b.env.Failures,
 	}}
-	c.late, c.lose = lateRows{head: f.Head, total: &b.env.Progress.LateRows, pipeline: b.env.Plan.Graph.Name}, b.env.Progress.LoseInEpoch
+	c.late, c.lose = lateRows{head: f.Head, total: &b.env.Progress.LateRows, file: b.env.Plan.Graph.Path}, b.env.Progress.LoseInEpoch
 	if f.Head.Kind != dsl.Source {
 		c.fails.entered = b.env.Entering
 	}
@@ -446,8 +446,9 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 		t.event = newEventTime(n)
 		t.event.arrival = b.arrival
 		if n.Source.Rereads {
-			t.event.open = func(pos []byte) (connectors.Reader, error) { return src.Open(b.ctx, s, pos) }
+			t.event.open = func(_ context.Context, pos []byte) (connectors.Reader, error) { return src.Open(b.ctx, s, pos) }
 		}
+		t.event.lookThrough(reader)
 	}
 	if n.RecordTimes {
 		t.event = &eventTime{node: n}

@@ -4,45 +4,30 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
-	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
 )
 
-// eventTime assigns event times to the rows of one split. It rejects times too far in the future
-// (max_ahead), since one such row would close every window.
-//
-// A log record is compared with its own timestamp. A file row has none, so a jump of a day can
-// mean a wrong clock or a quiet day. The following rows decide: after a wrong clock, their times
-// drop again. eventTime looks ahead in the batch and then with a second reader, so batch
-// boundaries affect the result only if the source lacks SourcePlan.Rereads.
+// eventTime assigns event times to the rows of one split. It rejects those too far in the future; see maxahead.go.
 type eventTime struct {
 	node     *dsl.Node
 	col      int // the event time column, or -1 to use eval
 	eval     *expr.Eval
 	maxAhead int64         // microseconds; 0: no limit
 	arrival  *arrivalClock // if the source takes the time of arrival
-	// open opens the split for a second reader; nil if the source allows none.
-	open func(pos []byte) (connectors.Reader, error)
+	lookahead
 
-	times     []int64
-	before    []int64
-	timed     []int32 // rows that have an event time
-	kept      []int32 // the subset that is not too far ahead
-	lookahead []int64 // event times of the rows after the batch
-	looked    bool    // lookahead is filled
+	times  []int64
+	before []int64
+	timed  []int32 // rows that have an event time
+	kept   []int32 // the subset that is not too far ahead
 }
-
-// lookaheadRows is the number of rows examined after a jump in event time.
-const lookaheadRows = 1000
 
 func newEventTime(n *dsl.Node) *eventTime {
 	e := &eventTime{node: n, col: -1, maxAhead: n.EventTime.MaxAhead.Microseconds()}
@@ -81,7 +66,8 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 		clock.observe(out.EventTime, out.Before)
 		return &out, nil
 	}
-	e.kept, e.looked = e.kept[:0], false
+	e.kept = e.kept[:0]
+	e.beginBatch()
 	for n, i := range e.timed {
 		cause, err := e.checkMaxAhead(ctx, n, rd, clock)
 		if err != nil {
@@ -114,7 +100,7 @@ func (e *eventTime) first(ctx context.Context, record *recordColumns, rd *connec
 	if e.times, e.timed, err = e.read(b, rd.Timestamps, e.times[:0], e.timed[:0], ignore); err != nil || len(e.timed) == 0 {
 		return columnar.MinTime, err
 	}
-	e.looked = false
+	e.beginBatch()
 	if cause, err := e.checkMaxAhead(ctx, 0, rd, clock); cause != nil || err != nil {
 		return columnar.MinTime, err
 	}
@@ -173,90 +159,3 @@ func (e *eventTime) read(b *columnar.Batch, recorded, times []int64, timed []int
 }
 
 var errNoEventTime = errors.New("event time is null")
-
-// checkMaxAhead returns a cause if the row timed[n] violates max_ahead.
-func (e *eventTime) checkMaxAhead(ctx context.Context, n int, rd *connectors.Read, clock *splitClock) (cause, err error) {
-	if e.maxAhead == 0 {
-		return nil, nil
-	}
-	t := e.times[e.timed[n]]
-	if rd.Timestamps != nil {
-		return e.tooFar(t, rd.Timestamps[e.timed[n]], "the record's own time"), nil
-	}
-	if top := clock.maxEventTime(); top != columnar.MinTime && t <= eventtime.Add(top, e.maxAhead) {
-		return nil, nil
-	}
-	if cause := e.tooFar(t, time.Now().UnixMicro(), "the present"); cause != nil {
-		return cause, nil
-	}
-	for _, i := range e.timed[n+1 : min(n+1+lookaheadRows, len(e.timed))] {
-		if cause := e.tooFar(t, e.times[i], "that of a later row"); cause != nil {
-			return cause, nil
-		}
-	}
-	missing := n + 1 + lookaheadRows - len(e.timed)
-	if missing <= 0 {
-		return nil, nil
-	}
-	if err := e.readAhead(ctx, rd.Next); err != nil {
-		return nil, err
-	}
-	for _, other := range e.lookahead[:min(missing, len(e.lookahead))] {
-		if cause := e.tooFar(t, other, "that of a later row"); cause != nil {
-			return cause, nil
-		}
-	}
-	return nil, nil
-}
-
-func (e *eventTime) tooFar(t, other int64, what string) error {
-	if t <= eventtime.Add(other, e.maxAhead) {
-		return nil
-	}
-	return fmt.Errorf("event time is %v after %s, more than max_ahead allows", time.Duration(t-other)*time.Microsecond, what)
-}
-
-// readAhead reads the event times of up to lookaheadRows rows that are available after pos.
-func (e *eventTime) readAhead(ctx context.Context, pos []byte) error {
-	if e.looked {
-		return nil
-	}
-	e.looked, e.lookahead = true, e.lookahead[:0]
-	if e.open == nil {
-		return nil
-	}
-	r, err := e.open(pos)
-	if err != nil {
-		return fmt.Errorf("read ahead: %w", err)
-	}
-	defer r.Close()
-	record, ignore := newRecordColumns(e.node), func(int32, error) {}
-	for len(e.lookahead) < lookaheadRows {
-		rd, err := r.Read(ctx)
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("read ahead: %w", err)
-		}
-		if rd.Batch != nil && rd.Batch.Rows > 0 {
-			b, err := record.complete(rd, ignore)
-			if err != nil {
-				return err
-			}
-			times, timed, err := e.read(b, rd.Timestamps, nil, nil, ignore)
-			if err != nil {
-				return err
-			}
-			for _, i := range timed {
-				e.lookahead = append(e.lookahead, times[i])
-			}
-		} else if len(rd.Errors) == 0 {
-			return nil
-		}
-		if rd.AtEnd {
-			return nil
-		}
-	}
-	return nil
-}

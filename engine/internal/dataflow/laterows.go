@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -21,9 +22,9 @@ const blameRows = 100
 // lateRows counts the late rows of one chain, each once however many operators refuse it. In a split's chain it
 // also finds the row that has moved the watermark past the most of them.
 type lateRows struct {
-	head     *dsl.Node
-	total    *atomic.Int64 // of the shard
-	pipeline string
+	head  *dsl.Node
+	total *atomic.Int64 // of the shard
+	file  string        // the pipeline's
 
 	batch   []lateRow // of the head's batch that is passing through the chain
 	dropped []string  // the operators whose late rows no sink reads
@@ -153,5 +154,5 @@ func (l *lateRows) explain() string {
 	}
 	return fmt.Sprintf("%s. If the rows are not sorted, raise out_of_order. If that row is misdated, set `max_ahead: %s` in event_time "+
 		"and add a sink with `from: errors` for such rows; if the pipeline keeps its state, then run `millrace pipeline rewind %s --to earliest`",
-		cause, spec.DurationText(limit), l.pipeline)
+		cause, spec.DurationText(limit), shell.Quote(cmp.Or(l.file, "FILE")))
 }

@@ -27,7 +27,9 @@ func NextEventTime(ctx context.Context, n *dsl.Node, r connectors.Reader, near i
 		if n.RecordTimes {
 			return rd.Timestamps[0], nil
 		}
-		if t, found, err := newEventTime(n).firstAccepted(ctx, rd, near); found || err != nil {
+		e := newEventTime(n)
+		e.lookThrough(r)
+		if t, found, err := e.firstAccepted(ctx, rd, near); found || err != nil {
 			return t, err
 		}
 	}

@@ -174,7 +174,7 @@ func (p *Progress) SettleLosses(provisional bool) {
 	if read || len(lost) > 0 {
 		p.judgeShares()
 	}
-	if len(lost) > 0 && !p.graph.Bounded() {
+	if len(lost) > 0 && !p.graph.Bounded() && p.replayOf == nil {
 		p.nameLosses()
 	}
 }

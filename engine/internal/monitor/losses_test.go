@@ -58,3 +58,20 @@ func TestLateRowsAreSeriousByTheirRecentShare(t *testing.T) {
 		}
 	})
 }
+
+// TestLossesOfAReplayReachItsShard: a rebuild that met a limit left only a counter, which went with the replay.
+func TestLossesOfAReplayReachItsShard(t *testing.T) {
+	var logged strings.Builder
+	g := testedGraph(t)
+	p := NewProgress(g, slog.New(slog.NewTextHandler(&logged, nil)))
+	replay := p.NewReplay(g)
+	for range 2 {
+		replay.Context(g.Nodes[1]).Loss("limit", "raise it").Add(3)
+		replay.SettleLosses(false)
+	}
+	replay.EndReplay()
+	p.Returned(nil)
+	if got := p.Snapshot().Losses; len(got) != 1 || got[0].Kind != "limit_in_replay" || got[0].Rows != 6 || strings.Count(logged.String(), "raise it") != 1 {
+		t.Errorf("got %+v, and the log:\n%s", got, &logged)
+	}
+}

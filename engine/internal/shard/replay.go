@@ -7,7 +7,6 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/dataflow"
-	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/reentry"
 )
@@ -16,7 +15,7 @@ import (
 // discards what it writes to the log. The caller must give it sources, and close its state.
 func (s *Shard) NewReplay(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	o := s.Options
-	o.Plan, o.Progress, o.Spans, o.StateDir = plan.New(g), monitor.NewProgress(g, o.Logger), nil, s.State.TemporaryDir()
+	o.Plan, o.Progress, o.Spans, o.StateDir = plan.New(g), s.Progress.NewReplay(g), nil, s.State.TemporaryDir()
 	o.Stores = nil
 	r := New(o)
 	r.txn.log, r.tenure, r.Owned, r.Last.Names, r.sinks = &replayLog{}, s.tenure, true, s.Last.Names, sinks
@@ -44,6 +43,9 @@ func (s *Shard) Replay(ctx context.Context, splits Splits, prepare func(*dataflo
 	for {
 		err := s.replayOnce(ctx, splits, prepare)
 		s.failedRows.EndEpoch(false)
+		if err == nil {
+			s.Progress.EndReplay()
+		}
 		if err == nil || ctx.Err() != nil {
 			return err
 		}

@@ -160,7 +160,10 @@ func (s *Shard) LoadEpoch(recorded *committed.Recorded) error {
 // Resume sets the positions to those of a survey, and lets staged sinks commit the last handle and
 // discard the rest. If only this worker's checkpoints still have some state, it writes that again.
 func (s *Shard) Resume(ctx context.Context, found *committed.Survey) error {
-	found.Resume.Report(s.Logger)
+	found.Resume.ReportMoved(s.Logger)
+	for _, gap := range found.Resume.Gaps {
+		s.Progress.Lose(gap.Source, "gap", gap.Records, "continuing without unread records that are gone: "+gap.Text+"; raise the topic's retention")
+	}
 	if err := s.Last.ResumeAt(found, s.State.ChangelogID); err != nil {
 		return err
 	}
