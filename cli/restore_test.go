@@ -40,7 +40,7 @@ func (r *restorable) add(row string) outcome {
 	r.Helper()
 	input, _ := os.ReadFile(r.path("live/in.jsonl"))
 	r.must(os.WriteFile(r.path("live/in.jsonl"), append(input, row+"\n"...), 0o644))
-	o := millrace(r.T, "", "run", r.pipeline, "--data", r.path("live/data"), "--listen", "none")
+	o := millrace(r.T, "", "run", r.pipeline, "--data", r.path("live/data"), "--listen", "none", "-v")
 	o.want(r.T, 0)
 	return o
 }
@@ -116,5 +116,5 @@ sinks: {out: {from: t, stdout: {}, format: json}}
 		}
 	}
 	r.copy("lost", "live/data/state")
-	r.add(`{"k":"x","v":1}`).want(t, 0, `"k":"x","total":2`)
+	r.add(`{"k":"x","v":1}`).want(t, 0, `"k":"x","total":2`, discarded)
 }
