@@ -15,6 +15,9 @@ import (
 // maxTitle is how many lines are searched for the header.
 const maxTitle = 20
 
+// maxHeaderBytes bounds a line that is searched for names. Each byte can be a field, which takes 24 bytes.
+const maxHeaderBytes = 4 << 20
+
 // TakesHeader reports whether a file begins with the names of the columns.
 func (d *csvDecoder) TakesHeader() bool { return d.header }
 
@@ -45,6 +48,9 @@ func (d *csvDecoder) Head(text []byte, whole bool) (n int, ok bool, err error) {
 		if blank(names) {
 			apart = true
 			continue
+		}
+		if len(names) > maxHeaderBytes {
+			return 0, false, fmt.Errorf("line %d has more than %d MiB, too many for the names of columns: check the format", line+1, maxHeaderBytes>>20)
 		}
 		found := d.readNames(names, line+1)
 		if found.filled == 0 { // a spreadsheet's empty row

@@ -3,6 +3,8 @@ package file
 import (
 	"bytes"
 	"errors"
+
+	"github.com/millrace/millrace/connectors/internal/textform"
 )
 
 // tryLines decodes lines for as long as each is a row, and reports whether the batch is full.
@@ -165,6 +167,9 @@ func (r *reader) readHeadAndSeek(to position) error {
 		if r.end {
 			r.at = to
 			return nil
+		}
+		if len(r.buf)-r.took > textform.MaxHeadBytes {
+			return textform.ErrLongHead
 		}
 		if _, err := r.fill(); err != nil {
 			return err

@@ -3,7 +3,6 @@ package lake
 import (
 	"bufio"
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -19,7 +18,6 @@ const (
 	requestBytes = 4 << 20   // one read of the object
 	chunkBytes   = 256 << 10 // one read of its text
 	batchBytes   = 8 << 20   // the text at which a Read ends
-	maxHeadBytes = 64 << 20  // the highest max_line
 )
 
 // text is the rows of an object in a format of text. Unlike a file that is followed, it cannot change.
@@ -92,7 +90,7 @@ func (t *text) detect(r *bufio.Reader, s *source) (form textform.Form, err error
 }
 
 func (t *text) head() error {
-	for len(t.unread) <= maxHeadBytes {
+	for len(t.unread) <= textform.MaxHeadBytes {
 		if err := t.fill(); err != nil {
 			return err
 		}
@@ -101,7 +99,7 @@ func (t *text) head() error {
 			return err
 		}
 	}
-	return errors.New("its header has no end")
+	return textform.ErrLongHead
 }
 
 // fill reads at least as much as is unread, so rescanning a long row costs at most twice its length.

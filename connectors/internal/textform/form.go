@@ -43,6 +43,12 @@ var marks = []struct {
 	{"\xfe\xff", utf16BE},
 }
 
+// MaxHeadBytes is the highest max_line, and how far the end of a header is searched.
+const MaxHeadBytes = 64 << 20
+
+// ErrLongHead is the error of a text whose header does not end within MaxHeadBytes.
+var ErrLongHead = fmt.Errorf("its first %d MiB hold no complete line of column names: check the format", MaxHeadBytes>>20)
+
 // LineSearch is how many bytes are searched for an LF before CR line endings are assumed.
 const LineSearch = 64 << 10
 
