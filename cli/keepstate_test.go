@@ -29,6 +29,7 @@ func TestKeepState(t *testing.T) {
 	t.Run("running", r.keepRunning)
 	t.Run("spread", r.keepSpread)
 	t.Run("remote", r.keepRemote)
+	t.Run("files", func(t *testing.T) { r.keepEnded(t, "files", writeSales) })
 	t.Run("ended", func(t *testing.T) { r.keepEnded(t, "ended", writeClicks) })
 	t.Run("spilled", func(t *testing.T) { r.keepEnded(t, "spilled", writeVisits) })
 }

@@ -65,6 +65,8 @@ type SourceSpec struct {
 	Formats     []string
 	FormatKinds codec.Kind
 	Default     string // the default format
+	// FormatFor, if set, returns the format that replaces Default for a source, or "". cfg may be invalid.
+	FormatFor func(cfg spec.Config, declared *columnar.Schema) string
 	// Record lists the metadata available to the common key `record`, if any. The source supplies
 	// the parts named in Env.Record.
 	Record  []Part
@@ -104,6 +106,8 @@ type SourceInput struct {
 type Format struct {
 	Name   string
 	Config spec.Config
+	// Default is set if the node has no such key.
+	Default bool
 }
 
 // SourcePlan is a validated source.
@@ -441,6 +445,10 @@ type SinkPlan struct {
 	// PlacedBy names a column outside a table's key whose values stand for different parts of the target.
 	// An update that changes it reaches the sink as a delete with the old value, and then the new row.
 	PlacedBy string
+	// Format, if set, is the one that the sink has chosen in place of its default, for explain.
+	Format string
+	// Warnings are lint findings for a valid configuration.
+	Warnings spec.Errors
 
 	// Log creates a sink that writes into the epoch's transaction.
 	Log func(Env) (LogSink, error)

@@ -132,6 +132,9 @@ func describeNode(g *Graph, n *Node) nodeDescription {
 		Name: n.Name, Kind: n.Kind.String(), Verb: n.Verb, Description: g.show(n.Description), Was: n.Was,
 		Format: n.Format.Name, Schema: columns(n.Schema), OnError: n.OnError.String(), Config: plainConfig(n.Config),
 	}
+	if n.Kind == Sink && n.Sink.Format != "" {
+		d.Format = n.Sink.Format
+	}
 	for _, e := range slices.Concat(n.Inputs...) {
 		d.From = append(d.From, e.String())
 	}

@@ -161,6 +161,11 @@ func (l *linter) isForShow(n *Node) bool {
 }
 
 func (l *linter) sink(n *Node) {
+	if n.Kind == Sink {
+		for _, w := range n.Sink.Warnings {
+			l.warn(w.Pos, w.Rule, "%s", w.Msg).Hint = l.g.Hide(w.Hint)
+		}
+	}
 	if n.Kind == Sink && n.Sink.Guarantee != connectors.ExactlyOnce && n.Sink.Outbox == nil && !l.isForShow(n) {
 		verbs := map[connectors.Guarantee]string{connectors.AtLeastOnce: "repeat", connectors.AtMostOnce: "lose"}
 		l.warn(n.Pos, "guarantee", "%s writes %s: after a crash it may %s rows of the last epoch", n.Name, n.Sink.Guarantee, verbs[n.Sink.Guarantee])

@@ -1,6 +1,7 @@
 package dsl
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -274,6 +275,9 @@ func (r *reader) readFormat(d *draft, v verb) {
 	case t == nil && name == "":
 		return // the connector needs no format
 	case t == nil:
+		if s, _ := r.catalog.Connectors.Source(d.Verb); d.Kind == Source && s.FormatFor != nil {
+			name = cmp.Or(s.FormatFor(d.Config, d.schema), name)
+		}
 	case t.shape == isMapping && len(t.entries) == 1:
 		name, pos, at = t.entries[0].key, t.entries[0].pos, t.entries[0].value
 	case t.shape == isScalar:
@@ -284,9 +288,21 @@ func (r *reader) readFormat(d *draft, v verb) {
 	}
 	format, known := r.catalog.format(name)
 	if !known || !slices.Contains(v.formats, name) {
-		r.errorf(pos, "unknown-value", "%s has no format %q", d.Verb, name).Hint = spec.DidYouMean(name, v.formats)
+		r.errorf(pos, "unknown-value", "%s has no format %q", d.Verb, name).Hint = r.formatHint(d.Kind, name, v.formats)
 		return
 	}
-	d.Format = connectors.Format{Name: name, Config: r.config(format.Fields, at, pos, "format."+name)}
+	d.Format = connectors.Format{Name: name, Config: r.config(format.Fields, at, pos, "format."+name), Default: d.format == nil}
 	r.legacy.applyToFormat(d.Node)
+}
+
+// formatHint answers a format that a verb lacks.
+func (r *reader) formatHint(k Kind, name string, own []string) string {
+	others := slices.DeleteFunc(r.catalog.verbs(k), func(other string) bool {
+		v, _ := r.catalog.verb(k, other)
+		return !slices.Contains(v.formats, name)
+	})
+	if len(others) == 0 {
+		return spec.DidYouMean(name, own)
+	}
+	return fmt.Sprintf("use one of %s; or for %s, another %s: %s", strings.Join(own, ", "), name, k, strings.Join(others, ", "))
 }

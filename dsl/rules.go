@@ -55,6 +55,7 @@ var rules = map[string]string{
 // warnings are the rules of Lint.
 var warnings = map[string]string{
 	"class":          "the output depends on more than the input",
+	"extension":      "a file's extension names a format that its sink cannot write",
 	"guarantee":      "a sink may repeat rows after a crash",
 	"late-dropped":   "late rows are dropped",
 	"late-never":     "a `.late` port that never has rows is read",

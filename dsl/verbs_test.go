@@ -324,6 +324,9 @@ func topicSink() *connectors.SinkSpec {
 			if strings.HasSuffix(p.Topic, "-") { // stands for a sink with a suffix
 				p.Topic, p.TopicPrefix = "", p.Topic
 			}
+			if strings.HasSuffix(p.Topic, ".parquet") { // stands for a file
+				p.Warnings = spec.Errors{spec.Errorf(in.Config.Get("name").Pos, "extension", "%s gets JSON", p.Topic)}
+			}
 			return p, nil
 		},
 	}

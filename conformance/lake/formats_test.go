@@ -58,6 +58,24 @@ sinks:
 	createAndRun(t, nil, dir+"/small.parquet")
 }
 
+// Each run, and each epoch, adds a member to a compressed file.
+func TestDuckDBReadsACompressedFileOfSeveralRuns(t *testing.T) {
+	t.Parallel()
+	p, dir, data := startPeers(t), t.TempDir(), t.TempDir()
+	for i, rows := range []string{"range(0)", "range(0, 10)", "range(10, 20)"} {
+		p.must("query", fmt.Sprintf("copy (select id, 'a,b' as s from %s t(id)) to '%s/%d.parquet'", rows, dir, i))
+		runOnce(t, data, fmt.Sprintf(`pipeline: packs
+sources:
+  in: {file: "%s/*.parquet", schema: {id: int64, s: string}}
+sinks:
+  gz: {from: in, file: %[1]s/out.csv.gz}
+  zst: {from: in, file: %[1]s/out.tsv.zst}`, dir))
+	}
+	for _, name := range []string{"out.csv.gz", "out.tsv.zst"} {
+		p.expectSame("select id, s from read_csv('"+dir+"/"+name+"')", "select id, 'a,b' from range(20) t(id)")
+	}
+}
+
 // createAndRun runs the pipeline that `create` writes, and returns its text.
 func createAndRun(t *testing.T, env []string, what string) string {
 	t.Helper()

@@ -27,7 +27,7 @@ func (s *store) verb(key, options string) string {
 // keepsValuesInPaths writes awkward partition values, which DuckDB, pyarrow and we must all get back.
 func keepsValuesInPaths(t *testing.T, s *store) {
 	dir := t.TempDir()
-	s.must("query", `create table awkward as select id, ['de', 'DE', '../x', 'a b+c', '50%2F', 'é?#*', '', null, 'a=b', 'null', '"\'''][id % 11 + 1] as k from range(100) t(id)`)
+	s.must("query", `create table awkward as select id, ['de', 'DE', '../x', 'a b+c', '50%2F', 'é?#*', '__DEFAULT_PARTITION__', null, 'a=b', 'null', '"\'''][id % 11 + 1] as k from range(100) t(id)`)
 	s.must("query", "copy awkward to '"+dir+"/in.parquet'")
 	const schema = "schema: {id: int64, k: string|null}"
 	runOnce(t, t.TempDir(), fmt.Sprintf("pipeline: up\nsources:\n  in: {file: %s/in.parquet, format: parquet, %s}\nsinks:\n  out: {from: in, %s}\n  text: {from: in, %s, format: csv}",

@@ -74,9 +74,7 @@ func (in *input) ReadAt(p []byte, off int64) (int, error) {
 
 // decompress installs a decompressor if the file starts with a known magic number.
 func (in *input) decompress() {
-	var head [16]byte
-	n, _ := in.file.ReadAt(head[:], 0)
-	if p := textform.CompressionOf(head[:n]); p != nil {
+	if p := compressionOf(in.file); p != nil {
 		in.content = &decompressor{file: in.file, Compression: p}
 	}
 }

@@ -7,7 +7,6 @@ package file
 import (
 	"context"
 	_ "embed"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/connectors/internal/textform"
+	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -46,10 +46,20 @@ var SourceSpec = &connectors.SourceSpec{
 	Formats:     readFormats,
 	FormatKinds: codec.Container,
 	Default:     "lines",
+	FormatFor:   formatFor,
 	Record:      recordParts,
 	Example:     "log: {file: /var/log/auth.log, format: lines}",
 	Plan:        planSource,
 	Describer:   &connectors.Describer{Describe: describeContainers},
+}
+
+// formatFor returns the format that the extension names, unless the source can be read as lines.
+func formatFor(cfg spec.Config, declared *columnar.Schema) string {
+	lines, _ := codec.Lookup("lines")
+	if _, err := lines.Schema(declared, spec.Config{}); err == nil {
+		return ""
+	}
+	return textform.ExtensionOf(cfg.Values["path"].Text).Format
 }
 
 // describeContainers takes a path in place of a URL. It returns nil for text, whose columns must be guessed.
@@ -124,23 +134,6 @@ func planContainers(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 			pattern, err := files.Pattern(in.Config.Get("path").Text)
 			return files, pattern, err
 		}})
-}
-
-func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
-	f, err := lookup(in.Format, in.Config)
-	if err != nil {
-		return nil, err
-	}
-	newEncoder, err := f.Encoders(in.Schema, in.Format.Config)
-	if err != nil {
-		return nil, err
-	}
-	return &connectors.SinkPlan{
-		Guarantee: connectors.ExactlyOnce, Target: filepath.Clean(in.Config.Get("path").Text),
-		Staged: func(env connectors.Env) (connectors.StagedSink, error) {
-			return newSink(in.Config.Get("path").Text, env, func() (codec.Encoder, error) { return newEncoder(env.Logger) })
-		},
-	}, nil
 }
 
 func lookup(f connectors.Format, cfg spec.Config) (*codec.Format, error) {

@@ -73,7 +73,7 @@ func (o *output) measure() error {
 
 // addition returns the text that a side file adds at an offset: its rows, after the header if
 // they begin the output, or after a line end if the output lacks one.
-func (o *output) addition(side *os.File, headerBytes, offset int64) (*io.SectionReader, error) {
+func (o *output) addition(side *os.File, h handle, offset int64) (*io.SectionReader, error) {
 	info, err := side.Stat()
 	if err != nil {
 		return nil, err
@@ -81,11 +81,16 @@ func (o *output) addition(side *os.File, headerBytes, offset int64) (*io.Section
 	if offset == 0 {
 		return io.NewSectionReader(side, 0, info.Size()), nil
 	}
-	header, last := make([]byte, headerBytes), make([]byte, 1)
+	rows := io.NewSectionReader(side, h.Header, info.Size()-h.Header)
+	if h.Compressed != (compressionOf(o.File) != nil) {
+		return nil, fmt.Errorf("of %s and the rows that wait for it, only one is compressed: move the file away, and the sink begins a new one", o.Name())
+	} else if h.Compressed { // compressSide has seen to the rest
+		return rows, nil
+	}
+	header, last := make([]byte, h.Header), make([]byte, 1)
 	if !readFull(side, header, 0) || !readFull(o, last, offset-1) {
 		return nil, fmt.Errorf("%s or %s was truncated while the pipeline wrote to it: %w", o.Name(), side.Name(), connectors.ErrTransient)
 	}
-	rows := io.NewSectionReader(side, headerBytes, info.Size()-headerBytes)
 	if last[0] != '\n' {
 		rows = concat(strings.NewReader("\n"), 1, rows)
 	}
@@ -153,31 +158,17 @@ func (h *handle) isOf(f *os.File) bool {
 	return readFull(f, last, h.Length-int64(len(last))) && (h.Length == 0 || last[0] == '\n')
 }
 
-// checkHeaderAt applies checkHeader to the file at a path, if it can be read.
-func checkHeaderAt(path string, header []byte) error {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return nil
-	}
-	f, err := vfs.OpenShared(path, os.O_RDONLY|openNow)
-	if err != nil {
-		return nil // openOutput explains it
-	}
-	defer f.Close()
-	return checkHeader(f, header)
-}
-
 // checkHeader fails if f begins with another header, since values would stand under wrong names.
 // Quotes, case and line ends may differ, as they do once a spreadsheet has saved the file.
 func checkHeader(f *os.File, header []byte) error {
 	if len(header) == 0 {
 		return nil
 	}
-	start := make([]byte, 3*len(header)+64)
-	n, err := f.ReadAt(start, 0)
-	if err != nil && !errors.Is(err, io.EOF) {
+	start, err := textStart(f, 3*len(header)+64)
+	if err != nil {
 		return fmt.Errorf("read %s: %w", f.Name(), err)
 	}
-	start, _, _ = bytes.Cut(start[:n], []byte{0}) // a power cut can leave zeros
+	start, _, _ = bytes.Cut(start, []byte{0}) // a power cut can leave zeros
 	plain := func(text []byte) string { return strings.ToLower(headerNoise.Replace(string(text))) }
 	// The file can end within the header, if a copy was interrupted.
 	if strings.HasPrefix(plain(start)+"\n", plain(header)) || bytes.HasPrefix(header, start) {

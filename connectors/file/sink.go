@@ -30,15 +30,17 @@ import (
 //  2. The side file of a committed epoch is removed only when the output holds it durably.
 //  3. The output is never truncated, except once after a version that wrote ahead of its commits.
 //  4. The output is open only during a call, so it can be moved or replaced at any time.
+//  5. A compressed output gets each epoch as members of its own, so it is valid after every copy.
 type sink struct {
-	path       string
-	stated     string // path as the pipeline file has it
-	owner      string // the pipeline and its node
-	header     []byte // the first line of an output, with its line end; empty if the format has none
-	sides      sideFiles
-	newEncoder func() (codec.Encoder, error)
-	writer     sinkWriter // serves the sink's own Write
-	logger     *slog.Logger
+	*sinkPlan
+	path   string
+	owner  string // the pipeline and its node
+	sides  sideFiles
+	writer sinkWriter // serves the sink's own Write
+	logger *slog.Logger
+
+	format *rowFormat // changes only in Recover
+	packer packer
 
 	last     handle  // of the last committed epoch
 	seen     *string // the handle that Recover has last compared with the output
@@ -60,6 +62,10 @@ type handle struct {
 	Side   string `json:"side,omitempty"`   // the side file's name, without its offset
 	Number uint64 `json:"number,omitempty"` // counts the sink's committed side files
 	Header int64  `json:"header,omitempty"` // bytes of the side file that precede the rows
+
+	// These are absent from the handles of versions that ignored the path's extension.
+	Format     string `json:"format,omitempty"`
+	Compressed bool   `json:"compressed,omitempty"`
 }
 
 // flushBytes is the size of the writes to a side file.
@@ -67,24 +73,17 @@ const flushBytes = 256 << 10
 
 // newSink changes no file. It rejects an output with other columns, so that a pipeline does not
 // replace the running version only to stop.
-func newSink(stated string, env connectors.Env, newEncoder func() (codec.Encoder, error)) (connectors.ConcurrentSink, error) {
-	path, err := lake.Absolute(env.Dir, stated)
-	if err != nil {
-		return nil, err
-	}
-	e, err := newEncoder()
+func newSink(p *sinkPlan, env connectors.Env) (connectors.ConcurrentSink, error) {
+	path, err := lake.Absolute(env.Dir, p.stated)
 	if err != nil {
 		return nil, err
 	}
 	s := &sink{
-		path: path, stated: stated, owner: env.Pipeline + "/" + env.Node, newEncoder: newEncoder,
+		sinkPlan: p, path: path, owner: env.Pipeline + "/" + env.Node, format: cmp.Or(p.named, p.given),
 		logger: cmp.Or(env.Logger, slog.New(slog.DiscardHandler)), buf: bufio.NewWriterSize(nil, flushBytes),
 	}
-	s.sides, s.writer = newSideFiles(path, s.owner), sinkWriter{sink: s, encoder: e}
-	if h := e.Header(); h != nil {
-		s.header = append(append(s.header, h...), '\n')
-	}
-	if err := checkHeaderAt(path, s.header); err != nil {
+	s.sides, s.writer = newSideFiles(path, s.owner), sinkWriter{sink: s}
+	if err := s.checkHeaderAtPath(); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -97,13 +96,13 @@ func (s *sink) Write(b *columnar.Batch, rowError func(int32, error)) error {
 
 // NewWriter implements connectors.ConcurrentSink.
 func (s *sink) NewWriter() (connectors.StagedWriter, error) {
-	e, err := s.newEncoder()
-	return &sinkWriter{sink: s, encoder: e}, err
+	return &sinkWriter{sink: s}, nil
 }
 
 // sinkWriter encodes batches in parallel with other writers and appends each in one piece.
 type sinkWriter struct {
 	sink    *sink
+	format  *rowFormat // of the encoder
 	encoder codec.Encoder
 	row     []byte
 }
@@ -112,6 +111,13 @@ type sinkWriter struct {
 var lineBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 func (w *sinkWriter) Write(b *columnar.Batch, rowError func(int32, error)) error {
+	if f := w.sink.format; f != w.format {
+		e, err := f.newEncoder(w.sink.logger)
+		if err != nil {
+			return err
+		}
+		w.format, w.encoder = f, e
+	}
 	lines := lineBuffers.Get().(*[]byte)
 	defer lineBuffers.Put(lines)
 	*lines = (*lines)[:0]
@@ -140,7 +146,7 @@ func (s *sink) appendLines(lines []byte) (err error) {
 			return err
 		}
 		s.buf.Reset(s.open)
-		_, _ = s.buf.Write(s.header) // the next write repeats an error
+		_, _ = s.buf.Write(s.format.header) // the next write repeats an error
 	}
 	if _, err := s.buf.Write(lines); err != nil {
 		return fmt.Errorf("stage rows for %s: %w", s.path, err)
@@ -153,16 +159,16 @@ func (s *sink) Prepare(context.Context, uint64) ([]byte, error) {
 	if s.open == nil {
 		return nil, nil
 	}
-	if err := errors.Join(s.buf.Flush(), s.open.Sync()); err != nil {
-		return nil, fmt.Errorf("stage rows for %s: %w", s.path, err)
-	}
 	out, err := openOutput(s.path)
 	if err != nil {
 		return nil, err
 	}
 	defer out.Close()
-	h := handle{Path: s.path, Side: sideID(s.open.Name()), Number: s.last.Number + 1, Header: int64(len(s.header))}
-	text, err := out.addition(s.open, h.Header, out.size)
+	h, err := s.seal(out)
+	if err != nil {
+		return nil, err
+	}
+	text, err := out.addition(s.open, h, out.size)
 	if err != nil {
 		return nil, err
 	}
@@ -182,6 +188,23 @@ func (s *sink) Prepare(context.Context, uint64) ([]byte, error) {
 		return nil, err
 	}
 	return json.Marshal(h)
+}
+
+// seal gives the open side file the output's form, and makes it durable.
+func (s *sink) seal(out *output) (h handle, err error) {
+	h = handle{Path: s.path, Number: s.last.Number + 1, Header: int64(len(s.format.header)), Format: s.format.name}
+	var last string
+	if h.Compressed, last, err = s.checkCompression(out); err != nil {
+		return h, err
+	}
+	if err = s.buf.Flush(); err == nil && h.Compressed {
+		h.Header, err = s.compressSide(out, last)
+	}
+	if err = cmp.Or(err, s.open.Sync()); err != nil {
+		return h, fmt.Errorf("stage rows for %s: %w", s.path, err)
+	}
+	h.Side = sideID(s.open.Name())
+	return h, nil
 }
 
 // Commit implements connectors.StagedSink.
@@ -216,10 +239,13 @@ func (s *sink) Recover(_ context.Context, last []byte) error {
 	if err := s.publish(out); err != nil {
 		return err
 	}
+	if err := s.continueFile(out); err != nil {
+		return err
+	}
 	if s.seen = new(string(last)); fresh && s.last.Path != "" && out.size > 0 && !s.last.isOf(out.File) {
 		s.logger.Warn("this is not the file that the pipeline wrote to last; appending to it", "file", s.path, "bytes", out.size)
 	}
-	return checkHeader(out.File, s.header)
+	return nil
 }
 
 // setLast decodes and stores the handle of the last committed epoch, which is nil if there is none.
@@ -273,7 +299,7 @@ func (s *sink) copySide(out *output, name string, offset int64) (done bool, err 
 	}
 	var text *io.SectionReader
 	if offset <= out.size {
-		if text, err = out.addition(side, s.last.Header, offset); err != nil {
+		if text, err = out.addition(side, s.last, offset); err != nil {
 			return false, err
 		}
 	}
@@ -294,4 +320,4 @@ func (s *sink) discard() error {
 }
 
 // Close implements connectors.StagedSink.
-func (s *sink) Close() error { return errors.Join(s.discard(), s.sides.close()) }
+func (s *sink) Close() error { return errors.Join(s.discard(), s.completeEmpty(), s.sides.close()) }

@@ -251,7 +251,7 @@ func TestOtherHeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, running := r.sink.Prepare(t.Context(), 1)
-		for _, err := range []error{running, r.sink.Recover(t.Context(), nil), checkHeaderAt(r.path, []byte("n\n"))} {
+		for _, err := range []error{running, r.sink.Recover(t.Context(), nil), r.sink.(*sink).checkHeaderAtPath()} {
 			if fits && err != nil || !fits && (err == nil || !strings.Contains(err.Error(), `but the sink writes "n"`)) {
 				t.Errorf("%q: %v", text, err)
 			}

@@ -41,6 +41,9 @@ var SourceSpec = &connectors.SourceSpec{
 	}, accessFields),
 	FormatKinds: codec.Text | codec.Container,
 	Default:     "parquet",
+	FormatFor: func(cfg spec.Config, _ *columnar.Schema) string {
+		return textform.ExtensionOf(cfg.Values["url"].Text).Format
+	},
 	Record: []connectors.Part{
 		{Name: lake.PathPart, Type: columnar.Type{Kind: columnar.String}, Doc: "the object's URL"},
 		{Name: lake.LinePart, Type: columnar.Type{Kind: columnar.Int64}, Doc: "the number of the row in it, or of the line in which the row begins, from 1"},

@@ -16,18 +16,30 @@ type Compression struct {
 	Name       string
 	magic      string
 	Decompress func(io.Reader) (io.ReadCloser, error)
+	extension  string
+	// NewCompressor is nil if the format is only read.
+	NewCompressor func() (Compressor, error)
+}
+
+// Compressor writes one member of a compressed file after each Reset. Members that follow each other are a valid file.
+type Compressor interface {
+	io.WriteCloser
+	Reset(io.Writer)
 }
 
 var compressions = []Compression{
-	{"gzip", "\x1f\x8b\x08", func(r io.Reader) (io.ReadCloser, error) { return gzip.NewReader(r) }},
+	{"gzip", "\x1f\x8b\x08", func(r io.Reader) (io.ReadCloser, error) { return gzip.NewReader(r) },
+		".gz", func() (Compressor, error) { return gzip.NewWriter(nil), nil }},
 	{"zstd", "\x28\xb5\x2f\xfd", func(r io.Reader) (io.ReadCloser, error) {
 		d, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
 		if err != nil {
 			return nil, err
 		}
 		return d.IOReadCloser(), nil
+	}, ".zst", func() (Compressor, error) {
+		return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true))
 	}},
-	{"bzip2", "BZh", func(r io.Reader) (io.ReadCloser, error) { return io.NopCloser(bzip2.NewReader(r)), nil }},
+	{"bzip2", "BZh", func(r io.Reader) (io.ReadCloser, error) { return io.NopCloser(bzip2.NewReader(r)), nil }, ".bz2", nil},
 }
 
 // maxWindow limits a zstd file's window to the zstd command's default.
@@ -44,19 +56,6 @@ func CompressionOf(head []byte) *Compression {
 		}
 	}
 	return nil
-}
-
-// compressedExts lists the extensions of compressed files.
-var compressedExts = []string{".gz", ".zst", ".bz2"}
-
-// TrimCompressedExt removes such an extension from a name.
-func TrimCompressedExt(name string) string {
-	for _, end := range compressedExts {
-		if rest, ok := strings.CutSuffix(name, end); ok {
-			return rest
-		}
-	}
-	return name
 }
 
 // binaryFormats lists data and archive formats that are not text, with advice on reading them.

@@ -1,0 +1,5 @@
+pipeline: extension
+sources:
+  log: {file: app.log}
+sinks:
+  out: {from: log, topic: log.parquet}
