@@ -120,6 +120,9 @@ func (l *layout) bucket(v []byte, p int) **layoutPart {
 	const quotes, ones, tops, golden = 0x2222222222222222, 0x0101010101010101, 0x8080808080808080, 0x9e3779b97f4a7c15
 	for p++; p < len(v) && v[p] != '"' && v[p] != '}'; p++ {
 	}
+	if p < len(v) && v[p] == '}' { // no key follows; the next quote can be a megabyte away, for each {} of a list
+		return &l.buckets[0]
+	}
 	hash := uint64(0)
 	for p++; p < len(v); p += 8 {
 		x := uint64(0)

@@ -43,3 +43,14 @@ func TestAbsentMembersAreBounded(t *testing.T) {
 		t.Errorf("after that: %v, and %d rows", err, d.Rows())
 	}
 }
+
+// For each {} of a list, all text up to the next quote was hashed, which took minutes for a megabyte.
+func TestNoKeyIsSoughtBeyondItsObject(t *testing.T) {
+	var l layout
+	l.reset()
+	for i := range 100 {
+		if l.bucket(fmt.Appendf(nil, `{},{},%d,{"a":1}`, i), 0) != l.bucket([]byte("{}"), 0) {
+			t.Fatal("the bucket depends on the text after the object")
+		}
+	}
+}
