@@ -98,8 +98,8 @@ func TestAddedOperatorIsRebuiltAtAnyTime(t *testing.T) {
 						t.Fatalf("the run fails or warns:\n%s", o.stderr)
 					}
 					j.wantLast("partial.csv", "set,100")
+					j.do("plan", added("partial")).want(t, exitOK, "added after input was read", "--rebuild-state once")
 				}
-				j.do("plan", added("out")).want(t, exitOK, "added after input was read", "--rebuild-state once")
 				j.do("run", added("out"), "--rebuild-state", name).want(t, exitOK)
 				j.wantLast("out.csv", "set,162")
 				j.do("run", added("out"), "--rebuild-state", name).want(t, exitOK, "it is not needed")

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"fmt"
 	"slices"
+	"testing"
 )
 
 // Law 2 for edits that need another column, or another type, of the rows that an operator holds. Each gets a
@@ -84,4 +85,17 @@ func (s scenario) namedAtOnce(e edit) (names []string) {
 		}
 	}
 	return names
+}
+
+func TestHeldEditsAreDrawn(t *testing.T) {
+	var read, retyped bool
+	for seed := uint64(0); seed < 300 && !(read && retyped); seed++ {
+		for _, n := range draw(seed).pipeline.nodes {
+			_, retypes := n.edited.(scaled)
+			read, retyped = read || n.rebuilds != "" && !retypes, retyped || retypes
+		}
+	}
+	if !read || !retyped {
+		t.Errorf("an edit reads a held column: %v; one retypes it: %v", read, retyped)
+	}
 }

@@ -53,6 +53,7 @@ type OperatorState struct {
 	rebuilds   []*dsl.Node // all operators that a rebuild of this state includes
 	stale      []*dsl.Node // the operators that get the verdict, unless they are rebuilt
 	verdict    string
+	absent     bool // the operator is new, and has no state that a plan could list
 	waits      bool // its fate follows from a rebuild that is refused
 }
 

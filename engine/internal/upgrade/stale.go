@@ -27,7 +27,7 @@ func (p *planner) planAdded(all []OperatorState) []OperatorState {
 			continue
 		}
 		if s.mixed, s.stale, s.verdict = n, []*dsl.Node{n}, addedLate; s.Reason == "" {
-			s.Reason = addedLate
+			s.Reason, s.absent = addedLate, true
 		}
 	}
 	return all

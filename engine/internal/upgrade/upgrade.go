@@ -80,7 +80,7 @@ func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorS
 		p.reportUnusedPolicy(all)
 		p.reportAssumptions()
 	}
-	return all, err
+	return slices.DeleteFunc(all, func(s OperatorState) bool { return s.absent && s.Fate == StateKept && !s.warn }), err
 }
 
 // Refused returns the state that would keep a run from starting. The shard need not be open.
