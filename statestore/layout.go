@@ -86,7 +86,7 @@ func (v *View) UpgradeLayout(oldest, version int, layout string, reads func(stor
 		if stored == want {
 			continue
 		}
-		if stored != "" && v.hasEntries() {
+		if stored != "" && v.HasEntries() {
 			old, accepted := parseLayout(stored), layout
 			if old.Text != layout && reads != nil && reads(old.Text) == nil {
 				accepted = old.Text
@@ -106,8 +106,8 @@ func (v *View) UpgradeLayout(oldest, version int, layout string, reads func(stor
 	return nil
 }
 
-// hasEntries reports whether the view has any state besides its layout record.
-func (v *View) hasEntries() bool {
+// HasEntries reports whether the view has any state besides its layout record.
+func (v *View) HasEntries() bool {
 	return slices.ContainsFunc(v.families(), func(ts *Tables) bool { return ts.space != spaceLayout && ts.hasKeys() })
 }
 

@@ -94,12 +94,16 @@ type Acks struct {
 	Unfinished map[*dsl.Node]bool // the operators that have steps left
 	complete   chan struct{}
 
+	splits         int           // how many report
+	splitsComplete chan struct{} // closed once they have
+
 	// Elsewhere is Heard.Seen, or nil unless the pipeline is spread.
 	Elsewhere func(source *dsl.Node) int64
 }
 
 func newAcks(parties int) *Acks {
 	r := &Acks{missing: parties, Closed: map[*dsl.Node]int64{}, Reached: map[*dsl.Node]Reached{}, Unfinished: map[*dsl.Node]bool{}, complete: make(chan struct{})}
+	r.splitsComplete = make(chan struct{})
 	if parties == 0 {
 		close(r.complete)
 	}
@@ -110,6 +114,9 @@ func (r *Acks) split(s SplitReport, entered []*reentry.Entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.Splits, r.Entered = append(r.Splits, s), append(r.Entered, entered...)
+	if len(r.Splits) == r.splits {
+		close(r.splitsComplete)
+	}
 	r.arrived()
 }
 

@@ -173,6 +173,9 @@ func (g *Generation) Barrier(e *Epoch) (*Acks, error) {
 // BeginBarrier is the first half of Barrier. The splits put no further row into the epoch.
 func (g *Generation) BeginBarrier(e *Epoch) {
 	acks := newAcks(g.parties)
+	if acks.splits = len(g.splits); acks.splits == 0 {
+		close(acks.splitsComplete)
+	}
 	g.open.Store(&barrierRequest{e, acks})
 	for _, s := range g.splits {
 		s.injectBarrier(e, acks)
@@ -184,18 +187,26 @@ func (g *Generation) EndBarrier() (*Acks, error) {
 	req := g.open.Load()
 	acks := req.acks
 	g.Link.passBarrier(req.epoch)
+	if err := g.await(acks.complete); err != nil {
+		return nil, err
+	}
+	return acks, nil
+}
+
+// await waits for done, or for the end of the generation.
+func (g *Generation) await(done <-chan struct{}) error {
 	select {
-	case <-acks.complete:
-		return acks, nil
+	case <-done:
+		return nil
 	case <-g.Failed:
-		return nil, g.Cause
+		return g.Cause
 	case <-g.ctx.Done():
 		// Canceled by a failure, or externally, as by the stop timeout.
 		select {
 		case <-g.Failed:
-			return nil, g.Cause
+			return g.Cause
 		default:
-			return nil, context.Cause(g.ctx)
+			return context.Cause(g.ctx)
 		}
 	}
 }

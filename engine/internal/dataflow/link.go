@@ -80,8 +80,9 @@ type Link struct {
 
 	// The coordinator owns these.
 	open        uint64
-	input       *Heard           // of the open epoch, or the last
-	said        []exchange.Front // in the last barrier; nil before the first
+	input       *Heard              // of the open epoch, or the last
+	said        lastBarrier         // its Fronts are nil before the first
+	newest      map[*dsl.Node]int64 // by source, a time that no row has exceeded which the tasks have taken; nil if unknown
 	truncations []*truncation
 }
 
@@ -224,15 +225,35 @@ func (l *Link) passBarrier(e *Epoch) {
 // Barrier returns what the shard tells the others after EndBarrier, and whether any of it is news to their
 // tasks. The caller adds its flags.
 func (l *Link) Barrier() (b exchange.Barrier, news bool) {
+	b = l.standing()
+	for hop, outlets := range l.outlets {
+		for _, o := range outlets {
+			if o.Truncation != nil {
+				l.truncations = append(l.truncations, &truncation{Truncation: o.Truncation, hop: hop})
+			}
+		}
+	}
+	for _, n := range l.build.env.Plan.Graph.Nodes {
+		if stats := l.build.env.Progress.Node(n); n.OnError.MaxRate > 0 {
+			b.Tallies = append(b.Tallies, exchange.Tally{Node: tallyName(n), Rows: stats.In.Load(), Failed: stats.Errors.Load() - stats.ReplayErrors.Load()})
+		}
+	}
+	b.Truncations = l.askForTruncations()
+	news = l.said.Fronts == nil || !slices.Equal(b.Fronts, l.said.Fronts) || len(b.Truncations) > 0
+	l.say(&b)
+	l.open++
+	return b, news
+}
+
+// standing returns a barrier with the watermarks that the chains had at their last ones.
+func (l *Link) standing() (b exchange.Barrier) {
 	b.Fronts = slices.Repeat([]exchange.Front{exchange.Complete}, len(l.hops))
 	for hop, outlets := range l.outlets {
 		if l.hops[hop].To.Kind == dsl.Sink {
 			continue
 		}
 		for _, o := range outlets {
-			if b.Fronts[hop] = b.Fronts[hop].Behind(o.Front); o.Truncation != nil {
-				l.truncations = append(l.truncations, &truncation{Truncation: o.Truncation, hop: hop})
-			}
+			b.Fronts[hop] = b.Fronts[hop].Behind(o.Front)
 		}
 	}
 	times := map[*dsl.Node]exchange.Times{}
@@ -245,16 +266,7 @@ func (l *Link) Barrier() (b exchange.Barrier, news bool) {
 	for _, f := range l.build.env.Plan.Sources {
 		b.Times = append(b.Times, times[f.Head])
 	}
-	for _, n := range l.build.env.Plan.Graph.Nodes {
-		if stats := l.build.env.Progress.Node(n); n.OnError.MaxRate > 0 {
-			b.Tallies = append(b.Tallies, exchange.Tally{Node: tallyName(n), Rows: stats.In.Load(), Failed: stats.Errors.Load() - stats.ReplayErrors.Load()})
-		}
-	}
-	b.Truncations = l.askForTruncations()
-	news = l.said == nil || !slices.Equal(b.Fronts, l.said) || len(b.Truncations) > 0
-	l.said = b.Fronts
-	l.open++
-	return b, news
+	return b
 }
 
 // Balance returns the rows that the epoch has sent less those that it has taken, by hop. It is called once,

@@ -27,6 +27,7 @@ const (
 	Crowded                      // its input was too much for one epoch
 	Draining                     // it reads no source any longer, and nobody else should
 	Quiet                        // it drains, and has told nothing new
+	Ticking                      // its watermarks may follow the clock without a further barrier
 )
 
 // Front is how far the senders of a hop have come.

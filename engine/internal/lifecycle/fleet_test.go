@@ -20,8 +20,6 @@ import (
 const (
 	// machines is the size of a fleet: one more than `workers` can be, so that one can stand by.
 	machines = 5
-	// quietEpochs is how many epochs all shards must commit without an effect before they count as caught up.
-	quietEpochs = 4
 	// glance is the time between two looks at a fleet.
 	glance      = 500 * time.Millisecond
 	splitsTopic = "p" + topicname.SplitsSuffix
@@ -170,7 +168,7 @@ func (f *fleet) await(workers func() []*worker) {
 			return
 		case now.progress != last.progress || now.busy:
 			last, since = now, time.Now()
-		case time.Since(since) >= quietTime && now.epochs >= last.epochs+quietEpochs*now.lockstep:
+		case time.Since(since) >= quietTime:
 			return
 		}
 	}
@@ -179,10 +177,8 @@ func (f *fleet) await(workers func() []*worker) {
 
 // A look sums up the workers at one moment.
 type look struct {
-	progress string // changes with everything that they do, except commit empty epochs
+	progress string // changes with everything that they do, so shards that never rest count as stalled
 	busy     bool
-	epochs   int64
-	lockstep int64 // the number of shards that commit even without input
 }
 
 func (f *fleet) look(workers []*worker) (l look) {
@@ -193,21 +189,15 @@ func (f *fleet) look(workers []*worker) (l look) {
 			continue
 		}
 		stats := k.pipeline.Stats()
-		fmt.Fprintln(&text, k.machine.worker, k.batches.Load(), stats.RowsIn, stats.Aborts, stats.StatusSince.UnixNano())
+		fmt.Fprintln(&text, k.machine.worker, k.batches.Load(), stats.RowsIn, stats.Commits, stats.Aborts, stats.StatusSince.UnixNano())
 		for _, n := range stats.Nodes {
 			fmt.Fprintln(&text, n.In, n.Out, n.Watermark.UnixMicro())
 			l.busy = l.busy || n.Kind == dsl.Sink && n.Remote.BacklogBytes > 0
 		}
-		l.epochs += stats.Commits
 		l.busy = l.busy || stats.Status != engine.StatusRunning && stats.Status != engine.StatusStandby
 		running = running || stats.Status == engine.StatusRunning
 	}
-	if now := f.layout(); now.spread() {
-		l.lockstep = int64(now.Shards)
-	} else {
-		fmt.Fprintln(&text, l.epochs)
-	}
-	fmt.Fprintln(&text, len(f.seen), f.thaws.Load(), f.offsets(changelogTopic, client.HighWatermark))
+	fmt.Fprintln(&text, len(f.layouts()), f.thaws.Load(), f.offsets(changelogTopic, client.HighWatermark))
 	l.progress, l.busy = text.String(), l.busy || !running
 	return l
 }

@@ -35,7 +35,7 @@ func (s *Shard) CommitIfNeeded(ctx context.Context, acks *dataflow.Acks) error {
 	if err != nil {
 		return err
 	}
-	if s.open.afterEmpty = !corrected && !s.needsCommit(acks) && !s.timeNeedsCommit(ctx, acks); s.open.afterEmpty {
+	if s.open.afterEmpty = !corrected && !s.Spread() && !s.hasChanges(acks) && !s.timeNeedsCommit(ctx, acks); s.open.afterEmpty {
 		s.commitLedgers() // they may have been written without a change
 		return nil
 	}
@@ -53,12 +53,13 @@ func (s *Shard) endIsolation() {
 	s.txn.rejected.clear()
 }
 
-// needsCommit reports whether the epoch changed anything but watermarks, or the last one needs to be recorded anew.
-func (s *Shard) needsCommit(acks *dataflow.Acks) bool {
-	if s.Spread() || s.Unfinished() || len(acks.Unfinished)+len(acks.Entered) > 0 || s.commitWanted() {
+// hasChanges reports whether the epoch changed anything but watermarks, or the last one needs to be recorded anew.
+func (s *Shard) hasChanges(acks *dataflow.Acks) bool {
+	if s.Unfinished() || len(acks.Unfinished)+len(acks.Entered) > 0 || s.commitWanted() {
 		return true
 	}
-	return acks.Changed || s.txn.uncommitted.Load() > 0 || s.Last.NeedsCommit() || slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
+	renews := s.Last.NeedsCommit() && (len(acks.Splits) > 0 || !s.Spread()) // a shard without splits has no offsets to renew
+	return acks.Changed || s.txn.uncommitted.Load() > 0 || renews || slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
 		at := s.Last.Position(r.Node, r.Split.ID)
 		return r.Rows > 0 || len(r.Marks) > 0 || !bytes.Equal(at.Position, r.Position)
 	})

@@ -256,8 +256,10 @@ func (s *Shard) resumeTasks(e *dataflow.Epoch) error {
 	return nil
 }
 
-// beginEpoch starts the time after which operators must end their step. Tasks must be paused.
-func (s *Shard) beginEpoch() { s.txn.deadline = time.Now().Add(s.txn.limits.stepTime(s.EpochMax)) }
+// beginEpoch starts the time after which operators must end their step.
+func (s *Shard) beginEpoch() {
+	s.txn.deadline.Store(new(time.Now().Add(s.txn.limits.stepTime(s.EpochMax))))
+}
 
 // Announce lets the tasks continue after an epoch that has committed, or had nothing to commit.
 func (s *Shard) Announce(e *dataflow.Epoch) {
@@ -280,6 +282,18 @@ func (s *Shard) publishWatermark(acks *dataflow.Acks) {
 
 // epochSucceeded shows an epoch that has committed, or had nothing to commit. Tasks must be paused.
 func (s *Shard) epochSucceeded(g *dataflow.Generation, acks *dataflow.Acks) {
+	s.trackSplits(acks)
+	s.Progress.ShowResults()
+	s.Progress.SettleLosses(s.open.tentative)
+	s.firstAttempt.begin(s.Last.Number.Load())
+	if !s.open.tentative {
+		g.MeasureState()
+	}
+	s.Progress.Life.Set(s.settlePause(acks), "")
+}
+
+// trackSplits tells the lag meters how far the splits have come.
+func (s *Shard) trackSplits(acks *dataflow.Acks) {
 	s.Progress.Track(func(n *dsl.Node) map[connectors.Split]lag.Progress {
 		at := map[connectors.Split]lag.Progress{}
 		for _, r := range acks.Splits {
@@ -289,11 +303,4 @@ func (s *Shard) epochSucceeded(g *dataflow.Generation, acks *dataflow.Acks) {
 		}
 		return at
 	})
-	s.Progress.ShowResults()
-	s.Progress.SettleLosses(s.open.tentative)
-	s.firstAttempt.begin(s.Last.Number.Load())
-	if !s.open.tentative {
-		g.MeasureState()
-	}
-	s.Progress.Life.Set(s.settlePause(acks), "")
 }

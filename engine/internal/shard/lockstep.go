@@ -14,7 +14,7 @@ import (
 // lockstep is what a shard needs, for one generation, to be one of several. See dataflow.Link.
 //
 //  1. A shard commits epoch n only after all have committed n-1, and with all that they sent it in n-1.
-//  2. It commits every epoch, since the others wait for its barrier.
+//  2. It commits every epoch that another has committed, since that waits for its barrier. Otherwise it can rest.
 //  3. Once any shard drains, all do, also after a restart: they read no source.
 //  4. An epoch in which all barriers are quiet is the last. It has sent no row and no new watermark, so the
 //     next would have nothing to do.
@@ -29,13 +29,16 @@ type lockstep struct {
 	crowding int                 // the senders' share of an epoch is halved this often
 	calm     int                 // epochs since crowding has changed
 
+	heard *dataflow.Heard // the input of the open epoch; nil until it is complete
+	rest  *rest           // nil unless the last epoch was empty
+
 	reported, trimmed time.Time
 }
 
 const (
 	// shardEpoch is the shortest epoch for each shard of a layout: an epoch costs a record for each pair of them.
 	shardEpoch = 10 * time.Millisecond
-	// reportEvery is how often a shard commits its counters.
+	// reportEvery is how often a shard commits its counters. It also does before a rest.
 	reportEvery = time.Second
 	// trimEvery is how often it deletes what it has read.
 	trimEvery = 10 * time.Second
@@ -89,7 +92,7 @@ func (l *lockstep) shortestEpoch() time.Duration {
 }
 
 // runLockstep runs and commits one epoch of a shard among others. It returns ErrCut instead if the last was
-// quiet in all of them.
+// quiet in all of them. While the shard rests, it returns after epoch_max and leaves the epoch open.
 func (s *Shard) runLockstep(ctx context.Context, g *dataflow.Generation) error {
 	l := s.lockstep
 	s.open.began, s.open.waited = time.Now(), 0
@@ -112,6 +115,10 @@ func (s *Shard) runLockstep(ctx context.Context, g *dataflow.Generation) error {
 	if heard.All&exchange.Quiet != 0 {
 		return ErrCut
 	}
+	if rests, err := s.rests(g, e, heard); rests || err != nil {
+		return err
+	}
+	l.heard = nil
 	acks, err := g.EndBarrier()
 	if err != nil {
 		return err
@@ -142,12 +149,19 @@ func (s *Shard) awaitPeers(ctx context.Context, g *dataflow.Generation) (*datafl
 	if s.stopped(ctx) {
 		return nil, ErrStopped
 	}
+	if l := s.lockstep; l.heard != nil { // it has rested
+		if s.outlived() {
+			return nil, ErrCut
+		}
+		return l.heard, s.Stores.Err()
+	}
 	look := time.NewTicker(outlivedEvery)
 	defer look.Stop()
 	for {
 		select {
 		case heard := <-g.Link.Heard:
 			g.Link.Accept(heard)
+			s.lockstep.heard = heard
 			return heard, nil
 		case <-look.C:
 			if s.outlived() {
@@ -189,6 +203,7 @@ func (s *Shard) sendBarrier(ctx context.Context, g *dataflow.Generation, heard *
 			b.Flags |= flag
 		}
 	}
+	l.rest = s.restAfter(g, acks, b.Flags, heard.Any)
 	l.next = &committed.Lockstep{Offsets: l.next.Offsets, Fronts: heard.Fronts, Balance: g.Link.Balance(), Draining: l.draining, Quiet: quiet}
 	if s.Last.Lockstep != nil { // or the epoch has had no input
 		l.next.Offsets, l.next.Balance = heard.Offsets, committed.Sum(s.Last.Lockstep.Balance, l.next.Balance)
@@ -219,7 +234,7 @@ func (s *Shard) recordLockstep(o *committed.Outcome) error {
 		return nil
 	}
 	var stats []byte
-	if time.Since(l.reported) >= reportEvery {
+	if time.Since(l.reported) >= reportEvery || l.rest != nil {
 		stats, l.reported = s.Progress.Report(), time.Now()
 	}
 	return o.AddShard(l.next, stats)

@@ -19,7 +19,7 @@ type transaction struct {
 	log         writer // nil before the first take-over; replaced only while no task runs
 	changelog   string // the topic
 	limits      epochLimits
-	deadline    time.Time // for the operators' step; zero if there is none. Set while tasks are paused.
+	deadline    atomic.Pointer[time.Time] // for the operators' step; nil if there is none
 	rejected    *rejections
 	uncommitted atomic.Int64 // bytes written, nearly; 0 only if there are none
 	changedMs   atomic.Int64 // the timestamp of the epoch's changelog records; 0 before the first
@@ -36,7 +36,8 @@ func (t *transaction) full() bool { return t.uncommitted.Load() >= t.limits.byte
 
 // exhausted reports whether the epoch has reached its size or its time, so that a step must end.
 func (t *transaction) exhausted() bool {
-	return t.full() || !t.deadline.IsZero() && time.Until(t.deadline) <= 0
+	deadline := t.deadline.Load()
+	return t.full() || deadline != nil && time.Until(*deadline) <= 0
 }
 
 // reset begins the next epoch. Tasks must be paused.
