@@ -16,12 +16,16 @@ import (
 )
 
 // Compaction skips the active segment. With Kafka's default of 1 GiB, the splits topic, which
-// grows with every epoch and is read in full at startup, would reach that size uncompacted. A
-// size limit suffices: a quiet pipeline needs no segment.ms.
+// grows with every epoch and is read in full at startup, would reach that size uncompacted. For its
+// one partition a size limit suffices.
 const (
 	splitsSegmentBytes    = 50 << 20 // the least that Confluent Cloud accepts
 	changelogSegmentBytes = 64 << 20 // there may be hundreds of partitions with a lot of state
 )
+
+// changelogSegmentAge is the changelog's segment.ms. Small state would take weeks to fill the active segments
+// of all partitions, which a worker with an empty disk reads in full. It is the least that Confluent Cloud accepts.
+const changelogSegmentAge = 4 * time.Hour
 
 // splitsTombstones is delete.retention.ms of the splits topic. Compaction keeps the commit
 // marker of every epoch that long: at a hundred epochs a second a day of them is 700 MB.
@@ -48,7 +52,7 @@ func ChangelogSpec(p *plan.Plan) client.TopicSpec {
 	return client.TopicSpec{
 		Name: p.ChangelogTopic(), Partitions: int32(p.Graph.Options.StatePartitions),
 		Configs: map[string]string{"cleanup.policy": "compact", retentionConfig: milliseconds(tombstoneRetention)},
-		Tuning:  map[string]string{"segment.bytes": strconv.Itoa(changelogSegmentBytes)},
+		Tuning:  map[string]string{"segment.bytes": strconv.Itoa(changelogSegmentBytes), segmentAgeConfig: milliseconds(changelogSegmentAge)},
 	}
 }
 
@@ -109,6 +113,9 @@ func (l *Log) EnsureTopics(ctx context.Context) error {
 	}
 	for _, n := range absent {
 		l.logger.Warn("created the missing topic of a source; check its name", "source", n.Name, "topic", connectors.LogTopic(n.Source))
+	}
+	if len(l.plan.Stages) > 0 {
+		l.limitSegmentAge(ctx)
 	}
 	return nil
 }

@@ -1,0 +1,51 @@
+package committed
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const segmentAgeConfig = "segment.ms"
+
+// limitSegmentAge gives changelogSegmentAge to a changelog that was created without it. That only saves space and
+// time, so if the cluster refuses, the run continues and says how to set it.
+func (l *Log) limitSegmentAge(ctx context.Context) {
+	topic, age := l.plan.ChangelogTopic(), milliseconds(changelogSegmentAge)
+	if _, tried := l.warnedTopics.LoadOrStore(topic+" "+segmentAgeConfig, true); tried || !l.inheritsLongSegments(ctx, topic) {
+		return
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: segmentAgeConfig, Op: kmsg.IncrementalAlterConfigOpSet, Value: &age}},
+	}}
+	resp, err := req.RequestWith(ctx, l.client.Cluster())
+	if err == nil && len(resp.Resources) == 1 {
+		err = kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+	}
+	if err != nil && ctx.Err() == nil {
+		l.logger.Info(fmt.Sprintf("the changelog is compacted late, which slows down a restore; run `millrace config set topic/%s %s=%s`", topic, segmentAgeConfig, age), "error", err)
+	}
+}
+
+// inheritsLongSegments reports whether a topic is known to have the cluster's segment.ms, and that is too long. A
+// setting of the topic itself is its owner's choice.
+func (l *Log) inheritsLongSegments(ctx context.Context, topic string) bool {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{segmentAgeConfig}}}
+	resp, err := req.RequestWith(ctx, l.client.Cluster())
+	if err != nil || len(resp.Resources) != 1 {
+		return false
+	}
+	for _, c := range resp.Resources[0].Configs {
+		if c.Name == segmentAgeConfig && c.Value != nil && c.Source != kmsg.ConfigSourceDynamicTopicConfig {
+			ms, err := strconv.ParseInt(*c.Value, 10, 64)
+			return err == nil && ms > changelogSegmentAge.Milliseconds()
+		}
+	}
+	return false
+}
