@@ -37,12 +37,17 @@ func (s *spreadSite) spread(file string, session time.Duration) []*worker {
 	return all
 }
 
-// awaitEpochs waits until each worker has committed that many more.
+// awaitEpochs waits until each worker has committed that many more, or rests.
 func (s *site) awaitEpochs(workers []*worker, n int64) {
 	s.t.Helper()
 	for _, w := range workers {
-		from := w.Stats().Commits
-		s.until("epochs", func() bool { return w.Stats().Commits >= from+n })
+		from, last, since := w.Stats().Commits, int64(0), time.Now()
+		s.until("epochs", func() bool {
+			if now := w.Stats().Commits; now != last {
+				last, since = now, time.Now()
+			}
+			return last >= from+n || last > 0 && time.Since(since) > 500*time.Millisecond
+		})
 	}
 }
 

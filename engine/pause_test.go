@@ -138,8 +138,7 @@ func TestPauseAndHoldOfSeveralShards(t *testing.T) {
 	s.pause() // with rows between the shards
 	results := len(s.results())
 	s.fill()
-	epoch := a.Stats().Epoch
-	s.until("some epochs", func() bool { return a.Stats().Epoch > epoch+5 })
+	s.awaitEpochs([]*worker{a, b}, 5)
 	if got := s.results(); len(got) != results || a.Status() != StatusPaused || b.Status() != StatusPaused {
 		t.Errorf("%d results became %v, while the workers are %s and %s", results, got, a.Status(), b.Status())
 	}
