@@ -43,12 +43,14 @@ func TestGrownInput(t *testing.T) {
 	}
 }
 
-// TestFileOfEarlierTimes: a file that is found in a later run has a clock of its own.
+// TestFileOfEarlierTimes: a file that is found in a later run has a clock of its own, but cannot add to
+// what is final.
 func TestFileOfEarlierTimes(t *testing.T) {
 	t.Parallel()
 	cluster, dir := newCluster(t), t.TempDir()
 	src := &memSource{step: 10, splits: [][]memRow{{{"a", 1, 20_100}, {"a", 2, 25_100}}}}
 	var all []string
+	late := 0
 	for range 2 {
 		g := newTestGraph("earlier", src)
 		p := openPipeline(t, g, cluster, dir)
@@ -57,10 +59,11 @@ func TestFileOfEarlierTimes(t *testing.T) {
 		}
 		p.Close()
 		all = append(all, g.sums.sorted()...)
-		src.splits = append(src.splits, []memRow{{"a", 4, 10_100}, {"a", 8, 15_100}})
+		late += len(g.late.rows)
+		src.splits = append(src.splits, []memRow{{"a", 4, 20_200}, {"a", 8, 25_050}})
 	}
-	if want := []string{"a 21000 1", "a 26000 2", "a 11000 4", "a 16000 8"}; !slices.Equal(all, want) {
-		t.Errorf("sums %v, want %v", all, want)
+	if want := []string{"a 21000 1", "a 26000 2", "a 26000 10"}; !slices.Equal(all, want) || late != 1 {
+		t.Errorf("sums %v, want %v; %d rows are late", all, want, late)
 	}
 }
 

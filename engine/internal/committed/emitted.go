@@ -3,12 +3,14 @@ package committed
 import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// A watermark does not determine which results were emitted once a new pipeline version changes
-// the windows. So epochs record the earliest event time that each operator still accepts.
+// A watermark does not determine which results were emitted: a new file lowers it, and a new pipeline version
+// changes the windows or their lateness. So epochs record the earliest event time that each operator still accepts.
+// It never falls, unless the state is replaced. For an operator that dates a table's changes, it is their latest time.
 
 // emittedUntil returns that time for a watermark. was is its result for an earlier watermark.
 func emittedUntil(t *operators.Timing, watermark, was int64) int64 {
@@ -45,7 +47,7 @@ func (c *Epoch) EmittedBy(n *dsl.Node) (at int64, known bool) {
 // recordEmitted updates and returns c.emitted after a barrier.
 func (c *Epoch) recordEmitted(watermarks map[*dsl.Node]int64) map[string]int64 {
 	for n, watermark := range watermarks {
-		if n.Op.Timing == nil || watermark == columnar.MinTime || watermark == columnar.MaxTime {
+		if watermark == columnar.MinTime || watermark == columnar.MaxTime {
 			continue // nothing was emitted, or only provisional results
 		}
 		as := c.StableName(n)
@@ -53,9 +55,31 @@ func (c *Epoch) recordEmitted(watermarks map[*dsl.Node]int64) map[string]int64 {
 		if !known {
 			was = columnar.MinTime
 		}
-		c.emitted[as] = emittedUntil(n.Op.Timing, watermark, was)
+		switch {
+		case n.Op.Timing != nil:
+			c.emitted[as] = emittedUntil(n.Op.Timing, watermark, was)
+		case plan.DatesChanges(n):
+			c.emitted[as] = max(was, watermark)
+		}
 	}
 	return c.emitted
+}
+
+// Replayed makes the next epoch record how far a replay has brought an operator whose state it has computed. If
+// that is not as far as the old state was, the rest is open again, and must accept the rows that are held upstream.
+func (c *Epoch) Replayed(n *dsl.Node, watermark int64) {
+	t, as := n.Op.Timing, c.StableName(n)
+	switch was, known := c.emitted[as]; {
+	case t == nil || watermark == columnar.MaxTime:
+	case watermark == columnar.MinTime:
+		if known {
+			c.emitted[as] = columnar.MinTime
+		}
+	default:
+		if at := emittedUntil(t, watermark, columnar.MinTime); !known || t.FirstEnd(at) <= was {
+			c.emitted[as] = at
+		}
+	}
 }
 
 // loadEmitted restores c.emitted for the operators that still exist.

@@ -172,9 +172,10 @@ func (c *Epoch) LoadOffsets(r *Resumption) {
 
 // SplitState is a split's committed position.
 type SplitState struct {
-	Known     bool
-	Position  []byte
-	Watermark int64
+	Known      bool
+	Position   []byte
+	Watermark  int64
+	Superseded bool // a newer file has begun where this one ends, and it has not grown since
 }
 
 // WatermarkOrMin returns the committed watermark, or MinTime if there is none.
@@ -244,23 +245,22 @@ func (c *Epoch) SourceWatermark(n *dsl.Node, listed []connectors.Split) int64 {
 }
 
 // InitialWatermark returns the watermark of a new split, such as an added partition: the lowest
-// committed watermark of its peers. Starting lower could reopen closed windows and emit them
-// twice. If all input is bounded it returns MinTime, because a new split is then often a delayed
-// file of older data.
+// committed watermark of its peers, so that it does not hold windows open. If all input is bounded
+// it returns MinTime, because a new split is then often a delayed file of older data, which can still
+// add to the open windows.
 func (c *Epoch) InitialWatermark(source *dsl.Node, splits map[*dsl.Node][]connectors.Split) int64 {
-	groups, least, bounded := c.plan.Groups, columnar.MaxTime, true
+	groups, least := c.plan.Groups, columnar.MaxTime
 	for n, of := range splits {
 		if groups[n] != groups[source] || c.plan.Tables[n] {
 			continue
 		}
-		bounded = bounded && n.Source.Bounded
 		for _, s := range of {
 			if at := c.Position(n, s.ID); at.Known {
 				least = min(least, at.Watermark)
 			}
 		}
 	}
-	if bounded || least == columnar.MaxTime {
+	if c.plan.Graph.Bounded() || least == columnar.MaxTime {
 		return columnar.MinTime
 	}
 	return least

@@ -85,13 +85,14 @@ func (o *Outcome) AddSink(sink *dsl.Node, handle []byte) error {
 }
 
 // AddSplit records how far a split has been read.
-func (o *Outcome) AddSplit(source *dsl.Node, split string, position []byte, watermark int64) error {
+func (o *Outcome) AddSplit(source *dsl.Node, split string, now SplitState) error {
+	position, watermark := now.Position, now.Watermark
 	key := SplitKey{source.Name, split}
 	was := o.positions[key]
-	o.positions[key] = SplitState{Known: true, Position: position, Watermark: watermark}
+	o.positions[key] = now
 	if o.began.Sub(o.last.refreshed) >= refreshEvery {
 		o.refreshed = o.began
-	} else if was.Known && bytes.Equal(was.Position, position) && was.Watermark == watermark {
+	} else if was.Known && bytes.Equal(was.Position, position) && was.Watermark == watermark && was.Superseded == now.Superseded {
 		return nil
 	}
 	// A partition that has no offset yet gets a split record, which marks it as known.
@@ -100,7 +101,7 @@ func (o *Outcome) AddSplit(source *dsl.Node, split string, position []byte, wate
 		o.offsets[tp] = client.Committed{Offset: at, LeaderEpoch: -1, Metadata: offsetmeta.Format(o.Epoch, watermark)}
 		return err
 	}
-	r := splitRecord{Epoch: o.Epoch, Position: position}
+	r := splitRecord{Epoch: o.Epoch, Position: position, Superseded: now.Superseded}
 	if watermark != columnar.MinTime {
 		r.Watermark = &watermark
 	}

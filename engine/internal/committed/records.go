@@ -96,9 +96,10 @@ func (r *Record) Position(tp client.TopicPartition) (SplitState, bool) {
 }
 
 type splitRecord struct {
-	Epoch     uint64 `json:"epoch"`
-	Position  []byte `json:"position"`
-	Watermark *int64 `json:"watermark,omitempty"` // microseconds; absent before the first row
+	Epoch      uint64 `json:"epoch"`
+	Position   []byte `json:"position"`
+	Watermark  *int64 `json:"watermark,omitempty"` // microseconds; absent before the first row
+	Superseded bool   `json:"superseded,omitempty"`
 }
 
 type sinkRecord struct {
@@ -206,7 +207,7 @@ func (l *Recorded) applySplit(rest string, value []byte) error {
 	if err := json.Unmarshal(value, &r); err != nil {
 		return err
 	}
-	s := SplitState{Known: true, Position: r.Position, Watermark: columnar.MinTime}
+	s := SplitState{Known: true, Position: r.Position, Watermark: columnar.MinTime, Superseded: r.Superseded}
 	if r.Watermark != nil && *r.Watermark != columnar.MaxTime { // the first release committed MaxTime
 		s.Watermark = *r.Watermark
 	}

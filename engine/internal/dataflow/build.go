@@ -92,6 +92,9 @@ type Split struct {
 	Watermark int64
 	Marks     map[string][]byte // the committed ones
 	Entries   []*reentry.Entry  // the records of dead letters that enter before it is read
+
+	Known      bool // an epoch has committed it
+	Superseded bool // see succession
 }
 
 func (s Split) open(ctx context.Context) (connectors.Reader, error) {
@@ -159,7 +162,7 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 		for i, state := range tasks {
 			st.tasks = append(st.tasks, &task{
 				node: n, inbox: st.exchange.Inboxes[i], min: newMinWatermark(feeding[n]), view: state.View(name), state: state, backend: b.env.State, spilled: &b.spilled,
-				closed: columnar.MinTime, limit: columnar.MaxTime, isolation: b.env.Isolation[n], gate: &gate{ctx: b.ctx}, steps: newSteps(b.pause, b.throttle),
+				closed: columnar.MinTime, newest: columnar.MinTime, limit: columnar.MaxTime, isolation: b.env.Isolation[n], gate: &gate{ctx: b.ctx}, steps: newSteps(b.pause, b.throttle),
 				highest: columnar.MinTime, feedsExpiry: b.env.Plan.FeedsExpiry(n),
 			})
 			state.LimitEpoch(b.env.EpochFull)
@@ -270,10 +273,10 @@ func (b *Builder) sender(c *chain, hop plan.Hop, g *gate) (s *exchange.Sender) {
 			late[i] = append(late[i], b.port(c, plan.Port{Node: n, Name: name}))
 		}
 	}
-	divert := func(input int, batch *columnar.Batch, rows []int32) error {
+	divert := func(input int, batch *columnar.Batch, rows, final []int32) error {
 		rejections.Late(n, batch, rows, &c.fails.read)
 		c.fails.entering.WasLate(n)
-		c.late.add(n, batch, rows, slices.ContainsFunc(late[input], func(p *port) bool { return len(p.outs) > 0 }))
+		c.late.add(n, batch, rows, final, slices.ContainsFunc(late[input], func(p *port) bool { return len(p.outs) > 0 }))
 		for _, p := range late[input] {
 			if err := p.Push(batch.Select(rows)); err != nil {
 				return err

@@ -66,9 +66,10 @@ type SplitReport struct {
 	ReadUpTo  time.Time         // see lag.Progress.Time
 	Marks     map[string][]byte // those that changed in this epoch; nil is a delete
 
-	Holds    bool // it is a stream that holds windows open
-	Ended    bool // the split was read to its end
-	Released bool // downstream tasks no longer wait for its watermark
+	Holds      bool // it is a stream that holds windows open
+	Ended      bool // the split was read to its end
+	Released   bool // downstream tasks no longer wait for its watermark
+	Superseded bool // see succession
 }
 
 // taskReport is a keyed task's answer to a barrier.

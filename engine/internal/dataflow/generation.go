@@ -78,17 +78,20 @@ func (g *Generation) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 	g.Link = g.build.newLink()
 	g.build.arrival = newArrivalClock(splits, p.Tables)
 	g.build.makeStages(splits)
+	g.build.setFloors()
 	if err := g.Link.openInlets(); err != nil {
 		return err
 	}
 	peers := map[*dsl.Node]*splitPeers{} // by source
 	for _, f := range p.Sources {
 		peers[f.Head] = &splitPeers{}
+		files := newSuccession(p, f.Head, splits[f.Head])
 		for _, s := range splits[f.Head] {
 			t, err := g.build.split(f, s, peers[f.Head])
 			if err != nil {
 				return err
 			}
+			t.file = files.join(s)
 			g.splits = append(g.splits, t)
 		}
 	}

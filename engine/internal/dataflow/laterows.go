@@ -29,11 +29,12 @@ type lateRows struct {
 	batch   []lateRow // of the head's batch that is passing through the chain
 	dropped []string  // the operators whose late rows no sink reads
 
-	rows, late int64 // since the chain was built
-	lost, kept int64 // since the last barrier
-	leader     mover // the row with the split's highest event time
-	current    mover // that of the latest late row
-	worst      mover // since the last barrier
+	rows, late int64     // since the chain was built
+	lost, kept int64     // since the last barrier
+	leader     mover     // the row with the split's highest event time
+	current    mover     // that of the latest late row
+	worst      mover     // since the last barrier
+	final      finalRows // likewise
 }
 
 type lateRow struct {
@@ -50,8 +51,9 @@ type mover struct {
 	newest int64 // the highest event time among those
 }
 
-// add notes rows of b that are late at an operator. kept is set if a sink reads them.
-func (l *lateRows) add(at *dsl.Node, b *columnar.Batch, rows []int32, kept bool) {
+// add notes rows of b that are late at an operator. kept is set if a sink reads them. See exchange.LateFunc for final.
+func (l *lateRows) add(at *dsl.Node, b *columnar.Batch, rows, final []int32, kept bool) {
+	l.final.add(at, b, final)
 	if !kept && !slices.Contains(l.dropped, at.Name) {
 		l.dropped = append(l.dropped, at.Name)
 	}
@@ -60,7 +62,9 @@ func (l *lateRows) add(at *dsl.Node, b *columnar.Batch, rows []int32, kept bool)
 		if b.Pos != nil && b.Pos.From == nil {
 			row.id = b.Pos.Offset[i] // an operator may have moved the row
 		}
-		if b.Before != nil {
+		if len(final) > 0 && final[0] == i {
+			final = final[1:] // no row has moved the floor
+		} else if b.Before != nil {
 			row.watermark = b.Before[i]
 		}
 		l.batch = append(l.batch, row)
@@ -127,16 +131,21 @@ func (l *lateRows) report(lose func(monitor.Lost)) {
 	most := 2*l.late > l.rows
 	if l.lost > 0 {
 		lost := monitor.Lost{Node: l.head, Kind: monitor.LossLate, Rows: l.lost, Text: "late at " + strings.Join(l.dropped, ", ")}
-		if l.worst.late >= blameRows || most && l.worst.late > 0 {
+		switch {
+		case l.final.rows > 0 && (l.worst.late < blameRows || l.final.rows >= l.worst.late):
+			lost.Text, lost.Blamed = lost.Text+"; "+l.final.explain(l.pipeline), l.final.rows
+		case l.worst.late >= blameRows || most && l.worst.late > 0:
 			lost.Text, lost.Blamed = lost.Text+"; "+l.explain(), l.worst.late
-		} else {
+		default:
 			lost.Text += "; raise out_of_order or lateness to wait for such rows, or add a sink with `from: " + l.dropped[0] + ".late` to keep them"
 		}
 		lose(lost)
+	} else if l.final.rows > 0 {
+		lose(monitor.Lost{Node: l.head, Kind: monitor.LossLateKept, Text: l.final.explain(l.pipeline), Blamed: l.final.rows})
 	} else if most && l.worst.late > 0 {
 		lose(monitor.Lost{Node: l.head, Kind: monitor.LossLateKept, Text: "most rows are late; " + l.explain(), Blamed: l.worst.late})
 	}
-	l.lost, l.kept, l.worst = 0, 0, mover{}
+	l.lost, l.kept, l.worst, l.final = 0, 0, mover{}, finalRows{}
 }
 
 // explain names the worst mover, and the remedies.

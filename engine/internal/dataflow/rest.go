@@ -107,7 +107,7 @@ func (l *Link) newestAt(n *dsl.Node) int64 {
 		return columnar.MaxTime
 	}
 	newest := columnar.MinTime
-	for _, source := range plan.UpstreamOf(l.build.env.Plan.Graph, []*dsl.Node{n}) {
+	for _, source := range plan.SourcesOf(n) {
 		if t, timed := l.newest[source]; timed {
 			newest = max(newest, t)
 		}

@@ -46,6 +46,7 @@ type splitTask struct {
 	event  *eventTime     // nil: the source declares none
 
 	entrance entrance // see reentry.go
+	file     successor
 
 	// Since the last barrier:
 	position  []byte
@@ -185,6 +186,7 @@ func (s *splitTask) startWatermark(ctx context.Context, rd *connectors.Read) err
 	if err != nil {
 		return fmt.Errorf("source %s, split %s: event time: %w", s.node.Name, s.split.ID, err)
 	}
+	s.file.begin(first)
 	s.clock.raise(eventtime.Sub(first, s.clock.outOfOrder))
 	return s.sendWatermark()
 }
@@ -456,6 +458,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	if err := s.gate.pass(); err != nil {
 		return err
 	}
+	s.yieldIfSuperseded()
 	if req.epoch.Closing {
 		s.chain.loaded = true
 		if err := s.release(); err != nil {
@@ -480,6 +483,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 		return err
 	}
 	report := SplitReport{Node: s.node, Split: s.split, Watermark: s.table.committed(s.clock.watermark), Rows: s.rows, ReadUpTo: s.readUpTo, Holds: !s.released && s.table == nil, Ended: s.ended.Load(), Released: s.released}
+	report.Superseded = s.file.superseded
 	if s.position != nil {
 		report.Position = append([]byte(nil), s.position...)
 		s.committed = report.Position

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/millrace/millrace/dsl"
@@ -50,6 +51,8 @@ type task struct {
 	steps       steps
 
 	closed int64 // see taskReport
+	// newest is the highest event time that an operator with Timing has taken, if it emits a table, whose rows have none.
+	newest int64
 	// limit is the highest watermark that the operator gets.
 	limit int64
 	// highest is the highest watermark of any sender before MaxTime, if keys expire here or downstream. Which
@@ -97,6 +100,9 @@ func (t *task) handle(sender int, m exchange.Message) error {
 		}
 		if changes := t.node.Op.Changes; changes == nil || changes[m.Input] {
 			t.steps.emptied = false
+		}
+		if b := m.Rows.Batch; t.node.Table != nil && t.node.Op.Timing != nil && len(b.EventTime) > 0 {
+			t.newest = max(t.newest, slices.Max(b.EventTime))
 		}
 		t.lateChanges.check(t.node, m.Input, m.Rows.Batch)
 		if err := t.checkEndedTables(m.Input, m.Rows.Batch); err != nil {

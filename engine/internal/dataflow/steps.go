@@ -169,7 +169,9 @@ func (t *task) awaitsFlush(w int64) bool {
 // advance lets timers and windows up to w fire, then passes the watermark on.
 func (t *task) advance(w int64) error {
 	if w == columnar.MaxTime {
-		t.out.latest = &t.closed
+		if t.out.latest = &t.closed; t.newest != columnar.MinTime {
+			t.closed = max(t.closed, t.node.Op.Timing.FirstEnd(t.newest))
+		}
 	}
 	// Timers that were cut short are followed by a watermark too, since an operator may hold their
 	// results until then.

@@ -17,6 +17,8 @@ import (
 // Exchange connects the chains that feed a keyed operator with its tasks.
 type Exchange struct {
 	Inboxes []*Inbox // of each task
+	// Floor is the event time up to which the operator's results were final when the generation began, or MinTime.
+	Floor int64
 
 	node     *dsl.Node
 	owner    []int32 // task of each state partition; -1 if another shard has it
@@ -28,7 +30,7 @@ type Exchange struct {
 
 // New returns an exchange between that many senders and the tasks that owner names.
 func New(n *dsl.Node, senders int, owner []int32, budget *Budget, stats *monitor.Node, rowByRow *atomic.Bool) *Exchange {
-	x := &Exchange{node: n, owner: owner, stats: stats, rowByRow: rowByRow}
+	x := &Exchange{Floor: columnar.MinTime, node: n, owner: owner, stats: stats, rowByRow: rowByRow}
 	for range slices.Max(owner) + 1 {
 		x.Inboxes = append(x.Inboxes, newInbox(senders, budget))
 	}
@@ -61,6 +63,7 @@ type Sender struct {
 	all    []int32   // 0, 1, 2, ...
 	keep   []int32   // rows that are not late
 	drop   []int32   // late rows
+	final  []int32   // those of them that only the floor makes late
 	sent   int64     // the watermark that was sent last
 	times  []int64   // buffer for adjusted event times
 
@@ -79,9 +82,6 @@ type Input struct {
 	pool    *batchPool
 	decoder *Decoder // see Sender.Receive
 }
-
-// LateFunc takes the rows of an input that are not sent because they are late.
-type LateFunc func(input int, b *columnar.Batch, rows []int32) error
 
 // NewSender adds the next sender.
 func (x *Exchange) NewSender(clock *stopwatch.Task, late LateFunc) *Sender {
@@ -222,55 +222,6 @@ func (s *Sender) divide(b *columnar.Batch) {
 		t := owner[partitions[i]]
 		rows[t] = append(rows[t], i)
 	}
-}
-
-// divertLate sends late rows to s.late and returns the others.
-//
-// This is the only place that decides lateness. A row with event time t is accepted if W <
-// FirstEnd(t) + Lateness, where W is its split's watermark before the row. A stage's watermark
-// never exceeds W, so the row reaches the operator in time under any interleaving.
-func (in *Input) divertLate(b *columnar.Batch) (*columnar.Batch, error) {
-	s := in.s
-	timing := s.Node.Op.Timing
-	if timing == nil || b.Before == nil || !s.Node.DecidesLate || in.changes {
-		return b, nil
-	}
-	if inOrder(b) {
-		return b, nil
-	}
-	s.keep, s.drop = s.keep[:0], s.drop[:0]
-	for i := range b.Selected() {
-		// FirstEnd(t) > t, so the first test spares most rows the division in FirstEnd.
-		if b.Before[i] <= b.EventTime[i] || !IsLate(timing, b.EventTime[i], b.Before[i]) {
-			s.keep = append(s.keep, i)
-		} else {
-			s.drop = append(s.drop, i)
-		}
-	}
-	if len(s.drop) == 0 {
-		return b, nil
-	}
-	s.to.stats.Late.Add(int64(len(s.drop)))
-	if err := s.late(in.index, b, s.drop); err != nil {
-		return nil, err
-	}
-	return b.Select(s.keep), nil
-}
-
-// IsLate reports whether a row of an event time is late behind a watermark.
-func IsLate(timing *operators.Timing, eventTime, watermark int64) bool {
-	return watermark >= eventtime.Add(timing.FirstEnd(eventTime), timing.Lateness)
-}
-
-// inOrder reports whether no row of b, selected or not, is older than its watermark.
-func inOrder(b *columnar.Batch) bool {
-	times := b.EventTime[:b.Rows]
-	for i, before := range b.Before[:b.Rows] {
-		if before > times[i] {
-			return false
-		}
-	}
-	return true
 }
 
 // monotonicTimes makes event times non-decreasing within the split, if the operator asks for it.

@@ -145,7 +145,9 @@ func TestExchangeCopiesOnlyWhatIsNeeded(t *testing.T) {
 
 func TestExchangeDivertsLateRows(t *testing.T) {
 	s, late := testExchange(1, func(n *dsl.Node) { n.Op.Timing.Lateness = 50 }), testExchange(1, func(n *dsl.Node) { n.DecidesLate = false })
-	s.late = func(input int, b *columnar.Batch, rows []int32) error { return late.inputs[input].Push(b.Select(rows)) }
+	s.late = func(input int, b *columnar.Batch, rows, _ []int32) error {
+		return late.inputs[input].Push(b.Select(rows))
+	}
 	b := testBatch(testRow{at: 1}, testRow{at: 2}, testRow{at: 3}, testRow{at: 1000})
 	b.Before = []int64{columnar.MinTime, 1000 + 49, 1000 + 50, 1000 + 50}
 	must(t, s.inputs[0].Push(b))

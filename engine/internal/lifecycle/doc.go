@@ -7,7 +7,8 @@
 //
 //  1. Pieces equal the whole. Runs over growing input leave every table as one run would, and write
 //     every row of a stream that one run would. Late rows are counted, and so are the provisional
-//     rows that a stream cannot take back.
+//     rows that a stream cannot take back. The exception: old rows are late in a new file, and in one
+//     that a newer file has superseded; see law 9.
 //  2. An edit behind a table equals a fresh start, or is refused with a remedy that works. So does one
 //     that reads or retypes a column of rows that an operator holds. Any other edit
 //     to a stream applies to later rows and keeps state. A plan agrees with the run, and a refused
@@ -16,13 +17,16 @@
 //  4. A replaced worker changes no state, checkpoint, file or topic.
 //  5. What is missing is noticed, and the message names the way on.
 //  6. Results do not depend on the memory budget, which may change from run to run. The exception:
-//     under pressure a finished file stops holding windows open, so old rows added to it are late.
+//     under pressure a finished file stops holding windows open even if it is not superseded, so old
+//     rows added to it are late.
 //  7. Results do not depend on the number of workers, nor on any change of it. TestShards plays its
 //     histories on a fleet, whose workers join, stop, die and freeze while rows arrive, and take edits
 //     one after another. The pipeline gets the shards that its file asks for, an update switches once,
 //     and a stopped pipeline rests at a cut.
 //  8. A rewind, also after one that was killed, writes every row of a stream from its time on again, and
 //     none that an undisturbed run would not. Every table ends as in that run.
+//  9. What is final stays final: after a new file with old rows, a raised lateness, or an operator put in
+//     front. Each row counts or is late. The results of superseded files become final.
 //
 // Streams are compared by their rows and tables by their last values. Where a result depends on
 // the order of arrival, the columns concerned are ignored, which leaves lost and doubled rows.
@@ -57,5 +61,7 @@
 //	held                                          law 2 for the columns of held rows
 //	shards, sweep, examples                       law 7: its events, a fault at every step of a cut, the examples
 //	rewind, rewindcases                           law 8
+//	final                                         law 9
+//	rest                                          shards without input
 //	shrink                                        smaller scenarios
 package lifecycle

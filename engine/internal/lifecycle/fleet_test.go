@@ -249,7 +249,7 @@ func (f *fleet) checkLayouts() {
 		violated("a stopped pipeline does not rest at a cut", "its layout is %+v", f.layout())
 	}
 	versions := slices.CompactFunc(slices.Clone(f.layouts()), func(a, b layout) bool { return a.Version == b.Version })
-	edits := count[edit](f.history) + count[reword](f.history)
+	edits := count[edit](f.history) + count[reword](f.history) + count[raiseLateness](f.history) + count[putInFront](f.history)
 	if len(f.moved) > 0 {
 		edits += count[changelogLoss](f.history) // its remedy was an edit
 	}

@@ -23,6 +23,11 @@ type pipeline struct {
 	sinks                  []sink
 	text                   string // of an example, which takes the place of nodes and sinks
 
+	// These are for law 9; see scenario.judge.
+	judged    bool
+	waits     waits
+	foundLate func() []int64 // nil until the scenario is played
+
 	// These are set only if a fleet runs it.
 	workers  int
 	maxSkew  int64
@@ -172,11 +177,11 @@ func (p pipeline) String() string {
 		sinks += s.yaml()
 	}
 	if operators != "" {
-		operators = "operators:\n" + operators
+		operators = "operators:\n" + p.waits.edit(operators)
 	}
 	options := fmt.Sprintf("state_partitions: %d, checkpoint: 2s", p.statePartitions)
 	if p.workers > 0 {
-		options += fmt.Sprintf(", workers: %d, epoch_max: 500ms", p.workers) // shards commit even without input
+		options += fmt.Sprintf(", workers: %d, epoch_max: 500ms", p.workers) // fewer epochs make the test quicker
 	}
 	if p.maxSkew > 0 {
 		options += ", max_skew: " + duration(p.maxSkew)

@@ -70,11 +70,12 @@ func (wake) play(w *world) {
 
 // allMessages returns the sorted messages of each sink. A woken worker may find the pipeline free, and
 // repeat its closing. In steps, that takes a table's rows through their earlier values again, so under a
-// budget only the last ones count.
+// budget only the last ones count. So does a run that finds that a superseded file has not grown.
 func (w *world) allMessages() map[string][]string {
 	all, m := map[string][]string{}, w.model(w.played)
+	supersedes := slices.ContainsFunc(w.pipeline.sources, func(s source) bool { return s.splits > 1 })
 	for _, s := range w.current().sinks {
-		if m[w.pipeline.sink(s.name).from].table && w.budget != nil && !w.current().follows() {
+		if m[w.pipeline.sink(s.name).from].table && (w.budget != nil || supersedes) && !w.current().follows() {
 			all[s.name] = w.results(m)[s.name].minus(nil)
 			continue
 		}

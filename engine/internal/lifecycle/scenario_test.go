@@ -41,6 +41,7 @@ func (s scenario) String() string {
 func (s scenario) pipelineAfter(events int) pipeline {
 	p := s.pipeline.in(s.history[:events].version())
 	p.bounded = count[follow](s.history[events:]) > 0
+	p.waits = s.history[:events].waits()
 	p.reworded = count[reword](s.history[:events])%2 == 1
 	for _, e := range s.history[:events] {
 		if workers, ok := e.(rescale); ok {

@@ -140,7 +140,9 @@ func (s source) read(sc scenario, past history) relation {
 			r.asOf = func(t int64) relation { return s.tableAt(past, t) }
 		}
 	} else {
-		r = s.events(sc.pipelineAfter(0), past)
+		if r = s.events(sc.pipelineAfter(0), past); sc.pipeline.judged {
+			sc.judge(r.rows, past)
+		}
 	}
 	r.grows = slices.ContainsFunc(sc.history.pieces()[1:], func(a arrive) bool { return a.of(s.name) != nil })
 	return r

@@ -114,6 +114,7 @@ func newWorld(t *testing.T, s scenario) *world {
 		scenario: s, ctx: t.Context(), dir: t.TempDir(), moved: map[string]int{},
 		here: &machine{"a", vfstest.NewMem()}, elsewhere: &machine{"b", vfstest.NewMem()},
 	}
+	w.pipeline.foundLate = w.foundLate
 	w.database = &database{markers: map[string]int64{}, tables: map[string][]message{}}
 	check(os.Mkdir(filepath.Join(w.dir, outputDir), 0o755))
 	w.log = must(log.Open(w.ctx, log.Options{

@@ -164,3 +164,21 @@ func (p *Plan) JoinsByTime(source *dsl.Node) bool {
 
 // HasSnapshot reports whether what a source holds at its first start counts as valid since ever in such a join.
 func (p *Plan) HasSnapshot(source *dsl.Node) bool { return !source.History && p.JoinsByTime(source) }
+
+// SourcesOf returns the sources upstream of a node.
+func SourcesOf(n *dsl.Node) []*dsl.Node {
+	all := slices.Collect(maps.Keys(ancestors(n, func(*dsl.Node, int) bool { return true })))
+	return slices.DeleteFunc(all, func(m *dsl.Node) bool { return m.Kind != dsl.Source })
+}
+
+// DatesChanges reports whether an operator emits a table's changes with its watermark as their event time.
+func DatesChanges(n *dsl.Node) bool {
+	return n.Kind == dsl.Operator && n.Op.EmitsChanges && n.HasEventTime
+}
+
+// DatedBy returns the operators that date changes, among n and those whose streams reach it.
+func DatedBy(n *dsl.Node) []*dsl.Node {
+	found := ancestors(n, func(m *dsl.Node, input int) bool { return !IsTableInput(m, input) })
+	found[n] = true
+	return slices.DeleteFunc(slices.Collect(maps.Keys(found)), func(m *dsl.Node) bool { return !DatesChanges(m) })
+}

@@ -61,7 +61,7 @@ func (s *Shard) hasChanges(acks *dataflow.Acks) bool {
 	renews := s.Last.NeedsCommit() && (len(acks.Splits) > 0 || !s.Spread()) // a shard without splits has no offsets to renew
 	return acks.Changed || s.txn.uncommitted.Load() > 0 || renews || slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
 		at := s.Last.Position(r.Node, r.Split.ID)
-		return r.Rows > 0 || len(r.Marks) > 0 || !bytes.Equal(at.Position, r.Position)
+		return r.Rows > 0 || len(r.Marks) > 0 || !bytes.Equal(at.Position, r.Position) || at.Superseded != r.Superseded
 	})
 }
 
@@ -144,7 +144,7 @@ func (s *Shard) record(ctx context.Context, c *pendingCommit, acks *dataflow.Ack
 	}
 	for _, r := range acks.Splits {
 		c.rows += r.Rows
-		if err := c.outcome.AddSplit(r.Node, r.Split.ID, r.Position, r.Watermark); err != nil {
+		if err := c.outcome.AddSplit(r.Node, r.Split.ID, committed.SplitState{Known: true, Position: r.Position, Watermark: r.Watermark, Superseded: r.Superseded}); err != nil {
 			return err
 		}
 		if err := c.outcome.AddMarks(r.Node, r.Split.ID, r.Marks); err != nil {

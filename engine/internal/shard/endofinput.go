@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -147,7 +148,7 @@ func (s *Shard) endFork() error {
 // A split that has ended is released if the pipeline has unbounded sources: it sends MaxTime, so
 // that it holds no window open, and commits the watermark of the other splits, up to which windows
 // have closed. In a bounded pipeline it keeps its hold until the closing, since a later run
-// may resume there, or until memory is short.
+// may resume there, until memory is short, or until a newer file supersedes it. It then follows its source's others.
 
 // advanceReleasedEvery is how often released splits commit watermarks: each costs a record, and
 // there may be thousands.
@@ -159,11 +160,14 @@ func (s *Shard) advanceReleased(acks *dataflow.Acks, due bool) {
 	if due {
 		s.releasedAdvanced = time.Now()
 	}
-	least := map[*dsl.Node]int64{}
+	least, siblings := map[*dsl.Node]int64{}, map[*dsl.Node]int64{} // by group, and by source
 	for _, r := range acks.Splits {
 		group := s.Plan.Groups[r.Node]
 		if to, ok := least[group]; r.Holds && (!ok || r.Watermark < to) {
 			least[group] = r.Watermark
+		}
+		if to, ok := siblings[r.Node]; r.Holds && (!ok || r.Watermark < to) {
+			siblings[r.Node] = r.Watermark
 		}
 	}
 	for _, f := range s.Plan.Sources {
@@ -183,14 +187,27 @@ func (s *Shard) advanceReleased(acks *dataflow.Acks, due bool) {
 			continue
 		}
 		to, held := least[s.Plan.Groups[r.Node]]
+		if r.Superseded {
+			to, held = siblings[r.Node]
+		}
 		if !held {
-			to = columnar.MinTime
-			for node, closed := range acks.Closed {
-				if s.Plan.Groups[node] == s.Plan.Groups[r.Node] {
-					to = max(to, closed)
-				}
-			}
+			to = s.closedFor(r.Node, acks)
 		}
 		r.Watermark = max(r.Watermark, to)
 	}
+}
+
+// closedFor returns the watermark that stands for what the end of a source's group has closed for good, or MinTime.
+func (s *Shard) closedFor(source *dsl.Node, acks *dataflow.Acks) int64 {
+	to := columnar.MinTime
+	for n, closed := range acks.Closed {
+		if s.Plan.Groups[n] != s.Plan.Groups[source] {
+			continue
+		}
+		if n.Op.Timing != nil {
+			closed = eventtime.Add(closed, n.Op.Timing.Lateness)
+		}
+		to = max(to, closed)
+	}
+	return to
 }

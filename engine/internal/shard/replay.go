@@ -83,6 +83,7 @@ func (s *Shard) replayOnce(ctx context.Context, splits Splits, prepare func(*dat
 			return err
 		}
 		s.failedRows.EndEpoch(true)
+		s.reached = acks.Reached
 		s.Announce(e)
 	}
 	return nil

@@ -94,10 +94,11 @@ type Shard struct {
 
 	sinks      dataflow.Sinks
 	isolation  dataflow.Isolations
-	ledgers    *ledgers          // of the latest generation
-	reentries  reentries         // likewise
-	stamp      letters.Stamp     // of its dead letters
-	failedRows *reentry.Failures // nil unless the shard is a replay
+	ledgers    *ledgers                       // of the latest generation
+	reentries  reentries                      // likewise
+	stamp      letters.Stamp                  // of its dead letters
+	failedRows *reentry.Failures              // nil unless the shard is a replay
+	reached    map[*dsl.Node]dataflow.Reached // by the operators of a replay
 
 	// Who may commit; see fencing.go.
 	group   *membership.Seat // nil if the shard has its log to itself
@@ -291,7 +292,10 @@ func (s *Shard) starts(ctx context.Context, listed Splits) (map[*dsl.Node][]data
 			if !at.Known {
 				at.Watermark = arrival
 			}
-			splits[n] = append(splits[n], dataflow.Split{Split: split, Source: s.Sources[n], From: from, Position: at.Position, Watermark: at.Watermark, Marks: s.Last.MarksOf(n, split.ID)})
+			splits[n] = append(splits[n], dataflow.Split{
+				Split: split, Source: s.Sources[n], From: from, Position: at.Position, Watermark: at.Watermark, Marks: s.Last.MarksOf(n, split.ID),
+				Known: at.Known, Superseded: at.Superseded,
+			})
 		}
 	}
 	return splits, nil

@@ -70,6 +70,9 @@ func (s *Shard) ReplaceState(ctx context.Context, operators []*dsl.Node, replay 
 	return s.replaceState(ctx, operators, write, func() error {
 		for _, n := range operators {
 			s.Last.Rebuilt(n)
+			if r, fromInput := replay.reached[n]; fromInput {
+				s.Last.Replayed(n, r.Watermark)
+			}
 		}
 		if err := s.noteMisses(replay, computed); err != nil {
 			return err

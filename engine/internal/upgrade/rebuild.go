@@ -252,16 +252,17 @@ func (r *replay) bound(g *dataflow.Generation) {
 }
 
 // closingWatermark returns a watermark that closes all results already emitted, or MinTime if
-// those are unknown. It exceeds the pipeline's watermark if lateness was increased.
+// those are unknown. It exceeds the pipeline's watermark if lateness was increased, or a new file has
+// only older rows. An operator behind others gets no further than they do.
 func (r *replay) closingWatermark() int64 {
 	to := columnar.MinTime
 	for _, f := range r.shard.Plan.Stages {
 		if timing := f.Head.Op.Timing; timing != nil {
-			at, known := r.last.EmittedBy(f.Head)
-			if !known {
+			if at, known := r.last.EmittedBy(f.Head); known {
+				to = max(to, eventtime.Add(at, timing.Lateness))
+			} else if f.Head.DecidesLate {
 				return columnar.MinTime
 			}
-			to = max(to, eventtime.Add(at, timing.Lateness))
 		}
 	}
 	return to

@@ -1,0 +1,68 @@
+package dataflow
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// setFloors keeps final what the last epoch has left final, wherever the watermarks of this generation begin.
+//
+// An operator that closes results by time gets no row for one that is closed; see exchange.Exchange.Floor. A table's
+// changes must never be late, nor dated before earlier ones, so their operator begins at its last watermark.
+func (b *Builder) setFloors() {
+	for n, st := range b.stages {
+		at, known := b.env.Emitted(n)
+		if !known {
+			continue
+		}
+		if plan.EmitsByWatermark(n) {
+			st.exchange.Floor = at
+		}
+		for _, changes := range plan.DatedBy(n) { // an earlier release has recorded only the windows behind them
+			for _, t := range b.stages[changes].tasks {
+				t.min.raise(at)
+			}
+		}
+	}
+}
+
+// finalRows sums up rows that only an operator's floor has made late. Waiting longer would not have saved them, but a
+// rewind counts them.
+type finalRows struct {
+	rows int64
+	// These are of the oldest:
+	at    *dsl.Node
+	time  int64
+	split string // "" if unknown
+}
+
+func (f *finalRows) add(at *dsl.Node, b *columnar.Batch, rows []int32) {
+	for _, i := range rows {
+		if f.rows++; f.rows > 1 && b.EventTime[i] >= f.time {
+			continue
+		}
+		if f.at, f.time, f.split = at, b.EventTime[i], ""; b.Pos != nil && b.Pos.From == nil {
+			f.split = b.Pos.Split
+		}
+	}
+}
+
+// explain names the rows' origin and the remedy.
+func (f *finalRows) explain(pipeline string) string {
+	rows, since := "rows", time.UnixMicro(f.time).UTC().Format(time.RFC3339)
+	if f.split != "" {
+		rows += " of " + f.split
+	}
+	to := since
+	if slices.ContainsFunc(plan.SourcesOf(f.at), func(n *dsl.Node) bool { return connectors.LogTopic(n.Source) == "" }) {
+		to = "earliest" // only a topic can be read from a time
+	}
+	return fmt.Sprintf("%s from %s on belong to results of %s that were already final; to count them, run `millrace pipeline rewind %s --to %s` with this run's --data or --brokers",
+		rows, since, f.at.Name, pipeline, to)
+}
