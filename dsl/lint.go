@@ -29,6 +29,7 @@ func Lint(g *Graph) spec.Errors {
 		l.sink(n)
 		l.topicLoop(n)
 		l.provisional(n)
+		l.ownTable(n)
 	}
 	if c := g.Class(); c != operators.Exact {
 		l.weakest(c)

@@ -60,6 +60,7 @@ var warnings = map[string]string{
 	"late-dropped":   "late rows are dropped",
 	"late-never":     "a `.late` port that never has rows is read",
 	"out-of-order":   "a source does not set `out_of_order`",
+	"own-table":      "a stream of bounded input is joined with a table computed from it",
 	"provisional":    "another system keeps results that growing input makes outdated",
 	"shared-storage": "a pipeline with `workers` uses a path, which every worker must be able to reach",
 	"table-deletes":  "tombstones do not identify the table row to delete",
