@@ -262,7 +262,7 @@ func TestStepsComeBeforeNewInput(t *testing.T) {
 	t.Parallel()
 	first, later := windowOfKeys(9, 1, 10_100), windowOfKeys(9, 2, 10_200)
 	for name, test := range map[string]struct{ before, after, then [][]memRow }{
-		"a file of earlier times": {[][]memRow{append(slices.Clone(first), memRow{"k0", 0, 20_000})}, [][]memRow{later}, [][]memRow{append(slices.Clone(later), memRow{"k0", 0, 20_000})}},
+		"a file of earlier times": {[][]memRow{append(slices.Clone(first), memRow{"k0", 0, 20_000})}, [][]memRow{later}, [][]memRow{{{"k0", 0, 20_000}}}}, // they are late
 		"a closing":               {[][]memRow{first}, [][]memRow{later}, [][]memRow{first, later}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -44,8 +44,10 @@ func (c *Epoch) EmittedBy(n *dsl.Node) (at int64, known bool) {
 	return at, known
 }
 
-// recordEmitted updates and returns c.emitted after a barrier.
-func (c *Epoch) recordEmitted(watermarks map[*dsl.Node]int64) map[string]int64 {
+// emittedAfter returns what c.emitted becomes if an epoch commits. The rows of one that aborts are read again,
+// and must not be late then.
+func (c *Epoch) emittedAfter(watermarks map[*dsl.Node]int64) map[string]int64 {
+	emitted := merged(c.emitted, nil)
 	for n, watermark := range watermarks {
 		if watermark == columnar.MinTime || watermark == columnar.MaxTime {
 			continue // nothing was emitted, or only provisional results
@@ -57,12 +59,12 @@ func (c *Epoch) recordEmitted(watermarks map[*dsl.Node]int64) map[string]int64 {
 		}
 		switch {
 		case n.Op.Timing != nil:
-			c.emitted[as] = emittedUntil(n.Op.Timing, watermark, was)
+			emitted[as] = emittedUntil(n.Op.Timing, watermark, was)
 		case plan.DatesChanges(n):
-			c.emitted[as] = max(was, watermark)
+			emitted[as] = max(was, watermark)
 		}
 	}
-	return c.emitted
+	return emitted
 }
 
 // Replayed makes the next epoch record how far a replay has brought an operator whose state it has computed. If

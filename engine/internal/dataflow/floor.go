@@ -1,6 +1,7 @@
 package dataflow
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -53,8 +55,8 @@ func (f *finalRows) add(at *dsl.Node, b *columnar.Batch, rows []int32) {
 	}
 }
 
-// explain names the rows' origin and the remedy.
-func (f *finalRows) explain(pipeline string) string {
+// explain names the rows' origin and the remedy. file is the pipeline's, or "".
+func (f *finalRows) explain(file string) string {
 	rows, since := "rows", time.UnixMicro(f.time).UTC().Format(time.RFC3339)
 	if f.split != "" {
 		rows += " of " + f.split
@@ -64,5 +66,5 @@ func (f *finalRows) explain(pipeline string) string {
 		to = "earliest" // only a topic can be read from a time
 	}
 	return fmt.Sprintf("%s from %s on belong to results of %s that were already final; to count them, run `millrace pipeline rewind %s --to %s` with this run's --data or --brokers",
-		rows, since, f.at.Name, pipeline, to)
+		rows, since, f.at.Name, shell.Quote(cmp.Or(file, "FILE")), to)
 }

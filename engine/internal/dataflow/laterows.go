@@ -133,7 +133,7 @@ func (l *lateRows) report(lose func(monitor.Lost)) {
 		lost := monitor.Lost{Node: l.head, Kind: monitor.LossLate, Rows: l.lost, Text: "late at " + strings.Join(l.dropped, ", ")}
 		switch {
 		case l.final.rows > 0 && (l.worst.late < blameRows || l.final.rows >= l.worst.late):
-			lost.Text, lost.Blamed = lost.Text+"; "+l.final.explain(l.pipeline), l.final.rows
+			lost.Text, lost.Blamed = lost.Text+"; "+l.final.explain(l.file), l.final.rows
 		case l.worst.late >= blameRows || most && l.worst.late > 0:
 			lost.Text, lost.Blamed = lost.Text+"; "+l.explain(), l.worst.late
 		default:
@@ -141,7 +141,7 @@ func (l *lateRows) report(lose func(monitor.Lost)) {
 		}
 		lose(lost)
 	} else if l.final.rows > 0 {
-		lose(monitor.Lost{Node: l.head, Kind: monitor.LossLateKept, Text: l.final.explain(l.pipeline), Blamed: l.final.rows})
+		lose(monitor.Lost{Node: l.head, Kind: monitor.LossLateKept, Text: l.final.explain(l.file), Blamed: l.final.rows})
 	} else if most && l.worst.late > 0 {
 		lose(monitor.Lost{Node: l.head, Kind: monitor.LossLateKept, Text: "most rows are late; " + l.explain(), Blamed: l.worst.late})
 	}

@@ -68,7 +68,7 @@ func newCombineRig(t *testing.T, chains int, keyBytes int64) *combineRig {
 	})}
 	all := NewCombiners(func(run func() error) error { return run() }, &r.off)
 	for range chains {
-		s := r.receiver.to.NewRemoteSender(NewOutlet(0, 2, r.receive), []int32{0, 1, 0, 1}, &stopwatch.Task{}, func(int, *columnar.Batch, []int32) error { return nil })
+		s := r.receiver.to.NewRemoteSender(NewOutlet(0, 2, r.receive), []int32{0, 1, 0, 1}, &stopwatch.Task{}, func(int, *columnar.Batch, []int32, []int32) error { return nil })
 		s.CombineWith(all, func() error { return nil })
 		r.senders = append(r.senders, s)
 	}

@@ -47,7 +47,7 @@ func TestRewindCountsRowsOfFinalResults(t *testing.T) {
 		ctx, stop := context.WithTimeout(m.ctx, 4*quietTime)
 		defer stop()
 		check(errors.Join(p.Run(ctx), p.Close()))
-		advice := regexp.MustCompile("rewind p --to (.*)`").FindStringSubmatch(fmt.Sprint(p.Stats().Losses))
+		advice := regexp.MustCompile("rewind .* --to (.*)`").FindStringSubmatch(fmt.Sprint(p.Stats().Losses))
 		if got := strings.Join(m.results(), " "); got != "0:6 1:6 2:6 3:1" || advice == nil {
 			t.Fatalf("the results are %s, and the losses %v", got, p.Stats().Losses)
 		}
