@@ -201,7 +201,7 @@ func TestAnObjectThatChangesInTheMiddle(t *testing.T) {
 	expectStop(t, err, "s3://lake/t/a was replaced after a part of it was read")
 	m.put("t/a", nil)
 	r.Expect("-1")
-	r.Await("remaining rows are lost")
+	r.Await("rows are lost: a file is gone that was read only to row 4096")
 }
 
 func TestRangesAreReadFromTheListedVersion(t *testing.T) {

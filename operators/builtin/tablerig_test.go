@@ -132,12 +132,18 @@ func (r *tableRig) finish(call func() error) {
 	r.must(err)
 }
 
+// commit ends the epoch, and as many more as the operator needs to emit its results.
 func (r *tableRig) commit() {
-	r.must(r.op.(operators.EpochFlusher).FlushEpoch(r.out))
-	r.peak = max(r.peak, r.used())
-	r.must(r.task.Changes(func(int32, []byte, []byte) error { return nil }))
-	r.task.Commit()
-	r.must(r.task.Evict())
+	for unfinished := true; unfinished; {
+		err := r.op.(operators.EpochFlusher).FlushEpoch(r.out)
+		if unfinished = errors.Is(err, operators.ErrUnfinished); !unfinished {
+			r.must(err)
+		}
+		r.peak = max(r.peak, r.used())
+		r.must(r.task.Changes(func(int32, []byte, []byte) error { return nil }))
+		r.task.Commit()
+		r.must(r.task.Evict())
+	}
 }
 
 func (r *tableRig) used() int64 {

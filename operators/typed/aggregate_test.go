@@ -211,7 +211,8 @@ func TestFailingRowsReachNoFunction(t *testing.T) {
 func TestOtherPanicsFailTheResult(t *testing.T) {
 	c := computing(t, operatortest.Config{"window": operatortest.Config{"hopping": operatortest.Config{"size": "2s", "slide": "1s"}}}, "digit(a)")
 	c.Rows = values(6, 5, 2)
-	wantLines(t, operatortest.Run(t, c), " 6 @999999", "@1999999: c0: digit: Merge: panic at aggregate_test.go:", "@2999999: c0: digit: Result: panic at aggregate_test.go:", " 2 @3999999")
+	wantLines(t, operatortest.Run(t, c), " 6 @999999",
+		"00:00:00Z: c0: digit: Merge: panic at aggregate_test.go:", "00:00:01Z: c0: digit: Result: panic at aggregate_test.go:", " 2 @3999999")
 
 	c = computing(t, tumbling("1s"), "hoard(a)")
 	c.Rows = values(maxAccBytes, 3)

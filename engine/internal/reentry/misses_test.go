@@ -2,6 +2,7 @@ package reentry
 
 import (
 	"encoding/json"
+	"errors"
 	"testing"
 
 	"github.com/millrace/millrace/dsl"
@@ -15,8 +16,9 @@ func TestMissesFitARecordAndSayWhenSomeDoNot(t *testing.T) {
 	failing, healthy := reader("failing"), reader("healthy")
 	g, f := &dsl.Graph{Nodes: []*dsl.Node{source, failing, healthy}}, NewFailures()
 	for offset := range int64(100_000) {
-		f.Add(failing, "in/0", 100_000_000+offset)
+		f.Add(Failure{Node: failing, Place: Place{"in/0", 100_000_000 + offset}, Cause: errors.ErrUnsupported})
 	}
+	f.EndEpoch(true)
 	r := &Router{StableName: func(n *dsl.Node) string { return n.Name }}
 	for _, n := range g.Nodes[1:] {
 		r.Rereads = r.Rereads.WithMisses(n.Name, f.MissesOf(n, g, g))
