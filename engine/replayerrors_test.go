@@ -306,6 +306,28 @@ sinks: {o: {from: t, topic: out}, dead: {from: errors, topic: dead}}`
 	s.wantRows("out", `{"total":1}`, `{"total":3100}`, `{"total":10000}`)
 }
 
+// A row that the floor of an operator behind another refused was reported as replayed.
+func TestReplayedRowOfAFinalResultIsLate(t *testing.T) {
+	const nodes = `operators: {n: {from: s, set: {n: BROKEN}}, %s, aggregate: {window: {tumbling: 10s%s}, compute: {total: sum(n)}}}, t: {from: w, map: {total: total}}}
+sinks: {o: {from: t, topic: out}, dead: {from: errors, topic: dead}}`
+	for name, edited := range map[string]string{
+		"raised lateness":   fmt.Sprintf(nodes, "w: {from: n", ", lateness: 1h"),
+		"operator in front": fmt.Sprintf(nodes, "d: {from: n, dedup: {by: v, within: 1m, lateness: 1h}}, w: {from: d", ""),
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newLetterSite(t, `topic: in, schema: {v: string, at: timestamp(s)}, event_time: {field: at, out_of_order: 0s, idle: never}`, fmt.Sprintf(nodes, "w: {from: n", ""))
+			row := func(v string, second int) string { return fmt.Sprintf(`{"v":%q,"at":%d}`, v, 1_600_000_000+second) }
+			s.fail(2, row("1", 1), row("10x", 2), row("100x", 11), row("1000", 12))
+			s.until("the first window", func() bool { return len(s.rows("out")) > 0 })
+			s.nodes = edited
+			s.deploy(fixedNumber, Options{})
+			s.wantText(s.outcomes(s.replay(ErrorFilter{}, 1, 1, 0, 0)).Reasons, "its window in w has closed")
+			s.write("in", row("0", 7200))
+			s.wantRows("out", `{"total":1}`, `{"total":1100}`)
+		})
+	}
+}
+
 func TestOldChangeOverwritesNoNewerRow(t *testing.T) {
 	for name, test := range map[string]struct {
 		source, from string

@@ -438,7 +438,7 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime, epochFull: b.env.EpochFull,
 	}
 	t.spread, t.over, t.reading = b.link != nil, b.link.hasReleased(f), b.link.newReading(n)
-	t.entrance = entrance{source: src, table: b.env.Plan.TableKey(n) != nil, waiting: at.Entries}
+	t.entrance = entrance{source: src, table: b.env.Plan.TableKey(n) != nil, stages: b.stages, waiting: at.Entries}
 	t.table = newTableSplit(b.env.Plan, n, peers, at.Watermark)
 	watermark := fromCommitted(at.Watermark)
 	t.clock = newSplitClock(0, 0, watermark)

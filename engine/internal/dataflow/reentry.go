@@ -25,7 +25,8 @@ import (
 // entrance holds a split's records that are yet to enter.
 type entrance struct {
 	source   connectors.Source
-	table    bool // its records are changes of a table, and the newest of their keys; see RefuseSuperseded
+	table    bool                 // its records are changes of a table, and the newest of their keys; see RefuseSuperseded
+	stages   map[*dsl.Node]*stage // for their floors
 	waiting  []*reentry.Entry
 	entered  []*reentry.Entry // since the last barrier
 	decoder  redecode.Decoder // of the last record
@@ -118,7 +119,7 @@ func (s *splitTask) enterRows(ctx context.Context, e *reentry.Entry, rd *connect
 	if s.table != nil {
 		s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
 	}
-	noteLateDownstream(e, b)
+	s.noteLateDownstream(e, b)
 	if err := s.chain.pushRead(s.node, b); err != nil || !sieve.missed() {
 		return err
 	}
@@ -145,11 +146,17 @@ func (s *splitTask) timeOfEntry(ctx context.Context, rd *connectors.Read) (*colu
 	return b, nil
 }
 
-// noteLateDownstream notes whether b will be late at an operator that another task feeds.
-func noteLateDownstream(e *reentry.Entry, b *columnar.Batch) {
-	for _, n := range e.Route.Distant {
-		for i := range b.Selected() {
-			if b.Before != nil && exchange.IsLate(n.Op.Timing, b.EventTime[i], b.Before[i]) {
+// noteLateDownstream notes whether b will be late at an operator that another task feeds, by its watermark or by that
+// operator's floor. The rows may get there only after their outcome has been committed.
+func (s *splitTask) noteLateDownstream(e *reentry.Entry, b *columnar.Batch) {
+	if len(e.Route.Distant) == 0 || b.Before == nil {
+		return
+	}
+	for i := range b.Selected() {
+		times := e.Route.TimesAt(s.node, b.EventTime[i])
+		for _, n := range e.Route.Distant {
+			t, arrives := times[n]
+			if n.DecidesLate && exchange.IsLate(n.Op.Timing, b.EventTime[i], b.Before[i]) || arrives && s.entrance.stages[n].exchange.IsFinal(t) {
 				e.WasLate(n)
 			}
 		}

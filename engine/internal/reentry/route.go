@@ -17,7 +17,7 @@ type Route struct {
 	Nodes []*dsl.Node
 	// Rebuilt are the operators that it avoids, because a rebuild has given them the record.
 	Rebuilt []*dsl.Node
-	// Distant are the operators among Nodes that decide lateness, and that only other keyed operators feed.
+	// Distant are the operators among Nodes at which a row can be late, and that only other keyed operators feed.
 	Distant []*dsl.Node
 	// Sifted is the one node at which the record has failed, if rows of it that had not can arrive there too.
 	Sifted *dsl.Node
@@ -63,6 +63,28 @@ func (r *Route) Takes(from plan.Port, to *dsl.Node) bool {
 	return from.Name == plan.ErrorsPort || !r.avoided[to] && (r.behind[from.Node] || r.before[to])
 }
 
+// TimesAt returns the earliest event time with which a row of time t at its source, or a result of it, arrives at
+// each operator. It leaves out those that get only a table's changes, which are never late.
+func (r *Route) TimesAt(source *dsl.Node, t int64) map[*dsl.Node]int64 {
+	arrives, leaves := map[*dsl.Node]int64{}, map[*dsl.Node]int64{source: t}
+	for _, n := range r.Nodes {
+		var times []int64
+		for _, e := range slices.Concat(n.Inputs...) {
+			if at, ok := leaves[e.From]; ok && e.Port != plan.ErrorsPort && !plan.IsTable(e) && r.Takes(plan.PortOf(e), n) {
+				times = append(times, at)
+			}
+		}
+		if len(times) == 0 || n.Kind != dsl.Operator {
+			continue
+		}
+		at := slices.Min(times)
+		if arrives[n], leaves[n] = at, at; plan.EmitsByWatermark(n) {
+			leaves[n] = n.Op.Timing.FirstEnd(at) - 1
+		}
+	}
+	return arrives
+}
+
 // avoid closes the ways to rebuilt operators. A row can be stopped only before its first exchange.
 func (r *Route) avoid(p *plan.Plan, source *dsl.Node, rebuilt []*dsl.Node) {
 	for _, first := range p.SourceFragment(source).Keyed {
@@ -94,7 +116,7 @@ func (r *Route) walk(p *plan.Plan, source *dsl.Node) (several string, direct boo
 		if !reached[n] || n == source {
 			continue
 		}
-		if n.DecidesLate && !slices.Contains(p.SourceFragment(source).Keyed, n) {
+		if (n.DecidesLate || plan.EmitsByWatermark(n)) && !slices.Contains(p.SourceFragment(source).Keyed, n) {
 			r.Distant = append(r.Distant, n)
 		}
 		switch r.Nodes = append(r.Nodes, n); {
