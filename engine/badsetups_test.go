@@ -196,8 +196,13 @@ func TestSpreadTopicsLostWithRows(t *testing.T) {
 			c.lose(s)
 			s.refused(spreadFile, Options{Worker: "a", Dir: s.dir}, c.wants...)
 			s.spread(rebuildWithoutGap)
-			s.warns("continuing without")
+			s.warns(" lost ", "continuing without")
 			s.continues()
+			s.awaitOverview(Observe("p"), "the loss", func(o Overview) bool {
+				return slices.ContainsFunc(o.Losses, func(l Loss) bool {
+					return l.Kind == "in_transit" && (name == "shards deleted" || l.Node == "counts" && l.Rows > 0)
+				})
+			})
 		})
 	}
 }

@@ -184,8 +184,10 @@ func TestUnreadRecordsKeepTheirSource(t *testing.T) {
 	if s.must(w.stop()); s.offset(client.Earliest) != s.offset(client.HighWatermark) {
 		t.Error("the records were not discarded")
 	}
-	s.start(totalsFile, Options{})
+	w = s.start(totalsFile, Options{})
 	s.addAndExpect(4, 7)
+	s.must(w.stop())
+	s.expectLosses("s discarded 1")
 }
 
 func TestReplacedReceiverCannotAppend(t *testing.T) {

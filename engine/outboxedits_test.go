@@ -54,6 +54,7 @@ func TestEditsWhileRowsWait(t *testing.T) {
 			w := s.start(edit.file, Options{State: &StatePolicy{Drop: []string{"o"}}})
 			s.await(w, StatusRunning)
 			s.must(w.stop())
+			s.expectLosses("o discarded 2")
 
 			// The rows are gone for good, also for the first version.
 			s.start(file, Options{})
@@ -105,6 +106,7 @@ func TestOutboxLosesRows(t *testing.T) {
 			s.start(remoteFile(""), Options{})
 			s.add(5)
 			s.expectRows(r, 1, 4, 5)
+			s.expectLosses("o discarded 2")
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/offsetmeta"
@@ -19,10 +20,18 @@ import (
 // those of its last commit. The rows that one shard had sent and another had not taken cannot be computed
 // again: their sender's state and its other output have moved on.
 type Salvage struct {
+	Lost []InTransit
+
 	breach   *Breach
 	pipeline string
 	record   Record
-	lost     string // what the pipeline loses, or ""
+}
+
+// InTransit is rows that were sent and not taken.
+type InTransit struct {
+	Node *dsl.Node // that lacks them; the first source if that is unknown
+	Rows int64     // 0 if unknown
+	Text string
 }
 
 // Salvage puts the shards' last commits together. Unless all shards are fenced, they may still commit more.
@@ -55,10 +64,10 @@ func (l *Log) Salvage(ctx context.Context, b *Breach) (*Salvage, error) {
 		}
 	}
 	if blind {
-		s.lost = "the rows that were between its shards, whose number is unknown"
+		s.Lost = []InTransit{{Node: l.plan.Sources[0].Head, Text: "the rows that were between its shards, whose number is unknown"}}
 		return s, l.followGroup(ctx, &s.record, of, offsets)
 	}
-	s.record.Emitted, s.lost = emitted, describeInFlight(l.plan.Hops(), all)
+	s.record.Emitted, s.Lost = emitted, inTransit(l.plan, all)
 	return s, nil
 }
 
@@ -81,27 +90,27 @@ func leastEmitted(before map[string]int64, all []Record) (least map[string]int64
 	return least
 }
 
-// describeInFlight returns the rows that were sent and not taken, or "" if there are none.
-func describeInFlight(hops []plan.Hop, all []Record) string {
+// inTransit returns the rows that were sent and not taken, by hop.
+func inTransit(p *plan.Plan, all []Record) (lost []InTransit) {
 	var rows []int64
 	for _, r := range all {
 		if r.Lockstep != nil {
 			rows = Sum(rows, r.Lockstep.Balance)
 		}
 	}
-	var parts []string
+	hops := p.Hops()
 	for hop, n := range rows {
 		switch {
 		case n == 0:
 		case len(rows) != len(hops): // of another version
-			parts = append(parts, fmt.Sprintf("%d rows on their way", n))
+			lost = append(lost, InTransit{p.Sources[0].Head, n, fmt.Sprintf("%d rows on their way", n)})
 		case plan.Keyed(hops[hop].To) && hops[hop].To.Op.Combine != nil:
-			parts = append(parts, fmt.Sprintf("%d rows or partial results on their way from %s to %s", n, hops[hop].From.Head.Name, hops[hop].To.Name))
+			lost = append(lost, InTransit{hops[hop].To, n, fmt.Sprintf("%d rows or partial results on their way from %s to %s", n, hops[hop].From.Head.Name, hops[hop].To.Name)})
 		default:
-			parts = append(parts, fmt.Sprintf("%d rows on their way from %s to %s", n, hops[hop].From.Head.Name, hops[hop].To.Name))
+			lost = append(lost, InTransit{hops[hop].To, n, fmt.Sprintf("%d rows on their way from %s to %s", n, hops[hop].From.Head.Name, hops[hop].To.Name)})
 		}
 	}
-	return strings.Join(parts, " and ")
+	return lost
 }
 
 // Sum returns a new slice with the sums of two balances, of which the first may be empty.
@@ -149,24 +158,20 @@ func (l *Log) followGroup(ctx context.Context, r *Record, of *layout.Layout, off
 
 // Refusal returns an error if the pipeline would lose rows, unless the policy accepts that.
 func (s *Salvage) Refusal(policy ResumePolicy) error {
-	if s.lost == "" || policy.AcceptGap {
+	if len(s.Lost) == 0 || policy.AcceptGap {
 		return nil
 	}
-	return fmt.Errorf("%s, so pipeline %s has lost %s; to continue without them, run with --accept-gap; --rebuild-state all then recovers those for operators, "+
-		"and only a seek back to their input those for sinks", s.breach.Cause, s.pipeline, s.lost)
-}
-
-// String says what happens to the pipeline.
-func (s *Salvage) String() string {
-	if s.lost == "" {
-		return s.breach.Cause + "; no row was between them, so the pipeline continues and has lost nothing"
+	var parts []string
+	for _, l := range s.Lost {
+		parts = append(parts, l.Text)
 	}
-	return s.breach.Cause + "; continuing without " + s.lost + ", as far as no rebuild recovers them"
+	return fmt.Errorf("%s, so pipeline %s has lost %s; to continue without them, run with --accept-gap; --rebuild-state all then recovers those for operators, "+
+		"and only a seek back to their input those for sinks", s.breach.Cause, s.pipeline, strings.Join(parts, " and "))
 }
 
 // Write is Log.Gather for a broken layout, all of whose shards are fenced.
 func (s *Salvage) Write(ctx context.Context, l *Log, w Flusher, attempt uint64) (*layout.Layout, map[client.TopicPartition]client.Committed, error) {
 	ended := *s.breach.Layout
-	ended.LostRows = s.lost != ""
+	ended.LostRows = len(s.Lost) > 0
 	return l.writeCut(ctx, w, ended, &s.record, attempt)
 }

@@ -234,7 +234,7 @@ func (l *Log) surveyShards(ctx context.Context, s *Survey, policy ResumePolicy) 
 		if err != nil {
 			return err
 		}
-		*record, s.LostRows = salvage.record, salvage.lost != ""
+		*record, s.LostRows = salvage.record, len(salvage.Lost) > 0
 		return salvage.Refusal(policy)
 	case cause != "":
 		return &Breach{of, cause}

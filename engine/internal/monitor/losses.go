@@ -14,6 +14,10 @@ import (
 const (
 	LossLate   = "late"   // late rows that no sink reads
 	LossFailed = "failed" // failed rows that a policy drops
+	// LossDiscarded is the rows of an intake or an outbox that the user has given up.
+	LossDiscarded = "discarded"
+	// LossInTransit is the rows that were between the shards when a layout was ended by force.
+	LossInTransit = "in_transit"
 	// LossLateKept is only a warning: most rows are late, though a sink reads them.
 	LossLateKept = "late_kept"
 )

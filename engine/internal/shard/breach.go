@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -38,7 +39,12 @@ func (s *Shard) AfterBreach(ctx context.Context, b *committed.Breach, policy com
 	if err != nil {
 		return b.Layout, fmt.Errorf("gather the shards: %w", err)
 	}
-	s.Logger.Warn(salvage.String())
+	if len(salvage.Lost) == 0 {
+		s.Logger.Warn(b.Cause + "; no row was between them, so the pipeline continues and has lost nothing")
+	}
+	for _, l := range salvage.Lost {
+		s.Progress.Lose(l.Node, monitor.LossInTransit, l.Rows, b.Cause+"; continuing without "+l.Text+", as far as no rebuild recovers them")
+	}
 	return cut, nil
 }
 

@@ -162,6 +162,10 @@ func (s *Shard) apply(ctx context.Context, c *pendingCommit) error {
 	s.txn.reset()
 	s.Progress.ShowResults()
 	s.Progress.SettleLosses(s.open.tentative)
+	for _, l := range s.Discards {
+		s.Progress.Lose(l.Node, l.Kind, l.Rows, l.Text)
+	}
+	s.Discards = nil
 	s.Progress.Commits.Add(1)
 	s.rowsOutBefore += c.rowsOut
 	s.Progress.RowsWritten.Add(c.rowsOut)

@@ -91,6 +91,8 @@ type Shard struct {
 	Outboxes *outbox.Set
 	// DeliveryGrace is how long a run that was asked to end still delivers the rows that wait.
 	DeliveryGrace time.Duration
+	// Discards is what the first commit after a take-over gives up. Until then the previous version can still deliver it.
+	Discards []monitor.Lost
 
 	sinks      dataflow.Sinks
 	isolation  dataflow.Isolations

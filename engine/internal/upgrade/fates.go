@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/monitor"
 )
 
 // StateFate is what a run does with the state that the last one left for an operator.
@@ -45,6 +46,8 @@ type OperatorState struct {
 	outbox  string // stable name of a sink whose waiting rows are lost
 	dropped bool   // lost, and StatePolicy.Drop allows it
 	warn    bool   // the run starts with a warning
+	// loss is what discarding the outbox loses.
+	loss monitor.Lost
 	// unreadable is the operator, if it cannot use its state.
 	unreadable *dsl.Node
 	mixed      *dsl.Node   // the operator, if it can use its state but a rebuild may correct it

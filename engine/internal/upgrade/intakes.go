@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/internal/intakelog"
 	"github.com/millrace/millrace/log/client"
 )
@@ -60,18 +62,22 @@ func (p *planner) countUnread(ctx context.Context, as string) (count int, err er
 
 // retireIntakes deletes the records that the user has given up. The topics stay: until an epoch has
 // committed, the previous version must be able to run again.
-func (p *planner) retireIntakes(ctx context.Context, c *client.Client, found []OperatorState) error {
+func (p *planner) retireIntakes(ctx context.Context, s *shard.Shard, found []OperatorState) error {
 	for _, as := range p.last.RemovedIntakes(&p.Recorded.Epoch) {
 		tp := client.TopicPartition{Topic: p.plan.IntakeTopic(as)}
-		if i := slices.IndexFunc(found, func(s OperatorState) bool { return s.Source && s.as == as }); i >= 0 {
-			p.logger.Warn(fmt.Sprintf("discarding the unread records of source %s", found[i].Operator), "source", found[i].Operator, "entries", found[i].Entries)
-			ends, err := c.ListOffsets(ctx, client.HighWatermark, tp)
+		if i := slices.IndexFunc(found, func(o OperatorState) bool { return o.Source && o.as == as }); i >= 0 {
+			ends, err := s.Client.ListOffsets(ctx, client.HighWatermark, tp)
 			if err == nil {
-				err = c.DeleteRecords(ctx, tp, ends[tp])
+				err = s.Client.DeleteRecords(ctx, tp, ends[tp])
 			}
 			if err != nil {
 				return fmt.Errorf("discard the intake of source %s: %w", found[i].Operator, err)
 			}
+			text := "--drop-state has discarded the records of its intake that were acknowledged but not read"
+			if found[i].Entries == MaxEntries {
+				text += "; there may have been more than were counted"
+			}
+			s.Progress.Lose(&dsl.Node{Kind: dsl.Source, Name: found[i].Operator}, monitor.LossDiscarded, int64(found[i].Entries), text)
 		}
 		p.logger.Warn(fmt.Sprintf("no source reads the intake %s any longer, so nothing trims it; `millrace topic delete %[1]s` removes it", tp.Topic))
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/monitor"
 )
 
 // The rows in an outbox belong to the sink that wrote them, and its open delivery may be half done. So
@@ -42,13 +43,25 @@ func (p *planner) planOutboxes() (all []OperatorState) {
 		if s.Reason == "" {
 			continue
 		}
+		s.loss = monitor.Lost{Node: &dsl.Node{Kind: dsl.Sink, Name: name}, Kind: monitor.LossDiscarded, Rows: backlog.Rows,
+			Text: "--drop-state has discarded what waited for delivery, because " + s.Reason}
 		s.Reason = fmt.Sprintf("%s for delivery, and %s", rowsWait(backlog.Rows), s.Reason)
 		if p.mayDrop(&s) {
-			s.Reason, s.Remedy, s.warn = s.Reason+"; they are discarded", "", true
+			s.Reason, s.Remedy = s.Reason+"; they are discarded", ""
 		} else {
 			s.Refused, s.Remedy = true, s.Remedy+"to discard them, run with --drop-state "+name
 		}
 		all = append(all, s)
+	}
+	return all
+}
+
+// discardedOutboxes returns the waiting rows that the user has given up.
+func (p *planner) discardedOutboxes() (all []monitor.Lost) {
+	for _, s := range p.planOutboxes() {
+		if !s.Refused {
+			all = append(all, s.loss)
+		}
 	}
 	return all
 }

@@ -207,6 +207,9 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	if err := s.LoadEpoch(p.Recorded); err != nil {
 		return nil, nil, err
 	}
+	if s.Discards = nil; s.Index == 0 { // which has the outboxes
+		s.Discards = p.discardedOutboxes()
+	}
 	if s.Spread() {
 		return p.Survey, &Work{}, p.reviewShard(ctx, s)
 	}
@@ -220,7 +223,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	}
 	p.reportUnusedPolicy(found)
 	p.reportAssumptions()
-	if err := p.retireIntakes(ctx, s.Client, found); err != nil {
+	if err := p.retireIntakes(ctx, s, found); err != nil {
 		return nil, nil, err
 	}
 	w := p.schedule(found)
