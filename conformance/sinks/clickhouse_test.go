@@ -71,6 +71,7 @@ func TestClickHouse(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, clickhouse){
 		"contract": chContract, "every type": chTypes, "hostile names": chNames, "existing types": chExistingTypes, "window": chWindow, "partitions": chPartitions,
 		"views": chViews, "too many parts": chParts, "constraints": chConstraints, "versions": chVersions, "fixes": chFixes,
+		"dropped repeat":  chDroppedRepeat,
 		"corrected table": chCorrected, "keys": chKeys, "old rows": chOldRows, "restored log": chRestored, "rebuild": chRebuild,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -241,6 +242,33 @@ func chCorrected(t *testing.T, db clickhouse) {
 	s.deliver(d)
 	s.deliver(d)
 	expect(t, db, "SELECT n FROM t ORDER BY n", "-2", "1", "300")
+}
+
+// lossKinds collects what a sink reports with Env.Lose.
+type lossKinds []string
+
+func (l *lossKinds) Lose(kind string, _ int64, _ string) { *l = append(*l, kind) }
+
+// A run ended before its error row was committed. After the table was corrected, it dropped the repeat with that row, and nothing said so.
+func chDroppedRepeat(t *testing.T, db clickhouse) {
+	db.Must("CREATE TABLE t (id Int64, n Int8) ENGINE = MergeTree ORDER BY id" + withWindow)
+	s := db.sink("n: int64", "", "")
+	run := func(d connectors.Delivery, rejected, losses int) {
+		t.Helper()
+		var lost lossKinds
+		if got, err := sinktest.Deliver(t, s.open(&lost), d); err != nil || len(got) != rejected || len(lost) != losses {
+			t.Fatalf("got %v, the rejections %q and the losses %q; want %d and %d", err, got, lost, rejected, losses)
+		}
+	}
+	sent, unsent := sinktest.Delivery(s.rows(`{"n":1}`, `{"n":300}`)), sinktest.Delivery(s.rows(`{"n":400}`))
+	sent.Opened, unsent.Opened = time.Now(), time.Now()
+	run(sent, 1, 0)
+	db.Must("ALTER TABLE t MODIFY COLUMN n Int64")
+	run(sent, 0, 1)
+	run(unsent, 0, 0)
+	unsent.Opened = time.Now().Add(time.Hour) // long after the table was altered
+	run(unsent, 0, 0)
+	expect(t, db, "SELECT n FROM t ORDER BY n", "1", "400")
 }
 
 func chKeys(t *testing.T, db clickhouse) {

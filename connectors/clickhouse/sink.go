@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"regexp"
 	"strconv"
@@ -35,6 +36,10 @@ type attempt struct {
 	at       time.Time
 	inserts  int64 // target.inserts at the time
 	warned   bool
+	// inherited is set for the sink's first delivery, which an earlier run may have inserted.
+	inherited bool
+	// leftOut has the rows that an insert lacked which may have used up the token. They stay rejected.
+	leftOut map[connectors.RowID]error
 }
 
 // Deliver implements connectors.OutboxSink.
@@ -52,30 +57,37 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 		return err
 	}
 	s.watchRepeat(d, table)
-	for violations := map[connectors.RowID]error{}; len(violations) <= maxViolations; {
+	reportDrop, err := s.watchDrop(ctx, d, table)
+	if err != nil {
+		return err
+	}
+	known := map[connectors.RowID]error{}
+	maps.Copy(known, s.first.leftOut)
+	for range maxViolations + 1 {
 		b, err := s.newBlock(table.columns)
 		if err != nil {
 			return err
 		}
-		if err := b.fill(ctx, d, violations); err != nil {
+		if err := b.fill(ctx, d, known); err != nil {
 			return err
 		}
 		// The other rows wait with one that stops the run. They would use up the token, and once the table is
 		// corrected, it would drop the repeat with that row.
 		if !d.Strict || len(b.rejected) == 0 {
-			err = s.insert(ctx, s.token(d, table), b)
-		}
-		if err == nil {
-			for _, r := range b.rejected {
-				rowError(r.id, r.err)
+			err = s.insert(ctx, s.token(d, table, b.rejected), b)
+			if row, why := violation(err, table, len(b.rows)); why != nil {
+				known[b.rows[row]] = why
+				continue
 			}
-			return nil
+			s.first.leaveOut(b.rejected)
 		}
-		row, why := violation(err, table, len(b.rows))
-		if why == nil {
+		if err != nil {
 			return err
 		}
-		violations[b.rows[row]] = why
+		for _, r := range b.rejected {
+			rowError(r.id, r.err)
+		}
+		return reportDrop()
 	}
 	return fault("drop the constraint until this batch is delivered, and filter such rows in the pipeline",
 		"more than %d rows of a batch violate a constraint of %s", maxViolations, s.table)
@@ -107,9 +119,13 @@ func (s *sink) warnOfOldRows(ctx context.Context, d connectors.Delivery) error {
 }
 
 // token returns the deduplication token of an attempt.
-func (s *sink) token(d connectors.Delivery, t *table) string {
-	if t.window().lossy && !s.needsToken(t) {
+func (s *sink) token(d connectors.Delivery, t *table, rejected []rejection) string {
+	switch {
+	case s.needsToken(t):
+	case t.window().lossy:
 		return d.ID() + "-" + rand.Text() // without any, the server would use the block's hash
+	case len(rejected) > 0:
+		return d.ID() + "-" + digest(rejected) // so that a repeat with more rows is not dropped
 	}
 	return d.ID()
 }
@@ -168,7 +184,7 @@ func violation(err error, table *table, rows int) (row int, why error) {
 // watchRepeat warns if the token may not tell the table whether an earlier attempt at the delivery has arrived.
 func (s *sink) watchRepeat(d connectors.Delivery, t *table) {
 	if s.first.delivery != d.ID() {
-		s.first = attempt{delivery: d.ID(), at: time.Now(), inserts: s.inserts.Load()}
+		s.first = attempt{delivery: d.ID(), at: time.Now(), inserts: s.inserts.Load(), inherited: s.first.delivery == ""}
 		return
 	}
 	logger, w, age := s.env.Logger, t.window(), time.Since(s.first.at)

@@ -2,6 +2,7 @@ package clickhouse
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ const (
 // mock is a server with one table, of a column n.
 type mock struct {
 	definition string
+	column     string // the type of n, if not Int64
 	insert     http.HandlerFunc
 	grant      string // the answer to CHECK GRANT
 }
@@ -50,7 +52,7 @@ func (m *mock) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case bytes.Contains(sql, []byte("system.tables")):
 		_ = json.NewEncoder(w).Encode(table{Database: "d", Name: "t", Engine: engine, Definition: m.definition, UptimeSeconds: int64(uptime.Seconds())})
 	case bytes.HasPrefix(sql, []byte("DESCRIBE")):
-		fmt.Fprintln(w, `{"name": "n", "type": "Int64"}`)
+		fmt.Fprintf(w, `{"name": "n", "type": %q}`, cmp.Or(m.column, "Int64"))
 	case bytes.HasPrefix(sql, []byte("CHECK GRANT")):
 		fmt.Fprintln(w, m.grant)
 	default:
@@ -147,9 +149,33 @@ func TestATokenIsReusedOnlyWhereItIsNeededOrSafe(t *testing.T) {
 	} {
 		s, to := &sink{target: &target{exactlyOnce: c.exactlyOnce, rows: &flat.Table{Changes: c.changes}}}, &table{Engine: c.engine, Views: c.views}
 		d := sinktest.Delivery()
-		if first, second := s.token(d, to), s.token(d, to); (first == second) != c.want {
+		if first, second := s.token(d, to, nil), s.token(d, to, nil); (first == second) != c.want {
 			t.Errorf("%+v: got %s and %s", c, first, second)
 		}
+		if same := s.token(d, to, []rejection{{}}) == s.token(d, to, nil); same != s.needsToken(to) {
+			t.Errorf("%+v: whether a rejected row keeps the token is %v", c, same)
+		}
+	}
+}
+
+// The answer to an insert was lost, and the table corrected. It dropped the repeat, with the row that was no longer rejected.
+func TestARowStaysRejectedOnceTheTokenMayBeUsedUp(t *testing.T) {
+	m := &mock{definition: withWindow, column: "Int8"}
+	m.insert = func(w http.ResponseWriter, _ *http.Request) {
+		if m.column != "" {
+			m.column = ""
+			w.WriteHeader(http.StatusGatewayTimeout)
+		}
+	}
+	s, d := sinktest.Open(t, sinkSpec, connectors.Env{}, numbers, m.start(t, "")), sinktest.Delivery(connectortest.Rows(1, 300))
+	if _, err := sinktest.Deliver(t, s, d); !errors.Is(err, connectors.ErrTransient) {
+		t.Fatalf("the first attempt ends with %v", err)
+	}
+	if rejected, err := sinktest.Deliver(t, s, d); err != nil || len(rejected) != 1 || !strings.HasPrefix(rejected[0], "0/1") {
+		t.Errorf("the repeat rejects %q, and ends with %v", rejected, err)
+	}
+	if rejected, err := sinktest.Deliver(t, s, sinktest.Delivery(connectortest.Rows(1, 300))); err != nil || rejected != nil {
+		t.Errorf("the next delivery rejects %q, and ends with %v", rejected, err)
 	}
 }
 

@@ -10,7 +10,8 @@ import (
 
 // tableSQL selects by a pattern, since older servers lack the columns of a view's target.
 const tableSQL = `SELECT COLUMNS('^(database|name|uuid|engine|engine_full|sorting_key|partition_key|dependencies_(database|table)|target_(database|table))$'),
-	(SELECT count() FROM system.settings WHERE name = 'deduplicate_insert' AND value = 'disable') > 0 ? 'yes' : '' AS disabled, uptime() AS uptime
+	(SELECT count() FROM system.settings WHERE name = 'deduplicate_insert' AND value = 'disable') > 0 ? 'yes' : '' AS disabled, uptime() AS uptime,
+	toInt32(now() - metadata_modification_time) AS unaltered
 FROM system.tables WHERE `
 
 var windowSetting = regexp.MustCompile(`\b((?:non_)?replicated_deduplication_window(?:_seconds)?) = '?(\d+)`)
@@ -26,7 +27,8 @@ type table struct {
 	TargetDatabase               string   `json:"target_database"` // of a materialized view
 	Target                       string   `json:"target_table"`
 	Disabled                     string   // not empty if the user's settings turn deduplication off
-	UptimeSeconds                int64    `json:"uptime"` // of the server
+	UptimeSeconds                int64    `json:"uptime"`    // of the server
+	UnalteredSeconds             int64    `json:"unaltered"` // since it was created or altered
 
 	columns []columnInfo
 }
