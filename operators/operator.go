@@ -247,6 +247,15 @@ type EpochFlusher interface {
 	FlushEpoch(out Output) error
 }
 
+// Forecaster is an Operator that knows when the watermark can next make it emit. Workers that share a pipeline
+// rest until then. Otherwise they may have to commit every advance of the watermark while it has state.
+type Forecaster interface {
+	// NextDue returns a watermark below which the operator emits nothing unless it gets a row: columnar.MaxTime
+	// if no result waits, columnar.MinTime if it cannot tell. Too early a time only costs commits; too late a
+	// time delays results. It is called between epochs, when no call is unfinished, and changes no state.
+	NextDue() int64
+}
+
 // Completer is an Operator that builds a table from full snapshots (see columnar.Positions.Reading).
 type Completer interface {
 	// Complete is called after the last row of a snapshot, which may be empty. Table rows that the

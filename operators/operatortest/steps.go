@@ -69,10 +69,30 @@ func (tr *trial) advance(t int64) {
 	}
 }
 
+// checkForecast follows a commit. It runs an epoch without rows, whose watermark stays below NextDue.
+func (tr *trial) checkForecast() {
+	t := tr.watermark()
+	for _, inst := range tr.instances {
+		f, ok := inst.op.(operators.Forecaster)
+		if !ok {
+			return
+		}
+		t = min(t, max(f.NextDue(), columnar.MinTime+1)-1)
+	}
+	if t <= tr.given || t == columnar.MaxTime {
+		return
+	}
+	had := len(tr.out.committed)
+	tr.attempt(t)
+	if tr.commitOne(); len(tr.out.committed) > had {
+		tr.t.Errorf("row %q was emitted at the watermark %d, which is below NextDue", tr.out.committed[had].text, t)
+	}
+}
+
 // attempt fires timers and passes a watermark on, and reports whether all instances have finished with it.
 func (tr *trial) attempt(t int64) (finished bool) {
 	tr.flushCombiners()
-	finished = true
+	finished, tr.given = true, max(tr.given, t)
 	for _, inst := range tr.instances {
 		finished = tr.finishes(inst, t) && finished
 	}

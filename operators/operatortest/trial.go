@@ -43,6 +43,7 @@ type trial struct {
 	out       *output
 	// forwarded is what out.forwarded was at the last commit.
 	forwarded int64
+	given     int64 // the highest watermark that an instance has had
 	encoder   columnar.KeyEncoder
 	combiners [2]operators.Combiner // nil until needed
 }
@@ -59,7 +60,7 @@ type instance struct {
 
 func newTrial(t testing.TB, c Case, plan *operators.Plan, rng *rand.Rand) *trial {
 	tr := &trial{t: t, c: &c, plan: plan, rng: rng, out: newOutput(t, plan),
-		changelog: map[int32][]change{}, forwarded: columnar.MinTime}
+		changelog: map[int32][]change{}, forwarded: columnar.MinTime, given: columnar.MinTime}
 	tr.chooseBudget()
 	tr.makeMonotonic()
 	tr.split()
@@ -126,6 +127,7 @@ func (tr *trial) run() *output {
 		switch {
 		case tr.chance(8):
 			tr.commit()
+			tr.checkForecast()
 		case tr.chance(12):
 			tr.abort()
 		case tr.chance(30):

@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/engine/internal/exchange"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -80,25 +81,43 @@ func (l *Link) say(b *exchange.Barrier) {
 	}
 }
 
-// Slack returns for how long, up to longest, watermarks can follow the clock without an effect in this shard. It is
+// Slack returns for how long, up to longest, watermarks can follow the clock without a result in this shard. It is
 // called after Barrier, while the tasks are paused.
 func (l *Link) Slack(acks *Acks, longest time.Duration) time.Duration {
 	slack := longest.Microseconds()
 	for n, st := range l.build.stages {
 		watermark := acks.Reached[n].Watermark
 		waits := (plan.EmitsByWatermark(n) || n.Op.Expires) && watermark != columnar.MinTime && watermark != columnar.MaxTime
-		if !waits || !slices.ContainsFunc(st.tasks, func(t *task) bool { return t.view.HasEntries() }) {
+		if !waits {
 			continue
 		}
-		switch t := n.Op.Timing; {
-		case t == nil || t.Reach == 0:
-			return 0
-		case watermark <= eventtime.Add(l.newestAt(n), t.Reach+t.Lateness):
-			open := eventtime.Sub(watermark, t.Lateness)
-			slack = min(slack, t.FirstEnd(open)-open-tickLag.Microseconds())
+		due := st.nextDue()
+		if t := n.Op.Timing; t != nil && t.Reach != 0 {
+			if watermark > eventtime.Add(l.newestAt(n), t.Reach+t.Lateness) {
+				continue
+			}
+			due = max(due, eventtime.Add(t.FirstEnd(eventtime.Sub(watermark, t.Lateness)), t.Lateness))
+		}
+		if wake := eventtime.Sub(due, tickLag.Microseconds()); wake < eventtime.Add(watermark, slack) {
+			slack = max(wake, watermark) - watermark
 		}
 	}
-	return time.Duration(max(slack, 0)) * time.Microsecond
+	return time.Duration(slack) * time.Microsecond
+}
+
+// nextDue returns a watermark below which no task emits a row, or MinTime if the operator cannot tell.
+func (st *stage) nextDue() int64 {
+	due := columnar.MaxTime
+	for _, t := range st.tasks {
+		if !t.view.HasEntries() {
+			continue
+		}
+		f, ok := t.op.(operators.Forecaster)
+		if !ok || guard(t.node, func() error { due = min(due, f.NextDue()); return nil }) != nil {
+			return columnar.MinTime
+		}
+	}
+	return due
 }
 
 // newestAt returns an event time that no row has exceeded which an operator has taken.

@@ -28,6 +28,9 @@ func withPair(t *testing.T, eventTime, operator string, do func(*pair)) {
 	if strings.Contains(operator, "names") {
 		names = "  names: {topic: names, schema: {k: string, v: int64}, table: {key: k}}\n"
 	}
+	if strings.Contains(operator, "others") {
+		names = "  others: {topic: names, schema: {k: string, v: int64, at: timestamp(ms)}, event_time: " + eventTime + "}\n"
+	}
 	text := fmt.Sprintf(`pipeline: p
 options: {state_partitions: 2, workers: 2, epoch_max: 500ms}
 sources:
@@ -146,6 +149,46 @@ func TestShardsRest(t *testing.T) {
 			p.wantRows(5*time.Second, 12)
 		})
 	})
+}
+
+// While the clock moved the watermarks, any state of these operators kept two workers at five epochs a second: for
+// a day with dedup within 1d.
+func TestShardsRestUntilAResultIsDue(t *testing.T) {
+	const (
+		ticking = "{field: at, out_of_order: 0s, idle: 1s}"
+		arrival = "{arrival: true}"
+		join    = "from: {left: in, right: others}, join: {on: k, prefix: r_, within: 5m"
+	)
+	for name, c := range map[string]struct {
+		eventTime, operator string
+		before, after       int // results, five minutes after the rows
+	}{
+		"dedup":             {arrival, "from: in, dedup: {by: [k], within: 1d}", 6, 6},
+		"dedup, waiting":    {ticking, "from: in, dedup: {by: [k], within: 1d, lateness: 5m}", 0, 6},
+		"session":           {ticking, "from: in, aggregate: {by: [k], window: {session: 5m}, compute: {n: sum(v)}}", 0, 6},
+		"session, mid-pane": {arrival, "from: in, aggregate: {by: [k], window: {session: 4m, lateness: 1m}, compute: {n: sum(v)}}", 0, 6},
+		"fill":              {ticking, "from: in, aggregate: {by: [k], window: {tumbling: 5m}, fill: {for: 1h}, compute: {n: sum(v)}}", 0, 6},
+		"expiring total":    {arrival, "from: in, aggregate: {by: [k], expire: 5m, compute: {n: sum(v)}}", 6, 12},
+		"expiring table":    {ticking, "from: in, table: {key: [k], expire: 5m}", 6, 12},
+		"trailing":          {ticking, "from: in, aggregate: {by: [k], window: {last: 1d, lateness: 5m}, compute: {n: sum(v)}}", 0, 6},
+		"next":              {ticking, "from: in, aggregate: {by: [k], window: {next: 5m}, compute: {n: next(v)}}", 0, 6},
+		"match":             {ticking, "from: in, match: {by: [k], within: 5m, steps: {first: v == 1, next: {absent: v == 2}}}", 0, 6},
+		"inner join":        {arrival, join + "}", 0, 0},
+		"left join":         {ticking, join + ", keep: left}", 0, 6},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPair(t, c.eventTime, c.operator, func(p *pair) {
+				due := time.Now().Add(5 * time.Minute)
+				p.write("in", origin)
+				p.wantRest(4)
+				p.wantRows(time.Until(due)-time.Second, c.before)
+				p.wantRows(5*time.Second, c.after) // one worker also needs idle, and a step of the watermark
+				if c.after > c.before {            // otherwise a rest ends meanwhile, and deletes old state
+					p.wantRest(2)
+				}
+			})
+		})
+	}
 }
 
 // The changelog of a small pipeline was not compacted before it had reached a gigabyte.

@@ -24,6 +24,7 @@ type Index struct {
 	timeline[*Pane]
 	dirtyBytes int   // approximate size of the rows not yet in state
 	reported   int64 // the panes' unmatched rows before this time have been reported
+	unmarked   bool  // it has passed a row since it was saved
 	rows       []int32
 
 	keyed    *keyedPanes

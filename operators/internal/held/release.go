@@ -59,6 +59,23 @@ func (r *Rows) release(t int64, emit func(b *Block, rows []int32) error, stopped
 	return nil
 }
 
+// Earliest returns a time that no unreleased row precedes, or MaxTime if there is none. It reads no state.
+func (r *Rows) Earliest() int64 {
+	t := r.spool.earliest()
+	for _, p := range r.panes {
+		if p.start >= t {
+			break
+		}
+		if p.stored || p.rows == nil {
+			return min(t, max(p.start, r.released))
+		}
+		for _, i := range p.rows.pending {
+			t = min(t, p.rows.Times[i])
+		}
+	}
+	return t
+}
+
 // frontier returns a time, at most t, before which no pane has an unreleased row.
 func (r *Rows) frontier(t int64) int64 {
 	if len(r.panes) == 0 {

@@ -40,10 +40,16 @@ func openSpool(state *store, codec *rowCodec) (s *spool, err error) {
 	return s, s.seek(nil)
 }
 
-// before reports whether a row is earlier than t.
-func (s *spool) before(t int64) bool {
-	return len(s.least) > 0 && columnar.FromOrderedInt64(binary.BigEndian.Uint64(s.least)) < t
+// earliest returns the time of the first row, or MaxTime.
+func (s *spool) earliest() int64 {
+	if len(s.least) == 0 {
+		return columnar.MaxTime
+	}
+	return columnar.FromOrderedInt64(binary.BigEndian.Uint64(s.least))
 }
+
+// before reports whether a row is earlier than t.
+func (s *spool) before(t int64) bool { return s.earliest() < t }
 
 // add stores rows of a block.
 func (s *spool) add(b *Block, rows []int32) error {

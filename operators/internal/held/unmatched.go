@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/operators"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // Unmatched calls fn with the rows before t that have no partner in the other input, reporting each
@@ -31,6 +30,22 @@ func (x *Index) Due(t int64, fn func(p *Pane, rows []int32) error) error {
 		}
 		return err
 	})
+}
+
+// Earliest returns a time that no row precedes which Unmatched or Due can still report, or MaxTime.
+func (x *Index) Earliest() int64 {
+	t := x.waiting.earliest()
+	for _, p := range x.near(x.reported, t) {
+		if p.start >= t {
+			break
+		}
+		if first := slices.IndexFunc(p.waiting, func(rows []int32) bool { return len(rows) > 0 }); first >= 0 {
+			for _, i := range p.waiting[first] {
+				t = min(t, p.Times[i])
+			}
+		}
+	}
+	return t
 }
 
 func eachChunk(rows []int32, fn func(rows []int32) error) error {
@@ -74,6 +89,7 @@ func (x *Index) Partners(of *Pane, rows []int32, r Reach, fn func(q *Pane, owner
 // due calls fn with the rows before t that are not Settled. If they were stored by key, they are all
 // rows of the pane, which knows none of their matches.
 func (x *Index) due(t int64, fn func(p *Pane, rows []int32, stored bool) error) error {
+	x.unmarked = x.unmarked || x.Earliest() < t
 	begun := false
 	report := func(p *Pane, rows []int32, stored bool) error {
 		begun = begun || len(rows) > 0
@@ -141,11 +157,13 @@ func (x *Index) report(of *Pane, rows []int32, r Reach, fn func(p *Pane, rows []
 	return fn(of, rows)
 }
 
-// saveReported records up to which time the panes' unmatched rows have been reported.
+// saveReported records up to which time the panes' unmatched rows have been reported. It does so only
+// if that time has passed a row, since a change of state costs a commit.
 func (x *Index) saveReported() error {
-	if !x.outer || x.reported == columnar.MinTime || len(x.panes) == 0 {
+	if !x.unmarked || len(x.panes) == 0 {
 		return nil
 	}
+	x.unmarked = false
 	reported := min(x.reported, x.panes[len(x.panes)-1].reach+1) // input may grow after its end
 	saved, err := x.state.marks(reportedSpace)
 	for _, partition := range x.state.view.Partitions() {

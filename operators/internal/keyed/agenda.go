@@ -57,8 +57,14 @@ func (a *agenda) list(e entry, t int64) {
 // due reports whether next has anything to return.
 func (a *agenda) due(t int64) bool { return a.recent.due(t) || a.itemDue(t) }
 
-func (a *agenda) itemDue(t int64) bool {
-	return len(a.unread) > 0 && columnar.FromOrderedInt64(binary.BigEndian.Uint64(a.unread)) <= t
+func (a *agenda) itemDue(t int64) bool { return len(a.unread) > 0 && a.firstItem() <= t }
+
+// firstItem returns the time of unread, or Never. Between epochs no entry is listed earlier.
+func (a *agenda) firstItem() int64 {
+	if len(a.unread) == 0 {
+		return Never
+	}
+	return columnar.FromOrderedInt64(binary.BigEndian.Uint64(a.unread))
 }
 
 // next returns some of the entries up to t, upserted. They are valid until the next call.

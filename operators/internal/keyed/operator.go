@@ -113,6 +113,11 @@ func (o *operator) Watermark(t int64, out operators.Output) error {
 	return cmp.Or(o.results.flush(o.handler, out), err)
 }
 
+// NextDue implements operators.Forecaster.
+func (o *operator) NextDue() int64 {
+	return verb.DueAt(min(o.rows.Earliest(), o.agenda.firstItem()), o.config.Lateness)
+}
+
 // FlushEpoch implements operators.EpochFlusher.
 func (o *operator) FlushEpoch(operators.Output) error {
 	if err := cmp.Or(o.rows.Flush(), o.sweep()); err != nil {

@@ -47,3 +47,11 @@ func Cutoff(watermark, lateness int64) int64 {
 	}
 	return watermark - lateness
 }
+
+// DueAt is the inverse of Cutoff: it returns the watermark whose cutoff is t. MaxTime stays.
+func DueAt(t, lateness int64) int64 {
+	if t >= columnar.MaxTime-max(lateness, 0) {
+		return columnar.MaxTime
+	}
+	return t + lateness
+}

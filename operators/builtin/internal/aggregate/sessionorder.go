@@ -123,6 +123,14 @@ func (o *sessionOrder) eachSorted(t *statestore.Table, limit int64, decide decid
 	return len(o.sorted) == 0, err
 }
 
+// first returns the fragment of a pane that is due next, if the pane is sorted in memory.
+func (o *sessionOrder) first(pane int64) (slot statestore.Slot, known bool) {
+	if pane != o.pane || len(o.sorted) == 0 || o.evictions != o.rows.Evictions() {
+		return 0, false
+	}
+	return o.sorted[0], true
+}
+
 // eachByKey decides all fragments of a partition from a key on, and moves that key.
 func (o *sessionOrder) eachByKey(t *statestore.Table, partition int32, from *[]byte, decide decider) (err error) {
 	for {

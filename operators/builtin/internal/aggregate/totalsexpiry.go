@@ -25,6 +25,9 @@ func (t *totals) Watermark(w int64, out operators.Output) error {
 	return t.expiry.Watermark(w, out)
 }
 
+// NextDue implements operators.Forecaster.
+func (t *totals) NextDue() int64 { return t.expiry.NextDue() }
+
 // Keys implements table.Expiring.
 func (t *totals) Keys() *statestore.Table { return t.state.rows.At(0) }
 

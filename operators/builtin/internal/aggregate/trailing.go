@@ -190,6 +190,15 @@ func (t *trailing) emit(b *columnar.Batch, out operators.Output) error {
 	return verb.EmitWhole(result, func(column int) bool { return column < inputs && t.pruner.Lacking(column, t.cols[column]) }, out, errs...)
 }
 
+// NextDue implements operators.Forecaster.
+func (t *trailing) NextDue() int64 {
+	first := t.rows.Earliest()
+	if t.ahead != nil {
+		first = min(first, t.ahead.rows.Earliest())
+	}
+	return verb.DueAt(first, t.window.Lateness+t.window.Next)
+}
+
 // FlushEpoch implements operators.EpochFlusher.
 func (t *trailing) FlushEpoch(operators.Output) error {
 	t.idle.Flush()

@@ -142,5 +142,8 @@ func (d *dedup) Watermark(t int64, out operators.Output) error {
 	return nil
 }
 
+// NextDue implements operators.Forecaster.
+func (d *dedup) NextDue() int64 { return verb.DueAt(d.rows.Earliest(), d.lateness) }
+
 // FlushEpoch implements operators.EpochFlusher.
 func (d *dedup) FlushEpoch(operators.Output) error { return d.rows.Flush() }

@@ -203,3 +203,14 @@ func (j *join) Watermark(t int64, out operators.Output) error {
 	}
 	return nil
 }
+
+// NextDue implements operators.Forecaster. Only the rows of an outer side wait for the watermark.
+func (j *join) NextDue() int64 {
+	due := columnar.MaxTime
+	for i := range j.sides {
+		if s := &j.sides[i]; s.outer {
+			due = min(due, verb.DueAt(s.rows.Earliest(), j.lateness+s.reach.Ahead))
+		}
+	}
+	return due
+}

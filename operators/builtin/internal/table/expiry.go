@@ -215,6 +215,18 @@ func (e *Expiry) Watermark(t int64, out operators.Output) error {
 	return e.ahead.release(e.horizon, func(b *columnar.Batch, at []int64) error { return e.admit(b, at, out) })
 }
 
+// NextDue returns a watermark below which no key expires and no waiting row is applied. e may be nil.
+func (e *Expiry) NextDue() int64 {
+	if e == nil || e.after == 0 {
+		return columnar.MaxTime
+	}
+	due := verb.DueAt(e.times.earliest, e.after)
+	if e.ordered {
+		due = min(due, e.doubtful.rows.Earliest(), verb.DueAt(e.ahead.rows.Earliest(), -e.after))
+	}
+	return due
+}
+
 // release calls fn with all waiting rows before t, in order.
 func (e *Expiry) release(t int64, fn func(b *columnar.Batch, at []int64) error) error {
 	if !e.ordered {

@@ -283,6 +283,9 @@ func (l *Latest) Watermark(t int64, out operators.Output) error {
 	return l.deletes.expire(l.state, t)
 }
 
+// NextDue implements operators.Forecaster.
+func (l *Latest) NextDue() int64 { return l.expiry.NextDue() }
+
 // ScanTable implements operators.TableScanner.
 func (l *Latest) ScanTable(out operators.Output) error { return l.scan(AllKeys, out) }
 
