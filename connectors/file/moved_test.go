@@ -139,3 +139,32 @@ func TestAnAvroFileThatGrowsAndIsRenamed(t *testing.T) {
 		t.Errorf("a replay reads %q of %+v, after %s", got, r.Extent(), r.Logged())
 	}
 }
+
+// A file that was absent for one run was read twice, without a word.
+func TestAContainerThatComesBackIsNotReadAgain(t *testing.T) {
+	for _, format := range []string{"parquet", "avro"} {
+		dir := t.TempDir()
+		content := func(n int) []byte { return sourcetest.Container(t, format, connectortest.Rows(n)) }
+		putSettled(t, dir, "t/a", content(1))
+		putSettled(t, dir, "t/b", content(2))
+		r := containerRun(t, dir, containerKeys("t", format))
+		r.Expect("1", "2")
+		move(t, dir, "t/a", "away")
+		r.Expect()
+		if e := r.Extent(); e.Deleted != 1 || e.Missing != "t/a" {
+			t.Errorf("a replay would read %+v", e)
+		}
+		move(t, dir, "away", "t/a")
+		if got := r.Replay(); !slices.Equal(got, []string{"1: 1", "2: 2"}) {
+			t.Errorf("a replay reads %q", got)
+		}
+		r.Await("are back")
+		r.Expect()
+
+		move(t, dir, "t/a", "away")
+		r.Expect()
+		putSettled(t, dir, "t/a", content(3)) // a new file takes the name
+		r.Expect("3")
+		r.Expect()
+	}
+}

@@ -106,7 +106,7 @@ func TestEachObjectIsReadOnceWhateverItsName(t *testing.T) {
 	}
 	r.Expect("4")
 	r.Await("replaced after it was read")
-	if got := r.Marked(); len(got) != 4 || slices.Contains(got, "s3://lake/t/e.parquet") {
+	if got := r.Marked(); len(got) != 5 || slices.Contains(got, "s3://lake/t/e.parquet") { // its mark is set aside
 		t.Errorf("the marks are %q", got)
 	}
 }
@@ -450,4 +450,22 @@ func TestCheckAndDescribe(t *testing.T) {
 	}
 	_, err = describe(t.Context(), connectors.Env{}, "s3://lake/text", "")
 	expectStop(t, err, "s3://lake/text/a.csv: it holds no schema", "download it")
+}
+
+func TestAnObjectThatComesBackIsNotReadAgain(t *testing.T) {
+	m := newMock(t)
+	m.put("t/a", []byte(`{"n":1}`))
+	m.put("t/b", []byte(`{"n":2}`))
+	r := newRun(t, m.verb("t", "")+ofNumbers+", format: json")
+	r.Expect("1", "2")
+	m.put("t/a", nil)
+	r.Expect()
+	m.put("t/a", []byte(`{"n":1}`))
+	r.Await("are back")
+	r.Expect()
+	m.put("t/a", nil)
+	r.Expect()
+	m.put("t/a", []byte(`{"n":3}`))
+	m.put("t/c", []byte(`{"n":1}`)) // the same rows under another name
+	r.Expect("3", "1")
 }

@@ -73,7 +73,7 @@ func (f *finder) passageAt(offset int64) (p passage, ok bool) {
 		return p, true
 	}
 	for name, mark := range m.marks {
-		if offset <= mark.first+mark.rows && search(name, mark.identity) {
+		if offset <= mark.first+mark.rows && !isAbsent(name) && search(name, mark.identity) {
 			return p, true
 		}
 	}

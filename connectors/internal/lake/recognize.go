@@ -20,7 +20,7 @@ type memory struct {
 
 // known is an object in a split's memory.
 type known struct {
-	split, name string
+	split, name string // name is the key of its mark; see nameOf
 	identity
 	taken bool // a listed object has been found to be this one
 }
@@ -56,7 +56,7 @@ type finding struct {
 //  3. The version: a file's modification time, or an object's ETag.
 //  4. The inode, if the file has grown.
 //
-// A known object is found once at most, so a copy beside its original is new.
+// A known object is found once at most, so a copy beside its original is new. An absent one is found only by its name.
 func (s *source) recognize(ctx context.Context, objects []Object, split string, own *memory, canWait bool) ([]finding, error) {
 	findings, left := s.findUntouched(objects, split, own)
 	if len(left) == 0 || !slices.ContainsFunc(findings, func(f finding) bool { return f.verdict == unknown }) {
@@ -76,7 +76,7 @@ func (s *source) recognize(ctx context.Context, objects []Object, split string, 
 	}
 	for i, f := range findings {
 		for _, k := range index[s.cluesOf(f.Object)[0]] {
-			if f.verdict == unknown && !k.taken {
+			if f.verdict == unknown && !k.taken && !isAbsent(k.name) {
 				findings[i].verdict, findings[i].was = replaced, *k
 			}
 		}
@@ -130,6 +130,11 @@ func indexKnown(all []*known) map[clue][]*known {
 	slices.SortStableFunc(all, func(a, b *known) int { return strings.Compare(a.name, b.name) }) // all splits must decide alike
 	index := map[clue][]*known{}
 	for _, k := range all {
+		if isAbsent(k.name) {
+			byName := clue{0, nameOf(k.name)}
+			index[byName] = append(index[byName], k)
+			continue
+		}
 		clues := []clue{{0, k.name}, {2, k.version}}
 		for rest, more := k.name, true; more; _, rest, more = strings.Cut(rest, "/") { // the source may have named any folder
 			clues = append(clues, clue{1, rest})
@@ -169,7 +174,7 @@ func (s *source) inOtherPartition(o Object, k *known) bool {
 	if o.Inode != 0 && o.Inode == k.inode && o.Version == k.version {
 		return false
 	}
-	before := folderValues(k.name)
+	before := folderValues(nameOf(k.name))
 	return slices.ContainsFunc(folderValues(o.Key), func(v folderValue) bool {
 		return slices.ContainsFunc(before, func(b folderValue) bool { return b.name == v.name && b.raw != v.raw })
 	})
@@ -197,7 +202,7 @@ func (s *source) judge(ctx context.Context, o Object, k *known) (verdict, identi
 // versions decide.
 func (s *source) judgeWithoutSum(ctx context.Context, o Object, k *known) (verdict, identity, error) {
 	equal := o.Version == k.version
-	key, inStore := strings.CutPrefix(k.name, s.store.Name(""))
+	key, inStore := strings.CutPrefix(nameOf(k.name), s.store.Name(""))
 	if key == o.Key && !equal {
 		return unknown, identity{}, nil
 	}

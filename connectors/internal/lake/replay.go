@@ -83,7 +83,7 @@ func (s *source) history(ctx context.Context, split connectors.Split, until []by
 	return passages, e, nil
 }
 
-// missing names objects that were read and not found. A run forgets those that it finds gone.
+// missing names objects that were read and not found. A run remembers only maxAbsent of those that it finds gone.
 func (s *source) missing(marks map[string]mark, end position, found map[string]bool) string {
 	gone := maps.Clone(marks)
 	if end.name != "" {
@@ -94,9 +94,9 @@ func (s *source) missing(marks map[string]mark, end position, found map[string]b
 	case 0:
 		return "what earlier runs read from " + s.name() + " and then found removed"
 	case 1:
-		return names[0]
+		return nameOf(names[0])
 	default:
-		return fmt.Sprintf("%s and %d more", names[0], len(names)-1)
+		return fmt.Sprintf("%s and %d more", nameOf(names[0]), len(names)-1)
 	}
 }
 

@@ -18,8 +18,8 @@ import (
 //  1. An object is finished once it has a mark, whatever its key or age. So one that appears late is read.
 //  2. A mark is committed with the position after its object's last row.
 //  3. A mark follows its object to another name, and stays with its split; see recognize.
-//  4. A mark is dropped when a listing lacks its object, unless that listing is empty: a volume that is not
-//     mounted must not make the split read everything again.
+//  4. A mark is set aside when a listing lacks its object (see absent.go), unless that listing is empty: a volume
+//     that is not mounted must not make the split read everything again.
 type streamReader struct {
 	objectReader
 	split    connectors.Split
@@ -201,10 +201,10 @@ func (r *streamReader) isDue(f finding) bool {
 	return !(r.follow && r.unsettled(f.Object))
 }
 
-// moveMarks updates the marks of the objects that were found, and drops those of the others. Marks outside the
+// moveMarks updates the marks of the objects that were found, and sets aside those of the others. Marks outside the
 // pattern stay, since an edit may widen it again.
 func (r *streamReader) moveMarks(findings []finding) {
-	var drop []string
+	var drop, back []string
 	var copies []finding // nothing but their content shows that they were read
 	set, found := map[string]mark{}, map[string]bool{}
 	for _, f := range findings {
@@ -213,7 +213,9 @@ func (r *streamReader) moveMarks(findings []finding) {
 		if f.verdict != same && f.verdict != grown || name == f.was.name && f.now == f.was.identity {
 			continue
 		}
-		if f.verdict == same && (f.Version != f.was.version || name != f.was.name && (f.Inode == 0 || f.Inode != f.was.inode)) {
+		if isAbsent(f.was.name) {
+			back = append(back, name)
+		} else if f.verdict == same && (f.Version != f.was.version || name != f.was.name && (f.Inode == 0 || f.Inode != f.was.inode)) {
 			copies = append(copies, f)
 		}
 		m, marked := r.memory.marks[f.was.name]
@@ -227,12 +229,17 @@ func (r *streamReader) moveMarks(findings []finding) {
 			drop = append(drop, f.was.name)
 		}
 	}
-	for name := range r.memory.marks {
-		if !found[name] && r.matches(name) {
-			drop = append(drop, name)
+	for name, m := range r.memory.marks {
+		if !found[name] && !isAbsent(name) && r.matches(name) {
+			drop, set[absentPrefix+name] = append(drop, name), m
 		}
 	}
-	if r.remember(drop, set); len(copies) > 0 {
+	r.remember(drop, set)
+	r.remember(r.memory.excessAbsent(), nil)
+	if len(back) > 0 {
+		r.logger.Warn("files that were gone are back, and their rows are not read again; to read one again, give it a new name", "files", len(back), "file", back[0])
+	}
+	if len(copies) > 0 {
 		r.logger.Warn("files with another name or time match those that were read, and are not read again",
 			"files", len(copies), "file", r.store.Name(copies[0].Key), "read_as", copies[0].was.name)
 	}
