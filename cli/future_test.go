@@ -125,3 +125,20 @@ func TestLintGivesEachKindOfWarningOnce(t *testing.T) {
 		t.Errorf("programs get each warning by itself:\n%s", o.stdout)
 	}
 }
+
+// A misdated last row passed max_ahead and made the next rows late, and the only advice was to raise out_of_order.
+func TestAMisdatedLastRowIsJudgedAgainByARewind(t *testing.T) {
+	rows := viewsWith(20)
+	inFolder(t, map[string]string{
+		"in.jsonl": strings.Join(strings.SplitAfter(rows, "\n")[:21], ""),
+		"p.yaml":   viewsPipeline("file: in.jsonl", ", max_ahead: 1h", failedSink),
+	})
+	run := []string{"run", "p.yaml", "--data", "data", "--sync", "os", "--listen", "none", "--admin-listen", "none", "-q"}
+	millrace(t, "", run...).want(t, exitOK)
+	if err := os.WriteFile("in.jsonl", []byte(rows), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	millrace(t, "", run...).want(t, exitOK, "lost 2979 rows", "no row followed it yet", "`millrace pipeline rewind p.yaml --to earliest`")
+	millrace(t, "", "pipeline", "rewind", "p.yaml", "--to", "earliest", "--data", "data", "--yes").want(t, exitOK)
+	millrace(t, "", run...).want(t, exitOK, `"n":1999`, `"n":1000`, "more than max_ahead allows")
+}

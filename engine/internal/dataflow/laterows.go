@@ -158,10 +158,10 @@ func (l *lateRows) explain() string {
 	}
 	gap := time.Duration(min(m.time-m.newest, int64(time.Duration(1<<62)/time.Microsecond))) * time.Microsecond
 	limit := min(time.Hour, max((gap/2).Truncate(time.Second), time.Millisecond))
+	remedy := fmt.Sprintf("set `max_ahead: %s` in event_time and add a sink with `from: errors` for such rows; if the pipeline keeps its state, then", spec.DurationText(limit))
 	if set := l.head.EventTime.MaxAhead; set > 0 && set <= limit {
-		return cause + ". If the rows are not sorted, raise out_of_order"
+		remedy = "it may have passed max_ahead because no row followed it yet; to judge it again and count the late rows,"
 	}
-	return fmt.Sprintf("%s. If the rows are not sorted, raise out_of_order. If that row is misdated, set `max_ahead: %s` in event_time "+
-		"and add a sink with `from: errors` for such rows; if the pipeline keeps its state, then run `millrace pipeline rewind %s --to earliest`",
-		cause, spec.DurationText(limit), shell.Quote(cmp.Or(l.file, "FILE")))
+	return fmt.Sprintf("%s. If the rows are not sorted, raise out_of_order. If that row is misdated, %s run `millrace pipeline rewind %s --to earliest`",
+		cause, remedy, shell.Quote(cmp.Or(l.file, "FILE")))
 }
