@@ -62,8 +62,13 @@ func TestNewFileLeavesFinalResults(t *testing.T) {
 	j.write("b.log", saleAt("09:30", 5), saleAt("10:05", 30))
 	o := j.runLate(hourlySums, "1", "100")
 	o.want(t, exitOK, "b.log")
+	status := []string{"pipeline", "status", "tills", "--data", j.path("data")}
+	millrace(t, "", status...).want(t, exitOK, "lost 1 row")
 	j.rewindAsAdvised(o)
 	j.runLate(hourlySums, "0", "100 1005")
+	if o := millrace(t, "", status...); o.status != exitOK || strings.Contains(o.stdout, "lost") {
+		t.Errorf("after the rewind the status is:\n%s", o.stdout)
+	}
 }
 
 // Late rows made the user raise lateness, and the next row for a final hour was written as all of that hour.

@@ -168,3 +168,85 @@ func TestRewindNamesTheVariablesOfAnotherVersion(t *testing.T) {
 	t.Setenv("FACTOR", "2")
 	millrace(t, "", rewind...).want(t, exitOK)
 }
+
+// A rewind to earliest replays no row, so it passed during an outage, and the next run deleted every total.
+func TestARewindToEarliestTriesTheService(t *testing.T) {
+	for name, test := range map[string]struct {
+		errorSink, policy string
+		answers           map[string]int
+	}{
+		"drop":      {"", "drop", bDown},
+		"route":     {deadLetters, "route", allDown},
+		"fail":      {"", "fail", allDown},
+		"rejection": {"", "drop", allDenied},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newLookupTotals(t, test.errorSink, nil)
+			edited := p.edited("on_error: drop", "on_error: "+test.policy)
+			edited.run().want(t, exitOK)
+			p.answer(test.answers)
+			edited.command("rewind", "--to", "earliest").want(t, 1, "service of operator asked fails rows", "the old state stays", "--accept-gap")
+			edited.edited("sum(v)", "sum(v * 2)").run("--rebuild-state", "all", "--drop-state", "o").want(t, 1, "asked")
+			p.wantTotal(1111)
+			p.command("rewind", "--to", "earliest").want(t, exitOK, "tries it first")
+			p.wantTotal(2111)
+			p.answer(test.answers)
+			p.command("rewind", "--to", "earliest", "--accept-gap").want(t, exitOK)
+		})
+	}
+}
+
+func TestALookupThatWaitsAllowsARewindInAnOutage(t *testing.T) {
+	p := newLookupTotals(t, "", nil)
+	p.answer(allDown)
+	p.edited("on_outage: error", "on_outage: wait").command("rewind", "--to", "earliest").want(t, exitOK, "could not try")
+	p.wantTotal(1111)
+}
+
+// The workers keep their totals in memory, and must not write an ended loss again.
+func TestARewindUnderAWorkerWaitsForTheServiceAndEndsTheLoss(t *testing.T) {
+	t.Parallel()
+	var down atomic.Bool
+	var calls atomic.Int64
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if calls.Add(1); down.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+		fmt.Fprint(w, `{"plan":"gold"}`)
+	}))
+	t.Cleanup(service.Close)
+	addr, _ := server(t, t.TempDir())
+	millrace(t, "", "topic", "create", "in", "--partitions", "1", "-b", addr).want(t, exitOK)
+	rows := "junk\n"
+	for i := range 200 {
+		rows += fmt.Sprintf("{\"k\":%d}\n", i)
+	}
+	millrace(t, rows, "produce", "in", "-b", addr).want(t, exitOK)
+	path := file(t, "p.yaml", `pipeline: p
+on_error: drop
+sources: {s: {topic: in, schema: {k: int64}}}
+operators:
+  asked: {from: s, lookup: {url: "`+service.URL+`/{k}", schema: {plan: string}, on_outage: error, retry_for: 0s}}
+  t: {from: asked, aggregate: {compute: {n: count()}}}
+sinks: {o: {from: t, topic: out}}
+`)
+	status := []string{"pipeline", "status", "p", "-b", addr}
+	rewind := []string{"pipeline", "rewind", path, "--to", "earliest", "--yes", "-b", addr}
+	down.Store(true)
+	w := start(t, "run", path, "-b", addr, "--data", t.TempDir(), "--admin-listen", "none")
+	untilOutput(t, "asked lost 200 rows", status...)
+	before := calls.Load()
+	millrace(t, "", rewind...).want(t, 1, "503", "the old state stays")
+	if tried := calls.Load() - before; tried > 50 {
+		t.Errorf("the rewind calls the service %d times", tried)
+	}
+	millrace(t, "", status...).want(t, exitOK, "asked lost 200 rows")
+	down.Store(false)
+	millrace(t, "", rewind...).want(t, exitOK)
+	untilOutput(t, "source s lost", status...)
+	w.stop(t)
+	o := millrace(t, "", status...)
+	if o.want(t, exitOK, "source s lost 1 row:"); strings.Contains(o.stdout, "asked lost") {
+		t.Errorf("the status is:\n%s", o.stdout)
+	}
+}

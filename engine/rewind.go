@@ -59,15 +59,16 @@ func Rewind(ctx context.Context, o Options, to time.Time, why PauseInfo) error {
 		if err != nil {
 			return err
 		}
-		if err = upgrade.Rewind(ctx, s, to, o.State.AcceptGap); errors.Is(err, upgrade.ErrUncut) {
+		recount, err := upgrade.Rewind(ctx, s, to, o.State.AcceptGap)
+		if errors.Is(err, upgrade.ErrUncut) {
 			if err = o.drain(ctx, s); err == nil {
-				err = upgrade.Rewind(ctx, s, to, o.State.AcceptGap)
+				recount, err = upgrade.Rewind(ctx, s, to, o.State.AcceptGap)
 			}
 		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 		defer cancel()
 		if err = errors.Join(err, s.Resign(ctx)); err == nil {
-			o.reportLosses(ctx, s)
+			o.reportLosses(ctx, s, recount)
 		} else if stands, unknown := h.stands(ctx); !stands && unknown == nil && superseded(err) {
 			return fmt.Errorf("another rewind or a resume has taken pipeline %s over, so this rewind has ended unfinished; "+
 				"see `millrace pipeline status %[1]s`, and repeat it if you still need it", o.Graph.Name)
@@ -84,10 +85,11 @@ func superseded(err error) bool {
 	return errors.Is(err, client.ErrFenced) || errors.Is(err, upgrade.ErrUnfinishedRewind)
 }
 
-// reportLosses adds the rows that a command has lost to the pipeline's status.
-func (o *Options) reportLosses(ctx context.Context, s *shard.Shard) {
+// reportLosses adds the rows that a command has lost to the pipeline's status, and removes the losses that it has ended.
+func (o *Options) reportLosses(ctx context.Context, s *shard.Shard, recount monitor.Recount) {
 	statuslog.Start(ctx, statuslog.ReporterOptions{
 		Client: s.Client, Pipeline: o.Graph.Name, Logger: s.Logger, Progress: s.Progress, Self: statuslog.Report{Worker: rewindWorker}, Mute: true,
+		Recount: recount,
 	}).Finish(false)
 }
 

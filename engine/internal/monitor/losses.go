@@ -18,6 +18,8 @@ const (
 	LossDiscarded = "discarded"
 	// LossInTransit is the rows that were between the shards when a layout was ended by force.
 	LossInTransit = "in_transit"
+	// LossReplay is the rows that fail in a replay, and have no dead letter.
+	LossReplay = "replay"
 	// LossLateKept is only a warning: most rows are late, though a sink reads them.
 	LossLateKept = "late_kept"
 )
@@ -236,6 +238,10 @@ func (p *Progress) judgeShares() {
 	s, b := &p.lost, &p.losses
 	for key, rows := range s.recent {
 		e, serious := b.entries[key], time.Time{}
+		if e == nil { // a rewind has ended it
+			delete(s.recent, key)
+			continue
+		}
 		if float64(rows[0]+rows[1]) > toleratedShare*float64(s.in[key.node]-s.inBefore[key.node][0]) {
 			serious = e.Last
 		}

@@ -6,6 +6,9 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
+// inReplay ends the kind of a loss that a replay has had.
+const inReplay = "_in_replay"
+
 // NewReplay returns the progress of a replay of g, which computes state for this shard. Call its EndReplay
 // when it has read all.
 func (p *Progress) NewReplay(g *dsl.Graph) *Progress {
@@ -26,7 +29,7 @@ func (p *Progress) EndReplay() {
 		if key.kind == LossFailed || key.kind == LossLateKept {
 			continue
 		}
-		key.kind += "_in_replay"
+		key.kind += inReplay
 		booked := to.book(Lost{Node: key.node, Kind: key.kind, Rows: e.Rows, Text: "when input was read again, " + e.Text}, time.Now())
 		booked.Serious = e.Serious
 		to.nameOnce(lossName{lossKey: key}, booked.Loss)

@@ -39,9 +39,8 @@ func (s *Shard) noteMisses(replay *Shard, computed []*dsl.Node) error {
 // Replay reads the splits to their ends, without a closing. It retries after failures that need no
 // take-over. prepare is called before each generation runs.
 func (s *Shard) Replay(ctx context.Context, splits Splits, prepare func(*dataflow.Generation)) error {
-	s.Stop = ctx.Done()
 	for {
-		err := s.replayOnce(ctx, splits, prepare)
+		err := s.ReplayOnce(ctx, splits, prepare)
 		s.failedRows.EndEpoch(false)
 		if err == nil {
 			s.Progress.EndReplay()
@@ -55,7 +54,9 @@ func (s *Shard) Replay(ctx context.Context, splits Splits, prepare func(*dataflo
 	}
 }
 
-func (s *Shard) replayOnce(ctx context.Context, splits Splits, prepare func(*dataflow.Generation)) (err error) {
+// ReplayOnce is one attempt of Replay. It reports no losses.
+func (s *Shard) ReplayOnce(ctx context.Context, splits Splits, prepare func(*dataflow.Generation)) (err error) {
+	s.Stop = ctx.Done()
 	if _, err := s.Discover(ctx); err != nil {
 		return err
 	}

@@ -104,8 +104,9 @@ type Board struct {
 
 	reports map[string]Report         // by key
 	losses  map[string][]monitor.Loss // by key
-	replay  int64                     // see Topic.ReplayAsked
-	next    int64                     // the offset after the last record that was read
+	recount recount
+	replay  int64 // see Topic.ReplayAsked
+	next    int64 // the offset after the last record that was read
 }
 
 func newBoard() Board {
@@ -123,6 +124,8 @@ func (b *Board) apply(at Place, value []byte) {
 		b.Hold.Place = at
 	case at.Key == replayKey:
 		b.replay = at.Offset + 1
+	case at.Key == recountKey:
+		b.recount = recount{decode[monitor.Recount](value), at.Offset + 1}
 	case at.Key == FailureKey:
 		b.Failure = decode[Failure](value)
 		b.Failure.Place = at

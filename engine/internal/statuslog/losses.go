@@ -12,6 +12,8 @@ import (
 // totals under a key of its name, and each run continues them.
 const (
 	lossesKey = "losses/" // followed by the worker's name
+	// recountKey tells the workers that run on which of their losses a rewind has ended.
+	recountKey = "recount"
 	// lossesKept is how long a loss is shown after it last happened.
 	lossesKept = 7 * 24 * time.Hour
 )
@@ -47,11 +49,42 @@ func (b Board) expiredLosses(now time.Time) (entries []Entry) {
 	return entries
 }
 
+// recount is the last record of recountKey.
+type recount struct {
+	monitor.Recount
+	next int64 // the offset after it; 0 if there is none
+}
+
+// endLosses takes the losses that a rewind has ended off the board, and returns the records for that.
+func (b *Board) endLosses(r monitor.Recount) []Entry {
+	if len(r) == 0 {
+		return nil
+	}
+	entries := []Entry{{recountKey, r}}
+	for key, losses := range b.losses {
+		if slices.ContainsFunc(losses, r.Ends) {
+			b.losses[key] = slices.DeleteFunc(slices.Clone(losses), r.Ends)
+			entries = append(entries, Entry{key, b.losses[key]})
+		}
+	}
+	return entries
+}
+
 // lossTotals continues the totals of a worker's earlier runs.
 type lossTotals struct {
 	earlier []monitor.Loss
 	loaded  bool
 	written lossState
+
+	recounted int64 // the recount that the totals reflect
+}
+
+// followRewind forgets the losses that a rewind has ended since the last call. The run must not have read on yet.
+func (t *lossTotals) followRewind(b Board, p *monitor.Progress) {
+	if t.loaded && t.recounted != b.recount.next {
+		t.earlier, t.recounted = slices.DeleteFunc(t.earlier, b.recount.Ends), b.recount.next
+		p.EndLosses(b.recount.Recount)
+	}
 }
 
 // lossState changes whenever the totals do.
@@ -64,7 +97,7 @@ type lossState struct {
 func (t *lossTotals) update(b Board, worker string, p *monitor.Progress, s monitor.Stats) ([]Entry, lossState) {
 	key := lossesKey + worker
 	if !t.loaded {
-		t.earlier, t.loaded = current(b.losses[key], time.Now()), true
+		t.earlier, t.recounted, t.loaded = current(b.losses[key], time.Now()), b.recount.next, true
 	}
 	own, revision := p.Losses()
 	provisional := slices.ContainsFunc(t.earlier, func(l monitor.Loss) bool { return l.Provisional > 0 })

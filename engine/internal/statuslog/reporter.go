@@ -42,6 +42,8 @@ type ReporterOptions struct {
 	Progress  *monitor.Progress
 	Self      Report // the fields that describe the process
 	Mute      bool   // it writes only its losses, at the end, and knows of no pause
+	// Recount is what a rewind, which is Mute, makes the workers count again.
+	Recount monitor.Recount
 }
 
 // Reporter is one run's link to the status topic. It follows the orders there, and reports the run once that
@@ -125,6 +127,13 @@ func (r *Reporter) stamp(ctx context.Context, stamp *int64) error {
 		return err
 	}
 	board := r.Board()
+	select {
+	case r.turn <- struct{}{}:
+		r.losses.followRewind(board, r.Progress)
+		<-r.turn
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.led == 0 {
@@ -369,9 +378,11 @@ func (r *Reporter) Finish(replaced bool) {
 	defer cancel()
 	switch stats := r.Progress.Snapshot(); {
 	case r.Mute:
-		if len(stats.Losses) > 0 && r.CatchUp(ctx, r.Client) == nil {
-			losses, _ := r.losses.update(r.Board(), r.Self.Worker, r.Progress, stats)
-			r.send(ctx, losses)
+		if len(stats.Losses)+len(r.Recount) > 0 && r.CatchUp(ctx, r.Client) == nil {
+			board := r.Board()
+			ended := board.endLosses(r.Recount)
+			losses, _ := r.losses.update(board, r.Self.Worker, r.Progress, stats)
+			r.send(ctx, append(ended, losses...))
 		}
 	case replaced:
 		r.send(ctx, []Entry{{Key: r.key}})

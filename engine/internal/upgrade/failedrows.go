@@ -9,14 +9,12 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/letters"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/reentry"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/log/client"
 )
-
-// lossInReplay is the kind of loss of the rows that fail in a replay.
-const lossInReplay = "replay"
 
 // failedRows is the rows that have failed at one node in a replay, and are therefore missing from its state.
 //
@@ -141,7 +139,7 @@ func reportFailedRows(s *shard.Shard, found []*failedRows) {
 			before = ","
 		}
 		if lost := f.Rows - f.lettered; lost > 0 {
-			s.Progress.Lose(f.node, lossInReplay, lost, fmt.Sprintf("rows have failed while the state was rebuilt%s and no error row was written for that; "+
+			s.Progress.Lose(f.node, monitor.LossReplay, lost, fmt.Sprintf("rows have failed while the state was rebuilt%s and no error row was written for that; "+
 				"once the cause is fixed, `millrace pipeline rewind %s --to -1s` rebuilds it with them; the first was %s", before, s.Plan.Graph.Name, f.First))
 		}
 	}

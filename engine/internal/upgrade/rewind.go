@@ -10,6 +10,8 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
@@ -44,24 +46,28 @@ func PlanRewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap boo
 	return r.describe(), nil
 }
 
-// Rewind fences a pipeline's workers, and returns it to a time, or to its beginning if that is zero.
-func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) error {
+// Rewind fences a pipeline's workers, and returns it to a time, or to its beginning if that is zero. It reports
+// which nodes will get all their rows again.
+func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (monitor.Recount, error) {
 	if err := s.FenceAsGuest(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	p, err := newPlanner(ctx, s, s.Log, rewindPolicy(acceptGap))
 	if err == nil {
 		_, err = s.Last.Load(p.Recorded)
 	}
 	if errors.As(err, new(*committed.Breach)) || err == nil && s.Spread() {
-		return ErrUncut
+		return nil, ErrUncut
 	} else if err != nil {
-		return err
+		return nil, err
 	}
 	unfinished := p.Recorded.Epoch.Rewinding != nil
 	r, err := p.planRewind(ctx, s, to)
 	if err == nil {
 		err = r.takeOver(ctx)
+	}
+	if err == nil {
+		err = r.tryServices(ctx)
 	}
 	if err == nil {
 		err = r.replay(ctx, func(rewound shard.Rewound) error {
@@ -71,10 +77,28 @@ func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) e
 		})
 	}
 	if err != nil && unfinished {
-		return fmt.Errorf("%w: %w", ErrUnfinishedRewind, err)
+		return nil, fmt.Errorf("%w: %w", ErrUnfinishedRewind, err)
 	}
-	s.AwaitVisible(ctx)
-	return err
+	if s.AwaitVisible(ctx); err != nil {
+		return nil, err
+	}
+	return r.recount(), nil
+}
+
+// recount returns the nodes that will get all their rows again. The source of a table is not read again whole, but
+// its rows are all there for the nodes behind it.
+func (r *rewind) recount() monitor.Recount {
+	if r.to != columnar.MinTime {
+		return nil
+	}
+	nodes := monitor.Recount{}
+	for _, n := range r.plan.Graph.Nodes {
+		lacks := slices.ContainsFunc(plan.UpstreamOf(r.plan.Graph, []*dsl.Node{n}), func(from *dsl.Node) bool { return r.lacking[from] })
+		if !lacks && (n.Kind != dsl.Source || !r.isTable(n)) {
+			nodes[n.Kind] = append(nodes[n.Kind], n.Name)
+		}
+	}
+	return nodes
 }
 
 // rewindPolicy ignores a seek: the state is that of the last epoch's offsets.

@@ -49,7 +49,8 @@ type rewind struct {
 	graph     *replayGraph
 	removed   []string // the stable names of operators that the file no longer has
 	cuts      map[committed.SplitKey]*cut
-	refreshes []func() // each marks a sink in the next epoch
+	lacking   map[*dsl.Node]bool // the sources that no longer have all that they have read
+	refreshes []func()           // each marks a sink in the next epoch
 
 	effects  []RewindEffect
 	accepted []string // the gaps
@@ -84,7 +85,7 @@ func (p *planner) planRewind(ctx context.Context, s *shard.Shard, to time.Time) 
 }
 
 func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard.Splits, to int64) (*rewind, error) {
-	r := &rewind{planner: p, shard: s, to: to, cuts: map[committed.SplitKey]*cut{}}
+	r := &rewind{planner: p, shard: s, to: to, cuts: map[committed.SplitKey]*cut{}, lacking: map[*dsl.Node]bool{}}
 	for _, f := range p.plan.Stages {
 		if !plan.EmitsChanges(f.Head) { // it keeps nothing beyond an epoch
 			r.operators = append(r.operators, f.Head)
@@ -155,10 +156,14 @@ func (r *rewind) planOperators() {
 			continue
 		}
 		effect := "its service is asked again for the rows that are read again, and may answer otherwise now"
-		if slices.ContainsFunc(r.graph.nodes, func(c *dsl.Node) bool { return c.Kind == n.Kind && c.Name == n.Name }) {
-			effect += "; this command asks it for the rows of the state, and changes nothing if it is down"
+		switch {
+		case r.policy.AcceptGap:
+		case r.canTry(n):
+			effect += "; this command tries it first, and changes nothing if it fails those rows"
+		default:
+			effect += "; this command cannot try those rows, so check that it is up"
 		}
-		r.note(dsl.Operator, n.Name, effect)
+		r.note(dsl.Operator, n.Name, effect+"; rows that it fails afterwards go by on_error, also if they once passed")
 	}
 	had, has := r.Recorded.Epoch.Names.Owners(dsl.Operator), r.last.Names.Owners(dsl.Operator)
 	for _, as := range slices.Sorted(maps.Keys(had)) {

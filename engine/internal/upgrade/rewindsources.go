@@ -76,7 +76,7 @@ func (r *rewind) planSources(ctx context.Context, splits shard.Splits) error {
 
 // gap refuses a rewind for which a source's input is not as it was, unless the user accepts that.
 func (r *rewind) gap(s *sourcePlan, problem, remedy string) {
-	if r.policy.AcceptGap {
+	if r.lacking[s.node] = true; r.policy.AcceptGap {
 		s.effect.Effect += "; " + problem
 		r.accepted = append(r.accepted, fmt.Sprintf("source %s: %s", s.node.Name, problem))
 		return
@@ -99,6 +99,7 @@ func (r *rewind) cutOther(ctx context.Context, s *sourcePlan) error {
 	} else if err != nil {
 		return err
 	}
+	r.lacking[n] = read.Deleted > 0
 	switch {
 	case r.isTable(n):
 		r.keepTable(s, read)

@@ -150,6 +150,9 @@ func (r *rewind) planTopicReplay(ctx context.Context, s *sourcePlan, splits shar
 		if p.first < p.logStart && since[p.tp] <= p.logStart && p.first < p.end && !(need.stateless && r.to == columnar.MinTime) {
 			deleted = append(deleted, fmt.Sprintf("%s before offset %d", p.tp, p.logStart))
 		}
+		if p.first < min(p.logStart, p.end) {
+			r.lacking[s.node] = true
+		}
 		p.from = committed.PositionOf(from)
 		s.effect.Replayed += p.at - from
 		if lost, err := r.lostToCompaction(ctx, p, need, from); err != nil {

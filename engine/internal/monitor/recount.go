@@ -1,0 +1,30 @@
+package monitor
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+// Recount names the nodes that get all their rows again after a rewind. What those have lost so far is either made
+// good, or lost and counted again.
+type Recount map[dsl.Kind][]string
+
+// Ends reports whether a loss is over. Input that has never reached a source stays lost.
+func (r Recount) Ends(l Loss) bool {
+	ofRowsRead := l.NodeKind == dsl.Operator || l.Kind == LossLate || l.Kind == LossLateKept || l.Kind == LossFailed ||
+		l.Kind == LossReplay || strings.HasSuffix(l.Kind, inReplay)
+	return ofRowsRead && slices.Contains(r[l.NodeKind], l.Node)
+}
+
+// EndLosses forgets the losses that a rewind has ended. If they happen again, they are named again.
+func (w *worker) EndLosses(r Recount) {
+	b := &w.losses
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	maps.DeleteFunc(b.entries, func(_ lossKey, e *lossEntry) bool { return r.Ends(e.Loss) })
+	maps.DeleteFunc(b.named, func(name lossName, _ bool) bool { return b.entries[name.lossKey] == nil })
+	b.revision++
+}

@@ -1,0 +1,129 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// The replay of a rewind asks a service only for the rows before the cuts, and to earliest for none. The workers ask
+// it for the others, once the old state is gone. If it is down then, they fail all those rows and delete their
+// results. So a trial first runs a few of them up to the service.
+
+const (
+	// trialRows is how many rows a trial takes of a split's first batch. It doubles with each batch, since a filter
+	// may let few through.
+	trialRows = 16
+	// trialBatches bounds what a trial reads of a split.
+	trialBatches = 20
+)
+
+// canTry reports whether a trial can bring rows to a node that calls a service. Behind an operator with state, a part
+// of the input would give rows that never existed.
+func (r *rewind) canTry(n *dsl.Node) bool {
+	return callsService(n) && !slices.ContainsFunc(plan.UpstreamOf(r.plan.Graph, []*dsl.Node{n}), func(from *dsl.Node) bool {
+		_, replays := r.sources[from].(connectors.Replayer)
+		return plan.Keyed(from) || from.Kind == dsl.Source && (!replays || r.isTable(from))
+	})
+}
+
+// tryServices fails if a service would fail the rows that the workers are to read again.
+func (r *rewind) tryServices(ctx context.Context) (err error) {
+	services := slices.DeleteFunc(slices.Clone(r.plan.Graph.Nodes), func(n *dsl.Node) bool { return !r.canTry(n) })
+	if len(services) == 0 || r.policy.AcceptGap {
+		return nil
+	}
+	w := &Work{}
+	defer w.Close()
+	trial, err := openReplay(ctx, r.shard, w, &replayGraph{nodes: plan.UpstreamOf(r.plan.Graph, services)})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, trial.shard.State.Discard()) }()
+	for n, source := range trial.shard.Sources {
+		unasked := func(service *dsl.Node) bool {
+			return trial.shard.Progress.Node(service).In.Load() == 0 && slices.Contains(plan.SourcesOf(service), n)
+		}
+		trial.shard.Sources[n] = &trialSource{source.(*replayedSource), r.cuts, func() bool { return slices.ContainsFunc(services, unasked) }}
+	}
+	err = trial.shard.ReplayOnce(ctx, trial.splits, trial.bound)
+	if row, is := errors.AsType[*dataflow.RowFailure](err); is && slices.ContainsFunc(services, func(n *dsl.Node) bool { return n.Name == row.Node }) {
+		return r.serviceFails(row.Node, row.Cause.Error())
+	} else if err != nil { // the workers wait or stop at such an error, and lose nothing
+		r.shard.Logger.Warn("could not try the pipeline's services", "error", r.plan.Graph.Hide(err.Error()))
+		return context.Cause(ctx)
+	}
+	failed, err := trial.failedRows(ctx, r.shard, true)
+	for _, f := range failed {
+		if callsService(f.node) && (f.Outages > 0 || f.all && f.lettered < f.Rows) {
+			return r.serviceFails(f.node.Name, f.First)
+		}
+	}
+	return err
+}
+
+func (r *rewind) serviceFails(operator, cause string) error {
+	return errors.New(r.plan.Graph.Hide(fmt.Sprintf("the service of operator %s fails rows that the pipeline would read again, so the old state stays: %s\n"+
+		"check the service, and the file's variables in this environment, and try again; to rewind all the same, add --accept-gap", operator, cause)))
+}
+
+// trialSource reads the first rows after each cut.
+type trialSource struct {
+	*replayedSource
+	cuts   map[committed.SplitKey]*cut
+	wanted func() bool // a service behind the source has had no row yet
+}
+
+// Open implements connectors.Source.
+func (s *trialSource) Open(ctx context.Context, split connectors.Split, pos []byte) (connectors.Reader, error) {
+	c := s.cuts[committed.SplitKey{Source: s.node, Split: split.ID}]
+	if c == nil || !c.moves() {
+		return endedReader{}, nil
+	}
+	if pos == nil {
+		pos = c.to.Position
+	}
+	reader, err := s.replayedSource.Open(ctx, split, pos)
+	if err != nil {
+		return nil, err
+	}
+	return &trialReader{Reader: reader, wanted: s.wanted}, nil
+}
+
+type trialReader struct {
+	connectors.Reader
+	wanted  func() bool
+	batches int
+}
+
+// Read implements connectors.Reader.
+func (r *trialReader) Read(ctx context.Context) (*connectors.Read, error) {
+	if r.batches == trialBatches || !r.wanted() {
+		return nil, io.EOF
+	}
+	rd, err := r.Reader.Read(ctx)
+	if err != nil || rd.Batch == nil || rd.Batch.Rows == 0 {
+		return rd, err
+	}
+	part, rows := *rd, slices.Collect(rd.Batch.Selected())
+	part.Batch = rd.Batch.Select(rows[:min(len(rows), trialRows<<r.batches)])
+	r.batches++
+	return &part, nil
+}
+
+// endedReader is a split without rows.
+type endedReader struct{}
+
+func (endedReader) Read(context.Context) (*connectors.Read, error) { return nil, io.EOF }
+
+func (endedReader) Committed(context.Context, []byte) error { return nil }
+
+func (endedReader) Close() error { return nil }
