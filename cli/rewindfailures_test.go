@@ -209,7 +209,7 @@ func TestARewindUnderAWorkerWaitsForTheServiceAndEndsTheLoss(t *testing.T) {
 	var down atomic.Bool
 	var calls atomic.Int64
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if calls.Add(1); down.Load() {
+		if calls.Add(1); down.Load() && (r.URL.Path == "/1" || r.URL.Path == "/2") { // with more, the worker would pause its calls
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 		fmt.Fprint(w, `{"plan":"gold"}`)
@@ -234,13 +234,13 @@ sinks: {o: {from: t, topic: out}}
 	rewind := []string{"pipeline", "rewind", path, "--to", "earliest", "--yes", "-b", addr}
 	down.Store(true)
 	w := start(t, "run", path, "-b", addr, "--data", t.TempDir(), "--admin-listen", "none")
-	untilOutput(t, "asked lost 200 rows", status...)
+	untilOutput(t, "asked lost 2 rows", status...)
 	before := calls.Load()
 	millrace(t, "", rewind...).want(t, 1, "503", "the old state stays")
 	if tried := calls.Load() - before; tried > 50 {
 		t.Errorf("the rewind calls the service %d times", tried)
 	}
-	millrace(t, "", status...).want(t, exitOK, "asked lost 200 rows")
+	millrace(t, "", status...).want(t, exitOK, "asked lost 2 rows")
 	down.Store(false)
 	millrace(t, "", rewind...).want(t, exitOK)
 	untilOutput(t, "source s lost", status...)
@@ -249,4 +249,17 @@ sinks: {o: {from: t, topic: out}}
 	if o.want(t, exitOK, "source s lost 1 row:"); strings.Contains(o.stdout, "asked lost") {
 		t.Errorf("the status is:\n%s", o.stdout)
 	}
+}
+
+func TestARewindTriesAServiceBehindAFilter(t *testing.T) {
+	p := newLookupTotals(t, "", nil)
+	if err := os.WriteFile(p.input, []byte("k,v\n"+strings.Repeat("a,0\n", 500)+"b,1\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	filtered := p.edited("asked: {from: s,", "few: {from: s, filter: v > 0}\n  asked: {from: few,")
+	filtered.data = t.TempDir()
+	filtered.run().want(t, exitOK)
+	p.answer(allDown)
+	filtered.command("rewind", "--to", "earliest").want(t, 1, "the old state stays")
+	filtered.edited("v > 0", "v > 1").command("rewind", "--to", "earliest").want(t, exitOK, "none of the first rows reaches it")
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"math"
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
@@ -19,8 +21,8 @@ import (
 // results. So a trial first runs a few of them up to the service.
 
 const (
-	// trialRows is how many rows a trial takes of a split's first batch. It doubles with each batch, since a filter
-	// may let few through.
+	// trialRows is how many rows a first trial takes of each batch. If a filter lets none of them through, a second
+	// takes all.
 	trialRows = 16
 	// trialBatches bounds what a trial reads of a split.
 	trialBatches = 20
@@ -37,37 +39,52 @@ func (r *rewind) canTry(n *dsl.Node) bool {
 
 // tryServices fails if a service would fail the rows that the workers are to read again.
 func (r *rewind) tryServices(ctx context.Context) (err error) {
-	services := slices.DeleteFunc(slices.Clone(r.plan.Graph.Nodes), func(n *dsl.Node) bool { return !r.canTry(n) })
-	if len(services) == 0 || r.policy.AcceptGap {
+	if r.policy.AcceptGap || !slices.ContainsFunc(slices.Collect(maps.Values(r.cuts)), (*cut).moves) {
 		return nil
 	}
+	services := slices.DeleteFunc(slices.Clone(r.plan.Graph.Nodes), func(n *dsl.Node) bool { return !r.canTry(n) })
+	for _, rows := range []int{trialRows, math.MaxInt} {
+		if len(services) == 0 {
+			return nil
+		}
+		if services, err = r.try(ctx, services, rows); err != nil {
+			return err
+		}
+	}
+	for _, n := range services {
+		r.shard.Logger.Warn(fmt.Sprintf("could not try the service of operator %s, since none of the first rows reaches it; check that it is up", n.Name))
+	}
+	return nil
+}
+
+// try runs some rows of each batch up to the services, and returns those that no row has reached.
+func (r *rewind) try(ctx context.Context, services []*dsl.Node, rows int) (untried []*dsl.Node, err error) {
 	w := &Work{}
 	defer w.Close()
 	trial, err := openReplay(ctx, r.shard, w, &replayGraph{nodes: plan.UpstreamOf(r.plan.Graph, services)})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, trial.shard.State.Discard()) }()
+	asked := func(service *dsl.Node) bool { return trial.shard.Progress.Node(service).In.Load() > 0 }
 	for n, source := range trial.shard.Sources {
-		unasked := func(service *dsl.Node) bool {
-			return trial.shard.Progress.Node(service).In.Load() == 0 && slices.Contains(plan.SourcesOf(service), n)
-		}
-		trial.shard.Sources[n] = &trialSource{source.(*replayedSource), r.cuts, func() bool { return slices.ContainsFunc(services, unasked) }}
+		unasked := func(service *dsl.Node) bool { return !asked(service) && slices.Contains(plan.SourcesOf(service), n) }
+		trial.shard.Sources[n] = &trialSource{source.(*replayedSource), r.cuts, rows, func() bool { return slices.ContainsFunc(services, unasked) }}
 	}
 	err = trial.shard.ReplayOnce(ctx, trial.splits, trial.bound)
 	if row, is := errors.AsType[*dataflow.RowFailure](err); is && slices.ContainsFunc(services, func(n *dsl.Node) bool { return n.Name == row.Node }) {
-		return r.serviceFails(row.Node, row.Cause.Error())
+		return nil, r.serviceFails(row.Node, row.Cause.Error())
 	} else if err != nil { // the workers wait or stop at such an error, and lose nothing
 		r.shard.Logger.Warn("could not try the pipeline's services", "error", r.plan.Graph.Hide(err.Error()))
-		return context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
 	failed, err := trial.failedRows(ctx, r.shard, true)
 	for _, f := range failed {
 		if callsService(f.node) && (f.Outages > 0 || f.all && f.lettered < f.Rows) {
-			return r.serviceFails(f.node.Name, f.First)
+			return nil, r.serviceFails(f.node.Name, f.First)
 		}
 	}
-	return err
+	return slices.DeleteFunc(slices.Clone(services), asked), err
 }
 
 func (r *rewind) serviceFails(operator, cause string) error {
@@ -79,6 +96,7 @@ func (r *rewind) serviceFails(operator, cause string) error {
 type trialSource struct {
 	*replayedSource
 	cuts   map[committed.SplitKey]*cut
+	rows   int         // of each batch
 	wanted func() bool // a service behind the source has had no row yet
 }
 
@@ -95,18 +113,18 @@ func (s *trialSource) Open(ctx context.Context, split connectors.Split, pos []by
 	if err != nil {
 		return nil, err
 	}
-	return &trialReader{Reader: reader, wanted: s.wanted}, nil
+	return &trialReader{Reader: reader, source: s}, nil
 }
 
 type trialReader struct {
 	connectors.Reader
-	wanted  func() bool
+	source  *trialSource
 	batches int
 }
 
 // Read implements connectors.Reader.
 func (r *trialReader) Read(ctx context.Context) (*connectors.Read, error) {
-	if r.batches == trialBatches || !r.wanted() {
+	if r.batches == trialBatches || !r.source.wanted() {
 		return nil, io.EOF
 	}
 	rd, err := r.Reader.Read(ctx)
@@ -114,7 +132,7 @@ func (r *trialReader) Read(ctx context.Context) (*connectors.Read, error) {
 		return rd, err
 	}
 	part, rows := *rd, slices.Collect(rd.Batch.Selected())
-	part.Batch = rd.Batch.Select(rows[:min(len(rows), trialRows<<r.batches)])
+	part.Batch = rd.Batch.Select(rows[:min(len(rows), r.source.rows)])
 	r.batches++
 	return &part, nil
 }
