@@ -34,7 +34,8 @@ type fleet struct {
 	thaws    atomic.Int64      // how often a frozen worker has woken
 	arriving chan struct{}     // closed once the last arrival is complete
 
-	struck layout // when reach last held a worker
+	struck layout    // when reach last held a worker
+	missed time.Time // by when the others have missed that worker, if it was killed; until then they can rest
 	seen   []layout
 	seenTo int64 // the offset of the splits topic up to which they were read
 }
@@ -198,7 +199,7 @@ func (f *fleet) look(workers []*worker) (l look) {
 		running = running || stats.Status == engine.StatusRunning
 	}
 	fmt.Fprintln(&text, len(f.layouts()), f.thaws.Load(), f.offsets(changelogTopic, client.HighWatermark))
-	l.progress, l.busy = text.String(), l.busy || !running
+	l.progress, l.busy = text.String(), l.busy || !running || time.Now().Before(f.missed)
 	return l
 }
 

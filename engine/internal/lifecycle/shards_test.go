@@ -82,6 +82,7 @@ func (f *fleet) reach(m moment) *worker {
 	}
 	synctest.Wait()
 	f.behind, f.interrupted, f.struck = true, true, f.layout()
+	f.missed = time.Now().Add(sessionTimeout)
 	return k
 }
 
