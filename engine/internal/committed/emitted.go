@@ -67,6 +67,23 @@ func (c *Epoch) emittedAfter(watermarks map[*dsl.Node]int64) map[string]int64 {
 	return emitted
 }
 
+// HasEnded reports whether an operator has emitted all of its results for good, whatever EmittedBy says. That
+// happens behind files that have ended in a pipeline whose other input does not.
+func (c *Epoch) HasEnded(n *dsl.Node) bool { return c.ended[c.StableName(n)] }
+
+// endedAfter returns what c.ended becomes if an epoch commits.
+func (c *Epoch) endedAfter(watermarks map[*dsl.Node]int64) map[string]bool {
+	ended := merged(c.ended, nil)
+	for n, watermark := range watermarks {
+		if watermark == columnar.MaxTime && n.Op.Timing != nil && !c.plan.Graph.Bounded() {
+			ended[c.StableName(n)] = true
+		} else if watermark != columnar.MinTime {
+			delete(ended, c.StableName(n))
+		}
+	}
+	return ended
+}
+
 // Replayed makes the next epoch record how far a replay has brought an operator whose state it has computed. If
 // that is not as far as the old state was, the rest is open again, and must accept the rows that are held upstream.
 func (c *Epoch) Replayed(n *dsl.Node, watermark int64) {
@@ -84,13 +101,18 @@ func (c *Epoch) Replayed(n *dsl.Node, watermark int64) {
 	}
 }
 
-// loadEmitted restores c.emitted for the operators that still exist.
+// loadEmitted restores c.emitted and c.ended for the operators that still exist.
 func (c *Epoch) loadEmitted(log *Recorded) {
-	c.emitted = map[string]int64{}
+	c.emitted, c.ended = map[string]int64{}, map[string]bool{}
 	owners := c.Names.Owners(dsl.Operator)
 	for as, at := range log.Epoch.Emitted {
 		if owners[as] != "" {
 			c.emitted[as] = at
+		}
+	}
+	for as := range log.Epoch.Ended {
+		if owners[as] != "" {
+			c.ended[as] = true
 		}
 	}
 }

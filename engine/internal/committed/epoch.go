@@ -50,6 +50,7 @@ type Epoch struct {
 	Dropped        []string          // stable names of discarded operator state
 	renamed        bool              // no epoch has recorded names, dropped and fingerprints yet
 	emitted        map[string]int64  // see Record
+	ended          map[string]bool   // see Record
 	upstreamHashes map[string]string // see Record
 	formerGrids    map[string]int64  // see Record
 	stale          Verdicts          // see Record

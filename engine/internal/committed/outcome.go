@@ -60,6 +60,7 @@ type Outcome struct {
 	offsets   map[client.TopicPartition]client.Committed
 
 	emitted    map[string]int64
+	ended      map[string]bool
 	unfinished map[string]Unfinished
 	closing    bool
 	outboxes   map[string]Outbox
@@ -74,7 +75,7 @@ func (c *Epoch) Next(w Writer, attempt uint64) *Outcome {
 	return &Outcome{
 		Epoch: number, Mark: offsetmeta.Mark(number, attempt), last: c, w: w, began: time.Now(), refreshed: c.refreshed,
 		positions: maps.Clone(c.positions), handles: maps.Clone(c.Handles), offsets: map[client.TopicPartition]client.Committed{},
-		emitted: c.emitted, unfinished: c.Unfinished, closing: c.Closing, outboxes: c.Outboxes, sourceUIDs: c.sourceUIDs, marks: splitMarks{},
+		emitted: c.emitted, ended: c.ended, unfinished: c.Unfinished, closing: c.Closing, outboxes: c.Outboxes, sourceUIDs: c.sourceUIDs, marks: splitMarks{},
 		history: c.History().with(commitOf(attempt, number), c.shardCount()),
 	}
 }
@@ -116,10 +117,10 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 		c.interim.Epoch, c.interim.Terms = o.Epoch, o.history
 		return c.write(o.w, EpochKey, c.interim)
 	}
-	o.emitted = c.emittedAfter(watermarks)
+	o.emitted, o.ended = c.emittedAfter(watermarks), c.endedAfter(watermarks)
 	r := &Record{
 		Epoch: o.Epoch, Terms: o.history, Names: c.Names, Dropped: c.Dropped, Intakes: c.intakeNames(), Stale: c.stale,
-		Emitted: o.emitted, UpstreamHashes: c.upstreamHashes, Fingerprints: c.Fingerprints, Ledgers: c.HasLedgers,
+		Emitted: o.emitted, Ended: o.ended, UpstreamHashes: c.upstreamHashes, Fingerprints: c.Fingerprints, Ledgers: c.HasLedgers,
 		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.handles) + o.markCount(), Unfinished: o.unfinished, Closing: o.closing,
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
 		Outboxes: o.outboxes, UIDs: o.sourceUIDs, FormerGrids: c.formerGrids, Rereads: c.rereads, Origins: c.origins,
@@ -167,7 +168,7 @@ func (c *Epoch) Advance(o *Outcome) {
 	c.positions, c.Handles, c.renamed, c.Mark = o.positions, o.handles, false, o.Mark
 	c.Changelog, c.refreshed, c.Unfinished, c.Closing = o.changelog, o.refreshed, o.unfinished, o.closing
 	c.advanceMarks(o)
-	c.emitted = o.emitted
+	c.emitted, c.ended = o.emitted, o.ended
 	c.Outboxes, c.sourceUIDs, c.history = o.outboxes, o.sourceUIDs, o.history
 	if c.Lockstep = o.lockstep; o.layout != nil {
 		c.Layout, c.nextLayout = o.layout, nil

@@ -49,6 +49,8 @@ type Record struct {
 	Names    StableNames       `json:"names,omitempty"`
 	// Emitted holds each operator's emittedUntil, by stable name.
 	Emitted map[string]int64 `json:"written,omitempty"`
+	// Ended holds the operators whose input has ended while other input goes on, by stable name.
+	Ended map[string]bool `json:"ended,omitempty"`
 	// FormerGrids holds the formerReach of the operators that have one, by stable name.
 	FormerGrids map[string]int64 `json:"former_grids,omitempty"`
 	// UpstreamHashes holds the UpstreamHash that each state was built with, by stable name.

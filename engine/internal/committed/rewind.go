@@ -21,6 +21,7 @@ func (c *Epoch) BeginRewind(to int64) { c.loaded.Rewinding = &to }
 // watermarks that limit returns. Nothing that the old state had left to do remains.
 func (c *Epoch) EndRewind(w Writer, replay *Epoch, limit func(*dsl.Node) int64) error {
 	clear(c.emitted)
+	c.ended = nil
 	for _, f := range c.plan.Stages {
 		n := f.Head
 		c.Rebuilt(n)

@@ -68,6 +68,7 @@ func (l *Log) Salvage(ctx context.Context, b *Breach) (*Salvage, error) {
 		return s, l.followGroup(ctx, &s.record, of, offsets)
 	}
 	s.record.Emitted, s.Lost = emitted, inTransit(l.plan, all)
+	s.record.Ended = nil // rows in flight are lost
 	return s, nil
 }
 

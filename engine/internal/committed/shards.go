@@ -108,8 +108,10 @@ func (r *Record) overlay(shard *Record, first bool) {
 	x, own := &r.Changelog, &shard.Changelog
 	x.Starts, x.Ends, x.Renewed = highest(x.Starts, own.Starts), highest(x.Ends, own.Ends), max(x.Renewed, own.Renewed)
 	if first {
-		r.Outboxes, r.UIDs, r.Records = shard.Outboxes, shard.UIDs, shard.Records
+		r.Outboxes, r.UIDs, r.Records, r.Ended = shard.Outboxes, shard.UIDs, shard.Records, shard.Ended
 	}
+	r.Ended = maps.Clone(r.Ended)
+	maps.DeleteFunc(r.Ended, func(as string, _ bool) bool { return !shard.Ended[as] })
 }
 
 // highest returns a new slice with the greater offset of each partition.

@@ -32,6 +32,10 @@ func TestRegressions(t *testing.T) {
 		return a
 	}
 	sessions := aggregate{compute: []computed{{name: "n", function: "count"}}, window: window{kind: "session", size: 8 * second}}
+	var manyEpochs arrive // of sessions with five rows
+	for i := range int64(9000) {
+		manyEpochs = append(manyEpochs, click(10+i, i+i/5*10, 0)...)
+	}
 	for name, s := range map[string]scenario{
 		"the second run wrote a provisional error row again, without its record": {
 			chain(false, "n2.errors", dedup{by: []string{"id"}, within: second}, remainder{"x", "v", true}),
@@ -64,6 +68,18 @@ func TestRegressions(t *testing.T) {
 				sinks:   []sink{{name: "out", from: "n1", connector: "topic", target: "out"}},
 			},
 			history{budget{epochBytes: 1 << 20, checkpoint: time.Hour}, click(1, 0, 0), click(2, 30, 0), click(3, 60, 0), run{}, changelogLoss{wipes: true}},
+		},
+		"beside a topic, a rebuild wrote the last results of a file that had ended again": {
+			pipeline{
+				endless: true, tasks: 1, statePartitions: 1,
+				sources: []source{{name: "s", connector: "file", splits: 1, ends: true}, {name: "t", connector: "topic", splits: 1}},
+				nodes:   []node{{name: "n1", inputs: [][]string{{"s"}}, verb: sessions}, {name: "n2", inputs: [][]string{{"t"}}, verb: sessions}},
+				sinks:   []sink{{name: "out", from: "n1", connector: "topic", target: "out"}, {name: "out2", from: "n2", connector: "topic", target: "out2"}},
+			},
+			history{
+				budget{stateBytes: 64 << 20, epochBytes: 1, checkpoint: time.Hour}, manyEpochs,
+				arrive{{source: "t", time: firstTime, values: values{"id": int64(4), "k": "a", "at": timestamp(firstTime)}}}, run{}, changelogLoss{wipes: true},
+			},
 		},
 		"after a crash of all shards, a lookup did not wait for the table's backlog": {
 			pipeline{

@@ -244,7 +244,7 @@ func (r *replay) bound(g *dataflow.Generation) {
 		key := committed.SplitKey{Source: source.Name, Split: split}
 		return max(r.ends[key].Watermark, closing), r.releasable[key] // other splits never send MaxTime
 	}, func(n *dsl.Node) int64 {
-		if at, known := r.last.EmittedBy(n); known && n.Op.Timing != nil {
+		if at, known := r.last.EmittedBy(n); known && n.Op.Timing != nil && !r.last.HasEnded(n) {
 			return committed.HoldBack(n.Op.Timing, at)
 		}
 		return columnar.MaxTime
