@@ -162,6 +162,9 @@ func stateReleases(t *testing.T) []string {
 	return releases
 }
 
+// shopTimeout ends a wait that has stalled. The gate runs a dozen of these large pipelines at once on two processors.
+const shopTimeout = 6 * time.Minute
+
 // shopTopics lists tables before the streams that are joined with them.
 var shopTopics = []string{"ads", "users", "changes", "payments", "clicks"}
 
@@ -243,7 +246,7 @@ func feedShopWith(t *testing.T, b *background, addr string, from, to int, before
 				if topic != "ads" { // see produceAds
 					millrace(t, strings.Join(rows, ""), "produce", topic, "--brokers", addr).want(t, 0)
 				}
-				for deadline := time.Now().Add(2 * time.Minute); committed(t.Context(), cl, "running", topic) != total[topic]; time.Sleep(10 * time.Millisecond) {
+				for deadline := time.Now().Add(shopTimeout); committed(t.Context(), cl, "running", topic) != total[topic]; time.Sleep(10 * time.Millisecond) {
 					if time.Now().After(deadline) {
 						t.Fatalf("the pipeline does not get to the end of %s:\n%s", topic, b.stderr.String())
 					}
@@ -338,7 +341,7 @@ func runSpilling(t *testing.T, pipeline, dir string, feed func(addr string, node
 	defer stop()
 	feed(addr, node)
 	for i, n := range g.Nodes {
-		for deadline := time.Now().Add(2 * time.Minute); n.Op != nil && n.Op.Timing != nil && p.Stats().Nodes[i].Watermark.Before(afterAllWindows); time.Sleep(10 * time.Millisecond) {
+		for deadline := time.Now().Add(shopTimeout); n.Op != nil && n.Op.Timing != nil && p.Stats().Nodes[i].Watermark.Before(afterAllWindows); time.Sleep(10 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatalf("%s does not close its windows:\n%s", n.Name, node.stderr.String())
 			}
@@ -371,7 +374,7 @@ func runSpread(t *testing.T, pipeline, dir string) {
 			stop(i)
 			workers[i] = start(t, "run", pipeline, "--brokers", addr, "--data", data[i], "--worker", fmt.Sprint(i), "--epoch", "20ms")
 		}
-		for deadline := time.Now().Add(2 * time.Minute); lastLayout(t, addr) != (shardCount{Shards: shards}); time.Sleep(100 * time.Millisecond) {
+		for deadline := time.Now().Add(shopTimeout); lastLayout(t, addr) != (shardCount{Shards: shards}); time.Sleep(100 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatalf("the pipeline does not get %d shards:\n%s%s", shards, workers[0].stderr.String(), workers[1].stderr.String())
 			}

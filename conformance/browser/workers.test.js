@@ -64,6 +64,8 @@ test("a pipeline that workers share", async (t) => {
 
   await t.test("every console shows whom the others wait for", async () => {
     b.signal("SIGSTOP");
+    // Without input the shards rest, and none waits.
+    for (const partition of ["0", "1"]) millrace(["produce", "visits", "-p", partition, ...brokers], rows[0]);
     for (const [name, { url }] of Object.entries({ worker: a, node })) {
       await page.goto(`${url}/#/pipelines/cities?view=workers`);
       await page.getByText(/The others have waited .* for shard \d \(b\)/).waitFor();
