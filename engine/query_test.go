@@ -201,6 +201,19 @@ func scanAll(t *testing.T, p *Pipeline, table string, limit int) (rows []string)
 	}
 }
 
+// scanInOneEpoch scans the table result, again if an epoch commits between its pages.
+func scanInOneEpoch(t *testing.T, p *Pipeline, limit int) (rows []string, epoch uint64) {
+	t.Helper()
+	current := func() uint64 {
+		return available(t, func() (Rows, error) { return p.Scan(t.Context(), "result", "", 1) }).Epoch
+	}
+	for stable := false; !stable; stable = current() == epoch {
+		epoch = current()
+		rows = scanAll(t, p, "result", limit)
+	}
+	return rows, epoch
+}
+
 func keyNames(t *testing.T, p *Pipeline, table string) (names []string) {
 	t.Helper()
 	info, err := p.Table(table)
@@ -308,11 +321,14 @@ func (q *queried) lookUpDuringRun(rng *rand.Rand, input []memRow, fresh int, spi
 			lookUp(keyOf(known[rng.IntN(len(known))], columns))
 		}
 	}
-	want := q.sink.at(available(t, func() (Rows, error) { return p.Scan(t.Context(), "result", "", 1) }).Epoch, q.sinkKey)
-	if got := scanAll(t, p, "result", 1+rng.IntN(20)); !slices.Equal(got, want) || p.Stats().Aborts == 0 {
+	got, epoch := scanInOneEpoch(t, p, 1+rng.IntN(20)) // a join can still be emitting a burst
+	if want := q.sink.at(epoch, q.sinkKey); !slices.Equal(got, want) || p.Stats().Aborts == 0 {
 		t.Fatalf("after %d aborts a scan returns %v, but the sink has %v", p.Stats().Aborts, got, want)
 	}
-	for _, row := range q.sink.commits { // also the keys that were deleted
+	q.sink.mu.Lock()
+	written := q.sink.commits
+	q.sink.mu.Unlock()
+	for _, row := range written { // also the keys that were deleted
 		lookUp(keyOf(row.text, columns))
 	}
 }
