@@ -278,6 +278,7 @@ func TestDamagedReplicaIsReplaced(t *testing.T) {
 	l := openTestLog(t, n, Config{})
 	for l.LogEnd() < 3 || n.Stats().JournalBytes == 0 {
 		mustReplicate(t, l, leaderBatch(l.LogEnd(), 0, "old"))
+		durable(t, l, l.LogEnd()) // appends that outrun the rounds are too large for the journal
 	}
 	l.Replica().SetHighWatermark(1)
 	noError(t, l.Checkpoint())
