@@ -5,7 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/embedded"
+	"github.com/millrace/millrace/internal/onengine/embedded"
 	"github.com/millrace/millrace/internal/program"
 	"github.com/millrace/millrace/log/client"
 )

@@ -40,8 +40,9 @@ var Layers = []Placement{
 	{"cli/internal/watch", 85},
 	{"cli/internal/memory", 85},
 
-	{"internal/embedded", 83},
-	{"internal/launch", 82},
+	// In the root's internal, only the packages of onengine stand above the engine.
+	{"internal/onengine/embedded", 83},
+	{"internal/onengine/launch", 82},
 	{"registry", 80},
 	{"registry/internal/store", 78},
 	{"registry/internal/catalog", 77},
@@ -52,7 +53,7 @@ var Layers = []Placement{
 	{"console/internal/api", 76},
 	{"console/internal/search", 76},
 	{"pipetest", 80},
-	{"internal/pipeview", 75},
+	{"internal/onengine/pipeview", 75},
 
 	{"engine", 70},
 	{"engine/internal/upgrade", 69},
@@ -202,10 +203,10 @@ var Importers = map[string][]string{
 	"github.com/prometheus/client_model":       {"log/internal/metrics"},
 	"github.com/santhosh-tekuri/jsonschema/v6": {"connectors/codec/jsonschema", "console/internal/consoletest", "internal/schemas/jsonschema"},
 	// The log itself: other packages use a client.Cluster.
-	module + "/log": {"cli/internal/nodecmd", "cli/internal/pipecmd", "console/internal/consoletest", "internal/embedded"},
+	module + "/log": {"cli/internal/nodecmd", "cli/internal/pipecmd", "console/internal/consoletest", "internal/onengine/embedded"},
 	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
 	module + "/log/client": {
-		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/launch", "internal/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
+		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/onengine/launch", "internal/onengine/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/letters", "engine/internal/errorreplay",
 		"engine/internal/overview", "engine/internal/statuslog",

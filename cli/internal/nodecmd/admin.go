@@ -28,7 +28,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/tokenfile"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/errno"
-	"github.com/millrace/millrace/internal/pipeview"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 	"github.com/millrace/millrace/internal/tlsfiles"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"

@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/errno"
-	"github.com/millrace/millrace/internal/launch"
+	"github.com/millrace/millrace/internal/onengine/launch"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/registry"

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/launch"
+	"github.com/millrace/millrace/internal/onengine/launch"
 	"github.com/millrace/millrace/internal/style"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/registryclient"
-	"github.com/millrace/millrace/internal/launch"
+	"github.com/millrace/millrace/internal/onengine/launch"
 	"github.com/millrace/millrace/log/client"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/url"
 
 	"github.com/millrace/millrace/internal/httpguard"
-	"github.com/millrace/millrace/internal/pipeview"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 )
 
 // maxRedirects allows for workers that disagree for a moment about who has a shard.

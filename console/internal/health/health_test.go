@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/clusterapi"
-	"github.com/millrace/millrace/internal/pipeview"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 )
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)

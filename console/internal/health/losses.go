@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millrace/millrace/internal/pipeview"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 )
 
 // lossHeals is how long a pipeline must have run after a serious loss for that to be no problem any more. Time

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/httpguard"
 	"github.com/millrace/millrace/internal/logview"
-	"github.com/millrace/millrace/internal/pipeview"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 	"github.com/millrace/millrace/internal/topicname"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/pipeview"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/connectors/registryclient"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
-	"github.com/millrace/millrace/internal/launch"
+	"github.com/millrace/millrace/internal/onengine/launch"
 	"github.com/millrace/millrace/internal/program"
 	"github.com/millrace/millrace/internal/vfs"
 	"github.com/millrace/millrace/log"
