@@ -17,11 +17,8 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// The pause after a failed request doubles between these. A server can ask for more.
-const (
-	minPause = 250 * time.Millisecond
-	maxPause = 30 * time.Second
-)
+// backoff paces the requests after a failure. A server can ask for a longer pause.
+var backoff = wait.Backoff{First: 250 * time.Millisecond, Max: 30 * time.Second}
 
 // remoteFields are the options of the sources that send requests.
 var remoteFields = []spec.Field{
@@ -67,8 +64,8 @@ type session struct {
 	client *http.Client
 	health connectors.Health
 
-	worked bool          // a request has succeeded
-	pause  time.Duration // after the last failure; 0 after a success
+	worked   bool // a request has succeeded
+	failures int  // since the last success
 }
 
 // open returns a session, which the caller must close.
@@ -118,7 +115,7 @@ func statusError(response *http.Response) error {
 }
 
 func (s *session) succeeded() {
-	s.worked, s.pause = true, 0
+	s.worked, s.failures = true, 0
 	s.health.Outage(nil)
 }
 
@@ -129,8 +126,9 @@ func (s *session) failed(ctx context.Context, cause error) error {
 		return cause
 	}
 	s.health.Outage(cause)
-	s.pause = min(max(2*s.pause, minPause), maxPause)
-	pause := s.pause/2 + rand.N(s.pause/2)
+	half := backoff.Delay(s.failures) / 2
+	s.failures++
+	pause := half + rand.N(half)
 	if busy, ok := errors.AsType[*busyError](cause); ok {
 		pause = max(pause, busy.after)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 const (
@@ -49,7 +50,7 @@ func (s *session) awaitSlot(ctx context.Context) error {
 			}
 			return fault(slot.Reader+" is reading the replication slot "+s.slot, "stop that reader, or set slot to another name")
 		}
-		sleep(ctx, minBackoff)
+		_ = wait.For(ctx, backoff.First)
 		slot = &slotFacts{}
 		if err := queryJSON(ctx, s.catalog, slot, slotQuery, s.slot); err != nil {
 			return err

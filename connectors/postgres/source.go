@@ -9,13 +9,11 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/internal/wait"
 )
 
-// The pause before a new session doubles from minBackoff to maxBackoff.
-const (
-	minBackoff = 100 * time.Millisecond
-	maxBackoff = 5 * time.Second
-)
+// backoff paces new sessions during an outage.
+var backoff = wait.Backoff{First: 100 * time.Millisecond, Max: 5 * time.Second}
 
 type source struct {
 	*config
@@ -155,28 +153,18 @@ func (r *reader) Close() error {
 // run runs sessions until one fails for another reason than an outage.
 func (r *reader) run(ctx context.Context) {
 	defer close(r.ended)
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	for n := 0; ; n++ {
 		r.err = (&session{source: r.source, reader: r, pos: r.sent}).run(ctx)
 		if r.connected.Swap(false) {
-			backoff = minBackoff
+			n = 0
 		}
 		if ctx.Err() != nil || !errors.Is(r.err, connectors.ErrTransient) {
 			return
 		}
 		r.source.env.Health().Outage(r.err)
-		if !sleep(ctx, backoff) {
+		if wait.For(ctx, backoff.Delay(n)) != nil {
 			return
 		}
-	}
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 const (
@@ -17,7 +18,7 @@ const (
 // watch verifies the server again and again, and only then lets the committed position be confirmed. It is
 // also what notices a server that no longer answers.
 func (s *session) watch(ctx context.Context) error {
-	for members := s.facts.Members; sleep(ctx, watchEvery); {
+	for members := s.facts.Members; wait.For(ctx, watchEvery) == nil; {
 		committed := s.reader.committed.Load()
 		f, err := s.verifyAgain(ctx, s.catalog)
 		if err != nil {
@@ -57,7 +58,7 @@ func (s *session) sendStatuses(ctx context.Context, w *wire) error {
 		if err := w.sendStatus(lsn(s.verified.Load())); err != nil {
 			return err
 		}
-		if !sleep(ctx, statusEvery) {
+		if wait.For(ctx, statusEvery) != nil {
 			return ctx.Err()
 		}
 	}

@@ -6,6 +6,7 @@ package errno
 
 import (
 	"errors"
+	"net"
 	"slices"
 	"syscall"
 )
@@ -17,4 +18,10 @@ func Is(err error, targets ...syscall.Errno) bool {
 		return true
 	}
 	return slices.ContainsFunc(targets, func(target syscall.Errno) bool { return errors.Is(err, target) })
+}
+
+// IsNetwork reports whether err is a network failure, such as a refused connection.
+func IsNetwork(err error) bool {
+	// Not net.Error: every syscall.Errno implements it, including a full disk.
+	return errors.As(err, new(*net.OpError)) || errors.As(err, new(*net.DNSError))
 }

@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// The pause between a call's attempts doubles between these.
-	minPause = 50 * time.Millisecond
-	maxPause = 2 * time.Second
 	// abandonAfter is how long an attempt may outlast its context before it is left behind.
 	abandonAfter = time.Second
 	// warnEvery limits a node's lines in the log.
 	warnEvery = 10 * time.Second
 )
+
+// backoff paces a call's attempts.
+var backoff = wait.Backoff{First: 50 * time.Millisecond, Max: 2 * time.Second}
 
 // run makes attempts until one gives a verdict, or the time for retries is over. A call keeps its slot while it
 // pauses, which relieves a failing service.
@@ -37,9 +37,9 @@ func (s *session) run(c *call, do Call) {
 	if s.health.down(s.concurrency) {
 		deadline = next
 	}
-	for pause, tried := minPause, false; ; pause, tried = min(2*pause, maxPause), true {
+	for n := 0; ; n++ {
 		if cause := s.awaitTurn(next, deadline); cause != nil {
-			if c.outage = true; !tried {
+			if c.outage = true; n == 0 {
 				c.err = cause
 			} else if s.ctx.Err() == nil {
 				s.health.gaveUp(c.err, s.concurrency)
@@ -58,7 +58,8 @@ func (s *session) run(c *call, do Call) {
 		if s.health.failed(c.err) {
 			s.logger.Warn("a call of the lookup failed", "error", c.err)
 		}
-		next = time.Now().Add(pause/2 + rand.N(pause/2))
+		half := backoff.Delay(n) / 2
+		next = time.Now().Add(half + rand.N(half))
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package wait provides a sleep that a context can end, and a wake-up signal.
+// Package wait provides a sleep that a context can end, the delays between retries, and a wake-up signal.
 package wait
 
 import (
@@ -16,6 +16,17 @@ func For(ctx context.Context, d time.Duration) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+// Backoff is a delay that doubles from First up to Max. Callers count their retries and add any jitter.
+type Backoff struct{ First, Max time.Duration }
+
+// Delay returns the delay before retry n, counted from 0.
+func (b Backoff) Delay(n int) time.Duration {
+	if b.First > b.Max>>n {
+		return b.Max
+	}
+	return b.First << n
 }
 
 // Signal wakes a goroutine that receives from it, without blocking the sender. Notifications coalesce.

@@ -9,15 +9,13 @@ import (
 	"github.com/millrace/millrace/internal/wait"
 )
 
-// Bounds of the retry backoff. The first is short because the most common cause, an
+// retryDelays bounds the backoff. The first delay is short because the most common cause, an
 // in-process leader or coordinator change, takes milliseconds. The last is short enough
 // to resume promptly after an outage.
-const (
-	backoffFirst = 5 * time.Millisecond
-	backoffLast  = time.Second
-	// warnAfter is the number of attempts, about four seconds, before a warning is logged.
-	warnAfter = 12
-)
+var retryDelays = wait.Backoff{First: 5 * time.Millisecond, Max: time.Second}
+
+// warnAfter is the number of attempts, about four seconds, before a warning is logged.
+const warnAfter = 12
 
 // backoff counts the attempts of one operation. The zero value is ready to use.
 type backoff struct{ n int }
@@ -25,7 +23,7 @@ type backoff struct{ n int }
 // next returns the delay before the next attempt. It doubles each time, less up to a
 // quarter of jitter so that clients do not retry in lockstep.
 func (b *backoff) next() time.Duration {
-	d := min(backoffFirst<<min(b.n, 10), backoffLast)
+	d := retryDelays.Delay(b.n)
 	b.n++
 	return d - time.Duration(rand.Int64N(int64(d)/4+1))
 }

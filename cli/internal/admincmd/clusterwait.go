@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // progressLogEvery is the time between progress lines when standard error is not a terminal.
@@ -116,7 +117,7 @@ func (w *watcher) until(ctx context.Context, pending func(*clusterapi.Status) (s
 			fmt.Fprintln(w.term.Errors(), "millrace: waiting:", line)
 			logged, loggedAt = line, time.Now()
 		}
-		if clusterctl.Pause(ctx, pause) != nil {
+		if wait.For(ctx, pause) != nil {
 			return nil, w.stopped(line)
 		}
 	}

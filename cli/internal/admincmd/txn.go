@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -302,7 +303,8 @@ func abortTxn(ctx context.Context, c *cobra.Command, conn *client.Connection, id
 	}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, before[0].TimeoutMs
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	backoff := wait.Backoff{First: 20 * time.Millisecond, Max: time.Second}
+	for n := 0; ; n++ {
 		resp, err := conn.Cluster().Request(ctx, req)
 		if err != nil {
 			return err
@@ -315,7 +317,7 @@ func abortTxn(ctx context.Context, c *cobra.Command, conn *client.Connection, id
 		if !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) {
 			return fmt.Errorf("abort the transaction of %s: %w", id, err)
 		}
-		if clusterctl.Pause(ctx, pause) != nil {
+		if wait.For(ctx, backoff.Delay(n)) != nil {
 			return fmt.Errorf("abort the transaction of %s: %w; the last response was %w", id, ctx.Err(), err)
 		}
 	}

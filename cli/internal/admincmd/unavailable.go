@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/internal/logview"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -34,7 +34,7 @@ func fromAllBrokers[T any](ctx context.Context, adm brokerProber, list func(cont
 		shards, sharded := errors.AsType[*kadm.ShardErrors](err)
 		again := sharded && !shards.AllFailed || errors.Is(err, logview.ErrIncomplete) || err != nil && attempt.Err() != nil
 		cancel()
-		if !again || clusterctl.Pause(ctx, 250*time.Millisecond) != nil {
+		if !again || wait.For(ctx, 250*time.Millisecond) != nil {
 			return result, err
 		}
 	}

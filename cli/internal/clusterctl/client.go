@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/clusterapi"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -111,8 +112,8 @@ func (c *Client) Prepare(ctx context.Context) (*clusterapi.Status, error) {
 		if s.LacksMajority() || attempt == electionAttempts {
 			return nil, errors.New(s.WhyNoController())
 		}
-		if err := Pause(ctx, time.Second); err != nil {
-			return nil, err
+		if wait.For(ctx, time.Second) != nil {
+			return nil, ctx.Err()
 		}
 	}
 }
@@ -184,16 +185,6 @@ func (c *Client) Finalize(ctx context.Context, feature string, level int16, vali
 		errs = append(errs, responseError(r.ErrorCode, r.ErrorMessage))
 	}
 	return errors.Join(errs...)
-}
-
-// Pause waits for d, or returns ctx's error.
-func Pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // responseError returns the error of a response, or nil for code 0.

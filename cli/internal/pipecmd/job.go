@@ -15,13 +15,11 @@ import (
 	"github.com/millrace/millrace/internal/wait"
 )
 
-// A pipeline that has failed starts again after firstDelay, and after twice as long each further time.
-const (
-	firstDelay = time.Second
-	maxDelay   = time.Minute
-	// settleTime is how long a pipeline must last for a failure to count as a new one, and not as one of its start.
-	settleTime = time.Minute
-)
+// restartBackoff paces the restarts of a pipeline that fails.
+var restartBackoff = wait.Backoff{First: time.Second, Max: time.Minute}
+
+// settleTime is how long a pipeline must last for a failure to count as a new one, and not as one of its start.
+const settleTime = time.Minute
 
 // phase is what a job does.
 type phase int
@@ -62,7 +60,7 @@ func (s *supervisor) start(ctx context.Context, v, fallback *version) *job {
 
 // keep executes a job's pipeline again and again, as long as there is a reason to.
 func (s *supervisor) keep(ctx context.Context, j *job) {
-	v, fallback, delay := j.version(), j.fallback, firstDelay
+	v, fallback, restarts := j.version(), j.fallback, 0
 	for ; ; fallback = nil {
 		began := time.Now()
 		last := s.execute(ctx, v, j.subjects)
@@ -73,7 +71,7 @@ func (s *supervisor) keep(ctx context.Context, j *job) {
 		j.enter(v, running, last)
 		settled := time.Since(began) > settleTime
 		if settled {
-			delay = firstDelay
+			restarts = 0
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -85,11 +83,12 @@ func (s *supervisor) keep(ctx context.Context, j *job) {
 			s.refuse(ctx, v, last.err, fallback)
 			v = fallback
 		case last.err != nil && s.flags.folder && retryCanHelp(last.err):
+			delay := restartBackoff.Delay(restarts)
 			s.fail(j, last, fmt.Sprintf("starting again in %v", delay))
 			if !s.pause(ctx, j, delayed, func() bool { return wait.For(ctx, delay) == nil }) {
 				return
 			}
-			delay = min(2*delay, maxDelay)
+			restarts++
 		default:
 			if last.err != nil {
 				s.fail(j, last, "it stays stopped until SIGHUP")

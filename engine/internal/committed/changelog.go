@@ -76,13 +76,13 @@ func (l *Log) ChangelogOffsets(ctx context.Context, at client.OffsetSpec) ([]int
 }
 
 // markerPoll is how often ChangelogEnds looks for the end of a transaction.
-const markerPoll = 10 * time.Millisecond
+var markerPoll = wait.Backoff{First: 10 * time.Millisecond, Max: 200 * time.Millisecond}
 
 // ChangelogEnds returns the end offset of each partition of the changelog. In the given ones it waits for the
 // transaction that is open: a checkpoint counts the marker of its commit, which may still be on its way.
 func (l *Log) ChangelogEnds(ctx context.Context, partitions []int32) ([]int64, error) {
 	ends, err := l.ChangelogOffsets(ctx, client.HighWatermark)
-	for pause := markerPoll; err == nil && !l.atLeastOnce; pause = min(2*pause, 20*markerPoll) {
+	for n := 0; err == nil && !l.atLeastOnce; n++ {
 		var stable []int64
 		if stable, err = l.ChangelogOffsets(ctx, client.LastStable); err != nil {
 			break
@@ -93,7 +93,7 @@ func (l *Log) ChangelogEnds(ctx context.Context, partitions []int32) ([]int64, e
 			}
 			break
 		}
-		err = wait.For(ctx, pause)
+		err = wait.For(ctx, markerPoll.Delay(n))
 	}
 	return ends, err
 }

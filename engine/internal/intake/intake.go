@@ -25,10 +25,10 @@ const (
 	lookTimeout  = 10 * time.Second
 	// drainTimeout is how long a clean stop waits for the pipeline to read what this worker has received.
 	drainTimeout = 5 * time.Second
-	// The pause before a receiver is called again doubles between these.
-	minPause = 100 * time.Millisecond
-	maxPause = 10 * time.Second
 )
+
+// backoff paces the calls of a receiver that fails.
+var backoff = wait.Backoff{First: 100 * time.Millisecond, Max: 10 * time.Second}
 
 // Options configures a Set.
 type Options struct {
@@ -145,7 +145,7 @@ func (s *Set) repeat(ctx context.Context, q *queue, receive func(context.Context
 	env := s.Connector(q.node)
 	h := &health{Health: env.Health(), connected: &q.connected, forget: func() { s.ForgetOutage(q.node) }}
 	defer h.end(ctx)
-	for pause := minPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+	for n := 0; ctx.Err() == nil; n++ {
 		began := time.Now()
 		switch err := receive(ctx, q, env.WithService(h)); {
 		case ctx.Err() != nil:
@@ -158,10 +158,10 @@ func (s *Set) repeat(ctx context.Context, q *queue, receive func(context.Context
 		default:
 			s.fail(failure{fmt.Errorf("source %s: %w", q.node.Name, err)})
 		}
-		if time.Since(began) > maxPause {
-			pause = minPause
+		if time.Since(began) > backoff.Max {
+			n = 0
 		}
-		_ = wait.For(ctx, pause)
+		_ = wait.For(ctx, backoff.Delay(n))
 	}
 }
 

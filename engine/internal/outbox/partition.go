@@ -6,23 +6,22 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
-const (
-	// retryFirst doubles up to retryMax while a target is unavailable. Each pause is shortened at random, by up to half.
-	retryFirst, retryMax = 20 * time.Millisecond, 10 * time.Second
-	// trimTimeout keeps a trim from delaying deliveries for long. The next trim makes up for it.
-	trimTimeout = 20 * time.Second
-)
+// backoff paces the attempts while a target is unavailable. Each pause is shortened at random, by up to half.
+var backoff = wait.Backoff{First: 20 * time.Millisecond, Max: 10 * time.Second}
+
+// trimTimeout keeps a trim from delaying deliveries for long. The next trim makes up for it.
+const trimTimeout = 20 * time.Second
 
 // partition is one partition of an outbox. Its goroutine acts only on committed records, and what it
 // finds takes effect only when the coordinator has committed it.
@@ -91,7 +90,7 @@ func (p *partition) idle(ctx context.Context, now time.Time, times ...time.Time)
 
 // retry calls try until it succeeds or fails for good, and shows the outage meanwhile.
 func (p *partition) retry(ctx context.Context, try func() error) error {
-	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
+	for n := 0; ; n++ {
 		err := try()
 		if err != nil && (ctx.Err() != nil || !transient(err)) {
 			return err
@@ -99,6 +98,7 @@ func (p *partition) retry(ctx context.Context, try func() error) error {
 		if p.box.setOutage(p, err); err == nil {
 			return nil
 		}
+		pause := backoff.Delay(n)
 		if err := wait.For(ctx, pause-rand.N(pause/2)); err != nil {
 			return err
 		}
@@ -107,7 +107,7 @@ func (p *partition) retry(ctx context.Context, try func() error) error {
 
 // transient reports whether err is an outage. A network error is one even if the connector does not say so.
 func transient(err error) bool {
-	return errors.Is(err, connectors.ErrTransient) || errors.As(err, new(*net.OpError)) || errors.As(err, new(*net.DNSError))
+	return errors.Is(err, connectors.ErrTransient) || errno.IsNetwork(err)
 }
 
 // deliver makes one attempt at the open delivery.

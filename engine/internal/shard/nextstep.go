@@ -2,7 +2,6 @@ package shard
 
 import (
 	"errors"
-	"net"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/shuffle"
+	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
@@ -175,11 +175,5 @@ func retriable(err error) bool {
 	if errors.Is(err, client.ErrRecordRefused) {
 		return false // a retry would send the same record
 	}
-	return unreachable(err) || errors.Is(err, connectors.ErrTransient) || errors.Is(err, client.ErrRetriable) || errors.Is(err, client.ErrAborted) || errors.Is(err, client.ErrAbortable)
-}
-
-// unreachable reports whether err is a network failure, such as a refused connection.
-func unreachable(err error) bool {
-	// Not net.Error: every syscall.Errno implements it, including a full disk.
-	return errors.As(err, new(*net.OpError)) || errors.As(err, new(*net.DNSError))
+	return errno.IsNetwork(err) || errors.Is(err, connectors.ErrTransient) || errors.Is(err, client.ErrRetriable) || errors.Is(err, client.ErrAborted) || errors.Is(err, client.ErrAbortable)
 }

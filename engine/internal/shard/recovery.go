@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
@@ -172,7 +173,7 @@ func (s *Shard) explainDenial(ctx context.Context, cause error) error {
 
 // retrying reports a failure and returns the time until the retry: 20 ms, doubling up to 10 s.
 func (s *Shard) retrying(cause error, failures int) time.Duration {
-	pause := min(10*time.Millisecond<<min(failures, 12), 10*time.Second)
+	pause := wait.Backoff{First: 10 * time.Millisecond, Max: 10 * time.Second}.Delay(failures)
 	s.Logger.Warn("the pipeline failed; retrying", "error", oneLine.Replace(cause.Error()), "wait", pause)
 	s.Progress.Life.Set(monitor.StatusRetrying, s.Plan.Graph.Hide(cause.Error()))
 	return pause

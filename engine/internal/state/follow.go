@@ -139,15 +139,15 @@ func (s *shift) stop() error {
 
 // keepWarm runs one standby after another, until ctx ends or the directory fails.
 func (f *follower) keepWarm(ctx context.Context, partitions []int32) error {
-	const shortest, longest = 100 * time.Millisecond, 30 * time.Second
-	for pause := shortest; ; pause = min(2*pause, longest) {
+	backoff := wait.Backoff{First: 100 * time.Millisecond, Max: 30 * time.Second}
+	for n := 0; ; n++ {
 		began := time.Now()
 		err := f.newStandby(partitions).run(ctx)
 		if err != nil || f.stores.Err() != nil {
 			f.setCaughtUp(nil)
 		}
-		if time.Since(began) > longest {
-			pause = shortest
+		if time.Since(began) > backoff.Max {
+			n = 0
 		}
 		switch err = f.stores.noteDamage(err); {
 		case errors.Is(err, statestore.ErrDisk), errors.As(err, new(directoryError)):
@@ -155,9 +155,9 @@ func (f *follower) keepWarm(ctx context.Context, partitions []int32) error {
 		case errors.Is(err, errOutdated):
 			f.stores.options.Logger.Info("the standby checks its state again", "reason", err)
 		case err != nil && ctx.Err() == nil:
-			f.stores.options.Logger.Warn("the standby could not follow the changelog; retrying", "error", err, "wait", pause)
+			f.stores.options.Logger.Warn("the standby could not follow the changelog; retrying", "error", err, "wait", backoff.Delay(n))
 		}
-		if wait.For(ctx, pause) != nil {
+		if wait.For(ctx, backoff.Delay(n)) != nil {
 			return nil
 		}
 	}

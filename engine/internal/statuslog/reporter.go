@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -29,9 +29,10 @@ const (
 	recoveredAfter = time.Minute
 	// writeTimeout bounds a report, so that a log that is out of reach does not hold up the end of a run.
 	writeTimeout = 3 * time.Second
-	// The pause before the topic is tried again doubles between these.
-	retryFirst, retryMax = 100 * time.Millisecond, time.Minute
 )
+
+// backoff paces the attempts to use the topic.
+var backoff = wait.Backoff{First: 100 * time.Millisecond, Max: time.Minute}
 
 // ReporterOptions configures a Reporter.
 type ReporterOptions struct {
@@ -69,7 +70,7 @@ type Reporter struct {
 	losses   lossTotals
 	lastAt   time.Time
 	since    time.Time // of the last report
-	deniedAt time.Time // a broker logs each denial, so a report is tried again only after retryMax
+	deniedAt time.Time // a broker logs each denial, so a report is tried again only after backoff.Max
 }
 
 // gist is what is worth a new report when it changes.
@@ -149,7 +150,7 @@ func (r *Reporter) tolerate(ctx context.Context, err error) error {
 	switch {
 	case err == nil, errors.Is(err, client.ErrUnknownTopic):
 		return nil
-	case ctx.Err() != nil, errors.Is(err, client.ErrRetriable), errors.As(err, new(*net.OpError)), errors.As(err, new(*net.DNSError)):
+	case ctx.Err() != nil, errors.Is(err, client.ErrRetriable), errno.IsNetwork(err):
 		return err
 	case errors.Is(err, client.ErrNotAuthorized):
 		r.warn(fmt.Sprintf("an administrator can allow that with: millrace acl create --allow %s --operation create,read,write --topic %s",
@@ -171,19 +172,19 @@ func (r *Reporter) follow(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	for pause := retryFirst; ; pause = min(2*pause, retryMax) {
+	for n := 0; ; n++ {
 		began, err := time.Now(), r.open(ctx)
 		if err == nil {
 			err = r.Follow(ctx, r.Client)
 		}
-		if r.tolerate(ctx, err) == nil && pause == retryMax {
+		if r.tolerate(ctx, err) == nil && backoff.Delay(n) == backoff.Max {
 			r.warn(err.Error())
 		}
-		if time.Since(began) > retryMax {
-			pause = retryFirst
+		if time.Since(began) > backoff.Max {
+			n = 0
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(backoff.Delay(n)):
 		case <-r.readable:
 		case <-ctx.Done():
 			return
@@ -259,7 +260,7 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	r.mu.Lock()
 	began, led, usable, untidy := r.began, r.led, r.usable, r.untidy
 	r.mu.Unlock()
-	if began == 0 || !usable || time.Since(r.deniedAt) < retryMax {
+	if began == 0 || !usable || time.Since(r.deniedAt) < backoff.Max {
 		return
 	}
 	stats, counters := r.Progress.Summary()

@@ -247,7 +247,8 @@ const readBytes = 1 << 20
 // load replays the partition, retrying with backoff until leadership ends.
 func (l *leader) load() {
 	logger := l.host.opts.Logger.With("topic", l.host.opts.Topic, "partition", l.partition)
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
+	backoff := wait.Backoff{First: 50 * time.Millisecond, Max: 5 * time.Second}
+	for n := 0; ; n++ {
 		started := time.Now()
 		c, records, err := l.replay()
 		if err == nil {
@@ -262,9 +263,9 @@ func (l *leader) load() {
 			return
 		}
 		if !deposed(err) {
-			logger.Error("coordinator cannot load its partition; retrying", "error", err, "pause", pause)
+			logger.Error("coordinator cannot load its partition; retrying", "error", err, "pause", backoff.Delay(n))
 		}
-		if wait.For(l.ctx, pause) != nil {
+		if wait.For(l.ctx, backoff.Delay(n)) != nil {
 			return
 		}
 	}

@@ -27,9 +27,6 @@ const (
 	// maxExcerptBytes leaves room in a frame for the rest of the answer.
 	maxExcerptBytes = peer.MaxFrameBytes - 1<<10
 
-	// The pause between attempts at holes that remain doubles from the first to the longest.
-	firstRepairPause, maxRepairPause = 250 * time.Millisecond, 10 * time.Second
-
 	// DefaultScrubRate, in bytes per second, reads 0.7 TB a day and is a few percent of a slow disk.
 	DefaultScrubRate     = 8 << 20
 	DefaultScrubInterval = 24 * time.Hour
@@ -75,17 +72,18 @@ func (rp *repairer) scrub(ctx context.Context) {
 // run repairs holes as they are found, until ctx ends.
 func (rp *repairer) run(ctx context.Context) {
 	var again <-chan time.Time // nil while there is no hole
-	for pause := firstRepairPause; ; {
+	backoff := wait.Backoff{First: 250 * time.Millisecond, Max: 10 * time.Second}
+	for n := 0; ; {
 		select {
 		case <-rp.m.o.Disk.HoleFound():
-			pause = firstRepairPause
+			n = 0
 		case <-again:
-			pause = min(2*pause, maxRepairPause)
+			n++
 		case <-ctx.Done():
 			return
 		}
 		if again = nil; rp.round(ctx) && rp.m.o.Peers != nil {
-			again = time.After(pause)
+			again = time.After(backoff.Delay(n))
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/quota"
 )
 
@@ -33,8 +34,9 @@ func (s *Server) Serve(l net.Listener, listener *Listener) error {
 		case s.open.Err() != nil || errors.Is(err, net.ErrClosed):
 			return nil
 		case isTemporary(err):
+			pause := wait.Backoff{First: 5 * time.Millisecond, Max: time.Second}.Delay(w.failures)
 			w.failed(err)
-			sleep(w.pause, s.open.Done(), nil)
+			sleep(pause, s.open.Done(), nil)
 		default:
 			return err
 		}
@@ -52,14 +54,14 @@ func isTemporary(err error) bool {
 
 // acceptBackoff paces and logs a listener's retries after temporary errors.
 type acceptBackoff struct {
-	logger *slog.Logger
-	pause  time.Duration // before the next attempt
-	since  time.Time     // of the first failure in a row; zero if there is none
-	logged time.Time     // the last warning
+	logger   *slog.Logger
+	failures int       // in a row
+	since    time.Time // of the first failure in a row; zero if there is none
+	logged   time.Time // the last warning
 }
 
 func (w *acceptBackoff) failed(err error) {
-	w.pause = min(max(2*w.pause, 5*time.Millisecond), time.Second)
+	w.failures++
 	now := time.Now()
 	if w.since.IsZero() {
 		w.since = now
@@ -82,7 +84,7 @@ func (w *acceptBackoff) accepted() {
 	if w.logged.After(w.since) || w.logged.Equal(w.since) {
 		w.logger.Warn("connections are accepted again", "after", time.Since(w.since).Round(time.Millisecond))
 	}
-	w.pause, w.since = 0, time.Time{}
+	w.failures, w.since = 0, time.Time{}
 }
 
 // admit serves a connection on a new goroutine, or closes it if no slot is free.

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // cleaner compacts a disk's logs, keeping the latest record of each key.
@@ -37,15 +39,11 @@ type cleaner struct {
 
 // failedCleaning is a log's backoff after a failed compaction.
 type failedCleaning struct {
-	until time.Time
-	pause time.Duration
+	until    time.Time
+	failures int // in a row
 }
 
-// Initial and maximum backoff.
-const (
-	firstCleanPause = time.Minute
-	maxCleanPause   = time.Hour
-)
+var cleanBackoff = wait.Backoff{First: time.Minute, Max: time.Hour}
 
 func startCleaner(d *Disk) *cleaner {
 	ctx, stop := context.WithCancel(context.Background())
@@ -154,8 +152,9 @@ func (c *cleaner) clean(ctx context.Context, l *Log, now time.Time, highWatermar
 	case errors.Is(err, ErrFull), errors.Is(err, ErrShortage):
 		c.d.o.Logger.Warn("not enough disk space or open files to compact, will try again", "log", l.id.String(), "error", err)
 	default:
-		pause := min(max(2*c.failed[l.id].pause, firstCleanPause), maxCleanPause)
-		c.failed[l.id] = failedCleaning{now.Add(pause), pause}
+		failures := c.failed[l.id].failures
+		pause := cleanBackoff.Delay(failures)
+		c.failed[l.id] = failedCleaning{now.Add(pause), failures + 1}
 		c.d.o.Logger.Error("cannot compact a partition; it grows until that succeeds", "log", l.id.String(), "next_try_in", pause, "error", err)
 	}
 	c.d.counters.cleanFailing.Store(int64(len(c.failed)))

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/core"
 )
 
@@ -59,8 +60,8 @@ func (c *Core) markersWritten(in MarkersWritten) {
 	}
 	t.unmarked = in.Missing
 	t.attempt++
-	backoff := c.cfg.RetryMin << min(t.attempt-1, 16)
-	c.timers.Set(timerKey{markerTimer, t.id}, c.now+min(backoff, c.cfg.RetryMax))
+	backoff := wait.Backoff{First: c.cfg.RetryMin, Max: c.cfg.RetryMax}
+	c.timers.Set(timerKey{markerTimer, t.id}, c.now+backoff.Delay(t.attempt-1))
 }
 
 // complete finishes a prepared transaction whose markers are all written.

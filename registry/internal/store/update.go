@@ -12,12 +12,11 @@ import (
 	"github.com/millrace/millrace/registry/internal/catalog"
 )
 
-const (
-	// transactionTimeout ends the transaction of a writer that has died.
-	transactionTimeout = 10 * time.Second
-	// A fenced writer pauses for a random time below a limit, which doubles from the first to the last.
-	firstPause, lastPause = 20 * time.Millisecond, time.Second
-)
+// transactionTimeout ends the transaction of a writer that has died.
+const transactionTimeout = 10 * time.Second
+
+// backoff limits the random pause of a fenced writer.
+var backoff = wait.Backoff{First: 20 * time.Millisecond, Max: time.Second}
 
 var topicSpec = client.TopicSpec{Name: Topic, Partitions: 1, Configs: map[string]string{
 	"cleanup.policy":    "compact",
@@ -44,10 +43,10 @@ func (s *Store) Update(ctx context.Context, change Change) error {
 	if err := s.prepareTopic(ctx); err != nil {
 		return err
 	}
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+	for n := 0; ; n++ {
 		err := s.attempt(ctx, change)
 		if !errors.Is(err, client.ErrFenced) && !errors.Is(err, client.ErrAbortable) && !errors.Is(err, client.ErrAborted) ||
-			errors.Is(err, client.ErrNotAuthorized) || errors.Is(err, client.ErrRecordRefused) || wait.For(ctx, rand.N(pause)) != nil {
+			errors.Is(err, client.ErrNotAuthorized) || errors.Is(err, client.ErrRecordRefused) || wait.For(ctx, rand.N(backoff.Delay(n))) != nil {
 			return err
 		}
 	}
