@@ -121,6 +121,8 @@ var Layers = []Placement{
 	// What the command line and the console show of a cluster.
 	{"internal/logview", 30},
 
+	{"internal/logrange", 21},
+
 	// The schemas of a registry: their identity and compatibility.
 	{"internal/schemas/*", 20},
 
@@ -209,7 +211,7 @@ var Importers = map[string][]string{
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/onengine/launch", "internal/onengine/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/letters", "engine/internal/errorreplay",
-		"engine/internal/overview", "engine/internal/statuslog",
+		"engine/internal/overview", "engine/internal/statuslog", "internal/logrange",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -79,46 +80,14 @@ func (s *Selection) Scan(ctx context.Context, cl *client.Client, topic string, v
 
 // read visits the records from some offsets up to others. Without ends it goes on, and calls flush after each fetch.
 func (s *Selection) read(ctx context.Context, cl *client.Client, from, ends offsets, visit func(client.TopicPartition, *client.Records) error, flush func() error) error {
-	isolation, follow := client.ReadCommitted, ends == nil
+	r := logrange.Reader{Client: cl, Options: client.FetcherOptions{Isolation: client.ReadCommitted}, End: logrange.StopAtEnd}
 	if s.Uncommitted {
-		isolation = client.ReadUncommitted
+		r.Options.Isolation = client.ReadUncommitted
 	}
-	fetcher := cl.NewFetcher(client.FetcherOptions{Isolation: isolation})
-	defer fetcher.Close()
-	open := 0
-	for tp, at := range from {
-		if follow || at < ends[tp] {
-			fetcher.Open(tp, at)
-			open++
-		}
+	if ends == nil {
+		r.End, r.AfterFetch = logrange.IgnoreEnd, func(int64) error { return flush() }
 	}
-	var records client.Records
-	for open > 0 {
-		cursor, got, err := fetcher.Next(ctx)
-		if err != nil {
-			return err
-		}
-		for records.Reset(got); records.Next(); {
-			if !follow && records.Offset >= ends[got.Partition] {
-				break
-			}
-			if err := visit(got.Partition, &records); err != nil {
-				return err
-			}
-		}
-		if err := records.Err(); err != nil {
-			return err
-		}
-		if follow {
-			if err := flush(); err != nil {
-				return err
-			}
-		} else if cursor.Position() >= ends[got.Partition] {
-			cursor.Close()
-			open--
-		}
-	}
-	return nil
+	return r.Read(ctx, from, ends, visit)
 }
 
 // last finds each partition's last n records: they begin after skip records from an offset. Markers,

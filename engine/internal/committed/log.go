@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -91,35 +92,14 @@ func (l *Log) ReplayRange(ctx context.Context, topic string, from, until []int64
 	if l.readOnly {
 		o.MaxWait = 10 * time.Millisecond // its records exist, and a long poll would hold up the connection
 	}
-	f := l.client.NewFetcher(o)
-	defer f.Close()
-	open := 0
+	starts, ends := logrange.Offsets{}, logrange.Offsets{}
 	for i, tp := range partitionsOf(topic, len(from)) {
-		if from[i] < until[i] {
-			f.Open(tp, from[i])
-			open++
-		}
+		starts[tp], ends[tp] = from[i], until[i]
 	}
-	var records client.Records
-	for open > 0 {
-		c, got, err := f.Next(ctx)
-		if err != nil {
-			return err
-		}
-		for records.Reset(got); records.Next(); {
-			if err := do(got.Partition.Partition, records.Offset, records.Key, records.Value); err != nil {
-				return err
-			}
-		}
-		if err := records.Err(); err != nil {
-			return err
-		}
-		if c.Position() >= until[got.Partition.Partition] {
-			c.Close()
-			open--
-		}
-	}
-	return nil
+	reader := logrange.Reader{Client: l.client, Options: o, End: logrange.MayPassEnd}
+	return reader.Read(ctx, starts, ends, func(tp client.TopicPartition, r *client.Records) error {
+		return do(tp.Partition, r.Offset, r.Key, r.Value)
+	})
 }
 
 func partitionsOf(topic string, count int) []client.TopicPartition {

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shuffle"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/log/client"
 )
@@ -184,22 +185,8 @@ func (l *Log) bounds(ctx context.Context, tp client.TopicPartition) (start, end 
 
 // readRange calls do for the committed records in [from, to), and perhaps for later ones.
 func (l *Log) readRange(ctx context.Context, tp client.TopicPartition, from, to int64, do func(*client.Records)) error {
-	f := l.client.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted})
-	defer f.Close()
-	var records client.Records
-	for cursor := f.Open(tp, from); cursor.Position() < to; {
-		got, err := cursor.Next(ctx)
-		if err != nil {
-			return err
-		}
-		for records.Reset(got); records.Next(); {
-			do(&records)
-		}
-		if err := records.Err(); err != nil {
-			return err
-		}
-	}
-	return nil
+	reader := logrange.Reader{Client: l.client, Options: client.FetcherOptions{Isolation: client.ReadCommitted}, End: logrange.MayPassEnd}
+	return reader.ReadPartition(ctx, tp, from, to, func(r *client.Records) error { do(r); return nil })
 }
 
 // readShards returns the records of all shards of a layout.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/intakelog"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )
@@ -109,25 +110,16 @@ func extent(ctx context.Context, c *client.Client, topic string, until client.Of
 
 // scan calls do for the committed records at the offsets [from, to), until it returns false.
 func scan(ctx context.Context, c *client.Client, topic string, from, to int64, do func(*record.Record) bool) error {
-	if from >= to {
+	o := client.FetcherOptions{Isolation: client.ReadCommitted, PartitionMaxBytes: scanBytes, BufferBytes: scanBytes}
+	reader, errEnough := logrange.Reader{Client: c, Options: o, End: logrange.StopAtEnd}, errors.New("enough records")
+	err := reader.ReadPartition(ctx, client.TopicPartition{Topic: topic}, from, to, func(r *client.Records) error {
+		if !do(&r.Record) {
+			return errEnough
+		}
+		return nil
+	})
+	if err == errEnough {
 		return nil
 	}
-	f := c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, PartitionMaxBytes: scanBytes, BufferBytes: scanBytes})
-	defer f.Close()
-	var records client.Records
-	for cursor := f.Open(client.TopicPartition{Topic: topic}, from); cursor.Position() < to; {
-		got, err := cursor.Next(ctx)
-		if err != nil {
-			return err
-		}
-		for records.Reset(got); records.Next(); {
-			if records.Offset >= to || !do(&records.Record) {
-				return nil
-			}
-		}
-		if err := records.Err(); err != nil {
-			return err
-		}
-	}
-	return nil
+	return err
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )
@@ -156,21 +157,11 @@ func readPartition(ctx context.Context, c *client.Client, tp client.TopicPartiti
 	if err != nil {
 		return from, err
 	}
-	f := c.NewFetcher(fetchOptions)
-	defer f.Close()
-	var records client.Records
-	cursor := f.Open(tp, max(from, starts[tp]))
-	for cursor.Position() < ends[tp] {
-		got, err := cursor.Next(ctx)
-		if err != nil {
-			return from, err
-		}
-		for records.Reset(got); err == nil && records.Next(); {
-			err = do(&records.Record)
-		}
-		if err := errors.Join(err, records.Err()); err != nil {
-			return from, err
-		}
+	at := max(from, starts[tp])
+	reader := logrange.Reader{Client: c, Options: fetchOptions, End: logrange.MayPassEnd}
+	reader.AfterFetch = func(next int64) error { at = next; return nil }
+	if err := reader.ReadPartition(ctx, tp, at, ends[tp], func(r *client.Records) error { return do(&r.Record) }); err != nil {
+		return from, err
 	}
-	return cursor.Position(), nil
+	return at, nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -93,33 +94,6 @@ func (t *tail) read(ctx context.Context, c *client.Client, from, to map[client.T
 
 // scan visits the committed records of partitions from one offset to at least another.
 func scan(ctx context.Context, c *client.Client, from, to map[client.TopicPartition]int64, visit func(client.TopicPartition, *client.Records) error) error {
-	f := c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, MaxBytes: bufferBytes / 2, BufferBytes: bufferBytes})
-	defer f.Close()
-	open := 0
-	for tp, at := range from {
-		if at < to[tp] {
-			f.Open(tp, at)
-			open++
-		}
-	}
-	var records client.Records
-	for open > 0 {
-		cursor, got, err := f.Next(ctx)
-		if err != nil {
-			return err
-		}
-		for records.Reset(got); records.Next(); {
-			if err := visit(got.Partition, &records); err != nil {
-				return err
-			}
-		}
-		if err := records.Err(); err != nil {
-			return err
-		}
-		if cursor.Position() >= to[got.Partition] {
-			cursor.Close()
-			open--
-		}
-	}
-	return nil
+	o := client.FetcherOptions{Isolation: client.ReadCommitted, MaxBytes: bufferBytes / 2, BufferBytes: bufferBytes}
+	return logrange.Reader{Client: c, Options: o, End: logrange.MayPassEnd}.Read(ctx, from, to, visit)
 }

@@ -1,0 +1,72 @@
+// Package logrange reads the records of partitions from one offset to another.
+package logrange
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/log/client"
+)
+
+// Offsets has an offset for each partition.
+type Offsets = map[client.TopicPartition]int64
+
+// End is how a Reader treats a partition's end offset.
+type End int
+
+const (
+	StopAtEnd  End = iota // visit only the records before it
+	MayPassEnd            // also visit the rest of the fetch that reaches it
+	IgnoreEnd             // read until the context ends
+)
+
+// Reader reads ranges of offsets. Each read has a fetcher of its own.
+type Reader struct {
+	Client  *client.Client
+	Options client.FetcherOptions
+	End     End
+	// AfterFetch, if not nil, is called once a fetch's records are visited, with the partition's next offset.
+	AfterFetch func(next int64) error
+}
+
+// Read visits the records of the partitions in from, each partition in order. A record is valid only during
+// its visit. Read returns the first error unwrapped: a *client.OffsetOutOfRangeError if records have been deleted.
+func (r Reader) Read(ctx context.Context, from, to Offsets, visit func(client.TopicPartition, *client.Records) error) error {
+	f := r.Client.NewFetcher(r.Options)
+	defer f.Close()
+	open := 0
+	for tp, at := range from {
+		if r.End == IgnoreEnd || at < to[tp] {
+			f.Open(tp, at)
+			open++
+		}
+	}
+	var records client.Records
+	for open > 0 {
+		cursor, got, err := f.Next(ctx)
+		if err != nil {
+			return err
+		}
+		end := to[got.Partition]
+		for records.Reset(got); records.Next() && (r.End != StopAtEnd || records.Offset < end); {
+			if err := visit(got.Partition, &records); err != nil {
+				return err
+			}
+		}
+		if err = records.Err(); err == nil && r.AfterFetch != nil {
+			err = r.AfterFetch(got.Next)
+		}
+		if err != nil {
+			return err
+		}
+		if r.End != IgnoreEnd && got.Next >= end {
+			cursor.Close()
+			open--
+		}
+	}
+	return nil
+}
+
+// ReadPartition is Read for one partition.
+func (r Reader) ReadPartition(ctx context.Context, tp client.TopicPartition, from, to int64, visit func(*client.Records) error) error {
+	return r.Read(ctx, Offsets{tp: from}, Offsets{tp: to}, func(_ client.TopicPartition, records *client.Records) error { return visit(records) })
+}
