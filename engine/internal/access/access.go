@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/log/client"
 )
@@ -79,14 +80,7 @@ type Needs struct {
 	TransactionalID string   // "" if it has no transactions
 	IntakeIDs       []string // the transactional IDs of its sources
 	ShardIDs        []string // those of further shards
-	Topics          []Topic
-}
-
-// Topic is a topic that a pipeline uses.
-type Topic struct {
-	Name       string
-	Operations client.Operations
-	Own        bool // an internal topic, which only the pipeline creates
+	Topics          []plan.Topic
 }
 
 // TopicNames returns the topics whose rights the other methods must be given.
@@ -153,7 +147,7 @@ func (a Needs) missingOnTopics(have map[string]client.TopicRights, cause error) 
 	var permissions []permission
 	for _, t := range a.Topics {
 		has := have[t.Name]
-		lacks := t.Operations &^ has.Allowed
+		lacks := operations(t) &^ has.Allowed
 		hidden := has.Allowed == 0 && !has.Missing
 		if has.Missing && has.Allowed == 0 { // the broker reports nothing about it
 			lacks = 0
@@ -166,6 +160,19 @@ func (a Needs) missingOnTopics(have map[string]client.TopicRights, cause error) 
 		}
 	}
 	return permissions
+}
+
+func operations(t plan.Topic) (o client.Operations) {
+	if t.Reads {
+		o |= client.ReadOperation
+	}
+	if t.Writes {
+		o |= client.WriteOperation
+	}
+	if t.Trims {
+		o |= client.DeleteOperation
+	}
+	return o
 }
 
 func operationNames(o client.Operations) string {

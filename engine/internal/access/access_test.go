@@ -9,13 +9,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/log/client"
 )
 
 func TestMissingRights(t *testing.T) {
 	const read, write = client.ReadOperation, client.WriteOperation
-	needs := Needs{Pipeline: "p", Principal: "User:CN=a b", TransactionalID: "p/0", Topics: []Topic{
-		{Name: "p.splits", Operations: read | write, Own: true}, {Name: "in", Operations: read}, {Name: "out", Operations: write},
+	needs := Needs{Pipeline: "p", Principal: "User:CN=a b", TransactionalID: "p/0", Topics: []plan.Topic{
+		plan.Compacted("p.splits"), {Name: "in", Reads: true}, {Name: "out", Writes: true},
 	}}
 	all := map[string]client.TopicRights{"p.splits": {Allowed: read | write}, "in": {Allowed: read}, "out": {Allowed: write}}
 	with := func(topic string, rights client.TopicRights) map[string]client.TopicRights {

@@ -18,7 +18,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/reentry"
 	"github.com/millrace/millrace/engine/internal/statuslog"
-	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -129,17 +128,15 @@ func (r *Replay) open(ctx context.Context) (have map[string]client.TopicRights, 
 
 func (r *Replay) needs() access.Needs {
 	p := r.options.Plan
-	n := access.Needs{Pipeline: p.Graph.Name, Principal: r.options.Principal, Topics: []access.Topic{
-		{Name: p.ReplaysTopic(), Operations: client.ReadOperation | client.WriteOperation, Own: true},
-		{Name: p.Graph.Name + topicname.StatusSuffix, Operations: client.ReadOperation | client.WriteOperation, Own: true},
-		{Name: p.SplitsTopic(), Operations: client.ReadOperation},
+	n := access.Needs{Pipeline: p.Graph.Name, Principal: r.options.Principal, Topics: []plan.Topic{
+		plan.Compacted(p.ReplaysTopic()), plan.Compacted(p.StatusTopic()), {Name: p.SplitsTopic(), Reads: true},
 	}}
 	for _, t := range r.topics {
-		n.Topics = append(n.Topics, access.Topic{Name: t.Name, Operations: client.ReadOperation})
+		n.Topics = append(n.Topics, plan.Topic{Name: t.Name, Reads: true})
 	}
 	for _, f := range p.Sources {
 		if topic := p.SourceTopic(f.Head); topic != "" {
-			n.Topics = append(n.Topics, access.Topic{Name: topic, Operations: client.ReadOperation})
+			n.Topics = append(n.Topics, plan.Topic{Name: topic, Reads: true})
 		}
 	}
 	return n

@@ -21,6 +21,9 @@ func (p *Plan) ShardsTopic() string { return p.Graph.Name + topicname.ShardsSuff
 // ExchangeTopic returns the name of the topic that carries rows from shard to shard.
 func (p *Plan) ExchangeTopic() string { return p.Graph.Name + topicname.ExchangeSuffix }
 
+// StatusTopic returns the name of the topic that holds the workers' reports and the commands to them.
+func (p *Plan) StatusTopic() string { return p.Graph.Name + topicname.StatusSuffix }
+
 // Topic says how a pipeline uses one topic.
 type Topic struct {
 	Name          string
@@ -30,20 +33,28 @@ type Topic struct {
 	Table         bool // the first node that names it reads or writes a table
 }
 
+// Compacted describes an internal topic that the log compacts: splits, changelog, shards, status or replays.
+func Compacted(name string) Topic { return Topic{Name: name, Reads: true, Writes: true, Own: true} }
+
+// Trimmed describes an internal topic that the pipeline trims: the exchange, an intake or an outbox.
+func Trimmed(name string) Topic {
+	return Topic{Name: name, Reads: true, Writes: true, Own: true, Trims: true}
+}
+
 // SpreadTopics returns the topics that only a pipeline of several shards uses.
 func (p *Plan) SpreadTopics() []Topic {
-	return []Topic{{Name: p.ShardsTopic(), Reads: true, Writes: true, Own: true}, {Name: p.ExchangeTopic(), Reads: true, Writes: true, Own: true, Trims: true}}
+	return []Topic{Compacted(p.ShardsTopic()), Trimmed(p.ExchangeTopic())}
 }
 
 // Topics returns the internal topics, then those of the nodes in the graph's order.
 func (p *Plan) Topics() []Topic {
-	all := []Topic{{Name: p.SplitsTopic(), Reads: true, Writes: true, Own: true}}
+	all := []Topic{Compacted(p.SplitsTopic())}
 	if len(p.Stages) > 0 {
-		all = append(all, Topic{Name: p.ChangelogTopic(), Reads: true, Writes: true, Own: true})
+		all = append(all, Compacted(p.ChangelogTopic()))
 	}
 	for _, n := range p.Graph.Nodes {
 		if HasIntake(n) {
-			all = append(all, Topic{Name: p.SourceTopic(n), Reads: true, Writes: true, Own: true, Trims: true})
+			all = append(all, Trimmed(p.SourceTopic(n)))
 		}
 		topic := topicOf(n)
 		if topic == "" {

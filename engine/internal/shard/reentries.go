@@ -89,7 +89,7 @@ func (s *Shard) waitingRequests(ctx context.Context) ([]*reentry.Request, error)
 	if err != nil || have[topic].Missing || have[topic].Allowed == 0 && !asked {
 		return nil, err
 	}
-	needs := access.Needs{Pipeline: s.Plan.Graph.Name, Principal: s.Principal, Topics: []access.Topic{{Name: topic, Operations: client.ReadOperation | client.WriteOperation}}}
+	needs := access.Needs{Pipeline: s.Plan.Graph.Name, Principal: s.Principal, Topics: []plan.Topic{{Name: topic, Reads: true, Writes: true}}}
 	if missing := needs.CheckTopics(have); missing != nil {
 		s.Logger.Warn("no dead letter is replayed, because " + oneLine.Replace(missing.Error()))
 		return nil, nil

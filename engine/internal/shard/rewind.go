@@ -16,14 +16,12 @@ import (
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/state"
-	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 
 // CheckGuest is CheckCluster for a command, which must also be able to hold the workers, and to read some of the
 // sinks' topics.
 func (s *Shard) CheckGuest(ctx context.Context, read []string) error {
-	status := plan.Topic{Name: s.Plan.Graph.Name + topicname.StatusSuffix, Reads: true, Writes: true, Own: true}
 	err := s.CheckCluster(ctx)
 	if err != nil && !is[*access.RightsMissing](err) {
 		return err
@@ -32,7 +30,7 @@ func (s *Shard) CheckGuest(ctx context.Context, read []string) error {
 	for i, t := range topics {
 		topics[i].Reads = t.Reads || slices.Contains(read, t.Name)
 	}
-	if err = cmp.Or(s.checkRights(ctx, s.needsOf(append(topics, status))), err); err != nil {
+	if err = cmp.Or(s.checkRights(ctx, s.needsOf(append(topics, plan.Compacted(s.Plan.StatusTopic())))), err); err != nil {
 		return err
 	}
 	return s.checkMembership(ctx)

@@ -52,7 +52,7 @@ func (s *Shard) checkRights(ctx context.Context, needs access.Needs) error {
 func (s *Shard) needs() access.Needs {
 	topics := s.Plan.Topics()
 	for _, n := range s.Plan.Outboxes() {
-		topics = append(topics, plan.Topic{Name: s.Plan.OutboxTopic(s.Last.StableName(n)), Reads: true, Writes: true, Own: true, Trims: true})
+		topics = append(topics, plan.Trimmed(s.Plan.OutboxTopic(s.Last.StableName(n))))
 	}
 	if s.Spread() {
 		topics = append(topics, s.Plan.SpreadTopics()...)
@@ -70,20 +70,7 @@ func (s *Shard) spreadNeeds(shards int) access.Needs {
 }
 
 func (s *Shard) needsOf(topics []plan.Topic) access.Needs {
-	n := access.Needs{Pipeline: s.Plan.Graph.Name, Principal: s.Principal}
-	for _, t := range topics {
-		topic := access.Topic{Name: t.Name, Own: t.Own}
-		if t.Reads {
-			topic.Operations |= client.ReadOperation
-		}
-		if t.Writes {
-			topic.Operations |= client.WriteOperation
-		}
-		if t.Trims {
-			topic.Operations |= client.DeleteOperation
-		}
-		n.Topics = append(n.Topics, topic)
-	}
+	n := access.Needs{Pipeline: s.Plan.Graph.Name, Principal: s.Principal, Topics: topics}
 	if !s.AtLeastOnce {
 		n.TransactionalID = s.transactionalID()
 	}
