@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/log/client"
 )
@@ -212,6 +215,43 @@ func TestABacklogIsDeliveredDuringAPause(t *testing.T) {
 	s.expectRows(r, 1, 2)
 	s.resume()
 	s.expectRows(r, 1, 2, 3)
+}
+
+// A frozen process woke to the orders of a hold that was over. It left for the hold and joined again as a new
+// member, which ended the process that had taken its name meanwhile.
+func TestAHoldDoesNotGiveAReplacedWorkerItsNameBack(t *testing.T) {
+	s := newSite(t)
+	s.opened = func(p *Pipeline) { p.leaveTimeout = time.Hour }
+	old := s.start(totalsFile, Options{Worker: "a"})
+	s.addAndExpect(1, 1)
+	leaving, replacement := make(chan struct{}), make(chan struct{})
+	old.asked.Store(new(func(req kmsg.Request) {
+		if req.Key() == kmsg.LeaveGroup.Int16() {
+			close(leaving)
+			<-replacement
+		}
+	}))
+	order := func(on bool) { // Hold would wait for the worker to leave
+		hold := statuslog.Entry{Key: statuslog.HoldKey, Value: statuslog.Order{On: on, At: time.Now()}}
+		s.must(statuslog.NewTopic("p").Write(t.Context(), s.client, hold))
+	}
+	order(true)
+	<-leaving
+	order(false)
+	successor := s.start(totalsFile, Options{Worker: "a"})
+	s.addAndExpect(2, 3)
+	// Kafka and our log compare the member ID, but kfake would remove the successor.
+	s.broker.ControlKey(kmsg.LeaveGroup.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		resp := req.ResponseKind().(*kmsg.LeaveGroupResponse)
+		resp.Members = []kmsg.LeaveGroupResponseMember{{ErrorCode: kerr.FencedInstanceID.Code}}
+		return resp, nil, true
+	})
+	close(replacement)
+	if err := old.wait(); !replaced(err) || !strings.Contains(err.Error(), "another process runs worker a") {
+		t.Errorf("the replaced worker returned %v", err)
+	}
+	s.addAndExpect(3, 6)
+	s.must(successor.stop())
 }
 
 // After a rewind had ended, every worker that started hung: its first fetch of the status topic had the hold

@@ -97,7 +97,8 @@ type Pipeline struct {
 	shift   atomic.Pointer[shift] // the latest
 
 	reporter *statuslog.Reporter // of the latest run; only its goroutines use it
-	cutGrace time.Duration
+
+	cutGrace, leaveTimeout time.Duration
 }
 
 // Open opens a pipeline's sources and its sinks outside the log. The caller must Close it.
@@ -151,7 +152,7 @@ func (o *Options) setDefaults() {
 // newPipeline returns a pipeline whose sources and sinks are not open.
 func (o *Options) newPipeline() *Pipeline {
 	g, logger := o.Graph, o.Logger.With("pipeline", o.Graph.Name)
-	p, progress := &Pipeline{options: *o, cutGrace: defaultCutGrace}, monitor.NewProgress(g, logger)
+	p, progress := &Pipeline{options: *o, cutGrace: defaultCutGrace, leaveTimeout: defaultLeaveTimeout}, monitor.NewProgress(g, logger)
 	divided := plan.New(g)
 	s := shard.New(shard.Options{
 		Version: committed.Version(divided), Shape: committed.Shape(divided),
@@ -242,6 +243,9 @@ func (p *Pipeline) runShift(ctx context.Context, policy StatePolicy, finishIntak
 		p.reporter.Leaving(StatusPaused, "")
 		if err := w.release(err); err != nil { // if it lasts, it ends the next shift
 			s.Logger.Warn("the worker did not stop cleanly for the pause", "error", p.options.Graph.Hide(err.Error()))
+		}
+		if w.fenced != nil { // to join again would end that process
+			return false, errors.Join(w.fenced, finishIntakes())
 		}
 		return true, nil
 	}

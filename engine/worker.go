@@ -27,6 +27,7 @@ type shift struct {
 
 	ctx        context.Context // ends when the shards that are stopping must give up
 	background sync.WaitGroup
+	fenced     error // set by release if another process has taken the worker's name
 
 	mu      sync.Mutex
 	further map[int]*shard.Shard // that are running
@@ -303,8 +304,8 @@ func (w *shift) epoch() uint64 {
 	return last
 }
 
-// leaveTimeout is how long the end of a run tries to leave the group.
-const leaveTimeout = 2 * time.Second
+// defaultLeaveTimeout is how long the end of a run tries to leave the group.
+const defaultLeaveTimeout = 2 * time.Second
 
 // release closes the writer, leaves the group, and only then closes the stores, which can be slow.
 // It returns the result of a shift that has ended with outcome.
@@ -312,9 +313,11 @@ func (w *shift) release(outcome error) error {
 	owned := w.shard.Owned
 	err := w.shard.Resign(w.ctx)
 	if m := w.team.member; m != nil && !replaced(outcome) { // the name is now its successor's
-		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), w.leaveTimeout)
 		defer cancel()
-		if err := m.Leave(ctx); err != nil {
+		if err := m.Leave(ctx); replaced(err) {
+			w.fenced = w.shard.ExplainDuplicate(err)
+		} else if err != nil {
 			w.shard.Logger.Debug("could not leave the group; a standby waits for the session to expire", "error", err)
 		}
 	}

@@ -131,12 +131,15 @@ func (m *Member) start() *run {
 }
 
 // Leave leaves the group for good, so that the others need not wait for the session to expire.
+// It returns client.ErrFenced if another process has taken the worker's name.
 func (m *Member) Leave(ctx context.Context) error {
 	var r *run
 	m.update(func() { m.left, r = true, m.run })
 	if r != nil {
 		r.stop()
-		<-r.done
+		if <-r.done; errors.Is(r.err, client.ErrFenced) {
+			return r.err
+		}
 	}
 	return m.group.Leave(ctx)
 }

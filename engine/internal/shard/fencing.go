@@ -143,3 +143,8 @@ func (s *Shard) abandonTransaction(ctx context.Context) {
 		s.Logger.Debug("could not abort the transaction", "error", err)
 	}
 }
+
+// ExplainDuplicate wraps the error with which the group has fenced this worker.
+func (s *Shard) ExplainDuplicate(err error) error {
+	return fmt.Errorf("another process runs worker %s of pipeline %s now, so this one has ended; give each process its own worker name: %w", s.Worker, s.Plan.Graph.Name, err)
+}

@@ -74,7 +74,7 @@ func (s *Shard) take(ctx context.Context, next step, err error, written int64) e
 	case stopUncommitted:
 		return fmt.Errorf("the last epoch could not be committed: %w", err)
 	case reportDuplicate:
-		return fmt.Errorf("another process runs worker %s of pipeline %s now, so this one has ended; give each process its own worker name: %w", s.Worker, name, err)
+		return s.ExplainDuplicate(err)
 	case reportDenial:
 		return s.explainDenial(ctx, err)
 	case reportLostInput:
