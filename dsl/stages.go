@@ -32,14 +32,19 @@ func checkStages(verb string, p *operators.Plan) error {
 func (r *reader) insertStages() {
 	var drafts []*draft
 	keys, results := map[*Node]*Node{}, map[*Node]*Node{}
+	inputs := map[*draft]merged{} // found first, since an operator with a results stage gets another schema
+	for _, d := range r.drafts {
+		if !d.broken && d.Op != nil && d.Op.Before != nil {
+			inputs[d], _ = r.merge(d, 0, d.Inputs[0])
+		}
+	}
 	for _, d := range r.drafts {
 		if d.broken || d.Op == nil {
 			drafts = append(drafts, d)
 			continue
 		}
 		if d.Op.Before != nil {
-			rows, _ := r.merge(d, 0, d.Inputs[0])
-			s := r.stage(d, keysSuffix, d.Op.Before, d.Inputs[0], rows)
+			s := r.stage(d, keysSuffix, d.Op.Before, d.Inputs[0], inputs[d])
 			drafts, keys[d.Node], d.Inputs = append(drafts, s), s.Node, [][]Edge{{{From: s.Node}}}
 		}
 		drafts = append(drafts, d)
