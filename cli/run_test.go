@@ -127,3 +127,15 @@ func TestAdviceToReadAgainWorksWithBrokers(t *testing.T) {
 	run(text).want(t, 0, "0 rows in", "to read it again, rename the pipeline, or use `millrace pipeline rewind --to earliest`\n")
 	run(strings.Replace(text, "pipeline: copy", "pipeline: again", 1)).want(t, 0, "1 row in")
 }
+
+// A run on brokers resumed, but said that it appends all its results again.
+func TestARunOnBrokersDoesNotClaimToStartFromScratch(t *testing.T) {
+	t.Parallel()
+	addr, _ := server(t, t.TempDir())
+	path := file(t, "copy.yaml", fmt.Sprintf(copyPipeline, file(t, "in.txt", "a\n"), filepath.Join(t.TempDir(), "out.txt")))
+	for range 2 {
+		if o := millrace(t, "", "run", path, "-b", addr, "--admin-listen", "none"); o.status != exitOK || strings.Contains(o.stderr, "from scratch") {
+			t.Errorf("status %d:\n%s", o.status, o.stderr)
+		}
+	}
+}

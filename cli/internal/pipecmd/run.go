@@ -136,7 +136,7 @@ func run(ctx context.Context, t *term.Terminal, path string, f *runFlags) error 
 	f.remote.WarnOtherCluster()
 	temporary := f.data == ""
 	for _, v := range first {
-		if temporary && v.graph != nil {
+		if temporary && f.remote.Brokers == "" && v.graph != nil {
 			warnRepeated(t, v.graph)
 		}
 	}
