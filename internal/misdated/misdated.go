@@ -8,16 +8,17 @@ const Following = 1000
 // Judge examines the event times of the rows that follow a jump, in order. After a pause they stay near the new
 // time. After a wrong clock they drop below floor, and accepting the row would make them late.
 //
-// A few stragglers can follow a pause too, and must not cost every row before them. So the row is misdated if
-// at some point most rows have dropped, or in the end a tenth. back is the time of the last that has.
+// Stragglers, or one device with a slow clock, must not cost all other rows. So the row is misdated only if at some
+// point most rows have dropped, or in the end half, or the last tenth without exception. back is the time of the
+// last row that has dropped.
 func Judge(floor int64, following []int64) (back int64, misdated bool) {
-	stayed, dropped := 1, 0
+	stayed, dropped, inARow := 1, 0, 0
 	for _, t := range following[:min(len(following), Following)] {
 		if t >= floor {
-			stayed++
-		} else if back, dropped = t, dropped+1; dropped > stayed {
+			stayed, inARow = stayed+1, 0
+		} else if back, dropped, inARow = t, dropped+1, inARow+1; dropped > stayed {
 			return back, true
 		}
 	}
-	return back, 10*dropped >= stayed+dropped
+	return back, dropped > 0 && dropped >= stayed-1 || 10*inARow >= stayed+dropped
 }

@@ -19,7 +19,9 @@ func TestJudge(t *testing.T) {
 		"one wrong row":                     {drop(1), true},
 		"many wrong rows":                   {slices.Concat(stay(800), drop(200)), true},
 		"sparse rows that soon catch up":    {slices.Concat(drop(2), stay(998)), true},
-		"most devices have the wrong time":  {slices.Repeat([]int64{100, 100, 100, 99}, 250), true},
+		"one device in four is slow":        {slices.Repeat([]int64{100, 100, 100, 99}, 250), false},
+		"one device in two is fast":         {slices.Repeat([]int64{99, 100}, 500), true},
+		"a block of old rows":               {slices.Concat(stay(500), drop(149), stay(400)), false},
 	} {
 		if _, got := Judge(100, c.following); got != c.want {
 			t.Errorf("%s: misdated is %t", name, got)
