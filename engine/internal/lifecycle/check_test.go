@@ -110,11 +110,16 @@ func (w *world) checkCounts() {
 	if w.rewound {
 		return
 	}
-	var late, aborts int64
+	var late, provisional, aborts int64
 	outdated := map[string]int64{}
 	for _, k := range w.workers {
 		stats := k.pipeline.Stats()
 		aborts += stats.Aborts
+		for _, l := range stats.Losses {
+			if l.Kind == "late" {
+				provisional += l.Provisional
+			}
+		}
 		for _, n := range stats.Nodes {
 			late += n.Late
 			outdated[n.Name] += n.Outdated
@@ -124,8 +129,8 @@ func (w *world) checkCounts() {
 	for _, r := range m {
 		wantLate += r.late
 	}
-	// A row that is read again counts again.
-	if late < int64(wantLate) || late > int64(wantLate) && !w.interrupted && aborts == 0 {
+	// A row that is read again counts again, and so does one that only the end of input releases.
+	if late < int64(wantLate) || late > int64(wantLate)+provisional && !w.interrupted && aborts == 0 {
 		violated("late rows are miscounted", "the runs counted %d instead of %d", late, wantLate)
 	}
 	if w.crashed || w.forgotAt > 0 {
