@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"regexp"
@@ -141,4 +142,32 @@ func TestAMisdatedLastRowIsJudgedAgainByARewind(t *testing.T) {
 	millrace(t, "", run...).want(t, exitOK, "lost 2979 rows", "no row followed it yet", "`millrace pipeline rewind p.yaml --to earliest`")
 	millrace(t, "", "pipeline", "rewind", "p.yaml", "--to", "earliest", "--data", "data", "--yes").want(t, exitOK)
 	millrace(t, "", run...).want(t, exitOK, `"n":1999`, `"n":1000`, "more than max_ahead allows")
+}
+
+// The window of a misdated row stayed in the table's topic after the rewind that rejected the row.
+func TestARewindDeletesTheWindowOfAMisdatedRow(t *testing.T) {
+	const sink = "  table: {from: daily, topic: days}\n"
+	inFolder(t, map[string]string{
+		"in.jsonl": viewsWith(20),
+		"p.yaml":   viewsPipeline("file: in.jsonl", "", sink),
+		"new.yaml": viewsPipeline("file: in.jsonl", ", max_ahead: 1h", sink+failedSink),
+	})
+	addr, _ := server(t, t.TempDir())
+	millrace(t, "", "run", "p.yaml", "-b", addr, "--admin-listen", "none").want(t, exitOK)
+	millrace(t, "", "pipeline", "rewind", "new.yaml", "--to", "earliest", "-b", addr, "--yes").want(t, exitOK,
+		"every key in topic days is deleted", "rows that the pipeline no longer produces stay")
+	millrace(t, "", "run", "new.yaml", "-b", addr, "--admin-listen", "none").want(t, exitOK)
+	days := map[string]string{}
+	for line := range strings.Lines(millrace(t, "", "consume", "days", "-b", addr, "-o", "json").stdout) {
+		var r struct{ Key, Value json.RawMessage }
+		if err := json.Unmarshal([]byte(line), &r); err != nil {
+			t.Fatal(err)
+		}
+		if days[string(r.Key)] = string(r.Value); string(r.Value) == "null" {
+			delete(days, string(r.Key))
+		}
+	}
+	if got := fmt.Sprint(days); len(days) != 2 || !strings.Contains(got, ":1999") || !strings.Contains(got, ":1000") {
+		t.Errorf("the topic has %s", got)
+	}
 }

@@ -93,12 +93,16 @@ func (r *rewind) recount() monitor.Recount {
 	}
 	nodes := monitor.Recount{}
 	for _, n := range r.plan.Graph.Nodes {
-		lacks := slices.ContainsFunc(plan.UpstreamOf(r.plan.Graph, []*dsl.Node{n}), func(from *dsl.Node) bool { return r.lacking[from] })
-		if !lacks && (n.Kind != dsl.Source || !r.isTable(n)) {
+		if !r.lacksInput(n) && (n.Kind != dsl.Source || !r.isTable(n)) {
 			nodes[n.Kind] = append(nodes[n.Kind], n.Name)
 		}
 	}
 	return nodes
+}
+
+// lacksInput reports whether a source upstream of n no longer has all that it has read.
+func (r *rewind) lacksInput(n *dsl.Node) bool {
+	return slices.ContainsFunc(plan.UpstreamOf(r.plan.Graph, []*dsl.Node{n}), func(from *dsl.Node) bool { return r.lacking[from] })
 }
 
 // rewindPolicy ignores a seek: the state is that of the last epoch's offsets.

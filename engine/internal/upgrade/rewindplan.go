@@ -99,7 +99,7 @@ func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard
 		return nil, err
 	}
 	r.planOperators()
-	r.planSinkEffects()
+	r.planSinkEffects(ctx)
 	intakes, err := p.planIntakes(ctx)
 	if err != nil {
 		return nil, err

@@ -1,22 +1,24 @@
 package upgrade
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // planSinkEffects decides what the workers must do for each sink after a rewind.
-func (r *rewind) planSinkEffects() {
+func (r *rewind) planSinkEffects(ctx context.Context) {
 	for _, n := range r.plan.Graph.Nodes {
 		if n.Kind != dsl.Sink {
 			continue
 		}
 		effect := streamEffect(n)
 		if n.Table != nil {
-			effect = r.planTableSink(r.sinkChange(n, nil))
+			effect = r.planTableSink(ctx, r.sinkChange(n, nil))
 		}
 		box := r.Recorded.Epoch.Outboxes[r.last.StableName(n)]
 		if backlog, waits := box.Backlog(); waits {
@@ -52,21 +54,25 @@ func targetText(sink *dsl.Node) string {
 
 // planTableSink makes a target hold the table as the rewind leaves it. Otherwise a row that the workers change and
 // change back within an epoch would keep the value from before the rewind.
-func (r *rewind) planTableSink(c *sinkChange) (effect string) {
+func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect string) {
 	n, shared := c.sink, r.plan.SharesTarget(c.sink)
 	if !listsRows(n) {
 		if plan.Keyed(c.table) && (c.isNew || c.was != c.now) {
 			r.refuse(n, "%s, and %s does not keep all of its rows; first run this file, which says what to do about that, and then rewind", c.reason(), c.table.Name)
 		}
-		return "the rows that change after that time are written again to " + targetText(n)
+		if r.canEmptyTarget(ctx, c) {
+			r.refreshes = append(r.refreshes, func() { r.last.BeginRefresh(n, true) })
+			return "every key in " + targetText(n) + " is deleted until it appears again, also one that something else has written"
+		}
+		return "the rows that change after that time are written again to " + targetText(n) + "; rows that the pipeline no longer produces stay there"
 	}
 	effect = "all rows in " + targetText(n) + " go back to their values of that time, and then forward again"
 	const staying = "; keys that are new since stay, even if the pipeline no longer produces them"
 	mark := func() { delete(r.last.Fingerprints.Targets, r.last.TargetID(n)) } // the workers take it for new
-	switch listed := n.Sink.Outbox != nil && n.Sink.Outbox.Keys != nil; {
+	switch {
 	case c.isNew:
 		effect = targetText(n) + " gets the table as of that time, and then its changes"
-	case (n.Sink.Topic != "" || listed) && !shared:
+	case listsKeys(n) && !shared:
 		mark = func() { r.last.BeginRefresh(n, true) }
 		effect += "; every other key is deleted until it appears again, also one that something else has written"
 	case c.was.Keys != c.now.Keys || c.was.Sweep:
@@ -79,6 +85,21 @@ func (r *rewind) planTableSink(c *sinkChange) (effect string) {
 	}
 	r.refreshes = append(r.refreshes, mark)
 	return effect
+}
+
+// canEmptyTarget reports whether the workers can delete all keys from the target of a table that does not keep its
+// rows, such as closed windows. The target is their only copy, so all their input must be read again.
+func (r *rewind) canEmptyTarget(ctx context.Context, c *sinkChange) bool {
+	if r.to != columnar.MinTime || !plan.Keyed(c.table) || r.lacksInput(c.table) || !listsKeys(c.sink) || r.plan.SharesTarget(c.sink) {
+		return false
+	}
+	_, err := r.rereads(ctx, []*dsl.Node{c.table}, nil) // or the workers would refuse the refresh
+	return err == nil && r.shard.CheckSweeps(ctx, []*dsl.Node{c.sink}) == nil
+}
+
+// listsKeys reports whether a sink's target can list its keys.
+func listsKeys(sink *dsl.Node) bool {
+	return sink.Sink.Topic != "" || sink.Sink.Outbox != nil && sink.Sink.Outbox.Keys != nil
 }
 
 // listsRows reports whether a sink gets a table that can be written to it whole.
