@@ -89,14 +89,14 @@ func (m *member) untilPage(t *testing.T, path string, texts ...string) {
 	t.Fatalf("%s never held %q:\n%s", path, texts, page)
 }
 
-// readmeCluster runs README's commands for a cluster, with other addresses and directories. It
+// guideCluster runs the guide's commands for a cluster, with other addresses and directories. It
 // returns the nodes in the order of their ids.
-func readmeCluster(t *testing.T) (nodes []*member) {
+func guideCluster(t *testing.T) (nodes []*member) {
 	t.Helper()
-	readme, err := os.ReadFile("../README.md")
-	block := regexp.MustCompile("(?s)## A cluster\n.*?```\n(.*?)```").FindSubmatch(readme)
+	page, err := os.ReadFile("../docs/guide/cluster.md")
+	block := regexp.MustCompile("\n(SEEDS=[^`]*)```").FindSubmatch(page)
 	if block == nil {
-		t.Fatalf("README.md shows no cluster: %v", err)
+		t.Fatalf("cluster.md shows no cluster on one machine: %v", err)
 	}
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte(strings.Repeat("s", 32)), 0o600); err != nil {
@@ -132,10 +132,10 @@ func parallelCluster(t *testing.T) {
 	t.Parallel()
 }
 
-// TestReadmeClusterLosesNodes stops one node, then a second, and recovers from the third.
-func TestReadmeClusterLosesNodes(t *testing.T) {
+// TestGuideClusterLosesNodes stops one node, then a second, and recovers from the third.
+func TestGuideClusterLosesNodes(t *testing.T) {
 	parallelCluster(t)
-	nodes := readmeCluster(t)
+	nodes := guideCluster(t)
 	last := nodes[2]
 	last.ask(t, "", "topic create orders -p 3").want(t, 0)
 	last.ask(t, "before\n", "produce orders").want(t, 0)
@@ -198,11 +198,11 @@ func TestReadmeClusterLosesNodes(t *testing.T) {
 	last.ask(t, "", "consume orders").want(t, 0, "before", "recovered")
 }
 
-// README's commands failed the second time. So did a member's whose --join came from an invite
+// The guide's commands failed the second time. So did a member's whose --join came from an invite
 // that had failed for want of a majority.
 func TestClusterStartsAgain(t *testing.T) {
 	parallelCluster(t)
-	nodes := readmeCluster(t)
+	nodes := guideCluster(t)
 	id := nodes[0].info(t).ID
 	for _, m := range nodes {
 		m.stop(t)

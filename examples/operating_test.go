@@ -15,16 +15,36 @@ import (
 // onlyLooks matches the commands that can be repeated until they print what a slower reader would see.
 var onlyLooks = regexp.MustCompile(`^(grep |millrace (consume|plan|pipeline (list|status))\b)|--dry-run$`)
 
-// TestOperating types the commands of the page into one shell, and compares what they print with the page,
-// where "…" stands for anything.
 func TestOperating(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../docs/guide/operating.md")
+	follow(t, guidePage(t, "operating"))
+}
+
+// TestGuideExamples runs the example with which a page begins, up to the end of its last transcript.
+func TestGuideExamples(t *testing.T) {
+	t.Parallel()
+	example := regexp.MustCompile("(?s).*```console\n.*?```")
+	for _, name := range []string{"pipelines", "sql", "testing", "changing", "state", "workers", "troubleshooting-pipelines"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			follow(t, example.FindString(guidePage(t, name)))
+		})
+	}
+}
+
+func guidePage(t *testing.T, name string) string {
+	page, err := os.ReadFile(filepath.Join("../docs/guide", name+".md"))
 	if err != nil {
 		t.Fatal(err)
 	}
+	return string(page)
+}
+
+// follow types the commands of a page into one shell, and compares what they print with the page,
+// where "…" stands for anything.
+func follow(t *testing.T, page string) {
 	s, typed := newShell(t), 0
-	for _, block := range tutorialBlock.FindAllStringSubmatch(string(page), -1) {
+	for _, block := range tutorialBlock.FindAllStringSubmatch(page, -1) {
 		lead, language, text := block[1], block[2], block[3]
 		if language != "console" {
 			s.edit(lead, language, text)
@@ -44,7 +64,7 @@ func TestOperating(t *testing.T) {
 			typed++
 		}
 	}
-	if want := strings.Count(string(page), "\n$ "); typed == 0 || typed != want {
+	if want := strings.Count(page, "\n$ "); typed == 0 || typed != want {
 		t.Errorf("typed %d of the page's %d commands", typed, want)
 	}
 }
@@ -67,9 +87,10 @@ func newShell(t *testing.T) *shell {
 	s := &shell{reader: newReader(t)}
 	s.brokers = freeAddress(t)
 	wrapper := t.TempDir()
-	s.must(os.WriteFile(filepath.Join(wrapper, "millrace.sh"), fmt.Appendf(nil, `case $1 in
-server) set -- "$@" --listen %s --admin-listen none --registry-listen none --sync os ;;
-run) set -- "$@" --admin-listen none ;;
+	s.must(os.WriteFile(filepath.Join(wrapper, "millrace.sh"), fmt.Appendf(nil, `case $* in
+server*) set -- "$@" --listen %s --admin-listen none --registry-listen none --sync os ;;
+run*--brokers*) set -- "$@" --admin-listen none ;;
+run*) unset MILLRACE_BROKERS; set -- "$@" --listen none --admin-listen none --registry-listen none ;;
 esac
 exec %q "$@"
 `, s.brokers, filepath.Join(s.bin, "millrace")), 0o644))

@@ -74,10 +74,10 @@ func TestReadmePipelineIsValid(t *testing.T) {
 	}
 }
 
-// TestReadmeCommandsExist asks every command that README lists for its help.
-func TestReadmeCommandsExist(t *testing.T) {
+// TestCommonCommandsExist asks every command that the guide's overview lists for its help.
+func TestCommonCommandsExist(t *testing.T) {
 	n := 0
-	for _, block := range blocks(t, "../README.md", "") {
+	for _, block := range blocks(t, "../docs/guide/terminal.md", "") {
 		for _, line := range block {
 			words := strings.Fields(line)
 			if len(words) < 2 || words[0] != "millrace" {
@@ -92,7 +92,7 @@ func TestReadmeCommandsExist(t *testing.T) {
 		}
 	}
 	if n < 6 {
-		t.Errorf("README.md lists %d commands", n)
+		t.Errorf("terminal.md lists %d commands", n)
 	}
 }
 

@@ -16,8 +16,8 @@ var (
 	tutorialBlock = regexp.MustCompile("(?m)(?:^(.*)\n\n)?^```(\\w+)\n((?s:.*?))^```$")
 	// namedFile matches the end of a line that says which file the next block is for.
 	namedFile = regexp.MustCompile("`([^`]+)`:$")
-	// varying matches what differs between two runs: ports and durations.
-	varying = regexp.MustCompile(`127\.0\.0\.1:\d+|\([\d.]+[µm]?s\)`)
+	// varying matches what differs between two runs: ports, durations, and the time of a message, which the page omits.
+	varying = regexp.MustCompile(`127\.0\.0\.1:\d+|\([\d.]+[µm]?s\)|time=\S+|…`)
 	brokers = regexp.MustCompile(`can connect to ([\d.:]+);`)
 )
 

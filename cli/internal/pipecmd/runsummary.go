@@ -121,7 +121,7 @@ func writeSummary(w io.Writer, g *dsl.Graph, s engine.Stats, took time.Duration,
 			fmt.Fprintf(w, "last error at %s: %s\n", at, g.Hide(n.LastError))
 		}
 		if n.Outdated > 0 {
-			fmt.Fprintf(w, "sink %s holds %s that earlier runs wrote at the end of their input, now outdated; a stream cannot take rows back, so see \"Input that grows\" in docs/guide/pipelines.md\n",
+			fmt.Fprintf(w, "sink %s holds %s that earlier runs wrote at the end of their input, now outdated; a stream cannot take rows back, so see \"Input that grows\" in docs/reference/event-time.md\n",
 				n.Name, term.Quantity(n.Outdated, "row"))
 		}
 	}
