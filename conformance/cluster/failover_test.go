@@ -8,7 +8,7 @@ import (
 )
 
 // A machine vanishes without resetting its connections. The test logs how long its partitions
-// have no leader, as clients see it; docs/guide/cluster.md quotes the figures.
+// have no leader, as clients see it; the manual quotes the figures.
 func TestOthersLeadAfterALostMachine(t *testing.T) {
 	for name, choose := range map[string]func(*Cluster) *Node{
 		"controller": (*Cluster).Controller,
