@@ -131,7 +131,7 @@ func (t *Trial) epoch(ctx context.Context, crash Crash) (committed bool, err err
 	if crash == AfterCommit {
 		return true, errCrash
 	}
-	s.Announce(e)
+	s.Commits.Announce(e)
 	return true, t.script.Resume(e)
 }
 

@@ -55,9 +55,10 @@ var Layers = []Placement{
 	{"pipetest", 80},
 	{"internal/onengine/pipeview", 75},
 
-	{"engine", 70},
-	{"engine/internal/upgrade", 69},
-	{"engine/internal/shard", 68},
+	{"engine", 72},
+	{"engine/internal/upgrade", 71},
+	{"engine/internal/shard", 70},
+	{"engine/internal/commit", 68},
 	{"engine/internal/errorreplay", 68},
 	{"engine/internal/state", 67},
 	{"engine/internal/outbox", 67},
@@ -211,7 +212,7 @@ var Importers = map[string][]string{
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/onengine/launch", "internal/onengine/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/letters", "engine/internal/errorreplay",
-		"engine/internal/overview", "engine/internal/statuslog", "internal/logrange",
+		"engine/internal/overview", "engine/internal/statuslog", "engine/internal/commit", "internal/logrange",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},
 }

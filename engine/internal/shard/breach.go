@@ -32,9 +32,9 @@ func (s *Shard) AfterBreach(ctx context.Context, b *committed.Breach, policy com
 	if err != nil {
 		return b.Layout, err
 	}
-	cut, offsets, err := salvage.Write(ctx, s.Log, s.txn.log, s.attempt)
+	cut, offsets, err := salvage.Write(ctx, s.Log, s.txn.Log, s.Commits.Attempt)
 	if err == nil {
-		err = s.txn.log.commit(ctx, s.groupMeta(), offsets)
+		err = s.txn.Log.Commit(ctx, s.groupMeta(), offsets)
 	}
 	if err != nil {
 		return b.Layout, fmt.Errorf("gather the shards: %w", err)
@@ -56,10 +56,10 @@ func (s *Shard) markBroken(ctx context.Context, b *committed.Breach, policy comm
 	if err := s.initWriter(ctx, s.shardID(0)); err != nil {
 		return err
 	}
-	if err := s.Log.MarkBroken(ctx, s.txn.log, b); err != nil {
+	if err := s.Log.MarkBroken(ctx, s.txn.Log, b); err != nil {
 		return err
 	}
-	return s.txn.log.commit(ctx, s.groupMeta(), nil)
+	return s.txn.Log.Commit(ctx, s.groupMeta(), nil)
 }
 
 func (s *Shard) salvage(ctx context.Context, log *committed.Log, b *committed.Breach, policy committed.ResumePolicy) (*committed.Salvage, error) {

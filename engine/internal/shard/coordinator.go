@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/monitor"
@@ -25,13 +26,9 @@ var errSplitsChanged = errors.New("a source has new splits")
 
 // openEpoch is what the coordinator knows of the epoch that is not over yet.
 type openEpoch struct {
-	began       time.Time
-	waited      time.Duration  // for other shards
-	tentative   bool           // it changes no operator's state
-	inDoubt     *pendingCommit // set if its commit has an unknown outcome
-	unannounced bool           // it has committed, but the tasks have not been told
-	sweeping    bool           // it has tombstones or corrections to write, even without input
-	afterEmpty  bool           // the epoch before it had nothing to commit
+	waited     time.Duration // for other shards
+	sweeping   bool          // it has tombstones or corrections to write, even without input
+	afterEmpty bool          // the epoch before it had nothing to commit
 }
 
 // Run runs one generation: epochs until the input ends, the run is stopped, or the first failure.
@@ -59,7 +56,7 @@ func (s *Shard) Run(ctx context.Context) error {
 		if next, _ := s.NextLayout(ctx); next != nil { // after an error it tries again with the next epoch
 			return s.endGeneration(g, ErrCut)
 		}
-		if !s.Spread() && !s.Unfinished() && s.replayAsked() {
+		if !s.Spread() && !s.Unfinished() && s.redrive.requested() {
 			return errors.Join(errReplayAsked, g.Stop())
 		}
 		if s.Unfinished() || time.Since(looked) < s.Plan.DiscoverEvery() {
@@ -85,12 +82,14 @@ func (s *Shard) newGeneration(ctx context.Context) (*dataflow.Generation, Splits
 	s.trackPositions(own)
 	starts, err := s.starts(ctx, own)
 	if err == nil {
-		err = s.addEntries(ctx, splits, starts)
+		var needsCut bool
+		needsCut, err = s.redrive.addEntries(ctx, splits, starts)
+		s.cuts.needed = s.cuts.needed || needsCut
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	s.rowsOutBefore = s.Progress.RowsOut()
+	s.counters.rowsOutBefore = s.Progress.RowsOut()
 	g, err := s.build(ctx, starts)
 	if err != nil {
 		return nil, nil, err
@@ -99,7 +98,7 @@ func (s *Shard) newGeneration(ctx context.Context) (*dataflow.Generation, Splits
 		g.StopReading()
 	}
 	g.Throttle(s.Outboxes.Full())
-	s.beginEpoch()
+	s.txn.StartDeadline(s.EpochMax)
 	s.pause = pausing{}
 	if s.followPause(g); !s.pause.on {
 		s.Progress.Life.Attempt(monitor.StatusRunning)
@@ -147,7 +146,7 @@ func (s *Shard) traceFailure(g *dataflow.Generation, err error) {
 	if row, ok := errors.AsType[*dataflow.RowFailure](err); ok {
 		err = fmt.Errorf("a row failed at %s", row.Node) // the cause can quote the record
 	}
-	s.Spans.EndEpoch(spans.Epoch{Number: s.Last.Number.Load() + 1, Began: s.open.began, Failure: s.Plan.Graph.Hide(err.Error())})
+	s.Spans.EndEpoch(spans.Epoch{Number: s.Last.Number.Load() + 1, Began: s.Commits.Began(), Failure: s.Plan.Graph.Hide(err.Error())})
 }
 
 // NextEpoch returns the epoch after the last committed one.
@@ -158,7 +157,7 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 	if s.lockstep != nil {
 		return false, s.runLockstep(ctx, g)
 	}
-	s.open.began = time.Now()
+	s.Commits.Begin()
 	if err := s.awaitEpochEnd(ctx, g); err != nil {
 		return false, err
 	}
@@ -202,19 +201,19 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error {
 	longest := time.NewTimer(s.EpochMax)
 	defer longest.Stop()
-	quick := time.NewTimer(max(s.times.shortestEpoch(s.Plan.Graph.Options.EpochMin), s.lockstep.shortestEpoch()))
+	quick := time.NewTimer(max(s.Commits.ShortestEpoch(s.Plan.Graph.Options.EpochMin), s.lockstep.shortestEpoch()))
 	defer quick.Stop()
 	if s.open.afterEmpty {
 		longest.Reset(wait.ToTick(s.EpochMax))
 	}
 	early := false // the minimum epoch duration has passed
-	var memory epochMemory
+	var memory commit.EpochMemory
 	var leaving <-chan struct{}
 	if s.lockstep != nil {
 		leaving = s.Team.Leaving()
 	}
 	full := func() bool {
-		return s.txn.full() || s.lockstep.full(s.txn.limits.bytes) || memory.full(s.State.Memory()) && g.HasRows()
+		return s.txn.Full() || s.lockstep.full(s.txn.MaxBytes()) || memory.Full(s.State.Memory()) && g.HasRows()
 	}
 	idle := func() bool { return early && g.Drained() && (g.HasRows() || s.open.sweeping) }
 	resting := s.pause.settled() && (s.lockstep == nil || !s.lockstep.draining)
@@ -230,7 +229,7 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 			return nil
 		case <-quick.C:
 			early = true
-		case <-s.txn.wakeup:
+		case <-s.txn.Wakeup:
 		case <-s.Stop:
 		case <-leaving:
 			return nil
@@ -246,25 +245,14 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 // resumeTasks lets the stores checkpoint and evict after an epoch, and announces it.
 func (s *Shard) resumeTasks(e *dataflow.Epoch) error {
 	s.State.ScheduleCheckpoint()
-	if s.ledgers != nil {
+	if s.ledgers.book != nil {
 		if err := s.State.Checkpoint(state.LedgerNode, s.ledgers.state, e.Number); err != nil {
 			return err
 		}
 	}
-	s.beginEpoch()
-	s.Announce(e)
+	s.txn.StartDeadline(s.EpochMax)
+	s.Commits.Announce(e)
 	return nil
-}
-
-// beginEpoch starts the time after which operators must end their step.
-func (s *Shard) beginEpoch() {
-	s.txn.deadline.Store(new(time.Now().Add(s.txn.limits.stepTime(s.EpochMax))))
-}
-
-// Announce lets the tasks continue after an epoch that has committed, or had nothing to commit.
-func (s *Shard) Announce(e *dataflow.Epoch) {
-	s.open.unannounced = false
-	e.Announce()
 }
 
 // publishWatermark updates the watermark that Stats reports.
@@ -284,9 +272,9 @@ func (s *Shard) publishWatermark(acks *dataflow.Acks) {
 func (s *Shard) epochSucceeded(g *dataflow.Generation, acks *dataflow.Acks) {
 	s.trackSplits(acks)
 	s.Progress.ShowResults()
-	s.Progress.SettleLosses(s.open.tentative)
+	s.Progress.SettleLosses(s.Commits.Tentative)
 	s.firstAttempt.begin(s.Last.Number.Load())
-	if !s.open.tentative {
+	if !s.Commits.Tentative {
 		g.MeasureState()
 	}
 	s.Progress.Life.Set(s.settlePause(acks), "")

@@ -54,7 +54,7 @@ func (s *Shard) leaving() bool {
 func (s *Shard) cutDue() bool {
 	of := s.Last.Layout
 	shards, version := s.Team.Wanted()
-	return s.cuts.needed || s.replayAsked() || s.leaving() || of.Version != s.Version || s.Index == 0 && (shards != of.Shards || version != of.Version)
+	return s.cuts.needed || s.redrive.requested() || s.leaving() || of.Version != s.Version || s.Index == 0 && (shards != of.Shards || version != of.Version)
 }
 
 // handOverGrace is how long a cut waits for deliveries that another worker of this version can make too.
@@ -94,12 +94,12 @@ func (s *Shard) AfterCut(ctx context.Context) (*layout.Layout, error) {
 	}
 	gathering, cancel := s.UntilStopped(ctx)
 	defer cancel()
-	if err := s.txn.log.abort(gathering); err != nil {
+	if err := s.txn.Log.Abort(gathering); err != nil {
 		return ended, err
 	}
-	now, read, offsets, err := s.Log.Gather(gathering, s.txn.log, ended, s.attempt)
+	now, read, offsets, err := s.Log.Gather(gathering, s.txn.Log, ended, s.Commits.Attempt)
 	if err == nil && offsets != nil {
-		err = s.txn.log.commit(gathering, s.groupMeta(), offsets)
+		err = s.txn.Log.Commit(gathering, s.groupMeta(), offsets)
 	}
 	if err != nil {
 		return ended, fmt.Errorf("gather the shards: %w", err)

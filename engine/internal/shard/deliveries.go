@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/operators/columnar"
@@ -24,9 +25,6 @@ const quietWait = 2 * time.Second
 type rejecter interface {
 	Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) error
 }
-
-// commitWanted reports whether a delivery or a connector waits for a commit.
-func (s *Shard) commitWanted() bool { return s.Outboxes.Due() || s.Owner.Wanted() }
 
 // commitUrgent reports whether the open epoch should end for them. Deliveries that keep up let it run
 // its course, since many small epochs would slow down a pipeline that is behind.
@@ -71,7 +69,7 @@ func (s *Shard) deliverWhile(ctx context.Context, r rejecter, unfinished func() 
 		err := s.Outboxes.Err()
 		switch {
 		case err != nil:
-		case s.commitWanted():
+		case s.Commits.Due():
 			err = s.commitDeliveries(ctx, r)
 		case !unfinished():
 			return nil
@@ -86,15 +84,14 @@ func (s *Shard) deliverWhile(ctx context.Context, r rejecter, unfinished func() 
 }
 
 func (s *Shard) commitDeliveries(ctx context.Context, r rejecter) error {
-	unannounced := s.open.unannounced // of the tasks' last epoch
-	s.open.began = time.Now()
+	s.Commits.Begin()
 	if err := s.Outboxes.Complete(r.Reject); err != nil {
 		return err
 	}
-	if err := s.commit(ctx, &dataflow.Acks{}); err != nil {
+	if err := s.Commits.Commit(ctx, commit.Epoch{Kind: commit.SinksOnly}); err != nil {
 		return err
 	}
-	s.open.unannounced, s.failures = unannounced, 0
+	s.failures = 0
 	return nil
 }
 
@@ -103,7 +100,7 @@ const stopPoll = 50 * time.Millisecond
 
 func (s *Shard) awaitDeliveries(ctx context.Context) error {
 	select {
-	case <-s.txn.wakeup:
+	case <-s.txn.Wakeup:
 	case <-time.After(stopPoll):
 	case <-s.tenure.Lost:
 		return memberLost{s.tenure.Err}

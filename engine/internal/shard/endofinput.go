@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/eventtime"
 	"github.com/millrace/millrace/operators/columnar"
@@ -37,13 +38,13 @@ type closing struct {
 // endInput announces e, the last regular epoch, and runs the closing.
 func (s *Shard) endInput(ctx context.Context, g *dataflow.Generation, e *dataflow.Epoch) error {
 	if done := s.closing.ended; done > 0 && done == s.Last.Number.Load() { // finishSteps has closed this very input
-		s.Announce(e)
+		s.Commits.Announce(e)
 		s.Progress.Ended.Store(!s.Outboxes.Waiting())
 		return nil
 	}
 	s.Reads.Close(s.Index) // what the closing does to state is never committed
 	s.State.Finalize(true)
-	s.commitLedgers()
+	s.ledgers.finalize()
 	if err := s.awaitRoom(ctx, g); err != nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func (s *Shard) beginClosing() {
 
 // runClosing takes the steps of a closing. If the run is stopped, it may leave Last.Closing set.
 func (s *Shard) runClosing(ctx context.Context, g *dataflow.Generation) error {
-	s.open.tentative = true
+	s.Commits.Tentative = true
 	for !s.outOfGrace(ctx) {
 		e := s.NextEpoch()
 		e.Closing = true
@@ -90,7 +91,7 @@ func (s *Shard) runClosing(ctx context.Context, g *dataflow.Generation) error {
 
 // closingStep runs and commits one epoch of a closing, and sets e.Last.
 func (s *Shard) closingStep(ctx context.Context, g *dataflow.Generation, e *dataflow.Epoch) error {
-	s.open.began = time.Now()
+	s.Commits.Begin()
 	acks, err := g.Barrier(e)
 	if err != nil {
 		return err
@@ -102,17 +103,17 @@ func (s *Shard) closingStep(ctx context.Context, g *dataflow.Generation, e *data
 		}
 	}
 	s.closing.more = !e.Last
-	changed, err := s.recordLedgers(ctx)
+	changed, err := s.ledgers.write(ctx)
 	if err != nil {
 		return err
 	}
 	if changed || s.Progress.RowsOut() > s.closing.rowsOut || s.Last.Closing == e.Last {
-		if err := s.commit(ctx, acks); err != nil {
+		if err := s.Commits.Commit(ctx, commit.Epoch{Acks: acks, Flushing: s.closing.more}); err != nil {
 			return err
 		}
 		s.failures = 0
 	} else {
-		s.commitLedgers()
+		s.ledgers.finalize()
 	}
 	s.epochSucceeded(g, acks)
 	deliver := s.awaitRoom
@@ -124,7 +125,7 @@ func (s *Shard) closingStep(ctx context.Context, g *dataflow.Generation, e *data
 	}
 	s.closing.rowsOut = s.Progress.RowsOut()
 	if e.Last {
-		s.Announce(e)
+		s.Commits.Announce(e)
 		return nil
 	}
 	if !s.closing.forked {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/log/client"
@@ -19,7 +20,7 @@ import (
 // every initialization is a take-over, after which a worker must look up the last commit again.
 //
 // An epoch number does not tell whose commit that is, since a successor continues with the same
-// numbers. So each commit carries a mark: its number and a random ID of the take-over.
+// numbers. So each commit carries an ID: its number and a random ID of the take-over.
 
 func (s *Shard) transactionalID() string { return s.shardID(s.Index) }
 
@@ -49,20 +50,17 @@ func (s *Shard) openWriter(ctx context.Context) error {
 	return nil
 }
 
-func (s *Shard) newProducer(id string) writer {
+func (s *Shard) newProducer(id string) commit.Writer {
 	// The buffers come on top of the budget, so they follow its size.
 	o := client.ProducerOptions{Logger: s.Logger, BufferBytes: min(max(s.Plan.Graph.Options.StateMemory/16, 16<<20), 64<<20)}
-	if s.AtLeastOnce {
-		return &plainWriter{s.Client.NewProducer(o), s.Client, o}
-	}
-	return txnWriter{s.Client.NewTxnProducer(client.TxnOptions{TransactionalID: id, Timeout: s.txn.limits.timeout, ProducerOptions: o})}
+	return commit.NewWriter(s.Client, client.TxnOptions{TransactionalID: id, Timeout: s.txn.Timeout(), ProducerOptions: o}, s.AtLeastOnce)
 }
 
 // initWriter replaces the writer by one with the given transactional ID.
 func (s *Shard) initWriter(ctx context.Context, id string) error {
-	_ = s.txn.close() // only discards records
-	s.txn.log, s.ownID = s.newProducer(id), id
-	if err := s.txn.log.init(ctx); err != nil || s.AtLeastOnce || s.othersRun() {
+	_ = s.txn.Close() // only discards records
+	s.txn.Log, s.ownID = s.newProducer(id), id
+	if err := s.txn.Log.Init(ctx); err != nil || s.AtLeastOnce || s.othersRun() {
 		return err
 	}
 	s.abortForeign(ctx, id)
@@ -94,7 +92,7 @@ func (s *Shard) abortForeign(ctx context.Context, own string) {
 	for _, id := range open {
 		if id != own && strings.HasPrefix(id, s.Plan.Graph.Name+"/") {
 			w := s.newProducer(id)
-			err = errors.Join(err, w.init(ctx), w.Close())
+			err = errors.Join(err, w.Init(ctx), w.Close())
 		}
 	}
 	if err != nil {
@@ -102,11 +100,11 @@ func (s *Shard) abortForeign(ctx context.Context, own string) {
 	}
 }
 
-// endTransaction ends the transaction of a failed epoch, and returns the mark of the last commit.
+// endTransaction ends the transaction of a failed epoch, and returns the ID of the last commit.
 // After an error the worker must take over again.
-func (s *Shard) endTransaction(ctx context.Context, inDoubt bool) (mark string, err error) {
+func (s *Shard) endTransaction(ctx context.Context, inDoubt bool) (id string, err error) {
 	if s.group == nil { // a trial or a replay, which has its log to itself
-		return s.Last.Mark, s.txn.log.abort(ctx)
+		return s.Last.Mark, s.txn.Log.Abort(ctx)
 	}
 	// An abort may initialize the ID, which in a replaced worker would fence its successor.
 	tenure, err := s.group.Acquire(ctx, nil)
@@ -120,7 +118,7 @@ func (s *Shard) endTransaction(ctx context.Context, inDoubt bool) (mark string, 
 		return "", membership.ErrReplaced // another worker may have written without committing
 	}
 	s.tenure = tenure
-	if inDoubt || interrupted || s.txn.log.abort(ctx) != nil {
+	if inDoubt || interrupted || s.txn.Log.Abort(ctx) != nil {
 		if err := s.openWriter(ctx); err != nil {
 			return "", err
 		}
@@ -133,13 +131,7 @@ func (s *Shard) endTransaction(ctx context.Context, inDoubt bool) (mark string, 
 func (s *Shard) abandonTransaction(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, committed.LookUpTimeout)
 	defer cancel()
-	var err error
-	if t, ok := s.txn.log.(txnWriter); ok {
-		err = t.Abandon(ctx)
-	} else {
-		err = s.txn.log.abort(ctx)
-	}
-	if err != nil {
+	if err := s.txn.Log.Abandon(ctx); err != nil {
 		s.Logger.Debug("could not abort the transaction", "error", err)
 	}
 }

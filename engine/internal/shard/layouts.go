@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/access"
+	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/layout"
@@ -80,7 +81,7 @@ func (s *Shard) initShardIDs(ctx context.Context, from, shards int) error {
 	for shard := from; shard < shards; shard++ {
 		tries.Go(func() {
 			w := s.newProducer(s.shardID(shard))
-			errs[shard] = errors.Join(w.init(ctx), w.Close())
+			errs[shard] = errors.Join(w.Init(ctx), w.Close())
 		})
 	}
 	tries.Wait()
@@ -112,9 +113,8 @@ func (s *Shard) CommitLayout(ctx context.Context, next *layout.Layout) error {
 		}
 	}
 	s.Last.ChangeLayout(next)
-	s.open.began = time.Now()
-	err = s.commit(ctx, acks)
-	if s.open.unannounced, s.open.inDoubt = false, nil; err == nil {
+	s.Commits.Begin()
+	if err = s.Commits.Commit(ctx, commit.Epoch{Kind: commit.StateOnly, Acks: acks}); err == nil {
 		s.Logger.Info("the pipeline is spread", "shards", next.Shards)
 	}
 	return err

@@ -7,20 +7,27 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/ledger"
+	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/state"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/statestore"
 )
 
-// ledgers holds the ledgers of one generation's sinks; see endofinput.go. The coordinator calls its
-// methods while the tasks are paused. All of them accept a nil receiver, which has no ledgers.
+// ledgers holds the ledgers of the latest generation's sinks; see endofinput.go. The coordinator calls its
+// methods while the tasks are paused.
 type ledgers struct {
+	commit.NopParticipant
+	txn      *commit.Transaction
+	last     *committed.Epoch
+	progress *monitor.Progress
+
 	state   *statestore.Task
-	book    *ledger.Book
+	book    *ledger.Book // nil if there are no ledgers
 	streams map[*dsl.Node]*ledger.Stream
 	tables  map[*dsl.Node]*ledger.Table
 
@@ -29,62 +36,62 @@ type ledgers struct {
 	expired  time.Time                                 // see expireEvery
 }
 
-// openLedgers opens the ledger of every sink, or returns nil if the pipeline keeps none.
-func openLedgers(g *dsl.Graph, backend *state.Backend, last *committed.Epoch, epochFull func() bool) (*ledgers, error) {
+// close forgets the ledgers, whose state is about to be replaced.
+func (l *ledgers) close() { *l = ledgers{txn: l.txn, last: l.last, progress: l.progress} }
+
+// open opens the ledger of every sink, if the pipeline keeps ledgers.
+func (l *ledgers) open(g *dsl.Graph, backend *state.Backend) error {
+	l.close()
 	name, tasks, _ := backend.Of(state.LedgerNode)
 	if tasks == nil {
-		return nil, nil
+		return nil
 	}
-	tasks[0].LimitEpoch(epochFull)
+	tasks[0].LimitEpoch(l.txn.Exhausted)
 	book, err := ledger.Open(tasks[0].View(name))
 	if err != nil {
-		return nil, fmt.Errorf("open the sinks' ledgers: %w", err)
+		return fmt.Errorf("open the sinks' ledgers: %w", err)
 	}
-	l := &ledgers{
-		state: tasks[0], book: book, writers: map[*dsl.Node]func(*columnar.Batch) error{},
-		streams: map[*dsl.Node]*ledger.Stream{}, tables: map[*dsl.Node]*ledger.Table{}, outdated: map[*dsl.Node]int64{},
-	}
+	l.writers, l.outdated = map[*dsl.Node]func(*columnar.Batch) error{}, map[*dsl.Node]int64{}
+	l.streams, l.tables = map[*dsl.Node]*ledger.Stream{}, map[*dsl.Node]*ledger.Table{}
 	for _, n := range g.Nodes {
 		switch {
 		case n.Kind != dsl.Sink:
 		case n.Table != nil:
-			l.tables[n] = book.Table(last.TargetID(n), n.Inputs[0][0].Schema(), plan.KeyColumns(n))
+			l.tables[n] = book.Table(l.last.TargetID(n), n.Inputs[0][0].Schema(), plan.KeyColumns(n))
 		default:
-			l.streams[n] = book.Stream(last.StableName(n))
-			if err := l.streams[n].Adopt(last.Provisional[last.StableName(n)].Known); err != nil {
-				return nil, fmt.Errorf("sink %s: %w", n.Name, err)
+			l.streams[n] = book.Stream(l.last.StableName(n))
+			if err := l.streams[n].Adopt(l.last.Provisional[l.last.StableName(n)].Known); err != nil {
+				return fmt.Errorf("sink %s: %w", n.Name, err)
 			}
 		}
 	}
 	book.DropUnopened()
-	return l, nil
+	l.state, l.book = tasks[0], book
+	return nil
 }
 
 // of returns the ledger of a stream's or a table's sink, and nil for the other.
 func (l *ledgers) of(sink *dsl.Node) (*ledger.Stream, *ledger.Table) {
-	if l == nil {
-		return nil, nil
-	}
 	return l.streams[sink], l.tables[sink]
 }
 
 // beginClosing begins the closing whose first epoch has the given number.
 func (l *ledgers) beginClosing(number uint64) {
-	if l != nil {
+	if l.book != nil {
 		l.book.BeginClosing(number)
 	}
 }
 
 // keepMarks is called if a closing takes more than one epoch.
 func (l *ledgers) keepMarks() {
-	if l != nil {
+	if l.book != nil {
 		l.book.KeepMarks()
 	}
 }
 
 // endClosing is called once all rows of a closing have reached the sinks, in each epoch until it is done.
 func (l *ledgers) endClosing(g *dataflow.Generation) (done bool, err error) {
-	if l == nil || l.book.Empty() {
+	if l.book == nil || l.book.Empty() {
 		return true, nil
 	}
 	return l.settle(g, func(_ *dsl.Node, stream *ledger.Stream) (int64, bool, error) { return stream.Settle() })
@@ -92,9 +99,6 @@ func (l *ledgers) endClosing(g *dataflow.Generation) (done bool, err error) {
 
 // warnOfHeld names the sinks that lack rows of the closing that has ended.
 func (l *ledgers) warnOfHeld(log *slog.Logger) {
-	if l == nil {
-		return
-	}
 	for n, stream := range l.streams {
 		if held := stream.Held(); held > 0 {
 			log.Warn("changes that only the end of input causes, such as those of open windows, are held back until later input makes them final; "+
@@ -108,7 +112,7 @@ const expireEvery = 10 * time.Second
 
 // expire is like endClosing for an epoch of a pipeline that no longer ends.
 func (l *ledgers) expire(g *dataflow.Generation, stopping bool) (done bool, err error) {
-	if l == nil || l.book.Empty() {
+	if l.book == nil || l.book.Empty() {
 		return true, nil
 	}
 	if !stopping && time.Since(l.expired) < expireEvery {
@@ -156,37 +160,44 @@ func (l *ledgers) settle(g *dataflow.Generation, outdated func(*dsl.Node, *ledge
 }
 
 // sweeping reports whether tombstones of dropped ledgers are left for later epochs.
-func (l *ledgers) sweeping() bool { return l != nil && l.state.Sweeping() }
+func (l *ledgers) sweeping() bool { return l.book != nil && l.state.Sweeping() }
 
-// recordLedgers adds the ledgers' changes to the open epoch, and reports whether there were any.
-func (s *Shard) recordLedgers(ctx context.Context) (changed bool, err error) {
-	if s.ledgers == nil {
+// write adds the ledgers' changes to the open epoch, and reports whether there were any.
+// That decides whether the epoch commits, so it cannot wait for Record.
+func (l *ledgers) write(ctx context.Context) (changed bool, err error) {
+	if l.book == nil {
 		return false, nil
 	}
-	if changed, err = s.Last.RetireProvisional(s.txn.log); err != nil {
+	if changed, err = l.last.RetireProvisional(l.txn.Log); err != nil {
 		return false, err
 	}
-	w := s.txn.newWriter(ctx)
-	err = s.ledgers.state.Changes(func(partition int32, key, value []byte) error {
+	w := l.txn.NewWriter(ctx)
+	err = l.state.Changes(func(partition int32, key, value []byte) error {
 		changed = true
 		return w.AppendChange(partition, key, value)
 	})
 	if err != nil {
 		return false, fmt.Errorf("write the sinks' ledgers: %w", err)
 	}
-	s.Last.HasLedgers = !s.ledgers.book.Empty() || s.ledgers.sweeping()
+	l.last.HasLedgers = !l.book.Empty() || l.sweeping()
 	return changed, nil
 }
 
-// commitLedgers makes the open epoch's changes to the ledgers final.
-func (s *Shard) commitLedgers() {
-	if s.ledgers == nil {
+// finalize makes the open epoch's changes to the ledgers final.
+func (l *ledgers) finalize() {
+	if l.book == nil {
 		return
 	}
-	s.ledgers.state.Commit()
-	s.Last.Provisional = nil
-	for n, rows := range s.ledgers.outdated {
-		s.Progress.Node(n).Outdated.Add(rows)
+	l.state.Commit()
+	l.last.Provisional = nil
+	for n, rows := range l.outdated {
+		l.progress.Node(n).Outdated.Add(rows)
 	}
-	clear(s.ledgers.outdated)
+	clear(l.outdated)
+}
+
+// Committed implements commit.Participant.
+func (l *ledgers) Committed(context.Context, *commit.Epoch) error {
+	l.finalize()
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/exchange"
@@ -80,7 +81,7 @@ func (s *Shard) endLockstep() {
 // full reports whether the splits have sent some shard its share of an epoch. The receiver cannot shorten
 // its epoch, whose input is committed.
 func (l *lockstep) full(limit int64) bool {
-	return l != nil && l.writer.Sent() >= max(limit/int64(l.shards)>>l.crowding, epochBytesMin)
+	return l != nil && l.writer.Sent() >= max(limit/int64(l.shards)>>l.crowding, commit.MinEpochBytes)
 }
 
 // shortestEpoch is 0 unless the pipeline is spread.
@@ -95,7 +96,8 @@ func (l *lockstep) shortestEpoch() time.Duration {
 // quiet in all of them. While the shard rests, it returns after epoch_max and leaves the epoch open.
 func (s *Shard) runLockstep(ctx context.Context, g *dataflow.Generation) error {
 	l := s.lockstep
-	s.open.began, s.open.waited = time.Now(), 0
+	s.Commits.Begin()
+	s.open.waited = 0
 	if l.draining {
 		g.StopReading()
 	}
@@ -208,13 +210,13 @@ func (s *Shard) sendBarrier(ctx context.Context, g *dataflow.Generation, heard *
 	if s.Last.Lockstep != nil { // or the epoch has had no input
 		l.next.Offsets, l.next.Balance = heard.Offsets, committed.Sum(s.Last.Lockstep.Balance, l.next.Balance)
 	}
-	return l.writer.EndEpoch(s.txn.newWriter(ctx), s.Last.Number.Load()+1, b.Append(nil))
+	return l.writer.EndEpoch(s.txn.NewWriter(ctx), s.Last.Number.Load()+1, b.Append(nil))
 }
 
 // crowded reports whether the open epoch's input has overdrawn the memory, or taken half the time that it may.
 func (s *Shard) crowded() bool {
 	used, limit := s.State.Memory()
-	return used > limit+limit/4 || time.Since(s.open.began)-s.open.waited > s.txn.limits.timeout/2
+	return used > limit+limit/4 || time.Since(s.Commits.Began())-s.open.waited > s.txn.Timeout()/2
 }
 
 // adapt halves the senders' share at once, and raises it slowly.

@@ -31,7 +31,7 @@ func (s *Shard) AfterTakeOver(ctx context.Context, err error) error {
 func (s *Shard) AfterFailure(ctx context.Context, err error) error {
 	s.Progress.Aborts.Add(1)
 	s.failures++
-	written, tenure := s.txn.uncommitted.Load()-s.txn.log.Unacknowledged(), s.tenure
+	written, tenure := s.txn.Written()-s.txn.Log.Unacknowledged(), s.tenure
 	if tenure.Ended() { // joining again can take long
 		s.Progress.Life.Attempt(monitor.StatusStarting)
 	}
@@ -40,7 +40,13 @@ func (s *Shard) AfterFailure(ctx context.Context, err error) error {
 			return errors.Join(err, failed)
 		}
 	}
-	resolved, unresolvable := s.resolveEpoch(ctx)
+	resolved, unresolvable := s.Commits.Resolve(ctx, func(ctx context.Context, inDoubt bool) (string, bool) {
+		id, err := s.endTransaction(ctx, inDoubt)
+		if err != nil {
+			s.Logger.Debug("could not end the transaction; taking over again", "error", err)
+		}
+		return id, err == nil
+	})
 	if unresolvable != nil {
 		return errors.Join(err, unresolvable)
 	}
@@ -49,7 +55,7 @@ func (s *Shard) AfterFailure(ctx context.Context, err error) error {
 	return s.take(ctx, nextStep(err, situation{
 		stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0,
 		alone: s.group == nil, tenureEnded: tenure.Ended(), owned: s.Owned, breached: breached,
-		timedOut: time.Since(s.open.began) >= s.txn.limits.timeout, wasOutOfRange: s.outOfRange == s.Last.Number.Load()+1,
+		timedOut: s.Commits.TimedOut(), wasOutOfRange: s.outOfRange == s.Last.Number.Load()+1,
 	}), err, written)
 }
 
@@ -97,8 +103,8 @@ func (s *Shard) take(ctx context.Context, next step, err error, written int64) e
 		s.outOfRange, s.Owned = s.Last.Number.Load()+1, false
 	case shrinkEpoch:
 		s.Owned = false
-		if s.open.waited < s.txn.limits.timeout/2 { // or another shard is to blame
-			s.txn.limits.timedOut(written)
+		if s.open.waited < s.txn.Timeout()/2 { // or another shard is to blame
+			s.txn.Shrink(written)
 		}
 		return s.backOff(ctx, err)
 	case restoreState:
@@ -113,7 +119,7 @@ func (s *Shard) take(ctx context.Context, next step, err error, written int64) e
 		}
 	case findRefusedRows:
 		refused := as[*client.RefusedRecords](err)
-		if !s.txn.rejected.add(refused) {
+		if !s.txn.Rejected.Add(refused) {
 			return err // their writer is not a sink, or ignores the rejection
 		}
 		s.Logger.Info("the log refused records; the epoch runs again to find their rows", "partition", refused.Partition.String(), "records", len(refused.Records), "error", refused.Cause)
@@ -168,7 +174,7 @@ func (s *Shard) explainDenial(ctx context.Context, cause error) error {
 	if err != nil {
 		s.Logger.Warn("cannot determine which ACLs are missing", "error", err)
 	}
-	return needs.Explain(cause, have, s.tenure != nil && s.txn.log != nil)
+	return needs.Explain(cause, have, s.tenure != nil && s.txn.Log != nil)
 }
 
 // retrying reports a failure and returns the time until the retry: 20 ms, doubling up to 10 s.

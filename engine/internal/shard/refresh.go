@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -33,7 +34,8 @@ func (s *Shard) RefreshSink(ctx context.Context, sink *dsl.Node, stale StaleKeys
 	if err := s.beginTerm(ctx); err != nil {
 		return err
 	}
-	s.open.tentative, s.open.began = true, time.Now()
+	s.Commits.Tentative = true
+	s.Commits.Begin()
 	env, err := s.env()
 	if err != nil {
 		return err
@@ -49,7 +51,7 @@ func (s *Shard) RefreshSink(ctx context.Context, sink *dsl.Node, stale StaleKeys
 		push = side.Deleting()
 	}
 	wrote := func(n int) error {
-		if rows += n; rows < refreshEpochRows && !s.txn.full() {
+		if rows += n; rows < refreshEpochRows && !s.txn.Full() {
 			return nil
 		}
 		rows = 0
@@ -57,17 +59,17 @@ func (s *Shard) RefreshSink(ctx context.Context, sink *dsl.Node, stale StaleKeys
 			return err
 		}
 		if err := s.awaitRoom(ctx, b); err != nil || !s.stopped(ctx) {
-			s.open.began = time.Now()
+			s.Commits.Begin()
 			return err
 		}
 		return cmp.Or(s.deliverAll(ctx, b), ErrStopped)
 	}
-	if _, ledger := s.ledgers.of(sink); ledger != nil && stale == DeleteStale {
-		if err := ledger.Withdraw(counted(side.Write, wrote)); err != nil {
+	if _, own := s.ledgers.of(sink); own != nil && stale == DeleteStale {
+		if err := own.Withdraw(counted(side.Write, wrote)); err != nil {
 			return err
 		}
-	} else if ledger != nil {
-		ledger.Forget()
+	} else if own != nil {
+		own.Forget()
 	}
 	write := func() error { return scan(counted(push, wrote)) }
 	switch {
@@ -110,13 +112,14 @@ func (s *Shard) sweep(ctx context.Context, sink *dsl.Node, write func() error, w
 	if err := stale.read(ctx, s.Log, topic, func([]byte) (bool, error) { return true, nil }); err != nil {
 		return fmt.Errorf("sink %s: %w", sink.Name, err)
 	}
-	log := s.txn.log
-	s.txn.log, s.open.began = keyTracker{log, topic, stale}, time.Now()
+	log := s.txn.Log
+	s.txn.Log = keyTracker{log, topic, stale}
+	s.Commits.Begin()
 	err = write()
-	if s.txn.log = log; err != nil {
+	if s.txn.Log = log; err != nil {
 		return err
 	}
-	out := s.txn.newWriter(ctx)
+	out := s.txn.NewWriter(ctx)
 	return stale.each(func(partition int32, key []byte) error {
 		if err := out.Append(topic, partition, time.Now().UnixMilli(), key, nil); err != nil {
 			return err
@@ -129,26 +132,22 @@ func (s *Shard) commitRefresh(ctx context.Context, b *dataflow.Builder) error {
 	if err := b.FlushSideChains(); err != nil {
 		return err
 	}
-	if _, err := s.recordLedgers(ctx); err != nil {
+	if _, err := s.ledgers.write(ctx); err != nil {
 		return err
 	}
-	if err := s.commit(ctx, &dataflow.Acks{}); err != nil {
-		return err
-	}
-	s.open.began, s.open.unannounced = time.Now(), false
-	return nil
+	return s.Commits.Commit(ctx, commit.Epoch{Kind: commit.SinksOnly})
 }
 
 // keyTracker removes from stale the keys that are written to a topic.
 type keyTracker struct {
-	writer
+	commit.Writer
 	topic string
 	stale *topicKeys
 }
 
-// Append implements writer.
+// Append implements commit.Writer.
 func (t keyTracker) Append(topic string, partition int32, ms int64, key, value []byte, headers ...client.Header) error {
-	err := t.writer.Append(topic, partition, ms, key, value, headers...)
+	err := t.Writer.Append(topic, partition, ms, key, value, headers...)
 	if err == nil && topic == t.topic {
 		err = t.stale.remove(partition, key)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/reentry"
@@ -18,7 +19,7 @@ func (s *Shard) NewReplay(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	o.Plan, o.Progress, o.Spans, o.StateDir = plan.New(g), s.Progress.NewReplay(g), nil, s.State.TemporaryDir()
 	o.Stores = nil
 	r := New(o)
-	r.txn.log, r.tenure, r.Owned, r.Last.Names, r.sinks = &replayLog{}, s.tenure, true, s.Last.Names, sinks
+	r.txn.Log, r.tenure, r.Owned, r.Last.Names, r.sinks.All = &commit.DiscardLog{}, s.tenure, true, s.Last.Names, sinks
 	r.failedRows = reentry.NewFailures()
 	return r
 }
@@ -29,7 +30,7 @@ func (s *Shard) FailedRows() *reentry.Failures { return s.failedRows }
 // noteMisses makes the open epoch record what the operators that a replay has computed did not get.
 func (s *Shard) noteMisses(replay *Shard, computed []*dsl.Node) error {
 	for _, n := range computed {
-		if err := s.Last.NoteMisses(s.txn.log, n, replay.failedRows.MissesOf(n, replay.Plan.Graph, s.Plan.Graph)); err != nil {
+		if err := s.Last.NoteMisses(s.txn.Log, n, replay.failedRows.MissesOf(n, replay.Plan.Graph, s.Plan.Graph)); err != nil {
 			return err
 		}
 	}
@@ -85,7 +86,7 @@ func (s *Shard) ReplayOnce(ctx context.Context, splits Splits, prepare func(*dat
 		}
 		s.failedRows.EndEpoch(true)
 		s.reached = acks.Reached
-		s.Announce(e)
+		s.Commits.Announce(e)
 	}
 	return nil
 }

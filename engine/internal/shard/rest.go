@@ -30,7 +30,7 @@ func (s *Shard) longestRest() time.Duration {
 
 // restAfter returns the rest that may follow the open epoch, or nil unless that is empty. Its barrier is not sent yet.
 func (s *Shard) restAfter(g *dataflow.Generation, acks *dataflow.Acks, said, heard exchange.Flags) *rest {
-	if s.hasChanges(acks) || (said|heard)&passing != 0 || acks.Sweeping || s.pause.settling() {
+	if s.Commits.HasChanges(acks) || (said|heard)&passing != 0 || acks.Sweeping || s.pause.settling() {
 		return nil
 	}
 	return &rest{said, heard, g.Link.Slack(acks, s.longestRest())}
@@ -48,14 +48,14 @@ func (s *Shard) rests(g *dataflow.Generation, e *dataflow.Epoch, heard *dataflow
 		return false, nil
 	}
 	acks, err := g.AwaitSplits()
-	if err != nil || s.hasChanges(acks) || g.Link.HasNews() {
+	if err != nil || s.Commits.HasChanges(acks) || g.Link.HasNews() {
 		return false, err
 	}
 	s.publishWatermark(acks)
 	s.trackSplits(acks)
 	s.firstAttempt.begin(s.Last.Number.Load())
 	s.open.afterEmpty = true
-	s.beginEpoch()
-	s.Announce(e)
+	s.txn.StartDeadline(s.EpochMax)
+	s.Commits.Announce(e)
 	return true, nil
 }

@@ -102,13 +102,13 @@ type Rewound struct {
 // mark the rewind as unfinished.
 func (s *Shard) CommitRewind(ctx context.Context, r Rewound) error {
 	finish := func() error {
-		if err := s.Last.EndRewind(s.txn.log, r.Replay.Last, r.Limit); err != nil {
+		if err := s.Last.EndRewind(s.txn.Log, r.Replay.Last, r.Limit); err != nil {
 			return err
 		}
 		if err := s.noteMisses(r.Replay, r.Computed); err != nil {
 			return err
 		}
-		return s.commitState(ctx, r.Splits...)
+		return s.Commits.CommitState(ctx, r.Splits...)
 	}
 	if len(s.Plan.Stages) == 0 {
 		return finish()

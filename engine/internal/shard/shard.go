@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/lag"
@@ -67,8 +68,6 @@ type Options struct {
 //     group accepts its offsets.
 //  3. State changes become final, and may reach the disk, only after their epoch has committed.
 //  4. After an abort every operator instance is new and every reader at its committed position.
-//  5. An in-doubt epoch is neither applied nor rolled back until the transaction coordinator has
-//     resolved it.
 //
 // Its methods belong to one goroutine, the coordinator.
 type Shard struct {
@@ -78,7 +77,8 @@ type Shard struct {
 	State   *state.Backend
 	Reads   *query.Service
 	Team    Team // nil if the shard has its log to itself
-	txn     *transaction
+	Commits *commit.Committer
+	txn     *commit.Transaction
 	Sources map[*dsl.Node]connectors.Source
 	// ExchangeBytes is the memory budget of all inboxes.
 	ExchangeBytes int64
@@ -91,23 +91,21 @@ type Shard struct {
 	Outboxes *outbox.Set
 	// DeliveryGrace is how long a run that was asked to end still delivers the rows that wait.
 	DeliveryGrace time.Duration
-	// Discards is what the first commit after a take-over gives up. Until then the previous version can still deliver it.
-	Discards []monitor.Lost
 
-	sinks      dataflow.Sinks
+	sinks      *commit.Sinks
+	counters   counters
 	isolation  dataflow.Isolations
-	ledgers    *ledgers                       // of the latest generation
-	reentries  reentries                      // likewise
-	stamp      letters.Stamp                  // of its dead letters
+	ledgers    *ledgers
+	redrive    redrive
+	stamp      letters.Stamp                  // of dead letters
 	failedRows *reentry.Failures              // nil unless the shard is a replay
 	reached    map[*dsl.Node]dataflow.Reached // by the operators of a replay
 
 	// Who may commit; see fencing.go.
-	group   *membership.Seat // nil if the shard has its log to itself
-	tenure  *membership.Tenure
-	ownID   string // the transactional ID that was initialized last
-	attempt uint64 // identifies the latest take-over
-	Owned   bool   // the last epoch is loaded, and no other worker has committed since
+	group  *membership.Seat // nil if the shard has its log to itself
+	tenure *membership.Tenure
+	ownID  string // the transactional ID that was initialized last
+	Owned  bool   // the last epoch is loaded, and no other worker has committed since
 
 	open             openEpoch
 	firstAttempt     firstAttempt
@@ -116,10 +114,8 @@ type Shard struct {
 	cuts             cuts
 	pause            pausing
 	stopSeen         time.Time // see stoppedFor
-	times            commitTimes
 	releasedAdvanced time.Time // see advanceReleased
 	lastCommit       lastCommit
-	rowsOutBefore    int64  // Progress.RowsOut at the last commit, or when the generation began
 	failures         int    // since the last commit
 	outOfRange       uint64 // the last epoch in which an offset was not in the log
 }
@@ -128,18 +124,22 @@ type Shard struct {
 func New(o Options) *Shard {
 	s := &Shard{
 		Options: o, Log: committed.NewLog(o.Client, o.Plan, o.AtLeastOnce, o.Logger), Last: committed.NewEpoch(o.Plan),
-		txn: newTransaction(o.Plan, o.EpochMax), Sources: map[*dsl.Node]connectors.Source{}, ExchangeBytes: 32 << 20,
+		txn: commit.NewTransaction(o.Plan, o.EpochMax), Sources: map[*dsl.Node]connectors.Source{}, ExchangeBytes: 32 << 20,
 		isolation: dataflow.NewIsolations(o.Plan.Graph), Reads: query.NewService(o.Plan.Graph, o.Progress.Status),
 	}
 	committed.AsShard(s.Last, s.Log, o.Index)
-	s.Owner, s.DeliveryGrace = ownership.New(s.txn.wakeup), defaultDeliveryGrace
+	s.Owner, s.DeliveryGrace = ownership.New(s.txn.Wakeup), defaultDeliveryGrace
 	s.Outboxes = &outbox.Set{Options: outbox.Options{
-		Plan: o.Plan, Client: o.Client, Logger: o.Logger, Env: s.Env, Wakeup: s.txn.wakeup, Keep: outbox.DefaultKeep,
+		Plan: o.Plan, Client: o.Client, Logger: o.Logger, Env: s.Env, Wakeup: s.txn.Wakeup, Keep: outbox.DefaultKeep,
 	}}
 	s.State = &state.Backend{Options: state.Options{
 		FS: o.FS, Dir: o.StateDir, Parallelism: o.Parallelism, AtLeastOnce: o.AtLeastOnce, Plan: o.Plan, Log: s.Log, Last: s.Last,
 		Logger: o.Logger, Progress: o.Progress, Stores: o.Stores,
 	}}
+	s.sinks = &commit.Sinks{Last: s.Last, Retriable: retriable, Retrying: s.retrying}
+	s.ledgers, s.counters.progress = &ledgers{txn: s.txn, last: s.Last, progress: o.Progress}, o.Progress
+	s.redrive = redrive{Options: &s.Options, txn: s.txn, last: s.Last}
+	s.Commits = s.newCommitter()
 	return s
 }
 
@@ -156,7 +156,7 @@ func (s *Shard) NewSibling(index int, recorder *spans.Recorder, env func(*monito
 // Open opens the sources, and the sinks that use no topic. Close it also after an error.
 func (s *Shard) Open() (err error) {
 	if err = s.OpenSources(); err == nil && s.Index == 0 {
-		s.sinks, err = dataflow.OpenSinks(s.Plan.Graph, s.Connector)
+		s.sinks.All, err = dataflow.OpenSinks(s.Plan.Graph, s.Connector)
 	}
 	return err
 }
@@ -183,7 +183,7 @@ func (s *Shard) Close() error {
 			errs = append(errs, fmt.Errorf("close source %s: %w", n.Name, err))
 		}
 	}
-	return errors.Join(append(errs, s.sinks.Close())...)
+	return errors.Join(append(errs, s.sinks.All.Close())...)
 }
 
 // stopped reports whether the run was asked to end.
@@ -243,13 +243,13 @@ func (s *Shard) trackPositions(splits Splits) {
 
 // env returns what the dataflow gets of the shard, after opening the sinks' ledgers anew.
 func (s *Shard) env() (env dataflow.Env, err error) {
-	s.ledgers, err = openLedgers(s.Plan.Graph, s.State, s.Last, s.txn.exhausted)
+	err = s.ledgers.open(s.Plan.Graph, s.State)
 	s.firstAttempt.resume(s.Last.Number.Load())
 	stop := s.Stop
 	return dataflow.Env{
 		Plan: s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy,
-		NewWriter: s.txn.newWriter, NewSinkWriter: s.newSinkWriter, Connector: s.Connector, Sinks: s.sinks, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,
-		EpochFull: s.txn.exhausted, Isolation: s.isolation, Wakeup: s.txn.wakeup, ExchangeBytes: s.ExchangeBytes,
+		NewWriter: s.txn.NewWriter, NewSinkWriter: s.newSinkWriter, Connector: s.Connector, Sinks: s.sinks.All, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,
+		EpochFull: s.txn.Exhausted, Isolation: s.isolation, Wakeup: s.txn.Wakeup, ExchangeBytes: s.ExchangeBytes,
 		EpochBegan: s.firstAttempt.time, AwaitStopGrace: func(ctx context.Context) error { return awaitStopGrace(ctx, stop) },
 	}, err
 }
@@ -264,12 +264,12 @@ func (s *Shard) Build(ctx context.Context, listed Splits) (*dataflow.Generation,
 }
 
 func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split) (*dataflow.Generation, error) {
-	s.open.tentative = false
+	s.Commits.Tentative = false
 	env, err := s.env()
 	if err != nil {
 		return nil, err
 	}
-	env.Peers, env.Entering, env.Failures = s.beginLockstep(), s.reentries.index, s.failedRows
+	env.Peers, env.Entering, env.Failures = s.beginLockstep(), s.redrive.index, s.failedRows
 	return dataflow.Build(ctx, env, splits)
 }
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 )
 
@@ -64,26 +63,6 @@ func (s *Shard) finishSteps(ctx context.Context) error {
 
 // Unfinished reports whether the last committed epoch has left steps of an operator.
 func (s *Shard) Unfinished() bool { return len(s.Last.Unfinished) > 0 }
-
-// recordSteps adds to an outcome the steps that are left after a barrier. It returns the watermarks of
-// the operators that have emitted all results up to them.
-func (s *Shard) recordSteps(o *committed.Outcome, acks *dataflow.Acks) map[*dsl.Node]int64 {
-	if acks.Reached == nil {
-		return nil // no task has run
-	}
-	finished, unfinished := map[*dsl.Node]int64{}, map[*dsl.Node]committed.Unfinished{}
-	for n, r := range acks.Reached {
-		switch {
-		case s.open.tentative: // a closing leaves nothing in the operators' state
-		case acks.Unfinished[n]:
-			unfinished[n] = committed.Unfinished{Watermark: r.Watermark, Tables: r.Tables, Loaded: r.Loaded}
-		default:
-			finished[n] = r.Watermark
-		}
-	}
-	o.AddSteps(unfinished, s.open.tentative && s.closing.more)
-	return finished
-}
 
 // stopGrace is how long a run that was asked to end still takes steps. It leaves the others to the next
 // run, which then cannot be of a changed pipeline.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/dataflow"
@@ -25,7 +24,7 @@ func (s *Shard) sweepRemote(ctx context.Context, sink *dsl.Node, side *dataflow.
 	if err := s.listKeys(ctx, sink, stale); err != nil {
 		return fmt.Errorf("sink %s: list the keys of %s: %w", sink.Name, sink.Sink.Target, err)
 	}
-	s.open.began = time.Now()
+	s.Commits.Begin()
 	rows, key := tablerows.NewCopy(sink.Inputs[0][0].Schema(), held), plan.KeyColumns(sink)
 	push := side.Divert(func(b *columnar.Batch) error {
 		return cmp.Or(eachKey(b, key, stale.Remove), rows.Write(b, nil), rows.Committed(ctx))

@@ -118,7 +118,7 @@ func (s *Shard) StandBy(ctx context.Context) {
 	for _, n := range s.Plan.Outboxes() {
 		s.Progress.Health(n).Backlog(-1) // only the active worker knows it
 	}
-	if s.txn.log != nil {
+	if s.txn.Log != nil {
 		s.abandonTransaction(ctx) // of a rebuild that was cut short
 	}
 	s.State.Release()
@@ -126,7 +126,7 @@ func (s *Shard) StandBy(ctx context.Context) {
 
 // Fence makes the holder of a tenure the only worker that can commit, and ends the last one's transaction.
 func (s *Shard) Fence(ctx context.Context, group *membership.Seat, t *membership.Tenure) error {
-	s.group, s.tenure, s.attempt = group, t, rand.Uint64()
+	s.group, s.tenure, s.Commits.Attempt = group, t, rand.Uint64()
 	s.Progress.Life.Attempt(monitor.StatusRestoring)
 	s.Progress.DiscardResults() // or the commit of a rebuild would show an abandoned epoch
 	return s.openWriter(ctx)
@@ -138,7 +138,8 @@ func (s *Shard) LoadEpoch(recorded *committed.Recorded) error {
 	if err != nil {
 		return err
 	}
-	if s.ledgers, s.State.Partitions = nil, nil; s.Spread() {
+	s.ledgers.close()
+	if s.State.Partitions = nil; s.Spread() {
 		s.State.Partitions = layout.Partitions(s.Last.Layout.State, s.Index)
 	}
 	return s.State.Follow(renamed)
@@ -166,13 +167,13 @@ func (s *Shard) Resume(ctx context.Context, found *committed.Survey) error {
 	}
 	s.Last.LoadOffsets(&found.Resume)
 	s.trackPositions(s.share(splits))
-	s.txn.reset()
+	s.Commits.Reset()
 	if s.Index == 0 {
 		if err := s.Log.PrepareOutboxes(ctx, s.Last, found); err != nil {
 			return err
 		}
 	}
-	if err := s.recoverSinks(ctx); err != nil || !found.Changelog.Covered {
+	if err := s.sinks.Aborted(ctx); err != nil || !found.Changelog.Covered {
 		return err
 	}
 	if err := s.State.Load(ctx); err != nil {
@@ -190,10 +191,10 @@ func (s *Shard) Restore(ctx context.Context) error {
 
 // Resign discards what is not committed, and forgets the group. Another run must take over again.
 func (s *Shard) Resign(ctx context.Context) error {
-	if s.Spread() && s.txn.log != nil { // it has left in the middle of an epoch, which would block readers
+	if s.Spread() && s.txn.Log != nil { // it has left in the middle of an epoch, which would block readers
 		s.abandonTransaction(ctx)
 	}
 	s.group, s.Owned = nil, false
 	s.closing.ended = 0 // after a hold it closes again, which also delivers the rows that still wait
-	return errors.Join(s.endTerm(), s.txn.close())
+	return errors.Join(s.endTerm(), s.txn.Close())
 }

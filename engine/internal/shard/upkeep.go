@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -24,42 +23,14 @@ func (s *Shard) rewriteChangelog(ctx context.Context, loss *committed.ChangelogL
 	if err := s.State.CheckpointAll(); err != nil {
 		return err
 	}
-	if err := s.State.Entries(nil, s.stateWriter(ctx)); err != nil {
+	if err := s.State.Entries(nil, s.Commits.StateWriter(ctx)); err != nil {
 		return err
 	}
 	s.Last.AcceptChangelog(loss)
-	if err := s.commitState(ctx); err != nil {
+	if err := s.Commits.CommitState(ctx); err != nil {
 		return err
 	}
 	return s.State.CheckpointAll() // older ones no longer count
-}
-
-// stateWriter returns a function that appends a record to the changelog, after committing the open
-// epoch if that is full.
-func (s *Shard) stateWriter(ctx context.Context) committed.RecordFunc {
-	s.open.began = time.Now()
-	w := s.txn.newWriter(ctx)
-	return func(partition int32, key, value []byte) error {
-		if s.txn.full() {
-			if err := s.commitState(ctx); err != nil {
-				return err
-			}
-		}
-		return w.AppendChange(partition, key, value)
-	}
-}
-
-// commitState commits an epoch after whose failure the state is loaded again.
-func (s *Shard) commitState(ctx context.Context, moved ...dataflow.SplitReport) error {
-	if s.Spread() { // An epoch needs all shards. These records change no value, so a transaction will do.
-		defer s.txn.reset()
-		return s.txn.log.commit(ctx, s.groupMeta(), nil)
-	}
-	err := s.commit(ctx, &dataflow.Acks{Splits: moved})
-	if s.open.unannounced, s.open.inDoubt = false, nil; err == nil {
-		s.open.began = time.Now()
-	}
-	return err
 }
 
 // ReplaceState replaces the operators' records in the changelog by those of the nodes that a replay has computed
@@ -77,7 +48,7 @@ func (s *Shard) ReplaceState(ctx context.Context, operators []*dsl.Node, replay 
 		if err := s.noteMisses(replay, computed); err != nil {
 			return err
 		}
-		return s.commitState(ctx, moved...)
+		return s.Commits.CommitState(ctx, moved...)
 	})
 }
 
@@ -104,8 +75,8 @@ func (s *Shard) replaceState(ctx context.Context, owners []*dsl.Node, write func
 	if s.Last.EndReplacing(); err == nil {
 		err = finish()
 	}
-	if err != nil && time.Since(s.open.began) >= s.txn.limits.timeout {
-		s.txn.limits.timedOut(s.txn.uncommitted.Load())
+	if err != nil && s.Commits.TimedOut() {
+		s.txn.Shrink(s.txn.Written())
 		return fmt.Errorf("%w: writing the state exceeded the transaction timeout: %v", connectors.ErrTransient, err)
 	}
 	return err
@@ -114,7 +85,7 @@ func (s *Shard) replaceState(ctx context.Context, owners []*dsl.Node, write func
 // replaceRecords appends the records from write, then tombstones for the stale keys that it has not put.
 // Those of dropped namespaces' marks come first, or they would delete new records.
 func (s *Shard) replaceRecords(ctx context.Context, stale *topicKeys, write func(put committed.RecordFunc) error) error {
-	put := s.stateWriter(ctx)
+	put := s.Commits.StateWriter(ctx)
 	deleteStale := func(marks bool) error {
 		return stale.each(func(partition int32, key []byte) error {
 			if statestore.MarksDrop(key) != marks {

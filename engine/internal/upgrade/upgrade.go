@@ -207,8 +207,8 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	if err := s.LoadEpoch(p.Recorded); err != nil {
 		return nil, nil, err
 	}
-	if s.Discards = nil; s.Index == 0 { // which has the outboxes
-		s.Discards = p.discardedOutboxes()
+	if s.Index == 0 { // which has the outboxes
+		s.Discard(p.discardedOutboxes())
 	}
 	if s.Spread() {
 		return p.Survey, &Work{}, p.reviewShard(ctx, s)

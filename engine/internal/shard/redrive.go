@@ -9,6 +9,8 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/access"
+	"github.com/millrace/millrace/engine/internal/commit"
+	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/letters"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -19,54 +21,58 @@ import (
 // errReplayAsked ends a generation, so that the next finds the dead letters that wait.
 var errReplayAsked = errors.New("dead letters wait to be replayed")
 
-// reentries is what a generation knows of the dead letters to replay. It reads them once, before it is built, and
+// redrive is what a generation knows of the dead letters to replay. It reads them once, before it is built, and
 // each epoch commits the outcomes of those that have entered.
-type reentries struct {
+type redrive struct {
+	commit.NopParticipant
+	*Options
+	txn  *commit.Transaction
+	last *committed.Epoch
+
 	asked   int64 // ReplayAsked before it has read them
 	index   *dataflow.Entering
 	left    int // entries of this shard without an outcome
 	results map[reentry.Result]int
 }
 
-// replayAsked reports whether a command has asked for a replay that the generation does not know.
-func (s *Shard) replayAsked() bool {
-	return s.ReplayAsked != nil && s.ReplayAsked() != s.reentries.asked
+// requested reports whether a command has asked for a replay that the generation does not know.
+func (r *redrive) requested() bool {
+	return r.ReplayAsked != nil && r.ReplayAsked() != r.asked
 }
 
 // addEntries gives the shard's splits the records that wait to enter them. listed has those of all shards.
-func (s *Shard) addEntries(ctx context.Context, listed Splits, own map[*dsl.Node][]dataflow.Split) error {
-	requests, err := s.waitingRequests(ctx)
+// It reports whether a split needs a cut for that, since it may read nothing more in this layout.
+func (r *redrive) addEntries(ctx context.Context, listed Splits, own map[*dsl.Node][]dataflow.Split) (needsCut bool, err error) {
+	requests, err := r.waitingRequests(ctx)
 	if err != nil || len(requests) == 0 {
-		return err
+		return false, err
 	}
-	entries := s.Last.Router().Entries(requests)
+	entries := r.last.Router().Entries(requests)
 	for _, e := range entries {
-		source, id := s.hostOf(e, listed)
+		source, id := r.hostOf(e, listed)
 		if i := slices.IndexFunc(own[source], func(at dataflow.Split) bool { return at.ID == id }); i >= 0 {
 			own[source][i].Entries = append(own[source][i].Entries, e)
-			s.reentries.left++
-			if s.Last.Lockstep != nil && source.Source.Bounded {
-				s.cuts.needed = true // it may read nothing more in this layout
-			}
+			r.left++
+			needsCut = needsCut || r.last.Lockstep != nil && source.Source.Bounded
 		}
 	}
 	for source, splits := range own {
 		for _, at := range splits {
-			if key := s.Plan.TableKey(source); key != nil {
+			if key := r.Plan.TableKey(source); key != nil {
 				if err := dataflow.RefuseSuperseded(ctx, source, key, at); err != nil {
-					return fmt.Errorf("source %s, split %s: look for changes that follow dead letters: %w", source.Name, at.ID, err)
+					return false, fmt.Errorf("source %s, split %s: look for changes that follow dead letters: %w", source.Name, at.ID, err)
 				}
 			}
 		}
 	}
-	s.reentries.index, s.reentries.results = dataflow.NewEntering(entries), map[reentry.Result]int{}
-	return nil
+	r.index, r.results = dataflow.NewEntering(entries), map[reentry.Result]int{}
+	return needsCut, nil
 }
 
 // hostOf returns the split whose task takes an entry: its own, unless that is gone.
-func (s *Shard) hostOf(e *reentry.Entry, listed Splits) (source *dsl.Node, split string) {
+func (r *redrive) hostOf(e *reentry.Entry, listed Splits) (source *dsl.Node, split string) {
 	if source = e.Source; source == nil {
-		source = s.Plan.Sources[0].Head // only to commit the refusal
+		source = r.Plan.Sources[0].Head // only to commit the refusal
 	}
 	splits := listed[source]
 	if len(splits) == 0 || slices.ContainsFunc(splits, func(at connectors.Split) bool { return at.ID == e.Record.Split }) {
@@ -76,54 +82,55 @@ func (s *Shard) hostOf(e *reentry.Entry, listed Splits) (source *dsl.Node, split
 }
 
 // waitingRequests reads the replays topic, if there is one and the worker may use it.
-func (s *Shard) waitingRequests(ctx context.Context) ([]*reentry.Request, error) {
-	s.reentries = reentries{}
-	if s.ReplayAsked != nil {
-		s.reentries.asked = s.ReplayAsked()
+func (r *redrive) waitingRequests(ctx context.Context) ([]*reentry.Request, error) {
+	r.asked, r.index, r.left = 0, nil, 0
+	if r.ReplayAsked != nil {
+		r.asked = r.ReplayAsked()
 	}
-	asked, topic := s.reentries.asked > 0, s.Plan.ReplaysTopic()
-	if !asked && !s.Plan.HasLetters() {
+	asked, topic := r.asked > 0, r.Plan.ReplaysTopic()
+	if !asked && !r.Plan.HasLetters() {
 		return nil, nil
 	}
-	have, err := s.Client.TopicRights(ctx, topic)
+	have, err := r.Client.TopicRights(ctx, topic)
 	if err != nil || have[topic].Missing || have[topic].Allowed == 0 && !asked {
 		return nil, err
 	}
-	needs := access.Needs{Pipeline: s.Plan.Graph.Name, Principal: s.Principal, Topics: []plan.Topic{{Name: topic, Reads: true, Writes: true}}}
+	needs := access.Needs{Pipeline: r.Plan.Graph.Name, Principal: r.Principal, Topics: []plan.Topic{{Name: topic, Reads: true, Writes: true}}}
 	if missing := needs.CheckTopics(have); missing != nil {
-		s.Logger.Warn("no dead letter is replayed, because " + oneLine.Replace(missing.Error()))
+		r.Logger.Warn("no dead letter is replayed, because " + oneLine.Replace(missing.Error()))
 		return nil, nil
 	}
-	book := letters.NewBook(s.Client, topic)
+	book := letters.NewBook(r.Client, topic)
 	err = book.Read(ctx, client.HighWatermark)
 	return book.Waiting(), err
 }
 
-// recordEntered writes the outcomes of the records that have entered in an epoch.
-func (s *Shard) recordEntered(epoch uint64, entered []*reentry.Entry) error {
-	for _, e := range entered {
-		if err := letters.WriteOutcome(s.txn.log, s.Plan.ReplaysTopic(), e, epoch); err != nil {
+// Record writes the outcomes of the records that have entered in an epoch.
+func (r *redrive) Record(_ context.Context, epoch *commit.Epoch) error {
+	for _, e := range epoch.Acks.Entered {
+		if err := letters.WriteOutcome(r.txn.Log, r.Plan.ReplaysTopic(), e, epoch.Outcome.Epoch); err != nil {
 			return fmt.Errorf("record a replayed dead letter: %w", err)
 		}
 	}
 	return nil
 }
 
-// enteredForGood counts the records of an epoch that has committed.
-func (s *Shard) enteredForGood(entered []*reentry.Entry) {
-	r := &s.reentries
+// Committed counts the records of an epoch that has committed.
+func (r *redrive) Committed(_ context.Context, epoch *commit.Epoch) error {
+	entered := epoch.Acks.Entered
 	for _, e := range entered {
 		result, _ := e.Result()
 		r.results[result]++
 	}
 	if r.left -= len(entered); r.left > 0 || len(entered) == 0 {
-		return
+		return nil
 	}
-	s.Logger.Info("dead letters have been replayed", "replayed", r.results[reentry.Replayed], "late", r.results[reentry.Late],
+	r.Logger.Info("dead letters have been replayed", "replayed", r.results[reentry.Replayed], "late", r.results[reentry.Late],
 		"failed_again", r.results[reentry.Failed], "not_replayable", r.results[reentry.Refused])
-	if !s.Spread() { // or their rows are still on the way
+	if !r.last.Layout.Spread() { // or their rows are still on the way
 		r.index.Clear()
 	}
+	return nil
 }
 
 // loadStamp prepares what the shard adds to dead letters.
@@ -136,17 +143,17 @@ func (s *Shard) loadStamp(ctx context.Context) (err error) {
 
 // newSinkWriter returns a sink's writer to the open epoch.
 func (s *Shard) newSinkWriter(ctx context.Context, sink *dsl.Node) dataflow.Writer {
-	w := s.txn.newWriter(ctx)
+	w := s.txn.NewWriter(ctx)
 	if !plan.WritesLetters(sink) {
 		return w
 	}
 	stamp := s.stamp
-	return letterWriter{w.(*epochWriter), func() client.Header { return stamp.Header(s.Last.Number.Load() + 1) }}
+	return letterWriter{w.(*commit.TaskWriter), func() client.Header { return stamp.Header(s.Last.Number.Load() + 1) }}
 }
 
 // letterWriter adds a stamp to each record.
 type letterWriter struct {
-	*epochWriter
+	*commit.TaskWriter
 	stamp func() client.Header
 }
 
@@ -157,5 +164,5 @@ func (w letterWriter) Append(topic string, partition int32, timestampMs int64, k
 
 // AppendWithHeaders implements connectors.HeaderWriter.
 func (w letterWriter) AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error {
-	return w.epochWriter.AppendWithHeaders(topic, partition, timestampMs, key, value, append(slices.Clip(headers), w.stamp()))
+	return w.TaskWriter.AppendWithHeaders(topic, partition, timestampMs, key, value, append(slices.Clip(headers), w.stamp()))
 }

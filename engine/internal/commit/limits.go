@@ -1,4 +1,4 @@
-package shard
+package commit
 
 import (
 	"slices"
@@ -14,8 +14,8 @@ type epochLimits struct {
 }
 
 const (
-	// epochBytesMin is small enough for any log to write within the timeout.
-	epochBytesMin = 64 << 10
+	// MinEpochBytes is small enough for any log to write within the timeout.
+	MinEpochBytes = 64 << 10
 	// txnTimeoutMax is the most that Kafka allows by default (transaction.max.timeout.ms).
 	txnTimeoutMax = 15 * time.Minute
 )
@@ -47,7 +47,7 @@ func (p *epochLimits) committed(written int64, took time.Duration) {
 	}
 }
 
-func (p *epochLimits) shrink(written int64) { p.bytes = min(p.bytes, max(written/2, epochBytesMin)) }
+func (p *epochLimits) shrink(written int64) { p.bytes = min(p.bytes, max(written/2, MinEpochBytes)) }
 
 // commitTimes remembers how long the last commits took.
 type commitTimes struct {
@@ -78,9 +78,9 @@ func (c *commitTimes) shortestEpoch(epochMin time.Duration) time.Duration {
 	return max(epochMin, time.Millisecond, c.median())
 }
 
-// epochMemory limits an epoch to half of the state's free memory. Undo lists, and the committed windows
+// EpochMemory limits an epoch to half of the state's free memory. Undo lists, and the committed windows
 // that it closes, are freed only when it ends, and only then can rows be evicted.
-type epochMemory struct {
+type EpochMemory struct {
 	least int64 // bytes in use
 	seen  bool
 }
@@ -88,7 +88,8 @@ type epochMemory struct {
 // epochMemoryMin is what an epoch may always take, so that it is worth its commit.
 const epochMemoryMin = 1 << 20
 
-func (m *epochMemory) full(used, limit int64) bool {
+// Full reports whether the epoch has taken its share, given the state's present memory.
+func (m *EpochMemory) Full(used, limit int64) bool {
 	if !m.seen || used < m.least { // the tasks free the last epoch's memory after this one has begun
 		m.least, m.seen = used, true
 	}

@@ -1,4 +1,4 @@
-package shard
+package commit
 
 import (
 	"bytes"
@@ -10,13 +10,13 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// rejections holds the records that the log permanently rejected in the open epoch. A rejection
+// Rejections holds the records that the log permanently rejected in the open epoch. A rejection
 // arrives asynchronously, when its row is no longer known, so the epoch is retried. This time the
 // same record fails synchronously, and the sink reports its row.
 //
 // Records are matched by topic, key and value, which are the same in the retry. Only the
 // coordinator adds and clears, while no task runs.
-type rejections struct {
+type Rejections struct {
 	seed  maphash.Seed
 	known map[uint64][]rejection
 }
@@ -27,16 +27,16 @@ type rejection struct {
 	cause  error
 }
 
-func newRejections() *rejections {
-	return &rejections{seed: maphash.MakeSeed(), known: map[uint64][]rejection{}}
+func newRejections() *Rejections {
+	return &Rejections{seed: maphash.MakeSeed(), known: map[uint64][]rejection{}}
 }
 
-func (r *rejections) hash(topic string, key, value []byte) uint64 {
+func (r *Rejections) hash(topic string, key, value []byte) uint64 {
 	return maphash.String(r.seed, topic) ^ maphash.Bytes(r.seed, key) ^ 3*maphash.Bytes(r.seed, value)
 }
 
-// add stores rejected records. It returns false if none is new, so that a retry would be futile.
-func (r *rejections) add(e *client.RefusedRecords) bool {
+// Add stores rejected records. It returns false if none is new, so that a retry would be futile.
+func (r *Rejections) Add(e *client.RefusedRecords) bool {
 	fresh := false
 	for _, rec := range e.Records {
 		if r.check(e.Partition.Topic, rec.Key, rec.Value, rec.HeaderCount) != nil {
@@ -50,7 +50,7 @@ func (r *rejections) add(e *client.RefusedRecords) bool {
 }
 
 // check returns an ErrRecordRefused if the log has rejected this record.
-func (r *rejections) check(topic string, key, value []byte, headerCount int) error {
+func (r *Rejections) check(topic string, key, value []byte, headerCount int) error {
 	if len(r.known) == 0 {
 		return nil
 	}
@@ -65,7 +65,8 @@ func (r *rejections) check(topic string, key, value []byte, headerCount int) err
 	return nil
 }
 
-func (r *rejections) clear() { clear(r.known) }
+// Clear forgets all records.
+func (r *Rejections) Clear() { clear(r.known) }
 
 // rejectedRecord marks a synchronous rejection as a connectors.ErrRecordRefused.
 type rejectedRecord struct{ error }

@@ -1,4 +1,4 @@
-package shard
+package commit
 
 import (
 	"testing"
@@ -20,15 +20,15 @@ func TestEpochLimits(t *testing.T) {
 		t.Fatalf("after a timeout: %+v", p)
 	}
 	p.timedOut(0)
-	if p.bytes != epochBytesMin {
+	if p.bytes != MinEpochBytes {
 		t.Fatalf("after one in which nothing was written: %+v", p)
 	}
-	p.committed(epochBytesMin, 100*time.Second)
-	if p.bytes != epochBytesMin {
+	p.committed(MinEpochBytes, 100*time.Second)
+	if p.bytes != MinEpochBytes {
 		t.Fatalf("after a slow commit: %+v", p)
 	}
 	for range 20 {
-		p.committed(epochBytesMin, time.Second)
+		p.committed(MinEpochBytes, time.Second)
 	}
 	if p.bytes != 64<<20 {
 		t.Fatalf("after quick commits: %+v", p)
@@ -45,9 +45,9 @@ func TestEpochTakesHalfOfTheFreeMemory(t *testing.T) {
 		"after an overdraft":             {120, 125, 80, 91},
 		"while overdrawn":                {120, 126, 127},
 	} {
-		var m epochMemory
+		var m EpochMemory
 		for i, bytes := range used {
-			if full := m.full(bytes<<20, 100<<20); full != (i == len(used)-1) {
+			if full := m.Full(bytes<<20, 100<<20); full != (i == len(used)-1) {
 				t.Errorf("%s: full is %t at %d", name, full, bytes)
 			}
 		}
@@ -55,8 +55,8 @@ func TestEpochTakesHalfOfTheFreeMemory(t *testing.T) {
 }
 
 func TestEpochsOfATinyBudgetAreWorthACommit(t *testing.T) {
-	var m epochMemory
-	if m.full(1000, 0) || m.full(500_000, 0) || !m.full(2<<20, 0) {
+	var m EpochMemory
+	if m.Full(1000, 0) || m.Full(500_000, 0) || !m.Full(2<<20, 0) {
 		t.Error("under a budget of 0 an epoch must end after a MiB, and not before")
 	}
 }

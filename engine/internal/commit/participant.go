@@ -1,0 +1,28 @@
+package commit
+
+import (
+	"context"
+)
+
+// Participant is a feature that holds a part of each epoch outside the transaction.
+//
+// After Record it gets Committed or Aborted, unless the shard is taken over again. It can also get Aborted
+// without Record.
+type Participant interface {
+	// Due reports whether the epoch must commit, even without input.
+	Due() bool
+	// Record makes the participant's part durable, and adds it to the transaction. An error fails the commit.
+	Record(context.Context, *Epoch) error
+	// Committed makes that part visible. An error cannot undo the commit.
+	Committed(context.Context, *Epoch) error
+	// Aborted returns to the last commit.
+	Aborted(context.Context) error
+}
+
+// NopParticipant does nothing. A participant embeds it for the methods that it does not need.
+type NopParticipant struct{}
+
+func (NopParticipant) Due() bool                               { return false }
+func (NopParticipant) Record(context.Context, *Epoch) error    { return nil }
+func (NopParticipant) Committed(context.Context, *Epoch) error { return nil }
+func (NopParticipant) Aborted(context.Context) error           { return nil }

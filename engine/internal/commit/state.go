@@ -1,0 +1,32 @@
+package commit
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+)
+
+// StateWriter returns a function that appends a record to the changelog, after committing the open
+// epoch if that is full. CommitState must follow the last record.
+func (c *Committer) StateWriter(ctx context.Context) committed.RecordFunc {
+	c.Begin()
+	w := c.Txn.NewWriter(ctx)
+	return func(partition int32, key, value []byte) error {
+		if c.Txn.Full() {
+			if err := c.CommitState(ctx); err != nil {
+				return err
+			}
+		}
+		return w.AppendChange(partition, key, value)
+	}
+}
+
+// CommitState commits a StateOnly epoch, with the positions of the splits that it moves.
+func (c *Committer) CommitState(ctx context.Context, moved ...dataflow.SplitReport) error {
+	if c.Last.Layout.Spread() { // An epoch needs all shards. These records change no value, so a transaction will do.
+		defer c.Txn.Reset()
+		return c.Txn.Log.Commit(ctx, c.Group(), nil)
+	}
+	return c.Commit(ctx, Epoch{Kind: StateOnly, Acks: &dataflow.Acks{Splits: moved}})
+}

@@ -1,0 +1,144 @@
+package commit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/log/client"
+)
+
+// Transaction is the log's side of the open epoch: what has been written, and how much may be.
+type Transaction struct {
+	Log         Writer // nil before the first take-over; replaced only while no task runs
+	changelog   string // the topic
+	limits      epochLimits
+	deadline    atomic.Pointer[time.Time] // for the operators' step; nil if there is none
+	Rejected    *Rejections
+	uncommitted atomic.Int64 // see Written
+	changedMs   atomic.Int64 // the timestamp of the epoch's changelog records; 0 before the first
+	Wakeup      wait.Signal  // tells the coordinator that the epoch may be ready to end
+}
+
+// NewTransaction returns a transaction without a Log.
+func NewTransaction(p *plan.Plan, epochMax time.Duration) *Transaction {
+	limits := newEpochLimits(epochMax, cmp.Or(max(p.Graph.Options.UncommittedMaxBytes, 0), 64<<20))
+	return &Transaction{changelog: p.ChangelogTopic(), limits: limits, Rejected: newRejections(), Wakeup: wait.NewSignal()}
+}
+
+// Written returns about how many bytes the epoch has written. It is 0 only if there are none.
+func (t *Transaction) Written() int64 { return t.uncommitted.Load() }
+
+// MaxBytes returns the size at which the epoch is full.
+func (t *Transaction) MaxBytes() int64 { return t.limits.bytes }
+
+// Timeout returns the transaction timeout to ask of the log.
+func (t *Transaction) Timeout() time.Duration { return t.limits.timeout }
+
+// Shrink makes epochs smaller and their timeout longer, after one has timed out with that many bytes acknowledged.
+func (t *Transaction) Shrink(written int64) { t.limits.timedOut(written) }
+
+// StartDeadline starts the time after which operators must end their step.
+func (t *Transaction) StartDeadline(epochMax time.Duration) {
+	t.deadline.Store(new(time.Now().Add(t.limits.stepTime(epochMax))))
+}
+
+// Full reports whether the epoch has reached its size.
+func (t *Transaction) Full() bool { return t.uncommitted.Load() >= t.limits.bytes }
+
+// Exhausted reports whether the epoch has reached its size or its time, so that a step must end.
+func (t *Transaction) Exhausted() bool {
+	deadline := t.deadline.Load()
+	return t.Full() || deadline != nil && time.Until(*deadline) <= 0
+}
+
+// Reset begins the next epoch. Tasks must be paused.
+func (t *Transaction) Reset() {
+	t.uncommitted.Store(0)
+	t.changedMs.Store(0)
+}
+
+// Close discards what is not committed.
+func (t *Transaction) Close() (err error) {
+	if t.Log != nil {
+		err, t.Log = t.Log.Close(), nil
+	}
+	return err
+}
+
+// NewWriter returns a *TaskWriter.
+func (t *Transaction) NewWriter(ctx context.Context) dataflow.Writer {
+	return &TaskWriter{ctx: ctx, txn: t, limit: t.limits.bytes}
+}
+
+// TaskWriter counts the bytes that one goroutine writes, and wakes the coordinator at limit.
+type TaskWriter struct {
+	ctx       context.Context
+	txn       *Transaction
+	limit     int64
+	appended  int64 // bytes of keys, values and headers
+	uncounted int64 // bytes that are not in txn.uncommitted yet
+}
+
+// countSteps is the number of steps in which writers count up to the limit. The counter is
+// shared, so adding each record would move it from core to core.
+const countSteps = 4096
+
+// Partitions implements connectors.LogWriter.
+func (w *TaskWriter) Partitions(topic string) (int32, error) {
+	return w.txn.Log.Partitions(w.ctx, topic)
+}
+
+// Append implements connectors.LogWriter.
+func (w *TaskWriter) Append(topic string, partition int32, timestampMs int64, key, value []byte) error {
+	return w.AppendWithHeaders(topic, partition, timestampMs, key, value, nil)
+}
+
+// AppendWithHeaders implements connectors.HeaderWriter.
+func (w *TaskWriter) AppendWithHeaders(topic string, partition int32, timestampMs int64, key, value []byte, headers []client.Header) error {
+	t := w.txn
+	if err := t.Rejected.check(topic, key, value, len(headers)); err != nil {
+		return rejectedRecord{err}
+	}
+	const overhead = 16 // bytes per record besides key, value and headers
+	size := int64(len(key) + len(value))
+	for _, h := range headers {
+		size += int64(len(h.Key) + len(h.Value))
+	}
+	if w.uncounted += size + overhead; w.uncounted >= w.limit/countSteps || t.uncommitted.Load() == 0 {
+		if t.uncommitted.Add(w.uncounted) >= w.limit {
+			t.Wakeup.Notify()
+		}
+		w.uncounted = 0
+	}
+	err := t.Log.Append(topic, partition, timestampMs, key, value, headers...)
+	switch {
+	case err == nil:
+		w.appended += size
+		return nil
+	case errors.Is(err, client.ErrRecordRefused) && !errors.As(err, new(*client.RefusedRecords)):
+		return rejectedRecord{err}
+	}
+	return fmt.Errorf("write to %s/%d: %w", topic, partition, err)
+}
+
+func (w *TaskWriter) AppendChange(partition int32, key, value []byte) error {
+	t := w.txn
+	if t.changedMs.Load() == 0 {
+		t.changedMs.Store(time.Now().UnixMilli())
+	}
+	return w.AppendWithHeaders(t.changelog, partition, t.changedMs.Load(), key, value, nil)
+}
+
+func (w *TaskWriter) TakeAppended() (n int64) {
+	n, w.appended = w.appended, 0
+	return n
+}
+
+func (*TaskWriter) TooLarge(err error) bool { return errors.Is(err, client.ErrRecordTooLarge) }

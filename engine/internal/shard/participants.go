@@ -1,0 +1,112 @@
+package shard
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/engine/internal/commit"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/outbox"
+	"github.com/millrace/millrace/engine/internal/ownership"
+)
+
+// newCommitter lists the features that take part in each commit. Sinks come last, since they can wait or fail.
+func (s *Shard) newCommitter() *commit.Committer {
+	return commit.New(
+		commit.Env{Txn: s.txn, Last: s.Last, State: s.State, Group: s.groupMeta, AtLeastOnce: s.AtLeastOnce, Progress: s.Progress, Spans: s.Spans},
+		outboxes{s.Outboxes, s.txn, s.Last},
+		&confirmations{owner: s.Owner, last: s.Last},
+		&s.counters,
+		&s.redrive,
+		exchangePlace{record: s.recordLockstep},
+		s.ledgers,
+		s.sinks,
+	)
+}
+
+// exchangePlace commits a shard's place in the exchange.
+type exchangePlace struct {
+	commit.NopParticipant
+	record func(*committed.Outcome) error
+}
+
+func (p exchangePlace) Record(_ context.Context, e *commit.Epoch) error { return p.record(e.Outcome) }
+
+// outboxes commits the rows for remote sinks, and the progress of their deliveries.
+type outboxes struct {
+	*outbox.Set
+	txn  *commit.Transaction
+	last *committed.Epoch
+}
+
+func (o outboxes) Record(ctx context.Context, e *commit.Epoch) error {
+	if o.Written() { // an outbox records where its rows end
+		if err := o.txn.Log.Flush(ctx); err != nil {
+			return err
+		}
+	}
+	o.Set.Record(e.Outcome, o.txn.Log)
+	return nil
+}
+
+func (o outboxes) Committed(context.Context, *commit.Epoch) error {
+	o.Set.Committed(o.last)
+	return nil
+}
+
+func (o outboxes) Aborted(context.Context) error {
+	o.Set.Aborted()
+	return nil
+}
+
+// confirmations commits the connectors' UIDs, which also proves to them that this worker still owns the pipeline.
+type confirmations struct {
+	commit.NopParticipant
+	owner *ownership.Owner
+	last  *committed.Epoch
+	asked ownership.Questions // before the latest commit
+}
+
+func (c *confirmations) Due() bool { return c.owner.Wanted() }
+
+func (c *confirmations) Record(_ context.Context, e *commit.Epoch) error {
+	c.asked = c.owner.Questions()
+	e.Outcome.AddUIDs(c.asked.Users)
+	return nil
+}
+
+func (c *confirmations) Committed(context.Context, *commit.Epoch) error {
+	c.owner.Answer(c.asked, c.last.UIDs)
+	return nil
+}
+
+// counters counts an epoch's rows and losses once it has committed.
+type counters struct {
+	commit.NopParticipant
+	progress *monitor.Progress
+	// Progress.RowsOut at the last commit or when the generation began, and at the latest attempt to commit.
+	rowsOutBefore, rowsOut int64
+	discards               []monitor.Lost // see Shard.Discard
+}
+
+func (c *counters) Record(context.Context, *commit.Epoch) error {
+	c.rowsOut = c.progress.RowsOut()
+	return nil
+}
+
+func (c *counters) Committed(_ context.Context, e *commit.Epoch) error {
+	p := c.progress
+	p.ShowResults()
+	p.SettleLosses(e.Tentative)
+	for _, l := range c.discards {
+		p.Lose(l.Node, l.Kind, l.Rows, l.Text)
+	}
+	p.Commits.Add(1)
+	p.RowsWritten.Add(c.rowsOut - c.rowsOutBefore)
+	p.RowsIn.Add(e.Rows())
+	c.rowsOutBefore, c.discards = c.rowsOut, nil
+	return nil
+}
+
+// Discard sets what the first commit after a take-over gives up. Until then the previous version can still deliver it.
+func (s *Shard) Discard(lost []monitor.Lost) { s.counters.discards = lost }

@@ -1,0 +1,41 @@
+package shard
+
+import (
+	"context"
+	"errors"
+
+	"github.com/millrace/millrace/engine/internal/commit"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/log/client"
+)
+
+// UseMemoryLog gives a shard a log in memory, and an exchange that never makes a sender wait.
+func (s *Shard) UseMemoryLog() {
+	s.txn.Log, s.tenure, s.Owned, s.ExchangeBytes = &commit.MemoryLog{}, membership.NewTenure(&client.Generation{}), true, exchange.Unbounded
+	s.State.Stores = nil // a crash loses them
+}
+
+// Crash makes a shard with a log in memory lose all else, and recover from that log.
+func (s *Shard) Crash(ctx context.Context) error {
+	log, recorded := s.txn.Log.(*commit.MemoryLog), committed.NewRecorded()
+	if err := errors.Join(log.Abort(ctx), s.State.Close(), log.Read(s.Plan.SplitsTopic(), recorded.Apply)); err != nil {
+		return err
+	}
+	s.State.FS = vfs.Memory()
+	if err := s.LoadEpoch(recorded); err != nil {
+		return err
+	}
+	s.Last.Number.Store(recorded.Epoch.Epoch)
+	s.Commits.Reset()
+	restore, err := s.State.LoadCheckpoints()
+	if err == nil {
+		err = log.Read(s.Plan.ChangelogTopic(), restore)
+	}
+	if err != nil {
+		return err
+	}
+	return s.sinks.Aborted(ctx)
+}
