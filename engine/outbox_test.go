@@ -91,7 +91,7 @@ func TestStopInAnOutage(t *testing.T) {
 	s, r := newRemoteSite(t)
 	var logged bytes.Buffer
 	s.tune = func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&logged, nil)) }
-	s.opened = func(p *Pipeline) { p.shard.DeliveryGrace = time.Millisecond }
+	s.opened = func(p *Pipeline) { p.shard.Deliveries.Grace = time.Millisecond }
 	r.fail(errDown)
 	w := s.start(remoteFile(""), Options{})
 	s.add(1)
@@ -406,7 +406,7 @@ sinks: {o: {from: t, remote: {writers: %d, rows: 2}}}`, writers)
 func TestOutboxWithoutTransactions(t *testing.T) {
 	s, r := newRemoteSite(t)
 	r.fail(errDown)
-	s.opened = func(p *Pipeline) { p.shard.DeliveryGrace = time.Nanosecond }
+	s.opened = func(p *Pipeline) { p.shard.Deliveries.Grace = time.Nanosecond }
 	w := s.start(remoteFile("rows: 2"), Options{AtLeastOnce: true})
 	s.add(1, 2, 3, 4, 5)
 	s.awaitBacklog(w, 5)

@@ -25,7 +25,7 @@ func stoppedWithRows(t *testing.T) (*site, *remote) {
 // stopInOutage runs a file over new values until that many rows wait.
 func (s *site) stopInOutage(r *remote, file string, waiting int64, values ...int) {
 	r.fail(errDown)
-	s.opened = func(p *Pipeline) { p.shard.DeliveryGrace = time.Millisecond }
+	s.opened = func(p *Pipeline) { p.shard.Deliveries.Grace = time.Millisecond }
 	w := s.start(file, Options{})
 	s.add(values...)
 	s.awaitBacklog(w, waiting)

@@ -107,7 +107,7 @@ func (o *Options) asGuest(ctx context.Context, do func(*shard.Shard, lastRun) er
 	if err == nil {
 		err = do(s, last)
 	}
-	return s.ExplainDenial(ctx, err)
+	return s.Rights.ExplainDenial(ctx, err)
 }
 
 // lastRun is what the log knows of a pipeline's workers.

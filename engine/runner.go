@@ -27,7 +27,7 @@ type runner struct {
 // shard other than 0 also ends with membership.ErrReplaced.
 func (r *runner) run(ctx context.Context) error {
 	for {
-		for !r.Owned {
+		for !r.Owned() {
 			switch err := r.takeOver(ctx); {
 			case errors.Is(err, membership.ErrReplaced) && r.Index != 0:
 				return err

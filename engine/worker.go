@@ -42,8 +42,7 @@ func (p *Pipeline) newShift(ctx context.Context, policy *StatePolicy) *shift {
 }
 
 func (w *shift) newRunner(s *shard.Shard) *runner {
-	s.Team, s.Stop, s.Paused = w.team, w.team.stop, w.paused
-	s.ReplayAsked = w.reporter.ReplayAsked
+	s.Join(w.team, shard.Orders{Stop: w.team.stop, Paused: w.paused, Redrives: w.reporter.ReplayAsked})
 	return &runner{Shard: s, team: w.team, policy: w.policy}
 }
 
@@ -81,7 +80,7 @@ func (w *shift) leaveWhenAsked(ctx context.Context, giveUp func()) (over func() 
 func (w *shift) leave() {
 	grace := w.cutGrace
 	if len(w.shard.Plan.Outboxes()) > 0 && w.team.holds(0) {
-		grace += w.shard.DeliveryGrace
+		grace += w.shard.Deliveries.Grace
 	}
 	w.team.leave(grace, func() {
 		w.shard.Logger.Warn("stopping with rows between the shards, because some shard has not answered or is still closing windows; " +
@@ -288,7 +287,7 @@ func (w *shift) runShard(s *shard.Shard) error {
 	if errors.Is(err, shard.ErrStopped) || errors.Is(err, membership.ErrReplaced) {
 		err = nil
 	}
-	owned := s.Owned
+	owned := s.Owned()
 	resigned := s.Resign(w.ctx)
 	return errors.Join(r.finish(err, owned), resigned, s.Close())
 }
@@ -310,7 +309,7 @@ const defaultLeaveTimeout = 2 * time.Second
 // release closes the writer, leaves the group, and only then closes the stores, which can be slow.
 // It returns the result of a shift that has ended with outcome.
 func (w *shift) release(outcome error) error {
-	owned := w.shard.Owned
+	owned := w.shard.Owned()
 	err := w.shard.Resign(w.ctx)
 	if m := w.team.member; m != nil && !replaced(outcome) { // the name is now its successor's
 		ctx, cancel := context.WithTimeout(context.Background(), w.leaveTimeout)

@@ -74,7 +74,7 @@ func (s *Shard) salvage(ctx context.Context, log *committed.Log, b *committed.Br
 const outlivedEvery = time.Second
 
 // outlived reports whether the shard's layout is known to be broken or over.
-func (s *Shard) outlived() bool { return layout.Newer(s.Last.Layout, s.Team.Layout()) != s.Last.Layout }
+func (s *Shard) outlived() bool { return layout.Newer(s.Last.Layout, s.team.Layout()) != s.Last.Layout }
 
 // breached reports whether a failed epoch cannot be repeated in its layout. If that is unknown, the shard
 // must take over again too.
@@ -85,6 +85,8 @@ func (s *Shard) breached(ctx context.Context) bool {
 	ctx, cancel := s.UntilStopped(ctx)
 	defer cancel()
 	intact, err := s.Log.Intact(ctx, s.Last.Layout)
-	s.Owned = s.Owned && intact
+	if !intact {
+		s.disown()
+	}
 	return !intact && err == nil
 }

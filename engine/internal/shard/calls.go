@@ -1,14 +1,11 @@
 package shard
 
 import (
-	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/internal/wait"
 )
 
 // firstAttempt is when the open epoch began, before any abort; see operators.CallEnv.
@@ -30,20 +27,6 @@ func (f *firstAttempt) resume(after uint64) {
 }
 
 func (f *firstAttempt) time() time.Time { return *f.began.Load() }
-
-var errStopGrace = errors.New("the run was asked to end")
-
-// awaitStopGrace returns errStopGrace once stopGrace has passed since stop was closed, or earlier nil if ctx ends.
-func awaitStopGrace(ctx context.Context, stop <-chan struct{}) error {
-	select {
-	case <-stop:
-		if wait.For(ctx, stopGrace) == nil {
-			return errStopGrace
-		}
-	case <-ctx.Done():
-	}
-	return nil
-}
 
 // sourceEnv returns the environment of a source, whose batches are small if they lead to calls.
 func (s *Shard) sourceEnv(n *dsl.Node) connectors.Env {

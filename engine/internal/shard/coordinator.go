@@ -170,7 +170,7 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 	if err != nil {
 		return false, err
 	}
-	s.advanceReleased(acks, ended || stopping || len(acks.Unfinished) > 0 || time.Since(s.releasedAdvanced) >= advanceReleasedEvery)
+	s.released.advance(acks, ended || stopping || len(acks.Unfinished) > 0 || s.released.overdue())
 	settled := true
 	if !s.Plan.Graph.Bounded() { // no closing will correct what an earlier one has written
 		if settled, err = s.ledgers.expire(g, stopping); err != nil {
@@ -189,7 +189,7 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 		return true, s.endInput(ctx, g, e)
 	}
 	if done = stopping && (!s.Unfinished() && settled || s.outOfGrace(ctx)); done {
-		if err := s.deliverAll(ctx, g); err != nil {
+		if err := s.Deliveries.deliverAll(ctx, g); err != nil {
 			return false, err
 		}
 	}
@@ -210,7 +210,7 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 	var memory commit.EpochMemory
 	var leaving <-chan struct{}
 	if s.lockstep != nil {
-		leaving = s.Team.Leaving()
+		leaving = s.team.Leaving()
 	}
 	full := func() bool {
 		return s.txn.Full() || s.lockstep.full(s.txn.MaxBytes()) || memory.Full(s.State.Memory()) && g.HasRows()
@@ -219,7 +219,7 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 	resting := s.pause.settled() && (s.lockstep == nil || !s.lockstep.draining)
 	noInput := func() bool { return g.Ended() || s.Unfinished() || g.Paused() && !resting }
 	for !s.stopped(ctx) && (g.Throttled() || !noInput()) && !full() && !idle() && !(early && s.commitUrgent(g)) && s.Outboxes.Err() == nil {
-		paused, ordered := s.pauseWanted()
+		paused, ordered := s.Paused()
 		if paused != s.pause.on || s.pause.settling() && early {
 			break
 		}
@@ -230,7 +230,7 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 		case <-quick.C:
 			early = true
 		case <-s.txn.Wakeup:
-		case <-s.Stop:
+		case <-s.stop:
 		case <-leaving:
 			return nil
 		case <-g.Failed:
@@ -291,4 +291,10 @@ func (s *Shard) trackSplits(acks *dataflow.Acks) {
 		}
 		return at
 	})
+}
+
+// commitUrgent reports whether the open epoch should end for a delivery or a connector. Deliveries that keep up let it run
+// its course, since many small epochs would slow down a pipeline that is behind.
+func (s *Shard) commitUrgent(g *dataflow.Generation) bool {
+	return s.Owner.Wanted() || s.Outboxes.Urgent() || s.Outboxes.Due() && g.Drained()
 }

@@ -43,7 +43,7 @@ type cuts struct {
 
 func (s *Shard) leaving() bool {
 	select {
-	case <-s.Team.Leaving():
+	case <-s.team.Leaving():
 		return true
 	default:
 		return false
@@ -53,7 +53,7 @@ func (s *Shard) leaving() bool {
 // cutDue reports whether a shard among others should begin to drain.
 func (s *Shard) cutDue() bool {
 	of := s.Last.Layout
-	shards, version := s.Team.Wanted()
+	shards, version := s.team.Wanted()
 	return s.cuts.needed || s.redrive.requested() || s.leaving() || of.Version != s.Version || s.Index == 0 && (shards != of.Shards || version != of.Version)
 }
 
@@ -63,13 +63,13 @@ const handOverGrace = 500 * time.Millisecond
 // deliversFirst reports whether the cut must wait for deliveries: the next version may be unable to make
 // them, and after a stop there may be nobody to.
 func (s *Shard) deliversFirst() bool {
-	_, version := s.Team.Wanted()
-	grace := s.DeliveryGrace
+	_, version := s.team.Wanted()
+	grace := s.Deliveries.Grace
 	switch {
 	case version != s.Last.Layout.Version:
 	case !s.leaving():
 		return false
-	case !s.Team.Alone():
+	case !s.team.Alone():
 		grace = min(grace, handOverGrace)
 	}
 	if s.Outboxes.Hurry = true; s.cuts.delivering.IsZero() {
@@ -82,7 +82,8 @@ func (s *Shard) deliversFirst() bool {
 // latest layout that it knows. The shard must take over again, which also makes up for any failure of the log.
 func (s *Shard) AfterCut(ctx context.Context) (*layout.Layout, error) {
 	ended := s.Last.Layout
-	s.Owned, s.Outboxes.Hurry, s.cuts.needed, s.cuts.delivering = false, false, false, time.Time{}
+	s.disown()
+	s.Outboxes.Hurry, s.cuts.needed, s.cuts.delivering = false, false, time.Time{}
 	s.State.Abort()
 	s.cuts.parked = true
 	if err := errors.Join(s.endTerm(), s.State.Park()); err != nil {

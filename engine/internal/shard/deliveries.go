@@ -2,18 +2,16 @@ package shard
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/commit"
-	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/outbox"
 	"github.com/millrace/millrace/operators/columnar"
 )
-
-// Deliveries advance only by commits. An ordinary epoch carries their progress along. Where none follows,
-// or none may, epochs without tasks commit only that progress and its error rows.
 
 // defaultDeliveryGrace leaves a third of the time that a stop may take to the last commits.
 const defaultDeliveryGrace = 20 * time.Second
@@ -26,55 +24,64 @@ type rejecter interface {
 	Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) error
 }
 
-// commitUrgent reports whether the open epoch should end for them. Deliveries that keep up let it run
-// its course, since many small epochs would slow down a pipeline that is behind.
-func (s *Shard) commitUrgent(g *dataflow.Generation) bool {
-	return s.Owner.Wanted() || s.Outboxes.Urgent() || s.Outboxes.Due() && g.Drained()
+// Deliveries waits for remote sinks.
+//
+// Their deliveries advance only by commits. An ordinary epoch carries that progress along. Where none follows,
+// or none may, epochs without tasks commit only the progress and its error rows.
+type Deliveries struct {
+	// Grace is how long a run that was asked to end still delivers the rows that wait.
+	Grace time.Duration
+
+	*stopRequest
+	outboxes *outbox.Set
+	commits  *commit.Committer
+	role     *role
+	logger   *slog.Logger
 }
 
 // awaitRoom delivers until no outbox is full, or the run is asked to end.
-func (s *Shard) awaitRoom(ctx context.Context, r rejecter) error {
-	return s.deliverWhile(ctx, r, func() bool { return s.Outboxes.Full() && !s.stopped(ctx) })
+func (d *Deliveries) awaitRoom(ctx context.Context, r rejecter) error {
+	return d.deliverWhile(ctx, r, func() bool { return d.outboxes.Full() && !d.stopped(ctx) })
 }
 
 // deliverAll delivers until no row waits, or a run that was asked to end is out of time.
-func (s *Shard) deliverAll(ctx context.Context, r rejecter) error {
-	s.Outboxes.Hurry = true
-	defer func() { s.Outboxes.Hurry = false }()
+func (d *Deliveries) deliverAll(ctx context.Context, r rejecter) error {
+	d.outboxes.Hurry = true
+	defer func() { d.outboxes.Hurry = false }()
 	announced := false
-	err := s.deliverWhile(ctx, r, func() bool {
-		waiting := s.Outboxes.Waiting()
-		announced = announced || waiting && s.announceWait(ctx)
+	err := d.deliverWhile(ctx, r, func() bool {
+		waiting := d.outboxes.Waiting()
+		announced = announced || waiting && d.announceWait(ctx)
 		return waiting
 	})
-	if err == nil && s.Outboxes.Waiting() {
-		s.Logger.Warn("stopping although rows wait for delivery; they stay in the log for the next run", "waited", s.DeliveryGrace)
+	if err == nil && d.outboxes.Waiting() {
+		d.logger.Warn("stopping although rows wait for delivery; they stay in the log for the next run", "waited", d.Grace)
 	}
 	return err
 }
 
 // announceWait logs what a stop waits for, if there is an outage or the wait is long. It reports whether it has.
-func (s *Shard) announceWait(ctx context.Context) bool {
-	if !s.stopped(ctx) || s.stoppedFor(ctx) < quietWait && s.Progress.Status() != monitor.StatusRetrying {
+func (d *Deliveries) announceWait(ctx context.Context) bool {
+	if !d.stopped(ctx) || d.stoppedFor(ctx) < quietWait && d.commits.Progress.Status() != monitor.StatusRetrying {
 		return false
 	}
-	s.Logger.Warn("waiting for rows to be delivered before stopping or restarting; to quit now, interrupt twice: the rows stay in the log",
-		"sinks", strings.Join(s.Outboxes.WaitingSinks(), ","), "at_most", s.DeliveryGrace)
+	d.logger.Warn("waiting for rows to be delivered before stopping or restarting; to quit now, interrupt twice: the rows stay in the log",
+		"sinks", strings.Join(d.outboxes.WaitingSinks(), ","), "at_most", d.Grace)
 	return true
 }
 
 // deliverWhile commits what is due, and waits for more while unfinished. No task may write meanwhile.
-func (s *Shard) deliverWhile(ctx context.Context, r rejecter, unfinished func() bool) error {
-	for s.stoppedFor(ctx) < s.DeliveryGrace {
-		err := s.Outboxes.Err()
+func (d *Deliveries) deliverWhile(ctx context.Context, r rejecter, unfinished func() bool) error {
+	for d.stoppedFor(ctx) < d.Grace {
+		err := d.outboxes.Err()
 		switch {
 		case err != nil:
-		case s.Commits.Due():
-			err = s.commitDeliveries(ctx, r)
+		case d.commits.Due():
+			err = d.commit(ctx, r)
 		case !unfinished():
 			return nil
 		default:
-			err = s.awaitDeliveries(ctx)
+			err = d.await(ctx)
 		}
 		if err != nil {
 			return err
@@ -83,27 +90,27 @@ func (s *Shard) deliverWhile(ctx context.Context, r rejecter, unfinished func() 
 	return nil
 }
 
-func (s *Shard) commitDeliveries(ctx context.Context, r rejecter) error {
-	s.Commits.Begin()
-	if err := s.Outboxes.Complete(r.Reject); err != nil {
+func (d *Deliveries) commit(ctx context.Context, r rejecter) error {
+	d.commits.Begin()
+	if err := d.outboxes.Complete(r.Reject); err != nil {
 		return err
 	}
-	if err := s.Commits.Commit(ctx, commit.Epoch{Kind: commit.SinksOnly}); err != nil {
+	if err := d.commits.Commit(ctx, commit.Epoch{Kind: commit.SinksOnly}); err != nil {
 		return err
 	}
-	s.failures = 0
+	d.role.failures = 0
 	return nil
 }
 
 // stopPoll is how soon a wait for deliveries notices a stop, and then the end of its grace.
 const stopPoll = 50 * time.Millisecond
 
-func (s *Shard) awaitDeliveries(ctx context.Context) error {
+func (d *Deliveries) await(ctx context.Context) error {
 	select {
-	case <-s.txn.Wakeup:
+	case <-d.commits.Txn.Wakeup:
 	case <-time.After(stopPoll):
-	case <-s.tenure.Lost:
-		return memberLost{s.tenure.Err}
+	case <-d.role.tenure.Lost:
+		return memberLost{d.role.tenure.Err}
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}

@@ -2,13 +2,9 @@ package shard
 
 import (
 	"context"
-	"time"
 
-	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/dataflow"
-	"github.com/millrace/millrace/engine/internal/eventtime"
-	"github.com/millrace/millrace/operators/columnar"
 )
 
 // When bounded input ends, open windows must be emitted although no watermark closes them. But
@@ -45,7 +41,7 @@ func (s *Shard) endInput(ctx context.Context, g *dataflow.Generation, e *dataflo
 	s.Reads.Close(s.Index) // what the closing does to state is never committed
 	s.State.Finalize(true)
 	s.ledgers.finalize()
-	if err := s.awaitRoom(ctx, g); err != nil {
+	if err := s.Deliveries.awaitRoom(ctx, g); err != nil {
 		return err
 	}
 	// A fork returns to this checkpoint. The end of the run would write it anyway.
@@ -96,7 +92,7 @@ func (s *Shard) closingStep(ctx context.Context, g *dataflow.Generation, e *data
 	if err != nil {
 		return err
 	}
-	s.advanceReleased(acks, false)
+	s.released.advance(acks, false)
 	if len(acks.Unfinished) == 0 {
 		if e.Last, err = s.ledgers.endClosing(g); err != nil {
 			return err
@@ -116,9 +112,9 @@ func (s *Shard) closingStep(ctx context.Context, g *dataflow.Generation, e *data
 		s.ledgers.finalize()
 	}
 	s.epochSucceeded(g, acks)
-	deliver := s.awaitRoom
+	deliver := s.Deliveries.awaitRoom
 	if e.Last {
-		deliver = s.deliverAll
+		deliver = s.Deliveries.deliverAll
 	}
 	if err := deliver(ctx, g); err != nil {
 		return err
@@ -142,73 +138,8 @@ func (s *Shard) closingStep(ctx context.Context, g *dataflow.Generation, e *data
 // all of that, it must be restored.
 func (s *Shard) endFork() error {
 	loaded, err := s.State.EndFork(s.closing.number)
-	s.closing.forked, s.Owned = false, s.Owned && loaded
+	if s.closing.forked = false; !loaded {
+		s.disown()
+	}
 	return err
-}
-
-// A split that has ended is released if the pipeline has unbounded sources: it sends MaxTime, so
-// that it holds no window open, and commits the watermark of the other splits, up to which windows
-// have closed. In a bounded pipeline it keeps its hold until the closing, since a later run
-// may resume there, until memory is short, or until a newer file supersedes it. It then follows its source's others.
-
-// advanceReleasedEvery is how often released splits commit watermarks: each costs a record, and
-// there may be thousands.
-const advanceReleasedEvery = 10 * time.Second
-
-// advanceReleased raises the watermarks of released splits to where windows have closed. This is
-// due before the run ends, and periodically in case it crashes.
-func (s *Shard) advanceReleased(acks *dataflow.Acks, due bool) {
-	if due {
-		s.releasedAdvanced = time.Now()
-	}
-	least, siblings := map[*dsl.Node]int64{}, map[*dsl.Node]int64{} // by group, and by source
-	for _, r := range acks.Splits {
-		group := s.Plan.Groups[r.Node]
-		if to, ok := least[group]; r.Holds && (!ok || r.Watermark < to) {
-			least[group] = r.Watermark
-		}
-		if to, ok := siblings[r.Node]; r.Holds && (!ok || r.Watermark < to) {
-			siblings[r.Node] = r.Watermark
-		}
-	}
-	for _, f := range s.Plan.Sources {
-		if group := s.Plan.Groups[f.Head]; acks.Elsewhere != nil && !s.Plan.Tables[f.Head] {
-			if to, ok := least[group]; acks.Elsewhere(f.Head) != columnar.MaxTime && (!ok || acks.Elsewhere(f.Head) < to) {
-				least[group] = acks.Elsewhere(f.Head)
-			}
-		}
-	}
-	for i := range acks.Splits {
-		r := &acks.Splits[i]
-		if !r.Released {
-			continue
-		}
-		r.Watermark = max(r.Watermark, s.Last.Position(r.Node, r.Split.ID).WatermarkOrMin())
-		if !due {
-			continue
-		}
-		to, held := least[s.Plan.Groups[r.Node]]
-		if r.Superseded {
-			to, held = siblings[r.Node]
-		}
-		if !held {
-			to = s.closedFor(r.Node, acks)
-		}
-		r.Watermark = max(r.Watermark, to)
-	}
-}
-
-// closedFor returns the watermark that stands for what the end of a source's group has closed for good, or MinTime.
-func (s *Shard) closedFor(source *dsl.Node, acks *dataflow.Acks) int64 {
-	to := columnar.MinTime
-	for n, closed := range acks.Closed {
-		if s.Plan.Groups[n] != s.Plan.Groups[source] {
-			continue
-		}
-		if n.Op.Timing != nil {
-			closed = eventtime.Add(closed, n.Op.Timing.Lateness)
-		}
-		to = max(to, closed)
-	}
-	return to
 }

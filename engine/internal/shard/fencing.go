@@ -22,9 +22,9 @@ import (
 // An epoch number does not tell whose commit that is, since a successor continues with the same
 // numbers. So each commit carries an ID: its number and a random ID of the take-over.
 
-func (s *Shard) transactionalID() string { return s.shardID(s.Index) }
+func (o *Options) transactionalID() string { return o.shardID(o.Index) }
 
-func (s *Shard) shardID(shard int) string { return s.Plan.Graph.Name + "/" + strconv.Itoa(shard) }
+func (o *Options) shardID(shard int) string { return o.Plan.Graph.Name + "/" + strconv.Itoa(shard) }
 
 // groupMeta returns what identifies the worker in an offset commit. Once there is a layout, no worker of an
 // earlier release can run, so the transactional ID fences all others, and a rebalance need not abort an epoch.
@@ -36,7 +36,7 @@ func (s *Shard) groupMeta() client.GroupMeta {
 }
 
 // WorkerID returns the worker's group instance ID, which was its transactional ID in earlier releases.
-func (s *Shard) WorkerID() string { return s.Plan.Graph.Name + "/" + s.Worker }
+func (o *Options) WorkerID() string { return o.Plan.Graph.Name + "/" + o.Worker }
 
 // openWriter fences all other workers and completes any transaction left open.
 func (s *Shard) openWriter(ctx context.Context) error {
@@ -68,7 +68,7 @@ func (s *Shard) initWriter(ctx context.Context, id string) error {
 }
 
 // othersRun reports whether other shards may be using the IDs that are otherwise those of workers.
-func (s *Shard) othersRun() bool { return s.Index != 0 || s.Team != nil && s.Team.Layout().Spread() }
+func (s *Shard) othersRun() bool { return s.Index != 0 || s.team != nil && s.team.Layout().Spread() }
 
 // fallBackToWorkerID serves ACLs that were written for an earlier release. The group's generation
 // still fences the other workers.
@@ -79,7 +79,7 @@ func (s *Shard) fallBackToWorkerID(ctx context.Context, denied error) error {
 		return err
 	}
 	s.Logger.Warn(fmt.Sprintf("transactional id %s is denied, so this worker uses %s, and a take-over can take a minute; an administrator can allow it with: %s",
-		s.transactionalID(), s.WorkerID(), s.needs().Explain(denied, nil, true).Commands()[0]))
+		s.transactionalID(), s.WorkerID(), s.Rights.needs().Explain(denied, nil, true).Commands()[0]))
 	return nil
 }
 

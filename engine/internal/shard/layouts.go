@@ -32,10 +32,10 @@ var oneLine = strings.NewReplacer("with\n  ", "with: ", "\n  ", " && ")
 // NextLayout returns a layout of several shards if one is wanted and possible now, or else nil. The shard
 // must have the whole pipeline, with nothing left to do about a changed one. It fails only if a retry may succeed.
 func (s *Shard) NextLayout(ctx context.Context) (*layout.Layout, error) {
-	if s.Team == nil || s.AtLeastOnce || s.Spread() || s.Unfinished() || s.Last.Closing || s.Last.HasLedgers || time.Since(s.cuts.refused) < refusalLasts {
+	if s.team == nil || s.AtLeastOnce || s.Spread() || s.Unfinished() || s.Last.Closing || s.Last.HasLedgers || time.Since(s.cuts.refused) < refusalLasts {
 		return nil, nil
 	}
-	shards, version := s.Team.Wanted()
+	shards, version := s.team.Wanted()
 	if shards <= 1 || version != s.Version {
 		return nil, nil
 	}
@@ -57,11 +57,11 @@ func (s *Shard) NextLayout(ctx context.Context) (*layout.Layout, error) {
 
 // prepareSpread makes sure that the shards of a layout can use their topics and transactional IDs.
 func (s *Shard) prepareSpread(ctx context.Context, next *layout.Layout) error {
-	needs := s.spreadNeeds(next.Shards)
+	needs := s.Rights.spreadNeeds(next.Shards)
 	if s.ownID != s.transactionalID() {
 		return needs.Explain(kerr.TransactionalIDAuthorizationFailed, nil, true)
 	}
-	err := s.checkRights(ctx, needs)
+	err := s.Rights.check(ctx, needs)
 	if err == nil {
 		err = s.Log.PrepareSpread(ctx, next)
 	}
@@ -71,7 +71,7 @@ func (s *Shard) prepareSpread(ctx context.Context, next *layout.Layout) error {
 	if err == nil {
 		s.cuts.allowed = max(s.cuts.allowed, next.Shards)
 	}
-	return s.explain(ctx, needs, err)
+	return s.Rights.explain(ctx, needs, err)
 }
 
 // initShardIDs initializes the transactional IDs from one shard on, which fences any worker that uses them.
@@ -123,7 +123,7 @@ func (s *Shard) CommitLayout(ctx context.Context, next *layout.Layout) error {
 // StayAlone makes the next epoch record that the pipeline has one shard, if the layout still says otherwise.
 func (s *Shard) StayAlone() {
 	of := s.Last.Layout
-	if shards, _ := s.Team.Wanted(); of != nil && shards <= 1 && (of.Shards > 1 || of.Version != s.Version) {
+	if shards, _ := s.team.Wanted(); of != nil && shards <= 1 && (of.Shards > 1 || of.Version != s.Version) {
 		s.Last.ChangeLayout(&layout.Layout{Shards: 1, Version: s.Version})
 	}
 }

@@ -126,7 +126,7 @@ func (s *Shard) runLockstep(ctx context.Context, g *dataflow.Generation) error {
 		return err
 	}
 	acks.Elsewhere = heard.Seen
-	s.advanceReleased(acks, l.draining || len(acks.Unfinished) > 0 || time.Since(s.releasedAdvanced) >= advanceReleasedEvery)
+	s.released.advance(acks, l.draining || len(acks.Unfinished) > 0 || s.released.overdue())
 	if err := s.Outboxes.Complete(g.Reject); err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (s *Shard) awaitPeers(ctx context.Context, g *dataflow.Generation) (*datafl
 			if s.outlived() {
 				return nil, ErrCut
 			}
-		case <-s.Stop:
+		case <-s.stop:
 			return nil, ErrStopped
 		case <-g.Failed:
 			return nil, g.Cause
@@ -252,10 +252,10 @@ func (s *Shard) trimExchange(ctx context.Context) {
 
 // trim deletes what a shard has read, without delaying any epoch.
 func (s *Shard) trim(ctx context.Context, shard int, read shuffle.Offsets) {
-	needs := s.spreadNeeds(0)
+	needs := s.Rights.spreadNeeds(0)
 	go func() {
 		if err := shuffle.Trim(ctx, s.Client, s.Plan.ExchangeTopic(), shard, read); err != nil && ctx.Err() == nil {
-			s.Logger.Warn("could not delete the exchange records that were read; they take disk space until that succeeds", "error", s.explain(ctx, needs, err))
+			s.Logger.Warn("could not delete the exchange records that were read; they take disk space until that succeeds", "error", s.Rights.explain(ctx, needs, err))
 		}
 	}()
 }

@@ -21,17 +21,17 @@ func (p pausing) settling() bool { return p.on && p.left > 0 }
 // settled reports whether the generation has paused.
 func (p pausing) settled() bool { return p.on && p.left == 0 }
 
-// pauseWanted reports whether the pipeline is paused, and returns a channel that is closed when that may have changed.
-func (s *Shard) pauseWanted() (bool, <-chan struct{}) {
-	if s.Paused == nil {
+// Paused reports whether the pipeline is paused, and returns a channel that is closed when that may have changed.
+func (s *Shard) Paused() (bool, <-chan struct{}) {
+	if s.paused == nil {
 		return false, nil
 	}
-	return s.Paused()
+	return s.paused()
 }
 
 // followPause suspends the splits, or lets them read again. Call it before a barrier, which ends the reads in progress.
 func (s *Shard) followPause(g *dataflow.Generation) {
-	if wanted, _ := s.pauseWanted(); wanted != s.pause.on {
+	if wanted, _ := s.Paused(); wanted != s.pause.on {
 		s.pause = pausing{on: wanted, left: s.epochsToSettle()}
 		g.Suspend(wanted)
 		if !wanted {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
-	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/membership"
@@ -16,9 +15,6 @@ import (
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/statestore"
 )
-
-// ErrStopped ends a run that was asked to end.
-var ErrStopped = errors.New("stopped")
 
 // AfterTakeOver handles the failure of a take-over. It returns nil if the caller should try again.
 func (s *Shard) AfterTakeOver(ctx context.Context, err error) error {
@@ -50,17 +46,20 @@ func (s *Shard) AfterFailure(ctx context.Context, err error) error {
 	if unresolvable != nil {
 		return errors.Join(err, unresolvable)
 	}
-	s.Owned = s.Owned && resolved
+	if !resolved {
+		s.disown()
+	}
 	breached := s.breached(ctx)
 	return s.take(ctx, nextStep(err, situation{
 		stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0,
-		alone: s.group == nil, tenureEnded: tenure.Ended(), owned: s.Owned, breached: breached,
+		alone: s.group == nil, tenureEnded: tenure.Ended(), owned: s.owned, breached: breached,
 		timedOut: s.Commits.TimedOut(), wasOutOfRange: s.outOfRange == s.Last.Number.Load()+1,
 	}), err, written)
 }
 
 // take takes a step after err. written is how many of the epoch's bytes the log has acknowledged.
 func (s *Shard) take(ctx context.Context, next step, err error, written int64) error {
+	joined := s.tenure != nil && s.txn.Log != nil
 	switch name := s.Plan.Graph.Name; next {
 	case giveUp:
 		return err
@@ -82,7 +81,7 @@ func (s *Shard) take(ctx context.Context, next step, err error, written int64) e
 	case reportDuplicate:
 		return s.ExplainDuplicate(err)
 	case reportDenial:
-		return s.explainDenial(ctx, err)
+		return s.Rights.explainDenial(ctx, err, joined)
 	case reportLostInput:
 		at := as[*client.OffsetOutOfRangeError](err).Partition
 		return fmt.Errorf("%w; the partition has lost records that were read: to continue at its end, run `millrace group seek %s --topic %s:%d --to end`, and then the pipeline with --moved-offsets accept",
@@ -92,27 +91,28 @@ func (s *Shard) take(ctx context.Context, next step, err error, written int64) e
 	case backOff:
 		return s.backOff(ctx, err)
 	case awaitRights:
-		return s.backOff(ctx, s.explainDenial(ctx, err))
+		return s.backOff(ctx, s.Rights.explainDenial(ctx, err, joined))
 	case readNewSplits:
 		s.Logger.Info(err.Error() + "; reading them too")
 	case rejoin:
-		s.Owned = false
+		s.disown()
 	case yield:
 		s.Logger.Warn("an epoch failed after this worker had lost the pipeline", "error", err)
 	case reviewInput:
-		s.outOfRange, s.Owned = s.Last.Number.Load()+1, false
+		s.outOfRange = s.Last.Number.Load() + 1
+		s.disown()
 	case shrinkEpoch:
-		s.Owned = false
+		s.disown()
 		if s.open.waited < s.txn.Timeout()/2 { // or another shard is to blame
 			s.txn.Shrink(written)
 		}
 		return s.backOff(ctx, err)
 	case restoreState:
-		s.Owned = false
+		s.disown()
 		return s.State.SetDamagedAside(err)
 	case rewriteState:
 		if err := s.rewriteChangelog(ctx, as[*committed.ChangelogLoss](err)); err != nil {
-			if s.Owned = false; errors.Is(err, statestore.ErrDisk) {
+			if s.disown(); errors.Is(err, statestore.ErrDisk) {
 				return s.take(ctx, afterDiskFault(err), err, 0)
 			}
 			return s.backOff(ctx, err)
@@ -155,28 +155,6 @@ func (s *Shard) replacedMeanwhile(ctx context.Context) bool {
 	return errors.Is(err, membership.ErrReplaced) || err == nil && tenure != s.tenure
 }
 
-// explain adds to err which of the needs are denied, if it is an authorization error.
-func (s *Shard) explain(ctx context.Context, needs access.Needs, err error) error {
-	if errors.Is(err, client.ErrNotAuthorized) && !is[*access.RightsMissing](err) {
-		have, _ := s.Client.TopicRights(ctx, needs.TopicNames()...) // without them the explanation is shorter
-		return needs.Explain(err, have, true)
-	}
-	return err
-}
-
-// explainDenial adds the missing ACLs to an authorization error.
-func (s *Shard) explainDenial(ctx context.Context, cause error) error {
-	if is[*access.RightsMissing](cause) {
-		return cause
-	}
-	needs := s.needs()
-	have, err := s.Client.TopicRights(ctx, needs.TopicNames()...)
-	if err != nil {
-		s.Logger.Warn("cannot determine which ACLs are missing", "error", err)
-	}
-	return needs.Explain(cause, have, s.tenure != nil && s.txn.Log != nil)
-}
-
 // retrying reports a failure and returns the time until the retry: 20 ms, doubling up to 10 s.
 func (s *Shard) retrying(cause error, failures int) time.Duration {
 	pause := wait.Backoff{First: 10 * time.Millisecond, Max: 10 * time.Second}.Delay(failures)
@@ -192,7 +170,7 @@ func (s *Shard) backOff(ctx context.Context, cause error) error {
 	select {
 	case <-t.C:
 		return nil
-	case <-s.Stop:
+	case <-s.stop:
 		return ErrStopped
 	case <-ctx.Done():
 		return context.Cause(ctx)

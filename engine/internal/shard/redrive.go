@@ -29,7 +29,8 @@ type redrive struct {
 	txn  *commit.Transaction
 	last *committed.Epoch
 
-	asked   int64 // ReplayAsked before it has read them
+	latest  func() int64 // Orders.Redrives, or nil
+	asked   int64        // latest before it has read them
 	index   *dataflow.Entering
 	left    int // entries of this shard without an outcome
 	results map[reentry.Result]int
@@ -37,7 +38,7 @@ type redrive struct {
 
 // requested reports whether a command has asked for a replay that the generation does not know.
 func (r *redrive) requested() bool {
-	return r.ReplayAsked != nil && r.ReplayAsked() != r.asked
+	return r.latest != nil && r.latest() != r.asked
 }
 
 // addEntries gives the shard's splits the records that wait to enter them. listed has those of all shards.
@@ -84,8 +85,8 @@ func (r *redrive) hostOf(e *reentry.Entry, listed Splits) (source *dsl.Node, spl
 // waitingRequests reads the replays topic, if there is one and the worker may use it.
 func (r *redrive) waitingRequests(ctx context.Context) ([]*reentry.Request, error) {
 	r.asked, r.index, r.left = 0, nil, 0
-	if r.ReplayAsked != nil {
-		r.asked = r.ReplayAsked()
+	if r.latest != nil {
+		r.asked = r.latest()
 	}
 	asked, topic := r.asked > 0, r.Plan.ReplaysTopic()
 	if !asked && !r.Plan.HasLetters() {

@@ -58,11 +58,11 @@ func (s *Shard) RefreshSink(ctx context.Context, sink *dsl.Node, stale StaleKeys
 		if err := s.commitRefresh(ctx, b); err != nil {
 			return err
 		}
-		if err := s.awaitRoom(ctx, b); err != nil || !s.stopped(ctx) {
+		if err := s.Deliveries.awaitRoom(ctx, b); err != nil || !s.stopped(ctx) {
 			s.Commits.Begin()
 			return err
 		}
-		return cmp.Or(s.deliverAll(ctx, b), ErrStopped)
+		return cmp.Or(s.Deliveries.deliverAll(ctx, b), ErrStopped)
 	}
 	if _, own := s.ledgers.of(sink); own != nil && stale == DeleteStale {
 		if err := own.Withdraw(counted(side.Write, wrote)); err != nil {

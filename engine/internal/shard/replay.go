@@ -19,8 +19,8 @@ func (s *Shard) NewReplay(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	o.Plan, o.Progress, o.Spans, o.StateDir = plan.New(g), s.Progress.NewReplay(g), nil, s.State.TemporaryDir()
 	o.Stores = nil
 	r := New(o)
-	r.txn.Log, r.tenure, r.Owned, r.Last.Names, r.sinks.All = &commit.DiscardLog{}, s.tenure, true, s.Last.Names, sinks
-	r.failedRows = reentry.NewFailures()
+	r.becomePrivate(&commit.DiscardLog{}, s.tenure)
+	r.Last.Names, r.sinks.All, r.failedRows = s.Last.Names, sinks, reentry.NewFailures()
 	return r
 }
 
@@ -49,7 +49,7 @@ func (s *Shard) Replay(ctx context.Context, splits Splits, prepare func(*dataflo
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		if failed := s.AfterFailure(ctx, err); failed != nil || !s.Owned {
+		if failed := s.AfterFailure(ctx, err); failed != nil || !s.owned {
 			return cmp.Or(failed, err)
 		}
 	}
@@ -57,7 +57,7 @@ func (s *Shard) Replay(ctx context.Context, splits Splits, prepare func(*dataflo
 
 // ReplayOnce is one attempt of Replay. It reports no losses.
 func (s *Shard) ReplayOnce(ctx context.Context, splits Splits, prepare func(*dataflow.Generation)) (err error) {
-	s.Stop = ctx.Done()
+	s.stop = ctx.Done()
 	if _, err := s.Discover(ctx); err != nil {
 		return err
 	}

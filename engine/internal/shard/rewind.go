@@ -3,11 +3,7 @@ package shard
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/access"
@@ -30,63 +26,16 @@ func (s *Shard) CheckGuest(ctx context.Context, read []string) error {
 	for i, t := range topics {
 		topics[i].Reads = t.Reads || slices.Contains(read, t.Name)
 	}
-	if err = cmp.Or(s.checkRights(ctx, s.needsOf(append(topics, plan.Compacted(s.Plan.StatusTopic())))), err); err != nil {
+	if err = cmp.Or(s.Rights.check(ctx, s.Rights.needsOf(append(topics, plan.Compacted(s.Plan.StatusTopic())))), err); err != nil {
 		return err
 	}
-	return s.checkMembership(ctx)
-}
-
-// checkMembership fails if the group or the transactional ID is denied, which a worker finds out by using them.
-// A command would have stopped the workers by then. Whatever else goes wrong here shows again in use.
-func (s *Shard) checkMembership(ctx context.Context) error {
-	var denied []error
-	if s.deniesGroup(ctx) {
-		denied = append(denied, kerr.GroupAuthorizationFailed)
-	}
-	if !s.AtLeastOnce && s.deniesID(ctx, s.transactionalID()) && s.deniesID(ctx, s.WorkerID()) { // see fallBackToWorkerID
-		denied = append(denied, kerr.TransactionalIDAuthorizationFailed)
-	}
-	if denied == nil {
-		return nil
-	}
-	return s.needs().Explain(denied[0], nil, len(denied) == 1)
-}
-
-func (s *Shard) deniesGroup(ctx context.Context) bool {
-	req := kmsg.NewPtrDescribeGroupsRequest()
-	req.Groups, req.IncludeAuthorizedOperations = []string{s.Plan.Graph.Name}, true
-	resp, err := req.RequestWith(ctx, s.Client.Cluster())
-	if err != nil || len(resp.Groups) != 1 {
-		return errors.Is(err, kerr.GroupAuthorizationFailed)
-	}
-	g := resp.Groups[0] // its operations are not positive if the broker does not report them
-	return g.ErrorCode == kerr.GroupAuthorizationFailed.Code || g.AuthorizedOperations > 0 && g.AuthorizedOperations&(1<<kmsg.ACLOperationRead) == 0
-}
-
-// deniesID reports whether a transactional ID may not even be described. No request tells whether it may be written.
-func (s *Shard) deniesID(ctx context.Context, id string) bool {
-	const txnCoordinator = 1
-	req := kmsg.NewPtrFindCoordinatorRequest()
-	req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = txnCoordinator, id, []string{id}
-	resp, err := req.RequestWith(ctx, s.Client.Cluster())
-	if err != nil {
-		return errors.Is(err, kerr.TransactionalIDAuthorizationFailed)
-	}
-	if len(resp.Coordinators) == 1 {
-		resp.ErrorCode = resp.Coordinators[0].ErrorCode
-	}
-	return resp.ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code
+	return s.Rights.checkMembership(ctx)
 }
 
 // FenceAsGuest is Fence for a command that does not join the group. A worker that takes over fences it in turn.
 func (s *Shard) FenceAsGuest(ctx context.Context) error {
 	outside := &client.Generation{GroupMeta: client.GroupMeta{Group: s.Plan.Graph.Name, Generation: -1}}
 	return s.Fence(ctx, nil, membership.NewTenure(outside))
-}
-
-// ExplainDenial adds the missing ACLs to err if it is an authorization error.
-func (s *Shard) ExplainDenial(ctx context.Context, err error) error {
-	return s.explain(ctx, s.needs(), err)
 }
 
 // Rewound is what a pipeline had at an earlier time, as a replay has computed it.

@@ -16,7 +16,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/letters"
-	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/outbox"
 	"github.com/millrace/millrace/engine/internal/ownership"
@@ -45,8 +44,6 @@ type Options struct {
 	Worker, Principal string
 	AtLeastOnce       bool
 	EpochMax          time.Duration
-	// ReplayAsked, if not nil, returns a number that changes when dead letters wait to be replayed, and is 0 before.
-	ReplayAsked func() int64
 
 	FS          vfs.FS
 	StateDir    string
@@ -72,25 +69,23 @@ type Options struct {
 // Its methods belong to one goroutine, the coordinator.
 type Shard struct {
 	Options
+	role
+	stopRequest
+
+	Rights  Rights
 	Log     *committed.Log
 	Last    *committed.Epoch
 	State   *state.Backend
 	Reads   *query.Service
-	Team    Team // nil if the shard has its log to itself
 	Commits *commit.Committer
 	txn     *commit.Transaction
 	Sources map[*dsl.Node]connectors.Source
 	// ExchangeBytes is the memory budget of all inboxes.
 	ExchangeBytes int64
-	// Stop is closed to ask for the last epoch.
-	Stop <-chan struct{}
-	// Paused, if not nil, reports whether the pipeline is paused, and returns a channel that is closed when that may have changed.
-	Paused func() (bool, <-chan struct{})
 
-	Owner    *ownership.Owner
-	Outboxes *outbox.Set
-	// DeliveryGrace is how long a run that was asked to end still delivers the rows that wait.
-	DeliveryGrace time.Duration
+	Owner      *ownership.Owner
+	Outboxes   *outbox.Set
+	Deliveries *Deliveries
 
 	sinks      *commit.Sinks
 	counters   counters
@@ -101,23 +96,16 @@ type Shard struct {
 	failedRows *reentry.Failures              // nil unless the shard is a replay
 	reached    map[*dsl.Node]dataflow.Reached // by the operators of a replay
 
-	// Who may commit; see fencing.go.
-	group  *membership.Seat // nil if the shard has its log to itself
-	tenure *membership.Tenure
-	ownID  string // the transactional ID that was initialized last
-	Owned  bool   // the last epoch is loaded, and no other worker has committed since
-
-	open             openEpoch
-	firstAttempt     firstAttempt
-	closing          closing
-	lockstep         *lockstep // nil unless a generation runs among other shards
-	cuts             cuts
-	pause            pausing
-	stopSeen         time.Time // see stoppedFor
-	releasedAdvanced time.Time // see advanceReleased
-	lastCommit       lastCommit
-	failures         int    // since the last commit
-	outOfRange       uint64 // the last epoch in which an offset was not in the log
+	open         openEpoch
+	firstAttempt firstAttempt
+	closing      closing
+	lockstep     *lockstep // nil unless a generation runs among other shards
+	cuts         cuts
+	paused       func() (bool, <-chan struct{}) // see Orders; nil outside a worker
+	pause        pausing
+	released     releasedSplits
+	lastCommit   lastCommit
+	outOfRange   uint64 // the last epoch in which an offset was not in the log
 }
 
 // New returns a shard without sources and sinks.
@@ -128,7 +116,7 @@ func New(o Options) *Shard {
 		isolation: dataflow.NewIsolations(o.Plan.Graph), Reads: query.NewService(o.Plan.Graph, o.Progress.Status),
 	}
 	committed.AsShard(s.Last, s.Log, o.Index)
-	s.Owner, s.DeliveryGrace = ownership.New(s.txn.Wakeup), defaultDeliveryGrace
+	s.Owner, s.Rights, s.released = ownership.New(s.txn.Wakeup), Rights{&s.Options, s.Last}, releasedSplits{plan: o.Plan, last: s.Last}
 	s.Outboxes = &outbox.Set{Options: outbox.Options{
 		Plan: o.Plan, Client: o.Client, Logger: o.Logger, Env: s.Env, Wakeup: s.txn.Wakeup, Keep: outbox.DefaultKeep,
 	}}
@@ -140,6 +128,7 @@ func New(o Options) *Shard {
 	s.ledgers, s.counters.progress = &ledgers{txn: s.txn, last: s.Last, progress: o.Progress}, o.Progress
 	s.redrive = redrive{Options: &s.Options, txn: s.txn, last: s.Last}
 	s.Commits = s.newCommitter()
+	s.Deliveries = &Deliveries{Grace: defaultDeliveryGrace, outboxes: s.Outboxes, commits: s.Commits, role: &s.role, stopRequest: &s.stopRequest, logger: o.Logger}
 	return s
 }
 
@@ -186,29 +175,6 @@ func (s *Shard) Close() error {
 	return errors.Join(append(errs, s.sinks.All.Close())...)
 }
 
-// stopped reports whether the run was asked to end.
-func (s *Shard) stopped(ctx context.Context) bool {
-	select {
-	case <-s.Stop:
-		return true
-	default:
-		return ctx.Err() != nil
-	}
-}
-
-// UntilStopped returns a context that is canceled when the run is asked to end.
-func (s *Shard) UntilStopped(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	go func() {
-		select {
-		case <-s.Stop:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	return ctx, cancel
-}
-
 // Splits holds the splits of each source.
 type Splits = map[*dsl.Node][]connectors.Split
 
@@ -245,7 +211,7 @@ func (s *Shard) trackPositions(splits Splits) {
 func (s *Shard) env() (env dataflow.Env, err error) {
 	err = s.ledgers.open(s.Plan.Graph, s.State)
 	s.firstAttempt.resume(s.Last.Number.Load())
-	stop := s.Stop
+	stop := s.stop
 	return dataflow.Env{
 		Plan: s.Plan, Progress: s.Progress, Spans: s.Spans, State: s.State, Emitted: s.Last.EmittedBy,
 		NewWriter: s.txn.NewWriter, NewSinkWriter: s.newSinkWriter, Connector: s.Connector, Sinks: s.sinks.All, Outbox: s.Outboxes.NewWriter, Ledger: s.ledgers.of,

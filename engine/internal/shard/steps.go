@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/dataflow"
@@ -49,7 +48,7 @@ func (s *Shard) finishSteps(ctx context.Context) error {
 	if err := s.endGeneration(g, err); err != nil || s.stopped(ctx) {
 		return cmp.Or(err, ErrStopped)
 	}
-	if s.Owned {
+	if s.owned {
 		s.State.Abort() // returns the memory of the generation's operators
 		return nil
 	}
@@ -63,22 +62,3 @@ func (s *Shard) finishSteps(ctx context.Context) error {
 
 // Unfinished reports whether the last committed epoch has left steps of an operator.
 func (s *Shard) Unfinished() bool { return len(s.Last.Unfinished) > 0 }
-
-// stopGrace is how long a run that was asked to end still takes steps. It leaves the others to the next
-// run, which then cannot be of a changed pipeline.
-const stopGrace = 5 * time.Second
-
-// outOfGrace reports whether the run must end although steps are left.
-func (s *Shard) outOfGrace(ctx context.Context) bool { return s.stoppedFor(ctx) >= stopGrace }
-
-// stoppedFor returns the time since the coordinator first saw that the run was asked to end, or 0.
-func (s *Shard) stoppedFor(ctx context.Context) time.Duration {
-	if !s.stopped(ctx) {
-		s.stopSeen = time.Time{}
-		return 0
-	}
-	if s.stopSeen.IsZero() {
-		s.stopSeen = time.Now()
-	}
-	return time.Since(s.stopSeen)
-}

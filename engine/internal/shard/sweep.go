@@ -52,7 +52,7 @@ func (s *Shard) drainOutboxes(ctx context.Context, b *dataflow.Builder) error {
 	if err := s.commitRefresh(ctx, b); err != nil {
 		return err
 	}
-	if err := s.deliverAll(ctx, b); err != nil || !s.Outboxes.Waiting() {
+	if err := s.Deliveries.deliverAll(ctx, b); err != nil || !s.Outboxes.Waiting() {
 		return err
 	}
 	return ErrStopped

@@ -35,57 +35,16 @@ func (s *Shard) CheckCluster(ctx context.Context) (err error) {
 	}
 	// The names of outboxes and intakes are a guess so far. That must not refuse the run, but it completes a refusal.
 	known := slices.DeleteFunc(s.Plan.Topics(), func(t plan.Topic) bool { return t.Trims })
-	if err := s.checkRights(ctx, s.needsOf(known)); !is[*access.RightsMissing](err) {
+	if err := s.Rights.check(ctx, s.Rights.needsOf(known)); !is[*access.RightsMissing](err) {
 		return err
 	}
-	return s.checkRights(ctx, s.needs())
-}
-
-func (s *Shard) checkRights(ctx context.Context, needs access.Needs) error {
-	have, err := s.Client.TopicRights(ctx, needs.TopicNames()...)
-	if err != nil {
-		return err
-	}
-	return needs.Check(have)
-}
-
-func (s *Shard) needs() access.Needs {
-	topics := s.Plan.Topics()
-	for _, n := range s.Plan.Outboxes() {
-		topics = append(topics, plan.Trimmed(s.Plan.OutboxTopic(s.Last.StableName(n))))
-	}
-	if s.Spread() {
-		topics = append(topics, s.Plan.SpreadTopics()...)
-	}
-	return s.needsOf(topics)
-}
-
-// spreadNeeds returns what that many shards need besides.
-func (s *Shard) spreadNeeds(shards int) access.Needs {
-	n := s.needsOf(s.Plan.SpreadTopics())
-	for shard := 1; shard < shards; shard++ {
-		n.ShardIDs = append(n.ShardIDs, s.shardID(shard))
-	}
-	return n
-}
-
-func (s *Shard) needsOf(topics []plan.Topic) access.Needs {
-	n := access.Needs{Pipeline: s.Plan.Graph.Name, Principal: s.Principal, Topics: topics}
-	if !s.AtLeastOnce {
-		n.TransactionalID = s.transactionalID()
-	}
-	for _, source := range s.Plan.Intakes() {
-		if !source.Source.Intake.Push {
-			n.IntakeIDs = append(n.IntakeIDs, s.Plan.IntakeID(source))
-		}
-	}
-	return n
+	return s.Rights.check(ctx, s.Rights.needs())
 }
 
 // CreateTopics creates the missing topics, and opens the state directory. The stable names must be known.
 func (s *Shard) CreateTopics(ctx context.Context) error {
 	if len(s.Plan.Outboxes())+len(s.Plan.Intakes()) > 0 {
-		if err := s.checkRights(ctx, s.needs()); err != nil {
+		if err := s.Rights.check(ctx, s.Rights.needs()); err != nil {
 			return err
 		}
 	}
@@ -185,16 +144,8 @@ func (s *Shard) Resume(ctx context.Context, found *committed.Survey) error {
 // Restore loads the state, which completes the take-over.
 func (s *Shard) Restore(ctx context.Context) error {
 	err := s.State.Load(ctx)
-	s.Owned, s.cuts.parked = err == nil, false
-	return err
-}
-
-// Resign discards what is not committed, and forgets the group. Another run must take over again.
-func (s *Shard) Resign(ctx context.Context) error {
-	if s.Spread() && s.txn.Log != nil { // it has left in the middle of an epoch, which would block readers
-		s.abandonTransaction(ctx)
+	if s.cuts.parked = false; err == nil {
+		s.becomeOwner()
 	}
-	s.group, s.Owned = nil, false
-	s.closing.ended = 0 // after a hold it closes again, which also delivers the rows that still wait
-	return errors.Join(s.endTerm(), s.txn.Close())
+	return err
 }

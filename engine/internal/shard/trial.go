@@ -14,7 +14,8 @@ import (
 
 // UseMemoryLog gives a shard a log in memory, and an exchange that never makes a sender wait.
 func (s *Shard) UseMemoryLog() {
-	s.txn.Log, s.tenure, s.Owned, s.ExchangeBytes = &commit.MemoryLog{}, membership.NewTenure(&client.Generation{}), true, exchange.Unbounded
+	s.becomePrivate(&commit.MemoryLog{}, membership.NewTenure(&client.Generation{}))
+	s.ExchangeBytes = exchange.Unbounded
 	s.State.Stores = nil // a crash loses them
 }
 

@@ -94,7 +94,7 @@ func (r *rewind) canEmptyTarget(ctx context.Context, c *sinkChange) bool {
 		return false
 	}
 	_, err := r.rereads(ctx, []*dsl.Node{c.table}, nil) // or the workers would refuse the refresh
-	return err == nil && r.shard.CheckSweeps(ctx, []*dsl.Node{c.sink}) == nil
+	return err == nil && r.shard.Rights.CheckSweeps(ctx, []*dsl.Node{c.sink}) == nil
 }
 
 // listsKeys reports whether a sink's target can list its keys.

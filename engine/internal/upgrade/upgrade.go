@@ -112,7 +112,7 @@ func Check(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
 	if err != nil {
 		return err
 	}
-	return s.CheckSweeps(ctx, sweptSinks(found))
+	return s.Rights.CheckSweeps(ctx, sweptSinks(found))
 }
 
 // sweptSinks returns the sinks whose refresh lists the keys of their target.
@@ -216,7 +216,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	p.reportSources()
 	found, err := p.review(ctx, s.State.CheckpointsCover)
 	if err == nil {
-		err = s.CheckSweeps(ctx, sweptSinks(found))
+		err = s.Rights.CheckSweeps(ctx, sweptSinks(found))
 	}
 	if err != nil {
 		return nil, nil, err

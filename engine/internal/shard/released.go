@@ -1,0 +1,88 @@
+package shard
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// advanceReleasedEvery is how often released splits commit watermarks: each costs a record, and
+// there may be thousands.
+const advanceReleasedEvery = 10 * time.Second
+
+// releasedSplits advances the watermarks of splits that have ended.
+//
+// A split that has ended is released if the pipeline has unbounded sources: it sends MaxTime, so
+// that it holds no window open, and commits the watermark of the other splits, up to which windows
+// have closed. In a bounded pipeline it keeps its hold until the closing, since a later run
+// may resume there, until memory is short, or until a newer file supersedes it. It then follows its source's others.
+type releasedSplits struct {
+	plan     *plan.Plan
+	last     *committed.Epoch
+	advanced time.Time
+}
+
+func (s *releasedSplits) overdue() bool { return time.Since(s.advanced) >= advanceReleasedEvery }
+
+// advance raises the watermarks of released splits to where windows have closed. This is
+// due before the run ends, and periodically in case it crashes.
+func (s *releasedSplits) advance(acks *dataflow.Acks, due bool) {
+	if due {
+		s.advanced = time.Now()
+	}
+	least, siblings := map[*dsl.Node]int64{}, map[*dsl.Node]int64{} // by group, and by source
+	for _, r := range acks.Splits {
+		group := s.plan.Groups[r.Node]
+		if to, ok := least[group]; r.Holds && (!ok || r.Watermark < to) {
+			least[group] = r.Watermark
+		}
+		if to, ok := siblings[r.Node]; r.Holds && (!ok || r.Watermark < to) {
+			siblings[r.Node] = r.Watermark
+		}
+	}
+	for _, f := range s.plan.Sources {
+		if group := s.plan.Groups[f.Head]; acks.Elsewhere != nil && !s.plan.Tables[f.Head] {
+			if to, ok := least[group]; acks.Elsewhere(f.Head) != columnar.MaxTime && (!ok || acks.Elsewhere(f.Head) < to) {
+				least[group] = acks.Elsewhere(f.Head)
+			}
+		}
+	}
+	for i := range acks.Splits {
+		r := &acks.Splits[i]
+		if !r.Released {
+			continue
+		}
+		r.Watermark = max(r.Watermark, s.last.Position(r.Node, r.Split.ID).WatermarkOrMin())
+		if !due {
+			continue
+		}
+		to, held := least[s.plan.Groups[r.Node]]
+		if r.Superseded {
+			to, held = siblings[r.Node]
+		}
+		if !held {
+			to = s.closedFor(r.Node, acks)
+		}
+		r.Watermark = max(r.Watermark, to)
+	}
+}
+
+// closedFor returns the watermark that stands for what the end of a source's group has closed for good, or MinTime.
+func (s *releasedSplits) closedFor(source *dsl.Node, acks *dataflow.Acks) int64 {
+	to := columnar.MinTime
+	for n, closed := range acks.Closed {
+		if s.plan.Groups[n] != s.plan.Groups[source] {
+			continue
+		}
+		if n.Op.Timing != nil {
+			closed = eventtime.Add(closed, n.Op.Timing.Lateness)
+		}
+		to = max(to, closed)
+	}
+	return to
+}

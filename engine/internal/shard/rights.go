@@ -1,0 +1,150 @@
+package shard
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/access"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+)
+
+// Rights checks the ACLs that a shard needs, and names those that are missing.
+type Rights struct {
+	*Options
+	last *committed.Epoch
+}
+
+func (r Rights) check(ctx context.Context, needs access.Needs) error {
+	have, err := r.Client.TopicRights(ctx, needs.TopicNames()...)
+	if err != nil {
+		return err
+	}
+	return needs.Check(have)
+}
+
+func (r Rights) needs() access.Needs {
+	topics := r.Plan.Topics()
+	for _, n := range r.Plan.Outboxes() {
+		topics = append(topics, plan.Trimmed(r.Plan.OutboxTopic(r.last.StableName(n))))
+	}
+	if r.last.Layout.Spread() {
+		topics = append(topics, r.Plan.SpreadTopics()...)
+	}
+	return r.needsOf(topics)
+}
+
+// spreadNeeds returns what that many shards need besides.
+func (r Rights) spreadNeeds(shards int) access.Needs {
+	n := r.needsOf(r.Plan.SpreadTopics())
+	for shard := 1; shard < shards; shard++ {
+		n.ShardIDs = append(n.ShardIDs, r.shardID(shard))
+	}
+	return n
+}
+
+func (r Rights) needsOf(topics []plan.Topic) access.Needs {
+	n := access.Needs{Pipeline: r.Plan.Graph.Name, Principal: r.Principal, Topics: topics}
+	if !r.AtLeastOnce {
+		n.TransactionalID = r.transactionalID()
+	}
+	for _, source := range r.Plan.Intakes() {
+		if !source.Source.Intake.Push {
+			n.IntakeIDs = append(n.IntakeIDs, r.Plan.IntakeID(source))
+		}
+	}
+	return n
+}
+
+// explain adds to err which of the needs are denied, if it is an authorization error.
+func (r Rights) explain(ctx context.Context, needs access.Needs, err error) error {
+	if errors.Is(err, client.ErrNotAuthorized) && !is[*access.RightsMissing](err) {
+		have, _ := r.Client.TopicRights(ctx, needs.TopicNames()...) // without them the explanation is shorter
+		return needs.Explain(err, have, true)
+	}
+	return err
+}
+
+// explainDenial adds the missing ACLs to an authorization error.
+func (r Rights) explainDenial(ctx context.Context, cause error, joined bool) error {
+	if is[*access.RightsMissing](cause) {
+		return cause
+	}
+	needs := r.needs()
+	have, err := r.Client.TopicRights(ctx, needs.TopicNames()...)
+	if err != nil {
+		r.Logger.Warn("cannot determine which ACLs are missing", "error", err)
+	}
+	return needs.Explain(cause, have, joined)
+}
+
+// ExplainDenial adds the missing ACLs to err if it is an authorization error.
+func (r Rights) ExplainDenial(ctx context.Context, err error) error {
+	return r.explain(ctx, r.needs(), err)
+}
+
+// CheckSweeps fails if the pipeline may not read the topics of these sinks, as it must to delete their stale keys.
+func (r Rights) CheckSweeps(ctx context.Context, sinks []*dsl.Node) error {
+	var topics []plan.Topic
+	for _, n := range sinks {
+		if n.Sink.Topic != "" {
+			topics = append(topics, plan.Topic{Name: n.Sink.Topic, Reads: true})
+		}
+	}
+	if topics == nil {
+		return nil
+	}
+	needs := r.needsOf(topics)
+	have, err := r.Client.TopicRights(ctx, needs.TopicNames()...)
+	if err != nil {
+		return err
+	}
+	return needs.CheckTopics(have)
+}
+
+// checkMembership fails if the group or the transactional ID is denied, which a worker finds out by using them.
+// A command would have stopped the workers by then. Whatever else goes wrong here shows again in use.
+func (r Rights) checkMembership(ctx context.Context) error {
+	var denied []error
+	if r.deniesGroup(ctx) {
+		denied = append(denied, kerr.GroupAuthorizationFailed)
+	}
+	if !r.AtLeastOnce && r.deniesID(ctx, r.transactionalID()) && r.deniesID(ctx, r.WorkerID()) { // see fallBackToWorkerID
+		denied = append(denied, kerr.TransactionalIDAuthorizationFailed)
+	}
+	if denied == nil {
+		return nil
+	}
+	return r.needs().Explain(denied[0], nil, len(denied) == 1)
+}
+
+func (r Rights) deniesGroup(ctx context.Context) bool {
+	req := kmsg.NewPtrDescribeGroupsRequest()
+	req.Groups, req.IncludeAuthorizedOperations = []string{r.Plan.Graph.Name}, true
+	resp, err := req.RequestWith(ctx, r.Client.Cluster())
+	if err != nil || len(resp.Groups) != 1 {
+		return errors.Is(err, kerr.GroupAuthorizationFailed)
+	}
+	g := resp.Groups[0] // its operations are not positive if the broker does not report them
+	return g.ErrorCode == kerr.GroupAuthorizationFailed.Code || g.AuthorizedOperations > 0 && g.AuthorizedOperations&(1<<kmsg.ACLOperationRead) == 0
+}
+
+// deniesID reports whether a transactional ID may not even be described. No request tells whether it may be written.
+func (r Rights) deniesID(ctx context.Context, id string) bool {
+	const txnCoordinator = 1
+	req := kmsg.NewPtrFindCoordinatorRequest()
+	req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = txnCoordinator, id, []string{id}
+	resp, err := req.RequestWith(ctx, r.Client.Cluster())
+	if err != nil {
+		return errors.Is(err, kerr.TransactionalIDAuthorizationFailed)
+	}
+	if len(resp.Coordinators) == 1 {
+		resp.ErrorCode = resp.Coordinators[0].ErrorCode
+	}
+	return resp.ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code
+}
