@@ -176,3 +176,20 @@ func (s *Shard) backOff(ctx context.Context, cause error) error {
 		return context.Cause(ctx)
 	}
 }
+
+// rewriteChangelog writes all state to the changelog again, in epochs of its own. They change no value, and
+// only the last accepts the loss. So after a crash the next run finds it again, and the checkpoint covers it.
+func (s *Shard) rewriteChangelog(ctx context.Context, loss *committed.ChangelogLoss) error {
+	s.Logger.Warn(loss.Error()+"; writing this worker's state to it again", "topic", s.Plan.ChangelogTopic())
+	if err := s.State.CheckpointAll(); err != nil {
+		return err
+	}
+	if err := s.State.Entries(nil, s.Commits.StateWriter(ctx)); err != nil {
+		return err
+	}
+	s.Last.AcceptChangelog(loss)
+	if err := s.Commits.CommitState(ctx); err != nil {
+		return err
+	}
+	return s.State.CheckpointAll() // older ones no longer count
+}

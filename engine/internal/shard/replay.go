@@ -24,18 +24,11 @@ func (s *Shard) NewReplay(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
 	return r
 }
 
+// Reached returns how far the operators of a replay have come.
+func (s *Shard) Reached() map[*dsl.Node]dataflow.Reached { return s.reached }
+
 // FailedRows returns the rows that have failed in a replay.
 func (s *Shard) FailedRows() *reentry.Failures { return s.failedRows }
-
-// noteMisses makes the open epoch record what the operators that a replay has computed did not get.
-func (s *Shard) noteMisses(replay *Shard, computed []*dsl.Node) error {
-	for _, n := range computed {
-		if err := s.Last.NoteMisses(s.txn.Log, n, replay.failedRows.MissesOf(n, replay.Plan.Graph, s.Plan.Graph)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 // Replay reads the splits to their ends, without a closing. It retries after failures that need no
 // take-over. prepare is called before each generation runs.

@@ -68,7 +68,7 @@ func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 		for _, n := range w.rebuilding {
 			computed = append(computed, r.graph.node(n))
 		}
-		err = s.ReplaceState(ctx, w.rebuilding, r.shard, computed, renewed)
+		err = storeOf(s).commitRebuild(ctx, w.rebuilding, r.shard, computed, renewed)
 	}
 	s.Progress.Replay.Store(nil)
 	if err = errors.Join(err, r.shard.State.Discard()); err != nil {

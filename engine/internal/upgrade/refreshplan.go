@@ -9,7 +9,6 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/engine/internal/shard"
 )
 
 // sinkChange is what has happened to the sink of a table since the last epoch.
@@ -135,10 +134,10 @@ func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 	case c.isNew:
 	case named && !(c.unchecked && sweepable):
 		if plan.PathTo(c.sink.Inputs[0][0]).KeepsKey() && c.sink.Sink.PlacedBy == "" {
-			s.refresh.stale = shard.DeleteStale
+			s.refresh.stale = deleteStale
 		}
 	case sweepable && (c.rebuilt || c.was.Sweep || p.refreshRequested(c)):
-		s.refresh.stale = shard.SweepStale
+		s.refresh.stale = sweepStale
 		s.Reason += "; keys that the table lacks are deleted from " + target
 	case p.mayDrop(s):
 		s.Reason, s.warn = s.Reason+"; its old rows stay, unless the table has their keys", true
@@ -185,7 +184,7 @@ func (p *planner) planReplay(ctx context.Context, s *OperatorState, c *sinkChang
 		s.refresh.replays, s.Reads = true, reads
 		s.Reason += ", so the run reads " + s.describeReads()
 	case p.mayDrop(s):
-		s.refresh.stale, s.warn = shard.IgnoreStale, true
+		s.refresh.stale, s.warn = ignoreStale, true
 		s.Reason += "; it gets only later changes"
 	case impossible:
 		s.Refused, s.Remedy = true, "go back to the previous version of the file, or run "+drop

@@ -70,8 +70,8 @@ func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (
 		err = r.tryServices(ctx)
 	}
 	if err == nil {
-		err = r.replay(ctx, func(rewound shard.Rewound) error {
-			err := s.CommitRewind(ctx, rewound)
+		err = r.replay(ctx, func(result rewound) error {
+			err := storeOf(s).commitRewind(ctx, result)
 			unfinished = unfinished || s.Progress.Commits.Load() > 0 || !errors.Is(err, client.ErrNotAuthorized)
 			return err
 		})
@@ -147,7 +147,7 @@ func (r *rewind) takeOver(ctx context.Context) error {
 }
 
 // replay computes the state at the cuts, and passes it to commit.
-func (r *rewind) replay(ctx context.Context, commit func(shard.Rewound) error) (err error) {
+func (r *rewind) replay(ctx context.Context, commit func(rewound) error) (err error) {
 	w := &Work{rebuilding: r.operators}
 	defer w.Close()
 	again, err := openReplay(ctx, r.shard, w, r.graph)
@@ -176,14 +176,14 @@ func (r *rewind) replay(ctx context.Context, commit func(shard.Rewound) error) (
 	if err != nil {
 		return err
 	}
-	rewound := shard.Rewound{To: r.to, Replay: again.shard, Computed: []*dsl.Node{}, Limit: r.limit}
+	result := rewound{To: r.to, Replay: again.shard, Computed: []*dsl.Node{}, Limit: r.limit}
 	for _, n := range r.operators {
-		rewound.Computed = append(rewound.Computed, r.graph.node(n))
+		result.Computed = append(result.Computed, r.graph.node(n))
 	}
 	for _, c := range r.cuts {
-		rewound.Splits = append(rewound.Splits, r.report(c, again.shard.Last))
+		result.Splits = append(result.Splits, r.report(c, again.shard.Last))
 	}
-	if err := commit(rewound); err != nil {
+	if err := commit(result); err != nil {
 		return err
 	}
 	reportFailedRows(r.shard, failed)

@@ -13,7 +13,6 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
-	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/engine/internal/tablerows"
 	"github.com/millrace/millrace/operators/columnar"
@@ -118,7 +117,7 @@ func Check(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
 // sweptSinks returns the sinks whose refresh lists the keys of their target.
 func sweptSinks(found []OperatorState) (sinks []*dsl.Node) {
 	for _, s := range found {
-		if s.refresh != nil && s.refresh.stale == shard.SweepStale {
+		if s.refresh != nil && s.refresh.stale == sweepStale {
 			sinks = append(sinks, s.refresh.sink)
 		}
 	}
@@ -232,7 +231,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	}
 	p.markStale(found)
 	for _, r := range w.refreshes {
-		s.Last.BeginRefresh(r.sink, r.stale == shard.SweepStale)
+		s.Last.BeginRefresh(r.sink, r.stale == sweepStale)
 	}
 	return p.Survey, w, nil
 }
@@ -292,34 +291,4 @@ func (p *planner) reportSources() {
 		p.logger.Warn(fmt.Sprintf("no source resumes the positions of %s: if it has another name now, stop, give that source `was: %s`, and start again; otherwise its input is read from the start under the new name", name, name),
 			"source", name, "splits", gone[name])
 	}
-}
-
-// refresh brings the sink of a table up to date after an edit, before any source is read.
-type refresh struct {
-	sink  *dsl.Node
-	stale shard.StaleKeys
-	// replays is set if the table cannot be scanned, so that a rebuild must compute its rows first.
-	replays bool
-	rows    *tablerows.Copy // that result
-}
-
-func (r *refresh) table() *dsl.Node { return plan.PathTo(r.sink.Inputs[0][0]).Origin }
-
-// Refresh runs the refreshes that are left. It returns ErrStopped if the run was asked to end.
-func (w *Work) Refresh(ctx context.Context, s *shard.Shard) error {
-	for ; len(w.refreshes) > 0; w.refreshes = w.refreshes[1:] {
-		r := w.refreshes[0]
-		s.Logger.Info("writing a table to its sink again", "sink", r.sink.Name)
-		err := s.RefreshSink(ctx, r.sink, r.stale, func(emit func(*columnar.Batch) error) error {
-			if r.rows != nil {
-				return r.rows.Scan(emit)
-			}
-			return dataflow.ScanTable(s.State, r.table(), emit)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	w.Close()
-	return nil
 }

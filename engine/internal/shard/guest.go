@@ -1,0 +1,35 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/millrace/millrace/engine/internal/access"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+)
+
+// CheckGuest is CheckCluster for a command, which must also be able to hold the workers, and to read some of the
+// sinks' topics.
+func (s *Shard) CheckGuest(ctx context.Context, read []string) error {
+	err := s.CheckCluster(ctx)
+	if err != nil && !is[*access.RightsMissing](err) {
+		return err
+	}
+	topics := slices.DeleteFunc(s.Plan.Topics(), func(t plan.Topic) bool { return t.Trims }) // see CheckCluster
+	for i, t := range topics {
+		topics[i].Reads = t.Reads || slices.Contains(read, t.Name)
+	}
+	if err = cmp.Or(s.Rights.check(ctx, s.Rights.needsOf(append(topics, plan.Compacted(s.Plan.StatusTopic())))), err); err != nil {
+		return err
+	}
+	return s.Rights.checkMembership(ctx)
+}
+
+// FenceAsGuest is Fence for a command that does not join the group. A worker that takes over fences it in turn.
+func (s *Shard) FenceAsGuest(ctx context.Context) error {
+	outside := &client.Generation{GroupMeta: client.GroupMeta{Group: s.Plan.Graph.Name, Generation: -1}}
+	return s.Fence(ctx, nil, membership.NewTenure(outside))
+}

@@ -1,0 +1,124 @@
+package upgrade
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// staleKeys is how a refresh finds the keys that the target must lose.
+type staleKeys uint8
+
+// The values of staleKeys.
+const (
+	ignoreStale staleKeys = iota // there are none, or the user accepts them
+	deleteStale                  // they are the table's keys whose rows do not reach the sink
+	sweepStale                   // they are the target's keys that the refresh does not write
+)
+
+// refreshEpochRows bounds an epoch of a refresh whose sink is outside the log, which counts no bytes.
+const refreshEpochRows = 1 << 18
+
+// refresh brings the sink of a table up to date after an edit, before any source is read.
+type refresh struct {
+	sink  *dsl.Node
+	stale staleKeys
+	// replays is set if the table cannot be scanned, so that a rebuild must compute its rows first.
+	replays bool
+	rows    *tablerows.Copy // that result
+}
+
+func (r *refresh) table() *dsl.Node { return plan.PathTo(r.sink.Inputs[0][0]).Origin }
+
+// Refresh runs the refreshes that are left. It returns shard.ErrStopped if the run was asked to end.
+func (w *Work) Refresh(ctx context.Context, s *shard.Shard) error {
+	for ; len(w.refreshes) > 0; w.refreshes = w.refreshes[1:] {
+		r := &refresher{refresh: w.refreshes[0], store: storeOf(s), env: s.Connector}
+		s.Logger.Info("writing a table to its sink again", "sink", r.sink.Name)
+		if err := s.WriteToSinks(ctx, func(e shard.SinkEpochs) error { return r.run(ctx, e) }); err != nil {
+			return err
+		}
+	}
+	w.Close()
+	return nil
+}
+
+// refresher passes the rows of a table along the path to one of its sinks, in as many epochs as they need.
+// Those commit no operator's state, so an interrupted refresh can simply begin again.
+type refresher struct {
+	*refresh
+	store
+	env     func(*dsl.Node) connectors.Env
+	epochs  shard.SinkEpochs
+	written int // rows of the open epoch
+}
+
+func (r *refresher) run(ctx context.Context, epochs shard.SinkEpochs) error {
+	r.epochs = epochs
+	if err := r.write(ctx); err != nil {
+		return err
+	}
+	r.commits.Last.EndRefresh(r.sink)
+	err := epochs.Commit(ctx)
+	if err != nil {
+		r.commits.Last.BeginRefresh(r.sink, r.stale == sweepStale)
+	}
+	return err
+}
+
+func (r *refresher) write(ctx context.Context) error {
+	side, err := r.epochs.SideChain(r.sink)
+	if err != nil {
+		return err
+	}
+	push := side.Push
+	if r.stale == deleteStale {
+		push = side.Deleting()
+	}
+	if provisional := r.epochs.TableLedger(r.sink); provisional != nil && r.stale == deleteStale {
+		if err := provisional.Withdraw(r.counted(ctx, side.Write)); err != nil {
+			return err
+		}
+	} else if provisional != nil {
+		provisional.Forget()
+	}
+	switch {
+	case r.stale != sweepStale:
+		return r.scan(r.counted(ctx, push))
+	case r.sink.Sink.Outbox == nil:
+		return r.sweepTopic(ctx, side)
+	}
+	return r.sweepRemote(ctx, side)
+}
+
+func (r *refresher) scan(emit func(*columnar.Batch) error) error {
+	if r.rows != nil {
+		return r.rows.Scan(emit)
+	}
+	return dataflow.ScanTable(r.state, r.table(), emit)
+}
+
+// counted returns a function that calls write, and then count.
+func (r *refresher) counted(ctx context.Context, write func(*columnar.Batch) error) func(*columnar.Batch) error {
+	return func(b *columnar.Batch) error {
+		if err := write(b); err != nil {
+			return err
+		}
+		return r.count(ctx, b.Len())
+	}
+}
+
+// count begins the next epoch if these rows have filled the open one.
+func (r *refresher) count(ctx context.Context, rows int) error {
+	if r.written += rows; r.written < refreshEpochRows && !r.commits.Txn.Full() {
+		return nil
+	}
+	r.written = 0
+	return r.epochs.Next(ctx)
+}

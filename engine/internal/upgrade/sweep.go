@@ -1,0 +1,114 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/commit"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/tablerows"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+// sweepTopic writes the table, then deletes every key of the sink's topic that it has not written.
+func (r *refresher) sweepTopic(ctx context.Context, side *dataflow.SideChain) (err error) {
+	topic, stale := r.sink.Sink.Topic, &topicKeys{bag: r.state.NewBag()}
+	defer func() { err = errors.Join(err, stale.bag.Close()) }()
+	if err := stale.read(ctx, r.log, topic, func([]byte) (bool, error) { return true, nil }); err != nil {
+		return fmt.Errorf("sink %s: %w", r.sink.Name, err)
+	}
+	log := r.commits.Txn.Log
+	r.commits.Txn.Log = keyTracker{log, topic, stale}
+	r.commits.Begin()
+	err = r.scan(r.counted(ctx, side.Push))
+	if r.commits.Txn.Log = log; err != nil {
+		return err
+	}
+	out := r.commits.Txn.NewWriter(ctx)
+	return stale.each(func(partition int32, key []byte) error {
+		if err := out.Append(topic, partition, time.Now().UnixMilli(), key, nil); err != nil {
+			return err
+		}
+		return r.count(ctx, 1)
+	})
+}
+
+// keyTracker removes from stale the keys that are written to a topic.
+type keyTracker struct {
+	commit.Writer
+	topic string
+	stale *topicKeys
+}
+
+// Append implements commit.Writer.
+func (t keyTracker) Append(topic string, partition int32, ms int64, key, value []byte, headers ...client.Header) error {
+	err := t.Writer.Append(topic, partition, ms, key, value, headers...)
+	if err == nil && topic == t.topic {
+		err = t.stale.remove(partition, key)
+	}
+	return err
+}
+
+// sweepRemote writes a table to a sink with an outbox, and deletes the other keys that the target lists.
+//
+// The deletes go through the outbox like any row, so a replaced worker can do no harm. They precede the table's
+// rows, because the target may spell a key in its own way, and such a key then passes for a stale one.
+func (r *refresher) sweepRemote(ctx context.Context, side *dataflow.SideChain) (err error) {
+	if err := r.epochs.Drain(ctx); err != nil { // the target cannot list the keys of rows that wait
+		return err
+	}
+	stale, held := r.state.NewBag(), r.state.NewBag()
+	defer func() { err = errors.Join(err, stale.Close(), held.Close()) }()
+	if err := r.listKeys(ctx, stale); err != nil {
+		return fmt.Errorf("sink %s: list the keys of %s: %w", r.sink.Name, r.sink.Sink.Target, err)
+	}
+	r.commits.Begin()
+	rows, key := tablerows.NewCopy(r.sink.Inputs[0][0].Schema(), held), plan.KeyColumns(r.sink)
+	push := side.Divert(func(b *columnar.Batch) error {
+		return cmp.Or(eachKey(b, key, stale.Remove), rows.Write(b, nil), rows.Committed(ctx))
+	})
+	if err := r.scan(r.counted(ctx, side.Push)); err != nil {
+		return err
+	}
+	var failed error
+	deletes := side.Deletes(r.counted(ctx, side.Write))
+	err = stale.Each(nil, func(key []byte) bool {
+		failed = deletes.Delete(key)
+		return failed == nil
+	})
+	if err := cmp.Or(failed, err); err != nil {
+		return err
+	}
+	if err := deletes.Flush(); err != nil {
+		return err
+	}
+	return rows.Scan(r.counted(ctx, push))
+}
+
+// listKeys adds the keys of a sink's target to a bag.
+func (r *refresher) listKeys(ctx context.Context, bag *statestore.Bag) error {
+	all := make([]int, len(r.sink.Table.Key))
+	for i := range all {
+		all[i] = i
+	}
+	return r.sink.Sink.Outbox.Keys(ctx, r.env(r.sink), func(b *columnar.Batch) error {
+		return eachKey(b, all, func(key []byte) error { return bag.Add(key, 1) })
+	})
+}
+
+func eachKey(b *columnar.Batch, columns []int, do func(key []byte) error) error {
+	var keys tablerows.Encoder
+	keys.Columns(b, columns, 1)
+	for i := range b.Selected() {
+		if err := do(keys.Key(i)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
