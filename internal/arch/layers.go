@@ -58,6 +58,7 @@ var Layers = []Placement{
 	{"engine", 72},
 	{"engine/internal/upgrade", 71},
 	{"engine/internal/shard", 70},
+	{"engine/internal/lockstep", 69},
 	{"engine/internal/commit", 68},
 	{"engine/internal/errorreplay", 68},
 	{"engine/internal/state", 67},
@@ -212,7 +213,7 @@ var Importers = map[string][]string{
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/onengine/launch", "internal/onengine/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/letters", "engine/internal/errorreplay",
-		"engine/internal/overview", "engine/internal/statuslog", "engine/internal/commit", "internal/logrange",
+		"engine/internal/overview", "engine/internal/statuslog", "engine/internal/commit", "engine/internal/lockstep", "internal/logrange",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},
 }

@@ -20,6 +20,9 @@ const (
 	txnTimeoutMax = 15 * time.Minute
 )
 
+// IdleEvery is how often a shard commits watermarks that have moved without any effect.
+const IdleEvery = time.Minute
+
 // newEpochLimits sets the timeout to twice the epoch duration plus a minute for the commit. A
 // longer one would keep consumers and a standby waiting for a dead worker's transaction.
 func newEpochLimits(epoch time.Duration, most int64) epochLimits {

@@ -34,9 +34,6 @@ func (s *Shard) endIsolation() {
 	s.txn.Rejected.Clear()
 }
 
-// commitTimeEvery is how often a shard commits watermarks that have moved without any effect.
-const commitTimeEvery = time.Minute
-
 // lastCommit is what timeNeedsCommit knows of the last epoch that committed.
 type lastCommit struct {
 	at      time.Time
@@ -48,7 +45,7 @@ type lastCommit struct {
 // Those of idle splits follow the clock, which would cost a transaction every second for ever. As long as that has
 // changed no state and emitted no row, nobody can tell if a crash takes it back: windows only close that much later.
 func (s *Shard) timeNeedsCommit(ctx context.Context, acks *dataflow.Acks) bool {
-	due := s.stopped(ctx) || s.Progress.RowsOut() != s.lastCommit.rowsOut || time.Since(s.lastCommit.at) >= commitTimeEvery
+	due := s.stopped(ctx) || s.Progress.RowsOut() != s.lastCommit.rowsOut || time.Since(s.lastCommit.at) >= commit.IdleEvery
 	return slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
 		at := s.Last.Position(r.Node, r.Split.ID)
 		return r.Watermark > at.WatermarkOrMin() && (due || r.Ended || r.Released)

@@ -41,7 +41,7 @@ func (s *Shard) Run(ctx context.Context) error {
 		return err
 	}
 	looked := time.Now()
-	defer s.endLockstep()
+	defer s.peers.Stop()
 	g, splits, err := s.newGeneration(ctx)
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (s *Shard) newGeneration(ctx context.Context) (*dataflow.Generation, Splits
 	if err != nil {
 		return nil, nil, err
 	}
-	if s.lockstep != nil && s.lockstep.draining {
+	if s.peers.Draining() {
 		g.StopReading()
 	}
 	g.Throttle(s.Outboxes.Full())
@@ -154,23 +154,24 @@ func (s *Shard) NextEpoch() *dataflow.Epoch { return dataflow.NewEpoch(s.Last.Nu
 
 // runEpoch runs and commits one epoch, and reports whether it was the last.
 func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool, err error) {
-	if s.lockstep != nil {
-		return false, s.runLockstep(ctx, g)
-	}
 	s.Commits.Begin()
+	if s.open.waited = 0; s.peers.Draining() {
+		g.StopReading()
+	}
 	if err := s.awaitEpochEnd(ctx, g); err != nil {
 		return false, err
 	}
 	s.followPause(g)
-	stopping, ended, e := s.stopped(ctx), g.Ended(), s.NextEpoch()
+	alone := !s.peers.Active() // among others, a shard ends only at a cut
+	stopping, ended, e := alone && s.stopped(ctx), alone && g.Ended(), s.NextEpoch()
 	if stopping {
 		g.StopReading()
 	}
-	acks, err := g.Barrier(e)
-	if err != nil {
+	acks, err := s.barrier(ctx, g, e)
+	if err != nil || acks == nil {
 		return false, err
 	}
-	s.released.advance(acks, ended || stopping || len(acks.Unfinished) > 0 || s.released.overdue())
+	s.released.advance(acks, ended || stopping || s.peers.Draining() || len(acks.Unfinished) > 0 || s.released.overdue())
 	settled := true
 	if !s.Plan.Graph.Bounded() { // no closing will correct what an earlier one has written
 		if settled, err = s.ledgers.expire(g, stopping); err != nil {
@@ -178,6 +179,9 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 		}
 	}
 	if err := s.Outboxes.Complete(g.Reject); err != nil {
+		return false, err
+	}
+	if err := s.peers.SendBarrier(ctx, g.Link, acks, s.condition(), s.Commits.HasChanges); err != nil {
 		return false, err
 	}
 	if err := s.CommitIfNeeded(ctx, acks); err != nil {
@@ -193,7 +197,8 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 			return false, err
 		}
 	}
-	g.Throttle(s.Outboxes.Full() && !stopping)
+	throttled := s.peers.EndEpoch(ctx) || s.Outboxes.Full()
+	g.Throttle(throttled && !stopping && !s.peers.Draining())
 	return done, s.resumeTasks(e)
 }
 
@@ -201,7 +206,7 @@ func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool
 func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error {
 	longest := time.NewTimer(s.EpochMax)
 	defer longest.Stop()
-	quick := time.NewTimer(max(s.Commits.ShortestEpoch(s.Plan.Graph.Options.EpochMin), s.lockstep.shortestEpoch()))
+	quick := time.NewTimer(max(s.Commits.ShortestEpoch(s.Plan.Graph.Options.EpochMin), s.peers.ShortestEpoch()))
 	defer quick.Stop()
 	if s.open.afterEmpty {
 		longest.Reset(wait.ToTick(s.EpochMax))
@@ -209,14 +214,14 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 	early := false // the minimum epoch duration has passed
 	var memory commit.EpochMemory
 	var leaving <-chan struct{}
-	if s.lockstep != nil {
+	if s.peers.Active() {
 		leaving = s.team.Leaving()
 	}
 	full := func() bool {
-		return s.txn.Full() || s.lockstep.full(s.txn.MaxBytes()) || memory.Full(s.State.Memory()) && g.HasRows()
+		return s.txn.Full() || s.peers.Full() || memory.Full(s.State.Memory()) && g.HasRows()
 	}
 	idle := func() bool { return early && g.Drained() && (g.HasRows() || s.open.sweeping) }
-	resting := s.pause.settled() && (s.lockstep == nil || !s.lockstep.draining)
+	resting := s.pause.settled() && !s.peers.Draining()
 	noInput := func() bool { return g.Ended() || s.Unfinished() || g.Paused() && !resting }
 	for !s.stopped(ctx) && (g.Throttled() || !noInput()) && !full() && !idle() && !(early && s.commitUrgent(g)) && s.Outboxes.Err() == nil {
 		paused, ordered := s.Paused()

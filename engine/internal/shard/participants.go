@@ -18,19 +18,11 @@ func (s *Shard) newCommitter() *commit.Committer {
 		&confirmations{owner: s.Owner, last: s.Last},
 		&s.counters,
 		&s.redrive,
-		exchangePlace{record: s.recordLockstep},
+		&s.peers,
 		s.ledgers,
 		s.sinks,
 	)
 }
-
-// exchangePlace commits a shard's place in the exchange.
-type exchangePlace struct {
-	commit.NopParticipant
-	record func(*committed.Outcome) error
-}
-
-func (p exchangePlace) Record(_ context.Context, e *commit.Epoch) error { return p.record(e.Outcome) }
 
 // outboxes commits the rows for remote sinks, and the progress of their deliveries.
 type outboxes struct {

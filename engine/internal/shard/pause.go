@@ -41,7 +41,7 @@ func (s *Shard) followPause(g *dataflow.Generation) {
 }
 
 func (s *Shard) epochsToSettle() int {
-	if s.lockstep == nil {
+	if !s.peers.Active() {
 		return 1
 	}
 	return 3 + len(s.Plan.Stages) // a shard that knows of no pause stops reading two epochs after it is throttled
@@ -49,7 +49,7 @@ func (s *Shard) epochsToSettle() int {
 
 // settlePause counts an epoch that has succeeded, and returns the shard's status.
 func (s *Shard) settlePause(acks *dataflow.Acks) monitor.Status {
-	if len(acks.Unfinished) > 0 || s.open.sweeping || s.lockstep != nil && s.lockstep.stepping {
+	if len(acks.Unfinished) > 0 || s.open.sweeping || s.peers.Stepping() {
 		s.pause.left = s.epochsToSettle()
 	} else {
 		s.pause.left = max(s.pause.left-1, 0)

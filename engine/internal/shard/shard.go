@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/lag"
 	"github.com/millrace/millrace/engine/internal/letters"
+	"github.com/millrace/millrace/engine/internal/lockstep"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/outbox"
 	"github.com/millrace/millrace/engine/internal/ownership"
@@ -99,7 +100,7 @@ type Shard struct {
 	open         openEpoch
 	firstAttempt firstAttempt
 	closing      closing
-	lockstep     *lockstep // nil unless a generation runs among other shards
+	peers        lockstep.Peers
 	cuts         cuts
 	paused       func() (bool, <-chan struct{}) // see Orders; nil outside a worker
 	pause        pausing
@@ -127,6 +128,9 @@ func New(o Options) *Shard {
 	s.sinks = &commit.Sinks{Last: s.Last, Retriable: retriable, Retrying: s.retrying}
 	s.ledgers, s.counters.progress = &ledgers{txn: s.txn, last: s.Last, progress: o.Progress}, o.Progress
 	s.redrive = redrive{Options: &s.Options, txn: s.txn, last: s.Last}
+	s.peers.Env = lockstep.Env{
+		Index: o.Index, Plan: o.Plan, Client: o.Client, Log: s.Log, Last: s.Last, Txn: s.txn, Progress: o.Progress, DelaysCut: s.deliversFirst, Trim: s.trim,
+	}
 	s.Commits = s.newCommitter()
 	s.Deliveries = &Deliveries{Grace: defaultDeliveryGrace, outboxes: s.Outboxes, commits: s.Commits, role: &s.role, stopRequest: &s.stopRequest, logger: o.Logger}
 	return s
@@ -235,7 +239,7 @@ func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split
 	if err != nil {
 		return nil, err
 	}
-	env.Peers, env.Entering, env.Failures = s.beginLockstep(), s.redrive.index, s.failedRows
+	env.Peers, env.Entering, env.Failures = s.peers.Start(s.cuts.needed), s.redrive.index, s.failedRows
 	return dataflow.Build(ctx, env, splits)
 }
 

@@ -1,0 +1,116 @@
+package shard
+
+import (
+	"context"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/lockstep"
+	"github.com/millrace/millrace/engine/internal/shuffle"
+)
+
+// Spread reports whether the last epoch is of a layout whose shards commit in lockstep.
+func (s *Shard) Spread() bool { return s.Last.Layout.Spread() }
+
+// barrier ends the open epoch in all tasks. Among other shards it first waits for their last epoch. It then returns
+// ErrCut if that was quiet in all of them, and no acks if the shard rests and leaves the epoch open.
+func (s *Shard) barrier(ctx context.Context, g *dataflow.Generation, e *dataflow.Epoch) (*dataflow.Acks, error) {
+	if !s.peers.Active() {
+		return g.Barrier(e)
+	}
+	if s.peers.Draining() || s.cutDue() {
+		s.peers.Drain()
+		g.StopReading()
+	}
+	g.BeginBarrier(e)
+	if err := s.awaitPeers(ctx, g); err != nil {
+		return nil, err
+	}
+	if s.peers.Heard.All&exchange.Quiet != 0 {
+		return nil, ErrCut
+	}
+	if rests, err := s.rest(g, e); rests || err != nil {
+		return nil, err
+	}
+	acks, err := g.EndBarrier()
+	if err == nil {
+		acks.Elsewhere = s.peers.Heard.Seen
+	}
+	return acks, err
+}
+
+// awaitPeers waits until every shard has committed the last epoch, and the tasks have been sent its rows.
+func (s *Shard) awaitPeers(ctx context.Context, g *dataflow.Generation) error {
+	began := time.Now()
+	defer func() { s.open.waited = time.Since(began) }()
+	if s.stopped(ctx) {
+		return ErrStopped
+	}
+	if s.peers.Heard != nil { // it has rested
+		if s.outlived() {
+			return ErrCut
+		}
+		return s.Stores.Err()
+	}
+	look := time.NewTicker(outlivedEvery)
+	defer look.Stop()
+	for {
+		select {
+		case s.peers.Heard = <-g.Link.Heard:
+			g.Link.Accept(s.peers.Heard)
+			return nil
+		case <-look.C:
+			if s.outlived() {
+				return ErrCut
+			}
+		case <-s.stop:
+			return ErrStopped
+		case <-g.Failed:
+			return g.Cause
+		case <-s.Stores.Broken():
+			return s.Stores.Err()
+		case <-s.tenure.Lost:
+			return memberLost{s.tenure.Err}
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// rest reports whether the open epoch, whose barrier has begun, stays open. Its splits then continue.
+func (s *Shard) rest(g *dataflow.Generation, e *dataflow.Epoch) (bool, error) {
+	if !s.peers.MayRest(s.condition(), time.Since(s.lastCommit.at)) {
+		return false, nil
+	}
+	acks, err := g.AwaitSplits()
+	if err != nil || s.Commits.HasChanges(acks) || g.Link.HasNews() {
+		return false, err
+	}
+	s.publishWatermark(acks)
+	s.trackSplits(acks)
+	s.firstAttempt.begin(s.Last.Number.Load())
+	s.open.afterEmpty = true
+	s.txn.StartDeadline(s.EpochMax)
+	s.Commits.Announce(e)
+	return true, nil
+}
+
+// condition calls an epoch crowded if its input has overdrawn the memory, or taken half the time that it may.
+func (s *Shard) condition() lockstep.Condition {
+	used, limit := s.State.Memory()
+	return lockstep.Condition{
+		Backlogged: s.Outboxes.Full(), Paused: s.pause.on, Pausing: s.pause.settling(),
+		Crowded: used > limit+limit/4 || time.Since(s.Commits.Began())-s.open.waited > s.txn.Timeout()/2,
+	}
+}
+
+// trim deletes what a shard has read, without delaying any epoch.
+func (s *Shard) trim(ctx context.Context, shard int, read shuffle.Offsets) {
+	needs := s.Rights.spreadNeeds(0)
+	go func() {
+		if err := shuffle.Trim(ctx, s.Client, s.Plan.ExchangeTopic(), shard, read); err != nil && ctx.Err() == nil {
+			s.Logger.Warn("could not delete the exchange records that were read; they take disk space until that succeeds", "error", s.Rights.explain(ctx, needs, err))
+		}
+	}()
+}
