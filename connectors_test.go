@@ -281,13 +281,13 @@ func TestRegisteringConnectorsPanics(t *testing.T) {
 	t.Parallel()
 	type bad struct{ Done chan int }
 	for want, register := range map[string]func(){
-		`Sink("x"): field bad.Done`:   func() { millrace.Sink[script, bad]("x", nil) },
-		`Sink("y"): field bad.Done`:   func() { millrace.Sink[bad, number]("y", nil) },
-		`Source("x"): field bad.Done`: func() { millrace.Source[script, bad, number]("x", nil) },
-		`Source("y"): field bad.Done`: func() { millrace.Source[script, int, bad]("y", nil) },
-		`key batch is one that every`: func() { millrace.Sink[struct{ Batch int }, number]("x", nil) },
-		`"scripted" is registered`:    func() { millrace.Sink[script, number]("scripted", nil) },
-		`that of a built-in verb`:     func() { millrace.Source[script, int, number]("topic", nil) },
+		`Sink("x"): field bad.Done`:                     func() { millrace.Sink[script, bad]("x", nil) },
+		`Sink("y"): field bad.Done`:                     func() { millrace.Sink[bad, number]("y", nil) },
+		`Source("x"): field bad.Done`:                   func() { millrace.Source[script, bad, number]("x", nil) },
+		`Source("y"): field bad.Done`:                   func() { millrace.Source[script, int, bad]("y", nil) },
+		`key batch is one that every`:                   func() { millrace.Sink[struct{ Batch int }, number]("x", nil) },
+		`"scripted" is registered`:                      func() { millrace.Sink[script, number]("scripted", nil) },
+		`that of a built-in operator or connector type`: func() { millrace.Source[script, int, number]("topic", nil) },
 	} {
 		func() {
 			defer func() { failsWith(t, fmt.Errorf("%v", recover()), want) }()

@@ -116,7 +116,7 @@ func TestLookupArguments(t *testing.T) {
 func TestCommandsKnowLookups(t *testing.T) {
 	t.Parallel()
 	for yaml, want := range map[string]string{
-		taxYAML(""):                    "class is arrival because of taxed",
+		taxYAML(""):                    "taxed makes the pipeline non-deterministic",
 		taxYAML("with: {cents: shop}"): `column "cents" is string, which does not fit the int of sale.Cents`,
 		taxYAML("with: {cent: 1}"):     "tax has no argument cent",
 		strings.Replace(taxYAML(""), "shop: string, ", "", 1):                   `tax needs a column "shop"`,

@@ -35,7 +35,7 @@ func addVerb[Spec any](kind dsl.Kind, name string, s *Spec, add func(*Spec) erro
 	case kind.HasKey(name):
 		return fmt.Errorf("the name is a key of every %s; choose another", kind)
 	case reserved[verb{kind, name}]:
-		return errors.New("the name is that of a built-in verb; choose another")
+		return errors.New("the name is that of a built-in operator or connector type; choose another")
 	}
 	return add(s)
 }

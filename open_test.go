@@ -285,7 +285,7 @@ func TestMistakesHavePositions(t *testing.T) {
 		`send to orders: rows[1]: `:                                                          millrace.Send(ctx, p, "orders", optional{"a", new(uint64(1))}, optional{}),
 		`send to orders: rows[0]: `:                                                          millrace.Send(ctx, p, "orders", optional{"a", new(uint64(math.MaxUint64))}),
 		`pipeline:8:3: the Go type does not fit sink changed`:                                millrace.Subscribe(p, "changed", ignore),
-		`pipeline:9:3: sink shown has the verb stdout`:                                       millrace.Subscribe(p, "shown", ignore),
+		`pipeline:9:3: sink shown has the type stdout`:                                       millrace.Subscribe(p, "shown", ignore),
 		`pipeline:6:3: the Go type does not fit operator totals`:                             get(millrace.Get[wrong](ctx, p, "totals", "a")),
 		`the key column shop is string, which Go's int does not fit`:                         get(millrace.Get[sale](ctx, p, "totals", 1)),
 		`orders cannot be read by key`:                                                       get(millrace.Get[sale](ctx, p, "orders", "a")),

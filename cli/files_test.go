@@ -129,7 +129,7 @@ sinks: {o: {from: m, file: %[1]s/out.csv}, dead: {from: errors, topic: dead}, sh
 			t.Fatal(err)
 		}
 		fixed := version("moved", "int64|null", "idiv(n ?? 0, max(per, 1))")
-		millrace(t, "", "pipeline", "replay-errors", fixed, "--data", dir+"/data", "--yes").want(t, 0, "2 records will enter at the next run")
+		millrace(t, "", "pipeline", "replay-errors", fixed, "--data", dir+"/data", "--yes").want(t, 0, "2 records will be reprocessed at the next run")
 		for range 2 {
 			millrace(t, "", "run", fixed, "--data", dir+"/data", "--listen", "none").want(t, 0)
 		}

@@ -150,7 +150,7 @@ func TestFolderReloads(t *testing.T) {
 	s.until(t, "also defines the pipeline a")
 	s.reload("0 refused, 2 unchanged", "a-copy.yaml", "-")
 	s.awaitStatus("a", func(o engine.Overview) bool {
-		return !o.LastError.Refused && o.LastError.Text != "" && !strings.Contains(o.LastError.Text, "mend or restore")
+		return !o.LastError.Refused && o.LastError.Text != "" && !strings.Contains(o.LastError.Text, "fix or restore")
 	})
 	if n := len(s.events("running")); n != 2 {
 		t.Errorf("%d starts, want one of each pipeline", n)

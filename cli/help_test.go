@@ -51,6 +51,17 @@ func TestHelpFitsATerminal(t *testing.T) {
 	walk(rootCommand(term.New(nil, nil, nil)), nil)
 }
 
+// The help of millrace run listed 80 flags by alphabet, with --data among the certificates.
+func TestRunHelpGroupsItsFlags(t *testing.T) {
+	t.Parallel()
+	help := millrace(t, "", "run", "--help")
+	help.want(t, 0, "[flags]\n\nCommon flags:\n      --data ")
+	if _, rest, _ := strings.Cut(help.stdout, "Other flags:"); strings.Count(rest, " --") != 3 {
+		t.Errorf("only --help, --log-format and --verbose need no group:%s", rest)
+	}
+	millrace(t, "", "lint", "--help").want(t, 0, "\n\nFlags:\n", "--connect")
+}
+
 // Raising the level of a cluster to one that its node did not know was answered with
 // "The given update version was invalid", and one that it could with "1 is can be".
 func TestFinalizeSaysWhichLevelsThereAre(t *testing.T) {

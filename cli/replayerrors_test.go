@@ -27,17 +27,17 @@ sinks: {o: {from: n, file: %q, format: csv}, dead: {from: errors, topic: dead}}
 		return millrace(t, "", append([]string{"pipeline", "replay-errors", fixed, "--data", data}, args...)...)
 	}
 	millrace(t, "", "run", broken, "--data", data, "--listen", "none").want(t, 0)
-	command("--dry-run").want(t, 0, "2 records will enter p again", "sink o")
+	command("--dry-run").want(t, 0, "2 records will be reprocessed in p", "sink o")
 	command().want(t, 2, "nothing was changed")
 	command("--since", "soon").want(t, 2, "use a time like")
-	command("--yes").want(t, 0, "2 records will enter at the next run")
+	command("--yes").want(t, 0, "2 records will be reprocessed at the next run")
 	for range 2 {
 		millrace(t, "", "run", fixed, "--data", data, "--listen", "none").want(t, 0)
 	}
 	if got, _ := os.ReadFile(out); strings.ReplaceAll(string(got), "\r", "") != "shop,line,n\noslo,2,1\nlima,3,2\n" {
 		t.Errorf("the output is\n%s", got)
 	}
-	command("--dry-run").want(t, 0, "1 record will enter", "this very version", "Earlier replays: 1 replayed, 0 late, 1 failed again")
+	command("--dry-run").want(t, 0, "1 record will be reprocessed", "this very version", "Earlier commands: 1 replayed, 0 late, 1 failed again")
 }
 
 // A row that was posted is in the source's intake, with the header of its request's text.

@@ -134,7 +134,7 @@ func TestRowsThatAlwaysFailedAllowARewind(t *testing.T) {
 	t.Run("with letters", func(t *testing.T) {
 		p := newLookupTotals(t, deadLetters, bDown)
 		p.rewind().want(t, exitOK, "1 row has failed again", "replay-errors p")
-		p.command("replay-errors").want(t, exitOK, "1 record will enter")
+		p.command("replay-errors").want(t, exitOK, "1 record will be reprocessed")
 		p.wantTotal(1111)
 		p.answer(bDown) // the letter is used up
 		p.rewind().want(t, 1, "1 row has failed without a dead letter")

@@ -157,7 +157,7 @@ func TestOnlyWhatIsReadIsDecoded(t *testing.T) {
 		}
 	}
 	_, err := parse("  x: {from: s, split: {odd: a % 2 == 1}}\n", "x")
-	if want := "x has only named output ports; name one of x.odd, x.rest [unknown-port]"; err == nil || !strings.Contains(err.Error(), want) {
+	if want := "x has only side outputs; name one of x.odd, x.rest [unknown-port]"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("reading a split itself: %v", err)
 	}
 }

@@ -20,7 +20,7 @@ var topFields = []spec.Field{
 	{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin",
 		Doc: "The default time zone for calendar windows (days, weeks, months, years), time functions and times in text. UTC if omitted."},
 	{Name: "on_error", Type: spec.Mapping, Scalar: "action", Fields: policyFields,
-		Doc: "The default error policy for all nodes. If omitted, a failed row goes to the error port if a sink reads that port; otherwise the pipeline stops."},
+		Doc: "The default error policy for all components (sources, operators and sinks). If omitted, a failed row goes to the error output if a sink reads that output; otherwise the pipeline stops."},
 	{Name: "options", Type: spec.Mapping, Fields: optionFields, Doc: "Runtime settings."},
 	{Name: "tests", Type: spec.Any, Doc: "Examples of input and expected output, which `millrace test` runs: see [tests](../guide/testing.md)."},
 }
@@ -41,7 +41,7 @@ var (
 
 var commonFields = []commonField{
 	{spec.Field{Name: "from", Type: spec.Any, Required: true, Example: "clicks",
-		Doc: "The node's input: a name, a list of names to merge, or a mapping from input to name for verbs with several inputs. Merged inputs need the same columns, in any order; a column is nullable if it is in one of them. Only the objects in a list need their members in the same order. `<name>.late` and `<name>.errors` are a node's side outputs; a sink can also read `errors`, the error rows of the whole pipeline."}, downstream},
+		Doc: "The component's input: a name, a list of names to merge, or a mapping from input to name for operators with several inputs. Merged inputs need the same columns, in any order; a column is nullable if it is in one of them. Only the objects in a list need their members in the same order. `<name>.late` and `<name>.errors` are a component's side outputs; a sink can also read `errors`, the error rows of the whole pipeline."}, downstream},
 	{spec.Field{Name: "format", Type: spec.Any, Example: "json",
 		Doc: "The serialization format: a name, or a mapping from the name to its options."}, endsOfGraph},
 	{spec.Field{Name: "schema", Type: spec.Schema, Example: "{ad: string, price: int64|null, at: timestamp(ms)}",
@@ -49,7 +49,7 @@ var commonFields = []commonField{
 	{spec.Field{Name: "record", Type: spec.ExprMap, Example: `{shop: key, id: int(key), trace: headers.trace}`,
 		Doc: "Extra columns computed from record metadata, as column name and expression. Each source lists the metadata it offers."}, onSources},
 	{spec.Field{Name: "table", Type: spec.Mapping, Scalar: "key", Fields: tableFields, Example: "{key: id}",
-		Doc: "Reads the source as a table: each row replaces the previous row with its key, as with the verb `table`. A tombstone deletes the row; for that, take the key column from the record key: `record: {id: key}`. A [file](#file) holds the whole table or, with `history`, its changes."}, onSources},
+		Doc: "Reads the source as a table: each row replaces the previous row with its key, as with the operator `table`. A tombstone deletes the row; for that, take the key column from the record key: `record: {id: key}`. A [file](#file) holds the whole table or, with `history`, its changes."}, onSources},
 	{spec.Field{Name: "event_time", Type: spec.Mapping, Scalar: "field", Fields: eventTimeFields,
 		Doc: "How rows get their event time and how the watermark advances."}, onSources},
 	{spec.Field{Name: "key", Type: spec.Names, Example: "ad",
@@ -59,8 +59,8 @@ var commonFields = []commonField{
 	{spec.Field{Name: "parallelism", Type: spec.Int, Min: "1", Max: "1024",
 		Doc: "The number of tasks; one per core if omitted."}, [3]bool{Operator: true}},
 	{spec.Field{Name: "was", Type: spec.String,
-		Doc: "The node's previous name. The node takes over the state or positions stored under it."}, everywhere},
-	{spec.Field{Name: "description", Type: spec.String, Doc: "What the node is for."}, everywhere},
+		Doc: "The component's previous name. The component takes over the state or positions stored under it."}, everywhere},
+	{spec.Field{Name: "description", Type: spec.String, Doc: "What the component is for."}, everywhere},
 }
 
 // commonFor lists the common keys of a kind of node.
@@ -110,9 +110,9 @@ var eventTimeFields = []spec.Field{
 
 var policyFields = []spec.Field{
 	{Name: "action", Type: spec.Enum, Values: []string{"route", "drop", "fail"}, Required: true,
-		Doc: "`route` sends the row to the node's error port, `drop` counts it and continues, `fail` stops the pipeline."},
+		Doc: "`route` sends the row to the component's error output, `drop` counts it and continues, `fail` stops the pipeline."},
 	{Name: "max_rate", Type: spec.Float, Min: "0", Max: "1", Example: "0.01",
-		Doc: "The fraction of a node's rows that may fail before the pipeline stops anyway. Applies once the node has seen 1000 rows. 0 means no limit."},
+		Doc: "The fraction of a component's rows that may fail before the pipeline stops anyway. Applies once the component has seen 1000 rows. 0 means no limit."},
 }
 
 var optionFields = []spec.Field{
@@ -127,7 +127,7 @@ var optionFields = []spec.Field{
 	{Name: "uncommitted_max_bytes", Type: spec.Size, Default: "64MiB", Min: "64KiB", Max: "4GiB",
 		Doc: "The amount of uncommitted output that triggers a commit."},
 	{Name: "checkpoint", Type: spec.Duration, Default: "10s", Min: "100ms", Max: "10m",
-		Doc: "How often changed state is written to disk. After a crash, the changelog is replayed from the last checkpoint."},
+		Doc: "How often changed state is written to disk. After a crash, state is restored from the last checkpoint and the changelog."},
 	{Name: "state_memory", Type: spec.Size, Default: "256MiB", Min: "1MiB",
 		Doc: "The size of the cache of state in memory. State beyond it spills to disk."},
 	{Name: "max_skew", Type: spec.Duration, Default: unlimited, Min: "1s", Values: []string{unlimited},

@@ -85,7 +85,8 @@ func (f *file) keys(fields []spec.Field, t *tree, what string, given map[string]
 			if slices.ContainsFunc(fields, func(fd spec.Field) bool { return fd.Secret }) && f.straySecret(m, what) {
 				continue
 			}
-			f.errorf(m.pos, "unknown-key", "%s has no key %q", orPipeline(what), m.key).Hint = spec.DidYouMean(m.key, fieldNames(fields))
+			f.errorf(m.pos, "unknown-key", "%s has no key %q", orPipeline(what), m.key).Hint =
+				cmp.Or(borrowedKeyHint(m.key, fieldNames(fields)), spec.DidYouMean(m.key, fieldNames(fields)))
 			misspelt[spec.Nearest(m.key, fieldNames(fields))] = true
 			continue
 		}

@@ -29,7 +29,7 @@ func Docs(catalog Catalog) []byte {
 	w.section("Operators", Operator)
 	w.section("Sinks", Sink)
 	w.formats()
-	w.rules("Messages", "Every validation error ends with its rule in brackets. Verbs add their own rules.", rules)
+	w.rules("Messages", "Every validation error ends with its rule in brackets. Operators and connectors add their own rules.", rules)
 	w.rules("Warnings", "`millrace lint` also warns about pipelines that are valid but risky. It no longer reports `idle`, `lateness` and `late-early`, which only said that a setting has its default.", warnings)
 	return []byte(w.b.String())
 }
@@ -66,7 +66,7 @@ func cell(s string) string {
 
 // common writes the keys that nodes share.
 func (w *docWriter) common() {
-	w.add("\n## Keys of every node\n\nA node accepts these keys in addition to its verb.\n\n")
+	w.add("\n## Keys of every component\n\nA component is a source, an operator or a sink. It has one key that names its type, such as `topic` or `filter`, and accepts these keys too.\n\n")
 	w.add("| key | on | default | |\n|---|---|---|---|\n")
 	for _, c := range commonFields {
 		var on []string
@@ -82,7 +82,7 @@ func (w *docWriter) common() {
 }
 
 func (w *docWriter) errorPort() {
-	w.add("\n## Error rows\n\nEvery error port has these columns.\n\n| column | type | |\n|---|---|---|\n")
+	w.add("\n## Error rows\n\nEvery error output has these columns.\n\n| column | type | |\n|---|---|---|\n")
 	for _, c := range errorColumns {
 		w.add("| `%s` | %s | %s |\n", c.name, cell(c.typ.String()), c.doc)
 	}
@@ -105,7 +105,7 @@ func (w *docWriter) section(title string, k Kind) {
 			w.add(".\n\n")
 		}
 		if takesUserMap(v.fields) {
-			w.add("The verb takes a mapping: %s.\n", v.fields[0].Doc)
+			w.add("The value is a mapping: %s.\n", v.fields[0].Doc)
 		} else {
 			w.fields(v.fields)
 		}

@@ -25,15 +25,15 @@ var errorColumns = []struct {
 	typ  columnar.Type
 	doc  string
 }{
-	{"node", columnar.Type{Kind: columnar.String}, "The node at which the row failed."},
+	{"node", columnar.Type{Kind: columnar.String}, "The component at which the row failed."},
 	{"cause", columnar.Type{Kind: columnar.String}, "The error message."},
 	{"source", columnar.Type{Kind: columnar.String, Nullable: true}, "The source that read the row; null after a keyed operator, where a row has no single origin."},
 	{"split", columnar.Type{Kind: columnar.String, Nullable: true}, "The source split; for a topic, `topic/partition`."},
 	{"offset", columnar.Type{Kind: columnar.Int64, Nullable: true}, "The row's position in the split; for a file, the line number."},
 	{"time", columnar.Type{Kind: columnar.Timestamp, Unit: columnar.Microsecond, Nullable: true}, "The row's event time, or the time of its record if it has none."},
 	{"key", columnar.Type{Kind: columnar.Bytes, Nullable: true}, "The key of a topic's record; null where `raw` is."},
-	{"raw", columnar.Type{Kind: columnar.Bytes, Nullable: true}, "The whole record as it was read, whichever node the row failed at; null if the row has no single record, or that [cannot be read again](../guide/pipelines.md#errors)."},
-	{"row", columnar.Type{Kind: columnar.JSON, Nullable: true}, "The row as it reached the node, if it had decoded; it has the columns that the pipeline reads."},
+	{"raw", columnar.Type{Kind: columnar.Bytes, Nullable: true}, "The whole record as it was read, whichever component the row failed at; null if the row has no single record, or that [cannot be read again](../guide/pipelines.md#errors)."},
+	{"row", columnar.Type{Kind: columnar.JSON, Nullable: true}, "The row as it reached the component, if it had decoded; it has the columns that the pipeline reads."},
 }
 
 func errorSchema() *columnar.Schema {

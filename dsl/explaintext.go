@@ -8,6 +8,9 @@ import (
 	"text/tabwriter"
 )
 
+// classWords gives the word that people read for each class in JSON.
+var classWords = map[string]string{"exact": "deterministic", "convergent": "convergent", "arrival": "non-deterministic"}
+
 // text lays the description out for a terminal.
 func (d *description) text() []byte {
 	var b bytes.Buffer
@@ -17,7 +20,7 @@ func (d *description) text() []byte {
 	}
 	b.WriteString("\n\n")
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "  class\t%s\n", d.Class)
+	fmt.Fprintf(w, "  class\t%s\n", classWords[d.Class])
 	fmt.Fprintf(w, "  guarantee\t%s%s\n", d.Guarantee, d.conditions())
 	fmt.Fprintf(w, "  bounded\t%s\n", map[bool]string{true: "yes", false: "no"}[d.Bounded])
 	if d.Zone != "UTC" {
@@ -79,7 +82,7 @@ func (n *nodeDescription) text(b *bytes.Buffer) {
 	line("tasks", n.Parallelism)
 	line("state", n.State)
 	line("keeps", n.Keeps)
-	line("class", n.Class)
+	line("class", classWords[n.Class])
 	if n.Lateness != "" {
 		line("lateness", n.Lateness+map[bool]string{true: ", decided here", false: ", decided upstream"}[n.DecidesLate])
 	}

@@ -61,7 +61,7 @@ func (d *workersDescription) text(b *bytes.Buffer) {
 	fmt.Fprintf(b, "\nworkers: up to %d share the pipeline, and others stand by\n", d.AtMost)
 	w := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
 	for _, h := range d.Hops {
-		fmt.Fprintf(w, "  hop\t%s\n", h)
+		fmt.Fprintf(w, "  shuffle\t%s\n", h)
 	}
 	if d.ShardZero != nil {
 		fmt.Fprintf(w, "  only in shard 0\t%s\n", strings.Join(d.ShardZero, ", "))
@@ -69,7 +69,7 @@ func (d *workersDescription) text(b *bytes.Buffer) {
 	if d.LatencyEpochs == 1 {
 		fmt.Fprintf(w, "  latency\t1 epoch: no row changes shards\n")
 	} else {
-		fmt.Fprintf(w, "  latency\tup to %d epochs: one, and one more for each hop in a row\n", d.LatencyEpochs)
+		fmt.Fprintf(w, "  latency\tup to %d epochs: one, and one more for each consecutive shuffle\n", d.LatencyEpochs)
 	}
 	w.Flush()
 }

@@ -35,8 +35,8 @@ func TestFormulasAreChecked(t *testing.T) {
 		`aggregate: {window: {last: 1h}, compute: {x: previous()}}`:                    "previous takes a value",
 		`aggregate: {window: {last: 1h}, compute: {x: sum(n - previous(n))}}`:          "compute previous(n) in an aggregate before this one",
 		`aggregate: {window: {last: 1h}, expire: 1d, compute: {x: n - previous(n)}}`:   "expire does not apply",
-		`aggregate: {by: [n], window: {last: unlimited}, compute: {x: count()}}`:       "warning: this window keeps every key for ever",
-		`aggregate: {by: [n], window: {last_rows: 3}, compute: {x: count()}}`:          "warning: this window keeps every key for ever",
+		`aggregate: {by: [n], window: {last: unlimited}, compute: {x: count()}}`:       "warning: this window keeps every key forever",
+		`aggregate: {by: [n], window: {last_rows: 3}, compute: {x: count()}}`:          "warning: this window keeps every key forever",
 		`aggregate: {window: {last: unlimited}, expire: 1d, compute: {x: collect(n)}}`: "warning: collect keeps the values of a key",
 	} {
 		got := ""

@@ -22,7 +22,7 @@ func (r *reader) insertGathers() {
 		g := r.byName[from.String()+gatherSuffix]
 		if g == nil {
 			if _, ok := r.catalog.Operators.Lookup(verb); !ok {
-				r.errorf(d.verbPos, "unknown-key", "sinks of joined tables need the verb %s, which is not registered", verb)
+				r.errorf(d.verbPos, "unknown-key", "sinks of joined tables need the operator type %s, which is not registered", verb)
 				return
 			}
 			g = &draft{

@@ -219,9 +219,12 @@ func (l *linter) weakest(c operators.Class) {
 		if n.Kind == Operator && n.Op.Class == c && (c != operators.Convergent || n.Op.Table == nil) {
 			meaning := "only the last value of each key is the same on every run"
 			if c == operators.Arrival {
-				meaning = "results depend on the order in which rows arrive"
+				meaning = "its results depend on when and in which order rows arrive, so a rerun can differ"
 			}
-			l.warn(n.Pos, "class", "the pipeline's class is %s because of %s: %s", c, n.Name, meaning)
+			if c == operators.Arrival && n.Op.Lookup {
+				meaning = "it uses the table's current rows, so a rerun can differ if the table changes"
+			}
+			l.warn(n.Pos, "class", "operator %s makes the pipeline %s: %s", n.Name, classWords[c.String()], meaning)
 			return
 		}
 	}

@@ -109,7 +109,7 @@ func (r *reader) arriving(d *draft, e Edge) (merged, bool) {
 	}
 	from := r.byName[e.From.Name]
 	if e.Port == "" && from.Op != nil && from.Op.OnlyPorts {
-		f := r.errorf(d.fromPos, "unknown-port", "%s has only named output ports", from.Name)
+		f := r.errorf(d.fromPos, "unknown-port", "%s has only side outputs", from.Name)
 		f.Hint = "name one of " + from.Name + "." + strings.Join(slices.Sorted(maps.Keys(from.Op.Ports)), ", "+from.Name+".")
 		return merged{}, false
 	}
@@ -118,7 +118,7 @@ func (r *reader) arriving(d *draft, e Edge) (merged, bool) {
 	}
 	schema, ok := from.Ports[e.Port]
 	if !ok {
-		f := r.errorf(d.fromPos, "unknown-port", "%s has no port %q", from.Name, e.Port)
+		f := r.errorf(d.fromPos, "unknown-port", "%s has no side output %q", from.Name, e.Port)
 		if f.Hint = spec.DidYouMean(e.Port, slices.Sorted(maps.Keys(from.Ports))); e.Port == latePort {
 			f.Hint = "its inputs differ in their columns; name one of " + from.Name + "." + strings.Join(slices.Concat(from.LatePorts...), ", "+from.Name+".")
 		}

@@ -67,7 +67,7 @@ func (r *reader) node(k Kind, m member) {
 	d := &draft{Node: &Node{Name: m.key, Kind: k, Pos: m.pos}, fromPos: m.pos, verbPos: m.pos}
 	r.checkName(d)
 	if m.value.shape != isMapping {
-		r.errorf(m.value.pos, "type", "%s takes a mapping with a verb, not %s", m.key, m.value.shape).Hint = r.verbHint(k)
+		r.errorf(m.value.pos, "type", "%s takes a mapping with its type as a key, not %s", m.key, m.value.shape).Hint = r.verbHint(k)
 	} else {
 		r.nodeKeys(d, m.value)
 	}
@@ -90,7 +90,7 @@ func (r *reader) checkName(d *draft) {
 		r.errorf(d.Pos, "name", "%q is not a valid name", d.Name).Hint =
 			fmt.Sprintf("use letters, digits, _ and -, at most %d, beginning with a letter", maxNameLength)
 	case d.Kind != Sink && d.Name == errorsName:
-		r.errorf(d.Pos, "name", "errors is the name of the pipeline's error port").Hint = "choose another name"
+		r.errorf(d.Pos, "name", "errors is the name of the pipeline's error output").Hint = "choose another name"
 	case d.Kind == Operator && r.byName[d.Name] != nil:
 		r.errorf(d.Pos, "name", "%s is already a source; sources and operators share one namespace", d.Name)
 	}
@@ -110,7 +110,7 @@ func (r *reader) nodeKeys(d *draft, t *tree) {
 			continue
 		}
 		if verb != nil {
-			r.errorf(m.pos, "one-verb", "%s has two verbs, %s and %s", d.Name, verb.key, m.key).Hint = "use one node per verb"
+			r.errorf(m.pos, "one-verb", "%s has two types, %s and %s", d.Name, verb.key, m.key).Hint = "give each type a component of its own"
 			continue
 		}
 		verb = &t.entries[i]
@@ -118,7 +118,7 @@ func (r *reader) nodeKeys(d *draft, t *tree) {
 	r.common(d, common, t)
 	if verb == nil {
 		if !slices.ContainsFunc(t.entries, func(m member) bool { return !slices.Contains(names, m.key) }) {
-			r.errorf(d.Pos, "one-verb", "%s has no verb", d.Name).Hint = r.verbHint(d.Kind)
+			r.errorf(d.Pos, "one-verb", "%s has no key that names its type", d.Name).Hint = r.verbHint(d.Kind)
 		}
 		d.broken = true
 		return
@@ -142,21 +142,22 @@ func (r *reader) unknownKey(d *draft, t *tree, m member, common []string) {
 	}
 	for k := Source; k <= Sink; k++ {
 		if _, ok := r.catalog.verb(k, m.key); ok {
-			r.errorf(m.pos, "unknown-key", "%s is not a verb of %s", m.key, article(d.Kind)).Hint = fmt.Sprintf("put it under %ss", k)
+			r.errorf(m.pos, "unknown-key", "%s is %s type, not %s type", m.key, article(k), article(d.Kind)).Hint = fmt.Sprintf("put it under %ss", k)
 			return
 		}
 	}
 	for _, c := range commonFields {
 		if c.Name == m.key {
-			r.errorf(m.pos, "unknown-key", "%s has no %q", article(d.Kind), m.key).Hint = "its keys are " + strings.Join(common, ", ") + " and one verb"
+			r.errorf(m.pos, "unknown-key", "%s has no %q", article(d.Kind), m.key).Hint = "its keys are " + strings.Join(common, ", ") + " and one that names its type"
 			return
 		}
 	}
 	known := append(slices.Clone(common), r.catalog.verbs(d.Kind)...)
-	e := r.errorf(m.pos, "unknown-key", "%q is neither a verb nor a key of %s", m.key, article(d.Kind))
+	e := r.errorf(m.pos, "unknown-key", "%q is neither %s type nor a key of %[2]s", m.key, article(d.Kind))
 	if e.Hint = r.verbHint(d.Kind); spec.Nearest(m.key, known) != "" {
 		e.Hint = spec.DidYouMean(m.key, known)
 	}
+	e.Hint = cmp.Or(borrowedKeyHint(m.key, known), e.Hint)
 }
 
 // article returns the kind's name with "a" or "an".
@@ -169,7 +170,7 @@ func article(k Kind) string {
 
 func (r *reader) verbHint(k Kind) string {
 	if verbs := r.catalog.verbs(k); len(verbs) > 0 {
-		return "use one of the verbs " + strings.Join(verbs, ", ")
+		return "use one of the keys " + strings.Join(verbs, ", ")
 	}
 	packages := `connectors/builtin"`
 	if k == Operator {
@@ -225,7 +226,7 @@ func (r *reader) commonValue(d *draft, name string, t *tree, v spec.Value) {
 	case "was":
 		d.Was = v.Text
 		if !nodeName.MatchString(v.Text) || len(v.Text) > maxNameLength {
-			r.errorf(v.Pos, "name", "%q is not a valid node name", v.Text)
+			r.errorf(v.Pos, "name", "%q is not a valid component name", v.Text)
 		}
 	case "description":
 		d.Description = v.Text

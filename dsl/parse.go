@@ -213,7 +213,7 @@ func (r *reader) checkRenames() {
 		case exists && other == d:
 			r.errorf(d.Pos, "name", "%s names itself in `was`", d.Name)
 		case exists && (other.Was == "" || other.Was == other.Name):
-			r.errorf(d.Pos, "name", "%s has `was: %s`, but a node %s still exists", d.Name, d.Was, d.Was)
+			r.errorf(d.Pos, "name", "%s has `was: %s`, but a component %s still exists", d.Name, d.Was, d.Was)
 		case taken[key] != "":
 			r.errorf(d.Pos, "name", "%s and %s both have `was: %s`", taken[key], d.Name, d.Was)
 		}

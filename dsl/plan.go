@@ -63,7 +63,7 @@ func (r *reader) checkSingleSource(d *draft) {
 	}
 	if first := r.readers[topic]; first != nil {
 		r.errorf(d.verbPos, "topic-twice", "%s reads the topic %s, which %s already reads", d.Name, topic, first.Name).Hint =
-			"declare it once; several nodes can read `from: " + first.Name + "`"
+			"declare it once; several components can read `from: " + first.Name + "`"
 		return
 	}
 	r.readers[topic] = d
@@ -167,7 +167,7 @@ func (r *reader) ports(d *draft, names []string, in operators.PlanInput) {
 	}
 	for name, schema := range d.Op.Ports {
 		if name == latePort || name == errorsPort {
-			r.errorf(d.verbPos, "name", "the operator %s declares the port %s, which every operator has", d.Verb, name)
+			r.errorf(d.verbPos, "name", "the operator %s declares the side output %s, which every operator has", d.Verb, name)
 			continue
 		}
 		d.Ports[name] = schema

@@ -20,7 +20,7 @@ func (r *reader) policies() {
 		case d.own != nil:
 			d.OnError = *d.own
 			if d.own.Action == Route && !reachable {
-				r.errorf(d.ownPos, "unread-errors", "%s routes failing rows to the error port, which nothing reads", d.Name).Hint =
+				r.errorf(d.ownPos, "unread-errors", "%s routes failing rows to the error output, which nothing reads", d.Name).Hint =
 					"add a sink with `from: errors`, or choose drop or fail"
 			}
 		case r.own != nil:
@@ -31,7 +31,7 @@ func (r *reader) policies() {
 		}
 	}
 	if unread {
-		r.errorf(r.ownPos, "unread-errors", "failing rows are routed to the error port, which nothing reads").Hint =
+		r.errorf(r.ownPos, "unread-errors", "failing rows are routed to the error output, which nothing reads").Hint =
 			"add a sink with `from: errors`, or choose drop or fail"
 	}
 }

@@ -72,7 +72,7 @@ func (r *reader) edge(d *draft, ref reference) (Edge, bool) {
 		r.errorf(ref.pos, "unknown-name", "unknown source or operator %q", name).Hint = spec.DidYouMean(ref.text, r.readable())
 		return Edge{}, false
 	case hasPort && port == "":
-		r.errorf(ref.pos, "unknown-port", "a port's name is missing after %s.", name).Hint = "the ports are " + name + ".late and " + name + ".errors"
+		r.errorf(ref.pos, "unknown-port", "a side output's name is missing after %s.", name).Hint = "the side outputs are " + name + ".late and " + name + ".errors"
 		return Edge{}, false
 	case port == errorsPort:
 		return r.errorEdge(d, ref, Edge{From: from.Node, Port: port})
@@ -80,7 +80,7 @@ func (r *reader) edge(d *draft, ref reference) (Edge, bool) {
 		r.errorf(ref.pos, "unknown-port", "a source has no late rows").Hint = "lateness is decided at the first windowed operator; read its .late"
 		return Edge{}, false
 	case hasPort && from.Kind == Source:
-		r.errorf(ref.pos, "unknown-port", "source %s has no port %q", name, port).Hint = "it has " + name + ".errors"
+		r.errorf(ref.pos, "unknown-port", "source %s has no side output %q", name, port).Hint = "it has " + name + ".errors"
 		return Edge{}, false
 	}
 	return Edge{From: from.Node, Port: port}, true
@@ -89,7 +89,7 @@ func (r *reader) edge(d *draft, ref reference) (Edge, bool) {
 // errorEdge lets only sinks read error ports: an operator could receive its own failures.
 func (r *reader) errorEdge(d *draft, ref reference, e Edge) (Edge, bool) {
 	if d.Kind == Operator {
-		r.errorf(ref.pos, "errors-to-operator", "only a sink can read an error port").Hint =
+		r.errorf(ref.pos, "errors-to-operator", "only a sink can read an error output").Hint =
 			"write " + ref.text + " to a topic and process that in a separate pipeline"
 		return Edge{}, false
 	}

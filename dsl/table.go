@@ -20,7 +20,7 @@ func (r *reader) sourceTable(d *draft) {
 	const verb = "table"
 	s, ok := r.catalog.Operators.Lookup(verb)
 	if !ok {
-		r.errorf(d.table.pos, "unknown-key", "table sources need the verb %s, which is not registered", verb)
+		r.errorf(d.table.pos, "unknown-key", "table sources need the operator type %s, which is not registered", verb)
 		return
 	}
 	own := *d.table // copied to remove a key that the verb lacks
@@ -55,7 +55,7 @@ func (r *reader) checkExpire(d *draft) {
 			"remove their rows there"
 	case d.History:
 		r.errorf(expire.Pos, "table-expire", "a table that expires has no history for a join").Hint =
-			"remove history, or read the source as a stream into the verb table"
+			"remove history, or read the source as a stream into the table operator"
 	}
 }
 
@@ -177,7 +177,7 @@ func (r *reader) tableSink(d *draft, s *connectors.SinkSpec, m merged) (*columna
 	key := m.table.Key
 	if key == nil {
 		r.errorf(d.fromPos, "table-key", "%s is a table that has lost its key, so the sink cannot tell which row a change replaces", from).Hint =
-			"keep the key columns, aggregate, or give it a key with the verb table"
+			"keep the key columns, aggregate, or give it a key with the table operator"
 		return nil, false
 	}
 	if named := texts(d.Key); named != nil && !sameNames(named, key) {

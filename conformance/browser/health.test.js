@@ -73,7 +73,7 @@ test("someone on call", async (t) => {
       await page.getByRole("row", { name }).getByText(state, { exact: true }).waitFor();
     await inspectVariant(page, "pipelines-of-the-log");
     await page.setViewportSize(SCREENS.narrow);
-    for (const title of ["State", "Lag", "Errors"]) await onScreen(page.locator(`[data-title="${title}"]`).first());
+    for (const title of ["Status", "Lag", "Errors"]) await onScreen(page.locator(`[data-title="${title}"]`).first());
     await page.setViewportSize(SCREENS.wide);
   });
 
@@ -110,6 +110,6 @@ test("someone on call", async (t) => {
     await see("The brokers do not answer");
     await inspectVariant(page, "health-no-brokers");
     await orders.stop();
-    await see("The state is unknown");
+    await see("The status is unknown");
   });
 });

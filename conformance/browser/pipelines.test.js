@@ -57,7 +57,7 @@ test("pipelines, with no error in the browser's log", async (t) => {
       .waitFor();
     assert.equal(await page.evaluate(() => document.getAnimations().length), 0, "motion is reduced");
     await page.setViewportSize({ width: 1360, height: 860 });
-    await onScreen(page.getByRole("table", { name: "Nodes" }).getByRole("columnheader", { name: "Errors" }));
+    await onScreen(page.getByRole("table", { name: "Components" }).getByRole("columnheader", { name: "Errors" }));
     await page.setViewportSize(SCREENS.wide);
     await page.emulateMedia({ reducedMotion: "no-preference" });
     await until(() => page.evaluate(() => document.getAnimations().length));

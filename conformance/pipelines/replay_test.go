@@ -59,7 +59,7 @@ sinks:
 	_, _ = rival.Process.Kill(), fixed.stop(syscall.SIGKILL)
 	_ = rival.Wait() // it was killed, or had ended
 	fixed.start()
-	done := fmt.Sprintf("Earlier replays: %d replayed, 0 late, 0 failed again, 0 not replayable.", records/2)
+	done := fmt.Sprintf("Earlier commands: %d replayed, 0 late, 0 failed again, 0 not replayable.", records/2)
 	until(t, "the outcomes", func() bool { return strings.Contains(must(t, command...), done) })
 	until(t, "the rows", func() bool { return len(ts.rows("replay-out")) >= len(want) })
 	slices.Sort(want)

@@ -196,7 +196,7 @@ func classify(number, message string) error {
 	case slices.Contains(outages, code):
 		return connectors.Transient(errors.New(problem))
 	}
-	return &exception{&connectors.SetupError{Problem: problem, Fix: cmp.Or(fix, "see the server's log")}, code, message}
+	return &exception{&connectors.SetupError{Problem: problem, Fix: cmp.Or(fix, "see the server's log messages")}, code, message}
 }
 
 // exceptionOf returns err if it is an exception of a code, and otherwise nil.

@@ -62,8 +62,8 @@ func lineSchema(declared *columnar.Schema, cfg spec.Config) (*columnar.Schema, e
 		return columnar.NewSchema(columnar.Column{Name: lineColumn, Type: columnar.Type{Kind: columnar.String}})
 	}
 	if len(declared.Columns) != 1 || declared.Columns[0].Type.Kind != columnar.String {
-		e := spec.Errorf(cfg.Pos, "schema-mismatch", "format lines has one column of type string, but the schema is %s", declared)
-		e.Hint = "for JSON set format: json, for a table format: csv; for text leave the schema out"
+		e := spec.Errorf(cfg.Pos, "schema-mismatch", "the input is read as lines of text, which do not fit the schema %s", declared)
+		e.Hint = "set format: csv or format: json; to read lines, leave the schema out"
 		return nil, e
 	}
 	return declared, nil

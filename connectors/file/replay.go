@@ -157,7 +157,7 @@ func (r *replayReader) Read(ctx context.Context) (*connectors.Read, error) {
 }
 
 // errRotated makes the engine reopen the split, which locates the file again.
-var errRotated = fmt.Errorf("%w: it was rotated during the replay", connectors.ErrTransient)
+var errRotated = fmt.Errorf("%w: it was rotated during the backfill", connectors.ErrTransient)
 
 // enter opens the file that was read up to end, unless it is gone or had no rows.
 func (r *replayReader) enter(end position) error {

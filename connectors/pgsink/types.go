@@ -163,7 +163,7 @@ func textRenderer(v *flat.Values, c pg.Column) renderer {
 		case c.Type == oidName && len(text) > pg.MaxName:
 			return dst, fmt.Errorf("the text has %d bytes", len(text))
 		case exact != nil && !exact.Match(text):
-			return dst, fmt.Errorf("%.60q would be rounded or cut, or is not written as the server prints this type", text)
+			return dst, fmt.Errorf("%.60q would be rounded or truncated, or is not written as the server prints this type", text)
 		case limited:
 			return append(dst, text...), checkPlaces(text, places)
 		}

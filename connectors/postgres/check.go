@@ -110,7 +110,7 @@ func (k *checker) checkTable() bool {
 		k.add("create it, or correct the option table", "the database has no table %v", k.Table)
 		return false
 	case k.table.Kind != 'r' && k.table.Kind != 'p':
-		k.add("read the tables behind it", "%v is not a table, so it has no changes", k.Table)
+		k.add("read its underlying tables", "%v is not a table, so it has no changes", k.Table)
 		return false
 	}
 	for _, m := range k.Members {

@@ -14,7 +14,7 @@ import (
 var recordParts = []connectors.Part{
 	{Name: "op", Type: columnar.Type{Kind: columnar.String}, Doc: "what happened to the row: `snapshot`, `insert`, `update` or `delete`"},
 	{Name: "time", Type: columnar.Type{Kind: columnar.Timestamp}, Doc: "when the change was committed, or the snapshot taken, by the server's clock"},
-	{Name: "lsn", Type: columnar.Type{Kind: columnar.Int64}, Doc: "the place of the commit or snapshot in the server's log; the rows of a transaction share it"},
+	{Name: "lsn", Type: columnar.Type{Kind: columnar.Int64}, Doc: "the position of the commit or snapshot in the WAL; the rows of a transaction share it"},
 }
 
 var (

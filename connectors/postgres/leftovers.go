@@ -27,7 +27,7 @@ func (c *config) leftovers(ctx context.Context, env connectors.Env) (found []str
 		query, remains, own string
 		drop                func(name string) string
 	}{
-		{idleSlotsQuery, "the idle replication slot %s remains, and keeps the server's log", c.slot, dropSlot},
+		{idleSlotsQuery, "the idle replication slot %s remains, and keeps the server's WAL", c.slot, dropSlot},
 		{publicationsQuery, "the publication %s remains", c.publication, dropPublication},
 	} {
 		rows, err := conn.Query(ctx, kind.query)

@@ -88,7 +88,7 @@ func (c *config) cleanup(ctx context.Context, env connectors.Env) (removed []str
 	case slot.Reader != "":
 		return nil, fault(slot.Reader+" is reading the replication slot "+names.slot, "stop the pipeline first")
 	case c.slot != "" && c.publication != "":
-		warn(env, "the replication slot %s remains, and keeps the server's log; to drop it, run: %s;", names.slot, drop)
+		warn(env, "the replication slot %s remains, and keeps the server's WAL; to drop it, run: %s;", names.slot, drop)
 	default:
 		if err := conn.Run(ctx, drop); err != nil {
 			return nil, err

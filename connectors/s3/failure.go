@@ -80,5 +80,5 @@ func (b *bucket) remedy(r minio.ErrorResponse, action string) string {
 	case r.StatusCode == http.StatusForbidden:
 		return fmt.Sprintf("allow these credentials %s on the bucket %s", action, b.bucket)
 	}
-	return "check that the endpoint is an S3 store, and see its log"
+	return "check that the endpoint is an S3 store, and see its log messages"
 }

@@ -106,7 +106,7 @@ func (s *Status) diagnoseNode(n *Node) []Problem {
 		add(NodeChanging, n.Since, "node %d is %s", n.ID, n.State)
 	}
 	if n.DamagedReplicas > 0 {
-		add(Damage, n.DamagedSince, "node %d has damaged records that no replica has repaired: its log says which and why", n.ID)
+		add(Damage, n.DamagedSince, "node %d has damaged records that no replica has repaired: its log messages say which and why", n.ID)
 	}
 	for _, fault := range n.Faults {
 		add(NodeFault, time.Time{}, "node %d: %s", n.ID, fault)

@@ -41,7 +41,7 @@ func Default(f spec.Field) string {
 func Text(f spec.Field) string {
 	parts := []string{Sentence(f.Doc)}
 	if f.Primary {
-		parts = append(parts, "Can be given directly as the verb's value.")
+		parts = append(parts, "If it is the only setting, its value can replace the mapping.")
 	}
 	if f.Scalar != "" {
 		parts = append(parts, fmt.Sprintf("A single value sets `%s`.", f.Scalar))

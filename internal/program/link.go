@@ -86,8 +86,8 @@ func (l *Link) unknown(kind dsl.Kind, name string) error {
 	var names []string
 	for _, n := range l.graph.Nodes {
 		if n.Kind == kind && n.Name == name {
-			e := spec.Errorf(n.Pos, "setup", "%s %s has the verb %s, so the program cannot reach it", kind, name, n.Verb)
-			e.Hint = "use the built-in verb app"
+			e := spec.Errorf(n.Pos, "setup", "%s %s has the type %s, so the program cannot reach it", kind, name, n.Verb)
+			e.Hint = "use the built-in connector type app"
 			return e
 		} else if n.Kind == kind {
 			names = append(names, n.Name)

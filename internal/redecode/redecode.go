@@ -17,7 +17,7 @@ import (
 )
 
 // ErrNoHead is the error of a record that cannot be decoded without the text that preceded it.
-var ErrNoHead = errors.New("the record cannot be replayed, because its format needs the header that came before it")
+var ErrNoHead = errors.New("the record cannot be reprocessed, because its format needs the header that came before it")
 
 // Record is a source's record as it was first read.
 type Record struct {

@@ -35,9 +35,9 @@ func TestSplitFaults(t *testing.T) {
 	}{
 		{operatortest.Map{{"large", "amonut > 1"}}, "ports.large:1:1: "},
 		{operatortest.Map{{"large", "amount + 1"}}, "a bool is needed"},
-		{operatortest.Map{{"rest", "amount > 1"}}, "rest is a reserved port name; choose another name [name]"},
-		{operatortest.Map{{"very.large", "amount > 1"}}, `"very.large" cannot be the name of a port`},
-		{operatortest.Map{{"a", "amount > 1"}, {"a", "amount > 2"}}, `port "a" appears twice`},
+		{operatortest.Map{{"rest", "amount > 1"}}, "rest is reserved for a built-in side output; choose another name [name]"},
+		{operatortest.Map{{"very.large", "amount > 1"}}, `"very.large" cannot be the name of a side output`},
+		{operatortest.Map{{"a", "amount > 1"}, {"a", "amount > 2"}}, `side output "a" appears twice`},
 		{operatortest.Map{}, "needs at least one condition"},
 	} {
 		_, err := operatortest.Case{Spec: splitSpec, Config: operatortest.Config{"ports": c.ports}, Schema: schema}.TryPlan()

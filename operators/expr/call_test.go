@@ -25,7 +25,7 @@ func TestParseCall(t *testing.T) {
 		{`sum`, `at character 1: an aggregate call such as sum(price) or count() is expected here [not-a-call]`},
 		{`1 + sum(x)`, `at character 1: an aggregate call such as sum(price) or count() is expected here [not-a-call]`},
 		{``, `at character 1: the expression is empty [syntax]`},
-		{`sum(x) // all`, `at character 8: // starts a comment, and what follows it would be ignored; for integer division write idiv(a, b); put comments in the YAML or the node's description [comment]`},
+		{`sum(x) // all`, `at character 8: // starts a comment, and what follows it would be ignored; for integer division write idiv(a, b); put comments in the YAML or the component's description [comment]`},
 	} {
 		c, err := ParseCall(test.text)
 		var got string

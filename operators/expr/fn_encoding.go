@@ -39,7 +39,7 @@ var encodingFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "uuid", Category: "encoding",
-			Doc:      "The UUID of a name (version 5): equal names give equal UUIDs, also in a replay. `namespace` is a UUID, by default that for URLs.",
+			Doc:      "The UUID of a name (version 5): equal names give equal UUIDs, also in a rerun. `namespace` is a UUID, by default that for URLs.",
 			Examples: []Example{{`uuid("order/42")`, `"198126a0-ac54-566d-89d8-9d3856705211"`}, {`uuid("www.example.com", "6ba7b810-9dad-11d1-80b4-00c04fd430c8")`, `"2ed6657d-e927-568b-95e1-2665a8aea6a2"`}}},
 		overloads: []overload{
 			{params: []param{p("name", kString)}, result: typ{kind: kString}, cost: costHeavy, bind: bindUUID},

@@ -65,7 +65,7 @@ var timeFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "now", Category: "time", Signatures: []string{"now() timestamp"},
-			Doc: "The wall-clock time, the same for all rows of a batch. Rejected wherever a replay must give the same result, which is almost everywhere; use the event time instead."},
+			Doc: "The wall-clock time, the same for all rows of a batch. Rejected wherever a rerun must give the same result, which is almost everywhere; use the event time instead."},
 		special: checkNow,
 	},
 }

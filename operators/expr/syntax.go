@@ -29,7 +29,7 @@ func checkComments(text string, toks []lexer.Token) *Error {
 			if runes[i] == '/' && (runes[i+1] == '/' || runes[i+1] == '*') {
 				return &Error{From: i, To: i + 2, Rule: "comment",
 					Msg:  fmt.Sprintf("%s starts a comment, and what follows it would be ignored", string(runes[i:i+2])),
-					Hint: "for integer division write idiv(a, b); put comments in the YAML or the node's description"}
+					Hint: "for integer division write idiv(a, b); put comments in the YAML or the component's description"}
 			}
 		}
 		at = max(at, t.To)

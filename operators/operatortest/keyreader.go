@@ -28,7 +28,7 @@ func (tr *trial) checkReads() {
 				closed[key] = rows[:n]
 			}
 		}
-		diff = difference(slices.Concat(slices.Collect(maps.Values(read))...), slices.Concat(slices.Collect(maps.Values(closed))...), "only read by key", "only emitted by a closing")
+		diff = difference(slices.Concat(slices.Collect(maps.Values(read))...), slices.Concat(slices.Collect(maps.Values(closed))...), "only read by key", "only emitted by an end-of-input flush")
 	}
 	if diff != "" {
 		tr.t.Errorf("after epoch %d:\n%s", tr.epoch, diff)

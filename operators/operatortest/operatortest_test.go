@@ -193,7 +193,7 @@ func TestSuiteCatches(t *testing.T) {
 				out.Emit(&c)
 			}}
 		}},
-		{"a port that was not planned", "does not declare that port", nil, func() *bad {
+		{"a port that was not planned", "does not declare that side output", nil, func() *bad {
 			return &bad{process: func(b *columnar.Batch, out operators.Output) { out.EmitTo("side", b) }}
 		}},
 		{"class exact claimed for an order of arrival", "differs from the plain run", nil, func() *bad {

@@ -48,7 +48,7 @@ func (o *output) Emit(b *columnar.Batch) error { return o.take("", b, o.plan.Out
 func (o *output) EmitTo(port string, b *columnar.Batch) error {
 	schema, ok := o.plan.Ports[port]
 	if !ok {
-		o.t.Errorf("EmitTo(%q): the plan does not declare that port", port)
+		o.t.Errorf("EmitTo(%q): the plan does not declare that side output", port)
 		return nil
 	}
 	return o.take(port, b, schema)

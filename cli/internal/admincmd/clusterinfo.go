@@ -271,7 +271,7 @@ func nodeText(id int32) string {
 
 // printNodes prints one line for each member of the cluster.
 func printNodes(out io.Writer, info clusterInfo) error {
-	rows := [][]string{{"NODE", "STATE", "VOTES", "LEADS", "REPLICAS", "DISK", "ADDRESS", "CATCHING UP"}}
+	rows := [][]string{{"NODE", "STATUS", "VOTES", "LEADS", "REPLICAS", "DISK", "ADDRESS", "CATCHING UP"}}
 	for _, n := range info.Nodes {
 		state, votes, leads, disk, behind := string(n.State), "no", fmt.Sprint(n.Leads), "-", "-"
 		if n.State == clusterapi.Up && n.ID == info.Controller {

@@ -34,8 +34,8 @@ func (k clusterCommands) rebalance() *cobra.Command {
 	var cancel bool
 	c := &cobra.Command{
 		Use:   "rebalance",
-		Short: "Spread replicas and leaders evenly over the nodes",
-		Long: `Spread replicas and leaders evenly over the nodes and racks. The command prints its plan, asks,
+		Short: "Distribute replicas and leaders evenly over the nodes",
+		Long: `Distribute replicas and leaders evenly over the nodes and racks. The command prints its plan, asks,
 and shows the progress; --dry-run lists every partition of the plan. Clients continue meanwhile.
 
 Ctrl-C leaves the moves running. --cancel returns every partition that is still moving to its

@@ -39,7 +39,7 @@ With --key-separator, the text before the first separator is the key; a line wit
 the separator has no key.
 
 With --schema each value is JSON, and is written as Confluent's serializers would write it: as
-Avro, Protobuf (the file's first message) or JSON, behind the ID of a registered schema.`,
+Avro, Protobuf (the file's first message) or JSON, after the ID of a registered schema.`,
 		Example: `  echo hello | millrace produce greetings
   printf 'ada\tsix\nbob\tten\n' | millrace produce scores -K '\t'
   echo ada | millrace produce scores -K '\t' --tombstones      # delete the key

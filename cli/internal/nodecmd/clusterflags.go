@@ -26,7 +26,7 @@ func (n *clusterFlags) flags(c *cobra.Command) {
 	f.StringVar(&n.seeds, "seeds", "", "node addresses of the cluster, separated by commas and the same on all nodes; an empty node joins them")
 	f.StringVar(&n.secret, "node-secret-file", "", "file with the secret by which nodes with --seeds recognize each other")
 	f.StringVar(&n.join, "join", "", "invitation from millrace cluster invite; ignored once the node has joined")
-	f.StringVar(&n.rack, "rack", "", "rack or zone of this node; a partition's replicas are spread over racks")
+	f.StringVar(&n.rack, "rack", "", "rack or zone of this node; a partition's replicas are distributed over racks")
 	f.StringVar(&n.cert, "node-tls-cert", "", "PEM certificate shown to other nodes (default: one that the cluster issues)")
 	f.StringVar(&n.key, "node-tls-key", "", "PEM key of --node-tls-cert")
 	f.StringVar(&n.ca, "node-tls-ca", "", "PEM file with the CAs of the other nodes' certificates")

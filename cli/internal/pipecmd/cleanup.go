@@ -17,7 +17,7 @@ func Cleanup(t *term.Terminal) *cobra.Command {
 		Use:   "cleanup FILE",
 		Short: "Remove what a retired pipeline has left on other systems",
 		Long: `Remove what the pipeline's sources have created on the systems that they read, such as PostgreSQL's
-replication slot, which keeps the server from deleting its log. Stop the pipeline first. It cannot
+replication slot, which keeps the server from deleting its WAL. Stop the pipeline first. It cannot
 continue afterwards. Tables, files and topics stay.
 
 millrace pipeline delete does this too, and also deletes the pipeline's state. cleanup needs no log.`,

@@ -30,7 +30,7 @@ type connectFlags struct {
 }
 
 func (f *connectFlags) add(c *cobra.Command) {
-	c.Flags().BoolVar(&f.connect, "connect", false, "also check the databases, buckets and schemas behind sources and sinks")
+	c.Flags().BoolVar(&f.connect, "connect", false, "also check the databases, buckets and schemas of sources and sinks")
 	c.Flags().StringVar(&f.data, "data", "", "with --connect: the directory of a stopped node, for its schema registry")
 	c.Flags().StringVarP(&f.remote.Brokers, "brokers", "b", "", "with --connect: the brokers (host:port,...), for their schema registry")
 	f.remote.Security.AddFlags(c)

@@ -24,7 +24,7 @@ func Lint(t *term.Terminal, version string) *cobra.Command {
 		Short: "Check pipelines and report all errors and warnings",
 		Long: `Check pipeline files, or all pipelines in a folder and below it; other YAML is skipped.
 
---connect also compares each source and sink with the system behind it, changes nothing there,
+--connect also compares each source and sink with its external system, changes nothing there,
 and prints the statement that fixes a fault.
 
 For code review, -o github annotates a pull request from GitHub Actions, and -o sarif prints

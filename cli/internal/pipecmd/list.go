@@ -20,7 +20,7 @@ func List(t *term.Terminal) *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:   "list [KIND] [NAME]",
-		Short: "List verbs, functions and formats, or show one with an example",
+		Short: "List operators, connectors, functions and formats, or show one",
 		Long: `List what a pipeline can use, or one kind of it: sources, operators, sinks, functions or
 formats. With a name, show its description, its fields and an example.`,
 		Example: `  millrace list operators

@@ -267,7 +267,7 @@ func (s *supervisor) refuse(ctx context.Context, v *version, why error, kept *ve
 	}
 	s.term.PrintError("rejected", why, "pipeline", name, "file", v.path)
 	if kept != nil {
-		advice := "mend or restore " + v.path + " before the process restarts, because the next one will not have the previous version"
+		advice := "fix or restore " + v.path + " before the process restarts, because the next one will not have the previous version"
 		s.term.Warn("notice", "the change was not applied; keeping the previous version of "+name)
 		s.term.Warn("notice", advice)
 		recorded = advisedError{recorded, advice}

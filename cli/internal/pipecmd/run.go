@@ -41,6 +41,17 @@ type runFlags struct {
 // minSession leaves time for a few heartbeats.
 const minSession = 100 * time.Millisecond
 
+const runFlagGroups = `Common flags: data brokers watch keep-open quiet
+Changing a pipeline: rebuild-state drop-state accept-gap moved-offsets
+Workers and performance: worker session-timeout parallelism epoch state-memory
+Console and metrics: admin-listen admin-*
+Connecting to --brokers: profile user password-file sasl-mechanism sasl-extensions token-* credentials-command tls tls-ca tls-cert tls-key tls-server-name at-least-once
+Schema registry: registry*
+Built-in log: listen advertise sync config default-partitions no-auto-create offsets-retention compaction-rate max-*
+Security of the built-in log: first-user* authorize super-user allow-if-no-acl tls-client-ca principal-rules sasl-session insecure
+Built-in log as a node of a cluster: join seeds rack node-*
+Other flags: *`
+
 // Run returns the command run.
 func Run(t *term.Terminal, b nodecmd.Build) *cobra.Command {
 	f := runFlags{remote: remote.New(t), version: b.Version}
@@ -60,11 +71,11 @@ Processes that run the same file on the same --brokers are the pipeline's worker
 options.workers share the work, and the others stand by. Each needs its own --data.
 
 A run that would lose operator state refuses to start; see millrace plan. With
---rebuild-state it first replays the input for the operators that changed.
+--rebuild-state it first backfills the changed operators from the input.
 
-With a folder, all pipelines in it and below it run in this process. One that fails does not
-stop the others, and starts again if that can help. The run ends when all have finished or
-failed for good. --rebuild-state and --drop-state then take PIPELINE/NAME.
+With a folder, all pipelines in it and below it run in this process. A failed pipeline does not
+stop the others, and restarts if that can help. The run ends when all have finished or
+failed permanently. --rebuild-state and --drop-state then take PIPELINE/NAME.
 
 SIGHUP applies new, changed and removed files, and starts finished and failed pipelines again.
 A changed file is checked first; if it is refused, the running version continues. Flags such
@@ -72,7 +83,8 @@ as --rebuild-state for one change go into FILE.allow, beside the pipeline's file
 
 With --watch every valid save of a file starts its pipeline again. With --data or --brokers
 it resumes; otherwise it starts from scratch, and input topics keep their records.`,
-		Args: term.ExactArgs("a pipeline file or a folder"),
+		Annotations: map[string]string{term.FlagGroups: runFlagGroups},
+		Args:        term.ExactArgs("a pipeline file or a folder"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.session < minSession {
 				return term.Usagef("--session-timeout is %v: it must be at least %v", f.session, minSession)

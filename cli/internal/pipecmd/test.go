@@ -41,7 +41,7 @@ func Test(t *term.Terminal) *cobra.Command {
 		Long: `Run the "tests:" section of pipeline files, or of all pipeline files in a folder.
 
 Tests run on the real engine with an in-memory log and no wall clock; sources and sinks are
-not opened. Each test runs three times: as written, row by row, and with the rows spread
+not opened. Each test runs three times: as written, row by row, and with the rows distributed
 over randomly interleaved partitions.
 
 The exit status is 0 if all tests pass, 1 if any fails, and 2 if a file is invalid.`,

@@ -139,7 +139,7 @@ var hints = []struct {
 	{client.ErrHungUpOnNobody, "add --user and --password-file, or --tls-cert and --tls-key if the listener requires certificates"},
 	{client.ErrNotKafka, "use the port of a Kafka listener, 9092 by default"},
 	{client.ErrSilent, "check that this is a Kafka listener, not an HTTP port such as --admin-listen; if it uses TLS, add --tls or --tls-ca FILE"},
-	{client.ErrHungUp, "see the broker's log; the listener may require a certificate (--tls-cert, --tls-key) or a user (--user)"},
+	{client.ErrHungUp, "see the broker's log messages; the listener may require a certificate (--tls-cert, --tls-key) or a user (--user)"},
 }
 
 // explainConnectError adds advice to a connection error.

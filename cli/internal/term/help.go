@@ -1,8 +1,10 @@
 package term
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"path"
 	"regexp"
 	"strings"
 
@@ -15,14 +17,39 @@ import (
 // HelpWidth returns the width at which help wraps on a terminal of so many columns, 0 for none.
 func HelpWidth(columns int) int { return max(80, min(columns, 120)) }
 
-func init() { cobra.AddTemplateFunc("wrappedFlags", wrappedFlags) }
+func init() {
+	cobra.AddTemplateFuncs(map[string]any{"wrappedFlags": wrappedFlags, "groupedFlags": groupedFlags})
+}
 
 // WrapHelp makes every command wrap its flag descriptions, some of which need three lines.
 func WrapHelp(root *cobra.Command) {
 	root.SetUsageTemplate(strings.NewReplacer(
-		".LocalFlags.FlagUsages", "wrappedFlags .LocalFlags",
+		"Flags:\n{{.LocalFlags.FlagUsages", "{{groupedFlags .",
 		".InheritedFlags.FlagUsages", "wrappedFlags .InheritedFlags",
 	).Replace(root.UsageTemplate()))
+}
+
+// FlagGroups is the annotation of a command whose help groups its flags. Each line is a heading, a colon
+// and patterns of flag names, as for path.Match. A flag appears at the first pattern that matches it.
+const FlagGroups = "flag-groups"
+
+func groupedFlags(c *cobra.Command) string {
+	var sections []string
+	shown := map[string]bool{}
+	for line := range strings.Lines(cmp.Or(c.Annotations[FlagGroups], "Flags: *")) {
+		heading, patterns, _ := strings.Cut(line, ":")
+		var group pflag.FlagSet // keeps the order of insertion
+		for pattern := range strings.FieldsSeq(patterns) {
+			c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+				if ok, _ := path.Match(pattern, f.Name); ok && !shown[f.Name] {
+					shown[f.Name] = true
+					group.AddFlag(f)
+				}
+			})
+		}
+		sections = append(sections, heading+":\n"+wrappedFlags(&group))
+	}
+	return strings.Join(sections, "\n")
 }
 
 func wrappedFlags(f *pflag.FlagSet) string {

@@ -32,11 +32,12 @@ func list(t *term.Terminal) *cobra.Command {
 	at.readOnly = true
 	c := &cobra.Command{
 		Use:   "list",
-		Short: "List the pipelines of a log, with their states and last errors",
+		Short: "List the pipelines of a log, with each one's status and last error",
 		Long: `List every pipeline that has run on a log, or has failed to start there. The command asks no worker.
 
 A pipeline is running (or starting, restoring, rebuilding, retrying), paused, failed, finished,
-stopped, or lost: killed, frozen or cut off. Its counters are those of its latest run.
+stopped, or lost. Lost means no heartbeat: its worker was killed, is frozen or cannot reach the
+log. The counters are those of the latest run.
 
 It needs describe on each pipeline's group and source topics, and read on NAME.pipeline-status.`,
 		Example: `  millrace pipeline list --brokers kafka-1:9092
@@ -84,7 +85,7 @@ func readAll(names []string, read func(name string) (engine.Overview, error)) ([
 
 // printList prints the list, and below a table what does not fit into it.
 func printList(t *term.Terminal, output string, all []pipeview.Pipeline) error {
-	rows := [][]string{{"NAME", "STATE", "SINCE", "VERSION", "WORKERS", "ROWS IN", "ROWS OUT", "LAG", "LATE", "ERRORS", "LAST ERROR"}}
+	rows := [][]string{{"NAME", "STATUS", "SINCE", "VERSION", "WORKERS", "ROWS IN", "ROWS OUT", "LAG", "LATE", "ERRORS", "LAST ERROR"}}
 	var notes []string
 	for _, p := range all {
 		rows = append(rows, []string{

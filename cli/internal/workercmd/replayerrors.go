@@ -38,16 +38,16 @@ func replayErrors(t *term.Terminal) *cobra.Command {
 	f := replayFlags{target: newTarget(t)}
 	c := &cobra.Command{
 		Use:   "replay-errors PIPELINE",
-		Short: "Let a pipeline's dead letters enter again at their sources",
-		Long: `Let the records in a pipeline's dead-letter topics enter again at their sources, after you have
+		Short: "Reprocess failed records",
+		Long: `Reprocess the records in a pipeline's dead-letter topics, starting at their sources, after you have
 deployed a fix. PIPELINE is its name or its file. Other readers of the sources see nothing.
 
 The command first shows the letters by cause, and what they will do to state and to each sink. It
 then waits for the workers, and reports each record as replayed, late, failed again or not
-replayable. If no worker runs, the records enter at the next run.
+replayable. If no worker runs, the next run reprocesses the records.
 
-A letter is replayed once, however often the command runs or is interrupted. A record that fails
-again gets a new letter, which a later command can replay.`,
+A letter is reprocessed once, however often the command runs or is interrupted. A record that fails
+again gets a new letter, which a later command can reprocess.`,
 		Example: `  millrace pipeline replay-errors shop --brokers kafka-1:9092 --dry-run
   millrace pipeline replay-errors shop.yaml --since -24h --node parse --yes`,
 		Args: term.ExactArgs("a pipeline's name or file"),
@@ -65,7 +65,7 @@ again gets a new letter, which a later command can replay.`,
 	flags := c.Flags()
 	flags.StringVar(&f.since, "since", "", "only letters written since this time (RFC 3339), or a duration ago such as -24h")
 	flags.StringVar(&f.filter.Source, "source", "", "only letters of records that this source has read")
-	flags.StringVar(&f.filter.Node, "node", "", "only letters of rows that have failed at this node")
+	flags.StringVar(&f.filter.Node, "node", "", "only letters of rows that have failed at this component")
 	term.DurationVar(flags, &f.wait, "wait", 5*time.Minute, "how long to wait for the outcomes; 0s does not wait")
 	flags.BoolVar(&f.readOnly, "dry-run", false, "only show what would change")
 	return c
@@ -106,7 +106,7 @@ func (f *replayFlags) replay(ctx context.Context, c *cobra.Command, p *pipeline)
 		return err
 	}
 	if len(now.Workers) > 0 && now.Version != "" && now.Version != r.Version {
-		return fmt.Errorf("pipeline %s runs version %s, and this file is version %s: deploy the file first, since the workers replay with the version that they run", p.Name, now.Version, r.Version)
+		return fmt.Errorf("pipeline %s runs version %s, and this file is version %s: deploy the file first, since the workers reprocess with the version that they run", p.Name, now.Version, r.Version)
 	}
 	if f.output != "json" {
 		if err := f.printPreview(p.Name, r); err != nil {
@@ -118,7 +118,7 @@ func (f *replayFlags) replay(ctx context.Context, c *cobra.Command, p *pipeline)
 		return f.printReport(report)
 	}
 	if r.Records > 0 {
-		if err := f.consent.Confirm(c, fmt.Sprintf("Replay %s in %s?", term.Quantity(int64(r.Records), "record"), p.Name)); err != nil {
+		if err := f.consent.Confirm(c, fmt.Sprintf("Reprocess %s in %s?", term.Quantity(int64(r.Records), "record"), p.Name)); err != nil {
 			return err
 		}
 	}
@@ -149,7 +149,7 @@ func (f *replayFlags) await(ctx context.Context, p *pipeline, r *engine.ErrorRep
 		case outcomes.Waiting == 0:
 			return &outcomes, nil
 		case when != "" || f.wait == 0:
-			f.term.Notify("replay_waits", fmt.Sprintf("%s will enter %s; run this command again to see the outcome", waiting, cmp.Or(when, "shortly")), "pipeline", p.Name)
+			f.term.Notify("replay_waits", fmt.Sprintf("%s will be reprocessed %s; run this command again to see the outcome", waiting, cmp.Or(when, "shortly")), "pipeline", p.Name)
 			return &outcomes, nil
 		case time.Now().After(deadline):
 			return &outcomes, fmt.Errorf("the workers have not taken %s within %v, but still will: see their logs, and check that they have read and write on the topic %s",
@@ -157,7 +157,7 @@ func (f *replayFlags) await(ctx context.Context, p *pipeline, r *engine.ErrorRep
 		}
 		f.term.Progress(waiting + " to go")
 		if err := wait.For(ctx, replayPoll); err != nil {
-			return &outcomes, fmt.Errorf("the replay continues without this command: %w", err)
+			return &outcomes, fmt.Errorf("reprocessing continues without this command: %w", err)
 		}
 	}
 }
@@ -181,11 +181,11 @@ func (f *replayFlags) printPreview(name string, r *engine.ErrorReplay) error {
 	var b strings.Builder
 	width, topics := f.term.OutWidth(), strings.Join(r.Topics, ", ")
 	if r.Records == 0 {
-		fmt.Fprintf(&b, "%s has no dead letters to replay in %s.\n", name, topics)
+		fmt.Fprintf(&b, "%s has no dead letters to reprocess in %s.\n", name, topics)
 	} else {
-		fmt.Fprintf(&b, "%s will enter %s again, from the dead letters in %s:\n", term.Quantity(int64(r.Records), "record"), name, topics)
+		fmt.Fprintf(&b, "%s will be reprocessed in %s, from the dead letters in %s:\n", term.Quantity(int64(r.Records), "record"), name, topics)
 		writeTable(&b, countRows("CAUSE", r.Letters), width)
-		rows := [][]string{{"NODE", "RECORDS", "WHAT HAPPENS"}}
+		rows := [][]string{{"COMPONENT", "RECORDS", "WHAT HAPPENS"}}
 		for _, e := range r.Effects {
 			kind := "state of "
 			if e.Sink {
@@ -204,10 +204,10 @@ func (f *replayFlags) printPreview(name string, r *engine.ErrorReplay) error {
 		fmt.Fprintf(&b, "\nWarning: %s.\n", term.Printable(warning))
 	}
 	if r.Left > 0 {
-		fmt.Fprintf(&b, "\nOne replay is limited in size: run the command again for the other %s.\n", term.Quantity(int64(r.Left), "letter"))
+		fmt.Fprintf(&b, "\nOne command reprocesses a limited amount: run it again for the other %s.\n", term.Quantity(int64(r.Left), "letter"))
 	}
 	if e := r.Earlier; e.Replayed+e.Late+e.FailedAgain+e.NotReplayable+e.Waiting > 0 {
-		writeOutcomes(&b, "Earlier replays", e)
+		writeOutcomes(&b, "Earlier commands", e)
 	}
 	_, err := f.term.Write([]byte(b.String()))
 	return err
@@ -238,7 +238,7 @@ func writeOutcomes(b *strings.Builder, title string, o engine.ErrorOutcomes) {
 }
 
 func countRows(reason string, counts []engine.ErrorCount) [][]string {
-	rows := [][]string{{"SOURCE", "NODE", "LETTERS", reason}}
+	rows := [][]string{{"SOURCE", "COMPONENT", "LETTERS", reason}}
 	for _, c := range foremost(counts) {
 		rows = append(rows, []string{cmp.Or(c.Source, none), cmp.Or(c.Node, none), term.Thousands(int64(c.Count)), c.Reason})
 	}

@@ -26,12 +26,15 @@ func rewind(t *term.Terminal) *cobra.Command {
 	f := rewindFlags{target: newTarget(t)}
 	c := &cobra.Command{
 		Use:   "rewind PIPELINE --to TIME",
-		Short: "Set a pipeline's state back, and write its results from there again",
+		Short: "Reprocess input from a given time",
 		Long: `Rebuild a pipeline's state as of TIME from its input, and move its sources back. Its workers
 wait meanwhile, and then write all results from there again. PIPELINE is its name or its file.
 
-TIME is one of 2026-01-31T12:00:00Z RFC 3339 2026-01-31 midnight in the pipeline's zone -24h
-relative to now earliest the pipeline's beginning
+TIME is one of
+  2026-01-31T12:00:00Z   RFC 3339
+  2026-01-31             midnight in the pipeline's zone
+  -24h                   relative to now
+  earliest               the pipeline's beginning
 
 The command first shows what will happen to each source, operator and sink. It refuses if a
 source no longer has the input. If it is interrupted, run it again.
@@ -143,7 +146,7 @@ func (f *rewindFlags) print(name string, plan *engine.RewindPlan) error {
 	if _, err := fmt.Fprintf(f.term, "A rewind of %s to %s:\n", name, rewindTimeText(plan.To)); err != nil {
 		return err
 	}
-	rows := [][]string{{"NODE", "ROWS FOR STATE", "ROWS AGAIN", "WHAT HAPPENS"}}
+	rows := [][]string{{"COMPONENT", "ROWS FOR STATE", "ROWS AGAIN", "WHAT HAPPENS"}}
 	for _, e := range plan.Effects {
 		replayed, again := none, none
 		if e.Kind == "source" {

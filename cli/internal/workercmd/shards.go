@@ -66,7 +66,7 @@ func shardRows(p pipeview.Pipeline) [][]string {
 }
 
 func workerRows(p pipeview.Pipeline) [][]string {
-	rows := [][]string{{"WORKER", "STATE", "HOST", "VERSION", "CONSOLE", "ROLE"}}
+	rows := [][]string{{"WORKER", "STATUS", "HOST", "VERSION", "CONSOLE", "ROLE"}}
 	for _, w := range p.Workers {
 		role := strings.TrimSuffix("standby: "+w.Why, ": ")
 		for i, shard := range w.Shards {

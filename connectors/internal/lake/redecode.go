@@ -17,7 +17,7 @@ import (
 // maxPassedRows is how many rows a redecoder decodes and discards rather than seek.
 const maxPassedRows = 100_000
 
-var errObjectGone = errors.New("the record cannot be replayed, because the file that it was read from is gone or was replaced")
+var errObjectGone = errors.New("the record cannot be reprocessed, because the file that it was read from is gone or was replaced")
 
 // redecoder decodes the records of dead letters. A row of a container is read from its file again, since its JSON
 // would not convert to the columns as the stored values do. A row of text only needs its object's header and key.
@@ -110,7 +110,7 @@ func (d *redecoder) readAgain(ctx context.Context, p passage, r *redecode.Record
 	if raw := d.rows.(container).raws.get(number); d.content.err != nil {
 		return nil, errors.Join(d.content.err, d.Close())
 	} else if !bytes.HasPrefix(raw, r.Value) {
-		return nil, fmt.Errorf("the record cannot be replayed, because row %d of %s is not the one in its letter", number, d.at.name)
+		return nil, fmt.Errorf("the record cannot be reprocessed, because row %d of %s is not the one in its letter", number, d.at.name)
 	}
 	return read, nil
 }

@@ -22,7 +22,7 @@ import (
 // TLSField declares the `tls` block.
 var TLSField = spec.Field{Name: "tls", Type: spec.Mapping, Doc: "the certificates of an encrypted connection, as PEM files", Fields: []spec.Field{
 	{Name: "ca", Type: spec.String, Doc: "the authorities that sign the other side's certificate; the system's if omitted"},
-	{Name: "cert", Type: spec.String, Doc: "our own certificate"},
+	{Name: "cert", Type: spec.String, Doc: "the certificate that Millrace presents"},
 	{Name: "key", Type: spec.String, Doc: "its private key"},
 	{Name: "server_name", Type: spec.String, Doc: "the name in the server's certificate, if the URL has another"},
 }}

@@ -73,7 +73,7 @@ func classifyServer(err *pgconn.PgError) error {
 	case err.Hint != "":
 		setup.Fix = err.Hint
 	default:
-		setup.Fix = "see the server's log"
+		setup.Fix = "see the server's log messages"
 	}
 	return serverFault{setup, err}
 }

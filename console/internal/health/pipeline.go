@@ -42,7 +42,7 @@ func (r *Report) checkPipeline(p pipeview.Pipeline) {
 	case p.State == engine.StatusFailed:
 		add(failed, "Pipeline %s has failed", p.Error, p.Since)
 	case p.State == engine.StatusLost:
-		add(lost, "Pipeline %s is lost", "its worker has left without a last report: it was killed, is frozen, or cannot reach the log", p.Since)
+		add(lost, "Pipeline %s is lost", "its worker sends no heartbeat and left no final report: it was killed, is frozen, or cannot reach the log", p.Since)
 	case p.State == engine.StatusRetrying:
 		add(retrying, "Pipeline %s is retrying", p.Error, p.Since)
 	case p.State != engine.StatusRunning:

@@ -96,7 +96,7 @@ func (r *run) describeGraph() Graph {
 	g := Graph{Run: r.id(), Path: r.graph.Path, Edges: r.edges}
 	if slices.ContainsFunc(r.edges, edge.fromErrors) {
 		g.Nodes = append(g.Nodes, node{
-			ID: errorsID, Name: errorsID, Kind: dsl.Source.String(), Verb: "error port", Description: "The rows that fail at any node.",
+			ID: errorsID, Name: errorsID, Kind: dsl.Source.String(), Verb: "error output", Description: "The rows that fail at any component.",
 			Schema: columnsOf(dsl.ErrorSchema), Key: []string{}, Expressions: []expression{},
 		})
 	}

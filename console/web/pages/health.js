@@ -88,7 +88,7 @@ export function healthPage({ root, signal }) {
   function doubt(error) {
     const why = error instanceof Error ? sentence(error.message) : "This console has not answered.";
     const old = last && ` Anything below is as of ${time(last.checked)} UTC.`;
-    fill(verdict, verdictCard("warn", "The state is unknown", why, old));
+    fill(verdict, verdictCard("warn", "The status is unknown", why, old));
   }
 
   fill(root, header({ title: "Health", actions: checked }), verdict, problems, paused, losses, unchecked);

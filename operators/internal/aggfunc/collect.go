@@ -14,7 +14,7 @@ import (
 var collectFunction = &Function{
 	Name: "collect",
 	Doc: "a list of the non-null values, ordered by event time, source partition and offset; over a table, by value. A list " +
-		"over 8 MiB (250,000 numbers) sends the result to the `errors` port",
+		"over 8 MiB (250,000 numbers) sends the result to the `errors` side output",
 	plan:       func(arg columnar.Type) (*Plan, error) { return planCollect(arg, false) },
 	planObject: func(box columnar.Type) (*Plan, error) { return planCollect(box, true) },
 }

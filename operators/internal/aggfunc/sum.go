@@ -16,7 +16,7 @@ import (
 var Sum = &Function{
 	Name: "sum",
 	Doc: "the sum of the non-null values; null if there are none. Integers give an int64 and decimals a decimal, and " +
-		"overflow sends the result to the `errors` port. Floats are summed exactly and rounded once",
+		"overflow sends the result to the `errors` side output. Floats are summed exactly and rounded once",
 	plan: planSum,
 }
 

@@ -201,7 +201,7 @@ func (b *Block) check() error {
 		size = max(size, len(c.Data))
 	}
 	if size > maxText {
-		return fmt.Errorf("the rows around one event time (%d us) have more than %d MiB in one column; keep fewer columns, or spread the keys over more tasks", b.Times[0], maxText>>20)
+		return fmt.Errorf("the rows around one event time (%d us) have more than %d MiB in one column; keep fewer columns, or distribute the keys over more tasks", b.Times[0], maxText>>20)
 	}
 	return nil
 }

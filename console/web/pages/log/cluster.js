@@ -21,7 +21,7 @@ const TONES = {
 };
 
 /** @type {Column} */
-const STATE = { title: "State", value: (x) => x.state, cell: (x) => badge(x.state, TONES[x.state] ?? "info") };
+const STATE = { title: "Status", value: (x) => x.state, cell: (x) => badge(x.state, TONES[x.state] ?? "info") };
 
 /** @type {Column[]} */
 export const partitionColumns = [

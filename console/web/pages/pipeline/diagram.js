@@ -63,7 +63,7 @@ export class Diagram {
       this.#items.map((item) => item.el),
     );
     this.#viewport = new Viewport(this.#stage);
-    const label = "Graph. The arrow keys move between nodes and edges; plus, minus and zero zoom.";
+    const label = "Graph. The arrow keys move between components and edges; plus, minus and zero zoom.";
     this.el = h(
       "div",
       { class: "frame diagram", role: "group", "aria-label": label },
@@ -192,7 +192,7 @@ function nodeItem(node, href) {
     h(
       "small",
       { class: "what" },
-      h("span", { class: "verb" }, port ? "from any node" : node.verb),
+      h("span", { class: "verb" }, port ? "from anywhere" : node.verb),
       node.topic && [" ", h("span", { class: "topic" }, node.topic)],
     ),
     !port && h("small", null, h("span", { class: "meter" }, busyBar, waitingBar), load),
@@ -252,11 +252,11 @@ function legend(controls) {
     h("span", null, h("span", { class: "bar busy" }), "busy"),
     h(
       "span",
-      { title: "Blocked by a slower node downstream, or by a commit" },
+      { title: "Blocked by a slower component downstream, or by a commit" },
       h("span", { class: "bar waiting" }),
       "waiting",
     ),
-    h("span", { class: "optional" }, "Select a node to see its definition, or an edge to see its rows."),
+    h("span", { class: "optional" }, "Select a component to see its definition, or an edge to see its rows."),
     controls,
   );
 }

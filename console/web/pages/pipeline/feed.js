@@ -70,7 +70,7 @@ export class Feed {
     if (changes)
       columns.unshift({ title: "Change", cell: (row) => (row.deleted ? badge("delete", "warn") : badge("upsert")) });
     this.show([...columns, { title: "", cell: () => null }], rows, (row) => [
-      row.truncated && notice("info", "Long values are cut here. The pipeline has them in full."),
+      row.truncated && notice("info", "Long values are truncated here. The pipeline has them in full."),
       jsonView(Object.fromEntries(fields.map(({ name }, i) => [name, row.values[i]]))),
     ]);
   }

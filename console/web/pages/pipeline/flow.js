@@ -64,10 +64,10 @@ export function throughput(directions) {
 export function nodeTotals() {
   /** @type {Table<NodeStats>} */
   const table = new Table({
-    label: "Nodes",
+    label: "Components",
     key: (n) => n.id,
     columns: [
-      { title: "Node", value: (n) => n.id, grow: true },
+      { title: "Name", value: (n) => n.id, grow: true },
       { ...measure("Rows in", (n) => n.rows_in, integer), optional: true },
       measure("Rows out", (n) => n.rows_out, integer),
       ...STATE_COLUMNS,
@@ -75,7 +75,7 @@ export function nodeTotals() {
       measure("Errors", (n) => n.errors, integer),
     ],
   });
-  const el = section("Nodes", table.el);
+  const el = section("Components", table.el);
   return {
     el,
     /** @param {Pipeline} pipeline */
@@ -100,11 +100,11 @@ function overview(page, graph) {
       (amount) => (over ? integer(amount) : rate(amount)),
     );
   const table = new Table({
-    label: "Nodes",
+    label: "Components",
     key: (n) => n.id,
     page,
     columns: [
-      { title: "Node", value: (n) => n.id, link: (n) => linkTo(page, { node: n.id }), grow: true },
+      { title: "Name", value: (n) => n.id, link: (n) => linkTo(page, { node: n.id }), grow: true },
       { ...flow("In", "rows_in", "source"), optional: true },
       flow("Out", "rows_out", "sink"),
       measure("Busy", (n) => n.busy, percent),
@@ -115,7 +115,7 @@ function overview(page, graph) {
     ],
   });
   return {
-    el: h("div", { class: "halves overview" }, chart.el, section("Nodes", table.el)),
+    el: h("div", { class: "halves overview" }, chart.el, section("Components", table.el)),
     update(stats) {
       over = isOver(stats);
       chart.update(stats);

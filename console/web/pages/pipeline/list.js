@@ -12,7 +12,7 @@ import { consoleLinks, countLink, flowFigure, lagFigure, moment, noted, stateBad
 /** @type {import("../../ui/table.js").Column<Pipeline>[]} */
 const COLUMNS = [
   { title: "Pipeline", value: (p) => p.name, cell: nameCell, grow: true },
-  { title: "State", value: stateName, cell: stateCell },
+  { title: "Status", value: stateName, cell: stateCell },
   { title: "Version", value: (p) => p.version, mono: true, optional: true },
   { title: "Workers", value: (p) => p.workers?.length, cell: workersCell, optional: true },
   { title: "Last minute", cell: (p) => sparkline(p.history.map((point) => point.in)), optional: true },

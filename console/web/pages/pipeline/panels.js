@@ -69,7 +69,7 @@ export function tapPanel(page, graph, edge) {
     rows = [...numbered.reverse(), ...rows].slice(0, TAP_ROWS);
     feed.showRows(sample.columns, rows, sample.table);
     const unused = schema.map(({ name }) => name).filter((name) => !sample.columns.some((c) => c.name === name));
-    setText(pruned, unused.length ? `Left out because no later node reads them: ${unused.join(", ")}` : "");
+    setText(pruned, unused.length ? `Left out because no downstream component reads them: ${unused.join(", ")}` : "");
   }
   return {
     el: panel(page, edgeName(graph, edge), [flow, feed.controls], feed.el, pruned),

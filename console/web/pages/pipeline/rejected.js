@@ -64,7 +64,7 @@ export function rejectedTab(page, graph, kind) {
       else feed.show([COUNT, ...columns(page)], groupAlike(rows), (group) => groupDetail(graph, group));
     }
     rejected({ rows: [] });
-    const all = node && h("a", { href: linkTo(page, { view }) }, "Show all nodes");
+    const all = node && h("a", { href: linkTo(page, { view }) }, "Show all components");
     return {
       el: h("div", { class: "stack rejected" }, h("div", { class: "toolbar" }, summary, all, feed.controls), feed.el),
       query: { rejected: "true" },
@@ -75,7 +75,7 @@ export function rejectedTab(page, graph, kind) {
           summary,
           plural(total, noun),
           node && ` at ${node}`,
-          total > ROWS_PER_NODE && `; the last ${integer(ROWS_PER_NODE)} of each node are shown`,
+          total > ROWS_PER_NODE && `; the last ${integer(ROWS_PER_NODE)} of each component are shown`,
         );
         feed.whenEmpty(total ? "Loading…" : `No ${noun}s`, hint);
       },
@@ -96,7 +96,7 @@ function newestPerNode(rows) {
 function columns(page) {
   return [
     { title: "Seen (UTC)", value: (row) => row.seq, text: (row) => time(row.time), mono: true, optional: true },
-    { title: "Node", value: (row) => row.node, link: (row) => linkTo(page, { node: row.node }) },
+    { title: "Component", value: (row) => row.node, link: (row) => linkTo(page, { node: row.node }) },
     {
       title: "Cause",
       value: (row) => row.cause,

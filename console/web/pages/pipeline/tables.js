@@ -75,7 +75,7 @@ function keyForm(table, key, chooser, rows) {
     { class: "card toolbar", role: "search", onsubmit },
     chooser,
     parts.map((part) => part.el),
-    parts.length > 0 && h("button", { class: "primary" }, "Look up"),
+    parts.length > 0 && h("button", { class: "primary" }, "Query"),
     button("Browse all", () => rows.browse([""], true)),
   );
 }

@@ -33,7 +33,7 @@ export function workersPart(page) {
     columns: [
       { title: "Shard", value: (s) => s.shard, numeric: true },
       { title: "Worker", value: (s) => s.worker, cell: (s) => workerLink(page, now, s.worker) },
-      { title: "State", cell: (s) => shardBadge(now, s), grow: true },
+      { title: "Status", cell: (s) => shardBadge(now, s), grow: true },
       { title: "Epoch", value: (s) => s.epoch, numeric: true },
       { title: "Last commit", value: (s) => s.last_commit, text: (s) => ago(s.last_commit), numeric: true },
       { title: "State partitions", cell: (s) => share("state_partitions", s), numeric: true },
@@ -53,7 +53,7 @@ export function workersPart(page) {
     empty: "No workers",
     columns: [
       { title: "Worker", value: (w) => w.name, cell: (w) => workerLink(page, now, w.name) },
-      { title: "State", value: (w) => w.state, cell: ({ state }) => (state ? stateBadge({ state }) : NONE) },
+      { title: "Status", value: (w) => w.state, cell: ({ state }) => (state ? stateBadge({ state }) : NONE) },
       { title: "Host", value: (w) => w.host, optional: true },
       { title: "Role", value: role, grow: true },
       { title: "Version", value: (w) => w.version, mono: true },

@@ -83,7 +83,7 @@ func checkTrailing(c *verb.Reader, w window.Trailing, compute *computation, expi
 func trailingWarnings(c *verb.Reader, by verb.Key, w window.Trailing, compute *computation) (found spec.Errors) {
 	expire := c.Get(table.ExpireField.Name)
 	if w.KeepsKeys() && len(by.Names) > 0 && !expire.Set {
-		e := spec.Errorf(c.Get("window").Pos, "state-unbounded", "this window keeps every key for ever")
+		e := spec.Errorf(c.Get("window").Pos, "state-unbounded", "this window keeps every key forever")
 		e.Hint = "set expire: 30d to forget keys that are idle for that long, or expire: never if there are few"
 		found = append(found, e)
 	}

@@ -22,7 +22,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	on := planOn(c, in.Inputs)
 	if in.Tables[other].Key == nil {
 		c.Errorf(c.Get("on").Pos, "join-key", "the table has lost a column of its key, so its rows cannot be told apart").
-			Hint = "keep the key columns, or give it a key with the verb table"
+			Hint = "keep the key columns, or give it a key with the table operator"
 	}
 	if v := c.Get("within"); v.Set {
 		c.Errorf(v.Pos, "join-within", "a stream is joined with the table as of each row's event time, so no interval applies").

@@ -47,7 +47,7 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 		return nil, errLostKey(c.Pos, sides[many])
 	case full && c.Get("where").Set:
 		specErr := spec.Errorf(c.Get("where").Pos, "join-keep", "with keep: full, two rows that fail the condition would have the same key")
-		specErr.Hint = "use keep: left or keep: right, or a filter behind the join"
+		specErr.Hint = "use keep: left or keep: right, or a filter downstream of the join"
 		return nil, specErr
 	case keep.Text != keepInner && keep.Text != sides[many] && !full:
 		specErr := spec.Errorf(keep.Pos, "join-keep", "a row of the %s table without a match in the %s table would have no key", sides[1-many], sides[many])

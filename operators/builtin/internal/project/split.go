@@ -24,10 +24,10 @@ var splitDoc string
 
 var splitSpec = &operators.Spec{
 	Name:    "split",
-	Summary: "Routes rows to ports by condition.",
+	Summary: "Routes rows to side outputs by condition.",
 	Doc:     splitDoc,
 	Fields: []spec.Field{
-		{Name: "ports", Type: spec.ExprMap, Primary: true, Required: true, Doc: "port: condition", Example: `{large: amount >= 1000, small: amount < 10}`},
+		{Name: "ports", Type: spec.ExprMap, Primary: true, Required: true, Doc: "side output: condition", Example: `{large: amount >= 1000, small: amount < 10}`},
 	},
 	Example: `by_size:
   from: sales
@@ -53,11 +53,11 @@ func planSplit(in operators.PlanInput) (*operators.Plan, error) {
 	for _, e := range entries.Map {
 		switch {
 		case slices.Contains([]string{restPort, "late", "errors"}, e.Key):
-			c.Errorf(e.Pos, "name", "%s is a reserved port name", e.Key).Hint = "choose another name"
+			c.Errorf(e.Pos, "name", "%s is reserved for a built-in side output", e.Key).Hint = "choose another name"
 		case !portName.MatchString(e.Key):
-			c.Errorf(e.Pos, "name", "%q cannot be the name of a port", e.Key).Hint = "use letters, digits, _ and -, beginning with a letter"
+			c.Errorf(e.Pos, "name", "%q cannot be the name of a side output", e.Key).Hint = "use letters, digits, _ and -, beginning with a letter"
 		case plan.Ports[e.Key] != nil:
-			c.Errorf(e.Pos, "duplicate", "port %q appears twice", e.Key)
+			c.Errorf(e.Pos, "duplicate", "side output %q appears twice", e.Key)
 		}
 		p := c.Compile(e.Value, columnar.Bool)
 		if p == nil {

@@ -25,7 +25,7 @@ var changesSpec = &operators.Spec{
 	Summary: "Turns a table's changes into a stream of inserts, updates and deletes.",
 	Doc:     changesDoc,
 	Fields: []spec.Field{
-		{Name: "before", Type: spec.String, Doc: "adds the columns of the old row, with this in front of their names", Example: "old_"},
+		{Name: "before", Type: spec.String, Doc: "adds the columns of the old row, with this prefix on their names", Example: "old_"},
 	},
 	Example: `moves:
   from: users
@@ -42,7 +42,7 @@ func planChanges(in operators.PlanInput) (*operators.Plan, error) {
 	c, table := verb.Read(in), in.Tables[0]
 	switch {
 	case table == nil:
-		c.Errorf(c.Pos, "table-input", "changes takes a table, but its input is a stream").Hint = "give the rows a key first, with the verb table"
+		c.Errorf(c.Pos, "table-input", "changes takes a table, but its input is a stream").Hint = "give the rows a key first, with the table operator"
 	case table.Key == nil:
 		c.Errorf(c.Pos, "table-key", "the table has lost its key, so changes cannot tell which row a change replaces").Hint = "keep the key columns"
 	case c.Schema.Index(changeColumn.Name) >= 0:
