@@ -57,19 +57,20 @@ func luckyRows(n int) (rows []memRow) {
 
 // Deliveries that wait for more rows, or for their age, must not wait for paused sources.
 func TestBacklogPausesTheSources(t *testing.T) {
-	t.Parallel()
-	src, r := &memSource{step: 10, splits: [][]memRow{luckyRows(5000)}}, newRemote(t)
-	src.gate = func(int, int) error { time.Sleep(200 * time.Microsecond); return nil }
-	g := parseOver(t, "pipeline: p\nsources: {mem: {mem: {}}}\nsinks: {o: {from: mem, topic: out}}", src)
-	toRemote(g.Nodes[1], r, connectors.OutboxPlan{MaxBacklog: 10_000, MaxBytes: 1 << 20, Every: time.Hour})
-	stats, err := inOutage(t.Context(), t, Options{Graph: g, Cluster: newCluster(t), StateDir: t.TempDir()}, r, func(after Stats) {
-		if read := nodeOf(after, "mem").In; read == 5000 || nodeOf(after, "o").Remote.BacklogBytes < 10_000 {
-			t.Errorf("in the outage %d rows were read, and the sink shows %+v", read, nodeOf(after, "o").Remote)
+	inCluster(t, func(t *testing.T, cluster client.Cluster) {
+		src, r := &memSource{step: 10, splits: [][]memRow{luckyRows(5000)}}, newRemote(t)
+		src.gate = func(int, int) error { time.Sleep(200 * time.Microsecond); return nil }
+		g := parseOver(t, "pipeline: p\nsources: {mem: {mem: {}}}\nsinks: {o: {from: mem, topic: out}}", src)
+		toRemote(g.Nodes[1], r, connectors.OutboxPlan{MaxBacklog: 10_000, MaxBytes: 1 << 20, Every: time.Hour})
+		stats, err := inOutage(t.Context(), t, Options{Graph: g, Cluster: cluster, StateDir: t.TempDir()}, r, func(after Stats) {
+			if read := nodeOf(after, "mem").In; read == 5000 || nodeOf(after, "o").Remote.BacklogBytes < 10_000 {
+				t.Errorf("in the outage %d rows were read, and the sink shows %+v", read, nodeOf(after, "o").Remote)
+			}
+		})
+		if err != nil || stats.Status != StatusEnded || len(r.got()) != 5000 {
+			t.Errorf("the run is %s with %v, and has delivered %d rows", stats.Status, err, len(r.got()))
 		}
 	})
-	if err != nil || stats.Status != StatusEnded || len(r.got()) != 5000 {
-		t.Errorf("the run is %s with %v, and has delivered %d rows", stats.Status, err, len(r.got()))
-	}
 }
 
 // Steps and closings need no input, so pausing the sources does not hold them.

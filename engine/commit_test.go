@@ -20,91 +20,83 @@ import (
 // they read waits upstream of the sinks. A row that passed would be in the epoch that
 // commits without its position, and come again.
 func TestNothingPassesACommit(t *testing.T) {
-	t.Parallel()
-	src := &memSource{splits: rowsFor(9, 2, 3000), step: 10}
-	reads := make(chan struct{}, 1)
-	src.gate = func(int, int) error {
-		select {
-		case reads <- struct{}{}:
-		default:
-		}
-		return nil
-	}
-	var committing atomic.Bool
-	var passed, commits atomic.Int32
-	cluster := spying{newCluster(t), func(req kmsg.Request) {
-		if _, ok := req.(*kmsg.EndTxnRequest); !ok {
-			return
-		}
-		// From the last of the epoch's acknowledgements on nothing may come. Time is
-		// given to what could, and nothing is expected of it.
-		committing.Store(true)
-		commits.Add(1)
-		for range 2 {
-			select {
-			case <-reads:
-			case <-time.After(5 * time.Millisecond):
+	inCluster(t, func(t *testing.T, cluster client.Cluster) {
+		src := &memSource{splits: rowsFor(9, 2, 3000), step: 10}
+		var committing, written, released atomic.Bool
+		var passed, commits atomic.Int32
+		cluster = spying{cluster, func(req kmsg.Request) {
+			if _, ok := req.(*kmsg.EndTxnRequest); !ok {
+				return
 			}
+			// From the last of the epoch's acknowledgements on nothing may come. Whatever
+			// could come does so during the sleep.
+			committing.Store(true)
+			commits.Add(1)
+			released.Store(written.Load())
+			time.Sleep(10 * time.Millisecond)
+			committing.Store(false)
+		}}
+		sink := &watchedSink{write: func() {
+			written.Store(true)
+			if committing.Load() {
+				passed.Add(1)
+			}
+		}}
+		g := newTestGraph("passing", src)
+		// The second half becomes readable during the first commit that follows a row.
+		src.hold = func(row int) bool { return row >= len(src.splits[0])/2 && !released.Load() }
+		mem := g.graph.Nodes[0]
+		out := &dsl.Node{Name: "watched", Kind: dsl.Sink, Verb: "watched", Schema: memSchema, Inputs: [][]dsl.Edge{{{From: mem}}},
+			Sink: &connectors.SinkPlan{AfterCommit: func(connectors.Env) (connectors.AfterCommitSink, error) { return sink, nil }}}
+		g.graph.Nodes = append(g.graph.Nodes, out)
+		p := openPipeline(t, g, cluster, t.TempDir())
+		defer p.Close()
+		if err := p.Run(t.Context()); err != nil {
+			t.Fatal(err)
 		}
-		committing.Store(false)
-	}}
-	sink := &watchedSink{write: func() {
-		if committing.Load() {
-			passed.Add(1)
+		if passed.Load() > 0 || commits.Load() < 2 {
+			t.Errorf("%d batches passed %d commits", passed.Load(), commits.Load())
 		}
-	}}
-	g := newTestGraph("passing", src)
-	halves(src, g.sums)
-	mem := g.graph.Nodes[0]
-	out := &dsl.Node{Name: "watched", Kind: dsl.Sink, Verb: "watched", Schema: memSchema, Inputs: [][]dsl.Edge{{{From: mem}}},
-		Sink: &connectors.SinkPlan{AfterCommit: func(connectors.Env) (connectors.AfterCommitSink, error) { return sink, nil }}}
-	g.graph.Nodes = append(g.graph.Nodes, out)
-	p := openPipeline(t, g, cluster, t.TempDir())
-	defer p.Close()
-	if err := p.Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if passed.Load() > 0 || commits.Load() < 2 {
-		t.Errorf("%d batches passed %d commits", passed.Load(), commits.Load())
-	}
+	})
 }
 
 // TestAReadFailsDuringACommit: a source read on while an epoch committed, and failed. The
 // tasks ended before they heard of the commit, and their changes of state were rolled back
 // although the positions of the epoch stood.
 func TestAReadFailsDuringACommit(t *testing.T) {
-	t.Parallel()
-	src := &memSource{splits: rowsFor(5, 2, 3000), step: 10}
-	var fails atomic.Bool
-	failed := make(chan struct{}, 1)
-	src.gate = func(int, int) error {
-		if fails.CompareAndSwap(true, false) {
-			failed <- struct{}{}
-			return fmt.Errorf("a read failed: %w", connectors.ErrTransient)
+	inCluster(t, func(t *testing.T, cluster client.Cluster) {
+		src := &memSource{splits: rowsFor(5, 2, 3000), step: 10}
+		var fails atomic.Bool
+		failed := make(chan struct{}, 1)
+		src.gate = func(int, int) error {
+			if fails.CompareAndSwap(true, false) {
+				failed <- struct{}{}
+				return fmt.Errorf("a read failed: %w", connectors.ErrTransient)
+			}
+			return nil
 		}
-		return nil
-	}
-	commits := 0
-	cluster := spying{newCluster(t), func(req kmsg.Request) {
-		if _, ok := req.(*kmsg.EndTxnRequest); !ok {
-			return
+		commits := 0
+		cluster = spying{cluster, func(req kmsg.Request) {
+			if _, ok := req.(*kmsg.EndTxnRequest); !ok {
+				return
+			}
+			if commits++; commits == 1 {
+				fails.Store(true)
+				<-failed
+				time.Sleep(20 * time.Millisecond) // the tasks may end, or not
+			}
+		}}
+		g := newTestGraph("cut", src)
+		halves(src, g.sums)
+		p := openPipeline(t, g, cluster, t.TempDir())
+		defer p.Close()
+		if err := p.Run(t.Context()); err != nil {
+			t.Fatal(err)
 		}
-		if commits++; commits == 1 {
-			fails.Store(true)
-			<-failed
-			time.Sleep(20 * time.Millisecond) // the tasks may end, or not
+		if got := g.sums.sorted(); !slices.Equal(got, expected(src.splits)) || p.Stats().Aborts != 1 {
+			t.Errorf("%d sums after %d aborts:\n%v, not\n%v", len(got), p.Stats().Aborts, got, expected(src.splits))
 		}
-	}}
-	g := newTestGraph("cut", src)
-	halves(src, g.sums)
-	p := openPipeline(t, g, cluster, t.TempDir())
-	defer p.Close()
-	if err := p.Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if got := g.sums.sorted(); !slices.Equal(got, expected(src.splits)) || p.Stats().Aborts != 1 {
-		t.Errorf("%d sums after %d aborts:\n%v, not\n%v", len(got), p.Stats().Aborts, got, expected(src.splits))
-	}
+	})
 }
 
 // watchedSink is an after-commit sink that tells of every batch.

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/connectors"
@@ -39,9 +38,10 @@ type intakeSite struct {
 	receivers chan *receiver
 }
 
-func newIntakeSite(t *testing.T, opts ...kfake.Opt) *intakeSite {
-	s := &intakeSite{receivers: make(chan *receiver, 100)}
-	s.site, s.remote = newRemoteSite(t, opts...)
+func newIntakeSite(t *testing.T) *intakeSite { return withIntakes(newSite(t)) }
+
+func withIntakes(base *site) *intakeSite {
+	s := &intakeSite{site: base, remote: base.addRemote(), receivers: make(chan *receiver, 100)}
 	s.must(errors.Join(s.verbs.AddSource(intakeVerb("pushed", s.receive)), s.verbs.AddSource(intakeVerb("pulled", s.receive))))
 	return s
 }
@@ -106,7 +106,7 @@ func (s *intakeSite) sendAndExpect(r *receiver, v, total int) {
 	s.expect(before, total)
 }
 
-// waits reports whether an append does not succeed soon.
+// waits reports whether an append does not succeed soon. It needs virtual time.
 func (r *receiver) waits(records ...connectors.IntakeRecord) bool {
 	ctx, cancel := context.WithTimeout(r.ctx, 500*time.Millisecond)
 	defer cancel()
@@ -137,15 +137,16 @@ func TestEveryWorkerTakesPushedRows(t *testing.T) {
 }
 
 func TestPushWaitsForTheVersionThatHasItsSource(t *testing.T) {
-	s := newIntakeSite(t)
-	old := s.start(totalsFile, Options{Worker: "old"})
-	s.addAndExpect(1, 1)
-	w, r := s.run(intakeFile("hooks", "pushed: {}"), Options{Worker: "new"})
-	if s.await(w, StatusStandby); !r.waits(valueRecords(100)...) {
-		t.Fatal("a standby has acknowledged a row that the running version does not read")
-	}
-	s.must(old.stop())
-	s.sendAndExpect(r, 2, 3)
+	inIntakeSite(t, func(t *testing.T, s *intakeSite) {
+		old := s.start(totalsFile, Options{Worker: "old"})
+		s.addAndExpect(1, 1)
+		w, r := s.run(intakeFile("hooks", "pushed: {}"), Options{Worker: "new"})
+		if s.await(w, StatusStandby); !r.waits(valueRecords(100)...) {
+			t.Fatal("a standby has acknowledged a row that the running version does not read")
+		}
+		s.must(old.stop())
+		s.sendAndExpect(r, 2, 3)
+	})
 }
 
 func TestIntakeFollowsTheStableName(t *testing.T) {
@@ -241,47 +242,49 @@ func TestTrimKeepsTheCursor(t *testing.T) {
 func TestFullIntakeTakesNothingAndLosesNothing(t *testing.T) {
 	for _, verb := range []string{"pushed", "pulled"} {
 		t.Run(verb, func(t *testing.T) {
-			s := newIntakeSite(t)
-			s.remote.fail(errDown) // and so the source pauses
-			file := "pipeline: p\noptions: {epoch_max: 10ms}\nsources: {s: {" + verb + ": {max_backlog: 1KiB, keep: 1ms}, schema: {v: int64}}}\nsinks: {o: {from: s, remote: {backlog: 1}}}"
-			w, r := s.run(file, Options{})
-			sent := []int{20}
-			s.send(r, valueRecords(20)...)
-			s.awaitBacklog(w, 1)
-			backlog := func() int64 { return w.Stats().Nodes[0].Remote.BacklogBytes }
-			s.until("a full intake", func() bool {
-				full := r.waits(valueRecords(20, 20, 20)...)
-				if !full {
-					sent = append(sent, 20, 20, 20)
+			inIntakeSite(t, func(t *testing.T, s *intakeSite) {
+				s.remote.fail(errDown) // and so the source pauses
+				file := "pipeline: p\noptions: {epoch_max: 10ms}\nsources: {s: {" + verb + ": {max_backlog: 1KiB, keep: 1ms}, schema: {v: int64}}}\nsinks: {o: {from: s, remote: {backlog: 1}}}"
+				w, r := s.run(file, Options{})
+				sent := []int{20}
+				s.send(r, valueRecords(20)...)
+				s.awaitBacklog(w, 1)
+				backlog := func() int64 { return w.Stats().Nodes[0].Remote.BacklogBytes }
+				s.until("a full intake", func() bool {
+					full := r.waits(valueRecords(20, 20, 20)...)
+					if !full {
+						sent = append(sent, 20, 20, 20)
+					}
+					return full && backlog() >= 1024
+				})
+				if backlog() > 2048 {
+					t.Fatalf("the backlog has %d bytes", backlog())
 				}
-				return full && backlog() >= 1024
+				s.remote.fail(nil)
+				s.send(r, valueRecords(21)...)
+				s.expectRows(s.remote, append(sent, 21)...)
+				s.until("an empty intake", func() bool { return backlog() == 0 })
 			})
-			if backlog() > 2048 {
-				t.Fatalf("the backlog has %d bytes", backlog())
-			}
-			s.remote.fail(nil)
-			s.send(r, valueRecords(21)...)
-			s.expectRows(s.remote, append(sent, 21)...)
-			s.until("an empty intake", func() bool { return backlog() == 0 })
 		})
 	}
 }
 
 func TestDisconnectedSourceIsNotIdle(t *testing.T) {
-	s := newIntakeSite(t)
-	w, r := s.run(`pipeline: p
+	inIntakeSite(t, func(t *testing.T, s *intakeSite) {
+		w, r := s.run(`pipeline: p
 options: {state_partitions: 1, epoch_max: 10ms}
 sources: {s: {pulled: {}, schema: {v: int64}, record: {at: time}, event_time: {field: at, out_of_order: 0s, idle: 1s}}}
 operators: {t: {from: s, aggregate: {window: {tumbling: 10ms}, compute: {total: sum(v)}}}}
 sinks: {o: {from: t, topic: out}}`, Options{})
-	r.health.Outage(errors.New("gone"))
-	s.send(r, valueRecords(1)...)
-	s.await(w, StatusRetrying)
-	if time.Sleep(2500 * time.Millisecond); len(s.results()) > 0 {
-		t.Fatal("a window has closed during the outage")
-	}
-	r.health.Outage(nil)
-	s.until("the window", func() bool { return len(s.results()) > 0 })
+		r.health.Outage(errors.New("gone"))
+		s.send(r, valueRecords(1)...)
+		s.await(w, StatusRetrying)
+		if time.Sleep(5 * time.Second); len(s.results()) > 0 {
+			t.Fatal("a window has closed during the outage")
+		}
+		r.health.Outage(nil)
+		s.until("the window", func() bool { return len(s.results()) > 0 })
+	})
 }
 
 func TestIntakeIsRebuiltAndRewound(t *testing.T) {

@@ -98,15 +98,16 @@ func (s *site) stopAfterRead(workers []*worker, write func()) {
 }
 
 func TestTheSlowestShardHoldsAllWindows(t *testing.T) {
-	s := newSpreadSite(t)
-	workers := s.spread(spreadFile, 0)
-	s.event(1, 0, 0, 1, 2, 3)
-	s.event(1, 10, 0, 2, 3)
-	s.awaitEpochs(workers, 4)
-	s.event(1, 1, 1)
-	s.event(1, 10, 1)
-	s.until("the window", func() bool { return len(s.results()) > 0 })
-	s.expectNow(`{"keys":1,"rows":5}`)
+	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
+		workers := s.spread(spreadFile, 0)
+		s.event(1, 0, 0, 1, 2, 3)
+		s.event(1, 10, 0, 2, 3)
+		s.awaitEpochs(workers, 4)
+		s.event(1, 1, 1)
+		s.event(1, 10, 1)
+		s.until("the window", func() bool { return len(s.results()) > 0 })
+		s.expectNow(`{"keys":1,"rows":5}`)
+	})
 }
 
 func TestACutWaitsForRows(t *testing.T) {
@@ -174,45 +175,46 @@ func TestANewPartitionReopensNoWindow(t *testing.T) {
 
 // The successor fences the frozen worker at once. It also waits for a transaction that hides its last commits.
 func TestAShardMovesWhole(t *testing.T) {
-	s := newSpreadSite(t)
-	workers := s.spread(spreadFile, 2*time.Second)
-	before := s.awaitShards(workers[0], 3)
-	other := s.client.NewTxnProducer(client.TxnOptions{TransactionalID: "other"})
-	defer other.Close()
-	s.must(errors.Join(other.Init(t.Context()), other.Append("p.shards", 1, 0, []byte("other"), nil), other.Flush(t.Context())))
-	s.fill()
-	s.fill()
-	s.expectWindows()
+	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
+		workers := s.spread(spreadFile, 2*time.Second)
+		before := s.awaitShards(workers[0], 3)
+		other := s.client.NewTxnProducer(client.TxnOptions{TransactionalID: "other"})
+		defer other.Close()
+		s.must(errors.Join(other.Init(t.Context()), other.Append("p.shards", 1, 0, []byte("other"), nil), other.Flush(t.Context())))
+		s.fill()
+		s.fill()
+		s.expectWindows()
 
-	frozen, asleep := workers[1], make(chan struct{})
-	freeze, thaw := sync.OnceFunc(func() { frozen.paused.Lock(); close(asleep) }), sync.OnceFunc(frozen.paused.Unlock)
-	frozen.asked.Store(new(func(req kmsg.Request) {
-		if commit, ok := req.(*kmsg.TxnOffsetCommitRequest); ok && len(commit.Topics) > 1 {
-			freeze()
-		}
-	}))
-	s.fill()
-	<-asleep
-	defer thaw()
-	var looked atomic.Int32
-	for _, w := range []*worker{workers[0], workers[2]} {
-		w.asked.Store(new(func(req kmsg.Request) {
-			if list, ok := req.(*kmsg.ListOffsetsRequest); ok && list.Topics[0].Topic == "p.shards" {
-				looked.Add(1)
+		frozen, asleep := workers[1], make(chan struct{})
+		freeze, thaw := sync.OnceFunc(func() { frozen.paused.Lock(); close(asleep) }), sync.OnceFunc(frozen.paused.Unlock)
+		frozen.asked.Store(new(func(req kmsg.Request) {
+			if commit, ok := req.(*kmsg.TxnOffsetCommitRequest); ok && len(commit.Topics) > 1 {
+				freeze()
 			}
 		}))
-	}
-	s.until("a successor to find both ends of the shard's records", func() bool { return looked.Load() >= 2 })
-	s.must(other.End(t.Context(), false))
-	s.expectWindows()
-	thaw()
-	s.fill()
-	s.expectWindows()
-	for _, w := range workers {
-		if now := s.awaitShards(w, 3); now.Epoch != before.Epoch {
-			t.Errorf("the layout of epoch %d has become that of epoch %d", before.Epoch, now.Epoch)
+		s.fill()
+		<-asleep
+		defer thaw()
+		var looked atomic.Int32
+		for _, w := range []*worker{workers[0], workers[2]} {
+			w.asked.Store(new(func(req kmsg.Request) {
+				if list, ok := req.(*kmsg.ListOffsetsRequest); ok && list.Topics[0].Topic == "p.shards" {
+					looked.Add(1)
+				}
+			}))
 		}
-	}
+		s.until("a successor to find both ends of the shard's records", func() bool { return looked.Load() >= 2 })
+		s.must(other.End(t.Context(), false))
+		s.expectWindows()
+		thaw()
+		s.fill()
+		s.expectWindows()
+		for _, w := range workers {
+			if now := s.awaitShards(w, 3); now.Epoch != before.Epoch {
+				t.Errorf("the layout of epoch %d has become that of epoch %d", before.Epoch, now.Epoch)
+			}
+		}
+	})
 }
 
 func TestAReadingLiesWithinOneEpoch(t *testing.T) {

@@ -53,16 +53,17 @@ func TestOverviewOfOneShard(t *testing.T) {
 
 // A process that wakes from a pause has not noticed yet that its shard has moved.
 func TestNoReadsWithoutHeartbeats(t *testing.T) {
-	s := newSite(t)
-	w := s.start(totalsFile, Options{SessionTimeout: time.Second})
-	s.addAndExpect(1, 1)
-	w.paused.Lock()
-	defer w.paused.Unlock()
-	s.until("a refusal", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond) // a commit may be stuck
-		defer cancel()
-		_, err := w.Get(ctx, "t")
-		return errors.Is(err, ErrUnavailable)
+	inSite(t, func(t *testing.T, s *site) {
+		w := s.start(totalsFile, Options{SessionTimeout: time.Second})
+		s.addAndExpect(1, 1)
+		w.paused.Lock()
+		defer w.paused.Unlock()
+		s.until("a refusal", func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond) // a commit may be stuck
+			defer cancel()
+			_, err := w.Get(ctx, "t")
+			return errors.Is(err, ErrUnavailable)
+		})
 	})
 }
 

@@ -71,34 +71,35 @@ func TestUIDOutlastsRunsAndRenames(t *testing.T) {
 
 // A worker that wakes must not evict its successor from a remote system.
 func TestReplacedWorkerCannotConfirm(t *testing.T) {
-	s := newSite(t)
-	a, ofA := s.startOwning(totalsFile, Options{Worker: "a"})
-	old := ofA()
-	uid := s.uidOf(old)
-	a.paused.Lock()
-	thaw := sync.OnceFunc(a.paused.Unlock)
-	defer thaw()
-	s.expel("a")
-	confirmed := make(chan error, 1)
-	go func() { confirmed <- old.Confirm(t.Context()) }()
-	b, ofB := s.startOwning(totalsFile, Options{Worker: "b"})
-	if got := s.uidOf(ofB()); got != uid {
-		t.Errorf("the successor has UID %s, want %s", got, uid)
-	}
-	thaw()
-	if err := <-confirmed; !errors.Is(err, connectors.ErrTransient) {
-		t.Fatalf("the replaced worker confirms with %v", err)
-	}
-	s.await(a, StatusStandby)
-	if !old.closed.Load() || ofA() == old {
-		t.Fatal("the replaced worker still has its source")
-	}
-	brief, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	if _, err := ofA().UID(brief); !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatalf("a standby gets its UID with %v", err)
-	}
-	s.must(b.stop())
-	s.must(ofA().Confirm(t.Context()))
-	s.addAndExpect(1, 1)
+	inSite(t, func(t *testing.T, s *site) {
+		a, ofA := s.startOwning(totalsFile, Options{Worker: "a"})
+		old := ofA()
+		uid := s.uidOf(old)
+		a.paused.Lock()
+		thaw := sync.OnceFunc(a.paused.Unlock)
+		defer thaw()
+		s.expel("a")
+		confirmed := make(chan error, 1)
+		go func() { confirmed <- old.Confirm(t.Context()) }()
+		b, ofB := s.startOwning(totalsFile, Options{Worker: "b"})
+		if got := s.uidOf(ofB()); got != uid {
+			t.Errorf("the successor has UID %s, want %s", got, uid)
+		}
+		thaw()
+		if err := <-confirmed; !errors.Is(err, connectors.ErrTransient) {
+			t.Fatalf("the replaced worker confirms with %v", err)
+		}
+		s.await(a, StatusStandby)
+		if !old.closed.Load() || ofA() == old {
+			t.Fatal("the replaced worker still has its source")
+		}
+		brief, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		if _, err := ofA().UID(brief); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("a standby gets its UID with %v", err)
+		}
+		s.must(b.stop())
+		s.must(ofA().Confirm(t.Context()))
+		s.addAndExpect(1, 1)
+	})
 }

@@ -133,51 +133,53 @@ func TestAHoldEmptiesTheGroup(t *testing.T) {
 }
 
 func TestPauseAndHoldOfSeveralShards(t *testing.T) {
-	s := newSpreadSite(t)
-	a, b := s.join("a", Options{}), s.join("b", Options{})
-	s.awaitShards(a, 2)
-	s.fill()
-	s.fill()
-	s.pause() // with rows between the shards
-	results := len(s.results())
-	s.fill()
-	s.awaitEpochs([]*worker{a, b}, 5)
-	if got := s.results(); len(got) != results || a.Status() != StatusPaused || b.Status() != StatusPaused {
-		t.Errorf("%d results became %v, while the workers are %s and %s", results, got, a.Status(), b.Status())
-	}
-	s.resume()
-	s.fill()
-	release, err := Hold(t.Context(), s.cluster, "p", PauseInfo{})
-	s.must(err)
-	if o := s.expectState(StatusPaused); len(o.Shards) != 1 {
-		t.Errorf("the workers have left no cut: %+v", o)
-	}
-	s.must(release(t.Context()))
-	s.fill()
-	s.expectWindows()
-	s.pause()
-	s.must(errors.Join(a.stop(), b.stop()))
+	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
+		a, b := s.join("a", Options{}), s.join("b", Options{})
+		s.awaitShards(a, 2)
+		s.fill()
+		s.fill()
+		s.pause() // with rows between the shards
+		results := len(s.results())
+		s.fill()
+		s.awaitEpochs([]*worker{a, b}, 5)
+		if got := s.results(); len(got) != results || a.Status() != StatusPaused || b.Status() != StatusPaused {
+			t.Errorf("%d results became %v, while the workers are %s and %s", results, got, a.Status(), b.Status())
+		}
+		s.resume()
+		s.fill()
+		release, err := Hold(t.Context(), s.cluster, "p", PauseInfo{})
+		s.must(err)
+		if o := s.expectState(StatusPaused); len(o.Shards) != 1 {
+			t.Errorf("the workers have left no cut: %+v", o)
+		}
+		s.must(release(t.Context()))
+		s.fill()
+		s.expectWindows()
+		s.pause()
+		s.must(errors.Join(a.stop(), b.stop()))
+	})
 }
 
 // The clock of idle partitions would leap over the pause, and close the window that the next rows belong to.
 func TestEventTimeStandsStillDuringAPause(t *testing.T) {
-	s := newSite(t)
-	w := s.start(`pipeline: p
+	inSite(t, func(t *testing.T, s *site) {
+		w := s.start(`pipeline: p
 options: {state_partitions: 1, epoch_max: 10ms}
 sources: {s: {topic: in, schema: {t: timestamp}, event_time: {field: t, out_of_order: 0s, idle: 1s}}}
 operators: {n: {from: s, aggregate: {window: {tumbling: 1h}, compute: {n: count()}}}}
 sinks: {o: {from: n, topic: out}}
 `, Options{})
-	s.addText(`{"t":"2024-01-01T00:00:00Z"}`)
-	s.until("the row", func() bool { return w.Stats().RowsIn == 1 })
-	watermark := w.Stats().Watermark
-	s.until("the partition to be idle", func() bool { return w.Stats().Watermark.After(watermark) })
-	s.pause()
-	before := w.Stats()
-	time.Sleep(1600 * time.Millisecond) // idle time moves in steps of a second, half a second late
-	if now := w.Stats(); !now.Watermark.Equal(before.Watermark) || now.Commits != before.Commits {
-		t.Errorf("the watermark has moved from %v to %v, in %d commits", before.Watermark, now.Watermark, now.Commits-before.Commits)
-	}
+		s.addText(`{"t":"2024-01-01T00:00:00Z"}`)
+		s.until("the row", func() bool { return w.Stats().RowsIn == 1 })
+		watermark := w.Stats().Watermark
+		s.until("the partition to be idle", func() bool { return w.Stats().Watermark.After(watermark) })
+		s.pause()
+		before := w.Stats()
+		time.Sleep(5 * time.Second) // idle time moves in steps of a second, half a second late
+		if now := w.Stats(); !now.Watermark.Equal(before.Watermark) || now.Commits != before.Commits {
+			t.Errorf("the watermark has moved from %v to %v, in %d commits", before.Watermark, now.Watermark, now.Commits-before.Commits)
+		}
+	})
 }
 
 func TestIntakesAcceptDuringAPause(t *testing.T) {

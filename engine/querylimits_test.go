@@ -223,7 +223,7 @@ func (s *site) startGraph(g *dsl.Graph) *worker {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	result := make(chan error, 1)
 	go func() { result <- errors.Join(p.Run(ctx), p.Close()) }()
-	w := &worker{Pipeline: p, cancel: cancel, wait: sync.OnceValue(func() error { return <-result })}
+	w := &worker{Pipeline: p, paused: make(chanMutex, 1), cancel: cancel, wait: sync.OnceValue(func() error { return <-result })}
 	s.t.Cleanup(func() { s.must(w.stop()) })
 	return w
 }

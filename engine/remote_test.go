@@ -47,10 +47,15 @@ func newRemote(t *testing.T) *remote {
 
 // newRemoteSite returns a site whose files can use the verb.
 func newRemoteSite(t *testing.T, opts ...kfake.Opt) (*site, *remote) {
-	s, r := newSite(t, opts...), newRemote(t)
+	s := newSite(t, opts...)
+	return s, s.addRemote()
+}
+
+func (s *site) addRemote() *remote {
+	r := newRemote(s.t)
 	s.verbs = &connectors.Registry{}
 	s.must(errors.Join(s.verbs.AddSource(topic.SourceSpec), s.verbs.AddSink(topic.SinkSpec), s.verbs.AddSink(r.spec())))
-	return s, r
+	return r
 }
 
 func (r *remote) spec() *connectors.SinkSpec {

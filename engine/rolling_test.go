@@ -13,7 +13,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -67,16 +66,11 @@ type fleet struct {
 
 func inFleet(t *testing.T, test func(f *fleet)) {
 	skipIfShort(t)
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		node, err := log.Open(t.Context(), log.Options{
-			DataDir: "log", FS: vfstest.NewMem(), Sync: log.SyncOS, Logger: slog.New(slog.DiscardHandler), Groups: log.GroupOptions{InitialDelay: -1},
-		})
-		noError(t, err)
+	inVirtualTime(t, func(t *testing.T, node *log.Node) {
 		f := &fleet{T: t, node: node, client: client.New(node.Session(log.SessionOptions{}), client.Options{})}
 		f.logger = slog.New(slog.NewTextHandler(&f.messages, nil))
 		t.Cleanup(func() {
-			if noError(t, node.Close(context.Background())); t.Failed() {
+			if t.Failed() {
 				t.Log(f.messages.String())
 			}
 		})

@@ -142,30 +142,31 @@ func TestWorkersShareAPipeline(t *testing.T) {
 
 // One partition of bad rows is a small part of the pipeline's input, but all of one shard's.
 func TestTheErrorRateIsThePipelines(t *testing.T) {
-	s := newSpreadSite(t)
-	workers := s.spread(`pipeline: p
+	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
+		workers := s.spread(`pipeline: p
 options: {workers: 3, state_partitions: 3, epoch_max: 50ms}
 on_error: {action: drop, max_rate: 0.4}
 sources: {s: {topic: events, schema: {v: int64}}}
 sinks: {o: {from: s, topic: out}}
 `, 0)
-	write := func(partition int32, rows int, value string) {
-		p := s.client.NewProducer(client.ProducerOptions{})
-		defer p.Close()
-		for range rows {
-			s.must(p.Append("events", partition, 0, nil, []byte(value)))
+		write := func(partition int32, rows int, value string) {
+			p := s.client.NewProducer(client.ProducerOptions{})
+			defer p.Close()
+			for range rows {
+				s.must(p.Append("events", partition, 0, nil, []byte(value)))
+			}
+			s.must(p.Flush(t.Context()))
 		}
-		s.must(p.Flush(t.Context()))
-	}
-	write(0, 3000, `{"v":1}`)
-	s.until("the good rows", func() bool { return workers[0].Stats().RowsIn == 3000 })
-	s.awaitEpochs(workers, 2)
-	write(1, 1500, "bad")
-	s.until("the bad rows", func() bool { s.await(workers[1], StatusRunning); return workers[1].Stats().RowsIn == 1500 })
-	write(1, 1500, "bad")
-	if err := workers[1].wait(); !strings.Contains(fmt.Sprint(err), "more than 40% of the rows fail") {
-		t.Fatalf("got %v", err)
-	}
+		write(0, 3000, `{"v":1}`)
+		s.until("the good rows", func() bool { return workers[0].Stats().RowsIn == 3000 })
+		s.awaitEpochs(workers, 2)
+		write(1, 1500, "bad")
+		s.until("the bad rows", func() bool { s.await(workers[1], StatusRunning); return workers[1].Stats().RowsIn == 1500 })
+		write(1, 1500, "bad")
+		if err := workers[1].wait(); !strings.Contains(fmt.Sprint(err), "more than 40% of the rows fail") {
+			t.Fatalf("got %v", err)
+		}
+	})
 }
 
 // A row that makes an operator fail was committed by its sender, so only its receiver can find it again.

@@ -35,7 +35,8 @@ sinks: {o: {from: t, topic: out}}
 // site is a broker on which workers run versions of one pipeline.
 type site struct {
 	t       *testing.T
-	broker  *kfake.Cluster
+	broker  *kfake.Cluster // nil in virtual time
+	connect func() client.Cluster
 	cluster client.Cluster
 	client  *client.Client
 	tune    func(*Options)       // changes the options of every worker, if not nil
@@ -53,8 +54,14 @@ func newSite(t *testing.T, opts ...kfake.Opt) *site {
 		t.Fatal(err)
 	}
 	t.Cleanup(broker.Close)
-	cluster := connect(t, broker)
-	return &site{t: t, broker: broker, cluster: cluster, client: client.New(cluster, client.Options{})}
+	s := siteOn(t, func() client.Cluster { return connect(t, broker) })
+	s.broker = broker
+	return s
+}
+
+func siteOn(t *testing.T, connect func() client.Cluster) *site {
+	cluster := connect()
+	return &site{t: t, connect: connect, cluster: cluster, client: client.New(cluster, client.Options{})}
 }
 
 func (s *site) must(err error) {
@@ -115,7 +122,7 @@ type worker struct {
 	cancel context.CancelFunc
 	wait   func() error // returns the result of Run
 
-	paused sync.RWMutex // write-locked while the worker is frozen
+	paused chanMutex // locked while the worker is frozen
 	asked  atomic.Pointer[func(kmsg.Request)]
 }
 
@@ -158,7 +165,7 @@ func (s *site) options(file string, o Options) Options {
 	g, err := dsl.Parse("p.yaml", []byte(file), dsl.Catalog{Connectors: s.verbs})
 	s.must(err)
 	g.Options.Checkpoint = time.Nanosecond // after every epoch
-	o.Graph, o.Cluster, o.Logger = g, connect(s.t, s.broker), slog.New(slog.DiscardHandler)
+	o.Graph, o.Cluster, o.Logger = g, s.connect(), slog.New(slog.DiscardHandler)
 	if testing.Verbose() {
 		o.Logger = slog.New(slog.NewTextHandler(s.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("worker", o.Worker)
 	}
@@ -176,14 +183,17 @@ func (s *site) options(file string, o Options) Options {
 
 func (s *site) start(file string, o Options) *worker {
 	s.t.Helper()
-	w, o := &worker{}, s.options(file, o)
+	w, o := &worker{paused: make(chanMutex, 1)}, s.options(file, o)
 	syncs := s.syncsOf(o.Worker)
 	o.Cluster = intercepted{spying{countingSyncs{o.Cluster, syncs}, func(req kmsg.Request) {
 		if f := w.asked.Load(); f != nil {
 			(*f)(req)
 		}
-		w.paused.RLock()
-		defer w.paused.RUnlock()
+		if init, ok := req.(*kmsg.InitProducerIDRequest); ok && init.TransactionalID == nil && s.broker == nil {
+			return // it fences nobody, and its producer holds a mutex, which would stop virtual time
+		}
+		w.paused.Lock()
+		defer w.paused.Unlock()
 		if req.Key() == kmsg.SyncGroup.Int16() {
 			syncs.Add(1)
 		}
