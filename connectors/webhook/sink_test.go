@@ -20,6 +20,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -235,17 +236,25 @@ func TestRetryAfter(t *testing.T) {
 			t.Errorf("%q: got %v, want %v", header, got, want)
 		}
 	}
-	r := newReceiver(t, func(w http.ResponseWriter, _ string) {
-		w.Header().Set("Retry-After", "3000")
-		w.WriteHeader(http.StatusTooManyRequests)
+	synctest.Test(t, func(t *testing.T) {
+		s, r := sinktest.Open(t, sinkSpec, connectors.Env{}, numbers, `http: {url: "http://127.0.0.1/hook"}`), &overloaded{}
+		s.(*sink).client = &http.Client{Transport: r}
+		d := sinktest.Delivery(connectortest.Rows(1))
+		_, _ = sinktest.Deliver(t, s, d)
+		ctx, cancel := context.WithTimeout(t.Context(), 2999*time.Second)
+		defer cancel()
+		if err := s.Deliver(ctx, d, nil); !errors.Is(err, context.DeadlineExceeded) || r.requests != 1 {
+			t.Errorf("%d requests: %v", r.requests, err)
+		}
 	})
-	s, d := r.sink(t, ""), sinktest.Delivery(connectortest.Rows(1))
-	_, _ = sinktest.Deliver(t, s, d)
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	if err := s.Deliver(ctx, d, nil); !errors.Is(err, context.DeadlineExceeded) || len(r.bodies) != 1 {
-		t.Errorf("%d requests: %v", len(r.bodies), err)
-	}
+}
+
+// overloaded asks every request to retry after 3000 seconds. It needs no socket, which would stop virtual time.
+type overloaded struct{ requests int }
+
+func (o *overloaded) RoundTrip(*http.Request) (*http.Response, error) {
+	o.requests++
+	return &http.Response{StatusCode: http.StatusTooManyRequests, Header: http.Header{"Retry-After": {"3000"}}, Body: http.NoBody}, nil
 }
 
 func TestAnOmittedAnswerIsNoted(t *testing.T) {

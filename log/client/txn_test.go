@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/testseed"
 )
@@ -244,10 +245,11 @@ func TestFetchOffsetsWaitsForStability(t *testing.T) {
 		if err := p.CommitOffsets(ctx, outside, map[TopicPartition]Committed{at: {Offset: 7, LeaderEpoch: -1}}); err != nil {
 			t.Fatal(err)
 		}
-		short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+		short, cancel := context.WithCancel(ctx)
 		defer cancel()
-		if got, err := c.FetchOffsets(short, "g", true, at); err == nil {
-			t.Fatalf("read %v while the transaction is open", got)
+		impatient := newTestClient(&cancelOnRefetch{Cluster: cluster, cancel: cancel})
+		if got, err := impatient.FetchOffsets(short, "g", true, at); !errors.Is(err, context.Canceled) {
+			t.Fatalf("read %v, %v while the transaction is open", got, err)
 		}
 		if got, err := c.FetchOffsets(ctx, "g", false, at); err != nil || got[at].Offset != 3 {
 			t.Fatalf("an unstable fetch found %v, %v", got, err)
@@ -260,6 +262,23 @@ func TestFetchOffsetsWaitsForStability(t *testing.T) {
 			t.Fatalf("read %v, %v", got, err)
 		}
 	})
+}
+
+// cancelOnRefetch cancels a call when it repeats its OffsetFetch request.
+type cancelOnRefetch struct {
+	Cluster
+	cancel  context.CancelFunc
+	fetches int
+}
+
+func (c *cancelOnRefetch) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if req.Key() == kmsg.OffsetFetch.Int16() {
+		if c.fetches++; c.fetches > 1 {
+			c.cancel()
+			return nil, ctx.Err()
+		}
+	}
+	return c.Cluster.Request(ctx, req)
 }
 
 // A consumer that started right after a pipeline had ended found nothing now and then: the
