@@ -73,7 +73,7 @@ func TestBacklogPausesTheSources(t *testing.T) {
 	})
 }
 
-// Steps and closings need no input, so pausing the sources does not hold them.
+// Steps and end-of-input flushes need no input, so pausing the sources does not hold them.
 func TestBacklogPausesSteps(t *testing.T) {
 	t.Parallel()
 	for _, closing := range []bool{false, true} {

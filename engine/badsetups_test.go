@@ -142,7 +142,7 @@ func (s *badSite) crash(all ...*worker) {
 
 func (*badSite) halt(all ...*worker) {
 	for _, w := range all {
-		w.shift.Load().team.halt()
+		w.membership.Load().group.halt()
 	}
 }
 
@@ -438,7 +438,7 @@ func TestSpreadRightDeniedAtFirst(t *testing.T) {
 			a, _ := s.pair(Options{})
 			s.asksFor(right, "one worker runs the whole pipeline")
 			s.continues()
-			s.awaitLayout(a, "one shard", func(l *layout.Layout) bool { return !l.Spread() })
+			s.awaitLayout(a, "one shard", func(l *layout.Layout) bool { return !l.Distributed() })
 		})
 	}
 }

@@ -12,7 +12,7 @@ import (
 // create the topics again and repeat all output. That is no failure, after which a supervisor would do just that.
 //
 // If the status topic is still there, the splits topic was merely lost, and the take-over explains that.
-func (w *shift) stopIfDeleted(ctx context.Context) error {
+func (w *groupMembership) stopIfDeleted(ctx context.Context) error {
 	s := w.shard
 	if _, err := s.Client.DescribeTopic(ctx, s.Plan.SplitsTopic()); !errors.Is(err, client.ErrUnknownTopic) {
 		return nil // creating the topics reports any other error
@@ -21,6 +21,6 @@ func (w *shift) stopIfDeleted(ctx context.Context) error {
 		return err
 	}
 	s.Logger.Warn("the pipeline was deleted, so this worker stops; if it is started again, it begins from scratch and writes all results again")
-	w.team.halt()
+	w.group.halt()
 	return shard.ErrStopped
 }

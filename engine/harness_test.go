@@ -441,7 +441,7 @@ func eachRecord(t *testing.T, cluster client.Cluster, topic string, running bool
 	}
 	n, err := log.Partitions(t.Context(), topic)
 	noError(t, err)
-	noError(t, log.Replay(t.Context(), topic, make([]int64, n), func(_ int32, key, value []byte) error {
+	noError(t, log.ReadTopic(t.Context(), topic, make([]int64, n), func(_ int32, key, value []byte) error {
 		do(string(key), string(value), value == nil)
 		return nil
 	}))

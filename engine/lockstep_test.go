@@ -31,8 +31,10 @@ func (s *spreadSite) spread(file string, session time.Duration) []*worker {
 		all = append(all, s.start(file, Options{Worker: name, Dir: s.dir, SessionTimeout: session}))
 	}
 	s.awaitShards(all[0], len(all))
-	seat := func(w *worker) int { return slices.Max(append(slices.Clone(w.shift.Load().team.look().Seats), -1)) }
-	slices.SortFunc(all, func(a, b *worker) int { return seat(a) - seat(b) })
+	index := func(w *worker) int {
+		return slices.Max(append(slices.Clone(w.membership.Load().group.look().Assigned), -1))
+	}
+	slices.SortFunc(all, func(a, b *worker) int { return index(a) - index(b) })
 	s.awaitEpochs(all, 2)
 	return all
 }
@@ -79,7 +81,7 @@ func (s *site) stopAfterRead(workers []*worker, write func()) {
 			w.cancel()
 		}
 		for _, w := range workers {
-			<-w.shift.Load().team.Leaving()
+			<-w.membership.Load().group.Leaving()
 		}
 		close(asked)
 	})
@@ -159,7 +161,7 @@ func TestANewPartitionReopensNoWindow(t *testing.T) {
 	s.event(1, 0, eventPartitions)
 	s.event(eventKeys, 30, eventPartitions)
 	s.must(workers[2].stop()) // the cut finds the partition sooner than a look around would
-	s.awaitLayout(workers[0], "the partition", func(l *layout.Layout) bool { return l.Spread() && l.Epoch > first.Epoch })
+	s.awaitLayout(workers[0], "the partition", func(l *layout.Layout) bool { return l.Distributed() && l.Epoch > first.Epoch })
 	s.fill()
 	s.expectWindows()
 	var late int64
@@ -242,7 +244,7 @@ sinks: {o: {from: named, topic: out}}
 	var epochs []uint64 // of shard 1's messages
 	s.until("a reading", func() (complete bool) {
 		epochs = nil
-		s.must(committed.NewLog(s.client, nil, false, nil).Preview().Replay(t.Context(), "p.exchange", of.Exchange[:4], func(partition int32, _, value []byte) error {
+		s.must(committed.NewLog(s.client, nil, false, nil).Preview().ReadTopic(t.Context(), "p.exchange", of.Exchange[:4], func(partition int32, _, value []byte) error {
 			epoch, n := binary.Uvarint(value[2:])
 			if isMessage := value[1] == 0; isMessage && partition >= 2 {
 				epochs, complete = append(epochs, epoch), complete || exchange.Kind(value[2+n+2]) == exchange.CompleteKind

@@ -33,7 +33,7 @@ type Observer struct{ inner *overview.Observer }
 func Observe(pipeline string) *Observer { return &Observer{overview.New(pipeline, nil)} }
 
 // Observe returns an observer of this worker's pipeline. Its Overview.Stats has the graph's edges, and
-// counts this worker's shards as Stats does. It is nil unless the pipeline is spread.
+// counts this worker's shards as Stats does. It is nil unless the pipeline is distributed.
 func (p *Pipeline) Observe() *Observer {
 	return &Observer{overview.New(p.options.Graph.Name, p.shard.Progress)}
 }
@@ -42,7 +42,7 @@ func (p *Pipeline) Observe() *Observer {
 // not fall when a shard moves.
 //
 // It needs describe on the pipeline's group and its source topics. Without read on the topic NAME.pipeline-status
-// it tells only running from stopped, and has a Warning. The shards of a pipeline that is spread over workers
+// it tells only running from stopped, and has a Warning. The shards of a distributed pipeline over workers
 // also need read on the topics NAME.splits and NAME.shards.
 func (o *Observer) Overview(ctx context.Context, cluster client.Cluster) (Overview, error) {
 	return o.inner.Overview(ctx, client.New(cluster, client.Options{}))

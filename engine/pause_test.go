@@ -84,17 +84,17 @@ func TestAHoldEmptiesTheGroup(t *testing.T) {
 	s := newSite(t)
 	a, b := s.start(totalsFile, Options{Worker: "a"}), s.start(totalsFile, Options{Worker: "b"})
 	s.addAndExpect(1, 1)
-	s.until("both runs", func() bool { return a.shift.Load() != nil && b.shift.Load() != nil })
+	s.until("both runs", func() bool { return a.membership.Load() != nil && b.membership.Load() != nil })
 	// A worker that is stopped while it joins stays in the group for a session, which is long here.
 	joined := func() {
 		for _, w := range []*worker{a, b} {
 			s.until("both workers", func() bool {
-				team := w.shift.Load().team
+				group := w.membership.Load().group
 				select {
-				case <-team.Leaving(): // of the shift before the hold
+				case <-group.Leaving(): // of the membership before the hold
 					return false
 				default:
-					return len(team.look().Workers) == 2
+					return len(group.look().Workers) == 2
 				}
 			})
 		}

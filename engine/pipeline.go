@@ -91,10 +91,10 @@ const DefaultSessionTimeout = 6 * time.Second
 // group gives it, or stands by. A shard runs the graph over its share of the input and the keys, in epochs. Each epoch is one transaction of the log: its
 // output, state changes, input positions and watermarks become visible together or not at all.
 type Pipeline struct {
-	options Options
-	shard   *shard.Shard // shard 0
-	intakes *intake.Set
-	shift   atomic.Pointer[shift] // the latest
+	options    Options
+	shard      *shard.Shard // shard 0
+	intakes    *intake.Set
+	membership atomic.Pointer[groupMembership] // the latest
 
 	reporter *statuslog.Reporter // of the latest run; only its goroutines use it
 
@@ -166,7 +166,7 @@ func (o *Options) newPipeline() *Pipeline {
 	s.Reads.Locate = p.locate
 	p.shard, p.intakes = s, intake.New(intake.Options{
 		Plan: s.Plan, Client: s.Client, Logger: logger, Principal: o.Principal, AtLeastOnce: o.AtLeastOnce,
-		Running: s.Log.NewFollower().Intakes, AwaitTerm: s.Owner.Await, Connector: s.Env, ForgetOutage: progress.ForgetOutage,
+		Running: s.Log.NewFollower().Intakes, AwaitLeadership: s.Owner.Await, Connector: s.Env, ForgetOutage: progress.ForgetOutage,
 		Paused: p.paused,
 	})
 	return p
@@ -208,7 +208,7 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	ctx, finishIntakes := p.intakes.Start(ctx)
 	policy := *p.options.State
 	for {
-		held, err := p.runShift(ctx, policy, finishIntakes)
+		held, err := p.runMembership(ctx, policy, finishIntakes)
 		if held && p.awaitHold(ctx, false) {
 			if p.shard.Progress.Commits.Load() > 0 { // the run has rebuilt what it was asked to
 				policy.Rebuild = nil
@@ -224,13 +224,13 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	}
 }
 
-// runShift runs the worker until it has left the group. Unless that is for a hold, the run is over, and
+// runMembership runs the worker until it has left the group. Unless that is for a hold, the run is over, and
 // it has called finishIntakes.
-func (p *Pipeline) runShift(ctx context.Context, policy StatePolicy, finishIntakes func() error) (held bool, err error) {
+func (p *Pipeline) runMembership(ctx context.Context, policy StatePolicy, finishIntakes func() error) (held bool, err error) {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	s, w := p.shard, p.newShift(inner, &policy)
-	p.shift.Store(w)
+	s, w := p.shard, p.newMembership(inner, &policy)
+	p.membership.Store(w)
 	over := w.leaveWhenAsked(ctx, cancel)
 	stopMeasuring := s.Progress.MeasureLag(inner)
 	err = w.run()
@@ -241,7 +241,7 @@ func (p *Pipeline) runShift(ctx context.Context, policy StatePolicy, finishIntak
 	if over() && ctx.Err() == nil && !s.Progress.Ended.Load() {
 		s.Progress.Life.Set(StatusPaused, "")
 		p.reporter.Leaving(StatusPaused, "")
-		if err := w.release(err); err != nil { // if it lasts, it ends the next shift
+		if err := w.release(err); err != nil { // if it lasts, it ends the next membership
 			s.Logger.Warn("the worker did not stop cleanly for the pause", "error", p.options.Graph.Hide(err.Error()))
 		}
 		if w.fenced != nil { // to join again would end that process
@@ -264,7 +264,7 @@ func replaced(err error) bool { return errors.Is(err, kerr.FencedInstanceID) }
 // Stats returns the current counters. It may be called concurrently with Run.
 func (p *Pipeline) Stats() Stats {
 	s := p.shard.Progress.Snapshot()
-	if w := p.shift.Load(); w != nil {
+	if w := p.membership.Load(); w != nil {
 		s.Epoch = w.epoch()
 	}
 	return s

@@ -68,19 +68,19 @@ func (p *Pipeline) Scan(ctx context.Context, table, cursor string, limit int) (R
 // locate is query.Service.Locate. A key leads to a state partition, that by the layout to a shard, and
 // that by the group to a worker.
 func (p *Pipeline) locate(partition int32) *Owner {
-	w := p.shift.Load()
+	w := p.membership.Load()
 	if w == nil {
 		return nil
 	}
-	owner, group := &Owner{}, w.team.look()
-	if l := w.team.Layout(); l.Spread() && int(partition) < len(l.State) {
+	owner, group := &Owner{}, w.group.look()
+	if l := w.group.Layout(); l.Distributed() && int(partition) < len(l.State) {
 		owner.Shard = int(l.State[partition])
 	}
-	if len(group.Workers) == 0 || slices.Contains(group.Seats, owner.Shard) {
+	if len(group.Workers) == 0 || slices.Contains(group.Assigned, owner.Shard) {
 		return nil
 	}
 	for _, peer := range group.Workers {
-		if peer.Name != p.options.Worker && slices.Contains(peer.Seats, owner.Shard) {
+		if peer.Name != p.options.Worker && slices.Contains(peer.Assigned, owner.Shard) {
 			owner.Worker, owner.Console = peer.Name, peer.Console
 		}
 	}

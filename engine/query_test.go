@@ -410,8 +410,8 @@ func upToLastRow(results []string, input []memRow) []string {
 	return slices.DeleteFunc(results, func(row string) bool { key, at := end(row); return at > until[key] })
 }
 
-// TestOpenWindowsEqualTheirClosing reads the open windows, and then lets a bounded run close them.
-func TestOpenWindowsEqualTheirClosing(t *testing.T) {
+// TestOpenWindowsEqualTheirFlush reads the open windows, and then lets a bounded run close them.
+func TestOpenWindowsEqualTheirFlush(t *testing.T) {
 	t.Parallel()
 	const compute = ", by: [key], compute: {n: count(), most: max(value), values: count_distinct(value)}}"
 	for name, verb := range someOf(map[string]string{
@@ -443,7 +443,7 @@ func TestOpenWindowsEqualTheirClosing(t *testing.T) {
 					want = upToLastRow(want, input[0])
 				}
 				if len(want) == 0 || !slices.Equal(scanned, want) || !slices.Equal(found, want) {
-					t.Errorf("the scan returned\n%v\nand the look-ups\n%v\nbut the closing emitted\n%v", scanned, found, want)
+					t.Errorf("the scan returned\n%v\nand the look-ups\n%v\nbut the flush emitted\n%v", scanned, found, want)
 				}
 				if _, err := p.Get(t.Context(), "result", KeyValue{Text: "k0"}); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "has ended") {
 					t.Errorf("after the end: %v", err)

@@ -180,7 +180,7 @@ func (s *site) expectRows(r *remote, want ...int) {
 // outboxRecord returns the committed record of the first partition of sink o.
 func (s *site) outboxRecord(w *worker) committed.OutboxProgress {
 	s.t.Helper()
-	found, err := committed.NewLog(s.client, plan.New(w.options.Graph), false, w.options.Logger).Preview().Survey(s.t.Context(), committed.ResumePolicy{})
+	found, err := committed.NewLog(s.client, plan.New(w.options.Graph), false, w.options.Logger).Preview().RecoveryScan(s.t.Context(), committed.ResumePolicy{})
 	s.must(err)
 	if box, ok := found.Recorded.Epoch.Outboxes["o"]; ok {
 		return box.Partitions[0]

@@ -25,8 +25,8 @@ type (
 
 // Every worker holds the records that wait in memory, beside its state.
 const (
-	maxReplayRecords = 100_000
-	maxReplayBytes   = 64 << 20
+	maxRedriveRecords = 100_000
+	maxRedriveBytes   = 64 << 20
 )
 
 // PlanErrorReplay reads a pipeline's dead letters, and reports what a replay of those that were not replayed before
@@ -36,6 +36,6 @@ func PlanErrorReplay(ctx context.Context, o Options, f ErrorFilter) (*ErrorRepla
 	p, c := plan.New(o.Graph), client.New(o.Cluster, client.Options{Logger: o.Logger})
 	return errorreplay.Plan(ctx, errorreplay.Options{
 		Filter: f, Plan: p, Client: c, Log: committed.NewLog(c, p, false, o.Logger).Preview(), Connector: o.env, Principal: o.Principal,
-		MaxRecords: maxReplayRecords, MaxBytes: maxReplayBytes,
+		MaxRecords: maxRedriveRecords, MaxBytes: maxRedriveBytes,
 	})
 }

@@ -38,7 +38,7 @@ func PlanRewind(ctx context.Context, o Options, to time.Time) (plan *RewindPlan,
 		if plan, err = upgrade.PlanRewind(ctx, s, to, o.State.AcceptGap); err != nil {
 			return err
 		}
-		if plan.Edited = last.edited; s.Spread() && !last.running {
+		if plan.Edited = last.edited; s.Distributed() && !last.running {
 			return checkDrainable(ctx, s)
 		}
 		return nil
@@ -93,7 +93,7 @@ func (o *Options) reportLosses(ctx context.Context, s *shard.Shard, recount moni
 	}).Finish(false)
 }
 
-// asGuest calls do with a shard that has its sources and a worker's ACLs, but no sinks and no seat in the group.
+// asGuest calls do with a shard that has its sources and a worker's ACLs, but no sinks and no assignment from the group.
 func (o *Options) asGuest(ctx context.Context, do func(*shard.Shard, lastRun) error) (err error) {
 	s := o.newPipeline().shard
 	defer func() { err = errors.Join(err, s.State.Close(), s.Stores.Close(), s.Close()) }()
@@ -159,7 +159,7 @@ func checkDrainable(ctx context.Context, s *shard.Shard) error {
 	return s.CheckDrainable(ctx, s.Last.Layout)
 }
 
-// drain brings the shards of workers that were killed to a cut, as the last worker to leave does. The replay
+// drain brings the shards of workers that were killed to a cut, as the last worker to leave does. The backfill
 // would restore the rows between them only to the state, not to the sinks.
 func (o Options) drain(ctx context.Context, s *shard.Shard) error {
 	if err := checkDrainable(ctx, s); err != nil {
@@ -179,11 +179,11 @@ func (o Options) drain(ctx context.Context, s *shard.Shard) error {
 			return errors.Join(err, context.Cause(ctx), p.Close())
 		case <-time.After(holdPoll):
 		}
-		switch w := p.shift.Load(); {
+		switch w := p.membership.Load(); {
 		case w == nil:
 		case ctx.Err() != nil:
-			w.team.halt()
-		case !leaving && (w.team.isEngaged() || p.Status() == StatusRunning):
+			w.group.halt()
+		case !leaving && (w.group.isEngaged() || p.Status() == StatusRunning):
 			leaving = true
 			go w.leave() // unlike the end of ctx, this sets no deadline
 		}

@@ -4,7 +4,7 @@ package engine
 type Role struct {
 	// Shards lists the shards that the worker runs, ascending. It is empty if the worker stands by, or has not joined yet.
 	Shards []int
-	// Of is how many shards the pipeline has; 1 unless it is spread.
+	// Of is how many shards the pipeline has; 1 unless it is distributed.
 	Of int
 	// Why says why the worker stands by, and what would change that. It is "" if the worker runs a shard,
 	// or is a standby of a pipeline that asks for one worker.
@@ -13,14 +13,14 @@ type Role struct {
 
 // Role returns the worker's role as the group has last assigned it. It may be called concurrently with Run.
 func (p *Pipeline) Role() Role {
-	w := p.shift.Load()
+	w := p.membership.Load()
 	if w == nil {
 		return Role{Of: 1}
 	}
-	view, role := w.team.look(), Role{Of: w.team.Layout().Count()}
-	for _, seat := range view.Seats {
-		if seat < role.Of {
-			role.Shards = append(role.Shards, seat)
+	view, role := w.group.look(), Role{Of: w.group.Layout().Count()}
+	for _, index := range view.Assigned {
+		if index < role.Of {
+			role.Shards = append(role.Shards, index)
 		}
 	}
 	for _, member := range view.Workers {

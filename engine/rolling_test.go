@@ -208,7 +208,7 @@ func (f *fleet) awaitShards(shards int) {
 			last = &all[len(all)-1]
 		}
 		running := slices.DeleteFunc(f.workers(), func(w membership.Worker) bool { return w.Why != "" })
-		return last.Count() == shards && last.Spread() == (shards > 1) && len(running) == shards
+		return last.Count() == shards && last.Distributed() == (shards > 1) && len(running) == shards
 	})
 	f.flows()
 }
@@ -334,14 +334,14 @@ func TestHastyRollingUpdate(t *testing.T) {
 
 // The limits are in virtual time, so they cover the protocol's waits and none of the work.
 func TestResultsFlowAgainOnAStandby(t *testing.T) {
-	for seat := range 2 {
+	for index := range 2 {
 		for how, limit := range map[string]time.Duration{"stop": 3 * time.Second, "kill": 10 * time.Second} {
-			t.Run(fmt.Sprint(how, " shard ", seat), func(t *testing.T) {
+			t.Run(fmt.Sprint(how, " shard ", index), func(t *testing.T) {
 				inFleet(t, func(f *fleet) {
 					workers := f.spread(edition{"A", 2, 1})
 					f.start(edition{"A", 2, 1})
 					time.Sleep(2 * time.Second)
-					holder := workers[slices.IndexFunc(f.workers(), func(w membership.Worker) bool { return slices.Contains(w.Seats, seat) })]
+					holder := workers[slices.IndexFunc(f.workers(), func(w membership.Worker) bool { return slices.Contains(w.Assigned, index) })]
 					began := time.Now()
 					if how == "kill" {
 						holder.kill()
@@ -364,7 +364,7 @@ func TestAStrayVersionChangesNothing(t *testing.T) {
 		layouts := len(f.layouts())
 		stray := f.startAs("a", edition{"A", 4, 1})
 		time.Sleep(5 * time.Second)
-		if w := f.workers()[0]; stray.Status() != StatusStandby || len(w.Seats) > 0 || !strings.Contains(w.Why, "start it with the others' file") {
+		if w := f.workers()[0]; stray.Status() != StatusStandby || len(w.Assigned) > 0 || !strings.Contains(w.Why, "start it with the others' file") {
 			f.Errorf("the stray worker is %s: %+v", stray.Status(), w)
 		}
 		noError(f.T, stray.stop())
@@ -423,7 +423,7 @@ func TestANewVersionAfterACrash(t *testing.T) {
 	})
 }
 
-// A released worker knows no seats, and cannot open a pipeline that has been spread.
+// A released worker knows no shards, and cannot open a pipeline that has been distributed.
 func TestSpreadsOnceReleasedWorkersHaveGone(t *testing.T) {
 	inFleet(t, func(f *fleet) {
 		released := func() *client.Group {

@@ -11,19 +11,19 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// runner runs one shard on this worker, whenever the group gives it the seat.
+// runner runs one shard on this worker, whenever the group gives it the shard.
 type runner struct {
 	*shard.Shard
-	team   *team
+	group  *workerGroup
 	policy *StatePolicy
-	// await returns once the worker holds the seat, and may take the shard over.
-	await func(context.Context) (*membership.Tenure, error)
+	// await returns once the worker holds the shard, and may take it over.
+	await func(context.Context) (*membership.Lease, error)
 
 	work  *upgrade.Work // of the latest take-over
 	ended uint64        // the epoch of the last layout that is known to be over
 }
 
-// run takes the shard over and runs generations, until the pipeline ends, is stopped, or fails permanently. A
+// run takes the shard over and runs executions, until the pipeline ends, is stopped, or fails permanently. A
 // shard other than 0 also ends with membership.ErrReplaced.
 func (r *runner) run(ctx context.Context) error {
 	for {
@@ -64,7 +64,7 @@ func (r *runner) run(ctx context.Context) error {
 //  5. only then find the end of the splits topic, read up to it, and review the state;
 //  6. recover staged sinks, which commit the last handle and discard the rest;
 //  7. rebuild state that a changed operator cannot read, in a separate epoch;
-//  8. replay the changelog to its end.
+//  8. restore the state up to the changelog's end.
 //
 // It returns nil without the shard if it has found or made another layout, or has waited for a pause, and must begin again.
 func (r *runner) takeOver(ctx context.Context) (err error) {
@@ -72,30 +72,30 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 	defer cancel()
 	r.Progress.Life.Attempt(StatusStarting)
 	r.work.Close()
-	tenure, err := r.await(ctx)
+	lease, err := r.await(ctx)
 	if err != nil {
 		return err
 	}
-	expected := r.team.Layout()
-	if _, version := r.team.Wanted(); version != r.Version && !expected.Spread() {
-		return r.team.awaitChange(ctx) // the seat is about to go to that version
+	expected := r.group.Layout()
+	if _, version := r.group.Wanted(); version != r.Version && !expected.Distributed() {
+		return r.group.awaitChange(ctx) // the shard is about to go to that version
 	}
-	if err := r.Fence(ctx, r.team.member.Seat(r.Index), tenure); err != nil {
+	if err := r.Fence(ctx, r.group.member.Assignment(r.Index), lease); err != nil {
 		return err
 	}
 	found, work, err := upgrade.Review(ctx, r.Shard, r.policy)
-	r.team.learn(r.Last.Layout)
-	switch breach, breached := errors.AsType[*committed.Breach](err); {
-	case breached:
-		r.team.learn(breach.Layout)
-		now, err := r.AfterBreach(ctx, breach, upgrade.Resumes(r.policy))
-		r.team.learn(now)
+	r.group.learn(r.Last.Layout)
+	switch broken, layoutBroken := errors.AsType[*committed.BrokenLayout](err); {
+	case layoutBroken:
+		r.group.learn(broken.Layout)
+		now, err := r.AfterBrokenLayout(ctx, broken, upgrade.Resumes(r.policy))
+		r.group.learn(now)
 		return err
 	case errors.Is(err, committed.ErrNoShare):
 		r.ended = expected.Epoch
 		return nil
-	case err != nil && r.Spread() && r.Last.Layout.Version != r.Version && r.team.has(r.Last.Layout.Version):
-		return r.team.awaitChange(ctx) // likewise, now that the group knows the layout
+	case err != nil && r.Distributed() && r.Last.Layout.Version != r.Version && r.group.has(r.Last.Layout.Version):
+		return r.group.awaitChange(ctx) // likewise, now that the group knows the layout
 	case err != nil:
 		return err
 	}
@@ -103,27 +103,27 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 	if err := r.Resume(ctx, found); err != nil {
 		return err
 	}
-	if paused, changed := r.Paused(); paused && (!work.Empty() || r.Last.Closing) { // both would write results
+	if paused, changed := r.Paused(); paused && (!work.Empty() || r.Last.EndFlush) { // both would write results
 		r.Progress.Life.Set(StatusPaused, "")
 		select {
 		case <-changed:
-		case <-tenure.Lost:
+		case <-lease.Lost:
 		case <-ctx.Done():
 		}
 		return context.Cause(ctx)
 	}
-	return r.settle(ctx)
+	return r.loadOrDistribute(ctx)
 }
 
-// settle loads the state of a shard that has been taken over, or spreads the pipeline instead.
-func (r *runner) settle(ctx context.Context) error {
-	if r.Spread() {
-		if !r.team.engage() {
+// loadOrDistribute loads the state of a shard that has been taken over, or distributes the pipeline instead.
+func (r *runner) loadOrDistribute(ctx context.Context) error {
+	if r.Distributed() {
+		if !r.group.engage() {
 			return shard.ErrStopped
 		}
 		return r.Restore(ctx)
 	}
-	r.team.rest()
+	r.group.rest()
 	if last := r.Last.Layout; last != nil && last.Cut && last.Version != r.Version {
 		r.Logger.Warn("this worker's file replaces the version that ran last", "version", r.Version, "replaces", last.Version)
 	}
@@ -133,10 +133,10 @@ func (r *runner) settle(ctx context.Context) error {
 			return err
 		}
 		if next != nil {
-			if !r.team.engage() {
+			if !r.group.engage() {
 				return shard.ErrStopped
 			}
-			defer func() { r.team.learn(r.Last.Layout) }()
+			defer func() { r.group.learn(r.Last.Layout) }()
 			return r.CommitLayout(ctx, next)
 		}
 	}
@@ -149,7 +149,7 @@ func (r *runner) settle(ctx context.Context) error {
 
 // cut does the shard's part of a cut.
 func (r *runner) cut(ctx context.Context) error {
-	if r.Spread() {
+	if r.Distributed() {
 		r.ended = r.Last.Layout.Epoch
 	} else { // the run has rebuilt what it was asked to
 		policy := *r.policy
@@ -159,20 +159,20 @@ func (r *runner) cut(ctx context.Context) error {
 	if err != nil {
 		return r.AfterTakeOver(ctx, err)
 	}
-	if r.team.learn(now); r.Index == 0 || !r.team.holds(0) {
-		r.team.rest()
+	if r.group.learn(now); r.Index == 0 || !r.group.holds(0) {
+		r.group.rest()
 	}
 	return nil
 }
 
 // awaitShare is runner.await for a shard other than 0, which also needs a layout that has it.
-func (r *runner) awaitShare(ctx context.Context) (*membership.Tenure, error) {
+func (r *runner) awaitShare(ctx context.Context) (*membership.Lease, error) {
 	for {
-		changed := r.team.changes()
-		if !r.team.holds(r.Index) {
+		changed := r.group.changes()
+		if !r.group.holds(r.Index) {
 			return nil, membership.ErrReplaced
 		}
-		if l := r.team.Layout(); l.Spread() && r.Index < l.Shards && l.Epoch > r.ended {
+		if l := r.group.Layout(); l.Distributed() && r.Index < l.Shards && l.Epoch > r.ended {
 			break
 		}
 		r.AwaitLayout()
@@ -185,14 +185,14 @@ func (r *runner) awaitShare(ctx context.Context) (*membership.Tenure, error) {
 	if err := r.Attach(ctx); err != nil {
 		return nil, err
 	}
-	return r.team.member.Seat(r.Index).Acquire(ctx, nil)
+	return r.group.member.Assignment(r.Index).Acquire(ctx, nil)
 }
 
 // finish writes a last checkpoint if the run has ended cleanly, and lets go of the state. The shard must have
 // resigned. It returns the result of a run that has ended with outcome.
 func (r *runner) finish(outcome error, owned bool) error {
 	r.work.Close()
-	if outcome == nil && owned { // so that the next start replays nothing
+	if outcome == nil && owned { // so that the next start restores nothing
 		r.State.Abort() // a refresh may have been stopped
 		if outcome = r.State.CheckpointAll(); errors.Is(outcome, statestore.ErrDamaged) {
 			outcome = nil // closing the stores reports it

@@ -94,8 +94,8 @@ func (s *site) awaitLayout(w *worker, what string, holds func(*layout.Layout) bo
 		if w.Status() == StatusFailed {
 			s.t.Fatal(w.wait())
 		}
-		if shift := w.shift.Load(); shift != nil {
-			l = shift.team.Layout()
+		if groupMembership := w.membership.Load(); groupMembership != nil {
+			l = groupMembership.group.Layout()
 		}
 		return holds(l)
 	})
@@ -104,7 +104,7 @@ func (s *site) awaitLayout(w *worker, what string, holds func(*layout.Layout) bo
 
 func (s *site) awaitShards(w *worker, shards int) *layout.Layout {
 	s.t.Helper()
-	return s.awaitLayout(w, fmt.Sprint(shards, " shards"), func(l *layout.Layout) bool { return l.Spread() && l.Shards == shards })
+	return s.awaitLayout(w, fmt.Sprint(shards, " shards"), func(l *layout.Layout) bool { return l.Distributed() && l.Shards == shards })
 }
 
 func TestWorkersShareAPipeline(t *testing.T) {
@@ -125,13 +125,13 @@ func TestWorkersShareAPipeline(t *testing.T) {
 	}
 
 	s.must(a.stop()) // it runs shard 0
-	s.awaitLayout(b, "the next layout", func(l *layout.Layout) bool { return l.Spread() && l.Epoch > first.Epoch })
+	s.awaitLayout(b, "the next layout", func(l *layout.Layout) bool { return l.Distributed() && l.Epoch > first.Epoch })
 	s.fill()
 	s.expectWindows()
 
 	s.fill() // and these rows may be anywhere
 	s.must(errors.Join(b.stop(), c.stop()))
-	if l := c.shift.Load().team.Layout(); l.Spread() {
+	if l := c.membership.Load().group.Layout(); l.Distributed() {
 		t.Fatalf("the stopped pipeline does not rest at a cut: %+v", l)
 	}
 	alone := s.start(strings.Replace(spreadFile, "workers: 3, ", "", 1), Options{Dir: s.dir})

@@ -85,5 +85,5 @@ func TestAReplacedLeaderRevivesNoLayout(t *testing.T) {
 	s.answerStale("p.splits")
 	o := workers[0].options
 	log := committed.NewLog(s.client, plan.New(o.Graph), false, o.Logger)
-	s.must(log.MarkBroken(t.Context(), unwritable{}, &committed.Breach{Layout: ended, Cause: "a topic is gone"}))
+	s.must(log.MarkBroken(t.Context(), unwritable{}, &committed.BrokenLayout{Layout: ended, Cause: "a topic is gone"}))
 }

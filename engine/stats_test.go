@@ -147,5 +147,5 @@ func TestStatusDuringARebuild(t *testing.T) {
 		t.Errorf("statuses %v, then %d keys", seen, s.Nodes[2].StateKeys)
 	}
 	results, _ := w.Monitor().Results(w.node("sums"), 0)
-	wantSample(t, results) // the replay's windows are not new results
+	wantSample(t, results) // the backfill's windows are not new results
 }

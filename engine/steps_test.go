@@ -232,8 +232,8 @@ func TestEveryStepFails(t *testing.T) {
 	})
 }
 
-// TestClosingInSteps: each attempt fails one step later, and the input then grows.
-func TestClosingInSteps(t *testing.T) {
+// TestEndFlushInSteps: each attempt fails one step later, and the input then grows.
+func TestEndFlushInSteps(t *testing.T) {
 	t.Parallel()
 	onSeeds(t, 1, 12, func(t *testing.T, rng *rand.Rand) {
 		r, keys := newSteppedRuns(t, rng.IntN(2) == 0), testseed.Size(10, 40)
@@ -263,7 +263,7 @@ func TestStepsComeBeforeNewInput(t *testing.T) {
 	first, later := windowOfKeys(9, 1, 10_100), windowOfKeys(9, 2, 10_200)
 	for name, test := range map[string]struct{ before, after, then [][]memRow }{
 		"a file of earlier times": {[][]memRow{append(slices.Clone(first), memRow{"k0", 0, 20_000})}, [][]memRow{later}, [][]memRow{{{"k0", 0, 20_000}}}}, // they are late
-		"a closing":               {[][]memRow{first}, [][]memRow{later}, [][]memRow{first, later}},
+		"a flush":                 {[][]memRow{first}, [][]memRow{later}, [][]memRow{first, later}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

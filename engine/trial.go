@@ -37,7 +37,7 @@ type TrialOptions struct {
 type Trial struct {
 	p      *Pipeline
 	script *dataflow.Script
-	g      *dataflow.Generation
+	g      *dataflow.Execution
 	loaded bool // the first epoch, which loads the tables, has committed
 }
 
@@ -148,7 +148,7 @@ func (t *Trial) restart(ctx context.Context) error {
 	return t.build(ctx)
 }
 
-// build creates the next generation.
+// build creates the next execution.
 func (t *Trial) build(ctx context.Context) error {
 	splits, err := t.p.shard.Discover(ctx)
 	if err != nil {

@@ -17,11 +17,11 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// shift is a worker's time in the group: a run, or the part of one between holds. Its own goroutine runs shard 0, or stands by for it. Others follow the group
-// and the layout, and run the further shards that the worker is given.
-type shift struct {
+// groupMembership is a worker's time in the group: a run, or the part of one between holds. Its own goroutine runs shard
+// 0, or stands by for it. Others follow the group and the layout, and run the further shards that the worker is given.
+type groupMembership struct {
 	*Pipeline
-	team   *team
+	group  *workerGroup
 	first  *runner
 	policy *StatePolicy
 
@@ -34,16 +34,16 @@ type shift struct {
 	failure error                // the first of any goroutine but its own
 }
 
-func (p *Pipeline) newShift(ctx context.Context, policy *StatePolicy) *shift {
-	w := &shift{Pipeline: p, team: newTeam(p.shard.Version), policy: policy, ctx: ctx, further: map[int]*shard.Shard{}}
+func (p *Pipeline) newMembership(ctx context.Context, policy *StatePolicy) *groupMembership {
+	w := &groupMembership{Pipeline: p, group: newWorkerGroup(p.shard.Version), policy: policy, ctx: ctx, further: map[int]*shard.Shard{}}
 	w.first = w.newRunner(p.shard)
-	w.first.await = w.awaitFirstSeat
+	w.first.await = w.awaitFirstShard
 	return w
 }
 
-func (w *shift) newRunner(s *shard.Shard) *runner {
-	s.Join(w.team, shard.Orders{Stop: w.team.stop, Paused: w.paused, Redrives: w.reporter.ReplayAsked})
-	return &runner{Shard: s, team: w.team, policy: w.policy}
+func (w *groupMembership) newRunner(s *shard.Shard) *runner {
+	s.Join(w.group, shard.Orders{Stop: w.group.stop, Paused: w.paused, Redrives: w.reporter.RedriveAsked})
+	return &runner{Shard: s, group: w.group, policy: w.policy}
 }
 
 // defaultCutGrace is how long a worker that is asked to stop waits for a cut. A shard that is missing or has steps
@@ -52,7 +52,7 @@ const defaultCutGrace = 5 * time.Second
 
 // leaveWhenAsked makes the worker leave once ctx is done or the pipeline is held, and calls giveUp stopTimeout later.
 // Call over when the shards have ended. It reports whether they were asked to.
-func (w *shift) leaveWhenAsked(ctx context.Context, giveUp func()) (over func() (asked bool)) {
+func (w *groupMembership) leaveWhenAsked(ctx context.Context, giveUp func()) (over func() (asked bool)) {
 	leave := func() {
 		time.AfterFunc(stopTimeout, giveUp)
 		w.leave()
@@ -77,35 +77,35 @@ func (w *shift) leaveWhenAsked(ctx context.Context, giveUp func()) (over func() 
 }
 
 // leave asks the shards to stop, and returns once they have been told to.
-func (w *shift) leave() {
+func (w *groupMembership) leave() {
 	grace := w.cutGrace
-	if len(w.shard.Plan.Outboxes()) > 0 && w.team.holds(0) {
+	if len(w.shard.Plan.Outboxes()) > 0 && w.group.holds(0) {
 		grace += w.shard.Deliveries.Grace
 	}
-	w.team.leave(grace, func() {
+	w.group.leave(grace, func() {
 		w.shard.Logger.Warn("stopping with rows between the shards, because some shard has not answered or is still closing windows; " +
 			"nothing is lost, but if no other worker remains, run this file until it stops cleanly before you change it")
 	})
 }
 
 // run runs the shards until all have ended.
-func (w *shift) run() error {
+func (w *groupMembership) run() error {
 	err := w.first.run(w.ctx)
 	if errors.Is(err, shard.ErrStopped) {
 		err = nil
 	}
-	w.team.halt()
+	w.group.halt()
 	w.background.Wait()
 	return errors.Join(err, w.failure)
 }
 
-// awaitFirstSeat is runner.await for shard 0.
-func (w *shift) awaitFirstSeat(ctx context.Context) (*membership.Tenure, error) {
+// awaitFirstShard is runner.await for shard 0.
+func (w *groupMembership) awaitFirstShard(ctx context.Context) (*membership.Lease, error) {
 	if err := w.prepare(ctx); err != nil {
 		return nil, err
 	}
-	tenure, err := w.team.member.Seat(0).Acquire(ctx, func() {
-		if len(w.team.look().Seats) == 0 {
+	lease, err := w.group.member.Assignment(0).Acquire(ctx, func() {
+		if len(w.group.look().Assigned) == 0 {
 			w.shard.Logger.Info("another worker runs the pipeline; standing by")
 		}
 		w.shard.StandBy(ctx)
@@ -113,18 +113,18 @@ func (w *shift) awaitFirstSeat(ctx context.Context) (*membership.Tenure, error) 
 	if err != nil {
 		return nil, err
 	}
-	return tenure, w.heed(ctx, w.reporter.Leading)
+	return lease, w.heed(ctx, w.reporter.Leading)
 }
 
 // heed reads the latest orders, and waits while they hold the pipeline. A holder gives its order and then waits for
 // an empty group, so a worker that has joined and then finds no hold cannot be overlooked.
-func (w *shift) heed(ctx context.Context, read func(context.Context) error) error {
+func (w *groupMembership) heed(ctx context.Context, read func(context.Context) error) error {
 	if err := read(ctx); err != nil {
 		return err
 	}
 	for {
 		_, hold, changed := w.reporter.Orders()
-		if !hold.On || w.team.isEngaged() { // the others may need this worker to reach a cut
+		if !hold.On || w.group.isEngaged() { // the others may need this worker to reach a cut
 			return nil
 		}
 		select {
@@ -137,12 +137,12 @@ func (w *shift) heed(ctx context.Context, read func(context.Context) error) erro
 
 // prepare checks the cluster, the ACLs and, before the worker first joins, its version of the
 // pipeline and the systems behind its connectors. Joining would fence a running worker of the same name. It then creates missing topics.
-func (w *shift) prepare(ctx context.Context) error {
+func (w *groupMembership) prepare(ctx context.Context) error {
 	s := w.shard
 	if err := s.CheckCluster(ctx); err != nil {
 		return err
 	}
-	if w.team.member != nil {
+	if w.group.member != nil {
 		if err := w.stopIfDeleted(ctx); err != nil {
 			return err
 		}
@@ -171,10 +171,10 @@ func (w *shift) prepare(ctx context.Context) error {
 }
 
 // join enters the group, and begins to follow it.
-func (w *shift) join() {
+func (w *groupMembership) join() {
 	s, g := w.shard, w.options.Graph
-	w.team.learn(s.Last.Layout)
-	w.team.join(membership.New(membership.Options{
+	w.group.learn(s.Last.Layout)
+	w.group.join(membership.New(membership.Options{
 		Client: s.Client, Name: g.Name, Instance: s.WorkerID(), Topic: s.Plan.SplitsTopic(), Session: w.options.SessionTimeout, Logger: s.Logger,
 		Version: s.Version, Workers: w.workers(), Partitions: g.Options.StatePartitions, Stateless: len(s.Plan.Stages) == 0,
 		Console: w.options.Console, Layout: s.Last.Layout,
@@ -183,7 +183,7 @@ func (w *shift) join() {
 }
 
 // workers returns how many workers may share the pipeline.
-func (w *shift) workers() int {
+func (w *groupMembership) workers() int {
 	g := w.options.Graph
 	why := g.Unspreadable()
 	if why == "" && w.options.AtLeastOnce {
@@ -196,21 +196,21 @@ func (w *shift) workers() int {
 	return max(g.Options.Workers, 1)
 }
 
-// supervise starts a shard for each further seat that the worker gets, until it stops.
-func (w *shift) supervise() {
+// supervise starts each further shard that the worker gets, until it stops.
+func (w *groupMembership) supervise() {
 	ctx, cancel := w.shard.UntilStopped(w.ctx)
 	defer cancel()
 	w.background.Go(func() { w.keepWarm(ctx) })
 	watch := sync.OnceFunc(func() { w.background.Go(func() { w.watchLayout(ctx) }) })
 	for ended := wait.NewSignal(); ctx.Err() == nil; {
-		view, changed := w.team.member.View()
-		if view.Shards > 1 || len(view.Seats) > 1 || w.options.Graph.Options.Workers > 1 || w.team.Layout() != nil {
+		view, changed := w.group.member.View()
+		if view.Shards > 1 || len(view.Assigned) > 1 || w.options.Graph.Options.Workers > 1 || w.group.Layout() != nil {
 			watch() // any other worker has no need to read each epoch's record
 		}
-		for _, seat := range view.Seats {
-			w.startShard(seat, ended)
+		for _, index := range view.Assigned {
+			w.startShard(index, ended)
 		}
-		w.team.regrouped(view)
+		w.group.regrouped(view)
 		select {
 		case <-changed:
 		case <-ended:
@@ -220,8 +220,8 @@ func (w *shift) supervise() {
 }
 
 // keepWarm follows the changelog for the partitions that the worker may get.
-func (w *shift) keepWarm(ctx context.Context) {
-	m := w.team.member
+func (w *groupMembership) keepWarm(ctx context.Context) {
+	m := w.group.member
 	w.fail(w.shard.Stores.Follow(ctx, state.FollowOptions{
 		Log: w.shard.Log, AtLeastOnce: w.options.AtLeastOnce, Warm: m.SetWarm,
 		Want: func() ([]int32, <-chan struct{}) {
@@ -232,21 +232,21 @@ func (w *shift) keepWarm(ctx context.Context) {
 }
 
 // fail ends the run with the error of a goroutine in the background, unless that is nil.
-func (w *shift) fail(err error) {
+func (w *groupMembership) fail(err error) {
 	if err == nil {
 		return
 	}
-	w.team.halt()
+	w.group.halt()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.failure = cmp.Or(w.failure, err)
 }
 
-// watchLayout keeps the team's layout current.
-func (w *shift) watchLayout(ctx context.Context) {
+// watchLayout keeps the group's layout current.
+func (w *groupMembership) watchLayout(ctx context.Context) {
 	const pause = 250 * time.Millisecond
 	for ctx.Err() == nil {
-		if err := w.shard.Log.WatchLayout(ctx, w.team.learn); ctx.Err() == nil {
+		if err := w.shard.Log.WatchLayout(ctx, w.group.learn); ctx.Err() == nil {
 			w.shard.Logger.Debug("could not follow the layout", "error", err) // shard 0 fails too, and shows that
 			_ = wait.For(ctx, pause)
 		}
@@ -254,7 +254,7 @@ func (w *shift) watchLayout(ctx context.Context) {
 }
 
 // startShard runs a shard other than 0 unless it runs, and notifies ended afterwards.
-func (w *shift) startShard(index int, ended wait.Signal) {
+func (w *groupMembership) startShard(index int, ended wait.Signal) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if index == 0 || w.further[index] != nil {
@@ -273,8 +273,8 @@ func (w *shift) startShard(index int, ended wait.Signal) {
 	})
 }
 
-// runShard runs a shard other than 0 until the worker stops or loses its seat.
-func (w *shift) runShard(s *shard.Shard) error {
+// runShard runs a shard other than 0 until the worker stops or loses the shard.
+func (w *groupMembership) runShard(s *shard.Shard) error {
 	r := w.newRunner(s)
 	r.await = r.awaitShare
 	defer s.Progress.Retire(s.Index)
@@ -293,7 +293,7 @@ func (w *shift) runShard(s *shard.Shard) error {
 }
 
 // epoch returns the last epoch that any of the worker's shards has committed.
-func (w *shift) epoch() uint64 {
+func (w *groupMembership) epoch() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	last := w.shard.Last.Number.Load()
@@ -307,11 +307,11 @@ func (w *shift) epoch() uint64 {
 const defaultLeaveTimeout = 2 * time.Second
 
 // release closes the writer, leaves the group, and only then closes the stores, which can be slow.
-// It returns the result of a shift that has ended with outcome.
-func (w *shift) release(outcome error) error {
+// It returns the result of a membership that has ended with outcome.
+func (w *groupMembership) release(outcome error) error {
 	owned := w.shard.Owned()
 	err := w.shard.Resign(w.ctx)
-	if m := w.team.member; m != nil && !replaced(outcome) { // the name is now its successor's
+	if m := w.group.member; m != nil && !replaced(outcome) { // the name is now its successor's
 		ctx, cancel := context.WithTimeout(context.Background(), w.leaveTimeout)
 		defer cancel()
 		if err := m.Leave(ctx); replaced(err) {

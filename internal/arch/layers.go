@@ -65,7 +65,7 @@ var Layers = []Placement{
 	{"engine/internal/outbox", 67},
 	{"engine/internal/overview", 67},
 	{"engine/internal/committed", 66},
-	{"engine/internal/letters", 66},
+	{"engine/internal/deadletter", 66},
 	{"engine/internal/dataflow", 66},
 	{"engine/internal/exchange", 65},
 	{"engine/internal/query", 65},
@@ -212,7 +212,7 @@ var Importers = map[string][]string{
 	module + "/log/client": {
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/onengine/launch", "internal/onengine/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
-		"engine/internal/letters", "engine/internal/errorreplay",
+		"engine/internal/deadletter", "engine/internal/errorreplay",
 		"engine/internal/overview", "engine/internal/statuslog", "engine/internal/commit", "engine/internal/lockstep", "internal/logrange",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},

@@ -20,16 +20,16 @@ func Format(epoch uint64, watermark int64) string {
 	return fmt.Sprintf("v1 %d %d", epoch, watermark)
 }
 
-// Mark returns the metadata for an epoch that names the attempt which commits it.
-func Mark(epoch, attempt uint64) string { return fmt.Sprintf("v1 %d by %016x", epoch, attempt) }
+// CommitID returns the metadata for an epoch that names the attempt which commits it.
+func CommitID(epoch, attempt uint64) string { return fmt.Sprintf("v1 %d by %016x", epoch, attempt) }
 
-// endsMaxBytes keeps a mark well below the 4096 bytes that brokers allow by default. It holds 200
+// endsMaxBytes keeps a commit ID well below the 4096 bytes that brokers allow by default. It holds 200
 // partitions or more.
 const endsMaxBytes = 3000
 
-// WithEnds adds to a Mark how far the epoch has written in partitions of the changelog, as far as they fit.
-func WithEnds(mark string, ends map[int]int64) string {
-	text := []byte(mark)
+// WithEnds adds to a CommitID how far the epoch has written in partitions of the changelog, as far as they fit.
+func WithEnds(id string, ends map[int]int64) string {
+	text := []byte(id)
 	for _, partition := range slices.Sorted(maps.Keys(ends)) {
 		if len(text) < endsMaxBytes {
 			text = fmt.Appendf(text, " %d:%d", partition, ends[partition])
@@ -39,9 +39,9 @@ func WithEnds(mark string, ends map[int]int64) string {
 }
 
 // Ends reverses WithEnds.
-func Ends(mark string) map[int]int64 {
+func Ends(id string) map[int]int64 {
 	ends := map[int]int64{}
-	for field := range strings.FieldsSeq(mark) {
+	for field := range strings.FieldsSeq(id) {
 		var partition uint16
 		var end int64
 		if _, err := fmt.Sscanf(field, "%d:%d", &partition, &end); err == nil {

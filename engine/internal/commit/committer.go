@@ -117,7 +117,7 @@ func (c *Committer) HasChanges(acks *dataflow.Acks) bool {
 	if len(c.Last.Unfinished)+len(acks.Unfinished)+len(acks.Entered) > 0 || c.Due() {
 		return true
 	}
-	renews := c.Last.NeedsCommit() && (len(acks.Splits) > 0 || !c.Last.Layout.Spread()) // a shard without splits has no offsets to renew
+	renews := c.Last.NeedsCommit() && (len(acks.Splits) > 0 || !c.Last.Layout.Distributed()) // a shard without splits has no offsets to renew
 	return acks.Changed || c.Txn.Written() > 0 || renews || slices.ContainsFunc(acks.Splits, func(r dataflow.SplitReport) bool {
 		at := c.Last.Position(r.Node, r.Split.ID)
 		return r.Rows > 0 || len(r.Marks) > 0 || !bytes.Equal(at.Position, r.Position) || at.Superseded != r.Superseded
@@ -168,10 +168,10 @@ func (c *Committer) Resolve(ctx context.Context, end func(ctx context.Context, i
 	}
 	c.inDoubt, c.unannounced = nil, false
 	switch id, ok := end(ctx, e != nil); {
-	case ok && e != nil && id == e.Outcome.Mark:
+	case ok && e != nil && id == e.Outcome.CommitID:
 		c.State.Finalize(!c.Tentative)
 		return true, c.apply(ctx, e)
-	case !ok || id != c.Last.Mark:
+	case !ok || id != c.Last.CommitID:
 		return false, nil
 	}
 	c.Txn.Reset()

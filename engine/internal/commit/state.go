@@ -24,7 +24,7 @@ func (c *Committer) StateWriter(ctx context.Context) committed.RecordFunc {
 
 // CommitState commits a StateOnly epoch, with the positions of the splits that it moves.
 func (c *Committer) CommitState(ctx context.Context, moved ...dataflow.SplitReport) error {
-	if c.Last.Layout.Spread() { // An epoch needs all shards. These records change no value, so a transaction will do.
+	if c.Last.Layout.Distributed() { // An epoch needs all shards. These records change no value, so a transaction will do.
 		defer c.Txn.Reset()
 		return c.Txn.Log.Commit(ctx, c.Group(), nil)
 	}

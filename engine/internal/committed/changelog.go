@@ -22,7 +22,7 @@ type Extent struct {
 	// Starts are the log start offsets, by partition, when all state was last written; nil means 0.
 	Starts []int64 `json:"starts,omitempty"`
 	// Ends are the end offsets. An epoch record has those of the epoch before, since it is written
-	// before its own are known; those are in its mark.
+	// before its own are known; those are in its commit ID.
 	Ends []int64 `json:"ends,omitempty"`
 	// Renewed is the last epoch that replaced lost records. Older checkpoints may not match them.
 	Renewed uint64 `json:"renewed,omitempty"`
@@ -50,14 +50,14 @@ func (x *Extent) writtenSince(before Extent) map[int]int64 {
 	return ends
 }
 
-// extent returns the extent of the last epoch, from its record and its mark.
-func (s *Survey) extent(mark string) Extent {
+// extent returns the extent of the last epoch, from its record and its commit ID.
+func (s *RecoveryScan) extent(commitID string) Extent {
 	x := s.Recorded.Epoch.Changelog
-	if epoch, _, _ := offsetmeta.Parse(mark); epoch != s.Recorded.Epoch.Epoch {
+	if epoch, _, _ := offsetmeta.Parse(commitID); epoch != s.Recorded.Epoch.Epoch {
 		return x
 	}
 	x.Ends = slices.Clone(x.Ends)
-	for i, end := range offsetmeta.Ends(mark) {
+	for i, end := range offsetmeta.Ends(commitID) {
 		if i < len(x.Ends) {
 			x.Ends[i] = max(x.Ends[i], end)
 		}
@@ -117,7 +117,7 @@ func (l *ChangelogLoss) Error() string {
 func (l *Log) findChangelogLoss(ctx context.Context, of *layout.Layout, had Extent, all []client.TopicPartition, starts map[client.TopicPartition]int64) (ChangelogLoss, error) {
 	var loss ChangelogLoss
 	foreign := func(i int) bool {
-		return !l.readOnly && of.Spread() && i < len(of.State) && int(of.State[i]) != l.shard
+		return !l.readOnly && of.Distributed() && i < len(of.State) && int(of.State[i]) != l.shard
 	}
 	ends, err := l.endsReaching(ctx, all, func(i int) int64 {
 		if foreign(i) || i >= len(had.Ends) {

@@ -52,7 +52,7 @@ func (l *Log) Compacted(ctx context.Context, tp client.TopicPartition, from, unt
 // look like gaps.
 func (l *Log) fetchBatches(ctx context.Context, t *client.Topic, partition int32, offset int64) ([]byte, error) {
 	at := kmsg.NewFetchRequestTopicPartition()
-	at.Partition, at.FetchOffset, at.PartitionMaxBytes = partition, offset, replayBufferBytes/2
+	at.Partition, at.FetchOffset, at.PartitionMaxBytes = partition, offset, readAheadBytes/2
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.SessionEpoch, req.MaxBytes = -1, -1, at.PartitionMaxBytes
 	req.MinBytes, req.MaxWaitMillis = 1, int32(LookUpTimeout.Milliseconds())

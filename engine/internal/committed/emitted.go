@@ -84,9 +84,9 @@ func (c *Epoch) endedAfter(watermarks map[*dsl.Node]int64) map[string]bool {
 	return ended
 }
 
-// Replayed makes the next epoch record how far a replay has brought an operator whose state it has computed. If
+// Backfilled makes the next epoch record how far a backfill has brought an operator whose state it has computed. If
 // that is not as far as the old state was, the rest is open again, and must accept the rows that are held upstream.
-func (c *Epoch) Replayed(n *dsl.Node, watermark int64) {
+func (c *Epoch) Backfilled(n *dsl.Node, watermark int64) {
 	t, as := n.Op.Timing, c.StableName(n)
 	switch was, known := c.emitted[as]; {
 	case t == nil || watermark == columnar.MaxTime:

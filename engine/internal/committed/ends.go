@@ -38,22 +38,22 @@ func (l *Log) endsReaching(ctx context.Context, all []client.TopicPartition, lea
 	}
 }
 
-// markedEpoch returns the epoch that a partition of epoch records must hold, by the group's offset for it.
-func (l *Log) markedEpoch(mark client.Committed) uint64 {
-	epoch, _, _ := offsetmeta.Parse(mark.Metadata)
+// committedEpoch returns the epoch that a partition of epoch records must hold, by the group's offset for it.
+func (l *Log) committedEpoch(home client.Committed) uint64 {
+	epoch, _, _ := offsetmeta.Parse(home.Metadata)
 	if l.readOnly && epoch > 0 {
 		epoch-- // its marker may not have reached the partition yet
 	}
 	return epoch
 }
 
-// readMarked calls read, which returns the last epoch in a partition of epoch records. If the group's offset for the
+// readLastEpoch calls read, which returns the last epoch in a partition of epoch records. If the group's offset for the
 // partition shows a later one, a replaced leader may have answered, and it reads again once the partition reaches that offset.
-func (l *Log) readMarked(ctx context.Context, tp client.TopicPartition, mark client.Committed, read func() (uint64, error)) error {
-	if epoch, err := read(); err != nil || epoch >= l.markedEpoch(mark) {
+func (l *Log) readLastEpoch(ctx context.Context, tp client.TopicPartition, home client.Committed, read func() (uint64, error)) error {
+	if epoch, err := read(); err != nil || epoch >= l.committedEpoch(home) {
 		return err
 	}
-	if _, err := l.endsReaching(ctx, []client.TopicPartition{tp}, func(int) int64 { return mark.Offset }); err != nil {
+	if _, err := l.endsReaching(ctx, []client.TopicPartition{tp}, func(int) int64 { return home.Offset }); err != nil {
 		return err
 	}
 	_, err := read()

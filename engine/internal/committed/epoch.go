@@ -17,23 +17,23 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Epoch is what the engine knows about the last committed epoch. Every generation
+// Epoch is what the engine knows about the last committed epoch. Every execution
 // starts from it. The coordinator owns it; other goroutines may only read number.
 type Epoch struct {
-	plan   *plan.Plan
-	shard  int
-	Number atomic.Uint64
-	Mark   string // identifies the commit: its number, and the take-over that made it
+	plan     *plan.Plan
+	shard    int
+	Number   atomic.Uint64
+	CommitID string // identifies the commit: its number, and the take-over that made it
 
 	history     History
-	lastCommits []Commit // by state partition; only for a standby of a pipeline that is spread
+	lastCommits []Commit // by state partition; only for a standby of a distributed pipeline
 
-	Layout     *layout.Layout // nil if the pipeline has never been spread
+	Layout     *layout.Layout // nil if the pipeline has never been distributed
 	Lockstep   *Lockstep      // nil unless the epoch is a shard's, in that layout
 	nextLayout *layout.Layout // see ChangeLayout
 
@@ -56,13 +56,13 @@ type Epoch struct {
 	stale          Verdicts          // see Record
 	Fingerprints   *Fingerprints     // as the next epoch records them
 
-	rereads reentry.Rereads // see rereads.go
+	rereads redrive.Rereads // see rereads.go
 
 	loaded  Record  // as Load has found it
 	interim *Record // what the next epoch records instead; see BeginReplacing
 
 	Unfinished map[string]Unfinished // by stable name
-	Closing    bool                  // a closing has committed a part of its results
+	EndFlush   bool                  // an end-of-input flush has committed a part of its results
 
 	Outboxes   map[string]Outbox // by stable name; the map is replaced, never changed
 	sourceUIDs map[string]UID    // likewise
@@ -128,10 +128,10 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	return moved, nil
 }
 
-// ResumeAt continues from the epoch that a survey has found, and that load has read.
-func (c *Epoch) ResumeAt(s *Survey, changelogID [16]byte) error {
+// ResumeAt continues from the epoch that a recovery scan has found, and that load has read.
+func (c *Epoch) ResumeAt(s *RecoveryScan, changelogID [16]byte) error {
 	c.Number.Store(s.Recorded.Epoch.Epoch)
-	c.Mark, c.refreshed, c.Changelog = s.offsets[c.Home()].Metadata, time.Time{}, s.Recorded.Epoch.Changelog
+	c.CommitID, c.refreshed, c.Changelog = s.offsets[c.Home()].Metadata, time.Time{}, s.Recorded.Epoch.Changelog
 	if len(s.Changelog.Lost) > 0 && !s.Changelog.Covered {
 		c.Changelog.Ends = nil
 		c.AcceptChangelog(&s.Changelog) // the review has dropped all state, or rebuilds it

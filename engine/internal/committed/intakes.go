@@ -106,7 +106,7 @@ func (f *Follower) Load(ctx context.Context, into *Epoch, changelogID [16]byte) 
 	if err != nil {
 		return err
 	}
-	if into.Number.Store(last.Epoch); f.layout.Spread() {
+	if into.Number.Store(last.Epoch); f.layout.Distributed() {
 		into.Number.Store(max(last.Epoch-1, f.layout.Epoch))
 	}
 	into.Names, into.HasLedgers, into.Layout = names, last.Ledgers, f.layout
@@ -120,7 +120,7 @@ func (f *Follower) Load(ctx context.Context, into *Epoch, changelogID [16]byte) 
 
 // loadHistory notes each partition's last commit as its own shard has made it, since no other shard could confirm that.
 func (f *Follower) loadHistory(ctx context.Context, into *Epoch) error {
-	if !f.layout.Spread() {
+	if !f.layout.Distributed() {
 		into.history, into.lastCommits = f.before, nil
 		return nil
 	}
@@ -146,7 +146,7 @@ func (f *Follower) catchUp(ctx context.Context) error {
 			return err
 		}
 	}
-	err := f.log.ReplayOffsets(ctx, topic, []int64{f.next}, func(_ int32, offset int64, key, value []byte) error {
+	err := f.log.ReadWithOffsets(ctx, topic, []int64{f.next}, func(_ int32, offset int64, key, value []byte) error {
 		switch f.next = offset + 1; {
 		case value == nil:
 		case string(key) == EpochKey:
@@ -164,7 +164,7 @@ func (f *Follower) catchUp(ctx context.Context) error {
 	if err := json.Unmarshal(f.text, &f.last); err != nil {
 		return err
 	}
-	if f.before = f.last.History(); !f.layout.Spread() {
+	if f.before = f.last.History(); !f.layout.Distributed() {
 		return nil
 	}
 	first, err := f.log.readShard(ctx, f.layout, 0, nil) // it reads all intakes

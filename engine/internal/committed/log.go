@@ -42,7 +42,7 @@ func (l *Log) Preview() *Log {
 	return &c
 }
 
-// mayIgnore reports whether a survey can go on after err. A user who only plans need not have all
+// mayIgnore reports whether a recovery scan can go on after err. A user who only plans need not have all
 // of a worker's ACLs.
 func (l *Log) mayIgnore(err error) bool {
 	return l.readOnly && errors.Is(err, client.ErrNotAuthorized)
@@ -51,20 +51,20 @@ func (l *Log) mayIgnore(err error) bool {
 // RecordFunc receives or writes a record of one topic. A nil value is a tombstone.
 type RecordFunc = func(partition int32, key, value []byte) error
 
-// Replay reads a topic's committed records from an offset in each partition, or the log start if
+// ReadTopic reads a topic's committed records from an offset in each partition, or the log start if
 // later, until its position reaches the current high watermark. The last stable offset would not do:
-// markers reach partitions one by one, and replay must wait for a commit that the group already
+// markers reach partitions one by one, and the read must wait for a commit that the group already
 // shows. Nor would the last record, which may be a marker.
-func (l *Log) Replay(ctx context.Context, topic string, from []int64, do RecordFunc) error {
-	return l.ReplayOffsets(ctx, topic, from, func(partition int32, _ int64, key, value []byte) error { return do(partition, key, value) })
+func (l *Log) ReadTopic(ctx context.Context, topic string, from []int64, do RecordFunc) error {
+	return l.ReadWithOffsets(ctx, topic, from, func(partition int32, _ int64, key, value []byte) error { return do(partition, key, value) })
 }
 
-// replayBufferBytes limits what a replay fetches ahead. The default would be half of what a worker may
+// readAheadBytes limits what a read fetches ahead. The default would be half of what a worker may
 // take beside its state.
-const replayBufferBytes = 16 << 20
+const readAheadBytes = 16 << 20
 
-// ReplayOffsets is like Replay, and also passes each record's offset.
-func (l *Log) ReplayOffsets(ctx context.Context, topic string, from []int64, do func(partition int32, offset int64, key, value []byte) error) error {
+// ReadWithOffsets is like ReadTopic, and also passes each record's offset.
+func (l *Log) ReadWithOffsets(ctx context.Context, topic string, from []int64, do func(partition int32, offset int64, key, value []byte) error) error {
 	all := partitionsOf(topic, len(from))
 	until := client.HighWatermark
 	if l.readOnly {
@@ -82,13 +82,13 @@ func (l *Log) ReplayOffsets(ctx context.Context, topic string, from []int64, do 
 	for i, tp := range all {
 		first[i], last[i] = max(from[i], starts[tp]), ends[tp]
 	}
-	return l.ReplayRange(ctx, topic, first, last, do)
+	return l.ReadRange(ctx, topic, first, last, do)
 }
 
-// ReplayRange reads each partition's committed records from exactly one offset to at least another. It fails
+// ReadRange reads each partition's committed records from exactly one offset to at least another. It fails
 // with a *client.OffsetOutOfRangeError if some have been deleted.
-func (l *Log) ReplayRange(ctx context.Context, topic string, from, until []int64, do func(partition int32, offset int64, key, value []byte) error) error {
-	o := client.FetcherOptions{Isolation: client.ReadCommitted, MaxBytes: replayBufferBytes / 2, BufferBytes: replayBufferBytes}
+func (l *Log) ReadRange(ctx context.Context, topic string, from, until []int64, do func(partition int32, offset int64, key, value []byte) error) error {
+	o := client.FetcherOptions{Isolation: client.ReadCommitted, MaxBytes: readAheadBytes / 2, BufferBytes: readAheadBytes}
 	if l.readOnly {
 		o.MaxWait = 10 * time.Millisecond // its records exist, and a long poll would hold up the connection
 	}
@@ -151,8 +151,8 @@ func (l *Log) StartOf(ctx context.Context, last *Epoch, source *dsl.Node, split 
 	return topicPosition(0), err
 }
 
-// LastMark returns the mark of the last commit, once no commit is pending.
-func (l *Log) LastMark(ctx context.Context, last *Epoch) (string, error) {
+// LastCommitID returns the ID of the last commit, once no commit is pending.
+func (l *Log) LastCommitID(ctx context.Context, last *Epoch) (string, error) {
 	home := last.Home()
 	at, err := l.client.FetchOffsets(ctx, l.plan.Graph.Name, true, home)
 	return at[home].Metadata, err

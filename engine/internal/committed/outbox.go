@@ -172,7 +172,7 @@ func (o *Outbox) IsIn(t *client.Topic) bool {
 // PrepareOutboxes makes the next epoch record the outboxes of the present pipeline. One that is new,
 // has another shape or has lost records begins a new UID at its topic's end. The caller has made sure
 // that the rows which this discards may go.
-func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *Survey) error {
+func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryScan) error {
 	gone, now := maps.Clone(last.Outboxes), map[string]Outbox{}
 	for _, n := range l.plan.Outboxes() {
 		as := last.StableName(n)

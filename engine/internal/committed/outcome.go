@@ -45,8 +45,8 @@ func writeTo(w Writer, tp client.TopicPartition, key string, v any) error {
 // Outcome writes the records of the next epoch, and holds what they change if it commits. Its
 // methods are called in the order in which they stand here, and AddSteps before AddEpoch.
 type Outcome struct {
-	Epoch uint64
-	Mark  string
+	Epoch    uint64
+	CommitID string
 
 	last      *Epoch
 	w         Writer
@@ -62,7 +62,7 @@ type Outcome struct {
 	emitted    map[string]int64
 	ended      map[string]bool
 	unfinished map[string]Unfinished
-	closing    bool
+	endFlush   bool
 	outboxes   map[string]Outbox
 	sourceUIDs map[string]UID
 	lockstep   *Lockstep
@@ -73,9 +73,9 @@ type Outcome struct {
 func (c *Epoch) Next(w Writer, attempt uint64) *Outcome {
 	number := c.Number.Load() + 1
 	return &Outcome{
-		Epoch: number, Mark: offsetmeta.Mark(number, attempt), last: c, w: w, began: time.Now(), refreshed: c.refreshed,
+		Epoch: number, CommitID: offsetmeta.CommitID(number, attempt), last: c, w: w, began: time.Now(), refreshed: c.refreshed,
 		positions: maps.Clone(c.positions), handles: maps.Clone(c.Handles), offsets: map[client.TopicPartition]client.Committed{},
-		emitted: c.emitted, ended: c.ended, unfinished: c.Unfinished, closing: c.Closing, outboxes: c.Outboxes, sourceUIDs: c.sourceUIDs, marks: splitMarks{},
+		emitted: c.emitted, ended: c.ended, unfinished: c.Unfinished, endFlush: c.EndFlush, outboxes: c.Outboxes, sourceUIDs: c.sourceUIDs, marks: splitMarks{},
 		history: c.History().with(commitOf(attempt, number), c.shardCount()),
 	}
 }
@@ -121,7 +121,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	r := &Record{
 		Epoch: o.Epoch, Terms: o.history, Names: c.Names, Dropped: c.Dropped, Intakes: c.intakeNames(), Stale: c.stale,
 		Emitted: o.emitted, Ended: o.ended, UpstreamHashes: c.upstreamHashes, Fingerprints: c.Fingerprints, Ledgers: c.HasLedgers,
-		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.handles) + o.markCount(), Unfinished: o.unfinished, Closing: o.closing,
+		Layouts: c.LayoutHashes(), Changelog: c.Changelog, Records: len(o.handles) + o.markCount(), Unfinished: o.unfinished, EndFlush: o.endFlush,
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
 		Outboxes: o.outboxes, UIDs: o.sourceUIDs, FormerGrids: c.formerGrids, Rereads: c.rereads, Origins: c.origins,
 	}
@@ -148,7 +148,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 	return o.writeEpoch(r)
 }
 
-// Seal completes the mark once all records are flushed, and returns the offsets to commit.
+// Seal completes the commit ID once all records are flushed, and returns the offsets to commit.
 func (o *Outcome) Seal() map[client.TopicPartition]client.Committed {
 	c := o.last
 	o.changelog = c.Changelog
@@ -156,17 +156,17 @@ func (o *Outcome) Seal() map[client.TopicPartition]client.Committed {
 	for i, tp := range partitionsOf(c.plan.ChangelogTopic(), len(c.Changelog.Ends)) {
 		o.changelog.Ends[i] = max(o.changelog.Ends[i], o.w.EndOffset(tp))
 	}
-	o.Mark = offsetmeta.WithEnds(o.Mark, o.changelog.writtenSince(c.Changelog))
+	o.CommitID = offsetmeta.WithEnds(o.CommitID, o.changelog.writtenSince(c.Changelog))
 	// The offset of the records' partition is unused. Commit its end so that tools show no lag.
 	home := c.Home()
-	o.offsets[home] = client.Committed{Offset: o.w.EndOffset(home), LeaderEpoch: -1, Metadata: o.Mark}
+	o.offsets[home] = client.Committed{Offset: o.w.EndOffset(home), LeaderEpoch: -1, Metadata: o.CommitID}
 	return o.offsets
 }
 
 // Advance moves on to an epoch that has just committed.
 func (c *Epoch) Advance(o *Outcome) {
-	c.positions, c.Handles, c.renamed, c.Mark = o.positions, o.handles, false, o.Mark
-	c.Changelog, c.refreshed, c.Unfinished, c.Closing = o.changelog, o.refreshed, o.unfinished, o.closing
+	c.positions, c.Handles, c.renamed, c.CommitID = o.positions, o.handles, false, o.CommitID
+	c.Changelog, c.refreshed, c.Unfinished, c.EndFlush = o.changelog, o.refreshed, o.unfinished, o.endFlush
 	c.advanceMarks(o)
 	c.emitted, c.ended = o.emitted, o.ended
 	c.Outboxes, c.sourceUIDs, c.history = o.outboxes, o.sourceUIDs, o.history

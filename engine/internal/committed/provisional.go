@@ -2,7 +2,7 @@ package committed
 
 import "encoding/binary"
 
-// Before sinks had ledgers, a closing wrote the hashes of its rows to the splits topic. They become
+// Before sinks had ledgers, an end-of-input flush wrote the hashes of its rows to the splits topic. They become
 // entries of the ledgers in the first epoch.
 
 const provisionalKind = "provisional"
@@ -28,7 +28,7 @@ func (r *provisionalRows) add(rec provisionalRecord) {
 	}
 }
 
-// loadLedgers notes what the last closing has left in the sinks.
+// loadLedgers notes what the last end-of-input flush has left in the sinks.
 func (c *Epoch) loadLedgers(log *Recorded) {
 	c.HasLedgers, c.Provisional = log.Epoch.Ledgers, map[string]provisionalRows{}
 	for sink, rows := range log.provisional {

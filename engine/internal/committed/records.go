@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -18,12 +18,12 @@ import (
 // compacted, has one partition, and holds JSON records written in the epoch's transaction:
 //
 //	epoch                   the last epoch; see Record
-//	layout                  which shard has what, once the pipeline has been spread; see shards.go
+//	layout                  which shard has what, once the pipeline has been distributed; see shards.go
 //	split/<source>/<split>  position and watermark of a split that has no group offset
 //	mark/<source>/<split>/<key>  a connectors.Mark, as it is
 //	sink/<name>             handle of a staged sink's last Prepare
 //	provisional/<name>/<n>  see provisional.go
-//	missed/<operator>       the reentry.Misses of its last rebuild
+//	missed/<operator>       the redrive.Misses of its last rebuild
 //
 // Topic positions are the group's committed offsets, with epoch and watermark in their metadata.
 // If they expire while the pipeline is stopped, the copies in the epoch record apply.
@@ -65,8 +65,8 @@ type Record struct {
 	Ledgers bool `json:"ledgers,omitempty"`
 	// Unfinished holds the operators that have steps left, by stable name.
 	Unfinished map[string]Unfinished `json:"unfinished,omitempty"`
-	// Closing is set if the closing at the end of bounded input has steps left.
-	Closing bool `json:"closing,omitempty"`
+	// EndFlush is set if the end-of-input flush has steps left.
+	EndFlush bool `json:"closing,omitempty"`
 	// Outboxes holds the progress of each sink's outbox, by stable name.
 	Outboxes map[string]Outbox `json:"outboxes,omitempty"`
 	// UIDs holds those of the sources that have asked for one, by stable name.
@@ -83,7 +83,7 @@ type Record struct {
 	// Rewinding is the time, in microseconds, of a rewind that has replaced only a part of the state.
 	Rewinding *int64 `json:"rewinding,omitempty"`
 
-	Rereads  reentry.Rereads `json:"rereads,omitzero"`
+	Rereads  redrive.Rereads `json:"rereads,omitzero"`
 	Lockstep *Lockstep       `json:"lockstep,omitempty"`
 }
 
@@ -133,15 +133,15 @@ func topicOffset(position []byte) (int64, error) {
 	return int64(binary.BigEndian.Uint64(position)), nil
 }
 
-// Recorded is the content of the splits topic, replayed.
+// Recorded is the content of the splits topic, read to its end.
 type Recorded struct {
 	Epoch  Record
-	Layout *layout.Layout // nil if the pipeline has never been spread
+	Layout *layout.Layout // nil if the pipeline has never been distributed
 	Splits map[SplitKey]SplitState
 	marks  splitMarks
 	sinks  map[string][]byte
-	misses map[string]reentry.Misses
-	// provisional holds the rows of the last closing epoch, by sink.
+	misses map[string]redrive.Misses
+	// provisional holds the rows of the last end-of-input flush, by sink.
 	provisional map[string]provisionalRows
 	tableTopics map[string]string // see tableTopicIDs; not from the topic
 }
@@ -149,12 +149,12 @@ type Recorded struct {
 // NewRecorded returns the content of an empty topic.
 func NewRecorded() *Recorded {
 	return &Recorded{
-		Splits: map[SplitKey]SplitState{}, marks: splitMarks{}, sinks: map[string][]byte{}, misses: map[string]reentry.Misses{},
+		Splits: map[SplitKey]SplitState{}, marks: splitMarks{}, sinks: map[string][]byte{}, misses: map[string]redrive.Misses{},
 		provisional: map[string]provisionalRows{},
 	}
 }
 
-// Apply replays one record. It ignores tombstones, which the engine writes only for marks, and which
+// Apply applies one record. It ignores tombstones, which the engine writes only for marks, and which
 // their reader has resolved.
 func (l *Recorded) Apply(_ int32, key, value []byte) error {
 	kind, rest, _ := strings.Cut(string(key), "/")
@@ -179,7 +179,7 @@ func (l *Recorded) Apply(_ int32, key, value []byte) error {
 			l.sinks[rest] = r.Handle
 		}
 	case missesKind:
-		var m reentry.Misses
+		var m redrive.Misses
 		err = json.Unmarshal(value, &m)
 		l.misses[rest] = m
 	case provisionalKind:

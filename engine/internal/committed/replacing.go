@@ -3,10 +3,10 @@ package committed
 import "maps"
 
 // State that is too large for one transaction is replaced over several epochs. Those before the last
-// repeat the record of the epoch before them, with a mark in place of each operator's layout. So after a
+// repeat the record of the epoch before them, with a placeholder in place of each operator's layout. So after a
 // crash the next run finds the same differences to its file, and also that this state is unusable.
 
-// replacing is the mark. No layout has it as its hash.
+// replacing is the placeholder. No layout has it as its hash.
 const replacing = "replacing"
 
 // BeginReplacing makes the epochs until EndReplacing record that the state under these stable names

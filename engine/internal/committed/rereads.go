@@ -5,30 +5,30 @@ import (
 	"math"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/redrive"
 )
 
-// Only a pipeline with dead letters records what it has read again; see reentry.Rereads.
+// Only a pipeline with dead letters records what it has read again; see redrive.Rereads.
 
 // MovedBack makes the next epoch record that a partition is read again from an offset.
 func (c *Epoch) MovedBack(split string, offset int64) {
-	if c.plan.HasLetters() {
-		c.rereads = c.rereads.WithRewind(split, reentry.Rewind{Epoch: c.Number.Load() + 1, Offset: offset})
+	if c.plan.HasDeadLetters() {
+		c.rereads = c.rereads.WithRewind(split, redrive.Rewind{Epoch: c.Number.Load() + 1, Offset: offset})
 	}
 }
 
 // noteRebuild makes the next epoch record that an operator's state was computed from the input.
 func (c *Epoch) noteRebuild(n *dsl.Node) {
-	if c.plan.HasLetters() {
-		c.rereads = c.rereads.WithRebuild(c.StableName(n), reentry.Rebuild{Epoch: c.Number.Load() + 1, Version: Version(c.plan)})
+	if c.plan.HasDeadLetters() {
+		c.rereads = c.rereads.WithRebuild(c.StableName(n), redrive.Rebuild{Epoch: c.Number.Load() + 1, Version: Version(c.plan)})
 	}
 }
 
 const missesKind = "missed"
 
 // NoteMisses writes what an operator lacks after the rebuild that the same epoch records.
-func (c *Epoch) NoteMisses(w Writer, n *dsl.Node, m reentry.Misses) error {
-	if !c.plan.HasLetters() {
+func (c *Epoch) NoteMisses(w Writer, n *dsl.Node, m redrive.Misses) error {
+	if !c.plan.HasDeadLetters() {
 		return nil
 	}
 	as := c.StableName(n)
@@ -36,12 +36,12 @@ func (c *Epoch) NoteMisses(w Writer, n *dsl.Node, m reentry.Misses) error {
 	return c.write(w, missesKind+"/"+as, m)
 }
 
-// Router returns a router for the dead letters that are replayed after this epoch.
-func (c *Epoch) Router() *reentry.Router {
-	return &reentry.Router{Plan: c.plan, Rereads: c.rereads, StableName: c.StableName}
+// Router returns a router for the dead letters that are redriven after this epoch.
+func (c *Epoch) Router() *redrive.Router {
+	return &redrive.Router{Plan: c.plan, Rereads: c.rereads, StableName: c.StableName}
 }
 
-// ReadEpoch returns what the splits topic says of the last epoch, without the checks of a survey.
+// ReadEpoch returns what the splits topic says of the last epoch, without the checks of a recovery scan.
 func (l *Log) ReadEpoch(ctx context.Context) (*Epoch, error) {
 	recorded, err := l.readSplits(ctx)
 	if err != nil {
@@ -60,7 +60,7 @@ func (l *Log) ReadEpoch(ctx context.Context) (*Epoch, error) {
 // TakenBefore returns the epoch before which all rows that shards have sent each other have been processed.
 func (l *Log) TakenBefore(ctx context.Context) (uint64, error) {
 	recorded, err := l.readSplits(ctx)
-	if err != nil || !recorded.Layout.Spread() {
+	if err != nil || !recorded.Layout.Distributed() {
 		return math.MaxUint64, err
 	}
 	all, err := l.readShards(ctx, recorded.Layout, nil)

@@ -90,7 +90,7 @@ func (r *Resumption) gapsText() string {
 }
 
 // planResumption decides where each partition of the source topics continues.
-func (l *Log) planResumption(s *Survey, policy ResumePolicy) (Resumption, error) {
+func (l *Log) planResumption(s *RecoveryScan, policy ResumePolicy) (Resumption, error) {
 	r := Resumption{policy: policy, at: map[client.TopicPartition]SplitState{}, Moved: &OffsetsMoved{l.plan.Graph.Name, s.Recorded.Epoch.Offsets, map[string]int64{}}}
 	for _, f := range l.plan.Sources {
 		for tp := (client.TopicPartition{Topic: l.plan.SourceTopic(f.Head)}); ; tp.Partition++ {
@@ -128,7 +128,7 @@ func (l *Log) planResumption(s *Survey, policy ResumePolicy) (Resumption, error)
 const sourceDecides = -1
 
 // resume returns the offset at which a partition should continue, and the rest of its state.
-func (r *Resumption) resume(s *Survey, source *dsl.Node, tp client.TopicPartition, mayBeAhead bool) (int64, SplitState, error) {
+func (r *Resumption) resume(s *RecoveryScan, source *dsl.Node, tp client.TopicPartition, mayBeAhead bool) (int64, SplitState, error) {
 	at, recorded := s.Recorded.Epoch.Position(tp)
 	last := s.Recorded.Epoch.Offsets[tp.String()]
 	group, committed := s.offsets[tp]

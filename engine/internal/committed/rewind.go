@@ -17,9 +17,9 @@ func (s SplitState) Offset() (offset int64, ok bool) {
 // BeginRewind makes the epochs between BeginReplacing and EndReplacing record that they belong to a rewind.
 func (c *Epoch) BeginRewind(to int64) { c.loaded.Rewinding = &to }
 
-// EndRewind makes the next epoch record the state of a replay, in which the operators had at most the
+// EndRewind makes the next epoch record the state of a backfill, in which the operators had at most the
 // watermarks that limit returns. Nothing that the old state had left to do remains.
-func (c *Epoch) EndRewind(w Writer, replay *Epoch, limit func(*dsl.Node) int64) error {
+func (c *Epoch) EndRewind(w Writer, backfill *Epoch, limit func(*dsl.Node) int64) error {
 	clear(c.emitted)
 	c.ended = nil
 	for _, f := range c.plan.Stages {
@@ -29,12 +29,12 @@ func (c *Epoch) EndRewind(w Writer, replay *Epoch, limit func(*dsl.Node) int64) 
 			continue
 		}
 		at := columnar.MinTime // rather than unknown, which would let a rebuild discard the results that are due
-		if reached, known := replay.EmittedBy(n); known && limit(n) != columnar.MinTime {
+		if reached, known := backfill.EmittedBy(n); known && limit(n) != columnar.MinTime {
 			at = min(reached, emittedUntil(n.Op.Timing, limit(n), columnar.MinTime))
 		}
 		c.emitted[c.StableName(n)] = at
 	}
-	c.Unfinished, c.Closing, c.HasLedgers = nil, false, false
+	c.Unfinished, c.EndFlush, c.HasLedgers = nil, false, false
 	_, err := c.RetireProvisional(w)
 	return err
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/millrace/millrace/log/client"
 )
 
-// While a pipeline is spread, the splits topic keeps the record of the epoch that has committed the layout.
+// While a pipeline is distributed, the splits topic keeps the record of the epoch that has committed the layout.
 // Each shard writes its own to its partition of <pipeline>.shards, which is compacted:
 //
 //	epoch  a Record with what has changed since; one that is not after the layout's epoch is of an earlier layout
@@ -52,11 +52,11 @@ func shardPartition(p *plan.Plan, shard int) client.TopicPartition {
 	return client.TopicPartition{Topic: p.ShardsTopic(), Partition: int32(shard)}
 }
 
-// Home returns the partition that takes the epoch records. Its offset in the group carries the mark.
+// Home returns the partition that takes the epoch records. Its offset in the group carries the commit ID.
 func (c *Epoch) Home() client.TopicPartition { return home(c.plan, c.Layout, c.shard) }
 
 func home(p *plan.Plan, l *layout.Layout, shard int) client.TopicPartition {
-	if l.Spread() {
+	if l.Distributed() {
 		return shardPartition(p, shard)
 	}
 	return splitsPartition(p)
@@ -77,7 +77,7 @@ func (o *Outcome) AddShard(at *Lockstep, stats []byte) error {
 // writeEpoch writes the epoch's record, after the layout that it commits.
 func (o *Outcome) writeEpoch(r *Record) error {
 	c := o.last
-	if c.Layout.Spread() {
+	if c.Layout.Distributed() {
 		own := Record{Lockstep: o.lockstep}
 		own.overlay(r, true)
 		own.Terms = own.Terms.after(c.Layout.Epoch)
@@ -135,10 +135,10 @@ func merged[V any](a, b map[string]V) map[string]V {
 	return all
 }
 
-// readShard returns the last that a shard has committed in a layout, or the zero Record. marks are the group's offsets, or nil.
-func (l *Log) readShard(ctx context.Context, of *layout.Layout, shard int, marks map[client.TopicPartition]client.Committed) (r Record, err error) {
+// readShard returns the last that a shard has committed in a layout, or the zero Record. offsets are those of the group, or nil.
+func (l *Log) readShard(ctx context.Context, of *layout.Layout, shard int, offsets map[client.TopicPartition]client.Committed) (r Record, err error) {
 	tp := shardPartition(l.plan, shard)
-	err = l.readMarked(ctx, tp, marks[tp], func() (uint64, error) {
+	err = l.readLastEpoch(ctx, tp, offsets[tp], func() (uint64, error) {
 		r, err = l.readLastRecord(ctx, tp)
 		return max(r.Epoch, of.Epoch), err
 	})
@@ -169,7 +169,7 @@ func (l *Log) readLastRecord(ctx context.Context, tp client.TopicPartition) (r R
 	return r, err
 }
 
-// bounds returns the offsets of a partition that a replay reads.
+// bounds returns the offsets of a partition that a restore reads.
 func (l *Log) bounds(ctx context.Context, tp client.TopicPartition) (start, end int64, err error) {
 	until := client.HighWatermark
 	if l.readOnly {
@@ -190,25 +190,25 @@ func (l *Log) readRange(ctx context.Context, tp client.TopicPartition, from, to 
 }
 
 // readShards returns the records of all shards of a layout.
-func (l *Log) readShards(ctx context.Context, of *layout.Layout, marks map[client.TopicPartition]client.Committed) ([]Record, error) {
+func (l *Log) readShards(ctx context.Context, of *layout.Layout, offsets map[client.TopicPartition]client.Committed) ([]Record, error) {
 	all, errs := make([]Record, of.Shards), make([]error, of.Shards)
 	var reading sync.WaitGroup
 	for shard := range all {
-		reading.Go(func() { all[shard], errs[shard] = l.readShard(ctx, of, shard, marks) })
+		reading.Go(func() { all[shard], errs[shard] = l.readShard(ctx, of, shard, offsets) })
 	}
 	reading.Wait()
 	return all, cmp.Or(errs...)
 }
 
-// surveyShards completes the survey of a pipeline that is spread. A preview sees all shards. A take-over
+// scanShards completes the recovery scan of a distributed pipeline. A preview sees all shards. A take-over
 // sees its own, and must not mistake the progress of the others for moved offsets.
-func (l *Log) surveyShards(ctx context.Context, s *Survey, policy ResumePolicy) error {
+func (l *Log) scanShards(ctx context.Context, s *RecoveryScan, policy ResumePolicy) error {
 	of, record := s.Recorded.Layout, &s.Recorded.Epoch
 	s.LostRows = of != nil && of.LostRows
-	if l.shard != 0 && (!of.Spread() || l.shard >= of.Shards || of.Broken != "") {
+	if l.shard != 0 && (!of.Distributed() || l.shard >= of.Shards || of.Broken != "") {
 		return ErrNoShare
 	}
-	if !of.Spread() {
+	if !of.Distributed() {
 		return nil
 	}
 	all, cause, err := l.inspect(ctx, of, s.offsets)
@@ -219,14 +219,14 @@ func (l *Log) surveyShards(ctx context.Context, s *Survey, policy ResumePolicy) 
 	case err != nil:
 		return err
 	case cause != "" && l.readOnly:
-		salvage, err := l.Salvage(ctx, &Breach{of, cause})
+		recovery, err := l.LossyRecovery(ctx, &BrokenLayout{of, cause})
 		if err != nil {
 			return err
 		}
-		*record, s.LostRows = salvage.record, len(salvage.Lost) > 0
-		return salvage.Refusal(policy)
+		*record, s.LostRows = recovery.record, len(recovery.Lost) > 0
+		return recovery.Refusal(policy)
 	case cause != "":
-		return &Breach{of, cause}
+		return &BrokenLayout{of, cause}
 	case l.readOnly:
 		for shard, r := range all {
 			if r.Epoch > 0 {
@@ -252,9 +252,9 @@ func (l *Log) surveyShards(ctx context.Context, s *Survey, policy ResumePolicy) 
 // ErrNoShare means that the layout has no such shard now.
 var ErrNoShare = errors.New("the layout has no share for this shard")
 
-// reads reports whether a survey concerns a partition of a source's topic.
+// reads reports whether a recovery scan concerns a partition of a source's topic.
 func (l *Log) reads(of *layout.Layout, tp client.TopicPartition) bool {
-	return l.readOnly || !of.Spread() || of.Reader(tp.Topic, tp.Partition) == l.shard
+	return l.readOnly || !of.Distributed() || of.Reader(tp.Topic, tp.Partition) == l.shard
 }
 
 // Flusher is a Writer that can wait until the log has its records.
@@ -281,7 +281,7 @@ func (l *Log) Gather(ctx context.Context, w Flusher, ended *layout.Layout, attem
 	record := &recorded.Epoch
 	for shard, r := range all {
 		if r.Lockstep == nil || !r.Lockstep.Quiet || r.Epoch != all[0].Epoch {
-			return nil, nil, nil, fmt.Errorf("%w: topic %s lacks the last epoch of shard %d", connectors.ErrTransient, l.plan.ShardsTopic(), shard) // a take-over finds the breach
+			return nil, nil, nil, fmt.Errorf("%w: topic %s lacks the last epoch of shard %d", connectors.ErrTransient, l.plan.ShardsTopic(), shard) // a take-over finds the broken layout
 		}
 		record.overlay(&r, shard == 0)
 		read = append(read, r.Lockstep.Offsets)
@@ -299,7 +299,7 @@ func (l *Log) writeCut(ctx context.Context, w Flusher, cut layout.Layout, record
 	if err := cmp.Or(writeTo(w, tp, LayoutKey, cut), writeTo(w, tp, EpochKey, record), w.Flush(ctx)); err != nil {
 		return nil, nil, err
 	}
-	return &cut, map[client.TopicPartition]client.Committed{tp: {Offset: w.EndOffset(tp), LeaderEpoch: -1, Metadata: offsetmeta.Mark(record.Epoch, attempt)}}, nil
+	return &cut, map[client.TopicPartition]client.Committed{tp: {Offset: w.EndOffset(tp), LeaderEpoch: -1, Metadata: offsetmeta.CommitID(record.Epoch, attempt)}}, nil
 }
 
 // WatchLayout calls seen with every layout that is committed, until ctx ends or the log fails.

@@ -23,23 +23,23 @@ func (l *Log) readSplits(ctx context.Context) (*Recorded, error) {
 // readSplitsBy is readSplits for a caller that has fetched the group's offsets.
 func (l *Log) readSplitsBy(ctx context.Context, marks map[client.TopicPartition]client.Committed) (recorded *Recorded, err error) {
 	tp := splitsPartition(l.plan)
-	err = l.readMarked(ctx, tp, marks[tp], func() (uint64, error) {
+	err = l.readLastEpoch(ctx, tp, marks[tp], func() (uint64, error) {
 		recorded = NewRecorded()
-		err := l.replaySplits(ctx, recorded)
+		err := l.scanSplits(ctx, recorded)
 		return recorded.Epoch.Epoch, err
 	})
 	return recorded, err
 }
 
-// replaySplits replays the splits topic. Its active segment holds the records of many thousands of
+// scanSplits reads the splits topic. Its active segment holds the records of many thousands of
 // epochs, so only the last record of each key is decoded.
-func (l *Log) replaySplits(ctx context.Context, into *Recorded) error {
+func (l *Log) scanSplits(ctx context.Context, into *Recorded) error {
 	type record struct {
 		key, value []byte
 		offset     int64
 	}
 	last := map[string]*record{}
-	err := l.ReplayOffsets(ctx, l.plan.SplitsTopic(), []int64{0}, func(_ int32, offset int64, key, value []byte) error {
+	err := l.ReadWithOffsets(ctx, l.plan.SplitsTopic(), []int64{0}, func(_ int32, offset int64, key, value []byte) error {
 		if value == nil {
 			if bytes.HasPrefix(key, []byte(markKind+"/")) {
 				delete(last, string(key))

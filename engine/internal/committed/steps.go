@@ -25,10 +25,10 @@ func Settings(n *dsl.Node) string {
 	})
 }
 
-// AddSteps records what the epoch leaves to do: the steps of operators, or the rest of a closing.
+// AddSteps records what the epoch leaves to do: the steps of operators, or the rest of an end-of-input flush.
 // Without it, that stays as it was.
-func (o *Outcome) AddSteps(operators map[*dsl.Node]Unfinished, closing bool) {
-	o.unfinished, o.closing = map[string]Unfinished{}, closing
+func (o *Outcome) AddSteps(operators map[*dsl.Node]Unfinished, endFlush bool) {
+	o.unfinished, o.endFlush = map[string]Unfinished{}, endFlush
 	for n, u := range operators {
 		u.Settings = Settings(n)
 		o.unfinished[o.last.StableName(n)] = u
@@ -37,7 +37,7 @@ func (o *Outcome) AddSteps(operators map[*dsl.Node]Unfinished, closing bool) {
 
 // loadSteps restores what the last epoch has left to do, without the operators whose state is dropped.
 func (c *Epoch) loadSteps(log *Recorded) {
-	c.Unfinished, c.Closing = map[string]Unfinished{}, log.Epoch.Closing && c.plan.Graph.Bounded()
+	c.Unfinished, c.EndFlush = map[string]Unfinished{}, log.Epoch.EndFlush && c.plan.Graph.Bounded()
 	owners := c.Names.Owners(dsl.Operator)
 	for as, u := range log.Epoch.Unfinished {
 		if owners[as] != "" {

@@ -6,7 +6,7 @@ import "context"
 // to, or "". A failed look-up is left to the next call.
 func (l *Log) RecreatedTarget(ctx context.Context, last *Epoch) string {
 	written := last.Fingerprints
-	if last.Layout.Spread() { // a shard's take-over refreshes no sink
+	if last.Layout.Distributed() { // a shard's take-over refreshes no sink
 		written = last.loaded.Fingerprints
 	}
 	ctx, cancel := context.WithTimeout(ctx, LookUpTimeout)

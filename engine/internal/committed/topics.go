@@ -140,7 +140,7 @@ const tombstoneRetention = 24 * time.Hour
 
 const (
 	retentionConfig = "delete.retention.ms"
-	// shortRetention is less than a replay of the whole changelog may take.
+	// shortRetention is less than a restore of the whole changelog may take.
 	shortRetention = 10 * time.Minute
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/ledger"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
 	"github.com/millrace/millrace/internal/wait"
@@ -24,7 +24,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Env is all that a generation is given. Positions come with its splits.
+// Env is all that an execution is given. Positions come with its splits.
 type Env struct {
 	Plan     *plan.Plan
 	Progress *monitor.Progress
@@ -57,9 +57,9 @@ type Env struct {
 	Wakeup        wait.Signal // the epoch may be ready to end
 	ExchangeBytes int64       // the memory budget of all inboxes
 
-	Peers    *Peers            // nil unless the pipeline is spread
-	Entering *Entering         // nil unless dead letters are replayed
-	Failures *reentry.Failures // nil unless state is rebuilt
+	Peers    *Peers            // nil unless the pipeline is distributed
+	Redrives *RedriveIndex     // nil unless dead letters are redriven
+	Failures *redrive.Failures // nil unless state is rebuilt
 }
 
 // State holds the state of the keyed operators.
@@ -83,7 +83,7 @@ type Writer interface {
 	TooLarge(err error) bool
 }
 
-// Split is a split, and where a generation begins to read it.
+// Split is a split, and where an execution begins to read it.
 type Split struct {
 	connectors.Split
 	Source    connectors.Source
@@ -91,7 +91,7 @@ type Split struct {
 	Position  []byte // the committed one; nil if there is none
 	Watermark int64
 	Marks     map[string][]byte // the committed ones
-	Entries   []*reentry.Entry  // the records of dead letters that enter before it is read
+	Entries   []*redrive.Entry  // the records of dead letters that enter before it is read
 
 	Known      bool // an epoch has committed it
 	Superseded bool // see succession
@@ -108,14 +108,14 @@ func (s Split) open(ctx context.Context) (connectors.Reader, error) {
 type Builder struct {
 	calls    context.Context // see connect
 	env      Env
-	ctx      context.Context // the generation's
+	ctx      context.Context // the execution's
 	stages   map[*dsl.Node]*stage
 	inboxes  *exchange.Budget
 	pause    *pause
-	throttle *pause      // see Generation.Throttle
-	spilled  atomic.Bool // see pacer
+	throttle *pause      // see Execution.Throttle
+	spilled  atomic.Bool // see aligner
 	arrival  *arrivalClock
-	link     *Link // nil unless the pipeline is spread
+	link     *Link // nil unless the pipeline is distributed
 	closers  []func() error
 	readers  findingReaders
 
@@ -192,7 +192,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	}}
 	c.late, c.lose = lateRows{head: f.Head, total: &b.env.Progress.LateRows, file: b.env.Plan.Graph.Path}, b.env.Progress.LoseInEpoch
 	if f.Head.Kind != dsl.Source {
-		c.fails.entered = b.env.Entering
+		c.fails.entered = b.env.Redrives
 	}
 	c.spans = b.env.Spans.NewTask()
 	c.fails.spans, c.fails.originals = c.spans, newOriginals(b.ctx, &b.readers)
@@ -437,8 +437,8 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 		wakeup: b.env.Wakeup, pause: b.pause, throttle: b.throttle, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime, epochFull: b.env.EpochFull,
 	}
-	t.spread, t.over, t.reading = b.link != nil, b.link.hasReleased(f), b.link.newReading(n)
-	t.entrance = entrance{source: src, table: b.env.Plan.TableKey(n) != nil, stages: b.stages, waiting: at.Entries}
+	t.distributed, t.over, t.reading = b.link != nil, b.link.hasReleased(f), b.link.newReading(n)
+	t.redriveQueue = redriveQueue{source: src, table: b.env.Plan.TableKey(n) != nil, stages: b.stages, waiting: at.Entries}
 	t.table = newTableSplit(b.env.Plan, n, peers, at.Watermark)
 	watermark := fromCommitted(at.Watermark)
 	t.clock = newSplitClock(0, 0, watermark)

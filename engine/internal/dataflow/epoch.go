@@ -7,7 +7,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -17,10 +17,10 @@ type Epoch struct {
 	Number  uint64
 	decided chan struct{} // closed once the epoch has committed
 
-	// Closing is set if it closes windows that are open at the end of bounded input. Its changes of state
+	// EndFlush is set if it closes windows that are open at the end of bounded input. Its changes of state
 	// do not reach the changelog.
-	Closing bool
-	// Last is set, before the announcement, if it ends a closing. Its changes of state are rolled back.
+	EndFlush bool
+	// Last is set, before the announcement, if it ends an end-of-input flush. Its changes of state are rolled back.
 	Last bool
 }
 
@@ -87,7 +87,7 @@ type Acks struct {
 	mu         sync.Mutex
 	missing    int // guarded by mu
 	Splits     []SplitReport
-	Entered    []*reentry.Entry    // the records of replayed dead letters
+	Entered    []*redrive.Entry    // the records of redriven dead letters
 	Changed    bool                // a task changed state
 	Sweeping   bool                // a task has tombstones left for later epochs
 	Closed     map[*dsl.Node]int64 // by operator
@@ -98,7 +98,7 @@ type Acks struct {
 	splits         int           // how many report
 	splitsComplete chan struct{} // closed once they have
 
-	// Elsewhere is Heard.Seen, or nil unless the pipeline is spread.
+	// Elsewhere is Heard.Seen, or nil unless the pipeline is distributed.
 	Elsewhere func(source *dsl.Node) int64
 }
 
@@ -111,7 +111,7 @@ func newAcks(parties int) *Acks {
 	return r
 }
 
-func (r *Acks) split(s SplitReport, entered []*reentry.Entry) {
+func (r *Acks) split(s SplitReport, entered []*redrive.Entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.Splits, r.Entered = append(r.Splits, s), append(r.Entered, entered...)

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -34,10 +34,10 @@ type failureSink struct {
 	recent    *monitor.Rejections
 	read      liveRead
 	originals *originals
-	entering  *reentry.Entry    // the replayed record whose rows are passing through a split's chain, or nil
-	entered   *Entering         // in other chains, finds such records; may be nil
-	rebuild   *reentry.Failures // nil unless the chain rebuilds state
-	link      *Link             // nil unless the pipeline is spread
+	entering  *redrive.Entry    // the redriven record whose rows are passing through a split's chain, or nil
+	entered   *RedriveIndex     // in other chains, finds such records; may be nil
+	rebuild   *redrive.Failures // nil unless the chain rebuilds state
+	link      *Link             // nil unless the pipeline is distributed
 	order     []*dsl.Node       // nodes with rows waiting, in order of their first failure
 	depth     int               // of the error rows that flush is pushing; 0 outside of it
 	err       error             // the first failure of a node whose policy is to fail
@@ -100,13 +100,13 @@ func (r *errorRows) batch() *columnar.Batch {
 // row records a decoded row that failed at a node.
 func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause error) {
 	s.spans.Failed(node, b.Traces.At(row))
-	failure := reentry.Failure{Node: node, Cause: cause}
+	failure := redrive.Failure{Node: node, Cause: cause}
 	if b.Pos != nil && b.Pos.From == nil {
-		failure.Place = reentry.Place{Split: b.Pos.Split, Offset: b.Pos.Offset[row]}
+		failure.Place = redrive.Place{Split: b.Pos.Split, Offset: b.Pos.Offset[row]}
 	}
 	s.rebuild.Add(failure)
-	healthy, replayed := s.err == nil, s.entryOf(b.Pos, row)
-	s.take(node, cause, origin(b, row), replayed, func(r *errorRows) {
+	healthy, redriven := s.err == nil, s.entryOf(b.Pos, row)
+	s.take(node, cause, origin(b, row), redriven, func(r *errorRows) {
 		r.trace(b.Traces.At(row))
 		r.origin(b.Pos, row)
 		if b.EventTime != nil {
@@ -115,8 +115,8 @@ func (s *failureSink) row(node *dsl.Node, b *columnar.Batch, row int32, cause er
 			r.cols[5].AppendNull()
 		}
 		var key, value []byte
-		if replayed != nil {
-			key, value = shownKey(replayed.Source, replayed.Record), replayed.Record.Value
+		if redriven != nil {
+			key, value = shownKey(redriven.Source, redriven.Record), redriven.Record.Value
 		} else {
 			key, value = s.originals.record(&s.read, b.Pos, row)
 		}
@@ -144,7 +144,7 @@ func (s *failureSink) withoutUnread(node *dsl.Node, b *columnar.Batch, row int32
 // undecoded records a source record that failed to decode.
 func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connectors.DecodeError) {
 	s.spans.Failed(node, e.Trace)
-	s.rebuild.Add(reentry.Failure{Node: node, Place: reentry.Place{Split: split.ID, Offset: e.Offset}, Cause: e.Err})
+	s.rebuild.Add(redrive.Failure{Node: node, Place: redrive.Place{Split: split.ID, Offset: e.Offset}, Cause: e.Err})
 	healthy := s.err == nil
 	s.take(node, e.Err, fmt.Sprintf("%s:%d", split.ID, e.Offset), s.entering, func(r *errorRows) {
 		r.trace(e.Trace)
@@ -161,13 +161,13 @@ func (s *failureSink) undecoded(node *dsl.Node, split connectors.Split, e connec
 	}
 }
 
-// take applies a node's policy to a failed row. replayed is nil unless the row is of a dead letter.
-func (s *failureSink) take(node *dsl.Node, cause error, at string, replayed *reentry.Entry, fill func(*errorRows)) {
+// take applies a node's policy to a failed row. redriven is nil unless the row is of a dead letter.
+func (s *failureSink) take(node *dsl.Node, cause error, at string, redriven *redrive.Entry, fill func(*errorRows)) {
 	stats := s.stats(node)
-	failed := stats.Errors.Add(1) - stats.ReplayErrors.Load()
+	failed := stats.Errors.Add(1) - stats.RedriveErrors.Load()
 	policy := node.OnError
-	if replayed != nil {
-		policy = s.failedAgain(replayed, node, cause)
+	if redriven != nil {
+		policy = s.failedAgain(redriven, node, cause)
 	}
 	if policy.Action == dsl.Fail {
 		s.fail(&RowFailure{Node: node.Name, Source: at, Cause: cause})
@@ -180,7 +180,7 @@ func (s *failureSink) take(node *dsl.Node, cause error, at string, replayed *ree
 	text := s.hide(cause.Error())
 	stats.SetLastError(at, text)
 	if policy.Action == dsl.Drop || s.routes[node] == nil {
-		if replayed == nil { // a replay reports its own outcomes
+		if redriven == nil { // a redrive reports its own outcomes
 			s.drop(node, at, text)
 		}
 		return

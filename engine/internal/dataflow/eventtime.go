@@ -52,7 +52,7 @@ func (e *eventTime) assign(ctx context.Context, b *columnar.Batch, rd *connector
 		return e.useArrival(b, clock), nil
 	}
 	if e.eval != nil {
-		e.eval.Follow(clock.maxEventTime()) // committed with the position, so a replay finds the same years
+		e.eval.Follow(clock.maxEventTime()) // committed with the position, so a retry finds the same years
 	}
 	var err error
 	e.times, e.timed, err = e.read(b, rd.Timestamps, e.times[:0], e.timed[:0], func(row int32, cause error) { fails.row(e.node, b, row, cause) })

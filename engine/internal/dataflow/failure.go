@@ -11,7 +11,7 @@ import (
 )
 
 // NodeFailure is an error or a panic in the code of one operator. It aborts the
-// epoch; the replay runs that node row by row.
+// epoch; the retry runs that node row by row.
 type NodeFailure struct {
 	Node  *dsl.Node
 	Cause error
@@ -75,7 +75,7 @@ type isolation struct {
 	skip     map[string]error // poison rows by rowID; written only between attempts
 }
 
-// Isolations holds the isolation of every node. It outlives generations, and changes only between them
+// Isolations holds the isolation of every node. It outlives executions, and changes only between them
 // or while the tasks are paused.
 type Isolations map[*dsl.Node]*isolation
 

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// setFloors keeps final what the last epoch has left final, wherever the watermarks of this generation begin.
+// setFloors keeps final what the last epoch has left final, wherever the watermarks of this execution begin.
 //
 // An operator that closes results by time gets no row for one that is closed; see exchange.Exchange.Floor. A table's
 // changes must never be late, nor dated before earlier ones, so their operator begins at its last watermark.

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// Peers is what a generation is given if it is one of several shards.
+// Peers is what an execution is given if it is one of several shards.
 type Peers struct {
 	Shard, Shards int
 	Placement     []int32 // the shard of each state partition
@@ -24,7 +24,7 @@ type Peers struct {
 	// Read is shuffle.Reader.Read, from the committed position.
 	Read func(ctx context.Context, epoch uint64, h shuffle.Handler) ([][]byte, shuffle.Offsets, error)
 
-	Epoch uint64 // the generation's first
+	Epoch uint64 // the execution's first
 	// Last is what the last committed epoch has heard, or nil if it was not of this layout.
 	Last *Heard
 }
@@ -47,7 +47,7 @@ func (h *Heard) Seen(source *dsl.Node) int64 {
 	return columnar.MinTime
 }
 
-// Link connects a generation with those of the other shards. Its chains write keyed rows to outlets, and
+// Link connects an execution with those of the other shards. Its chains write keyed rows to outlets, and
 // its tasks get the rows that all shards have written an epoch earlier.
 //
 // Operators expect an epoch to be the difference of two whole tables, and all state partitions to end it at
@@ -56,7 +56,7 @@ func (h *Heard) Seen(source *dsl.Node) int64 {
 //  1. The tasks' input in epoch n is exactly what all shards have committed in epoch n-1.
 //  2. They have one sender for each hop. It sends the least watermark of all shards, after all rows.
 //  3. That watermark never falls, although the barriers of a shard that has restarted may. It is committed,
-//     and a generation begins with it.
+//     and an execution begins with it.
 //
 // The unexported methods accept a nil receiver, which has no other shards.
 type Link struct {
@@ -68,7 +68,7 @@ type Link struct {
 	sent      []atomic.Int64       // the rows of the open epoch, by hop
 	combiners map[plan.Hop]*exchange.Combiners
 	splits    []*splitTask
-	pacer     *pacer
+	aligner   *aligner
 	tallies   atomic.Pointer[[]exchange.Tally] // of the other shards
 	seen      map[*dsl.Node]*atomic.Int64      // see splitPeers
 
@@ -148,11 +148,11 @@ func (l *Link) seenElsewhere(sources map[*dsl.Node]bool) (seen []*atomic.Int64) 
 
 // resume puts the tasks where the last committed epoch has left them, so that they finish their steps
 // before they take a row. Until the other shards are heard, no idle split moves.
-func (l *Link) resume(splits []*splitTask, p *pacer) {
+func (l *Link) resume(splits []*splitTask, a *aligner) {
 	if l == nil {
 		return
 	}
-	l.splits, l.pacer = splits, p
+	l.splits, l.aligner = splits, a
 	unknown := map[*dsl.Node]exchange.Times{}
 	for source := range l.seen {
 		unknown[source] = exchange.Times{Active: columnar.MinTime, Skew: columnar.MinTime, Highest: columnar.MinTime, Seen: columnar.MinTime}
@@ -176,7 +176,7 @@ func (l *Link) share(elsewhere map[*dsl.Node]exchange.Times) {
 	for source, t := range elsewhere {
 		l.seen[source].Store(t.Seen)
 	}
-	l.pacer.hear(elsewhere)
+	l.aligner.hear(elsewhere)
 }
 
 // tally returns a node's rows in the other shards, so that on_error.max_rate concerns the whole pipeline. It
@@ -216,7 +216,7 @@ func (l *Link) passBarrier(e *Epoch) {
 	}
 	for hop, in := range l.inlets {
 		if in.sender != nil {
-			_ = in.sender.Barrier(l.input.Fronts[hop].Loaded) // fails only with the generation
+			_ = in.sender.Barrier(l.input.Fronts[hop].Loaded) // fails only with the execution
 		}
 	}
 	l.closed <- e
@@ -235,7 +235,7 @@ func (l *Link) Barrier() (b exchange.Barrier, news bool) {
 	}
 	for _, n := range l.build.env.Plan.Graph.Nodes {
 		if stats := l.build.env.Progress.Node(n); n.OnError.MaxRate > 0 {
-			b.Tallies = append(b.Tallies, exchange.Tally{Node: tallyName(n), Rows: stats.In.Load(), Failed: stats.Errors.Load() - stats.ReplayErrors.Load()})
+			b.Tallies = append(b.Tallies, exchange.Tally{Node: tallyName(n), Rows: stats.In.Load(), Failed: stats.Errors.Load() - stats.RedriveErrors.Load()})
 		}
 	}
 	b.Truncations = l.askForTruncations()
@@ -261,7 +261,7 @@ func (l *Link) standing() (b exchange.Barrier) {
 		times[source] = exchange.NoTimes
 	}
 	for _, s := range l.splits {
-		times[s.node] = times[s.node].With(s.lane.times(s.seen.Load()))
+		times[s.node] = times[s.node].With(s.splitProgress.times(s.seen.Load()))
 	}
 	for _, f := range l.build.env.Plan.Sources {
 		b.Times = append(b.Times, times[f.Head])

@@ -11,24 +11,24 @@ import (
 )
 
 // A lookup (see operators.Plan.Lookup) must not see its table before that has been computed from
-// what its sources held when the generation began. So:
+// what its sources held when the execution began. So:
 //
 //  1. A split is loaded once it has read that much. Its barriers say so from then on.
 //  2. A task passes this on when all its senders have, and it has no steps left. In a bounded pipeline,
-//     an operator that emits by watermark does so only in the closing, which brings its last results.
+//     an operator that emits by watermark does so only in the end-of-input flush, which brings its last results.
 //  3. A lookup keeps stream rows in state, and gets no watermark, until the senders of its table
 //     are loaded.
 //  4. To keep those rows few, the stream's sources pause meanwhile, unless the table needs them
-//     to go on: they feed an awaited table too, or the table awaits the closing epoch.
+//     to go on: they feed an awaited table too, or the table awaits the flush.
 
 // loadProgress tracks which senders of a task are loaded.
 type loadProgress struct {
-	unloaded     map[int]bool // by sender: whether it feeds the table of a lookup
-	tableSenders int          // how many of them do
-	untilClosing bool         // see rule 2
-	awaiting     bool         // the operator is a lookup, and TableLoaded was not called yet
-	ready        bool         // it is a lookup whose table is loaded
-	lookup       *lookup      // nil for other operators
+	unloaded      map[int]bool // by sender: whether it feeds the table of a lookup
+	tableSenders  int          // how many of them do
+	untilEndFlush bool         // see rule 2
+	awaiting      bool         // the operator is a lookup, and TableLoaded was not called yet
+	ready         bool         // it is a lookup whose table is loaded
+	lookup        *lookup      // nil for other operators
 }
 
 // lookup is what the tasks of a lookup share with the splits that wait for it.
@@ -43,7 +43,7 @@ func (b *Builder) prepareLoading(n *dsl.Node, st *stage) {
 		st.lookup = &lookup{loaded: make(chan struct{})}
 	}
 	for _, t := range st.tasks {
-		t.load = loadProgress{unloaded: map[int]bool{}, untilClosing: b.env.Plan.Graph.Bounded() && plan.EmitsByWatermark(n), awaiting: n.Op.Lookup, lookup: st.lookup}
+		t.load = loadProgress{unloaded: map[int]bool{}, untilEndFlush: b.env.Plan.Graph.Bounded() && plan.EmitsByWatermark(n), awaiting: n.Op.Lookup, lookup: st.lookup}
 	}
 }
 
@@ -56,7 +56,7 @@ func (l *loadProgress) expect(sender int, table bool) {
 
 // loadedIn reports whether the task's barrier of an epoch says that it is loaded.
 func (l *loadProgress) loadedIn(e *Epoch) bool {
-	return len(l.unloaded) == 0 && (!l.untilClosing || e.Closing)
+	return len(l.unloaded) == 0 && (!l.untilEndFlush || e.EndFlush)
 }
 
 // senderLoaded handles a barrier of a loaded sender.

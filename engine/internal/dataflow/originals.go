@@ -19,7 +19,7 @@ type originals struct {
 	finders map[columnar.Origin]connectors.Finder
 }
 
-// findingReaders holds a generation's readers by the origin of their rows.
+// findingReaders holds an execution's readers by the origin of their rows.
 type findingReaders struct{ byOrigin sync.Map }
 
 func (r *findingReaders) add(source string, s connectors.Split, reader connectors.Reader) {

@@ -30,11 +30,11 @@ type taskReads struct {
 }
 
 // Readers gives each task a queue of reads, and returns them. Call it before Run.
-func (g *Generation) Readers() map[*dsl.Node]query.Stage {
+func (ex *Execution) Readers() map[*dsl.Node]query.Stage {
 	stages := map[*dsl.Node]query.Stage{}
-	for n, st := range g.build.stages {
+	for n, st := range ex.build.stages {
 		var stage query.Stage
-		_, _, stage.Owner = g.build.env.State.Of(n)
+		_, _, stage.Owner = ex.build.env.State.Of(n)
 		for _, t := range st.tasks {
 			t.reads = taskReads{queue: query.NewQueue(t.inbox.Interrupt), began: time.Now()}
 			stage.Queues = append(stage.Queues, t.reads.queue)

@@ -37,15 +37,15 @@ func (b *Builder) Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) e
 }
 
 // Reject is Builder.Reject, between a barrier and its announcement.
-func (g *Generation) Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) error {
-	return g.build.Reject(sink, rows, causes)
+func (ex *Execution) Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) error {
+	return ex.build.Reject(sink, rows, causes)
 }
 
 // Throttle pauses the splits and the steps of operators while an outbox is full, or lets them continue.
 // Tasks must be paused. Unlike a pause for steps, it does not end epochs early.
-func (g *Generation) Throttle(full bool) {
-	g.build.throttle.change(g.Throttled(), full)
+func (ex *Execution) Throttle(full bool) {
+	ex.build.throttle.change(ex.Throttled(), full)
 }
 
 // Throttled reports the last argument of Throttle.
-func (g *Generation) Throttled() bool { return g.build.throttle.held() != nil }
+func (ex *Execution) Throttled() bool { return ex.build.throttle.held() != nil }

@@ -31,9 +31,9 @@ type lastBarrier struct {
 
 // AwaitSplits waits until all splits have answered BeginBarrier, and returns their reports. The caller then calls
 // EndBarrier. If they report nothing new, it may instead announce the epoch, which then stays open for the tasks.
-func (g *Generation) AwaitSplits() (*Acks, error) {
-	acks := g.open.Load().acks
-	return acks, g.await(acks.splitsComplete)
+func (ex *Execution) AwaitSplits() (*Acks, error) {
+	acks := ex.open.Load().acks
+	return acks, ex.await(acks.splitsComplete)
 }
 
 // HasNews reports, after AwaitSplits, whether the open epoch has had input, or the other shards need its barrier.

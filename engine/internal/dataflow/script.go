@@ -15,13 +15,13 @@ import (
 // trialPartitions is the number of partitions per source in a seeded trial.
 const trialPartitions = 3
 
-// Script runs generations on supplied rows, one epoch at a time, from the caller's goroutine. It uses
+// Script runs executions on supplied rows, one epoch at a time, from the caller's goroutine. It uses
 // the same chains, exchanges and tasks as a run, and never waits.
 type Script struct {
 	// Graph is the pipeline's, with sources that read the supplied rows.
 	Graph *dsl.Graph
 
-	g       *Generation
+	g       *Execution
 	sources map[string]*trialSource
 	each    int        // rows per chunk; 0 means all
 	rng     *rand.Rand // nil reads chunks in order
@@ -112,18 +112,18 @@ func (t *Script) AddRows(source string, b *columnar.Batch) error {
 // Advance advances a source's event time, as a row of that time in every partition would.
 func (t *Script) Advance(source string, to int64) { t.sources[source].advance(&t.chunks, to) }
 
-// Begin takes the place of a new generation's goroutines. loaded is set once an epoch has committed,
+// Begin takes the place of a new execution's goroutines. loaded is set once an epoch has committed,
 // since the first one loads the tables.
-func (t *Script) Begin(g *Generation, loaded bool) error {
-	t.g = g
-	for _, task := range g.tasks {
+func (t *Script) Begin(ex *Execution, loaded bool) error {
+	t.g = ex
+	for _, task := range ex.tasks {
 		task.load.ready = loaded && task.load.awaiting
 		if err := task.catchUp(); err != nil {
 			return err
 		}
 	}
-	for _, s := range g.splits {
-		s.lane, s.awaits, s.pause, s.chain.loaded = nil, nil, &pause{}, true // nothing waits, and an epoch reads all
+	for _, s := range ex.splits {
+		s.splitProgress, s.awaits, s.pause, s.chain.loaded = nil, nil, &pause{}, true // nothing waits, and an epoch reads all
 		if s.event != nil {
 			s.event.arrival = nil
 		}

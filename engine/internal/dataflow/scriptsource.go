@@ -50,7 +50,7 @@ func (s *trialSource) add(number *int, b *columnar.Batch, each int) {
 		each = b.Rows
 	}
 	for from := 0; from < b.Rows; from += each {
-		s.append(0, number, cutRows(b, from, min(from+each, b.Rows)), columnar.MinTime)
+		s.append(0, number, copyRows(b, from, min(from+each, b.Rows)), columnar.MinTime)
 	}
 }
 
@@ -81,7 +81,7 @@ func (s *trialSource) spread(number *int, b *columnar.Batch) error {
 		if _, known := s.partitionOf[at]; !known {
 			s.partitionOf[at] = (s.start + len(s.partitionOf)) % len(s.partitions)
 		}
-		s.append(s.partitionOf[at], number, cutRows(b, i, i+1), s.top)
+		s.append(s.partitionOf[at], number, copyRows(b, i, i+1), s.top)
 		s.top = max(s.top, times[i])
 	}
 	s.advance(number, s.top)
@@ -111,8 +111,8 @@ func (s *trialSource) append(partition int, number *int, rows *columnar.Batch, r
 // recordTime returns the record timestamp of a chunk's first row: later than all earlier rows.
 func recordTime(number int) int64 { return int64(number) * time.Second.Microseconds() }
 
-// cutRows returns a copy of the rows [from, end).
-func cutRows(b *columnar.Batch, from, end int) *columnar.Batch {
+// copyRows returns a copy of the rows [from, end).
+func copyRows(b *columnar.Batch, from, end int) *columnar.Batch {
 	var sel []int32
 	for i := from; i < end; i++ {
 		sel = append(sel, int32(i))

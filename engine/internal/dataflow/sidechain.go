@@ -79,11 +79,11 @@ func (passOn) Watermark(int64, operators.Output) error { return nil }
 func (passOn) Close() error { return nil }
 
 // SideWriter returns a function that writes to a table's sink. It builds the side chain on first use.
-func (g *Generation) SideWriter(sink *dsl.Node) func(*columnar.Batch) error {
+func (ex *Execution) SideWriter(sink *dsl.Node) func(*columnar.Batch) error {
 	var side *SideChain
 	return func(rows *columnar.Batch) (err error) {
 		if side == nil {
-			if side, err = g.build.SideChain(sink); err != nil {
+			if side, err = ex.build.SideChain(sink); err != nil {
 				return err
 			}
 		}

@@ -159,7 +159,7 @@ func (s *sinkInput) Push(b *columnar.Batch) error {
 	return s.send(b)
 }
 
-// missing returns the rows of b that the sink must write: not those that it got in a closing.
+// missing returns the rows of b that the sink must write: not those that it got in an end-of-input flush.
 func (s *sinkInput) missing(b *columnar.Batch) (*columnar.Batch, error) {
 	switch {
 	case s.streamLedger != nil && b.Schema == dsl.ErrorSchema:
@@ -249,7 +249,7 @@ func (s *sinkInput) writeErrors(b *columnar.Batch, rowError func(int32, error)) 
 // gate holds back a chain's output until the previous epoch has committed. The chain can keep
 // reading and computing meanwhile.
 type gate struct {
-	ctx   context.Context // the generation's
+	ctx   context.Context // the execution's
 	prev  *Epoch          // nil: open
 	clock *stopwatch.Task
 }

@@ -26,27 +26,27 @@ import (
 // It handles barriers between reads, so an epoch holds exactly the rows before its position. A
 // barrier interrupts a blocked read; the reader then resumes at the same row.
 type splitTask struct {
-	node     *dsl.Node
-	split    connectors.Split
-	reader   connectors.Reader
-	chain    *chain
-	gate     *gate
-	clock    *splitClock
-	stats    *monitor.Node
-	wakeup   wait.Signal
-	lane     *lane
-	pause    *pause
-	throttle *pause
-	awaits   []*lookup   // it reads nothing before their tables are loaded
-	bounded  bool        // the pipeline is
-	table    *tableSplit // nil for a stream
-	warn     func(source, text string)
+	node          *dsl.Node
+	split         connectors.Split
+	reader        connectors.Reader
+	chain         *chain
+	gate          *gate
+	clock         *splitClock
+	stats         *monitor.Node
+	wakeup        wait.Signal
+	splitProgress *splitProgress
+	pause         *pause
+	throttle      *pause
+	awaits        []*lookup   // it reads nothing before their tables are loaded
+	bounded       bool        // the pipeline is
+	table         *tableSplit // nil for a stream
+	warn          func(source, text string)
 
 	record *recordColumns // nil: all columns are the source's own
 	event  *eventTime     // nil: the source declares none
 
-	entrance entrance // see reentry.go
-	file     successor
+	redriveQueue redriveQueue // see redrive.go
+	file         successor
 
 	// Since the last barrier:
 	position  []byte
@@ -65,14 +65,14 @@ type splitTask struct {
 	truncatedAt int64
 
 	// See link.go.
-	spread  bool // the pipeline is
-	over    bool // the tasks were released from its source, so it must read nothing
-	reading wholeReading
+	distributed bool // the pipeline is
+	over        bool // the tasks were released from its source, so it must read nothing
+	reading     wholeReading
 
 	released bool // MaxTime was sent
 	// finalWatermark is a lower bound on the watermark once the split has ended.
 	finalWatermark int64
-	replayed       bool // it must stay there: what a higher watermark closed would be discarded
+	backfilling    bool // it must stay there: what a higher watermark closed would be discarded
 
 	dirty      atomic.Bool  // something was read since the last barrier
 	drained    atomic.Bool  // the last read caught up
@@ -155,7 +155,7 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 	if !s.reading.open && (!s.awaitSteps(readCtx) || !s.awaitTables(readCtx)) {
 		return nil
 	}
-	if len(s.entrance.waiting) > 0 {
+	if len(s.redriveQueue.waiting) > 0 {
 		return s.enterNext(ctx)
 	}
 	if s.pending == nil {
@@ -164,7 +164,7 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 		case errors.Is(err, io.EOF):
 			return s.end()
 		case err != nil && readCtx.Err() != nil:
-			return nil // a barrier, or the end of the generation
+			return nil // a barrier, or the end of the execution
 		case err != nil:
 			return fmt.Errorf("source %s, split %s: %w", s.node.Name, s.split.ID, err)
 		}
@@ -179,7 +179,7 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 // startWatermark gives a new split the watermark of its first row before that row is delivered,
 // so that the split can wait without holding all windows open.
 func (s *splitTask) startWatermark(ctx context.Context, rd *connectors.Read) error {
-	if s.lane == nil || s.table != nil || s.clock.watermark != columnar.MinTime || !hasRows(rd) {
+	if s.splitProgress == nil || s.table != nil || s.clock.watermark != columnar.MinTime || !hasRows(rd) {
 		return nil
 	}
 	first, err := s.event.first(ctx, s.record, rd, s.clock)
@@ -210,23 +210,23 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 		return err
 	}
 	if turn {
-		s.lane.leave()
+		s.splitProgress.leave()
 	}
 	drained := rd.AtEnd || !hasRows(rd) && !rd.Partial
 	switch {
 	case s.clock.isIdle:
-		s.lane.update(laneIdle, s.heldAt())
+		s.splitProgress.update(splitIdle, s.heldAt())
 	case rd.AtEnd || drained && len(rd.Errors) == 0:
-		s.lane.update(laneQuiet, s.heldAt())
+		s.splitProgress.update(splitQuiet, s.heldAt())
 	default:
-		s.lane.update(laneBehind, s.heldAt())
+		s.splitProgress.update(splitBehind, s.heldAt())
 	}
 	if !s.bounded && (rd.AtEnd || rd.Loaded) {
 		s.markLoaded()
 	}
 	if drained != s.drained.Load() {
 		s.drained.Store(drained)
-	} else if rd.AtEnd && !s.dirty.Load() && !s.spread {
+	} else if rd.AtEnd && !s.dirty.Load() && !s.distributed {
 		return nil // an idle split has no news for the coordinator
 	}
 	s.wakeup.Notify()
@@ -235,16 +235,16 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 
 // awaitTurn blocks until the split may deliver a batch. It returns false if ctx ends first.
 func (s *splitTask) awaitTurn(ctx context.Context) bool {
-	if s.lane.enter(s.heldAt()) {
+	if s.splitProgress.enter(s.heldAt()) {
 		return true
 	}
 	if s.hurried {
-		return s.lane.withdraw()
+		return s.splitProgress.withdraw()
 	}
 	s.drained.Store(true) // the epoch must not wait for its rows
 	s.wakeup.Notify()
 	s.chain.clock.Set(stopwatch.Blocked)
-	if !s.lane.await(ctx) {
+	if !s.splitProgress.await(ctx) {
 		return false
 	}
 	s.chain.clock.Set(stopwatch.Busy)
@@ -300,10 +300,10 @@ func (s *splitTask) end() error {
 		}
 	}
 	s.markLoaded()
-	if s.releasable.Load() || s.table != nil || s.replayed {
-		s.lane.update(laneReleased, s.heldAt())
+	if s.releasable.Load() || s.table != nil || s.backfilling {
+		s.splitProgress.update(splitReleased, s.heldAt())
 	} else {
-		s.lane.update(laneEnded, s.heldAt())
+		s.splitProgress.update(splitEnded, s.heldAt())
 	}
 	s.ended.Store(true)
 	s.drained.Store(true)
@@ -414,10 +414,10 @@ func (s *splitTask) idle(atEnd bool) {
 		s.table.followStreams(s.clock, now)
 		return
 	}
-	if s.clock.isIdle && s.lane != nil {
+	if s.clock.isIdle && s.splitProgress != nil {
 		s.clock.follow(now, func() int64 {
-			s.lane.update(laneIdle, s.clock.watermark)
-			return s.lane.idleTarget(now)
+			s.splitProgress.update(splitIdle, s.clock.watermark)
+			return s.splitProgress.idleTarget(now)
 		})
 	}
 }
@@ -427,12 +427,12 @@ func (s *splitTask) followIfEnded() error {
 	if !s.ended.Load() {
 		return nil
 	}
-	target := s.lane.endedTarget()
+	target := s.splitProgress.endedTarget()
 	if target <= s.clock.watermark {
 		return nil
 	}
 	s.clock.raise(target)
-	s.lane.update(laneEnded, target)
+	s.splitProgress.update(splitEnded, target)
 	return s.chain.watermark(target)
 }
 
@@ -459,7 +459,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 		return err
 	}
 	s.yieldIfSuperseded()
-	if req.epoch.Closing {
+	if req.epoch.EndFlush {
 		s.chain.loaded = true
 		if err := s.release(); err != nil {
 			return err
@@ -491,7 +491,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	report.Marks, s.marks, s.rows = s.marks, nil, 0
 	s.dirty.Store(false)
 	s.gate.prev = req.epoch
-	req.acks.split(report, s.entrance.entered)
-	s.entrance.entered = nil
+	req.acks.split(report, s.redriveQueue.entered)
+	s.redriveQueue.entered = nil
 	return nil
 }

@@ -39,7 +39,7 @@ type task struct {
 	view    *statestore.View
 	state   *statestore.Task
 	backend State
-	spilled *atomic.Bool // see pacer
+	spilled *atomic.Bool // see aligner
 	min     *minWatermark
 	// tables tracks the lowest watermark of the senders of table changes; nil if there are none.
 	tables      *minWatermark
@@ -70,7 +70,7 @@ type task struct {
 // run takes messages until ctx ends.
 func (t *task) run(ctx context.Context) error {
 	// This outlives the task, since senders may be blocked on the inbox of a failed task. It does
-	// not leak: every generation's ctx is canceled.
+	// not leak: every execution's ctx is canceled.
 	t.inbox.CloseOn(ctx)
 	t.checkLoaded() // its table may have no splits
 	if err := t.catchUp(); err != nil {
@@ -238,7 +238,7 @@ func (t *task) startEpoch(e *Epoch) error {
 	return t.catchUp()
 }
 
-// finalizeState makes the changes of a committed epoch final. generation.stop also calls it, for
+// finalizeState makes the changes of a committed epoch final. Execution.Stop also calls it, for
 // tasks that exited while their epoch was committing.
 func (t *task) finalizeState() {
 	switch e := t.reported; {
@@ -263,7 +263,7 @@ func (t *task) report(req *barrierRequest) error {
 	}
 	report := taskReport{node: t.node, closed: t.closed, reached: t.reached(), unfinished: t.steps.unfinished}
 	err := t.state.Err()
-	if !req.epoch.Closing {
+	if !req.epoch.EndFlush {
 		err = t.state.Changes(func(partition int32, key, value []byte) error {
 			report.changed = true
 			return t.log.AppendChange(partition, key, value)

@@ -12,7 +12,7 @@ const diskSizeEvery = time.Second
 
 // stateMeter publishes the size of one operator's state, and its work with the disk.
 //
-// A state task counts from its creation. It can outlive a generation, and a restore replaces it. So the
+// A state task counts from its creation. It can outlive an execution, and a restore replaces it. So the
 // meter adds only what a task has counted since it last looked, and the node's counters never fall.
 type stateMeter struct {
 	stats    *monitor.Node

@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// TestStateCountersSpanGenerations: a state task survives an abort and is replaced by a restore. Neither
+// TestStateCountersSpanExecutions: a state task survives an abort and is replaced by a restore. Neither
 // may lower a counter, or count the same work again.
-func TestStateCountersSpanGenerations(t *testing.T) {
+func TestStateCountersSpanExecutions(t *testing.T) {
 	must := func(errs ...error) {
 		t.Helper()
 		if err := errors.Join(errs...); err != nil {
@@ -24,8 +24,8 @@ func TestStateCountersSpanGenerations(t *testing.T) {
 	must(err)
 	defer store.Close()
 	var stats monitor.Node
-	// generation reads one evicted key, and leaves another on disk.
-	generation := func(state *statestore.Task) {
+	// execution reads one evicted key, and leaves another on disk.
+	execution := func(state *statestore.Task) {
 		m, view := newStateMeter(&stats, []*task{{state: state}}), state.View("op")
 		must(view.Put(0, 0, []byte("a"), []byte("1")), view.Put(0, 0, []byte("b"), []byte("2")))
 		must(state.Changes(func(int32, []byte, []byte) error { return nil }))
@@ -38,17 +38,17 @@ func TestStateCountersSpanGenerations(t *testing.T) {
 	}
 	first, err := store.Task([]int32{0})
 	must(err)
-	generation(first)
+	execution(first)
 	if keys, onDisk := stats.StateKeys.Load(), stats.StateKeysOnDisk.Load(); keys != 2 || onDisk != 1 {
 		t.Errorf("%d keys, %d of them on disk", keys, onDisk)
 	}
-	generation(first)
+	execution(first)
 	before := first.Usage()
 	first.Release()
 	second, err := store.Task([]int32{0})
 	must(err)
 	must(second.Load())
-	generation(second)
+	execution(second)
 	after := second.Usage()
 	misses, evictions, stalled := stats.StateMisses.Load(), stats.StateEvictions.Load(), stats.StateStalled.Load()
 	if after.Misses == 0 || after.Evicted == 0 ||

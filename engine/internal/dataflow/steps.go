@@ -27,7 +27,7 @@ import (
 //  3. No split reads meanwhile, and the coordinator ends each epoch at once.
 //  4. The epoch commits what the operator had Reached. The sources' watermarks would not do: a
 //     released split has sent a later one than it commits, and a new file begins without any.
-//     After a failure, a generation that reads nothing takes the remaining steps.
+//     After a failure, an execution that reads nothing takes the remaining steps.
 
 // Reached is how far the inputs of a keyed operator have come.
 type Reached struct {
@@ -235,10 +235,10 @@ func (t *task) reached() Reached {
 	return r
 }
 
-// Finish prepares a generation to read nothing, and to take the steps that its operators have left.
-func (g *Generation) Finish(unfinished map[*dsl.Node]Reached) {
-	g.StopReading()
-	for _, t := range g.tasks {
+// Finish prepares an execution to read nothing, and to take the steps that its operators have left.
+func (ex *Execution) Finish(unfinished map[*dsl.Node]Reached) {
+	ex.StopReading()
+	for _, t := range ex.tasks {
 		r, ok := unfinished[t.node]
 		if !ok {
 			continue
@@ -252,19 +252,19 @@ func (g *Generation) Finish(unfinished map[*dsl.Node]Reached) {
 }
 
 // StopReading pauses all splits for good.
-func (g *Generation) StopReading() { g.stopReading.Do(g.build.pause.hold) }
+func (ex *Execution) StopReading() { ex.stopReading.Do(ex.build.pause.hold) }
 
 // Suspend pauses all splits for as long as the pipeline is paused, or lets them continue. Steps go on.
-func (g *Generation) Suspend(on bool) { g.build.pause.change(g.build.pause.suspended.Swap(on), on) }
+func (ex *Execution) Suspend(on bool) { ex.build.pause.change(ex.build.pause.suspended.Swap(on), on) }
 
 // Paused reports whether the splits are paused, so that the epoch has no rows to wait for.
-func (g *Generation) Paused() bool { return g.build.pause.held() != nil }
+func (ex *Execution) Paused() bool { return ex.build.pause.held() != nil }
 
-// pause keeps the splits of a generation from reading while anything holds it.
+// pause keeps the splits of an execution from reading while anything holds it.
 type pause struct {
 	wakeup wait.Signal // of the coordinator, or nil
 	over   atomic.Pointer[chan struct{}]
-	// suspended is set while Generation.Suspend is one of the holders.
+	// suspended is set while Execution.Suspend is one of the holders.
 	suspended atomic.Bool
 
 	mu      sync.Mutex // guards holders, and writes of over

@@ -19,7 +19,7 @@ import (
 //  3. If it grows, it holds windows open again. So files that grow side by side hold each other.
 //  4. Some file always holds them, or the end of input would close them for good.
 type succession struct {
-	live bool // some file was not superseded when the generation began
+	live bool // some file was not superseded when the execution began
 
 	mu    sync.Mutex
 	began int64 // guarded by mu; the latest time at which a new file has begun, or MinTime
@@ -70,7 +70,7 @@ func (f *successor) hasSuccessor() bool {
 // files have begun, so the outcome does not depend on the order of reading.
 func (s *splitTask) yieldIfSuperseded() {
 	f := &s.file
-	if f.succession == nil || s.replayed {
+	if f.succession == nil || s.backfilling {
 		return
 	}
 	if s.rows > 0 {
@@ -84,6 +84,6 @@ func (s *splitTask) yieldIfSuperseded() {
 	}
 	if f.superseded = f.superseded || f.hasSuccessor(); f.superseded && !f.grown {
 		s.releasable.Store(true)
-		s.lane.update(laneReleased, s.heldAt())
+		s.splitProgress.update(splitReleased, s.heldAt())
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -18,7 +18,7 @@ import (
 // nothing of a deleted row, and a sink nothing at all, so only the partition can tell. It is read from the first
 // entry to the split's position, which is where the entries will enter.
 func RefuseSuperseded(ctx context.Context, source *dsl.Node, key []string, at Split) error {
-	entries := slices.DeleteFunc(slices.Clone(at.Entries), func(e *reentry.Entry) bool { return e.Route == nil })
+	entries := slices.DeleteFunc(slices.Clone(at.Entries), func(e *redrive.Entry) bool { return e.Route == nil })
 	if len(entries) == 0 {
 		return nil
 	}
@@ -55,12 +55,12 @@ type tableKeys struct {
 }
 
 // ofEntries returns the entries by the keys that they change. Those that fail again change none.
-func (k *tableKeys) ofEntries(ctx context.Context, source *dsl.Node, at Split, entries []*reentry.Entry) (map[string][]*reentry.Entry, error) {
+func (k *tableKeys) ofEntries(ctx context.Context, source *dsl.Node, at Split, entries []*redrive.Entry) (map[string][]*redrive.Entry, error) {
 	d, err := newRedecoder(ctx, source, at.Source, at.Split)
 	if err != nil {
 		return nil, err
 	}
-	byKey := map[string][]*reentry.Entry{}
+	byKey := map[string][]*redrive.Entry{}
 	for _, e := range entries {
 		rd, err := d.Decode(ctx, e.Record)
 		if err == nil {

@@ -26,7 +26,7 @@ import (
 //     Snapshot rows are valid from the beginning of time: their times, and the watermarks
 //     committed meanwhile, are shifted below operators.SinceEver.
 //  5. When it ends in a bounded pipeline it keeps its watermark, because its file may grow. Later
-//     stream rows wait for the closing epoch, so their results are provisional. A task stops
+//     stream rows wait for the end-of-input flush, so their results are provisional. A task stops
 //     waiting beyond maxAfterTable such rows.
 type tableSplit struct {
 	streams      *splitPeers

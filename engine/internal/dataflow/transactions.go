@@ -27,7 +27,7 @@ func (s *splitTask) finishTransaction(ctx context.Context) error {
 		}
 	}
 	within := func() bool { return s.partial || s.truncation != nil }
-	if !within() || s.spread && s.truncation != nil { // other shards hear of it only with the barrier
+	if !within() || s.distributed && s.truncation != nil { // other shards hear of it only with the barrier
 		return nil
 	}
 	readCtx, cancel := context.WithTimeout(ctx, transactionWait)

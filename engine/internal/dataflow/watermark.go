@@ -13,7 +13,7 @@ import (
 //
 // An idle split would hold every window open. If it left the minimum, its next rows could be
 // accepted for windows that have closed. Instead its watermark follows the other splits (see
-// lane.idleTarget). Epochs commit that advance with the position, so a replay after a crash
+// splitProgress.idleTarget). Epochs commit that advance with the position, so a retry after a crash
 // starts from the same watermark.
 type splitClock struct {
 	outOfOrder int64 // microseconds

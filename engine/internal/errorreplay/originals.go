@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/log/record"
 )
@@ -50,7 +50,7 @@ func (s *selection) useOriginal(c *choice, original *record.Record) bool {
 			return true
 		}
 		r.Value, r.Cause = bytes.Clone(original.Value), ""
-	case cutOff(c.letter) || !reentry.Unpacks(c.source) || !plan.HasIntake(c.source) && !bytes.Equal(c.letter.Key, original.Key):
+	case cutOff(c.letter) || !redrive.Unpacks(c.source) || !plan.HasIntake(c.source) && !bytes.Equal(c.letter.Key, original.Key):
 		return false
 	} // Otherwise the letter holds one row of the record.
 	r.Key, r.TimestampMs, r.Bare = bytes.Clone(original.Key), original.Timestamp, false

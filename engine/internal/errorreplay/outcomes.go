@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/millrace/millrace/engine/internal/letters"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/deadletter"
+	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -19,23 +19,23 @@ type Outcomes struct {
 	FailedAgain   int `json:"failed_again"`
 	NotReplayable int `json:"not_replayable"`
 	Waiting       int `json:"waiting"` // for a worker
-	// Reasons counts the records that were not replayed, or not exactly once.
+	// Reasons counts the records that were not redriven, or not exactly once.
 	Reasons []Count `json:"reasons"`
 }
 
 // reasonPrefixes begin the Reasons of each result.
-var reasonPrefixes = map[reentry.Result]string{reentry.Replayed: "replayed, but ", reentry.Late: "late: ", reentry.Failed: "failed again at ", reentry.Refused: "not replayable: "}
+var reasonPrefixes = map[redrive.Result]string{redrive.Replayed: "replayed, but ", redrive.Late: "late: ", redrive.Failed: "failed again at ", redrive.Refused: "not replayable: "}
 
 // sum counts each attempt at a record once. An outcome without a result waits.
-func sum(all []reentry.Outcome) (s Outcomes) {
+func sum(all []redrive.Outcome) (s Outcomes) {
 	type attempt struct {
 		record string
 		epoch  uint64
-		result reentry.Result
+		result redrive.Result
 	}
 	var reasons tally
 	seen := map[attempt]bool{}
-	counters := map[reentry.Result]*int{"": &s.Waiting, reentry.Replayed: &s.Replayed, reentry.Late: &s.Late, reentry.Failed: &s.FailedAgain, reentry.Refused: &s.NotReplayable}
+	counters := map[redrive.Result]*int{"": &s.Waiting, redrive.Replayed: &s.Replayed, redrive.Late: &s.Late, redrive.Failed: &s.FailedAgain, redrive.Refused: &s.NotReplayable}
 	for _, o := range all {
 		if at := (attempt{o.RecordID, o.Epoch, o.Result}); !seen[at] && counters[o.Result] != nil {
 			seen[at] = true
@@ -50,16 +50,16 @@ func sum(all []reentry.Outcome) (s Outcomes) {
 
 // earlier sums up the book before anything is added. A failure counts only until its record is tried again.
 func (r *Replay) earlier() Outcomes {
-	var all []reentry.Outcome
+	var all []redrive.Outcome
 	tried := map[string]uint64{} // the epoch of each record's last attempt
 	for _, o := range r.book.Outcomes {
 		tried[o.RecordID] = max(tried[o.RecordID], o.Epoch)
 	}
 	for _, q := range r.book.Waiting() {
-		all, tried[q.RecordID] = append(all, reentry.Outcome{RecordID: q.RecordID}), math.MaxUint64
+		all, tried[q.RecordID] = append(all, redrive.Outcome{RecordID: q.RecordID}), math.MaxUint64
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.book.Outcomes)) {
-		if o := r.book.Outcomes[key]; o.Result != reentry.Failed || o.Epoch == tried[o.RecordID] {
+		if o := r.book.Outcomes[key]; o.Result != redrive.Failed || o.Epoch == tried[o.RecordID] {
 			all = append(all, o)
 		}
 	}
@@ -72,10 +72,10 @@ func (r *Replay) Outcomes(ctx context.Context) (Outcomes, error) {
 	if err := r.book.Read(ctx, client.LastStable); err != nil {
 		return Outcomes{}, err
 	}
-	all := make([]reentry.Outcome, len(r.awaited))
+	all := make([]redrive.Outcome, len(r.awaited))
 	for i, q := range r.awaited {
 		if all[i] = r.book.Outcomes[q.Key]; r.tooLarge[q.Key] {
-			all[i] = reentry.Outcome{Result: reentry.Refused, Why: "the record is too large for the topic " + r.options.Plan.ReplaysTopic()}
+			all[i] = redrive.Outcome{Result: redrive.Refused, Why: "the record is too large for the topic " + r.options.Plan.RedriveTopic()}
 		}
 		all[i].RecordID = q.RecordID
 	}
@@ -86,15 +86,15 @@ func (r *Replay) Outcomes(ctx context.Context) (Outcomes, error) {
 	return sum(all), err
 }
 
-// followExchange corrects the outcomes of a pipeline that is spread. A row that goes to another shard is processed an
+// followExchange corrects the outcomes of a distributed pipeline. A row that goes to another shard is processed an
 // epoch after its outcome was committed, so only a new letter shows that it has failed there.
-func (r *Replay) followExchange(ctx context.Context, all []reentry.Outcome) error {
+func (r *Replay) followExchange(ctx context.Context, all []redrive.Outcome) error {
 	taken, err := r.options.Log.TakenBefore(ctx)
 	if err != nil {
 		return err
 	}
 	for _, t := range r.topics {
-		err := t.Read(ctx, client.HighWatermark, func(l *letters.Letter) {
+		err := t.Read(ctx, client.HighWatermark, func(l *deadletter.Letter) {
 			if l.Source != "" && r.stamp.SamePipeline(l.Stamp) && len(r.newLetters) < 2*r.options.MaxRecords {
 				r.newLetters[failure{l.Split, l.Offset, l.Stamp.Epoch}] = l.Node + ": " + l.Cause
 			}
@@ -105,11 +105,11 @@ func (r *Replay) followExchange(ctx context.Context, all []reentry.Outcome) erro
 	}
 	for i, o := range all {
 		switch why, failed := r.newLetters[failure{o.Split, o.Offset, o.Epoch + 1}]; {
-		case o.Result == reentry.Failed || o.Result == reentry.Refused:
+		case o.Result == redrive.Failed || o.Result == redrive.Refused:
 		case failed:
-			all[i].Result, all[i].Why = reentry.Failed, why
+			all[i].Result, all[i].Why = redrive.Failed, why
 		case o.Epoch >= taken:
-			all[i] = reentry.Outcome{RecordID: o.RecordID}
+			all[i] = redrive.Outcome{RecordID: o.RecordID}
 		}
 	}
 	return nil

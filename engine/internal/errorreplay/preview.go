@@ -8,10 +8,10 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/redrive"
 )
 
-// Effect is what a replay does to a node.
+// Effect is what a redrive does to a node.
 type Effect struct {
 	Node string `json:"node"`
 	Sink bool   `json:"sink"` // otherwise it is an operator with state
@@ -54,7 +54,7 @@ func (r *Replay) describe(s *selection) {
 }
 
 // warningsOf returns what the user must know of a record. Each text continues "N of the records".
-func (r *Replay) warningsOf(e *reentry.Entry) (texts []string) {
+func (r *Replay) warningsOf(e *redrive.Entry) (texts []string) {
 	for _, doubt := range e.Route.Doubts {
 		texts = append(texts, "may be counted twice: "+doubt)
 	}

@@ -1,5 +1,5 @@
-// Package errorreplay is the command's side of a replay of dead letters. It chooses the letters, says what they will
-// do, asks the workers to replay them, and collects the outcomes.
+// Package errorreplay is the command's side of a redrive of dead letters. It chooses the letters, says what they will
+// do, asks the workers to redrive them, and collects the outcomes.
 package errorreplay
 
 import (
@@ -13,10 +13,10 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/access"
 	"github.com/millrace/millrace/engine/internal/committed"
-	"github.com/millrace/millrace/engine/internal/letters"
+	"github.com/millrace/millrace/engine/internal/deadletter"
 	"github.com/millrace/millrace/engine/internal/overview"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/log/client"
 )
@@ -40,30 +40,30 @@ type Options struct {
 	MaxRecords, MaxBytes int
 }
 
-// Replay is a planned replay of a pipeline's dead letters. Its exported fields are the preview.
+// Replay is a planned redrive of a pipeline's dead letters. Its exported fields are the preview.
 type Replay struct {
 	Version string   `json:"version"` // of the pipeline that the preview is about
 	Topics  []string `json:"topics"`  // that hold the letters
 	// Records is how many records will enter. Letters counts their letters by source, node and cause.
 	Records int     `json:"records"`
 	Letters []Count `json:"letters"`
-	// Unreplayable counts the letters that cannot be replayed, by reason.
+	// Unreplayable counts the letters that cannot be redriven, by reason.
 	Unreplayable []Count `json:"not_replayable"`
-	// Left is the number of letters beyond the limit of one replay.
+	// Left is the number of letters beyond the limit of one redrive.
 	Left int `json:"left"`
 	// Effects says what the records do to each operator with state and to each sink.
 	Effects  []Effect `json:"effects"`
 	Warnings []string `json:"warnings"`
-	// Earlier is what has become of the records of earlier replays.
+	// Earlier is what has become of the records of earlier redrives.
 	Earlier Outcomes `json:"earlier"`
 
 	options    Options
-	router     *reentry.Router
-	stamp      letters.Stamp
-	topics     []*letters.Topic
-	book       *letters.Book
-	requests   []*reentry.Request // to be made
-	awaited    []*reentry.Request // those, and the ones that earlier commands have left waiting
+	router     *redrive.Router
+	stamp      deadletter.Stamp
+	topics     []*deadletter.Topic
+	book       *deadletter.Book
+	requests   []*redrive.Request // to be made
+	awaited    []*redrive.Request // those, and the ones that earlier commands have left waiting
 	tooLarge   map[string]bool    // by key
 	newLetters map[failure]string // what the letters since the preview say; see followExchange
 }
@@ -71,15 +71,15 @@ type Replay struct {
 // Plan reads the dead letters, and changes nothing.
 func Plan(ctx context.Context, o Options) (*Replay, error) {
 	name := o.Plan.Graph.Name
-	if !o.Plan.HasLetters() {
+	if !o.Plan.HasDeadLetters() {
 		return nil, fmt.Errorf("pipeline %s writes its error rows to no topic, and only those in a topic can be replayed: add a sink such as {from: errors, topic: %[1]s-errors}", name)
 	}
-	r := &Replay{Version: committed.Version(o.Plan), options: o, newLetters: map[failure]string{}, book: letters.NewBook(o.Client, o.Plan.ReplaysTopic())}
+	r := &Replay{Version: committed.Version(o.Plan), options: o, newLetters: map[failure]string{}, book: deadletter.NewBook(o.Client, o.Plan.RedriveTopic())}
 	have, err := r.open(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if !have[o.Plan.ReplaysTopic()].Missing {
+	if !have[o.Plan.RedriveTopic()].Missing {
 		if err := r.book.Read(ctx, client.HighWatermark); err != nil {
 			return nil, err
 		}
@@ -104,7 +104,7 @@ func Plan(ctx context.Context, o Options) (*Replay, error) {
 // open checks the ACLs, and reads what the pipeline has committed. It returns the rights on the topics.
 func (r *Replay) open(ctx context.Context) (have map[string]client.TopicRights, err error) {
 	o := r.options
-	if r.topics, err = letters.OpenTopics(ctx, o.Client, o.Plan, o.Connector); err != nil {
+	if r.topics, err = deadletter.OpenTopics(ctx, o.Client, o.Plan, o.Connector); err != nil {
 		return nil, err
 	}
 	needs := r.needs()
@@ -122,14 +122,14 @@ func (r *Replay) open(ctx context.Context) (have map[string]client.TopicRights, 
 		return nil, err
 	}
 	r.router = last.Router()
-	r.stamp, err = letters.NewStamp(ctx, o.Client, o.Plan, r.Version)
+	r.stamp, err = deadletter.NewStamp(ctx, o.Client, o.Plan, r.Version)
 	return have, err
 }
 
 func (r *Replay) needs() access.Needs {
 	p := r.options.Plan
 	n := access.Needs{Pipeline: p.Graph.Name, Principal: r.options.Principal, Topics: []plan.Topic{
-		plan.Compacted(p.ReplaysTopic()), plan.Compacted(p.StatusTopic()), {Name: p.SplitsTopic(), Reads: true},
+		plan.Compacted(p.RedriveTopic()), plan.Compacted(p.StatusTopic()), {Name: p.SplitsTopic(), Reads: true},
 	}}
 	for _, t := range r.topics {
 		n.Topics = append(n.Topics, plan.Topic{Name: t.Name, Reads: true})
@@ -143,18 +143,18 @@ func (r *Replay) needs() access.Needs {
 }
 
 // Start hands the records to the workers. If none runs, they enter at the next run. Any number of commands
-// may do this for the same letters, also at once or after a crash: each letter is replayed once.
+// may do this for the same letters, also at once or after a crash: each letter is redriven once.
 func (r *Replay) Start(ctx context.Context) error {
 	tooLarge, err := r.book.Ask(ctx, r.requests)
 	if errors.Is(err, client.ErrNotAuthorized) {
-		return fmt.Errorf("%w; a replay needs create, read and write on the topic %s", err, r.options.Plan.ReplaysTopic())
+		return fmt.Errorf("%w; a replay needs create, read and write on the topic %s", err, r.options.Plan.RedriveTopic())
 	} else if err != nil {
-		return fmt.Errorf("write to %s: %w", r.options.Plan.ReplaysTopic(), err)
+		return fmt.Errorf("write to %s: %w", r.options.Plan.RedriveTopic(), err)
 	}
 	r.tooLarge = map[string]bool{}
 	for _, q := range tooLarge {
 		r.tooLarge[q.Key] = true
 	}
 	r.awaited, r.requests = slices.Concat(r.awaited, r.requests), nil
-	return statuslog.NewTopic(r.options.Plan.Graph.Name).AskForReplay(ctx, r.options.Client)
+	return statuslog.NewTopic(r.options.Plan.Graph.Name).AskForRedrive(ctx, r.options.Client)
 }

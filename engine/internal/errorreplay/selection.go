@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/letters"
+	"github.com/millrace/millrace/engine/internal/deadletter"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/internal/redecode"
 )
 
@@ -25,19 +25,19 @@ type selection struct {
 	refused tally
 	// outdated holds the letters that the router refuses, until it is known whether a newer one stands for them.
 	outdated []refusal
-	// retried holds the nodes towards which a record was replayed when it failed again.
+	// retried holds the nodes towards which a record was redriven when it failed again.
 	retried map[failure][]string
 }
 
 // choice is a request, and the letters that stand for it.
 type choice struct {
-	*reentry.Request
+	*redrive.Request
 	source  *dsl.Node
-	letter  *letters.Letter // the first
+	letter  *deadletter.Letter // the first
 	letters int
 }
 
-// refusal is why a letter cannot be replayed.
+// refusal is why a letter cannot be redriven.
 type refusal struct{ record, source, node, why string }
 
 // failure identifies the attempt at a record in one epoch.
@@ -53,7 +53,7 @@ func (r *Replay) newSelection() *selection {
 		s.records[q.RecordID], s.bytes = true, s.bytes+len(q.Record.Value)
 	}
 	for _, o := range r.book.Outcomes {
-		if at := (failure{o.Split, o.Offset, o.Epoch}); o.Result == reentry.Failed {
+		if at := (failure{o.Split, o.Offset, o.Epoch}); o.Result == redrive.Failed {
 			s.retried[at] = append(s.retried[at], o.Towards...)
 		}
 	}
@@ -61,7 +61,7 @@ func (r *Replay) newSelection() *selection {
 }
 
 // consider chooses a letter, or counts why not.
-func (s *selection) consider(l *letters.Letter) {
+func (s *selection) consider(l *deadletter.Letter) {
 	if !s.selects(l) {
 		return
 	}
@@ -86,7 +86,7 @@ func (s *selection) consider(l *letters.Letter) {
 	case !s.records[q.RecordID] && (len(s.records) >= s.options.MaxRecords || s.bytes >= s.options.MaxBytes):
 		s.Left++
 	default:
-		if s.router.Sifts(source, q) && q.Towards[0] == l.Node && json.Valid([]byte(l.Row)) {
+		if s.router.Filters(source, q) && q.Towards[0] == l.Node && json.Valid([]byte(l.Row)) {
 			q.Row = json.RawMessage(l.Row)
 		}
 		l.Row, s.chosen[q.Key] = "", &choice{q, source, l, 1}
@@ -96,7 +96,7 @@ func (s *selection) consider(l *letters.Letter) {
 
 // selects reports whether a letter is this pipeline's, and passes the filter. One without a stamp is taken to be
 // the pipeline's if that has its source, or else its node.
-func (s *selection) selects(l *letters.Letter) bool {
+func (s *selection) selects(l *deadletter.Letter) bool {
 	f := s.options.Filter
 	if l.Written.Before(f.Since) || f.Source != "" && f.Source != l.Source || f.Node != "" && f.Node != l.Node {
 		return false
@@ -111,7 +111,7 @@ func (s *selection) selects(l *letters.Letter) bool {
 }
 
 // lacksRecord returns why a letter leads to no record of a source, or "".
-func (s *selection) lacksRecord(l *letters.Letter) string {
+func (s *selection) lacksRecord(l *deadletter.Letter) string {
 	remote := func(n *dsl.Node) bool { return n.Name == l.Node && n.Kind == dsl.Sink && n.Sink.Outbox != nil }
 	switch {
 	case l.Unreadable:
@@ -126,13 +126,13 @@ func (s *selection) lacksRecord(l *letters.Letter) string {
 }
 
 // request returns the request for a letter, with the record as far as the letter has it.
-func (s *selection) request(l *letters.Letter, source *dsl.Node) *reentry.Request {
-	q := &reentry.Request{
+func (s *selection) request(l *deadletter.Letter, source *dsl.Node) *redrive.Request {
+	q := &redrive.Request{
 		RecordID: l.RecordID(), Source: l.Source, Epoch: l.Stamp.Epoch, Version: l.Stamp.Version,
 		Record: redecode.Record{Split: l.Split, Offset: l.Offset, TimestampMs: l.Written.UnixMilli(), Key: l.Key, Value: l.Raw, Bare: true, Cause: l.Cause},
 	}
 	q.Key = fmt.Sprintf("%s/%s/%s/%d/%08x", q.RecordID, l.Source, l.Node, q.Epoch, crc32.ChecksumIEEE([]byte(l.Row)))
-	// If a replay has failed on its way to a node, the other branches behind the failure still have the record.
+	// If a redrive has failed on its way to a node, the other branches behind the failure still have the record.
 	for _, node := range s.retried[failure{l.Split, l.Offset, q.Epoch}] {
 		if source != nil && s.router.Precedes(source, l.Node, node) {
 			q.Towards = append(q.Towards, node)
@@ -146,7 +146,7 @@ func (s *selection) request(l *letters.Letter, source *dsl.Node) *reentry.Reques
 
 // cutOff reports whether a letter may hold only the beginning of its record: the record was too large for the
 // dead-letter topic, or longer than a source of text reads.
-func cutOff(l *letters.Letter) bool {
+func cutOff(l *deadletter.Letter) bool {
 	return len(l.Raw) == monitor.ErrorPartBytes || strings.Contains(l.Cause, "(max_line)")
 }
 
@@ -184,7 +184,7 @@ func (s *selection) refuse(c *choice, why string) {
 	s.refused.add(c.letter.Source, c.letter.Node, why, c.letters)
 }
 
-// refusals counts the letters that cannot be replayed. It omits one whose record has failed at that node
+// refusals counts the letters that cannot be redriven. It omits one whose record has failed at that node
 // again, as after a rewind, and enters through the new letter.
 func (s *selection) refusals() []Count {
 	entering := map[[2]string]bool{}

@@ -17,7 +17,7 @@ import (
 // Exchange connects the chains that feed a keyed operator with its tasks.
 type Exchange struct {
 	Inboxes []*Inbox // of each task
-	// Floor is the event time up to which the operator's results were final when the generation began, or MinTime.
+	// Floor is the event time up to which the operator's results were final when the execution began, or MinTime.
 	Floor int64
 
 	node     *dsl.Node

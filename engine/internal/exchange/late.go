@@ -16,7 +16,7 @@ import (
 //     less once lateness is raised or an operator is put in front. What was closed by then has no state left.
 //
 // For the splits and the pipeline that have set the floor, the first rule implies the second. So their results
-// do not depend on when a generation begins.
+// do not depend on when an execution begins.
 
 // LateFunc takes the rows of an input that are not sent because they are late. final lists, in the same order, those
 // that only the floor makes late; b.Before holds the floor for them.

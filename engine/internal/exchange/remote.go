@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// In a pipeline that is spread, a sender writes to an Outlet instead of the inboxes, also the rows of its
+// In a distributed pipeline, a sender writes to an Outlet instead of the inboxes, also the rows of its
 // own shard. An epoch later, the shard that owns their keys hands them to its tasks. A message is:
 //
 //	hop       uvarint; see plan.Hops

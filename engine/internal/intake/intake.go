@@ -39,8 +39,8 @@ type Options struct {
 	AtLeastOnce bool   // the log has no transactions, so nothing fences a receiver
 	// Running returns the intakes that the last committed epoch has, whichever worker has committed it.
 	Running func(context.Context) (map[*dsl.Node]plan.Intake, error)
-	// AwaitTerm waits until the worker is the active one. Its result is done when that ends.
-	AwaitTerm func(context.Context) (context.Context, error)
+	// AwaitLeadership waits until the worker is the active one. Its result is done when that ends.
+	AwaitLeadership func(context.Context) (context.Context, error)
 	// Connector returns the environment of a source, with connectors.Ownership.
 	Connector func(*dsl.Node) connectors.Env
 	// ForgetOutage stops showing a source's outage, without claiming that it is over.
@@ -121,18 +121,18 @@ func (s *Set) Start(ctx context.Context) (stop context.Context, finish func() er
 	}
 }
 
-// own runs, in each term, what only the active worker does. It reports whether ctx has ended during a term.
+// own runs, during each leadership, what only the active worker does. It reports whether ctx has ended during a leadership.
 func (s *Set) own(ctx context.Context) bool {
 	for ctx.Err() == nil {
-		term, err := s.AwaitTerm(ctx)
+		leadership, err := s.AwaitLeadership(ctx)
 		if err != nil {
 			return false
 		}
 		var running sync.WaitGroup
 		for n, q := range s.queues {
-			running.Go(func() { s.trim(term, q) })
+			running.Go(func() { s.trim(leadership, q) })
 			if !n.Source.Intake.Push {
-				running.Go(func() { s.repeat(term, q, s.pull) })
+				running.Go(func() { s.repeat(leadership, q, s.pull) })
 			}
 		}
 		running.Wait()

@@ -72,8 +72,8 @@ func (b *bench) start() connectors.Intake {
 		Running: func(context.Context) (map[*dsl.Node]plan.Intake, error) {
 			return map[*dsl.Node]plan.Intake{n: {Topic: topic, Read: b.read.Load()}}, nil
 		},
-		AwaitTerm: func(ctx context.Context) (context.Context, error) { return ctx, nil },
-		Connector: func(*dsl.Node) connectors.Env { return connectors.Env{}.WithService(services{b}) },
+		AwaitLeadership: func(ctx context.Context) (context.Context, error) { return ctx, nil },
+		Connector:       func(*dsl.Node) connectors.Env { return connectors.Env{}.WithService(services{b}) },
 	}).Start(b.t.Context())
 	b.t.Cleanup(func() { b.must(finish()) })
 	return <-started

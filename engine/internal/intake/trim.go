@@ -13,7 +13,7 @@ const trimEvery = time.Minute
 
 // trim deletes the records that were read and are older than Keep, until ctx ends.
 //
-// It goes only by epochs of this term. If the user has rewound the offsets, the epoch before
+// It goes only by epochs of this leadership. If the user has rewound the offsets, the epoch before
 // them has read records that are now unread.
 func (s *Set) trim(ctx context.Context, q *queue) {
 	if confirm(ctx, s.Connector(q.node)) != nil {

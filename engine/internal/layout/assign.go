@@ -5,132 +5,132 @@ import (
 	"slices"
 )
 
-// Claim is what a worker tells the group when it joins. Its Seats are those that it was last assigned.
+// Claim is what a worker tells the group when it joins. Assigned holds the shards of its last assignment.
 type Claim struct {
 	Worker
-	// Generation is the generation of that assignment. Of two claims to a seat, the later counts.
+	// Generation is the generation of that assignment. Of two claims to a shard, the later counts.
 	Generation int32   `json:"generation,omitempty"`
 	Warm       Set     `json:"warm,omitempty"`   // the state partitions whose checkpoints are caught up
 	Layout     *Layout `json:"layout,omitempty"` // the Summary of the newest that the worker has seen
 }
 
-// Assign gives every seat to a worker. Names must differ, and at least one worker must not be Released.
+// Assign gives every shard to a worker. Names must differ, and at least one worker must not be Released.
 //
-//  1. A seat stays where it is, if the terms allow that.
-//  2. A free seat goes to the worker with the fewest seats, then to the warmest.
-//  3. A worker relieves one that has two seats more. Seat 0 is never the one to move.
-//  4. The holder of a seat beyond the layout's has no other.
+//  1. A shard stays where it is, if the constraints allow that.
+//  2. A free shard goes to the worker with the fewest shards, then to the warmest.
+//  3. A worker relieves one that has two shards more. Shard 0 is never the one to move.
+//  4. The holder of a shard beyond the layout's has no other.
 func Assign(claims []Claim) *Roster {
-	a := assignment{claims: slices.Clone(claims)}
-	slices.SortFunc(a.claims, func(a, b Claim) int { return cmp.Compare(a.Name, b.Name) })
-	for _, c := range a.claims {
-		a.Layout, a.Workers = Newer(a.Layout, c.Layout), append(a.Workers, c.Worker)
+	d := draft{claims: slices.Clone(claims)}
+	slices.SortFunc(d.claims, func(d, b Claim) int { return cmp.Compare(d.Name, b.Name) })
+	for _, c := range d.claims {
+		d.Layout, d.Workers = Newer(d.Layout, c.Layout), append(d.Workers, c.Worker)
 	}
-	a.dropStaleClaims()
-	a.Terms = decide(a.Workers, a.Layout)
-	for seat := range a.Seats() {
-		a.shares = append(a.shares, a.share(seat))
+	d.dropStaleClaims()
+	d.Constraints = decide(d.Workers, d.Layout)
+	for shard := range d.ShardCount() {
+		d.shares = append(d.shares, d.share(shard))
 	}
-	a.keep()
-	a.fill(0, a.Running)
-	for a.relieve() {
+	d.keep()
+	d.fill(0, d.Running)
+	for d.relieve() {
 	}
-	a.fill(a.Running, a.Seats())
-	for i := range a.Workers {
-		w := &a.Workers[i]
-		slices.Sort(w.Seats)
-		w.Cold = a.IsCold(*w, a.claims[i].Warm)
+	d.fill(d.Running, d.ShardCount())
+	for i := range d.Workers {
+		w := &d.Workers[i]
+		slices.Sort(w.Assigned)
+		w.Cold = d.IsCold(*w, d.claims[i].Warm)
 	}
-	if a.AnyVersion {
-		a.Terms = decide(a.Workers, a.Layout) // the version is that of seat 0's holder
+	if d.AnyVersion {
+		d.Constraints = decide(d.Workers, d.Layout) // the version is that of shard 0's holder
 	}
-	return &a.Roster
+	return &d.Roster
 }
 
-// assignment is a roster in the making.
-type assignment struct {
+// draft is a roster in the making.
+type draft struct {
 	Roster
 	claims []Claim   // in the order of Workers
-	shares [][]int32 // by seat
+	shares [][]int32 // by shard
 }
 
-// dropStaleClaims leaves each seat with the worker that was assigned it last.
-func (a *assignment) dropStaleClaims() {
+// dropStaleClaims leaves each shard with the worker that was assigned it last.
+func (d *draft) dropStaleClaims() {
 	holders := map[int]int{}
-	for i, c := range a.claims {
-		a.Workers[i].Seats = nil
-		for _, seat := range c.Seats {
-			if rival, claimed := holders[seat]; !claimed || c.Generation > a.claims[rival].Generation {
-				holders[seat] = i
+	for i, c := range d.claims {
+		d.Workers[i].Assigned = nil
+		for _, shard := range c.Assigned {
+			if rival, claimed := holders[shard]; !claimed || c.Generation > d.claims[rival].Generation {
+				holders[shard] = i
 			}
 		}
 	}
-	for seat, i := range holders {
-		a.give(seat, i)
+	for shard, i := range holders {
+		d.give(shard, i)
 	}
 }
 
-// keep frees the seats that cannot stay where they are.
-func (a *assignment) keep() {
-	for i := range a.Workers {
-		w := &a.Workers[i]
-		slices.Sort(w.Seats)
-		held := w.Seats
-		w.Seats = nil
-		for _, seat := range held {
-			if a.allows(*w, seat) && (seat < a.Running || len(w.Seats) == 0) {
-				a.give(seat, i)
+// keep frees the shards that cannot stay where they are.
+func (d *draft) keep() {
+	for i := range d.Workers {
+		w := &d.Workers[i]
+		slices.Sort(w.Assigned)
+		held := w.Assigned
+		w.Assigned = nil
+		for _, shard := range held {
+			if d.allows(*w, shard) && (shard < d.Running || len(w.Assigned) == 0) {
+				d.give(shard, i)
 			}
 		}
 	}
 }
 
-// fill assigns the free seats of a range.
-func (a *assignment) fill(from, to int) {
-	for seat := from; seat < to; seat++ {
-		if holderOf(a.Workers, seat) < 0 {
-			a.give(seat, a.best(seat))
+// fill assigns the free shards of a range.
+func (d *draft) fill(from, to int) {
+	for shard := from; shard < to; shard++ {
+		if holderOf(d.Workers, shard) < 0 {
+			d.give(shard, d.best(shard))
 		}
 	}
 }
 
-// relieve moves one seat from a worker to another that has at least two fewer, and reports whether it could.
-func (a *assignment) relieve() bool {
-	var seat, from, to, gap, warmth int
-	for i, w := range a.Workers {
-		for _, s := range w.Seats {
-			if s == 0 || len(w.Seats) < 2 {
+// relieve moves one shard from a worker to another that has at least two fewer, and reports whether it could.
+func (d *draft) relieve() bool {
+	var shard, from, to, gap, warmth int
+	for i, w := range d.Workers {
+		for _, s := range w.Assigned {
+			if s == 0 || len(w.Assigned) < 2 {
 				continue
 			}
-			j := a.best(s)
-			if g, warm := len(w.Seats)-len(a.Workers[j].Seats), a.warmth(j, s); cmp.Or(g-gap, warm-warmth) >= 0 {
-				seat, from, to, gap, warmth = s, i, j, g, warm
+			j := d.best(s)
+			if g, warm := len(w.Assigned)-len(d.Workers[j].Assigned), d.warmth(j, s); cmp.Or(g-gap, warm-warmth) >= 0 {
+				shard, from, to, gap, warmth = s, i, j, g, warm
 			}
 		}
 	}
 	if gap < 2 {
 		return false
 	}
-	a.Workers[from].Seats = slices.DeleteFunc(a.Workers[from].Seats, func(s int) bool { return s == seat })
-	a.give(seat, to)
+	d.Workers[from].Assigned = slices.DeleteFunc(d.Workers[from].Assigned, func(s int) bool { return s == shard })
+	d.give(shard, to)
 	return true
 }
 
-// best returns the worker that should get a seat: with the fewest seats, then the warmest, then the first.
-func (a *assignment) best(seat int) int {
+// best returns the worker that should get a shard: with the fewest shards, then the warmest, then the first.
+func (d *draft) best(shard int) int {
 	best := -1
-	for i, w := range a.Workers {
-		if a.allows(w, seat) && (best < 0 || cmp.Or(len(a.Workers[best].Seats)-len(w.Seats), a.warmth(i, seat)-a.warmth(best, seat)) > 0) {
+	for i, w := range d.Workers {
+		if d.allows(w, shard) && (best < 0 || cmp.Or(len(d.Workers[best].Assigned)-len(w.Assigned), d.warmth(i, shard)-d.warmth(best, shard)) > 0) {
 			best = i
 		}
 	}
 	return best
 }
 
-func (a *assignment) warmth(worker, seat int) int { return a.claims[worker].Warm.count(a.shares[seat]) }
+func (d *draft) warmth(worker, shard int) int { return d.claims[worker].Warm.count(d.shares[shard]) }
 
-func (a *assignment) give(seat, worker int) {
-	a.Workers[worker].Seats = append(a.Workers[worker].Seats, seat)
+func (d *draft) give(shard, worker int) {
+	d.Workers[worker].Assigned = append(d.Workers[worker].Assigned, shard)
 }
 
 // Set is a set of state partitions, one bit each.

@@ -12,18 +12,18 @@ import (
 	"github.com/millrace/millrace/internal/testseed"
 )
 
-// claimsOf parses workers such as "A3:01", which has version A and `workers: 3`, and holds seats 0 and 1.
+// claimsOf parses workers such as "A3:01", which has version A and `workers: 3`, and holds shards 0 and 1.
 // "~2" makes it warm for shard 2 of 3, and "old" is a released worker. They are named a, b, c and so on.
 func claimsOf(workers string, l *Layout) (claims []Claim) {
 	for i, text := range strings.Fields(workers) {
 		text, warm, _ := strings.Cut(text, "~")
-		text, seats, _ := strings.Cut(text, ":")
+		text, assigned, _ := strings.Cut(text, ":")
 		c := Claim{Worker: Worker{Name: string(rune('a' + i))}, Layout: l}
 		if text != "old" {
 			c.Setup = Setup{Version: text[:1], Workers: int(text[1] - '0'), Partitions: 6}
 		}
-		for _, seat := range seats {
-			c.Seats = append(c.Seats, int(seat-'0'))
+		for _, shard := range assigned {
+			c.Assigned = append(c.Assigned, int(shard-'0'))
 		}
 		if warm != "" {
 			c.Warm = SetOf(Partitions(Place(6, 3), int(warm[0]-'0')))
@@ -34,41 +34,41 @@ func claimsOf(workers string, l *Layout) (claims []Claim) {
 }
 
 func TestAssign(t *testing.T) {
-	spread, cut := &Layout{Epoch: 1, Shards: 3, Version: "A"}, &Layout{Epoch: 2, Shards: 3, Version: "A", Cut: true}
+	distributed, cut := &Layout{Epoch: 1, Shards: 3, Version: "A"}, &Layout{Epoch: 2, Shards: 3, Version: "A", Cut: true}
 	for _, test := range []struct {
 		name, workers string
 		layout        *Layout
-		want          string // the version, the target, and each worker's seats
+		want          string // the version, the target, and each worker's shards
 	}{
 		{"the first start", "A3 A3 A3 A3", nil, "A 3: 0 1 2 -"},
 		{"one worker keeps the pipeline whatever the versions", "B1 B1 A1:0", nil, "A 1: - - 0"},
 		{"a released worker keeps it too", "A3 A3 old:0", nil, " 1: - - 0"},
-		{"a released standby prevents spreading", "A3:0 A3 old", nil, "A 1: 0 - -"},
-		{"a released worker gets nothing of a spread pipeline", "old A3:1 A3:2", spread, "A 2: - 01 2"},
-		{"the warm standby takes over", "A3:0 A3:2 A3~2 A3~1", spread, "A 3: 0 2 - 1"},
-		{"a survivor runs two", "A3:0 A3:2~1", spread, "A 2: 0 12"},
-		{"an idle worker relieves it", "A3:0 A3:12 A3~1", spread, "A 3: 0 2 1"},
-		{"seat 0 stays", "A3:02 A3:1 A3~0", spread, "A 3: 0 1 2"},
-		{"a stray version", "A3:0 A3:1 A3:2 B9", spread, "A 3: 0 1 2 -"},
-		{"a tie", "B3 A3:012", spread, "A 1: - 012"},
+		{"a released standby prevents distributeding", "A3:0 A3 old", nil, "A 1: 0 - -"},
+		{"a released worker gets nothing of a distributed pipeline", "old A3:1 A3:2", distributed, "A 2: - 01 2"},
+		{"the warm standby takes over", "A3:0 A3:2 A3~2 A3~1", distributed, "A 3: 0 2 - 1"},
+		{"a survivor runs two", "A3:0 A3:2~1", distributed, "A 2: 0 12"},
+		{"an idle worker relieves it", "A3:0 A3:12 A3~1", distributed, "A 3: 0 2 1"},
+		{"shard 0 stays", "A3:02 A3:1 A3~0", distributed, "A 3: 0 1 2"},
+		{"a stray version", "A3:0 A3:1 A3:2 B9", distributed, "A 3: 0 1 2 -"},
+		{"a tie", "B3 A3:012", distributed, "A 1: - 012"},
 		{"a tie without a holder", "B3 A3", cut, "A 1: - 012"},
 		{"a tie after the switch", "A3 B3:012", cut, "B 1: - 012"},
-		{"the old version drains", "B3 B3 A3:012", spread, "B 2: - - 012"},
+		{"the old version drains", "B3 B3 A3:012", distributed, "B 2: - - 012"},
 		{"the new one follows the cut", "B3 B3 A3:012", cut, "B 2: 02 1 -"},
-		{"the old one has crashed", "B3 B3 B3", spread, "B 3: 0 1 2"},
-		{"a restart with a new version gives up the seat", "B3:0 A3:12", spread, "A 1: - 012"},
-		{"most workers' value counts", "A2:0 A2:1 A4:2 B4", spread, "A 2: 0 1 2 -"},
-		{"the larger in a tie", "A2:0 A2:1 A4:2 A4", spread, "A 4: 0 1 2 3"},
+		{"the old one has crashed", "B3 B3 B3", distributed, "B 3: 0 1 2"},
+		{"a restart with a new version gives up the shard", "B3:0 A3:12", distributed, "A 1: - 012"},
+		{"most workers' value counts", "A2:0 A2:1 A4:2 B4", distributed, "A 2: 0 1 2 -"},
+		{"the larger in a tie", "A2:0 A2:1 A4:2 A4", distributed, "A 4: 0 1 2 3"},
 		{"more workers than partitions", "A9 A9 A9 A9 A9 A9 A9", nil, "A 6: 0 1 2 3 4 5 -"},
 	} {
 		r := Assign(claimsOf(test.workers, test.layout))
 		got := fmt.Sprintf("%s %d:", r.Version, r.Target)
 		for _, w := range r.Workers {
 			got += " "
-			for _, seat := range w.Seats {
-				got += strconv.Itoa(seat)
+			for _, shard := range w.Assigned {
+				got += strconv.Itoa(shard)
 			}
-			if len(w.Seats) == 0 {
+			if len(w.Assigned) == 0 {
 				got += "-"
 			}
 		}
@@ -82,7 +82,7 @@ func TestTheLaterClaimCounts(t *testing.T) {
 	claims := claimsOf("A2:1 A2:0 A2:1", &Layout{Shards: 2, Version: "A"})
 	claims[0].Generation, claims[2].Generation = 4, 7
 	if r := Assign(claims); holderOf(r.Workers, 1) != 2 {
-		t.Errorf("a worker that woke from a pause took its seat back: %v", r.Workers)
+		t.Errorf("a worker that woke from a pause took its shard back: %v", r.Workers)
 	}
 }
 
@@ -95,7 +95,7 @@ func randomClaims(random *rand.Rand) (claims []Claim) {
 			c.Setup = Setup{Version: version(), Workers: max(1, values-random.IntN(2)), Partitions: partitions}
 		}
 		for range random.IntN(3) {
-			c.Seats = append(c.Seats, random.IntN(8)-1)
+			c.Assigned = append(c.Assigned, random.IntN(8)-1)
 		}
 		if random.IntN(3) == 0 {
 			c.Layout = &Layout{Epoch: uint64(i), Shards: 1 + random.IntN(partitions), Cut: random.IntN(2) == 0, Version: version()}
@@ -114,13 +114,13 @@ func TestAssignKeepsItsRules(t *testing.T) {
 			t.Fatalf("seed %d: %s: %+v", seed, fault, r)
 		}
 		for i := range claims {
-			claims[i].Seats = r.Workers[i].Seats
+			claims[i].Assigned = r.Workers[i].Assigned
 		}
 		random.Shuffle(len(claims), func(i, j int) { claims[i], claims[j] = claims[j], claims[i] })
 		if again := Assign(claims); !reflect.DeepEqual(again, r) {
 			t.Fatalf("seed %d: a rebalance without news turns %+v into %+v", seed, r, again)
 		}
-		if l := r.Layout.Summary(); l.Spread() && l.Version == r.Version && r.Limit > 1 && !slices.ContainsFunc(r.Workers, Worker.Released) {
+		if l := r.Layout.Summary(); l.Distributed() && l.Version == r.Version && r.Limit > 1 && !slices.ContainsFunc(r.Workers, Worker.Released) {
 			if l.Epoch, l.Cut = l.Epoch+1, true; r.OutdatedBy(l) {
 				t.Fatalf("seed %d: an ordinary cut outdates %+v", seed, r)
 			}
@@ -133,32 +133,32 @@ func faultOf(r *Roster) string {
 	var all []int
 	followed := map[int32]bool{}
 	for _, w := range r.Workers {
-		all = append(all, w.Seats...)
-		for _, seat := range w.Seats {
+		all = append(all, w.Assigned...)
+		for _, shard := range w.Assigned {
 			switch {
-			case !r.allows(w, seat):
-				return "a seat is with the wrong version"
-			case seat >= r.Running && len(w.Seats) > 1:
-				return "the holder of a future seat has another"
-			case seat > 0 && slices.ContainsFunc(r.Workers, func(o Worker) bool { return r.allows(o, seat) && len(o.Seats) < len(w.Seats)-1 }):
+			case !r.allows(w, shard):
+				return "a shard is with the wrong version"
+			case shard >= r.Running && len(w.Assigned) > 1:
+				return "the holder of a future shard has another"
+			case shard > 0 && slices.ContainsFunc(r.Workers, func(o Worker) bool { return r.allows(o, shard) && len(o.Assigned) < len(w.Assigned)-1 }):
 				return "a worker could relieve another"
 			}
 		}
-		if runs := len(w.Seats) > 0 && w.Seats[0] < r.Running; runs != (r.Why(w) == "") {
+		if runs := len(w.Assigned) > 0 && w.Assigned[0] < r.Running; runs != (r.Why(w) == "") {
 			return "only those that stand by say why"
 		}
 		for _, p := range r.Follow(w, r.Running) {
-			if slices.Contains(w.Seats, int(Place(r.Partitions, r.Running)[p])) {
+			if slices.Contains(w.Assigned, int(Place(r.Partitions, r.Running)[p])) {
 				return "a worker follows what it runs"
 			}
-			followed[p] = followed[p] || len(w.Seats) == 0
+			followed[p] = followed[p] || len(w.Assigned) == 0
 		}
 	}
 	slices.Sort(all)
-	if len(all) != r.Seats() || len(slices.Compact(all)) != r.Seats() {
-		return "the seats are not assigned once each"
+	if len(all) != r.ShardCount() || len(slices.Compact(all)) != r.ShardCount() {
+		return "the shards are not assigned once each"
 	}
-	hasStandby := slices.ContainsFunc(r.Workers, func(w Worker) bool { return len(w.Seats) == 0 && !w.Released() })
+	hasStandby := slices.ContainsFunc(r.Workers, func(w Worker) bool { return len(w.Assigned) == 0 && !w.Released() })
 	for p := range int32(r.Partitions) {
 		if hasStandby && !followed[p] {
 			return "no standby follows a partition"
@@ -180,7 +180,7 @@ func TestARollingUpdateSwitchesOnce(t *testing.T) {
 			}
 			r = Assign(claims)
 			for i, c := range claims {
-				claims[i].Seats = r.Find(c.Name).Seats
+				claims[i].Assigned = r.Find(c.Name).Assigned
 			}
 			if !strings.HasSuffix(versions, r.Version) {
 				versions += r.Version

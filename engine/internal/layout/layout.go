@@ -33,8 +33,8 @@ type Layout struct {
 	TopicIDs map[string]string `json:"topic_ids,omitempty"`
 }
 
-// Spread reports whether several shards commit epochs in lockstep.
-func (l *Layout) Spread() bool { return l != nil && l.Shards > 1 && !l.Cut }
+// Distributed reports whether several shards commit epochs in lockstep.
+func (l *Layout) Distributed() bool { return l != nil && l.Shards > 1 && !l.Cut }
 
 // Count returns the number of shards, also of a layout that is cut.
 func (l *Layout) Count() int {

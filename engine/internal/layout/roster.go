@@ -9,9 +9,9 @@ import (
 type Worker struct {
 	Name string `json:"name"`
 	Setup
-	// Seats are the shards that the worker may run. Those beyond the layout's wait for the next layout.
-	Seats []int `json:"seats,omitempty"`
-	// Cold is set if the worker holds such a seat and does not have its state yet.
+	// Assigned lists the shards that the worker may run. Those beyond the layout's wait for the next layout.
+	Assigned []int `json:"seats,omitempty"`
+	// Cold is set if the worker holds such a shard and does not have its state yet.
 	Cold bool `json:"cold,omitempty"`
 }
 
@@ -24,12 +24,12 @@ type Setup struct {
 	Stateless  bool   `json:"stateless,omitempty"`
 }
 
-// Released reports whether the worker is of a release that knows no seats. It can only hold seat 0.
+// Released reports whether the worker is of a release that knows no shards. It can only hold shard 0.
 func (w Worker) Released() bool { return w.Setup == Setup{} }
 
 // Roster is the result of an assignment. Every worker gets all of it.
 type Roster struct {
-	Terms
+	Constraints
 	Layout  *Layout  `json:"layout,omitempty"` // the Summary of the newest that a worker had seen
 	Workers []Worker `json:"workers"`          // by name
 }
@@ -44,20 +44,20 @@ func (r *Roster) Find(name string) Worker {
 
 // OutdatedBy reports whether a layout could change the assignment.
 func (r *Roster) OutdatedBy(l *Layout) bool {
-	return Newer(r.Layout, l) != r.Layout && decide(r.Workers, l) != r.Terms
+	return Newer(r.Layout, l) != r.Layout && decide(r.Workers, l) != r.Constraints
 }
 
-// IsCold reports whether a worker that has these partitions warm lacks some of a seat beyond the layout's.
+// IsCold reports whether a worker that has these partitions warm lacks some of a shard beyond the layout's.
 func (r *Roster) IsCold(w Worker, warm Set) bool {
-	if w.Stateless || len(w.Seats) == 0 || w.Seats[0] < r.Running {
+	if w.Stateless || len(w.Assigned) == 0 || w.Assigned[0] < r.Running {
 		return false
 	}
-	share := r.share(w.Seats[0])
+	share := r.share(w.Assigned[0])
 	return warm.count(share) < len(share)
 }
 
 // Follow returns the state partitions that a worker should keep warm while this many shards run: those
-// that its seats are going to have, or for a standby those of its share of the shards.
+// that its shards are going to have, or for a standby those of its share of the shards.
 func (r *Roster) Follow(w Worker, running int) (partitions []int32) {
 	if w.Stateless || w.Released() {
 		return nil
@@ -65,11 +65,11 @@ func (r *Roster) Follow(w Worker, running int) (partitions []int32) {
 	rank, standbys := r.rank(w)
 	now, next := Place(w.Partitions, running), Place(w.Partitions, r.Target)
 	for p := range now {
-		shard, wanted := int(now[p]), slices.Contains(w.Seats, int(next[p]))
-		if len(w.Seats) == 0 {
+		shard, wanted := int(now[p]), slices.Contains(w.Assigned, int(next[p]))
+		if len(w.Assigned) == 0 {
 			wanted = shard%standbys == rank%running
 		}
-		if wanted && !slices.Contains(w.Seats, shard) {
+		if wanted && !slices.Contains(w.Assigned, shard) {
 			partitions = append(partitions, int32(p))
 		}
 	}
@@ -81,7 +81,7 @@ func (r *Roster) Follow(w Worker, running int) (partitions []int32) {
 func (r *Roster) rank(w Worker) (rank, standbys int) {
 	standbys = 1
 	for _, other := range r.Workers {
-		if other.Name != w.Name && other.Version == w.Version && len(other.Seats) == 0 {
+		if other.Name != w.Name && other.Version == w.Version && len(other.Assigned) == 0 {
 			standbys++
 			if other.Name < w.Name {
 				rank++
@@ -95,10 +95,10 @@ func (r *Roster) rank(w Worker) (rank, standbys int) {
 func (r *Roster) Why(w Worker) string {
 	switch {
 	case w.Cold:
-		return fmt.Sprintf("it is loading the state of shard %d", w.Seats[0])
-	case len(w.Seats) > 0 && w.Seats[0] >= r.Running:
-		return fmt.Sprintf("it runs shard %d after the next cut", w.Seats[0])
-	case len(w.Seats) > 0:
+		return fmt.Sprintf("it is loading the state of shard %d", w.Assigned[0])
+	case len(w.Assigned) > 0 && w.Assigned[0] >= r.Running:
+		return fmt.Sprintf("it runs shard %d after the next cut", w.Assigned[0])
+	case len(w.Assigned) > 0:
 		return ""
 	case w.Released():
 		return "it is of an earlier release, which cannot share a pipeline; upgrade or stop it"

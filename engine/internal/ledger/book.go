@@ -1,8 +1,8 @@
 // Package ledger records how far a pipeline's sinks are ahead of its state.
 //
-// At the end of bounded input, the closing emits the results of open windows and commits that
+// At the end of bounded input, a flush emits the results of open windows and commits that
 // output, but no operator state: the input may grow, and the next run resumes those windows. It then
-// emits the same results again, or others. Each sink's ledger holds what the closing wrote, so that
+// emits the same results again, or others. Each sink's ledger holds what the flush wrote, so that
 // the sink gets only the difference. The package knows neither the log nor the sinks.
 package ledger
 
@@ -32,14 +32,14 @@ const (
 //
 //  1. A stream's sink has received the rows that committed state accounts for, plus its entries.
 //  2. A table's sink holds the table in committed state, except for the keys of its entries.
-//  3. An entry that a closing has seen is marked with its number, which no other closing has. So the
-//     marks of one that has failed mean nothing to the next.
-//  4. A closing of one epoch leaves no marks. So it changes nothing if it repeats the last one.
+//  3. An entry that an end-of-input flush has seen is tagged with its number, which no other flush has. So the
+//     tags of one that has failed mean nothing to the next.
+//  4. A flush of one epoch leaves no tags. So it changes nothing if it repeats the last one.
 type Book struct {
 	view       *statestore.View
 	partitions int32
-	closing    uint64 // its number; 0 outside a closing
-	keepMarks  bool
+	endFlush   uint64 // its number; 0 outside an end-of-input flush
+	keepTags   bool
 
 	mu       sync.Mutex // serializes the Filter methods
 	families [2]*statestore.Tables
@@ -53,13 +53,13 @@ func Open(v *statestore.View) (*Book, error) {
 	return &Book{view: v, partitions: int32(len(v.Partitions())), families: [2]*statestore.Tables{streams, tables}}, errors.Join(err1, err2)
 }
 
-// BeginClosing makes the rows that follow provisional. number must not be 0, nor that of a closing
+// BeginEndFlush makes the rows that follow provisional. number must not be 0, nor that of an end-of-input flush
 // which has committed anything.
-func (b *Book) BeginClosing(number uint64) { b.closing = number }
+func (b *Book) BeginEndFlush(number uint64) { b.endFlush = number }
 
-// KeepMarks is called once a closing has needed a second epoch. Clearing its marks would then rewrite
+// KeepTags is called once an end-of-input flush has needed a second epoch. Clearing its tags would then rewrite
 // every entry.
-func (b *Book) KeepMarks() { b.keepMarks = true }
+func (b *Book) KeepTags() { b.keepTags = true }
 
 // DropUnopened deletes the ledgers that Stream and Table have not returned: their sinks are gone.
 func (b *Book) DropUnopened() {
@@ -85,7 +85,7 @@ type entries struct {
 	book   *Book
 	family *statestore.Tables
 	ns     int64
-	// inherited is set if an earlier closing left entries. Otherwise ordinary epochs skip the ledger.
+	// inherited is set if an earlier end-of-input flush left entries. Otherwise ordinary epochs skip the ledger.
 	inherited bool
 
 	pass  pass
@@ -100,4 +100,4 @@ func (b *Book) entries(space int, name string) entries {
 	return e
 }
 
-func (e *entries) active() bool { return e.inherited || e.book.closing != 0 }
+func (e *entries) active() bool { return e.inherited || e.book.endFlush != 0 }

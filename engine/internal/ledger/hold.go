@@ -4,7 +4,7 @@ package ledger
 // place of calling Filter. That is for rows which each build on the one before, as a table's changes do:
 // the next run continues from committed state, and could not know what the sink has been told.
 func (s *Stream) HoldBack(rows int) bool {
-	if s.book.closing == 0 {
+	if s.book.endFlush == 0 {
 		return false
 	}
 	s.held.Add(int64(rows))

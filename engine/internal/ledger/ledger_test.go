@@ -54,16 +54,16 @@ func commit(t *testing.T, task *statestore.Task) (records int) {
 	return records
 }
 
-// settle repeats step, each time in an epoch of its own, until it is done. It returns the number of
+// reconcile repeats step, each time in an epoch of its own, until it is done. It returns the number of
 // changelog records, or -1 if it took several epochs.
-func settle(t *testing.T, task *statestore.Task, book *Book, step func() (done bool, err error)) (records int) {
+func reconcile(t *testing.T, task *statestore.Task, book *Book, step func() (done bool, err error)) (records int) {
 	for {
 		done, err := step()
 		must(t, err)
 		if n := commit(t, task); done {
 			return cmp.Or(records, n)
 		}
-		book.KeepMarks()
+		book.KeepTags()
 		records = -1
 	}
 }
@@ -114,9 +114,9 @@ func edit(rng *rand.Rand, table map[int64]int64) (changes []change) {
 	return changes
 }
 
-// TestTableFollowsEachClosing: after any history the sink holds the table of the last closing, and
-// the committed table once closings cease.
-func TestTableFollowsEachClosing(t *testing.T) {
+// TestTableFollowsEachEndFlush: after any history the sink holds the table of the last end-of-input flush, and
+// the committed table once flushes cease.
+func TestTableFollowsEachEndFlush(t *testing.T) {
 	onSeeds(t, func(t *testing.T, rng *rand.Rand, task *statestore.Task) {
 		state, sink := map[int64]int64{}, map[int64]int64{}
 		write := func(b *columnar.Batch) error {
@@ -134,22 +134,22 @@ func TestTableFollowsEachClosing(t *testing.T) {
 				must(t, write(b))
 			}
 		}
-		closings := uint64(0)
-		closing := func(changes []change) (records int) {
+		flushes := uint64(0)
+		endFlush := func(changes []change) (records int) {
 			if rng.IntN(3) == 0 { // an attempt fails after its first step
 				book := open(t, task)
-				closings++
-				book.BeginClosing(closings)
+				flushes++
+				book.BeginEndFlush(flushes)
 				push(book.Table("out", schema, []int{0}), changes[:rng.IntN(len(changes)+1)])
 				commit(t, task)
 				records = -1
 			}
 			book := open(t, task)
 			l := book.Table("out", schema, []int{0})
-			closings++
-			book.BeginClosing(closings)
+			flushes++
+			book.BeginEndFlush(flushes)
 			push(l, changes)
-			return cmp.Or(records, settle(t, task, book, func() (bool, error) { return l.Settle(write) }))
+			return cmp.Or(records, reconcile(t, task, book, func() (bool, error) { return l.Reconcile(write) }))
 		}
 		for range 20 {
 			push(open(t, task).Table("out", schema, []int{0}), edit(rng, state))
@@ -159,19 +159,19 @@ func TestTableFollowsEachClosing(t *testing.T) {
 			}
 			closed := maps.Clone(state)
 			changes := edit(rng, closed)
-			first := closing(changes)
+			first := endFlush(changes)
 			if !maps.Equal(sink, closed) {
 				t.Fatalf("the sink holds %v, want %v", sink, closed)
 			}
-			if records := closing(changes); records > 0 && first >= 0 || !maps.Equal(sink, closed) {
-				t.Fatalf("the same closing again wrote %d records and left %v, want none and %v", records, sink, closed)
+			if records := endFlush(changes); records > 0 && first >= 0 || !maps.Equal(sink, closed) {
+				t.Fatalf("the same flush again wrote %d records and left %v, want none and %v", records, sink, closed)
 			}
 		}
 		book := open(t, task)
 		l := book.Table("out", schema, []int{0})
-		settle(t, task, book, func() (bool, error) { return l.Settle(write) })
+		reconcile(t, task, book, func() (bool, error) { return l.Reconcile(write) })
 		if !maps.Equal(sink, state) || !book.Empty() {
-			t.Errorf("without a closing the sink holds %v, want %v; empty: %v", sink, state, book.Empty())
+			t.Errorf("without a flush the sink holds %v, want %v; empty: %v", sink, state, book.Empty())
 		}
 	})
 }
@@ -193,16 +193,16 @@ func TestStreamGetsEachRowOnce(t *testing.T) {
 				sink[c]++
 			}
 		}
-		for closing := range uint64(20) {
+		for endFlush := range uint64(20) {
 			book := open(t, task)
 			l := book.Stream("out")
 			push(l, final)
 			commit(t, task)
 			want := maps.Clone(final)
-			book.BeginClosing(closing + 1)
+			book.BeginEndFlush(endFlush + 1)
 			push(l, want)
-			settle(t, task, book, func() (bool, error) {
-				outdated, done, err := l.Settle()
+			reconcile(t, task, book, func() (bool, error) {
+				outdated, done, err := l.Reconcile()
 				surplus += outdated
 				return done, err
 			})
@@ -223,10 +223,10 @@ func TestStreamExpiresBehindTheWatermark(t *testing.T) {
 	task := newTask(t, 1<<20)
 	book := open(t, task)
 	l := book.Stream("out")
-	book.BeginClosing(1)
+	book.BeginEndFlush(1)
 	_, err := l.Filter(batch(change{1, 10, false}, change{1, 20, false}))
 	must(t, err)
-	_, _, err = l.Settle()
+	_, _, err = l.Reconcile()
 	must(t, err)
 	commit(t, task)
 

@@ -14,9 +14,9 @@ import (
 // An entry of a stream. Its key is the hash of a row and its event time, 8 bytes little endian.
 const (
 	copiesWritten = iota
-	copiesSeen    // in the closing of seenIn
+	copiesSeen    // in the end-of-input flush of seenIn
 	eventTime     // MaxTime if unknown
-	seenIn        // the number of a closing, or 0
+	seenIn        // the number of an end-of-input flush, or 0
 	streamWords
 )
 
@@ -54,8 +54,8 @@ func (s *Stream) Filter(b *columnar.Batch) (*columnar.Batch, error) {
 	for row := range b.Selected() {
 		j++
 		fresh := slots[j] == 0
-		if s.book.closing != 0 {
-			fresh = countProvisional(t.Words()[slots[j]:], s.book.closing, b, row)
+		if s.book.endFlush != 0 {
+			fresh = countProvisional(t.Words()[slots[j]:], s.book.endFlush, b, row)
 		} else if !fresh {
 			if fresh, err = s.countDown(t, int32(j)); err != nil {
 				return nil, err
@@ -68,19 +68,19 @@ func (s *Stream) Filter(b *columnar.Batch) (*columnar.Batch, error) {
 	return b.Select(write), nil
 }
 
-// find returns the slots of keys, 0 for those without an entry. In a closing it creates them.
+// find returns the slots of keys, 0 for those without an entry. In an end-of-input flush it creates them.
 func (s *Stream) find(t *statestore.Table) ([]statestore.Slot, error) {
 	s.slots = slices.Grow(s.slots[:0], len(s.sel))[:len(s.sel)]
-	if s.book.closing != 0 {
+	if s.book.endFlush != 0 {
 		return s.slots, t.Upsert(&s.keys, s.sel, s.slots)
 	}
 	return s.slots, t.Fetch(&s.keys, s.sel, s.slots)
 }
 
-// countProvisional counts a row of a closing, and reports whether the sink lacks this copy.
-func countProvisional(entry []uint64, closing uint64, b *columnar.Batch, row int32) bool {
-	if entry[seenIn] != closing {
-		entry[seenIn], entry[copiesSeen] = closing, 0
+// countProvisional counts a row of an end-of-input flush, and reports whether the sink lacks this copy.
+func countProvisional(entry []uint64, endFlush uint64, b *columnar.Batch, row int32) bool {
+	if entry[seenIn] != endFlush {
+		entry[seenIn], entry[copiesSeen] = endFlush, 0
 	}
 	entry[eventTime] = uint64(columnar.MaxTime)
 	if b.EventTime != nil {
@@ -149,20 +149,20 @@ func (s *Stream) Adopt(rows map[uint64]int) error {
 	return nil
 }
 
-// Settle ends a closing. It forgets the rows that the closing did not repeat, and returns their
+// Reconcile ends an end-of-input flush. It forgets the rows that the flush did not repeat, and returns their
 // number: the sink holds them, but a single run over the input would not have written them. It stops when
 // the epoch is full, and must be called in the following ones until it is done.
-func (s *Stream) Settle() (outdated int64, done bool, err error) {
+func (s *Stream) Reconcile() (outdated int64, done bool, err error) {
 	done, err = s.sweep(streamWords, func(page *statestore.Table, at statestore.Slot) (fate, error) {
 		entry, seen := page.Words()[at:], uint64(0)
-		if entry[seenIn] == s.book.closing {
+		if entry[seenIn] == s.book.endFlush {
 			seen = entry[copiesSeen]
 		}
 		outdated += int64(entry[copiesWritten] - seen)
 		switch {
 		case seen == 0:
 			return remove, nil
-		case !s.book.keepMarks:
+		case !s.book.keepTags:
 			entry[seenIn], entry[copiesSeen] = 0, 0
 		case seen == entry[copiesWritten]:
 			return keep, nil
@@ -173,7 +173,7 @@ func (s *Stream) Settle() (outdated int64, done bool, err error) {
 	return outdated, done, err
 }
 
-// Expire is Settle for a pipeline that no longer ends: it forgets the rows behind the watermark.
+// Expire is Reconcile for a pipeline that no longer ends: it forgets the rows behind the watermark.
 func (s *Stream) Expire(watermark int64) (outdated int64, done bool, err error) {
 	if watermark <= s.earliest {
 		return 0, true, nil

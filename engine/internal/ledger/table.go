@@ -13,7 +13,7 @@ import (
 // state, or nil if it has none.
 const (
 	written   = iota // rowHash of what the sink holds, or noRow
-	changedIn        // the number of a closing that has changed the key, or 0
+	changedIn        // the number of an end-of-input flush that has changed the key, or 0
 	tableWords
 )
 
@@ -27,7 +27,7 @@ func rowHash(row []byte) uint64 {
 	return columnar.HashKey(row) | 1
 }
 
-// Table is the ledger of a table's sink: the keys whose rows a closing has replaced.
+// Table is the ledger of a table's sink: the keys whose rows an end-of-input flush has replaced.
 type Table struct {
 	entries
 	schema     *columnar.Schema
@@ -51,7 +51,7 @@ func (l *Table) Filter(changes, upserts *columnar.Batch) (*columnar.Batch, error
 	l.keys.Columns(changes, l.key, l.book.partitions)
 	l.rows.Rows(changes)
 	t := l.family.At(l.ns)
-	if l.book.closing != 0 {
+	if l.book.endFlush != 0 {
 		if err := l.keepBases(t, changes); err != nil {
 			return nil, err
 		}
@@ -63,14 +63,14 @@ func (l *Table) Filter(changes, upserts *columnar.Batch) (*columnar.Batch, error
 	write := make([]int32, 0, upserts.Len())
 	for j, i := range l.sel {
 		at, found := l.slots[j], l.slots[j] != 0
-		if found && l.book.closing == 0 { // an earlier row of the batch may have removed it
+		if found && l.book.endFlush == 0 { // an earlier row of the batch may have removed it
 			at, found = t.Find(l.keys.Partition[i], l.keys.Key(i))
 		}
 		now := rowHash(l.row(upserts, i, false))
 		if !found || t.Words()[at+written] != now {
 			write = append(write, i)
 		}
-		if l.book.closing != 0 {
+		if l.book.endFlush != 0 {
 			t.Words()[at+written] = now
 		} else if found {
 			if err := t.Remove(at); err != nil {
@@ -95,7 +95,7 @@ func (l *Table) row(b *columnar.Batch, i int32, retracted bool) []byte {
 	return l.rows.Key(i)
 }
 
-// keepBases creates the entries of a closing's changes. A key's base is what the closing first retracts.
+// keepBases creates the entries of an end-of-input flush's changes. A key's base is what the flush first retracts.
 func (l *Table) keepBases(t *statestore.Table, changes *columnar.Batch) error {
 	l.selectRows(changes)
 	fresh, err := t.UpsertNew((*statestore.Keys)(&l.keys.Keys), l.sel, l.slots, nil)
@@ -110,25 +110,25 @@ func (l *Table) keepBases(t *statestore.Table, changes *columnar.Batch) error {
 		}
 	}
 	for _, at := range l.slots {
-		t.Words()[at+changedIn] = l.book.closing
+		t.Words()[at+changedIn] = l.book.endFlush
 	}
 	return nil
 }
 
-// Settle writes the base of each key that the open closing has not changed, and forgets the key. After
-// a closing, the sink then holds what a single run would have written. After an ordinary epoch, it holds
-// the committed table. Settle stops when the epoch is full, and must be called in the following ones
+// Reconcile writes the base of each key that the open end-of-input flush has not changed, and forgets the key. After
+// a flush, the sink then holds what a single run would have written. After an ordinary epoch, it holds
+// the committed table. Reconcile stops when the epoch is full, and must be called in the following ones
 // until it is done.
-func (l *Table) Settle(write func(*columnar.Batch) error) (done bool, err error) {
+func (l *Table) Reconcile(write func(*columnar.Batch) error) (done bool, err error) {
 	out := tablerows.NewBuilder(l.schema, l.key, write)
 	var key []byte
 	done, err = l.sweep(tableWords, func(page *statestore.Table, at statestore.Slot) (fate, error) {
 		entry, base := page.Words()[at:], page.Blob(at, 0)
-		changed := l.book.closing != 0 && entry[changedIn] == l.book.closing
+		changed := l.book.endFlush != 0 && entry[changedIn] == l.book.endFlush
 		switch {
 		case entry[written] == rowHash(base):
 			return remove, nil
-		case changed && l.book.keepMarks:
+		case changed && l.book.keepTags:
 			return keep, nil
 		case changed:
 			entry[changedIn] = 0
@@ -146,7 +146,7 @@ func (l *Table) Settle(write func(*columnar.Batch) error) (done bool, err error)
 }
 
 // Withdraw empties the ledger of a sink that is about to receive the whole table again, with other
-// columns or rows. It deletes the keys that only a closing had, since the table cannot name them. write
+// columns or rows. It deletes the keys that only an end-of-input flush had, since the table cannot name them. write
 // may commit the epoch.
 func (l *Table) Withdraw(write func(*columnar.Batch) error) error {
 	t := l.family.Lookup(l.ns)

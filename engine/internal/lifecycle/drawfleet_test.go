@@ -7,7 +7,7 @@ import (
 )
 
 // drawFleet draws the sources and the history of a pipeline that several workers share. Every such
-// history waits until the pipeline is spread, and ends in a cut.
+// history waits until the pipeline is distributed, and ends in a cut.
 func (d *drawer) drawFleet() {
 	d.keys = 6
 	d.pipeline = pipeline{
@@ -37,7 +37,7 @@ func (d *drawer) drawFleet() {
 
 func (d *drawer) drawSharedSources() {
 	n := 1 + d.IntN(3)
-	topic := d.IntN(n) // a pipeline that reads none is not spread
+	topic := d.IntN(n) // a pipeline that reads none is not distributed
 	for i := range n {
 		s := source{name: fmt.Sprint("s", i+1), connector: "topic", splits: 1 + d.IntN(4), table: d.oneIn(5) || i > 0 && d.oneIn(3)}
 		if i != topic && s.table {

@@ -134,7 +134,7 @@ func (w *world) expectRefusal(planned []engine.OperatorState) {
 		violated("plan and run disagree", "the plan refuses\n%s\nand the run returned: %v", lines(reasons(planned)), err)
 	}
 	if old != nil {
-		old.settle()
+		old.awaitIdle()
 		if now := old.pipeline.Stats(); !now.StatusSince.Equal(since) {
 			violated("a refused version disturbs the running one", "it is now %v: %s", now.Status, now.Cause)
 		}

@@ -161,7 +161,7 @@ func (w *world) waitLonger() {
 			violated("an edit does not keep state", "%s is %s: %s", s.Operator, s.Fate, s.Why())
 		}
 	}
-	w.behind, w.interrupted = true, true // rows that wait in front are late in every closing
+	w.behind, w.interrupted = true, true // rows that wait in front are late in every end-of-input flush
 }
 
 // waits holds the edits of waitLonger that have been made.

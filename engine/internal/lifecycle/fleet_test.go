@@ -150,8 +150,8 @@ func (f *fleet) trickle(records []record) {
 	}()
 }
 
-// settle waits until all input has arrived and the workers run without progress.
-func (f *fleet) settle() {
+// awaitIdle waits until all input has arrived and the workers run without progress.
+func (f *fleet) awaitIdle() {
 	<-f.arriving
 	f.staff()
 	f.await(func() []*worker { f.reap(); return f.present() })
@@ -244,7 +244,7 @@ func (f *fleet) layout() layout {
 	return layout{Shards: 1}
 }
 
-// checkLayouts checks a pipeline that was spread, and whose workers have all stopped cleanly.
+// checkLayouts checks a pipeline that was distributed, and whose workers have all stopped cleanly.
 func (f *fleet) checkLayouts() {
 	if f.layout().spread() {
 		violated("a stopped pipeline does not rest at a cut", "its layout is %+v", f.layout())

@@ -94,7 +94,7 @@ func (a arrive) play(w *world) {
 			if records := a.of(s.name); records != nil && s.table == tables && !otherwise {
 				s.deliver(w, records)
 				if s.history && w.running() {
-					w.settle()
+					w.awaitIdle()
 				}
 			}
 		}
@@ -121,7 +121,7 @@ func (w *world) interrupt(step int) *worker {
 		w.active.link.holdAt(step)
 	}
 	k := w.start()
-	if k.settle(); k.ended() {
+	if k.awaitIdle(); k.ended() {
 		w.catchUp()
 		return nil
 	}

@@ -34,7 +34,7 @@ func (s scenario) isNeutral() bool {
 
 func compareWithPlain(t *testing.T, s scenario) *violation {
 	return compare(t, "a neutral step changes the output", s.plain(), s, func(w *world) map[string]bag {
-		w.settle()
+		w.awaitIdle()
 		w.stop()
 		return w.results(w.model(w.played))
 	})

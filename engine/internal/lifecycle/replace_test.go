@@ -69,7 +69,7 @@ func (wake) play(w *world) {
 }
 
 // allMessages returns the sorted messages of each sink. A woken worker may find the pipeline free, and
-// repeat its closing. In steps, that takes a table's rows through their earlier values again, so under a
+// repeat its end-of-input flush. In steps, that takes a table's rows through their earlier values again, so under a
 // budget only the last ones count. So does a run that finds that a superseded file has not grown.
 func (w *world) allMessages() map[string][]string {
 	all, m := map[string][]string{}, w.model(w.played)

@@ -37,7 +37,7 @@ func (regroup) play(w *world) {
 	want := min(w.current().workers, len(f.staying()), w.pipeline.statePartitions)
 	for began := time.Now(); f.layout().Shards != want || f.layout().Cut && want > 1; time.Sleep(glance) {
 		if f.reap(); time.Since(began) > stallTime {
-			violated("the pipeline is not spread as the file says", "it should have %d shards, but %s", want, f.describe(f.present()))
+			violated("the pipeline is not distributed as the file says", "it should have %d shards, but %s", want, f.describe(f.present()))
 		}
 	}
 }

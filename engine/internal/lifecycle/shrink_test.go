@@ -136,7 +136,7 @@ func (s scenario) withFewerRows() (all []scenario) {
 }
 
 func (s scenario) withSimplerSettings() (all []scenario) {
-	least := max(1, min(2, s.pipeline.workers)) // a fleet stays able to spread
+	least := max(1, min(2, s.pipeline.workers)) // a fleet stays able to distribute
 	if s.pipeline.tasks > 1 || s.pipeline.statePartitions > least {
 		all = append(all, s.changed(func(p *pipeline) { p.tasks, p.statePartitions = 1, least }))
 	}

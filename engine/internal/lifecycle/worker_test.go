@@ -87,8 +87,8 @@ func (k *worker) ended() bool {
 	}
 }
 
-// settle waits until the worker has ended, has been held by its link, or runs without progress.
-func (k *worker) settle() {
+// awaitIdle waits until the worker has ended, has been held by its link, or runs without progress.
+func (k *worker) awaitIdle() {
 	var progress int64
 	for began := time.Now(); time.Since(began) < stallTime; {
 		select {

@@ -181,12 +181,12 @@ func (w *world) running() bool {
 	return w.active != nil || w.fleet != nil && len(w.fleet.present()) > 0
 }
 
-// settle starts workers unless some are running, and waits until they make no progress.
-func (w *world) settle() {
+// awaitIdle starts workers unless some are running, and waits until they make no progress.
+func (w *world) awaitIdle() {
 	if w.fleet != nil {
-		w.fleet.settle()
+		w.fleet.awaitIdle()
 	} else {
-		w.start().settle()
+		w.start().awaitIdle()
 	}
 }
 
@@ -198,14 +198,14 @@ func (w *world) tryRun(m *machine) error {
 	if w.fleet != nil {
 		w.fleet.await(func() []*worker { return slices.DeleteFunc([]*worker{k}, (*worker).ended) })
 	} else {
-		k.settle()
+		k.awaitIdle()
 	}
 	return k.stop()
 }
 
 // catchUp lets a worker process all input. The laws then apply to a run that has ended by itself.
 func (w *world) catchUp() {
-	w.settle()
+	w.awaitIdle()
 	w.behind = false
 	if w.active != nil && w.active.ended() {
 		w.stop()

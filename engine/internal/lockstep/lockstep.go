@@ -82,7 +82,7 @@ type Peers struct {
 // Start continues the exchange after the last epoch. It returns nil if the layout has only one shard.
 func (p *Peers) Start(cutNeeded bool) *dataflow.Peers {
 	of, topic, last := p.Last.Layout, p.Plan.ExchangeTopic(), p.Last.Lockstep
-	if !of.Spread() {
+	if !of.Distributed() {
 		return nil
 	}
 	peers := &dataflow.Peers{Shard: p.Index, Shards: of.Shards, Placement: of.State, Epoch: p.Last.Number.Load() + 1}

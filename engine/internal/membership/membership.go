@@ -25,7 +25,7 @@ const (
 	// heartbeatEvery bounds how late a worker learns that another has gone.
 	heartbeatEvery = 500 * time.Millisecond
 	// rebalanceSessions is the rebalance timeout in sessions. It must exceed one: a rebalance that times
-	// out keeps a dead static member, assigns it seats and renews its session.
+	// out keeps a dead static member, assigns it shards and renews its session.
 	rebalanceSessions = 2
 )
 
@@ -34,12 +34,12 @@ type Options struct {
 	Client   *client.Client
 	Name     string        // of the group
 	Instance string        // the worker's group instance ID: the group's name, a slash and the worker's
-	Topic    string        // has one partition, which stands for seat 0
+	Topic    string        // has one partition, which stands for shard 0
 	Session  time.Duration // doubled while the brokers refuse it
 	Logger   *slog.Logger
 
 	Version    string         // of the pipeline
-	Workers    int            // options.workers, or 1 if the pipeline cannot be spread; default 1
+	Workers    int            // options.workers, or 1 if the pipeline cannot be distributed; default 1
 	Partitions int            // options.state_partitions; default 1
 	Stateless  bool           // the pipeline has no keyed state, so the worker is always warm
 	Console    string         // the URL of the worker's console, or ""
@@ -49,21 +49,21 @@ type Options struct {
 // Member keeps a worker in its pipeline's group. It is safe for concurrent use.
 //
 // A worker that stopped its shards to rejoin would pause results whenever a standby comes or
-// goes. So a goroutine follows the group's rebalances, and the shards only see tenures.
+// goes. So a goroutine follows the group's rebalances, and the shards only see leases.
 type Member struct {
 	o     Options // Session belongs to the goroutine
 	name  string
 	setup layout.Setup
 	news  wait.Signal  // hasNews may be true
-	claim layout.Claim // Seats and Generation of the last assignment; belongs to the goroutine
+	claim layout.Claim // Assigned and Generation of the last assignment; belongs to the goroutine
 
 	mu        sync.Mutex // guards all below
 	group     *client.Group
 	run       *run // the latest
 	left      bool
 	current   *client.Generation // nil while joining
-	tenures   map[int]*Tenure    // by seat
-	published chan struct{}      // closed when current or tenures change
+	leases    map[int]*Lease     // by shard
+	published chan struct{}      // closed when current or leases change
 
 	layout      *layout.Layout // the summary of the newest
 	warm        layout.Set
@@ -86,7 +86,7 @@ func New(o Options) *Member {
 	m := &Member{
 		o: o, name: nameOf(o.Name, o.Instance), layout: o.Layout.Summary(),
 		setup: layout.Setup{Version: o.Version, Console: o.Console, Workers: max(o.Workers, 1), Partitions: max(o.Partitions, 1), Stateless: o.Stateless},
-		news:  wait.NewSignal(), tenures: map[int]*Tenure{}, published: make(chan struct{}), viewChanged: make(chan struct{}),
+		news:  wait.NewSignal(), leases: map[int]*Lease{}, published: make(chan struct{}), viewChanged: make(chan struct{}),
 	}
 	m.group = m.newGroup()
 	return m
@@ -216,7 +216,7 @@ func (m *Member) join(ctx context.Context) (*client.Generation, error) {
 }
 
 // assignors returns the protocols to offer, with the worker's claim. Once a layout exists, they keep
-// released workers out of the group, unless one is in it already: as its leader it would assign no seats.
+// released workers out of the group, unless one is in it already: as its leader it would assign no shards.
 func (m *Member) assignors(withReleased bool) []client.Assignor {
 	m.mu.Lock()
 	m.claim.Setup, m.claim.Warm, m.claim.Layout = m.setup, m.warm, m.layout
@@ -239,7 +239,7 @@ func (m *Member) accept(gen *client.Generation) bool {
 		roster = m.ownRoster(gen)
 	}
 	own, first := roster.Find(m.name), m.claim.Generation == 0
-	m.claim.Seats, m.claim.Generation = own.Seats, gen.Generation
+	m.claim.Assigned, m.claim.Generation = own.Assigned, gen.Generation
 	if first && own.Setup != m.setup {
 		return false
 	}
@@ -250,40 +250,40 @@ func (m *Member) accept(gen *client.Generation) bool {
 	return true
 }
 
-// ownRoster returns the roster that a released leader implies: whoever has the partition has all seats.
+// ownRoster returns the roster that a released leader implies: whoever has the partition has all shards.
 func (m *Member) ownRoster(gen *client.Generation) *layout.Roster {
 	self := layout.Claim{Worker: layout.Worker{Name: m.name, Setup: m.setup}, Layout: m.claim.Layout}
 	if len(gen.Partitions) > 0 {
-		self.Seats = []int{0}
+		self.Assigned = []int{0}
 	}
 	r := layout.Assign([]layout.Claim{self, {}})
 	r.Workers = slices.DeleteFunc(r.Workers, layout.Worker.Released)
 	if len(gen.Partitions) == 0 {
-		r.Workers[0].Seats = nil
+		r.Workers[0].Assigned = nil
 	}
 	return r
 }
 
-// publish records the current generation, or with nil that there is none. lost ends all tenures.
+// publish records the current generation, or with nil that there is none. lost ends all leases.
 // The caller holds mu.
 func (m *Member) publish(gen *client.Generation, lost error) {
 	defer broadcast(&m.published)
 	m.current = gen
-	var seats []int
+	var assigned []int
 	if gen != nil {
-		seats = m.roster.Find(m.name).Seats
+		assigned = m.roster.Find(m.name).Assigned
 	}
-	for seat, t := range m.tenures {
-		if lost != nil || gen != nil && !(t.precedes(gen) && slices.Contains(seats, seat)) {
+	for shard, t := range m.leases {
+		if lost != nil || gen != nil && !(t.precedes(gen) && slices.Contains(assigned, shard)) {
 			t.Err = cmp.Or(lost, client.ErrRebalance)
 			close(t.Lost)
-			delete(m.tenures, seat)
+			delete(m.leases, shard)
 		}
 	}
-	for _, seat := range seats {
-		if m.tenures[seat] == nil {
-			m.tenures[seat] = NewTenure(gen)
+	for _, shard := range assigned {
+		if m.leases[shard] == nil {
+			m.leases[shard] = NewLease(gen)
 		}
-		m.tenures[seat].generation.Store(gen)
+		m.leases[shard].generation.Store(gen)
 	}
 }

@@ -93,12 +93,12 @@ func (s *site) start(name, version string, workers int, l *layout.Layout) *worke
 	for view, changed := w.View(); view.Shards == 0; view, changed = w.View() {
 		<-changed
 	}
-	settle()
+	awaitRebalance()
 	return w
 }
 
-// settle waits until every worker has had a heartbeat.
-func settle() { time.Sleep(2 * heartbeatEvery) }
+// awaitRebalance waits until every worker has had a heartbeat.
+func awaitRebalance() { time.Sleep(2 * heartbeatEvery) }
 
 func (w *worker) leave() {
 	w.cut.Store(false)
@@ -110,21 +110,21 @@ func (w *worker) view() View {
 	return view
 }
 
-func (w *worker) holds(seats ...int) {
+func (w *worker) holds(assigned ...int) {
 	w.s.Helper()
-	if got := w.view().Seats; !slices.Equal(got, seats) {
-		w.s.Fatalf("%s holds the seats %v, want %v", w.name, got, seats)
+	if got := w.view().Assigned; !slices.Equal(got, assigned) {
+		w.s.Fatalf("%s holds the shards %v, want %v", w.name, got, assigned)
 	}
 }
 
-func (w *worker) tenure(seat int) *Tenure {
+func (w *worker) lease(shard int) *Lease {
 	w.s.Helper()
-	t, err := w.Seat(seat).Acquire(w.s.Context(), nil)
+	t, err := w.Assignment(shard).Acquire(w.s.Context(), nil)
 	w.s.must(err)
 	return t
 }
 
-func spread(epoch uint64, shards int, version string) *layout.Layout {
+func distributed(epoch uint64, shards int, version string) *layout.Layout {
 	return &layout.Layout{Epoch: epoch, Shards: shards, Version: version}
 }
 
@@ -135,7 +135,7 @@ func cutOf(l *layout.Layout) *layout.Layout {
 func TestGrowsOnceTheNewWorkerIsWarm(t *testing.T) {
 	onSite(t, func(s *site) {
 		a := s.start("a", "A", 2, nil)
-		first := a.tenure(0)
+		first := a.lease(0)
 		b, standby := s.start("b", "A", 2, nil), s.start("c", "A", 2, nil)
 		b.holds(1)
 		time.Sleep(time.Minute)
@@ -145,16 +145,16 @@ func TestGrowsOnceTheNewWorkerIsWarm(t *testing.T) {
 		joins := a.joins.Load()
 		b.SetWarm([]int32{3, 4})
 		standby.SetWarm([]int32{0, 1, 2, 3, 4, 5})
-		if settle(); a.joins.Load() != joins {
+		if awaitRebalance(); a.joins.Load() != joins {
 			s.Error("warmth that does not matter has caused a rebalance")
 		}
 		b.SetWarm([]int32{3, 4, 5})
-		if settle(); a.view().Shards != 2 {
+		if awaitRebalance(); a.view().Shards != 2 {
 			s.Fatalf("after b is warm, a sees %+v", a.view())
 		}
-		a.Announce(spread(5, 2, "A"))
-		if settle(); len(b.view().Follow) > 0 || first.Ended() {
-			s.Errorf("after the rescale, b sees %+v; a's tenure has ended: %t", b.view(), first.Ended())
+		a.Announce(distributed(5, 2, "A"))
+		if awaitRebalance(); len(b.view().Follow) > 0 || first.Ended() {
+			s.Errorf("after the rescale, b sees %+v; a's lease has ended: %t", b.view(), first.Ended())
 		}
 		described, err := Describe(s.Context(), s.client, "p")
 		if s.must(err); !reflect.DeepEqual(described, b.view().Workers) || described[1].Console != "http://b" || !strings.Contains(described[2].Why, "options.workers is 2") {
@@ -165,13 +165,13 @@ func TestGrowsOnceTheNewWorkerIsWarm(t *testing.T) {
 
 func TestAnOrdinaryCutCausesNoRebalance(t *testing.T) {
 	onSite(t, func(s *site) {
-		l := spread(1, 2, "A")
+		l := distributed(1, 2, "A")
 		a, b := s.start("a", "A", 2, l), s.start("b", "A", 2, l)
 		joins := a.joins.Load() + b.joins.Load()
-		for _, l := range []*layout.Layout{cutOf(l), spread(3, 2, "A"), spread(0, 4, "Z")} {
+		for _, l := range []*layout.Layout{cutOf(l), distributed(3, 2, "A"), distributed(0, 4, "Z")} {
 			a.Announce(l)
 			b.Announce(l)
-			settle()
+			awaitRebalance()
 		}
 		if a.joins.Load()+b.joins.Load() != joins {
 			s.Error("the group has rebalanced")
@@ -179,46 +179,46 @@ func TestAnOrdinaryCutCausesNoRebalance(t *testing.T) {
 	})
 }
 
-func TestAFrozenWorkerLosesItsSeatWithinASession(t *testing.T) {
+func TestAFrozenWorkerLosesItsShardWithinASession(t *testing.T) {
 	onSite(t, func(s *site) {
-		l := spread(1, 3, "A")
+		l := distributed(1, 3, "A")
 		a, b, c := s.start("a", "A", 3, l), s.start("b", "A", 3, l), s.start("c", "A", 3, l)
-		kept, seat := b.tenure(b.view().Seats[0]), a.tenure(0)
+		kept, shard := b.lease(b.view().Assigned[0]), a.lease(0)
 		a.cut.Store(true)
 		time.Sleep(session / 2)
 		c.leave() // a rebalance, which waits for a
 		time.Sleep(session/2 + 2*heartbeatEvery)
 		b.holds(0, 1, 2)
-		if kept.Ended() || !seat.Ended() || b.view().Shards != 3 {
-			s.Fatalf("tenures have ended: b's %t, a's %t; b sees %+v", kept.Ended(), seat.Ended(), b.view())
+		if kept.Ended() || !shard.Ended() || b.view().Shards != 3 {
+			s.Fatalf("leases have ended: b's %t, a's %t; b sees %+v", kept.Ended(), shard.Ended(), b.view())
 		}
 		view, changed := b.View()
 		for ; view.Shards != 1; view, changed = b.View() { // with time alone
 			<-changed
 		}
 		a.cut.Store(false)
-		settle()
-		if _, err := a.Seat(0).Acquire(s.Context(), nil); !errors.Is(err, ErrReplaced) {
-			s.Errorf("the woken worker acquires its old seat: %v", err)
+		awaitRebalance()
+		if _, err := a.Assignment(0).Acquire(s.Context(), nil); !errors.Is(err, ErrReplaced) {
+			s.Errorf("the woken worker acquires its old shard: %v", err)
 		}
 	})
 }
 
-func TestAWorkerThatIsCutOffWhileItJoinsLosesItsSeats(t *testing.T) {
+func TestAWorkerThatIsCutOffWhileItJoinsLosesItsShards(t *testing.T) {
 	onSite(t, func(s *site) {
 		a := s.start("a", "A", 2, nil)
-		tenure := a.tenure(0)
+		lease := a.lease(0)
 		a.cut.Store(true)
-		a.Announce(spread(1, 2, "A"))
-		if <-tenure.Lost; !errors.Is(tenure.Err, client.ErrSessionExpired) {
-			s.Errorf("the tenure has ended with %v", tenure.Err)
+		a.Announce(distributed(1, 2, "A"))
+		if <-lease.Lost; !errors.Is(lease.Err, client.ErrSessionExpired) {
+			s.Errorf("the lease has ended with %v", lease.Err)
 		}
 	})
 }
 
-func TestSeatsGoToTheNewVersionAtTheCut(t *testing.T) {
+func TestShardsGoToTheNewVersionAtTheCut(t *testing.T) {
 	onSite(t, func(s *site) {
-		l := spread(1, 2, "A")
+		l := distributed(1, 2, "A")
 		old, b := s.start("a", "A", 2, l), s.start("b", "B", 2, l)
 		if view := b.view(); view.Version != "A" || !strings.Contains(view.Workers[1].Why, "version B") {
 			s.Fatalf("in a tie, b sees %+v", view)
@@ -228,9 +228,9 @@ func TestSeatsGoToTheNewVersionAtTheCut(t *testing.T) {
 			s.Fatalf("the old worker sees %+v", old.view())
 		}
 		old.Announce(cutOf(l))
-		_, err := b.Seat(0).Acquire(s.Context(), func() {})
+		_, err := b.Assignment(0).Acquire(s.Context(), func() {})
 		s.must(err)
-		settle()
+		awaitRebalance()
 		old.holds()
 		c.holds(1)
 	})
@@ -238,14 +238,14 @@ func TestSeatsGoToTheNewVersionAtTheCut(t *testing.T) {
 
 func TestARestartRebalancesOnlyIfTheWorkerHasChanged(t *testing.T) {
 	onSite(t, func(s *site) {
-		l := spread(1, 2, "A")
+		l := distributed(1, 2, "A")
 		a, first := s.start("a", "A", 2, l), s.start("b", "A", 2, l)
 		joins := a.joins.Load()
 		if s.start("b", "A", 2, l).holds(1); a.joins.Load() != joins {
 			s.Error("an equal process has caused a rebalance")
 		}
 		for range 2 {
-			if _, err := first.Seat(1).Acquire(s.Context(), nil); !errors.Is(err, client.ErrFenced) {
+			if _, err := first.Assignment(1).Acquire(s.Context(), nil); !errors.Is(err, client.ErrFenced) {
 				s.Errorf("the replaced process gets %v", err)
 			}
 		}
@@ -283,28 +283,28 @@ func TestTakesTurnsWithReleasedWorkers(t *testing.T) {
 		a := s.start("a", "A", 2, nil) // a released leader gives the pipeline to the first by name
 		a.holds(0)
 		described, err := Describe(s.Context(), s.client, "p")
-		if s.must(err); len(leader.Load().Partitions) > 0 || len(described) != 3 || len(described[0].Seats) != 1 {
+		if s.must(err); len(leader.Load().Partitions) > 0 || len(described) != 3 || len(described[0].Assigned) != 1 {
 			s.Fatalf("the group is %+v", described)
 		}
 		_ = leave()
-		settle()
+		awaitRebalance()
 		z.holds(1)
 
 		standby, leave := s.startReleased("b")
 		z.holds()
 		a.leave()
-		if settle(); len(standby.Load().Partitions) != 1 {
+		if awaitRebalance(); len(standby.Load().Partitions) != 1 {
 			s.Error("the released worker does not take over")
 		}
 		z.holds()
-		z.Announce(spread(1, 2, "A"))
-		settle()
+		z.Announce(distributed(1, 2, "A"))
+		awaitRebalance()
 		z.holds(0, 1)
 		_ = leave()
-		settle()
+		awaitRebalance()
 
 		if _, leave = s.startReleased("b"); !errors.Is(leave(), kerr.InconsistentGroupProtocol) {
-			s.Error("a released worker can join a pipeline that is spread")
+			s.Error("a released worker can join a pipeline that is distributed")
 		}
 	})
 }
@@ -314,12 +314,12 @@ func TestUserDataIsSmall(t *testing.T) {
 	var members []client.GroupMember
 	for i := range 32 {
 		name := fmt.Sprintf("%016x", random.Uint64())
-		claim := layout.Claim{Layout: spread(1, 32, "0123456789abcdef"), Warm: layout.SetOf(layout.Partitions(layout.Place(1024, 32), i))}
+		claim := layout.Claim{Layout: distributed(1, 32, "0123456789abcdef"), Warm: layout.SetOf(layout.Partitions(layout.Place(1024, 32), i))}
 		claim.Setup = layout.Setup{Version: "0123456789abcdef", Console: "https://" + name + ".example:8080", Workers: 32, Partitions: 1024}
 		members = append(members, client.GroupMember{ID: name, Instance: name, Topics: []string{"t"}, UserData: encode(claim)})
 	}
 	members = append(members, client.GroupMember{ID: "garbled", Topics: []string{"t"}, UserData: []byte("x")},
-		client.GroupMember{ID: "huge", Topics: []string{"t"}, UserData: encode(layout.Claim{Layout: spread(9, 1<<30, "")})})
+		client.GroupMember{ID: "huge", Topics: []string{"t"}, UserData: encode(layout.Claim{Layout: distributed(9, 1<<30, "")})})
 	plan, err := assignor{topic: "t"}.Assign(members, nil)
 	size := 0
 	for _, m := range members {

@@ -16,7 +16,7 @@ import (
 
 // A subscription's user data is a layout.Claim, and an assignment's is the layout.Roster. Both are JSON,
 // compressed with DEFLATE: the coordinator stores a roster for every member, all in one record.
-// Seat 0 is also the splits topic's partition, which is all that a released worker understands.
+// Shard 0 is also the splits topic's partition, which is all that a released worker understands.
 
 const (
 	protocol = "millrace"
@@ -49,7 +49,7 @@ func (a assignor) Assign(members []client.GroupMember, _ map[string]int32) (map[
 	data, plan := encode(roster), map[string]client.Assignment{}
 	for i, m := range members {
 		assignment := client.Assignment{UserData: data}
-		if slices.Contains(roster.Find(claims[i].Name).Seats, 0) {
+		if slices.Contains(roster.Find(claims[i].Name).Assigned, 0) {
 			assignment.Partitions = []client.TopicPartition{{Topic: a.topic}}
 		}
 		plan[m.ID] = assignment
@@ -66,9 +66,9 @@ func readClaim(group string, m client.GroupMember) (c layout.Claim) {
 		c = layout.Claim{Generation: math.MaxInt32}
 	}
 	c.Name = nameOf(group, cmp.Or(m.Instance, m.ID))
-	c.Seats = slices.DeleteFunc(c.Seats, func(seat int) bool { return seat == 0 })
+	c.Assigned = slices.DeleteFunc(c.Assigned, func(shard int) bool { return shard == 0 })
 	if len(m.Owned) > 0 {
-		c.Seats = append(c.Seats, 0)
+		c.Assigned = append(c.Assigned, 0)
 	}
 	return c
 }
@@ -84,7 +84,7 @@ func readRoster(a client.Assignment) *layout.Roster {
 }
 
 func valid(w layout.Worker) bool {
-	return (w.Released() || w.Workers > 0 && inRange(w.Partitions)) && (!w.Cold || len(w.Seats) > 0)
+	return (w.Released() || w.Workers > 0 && inRange(w.Partitions)) && (!w.Cold || len(w.Assigned) > 0)
 }
 
 func inRange(count int) bool { return count > 0 && count <= maxPartitions }

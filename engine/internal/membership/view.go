@@ -14,8 +14,8 @@ import (
 
 // View is what a worker knows of its group. Its slices are shared and must not be changed.
 type View struct {
-	Seats  []int   // that the worker holds, ascending
-	Follow []int32 // the state partitions to keep warm
+	Assigned []int   // the shards that the worker holds, ascending
+	Follow   []int32 // the state partitions to keep warm
 	// Shards is how many shards the next layout should have, delays applied; 0 before the first assignment.
 	Shards  int
 	Version string // the version that should run
@@ -26,7 +26,7 @@ type View struct {
 type Worker struct {
 	Name, Version, Console string
 	Workers                int
-	Seats                  []int
+	Assigned               []int
 	Follow                 []int32
 	Why                    string // why it stands by, or ""
 }
@@ -66,7 +66,7 @@ func (m *Member) update(change func()) {
 	}
 	running := layout.Newer(m.roster.Layout, m.layout).Count()
 	view := View{
-		Seats: slices.Sorted(maps.Keys(m.tenures)), Follow: m.roster.Follow(m.roster.Find(m.name), running),
+		Assigned: slices.Sorted(maps.Keys(m.leases)), Follow: m.roster.Follow(m.roster.Find(m.name), running),
 		Version: m.roster.Version, Workers: workersOf(m.roster, running),
 	}
 	var due time.Time
@@ -95,7 +95,7 @@ func workersOf(r *layout.Roster, running int) (workers []Worker) {
 	for _, w := range r.Workers {
 		workers = append(workers, Worker{
 			Name: w.Name, Version: w.Version, Console: w.Console, Workers: max(w.Workers, 1),
-			Seats: w.Seats, Follow: r.Follow(w, running), Why: r.Why(w),
+			Assigned: w.Assigned, Follow: r.Follow(w, running), Why: r.Why(w),
 		})
 	}
 	return workers
@@ -117,7 +117,7 @@ func Describe(ctx context.Context, c *client.Client, group string) ([]Worker, er
 		w := Worker{Name: claim.Name, Version: claim.Version, Console: claim.Console, Workers: max(claim.Workers, 1)}
 		switch {
 		case len(m.Assignment.Partitions) > 0:
-			w.Seats = []int{0}
+			w.Assigned = []int{0}
 		case len(m.Topics) == 0:
 			w.Why = "the group is rebalancing"
 		default:

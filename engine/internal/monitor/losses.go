@@ -18,8 +18,8 @@ const (
 	LossDiscarded = "discarded"
 	// LossInTransit is the rows that were between the shards when a layout was ended by force.
 	LossInTransit = "in_transit"
-	// LossReplay is the rows that fail in a replay, and have no dead letter.
-	LossReplay = "replay"
+	// LossBackfill is the rows that fail in a backfill, and have no dead letter.
+	LossBackfill = "replay"
 	// LossLateKept is only a warning: most rows are late, though a sink reads them.
 	LossLateKept = "late_kept"
 )
@@ -35,7 +35,7 @@ const (
 	maxNamed = 1000
 )
 
-// Loss is the rows or results that one node has lost for one reason: as late, at a limit, or in a replay.
+// Loss is the rows or results that one node has lost for one reason: as late, at a limit, or in a backfill.
 type Loss struct {
 	Node     string   `json:"node"`
 	NodeKind dsl.Kind `json:"node_kind"`
@@ -159,8 +159,8 @@ func (p *Progress) LoseInEpoch(l Lost) {
 	p.lost.open = append(p.lost.open, l)
 }
 
-// SettleLosses counts the losses of an epoch that has succeeded. provisional is set if it is part of a closing.
-func (p *Progress) SettleLosses(provisional bool) {
+// CommitLosses counts the losses of an epoch that has succeeded. provisional is set if it is part of an end-of-input flush.
+func (p *Progress) CommitLosses(provisional bool) {
 	s, b, now := &p.lost, &p.losses, time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -180,7 +180,7 @@ func (p *Progress) SettleLosses(provisional bool) {
 	if read || len(lost) > 0 {
 		p.judgeShares()
 	}
-	if len(lost) > 0 && !p.graph.Bounded() && p.replayOf == nil {
+	if len(lost) > 0 && !p.graph.Bounded() && p.backfillOf == nil {
 		p.nameLosses()
 	}
 }

@@ -17,13 +17,13 @@ func TestLossesCountWhenCommitted(t *testing.T) {
 	lose(5)
 	p.LoseInEpoch(Lost{Node: n, Kind: LossLate, Rows: 7})
 	p.DiscardResults()
-	if p.SettleLosses(false); p.Snapshot().Losses != nil || logged.Len() > 0 {
+	if p.CommitLosses(false); p.Snapshot().Losses != nil || logged.Len() > 0 {
 		t.Fatalf("an aborted epoch has lost %v: %s", p.Snapshot().Losses, &logged)
 	}
 	lose(5)
-	p.SettleLosses(false)
+	p.CommitLosses(false)
 	lose(2)
-	p.SettleLosses(true)
+	p.CommitLosses(true)
 	p.Returned(nil)
 	got := p.Snapshot().Losses
 	if len(got) != 1 || got[0].String() != "sink out lost 7 rows: raise it" || got[0].Provisional != 2 || got[0].Serious.IsZero() {
@@ -45,7 +45,7 @@ func TestLateRowsAreSeriousByTheirRecentShare(t *testing.T) {
 			if late > 0 {
 				p.LoseInEpoch(Lost{Node: n, Kind: LossLate, Rows: late})
 			}
-			p.SettleLosses(false)
+			p.CommitLosses(false)
 			return !p.Snapshot().Losses[0].Serious.IsZero()
 		}
 		for i, step := range []struct {
@@ -59,17 +59,17 @@ func TestLateRowsAreSeriousByTheirRecentShare(t *testing.T) {
 	})
 }
 
-// TestLossesOfAReplayReachItsShard: a rebuild that met a limit left only a counter, which went with the replay.
-func TestLossesOfAReplayReachItsShard(t *testing.T) {
+// TestLossesOfABackfillReachItsShard: a rebuild that met a limit left only a counter, which went with the backfill.
+func TestLossesOfABackfillReachItsShard(t *testing.T) {
 	var logged strings.Builder
 	g := testedGraph(t)
 	p := NewProgress(g, slog.New(slog.NewTextHandler(&logged, nil)))
-	replay := p.NewReplay(g)
+	backfill := p.NewBackfill(g)
 	for range 2 {
-		replay.Context(g.Nodes[1]).Loss("limit", "raise it").Add(3)
-		replay.SettleLosses(false)
+		backfill.Context(g.Nodes[1]).Loss("limit", "raise it").Add(3)
+		backfill.CommitLosses(false)
 	}
-	replay.EndReplay()
+	backfill.EndBackfill()
 	p.Returned(nil)
 	if got := p.Snapshot().Losses; len(got) != 1 || got[0].Kind != "limit_in_replay" || got[0].Rows != 6 || strings.Count(logged.String(), "raise it") != 1 {
 		t.Errorf("got %+v, and the log:\n%s", got, &logged)

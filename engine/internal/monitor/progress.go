@@ -32,7 +32,7 @@ type Progress struct {
 	RowsWritten, LateRows   atomic.Int64
 	Restored, ToRestore     atomic.Int64
 	Ended                   atomic.Bool
-	Replay                  atomic.Pointer[Progress] // of the replay that is rebuilding state
+	Backfill                atomic.Pointer[Progress] // of the backfill that is rebuilding state
 
 	run     uint64 // random; tells these counters from the shard's in another process
 	stats   map[*dsl.Node]*Node
@@ -46,7 +46,7 @@ type Progress struct {
 type Node struct {
 	inputs, outputs  []*Port // outputs omits the late and error ports
 	In, Late, Errors atomic.Int64
-	ReplayErrors     atomic.Int64 // the Errors of replayed dead letters, which on_error.max_rate ignores
+	RedriveErrors    atomic.Int64 // the Errors of redriven dead letters, which on_error.max_rate ignores
 	Outdated         atomic.Int64 // see NodeStats
 	RecordBytes      atomic.Int64 // read by a source or written by a sink
 	own              operators.Counters
@@ -55,7 +55,7 @@ type Node struct {
 	meter            atomic.Pointer[lag.Meter] // of a source that can report its lag
 
 	Time                  stopwatch.Account
-	Watermarks            atomic.Pointer[[]*Gauge] // of the latest generation
+	Watermarks            atomic.Pointer[[]*Gauge] // of the latest execution
 	StateBytes, StateKeys atomic.Int64
 
 	StateDiskBytes, StateKeysOnDisk atomic.Int64

@@ -15,7 +15,7 @@ type Recount map[dsl.Kind][]string
 // Ends reports whether a loss is over. Input that has never reached a source stays lost.
 func (r Recount) Ends(l Loss) bool {
 	ofRowsRead := l.NodeKind == dsl.Operator || l.Kind == LossLate || l.Kind == LossLateKept || l.Kind == LossFailed ||
-		l.Kind == LossReplay || strings.HasSuffix(l.Kind, inReplay)
+		l.Kind == LossBackfill || strings.HasSuffix(l.Kind, inBackfill)
 	return ofRowsRead && slices.Contains(r[l.NodeKind], l.Node)
 }
 

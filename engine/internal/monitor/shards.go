@@ -18,11 +18,11 @@ type worker struct {
 	Monitor *Monitor
 	Changed wait.Signal // the status of a shard has changed
 
-	graph    *dsl.Graph
-	logger   *slog.Logger
-	losses   lossBook
-	replayOf *Progress // nil unless this is a replay, whose losses are named at its end
-	warned   sync.Map  // set of the sourceWarnings already logged
+	graph      *dsl.Graph
+	logger     *slog.Logger
+	losses     lossBook
+	backfillOf *Progress // nil unless this is a backfill, whose losses are named at its end
+	warned     sync.Map  // set of the sourceWarnings already logged
 
 	mu     sync.Mutex
 	shards map[int]*Progress // at most one per state partition

@@ -126,7 +126,7 @@ func (p *Progress) measure() tally {
 	s.Late = p.LateRows.Load()
 	s.Commits, s.Aborts, s.CommitMedian = p.Commits.Load(), p.Aborts.Load(), time.Duration(p.CommitMedian.Load())
 	s.Restored, s.ToRestore = p.Restored.Load(), p.ToRestore.Load()
-	if r := p.Replay.Load(); r != nil {
+	if r := p.Backfill.Load(); r != nil {
 		s.Reread = r.RowsIn.Load()
 	}
 	if w := p.Watermark.Load(); w != columnar.MinTime && w != columnar.MaxTime {

@@ -38,7 +38,7 @@ type Options struct {
 // Set holds the outboxes of a pipeline.
 //
 // Sending rows when their epoch commits would lose them in a crash, and a successor that sent them from
-// the log would cut them into other requests, which the target cannot recognize. So each partition has a
+// the log would divide them into other requests, which the target cannot recognize. So each partition has a
 // record in the epoch (committed.OutboxProgress), and a goroutine that does what the record says:
 //
 //  1. A range is sent only after the record that opens it has committed. After a commit in doubt, nothing

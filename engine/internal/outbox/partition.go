@@ -35,21 +35,21 @@ type partition struct {
 	writtenRows, writtenBytes atomic.Int64 // by the open epoch
 	completing                bool         // the open epoch has the error rows of done; the coordinator's
 
-	mu      sync.Mutex
-	at      committed.OutboxProgress // as committed
-	done    *completion              // of the open delivery, until that is committed
-	cut     *cut
-	trimmed int64
+	mu       sync.Mutex
+	at       committed.OutboxProgress // as committed
+	done     *completion              // of the open delivery, until that is committed
+	boundary *boundary
+	trimmed  int64
 }
 
 // completion is a delivery that the target has.
 type completion struct{ rejected []rejectedRows }
 
-// run trims, delivers and cuts until ctx ends or the sink fails for good.
+// run trims, delivers and finds boundaries until ctx ends or the sink fails for good.
 func (p *partition) run(ctx context.Context) error {
 	for {
 		p.mu.Lock()
-		at, done, cut, trimmed := p.at, p.done, p.cut, p.trimmed
+		at, done, boundary, trimmed := p.at, p.done, p.boundary, p.trimmed
 		p.mu.Unlock()
 		now, trimAt := time.Now(), time.UnixMilli(at.KeptMs).Add(p.box.set.Keep)
 		var err error
@@ -58,10 +58,10 @@ func (p *partition) run(ctx context.Context) error {
 			p.trim(ctx, at.Kept)
 		case at.Done < at.To && done == nil:
 			err = p.retry(ctx, func() error { return p.deliver(ctx, at) })
-		case p.box.limits.exceeded(at.Waiting) && (cut == nil || cut.from != at.To):
-			err = p.retry(ctx, func() error { return p.findCut(ctx, at) })
+		case p.box.limits.exceeded(at.Waiting) && (boundary == nil || boundary.from != at.To):
+			err = p.retry(ctx, func() error { return p.findBoundary(ctx, at) })
 		default:
-			p.box.set.Wakeup.Notify() // only now, so that one commit has the completion and the cut
+			p.box.set.Wakeup.Notify() // only now, so that one commit has the completion and the boundary
 			err = p.idle(ctx, now, trimAt, p.box.limits.dueAt(at))
 		}
 		if err != nil {
@@ -127,9 +127,9 @@ func (p *partition) deliver(ctx context.Context, at committed.OutboxProgress) er
 	return nil
 }
 
-// findCut finds the most waiting records that stay within the limits, but at least one.
-func (p *partition) findCut(ctx context.Context, at committed.OutboxProgress) error {
-	c := &cut{from: at.To, to: at.End, restMs: time.Now().UnixMilli()}
+// findBoundary finds the most waiting records that stay within the limits, but at least one.
+func (p *partition) findBoundary(ctx context.Context, at committed.OutboxProgress) error {
+	c := &boundary{from: at.To, to: at.End, restMs: time.Now().UnixMilli()}
 	var invalid error
 	err := p.reader.scan(ctx, at.To, at.End, func(r *client.Records) bool {
 		rows, _, err := readHeader(r.Value)
@@ -150,7 +150,7 @@ func (p *partition) findCut(ctx context.Context, at committed.OutboxProgress) er
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.cut = c
+	p.boundary = c
 	return nil
 }
 
@@ -170,7 +170,7 @@ func (p *partition) trim(ctx context.Context, before int64) {
 func (p *partition) due(hurry bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.box.limits.advance(p.at, news{delivered: p.done != nil, cut: p.cut, trimmed: p.trimmed}, time.Now(), hurry) != p.at
+	return p.box.limits.advance(p.at, news{delivered: p.done != nil, boundary: p.boundary, trimmed: p.trimmed}, time.Now(), hurry) != p.at
 }
 
 // takeRejected adds the completed delivery, if any, to the open epoch, and returns its rejected rows.
@@ -189,7 +189,7 @@ func (p *partition) next(w committed.Writer, hurry bool) committed.OutboxProgres
 	n := news{written: committed.Tally{Rows: p.writtenRows.Load(), Bytes: p.writtenBytes.Load()}, end: w.EndOffset(p.id), delivered: p.completing}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n.cut, n.trimmed = p.cut, p.trimmed
+	n.boundary, n.trimmed = p.boundary, p.trimmed
 	now := time.Now()
 	next := p.box.limits.advance(p.at, n, now, hurry)
 	if next.To != p.at.To {

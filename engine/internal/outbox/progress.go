@@ -12,12 +12,12 @@ type news struct {
 	written   committed.Tally // by the open epoch
 	end       int64           // where that epoch ends, if it has written
 	delivered bool            // the target has the open delivery
-	cut       *cut            // of the waiting rows; it may be outdated
+	boundary  *boundary       // of the waiting rows; it may be outdated
 	trimmed   int64           // no record before it is left to trim
 }
 
-// cut is the first delivery of rows that exceed a limit.
-type cut struct {
+// boundary is the first delivery of rows that exceed a limit.
+type boundary struct {
 	from, to int64
 	size     committed.Tally
 	restMs   int64 // when the first row after it was written
@@ -44,7 +44,7 @@ func (l limits) dueAt(at committed.OutboxProgress) time.Time {
 // advance returns the record that the next epoch commits. With hurry, no row waits for its age.
 //
 // The epoch that writes rows may also open their delivery: both commit or neither does. Only rows
-// that exceed a limit must first be read, to find where to cut them.
+// that exceed a limit must first be read, to find where to divide them.
 func (l limits) advance(at committed.OutboxProgress, n news, now time.Time, hurry bool) committed.OutboxProgress {
 	if n.written.Rows > 0 {
 		if at.To == at.End {
@@ -58,11 +58,11 @@ func (l limits) advance(at committed.OutboxProgress, n news, now time.Time, hurr
 	if n.trimmed >= at.Kept && at.Done > at.Kept {
 		at.Kept, at.KeptMs = at.Done, now.UnixMilli()
 	}
-	switch c := n.cut; {
+	switch c := n.boundary; {
 	case at.Done < at.To || at.To == at.End:
 		return at
 	case c != nil && c.from == at.To:
-		// Without transactions a cut can hold rows that were never counted.
+		// Without transactions a boundary can hold rows that were never counted.
 		rest := committed.Tally{Rows: max(at.Waiting.Rows-c.size.Rows, 0), Bytes: max(at.Waiting.Bytes-c.size.Bytes, 0)}
 		at.To, at.Open, at.Waiting, at.SinceMs = c.to, c.size, rest, c.restMs
 	case l.exceeded(at.Waiting):

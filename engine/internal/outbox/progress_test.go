@@ -29,10 +29,10 @@ func TestAdvance(t *testing.T) {
 		"and the limit on rows":     {news: news{written: rows(5), end: 3}, want: progress{To: 3, End: 3, Open: rows(5)}},
 		"and the limit on bytes":    {news: news{written: committed.Tally{Rows: 1, Bytes: 80}, end: 2}, want: progress{To: 2, End: 2, Open: committed.Tally{Rows: 1, Bytes: 80}}},
 		"too many wait for a cut":   {news: news{written: rows(6), end: 3}, hurry: true, want: progress{End: 3, Waiting: rows(6), SinceMs: now}},
-		"one delivery at a time":    {at: open, news: news{cut: &cut{6, 7, rows(4), 4700}}, hurry: true, want: open},
-		"an outdated cut is no cut": {at: open, news: news{delivered: true, cut: &cut{4, 6, rows(2), 4500}}, want: progress{Done: 6, To: 6, End: 9, Waiting: rows(7), SinceMs: 4500, Kept: 4}},
+		"one delivery at a time":    {at: open, news: news{boundary: &boundary{6, 7, rows(4), 4700}}, hurry: true, want: open},
+		"an outdated cut is no cut": {at: open, news: news{delivered: true, boundary: &boundary{4, 6, rows(2), 4500}}, want: progress{Done: 6, To: 6, End: 9, Waiting: rows(7), SinceMs: 4500, Kept: 4}},
 		"a completion opens the next, and the rest is younger": {
-			at: open, news: news{delivered: true, cut: &cut{6, 7, rows(4), 4700}},
+			at: open, news: news{delivered: true, boundary: &boundary{6, 7, rows(4), 4700}},
 			want: progress{Done: 6, To: 7, End: 9, Open: rows(4), Waiting: rows(3), SinceMs: 4700, Kept: 4},
 		},
 		"the next trim ends at the completion": {
@@ -40,7 +40,7 @@ func TestAdvance(t *testing.T) {
 			want: progress{Done: 4, To: 6, End: 6, Open: rows(2), Kept: 4, KeptMs: now},
 		},
 		"a cut has rows that no epoch has counted": {
-			at: progress{End: 9, Waiting: rows(1)}, news: news{cut: &cut{0, 7, rows(4), 4700}}, want: progress{To: 7, End: 9, Open: rows(4), SinceMs: 4700},
+			at: progress{End: 9, Waiting: rows(1)}, news: news{boundary: &boundary{0, 7, rows(4), 4700}}, want: progress{To: 7, End: 9, Open: rows(4), SinceMs: 4700},
 		},
 	} {
 		l := limits{&connectors.OutboxPlan{MaxRows: 5, MaxBytes: 80, Every: time.Second}}

@@ -39,11 +39,11 @@ func (o *Observer) Holdings(ctx context.Context, c *client.Client) (h Holdings, 
 		return h, err
 	}
 	listed = slices.DeleteFunc(listed, func(t *client.Topic) bool { return topicname.PipelineOf(t.Name) != o.name })
-	last, spread, err := o.lastEpoch(ctx, c)
+	last, distributed, err := o.lastEpoch(ctx, c)
 	if err != nil {
 		return h, err
 	}
-	recorded := recordedTopics(o.name, last, spread)
+	recorded := recordedTopics(o.name, last, distributed)
 	for _, t := range listed {
 		own, err := o.owns(ctx, c, t, last, recorded)
 		switch {
@@ -72,15 +72,15 @@ func (o *Observer) Holdings(ctx context.Context, c *client.Client) (h Holdings, 
 	return h, o.addContents(ctx, c, &h, last)
 }
 
-// lastEpoch returns the last epoch's record, which is empty if there is none, and whether the pipeline has ever been spread.
-func (o *Observer) lastEpoch(ctx context.Context, c *client.Client) (last *committed.Record, spread bool, err error) {
+// lastEpoch returns the last epoch's record, which is empty if there is none, and whether the pipeline has ever been distributed.
+func (o *Observer) lastEpoch(ctx context.Context, c *client.Client) (last *committed.Record, distributed bool, err error) {
 	last = new(committed.Record)
 	splits, shards := tail{keys: []string{committed.EpochKey, committed.LayoutKey}}, tail{keys: []string{committed.EpochKey}, window: shardsWindow}
 	var l *layout.Layout
 	if found, err := splits.readFirst(ctx, c, o.name+topicname.SplitsSuffix); !found {
 		return last, false, err
 	}
-	if err := errors.Join(splits.decode(0, committed.EpochKey, last), splits.decode(0, committed.LayoutKey, &l)); err != nil || !l.Spread() {
+	if err := errors.Join(splits.decode(0, committed.EpochKey, last), splits.decode(0, committed.LayoutKey, &l)); err != nil || !l.Distributed() {
 		return last, l != nil, err
 	}
 	if found, err := shards.readFirst(ctx, c, o.name+topicname.ShardsSuffix); !found {
@@ -105,14 +105,14 @@ func (t *tail) readFirst(ctx context.Context, c *client.Client, name string) (fo
 }
 
 // recordedTopics returns the internal topics that a pipeline's last epoch shows it to have.
-func recordedTopics(pipeline string, last *committed.Record, spread bool) (all []string) {
+func recordedTopics(pipeline string, last *committed.Record, distributed bool) (all []string) {
 	if last.Epoch > 0 {
 		all = append(all, pipeline+topicname.SplitsSuffix)
 	}
 	if len(last.Names.Owners(dsl.Operator))+len(last.Dropped) > 0 {
 		all = append(all, pipeline+topicname.ChangelogSuffix)
 	}
-	if spread {
+	if distributed {
 		all = append(all, pipeline+topicname.ShardsSuffix, pipeline+topicname.ExchangeSuffix)
 	}
 	for as := range last.Outboxes {

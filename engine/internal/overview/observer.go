@@ -114,25 +114,25 @@ func (o *Observer) read(ctx context.Context, c *client.Client) (_ Overview, err 
 // readLayout reads the layout and its shards. It leaves the topics alone where the group shows that
 // there is one shard: their records need more rights, and the first reading can be long.
 func (o *Observer) readLayout(ctx context.Context, c *client.Client, f *facts) error {
-	maySpread := func(w membership.Worker) bool {
-		return w.Workers > 1 || slices.ContainsFunc(w.Seats, func(seat int) bool { return seat > 0 })
+	mayDistribute := func(w membership.Worker) bool {
+		return w.Workers > 1 || slices.ContainsFunc(w.Assigned, func(shard int) bool { return shard > 0 })
 	}
-	seated := slices.ContainsFunc(f.workers, func(w membership.Worker) bool { return len(w.Seats) > 0 })
-	if seated && !slices.ContainsFunc(f.workers, maySpread) {
+	assigned := slices.ContainsFunc(f.workers, func(w membership.Worker) bool { return len(w.Assigned) > 0 })
+	if assigned && !slices.ContainsFunc(f.workers, mayDistribute) {
 		return nil
 	}
 	shards, err := c.DescribeTopic(ctx, o.name+topicname.ShardsSuffix)
-	switch neverSpread := errors.Is(err, client.ErrUnknownTopic) || errors.Is(err, client.ErrNotAuthorized) && !seated; {
-	case neverSpread && (f.shards[0].epoch > 0 || len(f.workers) > 0):
+	switch neverDistributed := errors.Is(err, client.ErrUnknownTopic) || errors.Is(err, client.ErrNotAuthorized) && !assigned; {
+	case neverDistributed && (f.shards[0].epoch > 0 || len(f.workers) > 0):
 		return nil
-	case neverSpread: // the group's offsets have expired, or there is no such pipeline
+	case neverDistributed: // the group's offsets have expired, or there is no such pipeline
 		_, err := o.readSplits(ctx, c, f)
 		return err
 	case err != nil:
 		return err
 	}
 	l, err := o.readSplits(ctx, c, f)
-	if err != nil || !l.Spread() {
+	if err != nil || !l.Distributed() {
 		return err
 	}
 	if l.Shards > len(shards.Partitions) {

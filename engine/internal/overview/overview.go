@@ -93,7 +93,7 @@ type facts struct {
 	now     time.Time
 	workers []membership.Worker
 	inputs  map[client.TopicPartition]input
-	layout  *layout.Layout // nil unless it is spread
+	layout  *layout.Layout // nil unless it is distributed
 	shards  []shardFacts   // one without a layout
 	denied  bool           // there may be a layout
 	board   statuslog.Board
@@ -147,7 +147,7 @@ func (f *facts) shard(k int) Shard {
 	}
 	isOwn := func(partition int32) bool { return f.layout == nil || slices.Contains(state, partition) }
 	for _, w := range f.workers {
-		if slices.Contains(w.Seats, k) {
+		if slices.Contains(w.Assigned, k) {
 			s.Worker = w.Name
 		} else if slices.ContainsFunc(w.Follow, isOwn) {
 			s.Standbys = append(s.Standbys, w.Name)
@@ -168,10 +168,10 @@ func (f *facts) shard(k int) Shard {
 }
 
 func (f *facts) worker(w membership.Worker) Worker {
-	running := slices.DeleteFunc(slices.Clone(w.Seats), func(seat int) bool { return seat >= len(f.shards) && !f.denied })
+	running := slices.DeleteFunc(slices.Clone(w.Assigned), func(shard int) bool { return shard >= len(f.shards) && !f.denied })
 	if len(running) > 0 {
 		w.Why = ""
-	} else if len(w.Seats) > 0 && w.Why == "" {
+	} else if len(w.Assigned) > 0 && w.Why == "" {
 		w.Why = "it gets a shard in the next layout"
 	}
 	return Worker{Name: w.Name, Version: w.Version, Console: w.Console, Shards: running, Why: w.Why}

@@ -26,8 +26,8 @@ func threeShards(shards ...shardFacts) *facts {
 			{Topic: "p.intake.web"}: {1, 3, 8e6},
 		},
 		workers: []membership.Worker{
-			{Name: "a", Seats: []int{0, 2}}, {Name: "b", Seats: []int{1}, Follow: []int32{2}},
-			{Name: "c", Seats: []int{3}, Follow: []int32{1}}, {Name: "d", Follow: []int32{0, 2}, Why: "enough"},
+			{Name: "a", Assigned: []int{0, 2}}, {Name: "b", Assigned: []int{1}, Follow: []int32{2}},
+			{Name: "c", Assigned: []int{3}, Follow: []int32{1}}, {Name: "d", Follow: []int32{0, 2}, Why: "enough"},
 		},
 	}
 }

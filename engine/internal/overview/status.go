@@ -65,7 +65,7 @@ func (f *facts) order() statuslog.Order {
 // leader returns the report of the worker that has shard 0, or had it last. Of a worker that writes none, it
 // returns the version.
 func (f *facts) leader() (_ statuslog.Report, reported bool) {
-	i := slices.IndexFunc(f.workers, func(w membership.Worker) bool { return slices.Contains(w.Seats, 0) })
+	i := slices.IndexFunc(f.workers, func(w membership.Worker) bool { return slices.Contains(w.Assigned, 0) })
 	if i >= 0 {
 		if r, ok := f.board.Of(f.workers[i].Name, f.workers[i].Version); ok {
 			return r, true
@@ -88,7 +88,7 @@ func (f *facts) addWorkers(o *Overview) {
 			r = statuslog.Report{}
 		}
 		w.Status, w.Host = r.Status, r.Host
-		// A group that rebalances tells no seats, but its workers go on.
+		// A group that rebalances reports no assignments, but its workers go on.
 		if status := f.statusOf(r); (len(w.Shards) > 0 || vacant && r.Status == monitor.StatusRetrying) && monitor.Outranks(status, o.Status) {
 			o.Status, o.Since = status, r.Since
 		}

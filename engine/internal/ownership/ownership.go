@@ -14,24 +14,24 @@ import (
 	"github.com/millrace/millrace/internal/wait"
 )
 
-// ErrLost ends a term. It is transient: the worker may get the pipeline back.
+// ErrLost ends a leadership. It is transient: the worker may get the pipeline back.
 var ErrLost = connectors.Transient(errors.New("this worker no longer runs the pipeline"))
 
-// Owner knows whether the worker is in a term: the time from a completed take-over until another
-// worker may have taken over. Questions wait for a term to begin, and fail if it ends without an answer.
+// Owner knows whether the worker has the leadership, which lasts from a completed take-over until another
+// worker may have taken over. Questions wait for a leadership to begin, and fail if it ends without an answer.
 //
 // Await and Of may be called from any goroutine. The other methods belong to the coordinator.
 type Owner struct {
 	wakeup wait.Signal // of the coordinator
 
-	mu      sync.Mutex
-	term    *term              // nil between terms
-	changed chan struct{}      // closed and replaced when a term begins or a commit has answered
-	users   map[*dsl.Node]bool // the nodes that have asked in this term
+	mu         sync.Mutex
+	leadership *leadership        // nil while the worker does not lead
+	changed    chan struct{}      // closed and replaced when a leadership begins or a commit has answered
+	users      map[*dsl.Node]bool // the nodes that have asked in this leadership
 }
 
-// term is guarded by Owner.mu.
-type term struct {
+// leadership is guarded by Owner.mu.
+type leadership struct {
 	done            chan struct{}                // closed at its end
 	uids            map[*dsl.Node]connectors.UID // committed
 	asked, answered uint64                       // counts of questions
@@ -42,35 +42,35 @@ type Questions struct {
 	// Users are the nodes that must have a UID afterwards.
 	Users []*dsl.Node
 
-	term  *term
-	asked uint64
+	leadership *leadership
+	asked      uint64
 }
 
-// New returns an owner between terms. It notifies wakeup when it wants a commit.
+// New returns an owner that does not lead yet. It notifies wakeup when it wants a commit.
 func New(wakeup wait.Signal) *Owner {
 	return &Owner{wakeup: wakeup, changed: make(chan struct{}), users: map[*dsl.Node]bool{}}
 }
 
-// Begin begins a term with the committed UIDs, unless one has begun.
+// Begin begins a leadership with the committed UIDs, unless one has begun.
 func (o *Owner) Begin(uids map[*dsl.Node]connectors.UID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.term == nil {
-		o.term = &term{done: make(chan struct{}), uids: uids}
+	if o.leadership == nil {
+		o.leadership = &leadership{done: make(chan struct{}), uids: uids}
 		o.broadcast()
 	}
 }
 
-// End ends the term, if any, and returns the nodes that have relied on it.
+// End ends the leadership, if any, and returns the nodes that have relied on it.
 func (o *Owner) End() []*dsl.Node {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.term == nil {
+	if o.leadership == nil {
 		return nil
 	}
 	users := slices.Collect(maps.Keys(o.users))
-	close(o.term.done)
-	o.term = nil
+	close(o.leadership.done)
+	o.leadership = nil
 	clear(o.users)
 	return users
 }
@@ -79,28 +79,28 @@ func (o *Owner) End() []*dsl.Node {
 func (o *Owner) Wanted() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.term != nil && o.term.asked > o.term.answered
+	return o.leadership != nil && o.leadership.asked > o.leadership.answered
 }
 
 // Questions is called when a commit begins.
 func (o *Owner) Questions() Questions {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.term == nil || o.term.asked == o.term.answered {
+	if o.leadership == nil || o.leadership.asked == o.leadership.answered {
 		return Questions{}
 	}
-	return Questions{slices.Collect(maps.Keys(o.users)), o.term, o.term.asked}
+	return Questions{slices.Collect(maps.Keys(o.users)), o.leadership, o.leadership.asked}
 }
 
 // Answer is called once that commit has succeeded. uids returns the UIDs that are now committed.
 func (o *Owner) Answer(q Questions, uids func() map[*dsl.Node]connectors.UID) {
-	if q.term == nil {
+	if q.leadership == nil {
 		return
 	}
 	committed := uids()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	q.term.uids, q.term.answered = committed, q.asked
+	q.leadership.uids, q.leadership.answered = committed, q.asked
 	o.broadcast()
 }
 
@@ -109,11 +109,11 @@ func (o *Owner) broadcast() {
 	o.changed = make(chan struct{})
 }
 
-// Await waits for a term. The result is canceled with ctx, and with ErrLost when the term ends.
+// Await waits for a leadership. The result is canceled with ctx, and with ErrLost when the leadership ends.
 func (o *Owner) Await(ctx context.Context) (context.Context, error) {
-	var t *term
+	var t *leadership
 	err := o.until(ctx, nil, func() bool {
-		t = o.term
+		t = o.leadership
 		return t != nil
 	})
 	if err != nil {
@@ -169,10 +169,10 @@ func (s service) Confirm(ctx context.Context) error {
 // ask returns the node's UID. It waits for a commit if there is none yet, or if confirm is set.
 func (s service) ask(ctx context.Context, confirm bool) (uid connectors.UID, err error) {
 	o := s.owner
-	var t *term
+	var t *leadership
 	var question uint64
 	err = o.until(ctx, nil, func() bool {
-		if t = o.term; t == nil {
+		if t = o.leadership; t == nil {
 			return false
 		}
 		o.users[s.node] = true

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/dsl"
 )
 
-// Plan is the graph cut at its exchanges: a fragment per source and per keyed
-// operator. It is data; a generation instantiates it.
+// Plan is the graph divided at its exchanges: a fragment per source and per keyed
+// operator. It is data; an execution instantiates it.
 //
 //	source ─ filter ─ map ─┬─► keyed ─ map ─► sink
 //	└──── fragment ────────┘   └─── fragment ────┘
@@ -62,9 +62,9 @@ func New(g *dsl.Graph) *Plan {
 	for _, n := range g.Nodes {
 		switch {
 		case n.Kind == dsl.Source:
-			p.Sources = append(p.Sources, p.cut(n))
+			p.Sources = append(p.Sources, p.fragmentAt(n))
 		case Keyed(n):
-			p.Stages = append(p.Stages, p.cut(n))
+			p.Stages = append(p.Stages, p.fragmentAt(n))
 		}
 	}
 	p.Groups = p.findGroups()
@@ -112,8 +112,8 @@ func (p *Plan) ErrorRoute(n *dsl.Node) (Port, bool) {
 	return Port{nil, ErrorsPort}, p.hasErrors
 }
 
-// cut returns the fragment that starts at head.
-func (p *Plan) cut(head *dsl.Node) *Fragment {
+// fragmentAt returns the fragment that starts at head.
+func (p *Plan) fragmentAt(head *dsl.Node) *Fragment {
 	f := &Fragment{Head: head}
 	for _, n := range p.Graph.Fragment(head) {
 		switch {

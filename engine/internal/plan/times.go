@@ -132,11 +132,11 @@ func (p *Plan) PausedFor() map[*dsl.Node][]*dsl.Node {
 			continue
 		}
 		table := ancestors(n, func(m *dsl.Node, input int) bool { return m != n || IsTableInput(n, input) })
-		closing := false
+		endFlush := false
 		for m := range table {
-			awaited[m], closing = true, closing || p.Graph.Bounded() && EmitsByWatermark(m)
+			awaited[m], endFlush = true, endFlush || p.Graph.Bounded() && EmitsByWatermark(m)
 		}
-		if !closing {
+		if !endFlush {
 			streams[n] = ancestors(n, func(*dsl.Node, int) bool { return true })
 		}
 	}

@@ -15,7 +15,7 @@ func (p *Plan) SplitsTopic() string { return p.Graph.Name + topicname.SplitsSuff
 // ChangelogTopic returns the name of the topic that holds the state.
 func (p *Plan) ChangelogTopic() string { return p.Graph.Name + topicname.ChangelogSuffix }
 
-// ShardsTopic returns the name of the topic that holds the epochs of a pipeline that is spread.
+// ShardsTopic returns the name of the topic that holds the epochs of a distributed pipeline.
 func (p *Plan) ShardsTopic() string { return p.Graph.Name + topicname.ShardsSuffix }
 
 // ExchangeTopic returns the name of the topic that carries rows from shard to shard.
@@ -33,7 +33,7 @@ type Topic struct {
 	Table         bool // the first node that names it reads or writes a table
 }
 
-// Compacted describes an internal topic that the log compacts: splits, changelog, shards, status or replays.
+// Compacted describes an internal topic that the log compacts: splits, changelog, shards, status or redrives.
 func Compacted(name string) Topic { return Topic{Name: name, Reads: true, Writes: true, Own: true} }
 
 // Trimmed describes an internal topic that the pipeline trims: the exchange, an intake or an outbox.
@@ -41,8 +41,8 @@ func Trimmed(name string) Topic {
 	return Topic{Name: name, Reads: true, Writes: true, Own: true, Trims: true}
 }
 
-// SpreadTopics returns the topics that only a pipeline of several shards uses.
-func (p *Plan) SpreadTopics() []Topic {
+// DistributedTopics returns the topics that only a pipeline of several shards uses.
+func (p *Plan) DistributedTopics() []Topic {
 	return []Topic{Compacted(p.ShardsTopic()), Trimmed(p.ExchangeTopic())}
 }
 

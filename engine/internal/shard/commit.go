@@ -16,7 +16,7 @@ func (s *Shard) CommitIfNeeded(ctx context.Context, acks *dataflow.Acks) error {
 	if err != nil {
 		return err
 	}
-	if s.open.afterEmpty = !corrected && !s.Spread() && !s.Commits.HasChanges(acks) && !s.timeNeedsCommit(ctx, acks); s.open.afterEmpty {
+	if s.open.afterEmpty = !corrected && !s.Distributed() && !s.Commits.HasChanges(acks) && !s.timeNeedsCommit(ctx, acks); s.open.afterEmpty {
 		s.ledgers.finalize() // they may have been written without a change
 		return nil
 	}

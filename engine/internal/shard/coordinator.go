@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// errSplitsChanged ends a generation when, for example, a topic gains partitions.
+// errSplitsChanged ends an execution when, for example, a topic gains partitions.
 var errSplitsChanged = errors.New("a source has new splits")
 
 // openEpoch is what the coordinator knows of the epoch that is not over yet.
@@ -31,10 +31,10 @@ type openEpoch struct {
 	afterEmpty bool          // the epoch before it had nothing to commit
 }
 
-// Run runs one generation: epochs until the input ends, the run is stopped, or the first failure.
+// Run runs one execution: epochs until the input ends, the run is stopped, or the first failure.
 // After ErrCut the caller must call AfterCut, and after another failure AfterFailure.
 func (s *Shard) Run(ctx context.Context) error {
-	if err := s.beginTerm(ctx); err != nil {
+	if err := s.beginLeadership(ctx); err != nil {
 		return err
 	}
 	if err := s.finishSteps(ctx); err != nil {
@@ -42,38 +42,38 @@ func (s *Shard) Run(ctx context.Context) error {
 	}
 	looked := time.Now()
 	defer s.peers.Stop()
-	g, splits, err := s.newGeneration(ctx)
+	ex, splits, err := s.newExecution(ctx)
 	if err != nil {
 		return err
 	}
-	s.Reads.Open(s.Index, g.Readers(), s.Last.Number.Load, s.tenure.Doubtful)
+	s.Reads.Open(s.Index, ex.Readers(), s.Last.Number.Load, s.lease.Doubtful)
 	defer s.Reads.Close(s.Index)
-	g.Run()
+	ex.Run()
 	for {
-		if done, err := s.runEpoch(ctx, g); done || err != nil {
-			return s.endGeneration(g, err)
+		if done, err := s.runEpoch(ctx, ex); done || err != nil {
+			return s.endExecution(ex, err)
 		}
 		if next, _ := s.NextLayout(ctx); next != nil { // after an error it tries again with the next epoch
-			return s.endGeneration(g, ErrCut)
+			return s.endExecution(ex, ErrCut)
 		}
-		if !s.Spread() && !s.Unfinished() && s.redrive.requested() {
-			return errors.Join(errReplayAsked, g.Stop())
+		if !s.Distributed() && !s.Unfinished() && s.redriver.requested() {
+			return errors.Join(errRedriveAsked, ex.Stop())
 		}
 		if s.Unfinished() || time.Since(looked) < s.Plan.DiscoverEvery() {
 			continue
 		}
 		looked = time.Now()
 		switch err := s.lookAround(ctx, splits); {
-		case s.Spread() && (errors.Is(err, errSplitsChanged) || errors.Is(err, errTargetRecreated)):
+		case s.Distributed() && (errors.Is(err, errSplitsChanged) || errors.Is(err, errTargetRecreated)):
 			s.cuts.needed = true
 		case err != nil:
-			return errors.Join(err, g.Stop())
+			return errors.Join(err, ex.Stop())
 		}
 	}
 }
 
-// newGeneration builds a generation for the splits that the sources have now.
-func (s *Shard) newGeneration(ctx context.Context) (*dataflow.Generation, Splits, error) {
+// newExecution builds an execution for the splits that the sources have now.
+func (s *Shard) newExecution(ctx context.Context) (*dataflow.Execution, Splits, error) {
 	splits, err := s.Discover(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -83,7 +83,7 @@ func (s *Shard) newGeneration(ctx context.Context) (*dataflow.Generation, Splits
 	starts, err := s.starts(ctx, own)
 	if err == nil {
 		var needsCut bool
-		needsCut, err = s.redrive.addEntries(ctx, splits, starts)
+		needsCut, err = s.redriver.addEntries(ctx, splits, starts)
 		s.cuts.needed = s.cuts.needed || needsCut
 	}
 	if err != nil {
@@ -106,22 +106,22 @@ func (s *Shard) newGeneration(ctx context.Context) (*dataflow.Generation, Splits
 	return g, splits, nil
 }
 
-// endGeneration stops a generation that is done, or has failed with cause.
-func (s *Shard) endGeneration(g *dataflow.Generation, cause error) error {
-	err := errors.Join(cause, g.Stop())
+// endExecution stops an execution that is done, or has failed with cause.
+func (s *Shard) endExecution(ex *dataflow.Execution, cause error) error {
+	err := errors.Join(cause, ex.Stop())
 	if cause != nil && !errors.Is(cause, ErrCut) && !errors.Is(cause, ErrStopped) {
-		s.traceFailure(g, cause)
+		s.traceFailure(ex, cause)
 	}
-	if s.closing.forked {
+	if s.endFlush.forked {
 		return errors.Join(err, s.endFork())
 	}
 	if cause == nil {
-		g.MeasureState() // now that the last epoch's changes are final
+		ex.MeasureState() // now that the last epoch's changes are final
 	}
 	return err
 }
 
-// lookAround returns an error if the generation must end because the log or the splits have changed.
+// lookAround returns an error if the execution must end because the log or the splits have changed.
 func (s *Shard) lookAround(ctx context.Context, splits Splits) error {
 	if err := s.Log.WatchChangelog(ctx, s.Last); err != nil || s.Index != 0 {
 		return err
@@ -140,9 +140,9 @@ func (s *Shard) lookAround(ctx context.Context, splits Splits) error {
 	return nil
 }
 
-// traceFailure ends the spans of a stopped generation's open epoch with an error.
-func (s *Shard) traceFailure(g *dataflow.Generation, err error) {
-	g.EndSpans()
+// traceFailure ends the spans of a stopped execution's open epoch with an error.
+func (s *Shard) traceFailure(ex *dataflow.Execution, err error) {
+	ex.EndSpans()
 	if row, ok := errors.AsType[*dataflow.RowFailure](err); ok {
 		err = fmt.Errorf("a row failed at %s", row.Node) // the cause can quote the record
 	}
@@ -153,57 +153,57 @@ func (s *Shard) traceFailure(g *dataflow.Generation, err error) {
 func (s *Shard) NextEpoch() *dataflow.Epoch { return dataflow.NewEpoch(s.Last.Number.Load() + 1) }
 
 // runEpoch runs and commits one epoch, and reports whether it was the last.
-func (s *Shard) runEpoch(ctx context.Context, g *dataflow.Generation) (done bool, err error) {
+func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool, err error) {
 	s.Commits.Begin()
 	if s.open.waited = 0; s.peers.Draining() {
-		g.StopReading()
+		ex.StopReading()
 	}
-	if err := s.awaitEpochEnd(ctx, g); err != nil {
+	if err := s.awaitEpochEnd(ctx, ex); err != nil {
 		return false, err
 	}
-	s.followPause(g)
+	s.followPause(ex)
 	alone := !s.peers.Active() // among others, a shard ends only at a cut
-	stopping, ended, e := alone && s.stopped(ctx), alone && g.Ended(), s.NextEpoch()
+	stopping, ended, e := alone && s.stopped(ctx), alone && ex.Ended(), s.NextEpoch()
 	if stopping {
-		g.StopReading()
+		ex.StopReading()
 	}
-	acks, err := s.barrier(ctx, g, e)
+	acks, err := s.barrier(ctx, ex, e)
 	if err != nil || acks == nil {
 		return false, err
 	}
 	s.released.advance(acks, ended || stopping || s.peers.Draining() || len(acks.Unfinished) > 0 || s.released.overdue())
-	settled := true
-	if !s.Plan.Graph.Bounded() { // no closing will correct what an earlier one has written
-		if settled, err = s.ledgers.expire(g, stopping); err != nil {
+	complete := true
+	if !s.Plan.Graph.Bounded() { // no end-of-input flush will correct what an earlier one has written
+		if complete, err = s.ledgers.expire(ex, stopping); err != nil {
 			return false, err
 		}
 	}
-	if err := s.Outboxes.Complete(g.Reject); err != nil {
+	if err := s.Outboxes.Complete(ex.Reject); err != nil {
 		return false, err
 	}
-	if err := s.peers.SendBarrier(ctx, g.Link, acks, s.condition(), s.Commits.HasChanges); err != nil {
+	if err := s.peers.SendBarrier(ctx, ex.Link, acks, s.condition(), s.Commits.HasChanges); err != nil {
 		return false, err
 	}
 	if err := s.CommitIfNeeded(ctx, acks); err != nil {
 		return false, err
 	}
-	s.open.sweeping = acks.Sweeping || !settled || s.ledgers.sweeping()
-	s.epochSucceeded(g, acks)
+	s.open.sweeping = acks.Sweeping || !complete || s.ledgers.sweeping()
+	s.epochSucceeded(ex, acks)
 	if ended && !stopping && !s.Unfinished() && !s.open.sweeping {
-		return true, s.endInput(ctx, g, e)
+		return true, s.endInput(ctx, ex, e)
 	}
-	if done = stopping && (!s.Unfinished() && settled || s.outOfGrace(ctx)); done {
-		if err := s.Deliveries.deliverAll(ctx, g); err != nil {
+	if done = stopping && (!s.Unfinished() && complete || s.outOfGrace(ctx)); done {
+		if err := s.Deliveries.deliverAll(ctx, ex); err != nil {
 			return false, err
 		}
 	}
 	throttled := s.peers.EndEpoch(ctx) || s.Outboxes.Full()
-	g.Throttle(throttled && !stopping && !s.peers.Draining())
+	ex.Throttle(throttled && !stopping && !s.peers.Draining())
 	return done, s.resumeTasks(e)
 }
 
 // awaitEpochEnd waits until the open epoch should close.
-func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error {
+func (s *Shard) awaitEpochEnd(ctx context.Context, ex *dataflow.Execution) error {
 	longest := time.NewTimer(s.EpochMax)
 	defer longest.Stop()
 	quick := time.NewTimer(max(s.Commits.ShortestEpoch(s.Plan.Graph.Options.EpochMin), s.peers.ShortestEpoch()))
@@ -215,17 +215,17 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 	var memory commit.EpochMemory
 	var leaving <-chan struct{}
 	if s.peers.Active() {
-		leaving = s.team.Leaving()
+		leaving = s.group.Leaving()
 	}
 	full := func() bool {
-		return s.txn.Full() || s.peers.Full() || memory.Full(s.State.Memory()) && g.HasRows()
+		return s.txn.Full() || s.peers.Full() || memory.Full(s.State.Memory()) && ex.HasRows()
 	}
-	idle := func() bool { return early && g.Drained() && (g.HasRows() || s.open.sweeping) }
-	resting := s.pause.settled() && !s.peers.Draining()
-	noInput := func() bool { return g.Ended() || s.Unfinished() || g.Paused() && !resting }
-	for !s.stopped(ctx) && (g.Throttled() || !noInput()) && !full() && !idle() && !(early && s.commitUrgent(g)) && s.Outboxes.Err() == nil {
+	idle := func() bool { return early && ex.Drained() && (ex.HasRows() || s.open.sweeping) }
+	resting := s.pause.complete() && !s.peers.Draining()
+	noInput := func() bool { return ex.Ended() || s.Unfinished() || ex.Paused() && !resting }
+	for !s.stopped(ctx) && (ex.Throttled() || !noInput()) && !full() && !idle() && !(early && s.commitUrgent(ex)) && s.Outboxes.Err() == nil {
 		paused, ordered := s.Paused()
-		if paused != s.pause.on || s.pause.settling() && early {
+		if paused != s.pause.on || s.pause.underWay() && early {
 			break
 		}
 		select {
@@ -238,10 +238,10 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, g *dataflow.Generation) error
 		case <-s.stop:
 		case <-leaving:
 			return nil
-		case <-g.Failed:
-			return g.Cause
-		case <-s.tenure.Lost:
-			return memberLost{s.tenure.Err}
+		case <-ex.Failed:
+			return ex.Cause
+		case <-s.lease.Lost:
+			return memberLost{s.lease.Err}
 		}
 	}
 	return s.Outboxes.Err()
@@ -274,15 +274,15 @@ func (s *Shard) publishWatermark(acks *dataflow.Acks) {
 }
 
 // epochSucceeded shows an epoch that has committed, or had nothing to commit. Tasks must be paused.
-func (s *Shard) epochSucceeded(g *dataflow.Generation, acks *dataflow.Acks) {
+func (s *Shard) epochSucceeded(ex *dataflow.Execution, acks *dataflow.Acks) {
 	s.trackSplits(acks)
 	s.Progress.ShowResults()
-	s.Progress.SettleLosses(s.Commits.Tentative)
+	s.Progress.CommitLosses(s.Commits.Tentative)
 	s.firstAttempt.begin(s.Last.Number.Load())
 	if !s.Commits.Tentative {
-		g.MeasureState()
+		ex.MeasureState()
 	}
-	s.Progress.Life.Set(s.settlePause(acks), "")
+	s.Progress.Life.Set(s.advancePause(acks), "")
 }
 
 // trackSplits tells the lag meters how far the splits have come.
@@ -300,6 +300,6 @@ func (s *Shard) trackSplits(acks *dataflow.Acks) {
 
 // commitUrgent reports whether the open epoch should end for a delivery or a connector. Deliveries that keep up let it run
 // its course, since many small epochs would slow down a pipeline that is behind.
-func (s *Shard) commitUrgent(g *dataflow.Generation) bool {
-	return s.Owner.Wanted() || s.Outboxes.Urgent() || s.Outboxes.Due() && g.Drained()
+func (s *Shard) commitUrgent(ex *dataflow.Execution) bool {
+	return s.Owner.Wanted() || s.Outboxes.Urgent() || s.Outboxes.Due() && ex.Drained()
 }

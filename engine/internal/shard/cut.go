@@ -16,11 +16,11 @@ import (
 //  2. Shard 0 gathers their records in the splits topic. A pipeline that is stopped rests here.
 //  3. Shard 0 takes over alone, does what a changed pipeline needs, and commits the next layout.
 
-// ErrCut ends a generation at a cut. The caller must call AfterCut.
+// ErrCut ends an execution at a cut. The caller must call AfterCut.
 var ErrCut = errors.New("the pipeline is at a cut")
 
-// Team is what a shard knows of the pipeline's workers. It is safe for concurrent use.
-type Team interface {
+// Group is what a shard knows of the pipeline's workers. It is safe for concurrent use.
+type Group interface {
 	// Wanted returns the shards and the version that the next layout should have.
 	Wanted() (shards int, version string)
 	// Alone reports whether the group has no other worker.
@@ -43,7 +43,7 @@ type cuts struct {
 
 func (s *Shard) leaving() bool {
 	select {
-	case <-s.team.Leaving():
+	case <-s.group.Leaving():
 		return true
 	default:
 		return false
@@ -53,8 +53,8 @@ func (s *Shard) leaving() bool {
 // cutDue reports whether a shard among others should begin to drain.
 func (s *Shard) cutDue() bool {
 	of := s.Last.Layout
-	shards, version := s.team.Wanted()
-	return s.cuts.needed || s.redrive.requested() || s.leaving() || of.Version != s.Version || s.Index == 0 && (shards != of.Shards || version != of.Version)
+	shards, version := s.group.Wanted()
+	return s.cuts.needed || s.redriver.requested() || s.leaving() || of.Version != s.Version || s.Index == 0 && (shards != of.Shards || version != of.Version)
 }
 
 // handOverGrace is how long a cut waits for deliveries that another worker of this version can make too.
@@ -63,13 +63,13 @@ const handOverGrace = 500 * time.Millisecond
 // deliversFirst reports whether the cut must wait for deliveries: the next version may be unable to make
 // them, and after a stop there may be nobody to.
 func (s *Shard) deliversFirst() bool {
-	_, version := s.team.Wanted()
+	_, version := s.group.Wanted()
 	grace := s.Deliveries.Grace
 	switch {
 	case version != s.Last.Layout.Version:
 	case !s.leaving():
 		return false
-	case !s.team.Alone():
+	case !s.group.Alone():
 		grace = min(grace, handOverGrace)
 	}
 	if s.Outboxes.Hurry = true; s.cuts.delivering.IsZero() {
@@ -86,10 +86,10 @@ func (s *Shard) AfterCut(ctx context.Context) (*layout.Layout, error) {
 	s.Outboxes.Hurry, s.cuts.needed, s.cuts.delivering = false, false, time.Time{}
 	s.State.Abort()
 	s.cuts.parked = true
-	if err := errors.Join(s.endTerm(), s.State.Park()); err != nil {
+	if err := errors.Join(s.endLeadership(), s.State.Park()); err != nil {
 		return ended, err
 	}
-	if s.Index != 0 || !ended.Spread() {
+	if s.Index != 0 || !ended.Distributed() {
 		s.abandonTransaction(ctx)
 		return ended, nil
 	}

@@ -19,7 +19,7 @@ const defaultDeliveryGrace = 20 * time.Second
 // quietWait is how long a stop waits for healthy sinks without a message.
 const quietWait = 2 * time.Second
 
-// rejecter writes the error rows of a delivery: a generation whose tasks are paused, or a builder.
+// rejecter writes the error rows of a delivery: an execution whose tasks are paused, or a builder.
 type rejecter interface {
 	Reject(sink *dsl.Node, rows *columnar.Batch, causes []error) error
 }
@@ -109,8 +109,8 @@ func (d *Deliveries) await(ctx context.Context) error {
 	select {
 	case <-d.commits.Txn.Wakeup:
 	case <-time.After(stopPoll):
-	case <-d.role.tenure.Lost:
-		return memberLost{d.role.tenure.Err}
+	case <-d.role.lease.Lost:
+		return memberLost{d.role.lease.Err}
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}

@@ -12,18 +12,18 @@ import (
 // a MaxTime watermark would make all future rows late. So a run ends in two parts:
 //
 //  1. The last regular epoch commits positions, state and watermarks as usual.
-//  2. The closing sends MaxTime through the graph and commits the output, but no operator state.
+//  2. The end-of-input flush sends MaxTime through the graph and commits the output, but no operator state.
 //     Its rows are provisional: the next run resumes the open windows and emits them again.
 //
 // Only the sinks are then ahead of the state, and each has a ledger of the difference, which the
-// closing does commit (see package ledger).
+// flush does commit (see package ledger).
 //
-// A closing that fits one epoch is rolled back in memory. A larger one takes steps, between which its
+// A flush that fits one epoch is rolled back in memory. A larger one takes steps, between which its
 // changes must be evicted, so the operators' stores are forked after the first. If it fails, the fork
 // is deleted and it begins again, before any input is read; the ledgers skip what it had written.
 
-// closing is what the coordinator knows of the latest closing.
-type closing struct {
+// endFlush is what the coordinator knows of the latest end-of-input flush.
+type endFlush struct {
 	number  uint64 // of its first epoch
 	forked  bool   // the operators' state is on a fork
 	more    bool   // it has steps left after the open epoch
@@ -31,53 +31,53 @@ type closing struct {
 	ended   uint64 // the last committed epoch when it was done
 }
 
-// endInput announces e, the last regular epoch, and runs the closing.
-func (s *Shard) endInput(ctx context.Context, g *dataflow.Generation, e *dataflow.Epoch) error {
-	if done := s.closing.ended; done > 0 && done == s.Last.Number.Load() { // finishSteps has closed this very input
+// endInput announces e, the last regular epoch, and runs the end-of-input flush.
+func (s *Shard) endInput(ctx context.Context, ex *dataflow.Execution, e *dataflow.Epoch) error {
+	if done := s.endFlush.ended; done > 0 && done == s.Last.Number.Load() { // finishSteps has flushed this very input
 		s.Commits.Announce(e)
 		s.Progress.Ended.Store(!s.Outboxes.Waiting())
 		return nil
 	}
-	s.Reads.Close(s.Index) // what the closing does to state is never committed
+	s.Reads.Close(s.Index) // what the end-of-input flush does to state is never committed
 	s.State.Finalize(true)
 	s.ledgers.finalize()
-	if err := s.Deliveries.awaitRoom(ctx, g); err != nil {
+	if err := s.Deliveries.awaitRoom(ctx, ex); err != nil {
 		return err
 	}
 	// A fork returns to this checkpoint. The end of the run would write it anyway.
 	if err := s.State.CheckpointAll(); err != nil {
 		return err
 	}
-	g.Throttle(false) // the closing waits between its steps instead
-	s.beginClosing()
-	e.Number = s.closing.number // a checkpoint that the tasks begin now must bear the same number
+	ex.Throttle(false) // the end-of-input flush waits between its steps instead
+	s.beginEndFlush()
+	e.Number = s.endFlush.number // a checkpoint that the tasks begin now must bear the same number
 	if err := s.resumeTasks(e); err != nil {
 		return err
 	}
-	if err := s.runClosing(ctx, g); err != nil {
+	if err := s.runEndFlush(ctx, ex); err != nil {
 		return err
 	}
-	s.Progress.Ended.Store(!s.closing.more && !s.Outboxes.Waiting())
+	s.Progress.Ended.Store(!s.endFlush.more && !s.Outboxes.Waiting())
 	return nil
 }
 
-// beginClosing makes the rows that follow provisional. No task may be running.
-func (s *Shard) beginClosing() {
-	s.closing = closing{number: s.Last.Number.Load() + 1, more: true, rowsOut: s.Progress.RowsOut()}
-	s.ledgers.beginClosing(s.closing.number)
+// beginEndFlush makes the rows that follow provisional. No task may be running.
+func (s *Shard) beginEndFlush() {
+	s.endFlush = endFlush{number: s.Last.Number.Load() + 1, more: true, rowsOut: s.Progress.RowsOut()}
+	s.ledgers.beginEndFlush(s.endFlush.number)
 }
 
-// runClosing takes the steps of a closing. If the run is stopped, it may leave Last.Closing set.
-func (s *Shard) runClosing(ctx context.Context, g *dataflow.Generation) error {
+// runEndFlush takes the steps of an end-of-input flush. If the run is stopped, it may leave Last.EndFlush set.
+func (s *Shard) runEndFlush(ctx context.Context, ex *dataflow.Execution) error {
 	s.Commits.Tentative = true
 	for !s.outOfGrace(ctx) {
 		e := s.NextEpoch()
-		e.Closing = true
-		if err := s.closingStep(ctx, g, e); err != nil {
+		e.EndFlush = true
+		if err := s.endFlushStep(ctx, ex, e); err != nil {
 			return err
 		}
 		if e.Last {
-			s.closing.ended = s.Last.Number.Load()
+			s.endFlush.ended = s.Last.Number.Load()
 			s.ledgers.warnOfHeld(s.Logger)
 			return nil
 		}
@@ -85,48 +85,48 @@ func (s *Shard) runClosing(ctx context.Context, g *dataflow.Generation) error {
 	return nil
 }
 
-// closingStep runs and commits one epoch of a closing, and sets e.Last.
-func (s *Shard) closingStep(ctx context.Context, g *dataflow.Generation, e *dataflow.Epoch) error {
+// endFlushStep runs and commits one epoch of an end-of-input flush, and sets e.Last.
+func (s *Shard) endFlushStep(ctx context.Context, ex *dataflow.Execution, e *dataflow.Epoch) error {
 	s.Commits.Begin()
-	acks, err := g.Barrier(e)
+	acks, err := ex.Barrier(e)
 	if err != nil {
 		return err
 	}
 	s.released.advance(acks, false)
 	if len(acks.Unfinished) == 0 {
-		if e.Last, err = s.ledgers.endClosing(g); err != nil {
+		if e.Last, err = s.ledgers.finishEndFlush(ex); err != nil {
 			return err
 		}
 	}
-	s.closing.more = !e.Last
+	s.endFlush.more = !e.Last
 	changed, err := s.ledgers.write(ctx)
 	if err != nil {
 		return err
 	}
-	if changed || s.Progress.RowsOut() > s.closing.rowsOut || s.Last.Closing == e.Last {
-		if err := s.Commits.Commit(ctx, commit.Epoch{Acks: acks, Flushing: s.closing.more}); err != nil {
+	if changed || s.Progress.RowsOut() > s.endFlush.rowsOut || s.Last.EndFlush == e.Last {
+		if err := s.Commits.Commit(ctx, commit.Epoch{Acks: acks, Flushing: s.endFlush.more}); err != nil {
 			return err
 		}
 		s.failures = 0
 	} else {
 		s.ledgers.finalize()
 	}
-	s.epochSucceeded(g, acks)
+	s.epochSucceeded(ex, acks)
 	deliver := s.Deliveries.awaitRoom
 	if e.Last {
 		deliver = s.Deliveries.deliverAll
 	}
-	if err := deliver(ctx, g); err != nil {
+	if err := deliver(ctx, ex); err != nil {
 		return err
 	}
-	s.closing.rowsOut = s.Progress.RowsOut()
+	s.endFlush.rowsOut = s.Progress.RowsOut()
 	if e.Last {
 		s.Commits.Announce(e)
 		return nil
 	}
-	if !s.closing.forked {
-		s.closing.forked = true
-		s.ledgers.keepMarks()
+	if !s.endFlush.forked {
+		s.endFlush.forked = true
+		s.ledgers.keepTags()
 		if err := s.State.Fork(); err != nil {
 			return err
 		}
@@ -134,11 +134,11 @@ func (s *Shard) closingStep(ctx context.Context, g *dataflow.Generation, e *data
 	return s.resumeTasks(e)
 }
 
-// endFork returns the operators' state to what it was before the closing. If their checkpoints do not hold
+// endFork returns the operators' state to what it was before the end-of-input flush. If their checkpoints do not hold
 // all of that, it must be restored.
 func (s *Shard) endFork() error {
-	loaded, err := s.State.EndFork(s.closing.number)
-	if s.closing.forked = false; !loaded {
+	loaded, err := s.State.EndFork(s.endFlush.number)
+	if s.endFlush.forked = false; !loaded {
 		s.disown()
 	}
 	return err

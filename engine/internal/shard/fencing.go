@@ -30,7 +30,7 @@ func (o *Options) shardID(shard int) string { return o.Plan.Graph.Name + "/" + s
 // earlier release can run, so the transactional ID fences all others, and a rebalance need not abort an epoch.
 func (s *Shard) groupMeta() client.GroupMeta {
 	if s.Last.Layout == nil || s.AtLeastOnce || s.ownID != s.transactionalID() {
-		return s.tenure.Meta()
+		return s.lease.Meta()
 	}
 	return client.GroupMeta{Group: s.Plan.Graph.Name, Generation: -1}
 }
@@ -68,7 +68,9 @@ func (s *Shard) initWriter(ctx context.Context, id string) error {
 }
 
 // othersRun reports whether other shards may be using the IDs that are otherwise those of workers.
-func (s *Shard) othersRun() bool { return s.Index != 0 || s.team != nil && s.team.Layout().Spread() }
+func (s *Shard) othersRun() bool {
+	return s.Index != 0 || s.group != nil && s.group.Layout().Distributed()
+}
 
 // fallBackToWorkerID serves ACLs that were written for an earlier release. The group's generation
 // still fences the other workers.
@@ -103,27 +105,27 @@ func (s *Shard) abortForeign(ctx context.Context, own string) {
 // endTransaction ends the transaction of a failed epoch, and returns the ID of the last commit.
 // After an error the worker must take over again.
 func (s *Shard) endTransaction(ctx context.Context, inDoubt bool) (id string, err error) {
-	if s.group == nil { // a trial or a replay, which has its log to itself
-		return s.Last.Mark, s.txn.Log.Abort(ctx)
+	if s.assignment == nil { // a trial or a backfill, which has its log to itself
+		return s.Last.CommitID, s.txn.Log.Abort(ctx)
 	}
 	// An abort may initialize the ID, which in a replaced worker would fence its successor.
-	tenure, err := s.group.Acquire(ctx, nil)
+	lease, err := s.assignment.Acquire(ctx, nil)
 	if err != nil {
 		s.abandonTransaction(ctx)
 		return "", err
 	}
-	interrupted := tenure != s.tenure
+	interrupted := lease != s.lease
 	if interrupted && s.AtLeastOnce {
 		s.abandonTransaction(ctx)
 		return "", membership.ErrReplaced // another worker may have written without committing
 	}
-	s.tenure = tenure
+	s.lease = lease
 	if inDoubt || interrupted || s.txn.Log.Abort(ctx) != nil {
 		if err := s.openWriter(ctx); err != nil {
 			return "", err
 		}
 	}
-	return s.Log.LastMark(ctx, s.Last)
+	return s.Log.LastCommitID(ctx, s.Last)
 }
 
 // abandonTransaction aborts what a worker has written that no longer runs the pipeline. It fences

@@ -32,15 +32,15 @@ var oneLine = strings.NewReplacer("with\n  ", "with: ", "\n  ", " && ")
 // NextLayout returns a layout of several shards if one is wanted and possible now, or else nil. The shard
 // must have the whole pipeline, with nothing left to do about a changed one. It fails only if a retry may succeed.
 func (s *Shard) NextLayout(ctx context.Context) (*layout.Layout, error) {
-	if s.team == nil || s.AtLeastOnce || s.Spread() || s.Unfinished() || s.Last.Closing || s.Last.HasLedgers || time.Since(s.cuts.refused) < refusalLasts {
+	if s.group == nil || s.AtLeastOnce || s.Distributed() || s.Unfinished() || s.Last.EndFlush || s.Last.HasLedgers || time.Since(s.cuts.refused) < refusalLasts {
 		return nil, nil
 	}
-	shards, version := s.team.Wanted()
+	shards, version := s.group.Wanted()
 	if shards <= 1 || version != s.Version {
 		return nil, nil
 	}
 	next := &layout.Layout{Shards: shards, Version: s.Version, Shape: s.Shape, State: layout.Place(s.Plan.Graph.Options.StatePartitions, shards)}
-	err := s.prepareSpread(ctx, next)
+	err := s.prepareDistributed(ctx, next)
 	if err == nil {
 		s.cuts.refusal = ""
 		return next, nil
@@ -55,15 +55,15 @@ func (s *Shard) NextLayout(ctx context.Context) (*layout.Layout, error) {
 	return nil, nil
 }
 
-// prepareSpread makes sure that the shards of a layout can use their topics and transactional IDs.
-func (s *Shard) prepareSpread(ctx context.Context, next *layout.Layout) error {
-	needs := s.Rights.spreadNeeds(next.Shards)
+// prepareDistributed makes sure that the shards of a layout can use their topics and transactional IDs.
+func (s *Shard) prepareDistributed(ctx context.Context, next *layout.Layout) error {
+	needs := s.Rights.distributedNeeds(next.Shards)
 	if s.ownID != s.transactionalID() {
 		return needs.Explain(kerr.TransactionalIDAuthorizationFailed, nil, true)
 	}
 	err := s.Rights.check(ctx, needs)
 	if err == nil {
-		err = s.Log.PrepareSpread(ctx, next)
+		err = s.Log.PrepareDistributed(ctx, next)
 	}
 	if err == nil {
 		err = s.initShardIDs(ctx, max(s.cuts.allowed, 1), next.Shards) // to see that they are allowed
@@ -123,14 +123,14 @@ func (s *Shard) CommitLayout(ctx context.Context, next *layout.Layout) error {
 // StayAlone makes the next epoch record that the pipeline has one shard, if the layout still says otherwise.
 func (s *Shard) StayAlone() {
 	of := s.Last.Layout
-	if shards, _ := s.team.Wanted(); of != nil && shards <= 1 && (of.Shards > 1 || of.Version != s.Version) {
+	if shards, _ := s.group.Wanted(); of != nil && shards <= 1 && (of.Shards > 1 || of.Version != s.Version) {
 		s.Last.ChangeLayout(&layout.Layout{Shards: 1, Version: s.Version})
 	}
 }
 
 // share returns the splits that the layout gives to this shard. Those that it gives to none need a cut.
 func (s *Shard) share(listed Splits) Splits {
-	if !s.Spread() {
+	if !s.Distributed() {
 		return listed
 	}
 	own := Splits{}
@@ -162,8 +162,8 @@ func (s *Shard) checkTransactional() error {
 	return fmt.Errorf("pipeline %s is spread, and its shards need their transactions: run it without --at-least-once, and with the right to write %s, until it stops cleanly", s.Plan.Graph.Name, s.transactionalID())
 }
 
-// RewoundError returns the error of a pipeline whose offsets were moved back while it was spread.
-func RewoundError(pipeline string, found *committed.Survey) error {
+// RewoundError returns the error of a pipeline whose offsets were moved back while it was distributed.
+func RewoundError(pipeline string, found *committed.RecoveryScan) error {
 	return fmt.Errorf("pipeline %s was not stopped cleanly while it was spread, and can drop state to read rows again only after a clean stop: %w", pipeline, found.Resume.Moved)
 }
 
@@ -173,7 +173,7 @@ func otherShapeError(pipeline string) error {
 
 // CheckDrainable fails if a layout needs a cut that neither this version nor a running worker can make.
 func (s *Shard) CheckDrainable(ctx context.Context, of *layout.Layout) error {
-	if !of.Spread() || of.Shape == s.Shape {
+	if !of.Distributed() || of.Shape == s.Shape {
 		return nil
 	}
 	workers, err := membership.Describe(ctx, s.Client, s.Plan.Graph.Name)
@@ -184,7 +184,7 @@ func (s *Shard) CheckDrainable(ctx context.Context, of *layout.Layout) error {
 }
 
 // CheckLayout fails if this worker cannot run a shard of the layout that a take-over has found.
-func (s *Shard) CheckLayout(found *committed.Survey) error {
+func (s *Shard) CheckLayout(found *committed.RecoveryScan) error {
 	if err := s.checkTransactional(); err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// ledgers holds the ledgers of the latest generation's sinks; see endofinput.go. The coordinator calls its
+// ledgers holds the ledgers of the latest execution's sinks; see endofinput.go. The coordinator calls its
 // methods while the tasks are paused.
 type ledgers struct {
 	commit.NopParticipant
@@ -75,29 +75,29 @@ func (l *ledgers) of(sink *dsl.Node) (*ledger.Stream, *ledger.Table) {
 	return l.streams[sink], l.tables[sink]
 }
 
-// beginClosing begins the closing whose first epoch has the given number.
-func (l *ledgers) beginClosing(number uint64) {
+// beginEndFlush begins the end-of-input flush whose first epoch has the given number.
+func (l *ledgers) beginEndFlush(number uint64) {
 	if l.book != nil {
-		l.book.BeginClosing(number)
+		l.book.BeginEndFlush(number)
 	}
 }
 
-// keepMarks is called if a closing takes more than one epoch.
-func (l *ledgers) keepMarks() {
+// keepTags is called if an end-of-input flush takes more than one epoch.
+func (l *ledgers) keepTags() {
 	if l.book != nil {
-		l.book.KeepMarks()
+		l.book.KeepTags()
 	}
 }
 
-// endClosing is called once all rows of a closing have reached the sinks, in each epoch until it is done.
-func (l *ledgers) endClosing(g *dataflow.Generation) (done bool, err error) {
+// finishEndFlush is called once all rows of an end-of-input flush have reached the sinks, in each epoch until it is done.
+func (l *ledgers) finishEndFlush(ex *dataflow.Execution) (done bool, err error) {
 	if l.book == nil || l.book.Empty() {
 		return true, nil
 	}
-	return l.settle(g, func(_ *dsl.Node, stream *ledger.Stream) (int64, bool, error) { return stream.Settle() })
+	return l.correctSinks(ex, func(_ *dsl.Node, stream *ledger.Stream) (int64, bool, error) { return stream.Reconcile() })
 }
 
-// warnOfHeld names the sinks that lack rows of the closing that has ended.
+// warnOfHeld names the sinks that lack rows of the end-of-input flush that has ended.
 func (l *ledgers) warnOfHeld(log *slog.Logger) {
 	for n, stream := range l.streams {
 		if held := stream.Held(); held > 0 {
@@ -110,20 +110,20 @@ func (l *ledgers) warnOfHeld(log *slog.Logger) {
 // expireEvery is how often a pipeline that no longer ends looks through its streams' ledgers.
 const expireEvery = 10 * time.Second
 
-// expire is like endClosing for an epoch of a pipeline that no longer ends.
-func (l *ledgers) expire(g *dataflow.Generation, stopping bool) (done bool, err error) {
+// expire is like finishEndFlush for an epoch of a pipeline that no longer ends.
+func (l *ledgers) expire(ex *dataflow.Execution, stopping bool) (done bool, err error) {
 	if l.book == nil || l.book.Empty() {
 		return true, nil
 	}
 	if !stopping && time.Since(l.expired) < expireEvery {
-		return l.settle(g, nil)
+		return l.correctSinks(ex, nil)
 	}
-	done, err = l.settle(g, func(n *dsl.Node, stream *ledger.Stream) (int64, bool, error) {
-		rows, done, err := stream.Expire(g.WatermarkAt(n))
+	done, err = l.correctSinks(ex, func(n *dsl.Node, stream *ledger.Stream) (int64, bool, error) {
+		rows, done, err := stream.Expire(ex.WatermarkAt(n))
 		if !done || !stopping {
 			return rows, done, err
 		}
-		more, done, err := stream.Expire(g.WatermarkAt(n)) // the pass may have begun at an earlier watermark
+		more, done, err := stream.Expire(ex.WatermarkAt(n)) // the pass may have begun at an earlier watermark
 		return rows + more, done, err
 	})
 	if done {
@@ -132,15 +132,15 @@ func (l *ledgers) expire(g *dataflow.Generation, stopping bool) (done bool, err 
 	return done, err
 }
 
-// settle corrects the tables' sinks, as far as the epoch has room. outdated, if not nil, counts the rows
+// correctSinks corrects the tables' sinks, as far as the epoch has room. outdated, if not nil, counts the rows
 // that a stream's sink cannot take back.
-func (l *ledgers) settle(g *dataflow.Generation, outdated func(*dsl.Node, *ledger.Stream) (rows int64, done bool, err error)) (bool, error) {
+func (l *ledgers) correctSinks(ex *dataflow.Execution, outdated func(*dsl.Node, *ledger.Stream) (rows int64, done bool, err error)) (bool, error) {
 	all := true
 	for n, table := range l.tables {
 		if l.writers[n] == nil {
-			l.writers[n] = g.SideWriter(n)
+			l.writers[n] = ex.SideWriter(n)
 		}
-		done, err := table.Settle(l.writers[n])
+		done, err := table.Reconcile(l.writers[n])
 		if err != nil {
 			return false, err
 		}

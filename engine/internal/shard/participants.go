@@ -17,7 +17,7 @@ func (s *Shard) newCommitter() *commit.Committer {
 		outboxes{s.Outboxes, s.txn, s.Last},
 		&confirmations{owner: s.Owner, last: s.Last},
 		&s.counters,
-		&s.redrive,
+		&s.redriver,
 		&s.peers,
 		s.ledgers,
 		s.sinks,
@@ -76,7 +76,7 @@ func (c *confirmations) Committed(context.Context, *commit.Epoch) error {
 type counters struct {
 	commit.NopParticipant
 	progress *monitor.Progress
-	// Progress.RowsOut at the last commit or when the generation began, and at the latest attempt to commit.
+	// Progress.RowsOut at the last commit or when the execution began, and at the latest attempt to commit.
 	rowsOutBefore, rowsOut int64
 	discards               []monitor.Lost // see Shard.Discard
 }
@@ -89,7 +89,7 @@ func (c *counters) Record(context.Context, *commit.Epoch) error {
 func (c *counters) Committed(_ context.Context, e *commit.Epoch) error {
 	p := c.progress
 	p.ShowResults()
-	p.SettleLosses(e.Tentative)
+	p.CommitLosses(e.Tentative)
 	for _, l := range c.discards {
 		p.Lose(l.Node, l.Kind, l.Rows, l.Text)
 	}

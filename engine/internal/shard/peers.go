@@ -10,30 +10,30 @@ import (
 	"github.com/millrace/millrace/engine/internal/shuffle"
 )
 
-// Spread reports whether the last epoch is of a layout whose shards commit in lockstep.
-func (s *Shard) Spread() bool { return s.Last.Layout.Spread() }
+// Distributed reports whether the last epoch is of a layout whose shards commit in lockstep.
+func (s *Shard) Distributed() bool { return s.Last.Layout.Distributed() }
 
 // barrier ends the open epoch in all tasks. Among other shards it first waits for their last epoch. It then returns
 // ErrCut if that was quiet in all of them, and no acks if the shard rests and leaves the epoch open.
-func (s *Shard) barrier(ctx context.Context, g *dataflow.Generation, e *dataflow.Epoch) (*dataflow.Acks, error) {
+func (s *Shard) barrier(ctx context.Context, ex *dataflow.Execution, e *dataflow.Epoch) (*dataflow.Acks, error) {
 	if !s.peers.Active() {
-		return g.Barrier(e)
+		return ex.Barrier(e)
 	}
 	if s.peers.Draining() || s.cutDue() {
 		s.peers.Drain()
-		g.StopReading()
+		ex.StopReading()
 	}
-	g.BeginBarrier(e)
-	if err := s.awaitPeers(ctx, g); err != nil {
+	ex.BeginBarrier(e)
+	if err := s.awaitPeers(ctx, ex); err != nil {
 		return nil, err
 	}
 	if s.peers.Heard.All&exchange.Quiet != 0 {
 		return nil, ErrCut
 	}
-	if rests, err := s.rest(g, e); rests || err != nil {
+	if rests, err := s.rest(ex, e); rests || err != nil {
 		return nil, err
 	}
-	acks, err := g.EndBarrier()
+	acks, err := ex.EndBarrier()
 	if err == nil {
 		acks.Elsewhere = s.peers.Heard.Seen
 	}
@@ -41,7 +41,7 @@ func (s *Shard) barrier(ctx context.Context, g *dataflow.Generation, e *dataflow
 }
 
 // awaitPeers waits until every shard has committed the last epoch, and the tasks have been sent its rows.
-func (s *Shard) awaitPeers(ctx context.Context, g *dataflow.Generation) error {
+func (s *Shard) awaitPeers(ctx context.Context, ex *dataflow.Execution) error {
 	began := time.Now()
 	defer func() { s.open.waited = time.Since(began) }()
 	if s.stopped(ctx) {
@@ -57,8 +57,8 @@ func (s *Shard) awaitPeers(ctx context.Context, g *dataflow.Generation) error {
 	defer look.Stop()
 	for {
 		select {
-		case s.peers.Heard = <-g.Link.Heard:
-			g.Link.Accept(s.peers.Heard)
+		case s.peers.Heard = <-ex.Link.Heard:
+			ex.Link.Accept(s.peers.Heard)
 			return nil
 		case <-look.C:
 			if s.outlived() {
@@ -66,12 +66,12 @@ func (s *Shard) awaitPeers(ctx context.Context, g *dataflow.Generation) error {
 			}
 		case <-s.stop:
 			return ErrStopped
-		case <-g.Failed:
-			return g.Cause
+		case <-ex.Failed:
+			return ex.Cause
 		case <-s.Stores.Broken():
 			return s.Stores.Err()
-		case <-s.tenure.Lost:
-			return memberLost{s.tenure.Err}
+		case <-s.lease.Lost:
+			return memberLost{s.lease.Err}
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -79,12 +79,12 @@ func (s *Shard) awaitPeers(ctx context.Context, g *dataflow.Generation) error {
 }
 
 // rest reports whether the open epoch, whose barrier has begun, stays open. Its splits then continue.
-func (s *Shard) rest(g *dataflow.Generation, e *dataflow.Epoch) (bool, error) {
+func (s *Shard) rest(ex *dataflow.Execution, e *dataflow.Epoch) (bool, error) {
 	if !s.peers.MayRest(s.condition(), time.Since(s.lastCommit.at)) {
 		return false, nil
 	}
-	acks, err := g.AwaitSplits()
-	if err != nil || s.Commits.HasChanges(acks) || g.Link.HasNews() {
+	acks, err := ex.AwaitSplits()
+	if err != nil || s.Commits.HasChanges(acks) || ex.Link.HasNews() {
 		return false, err
 	}
 	s.publishWatermark(acks)
@@ -100,14 +100,14 @@ func (s *Shard) rest(g *dataflow.Generation, e *dataflow.Epoch) (bool, error) {
 func (s *Shard) condition() lockstep.Condition {
 	used, limit := s.State.Memory()
 	return lockstep.Condition{
-		Backlogged: s.Outboxes.Full(), Paused: s.pause.on, Pausing: s.pause.settling(),
+		Backlogged: s.Outboxes.Full(), Paused: s.pause.on, Pausing: s.pause.underWay(),
 		Crowded: used > limit+limit/4 || time.Since(s.Commits.Began())-s.open.waited > s.txn.Timeout()/2,
 	}
 }
 
 // trim deletes what a shard has read, without delaying any epoch.
 func (s *Shard) trim(ctx context.Context, shard int, read shuffle.Offsets) {
-	needs := s.Rights.spreadNeeds(0)
+	needs := s.Rights.distributedNeeds(0)
 	go func() {
 		if err := shuffle.Trim(ctx, s.Client, s.Plan.ExchangeTopic(), shard, read); err != nil && ctx.Err() == nil {
 			s.Logger.Warn("could not delete the exchange records that were read; they take disk space until that succeeds", "error", s.Rights.explain(ctx, needs, err))

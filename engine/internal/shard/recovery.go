@@ -19,20 +19,20 @@ import (
 // AfterTakeOver handles the failure of a take-over. It returns nil if the caller should try again.
 func (s *Shard) AfterTakeOver(ctx context.Context, err error) error {
 	s.failures++
-	return s.take(ctx, nextStep(err, situation{takingOver: true, stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0}), err, 0)
+	return s.take(ctx, nextAction(err, situation{takingOver: true, stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0}), err, 0)
 }
 
-// AfterFailure ends the epoch of a failed generation. It returns nil if the caller should try again:
-// with a new generation if the shard is still owned, or else with a take-over.
+// AfterFailure ends the epoch of a failed execution. It returns nil if the caller should try again:
+// with a new execution if the shard is still owned, or else with a take-over.
 func (s *Shard) AfterFailure(ctx context.Context, err error) error {
 	s.Progress.Aborts.Add(1)
 	s.failures++
-	written, tenure := s.txn.Written()-s.txn.Log.Unacknowledged(), s.tenure
-	if tenure.Ended() { // joining again can take long
+	written, lease := s.txn.Written()-s.txn.Log.Unacknowledged(), s.lease
+	if lease.Ended() { // joining again can take long
 		s.Progress.Life.Attempt(monitor.StatusStarting)
 	}
-	if tenure.Ended() || s.Outboxes.Err() != nil { // at once: the log may be out of reach for long
-		if failed := s.endTerm(); failed != nil {
+	if lease.Ended() || s.Outboxes.Err() != nil { // at once: the log may be out of reach for long
+		if failed := s.endLeadership(); failed != nil {
 			return errors.Join(err, failed)
 		}
 	}
@@ -49,17 +49,17 @@ func (s *Shard) AfterFailure(ctx context.Context, err error) error {
 	if !resolved {
 		s.disown()
 	}
-	breached := s.breached(ctx)
-	return s.take(ctx, nextStep(err, situation{
+	layoutBroken := s.layoutBroken(ctx)
+	return s.take(ctx, nextAction(err, situation{
 		stopping: s.stopped(ctx), committed: s.Progress.Commits.Load() > 0,
-		alone: s.group == nil, tenureEnded: tenure.Ended(), owned: s.owned, breached: breached,
+		alone: s.assignment == nil, leaseEnded: lease.Ended(), owned: s.owned, layoutBroken: layoutBroken,
 		timedOut: s.Commits.TimedOut(), wasOutOfRange: s.outOfRange == s.Last.Number.Load()+1,
 	}), err, written)
 }
 
-// take takes a step after err. written is how many of the epoch's bytes the log has acknowledged.
-func (s *Shard) take(ctx context.Context, next step, err error, written int64) error {
-	joined := s.tenure != nil && s.txn.Log != nil
+// take takes an action after err. written is how many of the epoch's bytes the log has acknowledged.
+func (s *Shard) take(ctx context.Context, next action, err error, written int64) error {
+	joined := s.lease != nil && s.txn.Log != nil
 	switch name := s.Plan.Graph.Name; next {
 	case giveUp:
 		return err
@@ -146,13 +146,13 @@ func (s *Shard) take(ctx context.Context, next step, err error, written int64) e
 // replacedMeanwhile reports whether the worker has lost the pipeline during a take-over. What looked
 // inconsistent was then perhaps its successor's progress.
 func (s *Shard) replacedMeanwhile(ctx context.Context) bool {
-	if s.group == nil {
+	if s.assignment == nil {
 		return false
 	}
 	ctx, cancel := s.UntilStopped(ctx)
 	defer cancel()
-	tenure, err := s.group.Acquire(ctx, nil)
-	return errors.Is(err, membership.ErrReplaced) || err == nil && tenure != s.tenure
+	lease, err := s.assignment.Acquire(ctx, nil)
+	return errors.Is(err, membership.ErrReplaced) || err == nil && lease != s.lease
 }
 
 // retrying reports a failure and returns the time until the retry: 20 ms, doubling up to 10 s.

@@ -12,18 +12,18 @@ import (
 	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
-	"github.com/millrace/millrace/engine/internal/letters"
+	"github.com/millrace/millrace/engine/internal/deadletter"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/log/client"
 )
 
-// errReplayAsked ends a generation, so that the next finds the dead letters that wait.
-var errReplayAsked = errors.New("dead letters wait to be replayed")
+// errRedriveAsked ends an execution, so that the next finds the dead letters that wait.
+var errRedriveAsked = errors.New("dead letters wait to be replayed")
 
-// redrive is what a generation knows of the dead letters to replay. It reads them once, before it is built, and
+// redriver is what an execution knows of the dead letters to redrive. It reads them once, before it is built, and
 // each epoch commits the outcomes of those that have entered.
-type redrive struct {
+type redriver struct {
 	commit.NopParticipant
 	*Options
 	txn  *commit.Transaction
@@ -31,19 +31,19 @@ type redrive struct {
 
 	latest  func() int64 // Orders.Redrives, or nil
 	asked   int64        // latest before it has read them
-	index   *dataflow.Entering
+	index   *dataflow.RedriveIndex
 	left    int // entries of this shard without an outcome
-	results map[reentry.Result]int
+	results map[redrive.Result]int
 }
 
-// requested reports whether a command has asked for a replay that the generation does not know.
-func (r *redrive) requested() bool {
+// requested reports whether a command has asked for a redrive that the execution does not know.
+func (r *redriver) requested() bool {
 	return r.latest != nil && r.latest() != r.asked
 }
 
 // addEntries gives the shard's splits the records that wait to enter them. listed has those of all shards.
 // It reports whether a split needs a cut for that, since it may read nothing more in this layout.
-func (r *redrive) addEntries(ctx context.Context, listed Splits, own map[*dsl.Node][]dataflow.Split) (needsCut bool, err error) {
+func (r *redriver) addEntries(ctx context.Context, listed Splits, own map[*dsl.Node][]dataflow.Split) (needsCut bool, err error) {
 	requests, err := r.waitingRequests(ctx)
 	if err != nil || len(requests) == 0 {
 		return false, err
@@ -66,12 +66,12 @@ func (r *redrive) addEntries(ctx context.Context, listed Splits, own map[*dsl.No
 			}
 		}
 	}
-	r.index, r.results = dataflow.NewEntering(entries), map[reentry.Result]int{}
+	r.index, r.results = dataflow.NewRedriveIndex(entries), map[redrive.Result]int{}
 	return needsCut, nil
 }
 
 // hostOf returns the split whose task takes an entry: its own, unless that is gone.
-func (r *redrive) hostOf(e *reentry.Entry, listed Splits) (source *dsl.Node, split string) {
+func (r *redriver) hostOf(e *redrive.Entry, listed Splits) (source *dsl.Node, split string) {
 	if source = e.Source; source == nil {
 		source = r.Plan.Sources[0].Head // only to commit the refusal
 	}
@@ -82,14 +82,14 @@ func (r *redrive) hostOf(e *reentry.Entry, listed Splits) (source *dsl.Node, spl
 	return source, splits[0].ID
 }
 
-// waitingRequests reads the replays topic, if there is one and the worker may use it.
-func (r *redrive) waitingRequests(ctx context.Context) ([]*reentry.Request, error) {
+// waitingRequests reads the redrive topic, if there is one and the worker may use it.
+func (r *redriver) waitingRequests(ctx context.Context) ([]*redrive.Request, error) {
 	r.asked, r.index, r.left = 0, nil, 0
 	if r.latest != nil {
 		r.asked = r.latest()
 	}
-	asked, topic := r.asked > 0, r.Plan.ReplaysTopic()
-	if !asked && !r.Plan.HasLetters() {
+	asked, topic := r.asked > 0, r.Plan.RedriveTopic()
+	if !asked && !r.Plan.HasDeadLetters() {
 		return nil, nil
 	}
 	have, err := r.Client.TopicRights(ctx, topic)
@@ -101,15 +101,15 @@ func (r *redrive) waitingRequests(ctx context.Context) ([]*reentry.Request, erro
 		r.Logger.Warn("no dead letter is replayed, because " + oneLine.Replace(missing.Error()))
 		return nil, nil
 	}
-	book := letters.NewBook(r.Client, topic)
+	book := deadletter.NewBook(r.Client, topic)
 	err = book.Read(ctx, client.HighWatermark)
 	return book.Waiting(), err
 }
 
 // Record writes the outcomes of the records that have entered in an epoch.
-func (r *redrive) Record(_ context.Context, epoch *commit.Epoch) error {
+func (r *redriver) Record(_ context.Context, epoch *commit.Epoch) error {
 	for _, e := range epoch.Acks.Entered {
-		if err := letters.WriteOutcome(r.txn.Log, r.Plan.ReplaysTopic(), e, epoch.Outcome.Epoch); err != nil {
+		if err := deadletter.WriteOutcome(r.txn.Log, r.Plan.RedriveTopic(), e, epoch.Outcome.Epoch); err != nil {
 			return fmt.Errorf("record a replayed dead letter: %w", err)
 		}
 	}
@@ -117,7 +117,7 @@ func (r *redrive) Record(_ context.Context, epoch *commit.Epoch) error {
 }
 
 // Committed counts the records of an epoch that has committed.
-func (r *redrive) Committed(_ context.Context, epoch *commit.Epoch) error {
+func (r *redriver) Committed(_ context.Context, epoch *commit.Epoch) error {
 	entered := epoch.Acks.Entered
 	for _, e := range entered {
 		result, _ := e.Result()
@@ -126,9 +126,9 @@ func (r *redrive) Committed(_ context.Context, epoch *commit.Epoch) error {
 	if r.left -= len(entered); r.left > 0 || len(entered) == 0 {
 		return nil
 	}
-	r.Logger.Info("dead letters have been replayed", "replayed", r.results[reentry.Replayed], "late", r.results[reentry.Late],
-		"failed_again", r.results[reentry.Failed], "not_replayable", r.results[reentry.Refused])
-	if !r.last.Layout.Spread() { // or their rows are still on the way
+	r.Logger.Info("dead letters have been replayed", "replayed", r.results[redrive.Replayed], "late", r.results[redrive.Late],
+		"failed_again", r.results[redrive.Failed], "not_replayable", r.results[redrive.Refused])
+	if !r.last.Layout.Distributed() { // or their rows are still on the way
 		r.index.Clear()
 	}
 	return nil
@@ -136,8 +136,8 @@ func (r *redrive) Committed(_ context.Context, epoch *commit.Epoch) error {
 
 // loadStamp prepares what the shard adds to dead letters.
 func (s *Shard) loadStamp(ctx context.Context) (err error) {
-	if s.Plan.HasLetters() {
-		s.stamp, err = letters.NewStamp(ctx, s.Client, s.Plan, s.Version)
+	if s.Plan.HasDeadLetters() {
+		s.stamp, err = deadletter.NewStamp(ctx, s.Client, s.Plan, s.Version)
 	}
 	return err
 }
@@ -145,7 +145,7 @@ func (s *Shard) loadStamp(ctx context.Context) (err error) {
 // newSinkWriter returns a sink's writer to the open epoch.
 func (s *Shard) newSinkWriter(ctx context.Context, sink *dsl.Node) dataflow.Writer {
 	w := s.txn.NewWriter(ctx)
-	if !plan.WritesLetters(sink) {
+	if !plan.WritesDeadLetters(sink) {
 		return w
 	}
 	stamp := s.stamp

@@ -19,7 +19,7 @@ const advanceReleasedEvery = 10 * time.Second
 //
 // A split that has ended is released if the pipeline has unbounded sources: it sends MaxTime, so
 // that it holds no window open, and commits the watermark of the other splits, up to which windows
-// have closed. In a bounded pipeline it keeps its hold until the closing, since a later run
+// have closed. In a bounded pipeline it keeps its hold until the end-of-input flush, since a later run
 // may resume there, until memory is short, or until a newer file supersedes it. It then follows its source's others.
 type releasedSplits struct {
 	plan     *plan.Plan

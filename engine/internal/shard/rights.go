@@ -33,15 +33,15 @@ func (r Rights) needs() access.Needs {
 	for _, n := range r.Plan.Outboxes() {
 		topics = append(topics, plan.Trimmed(r.Plan.OutboxTopic(r.last.StableName(n))))
 	}
-	if r.last.Layout.Spread() {
-		topics = append(topics, r.Plan.SpreadTopics()...)
+	if r.last.Layout.Distributed() {
+		topics = append(topics, r.Plan.DistributedTopics()...)
 	}
 	return r.needsOf(topics)
 }
 
-// spreadNeeds returns what that many shards need besides.
-func (r Rights) spreadNeeds(shards int) access.Needs {
-	n := r.needsOf(r.Plan.SpreadTopics())
+// distributedNeeds returns what that many shards need besides.
+func (r Rights) distributedNeeds(shards int) access.Needs {
+	n := r.needsOf(r.Plan.DistributedTopics())
 	for shard := 1; shard < shards; shard++ {
 		n.ShardIDs = append(n.ShardIDs, r.shardID(shard))
 	}

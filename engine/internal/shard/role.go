@@ -10,15 +10,15 @@ import (
 
 // role is a shard's right to commit; see fencing.go.
 //
-// A worker's shard gets a team with Join, and a lease with Fence. Restore then makes it the owner, until a cut or
+// A worker's shard gets a group with Join, and a lease with Fence. Restore then makes it the owner, until a cut or
 // a failure disowns it, and it must take over again. A trial or a backfill has a private log, and owns that from the start.
 type role struct {
-	team     Team             // nil outside a worker
-	group    *membership.Seat // likewise, and before the first take-over
-	tenure   *membership.Tenure
-	ownID    string // the transactional ID that was initialized last
-	owned    bool
-	failures int // since the last commit
+	group      Group                  // nil outside a worker
+	assignment *membership.Assignment // likewise, and before the first take-over
+	lease      *membership.Lease
+	ownID      string // the transactional ID that was initialized last
+	owned      bool
+	failures   int // since the last commit
 }
 
 // Owned reports whether the last epoch is loaded, and no other worker has committed since.
@@ -39,23 +39,23 @@ type Orders struct {
 }
 
 // Join makes the shard part of a worker that enters the group. Shard 0 joins again after each hold.
-func (s *Shard) Join(team Team, o Orders) {
-	s.team, s.stop, s.paused, s.redrive.latest = team, o.Stop, o.Paused, o.Redrives
+func (s *Shard) Join(group Group, o Orders) {
+	s.group, s.stop, s.paused, s.redriver.latest = group, o.Stop, o.Paused, o.Redrives
 }
 
 // becomePrivate makes the shard the owner of a log that nobody else uses.
-func (s *Shard) becomePrivate(log commit.Writer, tenure *membership.Tenure) {
-	s.txn.Log, s.tenure = log, tenure
+func (s *Shard) becomePrivate(log commit.Writer, lease *membership.Lease) {
+	s.txn.Log, s.lease = log, lease
 	s.becomeOwner()
 }
 
 // Resign discards what is not committed, and forgets the group. Another run must take over again.
 func (s *Shard) Resign(ctx context.Context) error {
-	if s.Spread() && s.txn.Log != nil { // it has left in the middle of an epoch, which would block readers
+	if s.Distributed() && s.txn.Log != nil { // it has left in the middle of an epoch, which would block readers
 		s.abandonTransaction(ctx)
 	}
-	s.group = nil
+	s.assignment = nil
 	s.disown()
-	s.closing.ended = 0 // after a hold it closes again, which also delivers the rows that still wait
-	return errors.Join(s.endTerm(), s.txn.Close())
+	s.endFlush.ended = 0 // after a hold it flushes again, which also delivers the rows that still wait
+	return errors.Join(s.endLeadership(), s.txn.Close())
 }

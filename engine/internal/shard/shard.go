@@ -14,15 +14,15 @@ import (
 	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/deadletter"
 	"github.com/millrace/millrace/engine/internal/lag"
-	"github.com/millrace/millrace/engine/internal/letters"
 	"github.com/millrace/millrace/engine/internal/lockstep"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/outbox"
 	"github.com/millrace/millrace/engine/internal/ownership"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/query"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/spans"
 	"github.com/millrace/millrace/engine/internal/state"
 	"github.com/millrace/millrace/internal/vfs"
@@ -92,14 +92,14 @@ type Shard struct {
 	counters   counters
 	isolation  dataflow.Isolations
 	ledgers    *ledgers
-	redrive    redrive
-	stamp      letters.Stamp                  // of dead letters
-	failedRows *reentry.Failures              // nil unless the shard is a replay
-	reached    map[*dsl.Node]dataflow.Reached // by the operators of a replay
+	redriver   redriver
+	stamp      deadletter.Stamp               // of dead letters
+	failedRows *redrive.Failures              // nil unless the shard is a backfill
+	reached    map[*dsl.Node]dataflow.Reached // by the operators of a backfill
 
 	open         openEpoch
 	firstAttempt firstAttempt
-	closing      closing
+	endFlush     endFlush
 	peers        lockstep.Peers
 	cuts         cuts
 	paused       func() (bool, <-chan struct{}) // see Orders; nil outside a worker
@@ -127,7 +127,7 @@ func New(o Options) *Shard {
 	}}
 	s.sinks = &commit.Sinks{Last: s.Last, Retriable: retriable, Retrying: s.retrying}
 	s.ledgers, s.counters.progress = &ledgers{txn: s.txn, last: s.Last, progress: o.Progress}, o.Progress
-	s.redrive = redrive{Options: &s.Options, txn: s.txn, last: s.Last}
+	s.redriver = redriver{Options: &s.Options, txn: s.txn, last: s.Last}
 	s.peers.Env = lockstep.Env{
 		Index: o.Index, Plan: o.Plan, Client: o.Client, Log: s.Log, Last: s.Last, Txn: s.txn, Progress: o.Progress, DelaysCut: s.deliversFirst, Trim: s.trim,
 	}
@@ -224,8 +224,8 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 	}, err
 }
 
-// Build builds a generation from the committed positions and state.
-func (s *Shard) Build(ctx context.Context, listed Splits) (*dataflow.Generation, error) {
+// Build builds an execution from the committed positions and state.
+func (s *Shard) Build(ctx context.Context, listed Splits) (*dataflow.Execution, error) {
 	splits, err := s.starts(ctx, listed)
 	if err != nil {
 		return nil, err
@@ -233,13 +233,13 @@ func (s *Shard) Build(ctx context.Context, listed Splits) (*dataflow.Generation,
 	return s.build(ctx, splits)
 }
 
-func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split) (*dataflow.Generation, error) {
+func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split) (*dataflow.Execution, error) {
 	s.Commits.Tentative = false
 	env, err := s.env()
 	if err != nil {
 		return nil, err
 	}
-	env.Peers, env.Entering, env.Failures = s.peers.Start(s.cuts.needed), s.redrive.index, s.failedRows
+	env.Peers, env.Redrives, env.Failures = s.peers.Start(s.cuts.needed), s.redriver.index, s.failedRows
 	return dataflow.Build(ctx, env, splits)
 }
 

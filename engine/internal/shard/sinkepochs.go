@@ -21,7 +21,7 @@ type SinkEpochs struct {
 
 // WriteToSinks calls write, which must commit all that it writes.
 func (s *Shard) WriteToSinks(ctx context.Context, write func(SinkEpochs) error) (err error) {
-	if err := s.beginTerm(ctx); err != nil {
+	if err := s.beginLeadership(ctx); err != nil {
 		return err
 	}
 	s.Commits.Tentative = true

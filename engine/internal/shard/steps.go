@@ -9,19 +9,19 @@ import (
 	"github.com/millrace/millrace/engine/internal/dataflow"
 )
 
-// finishSteps takes the steps that the last committed epoch has left, of operators or of a closing, in a
-// generation that reads nothing. It returns ErrStopped if the run ends before they are done.
+// finishSteps takes the steps that the last committed epoch has left, of operators or of an end-of-input flush, in an
+// execution that reads nothing. It returns ErrStopped if the run ends before they are done.
 func (s *Shard) finishSteps(ctx context.Context) error {
-	if s.Spread() || !s.Unfinished() && !s.Last.Closing { // a shard among others takes its steps in ordinary epochs
+	if s.Distributed() || !s.Unfinished() && !s.Last.EndFlush { // a shard among others takes its steps in ordinary epochs
 		return nil
 	}
 	s.Logger.Info("emitting the rest of the results that were due, before any input is read")
-	if s.Last.Closing {
+	if s.Last.EndFlush {
 		if err := s.State.CheckpointAll(); err != nil { // see endInput
 			return err
 		}
 	}
-	g, _, err := s.newGeneration(ctx)
+	ex, _, err := s.newExecution(ctx)
 	if err != nil {
 		return err
 	}
@@ -31,25 +31,25 @@ func (s *Shard) finishSteps(ctx context.Context) error {
 			reached[f.Head] = dataflow.Reached{Watermark: u.Watermark, Tables: u.Tables, Loaded: u.Loaded}
 		}
 	}
-	g.Finish(reached)
-	if s.Last.Closing {
-		g.Throttle(false) // see endInput
-		s.beginClosing()
-		g.Run()
-		err = s.runClosing(ctx, g)
+	ex.Finish(reached)
+	if s.Last.EndFlush {
+		ex.Throttle(false) // see endInput
+		s.beginEndFlush()
+		ex.Run()
+		err = s.runEndFlush(ctx, ex)
 	} else {
-		s.Reads.Open(s.Index, g.Readers(), s.Last.Number.Load, s.tenure.Doubtful)
-		g.Run()
+		s.Reads.Open(s.Index, ex.Readers(), s.Last.Number.Load, s.lease.Doubtful)
+		ex.Run()
 		for done := false; s.Unfinished() && !done && err == nil; {
-			done, err = s.runEpoch(ctx, g)
+			done, err = s.runEpoch(ctx, ex)
 		}
 		s.Reads.Close(s.Index)
 	}
-	if err := s.endGeneration(g, err); err != nil || s.stopped(ctx) {
+	if err := s.endExecution(ex, err); err != nil || s.stopped(ctx) {
 		return cmp.Or(err, ErrStopped)
 	}
 	if s.owned {
-		s.State.Abort() // returns the memory of the generation's operators
+		s.State.Abort() // returns the memory of the execution's operators
 		return nil
 	}
 	restoring, cancel := s.UntilStopped(ctx)

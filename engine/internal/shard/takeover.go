@@ -18,9 +18,9 @@ import (
 
 // The steps of a take-over, in the order in which a worker takes them.
 
-// CheckCluster ends the last term. It fails if the cluster lacks transactions, or the pipeline lacks ACLs.
+// CheckCluster ends the last leadership. It fails if the cluster lacks transactions, or the pipeline lacks ACLs.
 func (s *Shard) CheckCluster(ctx context.Context) (err error) {
-	if err := s.endTerm(); err != nil {
+	if err := s.endLeadership(); err != nil {
 		return err
 	}
 	if s.State.Cluster, err = s.Client.ClusterID(ctx); err != nil {
@@ -64,7 +64,7 @@ func (s *Shard) Attach(ctx context.Context) (err error) {
 	return s.State.Attach(ctx)
 }
 
-// AwaitLayout is called while the shard has a seat, but no layout has the shard. It lets others have the state.
+// AwaitLayout is called while the shard has an assignment, but no layout has the shard. It lets others have the state.
 func (s *Shard) AwaitLayout() {
 	if !s.cuts.parked {
 		s.State.Release()
@@ -83,9 +83,9 @@ func (s *Shard) StandBy(ctx context.Context) {
 	s.State.Release()
 }
 
-// Fence makes the holder of a tenure the only worker that can commit, and ends the last one's transaction.
-func (s *Shard) Fence(ctx context.Context, group *membership.Seat, t *membership.Tenure) error {
-	s.group, s.tenure, s.Commits.Attempt = group, t, rand.Uint64()
+// Fence makes the holder of a lease the only worker that can commit, and ends the last one's transaction.
+func (s *Shard) Fence(ctx context.Context, assignment *membership.Assignment, l *membership.Lease) error {
+	s.assignment, s.lease, s.Commits.Attempt = assignment, l, rand.Uint64()
 	s.Progress.Life.Attempt(monitor.StatusRestoring)
 	s.Progress.DiscardResults() // or the commit of a rebuild would show an abandoned epoch
 	return s.openWriter(ctx)
@@ -98,15 +98,15 @@ func (s *Shard) LoadEpoch(recorded *committed.Recorded) error {
 		return err
 	}
 	s.ledgers.close()
-	if s.State.Partitions = nil; s.Spread() {
+	if s.State.Partitions = nil; s.Distributed() {
 		s.State.Partitions = layout.Partitions(s.Last.Layout.State, s.Index)
 	}
 	return s.State.Follow(renamed)
 }
 
-// Resume sets the positions to those of a survey, and lets staged sinks commit the last handle and
+// Resume sets the positions to those of a recovery scan, and lets staged sinks commit the last handle and
 // discard the rest. If only this worker's checkpoints still have some state, it writes that again.
-func (s *Shard) Resume(ctx context.Context, found *committed.Survey) error {
+func (s *Shard) Resume(ctx context.Context, found *committed.RecoveryScan) error {
 	found.Resume.ReportMoved(s.Logger)
 	for _, gap := range found.Resume.Gaps {
 		s.Progress.Lose(gap.Source, "gap", gap.Records, "continuing without unread records that are gone: "+gap.Text+"; raise the topic's retention")

@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// errTargetRecreated ends a generation so that a take-over writes a table to its topic again.
+// errTargetRecreated ends an execution so that a take-over writes a table to its topic again.
 var errTargetRecreated = errors.New("the topic of a table's sink was deleted and created again")
 
 // checkTargets returns errTargetRecreated if a table's topic has lost its rows that way.

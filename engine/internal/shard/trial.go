@@ -14,7 +14,7 @@ import (
 
 // UseMemoryLog gives a shard a log in memory, and an exchange that never makes a sender wait.
 func (s *Shard) UseMemoryLog() {
-	s.becomePrivate(&commit.MemoryLog{}, membership.NewTenure(&client.Generation{}))
+	s.becomePrivate(&commit.MemoryLog{}, membership.NewLease(&client.Generation{}))
 	s.ExchangeBytes = exchange.Unbounded
 	s.State.Stores = nil // a crash loses them
 }

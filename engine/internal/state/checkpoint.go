@@ -164,7 +164,7 @@ func (k *keyedState) checkpoint(positions func(*statestore.Task) map[int32]state
 	return nil
 }
 
-// checkpointPositions returns the changelog offsets just after a committed epoch. A replay
+// checkpointPositions returns the changelog offsets just after a committed epoch. A restore
 // from there sees every later change.
 //
 // They and their time are those of this worker's own restore or commit. The log's end would not

@@ -42,7 +42,7 @@ func (s *Stores) Follow(ctx context.Context, o FollowOptions) error {
 	f := &follower{FollowOptions: o, stores: s, wake: wait.NewSignal()}
 	sweeps := time.NewTicker(sweepEvery)
 	defer sweeps.Stop()
-	var current *shift
+	var current *followLoop
 	var reported []int32
 	for {
 		want, viewChanged := o.Want()
@@ -105,16 +105,16 @@ func (f *follower) setCaughtUp(partitions []int32) {
 	}
 }
 
-// shift is the goroutine that follows one set of partitions.
-type shift struct {
+// followLoop is the goroutine that follows one set of partitions.
+type followLoop struct {
 	partitions []int32
 	cancel     context.CancelFunc
 	done       chan struct{}
 	err        error // set before done is closed
 }
 
-func (f *follower) start(ctx context.Context, partitions []int32) *shift {
-	s := &shift{partitions: partitions, done: make(chan struct{})}
+func (f *follower) start(ctx context.Context, partitions []int32) *followLoop {
+	s := &followLoop{partitions: partitions, done: make(chan struct{})}
 	ctx, s.cancel = context.WithCancel(ctx)
 	go func() {
 		defer close(s.done)
@@ -128,7 +128,7 @@ func (f *follower) start(ctx context.Context, partitions []int32) *shift {
 }
 
 // stop accepts a nil receiver.
-func (s *shift) stop() error {
+func (s *followLoop) stop() error {
 	if s == nil {
 		return nil
 	}

@@ -156,12 +156,12 @@ func TestRandomMoves(t *testing.T) {
 				var running []*testShard
 				count := 1 + rng.IntN(3)
 				for k := range count {
-					seat := [2]int{rng.IntN(2), k}
-					if shards[seat] == nil {
-						shards[seat] = workers[seat[0]].shard()
+					holder := [2]int{rng.IntN(2), k}
+					if shards[holder] == nil {
+						shards[holder] = workers[holder[0]].shard()
 					}
-					shards[seat].Partitions = layout.Partitions(layout.Place(len(all), count), k)
-					running = append(running, shards[seat].load())
+					shards[holder].Partitions = layout.Partitions(layout.Place(len(all), count), k)
+					running = append(running, shards[holder].load())
 				}
 				for range 1 + rng.IntN(6) {
 					s := running[rng.IntN(count)]

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// A closing of several epochs commits and evicts changes that never reach the changelog. It does so on a
+// An end-of-input flush of several epochs commits and evicts changes that never reach the changelog. It does so on a
 // fork of the operators' stores. The ledgers are not forked.
 
 // Fork forks the operators' stores. Tasks must be paused, and the backend must have all partitions.

@@ -14,9 +14,9 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// Resume notes what the survey of a take-over has shown, once the last epoch has been set to it.
-func (b *Backend) Resume(found *committed.Survey) error {
-	b.stored, b.surveyedEnds = found.Stored, b.Last.Changelog.Ends
+// Resume notes what the recovery scan of a take-over has shown, once the last epoch has been set to it.
+func (b *Backend) Resume(found *committed.RecoveryScan) error {
+	b.stored, b.scannedEnds = found.Stored, b.Last.Changelog.Ends
 	return b.RemoveTemporary()
 }
 
@@ -46,12 +46,12 @@ func (b *Backend) Load(ctx context.Context) (err error) {
 	if err := r.findTails(ctx); err != nil {
 		return err
 	}
-	err = r.replay(ctx)
+	err = r.applyChangelog(ctx)
 	b.loaded = err == nil
 	return err
 }
 
-// findEnds looks up the ends of the changelog. A replay that follows reads at least this far.
+// findEnds looks up the ends of the changelog. A restore that follows reads at least this far.
 func (b *Backend) findEnds(ctx context.Context) (err error) {
 	b.Last.Changelog.At = time.Now()
 	b.Last.Changelog.Ends, err = b.Log.ChangelogEnds(ctx, b.partitions())
@@ -117,14 +117,14 @@ func (b *Backend) tailOf(k *keyedState, starts []int64) ([]statestore.Position, 
 	return from, nil
 }
 
-// emptyAt returns an offset from which a replay over nothing gives a node's state. It is above 0 if the
-// survey has found the node without state, so that a new operator does not cost a whole restore.
+// emptyAt returns an offset from which a restore over nothing gives a node's state. It is above 0 if the
+// recovery scan has found the node without state, so that a new operator does not cost a whole restore.
 func (b *Backend) emptyAt(n *dsl.Node, partition int32) int64 {
 	empty := b.stored != nil && !b.stored[b.Last.StableName(n)] || n == LedgerNode && !b.Last.HasLedgers
-	if !empty || int(partition) >= len(b.surveyedEnds) {
+	if !empty || int(partition) >= len(b.scannedEnds) {
 		return 0
 	}
-	return b.surveyedEnds[partition]
+	return b.scannedEnds[partition]
 }
 
 // restoreFrom returns the position of a partition's checkpoint, if the changelog continues it.
@@ -134,7 +134,7 @@ func (b *Backend) restoreFrom(t *statestore.Task, partition int32, logStart int6
 		return pos, false
 	}
 	x, epoch := b.Last.Changelog, b.Last.Number.Load()
-	if b.yield != nil && b.Last.Layout.Spread() {
+	if b.yield != nil && b.Last.Layout.Distributed() {
 		epoch += 2 // a standby knows the slowest shard's epoch only from shard 0, and the fastest may have written this
 	}
 	if end := x.Ends[partition]; pos.Offset >= logStart && pos.Offset <= end && b.usable(pos, end, x, epoch, b.Last.History()) {
@@ -156,7 +156,7 @@ func (b *Backend) usable(pos statestore.Position, end int64, x committed.Extent,
 }
 
 // CheckpointsCover reports whether the checkpoints hold all that the changelog has lost in the backend's partitions.
-func (b *Backend) CheckpointsCover(ctx context.Context, s *committed.Survey) (covered bool, err error) {
+func (b *Backend) CheckpointsCover(ctx context.Context, s *committed.RecoveryScan) (covered bool, err error) {
 	b.keepsLedgers = b.keepsLedgers || b.Last.HasLedgers
 	if err := b.Attach(ctx); err != nil {
 		return false, err

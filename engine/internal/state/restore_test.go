@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// TestRestoreFrom: the tail of the changelog is replayed from a checkpoint that it
+// TestRestoreFrom: the tail of the changelog is restored from a checkpoint that it
 // reaches back to, and that is younger than the tombstones which compaction has
 // taken; otherwise the partition is restored from the start, over nothing. A checkpoint
 // that nothing was written after has missed no tombstone at any age.

@@ -17,7 +17,7 @@ const (
 	// standbyShare is the part of options.state_memory that a standby has on top of it. Sharing the budget would
 	// push out the rows of running shards, and more would take too long to write when it yields.
 	standbyShare = 16
-	// roundEvery is how often a standby reads what is new. A take-over replays about as much.
+	// roundEvery is how often a standby reads what is new. A take-over restores about as much.
 	roundEvery = 250 * time.Millisecond
 	// A standby is warm once a round is as quick as warmRound, and until one is as slow as coldRound.
 	warmRound, coldRound = 2 * time.Second, 30 * time.Second
@@ -195,7 +195,7 @@ func (s *standby) round(ctx context.Context) error {
 		return err
 	}
 	r.nameCommits()
-	err = s.Log.ReplayRange(ctx, s.Plan.ChangelogTopic(), slices.Clone(r.next), ends, func(partition int32, offset int64, key, value []byte) error {
+	err = s.Log.ReadRange(ctx, s.Plan.ChangelogTopic(), slices.Clone(r.next), ends, func(partition int32, offset int64, key, value []byte) error {
 		r.next[partition] = offset + 1
 		if err := r.apply(partition, offset, key, value); err != nil || r.unevicted > 0 {
 			return err

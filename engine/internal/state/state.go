@@ -58,9 +58,9 @@ type Backend struct {
 	keepsLedgers bool          // see storeOwners
 	Tombstones   time.Duration // the changelog's delete.retention.ms
 
-	// What the survey of the take-over has shown; see Resume.
-	stored       map[string]bool
-	surveyedEnds []int64
+	// What the recovery scan of the take-over has shown; see Resume.
+	stored      map[string]bool
+	scannedEnds []int64
 
 	checkpointDue  atomic.Bool  // set by the coordinator, read by tasks
 	checkpointLag  atomic.Int32 // likewise; slices are doubled this often
@@ -155,7 +155,7 @@ func (b *Backend) Close() error {
 // pipeline can have its name.
 var LedgerNode = &dsl.Node{Name: "sinks.ledger", Kind: dsl.Operator, Parallelism: 1}
 
-// storeOwners returns the nodes that have a store. Only a closing fills the ledgers, so a pipeline
+// storeOwners returns the nodes that have a store. Only an end-of-input flush fills the ledgers, so a pipeline
 // that never ends needs them only if it once did.
 func (b *Backend) storeOwners() []*dsl.Node {
 	var owners []*dsl.Node

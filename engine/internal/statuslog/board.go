@@ -105,7 +105,7 @@ type Board struct {
 	reports map[string]Report         // by key
 	losses  map[string][]monitor.Loss // by key
 	recount recount
-	replay  int64 // see Topic.ReplayAsked
+	redrive int64 // see Topic.RedriveAsked
 	next    int64 // the offset after the last record that was read
 }
 
@@ -122,8 +122,8 @@ func (b *Board) apply(at Place, value []byte) {
 	case at.Key == HoldKey:
 		b.Hold = decode[Order](value)
 		b.Hold.Place = at
-	case at.Key == replayKey:
-		b.replay = at.Offset + 1
+	case at.Key == redriveKey:
+		b.redrive = at.Offset + 1
 	case at.Key == recountKey:
 		b.recount = recount{decode[monitor.Recount](value), at.Offset + 1}
 	case at.Key == FailureKey:

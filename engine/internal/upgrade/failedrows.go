@@ -8,21 +8,21 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/letters"
+	"github.com/millrace/millrace/engine/internal/deadletter"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
-	"github.com/millrace/millrace/engine/internal/reentry"
+	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/shard"
 	"github.com/millrace/millrace/log/client"
 )
 
-// failedRows is the rows that have failed at one node in a replay, and are therefore missing from its state.
+// failedRows is the rows that have failed at one node in a backfill, and are therefore missing from its state.
 //
-// A replay writes no error rows: most have failed before, and a second letter would be replayed a second time. But
+// A backfill writes no error rows: most have failed before, and a second letter would be redriven a second time. But
 // a service can fail rows that it has once answered, and replacing the state would then lose them for a cause
-// that passes. So the replay is refused if something outside seems to be at fault, and otherwise names its failures.
+// that passes. So the backfill is refused if something outside seems to be at fault, and otherwise names its failures.
 type failedRows struct {
-	*reentry.Tally
+	*redrive.Tally
 	node *dsl.Node // of the pipeline
 	all  bool      // no row has passed the node
 	// lettered is how many of the rows have a dead letter. It is known only if compared is set.
@@ -30,13 +30,13 @@ type failedRows struct {
 	compared bool
 }
 
-// failedRows returns the failures of a replay that has ended. It fails if they must keep the state from being replaced.
-func (r *replay) failedRows(ctx context.Context, s *shard.Shard, acceptGap bool) ([]*failedRows, error) {
+// failedRows returns the failures of a backfill that has ended. It fails if they must keep the state from being replaced.
+func (b *backfill) failedRows(ctx context.Context, s *shard.Shard, acceptGap bool) ([]*failedRows, error) {
 	var found []*failedRows
-	for _, n := range r.shard.Plan.Graph.Nodes {
+	for _, n := range b.shard.Plan.Graph.Nodes {
 		own := slices.IndexFunc(s.Plan.Graph.Nodes, func(o *dsl.Node) bool { return o.Kind == n.Kind && o.Name == n.Name })
-		if t := r.shard.FailedRows().At(n); t != nil && own >= 0 {
-			found = append(found, &failedRows{Tally: t, node: s.Plan.Graph.Nodes[own], all: t.Rows >= r.shard.Progress.Node(n).In.Load()})
+		if t := b.shard.FailedRows().At(n); t != nil && own >= 0 {
+			found = append(found, &failedRows{Tally: t, node: s.Plan.Graph.Nodes[own], all: t.Rows >= b.shard.Progress.Node(n).In.Load()})
 		}
 	}
 	if err := compareLetters(ctx, s, found); err != nil {
@@ -58,21 +58,21 @@ func (r *replay) failedRows(ctx context.Context, s *shard.Shard, acceptGap bool)
 // compareLetters counts the rows that have dead letters, at the nodes that write any.
 func compareLetters(ctx context.Context, s *shard.Shard, found []*failedRows) error {
 	type count struct {
-		at    map[reentry.Place]int64
+		at    map[redrive.Place]int64
 		other int64
 	}
 	counts := map[*failedRows]*count{}
 	for _, f := range found {
-		if writesLetters(s.Plan, f.node) {
-			counts[f] = &count{at: map[reentry.Place]int64{}}
+		if writesDeadLetters(s.Plan, f.node) {
+			counts[f] = &count{at: map[redrive.Place]int64{}}
 		}
 	}
 	if len(counts) == 0 {
 		return nil
 	}
-	err := letters.Standing(ctx, s.Client, s.Plan, s.Connector, s.Last.Router().Rereads, func(l *letters.Letter) {
+	err := deadletter.Standing(ctx, s.Client, s.Plan, s.Connector, s.Last.Router().Rereads, func(l *deadletter.Letter) {
 		for f, c := range counts {
-			switch at := (reentry.Place{Split: l.Split, Offset: l.Offset}); {
+			switch at := (redrive.Place{Split: l.Split, Offset: l.Offset}); {
 			case l.Node != f.node.Name && (f.node.Was == "" || l.Node != f.node.Was):
 			case f.Places[at] > 0:
 				c.at[at]++
@@ -94,10 +94,10 @@ func compareLetters(ctx context.Context, s *shard.Shard, found []*failedRows) er
 	return err
 }
 
-// writesLetters reports whether a node's failed rows go to a dead-letter topic.
-func writesLetters(p *plan.Plan, n *dsl.Node) bool {
+// writesDeadLetters reports whether a node's failed rows go to a dead-letter topic.
+func writesDeadLetters(p *plan.Plan, n *dsl.Node) bool {
 	port, _ := p.ErrorRoute(n)
-	return n.OnError.Action == dsl.Route && slices.ContainsFunc(p.Consumers[port], func(in plan.Input) bool { return plan.WritesLetters(in.Node) })
+	return n.OnError.Action == dsl.Route && slices.ContainsFunc(p.Consumers[port], func(in plan.Input) bool { return plan.WritesDeadLetters(in.Node) })
 }
 
 // suspect reports whether something outside the pipeline seems to have failed rows that had passed before.
@@ -139,7 +139,7 @@ func reportFailedRows(s *shard.Shard, found []*failedRows) {
 			before = ","
 		}
 		if lost := f.Rows - f.lettered; lost > 0 {
-			s.Progress.Lose(f.node, monitor.LossReplay, lost, fmt.Sprintf("rows have failed while the state was rebuilt%s and no error row was written for that; "+
+			s.Progress.Lose(f.node, monitor.LossBackfill, lost, fmt.Sprintf("rows have failed while the state was rebuilt%s and no error row was written for that; "+
 				"once the cause is fixed, `millrace pipeline rewind %s --to -1s` rebuilds it with them; the first was %s", before, s.Plan.Graph.Name, f.First))
 		}
 	}

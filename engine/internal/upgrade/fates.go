@@ -94,7 +94,7 @@ const MaxEntries = 1 << 20
 // unusable, Run returns a *StateLossError.
 type StatePolicy struct {
 	Drop    []string // continue without it
-	Rebuild []string // replay the input
+	Rebuild []string // backfill from the input
 
 	// AcceptGap skips unread records that a source topic no longer has. Without it Run returns
 	// connectors.ErrOutOfRange.

@@ -54,7 +54,7 @@ func (p *planner) finishAudits(ctx context.Context, audits heldAudits, partition
 	again := maps.Clone(audits)
 	maps.DeleteFunc(again, func(_ string, a *heldAudit) bool { return !a.Again() })
 	if len(again) > 0 {
-		err := p.topics.Replay(ctx, p.plan.ChangelogTopic(), make([]int64, partitions), func(partition int32, key, value []byte) error {
+		err := p.topics.ReadTopic(ctx, p.plan.ChangelogTopic(), make([]int64, partitions), func(partition int32, key, value []byte) error {
 			as, err := statestore.Operator(key)
 			again.read(as, partition, key, value)
 			return err

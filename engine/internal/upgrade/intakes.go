@@ -45,7 +45,7 @@ func (p *planner) countUnread(ctx context.Context, as string) (count int, err er
 	if _, err := p.topics.Partitions(ctx, intake.Topic); errors.Is(err, client.ErrUnknownTopic) {
 		return 0, nil
 	}
-	err = p.topics.Replay(ctx, intake.Topic, []int64{intake.Read}, func(_ int32, key, _ []byte) error {
+	err = p.topics.ReadTopic(ctx, intake.Topic, []int64{intake.Read}, func(_ int32, key, _ []byte) error {
 		if string(key) != intakelog.CursorKey {
 			count++
 		}

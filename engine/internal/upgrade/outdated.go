@@ -65,12 +65,12 @@ func renewedPositions(p *plan.Plan, last *committed.Epoch, rebuilding []*dsl.Nod
 	return all
 }
 
-// endAt makes the replay read up to renewed positions, and so under their rules.
-func (r *replay) endAt(renewed []dataflow.SplitReport) {
+// endAt makes the backfill read up to renewed positions, and so under their rules.
+func (b *backfill) endAt(renewed []dataflow.SplitReport) {
 	for _, s := range renewed {
 		key := committed.SplitKey{Source: s.Node.Name, Split: s.Split.ID}
-		end := r.ends[key]
+		end := b.ends[key]
 		end.Position = s.Position
-		r.ends[key] = end
+		b.ends[key] = end
 	}
 }

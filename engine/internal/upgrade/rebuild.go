@@ -24,19 +24,19 @@ import (
 // Rebuild recomputes the state of some operators from the input that was already read.
 //
 // Rewinding the pipeline would make other operators count that input twice and sinks receive
-// duplicates. Instead a second pipeline, the replay, runs only the upstream subgraph, with its
+// duplicates. Instead a second pipeline, the backfill, runs only the upstream subgraph, with its
 // own state and with its output discarded. It stops exactly at the committed positions and
 // watermarks, so its state is what the new version would have had there. If the windows differ,
 // it holds back results that the old version has not emitted.
 //
 // Epochs that move no position then replace the old state, and the last records which sinks must be
 // refreshed. After a crash before that commit, the next run restarts the rebuild. (To rebuild while
-// the old version is running, a replay would have to catch up with it repeatedly before replacing
+// the old version is running, a backfill would have to catch up with it repeatedly before replacing
 // the state.)
 func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 	operators := slices.Clone(w.rebuilding)
 	for _, r := range w.refreshes {
-		if r.replays && !slices.Contains(operators, r.table()) {
+		if r.backfills && !slices.Contains(operators, r.table()) {
 			operators = append(operators, r.table()) // only for its rows; its state stays
 		}
 	}
@@ -52,15 +52,15 @@ func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 	s.Logger.Info("reading the input again to rebuild state", "operators", names)
 	s.Progress.Life.Set(monitor.StatusRebuilding, "")
 	began := time.Now()
-	r, err := openReplay(ctx, s, w, newReplayGraph(s.Plan.Graph, operators, reloaded))
+	r, err := openBackfill(ctx, s, w, newBackfillGraph(s.Plan.Graph, operators, reloaded))
 	if err != nil {
 		return err
 	}
 	renewed := renewedPositions(s.Plan, s.Last, w.rebuilding)
 	r.endAt(renewed)
-	s.Progress.Replay.Store(r.shard.Progress)
+	s.Progress.Backfill.Store(r.shard.Progress)
 	var failed []*failedRows
-	if err = r.shard.Replay(ctx, r.splits, r.bound); err == nil {
+	if err = r.shard.Backfill(ctx, r.splits, r.bound); err == nil {
 		failed, err = r.failedRows(ctx, s, w.acceptGap)
 	}
 	if err == nil && len(w.rebuilding) > 0 {
@@ -70,7 +70,7 @@ func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 		}
 		err = storeOf(s).commitRebuild(ctx, w.rebuilding, r.shard, computed, renewed)
 	}
-	s.Progress.Replay.Store(nil)
+	s.Progress.Backfill.Store(nil)
 	if err = errors.Join(err, r.shard.State.Discard()); err != nil {
 		return fmt.Errorf("rebuild state: %w", err)
 	}
@@ -80,53 +80,53 @@ func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 	return nil
 }
 
-// replay reruns part of a pipeline up to that pipeline's committed positions.
-type replay struct {
+// backfill reruns part of a pipeline up to that pipeline's committed positions.
+type backfill struct {
 	shard      *shard.Shard
-	graph      *replayGraph
+	graph      *backfillGraph
 	splits     shard.Splits
 	ends       map[committed.SplitKey]committed.SplitState // of the splits
 	releasable map[committed.SplitKey]bool                 // splits that no operator was waiting for
 	last       *committed.Epoch                            // of the pipeline
 }
 
-func openReplay(ctx context.Context, s *shard.Shard, w *Work, graph *replayGraph) (*replay, error) {
+func openBackfill(ctx context.Context, s *shard.Shard, w *Work, graph *backfillGraph) (*backfill, error) {
 	scans, err := w.scanTables(ctx, s, graph)
 	if err != nil {
 		return nil, err
 	}
-	s.State.Release() // frees memory for the replay; the take-over loads it again
+	s.State.Release() // frees memory for the backfill; the take-over loads it again
 	g := *s.Plan.Graph
 	g.Options.Checkpoint = 0
 	var sinks dataflow.Sinks
-	g.Nodes, sinks = w.replaySinks(s, graph)
-	r := &replay{s.NewReplay(&g, sinks), graph, shard.Splits{}, map[committed.SplitKey]committed.SplitState{}, map[committed.SplitKey]bool{}, s.Last}
+	g.Nodes, sinks = w.backfillSinks(s, graph)
+	b := &backfill{s.NewBackfill(&g, sinks), graph, shard.Splits{}, map[committed.SplitKey]committed.SplitState{}, map[committed.SplitKey]bool{}, s.Last}
 	splits, err := s.Discover(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, f := range r.shard.Plan.Sources {
+	for _, f := range b.shard.Plan.Sources {
 		if rows := scans[f.Head]; rows != nil {
-			r.shard.Sources[f.Head] = rows
-			r.splits[f.Head], err = rows.Splits(ctx)
-			for _, split := range r.splits[f.Head] {
-				r.ends[committed.SplitKey{Source: f.Head.Name, Split: split.ID}] = committed.SplitState{Watermark: columnar.MinTime}
+			b.shard.Sources[f.Head] = rows
+			b.splits[f.Head], err = rows.Splits(ctx)
+			for _, split := range b.splits[f.Head] {
+				b.ends[committed.SplitKey{Source: f.Head.Name, Split: split.ID}] = committed.SplitState{Watermark: columnar.MinTime}
 			}
 		} else {
-			err = r.addSource(ctx, s.Plan, w.rebuilding, f.Head, s.Sources[f.Head], splits)
+			err = b.addSource(ctx, s.Plan, w.rebuilding, f.Head, s.Sources[f.Head], splits)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("source %s: %w", f.Head.Name, err)
 		}
 	}
-	if _, err := r.shard.State.LoadCheckpoints(); err != nil { // there are none
-		return nil, errors.Join(err, r.shard.State.Discard())
+	if _, err := b.shard.State.LoadCheckpoints(); err != nil { // there are none
+		return nil, errors.Join(err, b.shard.State.Discard())
 	}
-	return r, nil
+	return b, nil
 }
 
 // scanTables returns the rows of each source that stands for a table's state.
-func (w *Work) scanTables(ctx context.Context, s *shard.Shard, graph *replayGraph) (map[*dsl.Node]*tablerows.Copy, error) {
+func (w *Work) scanTables(ctx context.Context, s *shard.Shard, graph *backfillGraph) (map[*dsl.Node]*tablerows.Copy, error) {
 	if len(graph.scans) == 0 {
 		return nil, nil
 	}
@@ -149,9 +149,9 @@ func (w *Work) scanTables(ctx context.Context, s *shard.Shard, graph *replayGrap
 	return scans, nil
 }
 
-// replaySinks returns the nodes of a replay and its sinks. The pipeline's own discard their rows.
+// backfillSinks returns the nodes of a backfill and its sinks. The pipeline's own discard their rows.
 // Further ones collect the tables that a refresh needs and cannot scan.
-func (w *Work) replaySinks(s *shard.Shard, graph *replayGraph) ([]*dsl.Node, dataflow.Sinks) {
+func (w *Work) backfillSinks(s *shard.Shard, graph *backfillGraph) ([]*dsl.Node, dataflow.Sinks) {
 	nodes, sinks := slices.Clone(graph.nodes), dataflow.Sinks{}
 	for i, n := range nodes {
 		if n.Kind == dsl.Sink {
@@ -161,7 +161,7 @@ func (w *Work) replaySinks(s *shard.Shard, graph *replayGraph) ([]*dsl.Node, dat
 		}
 	}
 	for _, r := range w.refreshes {
-		if !r.replays {
+		if !r.backfills {
 			continue
 		}
 		from := dsl.Edge{From: graph.node(r.table()), Port: plan.PathTo(r.sink.Inputs[0][0]).Edges[0].Port}
@@ -173,18 +173,18 @@ func (w *Work) replaySinks(s *shard.Shard, graph *replayGraph) ([]*dsl.Node, dat
 }
 
 // addSource decides which splits of a source are replayed, and where each ends.
-func (r *replay) addSource(ctx context.Context, p *plan.Plan, rebuilding []*dsl.Node, n *dsl.Node, source connectors.Source, listed shard.Splits) error {
-	src, unread := source.(connectors.Replayer), r.last.IsUnread(n)
-	splits := withRetired(n, source, listed[n], r.last.PositionsOf(n.Name))
+func (b *backfill) addSource(ctx context.Context, p *plan.Plan, rebuilding []*dsl.Node, n *dsl.Node, source connectors.Source, listed shard.Splits) error {
+	src, unread := source.(connectors.Replayer), b.last.IsUnread(n)
+	splits := withRetired(n, source, listed[n], b.last.PositionsOf(n.Name))
 	if n.Source.Whole && unread && feedsTable(p.Graph, n, rebuilding) {
 		splits = nil // its rows arrive when the pipeline continues
 	}
-	r.splits[n], r.shard.Sources[n] = splits, &replayedSource{src, splits, n.Name, r.ends}
-	arrival, reached := r.last.InitialWatermark(n, listed), r.last.SourceWatermark(n, listed[n])
+	b.splits[n], b.shard.Sources[n] = splits, &backfillSource{src, splits, n.Name, b.ends}
+	arrival, reached := b.last.InitialWatermark(n, listed), b.last.SourceWatermark(n, listed[n])
 	releases := n.Source.Bounded && p.ReleasesAtEnd(n)
 	for i, s := range splits {
 		key := committed.SplitKey{Source: n.Name, Split: s.ID}
-		at := r.last.Position(n, s.ID)
+		at := b.last.Position(n, s.ID)
 		if !at.Known {
 			at.Watermark = arrival
 		}
@@ -193,16 +193,16 @@ func (r *replay) addSource(ctx context.Context, p *plan.Plan, rebuilding []*dsl.
 		if absent {
 			at.Watermark = max(at.Watermark, reached)
 		}
-		r.ends[key] = at
+		b.ends[key] = at
 		if m, ok := source.(connectors.Marker); ok {
-			m.ResumeMarks(s.ID, r.last.MarksOf(n, s.ID))
+			m.ResumeMarks(s.ID, b.last.MarksOf(n, s.ID))
 		}
 		if releases {
 			e, err := src.Extent(ctx, s, at.Position)
 			if err != nil {
 				return err
 			}
-			r.releasable[key] = e.Ended || absent
+			b.releasable[key] = e.Ended || absent
 		}
 	}
 	return nil
@@ -237,28 +237,28 @@ func feedsTable(g *dsl.Graph, source *dsl.Node, operators []*dsl.Node) bool {
 	return slices.ContainsFunc(operators, func(n *dsl.Node) bool { return fed[n] })
 }
 
-// bound makes a generation of the replay end at the pipeline's watermarks.
-func (r *replay) bound(g *dataflow.Generation) {
-	closing := r.closingWatermark()
-	g.Bound(func(source *dsl.Node, split string) (int64, bool) {
+// bound makes an execution of the backfill end at the pipeline's watermarks.
+func (b *backfill) bound(ex *dataflow.Execution) {
+	flushAt := b.flushWatermark()
+	ex.Bound(func(source *dsl.Node, split string) (int64, bool) {
 		key := committed.SplitKey{Source: source.Name, Split: split}
-		return max(r.ends[key].Watermark, closing), r.releasable[key] // other splits never send MaxTime
+		return max(b.ends[key].Watermark, flushAt), b.releasable[key] // other splits never send MaxTime
 	}, func(n *dsl.Node) int64 {
-		if at, known := r.last.EmittedBy(n); known && n.Op.Timing != nil && !r.last.HasEnded(n) {
+		if at, known := b.last.EmittedBy(n); known && n.Op.Timing != nil && !b.last.HasEnded(n) {
 			return committed.HoldBack(n.Op.Timing, at)
 		}
 		return columnar.MaxTime
 	})
 }
 
-// closingWatermark returns a watermark that closes all results already emitted, or MinTime if
+// flushWatermark returns a watermark that closes all results already emitted, or MinTime if
 // those are unknown. It exceeds the pipeline's watermark if lateness was increased, or a new file has
 // only older rows. An operator behind others gets no further than they do.
-func (r *replay) closingWatermark() int64 {
+func (b *backfill) flushWatermark() int64 {
 	to := columnar.MinTime
-	for _, f := range r.shard.Plan.Stages {
+	for _, f := range b.shard.Plan.Stages {
 		if timing := f.Head.Op.Timing; timing != nil {
-			if at, known := r.last.EmittedBy(f.Head); known {
+			if at, known := b.last.EmittedBy(f.Head); known {
 				to = max(to, eventtime.Add(at, timing.Lateness))
 			} else if f.Head.DecidesLate {
 				return columnar.MinTime
@@ -268,8 +268,8 @@ func (r *replay) closingWatermark() int64 {
 	return to
 }
 
-// replayedSource reads a source of the pipeline again.
-type replayedSource struct {
+// backfillSource reads a source of the pipeline again.
+type backfillSource struct {
 	connectors.Replayer
 	splits []connectors.Split
 	node   string
@@ -277,17 +277,17 @@ type replayedSource struct {
 }
 
 // Splits implements connectors.Source.
-func (s *replayedSource) Splits(context.Context) ([]connectors.Split, error) { return s.splits, nil }
+func (s *backfillSource) Splits(context.Context) ([]connectors.Split, error) { return s.splits, nil }
 
 // Open implements connectors.Source.
-func (s *replayedSource) Open(ctx context.Context, split connectors.Split, pos []byte) (connectors.Reader, error) {
+func (s *backfillSource) Open(ctx context.Context, split connectors.Split, pos []byte) (connectors.Reader, error) {
 	return s.Replay(ctx, split, pos, s.ends[committed.SplitKey{Source: s.node, Split: split.ID}].Position)
 }
 
 // Close implements connectors.Source. The pipeline keeps using the underlying source.
-func (*replayedSource) Close() error { return nil }
+func (*backfillSource) Close() error { return nil }
 
-// discardSink drops the output of a replay, which the real sinks already have.
+// discardSink drops the output of a backfill, which the real sinks already have.
 type discardSink struct{}
 
 func (discardSink) Write(*columnar.Batch, func(int32, error)) error { return nil }

@@ -231,7 +231,7 @@ func (p *planner) rereads(ctx context.Context, operators, reloaded []*dsl.Node) 
 	if ahead := p.keptAhead(operators, reloaded); len(ahead) > 0 {
 		return nil, notRebuildable(fmt.Sprintf("%s would be computed from a newer snapshot than its state", ahead[0].Name))
 	}
-	graph := newReplayGraph(p.plan.Graph, operators, reloaded)
+	graph := newBackfillGraph(p.plan.Graph, operators, reloaded)
 	if err := graph.checkRepeatable(); err != nil {
 		return nil, err
 	}
@@ -249,10 +249,10 @@ func (p *planner) rereads(ctx context.Context, operators, reloaded []*dsl.Node) 
 	return all, nil
 }
 
-// keptAhead returns the tables that a replay would compute from a source's present rows, although their state
+// keptAhead returns the tables that a backfill would compute from a source's present rows, although their state
 // stays. They must be rebuilt too, or their readers would hold rows that they never retract.
 func (p *planner) keptAhead(operators, reloaded []*dsl.Node) []*dsl.Node {
-	graph := newReplayGraph(p.plan.Graph, operators, reloaded)
+	graph := newBackfillGraph(p.plan.Graph, operators, reloaded)
 	ahead := slices.DeleteFunc(graph.sources(), func(n *dsl.Node) bool { return !n.Source.ReplaysAhead })
 	return slices.DeleteFunc(p.plan.KeyedFrom(ahead...), func(n *dsl.Node) bool {
 		return n.Table == nil || !slices.Contains(graph.nodes, n) || slices.Contains(graph.operators, n)
@@ -327,7 +327,7 @@ func (p *planner) stoppedAt(n *dsl.Node, s connectors.Split) []byte {
 
 // Dropping an operator's state discards what it has taken from streams. It must not discard its
 // tables: they send each row only once, and retract it later. So the operator is reloaded, by a
-// replay in which its streams are empty. The tables computed from it follow.
+// backfill in which its streams are empty. The tables computed from it follow.
 
 // planReloads finds the operators to reload, and lists them with every state that is lost.
 func (p *planner) planReloads(ctx context.Context, all []OperatorState) error {

@@ -29,9 +29,9 @@ const refreshEpochRows = 1 << 18
 type refresh struct {
 	sink  *dsl.Node
 	stale staleKeys
-	// replays is set if the table cannot be scanned, so that a rebuild must compute its rows first.
-	replays bool
-	rows    *tablerows.Copy // that result
+	// backfills is set if the table cannot be scanned, so that a rebuild must compute its rows first.
+	backfills bool
+	rows      *tablerows.Copy // that result
 }
 
 func (r *refresh) table() *dsl.Node { return plan.PathTo(r.sink.Inputs[0][0]).Origin }

@@ -42,7 +42,7 @@ func (p *planner) planSinks(ctx context.Context, operators []OperatorState) ([]O
 			p.planStaleKeys(&s, c)
 		}
 		if !c.lost && !plan.Scannable(c.table) && (c.rebuilt || p.existed(c.table)) {
-			if err := p.planReplay(ctx, &s, c); err != nil {
+			if err := p.planBackfill(ctx, &s, c); err != nil {
 				return nil, err
 			}
 		}
@@ -164,10 +164,10 @@ func (p *planner) newTargetFor(sink *dsl.Node) string {
 	return "a new " + sink.Verb
 }
 
-// planReplay plans to compute the rows of a table that cannot list them.
-func (p *planner) planReplay(ctx context.Context, s *OperatorState, c *sinkChange) error {
+// planBackfill plans to compute the rows of a table that cannot list them.
+func (p *planner) planBackfill(ctx context.Context, s *OperatorState, c *sinkChange) error {
 	if c.rebuilt {
-		s.refresh.replays = true
+		s.refresh.backfills = true
 		return nil
 	}
 	s.Reason += fmt.Sprintf("; %s does not keep all of its rows", c.table.Name)
@@ -181,7 +181,7 @@ func (p *planner) planReplay(ctx context.Context, s *OperatorState, c *sinkChang
 	drop := fmt.Sprintf("with --drop-state %s to write only later changes", s.Operator)
 	switch {
 	case !impossible && (p.refreshRequested(c) || c.was.Rows == committed.Refreshing):
-		s.refresh.replays, s.Reads = true, reads
+		s.refresh.backfills, s.Reads = true, reads
 		s.Reason += ", so the run reads " + s.describeReads()
 	case p.mayDrop(s):
 		s.refresh.stale, s.warn = ignoreStale, true

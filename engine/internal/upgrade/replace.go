@@ -28,30 +28,30 @@ type store struct {
 
 func storeOf(s *shard.Shard) store { return store{s.Plan, s.Log, s.State, s.Commits} }
 
-// commitRebuild replaces the operators' records in the changelog by those of the nodes that a replay has computed
+// commitRebuild replaces the operators' records in the changelog by those of the nodes that a backfill has computed
 // for them. If they need several epochs, all but the last mark the operators as being replaced. The last also
 // records the moved splits.
-func (s store) commitRebuild(ctx context.Context, operators []*dsl.Node, replay *shard.Shard, computed []*dsl.Node, moved []dataflow.SplitReport) error {
-	write := func(put committed.RecordFunc) error { return replay.State.Entries(computed, put) }
+func (s store) commitRebuild(ctx context.Context, operators []*dsl.Node, backfill *shard.Shard, computed []*dsl.Node, moved []dataflow.SplitReport) error {
+	write := func(put committed.RecordFunc) error { return backfill.State.Entries(computed, put) }
 	return s.replaceState(ctx, operators, write, func() error {
 		for _, n := range operators {
 			s.commits.Last.Rebuilt(n)
-			if r, fromInput := replay.Reached()[n]; fromInput {
-				s.commits.Last.Replayed(n, r.Watermark)
+			if r, fromInput := backfill.Reached()[n]; fromInput {
+				s.commits.Last.Backfilled(n, r.Watermark)
 			}
 		}
-		if err := s.noteMisses(replay, computed); err != nil {
+		if err := s.noteMisses(backfill, computed); err != nil {
 			return err
 		}
 		return s.commits.CommitState(ctx, moved...)
 	})
 }
 
-// rewound is what a pipeline had at an earlier time, as a replay has computed it.
+// rewound is what a pipeline had at an earlier time, as a backfill has computed it.
 type rewound struct {
 	To       int64
-	Replay   *shard.Shard
-	Computed []*dsl.Node           // the operators of the replay that have state
+	Backfill *shard.Shard
+	Computed []*dsl.Node           // the operators of the backfill that have state
 	Limit    func(*dsl.Node) int64 // the highest watermark that each could get
 	Splits   []dataflow.SplitReport
 }
@@ -60,10 +60,10 @@ type rewound struct {
 // mark the rewind as unfinished.
 func (s store) commitRewind(ctx context.Context, r rewound) error {
 	finish := func() error {
-		if err := s.commits.Last.EndRewind(s.commits.Txn.Log, r.Replay.Last, r.Limit); err != nil {
+		if err := s.commits.Last.EndRewind(s.commits.Txn.Log, r.Backfill.Last, r.Limit); err != nil {
 			return err
 		}
-		if err := s.noteMisses(r.Replay, r.Computed); err != nil {
+		if err := s.noteMisses(r.Backfill, r.Computed); err != nil {
 			return err
 		}
 		return s.commits.CommitState(ctx, r.Splits...)
@@ -76,13 +76,13 @@ func (s store) commitRewind(ctx context.Context, r rewound) error {
 		owners = append(owners, f.Head)
 	}
 	s.commits.Last.BeginRewind(r.To)
-	return s.replaceState(ctx, owners, func(put committed.RecordFunc) error { return r.Replay.State.Entries(r.Computed, put) }, finish)
+	return s.replaceState(ctx, owners, func(put committed.RecordFunc) error { return r.Backfill.State.Entries(r.Computed, put) }, finish)
 }
 
-// noteMisses makes the open epoch record what the operators that a replay has computed did not get.
-func (s store) noteMisses(replay *shard.Shard, computed []*dsl.Node) error {
+// noteMisses makes the open epoch record what the operators that a backfill has computed did not get.
+func (s store) noteMisses(backfill *shard.Shard, computed []*dsl.Node) error {
 	for _, n := range computed {
-		if err := s.commits.Last.NoteMisses(s.commits.Txn.Log, n, replay.FailedRows().MissesOf(n, replay.Plan.Graph, s.plan.Graph)); err != nil {
+		if err := s.commits.Last.NoteMisses(s.commits.Txn.Log, n, backfill.FailedRows().MissesOf(n, backfill.Plan.Graph, s.plan.Graph)); err != nil {
 			return err
 		}
 	}

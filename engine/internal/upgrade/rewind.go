@@ -18,10 +18,10 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// A rewind is a rebuild of all state whose replay ends early. Moving the offsets alone would count rows twice,
+// A rewind is a rebuild of all state whose backfill ends early. Moving the offsets alone would count rows twice,
 // and dropping the state would leave the windows that were open incomplete.
 //
-//  1. Each split ends at a cut, with a watermark that makes no later row late which was not; see rewindsources.go.
+//  1. Each split ends at a target position, with a watermark that makes no later row late which was not; see rewindsources.go.
 //  2. No operator gets a watermark beyond the time. So every window that ends after it is still open, even if
 //     its rows were written before, and the workers emit it as soon as they have sent the splits' watermarks.
 //  3. One epoch moves the positions and completes the state. Until then a rewind can simply begin again.
@@ -56,7 +56,7 @@ func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (
 	if err == nil {
 		_, err = s.Last.Load(p.Recorded)
 	}
-	if errors.As(err, new(*committed.Breach)) || err == nil && s.Spread() {
+	if errors.As(err, new(*committed.BrokenLayout)) || err == nil && s.Distributed() {
 		return nil, ErrUncut
 	} else if err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (
 		err = r.tryServices(ctx)
 	}
 	if err == nil {
-		err = r.replay(ctx, func(result rewound) error {
+		err = r.backfill(ctx, func(result rewound) error {
 			err := storeOf(s).commitRewind(ctx, result)
 			unfinished = unfinished || s.Progress.Commits.Load() > 0 || !errors.Is(err, client.ErrNotAuthorized)
 			return err
@@ -131,13 +131,13 @@ func (r *rewind) takeOver(ctx context.Context) error {
 		return err
 	}
 	clear(r.Resume.Moved.Current) // the rewind moves them anyway, so they need no warning
-	if err := s.Resume(ctx, r.Survey); err != nil {
+	if err := s.Resume(ctx, r.RecoveryScan); err != nil {
 		return err
 	}
 	for _, mark := range r.refreshes {
 		mark()
 	}
-	for _, c := range r.cuts {
+	for _, c := range r.positions {
 		if c.moves() {
 			offset, _ := c.to.Offset() // 0 for a split that begins again
 			s.Last.MovedBack(c.split.ID, offset)
@@ -146,25 +146,25 @@ func (r *rewind) takeOver(ctx context.Context) error {
 	return nil
 }
 
-// replay computes the state at the cuts, and passes it to commit.
-func (r *rewind) replay(ctx context.Context, commit func(rewound) error) (err error) {
+// backfill computes the state at the target positions, and passes it to commit.
+func (r *rewind) backfill(ctx context.Context, commit func(rewound) error) (err error) {
 	w := &Work{rebuilding: r.operators}
 	defer w.Close()
-	again, err := openReplay(ctx, r.shard, w, r.graph)
+	again, err := openBackfill(ctx, r.shard, w, r.graph)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, again.shard.State.Discard()) }()
-	for key, c := range r.cuts {
+	for key, c := range r.positions {
 		again.ends[key], again.releasable[key] = c.to, false
 	}
 	for n, source := range again.shard.Sources {
-		if whole, ok := source.(*replayedSource); ok {
-			again.shard.Sources[n] = &cutSource{whole, r.cuts}
+		if whole, ok := source.(*backfillSource); ok {
+			again.shard.Sources[n] = &rewindSource{whole, r.positions}
 		}
 	}
-	err = again.shard.Replay(ctx, again.splits, func(g *dataflow.Generation) {
-		g.Bound(func(source *dsl.Node, split string) (int64, bool) {
+	err = again.shard.Backfill(ctx, again.splits, func(ex *dataflow.Execution) {
+		ex.Bound(func(source *dsl.Node, split string) (int64, bool) {
 			key := committed.SplitKey{Source: source.Name, Split: split}
 			return again.ends[key].Watermark, again.releasable[key]
 		}, r.limit)
@@ -176,11 +176,11 @@ func (r *rewind) replay(ctx context.Context, commit func(rewound) error) (err er
 	if err != nil {
 		return err
 	}
-	result := rewound{To: r.to, Replay: again.shard, Computed: []*dsl.Node{}, Limit: r.limit}
+	result := rewound{To: r.to, Backfill: again.shard, Computed: []*dsl.Node{}, Limit: r.limit}
 	for _, n := range r.operators {
 		result.Computed = append(result.Computed, r.graph.node(n))
 	}
-	for _, c := range r.cuts {
+	for _, c := range r.positions {
 		result.Splits = append(result.Splits, r.report(c, again.shard.Last))
 	}
 	if err := commit(result); err != nil {
@@ -190,7 +190,7 @@ func (r *rewind) replay(ctx context.Context, commit func(rewound) error) (err er
 	return nil
 }
 
-// limit returns the highest watermark that an operator gets in the replay. Besides the results after the
+// limit returns the highest watermark that an operator gets in the backfill. Besides the results after the
 // time, it holds back those that the pipeline has not written yet.
 func (r *rewind) limit(n *dsl.Node) int64 {
 	if n.Op.Timing == nil {
@@ -207,12 +207,12 @@ func (r *rewind) limit(n *dsl.Node) int64 {
 	return r.to
 }
 
-// report returns where a split continues after the replay.
-func (r *rewind) report(c *cut, replay *committed.Epoch) dataflow.SplitReport {
+// report returns where a split continues after the backfill.
+func (r *rewind) report(c *targetPosition, backfill *committed.Epoch) dataflow.SplitReport {
 	report := dataflow.SplitReport{Node: c.source, Split: c.split, Position: c.to.Position, Watermark: c.to.Watermark}
 	inSnapshot := r.plan.Tables[c.source] && c.was.Watermark < operators.SinceEver
 	if c.to.Position != nil && !inSnapshot {
-		report.Watermark = max(report.Watermark, replay.Position(c.source, c.split.ID).WatermarkOrMin())
+		report.Watermark = max(report.Watermark, backfill.Position(c.source, c.split.ID).WatermarkOrMin())
 	}
 	if c.to.Position == nil {
 		report.Marks = r.last.MarksOf(c.source, c.split.ID)

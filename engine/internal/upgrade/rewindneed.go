@@ -14,9 +14,9 @@ import (
 )
 
 // A topic that has retention soon lacks a pipeline's first records, which most pipelines have long forgotten. A
-// record can be left out of the replay if all that it touches has closed at the cut:
+// record can be left out of the backfill if all that it touches has closed at the target position:
 //
-//	timestamp + max_ahead + the reach of the operators downstream  <  the least watermark at the cut
+//	timestamp + max_ahead + the reach of the operators downstream  <  the least watermark at the target position
 //
 // Its event time is then also below that of every row that matters, so it makes none of those late.
 
@@ -32,7 +32,7 @@ func (r *rewind) needOf(source *dsl.Node, splits shard.Splits) need {
 	reach, stateful, unbounded := r.reachOf(source)
 	horizon := columnar.MinTime
 	if unbounded == nil {
-		horizon = min(r.to, eventtime.Sub(r.closedAtCut(source, splits), reach))
+		horizon = min(r.to, eventtime.Sub(r.closedAtTarget(source, splits), reach))
 	}
 	all := need{since: columnar.MinTime, versionsSince: horizon}
 	switch ahead := source.EventTime; {
@@ -71,8 +71,8 @@ func (r *rewind) reachOf(source *dsl.Node) (reach int64, stateful bool, unbounde
 	return reach, stateful, nil
 }
 
-// closedAtCut returns the least watermark with which the replay ends in all that a source's rows meet.
-func (r *rewind) closedAtCut(source *dsl.Node, splits shard.Splits) int64 {
+// closedAtTarget returns the least watermark with which the backfill ends in all that a source's rows meet.
+func (r *rewind) closedAtTarget(source *dsl.Node, splits shard.Splits) int64 {
 	least, group := r.to, r.plan.Groups[source]
 	for _, n := range r.operators {
 		if r.plan.Groups[n] == group {
@@ -85,7 +85,7 @@ func (r *rewind) closedAtCut(source *dsl.Node, splits shard.Splits) int64 {
 		}
 		for _, split := range of {
 			at := r.last.Position(n, split.ID)
-			if c := r.cuts[committed.SplitKey{Source: n.Name, Split: split.ID}]; c != nil {
+			if c := r.positions[committed.SplitKey{Source: n.Name, Split: split.ID}]; c != nil {
 				at = c.to
 			} else if !at.Known {
 				at.Watermark = r.last.InitialWatermark(n, splits)

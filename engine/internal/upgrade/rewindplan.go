@@ -46,9 +46,9 @@ type rewind struct {
 	to    int64 // MinTime for the beginning
 
 	operators []*dsl.Node // whose state is computed
-	graph     *replayGraph
+	graph     *backfillGraph
 	removed   []string // the stable names of operators that the file no longer has
-	cuts      map[committed.SplitKey]*cut
+	positions map[committed.SplitKey]*targetPosition
 	lacking   map[*dsl.Node]bool // the sources that no longer have all that they have read
 	refreshes []func()           // each marks a sink in the next epoch
 
@@ -85,13 +85,13 @@ func (p *planner) planRewind(ctx context.Context, s *shard.Shard, to time.Time) 
 }
 
 func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard.Splits, to int64) (*rewind, error) {
-	r := &rewind{planner: p, shard: s, to: to, cuts: map[committed.SplitKey]*cut{}, lacking: map[*dsl.Node]bool{}}
+	r := &rewind{planner: p, shard: s, to: to, positions: map[committed.SplitKey]*targetPosition{}, lacking: map[*dsl.Node]bool{}}
 	for _, f := range p.plan.Stages {
 		if !plan.EmitsChanges(f.Head) { // it keeps nothing beyond an epoch
 			r.operators = append(r.operators, f.Head)
 		}
 	}
-	r.graph = newReplayGraph(p.plan.Graph, r.operators, nil)
+	r.graph = newBackfillGraph(p.plan.Graph, r.operators, nil)
 	if err := r.graph.checkRepeatable(); err != nil {
 		r.refusals = append(r.refusals, fmt.Sprintf("its state cannot be rebuilt, because %v", err))
 	}

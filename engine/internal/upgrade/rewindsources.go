@@ -18,23 +18,23 @@ import (
 )
 
 // Only a topic can be read from a time; see rewindtopics.go. Any other source can begin again, or stay where it is.
-// If it stays, the replay reads all of it, and the operators that wait for the watermark hold its later results.
+// If it stays, the backfill reads all of it, and the operators that wait for the watermark hold its later results.
 
-// cut is where a rewind leaves a split. One without a cut stays.
-type cut struct {
+// targetPosition is where a rewind leaves a split. A split without one stays.
+type targetPosition struct {
 	source  *dsl.Node
 	split   connectors.Split
-	was, to committed.SplitState // the replay may raise the watermark of to
+	was, to committed.SplitState // the backfill may raise the watermark of to
 	// In a topic:
-	from     []byte // where the replay begins
+	from     []byte // where the backfill begins
 	snapshot []byte // where a table's snapshot ends; nil if it has none
 }
 
-func (c *cut) key() committed.SplitKey {
+func (c *targetPosition) key() committed.SplitKey {
 	return committed.SplitKey{Source: c.source.Name, Split: c.split.ID}
 }
 
-func (c *cut) moves() bool { return !bytes.Equal(c.was.Position, c.to.Position) }
+func (c *targetPosition) moves() bool { return !bytes.Equal(c.was.Position, c.to.Position) }
 
 // restarter is a source that can tell whether a split without position and marks yields the rows up to until again.
 type restarter interface {
@@ -54,18 +54,18 @@ func (r *rewind) planSources(ctx context.Context, splits shard.Splits) error {
 	for _, f := range r.plan.Sources {
 		n := f.Head
 		s := &sourcePlan{node: n, splits: splits[n], effect: RewindEffect{Kind: n.Kind.String(), Name: n.Name}}
-		cutSource := r.cutOther
+		rewindSource := r.positionOther
 		if r.plan.SourceTopic(n) != "" {
-			cutSource = r.cutTopic
+			rewindSource = r.positionTopic
 		}
-		if err := cutSource(ctx, s); err != nil {
+		if err := rewindSource(ctx, s); err != nil {
 			return fmt.Errorf("source %s: %w", n.Name, err)
 		}
 		all = append(all, s)
 	}
-	for _, s := range all { // how far back a topic is needed depends on all cuts
+	for _, s := range all { // how far back a topic is needed depends on all target positions
 		if s.topic != nil {
-			if err := r.planTopicReplay(ctx, s, splits); err != nil {
+			if err := r.planTopicBackfill(ctx, s, splits); err != nil {
 				return fmt.Errorf("source %s: %w", s.node.Name, err)
 			}
 		}
@@ -85,8 +85,8 @@ func (r *rewind) gap(s *sourcePlan, problem, remedy string) {
 	r.refuse(s.node, "%s", strings.TrimSuffix(problem+"; "+remedy, "; "))
 }
 
-// cutOther plans for a source that reads no topic.
-func (r *rewind) cutOther(ctx context.Context, s *sourcePlan) error {
+// positionOther plans for a source that reads no topic.
+func (r *rewind) positionOther(ctx context.Context, s *sourcePlan) error {
 	n := s.node
 	if r.last.IsUnread(n) {
 		s.effect.Effect = "nothing of it has been read"
@@ -143,7 +143,7 @@ func (r *rewind) keepTable(s *sourcePlan, read Reread) {
 	}
 }
 
-// restart cuts all splits of a source at their beginning.
+// restart positions all splits of a source at their beginning.
 func (r *rewind) restart(s *sourcePlan) {
 	source := r.sources[s.node]
 	again, able := source.(restarter)
@@ -153,8 +153,8 @@ func (r *rewind) restart(s *sourcePlan) {
 			r.refuse(s.node, "it cannot begin again at %s, as after a file was rotated; to read what it has now, give the source another name", split.ID)
 			return
 		}
-		c := &cut{source: s.node, split: split, was: was, to: committed.SplitState{Known: true, Watermark: columnar.MinTime}}
-		r.cuts[c.key()] = c
+		c := &targetPosition{source: s.node, split: split, was: was, to: committed.SplitState{Known: true, Watermark: columnar.MinTime}}
+		r.positions[c.key()] = c
 	}
 }
 

@@ -18,14 +18,14 @@ import (
 
 // topicPlan holds the partitions of a source that the pipeline has read.
 type topicPlan struct {
-	partitions []*partitionCut
+	partitions []*partitionTarget
 	// The pipeline is older than the record of origins, so it is unknown where it began, or its snapshot ended.
 	unknownStart, unknownSnapshot bool
 }
 
-// partitionCut holds the offsets of a partition's cut.
-type partitionCut struct {
-	*cut
+// partitionTarget holds the offsets of a partition's target position.
+type partitionTarget struct {
+	*targetPosition
 	tp       client.TopicPartition
 	first    int64 // that the pipeline has read
 	logStart int64
@@ -33,8 +33,8 @@ type partitionCut struct {
 	end      int64 // the committed one
 }
 
-// cutTopic cuts each partition at its first record of the time, within what the pipeline has read.
-func (r *rewind) cutTopic(ctx context.Context, s *sourcePlan) error {
+// positionTopic positions each partition at its first record of the time, within what the pipeline has read.
+func (r *rewind) positionTopic(ctx context.Context, s *sourcePlan) error {
 	t, n := &topicPlan{}, s.node
 	if _, ok := r.sources[n].(connectors.Replayer); !ok {
 		r.refuse(n, "it cannot be read again; move its offsets with `millrace group seek`")
@@ -44,7 +44,7 @@ func (r *rewind) cutTopic(ctx context.Context, s *sourcePlan) error {
 		was := r.last.Position(n, split.ID)
 		if end, read := was.Offset(); read {
 			tp := client.TopicPartition{Topic: r.plan.SourceTopic(n), Partition: split.Partition}
-			t.partitions = append(t.partitions, &partitionCut{cut: &cut{source: n, split: split, was: was}, tp: tp, end: end})
+			t.partitions = append(t.partitions, &partitionTarget{targetPosition: &targetPosition{source: n, split: split, was: was}, tp: tp, end: end})
 		}
 	}
 	starts, err := r.offsetsAt(ctx, t, columnar.MinTime)
@@ -58,10 +58,10 @@ func (r *rewind) cutTopic(ctx context.Context, s *sourcePlan) error {
 	var moves []string
 	for _, p := range t.partitions {
 		p.logStart, p.at = starts[p.tp], timed[p.tp]
-		if err := r.cutPartition(ctx, t, p); err != nil {
+		if err := r.positionPartition(ctx, t, p); err != nil {
 			return err
 		}
-		if r.cuts[p.key()] = p.cut; p.at < p.end {
+		if r.positions[p.key()] = p.targetPosition; p.at < p.end {
 			s.effect.Rows += p.end - p.at
 			moves = append(moves, fmt.Sprintf("%s from offset %d to %d", p.tp, p.end, p.at))
 		}
@@ -84,8 +84,8 @@ func (r *rewind) offsetsAt(ctx context.Context, t *topicPlan, micros int64) (map
 	return r.shard.Client.ListOffsets(ctx, client.Earliest, all...)
 }
 
-// cutPartition completes a cut at p.at, which it moves behind the origin and a table's snapshot.
-func (r *rewind) cutPartition(ctx context.Context, t *topicPlan, p *partitionCut) (err error) {
+// positionPartition completes a target position at p.at, which it moves behind the origin and a table's snapshot.
+func (r *rewind) positionPartition(ctx context.Context, t *topicPlan, p *partitionTarget) (err error) {
 	origin, recorded := r.last.Origin(p.tp)
 	if beginner, ok := r.sources[p.source].(committed.Beginner); ok && !recorded {
 		first, moves, err := beginner.Begin(ctx, p.split)
@@ -110,10 +110,10 @@ func (r *rewind) cutPartition(ctx context.Context, t *topicPlan, p *partitionCut
 	return err
 }
 
-// leastWatermark returns the watermark that a partition has at its cut even if no row of the replay gives it one. A
-// quiet partition would otherwise hold all windows open, and they would all be written again. The next row raises the
-// watermark this far anyway, so no row is late because of it.
-func (r *rewind) leastWatermark(ctx context.Context, p *partitionCut) (int64, error) {
+// leastWatermark returns the watermark that a partition has at its target position even if no row of the
+// backfill gives it one. A quiet partition would otherwise hold all windows open, and they would all be
+// written again. The next row raises the watermark this far anyway, so no row is late because of it.
+func (r *rewind) leastWatermark(ctx context.Context, p *partitionTarget) (int64, error) {
 	n, reached := p.source, p.was.Watermark
 	switch {
 	case !p.moves() || n.EventTime != nil && n.EventTime.Arrival:
@@ -136,8 +136,8 @@ func (r *rewind) leastWatermark(ctx context.Context, p *partitionCut) (int64, er
 	return min(reached, next), err
 }
 
-// planTopicReplay decides where the replay of each partition begins, and looks for missing records.
-func (r *rewind) planTopicReplay(ctx context.Context, s *sourcePlan, splits shard.Splits) error {
+// planTopicBackfill decides where the backfill of each partition begins, and looks for missing records.
+func (r *rewind) planTopicBackfill(ctx context.Context, s *sourcePlan, splits shard.Splits) error {
 	t, need := s.topic, r.needOf(s.node, splits)
 	since, err := r.offsetsAt(ctx, t, need.since)
 	if err != nil {
@@ -178,7 +178,7 @@ func (r *rewind) planTopicReplay(ctx context.Context, s *sourcePlan, splits shar
 
 // lostToCompaction reports whether a partition lacks records from an offset on that make a difference. A table needs
 // an older row only if a stream's rows must be joined with it again.
-func (r *rewind) lostToCompaction(ctx context.Context, p *partitionCut, need need, from int64) (bool, error) {
+func (r *rewind) lostToCompaction(ctx context.Context, p *partitionTarget, need need, from int64) (bool, error) {
 	if r.isTable(p.source) {
 		if !r.plan.JoinsByTime(p.source) {
 			return false, nil
@@ -187,7 +187,7 @@ func (r *rewind) lostToCompaction(ctx context.Context, p *partitionCut, need nee
 		if err != nil {
 			return false, err
 		}
-		changed, err := r.offsetsAt(ctx, &topicPlan{partitions: []*partitionCut{p}}, need.versionsSince)
+		changed, err := r.offsetsAt(ctx, &topicPlan{partitions: []*partitionTarget{p}}, need.versionsSince)
 		if err != nil || changed[p.tp] >= ends[p.tp] {
 			return false, err
 		}

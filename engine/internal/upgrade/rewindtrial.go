@@ -16,9 +16,9 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// The replay of a rewind asks a service only for the rows before the cuts, and to earliest for none. The workers ask
-// it for the others, once the old state is gone. If it is down then, they fail all those rows and delete their
-// results. So a trial first runs a few of them up to the service.
+// The backfill of a rewind asks a service only for the rows before the target positions, and to earliest
+// for none. The workers ask it for the others, once the old state is gone. If it is down then, they fail
+// all those rows and delete their results. So a trial first runs a few of them up to the service.
 
 const (
 	// trialRows is how many rows a first trial takes of each batch. If a filter lets none of them through, a second
@@ -39,7 +39,7 @@ func (r *rewind) canTry(n *dsl.Node) bool {
 
 // tryServices fails if a service would fail the rows that the workers are to read again.
 func (r *rewind) tryServices(ctx context.Context) (err error) {
-	if r.policy.AcceptGap || !slices.ContainsFunc(slices.Collect(maps.Values(r.cuts)), (*cut).moves) {
+	if r.policy.AcceptGap || !slices.ContainsFunc(slices.Collect(maps.Values(r.positions)), (*targetPosition).moves) {
 		return nil
 	}
 	services := slices.DeleteFunc(slices.Clone(r.plan.Graph.Nodes), func(n *dsl.Node) bool { return !r.canTry(n) })
@@ -61,7 +61,7 @@ func (r *rewind) tryServices(ctx context.Context) (err error) {
 func (r *rewind) try(ctx context.Context, services []*dsl.Node, rows int) (untried []*dsl.Node, err error) {
 	w := &Work{}
 	defer w.Close()
-	trial, err := openReplay(ctx, r.shard, w, &replayGraph{nodes: plan.UpstreamOf(r.plan.Graph, services)})
+	trial, err := openBackfill(ctx, r.shard, w, &backfillGraph{nodes: plan.UpstreamOf(r.plan.Graph, services)})
 	if err != nil {
 		return nil, err
 	}
@@ -69,9 +69,9 @@ func (r *rewind) try(ctx context.Context, services []*dsl.Node, rows int) (untri
 	asked := func(service *dsl.Node) bool { return trial.shard.Progress.Node(service).In.Load() > 0 }
 	for n, source := range trial.shard.Sources {
 		unasked := func(service *dsl.Node) bool { return !asked(service) && slices.Contains(plan.SourcesOf(service), n) }
-		trial.shard.Sources[n] = &trialSource{source.(*replayedSource), r.cuts, rows, func() bool { return slices.ContainsFunc(services, unasked) }}
+		trial.shard.Sources[n] = &trialSource{source.(*backfillSource), r.positions, rows, func() bool { return slices.ContainsFunc(services, unasked) }}
 	}
-	err = trial.shard.ReplayOnce(ctx, trial.splits, trial.bound)
+	err = trial.shard.BackfillOnce(ctx, trial.splits, trial.bound)
 	if row, is := errors.AsType[*dataflow.RowFailure](err); is && slices.ContainsFunc(services, func(n *dsl.Node) bool { return n.Name == row.Node }) {
 		return nil, r.serviceFails(row.Node, row.Cause.Error())
 	} else if err != nil { // the workers wait or stop at such an error, and lose nothing
@@ -92,24 +92,24 @@ func (r *rewind) serviceFails(operator, cause string) error {
 		"check the service, and the file's variables in this environment, and try again; to rewind all the same, add --accept-gap", operator, cause)))
 }
 
-// trialSource reads the first rows after each cut.
+// trialSource reads the first rows after each target position.
 type trialSource struct {
-	*replayedSource
-	cuts   map[committed.SplitKey]*cut
-	rows   int         // of each batch
-	wanted func() bool // a service behind the source has had no row yet
+	*backfillSource
+	positions map[committed.SplitKey]*targetPosition
+	rows      int         // of each batch
+	wanted    func() bool // a service behind the source has had no row yet
 }
 
 // Open implements connectors.Source.
 func (s *trialSource) Open(ctx context.Context, split connectors.Split, pos []byte) (connectors.Reader, error) {
-	c := s.cuts[committed.SplitKey{Source: s.node, Split: split.ID}]
+	c := s.positions[committed.SplitKey{Source: s.node, Split: split.ID}]
 	if c == nil || !c.moves() {
 		return endedReader{}, nil
 	}
 	if pos == nil {
 		pos = c.to.Position
 	}
-	reader, err := s.replayedSource.Open(ctx, split, pos)
+	reader, err := s.backfillSource.Open(ctx, split, pos)
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func (p *planner) isAddedLate(n *dsl.Node) bool {
 
 // repeatable reports whether nothing in the pipeline itself rules out a rebuild of an operator.
 func (p *planner) repeatable(n *dsl.Node) bool {
-	return newReplayGraph(p.plan.Graph, []*dsl.Node{n}, nil).checkRepeatable() == nil
+	return newBackfillGraph(p.plan.Graph, []*dsl.Node{n}, nil).checkRepeatable() == nil
 }
 
 // isStale reports whether an operator has a verdict, or gets one for being new.
@@ -72,7 +72,7 @@ func (p *planner) stateOf(all []OperatorState, n *dsl.Node) ([]OperatorState, *O
 }
 
 // planMissedChanges warns of each table whose rows become others without a change that says so. What reads the
-// stream of its changes is then out of step with it, and no replay can mend that.
+// stream of its changes is then out of step with it, and no backfill can mend that.
 func (p *planner) planMissedChanges(all []OperatorState) []OperatorState {
 	for _, f := range p.plan.Stages {
 		n := f.Head

@@ -22,7 +22,7 @@ import (
 // planner decides whether each operator's state is kept, migrated, rebuilt or lost.
 // It only reads.
 type planner struct {
-	*committed.Survey
+	*committed.RecoveryScan
 	policy      *StatePolicy
 	plan        *plan.Plan
 	last        *committed.Epoch
@@ -185,7 +185,7 @@ func (p *planner) scanChangelog(ctx context.Context) (map[string]*storedState, e
 		return nil, err
 	}
 	found, seed, audits := map[string]*storedState{}, maphash.MakeSeed(), p.newHeldAudits()
-	err = p.topics.Replay(ctx, p.plan.ChangelogTopic(), make([]int64, n), func(partition int32, key, value []byte) error {
+	err = p.topics.ReadTopic(ctx, p.plan.ChangelogTopic(), make([]int64, n), func(partition int32, key, value []byte) error {
 		operator, own, err := statestore.Owner(key)
 		if err != nil {
 			return err

@@ -20,7 +20,7 @@ type topicKeys struct {
 func (k *topicKeys) read(ctx context.Context, log *committed.Log, topic string, ours func(key []byte) (bool, error)) error {
 	n, err := log.Partitions(ctx, topic)
 	if err == nil {
-		err = log.Replay(ctx, topic, make([]int64, n), func(partition int32, key, value []byte) error {
+		err = log.ReadTopic(ctx, topic, make([]int64, n), func(partition int32, key, value []byte) error {
 			switch mine, err := ours(key); {
 			case !mine || err != nil:
 				return err

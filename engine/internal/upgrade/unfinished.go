@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
-// An operator that has steps left has emitted a part of a window. No replay can end there, and other
+// An operator that has steps left has emitted a part of a window. No backfill can end there, and other
 // settings would not emit the rest. So the pipeline that began the steps must finish them.
 
 // refuseUnfinished refuses a run that changes any state while an operator has steps left, unless it

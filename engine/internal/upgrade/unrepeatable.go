@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/operators"
 )
 
-// checkRepeatable returns a notRebuildable if a replay would give other rows or times than the run had. A
+// checkRepeatable returns a notRebuildable if a backfill would give other rows or times than the run had. A
 // table source may be read again all the same: its rows then count as new, and none adds to another.
-func (r *replayGraph) checkRepeatable() error {
+func (r *backfillGraph) checkRepeatable() error {
 	if i := slices.IndexFunc(r.nodes, plan.EmitsChanges); i >= 0 {
 		return notRebuildable(fmt.Sprintf("nothing records the changes that %s has emitted", r.nodes[i].Name))
 	}

@@ -98,9 +98,9 @@ func Check(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
 	if err != nil {
 		return err
 	}
-	if s.Spread() {
+	if s.Distributed() {
 		if len(p.Resume.Rewound) > 0 {
-			return shard.RewoundError(p.plan.Graph.Name, p.Survey)
+			return shard.RewoundError(p.plan.Graph.Name, p.RecoveryScan)
 		}
 		p.Changelog = committed.ChangelogLoss{} // each shard's worker may have what that shard has lost
 	}
@@ -139,13 +139,13 @@ func Resumes(policy *StatePolicy) committed.ResumePolicy {
 }
 
 func newPlanner(ctx context.Context, s *shard.Shard, log *committed.Log, policy *StatePolicy) (*planner, error) {
-	found, err := log.Survey(ctx, Resumes(policy))
+	found, err := log.RecoveryScan(ctx, Resumes(policy))
 	return &planner{found, policy, s.Plan, s.Last, log, s.Logger, s.AtLeastOnce, s.Sources, s.Connector, nil}, err
 }
 
 // review returns what the run does with the state, or a *StateLossError. It returns nothing if nothing calls
 // for reading the whole changelog. covered reports whether checkpoints hold what the changelog has lost.
-func (p *planner) review(ctx context.Context, covered func(context.Context, *committed.Survey) (bool, error)) (found []OperatorState, err error) {
+func (p *planner) review(ctx context.Context, covered func(context.Context, *committed.RecoveryScan) (bool, error)) (found []OperatorState, err error) {
 	if p.Recorded.Epoch.Epoch == 0 || p.unchanged() {
 		return nil, nil
 	}
@@ -153,7 +153,7 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 		return nil, err
 	}
 	if len(p.Changelog.Lost) > 0 {
-		if p.Changelog.Covered, err = covered(ctx, p.Survey); err != nil {
+		if p.Changelog.Covered, err = covered(ctx, p.RecoveryScan); err != nil {
 			return nil, err
 		}
 	}
@@ -195,9 +195,9 @@ func sameKeys(a, b map[string]string) bool {
 }
 
 // Review loads the last committed epoch into a shard that has just been fenced, and returns the
-// survey to resume from and the work to do. Every take-over reviews, since another version of the
+// recovery scan to resume from and the work to do. Every take-over reviews, since another version of the
 // pipeline may have run while this worker stood by.
-func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committed.Survey, *Work, error) {
+func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committed.RecoveryScan, *Work, error) {
 	p, err := newPlanner(ctx, s, s.Log, policy)
 	if err != nil {
 		return nil, nil, err
@@ -209,8 +209,8 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	if s.Index == 0 { // which has the outboxes
 		s.Discard(p.discardedOutboxes())
 	}
-	if s.Spread() {
-		return p.Survey, &Work{}, p.reviewShard(ctx, s)
+	if s.Distributed() {
+		return p.RecoveryScan, &Work{}, p.reviewShard(ctx, s)
 	}
 	p.reportSources()
 	found, err := p.review(ctx, s.State.CheckpointsCover)
@@ -233,7 +233,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	for _, r := range w.refreshes {
 		s.Last.BeginRefresh(r.sink, r.stale == sweepStale)
 	}
-	return p.Survey, w, nil
+	return p.RecoveryScan, w, nil
 }
 
 // reviewShard checks a take-over within a layout of several shards. What concerns the whole pipeline waits for the cut.
@@ -241,19 +241,19 @@ func (p *planner) reviewShard(ctx context.Context, s *shard.Shard) (err error) {
 	if lost := slices.DeleteFunc(p.planOutboxes(), func(s OperatorState) bool { return !s.Refused }); len(lost) > 0 {
 		return &StateLossError{Pipeline: p.plan.Graph.Name, Lost: lost}
 	}
-	if err := s.CheckLayout(p.Survey); err != nil || len(p.Changelog.Lost) == 0 {
+	if err := s.CheckLayout(p.RecoveryScan); err != nil || len(p.Changelog.Lost) == 0 {
 		return err
 	}
-	if p.Changelog.Covered, err = s.State.CheckpointsCover(ctx, p.Survey); err != nil || p.Changelog.Covered {
+	if p.Changelog.Covered, err = s.State.CheckpointsCover(ctx, p.RecoveryScan); err != nil || p.Changelog.Covered {
 		return err
 	}
 	// Without its state the shard cannot even drain. The policy must say what becomes of the state at a cut.
-	breach := &committed.Breach{Layout: p.Recorded.Layout, Cause: p.Changelog.Error()}
+	broken := &committed.BrokenLayout{Layout: p.Recorded.Layout, Cause: p.Changelog.Error()}
 	whole, err := newPlanner(ctx, s, s.Log.Preview(), p.policy)
 	if err == nil {
-		_, err = whole.review(ctx, func(context.Context, *committed.Survey) (bool, error) { return false, nil })
+		_, err = whole.review(ctx, func(context.Context, *committed.RecoveryScan) (bool, error) { return false, nil })
 	}
-	return cmp.Or[error](err, breach)
+	return cmp.Or[error](err, broken)
 }
 
 // schedule drops the state that may be dropped, warns, and returns the remaining work.

@@ -1,0 +1,178 @@
+package committed
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/offsetmeta"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// LossyRecovery is what remains of a layout that cannot reach a cut. Each shard's state and positions are
+// those of its last commit. The rows that one shard had sent and another had not taken cannot be computed
+// again: their sender's state and its other output have moved on.
+type LossyRecovery struct {
+	Lost []InTransit
+
+	broken   *BrokenLayout
+	pipeline string
+	record   Record
+}
+
+// InTransit is rows that were sent and not taken.
+type InTransit struct {
+	Node *dsl.Node // that lacks them; the first source if that is unknown
+	Rows int64     // 0 if unknown
+	Text string
+}
+
+// LossyRecovery puts the shards' last commits together. Unless all shards are fenced, they may still commit more.
+func (l *Log) LossyRecovery(ctx context.Context, b *BrokenLayout) (*LossyRecovery, error) {
+	of := b.Layout
+	offsets, err := l.client.FetchOffsets(ctx, l.plan.Graph.Name, !l.readOnly)
+	if err != nil {
+		return nil, fmt.Errorf("read the group's offsets: %w", err)
+	}
+	recorded, err := l.readSplitsBy(ctx, offsets)
+	if err != nil {
+		return nil, fmt.Errorf("read the splits topic: %w", err)
+	}
+	if layout.Newer(of, recorded.Layout).Epoch != of.Epoch {
+		return nil, fmt.Errorf("%w: %s, and another worker has just ended them", connectors.ErrTransient, b.Cause)
+	}
+	var all []Record
+	blind, err := l.isGone(ctx, of, l.plan.ShardsTopic())
+	if err == nil && !blind {
+		all, err = l.readShards(ctx, of, offsets)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s := &LossyRecovery{broken: b, pipeline: l.plan.Graph.Name, record: recorded.Epoch}
+	emitted := leastEmitted(s.record.Emitted, all)
+	for shard, r := range all {
+		if blind = blind || l.lacksRecord(of, shard, &r, offsets); r.Epoch > 0 {
+			s.record.overlay(&r, shard == 0)
+		}
+	}
+	if blind {
+		s.Lost = []InTransit{{Node: l.plan.Sources[0].Head, Text: "the rows that were between its shards, whose number is unknown"}}
+		return s, l.followGroup(ctx, &s.record, of, offsets)
+	}
+	s.record.Emitted, s.Lost = emitted, inTransit(l.plan, all)
+	s.record.Ended = nil // rows in flight are lost
+	return s, nil
+}
+
+// leastEmitted returns what all shards have emitted, although some may be an epoch ahead. A rebuild then
+// repeats a result rather than omits it.
+func leastEmitted(before map[string]int64, all []Record) (least map[string]int64) {
+	for shard, r := range all {
+		own := merged(before, r.Emitted)
+		if shard == 0 {
+			least = own
+		}
+		for as, at := range least {
+			if has, known := own[as]; known {
+				least[as] = min(at, has)
+			} else {
+				delete(least, as)
+			}
+		}
+	}
+	return least
+}
+
+// inTransit returns the rows that were sent and not taken, by hop.
+func inTransit(p *plan.Plan, all []Record) (lost []InTransit) {
+	var rows []int64
+	for _, r := range all {
+		if r.Lockstep != nil {
+			rows = Sum(rows, r.Lockstep.Balance)
+		}
+	}
+	hops := p.Hops()
+	for hop, n := range rows {
+		switch {
+		case n == 0:
+		case len(rows) != len(hops): // of another version
+			lost = append(lost, InTransit{p.Sources[0].Head, n, fmt.Sprintf("%d rows on their way", n)})
+		case plan.Keyed(hops[hop].To) && hops[hop].To.Op.Combine != nil:
+			lost = append(lost, InTransit{hops[hop].To, n, fmt.Sprintf("%d rows or partial results on their way from %s to %s", n, hops[hop].From.Head.Name, hops[hop].To.Name)})
+		default:
+			lost = append(lost, InTransit{hops[hop].To, n, fmt.Sprintf("%d rows on their way from %s to %s", n, hops[hop].From.Head.Name, hops[hop].To.Name)})
+		}
+	}
+	return lost
+}
+
+// Sum returns a new slice with the sums of two balances, of which the first may be empty.
+func Sum(a, b []int64) []int64 {
+	sum := slices.Clone(b)
+	for hop := range min(len(a), len(b)) {
+		sum[hop] += a[hop]
+	}
+	return sum
+}
+
+// unseenEpochs is more than shards can commit in refreshEvery, during which an idle one need not touch the
+// offsets of its sources. Checkpoints and sinks rely on numbers that are never used twice.
+const unseenEpochs = 1 << 20
+
+// followGroup brings a record up to date without the shards' own. The group's offsets were committed with
+// the state, so they say how far the sources are read. The outboxes deliver again what may not have arrived.
+func (l *Log) followGroup(ctx context.Context, r *Record, of *layout.Layout, offsets map[client.TopicPartition]client.Committed) error {
+	r.Offsets, r.Watermarks, r.Emitted = merged(r.Offsets, nil), merged(r.Watermarks, nil), nil
+	for tp, at := range offsets {
+		epoch, watermark, _ := offsetmeta.Parse(at.Metadata)
+		if r.Epoch = max(r.Epoch, epoch); epoch <= of.Epoch || tp.Topic == l.plan.ShardsTopic() {
+			continue
+		}
+		if r.Offsets[tp.String()] = at.Offset; watermark != columnar.MinTime {
+			r.Watermarks[tp.String()] = watermark
+		}
+	}
+	r.Epoch += unseenEpochs
+	r.Outboxes = maps.Clone(r.Outboxes)
+	for as, box := range r.Outboxes {
+		ends, err := l.client.ListOffsets(ctx, client.HighWatermark, partitionsOf(l.plan.OutboxTopic(as), len(box.Partitions))...)
+		if err != nil {
+			return err
+		}
+		box.Partitions = slices.Clone(box.Partitions)
+		for tp, end := range ends {
+			p := &box.Partitions[tp.Partition]
+			p.End, p.Resent = end, end
+		}
+		r.Outboxes[as] = box
+	}
+	return nil
+}
+
+// Refusal returns an error if the pipeline would lose rows, unless the policy accepts that.
+func (r *LossyRecovery) Refusal(policy ResumePolicy) error {
+	if len(r.Lost) == 0 || policy.AcceptGap {
+		return nil
+	}
+	var parts []string
+	for _, l := range r.Lost {
+		parts = append(parts, l.Text)
+	}
+	return fmt.Errorf("%s, so pipeline %s has lost %s; to continue without them, run with --accept-gap; --rebuild-state all then recovers those for operators, "+
+		"and only a seek back to their input those for sinks", r.broken.Cause, r.pipeline, strings.Join(parts, " and "))
+}
+
+// Write is Log.Gather for a broken layout, all of whose shards are fenced.
+func (r *LossyRecovery) Write(ctx context.Context, l *Log, w Flusher, attempt uint64) (*layout.Layout, map[client.TopicPartition]client.Committed, error) {
+	ended := *r.broken.Layout
+	ended.LostRows = len(r.Lost) > 0
+	return l.writeCut(ctx, w, ended, &r.record, attempt)
+}

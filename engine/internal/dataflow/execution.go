@@ -1,0 +1,254 @@
+// Package dataflow runs a plan: a task for each split and for each part of a keyed operator, with barriers
+// between the epochs. It is given its splits, state and writer, commits nothing, and knows no Kafka.
+package dataflow
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// Execution is one attempt to run a plan: the goroutines, operator instances, queues and readers
+// between two aborts. It is built from the last committed epoch and discarded as a whole, so no
+// part needs its own rollback.
+type Execution struct {
+	splits  []*splitTask
+	tasks   []*task
+	meters  []*stateMeter
+	parties int // number of splits and tasks that answer a barrier
+
+	Link *Link // nil unless the pipeline is distributed
+
+	build  *Builder
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	wait   sync.WaitGroup
+	Failed chan struct{} // closed with the first failure
+	once   sync.Once
+	Cause  error // read after Failed is closed
+
+	stopReading sync.Once
+
+	open atomic.Pointer[barrierRequest] // the barrier that tasks answer
+}
+
+// errAborted cancels the goroutines of an execution.
+var errAborted = errors.New("the epoch was aborted")
+
+// Run starts the goroutines.
+func (ex *Execution) Run() {
+	for _, s := range ex.splits {
+		ex.start(s.run)
+	}
+	for _, t := range ex.tasks {
+		ex.start(t.run)
+	}
+	if ex.Link != nil {
+		ex.start(ex.Link.run)
+	}
+}
+
+// Build builds an execution that reads the given splits of each source.
+func Build(ctx context.Context, env Env, splits map[*dsl.Node][]Split) (*Execution, error) {
+	ex := &Execution{Failed: make(chan struct{})}
+	ex.ctx, ex.cancel = context.WithCancelCause(ctx)
+	ex.build = NewBuilder(ex.ctx, env)
+	if err := ex.assemble(env.Plan, splits); err != nil {
+		ex.cancel(errAborted)
+		return nil, errors.Join(err, ex.build.Close())
+	}
+	env.Progress.DiscardResults()
+	for n, gauges := range ex.build.watermarks {
+		env.Progress.Node(n).Watermarks.Store(&gauges)
+	}
+	for n, st := range ex.build.stages {
+		ex.meters = append(ex.meters, newStateMeter(env.Progress.Node(n), st.tasks))
+	}
+	ex.MeasureState()
+	return ex, nil
+}
+
+func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error {
+	ex.Link = ex.build.newLink()
+	ex.build.arrival = newArrivalClock(splits, p.Tables)
+	ex.build.makeStages(splits)
+	ex.build.setFloors()
+	if err := ex.Link.openInlets(); err != nil {
+		return err
+	}
+	peers := map[*dsl.Node]*splitPeers{} // by source
+	for _, f := range p.Sources {
+		peers[f.Head] = &splitPeers{}
+		files := newSuccession(p, f.Head, splits[f.Head])
+		for _, s := range splits[f.Head] {
+			t, err := ex.build.split(f, s, peers[f.Head])
+			if err != nil {
+				return err
+			}
+			t.file = files.join(s)
+			ex.splits = append(ex.splits, t)
+		}
+	}
+	for source, of := range peers {
+		sources := p.JoinedStreams(source)
+		for _, t := range ex.splits {
+			if sources[t.node] {
+				of.seen = append(of.seen, &t.seen)
+			}
+		}
+		of.seen = append(of.seen, ex.Link.seenElsewhere(sources)...)
+	}
+	paused := p.PausedFor()
+	for _, t := range ex.splits {
+		for _, n := range paused[t.node] {
+			t.awaits = append(t.awaits, ex.build.stages[n].lookup)
+		}
+	}
+	aligner := ex.build.trackSplits(ex.splits)
+	for _, f := range p.Stages {
+		for _, t := range ex.build.stages[f.Head].tasks {
+			if err := ex.build.keyedTask(t, f); err != nil {
+				return err
+			}
+			t.current, t.log = ex.open.Load, ex.build.env.NewWriter(ex.ctx)
+			ex.tasks = append(ex.tasks, t)
+		}
+	}
+	ex.Link.resume(ex.splits, aligner)
+	ex.parties = len(ex.splits) + len(ex.tasks)
+	return nil
+}
+
+func (ex *Execution) start(run func(context.Context) error) {
+	ex.wait.Go(func() {
+		err := run(ex.ctx)
+		if err != nil && ex.ctx.Err() == nil {
+			ex.fail(err)
+		}
+	})
+}
+
+// fail ends the execution with its first failure.
+func (ex *Execution) fail(err error) {
+	ex.once.Do(func() {
+		ex.Cause = err
+		close(ex.Failed)
+		ex.cancel(errAborted)
+	})
+}
+
+// Stop ends all goroutines and releases what they used. Nothing that they wrote
+// since the last commit may be used after it.
+func (ex *Execution) Stop() error {
+	ex.cancel(errAborted)
+	ex.wait.Wait()
+	for _, t := range ex.tasks {
+		t.finalizeState()
+	}
+	for _, m := range ex.meters {
+		m.count() // an aborted epoch has read the disk too
+	}
+	return ex.build.Close()
+}
+
+// Drained reports whether every split has caught up, and all that other shards have sent is here.
+func (ex *Execution) Drained() bool {
+	return ex.Link.complete() && !slices.ContainsFunc(ex.splits, func(s *splitTask) bool { return !s.drained.Load() })
+}
+
+// Ended reports whether every split is bounded and was read to its end. A distributed pipeline has no end.
+func (ex *Execution) Ended() bool {
+	return ex.Link == nil && !slices.ContainsFunc(ex.splits, func(s *splitTask) bool { return !s.ended.Load() })
+}
+
+// Barrier injects the barrier of e into every split and waits for all splits and tasks to report.
+func (ex *Execution) Barrier(e *Epoch) (*Acks, error) {
+	ex.BeginBarrier(e)
+	return ex.EndBarrier()
+}
+
+// BeginBarrier is the first half of Barrier. The splits put no further row into the epoch.
+func (ex *Execution) BeginBarrier(e *Epoch) {
+	acks := newAcks(ex.parties)
+	if acks.splits = len(ex.splits); acks.splits == 0 {
+		close(acks.splitsComplete)
+	}
+	ex.open.Store(&barrierRequest{e, acks})
+	for _, s := range ex.splits {
+		s.injectBarrier(e, acks)
+	}
+}
+
+// EndBarrier is the second half. In a distributed pipeline, the epoch's input must have been heard.
+func (ex *Execution) EndBarrier() (*Acks, error) {
+	req := ex.open.Load()
+	acks := req.acks
+	ex.Link.passBarrier(req.epoch)
+	if err := ex.await(acks.complete); err != nil {
+		return nil, err
+	}
+	return acks, nil
+}
+
+// await waits for done, or for the end of the execution.
+func (ex *Execution) await(done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-ex.Failed:
+		return ex.Cause
+	case <-ex.ctx.Done():
+		// Canceled by a failure, or externally, as by the stop timeout.
+		select {
+		case <-ex.Failed:
+			return ex.Cause
+		default:
+			return context.Cause(ex.ctx)
+		}
+	}
+}
+
+// HasRows reports whether any split has read rows since the last barrier, or another shard waits for
+// the epoch. It is only a hint.
+func (ex *Execution) HasRows() bool {
+	return ex.Link.due() || slices.ContainsFunc(ex.splits, func(s *splitTask) bool { return s.dirty.Load() })
+}
+
+// MeasureState records the size of each operator's state. Tasks must be paused.
+func (ex *Execution) MeasureState() {
+	for _, m := range ex.meters {
+		m.measure()
+	}
+}
+
+// WatermarkAt returns the event time before which no row will reach a node.
+func (ex *Execution) WatermarkAt(n *dsl.Node) int64 { return monitor.Holding(ex.build.watermarks[n]) }
+
+// EndSpans ends the spans of the open epoch. The execution must have stopped.
+func (ex *Execution) EndSpans() {
+	for _, s := range ex.splits {
+		s.chain.spans.Barrier()
+	}
+	for _, t := range ex.tasks {
+		t.chain.spans.Barrier()
+	}
+}
+
+// Bound prepares an execution to end where another has been. final returns the least watermark that a
+// split ends with, and whether it then sends MaxTime. limit returns the highest that an operator gets.
+func (ex *Execution) Bound(final func(source *dsl.Node, split string) (watermark int64, release bool), limit func(*dsl.Node) int64) {
+	for _, s := range ex.splits {
+		watermark, release := final(s.node, s.split.ID)
+		s.finalWatermark, s.backfilling = watermark, true
+		s.releasable.Store(release)
+	}
+	for _, t := range ex.tasks {
+		t.limit = limit(t.node)
+	}
+}

@@ -1,0 +1,248 @@
+package dataflow
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/redrive"
+	"github.com/millrace/millrace/internal/redecode"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// The records of redriven dead letters enter through the task of their split, at the start of an execution and
+// before it reads anything. So:
+//
+//  1. They are late or not by the split's committed watermark, like its next row would be. They do not move it.
+//  2. They enter also if the split has been read to its end.
+//  3. No split and no sender is added, which would hold windows open.
+
+// redriveQueue holds a split's records that are yet to enter.
+type redriveQueue struct {
+	source   connectors.Source
+	table    bool                 // its records are changes of a table, and the newest of their keys; see RefuseSuperseded
+	stages   map[*dsl.Node]*stage // for their floors
+	waiting  []*redrive.Entry
+	entered  []*redrive.Entry // since the last barrier
+	decoder  redecode.Decoder // of the last record
+	decoding string           // that record's split
+}
+
+// enterNext delivers the next waiting record.
+func (s *splitTask) enterNext(ctx context.Context) error {
+	in := &s.redriveQueue
+	e := in.waiting[0]
+	if e.Route != nil {
+		rd, err := s.redecode(ctx, e.Record)
+		if err == nil {
+			err = s.enter(ctx, e, rd)
+		}
+		if err != nil {
+			return fmt.Errorf("source %s: replay %s:%d: %w", s.node.Name, e.Record.Split, e.Record.Offset, err)
+		}
+	}
+	in.waiting[0], in.waiting, in.entered = nil, in.waiting[1:], append(in.entered, e)
+	s.dirty.Store(true)
+	return nil
+}
+
+// redecode decodes a record with the present version. If the source cannot, the record fails again.
+func (s *splitTask) redecode(ctx context.Context, r *redecode.Record) (*connectors.Read, error) {
+	in := &s.redriveQueue
+	if in.decoder == nil || in.decoding != r.Split {
+		d, err := newRedecoder(ctx, s.node, in.source, connectors.Split{ID: r.Split, Partition: s.split.Partition})
+		switch {
+		case err != nil && codec.Halts(err):
+			return nil, err
+		case err != nil:
+			return &connectors.Read{Errors: []connectors.DecodeError{{Offset: r.Offset, Raw: r.Value, Key: shownKey(s.node, r), Err: err}}}, nil
+		}
+		in.decoder, in.decoding = d, r.Split
+	}
+	return in.decoder.Decode(ctx, r)
+}
+
+func newRedecoder(ctx context.Context, n *dsl.Node, source connectors.Source, split connectors.Split) (redecode.Decoder, error) {
+	if s, ok := source.(redecode.Source); ok {
+		return s.NewRedecoder(ctx, split)
+	}
+	d, err := redrive.NewDecoder(n)
+	switch {
+	case err != nil:
+		return nil, err
+	case redecode.NeedsHead(d):
+		return nil, redecode.ErrNoHead
+	case n.Record != nil && len(n.Record.Want) > 0:
+		return nil, fmt.Errorf("the record cannot be replayed, because the source %s cannot supply its %s again", n.Name, n.Record.Want[0])
+	}
+	return &redecode.Text{Source: n.Name, Split: split, Format: d}, nil
+}
+
+// shownKey returns the key that an error row shows for a record. Those of an intake are not the sender's.
+func shownKey(source *dsl.Node, r *redecode.Record) []byte {
+	if plan.HasIntake(source) {
+		return nil
+	}
+	return r.Key
+}
+
+// enter pushes the rows and errors of a record along its route.
+func (s *splitTask) enter(ctx context.Context, e *redrive.Entry, rd *connectors.Read) error {
+	redriveFilter := newRedriveFilter(e)
+	defer s.chain.follow(e, redriveFilter, s.redriveQueue.table)()
+	rows := int64(len(rd.Errors))
+	if hasRows(rd) {
+		rows += int64(rd.Batch.Rows)
+	}
+	s.rows += rows
+	if s.stats.In.Add(rows); hasRows(rd) {
+		if err := s.enterRows(ctx, e, rd, redriveFilter); err != nil {
+			return err
+		}
+	}
+	for _, fault := range rd.Errors {
+		s.chain.fails.undecoded(s.node, connectors.Split{ID: e.Record.Split}, fault)
+	}
+	return s.chain.fails.flush()
+}
+
+func (s *splitTask) enterRows(ctx context.Context, e *redrive.Entry, rd *connectors.Read, redriveFilter *redriveFilter) error {
+	b, err := s.timeOfEntry(ctx, rd)
+	if err != nil {
+		return err
+	}
+	if s.table != nil {
+		s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
+	}
+	s.noteLateDownstream(e, b)
+	if err := s.chain.pushRead(s.node, b); err != nil || !redriveFilter.missed() {
+		return err
+	}
+	redriveFilter.inverted = true // to count rows twice, as the preview has warned, is better than to lose one
+	e.WasRepeated(e.Route.Filtered)
+	return s.chain.pushRead(s.node, b)
+}
+
+// timeOfEntry returns the rows of a record with all their columns and times, and leaves the split's clock as it is.
+func (s *splitTask) timeOfEntry(ctx context.Context, rd *connectors.Read) (*columnar.Batch, error) {
+	b, err := s.record.complete(rd, func(row int32, cause error) { s.chain.fails.row(s.node, rd.Batch, row, cause) })
+	if err != nil || s.event == nil {
+		return b, err
+	}
+	clock, open := *s.clock, s.event.open
+	s.event.open = nil // no rows follow it
+	b, err = s.event.assign(ctx, b, rd, &clock, s.chain.fails)
+	if s.event.open = open; err != nil {
+		return nil, err
+	}
+	for i := range b.Before {
+		b.Before[i] = s.clock.watermark
+	}
+	return b, nil
+}
+
+// noteLateDownstream notes whether b will be late at an operator that another task feeds, by its watermark or by that
+// operator's floor. The rows may get there only after their outcome has been committed.
+func (s *splitTask) noteLateDownstream(e *redrive.Entry, b *columnar.Batch) {
+	if len(e.Route.Distant) == 0 || b.Before == nil {
+		return
+	}
+	for i := range b.Selected() {
+		times := e.Route.TimesAt(s.node, b.EventTime[i])
+		for _, n := range e.Route.Distant {
+			t, arrives := times[n]
+			if n.DecidesLate && exchange.IsLate(n.Op.Timing, b.EventTime[i], b.Before[i]) || arrives && s.redriveQueue.stages[n].exchange.IsFinal(t) {
+				e.WasLate(n)
+			}
+		}
+	}
+}
+
+// follow makes the chain pass rows only along an entry's route, until the returned function is called. Unless they
+// are the newest of their keys, the rows keep their own times, so that they replace no later row of a table.
+func (c *chain) follow(e *redrive.Entry, redriveFilter *redriveFilter, newest bool) (restore func()) {
+	all := map[*port][]consumer{}
+	for key, p := range c.ports {
+		all[p], p.outs = p.outs, nil
+		for i, to := range p.readers {
+			switch out := all[p][i]; {
+			case !e.Route.Takes(key, to):
+			case redriveFilter != nil && to == e.Route.Filtered && key.Name != plan.ErrorsPort:
+				p.outs = append(p.outs, redriveFilter.before(out))
+			default:
+				p.outs = append(p.outs, out)
+			}
+		}
+	}
+	keepTimes := func(keep bool) {
+		for _, s := range c.exchanges {
+			s.KeepsTimes = keep
+		}
+	}
+	keepTimes(!newest)
+	c.fails.entering = e
+	return func() {
+		for p, outs := range all {
+			p.outs = outs
+		}
+		keepTimes(false)
+		c.fails.entering = nil
+	}
+}
+
+// RedriveIndex finds an entry by the position of a row that has passed an exchange. It is safe for concurrent use.
+type RedriveIndex struct {
+	byPosition atomic.Pointer[map[entryPosition]*redrive.Entry]
+}
+
+type entryPosition struct {
+	source, split string
+	offset        int64
+}
+
+// NewRedriveIndex returns an index of entries, whichever shard delivers them.
+func NewRedriveIndex(entries []*redrive.Entry) *RedriveIndex {
+	x, all := &RedriveIndex{}, map[entryPosition]*redrive.Entry{}
+	for _, e := range entries {
+		if e.Route != nil {
+			all[entryPosition{e.Source.Name, e.Record.Split, e.Record.Offset}] = e
+		}
+	}
+	x.byPosition.Store(&all)
+	return x
+}
+
+// Clear lets go of the entries, once their rows have been processed.
+func (x *RedriveIndex) Clear() { x.byPosition.Store(nil) }
+
+// entryOf returns the entry behind row i of p, or nil for an ordinary row.
+func (s *failureSink) entryOf(p *columnar.Positions, i int32) *redrive.Entry {
+	switch {
+	case p == nil || p.From != nil:
+		return nil
+	case s.entered == nil:
+		return s.entering
+	}
+	if all := s.entered.byPosition.Load(); all != nil {
+		return (*all)[entryPosition{p.Source, p.Split, p.Offset[i]}]
+	}
+	return nil
+}
+
+// failedAgain notes the failure of a redriven row, and returns the policy for it. That never stops the pipeline,
+// which would redrive the row at each start.
+func (s *failureSink) failedAgain(e *redrive.Entry, node *dsl.Node, cause error) dsl.Policy {
+	s.stats(node).RedriveErrors.Add(1)
+	why := node.Name + ": " + s.hide(cause.Error())
+	if node.OnError.Action == dsl.Drop || s.routes[node] == nil {
+		e.HasFailed(why + " (no new dead letter, by its on_error)")
+		return dsl.Policy{Action: dsl.Drop}
+	}
+	e.HasFailed(why)
+	return dsl.Policy{Action: dsl.Route}
+}

@@ -1,0 +1,100 @@
+package layout
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Constraints are what the workers and a layout decide together, before any shard is assigned.
+type Constraints struct {
+	// Version is the version that should run: that of most workers.
+	Version string `json:"version"`
+	// Runner is the version whose workers hold the layout's shards. It differs from Version until the cut.
+	Runner string `json:"runner"`
+	// AnyVersion is set if one worker runs the whole pipeline and keeps it whatever the others' versions.
+	AnyVersion bool `json:"any_version,omitempty"`
+
+	Partitions int `json:"partitions"` // of the state
+	Running    int `json:"running"`    // the layout's shards
+	Limit      int `json:"limit"`      // the shards that the pipeline file allows
+	Target     int `json:"target"`     // the shards that these workers can run, one each
+}
+
+// decide returns the constraints for workers that are sorted by name and hold no shard twice.
+func decide(workers []Worker, l *Layout) Constraints {
+	current := slices.DeleteFunc(slices.Clone(workers), Worker.Released)
+	c := Constraints{Running: l.Count(), Partitions: current[0].Partitions, Limit: 1, Target: 1}
+	if i := holderOf(workers, 0); i >= 0 {
+		c.Version = workers[i].Version
+	}
+	// A released worker cannot open a pipeline that has been distributed, so it must be replaced first.
+	alone := len(current) < len(workers) || !slices.ContainsFunc(workers, func(w Worker) bool { return w.Workers > 1 })
+	if alone && !l.Distributed() {
+		c.AnyVersion, c.Runner = true, c.Version
+		return c
+	}
+	votes, laidOut := map[string]int{}, ""
+	for _, w := range current {
+		votes[w.Version]++
+	}
+	if l != nil {
+		laidOut = l.Version
+	}
+	stays := l.Distributed() && votes[laidOut] > 0
+	if stays {
+		c.Version = laidOut
+	}
+	preferred := []string{c.Version, laidOut}
+	for _, w := range current {
+		preferred = append(preferred, w.Version)
+	}
+	c.Version = slices.MaxFunc(preferred, func(a, b string) int { return votes[a] - votes[b] }) // the first in a tie
+	if c.Runner = c.Version; stays {
+		c.Runner = laidOut
+	}
+	voters := slices.DeleteFunc(current, func(w Worker) bool { return w.Version != c.Version })
+	c.Partitions = voters[0].Partitions
+	c.Limit = min(workersValue(voters), c.Partitions)
+	c.Target = min(c.Limit, len(voters))
+	return c
+}
+
+// workersValue returns the options.workers of most voters, in a tie the larger.
+func workersValue(voters []Worker) int {
+	votes := map[int]int{}
+	for _, w := range voters {
+		votes[w.Workers]++
+	}
+	return slices.MaxFunc(voters, func(a, b Worker) int {
+		return cmp.Or(votes[a.Workers]-votes[b.Workers], cmp.Compare(a.Workers, b.Workers))
+	}).Workers
+}
+
+// ShardCount returns the number of shards to assign.
+func (c Constraints) ShardCount() int { return max(c.Running, c.Target) }
+
+// allows reports whether a worker may hold a shard.
+func (c Constraints) allows(w Worker, shard int) bool {
+	switch {
+	case shard < 0 || shard >= c.ShardCount():
+		return false
+	case c.AnyVersion:
+		return shard == 0 || !w.Released()
+	case shard < c.Running:
+		return w.Version == c.Runner
+	}
+	return w.Version == c.Version
+}
+
+// share returns the state partitions of a shard: in the layout, or else in the next.
+func (c Constraints) share(shard int) []int32 {
+	if shard < c.Running {
+		return Partitions(Place(c.Partitions, c.Running), shard)
+	}
+	return Partitions(Place(c.Partitions, c.Target), shard)
+}
+
+// holderOf returns the index of the worker that holds a shard, or -1.
+func holderOf(workers []Worker, shard int) int {
+	return slices.IndexFunc(workers, func(w Worker) bool { return slices.Contains(w.Assigned, shard) })
+}

@@ -1,0 +1,141 @@
+package redrive
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+// failuresBytes keeps Misses well within the size of one record. It is room for about 50 000 offsets.
+const failuresBytes = 512 << 10
+
+// Failures collects the rows that fail in the backfill of a rebuild or rewind. It is safe for concurrent use, and nil
+// collects nothing. A row counts once its epoch is kept, since another attempt may succeed.
+type Failures struct {
+	mu      sync.Mutex
+	open    []Failure
+	tallies map[*dsl.Node]*Tally
+	offsets map[failedAt][]int64
+	bytes   int
+	dropped map[*dsl.Node]bool // the nodes of the failures for which there was no room
+}
+
+// Failure is a row that has failed at a node.
+type Failure struct {
+	Node *dsl.Node
+	// Place is that of its record. It is zero behind an operator with state.
+	Place Place
+	Cause error
+}
+
+// Place is where a source has a record.
+type Place struct {
+	Split  string
+	Offset int64
+}
+
+// Tally is the rows that have failed at one node.
+type Tally struct {
+	Rows    int64
+	Outages int64 // of those, the ones for which a service was unavailable
+	// Places counts them by record, as far as there was room.
+	Places map[Place]int64
+	First  string // describes one
+}
+
+// outage is the cause of a row that has failed only because a service was unavailable.
+type outage interface {
+	error
+	Outage()
+}
+
+type failedAt struct {
+	node  *dsl.Node
+	split string
+}
+
+// NewFailures returns an empty collection.
+func NewFailures() *Failures {
+	return &Failures{tallies: map[*dsl.Node]*Tally{}, offsets: map[failedAt][]int64{}, dropped: map[*dsl.Node]bool{}}
+}
+
+// Add notes a row of the open epoch.
+func (f *Failures) Add(row Failure) {
+	if f == nil {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.open = append(f.open, row)
+}
+
+// EndEpoch keeps or forgets the rows of the open epoch.
+func (f *Failures) EndEpoch(keep bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if keep {
+		for _, row := range f.open {
+			f.keep(row)
+		}
+	}
+	f.open = nil
+}
+
+func (f *Failures) keep(row Failure) {
+	t := f.tallies[row.Node]
+	if t == nil {
+		t = &Tally{Places: map[Place]int64{}, First: row.Cause.Error()}
+		if f.tallies[row.Node] = t; row.Place.Split != "" {
+			t.First = fmt.Sprintf("row %s:%d: %s", row.Place.Split, row.Place.Offset, t.First)
+		}
+	}
+	t.Rows++
+	if _, is := errors.AsType[outage](row.Cause); is {
+		t.Outages++
+	}
+	if row.Place.Split == "" {
+		return
+	}
+	at, size := failedAt{row.Node, row.Place.Split}, len(strconv.FormatInt(row.Place.Offset, 10))+1
+	if f.offsets[at] == nil {
+		size += len(strconv.QuoteToASCII(at.split+at.node.Name)) + len(`"":{:[]},`)
+	}
+	if f.bytes+size > failuresBytes {
+		f.dropped[row.Node] = true
+		return
+	}
+	f.offsets[at], f.bytes = append(f.offsets[at], row.Place.Offset), f.bytes+size
+	t.Places[row.Place]++
+}
+
+// At returns the rows that have failed at a node of the backfill, or nil. The backfill must have ended.
+func (f *Failures) At(n *dsl.Node) *Tally { return f.tallies[n] }
+
+// MissesOf returns what an operator lacks after a rebuild that ran the graph backfill for a pipeline.
+func (f *Failures) MissesOf(operator *dsl.Node, backfill, pipeline *dsl.Graph) Misses {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	feeds := upstreamOf(backfill, []*dsl.Node{operator})
+	m := Misses{
+		All:     !slices.ContainsFunc(pipeline.Nodes, func(n *dsl.Node) bool { return n.Kind == dsl.Source && feeds[n] }),
+		Failed:  map[string]map[string][]int64{},
+		Partial: slices.ContainsFunc(slices.Collect(maps.Keys(f.dropped)), func(n *dsl.Node) bool { return feeds[n] }),
+	}
+	for at, offsets := range f.offsets {
+		if !feeds[at.node] {
+			continue
+		}
+		if m.Failed[at.split] == nil {
+			m.Failed[at.split] = map[string][]int64{}
+		}
+		all := slices.Concat(m.Failed[at.split][at.node.Name], offsets) // a backfill can have copies of a node
+		slices.Sort(all)
+		m.Failed[at.split][at.node.Name] = slices.Compact(all)
+	}
+	return m
+}

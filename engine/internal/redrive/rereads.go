@@ -1,0 +1,66 @@
+package redrive
+
+import "slices"
+
+// Rereads records when a pipeline has read old input a second time. A record that had failed before may have been
+// accepted then, and would count twice if its letter were redriven too.
+type Rereads struct {
+	Rebuilt map[string]Rebuild  `json:"rebuilt,omitempty"` // the last of each operator, by stable name
+	Rewound map[string][]Rewind `json:"rewound,omitempty"` // by split; epochs and offsets ascend
+	// Missed belongs to Rebuilt. It can be large, so it is not written in every epoch.
+	Missed map[string]Misses `json:"-"`
+}
+
+// Rebuild says that an operator's state was computed from the input.
+type Rebuild struct {
+	Epoch   uint64 `json:"epoch"`
+	Version string `json:"version"`
+}
+
+// Rewind says that an epoch has moved a partition back to an offset.
+type Rewind struct {
+	Epoch  uint64 `json:"epoch"`
+	Offset int64  `json:"offset"`
+}
+
+// WithRebuild returns a copy of r in which an operator has been rebuilt.
+func (r Rereads) WithRebuild(stableName string, b Rebuild) Rereads {
+	r.Rebuilt = with(r.Rebuilt, stableName, b)
+	return r
+}
+
+// WithMisses returns a copy of r that says what an operator lacks after its last rebuild.
+func (r Rereads) WithMisses(stableName string, m Misses) Rereads {
+	r.Missed = with(r.Missed, stableName, m)
+	return r
+}
+
+// WithRewind returns a copy of r in which a partition has been moved back.
+func (r Rereads) WithRewind(split string, to Rewind) Rereads {
+	further := slices.DeleteFunc(slices.Clone(r.Rewound[split]), func(w Rewind) bool { return w.Offset >= to.Offset })
+	r.Rewound = with(r.Rewound, split, append(further, to))
+	return r
+}
+
+func with[V any](m map[string]V, key string, value V) map[string]V {
+	c := map[string]V{key: value}
+	for k, v := range m {
+		if k != key {
+			c[k] = v
+		}
+	}
+	return c
+}
+
+// ReadAgain reports whether the whole pipeline has read a record again since it failed in an epoch, or is about to.
+func (r Rereads) ReadAgain(at Place, failedIn uint64) bool {
+	return slices.ContainsFunc(r.Rewound[at.Split], func(w Rewind) bool { return failedIn < w.Epoch && at.Offset >= w.Offset })
+}
+
+// rebuilt reports whether an operator may have got a record from a rebuild. Even the same version can
+// succeed there, once a service is mended. Only a rebuild that has recorded no Misses is assumed to have failed again.
+func (r Rereads) rebuilt(stableName string, q *Request) bool {
+	b, ok := r.Rebuilt[stableName]
+	_, recorded := r.Missed[stableName]
+	return ok && q.Epoch < b.Epoch && (recorded || q.Version != b.Version)
+}

@@ -1,0 +1,85 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/commit"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/engine/internal/redrive"
+)
+
+// NewBackfill returns a shard that runs g under the names of s, with state in a temporary directory. It
+// discards what it writes to the log. The caller must give it sources, and close its state.
+func (s *Shard) NewBackfill(g *dsl.Graph, sinks dataflow.Sinks) *Shard {
+	o := s.Options
+	o.Plan, o.Progress, o.Spans, o.StateDir = plan.New(g), s.Progress.NewBackfill(g), nil, s.State.TemporaryDir()
+	o.Stores = nil
+	r := New(o)
+	r.becomePrivate(&commit.DiscardLog{}, s.lease)
+	r.Last.Names, r.sinks.All, r.failedRows = s.Last.Names, sinks, redrive.NewFailures()
+	return r
+}
+
+// Reached returns how far the operators of a backfill have come.
+func (s *Shard) Reached() map[*dsl.Node]dataflow.Reached { return s.reached }
+
+// FailedRows returns the rows that have failed in a backfill.
+func (s *Shard) FailedRows() *redrive.Failures { return s.failedRows }
+
+// Backfill reads the splits to their ends, without an end-of-input flush. It retries after failures that need no
+// take-over. prepare is called before each execution runs.
+func (s *Shard) Backfill(ctx context.Context, splits Splits, prepare func(*dataflow.Execution)) error {
+	for {
+		err := s.BackfillOnce(ctx, splits, prepare)
+		s.failedRows.EndEpoch(false)
+		if err == nil {
+			s.Progress.EndBackfill()
+		}
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		if failed := s.AfterFailure(ctx, err); failed != nil || !s.owned {
+			return cmp.Or(failed, err)
+		}
+	}
+}
+
+// BackfillOnce is one attempt of Backfill. It reports no losses.
+func (s *Shard) BackfillOnce(ctx context.Context, splits Splits, prepare func(*dataflow.Execution)) (err error) {
+	s.stop = ctx.Done()
+	if _, err := s.Discover(ctx); err != nil {
+		return err
+	}
+	g, err := s.Build(ctx, splits)
+	if err != nil {
+		return err
+	}
+	prepare(g)
+	g.Run()
+	defer func() { err = errors.Join(err, g.Stop()) }()
+	for ended := false; !ended || s.Unfinished(); {
+		if err := s.awaitEpochEnd(ctx, g); err != nil {
+			return err
+		}
+		if s.stopped(ctx) {
+			return ErrStopped
+		}
+		ended = g.Ended()
+		e := s.NextEpoch()
+		acks, err := g.Barrier(e)
+		if err == nil {
+			err = s.CommitIfNeeded(ctx, acks)
+		}
+		if err != nil {
+			return err
+		}
+		s.failedRows.EndEpoch(true)
+		s.reached = acks.Reached
+		s.Commits.Announce(e)
+	}
+	return nil
+}

@@ -1,0 +1,179 @@
+package shard
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/dataflow"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/engine/internal/shuffle"
+	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/statestore"
+)
+
+// situation is what the action after a failure depends on, besides the error.
+type situation struct {
+	takingOver bool // a take-over has failed, not an execution
+	stopping   bool // the run was asked to end
+	committed  bool // an epoch has committed since the pipeline was opened
+
+	// After an execution:
+	alone         bool // the shard has its log to itself, as in a backfill or a trial
+	leaseEnded    bool // the group has taken the pipeline from this worker
+	owned         bool // the epoch's outcome is known, and no other worker has committed
+	layoutBroken  bool // the layout's shards cannot continue; see committed.BrokenLayout
+	timedOut      bool // the epoch has lasted as long as a transaction may
+	wasOutOfRange bool // an offset was missing in an earlier attempt at this epoch too
+}
+
+// action is what a shard does after a failure.
+type action string
+
+// These actions end the run.
+const (
+	giveUp          action = "give up"
+	giveUpTakeOver  action = "give up, unless a successor was the cause"
+	stopQuietly     action = "stop"               // the next worker repeats the epoch
+	stopUncommitted action = "stop with an error" // the last epoch could not be committed
+	reportDuplicate action = "report another process with this worker's name"
+	reportDenial    action = "report the missing ACLs"
+	reportLostInput action = "report that a partition has lost records that were read"
+)
+
+// These actions lead to another attempt.
+const (
+	retry           action = "retry"
+	backOff         action = "wait, then retry"
+	awaitRights     action = "report the missing ACLs, wait, then retry" // one may have been removed by mistake
+	readNewSplits   action = "retry with the new splits"
+	rejoin          action = "take over again"
+	yield           action = "warn, and take over again" // a successor may be the cause; if not, it fails likewise
+	reviewInput     action = "take over again, to explain or skip a gap"
+	shrinkEpoch     action = "wait, then take over again with smaller epochs"
+	restoreState    action = "take over again, and restore damaged state from the changelog"
+	rewriteState    action = "write the state to the changelog again"
+	findRefusedRows action = "retry, and send the refused records to the error port"
+	findFailingRow  action = "retry row by row"
+	skipFailingRow  action = "retry, and send the failing row to the error port"
+)
+
+// nextAction decides what follows a failure. The order of the cases matters, since one error can be of several kinds.
+func nextAction(err error, s situation) action {
+	if s.takingOver {
+		return nextTakeOverAction(err, s)
+	}
+	regrouped := membership.MustRejoin(err) || s.leaseEnded && (is[memberLost](err) || errors.Is(err, client.ErrFenced))
+	newInput := errors.Is(err, errSplitsChanged) || errors.Is(err, errRedriveAsked)
+	switch {
+	case s.stopping && (regrouped || newInput || errors.Is(err, errTargetRecreated) || is[*dataflow.Outage](err)):
+		return stopQuietly
+	case s.stopping:
+		return stopUncommitted
+	case errors.Is(err, statestore.ErrDisk):
+		return afterDiskFault(err)
+	case s.layoutBroken, errors.Is(err, errTargetRecreated):
+		return rejoin
+	case !regrouped && s.leaseEnded && !s.owned && !s.alone:
+		return yield
+	case newInput:
+		return readNewSplits
+	case is[*dataflow.RowFailure](err), is[*statestore.LayoutError](err):
+		return giveUp
+	case is[*committed.ChangelogLoss](err) && s.owned:
+		return rewriteState
+	case is[*committed.ChangelogLoss](err):
+		return rejoin // the take-over must load the state first
+	case is[*client.OffsetOutOfRangeError](err):
+		return afterOutOfRange(err, s)
+	case errors.Is(err, shuffle.ErrRecord) && !s.wasOutOfRange:
+		return reviewInput // a successor may have moved on
+	case is[*client.RefusedRecords](err):
+		return findRefusedRows
+	case is[*dataflow.PoisonRow](err):
+		return skipFailingRow
+	case is[*dataflow.NodeFailure](err):
+		return findFailingRow
+	case regrouped && s.alone:
+		return rejoin // which only the pipeline around a backfill can
+	case regrouped:
+		return retry
+	case errors.Is(err, client.ErrNotAuthorized):
+		return afterDenial(s)
+	case errors.Is(err, client.ErrFenced), errors.Is(err, client.ErrAbortable) && s.timedOut:
+		return shrinkEpoch // the transaction has timed out, unless a replaced worker has fenced it
+	case retriable(err):
+		return backOff
+	}
+	return giveUp
+}
+
+func nextTakeOverAction(err error, s situation) action {
+	switch {
+	case s.stopping:
+		return stopQuietly
+	case errors.Is(err, statestore.ErrDisk):
+		return afterDiskFault(err)
+	case errors.Is(err, kerr.FencedInstanceID):
+		return reportDuplicate
+	case errors.Is(err, client.ErrNotAuthorized):
+		return afterDenial(s)
+	case retriable(err), membership.MustRejoin(err), errors.Is(err, client.ErrFenced):
+		return backOff
+	}
+	return giveUpTakeOver
+}
+
+// afterDiskFault ends the run unless the changelog can help. No row is to blame, and a standby may
+// have a better disk.
+func afterDiskFault(err error) action {
+	if errors.Is(err, statestore.ErrDamaged) {
+		return restoreState
+	}
+	return giveUp
+}
+
+func afterDenial(s situation) action {
+	if s.committed {
+		return awaitRights
+	}
+	return reportDenial
+}
+
+func afterOutOfRange(err error, s situation) action {
+	switch lost := as[*client.OffsetOutOfRangeError](err); {
+	case s.alone:
+		return giveUp
+	case !s.wasOutOfRange:
+		return reviewInput // or find that a successor has moved on
+	case lost.Offset < lost.LogStart:
+		return giveUp
+	}
+	return reportLostInput
+}
+
+func is[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
+}
+
+func as[E error](err error) E {
+	e, _ := errors.AsType[E](err)
+	return e
+}
+
+// memberLost ends an execution whose membership in the group is over.
+type memberLost struct{ error }
+
+func (m memberLost) Unwrap() error { return m.error }
+
+// retriable reports whether a retry may succeed.
+func retriable(err error) bool {
+	if errors.Is(err, client.ErrRecordRefused) {
+		return false // a retry would send the same record
+	}
+	return errno.IsNetwork(err) || errors.Is(err, connectors.ErrTransient) || errors.Is(err, client.ErrRetriable) || errors.Is(err, client.ErrAborted) || errors.Is(err, client.ErrAbortable)
+}

@@ -1,0 +1,67 @@
+package upgrade
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/engine/internal/committed"
+)
+
+// rewindSource reads the part of each split that a rewind needs.
+type rewindSource struct {
+	*backfillSource
+	positions map[committed.SplitKey]*targetPosition
+}
+
+// Open implements connectors.Source.
+func (s *rewindSource) Open(ctx context.Context, split connectors.Split, pos []byte) (connectors.Reader, error) {
+	c := s.positions[committed.SplitKey{Source: s.node, Split: split.ID}]
+	if c == nil {
+		return s.backfillSource.Open(ctx, split, pos)
+	}
+	if pos == nil {
+		pos = c.from
+	}
+	if c.snapshot == nil || bytes.Compare(pos, c.snapshot) > 0 {
+		return s.backfillSource.Open(ctx, split, pos)
+	}
+	snapshot, err := s.Replay(ctx, split, pos, c.snapshot)
+	if err != nil {
+		return nil, err
+	}
+	return &snapshotReader{Reader: snapshot, end: c.snapshot, changes: func() (connectors.Reader, error) {
+		return s.backfillSource.Open(ctx, split, c.snapshot)
+	}}, nil
+}
+
+// snapshotReader catches up where the pipeline first did, which ends a table's snapshot. It then reads the changes.
+type snapshotReader struct {
+	connectors.Reader
+	end      []byte
+	changes  func() (connectors.Reader, error) // nil once they are being read
+	caughtUp bool
+}
+
+// Read implements connectors.Reader.
+func (r *snapshotReader) Read(ctx context.Context) (*connectors.Read, error) {
+	if r.caughtUp { // at once, or the table would begin to follow its streams
+		r.caughtUp = false
+		return &connectors.Read{Next: r.end}, nil
+	}
+	rd, err := r.Reader.Read(ctx)
+	if r.changes == nil || !errors.Is(err, io.EOF) {
+		return rd, err
+	}
+	if err := r.Close(); err != nil {
+		return nil, err
+	}
+	changes, err := r.changes()
+	if err != nil {
+		return nil, err
+	}
+	r.Reader, r.changes, r.caughtUp = changes, nil, true
+	return &connectors.Read{Next: r.end, AtEnd: true}, nil
+}
