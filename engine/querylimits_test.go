@@ -88,7 +88,7 @@ func TestTablesHaveTheNamesOfTheFile(t *testing.T) {
 		{"clicks", nil, ErrNotReadable, "clicks is a stream, whose rows are not stored"},
 		{"raw", nil, ErrNotReadable, "raw cannot be read by key: aged (join) does not keep its results; you can read "},
 		{"anonymous", nil, ErrNotReadable, "anonymous drops or changes the key column user; read counts"},
-		{"by_size", nil, ErrNotReadable, "by_size emits only to its ports; read by_size.large or by_size.rest"},
+		{"by_size", nil, ErrNotReadable, "by_size emits only to its side outputs; read by_size.large or by_size.rest"},
 		{"users", nil, ErrNotReadable, "the table users is stored only as it reaches a join; read adults"},
 		{"counts", []KeyValue{{Text: "1"}}, ErrBadKey, "the key of counts is 2 values (ad, user), but the request has 1"},
 		{"total", []KeyValue{{}}, ErrBadKey, "total has no key columns"},

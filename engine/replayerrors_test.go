@@ -440,7 +440,7 @@ sinks: {o: {from: n, topic: out}, b: {from: behind, topic: wide}, dead: {from: e
 	s.trim("in")
 	s.deploy(fixedNumber, Options{})
 	r := s.replay(ErrorFilter{}, 2, 0, 0, 0)
-	s.wantText(r.Unreplayable, "[{ behind the row failed behind an operator with state, which has had its record and would get it twice; `millrace pipeline rewind p --to TIME` computes it again 1} "+
+	s.wantText(r.Unreplayable, "[{ behind the row failed downstream of an operator with state, which has had its record and would get it twice; `millrace pipeline rewind p --to TIME` computes it again 1} "+
 		"{s n the record is gone from its topic, and the letter does not hold the record 1}]")
 	s.wantText(r.Warnings, "1 of the records have letters of an earlier release")
 	s.wantRows("out", `{"n":1}`, `{"n":2}`, `{"n":3}`)
@@ -480,7 +480,7 @@ sinks: {o: {from: sum, topic: out}, dead: {from: errors, topic: dead}}`)
 	s.awaitShards(s.w, 2)
 	s.replay(ErrorFilter{}, 4, 0, 4, 0) // "2x" fails again behind the exchange
 	if r := s.preview(ErrorFilter{}); r.Records != 4 {
-		t.Errorf("%d records can be replayed again; not %v", r.Records, r.Unreplayable)
+		t.Errorf("%d records can be reprocessed again; not %v", r.Records, r.Unreplayable)
 	}
 	s.must(b.stop())
 	s.wantTotal(4)

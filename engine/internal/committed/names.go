@@ -60,7 +60,7 @@ func nameKind(nodes []*dsl.Node, last map[string]stableName, dropped []string) (
 	now, owners := map[string]stableName{}, map[string]*dsl.Node{}
 	take := func(n *dsl.Node, as string) error {
 		if o := owners[as]; o != nil {
-			return fmt.Errorf("%s: %s has `was: %s`, but %s already inherits from that node; remove `was` from one of them", n.Pos, n.Name, cmp.Or(n.Was, as), o.Name)
+			return fmt.Errorf("%s: %s has `was: %s`, but %s already inherits from that component; remove `was` from one of them", n.Pos, n.Name, cmp.Or(n.Was, as), o.Name)
 		}
 		now[n.Name], owners[as] = stableName{as, n.Was}, n
 		return nil

@@ -141,7 +141,7 @@ func (o *nodeOutput) Emit(b *columnar.Batch) error {
 func (o *nodeOutput) EmitTo(name string, b *columnar.Batch) error {
 	p, ok := o.ports[name]
 	if !ok {
-		return fmt.Errorf("operator %s emits to port %q, which its plan does not declare", o.node.Name, name)
+		return fmt.Errorf("operator %s emits to side output %q, which its plan does not declare", o.node.Name, name)
 	}
 	return downstream(p.Push(o.conform(b, o.node.Op.Ports[name])))
 }

@@ -172,7 +172,7 @@ func TestChainRejectsAnUndeclaredPort(t *testing.T) {
 	c := newTestChain(&forward{})
 	c.op.out.ports = map[string]*port{"declared": c.op.out.main}
 	succeed(t, c.op.out.EmitTo("declared", batchAt(1)))
-	const want = `operator forward emits to port "side", which its plan does not declare`
+	const want = `operator forward emits to side output "side", which its plan does not declare`
 	if err := c.op.out.EmitTo("side", batchAt(2)); err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}

@@ -139,7 +139,7 @@ func (v *changeVerb) Push(b *columnar.Batch) error {
 		cells := b.Unchanged.Of(i)
 		if at := slices.IndexFunc(cells, func(c columnar.Cell) bool { return v.reads[c.Column] != "" }); at >= 0 {
 			v.out.RowError(b, i, fmt.Errorf("field %s: the database did not send the value, which is large and has not changed; "+
-				"set REPLICA IDENTITY FULL for the table in PostgreSQL, or move this operator behind the join", v.reads[cells[at].Column]))
+				"set REPLICA IDENTITY FULL for the table in PostgreSQL, or move this operator downstream of the join", v.reads[cells[at].Column]))
 		} else {
 			v.sel = append(v.sel, i)
 		}

@@ -120,7 +120,7 @@ func (r *receiver) Take(offset int64, message []byte) error {
 	r.dueIn.Store(r.epoch + 1)
 	a, err := exchange.ReadArrival(message, len(r.hops))
 	if err != nil {
-		return fmt.Errorf("the exchange, offset %d: %w", offset, err)
+		return fmt.Errorf("the shuffle topic, offset %d: %w", offset, err)
 	}
 	r.taken[a.Hop] += exchange.Count(message)
 	switch in := r.inlets[a.Hop]; {
@@ -129,7 +129,7 @@ func (r *receiver) Take(offset int64, message []byte) error {
 	case in.sink != nil:
 		return in.write(a)
 	}
-	return fmt.Errorf("the exchange, offset %d: it has rows for sink %s, which only shard 0 has", offset, r.hops[a.Hop].To.Name)
+	return fmt.Errorf("the shuffle topic, offset %d: it has rows for sink %s, which only shard 0 has", offset, r.hops[a.Hop].To.Name)
 }
 
 func (in *inlet) write(a exchange.Arrival) error {
@@ -157,7 +157,7 @@ func (r *receiver) hear(barriers [][]byte) (*Heard, error) {
 	for shard, encoded := range barriers {
 		b, err := exchange.ReadBarrier(encoded, len(r.hops), len(sources))
 		if err != nil {
-			return nil, fmt.Errorf("the exchange, epoch %d of shard %d: %w", r.epoch, shard, err)
+			return nil, fmt.Errorf("the shuffle topic, epoch %d of shard %d: %w", r.epoch, shard, err)
 		}
 		h.Any, h.All = h.Any|b.Flags, h.All&b.Flags
 		for hop, front := range b.Fronts {

@@ -43,7 +43,7 @@ func (s *splitTask) enterNext(ctx context.Context) error {
 			err = s.enter(ctx, e, rd)
 		}
 		if err != nil {
-			return fmt.Errorf("source %s: replay %s:%d: %w", s.node.Name, e.Record.Split, e.Record.Offset, err)
+			return fmt.Errorf("source %s: reprocess %s:%d: %w", s.node.Name, e.Record.Split, e.Record.Offset, err)
 		}
 	}
 	in.waiting[0], in.waiting, in.entered = nil, in.waiting[1:], append(in.entered, e)
@@ -78,7 +78,7 @@ func newRedecoder(ctx context.Context, n *dsl.Node, source connectors.Source, sp
 	case redecode.NeedsHead(d):
 		return nil, redecode.ErrNoHead
 	case n.Record != nil && len(n.Record.Want) > 0:
-		return nil, fmt.Errorf("the record cannot be replayed, because the source %s cannot supply its %s again", n.Name, n.Record.Want[0])
+		return nil, fmt.Errorf("the record cannot be reprocessed, because the source %s cannot supply its %s again", n.Name, n.Record.Want[0])
 	}
 	return &redecode.Text{Source: n.Name, Split: split, Format: d}, nil
 }

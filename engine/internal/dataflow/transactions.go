@@ -78,7 +78,7 @@ func (s *splitTask) awaitTruncation(ctx context.Context, rd *connectors.Read) (b
 func (t *task) truncate() error {
 	op, ok := t.op.(operators.Truncater)
 	if !ok {
-		return fmt.Errorf("operator %s: its table was truncated, but the verb %s does not implement operators.Truncater", t.node.Name, t.node.Verb)
+		return fmt.Errorf("operator %s: its table was truncated, but the operator type %s does not implement operators.Truncater", t.node.Name, t.node.Verb)
 	}
 	s := &t.steps
 	if !s.emptied { // shards ask until all have finished, so to begin again would never end

@@ -59,7 +59,7 @@ func (r *Replay) warningsOf(e *redrive.Entry) (texts []string) {
 		texts = append(texts, "may be counted twice: "+doubt)
 	}
 	for _, n := range e.Route.Rebuilt {
-		texts = append(texts, "do not enter "+n.Name+": "+cmp.Or(r.router.Unsure(n), "it was rebuilt since, from the records themselves"))
+		texts = append(texts, "skip "+n.Name+": "+cmp.Or(r.router.Unsure(n), "it was rebuilt since, from the records themselves"))
 	}
 	switch e.Requests[0].Version {
 	case r.Version:
@@ -83,7 +83,7 @@ func effectOn(n *dsl.Node, reached, rebuilt bool) string {
 	case n.Kind == dsl.Sink && n.Schema == dsl.ErrorSchema:
 		return "keeps its rows, and gets those that fail again"
 	case rebuilt && !reached && n.Kind == dsl.Sink:
-		return "is unchanged: the state before it was rebuilt since, from the records themselves"
+		return "is unchanged: the state upstream of it was rebuilt since, from the records themselves"
 	case rebuilt && !reached:
 		return "is unchanged: it was rebuilt since, from the records themselves"
 	case !reached:

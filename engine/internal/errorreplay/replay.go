@@ -72,7 +72,7 @@ type Replay struct {
 func Plan(ctx context.Context, o Options) (*Replay, error) {
 	name := o.Plan.Graph.Name
 	if !o.Plan.HasDeadLetters() {
-		return nil, fmt.Errorf("pipeline %s writes its error rows to no topic, and only those in a topic can be replayed: add a sink such as {from: errors, topic: %[1]s-errors}", name)
+		return nil, fmt.Errorf("pipeline %s writes its error rows to no topic, and only those in a topic can be reprocessed: add a sink such as {from: errors, topic: %[1]s-errors}", name)
 	}
 	r := &Replay{Version: committed.Version(o.Plan), options: o, newLetters: map[failure]string{}, book: deadletter.NewBook(o.Client, o.Plan.RedriveTopic())}
 	have, err := r.open(ctx)
@@ -147,7 +147,7 @@ func (r *Replay) needs() access.Needs {
 func (r *Replay) Start(ctx context.Context) error {
 	tooLarge, err := r.book.Ask(ctx, r.requests)
 	if errors.Is(err, client.ErrNotAuthorized) {
-		return fmt.Errorf("%w; a replay needs create, read and write on the topic %s", err, r.options.Plan.RedriveTopic())
+		return fmt.Errorf("%w; reprocessing needs create, read and write on the topic %s", err, r.options.Plan.RedriveTopic())
 	} else if err != nil {
 		return fmt.Errorf("write to %s: %w", r.options.Plan.RedriveTopic(), err)
 	}

@@ -121,7 +121,7 @@ func (s *selection) lacksRecord(l *deadletter.Letter) string {
 	case slices.ContainsFunc(s.options.Plan.Graph.Nodes, remote):
 		return "the sink's target rejected the row after its epoch had committed, so the letter has no source record"
 	}
-	return "the row failed behind an operator with state, which has had its record and would get it twice; `millrace pipeline rewind " +
+	return "the row failed downstream of an operator with state, which has had its record and would get it twice; `millrace pipeline rewind " +
 		s.options.Plan.Graph.Name + " --to TIME` computes it again"
 }
 

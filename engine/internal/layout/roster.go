@@ -97,7 +97,7 @@ func (r *Roster) Why(w Worker) string {
 	case w.Cold:
 		return fmt.Sprintf("it is loading the state of shard %d", w.Assigned[0])
 	case len(w.Assigned) > 0 && w.Assigned[0] >= r.Running:
-		return fmt.Sprintf("it runs shard %d after the next cut", w.Assigned[0])
+		return fmt.Sprintf("it runs shard %d after the next rebalance", w.Assigned[0])
 	case len(w.Assigned) > 0:
 		return ""
 	case w.Released():

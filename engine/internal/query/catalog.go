@@ -154,13 +154,13 @@ func (c *catalog) routeOf(reader string, inputs []dsl.Edge) (r route, why string
 	case n.Kind == dsl.Source && slices.ContainsFunc(c.graph.Nodes, func(o *dsl.Node) bool { return o.ReadsChanges(n) }):
 		return r, fmt.Sprintf("the table %s is stored only as it reaches a join", e)
 	case n.Kind == dsl.Source:
-		return r, fmt.Sprintf("%s is a stream, whose rows are not stored; the verb table keeps the latest row of each key", e)
+		return r, fmt.Sprintf("%s is a stream, whose rows are not stored; a table operator keeps the latest row of each key", e)
 	case n.Op.Regroups:
 		return c.routeOf(n.Name, n.Inputs[0])
 	case plan.Keyed(n):
 		return keyedRoute(e)
 	case n.Op.OnlyPorts && e.Port == plan.MainPort:
-		return r, fmt.Sprintf("%s emits only to its ports", e)
+		return r, fmt.Sprintf("%s emits only to its side outputs", e)
 	}
 	if r, why = c.routeOf(e.From.Name, e.From.Inputs[0]); why != "" {
 		return r, why

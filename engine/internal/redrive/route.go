@@ -34,7 +34,7 @@ func newRoute(p *plan.Plan, source *dsl.Node, failedAt []string, rebuilt []*dsl.
 	for _, name := range failedAt {
 		nodes := nodesNamed(p, source, name)
 		if len(nodes) == 0 {
-			r.doubt("%s, where they failed, is no longer behind %s, so they take every branch, also those that had them", name, source.Name)
+			r.doubt("%s, where they failed, is no longer downstream of %s, so they take every branch, also those that had them", name, source.Name)
 			nodes = append(nodes, source)
 		} else if len(nodes) > 1 {
 			r.doubt("an operator and a sink are both named %s, and the letters do not say at which they failed", name)
@@ -51,9 +51,9 @@ func newRoute(p *plan.Plan, source *dsl.Node, failedAt []string, rebuilt []*dsl.
 	case several == "":
 	case len(targets) == 1 && direct:
 		r.Filtered = targets[0]
-		r.doubt("%s; only those that had failed enter, unless the fix changes them before %s", several, r.Filtered.Name)
+		r.doubt("%s; only those that had failed are reprocessed, unless the fix changes them before %s", several, r.Filtered.Name)
 	default:
-		r.doubt("%s, and those that had not failed enter again too", several)
+		r.doubt("%s, and those that had not failed are reprocessed too", several)
 	}
 	return r
 }
@@ -192,7 +192,7 @@ func Unpacks(source *dsl.Node) bool {
 func NewDecoder(source *dsl.Node) (codec.Decoder, error) {
 	f, ok := codec.Lookup(source.Format.Name)
 	if !ok || f.NewDecoder == nil {
-		return nil, fmt.Errorf("the record cannot be replayed, because the source %s does not decode single records", source.Name)
+		return nil, fmt.Errorf("the record cannot be reprocessed, because the source %s does not decode single records", source.Name)
 	}
 	return f.NewDecoder(source.Source.Schema, plan.SourceColumns(source), source.Format.Config)
 }

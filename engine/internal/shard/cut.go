@@ -17,7 +17,7 @@ import (
 //  3. Shard 0 takes over alone, does what a changed pipeline needs, and commits the next layout.
 
 // ErrCut ends an execution at a cut. The caller must call AfterCut.
-var ErrCut = errors.New("the pipeline is at a cut")
+var ErrCut = errors.New("the pipeline is rebalancing")
 
 // Group is what a shard knows of the pipeline's workers. It is safe for concurrent use.
 type Group interface {

@@ -115,7 +115,7 @@ func (s *Shard) CommitLayout(ctx context.Context, next *layout.Layout) error {
 	s.Last.ChangeLayout(next)
 	s.Commits.Begin()
 	if err = s.Commits.Commit(ctx, commit.Epoch{Kind: commit.StateOnly, Acks: acks}); err == nil {
-		s.Logger.Info("the pipeline is spread", "shards", next.Shards)
+		s.Logger.Info("the pipeline is distributed", "shards", next.Shards)
 	}
 	return err
 }
@@ -159,16 +159,16 @@ func (s *Shard) checkTransactional() error {
 	if !s.AtLeastOnce && s.ownID == s.transactionalID() {
 		return nil
 	}
-	return fmt.Errorf("pipeline %s is spread, and its shards need their transactions: run it without --at-least-once, and with the right to write %s, until it stops cleanly", s.Plan.Graph.Name, s.transactionalID())
+	return fmt.Errorf("pipeline %s is distributed, and its shards need their transactions: run it without --at-least-once, and with the right to write %s, until it stops cleanly", s.Plan.Graph.Name, s.transactionalID())
 }
 
 // RewoundError returns the error of a pipeline whose offsets were moved back while it was distributed.
 func RewoundError(pipeline string, found *committed.RecoveryScan) error {
-	return fmt.Errorf("pipeline %s was not stopped cleanly while it was spread, and can drop state to read rows again only after a clean stop: %w", pipeline, found.Resume.Moved)
+	return fmt.Errorf("pipeline %s was not stopped cleanly while it was distributed, and can drop state to read rows again only after a clean stop: %w", pipeline, found.Resume.Moved)
 }
 
 func otherShapeError(pipeline string) error {
-	return fmt.Errorf("pipeline %s was not stopped cleanly while it was spread, and this version cannot take the rows that are between its shards: run the previous file until it stops cleanly", pipeline)
+	return fmt.Errorf("pipeline %s was not stopped cleanly while it was distributed, and this version cannot take the rows that are between its shards: run the previous file until it stops cleanly", pipeline)
 }
 
 // CheckDrainable fails if a layout needs a cut that neither this version nor a running worker can make.

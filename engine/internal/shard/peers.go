@@ -110,7 +110,7 @@ func (s *Shard) trim(ctx context.Context, shard int, read shuffle.Offsets) {
 	needs := s.Rights.distributedNeeds(0)
 	go func() {
 		if err := shuffle.Trim(ctx, s.Client, s.Plan.ExchangeTopic(), shard, read); err != nil && ctx.Err() == nil {
-			s.Logger.Warn("could not delete the exchange records that were read; they take disk space until that succeeds", "error", s.Rights.explain(ctx, needs, err))
+			s.Logger.Warn("could not delete the shuffle records that were read; they take disk space until that succeeds", "error", s.Rights.explain(ctx, needs, err))
 		}
 	}()
 }

@@ -70,7 +70,7 @@ func (s *Shard) take(ctx context.Context, next action, err error, written int64)
 		if errors.As(err, new(*connectors.SetupError)) {
 			return err
 		}
-		return fmt.Errorf("take over: %w", err)
+		return fmt.Errorf("cannot start: %w", err)
 	case stopQuietly:
 		if is[*dataflow.Outage](err) {
 			s.Logger.Warn("the last epoch still waits for a service; the next run repeats it", "error", err)

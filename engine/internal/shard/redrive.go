@@ -19,7 +19,7 @@ import (
 )
 
 // errRedriveAsked ends an execution, so that the next finds the dead letters that wait.
-var errRedriveAsked = errors.New("dead letters wait to be replayed")
+var errRedriveAsked = errors.New("dead letters wait to be reprocessed")
 
 // redriver is what an execution knows of the dead letters to redrive. It reads them once, before it is built, and
 // each epoch commits the outcomes of those that have entered.
@@ -98,7 +98,7 @@ func (r *redriver) waitingRequests(ctx context.Context) ([]*redrive.Request, err
 	}
 	needs := access.Needs{Pipeline: r.Plan.Graph.Name, Principal: r.Principal, Topics: []plan.Topic{{Name: topic, Reads: true, Writes: true}}}
 	if missing := needs.CheckTopics(have); missing != nil {
-		r.Logger.Warn("no dead letter is replayed, because " + oneLine.Replace(missing.Error()))
+		r.Logger.Warn("no dead letter is reprocessed, because " + oneLine.Replace(missing.Error()))
 		return nil, nil
 	}
 	book := deadletter.NewBook(r.Client, topic)
@@ -110,7 +110,7 @@ func (r *redriver) waitingRequests(ctx context.Context) ([]*redrive.Request, err
 func (r *redriver) Record(_ context.Context, epoch *commit.Epoch) error {
 	for _, e := range epoch.Acks.Entered {
 		if err := deadletter.WriteOutcome(r.txn.Log, r.Plan.RedriveTopic(), e, epoch.Outcome.Epoch); err != nil {
-			return fmt.Errorf("record a replayed dead letter: %w", err)
+			return fmt.Errorf("record a reprocessed dead letter: %w", err)
 		}
 	}
 	return nil
@@ -126,7 +126,7 @@ func (r *redriver) Committed(_ context.Context, epoch *commit.Epoch) error {
 	if r.left -= len(entered); r.left > 0 || len(entered) == 0 {
 		return nil
 	}
-	r.Logger.Info("dead letters have been replayed", "replayed", r.results[redrive.Replayed], "late", r.results[redrive.Late],
+	r.Logger.Info("dead letters have been reprocessed", "replayed", r.results[redrive.Replayed], "late", r.results[redrive.Late],
 		"failed_again", r.results[redrive.Failed], "not_replayable", r.results[redrive.Refused])
 	if !r.last.Layout.Distributed() { // or their rows are still on the way
 		r.index.Clear()

@@ -60,7 +60,7 @@ func (r *Reader) Read(ctx context.Context, epoch uint64, h Handler) (barriers []
 	for n.missing > 0 {
 		got, err := cursor.Next(ctx)
 		if err != nil {
-			return nil, r.at, fmt.Errorf("read the exchange: %w", err)
+			return nil, r.at, fmt.Errorf("read the shuffle topic: %w", err)
 		}
 		for r.records.Reset(got); r.records.Next(); {
 			if n.missing == 0 {
@@ -73,7 +73,7 @@ func (r *Reader) Read(ctx context.Context, epoch uint64, h Handler) (barriers []
 			r.at[epoch%2] = r.records.Offset + 1
 		}
 		if err := r.records.Err(); err != nil {
-			return nil, r.at, fmt.Errorf("read the exchange: %w", err)
+			return nil, r.at, fmt.Errorf("read the shuffle topic: %w", err)
 		}
 		got.Release()
 	}

@@ -24,7 +24,7 @@ const (
 )
 
 // ErrRecord is wrapped if the exchange topic holds what no shard can have written there.
-var ErrRecord = errors.New("not a record of this pipeline's exchange")
+var ErrRecord = errors.New("not a record of this pipeline's shuffle topic")
 
 type header struct {
 	flags  byte

@@ -41,7 +41,7 @@ func (b *Backend) Park() error {
 		for _, k := range p.states {
 			if checkpoints {
 				if err := k.checkpoint(func(*statestore.Task) map[int32]statestore.Position { return p.at }); err != nil {
-					logger.Debug("the next holder replays from an earlier checkpoint", "error", err) // and meets the error itself
+					logger.Debug("the next holder restores from an earlier checkpoint", "error", err) // and meets the error itself
 				}
 			}
 			k.release()

@@ -131,7 +131,7 @@ func rowsFailed(n int64) string {
 func reportFailedRows(s *shard.Shard, found []*failedRows) {
 	for _, f := range found {
 		if f.lettered > 0 {
-			s.Logger.Warn(fmt.Sprintf("%s %s: %s again while the state was rebuilt; `millrace pipeline replay-errors %s` replays dead letters once the cause is fixed",
+			s.Logger.Warn(fmt.Sprintf("%s %s: %s again while the state was rebuilt; `millrace pipeline replay-errors %s` reprocesses dead letters once the cause is fixed",
 				f.node.Kind, f.node.Name, rowsFailed(f.lettered), s.Plan.Graph.Name))
 		}
 		before := ", perhaps not for the first time,"

@@ -126,7 +126,7 @@ func (e *StateLossError) Unwrap() error { return e.cause }
 
 func (e *StateLossError) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "pipeline %s would lose state, so this version is refused:", e.Pipeline)
+	fmt.Fprintf(&b, "pipeline %s would lose state with this version:", e.Pipeline)
 	for _, s := range e.Lost {
 		if s.Sink {
 			fmt.Fprintf(&b, "\nsink %s: %s", s.Operator, s.Why())

@@ -56,7 +56,7 @@ func (p *planner) planSinks(ctx context.Context, operators []OperatorState) ([]O
 // reportAssumptions warns that edits cannot be noticed if the last epoch has no fingerprints.
 func (p *planner) reportAssumptions() {
 	if p.Recorded.Epoch.Fingerprints == nil && len(p.last.Fingerprints.Assumed) > 0 && len(p.policy.Rebuild) == 0 {
-		p.logger.Warn("an older Millrace ran this pipeline, and did not notice every edit behind a table; " +
+		p.logger.Warn("an older Millrace ran this pipeline, and did not notice every edit downstream of a table; " +
 			"if you have ever made one, now included, run once with --rebuild-state all")
 	}
 }
