@@ -103,7 +103,7 @@ var Layers = []Placement{
 	{"internal/sourcetest", 61},
 
 	{"dsl", 50},
-	{"operators/internal/held", 45},
+	{"operators/internal/rowbuffer", 45},
 	{"internal/lookup", 45},
 	{"internal/redecode", 45},
 

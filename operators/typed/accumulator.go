@@ -86,8 +86,8 @@ func (a *accumulator[In, Acc, Out]) recovered(function string, err *error) {
 	}
 }
 
-// screen is an aggfunc.Screen. It adds each row to an empty Acc.
-func (a *accumulator[In, Acc, Out]) screen(args []arrow.Array, rows []int32, fail func(int32, error)) {
+// validator is an aggfunc.Validator. It adds each row to an empty Acc.
+func (a *accumulator[In, Acc, Out]) validator(args []arrow.Array, rows []int32, fail func(int32, error)) {
 	a.begin(args)
 	for _, row := range rows {
 		if a.skips(row) {
@@ -156,8 +156,8 @@ func (a *accumulator[In, Acc, Out]) addRows(p *aggfunc.Input, rows []int32, slot
 		switch {
 		case cause == nil:
 			return nil
-		case p.Unscreened:
-			return fmt.Errorf("%w; %w", cause, aggfunc.ErrUnscreened)
+		case p.Unvalidated:
+			return fmt.Errorf("%w; %w", cause, aggfunc.ErrUnvalidated)
 		}
 		if err := a.fail(p.Table, slots[j], cause.Error()); err != nil {
 			return err

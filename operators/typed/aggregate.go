@@ -107,8 +107,8 @@ func (f *aggregate[In, Acc, Out]) plan(args []columnar.Type) (*aggfunc.Plan, err
 	}
 	plan := &aggfunc.Plan{
 		Result: result, Words: 1 + f.words, Blobs: 1, Layout: " keeping {" + f.layout() + "}", MayFail: true,
-		New:       func(at aggfunc.Location) aggfunc.Accumulator { return f.newAccumulator(match, at) },
-		NewScreen: func() aggfunc.Screen { return f.newAccumulator(match, aggfunc.Location{}).screen },
+		New:          func(at aggfunc.Location) aggfunc.Accumulator { return f.newAccumulator(match, at) },
+		NewValidator: func() aggfunc.Validator { return f.newAccumulator(match, aggfunc.Location{}).validator },
 	}
 	if f.words == 0 {
 		plan.Blobs++

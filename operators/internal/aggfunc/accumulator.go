@@ -22,11 +22,11 @@ type Accumulator interface {
 	Emit(t *statestore.Table, slots []statestore.Slot, out *columnar.Buffer, fail func(j int, cause error))
 }
 
-// Screen reports the rows that an accumulator would fail on, before any function has added them.
-type Screen func(args []arrow.Array, rows []int32, fail func(row int32, cause error))
+// Validator reports the rows that an accumulator would fail on, before any function has added them.
+type Validator func(args []arrow.Array, rows []int32, fail func(row int32, cause error))
 
-// ErrUnscreened asks to repeat the epoch with a Screen.
-var ErrUnscreened = errors.New("rows are checked before they are added from now on")
+// ErrUnvalidated asks to repeat the epoch with a Validator.
+var ErrUnvalidated = errors.New("rows are checked before they are added from now on")
 
 // Location tells an accumulator where its state is.
 type Location struct {
@@ -53,8 +53,8 @@ type Input struct {
 	By      arrow.Array       // the second argument of the call
 	Args    []arrow.Array     // all its arguments
 	Retract bool              // the rows are retractions
-	// Unscreened is set if the rows have skipped the call's Screen. Add returns ErrUnscreened if one fails.
-	Unscreened bool
+	// Unvalidated is set if the rows have skipped the call's Validator. Add returns ErrUnvalidated if one fails.
+	Unvalidated bool
 
 	whole   []int32 // see Split
 	batches uint64  // counts the calls of Split

@@ -168,8 +168,8 @@ type Plan struct {
 	// Layout describes the state, where the function's name and arguments do not determine it.
 	Layout string
 	New    func(Location) Accumulator
-	// NewScreen is set if the accumulator can fail on a row.
-	NewScreen func() Screen
+	// NewValidator is set if the accumulator can fail on a row.
+	NewValidator func() Validator
 }
 
 // needsArgument rejects a call without argument.

@@ -8,7 +8,7 @@ import (
 // The words of a key's row in state. Each is coded so that a new row has zeros.
 const (
 	timerWord   = iota
-	listedWord  // the time under which the agenda has the key
+	listedWord  // the time under which the timer queue has the key
 	lastWord    // the time of its latest row
 	repeatsWord // see maxRepeats
 	formatWord  // the hash of the state's format; see Migrator

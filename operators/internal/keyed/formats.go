@@ -16,10 +16,10 @@ import (
 // formats lets the state of a Migrator outlive a change of its format or of Config.Expire.
 //
 // A key's state is converted when a call needs it. That alone would require every migration for as long as one
-// key is idle. So a sweep also visits all keys, some at the end of each epoch, and puts them on the agenda if
+// key is idle. So a sweep also visits all keys, some at the end of each epoch, and puts them in the timer queue if
 // they now expire. Each state partition has a record of what its entries may be like:
 //
-//	expire     varint; -1 if a sweep is needed, also because the end of input has taken keys off the agenda
+//	expire     varint; -1 if a sweep is needed, also because the end of input has taken keys off the timer queue
 //	formats    each with its length, as uvarint
 type formats struct {
 	migrator Migrator

@@ -1,9 +1,9 @@
 // Package keyed runs a Handler on each key's rows and timers, merged in event-time order. It owns the key,
 // lateness, expiry and all state, so that a deterministic Handler is exact.
 //
-// Rows wait in a held.Rows until the watermark has passed them. The engine's timers would fire before those
+// Rows wait in a rowbuffer.Rows until the watermark has passed them. The engine's timers would fire before those
 // rows, so a key's timer is a word beside its state, and is looked at before each of its rows. Only keys
-// that get no row need the agenda, which lists keys by the time at which to look at them again.
+// that get no row need the timer queue, which lists keys by the time at which to look at them again.
 //
 // For each key:
 //
@@ -21,7 +21,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
@@ -57,10 +57,10 @@ type Handler interface {
 	Emit(b *columnar.Batch, out operators.Output) error
 }
 
-// Screener is a Handler that has no use for some rows, which then need not be buffered.
-type Screener interface {
-	// Screen returns the other rows of a batch that has just arrived.
-	Screen(b *columnar.Batch, out operators.Output) ([]int32, error)
+// Prefilterer is a Handler that has no use for some rows, which then need not be buffered.
+type Prefilterer interface {
+	// Prefilter returns the other rows of a batch that has just arrived.
+	Prefilter(b *columnar.Batch, out operators.Output) ([]int32, error)
 }
 
 // Migrator is a Handler whose state can have been written by another version of the program.
@@ -110,7 +110,7 @@ func (c Config) Plan() (*operators.Plan, error) {
 		MayFail: true, Positions: true, KeepsEventTime: true, KeepsTraces: true,
 		Timing: verb.PointTiming(c.Lateness, 0),
 		Holds: func([][]string) operators.HeldRows {
-			return held.Audit(held.Buffer{Space: rowSpace, Needs: verb.Kept(c.Input, read, nil), Optional: c.Optional})
+			return rowbuffer.Audit(rowbuffer.Buffer{Space: rowSpace, Needs: verb.Kept(c.Input, read, nil), Optional: c.Optional})
 		},
 		New: func() (operators.Operator, error) {
 			return &operator{config: c, held: stored, results: results{schema: output, keys: verb.NewBuffers(c.By.Columns)}}, nil

@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/statestore"
@@ -19,7 +19,7 @@ import (
 const (
 	rowSpace = iota
 	entrySpace
-	agendaSpace
+	timerQueueSpace
 )
 
 // A step ends when the epoch is full, which it checks every few timers. Timers that change nothing never fill
@@ -29,7 +29,7 @@ const (
 	timersPerStep  = 1 << 20
 )
 
-// operator is one instance. Between its calls every entry is on the agenda no later than it is due, and between
+// operator is one instance. Between its calls every entry is in the timer queue no later than it is due, and between
 // epochs every entry has state or a timer.
 type operator struct {
 	verb.NoHooks
@@ -38,11 +38,11 @@ type operator struct {
 	ctx     *operators.Context
 	handler Handler
 
-	rows    *held.Rows
-	entries *statestore.Tables
-	agenda  agenda
-	results results
-	formats formats
+	rows       *rowbuffer.Rows
+	entries    *statestore.Tables
+	timerQueue timerQueue
+	results    results
+	formats    formats
 
 	// These describe the running call of Watermark.
 	out     operators.Output
@@ -72,19 +72,19 @@ func (o *operator) Open(ctx *operators.Context) (err error) {
 	if o.handler, err = o.config.New(ctx); err != nil {
 		return err
 	}
-	if o.rows, err = held.Open(ctx.State, rowSpace, o.held, key); err != nil {
+	if o.rows, err = rowbuffer.Open(ctx.State, rowSpace, o.held, key); err != nil {
 		return err
 	}
 	if o.entries, err = ctx.State.Paged(entrySpace, entryLayout); err != nil {
 		return err
 	}
-	return cmp.Or(o.agenda.open(ctx.State, o.entries), o.loadFormats())
+	return cmp.Or(o.timerQueue.open(ctx.State, o.entries), o.loadFormats())
 }
 
 func (o *operator) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	c := *b
-	if s, ok := o.handler.(Screener); ok {
-		rows, err := s.Screen(b, out)
+	if s, ok := o.handler.(Prefilterer); ok {
+		rows, err := s.Prefilter(b, out)
 		if err != nil || len(rows) == 0 {
 			return err
 		}
@@ -102,8 +102,8 @@ func (o *operator) Watermark(t int64, out operators.Output) error {
 	o.out, o.ended, o.fired, o.stopped = out, t == columnar.MaxTime, 0, false
 	t = verb.Cutoff(t, o.config.Lateness)
 	err := o.rows.ReleaseWhile(t, o.deliver)
-	for err == nil && o.agenda.due(t) {
-		if err = o.wake(t); err == nil && o.agenda.due(t) && (o.stopped || o.ctx.State.EpochFull()) {
+	for err == nil && o.timerQueue.due(t) {
+		if err = o.wake(t); err == nil && o.timerQueue.due(t) && (o.stopped || o.ctx.State.EpochFull()) {
 			err = operators.ErrUnfinished
 		}
 	}
@@ -115,7 +115,7 @@ func (o *operator) Watermark(t int64, out operators.Output) error {
 
 // NextDue implements operators.Forecaster.
 func (o *operator) NextDue() int64 {
-	return verb.DueAt(min(o.rows.Earliest(), o.agenda.firstItem()), o.config.Lateness)
+	return verb.DueAt(min(o.rows.Earliest(), o.timerQueue.firstItem()), o.config.Lateness)
 }
 
 // FlushEpoch implements operators.EpochFlusher.
@@ -123,7 +123,7 @@ func (o *operator) FlushEpoch(operators.Output) error {
 	if err := cmp.Or(o.rows.Flush(), o.sweep()); err != nil {
 		return err
 	}
-	return o.agenda.flush()
+	return o.timerQueue.flush()
 }
 
 // deliver hands sorted rows to the handler, each after the timers before it. It returns how many rows
@@ -163,9 +163,9 @@ func (o *operator) begin(b *columnar.Batch) error {
 	return o.handler.Begin(&c)
 }
 
-// wake advances a page of the keys that the agenda lists up to t.
+// wake advances a page of the keys that the timer queue lists up to t.
 func (o *operator) wake(t int64) error {
-	slots, err := o.agenda.next(t)
+	slots, err := o.timerQueue.next(t)
 	if err != nil {
 		return err
 	}
@@ -220,9 +220,9 @@ func (o *operator) due(e entry) int64 {
 	return min(e.timer(), o.expiry(e))
 }
 
-// schedule puts an entry on the agenda. After the end of input only timers are due.
+// schedule puts an entry in the timer queue. After the end of input only timers are due.
 func (o *operator) schedule(e entry) {
 	if due := o.due(e); !o.ended || due == e.timer() {
-		o.agenda.list(e, due)
+		o.timerQueue.list(e, due)
 	}
 }

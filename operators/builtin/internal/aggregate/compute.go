@@ -51,8 +51,8 @@ type computation struct {
 	warnings  spec.Errors
 	emptyRow  bool     // there is a result for no input; see emptyrow.go
 	guarded   []string // the arguments of the last call that are null where they fail; see tried.go
-	// screening is set once a call has failed on a row; see screens.
-	screening atomic.Bool
+	// validating is set once a call has failed on a row; see validators.
+	validating atomic.Bool
 }
 
 // hasHistograms reports whether a call is a percentile.
@@ -294,7 +294,7 @@ func (c *computation) sharedWith(i int) int {
 // overTable switches calls to their retractable forms where they have one.
 func (c *computation) overTable() {
 	c.multisets = true
-	c.screening.Store(true) // a retraction must fail if its row did, also in an earlier run
+	c.validating.Store(true) // a retraction must fail if its row did, also in an earlier run
 	for i := range c.calls {
 		if f := c.calls[i].plan; f.OverTable != nil {
 			c.calls[i].plan = f.OverTable
@@ -350,8 +350,8 @@ func (c *computation) addTo(accs []aggfunc.Accumulator, p *aggfunc.Input, values
 		}
 		p.Args = call.pick(p.Args[:0], values)
 		if err := acc.Add(p, arg); err != nil {
-			if errors.Is(err, aggfunc.ErrUnscreened) {
-				c.screening.Store(true)
+			if errors.Is(err, aggfunc.ErrUnvalidated) {
+				c.validating.Store(true)
 			}
 			return err
 		}

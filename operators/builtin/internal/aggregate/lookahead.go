@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/aggfunc"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/statestore"
 )
@@ -28,7 +28,7 @@ type lookahead struct {
 	bound             int64
 	calls             []nextCall
 	schema            *columnar.Schema // of the rows, followed by their number
-	rows              *held.Rows
+	rows              *rowbuffer.Rows
 	counts, mailboxes *statestore.Tables
 
 	numbers *columnar.Buffer
@@ -67,7 +67,7 @@ func openLookahead(v *statestore.View, bound int64, c *computation, schema *colu
 	if l.schema, err = columnar.NewSchema(append(slices.Clone(schema.Columns), number)...); err != nil {
 		return nil, err
 	}
-	if l.rows, err = held.Open(v, lookaheadSpace, l.schema, key); err != nil {
+	if l.rows, err = rowbuffer.Open(v, lookaheadSpace, l.schema, key); err != nil {
 		return nil, err
 	}
 	if l.counts, err = v.Paged(lookaheadSpace+1, statestore.Layout{Words: countWords}); err != nil {
@@ -147,7 +147,7 @@ func (l *lookahead) deliver(b *columnar.Batch, i int) error {
 	return nil
 }
 
-// release is like held.Rows.Release. During a call of fn, the values of l.calls are its batch's results.
+// release is like rowbuffer.Rows.Release. During a call of fn, the values of l.calls are its batch's results.
 func (l *lookahead) release(t int64, fn func(b *columnar.Batch) error) error {
 	return l.rows.Release(t, func(b *columnar.Batch) error {
 		last := len(b.Cols) - 1

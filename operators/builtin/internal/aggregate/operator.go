@@ -24,12 +24,12 @@ import (
 type aggregate struct {
 	verb.NoHooks
 	windowState
-	eval     *verb.Evaluator
-	grouper  window.Grouper
-	part     aggfunc.Input
-	screens  screens
-	emitter  resultEmitter
-	partials partialReader
+	eval       *verb.Evaluator
+	grouper    window.Grouper
+	part       aggfunc.Input
+	validators validators
+	emitter    resultEmitter
+	partials   partialReader
 
 	strategy  windowStrategy                                   // nil for tumbling windows without fill or early results
 	early     interface{ emitChanges(operators.Output) error } // strategy, if it emits early results; else nil
@@ -90,7 +90,7 @@ type windowStrategy interface {
 // newPaneFiller returns an aggregate that takes rows but cannot emit.
 func newPaneFiller(w window.Assigner, c *computation) *aggregate {
 	state := windowState{windows: w, compute: c, accs: c.accumulators(), panes: &windowTables{}, traces: &table.Traces{}, closing: &closing{}}
-	return &aggregate{windowState: state, eval: verb.NewEvaluator(c.programs), screens: c.screens(), watermark: math.MinInt64}
+	return &aggregate{windowState: state, eval: verb.NewEvaluator(c.programs), validators: c.validators(), watermark: math.MinInt64}
 }
 
 func newAggregate(output *columnar.Schema, keys int, w window.Assigner, f *fill, c *computation, emit string) *aggregate {
@@ -167,7 +167,7 @@ func (a *aggregate) Process(_ int, b *columnar.Batch, out operators.Output) erro
 	if err != nil || len(sel) == 0 {
 		return err
 	}
-	if sel, a.part.Unscreened = a.screens.runIfNeeded(b, args, sel, out); len(sel) == 0 {
+	if sel, a.part.Unvalidated = a.validators.runIfNeeded(b, args, sel, out); len(sel) == 0 {
 		return nil
 	}
 	groups, err := a.grouper.Group(a.windows, b.EventTime, sel)

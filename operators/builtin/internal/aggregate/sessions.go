@@ -173,7 +173,7 @@ func (s *sessions) decide(pane int64, slots []statestore.Slot, out operators.Out
 }
 
 // classify divides the first n fragments between s.pairs.Src, if the next pane continues them, and s.over.
-// It settles their elements, which can fill the epoch before the last fragment.
+// It carries or counts their elements, which can fill the epoch before the last fragment.
 func (s *sessions) classify(pane int64, slots []statestore.Slot) (n int, err error) {
 	m, next := &s.pairs, pane+s.windows.Gap
 	s.over, m.Src = s.over[:0], m.Src[:0]
@@ -184,7 +184,7 @@ func (s *sessions) classify(pane int64, slots []statestore.Slot) (n int, err err
 	for i, slot := range slots {
 		f, into := fragment{pane, slot}, fragment{next, later[i]}
 		merges := into.slot != 0 && s.touch(f, into) && s.reaches(s.time(f, spanStart), next)
-		if err := s.settle(f, into, merges); err != nil {
+		if err := s.carryOrCount(f, into, merges); err != nil {
 			return i, err
 		}
 		if s.closing.progressed = true; merges {
@@ -196,9 +196,9 @@ func (s *sessions) classify(pane int64, slots []statestore.Slot) (n int, err err
 	return len(slots), nil
 }
 
-// settle carries the elements of a fragment that merges into another. Otherwise it makes the fragment's
+// carryOrCount carries the elements of a fragment that merges into another. Otherwise it makes the fragment's
 // distinct counts exact, and deletes its carried elements.
-func (s *sessions) settle(f, into fragment, merges bool) error {
+func (s *sessions) carryOrCount(f, into fragment, merges bool) error {
 	if len(s.elements) == 0 {
 		return nil
 	}

@@ -115,7 +115,7 @@ type totals struct {
 	compute    *computation
 	accs       []aggfunc.Accumulator
 	eval       *verb.Evaluator
-	screens    screens
+	validators validators
 	part       aggfunc.Input
 	partials   partialReader
 	rows       [2][]int32 // inserts and retractions
@@ -138,7 +138,7 @@ type totals struct {
 }
 
 func newTotals(output *columnar.Schema, keys int, c *computation) *totals {
-	t := &totals{compute: c, accs: c.accumulators(), eval: verb.NewEvaluator(c.programs), screens: c.screens(), limits: make([]float64, len(c.programs)),
+	t := &totals{compute: c, accs: c.accumulators(), eval: verb.NewEvaluator(c.programs), validators: c.validators(), limits: make([]float64, len(c.programs)),
 		results: newResults(output, keys), out: table.NewChanges(output)}
 	for i, call := range c.calls {
 		if k, ok := t.accs[i].(aggfunc.Finalizer); ok && !call.shared {
@@ -176,7 +176,7 @@ func (t *totals) Apply(b *columnar.Batch, out operators.Output) error {
 	if err != nil || len(sel) == 0 {
 		return err
 	}
-	sel, t.part.Unscreened = t.screens.runIfNeeded(b, args, sel, out)
+	sel, t.part.Unvalidated = t.validators.runIfNeeded(b, args, sel, out)
 	t.rows[0], t.rows[1] = t.rows[0][:0], t.rows[1][:0]
 	for _, i := range sel {
 		switch {

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/statestore"
 )
@@ -51,10 +51,10 @@ type trailing struct {
 	key             []int
 	args            []int // by program: its column in waiting
 	eval            *verb.Evaluator
-	screens         screens
+	validators      validators
 	window          window.Trailing
 	pruner          *verb.Pruner
-	rows            *held.Rows
+	rows            *rowbuffer.Rows
 	compute         *computation
 	ahead           *lookahead // nil without next
 	past            history
@@ -67,7 +67,7 @@ type trailing struct {
 }
 
 func newTrailing(waiting, output *columnar.Schema, key, args []int, eval *verb.Evaluator, w window.Trailing, expire int64, c *computation) *trailing {
-	t := &trailing{waiting: waiting, output: output, key: key, args: args, eval: eval, screens: c.screens(), window: w, expire: expire, compute: c, added: verb.NewBuffers(c.columns)}
+	t := &trailing{waiting: waiting, output: output, key: key, args: args, eval: eval, validators: c.validators(), window: w, expire: expire, compute: c, added: verb.NewBuffers(c.columns)}
 	if w.Size > 0 {
 		t.past = newTrailHistory(w, c, expire > 0)
 	} else {
@@ -91,7 +91,7 @@ func (t *trailing) Open(ctx *operators.Context) (err error) {
 	if t.pruner, err = verb.NewPruner(t.waiting, ctx.WantedOf(0), ownColumns(t.waiting, t.key, t.args)); err != nil {
 		return err
 	}
-	if t.rows, err = held.Open(ctx.State, waitingSpace, t.pruner.Held, t.pruner.Columns(t.key)); err != nil {
+	if t.rows, err = rowbuffer.Open(ctx.State, waitingSpace, t.pruner.Held, t.pruner.Columns(t.key)); err != nil {
 		return err
 	}
 	if t.window.Next > 0 {
@@ -111,7 +111,7 @@ func (t *trailing) Process(_ int, b *columnar.Batch, out operators.Output) error
 		return err
 	}
 	t.cols = append(append(t.cols[:0], b.Cols...), computed...)
-	if sel = t.screens.run(b, t.arguments(t.cols), sel, out); len(sel) == 0 {
+	if sel = t.validators.run(b, t.arguments(t.cols), sel, out); len(sel) == 0 {
 		return nil
 	}
 	b = b.Select(sel)

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -59,7 +59,7 @@ func planTrailing(c *verb.Reader, by verb.Key) (*operators.Plan, error) {
 		KeepsTraces:    true,
 		Holds: func(wanted [][]string) operators.HeldRows {
 			needs := verb.Kept(waiting, wanted[0], ownColumns(waiting, by.Indexes, args))
-			return held.Audit(held.Buffer{Space: waitingSpace, Needs: needs}, held.Buffer{Space: lookaheadSpace, Needs: needs})
+			return rowbuffer.Audit(rowbuffer.Buffer{Space: waitingSpace, Needs: needs}, rowbuffer.Buffer{Space: lookaheadSpace, Needs: needs})
 		},
 		New: func() (operators.Operator, error) {
 			return newTrailing(waiting, output, by.Indexes, args, verb.NewEvaluator(computed), w, expire, compute), nil

@@ -8,7 +8,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 	"github.com/millrace/millrace/statestore"
@@ -68,7 +68,7 @@ func planDedup(in operators.PlanInput) (*operators.Plan, error) {
 		Keeps:          fmt.Sprintf("rows until the watermark is %s, and the keys of those that pass for %s", verb.PastText(lateness), spec.DurationText(verb.Duration(within))),
 		KeepsTraces:    true,
 		Holds: func(wanted [][]string) operators.HeldRows {
-			return held.Audit(held.Buffer{Needs: verb.Kept(schema, wanted[0], key.Names)})
+			return rowbuffer.Audit(rowbuffer.Buffer{Needs: verb.Kept(schema, wanted[0], key.Names)})
 		},
 		New: func() (operators.Operator, error) {
 			return &dedup{schema: schema, key: key, lateness: lateness, waits: waits, seen: seen{within: within}}, nil
@@ -89,7 +89,7 @@ type dedup struct {
 	lateness int64
 	waits    bool
 	pruner   *verb.Pruner
-	rows     *held.Rows // used if waits is set
+	rows     *rowbuffer.Rows // used if waits is set
 	seen     seen
 }
 
@@ -100,7 +100,7 @@ func (d *dedup) Open(ctx *operators.Context) (err error) {
 	if d.pruner, err = verb.NewPruner(d.schema, ctx.WantedOf(0), d.key.Names); err != nil {
 		return err
 	}
-	if d.rows, err = held.Open(ctx.State, 0, d.pruner.Held, d.pruner.Columns(d.key.Indexes)); err != nil {
+	if d.rows, err = rowbuffer.Open(ctx.State, 0, d.pruner.Held, d.pruner.Columns(d.key.Indexes)); err != nil {
 		return err
 	}
 	d.seen.tables, err = ctx.State.Paged(1, statestore.Layout{Words: 1})

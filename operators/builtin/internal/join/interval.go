@@ -6,7 +6,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
@@ -14,13 +14,13 @@ import (
 type joinSide struct {
 	schema *columnar.Schema
 	on     verb.Key
-	reads  []string   // the columns of on and of the condition
-	reach  held.Reach // where its rows find matches
-	outer  bool       // its unmatched rows are emitted too
+	reads  []string        // the columns of on and of the condition
+	reach  rowbuffer.Reach // where its rows find matches
+	outer  bool            // its unmatched rows are emitted too
 	pruner *verb.Pruner
-	rows   *held.Index
+	rows   *rowbuffer.Index
 
-	backlog *held.Queue
+	backlog *rowbuffer.Queue
 	piece   int // the rows to add at once
 }
 
@@ -71,10 +71,10 @@ func (j *join) Open(ctx *operators.Context) (err error) {
 		if s.pruner, err = verb.NewPruner(s.schema, ctx.WantedOf(i), s.reads); err != nil {
 			return err
 		}
-		if s.rows, err = held.OpenIndex(ctx.State, uint8(i), s.pruner.Held, s.pruner.Columns(s.on.Indexes), length, s.outer); err != nil {
+		if s.rows, err = rowbuffer.OpenIndex(ctx.State, uint8(i), s.pruner.Held, s.pruner.Columns(s.on.Indexes), length, s.outer); err != nil {
 			return err
 		}
-		if s.backlog, err = held.OpenQueue(ctx.State, backlogSpace+uint8(i), s.pruner.Held, s.pruner.Columns(s.on.Indexes), true); err != nil {
+		if s.backlog, err = rowbuffer.OpenQueue(ctx.State, backlogSpace+uint8(i), s.pruner.Held, s.pruner.Columns(s.on.Indexes), true); err != nil {
 			return err
 		}
 		s.piece = firstPiece
@@ -100,7 +100,7 @@ func (j *join) decidesItself() bool { return j.where != nil || j.existence }
 
 // add stores pruned rows, and emits their pairs.
 func (j *join) add(input int, b *columnar.Batch, out operators.Output) error {
-	return j.sides[input].rows.Add(b, func(p *held.Pane, from int) error {
+	return j.sides[input].rows.Add(b, func(p *rowbuffer.Pane, from int) error {
 		if j.existence {
 			return nil
 		}
@@ -113,7 +113,7 @@ func (j *join) add(input int, b *columnar.Batch, out operators.Output) error {
 
 // match finds the matches of a pane's rows, starting at from, among the rows in memory. If out is nil
 // it only marks them as matched.
-func (j *join) match(input int, p *held.Pane, from int, out operators.Output) error {
+func (j *join) match(input int, p *rowbuffer.Pane, from int, out operators.Output) error {
 	r := j.sides[input].reach
 	for _, q := range j.sides[1-input].rows.Near(slices.Min(p.Times[from:])-r.Back, slices.Max(p.Times[from:])+r.Ahead) {
 		j.candidates = q.Candidates(j.candidates, p, from, r)
@@ -137,8 +137,8 @@ func (j *join) match(input int, p *held.Pane, from int, out operators.Output) er
 }
 
 // matchSpilled is like match for the other rows.
-func (j *join) matchSpilled(input int, p *held.Pane, from int, out operators.Output) error {
-	return j.sides[1-input].rows.FindSpilled(p, from, j.sides[input].reach, func(q *held.Pane, owners []int32) error {
+func (j *join) matchSpilled(input int, p *rowbuffer.Pane, from int, out operators.Output) error {
+	return j.sides[1-input].rows.FindSpilled(p, from, j.sides[input].reach, func(q *rowbuffer.Pane, owners []int32) error {
 		for partner, row := range owners {
 			j.out.add(input, row, int32(partner))
 		}
@@ -148,7 +148,7 @@ func (j *join) matchSpilled(input int, p *held.Pane, from int, out operators.Out
 
 // meet takes the collected pairs of two panes. It marks the rows of those that satisfy the condition as
 // matched, and emits them unless out is nil.
-func (j *join) meet(panes [2]*held.Pane, out operators.Output) (err error) {
+func (j *join) meet(panes [2]*rowbuffer.Pane, out operators.Output) (err error) {
 	rows := j.out.rows
 	if j.where != nil {
 		if rows, err = j.where.keep(panes, rows, out); err != nil {
@@ -156,9 +156,9 @@ func (j *join) meet(panes [2]*held.Pane, out operators.Output) (err error) {
 		}
 	}
 	for i, p := range panes {
-		if p.Settled != nil {
+		if p.Resolved != nil {
 			for _, row := range rows[i] {
-				p.Settled[row] = true
+				p.Resolved[row] = true
 			}
 		}
 	}
@@ -175,9 +175,9 @@ func (j *join) emitDue(input int, watermark int64, out operators.Output) error {
 	s := &j.sides[input]
 	t := verb.Cutoff(watermark, j.lateness+s.reach.Ahead)
 	if j.decidesItself() {
-		return s.rows.Due(t, func(p *held.Pane, rows []int32) error { return j.decide(input, p, rows, out) })
+		return s.rows.Due(t, func(p *rowbuffer.Pane, rows []int32) error { return j.decide(input, p, rows, out) })
 	}
-	return s.rows.Unmatched(t, j.sides[1-input].rows, s.reach, func(p *held.Pane, rows []int32) error {
+	return s.rows.Unmatched(t, j.sides[1-input].rows, s.reach, func(p *rowbuffer.Pane, rows []int32) error {
 		return j.out.emitAlone(input, p, rows, out)
 	})
 }

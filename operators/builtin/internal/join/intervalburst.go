@@ -7,7 +7,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 )
 
 // An interval join stores and matches many rows at once, so it cannot stop between any two of them. It takes a
@@ -54,7 +54,7 @@ func (j *join) addPieces(input int, b *columnar.Batch, out operators.Output) (n 
 }
 
 // measure adds pairs to the burst, except as many as the piece has rows. The first stands for the size of all.
-func (j *join) measure(panes [2]*held.Pane, rows [2][]int32) {
+func (j *join) measure(panes [2]*rowbuffer.Pane, rows [2][]int32) {
 	more := len(rows[0]) - j.uncounted
 	if j.uncounted = max(0, -more); more > 0 {
 		j.burst.bytes += more * (paneBytes(panes[0], rows[0][:1]) + paneBytes(panes[1], rows[1][:1]) + resultOverhead)

@@ -2,7 +2,7 @@ package join
 
 import (
 	"github.com/millrace/millrace/operators"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
@@ -18,7 +18,7 @@ func newPanePairs(c *condition, pruners [2]*verb.Pruner) *panePairs {
 }
 
 // keep removes the pairs that do not match from rows, which are indexes into panes. See checker.pass.
-func (w *panePairs) keep(panes [2]*held.Pane, rows [2][]int32, out operators.Output) ([2][]int32, error) {
+func (w *panePairs) keep(panes [2]*rowbuffer.Pane, rows [2][]int32, out operators.Output) ([2][]int32, error) {
 	needed := w.read
 	if w.program.MayFail() {
 		needed = nil // an error row shows the whole pair
@@ -42,18 +42,18 @@ func (w *panePairs) keep(panes [2]*held.Pane, rows [2][]int32, out operators.Out
 
 // decide looks up the partners of an outer side's rows, for which no more can arrive, and emits those of
 // the rows that the join keeps.
-func (j *join) decide(input int, p *held.Pane, rows []int32, out operators.Output) error {
+func (j *join) decide(input int, p *rowbuffer.Pane, rows []int32, out operators.Output) error {
 	var report operators.Output // other joins have reported a pair's failure when its rows met
 	if j.existence {
 		report = out
 	}
-	err := j.sides[1-input].rows.Partners(p, rows, j.sides[input].reach, func(q *held.Pane, own, partners []int32) (err error) {
+	err := j.sides[1-input].rows.Partners(p, rows, j.sides[input].reach, func(q *rowbuffer.Pane, own, partners []int32) (err error) {
 		found := bySide(input, own, partners)
 		if j.where != nil {
 			found, err = j.where.keep(bySide(input, p, q), found, report)
 		}
 		for _, row := range found[input] {
-			p.Settled[row] = true
+			p.Resolved[row] = true
 		}
 		return err
 	})
@@ -62,7 +62,7 @@ func (j *join) decide(input int, p *held.Pane, rows []int32, out operators.Outpu
 	}
 	j.candidates = j.candidates[:0]
 	for _, row := range rows {
-		if p.Settled[row] == j.keepsMatched {
+		if p.Resolved[row] == j.keepsMatched {
 			j.candidates = append(j.candidates, row)
 		}
 	}

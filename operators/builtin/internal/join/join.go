@@ -9,7 +9,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -93,7 +93,7 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	sides := [2]joinSide{{reach: held.Reach{Back: before, Ahead: after}, outer: kept[0]}, {reach: held.Reach{Back: after, Ahead: before}, outer: kept[1]}}
+	sides := [2]joinSide{{reach: rowbuffer.Reach{Back: before, Ahead: after}, outer: kept[0]}, {reach: rowbuffer.Reach{Back: after, Ahead: before}, outer: kept[1]}}
 	behind, keys := int64(0), [][]string{on[0].Names, on[1].Names}
 	for i := range sides {
 		if kept[i] {
@@ -126,12 +126,12 @@ func planStreams(in operators.PlanInput) (*operators.Plan, error) {
 			verb.PastText(lateness+retention(sides, 0)), verb.PastText(lateness+retention(sides, 1))),
 		KeepsTraces: true,
 		Holds: func(wanted [][]string) operators.HeldRows {
-			var buffers []held.Buffer
+			var buffers []rowbuffer.Buffer
 			for i, s := range sides {
 				needs := verb.Kept(s.schema, wanted[i], s.reads)
-				buffers = append(buffers, held.Buffer{Kind: held.OfIndex, Space: uint8(i), Needs: needs}, held.Buffer{Space: backlogSpace + uint8(i), Needs: needs})
+				buffers = append(buffers, rowbuffer.Buffer{Kind: rowbuffer.OfIndex, Space: uint8(i), Needs: needs}, rowbuffer.Buffer{Space: backlogSpace + uint8(i), Needs: needs})
 			}
-			return held.Audit(buffers...)
+			return rowbuffer.Audit(buffers...)
 		},
 		New: func() (operators.Operator, error) {
 			return &join{sides: sides, shape: shape, lateness: lateness, condition: where, existence: isExistence(keep), keepsMatched: keep == keepMatched}, nil

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
@@ -22,7 +22,7 @@ type lookupJoin struct {
 	rows     *table.Latest
 	computed bool // the table is not a source
 	timed    bool // the stream has event time
-	waiting  *held.Queue
+	waiting  *rowbuffer.Queue
 	loaded   bool
 	flowing  bool // the table is loaded, and no row waits
 }
@@ -38,7 +38,7 @@ func (j *lookupJoin) Open(ctx *operators.Context) (err error) {
 		return err
 	}
 	j.burst.view = ctx.State
-	j.waiting, err = held.OpenQueue(ctx.State, waitingSpace, j.schema, j.key, j.timed)
+	j.waiting, err = rowbuffer.OpenQueue(ctx.State, waitingSpace, j.schema, j.key, j.timed)
 	return err
 }
 

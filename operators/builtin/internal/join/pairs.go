@@ -5,7 +5,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
@@ -31,7 +31,7 @@ func newPairs(shape *pairShape, pruners [2]*verb.Pruner) pairs {
 }
 
 // from returns the input that supplies a column, among those with a pane, and its index there, or -1.
-func (p *pairs) from(column int, panes *[2]*held.Pane) (input, at int) {
+func (p *pairs) from(column int, panes *[2]*rowbuffer.Pane) (input, at int) {
 	for input, at := range p.shape.from[column] {
 		if panes[input] != nil && at >= 0 {
 			return input, p.pruners[input].At[at]
@@ -48,7 +48,7 @@ func (p *pairs) add(input int, row, partner int32) {
 }
 
 // emit sends pairs of rows of two panes, in pieces: one row may have any number of matches.
-func (p *pairs) emit(panes [2]*held.Pane, rows [2][]int32, out operators.Output) error {
+func (p *pairs) emit(panes [2]*rowbuffer.Pane, rows [2][]int32, out operators.Output) error {
 	for from, to := 0, 0; from < len(rows[0]); from = to {
 		to = pieceEnd(panes, rows, from)
 		p.choose(panes, rows, from, to)
@@ -60,7 +60,7 @@ func (p *pairs) emit(panes [2]*held.Pane, rows [2][]int32, out operators.Output)
 }
 
 // pieceEnd returns where the batch of pairs that begins at from ends.
-func pieceEnd(panes [2]*held.Pane, rows [2][]int32, from int) int {
+func pieceEnd(panes [2]*rowbuffer.Pane, rows [2][]int32, from int) int {
 	to := min(from+verb.ResultBatch, len(rows[0]))
 	for to-from > 1 && paneBytes(panes[0], rows[0][from:to])+paneBytes(panes[1], rows[1][from:to]) > verb.ResultBytes {
 		to = from + (to-from)/2
@@ -69,7 +69,7 @@ func pieceEnd(panes [2]*held.Pane, rows [2][]int32, from int) int {
 }
 
 // choose makes some of the pairs those of the next batch.
-func (p *pairs) choose(panes [2]*held.Pane, rows [2][]int32, from, to int) {
+func (p *pairs) choose(panes [2]*rowbuffer.Pane, rows [2][]int32, from, to int) {
 	p.rows, p.times = [2][]int32{rows[0][from:to], rows[1][from:to]}, p.times[:0]
 	for i, l := range p.rows[0] {
 		p.times = append(p.times, max(panes[0].Times[l], panes[1].Times[p.rows[1][i]]))
@@ -78,7 +78,7 @@ func (p *pairs) choose(panes [2]*held.Pane, rows [2][]int32, from, to int) {
 }
 
 // paneBytes returns the size of a copy of some rows.
-func paneBytes(p *held.Pane, rows []int32) (size int) {
+func paneBytes(p *rowbuffer.Pane, rows []int32) (size int) {
 	for _, c := range p.Cols {
 		size += c.BytesOf(rows)
 	}
@@ -86,7 +86,7 @@ func paneBytes(p *held.Pane, rows []int32) (size int) {
 }
 
 // pickTraces gives each pair the trace context of its later traced row; the left one wins a tie.
-func (p *pairs) pickTraces(left, right *held.Pane) *columnar.Traces {
+func (p *pairs) pickTraces(left, right *rowbuffer.Pane) *columnar.Traces {
 	if left.Traces.OrNil() == nil && right.Traces.OrNil() == nil {
 		return nil
 	}
@@ -103,12 +103,12 @@ func (p *pairs) pickTraces(left, right *held.Pane) *columnar.Traces {
 }
 
 // emitAlone sends rows of one side without a partner.
-func (p *pairs) emitAlone(input int, own *held.Pane, rows []int32, out operators.Output) error {
+func (p *pairs) emitAlone(input int, own *rowbuffer.Pane, rows []int32, out operators.Output) error {
 	p.times = p.times[:0]
 	for _, i := range rows {
 		p.times = append(p.times, own.Times[i])
 	}
-	var panes [2]*held.Pane
+	var panes [2]*rowbuffer.Pane
 	panes[input], p.rows[input] = own, append(p.rows[input], rows...)
 	p.batch.Traces = p.traces.Gather(&own.Traces, rows)
 	err := p.send(panes, out)
@@ -118,7 +118,7 @@ func (p *pairs) emitAlone(input int, own *held.Pane, rows []int32, out operators
 
 // fill fills the needed columns of the batch; nil means all. The others are null, like those of a side
 // without a pane.
-func (p *pairs) fill(panes [2]*held.Pane, needed []bool) {
+func (p *pairs) fill(panes [2]*rowbuffer.Pane, needed []bool) {
 	for i, c := range p.cols {
 		input, at := p.from(i, &panes)
 		if at < 0 || needed != nil && !needed[i] {
@@ -133,7 +133,7 @@ func (p *pairs) fill(panes [2]*held.Pane, needed []bool) {
 }
 
 // send fills and emits the batch.
-func (p *pairs) send(panes [2]*held.Pane, out operators.Output) error {
+func (p *pairs) send(panes [2]*rowbuffer.Pane, out operators.Output) error {
 	p.fill(panes, nil)
 	return verb.EmitWhole(&p.batch, func(column int) bool {
 		input, at := p.from(column, &panes)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
@@ -72,7 +72,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		KeepsEventTime: true,
 		KeepsTraces:    true,
 		Holds: func([][]string) operators.HeldRows {
-			return held.Audit(held.Buffer{Space: waitingSpace, Needs: in.Inputs[stream].Columns})
+			return rowbuffer.Audit(rowbuffer.Buffer{Space: waitingSpace, Needs: in.Inputs[stream].Columns})
 		},
 	}
 	if changes {

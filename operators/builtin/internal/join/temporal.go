@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/statestore"
@@ -24,7 +24,7 @@ type temporalJoin struct {
 	versions *table.Versioned
 
 	view     *statestore.View
-	rows     *held.Rows         // buffered stream rows
+	rows     *rowbuffer.Rows    // buffered stream rows
 	released *statestore.Tables // release progress, by state partition
 	known    int64              // the table's watermark
 	saved    int64              // the value of known last written to released
@@ -45,7 +45,7 @@ func (j *temporalJoin) Open(ctx *operators.Context) (err error) {
 	if err := j.withIndex(func(x *table.Index) error { return x.Open(ctx.State) }); err != nil {
 		return err
 	}
-	if j.rows, err = held.Open(ctx.State, waitingSpace, j.schema, j.key); err != nil {
+	if j.rows, err = rowbuffer.Open(ctx.State, waitingSpace, j.schema, j.key); err != nil {
 		return err
 	}
 	if j.released, err = ctx.State.Paged(releasedSpace, statestore.Layout{Words: 1}); err != nil {

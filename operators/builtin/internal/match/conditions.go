@@ -75,8 +75,8 @@ func (c *conditions) evaluate(b *columnar.Batch) (err error) {
 	return nil
 }
 
-// Screen implements keyed.Screener. A row that satisfies no step cannot affect a match.
-func (c *conditions) Screen(b *columnar.Batch, out operators.Output) ([]int32, error) {
+// Prefilter implements keyed.Prefilterer. A row that satisfies no step cannot affect a match.
+func (c *conditions) Prefilter(b *columnar.Batch, out operators.Output) ([]int32, error) {
 	if err := c.evaluate(b); err != nil {
 		return nil, err
 	}

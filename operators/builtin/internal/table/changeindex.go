@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/statestore"
 )
 
@@ -18,7 +18,7 @@ type changeIndex struct {
 
 // history holds one key's pending changes.
 type history struct {
-	held.SortedList[change]
+	rowbuffer.SortedList[change]
 	lastRead change // the one with the highest offset; its slot is 0 if that is not known
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/statekey"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
@@ -63,7 +63,7 @@ func planChanges(in operators.PlanInput) (*operators.Plan, error) {
 		Output: output, Class: operators.Arrival, Key: [][]string{table.Key}, EmitsChanges: true,
 		StateVersion: 1, StateLayout: "changes",
 		KeepsEventTime: timed, KeepsTraces: true,
-		Holds: func([][]string) operators.HeldRows { return held.Audit(held.Buffer{Needs: output.Columns}) },
+		Holds: func([][]string) operators.HeldRows { return rowbuffer.Audit(rowbuffer.Buffer{Needs: output.Columns}) },
 		New: func() (operators.Operator, error) {
 			return newChangeStream(c.Schema, output, oldAt, timed), nil
 		},
@@ -111,7 +111,7 @@ type changeStream struct {
 	numbered map[int32]bool // the state partitions that have used it
 	pos      columnar.Positions
 
-	waiting   *held.Queue
+	waiting   *rowbuffer.Queue
 	pruner    *verb.Pruner // lets rows wait through an edit that removes columns
 	flowing   bool         // there is a watermark, and no result waits
 	watermark int64        // the last before the end of input
@@ -148,7 +148,7 @@ func (s *changeStream) Open(ctx *operators.Context) (err error) {
 	if s.pruner, err = verb.NewPruner(s.output, nil, nil); err != nil {
 		return err
 	}
-	if s.waiting, err = held.OpenQueue(ctx.State, 0, s.pruner.Held, nil, false); err != nil {
+	if s.waiting, err = rowbuffer.OpenQueue(ctx.State, 0, s.pruner.Held, nil, false); err != nil {
 		return err
 	}
 	return s.traces.Open(ctx.State)

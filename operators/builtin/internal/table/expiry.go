@@ -18,7 +18,7 @@ var ExpireField = spec.Field{Name: "expire", Type: spec.Duration, Default: "neve
 // ExpirySpace is the first state space that an Expiry uses. Its owner keeps to those below it, and to that of Traces.
 const ExpirySpace = 24
 
-// The state spaces of an Expiry. The first two take further ones; see held.Open.
+// The state spaces of an Expiry. The first two take further ones; see rowbuffer.Open.
 const (
 	aheadSpace = ExpirySpace + iota
 	doubtfulSpace

@@ -8,14 +8,14 @@ import (
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/verb"
 )
 
 // waitingRows holds rows under the times that count for an Expiry. A row's own event time, which is
 // earlier if the row is behind its watermark, travels in one more column.
 type waitingRows struct {
-	rows   *held.Rows
+	rows   *rowbuffer.Rows
 	pruner *verb.Pruner
 	cols   []arrow.Array
 }
@@ -31,14 +31,14 @@ func openWaiting(ctx *operators.Context, space uint8, p ExpiryPlan) (*waitingRow
 	if err != nil {
 		return nil, err
 	}
-	rows, err := held.Open(ctx.State, space, stored, pruner.Columns(p.key.Indexes))
+	rows, err := rowbuffer.Open(ctx.State, space, stored, pruner.Columns(p.key.Indexes))
 	return &waitingRows{rows: rows, pruner: pruner}, err
 }
 
 // audit is the operators.Plan.Holds of an operator with an Expiry.
 func (p ExpiryPlan) audit(wanted [][]string) operators.HeldRows {
 	needs := verb.Kept(p.schema, wanted[0], p.key.Names)
-	return held.Audit(held.Buffer{Space: aheadSpace, Needs: needs}, held.Buffer{Space: doubtfulSpace, Needs: needs})
+	return rowbuffer.Audit(rowbuffer.Buffer{Space: aheadSpace, Needs: needs}, rowbuffer.Buffer{Space: doubtfulSpace, Needs: needs})
 }
 
 // add holds some rows of b under the times at.
@@ -52,7 +52,7 @@ func (w *waitingRows) add(b *columnar.Batch, rows []int32, at []int64) error {
 	return w.rows.Add(c)
 }
 
-// release is like held.Rows.Release. fn gets the rows as they were added, and the times that they had.
+// release is like rowbuffer.Rows.Release. fn gets the rows as they were added, and the times that they had.
 func (w *waitingRows) release(t int64, fn func(b *columnar.Batch, at []int64) error) error {
 	return w.rows.Release(t, func(b *columnar.Batch) error {
 		c := w.pruner.Expand(b)

@@ -77,8 +77,8 @@ func splitElement(element []byte) (order, values []byte) {
 	return element[:n], element[n:end]
 }
 
-// settle ranks the rows of the groups that have changed.
-func (r *tableRanker) settle() error {
+// rankPending ranks the rows of the groups that have changed.
+func (r *tableRanker) rankPending() error {
 	g := &r.state().Groups
 	if err := r.all.Changes(g, func(statestore.Slot, []byte, uint64, uint64) error { return nil }); err != nil {
 		return err

@@ -65,7 +65,7 @@ func (r *streamRanker) open(v *statestore.View) error {
 		}
 	}
 	tables.Drop(0)
-	return r.settle()
+	return r.rankPending()
 }
 
 func (r *streamRanker) add(b *columnar.Batch, sel []int32, order *columnar.Keys) error {
@@ -97,7 +97,7 @@ func (r *streamRanker) add(b *columnar.Batch, sel []int32, order *columnar.Keys)
 	if len(r.data) < max(minMergeBytes, r.merged) {
 		return nil
 	}
-	return r.settle()
+	return r.rankPending()
 }
 
 func (r *streamRanker) stage(group statestore.Slot, order, values []byte) {
@@ -107,8 +107,8 @@ func (r *streamRanker) stage(group statestore.Slot, order, values []byte) {
 	r.candidates = append(r.candidates, candidate{at, at + len(order), len(r.data)})
 }
 
-// settle merges the candidates into their groups.
-func (r *streamRanker) settle() error {
+// rankPending merges the candidates into their groups.
+func (r *streamRanker) rankPending() error {
 	groups := r.groups.At(0)
 	slices.Sort(r.byGroup)
 	r.merged = 0

@@ -60,8 +60,8 @@ type ranker interface {
 	open(v *statestore.View) error
 	// add takes the rows sel of b, with their sort keys.
 	add(b *columnar.Batch, sel []int32, order *columnar.Keys) error
-	// settle makes the groups reflect all rows added.
-	settle() error
+	// rankPending makes the groups reflect all rows added.
+	rankPending() error
 }
 
 // A group has one word, which is 0 if it has no rows, and these blobs.
@@ -109,7 +109,7 @@ func (l *topTable) Process(_ int, b *columnar.Batch, out operators.Output) error
 // FlushEpoch ranks the rows of groups that have changed, and emits what is different.
 func (l *topTable) FlushEpoch(out operators.Output) error {
 	defer l.traces.Drop(table.ThisEpoch)
-	if err := l.ranker.settle(); err != nil {
+	if err := l.ranker.rankPending(); err != nil {
 		return err
 	}
 	groups := l.groups.At(0)

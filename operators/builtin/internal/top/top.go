@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/operators/builtin/internal/window"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
-	"github.com/millrace/millrace/operators/internal/held"
+	"github.com/millrace/millrace/operators/internal/rowbuffer"
 	"github.com/millrace/millrace/operators/internal/verb"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -82,7 +82,7 @@ func planRanking(c *verb.Reader, in operators.PlanInput, by verb.Key, w windows)
 	if err != nil {
 		return nil, err
 	}
-	limit := held.Limit{Rows: int(c.Get("rows").Int), Ties: c.Get("ties").Bool}
+	limit := rowbuffer.Limit{Rows: int(c.Get("rows").Int), Ties: c.Get("ties").Bool}
 	switch {
 	case !given.Set && limit.Ties:
 		return planTiedTable(in, by, order, limit.Rows, output)
@@ -106,7 +106,7 @@ func planRanking(c *verb.Reader, in operators.PlanInput, by verb.Key, w windows)
 		Notes:          order.notes,
 		KeepsTraces:    true,
 		Holds: func(wanted [][]string) operators.HeldRows {
-			return held.Audit(held.Buffer{Kind: held.OfRanked, Needs: verb.Kept(schema, wanted[0], reads)})
+			return rowbuffer.Audit(rowbuffer.Buffer{Kind: rowbuffer.OfRanked, Needs: verb.Kept(schema, wanted[0], reads)})
 		},
 		New: func() (operators.Operator, error) {
 			return &top{input: schema, output: output, reads: reads, key: by.Indexes, limit: limit, windows: w, eval: verb.NewEvaluator(order.programs), order: order.sorter()}, nil
@@ -209,14 +209,14 @@ type top struct {
 	input, output *columnar.Schema
 	reads         []string // columns of the key and of the order
 	key           []int
-	limit         held.Limit
+	limit         rowbuffer.Limit
 	windows       windows
 	ends          windowEnds
 	eval          *verb.Evaluator
 	order         *rowSorter
 	grouper       window.Grouper
 	pruner        *verb.Pruner
-	rows          *held.Ranked
+	rows          *rowbuffer.Ranked
 }
 
 func (t *top) Open(ctx *operators.Context) (err error) {
@@ -226,7 +226,7 @@ func (t *top) Open(ctx *operators.Context) (err error) {
 	if t.pruner, err = verb.NewPruner(t.input, ctx.WantedOf(0), t.reads); err != nil {
 		return err
 	}
-	t.rows, err = held.OpenRanked(ctx.State, 0, t.pruner.Held, t.pruner.Columns(t.key), t.limit, func(b *columnar.Batch) (*columnar.Keys, error) {
+	t.rows, err = rowbuffer.OpenRanked(ctx.State, 0, t.pruner.Held, t.pruner.Columns(t.key), t.limit, func(b *columnar.Batch) (*columnar.Keys, error) {
 		cols, sel, err := t.eval.Run(t.pruner.Expand(b), nil) // these rows succeeded on arrival, so none fails
 		return t.order.encode(cols, b.Rows, sel), err
 	})
