@@ -6,8 +6,9 @@ import (
 	"github.com/millrace/millrace/connectors"
 )
 
-// originalBytes is the copied text at which a Read ends: a full batch of 2 KiB rows.
-const originalBytes = 8 << 20
+// originalBytes is the copied text at which a Read ends. An epoch can end a few Reads after memory is short, and
+// each operator with state must then hold their rows.
+const originalBytes = 2 << 20
 
 // originals keeps the text of the rows of one Read.
 //

@@ -17,7 +17,7 @@ import (
 )
 
 // batchBytes is the size at which a Read ends before its limit.
-const batchBytes = 8 << 20
+const batchBytes = 2 << 20
 
 // reader reads the declared columns of a file.
 //

@@ -11,10 +11,11 @@ import (
 )
 
 // An error row has up to rawBytes of its record. A column that the pipeline does not read can be of any size, so
-// the rows of one Read get only briefRawBytes once they have taken batchBytes.
+// the rows of one Read get only briefRawBytes once they have taken allRawBytes.
 const (
 	rawBytes      = 1 << 20
 	briefRawBytes = 1 << 10
+	allRawBytes   = 8 << 20
 )
 
 // container is the rows of a codec.Container.
@@ -39,7 +40,7 @@ func (c container) read(until int64, fail func(int64, []byte, error)) (*columnar
 	size := 0
 	b, err := c.Read(int(min(int64(c.maxRows), until-c.Row())), func(row int64, err error) {
 		raw := c.raws.get(row + 1)
-		if size += len(raw); size > batchBytes {
+		if size += len(raw); size > allRawBytes {
 			raw = raw[:min(len(raw), briefRawBytes)]
 		}
 		fail(row+1, bytes.Clone(raw), err)

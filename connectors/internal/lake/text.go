@@ -17,7 +17,7 @@ import (
 const (
 	requestBytes = 4 << 20   // one read of the object
 	chunkBytes   = 256 << 10 // one read of its text
-	batchBytes   = 8 << 20   // the text at which a Read ends
+	batchBytes   = 2 << 20   // the text at which a Read ends
 )
 
 // text is the rows of an object in a format of text. Unlike a file that is followed, it cannot change.
