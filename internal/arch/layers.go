@@ -114,7 +114,7 @@ var Layers = []Placement{
 	{"connectors/codec", 30},
 	{"operators/expr", 30},
 	{"operators/internal/aggfunc", 30},
-	{"connectors/codec/internal/fit", 25},
+	{"connectors/internal/fit", 25},
 	{"connectors/codec/internal/rows", 25},
 	{"operators/internal/statekey", 25},
 	{"operators/internal/unpack", 20},

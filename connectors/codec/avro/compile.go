@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/connectors/codec"
-	"github.com/millrace/millrace/connectors/codec/internal/fit"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
+	"github.com/millrace/millrace/connectors/internal/fit"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
 	"github.com/millrace/millrace/operators/columnar"
 )
