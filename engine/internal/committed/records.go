@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// A pipeline has two internal topics: its state changelog and <pipeline>.splits. The latter is
+// An epoch is recorded in two topics: the state changelog and <pipeline>.splits. The latter is
 // compacted, has one partition, and holds JSON records written in the epoch's transaction:
 //
 //	epoch                   the last epoch; see Record
