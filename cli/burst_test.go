@@ -22,7 +22,7 @@ operators:
 sinks:
   out: {from: total, file: DIR/out.csv, format: {csv: {header: false}}}
 `
-	t.Parallel()
+	// Not parallel: it needs seconds of processor time, and would share them with fifteen other tests.
 	j := editedJob{changingJob{t, t.TempDir(), pipeline}}
 	var orders, products []string
 	for i := range keys * partners {

@@ -264,12 +264,14 @@ func TestStrayQuote(t *testing.T) {
 	defer r.Close()
 	c := &counting{Framer: r.(*reader).framer}
 	r.(*reader).framer = c
-	got, err := r.Read(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if rows := strings.Join(describe(got), ", "); rows != "2 1, 1000004 4" {
-		t.Errorf("read rows %s", rows)
+	for _, want := range []string{"2 1", "1000004 4"} { // the first row fills a batch
+		got, err := r.Read(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if rows := strings.Join(describe(got), ", "); rows != want {
+			t.Errorf("read rows %s, want %s", rows, want)
+		}
 	}
 	if c.calls > 12 { // the text doubles each time
 		t.Errorf("rows were looked for %d times", c.calls)
