@@ -84,7 +84,7 @@ func withTestDefaults(args []string) []string {
 // millrace runs the command line in this process.
 func millrace(t *testing.T, stdin string, args ...string) outcome {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute) // only against hangs: on a busy machine, a command gets little of a core
 	defer cancel()
 	var stdout, stderr lockedBuffer
 	status := Run(ctx, withTestDefaults(args), strings.NewReader(stdin), &stdout, &stderr)
