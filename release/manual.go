@@ -69,7 +69,7 @@ func parseHelp(t topic, text string) help {
 			h.aliases = append(h.aliases, line)
 		case section == "Examples":
 			h.examples = append(h.examples, line)
-		case strings.HasSuffix(section, "Flags"):
+		case len(h.flags) > 0 || helpFlag.MatchString(line): // flags come last, under any headings
 			h.flags = append(h.flags, line)
 		default: // a group of commands
 			if word, summary, _ := strings.Cut(strings.TrimSpace(line), " "); word != "help" {
