@@ -79,6 +79,8 @@ func TestEpochsFitASlowLog(t *testing.T) {
 	g.graph.Options.EpochMax = 30 * time.Second
 	slow := &slowLog{Cluster: newCluster(t), most: 4 << 20}
 	p := openPipeline(t, g, slow, t.TempDir())
+	// Queued rows belong to the epoch. If slow tasks let all input queue up, only a longer timeout helps, which slowLog ignores.
+	p.shard.ExchangeBytes = 256 << 10
 	defer p.Close()
 	if err := p.Run(t.Context()); err != nil {
 		t.Fatal(err)
