@@ -223,7 +223,8 @@ function head(page, badges, actions, about) {
 function loggedNotice({ state, warning }) {
   if (state === "unknown") return notice("warn", h("b", null, "The log has not answered about it: "), warning);
   if (state !== "lost") return warning && notice("warn", warning);
-  const why = "Its worker sends no heartbeat and left no final report: it was killed, is frozen, or cannot reach the log.";
+  const why =
+    "Its worker sends no heartbeat and left no final report: it was killed, is frozen, or cannot reach the log.";
   return notice("bad", h("b", null, "The pipeline is lost. "), why);
 }
 
