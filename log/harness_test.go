@@ -113,7 +113,7 @@ func admin(t testing.TB, addr string) *kadm.Client { return kadm.NewClient(clien
 
 // within is a context that ends a test that hangs.
 func within(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute) // under the race detector, a few SCRAM logins take half a minute
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -369,7 +369,7 @@ func TestKcat(t *testing.T) {
 	n, _ := saslNode(t)
 	addr := serveOn(t, n, ListenerOptions{SASL: &SASLOptions{}, TLS: a.server()})
 	run := func(mechanism, password, stdin string, args ...string) (string, error) {
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 		defer cancel()
 		c := exec.CommandContext(ctx, kcat, append(args, "-b", addr, "-X", "security.protocol=sasl_ssl", "-X", "ssl.ca.location="+a.path("ca.pem"),
 			"-X", "sasl.mechanism="+mechanism, "-X", "sasl.username=anna", "-X", "sasl.password="+password)...)
