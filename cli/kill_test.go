@@ -80,11 +80,12 @@ const (
 	killEpochMs    = 1767225600000 // the time of the first event
 )
 
-// The size of the input, how often the process is killed, and after how many kills the test looks at the log.
+// The size of the input and of its portions, how often the process is killed, and after how many kills the test looks at the log.
 var (
-	killEvents = int64(testseed.Size(allKillEvents/10, allKillEvents))
-	killTimes  = testseed.Size(6, 20)
-	lookEvery  = testseed.Size(2, 4)
+	killEvents  = int64(testseed.Size(allKillEvents/10, allKillEvents))
+	killPortion = killEvents / int64(testseed.Size(12, 50))
+	killTimes   = testseed.Size(6, 20)
+	lookEvery   = testseed.Size(2, 4)
 )
 
 // TestKilledAgainAndAgain kills the real process with SIGKILL at random moments,
@@ -104,45 +105,47 @@ func TestKilledAgainAndAgain(t *testing.T) {
 	undisturbed.run(t, nil)
 	want := readOutput(t, calm, survivorTopics...)
 
-	// The quick size gets its input in quarters, or a single life could read it all.
-	input := int64(testseed.Size(int(killEvents/4), int(killEvents)))
+	// The input comes in portions, so that no life can read it all, however late its kill comes.
+	input := killPortion
 	rough := prepareInput(t, input)
-	kills := 0
-	seen := map[int64]bool{} // committed input after some of the kills
-	for done := false; !done; {
-		l := &life{bin: bin, yaml: yaml, dir: rough,
-			epoch: time.Duration(5+rng.IntN(60)) * time.Millisecond, read: fmt.Sprint(1 + rng.IntN(8))}
-		var kill moment
-		switch {
-		case kills == killTimes:
-			l.read = "512" // the last life may hurry
-		case kills%3 == 0: // while it starts and takes over
-			kill = after(time.Duration(rng.IntN(150)) * time.Millisecond)
-		default: // while it works
-			kill = l.advanced(t, 1+rng.Int64N(killEvents/25), input)
+	feed := func(cl *client.Client) {
+		addEvents(t, cl, input, input+killPortion)
+		input += killPortion
+	}
+	newLife := func(read int) *life {
+		return &life{bin: bin, yaml: yaml, dir: rough, epoch: time.Duration(5+rng.IntN(60)) * time.Millisecond, read: fmt.Sprint(read)}
+	}
+	var seen int64 // committed input at the last look
+	for i := range killTimes {
+		l := newLife(1 + rng.IntN(8))
+		if i%3 == 0 { // while it starts and takes over
+			l.run(t, after(time.Duration(rng.IntN(150))*time.Millisecond))
+		} else { // once it has committed rows of one portion, and while it works on the next
+			l.run(t, func(addr string) {
+				cl, old := l.connect(t, addr), input
+				feed(cl)
+				l.await(t, cl, func(offsets []int64) bool { return sumOf(offsets) > old })
+				feed(cl)
+				time.Sleep(time.Duration(rng.Int64N(int64(l.epoch))))
+			})
 		}
-		done = l.run(t, kill)
-		if done {
-			break
-		}
-		kills++
-		if kills%lookEvery == 0 { // the others are followed by a crash recovery of the real program
+		if (i+1)%lookEvery == 0 { // the others are followed by a crash recovery of the real program
 			withNode(t, rough, func(ctx context.Context, cl *client.Client) {
-				seen[committed(ctx, cl, "survivors", "events")] = true
-				more := min(input+killEvents/4, killEvents)
-				addEvents(t, cl, input, more)
-				input = more
+				before := seen
+				seen = committed(ctx, cl, "survivors", "events")
+				t.Logf("after %d kills, %d of %d events are committed", i+1, seen, input)
+				if seen <= before || seen >= killEvents {
+					t.Errorf("the kills did not come in the middle: committed input went from %d to %d of %d", before, seen, killEvents)
+				}
 			})
 		}
 	}
-	if len(seen) < 3 || seen[killEvents] {
-		t.Fatalf("the kills did not come in the middle: committed input was %v of %d", slices.Sorted(maps.Keys(seen)), killEvents)
-	}
-	t.Logf("%d kills, committed input: %v", kills, slices.Sorted(maps.Keys(seen)))
+	withNode(t, rough, func(_ context.Context, cl *client.Client) { addEvents(t, cl, input, killEvents) })
+	newLife(512).run(t, nil)
 	got := readOutput(t, rough, survivorTopics...)
 	for _, topic := range survivorTopics {
 		if !slices.Equal(got[topic], want[topic]) {
-			t.Errorf("%s: %d rows after %d kills, %d undisturbed, or others; run again with the -seed above", topic, len(got[topic]), kills, len(want[topic]))
+			t.Errorf("%s: %d rows after %d kills, %d undisturbed, or others; run again with the -seed above", topic, len(got[topic]), killTimes, len(want[topic]))
 		}
 	}
 	for topic, least := range map[string]int{"totals": 1000, "late": 1, "visits": 1000, "pairs": 100, "latest": 100, "billed": 1000, "accounts": 120} {
@@ -159,6 +162,7 @@ type life struct {
 	read           string
 	args           []string // more of them
 	stderr         lockedBuffer
+	exited         chan error
 }
 
 // moment waits, in a process that listens on addr, until it is to be killed.
@@ -167,104 +171,78 @@ type moment func(addr string)
 // after is some time after the process began to take over.
 func after(d time.Duration) moment { return func(string) { time.Sleep(d) } }
 
-// advanced is when at least so many more events, or all of the input, are committed. A fixed time
-// would come too late on a fast machine and too early on a slow one.
-func (l *life) advanced(t *testing.T, events, input int64) moment {
-	return func(addr string) {
-		first := int64(-1)
-		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-			now := l.committed(t, addr)
-			if first < 0 {
-				first = now
-			}
-			if first >= 0 && now >= min(first+events, input) {
-				return
-			}
-		}
-	}
-}
-
 // reached is when at least so many events of every partition are committed. The slowest partition
 // sets the watermark, so their sum does not say that any window has closed.
 func (l *life) reached(t *testing.T, events int64) moment {
 	return func(addr string) {
-		var offsets []int64
-		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-			l.ask(t, addr, func(ctx context.Context, cl *client.Client) {
-				offsets, _ = committedOffsets(ctx, cl, "survivors", "events")
-			})
-			if len(offsets) == killPartitions && slices.Min(offsets) >= events {
-				return
-			}
-		}
-		t.Fatalf("the committed offsets are %v, want %d in each partition:\n%s", offsets, events, l.stderr.String())
+		l.await(t, l.connect(t, addr), func(offsets []int64) bool { return len(offsets) == killPartitions && slices.Min(offsets) >= events })
 	}
 }
 
 // run starts the process. Without a moment to be killed at it runs until it has
-// read everything and is then ended by SIGTERM. It reports whether that happened.
-func (l *life) run(t *testing.T, kill moment) bool {
+// read everything and is then ended by SIGTERM.
+func (l *life) run(t *testing.T, kill moment) {
 	t.Helper()
 	addr := ownAddress(t)
 	cmd := exec.Command(l.bin, append([]string{"run", l.yaml, "--data", l.dir, "--listen", addr, "--admin-listen", "none", "-v"}, l.args...)...)
 	cmd.Env = append(os.Environ(), "EPOCH="+l.epoch.String(), "READ="+l.read)
-	stderr := &l.stderr
-	cmd.Stdout, cmd.Stderr = &bytes.Buffer{}, stderr
+	cmd.Stdout, cmd.Stderr = &bytes.Buffer{}, &l.stderr
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	defer cmd.Process.Kill()
-	exited := make(chan error, 1)
-	go func() { exited <- cmd.Wait() }()
-	deadline := time.Now().Add(2 * time.Minute)
-	for !strings.Contains(stderr.String(), "running survivors") {
-		select {
-		case err := <-exited:
-			t.Fatalf("the process ended at its start: %v\n%s", err, stderr.String())
-		case <-time.After(time.Millisecond):
-		}
-	}
+	l.exited = make(chan error, 1)
+	go func() { l.exited <- cmd.Wait() }()
+	l.until(t, func() bool { return strings.Contains(l.stderr.String(), "running survivors") })
 	if kill != nil {
 		kill(addr)
 		_ = cmd.Process.Signal(syscall.SIGKILL)
-		<-exited
-		return false
+		<-l.exited
+		return
 	}
-	for l.committed(t, addr) != killEvents {
-		select {
-		case err := <-exited:
-			t.Fatalf("the process ended: %v\n%s", err, stderr.String())
-		case <-time.After(20 * time.Millisecond):
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the pipeline does not get to the end:\n%s", stderr.String())
-		}
-	}
+	l.await(t, l.connect(t, addr), func(offsets []int64) bool { return sumOf(offsets) == killEvents })
 	_ = cmd.Process.Signal(syscall.SIGTERM)
-	if err := <-exited; err != nil {
-		t.Fatalf("SIGTERM: %v\n%s", err, stderr.String())
+	if err := <-l.exited; err != nil {
+		t.Fatalf("SIGTERM: %v\n%s", err, l.stderr.String())
 	}
-	return true
 }
 
-// committed asks the process how many events its group has committed; -1 if it
-// does not say.
-func (l *life) committed(t *testing.T, addr string) int64 {
-	sum := int64(-1)
-	l.ask(t, addr, func(ctx context.Context, cl *client.Client) { sum = committed(ctx, cl, "survivors", "events") })
-	return sum
+// until waits for a condition, and ends the test if the process ends or hangs.
+func (l *life) until(t *testing.T, holds func() bool) {
+	t.Helper()
+	for hung := time.After(3 * time.Minute); !holds(); {
+		select {
+		case err := <-l.exited:
+			t.Fatalf("the process ended: %v\n%s", err, l.stderr.String())
+		case <-hung:
+			t.Fatalf("the process hangs:\n%s", l.stderr.String())
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
 }
 
-// ask calls do with a client of the process, unless it cannot connect.
-func (l *life) ask(t *testing.T, addr string, do func(context.Context, *client.Client)) {
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+// await waits until the committed offsets of the input satisfy a condition.
+func (l *life) await(t *testing.T, cl *client.Client, holds func(offsets []int64) bool) {
+	t.Helper()
+	l.until(t, func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		offsets, err := committedOffsets(ctx, cl, "survivors", "events")
+		return err == nil && holds(offsets)
+	})
+}
+
+// connect returns a client of the process.
+func (l *life) connect(t *testing.T, addr string) *client.Client {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	conn, err := client.Connect(ctx, client.ConnectOptions{ClientID: "kill-test", Seeds: []string{addr}})
 	if err != nil {
-		return
+		t.Fatalf("%v\n%s", err, l.stderr.String())
 	}
-	defer conn.Close()
-	do(ctx, client.New(conn.Cluster(), client.Options{}))
+	t.Cleanup(func() { conn.Close() })
+	return client.New(conn.Cluster(), client.Options{})
 }
 
 // committed is how many records of a topic the group has committed, -1 if nobody says.
@@ -273,7 +251,10 @@ func committed(ctx context.Context, cl *client.Client, group, topic string) int6
 	if err != nil {
 		return -1
 	}
-	var sum int64
+	return sumOf(offsets)
+}
+
+func sumOf(offsets []int64) (sum int64) {
 	for _, offset := range offsets {
 		sum += offset
 	}

@@ -51,7 +51,7 @@ func TestKilledWhileItRebuilds(t *testing.T) {
 	newLife(is, calm).run(t, nil)
 	want := readOutput(t, calm, "totals", "visits")
 
-	input := int64(testseed.Size(int(killEvents/2), int(killEvents))) // a single life could read all of the quick size
+	input := killEvents / 2 // the rest comes after the change, however late the kill is
 	rough := prepareInput(t, input)
 	l := newLife(was, rough)
 	l.read = "8"
