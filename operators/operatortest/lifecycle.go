@@ -65,6 +65,9 @@ func (tr *trial) start(inst *instance) {
 		tr.t.Fatalf("New: %v", err)
 	}
 	inst.op = op
+	if _, ok := op.(operators.TableLoader); tr.plan.Lookup && !ok {
+		tr.t.Fatalf("the plan sets Lookup, but the operator does not implement operators.TableLoader")
+	}
 	ctx := &operators.Context{Name: "under_test"}
 	if inst.task != nil {
 		ctx.State = inst.task.View("under_test")

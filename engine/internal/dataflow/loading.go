@@ -8,6 +8,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/stopwatch"
+	"github.com/millrace/millrace/operators"
 )
 
 // A lookup (see operators.Plan.Lookup) must not see its table before that has been computed from
@@ -23,12 +24,13 @@ import (
 
 // loadProgress tracks which senders of a task are loaded.
 type loadProgress struct {
-	unloaded      map[int]bool // by sender: whether it feeds the table of a lookup
-	tableSenders  int          // how many of them do
-	untilEndFlush bool         // see rule 2
-	awaiting      bool         // the operator is a lookup, and TableLoaded was not called yet
-	ready         bool         // it is a lookup whose table is loaded
-	lookup        *lookup      // nil for other operators
+	unloaded      map[int]bool          // by sender: whether it feeds the table of a lookup
+	tableSenders  int                   // how many of them do
+	untilEndFlush bool                  // see rule 2
+	awaiting      bool                  // the operator is a lookup, and TableLoaded was not called yet
+	ready         bool                  // it is a lookup whose table is loaded
+	lookup        *lookup               // nil for other operators
+	loader        operators.TableLoader // the operator of a lookup
 }
 
 // lookup is what the tasks of a lookup share with the splits that wait for it.

@@ -117,7 +117,7 @@ func (t *task) makeCall(c timeCall) (err error) {
 		}
 		t.steps.tables = c.at
 	case loadedCall:
-		err = t.try(c, func() error { return t.op.(operators.TableLoader).TableLoaded(t.out) })
+		err = t.try(c, func() error { return t.load.loader.TableLoaded(t.out) })
 		t.load.awaiting = false
 	default:
 		err = t.advance(c.at)
