@@ -91,13 +91,15 @@ func (p *parser) appendScalar(b *columnar.Buffer, f *field, text []byte) (err er
 		if text = bytes.TrimSpace(text); len(text) == 0 || jsonscan.ValidEnd(text, 0) != len(text) {
 			return errNotJSON
 		}
-	default:
+	case columnar.String:
 		if !utf8.Valid(text) {
 			return errNotUTF8
 		}
 		if f.Type == pg.Char && !f.padded {
 			text = bytes.TrimRight(text, " ")
 		}
+	default:
+		return fmt.Errorf("not readable as %s; declare the column as string", b.Type.Kind)
 	}
 	b.AppendBytes(text)
 	return nil
