@@ -262,7 +262,7 @@ func (p *planner) keptAhead(operators, reloaded []*dsl.Node) []*dsl.Node {
 func (p *planner) reread(ctx context.Context, n *dsl.Node) (Reread, error) {
 	src, r := p.sources[n], Reread{Source: n.Name, ahead: n.Source.ReplaysAhead}
 	if src == nil { // the pipeline is not open
-		opened, err := n.Source.New(p.env(n), plan.SourceColumns(n))
+		opened, err := n.Source.New(p.connector(n), plan.SourceColumns(n))
 		if err != nil {
 			return r, fmt.Errorf("open source %s: %w", n.Name, err)
 		}

@@ -52,7 +52,7 @@ func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (
 	if err := s.FenceAsGuest(ctx); err != nil {
 		return nil, err
 	}
-	p, err := newPlanner(ctx, s, s.Log, rewindPolicy(acceptGap))
+	p, err := newPlanner(ctx, envOf(s, s.Log), rewindPolicy(acceptGap))
 	if err == nil {
 		_, err = s.Last.Load(p.Recorded)
 	}

@@ -23,16 +23,21 @@ import (
 // It only reads.
 type planner struct {
 	*committed.RecoveryScan
-	policy      *StatePolicy
+	plannerEnv
+	policy *StatePolicy
+
+	lacks map[*dsl.Node]*operators.Lack // set by scanChangelog
+}
+
+// plannerEnv is what a planner reads of a shard.
+type plannerEnv struct {
 	plan        *plan.Plan
 	last        *committed.Epoch
 	topics      *committed.Log
 	logger      *slog.Logger
 	atLeastOnce bool
 	sources     map[*dsl.Node]connectors.Source // empty if the pipeline is not open
-	env         func(*dsl.Node) connectors.Env  // to open one
-
-	lacks map[*dsl.Node]*operators.Lack // set by scanChangelog
+	connector   func(*dsl.Node) connectors.Env  // to open one
 }
 
 // planAll decides the fate of all state in the changelog.

@@ -126,7 +126,7 @@ func sweptSinks(found []OperatorState) (sinks []*dsl.Node) {
 
 // previewPlanner returns a planner that is safe while another process runs the pipeline.
 func previewPlanner(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*planner, error) {
-	p, err := newPlanner(ctx, s, s.Log.Preview(), policy)
+	p, err := newPlanner(ctx, envOf(s, s.Log.Preview()), policy)
 	if err == nil {
 		_, err = s.Last.Load(p.Recorded)
 	}
@@ -138,9 +138,13 @@ func Resumes(policy *StatePolicy) committed.ResumePolicy {
 	return committed.ResumePolicy{AcceptGap: policy.AcceptGap, Moved: policy.MovedOffsets}
 }
 
-func newPlanner(ctx context.Context, s *shard.Shard, log *committed.Log, policy *StatePolicy) (*planner, error) {
-	found, err := log.RecoveryScan(ctx, Resumes(policy))
-	return &planner{found, policy, s.Plan, s.Last, log, s.Logger, s.AtLeastOnce, s.Sources, s.Connector, nil}, err
+func envOf(s *shard.Shard, log *committed.Log) plannerEnv {
+	return plannerEnv{plan: s.Plan, last: s.Last, topics: log, logger: s.Logger, atLeastOnce: s.AtLeastOnce, sources: s.Sources, connector: s.Connector}
+}
+
+func newPlanner(ctx context.Context, env plannerEnv, policy *StatePolicy) (*planner, error) {
+	found, err := env.topics.RecoveryScan(ctx, Resumes(policy))
+	return &planner{RecoveryScan: found, plannerEnv: env, policy: policy}, err
 }
 
 // review returns what the run does with the state, or a *StateLossError. It returns nothing if nothing calls
@@ -198,7 +202,7 @@ func sameKeys(a, b map[string]string) bool {
 // recovery scan to resume from and the work to do. Every take-over reviews, since another version of the
 // pipeline may have run while this worker stood by.
 func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committed.RecoveryScan, *Work, error) {
-	p, err := newPlanner(ctx, s, s.Log, policy)
+	p, err := newPlanner(ctx, envOf(s, s.Log), policy)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -249,7 +253,7 @@ func (p *planner) reviewShard(ctx context.Context, s *shard.Shard) (err error) {
 	}
 	// Without its state the shard cannot even drain. The policy must say what becomes of the state at a cut.
 	broken := &committed.BrokenLayout{Layout: p.Recorded.Layout, Cause: p.Changelog.Error()}
-	whole, err := newPlanner(ctx, s, s.Log.Preview(), p.policy)
+	whole, err := newPlanner(ctx, envOf(s, s.Log.Preview()), p.policy)
 	if err == nil {
 		_, err = whole.review(ctx, func(context.Context, *committed.RecoveryScan) (bool, error) { return false, nil })
 	}
