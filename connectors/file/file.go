@@ -88,7 +88,7 @@ var SinkSpec = &connectors.SinkSpec{
 const discoverInterval = 2 * time.Second
 
 func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
-	f, err := lookup(in.Format, in.Config)
+	f, err := lake.LookupFormat(in.Format, in.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -134,12 +134,4 @@ func planContainers(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 			pattern, err := files.Pattern(in.Config.Get("path").Text)
 			return files, pattern, err
 		}})
-}
-
-func lookup(f connectors.Format, cfg spec.Config) (*codec.Format, error) {
-	found, ok := codec.Lookup(f.Name)
-	if !ok {
-		return nil, spec.Errorf(cfg.Pos, "unknown-format", "unknown format %q", f.Name)
-	}
-	return found, nil
 }

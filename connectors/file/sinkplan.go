@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/connectors/internal/textform"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -80,7 +81,7 @@ func delimited(e textform.Extension) connectors.Format {
 }
 
 func newRowFormat(format connectors.Format, cfg spec.Config, schema *columnar.Schema) (*rowFormat, error) {
-	f, err := lookup(format, cfg)
+	f, err := lake.LookupFormat(format, cfg)
 	if err != nil {
 		return nil, err
 	}

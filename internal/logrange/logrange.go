@@ -70,3 +70,12 @@ func (r Reader) Read(ctx context.Context, from, to Offsets, visit func(client.To
 func (r Reader) ReadPartition(ctx context.Context, tp client.TopicPartition, from, to int64, visit func(*client.Records) error) error {
 	return r.Read(ctx, Offsets{tp: from}, Offsets{tp: to}, func(_ client.TopicPartition, records *client.Records) error { return visit(records) })
 }
+
+// Partitions returns the first count partitions of a topic.
+func Partitions(topic string, count int) []client.TopicPartition {
+	all := make([]client.TopicPartition, count)
+	for i := range all {
+		all[i] = client.TopicPartition{Topic: topic, Partition: int32(i)}
+	}
+	return all
+}

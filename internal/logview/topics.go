@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
@@ -147,11 +148,7 @@ func (v *View) whyAbsent(topic string) error {
 }
 
 func (v *View) partitionsOf(topic string) []client.TopicPartition {
-	all := make([]client.TopicPartition, len(v.topics[topic].Partitions))
-	for i := range all {
-		all[i] = client.TopicPartition{Topic: topic, Partition: int32(i)}
-	}
-	return all
+	return logrange.Partitions(topic, len(v.topics[topic].Partitions))
 }
 
 // pipelineTopics returns the internal topics of pipelines. A suffix alone would also match

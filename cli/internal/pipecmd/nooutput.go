@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -97,10 +98,7 @@ func explainEmptyTopic(ctx context.Context, g *dsl.Graph, n *dsl.Node, resumed b
 	if err != nil {
 		return "no records were read from " + topic
 	}
-	all := make([]client.TopicPartition, parts)
-	for i := range all {
-		all[i] = client.TopicPartition{Topic: topic, Partition: int32(i)}
-	}
+	all := logrange.Partitions(topic, int(parts))
 	starts, err1 := c.ListOffsets(ctx, client.Earliest, all...)
 	ends, err2 := c.ListOffsets(ctx, client.LastStable, all...)
 	positions, err3 := c.FetchOffsets(ctx, g.Name, false, all...)

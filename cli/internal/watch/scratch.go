@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -90,10 +91,7 @@ func (s *scratch) filled(ctx context.Context, topic string) ([]extent, error) {
 	if err != nil {
 		return nil, ignore(err, client.ErrUnknownTopic)
 	}
-	var all []client.TopicPartition
-	for i := range t.Partitions {
-		all = append(all, client.TopicPartition{Topic: topic, Partition: int32(i)})
-	}
+	all := logrange.Partitions(topic, len(t.Partitions))
 	starts, err := s.client.ListOffsets(ctx, client.Earliest, all...)
 	if err != nil {
 		return nil, err

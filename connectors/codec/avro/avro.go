@@ -107,17 +107,6 @@ func element(elem *columnar.Schema) columnar.Entry {
 	return columnar.Entry{Column: -1, Entries: elem.Entries()}
 }
 
-// columnsIn returns the positions of an entry's columns.
-func columnsIn(e columnar.Entry) (columns []int) {
-	if e.Column >= 0 {
-		return []int{e.Column}
-	}
-	for _, member := range e.Entries {
-		columns = append(columns, columnsIn(member)...)
-	}
-	return columns
-}
-
 // In a registry's messages, a schema that is just `bytes` has no length in front of its value.
 
 // withLength returns such a payload in the ordinary encoding, in the memory of scratch.

@@ -73,7 +73,7 @@ func (to target) elements(column int) target {
 
 // wanted returns the wanted columns of an entry.
 func (to target) wanted(e columnar.Entry) []int {
-	return slices.DeleteFunc(columnsIn(e), func(i int) bool { return to.cols[i] == nil })
+	return slices.DeleteFunc(registered.ColumnsIn(e), func(i int) bool { return to.cols[i] == nil })
 }
 
 // leaves returns the full names of an entry's wanted columns, with lists replaced by their elements'.

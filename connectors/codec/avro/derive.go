@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -123,5 +124,5 @@ func (d deriver) column(t columnar.Type, name string) any {
 
 // isNullable reports whether a column can be null, or all columns of an object, which then counts as null.
 func isNullable(schema *columnar.Schema, e columnar.Entry) bool {
-	return !slices.ContainsFunc(columnsIn(e), func(i int) bool { return !schema.Columns[i].Type.Nullable })
+	return !slices.ContainsFunc(registered.ColumnsIn(e), func(i int) bool { return !schema.Columns[i].Type.Nullable })
 }

@@ -87,7 +87,7 @@ func (w *writer) part(schema *columnar.Schema, e columnar.Entry, t *avroschema.T
 	if err != nil {
 		return nil, err
 	}
-	columns, null := columnsIn(e), indexOf(t, avroschema.Null)
+	columns, null := registered.ColumnsIn(e), indexOf(t, avroschema.Null)
 	if e.Column < 0 && (null < 0 || len(columns) == 0) {
 		columns = nil // the object is never null, though its members may be
 	}
@@ -213,7 +213,7 @@ func (w *writer) record(schema *columnar.Schema, members []columnar.Entry, t *av
 		case selector >= 0 && m.Column == selector:
 			continue
 		case selector >= 0 && i < 0 && isNullable(schema, m):
-			foreign = append(foreign, columnsIn(m)...)
+			foreign = append(foreign, registered.ColumnsIn(m)...)
 			continue
 		case i < 0:
 			return nil, fmt.Errorf("%s has no field %s", t, m.Name)

@@ -86,17 +86,6 @@ func isNull(columns []int, cols []arrow.Array, row int) bool {
 	return true
 }
 
-func columnsOf(e columnar.Entry) []int {
-	if e.Column >= 0 {
-		return []int{e.Column}
-	}
-	var columns []int
-	for _, e := range e.Entries {
-		columns = append(columns, columnsOf(e)...)
-	}
-	return columns
-}
-
 // byNumber returns the fields in the order in which libraries write them.
 func (m *message) byNumber() []*field {
 	return slices.SortedFunc(slices.Values(m.fields), func(a, b *field) int { return cmp.Compare(a.number, b.number) })
@@ -148,7 +137,7 @@ func planMembers(m *message, schema *columnar.Schema, entries []columnar.Entry) 
 		if err != nil {
 			return nil, within(e.Name, err)
 		}
-		planned[f] = &member{field: f, columns: columnsOf(e), write: w, tag: protowire.EncodeTag(f.number, f.wire)}
+		planned[f] = &member{field: f, columns: registered.ColumnsIn(e), write: w, tag: protowire.EncodeTag(f.number, f.wire)}
 		if e.Column >= 0 {
 			planned[f].natural = natural(f, schema.Columns[e.Column].Type.Kind)
 		}

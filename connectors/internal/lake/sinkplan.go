@@ -92,7 +92,7 @@ func (p *sinkPlan) planColumns(in connectors.SinkInput) (err error) {
 }
 
 func (p *sinkPlan) planFormat(in connectors.SinkInput) error {
-	f, err := lookup(in.Format, in.Config)
+	f, err := LookupFormat(in.Format, in.Config)
 	if err != nil {
 		return err
 	}

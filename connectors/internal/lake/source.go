@@ -45,7 +45,7 @@ type sourcePlan struct {
 // PlanSource plans a source of objects.
 func PlanSource(in connectors.SourceInput, o SourceOptions) (_ *connectors.SourcePlan, err error) {
 	p := &sourcePlan{SourceOptions: o, in: in, follow: in.Config.Get("follow").Bool, maxLine: int(in.Config.Get(textform.MaxLineField.Name).Int)}
-	if p.format, err = lookup(in.Format, in.Config); err != nil {
+	if p.format, err = LookupFormat(in.Format, in.Config); err != nil {
 		return nil, err
 	}
 	if p.schema, err = p.format.Schema(in.Schema, in.Format.Config); err != nil {
@@ -69,7 +69,8 @@ func PlanSource(in connectors.SourceInput, o SourceOptions) (_ *connectors.Sourc
 		New:        func(env connectors.Env, want []string) (connectors.Source, error) { return p.open(env, want) }}, nil
 }
 
-func lookup(f connectors.Format, cfg spec.Config) (*codec.Format, error) {
+// LookupFormat returns a connector's format, or an error at the position of cfg.
+func LookupFormat(f connectors.Format, cfg spec.Config) (*codec.Format, error) {
 	found, ok := codec.Lookup(f.Name)
 	if !ok {
 		return nil, spec.Errorf(cfg.Pos, "unknown-format", "unknown format %q", f.Name)

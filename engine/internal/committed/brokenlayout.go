@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/shuffle"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
@@ -74,7 +75,7 @@ func (l *Log) isGone(ctx context.Context, of *layout.Layout, topic string) (bool
 
 // findLostRecords reads the log starts before the records, so that a shard's progress never looks like a loss.
 func (l *Log) findLostRecords(ctx context.Context, of *layout.Layout, offsets map[client.TopicPartition]client.Committed) (all []Record, cause string, err error) {
-	first, exchange := 0, partitionsOf(l.plan.ExchangeTopic(), 2*of.Shards)
+	first, exchange := 0, logrange.Partitions(l.plan.ExchangeTopic(), 2*of.Shards)
 	if !l.readOnly {
 		first, exchange = l.shard, exchange[2*l.shard:][:2]
 	}

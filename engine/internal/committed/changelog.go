@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -156,7 +157,7 @@ func (c *Epoch) AcceptChangelog(loss *ChangelogLoss) {
 }
 
 func changelogPartitions(p *plan.Plan) []client.TopicPartition {
-	return partitionsOf(p.ChangelogTopic(), p.Graph.Options.StatePartitions)
+	return logrange.Partitions(p.ChangelogTopic(), p.Graph.Options.StatePartitions)
 }
 
 // ClusterID returns the ID of the log's cluster.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -38,7 +39,7 @@ func (l *Log) PrepareDistributed(ctx context.Context, next *layout.Layout) error
 	if err := cmp.Or(l.checkCleanupPolicy(ctx, l.plan.ShardsTopic(), false), l.checkNoRetention(ctx, l.plan.ExchangeTopic())); err != nil {
 		return err
 	}
-	all := partitionsOf(l.plan.ExchangeTopic(), 2*next.Shards)
+	all := logrange.Partitions(l.plan.ExchangeTopic(), 2*next.Shards)
 	ends, err := l.client.ListOffsets(ctx, client.HighWatermark, all...)
 	next.Exchange = make([]int64, len(all))
 	for tp, end := range ends {

@@ -65,7 +65,7 @@ const readAheadBytes = 16 << 20
 
 // ReadWithOffsets is like ReadTopic, and also passes each record's offset.
 func (l *Log) ReadWithOffsets(ctx context.Context, topic string, from []int64, do func(partition int32, offset int64, key, value []byte) error) error {
-	all := partitionsOf(topic, len(from))
+	all := logrange.Partitions(topic, len(from))
 	until := client.HighWatermark
 	if l.readOnly {
 		until = client.LastStable // do not wait for the running pipeline's transaction
@@ -93,21 +93,13 @@ func (l *Log) ReadRange(ctx context.Context, topic string, from, until []int64, 
 		o.MaxWait = 10 * time.Millisecond // its records exist, and a long poll would hold up the connection
 	}
 	starts, ends := logrange.Offsets{}, logrange.Offsets{}
-	for i, tp := range partitionsOf(topic, len(from)) {
+	for i, tp := range logrange.Partitions(topic, len(from)) {
 		starts[tp], ends[tp] = from[i], until[i]
 	}
 	reader := logrange.Reader{Client: l.client, Options: o, End: logrange.MayPassEnd}
 	return reader.Read(ctx, starts, ends, func(tp client.TopicPartition, r *client.Records) error {
 		return do(tp.Partition, r.Offset, r.Key, r.Value)
 	})
-}
-
-func partitionsOf(topic string, count int) []client.TopicPartition {
-	all := make([]client.TopicPartition, count)
-	for i := range all {
-		all[i] = client.TopicPartition{Topic: topic, Partition: int32(i)}
-	}
-	return all
 }
 
 // Partitions returns the number of a topic's partitions, or client.ErrUnknownTopic.
@@ -128,7 +120,7 @@ func (l *Log) NeverWritten(ctx context.Context, topic string) (bool, error) {
 	}
 	var ends map[client.TopicPartition]int64
 	if err == nil {
-		ends, err = l.client.ListOffsets(ctx, client.HighWatermark, partitionsOf(topic, n)...)
+		ends, err = l.client.ListOffsets(ctx, client.HighWatermark, logrange.Partitions(topic, n)...)
 	}
 	if l.mayIgnore(err) {
 		return false, nil

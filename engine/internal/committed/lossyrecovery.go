@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -143,7 +144,7 @@ func (l *Log) followGroup(ctx context.Context, r *Record, of *layout.Layout, off
 	r.Epoch += unseenEpochs
 	r.Outboxes = maps.Clone(r.Outboxes)
 	for as, box := range r.Outboxes {
-		ends, err := l.client.ListOffsets(ctx, client.HighWatermark, partitionsOf(l.plan.OutboxTopic(as), len(box.Partitions))...)
+		ends, err := l.client.ListOffsets(ctx, client.HighWatermark, logrange.Partitions(l.plan.OutboxTopic(as), len(box.Partitions))...)
 		if err != nil {
 			return err
 		}

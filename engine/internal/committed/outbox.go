@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -145,7 +146,7 @@ func (l *Log) findOutboxLoss(ctx context.Context, topic string, box Outbox) (str
 	case !box.IsIn(t):
 		return fmt.Sprintf("topic %s was deleted and created again", topic), nil
 	}
-	all := partitionsOf(topic, len(box.Partitions))
+	all := logrange.Partitions(topic, len(box.Partitions))
 	starts, err := l.client.ListOffsets(ctx, client.Earliest, all...)
 	if err != nil {
 		return "", err
@@ -221,7 +222,7 @@ func (l *Log) newOutbox(ctx context.Context, n *dsl.Node, topic string) (Outbox,
 	if t.ID != [16]byte{} {
 		box.TopicID = hex.EncodeToString(t.ID[:])
 	}
-	all := partitionsOf(topic, box.Shape.Writers)
+	all := logrange.Partitions(topic, box.Shape.Writers)
 	ends, err := l.client.ListOffsets(ctx, client.HighWatermark, all...)
 	for _, tp := range all {
 		at := ends[tp]

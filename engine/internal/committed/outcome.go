@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/offsetmeta"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
@@ -153,7 +154,7 @@ func (o *Outcome) Seal() map[client.TopicPartition]client.Committed {
 	c := o.last
 	o.changelog = c.Changelog
 	o.changelog.Ends, o.changelog.At = slices.Clone(c.Changelog.Ends), o.began
-	for i, tp := range partitionsOf(c.plan.ChangelogTopic(), len(c.Changelog.Ends)) {
+	for i, tp := range logrange.Partitions(c.plan.ChangelogTopic(), len(c.Changelog.Ends)) {
 		o.changelog.Ends[i] = max(o.changelog.Ends[i], o.w.EndOffset(tp))
 	}
 	o.CommitID = offsetmeta.WithEnds(o.CommitID, o.changelog.writtenSince(c.Changelog))

@@ -7,6 +7,7 @@ import (
 	"maps"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -74,7 +75,7 @@ func (l *Log) RecoveryScan(ctx context.Context, policy ResumePolicy) (*RecoveryS
 		return nil, err
 	}
 	if changelog := topics[l.plan.ChangelogTopic()]; changelog != nil {
-		s.Changelog, err = l.findChangelogLoss(ctx, s.Recorded.Layout, s.extent(s.offsets[home(l.plan, s.Recorded.Layout, l.shard)].Metadata), partitionsOf(changelog.Name, len(changelog.Partitions)), s.starts)
+		s.Changelog, err = l.findChangelogLoss(ctx, s.Recorded.Layout, s.extent(s.offsets[home(l.plan, s.Recorded.Layout, l.shard)].Metadata), logrange.Partitions(changelog.Name, len(changelog.Partitions)), s.starts)
 	}
 	return s, err
 }
@@ -97,7 +98,7 @@ func (l *Log) scanTopics(ctx context.Context, s *RecoveryScan) (map[string]*clie
 		case err != nil:
 			return nil, err
 		}
-		starts, err := l.client.ListOffsets(ctx, client.Earliest, partitionsOf(t.Name, len(t.Partitions))...)
+		starts, err := l.client.ListOffsets(ctx, client.Earliest, logrange.Partitions(t.Name, len(t.Partitions))...)
 		if err != nil {
 			return nil, err
 		}

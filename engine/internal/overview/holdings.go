@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/statuslog"
+	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
@@ -137,11 +138,7 @@ func (o *Observer) owns(ctx context.Context, c *client.Client, t *client.Topic, 
 		return false, nil
 	}
 	// A run that failed before its first commit has created its topics, and left them empty.
-	partitions := make([]client.TopicPartition, len(t.Partitions))
-	for i := range partitions {
-		partitions[i] = client.TopicPartition{Topic: t.Name, Partition: int32(i)}
-	}
-	return isEmpty(ctx, c, partitions)
+	return isEmpty(ctx, c, logrange.Partitions(t.Name, len(t.Partitions)))
 }
 
 // isEmpty reports whether some partitions have no committed record.

@@ -47,10 +47,7 @@ func (t *tail) catchUp(ctx context.Context, c *client.Client, topic *client.Topi
 	if t.topic == nil || t.topic.ID != topic.ID {
 		t.topic, t.next, t.records = topic, map[int32]int64{}, map[slot]record{}
 	}
-	all := make([]client.TopicPartition, partitions)
-	for i := range all {
-		all[i] = client.TopicPartition{Topic: topic.Name, Partition: int32(i)}
-	}
+	all := logrange.Partitions(topic.Name, partitions)
 	starts, err := c.ListOffsets(ctx, client.Earliest, all...)
 	if err != nil {
 		return err

@@ -153,8 +153,11 @@ func IsTableInput(n *dsl.Node, input int) bool {
 }
 
 // Scannable reports whether a keyed operator can list the rows of its table.
-func Scannable(n *dsl.Node) bool {
+func Scannable(n *dsl.Node) bool { return Implements[operators.TableScanner](n) }
+
+// Implements reports whether an operator has the optional interface I.
+func Implements[I any](n *dsl.Node) bool {
 	op, err := n.Op.New()
-	_, ok := op.(operators.TableScanner)
+	_, ok := op.(I)
 	return ok && err == nil
 }

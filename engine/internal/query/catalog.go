@@ -118,16 +118,10 @@ func namedEdges(n *dsl.Node) []dsl.Edge {
 func (c *catalog) addHeld(n *dsl.Node) {
 	for i, edges := range n.Inputs {
 		port := plan.PortOf(edges[0])
-		if _, known := c.held[port]; !known && n.ChangeSource(i) != nil && implements[operators.TableHolder](n) {
+		if _, known := c.held[port]; !known && n.ChangeSource(i) != nil && plan.Implements[operators.TableHolder](n) {
 			c.held[port] = newRoute(n, i, edges[0].Schema(), n.Op.Key[i])
 		}
 	}
-}
-
-func implements[I any](n *dsl.Node) bool {
-	op, err := n.Op.New()
-	_, ok := op.(I)
-	return ok && err == nil
 }
 
 func newRoute(store *dsl.Node, input int, schema *columnar.Schema, key []string) route {
@@ -171,7 +165,7 @@ func (c *catalog) routeOf(reader string, inputs []dsl.Edge) (r route, why string
 // keyedRoute returns the route to a port of a keyed operator.
 func keyedRoute(e dsl.Edge) (r route, why string) {
 	n := e.From
-	if e.Port != plan.MainPort || !implements[operators.KeyReader](n) {
+	if e.Port != plan.MainPort || !plan.Implements[operators.KeyReader](n) {
 		return r, fmt.Sprintf("%s (%s) does not keep its results", e, n.Verb)
 	}
 	r = newRoute(n, ownRows, n.Schema, n.Op.Key[0])
