@@ -15,6 +15,7 @@ package pipetest
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -66,12 +67,7 @@ type Check struct {
 
 // Passed reports whether the pipeline ran and every check matched.
 func (r *Report) Passed() bool {
-	for _, c := range r.Checks {
-		if len(c.Differences) > 0 {
-			return false
-		}
-	}
-	return r.Stopped == nil
+	return r.Stopped == nil && !slices.ContainsFunc(r.Checks, func(c Check) bool { return len(c.Differences) > 0 })
 }
 
 // Changes returns the edits, for dsl.UpdateTests, that fix a test that fails AsWritten.

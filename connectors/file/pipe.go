@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/millrace/millrace/connectors/internal/textform"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // pipe is an input that can be read only once: a named pipe, a terminal or standard input. An
@@ -26,14 +27,14 @@ type pipe struct {
 	buf   []byte   // guarded by mu; the content from base on
 	base  int64    // guarded by mu
 	err   error    // guarded by mu; why reading ended
-	freed chan struct{}
+	freed wait.Signal
 }
 
 // pipeBytes limits a pipe's buffer.
 const pipeBytes = 64 << 20
 
 func openPipe(path string) *pipe {
-	p := &pipe{path: path, id: rand.Uint64(), closed: make(chan struct{}), freed: make(chan struct{}, 1)}
+	p := &pipe{path: path, id: rand.Uint64(), closed: make(chan struct{}), freed: wait.NewSignal()}
 	go func() { p.finish(p.run()) }() // ends with the pipe, or with close
 	return p
 }
@@ -139,10 +140,7 @@ func (p *pipe) forget(off int64) {
 		p.buf = append(p.buf[:0], p.buf[n:]...)
 		p.base = off
 	}
-	select {
-	case p.freed <- struct{}{}:
-	default:
-	}
+	p.freed.Notify()
 }
 
 // Close implements content. The pipe stays open for the next reader.

@@ -1,6 +1,7 @@
 package httpsource
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	_ "embed"
@@ -176,8 +177,5 @@ func serve(ctx context.Context, listener net.Listener, s *http.Server) error {
 }
 
 func loggerOf(env connectors.Env) *slog.Logger {
-	if env.Logger == nil {
-		return slog.New(slog.DiscardHandler)
-	}
-	return env.Logger
+	return cmp.Or(env.Logger, slog.New(slog.DiscardHandler))
 }

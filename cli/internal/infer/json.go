@@ -85,8 +85,7 @@ func (in *sample) whyNoObject() error {
 		return errNoObject
 	}
 	text := in.files()[0]
-	var syntax *json.SyntaxError
-	if errors.As(json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage)), &syntax) {
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage))); ok {
 		return fmt.Errorf("line %d is not valid JSON: %w", 1+bytes.Count(text[:max(syntax.Offset-1, 0)], []byte("\n")), syntax)
 	}
 	return errNoObject

@@ -1,6 +1,7 @@
 package parquet
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/parquet-go/parquet-go/deprecated"
@@ -46,10 +47,7 @@ type leafType struct {
 }
 
 func (t leafType) String() string {
-	if t.label != "" {
-		return t.label
-	}
-	return t.physical.String()
+	return cmp.Or(t.label, t.physical.String())
 }
 
 // plainTypes is indexed by physical type.

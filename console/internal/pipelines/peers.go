@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/onengine/pipeview"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -23,7 +24,7 @@ const (
 type peers struct {
 	observer *engine.Observer
 	cluster  func() client.Cluster
-	wanted   chan struct{}
+	wanted   wait.Signal
 	trail    trail // of all shards' counters; belongs to serve
 
 	mu      sync.Mutex
@@ -41,7 +42,7 @@ type sighting struct {
 }
 
 func newPeers(o *engine.Observer, cluster func() client.Cluster) *peers {
-	return &peers{observer: o, cluster: cluster, wanted: make(chan struct{}, 1), updated: make(chan struct{})}
+	return &peers{observer: o, cluster: cluster, wanted: wait.NewSignal(), updated: make(chan struct{})}
 }
 
 // get returns a recent sighting, or the zero one. It does not wait for a log that has just failed.
@@ -50,10 +51,7 @@ func (p *peers) get(ctx context.Context) sighting {
 	if updated == nil || time.Since(seen.at) < statsInterval*9/10 {
 		return seen
 	}
-	select {
-	case p.wanted <- struct{}{}:
-	default:
-	}
+	p.wanted.Notify()
 	if seen.err != nil && time.Since(seen.at) < 2*lookupTimeout {
 		return seen
 	}

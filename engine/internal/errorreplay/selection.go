@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"slices"
 	"strings"
 
@@ -200,12 +201,8 @@ func (s *selection) refusals() []Count {
 }
 
 // inOrder returns the choices by split and offset.
-func (s *selection) inOrder() (all []*choice) {
-	for _, c := range s.chosen {
-		all = append(all, c)
-	}
-	slices.SortFunc(all, func(a, b *choice) int {
+func (s *selection) inOrder() []*choice {
+	return slices.SortedFunc(maps.Values(s.chosen), func(a, b *choice) int {
 		return cmp.Or(strings.Compare(a.Record.Split, b.Record.Split), cmp.Compare(a.Record.Offset, b.Record.Offset), strings.Compare(a.Key, b.Key))
 	})
-	return all
 }

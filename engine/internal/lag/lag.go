@@ -37,7 +37,7 @@ type Progress struct {
 // The age of the oldest waiting record is estimated without reading it: the record is no older
 // than its predecessor, nor than the last time that its split had no lag.
 type Meter struct {
-	wake chan struct{}
+	wake wait.Signal
 
 	asking chan struct{} // a lock on source, held during a measurement
 	source connectors.LagReporter
@@ -52,7 +52,7 @@ type Meter struct {
 
 // NewMeter returns a meter whose lag is unknown.
 func NewMeter(source connectors.LagReporter) *Meter {
-	return &Meter{source: source, wake: make(chan struct{}, 1), asking: make(chan struct{}, 1)}
+	return &Meter{source: source, wake: wait.NewSignal(), asking: make(chan struct{}, 1)}
 }
 
 // Replace changes the source; nil is none. The old one is not used after it returns.
@@ -73,10 +73,7 @@ func (m *Meter) Track(splits map[connectors.Split]Progress) {
 	}
 	if was == nil {
 		m.tracked = time.Now()
-		select {
-		case m.wake <- struct{}{}:
-		default:
-		}
+		m.wake.Notify()
 	}
 }
 

@@ -3,6 +3,7 @@ package overview
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -161,15 +162,12 @@ func isEmpty(ctx context.Context, c *client.Client, partitions []client.TopicPar
 // addContents adds what would be lost with the topics.
 func (o *Observer) addContents(ctx context.Context, c *client.Client, h *Holdings, last *committed.Record) error {
 	sources, sinks := last.Names.Owners(dsl.Source), last.Names.Owners(dsl.Sink)
-	for _, name := range last.Names.Owners(dsl.Operator) {
-		h.Operators = append(h.Operators, name)
-	}
+	h.Operators = slices.Sorted(maps.Values(last.Names.Owners(dsl.Operator)))
 	for as := range last.UIDs {
 		if name := sources[as]; name != "" && !slices.Contains(last.Intakes, as) {
 			h.Connected = append(h.Connected, name)
 		}
 	}
-	slices.Sort(h.Operators)
 	slices.Sort(h.Connected)
 	h.Undelivered, h.Unread = map[string]int64{}, map[string]int64{}
 	for as, box := range last.Outboxes {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators"
 )
 
@@ -211,10 +212,7 @@ func (s *Service) admit(ctx context.Context, t *table, partition int32, places c
 		if err := s.whyNotHere(t, partition, lost); err != nil {
 			return Rows{}, err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pollEvery):
-		}
+		_ = wait.For(ctx, pollEvery) // the loop checks ctx
 	}
 	return Rows{}, ctx.Err()
 }
