@@ -59,9 +59,6 @@ func ParseWith(text string, find func(path string) (string, error)) (s *Schema, 
 // File returns the linked descriptor.
 func (s *Schema) File() protoreflect.FileDescriptor { return s.file }
 
-// Types returns the messages and extensions of the file and of its imports.
-func (s *Schema) Types() *dynamicpb.Types { return s.types }
-
 // Text returns the file as .proto text without comments. Parsing it gives the same Identity.
 func (s *Schema) Text() string { return printFile(s.file, s.types) }
 
