@@ -33,7 +33,7 @@ func Once(t testing.TB, client string, files []string, steps ...[]string) string
 			t.Fatal(err)
 		}
 		contents[filepath.Base(f)] = b
-		fmt.Fprintf(sum, "%s %d\n%s", f, len(b), b)
+		fmt.Fprintf(sum, "%s %d\n%s", filepath.Base(f), len(b), b)
 	}
 	dir := filepath.Join(cache, "millrace-conformance", fmt.Sprintf("%s-%x", client, sum.Sum(nil)[:6]))
 	if _, err := os.Stat(filepath.Join(dir, "complete")); err == nil {
