@@ -22,7 +22,11 @@ func TestMain(m *testing.M) {
 	}
 	peerPartitions = []int32{1, 20}
 	slog.SetLogLoggerLevel(slog.LevelWarn)
-	os.Exit(m.Run())
+	if dir := testseed.MemoryDir(); dir != "" {
+		defer os.RemoveAll(dir)
+		os.Setenv("TMPDIR", dir)
+	}
+	m.Run()
 }
 
 // runAll runs scenarios at once, since most of them wait, and returns one report of them.

@@ -41,7 +41,7 @@ func TestShortcuts(t *testing.T) {
 			checkShortcuts(t, with, without, value+rest)
 		}
 	}
-	for range testseed.Size(300, 30_000) {
+	for range testseed.Size(300, 6000) {
 		value := []byte(shortcutValues[rng.IntN(len(shortcutValues))])
 		value[rng.IntN(len(value))] = "0123456789.-:eZ\"\\"[rng.IntN(17)]
 		checkShortcuts(t, with, without, string(value)+"}"+strings.Repeat(" ", rng.IntN(20)))

@@ -24,9 +24,11 @@ import (
 
 // TestMain keeps the files in memory if there is room: each is synced.
 func TestMain(m *testing.M) {
-	if dir := testseed.MemoryDir(); dir != "" {
-		defer os.RemoveAll(dir)
-		os.Setenv("TMPDIR", dir)
+	if !testseed.Full() { // the gate tries a real disk
+		if dir := testseed.MemoryDir(); dir != "" {
+			defer os.RemoveAll(dir)
+			os.Setenv("TMPDIR", dir)
+		}
 	}
 	m.Run()
 }

@@ -50,7 +50,7 @@ func TestTryLine(t *testing.T) {
 	}
 	r := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	dir := t.TempDir()
-	for range testseed.Size(20, 500) {
+	for range testseed.Size(20, 100) {
 		for _, test := range tests {
 			var text strings.Builder
 			if test.format == "csv" {

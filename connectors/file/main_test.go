@@ -3,7 +3,6 @@ package file
 import (
 	"os"
 	"runtime/debug"
-	"syscall"
 	"testing"
 
 	"github.com/millrace/millrace/internal/testseed"
@@ -11,9 +10,8 @@ import (
 
 // TestMain keeps the files of a quick run in memory if there is room: sinks sync every epoch.
 func TestMain(m *testing.M) {
-	var fs syscall.Statfs_t
-	if !testseed.Full() && syscall.Statfs("/dev/shm", &fs) == nil && uint64(fs.Bavail)*uint64(fs.Bsize) >= 1<<30 {
-		if dir, err := os.MkdirTemp("/dev/shm", "millrace-test-"); err == nil {
+	if !testseed.Full() { // a real disk also reuses inodes
+		if dir := testseed.MemoryDir(); dir != "" {
 			defer os.RemoveAll(dir)
 			os.Setenv("TMPDIR", dir)
 		}

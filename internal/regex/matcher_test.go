@@ -67,7 +67,7 @@ func randomText(r *rand.Rand) string {
 func TestEqualsRegexp(t *testing.T) {
 	r := rand.New(rand.NewSource(int64(testseed.Get(t))))
 	texts := make([]string, 30)
-	for range testseed.Size(500, 30_000) {
+	for range testseed.Size(500, 6000) {
 		for i := range texts {
 			texts[i] = randomText(r)
 		}

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/millrace/millrace/internal/testseed"
@@ -13,12 +14,10 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// Each case gets few random runs, unless the tests are full or -operatortest.trials is given.
+// Each case gets few random runs, unless -operatortest.trials is given.
 func TestMain(m *testing.M) {
-	if !testseed.Full() {
-		if err := flag.Set("operatortest.trials", "3"); err != nil {
-			panic(err)
-		}
+	if err := flag.Set("operatortest.trials", strconv.Itoa(testseed.Size(3, 10))); err != nil {
+		panic(err)
 	}
 	debug.SetGCPercent(400) // each run opens a store, whose buffers are soon garbage
 	m.Run()

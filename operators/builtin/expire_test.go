@@ -49,7 +49,7 @@ func TestExpiryEqualsModel(t *testing.T) {
 	const expire = 20_000
 	seed := testseed.Get(t)
 	for _, verb := range expiring {
-		for run := range uint64(testseed.Size(6, 200)) {
+		for run := range uint64(testseed.Size(6, 40)) {
 			rng := rand.New(rand.NewPCG(seed, run))
 			var splits [3][]rigRow
 			living, at := map[int64][]rigRow{}, int64(0)

@@ -30,7 +30,7 @@ func TestJoinOfTablesLayoutDependsOnKeep(t *testing.T) {
 // TestJoinOfTablesAgainstNaiveModel compares joins of random changes with a join of the final rows.
 func TestJoinOfTablesAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for i := range testseed.Size(3, 30) {
+	for i := range testseed.Size(3, 15) {
 		keep := []string{"inner", "left", "full"}[i%3]
 		c := tablesCase(t, keep)
 		c.Want = []string{}

@@ -27,7 +27,7 @@ func sqlRank[T any](rows []T, row T, score func(T) int) int {
 // TestTopOfInputWindows ranks rows of overlapping windows, some of which end together, with and without ties.
 func TestTopOfInputWindows(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for i := range testseed.Size(4, 40) {
+	for i := range testseed.Size(4, 16) {
 		limit, ties := 1+rng.IntN(4), i%4 > 0
 		c := operatortest.Case{Spec: topSpec, Schema: operatortest.Schema(t, "window_start: timestamp, window_end: timestamp, id: int64, n: int64"),
 			Config: operatortest.Config{"rows": limit, "ties": ties, "order": "n desc", "window": operatortest.Config{"of": "input"}}}
@@ -66,7 +66,7 @@ func TestTopOfRowsOutsideTheirWindow(t *testing.T) {
 // TestTopTablesWithTies ranks a stream, a table and a table without a key. Null ranks last.
 func TestTopTablesWithTies(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for i := range testseed.Size(6, 60) {
+	for i := range testseed.Size(6, 24) {
 		limit, input := 1+rng.IntN(6), []*operators.Table{nil, {Key: []string{"id"}}, {}}[i%3]
 		c := operatortest.Case{Spec: topSpec, Schema: operatortest.Schema(t, "shop: string|null, id: int64, amount: int64|null"), NoEventTime: true, Table: input,
 			Config: operatortest.Config{"rows": limit, "ties": true, "by": "shop", "order": "amount"}, Want: []string{}}

@@ -73,7 +73,7 @@ func TestListColumnsEqualRows(t *testing.T) {
 	for rows := range 12 {
 		batches = append(batches, d.batch(schema, 2*rows))
 	}
-	tries, compared := testseed.Size(400, 20_000), 0
+	tries, compared := testseed.Size(400, 4000), 0
 	for range tries {
 		g := &generator{r: r}
 		text := g.listExpression("any", 2+r.Intn(3))

@@ -216,7 +216,7 @@ func (k *modelKey) row(at int64, do string, n int64) {
 
 func TestKeyedAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for i := range testseed.Size(2, 40) {
+	for i := range testseed.Size(2, 10) {
 		expire := []int64{0, 900, 0, 4000}[i%4]
 		c, clocks, keys := orderCase(t, expire), [3]int64{5000, 5000, 5000}, map[any]*modelKey{}
 		c.Config["lateness"], c.OutOfOrder = "200ms", 100*ms

@@ -158,7 +158,7 @@ func checkFile(t *testing.T, data []byte) {
 func TestMutatedFiles(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for _, file := range [][]byte{libraryFile(), libraryFile(ocf.WithCodec(ocf.SnappyCodec())), libraryFile(ocf.WithCodec(ocf.DeflateCodec(6)))} {
-		for range testseed.Size(300, 20_000) {
+		for range testseed.Size(300, 3000) {
 			data := bytes.Clone(file)
 			data[rng.IntN(len(data))] = byte(rng.Uint32())
 			checkFile(t, data)

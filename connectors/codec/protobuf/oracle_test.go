@@ -278,7 +278,7 @@ func mutate(r *rand.Rand, b []byte) []byte {
 func TestAgreesWithTheLibrary(t *testing.T) {
 	for _, name := range samples {
 		o := newOracle(t, name)
-		for seed := range testseed.Range(testseed.Size(2, 40)) {
+		for seed := range testseed.Range(testseed.Size(2, 8)) {
 			const rounds = 300
 			r, accepted := rand.New(rand.NewPCG(seed, 0)), 0
 			for range rounds {

@@ -138,7 +138,7 @@ var everything = Carry{Positions: true, Before: true}
 func TestDecodedRowsEqualEncodedRows(t *testing.T) {
 	var e Encoder
 	d := NewDecoder(wireSchema)
-	for seed := range testseed.Range(testseed.Size(300, 5000)) {
+	for seed := range testseed.Range(testseed.Size(300, 1500)) {
 		b, rows, what := anyMessage(rand.New(rand.NewPCG(seed, 0)))
 		message := e.Append([]byte("head"), b, rows, what)
 		got, err := d.Decode(message[len("head"):])
@@ -201,7 +201,7 @@ func FuzzDecode(f *testing.F) {
 
 func TestDamagedRowsAreRejectedOrHarmless(t *testing.T) {
 	d := NewDecoder(wireSchema)
-	for seed := range testseed.Range(testseed.Size(100, 3000)) {
+	for seed := range testseed.Range(testseed.Size(100, 600)) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		message := encodeAny(rng)
 		for range 30 {

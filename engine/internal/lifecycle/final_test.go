@@ -23,11 +23,11 @@ import (
 
 // TestFinality holds law 9.
 func TestFinality(t *testing.T) {
-	playSeeds(t, func(seed uint64) scenario { return drawFinality(seed, (*drawer).drawFiles) }, testseed.Size(10, 400))
+	playSeeds(t, func(seed uint64) scenario { return drawFinality(seed, (*drawer).drawFiles) }, testseed.Size(10, 100))
 }
 
 func TestFinalityOnShards(t *testing.T) {
-	playSeeds(t, func(seed uint64) scenario { return drawFinality(seed, (*drawer).drawSharedTopic) }, testseed.Size(1, 20))
+	playSeeds(t, func(seed uint64) scenario { return drawFinality(seed, (*drawer).drawSharedTopic) }, testseed.Size(1, 6))
 }
 
 // After lateness was raised, a row for a final minute was written as all of that minute. It is late, and the

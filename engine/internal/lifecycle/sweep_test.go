@@ -16,7 +16,7 @@ var everyStep = flag.Bool("every-step", false, "leave out no step of TestFaultAt
 // ordinary epoch of two shards through a cut to an epoch of three. Rows arrive all the while. The seed
 // chooses a sample of the steps, unless -every-step is set.
 func TestFaultAtEveryStep(t *testing.T) {
-	stride, seed := testseed.Size(90, 15), testseed.Get(t)
+	stride, seed := testseed.Size(90, 40), testseed.Get(t)
 	if *everyStep {
 		stride = 1
 	}

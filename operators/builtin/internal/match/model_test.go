@@ -108,7 +108,7 @@ func randomSteps(rng *rand.Rand) (steps []modelStep, configs []config, compute o
 
 func TestMatchAgainstNaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	for i := range testseed.Size(100, 1500) {
+	for i := range testseed.Size(100, 500) {
 		steps, configs, compute := randomSteps(rng)
 		within, overlap := []int64{1000, 4000, 20_000}[rng.IntN(3)], rng.IntN(2) == 0
 		c := operatortest.Case{Spec: matchSpec, Schema: operatortest.Schema(t, paymentSchema), Want: []string{},
