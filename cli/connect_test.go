@@ -12,6 +12,21 @@ import (
 	"testing"
 )
 
+// unknownHost has an empty label, so the resolver refuses it without asking a name server.
+const unknownHost = "millrace..invalid"
+
+// timedOut runs a command that ends only by its --timeout and then reports the cause. On a busy
+// machine the time can run out before the first attempt has found one, so the timeout grows.
+func timedOut(t *testing.T, cause string, args ...string) (o outcome) {
+	t.Helper()
+	for _, timeout := range []string{"500ms", "3s", "30s"} {
+		if o = millrace(t, "", append(args, "--timeout", timeout)...); strings.Contains(o.stderr, cause) {
+			break
+		}
+	}
+	return o
+}
+
 // TestAUserForNobody: a user and a password were given for a listener without
 // authentication, and the answer spoke of a wrong password.
 func TestAUserForNobody(t *testing.T) {
@@ -31,7 +46,7 @@ func TestRefusals(t *testing.T) {
 		millrace(t, "", "cert", "init", "--dir", at(name)).want(t, 0)
 	}
 	right, wrong := file(t, "right", "correct horse"), file(t, "wrong", "battery staple")
-	plain, mutual, secret, open := freeAddress(t), freeAddress(t), freeAddress(t), freeAddress(t)
+	plain, mutual, secret, open := ownAddress(t), freeAddress(t), freeAddress(t), ownAddress(t)
 	start(t, "server", "--data", at("data"), "--admin-listen", "none", "--listen", plain, "--listen", "ssl://"+mutual+"?client-cert=require",
 		"--listen", "sasl_ssl://"+secret+"?client-cert=none", "--listen", "sasl_plaintext://"+open,
 		"--tls-cert", at("certs/server.pem"), "--tls-key", at("certs/server.key"), "--tls-client-ca", at("certs/ca.pem"),
@@ -75,20 +90,16 @@ func TestRefusals(t *testing.T) {
 		"a mechanism that is not offered":   {open, [][]string{anna, {"--sasl-mechanism", "PLAIN"}}, []string{"does not offer", "--sasl-mechanism: PLAIN, SCRAM"}},
 		"no user":                           {secret, [][]string{ca}, []string{"probably requires a user", "--user"}},
 		"no user, in plaintext":             {open, nil, []string{"probably requires a user", "--user"}},
-		"nobody listens":                    {freeAddress(t), nil, []string{"connection refused", "is a node running there?"}},
+		"nobody listens":                    {ownAddress(t), nil, []string{"connection refused", "is a node running there?"}},
 		"a web server":                      {strict.Addr().String(), nil, []string{"not a Kafka broker", "HTTP", "port of a Kafka listener"}},
 		"TLS to a web server without":       {strings.TrimPrefix(web.URL, "http://"), [][]string{ca}, []string{"does not speak TLS", "leave out"}},
 		"a web server that waits":           {strings.TrimPrefix(web.URL, "http://"), nil, []string{"does not respond", "not an HTTP port such as --admin-listen"}},
-		"a host that is not there":          {"millrace.invalid:9092", nil, []string{"millrace.invalid", "check the name in --brokers"}},
+		"a host that is not there":          {unknownHost + ":9092", nil, []string{"check the name in --brokers", unknownHost}},
 		"a certificate that nobody asks of": {secret, [][]string{ca, anna, own("certs")}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			timeout := "1m"
-			if slices.Contains([]string{"nobody listens", "a web server that waits", "a host that is not there"}, name) {
-				timeout = "3s" // these end only by it
-			}
-			args := []string{"topic", "list", "--timeout", timeout, "--brokers", c.addr}
+			args := []string{"topic", "list", "--brokers", c.addr}
 			for _, more := range c.args {
 				args = append(args, more...)
 			}
@@ -96,7 +107,12 @@ func TestRefusals(t *testing.T) {
 			if c.texts == nil {
 				status = 0
 			}
-			got := millrace(t, "", args...)
+			var got outcome
+			if slices.Contains([]string{"nobody listens", "a web server that waits", "a host that is not there"}, name) {
+				got = timedOut(t, c.texts[0], args...)
+			} else {
+				got = millrace(t, "", append(args, "--timeout", "1m")...)
+			}
 			got.want(t, status, c.texts...)
 			if c.texts != nil && !strings.Contains(got.stderr, c.addr) {
 				t.Errorf("it does not say where: %s", got.stderr)

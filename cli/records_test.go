@@ -102,7 +102,7 @@ func TestTopicDeleteSaysWhatIsGone(t *testing.T) {
 func TestNoBrokerIsSaidOnce(t *testing.T) {
 	t.Parallel()
 	addr := ownAddress(t)
-	got := millrace(t, "", "topic", "list", "-b", addr, "--timeout", "1s")
+	got := timedOut(t, "refused", "topic", "list", "-b", addr)
 	got.want(t, 1, "no broker at "+addr+" answers: connect: connection refused (")
 }
 

@@ -31,11 +31,18 @@ func crashes(t *testing.T, rng *rand.Rand, slice int) {
 	var clones []*vfstest.Mem
 	var calls atomic.Int64
 	cutRng := rand.New(rand.NewPCG(rng.Uint64(), 1)) // guarded by mu
+	var changes, cutAt int                           // guarded by mu
 	fsys.Inject(func(op vfstest.Op, _ string) error {
 		calls.Add(1)
 		mu.Lock()
 		defer mu.Unlock()
-		if op.Changes() && cutRng.IntN(8) == 0 {
+		if !op.Changes() {
+			return nil
+		}
+		if changes%8 == 0 { // one of every eight, so that no seed has too few
+			cutAt = changes + 1 + cutRng.IntN(8)
+		}
+		if changes++; changes == cutAt {
 			clones = append(clones, fsys.CrashClone(cutRng))
 		}
 		return nil

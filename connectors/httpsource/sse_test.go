@@ -85,18 +85,35 @@ func TestSSEResumesAfterTheLastWholeEvent(t *testing.T) {
 	url, ids := script(t,
 		events("retry: 1\nid: 1\nevent: add\ndata: a\n\nid: 2\ndata: cut off\n"),
 		status(http.StatusNotFound), // an outage, since the URL has worked
-		func(w http.ResponseWriter, r *http.Request) {
-			sendEvents(w, "data: b\n\nid: 3\nevent: ping\ndata: c\n\n")
-			<-r.Context().Done() // silence
-		},
+		events("data: b\n\nid: 3\nevent: ping\ndata: c\n\n"),
 		events("id: 4\n\n"),
 	)
 	box, j := connectortest.NewInbox(), &journal{}
-	if err := box.Start(t, planOf(t, `sse: {url: "%s", events: [add, message], timeout: 2s}, format: lines`, url).Intake, j.env()).Wait(); err != nil {
+	if err := box.Start(t, planOf(t, `sse: {url: "%s", events: [add, message]}, format: lines`, url).Intake, j.env()).Wait(); err != nil {
 		t.Fatal(err)
 	}
 	got := fmt.Sprintf("%s after %q", describe(box.Records()), ids.all())
 	if want := `a event=add id=1 | b event=message id=1 after ["" "1" "1" "3" "4"]`; got != want || strings.Contains(j.String(), "no IDs") {
+		t.Errorf("got  %s\nwant %s\n%s", got, want, j)
+	}
+}
+
+// The server answers by the last ID, so it does not matter if a busy machine adds further timeouts.
+func TestSSEResumesAfterSilence(t *testing.T) {
+	t.Parallel()
+	url := serveURL(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Last-Event-ID") == "1" {
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
+		sendEvents(w, "retry: 1\nid: 1\ndata: a\n\n")
+		<-r.Context().Done()
+	})
+	box, j := connectortest.NewInbox(), &journal{}
+	if err := box.Start(t, planOf(t, `sse: {url: "%s", timeout: 1s}, format: lines`, url).Intake, j.env()).Wait(); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := describe(box.Records()), "a event=message id=1"; got != want {
 		t.Errorf("got  %s\nwant %s\n%s", got, want, j)
 	}
 }
