@@ -221,7 +221,7 @@ func TestPipelinesOutliveAMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	third := &cable{Listener: l}
-	c := newCluster(t, 3, spreadLeaders, func(o *Options) {
+	c := newCluster(t, 3, shortSessions, spreadLeaders, func(o *Options) {
 		if o.NodeID == 3 {
 			o.Advertised = l.Addr().String()
 		}

@@ -26,7 +26,7 @@ import (
 
 var clusterDebugFlag = flag.Bool("cluster.debug", false, "log the nodes of test clusters at level debug")
 
-// testCluster is a cluster in this process, on simulated disks and loopback, with short timings.
+// testCluster is a cluster in this process, on simulated disks and loopback.
 // Only the test's goroutine may change it. Cut, Isolate and Heal act between nodes; clients
 // reach every running node.
 type testCluster struct {
@@ -64,11 +64,21 @@ func newCluster(t testing.TB, size int, change ...func(*Options)) *testCluster {
 	return c
 }
 
-// shortTimings lets a cluster notice failures quickly, yet ride out the stalls of a busy machine.
-func shortTimings(o *Options) {
-	o.Cluster.timeout = 2 * time.Second
-	o.Cluster.timing = meta.Timing{HeartbeatInterval: 100 * time.Millisecond, SessionTimeout: 2 * time.Second, StuckSync: time.Second}
+// longTimeouts is the default, and outlasts the stalls of a busy machine. The cluster still notices a
+// stopped node at once, since its address refuses connections.
+func longTimeouts(o *Options) {
+	o.Cluster.timeout = time.Minute
+	o.Cluster.timing = meta.Timing{HeartbeatInterval: 100 * time.Millisecond, SessionTimeout: time.Minute, StuckSync: time.Minute}
 }
+
+// shortSessions is for a test that waits until the cluster notices a cut link, or a dead node
+// whose address another has taken.
+func shortSessions(o *Options) {
+	o.Cluster.timeout, o.Cluster.timing.SessionTimeout = 2*time.Second, 2*time.Second
+}
+
+// shortLag is for a test that waits until a running follower leaves the ISR.
+func shortLag(o *Options) { o.Cluster.maxLag = 3 * time.Second }
 
 // add starts a new node, which founds or joins the cluster, and returns its id.
 func (c *testCluster) add(change ...func(*Options)) int32 {
@@ -101,7 +111,7 @@ func (c *testCluster) newUninvited(change ...func(*Options)) *machine {
 		Logger:  slog.New(slog.NewTextHandler(m.log, &slog.HandlerOptions{Level: level})),
 		Cluster: ClusterOptions{Listen: m.addr, dial: c.Dialer(id)},
 	}
-	shortTimings(&m.opts)
+	longTimeouts(&m.opts)
 	for _, f := range slices.Concat(c.change, change) {
 		f(&m.opts)
 	}

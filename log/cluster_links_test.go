@@ -52,7 +52,7 @@ func TestTransactionsPassACutLink(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, 3, spreadLeaders, func(o *Options) { o.Cluster.maxLag = 2 * time.Second })
+			c := newCluster(t, 3, shortSessions, spreadLeaders, func(o *Options) { o.Cluster.maxLag = 2 * time.Second })
 			topics := []string{"a", "b", "c"}
 			var producers []*kgo.Client
 			for i, topic := range topics {
@@ -93,7 +93,7 @@ func TestTransactionsPassACutLink(t *testing.T) {
 // a cluster without a controller.
 func TestOffsetFetchFindsItsCoordinator(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, func(o *Options) { o.Cluster.timing.SessionTimeout = time.Minute })
+	c := newCluster(t, 3)
 	createLedBy(c, "t", 1, 2, 3)
 	group := keyLedBy(c, topicname.ConsumerOffsets, "g", 1)
 	commitOffset(t, c.node(1), group, "t", 7)

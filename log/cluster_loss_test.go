@@ -90,7 +90,7 @@ func TestLogFoundShortAtStartDoesNotLead(t *testing.T) {
 // A new leader cannot tell how much of its log its predecessor has shown as committed (KIP-207).
 func TestNewLeaderWithholdsItsEndOffset(t *testing.T) {
 	testseed.Long(t)
-	c := newCopyingCluster(t)
+	c := newCopyingCluster(t, shortLag)
 	p := newCopies(c, "a", []int32{2, 3, 1}, "min.insync.replicas=3")
 	p.fill(1)
 	p.expect(p.begin(replica.AcksLeader, "uncommitted", 10), nil)
@@ -122,7 +122,7 @@ func TestNewLeaderWithholdsItsEndOffset(t *testing.T) {
 // Node 3 copies a compacted log, so its first epoch ends before the gap.
 func TestFetchInACompactionGapHasNotDiverged(t *testing.T) {
 	testseed.Long(t)
-	c := newCopyingCluster(t, func(o *Options) { o.CompactionInterval = 20 * time.Millisecond })
+	c := newCopyingCluster(t, shortLag, func(o *Options) { o.CompactionInterval = 20 * time.Millisecond })
 	p := newCopies(c, "a", []int32{2, 3}, "min.insync.replicas=1", "cleanup.policy=compact", "segment.bytes=1024", "min.cleanable.dirty.ratio=0")
 	p.commit("kept", 10)
 	p.fill(3)
@@ -155,7 +155,10 @@ func TestFetchInACompactionGapHasNotDiverged(t *testing.T) {
 // The controller checks no ACL, so a node must not pass on a topic that it does not know yet.
 func TestStaleNodeDeletesNoTopicUnchecked(t *testing.T) {
 	testseed.Long(t)
-	c := newCopyingCluster(t, func(o *Options) { o.Authorize, o.SuperUsers = true, []string{"User:root", "User:ANONYMOUS"} })
+	c := newCopyingCluster(t, shortLag, func(o *Options) {
+		o.Cluster.timeout, o.Cluster.timing.SessionTimeout = 2*time.Second, 20*time.Second
+		o.Authorize, o.SuperUsers = true, []string{"User:root", "User:ANONYMOUS"}
+	})
 	controller := c.controller()
 	stale := controller%3 + 1
 	r := &rights{t: t, node: c.node(stale)}

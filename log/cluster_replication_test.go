@@ -33,10 +33,7 @@ type copies struct {
 // newCopyingCluster starts three nodes whose leaders move only when they fail.
 func newCopyingCluster(t *testing.T, change ...func(*Options)) *testCluster {
 	t.Parallel()
-	return newCluster(t, 3, slices.Insert(change, 0, func(o *Options) {
-		o.Cluster.maxLag = 3 * time.Second
-		o.Cluster.timing.LeaderReturn, o.Cluster.timing.SessionTimeout = time.Hour, 20*time.Second
-	})...)
+	return newCluster(t, 3, slices.Insert(change, 0, func(o *Options) { o.Cluster.timing.LeaderReturn = time.Hour })...)
 }
 
 // newCopies creates a topic on nodes, with configs of the form key=value.
@@ -149,7 +146,7 @@ func (p copies) fill(node int32) {
 }
 
 func TestFollowersCopyAndTakeOver(t *testing.T) {
-	c := newCopyingCluster(t, func(o *Options) { o.Cluster.timing.SessionTimeout = 6 * time.Second }) // one has to run out
+	c := newCopyingCluster(t, shortSessions, shortLag, func(o *Options) { o.Cluster.timing.SessionTimeout = 6 * time.Second }) // one has to run out
 	p := newCopies(c, "a", []int32{2, 3, 1}, "max.message.bytes=6000000")
 	p.commit("deleted", 10)
 	p.commit("larger than a fetch", 5<<20)
@@ -185,7 +182,7 @@ func TestFollowersCopyAndTakeOver(t *testing.T) {
 
 func TestFollowerTruncatesCommittedRecordsAfterUncleanElection(t *testing.T) {
 	testseed.Long(t)
-	c := newCopyingCluster(t)
+	c := newCopyingCluster(t, shortLag)
 	p := newCopies(c, "a", []int32{2, 3}, "min.insync.replicas=1")
 	p.commit("on both", 10)
 	p.fill(3)
@@ -209,7 +206,7 @@ func TestFollowerTruncatesCommittedRecordsAfterUncleanElection(t *testing.T) {
 }
 
 func TestFollowersWithFullDisksLeaveAndReturn(t *testing.T) {
-	c := newCopyingCluster(t)
+	c := newCopyingCluster(t, shortLag)
 	p := newCopies(c, "a", []int32{1, 2, 3})
 	p.fill(3)
 	p.commit("two copies", 10)
@@ -228,7 +225,7 @@ func TestFollowersWithFullDisksLeaveAndReturn(t *testing.T) {
 
 func TestLeaderWithStuckDiskFailsWhatWaits(t *testing.T) {
 	testseed.Long(t)
-	c := newCopyingCluster(t)
+	c := newCopyingCluster(t, shortLag, func(o *Options) { o.Cluster.timing.StuckSync = time.Second })
 	p := newCopies(c, "a", []int32{2, 3, 1})
 	p.commit("before", 10)
 	leader, stuck := p.led(), make(chan struct{})
@@ -253,7 +250,7 @@ func TestLeaderWithStuckDiskFailsWhatWaits(t *testing.T) {
 
 func TestDamagedReplicasAreCopiedAgain(t *testing.T) {
 	testseed.Long(t)
-	c := newCopyingCluster(t)
+	c := newCopyingCluster(t, shortLag)
 	gone, only := newCopies(c, "gone", []int32{2, 3, 1}), newCopies(c, "only", []int32{2})
 	cut := newCopies(c, "cut", []int32{2, 3, 1})
 	for _, p := range []copies{gone, only, cut} {

@@ -155,7 +155,7 @@ func TestInterruptedRotation(t *testing.T) {
 
 func TestRotationNeedsEveryNodeAndKeepsSeeds(t *testing.T) {
 	testseed.Long(t)
-	c := newSeededCluster(t)
+	c := newSeededCluster(t, shortSessions)
 	c.form()
 	address := c.node(3).NodeAddress()
 	c.kill(3)

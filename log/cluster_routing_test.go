@@ -98,7 +98,6 @@ func TestAnyNodeServesTheCluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, spreadLeaders, func(o *Options) {
 		o.Authorize, o.SuperUsers = true, []string{"User:ANONYMOUS"}
-		o.Cluster.timing.SessionTimeout = time.Minute // no node fails here
 	})
 	awaitPreferredLeaders(c)
 	checkNewTopicsWorkAtOnce(t, c)
@@ -284,7 +283,7 @@ func checkLateMarkers(t *testing.T, c *testCluster, version int16) {
 // Clients still reach a node that the others have replaced. It never hears of that.
 func TestACutOffNodeLetsItsClientsGo(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, spreadLeaders)
+	c := newCluster(t, 3, shortSessions, spreadLeaders)
 	id := createLedBy(c, "t", 3, 2, 1)
 	group := keyLedBy(c, topicname.ConsumerOffsets, "g", 3)
 	producer, consumer := c.client(kgo.ProduceRequestTimeout(time.Minute)), c.client(kgo.ConsumeTopics("t"), kgo.FetchMaxWait(50*time.Millisecond))

@@ -166,7 +166,7 @@ func TestCoordinatorsReadCompactedLogs(t *testing.T) {
 	t.Parallel()
 	rng := seeded(t)
 	fs := vfstest.NewMem()
-	n := openNode(t, fs)
+	n := openNode(t, fs, noCleaner)
 	s := n.Session(SessionOptions{})
 	topic := create(t, s, "t", 1)
 	smallSegments(t, n)
@@ -252,7 +252,7 @@ func commitTo(t *testing.T, s *Session, id [16]byte, group string, offset int64)
 // TestClientsReadACompactedTopic: a topic's configs arrive where they count, and
 // franz-go reads what is left, compressed batches with gaps and emptied ones included.
 func TestClientsReadACompactedTopic(t *testing.T) {
-	n, addr := newNode(t)
+	n, addr := newNode(t, noCleaner)
 	createTopic(t, addr, "prices", 1, map[string]*string{"cleanup.policy": new("compact"), "segment.bytes": new("2048")})
 	writer := client(t, addr, kgo.DefaultProduceTopic("prices"), kgo.ProducerBatchCompression(kgo.Lz4Compression()))
 	for i := range 300 {
@@ -286,3 +286,6 @@ func TestClientsReadACompactedTopic(t *testing.T) {
 		t.Fatalf("%d records, %v", records, last)
 	}
 }
+
+// noCleaner leaves all compaction to compactAll, which counts the records that it removes.
+func noCleaner(o *Options) { o.CompactionInterval = time.Hour }

@@ -15,7 +15,7 @@ import (
 // topic refused most of them with INVALID_RECORD, and where a topic took them, they
 // could neither be compacted nor found by their time.
 func TestChangeRecordsThatCompressWell(t *testing.T) {
-	n, addr := newNode(t)
+	n, addr := newNode(t, noCleaner)
 	createTopic(t, addr, "changes", 1, map[string]*string{"cleanup.policy": new("compact")})
 	smallSegments(t, n)
 	w := dial(t, addr)

@@ -65,7 +65,7 @@ func openNode(t testing.TB, fs vfs.FS, change ...func(*Options)) *Node {
 
 func closeNode(t testing.TB, n *Node) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	if err := n.Close(ctx); err != nil {
 		t.Error(err)

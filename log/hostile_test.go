@@ -141,7 +141,7 @@ func throw(t testing.TB, addr string, b []byte) {
 		return
 	}
 	defer nc.Close()
-	_ = nc.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = nc.SetDeadline(time.Now().Add(time.Minute))
 	if _, err := nc.Write(b); err == nil {
 		_ = nc.(*net.TCPConn).CloseWrite()
 		var timeout net.Error

@@ -72,7 +72,7 @@ func TestRollingRestartByReadiness(t *testing.T) {
 }
 
 func TestReadinessDoesNotWaitForWhatCannotCome(t *testing.T) {
-	c := newCopyingCluster(t)
+	c := newCopyingCluster(t, shortLag)
 	orphan, busy := newCopies(c, "orphan", []int32{3, 2}, "min.insync.replicas=1"), newCopies(c, "busy", []int32{1, 2, 3})
 	c.stop(2)
 	orphan.commit("only node 3 has this", 1)

@@ -9,8 +9,8 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -231,40 +231,42 @@ func TestRawTokens(t *testing.T) {
 // connections, and one that does not is cut off.
 func TestReauthentication(t *testing.T) {
 	t.Parallel()
-	n, seen := saslNode(t)
-	addr := serveOn(t, n, ListenerOptions{SASL: &SASLOptions{Mechanisms: everyMechanism.Mechanisms, Session: minSession}})
-	w := dial(t, addr)
-	if resp := enter(w, 1, "anna", "correct horse"); resp.ErrorCode != 0 || resp.SessionLifetimeMillis != minSession.Milliseconds() {
-		t.Fatalf("%+v", resp)
-	}
-	cl := client(t, addr, kgo.SASL(mechanisms("anna", "correct horse")[2]), kgo.AllowAutoTopicCreation())
-	logins := func() uint64 {
-		for _, k := range n.broker.Stats().Keys {
-			if k.Key == 17 {
-				return k.Took.Count
+	synctest.Test(t, func(t *testing.T) {
+		n, seen := saslNode(t)
+		l := serveOnPipes(t, n, ListenerOptions{SASL: &SASLOptions{Mechanisms: everyMechanism.Mechanisms, Session: minSession}})
+		w := l.dial(t)
+		if resp := enter(w, 1, "anna", "correct horse"); resp.ErrorCode != 0 || resp.SessionLifetimeMillis != minSession.Milliseconds() {
+			t.Fatalf("%+v", resp)
+		}
+		cl := client(t, l.Addr().String(), kgo.Dialer(l.connect), kgo.SASL(mechanisms("anna", "correct horse")[2]), kgo.AllowAutoTopicCreation())
+		logins := func() uint64 {
+			for _, k := range n.broker.Stats().Keys {
+				if k.Key == 17 {
+					return k.Took.Count
+				}
+			}
+			return 0
+		}
+		produce(t, cl, "clicks", "x")
+		accepted := func() int64 { return n.broker.Stats().Listeners[0].Accepted }
+		first, connections := logins(), accepted()
+		for ctx := within(t); logins() < first+2; time.Sleep(20 * time.Millisecond) {
+			produce(t, cl, "clicks", "x")
+			if ctx.Err() != nil {
+				t.Fatalf("after %d logins: %v", logins(), ctx.Err())
 			}
 		}
-		return 0
-	}
-	produce(t, cl, "clicks", "x")
-	accepted := func() int64 { return n.broker.Stats().Listeners[0].Accepted }
-	first, connections := logins(), accepted()
-	for ctx := within(t); logins() < first+2; time.Sleep(20 * time.Millisecond) {
-		produce(t, cl, "clicks", "x")
-		if ctx.Err() != nil {
-			t.Fatalf("after %d logins: %v", logins(), ctx.Err())
+		if now := accepted(); now != connections {
+			t.Errorf("%d connections became %d", connections, now)
 		}
-	}
-	if now := accepted(); now != connections {
-		t.Errorf("%d connections became %d", connections, now)
-	}
-	for ; ; time.Sleep(20 * time.Millisecond) {
-		w.send(9, kmsg.NewPtrMetadataRequest())
-		if _, err := w.receive(kmsg.NewPtrMetadataRequest()); errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-			break
+		for ; ; time.Sleep(20 * time.Millisecond) {
+			w.send(9, kmsg.NewPtrMetadataRequest())
+			if _, err := w.receive(kmsg.NewPtrMetadataRequest()); errors.Is(err, io.EOF) {
+				break
+			}
 		}
-	}
-	seen.until(t, "the authentication has expired")
+		seen.until(t, "the authentication has expired")
+	})
 }
 
 // TestUsersOverTheWire makes, describes, changes and deletes users as admin tools do.

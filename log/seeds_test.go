@@ -22,11 +22,11 @@ type seededCluster struct {
 	secret string
 }
 
-func newSeededCluster(t *testing.T) *seededCluster {
+func newSeededCluster(t *testing.T, change ...func(*Options)) *seededCluster {
 	t.Parallel()
 	seeds := []string{unusedAddress(t), unusedAddress(t), unusedAddress(t)}
 	slices.Sort(seeds)
-	return &seededCluster{newCluster(t, 0), seeds, secretFile(t, strings.Repeat("a", 32)+"\n")}
+	return &seededCluster{newCluster(t, 0, change...), seeds, secretFile(t, strings.Repeat("a", 32)+"\n")}
 }
 
 func secretFile(t *testing.T, text string) string {
@@ -135,7 +135,7 @@ func TestSeedsFormAClusterInAnyOrder(t *testing.T) {
 // A first node with an empty disk served as a second cluster if the others started later.
 func TestWipedSeedReplacesItself(t *testing.T) {
 	testseed.Long(t)
-	c := newSeededCluster(t)
+	c := newSeededCluster(t, shortSessions)
 	c.form()
 	p := newCopies(c.testCluster, "a", []int32{1, 2, 3})
 	p.commit("kept", 10)
@@ -224,7 +224,7 @@ func TestLoneNodeGetsSeeds(t *testing.T) {
 
 func TestInvitedClusterGetsSeeds(t *testing.T) {
 	testseed.Long(t)
-	c := newSeededCluster(t)
+	c := newSeededCluster(t, shortSessions)
 	for _, address := range c.seeds {
 		c.add(func(o *Options) { o.Cluster.Listen = address })
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -178,15 +179,17 @@ func TestCertificatesAreReplaced(t *testing.T) {
 // stay.
 func TestHandshakesEnd(t *testing.T) {
 	t.Parallel()
-	a := newAuthority(t)
-	n := openNode(t, vfstest.NewMem(), func(o *Options) { o.authTimeout = 50 * time.Millisecond })
-	for _, o := range []ListenerOptions{{TLS: a.server()}, {SASL: &SASLOptions{}}} {
-		addr := serveOn(t, n, o)
-		dial(t, addr).closed()
-		half := dial(t, addr)
-		if _, err := half.Write([]byte{0x16, 0x03, 0x01}); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		a := newAuthority(t)
+		n := openNode(t, vfstest.NewMem(), func(o *Options) { o.authTimeout = 50 * time.Millisecond })
+		for _, o := range []ListenerOptions{{TLS: a.server()}, {SASL: &SASLOptions{}}} {
+			l := serveOnPipes(t, n, o)
+			l.dial(t).closed()
+			half := l.dial(t)
+			if _, err := half.Write([]byte{0x16, 0x03, 0x01}); err != nil {
+				t.Fatal(err)
+			}
+			half.closed()
 		}
-		half.closed()
-	}
+	})
 }

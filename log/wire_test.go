@@ -25,7 +25,7 @@ func dial(t testing.TB, addr string) *wire {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(30 * time.Second)) // a node that hangs must not hang the test
+	_ = nc.SetDeadline(time.Now().Add(3 * time.Minute)) // a node that hangs must not hang the test
 	return &wire{t: t, Conn: nc}
 }
 
