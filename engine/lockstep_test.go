@@ -30,16 +30,20 @@ func (s *spreadSite) spread(file string, session time.Duration) []*worker {
 	for _, name := range []string{"a", "b", "c"} {
 		all = append(all, s.start(file, Options{Worker: name, Dir: s.dir, SessionTimeout: session}))
 	}
-	s.awaitShards(all[0], len(all))
+	for _, w := range all {
+		s.awaitShards(w, len(all))
+	}
 	index := func(w *worker) int {
 		return slices.Max(append(slices.Clone(w.membership.Load().group.look().Assigned), -1))
 	}
+	s.until("a shard for each worker", func() bool { return !slices.ContainsFunc(all, func(w *worker) bool { return index(w) < 0 }) })
 	slices.SortFunc(all, func(a, b *worker) int { return index(a) - index(b) })
 	s.awaitEpochs(all, 2)
 	return all
 }
 
-// awaitEpochs waits until each worker has committed that many more, or rests.
+// awaitEpochs waits until each worker has committed that many more, or rests. Only in virtual time
+// can it tell a resting worker from a slow one.
 func (s *site) awaitEpochs(workers []*worker, n int64) {
 	s.t.Helper()
 	for _, w := range workers {
@@ -113,8 +117,8 @@ func TestTheSlowestShardHoldsAllWindows(t *testing.T) {
 }
 
 func TestACutWaitsForRows(t *testing.T) {
-	s := newSpreadSite(t)
-	workers := s.spread(`pipeline: p
+	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
+		workers := s.spread(`pipeline: p
 options: {workers: 3, state_partitions: 6, epoch_max: 50ms}
 sources: {s: {topic: events, schema: {k: int64}}}
 operators:
@@ -124,13 +128,14 @@ operators:
   d: {from: c, aggregate: {by: [l], compute: {total: sum(l)}}}
 sinks: {o: {from: d, topic: out}}
 `, 0)
-	s.stopAfterRead(workers, func() { s.event(1, 0, 1) })
-	s.expectNow(`{"l":1,"total":1}`)
+		s.stopAfterRead(workers, func() { s.event(1, 0, 1) })
+		s.expectNow(`{"l":1,"total":1}`)
+	})
 }
 
 func TestACutWaitsForWatermarks(t *testing.T) {
-	s := newSpreadSite(t)
-	workers := s.spread(`pipeline: p
+	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
+		workers := s.spread(`pipeline: p
 options: {workers: 3, state_partitions: 6, epoch_max: 50ms}
 sources: {s: {topic: events, schema: {k: int64, t: timestamp}, event_time: {field: t, out_of_order: 0s}}}
 operators:
@@ -141,38 +146,40 @@ operators:
   short: {from: c, map: {total: total}}
 sinks: {o: {from: short, topic: out}}
 `, 0)
-	s.event(1, 0, 0)
-	s.event(0, 5, 1)
-	s.event(0, 10, 0, 2, 3)
-	s.until("the rows", func() bool { return workers[0].Stats().RowsIn+workers[1].Stats().RowsIn+workers[2].Stats().RowsIn == 5 })
-	s.awaitEpochs(workers, 2)
-	s.stopAfterRead(workers, func() { s.event(0, 10, 1) })
-	s.expectNow(`{"total":1}`)
+		s.event(1, 0, 0)
+		s.event(0, 5, 1)
+		s.event(0, 10, 0, 2, 3)
+		s.until("the rows", func() bool { return workers[0].Stats().RowsIn+workers[1].Stats().RowsIn+workers[2].Stats().RowsIn == 5 })
+		s.awaitEpochs(workers, 2)
+		s.stopAfterRead(workers, func() { s.event(0, 10, 1) })
+		s.expectNow(`{"total":1}`)
+	})
 }
 
 func TestANewPartitionReopensNoWindow(t *testing.T) {
-	s := newSpreadSite(t)
-	workers := s.spread(spreadFile, 0)
-	s.fill()
-	s.fill()
-	s.expectWindows()
-	first := s.awaitShards(workers[0], 3)
-	s.must(s.client.GrowTopic(t.Context(), "events", eventPartitions+1))
-	s.event(1, 0, eventPartitions)
-	s.event(eventKeys, 30, eventPartitions)
-	s.must(workers[2].stop()) // the cut finds the partition sooner than a look around would
-	s.awaitLayout(workers[0], "the partition", func(l *layout.Layout) bool { return l.Distributed() && l.Epoch > first.Epoch })
-	s.fill()
-	s.expectWindows()
-	var late int64
-	for _, w := range workers {
-		for _, n := range w.Stats().Nodes {
-			late += n.Late
+	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
+		workers := s.spread(spreadFile, 0)
+		s.fill()
+		s.fill()
+		s.expectWindows()
+		first := s.awaitShards(workers[0], 3)
+		s.must(s.client.GrowTopic(t.Context(), "events", eventPartitions+1))
+		s.event(1, 0, eventPartitions)
+		s.event(eventKeys, 30, eventPartitions)
+		s.must(workers[2].stop()) // the cut finds the partition sooner than a look around would
+		s.awaitLayout(workers[0], "the partition", func(l *layout.Layout) bool { return l.Distributed() && l.Epoch > first.Epoch })
+		s.fill()
+		s.expectWindows()
+		var late int64
+		for _, w := range workers {
+			for _, n := range w.Stats().Nodes {
+				late += n.Late
+			}
 		}
-	}
-	if late != 1 {
-		t.Errorf("%d rows were late, want 1", late)
-	}
+		if late != 1 {
+			t.Errorf("%d rows were late, want 1", late)
+		}
+	})
 }
 
 // The successor fences the frozen worker at once. It also waits for a transaction that hides its last commits.

@@ -171,29 +171,30 @@ sinks: {o: {from: s, topic: out}}
 
 // A row that makes an operator fail was committed by its sender, so only its receiver can find it again.
 func TestAPoisonRowFromAnotherShard(t *testing.T) {
-	s := newSpreadSite(t)
-	s.tune = func(o *Options) {
-		counts := o.Graph.Nodes[slices.IndexFunc(o.Graph.Nodes, func(n *dsl.Node) bool { return n.Name == "counts" })]
-		plan := *counts.Op
-		healthy := plan.New
-		plan.Combine, plan.New = nil, func() (operators.Operator, error) {
-			op, err := healthy()
-			return poisoned{op}, err
+	inSpreadSite(t, func(t *testing.T, s *spreadSite) {
+		s.tune = func(o *Options) {
+			counts := o.Graph.Nodes[slices.IndexFunc(o.Graph.Nodes, func(n *dsl.Node) bool { return n.Name == "counts" })]
+			plan := *counts.Op
+			healthy := plan.New
+			plan.Combine, plan.New = nil, func() (operators.Operator, error) {
+				op, err := healthy()
+				return poisoned{op}, err
+			}
+			counts.Op = &plan
 		}
-		counts.Op = &plan
-	}
-	workers := s.spread("on_error: drop\n"+spreadFile, 0)
-	s.event(poison, 0, 0, 1, 2, 3)
-	s.fill()
-	s.fill()
-	s.expectWindows()
-	var failed int64
-	for _, w := range workers {
-		failed += w.Stats().Nodes[1].Errors
-	}
-	if failed < eventPartitions {
-		t.Errorf("%d rows have failed", failed)
-	}
+		workers := s.spread("on_error: drop\n"+spreadFile, 0)
+		s.event(poison, 0, 0, 1, 2, 3)
+		s.fill()
+		s.fill()
+		s.expectWindows()
+		var failed int64
+		for _, w := range workers {
+			failed += w.Stats().Nodes[1].Errors
+		}
+		if failed < eventPartitions {
+			t.Errorf("%d rows have failed", failed)
+		}
+	})
 }
 
 const poison = 666

@@ -286,43 +286,54 @@ func TestStandbyWaitsAndTakesOver(t *testing.T) {
 // A worker that woke from a pause saved its old state under the changelog's new end, so its
 // successor's changes were never replayed. It also took the successor's commit for its own.
 func TestFrozenWorkerChangesNothing(t *testing.T) {
-	for i, key := range slices.Repeat([]kmsg.Key{kmsg.Heartbeat, kmsg.TxnOffsetCommit, kmsg.EndTxn}, 2) {
-		protocol, versions := 2, kversion.Stable()
-		if i >= 3 { // there every abort initializes the transactional ID
-			protocol, versions = 1, kversion.V3_8_0()
+	for _, key := range []kmsg.Key{kmsg.Heartbeat, kmsg.TxnOffsetCommit, kmsg.EndTxn} {
+		// In protocol 1, every abort initializes the transactional ID.
+		for i, versions := range []*kversion.Versions{kversion.V3_8_0(), kversion.Stable()} {
+			t.Run(fmt.Sprintf("before %s, protocol %d", key.Name(), i+1), func(t *testing.T) {
+				newSite(t, kfake.MaxVersions(versions)).checkFrozenBefore(key, 0)
+			})
 		}
-		t.Run(fmt.Sprintf("before %s, protocol %d", key.Name(), protocol), func(t *testing.T) {
-			s, dir := newSite(t, kfake.MaxVersions(versions)), t.TempDir()
-			a := s.start(totalsFile, Options{Worker: "a", StateDir: dir, SessionTimeout: time.Second})
-			s.addAndExpect(1, 1)
-			frozen := make(chan struct{})
-			freeze := sync.OnceFunc(func() { a.paused.Lock(); close(frozen) })
-			thaw := sync.OnceFunc(a.paused.Unlock)
-			a.asked.Store(new(func(req kmsg.Request) {
-				if req.Key() == key.Int16() {
-					freeze()
-				}
-			}))
-			if key == kmsg.Heartbeat {
-				<-frozen
-			}
-			s.add(10)
-			<-frozen
-			defer thaw()
-			b := s.start(totalsFile, Options{Worker: "b"})
-			s.expect(1, 11)
-			s.addAndExpect(100, 111)
-			thaw()
-			s.await(a, StatusStandby)
-			s.addAndExpect(1000, 1111)
-			if aborts := b.Stats().Aborts; aborts > 1 { // a's return can refuse one commit
-				t.Errorf("the successor aborted %d epochs", aborts)
-			}
-			s.must(errors.Join(a.stop(), b.stop()))
-			s.start(totalsFile, Options{Worker: "a", StateDir: dir})
-			s.addAndExpect(10_000, 11_111)
+		t.Run(fmt.Sprintf("before %s, until its session ends", key.Name()), func(t *testing.T) {
+			inSite(t, func(_ *testing.T, s *site) { s.checkFrozenBefore(key, time.Second) })
 		})
 	}
+}
+
+// checkFrozenBefore freezes a worker before a request, and wakes it once it has been replaced. With a
+// session of 0 the worker is expelled.
+func (s *site) checkFrozenBefore(key kmsg.Key, session time.Duration) {
+	dir := s.t.TempDir()
+	a := s.start(totalsFile, Options{Worker: "a", StateDir: dir, SessionTimeout: session})
+	s.addAndExpect(1, 1)
+	frozen := make(chan struct{})
+	freeze := sync.OnceFunc(func() { a.paused.Lock(); close(frozen) })
+	thaw := sync.OnceFunc(a.paused.Unlock)
+	a.asked.Store(new(func(req kmsg.Request) {
+		if req.Key() == key.Int16() {
+			freeze()
+		}
+	}))
+	if key == kmsg.Heartbeat {
+		<-frozen
+	}
+	s.add(10)
+	<-frozen
+	defer thaw()
+	if session == 0 {
+		s.expel("a")
+	}
+	b := s.start(totalsFile, Options{Worker: "b"})
+	s.expect(1, 11)
+	s.addAndExpect(100, 111)
+	thaw()
+	s.await(a, StatusStandby)
+	s.addAndExpect(1000, 1111)
+	if aborts := b.Stats().Aborts; aborts > 1 { // a's return can refuse one commit
+		s.t.Errorf("the successor aborted %d epochs", aborts)
+	}
+	s.must(errors.Join(a.stop(), b.stop()))
+	s.start(totalsFile, Options{Worker: "a", StateDir: dir})
+	s.addAndExpect(10_000, 11_111)
 }
 
 // A worker that froze in the middle of its take-over finds offsets and an epoch that do not match.
