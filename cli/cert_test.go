@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 func TestCertInit(t *testing.T) {
@@ -74,7 +76,7 @@ func TestWalkThrough(t *testing.T) {
 	}
 	commands := walkThrough(t, string(page))
 	t.Chdir(t.TempDir())
-	addr := freeAddress(t)
+	addr := testseed.FreeAddress(t)
 	replace := strings.NewReplacer("0.0.0.0:9093", addr, "localhost:9093", addr)
 	run := func(command string) outcome {
 		t.Helper()

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // unknownHost has an empty label, so the resolver refuses it without asking a name server.
@@ -46,7 +48,7 @@ func TestRefusals(t *testing.T) {
 		millrace(t, "", "cert", "init", "--dir", at(name)).want(t, 0)
 	}
 	right, wrong := file(t, "right", "correct horse"), file(t, "wrong", "battery staple")
-	plain, mutual, secret, open := ownAddress(t), freeAddress(t), freeAddress(t), ownAddress(t)
+	plain, mutual, secret, open := ownAddress(t), testseed.FreeAddress(t), testseed.FreeAddress(t), ownAddress(t)
 	start(t, "server", "--data", at("data"), "--admin-listen", "none", "--listen", plain, "--listen", "ssl://"+mutual+"?client-cert=require",
 		"--listen", "sasl_ssl://"+secret+"?client-cert=none", "--listen", "sasl_plaintext://"+open,
 		"--tls-cert", at("certs/server.pem"), "--tls-key", at("certs/server.key"), "--tls-client-ca", at("certs/ca.pem"),

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 const countToThree = "pipeline: three\nsources: {n: {generate: {rows: 3, fields: [{name: id, kind: sequence}]}}}\nsinks: {out: {from: n, stdout: {}}}\n"
@@ -78,7 +80,7 @@ func TestConsoleStaysOpenAfterARun(t *testing.T) {
 
 func TestConsoleOfASecuredServerAndItsClient(t *testing.T) {
 	t.Parallel()
-	dir, addr, password := t.TempDir(), freeAddress(t), file(t, "password", "correct-horse")
+	dir, addr, password := t.TempDir(), testseed.FreeAddress(t), file(t, "password", "correct-horse")
 	at := func(name string) string { return filepath.Join(dir, "certs", name) }
 	millrace(t, "", "cert", "init", "--dir", at("")).want(t, exitOK)
 	server := start(t, "server", "--data", t.TempDir(), "--listen", "sasl_plaintext://"+addr, "--authorize", "--first-user", "anna",

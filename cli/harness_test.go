@@ -137,24 +137,12 @@ func (b *background) until(t *testing.T, text string) {
 	}
 }
 
-// freeAddress is a loopback address that nobody listened on a moment ago, on the host that
-// development certificates name.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
 // ownAddress returns a free loopback address. Where the system allows it the host is unique, so
 // that no parallel test takes the port while a node is stopped.
 func ownAddress(t *testing.T) string {
 	l, err := net.Listen("tcp", fmt.Sprintf("127.%d.%d.%d:0", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254)))
 	if err != nil {
-		return freeAddress(t)
+		return testseed.FreeAddress(t)
 	}
 	defer l.Close()
 	return l.Addr().String()

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 const (
@@ -47,7 +49,7 @@ func untilOutput(t *testing.T, text string, args ...string) {
 
 func TestPipelineGetFromWorkersOverBrokers(t *testing.T) {
 	t.Parallel()
-	addr, password, tokens := freeAddress(t), privateFile(t, "correct-horse"), privateFile(t, "\ufeff"+readToken+"\r\n")
+	addr, password, tokens := testseed.FreeAddress(t), privateFile(t, "correct-horse"), privateFile(t, "\ufeff"+readToken+"\r\n")
 	node := start(t, "server", "--data", t.TempDir(), "--listen", "sasl_plaintext://"+addr, "--first-user", "anna",
 		"--first-user-password-file", password, "--admin-listen", "127.0.0.1:0")
 	nodeConsole := visit(t, node).link
@@ -107,7 +109,7 @@ func TestBadTokenFilesAndConsoleFlags(t *testing.T) {
 	t.Parallel()
 	good, short := privateFile(t, readToken), privateFile(t, "hunter2\n")
 	run := []string{"run", file(t, "p.yaml", countToThree), "--listen", "none", "--admin-token-file"}
-	own := freeAddress(t)
+	own := testseed.FreeAddress(t)
 	get := []string{"pipeline", "get", "p", "--console", own}
 	for want, args := range map[string][]string{
 		"line 1: a token must have 16":    slices.Concat(run, []string{short, "--admin-listen", "127.0.0.1:0"}),

@@ -6,11 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 func TestReady(t *testing.T) {
 	t.Parallel()
-	certs, addr, admin := t.TempDir(), freeAddress(t), freeAddress(t)
+	certs, addr, admin := t.TempDir(), testseed.FreeAddress(t), testseed.FreeAddress(t)
 	millrace(t, "", "cert", "init", "--dir", certs).want(t, 0)
 	ca := filepath.Join(certs, "ca.pem")
 	node := start(t, "server", "--data", t.TempDir(), "--listen", addr, "--registry-listen", "none", "--admin-listen", admin,

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 const clickProto = `syntax = "proto3"; message Click { int64 id = 1; string ad = 2; }`
@@ -16,7 +18,7 @@ const clickProto = `syntax = "proto3"; message Click { int64 id = 1; string ad =
 // withRegistry starts a node, and returns its address and its registry's URL.
 func withRegistry(t *testing.T, protocol string, flags ...string) (brokers, registry string) {
 	t.Helper()
-	brokers = freeAddress(t)
+	brokers = testseed.FreeAddress(t)
 	b := start(t, append([]string{"server", "--data", t.TempDir(), "--listen", protocol + brokers, "--registry-listen", "127.0.0.1:0"}, flags...)...)
 	return brokers, registryOf(t, b)
 }

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestServiceUnit starts the command of the unit that docs/ has. Over its local listener
@@ -19,7 +21,7 @@ func TestServiceUnit(t *testing.T) {
 	if err := os.WriteFile(password, []byte("correct horse"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	local := freeAddress(t)
+	local := testseed.FreeAddress(t)
 	command = strings.NewReplacer("/etc/millrace", etc, "/var/lib/millrace", t.TempDir(), "127.0.0.1:9092", local, "0.0.0.0:9093", "127.0.0.1:0").Replace(command)
 	start(t, append(strings.Fields(command), "--admin-listen", "none")...).until(t, "listening on")
 

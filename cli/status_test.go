@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 const sharedCities = `pipeline: cities
@@ -19,7 +21,7 @@ sinks:
 func TestSeveralWorkersAreSeen(t *testing.T) {
 	t.Parallel()
 	const loginToken, keys = "login-0123456789abcdef", 40
-	addr, login := freeAddress(t), privateFile(t, loginToken)
+	addr, login := testseed.FreeAddress(t), privateFile(t, loginToken)
 	node := visit(t, start(t, "server", "--data", t.TempDir(), "--listen", addr, "--admin-listen", "127.0.0.1:0"))
 	millrace(t, "", "topic", "create", "visits", "--partitions", "2", "-b", addr).want(t, exitOK)
 	status := []string{"pipeline", "status", "cities", "-b", addr}

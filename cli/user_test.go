@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestUsers: the first user makes another, who comes in with the password that was
@@ -16,7 +18,7 @@ func TestUsers(t *testing.T) {
 	certs := filepath.Join(t.TempDir(), "certs")
 	millrace(t, "", "cert", "init", "--dir", certs).want(t, 0)
 	ca := filepath.Join(certs, "ca.pem")
-	addr := freeAddress(t)
+	addr := testseed.FreeAddress(t)
 	admin := file(t, "admin", "first-secret\n")
 	start(t, "server", "--data", t.TempDir(), "--admin-listen", "none", "--listen", "sasl_ssl://"+addr,
 		"--tls-cert", filepath.Join(certs, "server.pem"), "--tls-key", filepath.Join(certs, "server.key"),

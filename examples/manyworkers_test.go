@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/cli"
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // transcript is what commands in the background have said.
@@ -34,7 +35,7 @@ func (s *transcript) String() string {
 // TestManyWorkers runs the commands of the example's README on a free port, and expects the rows that it shows.
 func TestManyWorkers(t *testing.T) {
 	t.Parallel()
-	shown, address, dir, said := blocks(t, "many-workers/README.md", ""), freeAddress(t), t.TempDir(), &transcript{}
+	shown, address, dir, said := blocks(t, "many-workers/README.md", ""), testseed.FreeAddress(t), t.TempDir(), &transcript{}
 	local := strings.NewReplacer("--data ", "--data "+dir+"/", "run ", "run many-workers/", " --brokers 127.0.0.1:9092", "", " &", " --admin-listen none")
 	run := func(command string) (printed string) {
 		args, where := strings.Fields(local.Replace(command))[1:], "--brokers"

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // onlyLooks matches the commands that can be repeated until they print what a slower reader would see.
@@ -85,7 +87,7 @@ type shell struct {
 
 func newShell(t *testing.T) *shell {
 	s := &shell{reader: newReader(t)}
-	s.brokers = freeAddress(t)
+	s.brokers = testseed.FreeAddress(t)
 	wrapper := t.TempDir()
 	s.must(os.WriteFile(filepath.Join(wrapper, "millrace.sh"), fmt.Appendf(nil, `case $* in
 server*) set -- "$@" --listen %s --admin-listen none --registry-listen none --sync os ;;

@@ -2,7 +2,6 @@ package examples
 
 import (
 	"bufio"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -10,26 +9,19 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-func freeAddress(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
+	"github.com/millrace/millrace/internal/testseed"
+)
 
 // TestWebhook sends the requests that the example's README shows, and expects the rows that it shows.
 func TestWebhook(t *testing.T) {
 	t.Parallel()
-	shown, orders := blocks(t, "webhook/README.md", ""), freeAddress(t)
+	shown, orders := blocks(t, "webhook/README.md", ""), testseed.FreeAddress(t)
 	self, _ := os.Executable()
 	cmd := exec.Command(self, append(strings.Fields(shown[0][1])[1:], "--listen", "none", "--admin-listen", "none")...)
 	var said strings.Builder
 	cmd.Args[0], cmd.Dir, cmd.Stderr = "millrace", "webhook", &said
-	cmd.Env = append(os.Environ(), "ORDERS_ADDRESS="+orders, "HOOK_ADDRESS="+freeAddress(t))
+	cmd.Env = append(os.Environ(), "ORDERS_ADDRESS="+orders, "HOOK_ADDRESS="+testseed.FreeAddress(t))
 	out, _ := cmd.StdoutPipe()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

@@ -4,8 +4,6 @@
 package rig
 
 import (
-	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -13,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/internal/testseed"
 )
 
 // Timeout bounds every wait for something that comes by itself. A busy machine may need most of it.
@@ -128,16 +128,8 @@ func Until(t testing.TB, try func() error) {
 // It lies below the range from which the system picks, so no outgoing connection takes it meanwhile.
 func FreePort(t testing.TB) string {
 	t.Helper()
-	for tries := 0; ; tries++ {
-		port := fmt.Sprint(12_000 + rand.IntN(20_000))
-		l, err := net.Listen("tcp", "127.0.0.1:"+port)
-		if err == nil {
-			_ = l.Close()
-			return port
-		} else if tries == 100 {
-			t.Fatal(err)
-		}
-	}
+	_, port, _ := net.SplitHostPort(testseed.FreeAddress(t))
+	return port
 }
 
 // AwaitPort waits until something listens at an address.

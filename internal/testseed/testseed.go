@@ -1,4 +1,4 @@
-// Package testseed gives the random tests their seeds and their sizes.
+// Package testseed gives tests their seeds, sizes, directories and ports.
 //
 //	go test ./pkg -run TestX -seed 7      repeats a run that failed
 //	go test ./pkg -run TestX -seeds 500   tries more seeds
