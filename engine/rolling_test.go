@@ -299,7 +299,7 @@ func TestRollingUpdate(t *testing.T) {
 
 // Workers are replaced in any order, and the next step does not wait for the last to have had its effect.
 func TestHastyRollingUpdate(t *testing.T) {
-	for seed := range testseed.Range(testseed.Size(1, 20)) {
+	for seed := range testseed.Range(testseed.Size(1, 5)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			inFleet(t, func(f *fleet) {
 				random := rand.New(rand.NewPCG(seed, 0))

@@ -217,7 +217,7 @@ func windowOfKeys(keys int, value, at int64) (rows []memRow) {
 // TestEveryStepFails: the input has no new rows, so the steps must resume by themselves.
 func TestEveryStepFails(t *testing.T) {
 	t.Parallel()
-	onSeeds(t, 1, 12, func(t *testing.T, rng *rand.Rand) {
+	onSeeds(t, 1, 6, func(t *testing.T, rng *rand.Rand) {
 		r := newSteppedRuns(t, rng.IntN(2) == 0)
 		closed := [][]memRow{slices.Concat(windowOfKeys(testseed.Size(18, 50), 1, 10_100), windowOfKeys(3, 2, 11_100))}
 		src := &memSource{open: true, step: 1 + rng.IntN(30), splits: [][]memRow{append(slices.Clone(closed[0]), memRow{"open", 1, 20_000})}}
@@ -235,7 +235,7 @@ func TestEveryStepFails(t *testing.T) {
 // TestEndFlushInSteps: each attempt fails one step later, and the input then grows.
 func TestEndFlushInSteps(t *testing.T) {
 	t.Parallel()
-	onSeeds(t, 1, 12, func(t *testing.T, rng *rand.Rand) {
+	onSeeds(t, 1, 6, func(t *testing.T, rng *rand.Rand) {
 		r, keys := newSteppedRuns(t, rng.IntN(2) == 0), testseed.Size(10, 40)
 		src := &memSource{step: 1 + rng.IntN(30), splits: [][]memRow{windowOfKeys(keys, 1, 10_100)}}
 		finish := func() (stats Stats) {

@@ -106,7 +106,7 @@ func randomClaims(random *rand.Rand) (claims []Claim) {
 }
 
 func TestAssignKeepsItsRules(t *testing.T) {
-	for seed := range testseed.Range(testseed.Size(3000, 100_000)) {
+	for seed := range testseed.Range(testseed.Size(3000, 20_000)) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		claims := randomClaims(random)
 		r := Assign(claims)

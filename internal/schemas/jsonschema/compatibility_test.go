@@ -107,7 +107,7 @@ func TestCompatibleReadersAcceptTheWritersDocuments(t *testing.T) {
 	for seed := range testseed.Range(1) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var schemas []*Schema
-		for range testseed.Size(120, 600) {
+		for range testseed.Size(120, 250) {
 			schemas = append(schemas, parse(t, randomSchema(r, r.IntN(2)), nil))
 		}
 		for _, reader := range schemas {

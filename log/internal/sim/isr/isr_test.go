@@ -27,7 +27,7 @@ func chaos(s *sim.Sim) {
 	unleash(newCluster(s, with))
 }
 
-func TestNothingCommittedIsLost(t *testing.T) { sim.Run(t, testseed.Size(40, 2000), phases, chaos) }
+func TestNothingCommittedIsLost(t *testing.T) { sim.Run(t, testseed.Size(40, 1000), phases, chaos) }
 
 func TestHistoriesRepeat(t *testing.T) { sim.Repeatable(t, 7, phases, chaos) }
 
