@@ -46,6 +46,22 @@ func textStart(f *os.File, n int) ([]byte, error) {
 	return start, nil
 }
 
+// hasOnlyEmptyMembers reports whether a file's first size bytes decompress to no text. A replaced worker can
+// leave such a file between its successor's Prepare and Commit.
+func hasOnlyEmptyMembers(f *os.File, size int64) bool {
+	c := compressionOf(f)
+	if c == nil {
+		return false
+	}
+	plain, err := c.Decompress(io.NewSectionReader(f, 0, size))
+	if err != nil {
+		return false
+	}
+	defer plain.Close()
+	_, err = io.ReadFull(plain, make([]byte, 1))
+	return err == io.EOF
+}
+
 // checkCompression reports whether rows for the output must be compressed. If so, last is the last byte of its text, if it has any.
 //
 // Nothing behind a damaged member can be read, so it decompresses whatever the last epoch does not vouch for.

@@ -143,6 +143,30 @@ func TestASinkThatWroteJSONLinesContinues(t *testing.T) {
 	n.want("", "n\n3\n", "")
 }
 
+// A compressed CSV file had no header if a replaced worker ended during its successor's first commit.
+func TestAReplacedWorkersEmptyMemberKeepsTheHeader(t *testing.T) {
+	for _, name := range []string{"o.csv.gz", "o.csv.zst"} {
+		n := newNamedSink(t, name)
+		replaced, err := n.prepare()
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := n.prepare(1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, err := range []error{replaced.Close(), s.Commit(t.Context(), n.handle), s.Close()} {
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		n.run(2)
+		if _, text := n.content(); text != "n\n1\n2\n" {
+			t.Errorf("%s has %q", name, text)
+		}
+	}
+}
+
 func TestCompressedSinkConformance(t *testing.T) {
 	for _, name := range []string{"o.csv.gz", "o.csv.zst"} {
 		t.Run(name, func(t *testing.T) {

@@ -78,7 +78,7 @@ func (o *output) addition(side *os.File, h handle, offset int64) (*io.SectionRea
 	if err != nil {
 		return nil, err
 	}
-	if offset == 0 {
+	if offset == 0 || h.Compressed && h.Header > 0 && hasOnlyEmptyMembers(o.File, offset) {
 		return io.NewSectionReader(side, 0, info.Size()), nil
 	}
 	rows := io.NewSectionReader(side, h.Header, info.Size()-h.Header)
