@@ -136,6 +136,8 @@ type SourcePlan struct {
 	// state holds them so. It returns the same place under today's rules, and the old way in words; otherwise nil.
 	// A rebuild of all state behind the source continues from the renewed position.
 	Outdated func(position []byte) (renewed []byte, how string)
+	// Continuity, if set, notices changes of the other side, and continues after them.
+	Continuity *Continuity
 	// Origin optionally describes what the source reads. Its type is the connector's own;
 	// the engine looks for optional interfaces on it, such as LogOrigin.
 	Origin any

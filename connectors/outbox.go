@@ -48,6 +48,10 @@ type OutboxPlan struct {
 	// Keys, if set, lists the keys in the target of a table's sink, as batches with the columns of SinkInput.Key.
 	// A refresh can then delete those that the table lacks.
 	Keys func(ctx context.Context, env Env, emit func(*columnar.Batch) error) error
+	// Verify, if set, compares the target with what one partition has delivered, and changes nothing there. `plan`
+	// and every take-over call it. So does each writer: at its start, after an outage and every minute. It returns
+	// ErrTransient in an outage.
+	Verify func(ctx context.Context, env Env, d Delivered) (Finding, error)
 	// New creates the sink of one partition. It must not wait for the remote system.
 	New func(Env) (OutboxSink, error)
 }
