@@ -100,6 +100,8 @@ type SourceInput struct {
 	Key   []string // the table's key columns; nil for a stream
 	// History is set if the source holds every change since the table was created.
 	History bool
+	// Separate asks for a plan without a Changefeed; see ChangefeedPlan.Separate.
+	Separate bool
 }
 
 // Format is a codec with its options, as the common key `format` gives it.
@@ -145,6 +147,8 @@ type SourcePlan struct {
 	Topic string
 	// Intake is set for a source that cannot seek; New then reads its intake.
 	Intake *IntakePlan
+	// Changefeed is set for a source that is read together with others of its database.
+	Changefeed *ChangefeedPlan
 	// New creates the source. want lists the columns used downstream (nil: all); the source may
 	// skip decoding the others and leave them null.
 	New func(env Env, want []string) (Source, error)

@@ -36,6 +36,9 @@ type OutboxPlan struct {
 	// Every rows are delivered as soon as they are committed. Bytes are about those of the columns in memory.
 	MaxRows, MaxBytes int64
 	Every             time.Duration
+	// Atomic is set if readers of the target see all of a delivery or none of it. Behind one changefeed, deliveries
+	// then end only between its transactions, and can exceed MaxRows and MaxBytes by any amount.
+	Atomic bool
 	// MaxBacklog is the number of undelivered bytes at which the sources pause; 0 means 1 GiB.
 	MaxBacklog int64
 	// Layout describes the settings that decide what a delivery turns into, without addresses and
