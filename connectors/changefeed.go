@@ -8,7 +8,7 @@ import "context"
 // A member is still a Source of its own, with one split and its own position, checks and replays. Only
 // Source.Open is never called: one ChangefeedReader reads for all members, and an epoch commits their positions
 // as of the same Read. So each position must hold all that the changefeed needs to resume, since any of the
-// other members may be removed.
+// other members may be removed. Only a table may be a Replayer.
 type ChangefeedPlan struct {
 	// Key is equal for the sources of one connector that form a changefeed. It is neither stored nor shown.
 	Key string
@@ -19,7 +19,8 @@ type ChangefeedPlan struct {
 	// It returns ErrTransient in an outage.
 	Claim func(ctx context.Context, env Env) (string, error)
 	// Separate, if set, recognizes the position of a source that was read by itself, as an earlier release did.
-	// The pipeline is then planned again with SourceInput.Separate.
+	// The pipeline is then planned again with SourceInput.Separate, except for a rewind of tables to their beginning:
+	// Continuity.Renew must turn such a position into that of a member.
 	Separate func(position []byte) bool
 }
 
@@ -48,9 +49,9 @@ type ChangefeedReader interface {
 // Read.Timestamps and Read.TruncatedAt hold the commit clock. It stamps all changes of a transaction with its
 // commit time, but at least a microsecond after the previous stamp, also across restarts.
 //
-//  1. A snapshot is stamped like one or more transactions. Tables come before streams, and the snapshot of an
-//     added member comes before any further change of the others.
-//  2. All truncations of a Read take effect before any of its rows.
+//  1. A snapshot is stamped like one or more transactions. That of a table precedes all further rows of
+//     streams. That of a stream follows the tables' changes up to its place in the database's log.
+//  2. A result's truncations are of one transaction, and precede all its rows in the database's order.
 //  3. After a Partial result, a result ends at the first place that is not Partial.
 type ChangefeedRead struct {
 	// Members has a result for each member, with Next, AtEnd and Loaded even if it has no Batch. Their own

@@ -52,7 +52,7 @@ func (r *reader) alignment(d *draft, e Edge, to *columnar.Schema) *draft {
 		Schema: to, HasEventTime: rows.eventTime,
 		Op: &operators.Plan{
 			Output: to, Columns: [][]string{{}}, Through: []map[string]string{through},
-			Class: operators.Exact, KeepsEventTime: true, KeepsTraces: true,
+			Class: operators.Exact, KeepsEventTime: true, KeepsTraces: true, InPlace: true,
 			New: func() (operators.Operator, error) { return &aligner{schema: to, from: from}, nil },
 		},
 	}}

@@ -98,6 +98,9 @@ type nodeDescription struct {
 	OnError     string              `json:"on_error"`
 	Expressions []expressionMode    `json:"expressions,omitempty"`
 	Config      map[string]any      `json:"config"`
+
+	Changefeed   []string `json:"changefeed,omitempty"`   // the sources that are read as one stream with this one
+	Transactions string   `json:"transactions,omitempty"` // how those of a changefeed reach a sink
 }
 
 type columnDescription struct {
@@ -145,7 +148,7 @@ func describeNode(g *Graph, n *Node) nodeDescription {
 		if n.Want == nil {
 			d.Reads = n.Schema.Names()
 		}
-		d.EventTime = n.EventTime.describe()
+		d.EventTime, d.Changefeed = n.EventTime.describe(), describeChangefeed(g, n)
 		if s := n.Source; s.Guarantee != connectors.ExactlyOnce || s.Condition != "" {
 			d.Guarantee, d.Condition = s.Guarantee.String(), g.show(s.Condition)
 		}
@@ -159,6 +162,7 @@ func describeNode(g *Graph, n *Node) nodeDescription {
 		describeOperator(g, n, &d)
 	case Sink:
 		d.Guarantee, d.Condition = n.Sink.Guarantee.String(), g.show(n.Sink.Condition)
+		d.Transactions = describeTransactions(g, n)
 		for _, k := range n.Key {
 			d.Key = append(d.Key, k.Show())
 		}

@@ -87,6 +87,8 @@ func (n *nodeDescription) text(b *bytes.Buffer) {
 		line("lateness", n.Lateness+map[bool]string{true: ", decided here", false: ", decided upstream"}[n.DecidesLate])
 	}
 	line("guarantee", strings.TrimSpace(n.Guarantee+" "+n.Condition))
+	line("changefeed", strings.Join(n.Changefeed, ", "))
+	line("transactions", n.Transactions)
 	line("on error", n.OnError)
 	for _, e := range n.Expressions {
 		line("in "+e.Mode, strings.Join(strings.Fields(e.Text), " "))

@@ -44,7 +44,7 @@ func TestEveryWarningIsGiven(t *testing.T) {
 		all.WriteString(Lint(g).Error() + "\n")
 	}
 	for rule := range warnings {
-		if rule != "own-table" && !strings.Contains(all.String(), "["+rule+"]") { // these verbs have no lookup; package cli tests it
+		if rule != "own-table" && rule != "join-commit" && !strings.Contains(all.String(), "["+rule+"]") { // these verbs have no join with a table; other tests have
 			t.Errorf("no good file is warned of with %s", rule)
 		}
 	}

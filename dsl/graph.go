@@ -39,6 +39,7 @@ type Graph struct {
 	workersPos spec.Pos // of options.workers
 
 	withLegacy func(Legacy) (*Graph, error) // parses the file again; see WithLegacy
+	rules      Legacy                       // under which it was parsed
 }
 
 // Kind is a node's role in the graph.

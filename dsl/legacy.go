@@ -21,15 +21,18 @@ type Legacy struct {
 	NoEmptyRow bool
 	// UntriedArguments lets a row fail in the argument of an aggregate function, even if that stands inside try.
 	UntriedArguments bool
+
+	separate bool // see Graph.WithChangefeeds
 }
 
 // WithLegacy returns the same pipeline under older rules, or nil if they change the state layout,
 // the expressions and the columns of no operator.
 func (g *Graph) WithLegacy(rules Legacy) *Graph {
-	if g.withLegacy == nil {
+	if g.withLegacy == nil || g.rules != (Legacy{separate: g.rules.separate}) {
 		return nil
 	}
-	old, err := g.withLegacy(rules)
+	rules.separate = g.rules.separate
+	old, err := g.reparse(rules)
 	sameState := func(a, b *Node) bool {
 		return a.Op == nil || b.Op == nil ||
 			a.Op.StateLayout == b.Op.StateLayout && slices.Equal(a.Op.Notes, b.Op.Notes) && a.Schema.String() == b.Schema.String()
@@ -38,6 +41,14 @@ func (g *Graph) WithLegacy(rules Legacy) *Graph {
 		return nil
 	}
 	return old
+}
+
+func (g *Graph) reparse(rules Legacy) (*Graph, error) {
+	other, err := g.withLegacy(rules)
+	if err == nil {
+		other.withLegacy, other.rules = g.withLegacy, rules
+	}
+	return other, err
 }
 
 // applyToExpression tells the verb that compiles an expression of the rules.

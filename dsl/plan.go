@@ -33,7 +33,7 @@ func (r *reader) plan(d *draft) {
 
 func (r *reader) planSource(d *draft) {
 	s, _ := r.catalog.Connectors.Source(d.Verb)
-	in := connectors.SourceInput{Name: d.Name, Config: d.Config, Format: d.Format, Schema: d.schema, Table: d.table != nil, Key: d.tableKey, History: d.History}
+	in := connectors.SourceInput{Name: d.Name, Config: d.Config, Format: d.Format, Schema: d.schema, Table: d.table != nil, Key: d.tableKey, History: d.History, Separate: r.legacy.separate}
 	p, err := s.Plan(in)
 	if err == nil && (p == nil || p.Schema == nil || p.New == nil) {
 		err = fmt.Errorf("the connector %s returned no plan", d.Verb)
@@ -71,7 +71,7 @@ func (r *reader) checkSingleSource(d *draft) {
 
 func (r *reader) planOperator(d *draft) {
 	s, _ := r.catalog.Operators.Lookup(d.Verb)
-	in := operators.PlanInput{Name: d.Name, Config: d.Config}
+	in := operators.PlanInput{Name: d.Name, Config: d.Config, ByCommit: r.byCommit(d)}
 	timed, untimed, undecided := false, false, false // stream inputs only
 	for i, edges := range d.Inputs {
 		m, ok := r.merge(d, i, edges)

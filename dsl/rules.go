@@ -57,6 +57,7 @@ var warnings = map[string]string{
 	"class":          "the pipeline is not deterministic: the same input can give other output",
 	"extension":      "a file's extension names a format that its sink cannot write",
 	"guarantee":      "a sink may repeat rows after a crash",
+	"join-commit":    "a stream is joined with a table of its database, but not as of each row's commit",
 	"late-dropped":   "late rows are dropped",
 	"late-never":     "a `.late` side output that never has rows is read",
 	"out-of-order":   "a source does not set `out_of_order`",

@@ -24,8 +24,8 @@ func (g *Graph) Unspreadable() string {
 	switch {
 	case g.Bounded():
 		return "one worker runs the whole pipeline, because its input ends; remove options.workers, or read a topic without an end"
-	case !slices.ContainsFunc(g.Nodes, readsLog):
-		return "one worker runs the whole pipeline, because it reads no topic; set options.workers to 1, or let another pipeline write the input to a topic"
+	case !slices.ContainsFunc(g.Nodes, readsLog) && !slices.ContainsFunc(g.Nodes, (*Node).isMember):
+		return "one worker runs the whole pipeline, because it reads no topic and no changefeed; set options.workers to 1, or let another pipeline write the input to a topic"
 	}
 	return ""
 }

@@ -63,7 +63,7 @@ func Check(ctx context.Context, o Options) []Fault {
 		}
 	}
 	checks.Wait()
-	return slices.Concat(found...)
+	return append(slices.Concat(found...), checkClaims(ctx, o)...)
 }
 
 func checkOf(n *dsl.Node) func(context.Context, connectors.Env) error {

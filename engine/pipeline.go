@@ -103,7 +103,7 @@ type Pipeline struct {
 
 // Open opens a pipeline's sources and its sinks outside the log. The caller must Close it.
 func Open(o Options) (*Pipeline, error) {
-	o.setDefaults()
+	o.complete(context.Background())
 	p := o.newPipeline()
 	if err := p.shard.Open(); err != nil {
 		p.reportUnopened(err)
@@ -116,21 +116,21 @@ func Open(o Options) (*Pipeline, error) {
 // It requires only Graph and Cluster, changes nothing, and is safe while the pipeline runs.
 // It fails as Run would if input or positions are gone.
 func PlanState(ctx context.Context, o Options) ([]OperatorState, error) {
-	o.setDefaults()
+	o.complete(ctx)
 	return upgrade.Plan(ctx, o.newPipeline().shard, o.State)
 }
 
 // RefusedState returns the part of PlanState that would keep a run from starting. Unlike PlanState,
 // it reads the changelog only if the pipeline has changed.
 func RefusedState(ctx context.Context, o Options) ([]OperatorState, error) {
-	o.setDefaults()
+	o.complete(ctx)
 	return upgrade.Refused(ctx, o.newPipeline().shard, o.State)
 }
 
 // MixedState returns the operators whose state was built by another version of the pipeline, and would not be
 // rebuilt by a run with these options. It reads the changelog only if they ask for a rebuild.
 func MixedState(ctx context.Context, o Options) ([]string, error) {
-	o.setDefaults()
+	o.complete(ctx)
 	return upgrade.Mixed(ctx, o.newPipeline().shard, o.State)
 }
 

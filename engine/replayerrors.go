@@ -32,7 +32,7 @@ const (
 // PlanErrorReplay reads a pipeline's dead letters, and reports what a replay of those that were not replayed before
 // would do. It requires only Graph and Cluster, changes nothing, and is safe while the pipeline runs.
 func PlanErrorReplay(ctx context.Context, o Options, f ErrorFilter) (*ErrorReplay, error) {
-	o.setDefaults()
+	o.complete(ctx)
 	p, c := plan.New(o.Graph), client.New(o.Cluster, client.Options{Logger: o.Logger})
 	return errorreplay.Plan(ctx, errorreplay.Options{
 		Filter: f, Plan: p, Client: c, Log: committed.NewLog(c, p, false, o.Logger).Preview(), Connector: o.env, Principal: o.Principal,

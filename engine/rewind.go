@@ -33,7 +33,7 @@ type (
 // PlanRewind reports what Rewind would do, or fails as it would. It requires only Graph and Cluster, changes
 // nothing, and is safe while the pipeline runs.
 func PlanRewind(ctx context.Context, o Options, to time.Time) (plan *RewindPlan, err error) {
-	o.setDefaults()
+	o.completeForRewind(ctx, to)
 	err = o.asGuest(ctx, func(s *shard.Shard, last lastRun) error {
 		if plan, err = upgrade.PlanRewind(ctx, s, to, o.State.AcceptGap); err != nil {
 			return err
@@ -53,7 +53,7 @@ func PlanRewind(ctx context.Context, o Options, to time.Time) (plan *RewindPlan,
 // has begun to replace the state, a failure leaves the pipeline paused, and another call finishes the rewind.
 // StateDir should be a temporary directory.
 func Rewind(ctx context.Context, o Options, to time.Time, why PauseInfo) error {
-	o.setDefaults()
+	o.completeForRewind(ctx, to)
 	return o.asGuest(ctx, func(s *shard.Shard, _ lastRun) error {
 		h, err := newHold(ctx, o.Cluster, o.Graph.Name, why)
 		if err != nil {
@@ -113,6 +113,7 @@ func (o *Options) asGuest(ctx context.Context, do func(*shard.Shard, lastRun) er
 // lastRun is what the log knows of a pipeline's workers.
 type lastRun struct {
 	running bool // the group has some
+	held    bool // one waits outside it
 	edited  bool // the last had another version
 }
 
@@ -129,7 +130,7 @@ func checkWorkers(ctx context.Context, s *shard.Shard) (lastRun, error) {
 	}
 	leader, reported := status.Board().Leader()
 	last := lastRun{running: len(workers) > 0, edited: reported && leader.Version != s.Version && len(workers) == 0}
-	if status.Board().Hold.On && reported && !monitor.Final(leader.Status) { // it waits outside the group
+	if last.held = status.Board().Hold.On && reported && !monitor.Final(leader.Status); last.held {
 		workers = append(workers, membership.Worker{Name: leader.Worker, Version: leader.Version})
 	}
 	for _, w := range workers {

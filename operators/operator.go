@@ -67,6 +67,8 @@ type PlanInput struct {
 
 	// Watermarks tells of each input that is a table whether its sources have event time.
 	Watermarks []bool
+	// ByCommit is set if the inputs are eligible for Plan.ByCommit.
+	ByCommit bool
 }
 
 // Table describes an input or output whose rows are valid until they are replaced.
@@ -128,6 +130,12 @@ type Plan struct {
 	// Lookup is set if the operator joins stream rows with whatever its table inputs hold at that
 	// moment. It must implement TableLoader, and gets no watermark before TableLoaded.
 	Lookup bool
+	// ByCommit is set if the operator joins a stream with the Changes of a table of the same changefeed, by its commit
+	// clock (see connectors.ChangefeedRead). The changes' event times, TableWatermark and Truncate are on that clock, so a
+	// truncation can follow changes of its own time. The stream has a further, last column with each row's stamp.
+	// Rows that follow FlushEpoch have no stamp below that of an earlier change. The watermark is passed on after
+	// FlushEpoch, which must emit all rows whose stamps are below the last TableWatermark.
+	ByCommit bool
 	// Calls is the number of calls to a remote service that a Caller has in flight at most. The engine then
 	// keeps the batches and queues before it short.
 	Calls int

@@ -54,6 +54,7 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 		return nil, err
 	}
 	outbox := batching.Plan(in.Config)
+	outbox.Atomic = true
 	outbox.Layout = "key (" + pg.Idents(t.rows.Key) + ")"
 	if key := t.rows.KeySchema(in); key != nil {
 		outbox.Keys = keyLister{t, key}.list

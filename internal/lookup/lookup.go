@@ -119,7 +119,7 @@ func Plan(in operators.PlanInput, s Service) (*operators.Plan, error) {
 	}
 	plan := &operators.Plan{
 		Output: output, Columns: [][]string{{}}, Through: []map[string]string{{}},
-		Class: operators.Arrival, MayFail: true, KeepsEventTime: true, KeepsTraces: true, Calls: n.concurrency,
+		Class: operators.Arrival, MayFail: true, KeepsEventTime: true, KeepsTraces: true, InPlace: true, Calls: n.concurrency,
 		Keeps: "answers in memory, for " + spec.DurationText(n.cacheFor),
 		New:   func() (operators.Operator, error) { return newOperator(n, output), nil },
 	}

@@ -74,8 +74,10 @@ func (c collector) collectShard(ch chan<- prometheus.Metric, shard string, s eng
 	collectPipeline(emitter{ch, []string{c.graph.Name}, shard}, s)
 	for i, n := range s.Nodes {
 		collectNode(emitter{ch, []string{c.graph.Name, n.Kind.String(), n.Name}, shard}, c.graph.Nodes[i], n)
-		for name, v := range s.Counters[n.Name] {
-			emitter{ch, []string{c.graph.Name, n.Name, name}, shard}.value(counted, float64(v))
+	}
+	for node, counters := range s.Counters { // a sink can have the name of another node
+		for name, v := range counters {
+			emitter{ch, []string{c.graph.Name, node, name}, shard}.value(counted, float64(v))
 		}
 	}
 }
@@ -201,7 +203,7 @@ var (
 	bytesOut      = ofNode(counter, "out_bytes_total", "Size of the component's output: encoded records for a topic sink, otherwise an estimate.")
 	lateRows      = ofNode(counter, "late_rows_total", "Rows that reached the component too far behind the watermark.")
 	failedRows    = ofNode(counter, "failed_rows_total", "Rows that failed at the component, whatever on_error did with them.")
-	counted       = ofPipeline(counter, "counted_total", "What an operator counts itself, under at most 64 names.", "node", "counter")
+	counted       = ofPipeline(counter, "counted_total", "What an operator counts itself, under at most 64 names, and the partial_deliveries of a sink.", "node", "counter")
 	tasks         = ofNode(gauge, "tasks", "Tasks that run the component.")
 	busy          = ofNode(counter, "busy_seconds_total", "Time in the component's own work, summed over its tasks.")
 	idle          = ofNode(counter, "idle_seconds_total", "Time waiting for input, summed over the component's tasks.")

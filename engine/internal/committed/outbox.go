@@ -48,9 +48,21 @@ type OutboxProgress struct {
 	// SinceMs is when the oldest waiting row was written.
 	SinceMs int64 `json:"since_ms,omitempty"`
 
+	// Partial counts the waiting rows that have followed the last whole epoch. If there are any, they begin at Whole.
+	Partial Tally `json:"partial,omitzero"`
+	Whole   int64 `json:"whole,omitempty"`
+
 	// Kept is what Done was at KeptMs. The records before it are the next to be trimmed.
 	Kept   int64 `json:"kept"`
 	KeptMs int64 `json:"kept_ms"`
+}
+
+// Deliverable returns the end of the rows that need not wait for a whole epoch.
+func (p OutboxProgress) Deliverable() int64 {
+	if p.Partial.Rows > 0 {
+		return p.Whole
+	}
+	return p.End
 }
 
 // Tally counts rows and their encoded bytes.
@@ -61,6 +73,9 @@ type Tally struct {
 
 // Plus returns the sum of both.
 func (t Tally) Plus(o Tally) Tally { return Tally{t.Rows + o.Rows, t.Bytes + o.Bytes} }
+
+// Minus returns the difference, which is never negative.
+func (t Tally) Minus(o Tally) Tally { return Tally{max(t.Rows-o.Rows, 0), max(t.Bytes-o.Bytes, 0)} }
 
 // Backlog returns what the target does not have yet, and whether there is any. Without
 // transactions the count may be too low: failed epochs leave rows that nobody has counted.

@@ -57,6 +57,8 @@ type Env struct {
 	Wakeup        wait.Signal // the epoch may be ready to end
 	ExchangeBytes int64       // the memory budget of all inboxes
 
+	Changefeeds []dsl.Changefeed // none if the sources are replayed, or stand for others
+
 	Peers    *Peers            // nil unless the pipeline is distributed
 	Redrives *RedriveIndex     // nil unless dead letters are redriven
 	Failures *redrive.Failures // nil unless state is rebuilt
@@ -203,6 +205,9 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 	members := append([]*dsl.Node{f.Head}, f.Nodes...)
 	for _, n := range f.Keyed {
 		s := b.sender(c, plan.Hop{From: f, To: n}, g)
+		if n.Op.ByCommit {
+			c.addCommitJoin(f.Head, s)
+		}
 		if n.Op.RisingTimes {
 			s.OutOfOrder = b.env.Plan.OutOfOrder(f.Head)
 		}
@@ -421,15 +426,27 @@ func openKeyed(n *dsl.Node, op operators.Operator, ctx *operators.Context, view 
 	return guard(n, func() error { return op.Open(ctx) })
 }
 
+// openSplit returns a split's reader, or nil for the member of a changefeed.
+func (b *Builder) openSplit(n *dsl.Node, at Split) (connectors.Reader, error) {
+	if n.Source.Changefeed != nil && b.env.Changefeeds != nil {
+		return nil, nil
+	}
+	reader, err := at.open(b.ctx)
+	if err != nil {
+		return nil, fmt.Errorf("source %s, split %s: open: %w", n.Name, at.ID, err)
+	}
+	b.closers = append(b.closers, reader.Close)
+	b.readers.add(n.Name, at.Split, reader)
+	return reader, nil
+}
+
 // split creates a split's task.
 func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTask, error) {
 	n, src, s := f.Head, at.Source, at.Split
-	reader, err := at.open(b.ctx)
+	reader, err := b.openSplit(n, at)
 	if err != nil {
-		return nil, fmt.Errorf("source %s, split %s: open: %w", n.Name, s.ID, err)
+		return nil, err
 	}
-	b.closers = append(b.closers, reader.Close)
-	b.readers.add(n.Name, s, reader)
 	g := &gate{ctx: b.ctx}
 	c, err := b.chain(f, g)
 	if err != nil {
@@ -440,6 +457,7 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 		wakeup: b.env.Wakeup, pause: b.pause, throttle: b.throttle, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime, epochFull: b.env.EpochFull,
 	}
+	t.originals, _ = reader.(connectors.OriginalReader)
 	t.distributed, t.over, t.reading = b.link != nil, b.link.hasReleased(f), b.link.newReading(n)
 	t.redriveQueue = redriveQueue{source: src, table: b.env.Plan.TableKey(n) != nil, stages: b.stages, waiting: at.Entries}
 	t.table = newTableSplit(b.env.Plan, n, peers, at.Watermark)

@@ -24,6 +24,7 @@ type chain struct {
 	nodes     []*opNode // stateless operators in topological order
 	exchanges []*exchange.Sender
 	derived   []*derivedChanges
+	commits   *commitClock // nil unless it feeds a join by commit
 	loaded    bool         // see loading.go
 	fails     *failureSink // where row errors go
 	late      lateRows
@@ -201,11 +202,14 @@ func (c *chain) watermark(t int64) error {
 		return err
 	}
 	for _, s := range c.exchanges {
+		if s.Stamps != nil {
+			continue
+		}
 		if err := s.Watermark(t); err != nil {
 			return err
 		}
 	}
-	return nil
+	return c.commits.follow(t)
 }
 
 // complete notifies the operators that read a source's rows or changes that a reading has ended.

@@ -19,6 +19,8 @@ import (
 // part needs its own rollback.
 type Execution struct {
 	splits  []*splitTask
+	loops   []*readLoop
+	wholes  []*wholeEpochs
 	tasks   []*task
 	meters  []*stateMeter
 	parties int // number of splits and tasks that answer a barrier
@@ -43,8 +45,8 @@ var errAborted = errors.New("the epoch was aborted")
 
 // Run starts the goroutines.
 func (ex *Execution) Run() {
-	for _, s := range ex.splits {
-		ex.start(s.run)
+	for _, l := range ex.loops {
+		ex.start(l.run)
 	}
 	for _, t := range ex.tasks {
 		ex.start(t.run)
@@ -92,7 +94,9 @@ func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 				return err
 			}
 			t.file = files.join(s)
-			ex.splits = append(ex.splits, t)
+			if ex.splits = append(ex.splits, t); t.reader != nil {
+				ex.loops = append(ex.loops, &readLoop{task: t})
+			}
 		}
 	}
 	for source, of := range peers {
@@ -108,6 +112,11 @@ func (ex *Execution) assemble(p *plan.Plan, splits map[*dsl.Node][]Split) error 
 	for _, t := range ex.splits {
 		for _, n := range paused[t.node] {
 			t.awaits = append(t.awaits, ex.build.stages[n].lookup)
+		}
+	}
+	for _, feed := range ex.build.env.Changefeeds {
+		if err := ex.addChangefeed(feed, splits); err != nil {
+			return err
 		}
 	}
 	aligner := ex.build.trackSplits(ex.splits)
@@ -180,8 +189,8 @@ func (ex *Execution) BeginBarrier(e *Epoch) {
 		close(acks.splitsComplete)
 	}
 	ex.open.Store(&barrierRequest{e, acks})
-	for _, s := range ex.splits {
-		s.injectBarrier(e, acks)
+	for _, l := range ex.loops {
+		l.injectBarrier(e, acks)
 	}
 }
 

@@ -136,6 +136,11 @@ func (t *Script) Begin(ex *Execution, loaded bool) error {
 
 // Play processes all supplied rows, and then the barrier of e.
 func (t *Script) Play(ctx context.Context, e *Epoch) (*Acks, error) {
+	for _, s := range t.g.splits {
+		if k := s.chain.commits; k != nil { // the rows of an epoch are one transaction
+			k.fixed, k.stamps.All = true, int64(t.chunks)
+		}
+	}
 	if err := t.readWholeTables(ctx); err != nil {
 		return nil, err
 	}
@@ -156,6 +161,9 @@ func (t *Script) Play(ctx context.Context, e *Epoch) (*Acks, error) {
 	for _, s := range t.g.splits {
 		if s.table != nil { // it has been read to its end, and time does not pass
 			s.table.quiet, s.clock.atEndSince = 0, time.Unix(0, 0)
+		}
+		if err := s.chain.commits.advance(int64(t.chunks)+1, false); err != nil {
+			return nil, err
 		}
 	}
 	acks := newAcks(t.g.parties)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,14 +20,13 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// splitTask reads one split of a source and runs its chain.
-//
-// It handles barriers between reads, so an epoch holds exactly the rows before its position. A
-// barrier interrupts a blocked read; the reader then resumes at the same row.
+// splitTask reads one split of a source and runs its chain. The member of a changefeed has no reader: its
+// feedTask hands it each read.
 type splitTask struct {
 	node          *dsl.Node
 	split         connectors.Split
 	reader        connectors.Reader
+	originals     connectors.OriginalReader // may be nil
 	chain         *chain
 	gate          *gate
 	clock         *splitClock
@@ -38,6 +36,7 @@ type splitTask struct {
 	pause         *pause
 	throttle      *pause
 	awaits        []*lookup   // it reads nothing before their tables are loaded
+	neverWaits    bool        // for its turn: other members of its changefeed would wait with it
 	bounded       bool        // the pipeline is
 	table         *tableSplit // nil for a stream
 	warn          func(source, text string)
@@ -79,61 +78,11 @@ type splitTask struct {
 	ended      atomic.Bool  // a bounded split was read to its end
 	releasable atomic.Bool  // downstream tasks need not wait for it once it has ended
 	seen       atomic.Int64 // watermark, for progress and for tables that follow it
-
-	mu        sync.Mutex
-	barrier   *barrierRequest    // guarded by mu
-	interrupt context.CancelFunc // guarded by mu; ends the read in progress
 }
 
-type barrierRequest struct {
-	epoch *Epoch
-	acks  *Acks
-}
-
-// injectBarrier asks the task to end the epoch e and to report to acks.
-func (s *splitTask) injectBarrier(e *Epoch, acks *Acks) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.barrier = &barrierRequest{e, acks}
-	if s.interrupt != nil {
-		s.interrupt()
-	}
-}
-
-// run reads until ctx ends.
-func (s *splitTask) run(ctx context.Context) error {
+func (s *splitTask) begin() error {
 	s.seen.Store(s.clock.watermark)
-	if err := s.sendWatermark(); err != nil {
-		return err
-	}
-	readCtx, cut := context.WithCancel(ctx)
-	defer func() { cut() }()
-	for {
-		s.mu.Lock()
-		req := s.barrier
-		s.barrier = nil
-		if req != nil || readCtx.Err() != nil {
-			cut()
-			readCtx, cut = context.WithCancel(ctx)
-		}
-		s.interrupt = cut
-		s.mu.Unlock()
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		if req != nil {
-			if err := s.finishTransaction(ctx); err != nil {
-				return err
-			}
-			if err := s.endEpoch(req); err != nil {
-				return err
-			}
-			continue
-		}
-		if err := s.step(ctx, readCtx); err != nil {
-			return err
-		}
-	}
+	return s.sendWatermark()
 }
 
 // step reads once and pushes the result through the chain.
@@ -201,7 +150,7 @@ func (s *splitTask) deliverPending(ctx, readCtx context.Context) error {
 			return err
 		}
 	}
-	turn := hasRows(rd) && !s.reading.open
+	turn := hasRows(rd) && !s.reading.open && !s.neverWaits
 	if turn && !s.awaitTurn(readCtx) {
 		return nil
 	}
@@ -272,6 +221,11 @@ func (s *splitTask) read(ctx context.Context) (*connectors.Read, error) {
 		return rd, err
 	}
 	s.chain.clock.EndRead(rd.Waited)
+	s.measure(rd)
+	return rd, nil
+}
+
+func (s *splitTask) measure(rd *connectors.Read) {
 	if rd.Bytes == 0 && rd.Batch != nil {
 		s.stats.RecordBytes.Add(int64(preview.Size(rd.Batch)))
 	} else {
@@ -280,7 +234,6 @@ func (s *splitTask) read(ctx context.Context) (*connectors.Read, error) {
 	if n := len(rd.Timestamps); n > 0 {
 		s.readUpTo = eventtime.Time(min(rd.Timestamps[n-1], time.Now().UnixMicro())) // a producer's clock may be ahead
 	}
-	return rd, nil
 }
 
 // end stops reading a bounded split. Its watermark stays what it is.
@@ -345,8 +298,8 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		s.warn(s.node.Name, rd.Warning)
 	}
 	if rows > 0 {
-		if r, ok := s.reader.(connectors.OriginalReader); ok {
-			s.chain.fails.read = liveRead{r, rd.Batch.Pos}
+		if s.originals != nil {
+			s.chain.fails.read = liveRead{s.originals, rd.Batch.Pos}
 			defer func() { s.chain.fails.read = liveRead{} }()
 		}
 		s.chain.spans.Read(s.node, rd.Batch)
@@ -361,7 +314,7 @@ func (s *splitTask) deliver(ctx context.Context, rd *connectors.Read) error {
 		if s.table != nil {
 			s.chain.setTableTime(s.clock.watermark, s.table.snapshot)
 		}
-		if err := s.chain.pushRead(s.node, b); err != nil {
+		if err := s.chain.pushStamped(s.node, b, rd.Timestamps); err != nil {
 			return err
 		}
 		s.chain.late.follow(s.clock.maxEventTime(), b)

@@ -200,7 +200,8 @@ func (t *task) flushOperator() error {
 		return nil
 	}
 	err := t.tryFlush(s)
-	if w := t.steps.watermark; err != nil || t.steps.flushing || !t.awaitsFlush(w) || w == columnar.MinTime {
+	rowsLeft := t.steps.flushing || t.node.Op.ByCommit && t.steps.unfinished // it may not have been told the clock
+	if w := t.steps.watermark; err != nil || rowsLeft || !t.awaitsFlush(w) || w == columnar.MinTime {
 		return err
 	}
 	return t.chain.watermark(t.steps.watermark)

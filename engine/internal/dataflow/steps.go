@@ -163,7 +163,7 @@ func (t *task) awaitsFlush(w int64) bool {
 	if _, flushes := t.op.(operators.EpochFlusher); flushes && w == columnar.MaxTime && t.node.Table != nil {
 		return plan.ReadsOnlyTables(t.node)
 	}
-	return t.node.Op.EmitsChanges
+	return t.node.Op.EmitsChanges || t.node.Op.ByCommit
 }
 
 // advance lets timers and windows up to w fire, then passes the watermark on.

@@ -125,7 +125,7 @@ func (st *stage) registerSender(n *dsl.Node, sender int, f *plan.Fragment) {
 		if !plan.JoinsTable(n) {
 			continue
 		}
-		if !stream && (!changes || n.Op.Lookup) {
+		if !stream && (!changes || n.Op.Lookup || n.Op.ByCommit) {
 			t.min.each[sender] = columnar.MaxTime
 		}
 		if t.tables != nil && !changes {
@@ -140,7 +140,7 @@ func (s *splitTask) endTable() error {
 		return err
 	}
 	for _, e := range s.chain.exchanges {
-		if e.Node.ReadsChanges(s.node) && !e.Node.Op.Lookup {
+		if e.Node.ReadsChanges(s.node) && !e.Node.Op.Lookup && !e.Node.Op.ByCommit {
 			if err := e.Broadcast(exchange.Message{Kind: exchange.EndedKind}); err != nil {
 				return err
 			}

@@ -48,18 +48,8 @@ func (s *splitTask) finishTransaction(ctx context.Context) error {
 // is delivered meanwhile. So after a crash the table is simply emptied again, and no operator has to
 // tell older rows from newer ones.
 func (s *splitTask) awaitTruncation(ctx context.Context, rd *connectors.Read) (bool, error) {
-	if s.truncation == nil {
-		s.clock.tick(time.Now(), false)
-		s.truncatedAt = max(rd.TruncatedAt, eventtime.Add(s.clock.watermark, 1))
-		at := s.truncatedAt
-		if s.table != nil && s.table.snapshot {
-			at -= operators.Ever
-		}
-		s.truncation = exchange.NewTruncation(at)
-		s.dirty.Store(true)
-		if err := s.chain.truncate(s.node, s.truncation); err != nil {
-			return false, err
-		}
+	if err := s.beginTruncation(rd); err != nil {
+		return false, err
 	}
 	s.chain.clock.Set(stopwatch.Blocked)
 	defer s.chain.clock.Set(stopwatch.Busy)
@@ -74,6 +64,21 @@ func (s *splitTask) awaitTruncation(ctx context.Context, rd *connectors.Read) (b
 	return true, nil
 }
 
+// beginTruncation asks the tasks to empty the split's table, unless it has.
+func (s *splitTask) beginTruncation(rd *connectors.Read) error {
+	if s.truncation != nil {
+		return nil
+	}
+	s.clock.tick(time.Now(), false)
+	s.truncatedAt = max(rd.TruncatedAt, eventtime.Add(s.clock.watermark, 1))
+	s.truncation = exchange.NewTruncation(rd.TruncatedAt)
+	if s.truncation.At = s.truncatedAt; s.table != nil && s.table.snapshot {
+		s.truncation.At -= operators.Ever
+	}
+	s.dirty.Store(true)
+	return s.chain.truncate(s.node, s.truncation)
+}
+
 // truncate takes the next step of the task's truncation.
 func (t *task) truncate() error {
 	op, ok := t.op.(operators.Truncater)
@@ -82,7 +87,7 @@ func (t *task) truncate() error {
 	}
 	s := &t.steps
 	if !s.emptied { // shards ask until all have finished, so to begin again would never end
-		if err := t.try(timeCall{kind: truncateCall}, func() error { return op.Truncate(s.truncation.At) }); err != nil || s.spent {
+		if err := t.try(timeCall{kind: truncateCall}, func() error { return op.Truncate(s.truncation.TimeFor(t.node)) }); err != nil || s.spent {
 			return err
 		}
 	}

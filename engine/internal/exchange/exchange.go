@@ -51,6 +51,8 @@ type Sender struct {
 	Snapshot       bool  // table changes are valid from the beginning of time
 	KeepsTimes     bool  // the rows are out of their split's order, so RisingTimes must not apply
 
+	Stamps *Stamps // of its chain, if the operator joins by commit
+
 	to     *Exchange
 	clock  *stopwatch.Task // of the chain
 	late   LateFunc
@@ -95,12 +97,15 @@ func (x *Exchange) newSender(owner []int32, destinations int, clock *stopwatch.T
 	n := x.node
 	s := &Sender{Node: n, to: x, clock: clock, late: late, owner: owner, rows: make([][]int32, destinations), sent: columnar.MinTime}
 	for i, edges := range n.Inputs {
-		schema := edges[0].Schema()
-		in := Input{s: s, index: i, schema: schema, carry: make([]bool, len(schema.Columns)), changes: i < len(n.Op.Changes) && n.Op.Changes[i]}
+		schema, changes := edges[0].Schema(), i < len(n.Op.Changes) && n.Op.Changes[i]
+		if n.Op.ByCommit && !changes {
+			schema = withStampColumn(schema)
+		}
+		in := Input{s: s, index: i, schema: schema, carry: make([]bool, len(schema.Columns)), changes: changes}
 		for _, name := range n.Op.Key[i] {
 			in.key = append(in.key, schema.Index(name))
 		}
-		in.selectColumns(n, schema, x.rowByRow.Load())
+		in.selectColumns(n, schema, x.rowByRow.Load() || n.Op.ByCommit)
 		s.addInput(in)
 	}
 	if c := n.Op.Combine; c != nil {
@@ -149,9 +154,12 @@ func (in *Input) Push(b *columnar.Batch) error {
 	if err != nil || b.Len() == 0 {
 		return err
 	}
-	if in.changes {
+	switch {
+	case s.Stamps != nil:
+		b = in.stamp(b)
+	case in.changes:
 		b = s.effectiveTimes(b)
-	} else {
+	default:
 		b = s.monotonicTimes(b)
 	}
 	if s.combining != nil {

@@ -1,19 +1,32 @@
 package exchange
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/millrace/millrace/dsl"
+)
 
 // Truncation asks tasks to empty a table, and tells its sender when all of them have.
 type Truncation struct {
-	At   int64 // the event time at which it takes effect
-	left atomic.Int64
-	done chan struct{}
+	At    int64 // the event time at which it takes effect
+	Stamp int64 // the same on the commit clock
+	left  atomic.Int64
+	done  chan struct{}
 }
 
 // NewTruncation returns a truncation. Its sender calls Finish once it has sent it to all operators.
 func NewTruncation(at int64) *Truncation {
-	t := &Truncation{At: at, done: make(chan struct{})}
+	t := &Truncation{At: at, Stamp: at, done: make(chan struct{})}
 	t.left.Store(1)
 	return t
+}
+
+// TimeFor returns when the truncation takes effect in an operator.
+func (t *Truncation) TimeFor(n *dsl.Node) int64 {
+	if n.Op.ByCommit {
+		return t.Stamp
+	}
+	return t.At
 }
 
 // Truncate sends t to every task.

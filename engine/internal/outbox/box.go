@@ -31,9 +31,11 @@ type box struct {
 	partitions []*partition
 
 	// The coordinator owns these.
-	record committed.Outbox // as committed
-	room   int64            // bytes until the backlog is at its limit
-	warned bool             // of that
+	record  committed.Outbox // as committed
+	room    int64            // bytes until the backlog is at its limit
+	warned  bool             // of that
+	whole   bool             // the open epoch is
+	divided bool             // it has overflowed since the last whole epoch
 
 	mu      sync.Mutex
 	outages map[*partition]error
@@ -42,7 +44,7 @@ type box struct {
 // openBox creates the sink of each partition. Close the result also after an error.
 func openBox(s *Set, n *dsl.Node, name string, record committed.Outbox) (*box, error) {
 	env, p := s.Env(n), n.Sink.Outbox
-	b := &box{set: s, node: n, name: name, plan: p, limits: limits{p}, schema: n.Schema, health: env.Health(), outages: map[*partition]error{}}
+	b := &box{set: s, node: n, name: name, plan: p, limits: limits{p, n.TakesWholeTransactions()}, schema: n.Schema, health: env.Health(), outages: map[*partition]error{}}
 	var err error
 	if len(p.Extra) > 0 {
 		if b.schema, err = columnar.NewSchema(slices.Concat(n.Schema.Columns, p.Extra)...); err != nil {
@@ -63,11 +65,12 @@ func openBox(s *Set, n *dsl.Node, name string, record committed.Outbox) (*box, e
 
 // commit hands a committed record to the partitions.
 func (b *box) commit(record committed.Outbox) {
+	b.endEpoch()
 	for i, p := range b.partitions {
 		p.commit(record.Partitions[i])
 	}
 	backlog, _ := record.Backlog()
-	b.record, b.room = record, cmp.Or(b.plan.MaxBacklog, defaultBacklog)-backlog.Bytes
+	b.record, b.room = record, b.maxBacklog()-backlog.Bytes
 	b.health.Backlog(backlog.Bytes)
 	if b.full() && !b.warned {
 		b.warned = true
@@ -80,6 +83,8 @@ func (b *box) strict() bool {
 	action := b.node.OnError.Action
 	return action == dsl.Fail || action == dsl.Route && slices.Contains(b.set.Plan.Consumers[plan.Port{Name: plan.ErrorsPort}], plan.Input{Node: b.node})
 }
+
+func (b *box) maxBacklog() int64 { return cmp.Or(b.plan.MaxBacklog, defaultBacklog) }
 
 func (b *box) full() bool { return b.room <= 0 }
 
@@ -103,8 +108,9 @@ func (b *box) behind() bool {
 }
 
 func (b *box) waiting() bool {
-	_, waits := b.record.Backlog()
-	return waits
+	return slices.ContainsFunc(b.record.Partitions, func(at committed.OutboxProgress) bool {
+		return at.Done < at.Deliverable() || at.Done < at.End && !b.holdsBack()
+	})
 }
 
 // setOutage records why a partition cannot deliver, or with nil that it can. The sink has an outage

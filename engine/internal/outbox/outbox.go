@@ -33,6 +33,8 @@ type Options struct {
 	Env    func(*dsl.Node) connectors.Env
 	Wakeup wait.Signal   // notified when Due or Err may have changed
 	Keep   time.Duration // how long delivered rows stay, at least
+	// Count adds one to a counter of a sink.
+	Count func(sink *dsl.Node, counter string)
 }
 
 // Set holds the outboxes of a pipeline.
@@ -143,7 +145,7 @@ func (s *Set) Urgent() bool {
 // Full reports whether an outbox has reached its max_backlog.
 func (s *Set) Full() bool { return s.any((*box).full) }
 
-// Waiting reports whether a committed row is not known to be delivered.
+// Waiting reports whether a committed row can be delivered, and is not known to be.
 func (s *Set) Waiting() bool { return s.any((*box).waiting) }
 
 // WaitingSinks returns the names of the sinks for which Waiting is true.
@@ -202,6 +204,7 @@ func (s *Set) Committed(last *committed.Epoch) {
 // Aborted forgets the open epoch. A later one completes its deliveries, without sending them again.
 func (s *Set) Aborted() {
 	for _, b := range s.boxes {
+		b.whole = false
 		for _, p := range b.partitions {
 			p.reset()
 		}

@@ -170,7 +170,7 @@ func (p *partition) trim(ctx context.Context, before int64) {
 func (p *partition) due(hurry bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.box.limits.advance(p.at, news{delivered: p.done != nil, boundary: p.boundary, trimmed: p.trimmed}, time.Now(), hurry) != p.at
+	return p.box.limits.advance(p.at, news{partial: p.box.holdsBack(), delivered: p.done != nil, boundary: p.boundary, trimmed: p.trimmed}, time.Now(), hurry) != p.at
 }
 
 // takeRejected adds the completed delivery, if any, to the open epoch, and returns its rejected rows.
@@ -189,7 +189,7 @@ func (p *partition) next(w committed.Writer, hurry bool) committed.OutboxProgres
 	n := news{written: committed.Tally{Rows: p.writtenRows.Load(), Bytes: p.writtenBytes.Load()}, end: w.EndOffset(p.id), delivered: p.completing}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n.boundary, n.trimmed = p.boundary, p.trimmed
+	n.boundary, n.trimmed, n.partial = p.boundary, p.trimmed, p.box.holdsBack()
 	now := time.Now()
 	next := p.box.limits.advance(p.at, n, now, hurry)
 	if next.To != p.at.To {

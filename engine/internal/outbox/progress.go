@@ -11,6 +11,7 @@ import (
 type news struct {
 	written   committed.Tally // by the open epoch
 	end       int64           // where that epoch ends, if it has written
+	partial   bool            // that epoch is not whole
 	delivered bool            // the target has the open delivery
 	boundary  *boundary       // of the waiting rows; it may be outdated
 	trimmed   int64           // no record before it is left to trim
@@ -24,16 +25,19 @@ type boundary struct {
 }
 
 // limits decides when a delivery is opened.
-type limits struct{ *connectors.OutboxPlan }
+type limits struct {
+	*connectors.OutboxPlan
+	whole bool // a delivery ends only with a whole epoch, however large that makes it
+}
 
 // exceeded reports whether these rows are too many for one delivery.
 func (l limits) exceeded(t committed.Tally) bool {
-	return l.MaxRows > 0 && t.Rows > l.MaxRows || l.MaxBytes > 0 && t.Bytes > l.MaxBytes
+	return !l.whole && l.reached(t.Minus(committed.Tally{Rows: 1, Bytes: 1}))
 }
 
 // reached reports whether these rows fill a delivery.
 func (l limits) reached(t committed.Tally) bool {
-	return l.exceeded(t.Plus(committed.Tally{Rows: 1, Bytes: 1}))
+	return l.MaxRows > 0 && t.Rows >= l.MaxRows || l.MaxBytes > 0 && t.Bytes >= l.MaxBytes
 }
 
 // dueAt returns when the waiting rows are old enough.
@@ -50,7 +54,11 @@ func (l limits) advance(at committed.OutboxProgress, n news, now time.Time, hurr
 		if at.To == at.End {
 			at.SinceMs = now.UnixMilli()
 		}
+		at.Whole, at.Partial = at.Deliverable(), at.Partial.Plus(n.written)
 		at.End, at.Waiting = n.end, at.Waiting.Plus(n.written)
+	}
+	if !n.partial {
+		at.Whole, at.Partial = 0, committed.Tally{}
 	}
 	if n.delivered {
 		at.Done, at.Open = at.To, committed.Tally{}
@@ -59,15 +67,14 @@ func (l limits) advance(at committed.OutboxProgress, n news, now time.Time, hurr
 		at.Kept, at.KeptMs = at.Done, now.UnixMilli()
 	}
 	switch c := n.boundary; {
-	case at.Done < at.To || at.To == at.End:
+	case at.Done < at.To || at.To == at.Deliverable():
 		return at
 	case c != nil && c.from == at.To:
 		// Without transactions a boundary can hold rows that were never counted.
-		rest := committed.Tally{Rows: max(at.Waiting.Rows-c.size.Rows, 0), Bytes: max(at.Waiting.Bytes-c.size.Bytes, 0)}
-		at.To, at.Open, at.Waiting, at.SinceMs = c.to, c.size, rest, c.restMs
+		at.To, at.Open, at.Waiting, at.SinceMs = c.to, c.size, at.Waiting.Minus(c.size), c.restMs
 	case l.exceeded(at.Waiting):
 	case hurry || l.Every == 0 || l.reached(at.Waiting) || !now.Before(l.dueAt(at)):
-		at.To, at.Open = at.End, at.Waiting
+		at.To, at.Open, at.Waiting = at.Deliverable(), at.Waiting.Minus(at.Partial), at.Partial
 	}
 	if at.To == at.End {
 		at.Waiting, at.SinceMs = committed.Tally{}, 0

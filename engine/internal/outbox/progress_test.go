@@ -43,7 +43,7 @@ func TestAdvance(t *testing.T) {
 			at: progress{End: 9, Waiting: rows(1)}, news: news{boundary: &boundary{0, 7, rows(4), 4700}}, want: progress{To: 7, End: 9, Open: rows(4), SinceMs: 4700},
 		},
 	} {
-		l := limits{&connectors.OutboxPlan{MaxRows: 5, MaxBytes: 80, Every: time.Second}}
+		l := limits{OutboxPlan: &connectors.OutboxPlan{MaxRows: 5, MaxBytes: 80, Every: time.Second}}
 		if got := l.advance(c.at, c.news, time.UnixMilli(now), c.hurry); got != c.want {
 			t.Errorf("%s:\n got %+v\nwant %+v", name, got, c.want)
 		}

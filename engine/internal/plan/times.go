@@ -13,7 +13,7 @@ func (p *Plan) JoinedStreams(source *dsl.Node) map[*dsl.Node]bool {
 	peers := map[*dsl.Node]bool{}
 	feeds := map[*dsl.Node]bool{} // the node's rows reach such a join as a stream
 	for _, n := range slices.Backward(p.Graph.Nodes) {
-		if !feeds[n] && !(n.ReadsChanges(source) && n.HasEventTime) {
+		if !feeds[n] && !(n.ReadsChanges(source) && n.HasEventTime && !n.Op.ByCommit) {
 			continue
 		}
 		peers[n] = n.Kind == dsl.Source
@@ -96,7 +96,7 @@ func (p *Plan) TimeSources() []map[*dsl.Node]bool {
 			continue
 		}
 		set := ancestors(f.Head, func(n *dsl.Node, input int) bool {
-			return !IsTableInput(n, input) || n.ChangeSource(input) != nil && !n.Op.Lookup
+			return !IsTableInput(n, input) || n.ChangeSource(input) != nil && !n.Op.Lookup && !n.Op.ByCommit
 		})
 		maps.DeleteFunc(set, func(n *dsl.Node, _ bool) bool { return n.Kind != dsl.Source })
 		if !slices.ContainsFunc(sets, func(other map[*dsl.Node]bool) bool { return maps.Equal(set, other) }) {

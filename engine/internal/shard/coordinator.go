@@ -26,9 +26,10 @@ var errSplitsChanged = errors.New("a source has new splits")
 
 // openEpoch is what the coordinator knows of the epoch that is not over yet.
 type openEpoch struct {
-	waited     time.Duration // for other shards
-	sweeping   bool          // it has tombstones or corrections to write, even without input
-	afterEmpty bool          // the epoch before it had nothing to commit
+	waited      time.Duration // for other shards
+	sweeping    bool          // it has tombstones or corrections to write, even without input
+	awaitsWhole bool          // see dataflow.Execution.AwaitsWhole
+	afterEmpty  bool          // the epoch before it had nothing to commit
 }
 
 // Run runs one execution: epochs until the input ends, the run is stopped, or the first failure.
@@ -90,7 +91,7 @@ func (s *Shard) newExecution(ctx context.Context) (*dataflow.Execution, Splits, 
 		return nil, nil, err
 	}
 	s.counters.rowsOutBefore = s.Progress.RowsOut()
-	g, err := s.build(ctx, starts)
+	g, err := s.build(ctx, starts, s.Plan.Graph.Changefeeds())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -181,6 +182,8 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 	if err := s.Outboxes.Complete(ex.Reject); err != nil {
 		return false, err
 	}
+	s.Outboxes.SetWhole(ex.WholeFor(acks))
+	s.open.awaitsWhole = ex.AwaitsWhole()
 	if err := s.peers.SendBarrier(ctx, ex.Link, acks, s.condition(), s.Commits.HasChanges); err != nil {
 		return false, err
 	}

@@ -75,7 +75,7 @@ func (s *Shard) deliversFirst() bool {
 	if s.Outboxes.Hurry = true; s.cuts.delivering.IsZero() {
 		s.cuts.delivering = time.Now()
 	}
-	return (s.Outboxes.Waiting() || s.Outboxes.Written()) && time.Since(s.cuts.delivering) < grace
+	return s.open.awaitsWhole || (s.Outboxes.Waiting() || s.Outboxes.Written()) && time.Since(s.cuts.delivering) < grace
 }
 
 // AfterCut discards the epoch that was open at a cut, and in shard 0 gathers the shards. It returns the

@@ -57,6 +57,9 @@ func (d *Deliveries) deliverAll(ctx context.Context, r rejecter) error {
 	if err == nil && d.outboxes.Waiting() {
 		d.logger.Warn("stopping although rows wait for delivery; they stay in the log for the next run", "waited", d.Grace)
 	}
+	if held := d.outboxes.PartialSinks(); err == nil && len(held) > 0 && d.stopped(ctx) {
+		d.logger.Warn("stopping within a snapshot or a transaction of a source; its results stay in the log until the next run completes them", "sinks", strings.Join(held, ","))
+	}
 	return err
 }
 

@@ -120,6 +120,7 @@ func New(o Options) *Shard {
 	s.Owner, s.Rights, s.released = ownership.New(s.txn.Wakeup), Rights{&s.Options, s.Last}, releasedSplits{plan: o.Plan, last: s.Last}
 	s.Outboxes = &outbox.Set{Options: outbox.Options{
 		Plan: o.Plan, Client: o.Client, Logger: o.Logger, Env: s.Env, Wakeup: s.txn.Wakeup, Keep: outbox.DefaultKeep,
+		Count: func(sink *dsl.Node, counter string) { o.Progress.Context(sink).Counter(counter).Add(1) },
 	}}
 	s.State = &state.Backend{Options: state.Options{
 		FS: o.FS, Dir: o.StateDir, Parallelism: o.Parallelism, AtLeastOnce: o.AtLeastOnce, Plan: o.Plan, Log: s.Log, Last: s.Last,
@@ -224,22 +225,25 @@ func (s *Shard) env() (env dataflow.Env, err error) {
 	}, err
 }
 
-// Build builds an execution from the committed positions and state.
+// Build builds an execution from the committed positions and state. It reads each source by itself.
 func (s *Shard) Build(ctx context.Context, listed Splits) (*dataflow.Execution, error) {
 	splits, err := s.starts(ctx, listed)
 	if err != nil {
 		return nil, err
 	}
-	return s.build(ctx, splits)
+	return s.build(ctx, splits, nil)
 }
 
-func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split) (*dataflow.Execution, error) {
+func (s *Shard) build(ctx context.Context, splits map[*dsl.Node][]dataflow.Split, feeds []dsl.Changefeed) (*dataflow.Execution, error) {
 	s.Commits.Tentative = false
 	env, err := s.env()
 	if err != nil {
 		return nil, err
 	}
 	env.Peers, env.Redrives, env.Failures = s.peers.Start(s.cuts.needed), s.redriver.index, s.failedRows
+	if s.Index == 0 {
+		env.Changefeeds = feeds
+	}
 	return dataflow.Build(ctx, env, splits)
 }
 

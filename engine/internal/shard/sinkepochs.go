@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/ledger"
+	"github.com/millrace/millrace/operators/columnar"
 )
 
 // SinkEpochs lets its caller write to the sinks while no task runs. Its epochs commit no operator's state.
@@ -66,7 +67,7 @@ func (e SinkEpochs) Next(ctx context.Context) error {
 	return cmp.Or(e.deliveries.deliverAll(ctx, e), ErrStopped)
 }
 
-// Drain commits, and delivers all rows that wait. It returns ErrStopped if the run ends first.
+// Drain commits, and delivers all rows that can be. It returns ErrStopped if the run ends first.
 func (e SinkEpochs) Drain(ctx context.Context) error {
 	if err := e.Commit(ctx); err != nil {
 		return err
@@ -75,4 +76,9 @@ func (e SinkEpochs) Drain(ctx context.Context) error {
 		return err
 	}
 	return ErrStopped
+}
+
+// ScanUndelivered emits the rows that Drain has left in a sink's outbox, because they wait for a whole epoch.
+func (e SinkEpochs) ScanUndelivered(ctx context.Context, sink *dsl.Node, emit func(*columnar.Batch) error) error {
+	return e.deliveries.outboxes.ScanPartial(ctx, sink, emit)
 }

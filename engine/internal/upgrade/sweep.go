@@ -91,14 +91,22 @@ func (r *refresher) sweepRemote(ctx context.Context, side *dataflow.SideChain) (
 	return rows.Scan(r.counted(ctx, push))
 }
 
-// listKeys adds the keys of a sink's target to a bag.
+// listKeys adds the keys of a sink's target to a bag, and those that it is yet to get.
 func (r *refresher) listKeys(ctx context.Context, bag *statestore.Bag) error {
+	add := func(key []byte) error { return bag.Add(key, 1) }
+	var columns []int
+	for _, name := range r.sink.Table.Key {
+		columns = append(columns, r.sink.Schema.Index(name))
+	}
+	if err := r.epochs.ScanUndelivered(ctx, r.sink, func(b *columnar.Batch) error { return eachKey(b, columns, add) }); err != nil {
+		return err
+	}
 	all := make([]int, len(r.sink.Table.Key))
 	for i := range all {
 		all[i] = i
 	}
 	return r.sink.Sink.Outbox.Keys(ctx, r.env(r.sink), func(b *columnar.Batch) error {
-		return eachKey(b, all, func(key []byte) error { return bag.Add(key, 1) })
+		return eachKey(b, all, add)
 	})
 }
 

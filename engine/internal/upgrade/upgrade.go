@@ -150,6 +150,9 @@ func newPlanner(ctx context.Context, env plannerEnv, policy *StatePolicy) (*plan
 // review returns what the run does with the state, or a *StateLossError. It returns nothing if nothing calls
 // for reading the whole changelog. covered reports whether checkpoints hold what the changelog has lost.
 func (p *planner) review(ctx context.Context, covered func(context.Context, *committed.RecoveryScan) (bool, error)) (found []OperatorState, err error) {
+	if err := p.checkChangefeeds(); err != nil {
+		return nil, err
+	}
 	if p.Recorded.Epoch.Epoch == 0 || p.unchanged() {
 		return nil, nil
 	}

@@ -35,6 +35,7 @@ var legacyRules = []legacyRule{
 // the fewest rules that keep the most state, and returns a warning. The user chooses when to rebuild the state.
 func GraphForState(ctx context.Context, o engine.Options) (best *dsl.Graph, notice string) {
 	o.Logger = slog.New(slog.DiscardHandler)
+	o.Graph = engine.GraphForPositions(ctx, o)
 	best = o.Graph
 	choices := legacyChoices(o.Graph)
 	if len(choices) == 0 {

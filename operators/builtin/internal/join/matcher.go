@@ -111,6 +111,7 @@ type matches struct {
 	// repeated holds the long values of the stream's batch if a row can have several results. Their size
 	// then counts, and the results have no position.
 	repeated *table.Encoded
+	stamped  bool // the stream's rows are those of a commitJoin
 }
 
 func newMatches(shape *pairShape, stream int) matches {
@@ -169,7 +170,11 @@ func (m *matches) build(b *columnar.Batch) *columnar.Batch {
 		m.batch.Cols[i] = col.Array()
 	}
 	m.batch.Rows = len(m.rows)
-	m.batch.EventTime, m.batch.Before = timesAt(&m.times, b.EventTime, m.rows), timesAt(&m.before, b.Before, m.rows)
+	times, before := b.EventTime, b.Before
+	if m.stamped {
+		times, before = ownTimes(b)
+	}
+	m.batch.EventTime, m.batch.Before = timesAt(&m.times, times, m.rows), timesAt(&m.before, before, m.rows)
 	if m.repeated == nil {
 		m.batch.Pos = m.pos.PassOn(b.Pos, m.rows)
 	}

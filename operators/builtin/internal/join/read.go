@@ -52,6 +52,7 @@ func (j *existenceJoin) ListKeys(partition int32, from []byte, limit int) ([][]b
 type (
 	keyedLookup   struct{ *lookupJoin }
 	keyedTemporal struct{ *temporalJoin }
+	keyedCommit   struct{ *commitJoin }
 )
 
 // HeldTable implements operators.TableHolder.
@@ -59,3 +60,6 @@ func (j keyedLookup) HeldTable(int) operators.KeyReader { return j.rows }
 
 // HeldTable implements operators.TableHolder.
 func (j keyedTemporal) HeldTable(int) operators.KeyReader { return j.versions.Reader() }
+
+// HeldTable implements operators.TableHolder.
+func (j keyedCommit) HeldTable(int) operators.KeyReader { return j.versions.Reader() }

@@ -12,7 +12,7 @@ import (
 )
 
 // planWithTable plans a stream-table join. A source table with versions is joined as of each
-// row's event time. Any other table, or a stream without event time, makes it a lookup.
+// row's commit if they share a changefeed, and else of its event time. Any other table, or a stream without event time, makes it a lookup.
 func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	stream, other := 0, 1
 	if in.Tables[0] != nil {
@@ -47,7 +47,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	timed, changes := in.EventTime[stream], in.Changes[other]
+	timed, changes := in.EventTime[stream] || in.ByCommit, in.Changes[other]
 	keyed, key, routed := isKey(on[other], in.Tables[other].Key), on[other].Indexes, on
 	if !keyed {
 		key = nil
@@ -95,7 +95,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	// Each join keeps the layout under which version 1 stored it. That version held a derived
 	// table's rows without times, which makes them valid since ever.
-	if timed && changes && !derived {
+	if timed && changes && !derived && !in.ByCommit {
 		plan.StateLayout = fmt.Sprintf("join {%s} as of the event time with a table of %s", on[stream], in.Inputs[other])
 	}
 	if !keyed {
@@ -103,8 +103,15 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		plan.StateLayout = fmt.Sprintf("join {%s} with the rows by {%s} of a table by {%s} of %s, partitioned by {%s}, reads changes: %t, lookup: %t",
 			on[stream], on[other], strings.Join(in.Tables[other].Key, ", "), in.Inputs[other], routed[other], changes, plan.Lookup)
 	}
+	held := in.Inputs[stream]
+	if in.ByCommit {
+		lateness = 0
+		if held, err = planByCommit(plan, in, stream); err != nil {
+			return nil, err
+		}
+	}
 	plan.New = func() (operators.Operator, error) {
-		m := matcher{stream: stream, schema: in.Inputs[stream], on: on[stream].Indexes, key: routed[stream].Indexes, outer: kept[stream], out: newMatches(shape, stream)}
+		m := matcher{stream: stream, schema: held, on: on[stream].Indexes, key: routed[stream].Indexes, outer: kept[stream], out: newMatches(shape, stream)}
 		index := func(of func(key, indexed []int) *table.Index) {
 			if !keyed {
 				m.index = of(key, on[other].Indexes)
@@ -127,7 +134,12 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		m.table = versions
 		index(versions.Index)
 		j := &temporalJoin{matcher: m, versions: versions}
-		if keyed {
+		switch {
+		case in.ByCommit && keyed:
+			return keyedCommit{newCommitJoin(j)}, nil
+		case in.ByCommit:
+			return newCommitJoin(j), nil
+		case keyed:
 			return keyedTemporal{j}, nil
 		}
 		return j, nil

@@ -138,16 +138,22 @@ func (j *temporalJoin) Watermark(t int64, out operators.Output) error {
 // FlushEpoch implements operators.EpochFlusher.
 func (j *temporalJoin) FlushEpoch(out operators.Output) error {
 	left := j.continueBurst(out)
-	if j.burst.bytes = 0; left != nil && !errors.Is(left, operators.ErrUnfinished) {
+	if left != nil && !errors.Is(left, operators.ErrUnfinished) {
 		return left
 	}
+	return cmp.Or(j.save(), left)
+}
+
+// save ends the epoch's burst, and writes what is only in memory to state.
+func (j *temporalJoin) save() error {
+	j.burst.bytes = 0
 	if j.known > j.saved && j.known != columnar.MaxTime {
 		j.saved = j.known
 		if err := j.saveProgress(); err != nil {
 			return err
 		}
 	}
-	return cmp.Or(j.withIndex((*table.Index).Flush), j.rows.Flush(), left)
+	return cmp.Or(j.withIndex((*table.Index).Flush), j.rows.Flush())
 }
 
 // saveProgress persists the time up to which rows have been released.

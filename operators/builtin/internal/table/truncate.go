@@ -69,6 +69,26 @@ func (p *Versioned) Truncate(at int64) error {
 	return nil
 }
 
+// Void turns the pending changes from a time on into deletes, so that Truncate can be called with the time of
+// the last ones. It can return operators.ErrUnfinished.
+func (p *Versioned) Void(at int64) (err error) {
+	if err := p.begin(); err != nil {
+		return err
+	}
+	if p.truncating.from == nil {
+		p.truncating.from = timeKey(at)
+	}
+	return p.truncating.step(p.view, p.later, nil, func(page *statestore.Table, slots []statestore.Slot) error {
+		if p.due, err = upsertFrom(p.later, page, slots, p.due); err != nil {
+			return err
+		}
+		for _, slot := range p.due {
+			p.later.Words()[slot] = isDeleted
+		}
+		return nil
+	})
+}
+
 // deleteAt returns a function that adds a pending delete for each key of a page, without its first
 // skip bytes. The delete precedes all other changes of its time.
 func (p *Versioned) deleteAt(at int64, skip int) func(*statestore.Table, []statestore.Slot) error {

@@ -1,0 +1,88 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/log/client"
+)
+
+// GraphForPositions returns o.Graph, or the same pipeline without changefeeds if an earlier release has begun
+// to read its sources one by one. To merge their positions would change what its joins mean. Open and the
+// functions that plan or rewind make this choice themselves. It requires only Graph and Cluster.
+func GraphForPositions(ctx context.Context, o Options) *dsl.Graph {
+	if o.Cluster == nil || !maySeparate(o.Graph) {
+		return o.Graph
+	}
+	o.setDefaults()
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	log := committed.NewLog(client.New(o.Cluster, client.Options{Logger: o.Logger}), plan.New(o.Graph), o.AtLeastOnce, o.Logger)
+	last, err := log.Preview().ReadEpoch(ctx)
+	if err != nil { // it has never run; or else a take-over reports the error, or the wrong choice
+		return o.Graph
+	}
+	if separate, together := last.SeparateSources(); len(separate) > 0 && !together {
+		if g, err := o.Graph.WithChangefeeds(false); err == nil {
+			return g
+		}
+	}
+	return o.Graph
+}
+
+func maySeparate(g *dsl.Graph) bool {
+	return slices.ContainsFunc(g.Changefeeds(), func(f dsl.Changefeed) bool { return f.Members[0].Source.Changefeed.Separate != nil })
+}
+
+// complete sets the defaults, and the graph that suits the committed positions.
+func (o *Options) complete(ctx context.Context) {
+	o.setDefaults()
+	o.Graph = GraphForPositions(ctx, *o)
+}
+
+// completeForRewind is complete, but lets separate sources form their changefeeds if the rewind reads all of them
+// from new snapshots. Workers that wait for it could not follow that.
+func (o *Options) completeForRewind(ctx context.Context, to time.Time) {
+	o.complete(ctx)
+	together, err := o.Graph.WithChangefeeds(true)
+	if err != nil || together == o.Graph || !to.IsZero() {
+		return
+	}
+	for _, feed := range together.Changefeeds() {
+		if slices.ContainsFunc(feed.Members, func(n *dsl.Node) bool { return !n.Source.ReplaysAhead || n.Source.Continuity == nil }) {
+			return
+		}
+	}
+	if last, err := checkWorkers(ctx, o.newPipeline().shard); err == nil && !last.running && !last.held {
+		o.Graph = together
+	}
+}
+
+// checkClaims finds the changefeeds that would take each other's place on a server.
+func checkClaims(ctx context.Context, o Options) (found []Fault) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	feeds, claimed := o.Graph.Changefeeds(), map[string]*dsl.Node{}
+	for _, feed := range feeds {
+		n := feed.Members[0]
+		if len(feeds) == 1 || n.Source.Changefeed.Claim == nil {
+			continue
+		}
+		switch claim, err := n.Source.Changefeed.Claim(ctx, o.env(n)); {
+		case err != nil: // the source's own check reports it
+		case claimed[claim] == nil:
+			claimed[claim] = n
+		default:
+			found = append(found, Fault{
+				Node: n, Problem: o.Graph.Hide(fmt.Sprintf("it needs %s, and so does source %s, which reaches the server in another way", claim, claimed[claim].Name)),
+				Fix: "give both the same address, so that they are read as one changefeed",
+			})
+		}
+	}
+	return found
+}

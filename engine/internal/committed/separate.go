@@ -1,0 +1,24 @@
+package committed
+
+import "github.com/millrace/millrace/dsl"
+
+// SeparateSources returns the members of changefeeds whose positions are those of a source that is read by
+// itself. together is set if any other member has a position.
+func (c *Epoch) SeparateSources() (separate []*dsl.Node, together bool) {
+	for _, f := range c.plan.Sources {
+		feed := f.Head.Source.Changefeed
+		if feed == nil || feed.Separate == nil {
+			continue
+		}
+		for _, position := range c.PositionsOf(f.Head.Name) {
+			switch {
+			case position == nil:
+			case feed.Separate(position):
+				separate = append(separate, f.Head)
+			default:
+				together = true
+			}
+		}
+	}
+	return separate, together
+}

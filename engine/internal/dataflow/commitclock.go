@@ -1,0 +1,106 @@
+package dataflow
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// commitClock is a source's chain's side of the joins by commit; see operators.Plan.ByCommit.
+//
+//  1. A table sends them the clock in place of its watermark, which may follow other sources.
+//  2. A stream withholds its watermark from them while any of its rows waits for the clock.
+type commitClock struct {
+	senders []*exchange.Sender
+	stamps  exchange.Stamps
+	table   bool
+	moves   bool // an operator before a join moves rows, so their indexes do not lead to their stamps
+	fixed   bool // a script sets the stamps
+
+	now       int64
+	newest    int64 // no row that waits has a later stamp; unknown at first, since the state may hold some
+	watermark int64 // of the chain
+	rows      []int32
+}
+
+// addCommitJoin makes a chain stamp the rows of a sender.
+func (c *chain) addCommitJoin(source *dsl.Node, s *exchange.Sender) {
+	if c.commits == nil {
+		c.commits = &commitClock{stamps: exchange.Stamps{All: operators.SinceEver}, now: columnar.MinTime, newest: columnar.MaxTime, watermark: columnar.MinTime}
+	}
+	k := c.commits
+	k.senders, k.table, s.Stamps = append(k.senders, s), s.Node.ReadsChanges(source), &k.stamps
+	k.moves = k.moves || !k.table && movedBefore(s.Node)
+}
+
+func movedBefore(n *dsl.Node) bool {
+	return slices.ContainsFunc(slices.Concat(n.Inputs...), func(e dsl.Edge) bool {
+		return e.From.Kind != dsl.Source && (!e.From.Op.InPlace || movedBefore(e.From))
+	})
+}
+
+// pushStamped is pushRead for rows that may have stamps. If rows move, it pushes one transaction at a time.
+func (c *chain) pushStamped(source *dsl.Node, b *columnar.Batch, stamps []int64) error {
+	k := c.commits
+	if k == nil || k.fixed || len(stamps) == 0 {
+		return c.pushRead(source, b)
+	}
+	if k.newest = max(k.newest, stamps[len(stamps)-1]); !k.moves {
+		k.stamps.ByRow = stamps
+		err := c.pushRead(source, b)
+		if k.stamps.ByRow = nil; err != nil || !k.table {
+			return err
+		}
+		return k.advance(stamps[len(stamps)-1], true) // a replay has no other clock
+	}
+	k.rows = slices.AppendSeq(k.rows[:0], b.Selected())
+	for rows := k.rows; len(rows) > 0; {
+		n := 1
+		for k.stamps.All = stamps[rows[0]]; n < len(rows) && stamps[rows[n]] == k.stamps.All; {
+			n++
+		}
+		if err := c.pushRead(source, b.Select(rows[:n])); err != nil {
+			return err
+		}
+		rows = rows[n:]
+	}
+	return nil
+}
+
+// advance sets the clock, as in connectors.ChangefeedRead. It accepts a nil receiver.
+func (k *commitClock) advance(to int64, partial bool) error {
+	if k == nil {
+		return nil
+	}
+	if k.now = max(k.now, to); !partial {
+		k.newest = columnar.MinTime
+	}
+	return k.send()
+}
+
+// follow takes the chain's watermark. It accepts a nil receiver.
+func (k *commitClock) follow(watermark int64) error {
+	if k == nil {
+		return nil
+	}
+	k.watermark = watermark
+	return k.send()
+}
+
+func (k *commitClock) send() error {
+	t := k.watermark
+	if k.table {
+		t = k.now
+	} else if k.newest >= k.now {
+		return nil
+	}
+	for _, s := range k.senders {
+		if err := s.Watermark(t); err != nil {
+			return err
+		}
+	}
+	return nil
+}

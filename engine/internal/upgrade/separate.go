@@ -1,0 +1,16 @@
+package upgrade
+
+import "fmt"
+
+// checkChangefeeds refuses to continue the position of a source that was read by itself in a changefeed.
+func (p *planner) checkChangefeeds() error {
+	switch separate, together := p.last.SeparateSources(); {
+	case len(separate) == 0:
+		return nil
+	case together:
+		return fmt.Errorf("source %s has the position of an earlier release, which read each source by itself, but the others now form a changefeed; "+
+			"give it another name, and it is read from its start", separate[0].Name)
+	default:
+		return fmt.Errorf("source %s must be read by itself, as an earlier release began to, which the log did not show when this worker started; start it again", separate[0].Name)
+	}
+}

@@ -1,0 +1,107 @@
+package join
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// commitJoin joins each stream row with a table as its own transaction has left it; see operators.Plan.ByCommit.
+//
+// It is a temporalJoin whose rows have their stamps as event times. Their own event time and Batch.Before
+// wait in two more columns, which hold MinTime if there is none.
+type commitJoin struct {
+	*temporalJoin
+	truncating bool // a truncation has steps left
+	voided     bool // it has undone the changes of its own transaction
+
+	cols []arrow.Array
+	none []int64 // all MinTime
+}
+
+var timeType = columnar.Type{Kind: columnar.Int64}
+
+// planByCommit turns the plan of a temporal join into that of a commitJoin. It returns the schema of the rows that wait.
+func planByCommit(plan *operators.Plan, in operators.PlanInput, stream int) (*columnar.Schema, error) {
+	plan.ByCommit, plan.Timing = true, nil
+	plan.StateLayout += ", as of the commit"
+	plan.Keeps = "the latest row of each key of the table; the stream's rows until their transaction is complete"
+	if v := in.Config.Get("lateness"); v.Set {
+		w := spec.Errorf(v.Pos, "join-lateness", "lateness has no effect: a row sees the table as of its commit, and is never late here")
+		w.Hint = "remove it"
+		plan.Warnings = append(plan.Warnings, w)
+	}
+	return columnar.NewSchema(append(slices.Clone(in.Inputs[stream].Columns),
+		columnar.Column{Name: "= event time", Type: timeType}, columnar.Column{Name: "= before", Type: timeType})...)
+}
+
+func newCommitJoin(j *temporalJoin) *commitJoin {
+	if j.out.stamped = true; j.candidates != nil {
+		j.candidates.probe.stamped = true
+	}
+	return &commitJoin{temporalJoin: j}
+}
+
+func (j *commitJoin) Process(input int, b *columnar.Batch, out operators.Output) error {
+	if input != j.stream {
+		return j.temporalJoin.Process(input, b, out)
+	}
+	last := len(b.Cols) - 1
+	j.cols = append(append(j.cols[:0], b.Cols[:last]...), j.column(b.EventTime, b.Rows), j.column(b.Before, b.Rows))
+	c := *b
+	c.Schema, c.Cols, c.EventTime, c.Before = j.schema, j.cols, arrow.GetValues[int64](b.Cols[last].Data(), 1), nil
+	return j.temporalJoin.Process(input, &c, out)
+}
+
+func (j *commitJoin) column(times []int64, rows int) arrow.Array {
+	if times == nil {
+		for len(j.none) < rows {
+			j.none = append(j.none, columnar.MinTime)
+		}
+		times = j.none
+	}
+	return columnar.Integers(timeType, times[:rows])
+}
+
+// ownTimes returns the event times and Batch.Before that Process has moved into columns.
+func ownTimes(b *columnar.Batch) (times, before []int64) {
+	n := len(b.Cols)
+	if times = arrow.GetValues[int64](b.Cols[n-2].Data(), 1); slices.Max(times) == columnar.MinTime {
+		return nil, nil
+	}
+	return times, arrow.GetValues[int64](b.Cols[n-1].Data(), 1)
+}
+
+// Truncate implements operators.Truncater.
+func (j *commitJoin) Truncate(at int64) error {
+	if j.truncating = true; !j.voided {
+		if err := j.versions.Void(at); err != nil {
+			return err
+		}
+	}
+	err := j.versions.Truncate(at)
+	j.truncating, j.voided = err != nil, err != nil
+	return err
+}
+
+// Watermark does nothing: event time says nothing about commits.
+func (j *commitJoin) Watermark(int64, operators.Output) error { return nil }
+
+// FlushEpoch implements operators.EpochFlusher. Only here is it certain that no row is on its way to older versions.
+// The rows that still wait are to see their whole transaction, so its changes need no versions either.
+func (j *commitJoin) FlushEpoch(out operators.Output) error {
+	left := j.release(j.known, out)
+	if left == nil && !j.truncating && j.known != columnar.MaxTime {
+		left = j.versions.Advance(j.known + 1)
+	}
+	if left != nil && !errors.Is(left, operators.ErrUnfinished) {
+		return left
+	}
+	return cmp.Or(j.save(), left)
+}
