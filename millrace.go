@@ -9,6 +9,7 @@ package millrace
 
 import (
 	"os"
+	"time"
 
 	"github.com/millrace/millrace/cli"
 	"github.com/millrace/millrace/internal/bind"
@@ -20,6 +21,13 @@ func Main() { os.Exit(cli.Main(os.Args[1:])) }
 // Decimal is the value of a decimal column, the exact number Units × 10^-Scale. A column that Go writes has two
 // places, unless its field has a tag such as `millrace:"rate,scale=6"`.
 type Decimal = bind.Decimal
+
+// Date is the value of a date column: a day without a zone, counted from 1970-01-01. So dates compare with <, and
+// d + 7 is a week later. d.In(zone) is its midnight as a time.Time, and it prints as 2026-01-31, also in JSON.
+type Date = bind.Date
+
+// DateOf returns the day of t in t's location.
+func DateOf(t time.Time) Date { return bind.DateOf(t) }
 
 // JSON is the text of a json column. It is json.RawMessage.
 type JSON = bind.JSON

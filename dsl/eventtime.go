@@ -80,9 +80,12 @@ func (r *reader) checkEventTime(d *draft) {
 	}
 	if c := d.Schema.Columns[i]; c.Type.Kind != columnar.Timestamp {
 		e := r.errorf(et.Pos, "type", "event time must be a timestamp, but column %s is %s", c.Name, c.Type)
-		if c.Type.Kind == columnar.Int64 {
+		switch c.Type.Kind {
+		case columnar.Int64:
 			e.Hint = "declare it as timestamp(ms), or timestamp(s), (us), (ns)"
-		} else {
+		case columnar.Date:
+			e.Hint = "for its midnight in the pipeline's zone, write event_time: {expr: timestamp(" + c.Name + ")}"
+		default:
 			e.Hint = "declare it as a timestamp, or give an expression: event_time: {expr: ...}"
 		}
 	}

@@ -54,6 +54,11 @@ func (r *Row) Bool(col int) bool { return r.b.Cols[col].(*array.Boolean).Value(r
 // Time returns the value of a timestamp column in microseconds; 0 if it is null.
 func (r *Row) Time(col int) int64 { return int64(r.b.Cols[col].(*array.Timestamp).Value(r.i)) }
 
+// Date returns the value of a date column in days since 1970-01-01; 0 if it is null.
+func (r *Row) Date(col int) int64 {
+	return int64(r.b.Cols[col].(*array.Date64).Value(r.i)) / columnar.MillisPerDay
+}
+
 // Text returns a copy of the value of a string or json column; "" if it is null.
 func (r *Row) Text(col int) string { return strings.Clone(r.b.Cols[col].(*array.String).Value(r.i)) }
 
@@ -108,6 +113,18 @@ func (r *Row) SetInt(added int, v int64) {
 		r.failf("column %s is %s, but SetInt got more than %d digits", r.op.added[added].Name, c.Type, columnar.DecimalDigits)
 	default:
 		c.AppendInt64(v)
+	}
+}
+
+// SetDate sets an added date column to a day counted from 1970-01-01.
+func (r *Row) SetDate(added int, days int64) {
+	c := r.set(added, "SetDate", columnar.Date, 0)
+	switch date, err := columnar.DateOf(days); {
+	case c == nil:
+	case err != nil:
+		r.failf("column %s: SetDate got day %d, which is %v", r.op.added[added].Name, days, err)
+	default:
+		c.AppendInt64(date)
 	}
 }
 

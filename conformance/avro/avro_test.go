@@ -84,7 +84,7 @@ sources:
   orders:
     topic: {name: orders, key_format: avro}
     format: {avro: {version: 2}}
-    schema: {id: int64, email: string, tier: string, total: decimal(2), at: timestamp|null, day: timestamp, status: string,
+    schema: {id: int64, email: string, tier: string, total: decimal(2), at: timestamp|null, day: date, status: string,
       tags: json, items: [{sku: string, weight: float64}], to: {city: string, zip: int64|null}}
     table: {key: id}
 operators:
@@ -94,9 +94,9 @@ sinks:
 `
 
 const copiedOrders = `{"id":1} {"id":1,"email":"one@example.com","tier":"FREE","total":"-12.50","at":"2026-01-02 03:04:05.678000+00:00",` +
-	`"day":"1969-12-31 00:00:00+00:00","status":"PAID","tags":"{\"a\":1,\"b\":\"ü\"}","items":[{"sku":"x","weight":1.5}],"to":{"city":"Köln","zip":null}}
+	`"day":"1969-12-31","status":"PAID","tags":"{\"a\":1,\"b\":\"ü\"}","items":[{"sku":"x","weight":1.5}],"to":{"city":"Köln","zip":null}}
 {"id":3} {"id":3,"email":"three@example.com","tier":"GOLD","total":"-12.50","at":null,` +
-	`"day":"1969-12-31 00:00:00+00:00","status":"PAID","tags":"{\"a\":1,\"b\":\"ü\"}","items":[],"to":{"city":"Köln","zip":null}}`
+	`"day":"1969-12-31","status":"PAID","tags":"{\"a\":1,\"b\":\"ü\"}","items":[],"to":{"city":"Köln","zip":null}}`
 
 // TestConfluentsSerializers covers both framings, keys, a tombstone, a reference and two versions, and then
 // edits of the sink's columns.

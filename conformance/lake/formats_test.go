@@ -14,7 +14,7 @@ import (
 )
 
 const sampleSchema = `{id: int64, small: int64|null, unsigned: int64|null, ratio: float64|null, single: float64|null, ok: bool|null, price: decimal(2)|null,
-      wide: decimal(3)|null, name: string|null, tag: string|null, raw: bytes|null, stamp: timestamp|null, nothing: int64|null,
+      wide: decimal(3)|null, name: string|null, tag: string|null, raw: bytes|null, stamp: timestamp|null, due: date|null, nothing: int64|null,
       items: [{sku: string, sizes: [int64|null]}], person: {age: int64|null, home: {city: string}}}`
 
 // We read each of their variants of the same rows, and write them in each of ours. They must get those rows back.
@@ -32,10 +32,12 @@ func TestDuckDBAndPyarrowBothWays(t *testing.T) {
 		p.must("load", "", out+"/"+c, "by_pyarrow")
 		for _, ours := range []string{filesIn(out + "/" + c), "by_pyarrow"} {
 			p.expectSame("select *, count(*) from "+ours+" group by all", "select *, "+files+" from sample")
+			p.expectSame("select distinct typeof(due) from "+ours, "select 'DATE'")
 		}
 	}
 	// Wrong statistics would make a reader skip rows.
-	for _, condition := range []string{"id = 2999", "price = -29.99", "name = 'né-999'", "ratio = 0", "tag = ''", "small is null", "stamp < '1969-12-31 00:01:00+00'"} {
+	for _, condition := range []string{"id = 2999", "price = -29.99", "name = 'né-999'", "ratio = 0", "tag = ''", "small is null", "due < '1969-12-31'", "due > '1978-01-01'",
+		"stamp < '1969-12-31 00:01:00+00'"} {
 		p.expectSame("select count(*) from "+filesIn(out+"/snappy")+" where "+condition, "select count(*) * "+files+" from sample where "+condition)
 	}
 }

@@ -93,6 +93,7 @@ def sample(rows: int) -> Any:
             "tag": column(pa.string(), lambda i: "abc"[: i % 4]),
             "raw": column(pa.binary(), lambda i: bytes([i % 256, 0])),
             "stamp": column(pa.timestamp("us", "UTC"), lambda i: start + datetime.timedelta(minutes=i, microseconds=i)),
+            "due": column(pa.date32(), lambda i: start.date() + datetime.timedelta(days=i - 9)),
             "nothing": pa.nulls(rows, pa.int64()),
             "items": column(pa.list_(item), lambda i: [{"sku": str(i), "sizes": [i, None][: i % 3]}] * (i % 4)),
             "person": pa.array([{"age": i % 90 or None, "home": {"city": "x"}} for i in range(rows)]),

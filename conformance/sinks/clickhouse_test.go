@@ -90,9 +90,9 @@ func chContract(_ *testing.T, db clickhouse) {
 func chTypes(t *testing.T, db clickhouse) {
 	db.sink(everyType, "", "create: true").send(fullRow, emptyRow)
 	text := "unhex('" + hex.EncodeToString([]byte(hostileText)) + "')"
-	expect(t, db, `SELECT ok, n, x, d, s = `+text+`, hex(b), at, j, user_name, tags = ['NULL', NULL, `+text+`], items, grid FROM t ORDER BY n`,
-		`true|-9223372036854775808|0.30000000000000004|-9999999999999999.99|1|005CFF|1938-01-02 03:04:05.000006|{"a":["\\"]}||1|[{"sku":"\""}]|[[1],[],[2,3]]`,
-		`\N|\N|\N|\N|\N|\N|\N|\N|\N|0|\N|[]`)
+	expect(t, db, `SELECT ok, n, x, d, s = `+text+`, hex(b), at, j, user_name, tags = ['NULL', NULL, `+text+`], items, grid, day, toTypeName(day) FROM t ORDER BY n`,
+		`true|-9223372036854775808|0.30000000000000004|-9999999999999999.99|1|005CFF|1938-01-02 03:04:05.000006|{"a":["\\"]}||1|[{"sku":"\""}]|[[1],[],[2,3]]|1938-01-02|Nullable(Date32)`,
+		`\N|\N|\N|\N|\N|\N|\N|\N|\N|0|\N|[]|\N|Nullable(Date32)`)
 }
 
 func chNames(t *testing.T, db clickhouse) {
@@ -279,6 +279,7 @@ func chKeys(t *testing.T, db clickhouse) {
 		{"int64", "Int64", "-9223372036854775808", "-9223372036854775808"}, {"decimal(2)", "Decimal(38, 9)", "-1.25", "-1.25"}, {"float64", "Float32", "0.1", "0.1"},
 		{"timestamp(us)", "DateTime64(9, 'Asia/Tokyo')", `"1938-01-02T03:04:05.000006Z"`, "1938-01-02T03:04:05.000006Z"},
 		{"timestamp", "DateTime", `"2026-10-25T01:00:00Z"`, "2026-10-25T01:00:00Z"}, {"timestamp", "Date32", `"1969-06-30T23:00:00Z"`, "1969-06-30T23:00:00Z"},
+		{"date", "Date", `"2149-06-06"`, "2149-06-06"}, {"date", "Date32", `"1900-01-01"`, "1900-01-01"}, {"date", "DateTime64(6, 'UTC')", `"1969-07-01"`, "1969-07-01"},
 	} {
 		s := db.sink("id: int64, k: "+c.declared, "table: {key: [k, id]}", "zone: Europe/Berlin")
 		db.Must("DROP TABLE IF EXISTS t; CREATE TABLE t (id Int64, k " + c.column + ", _version UInt128, _deleted UInt8) " +

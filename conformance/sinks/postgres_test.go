@@ -56,7 +56,7 @@ func TestPostgres(t *testing.T) {
 			"contract": pgContract, "every type": pgTypes, "hostile names": pgNames, "existing types": pgExistingTypes, "last change wins": pgLastChange,
 			"rejections": pgRejections, "many chunks": pgChunks, "fixes": pgFixes, "refusals": pgRefusals, "altered table": pgAltered,
 			"lost commits": pgLostCommits, "racing writers": pgRace, "frozen in COPY": pgFrozen, "no session state": pgSession,
-			"swaps": pgSwaps, "swaps with a foreign key": pgReferencedSwaps, "old rows": pgOldRows, "silent server": pgSilent,
+			"swaps": pgSwaps, "swaps with a foreign key": pgReferencedSwaps, "old rows": pgOldRows, "silent server": pgSilent, "date keys": pgDateKeys,
 			"corrected table": pgCorrected, "corrected upserts": pgCorrectedUpserts, "null keys": pgNullKeys, "repeated hour": pgRepeatedHour, "restored log": pgRestored,
 		} {
 			t.Run(name, func(t *testing.T) {
@@ -78,8 +78,19 @@ func pgTypes(t *testing.T, db postgres) {
 		s := db.sink("id: int64, "+everyType, "", keys, "create: true")
 		s.send(`{"id":1,`+fullRow[1:], `{"id":2,`+emptyRow[1:])
 		text := "$x$" + hostileText + "$x$"
-		expect(t, db, `SELECT ok, n, x, d, s = `+text+`, b, at = '1938-01-02 03:04:05.000006Z', j, user_name = '', tags = ARRAY['NULL', NULL, `+text+`], items, grid FROM t ORDER BY id; DROP TABLE t`,
-			`t|-9223372036854775808|0.30000000000000004|-9999999999999999.99|t|\x005cff|t|{"a": ["\\"]}|t|t|[{"sku": "\""}]|[[1], [], [2, 3]]`, "|||||||||f||[]")
+		expect(t, db, `SELECT ok, n, x, d, s = `+text+`, b, at = '1938-01-02 03:04:05.000006Z', j, user_name = '', tags = ARRAY['NULL', NULL, `+text+`], items, grid, day = '1938-01-02', pg_typeof(day) FROM t ORDER BY id; DROP TABLE t`,
+			`t|-9223372036854775808|0.30000000000000004|-9999999999999999.99|t|\x005cff|t|{"a": ["\\"]}|t|t|[{"sku": "\""}]|[[1], [], [2, 3]]|t|date`, "|||||||||f||[]||date")
+	}
+}
+
+// A table that got its dates as midnights keeps their days when the column is declared date.
+func pgDateKeys(t *testing.T, db postgres) {
+	db.Must("CREATE TABLE t (day timestamptz PRIMARY KEY); INSERT INTO t VALUES ('2026-01-02 00:00+01'), ('2026-01-03 00:00+01')")
+	s := db.sink("day: date", "table: day", "", "zone: Europe/Berlin")
+	s.repair(db, "TYPE date")
+	s.send(`-{"day":"2026-01-03"}`)
+	if got := s.keys(); len(got) != 1 || got[0] != "2026-01-02" {
+		t.Errorf("the keys are %q", got)
 	}
 }
 

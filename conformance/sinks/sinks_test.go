@@ -210,10 +210,10 @@ func expect(t *testing.T, db database, sql string, rows ...string) {
 // Rows with every type, and with text that means something in SQL, COPY, an array or JSON.
 const (
 	everyType = "ok: bool|null, n: int64|null, x: float64|null, d: decimal(2)|null, s: string|null, b: bytes|null, at: timestamp(us)|null, j: json|null, " +
-		"user: {name: string|null}, tags: [string|null], items: [{sku: string}], grid: [[int64]]"
+		"user: {name: string|null}, tags: [string|null], items: [{sku: string}], grid: [[int64]], day: date|null"
 	hostileText = "'); DROP TABLE t; --\t\\N\r\n\\.\n\"{,}` $1 ü😀"
 	hostileJSON = `"'); DROP TABLE t; --\t\\N\r\n\\.\n\"{,}` + "`" + ` $1 ü😀"`
 	fullRow     = `{"ok":true,"n":-9223372036854775808,"x":0.30000000000000004,"d":-9999999999999999.99,"s":` + hostileJSON + `,"b":"AFz/","at":"1938-01-02T03:04:05.000006Z",` +
-		`"j":{"a":["\\"]},"user":{"name":""},"tags":["NULL",null,` + hostileJSON + `],"items":[{"sku":"\""}],"grid":[[1],[],[2,3]]}`
+		`"j":{"a":["\\"]},"user":{"name":""},"tags":["NULL",null,` + hostileJSON + `],"items":[{"sku":"\""}],"grid":[[1],[],[2,3]],"day":"1938-01-02"}`
 	emptyRow = `{"tags":[],"grid":[]}`
 )

@@ -43,9 +43,9 @@ var formats = []format{
 	{name: "json", lacks: oneNull},
 	{name: "csv", written: "{csv: {formulas: keep}}"},
 	{name: "tsv", written: `{csv: {delimiter: "\t", formulas: keep}}`, read: `{csv: {delimiter: "\t"}}`},
-	// A table stores -0 as 0. Debezium writes JSON as a string, and the ends of int64 for infinite times.
+	// A table stores -0 as 0. Debezium writes JSON as a string, dates as days, and the ends of int64 for infinite times.
 	{name: "debezium", written: "json", table: true, lacks: map[string]string{"float64: -0": "0"},
-		skips: []string{"json as json", "json|null as json|null", "[json] as [json]", "int64 as timestamp(ms)"}},
+		skips: []string{"json as json", "json|null as json|null", "[json] as [json]", "int64 as timestamp(ms)", "int64 as date"}},
 	{name: "lines", lacks: map[string]string{"string|null alone: null": `""`}},
 	{name: "avro"},
 	{name: "protobuf", lacks: map[string]string{"[int64]: null": "[]", `{"*": int64}: null`: "[]"}},

@@ -29,6 +29,11 @@ func date(year, micros int) time.Time {
 	return time.Date(year, time.January, 1, 0, 0, 0, 0, time.UTC).Add(time.Duration(micros) * time.Microsecond)
 }
 
+// day returns the value of a date column.
+func day(year int, month time.Month, n int) int {
+	return int(time.Date(year, month, n, 0, 0, 0, 0, time.UTC).UnixMilli())
+}
+
 var (
 	texts = []any{"a", "", " ", " a ", `"`, `""`, `a"b`, "a,b", "a;b", "a\tb", "a\nb", "a\r\nb", "a\rb", "a\n", "\n", `\`, `\n`, "\x00", "\x1f\x7f",
 		"NULL", "null", "NA", `\N`, "NaN", "007", "=1+1", "#", "v", "é€😀", "\u2028", "\ufeffa", "\ufffd", "<&>", strings.Repeat("long ", 14_000)}
@@ -61,6 +66,8 @@ var samples = []sample{
 	{declared: "timestamp(us)", values: times},
 	{declared: "timestamp(ns)", values: times},
 	{declared: "timestamp|null", values: []any{date(2026, 0), date(1970, 0), nil}},
+	{declared: "date", values: []any{day(2026, 1, 31), day(2024, 2, 29), day(1970, 1, 1), day(1969, 12, 31), day(1582, 10, 10), day(1, 1, 1), day(9999, 12, 31)}},
+	{declared: "date|null", values: []any{day(2026, 1, 31), day(1970, 1, 1), nil}},
 	{declared: "json", values: []any{`{"a":1}`, `{}`, `[]`, `[1,null,"x"]`, `"text"`, `""`, `"123"`, `"{}"`, `123`, `1.0`, `12345678901234567890123`, `1e400`, `true`,
 		`null`, "{\n \"a\": 1\r\n}", `{"b":1,"a":2,"b":3}`, `"\ud83d\ude00\n"`}},
 	{declared: "json|null", values: []any{`{"a":1}`, `null`, `""`, `"NULL"`, nil}},
@@ -69,6 +76,7 @@ var samples = []sample{
 	{declared: "[float64]", values: []any{list{1.5}, list{math.Copysign(0, -1)}, list{math.NaN()}}},
 	{declared: "[decimal(2)]", values: []any{list{1230}, list{maxDecimal, -1}}},
 	{declared: "[timestamp]", values: []any{list{date(2026, 0)}, list{date(1970, -1)}, list{date(10_000, 0)}}},
+	{declared: "[date]", values: []any{list{day(2026, 1, 31)}, list{day(1970, 1, 1), day(1, 1, 1)}}},
 	{declared: "[bytes]", values: []any{list{"a"}, list{"", "\xff"}}},
 	{declared: "[json]", values: []any{list{`{"a":1}`}, list{`"x"`, `1`}}},
 	{declared: "[[int64]]", values: []any{list{list{1}}, list{list{}}, list{list{1, 2}, list{}, list{3}}, list{nil}}},
@@ -107,6 +115,9 @@ var conversions = []conversion{
 	converted("int64", "timestamp(ms)", 1767225600000, date(2026, 0), 1767225600, errorRow{}, math.MaxInt64, errorRow{}, math.MinInt64, errorRow{}),
 	converted("int64", "timestamp(s)", 1767225600, date(2026, 0), 1767225600000, errorRow{}),
 	converted("int64", "timestamp(ns)", 1767225600000001999, date(2026, 1)),
+	converted("int64", "date", 20260131, day(2026, 1, 31), 20260229, errorRow{}, 46085, errorRow{}, 1767225600000, errorRow{}, math.MinInt64, errorRow{}),
+	converted("string", "date", "2026-01-31", day(2026, 1, 31), "2026-02-01T00:00:00+09:00", day(2026, 2, 1), "2026-01-31 10:00", errorRow{},
+		"2026-02-29", errorRow{}, "0000-01-01", errorRow{}, "04/03/2026", errorRow{}),
 	converted("float64", "int64", 2.0, 2, 1.5, errorRow{}, 1e18, int(1e18), 1e19, errorRow{}, math.NaN(), errorRow{}),
 	converted("float64", "decimal(2)", 0.1, 10, 0.30000000000000004, errorRow{}, 1e16, errorRow{}, math.Inf(1), errorRow{}),
 	converted("float64", "decimal(18)", 0.5, int(5e17), 9.5, errorRow{}, 18.5, errorRow{}),

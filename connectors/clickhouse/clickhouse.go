@@ -47,7 +47,7 @@ var sinkSpec = &connectors.SinkSpec{
 		{Name: "create", Type: spec.Boolean, Default: "false", Doc: "creates the table if it does not exist; a table is never altered"},
 		{Name: "guarantee", Type: spec.Enum, Values: []string{exactlyOnce, atLeastOnce}, Default: exactlyOnce,
 			Doc: "`at_least_once` accepts tables and materialized views that do not drop repeated inserts, and prefers a doubled batch to a lost one"},
-		{Name: "zone", Type: spec.Zone, Doc: "the time zone of columns of type `Date` and `Date32`; the pipeline's if omitted"},
+		{Name: "zone", Type: spec.Zone, Doc: "the time zone of timestamps in columns of dates, and of dates in columns of times; the pipeline's if omitted"},
 		{Name: "timeout", Type: spec.Duration, Default: "2m", Min: "100ms", Max: "1h", Doc: "how long a request may take before it is repeated"},
 		netconf.TLSField,
 	}, batching.Fields("an insert", "100000", "32MiB", "1s")),

@@ -67,8 +67,10 @@ func (l keyLister) keyText(c columnInfo, kind columnar.Kind) (string, *time.Loca
 	switch name := ident(c.Name); {
 	case typ == "FixedString": // toString would drop its trailing zeros
 		return name, nil
-	case typ == "Date" || typ == "Date32":
+	case kind == columnar.Timestamp && (typ == "Date" || typ == "Date32"):
 		return fmt.Sprintf("toString(toInt64(toInt32(%s)) * %d)", name, calendar.Day), l.zone
+	case kind == columnar.Date && strings.HasPrefix(typ, "DateTime"):
+		return fmt.Sprintf("left(toString(%s, '%s'), %d)", name, l.zone, len(time.DateOnly)), nil
 	case kind == columnar.Timestamp:
 		return "toString(toUnixTimestamp64Micro(toDateTime64(" + name + ", 6)))", nil
 	default:

@@ -63,6 +63,8 @@ func typeName(t columnar.Type) string {
 		name = fmt.Sprintf("Decimal(%d, %d)", columnar.DecimalDigits, t.Scale)
 	case columnar.Timestamp:
 		name = "DateTime64(6, 'UTC')"
+	case columnar.Date:
+		name = "Date32"
 	case columnar.List:
 		if t.Elem.Plain() {
 			return "Array(" + typeName(t.Elem.Columns[0].Type) + ")"
@@ -85,6 +87,8 @@ func scalarOf(v *flat.Values, name string, args []string, zone *time.Location) s
 		return numberScalar(v, name, args)
 	case columnar.Timestamp:
 		return timeScalar(v, name, args, zone)
+	case columnar.Date:
+		return dateScalar(v, name, args, zone)
 	case columnar.String, columnar.Bytes, columnar.JSON:
 		return textScalar(v, name, args)
 	case columnar.List:
@@ -182,6 +186,25 @@ func floatScalar(v *flat.Values, width int) scalar {
 		default:
 			return le.AppendUint64(dst, math.Float64bits(f)), nil
 		}
+	}}
+}
+
+// dateScalar writes dates, or to a column of times their midnights in the zone.
+func dateScalar(v *flat.Values, name string, args []string, zone *time.Location) scalar {
+	if name == "Date" || name == "Date32" {
+		zone = time.UTC
+	}
+	clock, midnight := calendar.NewClock(zone), &flat.Values{Ints: make([]int64, 1)}
+	times := timeScalar(midnight, name, args, zone)
+	if times.put == nil {
+		return scalar{}
+	}
+	return scalar{zero: times.zero, put: func(dst []byte, row int) (_ []byte, err error) {
+		midnight.Ints[0] = clock.Instant(v.Ints[row] / columnar.MillisPerDay * calendar.Day)
+		if dst, err = times.put(dst, 0); err != nil { // no midnight is rounded
+			err = fmt.Errorf("%s is out of range", columnar.AppendDate(nil, v.Ints[row]))
+		}
+		return dst, err
 	}}
 }
 

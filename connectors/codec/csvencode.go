@@ -93,6 +93,8 @@ func (e *csvEncoder) value(dst []byte, column, row int) ([]byte, error) {
 		return strconv.AppendBool(dst, w.bools.Value(row)), nil
 	case columnar.Timestamp:
 		return w.time.append(dst, w.i64[row])
+	case columnar.Date:
+		return columnar.AppendDate(dst, w.i64[row]), nil
 	case columnar.Bytes:
 		e.scratch = base64.StdEncoding.AppendEncode(e.scratch[:0], w.bytes(row)) // it can begin with +
 		return e.text(dst, e.scratch, column), nil

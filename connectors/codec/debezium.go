@@ -29,7 +29,7 @@ var connectDecimalsField = spec.Field{Name: "decimals", Type: spec.Enum, Values:
 
 // datesField settles what the size of a number otherwise suggests.
 var datesField = spec.Field{Name: "dates", Type: spec.Names, Example: "[born, due]",
-	Doc: "the columns that are dates in the database, if the feed comes without its schema. If omitted, every number that would be " +
+	Doc: "the `timestamp` columns that are dates in the database, if the feed comes without its schema. If omitted, every number that would be " +
 		"a time in the first 49 minutes of 1970 in milliseconds is read as days"}
 
 // newDebeziumDecoder implements Format.NewChanges.

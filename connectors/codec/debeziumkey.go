@@ -149,7 +149,7 @@ func (d *debeziumDecoder) keyMoved() (moved bool) {
 // sameValues compares two values of a key column.
 func sameValues(c *columnar.Buffer, i, j int) bool {
 	switch c.Type.Kind {
-	case columnar.Int64, columnar.Timestamp, columnar.Decimal:
+	case columnar.Int64, columnar.Timestamp, columnar.Date, columnar.Decimal:
 		return c.I64[i] == c.I64[j]
 	case columnar.Float64:
 		return columnar.OrderedFloat64(c.F64[i]) == columnar.OrderedFloat64(c.F64[j])

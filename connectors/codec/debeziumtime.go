@@ -40,6 +40,27 @@ func (d *jsonDecoder) connectTime(f *jsonField, v []byte, p int) (end int, err e
 	return end, nil
 }
 
+// connectDate reads a number of days into a date column. end is 0 for a value that is read as in any JSON.
+func connectDate(f *jsonField, v []byte, p int) (end int, err error) {
+	n, end := scalar.Scan(v, p)
+	if end == 0 || f.wire.encoding == wirePlain {
+		return 0, nil
+	}
+	var date int64
+	if f.wire.encoding == wireTime {
+		err = scalar.ErrTimeOfDay
+	} else if t, ok := infinity(n, &wireType{encoding: f.wire.encoding, mayBeDay: true}); ok {
+		date, err = scalar.DateAt(t)
+	} else if date, err = n.Scaled(0, false); err == nil {
+		date, err = columnar.DateOf(date)
+	}
+	if err != nil {
+		return p, fmt.Errorf("%s is %w", quoted(v[p:end]), err)
+	}
+	f.col.AppendInt64(date)
+	return end, nil
+}
+
 // errSkippedKey is for a time that, moved past its gap, would be the key of another row.
 var errSkippedKey = errors.New("a time that the zone's clocks skip, so it cannot be a key; set format: {debezium: {zone: UTC}}")
 

@@ -48,6 +48,8 @@ func (d *jsonDecoder) connectValue(f *jsonField, v []byte, p int) (end int, err 
 	switch c := v[p]; {
 	case kind == columnar.Timestamp:
 		return d.connectTime(f, v, p)
+	case kind == columnar.Date:
+		return connectDate(f, v, p)
 	case c == '{' && (isNumber || kind == columnar.String):
 		return d.variableDecimal(f, v, p)
 	case c != '"':

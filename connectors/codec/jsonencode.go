@@ -177,7 +177,7 @@ func (w *valueWriter) rebind(col arrow.Array) {
 		w.only = columnar.Invalid
 	}
 	switch a := col.(type) {
-	case *array.Int64, *array.Timestamp, *array.Decimal64:
+	case *array.Int64, *array.Timestamp, *array.Date64, *array.Decimal64:
 		w.i64 = columnar.Int64s(a)
 	case *array.Float64:
 		w.f64 = a.Float64Values()
@@ -224,6 +224,8 @@ func (w *valueWriter) json(dst []byte, row int) ([]byte, error) {
 		dst = append(dst, '"')
 		dst, err := w.time.append(dst, w.i64[row])
 		return append(dst, '"'), err
+	case columnar.Date:
+		return append(columnar.AppendDate(append(dst, '"'), w.i64[row]), '"'), nil
 	case columnar.String:
 		return w.string(dst, row), nil
 	case columnar.Bytes:

@@ -70,6 +70,8 @@ func (d *jsonDecoder) value(f *jsonField, v []byte, p int) (int, error) {
 		}
 		f.col.AppendInt64(t)
 		return end, nil
+	case columnar.Date:
+		return d.text(f, v, p)
 	case columnar.Bool:
 		if end := jsonscan.Literal(v, p, "true"); end > 0 {
 			f.col.AppendBool(true)
@@ -151,7 +153,7 @@ func valueAt(v []byte, p int) []byte {
 	return v[p:]
 }
 
-// text reads a time, or a quoted number or boolean. An empty string is null.
+// text reads a time or date, or a quoted number or boolean. An empty string is null.
 func (d *jsonDecoder) text(f *jsonField, v []byte, p int) (int, error) {
 	text, end, err := d.unquoted(f, v, p)
 	switch {
@@ -164,8 +166,8 @@ func (d *jsonDecoder) text(f *jsonField, v []byte, p int) (int, error) {
 		return end, nil
 	}
 	switch f.typ.Kind {
-	case columnar.Timestamp:
-		t, err := d.times.read(text, f.typ.Unit)
+	case columnar.Timestamp, columnar.Date:
+		t, err := d.times.value(text, &f.typ)
 		if err != nil {
 			return p, fmt.Errorf("%s is %w", quoted(v[p:end]), err)
 		}
@@ -217,7 +219,7 @@ func isNoNumber(err error) bool {
 // and nil for other values. The text is valid until the next call.
 func (d *jsonDecoder) unquoted(f *jsonField, v []byte, p int) (text []byte, end int, err error) {
 	if v[p] != '"' {
-		if _, end = scalar.Scan(v, p); end == 0 || f.typ.Kind != columnar.Timestamp && (f.typ.Kind != columnar.Bool || !d.connect) {
+		if _, end = scalar.Scan(v, p); end == 0 || f.typ.Kind != columnar.Timestamp && f.typ.Kind != columnar.Date && (f.typ.Kind != columnar.Bool || !d.connect) {
 			return nil, p, nil
 		}
 		return v[p:end], end, nil

@@ -163,8 +163,8 @@ func (r *textValues) scalar(col *columnar.Buffer, text []byte) error {
 			return numberError(text, err)
 		}
 		return appendDecimal(col, n, text)
-	case columnar.Timestamp:
-		v, err := r.times.read(text, col.Type.Unit)
+	case columnar.Timestamp, columnar.Date:
+		v, err := r.times.value(text, &col.Type)
 		if err != nil {
 			return fmt.Errorf("%s is %w", quoted(text), err)
 		}

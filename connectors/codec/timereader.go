@@ -14,7 +14,7 @@ import (
 // timeFormatField is the option of all formats that read times from text.
 var timeFormatField = spec.Field{Name: "time_format", Type: spec.String, Example: "02/01/2006 15:04",
 	Doc: "the time format, if it is not one of the [defaults](#json): a [layout](expressions.md#time-layouts) " +
-		"such as `%d/%m/%Y %H:%M` or `02/01/2006 15:04`. `epoch` reads every number as Unix time"}
+		"such as `%d/%m/%Y %H:%M` or `02/01/2006 15:04`. `epoch` reads every number as Unix time, or in a `date` column as days since 1970"}
 
 // zoneField accompanies timeFormatField.
 var zoneField = spec.Field{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin",
@@ -55,6 +55,14 @@ func newTimeReader(cfg spec.Config) (timeReader, error) {
 	return r, nil
 }
 
+// value reads the value of a column of times or dates.
+func (r *timeReader) value(text []byte, t *columnar.Type) (int64, error) {
+	if t.Kind == columnar.Date {
+		return r.date(text)
+	}
+	return r.read(text, t.Unit)
+}
+
 // read reads a time in microseconds: by the layout, as a number in the unit, or as
 // text.
 func (r *timeReader) read(text []byte, unit columnar.Unit) (int64, error) {
@@ -70,13 +78,37 @@ func (r *timeReader) read(text []byte, unit columnar.Unit) (int64, error) {
 // text reads a time in one of the default notations.
 func (r *timeReader) text(text []byte) (int64, error) {
 	t, local, err := scalar.Time(text)
-	switch err {
-	case nil:
-		return r.instant(t, local), nil
-	case scalar.ErrDayFirst:
-		return 0, fmt.Errorf(`%w Set time_format: "02/01/2006" or "01/02/2006", or read text and use parse_time`, err)
+	if err != nil {
+		return 0, withFormatAdvice(err)
 	}
-	return 0, fmt.Errorf("%w; describe other notations by time_format", err)
+	return r.instant(t, local), nil
+}
+
+// date reads the value of a date column: by the layout, as a number, or as text.
+func (r *timeReader) date(text []byte) (int64, error) {
+	if r.layout != nil {
+		if wall, err := r.layout.ParseWall(alias(text)); err == nil {
+			return scalar.DateAtMidnight(wall)
+		}
+	}
+	if d, end := scalar.Scan(text, 0); end == len(text) && end > 0 {
+		if n, err := d.Scaled(0, false); err == nil {
+			return r.numbers.Date(n)
+		}
+	}
+	date, err := scalar.ParseDate(text)
+	return date, withFormatAdvice(err)
+}
+
+// withFormatAdvice names time_format in the errors that it can mend.
+func withFormatAdvice(err error) error {
+	switch err {
+	case scalar.ErrDayFirst:
+		return fmt.Errorf(`%w Set time_format: "02/01/2006" or "01/02/2006", or read text and use parse_time`, err)
+	case scalar.ErrNotTime, scalar.ErrNotDate:
+		return fmt.Errorf("%w; describe other notations by time_format", err)
+	}
+	return err
 }
 
 func (r *timeReader) byLayout(text []byte) (micros int64, ok bool) {

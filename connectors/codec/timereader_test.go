@@ -139,3 +139,29 @@ func TestTimesOfAZone(t *testing.T) {
 		}
 	}
 }
+
+func TestDatesIgnoreTheZone(t *testing.T) {
+	for _, test := range []struct{ format, text, want string }{
+		{"", "2026/3/4", "2026-03-04"},
+		{"", "2026-03-04 00:00:00-08", "2026-03-04"},
+		{"", "2026-03-04T01:00:00+01:00", "time of day"},
+		{"", "20516", "set time_format: epoch"},
+		{"epoch", "20516", "2026-03-04"},
+		{"epoch", "20516.5", "not a date"},
+		{"epoch", "-719163", "years 1 to 9999"},
+		{"", "04/03/2026", "Set time_format"},
+		{"02/01/2006", "04/03/2026", "2026-03-04"},
+		{"%d.%m.%Y %H:%M %z", "04.03.2026 00:00 +0900", "2026-03-04"},
+		{"%d.%m.%Y %H:%M", "04.03.2026 10:00", "time of day"},
+		{"%d.%m.%Y %H:%M", "2026-03-04", "2026-03-04"},
+	} {
+		r, err := newTimeReader(spec.Config{Values: map[string]spec.Value{"time_format": {Text: test.format}, "zone": {Zone: time.FixedZone("", 3600)}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		date, err := r.date([]byte(test.text))
+		if got := fmt.Sprintf("%s %v", columnar.AppendDate(nil, date), err); !strings.Contains(got, test.want) {
+			t.Errorf("%s with %q: %s, want %s", test.text, test.format, got, test.want)
+		}
+	}
+}

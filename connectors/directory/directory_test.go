@@ -145,6 +145,18 @@ func TestTheEmptyTextIsInTheFolderOfNull(t *testing.T) {
 	}
 }
 
+func TestFoldersOfDates(t *testing.T) {
+	const schema = "n: int64, day: date"
+	dir := t.TempDir()
+	deliver(t, planOf(t, schema, "directory: {path: out, partition_by: {day: day}}"), dir, sinktest.Rows(t, schema, `{"n":1,"day":"1969-12-31"}`))
+	if files := filesIn(dir); len(files) != 1 || !strings.HasPrefix(files[0], "out/day=1969-12-31/") {
+		t.Errorf("wrote %q", files)
+	}
+	if got := readBack(t, dir, "parquet", schema); !slices.Equal(got, []string{"1 1969-12-31"}) {
+		t.Errorf("read back %q", got)
+	}
+}
+
 // A query engine under another account saw nothing, because the folders had the mode 700.
 func TestFoldersFollowTheUmask(t *testing.T) {
 	dir := t.TempDir()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/flat"
@@ -74,6 +75,9 @@ func (t *target) newEncoder(table *pg.Table) (*encoder, error) {
 		} else if f.column.Generated {
 			faults = append(faults, fault(fmt.Sprintf("remove it from the rows, or run: %s ALTER COLUMN %s DROP EXPRESSION;", alter, name), "the column %s of %s is generated", name, t.Table))
 		} else if f.render = rendererOf(f.Values, *f.column, t.zone); f.render == nil {
+			if f.column.Type == pg.Timestamptz && strings.HasPrefix(typ, "date") { // in another zone, midnight is on another day
+				alter = "SET TIME ZONE " + pg.Literal(t.zone.String()) + "; " + alter
+			}
 			faults = append(faults, fault(fmt.Sprintf("%s ALTER COLUMN %s TYPE %s USING %[2]s::text::%[3]s;", alter, name, typ),
 				"the column %s of %s is %s, which does not take values of %s", name, t.Table, f.column.TypeName, c.Type.Values()))
 		} else if c.Key && (f.column.Type == pg.Timestamp || f.column.Type == pg.Date) && c.Type.Kind == columnar.Timestamp {

@@ -50,7 +50,7 @@ func typeName(t columnar.Type) string {
 		return typeName(t.Elem.Columns[0].Type) + "[]"
 	}
 	return [...]string{columnar.Bool: "boolean", columnar.Int64: "bigint", columnar.Float64: "double precision", columnar.String: "text",
-		columnar.Bytes: "bytea", columnar.Timestamp: "timestamptz", columnar.JSON: "jsonb", columnar.List: "jsonb"}[t.Kind]
+		columnar.Bytes: "bytea", columnar.Timestamp: "timestamptz", columnar.Date: "date", columnar.JSON: "jsonb", columnar.List: "jsonb"}[t.Kind]
 }
 
 // rendererOf returns nil if the column takes no values of the type.
@@ -66,6 +66,8 @@ func rendererOf(v *flat.Values, c pg.Column, zone *time.Location) renderer {
 		return numberRenderer(v, c)
 	case kind == columnar.Timestamp:
 		return timeRenderer(v, c, zone)
+	case kind == columnar.Date && c.Type == pg.Date:
+		return func(dst []byte, row int) ([]byte, error) { return columnar.AppendDate(dst, v.Ints[row]), nil }
 	case kind == columnar.Bytes && c.Type == pg.Bytea:
 		return func(dst []byte, row int) ([]byte, error) {
 			return hex.AppendEncode(append(dst, `\x`...), v.Bytes(row)), nil

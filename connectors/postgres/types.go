@@ -23,6 +23,7 @@ var readable = map[columnar.Kind][]uint32{
 	columnar.Decimal:   {pg.Numeric, pg.Int2, pg.Int4, pg.Int8},
 	columnar.Bytes:     {pg.Bytea},
 	columnar.Timestamp: {pg.Timestamptz, pg.Timestamp, pg.Date},
+	columnar.Date:      {pg.Date},
 	columnar.JSON:      {pg.JSON, pg.JSONB},
 }
 
@@ -57,7 +58,7 @@ func naturalType(c pg.Column) columnar.Type {
 			t.Kind, t.Scale = columnar.Decimal, uint8(max(scale, 0))
 		}
 	default:
-		for _, kind := range []columnar.Kind{columnar.Bool, columnar.Int64, columnar.Float64, columnar.Bytes, columnar.Timestamp, columnar.JSON} {
+		for _, kind := range []columnar.Kind{columnar.Bool, columnar.Int64, columnar.Float64, columnar.Bytes, columnar.Date, columnar.Timestamp, columnar.JSON} {
 			if slices.Contains(readable[kind], c.Type) {
 				if t.Kind = kind; kind == columnar.Timestamp {
 					t.Unit = columnar.Microsecond

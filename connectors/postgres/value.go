@@ -75,6 +75,8 @@ func (p *parser) appendScalar(b *columnar.Buffer, f *field, text []byte) (err er
 		return appendFloat(b, text)
 	case columnar.Timestamp:
 		return p.appendTime(b, f, text)
+	case columnar.Date:
+		return appendDate(b, text)
 	case columnar.Bool:
 		if string(text) != "t" && string(text) != "f" {
 			return errNotBool
@@ -144,6 +146,15 @@ func appendFloat(b *columnar.Buffer, text []byte) (err error) {
 		return scalar.ErrNotNumber
 	}
 	b.AppendFloat64(f)
+	return nil
+}
+
+func appendDate(b *columnar.Buffer, text []byte) error {
+	date, err := scalar.ParseDate(text)
+	if err != nil || len(text) != len("2006-01-02") { // infinity would collide with the last day
+		return fmt.Errorf("%w; declare the column as string", columnar.ErrDateRange)
+	}
+	b.AppendInt64(date)
 	return nil
 }
 

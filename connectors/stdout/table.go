@@ -128,6 +128,8 @@ func cell(a arrow.Array, row int) string {
 		return string(columnar.AppendDecimal(nil, int64(a.Value(row)), columnar.ScaleOf(a)))
 	case *array.Timestamp:
 		return time.UnixMicro(int64(a.Value(row))).UTC().Format(time.RFC3339Nano)
+	case *array.Date64:
+		return string(columnar.AppendDate(nil, int64(a.Value(row))))
 	case *array.String:
 		return clean(a.Value(row))
 	case *array.Binary:

@@ -78,11 +78,13 @@ func keyError(b *columnar.Batch, c int, err error) error {
 	return nil
 }
 
-// appendText appends a key or header value: strings and bytes verbatim, other types as JSON.
+// appendText appends a key or header value: strings and bytes verbatim, dates without quotes, other types as JSON.
 func appendText(dst []byte, t columnar.Type, values arrow.Array, row int32) ([]byte, error) {
 	switch a := values.(type) {
 	case *array.String:
 		return append(dst, a.Value(int(row))...), nil
+	case *array.Date64:
+		return columnar.AppendDate(dst, int64(a.Value(int(row)))), nil
 	case *array.Binary:
 		return append(dst, a.Value(int(row))...), nil
 	}

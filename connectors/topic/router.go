@@ -51,8 +51,8 @@ func planSuffix(in connectors.SinkInput) (_ *expr.Program, placedBy string, _ *s
 	if fault, ok := errors.AsType[*expr.Error](err); ok {
 		return nil, "", &spec.Error{Pos: v.At(fault.From), Msg: fault.Msg, Hint: fault.Hint, Rule: fault.Rule}
 	}
-	if k := p.Type().Kind; k != columnar.String && k != columnar.Int64 && k != columnar.Bool {
-		e := spec.Errorf(v.Pos, "type-mismatch", "suffix must be a string, int64 or bool, not %s", p.Type())
+	if k := p.Type().Kind; k != columnar.String && k != columnar.Int64 && k != columnar.Date && k != columnar.Bool {
+		e := spec.Errorf(v.Pos, "type-mismatch", "suffix must be a string, int64, date or bool, not %s", p.Type())
 		e.Hint = "convert it with string(...) or format_time(...)"
 		return nil, "", e
 	}

@@ -128,7 +128,7 @@ func TestDeniedTopicFailsItsRows(t *testing.T) {
 func TestSuffixIsChecked(t *testing.T) {
 	for settings, want := range map[string]string{
 		"from: stream, topic: {name: t-, suffix: knd}":         "did you mean kind?",
-		"from: stream, topic: {name: t-, suffix: id / 2}":      "must be a string, int64 or bool",
+		"from: stream, topic: {name: t-, suffix: id / 2}":      "must be a string, int64, date or bool",
 		"from: stream, topic: {name: __, suffix: kind}":        "cannot begin with _",
 		"from: stream, topic: {name: t, max_topics: 5}":        "without suffix",
 		"from: latest, topic: {name: t-, suffix: lower(kind)}": "kind, which is not in the table's key",

@@ -23,6 +23,7 @@ const maxDepth = 16
 var (
 	timeType     = reflect.TypeFor[time.Time]()
 	durationType = reflect.TypeFor[time.Duration]()
+	dateType     = reflect.TypeFor[Date]()
 	decimalType  = reflect.TypeFor[Decimal]()
 	jsonType     = reflect.TypeFor[JSON]()
 )

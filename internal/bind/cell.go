@@ -12,7 +12,7 @@ import (
 type Scalar struct {
 	Null  bool
 	Scale uint8 // of a decimal
-	Int   int64 // also a bool as 0 or 1, microseconds since 1970, or the units of a decimal
+	Int   int64 // also a bool as 0 or 1, microseconds since 1970, a date as in its column, or the units of a decimal
 	Float float64
 	Text  string // also bytes or JSON
 }
@@ -85,6 +85,8 @@ func (c *Cell) Set(base unsafe.Pointer, v Scalar) error {
 		*(*bool)(p) = v.Int != 0
 	case columnar.Timestamp:
 		*(*time.Time)(p) = time.UnixMicro(v.Int).UTC()
+	case columnar.Date:
+		*(*Date)(p) = Date(v.Int / columnar.MillisPerDay)
 	case columnar.Decimal:
 		*(*Decimal)(p) = Decimal{v.Int, v.Scale}
 	case columnar.String:
@@ -130,6 +132,8 @@ func (c *Cell) Get(base unsafe.Pointer, scale uint8) (v Scalar, err error) {
 		v.Int = int64(*(*uint8)(p))
 	case columnar.Timestamp:
 		v.Int, err = microsOf(*(*time.Time)(p))
+	case columnar.Date:
+		v.Int, err = (*Date)(p).inColumn()
 	case columnar.Decimal:
 		v.Int, err = (*Decimal)(p).unitsAt(scale)
 	default:

@@ -73,7 +73,7 @@ func keyOf(m member, at place) (f spec.Field, err error) {
 	switch k := t.Kind(); {
 	case t == durationType:
 		f.Type = spec.Duration
-	case whole:
+	case whole && t != dateType:
 		f.Type = spec.Int
 		if least, greatest := number.bounds(); !number.signed || number.size < 8 {
 			f.Min, f.Max = strconv.FormatInt(least, 10), strconv.FormatInt(greatest, 10)

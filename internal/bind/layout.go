@@ -31,7 +31,7 @@ type field struct {
 }
 
 const (
-	rowTypes     = "use a bool, integer, float, string, []byte, time.Time, Decimal or JSON, a pointer to one, a struct, a slice or a map"
+	rowTypes     = "use a bool, integer, float, string, []byte, time.Time, Date, Decimal or JSON, a pointer to one, a struct, a slice or a map"
 	defaultScale = 2
 )
 
@@ -103,6 +103,8 @@ func (f *field) inspect(options []string) (typ columnar.Type, err error) {
 		return f.inspectDecimal(options)
 	case isTime(t):
 		typ.Kind, typ.Unit = columnar.Timestamp, columnar.Microsecond
+	case t == dateType:
+		typ.Kind = columnar.Date
 	case t == jsonType:
 		typ.Kind = columnar.JSON
 	case whole:

@@ -129,7 +129,7 @@ func (r *RawReader) Reset(cols []arrow.Array) {
 		c.array = cols[c.index]
 		c.nulls = c.array.NullN() > 0
 		switch a := c.array.(type) {
-		case *array.Int64, *array.Timestamp, *array.Decimal64:
+		case *array.Int64, *array.Timestamp, *array.Date64, *array.Decimal64:
 			c.ints = columnar.Int64s(a)
 		case *array.Float64:
 			c.floats = a.Float64Values()
@@ -177,6 +177,8 @@ func (c *columnReader) read(row int, p unsafe.Pointer) error {
 		*(*bool)(p) = c.array.(*array.Boolean).Value(row)
 	case columnar.Timestamp:
 		*(*time.Time)(p) = time.UnixMicro(c.ints[row]).UTC()
+	case columnar.Date:
+		*(*Date)(p) = Date(c.ints[row] / columnar.MillisPerDay)
 	case columnar.Decimal:
 		*(*Decimal)(p) = Decimal{c.ints[row], c.from.Type.Scale}
 	case columnar.String:

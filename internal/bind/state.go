@@ -136,6 +136,8 @@ func (in *stateInspector) inspect(t reflect.Type, path string, at place) (p *par
 	switch {
 	case t == durationType:
 		leaf(wholePart, "duration")
+	case t == dateType:
+		leaf(wholePart, "date")
 	case whole:
 		leaf(wholePart, k.String())
 	case k == reflect.Bool, k == reflect.Float32, k == reflect.Float64:

@@ -127,6 +127,12 @@ func (f *field) appendTo(b *columnar.Buffer, src unsafe.Pointer) error {
 			return f.where.errorf("%w", err)
 		}
 		b.AppendInt64(micros)
+	case columnar.Date:
+		date, err := (*Date)(p).inColumn()
+		if err != nil {
+			return f.where.errorf("%w", err)
+		}
+		b.AppendInt64(date)
 	case columnar.Decimal:
 		units, err := (*Decimal)(p).unitsAt(b.Type.Scale)
 		if err != nil {

@@ -55,10 +55,23 @@ func (l Layout) Append(dst []byte, t time.Time) []byte {
 
 // Parse reads a time. Without an offset it is UTC, and without a year in the year 0.
 func (l Layout) Parse(s string) (time.Time, error) {
-	if l.parts == nil {
-		return time.Parse(l.text, s)
+	t, _, err := l.parse(s)
+	return t, err
+}
+
+// ParseWall is like Parse, but returns the wall time that s shows, whatever its offset.
+func (l Layout) ParseWall(s string) (micros int64, err error) {
+	t, east, err := l.parse(s)
+	return t.Add(time.Duration(east) * time.Second).UnixMicro(), err
+}
+
+func (l Layout) parse(s string) (t time.Time, eastSeconds int, err error) {
+	if l.parts != nil {
+		return parseStrftime(l.parts, s)
 	}
-	return parseStrftime(l.parts, s)
+	t, err = time.Parse(l.text, s)
+	_, eastSeconds = t.Zone()
+	return t, eastSeconds, err
 }
 
 // Distinguishes reports whether two times look different.

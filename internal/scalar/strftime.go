@@ -166,11 +166,11 @@ type strptime struct {
 
 // parseStrftime is as lenient as C and Python: a number needs no leading zeros, names may have any case,
 // and a space stands for any number of them.
-func parseStrftime(parts []directive, s string) (time.Time, error) {
+func parseStrftime(parts []directive, s string) (_ time.Time, eastSeconds int, _ error) {
 	p := strptime{rest: s, month: 1, day: 1}
 	for i := range parts {
 		if p.read(&parts[i]); p.failed {
-			return time.Time{}, errMisfit
+			return time.Time{}, 0, errMisfit
 		}
 	}
 	if p.twelve {
@@ -186,11 +186,11 @@ func parseStrftime(parts []directive, s string) (time.Time, error) {
 	}
 	switch {
 	case p.rest != "" || !exists:
-		return time.Time{}, errMisfit
+		return time.Time{}, 0, errMisfit
 	case p.sinceZero:
-		return time.Unix(p.unix, int64(p.nanos)).UTC(), nil
+		return time.Unix(p.unix, int64(p.nanos)).UTC(), 0, nil
 	}
-	return t.Add(-time.Duration(p.offset) * time.Second), nil
+	return t.Add(-time.Duration(p.offset) * time.Second), p.offset, nil
 }
 
 func (p *strptime) read(d *directive) {

@@ -84,6 +84,7 @@ type timeParser struct {
 	rest  []byte
 	bad   bool
 	zoned bool // there is a zone
+	east  int  // its offset in seconds
 }
 
 // number consumes between least and most digits.
@@ -146,7 +147,8 @@ func (p *timeParser) clock() int64 {
 	if hour > 23 || minute > 59 || second > 59 {
 		p.bad = true
 	}
-	return int64(hour*3600+minute*60+second-p.zone())*calendar.Second + micros
+	p.east = p.zone()
+	return int64(hour*3600+minute*60+second-p.east)*calendar.Second + micros
 }
 
 func (p *timeParser) fraction() (micros int64) {

@@ -18,7 +18,7 @@ import (
 type Buffer struct {
 	Type Type
 
-	I64   []int64   // Int64, Timestamp and Decimal
+	I64   []int64   // Int64, Timestamp, Date and Decimal
 	F64   []float64 // Float64
 	Bits  []byte    // Bool, least significant bit first
 	Off   []int32   // String, Bytes, JSON, List: one more than there are values
@@ -38,7 +38,7 @@ func NewBuffer(t Type, rows int) *Buffer {
 	b := &Buffer{}
 	b.Reset(t)
 	switch t.Kind {
-	case Int64, Timestamp, Decimal:
+	case Int64, Timestamp, Date, Decimal:
 		b.I64 = make([]int64, 0, rows)
 	case Float64:
 		b.F64 = make([]float64, 0, rows)
@@ -95,7 +95,7 @@ func (b *Buffer) SetLen(n int) {
 	b.n = n
 }
 
-// AppendInt64 appends to a column of Int64, Timestamp or Decimal.
+// AppendInt64 appends to a column of Int64, Timestamp, Date or Decimal.
 func (b *Buffer) AppendInt64(v int64) {
 	b.I64 = append(b.I64, v)
 	b.added()
@@ -130,7 +130,7 @@ func (b *Buffer) AppendString(v string) {
 // AppendNull appends a null, even if the type is not nullable.
 func (b *Buffer) AppendNull() {
 	switch b.Type.Kind {
-	case Int64, Timestamp, Decimal:
+	case Int64, Timestamp, Date, Decimal:
 		b.I64 = append(b.I64, 0)
 	case Float64:
 		b.F64 = append(b.F64, 0)
@@ -147,7 +147,7 @@ func (b *Buffer) AppendNull() {
 // AppendZero appends the type's zero value: 0, false, "", an empty list or JSON null.
 func (b *Buffer) AppendZero() {
 	switch b.Type.Kind {
-	case Int64, Timestamp, Decimal:
+	case Int64, Timestamp, Date, Decimal:
 		b.AppendInt64(0)
 	case Float64:
 		b.AppendFloat64(0)
@@ -177,7 +177,7 @@ func (b *Buffer) Truncate(n int) {
 	}
 	b.n = n
 	switch b.Type.Kind {
-	case Int64, Timestamp, Decimal:
+	case Int64, Timestamp, Date, Decimal:
 		b.I64 = b.I64[:n]
 	case Float64:
 		b.F64 = b.F64[:n]
@@ -204,6 +204,8 @@ func (b *Buffer) AppendFrom(src arrow.Array, row int) {
 	case *array.Int64:
 		b.AppendInt64(a.Value(row))
 	case *array.Timestamp:
+		b.AppendInt64(int64(a.Value(row)))
+	case *array.Date64:
 		b.AppendInt64(int64(a.Value(row)))
 	case *array.Float64:
 		b.AppendFloat64(a.Value(row))
@@ -234,7 +236,7 @@ func (b *Buffer) Gather(src arrow.Array, sel []int32) {
 		return
 	}
 	switch a := src.(type) {
-	case *array.Int64, *array.Timestamp, *array.Decimal64:
+	case *array.Int64, *array.Timestamp, *array.Date64, *array.Decimal64:
 		b.I64 = gather(b.I64, Int64s(a), sel)
 	case *array.Float64:
 		b.F64 = gather(b.F64, a.Float64Values(), sel)
@@ -311,7 +313,7 @@ func (b *Buffer) Array() arrow.Array {
 	t := b.Type.Arrow()
 	var elems []arrow.ArrayData
 	switch b.Type.Kind {
-	case Int64, Timestamp, Decimal:
+	case Int64, Timestamp, Date, Decimal:
 		bufs[1] = memory.NewBufferBytes(arrow.Int64Traits.CastToBytes(b.I64[:b.n]))
 	case Float64:
 		bufs[1] = memory.NewBufferBytes(arrow.Float64Traits.CastToBytes(b.F64[:b.n]))

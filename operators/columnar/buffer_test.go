@@ -47,7 +47,7 @@ func step(rng *rand.Rand, b *Buffer, model []string) []string {
 	case Float64:
 		b.AppendFloat64(float64(v) / 2)
 		return append(model, fmt.Sprint(float64(v)/2))
-	case Int64, Timestamp, Decimal:
+	case Int64, Timestamp, Date, Decimal:
 		b.AppendInt64(int64(v))
 	default:
 		b.AppendString(fmt.Sprint(v))

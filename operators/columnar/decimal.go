@@ -61,13 +61,15 @@ var decimalTypes = func() (types [DecimalDigits + 1]arrow.DataType) {
 // ScaleOf returns the number of decimal places of a Decimal column.
 func ScaleOf(a *array.Decimal64) uint8 { return uint8(a.DataType().(*arrow.Decimal64Type).Scale) }
 
-// Int64s returns the values of an Int64, Timestamp or Decimal column without copying.
+// Int64s returns the values of an Int64, Timestamp, Date or Decimal column without copying.
 func Int64s(a arrow.Array) []int64 {
 	switch a := a.(type) {
 	case *array.Int64:
 		return a.Int64Values()
 	case *array.Timestamp:
 		return asInt64s(a.TimestampValues())
+	case *array.Date64:
+		return asInt64s(a.Date64Values())
 	case *array.Decimal64:
 		return asInt64s(a.Values())
 	}

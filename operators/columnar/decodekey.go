@@ -45,7 +45,7 @@ func decodeColumn(key []byte, b *Buffer) (int, error) {
 		}
 		b.AppendBool(key[1] == 1)
 		return 2, nil
-	case Int64, Timestamp, Decimal, Float64:
+	case Int64, Timestamp, Date, Decimal, Float64:
 		if len(key) < 9 {
 			return 0, fmt.Errorf("%w: truncated", ErrKey)
 		}
@@ -114,7 +114,7 @@ func KeyLen(key []byte, kinds []Kind) int {
 			at++
 		case k == Bool:
 			at += 2
-		case k == Int64 || k == Timestamp || k == Decimal || k == Float64:
+		case k == Int64 || k == Timestamp || k == Date || k == Decimal || k == Float64:
 			at += 9
 		default:
 			at += 1 + bytes.Index(key[at+1:], endMark) + len(endMark)

@@ -13,7 +13,7 @@ import (
 //
 //	nulls (1)    0: there are none; 1: a bitmap follows, a bit per value, set if it is not null
 //	values       bool: a bitmap
-//	             int64, timestamp, decimal, float64: 8 bytes little endian each
+//	             int64, timestamp, date, decimal, float64: 8 bytes little endian each
 //	             lists: each length as uvarint, then the columns of all elements
 //	             others: each length as uvarint, then the bytes of all
 //
@@ -30,7 +30,7 @@ func (b *Buffer) Encode(dst []byte, rows []int32) []byte {
 		dst = appendBits(append(dst, 1), b.valid, rows)
 	}
 	switch b.Type.Kind {
-	case Int64, Timestamp, Decimal:
+	case Int64, Timestamp, Date, Decimal:
 		for _, i := range rows {
 			dst = binary.LittleEndian.AppendUint64(dst, uint64(b.I64[i]))
 		}
@@ -92,7 +92,7 @@ func (b *Buffer) decodeValues(src []byte, n int) (rest []byte, err error) {
 	switch b.Type.Kind {
 	case Bool:
 		size = (n + 7) / 8
-	case Int64, Timestamp, Decimal, Float64:
+	case Int64, Timestamp, Date, Decimal, Float64:
 	case List:
 		return b.decodeLists(src, n)
 	default:

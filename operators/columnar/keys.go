@@ -17,6 +17,7 @@ import (
 //	bool        01, then 00 or 01
 //	int64       01, then 8 bytes big endian with the sign bit flipped
 //	timestamp   as int64, in microseconds
+//	date        as int64, in milliseconds
 //	decimal     as int64, in units of its last digit
 //	float64     01, then 8 bytes big endian: the sign bit flipped if it is 0, all bits if it is 1
 //	others      01, then the bytes with every 00 written as 00 FF, then 00 01
@@ -132,7 +133,7 @@ func (e *KeyEncoder) addSizes(col arrow.Array, rows []int32) {
 	switch a := col.(type) {
 	case *array.Boolean:
 		e.addSize(col, rows, 2)
-	case *array.Int64, *array.Timestamp, *array.Decimal64, *array.Float64:
+	case *array.Int64, *array.Timestamp, *array.Date64, *array.Decimal64, *array.Float64:
 		e.addSize(col, rows, 9)
 	case *array.String:
 		e.addLengths(col, rows, a.ValueOffsets(), stringData(a.Data()))
@@ -194,7 +195,7 @@ func (e *KeyEncoder) write(col arrow.Array, rows []int32, data []byte) {
 	switch a := col.(type) {
 	case *array.Boolean:
 		e.writeBools(a, rows, data)
-	case *array.Int64, *array.Timestamp, *array.Decimal64:
+	case *array.Int64, *array.Timestamp, *array.Date64, *array.Decimal64:
 		writeWords(e, col, rows, Int64s(a), data, OrderedInt64)
 	case *array.Float64:
 		writeWords(e, col, rows, a.Float64Values(), data, OrderedFloat64)

@@ -98,7 +98,7 @@ func randomValue(rng *rand.Rand, k Kind) any {
 	case Float64:
 		return []float64{0, math.Copysign(0, -1), 1, -1, 1.5, math.Inf(1), math.Inf(-1), math.NaN(), math.MaxFloat64,
 			math.SmallestNonzeroFloat64, rng.NormFloat64(), -math.SmallestNonzeroFloat64}[rng.IntN(12)]
-	case Int64, Timestamp, Decimal:
+	case Int64, Timestamp, Date, Decimal:
 		return []int64{0, 1, -1, math.MinInt64, math.MaxInt64, int64(rng.Uint64()), 255, 256}[rng.IntN(8)]
 	}
 	letters := []string{"\x00", "\x01", "\xff", "a", "b"}
@@ -113,7 +113,7 @@ func randomValue(rng *rand.Rand, k Kind) any {
 // that equal values have equal bytes, and that decoding gives the values back.
 func TestKeysOrderAndDecode(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-	kinds := []Kind{Bool, Int64, Float64, String, Bytes, Timestamp, Decimal}
+	kinds := []Kind{Bool, Int64, Float64, String, Bytes, Timestamp, Date, Decimal}
 	for range 200 {
 		types := make([]Type, 1+rng.IntN(3))
 		cols := make([]int, len(types))
@@ -196,6 +196,8 @@ func valueAt(a arrow.Array, i int) any {
 		return a.Value(i)
 	case interface{ Value(int) int64 }:
 		return a.Value(i)
+	case interface{ Value(int) arrow.Date64 }:
+		return int64(a.Value(i))
 	case interface{ Value(int) arrow.Timestamp }:
 		return int64(a.Value(i))
 	case interface {

@@ -18,7 +18,7 @@ func encodeOne(col arrow.Array, rows []int32, n int, statePartitions int32, into
 		return false
 	}
 	switch a := col.(type) {
-	case *array.Int64, *array.Decimal64:
+	case *array.Int64, *array.Date64, *array.Decimal64:
 		into.oneWord(Int64s(a), rows, n, statePartitions)
 	case *array.String:
 		off, data := a.ValueOffsets(), stringData(a.Data())

@@ -18,7 +18,7 @@ import (
 type Kind uint8
 
 // The kinds of column. JSON is the raw text of a nested value, kept verbatim. Decimal
-// is a whole number of units of 10^-Scale.
+// is a whole number of units of 10^-Scale. Date is a day without a zone; see MillisPerDay.
 const (
 	Invalid Kind = iota
 	Bool
@@ -30,6 +30,7 @@ const (
 	JSON
 	Decimal
 	List
+	Date
 )
 
 // Unit is the unit of a numeric timestamp on the wire.
@@ -53,7 +54,7 @@ type Type struct {
 	Map      *Schema // of a List that is a map, else nil: its values; see MapOf
 }
 
-var kindNames = [...]string{"invalid", "bool", "int64", "float64", "string", "bytes", "timestamp", "json", "decimal", "list"}
+var kindNames = [...]string{"invalid", "bool", "int64", "float64", "string", "bytes", "timestamp", "json", "decimal", "list", "date"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {
@@ -110,7 +111,7 @@ func (t Type) String() string {
 var ErrType = errors.New("unknown type")
 
 // TypeNames lists what ParseType accepts, for messages and docs. decimal(2) represents all decimals.
-var TypeNames = []string{"bool", "int64", "float64", "decimal(2)", "string", "bytes", "timestamp(s)", "timestamp(ms)", "timestamp(us)", "timestamp(ns)", "json"}
+var TypeNames = []string{"bool", "int64", "float64", "decimal(2)", "string", "bytes", "timestamp(s)", "timestamp(ms)", "timestamp(us)", "timestamp(ns)", "date", "json"}
 
 // ParseType reads a type as a schema writes it. "timestamp" alone means
 // timestamp(ms); "|null" makes a column nullable.
@@ -155,8 +156,8 @@ func ParseType(text string) (Type, error) {
 		t.Kind, t.Scale = Decimal, scale
 		return t, nil
 	}
-	for k := Bool; k <= JSON; k++ {
-		if k != Timestamp && s == kindNames[k] {
+	for _, k := range []Kind{Bool, Int64, Float64, String, Bytes, JSON, Date} {
+		if s == kindNames[k] {
 			t.Kind = k
 			return t, nil
 		}
@@ -193,6 +194,8 @@ func (t Type) Arrow() arrow.DataType {
 		return arrow.BinaryTypes.Binary
 	case Timestamp:
 		return arrow.FixedWidthTypes.Timestamp_us
+	case Date:
+		return arrow.FixedWidthTypes.Date64
 	case Decimal:
 		return decimalTypes[t.Scale]
 	case List:

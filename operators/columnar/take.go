@@ -9,7 +9,7 @@ func (b *Buffer) Take(src *Buffer, rows []int32) {
 		return
 	}
 	switch b.Type.Kind {
-	case Int64, Timestamp, Decimal:
+	case Int64, Timestamp, Date, Decimal:
 		b.I64 = gather(b.I64, src.I64, rows)
 	case Float64:
 		b.F64 = gather(b.F64, src.F64, rows)

@@ -91,7 +91,7 @@ var builtins = map[string]*builtin{}
 var categories = []string{"strings", "numbers", "time", "conversion", "encoding", "network", "nulls", "json", "arrays", "maps"}
 
 func init() {
-	for _, list := range [][]builtin{stringFunctions, regexFunctions, numberFunctions, timeFunctions, parseFunctions, conversionFunctions, decimalFunctions, nullFunctions, jsonFunctions, arrayFunctions, closureFunctions} {
+	for _, list := range [][]builtin{stringFunctions, regexFunctions, numberFunctions, timeFunctions, dateFunctions, parseFunctions, conversionFunctions, decimalFunctions, nullFunctions, jsonFunctions, arrayFunctions, closureFunctions} {
 		addBuiltins(list)
 	}
 }

@@ -117,7 +117,7 @@ func (c *checker) constSet(x node, items []node, at span) (out node, ok bool, er
 			return nil, false, nil
 		}
 		switch i.t.kind {
-		case kInt, kTime, kDuration:
+		case kInt, kTime, kDate, kDuration:
 			ints[v.i] = struct{}{}
 		case kString, kBytes:
 			texts[v.s] = struct{}{}

@@ -253,12 +253,16 @@ func (c *checker) needsTags(l, r node) bool {
 		len(c.closures) > 0 && nullable(l, r)
 }
 
-func (c *checker) taggedEqual(not bool, l, r node, at span) node {
-	both, _ := c.promoteLiterals([]node{l, r})
+func (c *checker) taggedEqual(not bool, l, r node, at span) (node, *Error) {
+	both, err := c.alignDates(l, r)
+	if err != nil {
+		return nil, err
+	}
+	both, _ = c.promoteLiterals(both)
 	return c.test(at, func(e *Eval, args []value) (value, error) {
 		same, err := e.equal(&args[0], &args[1])
 		return boolValue(same != not), err
-	}, both[0], both[1])
+	}, both[0], both[1]), nil
 }
 
 // inNested types x in list, and name in object. Searching a literal takes no steps.
@@ -267,6 +271,9 @@ func (c *checker) inNested(x, in node, literal bool, at span) (_ node, err *Erro
 		in = c.exactly(in)
 	} else if s.kind == kList && s.elem.kind.isDecimal() && x.info().exact != nil {
 		x = c.exactly(x)
+	}
+	if s, k := shapeOf(in), x.info().t.kind; s.kind == kList && (k == kDate && s.elem.kind == kTime || k == kTime && s.elem.kind == kDate) {
+		return nil, incomparable(s.elem.kind, k, at) // tagged values know no zone
 	}
 	if shapeOf(in).isMap() && !c.isUntyped(x) {
 		if x, err = c.need(x, kString, "the key of a map"); err != nil {

@@ -78,7 +78,7 @@ func (c *checker) checkBinary(n *ast.BinaryNode) (node, *Error) {
 			return c.checkCompare(n, l, r)
 		}
 		if c.needsTags(l, r) {
-			return c.taggedEqual(n.Operator == "!=", l, r, spanOf(n)), nil
+			return c.taggedEqual(n.Operator == "!=", l, r, spanOf(n))
 		}
 	case "??":
 		both, err := c.unify("both sides of ??", l, r)
@@ -204,6 +204,11 @@ func untypedSide(l kind) string {
 
 // compare types a comparison of two values that are not the literal nil.
 func (c *checker) compare(op cmpOp, l, r node, at span) (node, *Error) {
+	aligned, err := c.alignDates(l, r)
+	if err != nil {
+		return nil, err
+	}
+	l, r = aligned[0], aligned[1]
 	lk, rk := l.info().t.kind, r.info().t.kind
 	switch {
 	case lk == kAny || rk == kAny || lk == kJSON || rk == kJSON:
@@ -285,6 +290,9 @@ func (c *checker) checkArith(n *ast.BinaryNode, l, r node) (node, *Error) {
 	if lk == kNull || rk == kNull {
 		return nil, errorAt(n, "always-null", "", "%s with nil is always null", n.Operator)
 	}
+	if lk == kDate || rk == kDate {
+		return c.dateArith(n, l, r)
+	}
 	op, basic := arithOps[n.Operator]
 	if basic {
 		if t, ok := timeArith(op, lk, rk); ok {
@@ -343,6 +351,8 @@ func timeArith(op arithOp, l, r kind) (kind, bool) {
 func (c *checker) arithMismatch(n *ast.BinaryNode, lk, rk kind) *Error {
 	hint := ""
 	switch {
+	case (lk == kDate || rk == kDate) && (n.Operator != "+" || lk != kString && rk != kString):
+		hint = `write d + 7 for days, add_months(d, 1), or d - date("2026-01-31") for the days between`
 	case lk == kTime || rk == kTime || lk == kDuration || rk == kDuration:
 		hint = `a length of time is written duration("5m"), or duration(us) from a number of microseconds`
 	case n.Operator == "+" && (lk == kString || rk == kString):

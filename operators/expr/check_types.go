@@ -18,8 +18,12 @@ func (c *checker) needBool(n node, what string) *Error {
 }
 
 // unify gives all nodes one kind: integers become floats next to floats, exact numbers take
-// the largest scale, and nil takes the kind of the others.
+// the largest scale, dates follow alignDates, and nil takes the kind of the others.
 func (c *checker) unify(what string, nodes ...node) ([]node, *Error) {
+	nodes, err := c.alignDates(nodes...)
+	if err != nil {
+		return nil, err
+	}
 	mixed := c.loose > 0 && commonOf(partShapes(nodes)).kind == kAny
 	for _, n := range nodes {
 		if k := n.info().t.kind; k.nested() || k == kAny || mixed && k != kJSON && k != kNull {
@@ -46,7 +50,6 @@ func (c *checker) unify(what string, nodes ...node) ([]node, *Error) {
 	out := make([]node, len(nodes))
 	for i, n := range nodes {
 		if exact && !isNil(n) {
-			var err *Error
 			if out[i], err = c.toScale(n, k.scale()); err != nil {
 				return nil, err
 			}
@@ -81,6 +84,12 @@ func castHint(from, to kind) string {
 	}
 	if from == kTime && to == kString || from == kString && to == kTime {
 		return `convert with timestamp("2026-01-02T03:04:05Z") or string(...)`
+	}
+	if to == kDate && from.numeric() {
+		return `a date is written date("2026-01-31")`
+	}
+	if to == kDate || from == kDate && to == kString {
+		return "convert with date(...) or string(...)"
 	}
 	switch to {
 	case kInt, kFloat, kString, kBool, kTime, kBytes:

@@ -65,7 +65,7 @@ func (e *Eval) load(arr arrow.Array) vec {
 	case *array.Boolean:
 		e.loadBool(&v, a)
 		return v
-	case *array.Int64, *array.Timestamp, *array.Decimal64:
+	case *array.Int64, *array.Timestamp, *array.Date64, *array.Decimal64:
 		v.ints = columnar.Int64s(a)
 	case *array.Float64:
 		v.floats = a.Float64Values()

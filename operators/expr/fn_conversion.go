@@ -16,7 +16,7 @@ import (
 var conversionFunctions = []builtin{
 	{
 		Function: Function{Name: "int", Category: "conversion",
-			Doc:      "Converts to int64. A float or decimal is truncated towards zero, a boolean becomes 0 or 1, and a timestamp or duration becomes microseconds. A string or JSON value must be a whole number, in any notation that [`csv`](formats.md#csv) reads.",
+			Doc:      "Converts to int64. A float or decimal is truncated towards zero, a boolean becomes 0 or 1, a timestamp or duration becomes microseconds, and a date days since 1970. A string or JSON value must be a whole number, in any notation that [`csv`](formats.md#csv) reads.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "text that is not an integer; a number beyond int64; NaN",
 			Examples: []Example{{`int("42")`, "42"}, {"int(-1.9)", "-1"}, {"int(true)", "1"}, {`int(fromJSON("{\"a\": 9007199254740993}").a)`, "9007199254740993"}}},
@@ -30,6 +30,7 @@ var conversionFunctions = []builtin{
 			{params: []param{p("s", kString)}, result: typ{kind: kInt}, fails: true, fn: fn1[string, int64](textToInt)},
 			{params: []param{p("b", kBool)}, result: typ{kind: kInt}, fn: fn1[uint8, int64](boolToInt)},
 			{params: []param{p("t", kTime)}, result: typ{kind: kInt}, cost: costLoop, fn: fn1[int64, int64](sameInt)},
+			{params: []param{p("d", kDate)}, result: typ{kind: kInt}, fn: fn1[int64, int64](dateToInt)},
 			{params: []param{p("d", kDuration)}, result: typ{kind: kInt}, cost: costLoop, fn: fn1[int64, int64](sameInt)},
 			{params: []param{p("j", kJSON)}, result: typ{kInt, true}, fails: true, fn: fn1[string, int64](jsonToInt)},
 		},
@@ -48,7 +49,7 @@ var conversionFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "string", Category: "conversion",
-			Doc:      "Converts to a string: numbers in their shortest form, decimals with all their digits, timestamps as RFC 3339 in UTC, durations as `1d2h30m`, bytes as UTF-8. A JSON string is unquoted; any other JSON value gives its JSON text.",
+			Doc:      "Converts to a string: numbers in their shortest form, decimals with all their digits, timestamps as RFC 3339 in UTC, dates as `2026-01-31`, durations as `1d2h30m`, bytes as UTF-8. A JSON string is unquoted; any other JSON value gives its JSON text.",
 			Nulls:    "null in, null out; JSON null is null",
 			Errors:   "bytes that are not UTF-8",
 			Examples: []Example{{"string(42)", `"42"`}, {"string(1e6)", `"1000000"`}, {`string(fromJSON("{\"a\": \"x\"}").a)`, `"x"`}}},
@@ -62,6 +63,7 @@ var conversionFunctions = []builtin{
 			}},
 			{params: []param{p("b", kBool)}, result: typ{kind: kString}, fn: fn1[uint8, string](boolToText)},
 			{params: []param{p("t", kTime)}, result: typ{kind: kString}, fn: text1[int64](appendTimestamp)},
+			{params: []param{p("d", kDate)}, result: typ{kind: kString}, fn: text1[int64](appendDate)},
 			{params: []param{p("d", kDuration)}, result: typ{kind: kString}, fn: text1[int64](appendDuration)},
 			{params: []param{p("b", kBytes)}, result: typ{kind: kString}, fails: true, fn: fn1[string, string](bytesToText)},
 			{params: []param{p("j", kJSON)}, result: typ{kString, true}, fails: true, fn: text1[string](jsonToText)},
@@ -90,7 +92,7 @@ var conversionFunctions = []builtin{
 	},
 	{
 		Function: Function{Name: "timestamp", Category: "conversion",
-			Doc:    "Converts a string or JSON value as [a column](formats.md#json) of type `timestamp` reads it. A time without an offset is local time in the zone. For other layouts use `parse_time`; for numbers other than milliseconds from 1977 to 2099, `from_unix`.",
+			Doc:    "Converts a string or JSON value as [a column](formats.md#json) of type `timestamp` reads it. A time without an offset is local time in the zone, and a date is its midnight there. For other layouts use `parse_time`; for numbers other than milliseconds from 1977 to 2099, `from_unix`.",
 			Nulls:  "null in, null out; JSON null is null",
 			Errors: "text that is not a time with the year first",
 			Examples: []Example{{`timestamp("2026-01-02T03:04:05+01:00")`, `timestamp("2026-01-02T02:04:05Z")`},
@@ -98,6 +100,7 @@ var conversionFunctions = []builtin{
 		overloads: append([]overload{{params: []param{p("t", kTime)}, result: typ{kind: kTime}, cost: costLoop, fn: fn1[int64, int64](sameInt)}}, zoned(
 			overload{params: []param{p("s", kString)}, result: typ{kind: kTime}, fails: true, local: bindTimestamp(sameText)},
 			overload{params: []param{p("j", kJSON)}, result: typ{kTime, true}, fails: true, local: bindTimestamp(jsonScalar)},
+			overload{params: []param{p("d", kDate)}, result: typ{kind: kTime}, local: bindMidnight},
 		)...),
 	},
 }

@@ -80,7 +80,7 @@ func (c *checker) checkExtreme(cl *call, greater bool) (node, *Error) {
 		return nil, err
 	}
 	k := args[0].info().t.kind
-	if !k.numeric() && k != kString && k != kTime && k != kDuration {
+	if !k.numeric() && k != kString && k != kTime && k != kDate && k != kDuration {
 		return nil, c.errorf(args[0].info(), "type-mismatch", castHint(k, kInt), "%s has no order for %s", cl.name, k)
 	}
 	at := spanOf(cl.at)

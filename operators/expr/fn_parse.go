@@ -27,11 +27,12 @@ var parseFunctions = []builtin{
 		),
 	},
 	{
-		Function: Function{Name: "format_time", Category: "time", Doc: "Formats a time with a constant [layout](#time-layouts).",
+		Function: Function{Name: "format_time", Category: "time", Doc: "Formats a time or date with a constant [layout](#time-layouts).",
 			Examples: []Example{{`format_time(timestamp("2026-01-02T03:04:05Z"), "2006-01-02")`, `"2026-01-02"`},
 				{`format_time(timestamp("2026-01-02T03:04:05Z"), "%Y-%m-01, week %V")`, `"2026-01-01, week 01"`},
 				{`format_time(timestamp("2026-01-02T03:04:05Z"), "15:04 -0700", "Europe/Berlin")`, `"04:04 +0100"`}}},
-		overloads: zoned(overload{params: []param{p("t", kTime), fixed("layout", kString)}, result: typ{kind: kString}, cost: costHeavy, local: bindFormatTime}),
+		overloads: append(zoned(overload{params: []param{p("t", kTime), fixed("layout", kString)}, result: typ{kind: kString}, cost: costHeavy, local: bindFormatTime}),
+			overload{params: []param{p("d", kDate), fixed("layout", kString)}, result: typ{kind: kString}, cost: costHeavy, bind: bindFormatDate}),
 	},
 }
 

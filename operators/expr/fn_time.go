@@ -16,19 +16,20 @@ var timeFunctions = []builtin{
 	datePart("year", "The year.", "2026", yearOf),
 	datePart("month", "The month, 1 to 12.", "1", monthOf),
 	datePart("day", "The day of the month, 1 to 31.", "2", dayOf),
-	datePart("hour", "The hour, 0 to 23.", "3", hourOf),
-	datePart("minute", "The minute, 0 to 59.", "4", minuteOf),
-	datePart("second", "The second, 0 to 59.", "5", secondOf),
+	timePart("hour", "The hour, 0 to 23.", "3", hourOf),
+	timePart("minute", "The minute, 0 to 59.", "4", minuteOf),
+	timePart("second", "The second, 0 to 59.", "5", secondOf),
 	datePart("weekday", "The day of the week, 0 (Sunday) to 6 (Saturday).", "5", weekdayOf),
 	datePart("iso_week", "The week by ISO 8601, 1 to 53. Weeks begin on Monday, and the first has 4 January.", "1", isoWeekOf),
 	datePart("iso_year", "The year that `iso_week` counts in. Around New Year it can differ from `year`.", "2026", isoYearOf),
 	{
 		Function: Function{Name: "add_months", Category: "time",
-			Doc:    "The same local time `n` months later, or earlier if negative. A day that the month lacks becomes its last.",
+			Doc:    "The same day and local time `n` months later, or earlier if negative. A day that the month lacks becomes its last.",
 			Errors: "a time or result outside the years 0 to 9999",
 			Examples: []Example{{`add_months(timestamp("2026-01-31T03:04:05Z"), 1)`, `timestamp("2026-02-28T03:04:05Z")`},
 				{`add_months(timestamp("2026-01-15T11:00:00Z"), 6, "Europe/Berlin")`, `timestamp("2026-07-15T10:00:00Z")`}}},
-		overloads: zoned(overload{params: []param{p("t", kTime), p("n", kInt)}, result: typ{kind: kTime}, fails: true, local: bindAddMonths}),
+		overloads: append(zoned(overload{params: []param{p("t", kTime), p("n", kInt)}, result: typ{kind: kTime}, fails: true, local: bindAddMonths}),
+			overload{params: []param{p("d", kDate), p("n", kInt)}, result: typ{kind: kDate}, fails: true, fn: fn2[int64, int64, int64](addMonthsToDate)}),
 	},
 	{
 		Function: Function{Name: "truncate", Category: "time",
@@ -41,7 +42,8 @@ var timeFunctions = []builtin{
 			overload{params: []param{p("t", kTime), fixed("d", kDuration)}, result: typ{kind: kTime}, bind: func(consts []value) (kernel, *argError) {
 				return truncateBy(calendar.Period{Count: consts[1].i, Unit: calendar.Elapsed}, nil)
 			}},
-			overload{params: []param{p("t", kTime), p("d", kDuration)}, result: typ{kind: kTime}, fails: true, fn: fn2[int64, int64, int64](truncate)}),
+			overload{params: []param{p("t", kTime), p("d", kDuration)}, result: typ{kind: kTime}, fails: true, fn: fn2[int64, int64, int64](truncate)},
+			overload{params: []param{p("t", kDate), fixed("d", kString)}, result: typ{kind: kDate}, fails: true, bind: bindTruncateDate}),
 	},
 	{
 		Function: Function{Name: "duration", Category: "time",
@@ -70,7 +72,7 @@ var timeFunctions = []builtin{
 	},
 }
 
-func datePart(name, doc, result string, f func(wall int64) (int64, error)) builtin {
+func timePart(name, doc, result string, f func(wall int64) (int64, error)) builtin {
 	b := builtin{
 		Function: Function{Name: name, Category: "time", Doc: doc,
 			Examples: []Example{{name + `(timestamp("2026-01-02T03:04:05Z"))`, result}}},

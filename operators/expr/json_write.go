@@ -46,6 +46,8 @@ func appendJSON(dst []byte, v *value) (_ []byte, err error) {
 	case kTime:
 		dst, err = appendTimestamp(append(dst, '"'), v.i)
 		return append(dst, '"'), err
+	case kDate:
+		return append(columnar.AppendDate(append(dst, '"'), v.i), '"'), nil
 	case kList:
 		return appendJSONParts(dst, "[]", nil, v.elems())
 	case kObject:

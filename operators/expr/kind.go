@@ -15,6 +15,7 @@ const (
 	kString
 	kBytes
 	kTime     // microseconds since the epoch
+	kDate     // as in a column; see columnar.MillisPerDay
 	kDuration // microseconds; leaves the expression as int64
 	kJSON     // raw text of a JSON value
 	kAny      // a part of decoded JSON, or one of several kinds: its value is tagged
@@ -31,7 +32,7 @@ func (k kind) isDecimal() bool { return k > kDecimal }
 // scale returns a decimal's number of decimal places.
 func (k kind) scale() uint8 { return uint8(k - kDecimal - 1) }
 
-var kindNames = [...]string{"nil", "bool", "int64", "float64", "string", "bytes", "timestamp", "duration", "json", "untyped", "list", "object", "decimal"}
+var kindNames = [...]string{"nil", "bool", "int64", "float64", "string", "bytes", "timestamp", "date", "duration", "json", "untyped", "list", "object", "decimal"}
 
 func (k kind) String() string {
 	if k.isDecimal() {
@@ -61,7 +62,7 @@ func (t typ) orNull(null bool) typ {
 
 var fromColumnar = map[columnar.Kind]kind{
 	columnar.Bool: kBool, columnar.Int64: kInt, columnar.Float64: kFloat, columnar.String: kString,
-	columnar.Bytes: kBytes, columnar.Timestamp: kTime, columnar.JSON: kJSON, columnar.List: kList,
+	columnar.Bytes: kBytes, columnar.Timestamp: kTime, columnar.Date: kDate, columnar.JSON: kJSON, columnar.List: kList,
 }
 
 // typeOf returns a column's type in an expression.
@@ -88,6 +89,8 @@ func (t typ) columnar() columnar.Type {
 		out.Kind = columnar.Bytes
 	case kTime:
 		out.Kind = columnar.Timestamp
+	case kDate:
+		out.Kind = columnar.Date
 	case kJSON:
 		out.Kind = columnar.JSON
 	default:
@@ -102,7 +105,7 @@ func (t typ) columnar() columnar.Type {
 type lane uint8
 
 const (
-	laneInt   lane = iota // int64: integers, timestamps, durations, decimals
+	laneInt   lane = iota // int64: integers, timestamps, dates, durations, decimals
 	laneFloat             // float64
 	laneTri               // 0 false, 1 true, 2 null
 	laneText              // strings, bytes, JSON

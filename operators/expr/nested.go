@@ -138,6 +138,10 @@ func (e *Eval) equal(a, b *value) (bool, error) {
 			return false, e.work(len(x.names))
 		}
 		return e.allEqual(x.values, y.values)
+	case a.k == kDate && b.k == kString:
+		return spellsDate(b.s, a.i), e.work(len(b.s))
+	case a.k == kString && b.k == kDate:
+		return e.equal(b, a)
 	}
 	c, ok := order(a, b)
 	return ok && c == 0 && !a.isNaN(), e.work(1 + min(len(a.s), len(b.s)))

@@ -222,6 +222,8 @@ func cellText(arr arrow.Array, t columnar.Type, i int) string {
 		return string(b)
 	case *array.Decimal64:
 		return fmt.Sprintf("decimal(%s, %d)", columnar.AppendDecimal(nil, int64(a.Value(i)), t.Scale), t.Scale)
+	case *array.Date64:
+		return fmt.Sprintf("date(%q)", a.ValueStr(i))
 	case *array.Timestamp:
 		b, _ := appendTimestamp(nil, int64(a.Value(i)))
 		return fmt.Sprintf("timestamp(%q)", b)

@@ -119,6 +119,8 @@ func literals(t *testing.T, ct columnar.Type, texts []string) arrow.Array {
 			bld.Append(decimal.Decimal64(v.i))
 		case *array.TimestampBuilder:
 			bld.Append(arrow.Timestamp(v.i))
+		case *array.Date64Builder:
+			bld.Append(arrow.Date64(v.i))
 		case *array.StringBuilder:
 			bld.Append(v.s)
 		case *array.BinaryBuilder:

@@ -21,6 +21,10 @@ func sqlHint(toks []lexer.Token, i int) string {
 	switch before, at, after := word(i-1), word(i), word(i+1); {
 	case at == "*" && (i == 0 && after == "" || before == "(" && after == ")"): // an aggregate compiles its argument alone
 		return "to count rows write count()"
+	case before == "date" && toks[i].Kind == lexer.String:
+		return fmt.Sprintf("write date(%q)", clip(toks[i].Value, 40))
+	case before == "interval" && (toks[i].Kind == lexer.String || toks[i].Kind == lexer.Number):
+		return `write d + 7 for days after a date, t + duration("7d"), or add_months(x, n)`
 	case before == "distinct":
 		return "write count_distinct(x) or collect_distinct(x)"
 	case before == "case" || at == "when":

@@ -8,6 +8,7 @@ import (
 const maxUntypedArgs = 4
 
 // likelyKinds are tried in place of untyped arguments to check a call and to find its type.
+// A date is not among them: JSON has none, and truncate(.at, "1d") must remain a timestamp.
 var likelyKinds = []kind{kString, kInt, kFloat, kBool, kTime, decimalOf(2)}
 
 // typing types an operator or function for the given arguments.

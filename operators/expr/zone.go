@@ -75,9 +75,11 @@ func zoneByRow(local localBind, consts []value) (kernel, *argError) {
 	}), nil
 }
 
-// converts reports whether o is timestamp(x). Its releases read no local times, so the layouts of
+// converts reports whether o is timestamp(text). Its releases read no local times, so the layouts of
 // their state name no zone, and that state must keep opening.
-func (o *overload) converts() bool { return len(o.params) == 1 && o.result.kind == kTime }
+func (o *overload) converts() bool {
+	return len(o.params) == 1 && o.result.kind == kTime && o.params[0].kind != kDate
+}
 
 // isLocalTime reports whether n is a constant time without an offset.
 func isLocalTime(n node) bool {

@@ -78,7 +78,7 @@ type Case struct {
 // Row is one input row.
 type Row struct {
 	// Values are nil, bool, int64 (or int), float64, string or []byte; a timestamp is int64
-	// microseconds, a list []any of its elements, and an element that is an object []any of its columns.
+	// microseconds, a date what columnar.DateOf returns, a list []any of its elements, and an element that is an object []any of its columns.
 	Values []any
 	At     int64 // event time, microseconds
 	Split  int32 // the source split

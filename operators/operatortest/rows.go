@@ -89,7 +89,7 @@ func garbage(rng *rand.Rand, t columnar.Type) any {
 	switch t.Kind {
 	case columnar.Bool:
 		return rng.IntN(2) == 0
-	case columnar.Int64, columnar.Timestamp, columnar.Decimal:
+	case columnar.Int64, columnar.Timestamp, columnar.Date, columnar.Decimal:
 		return int64(rng.Uint64())
 	case columnar.Float64:
 		return rng.NormFloat64() * 1e300
@@ -119,7 +119,7 @@ func Append(t testing.TB, buf *columnar.Buffer, v any) {
 		Append(t, buf, int64(v))
 		return
 	case int64:
-		if kind == columnar.Int64 || kind == columnar.Timestamp || kind == columnar.Decimal {
+		if kind == columnar.Int64 || kind == columnar.Timestamp || kind == columnar.Date || kind == columnar.Decimal {
 			buf.AppendInt64(v)
 			return
 		}
@@ -220,6 +220,8 @@ func cell(a arrow.Array, i int) string {
 		return fmt.Sprint(a.Value(i))
 	case *array.Timestamp:
 		return fmt.Sprint(int64(a.Value(i)))
+	case *array.Date64:
+		return string(columnar.AppendDate(nil, int64(a.Value(i))))
 	case *array.Decimal64:
 		return string(columnar.AppendDecimal(nil, int64(a.Value(i)), columnar.ScaleOf(a)))
 	case *array.Float64:

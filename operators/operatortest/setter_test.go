@@ -22,6 +22,7 @@ func TestSetterOfAnotherType(t *testing.T) {
 		{"decimal(2)", func(r *operators.Row, c int) { r.SetInt(c, 1e18) }, "errors: 1: column x is decimal(2), but SetInt got more than 18 digits"},
 		{"int64", func(r *operators.Row, c int) { r.SetInt(c+1, 7) }, "errors: 1: SetInt got the index 1, which RowPlan.Add did not return"},
 		{"timestamp", func(r *operators.Row, c int) { r.SetInt(c, 7) }, "1 7"},
+		{"date", func(r *operators.Row, c int) { r.SetDate(c, 7) }, "1 1970-01-08"},
 		{"json", func(r *operators.Row, c int) { r.SetText(c, "[]") }, "1 []"},
 	} {
 		typ, err := columnar.ParseType(c.typ)

@@ -43,7 +43,7 @@ func (s *Source) clockOf(date *Column) *clock {
 	at := slices.Index(s.Columns, date)
 	var found *clock
 	for i, c := range s.Columns {
-		if c == date || c.Type.Kind == columnar.Timestamp || len(c.Values) == 0 || c.Named(durationWords...) {
+		if c == date || c.isTime() || len(c.Values) == 0 || c.Named(durationWords...) {
 			continue
 		}
 		next, named := i == at+1, c.Named(clockWords...)
@@ -107,7 +107,7 @@ func (s *Source) addClock(date *Column) {
 	layout := "2006-01-02 " + k.layout
 	s.Time.expr = fmt.Sprintf(`parse_time(format_time(%s, "2006-01-02 ") + %s, %q)`, date.Ref(), text, layout)
 	s.Time.clock, s.Time.Local = k.Column, !calendar.HasOffset(layout)
-	s.notef("the event time joins %s and %s; if %[2]s is not the time of day, use field: %[1]s instead", date.Name(), k.Name())
+	s.notef("the event time joins %s and %s; if %[2]s is not the time of day, use %s instead", date.Name(), k.Name(), date.asEventTime().setting())
 }
 
 // InEventTime reports whether the event time is made from the column.

@@ -25,6 +25,7 @@ func TestAFolderOfContainers(t *testing.T) {
 			"schema: id: int64 day: string|null", "Only the"},
 		"date": {[]file{{"a", "date: timestamp, pickup: timestamp", `{"date":"2026-03-04T00:00:00Z","pickup":"2026-03-04T10:00:00Z"}`}, {"b", "date: timestamp, pickup: timestamp", `{"date":"2026-03-05T00:00:00Z","pickup":"2026-03-05T10:00:00Z"}`}},
 			"field: pickup", ""},
+		"only dates": {[]file{{"a", "day: date", `{"day":"2026-03-04"}`}}, "day: date event_time: expr: timestamp(day)", ""},
 	} {
 		for _, format := range []string{"parquet", "avro"} {
 			t.Run(name+" in "+format, func(t *testing.T) {

@@ -66,7 +66,9 @@ func (s *Source) typeChanged(all changes, c *Column, f connectschema.Node) {
 	switch isText := c.Type.Kind == columnar.String || c.Type.Kind == columnar.Timestamp; {
 	case strings.HasSuffix(f.Name, "Decimal"), slices.ContainsFunc(c.Values, variableDecimal.MatchString):
 		s.typeDecimal(all, c, f)
-	case strings.HasSuffix(f.Name, "Timestamp"), strings.HasSuffix(f.Name, "Date"):
+	case strings.HasSuffix(f.Name, "Date"):
+		c.Type.Kind = columnar.Date
+	case strings.HasSuffix(f.Name, "Timestamp"):
 		c.Type.Kind = columnar.Timestamp
 	case isPlain:
 		all.adopt(c, plain)
@@ -75,7 +77,9 @@ func (s *Source) typeChanged(all changes, c *Column, f connectschema.Node) {
 		s.notef("%s looks like a decimal in Base64, whose scale only the database knows; if so, declare it, as in decimal(2)", c.Name())
 	case isText && len(c.Values) > 0:
 		if c.Type.Kind = columnar.String; !slices.ContainsFunc(c.Values, isNumber) {
-			all.adopt(c, timestamp)
+			if slices.ContainsFunc(c.Values, withClock.MatchString) || !all.adopt(c, dateType) {
+				all.adopt(c, timestamp)
+			}
 		}
 	case c.Type.Kind == columnar.JSON && slices.ContainsFunc(c.Values, isNumber): // perhaps with "NaN"
 		all.adopt(c, float)

@@ -21,6 +21,8 @@ func TestTypesOfChanges(t *testing.T) {
 		{`"type":"double"`, `"NaN"`, "float64", ""},
 		{"", `1.5 "NaN"`, "float64", ""},
 		{`"type":"int32","optional":true`, `null`, "int64|null", ""},
+		{`"type":"int32","name":"io.debezium.time.Date"`, `20513`, "date", ""},
+		{"", `"2026-03-01Z"`, "date", ""},
 		{"", `"infinity" "2026-03-01T10:00:00Z"`, "timestamp(ms)", ""},
 		{"", `9223372036825200000 1772359200000000`, "timestamp(us)", ""},
 		{"", `"2026" "2027"`, "string", ""},

@@ -128,16 +128,16 @@ func (s *Source) collectWidened(decode pass) (collected, error) {
 	return got, err
 }
 
-// chooseTime takes the most promising timestamp that all rows have.
+// chooseTime takes the most promising timestamp or date that all rows have.
 func (s *Source) chooseTime(rows int) {
 	for _, c := range s.byPromise() {
-		if c.Type.Kind != columnar.Timestamp || len(c.Values) != rows {
+		if !c.isTime() || len(c.Values) != rows {
 			continue
 		}
 		if s.several && !s.Whole {
-			s.notef("the files may overlap in time, and windows would then lose rows as late; for windows, add event_time: {field: %s} with an out_of_order that covers the overlap", c.Name())
+			s.notef("the files may overlap in time, and windows would then lose rows as late; for windows, add event_time: {%s} with an out_of_order that covers the overlap", c.asEventTime().setting())
 		} else {
-			s.Time = &Time{Field: c.Name()}
+			s.Time = c.asEventTime()
 		}
 		return
 	}

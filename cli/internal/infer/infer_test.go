@@ -41,7 +41,7 @@ func TestFile(t *testing.T) {
 		{"codes.csv", "zip,phone,ip,big,n\n01234,+4930123456,192.168.100.200,12345678901234567890,1\n", "zip: string phone: string ip: string big: string n: int64", ""},
 		{"spelled.csv", "n,ok,sex,x\n(5),Yes,F,1.0\nNA,no,F,2.0\n", "n: int64|null ok: bool sex: string x: float64", ""},
 		{"german", "Umsatz;;\n\nTag;Ort;Betrag\n01.02.2026;K\xf6ln;1.249,50\n02.02.2026;Ulm;3,20\n",
-			`decimal: "," delimiter: ";" time_format: "2.1.2006" schema: Tag: timestamp(ms) Ort: string Betrag: decimal(2)`, "windows-1252"},
+			`decimal: "," delimiter: ";" time_format: "2.1.2006" schema: Tag: date Ort: string Betrag: decimal(2)`, "windows-1252"},
 		{"thousands.csv", "a,n\nx,\"1,249\"\n", `decimal: "." schema: a: string n: int64`, "decimals or thousands"},
 		{"open.csv", "at,n\n03/04/2026,1\n03/05/2026,1\n", `"1/2/2006"`, `read as 4 March 2026, the alternative is time_format: "2/1/2006"`},
 		{"settled.csv", "at,n\n03/04/2026,1\n13/04/2026,1\n", `"2/1/2006"`, ""},
@@ -66,9 +66,9 @@ func TestFile(t *testing.T) {
 		{"changes", `{"schema": {"fields": [{"field": "after", "fields": [{"field": "p", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "3"}}]}]},` +
 			`"payload": {"after": {"p": "OjQ=", "id": 1}, "op": "c"}}`, "debezium schema: p: decimal(3) id: int64 table: key: - id", "primary key"},
 		{"clock.csv", "Date,Time\n2026-03-04,10:30\n", `parse_time(format_time(Date, "2006-01-02 ") + trim(Time), "2006-01-02 15:04")`, "joins Date and Time"},
-		{"laps.csv", "date,duration\n2026-03-04,10:30\n", "field: date", ""},
-		{"loaded.csv", "load_timestamp,timestamp\n2026-03-09,2026-03-04\n2026-03-09,2026-03-05\n", "field: timestamp", "load_timestamp holds times too"},
-		{"batch.csv", "time,sold\n2026-03-09,2026-03-04\n2026-03-09,2026-03-05\n", "field: sold", "time holds times too"},
+		{"laps.csv", "date,duration\n2026-03-04,10:30\n", "expr: timestamp(date)", ""},
+		{"loaded.csv", "load_timestamp,timestamp\n2026-03-09,2026-03-04\n2026-03-09,2026-03-05\n", "expr: timestamp(timestamp)", "load_timestamp holds times too"},
+		{"batch.csv", "time,sold\n2026-03-09,2026-03-04\n2026-03-09,2026-03-05\n", "expr: timestamp(sold)", "time holds times too"},
 		{"r.csv", "\"a\",\"b\"\n\"1\",5,6\n\"2\",7,8\n", "extra_field: first schema: a: int64 b: int64", "row name"},
 		{"r.txt", "\"a\" \"b\"\n\"x y\" 5 6\n\"z\" NA 8\n", `delimiter: " " extra_field: first schema: a: int64|null`, "row name"},
 		{"closed.csv", "a,b\n1,2,\n1,3,\n", "extra_field: last schema: a: int64 b: int64", ""},
@@ -76,11 +76,11 @@ func TestFile(t *testing.T) {
 		{"iis.log", "#Software: IIS\n#Fields: date time cs-uri-query sc-status\n2026-03-04 10:00:00 - 200\n#Date: now\n2026-03-04 10:00:01 a=1,2 404\n",
 			"cs-uri-query: string|null sc-status: int64 event_time: expr:", "joins date and time"},
 		{"total.csv", "k,n\na,1.5\nb,2\nTotal,3.5\n,\n", "k: string", `line 4 of total.csv is the "Total" of the rows above it`},
-		{"dated.csv", "at,n\n2026-03-04,1\n2026-03-05,2\nTotal,3\n", "field: at", `line 4 of dated.csv is called "Total"`},
+		{"dated.csv", "at,n\n2026-03-04,1\n2026-03-05,2\nTotal,3\n", "expr: timestamp(at)", `line 4 of dated.csv is called "Total"`},
 		{"rounded.csv", "k,n\na,1\nb,2\nSubtotal,4\nc,1\n", "k: string", `line 4 of rounded.csv are called "Subtotal"`},
 		{"shops.csv", "k,n\na,1\nTotal Wine,1\nb,2\nTotal Wine,7\n", "k: string", ""},
-		{"french.csv", "date,n,debut\n2026-03-04,1,10h30\n", "field: date", `if debut, with values such as "10h30", is the time of day`},
-		{"unpadded.csv", "date,time\n2026-03-04,90000\n", "field: date", "is the time of day"},
+		{"french.csv", "date,n,debut\n2026-03-04,1,10h30\n", "expr: timestamp(date)", `if debut, with values such as "10h30", is the time of day`},
+		{"unpadded.csv", "date,time\n2026-03-04,90000\n", "expr: timestamp(date)", "is the time of day"},
 		{"utc.csv", "date,time\n2026-03-04T00:00:00Z,10:30\n", "field: date", "is the time of day"},
 		{"unix.csv", "ts,hour\n1767225609,3\n", "field: ts", ""},
 		{"oil.csv", "k,n\nShell,1\nBP,2\nTotal,7\n", "k: string", `is called "Total"`},
@@ -90,8 +90,8 @@ func TestFile(t *testing.T) {
 		{"dollars.json", `{"price": "$1,249.50"}`, "price: string", "not plain numbers"},
 		{"trail.json", `{"Records": [{"eventTime": "2026-03-04T10:00:00Z"}], "n": 1}`, "rows: Records schema: eventTime: timestamp(ms) event_time:", "elements of Records"},
 		{"batches.json", strings.Repeat(`{"sent": "2026-03-05", "data": {"events": [{"at": "2026-03-04"}]}}`+"\n", 2),
-			"rows: data.events schema: at: timestamp(ms) envelope: sent: timestamp(ms) event_time: field: at", "elements of data.events"},
-		{"orders.json", strings.Repeat(`{"at": "2026-03-05", "lines": [{"sku": "a"}]}`+"\n", 2), "at: timestamp(ms) lines: json", ""},
+			"rows: data.events schema: at: date envelope: sent: date event_time: expr: timestamp(at)", "elements of data.events"},
+		{"orders.json", strings.Repeat(`{"at": "2026-03-05", "lines": [{"sku": "a"}]}`+"\n", 2), "at: date lines: json", ""},
 		{"java.log", "2026-03-04 10:00:00 ERROR no\n" + strings.Repeat("\tat a.b(C.java:1)\n", 30), "format: lines event_time:", "30 of 31 rows"},
 		{"prose", "one, two\nthree\nfour\n", "format: lines", "looked for JSON"},
 	} {
@@ -171,7 +171,7 @@ func TestEnvelopeBeyondTheSample(t *testing.T) {
 	row := `{"at": "2026-03-04", "n": 1, "x": "` + strings.Repeat("x", 4000) + `"},`
 	rows := SampleBytes/len(row) + 10
 	s, err := guessText(t, "big.json", `{"page": {"items": [`+strings.Repeat(row+"\n", rows)+`{"at": "2026-03-05", "x": ""}]}}`)
-	expect(t, s, err, "rows: page.items schema: at: timestamp(ms) n: int64|null", "elements of page.items")
+	expect(t, s, err, "rows: page.items schema: at: date n: int64|null", "elements of page.items")
 	if s.Rows != rows+1 || s.Failed > 0 {
 		t.Errorf("%d of %d rows fail, want none of %d", s.Failed, s.Rows, rows+1)
 	}

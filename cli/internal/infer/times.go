@@ -67,9 +67,11 @@ func (s *Source) findTimes() {
 		}
 	}
 	s.findSerialDates()
+	s.findDates(times)
 	for _, c := range candidates {
-		if c.Type.Kind == columnar.Timestamp {
-			s.Time = &Time{Field: c.Name(), Local: !zoned.MatchString(c.Values[0])}
+		if c.isTime() {
+			s.Time = c.asEventTime()
+			s.Time.Local = !zoned.MatchString(c.Values[0])
 			s.addClock(c)
 			break
 		}

@@ -32,6 +32,8 @@ test("the default chart is a measure over time, with a line per key", () => {
   assert.deepEqual(guess({ a: "string", b: "int64", window_start: time, n: "int64" }), ["window_start", "n", "a + b"]);
   assert.deepEqual(guess({ shop: "int64", sum: "decimal(2)|null" }, ["shop"]), [ARRIVAL, "sum", "shop"]);
   assert.deepEqual(guess({ id: "int64", user_id: "string", at: time, ms: "float64" }), ["at", "ms", "(none)"]);
+  assert.deepEqual(guess({ day: "date", shop: "string", n: "int64" }, ["day", "shop"]), ["day", "n", "shop"]);
+  assert.deepEqual(guess({ born: "date", at: time, n: "int64" }), ["at", "n", "(none)"]);
   const columns = fields({ day: "string", shop: "string", sold: "int64" });
   assert.equal(axisChoices({ columns, rows: numbered(["2026-03-28", "Berlin", 1]), key: [] }).by[0], "shop");
 });

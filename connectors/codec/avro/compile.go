@@ -227,11 +227,11 @@ func suits(t *avroschema.Type, k columnar.Kind) bool {
 	case avroschema.Boolean:
 		return k == columnar.Bool
 	case avroschema.Int, avroschema.Long:
-		return isNumber || k == columnar.Timestamp
+		return isNumber || k == columnar.Timestamp || k == columnar.Date && (t.Logical == avroschema.Date || !isTime(t) && !isTimeOfDay(t))
 	case avroschema.Float, avroschema.Double:
 		return isNumber
 	case avroschema.String:
-		return k == columnar.String || k == columnar.Bytes || k == columnar.Timestamp
+		return k == columnar.String || k == columnar.Bytes || k == columnar.Timestamp || k == columnar.Date
 	case avroschema.Bytes, avroschema.Fixed:
 		return k == columnar.String || k == columnar.Bytes || isNumber && isDecimal(t)
 	case avroschema.Enum:

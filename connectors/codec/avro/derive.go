@@ -109,6 +109,8 @@ func (d deriver) column(t columnar.Type, name string) any {
 		return "bytes"
 	case columnar.Timestamp:
 		return definition{Type: "long", Logical: avroschema.TimestampMicros}
+	case columnar.Date:
+		return definition{Type: "int", Logical: avroschema.Date}
 	case columnar.Decimal:
 		return definition{Type: "bytes", Logical: avroschema.Decimal, Precision: columnar.DecimalDigits, Scale: &t.Scale}
 	case columnar.List:

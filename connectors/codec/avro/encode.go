@@ -171,7 +171,7 @@ func (w *writer) branches(schema *columnar.Schema, e columnar.Entry, t *avrosche
 		switch {
 		case b.put == nil || err != nil:
 			reason = cmp.Or(reason, err)
-		case e.Column >= 0 && columnType(c).Kind != schema.Columns[e.Column].Type.Kind:
+		case e.Column >= 0 && !readsAs(c, schema.Columns[e.Column].Type.Kind):
 			others = append(others, b)
 		default:
 			own = append(own, b)
@@ -186,6 +186,11 @@ func (w *writer) branches(schema *columnar.Schema, e columnar.Entry, t *avrosche
 		return nil, cannotHold(t, "an object")
 	}
 	return nil, cannotHold(t, "values of "+schema.Columns[e.Column].Type.Values())
+}
+
+// readsAs reports whether a kind of column is natural for t. A date suits timestamps too.
+func readsAs(t *avroschema.Type, k columnar.Kind) bool {
+	return columnType(t).Kind == k || k == columnar.Timestamp && isTime(t)
 }
 
 // onlyExact leaves the numbers that a float would round to the double beside it.
@@ -279,6 +284,10 @@ func (w *writer) column(i int, declared columnar.Type, t *avroschema.Type) (put,
 	case k == columnar.Timestamp && isInteger:
 		return each(i, func(dst []byte, a *array.Timestamp, row int) ([]byte, error) {
 			return appendTime(dst, t, int64(a.Value(row)), declared.Unit, &w.clock)
+		}), nil
+	case k == columnar.Date && (isInteger && !isTimeOfDay(t) || t.Kind == avroschema.String && t.Logical == ""):
+		return each(i, func(dst []byte, a *array.Date64, row int) ([]byte, error) {
+			return appendDate(dst, t, int64(a.Value(row)), &w.clock)
 		}), nil
 	case k == columnar.String && (t.Kind == avroschema.Enum || isBytes), (k == columnar.String || k == columnar.JSON) && t.Kind == avroschema.String:
 		return each(i, func(dst []byte, a *array.String, row int) ([]byte, error) { return appendText(dst, t, a.Value(row)) }), nil

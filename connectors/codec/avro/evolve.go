@@ -84,6 +84,8 @@ func keepsUnit(declared columnar.Type, t *avroschema.Type) bool {
 	switch declared.Kind {
 	case columnar.Int64:
 		return !isTime(t)
+	case columnar.Date:
+		return isTime(t) || t.Kind == avroschema.String
 	case columnar.Bytes:
 		return !isDecimal(t)
 	case columnar.Decimal:

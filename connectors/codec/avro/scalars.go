@@ -170,6 +170,18 @@ func appendBytes(dst []byte, t *avroschema.Type, data []byte) ([]byte, error) {
 	return append(dst, data...), nil
 }
 
+// appendDate encodes a date as text, as the timestamp of its midnight, or as days since 1970.
+func appendDate(dst []byte, t *avroschema.Type, date int64, clock *calendar.Clock) ([]byte, error) {
+	if t.Kind == avroschema.String {
+		var text [len(time.DateOnly)]byte
+		return appendSized(dst, columnar.AppendDate(text[:0], date)), nil
+	}
+	if unit, _, ok := timeUnit(t); ok {
+		return appendTime(dst, t, clock.Instant(scalar.Midnight(date)), unit, clock)
+	}
+	return appendInteger(dst, t, date/columnar.MillisPerDay)
+}
+
 // appendTime encodes a time as a date, as a timestamp, or as a plain number of the unit declared.
 func appendTime(dst []byte, t *avroschema.Type, micros int64, declared columnar.Unit, clock *calendar.Clock) ([]byte, error) {
 	if t.Logical == avroschema.Date {

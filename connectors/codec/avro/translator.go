@@ -143,6 +143,8 @@ func columnType(t *avroschema.Type) columnar.Type {
 	unit, _, _ := timeUnit(t)
 	kind := columnar.JSON
 	switch {
+	case t.Logical == avroschema.Date:
+		kind = columnar.Date
 	case isTime(t), t.ConnectName() == "io.debezium.time.ZonedTimestamp":
 		return columnar.Type{Kind: columnar.Timestamp, Unit: unit}
 	case t.Logical == avroschema.Decimal && (t.Precision <= columnar.DecimalDigits || t.Scale <= maxWideScale):

@@ -64,7 +64,7 @@ func TestDeclaredColumns(t *testing.T) {
 		oneField(linked):                                     "{v: {next: json|null}}",
 		oneField("['int','string']"):                         "{v: json}",
 		oneField(money):                                      "{v: decimal(9)}",
-		oneField(logical("int", "date")):                     "{v: timestamp(ms)}",
+		oneField(logical("int", "date")):                     "{v: date}",
 		oneField("{'type':'map','values':" + point + "}"):    `{v: {"*": {x: int64, y: string|null}}}`,
 		oneField("{'type':'map','values':['int','string']}"): `{v: {"*": json}}`,
 		oneField(longs):                                      "{v: [int64]}",

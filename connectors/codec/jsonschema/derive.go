@@ -109,6 +109,8 @@ func deriveColumn(t columnar.Type, before *earlierNode) *node {
 		n.Type = nil
 	case columnar.Timestamp:
 		n.Format = "date-time"
+	case columnar.Date:
+		n.Format = "date"
 	case columnar.Bytes:
 		n.Encoding = "base64"
 	case columnar.Decimal: // not multipleOf, which validators that compute with floats get wrong

@@ -72,11 +72,11 @@ func (t types) String() string {
 var (
 	written = map[columnar.Kind]types{
 		columnar.Bool: boolean, columnar.Int64: integer, columnar.Float64: number, columnar.Decimal: number, columnar.String: text,
-		columnar.Bytes: text, columnar.Timestamp: text, columnar.List: array, columnar.JSON: anything,
+		columnar.Bytes: text, columnar.Timestamp: text, columnar.Date: text, columnar.List: array, columnar.JSON: anything,
 	}
 	read = map[columnar.Kind]types{
 		columnar.Bool: boolean | text, columnar.Int64: number | text, columnar.Float64: number | text, columnar.Decimal: number | text, columnar.String: text,
-		columnar.Bytes: text, columnar.Timestamp: number | text, columnar.List: array, columnar.JSON: anything,
+		columnar.Bytes: text, columnar.Timestamp: number | text, columnar.Date: number | text, columnar.List: array, columnar.JSON: anything,
 	}
 )
 

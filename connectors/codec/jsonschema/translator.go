@@ -175,6 +175,9 @@ func scalarType(s shape) columnar.Type {
 		if some(func(p *js.Schema) bool { return p.Format != nil && p.Format.Name == "date-time" }) {
 			return columnar.Type{Kind: columnar.Timestamp}
 		}
+		if some(func(p *js.Schema) bool { return p.Format != nil && p.Format.Name == "date" }) {
+			return columnar.Type{Kind: columnar.Date}
+		}
 		return columnar.Type{Kind: columnar.String}
 	}
 	return columnar.Type{Kind: columnar.JSON}

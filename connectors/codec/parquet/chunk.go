@@ -122,6 +122,10 @@ func appendPlain(dst []byte, v *columnar.Buffer, from, to int) []byte {
 		for _, n := range v.I64[from:to] {
 			dst = binary.LittleEndian.AppendUint64(dst, uint64(n))
 		}
+	case columnar.Date:
+		for _, n := range v.I64[from:to] {
+			dst = appendDays(dst, n)
+		}
 	case columnar.Float64:
 		for _, f := range v.F64[from:to] {
 			dst = binary.LittleEndian.AppendUint64(dst, math.Float64bits(f))
@@ -142,12 +146,18 @@ func appendPlain(dst []byte, v *columnar.Buffer, from, to int) []byte {
 	return dst
 }
 
+func appendDays(dst []byte, date int64) []byte {
+	return binary.LittleEndian.AppendUint32(dst, uint32(date/columnar.MillisPerDay))
+}
+
 func bytesAt(v *columnar.Buffer, i int) []byte { return v.Data[v.Off[i]:v.Off[i+1]] }
 
 // bounds returns the lowest and highest value, by which readers skip row groups, or nil.
 func bounds(v *columnar.Buffer) (low, high []byte) {
 	word := func(w uint64) []byte { return binary.LittleEndian.AppendUint64(nil, w) }
 	switch {
+	case len(v.I64) > 0 && v.Type.Kind == columnar.Date:
+		return appendDays(nil, slices.Min(v.I64)), appendDays(nil, slices.Max(v.I64))
 	case len(v.I64) > 0:
 		return word(uint64(slices.Min(v.I64))), word(uint64(slices.Max(v.I64)))
 	case len(v.F64) > 0:

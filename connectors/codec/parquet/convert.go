@@ -28,13 +28,13 @@ const julianEpoch = 2_440_588
 // accepted lists the kinds that a meaning can be declared as, besides json.
 var accepted = func() map[meaning][]columnar.Kind {
 	numbers := []columnar.Kind{columnar.Int64, columnar.Float64, columnar.Decimal, columnar.String}
-	integers := append(slices.Clip(numbers), columnar.Timestamp)
+	integers := append(slices.Clip(numbers), columnar.Timestamp, columnar.Date)
 	times, bytes := []columnar.Kind{columnar.Timestamp, columnar.String, columnar.Int64}, []columnar.Kind{columnar.String, columnar.Bytes}
 	return map[meaning][]columnar.Kind{
 		boolean: {columnar.Bool},
 		signed:  integers, unsigned: integers, floating: numbers, half: numbers, decimal: numbers,
-		timestamp: times, date: times, int96: times[:2], timeOfDay: times[1:],
-		text: bytes, jsonText: bytes, uuidBytes: bytes, rawBytes: bytes,
+		timestamp: times, date: append(slices.Clip(times), columnar.Date), int96: times[:2], timeOfDay: times[1:],
+		text: append(slices.Clip(bytes), columnar.Date), jsonText: bytes, uuidBytes: bytes, rawBytes: bytes,
 	}
 }()
 
@@ -130,7 +130,7 @@ func (c *conversion) decimal(dst, src *columnar.Buffer, i int) error {
 
 func (c *conversion) time(dst, src *columnar.Buffer, i int) (err error) {
 	switch {
-	case c.to.Kind == columnar.Timestamp || c.to.Kind == columnar.Int64:
+	case c.to.Kind == columnar.Timestamp || c.to.Kind == columnar.Date || c.to.Kind == columnar.Int64:
 		return c.instantOf(dst, src, i)
 	case c.from.meaning == date: // as text it needs no zone
 		if c.text, err = fit.AppendTime(c.text[:0], max(min(src.I64[i], 1e7), -1e7)*calendar.Day); err != nil {

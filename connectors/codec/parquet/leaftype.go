@@ -182,7 +182,9 @@ func (t leafType) natural() columnar.Type {
 		if t.scale < columnar.DecimalDigits && (t.digits <= columnar.DecimalDigits || t.scale <= 9) {
 			return columnar.Type{Kind: columnar.Decimal, Scale: uint8(t.scale)}
 		}
-	case timestamp, int96, date:
+	case date:
+		return columnar.Type{Kind: columnar.Date}
+	case timestamp, int96:
 		return columnar.Type{Kind: columnar.Timestamp}
 	case jsonText:
 		return columnar.Type{Kind: columnar.JSON}

@@ -167,6 +167,8 @@ func leafElement(t columnar.Type) format.SchemaElement {
 		return annotated(format.ByteArray, &format.JsonType{}, deprecated.Json)
 	case columnar.Timestamp:
 		return annotated(format.Int64, &format.TimestampType{IsAdjustedToUTC: true, Unit: micros}, deprecated.TimestampMicros)
+	case columnar.Date:
+		return annotated(format.Int32, &format.DateType{}, deprecated.Date)
 	case columnar.Decimal:
 		e := annotated(format.Int64, &format.DecimalType{Scale: int32(t.Scale), Precision: columnar.DecimalDigits}, deprecated.Decimal)
 		e.Scale, e.Precision = thrift.New(int32(t.Scale)), thrift.New(int32(columnar.DecimalDigits))

@@ -148,6 +148,8 @@ func (d *deriver) scalar(form form, t columnar.Type, name string, number protowi
 	switch {
 	case t.Kind == columnar.Timestamp:
 		typ, d.imports["google/protobuf/timestamp.proto"] = ".google.protobuf.Timestamp", true
+	case t.Kind == columnar.Date:
+		typ, d.imports["google/type/date.proto"] = ".google.type.Date", true
 	case t.Kind == columnar.Decimal: // the options are those of Kafka Connect
 		typ, d.imports["confluent/type/decimal.proto"], d.imports["confluent/meta.proto"] = ".confluent.type.Decimal", true, true
 		options = fmt.Sprintf(`[(confluent.field_meta) = {params: {key: "precision", value: "%d"}, params: {key: "scale", value: "%d"}}]`, columnar.DecimalDigits, t.Scale)

@@ -18,7 +18,7 @@ func (r *reader) scalar(f *field, col *columnar.Buffer) read {
 		return func(slot []value) error { col.AppendInt64(int64(slot[0])); return nil }
 	case f.kind == protoreflect.BoolKind && kind == columnar.Bool:
 		return func(slot []value) error { col.AppendBool(slot[0] != 0); return nil }
-	case f.isText() && (kind == columnar.String || kind == columnar.Bytes || kind == columnar.JSON):
+	case f.isText() && (kind == columnar.String || kind == columnar.Bytes || kind == columnar.JSON || kind == columnar.Date):
 		return func(slot []value) error { return fit.Text(col, r.bytes(slot[0])) }
 	case f.isFloat() && numeric:
 		return func(slot []value) error {
@@ -27,12 +27,18 @@ func (r *reader) scalar(f *field, col *columnar.Buffer) read {
 		}
 	case f.enum != nil && kind == columnar.String:
 		return r.enumName(f, col)
-	case f.isInteger() && (numeric || kind == columnar.String || kind == columnar.Timestamp):
+	case f.isInteger() && (numeric || kind == columnar.String || kind == columnar.Timestamp || kind == columnar.Date):
 		return r.integer(f, col)
 	case f.means(timestamp) && kind == columnar.Timestamp:
 		return func(parts []value) error {
 			seconds, nanos, err := r.timestamp(f.message, parts)
 			col.AppendInt64(seconds*1e6 + nanos/1e3)
+			return err
+		}
+	case f.isDate() && kind == columnar.Date:
+		return func(parts []value) error {
+			date, err := r.date(f.message, parts)
+			col.AppendInt64(date)
 			return err
 		}
 	case f.means(decimal) && (numeric || kind == columnar.String):

@@ -144,7 +144,7 @@ func (d *describer) object(path []string, m *message, sample []value, nullable b
 // expands reports whether the values of f are declared as objects.
 func (d *describer) expands(f *field) bool {
 	m := f.message
-	return f.means(object) && len(m.fields) > 0 && !slices.Contains(d.around, m) && d.expanded < maxExpanded && d.depth < maxDepth/2
+	return f.means(object) && !f.isDate() && len(m.fields) > 0 && !slices.Contains(d.around, m) && d.expanded < maxExpanded && d.depth < maxDepth/2
 }
 
 func (d *describer) column(f *field, sample []value) (columnar.Type, error) {
@@ -184,6 +184,8 @@ func (d *describer) one(f *field, sample []value) columnar.Type {
 		return columnar.Type{Kind: columnar.Timestamp, Unit: columnar.Microsecond}
 	case f.means(decimal):
 		return d.decimalType(f, sample)
+	case f.isDate():
+		kind = columnar.Date
 	case f.message != nil:
 		kind = columnar.JSON
 	case f.kind == protoreflect.BoolKind:

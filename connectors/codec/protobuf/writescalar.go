@@ -40,7 +40,7 @@ func writeScalar(f *field, t columnar.Type, c int) write {
 	}
 }
 
-// fromInt64 is writeScalar for the columns that hold integers: int64, decimal and timestamp.
+// fromInt64 is writeScalar for the columns that hold integers: int64, decimal, date and timestamp.
 func fromInt64(f *field, t columnar.Type) func(dst []byte, n int64) ([]byte, error) {
 	switch {
 	case t.Kind == columnar.Int64 && f.isInteger():
@@ -61,6 +61,10 @@ func fromInt64(f *field, t columnar.Type) func(dst []byte, n int64) ([]byte, err
 		}
 	case t.Kind == columnar.Decimal && f.kind == protoreflect.StringKind:
 		return func(dst []byte, units int64) ([]byte, error) { return columnar.AppendDecimal(dst, units, t.Scale), nil }
+	case t.Kind == columnar.Date && f.isDate():
+		return appendDate
+	case t.Kind == columnar.Date && f.kind == protoreflect.StringKind:
+		return func(dst []byte, date int64) ([]byte, error) { return columnar.AppendDate(dst, date), nil }
 	case t.Kind == columnar.Timestamp && f.means(timestamp):
 		return appendMicros
 	case t.Kind == columnar.Timestamp && f.isInteger():

@@ -15,7 +15,7 @@ const Epoch = "epoch"
 
 // TimeFormat is the option time_format of the formats that have no layouts for times.
 var TimeFormat = spec.Field{Name: "time_format", Type: spec.Enum, Values: []string{Epoch},
-	Doc: "`epoch` makes a source read every plain number in a `timestamp` column as Unix time, even if its unit [looks wrong](#json)"}
+	Doc: "`epoch` makes a source read every plain number in a `timestamp` column as Unix time, even if its unit [looks wrong](#json), and one in a `date` column as days since 1970"}
 
 // Numbers that fall in the years 1971 to 2099 are accepted without further checks.
 var (

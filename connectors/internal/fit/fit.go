@@ -37,7 +37,7 @@ func For(cfg spec.Config) *Fitter {
 	return f
 }
 
-// Int appends an integer to a column of numbers, strings or JSON, or to one of times, as Epochs reads it.
+// Int appends an integer to a column of numbers, strings or JSON, or to one of times or dates, as Epochs reads it.
 func (f *Fitter) Int(col *columnar.Buffer, n int64) error {
 	switch col.Type.Kind {
 	case columnar.Int64:
@@ -45,6 +45,8 @@ func (f *Fitter) Int(col *columnar.Buffer, n int64) error {
 		return nil
 	case columnar.Timestamp:
 		return f.epoch(col, n)
+	case columnar.Date:
+		return appendDate(col, n, f.Epochs.Date)
 	case columnar.Float64:
 		x, err := ExactFloat(n)
 		if err == nil {
@@ -132,10 +134,12 @@ func Float32(x float64) (float32, error) {
 	return float32(x), nil
 }
 
-// Text appends text to a column of strings, of bytes, or of JSON, which it must then be.
+// Text appends text to a column of strings, of bytes, or of JSON or dates, which it must then be.
 func Text(col *columnar.Buffer, text []byte) error {
 	switch k := col.Type.Kind; {
 	case k == columnar.Bytes:
+	case k == columnar.Date:
+		return appendDateText(col, text)
 	case k != columnar.String && k != columnar.JSON:
 		return fmt.Errorf("the text %q is no %s", Short(text), col.Type.Values())
 	case !utf8.Valid(text):

@@ -33,8 +33,11 @@ func (f *Fitter) Time(col *columnar.Buffer, n int64, unit columnar.Unit, local b
 	return nil
 }
 
-// Date is Time for the midnight that begins a day, counted from 1970.
+// Date appends a day, counted from 1970, to a column of dates. For others it is Time for the midnight that begins the day.
 func (f *Fitter) Date(col *columnar.Buffer, days int64) error {
+	if col.Type.Kind == columnar.Date {
+		return appendDate(col, days, columnar.DateOf)
+	}
 	if col.Type.Kind != columnar.Timestamp {
 		return f.Int(col, days)
 	}

@@ -35,7 +35,7 @@ func (t *Table) KeySchema(in connectors.SinkInput) *columnar.Schema {
 	return schema
 }
 
-// KeyText is how a database prints a column of a key. A timestamp is a number of microseconds.
+// KeyText is how a database prints a column of a key. A timestamp is a number of microseconds, and a date is as in 2026-01-31.
 type KeyText struct {
 	Hex  bool           // in hexadecimal, with or without a leading \x
 	Zone *time.Location // if set, a timestamp is what its clocks show
@@ -119,6 +119,10 @@ func (k *Keys) append(column int, text []byte) bool {
 		}
 		b.AppendInt64(units)
 		return err == nil && end > 0 && end == len(text)
+	case columnar.Date:
+		date, err := scalar.ParseDate(text)
+		b.AppendInt64(date)
+		return err == nil && len(text) == len(time.DateOnly) // not infinity
 	case columnar.Float64:
 		value, err := strconv.ParseFloat(string(text), 64)
 		b.AppendFloat64(value)

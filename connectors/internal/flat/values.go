@@ -15,7 +15,7 @@ import (
 // Values reads one column, batch after batch, without allocating. It is not safe for concurrent use.
 type Values struct {
 	Type   columnar.Type
-	Ints   []int64   // of int64, timestamp and decimal
+	Ints   []int64   // of int64, timestamp, date and decimal
 	Floats []float64 // of float64
 	Elem   *Values   // of a list whose elements are not objects
 
@@ -47,7 +47,7 @@ func NewValues(t columnar.Type) *Values {
 func (v *Values) Bind(column arrow.Array) {
 	v.array, v.nulls = column, column.NullN() > 0
 	switch a := column.(type) {
-	case *array.Int64, *array.Timestamp, *array.Decimal64:
+	case *array.Int64, *array.Timestamp, *array.Date64, *array.Decimal64:
 		v.Ints = columnar.Int64s(a)
 	case *array.Float64:
 		v.Floats = a.Float64Values()

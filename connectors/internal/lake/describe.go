@@ -185,7 +185,7 @@ func (d *description) withFolders(p *Pattern, objects []Object, columns []column
 			switch seen[v.name] = true; {
 			case !slices.ContainsFunc(columns, func(c columnar.Column) bool { return topName(c) == v.name }):
 				columns = append(columns, columnar.Column{Name: v.name, Type: columnar.Type{Kind: columnar.String, Nullable: true}})
-				d.notef("Column %s is in the names of folders, and can also be declared as a number or a timestamp.", v.name)
+				d.notef("Column %s is in the names of folders, and can also be declared as a number, date or timestamp.", v.name)
 			case v.end > p.spelled(o.Key):
 				d.notef("Column %s is in the files and in the names of folders, whose values replace those of the files.", v.name)
 			}

@@ -85,7 +85,7 @@ func (m merger) columns(a, b []columnar.Column) (merged []columnar.Column) {
 }
 
 // widths orders the kinds that are not text. A reader converts to a later one from those before it, if at all.
-var widths = []columnar.Kind{columnar.Bool, columnar.Int64, columnar.Decimal, columnar.Float64, columnar.Timestamp, columnar.Bytes, columnar.List}
+var widths = []columnar.Kind{columnar.Bool, columnar.Int64, columnar.Decimal, columnar.Float64, columnar.Date, columnar.Timestamp, columnar.Bytes, columnar.List}
 
 func (m merger) types(a, b columnar.Type) columnar.Type {
 	rank := func(t columnar.Type) int {

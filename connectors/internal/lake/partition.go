@@ -60,8 +60,8 @@ func checkPartition(e spec.Entry, p *expr.Program, schema *columnar.Schema) *spe
 		return &spec.Error{Pos: e.Pos, Rule: "range", Msg: fmt.Sprintf("%q cannot name folders", e.Key), Hint: "use up to 64 letters, digits and _, beginning with a letter"}
 	case schema.Find(e.Key) != nil && column != e.Key:
 		return &spec.Error{Pos: e.Pos, Rule: "range", Msg: fmt.Sprintf("readers would take these folders for the column %s", e.Key), Hint: "give them another name"}
-	case kind != columnar.String && kind != columnar.Int64 && kind != columnar.Bool:
-		return &spec.Error{Pos: e.Value.Pos, Rule: "type-mismatch", Msg: fmt.Sprintf("a folder is named by a string, int64 or bool, not by %s", p.Type().Values()),
+	case kind != columnar.String && kind != columnar.Int64 && kind != columnar.Date && kind != columnar.Bool:
+		return &spec.Error{Pos: e.Value.Pos, Rule: "type-mismatch", Msg: fmt.Sprintf("a folder is named by a string, int64, date or bool, not by %s", p.Type().Values()),
 			Hint: `convert it, as in format_time(at, "2006-01-02")`}
 	}
 	return nil
@@ -144,6 +144,8 @@ func appendValue(dst []byte, values arrow.Array, row int) []byte {
 	switch values := values.(type) {
 	case *array.Int64:
 		return strconv.AppendInt(dst, values.Value(row), 10)
+	case *array.Date64:
+		return columnar.AppendDate(dst, int64(values.Value(row)))
 	case *array.Boolean:
 		return strconv.AppendBool(dst, values.Value(row))
 	}

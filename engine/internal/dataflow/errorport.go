@@ -400,6 +400,8 @@ func jsonValue(a arrow.Array, kind columnar.Kind, row int) any {
 		return json.Number(columnar.AppendDecimal(nil, int64(a.Value(row)), columnar.ScaleOf(a)))
 	case *array.Timestamp:
 		return time.UnixMicro(int64(a.Value(row))).UTC().Format(time.RFC3339Nano)
+	case *array.Date64:
+		return string(columnar.AppendDate(nil, int64(a.Value(row))))
 	case *array.String:
 		if v := a.Value(row); kind == columnar.JSON && json.Valid([]byte(v)) {
 			return json.RawMessage(v)

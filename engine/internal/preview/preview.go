@@ -125,6 +125,8 @@ func (w *writer) value(t columnar.Type, col arrow.Array, row int) {
 	case *array.Timestamp:
 		at := time.UnixMicro(int64(a.Value(row))).UTC()
 		w.out = append(at.AppendFormat(append(w.out, '"'), time.RFC3339Nano), '"')
+	case *array.Date64:
+		w.out = append(columnar.AppendDate(append(w.out, '"'), int64(a.Value(row))), '"')
 	case *array.String:
 		w.text(a.Value(row), t.Kind == columnar.JSON)
 	case *array.Binary:

@@ -55,6 +55,7 @@ func TestValues(t *testing.T) {
 		{"int64", integer(math.MaxInt64), `9223372036854775807`, false},
 		{"decimal(2)", integer(1230), `12.30`, false},
 		{"timestamp", integer(1500), `"1970-01-01T00:00:00.0015Z"`, false},
+		{"date", integer(-columnar.MillisPerDay), `"1969-12-31"`, false},
 		{"float64", float(1234567.5), `1234567.5`, false},
 		{"float64", float(1e300), `1e+300`, false},
 		{"float64", float(math.NaN()), `"NaN"`, false},

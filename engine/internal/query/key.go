@@ -90,6 +90,12 @@ func appendText(col *columnar.Buffer, text string, zone *time.Location) error {
 			v = clock.Instant(v)
 		}
 		col.AppendInt64(v)
+	case columnar.Date:
+		v, err := scalar.ParseDate([]byte(text))
+		if err != nil {
+			return scalar.ErrNotDate // the advice in the others is for sources
+		}
+		col.AppendInt64(v)
 	default:
 		return errors.New("of a type that cannot be looked up")
 	}

@@ -117,7 +117,7 @@ func keyValue(key any) engine.KeyValue {
 		text = v.String()
 	case v.Kind() == reflect.Bool:
 		text = fmt.Sprint(v.Bool())
-	case v.CanInt():
+	case v.CanInt() && v.Type() != reflect.TypeFor[bind.Date]():
 		text = fmt.Sprint(v.Int())
 	case v.CanUint():
 		text = fmt.Sprint(v.Uint())
@@ -128,7 +128,7 @@ func keyValue(key any) engine.KeyValue {
 	case v.CanConvert(reflect.TypeFor[time.Time]()):
 		text = v.Convert(reflect.TypeFor[time.Time]()).Interface().(time.Time).Truncate(time.Microsecond).Format(time.RFC3339Nano)
 	default:
-		text = fmt.Sprint(v) // a Decimal
+		text = fmt.Sprint(v) // a Decimal or Date
 	}
 	return engine.KeyValue{Text: text}
 }

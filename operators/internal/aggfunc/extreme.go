@@ -73,7 +73,7 @@ func (c extreme) Add(p *Input, arg arrow.Array) error {
 // unsigned sort keys.
 func ordered(arg arrow.Array) (func(row int32) uint64, error) {
 	switch a := arg.(type) {
-	case *array.Int64, *array.Timestamp, *array.Decimal64:
+	case *array.Int64, *array.Timestamp, *array.Date64, *array.Decimal64:
 		values := columnar.Int64s(a)
 		return func(row int32) uint64 { return columnar.OrderedInt64(values[row]) }, nil
 	case *array.Float64:

@@ -191,7 +191,7 @@ func numeric(name string, arg columnar.Type) error {
 		return nil
 	case columnar.String, columnar.JSON:
 		hint = "; convert it with float(...)"
-	case columnar.Bool, columnar.Timestamp:
+	case columnar.Bool, columnar.Timestamp, columnar.Date:
 		hint = "; convert it with int(...)"
 	case columnar.List:
 		hint = "; unnest it first"

@@ -229,7 +229,7 @@ func compareValues(b *columnar.Buffer, i, j int32) int {
 		return bit(y) - bit(x)
 	}
 	switch b.Type.Kind {
-	case columnar.Int64, columnar.Timestamp, columnar.Decimal:
+	case columnar.Int64, columnar.Timestamp, columnar.Date, columnar.Decimal:
 		return cmp.Compare(b.I64[i], b.I64[j])
 	case columnar.Float64:
 		return cmp.Compare(math.Float64bits(b.F64[i]), math.Float64bits(b.F64[j]))

@@ -30,7 +30,7 @@ func appendValue(dst []byte, b *columnar.Buffer, i int32) []byte {
 	}
 	dst = append(dst, 1)
 	switch b.Type.Kind {
-	case columnar.Int64, columnar.Timestamp, columnar.Decimal:
+	case columnar.Int64, columnar.Timestamp, columnar.Date, columnar.Decimal:
 		return appendOrdered(dst, b.I64[i])
 	case columnar.Float64:
 		return binary.BigEndian.AppendUint64(dst, math.Float64bits(b.F64[i]))

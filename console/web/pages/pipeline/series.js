@@ -19,7 +19,7 @@ export function isNumber({ type }) {
 
 /** @param {Field} field */
 export function isTime({ type }) {
-  return type.startsWith("timestamp");
+  return /^(timestamp|date)/.test(type);
 }
 
 /**
@@ -45,8 +45,9 @@ export function axisChoices({ columns, rows, key: tableKey }) {
   return {
     x: unique(
       names((field) => isTime(field) && field.name === "window_start"),
-      names(isTime),
+      names((field) => field.type.startsWith("timestamp") || (isTime(field) && key.includes(field.name))),
       eventTime,
+      names(isTime),
       [ARRIVAL],
       names(isNumber),
     ),

@@ -179,7 +179,7 @@ func isKey(on verb.Key, key []string) bool {
 }
 
 // conversions names the conversion function to suggest for each kind.
-var conversions = map[columnar.Kind]string{columnar.Int64: "int", columnar.Float64: "float", columnar.String: "string"}
+var conversions = map[columnar.Kind]string{columnar.Int64: "int", columnar.Float64: "float", columnar.String: "string", columnar.Date: "date"}
 
 func planWithin(c spec.Config) (before, after int64, err error) {
 	v := c.Get("within")
