@@ -96,6 +96,8 @@ type Delivery struct {
 	// Continues is set if the pipeline has written to the same target under an earlier UID, as before an edit
 	// of the columns. Otherwise whatever the target held at Start is foreign to the pipeline.
 	Continues bool
+	// Target is the committed Finding.Target, if there is one.
+	Target string
 	// Strict is set if a rejected row stops the run. The delivery then stays open, and its repeat must write that
 	// row if the target has come to take it. A sink that could not do so later may hold back the other rows too.
 	Strict bool

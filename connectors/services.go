@@ -78,6 +78,9 @@ func (e Env) BatchRows(usual, splits int) int {
 	return usual
 }
 
+// OtherTargets lists the SinkPlan.Target of the pipeline's other sinks of the same verb, for a sink's Check.
+type OtherTargets []string
+
 // TemporaryLog is present if the log ends with the run. A connector should then leave nothing behind
 // on a remote system.
 type TemporaryLog struct{}

@@ -52,8 +52,7 @@ func (e Env) Doubt(reason string) {
 }
 
 // Continuity is for a source whose other side can change so that a position no longer means what it did. Each
-// function gets the committed position of one split, which is never nil, and an Env without Ownership. If sources
-// share a position, each gets the result of the one before.
+// function gets the committed position of one split, which is never nil, and an Env without Ownership.
 type Continuity struct {
 	// Verify compares a position with the other side, and changes nothing there. `plan` and every take-over call it,
 	// also while another worker reads on. It returns ErrTransient in an outage. A start continues through that, so
@@ -64,7 +63,7 @@ type Continuity struct {
 	// whole table. For any other source the user has accepted the gap.
 	//
 	// The verdict is committed before the call, and the result only with the rebuilt state. So after a crash
-	// Renew gets the old position again.
+	// Renew gets the old position again. Its Env offers the Verdict as a service. All sources are renewed before any is replayed.
 	Renew func(ctx context.Context, env Env, position []byte) ([]byte, error)
 	// Replayed, if set, returns where the source continues after all state behind it was rebuilt. last is the final
 	// Read.Next of the replay, which may tell how far ahead its snapshot was. The result commits with the state.
@@ -78,14 +77,18 @@ type Delivered struct {
 	// The target has confirmed the offsets [Start, To), and may have those up to Open. The outbox still holds
 	// those from Held on.
 	Start, Held, To, Open int64
-	// Nonce is that of the delivery that ends at To, and OpenNonce that of the one that ends at Open. Each is
-	// empty if it is unknown.
-	Nonce, OpenNonce string
+	// Nonce is that of the delivery that ends at Open; see Delivery.
+	Nonce string
 	// Target is the last Finding.Target that was not empty.
 	Target string
 	// Resent is as in Delivery: the target may have any offsets.
 	Resent bool
+	// Inherits is set if the target must also have rows that the sink has delivered under an earlier UID.
+	Inherits bool
 }
+
+// HasRows reports whether the target is known to have got rows.
+func (d Delivered) HasRows() bool { return d.To > d.Start || d.Inherits }
 
 // Finding is the result of OutboxPlan.Verify.
 type Finding struct {

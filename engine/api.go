@@ -97,6 +97,9 @@ const (
 	StateRebuilt   = upgrade.StateRebuilt
 	StateLost      = upgrade.StateLost
 	StateRefreshed = upgrade.StateRefreshed
+	// StateDoubtful and StateBroken are those of a source or sink whose other side has changed; see connectors.Verdict.
+	StateDoubtful = upgrade.StateDoubtful
+	StateBroken   = upgrade.StateBroken
 )
 
 // The errors of Pipeline.Run.

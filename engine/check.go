@@ -58,12 +58,21 @@ func Check(ctx context.Context, o Options) []Fault {
 			checks.Go(func() {
 				ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 				defer cancel()
-				found[i] = faultsIn(o.Graph, n, check(ctx, o.env(n)))
+				found[i] = faultsIn(o.Graph, n, check(ctx, o.env(n).WithService(otherTargets(o.Graph, n))))
 			})
 		}
 	}
 	checks.Wait()
 	return append(slices.Concat(found...), checkClaims(ctx, o)...)
+}
+
+func otherTargets(g *dsl.Graph, of *dsl.Node) (all connectors.OtherTargets) {
+	for _, n := range g.Nodes {
+		if n != of && n.Kind == dsl.Sink && n.Verb == of.Verb {
+			all = append(all, n.Sink.Target)
+		}
+	}
+	return all
 }
 
 func checkOf(n *dsl.Node) func(context.Context, connectors.Env) error {

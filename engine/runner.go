@@ -151,7 +151,7 @@ func (r *runner) loadOrDistribute(ctx context.Context) error {
 func (r *runner) cut(ctx context.Context) error {
 	if r.Distributed() {
 		r.ended = r.Last.Layout.Epoch
-	} else { // the run has rebuilt what it was asked to
+	} else if !r.Suspended() { // the run has rebuilt what it was asked to
 		policy := *r.policy
 		policy.Rebuild, r.policy = nil, &policy
 	}

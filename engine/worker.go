@@ -151,10 +151,11 @@ func (w *groupMembership) prepare(ctx context.Context) error {
 	if err := w.heed(ctx, w.reporter.Refresh); err != nil { // a holder may be changing what is checked next
 		return err
 	}
-	if err := upgrade.Check(ctx, s, w.policy); err != nil {
-		return err
+	err := upgrade.Check(ctx, s, w.policy)
+	if err == nil {
+		err = w.checkSetup(ctx)
 	}
-	if err := w.checkSetup(ctx); err != nil {
+	if err != nil && !errors.Is(err, upgrade.ErrNewlyBroken) {
 		return err
 	}
 	if err := s.CreateTopics(ctx); err != nil {

@@ -28,12 +28,13 @@ func Plan(t *term.Terminal) *cobra.Command {
 		Short: "Show what running a changed pipeline would do to its state",
 		Long: `Show what running this file would do to each operator's existing state: keep it, migrate it
 to a newer format, rebuild it from the input, or lose it, with the reason and the remedy.
+It also asks the databases behind sources and sinks whether they are still as the last run left them.
 
 plan changes nothing. With --data the node must be stopped; with --brokers the pipeline
 can keep running.
 
 The exit status is 1 if run would refuse to start because state would be lost, input is gone,
-or the schema registry would refuse a sink's columns.`,
+a source or sink is broken, or the schema registry would refuse a sink's columns.`,
 		Args: term.ExactArgs("a pipeline file"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if data == "" && r.Brokers == "" {
@@ -100,12 +101,14 @@ func checkSubjects(ctx context.Context, o engine.Options) error {
 // showPlan prints the plan. It returns an error if run would refuse to start.
 func showPlan(t *term.Terminal, g *dsl.Graph, states []engine.OperatorState, output string) error {
 	rows := [][]string{{"OPERATOR", "STATE", "ENTRIES", "WHY"}}
-	losing, undelivered, stale, unread := 0, 0, 0, 0 // operators, sinks and sources that refuse
+	losing, undelivered, stale, unread, broken := 0, 0, 0, 0, 0 // operators, sinks and sources that refuse
 	for i := range states {
 		s := &states[i]
 		s.Reason, s.Remedy = g.Hide(s.Reason), g.Hide(s.Remedy)
 		switch {
 		case !s.Refused:
+		case s.Fate == engine.StateBroken:
+			broken++
 		case s.Sink && s.Fate == engine.StateLost:
 			undelivered++
 		case s.Sink:
@@ -119,7 +122,9 @@ func showPlan(t *term.Terminal, g *dsl.Graph, states []engine.OperatorState, out
 		if s.Sink {
 			name, entries = "sink "+name, "-"
 		} else if s.Source {
-			name = "source " + name
+			if name = "source " + name; s.Entries == 0 {
+				entries = "-"
+			}
 		}
 		rows = append(rows, []string{name, s.Outlook(), entries, s.Why()})
 	}
@@ -132,7 +137,9 @@ func showPlan(t *term.Terminal, g *dsl.Graph, states []engine.OperatorState, out
 	default:
 		err = term.PrintTable(t, term.WrapLastColumn(rows, t.OutWidth()))
 	}
-	if err == nil && losing > 0 {
+	if err == nil && broken > 0 {
+		err = fmt.Errorf("run would not start: %s broken", term.Plural(broken, "source or sink is", "sources or sinks are"))
+	} else if err == nil && losing > 0 {
 		err = fmt.Errorf("run would not start: %s would lose state", term.Plural(losing, "operator", "operators"))
 	} else if err == nil && unread > 0 {
 		err = fmt.Errorf("run would not start: %s would lose unread records", term.Plural(unread, "source", "sources"))

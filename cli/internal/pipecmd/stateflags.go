@@ -26,9 +26,9 @@ func (f *stateFlags) flags(flags *pflag.FlagSet) {
 }
 
 func (f *stateFlags) policyFlags(flags *pflag.FlagSet) {
-	flags.StringArrayVar(&f.rebuild, "rebuild-state", nil, "rebuild this changed operator's state by a backfill from the input (NAME or all, after PIPELINE/ for a folder); repeatable")
-	flags.StringArrayVar(&f.drop, "drop-state", nil, "allow this operator's state, or the undelivered rows of this changed sink, to be discarded (NAME or all, after PIPELINE/ for a folder); repeatable")
-	flags.BoolVar(&f.acceptGap, "accept-gap", false, "keep the state and continue if retention has deleted unread records, rows between workers are lost, or a service fails rows of a rebuild")
+	flags.StringArrayVar(&f.rebuild, "rebuild-state", nil, "rebuild this changed operator, or this broken or doubtful source or sink, from its input (NAME or all, after PIPELINE/ for a folder); repeatable")
+	flags.StringArrayVar(&f.drop, "drop-state", nil, "allow this operator's state, or the undelivered rows of this changed sink, to be discarded; accept a broken or doubtful sink's target as it is (NAME or all, after PIPELINE/ for a folder); repeatable")
+	flags.BoolVar(&f.acceptGap, "accept-gap", false, "keep the state and continue if retention has deleted unread records, a database has lost a stream's changes, rows between workers are lost, or a service fails rows of a rebuild")
 	flags.Var(&f.moved, "moved-offsets", "after a seek of the pipeline's group: undo it, or accept it and keep all state")
 }
 

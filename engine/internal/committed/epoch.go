@@ -56,6 +56,8 @@ type Epoch struct {
 	stale          Verdicts          // see Record
 	Fingerprints   *Fingerprints     // as the next epoch records them
 
+	verdicts, newVerdicts map[string]Verdict // on sources and sinks, by key: as committed, and for the next epoch
+
 	rereads redrive.Rereads // see rereads.go
 
 	loaded  Record  // as Load has found it
@@ -75,7 +77,7 @@ type Epoch struct {
 func NewEpoch(p *plan.Plan) *Epoch {
 	return &Epoch{
 		plan: p, positions: map[SplitKey]SplitState{}, Handles: map[string][]byte{}, emitted: map[string]int64{},
-		topicSplits: map[SplitKey]client.TopicPartition{}, topicIDs: map[string]string{}, marks: splitMarks{},
+		topicSplits: map[SplitKey]client.TopicPartition{}, topicIDs: map[string]string{}, marks: splitMarks{}, verdicts: map[string]Verdict{},
 	}
 }
 

@@ -1,6 +1,7 @@
 package committed
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -25,6 +26,8 @@ type Outbox struct {
 	Partitions []OutboxProgress `json:"partitions"`
 	// Continues is set if an earlier outbox of the sink has delivered to the same target.
 	Continues bool `json:"continues,omitempty"`
+	// Inherits is set if the target must still have those rows.
+	Inherits bool `json:"inherits,omitempty"`
 }
 
 // OutboxProgress is how far one partition has been written and delivered:
@@ -42,6 +45,8 @@ type OutboxProgress struct {
 	OpenedMs int64  `json:"opened_ms,omitempty"`
 	// Resent is the end of the rows that may have been delivered although Done does not say so.
 	Resent int64 `json:"resent,omitempty"`
+	// Target is the last connectors.Finding.Target.
+	Target string `json:"target,omitempty"`
 
 	Open    Tally `json:"open,omitzero"`
 	Waiting Tally `json:"waiting,omitzero"`
@@ -86,9 +91,31 @@ func (o *Outbox) Backlog() (all Tally, waits bool) {
 	return all, waits
 }
 
-// reachedTarget reports whether the target has rows of this outbox, or of one that it continues.
-func (o *Outbox) reachedTarget() bool {
-	return o.Continues || slices.ContainsFunc(o.Partitions, func(p OutboxProgress) bool { return p.Done > p.Start })
+// succeed makes a new outbox continue where an earlier one has left the same target.
+func (o *Outbox) succeed(earlier Outbox) {
+	delivered, target := false, ""
+	for _, p := range earlier.Partitions {
+		delivered, target = delivered || p.Done > p.Start, cmp.Or(target, p.Target)
+	}
+	o.Continues, o.Inherits = earlier.Continues || delivered, earlier.Inherits || delivered
+	for i := range o.Partitions {
+		o.Partitions[i].Target = target
+	}
+}
+
+// restarted returns the outbox under a new UID that expects nothing of the target. Its rows still wait.
+func (o Outbox) restarted() Outbox {
+	o.UID, o.Continues, o.Inherits, o.Partitions = UID(connectors.NewUID()), true, false, slices.Clone(o.Partitions)
+	for i := range o.Partitions {
+		p := &o.Partitions[i]
+		p.Start, p.Kept, p.Target, p.OpenedMs = p.Done, p.Done, "", max(p.OpenedMs, connectors.UID(o.UID).Time().UnixMilli())
+	}
+	return o
+}
+
+// RestartOutbox makes PrepareOutboxes begin a new UID for a broken sink.
+func (s *RecoveryScan) RestartOutbox(as string, keepRows bool) {
+	s.restarts = merged(s.restarts, map[string]bool{as: keepRows})
 }
 
 // OutboxShape holds hashes of all that decides what a waiting row means and where it goes.
@@ -193,13 +220,19 @@ func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryS
 	for _, n := range l.plan.Outboxes() {
 		as := last.StableName(n)
 		box, known := gone[as]
-		if !known || box.Shape != ShapeOf(n) || found.OutboxLosses[as] != "" {
-			continues := known && box.Shape.Target == ShapeOf(n).Target && box.reachedTarget()
+		keepRows, restarts := found.restarts[as]
+		if restarts {
+			box, last.renamed = box.restarted(), true
+		}
+		if !known || box.Shape != ShapeOf(n) || found.OutboxLosses[as] != "" || restarts && !keepRows {
+			earlier := box
 			var err error
 			if box, err = l.newOutbox(ctx, n, l.plan.OutboxTopic(as)); err != nil {
 				return fmt.Errorf("sink %s: prepare its outbox: %w", n.Name, err)
 			}
-			box.Continues = continues
+			if earlier.Shape.Target == box.Shape.Target {
+				box.succeed(earlier)
+			}
 			last.renamed = true
 		}
 		now[as] = box

@@ -66,6 +66,7 @@ type Outcome struct {
 	endFlush   bool
 	outboxes   map[string]Outbox
 	sourceUIDs map[string]UID
+	verdicts   map[string]Verdict // those that change
 	lockstep   *Lockstep
 	layout     *layout.Layout // if the epoch commits one
 }
@@ -118,6 +119,9 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 		c.interim.Epoch, c.interim.Terms = o.Epoch, o.history
 		return c.write(o.w, EpochKey, c.interim)
 	}
+	if err := o.addVerdicts(); err != nil {
+		return err
+	}
 	o.emitted, o.ended = c.emittedAfter(watermarks), c.endedAfter(watermarks)
 	r := &Record{
 		Epoch: o.Epoch, Terms: o.history, Names: c.Names, Dropped: c.Dropped, Intakes: c.intakeNames(), Stale: c.stale,
@@ -169,6 +173,7 @@ func (c *Epoch) Advance(o *Outcome) {
 	c.positions, c.Handles, c.renamed, c.CommitID = o.positions, o.handles, false, o.CommitID
 	c.Changelog, c.refreshed, c.Unfinished, c.EndFlush = o.changelog, o.refreshed, o.unfinished, o.endFlush
 	c.advanceMarks(o)
+	c.advanceVerdicts(o)
 	c.emitted, c.ended = o.emitted, o.ended
 	c.Outboxes, c.sourceUIDs, c.history = o.outboxes, o.sourceUIDs, o.history
 	if c.Lockstep = o.lockstep; o.layout != nil {

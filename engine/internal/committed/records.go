@@ -24,6 +24,7 @@ import (
 //	sink/<name>             handle of a staged sink's last Prepare
 //	provisional/<name>/<n>  see provisional.go
 //	missed/<operator>       the redrive.Misses of its last rebuild
+//	stale/<kind>/<name>     the Verdict on a source or sink
 //
 // Topic positions are the group's committed offsets, with epoch and watermark in their metadata.
 // If they expire while the pipeline is stopped, the copies in the epoch record apply.
@@ -135,12 +136,13 @@ func topicOffset(position []byte) (int64, error) {
 
 // Recorded is the content of the splits topic, read to its end.
 type Recorded struct {
-	Epoch  Record
-	Layout *layout.Layout // nil if the pipeline has never been distributed
-	Splits map[SplitKey]SplitState
-	marks  splitMarks
-	sinks  map[string][]byte
-	misses map[string]redrive.Misses
+	Epoch    Record
+	Layout   *layout.Layout // nil if the pipeline has never been distributed
+	Splits   map[SplitKey]SplitState
+	marks    splitMarks
+	sinks    map[string][]byte
+	misses   map[string]redrive.Misses
+	verdicts map[string]Verdict // by key
 	// provisional holds the rows of the last end-of-input flush, by sink.
 	provisional map[string]provisionalRows
 	tableTopics map[string]string // see tableTopicIDs; not from the topic
@@ -150,7 +152,7 @@ type Recorded struct {
 func NewRecorded() *Recorded {
 	return &Recorded{
 		Splits: map[SplitKey]SplitState{}, marks: splitMarks{}, sinks: map[string][]byte{}, misses: map[string]redrive.Misses{},
-		provisional: map[string]provisionalRows{},
+		provisional: map[string]provisionalRows{}, verdicts: map[string]Verdict{},
 	}
 }
 
@@ -178,6 +180,10 @@ func (l *Recorded) Apply(_ int32, key, value []byte) error {
 		if err = json.Unmarshal(value, &r); err == nil {
 			l.sinks[rest] = r.Handle
 		}
+	case verdictKind:
+		var v Verdict
+		err = json.Unmarshal(value, &v)
+		l.verdicts[string(key)] = v
 	case missesKind:
 		var m redrive.Misses
 		err = json.Unmarshal(value, &m)

@@ -27,6 +27,8 @@ type RecoveryScan struct {
 	// Stored holds the stable names that have records in the changelog. It is nil unless a review
 	// has read the changelog.
 	Stored map[string]bool
+
+	restarts map[string]bool // see RestartOutbox
 }
 
 // RecoveryScan reads the last epoch, and fails if no run can continue from it. It changes nothing.

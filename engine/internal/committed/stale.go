@@ -8,11 +8,14 @@ import (
 
 // A node is stale if it is not what a fresh start would have made it, and neither its file nor its state
 // shows that any longer. So the epoch that learns of it records a verdict, which later epochs repeat until
-// the node is rebuilt or gone.
+// the node is rebuilt or gone. For sources and sinks, see outside.go.
 
 // Verdict is what is wrong with a stale node.
 type Verdict struct {
 	Reason string `json:"reason"`
+	// Of a source or sink; see connectors.Verdict.
+	Broken bool   `json:"broken,omitempty"`
+	Shared string `json:"shared,omitempty"`
 }
 
 // Verdicts holds the verdicts on stale nodes, by dsl.Kind string and then by stable name.
@@ -42,7 +45,7 @@ func (c *Epoch) clearVerdict(n *dsl.Node) {
 
 // loadVerdicts restores the verdicts on the nodes that still exist.
 func (c *Epoch) loadVerdicts(log *Recorded) {
-	c.stale = Verdicts{}
+	c.stale, c.verdicts, c.newVerdicts = Verdicts{}, log.verdicts, nil
 	for _, kind := range []dsl.Kind{dsl.Source, dsl.Operator, dsl.Sink} {
 		owners, kept := c.Names.Owners(kind), maps.Clone(log.Epoch.Stale[kind.String()])
 		if maps.DeleteFunc(kept, func(as string, _ Verdict) bool { return owners[as] == "" }); len(kept) > 0 {

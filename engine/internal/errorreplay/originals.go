@@ -21,6 +21,9 @@ func (s *selection) fetchOriginals(ctx context.Context) error {
 	f := &finder{client: s.options.Client}
 	defer f.close()
 	for _, c := range s.inOrder() {
+		if c.source == nil {
+			continue
+		}
 		if topic := s.options.Plan.SourceTopic(c.source); topic != "" {
 			partition, _ := strconv.ParseInt(strings.TrimPrefix(c.Record.Split, topic+"/"), 10, 32)
 			original, err := f.find(ctx, client.TopicPartition{Topic: topic, Partition: int32(partition)}, c.Record.Offset)

@@ -30,7 +30,12 @@ func (r *Replay) describe(s *selection) {
 	}
 	reached, rebuilt := map[*dsl.Node]int{}, map[*dsl.Node]bool{}
 	for _, e := range r.router.Entries(r.requests) {
-		r.Records++
+		if r.Records++; e.Sink != nil {
+			if reached[e.Sink]++; r.router.Rereads.RewoundSince(e.Requests[0].Epoch) {
+				warnings["may arrive twice: the pipeline was rewound since their target rejected them"]++
+			}
+			continue
+		}
 		for _, n := range e.Route.Nodes {
 			reached[n]++
 		}

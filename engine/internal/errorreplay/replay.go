@@ -90,6 +90,7 @@ func Plan(ctx context.Context, o Options) (*Replay, error) {
 		if r.Topics = append(r.Topics, t.Name); have[t.Name].Missing {
 			continue
 		}
+		clear(s.equal)
 		if err := t.Read(ctx, client.LastStable, s.consider); err != nil {
 			return nil, err
 		}

@@ -20,6 +20,7 @@ import (
 // selection turns the letters of a topic into requests.
 type selection struct {
 	*Replay
+	sinkRows
 	chosen  map[string]*choice // by the request's key
 	records map[string]bool    // that wait or are chosen, by ID
 	bytes   int                // of those
@@ -33,7 +34,7 @@ type selection struct {
 // choice is a request, and the letters that stand for it.
 type choice struct {
 	*redrive.Request
-	source  *dsl.Node
+	source  *dsl.Node          // nil for a row of a sink
 	letter  *deadletter.Letter // the first
 	letters int
 }
@@ -50,6 +51,7 @@ type failure struct {
 
 func (r *Replay) newSelection() *selection {
 	s := &selection{Replay: r, chosen: map[string]*choice{}, records: map[string]bool{}, retried: map[failure][]string{}}
+	s.sinkRows = sinkRows{redrive.RowDecoders{}, map[string]int{}}
 	for _, q := range r.awaited {
 		s.records[q.RecordID], s.bytes = true, s.bytes+len(q.Record.Value)
 	}
@@ -63,7 +65,7 @@ func (r *Replay) newSelection() *selection {
 
 // consider chooses a letter, or counts why not.
 func (s *selection) consider(l *deadletter.Letter) {
-	if !s.selects(l) {
+	if !s.selects(l) || l.Source == "" && !l.Unreadable && s.considerRow(l) {
 		return
 	}
 	if why := s.lacksRecord(l); why != "" {
@@ -113,14 +115,11 @@ func (s *selection) selects(l *deadletter.Letter) bool {
 
 // lacksRecord returns why a letter leads to no record of a source, or "".
 func (s *selection) lacksRecord(l *deadletter.Letter) string {
-	remote := func(n *dsl.Node) bool { return n.Name == l.Node && n.Kind == dsl.Sink && n.Sink.Outbox != nil }
 	switch {
 	case l.Unreadable:
 		return "the letter is not in the format that its sink has now"
 	case l.Source != "":
 		return ""
-	case slices.ContainsFunc(s.options.Plan.Graph.Nodes, remote):
-		return "the sink's target rejected the row after its epoch had committed, so the letter has no source record"
 	}
 	return "the row failed downstream of an operator with state, which has had its record and would get it twice; `millrace pipeline rewind " +
 		s.options.Plan.Graph.Name + " --to TIME` computes it again"

@@ -27,6 +27,8 @@
 //     none that an undisturbed run would not. Every table ends as in that run.
 //  9. What is final stays final: after a new file with old rows, a raised lateness, or an operator put in
 //     front. Each row counts or is late. The results of superseded files become final.
+//  10. A change outside the pipeline is followed or named, and a plan agrees with the run. Obeying the message, also
+//     through crashes, gives the tables of a fresh start. A second run with the same flags changes nothing.
 //  11. Only real states show. Each version of an atomic target behind a changefeed is the answer at some commit of its
 //     database, in their order, and a stream's row is joined as of its commit. Deliveries continue under load.
 //
@@ -64,6 +66,7 @@
 //	shards, sweep, examples                       law 7: its events, a fault at every step of a cut, the examples
 //	rewind, rewindcases                           law 8
 //	final                                         law 9
+//	outside, outsidedb                            law 10
 //	whole, wholecases, bank, banktarget           law 11, its database and its target
 //	rest                                          shards without input
 //	shrink                                        smaller scenarios

@@ -27,7 +27,9 @@ type box struct {
 	plan       *connectors.OutboxPlan
 	limits     limits
 	schema     *columnar.Schema // with the extra columns
+	env        connectors.Env
 	health     connectors.Health
+	suspended  bool // see Set.Suspended
 	partitions []*partition
 
 	// The coordinator owns these.
@@ -45,6 +47,7 @@ type box struct {
 func openBox(s *Set, n *dsl.Node, name string, record committed.Outbox) (*box, error) {
 	env, p := s.Env(n), n.Sink.Outbox
 	b := &box{set: s, node: n, name: name, plan: p, limits: limits{p, n.TakesWholeTransactions()}, schema: n.Schema, health: env.Health(), outages: map[*partition]error{}}
+	b.env, b.suspended = env, slices.Contains(s.Suspended, n)
 	var err error
 	if len(p.Extra) > 0 {
 		if b.schema, err = columnar.NewSchema(slices.Concat(n.Schema.Columns, p.Extra)...); err != nil {
@@ -86,7 +89,7 @@ func (b *box) strict() bool {
 
 func (b *box) maxBacklog() int64 { return cmp.Or(b.plan.MaxBacklog, defaultBacklog) }
 
-func (b *box) full() bool { return b.room <= 0 }
+func (b *box) full() bool { return b.room <= 0 && !b.suspended }
 
 // written returns the bytes of the open epoch.
 func (b *box) written() (bytes int64) {
@@ -108,7 +111,11 @@ func (b *box) behind() bool {
 }
 
 func (b *box) waiting() bool {
-	return slices.ContainsFunc(b.record.Partitions, func(at committed.OutboxProgress) bool {
+	if b.suspended {
+		return false
+	}
+	unverified := slices.ContainsFunc(b.partitions, func(p *partition) bool { return p.unverified.Load() })
+	return unverified || slices.ContainsFunc(b.record.Partitions, func(at committed.OutboxProgress) bool {
 		return at.Done < at.Deliverable() || at.Done < at.End && !b.holdsBack()
 	})
 }

@@ -57,6 +57,8 @@ type Set struct {
 	Options
 	// Hurry is set while no further rows will come, so that none waits for its age.
 	Hurry bool
+	// Suspended lists sinks whose rows stay in their outboxes, from the next Start on. Nothing waits for them.
+	Suspended []*dsl.Node
 
 	boxes   []*box
 	cancel  context.CancelFunc // nil while it is stopped
@@ -77,10 +79,14 @@ func (s *Set) Start(ctx context.Context, last *committed.Epoch) error {
 		if s.boxes = append(s.boxes, b); err != nil {
 			return s.fail(fmt.Errorf("open sink %s: %w", n.Name, err))
 		}
+		if b.suspended {
+			continue
+		}
 		for _, p := range b.partitions {
+			p.unverified.Store(b.plan.Verify != nil)
 			s.running.Go(func() {
 				if err := p.run(ctx); ctx.Err() == nil {
-					s.fail(fmt.Errorf("sink %s: %w", n.Name, withRemedy(err, n)))
+					s.fail(&SinkError{n, withRemedy(err, n)})
 				}
 			})
 		}
@@ -88,10 +94,20 @@ func (s *Set) Start(ctx context.Context, last *committed.Epoch) error {
 	return nil
 }
 
+// SinkError is what has ended a sink's deliveries.
+type SinkError struct {
+	Sink *dsl.Node
+	Err  error
+}
+
+func (e *SinkError) Error() string { return fmt.Sprintf("sink %s: %v", e.Sink.Name, e.Err) }
+
+func (e *SinkError) Unwrap() error { return e.Err }
+
 // withRemedy says how to continue after a topic has lost rows that wait.
 func withRemedy(err error, sink *dsl.Node) error {
 	if errors.Is(err, client.ErrTopicRecreated) || errors.Is(err, client.ErrUnknownTopic) ||
-		errors.Is(err, connectors.ErrOutOfRange) && !errors.As(err, new(*connectors.SetupError)) {
+		errors.Is(err, connectors.ErrOutOfRange) && !errors.As(err, new(*connectors.SetupError)) && !isBroken(err) {
 		return fmt.Errorf("%w; to continue without the rows that wait, run with --drop-state %s", err, sink.Name)
 	}
 	return err
@@ -145,7 +161,7 @@ func (s *Set) Urgent() bool {
 // Full reports whether an outbox has reached its max_backlog.
 func (s *Set) Full() bool { return s.any((*box).full) }
 
-// Waiting reports whether a committed row can be delivered, and is not known to be.
+// Waiting reports whether a committed row can be delivered, and is not known to be. A target must first be verified.
 func (s *Set) Waiting() bool { return s.any((*box).waiting) }
 
 // WaitingSinks returns the names of the sinks for which Waiting is true.
@@ -170,6 +186,9 @@ func (s *Set) Complete(reject func(sink *dsl.Node, rows *columnar.Batch, causes 
 			for _, r := range p.takeRejected() {
 				if err := reject(b.node, r.rows, r.causes); err != nil {
 					return err
+				}
+				if b.node.Table != nil {
+					b.env.Doubt("its target has rejected rows, and may differ from the table")
 				}
 			}
 		}

@@ -35,7 +35,13 @@ type partition struct {
 	writtenRows, writtenBytes atomic.Int64 // by the open epoch
 	completing                bool         // the open epoch has the error rows of done; the coordinator's
 
+	// The goroutine's; see verify.go.
+	verifyAt   time.Time
+	connected  bool        // the last attempt at a delivery has succeeded
+	unverified atomic.Bool // the target may lack rows that count as delivered, so a run should not end yet
+
 	mu       sync.Mutex
+	target   string                   // see connectors.Finding
 	at       committed.OutboxProgress // as committed
 	done     *completion              // of the open delivery, until that is committed
 	boundary *boundary
@@ -54,6 +60,8 @@ func (p *partition) run(ctx context.Context) error {
 		now, trimAt := time.Now(), time.UnixMilli(at.KeptMs).Add(p.box.set.Keep)
 		var err error
 		switch {
+		case at.Done == at.To && p.verifyDue():
+			err = p.verifyIdle(ctx, at)
 		case trimmed < at.Kept && !now.Before(trimAt):
 			p.trim(ctx, at.Kept)
 		case at.Done < at.To && done == nil:
@@ -62,7 +70,7 @@ func (p *partition) run(ctx context.Context) error {
 			err = p.retry(ctx, func() error { return p.findBoundary(ctx, at) })
 		default:
 			p.box.set.Wakeup.Notify() // only now, so that one commit has the completion and the boundary
-			err = p.idle(ctx, now, trimAt, p.box.limits.dueAt(at))
+			err = p.idle(ctx, now, trimAt, p.verifyAt, p.box.limits.dueAt(at))
 		}
 		if err != nil {
 			return err
@@ -114,7 +122,7 @@ func transient(err error) bool {
 func (p *partition) deliver(ctx context.Context, at committed.OutboxProgress) error {
 	d := p.delivery(at)
 	var reported rejections
-	if err := p.sink.Deliver(ctx, d, reported.add); err != nil {
+	if err := p.send(ctx, at, reported.add); err != nil {
 		return err
 	}
 	rejected, err := reported.rows(ctx, d, p.box.node.Schema)
@@ -170,7 +178,7 @@ func (p *partition) trim(ctx context.Context, before int64) {
 func (p *partition) due(hurry bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.box.limits.advance(p.at, news{partial: p.box.holdsBack(), delivered: p.done != nil, boundary: p.boundary, trimmed: p.trimmed}, time.Now(), hurry) != p.at
+	return p.box.limits.advance(p.at, news{partial: p.box.holdsBack(), delivered: p.done != nil, boundary: p.boundary, trimmed: p.trimmed, target: p.target}, time.Now(), hurry) != p.at
 }
 
 // takeRejected adds the completed delivery, if any, to the open epoch, and returns its rejected rows.
@@ -189,7 +197,7 @@ func (p *partition) next(w committed.Writer, hurry bool) committed.OutboxProgres
 	n := news{written: committed.Tally{Rows: p.writtenRows.Load(), Bytes: p.writtenBytes.Load()}, end: w.EndOffset(p.id), delivered: p.completing}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n.boundary, n.trimmed, n.partial = p.boundary, p.trimmed, p.box.holdsBack()
+	n.boundary, n.trimmed, n.partial, n.target = p.boundary, p.trimmed, p.box.holdsBack(), p.target
 	now := time.Now()
 	next := p.box.limits.advance(p.at, n, now, hurry)
 	if next.To != p.at.To {

@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -15,6 +16,7 @@ type news struct {
 	delivered bool            // the target has the open delivery
 	boundary  *boundary       // of the waiting rows; it may be outdated
 	trimmed   int64           // no record before it is left to trim
+	target    string          // as it was last verified
 }
 
 // boundary is the first delivery of rows that exceed a limit.
@@ -50,6 +52,7 @@ func (l limits) dueAt(at committed.OutboxProgress) time.Time {
 // The epoch that writes rows may also open their delivery: both commit or neither does. Only rows
 // that exceed a limit must first be read, to find where to divide them.
 func (l limits) advance(at committed.OutboxProgress, n news, now time.Time, hurry bool) committed.OutboxProgress {
+	at.Target = cmp.Or(n.target, at.Target)
 	if n.written.Rows > 0 {
 		if at.To == at.End {
 			at.SinceMs = now.UnixMilli()

@@ -57,6 +57,9 @@ func (r *reader) scan(ctx context.Context, from, to int64, do func(*client.Recor
 }
 
 func (r *reader) fetch(ctx context.Context, from, to int64, do func(*client.Records) bool) error {
+	if from >= to {
+		return nil
+	}
 	if last := r.last.Load(); last != nil && last.From <= from && from < last.Next {
 		if more, err := each(last, from, to, do); !more {
 			return err
@@ -147,7 +150,7 @@ func (p *partition) delivery(at committed.OutboxProgress) connectors.Delivery {
 	d := connectors.Delivery{
 		UID: connectors.UID(p.reader.outbox.UID), Partition: p.id.Partition, From: at.Done, To: at.To, Start: at.Start,
 		Nonce: at.Nonce, Resent: at.Done < at.Resent, Read: read,
-		Continues: p.reader.outbox.Continues, Strict: p.box.strict(),
+		Continues: p.reader.outbox.Continues, Target: at.Target, Strict: p.box.strict(),
 	}
 	if at.Nonce != "" {
 		d.Opened = time.UnixMilli(at.OpenedMs)

@@ -18,6 +18,8 @@ type Request struct {
 
 	Source  string   `json:"source"`
 	Towards []string `json:"towards"` // the nodes that lack it
+	// Sink is set in their place for a row that a target has rejected. Record.Value is then that row, as JSON.
+	Sink string `json:"sink,omitempty"`
 	// Epoch and Version are those in which the record has failed; both are zero if the letter does not say.
 	Epoch   uint64 `json:"epoch,omitempty"`
 	Version string `json:"version,omitempty"`
@@ -58,6 +60,7 @@ type Entry struct {
 	Record   *redecode.Record
 	Source   *dsl.Node // nil if the pipeline no longer has it
 	Route    *Route    // nil if it is refused
+	Sink     *dsl.Node // set in place of both for a row that goes straight to its outbox
 
 	mu     sync.Mutex // its rows can fail in any task
 	result Result

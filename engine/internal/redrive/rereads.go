@@ -57,6 +57,16 @@ func (r Rereads) ReadAgain(at Place, failedIn uint64) bool {
 	return slices.ContainsFunc(r.Rewound[at.Split], func(w Rewind) bool { return failedIn < w.Epoch && at.Offset >= w.Offset })
 }
 
+// RewoundSince reports whether any input was read again after an epoch.
+func (r Rereads) RewoundSince(epoch uint64) bool {
+	for _, rewinds := range r.Rewound {
+		if slices.ContainsFunc(rewinds, func(w Rewind) bool { return epoch < w.Epoch }) {
+			return true
+		}
+	}
+	return false
+}
+
 // rebuilt reports whether an operator may have got a record from a rebuild. Even the same version can
 // succeed there, once a service is mended. Only a rebuild that has recorded no Misses is assumed to have failed again.
 func (r Rereads) rebuilt(stableName string, q *Request) bool {

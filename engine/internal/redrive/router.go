@@ -43,6 +43,10 @@ func (r *Router) Entries(requests []*Request) (entries []*Entry) {
 	}
 	byRecord := map[record]*Entry{}
 	for _, q := range slices.SortedFunc(slices.Values(requests), inSourceOrder) {
+		if q.Sink != "" {
+			entries = append(entries, r.sinkEntry(q))
+			continue
+		}
 		source := r.Source(q.Source, q.Record.Split)
 		of := record{q.RecordID, source, r.Refusal(source, q)}
 		if byRecord[of] == nil {

@@ -41,6 +41,9 @@ func (s *Shard) Run(ctx context.Context) error {
 	if err := s.finishSteps(ctx); err != nil {
 		return err
 	}
+	if s.Suspended() && !s.Distributed() {
+		return ErrCut
+	}
 	looked := time.Now()
 	defer s.peers.Stop()
 	ex, splits, err := s.newExecution(ctx)
@@ -95,7 +98,7 @@ func (s *Shard) newExecution(ctx context.Context) (*dataflow.Execution, Splits, 
 	if err != nil {
 		return nil, nil, err
 	}
-	if s.peers.Draining() {
+	if s.peers.Draining() || s.Suspended() && s.Distributed() {
 		g.StopReading()
 	}
 	g.Throttle(s.Outboxes.Full())
@@ -180,6 +183,9 @@ func (s *Shard) runEpoch(ctx context.Context, ex *dataflow.Execution) (done bool
 		}
 	}
 	if err := s.Outboxes.Complete(ex.Reject); err != nil {
+		return false, err
+	}
+	if err := s.redriveRows(ctx, acks); err != nil {
 		return false, err
 	}
 	s.Outboxes.SetWhole(ex.WholeFor(acks))

@@ -14,7 +14,9 @@ import (
 // no longer be sure that it is the active one. A leadership outlasts aborts.
 
 // Env returns the environment of a connector that runs, which has Ownership.
-func (s *Shard) Env(n *dsl.Node) connectors.Env { return s.Connector(n).WithService(s.Owner.Of(n)) }
+func (s *Shard) Env(n *dsl.Node) connectors.Env {
+	return s.Connector(n).WithService(s.Owner.Of(n)).WithService(doubtsOf{&s.doubts, n})
+}
 
 // beginLeadership begins a leadership and its deliveries, unless they have begun.
 func (s *Shard) beginLeadership(ctx context.Context) error {

@@ -41,6 +41,7 @@ const (
 	stopUncommitted action = "stop with an error" // the last epoch could not be committed
 	reportDuplicate action = "report another process with this worker's name"
 	reportDenial    action = "report the missing ACLs"
+	reportBroken    action = "commit the verdict on a source or sink, and report it"
 	reportLostInput action = "report that a partition has lost records that were read"
 )
 
@@ -69,6 +70,10 @@ func nextAction(err error, s situation) action {
 	regrouped := membership.MustRejoin(err) || s.leaseEnded && (is[memberLost](err) || errors.Is(err, client.ErrFenced))
 	newInput := errors.Is(err, errSplitsChanged) || errors.Is(err, errRedriveAsked)
 	switch {
+	case is[*connectors.BrokenError](err) && !s.alone && s.owned:
+		return reportBroken
+	case is[*connectors.BrokenError](err) && !s.alone && !s.stopping:
+		return yield // a successor moves slots and markers too
 	case s.stopping && (regrouped || newInput || errors.Is(err, errTargetRecreated) || is[*dataflow.Outage](err)):
 		return stopQuietly
 	case s.stopping:

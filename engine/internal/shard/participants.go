@@ -16,6 +16,7 @@ func (s *Shard) newCommitter() *commit.Committer {
 		commit.Env{Txn: s.txn, Last: s.Last, State: s.State, Group: s.groupMeta, AtLeastOnce: s.AtLeastOnce, Progress: s.Progress, Spans: s.Spans},
 		outboxes{s.Outboxes, s.txn, s.Last},
 		&confirmations{owner: s.Owner, last: s.Last},
+		&s.doubts,
 		&s.counters,
 		&s.redriver,
 		&s.peers,

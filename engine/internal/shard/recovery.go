@@ -82,6 +82,8 @@ func (s *Shard) take(ctx context.Context, next action, err error, written int64)
 		return s.ExplainDuplicate(err)
 	case reportDenial:
 		return s.Rights.explainDenial(ctx, err, joined)
+	case reportBroken:
+		return s.stopBroken(ctx, err)
 	case reportLostInput:
 		at := as[*client.OffsetOutOfRangeError](err).Partition
 		return fmt.Errorf("%w; the partition has lost records that were read: to continue at its end, run `millrace group seek %s --topic %s:%d --to end`, and then the pipeline with --moved-offsets accept",

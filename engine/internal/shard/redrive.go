@@ -32,7 +32,8 @@ type redriver struct {
 	latest  func() int64 // Orders.Redrives, or nil
 	asked   int64        // latest before it has read them
 	index   *dataflow.RedriveIndex
-	left    int // entries of this shard without an outcome
+	rows    map[*dsl.Node][]*redrive.Entry // by sink; see redriveRows
+	left    int                            // entries of this shard without an outcome
 	results map[redrive.Result]int
 }
 
@@ -50,6 +51,13 @@ func (r *redriver) addEntries(ctx context.Context, listed Splits, own map[*dsl.N
 	}
 	entries := r.last.Router().Entries(requests)
 	for _, e := range entries {
+		if e.Sink != nil {
+			if r.Index == 0 { // which has the outboxes
+				r.rows[e.Sink] = append(r.rows[e.Sink], e)
+				r.left++
+			}
+			continue
+		}
 		source, id := r.hostOf(e, listed)
 		if i := slices.IndexFunc(own[source], func(at dataflow.Split) bool { return at.ID == id }); i >= 0 {
 			own[source][i].Entries = append(own[source][i].Entries, e)
@@ -84,7 +92,7 @@ func (r *redriver) hostOf(e *redrive.Entry, listed Splits) (source *dsl.Node, sp
 
 // waitingRequests reads the redrive topic, if there is one and the worker may use it.
 func (r *redriver) waitingRequests(ctx context.Context) ([]*redrive.Request, error) {
-	r.asked, r.index, r.left = 0, nil, 0
+	r.asked, r.index, r.left, r.rows = 0, nil, 0, map[*dsl.Node][]*redrive.Entry{}
 	if r.latest != nil {
 		r.asked = r.latest()
 	}

@@ -93,6 +93,7 @@ type Shard struct {
 	isolation  dataflow.Isolations
 	ledgers    *ledgers
 	redriver   redriver
+	doubts     doubts
 	stamp      deadletter.Stamp               // of dead letters
 	failedRows *redrive.Failures              // nil unless the shard is a backfill
 	reached    map[*dsl.Node]dataflow.Reached // by the operators of a backfill
@@ -129,6 +130,7 @@ func New(o Options) *Shard {
 	s.sinks = &commit.Sinks{Last: s.Last, Retriable: retriable, Retrying: s.retrying}
 	s.ledgers, s.counters.progress = &ledgers{txn: s.txn, last: s.Last, progress: o.Progress}, o.Progress
 	s.redriver = redriver{Options: &s.Options, txn: s.txn, last: s.Last}
+	s.doubts.Options, s.doubts.last = &s.Options, s.Last
 	s.peers.Env = lockstep.Env{
 		Index: o.Index, Plan: o.Plan, Client: o.Client, Log: s.Log, Last: s.Last, Txn: s.txn, Progress: o.Progress, DelaysCut: s.deliversFirst, Trim: s.trim,
 	}

@@ -97,6 +97,7 @@ func (s *Shard) LoadEpoch(recorded *committed.Recorded) error {
 	if err != nil {
 		return err
 	}
+	s.doubts.take() // they concern what was not committed
 	s.ledgers.close()
 	if s.State.Partitions = nil; s.Distributed() {
 		s.State.Partitions = layout.Partitions(s.Last.Layout.State, s.Index)

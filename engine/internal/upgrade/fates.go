@@ -21,6 +21,9 @@ const (
 	StateLost     StateFate = "lost"     // its contents will not appear in any result
 	// StateRefreshed is the fate of a table's sink that gets all rows of the table again.
 	StateRefreshed StateFate = "refreshed"
+	// StateDoubtful and StateBroken are those of a source or sink whose other side has changed.
+	StateDoubtful StateFate = "doubtful"
+	StateBroken   StateFate = "broken"
 )
 
 // OperatorState is the state that the last run left for one operator, or the rows that it left
@@ -39,7 +42,7 @@ type OperatorState struct {
 	Refused bool `json:"refused"`
 	// Sink is set if Operator names a sink.
 	Sink bool `json:"sink,omitempty"`
-	// Source is set if Operator names a removed source. Entries then counts the unread records of its intake.
+	// Source is set if Operator names a source. If that was removed, Entries counts the unread records of its intake.
 	Source bool `json:"source,omitempty"`
 
 	as      string // stable name
@@ -56,8 +59,9 @@ type OperatorState struct {
 	rebuilds   []*dsl.Node // all operators that a rebuild of this state includes
 	stale      []*dsl.Node // the operators that get the verdict, unless they are rebuilt
 	verdict    string
-	absent     bool // the operator is new, and has no state that a plan could list
-	waits      bool // its fate follows from a rebuild that is refused
+	outside    *dsl.Node // the source or sink, if this is the plan for its verdict
+	absent     bool      // the operator is new, and has no state that a plan could list
+	waits      bool      // its fate follows from a rebuild that is refused
 }
 
 // Outlook returns the fate as a plan shows it: "needs rebuild" for a rebuild or refresh that a run would not begin.
@@ -97,7 +101,7 @@ type StatePolicy struct {
 	Rebuild []string // backfill from the input
 
 	// AcceptGap skips unread records that a source topic no longer has. Without it Run returns
-	// connectors.ErrOutOfRange.
+	// connectors.ErrOutOfRange. It also skips the changes that a broken source of a stream has lost.
 	AcceptGap    bool
 	MovedOffsets committed.MovedOffsets
 }
@@ -121,13 +125,21 @@ type StateLossError struct {
 	cause error
 }
 
-// Unwrap returns the *OffsetsMoved behind the loss, if any.
+// Unwrap returns the *OffsetsMoved or *connectors.BrokenError behind the loss, if any.
 func (e *StateLossError) Unwrap() error { return e.cause }
 
 func (e *StateLossError) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "pipeline %s would lose state with this version:", e.Pipeline)
+	problem := "would lose state with this version"
+	if slices.ContainsFunc(e.Lost, func(s OperatorState) bool { return s.Fate == StateBroken }) {
+		problem = "cannot continue"
+	}
+	fmt.Fprintf(&b, "pipeline %s %s:", e.Pipeline, problem)
 	for _, s := range e.Lost {
+		if s.Source && s.Fate == StateBroken {
+			fmt.Fprintf(&b, "\nsource %s: %s", s.Operator, s.Why())
+			continue
+		}
 		if s.Sink {
 			fmt.Fprintf(&b, "\nsink %s: %s", s.Operator, s.Why())
 			continue

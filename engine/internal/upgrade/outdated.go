@@ -2,12 +2,8 @@ package upgrade
 
 import (
 	"fmt"
-	"slices"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/engine/internal/committed"
-	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/plan"
 )
 
@@ -48,29 +44,16 @@ func (p *planner) oldWay(source *dsl.Node) string {
 	return ""
 }
 
-// renewedPositions returns the positions that a rebuild of some operators replaces.
-func renewedPositions(p *plan.Plan, last *committed.Epoch, rebuilding []*dsl.Node) (all []dataflow.SplitReport) {
-	kept := func(n *dsl.Node) bool { return !slices.Contains(rebuilding, n) }
+// moveOutdated renews the outdated sources behind which all state is rebuilt.
+func (r *renewal) moveOutdated(p *plan.Plan, rebuilding []*dsl.Node) {
 	for _, f := range p.Sources {
 		source := f.Head
-		if behind := p.KeyedFrom(source); source.Source.Outdated == nil || len(behind) == 0 || slices.ContainsFunc(behind, kept) {
+		if behind := p.KeyedFrom(source); source.Source.Outdated == nil || len(behind) == 0 || !includes(rebuilding, behind) {
 			continue
 		}
-		for split, position := range last.PositionsOf(source.Name) {
-			if renewed, _ := source.Source.Outdated(position); renewed != nil {
-				all = append(all, dataflow.SplitReport{Node: source, Split: connectors.Split{ID: split}, Position: renewed, Watermark: last.Position(source, split).WatermarkOrMin()})
-			}
-		}
-	}
-	return all
-}
-
-// endAt makes the backfill read up to renewed positions, and so under their rules.
-func (b *backfill) endAt(renewed []dataflow.SplitReport) {
-	for _, s := range renewed {
-		key := committed.SplitKey{Source: s.Node.Name, Split: s.Split.ID}
-		end := b.ends[key]
-		end.Position = s.Position
-		b.ends[key] = end
+		_ = r.move(source, func(_ string, position []byte) ([]byte, error) { // it fails only if this function does
+			renewed, _ := source.Source.Outdated(position)
+			return renewed, nil
+		})
 	}
 }

@@ -34,6 +34,21 @@ import (
 // the old version is running, a backfill would have to catch up with it repeatedly before replacing
 // the state.)
 func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
+	renewed, err := renew(ctx, s, w.renewing)
+	if err == nil {
+		err = w.rebuild(ctx, s, renewed)
+	}
+	if err == nil && len(w.rebuilding) == 0 && len(w.renewing) > 0 {
+		s.Commits.Begin()
+		err = s.Commits.CommitState(ctx, renewed.finish()...)
+	}
+	if err == nil {
+		renewed.reportGaps(s.Progress)
+	}
+	return err
+}
+
+func (w *Work) rebuild(ctx context.Context, s *shard.Shard, renewed *renewal) error {
 	operators := slices.Clone(w.rebuilding)
 	for _, r := range w.refreshes {
 		if r.backfills && !slices.Contains(operators, r.table()) {
@@ -56,19 +71,22 @@ func (w *Work) Rebuild(ctx context.Context, s *shard.Shard) error {
 	if err != nil {
 		return err
 	}
-	renewed := renewedPositions(s.Plan, s.Last, w.rebuilding)
-	r.endAt(renewed)
+	renewed.moveOutdated(s.Plan, w.rebuilding)
+	renewed.bound(r)
 	s.Progress.Backfill.Store(r.shard.Progress)
 	var failed []*failedRows
 	if err = r.shard.Backfill(ctx, r.splits, r.bound); err == nil {
 		failed, err = r.failedRows(ctx, s, w.acceptGap)
+	}
+	if err == nil {
+		err = renewed.followReplays(s.Plan, r, w.rebuilding)
 	}
 	if err == nil && len(w.rebuilding) > 0 {
 		var computed []*dsl.Node
 		for _, n := range w.rebuilding {
 			computed = append(computed, r.graph.node(n))
 		}
-		err = storeOf(s).commitRebuild(ctx, w.rebuilding, r.shard, computed, renewed)
+		err = storeOf(s).commitRebuild(ctx, w.rebuilding, r.shard, computed, renewed.finish())
 	}
 	s.Progress.Backfill.Store(nil)
 	if err = errors.Join(err, r.shard.State.Discard()); err != nil {

@@ -135,10 +135,7 @@ func (p *planner) planRebuild(ctx context.Context, s *OperatorState) error {
 	if s.Remedy = p.remedy(); p.interrupted(s.unreadable) {
 		s.Remedy = "nothing can bring its old state back"
 	}
-	with := p.plan.KeyedFrom(append(p.withNewTables(s.unreadable), p.renewedSources(s.unreadable)...)...)
-	for ahead := p.keptAhead(with, nil); len(ahead) > 0; ahead = p.keptAhead(with, nil) {
-		with = p.plan.KeyedFrom(slices.Concat(with, ahead)...)
-	}
+	with := p.withKeptAhead(p.plan.KeyedFrom(append(p.withNewTables(s.unreadable), p.renewedSources(s.unreadable)...)...))
 	reads, err := p.rereads(ctx, with, nil)
 	if sink := p.unreplaceableSink(with); err == nil && sink != nil && s.mixed != nil {
 		err = notRebuildable(fmt.Sprintf("sink %s cannot be rebuilt in place (give it %s)", sink.Name, p.newTargetFor(sink)))
@@ -204,6 +201,9 @@ func (p *planner) reportUnusedPolicy(found []OperatorState) {
 	for _, name := range p.policy.Rebuild {
 		named := func(n *dsl.Node) bool { return names([]string{name}, n.Name) }
 		used := slices.ContainsFunc(found, func(s OperatorState) bool {
+			if s.outside != nil && named(s.outside) {
+				return true
+			}
 			if s.Sink {
 				return s.refresh != nil && (named(s.refresh.sink) || named(s.refresh.table()))
 			}
@@ -257,6 +257,14 @@ func (p *planner) keptAhead(operators, reloaded []*dsl.Node) []*dsl.Node {
 	return slices.DeleteFunc(p.plan.KeyedFrom(ahead...), func(n *dsl.Node) bool {
 		return n.Table == nil || !slices.Contains(graph.nodes, n) || slices.Contains(graph.operators, n)
 	})
+}
+
+// withKeptAhead adds those tables to some operators, and what follows them.
+func (p *planner) withKeptAhead(with []*dsl.Node) []*dsl.Node {
+	for ahead := p.keptAhead(with, nil); len(ahead) > 0; ahead = p.keptAhead(with, nil) {
+		with = p.plan.KeyedFrom(slices.Concat(with, ahead)...)
+	}
+	return with
 }
 
 func (p *planner) reread(ctx context.Context, n *dsl.Node) (Reread, error) {
@@ -360,7 +368,7 @@ func (p *planner) planReloads(ctx context.Context, all []OperatorState) error {
 	}
 	for i := range all {
 		switch s := &all[i]; {
-		case s.Fate != StateLost:
+		case s.Fate != StateLost || s.Source:
 		case impossible:
 			s.Reason += "; tables cannot be loaded again, because " + string(cannot) + ", so their present rows will be missing"
 		default:

@@ -15,11 +15,12 @@ import (
 type sinkChange struct {
 	sink, table *dsl.Node
 	was, now    committed.TargetRecord
-	isNew       bool // nothing was written to its target
-	rebuilt     bool // the table's state is being rebuilt
-	lost        bool // the state that the target mirrors is being dropped
-	discarded   bool // changes that waited in its outbox are lost
-	unchecked   bool // its fingerprint is assumed, and the user asks to make sure
+	isNew       bool   // nothing was written to its target
+	rebuilt     bool   // the table's state is being rebuilt
+	lost        bool   // the state that the target mirrors is being dropped
+	discarded   bool   // changes that waited in its outbox are lost
+	unchecked   bool   // its fingerprint is assumed, and the user asks to make sure
+	verdict     string // on the sink, if the refresh is to end it
 }
 
 // planSinks decides which sinks of tables are refreshed, given the fates of the operators' state.
@@ -45,6 +46,9 @@ func (p *planner) planSinks(ctx context.Context, operators []OperatorState) ([]O
 			if err := p.planBackfill(ctx, &s, c); err != nil {
 				return nil, err
 			}
+		}
+		if c.verdict != "" {
+			s.outside = n
 		}
 		if !s.Refused || c.differs() {
 			all = append(all, s)
@@ -73,6 +77,9 @@ func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange
 		c.was, c.isNew = c.now, !assumed
 	}
 	for _, s := range operators {
+		if s.Source && s.Fate == StateLost {
+			continue
+		}
 		if s.Sink {
 			c.discarded = c.discarded || !s.Refused && s.outbox == p.last.StableName(n)
 			continue
@@ -82,6 +89,9 @@ func (p *planner) sinkChange(n *dsl.Node, operators []OperatorState) *sinkChange
 	}
 	c.lost = c.lost && !c.rebuilt
 	c.unchecked = assumed && p.refreshRequested(c)
+	if c.rebuilt || p.refreshRequested(c) {
+		c.verdict = p.verdicts[n].Reason
+	}
 	return c
 }
 
@@ -93,6 +103,8 @@ func (c *sinkChange) differs() bool {
 // reason returns why the sink needs the whole table, or "".
 func (c *sinkChange) reason() string {
 	switch {
+	case c.verdict != "":
+		return c.verdict
 	case c.isNew:
 		return fmt.Sprintf("its target lacks the rows of %s", c.table.Name)
 	case c.lost:
@@ -132,14 +144,17 @@ func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 	named := c.was.Keys == c.now.Keys && !c.was.Sweep && !c.rebuilt && !c.discarded && !shared
 	switch {
 	case c.isNew:
-	case named && !(c.unchecked && sweepable):
+	case named && !((c.unchecked || c.verdict != "") && sweepable):
+		if c.verdict != "" && len(c.sink.Key) > 0 {
+			s.Reason, s.warn = s.Reason+"; its old rows stay, unless the table has their keys", true
+		}
 		if plan.PathTo(c.sink.Inputs[0][0]).KeepsKey() && c.sink.Sink.PlacedBy == "" {
 			s.refresh.stale = deleteStale
 		}
 	case sweepable && (c.rebuilt || c.was.Sweep || p.refreshRequested(c)):
 		s.refresh.stale = sweepStale
 		s.Reason += "; keys that the table lacks are deleted from " + target
-	case p.mayDrop(s):
+	case p.mayDrop(s), c.verdict != "" && !c.differs():
 		s.Reason, s.warn = s.Reason+"; its old rows stay, unless the table has their keys", true
 	case sweepable:
 		s.Refused = true

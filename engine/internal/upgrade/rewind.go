@@ -61,6 +61,9 @@ func Rewind(ctx context.Context, s *shard.Shard, to time.Time, acceptGap bool) (
 	} else if err != nil {
 		return nil, err
 	}
+	if err := p.commitBroken(ctx, s); err != nil {
+		return nil, err
+	}
 	unfinished := p.Recorded.Epoch.Rewinding != nil
 	r, err := p.planRewind(ctx, s, to)
 	if err == nil {
@@ -130,6 +133,9 @@ func (r *rewind) takeOver(ctx context.Context) error {
 	if err := s.LoadEpoch(r.Recorded); err != nil {
 		return err
 	}
+	for _, n := range r.restarted {
+		r.restartSink(n, listsRows(n) || !r.lacksInput(n))
+	}
 	clear(r.Resume.Moved.Current) // the rewind moves them anyway, so they need no warning
 	if err := s.Resume(ctx, r.RecoveryScan); err != nil {
 		return err
@@ -148,6 +154,10 @@ func (r *rewind) takeOver(ctx context.Context) error {
 
 // backfill computes the state at the target positions, and passes it to commit.
 func (r *rewind) backfill(ctx context.Context, commit func(rewound) error) (err error) {
+	renewed, err := renew(ctx, r.shard, r.renewing)
+	if err != nil {
+		return err
+	}
 	w := &Work{rebuilding: r.operators}
 	defer w.Close()
 	again, err := openBackfill(ctx, r.shard, w, r.graph)
@@ -155,6 +165,7 @@ func (r *rewind) backfill(ctx context.Context, commit func(rewound) error) (err 
 		return err
 	}
 	defer func() { err = errors.Join(err, again.shard.State.Discard()) }()
+	renewed.bound(again)
 	for key, c := range r.positions {
 		again.ends[key], again.releasable[key] = c.to, false
 	}
@@ -173,10 +184,13 @@ func (r *rewind) backfill(ctx context.Context, commit func(rewound) error) (err 
 		return fmt.Errorf("rebuild state: %w", err)
 	}
 	failed, err := again.failedRows(ctx, r.shard, r.policy.AcceptGap)
+	if err == nil {
+		err = renewed.followReplays(r.plan, again, r.operators)
+	}
 	if err != nil {
 		return err
 	}
-	result := rewound{To: r.to, Backfill: again.shard, Computed: []*dsl.Node{}, Limit: r.limit}
+	result := rewound{To: r.to, Backfill: again.shard, Computed: []*dsl.Node{}, Limit: r.limit, Splits: renewed.finish()}
 	for _, n := range r.operators {
 		result.Computed = append(result.Computed, r.graph.node(n))
 	}

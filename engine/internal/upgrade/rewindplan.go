@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/eventtime"
@@ -49,8 +50,10 @@ type rewind struct {
 	graph     *backfillGraph
 	removed   []string // the stable names of operators that the file no longer has
 	positions map[committed.SplitKey]*targetPosition
-	lacking   map[*dsl.Node]bool // the sources that no longer have all that they have read
-	refreshes []func()           // each marks a sink in the next epoch
+	lacking   map[*dsl.Node]bool               // the sources that no longer have all that they have read
+	refreshes []func()                         // each marks a sink in the next epoch
+	renewing  map[*dsl.Node]connectors.Verdict // the tables that continue from a new snapshot, stale or not
+	restarted []*dsl.Node                      // the stale sinks whose verdicts end
 
 	effects  []RewindEffect
 	accepted []string // the gaps
@@ -85,7 +88,8 @@ func (p *planner) planRewind(ctx context.Context, s *shard.Shard, to time.Time) 
 }
 
 func (p *planner) planRewindTo(ctx context.Context, s *shard.Shard, splits shard.Splits, to int64) (*rewind, error) {
-	r := &rewind{planner: p, shard: s, to: to, positions: map[committed.SplitKey]*targetPosition{}, lacking: map[*dsl.Node]bool{}}
+	r := &rewind{planner: p, shard: s, to: to, positions: map[committed.SplitKey]*targetPosition{}, lacking: map[*dsl.Node]bool{},
+		renewing: map[*dsl.Node]connectors.Verdict{}}
 	for _, f := range p.plan.Stages {
 		if !plan.EmitsChanges(f.Head) { // it keeps nothing beyond an epoch
 			r.operators = append(r.operators, f.Head)

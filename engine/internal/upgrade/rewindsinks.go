@@ -21,7 +21,12 @@ func (r *rewind) planSinkEffects(ctx context.Context) {
 			effect = r.planTableSink(ctx, r.sinkChange(n, nil))
 		}
 		box := r.Recorded.Epoch.Outboxes[r.last.StableName(n)]
-		if backlog, waits := box.Backlog(); waits {
+		v := r.verdicts[n]
+		if v.Reason != "" && (listsRows(n) || r.to == columnar.MinTime) {
+			r.restarted = append(r.restarted, n)
+			effect += "; it then continues although " + v.Reason
+		}
+		if backlog, waits := box.Backlog(); waits && !v.Broken {
 			effect += fmt.Sprintf("; %s for delivery before that", rowsWait(backlog.Rows))
 		}
 		r.note(dsl.Sink, n.Name, effect)

@@ -133,9 +133,14 @@ func (r *rewind) keepTable(s *sourcePlan, read Reread) {
 	if !n.History {
 		s.effect.Effect += ", and rows are joined with the table as it is now"
 	}
-	switch {
+	if n.Source.ReplaysAhead && n.Source.Continuity != nil {
+		r.renewing[n] = r.verdicts[n]
+	}
+	switch _, joins := holdersOf(r.plan, n); {
 	case read.Changed && feedsTable(r.plan.Graph, n, r.operators):
 		r.refuse(n, "its file has changed since it was read; run the pipeline once more, and then rewind")
+	case n.Source.ReplaysAhead && r.to == columnar.MinTime && len(joins) == 0:
+		s.effect.Effect = "its table is read again from a new snapshot"
 	case n.Source.ReplaysAhead:
 		r.gap(s, "it no longer has the table as it was, only a new snapshot", "")
 	case read.Deleted > 0:

@@ -26,13 +26,19 @@ type planner struct {
 	plannerEnv
 	policy *StatePolicy
 
-	lacks map[*dsl.Node]*operators.Lack // set by scanChangelog
+	lacks      map[*dsl.Node]*operators.Lack // set by scanChangelog
+	afterSteps bool                          // it plans for the time when no operator has steps left
+
+	// Set by verify:
+	verdicts   map[*dsl.Node]connectors.Verdict // on the sources and sinks that are stale
+	unverified []string                         // a sentence for each that could not be asked
 }
 
 // plannerEnv is what a planner reads of a shard.
 type plannerEnv struct {
 	plan        *plan.Plan
 	last        *committed.Epoch
+	client      *client.Client
 	topics      *committed.Log
 	logger      *slog.Logger
 	atLeastOnce bool
@@ -42,6 +48,19 @@ type plannerEnv struct {
 
 // planAll decides the fate of all state in the changelog.
 func (p *planner) planAll(ctx context.Context) ([]OperatorState, error) {
+	if len(p.Recorded.Epoch.Unfinished) == 0 || len(p.verdicts) == 0 {
+		return p.planFates(ctx)
+	}
+	// A run finishes the steps before it looks at the verdicts; see postponeVerdicts.
+	first, then := *p, *p
+	first.verdicts, then.afterSteps = nil, true
+	if all, err := first.planFates(ctx); err != nil || slices.ContainsFunc(all, func(s OperatorState) bool { return s.Refused }) {
+		return all, err
+	}
+	return then.planFates(ctx)
+}
+
+func (p *planner) planFates(ctx context.Context) ([]OperatorState, error) {
 	last := p.Recorded.Epoch.Names // nil if the last epoch did not record any
 	left, err := p.scanChangelog(ctx)
 	if err != nil {
@@ -85,6 +104,9 @@ func (p *planner) planAll(ctx context.Context) ([]OperatorState, error) {
 	all = p.planChangelogLoss(p.planAdded(all))
 	p.planSeekBack(all)
 	slices.SortFunc(all, func(a, b OperatorState) int { return strings.Compare(a.Operator, b.Operator) })
+	if all, err = p.planStaleSources(ctx, all); err != nil {
+		return nil, err
+	}
 	if err := p.planRebuilds(ctx, all); err != nil {
 		return nil, err
 	}
@@ -94,7 +116,7 @@ func (p *planner) planAll(ctx context.Context) ([]OperatorState, error) {
 		return nil, err
 	}
 	intakes, err := p.planIntakes(ctx)
-	return append(p.refuseUnfinished(append(all, sinks...)), intakes...), err
+	return append(p.refuseUnfinished(append(all, p.planStaleSinks(sinks)...)), intakes...), err
 }
 
 // planOrphaned handles state without an operator. The first release did not record operators, so

@@ -19,7 +19,7 @@ func (p *planner) refuseUnfinished(all []OperatorState) []OperatorState {
 	changes := slices.ContainsFunc(all, func(s OperatorState) bool {
 		return s.dropped || s.Refused || s.refresh != nil || len(s.rebuilds)+len(s.reloads) > 0
 	})
-	if !changes && !p.unfinishedEdited() {
+	if p.afterSteps || !changes && !p.unfinishedEdited() {
 		return all
 	}
 	last := &p.Recorded.Epoch

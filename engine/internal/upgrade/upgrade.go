@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
@@ -22,18 +23,25 @@ import (
 // The engine cannot tell a removed operator from one renamed without `was`, which would lose its
 // open windows. So a run that would lose state does not start until the user has decided.
 
+// ErrNewlyBroken is how Check refuses a run for a verdict that is not committed yet. The worker should take
+// over all the same: Review commits the verdict, and then refuses the run.
+var ErrNewlyBroken = errors.New("a source or sink is broken")
+
 // Work is what a take-over must do before a changed pipeline can run.
 type Work struct {
-	rebuilding []*dsl.Node // operators whose state must be rebuilt
-	reloading  []*dsl.Node // operators that must load their tables
-	refreshes  []*refresh  // sinks that must get their whole table
-	acceptGap  bool        // see StatePolicy
+	rebuilding []*dsl.Node                      // operators whose state must be rebuilt
+	reloading  []*dsl.Node                      // operators that must load their tables
+	refreshes  []*refresh                       // sinks that must get their whole table
+	renewing   map[*dsl.Node]connectors.Verdict // stale sources that get new positions
+	acceptGap  bool                             // see StatePolicy
 
 	bags []*statestore.Bag // of the tables that were copied for it
 }
 
 // Empty reports whether there is nothing to do.
-func (w *Work) Empty() bool { return len(w.rebuilding)+len(w.reloading)+len(w.refreshes) == 0 }
+func (w *Work) Empty() bool {
+	return len(w.rebuilding)+len(w.reloading)+len(w.refreshes)+len(w.renewing) == 0
+}
 
 // newCopy returns an empty copy of a table, which lasts until Close.
 func (w *Work) newCopy(s *shard.Shard, schema *columnar.Schema) *tablerows.Copy {
@@ -74,6 +82,9 @@ func Plan(ctx context.Context, s *shard.Shard, policy *StatePolicy) ([]OperatorS
 		return nil, err
 	}
 	p.Resume.Report(p.logger)
+	for _, text := range p.unverified {
+		p.logger.Warn(text)
+	}
 	all, err := p.planAll(ctx)
 	if err == nil {
 		p.reportUnusedPolicy(all)
@@ -108,6 +119,9 @@ func Check(ctx context.Context, s *shard.Shard, policy *StatePolicy) error {
 		return err
 	}
 	found, err := p.review(ctx, s.State.CheckpointsCover)
+	if errors.As(err, new(*StateLossError)) && slices.ContainsFunc(p.plan.Graph.Nodes, p.isNewlyBroken) {
+		return ErrNewlyBroken
+	}
 	if err != nil {
 		return err
 	}
@@ -130,6 +144,9 @@ func previewPlanner(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*
 	if err == nil {
 		_, err = s.Last.Load(p.Recorded)
 	}
+	if err == nil {
+		err = p.verifyPreview(ctx)
+	}
 	return p, err
 }
 
@@ -139,7 +156,7 @@ func Resumes(policy *StatePolicy) committed.ResumePolicy {
 }
 
 func envOf(s *shard.Shard, log *committed.Log) plannerEnv {
-	return plannerEnv{plan: s.Plan, last: s.Last, topics: log, logger: s.Logger, atLeastOnce: s.AtLeastOnce, sources: s.Sources, connector: s.Connector}
+	return plannerEnv{plan: s.Plan, last: s.Last, client: s.Client, topics: log, logger: s.Logger, atLeastOnce: s.AtLeastOnce, sources: s.Sources, connector: s.Connector}
 }
 
 func newPlanner(ctx context.Context, env plannerEnv, policy *StatePolicy) (*planner, error) {
@@ -178,6 +195,9 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 		if s.Refused {
 			loss.Lost = append(loss.Lost, s)
 		}
+		if s.Fate == StateBroken {
+			loss.cause = &connectors.BrokenError{Node: s.Operator, Verdict: p.verdicts[s.outside]}
+		}
 	}
 	if len(loss.Lost) == 0 {
 		return found, nil
@@ -192,7 +212,7 @@ func (p *planner) review(ctx context.Context, covered func(context.Context, *com
 func (p *planner) unchanged() bool {
 	last := &p.Recorded.Epoch
 	return last.Names != nil && last.Rewinding == nil && len(p.policy.Rebuild) == 0 && len(p.Changelog.Lost) == 0 && len(p.Resume.Rewound) == 0 && !p.unfinishedEdited() &&
-		len(p.planOutboxes()) == 0 && len(p.last.RemovedIntakes(last)) == 0 &&
+		len(p.planOutboxes()) == 0 && len(p.last.RemovedIntakes(last)) == 0 && !slices.ContainsFunc(p.plan.Graph.Nodes, p.needsAction) &&
 		sameKeys(last.Names.Owners(dsl.Operator), p.last.Names.Owners(dsl.Operator)) &&
 		maps.Equal(last.Layouts, p.last.LayoutHashes()) && p.last.Fingerprints.Equal(last.Fingerprints)
 }
@@ -213,8 +233,12 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	if err := s.LoadEpoch(p.Recorded); err != nil {
 		return nil, nil, err
 	}
-	if s.Index == 0 { // which has the outboxes
+	if s.Index == 0 { // which has the outboxes, and the sources outside the log
 		s.Discard(p.discardedOutboxes())
+		if err := p.commitBroken(ctx, s); err != nil {
+			return nil, nil, err
+		}
+		s.Suspend(p.postponeVerdicts(s.Distributed()))
 	}
 	if s.Distributed() {
 		return p.RecoveryScan, &Work{}, p.reviewShard(ctx, s)
@@ -227,7 +251,9 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	if err != nil {
 		return nil, nil, err
 	}
-	p.reportUnusedPolicy(found)
+	if !s.Suspended() {
+		p.reportUnusedPolicy(found)
+	}
 	p.reportAssumptions()
 	if err := p.retireIntakes(ctx, s, found); err != nil {
 		return nil, nil, err
@@ -237,6 +263,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 		return nil, nil, err
 	}
 	p.markStale(found)
+	p.recordVerdicts(found)
 	for _, r := range w.refreshes {
 		s.Last.BeginRefresh(r.sink, r.stale == sweepStale)
 	}
@@ -265,7 +292,7 @@ func (p *planner) reviewShard(ctx context.Context, s *shard.Shard) (err error) {
 
 // schedule drops the state that may be dropped, warns, and returns the remaining work.
 func (p *planner) schedule(found []OperatorState) *Work {
-	w := &Work{acceptGap: p.policy.AcceptGap}
+	w := &Work{acceptGap: p.policy.AcceptGap, renewing: map[*dsl.Node]connectors.Verdict{}}
 	p.last.Dropped = append(p.last.Dropped, p.abandoned()...)
 	for _, s := range found {
 		if s.dropped {
@@ -276,14 +303,21 @@ func (p *planner) schedule(found []OperatorState) *Work {
 				w.rebuilding = append(w.rebuilding, n)
 			}
 		}
-		if s.reloads != nil {
-			w.reloading = s.reloads
+		for _, n := range s.reloads {
+			if !slices.Contains(w.reloading, n) {
+				w.reloading = append(w.reloading, n)
+			}
+		}
+		if s.Source && s.outside != nil && s.Fate != StateDoubtful {
+			w.renewing[s.outside] = p.verdicts[s.outside]
 		}
 		if s.refresh != nil {
 			w.refreshes = append(w.refreshes, s.refresh)
 		}
 		if s.warn && s.Sink {
 			p.logger.Warn(fmt.Sprintf("sink %s: %s", s.Operator, s.Why()), "sink", s.Operator)
+		} else if s.warn && s.Source {
+			p.logger.Warn(fmt.Sprintf("source %s: %s", s.Operator, s.Why()), "source", s.Operator)
 		} else if s.warn {
 			p.logger.Warn(fmt.Sprintf("the state of operator %s is %s: %s", s.Operator, s.Fate, s.Why()), "operator", s.Operator, "entries", s.Entries)
 		}

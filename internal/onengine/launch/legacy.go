@@ -130,7 +130,7 @@ func refused(ctx context.Context, o engine.Options) (all []refusal, ok bool) {
 	var sinks []refusal
 	for _, s := range states {
 		switch {
-		case s.Source:
+		case s.Source, s.Fate == engine.StateBroken:
 		case !s.Sink:
 			all = append(all, refusal{name: s.Operator})
 		case o.State == nil || len(o.State.Rebuild) == 0: // else the user must hear what the rebuild needs of a sink

@@ -1,0 +1,175 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/commit"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/outbox"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// Remedy returns what the user can do about a verdict on a source or sink.
+func Remedy(p *plan.Plan, n *dsl.Node, env connectors.Env, v connectors.Verdict) string {
+	var text string
+	switch _, temporary := connectors.Service[connectors.TemporaryLog](env); {
+	case temporary:
+		return "a run without --data begins afresh, so start it again"
+	case n.Kind == dsl.Source && n.Source.ReplaysAhead:
+		text = "to read its table again, run with --rebuild-state " + n.Name
+		if joinsLostStream(p, n) {
+			text += " --accept-gap"
+		}
+	case n.Kind == dsl.Source && v.Broken:
+		text = "to continue without the changes that are lost, run with --accept-gap"
+	case n.Kind == dsl.Source:
+		text = "to end this warning, run once with --accept-gap"
+	case n.Table != nil:
+		text = fmt.Sprintf("to write the whole table again, run with --rebuild-state %s; to continue with the target as it is, with --drop-state %[1]s", n.Name)
+	default:
+		text = fmt.Sprintf("to continue with the target as it is, run with --drop-state %s; "+
+			"if the input can be read again, `millrace pipeline rewind %s --to earliest` writes all rows again", n.Name, env.Pipeline)
+	}
+	if v.Reversible {
+		text = "undo that, or, " + text
+	}
+	return text
+}
+
+// joinsLostStream reports whether a table is joined with a stream of changes, which its database does not keep.
+func joinsLostStream(p *plan.Plan, table *dsl.Node) bool {
+	joins := slices.DeleteFunc(p.KeyedFrom(table), func(n *dsl.Node) bool { return n.Table != nil || !plan.JoinsTable(n) })
+	return slices.ContainsFunc(plan.UpstreamOf(p.Graph, joins), func(n *dsl.Node) bool {
+		return n.Kind == dsl.Source && n.Source.Continuity != nil && !n.Source.ReplaysAhead
+	})
+}
+
+// CommitVerdicts commits verdicts outside any epoch. That also proves that no other worker has taken over. A
+// reversible verdict only repeats the recorded one. After an error the shard must take over again.
+func (s *Shard) CommitVerdicts(ctx context.Context, verdicts map[*dsl.Node]connectors.Verdict) error {
+	if len(verdicts) == 0 {
+		return nil
+	}
+	for n, v := range verdicts {
+		if v.Reversible {
+			v = s.Last.OutsideVerdict(n)
+		}
+		if err := s.Last.WriteOutsideVerdict(s.txn.Log, n, v); err != nil {
+			return err
+		}
+	}
+	if err := s.txn.Log.Commit(ctx, s.groupMeta(), nil); err != nil {
+		return fmt.Errorf("record what has changed outside the pipeline: %w", err)
+	}
+	return nil
+}
+
+// Suspend makes the shard head for a cut, where a take-over can deal with these stale sources and sinks. Until
+// then it finishes its steps, reads no input, and delivers nothing to them. With no nodes it runs as usual.
+func (s *Shard) Suspend(stale []*dsl.Node) {
+	s.Outboxes.Suspended, s.cuts.suspended = stale, len(stale) > 0
+	s.cuts.needed = s.cuts.needed || s.cuts.suspended && s.Distributed()
+}
+
+// Suspended reports whether the last call of Suspend had nodes.
+func (s *Shard) Suspended() bool { return s.cuts.suspended }
+
+// stopBroken commits the verdicts with which connectors have ended an execution, and returns the run's error.
+func (s *Shard) stopBroken(ctx context.Context, cause error) error {
+	verdicts := map[*dsl.Node]connectors.Verdict{}
+	var errs []error
+	for _, n := range s.Plan.Graph.Nodes {
+		if broken := brokenIn(cause, n); broken != nil {
+			verdicts[n] = broken.Verdict
+			errs = append(errs, fmt.Errorf("%s %s: %w; %s", n.Kind, n.Name, broken, Remedy(s.Plan, n, s.Connector(n), broken.Verdict)))
+		}
+	}
+	if err := s.CommitVerdicts(ctx, verdicts); err != nil {
+		s.disown()
+		return s.backOff(ctx, errors.Join(cause, err))
+	}
+	return cmp.Or(errors.Join(errs...), cause)
+}
+
+// brokenIn returns the verdict on a node among joined errors, or nil. A sink may have the name of a source.
+func brokenIn(err error, n *dsl.Node) *connectors.BrokenError {
+	switch e := err.(type) {
+	case *outbox.SinkError:
+		if e.Sink == n {
+			return as[*connectors.BrokenError](e)
+		}
+	case *connectors.BrokenError:
+		if n.Kind == dsl.Source && e.Node == n.Name {
+			return e
+		}
+	case interface{ Unwrap() error }:
+		return brokenIn(e.Unwrap(), n)
+	case interface{ Unwrap() []error }:
+		for _, err := range e.Unwrap() {
+			if broken := brokenIn(err, n); broken != nil {
+				return broken
+			}
+		}
+	}
+	return nil
+}
+
+// doubts commits the doubts of running connectors.
+type doubts struct {
+	commit.NopParticipant
+	*Options
+	last *committed.Epoch
+
+	mu       sync.Mutex
+	reported map[*dsl.Node]string
+}
+
+// doubtsOf is the connectors.Doubts of one node.
+type doubtsOf struct {
+	all  *doubts
+	node *dsl.Node
+}
+
+func (d doubtsOf) Doubt(reason string) {
+	d.all.mu.Lock()
+	defer d.all.mu.Unlock()
+	if d.all.reported == nil {
+		d.all.reported = map[*dsl.Node]string{}
+	}
+	d.all.reported[d.node] = cmp.Or(d.all.reported[d.node], reason)
+}
+
+func (d *doubts) take() map[*dsl.Node]string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	reported := d.reported
+	d.reported = nil
+	return reported
+}
+
+// collect warns of each node that has become doubtful, and hands its verdict to the next epoch.
+func (d *doubts) collect() {
+	for n, reason := range d.take() {
+		if v := (connectors.Verdict{Reason: reason}); d.last.OutsideVerdict(n).Reason == "" {
+			d.last.SetOutsideVerdict(n, v)
+			d.Logger.Warn(d.Plan.Graph.Hide(fmt.Sprintf("%s %s: %s; %s", n.Kind, n.Name, reason, Remedy(d.Plan, n, d.Connector(n), v))))
+		}
+	}
+}
+
+func (d *doubts) Due() bool {
+	d.collect()
+	return d.last.HasNewVerdicts()
+}
+
+func (d *doubts) Record(context.Context, *commit.Epoch) error {
+	d.collect()
+	return nil
+}

@@ -1,0 +1,36 @@
+package upgrade
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+)
+
+// planStaleSinks adds the verdicts on sinks to the plans of their refreshes, or plans without one.
+func (p *planner) planStaleSinks(refreshes []OperatorState) []OperatorState {
+	for _, n := range p.staleNodes() {
+		if n.Kind != dsl.Sink || slices.ContainsFunc(refreshes, func(s OperatorState) bool { return s.outside == n }) {
+			continue
+		}
+		s := p.staleState(n)
+		if p.mayDrop(&s) {
+			s.Fate, s.Refused, s.Remedy, s.warn = StateLost, false, "", true
+			s.Reason += "; it continues with the target as it is"
+		} else if p.remedyRequested(n) {
+			s.Remedy = "its table cannot be computed again; to continue with the target as it is, run with --drop-state " + n.Name
+		}
+		refreshes = append(refreshes, s)
+	}
+	return refreshes
+}
+
+// restartSink makes the next epoch clear the verdict on a sink. A broken sink gets a new UID, of which its target
+// knows nothing. rewritten is set if all rows are written again, so that those which wait are not needed.
+//
+// A doubtful sink keeps its UID, by which the target still recognizes the deliveries of a replaced worker.
+func (p *planner) restartSink(n *dsl.Node, rewritten bool) {
+	if p.last.SetOutsideVerdict(n, connectors.Verdict{}); p.verdicts[n].Broken {
+		p.RestartOutbox(p.last.StableName(n), !rewritten)
+	}
+}
