@@ -72,7 +72,7 @@ func TestClickHouse(t *testing.T) {
 		"contract": chContract, "every type": chTypes, "hostile names": chNames, "existing types": chExistingTypes, "window": chWindow, "partitions": chPartitions,
 		"views": chViews, "too many parts": chParts, "constraints": chConstraints, "versions": chVersions, "fixes": chFixes,
 		"dropped repeat":  chDroppedRepeat,
-		"corrected table": chCorrected, "keys": chKeys, "old rows": chOldRows, "restored log": chRestored, "rebuild": chRebuild,
+		"corrected table": chCorrected, "keys": chKeys, "old rows": chOldRows, "restored log": chRestored, "rebuild": chRebuild, "dropped table": chDropped,
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := clickhouse{db.Process, t, db.address}

@@ -116,7 +116,7 @@ func pgRestored(t *testing.T, db postgres) {
 	backup := box.Backup()
 	send(box, 2)
 	send(box, 3)
-	send(backup, 4)
-	send(backup, 5)
-	expect(t, db, "SELECT n FROM t ORDER BY n", "1", "2", "3", "4", "5")
+	_, err := sinktest.Deliver(t, sink, backup.Next(connectortest.Rows(4)))
+	expectBroken(t, err, "ahead of the log")
+	expect(t, db, "SELECT n FROM t ORDER BY n", "1", "2", "3")
 }

@@ -58,6 +58,7 @@ func TestPostgres(t *testing.T) {
 			"lost commits": pgLostCommits, "racing writers": pgRace, "frozen in COPY": pgFrozen, "no session state": pgSession,
 			"swaps": pgSwaps, "swaps with a foreign key": pgReferencedSwaps, "old rows": pgOldRows, "silent server": pgSilent, "date keys": pgDateKeys,
 			"corrected table": pgCorrected, "corrected upserts": pgCorrectedUpserts, "null keys": pgNullKeys, "repeated hour": pgRepeatedHour, "restored log": pgRestored,
+			"verdicts": pgVerdicts, "earlier markers": pgEarlierMarkers, "foreign key": pgForeignKey, "outside changes": pgOutside,
 		} {
 			t.Run(name, func(t *testing.T) {
 				db := postgres{server, t}
@@ -222,10 +223,8 @@ func pgLostCommits(t *testing.T, db postgres) {
 		return d.Read(ctx, from, to)
 	}
 	_, err := sinktest.Deliver(t, s.open(), trimmed)
-	_, skip, _ := strings.Cut(strings.Join(fixesOf(t, err), ""), "continue without them: ")
-	db.Must(skip)
-	s.deliver(trimmed)
-	expect(t, db, "SELECT n FROM t ORDER BY n", "0", "3")
+	expectBroken(t, err, "no longer in the outbox")
+	expect(t, db, "SELECT n FROM t ORDER BY n", "0")
 }
 
 // Three workers create the tables and deliver the same rows, and most attempts are cut off at some moment.

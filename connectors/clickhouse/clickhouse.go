@@ -81,6 +81,7 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	if key := t.rows.KeySchema(in); key != nil {
 		p.Outbox.Keys = keyLister{t, key}.list
 	}
+	p.Outbox.Verify = t.verify
 	p.Outbox.New = func(env connectors.Env) (connectors.OutboxSink, error) { return &sink{target: t, env: env}, nil }
 	switch {
 	case !t.exactlyOnce:

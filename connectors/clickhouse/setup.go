@@ -53,10 +53,13 @@ func (t *target) check(ctx context.Context, env connectors.Env) error {
 	return errors.Join(in.faults...)
 }
 
-// prepare returns the table, which it creates if it may, or what is wrong with it.
-func (t *target) prepare(ctx context.Context, c *client) (*table, error) {
+// prepare returns the table, which it creates if it may, or what is wrong with it. was is its identity, once it has got rows.
+func (t *target) prepare(ctx context.Context, c *client, env connectors.Env, was string) (*table, error) {
 	in := &inspection{target: t, client: c}
 	table, err := in.run(ctx)
+	if v := t.compare(table, was); err == nil && was != "" && v.Broken {
+		return nil, env.Broken(v)
+	}
 	if err == nil && table == nil && in.faults == nil {
 		if _, err = query[struct{}](ctx, c, t.createSQL()); err == nil {
 			table, err = in.run(ctx)

@@ -49,7 +49,7 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 			return err
 		}
 	}
-	table, err := s.prepare(ctx, s.client)
+	table, err := s.prepare(ctx, s.client, s.env, d.Target)
 	if err != nil {
 		return err
 	}

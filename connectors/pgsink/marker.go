@@ -1,6 +1,7 @@
 package pgsink
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -13,19 +14,23 @@ import (
 // The statements of the table of markers, which has a row for each partition of each outbox.
 const (
 	createMarkersSQL = `CREATE TABLE IF NOT EXISTS %s (outbox uuid, writer integer, pipeline text NOT NULL, target text NOT NULL, ` +
-		`delivered bigint NOT NULL, rejected text NOT NULL DEFAULT 'null', updated timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (outbox, writer));`
+		`delivered bigint NOT NULL, rejected text NOT NULL DEFAULT 'null', updated timestamptz NOT NULL DEFAULT now(), relation regclass, PRIMARY KEY (outbox, writer));`
+	// A regclass follows its table through a dump and restore, but not through a drop and create. Earlier
+	// releases did not have the column, and not every user can add it.
+	addRelationSQL    = `ALTER TABLE %s ADD COLUMN IF NOT EXISTS relation regclass;`
+	markedRelationSQL = `pg_catalog.to_jsonb(m)->>'relation'`
+	setRelationSQL    = `UPDATE %s SET relation = $3 WHERE outbox = $1 AND writer = $2`
 	// Since even a repeat writes, its commit waits for the synchronous standbys to have the first.
-	lockMarkerSQL = `INSERT INTO %s (outbox, writer, pipeline, target, delivered) VALUES ($1, $2, $3, $4, $5)
-ON CONFLICT (outbox, writer) DO UPDATE SET updated = now() RETURNING delivered, CASE WHEN delivered > $6 THEN rejected ELSE 'null' END`
+	lockMarkerSQL = `INSERT INTO %s AS m (outbox, writer, pipeline, target, delivered) VALUES ($1, $2, $3, $4, $5)
+ON CONFLICT (outbox, writer) DO UPDATE SET updated = now() RETURNING delivered, CASE WHEN delivered > $6 THEN rejected ELSE 'null' END, $7::regclass, ` + markedRelationSQL
 	moveMarkerSQL = `UPDATE %s SET delivered = $3, rejected = $4 WHERE outbox = $1 AND writer = $2`
-	skipSQL       = `INSERT INTO %s (outbox, writer, pipeline, target, delivered) VALUES ('%s', %d, %s, %s, %d) ` +
-		`ON CONFLICT (outbox, writer) DO UPDATE SET delivered = excluded.delivered;`
 )
 
 // marker is what the database has committed of one partition.
 type marker struct {
-	delivered int64 // the offset after its last row
-	outcome         // of the last delivery, unless that precedes the one at hand
+	delivered int64  // the offset after its last row
+	relation  string // the table that has the rows, as a regclass prints; empty if it is unknown
+	outcome          // of the last delivery, unless that precedes the one at hand
 }
 
 // outcome is the JSON in the column rejected. Earlier releases stored only the list.
@@ -48,9 +53,17 @@ func (t *target) markers() pg.Name {
 // lockMarker waits for any other attempt at the partition, and keeps later ones waiting.
 func (s *sink) lockMarker(ctx context.Context, d connectors.Delivery) (m marker, err error) {
 	row, err := s.conn.Row(ctx, fmt.Sprintf(lockMarkerSQL, s.markers().SQL()),
-		d.UID.String(), fmt.Sprint(d.Partition), s.env.Pipeline, s.Table.String(), fmt.Sprint(d.Start), fmt.Sprint(d.From))
+		d.UID.String(), fmt.Sprint(d.Partition), s.env.Pipeline, s.Table.String(), fmt.Sprint(d.Start), fmt.Sprint(d.From), s.Table.SQL())
 	if err != nil {
 		return m, err
+	}
+	if m.relation = row[3]; m.relation != "" && m.relation != row[2] {
+		return m, s.env.Broken(s.replaced())
+	}
+	if m.relation == "" && s.marksRelation {
+		if _, err := s.conn.Query(ctx, fmt.Sprintf(setRelationSQL, s.markers().SQL()), d.UID.String(), fmt.Sprint(d.Partition), s.Table.SQL()); err != nil {
+			return m, err
+		}
 	}
 	m.delivered = pg.Int(row[0])
 	if strings.HasPrefix(row[1], "[") {
@@ -63,23 +76,18 @@ func (s *sink) lockMarker(ctx context.Context, d connectors.Delivery) (m marker,
 		m.Rejected = nil
 	}
 	if m.delivered > d.From && m.Nonce != d.Nonce && d.Nonce != "" && !d.Resent {
-		return s.markerAhead(ctx, d, m)
+		return m, s.markerAhead(ctx)
 	}
 	return m, nil
 }
 
 // markerAhead handles a marker that another delivery has moved past the start of d. Either this worker was replaced, or
 // the log was restored from a backup, and the same offsets now hold other rows.
-func (s *sink) markerAhead(ctx context.Context, d connectors.Delivery, m marker) (marker, error) {
-	owner, ok := connectors.Service[connectors.Ownership](s.env)
-	if !ok {
-		return m, nil
+func (s *sink) markerAhead(ctx context.Context) error {
+	if _, owned := connectors.Service[connectors.Ownership](s.env); !owned {
+		return nil
 	}
-	if err := owner.Confirm(ctx); err != nil {
-		return m, err
-	}
-	s.warn("the database is ahead of the log, which was restored from a backup; rows that the pipeline computes again are written to %s again", s.Table)
-	return marker{delivered: d.From}, nil
+	return cmp.Or(s.confirm(ctx), s.env.Broken(s.ahead()))
 }
 
 func (s *sink) moveMarker(ctx context.Context, d connectors.Delivery, rejected []rejection) error {
@@ -91,11 +99,15 @@ func (s *sink) moveMarker(ctx context.Context, d connectors.Delivery, rejected [
 	return err
 }
 
-// lostRows is the error for a marker that precedes what the outbox still holds.
-func (s *sink) lostRows(d connectors.Delivery, delivered int64) error {
-	return &connectors.SetupError{
-		Problem: fmt.Sprintf("%s lacks rows that were delivered and are no longer in the outbox: %s has offset %d, not %d", s.Table, s.markers(), delivered, d.From),
-		Fix: "connect to the database that has them, or continue without them: " +
-			fmt.Sprintf(skipSQL, s.markers().SQL(), d.UID, d.Partition, pg.Literal(s.env.Pipeline), pg.Literal(s.Table.String()), d.From),
+// addRelation adds that column to the markers of an earlier release, and reports whether it could.
+func (s *sink) addRelation(ctx context.Context, conn *pg.Conn) (bool, error) {
+	alter := fmt.Sprintf(addRelationSQL, s.markers().SQL())
+	err := conn.Run(ctx, "SET LOCAL lock_timeout = '1s'; "+alter)
+	if pg.Code(err) == "" {
+		return err == nil, err
 	}
+	s.warnedOfMarkers.Do(func() {
+		s.warn("it cannot notice if %s is dropped and created again, because it could not add a column to %s; as the owner of that table, run: %s", s.Table, s.markers(), alter)
+	})
+	return false, nil
 }

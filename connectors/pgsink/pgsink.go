@@ -10,6 +10,7 @@ import (
 	_ "embed"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -30,6 +31,7 @@ var sinkSpec = &connectors.SinkSpec{
 	Doc:     sinkDoc,
 	Fields: slices.Concat(pg.Fields(
 		spec.Field{Name: "create", Type: spec.Boolean, Default: "false", Doc: "creates the table if it does not exist; a table is never altered"},
+		spec.Field{Name: "replica", Type: spec.Boolean, Default: "false", Doc: "writes as a replica, for which the server skips foreign keys and ordinary triggers"},
 		spec.Field{Name: "zone", Type: spec.Zone, Doc: "the time zone of columns of type `timestamp` and `date`; the pipeline's if omitted"},
 		spec.Field{Name: "timeout", Type: spec.Duration, Default: "1m", Min: "100ms", Max: "1h", Doc: "how long the server may take for up to 4 MiB of rows, or for a commit, before the batch is repeated"},
 	), batching.Fields("a transaction", "100000", "32MiB", "500ms")),
@@ -44,8 +46,11 @@ type target struct {
 	pg.Target
 	rows    *flat.Table
 	create  bool
+	replica bool
 	zone    *time.Location
 	timeout time.Duration
+
+	warnedOfMarkers sync.Once
 }
 
 func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
@@ -59,12 +64,13 @@ func plan(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 	if key := t.rows.KeySchema(in); key != nil {
 		outbox.Keys = keyLister{t, key}.list
 	}
+	outbox.Verify = t.verify
 	outbox.New = func(env connectors.Env) (connectors.OutboxSink, error) { return &sink{target: t, env: env}, nil }
 	return &connectors.SinkPlan{Guarantee: connectors.ExactlyOnce, Target: t.Table.String(), Outbox: outbox, Check: t.check}, nil
 }
 
 func planTarget(in connectors.SinkInput) (t *target, err error) {
-	t = &target{create: in.Config.Get("create").Bool, zone: in.Config.Get("zone").Zone, timeout: in.Config.Get("timeout").Duration}
+	t = &target{create: in.Config.Get("create").Bool, replica: in.Config.Get("replica").Bool, zone: in.Config.Get("zone").Zone, timeout: in.Config.Get("timeout").Duration}
 	if t.Target, err = pg.Plan(in.Config); err != nil {
 		return nil, err
 	}

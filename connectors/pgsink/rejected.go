@@ -18,10 +18,8 @@ type secondTry struct {
 // A successor with another policy may have made dead letters of them, so a replaced worker must not. It confirms
 // its ownership while it holds the marker's lock: any later successor finds the outcome in the marker.
 func (s *sink) writeRejected(ctx context.Context, d connectors.Delivery, rejected []rejection) ([]rejection, error) {
-	if owner, ok := connectors.Service[connectors.Ownership](s.env); ok {
-		if err := owner.Confirm(ctx); err != nil {
-			return nil, err
-		}
+	if err := s.confirm(ctx); err != nil {
+		return nil, err
 	}
 	l, err := s.newLoader(ctx, s.conn, &s.buffer, s.progress)
 	if err != nil {

@@ -1,6 +1,7 @@
 package pgsink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,7 @@ type state struct {
 	hasNullKeys                bool      // the server has NULLS NOT DISTINCT
 	hasSchema, mayUse, mayMake bool      // of the table's schema
 	table, markers             *relation // nil if absent
+	replicaFault               error
 }
 
 // relation is a table, and what keeps the sink from writing to it.
@@ -54,21 +56,27 @@ func (t *target) check(ctx context.Context, env connectors.Env) error {
 	if warning := t.nullKeyWarning(s); warning != "" && env.Logger != nil {
 		env.Logger.Warn("sink " + env.Node + ": " + warning)
 	}
-	return t.faults(s)
+	return cmp.Or(t.faults(s), t.warnOfForeignKeys(ctx, conn, env, s.table))
 }
 
 // prepare checks the database, and creates the tables that are missing.
-func (t *target) prepare(ctx context.Context, conn *pg.Conn) error {
-	s, err := t.inspect(ctx, conn)
+func (s *sink) prepare(ctx context.Context, conn *pg.Conn) error {
+	found, err := s.inspect(ctx, conn)
+	if err == nil {
+		err = s.faults(found)
+	}
 	if err != nil {
 		return err
 	}
-	if err := t.faults(s); err != nil || s.table != nil && s.markers != nil {
+	if s.marksRelation = found.markers == nil || found.markers.Column("relation") != nil; !s.marksRelation {
+		s.marksRelation, err = s.addRelation(ctx, conn)
+	}
+	if err != nil || found.table != nil && found.markers != nil {
 		return err
 	}
-	create := t.createMarkersSQL()
-	if s.table == nil {
-		create += t.createSQL(s)
+	create := s.createMarkersSQL()
+	if found.table == nil {
+		create += s.createSQL(found)
 	}
 	// One message is one transaction, which a frozen worker cannot hold open.
 	return conn.Run(ctx, createLockSQL+create)
@@ -81,6 +89,9 @@ func (t *target) inspect(ctx context.Context, conn *pg.Conn) (*state, error) {
 	}
 	s := &state{user: row[0], database: row[1], mayUseTemporary: row[2] == "t", hasSchema: row[3] == "t", mayUse: row[4] == "t", mayMake: row[5] == "t",
 		hasNullKeys: pg.Int(row[6]) >= nullKeysVersion}
+	if err := t.inspectReplica(ctx, conn, s, pg.Int(row[6])); err != nil {
+		return nil, err
+	}
 	if s.table, err = inspectRelation(ctx, conn, t.Table, t.rights()); err != nil {
 		return nil, err
 	}
@@ -122,7 +133,7 @@ func (t *target) rights() string {
 
 // faults returns a SetupError for everything that the sink cannot work with or create.
 func (t *target) faults(s *state) error {
-	var faults []error
+	faults := []error{s.replicaFault}
 	user, schema := pg.Ident(s.user), pg.Ident(t.Table.Schema)
 	switch {
 	case !s.hasSchema:

@@ -33,6 +33,8 @@ type sink struct {
 	conn     *pg.Conn
 	buffer   chunk
 	deadline *time.Timer // ends the current attempt
+
+	marksRelation bool // the markers have that column
 }
 
 // Deliver implements connectors.OutboxSink.
@@ -43,9 +45,21 @@ func (s *sink) Deliver(ctx context.Context, d connectors.Delivery, rowError func
 	defer s.deadline.Stop()
 	err := s.deliver(attempt, d, rowError)
 	if err != nil && attempt.Err() != nil && ctx.Err() == nil {
-		return connectors.Transient(fmt.Errorf("the server has not answered for %v; if it is only slow, raise timeout", s.timeout))
+		return s.silence()
 	}
 	return err
+}
+
+func (t *target) silence() error {
+	return connectors.Transient(fmt.Errorf("the server has not answered for %v; if it is only slow, raise timeout", t.timeout))
+}
+
+// confirm fails if another worker has taken over.
+func (s *sink) confirm(ctx context.Context) error {
+	if owner, ok := connectors.Service[connectors.Ownership](s.env); ok {
+		return owner.Confirm(ctx)
+	}
+	return nil
 }
 
 // progress restarts the timeout. One for the whole delivery would never let a large one finish.
@@ -91,7 +105,11 @@ func (s *sink) connect(ctx context.Context) error {
 
 // transact makes one attempt, and returns the delivery's rejected rows.
 func (s *sink) transact(ctx context.Context, d connectors.Delivery) ([]rejection, error) {
-	if err := s.conn.Run(ctx, fmt.Sprintf(beginSQL, pg.Literal(applicationName(d)), s.Table.SQL())); err != nil {
+	begin := fmt.Sprintf(beginSQL, pg.Literal(applicationName(d)), s.Table.SQL())
+	if s.replica {
+		begin += "; " + replicaSQL
+	}
+	if err := s.conn.Run(ctx, begin); err != nil {
 		return nil, err
 	}
 	m, err := s.lockMarker(ctx, d)
@@ -145,13 +163,19 @@ func (s *sink) write(ctx context.Context, d connectors.Delivery, from int64) ([]
 		return nil, err
 	}
 	if from < d.From {
+		if err := s.confirm(ctx); err != nil { // a successor may have written newer rows under another UID
+			return nil, err
+		}
 		if err := l.load(ctx, d.Read(ctx, from, d.From)); errors.Is(err, connectors.ErrOutOfRange) {
-			return nil, s.lostRows(d, from)
+			return nil, s.env.Broken(s.lostRows())
 		} else if err != nil {
 			return nil, err
 		}
 		if logger := s.env.Logger; logger != nil {
 			logger.Warn("the database lacks rows that were delivered; sending them again", "table", s.Table.String(), "from", from, "to", d.From, "rejected", len(l.rejected))
+		}
+		if len(l.rejected) > 0 && s.rows.Changes {
+			s.env.Doubt("its target has rejected rows that were sent again, and may differ from the table")
 		}
 		l.rejected = nil // their deliveries are complete
 	}
