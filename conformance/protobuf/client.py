@@ -26,6 +26,7 @@ from google.protobuf import (
     timestamp_pb2,
     unknown_fields,
 )
+from google.type import date_pb2
 
 BROKERS, REGISTRY, COMMAND, TOPIC, *ARGUMENTS = sys.argv[1:]
 registry = SchemaRegistryClient({"url": REGISTRY})
@@ -71,7 +72,7 @@ COUPON = 'field { name: "coupon" number: 9 type: TYPE_STRING label: LABEL_OPTION
 
 def new_pool() -> Any:
     pool = descriptor_pool.DescriptorPool()
-    for module in (descriptor_pb2, timestamp_pb2, meta_pb2, decimal_pb2):
+    for module in (descriptor_pb2, timestamp_pb2, date_pb2, meta_pb2, decimal_pb2):
         pool.AddSerializedFile(module.DESCRIPTOR.serialized_pb)
     return pool
 

@@ -126,13 +126,14 @@ sinks:
 	n.pythonReads("consume_protobuf derived derived-value 1", derived, `{"status":"NEW","tags":"{}"}`)
 	n.pythonReads("consume_protobuf derived derived-key 1", `{"id":"1"}`, `{}`)
 
-	// The sink loses most columns and gains one. Consumers of either version read all records.
+	// The sink loses most columns and gains two. Consumers of either version read all records.
 	worker.Kill()
 	n.produceProtobuf("shop.Order", "1", "prefix", `{"id": 5, "status": "PAID"}`)
-	edited := orders + "operators: {slim: {from: orders, map: {twice: id * 2, status: status, id: id}}}" + strings.Replace(sinks, "ROWS", "slim", 1)
+	edited := orders + "operators: {slim: {from: orders, map: {twice: id * 2, due: 'date(1969, 12, id + 1)', status: status, id: id}}}" + strings.Replace(sinks, "ROWS", "slim", 1)
 	n.Run(t, edited)
 	n.pythonReads("consume_protobuf derived derived-value 1", derived, `{"status":"NEW","tags":"{}"}`, `{"id":"5","status":"PAID"}`)
-	n.pythonReads("consume_protobuf derived derived-value 2", `{"id":"1","status":"PAID"}`, `{"status":"NEW"}`, `{"id":"5","status":"PAID","twice":"10"}`)
+	n.pythonReads("consume_protobuf derived derived-value 2", `{"id":"1","status":"PAID"}`, `{"status":"NEW"}`,
+		`{"due":{"day":6,"month":12,"year":1969},"id":"5","status":"PAID","twice":"10"}`)
 
 	n.refuses(strings.Replace(edited, "status: status", "status: 0.5", 1), "FIELD_SCALAR_KIND_CHANGED")
 }
