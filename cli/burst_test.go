@@ -38,3 +38,30 @@ sinks:
 		j.wantLast("out.csv", fmt.Sprintf("set,%d,50000", price*keys*partners))
 	}
 }
+
+// TestEpochsFitAChainOfTables: an epoch read until its first table had taken half of the memory. The other tables
+// then copied those rows, and the run stopped with "state memory is used up".
+func TestEpochsFitAChainOfTables(t *testing.T) {
+	const rows, tables = 250, 10
+	pipeline := `pipeline: chain
+options: {state_memory: 48MiB, state_partitions: 2, epoch_max: 1m}
+sources:
+  t0: {file: DIR/in.jsonl, format: debezium, schema: {id: int64, note: string}, table: {key: id}}
+operators:
+`
+	for i := range tables {
+		pipeline += fmt.Sprintf("  t%d: {from: t%d, table: {key: id}}\n", i+1, i)
+	}
+	pipeline += fmt.Sprintf(`  total: {from: t%d, aggregate: {compute: {letters: sum(len(note))}}}
+sinks:
+  out: {from: total, file: DIR/out.csv, format: {csv: {header: false}}}
+`, tables)
+	j := editedJob{changingJob{t, t.TempDir(), pipeline}}
+	var in []string
+	for i := range rows {
+		in = append(in, fmt.Sprintf(`{"op":"c","after":{"id":%d,"note":"%s"}}`, i, strings.Repeat("x", 50_000)))
+	}
+	j.write("in.jsonl", in...)
+	j.do("run", "").want(t, exitOK)
+	j.wantLast("out.csv", fmt.Sprint("set,", rows*50_000))
+}

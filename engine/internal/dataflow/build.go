@@ -120,6 +120,7 @@ type Builder struct {
 	link     *Link // nil unless the pipeline is distributed
 	closers  []func() error
 	readers  findingReaders
+	input    *epochInput // of the open epoch
 
 	sideChains  []*SideChain
 	errorChains map[*dsl.Node]*chain // see Reject
@@ -137,6 +138,7 @@ func NewBuilder(ctx context.Context, env Env) *Builder {
 
 // makeStages creates the stages and their inboxes for the given splits.
 func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
+	b.input = &epochInput{limit: epochInputLimit(b.env)}
 	feeding, shared := map[*dsl.Node]int{}, &exchange.Budget{Limit: b.env.ExchangeBytes}
 	if b.inboxes = shared; shared.Limit != exchange.Unbounded {
 		// Queued rows are state to be, which splits do not see when they decide to read ahead.
@@ -454,7 +456,7 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 	}
 	t := &splitTask{
 		node: n, split: s, reader: reader, chain: c, gate: g, stats: b.env.Progress.Node(n),
-		wakeup: b.env.Wakeup, pause: b.pause, throttle: b.throttle, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
+		wakeup: b.env.Wakeup, pause: b.pause, throttle: b.throttle, input: b.input, bounded: b.env.Plan.Graph.Bounded(), position: append([]byte(nil), at.Position...),
 		warn: b.env.Progress.WarnOnce, record: newRecordColumns(n), finalWatermark: columnar.MinTime, epochFull: b.env.EpochFull,
 	}
 	t.originals, _ = reader.(connectors.OriginalReader)

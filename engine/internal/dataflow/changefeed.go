@@ -117,6 +117,9 @@ func (f *feedTask) step(ctx, readCtx context.Context) error {
 		return nil
 	}
 	if f.pending == nil {
+		if !f.members[0].awaitRoom(readCtx, f.changed) {
+			return nil
+		}
 		if err := f.read(ctx, readCtx); f.pending == nil || err != nil {
 			return err
 		}
@@ -268,7 +271,7 @@ func (f *feedTask) finishTransaction(ctx context.Context) error {
 	first.hurried = true
 	defer func() { first.hurried = false }()
 	before, limit := f.memory()
-	for used := before; f.partial && !f.cut && readCtx.Err() == nil && used-before < limit/8 && !first.epochFull() && !first.paused(); used, _ = f.memory() {
+	for used := before; f.partial && !f.cut && readCtx.Err() == nil && used-before < limit/8 && !first.exhausted() && !first.paused(); used, _ = f.memory() {
 		if err := f.step(ctx, readCtx); err != nil || f.pending != nil {
 			return err
 		}

@@ -100,10 +100,12 @@ type Acks struct {
 
 	// Elsewhere is Heard.Seen, or nil unless the pipeline is distributed.
 	Elsewhere func(source *dsl.Node) int64
+
+	nextInput *epochInput // counts what a split reads after it has reported
 }
 
-func newAcks(parties int) *Acks {
-	r := &Acks{missing: parties, Closed: map[*dsl.Node]int64{}, Reached: map[*dsl.Node]Reached{}, Unfinished: map[*dsl.Node]bool{}, complete: make(chan struct{})}
+func newAcks(parties int, nextInput *epochInput) *Acks {
+	r := &Acks{nextInput: nextInput, missing: parties, Closed: map[*dsl.Node]int64{}, Reached: map[*dsl.Node]Reached{}, Unfinished: map[*dsl.Node]bool{}, complete: make(chan struct{})}
 	r.splitsComplete = make(chan struct{})
 	if parties == 0 {
 		close(r.complete)

@@ -184,7 +184,8 @@ func (ex *Execution) Barrier(e *Epoch) (*Acks, error) {
 
 // BeginBarrier is the first half of Barrier. The splits put no further row into the epoch.
 func (ex *Execution) BeginBarrier(e *Epoch) {
-	acks := newAcks(ex.parties)
+	ex.build.input = &epochInput{limit: ex.build.input.limit}
+	acks := newAcks(ex.parties, ex.build.input)
 	if acks.splits = len(ex.splits); acks.splits == 0 {
 		close(acks.splitsComplete)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func newTestExecution(ctx context.Context) *Execution {
-	ex := &Execution{Failed: make(chan struct{}), build: &Builder{}}
+	ex := &Execution{build: &Builder{input: new(epochInput)}, Failed: make(chan struct{})}
 	ex.ctx, ex.cancel = context.WithCancelCause(ctx)
 	return ex
 }

@@ -166,7 +166,7 @@ func (t *Script) Play(ctx context.Context, e *Epoch) (*Acks, error) {
 			return nil, err
 		}
 	}
-	acks := newAcks(t.g.parties)
+	acks := newAcks(t.g.parties, t.g.build.input)
 	t.g.open.Store(&barrierRequest{e, acks})
 	for _, s := range t.g.splits {
 		if err := s.endEpoch(t.g.open.Load()); err != nil {

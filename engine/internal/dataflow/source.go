@@ -35,6 +35,7 @@ type splitTask struct {
 	splitProgress *splitProgress
 	pause         *pause
 	throttle      *pause
+	input         *epochInput
 	awaits        []*lookup   // it reads nothing before their tables are loaded
 	neverWaits    bool        // for its turn: other members of its changefeed would wait with it
 	bounded       bool        // the pipeline is
@@ -101,7 +102,7 @@ func (s *splitTask) step(ctx, readCtx context.Context) error {
 	if s.over {
 		return s.end()
 	}
-	if !s.reading.open && (!s.awaitSteps(readCtx) || !s.awaitTables(readCtx)) {
+	if !s.reading.open && (!s.awaitSteps(readCtx) || !s.awaitTables(readCtx) || !s.awaitRoom(readCtx, s.dirty.Load())) {
 		return nil
 	}
 	if len(s.redriveQueue.waiting) > 0 {
@@ -226,11 +227,12 @@ func (s *splitTask) read(ctx context.Context) (*connectors.Read, error) {
 }
 
 func (s *splitTask) measure(rd *connectors.Read) {
-	if rd.Bytes == 0 && rd.Batch != nil {
-		s.stats.RecordBytes.Add(int64(preview.Size(rd.Batch)))
-	} else {
-		s.stats.RecordBytes.Add(int64(rd.Bytes))
+	bytes := int64(rd.Bytes)
+	if bytes == 0 && rd.Batch != nil {
+		bytes = int64(preview.Size(rd.Batch))
 	}
+	s.stats.RecordBytes.Add(bytes)
+	s.input.read.Add(bytes)
 	if n := len(rd.Timestamps); n > 0 {
 		s.readUpTo = eventtime.Time(min(rd.Timestamps[n-1], time.Now().UnixMicro())) // a producer's clock may be ahead
 	}
@@ -443,7 +445,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 	}
 	report.Marks, s.marks, s.rows = s.marks, nil, 0
 	s.dirty.Store(false)
-	s.gate.prev = req.epoch
+	s.gate.prev, s.input = req.epoch, req.acks.nextInput
 	req.acks.split(report, s.redriveQueue.entered)
 	s.redriveQueue.entered = nil
 	return nil

@@ -34,7 +34,7 @@ func (s *splitTask) finishTransaction(ctx context.Context) error {
 	defer cancel()
 	s.hurried = true
 	defer func() { s.hurried = false }()
-	for within() && !s.ended.Load() && readCtx.Err() == nil && !s.epochFull() && !s.paused() {
+	for within() && !s.ended.Load() && readCtx.Err() == nil && !s.exhausted() && !s.paused() {
 		if err := s.step(ctx, readCtx); err != nil || s.pending != nil {
 			return err
 		}

@@ -227,7 +227,7 @@ func (s *Shard) awaitEpochEnd(ctx context.Context, ex *dataflow.Execution) error
 		leaving = s.group.Leaving()
 	}
 	full := func() bool {
-		return s.txn.Full() || s.peers.Full() || memory.Full(s.State.Memory()) && ex.HasRows()
+		return s.txn.Full() || s.peers.Full() || ex.InputFull() || memory.Full(s.State.Memory()) && ex.HasRows()
 	}
 	idle := func() bool { return early && ex.Drained() && (ex.HasRows() || s.open.sweeping) }
 	resting := s.pause.complete() && !s.peers.Draining()

@@ -1,0 +1,52 @@
+package dataflow
+
+import (
+	"context"
+	"math"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/engine/internal/exchange"
+	"github.com/millrace/millrace/engine/internal/stopwatch"
+)
+
+// epochInput limits the bytes that an epoch reads to what all operators can hold a copy of.
+//
+// The growth of state ends an epoch too late for that: tables hand their changes on only at the barrier, and on a
+// busy machine the splits read many batches before the coordinator runs. So the splits stop by themselves.
+type epochInput struct {
+	limit int64
+	read  atomic.Int64
+}
+
+// epochInputLimit divides a quarter of the memory at which the state store fails an epoch among the operators.
+// The rest is for cached state, for the spare capacity of tables, and for the last batch.
+func epochInputLimit(env Env) int64 {
+	operators := int64(len(env.Plan.Stages))
+	if operators == 0 || env.ExchangeBytes == exchange.Unbounded {
+		return math.MaxInt64
+	}
+	return (env.Plan.Graph.Options.StateMemory/2 + 16<<20) / operators
+}
+
+func (e *epochInput) full() bool { return e.read.Load() > e.limit }
+
+// InputFull reports whether the splits have read all that the epoch has room for, and wait for its barrier.
+func (ex *Execution) InputFull() bool { return ex.build.input.full() }
+
+// awaitRoom reports whether the split may read, and otherwise waits until ctx ends. Every split may read once
+// in an epoch, so that none starves, and may finish a transaction.
+func (s *splitTask) awaitRoom(ctx context.Context, hasRead bool) bool {
+	if !s.input.full() || !hasRead || s.hurried {
+		return true
+	}
+	s.wakeup.Notify()
+	s.chain.clock.Set(stopwatch.Blocked)
+	<-ctx.Done()
+	s.chain.clock.Set(stopwatch.Busy)
+	return false
+}
+
+// exhausted reports whether the epoch has no room for the rest of a transaction, which may exceed the limit by half.
+func (s *splitTask) exhausted() bool {
+	return s.epochFull() || s.input.read.Load()-s.input.limit > s.input.limit/2
+}
