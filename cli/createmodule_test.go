@@ -71,13 +71,25 @@ func TestCreatedModuleBuilds(t *testing.T) {
 	if out, status := createModule(t, "--go", dir); status != 0 {
 		t.Fatal(out)
 	}
-	for _, c := range []struct{ args, want string }{
-		{"test", "ok"},
-		{"run . lint pipeline.yaml", "pipeline mine is valid"},
-		{"run . run pipeline.yaml --listen none --admin-listen none", "last_value"},
+	// The module must resolve by itself. It compiles in a workspace with the clone, whose packages are then in the build cache.
+	work := filepath.Join(t.TempDir(), "go.work")
+	clone, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		work string
+		args []string
+		want string
+	}{
+		{"off", []string{"list", "-deps", "-test"}, module + "/engine"},
+		{work, []string{"work", "init", dir, clone}, ""},
+		{work, []string{"test"}, "ok"},
+		{work, strings.Fields("run . lint pipeline.yaml"), "pipeline mine is valid"},
+		{work, strings.Fields("run . run pipeline.yaml --listen none --admin-listen none"), "last_value"},
 	} {
-		cmd := exec.CommandContext(t.Context(), "go", strings.Fields(c.args)...)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOPROXY=off", "GOWORK=off")
+		cmd := exec.CommandContext(t.Context(), "go", c.args...)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOPROXY=off", "GOWORK="+c.work)
 		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), c.want) {
 			t.Fatalf("go %s: %v\n%s", c.args, err, out)
 		}
