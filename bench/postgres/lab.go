@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,8 +20,71 @@ import (
 // A lab runs programs in a directory. After the first error it does nothing.
 type lab struct {
 	url, dir string
+	program  string // millrace
 	rows     int
+	running  []*exec.Cmd // in the background
 	err      error
+}
+
+// run calls f with an empty directory and table, and removes what it leaves.
+func (l lab) run(f func(*lab)) error {
+	if l.dir, l.err = os.MkdirTemp("", "millrace-bench-"); l.err != nil {
+		return l.err
+	}
+	l.psql(dropAll, createTable)
+	f(&l)
+	for _, cmd := range l.running {
+		_, _ = cmd.Process.Kill(), cmd.Wait() // their data is of no more use
+		if l.err != nil {
+			l.err = fmt.Errorf("%w\n%s", l.err, cmd.Stderr)
+		}
+	}
+	after := lab{url: l.url}
+	after.psql(awaitSlot, dropAll)
+	return errors.Join(l.err, after.err, os.RemoveAll(l.dir))
+}
+
+func (l *lab) write(name, text string) {
+	l.err = cmp.Or(l.err, os.WriteFile(filepath.Join(l.dir, name), []byte(text), 0o600))
+}
+
+func (l *lab) freeAddress() string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		l.err = cmp.Or(l.err, err)
+		return ""
+	}
+	defer listener.Close()
+	return listener.Addr().String()
+}
+
+func (l *lab) prepare(name string, args ...string) *exec.Cmd {
+	cmd := exec.Command(name, args...)
+	cmd.Dir, cmd.Stderr, cmd.Env = l.dir, new(bytes.Buffer), append(os.Environ(), roleEnv+"=1", "PG_URL="+l.url)
+	return cmd
+}
+
+// background starts millrace.
+func (l *lab) background(args ...string) {
+	if l.err != nil {
+		return
+	}
+	cmd := l.prepare(l.program, args...)
+	if l.err = cmd.Start(); l.err == nil {
+		l.running = append(l.running, cmd)
+	}
+}
+
+// await repeats a program until it succeeds and prints a text.
+func (l *lab) await(text, name string, args ...string) {
+	for began := time.Now(); l.err == nil; time.Sleep(200 * time.Millisecond) {
+		cmd := l.prepare(name, args...)
+		if out, err := cmd.Output(); err == nil && strings.Contains(string(out), text) {
+			return
+		} else if time.Since(began) > time.Minute {
+			l.err = fmt.Errorf("%s did not print %q within a minute\n%s%s", name, text, out, cmd.Stderr)
+		}
+	}
 }
 
 type result struct {
@@ -33,12 +97,10 @@ func (l *lab) command(name string, args ...string) (string, time.Duration) {
 	if l.err != nil {
 		return "", 0
 	}
-	var said bytes.Buffer
-	cmd, began := exec.Command(name, args...), time.Now()
-	cmd.Dir, cmd.Stderr = l.dir, &said
+	cmd, began := l.prepare(name, args...), time.Now()
 	out, err := cmd.Output()
 	if err != nil {
-		l.err = fmt.Errorf("%s: %w\n%s", name, err, &said)
+		l.err = fmt.Errorf("%s: %w\n%s", name, err, cmd.Stderr)
 	}
 	return strings.TrimSpace(string(out)), time.Since(began)
 }
@@ -56,12 +118,10 @@ func (l *lab) millrace(pipeline, until string) (r result) {
 	if l.err != nil {
 		return r
 	}
-	self, err := os.Executable()
-	var said bytes.Buffer
-	cmd := exec.Command(self, "run", "pipeline.yaml", "--data", "data", "--quiet", "--listen", "none", "--admin-listen", "none", "--registry-listen", "none")
-	cmd.Dir, cmd.Stderr, cmd.Env = l.dir, &said, append(os.Environ(), roleEnv+"=1", "PG_URL="+l.url)
-	out, piped := cmd.StdoutPipe()
-	if l.err = cmp.Or(err, piped, os.WriteFile(filepath.Join(l.dir, "pipeline.yaml"), []byte(pipeline), 0o600)); l.err != nil {
+	l.write("pipeline.yaml", pipeline)
+	cmd := l.prepare(l.program, "run", "pipeline.yaml", "--data", "data", "--quiet", "--listen", "none", "--admin-listen", "none", "--registry-listen", "none")
+	out, err := cmd.StdoutPipe()
+	if l.err = cmp.Or(l.err, err); l.err != nil {
 		return r
 	}
 	began := time.Now()
@@ -82,7 +142,7 @@ func (l *lab) millrace(pipeline, until string) (r result) {
 		}
 	}
 	if err := cmd.Wait(); err != nil {
-		l.err = fmt.Errorf("millrace: %w\n%s", err, &said)
+		l.err = fmt.Errorf("millrace: %w\n%s", err, cmd.Stderr)
 	}
 	return r
 }

@@ -1,9 +1,9 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 )
 
@@ -15,18 +15,10 @@ const (
 	awaitSlot = `DO $$ BEGIN WHILE EXISTS (SELECT FROM pg_replication_slots WHERE slot_name ^@ 'millrace_bench' AND active)
 		LOOP PERFORM pg_sleep(0.05); END LOOP; END $$`
 	dropAll = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name IN ('millrace_bench', 'millrace_bench_peer');
-		DROP PUBLICATION IF EXISTS millrace_bench; DROP SCHEMA IF EXISTS millrace_bench CASCADE`
+		DO $$ DECLARE p name; BEGIN FOR p IN SELECT pubname FROM pg_publication_tables WHERE schemaname = 'millrace_bench' AND pubname ^@ 'millrace_bench'
+		LOOP EXECUTE format('DROP PUBLICATION IF EXISTS %I', p); END LOOP; END $$;
+		DROP SCHEMA IF EXISTS millrace_bench CASCADE`
 
-	// reading decodes every column, and prints the last row.
-	reading = `pipeline: bench
-options: {state_memory: 16MiB}
-sources:
-  rows: {postgres: {url: "${PG_URL}", table: millrace_bench.t, slot: millrace_bench, snapshot: %v}, ` + schema + `, %s}
-operators:
-  last: {from: rows, filter: id == %d || id == 0}
-sinks:
-  out: {from: last, stdout: {}, format: json}
-`
 	writing = `pipeline: bench
 sources:
   rows: {file: rows.csv, format: csv, ` + schema + `}
@@ -35,41 +27,53 @@ sinks:
 `
 )
 
+// reading returns a pipeline that decodes every column of some tables, and prints the rows with the ids 0 and last.
+func reading(tables []string, last int, options, sourceKeys string) string {
+	var sources, operators, sinks strings.Builder
+	for _, t := range tables {
+		fmt.Fprintf(&sources, "  %s: {postgres: {url: '${PG_URL}', table: millrace_bench.%[1]s, slot: millrace_bench, %s}, %s, %s}\n", t, options, schema, sourceKeys)
+		fmt.Fprintf(&operators, "  last_%s: {from: %[1]s, filter: id == %d || id == 0}\n", t, last)
+		fmt.Fprintf(&sinks, "  out_%s: {from: last_%[1]s, stdout: {}, format: json}\n", t)
+	}
+	return fmt.Sprintf("pipeline: bench\noptions: {state_memory: 16MiB}\nsources:\n%soperators:\n%ssinks:\n%s", &sources, &operators, &sinks)
+}
+
+// transactions returns a statement that commits rows in portions of each, and divides every portion among the tables.
+func transactions(rows, each int, tables []string) string {
+	var inserts []string
+	for i, t := range tables {
+		inserts = append(inserts, insert(t, fmt.Sprint("n + ", each*i/len(tables)), fmt.Sprint("n + ", each*(i+1)/len(tables)-1)))
+	}
+	return fmt.Sprintf("DO $$ BEGIN FOR n IN 1..%d BY %d LOOP %s; COMMIT; END LOOP; END $$", rows, each, strings.Join(inserts, "; "))
+}
+
 // insert returns a statement that inserts the rows between two expressions.
-func insert(first, last any) string {
-	return fmt.Sprintf(`INSERT INTO millrace_bench.t SELECT i, i %% 100003, i %% 7, 'DE', 'paid', md5(i::text), i %% 9973 / 100.0, i %% 89 / 8.0, i %% 2 = 0,
-		'2026-01-01'::timestamptz + i * interval '1 ms' FROM generate_series(%v, %v) i`, first, last)
+func insert(table string, first, last any) string {
+	return fmt.Sprintf(`INSERT INTO millrace_bench.%s SELECT i, i %% 100003, i %% 7, 'DE', 'paid', md5(i::text), i %% 9973 / 100.0, i %% 89 / 8.0, i %% 2 = 0,
+		'2026-01-01'::timestamptz + i * interval '1 ms' FROM generate_series(%v, %v) i`, table, first, last)
 }
 
 // A work is a line of the table. Its function returns Millrace's result, and the peer's time if there is one.
 type work struct {
 	title, peer string
+	compared    bool // with the program of -against
 	run         func(*lab) (result, time.Duration)
 }
 
 var works = []work{
-	{"sink, from CSV", `psql \copy`, sink},
-	{"capture, 100 rows a transaction", "pg_recvlogical", func(l *lab) (result, time.Duration) { return capture(l, 100) }},
-	{"capture, one transaction", "pg_recvlogical", func(l *lab) (result, time.Duration) { return capture(l, l.rows) }},
-	{"snapshot", `psql \copy`, snapshot},
-	{"TRUNCATE, with 16 MiB for the table's state", "", truncate},
-}
-
-func (w work) measure(url string, rows int) (ours result, peer time.Duration, err error) {
-	dir, err := os.MkdirTemp("", "millrace-bench-")
-	if err != nil {
-		return ours, 0, err
-	}
-	l, after := &lab{url: url, dir: dir, rows: rows}, &lab{url: url}
-	l.psql(dropAll, createTable)
-	ours, peer = w.run(l)
-	after.psql(awaitSlot, dropAll)
-	return ours, peer, errors.Join(l.err, after.err, os.RemoveAll(dir))
+	{"sink, from CSV", `psql \copy`, true, sink},
+	{"capture, 100 rows a transaction", "pg_recvlogical", true, func(l *lab) (result, time.Duration) { return capture(l, 100, 1) }},
+	{"capture, the same in twelve tables", "pg_recvlogical", false, func(l *lab) (result, time.Duration) { return capture(l, 100, 12) }},
+	{"capture, one transaction", "pg_recvlogical", true, func(l *lab) (result, time.Duration) { return capture(l, l.rows, 1) }},
+	{"snapshot", `psql \copy`, true, snapshot},
+	{"TRUNCATE, with 16 MiB for the table's state", "", true, truncate},
+	{"deliveries, one worker", "", true, func(l *lab) (result, time.Duration) { return deliver(l, 1), 0 }},
+	{"deliveries, two workers", "", true, func(l *lab) (result, time.Duration) { return deliver(l, 2), 0 }},
 }
 
 func sink(l *lab) (result, time.Duration) {
 	const empty = "TRUNCATE millrace_bench.t; CHECKPOINT"
-	l.psql(insert(1, l.rows), `\copy millrace_bench.t TO rows.csv CSV HEADER`, empty)
+	l.psql(insert("t", 1, l.rows), `\copy millrace_bench.t TO rows.csv CSV HEADER`, empty)
 	_, peer := l.psql(`\copy millrace_bench.t FROM rows.csv CSV HEADER`)
 	l.psql(empty)
 	ours := l.millrace(writing, "")
@@ -82,27 +86,31 @@ func sink(l *lab) (result, time.Duration) {
 // lastRow returns the text by which the output shows a row.
 func lastRow(id int) string { return fmt.Sprintf(`"id":%d,`, id) }
 
-func capture(l *lab, each int) (result, time.Duration) {
-	pipeline := fmt.Sprintf(reading, false, "", l.rows)
-	l.psql("CREATE PUBLICATION millrace_bench FOR TABLE millrace_bench.t",
+func capture(l *lab, each, count int) (result, time.Duration) {
+	tables := []string{"t"}
+	for i := 1; i < count; i++ {
+		tables = append(tables, fmt.Sprint("t", i))
+		l.psql(fmt.Sprintf("CREATE TABLE millrace_bench.%s (LIKE millrace_bench.t INCLUDING ALL); ALTER TABLE millrace_bench.%[1]s REPLICA IDENTITY FULL", tables[i]))
+	}
+	pipeline := reading(tables, l.rows, "snapshot: false, publication: millrace_bench", "")
+	l.psql("CREATE PUBLICATION millrace_bench FOR TABLE millrace_bench."+strings.Join(tables, ", millrace_bench."),
 		"SELECT pg_create_logical_replication_slot(name, 'pgoutput') FROM unnest('{millrace_bench, millrace_bench_peer}'::name[]) name")
-	end, _ := l.psql(fmt.Sprintf("DO $$ BEGIN FOR n IN 1..%d BY %d LOOP %s; COMMIT; END LOOP; END $$", l.rows, each, insert("n", fmt.Sprint("n + ", each-1))),
-		"CHECKPOINT", "SELECT pg_current_wal_lsn()")
+	end, _ := l.psql(transactions(l.rows, each, tables), "CHECKPOINT", "SELECT pg_current_wal_lsn()")
 	_, peer := l.command("pg_recvlogical", "-d", l.url, "--slot", "millrace_bench_peer", "--start", "--no-loop", "--endpos", end,
 		"--fsync-interval", "0", "-f", os.DevNull, "-o", "proto_version=1", "-o", "publication_names=millrace_bench")
 	return l.millrace(pipeline, lastRow(l.rows)), peer
 }
 
 func snapshot(l *lab) (result, time.Duration) {
-	l.psql(insert(1, l.rows), "VACUUM ANALYZE millrace_bench.t")
+	l.psql(insert("t", 1, l.rows), "VACUUM ANALYZE millrace_bench.t")
 	_, peer := l.psql(`\copy millrace_bench.t TO ` + os.DevNull)
-	return l.millrace(fmt.Sprintf(reading, true, "", l.rows), lastRow(l.rows)), peer
+	return l.millrace(reading([]string{"t"}, l.rows, "", ""), lastRow(l.rows)), peer
 }
 
 func truncate(l *lab) (result, time.Duration) {
-	pipeline := fmt.Sprintf(reading, true, "table: {key: id}", l.rows)
-	l.psql(insert(1, l.rows))
+	pipeline := reading([]string{"t"}, l.rows, "", "table: {key: id}")
+	l.psql(insert("t", 1, l.rows))
 	l.millrace(pipeline, lastRow(l.rows))
-	l.psql("TRUNCATE millrace_bench.t", insert(0, 0))
+	l.psql("TRUNCATE millrace_bench.t", insert("t", 0, 0))
 	return l.millrace(pipeline, lastRow(0)), 0
 }
