@@ -65,8 +65,8 @@ type Continuity struct {
 	// The verdict is committed before the call, and the result only with the rebuilt state. So after a crash
 	// Renew gets the old position again. Its Env offers the Verdict as a service. All sources are renewed before any is replayed.
 	Renew func(ctx context.Context, env Env, position []byte) ([]byte, error)
-	// Replayed, if set, returns where the source continues after all state behind it was rebuilt. last is the final
-	// Read.Next of the replay, which may tell how far ahead its snapshot was. The result commits with the state.
+	// Replayed, if set, returns where the source continues after a replay, whose final Read.Next is last. The result
+	// commits with the state. It may skip changes only after Renew: otherwise some state may not have been rebuilt.
 	Replayed func(position, last []byte) ([]byte, error)
 }
 

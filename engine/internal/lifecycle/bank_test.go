@@ -104,6 +104,7 @@ type bankPosition struct {
 	Offset   int64 // of the next row
 	Snapshot int   // the commit of the table's snapshot, or -1
 	Left     int   // the rows of that snapshot that are unread
+	Ahead    int   // the commit of a replay's snapshot
 	Separate bool
 }
 
@@ -159,7 +160,7 @@ func bankContinuity(separate bool) *connectors.Continuity {
 		},
 		Replayed: func(position, last []byte) ([]byte, error) {
 			p, replay := bankPositionOf(position), bankPositionOf(last)
-			p.Snapshot, p.Offset, p.Left = replay.Snapshot, replay.Offset, 0
+			p.Ahead, p.Offset = replay.Snapshot, replay.Offset
 			return p.bytes(), nil
 		},
 	}
@@ -331,7 +332,7 @@ func (r *bankReader) readLog(rows map[string][]posting) {
 func (r *bankReader) partial() bool {
 	commit := r.commitAt(r.next)
 	return r.next > 0 && r.log[r.next-1].commit == commit ||
-		slices.ContainsFunc(r.positions, func(p bankPosition) bool { return p.Left > 0 || p.Snapshot >= commit })
+		slices.ContainsFunc(r.positions, func(p bankPosition) bool { return p.Left > 0 || max(p.Snapshot, p.Ahead) >= commit })
 }
 
 func (*bankReader) Committed(context.Context, [][]byte) error { return nil }

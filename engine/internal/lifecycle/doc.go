@@ -67,7 +67,8 @@
 //	rewind, rewindcases                           law 8
 //	final                                         law 9
 //	outside, outsidedb                            law 10
-//	whole, wholecases, bank, banktarget           law 11, its database and its target
+//	whole, wholecases, wholerebuild               law 11
+//	bank, banktarget                              its database and its target
 //	rest                                          shards without input
 //	shrink                                        smaller scenarios
 package lifecycle

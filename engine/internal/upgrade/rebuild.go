@@ -79,7 +79,7 @@ func (w *Work) rebuild(ctx context.Context, s *shard.Shard, renewed *renewal) er
 		failed, err = r.failedRows(ctx, s, w.acceptGap)
 	}
 	if err == nil {
-		err = renewed.followReplays(s.Plan, r, w.rebuilding)
+		err = renewed.followReplays(r)
 	}
 	if err == nil && len(w.rebuilding) > 0 {
 		var computed []*dsl.Node

@@ -11,7 +11,6 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/dataflow"
 	"github.com/millrace/millrace/engine/internal/monitor"
-	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
 )
 
@@ -74,11 +73,11 @@ func (r *renewal) bound(b *backfill) {
 	}
 }
 
-// followReplays lets a table continue from its new snapshot, if all state that holds its rows was rebuilt from that.
-func (r *renewal) followReplays(p *plan.Plan, b *backfill, rebuilt []*dsl.Node) error {
+// followReplays tells each table how far ahead its new snapshot was.
+func (r *renewal) followReplays(b *backfill) error {
 	for _, n := range b.graph.sources() {
 		c := n.Source.Continuity
-		if c == nil || c.Replayed == nil || !includes(rebuilt, slices.Concat(holdersOf(p, n))) {
+		if c == nil || c.Replayed == nil {
 			continue
 		}
 		err := r.move(n, func(split string, position []byte) ([]byte, error) {

@@ -185,7 +185,7 @@ func (r *rewind) backfill(ctx context.Context, commit func(rewound) error) (err 
 	}
 	failed, err := again.failedRows(ctx, r.shard, r.policy.AcceptGap)
 	if err == nil {
-		err = renewed.followReplays(r.plan, again, r.operators)
+		err = renewed.followReplays(again)
 	}
 	if err != nil {
 		return err

@@ -1,0 +1,100 @@
+package lifecycle
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/vfs/vfstest"
+)
+
+// The rows of the open transaction wait in the outbox, so the target cannot list their keys.
+func TestRefreshWithinATransactionIsOneDelivery(t *testing.T) {
+	inBank(t, 1, 1, []bankQuery{copyOf("accounts")}, func(b *banking) {
+		budget{256 << 20, 300, time.Hour}.play(b.world)
+		b.catchUp()
+		resume := b.stallWithin(b.row("accounts", 99), posting{table: "accounts", id: 99, deletes: true})
+		b.stop()
+		b.expectWarning("stopping within a snapshot or a transaction")
+		b.bank.commit(b.reload()...)
+		b.rewindToEarliest()
+		resume()
+		b.checkVersions()
+		b.expectVersions("accounts", 2)
+	})
+}
+
+func (b *banking) rewindToEarliest() {
+	o := b.options()
+	o.FS, o.StateDir = vfstest.NewMem(), "rewind"
+	check(engine.Rewind(b.ctx, o, time.Time{}, engine.PauseInfo{}))
+}
+
+func TestLostSlotRebuildsAllMembers(t *testing.T) {
+	onOneAndTwoWorkers(t, []bankQuery{withBranches, withAccounts}, func(b *banking) {
+		b.trade(3)
+		b.checkVersions()
+		b.bank.commit(b.load()...)
+		b.bank.slot++
+		b.policy = engine.StatePolicy{Rebuild: []string{"branches"}, AcceptGap: true}
+		b.catchUp()
+		b.bank.commit(posting{table: "history", id: -1, k: 1}, posting{table: "history", id: -2, k: 2})
+		b.trade(3)
+		b.checkVersions()
+	})
+}
+
+func TestEarlierPipelineStaysSeparateUntilItIsRewound(t *testing.T) {
+	inBank(t, 1, 1, []bankQuery{withBranches}, func(b *banking) {
+		expectChangefeeds := func(n int) {
+			if got := len(engine.GraphForPositions(b.ctx, b.options()).Changefeeds()); got != n {
+				violated("the sources are read in the wrong way", "they form %d changefeeds, not %d", got, n)
+			}
+		}
+		o := b.options()
+		o.Graph, o.FS, o.StateDir = must(o.Graph.WithChangefeeds(false)), vfstest.NewMem(), "state"
+		tooEarly, earlier := b.newWorker(b.here), &worker{endless: true, link: newLink(nil), done: make(chan struct{}), pipeline: must(engine.Open(o))}
+		earlier.start()
+		earlier.awaitIdle()
+		check(earlier.stop())
+		tooEarly.start()
+		if tooEarly.awaitIdle(); !strings.Contains(fmt.Sprint(tooEarly.stop()), "start it again") {
+			violated("separate positions are merged", "the run returned %v", tooEarly.err)
+		}
+
+		b.ask(withBranches, copyOf("tellers"))
+		b.trade(3)
+		b.catchUp()
+		b.rewindToEarliest() // its worker could not follow
+		b.catchUp()
+		b.stop()
+		expectChangefeeds(0)
+
+		for _, target := range b.bank.targets {
+			target.versions = slices.Delete(target.versions, 0, len(target.versions)-1)
+		}
+		b.rewindToEarliest()
+		expectChangefeeds(1)
+		b.trade(5)
+		b.checkVersions()
+	})
+}
+
+// The new sink's table comes from a later snapshot than that in the join, and then gets the same changes.
+func TestTableThatIsAheadShowsNoMixedState(t *testing.T) {
+	inBank(t, 1, 1, []bankQuery{withAccounts}, func(b *banking) {
+		b.checkVersions()
+		b.bank.commit(b.transfers(3)...)
+		resume := b.stallWithin(b.row("accounts", 1))
+		b.bank.commit(b.load()...)
+		b.ask(withAccounts, copyOf("accounts"))
+		b.policy.Rebuild = []string{"accounts"}
+		b.fleet.staff()
+		time.Sleep(15 * time.Second)
+		resume()
+		b.checkVersions()
+	})
+}
