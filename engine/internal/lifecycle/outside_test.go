@@ -107,6 +107,12 @@ var outsideEvents = []outsideEvent{
 		w.settle()
 		w.db.do(func() { w.db.strict = false })
 	}},
+	{"outage at the start", "", func(w *outsideWorld) {
+		w.halt()
+		w.db.down.Store(true)
+		w.settle()
+		w.db.down.Store(false)
+	}},
 	{"frozen worker", "", func(w *outsideWorld) { // it wakes to find the slot and the markers ahead
 		w.halt()
 		w.launch(w.elsewhere).awaitIdle()
@@ -138,6 +144,35 @@ func TestOutsideChanges(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// A worker that was replaced after it had planned a rebuild would drop the slot of its successor.
+func TestAReplacedWorkerRenewsNothing(t *testing.T) {
+	v := inWorld(t, scenario{pipeline: pipeline{tasks: 1}}, func(base *world) {
+		w := newOutsideWorld(base, rand.New(rand.NewPCG(1, 1)))
+		w.machines, w.stream = w.machines[:1], false
+		w.advance()
+		w.halt()
+		w.db.slotLost, w.policy.Rebuild = true, []string{"t"}
+		w.db.freezesAt.Store(4) // it plans both tables before it joins, and again as it takes over
+		frozen := w.launch(w.elsewhere)
+		frozen.awaitIdle()
+		if status := frozen.pipeline.Status(); status != engine.StatusRestoring {
+			violated("the worker has not taken over", "it is %v", status)
+		}
+		w.crew = nil
+		w.advance()
+		frozen.link.release()
+		w.crew = append(w.crew, frozen)
+		w.advance()
+		w.checkTables()
+		if w.halt(); w.db.renewals != 2 {
+			violated("a replaced worker renews", "%d renewals of two tables", w.db.renewals)
+		}
+	})
+	if v != nil {
+		t.Errorf("%s\n%s", v.symptom, v.detail)
 	}
 }
 

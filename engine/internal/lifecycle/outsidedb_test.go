@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/topic"
@@ -28,12 +29,16 @@ type outside struct {
 	changes []rowChange // of all tables
 	// Each counts how often its thing was replaced.
 	slot, columns int
+	renewals      int
 	slotLost      bool
 	narrowed      bool // deletes are not sent, and nothing shows that afterwards
 	confirmed     int  // the slot has no earlier changes of the table t
 
 	targets map[string]copiedTable
 	strict  bool // the target `copy` rejects large values
+
+	down      atomic.Bool  // nothing can be verified
+	freezesAt atomic.Int64 // the call of Extent, from now, at which its worker freezes
 }
 
 type rowChange struct {
@@ -143,6 +148,9 @@ func (c captured) verdict(at capturePosition) connectors.Verdict {
 }
 
 func (c captured) verify(_ context.Context, _ connectors.Env, position []byte) (v connectors.Verdict, _ error) {
+	if c.down.Load() {
+		return v, errUnavailable
+	}
 	c.do(func() { v = c.verdict(decodeCapture(position)) })
 	return v, nil
 }
@@ -152,7 +160,7 @@ func (c captured) renew(_ context.Context, _ connectors.Env, position []byte) (r
 		return nil, err
 	}
 	c.do(func() {
-		if c.slotLost {
+		if c.renewals++; c.slotLost {
 			c.slot, c.slotLost = c.slot+1, false
 		}
 		renewed = must(json.Marshal(c.head(decodeCapture(position).Offset)))
@@ -181,7 +189,10 @@ func (c captured) Replay(_ context.Context, _ connectors.Split, from, until []by
 	return &c, nil
 }
 
-func (captured) Extent(context.Context, connectors.Split, []byte) (connectors.Extent, error) {
+func (c captured) Extent(context.Context, connectors.Split, []byte) (connectors.Extent, error) {
+	if c.freezesAt.Add(-1) == 0 {
+		c.link.hold()
+	}
 	return connectors.Extent{Rows: 1}, nil
 }
 
@@ -255,8 +266,8 @@ func (c copied) finding(d connectors.Delivered) connectors.Finding {
 }
 
 func (c copied) verify(_ context.Context, _ connectors.Env, d connectors.Delivered) (f connectors.Finding, _ error) {
-	if err := c.link.pass(false); err != nil {
-		return f, connectors.Transient(err)
+	if c.link.pass(false) != nil || c.down.Load() {
+		return f, errUnavailable
 	}
 	c.do(func() { f = c.finding(d) })
 	return f, nil
