@@ -38,7 +38,8 @@ const schemaFile = "millrace.schema.json"
 type creator struct {
 	term               *term.Terminal
 	remote             *remote.Cluster
-	out, table         string
+	out                string
+	tables             []string
 	module, clone      string
 	demo, topic, force bool
 	variables          []string // that the pipeline needs and the environment lacks
@@ -70,7 +71,7 @@ the working directory and this program, and where this program was built.`,
 		Example: `  millrace create orders.csv
   millrace create 'logs/*.log.gz' --out web.yaml
   millrace create clicks --brokers kafka:9092
-  millrace create "$PG_URL" --table public.orders
+  millrace create "$PG_URL" --table public.orders,customers
   millrace create 's3://lake/clicks/**.parquet'
   millrace create --demo
   millrace create --go my-operators`,
@@ -87,7 +88,7 @@ the working directory and this program, and where this program was built.`,
 	cr.remote.AddFlags(c)
 	cr.remote.AddRegistryFlags(c)
 	c.Flags().StringVar(&cr.out, "out", "", "file to write, or - for standard output (default: named after the sample)")
-	c.Flags().StringVar(&cr.table, "table", "", "the table to read, if the URL is a database's")
+	c.Flags().StringArrayVar(&cr.tables, "table", nil, "the tables to read, if the URL is a database's; repeat the flag, or use commas")
 	c.Flags().BoolVar(&cr.force, "force", false, "replace files that exist")
 	c.Flags().BoolVar(&cr.topic, "topic", false, "read a topic even if the name looks like a file's; --brokers and --profile imply it")
 	c.Flags().BoolVar(&cr.demo, "demo", false, "write an endless pipeline of generated rows, to try the console")
@@ -98,7 +99,7 @@ the working directory and this program, and where this program was built.`,
 
 func (cr *creator) checkArgs(c *cobra.Command, args []string) error {
 	switch module := c.Flags().Changed("go"); {
-	case module && (cr.module == "" || len(args) > 0 || cr.demo || cr.topic || cr.out != "" || cr.table != ""):
+	case module && (cr.module == "" || len(args) > 0 || cr.demo || cr.topic || cr.out != "" || cr.tables != nil):
 		return term.Usagef("--go takes a folder, and no sample, --demo, --out, --table or --topic")
 	case module:
 		return nil
@@ -106,7 +107,7 @@ func (cr *creator) checkArgs(c *cobra.Command, args []string) error {
 		return term.Usagef("--clone needs --go")
 	case cr.out != "" && (isFolder(cr.out) || os.IsPathSeparator(cr.out[len(cr.out)-1])):
 		return term.Usagef("--out %s is a folder; name a file, such as %s", cr.out, filepath.Join(cr.out, "pipeline.yaml"))
-	case cr.table != "" && (len(args) == 0 || !urlScheme.MatchString(args[0])):
+	case cr.tables != nil && (len(args) == 0 || !urlScheme.MatchString(args[0])):
 		return term.Usagef("--table needs the URL of a database, such as postgres://user@host/shop")
 	case cr.demo && len(args) > 0:
 		return term.Usagef("--demo takes no sample; to name the pipeline file, use --out")
@@ -125,12 +126,15 @@ func (cr *creator) run(c *cobra.Command, args []string) error {
 	if cr.demo {
 		return cr.write(c, "demo", scaffold.Demo(time.Now()))
 	}
-	source, err := cr.guess(c, args[0])
+	sources, err := cr.sources(c, args[0])
 	if err != nil {
 		return err
 	}
+	source := sources[0]
 	name := scaffold.FileName(source.Path)
-	if source.Verb != "" {
+	if len(sources) > 1 {
+		name = scaffold.Name(databaseOf(args[0]))
+	} else if source.Verb != "" {
 		name = scaffold.Name(source.Name)
 	}
 	for _, o := range source.Options {
@@ -147,11 +151,18 @@ func (cr *creator) run(c *cobra.Command, args []string) error {
 	if sameFile(cr.path(name), source.Path) {
 		return term.Usagef("%s is the sample itself; choose another file with --out", cr.path(name))
 	}
-	text, err := scaffold.Pipeline(name, source)
+	var text string
+	if len(sources) > 1 {
+		text, err = scaffold.Tables(name, sources)
+	} else {
+		text, err = scaffold.Pipeline(name, source)
+	}
 	if err != nil {
 		return err
 	}
-	printGuess(cr.term.Errors(), source)
+	for _, s := range sources {
+		printGuess(cr.term.Errors(), s)
+	}
 	return cr.write(c, name, text)
 }
 
@@ -162,10 +173,16 @@ func (cr *creator) wantsTopic(c *cobra.Command) bool {
 // dataExtension tells a mistyped file from a topic.
 var dataExtension = regexp.MustCompile(`(?i)\.([ct]sv|jsonl?|ndjson|log|txt|gz|zst|bz2|zip|xlsx?|parquet)$`)
 
-func (cr *creator) guess(c *cobra.Command, name string) (source *infer.Source, err error) {
+// sources returns one source, or one for each table.
+func (cr *creator) sources(c *cobra.Command, name string) ([]*infer.Source, error) {
 	if m := urlScheme.FindStringSubmatch(name); m != nil {
-		return cr.describe(c.Context(), m[1], name)
+		return cr.describeTables(c.Context(), m[1], name)
 	}
+	source, err := cr.guess(c, name)
+	return []*infer.Source{source}, err
+}
+
+func (cr *creator) guess(c *cobra.Command, name string) (source *infer.Source, err error) {
 	_, statErr := os.Lstat(name)
 	certain := cr.wantsTopic(c)
 	cr.topic = certain || statErr != nil && name != "-" && topicname.Valid(name) && !dataExtension.MatchString(name)

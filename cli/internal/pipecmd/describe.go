@@ -3,6 +3,7 @@ package pipecmd
 import (
 	"context"
 	"maps"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,8 +16,37 @@ import (
 // urlScheme matches the beginning of a URL.
 var urlScheme = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]+)://`)
 
+// listedTable matches a name in a list with commas. A name can have one between double quotes.
+var listedTable = regexp.MustCompile(`(?:"[^"]*"|[^,])+`)
+
+// describeTables returns a source for each distinct table of --table, or without that flag the URL's one source.
+func (cr *creator) describeTables(ctx context.Context, scheme, url string) (sources []*infer.Source, err error) {
+	tables := listedTable.FindAllString(strings.Join(cr.tables, ","), -1)
+	if tables == nil {
+		tables = []string{""}
+	}
+	for _, table := range tables {
+		s, err := cr.describe(ctx, scheme, url, strings.TrimSpace(table))
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(sources, func(other *infer.Source) bool { return slices.Equal(other.Options, s.Options) }) {
+			sources = append(sources, s)
+		}
+	}
+	return sources, nil
+}
+
+// databaseOf returns the path of a URL, or "".
+func databaseOf(address string) string {
+	if u, err := url.Parse(address); err == nil {
+		return u.Path
+	}
+	return ""
+}
+
 // describe asks the connector of a URL's scheme for the source that reads it.
-func (cr *creator) describe(ctx context.Context, scheme, url string) (*infer.Source, error) {
+func (cr *creator) describe(ctx context.Context, scheme, url, table string) (*infer.Source, error) {
 	verbs := map[string]*connectors.SourceSpec{}
 	for _, s := range connectors.Default.Sources() {
 		if s.Describer != nil {
@@ -32,7 +62,7 @@ func (cr *creator) describe(ctx context.Context, scheme, url string) (*infer.Sou
 	}
 	limited, cancel := context.WithTimeout(ctx, cr.remote.Timeout)
 	defer cancel()
-	d, err := verb.Describer.Describe(limited, connectors.Env{Logger: cr.term.Logger()}, url, cr.table)
+	d, err := verb.Describer.Describe(limited, connectors.Env{Logger: cr.term.Logger()}, url, table)
 	if err != nil {
 		return nil, err
 	}

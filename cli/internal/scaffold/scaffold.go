@@ -34,11 +34,16 @@ func Demo(start time.Time) string {
 // Pipeline returns a commented pipeline that prints a summary of the source. It checks the result
 // against the registered verbs.
 func Pipeline(name string, source *infer.Source) (string, error) {
+	return render(pipeline, newPlan(name, source), source)
+}
+
+// render fills in a template, and checks the result with the variables of a source.
+func render(text string, data any, source *infer.Source) (string, error) {
 	t := template.Must(template.New("pipeline").Funcs(template.FuncMap{
 		"key": infer.Key, "scalar": infer.Scalar, "expression": infer.Expression, "indent": infer.Indent, "comment": comment,
-	}).Parse(pipeline))
+	}).Parse(text))
 	var b strings.Builder
-	if err := t.Execute(&b, newPlan(name, source)); err != nil {
+	if err := t.Execute(&b, data); err != nil {
 		return "", err
 	}
 	_, err := dsl.Parse("the guessed pipeline", []byte(b.String()), dsl.Catalog{Getenv: source.Getenv})

@@ -1,0 +1,42 @@
+package scaffold
+
+import (
+	_ "embed"
+	"strings"
+
+	"github.com/millrace/millrace/cli/internal/infer"
+)
+
+//go:embed tables.tmpl
+var tables string
+
+// table is one source of tables.tmpl, with the names of its components.
+type table struct {
+	*plan
+	Node, Sink string
+}
+
+// Tables is like Pipeline for several tables of a database, and prints the rows of each.
+func Tables(name string, sources []*infer.Source) (string, error) {
+	taken := map[string]bool{"errors": true}
+	unique := func(name string) string {
+		if name = strings.ReplaceAll(Name(name), "-", "_"); name[0] < 'a' {
+			name = "table_" + name
+		}
+		for taken[name] {
+			name += "_"
+		}
+		taken[name] = true
+		return name
+	}
+	var all, renamed []*table
+	for _, s := range sources {
+		all = append(all, &table{plan: newPlan(name, s), Node: unique(s.Name)})
+	}
+	for _, t := range all {
+		if t.Rows, t.Sink = t.Node, unique("print_"+t.Node); t.Change != "" {
+			t.Rows, renamed = unique("renamed_"+t.Node), append(renamed, t)
+		}
+	}
+	return render(tables, map[string]any{"Name": name, "Tables": all, "Renamed": renamed}, sources[0])
+}
