@@ -17,7 +17,7 @@ func needsFewRights(t *testing.T, db *database) {
 	db.must(createPlain, "insert into t values (1, 1); alter table t enable row level security; revoke usage on schema public from public; create role "+db.name+" login")
 	db.user = db.name
 	p := db.tap("", plainTable)
-	expectFault(t, p.check(), "set publication: "+db.slot())
+	expectFault(t, p.check(), "set publication: millrace_"+db.name)
 	p.edit("publication: "+db.slot(), plainTable)
 	if fixes := db.fix(p.check()); fixes != 5 {
 		t.Errorf("%d fixes, want those of USAGE, SELECT, row security, the publication and REPLICATION", fixes)

@@ -82,7 +82,7 @@ func reloadsAnEditedTable(t *testing.T, db *database) {
 	compare(worker)
 
 	db.must("alter table orders drop note", "delete from orders where country = '8'")
-	expectEnd(t, worker, "remove it from the schema, and run with --rebuild-state orders")
+	expectEnd(t, worker, "remove it from the schema); undo that, or, to read its table again, run with --rebuild-state orders")
 	worker = run("", "--rebuild-state", "orders")
 	db.must("alter table copy drop note")
 	compare(worker)

@@ -17,8 +17,10 @@ func gapTests() map[string]func(*testing.T, *database) {
 		{"table recreated", "drop table t; " + createPlain + "; alter publication NAME add table t", "the table is not the one"},
 		{"publication dropped", "drop publication NAME", "the publication"},
 		{"table republished", "alter publication NAME drop table t; insert into t values (1, 1); alter publication NAME add table t", "the publication"},
+		{"publication narrowed", "alter publication NAME set (publish = 'insert')", "altered to omit"},
+		{"column narrowed", "alter table t alter n type smallint", "n has changed its type"},
 		{"column dropped", "alter table t drop n; insert into t values (1)", "n was dropped"},
-		{"column retyped", "alter table t alter n type bigint using n * 100; insert into t values (1, 1)", "n has changed its type"},
+		{"column retyped", "alter table t alter n type numeric using n * 100; insert into t values (1, 1)", "n has changed its type"},
 		{"column recreated", "alter table t drop n, add n int default 7", "n has changed its type or was recreated"},
 	} {
 		for _, running := range []bool{false, true} {
@@ -36,6 +38,37 @@ func gapTests() map[string]func(*testing.T, *database) {
 				if p.expectGap(c.want); p.events != nil {
 					t.Errorf("the source has read %q", p.events)
 				}
+				if v := p.verdict(); !v.Broken || !strings.Contains(v.Reason, c.want) {
+					t.Errorf("the verdict is %+v", v)
+				}
+			}
+		}
+	}
+	return tests
+}
+
+// migrationTests make each change while the source is stopped, between two inserts.
+func migrationTests() map[string]func(*testing.T, *database) {
+	tests := map[string]func(*testing.T, *database){}
+	for _, c := range []struct{ name, sql, doubt string }{
+		{"more digits", "alter table t alter d type numeric(9,2), alter s type varchar(9), alter d set not null", ""},
+		{"vacuum", "vacuum full t, pg_attribute, pg_publication", ""},
+		{"new label", "alter type mood add value 'calm' before 'glad'", ""},
+		{"bigint", "alter table t alter id type bigint", "the column id was altered"},
+		{"using", "alter table t alter d type numeric(4,2) using d + 1", "the column d was altered"},
+		{"publication", "alter publication NAME set (publish = ''); alter publication NAME set (publish = 'insert')", "may have omitted"},
+	} {
+		tests["migration: "+c.name] = func(t *testing.T, db *database) {
+			db.must("create type mood as enum ('glad'); create table t (id int primary key, d numeric(4,2) default 1, s varchar(3) default 'a', m mood default 'glad')")
+			p := db.tap("", "schema: {id: int64, d: decimal(2), s: string, m: string}")
+			p.expect()
+			p.interrupt()
+			db.must("insert into t values (1)", strings.ReplaceAll(c.sql, "NAME", db.slot()), "insert into t values (2)")
+			if v := p.verdict(); v.Broken || (v.Reason == "") != (c.doubt == "") || !strings.Contains(v.Reason, c.doubt) {
+				t.Errorf("the verdict is %+v", v)
+			}
+			if p.expect("insert 1|1|a|glad", "insert 2|1|a|glad"); !p.says(c.doubt)() || p.verdict().Reason != "" {
+				t.Errorf("the source has reported %q, and its verdict is %+v", p.reported(), p.verdict())
 			}
 		}
 	}

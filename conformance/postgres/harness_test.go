@@ -42,9 +42,13 @@ func onEachVersion(t *testing.T, test func(*testing.T, *database), settings ...s
 	for _, version := range rig.PostgresVersions {
 		t.Run(fmt.Sprint(version), func(t *testing.T) {
 			t.Parallel()
-			test(t, (&database{server: rig.StartPostgres(t, version, settings...), version: version}).another(t))
+			test(t, startDatabase(t, version, settings...))
 		})
 	}
+}
+
+func startDatabase(t *testing.T, version int, settings ...string) *database {
+	return (&database{server: rig.StartPostgres(t, version, settings...), version: version}).another(t)
 }
 
 // another creates a database on the same server.
@@ -132,7 +136,7 @@ func (db *database) churn(sql string) (stop func()) {
 	return stop
 }
 
-// tap plays the engine's part for a source of the table t.
+// tap plays the engine's part for a source of the table t that is read by itself.
 type tap struct {
 	t      *testing.T
 	db     *database
@@ -206,6 +210,11 @@ func (p *tap) step() (err error) {
 	if err != nil {
 		return err
 	}
+	p.record(read)
+	return p.reader.Committed(ctx, p.pos)
+}
+
+func (p *tap) record(read *connectors.Read) {
 	if read.Truncated {
 		p.events = append(p.events, "truncate")
 	}
@@ -223,7 +232,6 @@ func (p *tap) step() (err error) {
 		p.events = append(p.events, fmt.Sprintf("error %s: %v", e.Raw, e.Err))
 	}
 	p.pos, p.last = slices.Clone(read.Next), *read
-	return p.reader.Committed(ctx, p.pos)
 }
 
 // readUntil reads until done, or the first error.

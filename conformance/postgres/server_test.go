@@ -22,7 +22,7 @@ import (
 // TestServer holds the tests that disturb a whole server, one after the other.
 func TestServer(t *testing.T) {
 	onEachVersion(t, func(t *testing.T, db *database) {
-		for _, test := range []func(*testing.T, *database){namesOpenTransactions, usesTLS, noticesLostCommits, noticesAnInvalidatedSlot, checksTheServer} {
+		for _, test := range []func(*testing.T, *database){namesOpenTransactions, usesTLS, noticesAnInvalidatedSlot, noticesLostCommits, checksTheServer} {
 			test(t, db.another(t))
 		}
 	}, "--max_replication_slots=4", "--wal_keep_size=0")
@@ -73,33 +73,40 @@ func usesTLS(t *testing.T, db *database) {
 	p.stop()
 }
 
+// backUp copies a directory, and returns a function that puts the copy in its place.
+func backUp(t *testing.T, dir string) (restore func()) {
+	backup := filepath.Join(t.TempDir(), "backup")
+	replace := func(from, to string) {
+		if err := os.RemoveAll(to); err != nil {
+			t.Fatal(err)
+		}
+		if out, err := exec.Command("cp", "-a", from, to).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	replace(dir, backup)
+	return func() { replace(backup, dir) }
+}
+
 // noticesLostCommits restores a copy of the server, first as it is and then on a new timeline, as after a failover.
 func noticesLostCommits(t *testing.T, db *database) {
 	db.must(createPlain)
 	p := db.tap("", plainTable)
 	p.expect()
-	early, server, backup := p.pos, db.server, filepath.Join(t.TempDir(), "backup")
-	copyData := func(from, to string) {
-		if out, err := exec.Command("cp", "-a", from+"/.", to).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-	}
+	early, server := p.pos, db.server
 	_ = server.Stop(syscall.SIGINT) // a clean shutdown must not wait for the source
 	p.until(p.says("outage"))
 	if err := p.check(); !errors.Is(err, connectors.ErrTransient) || strings.Contains(err.Error(), "postgres://") {
 		t.Errorf("a check during the outage gives %v", err)
 	}
-	copyData(server.Dir, backup)
+	restore := backUp(t, server.Dir)
 	server.Restart()
 	db.must("insert into t select i, 0 from generate_series(1, 3000) i")
 	p.until(func() bool { return len(p.events) == 3000 })
 	p.interrupt()
 
 	_ = server.Stop(syscall.SIGQUIT)
-	if err := os.RemoveAll(server.Dir); err != nil {
-		t.Fatal(err)
-	}
-	copyData(backup, server.Dir)
+	restore()
 	server.Restart()
 	p.expectGap("it has lost commits")
 	p.interrupt()
@@ -128,6 +135,12 @@ func noticesAnInvalidatedSlot(t *testing.T, db *database) {
 	p.expectGap("has invalidated")
 	expectFault(t, p.check(), "has invalidated")
 	expectFault(t, db.tap("", plainTable).readUntil(func() bool { return false }), "pg_drop_replication_slot")
+	db.must("alter system reset max_slot_wal_keep_size", "select pg_reload_conf()")
+	p.edit("slot: "+db.slot(), plainTable)
+	p.rebuild()
+	db.must("insert into t values (-1, 0)")
+	p.catchUp()
+	sameRows(t, replay(t, p.events), db.must("table t"))
 }
 
 func checksTheServer(t *testing.T, db *database) {

@@ -31,7 +31,7 @@ func TestSource(t *testing.T) {
 		"new partition": followsANewPartition, "unique index": readsByAUniqueIndex, "no key": resumesWithoutAKey, "no key, changed": noticesChangesWithoutAKey,
 		"SQL_ASCII": readsSQLASCII, "padding": keepsOldPadding,
 	}
-	for _, group := range []map[string]func(*testing.T, *database){snapshotTests(), gapTests(), faultTests()} {
+	for _, group := range []map[string]func(*testing.T, *database){snapshotTests(), gapTests(), faultTests(), changefeedTests, migrationTests()} {
 		maps.Copy(tests, group)
 	}
 	onEachVersion(t, func(t *testing.T, db *database) {
@@ -45,7 +45,7 @@ func TestSource(t *testing.T) {
 			})
 		}
 		running.Wait()
-	}, "--max_replication_slots=100", "--max_wal_senders=100", "--max_connections=300",
+	}, "--max_replication_slots=150", "--max_wal_senders=100", "--max_connections=300",
 		"--timezone=Asia/Kolkata", "--datestyle=German", "--bytea_output=escape", "--extra_float_digits=-5", "--intervalstyle=sql_standard")
 }
 
@@ -366,7 +366,7 @@ func leavesNothingBehind(t *testing.T, db *database) {
 	db.await("select bool_and(temporary) from pg_replication_slots where database = current_database()")
 	p.stop()
 	db.must("select pg_terminate_backend(active_pid) from pg_replication_slots where database = current_database()")
-	other.expectGap("only a temporary slot")
+	other.expectGap("no longer exists")
 	other.stop()
 	db.await(nothingLeft)
 }

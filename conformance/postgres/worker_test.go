@@ -22,9 +22,13 @@ func equal(a, b string) string {
 }
 
 func (db *database) run(args ...string) *rig.Process {
+	return db.runProgram(rig.Program(db.t), args...)
+}
+
+func (db *database) runProgram(program string, args ...string) *rig.Process {
 	temporary := db.t.TempDir()
 	return rig.Start(db.t, "millrace", func() *exec.Cmd {
-		cmd := exec.Command(rig.Program(db.t), args...)
+		cmd := exec.Command(program, args...)
 		cmd.Env = append(os.Environ(), "PG_URL="+db.urlOf("postgres"), "TMPDIR="+temporary)
 		return cmd
 	})
@@ -77,7 +81,7 @@ func TestWorkersUnderFaults(t *testing.T) {
 		}
 		node, pipeline, stop := rig.StartNode(t), fmt.Sprintf(faultsPipeline, db.urlOf("postgres")), db.churn(write)
 		worker = node.Run(t, pipeline)
-		db.await("select count(*) = 2 from pg_replication_slots")
+		db.await("select count(*) > 0 from pg_replication_slots")
 		worker.Kill() // about when the snapshots begin
 		worker.Start()
 		progress()
@@ -115,7 +119,8 @@ func TestWorkersUnderFaults(t *testing.T) {
 
 func TestCommands(t *testing.T) {
 	onEachVersion(t, func(t *testing.T, db *database) {
-		for name, test := range map[string]func(*testing.T, *database){"example": runsTheExample, "create": runsWhatCreateWrites, "error rows": showsErrorRows} {
+		for name, test := range map[string]func(*testing.T, *database){"example": runsTheExample, "create": runsWhatCreateWrites, "error rows": showsErrorRows,
+			"twelve tables": runsTwelveTables, "two spellings": refusesTwoSpellings} {
 			t.Run(name, func(t *testing.T) { test(t, db.another(t)) })
 		}
 	})

@@ -23,19 +23,22 @@ func fault(problem, fix string) error { return &connectors.SetupError{Problem: p
 
 // check implements SourcePlan.Check.
 func (c *config) check(ctx context.Context, env connectors.Env) error {
+	return c.inTurn(ctx, func() error { return c.checkNow(ctx, env) })
+}
+
+func (c *config) checkNow(ctx context.Context, env connectors.Env) error {
 	conn, err := c.connect(ctx, pg.Session{Dir: env.Dir})
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	names := c.namesIn(env)
-	f, err := c.inspect(ctx, conn, names.slot, names.publication)
+	f, err := c.newSource(env, nil).inspectUnread(ctx, conn)
 	if err != nil {
 		return err
 	}
 	faults := c.faults(f)
 	if c.publication == "" && f.publication != nil && (!f.Owned || !f.MayCreate) {
-		warn(env, "a run without --data or --brokers fails, because the user may not create its temporary publication; set publication: %s", names.publication)
+		warn(env, "a run without --data or --brokers fails, because the user may not create its temporary publication; set publication: %s", f.publicationName)
 	}
 	if faults == nil {
 		c.warnOfPartitions(env, f, nil)
@@ -53,11 +56,33 @@ func (c *config) check(ctx context.Context, env connectors.Env) error {
 	if f.slot == nil || !f.slot.Lost {
 		return errors.Join(faults, err)
 	}
-	lost := fault(errInvalidated(names.slot).Error(), "run `millrace cleanup`; a pipeline that has read from the slot must then start over under another name")
+	lost := fault(invalidated(f.slotName), "`millrace plan` shows how a pipeline that has read from it continues; for any other, run `millrace cleanup`")
 	if faults == nil && err == nil {
 		return &connectors.PassableError{Err: lost} // a run knows whether it has
 	}
 	return errors.Join(lost, faults, err)
+}
+
+// inspectUnread reads the facts without a position, which would tell whether the source is separate. It takes
+// that to be so if only the separate slot exists.
+func (s *source) inspectUnread(ctx context.Context, conn *pg.Conn) (*facts, error) {
+	separate := s.separate
+	server, err := inspectServer(ctx, conn, s.slotName(separate))
+	if err != nil {
+		return nil, err
+	}
+	if server.slot == nil && !separate {
+		if err := queryJSON(ctx, conn, &server.slot, slotQuery, s.slotName(true)); err != nil {
+			return nil, err
+		}
+		separate = server.slot != nil
+		server.slotName = s.slotName(separate)
+	}
+	publication, err := s.choosePublication(ctx, conn, server.slotName, separate)
+	if err != nil {
+		return nil, err
+	}
+	return s.inspectTable(ctx, conn, server, publication)
 }
 
 // checker collects what does not suit a source.
@@ -70,9 +95,6 @@ type checker struct {
 // faults returns a SetupError for each fault, joined.
 func (c *config) faults(f *facts) error {
 	k := &checker{config: c, facts: f}
-	if f.Version < minVersion {
-		return fault(fmt.Sprintf("the server is PostgreSQL %d", f.Version/10000), fmt.Sprintf("upgrade it to %d or later", minVersion/10000))
-	}
 	k.checkServer()
 	if k.checkTable() {
 		k.checkColumns()
@@ -106,14 +128,14 @@ func (k *checker) checkServer() {
 // checkTable reports whether the table can be examined further.
 func (k *checker) checkTable() bool {
 	switch {
-	case k.table == nil || len(k.Members) == 0:
+	case k.table == nil || len(k.Relations) == 0:
 		k.add("create it, or correct the option table", "the database has no table %v", k.Table)
 		return false
 	case k.table.Kind != 'r' && k.table.Kind != 'p':
 		k.add("read its underlying tables", "%v is not a table, so it has no changes", k.Table)
 		return false
 	}
-	for _, m := range k.Members {
+	for _, m := range k.Relations {
 		if m.Kind == "f" {
 			k.add("read the other partitions, each with a source of its own", "the partition %s is a foreign table, which has no changes", m.Name)
 		} else if !m.Logged {
@@ -198,7 +220,7 @@ func (k *checker) checkIdentity() {
 	}
 	var why string
 	var statements []string
-	for _, m := range k.Members {
+	for _, m := range k.Relations {
 		if m.Full && len(k.Virtual) > 0 {
 			k.add("read only its inserts, or make the column STORED", "%s has REPLICA IDENTITY FULL and the virtual column %s, so publishing it would make its updates fail", m.Name, k.Virtual[0])
 			return
@@ -220,15 +242,15 @@ func (k *checker) checkIdentity() {
 	k.add(fix, "%v needs REPLICA IDENTITY FULL, because %s", k.Table, why)
 }
 
-func (m member) fullSQL() string { return "ALTER TABLE " + m.Name + " REPLICA IDENTITY FULL;" }
+func (m relation) fullSQL() string { return "ALTER TABLE " + m.Name + " REPLICA IDENTITY FULL;" }
 
-// identifiesRows reports whether the replica identity of a member includes the key.
-func (k *checker) identifiesRows(m member) bool {
+// identifiesRows reports whether the replica identity of a relation includes the key.
+func (k *checker) identifiesRows(m relation) bool {
 	return len(m.Identity) > 0 && containsAll(m.Identity, k.rowKey(k.facts))
 }
 
-// needsFull returns why the replica identity of a member is not enough, or "".
-func (k *checker) needsFull(m member) string {
+// needsFull returns why the replica identity of a relation is not enough, or "".
+func (k *checker) needsFull(m relation) string {
 	if !k.identifiesRows(m) {
 		return "its replica identity does not include a key"
 	}
@@ -259,6 +281,7 @@ func (k *checker) checkPublication() {
 	case p == nil:
 	case k.table.Kind == 'p' && !p.ViaRoot:
 		k.add(alter+" SET (publish_via_partition_root = true);", "the publication %s does not publish partitions as their table", name)
+	case p.Columns == nil && k.config.publication == "" && k.Owned: // see member.publish
 	case p.Columns == nil:
 		k.add(alter+" ADD TABLE "+k.Table.SQL()+";", "the publication %s lacks %v", name, k.Table)
 	case !p.Inserts || !p.Rest && k.mode != insertsOnly:

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// A chunk is sent at the end of a transaction once it has either size, and within one at twice that.
+// A stretch is sent at the end of a transaction once a chunk has either size, and within one at twice that.
 const (
 	chunkRows  = 2048
 	chunkBytes = 1 << 20
@@ -43,7 +43,7 @@ type value struct {
 
 // chunk holds rows as text, on their way from a session to Read.
 type chunk struct {
-	progress
+	next    []byte  // the member's position after the rows
 	columns []field // the schema's, then the remaining ones of the primary key
 	rows    []row
 	cells   []cell
@@ -53,10 +53,17 @@ type chunk struct {
 	truncatedAt int64
 }
 
-// progress is a reader's state after a chunk.
+// stretch is a part of a changefeed, with a chunk for each member.
+type stretch struct {
+	progress
+	chunks []chunk
+}
+
+// progress is a reader's state after a stretch.
 type progress struct {
-	next                   []byte
 	partial, atEnd, loaded bool
+	keepsUp                bool // a member without rows is at its end, however busy the others are
+	clock                  int64
 }
 
 type row struct {
@@ -64,7 +71,7 @@ type row struct {
 	was       op // what op becomes in chunk.complete
 	offset    int64
 	time      int64 // of the commit or snapshot
-	timestamp int64 // for the engine; see beginRow
+	timestamp int64 // for the engine; see session.tick
 	commit    lsn
 	cell      int // the index of its first
 }

@@ -39,6 +39,7 @@ type decoder struct {
 	batch columnar.Batch
 	pos   columnar.Positions
 	back  []bool
+	idle  bool // the batch is empty
 }
 
 type wantedColumn struct {
@@ -69,7 +70,12 @@ func newDecoder(c *config, want, parts []string) (*decoder, error) {
 
 // decode returns a chunk's rows, valid until the next call.
 func (d *decoder) decode(c *chunk) *connectors.Read {
+	if c.empty() && d.idle { // most members of a changefeed, most of the time
+		d.read = connectors.Read{Batch: &d.batch, Timestamps: d.read.Timestamps, Record: d.read.Record, Next: c.next}
+		return &d.read
+	}
 	d.reset(c)
+	d.idle = c.empty()
 	for i, r := range c.rows {
 		if err := d.appendRow(c, i); err != nil {
 			d.rollback()
@@ -105,7 +111,7 @@ func (d *decoder) reset(c *chunk) {
 	d.batch = columnar.Batch{Schema: d.schema, Cols: make([]arrow.Array, len(d.nulls)), Pos: &d.pos, Unchanged: d.batch.Unchanged[:0]}
 	d.read = connectors.Read{
 		Batch: &d.batch, Timestamps: d.read.Timestamps[:0], Record: d.read.Record[:0], Bytes: len(c.data),
-		Next: c.next, Partial: c.partial, AtEnd: c.atEnd, Loaded: c.loaded, Truncated: c.truncated, TruncatedAt: c.truncatedAt,
+		Next: c.next, Truncated: c.truncated, TruncatedAt: c.truncatedAt,
 	}
 }
 

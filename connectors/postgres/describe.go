@@ -32,12 +32,10 @@ func describe(ctx context.Context, env connectors.Env, url, table string) (*conn
 	if c.Table, err = pg.ParseName(table); err != nil {
 		return nil, fmt.Errorf("--table %s: %w", table, err)
 	}
-	f, err := c.inspect(ctx, conn, "", "")
+	f, err := c.survey(ctx, conn)
 	switch {
 	case err != nil:
 		return nil, err
-	case f.Version < minVersion:
-		return nil, c.faults(f)
 	case f.table == nil:
 		return nil, listTables(ctx, conn, "the database has no table "+c.Table.String())
 	}
@@ -101,11 +99,11 @@ func (c *config) description(f *facts) (_ *connectors.Description, err error) {
 	// Without a change to the table, the source runs only if it accepts unknown large values.
 	c.mode = asTable
 	k := &checker{config: c, facts: f}
-	if slices.ContainsFunc(f.Members, func(m member) bool { return !m.Full && k.needsFull(m) != "" }) {
+	if slices.ContainsFunc(f.Relations, func(m relation) bool { return !m.Full && k.needsFull(m) != "" }) {
 		d.Options = append(d.Options, connectors.Option{Name: "toast", Value: "error"})
 		note("An update that changes the key of a row with a large value is an error row, unless the table has REPLICA IDENTITY FULL.")
 	}
-	if len(f.Virtual) > 0 && slices.ContainsFunc(f.Members, func(m member) bool { return m.Full }) {
+	if len(f.Virtual) > 0 && slices.ContainsFunc(f.Relations, func(m relation) bool { return m.Full }) {
 		note("This file does not run yet: with REPLICA IDENTITY FULL and the virtual column %s, publishing the table would make its updates fail. "+
 			"Make the column STORED, or remove the source's key to read only new rows.", f.Virtual[0])
 	}

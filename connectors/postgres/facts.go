@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
@@ -16,6 +18,7 @@ type facts struct {
 	slot        *slotFacts
 	publication *publication
 	tableFacts
+	labels map[string][]string // of the columns that are enums
 
 	slotName, publicationName string
 }
@@ -45,8 +48,9 @@ type tableFacts struct {
 	Unreadable    []string // columns
 	Virtual       []string // generated columns that are not stored
 	Collations    map[string]string
-	Rows          int64 // an estimate
-	Members       []member
+	Versions      map[string]string // the xmin of each column's row in the catalog
+	Rows          int64             // an estimate
+	Relations     []relation
 	Heirs         []string // tables that inherit from it at any depth, other than partitions
 	Narrow        []string // publications that would make the server reject updates under REPLICA IDENTITY FULL
 }
@@ -57,8 +61,8 @@ type uniqueKey struct {
 	Identity bool // it is the replica identity
 }
 
-// member is the table, or one of its partitions at any depth.
-type member struct {
+// relation is the table, or one of its partitions at any depth.
+type relation struct {
 	Name     string // for a statement
 	Kind     string // pg_class.relkind
 	File     int64  // it changes when the rows are rewritten
@@ -69,12 +73,12 @@ type member struct {
 	Identity []string
 }
 
-// members selects the table $1 and its partitions, without the locks of pg_partition_tree.
-const members = `WITH RECURSIVE tree(oid) AS (SELECT $1::oid UNION ALL
+// treeQuery selects the table $1 and its partitions, without the locks of pg_partition_tree.
+const treeQuery = `WITH RECURSIVE tree(oid) AS (SELECT $1::oid UNION ALL
 	SELECT c.oid FROM tree JOIN pg_inherits i ON i.inhparent = tree.oid JOIN pg_class c ON c.oid = i.inhrelid WHERE c.relispartition)
 `
 
-const tableQuery = members + `SELECT pg_has_role(t.relowner, 'USAGE') AS owned, row_security_active(t.oid) AS hidden,
+const tableQuery = treeQuery + `SELECT pg_has_role(t.relowner, 'USAGE') AS owned, row_security_active(t.oid) AS hidden,
 	has_schema_privilege(t.relnamespace, 'USAGE') AS mayUseSchema,
 	(SELECT json_agg(u) FROM (SELECT array_agg(a.attname ORDER BY k.place) AS columns, i.indisreplident AS identity
 		FROM pg_index i, unnest(i.indkey[:i.indnkeyatts - 1]) WITH ORDINALITY k(attnum, place), pg_attribute a
@@ -86,13 +90,14 @@ const tableQuery = members + `SELECT pg_has_role(t.relowner, 'USAGE') AS owned, 
 		AND NOT has_column_privilege(t.oid, attnum, 'SELECT')) AS unreadable,
 	ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = t.oid AND attgenerated = 'v' AND NOT attisdropped) AS virtual,
 	(SELECT json_object_agg(attname, attcollation::regcollation) FROM pg_attribute WHERE attrelid = t.oid AND attcollation <> 0) AS collations,
+	(SELECT json_object_agg(attname, xmin::text) FROM pg_attribute WHERE attrelid = t.oid AND attnum > 0) AS versions,
 	(SELECT sum(greatest(c.reltuples::bigint, pg_stat_get_live_tuples(oid))) FROM tree JOIN pg_class c USING (oid) WHERE c.relkind = 'r') AS rows,
 	(SELECT json_agg(m) FROM (SELECT format('%s.%I', c.relnamespace::regnamespace, c.relname) AS name, c.relkind AS kind, c.relfilenode::bigint AS file,
 		c.oid = t.oid AS root, c.relpersistence = 'p' AS logged, c.reltoastrelid <> 0 AS toast, c.relreplident = 'f' AS full,
 		ARRAY(SELECT a.attname FROM pg_index i JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = ANY (i.indkey[:i.indnkeyatts - 1])
 			WHERE i.indrelid = c.oid AND i.indimmediate AND i.indisvalid
 			AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident END) AS identity
-		FROM tree JOIN pg_class c USING (oid) ORDER BY 1) m) AS members,
+		FROM tree JOIN pg_class c USING (oid) ORDER BY 1) m) AS relations,
 	ARRAY(WITH RECURSIVE heirs(oid) AS (SELECT t.oid UNION SELECT inhrelid FROM heirs JOIN pg_inherits ON inhparent = heirs.oid)
 		SELECT format('%s.%I', c.relnamespace::regnamespace, c.relname) FROM heirs JOIN pg_class c USING (oid)
 		WHERE c.oid <> t.oid AND NOT c.relispartition AND c.relpersistence <> 't' ORDER BY 1) AS heirs,
@@ -117,6 +122,7 @@ FROM pg_replication_slots s WHERE slot_name = $1`
 
 type publication struct {
 	Identity      string // changes if it is recreated, or the table is removed and added again
+	Version       string // changes if it is altered, or the table's schema is removed and added again
 	Inserts, Rest bool   // it publishes them; the rest is updates, deletes and truncates
 	ViaRoot       bool
 	Columns       []string // nil if it lacks the table
@@ -124,6 +130,7 @@ type publication struct {
 }
 
 const publicationQuery = `SELECT concat(p.oid, '/', (SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = $2::oid)) AS identity,
+	concat(p.xmin, '/', (SELECT n.oid FROM pg_publication_namespace n JOIN pg_class c ON c.relnamespace = n.pnnspid WHERE n.pnpubid = p.oid AND c.oid = $2::oid)) AS version,
 	pubinsert AS inserts, pubupdate AND pubdelete AND pubtruncate AS rest, pubviaroot AS viaRoot, t.attnames AS columns, t.rowfilter IS NOT NULL AS filtered
 FROM pg_publication p LEFT JOIN (SELECT * FROM pg_publication_tables WHERE pubname = $1 AND schemaname = $3 AND tablename = $4) t ON true
 WHERE p.pubname = $1`
@@ -131,17 +138,35 @@ WHERE p.pubname = $1`
 // minVersion is the first whose catalog shows a publication's columns.
 const minVersion = 150000
 
-// inspect reads the facts, and changes nothing.
-func (c *config) inspect(ctx context.Context, conn *pg.Conn, slot, publication string) (f *facts, err error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	f = &facts{slotName: slot, publicationName: publication}
-	if err := queryJSON(ctx, conn, &f.serverFacts, serverQuery); err != nil || f.Version < minVersion {
-		return f, err
-	}
-	if err := queryJSON(ctx, conn, &f.slot, slotQuery, slot); err != nil {
+// survey reads the facts of the table alone.
+func (c *config) survey(ctx context.Context, conn *pg.Conn) (*facts, error) {
+	server, err := inspectServer(ctx, conn, "")
+	if err != nil {
 		return nil, err
 	}
+	return c.inspectTable(ctx, conn, server, "")
+}
+
+// inspectServer reads the facts that the members of a changefeed share.
+func inspectServer(ctx context.Context, conn *pg.Conn, slot string) (*facts, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	f := &facts{slotName: slot}
+	if err := queryJSON(ctx, conn, &f.serverFacts, serverQuery); err != nil {
+		return nil, err
+	}
+	if f.Version < minVersion {
+		return nil, fault(fmt.Sprintf("the server is PostgreSQL %d", f.Version/10000), fmt.Sprintf("upgrade it to %d or later", minVersion/10000))
+	}
+	return f, queryJSON(ctx, conn, &f.slot, slotQuery, slot)
+}
+
+// inspectTable returns those together with the source's own.
+func (c *config) inspectTable(ctx context.Context, conn *pg.Conn, server *facts, publication string) (f *facts, err error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	f = new(*server)
+	f.publicationName = publication
 	if f.table, err = conn.Table(ctx, c.Table); err != nil || f.table == nil {
 		return f, err
 	}
@@ -152,13 +177,38 @@ func (c *config) inspect(ctx context.Context, conn *pg.Conn, slot, publication s
 	if err := queryJSON(ctx, conn, &f.publication, publicationQuery, publication, oid, c.Table.Schema, c.Table.Table); err != nil {
 		return nil, err
 	}
-	if f.publication != nil && len(f.publication.Columns) < len(f.table.Columns) {
-		f.table, err = conn.Table(ctx, c.Table) // a column that was dropped meanwhile is not one that the publication omits
+	if p := f.publication; p != nil && slices.ContainsFunc(f.table.Columns, func(c pg.Column) bool { return !slices.Contains(p.Columns, c.Name) }) {
+		f.table, err = conn.Table(ctx, c.Table) // a column that was dropped or renamed meanwhile is not one that the publication omits
 	}
-	if f.table != nil {
-		c.chooseKey(f)
+	if err != nil || f.table == nil {
+		return f, err
 	}
-	return f, err
+	c.chooseKey(f)
+	return f, f.readLabels(ctx, conn)
+}
+
+// firstUserOID is the lowest of a type that is not built in.
+const firstUserOID = 16384
+
+func (f *facts) readLabels(ctx context.Context, conn *pg.Conn) error {
+	columns := map[string][]string{} // by type
+	for _, c := range f.table.Columns {
+		if oid := fmt.Sprint(c.Type); c.Type >= firstUserOID {
+			columns[oid] = append(columns[oid], c.Name)
+		}
+	}
+	if len(columns) == 0 {
+		return nil
+	}
+	rows, err := conn.Query(ctx, "SELECT enumtypid, enumlabel FROM pg_enum WHERE enumtypid = ANY ($1::oid[]) ORDER BY oid",
+		"{"+strings.Join(slices.Collect(maps.Keys(columns)), ",")+"}")
+	f.labels = map[string][]string{}
+	for _, row := range rows {
+		for _, name := range columns[row[0]] {
+			f.labels[name] = append(f.labels[name], row[1])
+		}
+	}
+	return err
 }
 
 // chooseKey lets a unique index stand in for the primary key: for a table the one that it declares as its key, and

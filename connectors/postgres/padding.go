@@ -23,25 +23,25 @@ const (
 const charArrayOID = 1014
 
 // decidePadding sets the position's padding, and reports whether it is kept.
-func (s *session) decidePadding() bool {
+func (m *member) decidePadding() bool {
 	var names []string
-	for _, name := range s.columns() {
-		if s.facts.table.Column(name).Type == pg.Char && s.pos.Origin.Columns[name] != "" {
+	for _, name := range m.columns() {
+		if m.facts.table.Column(name).Type == pg.Char && m.pos.Origin.Columns[name] != "" {
 			names = append(names, name)
 		}
 	}
-	if s.pos.Padding == trimmed || names == nil {
-		s.pos.Padding = trimmed
+	if m.pos.Padding == trimmed || names == nil {
+		m.pos.Padding = trimmed
 		return false
 	}
 	fix := "apply trim() before you compare it, or start over under another name"
-	if s.replayable() {
-		fix = "to drop them, run once with --rebuild-state " + s.env.Node
+	if m.replayable() {
+		fix = "to drop them, run once with --rebuild-state " + m.env.Node
 	}
-	s.warnedOfPadding.Do(func() {
-		warn(s.env, "the trailing spaces of %s are kept, unlike in SQL, because an earlier release has kept them; %s", strings.Join(names, ", "), fix)
+	m.warnedOfPadding.Do(func() {
+		warn(m.env, "the trailing spaces of %s are kept, unlike in SQL, because an earlier release has kept them; %s", strings.Join(names, ", "), fix)
 	})
-	s.pos.Padding = padded
+	m.pos.Padding = padded
 	return true
 }
 

@@ -48,19 +48,19 @@ func (p partialIdentities) mayLack(old []value, column int) bool {
 	return false
 }
 
-// isLatePartition reports whether the source carries on although a member lacks REPLICA IDENTITY FULL: it was
+// isLatePartition reports whether the source carries on although a relation lacks REPLICA IDENTITY FULL: it was
 // added to a table that is being read. Stopping would not bring back a value, and a row that lacks one is an error row.
-func (k *checker) isLatePartition(m member) bool {
-	return k.facts.slot != nil && !m.Root && k.identifiesRows(m) && slices.ContainsFunc(k.Members, func(m member) bool { return m.Root && m.Full })
+func (k *checker) isLatePartition(m relation) bool {
+	return k.facts.slot != nil && k.facts.publication != nil && !m.Root && k.identifiesRows(m) && slices.ContainsFunc(k.Relations, func(m relation) bool { return m.Root && m.Full })
 }
 
 // warnOfPartitions warns of the late partitions that are not among known.
-func (c *config) warnOfPartitions(env connectors.Env, f *facts, known []member) {
+func (c *config) warnOfPartitions(env connectors.Env, f *facts, known []relation) {
 	k := &checker{config: c, facts: f}
 	var why string
 	var statements []string
-	for _, m := range f.Members {
-		if c.mode == insertsOnly || m.Full || !k.isLatePartition(m) || slices.ContainsFunc(known, func(n member) bool { return n.Name == m.Name && !n.Full }) {
+	for _, m := range f.Relations {
+		if c.mode == insertsOnly || m.Full || !k.isLatePartition(m) || slices.ContainsFunc(known, func(n relation) bool { return n.Name == m.Name && !n.Full }) {
 			continue
 		}
 		if reason := k.needsFull(m); reason != "" {
@@ -81,12 +81,12 @@ func (c *config) warnOfMoves(env connectors.Env, f *facts) {
 	}
 }
 
-func (s *session) warnOfLostPartitions(before, now []member) {
-	if s.mode == insertsOnly || s.facts.table.Kind != 'p' {
+func (s *source) warnOfLostPartitions(f *facts, before []relation) {
+	if s.mode == insertsOnly || f.table.Kind != 'p' {
 		return
 	}
 	for _, m := range before {
-		if !slices.ContainsFunc(now, func(n member) bool { return n.File == m.File }) {
+		if !slices.ContainsFunc(f.Relations, func(n relation) bool { return n.File == m.File }) {
 			warn(s.env, "the partition %s was dropped, detached, truncated or rewritten; "+
 				"the server sends no deletes for that, unless the whole table is truncated", m.Name)
 		}

@@ -19,9 +19,17 @@ func parseLSN(text string) lsn {
 
 func (l lsn) String() string { return fmt.Sprintf("%X/%X", uint32(l>>32), uint32(l)) }
 
-const positionVersion = 1
+const maxLSN = ^lsn(0)
 
-// position is where a session resumes. It is stored as JSON, and its slices and maps are never modified.
+// The versions of a position.
+const (
+	// separateVersion is that of a source with a slot to itself, as all had in earlier releases. It stamps rows
+	// with the server's times, and is Partial only within a transaction.
+	separateVersion = 1
+	sharedVersion   = 2
+)
+
+// position is where a member resumes. It is stored as JSON, and its slices and maps are never modified.
 //
 // A row's own LSN would not do: rows share one, and transactions arrive in the order of their commits. So
 // the stream's position is the end of a transaction, and a count of the next one's changes.
@@ -32,15 +40,26 @@ const positionVersion = 1
 //  1. The stream starts at the first range's LSN.
 //  2. A change that committed before the LSN of its key's range is already in that range, and is dropped.
 //  3. The LSNs ascend with the keys, so one comparison decides that; see lastKeyBefore.
+//
+// The members of a changefeed have the same LSN, unless one was added or rebuilt. The stream then starts at the
+// lowest, and each skips the transactions before its own.
 type position struct {
 	Version int    `json:"version"`
-	Origin  origin `json:"origin"`
-	Offset  int64  `json:"offset"`         // of the next row
-	Time    int64  `json:"time,omitempty"` // the latest of any row
+	Origin  origin `json:"origin,omitzero"`
+	Offset  int64  `json:"offset"`          // of the next row
+	Time    int64  `json:"time,omitempty"`  // the latest stamp; see session.tick
+	Owner   string `json:"owner,omitempty"` // the UID that names a changefeed's connections, whichever members it has
 
-	LSN     lsn   `json:"lsn"`               // every transaction that committed before it has been read
-	Commit  lsn   `json:"commit,omitempty"`  // of the transaction that has been read in part
-	Changes int64 `json:"changes,omitempty"` // how many of its changes
+	LSN     lsn    `json:"lsn"`               // every transaction that committed before it has been read
+	Commit  lsn    `json:"commit,omitempty"`  // of the transaction that has been read in part
+	Changes int64  `json:"changes,omitempty"` // how many of its changes
+	Last    commit `json:"last,omitzero"`     // the last transaction with a change for the member; see history
+
+	Since    lsn    `json:"since,omitempty"`    // the stream fails if it reads an earlier commit with the member's publication
+	Ahead    lsn    `json:"ahead,omitempty"`    // of a replay's snapshot, until the stream has passed it
+	Accepted lsn    `json:"accepted,omitempty"` // the user has accepted that earlier changes can have other types
+	Renewed  bool   `json:"renewed,omitempty"`  // the next replay decides where the member continues
+	Retired  string `json:"retired,omitempty"`  // the separate slot that it has left, until that is dropped
 
 	Snapshot bool             `json:"snapshot,omitempty"` // it is unfinished
 	Ranges   []keyRange       `json:"ranges,omitempty"`   // until the stream has passed them
@@ -89,24 +108,18 @@ func (k *keyTexts) UnmarshalJSON(data []byte) error {
 	return err
 }
 
-// origin identifies what a position refers to. The server reports no error if any of it is replaced.
-type origin struct {
-	System      string            `json:"system"`
-	Timeline    int64             `json:"timeline"`
-	Slot        string            `json:"slot"`
-	Table       uint32            `json:"table"`
-	Publication string            `json:"publication"` // see publication.Identity
-	Columns     map[string]string `json:"columns"`     // see columnIdentity
-	Key         []string          `json:"key"`         // the primary key
-}
-
 // decodePosition returns the zero position for nil.
 func decodePosition(data []byte) (p position, err error) {
 	if data == nil {
 		return p, nil
 	}
-	if err := json.Unmarshal(data, &p); err != nil || p.Version != positionVersion {
+	if err := json.Unmarshal(data, &p); err != nil || p.Version != separateVersion && p.Version != sharedVersion {
 		return p, fmt.Errorf("the position is damaged, or was written by another connector or a later version: %.100q", data)
+	}
+	if p.Last.LSN == 0 { // an earlier release has not recorded it
+		if p.Last.LSN = p.LSN; p.Commit != 0 {
+			p.Last = commit{p.Commit, anyTime}
+		}
 	}
 	return p, nil
 }
@@ -116,15 +129,40 @@ func (p position) encode() []byte {
 	if !p.started() {
 		return nil
 	}
+	return p.encodeWith(p.Origin.encode())
+}
+
+func (p position) encodeWith(originJSON []byte) []byte {
+	p.Origin = origin{}
 	data, _ := json.Marshal(p) // it holds only strings and numbers
-	return data
+	return slices.Concat(data[:len(data)-1], []byte(`,"origin":`), originJSON, []byte("}"))
+}
+
+// isSeparate implements connectors.ChangefeedPlan.Separate.
+func isSeparate(data []byte) bool {
+	p, err := decodePosition(data)
+	return err == nil && p.Version == separateVersion
+}
+
+// lowestLSN returns 0 if one of the positions has not started.
+func lowestLSN(all []position) lsn {
+	lowest := maxLSN
+	for i := range all {
+		lowest = min(lowest, all[i].LSN)
+	}
+	return lowest
+}
+
+// moveTo puts the position at an LSN that the stream has not led it to. Its publication must exist there.
+func (p *position) moveTo(at lsn) {
+	p.LSN, p.Commit, p.Changes, p.Last, p.Ahead, p.Since = at, 0, 0, commit{LSN: at}, 0, min(p.Since, at)
 }
 
 func (p position) started() bool { return p.Version != 0 }
 
 // reach returns the highest LSN whose effects have been read.
 func (p position) reach() lsn {
-	reach := max(p.LSN, p.Commit)
+	reach := max(p.LSN, p.Commit, p.Ahead)
 	for _, r := range p.Ranges {
 		reach = max(reach, r.LSN)
 	}
@@ -151,8 +189,11 @@ func (p position) lastKeyBefore(commit lsn) (last []string) {
 	return last
 }
 
-// dropPassedRanges forgets the ranges once they can exclude no further change.
-func (p *position) dropPassedRanges() {
+// dropPassedSnapshots forgets the snapshots that are no longer ahead of the stream.
+func (p *position) dropPassedSnapshots() {
+	if p.LSN >= p.Ahead {
+		p.Ahead = 0
+	}
 	if n := len(p.Ranges); n > 0 && !p.Snapshot && p.LSN >= p.Ranges[n-1].LSN {
 		p.Ranges = nil
 	}

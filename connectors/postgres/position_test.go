@@ -7,7 +7,7 @@ import (
 )
 
 func TestAPositionKeepsAKeyThatIsNotUTF8(t *testing.T) {
-	p := position{Version: positionVersion}
+	p := position{Version: separateVersion}
 	p.extend(7, []string{"a", "caf\xe9"})
 	got, err := decodePosition(p.encode())
 	if err != nil || !slices.Equal(got.Ranges[0].Last, p.Ranges[0].Last) || !strings.Contains(string(p.encode()), `"last":["a",`) {

@@ -1,17 +1,15 @@
 // Package postgres is the source postgres: it reads a table's rows, and then its changes through logical
 // replication. Package pgsink has the sink of the same name.
 //
-// A reader runs one session at a time, which fills chunks with rows as text: first from a snapshot, then
-// from the stream of a replication slot. Read decodes the chunks into columns. See position for how a
-// session resumes.
+// The sources of one database are the members of a changefeed. Its reader runs one session at a time, which fills a
+// chunk for each member with rows as text: first from a snapshot, then from the stream of one replication slot.
+// Read decodes the chunks into columns. See position for how a session resumes, and verdict.go for when it must not.
 package postgres
 
 import (
 	"cmp"
 	_ "embed"
 	"fmt"
-	"hash/crc32"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -37,8 +35,8 @@ var sourceSpec = &connectors.SourceSpec{
 		spec.Field{Name: "toast", Type: spec.Enum, Values: []string{"full", "error"}, Default: "full",
 			Doc: "`full` requires `REPLICA IDENTITY FULL` if a column can hold large values; with `error`, an update whose large value is unknown is an error row"},
 		spec.Field{Name: "only", Type: spec.Boolean, Default: "false", Doc: "accepts a table from which others inherit; their rows are not read"},
-		spec.Field{Name: "slot", Type: spec.String, Doc: "the replication slot, which is created if it is missing; defaults to `millrace_PIPELINE_SOURCE`"},
-		spec.Field{Name: "publication", Type: spec.String, Doc: "an existing publication to use; by default the source creates one with the slot's name"},
+		spec.Field{Name: "slot", Type: spec.String, Doc: "the replication slot, which is created if it is missing; defaults to `millrace_PIPELINE_` and a checksum of the database and the user"},
+		spec.Field{Name: "publication", Type: spec.String, Doc: "an existing publication to use; by default the source creates one whose name begins with the slot's"},
 		spec.Field{Name: "zone", Type: spec.Zone, Example: "Europe/Berlin", Doc: "the time zone of `timestamp` and `date` columns; defaults to the pipeline's"},
 	),
 	Record: recordParts,
@@ -68,6 +66,7 @@ type config struct {
 	mode   mode
 	zone   spec.Value
 
+	separate      bool // see separateVersion
 	statesChanges bool // the option changes is set
 	snapshot      bool
 	only          bool // the user accepts that inheriting tables are not read
@@ -76,28 +75,28 @@ type config struct {
 	publication   string // "" for one of our own
 }
 
-var (
-	slotPattern = regexp.MustCompile(`^[a-z0-9_]{1,63}$`)
-	notInSlots  = regexp.MustCompile(`[^a-z0-9_]`)
-)
-
 func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	c, err := newConfig(in)
 	if err != nil {
 		return nil, err
 	}
-	return &connectors.SourcePlan{
+	plan := &connectors.SourcePlan{
 		Schema: in.Schema, Changes: in.Table, ReplaysAhead: c.replayable(), Check: c.check, Cleanup: c.cleanup, Leftovers: c.leftovers,
 		Guarantee: connectors.ExactlyOnce, Condition: "while the server keeps the replication slot",
 		RowOptions: []string{"changes", "toast", "zone"}, Outdated: c.outdated,
+		Continuity: &connectors.Continuity{Verify: c.verify, Renew: c.renew, Replayed: replayed},
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
-			s := &source{config: c, env: env, names: c.namesIn(env), want: want}
+			s := c.newSource(env, want)
 			if c.replayable() {
 				return tableSource{s}, nil
 			}
 			return s, nil
 		},
-	}, nil
+	}
+	if !c.separate {
+		plan.Changefeed = &connectors.ChangefeedPlan{Key: fmt.Sprintf("%q %s", addressOf(c.Target), c.slot), Open: openChangefeed, Claim: c.claim, Separate: isSeparate}
+	}
+	return plan, nil
 }
 
 func newConfig(in connectors.SourceInput) (*config, error) {
@@ -111,7 +110,7 @@ func newConfig(in connectors.SourceInput) (*config, error) {
 		return nil, e
 	}
 	get := in.Config.Get
-	c := &config{Target: target, schema: in.Schema, zone: get("zone"), snapshot: get("snapshot").Bool, only: get("only").Bool,
+	c := &config{Target: target, schema: in.Schema, separate: in.Separate, zone: get("zone"), snapshot: get("snapshot").Bool, only: get("only").Bool,
 		statesChanges: get("changes").Set, waiveToast: get("toast").Text == "error", slot: get("slot").Text, publication: get("publication").Text}
 	switch changes := get("changes"); {
 	case c.slot != "" && !slotPattern.MatchString(c.slot):
@@ -155,38 +154,6 @@ func (c *config) columns(more ...string) (names []string) {
 	}
 	return names
 }
-
-// temporaryPrefix begins the names of a run whose log is temporary.
-const temporaryPrefix = "millrace_temporary_"
-
-// names are those of what a source keeps on the server.
-type names struct {
-	slot, publication string
-	temporary         bool // both end with the run
-}
-
-func (c *config) namesIn(env connectors.Env) (n names) {
-	n.slot = cmp.Or(c.slot, defaultSlot(env.Pipeline, env.Node))
-	if _, n.temporary = connectors.Service[connectors.TemporaryLog](env); n.temporary {
-		n.slot = temporaryPrefix + connectors.NewUID().String()
-	}
-	n.publication = cmp.Or(c.publication, n.slot)
-	return n
-}
-
-// defaultSlot returns millrace_PIPELINE_SOURCE, with a checksum if that could stand for other names too.
-func defaultSlot(pipeline, node string) string {
-	name := "millrace_" + pipeline + "_" + node
-	if slotPattern.MatchString(name) && !strings.Contains(pipeline, "_") {
-		return name
-	}
-	sum := fmt.Sprintf("_%08x", crc32.ChecksumIEEE([]byte(pipeline+"/"+node)))
-	name = slotText(name)
-	return name[:min(len(name), pg.MaxName-len(sum))] + sum
-}
-
-// slotText replaces the characters that a slot's name cannot have.
-func slotText(text string) string { return notInSlots.ReplaceAllString(strings.ToLower(text), "_") }
 
 func warn(env connectors.Env, format string, args ...any) {
 	if logger := env.Logger; logger != nil {

@@ -38,7 +38,7 @@ func TestASlotBelongsToOnePipeline(t *testing.T) {
 	for _, owner := range pipelines {
 		for _, node := range []string{"orders", "eu_orders", "eu-orders"} {
 			for _, pipeline := range pipelines {
-				if slot := defaultSlot(owner, node); isDefaultSlot(pipeline, slot) != (pipeline == owner) {
+				if slot := separateSlot(owner, node); isSeparateSlot(pipeline, slot) != (pipeline == owner) {
 					t.Errorf("pipeline %s is wrong about the slot %s of %s", pipeline, slot, owner)
 				}
 			}
@@ -50,7 +50,7 @@ func TestDefaultSlotsAreValidAndDistinct(t *testing.T) {
 	long := strings.Repeat("x", 60)
 	var slots []string
 	for _, names := range [][2]string{{"shop", "orders"}, {"a", "b_c"}, {"a_b", "c"}, {"a-b", "c"}, {"A", "b_c"}, {long, "a"}, {long, "b"}} {
-		slot := defaultSlot(names[0], names[1])
+		slot := separateSlot(names[0], names[1])
 		if !slotPattern.MatchString(slot) || slices.Contains(slots, slot) {
 			t.Errorf("%q gives %s", names, slot)
 		}
@@ -62,7 +62,7 @@ func TestDefaultSlotsAreValidAndDistinct(t *testing.T) {
 }
 
 func TestAForeignPositionIsRejected(t *testing.T) {
-	for _, pos := range []string{"\x00\x01", `{"version":2}`, "{}"} {
+	for _, pos := range []string{"\x00\x01", `{"version":3}`, "{}"} {
 		if _, err := decodePosition([]byte(pos)); err == nil {
 			t.Errorf("%q was accepted", pos)
 		}
@@ -95,7 +95,7 @@ func TestAnOutageIsReportedAndKeepsThePosition(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	reported, pos := make(outages), position{Version: positionVersion, LSN: 7}.encode()
+	reported, pos := make(outages), position{Version: separateVersion, LSN: 7, Last: commit{LSN: 7}}.encode()
 	src, _ := g.Nodes[0].Source.New(connectors.Env{}.WithService(reported), nil)
 	defer src.Close()
 	r, err := src.Open(t.Context(), connectors.Split{}, pos)

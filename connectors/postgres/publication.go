@@ -1,11 +1,11 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
-	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
@@ -28,24 +28,81 @@ func (c *config) publishStatement(f *facts) string {
 	return fmt.Sprintf("CREATE PUBLICATION %s FOR TABLE ONLY %s WITH (%s)", pg.Ident(f.publicationName), c.Table.SQL(), options)
 }
 
-func (s *session) createPublication(ctx context.Context) error {
+// choosePublication returns the name of a source's publication, unless its position has one. A slot that the
+// pipeline names may have been prepared together with a publication of that name.
+func (c *config) choosePublication(ctx context.Context, conn *pg.Conn, slot string, separate bool) (string, error) {
+	if c.publication != "" || separate {
+		return cmp.Or(c.publication, slot), nil
+	}
+	if slot == c.slot {
+		found, err := conn.Query(ctx, "SELECT FROM pg_publication_tables WHERE pubname = $1 AND schemaname = $2 AND tablename = $3", slot, c.Table.Schema, c.Table.Table)
+		if err != nil || len(found) > 0 {
+			return slot, err
+		}
+	}
+	return c.ownPublication(slot), nil
+}
+
+// publish creates the publications that are missing, unless a member has a fault.
+func (s *session) publish(ctx context.Context) error {
+	for _, m := range s.members {
+		if err := m.faults(m.facts); err != nil {
+			return m.blame(err)
+		}
+	}
+	for _, m := range s.members {
+		if !m.facts.isPublished() {
+			s.published = true
+			if err := m.publish(ctx); err != nil {
+				return m.blame(err)
+			}
+		}
+	}
+	return nil
+}
+
+func (f *facts) isPublished() bool { return f.publication != nil && f.publication.Columns != nil }
+
+// publish creates the member's publication, or adds its table if that has replaced another.
+func (m *member) publish(ctx context.Context) error {
+	s, name := m.session, m.facts.publicationName
+	inspect := func() (err error) {
+		if m.facts, err = m.inspectTable(ctx, s.catalog, s.server, name); err != nil {
+			return err
+		}
+		return m.faults(m.facts)
+	}
+	if err := inspect(); err != nil || m.facts.isPublished() { // by another member of the same table
+		return err
+	}
 	conn, err := s.worker(ctx)
+	if err == nil && s.temporary() {
+		m.created.Store(&name)
+		err = s.dropAbandonedPublications(ctx)
+	}
 	if err != nil {
 		return err
 	}
-	if s.names.temporary {
-		s.held.published.Store(true)
-		if err := s.dropAbandonedPublications(ctx); err != nil {
-			return err
-		}
+	statement := m.publishStatement(m.facts)
+	if m.facts.publication != nil {
+		statement = "ALTER PUBLICATION " + pg.Ident(name) + " ADD TABLE ONLY " + m.Table.SQL()
 	}
-	return s.awaitLocks(ctx, conn, "creating the publication", func() error { return conn.Run(ctx, s.publishStatement(s.facts)) })
+	if err := s.awaitLocks(ctx, conn, "creating the publication", func() error { return conn.Run(ctx, statement) }); err != nil {
+		return err
+	}
+	if err := inspect(); err != nil || m.facts.isPublished() {
+		return err
+	}
+	return fmt.Errorf("the publication %s was dropped as soon as it was created", name)
 }
 
+// youngQuery finds the publications with the prefix $2 that may be younger than the place of the slot $1.
+const youngQuery = `SELECT FROM pg_publication p, pg_replication_slots s WHERE slot_name = $1 AND starts_with(pubname, $2) AND age(p.xmin) <= age(s.catalog_xmin)`
+
 // abandonedQuery finds the temporary publications of runs that were killed. A live run's connections have
-// its publication's name.
-const abandonedQuery = `SELECT pubname FROM pg_publication WHERE pubname ~ ('^' || $1 || '[0-9a-f]{32}$') AND pg_has_role(pubowner, 'USAGE')
-AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE application_name = pubname)`
+// the name with which its publications begin.
+const abandonedQuery = `SELECT pubname FROM pg_publication WHERE pubname ~ ('^' || $1 || '[0-9a-f]{32}(_t[0-9a-f]{8})?$') AND pg_has_role(pubowner, 'USAGE')
+AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE application_name = left(pubname, length($1) + 32))`
 
 func (s *session) dropAbandonedPublications(ctx context.Context) error {
 	abandoned, err := s.catalog.Query(ctx, abandonedQuery, temporaryPrefix)
@@ -57,53 +114,15 @@ func (s *session) dropAbandonedPublications(ctx context.Context) error {
 
 func dropPublication(name string) string { return "DROP PUBLICATION IF EXISTS " + pg.Ident(name) }
 
-func (s *source) dropTemporaryPublication() {
+func (s *source) dropTemporaryPublication(name string) {
 	ctx, cancel := context.WithTimeout(context.Background(), dropTimeout)
 	defer cancel()
 	conn, err := s.connect(ctx, "", false)
 	if err == nil {
 		defer conn.Close()
-		err = conn.Run(ctx, dropPublication(s.names.publication))
+		err = conn.Run(ctx, dropPublication(name))
 	}
 	if err != nil {
-		warn(s.env, "the temporary publication remains (%v); the next such run drops it, or run: %s;", err, dropPublication(s.names.publication))
+		warn(s.env, "the temporary publication remains (%v); the next such run drops it, or run: %s;", err, dropPublication(name))
 	}
-}
-
-// cleanup implements SourcePlan.Cleanup. It leaves a publication that the pipeline names, and a slot if the
-// pipeline names both: someone else manages those.
-func (c *config) cleanup(ctx context.Context, env connectors.Env) (removed []string, err error) {
-	conn, err := c.connect(ctx, pg.Session{Dir: env.Dir})
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	names := c.namesIn(env)
-	var slot *slotFacts
-	if err := queryJSON(ctx, conn, &slot, slotQuery, names.slot); err != nil {
-		return nil, err
-	}
-	switch drop := dropSlot(names.slot); {
-	case slot == nil || !slot.Usable:
-	case slot.Reader != "":
-		return nil, fault(slot.Reader+" is reading the replication slot "+names.slot, "stop the pipeline first")
-	case c.slot != "" && c.publication != "":
-		warn(env, "the replication slot %s remains, and keeps the server's WAL; to drop it, run: %s;", names.slot, drop)
-	default:
-		if err := conn.Run(ctx, drop); err != nil {
-			return nil, err
-		}
-		removed = append(removed, "dropped the replication slot "+names.slot)
-	}
-	if c.publication != "" {
-		return removed, nil
-	}
-	found, err := conn.Query(ctx, "SELECT FROM pg_publication WHERE pubname = $1", names.publication)
-	if err != nil || len(found) == 0 {
-		return removed, err
-	}
-	if err := conn.Run(ctx, dropPublication(names.publication)); err != nil {
-		return removed, err
-	}
-	return append(removed, "dropped the publication "+names.publication), nil
 }

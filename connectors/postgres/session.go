@@ -1,69 +1,64 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
 )
 
-// sessionSettings fix the text of values, and turn off the time-outs that would end a long snapshot.
-var sessionSettings = strings.ReplaceAll(pg.LocalSettings, "SET LOCAL", "SET") + `; SELECT pg_catalog.set_config(name, '0', false)
-FROM pg_catalog.pg_settings WHERE name IN ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_session_timeout', 'idle_in_transaction_session_timeout')`
-
-// queryTimeout bounds the queries that take no time on a healthy server.
-const queryTimeout = 30 * time.Second
-
-func (c *config) connect(ctx context.Context, s pg.Session) (*pg.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	conn, err := c.Connect(ctx, s)
-	if err == nil {
-		err = conn.Run(ctx, sessionSettings)
-	}
-	if err == nil && conn.ParameterStatus("server_encoding") == "SQL_ASCII" {
-		// Such a server converts nothing, but would end the stream at text that is not UTF-8. That is an error row instead.
-		err = conn.Run(ctx, "SET client_encoding = SQL_ASCII")
-	}
-	if err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return conn, nil
-}
-
-// session reads from a position until its first error.
+// session reads from its members' positions until its first error.
 type session struct {
-	*source
-	reader      *reader
-	application string // of its connections: the same for all workers of a pipeline, and for no others
-	slot        string
+	members     []*member
+	lead        *source // the first member's, through which it connects
+	reader      *reader // nil in a visit
+	separate    bool
+	owner       connectors.Ownership // nil unless it is to read the slot
+	application string               // of its connections: the same for all workers of a pipeline, and for no others
+	slotName    string               // as positions have it
+	slot        string               // differs from that if it is temporary
 
 	catalog     *pg.Conn // the watcher's, once that runs
 	replication *pg.Conn
-	work        *pg.Conn // for the snapshot and its ranges; nil while there is no need
+	snapshot    *pg.Conn // nil while there is no need, like work
+	work        *pg.Conn
 
 	// These do not change once the watcher runs.
-	facts  *facts
-	origin origin
-	start  lsn // of the stream
-	fields []field
-	key    []int // the indexes of the fields that identify a row, in the primary key's order
+	server     *facts
+	history    history
+	published  bool // it has created a publication
+	floor      lsn  // the lowest of the members' starts
+	snapshotAt lsn
 
-	pos   position // after the rows in chunk
-	chunk *chunk
+	snapshotTime int64
+	cursor       lsn   // the stream has passed every transaction that committed before it
+	begun        lsn   // the commit of the latest transaction that has a stamp
+	clock        int64 // the latest stamp
+	stretch      *stretch
+	sent         progress
 
+	passed   atomic.Uint64 // cursor, as of the last stretch
 	verified atomic.Uint64 // the committed LSN, as of before the last verification
 	head     atomic.Uint64 // the end of the server's log, as last seen
 	tasks    sync.WaitGroup
 	fail     context.CancelCauseFunc
+}
+
+func newSession(sources []*source, at []position, separate bool) *session {
+	slot := sources[0].slotName(separate)
+	s := &session{lead: sources[0], separate: separate, slotName: slot, slot: slot, application: slot}
+	for i, src := range sources {
+		m := &member{source: src, session: s, index: i, pos: at[i], tuples: tuples{partial: partialIdentities{}}}
+		m.origin.Store(new(m.pos.Origin))
+		s.members, s.clock, s.begun = append(s.members, m), max(s.clock, m.pos.Time), max(s.begun, m.pos.Commit)
+	}
+	return s
 }
 
 func (s *session) run(ctx context.Context) error {
@@ -79,45 +74,32 @@ func (s *session) read(ctx context.Context) error {
 	if until := s.reader.until; until != nil {
 		return s.replay(ctx, *until)
 	}
-	if err := s.open(ctx); err != nil {
-		return err
-	}
-	published, err := s.prepare(ctx)
-	if err != nil {
-		return err
-	}
-	s.selectFields()
-	snapshotAt, err := s.establish(ctx, published)
-	if err != nil {
-		return err
-	}
-	if err := s.nextChunk(ctx); err != nil {
-		return err
-	}
-	s.reader.connected.Store(true)
-	s.env.Health().Outage(nil)
-	s.tasks.Go(func() { s.fail(s.watch(ctx)) })
-	if s.pos.Snapshot {
-		if err := s.readSnapshot(ctx, snapshotAt); err != nil {
+	verify := func(ctx context.Context) error { return s.stopIfBroken(ctx, (*member).verdict) }
+	for _, step := range []func(context.Context) error{s.open, s.inspect, verify, s.publish, s.awaitSlot, s.establish, s.begin} {
+		if err := step(ctx); err != nil {
 			return err
 		}
+	}
+	s.tasks.Go(func() { s.fail(s.watch(ctx)) })
+	if err := s.readSnapshots(ctx, s.floor); err != nil {
+		return err
 	}
 	return s.readStream(ctx)
 }
 
 // open connects, and ends the sessions of earlier workers.
 func (s *session) open(ctx context.Context) (err error) {
-	s.slot, s.application = s.names.slot, s.names.slot
-	owner, owned := connectors.Service[connectors.Ownership](s.env)
-	if owned = owned && !s.names.temporary; owned {
-		uid, err := owner.UID(ctx)
+	s.owner, _ = connectors.Service[connectors.Ownership](s.lead.env)
+	owned := s.owner != nil && !s.temporary()
+	if owned {
+		uid, err := s.owner.UID(ctx)
 		if err != nil {
 			return connectors.Transient(err)
 		}
-		s.application = "millrace " + uid.String()
+		s.nameConnections(uid.String())
 	}
-	if s.catalog, err = s.connect(ctx, s.application, false); err != nil {
-		s.held.release() // or a server that shuts down would wait for its confirmation
+	if s.catalog, err = s.connect(ctx, false); err != nil {
+		s.lead.held.release() // or a server that shuts down would wait for its confirmation
 		return err
 	}
 	if owned {
@@ -125,108 +107,177 @@ func (s *session) open(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if s.replication, err = s.connect(ctx, s.application, true); err != nil || !s.names.temporary {
+	if s.replication, err = s.connect(ctx, true); err != nil || !s.temporary() {
 		return err
 	}
 	return s.copyHeldSlot(ctx)
 }
 
-// prepare compares the server with the position and the declaration. published is set if it had to create
-// the publication.
-func (s *session) prepare(ctx context.Context) (published bool, err error) {
-	verify := func() (err error) {
-		s.facts, err = s.verify(ctx, s.catalog, s.pos.Origin, func() lsn { return s.pos.LSN })
+// nameConnections uses the first member's UID, unless the positions have that of an earlier one.
+func (s *session) nameConnections(uid string) {
+	if s.application = "millrace " + uid; s.separate {
+		return
+	}
+	for _, m := range s.members {
+		uid = cmp.Or(m.pos.Owner, uid)
+	}
+	for _, m := range s.members {
+		m.pos.Owner = uid
+	}
+	s.application = "millrace " + uid + " " + checksum(s.slotName) // a member can move to another changefeed
+}
+
+// openAside connects and inspects the server, but leaves the slot and other workers' sessions alone.
+func (s *session) openAside(ctx context.Context) (err error) {
+	if s.catalog, err = s.connect(ctx, false); err != nil {
 		return err
 	}
-	if err := verify(); err != nil {
-		return false, err
+	if s.replication, err = s.connect(ctx, true); err != nil {
+		return err
 	}
-	if published = s.facts.publication == nil; published {
-		if err := s.createPublication(ctx); err != nil {
-			return false, err
+	return s.inspect(ctx)
+}
+
+func (s *session) inspect(ctx context.Context) (err error) {
+	if s.server, err = inspectServer(ctx, s.catalog, s.slot); err != nil {
+		return err
+	}
+	if s.server.Standby {
+		return connectors.Transient(errors.New("the server is a standby"))
+	}
+	for _, m := range s.members {
+		if err := m.inspect(ctx, s.server); err != nil {
+			return m.blame(err)
 		}
-		if err := verify(); err != nil {
-			return false, err
+	}
+	return s.identify(ctx)
+}
+
+// establish gives each member a position, and begins a snapshot if one is to be read.
+func (s *session) establish(ctx context.Context) error {
+	for _, m := range s.members {
+		m.selectFields()
+		m.dropRetired(ctx)
+		m.pos.Snapshot = m.pos.Snapshot || !m.pos.started() && m.snapshot
+	}
+	at, err := s.newStart(ctx)
+	if err != nil {
+		return err
+	}
+	s.floor = maxLSN
+	for _, m := range s.members {
+		switch p := &m.pos; {
+		case !p.started():
+			p.Since = at
+			p.moveTo(at)
+		case p.Snapshot && len(p.Ranges) == 0 && p.Unkeyed == nil:
+			p.moveTo(at)
+		case !p.Origin.isOutdated() && p.Origin.AllChanges != (m.mode != insertsOnly):
+			p.Last = commit{LSN: p.LSN} // other transactions count now
+		}
+		m.follow(m.facts, m.origin.Load())
+		m.pos.Version, m.pos.Renewed, m.start, s.floor = s.version(), false, m.pos.LSN, min(s.floor, m.pos.LSN)
+	}
+	return nil
+}
+
+// newStart returns where members begin that have read nothing. It creates the slot if there is none.
+func (s *session) newStart(ctx context.Context) (lsn, error) {
+	switch added := slices.ContainsFunc(s.members, func(m *member) bool { return !m.pos.started() }); {
+	case s.server.slot == nil:
+		return s.createSlot(ctx, s.needsSnapshot())
+	case s.needsSnapshot():
+	case !added:
+		return 0, nil
+	case !s.started() && !s.published: // the slot cannot decode what is older than a publication
+		if young, err := s.catalog.Query(ctx, youngQuery, s.slot, publicationPrefix(s.slotName)); err != nil || len(young) == 0 {
+			return s.server.slot.Confirmed, err
 		}
 	}
-	if s.origin, err = s.identify(ctx); err != nil {
-		return false, err
+	conn, err := s.connect(ctx, true)
+	if err != nil {
+		return 0, err
 	}
-	return published, s.awaitSlot(ctx)
+	defer conn.Close()
+	return s.momentarySlot(ctx, conn, s.needsSnapshot())
 }
 
-func (s *session) selectFields() {
-	key := s.rowKey(s.facts)
-	names, padded := s.columns(key...), s.decidePadding()
-	for _, name := range names {
-		s.fields = append(s.fields, field{Column: *s.facts.table.Column(name), key: slices.Contains(s.config.key, name), padded: padded})
+// begin ends the outage, and makes the session ready for rows.
+func (s *session) begin(ctx context.Context) error {
+	if err := s.nextStretch(ctx); err != nil {
+		return err
 	}
-	for _, name := range key {
-		s.key = append(s.key, slices.Index(names, name))
-	}
+	s.reader.connected.Store(true)
+	s.reportOutage(nil)
+	return s.lockTables(ctx)
 }
 
-// establish creates the slot if there is no position yet, and begins a snapshot if one is to be read.
-func (s *session) establish(ctx context.Context, published bool) (snapshotAt lsn, err error) {
-	if !s.pos.started() {
-		s.pos.Snapshot = s.snapshot
-	}
-	switch {
-	case s.facts.slot == nil:
-		snapshotAt, err = s.createSlot(ctx)
-	case s.pos.Snapshot, published: // the slot cannot decode what is older than its publication
-		snapshotAt, err = s.laterSnapshot(ctx)
-	default:
-		snapshotAt = s.facts.slot.Confirmed
-	}
-	if !s.pos.started() || s.pos.Snapshot && len(s.pos.Ranges) == 0 && s.pos.Unkeyed == nil {
-		s.pos.LSN = snapshotAt
-	}
-	s.pos.Version, s.pos.Origin, s.start = positionVersion, s.origin, s.pos.LSN
-	return snapshotAt, err
+func (s *session) started() bool {
+	return slices.ContainsFunc(s.members, func(m *member) bool { return m.pos.started() })
 }
 
-// worker returns the connection for the snapshot and its ranges.
+func (s *session) temporary() bool { return s.lead.temporary != "" }
+
+func (s *session) version() int {
+	if s.separate {
+		return separateVersion
+	}
+	return sharedVersion
+}
+
+func (s *session) connect(ctx context.Context, replication bool) (*pg.Conn, error) {
+	return s.lead.connect(ctx, s.application, replication)
+}
+
+// worker returns a connection for the goroutine that reads.
 func (s *session) worker(ctx context.Context) (conn *pg.Conn, err error) {
 	if s.work == nil {
-		s.work, err = s.connect(ctx, s.application, false)
+		s.work, err = s.connect(ctx, false)
 	}
 	return s.work, err
 }
 
-// beginRow adds a row to the chunk. Its values follow.
+// tick sets the stamp of a transaction or snapshot. A transaction that was read in part keeps its own.
 //
-// A table keeps the row with the latest timestamp, so its timestamps must not descend. The server's times do: a
-// snapshot learns its time only after its LSN, and the clock may be set back.
-func (s *session) beginRow(op op, time int64, commit lsn) {
-	r := row{op: op, offset: s.pos.Offset, time: time, timestamp: time, commit: commit}
-	s.pos.Offset, s.pos.Time = s.pos.Offset+1, max(s.pos.Time, time)
-	if until := s.reader.until; until != nil {
-		r.offset, r.timestamp = min(r.offset, until.Offset-1), until.Time
-	} else if s.mode == asTable {
-		r.timestamp = s.pos.Time
+// A table keeps the row with the latest stamp, and a join tells transactions apart by it. The server's times would
+// not do: they repeat and descend, and a snapshot learns its time only after its LSN.
+func (s *session) tick(time int64) {
+	if s.separate {
+		s.clock = max(s.clock, time)
+	} else if !s.withinTransaction() {
+		s.clock = max(s.clock+1, time)
 	}
-	s.chunk.begin(r)
 }
 
-// send passes the chunk to Read, and waits for an empty one.
+func (s *session) withinTransaction() bool { return s.begun != 0 && s.begun >= s.cursor }
+
+// send passes the stretch to Read, and waits for an empty one.
 func (s *session) send(ctx context.Context, p progress) error {
-	s.pos.dropPassedRanges()
-	p.next = s.pos.encode()
-	s.chunk.progress = p
+	at := make([]position, len(s.members))
+	for i, m := range s.members {
+		m.catchUp()
+		m.chunk.next = m.encodePosition()
+		at[i] = m.pos
+	}
+	p.partial, p.clock = s.reader.standing(at)
+	s.stretch.progress = p
 	select {
-	case s.reader.filled <- s.chunk:
-		s.chunk, s.reader.sent = nil, s.pos
-		return s.nextChunk(ctx)
+	case s.reader.filled <- s.stretch:
+		s.stretch, s.sent, s.reader.sent = nil, p, at
+		s.passed.Store(uint64(s.cursor))
+		return s.nextStretch(ctx)
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func (s *session) nextChunk(ctx context.Context) error {
+func (s *session) nextStretch(ctx context.Context) error {
 	select {
-	case s.chunk = <-s.reader.free:
-		s.chunk.reset(s.fields)
+	case s.stretch = <-s.reader.free:
+		for i, m := range s.members {
+			m.chunk = &s.stretch.chunks[i]
+			m.chunk.reset(m.fields)
+		}
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -234,60 +285,30 @@ func (s *session) nextChunk(ctx context.Context) error {
 }
 
 func (s *session) close() {
-	if s.chunk != nil {
-		s.reader.free <- s.chunk
+	if s.stretch != nil {
+		s.reader.free <- s.stretch
 	}
 	s.catalog.Close()
+	s.snapshot.Close()
 	s.work.Close()
-	if held, _ := s.held.get(); held != s.replication {
+	if held, _ := s.lead.held.get(); held != s.replication {
 		s.replication.Close()
+	}
+}
+
+func (s *session) reportOutage(err error) {
+	for _, m := range s.members {
+		m.env.Health().Outage(err)
 	}
 }
 
 // confirmOwnership fails, like an outage, if another worker has taken over. The engine then closes the reader.
 // A replay cannot ask, since the pipeline commits nothing meanwhile.
 func (s *session) confirmOwnership(ctx context.Context) error {
-	if owner, ok := connectors.Service[connectors.Ownership](s.env); ok && s.reader.until == nil {
-		if err := owner.Confirm(ctx); err != nil {
+	if s.owner != nil {
+		if err := s.owner.Confirm(ctx); err != nil {
 			return connectors.Transient(fmt.Errorf("confirm that this worker still runs the pipeline: %w", err))
 		}
 	}
 	return nil
-}
-
-// gap returns the error for changes that can no longer be read.
-func (s *session) gap(ctx context.Context, cause error) error {
-	if err := s.confirmOwnership(ctx); err != nil { // a successor moves the slot too
-		return err
-	}
-	fix := "to start over, run `millrace cleanup`, and then the pipeline under another name"
-	switch _, column := errors.AsType[columnError](cause); {
-	case s.names.temporary:
-		fix = "a run without --data has only a temporary slot, so start it again"
-	case column && s.replayable():
-		fix = "remove it from the schema, and run with --rebuild-state " + s.env.Node
-	case column:
-		fix = "to continue, remove it from the schema; or, " + fix
-	}
-	return gapError{fmt.Errorf("%w; %s", cause, fix)}
-}
-
-// verify reads the catalog. It fails if that does not suit the declaration, or if the changes of an origin
-// from an LSN on cannot all be read. That LSN is asked for afterwards, since a confirmation may move it meanwhile.
-// The zero origin stands for a first start.
-func (s *session) verify(ctx context.Context, conn *pg.Conn, o origin, from func() lsn) (*facts, error) {
-	f, err := s.inspect(ctx, conn, s.slot, s.names.publication)
-	switch {
-	case err != nil:
-		return nil, err
-	case f.Standby:
-		return nil, connectors.Transient(errors.New("the server is a standby"))
-	case o.Slot != "" && o.Slot != s.names.slot:
-		return nil, fault("the source has been reading the replication slot "+o.Slot+", not "+s.names.slot, "set slot: "+o.Slot)
-	case o.Slot != "":
-		if err := f.continues(o, from(), s.columns()); err != nil {
-			return nil, s.gap(ctx, err)
-		}
-	}
-	return f, s.faults(f)
 }

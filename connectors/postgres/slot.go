@@ -39,8 +39,8 @@ func (s *session) evict(ctx context.Context) error {
 
 // awaitSlot makes sure that an existing slot is free, and that it can be read.
 func (s *session) awaitSlot(ctx context.Context) error {
-	f := s.facts
-	if f.slot == nil || s.names.temporary {
+	f := s.server
+	if f.slot == nil || s.temporary() {
 		return nil
 	}
 	for slot, end := f.slot, time.Now().Add(releaseTimeout); slot.Reader != ""; {
@@ -59,42 +59,36 @@ func (s *session) awaitSlot(ctx context.Context) error {
 	switch {
 	case f.slot.Lost:
 		return fault("the server has invalidated the replication slot "+s.slot, dropSlot(s.slot)+";")
-	case !s.pos.started():
-		warn(s.env, "taking over the existing replication slot %s, as is normal after an interrupted first start; "+
+	case !s.started():
+		warn(s.lead.env, "taking over the existing replication slot %s, as is normal after an interrupted first start; "+
 			"if another deployment uses that slot, give one of them another with the option slot", s.slot)
 	}
 	return nil
 }
 
-// createSlot creates the session's slot, and returns where it begins.
-func (s *session) createSlot(ctx context.Context) (lsn, error) {
-	at, err := s.newSlot(ctx, s.replication, s.slot, s.names.temporary, !s.names.temporary && s.facts.Version >= failoverVersion)
-	if err == nil && s.names.temporary {
-		s.held.hold(s.replication, s.slot)
+// createSlot creates the session's slot, and returns where it begins. With snapshot, it begins one there.
+func (s *session) createSlot(ctx context.Context, snapshot bool) (lsn, error) {
+	at, err := s.newSlot(ctx, s.replication, s.slot, s.temporary(), snapshot)
+	if err == nil && s.temporary() {
+		s.lead.held.hold(s.replication, s.slot)
 	}
 	return at, err
 }
 
-// laterSnapshot returns the LSN of a new snapshot. Only a new slot tells that, so it creates one for a moment.
-func (s *session) laterSnapshot(ctx context.Context) (lsn, error) {
-	conn, err := s.connect(ctx, s.application, true)
-	if err != nil {
-		return 0, err
-	}
-	defer conn.Close()
-	return s.newSlot(ctx, conn, temporaryPrefix+connectors.NewUID().String(), true, false)
+// momentarySlot is createSlot for a slot that ends with a connection. Only a new slot tells the LSN of a snapshot,
+// or one after which no transaction commits that is older than a publication.
+func (s *session) momentarySlot(ctx context.Context, conn *pg.Conn, snapshot bool) (lsn, error) {
+	return s.newSlot(ctx, conn, temporaryPrefix+connectors.NewUID().String(), true, snapshot)
 }
 
-// newSlot creates a slot. If a snapshot is due, the connection work then sees the database as of its start.
-func (s *session) newSlot(ctx context.Context, conn *pg.Conn, name string, temporary, failover bool) (lsn, error) {
+func (s *session) newSlot(ctx context.Context, conn *pg.Conn, name string, temporary, snapshot bool) (lsn, error) {
 	kind, options := "LOGICAL", "SNAPSHOT 'nothing'"
-	if s.pos.Snapshot {
+	if snapshot {
 		options = "SNAPSHOT 'export'"
 	}
 	if temporary {
 		kind = "TEMPORARY LOGICAL"
-	}
-	if failover {
+	} else if s.server.Version >= failoverVersion {
 		options += ", FAILOVER true"
 	}
 	var created []string // the name, the LSN and the snapshot
@@ -105,8 +99,8 @@ func (s *session) newSlot(ctx context.Context, conn *pg.Conn, name string, tempo
 	if err != nil {
 		return 0, err
 	}
-	if s.pos.Snapshot {
-		err = s.beginSnapshot(ctx, created[2])
+	if snapshot {
+		err = s.beginSnapshot(ctx, created[2], parseLSN(created[1]))
 	}
 	return parseLSN(created[1]), err
 }
@@ -132,28 +126,28 @@ func (s *session) awaitLocks(ctx context.Context, conn *pg.Conn, what string, co
 		}
 		if who := strings.Join(blockers, ", "); who != "" && who != told {
 			told = who
-			s.env.Health().Outage(fmt.Errorf("%s waits for the open transaction of %s", what, who))
+			s.reportOutage(fmt.Errorf("%s waits for the open transaction of %s", what, who))
 		}
 	}
 }
 
 // copyHeldSlot gives the session a temporary slot at the place of the last session's, if that still exists.
 func (s *session) copyHeldSlot(ctx context.Context) error {
-	s.slot = fmt.Sprint(s.names.slot, "_", s.held.copies.Add(1))
+	s.slot = fmt.Sprint(s.slotName, "_", s.lead.held.copies.Add(1))
 	// The server must wait for the next session, however long the engine takes to open it.
 	if err := s.replication.Run(ctx, "SET wal_sender_timeout = '1h'"); err != nil {
 		return err
 	}
-	_, from := s.held.get()
+	_, from := s.lead.held.get()
 	if from == "" {
 		return nil
 	}
 	_, err := s.command(ctx, "SELECT pg_copy_logical_replication_slot("+pg.Literal(from)+", "+pg.Literal(s.slot)+", true)")
 	switch {
 	case err == nil:
-		s.held.hold(s.replication, s.slot)
+		s.lead.held.hold(s.replication, s.slot)
 	case pg.Code(err) == undefinedObject:
-		s.held.release()
+		s.lead.held.release()
 		return nil
 	}
 	return err
@@ -165,4 +159,31 @@ func (s *session) command(ctx context.Context, command string) ([]string, error)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), queryTimeout)
 	defer cancel()
 	return s.replication.Row(ctx, command)
+}
+
+// claim implements connectors.ChangefeedPlan.Claim.
+func (c *config) claim(ctx context.Context, env connectors.Env) (claim string, err error) {
+	err = c.newSource(env, nil).visit(ctx, position{}, false, func(m *member) error {
+		claim = "the replication slot " + m.session.slotName + " of the server " + m.session.history.system
+		return nil
+	})
+	return claim, err
+}
+
+// dropRetired drops the slot and the publication that the member had while it was separate. The position that
+// no longer needs them is committed, since a reader was opened at it.
+func (m *member) dropRetired(ctx context.Context) {
+	name := m.pos.Retired
+	if name == "" {
+		return
+	}
+	drop := dropSlot(name) + " FROM pg_replication_slots WHERE slot_name = " + pg.Literal(name)
+	if m.publication == "" {
+		drop += "; " + dropPublication(name)
+	}
+	if err := m.session.catalog.Run(ctx, drop); err == nil {
+		m.pos.Retired = ""
+	} else if ctx.Err() == nil {
+		warn(m.env, "its former replication slot may remain, and keep the server's WAL (%v); the next start tries again, or run: %s;", err, drop)
+	}
 }

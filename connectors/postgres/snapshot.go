@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/connectors"
@@ -12,80 +13,134 @@ import (
 
 // rewrittenQuery reports whether a table was rewritten after the snapshot, which would then see no rows. It
 // also returns the time.
-const rewrittenQuery = members + `SELECT bool_or(c.relfilenode <> pg_relation_filenode(oid)), (extract(epoch FROM now()) * 1000000)::bigint
+const rewrittenQuery = treeQuery + `SELECT bool_or(c.relfilenode <> pg_relation_filenode(oid)), (extract(epoch FROM now()) * 1000000)::bigint
 FROM tree JOIN pg_class c USING (oid)`
 
-var errRewritten = connectors.Transient(errors.New("the table was rewritten while its snapshot began"))
-
-func (s *session) beginSnapshot(ctx context.Context, name string) error {
-	conn, err := s.worker(ctx)
-	if err != nil {
+// beginSnapshot lets the session see the database as of the start of a new slot.
+func (s *session) beginSnapshot(ctx context.Context, name string, at lsn) (err error) {
+	if s.snapshot, err = s.connect(ctx, false); err != nil {
 		return err
 	}
-	return conn.Run(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY; SET TRANSACTION SNAPSHOT "+pg.Literal(name))
+	s.snapshotAt = at
+	return s.snapshot.Run(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY; SET TRANSACTION SNAPSHOT "+pg.Literal(name))
 }
 
-// readSnapshot sends the rows after the position's last key, as of an LSN.
-func (s *session) readSnapshot(ctx context.Context, at lsn) error {
-	if err := s.work.Run(ctx, s.selectRows()+" LIMIT 0"); err != nil { // for its locks
-		return err
+// lockTables locks all tables of the snapshot before any is read. One that was truncated or rewritten before
+// its turn would appear empty.
+func (s *session) lockTables(ctx context.Context) error {
+	for _, m := range s.members {
+		if !m.pos.Snapshot {
+			continue
+		}
+		if err := s.snapshot.Run(ctx, m.selectRows()+" LIMIT 0"); err != nil {
+			return m.blame(err)
+		}
+		found, err := s.snapshot.Row(ctx, rewrittenQuery, fmt.Sprint(m.facts.table.OID))
+		if err != nil {
+			return err
+		}
+		if found[0] == "t" {
+			return connectors.Transient(fmt.Errorf("%v was rewritten while its snapshot began", m.Table))
+		}
+		s.snapshotTime = pg.Int(found[1])
 	}
-	found, err := s.work.Row(ctx, rewrittenQuery, fmt.Sprint(s.origin.Table))
-	if err != nil {
-		return err
+	return nil
+}
+
+// snapshotDue returns how far the stream must be before the member's snapshot is read, or maxLSN if none is left.
+// A stream's rows are joined once, so they must not get ahead of the tables.
+func (m *member) snapshotDue() lsn {
+	switch {
+	case !m.pos.Snapshot:
+		return maxLSN
+	case m.mode == asTable || !slices.ContainsFunc(m.session.members, func(m *member) bool { return m.mode == asTable }):
+		return 0
+	case m.pos.Unkeyed != nil:
+		return m.start
 	}
-	if found[0] == "t" {
-		return errRewritten
+	return m.session.snapshotAt
+}
+
+// readSnapshots reads those that are due at an LSN, tables first.
+func (s *session) readSnapshots(ctx context.Context, at lsn) error {
+	for _, tables := range []bool{true, false} {
+		for _, m := range s.members {
+			if m.snapshotDue() > at || (m.mode == asTable) != tables {
+				continue
+			}
+			if err := m.readSnapshot(ctx); err != nil {
+				return m.blame(err)
+			}
+		}
 	}
-	if s.key == nil || s.pos.Unkeyed != nil {
-		err = s.copyUnkeyed(ctx, pg.Int(found[1]))
+	if !s.needsSnapshot() {
+		s.snapshot.Close()
+		s.snapshot = nil
+	}
+	return nil
+}
+
+func (s *session) needsSnapshot() bool {
+	return slices.ContainsFunc(s.members, func(m *member) bool { return m.pos.Snapshot })
+}
+
+// readSnapshot sends the rows after the position's last key.
+func (m *member) readSnapshot(ctx context.Context) (err error) {
+	s := m.session
+	if s.floor < s.snapshotAt && s.clock > 0 && m.mode == asTable && !s.separate {
+		s.tick(0) // the earlier transactions that follow keep their times
 	} else {
-		err = s.copyByKey(ctx, at, pg.Int(found[1]))
+		s.tick(s.snapshotTime)
+	}
+	if m.key == nil || m.pos.Unkeyed != nil {
+		err = m.copyUnkeyed(ctx, s.snapshotTime)
+	} else {
+		err = m.copyByKey(ctx, s.snapshotAt, s.snapshotTime)
 	}
 	if err != nil {
 		return err
 	}
 	// First, since a session that resumes after the last chunk has no snapshot whose end it could report.
-	s.env.Health().Snapshot(s.pos.Offset, 0)
-	if err := s.send(ctx, progress{}); err != nil {
+	m.env.Health().Snapshot(m.pos.Offset, 0)
+	return s.send(ctx, progress{})
+}
+
+func (m *member) copyByKey(ctx context.Context, at lsn, time int64) error {
+	err := m.copyRows(ctx, m.snapshotQuery(), at, time, func() { m.pos.extend(at, m.chunk.texts(len(m.chunk.rows)-1, m.key)) })
+	m.pos.extend(at, nil)
+	return err
+}
+
+func (m *member) copyUnkeyed(ctx context.Context, time int64) error {
+	query, first, err := m.unkeyedQuery(ctx)
+	if err == nil {
+		err = m.copyRows(ctx, query, m.pos.LSN, time, func() { m.pos.Unkeyed = first })
+	}
+	m.pos.Snapshot, m.pos.Unkeyed = false, nil
+	if err != nil {
 		return err
 	}
-	return s.work.Run(ctx, "COMMIT")
-}
-
-func (s *session) copyByKey(ctx context.Context, at lsn, time int64) error {
-	err := s.copyRows(ctx, s.snapshotQuery(), at, time, func() { s.pos.extend(at, s.chunk.texts(len(s.chunk.rows)-1, s.key)) })
-	s.pos.extend(at, nil)
-	return err
-}
-
-func (s *session) copyUnkeyed(ctx context.Context, time int64) error {
-	query, first, err := s.unkeyedQuery(ctx)
-	if err == nil {
-		err = s.copyRows(ctx, query, s.pos.LSN, time, func() { s.pos.Unkeyed = first })
-	}
-	s.pos.Snapshot, s.pos.Unkeyed = false, nil
-	return err
+	return m.session.snapshot.Run(ctx, keyOrder)
 }
 
 // copyRows sends all but the last chunk. Before each, advance records in the position how to resume after it.
-func (s *session) copyRows(ctx context.Context, query string, at lsn, time int64, advance func()) error {
-	report := func() { s.env.Health().Snapshot(s.pos.Offset, max(s.facts.Rows, s.pos.Offset+1)) }
+func (m *member) copyRows(ctx context.Context, query string, at lsn, time int64, advance func()) error {
+	report := func() { m.env.Health().Snapshot(m.pos.Offset, max(m.facts.Rows, m.pos.Offset+1)) }
 	report()
-	rows := s.work.ExecParams(ctx, query, nil, nil, nil, nil)
+	rows := m.session.snapshot.ExecParams(ctx, query, nil, nil, nil, nil)
 	for rows.NextRow() {
-		s.beginRow(opSnapshot, time, at)
+		m.beginRow(opSnapshot, time, at)
 		for _, text := range rows.Values() {
 			if text == nil {
-				s.chunk.add(value{presence: null})
+				m.chunk.add(value{presence: null})
 			} else {
-				s.chunk.add(value{present, text})
+				m.chunk.add(value{present, text})
 			}
 		}
-		if !s.chunk.exceeds(2) {
+		if !m.chunk.exceeds(2) {
 			continue
 		}
-		if advance(); s.send(ctx, progress{}) != nil {
+		if advance(); m.session.send(ctx, progress{}) != nil {
 			break // ctx has ended, which also ends the query
 		}
 		report()
@@ -95,42 +150,42 @@ func (s *session) copyRows(ctx context.Context, query string, at lsn, time int64
 }
 
 // selectRows returns a query for the fields of all rows.
-func (s *session) selectRows() string {
+func (m *member) selectRows() string {
 	var columns []string
-	for _, f := range s.fields {
+	for _, f := range m.fields {
 		columns = append(columns, f.Name)
 	}
-	return "SELECT " + pg.Idents(columns) + " FROM " + s.from()
+	return "SELECT " + pg.Idents(columns) + " FROM " + m.from()
 }
 
-func (s *session) from() string {
-	if s.facts.table.Kind == 'r' {
-		return "ONLY " + s.Table.SQL() // like the publication, without tables that inherit from it
+func (m *member) from() string {
+	if m.facts.table.Kind == 'r' {
+		return "ONLY " + m.Table.SQL() // like the publication, without tables that inherit from it
 	}
-	return s.Table.SQL()
+	return m.Table.SQL()
 }
 
-func (s *session) snapshotQuery() string {
-	key, where := pg.Idents(s.facts.table.Key), "true"
+func (m *member) snapshotQuery() string {
+	key, where := pg.Idents(m.facts.table.Key), "true"
 	limit := func(comparison string, ranges []keyRange) {
 		if n := len(ranges); n > 0 {
-			where += " AND (" + key + ") " + comparison + " (" + s.typedKey(literals(ranges[n-1].Last)) + ")"
+			where += " AND (" + key + ") " + comparison + " (" + m.typedKey(literals(ranges[n-1].Last)) + ")"
 		}
 	}
-	limit(">", s.pos.Ranges)
-	if until := s.reader.until; until != nil && until.Snapshot {
+	limit(">", m.pos.Ranges)
+	if until := m.session.reader.until; until != nil && until.Snapshot {
 		limit("<=", until.Ranges)
 	}
-	return s.selectRows() + " WHERE " + where + " ORDER BY " + key
+	return m.selectRows() + " WHERE " + where + " ORDER BY " + key
 }
 
 // typedKey gives expressions of text the types and collations of the key's columns.
-func (s *session) typedKey(expressions []string) string {
-	typed := make([]string, len(s.key))
-	for i, index := range s.key {
-		f := s.fields[index]
+func (m *member) typedKey(expressions []string) string {
+	typed := make([]string, len(m.key))
+	for i, index := range m.key {
+		f := m.fields[index]
 		typed[i] = expressions[i] + "::" + f.TypeName
-		if collation := s.facts.Collations[f.Name]; collation != "" {
+		if collation := m.facts.Collations[f.Name]; collation != "" {
 			typed[i] += " COLLATE " + collation
 		}
 	}
@@ -147,12 +202,12 @@ func literals(texts []string) []string {
 
 // dropKnownChanges removes the chunk's changes that a later range of the snapshot includes. The server
 // compares the keys, since only it knows their order.
-func (s *session) dropKnownChanges(ctx context.Context) error {
-	query := s.knownChangesQuery()
+func (m *member) dropKnownChanges(ctx context.Context) error {
+	query := m.knownChangesQuery()
 	if query == "" {
 		return nil
 	}
-	conn, err := s.worker(ctx)
+	conn, err := m.session.worker(ctx)
 	if err != nil {
 		return err
 	}
@@ -161,25 +216,25 @@ func (s *session) dropKnownChanges(ctx context.Context) error {
 	for i, row := range known {
 		offsets[i] = pg.Int(row[0])
 	}
-	s.chunk.drop(offsets)
+	m.chunk.drop(offsets)
 	return err
 }
 
 // knownChangesQuery returns a query for the offsets of those changes, or "" if there can be none.
-func (s *session) knownChangesQuery() string {
+func (m *member) knownChangesQuery() string {
 	var values []string
-	for i, r := range s.chunk.rows {
-		if last := s.pos.lastKeyBefore(r.commit); last != nil && r.op != opTruncate {
-			values = append(values, fmt.Sprintf("(%d, %s)", r.offset, strings.Join(literals(append(s.chunk.texts(i, s.key), last...)), ", ")))
+	for i, r := range m.chunk.rows {
+		if last := m.pos.lastKeyBefore(r.commit); last != nil && r.op != opTruncate {
+			values = append(values, fmt.Sprintf("(%d, %s)", r.offset, strings.Join(literals(append(m.chunk.texts(i, m.key), last...)), ", ")))
 		}
 	}
 	if values == nil {
 		return ""
 	}
-	columns := make([]string, 2*len(s.key)) // the row's key, then its limit
+	columns := make([]string, 2*len(m.key)) // the row's key, then its limit
 	for i := range columns {
 		columns[i] = fmt.Sprint("column", i+2)
 	}
 	return fmt.Sprintf("SELECT column1 FROM (VALUES %s) v WHERE (%s) > (%s) ORDER BY 1",
-		strings.Join(values, ", "), s.typedKey(columns), s.typedKey(columns[len(s.key):]))
+		strings.Join(values, ", "), m.typedKey(columns), m.typedKey(columns[len(m.key):]))
 }

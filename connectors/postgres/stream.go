@@ -1,10 +1,11 @@
 package postgres
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -15,60 +16,107 @@ import (
 // and databases, and the slot keeps all of it until then.
 const idleEvery = 10 * time.Second
 
-// stream turns a session's replication messages into chunks.
+// maxDelay is how long a stream that keeps up may take to reach a new end of the server's log.
+const maxDelay = time.Second
+
+// errPublicationDue ends a session whose stream has reached the Since of a member. The next continues with its publication.
+var errPublicationDue = errors.New("the stream needs another publication")
+
+// stream hands a session's replication messages to its members.
 type stream struct {
 	*session
-	message message
-	layout  []int // by field: its index in the table's tuples, or -1
-	columns []relationColumn
-	lacking bool // the chunk has a new row that is older than a column
+	message   message
+	byTable   map[uint32][]*member
+	afterRoot []*member // of the last relation, if that was a partitioned table and no change has followed
 
-	partitioned bool
-	partial     partialIdentities
-	afterRoot   bool // the last relation was the source's partitioned table, and no change has followed
+	publications []string
+	endsAt       lsn    // the lowest Since of the members whose publications it lacks
+	pausesAt     lsn    // there, or where a snapshot is due
+	wholeAt      lsn    // the highest reach of any member, as last sent
+	expected     commit // must come again; see history
 
-	open    bool  // within a transaction
-	commit  lsn   // its commit's
-	time    int64 // its commit's
-	changes int64 // of it so far, also those that an earlier session has read
+	open    bool // between a transaction's messages
+	current commit
 
-	loadedAt  lsn      // the end of the server's log when the stream began
-	state     progress // without next
-	sentState progress
-	sentLSN   lsn
-	sentAt    time.Time
+	hasRows, full bool // of the stretch
+	loadedAt      lsn  // the end of the server's log when the stream began
+	state         progress
+	sentLSN       lsn
+	sentAt        time.Time
+	caughtUpAt    time.Time // when a stretch last ended beyond the head
 }
 
 // readStream reads changes until it fails.
 func (s *session) readStream(ctx context.Context) error {
-	w, err := s.startReplication(ctx)
+	st := newStream(s)
+	w, err := st.start(ctx)
 	if err != nil {
 		return err
 	}
-	st := &stream{session: s, partitioned: s.facts.table.Kind == 'p', partial: partialIdentities{}}
 	for ctx.Err() == nil {
 		wait := connectors.Linger
-		if !s.chunk.empty() {
+		if st.hasRows {
 			wait = quietAfter
 		}
 		data, err := w.next(wait)
-		if err == nil {
-			err = st.step(ctx, data)
-		}
 		if err != nil {
+			return s.explain(ctx, err)
+		}
+		if err := st.step(ctx, data); err != nil {
 			return err
 		}
 	}
 	return ctx.Err()
 }
 
-func (s *session) startReplication(ctx context.Context) (*wire, error) {
+// explain prefers a verdict to the error with which the server has ended the stream, as for a dropped publication.
+func (s *session) explain(ctx context.Context, err error) error {
+	if !errors.Is(err, connectors.ErrTransient) {
+		if _, found := s.verifyNow(ctx); found != nil {
+			return found
+		}
+	}
+	return err
+}
+
+func newStream(s *session) *stream {
+	from, last := s.rereadFrom()
+	if slot := s.server.slot; slot != nil {
+		from = max(from, slot.Confirmed)
+	}
+	s.cursor = max(s.cursor, from)
+	st := &stream{session: s, byTable: map[uint32][]*member{}, endsAt: maxLSN}
+	if last.LSN >= s.cursor {
+		st.expected = last
+	}
+	s.sent.partial, _ = s.reader.standing(s.reader.sent)
+	for _, m := range s.members {
+		if m.pos.Since > s.cursor {
+			st.endsAt = min(st.endsAt, m.pos.Since)
+			continue
+		}
+		oid := m.facts.table.OID
+		st.byTable[oid], st.publications = append(st.byTable[oid], m), append(st.publications, pg.Ident(m.facts.publicationName))
+	}
+	st.planPause()
+	return st
+}
+
+func (s *stream) planPause() {
+	s.pausesAt = s.endsAt
+	for _, m := range s.members {
+		s.pausesAt = min(s.pausesAt, m.snapshotDue())
+	}
+}
+
+func (s *stream) start(ctx context.Context) (*wire, error) {
 	if err := s.replication.SyncConn(context.WithoutCancel(ctx)); err != nil {
 		return nil, pg.Classify(err)
 	}
 	w := &wire{conn: s.replication.Conn()}
+	slices.Sort(s.publications)
 	err := w.sendQuery(fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %v (proto_version '1', publication_names %s)",
-		pg.Ident(s.slot), s.pos.LSN, pg.Literal(pg.Ident(s.names.publication))))
+		pg.Ident(s.slot), s.cursor, pg.Literal(strings.Join(slices.Compact(s.publications), ","))))
 	if err == nil {
 		s.tasks.Go(func() { s.fail(s.sendStatuses(ctx, w)) })
 	}
@@ -81,61 +129,109 @@ func (s *stream) step(ctx context.Context, data []byte) error {
 		return s.settle(ctx)
 	}
 	if s.loadedAt == 0 { // now that the slot is ours, nobody else can move it
-		if err := s.verifyNow(ctx); err != nil {
+		found, err := s.verifyNow(ctx)
+		if err != nil {
 			return err
 		}
-		s.loadedAt = lsn(s.head.Load())
+		if s.loadedAt = found[0].Head; found[0].slot.Confirmed > s.expected.LSN {
+			s.expected = commit{}
+		}
 	}
 	m := &s.message
 	if err := m.parse(data); err != nil {
 		return err
 	}
 	switch m.kind {
-	case kindKeepalive:
-		if !s.open && s.pos.Commit == 0 {
-			s.pos.LSN = max(s.pos.LSN, m.lsn)
+	case kindKeepalive, kindCommit:
+		if s.open = s.open && m.kind != kindCommit; s.open {
+			return nil
+		}
+		if err := s.pass(ctx, m.lsn); err != nil {
+			return err
 		}
 		return s.settle(ctx)
 	case kindBegin:
-		return s.begin(ctx)
-	case kindCommit:
-		s.open, s.pos.LSN, s.pos.Commit, s.pos.Changes = false, m.lsn, 0, 0
-		return s.settle(ctx)
+		return s.beginTransaction(ctx, commit{m.lsn, m.time})
 	case kindRelation:
-		return s.relation(ctx)
+		s.describe()
 	case kindInsert, kindUpdate, kindDelete, kindTruncate:
 		return s.change(ctx)
 	}
 	return nil
 }
 
-func (s *stream) begin(ctx context.Context) error {
-	m := &s.message
-	if s.pos.Commit != 0 && s.pos.Commit != m.lsn {
-		return s.gap(ctx, fmt.Errorf("the source has read a part of the transaction at %v, but the server continues with the one at %v", s.pos.Commit, m.lsn))
+// pass moves the cursor between transactions, and does what is due on the way.
+func (s *stream) pass(ctx context.Context, to lsn) error {
+	for {
+		at := min(to, s.pausesAt)
+		if s.expected.LSN != 0 && at > s.expected.LSN {
+			return s.diverged(ctx, s.expected.LSN)
+		}
+		if s.cursor = max(s.cursor, at); at < s.pausesAt || at == maxLSN {
+			return nil
+		}
+		if err := s.flush(ctx); err != nil {
+			return err
+		}
+		if err := s.readSnapshots(ctx, at); err != nil {
+			return err
+		}
+		if at == s.endsAt {
+			return errPublicationDue
+		}
+		s.planPause()
 	}
-	if len(s.partial) > 0 && s.commit < s.loadedAt && m.lsn >= s.loadedAt && !slices.ContainsFunc(s.facts.Members, func(m member) bool { return !m.Full }) {
-		clear(s.partial) // they were all altered before this session
+}
+
+func (s *stream) beginTransaction(ctx context.Context, c commit) error {
+	if err := s.pass(ctx, c.LSN); err != nil {
+		return err
 	}
-	s.open, s.commit, s.time, s.changes, s.state.atEnd = true, m.lsn, m.time, 0, false
+	if c.LSN == s.expected.LSN {
+		if c != s.expected && s.expected.Time != anyTime {
+			return s.diverged(ctx, c.LSN)
+		}
+		s.expected = commit{}
+	}
+	if s.becameWhole() {
+		if err := s.flush(ctx); err != nil {
+			return err
+		}
+	}
+	if s.current.LSN < s.loadedAt && c.LSN >= s.loadedAt {
+		for _, m := range s.members {
+			if !slices.ContainsFunc(m.facts.Relations, func(r relation) bool { return !r.Full }) {
+				clear(m.partial) // they were all altered before this session
+			}
+		}
+	}
+	if c.LSN >= s.floor {
+		s.tick(c.Time)
+		s.begun = max(s.begun, c.LSN)
+	}
+	s.open, s.current, s.state.atEnd = true, c, false
 	return nil
 }
 
-// settle sends the chunk between transactions, if there is a reason to.
+// becameWhole reports whether the last stretch was Partial, and one that ends here would not be.
+func (s *stream) becameWhole() bool {
+	return s.sent.partial && !s.withinTransaction() && (s.separate || s.cursor >= s.wholeAt && s.snapshot == nil)
+}
+
+// settle sends the stretch between transactions, if there is a reason to.
 func (s *stream) settle(ctx context.Context) error {
-	if s.open || s.pos.Commit != 0 || s.loadedAt == 0 {
+	if s.open || s.loadedAt == 0 || s.cursor < s.floor || s.withinTransaction() && !s.hasRows {
 		return nil
 	}
-	s.state.partial = false
-	s.state.loaded = s.pos.LSN >= s.loadedAt
-	s.state.atEnd = s.state.atEnd || s.state.loaded && s.pos.LSN >= lsn(s.head.Load())
+	s.state.loaded = s.cursor >= s.loadedAt
+	s.state.atEnd = s.state.atEnd || s.state.loaded && s.cursor >= lsn(s.head.Load())
 	due := idleEvery
-	switch changed := s.state.atEnd != s.sentState.atEnd || s.state.loaded != s.sentState.loaded; {
-	case s.chunk.exceeds(1), s.sentState.partial:
+	switch changed := s.state.atEnd != s.sent.atEnd || s.state.loaded != s.sent.loaded; {
+	case s.full, s.becameWhole():
 		due = 0
-	case !s.chunk.empty(), changed:
+	case s.hasRows, changed:
 		due = quietAfter
-	case s.pos.LSN == s.sentLSN:
+	case s.cursor == s.sentLSN:
 		return nil
 	}
 	if time.Since(s.sentAt) < due {
@@ -145,148 +241,73 @@ func (s *stream) settle(ctx context.Context) error {
 }
 
 func (s *stream) flush(ctx context.Context) error {
-	if len(s.pos.Ranges) > 0 {
-		if err := s.dropKnownChanges(ctx); err != nil {
-			return err
+	working := false
+	s.wholeAt = 0
+	for _, m := range s.members {
+		if len(m.pos.Ranges) > 0 {
+			if err := m.dropKnownChanges(ctx); err != nil {
+				return m.blame(err)
+			}
 		}
+		if m.lacking {
+			if err := m.completeOldChanges(ctx); err != nil {
+				return m.blame(err)
+			}
+		}
+		working = working || m.lacking || len(m.pos.Ranges) > 0
+		m.lacking, s.wholeAt = false, max(s.wholeAt, m.pos.reach())
 	}
-	if s.lacking {
-		if err := s.completeOldChanges(ctx); err != nil {
-			return err
-		}
-	} else if len(s.pos.Ranges) == 0 {
+	if !working {
 		s.work.Close()
 		s.work = nil
 	}
-	s.lacking = false
-	s.state.partial = s.pos.Commit != 0
-	s.sentState, s.sentLSN, s.sentAt = s.state, s.pos.LSN, time.Now()
+	s.hasRows, s.full, s.sentLSN, s.sentAt = false, false, s.cursor, time.Now()
+	if s.state.loaded && s.cursor >= lsn(s.head.Load()) {
+		s.caughtUpAt = s.sentAt
+	}
+	s.state.keepsUp = len(s.members) > 1 && s.sentAt.Sub(s.caughtUpAt) < maxDelay
 	return s.send(ctx, s.state)
 }
 
-// relation finds the fields by name in the tuples that follow.
-func (s *stream) relation(ctx context.Context) error {
-	m := &s.message
-	if m.table != s.origin.Table {
-		if s.afterRoot {
-			s.partial.describe(m.table, m.columns, s.columns)
+// describe records the columns of the tuples that follow.
+func (s *stream) describe() {
+	msg := &s.message
+	for _, m := range s.afterRoot {
+		if msg.table != m.facts.table.OID {
+			m.partial.describe(msg.table, msg.columns, m.described)
 		}
-		s.afterRoot = false
-		return nil
 	}
-	s.afterRoot = s.partitioned
-	s.columns, s.layout = slices.Clone(m.columns), s.layout[:0]
-	for _, f := range s.fields {
-		i := slices.IndexFunc(s.columns, func(c relationColumn) bool { return c.name == f.Name })
-		if i >= 0 && typeIdentity(s.columns[i].typ, s.columns[i].modifier) != typeIdentity(f.Declared, f.DeclaredModifier) {
-			return s.gap(ctx, errRetyped(f.Name))
+	s.afterRoot = nil
+	for _, m := range s.byTable[msg.table] {
+		if m.described, m.layout = slices.Clone(msg.columns), m.layout[:0]; m.facts.table.Kind == 'p' {
+			s.afterRoot = s.byTable[msg.table]
 		}
-		s.layout = append(s.layout, i)
 	}
-	if slices.Contains(s.layout, -1) {
-		return s.verifyNow(ctx) // if the column still exists, it was added after these changes
-	}
-	return nil
 }
 
-func (s *stream) change(ctx context.Context) (err error) {
-	m := &s.message
-	if s.afterRoot = false; !s.open {
+func (s *stream) change(ctx context.Context) error {
+	msg := &s.message
+	if s.afterRoot = nil; !s.open {
 		return fmt.Errorf("%w: a change outside a transaction", errMalformed)
 	}
-	if m.kind == kindTruncate && !slices.Contains(m.tables, s.origin.Table) || m.kind != kindTruncate && m.table != s.origin.Table {
-		return nil
+	members := s.byTable[msg.table]
+	if msg.kind == kindTruncate {
+		members = slices.DeleteFunc(slices.Clone(s.members), func(m *member) bool { return !slices.Contains(msg.tables, m.facts.table.OID) })
+		if s.hasRows && slices.ContainsFunc(members, func(m *member) bool { return m.mode == asTable }) {
+			if err := s.flush(ctx); err != nil {
+				return err
+			}
+		}
 	}
-	if s.changes++; s.changes <= s.pos.Changes {
-		return nil
+	overfull := false
+	for _, m := range members {
+		if err := m.take(ctx, msg, s.current); err != nil {
+			return err
+		}
+		s.hasRows, s.full, overfull = s.hasRows || !m.chunk.empty(), s.full || m.chunk.exceeds(1), overfull || m.chunk.exceeds(2)
 	}
-	switch {
-	case s.mode == insertsOnly && m.kind != kindInsert:
-	case m.kind == kindTruncate:
-		err = s.truncate(ctx)
-	default:
-		err = s.addRows()
-	}
-	if err != nil {
-		return err
-	}
-	if s.pos.Commit, s.pos.Changes = s.commit, s.changes; s.chunk.exceeds(2) {
+	if overfull {
 		return s.flush(ctx)
 	}
 	return nil
-}
-
-func (s *stream) truncate(ctx context.Context) error {
-	if s.mode == allChanges {
-		s.beginRow(opTruncate, s.time, s.commit)
-		for range s.fields {
-			s.chunk.add(value{presence: unsent})
-		}
-		return nil
-	}
-	if err := s.flush(ctx); err != nil {
-		return err
-	}
-	s.chunk.truncated, s.chunk.truncatedAt = true, s.time
-	s.pos.Ranges = nil // the table loses the later ranges too, so it needs every change from here on
-	return nil
-}
-
-// addRows adds the rows of an insert, update or delete.
-func (s *stream) addRows() error {
-	m, n := &s.message, len(s.columns)
-	if n == 0 || len(m.new) != n && m.kind != kindDelete || len(m.old) != n && (len(m.old) > 0 || m.kind == kindDelete) {
-		return fmt.Errorf("%w: a row does not have the %d columns of its table", errMalformed, n)
-	}
-	switch {
-	case m.kind == kindInsert:
-		s.addNew(opInsert)
-	case m.kind == kindDelete:
-		s.addOld()
-	case s.keyChanged():
-		s.addOld()
-		s.addNew(opInsert)
-	default:
-		s.addNew(opUpdate)
-	}
-	return nil
-}
-
-func (s *stream) keyChanged() bool {
-	m := &s.message
-	return len(m.old) > 0 && slices.ContainsFunc(s.key, func(field int) bool {
-		i := s.layout[field]
-		return i >= 0 && m.new[i].presence != unchanged && (m.old[i].presence != m.new[i].presence || !bytes.Equal(m.old[i].text, m.new[i].text))
-	})
-}
-
-func (s *stream) addNew(op op) {
-	m := &s.message
-	s.beginRow(op, s.time, s.commit)
-	for _, i := range s.layout {
-		switch {
-		case i < 0:
-			s.chunk.add(value{presence: tooNew})
-			s.lacking = true
-		case m.new[i].presence == unchanged && len(m.old) > 0 && m.old[i].presence == present:
-			s.chunk.add(m.old[i])
-		default:
-			s.chunk.add(m.new[i])
-		}
-	}
-}
-
-func (s *stream) addOld() {
-	m := &s.message
-	s.beginRow(opDelete, s.time, s.commit)
-	for _, i := range s.layout {
-		switch {
-		case i < 0:
-			s.chunk.add(value{presence: tooNew})
-		case (m.wholeOld || s.columns[i].identity) && !s.partial.mayLack(m.old, i):
-			s.chunk.add(m.old[i])
-		default:
-			s.chunk.add(value{presence: unsent})
-		}
-	}
 }

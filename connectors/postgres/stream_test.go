@@ -20,6 +20,9 @@ import (
 
 const recordedTable = 0x4003
 
+// The recorded transactions.
+var first, second = commit{0x152b5d0, 0x30683e78e137c + serverEpoch}, commit{0x152d268, 0x30683e78e45c6 + serverEpoch}
+
 // recorded returns the messages of testdata/stream.hex.
 func recorded(t testing.TB) (messages [][]byte) {
 	text, err := os.ReadFile("testdata/stream.hex")
@@ -58,15 +61,23 @@ func newOffline(t testing.TB, m mode, at position, columns []columnar.Column, fi
 		src.key = []string{"id"}
 	}
 	src.env = src.env.WithService(connectors.RecordParts{"op"})
-	r, err := newReader(src, at)
+	at.Version = sharedVersion
+	at, _ = decodePosition(at.encode())
+	r, err := newReader([]*source{src}, []position{at}, false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.filled, r.free = make(chan *chunk, 1), make(chan *chunk, 2)
-	r.free <- &chunk{}
-	at.Version = positionVersion
-	s := &session{source: src, reader: r, pos: at, origin: origin{Table: recordedTable}, fields: fields, key: []int{0}, chunk: &chunk{columns: fields}}
-	return &offline{stream: &stream{session: s, loadedAt: 1}}
+	r.filled = make(chan *stretch, 1)
+	s := newSession(r.sources, r.sent, false)
+	only := s.members[0]
+	s.reader, s.server, s.floor = r, &facts{}, at.LSN
+	only.facts, only.fields, only.key = &facts{table: &pg.Table{OID: recordedTable}}, fields, []int{0}
+	if err := s.nextStretch(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	o := &offline{stream: newStream(s)}
+	o.loadedAt = 1
+	return o
 }
 
 func newRecorded(t testing.TB, m mode, at position) *offline {
@@ -81,7 +92,7 @@ func (o *offline) feed(ctx context.Context, messages [][]byte, eager bool) error
 		if err := o.step(ctx, data); err != nil {
 			return err
 		}
-		if o.take(); !o.chunk.empty() && (eager || !o.open) {
+		if o.take(); o.hasRows && (eager || !o.open) {
 			if err := o.flush(ctx); err != nil {
 				return err
 			}
@@ -96,7 +107,8 @@ func (o *offline) take() {
 		return
 	}
 	c := <-o.reader.filled
-	read := *o.reader.decoder.decode(c)
+	read := *o.reader.decode(c, 0).Members[0]
+	read.Partial = c.partial
 	var rows []string
 	if read.Truncated {
 		rows = append(rows, "truncate")
@@ -129,7 +141,7 @@ func TestARecordedStream(t *testing.T) {
 		if err := o.feed(t.Context(), recorded(t), false); err != nil || !slices.Equal(slices.Concat(o.rows...), want) {
 			t.Errorf("mode %d: got %q, %v\nwant %q", m, o.rows, err, want)
 		}
-		if last := o.reads[len(o.reads)-1]; last.Partial || last.Timestamps[0] != 0x30683e78e45c6+serverEpoch {
+		if last := o.reads[len(o.reads)-1]; last.Partial || last.Timestamps[0] != second.Time {
 			t.Errorf("mode %d ends with %+v", m, last)
 		}
 	}
@@ -147,9 +159,7 @@ func TestEveryPositionResumes(t *testing.T) {
 			t.Fatalf("%s: %v, Partial %v", read.Next, err, read.Partial)
 		}
 		rest := messages
-		if at.LSN > 0x152d268 {
-			rest = nil
-		} else if at.LSN > 0 { // the server describes the table again
+		if at.Last.LSN == second.LSN { // the server describes the table again
 			rest = slices.Concat(messages[2:3], messages[8:])
 		}
 		o := newRecorded(t, asTable, at)
@@ -161,18 +171,46 @@ func TestEveryPositionResumes(t *testing.T) {
 
 func TestAKeepaliveMovesThePositionOnlyBetweenTransactions(t *testing.T) {
 	keepalive := append(binary.BigEndian.AppendUint64([]byte{kindKeepalive}, 1<<40), make([]byte, 9)...)
-	for n, want := range map[int]lsn{4: 0, 8: 1 << 40} {
+	for n, want := range map[int]lsn{4: first.LSN, 8: 1 << 40} {
 		o := newRecorded(t, asTable, position{})
-		if err := o.feed(t.Context(), append(recorded(t)[:n], keepalive), false); err != nil || o.pos.LSN != want {
-			t.Errorf("after %d messages: at %v, %v", n, o.pos.LSN, err)
+		if err := o.feed(t.Context(), append(recorded(t)[:n], keepalive), false); err != nil || o.cursor != want {
+			t.Errorf("after %d messages: at %v, %v", n, o.cursor, err)
 		}
 	}
 }
 
-func TestAnotherTransactionThanTheHalfReadOneIsAGap(t *testing.T) {
-	o := newRecorded(t, asTable, position{Commit: 7, Changes: 1})
-	if err := o.feed(t.Context(), recorded(t), false); !errors.Is(err, connectors.ErrOutOfRange) {
-		t.Errorf("got %v", err)
+// A server whose disk was set back kept its slot and timeline, and the source skipped its new commits.
+func TestTheStreamMustLeadToThePosition(t *testing.T) {
+	for name, c := range map[string]struct {
+		at     position
+		broken bool
+	}{
+		"the same commit":              {position{LSN: second.LSN, Last: first}, false},
+		"another time":                 {position{LSN: second.LSN, Last: commit{first.LSN, first.Time + 1}}, true},
+		"a missing commit":             {position{LSN: first.LSN, Last: commit{7, 1}}, true},
+		"a further commit":             {position{LSN: second.LSN + 1, Last: first}, true},
+		"a commit after the snapshot":  {position{LSN: second.LSN, Last: commit{LSN: 7}}, true},
+		"an earlier release's part":    {position{LSN: 7, Commit: first.LSN, Changes: 1}, false},
+		"another than that part's own": {position{Commit: 7, Changes: 1}, true},
+	} {
+		o := newRecorded(t, asTable, c.at)
+		err := o.feed(t.Context(), recorded(t), false)
+		if errors.Is(err, connectors.ErrOutOfRange) != c.broken || (len(slices.Concat(o.rows...)) == 0) != c.broken {
+			t.Errorf("%s gives %q, %v", name, o.rows, err)
+		}
+	}
+}
+
+func TestStampsAscendWhileTheServersClockIsBehind(t *testing.T) {
+	later := second.Time + 1000
+	for want, at := range map[int64]position{later + 2: {Time: later}, later + 1: {Time: later, LSN: first.LSN, Commit: first.LSN, Changes: 1}} {
+		o := newRecorded(t, insertsOnly, at)
+		if err := o.feed(t.Context(), recorded(t), false); err != nil {
+			t.Fatal(err)
+		}
+		if stamp := o.reads[len(o.reads)-1].Timestamps[0]; stamp != want || o.sent.clock != want+1 {
+			t.Errorf("from %+v: the last stamp is %d and the clock %d, want %d and one more", at, stamp, o.sent.clock, want)
+		}
 	}
 }
 
@@ -230,7 +268,7 @@ func inserts(t testing.TB) func() {
 		insert = append(binary.BigEndian.AppendUint32(append(insert, 't'), uint32(len(c[1]))), c[1]...)
 	}
 	o, insert := newOffline(t, insertsOnly, position{}, columns, fields), wrap(insert)
-	o.open, o.commit, o.columns, o.layout = true, 1, make([]relationColumn, 10), []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
+	o.open, o.current.LSN, o.members[0].described, o.members[0].layout = true, 1, make([]relationColumn, 10), []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
 	ctx := t.Context()
 	return func() {
 		for range 2 * chunkRows {
@@ -239,7 +277,7 @@ func inserts(t testing.TB) func() {
 			}
 		}
 		c := <-o.reader.filled
-		if read := o.reader.decoder.decode(c); read.Batch.Rows != 2*chunkRows {
+		if read := o.reader.decode(c, 0).Members[0]; read.Batch.Rows != 2*chunkRows {
 			t.Fatal(read.Errors[0].Err)
 		}
 		o.reader.free <- c

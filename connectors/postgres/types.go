@@ -91,3 +91,21 @@ func typeIdentity(oid uint32, modifier int32) string {
 func columnIdentity(c pg.Column) string {
 	return fmt.Sprint(c.Number, ":", typeIdentity(c.Declared, c.DeclaredModifier))
 }
+
+// continuesColumn reports whether a column is the one of a columnIdentity, perhaps with a wider type.
+func continuesColumn(identity string, c pg.Column) bool {
+	var was pg.Column
+	_, _ = fmt.Sscanf(identity, "%d:%d(%d)", &was.Number, &was.Type, &was.Modifier) // a text has neither
+	return identity == columnIdentity(c) || was.Number == c.Number && widens(was.Type, was.Modifier, c.Declared, c.DeclaredModifier)
+}
+
+// widens reports whether the second type of number has all values of the first, and prints them alike.
+func widens(from uint32, fromModifier int32, to uint32, toModifier int32) bool {
+	if from == pg.Numeric && to == pg.Numeric {
+		digits, scale, bounded := pg.Column{Type: from, Modifier: fromModifier}.Numeric()
+		toDigits, toScale, toBounded := pg.Column{Type: to, Modifier: toModifier}.Numeric()
+		return !toBounded || bounded && toScale == scale && toDigits >= digits
+	}
+	integers := []uint32{pg.Int2, pg.Int4, pg.Int8}
+	return slices.Contains(integers, from) && slices.Index(integers, to) >= slices.Index(integers, from)
+}

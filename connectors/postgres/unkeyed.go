@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -27,30 +26,33 @@ type unkeyedSnapshot struct {
 const storageOrder = `SET LOCAL synchronize_seqscans = off; SET LOCAL max_parallel_workers_per_gather = 0; SET LOCAL enable_seqscan = on;
 SET LOCAL enable_indexscan = off; SET LOCAL enable_indexonlyscan = off; SET LOCAL enable_bitmapscan = off`
 
+// keyOrder lets the snapshot's next table be read by its index again.
+const keyOrder = "SET LOCAL enable_indexscan = on; SET LOCAL enable_indexonlyscan = on"
+
 const checksumQuery = `SELECT concat(count(*), '/', sum(hashtextextended(concat_ws(' ', tableoid, ctid, xmin), 0))) FROM %s WHERE %s`
 
-var errUnkeyedChanged = errors.New("the snapshot was interrupted, and cannot continue because the table has no key, and rows were updated, deleted or moved since")
+var unkeyedChanged = broken("the snapshot was interrupted, and cannot continue because the table has no key, and rows were updated, deleted or moved since")
 
 // unkeyedQuery returns a query for the rows that are left, and the snapshot that they belong to.
-func (s *session) unkeyedQuery(ctx context.Context) (string, *unkeyedSnapshot, error) {
-	now, err := s.work.Row(ctx, storageOrder+"; SELECT pg_current_snapshot()")
+func (m *member) unkeyedQuery(ctx context.Context) (string, *unkeyedSnapshot, error) {
+	now, err := m.session.snapshot.Row(ctx, storageOrder+"; SELECT pg_current_snapshot()")
 	if err != nil {
 		return "", nil, err
 	}
-	first, where := s.pos.Unkeyed, "true"
+	first, where := m.pos.Unkeyed, "true"
 	if first != nil {
 		where = seenBy(first.Transactions, now[0])
 	}
-	sum, err := s.work.Row(ctx, fmt.Sprintf(checksumQuery, s.from(), where))
+	sum, err := m.session.snapshot.Row(ctx, fmt.Sprintf(checksumQuery, m.from(), where))
 	switch {
 	case err != nil:
 		return "", nil, err
 	case first == nil:
 		first = &unkeyedSnapshot{now[0], sum[0]}
 	case first.Checksum != sum[0]:
-		return "", nil, s.gap(ctx, errUnkeyedChanged)
+		return "", nil, m.stop(ctx, unkeyedChanged)
 	}
-	return fmt.Sprintf("%s WHERE %s OFFSET %d", s.selectRows(), where, s.pos.Offset), first, nil
+	return fmt.Sprintf("%s WHERE %s OFFSET %d", m.selectRows(), where, m.pos.Offset), first, nil
 }
 
 // seenBy returns the condition that a row, read in the snapshot now, is from a transaction that an earlier one saw.

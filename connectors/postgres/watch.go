@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
 	"github.com/millrace/millrace/internal/wait"
 )
@@ -18,38 +19,64 @@ const (
 // watch verifies the server again and again, and only then lets the committed position be confirmed. It is
 // also what notices a server that no longer answers.
 func (s *session) watch(ctx context.Context) error {
-	for members := s.facts.Members; wait.For(ctx, watchEvery) == nil; {
-		committed := s.reader.committed.Load()
-		f, err := s.verifyAgain(ctx, s.catalog)
+	var before []*facts
+	for _, m := range s.members {
+		before = append(before, m.facts)
+	}
+	for wait.For(ctx, watchEvery) == nil {
+		committed := min(s.reader.committed.Load(), s.passed.Load())
+		now, err := s.verify(ctx, s.catalog)
 		if err != nil {
 			return err
 		}
 		s.verified.Store(committed)
-		s.warnOfLostPartitions(members, f.Members)
-		s.warnOfPartitions(s.env, f, members)
-		members = f.Members
+		for i, m := range s.members {
+			m.warnOfLostPartitions(now[i], before[i].Relations)
+			m.warnOfPartitions(m.env, now[i], before[i].Relations)
+		}
+		before = now
 	}
 	return ctx.Err()
 }
 
-// verifyAgain is verify for a session that is under way.
-func (s *session) verifyAgain(ctx context.Context, conn *pg.Conn) (*facts, error) {
-	f, err := s.verify(ctx, conn, s.origin, func() lsn { return max(s.start, lsn(s.verified.Load())) })
+// verify returns the facts of each member of a session that is under way. It fails if one is broken or has a fault.
+func (s *session) verify(ctx context.Context, conn *pg.Conn) ([]*facts, error) {
+	server, err := inspectServer(ctx, conn, s.slot)
 	if err != nil {
 		return nil, err
 	}
-	s.head.Store(uint64(f.Head))
-	s.env.Health().Backlog(f.slot.Retained)
-	return f, nil
+	confirmed := lsn(s.verified.Load()) // afterwards, since a confirmation may have moved the slot meanwhile
+	all, was := make([]*facts, len(s.members)), make([]*origin, len(s.members))
+	for i, m := range s.members {
+		was[i] = m.origin.Load()
+		if all[i], err = m.inspectTable(ctx, conn, server, m.facts.publicationName); err != nil {
+			return nil, err
+		}
+	}
+	err = s.stopIfBroken(ctx, func(m *member) connectors.Verdict {
+		return m.judge(all[m.index], was[m.index], max(m.start, confirmed))
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i, m := range s.members {
+		if err := m.faults(all[i]); err != nil {
+			return nil, m.blame(err)
+		}
+		m.follow(all[i], was[i])
+		m.env.Health().Backlog(server.slot.Retained)
+	}
+	s.head.Store(uint64(server.Head))
+	return all, nil
 }
 
-// verifyNow is verifyAgain for the goroutine that reads.
-func (s *session) verifyNow(ctx context.Context) error {
+// verifyNow is verify for the goroutine that reads.
+func (s *session) verifyNow(ctx context.Context) ([]*facts, error) {
 	conn, err := s.worker(ctx)
-	if err == nil {
-		_, err = s.verifyAgain(ctx, conn)
+	if err != nil {
+		return nil, err
 	}
-	return err
+	return s.verify(ctx, conn)
 }
 
 // sendStatuses keeps the server from ending the stream, also while the pipeline takes no rows.

@@ -1,0 +1,99 @@
+//go:build unix
+
+package postgres
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/conformance/rig"
+)
+
+// runsTwelveTables: they took all ten slots of a default server, and two were retried for ever.
+func runsTwelveTables(t *testing.T, db *database) {
+	var tables []string
+	for i := range 12 {
+		tables = append(tables, fmt.Sprint("t", i))
+		db.must(fmt.Sprintf("create table t%d (id int primary key)", i))
+	}
+	path, data := filepath.Join(t.TempDir(), "twelve.yaml"), t.TempDir()
+	rig.Must(t, "create", db.urlOf("postgres"), "--table", strings.Join(tables, ","), "--table", "public.t0", "--out", path)
+	if err := db.run("lint", "--connect", path).Wait(); err != nil {
+		t.Fatal(err)
+	}
+	for round, flags := range [][]string{{"--data", data}, {"--data", data, "--rebuild-state", "t3", "--drop-state", "all"}, nil} {
+		id := func(table int) string { return fmt.Sprint(77700000 + 100*round + table) }
+		for i, table := range tables {
+			db.must("insert into " + table + " values (" + id(i) + ")")
+		}
+		worker := db.runAlone(path, flags...)
+		for i := range tables {
+			awaitOutput(t, worker, id(i))
+		}
+		db.await("select count(*) = 1"+ownSlots, worker)
+		stopCleanly(t, worker)
+		db.await("select count(*) = 0" + ownSlots + " and active")
+		db.must("select pg_drop_replication_slot(slot_name)" + ownSlots)
+	}
+	if err := db.run("cleanup", "--yes", path).Wait(); err != nil {
+		t.Fatal(err)
+	}
+	db.await(nothingLeft)
+}
+
+// copies returns a pipeline that copies tables like t.
+func (db *database) copies(tables ...string) string {
+	sources, sinks := "sources:\n", "sinks:\n"
+	for _, table := range tables {
+		sources += fmt.Sprintf("  %s: {postgres: {url: %q, table: %[1]s}, %[3]s}\n", table, db.urlOf("postgres"), plainTable)
+		sinks += fmt.Sprintf("  %s_copy: {from: %[1]s, postgres: {url: %q, table: %[1]s_copy, create: true}}\n", table, db.urlOf("postgres"))
+	}
+	return "pipeline: " + db.name + "\n" + sources + sinks
+}
+
+func refusesTwoSpellings(t *testing.T, db *database) {
+	db.must(createTwo)
+	pipeline := strings.Replace(db.copies("t", "u"), "/"+db.name, "/"+db.name+"?host=127.0.0.1&port="+db.server.Port, 1)
+	expectEnd(t, db.runAlone(rig.WriteFile(t, "pipeline.yaml", pipeline), "--data", t.TempDir()), "the replication slot millrace_"+db.name)
+	db.await(nothingLeft)
+}
+
+// A pipeline from before changefeeds has a slot for each source, also for an added one, until a rewind.
+func TestSeparateSlotsStay(t *testing.T) {
+	t.Parallel()
+	earlier := filepath.Join(t.TempDir(), "millrace")
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-o", earlier, "./connectors/postgres/testdata/separate").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for _, version := range rig.PostgresVersions {
+		t.Run(fmt.Sprint(version), func(t *testing.T) { keepsSeparateSlots(t, startDatabase(t, version), earlier) })
+	}
+}
+
+func keepsSeparateSlots(t *testing.T, db *database, earlier string) {
+	db.must(createTwo, "create table v (like t including all)")
+	node, data := rig.StartNode(t), t.TempDir()
+	run := func(program, slots string, tables ...string) {
+		t.Helper()
+		path := rig.WriteFile(t, "pipeline.yaml", db.copies(tables...))
+		db.must("delete from t where id = (select min(id) from t)")
+		worker := db.runProgram(program, "run", path, "--brokers", node.Brokers, "--data", data, "--admin-listen", "none")
+		for _, table := range tables {
+			db.must(fmt.Sprintf("insert into %s values (txid_current(), 0)", table))
+			db.await(equal("table "+table, "table "+table+"_copy"), worker)
+		}
+		db.await("select string_agg(split_part(slot_name, '_', 3), ' ' order by slot_name) ~ '^"+slots+"$'"+ownSlots, worker)
+		stopCleanly(t, worker)
+		db.await(slotsIdle)
+	}
+	run(earlier, "t u", "t", "u")
+	run(rig.Program(t), "t u v", "t", "u", "v")
+	db.must("select pg_drop_replication_slot('millrace_" + db.name + "_u')")
+	path := rig.WriteFile(t, "pipeline.yaml", db.copies("t", "u", "v"))
+	rig.Must(t, "pipeline", "rewind", path, "--to", "earliest", "--yes", "--brokers", node.Brokers)
+	run(rig.Program(t), "[0-9a-f]{8}", "t", "u", "v")
+	db.await("select count(*) = 3 from pg_publication")
+}

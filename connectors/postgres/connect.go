@@ -1,0 +1,55 @@
+package postgres
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/pg"
+)
+
+// sessionSettings fix the text of values, and turn off the time-outs that would end a long snapshot.
+var sessionSettings = strings.ReplaceAll(pg.LocalSettings, "SET LOCAL", "SET") + `; SELECT pg_catalog.set_config(name, '0', false)
+FROM pg_catalog.pg_settings WHERE name IN ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_session_timeout', 'idle_in_transaction_session_timeout')`
+
+// queryTimeout bounds the queries that take no time on a healthy server.
+const queryTimeout = 30 * time.Second
+
+func (c *config) connect(ctx context.Context, s pg.Session) (*pg.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	conn, err := c.Connect(ctx, s)
+	if err == nil {
+		err = conn.Run(ctx, sessionSettings)
+	}
+	if err == nil && conn.ParameterStatus("server_encoding") == "SQL_ASCII" {
+		// Such a server converts nothing, but would end the stream at text that is not UTF-8. That is an error row instead.
+		err = conn.Run(ctx, "SET client_encoding = SQL_ASCII")
+	}
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+// maxVisits bounds the checks, verifications and starts of replays that use one database at a time. The engine
+// runs those of all sources at once, but a server has ten WAL senders by default.
+const maxVisits = 3
+
+// visits holds a channel with that capacity for each address.
+var visits sync.Map
+
+func (c *config) inTurn(ctx context.Context, visit func() error) error {
+	found, _ := visits.LoadOrStore(addressOf(c.Target), make(chan struct{}, maxVisits))
+	turns := found.(chan struct{})
+	select {
+	case turns <- struct{}{}:
+		defer func() { <-turns }()
+		return visit()
+	case <-ctx.Done():
+		return connectors.Transient(ctx.Err())
+	}
+}

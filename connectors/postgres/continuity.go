@@ -1,0 +1,142 @@
+package postgres
+
+import (
+	"context"
+	"slices"
+
+	"github.com/millrace/millrace/connectors"
+)
+
+// verify implements connectors.Continuity.Verify.
+func (c *config) verify(ctx context.Context, env connectors.Env, pos []byte) (v connectors.Verdict, err error) {
+	at, err := decodePosition(pos)
+	src := c.newSource(env, nil)
+	if err != nil || src.temporary != "" { // only its reader knows a temporary slot
+		return fine, err
+	}
+	err = src.visit(ctx, at, at.Version == separateVersion, func(m *member) error {
+		v = m.verdict()
+		return nil
+	})
+	return v, err
+}
+
+// renew implements connectors.Continuity.Renew. It also moves a separate table to its changefeed, if it is planned so.
+//
+// A slot that can be read is kept, even if it is ahead. So the members can be renewed one by one, and again after a crash.
+func (c *config) renew(ctx context.Context, env connectors.Env, pos []byte) (renewed []byte, err error) {
+	at, err := decodePosition(pos)
+	src := c.newSource(env, nil)
+	if err != nil || src.temporary != "" {
+		return pos, err
+	}
+	err = src.visit(ctx, at, at.Version == separateVersion && (c.separate || !c.replayable()), func(m *member) error {
+		if err := m.session.replaceLost(ctx); err != nil {
+			return err
+		}
+		if err := m.skipGap(ctx); err != nil {
+			return err
+		}
+		m.renewPosition()
+		renewed = m.pos.encode()
+		return nil
+	})
+	return renewed, err
+}
+
+// replayed implements connectors.Continuity.Replayed; see tableSource.
+func replayed(pos, last []byte) ([]byte, error) {
+	at, err := decodePosition(pos)
+	if err != nil {
+		return nil, err
+	}
+	end, err := decodePosition(last)
+	switch {
+	case err != nil || end.LSN == 0:
+		return pos, err
+	case at.Renewed:
+		at.moveTo(end.LSN)
+		at.Ranges, at.Renewed = end.Ranges, false
+	default:
+		at.Ahead = end.reach()
+	}
+	return at.encode(), nil
+}
+
+// visit calls a function with the member of a session that has inspected the server, and reads nothing.
+func (s *source) visit(ctx context.Context, at position, separate bool, do func(*member) error) error {
+	return s.inTurn(ctx, func() error {
+		session := newSession([]*source{s}, []position{at}, separate)
+		defer session.close()
+		if err := session.openAside(ctx); err != nil {
+			return err
+		}
+		return do(session.members[0])
+	})
+}
+
+// replaceLost creates the publication and the slot, if need be.
+func (s *session) replaceLost(ctx context.Context) error {
+	if err := s.publish(ctx); err != nil {
+		return err
+	}
+	if slot := s.server.slot; slot != nil && !slot.Lost {
+		return nil
+	} else if slot != nil {
+		if err := s.catalog.Run(ctx, dropSlot(s.slot)); err != nil {
+			return err
+		}
+	}
+	at, err := s.createSlot(ctx, false)
+	s.server.slot = &slotFacts{Usable: true, Confirmed: at}
+	return err
+}
+
+// skipGap moves the position to the nearest place from which the changes can be read.
+func (m *member) skipGap(ctx context.Context) (err error) {
+	s, p := m.session, &m.pos
+	end := s.history.sharedUpTo(&p.Origin)
+	to, lost := max(min(p.LSN, end), s.server.slot.Confirmed), p.reach() > end
+	if end == 0 || p.Since > end || p.Origin.Publication != m.facts.publication.Identity {
+		if to, err = s.momentarySlot(ctx, s.replication, false); err != nil {
+			return err
+		}
+		p.Since = to
+	}
+	if lost {
+		p.Ranges = slices.Clone(p.Ranges)
+		for i := range p.Ranges {
+			p.Ranges[i].LSN = min(p.Ranges[i].LSN, to)
+		}
+	}
+	if lost || to != p.LSN {
+		p.moveTo(to)
+	}
+	return nil
+}
+
+// renewPosition makes the position refer to the server as it is now.
+func (m *member) renewPosition() {
+	s, p, was := m.session, &m.pos, m.pos.Origin
+	switch {
+	case was.Slot == s.slotName || was.System != s.history.system:
+	case p.Version != s.version() && was.Slot == m.slotName(true):
+		p.Retired = was.Slot
+	default:
+		warn(m.env, "the replication slot %s remains, and keeps the server's WAL; if nothing else reads it, run: %s;", was.Slot, dropSlot(was.Slot))
+	}
+	p.Version, p.Origin, p.Last = s.version(), *m.originOf(m.facts, &was), commit{LSN: p.LSN}
+	if m.replayable() {
+		p.Renewed, p.Offset, p.Padding, p.Accepted = true, max(p.Offset, 1), trimmed, 0
+		p.Snapshot, p.Ranges, p.Unkeyed = false, nil, nil
+		return
+	}
+	p.Accepted = s.server.Head
+	verdict, _ := connectors.Service[connectors.Verdict](m.env)
+	if verdict.Reason == unkeyedChanged.Reason || p.Ranges != nil && !slices.Equal(was.Key, p.Origin.Key) {
+		if p.Snapshot {
+			warn(m.env, "the rest of the interrupted snapshot is skipped")
+		}
+		p.Snapshot, p.Ranges, p.Unkeyed = false, nil, nil
+	}
+}

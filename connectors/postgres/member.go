@@ -1,0 +1,98 @@
+package postgres
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/connectors"
+)
+
+// member is one source in a session.
+type member struct {
+	*source
+	session *session
+	index   int
+
+	// These do not change once the watcher runs.
+	facts  *facts
+	start  lsn // of its changes
+	fields []field
+	key    []int // the indexes of the fields that identify a row, in the primary key's order
+
+	origin     atomic.Pointer[origin] // as last verified; see follow
+	encoded    *origin                // the one in originJSON
+	originJSON []byte
+
+	pos   position // after the rows in chunk, once catchUp has been called
+	chunk *chunk
+	tuples
+}
+
+// inspect sets the member's facts, and chooses its publication on the way.
+func (m *member) inspect(ctx context.Context, server *facts) (err error) {
+	s, was := m.session, m.pos.Origin
+	if m.publication == "" && isPublicationOf(s.slotName, was.PublicationName) { // the table or the option changes may have been edited since
+		m.facts, err = m.inspectTable(ctx, s.catalog, server, was.PublicationName)
+		if err != nil || m.facts.table != nil && m.facts.table.OID == was.Table {
+			return err
+		}
+	}
+	name, err := m.choosePublication(ctx, s.catalog, s.slotName, s.separate)
+	if err == nil {
+		m.facts, err = m.inspectTable(ctx, s.catalog, server, name)
+	}
+	return err
+}
+
+func (m *member) selectFields() {
+	key := m.rowKey(m.facts)
+	names, padded := m.columns(key...), m.decidePadding()
+	for _, name := range names {
+		m.fields = append(m.fields, field{Column: *m.facts.table.Column(name), key: slices.Contains(m.config.key, name), padded: padded})
+	}
+	for _, name := range key {
+		m.key = append(m.key, slices.Index(names, name))
+	}
+}
+
+// beginRow adds a row to the chunk. Its values follow.
+func (m *member) beginRow(op op, time int64, commit lsn) {
+	r := row{op: op, offset: m.pos.Offset, time: time, timestamp: m.session.clock, commit: commit}
+	m.pos.Offset++
+	if until := m.session.reader.until; until != nil {
+		r.offset, r.timestamp = min(r.offset, until.Offset-1), until.Time
+	} else if m.session.separate && m.mode != asTable {
+		r.timestamp = time
+	}
+	m.chunk.begin(r)
+}
+
+// catchUp moves the position to where the session is, unless it is ahead.
+func (m *member) catchUp() {
+	s, p := m.session, &m.pos
+	p.LSN, p.Time = max(p.LSN, s.cursor), s.clock
+	if p.Commit < p.LSN {
+		p.Commit, p.Changes = 0, 0
+	}
+	if p.Commit == 0 && p.LSN == s.begun { // also without a change, since the members that have one may be removed
+		p.Commit = s.begun
+	}
+	p.dropPassedSnapshots()
+}
+
+// encodePosition encodes the origin, which is most of a position, only if it has been verified anew.
+func (m *member) encodePosition() []byte {
+	if o := m.origin.Load(); o != m.encoded {
+		m.pos.Origin, m.encoded, m.originJSON = *o, o, o.encode()
+	}
+	return m.pos.encodeWith(m.originJSON)
+}
+
+// blame marks an error, if any, as the member's own.
+func (m *member) blame(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &connectors.MemberError{Member: m.index, Err: err}
+}

@@ -1,0 +1,89 @@
+package postgres
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/connectors/internal/pg"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// origin identifies what a position refers to. The server reports no error if any of it is replaced. It is never modified.
+type origin struct {
+	System      string            `json:"system"`
+	Timeline    int64             `json:"timeline"`
+	Slot        string            `json:"slot"`
+	Table       uint32            `json:"table"`
+	Publication string            `json:"publication"` // see publication.Identity
+	Columns     map[string]string `json:"columns"`     // see columnIdentity
+	Key         []string          `json:"key"`         // the primary key
+
+	// Earlier releases did not record the rest.
+	PublicationName    string            `json:"publication_name,omitempty"`
+	PublicationVersion string            `json:"publication_version,omitempty"`
+	AllChanges         bool              `json:"all_changes,omitempty"` // the source reads more than inserts
+	NoSnapshot         bool              `json:"no_snapshot,omitempty"` // it began without one
+	Files              string            `json:"files,omitempty"`       // a checksum of each relation.File
+	Versions           map[string]string `json:"versions,omitempty"`    // see tableFacts.Versions
+	Labels             map[string]labels `json:"labels,omitempty"`
+	Zone               string            `json:"zone,omitempty"` // if a table's keys depend on it
+}
+
+// labels stands for those of an enum, in the order of their creation. So an added one changes no earlier checksum.
+type labels struct {
+	Count    int    `json:"count"`
+	Checksum string `json:"checksum"`
+}
+
+func labelsOf(all []string) labels { return labels{len(all), checksum(strings.Join(all, "\x00"))} }
+
+// begin reports whether an enum still has these labels.
+func (l labels) begin(all []string) bool { return l == labelsOf(all[:min(max(l.Count, 0), len(all))]) }
+
+// originOf returns the origin that follows was. The facts must have no faults.
+func (m *member) originOf(f *facts, was *origin) *origin {
+	s := m.session
+	o := &origin{
+		System: s.history.system, Timeline: s.history.timeline, Slot: s.slotName, Table: f.table.OID, Key: f.table.Key,
+		Publication: f.publication.Identity, PublicationName: f.publicationName, PublicationVersion: f.publication.Version,
+		AllChanges: m.mode != insertsOnly, NoSnapshot: !m.snapshot && (was.NoSnapshot || was.isOutdated()), Files: f.files(), Zone: m.keyZone(f),
+		Columns: map[string]string{}, Versions: map[string]string{}, Labels: map[string]labels{},
+	}
+	for _, name := range m.columns() {
+		o.Columns[name], o.Versions[name] = columnIdentity(*f.table.Column(name)), f.Versions[name]
+		if all := f.labels[name]; all != nil {
+			o.Labels[name] = labelsOf(all)
+		}
+	}
+	return o
+}
+
+// isOutdated reports whether the origin is zero, or from an earlier release.
+func (o *origin) isOutdated() bool { return o.Files == "" }
+
+func (o *origin) encode() []byte {
+	data, _ := json.Marshal(o) // it holds only strings and numbers
+	return data
+}
+
+func (f *facts) files() string {
+	var files []int64
+	for _, r := range f.Relations {
+		files = append(files, r.File)
+	}
+	slices.Sort(files)
+	return checksum(fmt.Sprint(files))
+}
+
+// keyZone returns the zone in which a table's key is read, or "" if it needs none.
+func (c *config) keyZone(f *facts) string {
+	for _, declared := range c.schema.Columns {
+		name := columnName(declared)
+		if column := f.table.Column(name); column != nil && column.Type != pg.Timestamptz && declared.Type.Kind == columnar.Timestamp && slices.Contains(c.key, name) {
+			return c.zone.Zone.String()
+		}
+	}
+	return ""
+}

@@ -1,0 +1,141 @@
+package postgres
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+)
+
+// tuples is what a member knows of its table's messages in the stream.
+type tuples struct {
+	described []relationColumn
+	layout    []int // by field: its index in described, or -1; empty until a change needs it
+	partial   partialIdentities
+	lacking   bool // the chunk has a new row that is older than a column
+
+	counted lsn   // a transaction
+	changes int64 // of it so far, also those that an earlier session has read
+}
+
+// take adds a change of the member's table to the chunk, unless it has been read.
+func (m *member) take(ctx context.Context, msg *message, in commit) error {
+	p, wanted := &m.pos, m.mode != insertsOnly || msg.kind == kindInsert
+	switch {
+	case !wanted && !m.session.separate: // it may be there for another member, so it must not count
+		return nil
+	case in.LSN < p.LSN && in.LSN > p.Last.LSN && wanted:
+		return m.session.diverged(ctx, in.LSN)
+	case in.LSN < p.LSN:
+		return nil
+	case in.LSN != m.counted:
+		m.counted, m.changes = in.LSN, 0
+	}
+	if m.changes++; in.LSN == p.Commit && m.changes <= p.Changes {
+		return nil
+	}
+	switch p.Commit, p.Changes, p.Last = in.LSN, m.changes, in; {
+	case !wanted:
+		return nil
+	case msg.kind == kindTruncate:
+		m.truncate(in)
+		return nil
+	case len(m.layout) == 0 && len(m.described) > 0:
+		if err := m.findFields(ctx, in); err != nil {
+			return err
+		}
+	}
+	return m.addRows(msg, in)
+}
+
+// findFields sets the layout. The stream can be behind a widening, or ahead of the session's fields.
+func (m *member) findFields(ctx context.Context, in commit) (err error) {
+	differs := false
+	for _, f := range m.fields {
+		i := slices.IndexFunc(m.described, func(c relationColumn) bool { return c.name == f.Name })
+		if m.layout = append(m.layout, i); i < 0 {
+			differs = true // if the column still exists, it was added after these changes
+			continue
+		}
+		switch c := m.described[i]; {
+		case typeIdentity(c.typ, c.modifier) == typeIdentity(f.Declared, f.DeclaredModifier), in.LSN < m.pos.Accepted:
+		case widens(c.typ, c.modifier, f.Declared, f.DeclaredModifier), widens(f.Declared, f.DeclaredModifier, c.typ, c.modifier):
+			differs = true
+		default:
+			return m.stop(ctx, retyped(f.Name))
+		}
+	}
+	if differs {
+		_, err = m.session.verifyNow(ctx)
+	}
+	return err
+}
+
+// truncate needs an empty chunk.
+func (m *member) truncate(in commit) {
+	if m.mode == allChanges {
+		m.beginRow(opTruncate, in.Time, in.LSN)
+		for range m.fields {
+			m.chunk.add(value{presence: unsent})
+		}
+		return
+	}
+	m.chunk.truncated, m.chunk.truncatedAt = true, m.session.clock
+	m.pos.Ranges = nil // the table loses the later ranges too, so it needs every change from here on
+}
+
+// addRows adds the rows of an insert, update or delete.
+func (m *member) addRows(msg *message, in commit) error {
+	n := len(m.described)
+	if n == 0 || len(msg.new) != n && msg.kind != kindDelete || len(msg.old) != n && (len(msg.old) > 0 || msg.kind == kindDelete) {
+		return fmt.Errorf("%w: a row does not have the %d columns of its table", errMalformed, n)
+	}
+	switch {
+	case msg.kind == kindInsert:
+		m.addNew(msg, in, opInsert)
+	case msg.kind == kindDelete:
+		m.addOld(msg, in)
+	case m.keyChanged(msg):
+		m.addOld(msg, in)
+		m.addNew(msg, in, opInsert)
+	default:
+		m.addNew(msg, in, opUpdate)
+	}
+	return nil
+}
+
+func (m *member) keyChanged(msg *message) bool {
+	return len(msg.old) > 0 && slices.ContainsFunc(m.key, func(field int) bool {
+		i := m.layout[field]
+		return i >= 0 && msg.new[i].presence != unchanged && (msg.old[i].presence != msg.new[i].presence || !bytes.Equal(msg.old[i].text, msg.new[i].text))
+	})
+}
+
+func (m *member) addNew(msg *message, in commit, op op) {
+	m.beginRow(op, in.Time, in.LSN)
+	for _, i := range m.layout {
+		switch {
+		case i < 0:
+			m.chunk.add(value{presence: tooNew})
+			m.lacking = true
+		case msg.new[i].presence == unchanged && len(msg.old) > 0 && msg.old[i].presence == present:
+			m.chunk.add(msg.old[i])
+		default:
+			m.chunk.add(msg.new[i])
+		}
+	}
+}
+
+func (m *member) addOld(msg *message, in commit) {
+	m.beginRow(opDelete, in.Time, in.LSN)
+	for _, i := range m.layout {
+		switch {
+		case i < 0:
+			m.chunk.add(value{presence: tooNew})
+		case (msg.wholeOld || m.described[i].identity) && !m.partial.mayLack(msg.old, i):
+			m.chunk.add(msg.old[i])
+		default:
+			m.chunk.add(value{presence: unsent})
+		}
+	}
+}
