@@ -73,7 +73,7 @@ func (m *member) catchUp() {
 	s, p := m.session, &m.pos
 	p.LSN, p.Time = max(p.LSN, s.cursor), s.clock
 	if p.Commit < p.LSN {
-		p.Commit, p.Changes = 0, 0
+		p.Commit, p.Changes, p.Others = 0, 0, 0
 	}
 	if p.Commit == 0 && p.LSN == s.begun { // also without a change, since the members that have one may be removed
 		p.Commit = s.begun

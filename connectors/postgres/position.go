@@ -53,6 +53,7 @@ type position struct {
 	LSN     lsn    `json:"lsn"`               // every transaction that committed before it has been read
 	Commit  lsn    `json:"commit,omitempty"`  // of the transaction that has been read in part
 	Changes int64  `json:"changes,omitempty"` // how many of its changes
+	Others  int64  `json:"others,omitempty"`  // how many of those are not inserts
 	Last    commit `json:"last,omitzero"`     // the last transaction with a change for the member; see history
 
 	Since    lsn    `json:"since,omitempty"`    // the stream fails if it reads an earlier commit with the member's publication
@@ -155,7 +156,7 @@ func lowestLSN(all []position) lsn {
 
 // moveTo puts the position at an LSN that the stream has not led it to. Its publication must exist there.
 func (p *position) moveTo(at lsn) {
-	p.LSN, p.Commit, p.Changes, p.Last, p.Ahead, p.Since = at, 0, 0, commit{LSN: at}, 0, min(p.Since, at)
+	p.LSN, p.Commit, p.Changes, p.Others, p.Last, p.Ahead, p.Since = at, 0, 0, 0, commit{LSN: at}, 0, min(p.Since, at)
 }
 
 func (p position) started() bool { return p.Version != 0 }

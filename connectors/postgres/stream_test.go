@@ -169,6 +169,26 @@ func TestEveryPositionResumes(t *testing.T) {
 	}
 }
 
+// After a stop within a transaction, an edit of the option changes lost or repeated some of its inserts.
+func TestAnEditWithinATransactionKeepsEachInsert(t *testing.T) {
+	all := recorded(t)
+	messages := slices.Concat(all[:3], slices.Repeat(all[3:5], 3), all[7:8]) // an insert and an update, three times
+	for before, after := range map[mode]mode{allChanges: insertsOnly, insertsOnly: allChanges} {
+		whole := newRecorded(t, before, position{})
+		if err := whole.feed(t.Context(), messages, true); err != nil {
+			t.Fatal(err)
+		}
+		for i, read := range whole.reads {
+			at, _ := decodePosition(read.Next)
+			o := newRecorded(t, after, at)
+			err := o.feed(t.Context(), messages, true)
+			if got := fmt.Sprint(whole.rows[:i+1], o.rows); err != nil || strings.Count(got, "insert") != 3 {
+				t.Errorf("from mode %d to %d: got %s, %v", before, after, got, err)
+			}
+		}
+	}
+}
+
 func TestAKeepaliveMovesThePositionOnlyBetweenTransactions(t *testing.T) {
 	keepalive := append(binary.BigEndian.AppendUint64([]byte{kindKeepalive}, 1<<40), make([]byte, 9)...)
 	for n, want := range map[int]lsn{4: first.LSN, 8: 1 << 40} {

@@ -16,6 +16,7 @@ type tuples struct {
 
 	counted lsn   // a transaction
 	changes int64 // of it so far, also those that an earlier session has read
+	inserts int64 // among those
 }
 
 // take adds a change of the member's table to the chunk, unless it has been read.
@@ -29,12 +30,16 @@ func (m *member) take(ctx context.Context, msg *message, in commit) error {
 	case in.LSN < p.LSN:
 		return nil
 	case in.LSN != m.counted:
-		m.counted, m.changes = in.LSN, 0
+		m.counted, m.changes, m.inserts = in.LSN, 0, 0
 	}
-	if m.changes++; in.LSN == p.Commit && m.changes <= p.Changes {
+	known := in.LSN == p.Commit && m.hasReadNext()
+	if m.changes++; msg.kind == kindInsert {
+		m.inserts++
+	}
+	if known {
 		return nil
 	}
-	switch p.Commit, p.Changes, p.Last = in.LSN, m.changes, in; {
+	switch p.Commit, p.Changes, p.Others, p.Last = in.LSN, m.changes, m.changes-m.inserts, in; {
 	case !wanted:
 		return nil
 	case msg.kind == kindTruncate:
@@ -46,6 +51,16 @@ func (m *member) take(ctx context.Context, msg *message, in commit) error {
 		}
 	}
 	return m.addRows(msg, in)
+}
+
+// hasReadNext reports whether the position includes the next change of its transaction. The option changes may have
+// been edited since, and only inserts count under all its values.
+func (m *member) hasReadNext() bool {
+	p := &m.pos
+	if m.session.separate {
+		return m.changes < p.Changes
+	}
+	return m.inserts < p.Changes-p.Others || m.mode != insertsOnly && m.changes < p.Changes
 }
 
 // findFields sets the layout. The stream can be behind a widening, or ahead of the session's fields.
