@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/connectors"
 	_ "github.com/millrace/millrace/connectors/topic"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
@@ -62,6 +63,27 @@ func TestStatusDuringAnOutage(t *testing.T) {
 		w.Life.Set(StatusRunning, "") // empty epochs keep succeeding
 		if s := w.Snapshot(); s.Status != step.status || s.Cause != step.cause || strings.Count(logged.String(), "\n") != step.lines {
 			t.Errorf("step %d: status %s, cause %q, log %q", i, s.Status, s.Cause, &logged)
+		}
+	}
+}
+
+// A restart of a server with twelve tables logged 24 warnings.
+func TestAChangefeedHasOneOutage(t *testing.T) {
+	var logged strings.Builder
+	g := &dsl.Graph{}
+	w := NewProgress(g, slog.New(slog.NewTextHandler(&logged, nil)))
+	for _, name := range []string{"a", "b"} {
+		g.Nodes = append(g.Nodes, &dsl.Node{Name: name, Kind: dsl.Source, Source: &connectors.SourcePlan{Changefeed: &connectors.ChangefeedPlan{}}})
+	}
+	for _, err := range []error{errors.New("down"), nil} {
+		logged.Reset()
+		for _, n := range g.Nodes {
+			if w.noteOutage(outageKey{node: n}, err); (w.Life.outageOf(n) != "") != (err != nil) {
+				t.Errorf("after %v, %s shows %q", err, n.Name, w.Life.outageOf(n))
+			}
+		}
+		if got := logged.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "a, b") {
+			t.Errorf("%v is logged as\n%s", err, got)
 		}
 	}
 }

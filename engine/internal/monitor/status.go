@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -100,9 +101,9 @@ func (l *Lifecycle) causeOf(n *dsl.Node) string {
 	return cmp.Or(l.outages[outageKey{n, false}], l.outages[outageKey{n, true}])
 }
 
-// setOutage records why a node is unavailable, or with "" that it is not. It reports whether the node's
-// outage began or ended, and whether any node of its kind now has one.
-func (l *Lifecycle) setOutage(of outageKey, cause string) (changed, anyOfKind bool) {
+// setOutage records why a node is unavailable, or with "" that it is not. It reports whether an outage
+// began or ended, and whether any node of its kind now has one. The node has one outage with those that share its connection.
+func (l *Lifecycle) setOutage(of outageKey, cause string, sharing ...*dsl.Node) (changed, anyOfKind bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	hadAny, had := len(l.outages) > 0, l.causeOf(of.node) != ""
@@ -121,7 +122,8 @@ func (l *Lifecycle) setOutage(of outageKey, cause string) (changed, anyOfKind bo
 	for key := range l.outages {
 		anyOfKind = anyOfKind || key.node.Kind == of.node.Kind
 	}
-	return had != (l.causeOf(of.node) != ""), anyOfKind
+	othersHave := slices.ContainsFunc(sharing, func(n *dsl.Node) bool { return n != of.node && l.causeOf(n) != "" })
+	return had != (l.causeOf(of.node) != "") && !othersHave, anyOfKind
 }
 
 // Committed records a commit that has just ended, given when it and its epoch began.
@@ -150,16 +152,34 @@ func (p *Progress) noteOutage(of outageKey, err error) {
 	if err != nil {
 		cause = p.graph.Hide(fmt.Sprintf("%s %s: %v", kind, of.node.Name, err))
 	}
+	members, names := p.readWith(of.node)
 	// An end is a warning too: whoever saw the beginning must see it.
-	switch changed, anyOfKind := p.Life.setOutage(of, cause); {
+	switch changed, anyOfKind := p.Life.setOutage(of, cause, members...); {
 	case !changed:
 	case err != nil:
-		p.logger.Warn("a "+kind+" is unavailable; retrying", "error", cause)
+		p.logger.Warn("a "+kind+" is unavailable; retrying", "error", p.graph.Hide(fmt.Sprintf("%s %s: %v", kind, names, err)))
 	case anyOfKind:
-		p.logger.Warn("a "+kind+" is available again", kind, of.node.Name)
+		p.logger.Warn("a "+kind+" is available again", kind, names)
 	default:
-		p.logger.Warn("the "+kind+"s are available again", kind, of.node.Name)
+		p.logger.Warn("the "+kind+"s are available again", kind, names)
 	}
+}
+
+// readWith returns the members of a node's changefeed and their names, or else only its own name.
+func (p *Progress) readWith(n *dsl.Node) ([]*dsl.Node, string) {
+	if n.Source == nil || n.Source.Changefeed == nil {
+		return nil, n.Name
+	}
+	for _, feed := range p.graph.Changefeeds() {
+		if slices.Contains(feed.Members, n) {
+			var names []string
+			for _, m := range feed.Members {
+				names = append(names, m.Name)
+			}
+			return feed.Members, strings.Join(names, ", ")
+		}
+	}
+	return nil, n.Name
 }
 
 // ForgetOutage stops showing what a connector has reported, without claiming that the outage is over.
