@@ -208,8 +208,8 @@ func locksAllTablesFirst(t *testing.T, db *database) {
 	small.onConnect = sync.OnceFunc(func() { _, _ = db.try("truncate u; insert into u values (1, 1)") })
 	f := db.feed(large, small)
 	f.until(func() bool { return len(large.events) > 0 })
-	if _, err := db.try("lock u nowait"); err == nil {
-		t.Error("the second table is not locked while the first is read")
+	if _, err := db.try("do 'begin lock u nowait; end'"); !strings.Contains(fmt.Sprint(err), "could not obtain lock") {
+		t.Errorf("the second table is not locked while the first is read: %v", err)
 	}
 	f.until(func() bool { return !f.last.Partial })
 	sameRows(t, small.events, []string{"snapshot 1|1"})
@@ -290,8 +290,11 @@ func showsOnlyRealStates(t *testing.T, db *database) {
 		}
 	}
 	for f.last.Partial = true; f.last.Partial; f.interrupt() {
-		had := len(f.events)
-		f.until(func() bool { return len(f.events) > had+1000 || !f.last.Partial })
+		f.until(func() bool { // not within the backlog, which can grow faster than short sessions read it
+			inSnapshot := len(f.events) > 0 && strings.HasPrefix(f.events[0], "snapshot")
+			f.events = nil
+			return inSnapshot || !f.last.Partial
+		})
 	}
 	stop()
 	f.catchUp()
@@ -329,4 +332,9 @@ func followsAWidening(t *testing.T, db *database) {
 	db.must("insert into t values (1, 1); alter table t alter id type bigint; insert into t values (3000000000, 1)")
 	f.until(func() bool { return len(p.events) == 2 && p.says("the column id was altered")() })
 	sameRows(t, p.events, []string{"insert 1|1", "insert 3000000000|1"})
+
+	f.interrupt() // the next session knows only the new type, and its stream begins with the old
+	f.events = nil
+	db.must("insert into t values (2, 1)", "alter table t alter n type bigint", "insert into t values (3, 3000000000)")
+	f.expect("insert 2|1", "insert 3|3000000000")
 }

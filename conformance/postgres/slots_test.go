@@ -24,10 +24,13 @@ func runsTwelveTables(t *testing.T, db *database) {
 	if err := db.run("lint", "--connect", path).Wait(); err != nil {
 		t.Fatal(err)
 	}
-	for round, flags := range [][]string{{"--data", data}, {"--data", data, "--rebuild-state", "t3", "--drop-state", "all"}, nil} {
+	for round, flags := range [][]string{{"--data", data}, {"--data", data}, nil} {
 		id := func(table int) string { return fmt.Sprint(77700000 + 100*round + table) }
 		for i, table := range tables {
 			db.must("insert into " + table + " values (" + id(i) + ")")
+		}
+		if round == 1 { // the remedy was refused in turn, because stdout cannot delete rows
+			flags = append(flags, remedyOf(t, db.runAlone(path, flags...), "no longer exists")...)
 		}
 		worker := db.runAlone(path, flags...)
 		for i := range tables {
@@ -42,6 +45,15 @@ func runsTwelveTables(t *testing.T, db *database) {
 		t.Fatal(err)
 	}
 	db.await(nothingLeft)
+}
+
+// remedyOf returns the first flags that a refused run names.
+func remedyOf(t *testing.T, refused *rig.Process, reason string) []string {
+	t.Helper()
+	expectEnd(t, refused, reason)
+	_, rest, _ := strings.Cut(refused.Output(), ", run with ")
+	flags, _, _ := strings.Cut(rest, "\n")
+	return strings.Fields(flags)
 }
 
 // copies returns a pipeline that copies tables like t.
@@ -59,6 +71,28 @@ func refusesTwoSpellings(t *testing.T, db *database) {
 	pipeline := strings.Replace(db.copies("t", "u"), "/"+db.name, "/"+db.name+"?host=127.0.0.1&port="+db.server.Port, 1)
 	expectEnd(t, db.runAlone(rig.WriteFile(t, "pipeline.yaml", pipeline), "--data", t.TempDir()), "the replication slot millrace_"+db.name)
 	db.await(nothingLeft)
+}
+
+// refusesToSplitAChangefeed edits one member's url. It then loses the slot, and one remedy must do for the stream and the table.
+func refusesToSplitAChangefeed(t *testing.T, db *database) {
+	other, data := db.name+"_other", t.TempDir()
+	db.must(createTwo, "create role "+other+" superuser login")
+	pipeline := strings.Replace(db.copies("t", "u"), plainTable, plainStream, 1) + "  shown: {from: u, stdout: shown}\n"
+	run := func(text string, flags ...string) *rig.Process {
+		return db.runAlone(rig.WriteFile(t, "pipeline.yaml", text), append(flags, "--data", data)...)
+	}
+	expectCopy := func(flags ...string) {
+		db.must("insert into u values (txid_current(), 0)")
+		worker := run(pipeline, flags...)
+		db.await(equal("table u", "table u_copy"), worker)
+		stopCleanly(t, worker)
+		db.await(slotsIdle)
+	}
+	expectCopy()
+	expectEnd(t, run(strings.Replace(pipeline, db.urlOf("postgres"), db.urlOf(other), 1)), "has been reading the replication slot")
+	expectCopy()
+	db.must("select pg_drop_replication_slot(slot_name)" + ownSlots)
+	expectCopy(remedyOf(t, run(pipeline), "no longer exists")...)
 }
 
 // A pipeline from before changefeeds has a slot for each source, also for an added one, until a rewind.

@@ -120,7 +120,7 @@ func TestWorkersUnderFaults(t *testing.T) {
 func TestCommands(t *testing.T) {
 	onEachVersion(t, func(t *testing.T, db *database) {
 		for name, test := range map[string]func(*testing.T, *database){"example": runsTheExample, "create": runsWhatCreateWrites, "error rows": showsErrorRows,
-			"twelve tables": runsTwelveTables, "two spellings": refusesTwoSpellings} {
+			"twelve tables": runsTwelveTables, "two spellings": refusesTwoSpellings, "split": refusesToSplitAChangefeed} {
 			t.Run(name, func(t *testing.T) { test(t, db.another(t)) })
 		}
 	})

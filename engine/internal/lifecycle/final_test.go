@@ -55,6 +55,32 @@ func TestRewindCountsRowsOfFinalResults(t *testing.T) {
 	})
 }
 
+// The wider window begins before the last final result, so the old limit would make its rows late.
+func TestWidenedWindowTakesItsOwnRows(t *testing.T) {
+	for want, policy := range map[string]engine.StatePolicy{"0:32": {Rebuild: []string{"op"}}, "0:13": {Drop: []string{"op"}}} {
+		t.Run(want, func(t *testing.T) {
+			withMeter(t, perMinute, func(m *meter) {
+				m.closeUntil(3)
+				m.run()
+				m.operator = strings.Replace(perMinute, "1m", "5m", 1)
+				for range 2 {
+					check(m.producer.Append("in", 0, minute(3).UnixMilli(), nil, fmt.Appendf(nil, `{"k":"a","v":1,"at":%d}`, minute(1).UnixMilli())))
+				}
+				m.closeUntil(5)
+				o := m.options()
+				o.State = &policy
+				p := must(engine.Open(o))
+				ctx, stop := context.WithTimeout(m.ctx, 4*quietTime)
+				defer stop()
+				check(errors.Join(p.Run(ctx), p.Close()))
+				if got := strings.Join(m.results(), " "); got != "0:6 1:6 2:6 "+want {
+					t.Errorf("with %+v the results are %s", policy, got)
+				}
+			})
+		})
+	}
+}
+
 const lateTopic = "late"
 
 func drawFinality(seed uint64, begin func(*drawer)) scenario {

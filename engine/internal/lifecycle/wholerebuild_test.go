@@ -98,3 +98,23 @@ func TestTableThatIsAheadShowsNoMixedState(t *testing.T) {
 		b.checkVersions()
 	})
 }
+
+// A renamed source was told an invalid `was`. Once its state was dropped, the target kept a deleted row without a warning.
+func TestRenamedTableNamesRemediesThatWork(t *testing.T) {
+	inBank(t, 1, 1, []bankQuery{copyOf("accounts")}, func(b *banking) {
+		b.bank.commit(b.row("accounts", 99))
+		b.checkVersions()
+		b.bank.commit(posting{table: "accounts", id: 99, deletes: true})
+		b.rewrite("accounts: {bank", "renamed: {bank", "from: accounts", "from: renamed")
+		if err := b.tryRun(b.here); !strings.Contains(fmt.Sprint(err), "`was: accounts`") {
+			violated("a remedy fails", "the run returned %v", err)
+		}
+		b.policy.Drop = []string{"accounts.table"}
+		b.catchUp()
+		b.stop()
+		b.expectWarning("--to earliest` afterwards")
+		b.policy.Drop = nil
+		b.rewindToEarliest()
+		b.checkVersions()
+	})
+}

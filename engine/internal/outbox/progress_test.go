@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/log/client"
 )
 
 func TestAdvance(t *testing.T) {
@@ -47,5 +48,21 @@ func TestAdvance(t *testing.T) {
 		if got := l.advance(c.at, c.news, time.UnixMilli(now), c.hurry); got != c.want {
 			t.Errorf("%s:\n got %+v\nwant %+v", name, got, c.want)
 		}
+	}
+}
+
+type idleWriter struct{ committed.Writer }
+
+func (idleWriter) EndOffset(client.TopicPartition) int64 { return 0 }
+
+// Its target may already have it under the ID without a nonce.
+func TestOpenDeliveryOfAnEarlierReleaseKeepsItsID(t *testing.T) {
+	p := &partition{box: &box{limits: limits{OutboxPlan: &connectors.OutboxPlan{}}}, at: committed.OutboxProgress{Done: 4, To: 6, End: 9}}
+	d := connectors.Delivery{From: 4, Nonce: p.next(idleWriter{}, true).Nonce}
+	if want := d.UID.String() + "-0-000000000004"; d.ID() != want {
+		t.Errorf("the ID is %s, want %s", d.ID(), want)
+	}
+	if p.completing = true; p.next(idleWriter{}, true).Nonce == "" {
+		t.Error("the next delivery has no nonce")
 	}
 }

@@ -82,6 +82,11 @@ func topicOf(n *dsl.Node) string {
 // Target returns the topic or file that a sink writes to, or "" if that is unknown.
 func Target(sink *dsl.Node) string { return cmp.Or(sink.Sink.Topic, sink.Sink.Target) }
 
+// ListsOwnKeys reports whether the keys of a sink's target can be listed, and no other sink has written them.
+func (p *Plan) ListsOwnKeys(sink *dsl.Node) bool {
+	return (sink.Sink.Topic != "" || sink.Sink.Outbox != nil && sink.Sink.Outbox.Keys != nil) && !p.SharesTarget(sink)
+}
+
 // SharesTarget reports whether another sink writes to the target of this one.
 func (p *Plan) SharesTarget(sink *dsl.Node) bool {
 	return Target(sink) != "" && slices.ContainsFunc(p.Graph.Nodes, func(n *dsl.Node) bool {

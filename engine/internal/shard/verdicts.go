@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/millrace/millrace/connectors"
@@ -13,43 +12,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/commit"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/outbox"
-	"github.com/millrace/millrace/engine/internal/plan"
 )
-
-// Remedy returns what the user can do about a verdict on a source or sink.
-func Remedy(p *plan.Plan, n *dsl.Node, env connectors.Env, v connectors.Verdict) string {
-	var text string
-	switch _, temporary := connectors.Service[connectors.TemporaryLog](env); {
-	case temporary:
-		return "a run without --data begins afresh, so start it again"
-	case n.Kind == dsl.Source && n.Source.ReplaysAhead:
-		text = "to read its table again, run with --rebuild-state " + n.Name
-		if joinsLostStream(p, n) {
-			text += " --accept-gap"
-		}
-	case n.Kind == dsl.Source && v.Broken:
-		text = "to continue without the changes that are lost, run with --accept-gap"
-	case n.Kind == dsl.Source:
-		text = "to end this warning, run once with --accept-gap"
-	case n.Table != nil:
-		text = fmt.Sprintf("to write the whole table again, run with --rebuild-state %s; to continue with the target as it is, with --drop-state %[1]s", n.Name)
-	default:
-		text = fmt.Sprintf("to continue with the target as it is, run with --drop-state %s; "+
-			"if the input can be read again, `millrace pipeline rewind %s --to earliest` writes all rows again", n.Name, env.Pipeline)
-	}
-	if v.Reversible {
-		text = "undo that, or, " + text
-	}
-	return text
-}
-
-// joinsLostStream reports whether a table is joined with a stream of changes, which its database does not keep.
-func joinsLostStream(p *plan.Plan, table *dsl.Node) bool {
-	joins := slices.DeleteFunc(p.KeyedFrom(table), func(n *dsl.Node) bool { return n.Table != nil || !plan.JoinsTable(n) })
-	return slices.ContainsFunc(plan.UpstreamOf(p.Graph, joins), func(n *dsl.Node) bool {
-		return n.Kind == dsl.Source && n.Source.Continuity != nil && !n.Source.ReplaysAhead
-	})
-}
 
 // CommitVerdicts commits verdicts outside any epoch. That also proves that no other worker has taken over. A
 // reversible verdict only repeats the recorded one. After an error the shard must take over again.
@@ -88,7 +51,11 @@ func (s *Shard) stopBroken(ctx context.Context, cause error) error {
 	for _, n := range s.Plan.Graph.Nodes {
 		if broken := brokenIn(cause, n); broken != nil {
 			verdicts[n] = broken.Verdict
-			errs = append(errs, fmt.Errorf("%s %s: %w; %s", n.Kind, n.Name, broken, Remedy(s.Plan, n, s.Connector(n), broken.Verdict)))
+		}
+	}
+	for _, n := range s.Plan.Graph.Nodes {
+		if broken := brokenIn(cause, n); broken != nil {
+			errs = append(errs, fmt.Errorf("%s %s: %w; %s", n.Kind, n.Name, broken, Remedy(s.Plan, n, s.Connector(n), broken.Verdict, verdicts)))
 		}
 	}
 	if err := s.CommitVerdicts(ctx, verdicts); err != nil {
@@ -159,7 +126,7 @@ func (d *doubts) collect() {
 	for n, reason := range d.take() {
 		if v := (connectors.Verdict{Reason: reason}); d.last.OutsideVerdict(n).Reason == "" {
 			d.last.SetOutsideVerdict(n, v)
-			d.Logger.Warn(d.Plan.Graph.Hide(fmt.Sprintf("%s %s: %s; %s", n.Kind, n.Name, reason, Remedy(d.Plan, n, d.Connector(n), v))))
+			d.Logger.Warn(d.Plan.Graph.Hide(fmt.Sprintf("%s %s: %s; %s", n.Kind, n.Name, reason, Remedy(d.Plan, n, d.Connector(n), v, nil))))
 		}
 	}
 }

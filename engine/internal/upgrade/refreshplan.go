@@ -41,6 +41,9 @@ func (p *planner) planSinks(ctx context.Context, operators []OperatorState) ([]O
 		s.waits = rebuildRefused(operators, c.table.Name)
 		if !c.lost {
 			p.planStaleKeys(&s, c)
+		} else if !c.isNew && p.plan.ListsOwnKeys(n) && p.comesFromSnapshots(c.table) { // the target then looks complete
+			s.warn = true
+			s.Reason += fmt.Sprintf("; to delete those that the table lacks, run `millrace pipeline rewind %s --to earliest` afterwards", p.plan.Graph.Name)
 		}
 		if !c.lost && !plan.Scannable(c.table) && (c.rebuilt || p.existed(c.table)) {
 			if err := p.planBackfill(ctx, &s, c); err != nil {
@@ -55,6 +58,11 @@ func (p *planner) planSinks(ctx context.Context, operators []OperatorState) ([]O
 		}
 	}
 	return all, nil
+}
+
+// comesFromSnapshots reports whether all sources of a table are tables of databases that can be read again.
+func (p *planner) comesFromSnapshots(table *dsl.Node) bool {
+	return !slices.ContainsFunc(plan.UpstreamOf(p.plan.Graph, []*dsl.Node{table}), func(n *dsl.Node) bool { return n.Kind == dsl.Source && !n.Source.ReplaysAhead })
 }
 
 // reportAssumptions warns that edits cannot be noticed if the last epoch has no fingerprints.
@@ -140,7 +148,7 @@ func (p *planner) planStaleKeys(s *OperatorState, c *sinkChange) {
 		target, kind = c.sink.Sink.Target, "target"
 	}
 	// Others may write to a remote table too, so --drop-state can spare their rows.
-	sweepable := (c.sink.Sink.Topic != "" || listed && !p.mayDrop(s)) && !shared
+	sweepable := p.plan.ListsOwnKeys(c.sink) && !(listed && p.mayDrop(s))
 	named := c.was.Keys == c.now.Keys && !c.was.Sweep && !c.rebuilt && !c.discarded && !shared
 	switch {
 	case c.isNew:

@@ -128,6 +128,9 @@ func (p *planner) planOrphaned(s *OperatorState, recorded bool) {
 	}
 	s.Reason = "no operator in the file uses its state"
 	s.Remedy = fmt.Sprintf("if it has another name now, give that operator `was: %s`", s.Operator)
+	if owner, _, isPart := strings.Cut(s.Operator, "."); isPart {
+		s.Remedy = fmt.Sprintf("if %s has another name now, give it `was: %[1]s`", owner)
+	}
 	if recorded {
 		p.markLost(s)
 		return

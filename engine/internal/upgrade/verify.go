@@ -181,7 +181,7 @@ func (p *planner) postponeVerdicts(distributed bool) (suspended []*dsl.Node) {
 func (p *planner) staleState(n *dsl.Node) OperatorState {
 	v := p.verdicts[n]
 	s := OperatorState{Operator: n.Name, Source: n.Kind == dsl.Source, Sink: n.Kind == dsl.Sink, Fate: StateDoubtful,
-		Reason: v.Reason, Remedy: shard.Remedy(p.plan, n, p.connector(n), v), outside: n}
+		Reason: v.Reason, Remedy: shard.Remedy(p.plan, n, p.connector(n), v, p.verdicts), outside: n}
 	if v.Broken {
 		s.Fate, s.Refused = StateBroken, true
 	}

@@ -1,0 +1,89 @@
+package shard
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+)
+
+// Remedy returns what the user can do about a verdict on a source or sink. Its flags also cover the other
+// stale sources that share the verdict.
+func Remedy(p *plan.Plan, n *dsl.Node, env connectors.Env, v connectors.Verdict, stale map[*dsl.Node]connectors.Verdict) string {
+	tables, gap := sharersOf(p, n, v, stale)
+	var text string
+	switch _, temporary := connectors.Service[connectors.TemporaryLog](env); {
+	case temporary:
+		return "a run without --data begins afresh, so start it again"
+	case n.Kind == dsl.Source && n.Source.ReplaysAhead:
+		flags, caveat := rebuildFlags(p, n, tables)
+		if text = "to read its table again" + caveat + ", run with " + flags; gap {
+			text += " --accept-gap"
+		}
+	case n.Kind == dsl.Source && v.Broken && len(tables) > 0:
+		flags, caveat := rebuildFlags(p, tables[0], tables)
+		text = "to continue without the changes that are lost, and read the tables again" + caveat + ", run with --accept-gap " + flags
+	case n.Kind == dsl.Source && v.Broken:
+		text = "to continue without the changes that are lost, run with --accept-gap"
+	case n.Kind == dsl.Source:
+		text = "to end this warning, run once with --accept-gap"
+	case n.Table != nil:
+		text = fmt.Sprintf("to write the whole table again, run with --rebuild-state %s; to continue with the target as it is, with --drop-state %[1]s", n.Name)
+	default:
+		text = fmt.Sprintf("to continue with the target as it is, run with --drop-state %s; "+
+			"if the input can be read again, `millrace pipeline rewind %s --to earliest` writes all rows again", n.Name, env.Pipeline)
+	}
+	if v.Reversible {
+		text = "undo that, or, " + text
+	}
+	return text
+}
+
+// sharersOf returns the tables among the sources with the verdict on n, and whether any of those sources needs --accept-gap.
+func sharersOf(p *plan.Plan, n *dsl.Node, v connectors.Verdict, stale map[*dsl.Node]connectors.Verdict) (tables []*dsl.Node, gap bool) {
+	for _, o := range p.Graph.Nodes {
+		if o.Kind != dsl.Source || o != n && (v.Shared == "" || stale[o].Shared != v.Shared) {
+			continue
+		}
+		if o.Source.ReplaysAhead {
+			tables = append(tables, o)
+		}
+		gap = gap || !o.Source.ReplaysAhead || joinsLostStream(p, o)
+	}
+	return tables, gap
+}
+
+// rebuildFlags returns the flags that rebuild some sources by the name of one, and what the user accepts with them.
+func rebuildFlags(p *plan.Plan, named *dsl.Node, tables []*dsl.Node) (flags, caveat string) {
+	flags = "--rebuild-state " + named.Name
+	rebuilt := rebuiltWith(p, tables)
+	for _, sink := range p.TableSinks() {
+		if !p.ListsOwnKeys(sink) && slices.Contains(rebuilt, plan.PathTo(sink.Inputs[0][0]).Origin) {
+			flags, caveat = flags+" --drop-state "+sink.Name, " (old rows stay in sinks that cannot delete them)"
+		}
+	}
+	return flags, caveat
+}
+
+// rebuiltWith returns the operators that a rebuild of some sources can include. The tables that they are joined
+// with may get a new snapshot too.
+func rebuiltWith(p *plan.Plan, tables []*dsl.Node) []*dsl.Node {
+	for rebuilt := p.KeyedFrom(tables...); ; {
+		read := slices.DeleteFunc(plan.UpstreamOf(p.Graph, rebuilt), func(n *dsl.Node) bool { return n.Kind != dsl.Source || !n.Source.ReplaysAhead })
+		more := p.KeyedFrom(read...)
+		if len(more) <= len(rebuilt) {
+			return rebuilt
+		}
+		rebuilt = more
+	}
+}
+
+// joinsLostStream reports whether a table is joined with a stream of changes, which its database does not keep.
+func joinsLostStream(p *plan.Plan, table *dsl.Node) bool {
+	joins := slices.DeleteFunc(p.KeyedFrom(table), func(n *dsl.Node) bool { return n.Table != nil || !plan.JoinsTable(n) })
+	return slices.ContainsFunc(plan.UpstreamOf(p.Graph, joins), func(n *dsl.Node) bool {
+		return n.Kind == dsl.Source && n.Source.Continuity != nil && !n.Source.ReplaysAhead
+	})
+}
