@@ -17,7 +17,7 @@ func gapTests() map[string]func(*testing.T, *database) {
 		{"table recreated", "drop table t; " + createPlain + "; alter publication NAME add table t", "the table is not the one"},
 		{"publication dropped", "drop publication NAME", "the publication"},
 		{"table republished", "alter publication NAME drop table t; insert into t values (1, 1); alter publication NAME add table t", "the publication"},
-		{"publication narrowed", "alter publication NAME set (publish = 'insert')", "altered to omit"},
+		{"publication narrowed", "alter publication NAME set (publish = 'insert')", "altered to omit changes of public.t (first correct that: ALTER PUBLICATION"},
 		{"column narrowed", "alter table t alter n type smallint", "n has changed its type"},
 		{"column dropped", "alter table t drop n; insert into t values (1)", "n was dropped"},
 		{"column retyped", "alter table t alter n type numeric using n * 100; insert into t values (1, 1)", "n has changed its type"},

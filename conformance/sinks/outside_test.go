@@ -111,6 +111,15 @@ func pgOutside(t *testing.T, db postgres) {
 	g.command("pipeline replay-errors --yes", true, "--rebuild-state totals")
 	g.command("run --rebuild-state totals", true)
 	expect(t, db, both, "5|110", "6|110")
+
+	// A sink that came back warned of old rows, although its refresh deletes them.
+	all := g.sinks
+	_, g.sinks, _ = strings.Cut(all, "\n")
+	g.sinks += ", other: {from: sums, topic: other}"
+	g.command("run", true)
+	g.sinks = all
+	g.command("run --rebuild-state totals", true)
+	expect(t, db, both, "5|110", "6|110")
 }
 
 func chDropped(t *testing.T, db clickhouse) {

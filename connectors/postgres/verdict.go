@@ -74,13 +74,23 @@ func (m *member) judge(f *facts, o *origin, from lsn) connectors.Verdict {
 	case o.PublicationName != "" && o.PublicationName != f.publicationName:
 		return reversible("the source has been reading the publication %s, not %s", o.PublicationName, f.publicationName)
 	case f.publication == nil || f.publication.Identity != o.Publication:
-		v := broken("the publication %s was dropped or replaced, or the table was removed from it", f.publicationName)
+		v := broken("the publication %s was dropped or replaced, or the table was removed from it%s", f.publicationName, m.publicationFix(f))
 		v.Reversible = o.isOutdated() // the pipeline may name another
 		return v
 	case m.narrowed(f, o):
-		return broken("the publication %s was altered to omit changes of %v", f.publicationName, m.Table)
+		return broken("the publication %s was altered to omit changes of %v%s", f.publicationName, m.Table, m.publicationFix(f))
 	}
 	return cmp.Or(m.judgeColumns(f, o), m.doubt(f, o))
+}
+
+// publicationFix returns what the user must do before a remedy can work, if anything, as the end of a reason.
+func (m *member) publicationFix(f *facts) string {
+	k := &checker{config: m.config, facts: new(*f)}
+	k.checkPublication()
+	if found, ok := errors.AsType[*connectors.SetupError](errors.Join(k.found...)); ok {
+		return " (first correct that: " + found.Fix + ")"
+	}
+	return ""
 }
 
 // narrowed reports whether the publication omits something that the source has been reading, and still needs.

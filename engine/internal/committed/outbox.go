@@ -233,6 +233,9 @@ func (l *Log) PrepareOutboxes(ctx context.Context, last *Epoch, found *RecoveryS
 			if earlier.Shape.Target == box.Shape.Target {
 				box.succeed(earlier)
 			}
+			if n.Table != nil && last.Fingerprints.Targets[last.TargetID(n)].Sweep { // as for a sink that was removed and is back
+				box.Continues = true
+			}
 			last.renamed = true
 		}
 		now[as] = box
