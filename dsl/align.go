@@ -49,14 +49,14 @@ func (r *reader) alignment(d *draft, e Edge, to *columnar.Schema) *draft {
 	rows, _ := r.arriving(d, e)
 	a := &draft{fromPos: d.fromPos, verbPos: d.verbPos, decided: rows.decided, late: rows.late, Node: &Node{
 		Name: name, Kind: Operator, Verb: alignVerb, Pos: d.Pos, Config: spec.Config{Pos: d.Pos}, Inputs: [][]Edge{{e}},
-		Schema: to, HasEventTime: rows.eventTime,
+		Schema: to, HasEventTime: rows.eventTime, Table: rows.table,
 		Op: &operators.Plan{
 			Output: to, Columns: [][]string{{}}, Through: []map[string]string{through},
 			Class: operators.Exact, KeepsEventTime: true, KeepsTraces: true, InPlace: true,
 			New: func() (operators.Operator, error) { return &aligner{schema: to, from: from}, nil },
 		},
 	}}
-	r.ports(a, nil, operators.PlanInput{Inputs: []*columnar.Schema{e.Schema()}, Tables: []*operators.Table{nil}})
+	r.ports(a, nil, operators.PlanInput{Inputs: []*columnar.Schema{e.Schema()}, Tables: []*operators.Table{rows.table}})
 	r.byName[name] = a
 	return a
 }

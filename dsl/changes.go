@@ -37,8 +37,12 @@ func (r *reader) changeSource(e Edge) *draft {
 }
 
 // describeChanges tells an operator's Plan whether its next input can be read as raw changes.
-func (r *reader) describeChanges(in *operators.PlanInput, e Edge) {
-	source := r.changeSource(e)
+func (r *reader) describeChanges(in *operators.PlanInput, edges []Edge) {
+	var source *draft
+	e := edges[0]
+	if len(edges) == 1 {
+		source = r.changeSource(e)
+	}
 	in.Changes = append(in.Changes, source != nil)
 	in.Whole = append(in.Whole, source != nil && source.Source.Whole)
 	in.Derived = append(in.Derived, source != nil && r.tableSource(e) == nil)

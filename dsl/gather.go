@@ -39,11 +39,11 @@ func (r *reader) insertGathers() {
 }
 
 // scattered reports whether rows with the same table key can come from several tasks, because
-// the last exchange upstream used a column that is not in that key.
+// the last exchange upstream used a column that is not in that key, or from one task out of order.
 func scattered(n *Node) bool {
 	for n.Kind == Operator && n.Op.Key == nil {
 		n = n.Inputs[0][0].From
 	}
 	return n.Kind == Operator && n.Op.Table != nil &&
-		slices.ContainsFunc(n.Op.Key[0], func(name string) bool { return !slices.Contains(n.Op.Table.Key, name) })
+		(n.Op.Unordered || slices.ContainsFunc(n.Op.Key[0], func(name string) bool { return !slices.Contains(n.Op.Table.Key, name) }))
 }

@@ -21,7 +21,8 @@ type merged struct {
 }
 
 // merge checks that all edges into an input have the same columns, in any order. Their rows arrive
-// in the order of the first, and nullable where one is; see insertAlignments.
+// in the order of the first, and nullable where one is; see insertAlignments. Merged tables have no key,
+// since each of them can have a row for the same one.
 func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 	var m merged
 	if len(edges) == 0 {
@@ -42,8 +43,9 @@ func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 			r.errorf(d.fromPos, "schema-mismatch", "%s merges inputs with different columns: %s", d.Name,
 				schemaDiff(first.String(), m.schema, e.String(), one.schema)).Hint = "align the columns with map first"
 			return m, false
-		case m.table != nil || one.table != nil:
-			r.tableMerge(d, first, e, m.table != nil && one.table != nil)
+		case isTable(m.table) != isTable(one.table):
+			r.errorf(d.fromPos, "table-merge", "from merges a table and a stream (%s and %s)", first, e).Hint =
+				"a table's rows are retracted when they change, a stream's never are"
 			return m, false
 		case one.eventTime != m.eventTime:
 			r.errorf(d.fromPos, "event-time", "%s merges rows with and without event time (%s and %s)", d.Name, first, e)
@@ -53,7 +55,9 @@ func (r *reader) merge(d *draft, input int, edges []Edge) (merged, bool) {
 			r.errorf(d.fromPos, "schema-mismatch", "%s merges error rows with rows that differ in the order of their columns or in |null", d.Name).Hint = "use a sink for each"
 			return m, false
 		}
-		m.schema = wide
+		if m.schema = wide; m.table != nil {
+			m.table = &operators.Table{}
+		}
 		m.decided = m.decided && one.decided
 		m.late = m.late || one.late
 	}

@@ -81,8 +81,8 @@ func (r *reader) planOperator(d *draft) {
 		in.Inputs = append(in.Inputs, m.schema)
 		in.EventTime = append(in.EventTime, m.eventTime)
 		in.Tables = append(in.Tables, m.table)
-		in.Watermarks = append(in.Watermarks, m.table != nil && hasWatermarks(edges[0].From))
-		r.describeChanges(&in, edges[0])
+		in.Watermarks = append(in.Watermarks, m.table != nil && hasWatermarks(edges))
+		r.describeChanges(&in, edges)
 		d.late = d.late || m.late
 		if m.table == nil {
 			timed, untimed = timed || m.eventTime, untimed || !m.eventTime
@@ -94,10 +94,13 @@ func (r *reader) planOperator(d *draft) {
 		err = fmt.Errorf("the operator %s returned no plan", d.Verb)
 	}
 	if err == nil {
-		err = checkStages(d.Verb, p)
+		err = checkStages(s, p)
 	}
-	if err == nil && p.Before != nil {
-		in.Inputs = []*columnar.Schema{p.Before.Output}
+	if err == nil {
+		in.Inputs = slices.Clone(in.Inputs) // the plan may have kept them
+		for input, stage := range stagesBefore(p) {
+			in.Inputs[input] = stage.Output
+		}
 	}
 	if err == nil && p.Combine != nil && !canCombine(p, in) {
 		err = fmt.Errorf("the operator %s has Plan.Combine, which needs one keyed input, New, and Partials that begin with the key", d.Verb)

@@ -26,7 +26,7 @@ var rules = map[string]string{
 	"table-expire":       "the keys of a table source cannot expire",
 	"table-input":        "a component or key that needs a stream reads a table, or the reverse",
 	"table-key":          "a sink's key does not match the table's key",
-	"table-merge":        "a table is merged with other rows",
+	"table-merge":        "a table is merged with a stream",
 	"table-window":       "a window reads a table",
 	"too-deep":           "values are nested too deep",
 	"too-large":          "the file, or a value with its environment variables, is too large",

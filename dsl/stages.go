@@ -2,27 +2,49 @@ package dsl
 
 import (
 	"fmt"
+	"iter"
 
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
 
-// A keyed operator can have a stateless stage in front of it and one behind it; see operators.Plan.Before.
-// While the file is planned the three are one node. Then each stage becomes a node of its own, so that
+// A keyed operator can have a stateless stage before each input and one behind it; see operators.Plan.Before.
+// While the file is planned they are one node. Then each stage becomes a node of its own, so that
 // the engine treats its errors, retractions and edits as those of any other stateless operator.
 
-// These end the names of an operator's stages. User names cannot contain them.
+// These end the names of an operator's stages. User names cannot contain a dot.
 const (
 	keysSuffix    = ".keys"
 	resultsSuffix = ".results"
 )
 
+// stagesBefore returns the inputs of a plan that have a stage, with that stage.
+func stagesBefore(p *operators.Plan) iter.Seq2[int, *operators.Plan] {
+	stages := p.BeforeEach
+	if p.Before != nil {
+		stages = []*operators.Plan{p.Before}
+	}
+	return func(yield func(int, *operators.Plan) bool) {
+		for input, s := range stages {
+			if s != nil && !yield(input, s) {
+				return
+			}
+		}
+	}
+}
+
 // checkStages returns an error if a plan has a stage that it cannot have.
-func checkStages(verb string, p *operators.Plan) error {
+func checkStages(verb *operators.Spec, p *operators.Plan) error {
+	isStage := func(s *operators.Plan) bool { return s.Key == nil && s.Output != nil && s.New != nil && s.InPlace }
 	for _, s := range []*operators.Plan{p.Before, p.After} {
-		if s != nil && (len(p.Key) != 1 || len(p.Changes) > 0 || s.Key != nil || s.Output == nil || s.New == nil || !s.InPlace) {
-			return fmt.Errorf("the operator %s has Plan.Before or Plan.After, which needs one keyed input, and must be stateless and InPlace", verb)
+		if s != nil && (len(p.Key) != 1 || len(p.Changes) > 0 || !isStage(s)) {
+			return fmt.Errorf("the operator %s has Plan.Before or Plan.After, which needs one keyed input, and must be stateless and InPlace", verb.Name)
+		}
+	}
+	for i, s := range p.BeforeEach {
+		if s != nil && (p.Before != nil || i >= min(len(p.Key), len(verb.Inputs)) || i < len(p.Changes) && p.Changes[i] || !isStage(s)) {
+			return fmt.Errorf("the operator %s has Plan.BeforeEach, which needs a named, keyed input without Changes or Before, and must be stateless and InPlace", verb.Name)
 		}
 	}
 	return nil
@@ -31,51 +53,57 @@ func checkStages(verb string, p *operators.Plan) error {
 // insertStages gives the stages of all operators their nodes.
 func (r *reader) insertStages() {
 	var drafts []*draft
-	keys, results := map[*Node]*Node{}, map[*Node]*Node{}
-	inputs := map[*draft]merged{} // found first, since an operator with a results stage gets another schema
-	for _, d := range r.drafts {
-		if !d.broken && d.Op != nil && d.Op.Before != nil {
-			inputs[d], _ = r.merge(d, 0, d.Inputs[0])
+	stages, results := map[*Node][]*draft{}, map[*Node]*Node{}
+	for _, d := range r.drafts { // these come first, since an operator with a results stage gets another schema
+		if !d.broken && d.Op != nil {
+			stages[d.Node] = r.keyStages(d)
 		}
 	}
 	for _, d := range r.drafts {
-		if d.broken || d.Op == nil {
-			drafts = append(drafts, d)
-			continue
-		}
-		if d.Op.Before != nil {
-			s := r.stage(d, keysSuffix, d.Op.Before, d.Inputs[0], inputs[d])
-			drafts, keys[d.Node], d.Inputs = append(drafts, s), s.Node, [][]Edge{{{From: s.Node}}}
-		}
-		drafts = append(drafts, d)
-		if d.Op.After != nil {
+		drafts = append(append(drafts, stages[d.Node]...), d)
+		if !d.broken && d.Op != nil && d.Op.After != nil {
 			d.Schema = d.Op.Output
 			rows, _ := r.arriving(d, Edge{From: d.Node})
 			s := r.stage(d, resultsSuffix, d.Op.After, []Edge{{From: d.Node}}, rows)
-			drafts, results[d.Node] = append(drafts, s), s.Node
+			drafts, stages[d.Node], results[d.Node] = append(drafts, s), append(stages[d.Node], s), s.Node
 		}
 	}
 	for _, d := range drafts {
 		for i, edges := range d.Inputs {
 			d.Inputs[i] = nil
 			for _, e := range edges {
-				d.Inputs[i] = append(d.Inputs[i], stageEdges(d.Node, e, keys[e.From], results[e.From])...)
+				d.Inputs[i] = append(d.Inputs[i], stageEdges(d.Node, e, stages[e.From], results[e.From])...)
 			}
 		}
 	}
 	r.drafts = drafts
 }
 
-// stageEdges returns what a reader gets in place of an edge from an operator with the given stages,
-// which may be nil.
-func stageEdges(reader *Node, e Edge, keys, results *Node) []Edge {
+// keyStages returns the nodes of the stages in front of an operator, and makes it read them.
+func (r *reader) keyStages(d *draft) (stages []*draft) {
+	for input, p := range stagesBefore(d.Op) {
+		suffix := keysSuffix
+		if d.Op.Before == nil {
+			verb, _ := r.catalog.Operators.Lookup(d.Verb)
+			suffix = "." + verb.Inputs[input] + "_keys"
+		}
+		rows, _ := r.merge(d, input, d.Inputs[input])
+		s := r.stage(d, suffix, p, d.Inputs[input], rows)
+		stages, d.Inputs[input] = append(stages, s), []Edge{{From: s.Node}}
+	}
+	return stages
+}
+
+// stageEdges returns what a reader gets in place of an edge from an operator with the given stages.
+// results is the one behind it, or nil.
+func stageEdges(reader *Node, e Edge, stages []*draft, results *Node) []Edge {
 	if e.Port == "" && results != nil && reader != results {
 		return []Edge{{From: results}}
 	}
 	edges := []Edge{e}
-	for _, stage := range []*Node{keys, results} {
-		if stage != nil && e.Port == errorsPort {
-			edges = append(edges, Edge{From: stage, Port: errorsPort})
+	for _, stage := range stages {
+		if e.Port == errorsPort {
+			edges = append(edges, Edge{From: stage.Node, Port: errorsPort})
 		}
 	}
 	return edges

@@ -60,8 +60,12 @@ func (r *reader) checkExpire(d *draft) {
 }
 
 // hasWatermarks reports whether all sources of a table have event time. Reference files need none.
-func hasWatermarks(table *Node) bool {
-	sources := slices.DeleteFunc(sourcesOf(table), func(n *Node) bool { return n.Source.Whole })
+func hasWatermarks(table []Edge) bool {
+	var sources []*Node
+	for _, e := range table {
+		sources = append(sources, sourcesOf(e.From)...)
+	}
+	sources = slices.DeleteFunc(sources, func(n *Node) bool { return n.Source.Whole })
 	return len(sources) > 0 && !slices.ContainsFunc(sources, func(n *Node) bool { return n.EventTime == nil })
 }
 
@@ -103,8 +107,7 @@ func (n *Node) TableInputs() []*Node {
 		return nil
 	}
 	var tables []*Node
-	for _, edges := range n.Inputs {
-		e := edges[0]
+	for _, e := range slices.Concat(n.Inputs...) {
 		if e.From == nil || e.Port == errorsPort || e.From.IsLate(e.Port) {
 			continue
 		}
@@ -133,14 +136,6 @@ func (r *reader) takesTables(d *draft, s *operators.Spec, p *operators.Plan, tab
 		return true
 	}
 	return false
-}
-
-func (r *reader) tableMerge(d *draft, first, other Edge, both bool) {
-	text, hint := "from merges two tables, which may have the same keys", "merge their input streams instead"
-	if !both {
-		text, hint = "from merges a table and a stream", "a table's rows are retracted when they change, a stream's never are"
-	}
-	r.errorf(d.fromPos, "table-merge", "%s (%s and %s)", text, first, other).Hint = hint
 }
 
 // outputTable returns the table that an operator emits, or nil for a stream.
@@ -175,6 +170,11 @@ func outputTable(p *operators.Plan, inputs []*operators.Table) *operators.Table 
 func (r *reader) tableSink(d *draft, s *connectors.SinkSpec, m merged) (*columnar.Schema, bool) {
 	from := d.Inputs[0][0].String()
 	key := m.table.Key
+	if mergesTables(d.Inputs[0]) {
+		r.errorf(d.fromPos, "table-key", "merged tables have no key, so the sink cannot tell which row a change replaces").Hint =
+			"give their rows a key with the table operator, or aggregate them"
+		return nil, false
+	}
 	if key == nil {
 		r.errorf(d.fromPos, "table-key", "%s is a table that has lost its key, so the sink cannot tell which row a change replaces", from).Hint =
 			"keep the key columns, aggregate, or give it a key with the table operator"
@@ -199,6 +199,12 @@ func (r *reader) tableSink(d *draft, s *connectors.SinkSpec, m merged) (*columna
 		return nil, false
 	}
 	return withChange(m.schema), true
+}
+
+// mergesTables reports whether a table input has the rows of several tables, with no keyed operator behind the merge.
+func mergesTables(edges []Edge) bool {
+	from := edges[0].From
+	return from.Table != nil && (len(edges) > 1 || from.Op.Key == nil && mergesTables(from.Inputs[0]))
 }
 
 // withChange returns s with a leading `change` column, unless it already has one.

@@ -62,6 +62,7 @@ var sampleSources = map[string]string{
 	"orders":   "schema: {id: int64, at: timestamp}, event_time: at",
 	"payments": "schema: {order_id: int64, at: timestamp}, event_time: at",
 	"users":    "schema: {id: string, name: string}, table: {key: id}",
+	"guests":   "schema: {id: string, name: string}, table: {key: id}",
 	"carts":    "schema: {cart: int64, user: string}, table: {key: cart}",
 }
 

@@ -95,6 +95,9 @@ type Plan struct {
 	// Table is set if a keyed operator emits a table. A stateless operator inherits it from its
 	// input, and sets it only to change or remove the key.
 	Table *Table
+	// Unordered declares that a key's new row in Table can precede the retraction of its old one, within an
+	// epoch. Operators accept that anyway; sinks get such a table through a gather.
+	Unordered bool
 	// Regroups declares that a keyed operator emits the table that it reads, and keeps nothing
 	// beyond an epoch.
 	Regroups bool
@@ -152,6 +155,9 @@ type Plan struct {
 	// Output, and gives the rows of the main port; state does not depend on it. They run as the nodes
 	// NAME.keys and NAME.results, whose failed rows count as the operator's.
 	Before, After *Plan
+	// BeforeEach is Before for an operator with named inputs. It has a stage or nil for each, which runs as the
+	// node NAME.INPUT_keys. An input with Changes cannot have one.
+	BeforeEach []*Plan
 
 	// Timing is set by a keyed operator that uses event time.
 	Timing *Timing

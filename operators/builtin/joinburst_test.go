@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -82,6 +83,27 @@ func TestJoinsEmitBurstsInSteps(t *testing.T) {
 		}
 		if operatortest.Run(t, c); got.all != rows*rows || got.most > rows*rows/3 {
 			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+// When rows of both tables moved to other `on` values in a burst, one task emitted a pair's new row at once, and
+// another retracted the old one in a later step. The sink then deleted the new row.
+func TestBurstRetractsPairsThatCanMoveAtOnce(t *testing.T) {
+	for key, atOnce := range map[string]bool{"id": true, "k id": false} {
+		table := &operators.Table{Key: strings.Fields(key)}
+		r := newTableRig(t, operatortest.Case{Spec: joinSpec, Tables: []*operators.Table{table, table}, NoEventTime: true,
+			Config: operatortest.Config{"on": operatortest.Config{"columns": "k"}, "prefix": "r_"}}, 0)
+		send := func(back bool) {
+			for id := range int64(8) {
+				r.send(int(id%2), 0, []rigRow{{k: 1, id: id, back: back}})
+			}
+		}
+		send(false)
+		r.commit()
+		send(true)
+		if err := r.op.(operators.EpochFlusher).FlushEpoch(r.out); !errors.Is(err, operators.ErrUnfinished) || (len(r.out) == 0) != atOnce {
+			t.Errorf("by %s, the first step leaves %d pairs, and returns %v", key, len(r.out), err)
 		}
 	}
 }

@@ -71,7 +71,7 @@ func TestJoinWithTableFaults(t *testing.T) {
 		{"within", operatortest.Config{"apart": "1h"}, nil, "a stream is joined with the table as of each row's event time, so no interval applies; remove within [join-within]"},
 		{"on", operatortest.Config{"left": "user", "right": "name"}, nil, ""},
 		{"on", operatortest.Config{"left": "page", "right": "id"}, nil, "on compares page (int64) with id (string); convert one, for instance set: {page: string(page)} [type-mismatch]"},
-		{"keep", "inner", []*operators.Table{nil, {}}, "the table has lost a column of its key, so its rows cannot be told apart; keep the key columns, or give it a key with the table operator [join-key]"},
+		{"keep", "inner", []*operators.Table{nil, {}}, "the table has no key, so its rows cannot be told apart; keep the key columns, or give it a key with the table operator [join-key]"},
 		{"keep", "unmatched", []*operators.Table{{Key: []string{"user"}}, nil}, "keep: unmatched emits left rows, but a stream-table join cannot emit the table's rows; make the stream the left input [join-keep]"},
 	} {
 		of := clicksAndUsers(t)

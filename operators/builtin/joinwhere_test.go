@@ -209,6 +209,12 @@ func TestJoinOfTablesWithConditions(t *testing.T) {
 		{naiveJoin{"inner", false, false}, both, both},
 		{naiveJoin{"inner", true, false}, both, both},
 		{naiveJoin{"inner", true, true}, k, id},
+		{naiveJoin{"left", false, false}, k, both},
+		{naiveJoin{"left", true, true}, id, k}, // a pair whose r_k is null has the key of the unmatched row
+		{naiveJoin{"right", true, false}, id, id},
+		{naiveJoin{"full", true, false}, k, k},
+		{naiveJoin{"full", false, false}, id, k},
+		{naiveJoin{"full", true, true}, none, id},
 		{naiveJoin{"matched", false, false}, k, id},
 		{naiveJoin{"matched", true, false}, both, id},
 		{naiveJoin{"unmatched", false, false}, both, k},
@@ -225,6 +231,11 @@ func TestJoinOfTablesWithConditions(t *testing.T) {
 		for input := range tables {
 			for _, row := range tables[input].rows {
 				of.results(input, row, tables[1-input].all(), func(text string, partner int) {
+					if of.keep == "full" && partner < 0 {
+						text += []string{" left", " right"}[input]
+					} else if of.keep == "full" {
+						text += " both"
+					}
 					if partner < 0 || input == 0 {
 						c.Want = append(c.Want, text)
 					}
@@ -269,10 +280,8 @@ func TestJoinConditionFaults(t *testing.T) {
 		{[]*operators.Table{nil, byK}, config{"where": "v + r_v"}, "bool"},
 		{[]*operators.Table{nil, byK}, config{"keep": "matched", "prefix": "", "where": "k > 0"}, ""},
 		{[]*operators.Table{nil, byK}, config{"keep": "matched", "prefix": "", "where": "v > 0"}, `both sides have a column "v"; add a prefix`},
-		{[]*operators.Table{byK, byK}, config{"keep": "full", "where": "v < r_v"}, "with keep: full, two rows that fail the condition would have the same key"},
-		{[]*operators.Table{byID, byID}, config{"keep": "left"}, "neither table is matched by its key, so the result has both keys"},
-		{[]*operators.Table{byID, {}}, config{}, "the right table has lost a column of its key"},
-		{[]*operators.Table{{}, byK}, config{"keep": "matched"}, "the left table has lost a column of its key"},
+		{[]*operators.Table{byID, {}}, config{}, "the right table has no key"},
+		{[]*operators.Table{{}, byK}, config{"keep": "matched"}, "the left table has no key"},
 		{[]*operators.Table{byK, {}}, config{"keep": "matched"}, ""},
 		{nil, config{"on": none, "within": config{"apart": "1s"}}, "a join of two streams needs a column in on"},
 	} {

@@ -147,7 +147,7 @@ func (c Case) TryPlan() (*operators.Plan, error) {
 	if p.Output == nil || p.New == nil || p.Key != nil && len(p.Key) != len(schemas) {
 		return nil, fmt.Errorf("the plan lacks an Output, a New, or a Key for every input")
 	}
-	if p.Before != nil || p.After != nil {
+	if p.Before != nil || p.After != nil || slices.ContainsFunc(p.BeforeEach, func(s *operators.Plan) bool { return s != nil }) {
 		return nil, fmt.Errorf("the plan has Before or After, which only a pipeline runs; test it with package pipetest")
 	}
 	for i, key := range p.Key {

@@ -139,6 +139,11 @@ func (o *output) RowError(b *columnar.Batch, row int32, cause error) {
 func (o *output) late(text string) { o.open = append(o.open, emitted{text: text, input: true}) }
 
 func (o *output) commit() {
+	if o.plan.Unordered { // retractions first, as behind a gather
+		isRetraction := func(e emitted) bool { return e.retract }
+		o.committed = append(o.committed, slices.DeleteFunc(slices.Clone(o.open), func(e emitted) bool { return !isRetraction(e) })...)
+		o.open = slices.DeleteFunc(o.open, isRetraction)
+	}
 	o.committed = append(o.committed, o.open...)
 	o.open = o.open[:0]
 }

@@ -15,3 +15,4 @@ operators:
 sinks:
   by_site: {from: devices, topic: devices, key: site}
   unknown: {from: anonymous, topic: sites}
+  merged: {from: both, topic: merged}

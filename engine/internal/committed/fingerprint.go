@@ -149,7 +149,9 @@ func (c *Epoch) OperatorFingerprint(n *dsl.Node) string {
 		for i, edges := range n.Inputs {
 			if slices.Contains(n.TableInputs(), edges[0].From) {
 				fmt.Fprintf(w, "input %d\n", i)
-				c.describePath(w, plan.PathTo(edges[0]))
+				for _, path := range plan.PathsTo(edges...) {
+					c.describePath(w, path)
+				}
 			}
 		}
 		if plan.ReadsOnlyTables(n) {

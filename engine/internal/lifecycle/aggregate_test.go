@@ -161,7 +161,10 @@ func (a aggregate) String() string {
 	for _, c := range a.compute {
 		entries = append(entries, c.String())
 	}
-	s := fmt.Sprintf("by: %s, compute: {%s}", flow(a.by), strings.Join(entries, ", "))
+	s := "by: " + flow(a.by)
+	if entries != nil {
+		s += ", compute: {" + strings.Join(entries, ", ") + "}"
+	}
 	if a.window.kind != "" {
 		s += ", " + a.window.String()
 	}

@@ -39,7 +39,7 @@ func lines(rows []string) string { return "     " + strings.Join(rows, "\n     "
 
 // show formats the columns of a row that the model knows.
 func (r relation) show(v values) string {
-	return v.format(r.names(text, number, instant, list, other))
+	return v.format(r.names(text, number, instant, list, halves, other))
 }
 
 // results returns the rows that each sink holds.

@@ -43,7 +43,7 @@
 // fixes the scenario but not the order of goroutines, so a rare failure may need -count.
 //
 // The model gives up where the manual allows several results, and such a scenario is not drawn.
-// Nor are idle partitions, or floats and decimals.
+// Nor are idle partitions, or arithmetic on floats and decimals.
 //
 // The files, without their suffix _test.go:
 //
@@ -57,6 +57,7 @@
 //	values                                        objects, maps and computed lists in aggregate and unnest
 //	formulas                                      expressions around an aggregate; previous and next
 //	joinwhere, ties                               join conditions and existence; top with ties
+//	relational                                    unions and outer joins of tables; joins of integers with floats
 //	source, sink                                  connectors: their model, and their real input and output
 //	feed, journal, remote                         sources with an intake and with truncations; a sink with an outbox
 //	world, worker, fleet, link, pause             the real engine and log, and the means to interrupt them

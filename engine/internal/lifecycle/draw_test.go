@@ -17,6 +17,8 @@ type drawer struct {
 	keys  int   // how many different ones the input has
 	clock int64 // the highest event time so far
 	ids   int64
+
+	relational bool // see drawRelational
 }
 
 // draw draws a scenario in which one worker at a time runs the pipeline.
@@ -47,7 +49,11 @@ func (d *drawer) drawRest() {
 	d.evaluate()
 	d.ports = d.model(len(d.history))
 	for range 1 + d.IntN(6) {
-		d.drawNode()
+		if d.relational && d.oneIn(2) {
+			d.drawRelational()
+		} else {
+			d.drawNode()
+		}
 	}
 	d.drawSinks()
 	for range d.IntN(3) {
@@ -110,15 +116,15 @@ func (d *drawer) drawPort() string {
 
 // try draws changes to the pipeline until the model can follow one, and keeps that one.
 func (d *drawer) try(attempts int, change func()) bool {
-	before := d.pipeline
+	before, ports := d.pipeline, d.ports
 	for range attempts {
-		d.pipeline = before.clone()
+		d.pipeline, d.ports = before.clone(), ports
 		if determined(change) == nil && determined(d.evaluate) == nil {
 			d.ports = d.model(len(d.history))
 			return true
 		}
 	}
-	d.pipeline = before
+	d.pipeline, d.ports = before, ports
 	return false
 }
 
@@ -147,7 +153,7 @@ func (d *drawer) newNode(verb, port string) node {
 	n := node{name: fmt.Sprint("n", len(d.pipeline.nodes)+1), inputs: [][]string{{port}}}
 	if other := pick(d, d.readable()...); verb == "join" {
 		n.inputs = append(n.inputs, []string{other})
-	} else if a, b := d.ports[port], d.ports[other]; other != port && !a.table && !b.table && slices.Equal(a.columns, b.columns) && d.oneIn(2) {
+	} else if a, b := d.ports[port], d.ports[other]; other != port && a.table == b.table && slices.Equal(a.columns, b.columns) && d.oneIn(2) {
 		n.inputs[0] = append(n.inputs[0], other)
 	}
 	n.verb = d.drawVerb(verb, n)
@@ -157,7 +163,7 @@ func (d *drawer) newNode(verb, port string) node {
 func (d *drawer) drawVerb(name string, n node) verb {
 	var in []relation
 	for _, ports := range n.inputs {
-		in = append(in, d.ports[ports[0]])
+		in = append(in, d.ports.merged(ports))
 	}
 	return verbs[name].draw(verbDrawer{d, n.name, in[0], in[len(in)-1]})
 }

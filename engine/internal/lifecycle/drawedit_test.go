@@ -12,6 +12,9 @@ func (d *drawer) drawEdits() {
 	if behindTables {
 		kinds = []func(int){d.insertTableStep, d.changeTableStep, d.changeTableStep, d.removeTableStep, d.changeOuter, d.addTableSink, d.moveTableSink,
 			d.readHeldColumn, d.retypeHeldColumn}
+		if d.relational {
+			kinds = append(kinds, d.mergeTable, d.mergeTable, d.mergeTable)
+		}
 	}
 	for i := range pick(d, 0, 1, 1, 2) {
 		number := i + 1

@@ -119,6 +119,9 @@ func (d verbDrawer) top() verb {
 }
 
 func (d verbDrawer) aggregate() verb {
+	if d.oneIn(10) {
+		return aggregate{by: d.keyColumns(1)}
+	}
 	a, functions := aggregate{by: d.keyColumns(0)}, plainFunctions
 	if !d.in.table {
 		functions = slices.Concat(plainFunctions, orderedFunctions)

@@ -71,7 +71,7 @@ func (d *drawer) changeOuter(edit int) {
 	if a, plain := n.verb.(aggregate); plain {
 		f, ok = formulas{aggregate: a}, true
 	}
-	if !ok || n.edit != 0 || n.renamedBy != 0 || f.window.kind != "" || f.compute[0].column().kind != number {
+	if !ok || n.edit != 0 || n.renamedBy != 0 || f.window.kind != "" || f.compute == nil || f.compute[0].column().kind != number {
 		panic(undetermined("the aggregate does not suit the edit"))
 	}
 	f.outer = expr{f.compute[0].name, "+", int64(10)}

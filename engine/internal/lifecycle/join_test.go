@@ -16,7 +16,8 @@ type join struct {
 	within       *[2]int64  // before and after; only between streams
 	where        *[2]string // a left column that must not exceed a right one
 	lateness     int64
-	endless      bool // the pipeline never reaches the end of its input
+	endless      bool   // the pipeline never reaches the end of its input
+	side         string // the column that names the inputs of a result, if it has one
 }
 
 func (j join) String() string {
@@ -41,7 +42,7 @@ func (j join) apply(in ...relation) relation {
 			out.columns = append(out.columns, column{j.prefix + name, in[right].column(name).kind})
 		}
 	}
-	switch {
+	switch in = j.convertKeys(&out, in); {
 	case in[left].table && in[right].table:
 		j.tables(&out, in)
 	case in[right].table:
@@ -68,6 +69,15 @@ func (j join) matches(l, r row, nullIsKey bool) bool {
 // pair returns the output for two rows. One of them is nil if the other has no match.
 func (j join) pair(columns []column, l, r values) values {
 	out := values{}
+	switch {
+	case j.side == "":
+	case r == nil:
+		out[j.side] = "left"
+	case l == nil:
+		out[j.side] = "right"
+	default:
+		out[j.side] = "both"
+	}
 	for name, v := range r {
 		if at := slices.Index(j.on[right], name); at >= 0 {
 			out[j.on[left][at]] = v
@@ -114,15 +124,25 @@ func (j join) streams(out *relation, in []relation) {
 
 func (j join) tables(out *relation, in []relation) {
 	out.table, out.key = true, in[left].key
+	byLeftKey, byRightKey, nullIsKey := in[left].isKey(j.on[left]), in[right].isKey(j.on[right]), false
 	switch {
-	case j.existence():
-	case in[right].isKey(j.on[right]) && j.keep != "right":
-	case !in[left].isKey(j.on[left]) && in[right].key != nil && j.keep == "inner":
+	case j.existence() || byRightKey && !j.keeps(right):
+	case in[left].key == nil || in[right].key == nil:
+		panic(undetermined("a table has no key"))
+	case byLeftKey && !j.keeps(left):
+		out.key = j.pairKey([]relation{{key: []string{}}, in[right]})
+	case byLeftKey && byRightKey && j.where == nil:
+		nullIsKey = true
+	case j.keep == "inner":
 		out.key = j.pairKey(in)
 	default:
-		panic(undetermined("the model matches the right table by its key, or neither"))
+		out.key = append(j.pairKey(in), without(j.on[left], j.pairKey(in)...)...)
+		if j.keep == "full" {
+			j.side = j.prefix + "join_side"
+			out.columns, out.key = append(out.columns, column{j.side, text}), append(out.key, j.side)
+		}
 	}
-	j.allPairs(out, in[left].rows, in[right].rows, func(l, r row) bool { return j.matches(l, r, j.keep == "full") })
+	j.allPairs(out, in[left].rows, in[right].rows, func(l, r row) bool { return j.matches(l, r, nullIsKey) })
 }
 
 // lookUp joins a stream with a table. The result is exact if the table has its history, or is

@@ -22,7 +22,7 @@ func (j join) keepsAlone(matched bool) bool {
 	return j.keeps(left) || j.keep == "unmatched"
 }
 
-// pairKey returns the key of a join of two tables of which neither is matched by its key.
+// pairKey returns the key of a join of two tables that has the keys of both.
 func (j join) pairKey(in []relation) []string {
 	key := slices.Clone(in[left].key)
 	for _, name := range in[right].key {
@@ -41,11 +41,13 @@ func (r relation) isKey(columns []string) bool {
 }
 
 // conditionalJoin draws a join that can have a condition, test for existence, and match a table by any column or none.
-func (d verbDrawer) conditionalJoin() verb {
+func (d verbDrawer) conditionalJoin() join {
 	j := join{prefix: d.node + "_", keep: pick(d.drawer, "inner", "inner", "left", "matched", "unmatched"), endless: d.pipeline.endless}
 	d.require(!d.in.table || d.right.table && d.in.key != nil)
 	if !d.right.table {
 		j.within, j.lateness = &[2]int64{d.seconds(0, 2, 6), d.seconds(0, 3, 10)}, d.lateness()
+	}
+	if d.in.table == d.right.table {
 		j.keep = pick(d.drawer, j.keep, j.keep, "right", "full")
 	}
 	if !d.right.table || len(d.right.rows) > 8 || !d.oneIn(3) && len(d.right.key) > 0 {

@@ -24,11 +24,10 @@ func (s scenario) model(events int) model {
 func (m model) add(n node, past history) {
 	var in []relation
 	for _, ports := range n.inputs {
-		var merged []relation
-		for _, port := range ports {
-			merged = append(merged, m.at(port))
+		if n.verbIn(past.version()) == nil {
+			ports = ports[:1]
 		}
-		in = append(in, union(merged...))
+		in = append(in, m.merged(ports))
 	}
 	out := applyOrPass(n.verbIn(past.version()), in...)
 	if piece := past.piecesBefore(n.edit); piece >= 0 && !in[0].table && !out.table && n.rebuilds == "" {
@@ -44,6 +43,14 @@ func (m model) add(n node, past history) {
 	for port, r := range out.ports {
 		m[n.name+"."+port] = r
 	}
+}
+
+func (m model) merged(ports []string) relation {
+	var all []relation
+	for _, port := range ports {
+		all = append(all, m.at(port))
+	}
+	return union(all...)
 }
 
 func applyOrPass(v verb, in ...relation) relation {

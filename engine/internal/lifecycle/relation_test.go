@@ -66,6 +66,7 @@ const (
 	number              // int64
 	instant             // a string from timestamp
 	list                // []any of int64
+	halves              // int64 or half, in a column of floats
 	other               // compared, but not computed with
 	guessed             // guess
 )

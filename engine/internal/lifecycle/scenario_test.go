@@ -111,8 +111,8 @@ func (s scenario) evaluateEdit(edit int, before, after model) {
 		if reads || n.edit == edit && (after[n.inputs[0][0]].table || after[n.name].table) {
 			changed = append(changed, n.name)
 		}
-		if n.edit == edit && n.edited == nil && len(n.inputs[0]) > 1 {
-			panic(undetermined("an edit removes a merge"))
+		if n.edit == edit && n.edited == nil && len(n.inputs[0]) > 1 && !after[n.name].table {
+			panic(undetermined("an edit removes a merge of streams"))
 		}
 		_, isRename := n.verb.(rename)
 		renames = renames || isRename && n.edit == edit

@@ -131,7 +131,14 @@ func (t table) apply(in ...relation) relation {
 		group = sorted(group, func(a, b row) int {
 			return cmp.Or(compareNumbers(a.values.get(t.order), b.values.get(t.order)), cmp.Compare(time(a), time(b)))
 		})
-		if last := group[len(group)-1]; t.delete == nil || !t.delete.holds(last) {
+		last := group[len(group)-1]
+		for _, r := range group {
+			otherFile := r.place.source != last.place.source || r.place.split != last.place.split
+			if otherFile && r.undecided && r.watermarkAtMost > r.watermark && r.piece > last.piece {
+				panic(undetermined("an appended row may count as newer, if its file has followed another"))
+			}
+		}
+		if t.delete == nil || !t.delete.holds(last) {
 			out.rows = append(out.rows, row{values: last.values})
 		}
 	}

@@ -229,12 +229,13 @@ func (gather) apply(in ...relation) relation {
 	return out
 }
 
-// union merges streams with the same columns.
+// union merges streams, or tables, with the same columns.
 func union(in ...relation) relation {
 	if len(in) == 1 {
 		return in[0]
 	}
 	out := in[0].emptied()
+	out.key = nil
 	for _, r := range in {
 		if !slices.Equal(r.columns, out.columns) {
 			panic(undetermined("merged columns differ"))

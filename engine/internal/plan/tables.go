@@ -13,15 +13,32 @@ type TablePath struct {
 	Edges  []dsl.Edge // the first leaves origin, the last ends at the reader
 }
 
-// PathTo follows a table's edge upstream, through the operators that store nothing.
-func PathTo(e dsl.Edge) TablePath {
-	edges := []dsl.Edge{e}
-	for passesTable(e.From) {
-		e = e.From.Inputs[0][0]
-		edges = append(edges, e)
+// PathsTo follows a table's edges upstream, through the operators that store nothing. It returns a path
+// for each table that is merged on the way.
+func PathsTo(edges ...dsl.Edge) (paths []TablePath) {
+	for _, e := range edges {
+		if !passesTable(e.From) {
+			paths = append(paths, TablePath{e.From, []dsl.Edge{e}})
+			continue
+		}
+		for _, path := range PathsTo(e.From.Inputs[0]...) {
+			paths = append(paths, TablePath{path.Origin, append(path.Edges, e)})
+		}
 	}
-	slices.Reverse(edges)
-	return TablePath{e.From, edges}
+	return paths
+}
+
+// PathTo returns the path of a table that has a key, as that of a sink does. Such a table is not merged.
+func PathTo(e dsl.Edge) TablePath { return PathsTo(e)[0] }
+
+// Origins returns the origins of the tables that a keyed operator must have seen in full.
+func Origins(n *dsl.Node) (origins []*dsl.Node) {
+	for _, table := range n.TableInputs() {
+		for _, path := range PathsTo(dsl.Edge{From: table}) {
+			origins = append(origins, path.Origin)
+		}
+	}
+	return origins
 }
 
 func passesTable(n *dsl.Node) bool {

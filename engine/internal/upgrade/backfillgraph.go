@@ -35,8 +35,8 @@ func newBackfillGraph(g *dsl.Graph, rebuilt, reloaded []*dsl.Node) *backfillGrap
 			fromInput = append(fromInput, n)
 			continue
 		}
-		for _, table := range n.TableInputs() {
-			if origin := plan.PathTo(dsl.Edge{From: table}).Origin; plan.Keyed(origin) && !slices.Contains(r.operators, origin) && !plan.Scannable(origin) {
+		for _, origin := range plan.Origins(n) {
+			if plan.Keyed(origin) && !slices.Contains(r.operators, origin) && !plan.Scannable(origin) {
 				fromInput = append(fromInput, origin)
 			}
 		}
@@ -72,15 +72,17 @@ func (r *backfillGraph) sources() []*dsl.Node {
 
 // copyOperator adds a copy of n that reads only its tables.
 func (r *backfillGraph) copyOperator(n *dsl.Node) {
-	var inputs []dsl.Edge
+	inputs := make([][]dsl.Edge, len(n.Inputs))
 	for i, edges := range n.Inputs {
 		switch e := edges[0]; {
 		case n.ChangeSource(i) == nil && !slices.Contains(n.TableInputs(), e.From):
-			inputs = append(inputs, dsl.Edge{From: r.addSource(n.Name+"."+strconv.Itoa(i), e.Schema(), nil)})
+			inputs[i] = []dsl.Edge{{From: r.addSource(n.Name+"."+strconv.Itoa(i), e.Schema(), nil)}}
 		case plan.Keyed(plan.PathTo(e).Origin):
-			inputs = append(inputs, r.copyPath(plan.PathTo(e)))
+			for _, path := range plan.PathsTo(edges...) {
+				inputs[i] = append(inputs[i], r.copyPath(path))
+			}
 		default:
-			inputs = append(inputs, e)
+			inputs[i] = edges
 		}
 	}
 	r.copies[n] = r.addCopy(n, inputs...)
@@ -95,18 +97,15 @@ func (r *backfillGraph) copyPath(path plan.TablePath) dsl.Edge {
 	e := dsl.Edge{From: from, Port: path.Edges[0].Port}
 	for _, next := range path.Edges[1:] {
 		if !next.From.Op.Regroups {
-			e = dsl.Edge{From: r.addCopy(next.From, e), Port: next.Port}
+			e = dsl.Edge{From: r.addCopy(next.From, []dsl.Edge{e}), Port: next.Port}
 		}
 	}
 	return e
 }
 
-func (r *backfillGraph) addCopy(n *dsl.Node, inputs ...dsl.Edge) *dsl.Node {
+func (r *backfillGraph) addCopy(n *dsl.Node, inputs ...[]dsl.Edge) *dsl.Node {
 	c := *n
-	c.Inputs = nil
-	for _, e := range inputs {
-		c.Inputs = append(c.Inputs, []dsl.Edge{e})
-	}
+	c.Inputs = inputs
 	if c.OnError.Action == dsl.Route {
 		c.OnError.Action = dsl.Drop // nothing reads the copy's port, and a backfill writes no error rows
 	}

@@ -66,17 +66,14 @@ func (p *planner) existed(n *dsl.Node) bool {
 
 // olderTables returns the tables that an operator reads, without those that begin empty in this run.
 func (p *planner) olderTables(n *dsl.Node) []*dsl.Node {
-	return slices.DeleteFunc(n.TableInputs(), func(table *dsl.Node) bool {
-		origin := plan.PathTo(dsl.Edge{From: table}).Origin
-		return plan.Keyed(origin) && !p.existed(origin)
-	})
+	return slices.DeleteFunc(plan.Origins(n), func(origin *dsl.Node) bool { return plan.Keyed(origin) && !p.existed(origin) })
 }
 
 // withNewTables returns n and the new operators whose tables it reads, directly or through each other.
 func (p *planner) withNewTables(n *dsl.Node) []*dsl.Node {
 	all := []*dsl.Node{n}
-	for _, table := range n.TableInputs() {
-		if origin := plan.PathTo(dsl.Edge{From: table}).Origin; plan.Keyed(origin) && !p.existed(origin) {
+	for _, origin := range plan.Origins(n) {
+		if plan.Keyed(origin) && !p.existed(origin) {
 			all = append(all, p.withNewTables(origin)...)
 		}
 	}

@@ -343,7 +343,7 @@ func (p *planner) planReloads(ctx context.Context, all []OperatorState) error {
 	for _, f := range p.plan.Stages {
 		n := f.Head
 		follows := !n.Op.EmitsChanges && slices.ContainsFunc(n.Inputs, func(edges []dsl.Edge) bool {
-			return plan.IsTable(edges[0]) && slices.Contains(reloaded, plan.PathTo(edges[0]).Origin)
+			return plan.IsTable(edges[0]) && slices.ContainsFunc(plan.PathsTo(edges...), func(path plan.TablePath) bool { return slices.Contains(reloaded, path.Origin) })
 		})
 		s := &OperatorState{}
 		if i := slices.IndexFunc(all, func(s OperatorState) bool { return s.as == p.last.StableName(n) }); i >= 0 {

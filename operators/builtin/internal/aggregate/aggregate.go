@@ -48,7 +48,7 @@ var aggregateSpec = &operators.Spec{
 		verb.By("the grouping columns; without them all rows form one group", "[ad]"),
 		{Name: "window", Type: spec.Mapping, Fields: window.Fields, Doc: "the event-time window; without it the aggregate covers all rows", Example: "{tumbling: 1m, lateness: 10s}"},
 		{Name: "fill", Type: spec.Mapping, Fields: fillFields, Doc: "emits a result for tumbling windows in which a key has no rows", Example: "{with: zero, for: 1h}"},
-		{Name: "compute", Type: spec.ExprMap, Required: true, Doc: "column name: an aggregate function, or an expression around some", Example: "{clicks: count(), spend: sum(spend)}"},
+		{Name: "compute", Type: spec.ExprMap, Doc: "column name: an aggregate function, or an expression around some. Without it and without a window, the result is the distinct values of `by`", Example: "{clicks: count(), spend: sum(spend)}"},
 		table.ExpireField,
 		{Name: "emit", Type: spec.Enum, Values: []string{"on_close", onChange}, Default: "on_close", Doc: "when to emit results: once, when the window is final, or also early, at the end of each epoch that changes them (tumbling and session windows only)", Example: "on_change"},
 	},

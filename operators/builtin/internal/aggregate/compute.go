@@ -104,7 +104,11 @@ func planCompute(r *verb.Reader, by []columnar.Column, w window.Assigner, f *fil
 		c.reserved = spanWords
 	}
 	v, before := r.Get("compute"), r.ErrorCount()
-	if len(v.Map) == 0 {
+	switch {
+	case len(v.Map) > 0:
+	case !v.Set && (len(by) == 0 || r.Get("window").Set):
+		r.Errorf(r.Pos, "missing-key", `aggregate needs "compute"`).Hint = "for example compute: {n: count()}; or, for distinct rows, by and no window"
+	case v.Set:
 		r.Errorf(v.Pos, "empty", "compute needs at least one column, for instance {n: count()}")
 	}
 	c.addEntries(r, v)

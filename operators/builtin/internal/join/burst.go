@@ -135,7 +135,7 @@ func (j *tablesJoin) resume(input int) error {
 }
 
 // untilFull upserts the changed keys of an input and calls apply with each, until the burst is full. It
-// defers the others, which then count as unchanged.
+// defers the others, which then count as unchanged; but see keysMove.
 func (j *tablesJoin) untilFull(input int, apply func(k int32, slot statestore.Slot) error) error {
 	d, n, rows := &j.deferred[input], &j.changes[input], j.tables[input].At(0)
 	from := int32(n.Len())
@@ -161,7 +161,16 @@ func (j *tablesJoin) untilFull(input int, apply func(k int32, slot statestore.Sl
 			continue
 		}
 		c := deferredChange{partition: n.Keys.Partition[k], key: n.Keys.Key(k)}
-		_, c.row = n.Rows(k)
+		if _, c.row = n.Rows(k); c.row == nil && input == 0 && j.keysMove {
+			slot, err := d.keys.UpsertOne(rows, c.partition, c.key)
+			if err == nil {
+				err = apply(k, slot)
+			}
+			if err != nil {
+				return err
+			}
+			continue
+		}
 		c.trace = j.traces.Get(int64(input), c.partition, c.key)
 		if err := d.put(c); err != nil {
 			return err

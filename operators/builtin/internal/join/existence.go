@@ -21,7 +21,7 @@ import (
 func planExistence(in operators.PlanInput, on [2]verb.Key) (*operators.Plan, error) {
 	left, keep := in.Tables[0], in.Config.Get("keep").Text
 	if left.Key == nil {
-		return nil, errLostKey(in.Config.Pos, keepLeft)
+		return nil, errNoKey(in.Config.Pos, keepLeft)
 	}
 	shape, where, err := planShape(in, on, [2]bool{})
 	if err != nil {

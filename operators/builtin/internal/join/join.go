@@ -66,11 +66,11 @@ var joinSpec = &operators.Spec{
 func planJoin(in operators.PlanInput) (*operators.Plan, error) {
 	switch left, right := in.Tables[0] != nil, in.Tables[1] != nil; {
 	case left && right:
-		return planTables(in)
+		return withEqualTypes(in, planTables)
 	case left || right:
 		return planWithTable(in)
 	}
-	return planStreams(in)
+	return withEqualTypes(in, planStreams)
 }
 
 // planStreams plans a join of two streams.
@@ -161,7 +161,7 @@ func planOn(c *verb.Reader, inputs []*columnar.Schema) (on [2]verb.Key) {
 	}
 	for i, l := range on[0].Columns {
 		r := on[1].Columns[i]
-		if l.Type.SameValues(r.Type) {
+		if l.Type.SameValues(r.Type) || isNumber(l.Type) && isNumber(r.Type) {
 			continue
 		}
 		e := c.Errorf(sides[0].Names[i].Pos, "type-mismatch", "on compares %s (%s) with %s (%s)", l.Name, l.Type.Values(), r.Name, r.Type.Values())

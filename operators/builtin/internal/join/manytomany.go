@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// If neither table is matched by its key, a tablesJoin stores the right one as it does the left, which
-// takes the part of the many side. Each pair is a row of the result, which is an inner join.
+// If the result has both keys, a tablesJoin stores the right table as it does the left, which
+// takes the part of the many side. Each pair is a row of the result; outer.go adds the unmatched rows.
 
 // applyBoth stores the changes of both sides and emits their results.
 func (j *tablesJoin) applyBoth(out operators.Output) error {
@@ -36,7 +36,7 @@ func (j *tablesJoin) measureRight(k int32, slot statestore.Slot) error {
 	key, own := changes.Keys.Key(k), partner{was: j.tables[1].At(0).Blob(slot, 0)}
 	_, own.is = changes.Rows(k)
 	j.met = false
-	return j.reader.Each(j.tables[0].At(0), changes.Keys.Partition[k], key[:columnar.KeyLen(key, j.onKinds)], 0, func(_ []byte, page *statestore.Table, s statestore.Slot) error {
+	return j.eachMatch(0, changes.Keys.Partition[k], key[:columnar.KeyLen(key, j.onKinds)], func(_ []byte, page *statestore.Table, s statestore.Slot) error {
 		j.meet(own, page.Blob(s, 0))
 		return nil
 	})
@@ -50,7 +50,7 @@ func (j *tablesJoin) applyRow(input int, k int32, slot statestore.Slot, out oper
 	on, own := key[:columnar.KeyLen(key, j.onKinds)], partner{was: rows.Blob(slot, 0)}
 	_, own.is = changes.Rows(k)
 	j.out.Trace, j.met = j.traces.Get(int64(input), partition, key), false
-	err := j.reader.Each(j.tables[1-input].At(0), partition, on, 0, func(key []byte, page *statestore.Table, s statestore.Slot) error {
+	err := j.eachMatch(1-input, partition, on, func(key []byte, page *statestore.Table, s statestore.Slot) error {
 		other := partner{page.Blob(s, 0), page.Blob(s, 0)}
 		if n := others.Find(columnar.HashKey(key), key); n >= 0 && others.Changed(n) {
 			if input == 1 {
@@ -70,12 +70,30 @@ func (j *tablesJoin) applyRow(input int, k int32, slot statestore.Slot, out oper
 	return store(rows, slot, len(on), own.is)
 }
 
-// scanBoth emits the pairs of a span of the left side.
+// eachMatch calls fn with the stored rows of an input that have some `on` values. Null matches nothing.
+func (j *tablesJoin) eachMatch(input int, partition int32, on []byte, fn func(key []byte, page *statestore.Table, s statestore.Slot) error) error {
+	rest := on
+	for i := range j.onKinds {
+		size := columnar.KeyLen(rest, j.onKinds[i:i+1])
+		if size == 1 { // only null has nothing after its tag
+			return nil
+		}
+		rest = rest[size:]
+	}
+	return j.reader.Each(j.tables[input].At(0), partition, on, 0, fn)
+}
+
+// scanBoth emits the unmatched rows in a span of either side, and the pairs of the left rows in it.
 func (j *tablesJoin) scanBoth(span statestore.Span, out operators.Output) error {
+	for input := range j.tables {
+		if err := j.scanUnmatched(input, span, out); err != nil {
+			return err
+		}
+	}
 	return table.EachPage(j.tables[0].At(0), span, func(left *statestore.Table, slots []statestore.Slot) error {
 		for _, l := range slots {
 			j.probe = left.Key(j.probe[:0], l)
-			err := j.reader.Each(j.tables[1].At(0), left.Partition(l), j.probe[:left.Words()[l]], 0, func(_ []byte, right *statestore.Table, r statestore.Slot) error {
+			err := j.eachMatch(1, left.Partition(l), j.probe[:left.Words()[l]], func(_ []byte, right *statestore.Table, r statestore.Slot) error {
 				return j.emit(nil, left.Blob(l, 0), partner{is: right.Blob(r, 0)}, out)
 			})
 			if err != nil {

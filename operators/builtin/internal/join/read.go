@@ -11,19 +11,22 @@ import (
 )
 
 // ReadKey implements operators.KeyReader. The key is the `on` values, since state is partitioned by
-// them, or a whole key of the many side from ListKeys.
+// them, or a longer key from ListKeys.
 func (j *tablesJoin) ReadKey(partition int32, key []byte, out operators.Output) error {
 	on := key[:columnar.KeyLen(key, j.onKinds)]
 	many := statestore.Prefixed(partition, key)
-	if len(on) < len(key) {
+	if len(on) < len(key) && !j.counted[1] {
 		many = table.OneKey(partition, key)
 	}
 	return j.scan(many, table.OneKey(partition, on), out)
 }
 
 // ListKeys implements operators.KeyReader. Any number of rows can share their `on` values, so it lists
-// them one by one, except in a full join, where they cannot.
+// them one by one, except in a full join by both keys, where they cannot.
 func (j *tablesJoin) ListKeys(partition int32, from []byte, limit int) ([][]byte, error) {
+	if j.counted[1] {
+		return j.listBoth(partition, from, limit)
+	}
 	if !j.full {
 		return table.LeastKeys(partition, from, limit, j.tables[j.many])
 	}
@@ -33,6 +36,25 @@ func (j *tablesJoin) ListKeys(partition int32, from []byte, limit int) ([][]byte
 	}
 	keys = slices.CompactFunc(keys, bytes.Equal)
 	return keys[:min(len(keys), limit)], err
+}
+
+// listBoth lists the keys of both sides. One side's key can begin with one of the other, which then stands for both.
+func (j *tablesJoin) listBoth(partition int32, from []byte, limit int) (keys [][]byte, err error) {
+	for len(keys) < limit {
+		more, err := table.LeastKeys(partition, from, limit-len(keys), j.tables[:]...)
+		if err != nil || len(more) == 0 {
+			return keys, err
+		}
+		for _, key := range more {
+			if len(keys) == 0 || !bytes.HasPrefix(key, keys[len(keys)-1]) {
+				keys = append(keys, key)
+			}
+		}
+		if from = statestore.AfterPrefix(keys[len(keys)-1]); from == nil {
+			break
+		}
+	}
+	return keys, nil
 }
 
 // ReadKey implements operators.KeyReader, as for a tablesJoin.

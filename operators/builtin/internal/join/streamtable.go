@@ -21,7 +21,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	c := verb.Read(in)
 	on := planOn(c, in.Inputs)
 	if in.Tables[other].Key == nil {
-		c.Errorf(c.Get("on").Pos, "join-key", "the table has lost a column of its key, so its rows cannot be told apart").
+		c.Errorf(c.Get("on").Pos, "join-key", "the table has no key, so its rows cannot be told apart").
 			Hint = "keep the key columns, or give it a key with the table operator"
 	}
 	if v := c.Get("within"); v.Set {
@@ -43,8 +43,12 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 	}
 	kept := [2]bool{}
 	kept[stream] = keep.Text != keepInner && keep.Text != keepMatched
-	shape, where, err := planShape(in, on, kept)
+	shape, where, err := planShape(withStreamTypes(in, on, stream), on, kept)
 	if err != nil {
+		return nil, err
+	}
+	stages := make([]*operators.Plan, 2)
+	if stages[stream], err = convertKey(&in, stream, &on[stream], on[other].Columns, nullInexact); err != nil {
 		return nil, err
 	}
 	timed, changes := in.EventTime[stream] || in.ByCommit, in.Changes[other]
@@ -71,6 +75,7 @@ func planWithTable(in operators.PlanInput) (*operators.Plan, error) {
 		StateLayout:    fmt.Sprintf("join {%s} with the latest rows of a table of %s", on[stream], in.Inputs[other]),
 		KeepsEventTime: true,
 		KeepsTraces:    true,
+		BeforeEach:     stages,
 		Holds: func([][]string) operators.HeldRows {
 			return rowbuffer.Audit(rowbuffer.Buffer{Space: waitingSpace, Needs: in.Inputs[stream].Columns})
 		},

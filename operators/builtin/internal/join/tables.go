@@ -37,7 +37,9 @@ type tablesJoin struct {
 	burst    burst
 	deferred [2]deferred // by input
 
-	unchecked *rowChanges // nil without a condition
+	unchecked *rowChanges    // nil without a condition
+	counts    [2]*pairCounts // by input; nil unless it is counted
+	scanning  bool           // the pairs are not new, so they are not counted, and their failures not reported
 
 	out     table.Changes
 	into    [2][]*columnar.Buffer // of out, by input and column
@@ -64,6 +66,10 @@ func newTablesJoin(s tablesShape) *tablesJoin {
 	for i, schema := range s.inputs {
 		j.columns[i], j.stored[i] = verb.AllColumns(schema), slices.Concat(s.on[i], s.key[i])
 		j.into[i] = make([]*columnar.Buffer, len(schema.Columns))
+		if s.counted[i] {
+			j.counts[i] = &pairCounts{fields: table.NewFields(schema.Columns)}
+			j.counts[i].keys.Reset()
+		}
 		for c, from := range s.pairs.from {
 			if from[i] >= 0 {
 				j.into[i][from[i]] = j.out.Cols[c]
@@ -92,7 +98,11 @@ func (j *tablesJoin) Open(ctx *operators.Context) (err error) {
 		return errors.New("join: opened without state")
 	}
 	for i := range j.tables {
-		if j.tables[i], err = ctx.State.Paged(uint8(i), joinedLayout); err != nil {
+		layout := joinedLayout
+		if j.counted[i] {
+			layout = countedLayout
+		}
+		if j.tables[i], err = ctx.State.Paged(uint8(i), layout); err != nil {
 			return err
 		}
 		if err := j.deferred[i].open(ctx.State, i); err != nil {
@@ -110,7 +120,7 @@ func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) e
 		j.keys.Of(b, j.stored[input])
 		keys.Off, keys.Data, keys.Hash = j.keys.Off, j.keys.Data, j.keys.Hash
 	}
-	if input != j.many && !j.full {
+	if input != j.many && !j.full && !j.counted[input] {
 		// Null equals nothing, except in a full join: the two rows alone would have the same key.
 		j.sel = slices.DeleteFunc(slices.AppendSeq(j.sel[:0], b.Selected()), func(i int32) bool { return hasNull(b, j.on[input], i) })
 		if len(j.sel) == 0 {
@@ -119,6 +129,11 @@ func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) e
 		b = b.Select(j.sel)
 	}
 	j.changes[input].Add(b, &keys, &j.rows.Keys)
+	if j.counted[1-input] {
+		if err := j.traces.Add(tracesByOn, b, b.Keys, nil); err != nil {
+			return err
+		}
+	}
 	return j.traces.Add(int64(input), b, &keys, nil)
 }
 
@@ -127,6 +142,7 @@ type partner struct{ was, is []byte }
 
 // FlushEpoch implements operators.EpochFlusher.
 func (j *tablesJoin) FlushEpoch(out operators.Output) error {
+	defer j.traces.Drop(tracesByOn)
 	for input := range j.changes {
 		defer j.traces.Drop(int64(input))
 		defer j.changes[input].Reset()
@@ -144,7 +160,11 @@ func (j *tablesJoin) FlushEpoch(out operators.Output) error {
 	if err := apply(out); err != nil {
 		return err
 	}
-	return cmp.Or(j.flush(out), unfinished(j.deferred[0].left || j.deferred[1].left))
+	err := j.flush(out)
+	for input := 0; input < len(j.tables) && err == nil; input++ {
+		err = j.emitUnmatched(input, out)
+	}
+	return cmp.Or(err, unfinished(j.deferred[0].left || j.deferred[1].left))
 }
 
 // applyManyToOne stores the changes of both sides and emits their results.
@@ -332,6 +352,11 @@ func (j *tablesJoin) emitChecked(before, after []byte, p partner, out operators.
 	if had && has && bytes.Equal(before, after) && bytes.Equal(p.was, p.is) && (p.was == nil) == (p.is == nil) {
 		return nil
 	}
+	if had && !has {
+		j.countPair([2][]byte{before, p.was}, -1)
+	} else if has && !had {
+		j.countPair([2][]byte{after, p.is}, 1)
+	}
 	if had {
 		if err := j.pair(before, p.was, true); err != nil {
 			return err
@@ -361,6 +386,7 @@ func (j *tablesJoin) pair(many, single []byte, retract bool) error {
 	case many == nil:
 		return j.unmatched(1-j.many, single)
 	}
+	j.appendSide(bothSides)
 	for _, c := range j.on[1-j.many] {
 		col := j.paired[c] // duplicates the many side's column
 		col.Reset(col.Type)
@@ -376,5 +402,12 @@ func (j *tablesJoin) unmatched(input int, row []byte) error {
 	for _, c := range j.own[1-input] {
 		c.AppendNull()
 	}
+	j.appendSide(sideNames[input])
 	return columnar.DecodeKey(row, j.into[input])
+}
+
+func (j *tablesJoin) appendSide(name string) {
+	if j.hasSideColumn() {
+		j.out.Cols[len(j.out.Cols)-1].AppendString(name)
+	}
 }

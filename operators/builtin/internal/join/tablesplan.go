@@ -11,9 +11,18 @@ import (
 	"github.com/millrace/millrace/operators/spec"
 )
 
+// sideColumn names the inputs that a row of a full join comes from. It is a part of the key, since an
+// unmatched left row and an unmatched right one can agree in all the rest of it.
+const (
+	sideColumn = "join_side"
+	bothSides  = "both"
+)
+
+var sideNames = [2]string{keepLeft, keepRight}
+
 // planTables plans a join of two tables. If one is matched by its key, each row of the other has
-// at most one match and the result has the other's key. If both are, a full outer join is possible.
-// If neither is, the result has both keys.
+// at most one match, and the result has the other's key, unless it keeps the unmatched rows of the first. If both
+// are, a full join without a condition has one row for each key. Any other result has both keys.
 func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	c := verb.Read(in)
 	on := planOn(c, in.Inputs)
@@ -25,71 +34,53 @@ func planTables(in operators.PlanInput) (*operators.Plan, error) {
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
-	sides := [2]string{keepLeft, keepRight}
-	keep := c.Get("keep")
-	if isExistence(keep.Text) {
+	keep := c.Get("keep").Text
+	if isExistence(keep) {
 		return planExistence(in, on)
 	}
-	single := [2]bool{isKey(on[0], in.Tables[0].Key), isKey(on[1], in.Tables[1].Key)}
-	many := 0 // the "many" input of the many-to-one join
-	if single[0] && (!single[1] || keep.Text == keepRight) {
-		many = 1
+	kept := [2]bool{keep == keepLeft || keep == keepFull, keep == keepRight || keep == keepFull}
+	s := tablesShape{inputs: in.Inputs, on: [2][]int{on[0].Indexes, on[1].Indexes}}
+	switch single := [2]bool{isKey(on[0], in.Tables[0].Key), isKey(on[1], in.Tables[1].Key)}; {
+	case single[1] && !kept[1]:
+		s.outer = kept[0]
+	case single[0] && !kept[0]:
+		s.many, s.outer = 1, kept[1]
+	case single[0] && single[1] && !c.Get("where").Set:
+		s.outer, s.full = true, true
+	default:
+		s.bothMany, s.counted = true, kept
 	}
-	full, bothMany := keep.Text == keepFull && single[0] && single[1], !single[0] && !single[1]
-	switch {
-	case bothMany && in.Tables[1].Key == nil:
-		return nil, errLostKey(c.Pos, keepRight)
-	case bothMany && keep.Text != keepInner:
-		specErr := spec.Errorf(keep.Pos, "join-keep", "neither table is matched by its key, so the result has both keys, and an unmatched row would lack one")
-		specErr.Hint = "match one side by its key, or find the unmatched rows with a second join that has keep: unmatched"
-		return nil, specErr
-	case in.Tables[many].Key == nil:
-		return nil, errLostKey(c.Pos, sides[many])
-	case full && c.Get("where").Set:
-		specErr := spec.Errorf(c.Get("where").Pos, "join-keep", "with keep: full, two rows that fail the condition would have the same key")
-		specErr.Hint = "use keep: left or keep: right, or a filter downstream of the join"
-		return nil, specErr
-	case keep.Text != keepInner && keep.Text != sides[many] && !full:
-		specErr := spec.Errorf(keep.Pos, "join-keep", "a row of the %s table without a match in the %s table would have no key", sides[1-many], sides[many])
-		specErr.Hint = "use keep: " + sides[many] + ", or match both tables by their keys"
-		return nil, specErr
+	for input, t := range in.Tables {
+		if t.Key == nil {
+			return nil, errNoKey(c.Pos, sideNames[input])
+		}
 	}
-	kept := [2]bool{}
-	kept[many], kept[1-many] = keep.Text != keepInner, full
-	shape, where, err := planShape(in, on, kept)
+	var err error
+	if s.pairs, s.where, err = planShape(in, on, kept); err != nil {
+		return nil, err
+	}
+	key, err := s.planKey(in)
 	if err != nil {
 		return nil, err
 	}
-	shapes := tablesShape{many: many, outer: kept[many], full: full, bothMany: bothMany, pairs: shape, where: where, inputs: in.Inputs, on: [2][]int{on[0].Indexes, on[1].Indexes}}
-	known := &operators.Table{Key: []string{}}
-	layout := sides[many] + " by {" + strings.Join(in.Tables[many].Key, ", ") + "}"
-	for input, t := range in.Tables {
-		if input != many && !bothMany {
-			continue
-		}
-		for _, name := range t.Key {
-			at := in.Inputs[input].Index(name)
-			shapes.key[input] = append(shapes.key[input], at)
-			out := slices.IndexFunc(shape.from, func(from [2]int) bool { return from[input] == at })
-			if name := shape.schema.Columns[out].Name; !slices.Contains(known.Key, name) {
-				known.Key = append(known.Key, name)
-			}
-		}
-	}
-	if bothMany {
+	layout := sideNames[s.many] + " by {" + strings.Join(in.Tables[s.many].Key, ", ") + "}"
+	if s.bothMany {
 		layout += " and right by {" + strings.Join(in.Tables[1].Key, ", ") + "}"
 	}
-	return where.describe(&operators.Plan{
-		Output: shape.schema, Table: known, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
+	return s.where.describe(&operators.Plan{
+		Output: s.pairs.schema, Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{on[0].Names, on[1].Names},
+		Unordered:    s.pairsShareKeys(),
 		StateVersion: 1,
-		StateLayout:  fmt.Sprintf("join tables on {%s} {%s}, %s, of %s and %s, keep %s%s", on[0], on[1], layout, in.Inputs[0], in.Inputs[1], keep.Text, where.layout()),
+		StateLayout:  fmt.Sprintf("join tables on {%s} {%s}, %s, of %s and %s, keep %s%s", on[0], on[1], layout, in.Inputs[0], in.Inputs[1], keep, s.where.layout()),
 		KeepsTraces:  true,
-		New:          func() (operators.Operator, error) { return newTablesJoin(shapes), nil },
+		New:          func() (operators.Operator, error) { return newTablesJoin(s), nil },
 	}), nil
 }
 
-func errLostKey(at spec.Pos, side string) error {
-	return spec.Errorf(at, "table-key", "the %s table has lost a column of its key, so its rows cannot be told apart", side)
+func errNoKey(at spec.Pos, side string) error {
+	e := spec.Errorf(at, "table-key", "the %s table has no key, so its rows cannot be told apart", side)
+	e.Hint = "keep the key columns, or give it a key with the table operator"
+	return e
 }
 
 // tablesShape is a planned join of two tables.
@@ -103,5 +94,57 @@ type tablesShape struct {
 	on     [2][]int // columns
 	key    [2][]int // key columns of a many side
 
-	bothMany bool // neither input is matched by its key
+	bothMany bool    // the result has both keys; see manytomany.go
+	counted  [2]bool // then in place of outer and full: the inputs whose unmatched rows are emitted too
+	// keysMove is set if a pair can keep its key under other `on` values, and so in another task. Deletes of left rows are
+	// then never deferred: the pair's retraction would follow its new row by an epoch, and delete that downstream.
+	keysMove bool
+}
+
+// planKey sets s.key and s.keysMove, adds sideColumn to the output if it needs one, and returns the key of the result.
+func (s *tablesShape) planKey(in operators.PlanInput) (key []string, err error) {
+	key = []string{}
+	for input, t := range in.Tables {
+		if input != s.many && !s.bothMany {
+			continue
+		}
+		for _, name := range t.Key {
+			at := s.inputs[input].Index(name)
+			s.key[input] = append(s.key[input], at)
+			out := slices.IndexFunc(s.pairs.from, func(from [2]int) bool { return from[input] == at })
+			if name := s.pairs.schema.Columns[out].Name; !slices.Contains(key, name) {
+				key = append(key, name)
+			}
+		}
+	}
+	for _, c := range s.on[0] {
+		switch name := s.pairs.schema.Columns[c].Name; {
+		case slices.Contains(key, name):
+		case s.counted[0] || s.counted[1]:
+			key = append(key, name) // so that no key moves
+		default:
+			s.keysMove = s.bothMany
+		}
+	}
+	if !s.hasSideColumn() {
+		return key, nil
+	}
+	side := columnar.Column{Name: in.Config.Get("prefix").Text + sideColumn, Type: columnar.Type{Kind: columnar.String}}
+	if s.pairs.schema, err = columnar.NewSchema(append(slices.Clone(s.pairs.schema.Columns), side)...); err != nil {
+		e := spec.Errorf(in.Config.Get("keep").Pos, "duplicate", "keep: full adds the column %q, but an input already gives the result one", side.Name)
+		e.Hint = "rename that column first"
+		return nil, e
+	}
+	return append(key, side.Name), nil
+}
+
+func (s *tablesShape) hasSideColumn() bool { return s.counted[0] && s.counted[1] }
+
+// pairsShareKeys reports whether a pair can have the key of the unmatched row that it replaces, because
+// the other side adds nothing but nulls to that key.
+func (s *tablesShape) pairsShareKeys() bool {
+	other := slices.Index(s.counted[:], false)
+	return s.counted[0] != s.counted[1] && !slices.ContainsFunc(s.key[other], func(c int) bool {
+		return !s.inputs[other].Columns[c].Type.Nullable && !slices.Contains(s.on[other], c)
+	})
 }

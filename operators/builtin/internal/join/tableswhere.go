@@ -8,7 +8,6 @@ type rowChanges struct {
 	pairs *encodedPairs
 	list  []rowChange
 	data  []byte // what list points to
-	quiet bool   // the pairs are not new, so their failures are not reported
 }
 
 // rowChange holds the arguments of tablesJoin.emit.
@@ -36,7 +35,7 @@ func (j *tablesJoin) emit(before, after []byte, p partner, out operators.Output)
 	w.list = append(w.list, rowChange{w.clone(before), w.clone(after), w.clone(j.out.Trace), partner{w.clone(p.was), w.clone(p.is)}})
 	for i, pair := range [...][2][]byte{{before, p.was}, {after, p.is}} {
 		if pair[0] != nil && pair[1] != nil {
-			if err := w.pairs.add(bySide(j.many, pair[0], pair[1]), i == 0 || w.quiet); err != nil {
+			if err := w.pairs.add(bySide(j.many, pair[0], pair[1]), i == 0 || j.scanning); err != nil {
 				return err
 			}
 		}
@@ -72,9 +71,10 @@ func (j *tablesJoin) check(out operators.Output) error {
 }
 
 // begin prepares a series of calls of emit, also after a read that has failed.
-func (j *tablesJoin) begin(quiet bool) {
+func (j *tablesJoin) begin(scanning bool) {
+	j.scanning = scanning
 	if w := j.unchecked; w != nil {
-		w.list, w.data, w.quiet = w.list[:0], w.data[:0], quiet
+		w.list, w.data = w.list[:0], w.data[:0]
 		w.pairs.reset()
 	}
 }

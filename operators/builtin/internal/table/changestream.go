@@ -44,7 +44,7 @@ func planChanges(in operators.PlanInput) (*operators.Plan, error) {
 	case table == nil:
 		c.Errorf(c.Pos, "table-input", "changes takes a table, but its input is a stream").Hint = "give the rows a key first, with the table operator"
 	case table.Key == nil:
-		c.Errorf(c.Pos, "table-key", "the table has lost its key, so changes cannot tell which row a change replaces").Hint = "keep the key columns"
+		c.Errorf(c.Pos, "table-key", "the table has no key, so changes cannot tell which row a change replaces").Hint = "keep the key columns, or give it a key with the table operator"
 	case c.Schema.Index(changeColumn.Name) >= 0:
 		c.Errorf(c.Pos, "duplicate", "changes adds a column %q, which already exists", changeColumn.Name).Hint = "rename it first"
 	}
