@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -19,7 +18,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millrace/millrace/conformance/install"
 	"github.com/millrace/millrace/conformance/rig"
 	"github.com/millrace/millrace/internal/nexmark"
 	"github.com/millrace/millrace/internal/testseed"
@@ -151,18 +149,7 @@ func (s *site) askDuckDB() {
 	for q := range queries {
 		sql += fmt.Sprintf("copy (from q%d) to 'q%[1]d.json';", q)
 	}
-	s.must(s.duckDB(sql))
-}
-
-func (s *site) duckDB(sql string) error {
-	const program = `import duckdb, sys
-duckdb.connect(config={"autoinstall_known_extensions": False, "autoload_known_extensions": False}).execute(sys.stdin.read())`
-	cmd := exec.CommandContext(s.t.Context(), install.Python(s.t), "-c", program)
-	cmd.Dir, cmd.Stdin = s.dir, strings.NewReader(sql)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("DuckDB: %w\n%s", err, out)
-	}
-	return nil
+	s.must(rig.DuckDB(s.t, s.dir, sql))
 }
 
 func (s *site) start(q int) *rig.Process {

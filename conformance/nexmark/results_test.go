@@ -81,7 +81,7 @@ func (s *site) results(q int) (rows, error) {
 }
 
 func (s *site) fileResults() (rows, error) {
-	err := s.duckDB(`copy (select * replace (epoch_ms(dateTime) as dateTime)
+	err := rig.DuckDB(s.t, s.dir, `copy (select * replace (epoch_ms(dateTime) as dateTime)
 		from read_parquet('files/*/*/*.parquet', hive_partitioning = true, hive_types_autocast = false)) to 'files.json'`)
 	if err != nil {
 		return nil, err
