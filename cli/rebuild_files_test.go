@@ -143,3 +143,21 @@ sinks:
 	addr, _ := server(t, j.path("data"))
 	millrace(t, "", "consume", "cities", "--brokers", addr).want(t, exitOK, `"n":110}`, `"n":1100}`)
 }
+
+// A rebuild never ended if the edit had added a reference file: no barrier reached that file's table.
+func TestRebuildWithNewReferenceFile(t *testing.T) {
+	t.Parallel()
+	j := changingJob{t, t.TempDir(), `pipeline: staff
+sinks:
+  out: {from: total, topic: total}
+sources:
+  shops: {file: DIR/shops.csv, schema: {id: string, staff: int64}, table: {key: id}}
+COMPUTE, aggregate: {compute: {n: sum(staff)}}}
+`}
+	j.write("shops.csv", "id,staff", "a,10")
+	j.write("depots.csv", "id,staff", "a,100")
+	j.run("operators:\n  total: {from: shops")
+	j.run("  depots: {file: " + j.path("depots.csv") + ", schema: {id: string, staff: int64}, table: {key: id}}\noperators:\n  total: {from: [shops, depots]")
+	addr, _ := server(t, j.path("data"))
+	millrace(t, "", "consume", "total", "--brokers", addr).want(t, exitOK, `"n":110}`)
+}

@@ -124,14 +124,18 @@ func openBackfill(ctx context.Context, s *shard.Shard, w *Work, graph *backfillG
 		return nil, err
 	}
 	for _, f := range b.shard.Plan.Sources {
-		if rows := scans[f.Head]; rows != nil {
+		rows := scans[f.Head]
+		if f.Head.Source.Whole && s.Last.IsUnread(f.Head) && feedsTable(s.Plan.Graph, f.Head, w.rebuilding) {
+			rows = w.newCopy(s, f.Head.Schema) // its rows arrive when the pipeline continues, but its table needs a split's barriers
+		}
+		if rows != nil {
 			b.shard.Sources[f.Head] = rows
 			b.splits[f.Head], err = rows.Splits(ctx)
 			for _, split := range b.splits[f.Head] {
 				b.ends[committed.SplitKey{Source: f.Head.Name, Split: split.ID}] = committed.SplitState{Watermark: columnar.MinTime}
 			}
 		} else {
-			err = b.addSource(ctx, s.Plan, w.rebuilding, f.Head, s.Sources[f.Head], splits)
+			err = b.addSource(ctx, s.Plan, f.Head, s.Sources[f.Head], splits)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("source %s: %w", f.Head.Name, err)
@@ -191,12 +195,9 @@ func (w *Work) backfillSinks(s *shard.Shard, graph *backfillGraph) ([]*dsl.Node,
 }
 
 // addSource decides which splits of a source are replayed, and where each ends.
-func (b *backfill) addSource(ctx context.Context, p *plan.Plan, rebuilding []*dsl.Node, n *dsl.Node, source connectors.Source, listed shard.Splits) error {
+func (b *backfill) addSource(ctx context.Context, p *plan.Plan, n *dsl.Node, source connectors.Source, listed shard.Splits) error {
 	src, unread := source.(connectors.Replayer), b.last.IsUnread(n)
 	splits := withRetired(n, source, listed[n], b.last.PositionsOf(n.Name))
-	if n.Source.Whole && unread && feedsTable(p.Graph, n, rebuilding) {
-		splits = nil // its rows arrive when the pipeline continues
-	}
 	b.splits[n], b.shard.Sources[n] = splits, &backfillSource{src, splits, n.Name, b.ends}
 	arrival, reached := b.last.InitialWatermark(n, listed), b.last.SourceWatermark(n, listed[n])
 	releases := n.Source.Bounded && p.ReleasesAtEnd(n)
