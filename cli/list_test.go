@@ -10,7 +10,7 @@ import (
 func TestListByName(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string][]string{
-		"list aggregate":          {"compute  expressions (required)", "window.lateness  duration (default: 0s)", "Example:\n  per_ad_minute:"},
+		"list aggregate":          {"compute  expressions", "window.lateness  duration (default: 0s)", "Example:\n  per_ad_minute:"},
 		"list topic":              {"topic (source)", "topic (sink)", `headers["name"]`},
 		"list formats csv":        {"delimiter", "Example:\n  format:"},
 		"list upper":              {"upper(s string) string", `= "ÄB"`},

@@ -28,7 +28,7 @@ func Plan(t *term.Terminal) *cobra.Command {
 		Short: "Show what running a changed pipeline would do to its state",
 		Long: `Show what running this file would do to each operator's existing state: keep it, migrate it
 to a newer format, rebuild it from the input, or lose it, with the reason and the remedy.
-It also asks the databases behind sources and sinks whether they are still as the last run left them.
+It also asks the databases behind sources and sinks whether they are as the last run left them.
 
 plan changes nothing. With --data the node must be stopped; with --brokers the pipeline
 can keep running.
