@@ -49,28 +49,25 @@ sinks:
 `
 }
 
+// The service never answers a whole batch in a row, so the rows arrive only if a repeated epoch keeps its answers.
 func TestLookupWaitsOutAnOutage(t *testing.T) {
 	t.Parallel()
-	var calls, failures atomic.Int64
+	var calls atomic.Int64
 	services.Store(t.Name(), service(func(_ context.Context, cents int) (int, error) {
-		if cents == 70 && failures.Add(1) == 1 {
+		if calls.Add(1)%20 == 0 {
 			return 0, errors.New("closed")
 		}
-		calls.Add(1)
 		return 2 * cents, nil
 	}))
 	p := open(t, taxYAML("retry_for: 0s, cache_for: 0s, concurrency: 1"))
 	rows, sales := listen[taxed](t, p, "out"), []sale(nil)
-	for cents := range 200 {
+	for cents := range 32 {
 		sales = append(sales, sale{t.Name(), cents})
 	}
 	start(t, p)
 	succeeds(t, millrace.Send(t.Context(), p, "orders", sales...))
-	for cents := range 200 {
+	for cents := range 32 {
 		same(t, receive(t, rows).Row, taxed{cents, 2 * cents})
-	}
-	if n := calls.Load(); n > 201 { // the abort can interrupt one
-		t.Errorf("%d calls: the repeated epoch has asked again", n)
 	}
 }
 
