@@ -153,6 +153,9 @@ func (j join) lookUp(out *relation, stream, table relation) {
 	if table.key == nil || !exact && (!j.keeps(left) || several || j.where != nil) {
 		panic(undetermined("which rows find a match depends on the order of arrival"))
 	}
+	if table.waits && table.flushedEarly {
+		panic(undetermined("a provisional result is written again if its row then finds another version of the table"))
+	}
 	rows := stream.rows
 	if table.versioned {
 		rows = out.admit(stream, "left_late", pointDeadline(j.lateness))

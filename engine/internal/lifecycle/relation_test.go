@@ -48,10 +48,11 @@ type lineage struct {
 	keyed bool // an operator has state
 
 	guessedTimes bool // event times depend on the order of arrival
+	flushedEarly bool // the input ends once before it is followed
 }
 
 func (l lineage) and(o lineage) lineage {
-	return lineage{l.grows || o.grows, l.waits || o.waits, l.keyed || o.keyed, l.guessedTimes || o.guessedTimes}
+	return lineage{l.grows || o.grows, l.waits || o.waits, l.keyed || o.keyed, l.guessedTimes || o.guessedTimes, l.flushedEarly || o.flushedEarly}
 }
 
 type column struct {

@@ -145,6 +145,8 @@ func (s source) read(sc scenario, past history) relation {
 		}
 	}
 	r.grows = slices.ContainsFunc(sc.history.pieces()[1:], func(a arrive) bool { return a.of(s.name) != nil })
+	r.grows = r.grows || s.connector == "feed" // its intake is empty at the first start
+	r.flushedEarly = count[follow](sc.history) > 0
 	return r
 }
 
