@@ -68,7 +68,7 @@ var works = []work{
 	{"snapshot", `psql \copy`, true, snapshot},
 	{"TRUNCATE, with 16 MiB for the table's state", "", true, truncate},
 	{"deliveries, one worker", "", true, func(l *lab) (result, time.Duration) { return deliver(l, 1), 0 }},
-	{"deliveries, two workers", "", true, func(l *lab) (result, time.Duration) { return deliver(l, 2), 0 }},
+	{"deliveries, two workers", "", false, func(l *lab) (result, time.Duration) { return deliver(l, 2), 0 }},
 }
 
 func sink(l *lab) (result, time.Duration) {
