@@ -26,3 +26,10 @@ func TestOnlyAPositionThatHasReadPaddingIsOutdated(t *testing.T) {
 		}
 	}
 }
+
+// PostgreSQL 15 gave a new slot the snapshot 808:806:, in which a row of transaction 806 was visible.
+func TestASnapshotSeesAllTransactionsBelowItsXmin(t *testing.T) {
+	if got, want := seenBy("808:806:", "815:812:"), seenBy("808:808:", "815:815:"); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -73,11 +73,12 @@ func seenBy(earlier, now string) string {
 }
 
 // parseSnapshot returns the first transaction that had not begun, and the earlier ones that had not committed.
+// In a slot's snapshot xmax can be below xmin, because it leaves out the first commits that the slot passes.
 func parseSnapshot(text string) (end int64, running []int64) {
 	for i, number := range strings.FieldsFunc(text, func(r rune) bool { return r == ':' || r == ',' }) {
-		if i == 1 {
-			end = pg.Int(number)
-		} else if i > 1 {
+		if i < 2 {
+			end = max(end, pg.Int(number))
+		} else {
 			running = append(running, pg.Int(number))
 		}
 	}
