@@ -27,7 +27,6 @@ var Layers = []Placement{
 	{"cli/internal/remote", 87},
 	{"cli/internal/term", 86},
 	{"cli/internal/scaffold", 86},
-	{"cli/internal/infer", 85},
 	{"cli/internal/credentials", 85},
 	{"cli/internal/findings", 85},
 	{"cli/internal/manual", 85},
@@ -54,6 +53,7 @@ var Layers = []Placement{
 	{"console/internal/search", 76},
 	{"pipetest", 80},
 	{"internal/onengine/pipeview", 75},
+	{"internal/onengine/infer", 74},
 
 	{"engine", 72},
 	{"engine/internal/upgrade", 71},
@@ -105,6 +105,7 @@ var Layers = []Placement{
 	{"dsl", 50},
 	{"operators/internal/rowbuffer", 45},
 	{"internal/lookup", 45},
+	{"internal/question", 45},
 	{"internal/redecode", 45},
 
 	// The contracts, and what they are made of. A format and an expression are part

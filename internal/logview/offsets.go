@@ -52,14 +52,20 @@ func ParseTarget(s string, now time.Time) (Target, error) {
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil && n >= 0 {
 		return Target{toOffset, n}, nil
 	}
-	if t, err := time.Parse(time.RFC3339, s); err == nil {
+	if t, ok := ParseTime(s, now); ok {
 		return Target{toTime, max(t.UnixMilli(), 0)}, nil
 	}
-	ago, relative := strings.CutPrefix(s, "-")
-	if d, err := duration.Parse(ago); relative && err == nil {
-		return Target{toTime, max(now.Add(-d).UnixMilli(), 0)}, nil
-	}
 	return Target{}, errors.New("use start, end, an offset, a time like 2026-01-31T12:00:00Z, or a duration ago like -2h")
+}
+
+// ParseTime parses an RFC 3339 time, or a duration before now such as -1h30m.
+func ParseTime(s string, now time.Time) (time.Time, bool) {
+	if ago, relative := strings.CutPrefix(s, "-"); relative {
+		d, err := duration.Parse(ago)
+		return now.Add(-d), err == nil
+	}
+	t, err := time.Parse(time.RFC3339, s)
+	return t, err == nil
 }
 
 // Bounds holds the offsets of a partition, or the reason why they are unknown.

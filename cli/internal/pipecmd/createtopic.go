@@ -6,10 +6,10 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/millrace/millrace/cli/internal/infer"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/onengine/infer"
 	"github.com/millrace/millrace/log/client"
 )
 

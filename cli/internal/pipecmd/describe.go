@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/cli/internal/infer"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/onengine/infer"
 )
 
 // urlScheme matches the beginning of a URL.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/logview"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -40,10 +41,13 @@ func (s *Selection) Scan(ctx context.Context, cl *client.Client, topic string, v
 	case s.From == "end":
 		from = ends
 	case notNumber != nil:
-		// The look-up only saves reading: older records can follow what it finds, a transaction marker included.
-		if sinceMs, err = s.timeMs(); err == nil {
-			from, err = cl.ListOffsets(ctx, client.AtTimestamp(sinceMs), slices.Collect(maps.Keys(from))...)
+		since, ok := logview.ParseTime(s.From, time.Now())
+		if !ok {
+			return term.Usagef("--from %q: use start, end, an offset, a number of last records such as -10, a time such as 2026-01-31T12:00:00Z, or a duration ago such as -1h30m", s.From)
 		}
+		// The look-up only saves reading: older records can follow what it finds, a transaction marker included.
+		sinceMs = since.UnixMilli()
+		from, err = cl.ListOffsets(ctx, client.AtTimestamp(sinceMs), slices.Collect(maps.Keys(from))...)
 	case s.From[0] == '-':
 		from, skip, err = s.last(ctx, cl, -max(n, -math.MaxInt64), from, ends)
 	default:
@@ -139,16 +143,4 @@ func (s *Selection) bounds(ctx context.Context, cl *client.Client, topic string)
 	}
 	starts, err = cl.ListOffsets(ctx, client.Earliest, all...)
 	return starts, ends, err
-}
-
-// timeMs parses --from as a time.
-func (s *Selection) timeMs() (int64, error) {
-	if at, ok := term.TimeAgo(s.From, time.Now()); ok {
-		return at.UnixMilli(), nil
-	}
-	at, err := time.Parse(time.RFC3339, s.From)
-	if err != nil {
-		return 0, term.Usagef("--from %q: use start, end, an offset, a number of last records such as -10, a time such as 2026-01-31T12:00:00Z, or a duration ago such as -1h30m", s.From)
-	}
-	return at.UnixMilli(), nil
 }

@@ -12,8 +12,8 @@ import (
 	"text/template"
 	"time"
 
-	"github.com/millrace/millrace/cli/internal/infer"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/onengine/infer"
 )
 
 // maxName is the length at which a derived name is cut.

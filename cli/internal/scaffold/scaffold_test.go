@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millrace/millrace/cli/internal/infer"
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/onengine/infer"
 	"github.com/millrace/millrace/operators/columnar"
 )
 

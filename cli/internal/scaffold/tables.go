@@ -4,7 +4,7 @@ import (
 	_ "embed"
 	"strings"
 
-	"github.com/millrace/millrace/cli/internal/infer"
+	"github.com/millrace/millrace/internal/onengine/infer"
 )
 
 //go:embed tables.tmpl

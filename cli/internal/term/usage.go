@@ -126,10 +126,3 @@ func (v *durationValue) String() string {
 
 // Type implements pflag.Value.
 func (v *durationValue) Type() string { return "duration" }
-
-// TimeAgo parses a relative time such as -1h30m.
-func TimeAgo(text string, now time.Time) (time.Time, bool) {
-	ago, ok := strings.CutPrefix(text, "-")
-	d, err := duration.Parse(ago)
-	return now.Add(-d), ok && err == nil
-}

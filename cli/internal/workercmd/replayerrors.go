@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/logview"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/internal/wait"
 )
@@ -75,7 +76,7 @@ func parseSince(text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	if at, ok := term.TimeAgo("-"+strings.TrimPrefix(text, "-"), time.Now()); ok {
+	if at, ok := logview.ParseTime("-"+strings.TrimPrefix(text, "-"), time.Now()); ok {
 		return at, nil
 	}
 	at, err := time.Parse(time.RFC3339, text)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/logview"
 )
 
 // rewindFlags holds the flags of pipeline rewind.
@@ -71,7 +72,7 @@ func parseRewindTime(text string, now time.Time, zone *time.Location) (time.Time
 	if text == "earliest" || text == "start" { // as group seek calls it
 		return time.Time{}, nil
 	}
-	if at, ok := term.TimeAgo(text, now); ok {
+	if at, ok := logview.ParseTime(text, now); ok {
 		return at, nil
 	}
 	for _, layout := range []string{time.RFC3339, time.DateOnly} {

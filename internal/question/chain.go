@@ -1,0 +1,283 @@
+package question
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// WindowStart is the column that the parameter window adds.
+const WindowStart = "window_start"
+
+// The names of the steps of a Chain, in their order.
+const (
+	FieldsStep = "fields"
+	TotalsStep = "without_totals"
+	RangeStep  = "in_range"
+	WhereStep  = "matching"
+	GroupStep  = "groups"
+	HavingStep = "having"
+	SelectStep = "selected"
+)
+
+// Input describes the rows that a query is about.
+type Input struct {
+	Schema    *columnar.Schema
+	Table     *operators.Table // nil for a stream
+	EventTime bool             // the rows carry one
+
+	Fields [][2]string // columns to compute first: name and expression
+	Filter string      // an expression that leaves out rows of totals, or ""
+	Time   string      // the default time, a column or an expression; "" if there is none
+	Hidden []string    // columns that the answer has only if they are selected
+	Order  []string    // the columns that order rows by default
+
+	// Watch, if set, sees each batch before from and to apply, with the query's time as its EventTime.
+	// Calls can overlap. It can read the columns Watched.
+	Watch   func(*columnar.Batch)
+	Watched []string
+
+	Operators *operators.Registry // nil: operators.Default
+}
+
+// Step is one operator of a Chain.
+type Step struct {
+	Name   string
+	Verb   string // "" for a step that no pipeline needs
+	Config spec.Config
+	Plan   *operators.Plan
+}
+
+// Term is a column by which rows are sorted.
+type Term struct {
+	Column     int
+	Descending bool
+}
+
+// Chain is a checked query. The rows of its last step begin with the columns of Answer, and may continue with
+// others that Order and Key refer to.
+type Chain struct {
+	Steps  []Step
+	Answer *columnar.Schema
+	Order  []Term
+	Table  *operators.Table // of the rows before select; nil for a stream
+	Key    []int            // the columns of Table.Key
+
+	Selected []spec.Entry // the expressions of Answer
+	Time     string       // an expression for the time of the input; "" if it has none
+	// TimeColumn is the input's column if Time is only that. Timed is set if the answer depends on Time.
+	TimeColumn string
+	Timed      bool
+}
+
+// planner builds a Chain. Its Input describes the rows after the steps so far.
+type planner struct {
+	Input
+	q        Query
+	settings Settings
+	chain    Chain
+	time     *expr.Program
+	items    []item // a spec.Pos refers to one by its Line
+}
+
+// Plan checks a query against its input. The error is an *Error.
+func Plan(q Query, s Settings, in Input) (*Chain, error) {
+	p := &planner{Input: in, q: q, settings: s}
+	for _, plan := range []func() error{p.planFields, p.planTime, p.planFilters, p.planGroups, p.planAnswer} {
+		if err := plan(); err != nil {
+			return nil, err
+		}
+	}
+	return &p.chain, nil
+}
+
+func (p *planner) planFields() error {
+	var fields []item
+	for _, f := range p.Fields {
+		fields = append(fields, item{param: "schema", name: f[0], text: f[1]})
+	}
+	if fields != nil {
+		if err := p.add(FieldsStep, "set", p.entries(fields)); err != nil {
+			return err
+		}
+	}
+	return p.filter(TotalsStep, item{param: "schema", text: p.Filter})
+}
+
+func (p *planner) planTime() (err error) {
+	it := single("time", cmp.Or(strings.TrimSpace(p.q.Time), p.Time))
+	p.chain.Timed = p.q.From != "" || p.q.To != "" || p.q.Window != ""
+	text := expression(p.Schema, it.text)
+	options := expr.Options{Deterministic: true, Zone: p.settings.Zone}
+	program, err := expr.Compile(text, p.Schema, options)
+	if err == nil && program.Type().Kind == columnar.Date {
+		text = "timestamp(" + text + ")"
+		program, err = expr.Compile(text, p.Schema, options)
+	}
+	switch fault, failed := errors.AsType[*expr.Error](err); {
+	case err == nil && program.Type().Kind == columnar.Timestamp:
+		p.time, p.chain.Time = program, text
+		p.chain.TimeColumn, _ = program.Column()
+	case p.q.Time == "" && !p.chain.Timed:
+	case p.q.Time == "":
+		return Invalid("time", "from, to and window need a time, and the source shows none; name its column, or give an expression")
+	case failed:
+		it.at = fault.From
+		return it.errorf("%s", reason(fault))
+	default:
+		return it.errorf(`this is %s, not a time; convert it with timestamp(x), parse_time(x, "%%d.%%m.%%Y") or from_unix(x, "s")`, program.Type().Values())
+	}
+	return nil
+}
+
+func (p *planner) planFilters() error {
+	if p.Watch != nil && p.time != nil {
+		p.chain.Steps = append(p.chain.Steps, timed("watched", p.Schema, p.time, p.Watched, p.Watch))
+	}
+	operand := p.chain.Time
+	if p.chain.TimeColumn == "" {
+		operand = "(" + operand + ")"
+	}
+	var bounds []string
+	if from := p.settings.From; !from.IsZero() {
+		bounds = append(bounds, fmt.Sprintf("%s >= timestamp(%q)", operand, TimeText(from)))
+	}
+	if to := p.settings.To; !to.IsZero() {
+		bounds = append(bounds, fmt.Sprintf("%s < timestamp(%q)", operand, TimeText(to)))
+	}
+	if err := p.filter(RangeStep, item{param: "time", text: strings.Join(bounds, " and ")}); err != nil {
+		return err
+	}
+	return p.filter(WhereStep, single("where", p.q.Where))
+}
+
+func (p *planner) planGroups() error {
+	if !p.q.Groups() {
+		if p.q.Having != "" {
+			return Invalid("having", "it filters groups, so it needs by, window or compute; to filter rows, use where")
+		}
+		return nil
+	}
+	keys := named("by", p.q.By, p.Schema)
+	if p.q.Window != "" {
+		text := fmt.Sprintf("truncate(%s, %q)", p.chain.Time, p.q.Window)
+		if p.settings.Zone.String() != "UTC" {
+			text = fmt.Sprintf("truncate(%s, %q, %q)", p.chain.Time, p.q.Window, p.q.Zone)
+		}
+		keys = slices.Insert(keys, 0, item{param: "window", name: WindowStart, text: text})
+	}
+	by := spec.Value{Type: spec.Names, Set: len(keys) > 0}
+	for _, e := range p.entries(keys).Map {
+		by.Names = append(by.Names, spec.Value{Set: true, Pos: e.Pos, Text: e.Key})
+		if p.Schema.Find(e.Key) == nil || e.Value.Text != expression(p.Schema, e.Key) {
+			by.Map = append(by.Map, e)
+		}
+	}
+	compute := named("compute", p.q.Compute, p.Schema)
+	if compute == nil {
+		compute = []item{{param: "compute", name: "count", text: "count()"}}
+		if slices.ContainsFunc(keys, func(it item) bool { return it.name == "count" }) {
+			compute[0].name = "count_"
+		}
+	}
+	rows, at := p.Schema, len(p.chain.Steps)
+	if err := p.addWith(GroupStep, "aggregate", map[string]spec.Value{"by": by, "compute": p.entries(compute)}); err != nil {
+		return err
+	}
+	plan := p.chain.Steps[at].Plan
+	if plan.Positions && p.Table == nil && (!p.EventTime || p.q.Time != "") { // first, last and the like
+		p.chain.Steps, p.chain.Timed = slices.Insert(p.chain.Steps, at, timed("timed", rows, p.time, nil, nil)), true
+	}
+	p.Table, p.Hidden, p.Order = plan.Table, nil, nil
+	return p.filter(HavingStep, single("having", p.q.Having))
+}
+
+// planAnswer adds one projection for both select and order, since either can read what the other leaves out.
+func (p *planner) planAnswer() error {
+	column := func(name string) item { return item{param: "select", name: name, text: expression(p.Schema, name)} }
+	var shown []item
+	asked := named("select", p.q.Select, p.Schema)
+	if asked == nil {
+		asked = []item{{text: "*"}}
+	}
+	for _, it := range asked {
+		if it.text != "*" {
+			shown = append(shown, it)
+			continue
+		}
+		for _, name := range p.Schema.Names() {
+			if !slices.Contains(p.Hidden, name) {
+				shown = append(shown, column(name))
+			}
+		}
+	}
+	terms, descending := p.terms(shown)
+	var key []string
+	if p.Table != nil {
+		key = p.Table.Key
+	}
+	stated := len(terms)
+	for _, name := range slices.Concat(p.Order, key) { // these also break ties, so that answers repeat
+		terms = append(terms, column(name))
+	}
+	all := slices.Clone(shown)
+	for i, t := range terms {
+		if same := slices.IndexFunc(all, func(it item) bool { return it.text == t.text }); same >= 0 {
+			terms[i].name = all[same].name
+		} else {
+			terms[i].name = fmt.Sprintf("(order %d)", i)
+			all = append(all, terms[i])
+		}
+	}
+	entries := p.entries(all)
+	if err := p.add(SelectStep, "map", entries); err != nil {
+		return err
+	}
+	for i, t := range terms {
+		at := p.Schema.Index(t.name)
+		if at < 0 || i < stated && p.Schema.Columns[at].Type.Nested() {
+			return t.errorf("objects, lists and json have no order; name a member, or convert it with string(), int() or float()")
+		}
+		if !slices.ContainsFunc(p.chain.Order, func(t Term) bool { return t.Column == at }) {
+			p.chain.Order = append(p.chain.Order, Term{at, i < stated && descending[i]})
+		}
+		if i >= len(terms)-len(key) {
+			p.chain.Key = append(p.chain.Key, at)
+		}
+	}
+	p.chain.Table, p.chain.Selected = p.Table, entries.Map[:len(shown)]
+	p.chain.Answer, _ = columnar.NewSchema(p.Schema.Columns[:len(p.Schema.Columns)-len(all)+len(shown)]...) // a part of a valid one
+	return nil
+}
+
+// terms returns the expressions of order. A name that is no column can be one that select gives.
+func (p *planner) terms(shown []item) (terms []item, descending []bool) {
+	for _, t := range split("order", p.q.Order, p.Schema) {
+		down := false
+		if m := direction.FindStringSubmatch(t.text); m != nil && p.Schema.Index(t.text) < 0 {
+			t.text, down = strings.TrimSuffix(t.text, m[0]), strings.EqualFold(m[1], "desc")
+		}
+		if inner, err := strconv.Unquote(t.text); err == nil { // a constant would order nothing
+			t.text = inner
+		}
+		i := slices.IndexFunc(shown, func(it item) bool { return it.name == t.text })
+		if n, err := strconv.Atoi(t.text); i < 0 && err == nil && n <= len(shown) { // a position, as in SQL
+			i = n - 1
+		}
+		if i >= 0 && p.Schema.Index(t.text) < 0 {
+			t.text = shown[i].text
+		} else {
+			t.text = expression(p.Schema, t.text)
+		}
+		terms, descending = append(terms, t), append(descending, down)
+	}
+	return terms, descending
+}

@@ -1,0 +1,68 @@
+package question
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// Kind classifies an Error, for exit and status codes.
+type Kind string
+
+// The kinds of Error.
+const (
+	BadQuery    Kind = "invalid_query"
+	NotFound    Kind = "unknown_source"
+	Forbidden   Kind = "forbidden"
+	BadRow      Kind = "bad_row"
+	OverLimit   Kind = "limit"
+	Unavailable Kind = "unavailable"
+)
+
+// Error is why a query has no answer.
+type Error struct {
+	Kind    Kind
+	Param   string // the parameter at fault, or ""
+	Text    string // its value, if At is set
+	At      int    // the rune of Text that is at fault, or -1
+	Message string
+	Rule    string // as in spec.Error, or ""
+}
+
+// Errorf returns an Error that concerns no single parameter.
+func Errorf(kind Kind, format string, args ...any) *Error {
+	return &Error{Kind: kind, At: -1, Message: fmt.Sprintf(format, args...)}
+}
+
+// Invalid returns the Error for a parameter as a whole.
+func Invalid(param, format string, args ...any) *Error {
+	e := Errorf(BadQuery, format, args...)
+	e.Param = param
+	return e
+}
+
+// Error returns the parameter and the message, above the value with a caret.
+func (e *Error) Error() string {
+	text := e.Message
+	if e.Param != "" {
+		text = e.Param + ": " + text
+	}
+	if e.At < 0 || e.Text == "" {
+		return text
+	}
+	line := strings.NewReplacer("\n", " ", "\r", " ", "\t", " ").Replace(e.Text)
+	return text + "\n  " + line + "\n  " + strings.Repeat(" ", min(e.At, len(line))) + "^"
+}
+
+// reason returns an error's message and hint, without a position.
+func reason(err error) string {
+	switch e := err.(type) {
+	case *spec.Error:
+		return strings.TrimSuffix(e.Msg+"; "+e.Hint, "; ")
+	case *expr.Error:
+		return strings.TrimSuffix(e.Msg+"; "+e.Hint, "; ")
+	}
+	return err.Error()
+}

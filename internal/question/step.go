@@ -1,0 +1,99 @@
+package question
+
+import (
+	"cmp"
+	"errors"
+	"regexp"
+	"time"
+
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+func (p *planner) filter(step string, it item) error {
+	if it.text == "" {
+		return nil
+	}
+	return p.add(step, "filter", p.value(it))
+}
+
+// add appends an operator that has only its primary field.
+func (p *planner) add(step, verb string, primary spec.Value) error {
+	return p.addWith(step, verb, map[string]spec.Value{"": primary})
+}
+
+// addWith appends an operator. The name "" stands for its primary field.
+func (p *planner) addWith(step, verb string, values map[string]spec.Value) error {
+	s, ok := cmp.Or(p.Operators, operators.Default).Lookup(verb)
+	if !ok {
+		return Errorf(BadQuery, "queries need the operator type %s, which is not registered", verb)
+	}
+	config := Defaults(s.Fields)
+	for _, f := range s.Fields {
+		if v, ok := values[f.Name]; ok {
+			config.Values[f.Name] = v
+		} else if f.Primary {
+			config.Values[f.Name] = values[""]
+		}
+	}
+	no := []bool{false}
+	plan, err := s.Plan(operators.PlanInput{Name: step, Config: config, Inputs: []*columnar.Schema{p.Schema}, Tables: []*operators.Table{p.Table},
+		EventTime: []bool{p.Table == nil}, Changes: no, Whole: no, Derived: no, Watermarks: no})
+	if err != nil {
+		return p.explain(err)
+	}
+	p.chain.Steps, p.Schema = append(p.chain.Steps, Step{step, verb, config, plan}), cmp.Or(plan.After, plan).Output
+	return nil
+}
+
+// Defaults returns a configuration in which nothing is set. It knows the defaults that are text or a bool.
+func Defaults(fields []spec.Field) spec.Config {
+	config := spec.Config{Values: map[string]spec.Value{}}
+	for _, f := range fields {
+		v := spec.Value{Type: f.Type, Text: f.Default, Bool: f.Default == "true", Zone: time.UTC}
+		if f.Type == spec.Mapping {
+			v.Sub = new(Defaults(f.Fields))
+		}
+		config.Values[f.Name] = v
+	}
+	return config
+}
+
+// value returns an item as an expression whose positions explain can trace back.
+func (p *planner) value(it item) spec.Value {
+	p.items = append(p.items, it)
+	line := len(p.items)
+	locate := func(offset int) spec.Pos { return spec.Pos{Line: line, Col: offset + 1} }
+	return spec.Value{Type: spec.Expr, Set: true, Text: it.text, Zone: p.settings.Zone, Pos: locate(0), Locate: locate}
+}
+
+func (p *planner) entries(items []item) spec.Value {
+	all := spec.Value{Type: spec.ExprMap, Set: true}
+	for _, it := range items {
+		v := p.value(it)
+		all.Pos, all.Map = v.Pos, append(all.Map, spec.Entry{Key: it.name, Pos: v.Pos, Value: v})
+	}
+	return all
+}
+
+var sqlAlias = regexp.MustCompile(`(?i)^(.+)\s+as\s+(\w+)$`)
+
+// explain returns an operator's first error as that of a parameter.
+func (p *planner) explain(err error) error {
+	if all, ok := errors.AsType[spec.Errors](err); ok {
+		err = all[0]
+	}
+	fault, ok := errors.AsType[*spec.Error](err)
+	if !ok || fault.Pos.Line == 0 {
+		return Errorf(BadQuery, "%s", reason(err))
+	}
+	it := p.items[fault.Pos.Line-1]
+	if m := sqlAlias.FindStringSubmatch(it.name); m != nil {
+		fault.Hint = "write " + m[2] + ": " + m[1]
+	}
+	it.at += fault.Pos.Col - 1
+	e := it.errorf("%s", reason(fault))
+	e.Rule = fault.Rule
+	return e
+}
