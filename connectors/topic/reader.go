@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -40,8 +39,10 @@ type reader struct {
 	intake      bool   // the records' keys are those of package intakelog
 	head        []byte // the last one that the decoder was given
 	// batchRows is the maximum number of rows per Read.
-	batchRows int
-	until     int64 // end offset; math.MaxInt64 if unbounded
+	batchRows   int
+	until       int64 // end offset; math.MaxInt64 if unbounded
+	stopAfterMs int64 // see Range.StopAfter
+	finished    bool  // see finish
 
 	fetched *client.Fetched // being decoded; nil between fetches
 	records client.Records
@@ -88,7 +89,7 @@ func (r *reader) fill(ctx context.Context) error {
 	for r.taken() < r.batchRows && r.out.Bytes < targetBytes {
 		if r.fetched == nil {
 			if r.next >= r.until {
-				return io.EOF
+				return r.finish()
 			}
 			got, err := r.nextFetch(ctx)
 			if got == nil || err != nil {
@@ -158,7 +159,8 @@ func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 			r.finishFetch(r.fetched.Next)
 			return size, nil
 		}
-		if it.Offset >= r.until {
+		if it.Offset >= r.until || it.Timestamp > r.stopAfterMs {
+			r.until = min(r.until, it.Offset)
 			r.finishFetch(r.until)
 			return size, nil
 		}

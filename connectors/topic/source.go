@@ -35,6 +35,10 @@ type source struct {
 	batchRows  int
 	env        connectors.Env
 	partitions atomic.Int32
+
+	bounded bool
+	within  Range
+	ends    atomic.Pointer[map[int32]int64] // by partition; see end
 }
 
 // openDecoders returns the decoders of a partition. keys may be nil.
@@ -94,9 +98,16 @@ func (s *source) Open(ctx context.Context, split connectors.Split, pos []byte) (
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.read(ctx, split, offset, math.MaxInt64)
+	until, err := s.end(ctx, split.Partition)
 	if err != nil {
 		return nil, err
+	}
+	r, err := s.read(ctx, split, offset, until)
+	if err != nil {
+		return nil, err
+	}
+	if s.bounded && !s.within.StopAfter.IsZero() {
+		r.stopAfterMs = s.within.StopAfter.UnixMilli()
 	}
 	return findingReader{r, s.refetcher}, nil
 }
@@ -118,7 +129,7 @@ func (s *source) newReader(ctx context.Context, split connectors.Split) (*reader
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{table: s.table, undeletable: s.undeletable, intake: s.intake, parts: newParts(s.parts, tp), decoder: d, keys: keys, batchRows: s.readRows()}
+	r := &reader{table: s.table, undeletable: s.undeletable, intake: s.intake, parts: newParts(s.parts, tp), decoder: d, keys: keys, batchRows: s.readRows(), stopAfterMs: math.MaxInt64}
 	r.changes, _ = d.(codec.ChangeDecoder)
 	r.messages, _ = d.(codec.MessageDecoder)
 	r.unpacker, _ = d.(codec.Unpacker)
@@ -134,6 +145,9 @@ func (s *source) offset(ctx context.Context, tp client.TopicPartition, pos []byt
 	}
 	if len(pos) != 0 {
 		return 0, fmt.Errorf("position %x of %s is not an offset (8 bytes)", pos, tp)
+	}
+	if from, ok := s.within.From[tp.Partition]; ok {
+		return from, nil
 	}
 	var found map[client.TopicPartition]int64
 	var err error
@@ -173,6 +187,9 @@ func (s *source) Lag(ctx context.Context, positions map[connectors.Split][]byte)
 		at := starts[tp]
 		if len(pos) == 8 {
 			at = int64(binary.BigEndian.Uint64(pos))
+		}
+		if until := s.ends.Load(); until != nil {
+			ends[tp] = (*until)[tp.Partition]
 		}
 		lag[split] = max(0, ends[tp]-at)
 	}

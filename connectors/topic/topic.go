@@ -58,6 +58,8 @@ var SourceSpec = &connectors.SourceSpec{
 		nameField,
 		{Name: "start", Type: spec.String, Default: "earliest", Example: "2026-01-01T00:00:00Z",
 			Doc: "where a new pipeline begins: `earliest`, `latest`, or a time (RFC 3339): the first record at or after it"},
+		{Name: "end", Type: spec.Enum, Values: []string{"never", "latest"}, Default: "never", Example: "latest",
+			Doc: "`latest` makes the source bounded: a run reads what was committed when it began"},
 		{Name: "batch_rows", Type: spec.Int, Default: "4096", Min: "1", Max: "65536",
 			Doc: "the maximum number of rows per batch: smaller batches cost more per row"},
 		keyFormatField("for a `table`, the format of the records' keys, which then give its key columns"),
@@ -121,14 +123,18 @@ func planSource(in connectors.SourceInput) (*connectors.SourcePlan, error) {
 	if err != nil {
 		return nil, err
 	}
+	bounded := in.Config.Values["end"].Text == "latest"
 	plan := &connectors.SourcePlan{
-		Schema: d.row, Origin: Origin(name), Topic: name, Changes: d.changes || d.keys != nil, RowOptions: []string{keyFormatOption},
+		Schema: d.row, Bounded: bounded, Origin: Origin(name), Topic: name, Changes: d.changes || d.keys != nil, RowOptions: []string{keyFormatOption},
 		New: func(env connectors.Env, want []string) (connectors.Source, error) {
 			open := func(ctx context.Context) (codec.Decoder, *keyColumns, error) {
 				return d.prepared(ctx, env.Codec(name), want, codec.Open)
 			}
 			s := newSource(env, in.Name, name, start, int(in.Config.Get("batch_rows").Int), open)
-			s.table, s.undeletable = in.Table, d.undeletable
+			s.table, s.undeletable, s.bounded = in.Table, d.undeletable, bounded
+			if s.within, _ = connectors.Service[Range](env); bounded && s.within.Until != nil {
+				s.ends.Store(&s.within.Until)
+			}
 			return s, nil
 		},
 	}

@@ -175,7 +175,7 @@ func (l *Log) ChangelogID(ctx context.Context) ([16]byte, error) {
 // WatchChangelog returns a *ChangelogLoss if the changelog's oldest records were deleted while the
 // pipeline runs, when its state is still in memory. A failed look-up is left to the next call.
 func (l *Log) WatchChangelog(ctx context.Context, last *Epoch) error {
-	if len(l.plan.Stages) == 0 {
+	if len(l.plan.Stages) == 0 || l.plan.Temporary {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, LookUpTimeout)

@@ -167,7 +167,7 @@ func (b *Builder) makeStages(splits map[*dsl.Node][]Split) {
 			st.tasks = append(st.tasks, &task{
 				node: n, inbox: st.exchange.Inboxes[i], min: newMinWatermark(feeding[n]), view: state.View(name), state: state, backend: b.env.State, spilled: &b.spilled,
 				closed: columnar.MinTime, newest: columnar.MinTime, limit: columnar.MaxTime, isolation: b.env.Isolation[n], gate: &gate{ctx: b.ctx}, steps: newSteps(b.pause, b.throttle),
-				highest: columnar.MinTime, feedsExpiry: b.env.Plan.FeedsExpiry(n),
+				highest: columnar.MinTime, feedsExpiry: b.env.Plan.FeedsExpiry(n), temporary: b.env.Plan.Temporary,
 			})
 			state.LimitEpoch(b.env.EpochFull)
 			if n.Op.Changes != nil {
@@ -233,7 +233,7 @@ func (b *Builder) chain(f *plan.Fragment, g *gate) (*chain, error) {
 		}
 		if f.Head.Kind != dsl.Sink { // a delivery's error rows are never provisional
 			s.streamLedger, s.tableLedger = b.env.Ledger(n)
-			s.onlyFinal = plan.EmitsChanges(f.Head) && b.resumable(n)
+			s.onlyFinal, s.holdsTable = plan.EmitsChanges(f.Head), b.env.Plan.HoldsTable(n)
 		}
 		inputs[plan.Input{Node: n, Index: 0}] = s
 		members = append(members, n)
@@ -342,12 +342,6 @@ func (b *Builder) output(c *chain, n *dsl.Node) *nodeOutput {
 	return o
 }
 
-// resumable reports whether a later run can continue what this one writes to a sink.
-func (b *Builder) resumable(sink *dsl.Node) bool {
-	_, temporary := connectors.Service[connectors.TemporaryLog](b.env.Connector(sink))
-	return !temporary
-}
-
 func (b *Builder) sink(c *chain, n *dsl.Node, g *gate) (*sinkInput, error) {
 	s := &sinkInput{node: n, stats: b.env.Progress.Node(n), gate: g, fails: c.fails, spans: c.spans, table: newTableRows(n)}
 	s.timer, s.results = b.measure(c, n), b.env.Progress.Results(n)
@@ -399,6 +393,9 @@ func (b *Builder) keyedTask(t *task, f *plan.Fragment) error {
 	}
 	if err := checkLayout(t.node, t.view); err != nil {
 		return err
+	}
+	if slices.Contains(b.env.Plan.Silent, t.node) {
+		t.op.(plan.Silencer).Silence()
 	}
 	b.closers = append(b.closers, t.op.Close)
 	if err := openKeyed(t.node, t.op, b.env.Progress.Context(t.node), t.view); err != nil {

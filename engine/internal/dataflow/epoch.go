@@ -2,6 +2,7 @@ package dataflow
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 
@@ -20,8 +21,10 @@ type Epoch struct {
 	// EndFlush is set if it closes windows that are open at the end of bounded input. Its changes of state
 	// do not reach the changelog.
 	EndFlush bool
-	// Last is set, before the announcement, if it ends an end-of-input flush. Its changes of state are rolled back.
+	// Last is set, before the announcement, if it ends an end-of-input flush. Its changes of state are rolled back,
+	// unless the state is temporary.
 	Last bool
+	Scan Scan
 }
 
 // NewEpoch returns an open epoch.
@@ -80,6 +83,7 @@ type taskReport struct {
 	reached    Reached
 	unfinished bool
 	sweeping   bool
+	scanned    ScanProgress // its own, if it takes part in the epoch's Scan
 }
 
 // Acks collects the reports of one epoch's barrier.
@@ -93,6 +97,8 @@ type Acks struct {
 	Closed     map[*dsl.Node]int64 // by operator
 	Reached    map[*dsl.Node]Reached
 	Unfinished map[*dsl.Node]bool // the operators that have steps left
+	EndFlush   bool               // as in the Epoch
+	Scanned    ScanProgress
 	complete   chan struct{}
 
 	splits         int           // how many report
@@ -106,7 +112,7 @@ type Acks struct {
 
 func newAcks(parties int, nextInput *epochInput) *Acks {
 	r := &Acks{nextInput: nextInput, missing: parties, Closed: map[*dsl.Node]int64{}, Reached: map[*dsl.Node]Reached{}, Unfinished: map[*dsl.Node]bool{}, complete: make(chan struct{})}
-	r.splitsComplete = make(chan struct{})
+	r.splitsComplete, r.Scanned = make(chan struct{}), ScanProgress{}
 	if parties == 0 {
 		close(r.complete)
 	}
@@ -131,6 +137,7 @@ func (r *Acks) task(t taskReport) {
 	if other, ok := r.Reached[t.node]; !ok || t.reached.Tables > other.Tables {
 		r.Reached[t.node] = t.reached
 	}
+	maps.Copy(r.Scanned, t.scanned)
 	if t.unfinished {
 		r.Unfinished[t.node] = true
 	}

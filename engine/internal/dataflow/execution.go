@@ -186,6 +186,7 @@ func (ex *Execution) Barrier(e *Epoch) (*Acks, error) {
 func (ex *Execution) BeginBarrier(e *Epoch) {
 	ex.build.input = &epochInput{limit: ex.build.input.limit}
 	acks := newAcks(ex.parties, ex.build.input)
+	acks.EndFlush = e.EndFlush
 	if acks.splits = len(ex.splits); acks.splits == 0 {
 		close(acks.splitsComplete)
 	}

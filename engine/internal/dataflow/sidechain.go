@@ -16,7 +16,7 @@ import (
 // SideChain leads from a table to one of its sinks, past every other reader. The coordinator uses it
 // to write to that sink while the tasks are paused.
 type SideChain struct {
-	fails       *failureSink
+	*chain
 	first, last *port // of the path
 	sink        *sinkInput
 }
@@ -29,7 +29,7 @@ func (b *Builder) SideChain(sink *dsl.Node) (*SideChain, error) {
 		return nil, fmt.Errorf("sink %s: %w", sink.Name, err)
 	}
 	last := c.ports[plan.PortOf(sink.Inputs[0][0])]
-	side := &SideChain{c.fails, c.ports[plan.PortOf(path.Edges[0])], last, last.outs[0].(*sinkInput)}
+	side := &SideChain{c, c.ports[plan.PortOf(path.Edges[0])], last, last.outs[0].(*sinkInput)}
 	b.sideChains = append(b.sideChains, side)
 	return side, nil
 }
@@ -87,6 +87,7 @@ func (ex *Execution) SideWriter(sink *dsl.Node) func(*columnar.Batch) error {
 				return err
 			}
 		}
+		defer side.reportLosses()
 		return side.Write(rows)
 	}
 }

@@ -138,6 +138,7 @@ type sinkInput struct {
 	streamLedger *ledger.Stream
 	tableLedger  *ledger.Table
 	onlyFinal    bool // see ledger.Stream.HoldBack
+	holdsTable   bool // see plan.Plan.HoldsTable
 
 	log   connectors.LogSink // this chain's own instance
 	out   Writer
@@ -172,6 +173,8 @@ func (s *sinkInput) missing(b *columnar.Batch) (*columnar.Batch, error) {
 		return b.Select(nil), nil
 	case s.streamLedger != nil:
 		return s.streamLedger.Filter(b)
+	case s.holdsTable:
+		return b.Select(nil), s.tableLedger.Hold(s.table.upserts(b))
 	case s.tableLedger != nil:
 		return s.tableLedger.Filter(b, s.table.upserts(b))
 	case s.table != nil:

@@ -49,6 +49,8 @@ type task struct {
 	load        loadProgress
 	reads       taskReads
 	steps       steps
+	temporary   bool       // see plan.Plan.Temporary
+	scan        *tableScan // nil unless one is in progress
 
 	closed int64 // see taskReport
 	// newest is the highest event time that an operator with Timing has taken, if it emits a table, whose rows have none.
@@ -72,6 +74,7 @@ func (t *task) run(ctx context.Context) error {
 	// This outlives the task, since senders may be blocked on the inbox of a failed task. It does
 	// not leak: every execution's ctx is canceled.
 	t.inbox.CloseOn(ctx)
+	defer t.stopScan()
 	t.checkLoaded() // its table may have no splits
 	if err := t.catchUp(); err != nil {
 		return err
@@ -227,6 +230,10 @@ func (t *task) startEpoch(e *Epoch) error {
 	if e.Last {
 		return nil // nothing comes after it
 	}
+	if t.scan != nil {
+		t.inbox.Release()
+		return nil
+	}
 	if t.state.OverBudget() {
 		t.spilled.Store(true)
 	}
@@ -245,7 +252,7 @@ func (t *task) finalizeState() {
 	switch e := t.reported; {
 	case e == nil || !e.committed():
 		return
-	case e.Last:
+	case e.Last && !t.temporary:
 		t.state.Abort()
 	default:
 		t.state.Commit()
@@ -255,16 +262,25 @@ func (t *task) finalizeState() {
 
 // report ends the epoch: it passes the barrier on and writes the epoch's state changes.
 func (t *task) report(req *barrierRequest) error {
-	if err := t.flushOperator(); err != nil {
+	var scanned ScanProgress
+	if scan := req.epoch.Scan; scan.Node == t.node {
+		progress, err := t.scanStep(scan.From[t.state])
+		if err != nil {
+			return err
+		}
+		scanned = ScanProgress{t.state: progress}
+	} else if err := t.flushOperator(); err != nil {
 		return err
 	}
 	t.chain.loaded = t.load.loadedIn(req.epoch) && !t.steps.unfinished
 	if err := t.chain.barrier(); err != nil {
 		return err
 	}
-	report := taskReport{node: t.node, closed: t.closed, reached: t.reached(), unfinished: t.steps.unfinished}
+	report := taskReport{node: t.node, closed: t.closed, reached: t.reached(), unfinished: t.steps.unfinished || t.scan != nil, scanned: scanned}
 	err := t.state.Err()
-	if !req.epoch.EndFlush {
+	if t.temporary {
+		report.changed = t.state.Changed()
+	} else if !req.epoch.EndFlush {
 		err = t.state.Changes(func(partition int32, key, value []byte) error {
 			report.changed = true
 			return t.log.AppendChange(partition, key, value)

@@ -25,8 +25,8 @@ const (
 // Book holds the ledgers of all sinks in one state view, whose epochs the caller commits or aborts.
 // An abort invalidates the Book.
 //
-// The Filter methods of its ledgers may be called concurrently. All other methods require that no
-// Filter is running.
+// The Filter and Hold methods of its ledgers may be called concurrently. All other methods require that
+// neither is running.
 //
 // Invariants:
 //
@@ -41,7 +41,7 @@ type Book struct {
 	endFlush   uint64 // its number; 0 outside an end-of-input flush
 	keepTags   bool
 
-	mu       sync.Mutex // serializes the Filter methods
+	mu       sync.Mutex // serializes Filter and Hold
 	families [2]*statestore.Tables
 	opened   [2][]int64 // the namespaces in use, by space
 }

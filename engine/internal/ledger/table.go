@@ -81,6 +81,33 @@ func (l *Table) Filter(changes, upserts *columnar.Batch) (*columnar.Batch, error
 	return upserts.Select(write), nil
 }
 
+// Hold takes the place of Filter for a sink that is empty, and gets nothing before Reconcile. It keeps each
+// key's latest row as its base.
+func (l *Table) Hold(upserts *columnar.Batch) error {
+	l.book.mu.Lock()
+	defer l.book.mu.Unlock()
+	l.keys.Columns(upserts, l.key, l.book.partitions)
+	l.rows.Rows(upserts)
+	l.selectRows(upserts)
+	t := l.family.At(l.ns)
+	if err := t.Upsert((*statestore.Keys)(&l.keys.Keys), l.sel, l.slots); err != nil {
+		return err
+	}
+	for j, i := range l.sel {
+		if err := t.SetBlob(l.slots[j], 0, l.row(upserts, i, false)); err != nil {
+			return err
+		}
+	}
+	deleted := slices.DeleteFunc(l.slots, func(at statestore.Slot) bool { return t.Blob(at, 0) != nil })
+	slices.Sort(deleted)
+	for _, at := range slices.Compact(deleted) {
+		if err := t.Remove(at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // selectRows sets sel to the rows of b, and makes room for their slots.
 func (l *Table) selectRows(b *columnar.Batch) {
 	l.sel = slices.AppendSeq(l.sel[:0], b.Selected())

@@ -25,6 +25,12 @@ type Plan struct {
 	hasErrors bool               // something reads the pipeline's own error port
 	Tables    map[*dsl.Node]bool // sources that an operator reads as raw table changes
 	intakes   sync.Map           // the stable names of sources with an intake, by node
+
+	// Temporary is set if the state ends with the run. It then has no changelog and no checkpoints, and the end
+	// of bounded input is final.
+	Temporary bool
+	// Silent lists the operators that emit their tables only after such an end, in topological order.
+	Silent []*dsl.Node
 }
 
 // Input is one input of a node.

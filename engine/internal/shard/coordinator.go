@@ -41,6 +41,10 @@ func (s *Shard) Run(ctx context.Context) error {
 	if err := s.finishSteps(ctx); err != nil {
 		return err
 	}
+	if s.finalFlush.begun { // and finishSteps has completed it
+		s.Progress.Ended.Store(true)
+		return nil
+	}
 	if s.Suspended() && !s.Distributed() {
 		return ErrCut
 	}

@@ -55,7 +55,7 @@ func (d *Deliveries) deliverAll(ctx context.Context, r rejecter) error {
 		return waiting
 	})
 	if err == nil && d.outboxes.Waiting() {
-		d.logger.Warn("stopping although rows wait for delivery; they stay in the log for the next run", "waited", d.Grace)
+		d.logger.Warn("stopping although rows wait for delivery; they "+d.fate(), "waited", d.Grace)
 	}
 	if held := d.outboxes.PartialSinks(); err == nil && len(held) > 0 && d.stopped(ctx) {
 		d.logger.Warn("stopping within a snapshot or a transaction of a source; its results stay in the log until the next run completes them", "sinks", strings.Join(held, ","))
@@ -63,12 +63,20 @@ func (d *Deliveries) deliverAll(ctx context.Context, r rejecter) error {
 	return err
 }
 
+// fate says what becomes of the rows that a run does not deliver.
+func (d *Deliveries) fate() string {
+	if d.outboxes.Plan.Temporary {
+		return "are dropped, since a run without --data starts from scratch"
+	}
+	return "stay in the log for the next run"
+}
+
 // announceWait logs what a stop waits for, if there is an outage or the wait is long. It reports whether it has.
 func (d *Deliveries) announceWait(ctx context.Context) bool {
 	if !d.stopped(ctx) || d.stoppedFor(ctx) < quietWait && d.commits.Progress.Status() != monitor.StatusRetrying {
 		return false
 	}
-	d.logger.Warn("waiting for rows to be delivered before stopping or restarting; to quit now, interrupt twice: the rows stay in the log",
+	d.logger.Warn("waiting for rows to be delivered before stopping or restarting; to quit now, interrupt twice: the rows "+d.fate(),
 		"sinks", strings.Join(d.outboxes.WaitingSinks(), ","), "at_most", d.Grace)
 	return true
 }

@@ -21,6 +21,8 @@ import (
 // A flush that fits one epoch is rolled back in memory. A larger one takes steps, between which its
 // changes must be evicted, so the operators' stores are forked after the first. If it fails, the fork
 // is deleted and it begins again, before any input is read; the ledgers skip what it had written.
+//
+// Temporary state needs none of this; see finalFlush.
 
 // endFlush is what the coordinator knows of the latest end-of-input flush.
 type endFlush struct {
@@ -69,10 +71,10 @@ func (s *Shard) beginEndFlush() {
 
 // runEndFlush takes the steps of an end-of-input flush. If the run is stopped, it may leave Last.EndFlush set.
 func (s *Shard) runEndFlush(ctx context.Context, ex *dataflow.Execution) error {
-	s.Commits.Tentative = true
+	s.Commits.Tentative = !s.Plan.Temporary
 	for !s.outOfGrace(ctx) {
 		e := s.NextEpoch()
-		e.EndFlush = true
+		e.EndFlush, e.Scan = true, s.finalFlush.scan()
 		if err := s.endFlushStep(ctx, ex, e); err != nil {
 			return err
 		}
@@ -93,7 +95,7 @@ func (s *Shard) endFlushStep(ctx context.Context, ex *dataflow.Execution, e *dat
 		return err
 	}
 	s.released.advance(acks, false)
-	if len(acks.Unfinished) == 0 {
+	if len(acks.Unfinished) == 0 && !s.finalFlush.scansFollow() {
 		if e.Last, err = s.ledgers.finishEndFlush(ex); err != nil {
 			return err
 		}
@@ -103,7 +105,7 @@ func (s *Shard) endFlushStep(ctx context.Context, ex *dataflow.Execution, e *dat
 	if err != nil {
 		return err
 	}
-	if changed || s.Progress.RowsOut() > s.endFlush.rowsOut || s.Last.EndFlush == e.Last {
+	if changed || s.Plan.Temporary || s.Progress.RowsOut() > s.endFlush.rowsOut || s.Last.EndFlush == e.Last {
 		if err := s.Commits.Commit(ctx, commit.Epoch{Acks: acks, Flushing: s.endFlush.more}); err != nil {
 			return err
 		}
@@ -124,7 +126,7 @@ func (s *Shard) endFlushStep(ctx context.Context, ex *dataflow.Execution, e *dat
 		s.Commits.Announce(e)
 		return nil
 	}
-	if !s.endFlush.forked {
+	if !s.endFlush.forked && !s.Plan.Temporary {
 		s.endFlush.forked = true
 		s.ledgers.keepTags()
 		if err := s.State.Fork(); err != nil {

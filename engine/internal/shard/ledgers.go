@@ -22,6 +22,7 @@ import (
 // methods while the tasks are paused.
 type ledgers struct {
 	commit.NopParticipant
+	plan     *plan.Plan
 	txn      *commit.Transaction
 	last     *committed.Epoch
 	progress *monitor.Progress
@@ -37,10 +38,10 @@ type ledgers struct {
 }
 
 // close forgets the ledgers, whose state is about to be replaced.
-func (l *ledgers) close() { *l = ledgers{txn: l.txn, last: l.last, progress: l.progress} }
+func (l *ledgers) close() { *l = ledgers{plan: l.plan, txn: l.txn, last: l.last, progress: l.progress} }
 
 // open opens the ledger of every sink, if the pipeline keeps ledgers.
-func (l *ledgers) open(g *dsl.Graph, backend *state.Backend) error {
+func (l *ledgers) open(backend *state.Backend) error {
 	l.close()
 	name, tasks, _ := backend.Of(state.LedgerNode)
 	if tasks == nil {
@@ -53,9 +54,9 @@ func (l *ledgers) open(g *dsl.Graph, backend *state.Backend) error {
 	}
 	l.writers, l.outdated = map[*dsl.Node]func(*columnar.Batch) error{}, map[*dsl.Node]int64{}
 	l.streams, l.tables = map[*dsl.Node]*ledger.Stream{}, map[*dsl.Node]*ledger.Table{}
-	for _, n := range g.Nodes {
+	for _, n := range l.plan.Graph.Nodes {
 		switch {
-		case n.Kind != dsl.Sink:
+		case n.Kind != dsl.Sink, l.plan.Temporary && !l.plan.HoldsTable(n):
 		case n.Table != nil:
 			l.tables[n] = book.Table(l.last.TargetID(n), n.Inputs[0][0].Schema(), plan.KeyColumns(n))
 		default:
@@ -167,6 +168,9 @@ func (l *ledgers) sweeping() bool { return l.book != nil && l.state.Sweeping() }
 func (l *ledgers) write(ctx context.Context) (changed bool, err error) {
 	if l.book == nil {
 		return false, nil
+	}
+	if l.plan.Temporary {
+		return l.state.Changed(), l.state.Err()
 	}
 	if changed, err = l.last.RetireProvisional(l.txn.Log); err != nil {
 		return false, err

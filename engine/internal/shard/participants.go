@@ -20,6 +20,7 @@ func (s *Shard) newCommitter() *commit.Committer {
 		&s.counters,
 		&s.redriver,
 		&s.peers,
+		&s.finalFlush,
 		s.ledgers,
 		s.sinks,
 	)

@@ -104,9 +104,11 @@ func (s *Shard) take(ctx context.Context, next action, err error, written int64)
 		s.outOfRange = s.Last.Number.Load() + 1
 		s.disown()
 	case shrinkEpoch:
-		s.disown()
 		if s.open.waited < s.txn.Timeout()/2 { // or another shard is to blame
 			s.txn.Shrink(written)
+		}
+		if !s.Plan.Temporary || !s.owned || s.openWriter(ctx) != nil { // a take-over could not restore temporary state
+			s.disown()
 		}
 		return s.backOff(ctx, err)
 	case restoreState:

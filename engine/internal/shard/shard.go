@@ -101,6 +101,7 @@ type Shard struct {
 	open         openEpoch
 	firstAttempt firstAttempt
 	endFlush     endFlush
+	finalFlush   finalFlush
 	peers        lockstep.Peers
 	cuts         cuts
 	paused       func() (bool, <-chan struct{}) // see Orders; nil outside a worker
@@ -128,12 +129,13 @@ func New(o Options) *Shard {
 		Logger: o.Logger, Progress: o.Progress, Stores: o.Stores,
 	}}
 	s.sinks = &commit.Sinks{Last: s.Last, Retriable: retriable, Retrying: s.retrying}
-	s.ledgers, s.counters.progress = &ledgers{txn: s.txn, last: s.Last, progress: o.Progress}, o.Progress
+	s.ledgers, s.counters.progress = &ledgers{plan: o.Plan, txn: s.txn, last: s.Last, progress: o.Progress}, o.Progress
 	s.redriver = redriver{Options: &s.Options, txn: s.txn, last: s.Last}
 	s.doubts.Options, s.doubts.last = &s.Options, s.Last
 	s.peers.Env = lockstep.Env{
 		Index: o.Index, Plan: o.Plan, Client: o.Client, Log: s.Log, Last: s.Last, Txn: s.txn, Progress: o.Progress, DelaysCut: s.deliversFirst, Trim: s.trim,
 	}
+	s.finalFlush.silent = o.Plan.Silent
 	s.Commits = s.newCommitter()
 	s.Deliveries = &Deliveries{Grace: defaultDeliveryGrace, outboxes: s.Outboxes, commits: s.Commits, role: &s.role, stopRequest: &s.stopRequest, logger: o.Logger}
 	return s
@@ -216,7 +218,7 @@ func (s *Shard) trackPositions(splits Splits) {
 
 // env returns what the dataflow gets of the shard, after opening the sinks' ledgers anew.
 func (s *Shard) env() (env dataflow.Env, err error) {
-	err = s.ledgers.open(s.Plan.Graph, s.State)
+	err = s.ledgers.open(s.State)
 	s.firstAttempt.resume(s.Last.Number.Load())
 	stop := s.stop
 	return dataflow.Env{

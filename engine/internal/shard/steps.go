@@ -12,11 +12,12 @@ import (
 // finishSteps takes the steps that the last committed epoch has left, of operators or of an end-of-input flush, in an
 // execution that reads nothing. It returns ErrStopped if the run ends before they are done.
 func (s *Shard) finishSteps(ctx context.Context) error {
-	if s.Distributed() || !s.Unfinished() && !s.Last.EndFlush { // a shard among others takes its steps in ordinary epochs
+	flushing := s.Last.EndFlush || s.finalFlush.begun
+	if s.Distributed() || !s.Unfinished() && !flushing { // a shard among others takes its steps in ordinary epochs
 		return nil
 	}
 	s.Logger.Info("emitting the rest of the results that were due, before any input is read")
-	if s.Last.EndFlush {
+	if flushing {
 		if err := s.State.CheckpointAll(); err != nil { // see endInput
 			return err
 		}
@@ -32,7 +33,7 @@ func (s *Shard) finishSteps(ctx context.Context) error {
 		}
 	}
 	ex.Finish(reached)
-	if s.Last.EndFlush {
+	if flushing {
 		ex.Throttle(false) // see endInput
 		s.beginEndFlush()
 		ex.Run()

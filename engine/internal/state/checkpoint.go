@@ -75,7 +75,7 @@ const idleCheckpointEvery = 10 * time.Minute
 // Memory is no reason for one, since eviction writes what it must. A checkpoint only keeps the changelog's
 // tail short, so its slices grow if it is still running when the next is due.
 func (b *Backend) ScheduleCheckpoint() {
-	every := b.Plan.Graph.Options.Checkpoint
+	every := b.Plan.CheckpointEvery()
 	epoch := b.Last.Number.Load()
 	if every > 0 && b.checkpointed == epoch+1 {
 		every = max(every, idleCheckpointEvery)
@@ -149,7 +149,7 @@ func (b *Backend) flushFailure() (err error) {
 // mayCheckpoint reports whether whole checkpoints are written. Until a loss of records has been committed,
 // state restored without them would seem to cover it.
 func (b *Backend) mayCheckpoint() bool {
-	return b.Plan.Graph.Options.Checkpoint > 0 && b.Last.Changelog.Renewed <= b.Last.Number.Load()
+	return b.Plan.CheckpointEvery() > 0 && b.Last.Changelog.Renewed <= b.Last.Number.Load()
 }
 
 func (k *keyedState) checkpoint(positions func(*statestore.Task) map[int32]statestore.Position) error {

@@ -36,7 +36,7 @@ type follower struct {
 // partitions that have long been unused. It yields to a backend that loads. It returns nil when ctx ends, and an
 // error only if the directory cannot be used.
 func (s *Stores) Follow(ctx context.Context, o FollowOptions) error {
-	if len(s.options.Plan.Stages) == 0 || s.options.Plan.Graph.Options.Checkpoint == 0 {
+	if len(s.options.Plan.Stages) == 0 || s.options.Plan.CheckpointEvery() == 0 {
 		return reportAllWarm(ctx, o)
 	}
 	f := &follower{FollowOptions: o, stores: s, wake: wait.NewSignal()}

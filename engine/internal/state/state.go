@@ -200,7 +200,7 @@ func (b *Backend) Attach(ctx context.Context) (err error) {
 // Follow adapts to an epoch that was just loaded. If renamed, the stores were opened under names that
 // were guessed, to detect early if another process holds them.
 func (b *Backend) Follow(renamed bool) error {
-	b.keepsLedgers = b.Last.HasLedgers || b.Plan.Graph.Bounded()
+	b.keepsLedgers = b.Last.HasLedgers || b.Plan.FillsLedgers()
 	if !renamed {
 		return nil
 	}

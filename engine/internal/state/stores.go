@@ -53,6 +53,9 @@ type store struct {
 
 // NewStores returns stores that are opened when they are first needed. The caller must Close them.
 func NewStores(o StoresOptions) *Stores {
+	if o.Plan.Temporary {
+		o.FS = unsyncedFS{o.FS}
+	}
 	options := o.Plan.Graph.Options
 	s := &Stores{
 		options: o, budget: cmp.Or(o.Budget, statestore.NewBudget(options.StateMemory)), open: map[string]*store{},
@@ -73,7 +76,10 @@ func (s *Stores) Close() error {
 func (s *Stores) closeAll() error {
 	var errs []error
 	for name, st := range s.open {
-		flushed := errors.Join(st.flush.close(), st.Flush())
+		flushed := st.flush.close()
+		if !s.options.Plan.Temporary {
+			flushed = errors.Join(flushed, st.Flush())
+		}
 		if damage, ok := errors.AsType[*statestore.DiskError](flushed); ok && errors.Is(damage, statestore.ErrDamaged) {
 			s.options.Logger.Warn("an operator's state is damaged on disk, and will be restored from the changelog", "operator", name, "error", damage)
 			flushed = nil

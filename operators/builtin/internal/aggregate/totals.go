@@ -1,6 +1,7 @@
 package aggregate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -123,7 +124,9 @@ type totals struct {
 	finalizers []aggfunc.Finalizer // of accs
 	limits     []float64           // by argument: the largest retractable value; 0 means no limit
 
-	only *onlyGroup // nil unless this task has the row for no input
+	silent    bool       // see Silence
+	retracted bool       // this instance has retracted a row, so a key can be without rows
+	only      *onlyGroup // nil unless this task has the row for no input
 
 	expires table.ExpiryPlan
 	expiry  *table.Expiry // nil if no key expires
@@ -217,7 +220,7 @@ func (t *totals) add(b *columnar.Batch, rows []int32, args []arrow.Array, retrac
 	}
 	p := &t.part
 	t.state.at(0, &p.Groups)
-	p.Retract = retract
+	p.Retract, t.retracted = retract, t.retracted || retract
 	if err := p.Locate(b, rows); err != nil {
 		return err
 	}
@@ -244,9 +247,12 @@ func (t *totals) FlushEpoch(out operators.Output) error {
 			return err
 		}
 	}
+	if t.silent && !t.retracted {
+		return nil
+	}
 	was, changed := groups.Changed(t.changed[:0])
 	t.changed = changed
-	for len(changed) > 0 {
+	for len(changed) > 0 && !t.silent {
 		n := min(len(changed), verb.ResultBatch/2)
 		if err := t.emit(was, groups, changed[:n], out); err != nil {
 			return err
@@ -284,14 +290,7 @@ func (t *totals) emit(was, groups *statestore.Table, changed []statestore.Change
 		return err
 	}
 	r.encode()
-	t.contexts.Reset()
-	for i, cause := range r.causes[:len(t.now)] {
-		if cause != nil {
-			t.contexts.Add(i, t.traces.Of(table.ThisEpoch, groups, t.now[i]))
-			r.batch.Traces = t.contexts.OrNil()
-			out.RowError(&r.batch, int32(i), failedResult(&r.batch, int32(i), r.batch.Schema.Columns[:r.keys], cause))
-		}
-	}
+	t.reportFailed(groups, t.now, out)
 	old, now := 0, 0
 	for _, c := range changed {
 		had, has := r.next(t.oldKeys, len(t.now), &old, c.Is), r.next(t.now, 0, &now, c.Is)
@@ -304,6 +303,22 @@ func (t *totals) emit(was, groups *statestore.Table, changed []statestore.Change
 	}
 	return r.flush(&t.out, out)
 }
+
+// reportFailed reports the failures among the first results, which are those of slots and are encoded.
+func (t *totals) reportFailed(groups *statestore.Table, slots []statestore.Slot, out operators.Output) {
+	r := &t.results
+	t.contexts.Reset()
+	for i, cause := range r.causes[:len(slots)] {
+		if cause != nil {
+			t.contexts.Add(i, t.traces.Of(table.ThisEpoch, groups, slots[i]))
+			r.batch.Traces = t.contexts.OrNil()
+			out.RowError(&r.batch, int32(i), failedResult(&r.batch, int32(i), r.batch.Schema.Columns[:r.keys], cause))
+		}
+	}
+}
+
+// Silence leaves the results, and their failures, to ScanTable. The engine calls it if only the final table is needed.
+func (t *totals) Silence() { t.silent = true }
 
 // ScanTable implements operators.TableScanner. A result that has failed is no row of the table.
 func (t *totals) ScanTable(out operators.Output) error { return t.scan(table.AllKeys, out) }
@@ -323,6 +338,10 @@ func (t *totals) emitRows(page *statestore.Table, slots []statestore.Slot, out o
 		r.reset()
 		if err := r.add(page, groups, page, groups, t.accs); err != nil {
 			return err
+		}
+		if t.silent && cmp.Or(r.causes...) != nil {
+			r.encode()
+			t.reportFailed(page, groups, out)
 		}
 		at := 0
 		for _, s := range groups {

@@ -50,6 +50,7 @@ type Latest struct {
 	snapshot snapshot // in progress, for a source that is read in full
 
 	truncating walk
+	silent     bool // see Silence
 
 	expires ExpiryPlan
 	expiry  *Expiry // nil if no key expires
@@ -229,7 +230,7 @@ func (l *Latest) offer(s statestore.Slot, next *latestRow) error {
 // FlushEpoch retracts the old row and emits the new row of each key that changed in the epoch.
 func (l *Latest) FlushEpoch(out operators.Output) error {
 	defer l.traces.Drop(ThisEpoch)
-	if err := l.expiry.Flush(out); err != nil {
+	if err := l.expiry.Flush(out); err != nil || l.silent {
 		return err
 	}
 	l.rows = l.state.At(0)
@@ -285,6 +286,9 @@ func (l *Latest) Watermark(t int64, out operators.Output) error {
 
 // NextDue implements operators.Forecaster.
 func (l *Latest) NextDue() int64 { return l.expiry.NextDue() }
+
+// Silence leaves the rows to ScanTable. The engine calls it if only the final table is needed.
+func (l *Latest) Silence() { l.silent = true }
 
 // ScanTable implements operators.TableScanner.
 func (l *Latest) ScanTable(out operators.Output) error { return l.scan(AllKeys, out) }

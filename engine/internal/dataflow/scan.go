@@ -1,0 +1,100 @@
+package dataflow
+
+import (
+	"errors"
+	"iter"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/preview"
+	"github.com/millrace/millrace/operators"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/statestore"
+)
+
+// scanStepBytes bounds what the tasks of a scan emit in an epoch, since a sink or a gather can hold all of it.
+const scanStepBytes = 16 << 20
+
+// scanDone is the progress of a task that has emitted all its rows.
+const scanDone = -1
+
+var errScanStopped = errors.New("the scan was stopped")
+
+// Scan asks the tasks of a silent operator to emit its table at an epoch's barrier; see plan.Plan.Silent.
+type Scan struct {
+	Node *dsl.Node
+	From ScanProgress // of the last committed epoch
+}
+
+// ScanProgress holds how many batches each task has emitted, or scanDone.
+type ScanProgress map[*statestore.Task]int
+
+// tableScan is a task's scan in progress, and its operators.Output.
+//
+// A table can be larger than an epoch, but ScanTable is one call. So it runs as a coroutine, which pauses in Emit.
+// Meanwhile the task neither calls its operator nor evicts. A scan that begins again after an abort thus
+// finds the same batches in the same order, and skips those that are committed.
+type tableScan struct {
+	*nodeOutput
+	view       *statestore.View
+	next       func() (struct{}, bool)
+	stop       func()
+	yield      func(struct{}) bool
+	err        error
+	seen, skip int // batches
+	room       int // bytes that the step may still emit
+}
+
+// scanStep emits an epoch's part of the task's table, and returns the task's progress.
+func (t *task) scanStep(from int) (int, error) {
+	if from == scanDone {
+		return scanDone, nil
+	}
+	if t.scan == nil {
+		s := &tableScan{nodeOutput: t.out, view: t.view, skip: from}
+		s.next, s.stop = iter.Pull(func(yield func(struct{}) bool) {
+			s.yield = yield
+			s.err = guard(t.node, func() error { return t.op.(operators.TableScanner).ScanTable(s) })
+		})
+		t.scan = s
+	}
+	s := t.scan
+	_, tasks, _ := t.backend.Of(t.node)
+	_, limit := t.backend.Memory()
+	s.room = int(min(scanStepBytes, limit/8)) / len(tasks)
+	if _, more := s.next(); more {
+		return s.seen, nil
+	}
+	t.scan = nil
+	return scanDone, s.err
+}
+
+// stopScan ends the scan in progress, if there is one.
+func (t *task) stopScan() {
+	if t.scan != nil {
+		t.scan.stop()
+	}
+}
+
+// Emit implements operators.Output.
+func (s *tableScan) Emit(b *columnar.Batch) error {
+	if s.seen++; s.seen <= s.skip {
+		return nil
+	}
+	if err := s.nodeOutput.Emit(b); err != nil {
+		return err
+	}
+	if err := s.fails.flush(); err != nil {
+		return downstream(err)
+	}
+	if s.room -= preview.Size(b); (s.room <= 0 || s.view.EpochFull()) && !s.yield(struct{}{}) {
+		return errScanStopped
+	}
+	return nil
+}
+
+// RowError implements operators.Output.
+func (s *tableScan) RowError(b *columnar.Batch, row int32, cause error) {
+	if s.seen >= s.skip {
+		s.nodeOutput.RowError(b, row, cause)
+	}
+}

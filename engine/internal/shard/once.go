@@ -1,0 +1,53 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/millrace/millrace/engine/internal/commit"
+	"github.com/millrace/millrace/engine/internal/committed"
+	"github.com/millrace/millrace/engine/internal/membership"
+	"github.com/millrace/millrace/log/client"
+)
+
+// RunOnce runs an open shard with temporary state from nothing, and discards what it writes to the log. It
+// ends with the input, with ctx or with the first failure. The caller must close the state.
+func (s *Shard) RunOnce(ctx context.Context) error {
+	s.becomePrivate(&commit.DiscardLog{}, membership.NewLease(&client.Generation{}))
+	s.stop = ctx.Done()
+	if err := s.LoadEpoch(committed.NewRecorded()); err != nil {
+		return err
+	}
+	if _, err := s.State.LoadCheckpoints(); err != nil {
+		return err
+	}
+	for {
+		if err := s.runWithoutAborts(ctx); !errors.Is(err, errSplitsChanged) {
+			return err
+		}
+		s.State.Abort() // returns the memory of the execution's operators
+	}
+}
+
+// runWithoutAborts runs one execution. Unlike Run, it completes all that was read before it ends for new
+// splits, so no sink gets a row twice.
+func (s *Shard) runWithoutAborts(ctx context.Context) error {
+	ex, splits, err := s.newExecution(ctx)
+	if err != nil {
+		return err
+	}
+	ex.Run()
+	var changed error
+	for looked := time.Now(); changed == nil || s.Unfinished(); {
+		if changed == nil && !s.Plan.Graph.Bounded() && time.Since(looked) >= s.Plan.DiscoverEvery() {
+			if looked, changed = time.Now(), s.lookAround(ctx, splits); changed != nil {
+				ex.StopReading()
+			}
+		}
+		if done, err := s.runEpoch(ctx, ex); done || err != nil {
+			return s.endExecution(ex, err)
+		}
+	}
+	return errors.Join(changed, ex.Stop())
+}
