@@ -60,6 +60,31 @@ func TestOnePaneExceedsMemory(t *testing.T) {
 	}
 }
 
+// Narrow rows are small in a stored batch, and large in the external sort.
+func TestAPaneOfNarrowRowsExceedsMemory(t *testing.T) {
+	testseed.Long(t)
+	const count = 150_000
+	f, _ := newTightFixture(t)
+	f.padding = nil
+	r, err := Open(f.restart(1)[0], 0, f.schema, []int{0})
+	f.must(err)
+	rows := make([]row, count)
+	for i := range rows {
+		rows[i] = row{key: int64(i), id: int64(i)}
+	}
+	for rows := range slices.Chunk(rows, 4000) {
+		f.must(r.Add(f.batch(0, rows)))
+		endEpoch(f, r)
+	}
+	released := 0
+	inSteps(f, func() error {
+		return r.Release(1, func(b *columnar.Batch) error { released += b.Len(); return nil })
+	}, func() { endEpoch(f, r) })
+	if released != count || f.peak > 10*smallBudget {
+		t.Errorf("%d of %d rows were released, in %d bytes", released, count, f.peak)
+	}
+}
+
 // Rows that arrive between the steps, also after a restart, come last.
 func TestQueueExceedsMemory(t *testing.T) {
 	f, rows := newTightFixture(t)

@@ -237,30 +237,36 @@ func (s *store) read(start int64, partition int32, b *Block, fn func(p *page) er
 	}
 	passed := marks{} // their keys sort first
 	for s.cursor.Open(table, statestore.Span{Partition: partition}); s.cursor.Next(); {
-		if err := s.decodePage(start, b, passed); err != nil {
-			return err
-		}
-		if len(s.page.batches) == 0 {
-			continue
-		}
-		if err := fn(&s.page); err != nil {
-			return err
+		for slots := s.cursor.Slots; len(slots) > 0; {
+			var err error
+			if slots, err = s.decodePage(start, slots, b, passed); err == nil && len(s.page.batches) > 0 {
+				err = fn(&s.page)
+			}
+			if err != nil {
+				return err
+			}
 		}
 	}
 	return s.cursor.Err()
 }
 
-func (s *store) decodePage(start int64, b *Block, passed marks) error {
+// pageRows ends a page. The cursor's limit on bytes is not enough, because a narrow row takes many
+// times as much in memory as in a stored batch.
+const pageRows = 16 << 10
+
+// decodePage appends the batches in the first of the cursor's slots to b, and returns the other slots.
+func (s *store) decodePage(start int64, slots []statestore.Slot, b *Block, passed marks) ([]statestore.Slot, error) {
 	table, had := s.cursor.Page, b.Len()
 	s.page = page{s.page.batches[:0], s.page.pending[:0]}
-	for _, slot := range s.cursor.Slots {
+	for ; len(slots) > 0 && b.Len()-had < pageRows; slots = slots[1:] {
+		slot := slots[0]
 		from, p := int32(b.Len()), table.Partition(slot)
 		if s.buf = table.Key(s.buf[:0], slot); len(s.buf) == 0 {
 			passed[p] = int64(binary.LittleEndian.Uint64(table.Blob(slot, 0)))
 			continue
 		}
 		if err := decodeBatch(table.Blob(slot, 0), s.schema, b, start, s.origins); err != nil {
-			return fmt.Errorf("buffered rows of state partition %d: %w", p, err)
+			return nil, fmt.Errorf("buffered rows of state partition %d: %w", p, err)
 		}
 		s.page.batches = append(s.page.batches, storedBatch{binary.BigEndian.Uint64(s.buf), p, from, int32(b.Len())})
 		for i, since := from, passed.of(p); i < int32(b.Len()); i++ {
@@ -271,7 +277,7 @@ func (s *store) decodePage(start int64, b *Block, passed marks) error {
 		}
 	}
 	s.encodeKeys(b, had)
-	return b.check()
+	return slots, b.check()
 }
 
 // errTooLarge reports a pane that does not fit into memory.
