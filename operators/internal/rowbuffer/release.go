@@ -141,6 +141,9 @@ func (r *Rows) load(p *pane) (err error) {
 	if !p.stored || p.large {
 		return nil
 	}
+	if p.large = p.size > pieceBytes && !r.state.view.HasRoom(int64(p.size)); p.large {
+		return nil
+	}
 	c.pending, err = r.state.load(p.start, c.Block, c.pending)
 	if p.large = errors.Is(err, errTooLarge); p.large {
 		return nil

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/apache/arrow-go/v18/arrow/array"
+
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/internal/statekey"
@@ -322,12 +324,12 @@ func (s *store) drain(start int64, fn func(b *Block, rows []int32) error) error 
 
 // encodeKeys computes the keys of the rows starting at from.
 func (s *store) encodeKeys(b *Block, from int) {
-	batch := columnar.Batch{Schema: s.schema, Cols: b.Arrays(nil), Rows: b.Len(), Sel: make([]int32, 0, b.Len()-from)}
-	for i := from; i < b.Len(); i++ {
-		batch.Sel = append(batch.Sel, int32(i))
+	batch := columnar.Batch{Schema: s.schema, Cols: b.Arrays(nil), Rows: b.Len() - from}
+	for _, c := range s.key { // with a selection, the keys would take room for the whole block
+		batch.Cols[c] = array.NewSlice(batch.Cols[c], int64(batch.Cols[c].Len()-batch.Rows), int64(batch.Cols[c].Len()))
 	}
 	s.encoder.Encode(&batch, s.key, 1, &s.keys)
-	for _, i := range batch.Sel {
+	for i := range int32(batch.Rows) {
 		b.Keys.Data = append(b.Keys.Data, s.keys.Key(i)...)
 		b.Keys.Off = append(b.Keys.Off, int32(len(b.Keys.Data)))
 		b.Keys.Hash = append(b.Keys.Hash, s.keys.Hash[i])
