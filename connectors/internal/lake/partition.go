@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -22,7 +23,8 @@ const (
 	MaxPrefixBytes = 400
 )
 
-var partitionName = regexp.MustCompile(`^\p{L}[\p{L}\p{N}_]{0,63}$`)
+// partitionName leaves the length open, since a counted repeat of these classes takes milliseconds to compile.
+var partitionName = regexp.MustCompile(`^\p{L}[\p{L}\p{N}_]*$`)
 
 // partition is one entry of `partition_by`.
 type partition struct {
@@ -56,7 +58,7 @@ func planPartitions(entries []spec.Entry, schema *columnar.Schema) (partitions [
 func checkPartition(e spec.Entry, p *expr.Program, schema *columnar.Schema) *spec.Error {
 	column, _ := p.Column()
 	switch kind := p.Type().Kind; {
-	case !partitionName.MatchString(e.Key):
+	case !partitionName.MatchString(e.Key) || utf8.RuneCountInString(e.Key) > 64:
 		return &spec.Error{Pos: e.Pos, Rule: "range", Msg: fmt.Sprintf("%q cannot name folders", e.Key), Hint: "use up to 64 letters, digits and _, beginning with a letter"}
 	case schema.Find(e.Key) != nil && column != e.Key:
 		return &spec.Error{Pos: e.Pos, Rule: "range", Msg: fmt.Sprintf("readers would take these folders for the column %s", e.Key), Hint: "give them another name"}
