@@ -162,6 +162,7 @@ func (r *reader) readHeadAndSeek(to position) error {
 				}
 			}
 			r.headRead = true
+			r.startQueue()
 			return nil
 		}
 		if r.end {

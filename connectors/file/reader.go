@@ -161,6 +161,9 @@ func (r *reader) claim() {
 func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 	r.pos.Offset, r.errs, r.rowBytes = r.pos.Offset[:0], r.errs[:0], 0
 	r.originals.reset()
+	if b := r.takeQueued(); b != nil {
+		return r.report(b, r.history.prepend(r.position())), nil
+	}
 	for r.found() < r.maxRows && !r.originals.full() {
 		if r.singleLine && r.tryLines() {
 			break
@@ -194,14 +197,21 @@ func (r *reader) Read(ctx context.Context) (*connectors.Read, error) {
 			return nil, err
 		}
 	}
+	if r.singleLine && !r.end {
+		r.queue.Observe(r.pos.Offset)
+	}
+	return r.report(r.decoder.Flush(), next), nil
+}
+
+// report returns the result of a Read that ends at the position next.
+func (r *reader) report(b *columnar.Batch, next []byte) *connectors.Read {
 	r.reported = append(r.reported[:0], next...)
 	r.bookmark()
 	r.before = append(r.before[:0], next...)
 	r.claim()
-	b := r.decoder.Flush()
 	b.Pos = &r.pos
 	r.result = connectors.Read{Batch: b, Errors: r.errs, Bytes: r.rowBytes, Next: next, AtEnd: r.end || r.in == nil, Warning: codec.Warning(r.decoder), Record: r.parts.result(r.pos.Offset)}
-	return &r.result, nil
+	return &r.result
 }
 
 // found returns the number of rows and errors in the current Read.
@@ -305,6 +315,7 @@ func (r *reader) pipe() (p *pipe, ok bool) {
 
 // Close implements connectors.Reader.
 func (r *reader) Close() error {
+	r.queue.Stop()
 	r.source.release(r)
 	if r.in == nil {
 		return nil

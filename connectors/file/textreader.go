@@ -10,6 +10,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/millrace/millrace/connectors/internal/readahead"
 	"github.com/millrace/millrace/connectors/internal/textform"
 )
 
@@ -32,6 +33,8 @@ type textReader struct {
 	recent []byte // the last tailBytes of those
 	mtime  int64  // the file's modification time at that read, in microseconds
 
+	queue readahead.Queue // may hold content beyond ahead
+
 	undecoded []byte  // an incomplete character at the end of the last read
 	pieces    []piece // of the text from at on
 }
@@ -48,6 +51,7 @@ func shrinkFor(splits int64) uint { return min(uint(bits.Len64(uint64(max(splits
 
 // begin switches to another file. The caller must call seek once the form is known.
 func (t *textReader) begin(in *input, at position) {
+	t.queue.Stop()
 	*t = textReader{shrink: t.shrink, in: in, at: at, buf: t.buf[:0], mtime: in.info.ModTime().UnixMicro()}
 }
 
@@ -133,27 +137,35 @@ func (t *textReader) decode(size int) (bool, error) {
 }
 
 // read reads the next content. It returns errReplaced if the bytes read earlier have changed.
-func (t *textReader) read(p []byte) (int, error) {
-	n, err := t.in.ReadAt(p, t.ahead)
+func (t *textReader) read(p []byte) (n int, err error) {
+	if n = t.queue.Buffered(p, t.ahead); n == 0 {
+		n, err = t.in.ReadAt(p, t.ahead)
+	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		return 0, err
 	}
 	t.end, t.broken = n == 0 && err != nil, nil
-	switch c := t.in.content.(type) {
-	case *os.File:
-		if err := t.compare(c); err != nil {
-			return 0, err
-		}
-	case *decompressor:
-		if t.end {
-			t.broken = c.damage()
+	if c, ok := t.in.content.(*decompressor); ok && t.end {
+		t.broken = c.damage()
+	}
+	if err := t.accept(p[:n]); err != nil {
+		return 0, err
+	}
+	return n, nil
+}
+
+// accept counts the next content as read, unless the bytes read earlier have changed.
+func (t *textReader) accept(p []byte) error {
+	if f, ok := t.in.content.(*os.File); ok {
+		if err := t.compare(f); err != nil {
+			return err
 		}
 	}
-	t.in.learn(p[:n], t.ahead)
-	t.ahead += int64(n)
-	t.recent = append(t.recent, lastOf(p[:n], tailBytes)...)
+	t.in.learn(p, t.ahead)
+	t.ahead += int64(len(p))
+	t.recent = append(t.recent, lastOf(p, tailBytes)...)
 	t.recent = append(t.recent[:0], lastOf(t.recent, tailBytes)...)
-	return n, nil
+	return nil
 }
 
 // compare checks that the file still contains the previous read's tail, to detect truncation and

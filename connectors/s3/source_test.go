@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -468,4 +469,22 @@ func TestAnObjectThatComesBackIsNotReadAgain(t *testing.T) {
 	m.put("t/a", []byte(`{"n":3}`))
 	m.put("t/c", []byte(`{"n":1}`)) // the same rows under another name
 	r.Expect("3", "1")
+}
+
+func TestLongTextIsReadInOrder(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(3))
+	var text strings.Builder
+	var want []string
+	for n := range 50_000 {
+		if n == 30_000 {
+			text.WriteString("\n") // the reader must continue in text that was read ahead
+		}
+		fmt.Fprintf(&text, "{\"n\":%d,\"unused\":true}\n", n)
+		want = append(want, fmt.Sprint(n))
+	}
+	m := newMock(t)
+	m.put("t/a", gzipped(text.String()))
+	if got, err := newRun(t, m.verb("t/", "")+ofNumbers+", format: json").Read(nil); err != nil || !slices.Equal(got, want) {
+		t.Errorf("read %d rows and %v, want %d in order", len(got), err, len(want))
+	}
 }

@@ -31,6 +31,8 @@ type reader struct {
 	cursors []*cursor // in the order of their chunks
 	fitter  *fit.Fitter
 	warning string
+	queue   groupQueue
+	clone   func() *reader // for the queue
 
 	row     int64
 	group   int   // that holds the row, or len(groups)
@@ -58,8 +60,20 @@ func newReader(in codec.File, schema *columnar.Schema, want []string, cfg spec.C
 	if err != nil {
 		return nil, err
 	}
+	r, err := bindReader(f, schema, want, cfg, &workspace{})
+	if err != nil {
+		return nil, err
+	}
+	r.clone = func() *reader {
+		clone, _ := bindReader(f, schema, want, cfg, &workspace{held: maxHeldBytes - aheadHeldBytes}) // it has succeeded once
+		return clone
+	}
+	return r, r.SeekRow(0)
+}
+
+func bindReader(f *file, schema *columnar.Schema, want []string, cfg spec.Config, work *workspace) (_ *reader, err error) {
 	r := &reader{fitter: fit.For(cfg), batch: columnar.Batch{Schema: schema, Cols: make([]arrow.Array, len(schema.Columns))}}
-	b := binder{work: &workspace{}, zone: cfg.Values[zoneField.Name].Zone, fitter: r.fitter}
+	b := binder{work: work, zone: cfg.Values[zoneField.Name].Zone, fitter: r.fitter}
 	var faults []error
 	for _, c := range schema.Columns {
 		var a assembler = nullAssembler{}
@@ -81,7 +95,7 @@ func newReader(in codec.File, schema *columnar.Schema, want []string, cfg spec.C
 		chunks[i] = c.leaf.column
 	}
 	r.fetcher = newFetcher(f, chunks)
-	return r, r.SeekRow(0)
+	return r, nil
 }
 
 func (r *reader) add(a assembler, t columnar.Type) {
@@ -99,6 +113,7 @@ func (r *reader) add(a assembler, t columnar.Type) {
 
 // SeekRow implements codec.FileReader. The next Read decodes the row's group up to the row.
 func (r *reader) SeekRow(row int64) error {
+	r.queue.stop()
 	r.row, r.group, r.inGroup, r.entered = row, 0, row, false
 	r.passFinishedGroups()
 	if row < 0 || r.group == len(r.fetcher.groups) && r.inGroup > 0 {
@@ -119,21 +134,41 @@ func (r *reader) Read(limit int, rowError func(row int64, err error)) (_ *column
 	if r.group == len(r.fetcher.groups) {
 		return nil, io.EOF
 	}
-	for _, c := range r.columns {
-		c.out.Reset(c.out.Type)
+	r.enqueue(limit)
+	if len(r.queue.groups) > 0 {
+		limit = r.withinGroup(limit)
 	}
-	r.faults = r.faults[:0]
-	rows := 0
-	for rows < limit && r.group < len(r.fetcher.groups) && size(r.flat)+size(r.nested) < batchBytes {
-		n, err := r.step(rows, limit-rows)
-		if err != nil {
+	rows := r.takeQueued(limit)
+	if rows == 0 {
+		if rows, err = r.decode(limit); err != nil {
 			return nil, err
 		}
-		rows += n
 	}
 	r.finish(rows, rowError)
 	r.row += int64(rows)
 	return &r.batch, nil
+}
+
+// withinGroup limits a number of rows to the rest of the row group.
+func (r *reader) withinGroup(rows int) int {
+	return int(min(int64(rows), r.fetcher.groups[r.group].Rows-r.inGroup))
+}
+
+// decode replaces the columns' values and the faults with those of the next rows.
+func (r *reader) decode(limit int) (rows int, err error) {
+	defer recoverTo(&err)
+	for _, c := range r.columns {
+		c.out.Reset(c.out.Type)
+	}
+	r.faults = r.faults[:0]
+	for rows < limit && r.group < len(r.fetcher.groups) && size(r.flat)+size(r.nested) < batchBytes {
+		n, err := r.step(rows, limit-rows)
+		if err != nil {
+			return 0, err
+		}
+		rows += n
+	}
+	return rows, nil
 }
 
 func size(columns []*column) (bytes int) {
@@ -248,7 +283,10 @@ func (r *reader) Row() int64 { return r.row }
 func (r *reader) Warning() string { return cmp.Or(r.fitter.Epochs.Warning, r.warning) }
 
 // Close implements codec.FileReader.
-func (r *reader) Close() error { return nil }
+func (r *reader) Close() error {
+	r.queue.stop()
+	return nil
+}
 
 // errPanic marks a panic on a file's data, which is a fault of ours or of the library.
 var errPanic = errors.New("the decoder failed")

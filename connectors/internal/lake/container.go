@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"runtime"
 	"sync"
 
 	"github.com/millrace/millrace/connectors/codec"
@@ -30,7 +31,11 @@ func (s *source) openContainer(f codec.File, schema *columnar.Schema, want []str
 	if err != nil {
 		return nil, err
 	}
-	return container{r, s.env.BatchRows(batchRows, 1), newRawRows(s.format, f)}, r.SeekRow(from.row)
+	err = r.SeekRow(from.row)
+	if parallel, ok := r.(interface{ ReadAhead(processors int) }); ok {
+		parallel.ReadAhead(runtime.GOMAXPROCS(0) / max(s.Readers, 1))
+	}
+	return container{r, s.env.BatchRows(batchRows, 1), newRawRows(s.format, f)}, err
 }
 
 func (c container) read(until int64, fail func(int64, []byte, error)) (*columnar.Batch, error) {

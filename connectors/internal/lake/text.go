@@ -10,6 +10,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/internal/readahead"
 	"github.com/millrace/millrace/connectors/internal/textform"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -30,8 +31,10 @@ type text struct {
 	unpacked io.Closer // nil unless it is compressed
 	onlyCR   bool
 	buf      []byte
-	unread   []byte // of buf
-	end      bool   // unread is all that is left
+	unread   []byte          // of buf
+	end      bool            // unread is all that is left
+	err      error           // that from has returned
+	queue    readahead.Queue // may hold text beyond unread
 
 	progress
 	singleLine bool // the last row was one line, so the next one may be too
@@ -51,12 +54,13 @@ func (s *source) openText(f codec.File, schema *columnar.Schema, want []string, 
 	if err == nil {
 		err = t.head()
 	}
+	t.queue = readahead.New(readahead.Options{Text: t, Decoder: decoder, MaxRows: t.maxRows, MaxLine: t.maxLine, Readers: s.Readers})
 	if err != nil || from.offset <= t.offset {
 		return t, err
 	}
 	if start := int64(form.Mark) + from.offset; t.from == raw {
 		raw.Reset(io.NewSectionReader(f, start, f.Size-start))
-		t.unread, t.end = nil, false
+		t.unread, t.end, t.err = nil, false, nil
 	} else {
 		err = t.discard(from.offset - t.offset)
 	}
@@ -108,17 +112,28 @@ func (t *text) fill() error {
 	t.buf = slices.Grow(append(t.buf[:0], t.unread...), max(chunkBytes, had))
 	var err error
 	for err == nil && len(t.buf) < cap(t.buf) {
-		var n int
-		n, err = t.from.Read(t.buf[len(t.buf):cap(t.buf)])
+		free, offset := t.buf[len(t.buf):cap(t.buf)], t.offset+int64(len(t.buf))
+		n := t.queue.Buffered(free, offset)
+		if n == 0 {
+			n, err = t.ReadAt(free, offset)
+		}
 		t.buf = t.buf[:len(t.buf)+n]
-	}
-	if t.onlyCR {
-		textform.ReplaceCR(t.buf[had:])
 	}
 	if t.unread, t.end = t.buf, err == io.EOF; t.end {
 		return nil
 	}
 	return err
+}
+
+// ReadAt reads the next text, whatever the offset. An error repeats.
+func (t *text) ReadAt(p []byte, _ int64) (n int, _ error) {
+	if t.err == nil {
+		n, t.err = t.from.Read(p)
+	}
+	if t.onlyCR {
+		textform.ReplaceCR(p[:n])
+	}
+	return n, t.err
 }
 
 func (t *text) take(n int) {
@@ -137,6 +152,11 @@ func (t *text) discard(n int64) error {
 
 func (t *text) read(until int64, fail func(int64, []byte, error)) (*columnar.Batch, error) {
 	t.pos.Offset, t.failed = t.pos.Offset[:0], 0
+	if until != toTheEnd {
+		t.queue.Stop()
+	} else if rows := t.queue.Next(t.offset, t.unread); rows != nil {
+		return t.takeQueued(rows), nil
+	}
 	start, until := t.offset, min(until, t.offset+batchBytes)
 	for t.decoder.Rows()+t.failed < t.maxRows && t.offset < until && (len(t.unread) > 0 || !t.end) {
 		if t.singleLine && t.tryLine() {
@@ -149,9 +169,23 @@ func (t *text) read(until int64, fail func(int64, []byte, error)) (*columnar.Bat
 	if t.offset == start {
 		return nil, io.EOF
 	}
+	if t.singleLine && !t.end {
+		t.queue.Observe(t.pos.Offset)
+	}
 	b := t.decoder.Flush()
 	b.Pos = &t.pos
 	return b, nil
+}
+
+// takeQueued consumes rows that were decoded ahead.
+func (t *text) takeQueued(rows *readahead.Rows) *columnar.Batch {
+	for range rows.Batch.Rows {
+		t.row++
+		t.pos.Offset = append(t.pos.Offset, t.row)
+	}
+	t.offset, t.unread = t.offset+int64(len(rows.Text)), t.unread[min(len(rows.Text), len(t.unread)):]
+	rows.Batch.Pos = &t.pos
+	return rows.Batch
 }
 
 // tryLine decodes the next line if that is a row, which saves searching for the row's end.
@@ -248,7 +282,7 @@ func (t *text) count() int64 { return t.row + 1 }
 func (t *text) warning() string { return codec.Warning(t.decoder) }
 
 func (t *text) Close() error {
-	if t.unpacked == nil {
+	if t.queue.Stop(); t.unpacked == nil {
 		return nil
 	}
 	return t.unpacked.Close()

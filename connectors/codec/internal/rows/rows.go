@@ -39,6 +39,17 @@ func New(schema *columnar.Schema, want []string) *Columns {
 	return c
 }
 
+// Empty returns new buffers for the same columns.
+func (c *Columns) Empty() *Columns {
+	want := []string{}
+	for i, b := range c.Cols {
+		if b != nil {
+			want = append(want, c.Schema.Columns[i].Name)
+		}
+	}
+	return New(c.Schema, want)
+}
+
 // Begin precedes each row. It reclaims the buffers after a Flush.
 func (c *Columns) Begin() {
 	if !c.flushed {
