@@ -22,6 +22,8 @@ var topFields = []spec.Field{
 	{Name: "on_error", Type: spec.Mapping, Scalar: "action", Fields: policyFields,
 		Doc: "The default error policy for all components (sources, operators and sinks). If omitted, a failed row goes to the error output if a sink reads that output; otherwise the pipeline stops."},
 	{Name: "options", Type: spec.Mapping, Fields: optionFields, Doc: "Runtime settings."},
+	{Name: "charts", Type: spec.Mappings, Fields: chartFields,
+		Doc: "Up to twelve charts by name, for the pipeline's dashboard in the console. Each is a saved query of a topic sink, and cannot use environment variables. An edit touches no state, and shows once the pipeline restarts."},
 	{Name: "tests", Type: spec.Any, Doc: "Examples of input and expected output, which `millrace test` runs: see [tests](../guide/testing.md)."},
 }
 

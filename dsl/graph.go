@@ -31,6 +31,7 @@ type Graph struct {
 	Options     Options
 	OnError     Policy   // the pipeline's default; each node has its effective policy
 	Tests       []Test   // checked for names, not run
+	Charts      []Chart  // in the order of the file; no result depends on them
 	Variables   []string // the names of the environment variables in the file, sorted
 
 	hidden   redactor            // see Hide

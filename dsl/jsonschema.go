@@ -35,6 +35,7 @@ func JSONSchema(catalog Catalog) ([]byte, error) {
 	}
 	properties["pipeline"].(object)["pattern"] = pipelineName.String()
 	properties["pipeline"].(object)["maxLength"] = maxPipelineName
+	properties["charts"].(object)["maxProperties"] = MaxCharts
 	properties["tests"] = testsSchema()
 	s["definitions"] = object{
 		Source.String():   catalog.nodeSchema(Source),

@@ -161,6 +161,7 @@ func (r *reader) document(t *tree) {
 		needPositions(r.graph)
 		needTimes(r.graph)
 		nameKeyZones(r.graph)
+		r.charts(top.Get("charts"), t.get("charts"))
 	}
 }
 

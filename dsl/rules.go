@@ -2,6 +2,7 @@ package dsl
 
 // rules describes the rule names that end Parse's messages. Verbs add their own.
 var rules = map[string]string{
+	"chart":              "a chart does not fit the rows of its sink",
 	"cycle":              "components read from each other",
 	"duplicate-input":    "`from` names the same rows twice",
 	"duplicate-key":      "a key, column or test is defined twice",

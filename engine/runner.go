@@ -21,6 +21,8 @@ type runner struct {
 
 	work  *upgrade.Work // of the latest take-over
 	ended uint64        // the epoch of the last layout that is known to be over
+	// tookOver, if not nil, is called after each take-over that succeeds.
+	tookOver func()
 }
 
 // run takes the shard over and runs executions, until the pipeline ends, is stopped, or fails permanently. A
@@ -112,7 +114,10 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 		}
 		return context.Cause(ctx)
 	}
-	return r.loadOrDistribute(ctx)
+	if err = r.loadOrDistribute(ctx); err == nil && r.tookOver != nil {
+		r.tookOver()
+	}
+	return err
 }
 
 // loadOrDistribute loads the state of a shard that has been taken over, or distributes the pipeline instead.

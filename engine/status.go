@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/engine/internal/statuslog"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
@@ -107,8 +108,13 @@ func (p *Pipeline) startReporter(ctx context.Context) *statuslog.Reporter {
 	self := statuslog.Report{Worker: o.Worker, Version: s.Version, Console: o.Console, File: o.File}
 	self.Host, _ = os.Hostname() // a report does without either
 	self.Dir, _ = filepath.Abs(o.Dir)
+	described, err := outputs.Of(o.Graph).Encode()
+	if err != nil {
+		s.Logger.Warn("queries and dashboards will not find this pipeline's sinks", "error", err)
+	}
 	return statuslog.Start(ctx, statuslog.ReporterOptions{
 		Client: s.Client, Pipeline: o.Graph.Name, Principal: o.Principal, Logger: s.Logger, Progress: s.Progress, Self: self, Mute: o.unreported,
+		Outputs: described,
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
@@ -105,7 +106,7 @@ func (f *family) ensure(ctx context.Context, topic string) error {
 	}
 	spec := client.TopicSpec{Name: topic}
 	if f.compact {
-		spec.Tuning = map[string]string{"cleanup.policy": "compact"}
+		spec.Tuning = tabletopic.Configs()
 	}
 	if err := f.client.EnsureTopics(ctx, spec); err != nil {
 		return err

@@ -102,6 +102,7 @@ var Layers = []Placement{
 	{"internal/sinktest", 61},
 	{"internal/sourcetest", 61},
 
+	{"internal/outputs", 55},
 	{"dsl", 50},
 	{"operators/internal/rowbuffer", 45},
 	{"internal/lookup", 45},
@@ -213,7 +214,7 @@ var Importers = map[string][]string{
 	module + "/log/client": {
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/onengine/launch", "internal/onengine/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
-		"engine/internal/deadletter", "engine/internal/errorreplay",
+		"engine/internal/deadletter", "engine/internal/errorreplay", "internal/outputs",
 		"engine/internal/overview", "engine/internal/statuslog", "engine/internal/commit", "engine/internal/lockstep", "internal/logrange",
 	},
 	module + "/internal/vfs/vfstest": {"operators/operatortest"},

@@ -49,6 +49,7 @@ func (s *Resource) Routes() []api.Route {
 		{Pattern: "GET /v1/pipelines/{name}", Handle: func(r *api.Request) (any, error) { return s.get(r.Context(), r) }},
 		{Pattern: "GET /v1/pipelines/{name}/events", Handle: s.watch},
 		{Pattern: "GET /v1/pipelines/{name}/graph", Handle: s.graph},
+		{Pattern: "GET /v1/pipelines/{name}/outputs", Handle: s.outputs},
 		{Pattern: "GET /v1/pipelines/{name}/results/{node}", Handle: s.results},
 		{Pattern: "GET /v1/pipelines/{name}/rejected", Handle: s.rejected},
 		{Pattern: "POST /v1/pipelines/{name}/pause", Handle: pause},

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -94,7 +95,9 @@ func (l *Log) EnsureTopics(ctx context.Context) error {
 	specs := []client.TopicSpec{SplitsSpec(l.plan)}
 	for _, t := range l.plan.Topics() {
 		spec := client.TopicSpec{Name: t.Name}
-		if t.Table {
+		if t.Table && t.Writes {
+			spec.Tuning = tabletopic.Configs()
+		} else if t.Table { // a source may need the table's history
 			spec.Tuning = map[string]string{"cleanup.policy": "compact"}
 		}
 		if !t.Own {

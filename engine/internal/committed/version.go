@@ -21,7 +21,7 @@ var connectionSettings = []string{"url", "endpoint", "listen", "tls", "credentia
 
 // Version returns a hash of all that decides a pipeline's results. Only workers of one version share
 // a pipeline. It leaves out options other than state_partitions, parallelism, secrets, addresses of servers,
-// descriptions and tests. Pipelines of one version have one Shape.
+// descriptions, charts and tests. Pipelines of one version have one Shape.
 func Version(p *plan.Plan) string {
 	zones, _, _ := calendar.ZonesVersion() // without zone data, no pipeline that needs them is parsed
 	return digest(func(w io.Writer) {

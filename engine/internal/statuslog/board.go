@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/monitor"
+	"github.com/millrace/millrace/internal/outputs"
 )
 
 // The keys of the topic. docs/reference/status.md describes their values.
@@ -105,6 +106,7 @@ type Board struct {
 	reports map[string]Report         // by key
 	losses  map[string][]monitor.Loss // by key
 	recount recount
+	outputs outputsRecord
 	redrive int64 // see Topic.RedriveAsked
 	next    int64 // the offset after the last record that was read
 }
@@ -126,6 +128,8 @@ func (b *Board) apply(at Place, value []byte) {
 		b.redrive = at.Offset + 1
 	case at.Key == recountKey:
 		b.recount = recount{decode[monitor.Recount](value), at.Offset + 1}
+	case at.Key == outputs.Key:
+		b.outputs = outputsRecord{string(value), at.Offset + 1}
 	case at.Key == FailureKey:
 		b.Failure = decode[Failure](value)
 		b.Failure.Place = at

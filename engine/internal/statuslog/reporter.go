@@ -42,6 +42,7 @@ type ReporterOptions struct {
 	Logger    *slog.Logger
 	Progress  *monitor.Progress
 	Self      Report // the fields that describe the process
+	Outputs   []byte // the value for outputs.Key, or nil
 	Mute      bool   // it writes only its losses, at the end, and knows of no pause
 	// Recount is what a rewind, which is Mute, makes the workers count again.
 	Recount monitor.Recount
@@ -60,6 +61,7 @@ type Reporter struct {
 
 	mu         sync.Mutex
 	began, led int64
+	tookOver   int64   // led, as of the last take-over that succeeded
 	usable     bool    // the topic has been read
 	untidy     bool    // reports may have become outdated
 	inherited  Failure // of the run before, until this one has recovered from it
@@ -68,6 +70,7 @@ type Reporter struct {
 	producer *client.Producer
 	last     gist
 	losses   lossTotals
+	replaced *outputsRecord // what it has last written its outputs over
 	lastAt   time.Time
 	since    time.Time // of the last report
 	deniedAt time.Time // a broker logs each denial, so a report is tried again only after backoff.Max
@@ -263,6 +266,7 @@ func (r *Reporter) report(ctx context.Context, status monitor.Status, cause stri
 	if began == 0 || !usable || time.Since(r.deniedAt) < backoff.Max {
 		return
 	}
+	defer r.describeOutputs(ctx) // after the report, from which the run before learns that it no longer leads
 	stats, counters := r.Progress.Summary()
 	if status == "" && monitor.Final(r.last.status) && !monitor.Final(stats.Status) {
 		return // the run is ending

@@ -1,0 +1,317 @@
+package dsl
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// MaxCharts is the most charts of a pipeline. A dashboard runs their queries in turn, every few seconds.
+const MaxCharts = 12
+
+// chartRows is the default limit of bars and of a table's rows.
+const chartRows = 20
+
+// The values of `show`.
+const (
+	showLine   = "line"
+	showBar    = "bar"
+	showNumber = "number"
+	showTable  = "table"
+)
+
+var chartFields = []spec.Field{
+	{Name: "from", Type: spec.String, Required: true, Example: "hourly", Doc: "A `topic` sink, or the component that feeds one."},
+	{Name: "show", Type: spec.Enum, Values: []string{showLine, showBar, showNumber, showTable}, Required: true, Example: showLine,
+		Doc: "How the rows are drawn. A `line` runs along the time column. A `number` shows one row, by default the newest."},
+	{Name: "title", Type: spec.String, Doc: "The heading; the chart's name if omitted."},
+	{Name: "unit", Type: spec.String, Doc: "Shown with the values: a currency sign before them, and any other text, such as `ms`, after them."},
+	{Name: "y", Type: spec.Names, Doc: "The columns with the values; those of `compute` if omitted. A `table` has all columns by default."},
+	{Name: "by", Type: spec.Names, Doc: "The columns that tell the lines or bars apart. With `compute` or `window`, they group the rows."},
+	{Name: "last", Type: spec.Duration, Min: "1s", Doc: "Shows only this much time, counted back from now. All rows if omitted."},
+	{Name: "time", Type: spec.String, Doc: "The time column; by default the window's start, or the event time."},
+	{Name: "where", Type: spec.Expr, Doc: "Filters the sink's rows."},
+	{Name: "window", Type: spec.Period, Doc: "Groups the rows into periods of this length. Without `compute` they are counted, as `count`."},
+	{Name: "compute", Type: spec.ExprMap, Example: "{revenue: sum(revenue)}", Doc: "Combines the rows of each point, bar or number, as in [`aggregate`](#aggregate)."},
+	{Name: "having", Type: spec.Expr, Doc: "Filters the results of `compute`."},
+	{Name: "order", Type: spec.Names, Example: "revenue desc", Doc: "Sorts by these columns. By default the longest bar and a table's newest row come first."},
+	{Name: "limit", Type: spec.Int, Min: "1", Max: "10000", Doc: "The most bars, or rows of a table; 20 if omitted. A `line` keeps this many of its newest rows, however old they are."},
+}
+
+// Chart is a saved query of a topic sink, and how to draw its answer. X, Y, By and Final are columns of that answer.
+type Chart struct {
+	Name  string `json:"name"`
+	Title string `json:"title"`
+	Show  string `json:"show"` // line, bar, number or table
+	Unit  string `json:"unit,omitempty"`
+	Sink  string `json:"sink"`
+	Query string `json:"query"` // its parameters as in a URL, except for the source
+
+	X     string   `json:"x,omitempty"` // the time
+	Y     []string `json:"y,omitempty"`
+	By    []string `json:"by,omitempty"`
+	Final string   `json:"final,omitempty"` // as in Results
+	Step  string   `json:"step,omitempty"`  // likewise
+
+	LastSeconds int64 `json:"last_seconds,omitzero"`
+}
+
+// chartDraft is a chart under construction.
+type chartDraft struct {
+	Chart
+	spec.Config
+	in     *columnar.Schema
+	rows   Results
+	groups bool // the query aggregates
+	query  question.Query
+}
+
+// charts checks the charts of a graph that is otherwise valid. t is their text.
+func (r *reader) charts(v spec.Value, t *tree) {
+	if len(v.Map) == 0 {
+		return
+	}
+	if len(v.Map) > MaxCharts {
+		r.errorf(v.Map[MaxCharts].Pos, "range", "the pipeline has %d charts, and can have %d", len(v.Map), MaxCharts).Hint = "one chart can show several columns: y: [a, b]"
+	}
+	t.each(func(t *tree) {
+		if len(t.variables) > 0 {
+			r.errorf(t.pos, "chart", "a chart cannot use an environment variable, because every viewer would see its value").Hint = "write the value itself"
+		}
+	})
+	if r.count > 0 {
+		return
+	}
+	for _, e := range v.Map {
+		if c, err := r.chart(e.Key, *e.Value.Sub); err != nil {
+			r.report(err)
+		} else {
+			r.graph.Charts = append(r.graph.Charts, c)
+		}
+	}
+}
+
+func (r *reader) chart(name string, config spec.Config) (Chart, *spec.Error) {
+	c := &chartDraft{Config: config, groups: config.Get("compute").Set || config.Get("window").Set, Chart: Chart{
+		Name: name, Title: cmp.Or(config.Get("title").Text, name), Show: config.Get("show").Text, Unit: config.Get("unit").Text,
+		Y: texts(config.Get("y").Names), By: texts(config.Get("by").Names), LastSeconds: int64(config.Get("last").Duration / time.Second),
+	}}
+	sink, err := r.chartSink(c)
+	if err != nil {
+		return Chart{}, err
+	}
+	c.Sink, c.in, c.rows = sink.Name, sink.Schema, r.graph.Results(sink)
+	if err := c.checkKeys(); err != nil {
+		return Chart{}, err
+	}
+	c.buildQuery()
+	answer, failure := question.Check(c.query, c.in, c.rows.Time, r.catalog.Operators)
+	if failure != nil {
+		return Chart{}, c.locate(failure)
+	}
+	c.Query = c.encode()
+	return c.Chart, cmp.Or(c.checkValues(answer), c.checkOneRowEach())
+}
+
+// chartSink returns the topic sink that a chart reads.
+func (r *reader) chartSink(c *chartDraft) (*Node, *spec.Error) {
+	from := c.Get("from").Text
+	if d := r.sinks[from]; d != nil && d.Sink.Topic != "" {
+		return d.Node, nil
+	}
+	var names []string
+	for _, n := range r.graph.Nodes {
+		if n.Kind != Sink || n.Sink.Topic == "" {
+			continue
+		}
+		feeder := r.graph.Results(n).From
+		if feeder == from {
+			return n, nil
+		}
+		names = append(names, n.Name, cmp.Or(feeder, n.Name))
+	}
+	feeder := from
+	if d := r.sinks[from]; d != nil {
+		feeder = cmp.Or(r.graph.Results(d.Node).From, "[...]")
+	} else if r.byName[from] == nil {
+		return nil, c.errorf("from", spec.DidYouMean(from, slices.Compact(names)), "there is no sink or operator %q", from)
+	}
+	return nil, c.errorf("from", fmt.Sprintf("add the sink %s_topic: {from: %s, topic: %s-%[1]s}, and write from: %[1]s_topic", from, feeder, r.graph.Name),
+		"charts read topics, and %s has no topic of its own", from)
+}
+
+// checkKeys refuses keys that do not go together.
+func (c *chartDraft) checkKeys() *spec.Error {
+	for _, key := range map[string][]string{showLine: {"order"}, showBar: {"window"}, showNumber: {"by", "limit"}}[c.Show] {
+		if c.Get(key).Set {
+			return c.errorf(key, "remove it, or write show: table", "a %s has no %s", c.Show, key)
+		}
+	}
+	switch {
+	case c.Show != showTable && !c.groups && len(c.Y) == 0:
+		return c.errorf("show", "name a column in y, or count rows with compute: {count: count()}", "the %s has no values", c.Show)
+	case c.Show == showBar && len(c.By) == 0:
+		return c.errorf("show", "add by, with the column that names the bars", "the bars have no names")
+	case c.Get("having").Set && !c.groups:
+		return c.errorf("having", "use where", "having needs compute")
+	case c.Show == showLine && c.time() == "":
+		return c.errorf("show", "give its aggregate a window, or write show: bar", "a line needs a time column, and %s has none", c.Sink)
+	}
+	return nil
+}
+
+func (c *chartDraft) time() string { return cmp.Or(c.Get("time").Text, c.rows.Time) }
+
+// buildQuery sets the query, and the columns of its answer.
+func (c *chartDraft) buildQuery() {
+	q := &c.query
+	*q = question.Query{
+		Time: c.Get("time").Text, Where: c.Get("where").Text, Window: c.Get("window").Text, Having: c.Get("having").Text,
+		Order: texts(c.Get("order").Names),
+	}
+	if c.LastSeconds > 0 {
+		q.From = fmt.Sprintf("-%ds", c.LastSeconds)
+	}
+	switch {
+	case q.Window != "":
+		c.X, c.Step = windowStart, q.Window
+	case c.Show == showLine || !c.groups && c.Show != showBar:
+		c.X, c.Step, c.Final = c.time(), c.rows.Step, c.rows.Final
+	}
+	if c.groups {
+		c.aggregate()
+	}
+	if len(c.Y) > 0 {
+		q.Select = distinct(slices.Concat([]string{c.X}, c.By, c.Y, []string{c.Final}))
+	}
+	switch {
+	case len(q.Order) > 0:
+	case c.Show == showLine && !c.Get("limit").Set:
+		q.Order = []string{c.X}
+	case c.X != "":
+		q.Order = []string{c.X + " desc"}
+	case c.Show == showBar:
+		q.Order = []string{c.Y[0] + " desc"}
+	}
+	switch {
+	case c.Show == showNumber:
+		q.Limit = "1"
+	case c.Show != showLine || c.Get("limit").Set:
+		q.Limit = strconv.FormatInt(cmp.Or(c.Get("limit").Int, chartRows), 10)
+	}
+}
+
+// aggregate makes the query group its rows.
+func (c *chartDraft) aggregate() {
+	q, computed := &c.query, []string(nil)
+	for _, e := range c.Get("compute").Map {
+		q.Compute, computed = append(q.Compute, e.Key+": "+e.Value.Text), append(computed, e.Key)
+	}
+	if len(computed) == 0 {
+		q.Compute, computed = []string{"count: count()"}, []string{"count"}
+	}
+	if len(c.Y) == 0 {
+		c.Y = computed
+	}
+	if q.By = c.By; q.Window == "" {
+		q.By = distinct(append([]string{c.X}, c.By...))
+	}
+	if c.Final != "" && !slices.Contains(computed, c.Final) && !slices.Contains(c.By, c.Final) {
+		q.Compute = append(q.Compute, fmt.Sprintf("%s: (count() where not %[1]s) == 0", c.Final))
+	}
+}
+
+func (c *chartDraft) encode() string {
+	q := c.query
+	values := url.Values{"by": q.By, "compute": q.Compute, "order": q.Order, "select": q.Select}
+	for name, text := range map[string]string{"time": q.Time, "from": q.From, "where": q.Where, "window": q.Window, "having": q.Having, "limit": q.Limit} {
+		if text != "" {
+			values.Set(name, text)
+		}
+	}
+	return values.Encode()
+}
+
+// checkValues refuses columns that cannot be drawn.
+func (c *chartDraft) checkValues(answer *columnar.Schema) *spec.Error {
+	for _, name := range c.Y {
+		i := answer.Index(name)
+		if c.Show != showTable && (i < 0 || !slices.Contains([]columnar.Kind{columnar.Int64, columnar.Float64, columnar.Decimal}, answer.Columns[i].Type.Kind)) {
+			return c.errorf("y", "choose another column, or write show: table", "%s is not a column of numbers", name)
+		}
+	}
+	return nil
+}
+
+// checkOneRowEach refuses a chart with several rows for a point. Adding them up unasked would be wrong for an
+// average. A filter on a key column is taken to choose one of its values, and so is the order of a number.
+func (c *chartDraft) checkOneRowEach() *spec.Error {
+	if c.groups || c.Show == showTable || c.Show == showNumber && c.Get("order").Set {
+		return nil
+	}
+	fixed := append([]string{c.X}, c.By...)
+	if c.X == windowStart || c.X == windowEnd {
+		fixed = append(fixed, windowStart, windowEnd)
+	}
+	if filter, err := expr.Compile(c.query.Where, c.in, expr.Options{}); err == nil {
+		fixed = append(fixed, filter.Columns()...)
+	}
+	free := strings.Join(slices.DeleteFunc(slices.Clone(c.rows.Key), func(name string) bool { return slices.Contains(fixed, name) }), ", ")
+	if free == "" {
+		return nil
+	}
+	hint := fmt.Sprintf("combine them, as in compute: {%s: sum(%[1]s)}", c.Y[0])
+	if c.Show == showLine {
+		hint += ", or add " + free + " to by"
+	}
+	return c.errorf("y", hint, "%s has a row for each %s, where the %s needs one", c.Sink, free, c.Show)
+}
+
+// locate returns an error of the query at the value that has caused it.
+func (c *chartDraft) locate(err error) *spec.Error {
+	failed, ok := errors.AsType[*question.Error](err)
+	if !ok {
+		return c.errorf("from", "", "%s", err)
+	}
+	e := c.errorf("from", "", "%s", failed.Message)
+	given := c.Values[failed.Param]
+	if given.Set {
+		e.Pos = given.At(max(failed.At, 0))
+	}
+	for _, entry := range given.Map {
+		if prefix := entry.Key + ": "; failed.Text == prefix+entry.Value.Text {
+			e.Pos = entry.Value.At(max(failed.At-len([]rune(prefix)), 0))
+		}
+	}
+	for _, name := range slices.Concat(c.Get("y").Names, c.Get("by").Names) {
+		if !given.Set && name.Text == strings.TrimSuffix(failed.Text, " desc") {
+			e.Pos = name.Pos
+		}
+	}
+	return e
+}
+
+// errorf returns an error at the value of a key.
+func (c *chartDraft) errorf(key, hint, format string, args ...any) *spec.Error {
+	return &spec.Error{Pos: c.Get(key).Pos, Rule: "chart", Hint: hint, Msg: "chart " + c.Name + ": " + fmt.Sprintf(format, args...)}
+}
+
+// distinct returns names without repetitions and without "".
+func distinct(names []string) (kept []string) {
+	for _, name := range names {
+		if name != "" && !slices.Contains(kept, name) {
+			kept = append(kept, name)
+		}
+	}
+	return kept
+}

@@ -1,0 +1,96 @@
+package dsl_test
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/dsl"
+)
+
+const chartedSource = `pipeline: p
+sources:
+  s: {topic: in, schema: {city: string, v: int64, paid: timestamp, at: timestamp}, event_time: at}
+`
+
+func TestResults(t *testing.T) {
+	const hourly, same = "aggregate: {by: city, window: {tumbling: 1h}, compute: {n: count()}}", `filter: city != ""`
+	for _, c := range []struct{ first, second, want string }{
+		{same, same, "[] at"},
+		{hourly, same, "[city window_start] window_start closed 1h"},
+		{hourly, "drop: city", "[] window_start closed 1h"},
+		{hourly, "set: {city: lower(city)}", "[] window_start closed 1h"},
+		{hourly, "map: {town: city, hour: window_start}", "[town hour] hour closed 1h"},
+		{hourly, "table: city", "[city] window_start closed 1h"},
+		{hourly, "top: {rows: 2, order: n, window: input}", "[] window_start closed"},
+		{"aggregate: {by: city, window: {tumbling: 1d}, compute: {n: count() * 2}, emit: on_change}", same, "[city window_start] window_start open 1d final"},
+		{"aggregate: {by: city, window: {hopping: {size: 1h, slide: 5m}}, compute: {n: count()}}", same, "[city window_start] window_start closed 5m"},
+		{"aggregate: {by: city, window: {cumulative: {size: 1h, step: 5m}}, compute: {n: count()}}", same, "[city window_end] window_end closed 5m"},
+		{"aggregate: {by: city, window: {session: 1h}, compute: {n: count()}}", same, "[] window_start closed"},
+		{"aggregate: {by: city, window: {last: 1h}, compute: {n: count()}}", same, "[] at"},
+		{"aggregate: {by: city, window: {tumbling: 1h}, compute: {l: collect(v)}}", "unnest: l", "[] window_start closed 1h"},
+		{"aggregate: {by: city, compute: {n: count()}}", same, "[city]"},
+	} {
+		g, err := dsl.Parse("t.yaml", fmt.Appendf(nil, "%soperators:\n  a: {from: s, %s}\n  b: {from: a, %s}\nsinks: {out: {from: b, topic: out}}", chartedSource, c.first, c.second), catalog)
+		if err != nil {
+			t.Error(err)
+			continue
+		}
+		r := g.Results(g.Nodes[len(g.Nodes)-1])
+		if got := strings.TrimSpace(fmt.Sprintln(r.Key, r.Time, r.Windows, r.Step, r.Final)); got != c.want || r.From != "b" {
+			t.Errorf("%s, then %s: %+v", c.first, c.second, r)
+		}
+	}
+}
+
+func TestCharts(t *testing.T) {
+	const file = chartedSource + `operators:
+  hourly: {from: s, aggregate: {by: city, window: {tumbling: 1h}, compute: {v: sum(v)}, emit: on_change}}
+  totals: {from: s, aggregate: {by: city, compute: {v: sum(v)}}}
+sinks:
+  hours: {from: hourly, topic: hours}
+  cities: {from: totals, topic: cities}
+charts:
+  c: `
+	for chart, want := range map[string]string{
+		`from: hourly, show: line, y: v, by: city, last: 1h`:     "from=-3600s&order=window_start&select=window_start&select=city&select=v&select=final",
+		`from: hours, show: line, compute: {v: sum(v)}`:          "by=window_start&compute=v: sum(v)&compute=final: (count() where not final) == 0&order=window_start&",
+		`from: hours, show: line, window: 1d`:                    "compute=count: count()&order=window_start&select=window_start&select=count&window=1d",
+		`from: hours, show: number, y: v, where: city == "Lima"`: "limit=1&order=window_start desc&",
+		`from: hours, show: number, compute: {v: sum(v)}`:        "compute=v: sum(v)&limit=1&select=v",
+		`from: hours, show: line, y: v, by: city, limit: 9`:      "limit=9&order=window_start desc",
+		`from: totals, show: bar, y: v, by: city`:                "limit=20&order=v desc&select=city&select=v",
+		`from: totals, show: table, order: city, limit: 5`:       "limit=5&order=city",
+
+		`from: hourli, show: table`:                        "did you mean hourly?",
+		`from: s, show: table`:                             "add the sink s_topic: {from: s, topic: p-s}",
+		`from: hours, show: line, y: v`:                    "hours has a row for each city, where the line needs one",
+		`from: hours, show: bar, y: v, by: city`:           "a row for each window_start",
+		`from: hours, show: line, y: city, by: city`:       "city is not a column of numbers",
+		`from: hours, show: line`:                          "has no values",
+		`from: hours, show: line, y: v, order: v`:          "a line has no order",
+		`from: totals, show: line, y: v`:                   "needs a time column",
+		`from: totals, show: bar, y: v`:                    "have no names",
+		`from: totals, show: table, title: "${T:x}"`:       "environment variable",
+		`from: hours, show: line, y: vv`:                   "t.yaml:11:35: chart c:",
+		`from: hours, show: table, where: 1 < vv`:          "t.yaml:11:44: chart c:",
+		`from: hours, show: number, compute: {v: sum(vv)}`: "t.yaml:11:51: chart c:",
+	} {
+		g, err := dsl.Parse("t.yaml", []byte(file+"{"+chart+"}"), catalog)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got, _ = url.QueryUnescape(g.Charts[0].Query)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s\n got %s\nwant %s", chart, got, want)
+		}
+	}
+	many := file + "&c {from: hours, show: table}\n"
+	for i := range dsl.MaxCharts {
+		many += fmt.Sprintf("  c%d: *c\n", i)
+	}
+	if _, err := dsl.Parse("t.yaml", []byte(many), catalog); !strings.Contains(fmt.Sprint(err), "13 charts") {
+		t.Errorf("too many charts: %v", err)
+	}
+}

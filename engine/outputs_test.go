@@ -1,0 +1,51 @@
+package engine
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/engine/internal/statuslog"
+	"github.com/millrace/millrace/internal/outputs"
+)
+
+func chartedFile(title string) string {
+	return totalsFile + "charts: {total: {from: t, show: number, y: total, title: " + title + "}}\n"
+}
+
+// chartTitle returns the title that the log has, or "".
+func (s *site) chartTitle() string {
+	o, err := outputs.Read(s.t.Context(), s.cluster, "p")
+	if err != nil || len(o.Charts) == 0 {
+		return ""
+	}
+	return o.Charts[0].Title
+}
+
+func TestOutputsAreThoseOfTheWorkerThatRuns(t *testing.T) {
+	s := newSite(t)
+	await := func(title string) {
+		t.Helper()
+		s.awaitOverview(Observe("p"), "the chart "+title, func(Overview) bool { return s.chartTitle() == title })
+	}
+	first := s.start(chartedFile("first"), Options{Worker: "a"})
+	s.addAndExpect(1, 1)
+	await("first")
+
+	second := s.start(chartedFile("second"), Options{Worker: "b"})
+	s.awaitOverview(Observe("p"), "a standby", func(Overview) bool { return second.Status() == StatusStandby })
+	if title := s.chartTitle(); title != "first" || second.shard.Version != first.shard.Version {
+		t.Errorf("with a standby: the title %q, and the versions %s and %s", title, first.shard.Version, second.shard.Version)
+	}
+	s.must(first.stop())
+	await("second")
+
+	late := statuslog.Entry{Key: outputs.Key, Value: outputs.Of(first.options.Graph)} // as from a worker that was frozen
+	s.must(statuslog.NewTopic("p").Write(t.Context(), s.client, late))
+	await("second")
+	s.must(second.stop())
+
+	err := s.start(strings.Replace(chartedFile("refused"), "sum(v)", "max(v)", 1), Options{}).wait()
+	if title := s.chartTitle(); err == nil || title != "second" {
+		t.Errorf("after a version that ended with %v: the title %q", err, title)
+	}
+}

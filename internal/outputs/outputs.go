@@ -1,0 +1,168 @@
+// Package outputs is the record in which a pipeline describes its topic sinks and its charts. With it, queries and
+// dashboards need only the log: neither the pipeline's file nor a worker.
+package outputs
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// Key is the record's key in the status topic.
+const Key = "outputs"
+
+// maxBytes keeps the record well within a broker's default limit.
+const maxBytes = 512 << 10
+
+var (
+	// readOptions are the options of formats that a reader must share with the writer. None names a file or a server.
+	readOptions = []string{"decimal", "decimals", "delimiter", "message", "nulls", "quotes", "time_format", "zone"}
+	// writeOptions do not concern a reader.
+	writeOptions = []string{"compression", "formulas", "header", "subject", "version"}
+)
+
+// Outputs is the record's value.
+type Outputs struct {
+	Pipeline string      `json:"-"`
+	Zone     string      `json:"zone"`
+	Sinks    []Sink      `json:"sinks"`
+	Charts   []dsl.Chart `json:"charts"`
+	// Others maps each remaining component to what a topic sink for its rows would have in `from`.
+	Others map[string]string `json:"others,omitempty"`
+}
+
+// Sink is a sink that writes one topic.
+type Sink struct {
+	Name    string              `json:"name"`
+	Topic   string              `json:"topic"`
+	Format  string              `json:"format"`
+	Options map[string][]string `json:"options,omitempty"` // of the format; only lists have several values
+	Columns []Column            `json:"columns"`
+	// Table is set if the last record of each record key is its row, or a tombstone.
+	Table bool `json:"table,omitzero"`
+	dsl.Results
+	// Provisional is set if the topic can hold outdated results of the end-of-input flush, which no key reveals.
+	Provisional bool `json:"provisional,omitzero"`
+	// Unreadable says why the log alone does not give the rows back.
+	Unreadable string `json:"unreadable,omitempty"`
+}
+
+// Column is a column of a Sink.
+type Column struct {
+	Name string   `json:"name"`
+	Type string   `json:"type"`
+	Path []string `json:"path,omitempty"` // of an object's member
+}
+
+// None returns the outputs of a pipeline that has none.
+func None(pipeline string) *Outputs {
+	return &Outputs{Pipeline: pipeline, Zone: "UTC", Sinks: []Sink{}, Charts: []dsl.Chart{}, Others: map[string]string{}}
+}
+
+// Of describes a pipeline.
+func Of(g *dsl.Graph) *Outputs {
+	o := None(g.Name)
+	o.Zone, o.Charts = g.Zone.String(), append(o.Charts, g.Charts...)
+	for _, n := range g.Nodes {
+		switch {
+		case n.Kind == dsl.Sink && n.Sink.Topic != "":
+			o.Sinks = append(o.Sinks, sinkOf(g, n))
+		case n.Kind == dsl.Sink:
+			o.Others[n.Name] = cmp.Or(g.Results(n).From, "[...]")
+		case !strings.Contains(n.Name, "."): // the others are not in the file
+			o.Others[n.Name] = n.Name
+		}
+	}
+	return o
+}
+
+func sinkOf(g *dsl.Graph, n *dsl.Node) Sink {
+	s := Sink{Name: n.Name, Topic: n.Sink.Topic, Format: n.Format.Name, Options: map[string][]string{}, Table: n.Table != nil, Results: g.Results(n)}
+	s.Provisional = g.Bounded() && s.Windows != "" && s.Key == nil
+	for _, c := range n.Schema.Columns {
+		s.Columns = append(s.Columns, Column{c.Name, c.Type.String(), c.Path()})
+	}
+	for _, name := range slices.Sorted(maps.Keys(n.Format.Config.Values)) {
+		switch v := n.Format.Config.Values[name]; {
+		case v.Type == spec.Zone && name == "zone": // also the default, which a query's zone must not replace
+			s.Options[name] = []string{v.Zone.String()}
+		case !v.Set || slices.Contains(writeOptions, name):
+		case v.Secret || !slices.Contains(readOptions, name):
+			s.Unreadable = "its format has the option " + name
+		case v.Type == spec.Names:
+			for _, item := range v.Names {
+				s.Options[name] = append(s.Options[name], item.Text)
+			}
+		default:
+			s.Options[name] = []string{v.Text}
+		}
+	}
+	if s.Format == "" || s.Format == "lines" && len(s.Columns) > 1 {
+		s.Unreadable = "the values of its records do not have all its columns"
+	}
+	return s
+}
+
+// Encode returns the record's value.
+func (o *Outputs) Encode() ([]byte, error) {
+	value, err := json.Marshal(o)
+	if len(value) > maxBytes {
+		return nil, fmt.Errorf("the description of the topic sinks and charts has %d KiB, and the limit is %d; divide the pipeline", len(value)>>10, maxBytes>>10)
+	}
+	return value, err
+}
+
+// Sink returns the readable sink that has a name, or that the component of that name feeds.
+func (o *Outputs) Sink(name string) (*Sink, error) {
+	i := slices.IndexFunc(o.Sinks, func(s Sink) bool { return s.Name == name })
+	if i < 0 && name != "" {
+		i = slices.IndexFunc(o.Sinks, func(s Sink) bool { return s.From == name })
+	}
+	switch {
+	case i >= 0 && o.Sinks[i].Unreadable == "":
+		return &o.Sinks[i], nil
+	case i >= 0:
+		return nil, fmt.Errorf("%s:%s cannot be queried, because %s; add a topic sink with format: json, and query that", o.Pipeline, name, o.Sinks[i].Unreadable)
+	case o.Others[name] != "":
+		return nil, fmt.Errorf("queries read topics, and %s:%s has no topic of its own; add this sink, and query %[1]s:%[2]s_topic\n  %[2]s_topic: {from: %[3]s, topic: %[1]s-%[2]s}",
+			o.Pipeline, name, o.Others[name])
+	case len(o.Sinks) == 0:
+		return nil, fmt.Errorf("pipeline %s has no component %.100q, and no topic sink to query", o.Pipeline, name)
+	}
+	var names []string
+	for _, s := range o.Sinks {
+		names = append(names, s.Name, cmp.Or(s.From, s.Name))
+	}
+	return nil, fmt.Errorf("pipeline %s has no component %.100q; %s", o.Pipeline, name, spec.DidYouMean(name, slices.Compact(names)))
+}
+
+// Schema returns the columns of a sink that Outputs.Sink has returned.
+func (s *Sink) Schema() *columnar.Schema {
+	schema, _ := s.parseColumns() // see check
+	return schema
+}
+
+func (s *Sink) parseColumns() (*columnar.Schema, error) {
+	var columns []columnar.Column
+	for _, c := range s.Columns {
+		t, err := columnar.ParseType(c.Type)
+		if err != nil {
+			return nil, err
+		}
+		if len(c.Path) == 0 {
+			c.Path = []string{c.Name}
+		}
+		if len(c.Path) > maxDepth || slices.Contains(c.Path, "") {
+			return nil, fmt.Errorf("column %.100q has an invalid name", c.Name)
+		}
+		columns = append(columns, columnar.Member(t, c.Path...))
+	}
+	return columnar.NewSchema(columns...)
+}

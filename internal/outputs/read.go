@@ -1,0 +1,147 @@
+package outputs
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/calendar"
+	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/client"
+)
+
+// maxDepth is how deep a pipeline file can nest objects.
+const maxDepth = 64
+
+var (
+	// ErrNone means that the log has no record. The error is also a client.ErrUnknownTopic if it has no status topic.
+	ErrNone = errors.New("no description of its sinks")
+	// ErrInvalid means that the record is not one that a worker would write.
+	ErrInvalid = errors.New("an invalid description of its sinks")
+)
+
+// unknownPipeline is the error for a name without a status topic.
+type unknownPipeline string
+
+func (name unknownPipeline) Error() string {
+	return fmt.Sprintf("pipeline %.100q has not run on this cluster, or only with an earlier release; see `millrace pipeline list`", string(name))
+}
+
+func (unknownPipeline) Unwrap() []error { return []error{ErrNone, client.ErrUnknownTopic} }
+
+// Read returns the outputs of the pipeline's version that ran last.
+//
+// Whoever can write to the status topic can have written them. Read checks that they name no file, and leaves it to
+// the brokers whether the caller may read their topics.
+func Read(ctx context.Context, cluster client.Cluster, pipeline string) (*Outputs, error) {
+	topic := pipeline + topicname.StatusSuffix
+	if !topicname.Valid(topic) {
+		return nil, unknownPipeline(pipeline)
+	}
+	value, err := lastValue(ctx, client.New(cluster, client.Options{}), client.TopicPartition{Topic: topic})
+	switch {
+	case errors.Is(err, client.ErrUnknownTopic):
+		return nil, unknownPipeline(pipeline)
+	case errors.Is(err, client.ErrNotAuthorized):
+		return nil, fmt.Errorf("finding the sinks of pipeline %s needs read on topic %s: %w", pipeline, topic, client.ErrNotAuthorized)
+	case err != nil:
+		return nil, fmt.Errorf("read %s: %w", topic, err)
+	case len(value) == 0:
+		return nil, fmt.Errorf("pipeline %s has %w in %s yet; run it with this release, or query a sink's topic by name", pipeline, ErrNone, topic)
+	}
+	o, err := decode(pipeline, value)
+	if err != nil {
+		return nil, fmt.Errorf("pipeline %s has %w in %s (%.200v); run it to replace that", pipeline, ErrInvalid, topic, err)
+	}
+	return o, nil
+}
+
+func lastValue(ctx context.Context, c *client.Client, at client.TopicPartition) (value []byte, err error) {
+	if _, err := c.DescribeTopic(ctx, at.Topic); err != nil {
+		return nil, err
+	}
+	ends, err := c.ListOffsets(ctx, client.HighWatermark, at)
+	if err != nil {
+		return nil, err
+	}
+	reader := logrange.Reader{Client: c, End: logrange.MayPassEnd, Options: client.FetcherOptions{MaxBytes: 1 << 20, BufferBytes: 4 << 20}}
+	for from := int64(0); ; {
+		err := reader.ReadPartition(ctx, at, from, ends[at], func(r *client.Records) error {
+			if string(r.Key) == Key {
+				value = append(value[:0], r.Value...)
+			}
+			return nil
+		})
+		gone, ok := errors.AsType[*client.OffsetOutOfRangeError](err)
+		if !ok || gone.LogStart <= from {
+			return value, err
+		}
+		from = gone.LogStart
+	}
+}
+
+// decode ignores the fields that a later release may add. A sink that it cannot use leaves the others readable.
+func decode(pipeline string, value []byte) (*Outputs, error) {
+	if len(value) > maxBytes {
+		return nil, errors.New("it is too large")
+	}
+	o := None(pipeline)
+	if err := json.Unmarshal(value, o); err != nil {
+		return nil, err
+	}
+	if _, err := calendar.Zone(o.Zone); err != nil {
+		return nil, fmt.Errorf("unknown time zone %q", o.Zone)
+	}
+	if o.Sinks == nil || o.Charts == nil || len(o.Charts) > dsl.MaxCharts {
+		return nil, fmt.Errorf("it needs a list of sinks, and one of at most %d charts", dsl.MaxCharts)
+	}
+	for i := range o.Sinks {
+		s := &o.Sinks[i]
+		if !topicname.Valid(s.Topic) || len(s.Columns) == 0 || hasControls(s.Name+s.From+s.Format+s.Unreadable) {
+			return nil, fmt.Errorf("sink %q lacks a valid name, topic or columns", s.Name)
+		}
+		if err := s.check(); err != nil {
+			s.Options, s.Unreadable = nil, fmt.Sprintf("this release cannot use its description (%.200q)", err)
+		}
+	}
+	for name, from := range o.Others {
+		if hasControls(from) {
+			delete(o.Others, name)
+		}
+	}
+	for _, c := range o.Charts {
+		query, err := url.ParseQuery(c.Query)
+		if err != nil || query.Has("source") || !slices.ContainsFunc(o.Sinks, func(s Sink) bool { return s.Name == c.Sink }) {
+			return nil, fmt.Errorf("chart %q is not a query of one of the sinks", c.Name)
+		}
+	}
+	return o, nil
+}
+
+// hasControls reports whether text could steer the terminal that shows a message.
+func hasControls(text string) bool { return strings.ContainsFunc(text, unicode.IsControl) }
+
+func (s *Sink) check() error {
+	for name, values := range s.Options {
+		if !slices.Contains(readOptions, name) || len(values) == 0 {
+			return fmt.Errorf("format option %s", name)
+		}
+	}
+	schema, err := s.parseColumns()
+	if err != nil {
+		return err
+	}
+	for i, name := range append([]string{s.Time, s.Final}, s.Key...) {
+		if optional := i < 2; schema.Index(name) < 0 && (name != "" || !optional) {
+			return fmt.Errorf("no column %s", name)
+		}
+	}
+	return nil
+}
