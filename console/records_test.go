@@ -50,7 +50,7 @@ func TestSearch(t *testing.T) {
 	f.topic("t", 3, 300)
 	f.put("t", 300, []byte{0xff}, []byte("plain text"), client.Header{Key: []byte("trace.id"), Value: []byte("abc")})
 	f.put("t", 301, []byte{}, nil)
-	f.put("t", 302, nil, []byte(` {"n": "many", "user": {"id": 9007199254740993}}`))
+	f.put("t", 302, nil, []byte(` {"n": "many", "robot": true, "user": {"id": 9007199254740993}}`))
 	for query, want := range map[string]string{
 		"":                                   "[302 301 300 299]",
 		"from=start":                         "[0 1 2 3]",
@@ -66,6 +66,15 @@ func TestSearch(t *testing.T) {
 		filter(`int(value.user.id) == 9007199254740992`):                       "[]",
 		filter(`headers["trace.id"] == "abc" and headers.other == nil`):        "[300]",
 		filter(`text contains "plain" and key_bytes == b"\xff"`):               "[300]",
+		filter(`value.n == "many"`):                                            "[302]",
+		filter(`value.n > 297.5`):                                              "[299 298]",
+		filter(`value.n in [7, "many"]`):                                       "[302 7]",
+		filter(`value.n in 5..6`):                                              "[6 5]",
+		filter(`value.n startsWith "ma"`):                                      "[302]",
+		filter(`value.robot`):                                                  "[302]",
+		filter(`not value.robot or value.n == 1`):                              "[1]",
+		filter(`value.user.id == 9007199254740992`):                            "[]",
+		filter(`value.user.id == 9007199254740993`):                            "[302]",
 		filter(`value_bytes == nil`):                                           "[301]",
 		filter(`offset == 1 and time < timestamp("1970-01-01T00:00:00.005Z")`): "[4 3]",
 	} {
@@ -78,7 +87,7 @@ func TestSearch(t *testing.T) {
 	const path = "/v1/topics/t/records?"
 	f.equal("&{15 20}", f.refuses(path+filter(`key == "é" and price > 1`), nil, 400, "value.NAME").Position)
 	for query, detail := range map[string]string{
-		filter("value.n > 1"): "int(...)", filter("offset"): "bool", "from=noon": "use start", "limit=501": "1 to 500",
+		filter("key > 1"): "cannot compare", filter("offset"): "bool", "from=noon": "use start", "limit=501": "1 to 500",
 		"isolation=none": "read_committed", "cursor=AAAA": "start the search again", "partition=-1": "whole number",
 	} {
 		f.refuses(path+query, nil, 400, detail)

@@ -10,6 +10,9 @@ func (c *checker) checkIn(n *ast.BinaryNode) (node, *Error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.opts.UntypedJSON && x.info().t.kind == kJSON {
+		x = c.convert(x, untyped)
+	}
 	at := spanOf(n)
 	if k := x.info().t.kind; k == kAny || k.nested() || len(c.closures) > 0 && (k != kInt || x.info().t.null || !isRange(n.Right)) {
 		return c.inOther(x, n)

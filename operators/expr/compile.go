@@ -49,9 +49,15 @@ func compileTree(text string, schema *columnar.Schema, opts Options) (*Program, 
 	for _, column := range schema.Columns {
 		c.deepest = max(c.deepest, len(column.Path()))
 	}
+	if opts.UntypedJSON {
+		c.loose++
+	}
 	root, err := c.check(tree.Node)
 	if err != nil {
 		return nil, err
+	}
+	if opts.UntypedJSON && opts.Want == columnar.Bool {
+		root = c.narrow(root, kBool)
 	}
 	result := shapeOf(root)
 	isObject := result.kind == kObject && !result.isMap()

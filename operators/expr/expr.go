@@ -55,6 +55,9 @@ type Options struct {
 	// FloatLiterals makes an expression of literals, such as 1 + 0.15, a float64 even next to a decimal, as it
 	// was up to the third release. It is for pipelines whose state holds such values.
 	FloatLiterals bool
+	// UntypedJSON lets JSON be used without a conversion, as inside a closure: value.n > 1. Each row is then typed by
+	// itself, which is slower, and a value that does not fit is a row error.
+	UntypedJSON bool
 
 	results *map[*Call]string // see CompileAround; a pointer keeps Options comparable
 	noFold  bool              // in tests: leave operations on constants to the evaluation

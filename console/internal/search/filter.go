@@ -63,7 +63,7 @@ func NewFilter(text string) (*Filter, error) {
 	if f.schema, err = columnar.NewSchema(columns...); err != nil {
 		return nil, err
 	}
-	program, err := expr.Compile(text, f.schema, expr.Options{Want: columnar.Bool, MaxWork: maxWork})
+	program, err := expr.Compile(text, f.schema, expr.Options{Want: columnar.Bool, MaxWork: maxWork, UntypedJSON: true})
 	if err != nil {
 		if e, ok := err.(*expr.Error); ok && e.Rule == "unknown-column" {
 			e.Hint = "use value.NAME for a JSON field, or key, text, headers.NAME, time, partition or offset"
