@@ -77,7 +77,7 @@ func TestEveryResourceIsGuarded(t *testing.T) {
 		want(t, shared, r, 401, "--admin-token-file")
 		want(t, shared, r, 401, "wrong", "Authorization: Bearer ne")
 		want(t, shared, r, 401, "", "Authorization: Bearer ")
-		if strings.HasPrefix(r, "GET /v1/pipelines/{name}/tables") {
+		if strings.HasPrefix(r, "GET /v1/pipelines/{name}/tables") || strings.HasSuffix(r, "/metrics") {
 			want(t, shared, r, 503, "the pipeline is starting", "Authorization: Bearer old")
 		} else {
 			want(t, shared, r, 403, "only reads tables", "Authorization: Bearer new")

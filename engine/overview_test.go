@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/engine/internal/query"
 )
 
 // awaitOverview returns the first overview that satisfies holds.
@@ -43,11 +45,26 @@ func TestOverviewOfOneShard(t *testing.T) {
 	if failed, _ := errors.AsType[*TableError](err); !errors.Is(err, ErrUnavailable) || failed.Owner == nil || *failed.Owner != (Owner{Worker: "a", Console: "https://a"}) {
 		t.Errorf("the standby answers: %v", err)
 	}
+	if text, err := b.TableMetrics(t.Context(), []string{"t"}, 1); err != nil || len(text) > 0 {
+		t.Errorf("the standby's metrics: %q, %v", text, err)
+	}
 	s.must(errors.Join(b.stop(), a.stop()))
 	s.add(2, 3)
 	o = s.awaitOverview(observer, "the stop", func(o Overview) bool { return o.Status == StatusStopped })
 	if o.Lag != (Lag{Known: true, Rows: 2}) || o.Epoch != a.Stats().Epoch || len(o.Workers) > 0 {
 		t.Errorf("%+v", o)
+	}
+}
+
+// To Prometheus, an answer without the keys of a shard that is restoring would mean that they were deleted.
+func TestNoMetricsWhileRestoring(t *testing.T) {
+	s := newSite(t)
+	w := s.start(totalsFile, Options{})
+	s.addAndExpect(1, 1)
+	reads := query.NewService(w.options.Graph, func() Status { return StatusRestoring })
+	reads.Locate = w.locate
+	if text, err := reads.Metrics(t.Context(), []string{"t"}, 1); !errors.Is(err, ErrUnavailable) {
+		t.Errorf("%q, %v", text, err)
 	}
 }
 

@@ -35,6 +35,9 @@ var (
 	ErrBadCursor    = query.ErrBadCursor    // it is not the Next of a page of this table
 	ErrBusy         = query.ErrBusy         // too many requests are waiting
 	ErrUnavailable  = query.ErrUnavailable  // this worker is not running the key's shard now; see TableError.Owner
+
+	ErrNoMetrics     = query.ErrNoMetrics     // the rows would not be distinct series of numbers
+	ErrTooManySeries = query.ErrTooManySeries // the metrics exceed their limit
 )
 
 // Tables lists what Get and Scan can read: tables and open windows, also under the names of the
@@ -63,6 +66,13 @@ func (p *Pipeline) Get(ctx context.Context, table string, key ...KeyValue) (Rows
 // where another shard's keys begin, and a cursor that leads to another worker fails as that worker's key does.
 func (p *Pipeline) Scan(ctx context.Context, table, cursor string, limit int) (Rows, error) {
 	return p.shard.Reads.Scan(ctx, table, cursor, limit)
+}
+
+// TableMetrics returns tables in Prometheus's text format: a gauge for each column of numbers or bools, with the key
+// as its labels. It scans the shards of this worker, so a standby returns nothing. Rather than leave rows out, it fails:
+// while one of those shards cannot be read, and beyond limit series.
+func (p *Pipeline) TableMetrics(ctx context.Context, tables []string, limit int) ([]byte, error) {
+	return p.shard.Reads.Metrics(ctx, tables, limit)
 }
 
 // locate is query.Service.Locate. A key leads to a state partition, that by the layout to a shard, and

@@ -24,6 +24,7 @@ type table struct {
 	Columns []column `json:"columns"`
 	Windows bool     `json:"windows"`
 	Unique  bool     `json:"unique"`
+	Metrics []string `json:"metrics,omitempty"`
 }
 
 type column struct {
@@ -94,7 +95,11 @@ func (f *getFlags) run(ctx context.Context, t *term.Terminal, pipeline string, a
 		return err
 	}
 	if len(args) == 0 {
-		return printTables(t, f.output, list.Tables)
+		err := printTables(t, f.output, list.Tables)
+		if err == nil && f.output == "text" {
+			_, err = fmt.Fprint(t.Errors(), scrapeConfig(api, list.Tables))
+		}
+		return err
 	}
 	query, err := f.firstQuery(args[1:])
 	if err != nil {
@@ -174,4 +179,28 @@ func printTables(w io.Writer, output string, tables []table) error {
 		rows = append(rows, []string{t.Name, strings.Join(key, ", "), has})
 	}
 	return term.PrintList(w, output, tables, rows)
+}
+
+// scrapeConfig returns a job for Prometheus with the first table that has metrics, or "". More tables would often be
+// the same rows under other names.
+func scrapeConfig(api *console, tables []table) string {
+	i := slices.IndexFunc(tables, func(t table) bool { return len(t.Metrics) > 0 })
+	if i < 0 {
+		return ""
+	}
+	scheme, host, _ := strings.Cut(api.origin, "://")
+	text := fmt.Sprintf(`
+To scrape a table with Prometheus, as %s:
+
+scrape_configs:
+  - job_name: %q
+    scheme: %s
+    metrics_path: /v1/pipelines/%[2]s/metrics
+    params: {table: [%[4]q]}
+    static_configs: [{targets: [%q]}] # list every worker
+`, tables[i].Metrics[0], api.pipeline, scheme, tables[i].Name, host)
+	if api.header.Get("Authorization") != "" {
+		text += "    authorization: {credentials_file: millrace-token} # a token of --admin-token-file\n"
+	}
+	return text
 }

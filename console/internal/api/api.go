@@ -39,6 +39,9 @@ type Route struct {
 // Bytes is a response that browsers download and never interpret.
 type Bytes []byte
 
+// Metrics is a response in Prometheus's text format.
+type Metrics []byte
+
 // Request is the request of an authenticated caller.
 type Request struct {
 	*http.Request
@@ -109,6 +112,9 @@ func Respond(w http.ResponseWriter, result any, err error) {
 	switch v := result.(type) {
 	case nil:
 		w.WriteHeader(http.StatusNoContent)
+	case Metrics:
+		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+		_, _ = w.Write(v)
 	case Bytes:
 		w.Header().Set("Content-Type", "application/octet-stream")
 		w.Header().Set("Content-Disposition", "attachment")

@@ -54,6 +54,7 @@ func (s *Resource) Routes() []api.Route {
 		{Pattern: "GET /v1/pipelines/{name}/rejected", Handle: s.rejected},
 		{Pattern: "POST /v1/pipelines/{name}/pause", Handle: pause},
 		{Pattern: "POST /v1/pipelines/{name}/resume", Handle: resume},
+		s.tableRoute("GET /v1/pipelines/{name}/metrics", scrapeTables),
 		s.tableRoute("GET /v1/pipelines/{name}/tables", listTables),
 		s.tableRoute("GET /v1/pipelines/{name}/tables/{table}", queryTable),
 		s.tableRoute("GET /v1/pipelines/{name}/tables/{table}/{key}", getKey), // see FoldKey

@@ -22,6 +22,7 @@ type table struct {
 	Columns []column `json:"columns"`
 	Windows bool     `json:"windows"`
 	Unique  bool     `json:"unique"`
+	Metrics []string `json:"metrics,omitempty"`
 }
 
 // TableRows is the JSON of a key's rows, or of a page of a scan.
@@ -40,6 +41,9 @@ var tableErrors = map[error]api.Problem{
 	engine.ErrBadCursor:    {Status: http.StatusBadRequest, Code: "invalid_cursor"},
 	engine.ErrBusy:         {Status: http.StatusTooManyRequests, Code: "busy"},
 	engine.ErrUnavailable:  {Status: http.StatusServiceUnavailable, Code: "unavailable"},
+
+	engine.ErrNoMetrics:     {Status: http.StatusUnprocessableEntity, Code: "no_metrics"},
+	engine.ErrTooManySeries: {Status: http.StatusUnprocessableEntity, Code: "too_many_series"},
 }
 
 // tableRoute returns a route that serves the local pipeline to those who can read its state.
@@ -63,7 +67,7 @@ func (s *Resource) tableRoute(pattern string, handle func(*api.Request, *engine.
 func listTables(_ *api.Request, p *engine.Pipeline) (any, error) {
 	list := Tables{Tables: []table{}}
 	for _, t := range p.Tables() {
-		list.Tables = append(list.Tables, table{t.Name, newColumns(t.Key), newColumns(t.Columns), t.Windows, t.Unique})
+		list.Tables = append(list.Tables, table{t.Name, newColumns(t.Key), newColumns(t.Columns), t.Windows, t.Unique, t.Metrics})
 	}
 	return list, nil
 }

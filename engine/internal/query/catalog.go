@@ -23,6 +23,8 @@ type Table struct {
 	Columns []monitor.SampleColumn
 	Windows bool // the rows are the current results of open windows
 	Unique  bool // a key has at most one row
+	// Metrics names its gauges for Prometheus; nil if it cannot be scraped.
+	Metrics []string
 }
 
 // ownRows is the route.input of an operator's own results.
@@ -225,6 +227,9 @@ func (c *catalog) add(name string, e dsl.Edge, r route, unused preview.Unused) {
 		if !pruned[col.Name] {
 			t.shown, t.Columns = append(t.shown, i), append(t.Columns, describe(col))
 		}
+	}
+	if g, err := gaugesOf(c.graph.Name, t); err == nil {
+		t.Metrics = g.names
 	}
 	c.tables[name], c.list = t, append(c.list, t.Table)
 }

@@ -9,12 +9,14 @@ import (
 
 // The kinds of TableError.
 var (
-	ErrUnknownTable = errors.New("unknown table")
-	ErrNotReadable  = errors.New("not readable by key")
-	ErrBadKey       = errors.New("invalid key")
-	ErrBadCursor    = errors.New("invalid cursor")
-	ErrBusy         = errors.New("too many reads")
-	ErrUnavailable  = errors.New("the pipeline is not running here")
+	ErrUnknownTable  = errors.New("unknown table")
+	ErrNotReadable   = errors.New("not readable by key")
+	ErrBadKey        = errors.New("invalid key")
+	ErrBadCursor     = errors.New("invalid cursor")
+	ErrBusy          = errors.New("too many reads")
+	ErrUnavailable   = errors.New("the pipeline is not running here")
+	ErrNoMetrics     = errors.New("not expressible as metrics")
+	ErrTooManySeries = errors.New("too many series")
 )
 
 // TableError explains why a table was not read.

@@ -34,8 +34,9 @@ type page struct {
 	keys      int // read so far
 	truncated bool
 
-	limit int      // of a scan, in rows
-	at    position // where a scan continues
+	limit  int      // of a scan, in rows
+	at     position // where a scan continues
+	gauges *gauges  // if not nil, it encodes the rows instead of JSON
 }
 
 func (p *page) full() bool {
@@ -85,6 +86,10 @@ func (r *reading) open(op operators.Operator) error {
 	var err error
 	if r.schema, err = columnar.NewSchema(columns...); err != nil {
 		return err
+	}
+	if r.gauges != nil {
+		r.encoder = r.gauges
+		return nil
 	}
 	format, _ := codec.Lookup("json")
 	r.encoder, err = format.NewEncoder(r.schema, spec.Config{})
