@@ -49,6 +49,12 @@ sinks:
   late:   {from: once.late, topic: visits-late, format: json}
   errors: {from: errors, topic: visits-errors, format: json}
 
+charts:
+  visits:  {title: Visits, from: named, show: number, compute: {visits: count()}}
+  buyers:  {title: Visits with a purchase, from: named, show: number, unit: "%", compute: {share: 100 * (count() where bought) / count()}}
+  entries: {title: Where visits begin, from: named, show: bar, by: [came_to], compute: {visits: count()}}
+  latest:  {title: Latest visits, from: named, show: table, limit: 10}
+
 tests:
   - name: a click that is sent twice counts once, and half an hour of silence ends a visit
     steps:

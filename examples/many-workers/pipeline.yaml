@@ -29,6 +29,11 @@ sinks:
   late:    {from: per_minute.late, topic: views-late, format: json}
   errors:  {from: errors, topic: views-errors, format: json}
 
+charts:
+  views:   {title: Views, from: minutes, show: number, compute: {views: sum(views)}}
+  traffic: {title: Views per minute, from: minutes, show: line, compute: {views: sum(views)}, limit: 120}
+  pages:   {title: Most viewed pages, from: minutes, show: bar, by: [page], compute: {views: sum(views)}, limit: 10}
+
 tests:
   - name: each page has its own count
     steps:

@@ -34,6 +34,11 @@ sinks:
   late:   {from: per_day.late, topic: revenue-late, format: json}
   errors: {from: errors, topic: revenue-errors, format: json}
 
+charts:
+  total: {title: Revenue, from: revenue, show: number, compute: {revenue: sum(revenue)}, unit: €}
+  shops: {title: Revenue by shop, from: revenue, show: bar, by: [shop], compute: {revenue: sum(revenue)}, unit: €}
+  days:  {title: Latest days, from: revenue, show: table, order: [day desc, shop]}
+
 tests:
   - name: a refund counts on the day on which it is paid
     steps:

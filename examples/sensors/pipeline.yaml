@@ -27,6 +27,11 @@ sinks:
   late:   {from: five_minutes.late, topic: sensors-late, format: json}
   errors: {from: errors, topic: sensors-errors, format: json}
 
+charts:
+  roof:        {title: On the roof, from: means, show: number, y: celsius, where: device == "roof", unit: °C}
+  temperature: {title: Temperature, from: means, show: line, y: celsius, by: [device], unit: °C}
+  silence:     {title: Time without a reading, from: means, show: bar, by: [device], where: readings == 0, compute: {silent: 5 * count()}, unit: min}
+
 tests:
   - name: a silent device keeps its temperature for ten minutes
     steps:

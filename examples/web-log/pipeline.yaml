@@ -37,6 +37,13 @@ sinks:
   late:   {from: per_minute.late, topic: web-late, format: json}
   errors: {from: errors, topic: web-errors, format: json}
 
+charts:
+  requests: {title: Requests, from: minutes, show: number, compute: {requests: sum(requests)}}
+  failed:   {title: Server errors, from: minutes, show: number, unit: "%", compute: {share: 100 * sum(errors) / sum(requests)}}
+  traffic:  {title: Requests per minute, from: minutes, show: line, y: [requests, errors]}
+  slowest:  {title: Slowest minutes, from: minutes, show: table, y: p95_ms, order: p95_ms desc, limit: 5}
+  latency:  {title: 95th percentile of response times, from: minutes, show: line, y: p95_ms, unit: ms}
+
 tests:
   - name: a missing page is no error of the server
     steps:

@@ -3,6 +3,9 @@
 pipeline: demo
 description: Revenue and best sellers of a made-up shop.
 
+options:
+  epoch_min: 200ms # open windows are written at each commit, so five times a second
+
 sources:
   orders:
     generate:
@@ -36,6 +39,7 @@ operators:
       by: [city]
       window: {tumbling: 2s, lateness: 0s}
       compute: {revenue: sum(total), orders: count()}
+      emit: on_change # also while a window is open
   per_product:
     from: by_status.paid
     aggregate:
@@ -47,9 +51,45 @@ operators:
     top: {rows: 1, order: revenue desc, window: {tumbling: 5s}}
 
 sinks:
-  revenue:  {from: per_city, topic: demo-revenue, key: city}
+  revenue:  {from: per_city, topic: demo-revenue}
   best:     {from: best_seller, topic: demo-best-sellers}
   terminal: {from: best_seller, stdout: {}}
   refunds:  {from: by_status.refunded, topic: demo-refunds, key: id}
   late:     {from: [per_city.late, per_product.late], topic: demo-late}
   errors:   {from: errors, topic: demo-errors}
+
+# The console's Dashboard tab shows these. Each is a query of a sink's topic.
+charts:
+  revenue: {title: Revenue, from: per_city, show: number, unit: $, compute: {revenue: sum(revenue)}}
+  orders:  {title: Orders, from: per_city, show: number, compute: {orders: sum(orders)}}
+  average: {title: Average order, from: per_city, show: number, unit: $, compute: {average: sum(revenue) / sum(orders)}}
+  refunds: {title: Refunded, from: refunds, show: number, unit: $, compute: {refunded: sum(total)}}
+  pace:
+    title: Revenue every two seconds
+    from: per_city
+    show: line
+    y: revenue
+    by: [city]
+    unit: $
+    limit: 240 # the newest rows; for data that follows the clock, write last: 2m
+  cities:
+    title: Revenue by city
+    from: per_city
+    show: bar
+    by: [city]
+    compute: {revenue: sum(revenue)}
+    unit: $
+  traffic:
+    title: Orders every two seconds
+    from: per_city
+    show: line
+    compute: {orders: sum(orders)}
+    limit: 60
+  best:
+    title: Best seller every five seconds
+    from: best_seller
+    show: table
+    by: [product]
+    y: revenue
+    unit: $
+    limit: 6
