@@ -340,3 +340,23 @@ func TestFolderSharesMemory(t *testing.T) {
 		t.Errorf("some keys were not counted once:\n%s", out)
 	}
 }
+
+func TestReloadOfARunThatSavesNoState(t *testing.T) {
+	t.Parallel()
+	in, addr := file(t, "in.json", addOne+addOne), ownAddress(t)
+	version := func(label string) string { return strings.Replace(summing(label, "out"), "topic: in", "file: "+in, 1) }
+	s := supervise(t, folderOf(t, "p.yaml", version("v1")), "", addr, "--listen", addr, "--keep-open")
+	s.until(t, "waiting for SIGHUP")
+	data := s.events("running")[0]["data"].(string)
+	defer os.RemoveAll(data)
+	s.reload("1 unchanged")
+	s.reload("1 replaced", "p.yaml", version("v2"))
+	s.printed("v2 set,a,2")
+	if got := s.consume("sums"); got != `{"k":"a","sum":2}`+"\n" {
+		t.Errorf("the table's topic holds %q", got)
+	}
+	s.stop(t)
+	if got := millrace(t, "", "run", filepath.Join(s.dir, "p.yaml"), "--data", data, "--listen", "none", "--admin-listen", "none"); !strings.Contains(got.stderr, "cannot be resumed") {
+		t.Errorf("a run in its directory: %s", got.stderr)
+	}
+}

@@ -78,6 +78,9 @@ var finalTables = map[string]struct{ operators, want string }{
 	"early windows": {`  w: {from: mem, aggregate: {by: [key], window: {tumbling: 1h}, emit: on_change, compute: {n: sum(value)}}}
   f: {from: w, filter: final}
   t: {from: f, aggregate: {compute: {n: sum(n)}}}`, "30"},
+	"early sessions":                {"  w: {from: mem, aggregate: {window: {session: 1h}, emit: on_change, compute: {n: sum(value)}}}\n  t: {from: w, aggregate: {by: [final], compute: {n: sum(n)}}}", "true 30"},
+	"sessions":                      {"  w: {from: mem, aggregate: {by: [key], window: {session: 1h}, compute: {n: sum(value)}}}\n  t: {from: w, map: {n: n}}", "0,10,2,4,6,8"},
+	"hopping windows beside totals": {sumsByKey + "  w: {from: mem, aggregate: {window: {hopping: {size: 2h, slide: 1h}}, compute: {n: sum(value)}}}\n  t: {from: w, map: {n: n}}", "30,30"},
 	"a join that deletes": {sumsByKey + `  l: {from: mem, table: key}
   j: {from: {left: sums, right: l}, join: {on: key}}
   f: {from: j, filter: n < 7}

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -71,7 +72,8 @@ type Options struct {
 	// TracerProvider, if not nil, receives spans for epochs and sampled records. Trace contexts
 	// reach the sinks without it.
 	TracerProvider trace.TracerProvider
-	// Services, if not nil, adds to the Env of every connector, for example a codec.Registry.
+	// Services, if not nil, adds to the Env of every connector, for example a codec.Registry. With
+	// connectors.TemporaryLog, a bounded pipeline saves no state, and writes its tables once, at the end.
 	Services Services
 
 	// unreported is for the worker of a command that holds the pipeline: it ignores Pause and Hold, and writes no report.
@@ -153,7 +155,7 @@ func (o *Options) setDefaults() {
 func (o *Options) newPipeline() *Pipeline {
 	g, logger := o.Graph, o.Logger.With("pipeline", o.Graph.Name)
 	p, progress := &Pipeline{options: *o, cutGrace: defaultCutGrace, leaveTimeout: defaultLeaveTimeout}, monitor.NewProgress(g, logger)
-	divided := plan.New(g)
+	divided := o.plan()
 	s := shard.New(shard.Options{
 		Version: committed.Version(divided), Shape: committed.Shape(divided),
 		Stores: state.NewStores(state.StoresOptions{FS: o.FS, Dir: o.StateDir, Plan: divided, Logger: logger, Budget: o.StateBudget}),
@@ -170,6 +172,17 @@ func (o *Options) newPipeline() *Pipeline {
 		Paused: p.paused,
 	})
 	return p
+}
+
+// plan divides the graph. State is temporary if both the log and the input end with the run.
+func (o *Options) plan() *plan.Plan {
+	g := o.Graph
+	if g.Bounded() && slices.ContainsFunc(g.Nodes, plan.Keyed) {
+		if _, temporary := connectors.Service[connectors.TemporaryLog](o.env(g.Nodes[0])); temporary {
+			return plan.NewTemporary(g)
+		}
+	}
+	return plan.New(g)
 }
 
 // connector returns the environment of a connector in the shard that reports to progress.
@@ -217,6 +230,9 @@ func (p *Pipeline) Run(ctx context.Context) error {
 		}
 		if held {
 			err = finishIntakes()
+		}
+		if s := p.shard; err == nil && s.Plan.Temporary && len(s.Plan.TableSinks()) > 0 && !s.Progress.Ended.Load() {
+			s.Logger.Warn("stopped early, so the sinks lack rows of their tables: without --data, tables are written only at the end of the input")
 		}
 		p.shard.Progress.Returned(err)
 		p.reporter.Finish(replaced(err))

@@ -47,7 +47,7 @@ type job struct {
 // start runs a version until ctx ends or the job is stopped. If it fails to start, fallback runs instead, unless that is nil.
 func (s *supervisor) start(ctx context.Context, v, fallback *version) *job {
 	j := &job{done: make(chan struct{}), current: v, fallback: fallback}
-	if s.fromScratch && s.flags.node.Registry == nil {
+	if s.fromScratch(v) && s.flags.node.Registry == nil {
 		j.subjects = &watch.Subjects{}
 	}
 	ctx, j.cancel = context.WithCancel(ctx)
@@ -82,7 +82,7 @@ func (s *supervisor) keep(ctx context.Context, j *job) {
 		case last.err != nil && fallback != nil && !last.started && !settled:
 			s.refuse(ctx, v, last.err, fallback)
 			v = fallback
-		case last.err != nil && s.flags.folder && retryCanHelp(last.err):
+		case last.err != nil && s.flags.folder && retryCanHelp(last.err) && !(last.started && s.savesNoState(v)): // each attempt would repeat its results
 			delay := restartBackoff.Delay(restarts)
 			s.fail(j, last, fmt.Sprintf("starting again in %v", delay))
 			if !s.pause(ctx, j, delayed, func() bool { return wait.For(ctx, delay) == nil }) {

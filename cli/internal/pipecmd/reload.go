@@ -161,7 +161,7 @@ func (s *supervisor) remove(ctx context.Context, j *job) {
 	v := j.version()
 	s.admin.Remove(v.name)
 	s.term.Notify("removed", fmt.Sprintf("%s has stopped, because %s is gone", v.name, v.path), "pipeline", v.name)
-	if s.fromScratch {
+	if s.fromScratch(v) {
 		s.clear(ctx, j, v)
 	}
 }
@@ -170,15 +170,18 @@ func (s *supervisor) remove(ctx context.Context, j *job) {
 func (s *supervisor) update(ctx context.Context, old *job, v *version, which restart) (*job, effect) {
 	was, phase, last := old.look()
 	same := v.err == nil && v.path == was.path && bytes.Equal(v.text, was.text) && which != restartAll
+	fromScratch := s.fromScratch(was)
 	switch {
-	case same && (phase == running || last.err == nil && (which == restartFailed || s.fromScratch)):
+	case same && (phase == running || last.err == nil && (which == restartFailed || fromScratch)):
 		return old, unchanged
 	case same:
-		old.stop()
+		if old.stop(); last.started && s.savesNoState(was) {
+			s.prepareRestart(ctx, old, v, "the failed run has saved no state")
+		}
 		return s.start(ctx, v, nil), started
 	}
 	err := v.err
-	if err == nil && !s.fromScratch {
+	if err == nil && !fromScratch {
 		err = s.check(ctx, was, v, phase == running)
 	}
 	if ctx.Err() != nil {
@@ -194,8 +197,8 @@ func (s *supervisor) update(ctx context.Context, old *job, v *version, which res
 	if v.name != was.name {
 		s.admin.Remove(was.name)
 	}
-	s.prepareRestart(ctx, old, v, v.path)
-	if phase != running || s.fromScratch {
+	s.prepareRestart(ctx, old, v, v.path+" has changed")
+	if phase != running || fromScratch {
 		was = nil
 	}
 	return s.start(ctx, v, was), replaced

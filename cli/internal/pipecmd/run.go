@@ -63,6 +63,7 @@ func Run(t *term.Terminal, b nodecmd.Build) *cobra.Command {
 Without --brokers the log runs in this process, and any Kafka client can connect to --listen.
 With --data the next run resumes where this one stopped. Without it every run starts from
 scratch in a temporary directory, which a successful run removes unless it holds user topics.
+If all input is bounded, such a run saves no state, and writes only the final rows of tables.
 
 The console shows the pipeline in a browser, at the link that the run prints. If the default
 --admin-listen is in use, the run takes a free port. Without --data that also holds for --listen.

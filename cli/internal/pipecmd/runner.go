@@ -56,6 +56,7 @@ func (r *runner) open(ctx context.Context, cancel context.CancelFunc) (err error
 	}
 	if f.member = n.NodeAddress() != ""; f.member { // after the last epoch it still hands over its partitions
 		r.term.SetGrace(term.NodeGrace)
+		r.temporary = false // the other nodes keep the log
 	}
 	if !f.quiet {
 		n.PrintMembership(r.term.Errors())

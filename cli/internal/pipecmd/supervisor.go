@@ -24,9 +24,8 @@ import (
 //  4. Only the goroutine of run changes jobs, and it finishes one reload before it begins the next.
 type supervisor struct {
 	*runner
-	files       *fileSet
-	hangups     <-chan os.Signal
-	fromScratch bool // --watch with neither --data nor --brokers
+	files   *fileSet
+	hangups <-chan os.Signal
 
 	refusals sync.Map                   // by pipeline with a refusal in the log: whether that is from the last reload or later
 	latest   atomic.Pointer[[]*version] // the files as they were last read
@@ -38,7 +37,7 @@ type supervisor struct {
 }
 
 func newSupervisor(r *runner, files *fileSet, hangups <-chan os.Signal) *supervisor {
-	return &supervisor{runner: r, files: files, hangups: hangups, fromScratch: r.temporary && r.flags.watch, changed: wait.NewSignal()}
+	return &supervisor{runner: r, files: files, hangups: hangups, changed: wait.NewSignal()}
 }
 
 // run runs the files first, and their later versions, until ctx ends or nothing is left to do.

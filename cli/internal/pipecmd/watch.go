@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -38,7 +39,7 @@ func (s *supervisor) rest(ctx context.Context, j *job) bool {
 	if !s.pause(ctx, j, resting, func() bool { return inputs.Wait(ctx) }) {
 		return false
 	}
-	s.prepareRestart(ctx, j, v, "an input file")
+	s.prepareRestart(ctx, j, v, "an input file has changed")
 	return true
 }
 
@@ -57,15 +58,26 @@ func (s *supervisor) hideOnceDeleted(ctx context.Context, name string, known boo
 	}
 }
 
-// prepareRestart announces that next follows a job's pipeline, which has stopped, because something has changed.
-func (s *supervisor) prepareRestart(ctx context.Context, j *job, next *version, changed string) {
+// fromScratch reports whether the version that follows v starts without its positions and state.
+func (r *runner) fromScratch(v *version) bool {
+	return r.temporary && r.flags.watch || r.savesNoState(v)
+}
+
+// savesNoState reports whether v has state that ends with its execution; see engine.Options.Services.
+func (r *runner) savesNoState(v *version) bool {
+	return r.temporary && v.graph.Bounded() && slices.ContainsFunc(v.graph.Nodes, func(n *dsl.Node) bool { return n.Op != nil && n.Op.Key != nil })
+}
+
+// prepareRestart announces that next follows a job's pipeline, which has stopped.
+func (s *supervisor) prepareRestart(ctx context.Context, j *job, next *version, why string) {
 	how := "resuming from the last commit"
-	if s.fromScratch {
+	fromScratch := s.fromScratch(j.version())
+	if fromScratch {
 		how = "starting from scratch"
 		s.clear(ctx, j, next)
 		warnRepeated(s.term, next.graph)
 	}
-	s.term.Notify("restarting", s.about(next.name, changed+" has changed; "+how), "pipeline", next.name, "from_scratch", s.fromScratch)
+	s.term.Notify("restarting", s.about(next.name, why+"; "+how), "pipeline", next.name, "from_scratch", fromScratch)
 }
 
 // clear removes the data of a job's pipeline from a temporary directory, and warns about results that stay.

@@ -68,6 +68,8 @@ type Record struct {
 	Unfinished map[string]Unfinished `json:"unfinished,omitempty"`
 	// EndFlush is set if the end-of-input flush has steps left.
 	EndFlush bool `json:"closing,omitempty"`
+	// Temporary is set if the run writes no changelog, so that no other can continue from this epoch.
+	Temporary bool `json:"temporary,omitempty"`
 	// Outboxes holds the progress of each sink's outbox, by stable name.
 	Outboxes map[string]Outbox `json:"outboxes,omitempty"`
 	// UIDs holds those of the sources that have asked for one, by stable name.

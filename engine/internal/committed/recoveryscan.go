@@ -51,6 +51,10 @@ func (l *Log) RecoveryScan(ctx context.Context, policy ResumePolicy) (*RecoveryS
 			return nil, fmt.Errorf("read the splits topic: %w", err)
 		}
 	}
+	if s.Recorded.Epoch.Temporary {
+		return nil, fmt.Errorf("pipeline %s cannot be resumed: it was started over bounded input without --data, and such a run saves no state; "+
+			"run it from scratch, and pass --data with a new directory if later runs should resume", l.plan.Graph.Name)
+	}
 	if err := l.scanShards(ctx, s, policy); err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ type Plan struct {
 	// Temporary is set if the state ends with the run. It then has no changelog and no checkpoints, and the end
 	// of bounded input is final.
 	Temporary bool
-	// Silent lists the operators that emit their tables only after such an end, in topological order.
+	// Silent lists the operators that then emit only the final rows of their tables, in topological order.
 	Silent []*dsl.Node
 }
 

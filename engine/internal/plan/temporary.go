@@ -5,13 +5,12 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/dsl"
-	"github.com/millrace/millrace/operators"
 )
 
-// Silencer is an operator that can keep its table to itself until it is scanned.
+// Silencer is an operator that can emit each row of its table once, when that is final.
 type Silencer interface {
-	operators.TableScanner
-	// Silence is called before Open. The instance then emits no changes, and its scan reports the results that fail.
+	// Silence is called before Open. An operators.TableScanner then leaves all rows, and their failures, to
+	// a scan after the end of input.
 	Silence()
 }
 

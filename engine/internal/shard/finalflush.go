@@ -19,9 +19,9 @@ import (
 // The ledgers then write the tables that they have held.
 type finalFlush struct {
 	commit.NopParticipant
-	silent  []*dsl.Node
-	begun   bool // one of its epochs has committed
-	parts   int  // that have ended
+	silent  []*dsl.Node // those that wait for a scan
+	begun   bool        // one of its epochs has committed
+	parts   int         // that have ended
 	scanned dataflow.ScanProgress
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -135,7 +136,7 @@ func New(o Options) *Shard {
 	s.peers.Env = lockstep.Env{
 		Index: o.Index, Plan: o.Plan, Client: o.Client, Log: s.Log, Last: s.Last, Txn: s.txn, Progress: o.Progress, DelaysCut: s.deliversFirst, Trim: s.trim,
 	}
-	s.finalFlush.silent = o.Plan.Silent
+	s.finalFlush.silent = slices.DeleteFunc(slices.Clone(o.Plan.Silent), func(n *dsl.Node) bool { return !plan.Scannable(n) })
 	s.Commits = s.newCommitter()
 	s.Deliveries = &Deliveries{Grace: defaultDeliveryGrace, outboxes: s.Outboxes, commits: s.Commits, role: &s.role, stopRequest: &s.stopRequest, logger: o.Logger}
 	return s

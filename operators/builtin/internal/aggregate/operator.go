@@ -118,6 +118,14 @@ func newAggregate(output *columnar.Schema, keys int, w window.Assigner, f *fill,
 	return a
 }
 
+// Silence leaves out the early results. The engine calls it if only the final table is needed.
+func (a *aggregate) Silence() {
+	if a.strategy, a.early, a.emitter.final = nil, nil, true; a.sessions != nil {
+		a.sessions = &sessions{windowState: a.windowState}
+		a.strategy = a.sessions
+	}
+}
+
 func (a *aggregate) Open(ctx *operators.Context) error {
 	if ctx.State == nil {
 		return errors.New("aggregate: opened without state")

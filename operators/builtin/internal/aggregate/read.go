@@ -66,7 +66,7 @@ func (a *aggregate) ReadKey(partition int32, key []byte, out operators.Output) e
 // newCloser returns an instance like a that emits only when windows close.
 func (a *aggregate) newCloser(results *openResults) (closer *aggregate, err error) {
 	schema := a.emitter.schema
-	if a.early != nil {
+	if a.early != nil || a.emitter.final {
 		results.early = schema
 		if schema, err = columnar.NewSchema(schema.Columns[:len(schema.Columns)-1]...); err != nil {
 			return nil, err

@@ -18,7 +18,8 @@ import (
 // the batches that it emits. A batch can hold several windows, since those of a quiet stream have few rows.
 type resultEmitter struct {
 	schema  *columnar.Schema
-	keys    int // number of leading key columns
+	keys    int  // number of leading key columns
+	final   bool // the results are rows of a table, and end with finalColumn
 	windows window.Assigner
 	cols    []*columnar.Buffer
 	arrs    []arrow.Array
@@ -81,6 +82,9 @@ func (c *resultEmitter) add(t *statestore.Table, slots []statestore.Slot, bounds
 		start.AppendInt64(from)
 		rest[0].AppendInt64(end)
 		c.times = append(c.times, end-1)
+		if c.final {
+			rest[len(rest)-1].AppendBool(true)
+		}
 	}
 	column := c.keys + 2
 	fail := func(j int, cause error) {
@@ -110,6 +114,9 @@ func (c *resultEmitter) flush(out operators.Output) error {
 		c.arrs[i] = col.Array()
 	}
 	b := &columnar.Batch{Schema: c.schema, Cols: c.arrs, Rows: len(c.times), EventTime: c.times, Traces: c.contexts.OrNil()}
+	if c.final {
+		b.EventTime = nil
+	}
 	for i, f := range c.errs {
 		c.errs[i].Cause = failedResult(b, f.Row, c.schema.Columns[:c.keys+1], f.Cause)
 	}
