@@ -19,16 +19,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	// Register the built-in connectors and operators.
-	_ "github.com/millrace/millrace/connectors/builtin"
-	_ "github.com/millrace/millrace/operators/builtin"
-
 	"github.com/millrace/millrace/cli/internal/admincmd"
 	"github.com/millrace/millrace/cli/internal/nodecmd"
 	"github.com/millrace/millrace/cli/internal/pipecmd"
+	"github.com/millrace/millrace/cli/internal/querycmd"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/cli/internal/workercmd"
+	_ "github.com/millrace/millrace/connectors/builtin"
+	_ "github.com/millrace/millrace/operators/builtin"
 )
 
 // The exit statuses.
@@ -154,7 +153,7 @@ func rootCommand(t *term.Terminal) *cobra.Command {
 		commands  []*cobra.Command
 	}{
 		{"pipelines", "Pipelines", []*cobra.Command{
-			pipecmd.Create(t), pipecmd.Run(t, b), pipecmd.Lint(t, b.Version), pipecmd.Test(t), pipecmd.Eval(), pipecmd.Explain(t), pipecmd.Plan(t),
+			querycmd.Query(t), pipecmd.Create(t), pipecmd.Run(t, b), pipecmd.Lint(t, b.Version), pipecmd.Test(t), pipecmd.Eval(), pipecmd.Explain(t), pipecmd.Plan(t),
 			pipecmd.Cleanup(t), workercmd.Pipeline(t), pipecmd.List(t), pipecmd.Schema(),
 		}},
 		{"log", "The log", []*cobra.Command{

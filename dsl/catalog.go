@@ -19,6 +19,8 @@ type Catalog struct {
 	Formats []*codec.Format
 	// Getenv finds the value of ${NAME}; nil: os.LookupEnv.
 	Getenv func(name string) (string, bool)
+
+	part *pipelinePart // see ParseUpTo
 }
 
 // orDefault replaces nil fields with their defaults.

@@ -29,7 +29,8 @@ type file struct {
 	errs      spec.Errors
 	count     int // errors found, including those beyond maxErrors
 
-	legacy Legacy // see Graph.WithLegacy
+	legacy  Legacy // see Graph.WithLegacy
+	partial bool   // see ParseUpTo
 }
 
 func newFile(name string, text []byte, getenv func(string) (string, bool)) *file {

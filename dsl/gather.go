@@ -15,7 +15,7 @@ func (r *reader) insertGathers() {
 	const verb = "gather"
 	for i := 0; i < len(r.drafts); i++ {
 		d := r.drafts[i]
-		if d.Kind != Sink || d.broken || d.Table == nil || !scattered(d.Inputs[0][0].From) {
+		if d.Kind != Sink || d.broken || d.Table == nil || d.Table.Key == nil || !scattered(d.Inputs[0][0].From) {
 			continue
 		}
 		from := d.Inputs[0][0]

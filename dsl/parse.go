@@ -74,7 +74,7 @@ func parse(name string, text []byte, catalog Catalog, legacy Legacy) (*Graph, er
 		sinks:   map[string]*draft{},
 		readers: map[string]*draft{},
 	}
-	r.legacy = legacy
+	r.legacy, r.partial = legacy, catalog.part != nil
 	t := parseTree(r.file, text)
 	if t != nil {
 		r.document(t)
@@ -139,11 +139,13 @@ func (r *reader) document(t *tree) {
 		r.resolve()
 	}
 	r.order()
+	r.keepPart(r.catalog.part)
 	for _, d := range r.drafts {
 		if !d.broken {
 			r.plan(d)
 		}
 	}
+	r.continuePart(r.catalog.part)
 	r.readChanges()
 	r.dropUnusedTables()
 	r.insertGathers()

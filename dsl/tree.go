@@ -95,6 +95,9 @@ func parseTree(f *file, text []byte) *tree {
 		f.errorf(f.pos(1, 1), "empty", "the file is empty").Hint = "a pipeline begins with `pipeline: <name>`"
 		return nil
 	}
+	if f.partial {
+		replaceSinks(doc.Content[0])
+	}
 	b := builder{f: f, left: maxValues, textLeft: maxTextBytes}
 	t := b.build(doc.Content[0], 1)
 	if b.refused {

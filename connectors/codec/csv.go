@@ -80,6 +80,8 @@ type csvOptions struct {
 	lacks  bool // a file can lack columns
 	values textValues
 
+	guessed []spec.Value // see MarkGuessed
+
 	comment  string // "" if there are no comments
 	extra    string // firstField, lastField or ""
 	formulas string // escapeFormulas, keepFormulas or ""
@@ -99,6 +101,7 @@ func newCSVOptions(cfg spec.Config) (o csvOptions, err error) {
 		csvSyntax: csvSyntax{delimiter: v.Text[0], quotes: !given || quotes.Bool},
 		fixed:     v.Set, header: cfg.Get("header").Bool, lacks: cfg.Values["missing_columns"].Bool,
 		comment: cfg.Values["comment"].Text, extra: cfg.Values["extra_field"].Text, formulas: cfg.Values["formulas"].Text,
+		guessed: cfg.Values[guessedOption].Names,
 	}
 	if decimal := cfg.Values["decimal"].Text; decimal != "" {
 		o.values.decimal = decimal[0]

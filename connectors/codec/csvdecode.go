@@ -73,6 +73,9 @@ func (d *csvDecoder) row(line []byte) error {
 			return fmt.Errorf("field %s: %w", d.fieldName(n), err)
 		}
 		if n < len(d.order) && d.order[n] != skipped && d.Cols[d.order[n]] != nil {
+			if len(text) > 1 && text[0] == '0' && d.losesZero(d.order[n], text) {
+				return fmt.Errorf("field %s: %s would lose its leading zero as a number", d.fieldName(n), quoted(text))
+			}
 			if err := d.values.append(d.Cols[d.order[n]], text, isQuoted); err != nil {
 				return fmt.Errorf("field %s: %w", d.fieldName(n), err)
 			}

@@ -11,6 +11,9 @@ import (
 
 // Warning implements Warner.
 func (d *jsonDecoder) Warning() string {
+	if d.unsampled != nil {
+		return d.unsampledWarning()
+	}
 	if d.times.numbers.Warning != "" {
 		return d.times.numbers.Warning
 	}

@@ -42,6 +42,9 @@ type jsonDecoder struct {
 
 	compared int    // the number of known keys when mismatch was computed
 	mismatch string // a warning about a column that no row has
+
+	sampled   bool     // see MarkGuessed
+	unsampled []string // fields without a column
 }
 
 // jsonField is a wanted column.
@@ -229,6 +232,8 @@ func (d *jsonDecoder) parsePart(o *jsonObject, before *layoutPart, v []byte, fro
 		field = &d.fields[i]
 	} else if i < skipped {
 		object = &d.objects[^i]
+	} else if !ok && d.sampled && len(d.unsampled) < maxUnsampled {
+		d.noteUnsampled(o, name)
 	}
 	return o.layout.learn(before, v[from:p], field, object), p, nil
 }

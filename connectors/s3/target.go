@@ -12,6 +12,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/millrace/millrace/connectors/internal/lake"
+	"github.com/millrace/millrace/internal/spill"
 )
 
 // target is a lake.Target in a folder of a bucket.
@@ -21,7 +22,7 @@ import (
 type target struct {
 	*bucket
 	folder        string
-	body          lake.Scratch
+	body          spill.File
 	unconditional bool // the store has refused If-None-Match
 }
 

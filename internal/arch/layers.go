@@ -20,6 +20,7 @@ var Layers = []Placement{
 	{".", 92},
 	{"cli", 90},
 	{"cli/internal/pipecmd", 89},
+	{"cli/internal/querycmd", 89},
 	{"cli/internal/workercmd", 89},
 	{"cli/internal/nodecmd", 88},
 	{"cli/internal/admincmd", 88},
@@ -53,6 +54,7 @@ var Layers = []Placement{
 	{"console/internal/search", 76},
 	{"pipetest", 80},
 	{"internal/onengine/pipeview", 75},
+	{"internal/onengine/ask", 75},
 	{"internal/onengine/infer", 74},
 
 	{"engine", 72},
@@ -107,6 +109,7 @@ var Layers = []Placement{
 	{"operators/internal/rowbuffer", 45},
 	{"internal/lookup", 45},
 	{"internal/question", 45},
+	{"internal/spill", 45},
 	{"internal/redecode", 45},
 
 	// The contracts, and what they are made of. A format and an expression are part
@@ -212,6 +215,7 @@ var Importers = map[string][]string{
 	module + "/log": {"cli/internal/nodecmd", "cli/internal/pipecmd", "console/internal/consoletest", "internal/onengine/embedded"},
 	// Kafka's protocol: the dataflow, its exchange, the plan and the operators know none of it.
 	module + "/log/client": {
+		"internal/onengine/ask", "internal/onengine/infer",
 		"cli/...", "console/...", "registry/...", "connectors/...", "internal/logview", "internal/onengine/launch", "internal/onengine/embedded", ".", "engine", "engine/internal/upgrade", "engine/internal/intake",
 		"engine/internal/shard", "engine/internal/state", "engine/internal/outbox", "engine/internal/committed", "engine/internal/membership", "engine/internal/access", "engine/internal/shuffle",
 		"engine/internal/deadletter", "engine/internal/errorreplay", "internal/outputs",

@@ -17,12 +17,17 @@ import (
 // WindowStart is the column that the parameter window adds.
 const WindowStart = "window_start"
 
+// EmptyRow is a setting of aggregate that no pipeline file has. It gives a stream the row for no input that a table
+// has, so that counting no rows gives 0.
+const EmptyRow = "(empty row)"
+
 // The names of the steps of a Chain, in their order.
 const (
 	FieldsStep = "fields"
 	TotalsStep = "without_totals"
 	RangeStep  = "in_range"
 	WhereStep  = "matching"
+	TimedStep  = "timed"
 	GroupStep  = "groups"
 	HavingStep = "having"
 	SelectStep = "selected"
@@ -189,12 +194,12 @@ func (p *planner) planGroups() error {
 		}
 	}
 	rows, at := p.Schema, len(p.chain.Steps)
-	if err := p.addWith(GroupStep, "aggregate", map[string]spec.Value{"by": by, "compute": p.entries(compute)}); err != nil {
+	if err := p.addWith(GroupStep, "aggregate", map[string]spec.Value{"by": by, "compute": p.entries(compute), EmptyRow: {Bool: true}}); err != nil {
 		return err
 	}
 	plan := p.chain.Steps[at].Plan
 	if plan.Positions && p.Table == nil && (!p.EventTime || p.q.Time != "") { // first, last and the like
-		p.chain.Steps, p.chain.Timed = slices.Insert(p.chain.Steps, at, timed("timed", rows, p.time, nil, nil)), true
+		p.chain.Steps, p.chain.Timed = slices.Insert(p.chain.Steps, at, timed(TimedStep, rows, p.time, nil, nil)), true
 	}
 	p.Table, p.Hidden, p.Order = plan.Table, nil, nil
 	return p.filter(HavingStep, single("having", p.q.Having))

@@ -89,7 +89,9 @@ func ParseValues(values url.Values) (q Query, _ error) {
 func (q Query) Groups() bool { return len(q.By)+len(q.Compute) > 0 || q.Window != "" }
 
 // ShowsAll reports whether the answer has every column of the source.
-func (q Query) ShowsAll() bool { return !q.Groups() && len(q.Select) == 0 }
+func (q Query) ShowsAll() bool {
+	return !q.Groups() && (len(q.Select) == 0 || slices.ContainsFunc(split("select", q.Select, nil), func(it item) bool { return it.text == "*" }))
+}
 
 // Mentions reports whether a name occurs in the query's expressions.
 func (q Query) Mentions(name string) bool {

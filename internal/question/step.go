@@ -23,19 +23,15 @@ func (p *planner) add(step, verb string, primary spec.Value) error {
 	return p.addWith(step, verb, map[string]spec.Value{"": primary})
 }
 
-// addWith appends an operator. The name "" stands for its primary field.
+// addWith appends an operator. The name "" stands for its first field.
 func (p *planner) addWith(step, verb string, values map[string]spec.Value) error {
 	s, ok := cmp.Or(p.Operators, operators.Default).Lookup(verb)
 	if !ok {
 		return Errorf(BadQuery, "queries need the operator type %s, which is not registered", verb)
 	}
 	config := Defaults(s.Fields)
-	for _, f := range s.Fields {
-		if v, ok := values[f.Name]; ok {
-			config.Values[f.Name] = v
-		} else if f.Primary {
-			config.Values[f.Name] = values[""]
-		}
+	for name, v := range values {
+		config.Values[cmp.Or(name, s.Fields[0].Name)] = v
 	}
 	no := []bool{false}
 	plan, err := s.Plan(operators.PlanInput{Name: step, Config: config, Inputs: []*columnar.Schema{p.Schema}, Tables: []*operators.Table{p.Table},

@@ -27,7 +27,6 @@ import (
 	"github.com/millrace/millrace/internal/onengine/infer"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/internal/style"
-	"github.com/millrace/millrace/internal/topicname"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -170,9 +169,6 @@ func (cr *creator) wantsTopic(c *cobra.Command) bool {
 	return cr.topic || c.Flags().Changed("brokers") || c.Flags().Changed("profile")
 }
 
-// dataExtension tells a mistyped file from a topic.
-var dataExtension = regexp.MustCompile(`(?i)\.([ct]sv|jsonl?|ndjson|log|txt|gz|zst|bz2|zip|xlsx?|parquet)$`)
-
 // sources returns one source, or one for each table.
 func (cr *creator) sources(c *cobra.Command, name string) ([]*infer.Source, error) {
 	if m := urlScheme.FindStringSubmatch(name); m != nil {
@@ -183,9 +179,8 @@ func (cr *creator) sources(c *cobra.Command, name string) ([]*infer.Source, erro
 }
 
 func (cr *creator) guess(c *cobra.Command, name string) (source *infer.Source, err error) {
-	_, statErr := os.Lstat(name)
 	certain := cr.wantsTopic(c)
-	cr.topic = certain || statErr != nil && name != "-" && topicname.Valid(name) && !dataExtension.MatchString(name)
+	cr.topic = certain || infer.LooksLikeTopic(name)
 	if !cr.topic {
 		return guessFile(c.Context(), name)
 	}
@@ -215,46 +210,18 @@ func guessFile(ctx context.Context, path string) (*infer.Source, error) {
 	}
 	source, err := infer.Containers(ctx, written)
 	if source == nil && err == nil {
-		if err := checkText(path); err != nil {
-			return nil, err
+		err = infer.CheckText(path)
+		if matches, _ := filepath.Glob(path); err == nil && (len(matches) == 0 || matches[0] == path) {
+			err = checkSampleFile(path, "create")
 		}
-		source, err = infer.File(ctx, written)
+		if err == nil {
+			source, err = infer.File(ctx, written)
+		}
 	}
 	if err != nil && ctx.Err() == nil {
 		err = term.Usage(err)
 	}
 	return source, err
-}
-
-// checkText checks that a path or pattern leads to files that can be read as text.
-func checkText(path string) error {
-	switch matches, _ := filepath.Glob(path); {
-	case isFolder(path):
-		return term.Usagef("%s is a folder; name a file in it, or a pattern such as %s", path, shell.Quote(patternIn(path)))
-	case len(matches) == 0 && strings.Contains(path, "**"):
-		return term.Usagef("no file matches the pattern %s; ** crosses folders only for Parquet and Avro, so for text write */ for each level", path)
-	case len(matches) == 0 && strings.Contains(path, "*"):
-		return term.Usagef("no file matches the pattern %s", path)
-	case len(matches) > 0 && matches[0] != path:
-		return nil
-	}
-	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
-		return term.Usagef("cannot read %s: it is empty", path)
-	}
-	return checkSampleFile(path, "create")
-}
-
-// patternIn returns the pattern of the first level of a folder that has files.
-func patternIn(folder string) string {
-	for pattern := filepath.Join(folder, "*"); ; pattern = filepath.Join(pattern, "*") {
-		matches, _ := filepath.Glob(pattern)
-		if len(matches) == 0 {
-			return filepath.Join(folder, "*")
-		}
-		if slices.ContainsFunc(matches, func(path string) bool { return !isFolder(path) }) {
-			return pattern
-		}
-	}
 }
 
 // checkSampleFile checks that a command can guess from a file and then read it again.

@@ -25,7 +25,7 @@ func Load(t *term.Terminal, path string) (*dsl.Graph, error) {
 
 // Read is Load that also returns the file's text, and leaves it to the caller to conceal the pipeline's secrets.
 func Read(t *term.Terminal, path string) (text []byte, g *dsl.Graph, err error) {
-	name, text, err := readText(t, path)
+	name, text, err := ReadText(t, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, term.Usagef("pipeline file %s does not exist: give a path, or - for standard input", path)
 	} else if err != nil {
@@ -35,7 +35,8 @@ func Read(t *term.Terminal, path string) (text []byte, g *dsl.Graph, err error) 
 	return text, g, err
 }
 
-func readText(t *term.Terminal, path string) (name string, text []byte, err error) {
+// ReadText returns the text of a pipeline file, and its name for messages.
+func ReadText(t *term.Terminal, path string) (name string, text []byte, err error) {
 	in, name := t.In, "stdin"
 	if path != "-" {
 		f, err := os.Open(path)

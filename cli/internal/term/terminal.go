@@ -42,6 +42,7 @@ type Terminal struct {
 	cut    []byte // incomplete UTF-8 sequence left by the last Write
 	shown  bool   // the progress line is on the screen
 	status string // text of the progress line
+	drawn  int    // lines that Redraw will replace
 }
 
 // New returns a terminal on the standard streams.
@@ -140,6 +141,7 @@ func (t *Terminal) writeAbove(w io.Writer, text string) error {
 	defer t.mu.Unlock()
 	t.hide()
 	defer t.draw()
+	t.drawn = 0
 	_, err := io.WriteString(w, text)
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/spill"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -35,7 +36,7 @@ type sorter struct {
 	folders map[string]*[]int32 // the rows of the open run
 	extra   int                 // bytes of folders
 
-	spilled Scratch
+	spilled spill.File
 	ends    []int64 // of the runs
 	runs    []*run  // while merging; those with chunks left
 	chunk   []byte
@@ -151,7 +152,7 @@ func (s *sorter) rowsOf(folder string, take func(*columnar.Batch, rowIDs) error)
 	for _, r := range s.runs {
 		for r.rows > 0 && r.folder == folder {
 			if err := s.load(r); err != nil {
-				return scratchError(err)
+				return spill.Outage(err)
 			}
 			if err := take(&s.batch, id); err != nil {
 				return err
@@ -186,10 +187,10 @@ func (r *run) advance() error {
 		r.rows = 0
 		return nil
 	} else if err != nil {
-		return scratchError(err)
+		return spill.Outage(err)
 	}
 	folder := make([]byte, binary.BigEndian.Uint32(head[:]))
 	_, err := io.ReadFull(r, folder)
 	r.folder, r.rows, r.bytes = string(folder), int(binary.BigEndian.Uint32(head[4:])), int(binary.BigEndian.Uint32(head[8:]))
-	return scratchError(err)
+	return spill.Outage(err)
 }

@@ -69,12 +69,14 @@ func (s *Source) checkFile(ctx context.Context) (misfits [][]byte, err error) {
 		}
 		c.batch(r.Batch, split.Partition, file+", line", r.Batch.Pos.Offset)
 		totals.add(split.ID, r.Batch)
-		return s.Rows < checkRows
+		return s.Rows < s.sample.checkRows
 	})
 	if err != nil {
 		return nil, err
 	}
+	guessed := len(s.Notes)
 	totals.finish()
+	s.checkNotes = slices.Clone(s.Notes[guessed:])
 	return misfits, c.finish()
 }
 
@@ -160,6 +162,13 @@ func (c *check) fail(place string, offset int64, cause error) {
 
 // finish adds the check's notes, or returns an error if no row fits.
 func (c *check) finish() error {
+	if c.query { // it reports the rows that fail itself, and none is late in it
+		if notes := c.Notes; c.Time != nil {
+			c.fitTimes(&c.times)
+			c.Notes = notes
+		}
+		return nil
+	}
 	switch {
 	case c.Rows == 0:
 		return c.unreadable(errors.New("it has column names but no rows"))

@@ -20,6 +20,8 @@ type Column struct {
 	Expr   string   // for a field of a log, the expression that extracts it from line
 	// SerialDate is set for numbers that seem to be a spreadsheet's days, and so are no quantity.
 	SerialDate bool
+	// KeyOnly is set for a column that the records' keys have, and their values lack.
+	KeyOnly bool
 }
 
 // Name returns the column's name in a pipeline.

@@ -19,8 +19,7 @@ const declaredRows = 10_000
 
 // Remote returns the source that a connector has described. If the source has an end, its first rows are checked.
 func Remote(ctx context.Context, verb string, d *connectors.Description) (*Source, error) {
-	s := &Source{Verb: verb, Name: d.Name, Options: d.Options, Format: d.Format, Key: d.Key, Notes: d.Notes, several: d.Several}
-	s.declare(d.Schema)
+	s := described(verb, "", d)
 	if n, err := s.node(); err != nil || !n.Source.Bounded {
 		return s, err
 	}
@@ -36,12 +35,22 @@ func Containers(ctx context.Context, path string) (*Source, error) {
 	} else if d == nil {
 		return nil, nil
 	}
-	s := &Source{Path: path, Format: d.Format, Notes: d.Notes, binary: true, several: d.Several}
-	if len(d.Options) > 0 {
+	s := described("file", path, d)
+	return s, s.checkDeclared(s.passOverNode(ctx))
+}
+
+func described(verb, path string, d *connectors.Description) *Source {
+	s := &Source{Format: d.Format, Key: d.Key, Notes: d.Notes, several: d.Several}
+	switch s.binary = verb == "file"; {
+	case !s.binary:
+		s.Verb, s.Name, s.Options = verb, d.Name, d.Options
+	case len(d.Options) > 0:
 		s.Path = d.Options[0].Value
+	default:
+		s.Path = path
 	}
 	s.declare(d.Schema)
-	return s, s.checkDeclared(s.passOverNode(ctx))
+	return s
 }
 
 func (s *Source) declare(schema *columnar.Schema) {
@@ -66,7 +75,7 @@ func (s *Source) passOverNode(ctx context.Context) pass {
 			}
 			rows(r.Batch, split.Partition, "row", r.Batch.Pos.Offset)
 			read += r.Batch.Rows + len(r.Errors)
-			return read < declaredRows
+			return read < declaredRows && (!s.query || read == 0)
 		})
 		return err
 	}
@@ -86,7 +95,7 @@ func (s *Source) collect(decode pass) (got collected, err error) {
 		got.rows += b.Rows
 		for i, c := range s.Columns {
 			for row := range b.Rows {
-				if col := b.Cols[i]; col.IsValid(row) && !c.Type.Nested() {
+				if col := b.Cols[i]; col.IsValid(row) && !c.Type.Nested() && (!s.query || c.isTime()) {
 					c.Values = append(c.Values, strings.Clone(col.ValueStr(row)))
 				}
 			}
@@ -131,7 +140,7 @@ func (s *Source) collectWidened(decode pass) (collected, error) {
 // chooseTime takes the most promising timestamp or date that all rows have.
 func (s *Source) chooseTime(rows int) {
 	for _, c := range s.byPromise() {
-		if !c.isTime() || len(c.Values) != rows {
+		if !c.isTime() || len(c.Values) != rows && !s.query {
 			continue
 		}
 		if s.several && !s.Whole {
@@ -149,7 +158,7 @@ func (s *Source) checkDeclared(decode pass) error {
 	if err != nil {
 		return err
 	}
-	if s.Key == nil && s.keyFormat == "" && got.rows > 0 {
+	if s.query || s.Key == nil && s.keyFormat == "" && got.rows > 0 {
 		s.chooseTime(got.rows)
 	}
 	c, err := s.newCheck()

@@ -1,5 +1,5 @@
 // Package infer guesses how to read a file or a topic: its format, schema and event time.
-// It serves the commands create and eval; a running pipeline never guesses.
+// It serves the commands create and eval, and queries; a running pipeline never guesses.
 //
 //	source, err := infer.File(ctx, "orders.csv")
 //	fmt.Print(source.YAML())
@@ -52,11 +52,13 @@ type Source struct {
 	Options           []connectors.Option
 
 	Format  string
-	Columns []*Column // of a log: the fields that Column.Expr extracts
-	Key     []string  // set if the source is a table
-	Time    *Time     // nil if the rows have none
-	Filter  string    // an expression that leaves out rows of totals, or ""
-	Notes   []string  // what the user should check, a sentence each
+	Columns []*Column           // of a log: the fields that Column.Expr extracts
+	Key     []string            // set if the source is a table
+	Record  []connectors.Option // columns from the parts of a topic's records
+	Start   time.Time           // where to begin in a topic; zero for its first record
+	Time    *Time               // nil if the rows have none
+	Filter  string              // an expression that leaves out rows of totals, or ""
+	Notes   []string            // what the user should check, a sentence each
 
 	Rows, Failed int  // checked rows, and those of them that do not fit
 	Whole        bool // the check reached the end of the input
@@ -67,12 +69,20 @@ type Source struct {
 	maxAhead  time.Duration     // 0 if any would fail many rows
 	keyFormat string            // of a topic's keys, if they give the table's
 	options   map[string]string // of the format
+
+	query      bool     // the guess is for a query
+	sample     *sample  // nil if the input declares its columns
+	checkNotes []string // those of Notes that are about totals and empty rows
+	full       bool     // some column has a value in every sampled row
 }
 
 // File guesses how to read a file of text, or the files of a pattern, and checks the guess.
 func File(ctx context.Context, path string) (*Source, error) {
-	in, err := sampleFile(ctx, path, SampleRecords)
-	if err != nil {
+	return guessChecked(ctx, &sample{path: path, maxLines: SampleRecords, maxBytes: SampleBytes, checkRows: checkRows})
+}
+
+func guessChecked(ctx context.Context, in *sample) (*Source, error) {
+	if err := in.readFile(ctx); err != nil {
 		return nil, fmt.Errorf("%w; %s", err, lookedFor)
 	}
 	var best *Source
@@ -91,15 +101,7 @@ func File(ctx context.Context, path string) (*Source, error) {
 		if best = s; in.whole || len(misfits) == 0 {
 			break
 		}
-		if s.options["rows"] == "" {
-			in.addLines(misfits)
-			continue
-		}
-		for _, row := range misfits {
-			if isObject(string(row)) {
-				in.elements = append(in.elements, string(row))
-			}
-		}
+		in.addMisfits(s, misfits)
 	}
 	return best, nil
 }
@@ -121,7 +123,8 @@ func Topic(name string, records []Record, whole bool) (*Source, error) {
 // LiteralFile is like File, but takes values as they are spelled: it finds no decimals, Unix times,
 // object members or log fields, reads only .csv and .tsv files as tables, and checks nothing.
 func LiteralFile(ctx context.Context, path string) (*Source, error) {
-	in, err := sampleFile(ctx, path, literalLines)
+	in := &sample{path: path, maxLines: literalLines, maxBytes: SampleBytes}
+	err := in.readFile(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -175,6 +178,10 @@ func guess(in *sample) (*Source, error) {
 	s := in.source()
 	if err := s.readSample(in); err != nil {
 		return nil, s.unreadable(err)
+	}
+	for _, c := range s.Columns {
+		s.full = s.full || !c.Type.Nullable
+		c.Type.Nullable = c.Type.Nullable || in.query
 	}
 	if len(s.Columns) == maxColumns {
 		s.notef("the schema stops at %d columns; add others that you need", maxColumns)

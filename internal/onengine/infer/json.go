@@ -9,7 +9,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -115,12 +117,12 @@ func objectColumns(path, objects []string) []*Column {
 }
 
 func (c *Column) addJSON(value string) {
-	var text string
 	switch {
 	case value == "null":
 	case isNested(value):
 		c.add(value, columnar.JSON, columnar.JSON)
-	case value[0] == '"' && json.Unmarshal([]byte(value), &text) == nil:
+	case value[0] == '"':
+		text := unquote(value)
 		c.add(text, textKind(text), columnar.JSON)
 	default:
 		c.add(value, literalKind(value), columnar.JSON)
@@ -147,19 +149,40 @@ func flatten(columns []*Column, rows int) []*Column {
 // members yields the names and the JSON values of an object in order, and nothing for other text.
 func members(object string) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
-		d := json.NewDecoder(strings.NewReader(object))
-		if open, _ := d.Token(); open != json.Delim('{') {
-			return
-		}
-		var value json.RawMessage
-		for d.More() {
-			token, _ := d.Token()
-			name, ok := token.(string)
-			if !ok || d.Decode(&value) != nil || !yield(name, string(value)) {
+		v := []byte(object)
+		for p, mark := jsonscan.SkipSpace(v, 0), byte('{'); p < len(v) && v[p] == mark; mark = ',' {
+			name, colon := valueAfter(object, v, p)
+			if name == "" || name[0] != '"' || colon == len(v) || v[colon] != ':' {
+				return
+			}
+			var value string
+			if value, p = valueAfter(object, v, colon); value == "" || !yield(unquote(name), value) {
 				return
 			}
 		}
 	}
+}
+
+// valueAfter returns the JSON value behind the mark at p, or "", and the index of the next mark. v holds text.
+func valueAfter(text string, v []byte, p int) (value string, next int) {
+	if p = jsonscan.SkipSpace(v, p+1); p == len(v) {
+		return "", p
+	}
+	end, err := jsonscan.SkipValue(v, p)
+	if err != nil {
+		return "", p
+	}
+	return text[p:end], jsonscan.SkipSpace(v, end)
+}
+
+// unquote returns the text of a JSON string.
+func unquote(quoted string) string {
+	if !strings.Contains(quoted, `\`) && utf8.ValidString(quoted) {
+		return quoted[1 : len(quoted)-1]
+	}
+	var text string
+	_ = json.Unmarshal([]byte(quoted), &text) // a bad escape gives "", and the check reports its row
+	return text
 }
 
 func isObject(text string) bool {

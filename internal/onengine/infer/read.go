@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 
 	"github.com/millrace/millrace/connectors"
@@ -32,7 +31,7 @@ func (s *Source) Getenv(name string) (string, bool) {
 			return o.Value, true
 		}
 	}
-	return os.LookupEnv(name)
+	return "", false
 }
 
 // node returns the source as a pipeline has it.

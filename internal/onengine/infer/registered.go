@@ -33,7 +33,12 @@ func Framed(records []Record) bool {
 // the columns of each, and one that names the type. A topic that is compacted or
 // has tombstones is a table, if its keys are registered too.
 func Registered(ctx context.Context, registry codec.Registry, topic string, records []Record, whole, compacted bool) (*Source, error) {
-	s := &Source{Topic: topic, Whole: whole && len(records) <= declaredRows}
+	return (&Source{Topic: topic}).fromRegistry(ctx, registry, records, whole, compacted)
+}
+
+func (s *Source) fromRegistry(ctx context.Context, registry codec.Registry, records []Record, whole, compacted bool) (*Source, error) {
+	topic := s.Topic
+	s.Whole = whole && len(records) <= declaredRows
 	table := compacted || slices.ContainsFunc(records, isTombstone)
 	records = records[:min(len(records), declaredRows)]
 	env := codec.Env{Topic: topic, Registry: registry}

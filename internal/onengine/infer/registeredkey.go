@@ -63,7 +63,7 @@ func (s *Source) declareKey(key []*Column) {
 		if c := s.column(k.Name()); c != nil {
 			c.Type = k.Type
 		} else {
-			s.Columns = append(s.Columns, k)
+			s.Columns, k.KeyOnly = append(s.Columns, k), true
 		}
 		s.Key = append(s.Key, k.Name())
 	}

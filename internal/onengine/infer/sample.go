@@ -34,32 +34,36 @@ type sample struct {
 	fileStarts  []int    // the index in records of each file's first line
 	elements    []string // rows of envelopes that an earlier guess did not fit
 	whole       bool     // the input has nothing else
+	query       bool
+
+	maxLines, maxBytes, checkRows int // of a file
 }
 
-func sampleFile(ctx context.Context, path string, lines int) (*sample, error) {
-	in := &sample{path: path, named: namedFormat(path)}
-	if err := in.readLines(ctx, lines); err != nil {
-		return nil, err
+func (in *sample) readFile(ctx context.Context) error {
+	in.named = namedFormat(in.path)
+	if err := in.readLines(ctx); err != nil {
+		return err
 	}
 	if in.findEncoding(); in.encoding != "" {
-		return in, in.readLines(ctx, lines)
+		return in.readLines(ctx)
 	}
-	return in, nil
+	return nil
 }
 
-func (in *sample) readLines(ctx context.Context, lines int) (err error) {
+func (in *sample) readLines(ctx context.Context) (err error) {
 	in.records, in.fileStarts = nil, nil
-	left, file := SampleBytes, ""
+	left, file := in.maxBytes, ""
 	add := func(line []byte) {
-		if left <= 0 {
+		if left <= 0 || in.query && len(in.records) >= in.maxLines {
 			return
 		}
-		line = line[:min(len(line), SampleBytes)]
+		line = line[:min(len(line), in.maxBytes)]
 		left -= len(line)
 		in.records = append(in.records, Record{Value: line})
 	}
 	// A JSON array is often a single line.
-	node := "file: {path: " + Scalar(in.path) + ", encoding: " + Scalar(in.encoding) + ", max_line: 64MiB}\n"
+	verb, key := verbOf(in.path)
+	node := verb + ": {" + key + ": " + Scalar(in.path) + ", encoding: " + Scalar(in.encoding) + ", max_line: 64MiB}\n"
 	in.whole, err = readNode(ctx, node, "UTC", nil, func(split connectors.Split, r *connectors.Read) bool {
 		if split.ID != file && r.Batch.Rows > 0 {
 			in.named = cmp.Or(in.named, namedFormat(split.ID))
@@ -71,9 +75,22 @@ func (in *sample) readLines(ctx context.Context, lines int) (err error) {
 		for _, e := range r.Errors {
 			add(bytes.Clone(e.Raw))
 		}
-		return left > 0 && len(in.records) < lines
+		return left > 0 && len(in.records) < in.maxLines
 	})
 	return err
+}
+
+// addMisfits adds rows that s could not decode.
+func (in *sample) addMisfits(s *Source, misfits [][]byte) {
+	if s.options["rows"] == "" {
+		in.addLines(misfits)
+		return
+	}
+	for _, row := range misfits {
+		if isObject(string(row)) {
+			in.elements = append(in.elements, string(row))
+		}
+	}
 }
 
 func (in *sample) addLines(lines [][]byte) {
@@ -91,7 +108,7 @@ func (in *sample) findEncoding() {
 	votes := 0
 	for _, r := range in.records {
 		switch {
-		case len(r.Value) == SampleBytes: // cut, perhaps within a character
+		case len(r.Value) == in.maxBytes: // cut, perhaps within a character
 		case !utf8.Valid(r.Value):
 			votes++
 		case utf8.RuneCount(r.Value) < len(r.Value):
@@ -105,7 +122,7 @@ func (in *sample) findEncoding() {
 
 // source returns a Source that reads the input as lines.
 func (in *sample) source() *Source {
-	s := &Source{Path: in.path, Topic: in.topic, Format: "lines", encoding: in.encoding, options: map[string]string{}}
+	s := &Source{Path: in.path, Topic: in.topic, Format: "lines", encoding: in.encoding, options: map[string]string{}, query: in.query, sample: in}
 	if in.encoding != "" {
 		s.notef("the text is not UTF-8 and is read as %s; if letters look wrong, change encoding", in.encoding)
 	}

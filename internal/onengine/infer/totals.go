@@ -45,6 +45,7 @@ type totalsFinder struct {
 	doubt   string // a note on the first row that may hold totals and is not left out
 	misfit  string // a note on the first row of totals that does not decode
 	scanned int    // rows of all files
+	empty   bool   // a row has only empty fields
 
 	// Of the current file.
 	file        string
@@ -69,6 +70,7 @@ func (t *totalsFinder) add(file string, b *columnar.Batch) {
 	}
 	for row := range b.Rows {
 		if isEmptyRow(b, row) {
+			t.empty = true
 			continue
 		}
 		t.rows, t.scanned, t.line, t.lastLabel = t.rows+1, t.scanned+1, b.Pos.Offset[row], nil
@@ -186,6 +188,14 @@ func (t *totalsFinder) finish() {
 		if len(conditions) <= 3 {
 			t.notef("%s is the %q of the rows above it, so a filter leaves out rows with that label", l.where, l.text)
 		}
+	}
+	if t.query && t.empty && t.full && len(t.Columns) > 1 { // the decoder skips them unless all columns can be null
+		var filled []string
+		for _, c := range t.Columns {
+			filled = append(filled, c.Ref()+" != nil")
+		}
+		conditions = append(conditions, "("+strings.Join(filled, " || ")+")")
+		t.notef("rows in which every field is empty are left out")
 	}
 	t.Filter = strings.Join(conditions, " && ")
 	for _, note := range []string{t.doubt, t.misfit} {

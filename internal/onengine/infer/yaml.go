@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -26,12 +27,20 @@ func (s *Source) YAML() string {
 	case s.Verb != "":
 		s.writeVerb(&b)
 	case s.Topic != "":
-		fmt.Fprintf(&b, "topic:\n  name: %s\n  start: earliest # or latest, to read only new records\n", Scalar(s.Topic))
+		start := "earliest"
+		if !s.Start.IsZero() {
+			start = s.Start.UTC().Format(time.RFC3339)
+		}
+		fmt.Fprintf(&b, "topic:\n  name: %s\n  start: %s # or latest, to read only new records\n", Scalar(s.Topic), start)
 		if s.keyFormat != "" && s.Key != nil {
 			fmt.Fprintf(&b, "  key_format: %s # the records' keys give the table's, so a tombstone deletes its row\n", s.keyFormat)
 		}
 	default:
-		fmt.Fprintf(&b, "file:\n  path: %s # a file or a pattern, from the directory in which you run\n", Scalar(s.Path))
+		if verb, key := verbOf(s.Path); verb != "file" {
+			fmt.Fprintf(&b, "%s:\n  %s: %s\n", verb, key, Scalar(s.Path))
+		} else {
+			fmt.Fprintf(&b, "file:\n  path: %s # a file or a pattern, from the directory in which you run\n", Scalar(s.Path))
+		}
 		if s.encoding != "" {
 			fmt.Fprintf(&b, "  encoding: %s\n", s.encoding)
 		}
@@ -49,6 +58,12 @@ func (s *Source) YAML() string {
 	}
 	if s.Format != "lines" {
 		s.writeSchema(&b)
+	}
+	if s.Record != nil {
+		b.WriteString("record:\n")
+	}
+	for _, c := range s.Record {
+		fmt.Fprintf(&b, "  %s: %s\n", Key(c.Name), c.Value)
 	}
 	if s.Key != nil {
 		b.WriteString("table: # a change replaces the row with its key\n  key:\n")
@@ -82,6 +97,9 @@ func (s *Source) writeFormat(b *strings.Builder) {
 	for _, name := range slices.Sorted(maps.Keys(s.options)) {
 		switch value := s.options[name]; name {
 		case "header", "quotes", "extra_field":
+			if !plainText.MatchString(value) {
+				value = Scalar(value)
+			}
 			fmt.Fprintf(b, "    %s: %s\n", name, value)
 		case "version":
 			fmt.Fprintf(b, "    %s: %s # its aliases and defaults apply to older records\n", name, value)
@@ -105,13 +123,23 @@ func (s *Source) writeSchema(b *strings.Builder) {
 			key := strings.Repeat("  ", depth+1) + Key(name)
 			switch {
 			case depth == len(c.Path)-1:
-				fmt.Fprintf(b, "%s: %s\n", key, c.Type)
+				fmt.Fprintf(b, "%s: %s\n", key, typeText(c.Type))
 			case depth >= len(previous) || !slices.Equal(previous[:depth+1], c.Path[:depth+1]):
 				fmt.Fprintf(b, "%s:\n", key)
 			}
 		}
 		previous = c.Path
 	}
+}
+
+var plainType = regexp.MustCompile(`^([\w()|\[\]{}]|[,:] |"\*")+$`)
+
+// typeText returns a type as a YAML value. The members of a list's objects can have any name.
+func typeText(t columnar.Type) string {
+	if plainType.MatchString(t.String()) {
+		return t.String()
+	}
+	return Scalar(t.String())
 }
 
 func (s *Source) writeTime(b *strings.Builder) {
@@ -183,12 +211,16 @@ func Scalar(text string) string {
 	return Key(strings.Join(parts, "${MILLRACE_DOLLAR:$}{{"))
 }
 
-// Expression returns a function call of one line as a YAML value, with its backslashes as they are.
-func Expression(call string) string {
-	if strings.Contains(call, ": ") || strings.Contains(call, " #") {
-		return "'" + strings.ReplaceAll(call, "'", "''") + "'"
+// Expression returns an expression as a YAML value in which no variable is substituted. It keeps backslashes as
+// they are if it can.
+func Expression(text string) string {
+	if strings.Contains(text, "${") || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return Scalar(text)
 	}
-	return call
+	if !plainText.MatchString(text[:min(len(text), 1)]) || yamlWord.MatchString(text) || strings.Contains(text+" ", ": ") || strings.Contains(text, " #") {
+		return "'" + strings.ReplaceAll(text, "'", "''") + "'"
+	}
+	return text
 }
 
 // Ref returns an expression whose value is the column.

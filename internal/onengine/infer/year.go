@@ -17,7 +17,7 @@ func (s *Source) dateYearless(stamps []string, layout string, now time.Time) str
 		}
 	}
 	first, last := times[0], times[len(times)-1]
-	if s.Topic == "" && !strings.ContainsAny(s.Path, "*?[") {
+	if s.Topic == "" && !strings.ContainsAny(s.Path, "*?[") && !s.query { // only event_time rolls the year over
 		year := latestYear(first, now)
 		if first.After(last.AddDate(0, 9, 0)) { // it rolls over
 			year = min(year, latestYear(last, now)-1)

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/builtin/internal/table"
 	"github.com/millrace/millrace/operators/builtin/internal/window"
@@ -63,7 +64,7 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
-	if ofTable && len(key) == 0 {
+	if (ofTable || in.Config.Values[question.EmptyRow].Bool) && len(key) == 0 {
 		compute.planEmptyRow(list)
 	}
 	output, err := columnar.NewSchema(slices.Concat(by.Columns, compute.columns)...)

@@ -1,0 +1,216 @@
+// Package querycmd implements the command query: its flags, the choice of a source, and its outputs.
+package querycmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/millrace/millrace/cli/internal/pipefile"
+	"github.com/millrace/millrace/cli/internal/remote"
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/onengine/ask"
+	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/log/client"
+)
+
+// command is one run of query.
+type command struct {
+	term              *term.Terminal
+	remote            *remote.Cluster
+	q                 ask.Query
+	env               ask.Env
+	format, out, node string
+	asPipeline, topic bool
+	names             *strings.Replacer // hides the files behind a pipe from messages
+}
+
+// Query returns the command query.
+func Query(t *term.Terminal) *cobra.Command {
+	cmd := &command{term: t, remote: remote.New(t), names: strings.NewReplacer()}
+	c := &cobra.Command{
+		Use:   "query SOURCE",
+		Short: "Filter, group and sort a topic, a file or a pipeline's results",
+		Long: `Answer a question, and leave nothing behind. SOURCE is a topic, a file, a pattern, an s3:// URL,
+- for standard input, PIPELINE:NAME for a pipeline's topic sink, or a pipeline file with --node.
+
+The columns are guessed, unless the source declares them; -n 0 lists them. A compacted topic is read
+as a table. The flags apply in this order: --schema, --time, --from and --to, --where, --by with
+--window and --compute, --having, --order, --limit, --select. Lists take commas, or a repeated flag.
+
+A terminal gets a table, and a pipe JSON Lines. Counts and notes go to standard error.`,
+		Example: `  millrace query clicks --from -15m --where 'status >= 500' --select at,path
+  millrace query clicks --by path --order 'count desc' -n 10 --follow
+  millrace query trips.csv --by payment --compute 'revenue: sum(total)'
+  millrace query shop:hourly --from 2026-01-31 --out hours.parquet
+  millrace query shop.yaml --node hourly
+  millrace query clicks --window 1h --as-pipeline > hourly.yaml`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				return term.Usagef("query takes one source, but %q follows it; put expressions, and patterns such as 'logs/*.log', in quotes", args[1])
+			}
+			return term.ExactArgs("a topic, a file or PIPELINE:NAME")(c, args)
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			cmd.q.Source = args[0]
+			return cmd.explain(c.Context(), cmd.run(c))
+		},
+	}
+	cmd.addFlags(c)
+	cmd.remote.AddFlags(c)
+	cmd.remote.AddRegistryFlags(c)
+	return c
+}
+
+func (cmd *command) addFlags(c *cobra.Command) {
+	f, q := c.Flags(), &cmd.q
+	f.StringArrayVar(&q.Schema, "schema", nil, "correct or add a column, as in 'price: float64'")
+	f.StringVar(&q.Time, "time", "", "the column or expression that gives a row's time (default: the declared or guessed one, or record_time)")
+	f.StringVar(&q.Zone, "zone", "", "the time zone of windows, dates and times without one (default: the pipeline's, or UTC)")
+	f.StringVar(&q.From, "from", "", "the earliest time: RFC 3339, a date, a duration ago such as -1h, or Unix milliseconds")
+	f.StringVar(&q.To, "to", "", "the time before which rows must lie, written like --from")
+	f.StringVar(&q.Skew, "skew", "", "how far a row's time and its record's differ at most, or unlimited (default: a row is at most 5m ahead)")
+	f.StringVar(&q.Where, "where", "", "keep the rows for which this expression is true")
+	f.StringArrayVar(&q.By, "by", nil, "group by these columns, or by 'name: expression'")
+	f.StringVar(&q.Window, "window", "", "also group by periods of this length, such as 5m, 1d or 1mo")
+	f.StringArrayVar(&q.Compute, "compute", nil, "a column for each group, as in 'revenue: sum(total)' (default: 'count: count()')")
+	f.StringVar(&q.Having, "having", "", "keep the groups for which this expression is true")
+	f.StringArrayVar(&q.Order, "order", nil, "sort by these columns or expressions, each optionally with desc (default: window and key)")
+	f.StringVarP(&q.Limit, "limit", "n", "", "the most rows to give; 0 gives only the columns")
+	f.StringArrayVar(&q.Select, "select", nil, "the columns to give, or 'name: expression'; * is all")
+	f.BoolVar(&q.SkipErrors, "skip-errors", false, "count the rows that fail, and continue")
+	f.BoolVar(&q.Records, "records", false, "read every record of a table, not only the last of each key")
+	f.StringVarP(&cmd.format, "output", "o", "", "text, csv, json or parquet (default: by --out, or text on a terminal, or json)")
+	f.StringVar(&cmd.out, "out", "", "write the answer to this file, whose extension sets the format")
+	f.BoolVarP(&cmd.env.Follow, "follow", "f", false, "keep reading, and update the answer")
+	f.BoolVar(&cmd.asPipeline, "as-pipeline", false, "print a pipeline file that computes the same, instead of the answer")
+	f.StringVar(&cmd.node, "node", "", "the source, operator or side output to read, if SOURCE is a pipeline file")
+	f.BoolVar(&cmd.topic, "topic", false, "read a topic even if the name looks like a file's; --brokers and --profile imply it")
+	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
+}
+
+var (
+	sinkName     = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*:[A-Za-z_][\w-]*$`)
+	pipelineFile = regexp.MustCompile(`(?i)\.ya?ml$`)
+	sql          = regexp.MustCompile(`(?is)^\s*select\s.*\sfrom\s`)
+)
+
+func (cmd *command) run(c *cobra.Command) error {
+	if _, err := cmd.q.Parse(time.Now()); err != nil {
+		return err
+	}
+	if err := cmd.chooseFormat(); err != nil {
+		return err
+	}
+	cmd.term.SetGrace(term.StopGrace)
+	cmd.env.Flags, cmd.env.Thorough, cmd.env.Logger = true, cmd.asPipeline, cmd.term.Logger()
+	if cmd.env.Follow {
+		cmd.env.Note = cmd.note
+	} else {
+		cmd.env.Progress = func(read int64) { cmd.term.Progress(term.Quantity(read, "row") + " read") }
+	}
+	source := cmd.q.Source
+	info, missing := os.Stat(source)
+	named := cmd.topic || (c.Flags().Changed("brokers") || c.Flags().Changed("profile")) && topicname.Valid(source) && source != "-"
+	switch {
+	case cmd.node != "":
+		return cmd.askComponent(c)
+	case pipelineFile.MatchString(source) && !cmd.topic:
+		return term.Usagef("name a source or operator of %s with --node; millrace explain lists them", source)
+	case named, missing != nil && sinkName.MatchString(source):
+		return cmd.askTopic(c)
+	case infer.LooksLikeTopic(source):
+		err := cmd.askTopic(c)
+		if err != nil && cmd.env.Cluster == nil {
+			return fmt.Errorf("found no file %s, so looked for a topic: %w", source, err)
+		}
+		return err
+	case source == "-", missing == nil && !info.Mode().IsRegular() && !info.IsDir():
+		return cmd.askPipe(c.Context())
+	case missing == nil, infer.IsS3(source):
+	case sql.MatchString(source):
+		return term.Usagef("query takes a source and flags, not SQL, as in: millrace query clicks --where 'status >= 500' --by path")
+	case strings.Contains(source, "://"):
+		return term.Usagef("query reads only s3:// URLs; pipe a download to millrace query -, or see millrace create for databases")
+	case errors.Is(missing, fs.ErrNotExist) && !strings.ContainsAny(source, "*?["):
+		return fmt.Errorf("file %s does not exist", source)
+	}
+	plan, err := ask.Files(c.Context(), cmd.q, cmd.env)
+	if err != nil {
+		return err
+	}
+	return cmd.answer(c.Context(), plan)
+}
+
+func (cmd *command) askTopic(c *cobra.Command) error {
+	return cmd.connected(c, func() (*ask.Plan, error) { return ask.Topic(c.Context(), cmd.q, cmd.env) })
+}
+
+// connected answers a query that needs the brokers.
+func (cmd *command) connected(c *cobra.Command, newPlan func() (*ask.Plan, error)) error {
+	return cmd.remote.WithConnection(c, func(ctx context.Context, conn *client.Connection) (err error) {
+		cmd.env.Cluster = conn.Cluster()
+		if cmd.env.Registry, err = cmd.remote.Registry(conn.Cluster()); err != nil {
+			return err
+		}
+		plan, err := newPlan()
+		if err != nil {
+			return err
+		}
+		return cmd.answer(ctx, plan)
+	})
+}
+
+func (cmd *command) askComponent(c *cobra.Command) error {
+	if cmd.asPipeline {
+		return term.Usagef("%s is a pipeline already, so --node takes no --as-pipeline", cmd.q.Source)
+	}
+	_, text, err := pipefile.ReadText(cmd.term, cmd.q.Source)
+	if err != nil {
+		return term.Usage(err)
+	}
+	newPlan := func() (*ask.Plan, error) { return ask.Component(cmd.q, text, cmd.node, cmd.env) }
+	plan, err := newPlan()
+	if err != nil {
+		return err
+	}
+	cmd.term.Conceal(plan.Graph().Hide)
+	if slices.ContainsFunc(plan.Graph().Nodes, func(n *dsl.Node) bool { return n.Verb == "topic" }) {
+		return cmd.connected(c, newPlan)
+	}
+	return cmd.answer(c.Context(), plan)
+}
+
+func (cmd *command) note(text string) {
+	_ = style.Fprint(cmd.term.Errors(), style.Warning("note:"), " ", term.Printable(cmd.names.Replace(text)), "\n")
+}
+
+// explain words an error for the command line, and marks bad input.
+func (cmd *command) explain(ctx context.Context, err error) error {
+	switch fault, ok := errors.AsType[*ask.Error](err); {
+	case err == nil, term.IsUsage(err):
+		return err
+	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
+		if cmd.env.Follow {
+			return nil
+		}
+		return errors.New("interrupted before the answer was complete")
+	case ok && fault.Kind == ask.BadQuery:
+		if fault.Param != "" && fault.Param != "source" {
+			fault.Param = "--" + fault.Param
+		}
+		return term.Usagef("%s", cmd.names.Replace(fault.Error()))
+	}
+	return errors.New(cmd.names.Replace(err.Error()))
+}

@@ -1,0 +1,126 @@
+package querycmd
+
+import (
+	"io"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/style"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// pageRows is how many rows are aligned together.
+const pageRows = 10_000
+
+// table is an ask.Writer of aligned text. It repeats the heading only when a column has to widen.
+type table struct {
+	to      io.Writer
+	columns []columnar.Column
+	heading []string
+	widths  []int
+	rows    [][]string
+	printed bool
+}
+
+func (t *table) Begin(schema *columnar.Schema) error {
+	*t = table{to: t.to, columns: schema.Columns, widths: make([]int, len(schema.Columns))}
+	for _, name := range schema.Names() {
+		t.heading = append(t.heading, term.Printable(name))
+	}
+	return nil
+}
+
+func (t *table) Write(b *columnar.Batch) error {
+	for row := range b.Selected() {
+		cells := make([]string, len(t.columns))
+		for i, c := range t.columns {
+			cells[i] = term.Printable(cell(c.Type, b.Cols[i], int(row)))
+		}
+		t.rows = append(t.rows, cells)
+	}
+	if len(t.rows) < pageRows {
+		return nil
+	}
+	return t.Flush()
+}
+
+func cell(t columnar.Type, values arrow.Array, row int) string {
+	if values.IsNull(row) {
+		return "-"
+	}
+	if t.Kind != columnar.String && t.Kind != columnar.JSON {
+		if text, err := codec.AppendJSON(nil, t, values, row); err == nil { // else NaN or infinite
+			return strings.Trim(string(text), `"`)
+		}
+	}
+	return values.ValueStr(row)
+}
+
+func (t *table) Flush() error {
+	if len(t.rows) == 0 {
+		return nil
+	}
+	return t.print()
+}
+
+func (t *table) Discard() bool { return !t.printed }
+
+func (t *table) End() error { return t.print() }
+
+func (t *table) print() error {
+	lines, widened := t.take()
+	if widened || !t.printed {
+		if err := style.Fprint(t.to, style.Bold(lines[0]), "\n"); err != nil {
+			return err
+		}
+	}
+	t.printed = true
+	_, err := io.WriteString(t.to, strings.Join(append(lines[1:], ""), "\n"))
+	return err
+}
+
+// take removes the waiting rows, and returns their lines below the heading.
+func (t *table) take() (lines []string, widened bool) {
+	rows := append([][]string{t.heading}, t.rows...)
+	t.rows = nil
+	for _, row := range rows {
+		for i, text := range row {
+			if n := term.DisplayWidth(text); n > t.widths[i] {
+				t.widths[i], widened = n, widened || i < len(row)-1
+			}
+		}
+	}
+	for _, row := range rows {
+		var line strings.Builder
+		for i, text := range row {
+			pad := strings.Repeat(" ", t.widths[i]-term.DisplayWidth(text))
+			if k := t.columns[i].Type.Kind; k == columnar.Int64 || k == columnar.Float64 || k == columnar.Decimal {
+				text, pad = pad, text
+			}
+			line.WriteString(text + pad + "  ")
+		}
+		lines = append(lines, strings.TrimRight(line.String(), " "))
+	}
+	return lines, widened
+}
+
+// screen is a table on a terminal, and an ask.Screen.
+type screen struct {
+	table
+	term *term.Terminal
+}
+
+// Height leaves room for the heading, the number of further rows and the cursor.
+func (s *screen) Height() int { return max(s.term.OutHeight()-3, 1) }
+
+func (s *screen) Redraw(total int64) error {
+	more := total - int64(len(s.rows))
+	lines, _ := s.take()
+	if s.printed = true; more > 0 {
+		lines = append(lines, "and "+term.Quantity(more, "more row"))
+	}
+	return s.term.Redraw(lines)
+}

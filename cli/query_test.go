@@ -1,0 +1,197 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/internal/onengine/ask"
+)
+
+const queriedSales = `at,city,Unit price,qty
+2026-03-28T22:30:00Z,Lima,1.50,2
+2026-03-29T00:10:00Z,Oslo,2.25,0
+2026-03-28T23:30:00Z,Lima,3.00,5
+2026-03-29T22:10:00Z,,4.00,1
+`
+
+// query runs a query for CSV. flags has no quotes: each value runs up to the next " --".
+func query(t *testing.T, source, flags string) outcome {
+	t.Helper()
+	args := []string{"query", source}
+	if !strings.Contains(flags, "--as-pipeline") && !strings.Contains(flags, "--out") {
+		args = append(args, "-o", "csv")
+	}
+	for _, flag := range strings.Split(" "+flags, " --")[1:] {
+		args = append(args, "--"+strings.Replace(flag, " ", "=", 1))
+	}
+	return millrace(t, queriedSales, args...)
+}
+
+// wantAnswer checks the whole answer, whose lines are separated by semicolons, and texts in the notes.
+func (o outcome) wantAnswer(t *testing.T, lines string, notes ...string) {
+	t.Helper()
+	o.want(t, 0, notes...)
+	if got := strings.ReplaceAll(strings.TrimSuffix(o.stdout, "\n"), "\n", ";"); got != lines {
+		t.Errorf("the answer is %s, want %s\n%s", got, lines, o.stderr)
+	}
+}
+
+func TestQueryOfAFile(t *testing.T) {
+	t.Parallel()
+	path := file(t, "sales.csv", queriedSales)
+	for flags, want := range map[string]string{
+		`--by city --compute sum: sum($env["Unit price"] * qty)`:   "city,sum;Lima,18.00;Oslo,0.00;,4.00",
+		"--by city --having count > 1 --select count":              "count;2",
+		"--order city desc,qty desc --limit 3 --select Unit price": "Unit price;2.25;3.00;1.50",
+		"--window 1d --zone Europe/Berlin --from 2026-03-29":       "window_start,count;2026-03-28T23:00:00Z,2;2026-03-29T22:00:00Z,1",
+		"--to 2026-03-29T22:10:00Z --compute last(qty)":            "last(qty);0",
+		"--where qty > 9 --compute n: count(), s: sum(qty)":        "n,s;0,",
+		`--select s: "${PATH}" --limit 1`:                          "s;${PATH}",
+		"--limit 0":                                                "at,city,Unit price,qty",
+		"--select n: 10 % qty --skip-errors":                       "n;0;0;0",
+		"--by city --output text":                                  "city  count;Lima      2;Oslo      1;-         1",
+	} {
+		query(t, path, flags).wantAnswer(t, want)
+	}
+	query(t, path, "--from 2027-01-01 --select qty").wantAnswer(t, "qty", "from 2026-03-28T22:30:00Z to 2026-03-29T22:10:00Z")
+	query(t, path, "--where qyt > 1").want(t, 2, "--where: ", "did you mean qty?", "\n  qyt > 1\n  ^")
+	query(t, "-", "--select 10 % qty").want(t, 1, "standard input, line 3", "try(", "--skip-errors")
+	query(t, path, "--by city --compute 1 / sum(qty)").want(t, 1, "Oslo")
+	query(t, path, "--out "+path).want(t, 2, "also the query's input")
+
+	out := filepath.Join(t.TempDir(), "cities.parquet")
+	query(t, path, "--by city --out "+out).want(t, 0)
+	query(t, path, "--select 10 % qty --out "+out).want(t, 1)
+	query(t, out, "--limit 1").wantAnswer(t, "city,count;Lima,2")
+}
+
+func TestQueryCorrectsItsGuess(t *testing.T) {
+	t.Parallel()
+	csv := func(last string) string { return file(t, "a.csv", "k,n,rare\n"+strings.Repeat("a,1,\n", 20_000)+last) }
+	query(t, csv("b,0.125,\n"), "--compute s: sum(n)").wantAnswer(t, "s;20000.125", "n: float64")
+	query(t, csv("b,01,\n"), "--by n").wantAnswer(t, "n,count;01,1;1,20000")
+	query(t, csv("b,1,9\nb,1,10\n"), "--compute m: max(rare)").wantAnswer(t, "m;10")
+	query(t, csv("Total,20000,\n"), "--compute s: sum(n)").wantAnswer(t, "s;20000", "Total")
+	query(t, csv("b,many,\n"), "--compute s: sum(n)").want(t, 1, "line 20002", "--schema", "--skip-errors")
+	query(t, csv("b,many,\n"), "--compute s: max(n) --skip-errors").wantAnswer(t, "s;1", "rows skipped: 1")
+	json := file(t, "a.json", strings.Repeat(`{"n":1}`+"\n", 1500)+`{"n":2,"error":"x"}`)
+	query(t, json, "--where n == 2").wantAnswer(t, "n;2", "such as error")
+	query(t, json, "--where error != nil").wantAnswer(t, "n,error;2,x")
+}
+
+func TestQuerySortsBeyondItsMemory(t *testing.T) {
+	t.Parallel()
+	const rows, keys = 10_000, 7
+	var in strings.Builder
+	var want []string
+	for i := range rows {
+		fmt.Fprintf(&in, `{"i":%d,"k":"a long common beginning %d"}`+"\n", i, i%keys)
+	}
+	for k := keys - 1; k >= 0; k-- {
+		for i := k; i < rows; i += keys {
+			want = append(want, strconv.Itoa(i))
+		}
+	}
+	path := file(t, "a.json", in.String())
+	for _, limit := range []int{5, 2000, rows} {
+		plan, err := ask.Files(t.Context(), ask.Query{Source: path, Order: []string{"k desc"}, Select: []string{"i"}, Limit: strconv.Itoa(limit)}, ask.Env{StateMemory: 100_000})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var out strings.Builder
+		if _, err := plan.Run(t.Context(), ask.NewWriter(&out, "csv", false, nil)); err != nil || !slices.Equal(strings.Fields(out.String())[1:], want[:limit]) {
+			t.Errorf("with limit %d: %v, %.100q", limit, err, out.String())
+		}
+	}
+}
+
+func TestQueryAsPipelineGivesTheSameRows(t *testing.T) {
+	t.Parallel()
+	path := file(t, "sales.csv", queriedSales)
+	for flags, node := range map[string]string{
+		`--where !(city == "${PATH}: #") --select Unit price, s: '${{A}}' + "${B:c}\n"`:     "selected",
+		"--window 1h --by c: lower(city) --zone Asia/Kolkata --select window_start,c,count": "selected",
+		"--by city --compute last(qty) --having city != nil":                                "having",
+	} {
+		pipeline := file(t, "p.yaml", query(t, path, flags+" --as-pipeline").stdout)
+		millrace(t, "", "lint", pipeline).want(t, 0)
+		if want, got := query(t, path, flags), query(t, pipeline, "--node "+node); got.status != 0 || got.stdout != want.stdout {
+			t.Errorf("%s gives %v, but its pipeline %v", flags, want, got)
+		}
+	}
+}
+
+func TestQueryOfAComponent(t *testing.T) {
+	t.Parallel()
+	pipeline := file(t, "p.yaml", fmt.Sprintf(`pipeline: p
+sources:
+  sales: {file: {path: %q, follow: true}, schema: {at: timestamp, city: string|null, qty: int64}, event_time: at}
+  cities: {file: %q, schema: {city: string, land: string}, table: city}
+operators:
+  placed: {from: {left: sales, right: cities}, join: {on: city}}
+  hourly: {from: sales, aggregate: {window: {tumbling: 1h}, compute: {n: count()}}}
+sinks:
+  out: {from: placed, file: "${NOT_SET}"}
+`, file(t, "sales.csv", queriedSales), file(t, "cities.csv", "city,land\nLima,Peru\n")))
+	query(t, pipeline, "--node placed --by land").wantAnswer(t, "land,count;Peru,2")
+	query(t, pipeline, "--node cities").wantAnswer(t, "city,land;Lima,Peru")
+	query(t, pipeline, "--node hourly --compute sum(n)").wantAnswer(t, "sum(n);3", "late rows at hourly: 1")
+	query(t, pipeline, "--node hourly.late --select qty").wantAnswer(t, "qty;5")
+	query(t, pipeline, "--node hourli").want(t, 2, "did you mean hourly?")
+}
+
+func TestQueryOfTopics(t *testing.T) {
+	t.Parallel()
+	addr, _ := server(t, t.TempDir())
+	on := "--brokers " + addr
+	produce := func(topic, lines string, flags ...string) {
+		millrace(t, lines, append([]string{"produce", topic, "-b", addr, "-K", " ", "-Z"}, flags...)...).want(t, 0)
+	}
+	query(t, "stock", on).want(t, 1, "stock does not exist")
+	millrace(t, "", "topic", "create", "stock", "-b", addr, "--config", "cleanup.policy=compact").want(t, 0)
+	query(t, "stock", on+" --by n").want(t, 0, "has no values")
+	produce("stock", "a {\"n\":0}\nb {\"n\":1}\nc {\"n\":2}\na {\"n\":3}\nb\n")
+	query(t, "stock", on).wantAnswer(t, "n;3;2")
+	query(t, "stock", on+" --where 6 / n > 2 --select record_key").wantAnswer(t, "record_key;c")
+	query(t, "stock", on+" --records --order n").wantAnswer(t, "n;0;1;2;3", "tombstones left out: 1")
+
+	following := start(t, "query", "stock", "-b", addr, "--by", "n", "--follow", "-o", "csv")
+	await := func(line string) {
+		for deadline := time.Now().Add(time.Minute); !strings.Contains(following.stdout.String(), line); time.Sleep(5 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("no line %s in %s%s", line, following.stdout.String(), following.stderr.String())
+			}
+		}
+	}
+	await("set,2,1")
+	produce("stock", "c\n")
+	if await("delete,2,"); following.stop(t) != 0 {
+		t.Errorf("interrupting --follow fails: %s", following.stderr.String())
+	}
+
+	produce("due", `a {"at":"2099-01-01T00:00:00Z"}`+"\n")
+	query(t, "due", on+" --from 2098-01-01").wantAnswer(t, "at", "of 0 read", "--skew unlimited")
+	query(t, "due", on+" --from 2098-01-01 --skew unlimited").wantAnswer(t, "at;2099-01-01T00:00:00Z")
+
+	schema := file(t, "id.avsc", avroRecord(`{"name": "id", "type": "long"}`))
+	produce("ids", "{\"id\":1} {\"id\":1}\n{\"id\":2} {\"id\":2}\n{\"id\":1}\n", "--schema", schema, "--key-schema", schema)
+	query(t, "ids", on).wantAnswer(t, "id;2")
+	query(t, "ids", on+" --records --order id").wantAnswer(t, "id;1;2")
+
+	sales := file(t, "sales.csv", queriedSales)
+	pipeline := file(t, "p.yaml", strings.Replace(query(t, sales, "--window 1d --as-pipeline").stdout, "stdout: {}", "topic: days", 1))
+	for _, more := range []string{"", "2026-03-29T22:20:00Z,Lima,1.00,1\n"} {
+		if err := os.WriteFile(sales, []byte(queriedSales+more), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		millrace(t, "", "run", pipeline, "-b", addr).want(t, 0)
+	}
+	query(t, "sales_query:groups", on+" --select count").wantAnswer(t, "count;2;3", "only closed windows")
+	query(t, "sales_query:rows", on).want(t, 1, "topic")
+}

@@ -1,0 +1,48 @@
+package codec
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// guessedOption is no Field, so a pipeline file cannot set it.
+const guessedOption = "(guessed)"
+
+// MarkGuessed tells a format that the types of some columns come from a sample, so that its decoders report
+// what would otherwise be lost silently. CSV refuses a number with a leading zero in them. With all set, JSON
+// warns of fields that have no column.
+func MarkGuessed(cfg spec.Config, columns []string, all bool) {
+	v := spec.Value{Bool: all}
+	for _, name := range columns {
+		v.Names = append(v.Names, spec.Value{Text: name})
+	}
+	if cfg.Values != nil {
+		cfg.Values[guessedOption] = v
+	}
+}
+
+// losesZero reports whether text is a code such as 007, in a column that was guessed to hold integers.
+func (d *csvDecoder) losesZero(column int, text []byte) bool {
+	c := &d.Schema.Columns[column]
+	return c.Type.Kind == columnar.Int64 && '0' <= text[1] && text[1] <= '9' &&
+		slices.ContainsFunc(d.guessed, func(v spec.Value) bool { return v.Text == c.Name })
+}
+
+// maxUnsampled is how many fields a warning names.
+const maxUnsampled = 5
+
+// noteUnsampled remembers a member of o that has no column.
+func (d *jsonDecoder) noteUnsampled(o *jsonObject, key []byte) {
+	if name := strings.TrimPrefix(o.name+"."+string(key), "."); !slices.Contains(d.unsampled, name) {
+		d.unsampled = append(d.unsampled, name)
+	}
+}
+
+func (d *jsonDecoder) unsampledWarning() string {
+	return fmt.Sprintf("the answer leaves out fields that the sample lacks, such as %s; add each with the parameter schema, as in '%s: json'",
+		clipped(strings.Join(d.unsampled, ", "), 200), clipped(d.unsampled[0], 50))
+}

@@ -1,0 +1,151 @@
+// Package ask answers queries. It finds out how to read a source, continues it with the operators of package
+// question, runs that once, and sorts and encodes the rows. It writes nothing to the log.
+//
+//	plan, err := ask.Topic(ctx, ask.Query{Source: "clicks", By: []string{"path"}}, env)
+//	summary, err := plan.Run(ctx, ask.NewWriter(os.Stdout, "csv", false, nil))
+package ask
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/internal/shell"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// Query holds the parameters of a query.
+type Query = question.Query
+
+// Error is why a query has no answer.
+type Error = question.Error
+
+// Kind classifies an Error.
+type Kind = question.Kind
+
+// The kinds of Error.
+const (
+	BadQuery    = question.BadQuery
+	NotFound    = question.NotFound
+	Forbidden   = question.Forbidden
+	BadRow      = question.BadRow
+	OverLimit   = question.OverLimit
+	Unavailable = question.Unavailable
+)
+
+// ParseValues reads the parameters of a URL.
+func ParseValues(v url.Values) (Query, error) { return question.ParseValues(v) }
+
+// Env is what a query can reach, and how it runs.
+type Env struct {
+	Cluster  client.Cluster // for topics
+	Registry codec.Registry // can be nil
+	// Outputs, if set, describes a pipeline in place of its status topic.
+	Outputs func(ctx context.Context, pipeline string) (*outputs.Outputs, error)
+
+	TempDir     string // "" for the system's
+	StateMemory int64  // 0 for a pipeline's default; sorting takes at most as much again
+	// A query fails beyond these, unless they are 0. MaxSpillBytes is for sorting, whose file has no name.
+	MaxOffsets, MaxRows, MaxSpillBytes int64
+
+	Follow   bool // keep reading until the context ends
+	Thorough bool // guess from as much of a file as create does
+	Flags    bool // messages spell parameters as flags
+
+	Logger   *slog.Logger     // for the log's client; can be nil
+	Progress func(read int64) // can be nil
+	Note     func(string)     // if set, it gets each note as soon as that is known
+}
+
+// Summary describes an answer.
+type Summary struct {
+	Read, Rows, Skipped int64
+	Notes               []string
+	Time                string   // the source's time column, or ""
+	Key                 []string // the columns that identify a row, if the answer has them all
+}
+
+// Plan is a checked query. It runs once.
+//
+// Its source is guessed from a small sample, so that the answer comes at once. The guess never bends the answer:
+//
+//  1. A value that does not fit its column fails its row; it is not rounded or cut.
+//  2. Such rows join the sample, and the query starts again, unless a part of the answer is already out.
+//  3. What a sample cannot show, such as the type of a column without values, is named in a note.
+type Plan struct {
+	q        Query
+	env      Env
+	settings question.Settings
+
+	source *infer.Source // as guessed; nil for a component of a pipeline file
+	topic  *topicInput   // nil unless source is a topic
+	pipe   string        // see ReadFrom
+	notes  []string      // those that hold whatever the guess is
+
+	// These are set by build.
+	declared *infer.Source // source with the query's types, and the parts of records
+	chain    *question.Chain
+	graph    *dsl.Graph
+	times    *timeWatch
+}
+
+func newPlan(q Query, env Env) (*Plan, error) {
+	env.Logger = cmp.Or(env.Logger, slog.New(slog.DiscardHandler))
+	settings, err := q.Parse(time.Now())
+	return &Plan{q: q, env: env, settings: settings}, err
+}
+
+// Files plans a query of a file, a pattern or an S3 URL.
+func Files(ctx context.Context, q Query, env Env) (*Plan, error) {
+	p, err := newPlan(q, env)
+	if err = cmp.Or(err, onlyForTopics(q)); err != nil {
+		return nil, err
+	}
+	return p, p.guess(func(thorough bool) (*infer.Source, error) {
+		return infer.FilesForQuery(ctx, connectors.Env{Logger: p.env.Logger}, q.Source, thorough)
+	})
+}
+
+func onlyForTopics(q Query) error {
+	switch {
+	case q.Records:
+		return question.Invalid("records", "it applies only to a topic or a pipeline's sink")
+	case q.Skew != "":
+		return question.Invalid("skew", "it applies only to a topic or a pipeline's sink")
+	}
+	return nil
+}
+
+// ReadFrom makes a plan of Files read a pipe, whose beginning the file holds.
+func (p *Plan) ReadFrom(pipe string) error {
+	p.pipe = pipe
+	return p.build()
+}
+
+// Schema returns the columns of the answer. Run can change them.
+func (p *Plan) Schema() *columnar.Schema { return p.chain.Answer }
+
+// spell returns a parameter as the user would write it. value is "" for a switch.
+func (p *Plan) spell(name, value string) string {
+	switch {
+	case !p.env.Flags:
+		return name + "=" + cmp.Or(value, "true")
+	case value == "":
+		return "--" + name
+	}
+	return "--" + name + " " + shell.Quote(value)
+}
+
+func (p *Plan) notef(format string, args ...any) {
+	p.notes = append(p.notes, fmt.Sprintf(format, args...))
+}

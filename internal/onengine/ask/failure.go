@@ -1,0 +1,140 @@
+package ask
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// parameters has the parameter behind each step of a chain.
+var parameters = map[string]string{
+	question.FieldsStep: "a field of the line", question.RangeStep: "time", question.WhereStep: "where", question.GroupStep + ".keys": "by",
+	question.GroupStep: "compute", question.GroupStep + ".results": "compute", question.HavingStep: "having", question.SelectStep: "select or order",
+}
+
+// errorRow is a row of dsl.ErrorSchema.
+type errorRow struct {
+	batch *columnar.Batch
+	row   int32
+}
+
+// text returns "" for null.
+func (e errorRow) text(column string) string {
+	values := e.batch.Cols[dsl.ErrorSchema.Index(column)]
+	if values.IsNull(int(e.row)) {
+		return ""
+	}
+	if raw, ok := values.(*array.Binary); ok {
+		return raw.ValueString(int(e.row))
+	}
+	return values.ValueStr(int(e.row))
+}
+
+// failed handles error rows: it corrects the guess, skips them, or ends the query.
+func (r *run) failed(b *columnar.Batch) error {
+	var first errorRow
+	var misfits [][]byte
+	for row := range b.Selected() {
+		e := errorRow{b, row}
+		if r.q.Records && e.isTombstone() {
+			r.tombstones++
+			continue
+		}
+		if r.summary.Skipped++; first.batch == nil {
+			first = e
+		}
+		if r.source != nil && r.refits > 0 && e.text("node") == sourceName && e.text("raw") != "" {
+			misfits = append(misfits, []byte(e.text("raw")))
+		}
+	}
+	if first.batch == nil {
+		return nil
+	}
+	var changed []string
+	if misfits != nil {
+		r.refits--
+		if r.next, changed = r.refit(misfits); r.next != nil && r.pipe == "" && r.out.Discard() {
+			if changed != nil {
+				r.next.notef("the guess is changed to %s, because of %s", strings.Join(changed, ", "), r.describe(first))
+			}
+			return errRefit
+		}
+	}
+	if !r.q.SkipErrors {
+		return question.Errorf(BadRow, "%s; %s, or skip such rows with %s", r.describe(first), r.remedy(first, changed), r.spell("skip-errors", ""))
+	}
+	if r.firstSkipped == "" {
+		r.firstSkipped = r.describe(first)
+	}
+	return nil
+}
+
+func (e errorRow) isTombstone() bool {
+	return e.text("node") == sourceName && e.text("raw") == "" && strings.Contains(e.text("cause"), "tombstone")
+}
+
+// describe returns where and why a row has failed.
+func (r *run) describe(e errorRow) string {
+	var parts []string
+	if split := e.text("split"); split != "" {
+		unit := "line"
+		for _, n := range r.graph.Nodes {
+			switch {
+			case n.Kind != dsl.Source || n.Name != e.text("source"):
+			case n.Verb == "topic":
+				unit = "offset"
+			case n.Format.Name == "parquet" || n.Format.Name == "avro":
+				unit = "row"
+			}
+		}
+		parts = append(parts, split+", "+unit+" "+e.text("offset"))
+	} else if row := e.text("row"); row != "" {
+		parts = append(parts, fmt.Sprintf("the row %.200s", row))
+	}
+	if step, ours := strings.CutPrefix(e.text("node"), stepPrefix); ours {
+		parts = append(parts, cmp.Or(parameters[step], step))
+	} else if r.source == nil {
+		parts = append(parts, step)
+	}
+	return strings.Clone(strings.Join(append(parts, e.text("cause")), ": "))
+}
+
+// remedy returns what to do about a row. changed lists types that would fit it.
+func (r *run) remedy(e errorRow, changed []string) string {
+	switch step, ours := strings.CutPrefix(e.text("node"), stepPrefix); {
+	case changed != nil:
+		return "ask again with " + r.spell("schema", strings.Join(changed, ", "))
+	case ours && step != question.FieldsStep:
+		return "put the expression in try(…) to get null"
+	case r.source == nil:
+		return "correct " + r.q.Source
+	case e.isTombstone():
+		return "leave out tombstones with " + r.spell("records", "")
+	}
+	return "set a column's type with " + r.spell("schema", "NAME: TYPE")
+}
+
+// noteLosses names all rows that are not in the answer for another reason than the query.
+func (r *run) noteLosses(stats engine.Stats) {
+	if r.firstSkipped != "" {
+		r.note(fmt.Sprintf("rows skipped: %d, such as %s", r.summary.Skipped, r.firstSkipped))
+	}
+	if r.tombstones > 0 {
+		r.note(fmt.Sprintf("tombstones left out: %d", r.tombstones))
+	}
+	for i, n := range stats.Nodes {
+		if n.Late > 0 {
+			r.note(fmt.Sprintf("late rows at %s: %d; %s shows them", n.Name, n.Late, r.spell("node", n.Name+".late")))
+		}
+		if n.Errors > 0 && r.graph.Nodes[i].OnError.Action == dsl.Drop {
+			r.note(fmt.Sprintf("rows dropped at %s: %d, such as: %s", n.Name, n.Errors, n.LastError))
+		}
+	}
+}

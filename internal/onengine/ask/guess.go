@@ -1,0 +1,119 @@
+package ask
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// guess sets the source and builds the plan. It takes a larger sample if the query uses a column that the
+// small one has no value of.
+func (p *Plan) guess(sample func(thorough bool) (*infer.Source, error)) (err error) {
+	for thorough := p.env.Thorough; ; thorough = true {
+		if p.source, err = sample(thorough); err != nil {
+			return err
+		}
+		err = p.build()
+		fault, _ := errors.AsType[*Error](err)
+		unknown := fault != nil && fault.Rule == "unknown-column"
+		if unknown && p.source.Format == "lines" && p.source.Columns != nil { // the compiler has seen only those that are named
+			fault.Message = p.logFields(fault.Message)
+		}
+		rare := unknown && p.source.Partial() && p.source.Format == "json" && !strings.Contains(fault.Message, "did you mean")
+		if !thorough && (rare || p.valueless() != nil) {
+			continue
+		}
+		if rare {
+			fault.Message += "; if only rows outside the sample have it, add " + p.spell("schema", "NAME: TYPE")
+		}
+		return err
+	}
+}
+
+func (p *Plan) logFields(message string) string {
+	message, _, _ = strings.Cut(message, "; ")
+	message += "; the source has line"
+	for _, c := range p.source.Columns {
+		message += ", " + c.Name()
+	}
+	return message
+}
+
+// guessedColumns returns the columns whose types the query leaves to the guess.
+func (p *Plan) guessedColumns() []*infer.Column {
+	return slices.DeleteFunc(slices.Clone(p.source.Columns), func(c *infer.Column) bool { return !slices.Contains(p.declared.Columns, c) })
+}
+
+// valueless returns the columns that the query names, and that are text only because the sample has no value of them.
+func (p *Plan) valueless() (names []string) {
+	if p.declared == nil || !p.source.Partial() {
+		return nil
+	}
+	for _, c := range p.guessedColumns() {
+		if len(c.Values) == 0 && c.Type.Kind == columnar.String && p.q.Mentions(c.Name()) {
+			names = append(names, c.Name())
+		}
+	}
+	return names
+}
+
+// guessNotes returns those doubts of the guess that can concern the answer.
+func (p *Plan) guessNotes() (notes []string) {
+	if p.source == nil {
+		return nil
+	}
+	guessed, editable := p.guessedColumns(), false
+	for _, note := range p.source.Notes {
+		timed := p.chain.Timed && p.q.Time == ""
+		unused := func(c *infer.Column) bool {
+			return strings.HasPrefix(note, c.Name()+" ") && (!slices.Contains(guessed, c) || !p.names(c.Name()) && !(timed && p.source.InEventTime(c)))
+		}
+		if slices.ContainsFunc(p.source.Columns, unused) || strings.Contains(note, "event_time") && !timed && (p.source.Format != "lines" || !p.names("time")) {
+			continue
+		}
+		if choice, ok := strings.CutSuffix(note, "times too; see event_time"); ok {
+			note = choice + "times too; choose with " + p.spell("time", "COLUMN")
+		} else {
+			editable = editable || strings.Contains(note, "; ")
+		}
+		notes = append(notes, note)
+	}
+	if editable && p.env.Flags {
+		notes = append(notes, "--schema sets a type, and --time the time; for other options, edit the output of --as-pipeline and query that with --node "+sourceName)
+	}
+	for _, name := range p.valueless() {
+		notes = append(notes, fmt.Sprintf("the sample has no value of %s, so it is read as text; if it holds numbers, add %s", name, p.spell("schema", name+": float64")))
+	}
+	if p.source.Format == "csv" && p.q.ShowsAll() && strings.ContainsAny(p.source.Path, "*?[") {
+		notes = append(notes, "the columns are those of the first file")
+	}
+	return notes
+}
+
+// refit returns the plan for a guess that also fits some rows, and the columns whose types differ in it.
+// It returns nil if there is no better guess, or the query does not work with that.
+func (p *Plan) refit(misfits [][]byte) (_ *Plan, changed []string) {
+	next := *p
+	if next.source = p.source.Refit(misfits); next.source == nil || next.build() != nil || next.declared.YAML() == p.declared.YAML() {
+		return nil, nil
+	}
+	for _, c := range next.declared.Columns {
+		i := slices.IndexFunc(p.declared.Columns, func(old *infer.Column) bool { return old.Name() == c.Name() })
+		if i < 0 || p.declared.Columns[i].Type == c.Type {
+			continue
+		}
+		textual := c.Type.Kind == columnar.String || c.Type.Kind == columnar.JSON
+		if textual && p.q.SkipErrors { // then these are the rows to skip
+			return nil, nil
+		}
+		changed = append(changed, c.Name()+": "+c.Type.Values())
+	}
+	if p.chain.Timed && next.chain.TimeColumn != p.chain.TimeColumn && p.chain.TimeColumn != "" { // that would be another question
+		return nil, nil
+	}
+	return &next, changed
+}

@@ -1,0 +1,152 @@
+package ask
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+var notInName = regexp.MustCompile(`[^a-z0-9]+`)
+
+// Pipeline returns a pipeline file that computes the same rows, or "" for a plan of Component.
+func (p *Plan) Pipeline() string {
+	if p.source == nil {
+		return ""
+	}
+	w := pipelineWriter{Plan: p, last: sourceName, windows: p.q.Window != "" && p.declared.Key == nil}
+	for _, s := range p.chain.Steps {
+		w.step(s)
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "pipeline: %s\n", p.pipelineName())
+	if p.settings.Zone.String() != "UTC" {
+		fmt.Fprintf(&b, "zone: %s\n", infer.Scalar(p.q.Zone))
+	}
+	if p.q.SkipErrors {
+		b.WriteString("on_error: drop\n")
+	}
+	fmt.Fprintf(&b, "\nsources:\n  %s:\n%s", sourceName, infer.Indent(w.sourceText(), 4))
+	if w.operators.Len() > 0 {
+		b.WriteString("\noperators:\n" + w.operators.String())
+	}
+	b.WriteString("\nsinks:\n")
+	if p.q.Order != nil || p.q.Limit != "" && p.settings.Limit > 0 {
+		b.WriteString("  # A pipeline has no final order or limit. Apply them when you query its sink, or see: millrace list top\n")
+	}
+	fmt.Fprintf(&b, "  answer:\n    from: %s\n    stdout: {} # or topic: NAME, which queries and charts can read\n", w.last)
+	return b.String()
+}
+
+func (p *Plan) pipelineName() string {
+	name := filepath.Base(cmp.Or(p.pipe, p.q.Source))
+	if p.topic == nil {
+		name, _, _ = strings.Cut(name, ".")
+	}
+	// The name is also a consumer group's, and the topic's own may be taken.
+	return strings.TrimLeft(fmt.Sprintf("%.80s_query", notInName.ReplaceAllString(strings.ToLower(name), "_")), "_")
+}
+
+// pipelineWriter writes the steps of a chain as YAML.
+type pipelineWriter struct {
+	*Plan
+	operators strings.Builder
+	last      string // the component that the next one reads
+	windows   bool   // window becomes a real one; a table can only have it as a key
+	timed     bool   // an aggregate depends on the order of rows
+}
+
+func (w *pipelineWriter) sourceText() string {
+	s := *w.declared
+	switch column, text := w.chain.TimeColumn, w.chain.Time; {
+	case !w.windows && !w.timed:
+		s.Time = nil
+	case text == "":
+		s.Time = nil
+		return s.YAML() + "event_time: {arrival: true}\n"
+	default:
+		s.SetTime(column, text)
+	}
+	if w.topic != nil && w.canSeek() {
+		s.Start = w.seekTime()
+	}
+	if w.q.Records {
+		return s.YAML() + "on_error: drop # a tombstone has no row\n"
+	}
+	return s.YAML()
+}
+
+func (w *pipelineWriter) step(s question.Step) {
+	switch s.Verb {
+	case "":
+		w.timed = w.timed || s.Name == question.TimedStep
+	case "filter":
+		w.operator(s.Name, "filter: "+infer.Expression(strings.TrimSpace(s.Config.Get("where").Text))+"\n")
+	case "set":
+		w.operator(s.Name, "set:\n"+entriesText(s.Config.Get("columns").Map, "  "))
+	case "aggregate":
+		w.operator(s.Name, "aggregate:\n"+infer.Indent(w.aggregateText(s.Config), 2))
+	case "map":
+		if w.q.Select != nil || !w.q.Groups() && w.declared.Record != nil {
+			w.operator(s.Name, "map:\n"+entriesText(w.chain.Selected, "  ")+w.keyText(s))
+		}
+	}
+}
+
+func (w *pipelineWriter) operator(name, text string) {
+	fmt.Fprintf(&w.operators, "  %s:\n    from: %s\n%s", name, w.last, infer.Indent(text, 4))
+	w.last = name
+}
+
+func (w *pipelineWriter) aggregateText(config spec.Config) (text string) {
+	by := config.Get("by")
+	for i, name := range by.Names {
+		switch computed := slices.IndexFunc(by.Map, func(e spec.Entry) bool { return e.Key == name.Text }); {
+		case i == 0 && w.windows:
+		case computed >= 0:
+			text += entriesText(by.Map[computed:computed+1], "  - ")
+		default:
+			text += "  - " + infer.Scalar(name.Text) + "\n"
+		}
+	}
+	if text != "" {
+		text = "by:\n" + text
+	}
+	if w.windows {
+		zone := ""
+		if w.settings.Zone.String() != "UTC" {
+			zone = ", zone: " + infer.Scalar(w.q.Zone)
+		}
+		text += "# Unlike in a query, a row is late if its window has closed; see out_of_order.\n" +
+			"window: {tumbling: " + strings.TrimSpace(w.q.Window) + zone + "}\n" // truncate has accepted it as a length
+	}
+	return text + "compute:\n" + entriesText(config.Get("compute").Map, "  ")
+}
+
+// keyText returns the entries of a map for those columns of a table's key that the query does not select.
+func (w *pipelineWriter) keyText(selected question.Step) (text string) {
+	for i, column := range w.chain.Key {
+		if hidden := column - len(w.Schema().Columns); hidden >= 0 && !w.windows {
+			name := w.chain.Table.Key[i]
+			for w.Schema().Index(name) >= 0 {
+				name += "_"
+			}
+			value := selected.Config.Get("columns").Map[len(w.chain.Selected)+hidden].Value
+			text += "  " + infer.Key(name) + ": " + infer.Expression(value.Text) + " # a sink needs the table's key\n"
+		}
+	}
+	return text
+}
+
+func entriesText(entries []spec.Entry, indent string) (text string) {
+	for _, e := range entries {
+		text += indent + infer.Key(e.Key) + ": " + infer.Expression(e.Value.Text) + "\n"
+	}
+	return text
+}

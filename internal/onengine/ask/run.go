@@ -1,0 +1,216 @@
+package ask
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// maxRefits is how often a query guesses again.
+const maxRefits = 10
+
+var (
+	errEnough = errors.New("the limit is reached")
+	errRefit  = errors.New("the guess has changed")
+)
+
+// run is one attempt at an answer.
+type run struct {
+	*Plan
+	out     Writer
+	sorter  *sorter    // nil if rows go out as they come
+	follows *following // nil unless the query follows a table
+
+	refits       int   // that are left
+	next         *Plan // set with errRefit
+	firstSkipped string
+	tombstones   int64
+
+	mu      sync.Mutex // guards summary.Notes
+	summary Summary
+}
+
+// Run writes the answer to out. A query that follows returns nil once ctx ends.
+func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
+	ctx, stop := p.watchPartitions(ctx)
+	defer stop()
+	for refits := maxRefits; ; {
+		r := &run{Plan: p, out: out, refits: refits}
+		err := r.run(ctx)
+		if errors.Is(err, errRefit) {
+			*p, refits = *r.next, r.refits
+			continue
+		}
+		if err == nil && !p.env.Follow && p.settings.Limit > 0 {
+			r.noteTimes(ctx)
+		}
+		r.summary.Time, r.summary.Key = p.chain.TimeColumn, p.key()
+		return r.summary, p.classify(err)
+	}
+}
+
+// key returns Summary.Key.
+func (p *Plan) key() []string {
+	if p.chain.Table == nil {
+		return nil
+	}
+	key := p.chain.Table.Key
+	if p.topic != nil && p.topic.sink != nil && !p.q.Groups() {
+		key = p.topic.sink.Key
+	}
+	if slices.ContainsFunc(key, func(name string) bool { return p.Schema().Index(name) < 0 }) {
+		return nil
+	}
+	return key
+}
+
+func (r *run) run(ctx context.Context) (err error) {
+	schema := r.Schema()
+	if r.env.Follow {
+		if schema, err = r.follow(); err != nil {
+			return err
+		}
+	} else if r.chain.Order != nil {
+		r.sorter = newSorter(r.chain, r.settings.Limit, r.env)
+		defer r.sorter.close()
+	}
+	for _, note := range slices.Concat(r.notes, r.guessNotes()) {
+		r.note(note)
+	}
+	if err = r.out.Begin(schema); err == nil && r.settings.Limit > 0 {
+		err = r.read(ctx)
+	}
+	if err == nil && r.sorter != nil {
+		err = r.sorter.drain(func(b *columnar.Batch) error { return cmp.Or(context.Cause(ctx), r.write(b)) })
+	}
+	if err == nil || errors.Is(err, errEnough) || r.env.Follow && ctx.Err() != nil {
+		return r.out.End()
+	}
+	return err
+}
+
+func (r *run) read(ctx context.Context) error {
+	if err := r.checkOffsets(); err != nil {
+		return err
+	}
+	services := services{r.env.Registry}
+	if r.topic != nil {
+		services = append(services, r.topicRange())
+	}
+	stats, err := engine.Once(ctx, engine.OnceOptions{Graph: r.graph, Cluster: r.env.Cluster, Services: services, TempDir: r.env.TempDir,
+		Logger: Warnings(r.note), Rows: r.take, Progress: r.progress})
+	r.summary.Read = rowsRead(stats)
+	r.noteLosses(stats)
+	return err
+}
+
+func rowsRead(stats engine.Stats) (rows int64) {
+	for _, n := range stats.Nodes {
+		if n.Kind == dsl.Source {
+			rows += n.In
+		}
+	}
+	return rows
+}
+
+// take receives the rows of the graph's sinks.
+func (r *run) take(sink *dsl.Node, b *columnar.Batch) error {
+	switch {
+	case sink.Name == dsl.ErrorsSink:
+		return r.failed(b)
+	case r.follows != nil:
+		return r.follows.apply(b)
+	case r.sorter != nil:
+		return cmp.Or(r.sorter.add(b), r.checkRows(min(r.sorter.added, r.settings.Limit)))
+	}
+	return r.write(b)
+}
+
+// write passes on the answer's columns of b, up to the limit.
+func (r *run) write(b *columnar.Batch) error {
+	view := columnar.Batch{Schema: r.Schema(), Cols: b.Cols[:len(r.Schema().Columns)], Rows: b.Rows, Sel: b.Sel}
+	if left := r.settings.Limit - r.summary.Rows; int64(b.Len()) > left {
+		view.Sel = slices.Collect(b.Selected())[:left]
+	}
+	r.summary.Rows += int64(view.Len())
+	if err := r.checkRows(r.summary.Rows); err != nil {
+		return err
+	}
+	if err := r.out.Write(&view); err != nil || r.summary.Rows < r.settings.Limit {
+		return err
+	}
+	return errEnough
+}
+
+func (p *Plan) checkRows(rows int64) error {
+	if most := p.env.MaxRows; most > 0 && rows > most {
+		return question.Errorf(OverLimit, "the answer has more than the limit of %d rows; filter or group them, set limit, or use millrace query", most)
+	}
+	return nil
+}
+
+// progress ends an epoch.
+func (r *run) progress(stats engine.Stats) error {
+	if r.env.Progress != nil {
+		r.env.Progress(rowsRead(stats))
+	}
+	if r.follows != nil && r.follows.screen != nil {
+		return r.follows.redraw()
+	}
+	if r.env.Follow {
+		return r.out.Flush()
+	}
+	return r.checkRead(rowsRead(stats))
+}
+
+// note can be called from any goroutine.
+func (r *run) note(text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if text = r.graph.Hide(text); slices.Contains(r.summary.Notes, text) {
+		return
+	}
+	if r.summary.Notes = append(r.summary.Notes, text); r.env.Note != nil {
+		r.env.Note(text)
+	}
+}
+
+// services are those of the query's connectors.
+type services []any
+
+// Extend implements engine.Services.
+func (s services) Extend(env connectors.Env) connectors.Env {
+	for _, service := range s {
+		env = env.WithService(service)
+	}
+	return env
+}
+
+// Warnings returns a logger that passes the text of each warning to note.
+func Warnings(note func(string)) *slog.Logger { return slog.New(warnings(note)) }
+
+type warnings func(string)
+
+func (warnings) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelWarn }
+func (w warnings) WithAttrs([]slog.Attr) slog.Handler         { return w }
+func (w warnings) WithGroup(string) slog.Handler              { return w }
+
+func (w warnings) Handle(_ context.Context, r slog.Record) error {
+	text := r.Message
+	for a := range r.Attrs {
+		if a.Key != "node" && a.Key != "pipeline" && a.Key != "source" {
+			text += ", " + a.String()
+		}
+	}
+	w(text)
+	return nil
+}

@@ -1,0 +1,186 @@
+package ask
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"io"
+	"slices"
+
+	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/internal/spill"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// runBytes is the memory in which rows are sorted before they are spilled. entryBytes is the size of an entry.
+const (
+	runBytes   = 64 << 20
+	entryBytes = 32
+)
+
+// sorter sorts any number of rows in bounded memory. Rows with equal keys keep their order.
+//
+// With a limit it keeps only the best rows so far, and refuses the others by their key. What does not fit in
+// memory is spilled in sorted runs, which are merged. In a run a row is:
+//
+//	length of the key  length of both  key  values
+//	4 bytes            4
+type sorter struct {
+	schema          *columnar.Schema
+	encoder         *rowEncoder
+	limit, added    int64
+	memory, maxSize int64
+
+	data, spare []byte // keys and values of the open run
+	entries     []entry
+	worst       []byte // no key from this one on is within the limit; nil until that is known
+
+	spilled spill.File
+	ends    []int64 // of the runs
+}
+
+// entry locates a row in data. prefix is the start of its key, which decides most comparisons without a cache miss.
+type entry struct {
+	prefix          [2]uint64
+	at, values, end uint32
+}
+
+func newSorter(c *question.Chain, limit int64, env Env) *sorter {
+	return &sorter{schema: c.Answer, encoder: newRowEncoder(c), limit: limit, spilled: spill.File{Dir: env.TempDir},
+		memory: min(runBytes, cmp.Or(env.StateMemory, runBytes)), maxSize: env.MaxSpillBytes}
+}
+
+func (s *sorter) add(b *columnar.Batch) error {
+	s.encoder.begin(b)
+	s.added += int64(b.Len())
+	for i := range s.encoder.rows {
+		at := len(s.data)
+		if s.data = s.encoder.appendKey(s.data, i); s.worst != nil && bytes.Compare(s.data[at:], s.worst) >= 0 {
+			s.data = s.data[:at]
+			continue
+		}
+		var prefix [16]byte
+		copy(prefix[:], s.data[at:])
+		values := len(s.data)
+		s.data = s.encoder.appendValues(s.data, i)
+		s.entries = append(s.entries, entry{[2]uint64{binary.BigEndian.Uint64(prefix[:]), binary.BigEndian.Uint64(prefix[8:])}, uint32(at), uint32(values), uint32(len(s.data))})
+		if int64(len(s.data)+entryBytes*len(s.entries)) >= s.memory {
+			if err := s.spill(); err != nil {
+				return err
+			}
+		}
+	}
+	if int64(len(s.entries))/2 >= s.limit {
+		s.keepBest()
+	}
+	return nil
+}
+
+func (s *sorter) sort() {
+	slices.SortFunc(s.entries, func(a, b entry) int {
+		switch {
+		case a.prefix[0] != b.prefix[0]:
+			return cmp.Compare(a.prefix[0], b.prefix[0])
+		case a.prefix[1] != b.prefix[1]:
+			return cmp.Compare(a.prefix[1], b.prefix[1])
+		}
+		return cmp.Or(bytes.Compare(s.data[a.at:a.values], s.data[b.at:b.values]), cmp.Compare(a.at, b.at))
+	})
+}
+
+// keepBest drops the rows beyond the limit.
+func (s *sorter) keepBest() {
+	s.sort()
+	kept := s.spare[:0]
+	s.entries = s.entries[:s.limit]
+	for i, e := range s.entries {
+		at := uint32(len(kept))
+		kept, s.entries[i] = append(kept, s.data[e.at:e.end]...), entry{e.prefix, at, at + e.values - e.at, at + e.end - e.at}
+	}
+	last := s.entries[s.limit-1]
+	s.data, s.spare, s.worst = kept, s.data, append(s.worst[:0], kept[last.at:last.values]...)
+}
+
+func (s *sorter) spill() error {
+	if s.maxSize > 0 && s.spilled.Size()+int64(len(s.data)) > s.maxSize {
+		return question.Errorf(OverLimit, "sorting needs more than the limit of %d MiB of temporary files; select fewer columns, set limit, or use millrace query", s.maxSize>>20)
+	}
+	s.sort()
+	for _, e := range s.entries {
+		s.spare = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(s.spare[:0], e.values-e.at), e.end-e.at)
+		s.spare = append(s.spare, s.data[e.at:e.end]...)
+		if _, err := s.spilled.Write(s.spare); err != nil {
+			return err
+		}
+	}
+	s.ends, s.data, s.entries = append(s.ends, s.spilled.Size()), s.data[:0], s.entries[:0]
+	return nil
+}
+
+// drain emits the rows in order. Those beyond the limit may be among them.
+func (s *sorter) drain(emit func(*columnar.Batch) error) error {
+	out := newRowDecoder(s.schema, emit)
+	if s.ends != nil {
+		return s.merge(out)
+	}
+	s.sort()
+	for _, e := range s.entries {
+		if err := out.add(s.data[e.values:e.end]); err != nil {
+			return err
+		}
+	}
+	return out.flush()
+}
+
+func (s *sorter) merge(out *rowDecoder) error {
+	if err := s.spill(); err != nil {
+		return err
+	}
+	all, err := s.spilled.Reader()
+	var runs []*sortedRun // by their next row, the first last
+	advance := func(r *sortedRun) error {
+		if more, err := r.next(); !more {
+			return err
+		}
+		at, _ := slices.BinarySearchFunc(runs, r, func(a, b *sortedRun) int { return cmp.Or(bytes.Compare(b.key, a.key), b.number-a.number) })
+		runs = slices.Insert(runs, at, r)
+		return nil
+	}
+	for from, i := int64(0), 0; i < len(s.ends) && err == nil; from, i = s.ends[i], i+1 {
+		err = advance(&sortedRun{number: i, reader: bufio.NewReaderSize(io.NewSectionReader(all, from, s.ends[i]-from), 32<<10)})
+	}
+	for err == nil && len(runs) > 0 {
+		r := runs[len(runs)-1]
+		runs = runs[:len(runs)-1]
+		if err = out.add(r.row[len(r.key):]); err == nil {
+			err = advance(r)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return out.flush()
+}
+
+func (s *sorter) close() { _ = s.spilled.Close() } // nothing in the file is needed any more
+
+// sortedRun reads the rows of a run.
+type sortedRun struct {
+	number   int
+	reader   *bufio.Reader
+	head     [8]byte
+	row, key []byte
+}
+
+func (r *sortedRun) next() (more bool, err error) {
+	if _, err = io.ReadFull(r.reader, r.head[:]); err == io.EOF {
+		return false, nil
+	} else if err == nil {
+		size := int(binary.BigEndian.Uint32(r.head[4:]))
+		r.row = slices.Grow(r.row[:0], size)[:size]
+		r.key = r.row[:binary.BigEndian.Uint32(r.head[:])]
+		_, err = io.ReadFull(r.reader, r.row)
+	}
+	return err == nil, spill.Outage(err)
+}

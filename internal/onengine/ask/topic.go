@@ -1,0 +1,286 @@
+package ask
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/log/client"
+)
+
+// topicInput is what a plan knows of its topic.
+type topicInput struct {
+	name         string
+	client       *client.Client
+	starts, ends logrange.Offsets // of the whole topic, when the query began
+	from         logrange.Offsets // where the query begins
+	byRecordKey  bool             // it is a table by the keys of its records
+	sink         *outputs.Sink    // nil unless the source is PIPELINE:NAME
+	empty        bool             // it has nothing to guess columns from
+}
+
+// Topic plans a query of a topic, or of PIPELINE:NAME. It reads no file and no environment variable, whatever q holds.
+func Topic(ctx context.Context, q Query, env Env) (*Plan, error) {
+	p, err := newPlan(q, env)
+	if err != nil {
+		return nil, err
+	}
+	p.topic = &topicInput{name: q.Source, client: client.New(env.Cluster, client.Options{Logger: p.env.Logger})}
+	if pipeline, name, ok := strings.Cut(q.Source, ":"); !topicname.Valid(pipeline) || ok && !topicname.Valid(name) {
+		return nil, question.Invalid("source", "%q is neither a topic nor PIPELINE:NAME", q.Source)
+	} else if ok {
+		if err := p.findSink(ctx, pipeline, name); err != nil {
+			return nil, err
+		}
+	}
+	ctx, stop := p.watchPartitions(ctx)
+	defer stop()
+	if err := p.openTopic(ctx); err != nil {
+		return nil, p.classify(cmp.Or(context.Cause(ctx), err))
+	}
+	return p, nil
+}
+
+// findSink takes the source from what a pipeline has recorded of its sinks.
+func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) {
+	var all *outputs.Outputs
+	if p.env.Outputs != nil {
+		all, err = p.env.Outputs(ctx, pipeline)
+	} else {
+		all, err = outputs.Read(ctx, p.env.Cluster, pipeline)
+	}
+	for cause, kind := range map[error]Kind{outputs.ErrNone: NotFound, outputs.ErrInvalid: BadRow, client.ErrNotAuthorized: Forbidden} {
+		if errors.Is(err, cause) {
+			return question.Errorf(kind, "%v", err)
+		}
+	}
+	if err != nil {
+		return p.classify(err)
+	}
+	sink, err := all.Sink(name)
+	if err != nil {
+		return question.Errorf(NotFound, "%v", err)
+	}
+	options := map[string]string{}
+	for name, values := range sink.Options {
+		if len(values) > 0 {
+			options[name] = values[0]
+		}
+	}
+	p.topic.name, p.topic.sink, p.topic.byRecordKey = sink.Topic, sink, sink.Table
+	if p.source = infer.Declared(sink.Topic, sink.Format, options, sink.Schema()); sink.Time != "" {
+		p.source.SetTime(sink.Time, "")
+	}
+	if !sink.Table && len(sink.Key) > 0 {
+		p.source.Key = sink.Key
+	}
+	if sink.Windows == "closed" {
+		p.notef("%s has only closed windows; for the open ones too, give its aggregate emit: on_change", p.q.Source)
+	}
+	if sink.Provisional {
+		p.notef("the rows of %s have no stable key, so outdated results of earlier runs can be among them", p.q.Source)
+	}
+	p.q.Zone = cmp.Or(p.q.Zone, all.Zone)
+	p.settings, err = p.q.Parse(time.Now())
+	return err
+}
+
+func (p *Plan) openTopic(ctx context.Context) (err error) {
+	t := p.topic
+	if t.starts, t.ends, err = infer.Bounds(ctx, t.client, t.name); err != nil {
+		return err
+	}
+	if t.from = t.starts; !p.seekTime().IsZero() {
+		// A transaction marker can make this too early, but never too late.
+		if t.from, err = t.client.ListOffsets(ctx, client.AtTimestamp(p.seekTime().UnixMilli()), slices.Collect(maps.Keys(t.starts))...); err != nil {
+			return err
+		}
+	}
+	if t.sink != nil {
+		err = p.build()
+	} else {
+		err = p.guessTopic(ctx)
+	}
+	if err == nil && !p.canSeek() {
+		t.from = t.starts
+	}
+	return err
+}
+
+func (p *Plan) guessTopic(ctx context.Context) error {
+	t := p.topic
+	compacted, err := infer.Compacted(ctx, t.client, t.name)
+	if errors.Is(err, client.ErrNotAuthorized) {
+		if !p.q.Records {
+			p.notef("every record counts, even if %s is compacted: finding that out needs the operation describe_configs on it", t.name)
+		}
+	} else if err != nil {
+		return err
+	}
+	if t.byRecordKey = compacted; compacted {
+		t.from = t.starts
+	}
+	err = p.guess(func(thorough bool) (*infer.Source, error) { return p.sampleTopic(ctx, thorough) })
+	if fault, ok := errors.AsType[*Error](err); ok && t.empty && fault.Rule == "unknown-column" {
+		p.notef("%s has no values, so its columns are unknown", t.name)
+		p.q, t.from = Query{Source: p.q.Source, Zone: p.q.Zone, Select: []string{"record_time"}}, t.ends
+		err = p.build()
+	}
+	if err == nil && p.q.Records && p.source.Format == "debezium" {
+		return question.Invalid("records", "Debezium's changes are always read as their table; millrace consume shows the records")
+	}
+	return err
+}
+
+func (p *Plan) sampleTopic(ctx context.Context, thorough bool) (*infer.Source, error) {
+	t, size := p.topic, int64(infer.QueryRecords)
+	if thorough {
+		size = infer.SampleRecords / 4
+	}
+	records, whole, err := t.sample(ctx, t.from, size)
+	if err == nil && !hasValue(records) && !maps.Equal(t.from, t.starts) {
+		records, whole, err = t.sample(ctx, t.starts, size)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s, err := infer.TopicForQuery(ctx, p.env.Registry, t.name, records, whole && maps.Equal(t.from, t.starts), t.byRecordKey)
+	switch {
+	case codec.Halts(err):
+		return nil, err
+	case err != nil:
+		return nil, question.Errorf(BadRow, "%v", err)
+	case s.Format != "":
+	case p.q.Schema != nil:
+		s.Format = "json"
+	case p.env.Follow:
+		if err := p.awaitRecords(ctx); err != nil {
+			return nil, err
+		}
+		return p.sampleTopic(ctx, thorough)
+	default:
+		s.Format, t.empty = "lines", true
+	}
+	return s, nil
+}
+
+// awaitRecords returns once the topic has grown.
+func (p *Plan) awaitRecords(ctx context.Context) (err error) {
+	t := p.topic
+	if p.env.Note != nil {
+		p.env.Note("waiting for the first record of " + t.name + ", to guess its columns")
+	}
+	for known := t.ends; err == nil && maps.Equal(known, t.ends); {
+		if err = wait.For(ctx, 250*time.Millisecond); err == nil {
+			t.starts, t.ends, err = infer.Bounds(ctx, t.client, t.name)
+		}
+	}
+	t.from = t.starts
+	return err
+}
+
+// declareTopic adds the parts of records that the query needs to s, and the key if it is a table.
+func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
+	t := p.topic
+	part := func(name string) string {
+		column := s.FreeName(question.RecordPrefix + name)
+		if o := (connectors.Option{Name: column, Value: name}); !slices.Contains(s.Record, o) {
+			if s.Record = append(s.Record, o); !p.q.Mentions(column) {
+				in.Hidden = append(in.Hidden, column)
+			}
+		}
+		return column
+	}
+	for _, c := range question.RecordColumns {
+		if p.q.Mentions(c.Name) {
+			part(strings.TrimPrefix(c.Name, question.RecordPrefix))
+		}
+	}
+	if in.Time == "" {
+		in.Time = part("time")
+	}
+	switch {
+	case p.q.Records && s.Format != "debezium":
+		s.Key, s.Columns = nil, slices.DeleteFunc(s.Columns, func(c *infer.Column) bool { return c.KeyOnly })
+	case s.Key == nil && t.byRecordKey:
+		s.Key = []string{part("key_bytes")}
+	}
+	if t.sink != nil && s.Key != nil {
+		if in.Order = t.sink.Key; slices.Contains(t.sink.Key, t.sink.Time) {
+			in.Order = append([]string{t.sink.Time}, t.sink.Key...)
+		}
+	}
+	if !p.seekTime().IsZero() {
+		p.times.recordTime = part("time")
+		in.Watched = []string{p.times.recordTime}
+	}
+}
+
+// classify returns a failure of the log or the registry as an *Error. Other errors stay as they are.
+func (p *Plan) classify(err error) error {
+	_, trimmed := errors.AsType[*client.OffsetOutOfRangeError](err)
+	_, setup := errors.AsType[*codec.SetupError](err)
+	switch {
+	case p.topic == nil:
+	case errors.Is(err, client.ErrNotAuthorized):
+		return question.Errorf(Forbidden, "not allowed to read the topic %s; an administrator can grant that with: millrace acl create --allow User:NAME --operation read --topic %[1]s", p.topic.name)
+	case errors.Is(err, client.ErrUnknownTopic):
+		return question.Errorf(NotFound, "the topic %s does not exist; see millrace topic list", p.topic.name)
+	case trimmed, errors.Is(err, client.ErrTopicRecreated), errors.Is(err, client.ErrRetriable), errors.Is(err, codec.ErrTransient):
+		return question.Errorf(Unavailable, "%v; ask again", err)
+	case setup:
+		return question.Errorf(BadRow, "%v", err)
+	}
+	return err
+}
+
+// partitionCheck is how often a query asks whether its topic can be read, and how long it waits for the answer.
+const partitionCheck = 3 * time.Second
+
+// watchPartitions returns a context that ends once a partition has been unavailable for longer than an election
+// takes. The log's client would wait for it forever, which suits only a query that follows.
+func (p *Plan) watchPartitions(ctx context.Context) (_ context.Context, stop func()) {
+	if p.topic == nil || p.env.Follow {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	t := p.topic
+	watching.Go(func() {
+		for failures := 0; wait.For(ctx, partitionCheck) == nil; {
+			if err := t.checkLeaders(ctx); err == nil {
+				failures = 0
+			} else if failures++; failures == 3 {
+				cancel(question.Errorf(Unavailable, "%v; see millrace cluster info", err))
+			}
+		}
+	})
+	return ctx, func() { cancel(nil); watching.Wait() }
+}
+
+func (t *topicInput) checkLeaders(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, partitionCheck)
+	defer cancel()
+	described, err := t.client.DescribeTopic(ctx, t.name)
+	if err != nil {
+		return fmt.Errorf("the topic %s is unavailable: %w", t.name, err)
+	}
+	if i := slices.IndexFunc(described.Partitions, func(p client.Partition) bool { return p.Leader < 0 }); i >= 0 {
+		return fmt.Errorf("the partition %s/%d has no leader", t.name, i)
+	}
+	return nil
+}
