@@ -60,6 +60,35 @@ func TestEndedSplitKeepsItsHold(t *testing.T) {
 	}
 }
 
+// TestAppendedOldRowLosesInATable: a finished file took the watermark of the others, so a row that was
+// appended to it counted as new. It replaced a newer row, or brought a deleted one back.
+func TestAppendedOldRowLosesInATable(t *testing.T) {
+	const hour = 3600_000_000
+	for name, test := range map[string]struct{ firstFiles, otherKeys int }{"superseded": {1, 1}, "short of memory": {2, 20_000}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			files := [][]memRow{{{"a", 1, hour}}, append([]memRow{{"a", 2, 5 * hour}, {"b", 0, 5 * hour}}, dayOfKeys(1, test.otherKeys)...)}
+			days := &memSource{step: 1000, splits: files[:test.firstFiles]}
+			j := newMemJob(t, `
+options: {state_memory: 1MiB}
+sources:
+  days: {days: {}, event_time: at}
+operators:
+  latest: {from: days, table: {key: key, delete: value == 0}}
+  appended: {from: latest, filter: value == 3}
+  keys: {from: appended, map: {key: key}}
+sinks:
+  out: {from: keys, keep: {}}
+`, map[string]*memSource{"days": days})
+			j.run(0)
+			days.splits = files
+			j.run(0)
+			files[0] = append(files[0], memRow{"a", 3, 2 * hour}, memRow{"b", 3, 2 * hour}, memRow{"c", 3, 2 * hour})
+			j.want(j.run(0)["out"], "set c")
+		})
+	}
+}
+
 func TestQuietInputHoldsNoWindow(t *testing.T) {
 	t.Parallel()
 	const hour = 3600_000_000

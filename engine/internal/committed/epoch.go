@@ -263,7 +263,7 @@ func (c *Epoch) InitialWatermark(source *dsl.Node, splits map[*dsl.Node][]connec
 			}
 		}
 	}
-	if c.plan.Graph.Bounded() || least == columnar.MaxTime {
+	if c.plan.Graph.Bounded() || least == columnar.MaxTime || c.plan.KeepsOwnWatermarks(source) {
 		return columnar.MinTime
 	}
 	return least

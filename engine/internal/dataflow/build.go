@@ -476,6 +476,7 @@ func (b *Builder) split(f *plan.Fragment, at Split, peers *splitPeers) (*splitTa
 	if n.RecordTimes {
 		t.event = &eventTime{node: n}
 	}
+	t.keepsWatermark = b.env.Plan.KeepsOwnWatermarks(n)
 	t.seen.Store(watermark)
 	t.releasable.Store(b.env.Plan.ReleasesAtEnd(n))
 	return t, nil

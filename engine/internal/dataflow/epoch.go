@@ -73,6 +73,8 @@ type SplitReport struct {
 	Ended      bool // the split was read to its end
 	Released   bool // downstream tasks no longer wait for its watermark
 	Superseded bool // see succession
+
+	KeepsWatermark bool // see plan.Plan.KeepsOwnWatermarks
 }
 
 // taskReport is a keyed task's answer to a barrier.

@@ -73,6 +73,7 @@ type splitTask struct {
 	// finalWatermark is a lower bound on the watermark once the split has ended.
 	finalWatermark int64
 	backfilling    bool // it must stay there: what a higher watermark closed would be discarded
+	keepsWatermark bool // see plan.Plan.KeepsOwnWatermarks
 
 	dirty      atomic.Bool  // something was read since the last barrier
 	drained    atomic.Bool  // the last read caught up
@@ -255,7 +256,7 @@ func (s *splitTask) end() error {
 		}
 	}
 	s.markLoaded()
-	if s.releasable.Load() || s.table != nil || s.backfilling {
+	if s.releasable.Load() || s.table != nil || s.backfilling || s.keepsWatermark {
 		s.splitProgress.update(splitReleased, s.heldAt())
 	} else {
 		s.splitProgress.update(splitEnded, s.heldAt())
@@ -438,7 +439,7 @@ func (s *splitTask) endEpoch(req *barrierRequest) error {
 		return err
 	}
 	report := SplitReport{Node: s.node, Split: s.split, Watermark: s.table.committed(s.clock.watermark), Rows: s.rows, ReadUpTo: s.readUpTo, Holds: !s.released && s.table == nil, Ended: s.ended.Load(), Released: s.released}
-	report.Superseded = s.file.superseded
+	report.Superseded, report.KeepsWatermark = s.file.superseded, s.keepsWatermark
 	if s.position != nil {
 		report.Position = append([]byte(nil), s.position...)
 		s.committed = report.Position

@@ -157,6 +157,26 @@ func (p *Plan) ReleasesAtEnd(source *dsl.Node) bool {
 	return !p.Graph.Bounded() || p.Tables[source] && source.Source.Whole
 }
 
+// KeepsOwnWatermarks reports whether the splits of a bounded source never take the watermark of others. A table dates
+// a row no earlier than its split's watermark, so an old row that is appended would then replace newer ones. That
+// price is paid only where an operator waits for the watermark.
+func (p *Plan) KeepsOwnWatermarks(source *dsl.Node) bool {
+	if !source.Source.Bounded || source.EventTime == nil || source.EventTime.Arrival || p.Tables[source] {
+		return false
+	}
+	feedsTable := false
+	for n := range DownstreamOf(p.Graph, source) {
+		if n.Kind != dsl.Operator {
+			continue
+		}
+		if n.Op.Timing != nil || n.Op.Expires || DatesChanges(n) {
+			return false
+		}
+		feedsTable = feedsTable || n.Op.RisingTimes
+	}
+	return feedsTable
+}
+
 // JoinsByTime reports whether a join gives a stream's rows the version of a source's table as of their time.
 func (p *Plan) JoinsByTime(source *dsl.Node) bool {
 	return slices.ContainsFunc(p.Stages, func(f *Fragment) bool { return f.Head.ReadsChanges(source) && !f.Head.Op.Lookup })

@@ -58,7 +58,7 @@ func (s *releasedSplits) advance(acks *dataflow.Acks, due bool) {
 			continue
 		}
 		r.Watermark = max(r.Watermark, s.last.Position(r.Node, r.Split.ID).WatermarkOrMin())
-		if !due {
+		if !due || r.KeepsWatermark {
 			continue
 		}
 		to, held := least[s.plan.Groups[r.Node]]
