@@ -85,6 +85,33 @@ func TestDeleteInADataDirectory(t *testing.T) {
 	millrace(t, "", run...).want(t, exitOK, "lima")
 }
 
+// The outbox of a sink that an edit had removed outlived the pipeline, and so did the intake of a source.
+func TestDeleteRemovesTheTopicsOfRemovedComponents(t *testing.T) {
+	t.Parallel()
+	addr, _ := server(t, t.TempDir())
+	const text = `pipeline: shop
+sources:
+  in: {topic: orders, schema: {n: int64}}
+  %s
+sinks:
+  out: {from: in, topic: copies}
+  %s
+`
+	first := fmt.Sprintf(text, `web: {http_server: {listen: "127.0.0.1:0"}, schema: {n: int64}}`, `hook: {from: web, http: {url: "http://`+ownAddress(t)+`"}}`)
+	edited, data := fmt.Sprintf(text, "", ""), t.TempDir()
+	for i, version := range []string{first, edited, edited} {
+		row := fmt.Sprintf(`{"n":%d}`, i)
+		millrace(t, row, "produce", "orders", "-b", addr).want(t, exitOK)
+		worker := start(t, "run", file(t, "shop.yaml", version), "-b", addr, "--data", data)
+		untilOutput(t, row, "consume", "copies", "-b", addr)
+		worker.stop(t)
+	}
+	millrace(t, "", "pipeline", "delete", "shop", "--yes", "-b", addr).want(t, exitOK, "shop.intake.web", "shop.outbox.hook")
+	if topics := millrace(t, "", "topic", "list", "-o", "json", "-b", addr).stdout; strings.Contains(topics, `"shop.`) {
+		t.Errorf("internal topics remain:\n%s", topics)
+	}
+}
+
 func TestDeleteLeavesAGroupThatIsNoPipeline(t *testing.T) {
 	t.Parallel()
 	addr, _ := server(t, t.TempDir())

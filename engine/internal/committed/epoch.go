@@ -69,6 +69,8 @@ type Epoch struct {
 	Outboxes   map[string]Outbox // by stable name; the map is replaced, never changed
 	sourceUIDs map[string]UID    // likewise
 
+	unusedTopics []string // see Record
+
 	HasLedgers  bool                       // a sink is ahead of the state
 	Provisional map[string]provisionalRows // not yet in the ledgers, by stable name
 }
@@ -126,6 +128,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.rereads = log.Epoch.Rereads
 	c.rereads.Missed = log.misses
 	c.loadMarks(log)
+	c.loadUnusedTopics(&log.Epoch)
 	c.origins = log.Epoch.Origins
 	return moved, nil
 }

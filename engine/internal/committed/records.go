@@ -81,6 +81,8 @@ type Record struct {
 	Records int `json:"records,omitempty"`
 	// Intakes lists the stable names of the sources that have an intake.
 	Intakes []string `json:"intakes,omitempty"`
+	// UnusedTopics lists the outboxes and intakes of removed sinks and sources, which are deleted with the pipeline.
+	UnusedTopics []string `json:"unused_topics,omitempty"`
 	// Dropped lists the stable names of discarded operator state. They are never reused.
 	Dropped []string `json:"dropped,omitempty"`
 	// Rewinding is the time, in microseconds, of a rewind that has replaced only a part of the state.
