@@ -124,7 +124,7 @@ func TestAdviceToReadAgainWorksWithBrokers(t *testing.T) {
 		return millrace(t, "", "run", file(t, "copy.yaml", text), "--brokers", addr)
 	}
 	run(text).want(t, 0, "1 row in")
-	run(text).want(t, 0, "0 rows in", "to read it again, rename the pipeline, or use `millrace pipeline rewind --to earliest`\n")
+	run(text).want(t, 0, "0 rows in", "to read it again, rename the pipeline, or use `millrace pipeline rewind ", " --to earliest` with the run's --data or --brokers\n")
 	run(strings.Replace(text, "pipeline: copy", "pipeline: again", 1)).want(t, 0, "1 row in")
 }
 

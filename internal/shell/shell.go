@@ -15,3 +15,9 @@ func Quote(s string) string {
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
+
+// Rewind returns the command that rewinds a pipeline, given by its name or file, as a part of a sentence.
+// Without the run's flags the command would act on the default brokers.
+func Rewind(pipeline, to string) string {
+	return "`millrace pipeline rewind " + Quote(pipeline) + " --to " + to + "` with the run's --data or --brokers"
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -36,7 +37,7 @@ func explainNoOutput(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster 
 		case n.Kind == dsl.Source && connectors.LogTopic(n.Source) != "":
 			why = append(why, explainEmptyTopic(ctx, g, n, resumed, client.New(cluster, client.Options{})))
 		case n.Kind == dsl.Source && n.Verb == "file" && !strings.Contains(n.Config.Get("path").Text, "**"): // which Glob lacks
-			why = append(why, explainEmptyFile(n, resumed, remote))
+			why = append(why, explainEmptyFile(g, n, resumed, remote))
 		case n.Kind == dsl.Source && !n.Source.Bounded:
 			why = append(why, n.Name+" had no new rows")
 		case n.Kind == dsl.Source && resumed:
@@ -66,10 +67,12 @@ func explainSilentOperator(g *dsl.Graph, n *dsl.Node, s engine.NodeStats) string
 
 // readAgain does not suggest another --data: that lacks the topics, and with --brokers the
 // positions are not in it.
-const readAgain = "to read it again, rename the pipeline, or use `millrace pipeline rewind --to earliest`"
+func readAgain(g *dsl.Graph) string {
+	return "to read it again, rename the pipeline, or use " + shell.Rewind(g.Name, "earliest")
+}
 
 // explainEmptyFile explains why a file source read nothing.
-func explainEmptyFile(n *dsl.Node, resumed, remote bool) string {
+func explainEmptyFile(g *dsl.Graph, n *dsl.Node, resumed, remote bool) string {
 	pattern := n.Config.Get("path")
 	names, _ := filepath.Glob(pattern.Text)
 	var size int64
@@ -84,11 +87,11 @@ func explainEmptyFile(n *dsl.Node, resumed, remote bool) string {
 	case !resumed:
 		return pattern.Show() + " has no rows"
 	}
-	why := pattern.Show() + " was read to its end by an earlier run, and nothing was added since; " + readAgain
+	why := pattern.Show() + " was read to its end by an earlier run, and nothing was added since; " + readAgain(g)
 	if remote {
 		return why
 	}
-	return why + " or use a new --data"
+	return why + ", or use a new --data"
 }
 
 // explainEmptyTopic explains why a topic source read nothing.
@@ -123,7 +126,7 @@ func explainEmptyTopic(ctx context.Context, g *dsl.Graph, n *dsl.Node, resumed b
 	case n.Config.Get("start").Text == "latest" && !resumed:
 		return topic + " is read with `start: latest`, which skips records written before the pipeline started"
 	case left == 0 && len(positions) > 0:
-		return fmt.Sprintf("%s was read to its end before (offset %d, summed over all partitions); %s", topic, ended, readAgain)
+		return fmt.Sprintf("%s was read to its end before (offset %d, summed over all partitions); %s", topic, ended, readAgain(g))
 	}
 	return "no records were read from " + topic
 }

@@ -65,6 +65,6 @@ func (f *finalRows) explain(file string) string {
 	if slices.ContainsFunc(plan.SourcesOf(f.at), func(n *dsl.Node) bool { return connectors.LogTopic(n.Source) == "" }) {
 		to = "earliest" // only a topic can be read from a time
 	}
-	return fmt.Sprintf("%s from %s on belong to results of %s that were already final; to count them, run `millrace pipeline rewind %s --to %s` with this run's --data or --brokers",
-		rows, since, f.at.Name, shell.Quote(cmp.Or(file, "FILE")), to)
+	return fmt.Sprintf("%s from %s on belong to results of %s that were already final; to count them, run %s",
+		rows, since, f.at.Name, shell.Rewind(cmp.Or(file, "FILE"), to))
 }

@@ -162,6 +162,6 @@ func (l *lateRows) explain() string {
 	if set := l.head.EventTime.MaxAhead; set > 0 && set <= limit {
 		remedy = "it may have passed max_ahead because no row followed it yet; to judge it again and count the late rows,"
 	}
-	return fmt.Sprintf("%s. If the rows are not sorted, raise out_of_order. If that row is misdated, %s run `millrace pipeline rewind %s --to earliest`",
-		cause, remedy, shell.Quote(cmp.Or(l.file, "FILE")))
+	return fmt.Sprintf("%s. If the rows are not sorted, raise out_of_order. If that row is misdated, %s run %s",
+		cause, remedy, shell.Rewind(cmp.Or(l.file, "FILE"), "earliest"))
 }

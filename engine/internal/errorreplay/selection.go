@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/internal/redecode"
+	"github.com/millrace/millrace/internal/shell"
 )
 
 // selection turns the letters of a topic into requests.
@@ -121,8 +122,8 @@ func (s *selection) lacksRecord(l *deadletter.Letter) string {
 	case l.Source != "":
 		return ""
 	}
-	return "the row failed downstream of an operator with state, which has had its record and would get it twice; `millrace pipeline rewind " +
-		s.options.Plan.Graph.Name + " --to TIME` computes it again"
+	return "the row failed downstream of an operator with state, which has had its record and would get it twice; " +
+		shell.Rewind(s.options.Plan.Graph.Name, "TIME") + " computes it again"
 }
 
 // request returns the request for a letter, with the record as far as the letter has it.

@@ -112,7 +112,7 @@ func TestRenamedTableNamesRemediesThatWork(t *testing.T) {
 		b.policy.Drop = []string{"accounts.table"}
 		b.catchUp()
 		b.stop()
-		b.expectWarning("--to earliest` afterwards")
+		b.expectWarning("--to earliest` with the run's --data or --brokers afterwards")
 		b.policy.Drop = nil
 		b.rewindToEarliest()
 		b.checkVersions()

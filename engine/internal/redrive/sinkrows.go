@@ -6,6 +6,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/operators/spec"
 )
 
@@ -22,7 +23,7 @@ func (r *Router) Sink(name string) (sink *dsl.Node, refusal string) {
 	case sink.Table != nil:
 		refusal = "it is a row of a table, and could overwrite a newer one; to write the whole table again, run with --rebuild-state " + sink.Name
 	case len(sink.Key) > 0:
-		refusal = fmt.Sprintf("the sink has a key, so the row could overwrite a newer one; `millrace pipeline rewind %s --to TIME` writes it again", r.Plan.Graph.Name)
+		refusal = fmt.Sprintf("the sink has a key, so the row could overwrite a newer one; %s writes it again", shell.Rewind(r.Plan.Graph.Name, "TIME"))
 	case slices.ContainsFunc(named(r.Plan.Graph.Nodes, name), func(n *dsl.Node) bool { return n.Kind == dsl.Operator }):
 		refusal = "an operator has the sink's name, and the letter does not say at which the row failed"
 	}

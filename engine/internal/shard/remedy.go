@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/shell"
 )
 
 // Remedy returns what the user can do about a verdict on a source or sink. Its flags also cover the other
@@ -33,7 +34,7 @@ func Remedy(p *plan.Plan, n *dsl.Node, env connectors.Env, v connectors.Verdict,
 		text = fmt.Sprintf("to write the whole table again, run with --rebuild-state %s; to continue with the target as it is, with --drop-state %[1]s", n.Name)
 	default:
 		text = fmt.Sprintf("to continue with the target as it is, run with --drop-state %s; "+
-			"if the input can be read again, `millrace pipeline rewind %s --to earliest` writes all rows again", n.Name, env.Pipeline)
+			"if the input can be read again, %s writes all rows again", n.Name, shell.Rewind(env.Pipeline, "earliest"))
 	}
 	if v.Reversible {
 		text = "undo that, or, " + text

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
 	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -140,7 +141,7 @@ func reportFailedRows(s *shard.Shard, found []*failedRows) {
 		}
 		if lost := f.Rows - f.lettered; lost > 0 {
 			s.Progress.Lose(f.node, monitor.LossBackfill, lost, fmt.Sprintf("rows have failed while the state was rebuilt%s and no error row was written for that; "+
-				"once the cause is fixed, `millrace pipeline rewind %s --to -1s` rebuilds it with them; the first was %s", before, s.Plan.Graph.Name, f.First))
+				"once the cause is fixed, %s rebuilds it with them; the first was %s", before, shell.Rewind(s.Plan.Graph.Name, "-1s"), f.First))
 		}
 	}
 }

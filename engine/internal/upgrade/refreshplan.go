@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/shell"
 )
 
 // sinkChange is what has happened to the sink of a table since the last epoch.
@@ -43,7 +44,7 @@ func (p *planner) planSinks(ctx context.Context, operators []OperatorState) ([]O
 			p.planStaleKeys(&s, c)
 		} else if !c.isNew && p.plan.ListsOwnKeys(n) && p.comesFromSnapshots(c.table) { // the target then looks complete
 			s.warn = true
-			s.Reason += fmt.Sprintf("; to delete those that the table lacks, run `millrace pipeline rewind %s --to earliest` afterwards", p.plan.Graph.Name)
+			s.Reason += fmt.Sprintf("; to delete those that the table lacks, run %s afterwards", shell.Rewind(p.plan.Graph.Name, "earliest"))
 		}
 		if !c.lost && !plan.Scannable(c.table) && (c.rebuilt || p.existed(c.table)) {
 			if err := p.planBackfill(ctx, &s, c); err != nil {

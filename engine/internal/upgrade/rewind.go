@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/operators/columnar"
@@ -119,8 +120,8 @@ func (p *planner) checkNoRewind() error {
 	if to == nil || slices.Contains(p.policy.Rebuild, AllOperators) || slices.Contains(p.policy.Drop, AllOperators) {
 		return nil
 	}
-	return fmt.Errorf("a rewind of pipeline %s was interrupted, and has replaced only a part of its state: finish it with `millrace pipeline rewind %[1]s --to %s`, or give it up and run with --rebuild-state all",
-		p.plan.Graph.Name, timeText(*to))
+	return fmt.Errorf("a rewind of pipeline %s was interrupted, and has replaced only a part of its state: finish it by running %s, or give it up and run with --rebuild-state all",
+		p.plan.Graph.Name, shell.Rewind(p.plan.Graph.Name, timeText(*to)))
 }
 
 // takeOver prepares the epoch that records the rewind.

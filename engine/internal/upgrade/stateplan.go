@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators"
 	"github.com/millrace/millrace/statestore"
@@ -291,7 +292,8 @@ func (p *planner) planSeekBack(all []OperatorState) {
 		}
 		s.unreadable, s.mixed = nil, nil
 		s.Reason = "its state holds rows that would be read again, because " + p.Resume.DescribeMoves()
-		s.Remedy = "to reprocess with the right state, use `millrace pipeline rewind`; to set them back, run with --moved-offsets undo; to keep its state and have those rows count twice or be late, with --moved-offsets accept"
+		s.Remedy = "to reprocess with the right state, use " + shell.Rewind(p.plan.Graph.Name, "TIME") +
+			"; to set them back, run with --moved-offsets undo; to keep its state and have those rows count twice or be late, with --moved-offsets accept"
 		p.markLost(s)
 	}
 }
