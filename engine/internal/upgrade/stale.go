@@ -110,6 +110,8 @@ func (p *planner) whyChangesAreMissed(all []OperatorState, n *dsl.Node) string {
 		switch {
 		case slices.Contains(s.rebuilds, table):
 			return table.Name + " is rebuilt"
+		case slices.Contains(s.reloads, table) && plan.ReadsOnlyTables(table):
+			return table.Name + " is computed from its tables again"
 		case slices.Contains(s.reloads, table) || s.Fate == StateLost && s.as == p.last.StableName(table):
 			return table.Name + " loses rows"
 		}

@@ -59,7 +59,7 @@ func (p *planner) planSnapshot(ctx context.Context, s *OperatorState, n *dsl.Nod
 		s.Remedy = fmt.Sprintf("it cannot be rebuilt, because %s; to start over, run `millrace cleanup`, and then the pipeline under another name", cannot)
 	case len(reloaded) > 0 && !(p.policy.AcceptGap && p.remedyRequested(n)):
 		s.Remedy = strings.TrimSuffix(s.Remedy, " --accept-gap") +
-			fmt.Sprintf(" --accept-gap, since %s then loses the rows of its stream that wait for the table", reloaded[0].Name)
+			" --accept-gap, since " + describeReloads(reloaded)
 	case !p.remedyRequested(n): // the verdict says more than an error of the source
 	case err != nil:
 		return err
@@ -67,10 +67,19 @@ func (p *planner) planSnapshot(ctx context.Context, s *OperatorState, n *dsl.Nod
 		s.Fate, s.Refused, s.Remedy, s.Reads, s.rebuilds, s.reloads = StateRebuilt, false, "", reads, rebuilt, reloaded
 		s.Reason += "; the run reads " + s.describeReads()
 		if len(reloaded) > 0 {
-			s.Reason, s.warn = s.Reason+fmt.Sprintf("; %s loses the rows of its stream that wait for the table, and its earlier results stay", reloaded[0].Name), true
+			s.Reason, s.warn = s.Reason+"; "+describeReloads(reloaded), true
 		}
 	}
 	return nil
+}
+
+// describeReloads says what the rebuild of a table does to its joins with streams.
+func describeReloads(joins []*dsl.Node) string {
+	var names []string
+	for _, n := range joins {
+		names = append(names, n.Name)
+	}
+	return fmt.Sprintf("the table is loaded into %s again, but the stream is not: earlier results stay, and if rows of the stream still wait there, they are lost", strings.Join(names, ", "))
 }
 
 // holdersOf returns the operators whose state holds rows of some tables: the tables that are computed from
