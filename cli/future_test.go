@@ -117,6 +117,21 @@ func TestCreateNamesMisdatedRows(t *testing.T) {
 	}
 }
 
+// For daily rows create wrote a max_ahead of hours, so each new day was a jump, which one straggler made an error row.
+func TestCreateAllowsForTheUsualStep(t *testing.T) {
+	t.Parallel()
+	for times, want := range map[string]string{
+		"2020-03-01 2020-03-01 2020-03-02 2020-03-03":                    "2d",
+		"2020-03-01 2020-03-01":                                          "2d",
+		"2020-03-01 2020-03-08 2020-03-15":                               "14d",
+		"2020-03-01T09:00:00Z 2020-03-02T09:00:00Z 2020-03-03T09:00:00Z": "2d",
+		"2020-03-01T09:00:00Z 2020-03-01T09:00:01Z 2020-03-01T15:00:00Z": "1h",
+	} {
+		sample := file(t, "in.csv", "date,n\n"+strings.ReplaceAll(times+" ", " ", ",1\n"))
+		millrace(t, "", "create", sample, "--out", "-").want(t, exitOK, "max_ahead: "+want+" ")
+	}
+}
+
 // Three warnings for defaults buried the two that mattered, which said the same.
 func TestLintGivesEachKindOfWarningOnce(t *testing.T) {
 	t.Parallel()

@@ -87,7 +87,8 @@ func (s *Source) fitTimes(t *timelines) {
 	low, high := all[few], all[len(all)-1-few]
 	margin := max(10*(high-low), day.Microseconds())
 	// A jump of a window or so is disorder, and so is one that out_of_order waits for.
-	limit := max(leastAhead, rounded(micros((high-low)/24)))
+	least := max(leastAhead, rounded(2*s.usualStep(all[few:len(all)-few]))) // twice, since days and months differ in length
+	limit := max(least, rounded(micros((high-low)/24)))
 	f := t.fit(limit, low-margin, high+margin)
 	for f.ahead.rows <= few && micros(f.disorder) > limit {
 		limit = rounded(micros(f.disorder))
@@ -95,7 +96,7 @@ func (s *Source) fitTimes(t *timelines) {
 	}
 	if s.Key != nil || f.ahead.rows > few { // a table's rows are in no order of time
 		f, limit = t.fit(0, low-margin, high+margin), 0
-		if wide := max(leastAhead, rounded(micros(f.disorder))); s.Key == nil && t.fit(wide, low-margin, high+margin).ahead.rows == 0 {
+		if wide := max(least, rounded(micros(f.disorder))); s.Key == nil && t.fit(wide, low-margin, high+margin).ahead.rows == 0 {
 			limit = wide
 		}
 	}
@@ -106,6 +107,24 @@ func (s *Source) fitTimes(t *timelines) {
 	if o := f.behind; o.rows > 0 && s.Key == nil {
 		s.notef("%d of %d rows are far older than the others, such as %s; they can be late", o.rows, len(all), o.example)
 	}
+}
+
+// usualStep returns the median distance between the distinct ones of some sorted event times, and for dates at least
+// a day. A max_ahead below it would take each next time for a jump.
+func (s *Source) usualStep(sorted []int64) (step time.Duration) {
+	var steps []int64
+	for i, at := range sorted[1:] {
+		if at > sorted[i] {
+			steps = append(steps, at-sorted[i])
+		}
+	}
+	if slices.Sort(steps); len(steps) > 0 {
+		step = micros(steps[(len(steps)-1)/2])
+	}
+	if s.Time.clock == nil && slices.ContainsFunc(s.Columns, func(c *Column) bool { return s.InEventTime(c) && c.Type.Kind == dateType.Kind }) {
+		return max(step, day)
+	}
+	return step
 }
 
 // fit applies a max_ahead, or with 0 none, as a run will. Rows before oldest or after newest set no span.
