@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -27,6 +28,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/cli/internal/workercmd"
 	_ "github.com/millrace/millrace/connectors/builtin"
+	"github.com/millrace/millrace/console"
 	_ "github.com/millrace/millrace/operators/builtin"
 )
 
@@ -39,12 +41,16 @@ const (
 
 // Main runs the command line and returns the exit status. It handles SIGINT and
 // SIGTERM: the first shuts down cleanly, the second at once.
+//
+// The console runs each query by starting the program again without its environment, so the code before Main
+// should only register things. If args is not os.Args[1:], the console runs no queries.
 func Main(args []string) int {
 	return Run(context.Background(), args, os.Stdin, os.Stdout, os.Stderr)
 }
 
 // Run is Main with an explicit context and standard streams, for tests and embedding.
 func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	console.QueryMain(args)
 	t := term.New(stdin, stdout, stderr)
 	if term.WantsJSONLogs(args) {
 		t.UseJSON()
@@ -54,7 +60,7 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	}
 	ctx, stop := signals(ctx, t)
 	defer stop()
-	root := rootCommand(t)
+	root := rootCommand(t, !slices.Equal(args, os.Args[1:]))
 	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetOut(t)
@@ -134,9 +140,9 @@ func awaitShutdown(got <-chan os.Signal, done <-chan struct{}, grace time.Durati
 	}
 }
 
-func rootCommand(t *term.Terminal) *cobra.Command {
+func rootCommand(t *term.Terminal, embedded bool) *cobra.Command {
 	v := buildVersion()
-	b := nodecmd.Build{Version: v.Version, Revision: v.Revision}
+	b := nodecmd.Build{Version: v.Version, Revision: v.Revision, Embedded: embedded}
 	root := &cobra.Command{
 		Use:           "millrace",
 		Short:         "Stream processing with a built-in log",

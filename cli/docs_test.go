@@ -29,7 +29,7 @@ func TestDocs(t *testing.T) {
 		"confirmation. `millrace completion bash` (or `zsh`, `fish`, `powershell`)\n" +
 		"prints a script that completes commands, flags, topics, groups and settings.\n\n" +
 		"Flags that several commands share come first. A [profile](../guide/terminal.md#profiles) can keep the connection flags.\n")
-	root := rootCommand(term.New(nil, nil, nil))
+	root := rootCommand(term.New(nil, nil, nil), false)
 	root.SetContext(context.Background())
 	connecting := &cobra.Command{}
 	remote.New(nil).AddFlags(connecting)

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/testseed"
 )
 
@@ -25,7 +26,8 @@ const asProgram = "MILLRACE_TEST_AS_PROGRAM"
 // TestMain keeps the developer's own cluster, profiles and collector out of the tests and their child processes.
 // It also lets the test binary stand in for the program.
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // hundreds of short commands on a small heap would keep the collector busy
+	console.QueryMain(os.Args[1:]) // its process has no environment
+	debug.SetGCPercent(400)        // hundreds of short commands on a small heap would keep the collector busy
 	if os.Getenv(asProgram) != "" {
 		os.Exit(Main(os.Args[1:]))
 	}

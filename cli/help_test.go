@@ -48,7 +48,7 @@ func TestHelpFitsATerminal(t *testing.T) {
 			}
 		}
 	}
-	walk(rootCommand(term.New(nil, nil, nil)), nil)
+	walk(rootCommand(term.New(nil, nil, nil), false), nil)
 }
 
 // The help of millrace run listed 80 flags by alphabet, with --data among the certificates.

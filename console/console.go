@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/console/internal/access"
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/pipelines"
+	"github.com/millrace/millrace/console/internal/queries"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/log/client"
@@ -36,6 +37,10 @@ type Options struct {
 	// Certificate returns the listener's certificate, whose names are the hosts that requests
 	// can name besides localhost. It is nil without TLS.
 	Certificate func() *x509.Certificate
+	// AllowedOrigins lists the origins, such as "https://example.com", whose pages can run queries and read tables.
+	AllowedOrigins []string
+	// Queries configures /v1/query, which is off by default.
+	Queries Queries
 }
 
 // Log is the log behind a console, and the ways to log in to it.
@@ -73,13 +78,16 @@ type Log struct {
 //  2. A caller sees a pipeline's rows only if the brokers would let it read the pipeline's topics,
 //     and its tables only with the right to read its changelog, or with a read token.
 //  3. Without a login, only the static files, the API's description and /v1/session are served.
-//  4. No page of another origin can call the API, frame the console or run code in it.
+//  4. No page of another origin can frame the console, run code in it or use a visitor's login. Only those
+//     of Options.AllowedOrigins can call the API, and only the routes that read tokens can.
 type Console struct {
-	options   Options
-	mux       *http.ServeMux
-	streams   api.Streams
-	pipelines pipelines.Resource
-	log       atomic.Pointer[gatedLog] // nil while the log starts
+	options      Options
+	mux          *http.ServeMux
+	streams      api.Streams
+	pipelines    pipelines.Resource
+	log          atomic.Pointer[gatedLog] // nil while the log starts
+	queries      queries.Resource
+	readerRoutes map[string]bool // by pattern; see api.Route.Readers
 }
 
 type gatedLog struct {
@@ -89,7 +97,8 @@ type gatedLog struct {
 
 // New returns a console. Its API answers 503 until SetLog is called.
 func New(o Options) *Console {
-	c := &Console{options: o, mux: http.NewServeMux()}
+	c := &Console{options: o, mux: http.NewServeMux(), readerRoutes: map[string]bool{}}
+	c.queries = queries.Resource{Runner: o.Queries.runner(), TableTopics: c.pipelines.TableTopics}
 	c.pipelines.Server = o.Command == "server"
 	c.pipelines.Cluster = func() client.Cluster {
 		if l := c.log.Load(); l != nil {
@@ -99,6 +108,9 @@ func New(o Options) *Console {
 	}
 	for pattern, handler := range c.operations() {
 		c.mux.HandleFunc(pattern, handler)
+	}
+	for _, route := range c.resources() {
+		c.readerRoutes[route.Pattern] = route.Readers
 	}
 	c.mux.HandleFunc(anyOperation, c.unknownOperation)
 	c.mux.HandleFunc("/", servePage)
@@ -135,16 +147,21 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
-	if err := c.admit(r); err != nil {
+	r = pipelines.FoldKey(r)
+	switch err := c.admit(r); {
+	case err != nil:
 		api.Fail(w, err)
-		return
+	case c.allowsOrigin(r):
+		c.serveOrigin(w, r)
+	default:
+		c.mux.ServeHTTP(w, r)
 	}
-	c.mux.ServeHTTP(w, pipelines.FoldKey(r))
 }
 
-// Close sends open pages their last event. Call it before the log and the HTTP server close.
+// Close ends all queries, and sends open pages their last event. Call it before the log and the HTTP server close.
 // It can be called twice.
 func (c *Console) Close() {
+	c.queries.Runner.Close()
 	c.streams.Close()
 }
 
@@ -158,7 +175,7 @@ func (c *Console) admit(r *http.Request) error {
 		return api.Errorf(http.StatusForbidden, "other machines can reach this address, so without TLS it serves only /metrics, /livez and /readyz; "+
 			"for the console, add --admin-tls-cert FILE and --admin-tls-key FILE")
 	}
-	if err := access.CheckHost(r, c.options.Certificate); err != nil || !isAPI {
+	if err := access.CheckHost(r, c.options.Certificate); err != nil || !isAPI || c.allowsOrigin(r) {
 		return err
 	}
 	return access.CheckOrigin(r)

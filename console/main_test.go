@@ -5,11 +5,14 @@ import (
 	"runtime/debug"
 	"testing"
 
+	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/testseed"
 )
 
 // TestMain keeps the files in memory if there is room: nodes sync their metadata.
 func TestMain(m *testing.M) {
+	registerFunctions()
+	console.QueryMain(os.Args[1:])
 	if dir := testseed.MemoryDir(); dir != "" {
 		defer os.RemoveAll(dir)
 		os.Setenv("TMPDIR", dir)

@@ -29,6 +29,7 @@ func (c *Console) resources() []api.Route {
 		c.pipelines.Routes(),
 		health.Routes(&c.pipelines),
 		logapi.Routes(),
+		c.queries.Routes(),
 	)
 }
 
@@ -72,7 +73,7 @@ func (c *Console) serveResource(w http.ResponseWriter, r *http.Request, l *gated
 		return
 	}
 	asProcess := caller.Owner || caller.Reader || l.As == nil
-	req := &api.Request{Request: bounded, Principal: caller.Principal, Cluster: l.Cluster, Unrestricted: asProcess || l.NoACLs}
+	req := &api.Request{Request: bounded, Principal: caller.Principal, Reader: caller.Reader, Cluster: l.Cluster, Unrestricted: asProcess || l.NoACLs}
 	// A process that is anonymous, or whose log has no ACLs, has no rights to lend.
 	req.Borrowed = asProcess && !l.NoACLs && !(l.As == nil && l.Anonymous)
 	if !asProcess {
@@ -83,6 +84,10 @@ func (c *Console) serveResource(w http.ResponseWriter, r *http.Request, l *gated
 	cancel()
 	if stream, ok := result.(api.Stream); ok && err == nil {
 		c.streams.Serve(w, r, stream, caller.Valid)
+		return
+	}
+	if handler, ok := result.(http.Handler); ok && err == nil {
+		handler.ServeHTTP(w, r)
 		return
 	}
 	api.Respond(w, result, err)

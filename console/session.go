@@ -21,6 +21,7 @@ type session struct {
 	Principal     string `json:"principal,omitempty"`
 	Version       string `json:"version"`
 	Command       string `json:"command"`
+	Queries       bool   `json:"queries"`
 }
 
 // getSession succeeds without a login too, because browsers log every 401 as an error.
@@ -59,7 +60,7 @@ func logOut(w http.ResponseWriter, r *http.Request, l *gatedLog) {
 func (c *Console) describeSession(r *http.Request, l *gatedLog, caller access.Caller) session {
 	return session{
 		Login: l.gate.Method(r), CanLogIn: l.Authenticate != nil, Authenticated: caller.Valid != nil, Principal: caller.Principal,
-		Version: c.options.Version, Command: cmp.Or(c.options.Command, "run"),
+		Version: c.options.Version, Command: cmp.Or(c.options.Command, "run"), Queries: c.queries.Runner != nil,
 	}
 }
 

@@ -51,9 +51,9 @@ func TestCompose(t *testing.T) {
 	p.Await("each row's copy", load.once("copies"))
 	p.Await("the counts", load.counted("counts"))
 	p.awaitCommand("worker", "millrace consume page-views --count 1", "views")
-	p.checkLogin("https://localhost:9644/v1/pipelines", ca, basic("admin", password))
+	p.checkLogin("https://localhost:9644/v1/query?source=counts", ca, basic("admin", password))
 	p.checkLogin("https://localhost:8081/subjects", ca, basic("admin", password))
-	p.checkLogin("https://localhost:9640/v1/pipelines", []byte(read(t, p.dir, "secrets/worker/ca.pem")), "Bearer "+strings.TrimSpace(read(t, p.dir, "secrets/console-token")))
+	p.checkLogin("https://localhost:9640/v1/query?source=counts", []byte(read(t, p.dir, "secrets/worker/ca.pem")), "Bearer "+strings.TrimSpace(read(t, p.dir, "secrets/console-token")))
 	p.Services["worker"].process.Stop()
 	p.checkQuiet(password)
 }

@@ -58,8 +58,8 @@ func testLife(t *testing.T, k *kubelet) {
 	k.await("the counts", load.counted("counts"))
 	k.awaitCommand("millrace-node-3", "millrace cluster wait --max-wait 15s")
 	k.site.checkLogin("https://millrace.life.svc.cluster.local:8081/subjects", ca, basic("admin", password))
-	k.site.checkLogin("https://millrace-node-1.millrace-node.life.svc.cluster.local:9644/v1/pipelines", ca, basic("admin", password))
-	k.site.checkLogin("https://millrace-worker-1.millrace-worker.life.svc.cluster.local:9640/v1/pipelines", k.secret("millrace-worker-tls")["ca.crt"], "Bearer "+string(auth["console-token"]))
+	k.site.checkLogin("https://millrace-node-1.millrace-node.life.svc.cluster.local:9644/v1/query?source=counts", ca, basic("admin", password))
+	k.site.checkLogin("https://millrace-worker-1.millrace-worker.life.svc.cluster.local:9640/v1/query?source=counts", k.secret("millrace-worker-tls")["ca.crt"], "Bearer "+string(auth["console-token"]))
 	k.site.checkQuiet(password, string(auth["workers-password"]), string(auth["node-secret"]), string(auth["console-token"]))
 }
 

@@ -11,11 +11,14 @@ import (
 // DefaultSize returns a third of the memory that the process may have, or Unlimited if that is unknown, as it is
 // outside Linux. State takes one and a half times its budget, and the log and the page cache need the other half.
 func DefaultSize() int64 {
-	if bytes := available(os.DirFS("/")); bytes < Unlimited {
+	if bytes := Available(); bytes < Unlimited {
 		return bytes / 3
 	}
 	return Unlimited
 }
+
+// Available returns the memory that the process and its children may have, or Unlimited if that is unknown.
+func Available() int64 { return available(os.DirFS("/")) }
 
 // available returns the machine's memory, or the lowest limit of the process's control group and those above it.
 func available(root fs.FS) int64 {

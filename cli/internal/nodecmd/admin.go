@@ -41,7 +41,11 @@ const (
 )
 
 // Build identifies the program in metrics and in the console.
-type Build struct{ Version, Revision string }
+type Build struct {
+	Version, Revision string
+	// Embedded means that the program does not hand its arguments to the command line, so it cannot be started to run a query.
+	Embedded bool
+}
 
 // adminFlags configures the admin HTTP server.
 type adminFlags struct {
@@ -51,6 +55,8 @@ type adminFlags struct {
 	tokens    string // the file of read tokens
 	login     string // the file of the console's own token
 	advertise string
+	origins   []string
+	queries   queryFlags
 	build     Build
 	command   string      // run or server
 	given     func() bool // reports whether --admin-listen was set
@@ -65,6 +71,8 @@ func (f *adminFlags) flags(c *cobra.Command, b Build) {
 	flags.BoolVar(&f.insecure, "admin-insecure", false, "allow a non-loopback --admin-listen; anyone who can reach it can read metrics and health")
 	flags.StringVar(&f.pair.Cert, "admin-tls-cert", "", "PEM file with the certificate chain for HTTPS on --admin-listen; the console needs it beyond loopback")
 	flags.StringVar(&f.pair.Key, "admin-tls-key", "", "PEM file with the key of --admin-tls-cert")
+	flags.StringArrayVar(&f.origins, "admin-allow-origin", nil, "origin of a web page that can run queries and read tables, such as https://example.com; repeatable")
+	f.queries.flags(flags)
 	if f.command == "run" {
 		flags.StringVar(&f.tokens, "admin-token-file", "", "file with tokens, one per line, that let applications read every pipeline's tables and nothing else")
 		flags.StringVar(&f.login, "admin-login-file", "", "file with the token that logs in to the console, so that all workers accept the same (default: a new one at each start)")
@@ -116,13 +124,21 @@ func (f *adminFlags) open(logger *slog.Logger) (*Admin, error) {
 	if err != nil {
 		return nil, err
 	}
+	origins, err := parseOrigins(f.origins)
+	if err != nil {
+		return nil, err
+	}
+	queries, err := f.queries.options(f.build, logger)
+	if err != nil {
+		return nil, err
+	}
 	l, err := f.bind(logger)
 	if l == nil {
 		return nil, err
 	}
 	a := &Admin{listener: l, certificates: certificates, readTokens: readTokens, done: make(chan struct{})}
 	a.token, a.sharedToken, a.advertise = login, login != "", pipeview.Origin(f.advertise)
-	o := console.Options{Version: f.build.Version, Command: f.command, Exposed: a.exposed()}
+	o := console.Options{Version: f.build.Version, Command: f.command, Exposed: a.exposed(), AllowedOrigins: origins, Queries: queries}
 	if certificates != nil {
 		o.Certificate = certificates.Leaf
 	}

@@ -63,7 +63,8 @@ func passwordCheck(n *log.Node, lifetime time.Duration) func(context.Context, st
 // OpenAdmin starts the admin server of a run over --brokers, or returns nil if it is disabled. The
 // console gets its own connection: canceling a slow request closes the socket, which would fail
 // the pipeline's requests too.
-func (n *Flags) OpenAdmin(ctx context.Context, r *remote.Cluster, logger *slog.Logger) (*Admin, error) {
+func (n *Flags) OpenAdmin(ctx context.Context, r *remote.Cluster, dir string, logger *slog.Logger) (*Admin, error) {
+	n.admin.queries.dir = dir
 	a, err := n.admin.open(logger)
 	if a == nil {
 		return nil, err

@@ -104,6 +104,7 @@ func (n *Flags) open(ctx context.Context, dir string, logger *slog.Logger) (*Nod
 	if err != nil {
 		return nil, err
 	}
+	n.admin.queries.dir = dir
 	adminServer, err := n.admin.open(logger)
 	if err != nil {
 		return nil, err

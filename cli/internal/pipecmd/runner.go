@@ -91,7 +91,7 @@ func (r *runner) connect(ctx context.Context) error {
 		conn.Close()
 		return nil
 	}
-	if r.admin, err = f.node.OpenAdmin(ctx, f.remote, r.term.Logger()); err != nil {
+	if r.admin, err = f.node.OpenAdmin(ctx, f.remote, f.data, r.term.Logger()); err != nil {
 		conn.Close()
 	}
 	return err

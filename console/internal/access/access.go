@@ -17,7 +17,7 @@ import (
 )
 
 // ErrReadsTablesOnly refuses a Reader everything else.
-var ErrReadsTablesOnly = api.Errorf(http.StatusForbidden, "this token only reads tables, with GET /v1/pipelines/NAME/tables; for anything else use the console's own login")
+var ErrReadsTablesOnly = api.Errorf(http.StatusForbidden, "this token only reads tables, with GET /v1/pipelines/NAME/tables or /v1/query; for anything else use the console's own login")
 
 // Caller is an authenticated visitor.
 type Caller struct {

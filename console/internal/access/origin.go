@@ -22,7 +22,7 @@ func CheckHost(r *http.Request, certificate func() *x509.Certificate) error {
 // start a search of a whole topic.
 func CheckOrigin(r *http.Request) error {
 	if httpguard.CrossOrigin(r) {
-		return api.Errorf(http.StatusForbidden, "the request comes from a page of another origin; open the console itself")
+		return api.Errorf(http.StatusForbidden, "the request comes from a page of another origin; open the console itself, or for queries and tables name the page in --admin-allow-origin")
 	}
 	return nil
 }

@@ -29,10 +29,11 @@ const maxBodyBytes = 1 << 20
 type Route struct {
 	// Pattern is a method and a path, as for http.ServeMux.
 	Pattern string
-	// Handle returns a value to send as JSON, nil for no content, Bytes or a Stream.
+	// Handle returns a value to send as JSON, nil for no content, Bytes, a Stream, or an http.Handler that
+	// responds under a time limit of its own.
 	Handle func(*Request) (any, error)
 	// Readers admits the holders of read tokens. They get the rights of the process, so the route must
-	// change nothing.
+	// change nothing. The pages of allowed origins can call such a route too.
 	Readers bool
 }
 
@@ -46,6 +47,8 @@ type Metrics []byte
 type Request struct {
 	*http.Request
 	Principal string
+	// Reader means that the caller holds a read token.
+	Reader bool
 	// Cluster reaches the log with the caller's rights.
 	Cluster client.Cluster
 	// Unrestricted means that the caller has all the rights that this process has.
@@ -103,7 +106,7 @@ func (r *Request) Int(name string, def, lo, hi int64) (int64, error) {
 	return n, nil
 }
 
-// Respond writes the result of a handler, other than a Stream.
+// Respond writes the result of a handler, other than a Stream or an http.Handler.
 func Respond(w http.ResponseWriter, result any, err error) {
 	if err != nil {
 		Fail(w, err)

@@ -18,6 +18,8 @@ type Problem struct {
 	Detail string `json:"detail"`
 	// Position is set for an error in an expression.
 	Position *Position `json:"position,omitempty"`
+	// Parameter is the parameter of a query that is at fault.
+	Parameter string `json:"parameter,omitempty"`
 	// Code tells programs which of several problems with this status it is.
 	Code string `json:"code,omitempty"`
 	// Epoch is the committed epoch in which a key has no rows.

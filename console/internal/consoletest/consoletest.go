@@ -41,6 +41,8 @@ type Options struct {
 	Login bool
 	// Registry is that of console.Log.
 	Registry func(caller client.Cluster) codec.Registry
+	// Queries is that of console.Options.
+	Queries console.Queries
 }
 
 // Server is a console and one caller of it.
@@ -66,7 +68,7 @@ func Start(t testing.TB, o Options) *Server {
 	as := func(principal, host string) client.Cluster {
 		return node.Session(log.SessionOptions{Principal: principal, Host: host})
 	}
-	s := &Server{Node: node, Cluster: as(log.EnginePrincipal, ""), Console: console.New(console.Options{Command: "server"}), t: t, header: http.Header{}}
+	s := &Server{Node: node, Cluster: as(log.EnginePrincipal, ""), Console: console.New(console.Options{Command: "server", Queries: o.Queries}), t: t, header: http.Header{}}
 	s.Console.SetLog(console.Log{Cluster: s.Cluster, As: as, Anonymous: !o.Login, Token: Token, ReadTokens: []string{ReadToken}, Authenticate: s.authenticate, Registry: o.Registry})
 	web := httptest.NewServer(s.Console)
 	s.URL = web.URL

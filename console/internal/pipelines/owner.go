@@ -33,7 +33,7 @@ func refer(r *api.Request, err error, query url.Values) error {
 		p = api.Codef(http.StatusServiceUnavailable, "standby", "this worker is a standby; %s, but %s", has, noAddress)
 	case owner.Console == "":
 		p.Detail = has + ", but " + noAddress
-	case r.Header.Get("Sec-Fetch-Site") != "same-origin": // the page cannot read a redirect, and goes to the owner's page itself
+	case r.Header.Get("Sec-Fetch-Site") != "same-origin" && r.Header.Get("Origin") == "": // a page loses its origin and token in a redirect, so it goes to the owner itself
 		p = api.Codef(http.StatusTemporaryRedirect, p.Code, "%s", p.Detail)
 		to := url.URL{Path: "/v1/pipelines/" + r.PathValue("name") + "/tables/" + failed.Table, RawQuery: query.Encode()}
 		p.Location = owner.Console + to.RequestURI()

@@ -1,0 +1,156 @@
+package queries
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+
+	"github.com/millrace/millrace/console/internal/api"
+	"github.com/millrace/millrace/console/internal/child"
+	"github.com/millrace/millrace/console/internal/logpipe"
+	"github.com/millrace/millrace/internal/onengine/ask"
+)
+
+const (
+	// protocol must rise when a job, an outcome or a message of logpipe changes its meaning. Outside Linux,
+	// the child is whichever version has since replaced its parent's file.
+	protocol = 1
+	// answerFile is the body of the response, in the job's directory.
+	answerFile = "answer"
+)
+
+// job is what a child has to do.
+type job struct {
+	Protocol       int
+	Query          ask.Query
+	Extension      string // a key of contentTypes
+	EscapeFormulas bool
+	HasRegistry    bool
+	Dir            string
+	Limits         Limits
+	SortBytes      int64 // on disk
+}
+
+// outcome is a child's last message.
+type outcome struct {
+	Problem *api.Problem // nil if the answer is complete
+	Notes   []string
+}
+
+// description is the JSON of /v1/query, except its rows.
+type description struct {
+	Columns  []column `json:"columns"`
+	Time     string   `json:"time,omitempty"`
+	Key      []string `json:"key,omitempty"`
+	Notes    []string `json:"notes"`
+	Counts   counts   `json:"counts"`
+	Pipeline string   `json:"pipeline"`
+}
+
+type column struct {
+	Name string `json:"name"`
+	Type string `json:"type"`
+}
+
+type counts struct {
+	Read    int64 `json:"read"`
+	Skipped int64 `json:"skipped"`
+	Rows    int64 `json:"rows"`
+}
+
+// Main returns at once unless args are those of a child. A child does its job, and waits for its parent to kill it.
+func Main(args []string) {
+	toParent, ok := child.Enter(args)
+	if !ok {
+		return
+	}
+	var j job
+	parent, err := logpipe.Open(os.Stdin, toParent, &j)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "read the query from the console:", err)
+		os.Exit(1)
+	}
+	go func() {
+		notes, err := j.do(context.Background(), parent)
+		result := outcome{Notes: notes}
+		if err != nil {
+			result.Problem = problemOf(err)
+		}
+		_ = parent.Finish(result) // fails only if the parent has died
+	}()
+	parent.Receive()
+	_ = os.RemoveAll(j.Dir) // the parent has died
+	os.Exit(1)
+}
+
+// do writes the answer's file.
+func (j *job) do(ctx context.Context, parent *logpipe.Client) (notes []string, err error) {
+	if j.Protocol != protocol {
+		return nil, api.Codef(http.StatusServiceUnavailable, "unavailable", "another version has replaced the server's program; restart the server")
+	}
+	env := ask.Env{
+		Cluster: parent, TempDir: j.Dir, Logger: slog.Default(),
+		StateMemory: j.Limits.MemoryBytes / 8, MaxOffsets: j.Limits.Offsets, MaxRows: j.Limits.Rows, MaxSpillBytes: j.SortBytes,
+	}
+	if j.HasRegistry {
+		env.Registry = parent
+	}
+	plan, err := ask.Topic(ctx, j.Query, env)
+	if err != nil {
+		return nil, err
+	}
+	f, err := os.Create(filepath.Join(j.Dir, answerFile))
+	if err != nil {
+		return nil, err
+	}
+	w := bufio.NewWriterSize(&limitedWriter{w: f, limit: j.Limits.AnswerBytes}, 64<<10)
+	notes, err = j.write(ctx, plan, w)
+	return notes, cmp.Or(w.Flush(), err, f.Close()) // w keeps the error of a failed write
+}
+
+func (j *job) write(ctx context.Context, plan *ask.Plan, w *bufio.Writer) (notes []string, err error) {
+	format := "array"
+	switch j.Extension {
+	case "":
+		_, _ = w.WriteString(`{"rows":`)
+	case ".csv", ".parquet":
+		format = j.Extension[1:]
+	}
+	summary, err := plan.Run(ctx, ask.NewWriter(w, format, j.EscapeFormulas, slog.Default()))
+	if err != nil || j.Extension != "" {
+		return summary.Notes, err
+	}
+	d := description{
+		Columns: []column{}, Time: summary.Time, Key: summary.Key, Notes: append([]string{}, summary.Notes...),
+		Counts: counts{summary.Read, summary.Skipped, summary.Rows}, Pipeline: plan.Pipeline(),
+	}
+	for _, c := range plan.Schema().Columns {
+		d.Columns = append(d.Columns, column{c.Name, c.Type.String()})
+	}
+	object, err := json.Marshal(d)
+	if err != nil {
+		return nil, err
+	}
+	_, err = fmt.Fprintf(w, ",%s\n", object[1:])
+	return nil, err
+}
+
+// limitedWriter fails once an answer is too large.
+type limitedWriter struct {
+	w              io.Writer
+	written, limit int64
+}
+
+func (l *limitedWriter) Write(p []byte) (int, error) {
+	if l.written += int64(len(p)); l.written > l.limit {
+		return 0, overLimit("the answer is larger than %s; select fewer columns, narrow it with from, where or limit", l.limit)
+	}
+	return l.w.Write(p)
+}

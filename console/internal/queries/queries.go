@@ -1,0 +1,106 @@
+// Package queries serves /v1/query. It decides who waits and what a query can cost; package ask decides what it means.
+package queries
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"net/url"
+
+	"github.com/millrace/millrace/console/internal/api"
+	"github.com/millrace/millrace/console/internal/logpipe"
+	"github.com/millrace/millrace/internal/onengine/ask"
+)
+
+// Resource is the routes of queries.
+type Resource struct {
+	// Runner is nil if queries are off.
+	Runner *Runner
+	// TableTopics returns the topics that a read token needs for a source, or nil if it cannot query that source.
+	TableTopics func(source string) []string
+}
+
+// query is a request that is ready to run.
+type query struct {
+	user string // with whom it shares turns
+	job  job
+	log  logpipe.Server
+}
+
+// Routes returns a route for each format.
+func (s *Resource) Routes() (routes []api.Route) {
+	for extension := range contentTypes {
+		routes = append(routes, api.Route{Pattern: "GET /v1/query" + extension, Readers: true, Handle: func(r *api.Request) (any, error) {
+			q, err := s.prepare(r, extension)
+			if err != nil {
+				return nil, err
+			}
+			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodHead { // given a length, DuckDB would ask for several ranges
+					q.describe(w.Header())
+				} else if err := s.Runner.serve(r.Context(), w, q); err != nil {
+					api.Fail(w, err)
+				}
+			}), nil
+		}})
+	}
+	return routes
+}
+
+// prepare makes the checks that need neither the log nor a child.
+func (s *Resource) prepare(r *api.Request, extension string) (*query, error) {
+	if s.Runner == nil {
+		return nil, api.Codef(http.StatusNotImplemented, "queries_off",
+			"this console runs no queries, because it has --query-slots 0 or is embedded in another program; ask another console, or use the command millrace query")
+	}
+	j, err := parseJob(r.URL.RawQuery, extension)
+	if err != nil {
+		return nil, problemOf(err)
+	}
+	q := &query{user: cmp.Or(r.Principal, r.Viewer().Host), job: j, log: logpipe.Server{Cluster: r.Cluster, Registry: r.Registry()}}
+	q.job.HasRegistry = q.log.Registry != nil
+	if r.Reader { // a table's records include rows that it no longer has
+		if q.log.Topics = s.TableTopics(j.Query.Source); q.log.Topics == nil || j.Query.Records {
+			return nil, api.Codef(http.StatusForbidden, "forbidden",
+				"this token only reads tables: give source=PIPELINE:SINK for a table that a pipeline of this process writes to a topic, without records; for anything else use the console's own login")
+		}
+	}
+	return q, nil
+}
+
+func parseJob(rawQuery, extension string) (job, error) {
+	values, err := url.ParseQuery(rawQuery)
+	if err != nil {
+		return job{}, api.Codef(http.StatusBadRequest, "invalid_query", "invalid query: %.100s; percent-encode its values", err)
+	}
+	formulas := cmp.Or(values.Get("formulas"), "escape")
+	if formulas != "escape" && formulas != "keep" || len(values["formulas"]) > 1 {
+		return job{}, &ask.Error{Kind: ask.BadQuery, Param: "formulas", At: -1, Message: "give escape or keep, once"}
+	}
+	values.Del("formulas")
+	q, err := ask.ParseValues(values)
+	return job{Protocol: protocol, Query: q, Extension: extension, EscapeFormulas: formulas == "escape"}, err
+}
+
+// statuses has the status of each kind of failed query. The kind itself is the code.
+var statuses = map[ask.Kind]int{
+	ask.BadQuery:    http.StatusBadRequest,
+	ask.NotFound:    http.StatusNotFound,
+	ask.Forbidden:   http.StatusForbidden,
+	ask.BadRow:      http.StatusUnprocessableEntity,
+	ask.OverLimit:   http.StatusUnprocessableEntity,
+	ask.Unavailable: http.StatusServiceUnavailable,
+}
+
+func problemOf(err error) *api.Problem {
+	if p, ok := errors.AsType[*api.Problem](err); ok {
+		return p
+	}
+	failed, ok := errors.AsType[*ask.Error](err)
+	if !ok {
+		return api.Codef(http.StatusInternalServerError, "", "%v", err)
+	}
+	p := api.Codef(cmp.Or(statuses[failed.Kind], http.StatusInternalServerError), string(failed.Kind), "%v", failed)
+	p.Parameter = failed.Param
+	return p
+}

@@ -1,0 +1,105 @@
+package queries
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf16"
+)
+
+const (
+	// NotesHeader has the notes of an answer that consists only of rows.
+	NotesHeader = "Millrace-Notes"
+	// maxNotesBytes keeps all headers within the 4 KiB that a proxy may allow.
+	maxNotesBytes = 3000
+	// sendTimeout lets the largest answer pass at 4 Mbit/s.
+	sendTimeout = 5 * time.Minute
+)
+
+// contentTypes has the formats, by the extension of their route.
+var contentTypes = map[string]string{
+	"":         "application/json",
+	".json":    "application/json",
+	".csv":     "text/csv; charset=utf-8",
+	".parquet": "application/vnd.apache.parquet",
+}
+
+// send sends the answer that a child has left in dir. It needs no slot, so a slow reader delays nobody.
+func (r *Runner) send(ctx context.Context, w http.ResponseWriter, q *query, dir string, notes []string) error {
+	f, err := os.Open(filepath.Join(dir, answerFile))
+	if err != nil {
+		return r.problem(err)
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return r.problem(err)
+	}
+	defer r.unsentBytes.Add(-info.Size())
+	if r.unsentBytes.Add(info.Size()) > r.Limits.UnsentBytes {
+		return busy("the limit of %d MiB for answers that are being downloaded is reached; try again", r.Limits.UnsentBytes>>20)
+	}
+	q.describe(w.Header())
+	w.Header().Set("Content-Length", strconv.FormatInt(info.Size(), 10)) // by which a reader notices a broken download
+	if len(notes) > 0 {
+		w.Header().Set(NotesHeader, encodeNotes(notes))
+	}
+	setDeadline(w, sendTimeout)
+	interrupted := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		setDeadline(w, 0)
+		close(interrupted)
+	})
+	_, _ = io.Copy(w, f)
+	if !stop() {
+		<-interrupted // w is valid only until the handler returns
+	}
+	return nil
+}
+
+// describe sets the headers that do not depend on the answer.
+func (q *query) describe(h http.Header) {
+	h.Set("Content-Type", contentTypes[q.job.Extension])
+	h.Set("Accept-Ranges", "none") // each range would come from another run of the query
+	if q.job.Extension != "" {
+		name := strings.ReplaceAll(q.job.Query.Source, ":", "-") + q.job.Extension
+		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+	}
+}
+
+// setDeadline replaces the HTTP server's deadline for writing.
+func setDeadline(w http.ResponseWriter, after time.Duration) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(after))
+}
+
+// encodeNotes returns a JSON array in ASCII, since clients disagree on the encoding of other bytes in a header.
+func encodeNotes(notes []string) string {
+	text := []byte{'['}
+	for i, note := range notes {
+		if i > 0 {
+			text = append(text, ',')
+		}
+		start := len(text)
+		quoted, _ := json.Marshal(note)
+		for _, unit := range utf16.Encode([]rune(string(quoted))) {
+			if unit < unicode.MaxASCII {
+				text = append(text, byte(unit))
+			} else {
+				text = fmt.Appendf(text, `\u%04x`, unit)
+			}
+		}
+		if len(text) > maxNotesBytes {
+			return fmt.Sprintf(`%s"%d more: /v1/query has all notes"]`, text[:start], len(notes)-i)
+		}
+	}
+	return string(text) + "]"
+}

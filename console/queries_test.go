@@ -1,0 +1,219 @@
+package console_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/registryclient"
+	"github.com/millrace/millrace/console"
+	"github.com/millrace/millrace/console/internal/consoletest"
+	"github.com/millrace/millrace/console/internal/slots"
+	"github.com/millrace/millrace/log/client"
+	"github.com/millrace/millrace/operators/expr"
+	"github.com/millrace/millrace/registry"
+)
+
+// registerFunctions makes the test a program with functions of its own.
+func registerFunctions() {
+	for name, fn := range map[string]func(int64) bool{
+		"chatty": func(n int64) bool { fmt.Println("looking at", n); return n == 1 },
+		"exits":  func(int64) bool { os.Exit(3); return true },
+		"hangs":  func(int64) bool { _, _ = os.CreateTemp("", "hanging"); select {} },
+	} {
+		if err := expr.Register(name, "", fn); err != nil {
+			panic(err)
+		}
+	}
+}
+
+// startQueries returns a console with one slot and the topic t, and the directory of its queries.
+func startQueries(t *testing.T, o consoletest.Options) (f fixture, dir string) {
+	dir = t.TempDir()
+	t.Cleanup(func() {
+		if left, _ := os.ReadDir(dir); len(left) > 0 {
+			t.Errorf("the queries have left %v", left)
+		}
+	})
+	o.Queries = console.Queries{Slots: 1, Timeout: time.Hour, Dir: dir, Logger: slog.New(slog.DiscardHandler)}
+	f = start(t, o)
+	f.topic("t", 2, 5)
+	return f, dir
+}
+
+// ask returns the path of a query. Each parameter is NAME=VALUE, not yet encoded.
+func ask(extension, source string, parameters ...string) string {
+	values := url.Values{"source": {source}}
+	for _, p := range parameters {
+		name, value, _ := strings.Cut(p, "=")
+		values.Add(name, value)
+	}
+	return "/v1/query" + extension + "?" + values.Encode()
+}
+
+func (f fixture) body(path string) string {
+	f.t.Helper()
+	_, body := f.Send("GET", path, nil)
+	return string(body)
+}
+
+func (f fixture) as(caller *consoletest.Server) fixture {
+	f.Server = caller
+	return f
+}
+
+func TestQueryAnswers(t *testing.T) {
+	f, _ := startQueries(t, consoletest.Options{})
+	var answer struct{ Rows, Columns, Counts any }
+	f.Get(ask("", "t", "where=chatty(n)", "compute=rows: count()"), &answer)
+	f.equal("{[map[rows:1]] [map[name:rows type:int64]] map[read:5 rows:1 skipped:0]}", answer)
+
+	text := []string{"limit=1", `select=a: "=1+1"`, `select=b: "${TMPDIR}"`}
+	f.equal("a,b\n\"'=1+1\",${TMPDIR}", f.body(ask(".csv", "t", text...)))
+	f.equal("a,b\n=1+1,${TMPDIR}", f.body(ask(".csv", "t", append(text, "formulas=keep")...)))
+
+	resp, body := f.With("Range", "bytes=0-0").Send("GET", ask(".json", "t", "where=n > 9"), nil)
+	var notes []string
+	f.must(json.Unmarshal([]byte(resp.Header.Get("Millrace-Notes")), &notes))
+	f.equal("200 true []", resp.StatusCode, len(notes) > 0, string(body))
+
+	resp, _ = f.Send("HEAD", ask(".parquet", "t", "where=exits(n)"), nil)
+	f.equal("200 -1 attachment; filename=t.parquet", resp.StatusCode, resp.ContentLength, resp.Header.Get("Content-Disposition"))
+}
+
+func TestQueryMistakes(t *testing.T) {
+	f, _ := startQueries(t, consoletest.Options{})
+	p := f.refuses(ask("", "t", "where=nn > 1"), nil, 400, "^")
+	f.equal("invalid_query where", p.Code, p.Parameter)
+	f.refuses(ask("", "t", "formulas=no"), nil, 400, "escape or keep")
+	f.refuses("/v1/query?source=t&where=%zz", nil, 400, "percent-encode")
+	for _, name := range []string{"format", "node", "out", "follow", "lookup"} {
+		f.refuses(ask("", "t", name+"=x"), nil, 400, name)
+	}
+	f.refuses(ask("", "openapi.json"), nil, 404, "openapi.json") // a file in the working directory
+	f.refuses(ask("", "./openapi.json"), nil, 400, "topic")
+	f.equal("bad_row", f.refuses(ask(".csv", "t", "select=x: 7 % n"), nil, 422, "skip-errors").Code)
+	f.refuses(ask("", "t", "where=exits(n)"), nil, 500, "exit status 3")
+}
+
+func TestQueryLimits(t *testing.T) {
+	f, _ := startQueries(t, consoletest.Options{})
+	limits := f.Console.QueryLimits()
+	for _, c := range []struct {
+		limit  *int64
+		status int
+		detail string
+	}{
+		{&limits.Offsets, 422, "offsets"},
+		{&limits.Rows, 422, "rows"},
+		{&limits.AnswerBytes, 422, "select fewer columns"},
+		{&limits.UnsentBytes, 429, "being downloaded"},
+	} {
+		before := *c.limit
+		*c.limit = 4
+		f.refuses(ask(".csv", "t"), nil, c.status, c.detail)
+		*c.limit = before
+	}
+	limits.Timeout = 50 * time.Millisecond
+	f.refuses(ask("", "t", "where=hangs(n)"), nil, 504, "--query-timeout")
+}
+
+func TestQueriesWaitAndAreEnded(t *testing.T) {
+	f, dir := startQueries(t, consoletest.Options{})
+	statuses := make(chan int, slots.MaxWaiting+2)
+	send := func(ctx context.Context) {
+		req, _ := http.NewRequestWithContext(ctx, "GET", f.URL+ask("", "t", "where=hangs(n)"), nil)
+		if resp, err := http.DefaultClient.Do(req); err == nil {
+			_, _ = io.Copy(io.Discard, resp.Body)
+			_ = resp.Body.Close()
+			statuses <- resp.StatusCode
+		}
+	}
+	var files []string
+	hanging := func() bool {
+		files, _ = filepath.Glob(filepath.Join(dir, "*", "hanging*"))
+		return len(files) > 0
+	}
+	first, disconnect := context.WithCancel(t.Context())
+	go send(first)
+	f.Until("a query runs", hanging)
+	for range slots.MaxWaiting + 1 {
+		go send(t.Context())
+	}
+	f.equal("429", <-statuses)
+
+	old := filepath.Dir(files[0])
+	disconnect()
+	f.Until("the next query has replaced it", func() bool {
+		_, err := os.Stat(old)
+		return err != nil && hanging()
+	})
+	f.Console.Close()
+	for range slots.MaxWaiting {
+		f.equal("503", <-statuses)
+	}
+}
+
+const sums = `pipeline: sums
+sources:
+  t: {topic: t, schema: {n: int64}}
+operators:
+  total: {from: t, aggregate: {compute: {n: sum(n)}}}
+sinks:
+  table: {from: total, topic: total}
+  stream: {from: t, topic: copy}
+`
+
+func TestQueryRights(t *testing.T) {
+	f, _ := startQueries(t, consoletest.Options{Authorize: true})
+	stop := f.Run(sums)
+	total := ask(".csv", "sums:total")
+	app := f.as(f.With("Authorization", "Bearer "+consoletest.ReadToken))
+	f.Until("the token reads the total", func() bool { return app.body(total) == "n\n10\n" })
+	stop()
+	for _, path := range []string{ask("", "t"), ask("", "total"), ask("", "sums:stream"), ask("", "sums:t"), ask("", "other:total"), total + "&records=true"} {
+		app.refuses(path, nil, 403, "only reads tables")
+	}
+
+	anna := f.as(f.As("anna"))
+	f.allowAnna(describe, topic, "t")
+	anna.refuses(ask("", "t"), nil, 403, "read")
+	f.allowAnna(read, topic, "total")
+	f.equal("n\n10", anna.body(ask(".csv", "total")))
+	anna.refuses(total, nil, 403, "sums.pipeline-status")
+	f.allowAnna(read, topic, "sums.pipeline-status")
+	f.equal("n\n10", anna.body(total))
+	anna.refuses(ask("", "sums:stream"), nil, 403, "copy")
+
+	// The status topic cannot lead a token to another topic.
+	for _, r := range f.page("sums.pipeline-status", "key=outputs").Records {
+		f.put("sums.pipeline-status", time.Now().UnixMilli(), []byte("outputs"), []byte(strings.ReplaceAll(r.Value.Data, `"topic":"total"`, `"topic":"t"`)))
+	}
+	app.refuses(total, nil, 403, "read topic t with this token")
+}
+
+func TestQueryOfRegisteredSchema(t *testing.T) {
+	var schemas *registry.Registry
+	clientOf := func(caller client.Cluster) codec.Registry {
+		c, _ := registryclient.New(registryclient.Options{URL: "http://built-in/", Transport: schemas.Transport(caller)})
+		return c
+	}
+	f, _ := startQueries(t, consoletest.Options{Authorize: true, Registry: clientOf})
+	schemas = registry.New(f.Cluster, nil)
+	_, err := clientOf(nil).Register(t.Context(), "people-value", "PROTOBUF", `syntax = "proto3"; message M { string name = 1; }`)
+	f.must(err)
+	f.topic("people", 1, 0)
+	f.put("people", 0, nil, []byte("\x00\x00\x00\x00\x01\x00\x0a\x03ada"))
+	f.allowAnna(read, topic, "people")
+	f.equal("name\nada", f.as(f.As("anna")).body(ask(".csv", "people")))
+}
