@@ -58,7 +58,7 @@ var kits = map[string]kit{
 	streams: javaKit("kafka", "Broker.java", "Streams.java"),
 	kafka:   javaKit("kafka", "Broker.java", "Streams.java"),
 	duckdb: {"duckdb", []string{"duck.py"}, []string{"python3"}, [][]string{
-		{"python3", "-m", "pip", "install", "--quiet", "--target", ".", "duckdb==" + duckdbVersion},
+		{"python3", "-m", "pip", "install", "--quiet", "--target", ".", "duckdb==" + duckdbVersion, "duckdb-cli==" + duckdbVersion},
 	}},
 }
 

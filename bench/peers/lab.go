@@ -40,7 +40,9 @@ func openLab(ctx context.Context, o options, works []work) (l *lab, err error) {
 	var sides []string
 	for _, w := range works {
 		sides = append(sides, w.sides...)
-		if w.part != logPart && !slices.Equal(w.sides, []string{duckdb}) {
+		if w.part == queriesPart {
+			sides = append(sides, duckdb) // it writes the files
+		} else if w.part != logPart && !slices.Equal(w.sides, []string{duckdb}) {
 			sides = append(sides, o.broker)
 		}
 	}

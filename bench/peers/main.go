@@ -58,7 +58,7 @@ func main() {
 func drive() error {
 	var o options
 	cache, _ := os.UserCacheDir() // else the working directory
-	o.parts.flag("parts", []string{enginesPart, workersPart, nexmarkPart, logPart, statePart})
+	o.parts.flag("parts", []string{enginesPart, workersPart, nexmarkPart, logPart, statePart, queriesPart})
 	o.sides.flag("sides", []string{millrace, inMemory, flink, streams, duckdb, kafka})
 	o.works.flag("works", workNames())
 	flag.IntVar(&o.rows, "rows", 1_000_000, "measured events of a work")

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/cli"
 )
 
-// roleEnv makes this program a side: Millrace's "engine" or its "node". profileEnv is -cpuprofile.
+// roleEnv makes this program a side: Millrace's "engine", its "node" or one "command". profileEnv is -cpuprofile.
 const (
 	roleEnv    = "MILLRACE_PEERS_ROLE"
 	profileEnv = "MILLRACE_PEERS_PROFILE"
@@ -29,8 +29,18 @@ func self(role, profile string) *exec.Cmd {
 	return cmd
 }
 
+// commandLine returns a command of millrace that runs in dir.
+func commandLine(dir string, args ...string) *exec.Cmd {
+	cmd := self("command", "")
+	cmd.Dir, cmd.Args = dir, append(cmd.Args, args...)
+	return cmd
+}
+
 // serve answers the commands of a process. A job is the command line that a user would run.
 func serve(role string) error {
+	if role == "command" {
+		os.Exit(cli.Main(os.Args[1:]))
+	}
 	var work string
 	stop := func() {}
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {

@@ -112,3 +112,11 @@ func (p *process) kill() {
 		p.ended = true
 	}
 }
+
+// processFigure returns a number from a file of /proc about a running command, or 0. Only Linux has them.
+func processFigure(cmd *exec.Cmd, file, name string) (n float64) {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", cmd.Process.Pid, file))
+	_, value, _ := strings.Cut(string(text), name+":")
+	_, _ = fmt.Sscan(value, &n)
+	return n
+}

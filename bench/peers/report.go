@@ -17,6 +17,7 @@ import (
 const (
 	nsPerEvent   = "ns"
 	milliseconds = "ms"
+	kibibytes    = "KiB"
 	mebibytes    = "MiB"
 )
 
@@ -49,6 +50,7 @@ var sections = []struct {
 	{workersPart, "Several workers", []string{streams}},
 	{nexmarkPart, "Nexmark", []string{flink}},
 	{statePart, "State larger than memory", []string{inMemory, flink}},
+	{queriesPart, "Queries", []string{duckdb}},
 	{logPart, "The log", []string{kafka}},
 }
 

@@ -8,8 +8,6 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -91,18 +89,14 @@ func (j *stateJob) start(ctx context.Context) (err error) {
 	return err
 }
 
-var peakResident = regexp.MustCompile(`VmHWM:\s*(\d+) kB`)
-
 // kill ends the side's process as a crash would.
 func (j *stateJob) kill() {
 	p := j.lab.engines[j.side]
 	if p == nil || p.ended {
 		return
 	}
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid)) // only on Linux
-	if m := peakResident.FindSubmatch(status); m != nil && p == j.engine {
-		kB, _ := strconv.ParseFloat(string(m[1]), 64)
-		j.peak = max(j.peak, kB/1024)
+	if p == j.engine {
+		j.peak = max(j.peak, processFigure(p.cmd, "status", "VmHWM")/1024)
 	}
 	p.kill()
 }

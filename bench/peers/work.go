@@ -18,6 +18,7 @@ const (
 	enginesPart = "engines"
 	nexmarkPart = "nexmark"
 	workersPart = "workers"
+	queriesPart = "queries"
 	statePart   = "state" // it takes long, and runs only if a flag names it
 )
 
@@ -66,6 +67,14 @@ func allWorks() (works []work) {
 	works = append(works,
 		work{part: statePart, name: "spill", sides: []string{millrace, inMemory, flink}, measure: measureState((*stateJob).spill)},
 		work{part: statePart, name: "crash", sides: []string{millrace}, measure: measureState((*stateJob).crash)})
+	both := []string{millrace, duckdb}
+	for _, format := range []string{"JSON", "CSV", "Parquet"} {
+		works = append(works, work{part: queriesPart, name: strings.ToLower(format), sides: both, event: bids, measure: measureFormat(format)})
+	}
+	works = append(works,
+		work{part: queriesPart, name: "small", sides: both, event: bids, measure: measureSmallFile},
+		work{part: queriesPart, name: "growth", sides: both, event: bids, measure: measureGrowth},
+		work{part: queriesPart, name: "hour", sides: both[:1], measure: measureLastHour})
 	for _, n := range []int{1, 100} { // last, when the other works have warmed Apache Kafka up
 		works = append(works, work{part: logPart, name: fmt.Sprint("log", n), sides: []string{millrace, kafka}, event: bids, measure: measureLog(n)})
 	}
