@@ -24,12 +24,16 @@ func (d *csvDecoder) Covers(clone Decoder) bool {
 }
 
 // Clone returns a decoder with d's options that shares nothing that Decode writes.
-func (d *jsonDecoder) Clone() Decoder { return d.over(*d.Empty()) }
+func (d *jsonDecoder) Clone() Decoder {
+	clone := d.over(*d.Empty())
+	clone.sampled, clone.unsampled = d.sampled, slices.Clone(d.unsampled)
+	return clone
+}
 
 // Covers reports whether the rows of a clone would leave d's warning and hints unchanged.
 func (d *jsonDecoder) Covers(clone Decoder) bool {
 	c := clone.(*jsonDecoder)
-	return d.times.numbers.Warning == c.times.numbers.Warning && d.hasSeen(c)
+	return d.times.numbers.Warning == c.times.numbers.Warning && len(d.unsampled) == len(c.unsampled) && d.hasSeen(c)
 }
 
 // hasSeen reports whether d has seen every field, object and key that c has. A nil decoder has seen nothing.
