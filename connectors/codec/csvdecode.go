@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -62,14 +63,27 @@ func (d *csvDecoder) Decode(value []byte) error {
 // Warning implements Warner.
 func (d *csvDecoder) Warning() string { return d.values.times.numbers.Warning }
 
-func (d *csvDecoder) row(line []byte) error {
+func (d *csvDecoder) row(line []byte) (err error) {
 	if d.isComment(line) {
 		return d.commentError(line)
 	}
-	n := 0
+	const ones, tops = 0x0101010101010101, 0x8080808080808080
+	n, delimiters := 0, ones*uint64(d.delimiter)
 	for p := 0; p <= len(line); n++ {
-		text, isQuoted, next, err := d.field(line, p)
-		if err != nil {
+		var text []byte
+		var isQuoted bool
+		next := 0
+		if p+16 <= len(line) && line[p] > '"' { // most fields are unquoted, and too short to be worth a call
+			a, b := uncheckedWord(line, p)^delimiters, uncheckedWord(line, p+8)^delimiters
+			if hit := (a - ones) &^ a & tops; hit != 0 {
+				next = p + 1 + bits.TrailingZeros64(hit)/8
+			} else if hit := (b - ones) &^ b & tops; hit != 0 {
+				next = p + 9 + bits.TrailingZeros64(hit)/8
+			}
+		}
+		if next > 0 {
+			text = line[p : next-1]
+		} else if text, isQuoted, next, err = d.field(line, p); err != nil {
 			return fmt.Errorf("field %s: %w", d.fieldName(n), err)
 		}
 		if n < len(d.order) && d.order[n] != skipped && d.Cols[d.order[n]] != nil {
