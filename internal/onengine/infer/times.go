@@ -113,7 +113,7 @@ func (s *Source) byPromise() []*Column {
 	for _, c := range s.Columns {
 		sparse := 10*len(c.Values) < 9*rows
 		constant := !slices.ContainsFunc(c.Values, func(v string) bool { return v != c.Values[0] }) && s.clockOf(c) == nil
-		onlyDays := count(c.Values, midnight.MatchString) == len(c.Values) && s.clockOf(c) == nil
+		onlyDays := !slices.ContainsFunc(c.Values, func(v string) bool { return !midnight.MatchString(v) }) && s.clockOf(c) == nil
 		word := slices.IndexFunc(timeWords, func(w string) bool { return c.Named(w) })
 		if word < 0 {
 			word = len(timeWords)

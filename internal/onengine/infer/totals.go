@@ -20,7 +20,8 @@ const totalWord = `((grand|overall|sub)[ -]?)?(totals?|totale|totaal|sum|summe|s
 
 var (
 	totalLabel    = regexp.MustCompile(`(?i)^ *` + totalWord + `[ :]*$`)
-	groupLabel    = regexp.MustCompile(`(?i)^ *` + totalWord + `([ :]|$)| ` + totalWord + `[ :]*$`) // also "East Total"
+	leadingTotal  = regexp.MustCompile(`(?i)^ *` + totalWord + `([ :]|$)`)
+	trailingTotal = regexp.MustCompile(`(?i) ` + totalWord + `[ :]*$`)
 	subtotalLabel = regexp.MustCompile(`(?i)sub[ -]?total|zwischensumme|sous-total|小計|小计`)
 )
 
@@ -117,7 +118,7 @@ func (t *totalsFinder) addsUp(since []float64) bool {
 func (t *totalsFinder) labelOf(b *columnar.Batch, row int) *label {
 	for i, c := range b.Cols {
 		cells, ok := c.(*array.String)
-		if !ok || !groupLabel.MatchString(cells.Value(row)) {
+		if !ok || !isGroupLabel(cells.Value(row)) {
 			continue
 		}
 		column, text := t.Columns[i], cells.Value(row)
@@ -228,4 +229,9 @@ func numberAt(a arrow.Array, row int) float64 {
 		return a.Value(row)
 	}
 	return 0
+}
+
+// isGroupLabel matches "Total East" and "East Total". One expression for both would be tried at every byte of every cell.
+func isGroupLabel(text string) bool {
+	return leadingTotal.MatchString(text) || trailingTotal.MatchString(text)
 }
