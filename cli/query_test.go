@@ -111,6 +111,21 @@ func TestQuerySortsBeyondItsMemory(t *testing.T) {
 	}
 }
 
+func TestQuerySortsKeysOfEverySize(t *testing.T) {
+	t.Parallel()
+	var in strings.Builder
+	var keys []int64
+	for i := range int64(10_000) {
+		keys = append(keys, i*0x1e3779b97f4a7c15>>(16+i%48))
+		fmt.Fprintf(&in, `{"k":%d}`+"\n", keys[i])
+	}
+	slices.Sort(keys)
+	got := query(t, file(t, "a.json", in.String()), "--order k --schema k: int64")
+	if fmt.Sprint(strings.Fields(strings.TrimPrefix(got.stdout, "k"))) != fmt.Sprint(keys) {
+		t.Errorf("not in order: %.200q, %s", got.stdout, got.stderr)
+	}
+}
+
 func TestQueryAsPipelineGivesTheSameRows(t *testing.T) {
 	t.Parallel()
 	path := file(t, "sales.csv", queriedSales)

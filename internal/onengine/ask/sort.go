@@ -35,6 +35,7 @@ type sorter struct {
 	data, spare []byte // keys and values of the open run
 	entries     []entry
 	worst       []byte // no key from this one on is within the limit; nil until that is known
+	touched     byte   // keeps the compiler from dropping loads
 
 	spilled spill.File
 	ends    []int64 // of the runs
@@ -54,6 +55,7 @@ func newSorter(c *question.Chain, limit int64, env Env) *sorter {
 func (s *sorter) add(b *columnar.Batch) error {
 	s.encoder.begin(b)
 	s.added += int64(b.Len())
+	s.data, s.entries = withRoom(s.data, s.memory), withRoom(s.entries, s.memory/entryBytes)
 	for i := range s.encoder.rows {
 		at := len(s.data)
 		if s.data = s.encoder.appendKey(s.data, i); s.worst != nil && bytes.Compare(s.data[at:], s.worst) >= 0 {
@@ -77,8 +79,16 @@ func (s *sorter) add(b *columnar.Batch) error {
 	return nil
 }
 
+// withRoom quadruples a slice that is nearly full, up to limit. append would copy a large one five times over.
+func withRoom[T any](s []T, limit int64) []T {
+	if size := int(min(4*int64(cap(s)), limit)); size > cap(s) && len(s) > cap(s)/4*3 {
+		return append(make([]T, 0, size), s...)
+	}
+	return s
+}
+
 func (s *sorter) sort() {
-	slices.SortFunc(s.entries, func(a, b entry) int {
+	radixSort(s.entries, func(a, b entry) int {
 		switch {
 		case a.prefix[0] != b.prefix[0]:
 			return cmp.Compare(a.prefix[0], b.prefix[0])
@@ -125,9 +135,14 @@ func (s *sorter) drain(emit func(*columnar.Batch) error) error {
 		return s.merge(out)
 	}
 	s.sort()
-	for _, e := range s.entries {
-		if err := out.add(s.data[e.values:e.end]); err != nil {
-			return err
+	for some := range slices.Chunk(s.entries, 64) {
+		for _, e := range some { // so that their cache misses overlap
+			s.touched += s.data[e.end-1]
+		}
+		for _, e := range some {
+			if err := out.add(s.data[e.values:e.end]); err != nil {
+				return err
+			}
 		}
 	}
 	return out.flush()
