@@ -80,6 +80,8 @@ func TestQueryCorrectsItsGuess(t *testing.T) {
 	query(t, csv("Total,20000,\n"), "--compute s: sum(n)").wantAnswer(t, "s;20000", "Total")
 	query(t, csv("b,many,\n"), "--compute s: sum(n)").want(t, 1, "line 20002", "--schema", "--skip-errors")
 	query(t, csv("b,many,\n"), "--compute s: max(n) --skip-errors").wantAnswer(t, "s;1", "rows skipped: 1")
+	query(t, file(t, "a.csv", queriedSales+"Total,,10.75,8\n"), "--compute s: sum(qty)").wantAnswer(t, "s;8", "line 6")
+	query(t, file(t, "a.csv", queriedSales+",,,?\n"), "--compute sum(qty)").want(t, 2, `because of "?"`)
 	json := file(t, "a.json", strings.Repeat(`{"n":1}`+"\n", 1500)+`{"n":2,"error":"x"}`)
 	query(t, json, "--where n == 2").wantAnswer(t, "n;2", "such as error")
 	query(t, json, "--where error != nil").wantAnswer(t, "n,error;2,x")

@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/duration"
@@ -93,10 +95,20 @@ func (q Query) ShowsAll() bool {
 	return !q.Groups() && (len(q.Select) == 0 || slices.ContainsFunc(split("select", q.Select, nil), func(it item) bool { return it.text == "*" }))
 }
 
-// Mentions reports whether a name occurs in the query's expressions.
+// Mentions reports whether a name occurs in the query's expressions, other than within a longer one.
 func (q Query) Mentions(name string) bool {
 	return slices.ContainsFunc(slices.Concat(q.By, q.Compute, q.Order, q.Select, []string{q.Time, q.Where, q.Having}),
-		func(text string) bool { return strings.Contains(text, name) })
+		func(text string) bool { return containsWord(text, name) })
+}
+
+func containsWord(text, word string) bool {
+	inWord := func(r rune, _ int) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r) }
+	for i := range text {
+		if rest, ok := strings.CutPrefix(text[i:], word); ok && !inWord(utf8.DecodeLastRuneInString(text[:i])) && !inWord(utf8.DecodeRuneInString(rest)) {
+			return true
+		}
+	}
+	return false
 }
 
 // Parse checks the settings. Relative times count from now.

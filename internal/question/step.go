@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"regexp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/operators"
@@ -85,6 +87,17 @@ func (p *planner) explain(err error) error {
 		return Errorf(BadQuery, "%s", reason(err))
 	}
 	it := p.items[fault.Pos.Line-1]
+	grouped := slices.ContainsFunc(p.chain.Steps, func(s Step) bool { return s.Name == GroupStep })
+	switch { // some hints are written for pipelines
+	case strings.Contains(fault.Hint, "compute of an aggregate"):
+		fault.Hint = "an aggregate function belongs in compute, as in n: count(), and other parameters use its name"
+	case grouped && fault.Rule == "unknown-column":
+		fault.Hint, fault.Rule = "the groups have only the columns of by, window and compute: "+strings.Join(p.Schema.Names(), ", "), ""
+	case strings.HasPrefix(fault.Msg, "now() "):
+		fault.Hint = "for recent rows, set from to a duration ago such as -1h"
+	case strings.HasSuffix(fault.Hint, "with map first"):
+		fault.Hint = "group by a value from it, as in name: string(x)"
+	}
 	if m := sqlAlias.FindStringSubmatch(it.name); m != nil {
 		fault.Hint = "write " + m[2] + ": " + m[1]
 	}

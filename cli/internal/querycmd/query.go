@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/signal"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -113,6 +115,10 @@ func (cmd *command) run(c *cobra.Command) error {
 	if err := cmd.chooseFormat(); err != nil {
 		return err
 	}
+	// A reader such as head would otherwise end the process before it has removed its temporary files.
+	closed := make(chan os.Signal, 1)
+	signal.Notify(closed, syscall.SIGPIPE)
+	defer signal.Stop(closed)
 	cmd.term.SetGrace(term.StopGrace)
 	cmd.env.Flags, cmd.env.Thorough, cmd.env.Logger = true, cmd.asPipeline, cmd.term.Logger()
 	if cmd.env.Follow {
@@ -201,6 +207,8 @@ func (cmd *command) explain(ctx context.Context, err error) error {
 	switch fault, ok := errors.AsType[*ask.Error](err); {
 	case err == nil, term.IsUsage(err):
 		return err
+	case errors.Is(err, syscall.EPIPE) && errors.As(err, new(*fs.PathError)): // the reader has seen enough
+		return nil
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
 		if cmd.env.Follow {
 			return nil

@@ -3,6 +3,7 @@ package ask
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -46,6 +47,9 @@ func (r *run) failed(b *columnar.Batch) error {
 		if r.q.Records && e.isTombstone() {
 			r.tombstones++
 			continue
+		}
+		if r.source != nil && slices.Contains(r.source.Totals, e.text("raw")) {
+			continue // a note of the guess names them
 		}
 		if r.summary.Skipped++; first.batch == nil {
 			first = e
@@ -108,7 +112,8 @@ func (r *run) describe(e errorRow) string {
 
 // remedy returns what to do about a row. changed lists types that would fit it.
 func (r *run) remedy(e errorRow, changed []string) string {
-	switch step, ours := strings.CutPrefix(e.text("node"), stepPrefix); {
+	step, ours := strings.CutPrefix(e.text("node"), stepPrefix)
+	switch {
 	case changed != nil:
 		return "ask again with " + r.spell("schema", strings.Join(changed, ", "))
 	case ours && step != question.FieldsStep:
@@ -118,7 +123,16 @@ func (r *run) remedy(e errorRow, changed []string) string {
 	case e.isTombstone():
 		return "leave out tombstones with " + r.spell("records", "")
 	}
-	return "set a column's type with " + r.spell("schema", "NAME: TYPE")
+	if step == question.FieldsStep {
+		return "set its type with " + r.spell("schema", "NAME: string")
+	}
+	for _, c := range r.declared.Columns {
+		if cause := e.text("cause"); strings.Contains(cause, "field "+c.Name()+": ") || strings.Contains(cause, "column "+c.Name()+": ") {
+			anyValue := cmp.Or(map[string]string{"json": "json"}[r.source.Format], "string")
+			return "set the type with " + r.spell("schema", c.Name()+": "+anyValue) + " and convert the values"
+		}
+	}
+	return "correct the input"
 }
 
 // noteLosses names all rows that are not in the answer for another reason than the query.

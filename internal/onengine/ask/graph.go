@@ -85,6 +85,11 @@ func (p *Plan) parse(name string, text []byte, catalog dsl.Catalog, component st
 	if p.graph, err = dsl.ParseUpTo(name, text, catalog, dsl.UpTo{From: component, Source: p.configure, Then: then}); err != nil {
 		return err
 	}
+	for _, n := range p.graph.Nodes {
+		if n.Kind == dsl.Source && p.env.Follow && p.pipe != "" {
+			n.Source.Bounded = false // it ends with the pipe, but results must not wait for that
+		}
+	}
 	o := &p.graph.Options
 	if o.StateMemory = cmp.Or(p.env.StateMemory, o.StateMemory); p.env.Follow {
 		o.EpochMin = o.EpochMax // nobody reads faster
@@ -101,7 +106,7 @@ func (p *Plan) configure(n *dsl.Node) error {
 		}
 	case "file", "s3":
 		if !p.env.Follow || p.source != nil {
-			n.Config.Values["follow"] = spec.Value{Bool: p.env.Follow}
+			n.Config.Values["follow"] = spec.Value{Bool: p.env.Follow && p.pipe == ""}
 		}
 	default:
 		return question.Errorf(BadQuery, "a query reads only topics, files and S3, but the source %s is of the type %s; "+

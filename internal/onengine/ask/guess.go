@@ -29,9 +29,29 @@ func (p *Plan) guess(sample func(thorough bool) (*infer.Source, error)) (err err
 		}
 		if rare {
 			fault.Message += "; if only rows outside the sample have it, add " + p.spell("schema", "NAME: TYPE")
+		} else if fault != nil && !unknown {
+			fault.Message += p.whyGuessed(fault)
 		}
 		return err
 	}
+}
+
+// whyGuessed returns the note that may explain an error, such as the value that has made a column text, or "".
+func (p *Plan) whyGuessed(fault *Error) string {
+	if p.source.Whole && p.source.Rows == 0 && p.source.Guessed() {
+		return "; the source has no rows, so all its columns are text unless set with " + p.spell("schema", "NAME: TYPE")
+	}
+	for _, note := range p.source.Notes {
+		for _, c := range p.source.Columns {
+			if fact, _, _ := strings.Cut(note, "; "); strings.HasPrefix(note, c.Name()+" ") && (Query{Where: fault.Text}).Mentions(c.Name()) {
+				return fmt.Sprintf("; %s; to leave out such rows, add %s and %s", fact, p.spell("schema", c.Name()+": TYPE"), p.spell("skip-errors", ""))
+			}
+		}
+		if fault.Param == "time" && strings.Contains(note, "event_time.expr") {
+			return "; " + strings.Replace(note, "event_time.expr", p.spell("time", "EXPRESSION"), 1)
+		}
+	}
+	return ""
 }
 
 func (p *Plan) logFields(message string) string {

@@ -70,11 +70,15 @@ func (w *pipelineWriter) sourceText() string {
 	case text == "":
 		s.Time = nil
 		return s.YAML() + "event_time: {arrival: true}\n"
+	case s.Format == "lines" && s.Time != nil && column == s.FreeName("time"): // a field, made from the guessed time
 	default:
 		s.SetTime(column, text)
 	}
 	if w.topic != nil && w.canSeek() {
 		s.Start = w.seekTime()
+	}
+	if s.Totals != nil {
+		return s.YAML() + "on_error: drop # rows of totals do not fit the schema\n"
 	}
 	if w.q.Records {
 		return s.YAML() + "on_error: drop # a tombstone has no row\n"

@@ -206,7 +206,7 @@ func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
 		return column
 	}
 	for _, c := range question.RecordColumns {
-		if p.q.Mentions(c.Name) {
+		if p.q.Mentions(s.FreeName(c.Name)) {
 			part(strings.TrimPrefix(c.Name, question.RecordPrefix))
 		}
 	}

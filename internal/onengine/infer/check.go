@@ -62,7 +62,7 @@ func (s *Source) checkFile(ctx context.Context) (misfits [][]byte, err error) {
 		file := filepath.Base(split.ID)
 		for _, e := range r.Errors {
 			c.fail(file+", line", e.Offset, e.Err)
-			totals.reject(file, e.Offset, e.Raw)
+			totals.reject(file, e.Offset, e.Raw, e.Err)
 			if size += len(e.Raw); len(misfits) < maxMisfits && size < SampleBytes {
 				misfits = append(misfits, bytes.Clone(e.Raw))
 			}

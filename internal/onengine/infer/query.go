@@ -130,7 +130,7 @@ func (s *Source) Refit(misfits [][]byte) *Source {
 	if err != nil || next.Format != s.Format || next.encoding == s.encoding && maps.Equal(next.options, s.options) && slices.EqualFunc(next.Columns, s.Columns, same) {
 		return nil
 	}
-	next.Filter, next.Notes, next.checkNotes = s.Filter, append(next.Notes, s.checkNotes...), s.checkNotes
+	next.Filter, next.Totals, next.Notes, next.checkNotes = s.Filter, s.Totals, append(next.Notes, s.checkNotes...), s.checkNotes
 	return next
 }
 

@@ -43,10 +43,11 @@ type label struct {
 type totalsFinder struct {
 	*Source
 	labels  []*label
-	doubt   string // a note on the first row that may hold totals and is not left out
-	misfit  string // a note on the first row of totals that does not decode
-	scanned int    // rows of all files
-	empty   bool   // a row has only empty fields
+	labeled *Column // the one in which Totals fail
+	doubt   string  // a note on the first row that may hold totals and is not left out
+	misfit  string  // a note on the first row of totals that does not decode
+	scanned int     // rows of all files
+	empty   bool    // a row has only empty fields
 
 	// Of the current file.
 	file        string
@@ -136,12 +137,19 @@ func (t *totalsFinder) labelOf(b *columnar.Batch, row int) *label {
 }
 
 // reject looks at a row that does not decode, as when its label is in a column of dates.
-func (t *totalsFinder) reject(file string, line int64, raw []byte) {
-	if t.Format != "csv" || t.misfit != "" {
+func (t *totalsFinder) reject(file string, line int64, raw []byte, cause error) {
+	if t.Format != "csv" || t.misfit != "" && !t.query {
 		return
 	}
 	for _, fields := range split([]string{string(raw)}, []rune(cmp.Or(t.options["delimiter"], ","))[0]) {
-		if i := slices.IndexFunc(fields, totalLabel.MatchString); i >= 0 {
+		switch i := slices.IndexFunc(fields, totalLabel.MatchString); {
+		case i < 0:
+		case t.query:
+			if m := blame.FindStringSubmatch(cause.Error()); m != nil && t.column(m[1]) != nil && strings.Contains(cause.Error(), fields[i]) {
+				t.Totals, t.labeled = append(t.Totals, string(raw)), t.column(m[1])
+				t.misfit = cmp.Or(t.misfit, fmt.Sprintf("line %d of %s has %q in place of a value of %s, so such rows are left out", line, file, fields[i], m[1]))
+			}
+		default:
 			t.misfit = fmt.Sprintf("line %d of %s is called %q and does not fit the schema, so it goes to errors and is in no sum; if it holds totals, that is right",
 				line, file, fields[i])
 		}
@@ -197,6 +205,9 @@ func (t *totalsFinder) finish() {
 		}
 		conditions = append(conditions, "("+strings.Join(filled, " || ")+")")
 		t.notef("rows in which every field is empty are left out")
+	}
+	if t.labeled != nil { // they fail only if the column is read
+		conditions = append(conditions, fmt.Sprintf("(%s == nil || %[1]s != nil)", t.labeled.Ref()))
 	}
 	t.Filter = strings.Join(conditions, " && ")
 	for _, note := range []string{t.doubt, t.misfit} {
