@@ -82,6 +82,9 @@ func TestQueryCorrectsItsGuess(t *testing.T) {
 	query(t, csv("b,many,\n"), "--compute s: max(n) --skip-errors").wantAnswer(t, "s;1", "rows skipped: 1")
 	query(t, file(t, "a.csv", queriedSales+"Total,,10.75,8\n"), "--compute s: sum(qty)").wantAnswer(t, "s;8", "line 6")
 	query(t, file(t, "a.csv", queriedSales+",,,?\n"), "--compute sum(qty)").want(t, 2, `because of "?"`)
+	broken := file(t, "a.csv", "k,n\na,1\nb,2\nc\n"+strings.Repeat("d,4\n", 5000))
+	query(t, broken, "--limit 2").wantAnswer(t, "k,n;a,1;b,2")
+	query(t, broken, "--limit 3").want(t, 1, "line 4")
 	json := file(t, "a.json", strings.Repeat(`{"n":1}`+"\n", 1500)+`{"n":2,"error":"x"}`)
 	query(t, json, "--where n == 2").wantAnswer(t, "n;2", "such as error")
 	query(t, json, "--where error != nil").wantAnswer(t, "n,error;2,x")
@@ -195,6 +198,10 @@ func TestQueryOfTopics(t *testing.T) {
 	produce("due", `a {"at":"2099-01-01T00:00:00Z"}`+"\n")
 	query(t, "due", on+" --from 2098-01-01").wantAnswer(t, "at", "of 0 read", "--skew unlimited")
 	query(t, "due", on+" --from 2098-01-01 --skew unlimited").wantAnswer(t, "at;2099-01-01T00:00:00Z")
+
+	produce("old", "a at,n\na 2001-01-01,1\n")
+	query(t, "old", on+" --compute n: count()").wantAnswer(t, "n;1")
+	query(t, "old", on+" --to 2002-01-01 --skew 1m").wantAnswer(t, "at,n", "--skew unlimited")
 
 	schema := file(t, "id.avsc", avroRecord(`{"name": "id", "type": "long"}`))
 	produce("ids", "{\"id\":1} {\"id\":1}\n{\"id\":2} {\"id\":2}\n{\"id\":1}\n", "--schema", schema, "--key-schema", schema)

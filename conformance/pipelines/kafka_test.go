@@ -28,6 +28,7 @@ func TestOnApacheKafka(t *testing.T) {
 		{"Standbys", standbys},
 		{"Statuses", statuses},
 		{"Outbox", outbox},
+		{"Queries", queries},
 		{"Rewound", rewound},
 		{"KilledProcesses", killedProcesses},
 	} {

@@ -3,8 +3,11 @@ package ask
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
@@ -19,6 +22,12 @@ var parameters = map[string]string{
 	question.FieldsStep: "a field of the line", question.RangeStep: "time", question.WhereStep: "where", question.GroupStep + ".keys": "by",
 	question.GroupStep: "compute", question.GroupStep + ".results": "compute", question.HavingStep: "having", question.SelectStep: "select or order",
 }
+
+// shownRunes is how much of a row a message shows.
+const shownRunes = 300
+
+// hiddenKey matches the column by which a compacted topic is a table, in a row's JSON.
+var hiddenKey = regexp.MustCompile(`,"record_key_bytes_*":"[^"]*"`)
 
 // errorRow is a row of dsl.ErrorSchema.
 type errorRow struct {
@@ -44,11 +53,14 @@ func (r *run) failed(b *columnar.Batch) error {
 	var misfits [][]byte
 	for row := range b.Selected() {
 		e := errorRow{b, row}
+		if r.last != nil && !e.precedes(*r.last) {
+			continue
+		}
 		if r.q.Records && e.isTombstone() {
 			r.tombstones++
 			continue
 		}
-		if r.source != nil && slices.Contains(r.source.Totals, e.text("raw")) {
+		if r.source != nil && slices.Contains(r.source.NonRows, e.text("raw")) {
 			continue // a note of the guess names them
 		}
 		if r.summary.Skipped++; first.batch == nil {
@@ -80,6 +92,11 @@ func (r *run) failed(b *columnar.Batch) error {
 	return nil
 }
 
+func (e errorRow) precedes(p position) bool {
+	offset, _ := strconv.ParseInt(e.text("offset"), 10, 64)
+	return e.text("split") == p.split && offset <= p.offset
+}
+
 func (e errorRow) isTombstone() bool {
 	return e.text("node") == sourceName && e.text("raw") == "" && strings.Contains(e.text("cause"), "tombstone")
 }
@@ -100,7 +117,10 @@ func (r *run) describe(e errorRow) string {
 		}
 		parts = append(parts, split+", "+unit+" "+e.text("offset"))
 	} else if row := e.text("row"); row != "" {
-		parts = append(parts, fmt.Sprintf("the row %.200s", row))
+		if row = hiddenKey.ReplaceAllString(row, ""); utf8.RuneCountInString(row) > shownRunes {
+			row = fmt.Sprintf("%.*s…", shownRunes, row)
+		}
+		parts = append(parts, "the row "+row)
 	}
 	if step, ours := strings.CutPrefix(e.text("node"), stepPrefix); ours {
 		parts = append(parts, cmp.Or(parameters[step], step))

@@ -77,8 +77,8 @@ func (w *pipelineWriter) sourceText() string {
 	if w.topic != nil && w.canSeek() {
 		s.Start = w.seekTime()
 	}
-	if s.Totals != nil {
-		return s.YAML() + "on_error: drop # rows of totals do not fit the schema\n"
+	if s.NonRows != nil {
+		return s.YAML() + "on_error: drop # totals and names do not fit the schema\n"
 	}
 	if w.q.Records {
 		return s.YAML() + "on_error: drop # a tombstone has no row\n"

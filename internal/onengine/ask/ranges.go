@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/onengine/infer"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
 )
 
 // seekTime returns the record time from which rows can be in the range, or zero if any can.
@@ -112,7 +113,7 @@ type timeWatch struct {
 
 	mu          sync.Mutex
 	first, last int64
-	lead        int64 // the most that a row is ahead of its record
+	lead, lag   int64 // the most that a row is ahead of its record, and behind it
 }
 
 func newTimeWatch() *timeWatch { return &timeWatch{first: columnar.MaxTime, last: columnar.MinTime} }
@@ -127,6 +128,7 @@ func (w *timeWatch) observe(b *columnar.Batch) {
 	for row := range b.Selected() {
 		if t := b.EventTime[row]; t != columnar.MinTime {
 			w.first, w.last, w.lead = min(w.first, t), max(w.last, t), max(w.lead, t-written[row])
+			w.lag = max(w.lag, written[row]-t)
 		}
 	}
 }
@@ -140,11 +142,13 @@ func (p *Plan) observeSource(ctx context.Context, read int64) {
 	observe := func(t *topicInput) {
 		probe := *p
 		probe.topic, probe.env.Progress, probe.env.Note = t, nil, nil
-		probe.q = Query{Source: p.q.Source, Time: p.q.Time, Zone: p.q.Zone, From: "0", Where: "false", Select: []string{"1"}, SkipErrors: true}
+		probe.q = Query{Source: p.q.Source, Time: p.q.Time, Zone: p.q.Zone, Skew: p.q.Skew, From: "0", Where: "false", Select: []string{"1"}, SkipErrors: true}
+		probe.settings.To = time.Time{}
 		if probe.build() == nil {
 			_ = (&run{Plan: &probe, out: NewWriter(io.Discard, "json", false, nil)}).run(ctx)
 			w, seen := p.times, probe.times
 			w.first, w.last, w.lead = min(w.first, seen.first), max(w.last, seen.last), max(w.lead, seen.lead)
+			w.lag = max(w.lag, seen.lag)
 		}
 	}
 	if p.topic != nil {
@@ -169,9 +173,9 @@ func (r *run) noteTimes(ctx context.Context) {
 	if empty && w.first <= w.last {
 		r.note(fmt.Sprintf("no rows match; the times seen in %s run from %s to %s", r.q.Source, question.TimeText(time.UnixMicro(w.first)), question.TimeText(time.UnixMicro(w.last))))
 	}
-	if seeks && w.lead > r.settings.Skew.Microseconds() {
-		lead := fmt.Sprintf("%dm", w.lead/time.Minute.Microseconds()+1)
-		r.note(fmt.Sprintf("rows can be missing: some are up to %s ahead of the time of their record, by which the query seeks; add %s to read everything",
-			lead, r.spell("skew", "unlimited")))
+	skew := r.settings.Skew.Microseconds()
+	if seeks && w.lead > skew || r.topic != nil && !r.topicRange().StopAfter.IsZero() && w.lag > skew {
+		r.note(fmt.Sprintf("rows can be missing: the query seeks by the times of records, and those of some rows differ from them by more than %s; add %s to read everything",
+			spec.DurationText(r.settings.Skew), r.spell("skew", "unlimited")))
 	}
 }

@@ -30,6 +30,8 @@ type run struct {
 	sorter  *sorter    // nil if rows go out as they come
 	follows *following // nil unless the query follows a table
 
+	last *position // of the row that has reached the limit; see takeUnsorted
+
 	refits       int   // that are left
 	next         *Plan // set with errRefit
 	firstSkipped string
@@ -132,7 +134,31 @@ func (r *run) take(sink *dsl.Node, b *columnar.Batch) error {
 	case r.sorter != nil:
 		return cmp.Or(r.sorter.add(b), r.checkRows(min(r.sorter.added, r.settings.Limit)))
 	}
-	return r.write(b)
+	return r.takeUnsorted(b)
+}
+
+// position is the place of a row in its source.
+type position struct {
+	split  string
+	offset int64
+}
+
+// takeUnsorted writes rows as they come. The failures of a batch can follow its rows, and must not go unnoticed
+// if they lie before the limit. So the query ends only with the split's next batch, or the epoch.
+func (r *run) takeUnsorted(b *columnar.Batch) error {
+	if r.last != nil {
+		if b.Pos == nil || b.Pos.Split == r.last.split {
+			return errEnough
+		}
+		return nil
+	}
+	left := r.settings.Limit - r.summary.Rows
+	err := r.write(b)
+	if !errors.Is(err, errEnough) || b.Pos == nil || b.Pos.From != nil {
+		return err
+	}
+	r.last = &position{b.Pos.Split, b.Pos.Offset[slices.Collect(b.Selected())[left-1]]}
+	return nil
 }
 
 // write passes on the answer's columns of b, up to the limit.
@@ -160,6 +186,9 @@ func (p *Plan) checkRows(rows int64) error {
 
 // progress ends an epoch.
 func (r *run) progress(stats engine.Stats) error {
+	if r.last != nil {
+		return errEnough
+	}
 	if r.env.Progress != nil {
 		r.env.Progress(rowsRead(stats))
 	}

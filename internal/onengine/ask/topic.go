@@ -224,7 +224,7 @@ func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
 			in.Order = append([]string{t.sink.Time}, t.sink.Key...)
 		}
 	}
-	if !p.seekTime().IsZero() {
+	if !p.seekTime().IsZero() || p.q.Skew != "" && p.settings.Skew != question.NoLimit {
 		p.times.recordTime = part("time")
 		in.Watched = []string{p.times.recordTime}
 	}

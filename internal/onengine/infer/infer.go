@@ -58,7 +58,7 @@ type Source struct {
 	Start   time.Time           // where to begin in a topic; zero for its first record
 	Time    *Time               // nil if the rows have none
 	Filter  string              // an expression that leaves out rows of totals, or ""
-	Totals  []string            // for a query, the rows of totals that do not decode
+	NonRows []string            // for a query: totals and names that do not decode, and are to be left out
 	Notes   []string            // what the user should check, a sentence each
 
 	Rows, Failed int  // checked rows, and those of them that do not fit

@@ -53,7 +53,7 @@ func FilesForQuery(ctx context.Context, env connectors.Env, path string, thoroug
 			return nil, err
 		}
 	case setup == nil || !strings.Contains(setup.Problem, "holds no schema"):
-		return nil, fmt.Errorf("cannot read %w", err)
+		return nil, err
 	}
 	in := &sample{path: path, query: true, maxLines: SampleRecords, maxBytes: SampleBytes, checkRows: checkRows}
 	if !thorough {
@@ -101,8 +101,32 @@ func TopicForQuery(ctx context.Context, registry codec.Registry, name string, re
 	if err != nil {
 		return nil, err
 	}
+	if s.Format == "csv" {
+		s.leaveOutHeader(in.head())
+	}
 	return s, s.checkRecords(in)
 }
+
+// leaveOutHeader keeps a record of column names from counting as a row.
+func (s *Source) leaveOutHeader(head []string) {
+	d := sniff(head)
+	at := slices.IndexFunc(head, func(line string) bool {
+		return slices.ContainsFunc(split([]string{line}, d.delimiter), func(fields []string) bool { return slices.Equal(fields, d.first) })
+	})
+	if !d.header || at < 0 {
+		return
+	}
+	if i := slices.IndexFunc(s.Columns, func(c *Column) bool { return c.Type.Kind != columnar.String }); i >= 0 {
+		s.NonRows, s.Filter = head[at:at+1], s.Columns[i].alwaysRead()
+		s.checkNotes = []string{"the record with the names of the columns is left out"}
+	} else {
+		s.checkNotes = []string{"the first record gives the names of the columns, and also counts as a row, since all are text"}
+	}
+	s.Notes = append(s.Notes, s.checkNotes...)
+}
+
+// alwaysRead returns a condition that is always true. NonRows fail only in a column that the query reads.
+func (c *Column) alwaysRead() string { return fmt.Sprintf("(%s == nil || %[1]s != nil)", c.Ref()) }
 
 // Declared returns the source of a topic whose format and columns are known.
 func Declared(topic, format string, options map[string]string, schema *columnar.Schema) *Source {
@@ -130,7 +154,7 @@ func (s *Source) Refit(misfits [][]byte) *Source {
 	if err != nil || next.Format != s.Format || next.encoding == s.encoding && maps.Equal(next.options, s.options) && slices.EqualFunc(next.Columns, s.Columns, same) {
 		return nil
 	}
-	next.Filter, next.Totals, next.Notes, next.checkNotes = s.Filter, s.Totals, append(next.Notes, s.checkNotes...), s.checkNotes
+	next.Filter, next.NonRows, next.Notes, next.checkNotes = s.Filter, s.NonRows, append(next.Notes, s.checkNotes...), s.checkNotes
 	return next
 }
 

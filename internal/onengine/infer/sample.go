@@ -63,7 +63,7 @@ func (in *sample) readLines(ctx context.Context) (err error) {
 	}
 	// A JSON array is often a single line.
 	verb, key := verbOf(in.path)
-	node := verb + ": {" + key + ": " + Scalar(in.path) + ", encoding: " + Scalar(in.encoding) + ", max_line: 64MiB}\n"
+	node := verb + ": {" + key + ": " + Scalar(in.path) + ", encoding: " + Scalar(in.encoding) + ", max_line: 64MiB}\nformat: lines\n"
 	in.whole, err = readNode(ctx, node, "UTC", nil, func(split connectors.Split, r *connectors.Read) bool {
 		if split.ID != file && r.Batch.Rows > 0 {
 			in.named = cmp.Or(in.named, namedFormat(split.ID))

@@ -43,7 +43,7 @@ type label struct {
 type totalsFinder struct {
 	*Source
 	labels  []*label
-	labeled *Column // the one in which Totals fail
+	labeled *Column // the one in which NonRows fail
 	doubt   string  // a note on the first row that may hold totals and is not left out
 	misfit  string  // a note on the first row of totals that does not decode
 	scanned int     // rows of all files
@@ -146,7 +146,7 @@ func (t *totalsFinder) reject(file string, line int64, raw []byte, cause error) 
 		case i < 0:
 		case t.query:
 			if m := blame.FindStringSubmatch(cause.Error()); m != nil && t.column(m[1]) != nil && strings.Contains(cause.Error(), fields[i]) {
-				t.Totals, t.labeled = append(t.Totals, string(raw)), t.column(m[1])
+				t.NonRows, t.labeled = append(t.NonRows, string(raw)), t.column(m[1])
 				t.misfit = cmp.Or(t.misfit, fmt.Sprintf("line %d of %s has %q in place of a value of %s, so such rows are left out", line, file, fields[i], m[1]))
 			}
 		default:
@@ -206,8 +206,8 @@ func (t *totalsFinder) finish() {
 		conditions = append(conditions, "("+strings.Join(filled, " || ")+")")
 		t.notef("rows in which every field is empty are left out")
 	}
-	if t.labeled != nil { // they fail only if the column is read
-		conditions = append(conditions, fmt.Sprintf("(%s == nil || %[1]s != nil)", t.labeled.Ref()))
+	if t.labeled != nil {
+		conditions = append(conditions, t.labeled.alwaysRead())
 	}
 	t.Filter = strings.Join(conditions, " && ")
 	for _, note := range []string{t.doubt, t.misfit} {

@@ -1,0 +1,40 @@
+package pipelines
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/conformance/kafka"
+)
+
+// A query seeks by time, recognizes a compacted topic, and finds a pipeline's sink.
+func queries(t *testing.T, k *kafka.Cluster) {
+	ts := topicsOf(t, k)
+	ts.create("asked", 3)
+	ts.write("asked", 0, `{"city":"Lima","n":1}`, `{"city":"Oslo","n":2}`)
+	ts.write("asked", 1, `{"city":"Lima","n":4}`)
+	query := func(args ...string) string {
+		return must(t, append([]string{"query", "--brokers", k.Brokers()}, args...)...)
+	}
+	want := func(rows string, args ...string) {
+		t.Helper()
+		if got := query(append(args, "-o", "csv")...); got != "city,n\n"+rows {
+			t.Errorf("query %v gives %q, want %q", args, got, rows)
+		}
+	}
+	want("Lima,5\nOslo,2\n", "asked", "--from=-1d", "--by=city", "--compute=n: sum(n)")
+	want("", "asked", "--from=2200-01-01")
+
+	text := query("asked", "--by=city", "--compute=n: sum(n)", "--as-pipeline")
+	startPipeline(t, strings.Replace(text, "stdout: {}", "topic: answers", 1), "--brokers", k.Brokers())
+	await := func(rows string) {
+		until(t, "the totals "+rows, func() bool {
+			got, _, _ := millrace(t, "query", "asked_query:groups", "--brokers", k.Brokers(), "-o", "csv")
+			return got == "city,n\n"+rows
+		})
+	}
+	await("Lima,5\nOslo,2\n")
+	ts.write("asked", 2, `{"city":"Oslo","n":8}`)
+	await("Lima,5\nOslo,10\n")
+	want("Lima,5\nOslo,10\n", "answers")
+}
