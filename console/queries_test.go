@@ -91,6 +91,19 @@ func TestQueryAnswers(t *testing.T) {
 	f.equal("200 -1 attachment; filename=t.parquet", resp.StatusCode, resp.ContentLength, resp.Header.Get("Content-Disposition"))
 }
 
+// A value that the sample had missed failed a large answer, although none of it had been sent.
+func TestQueryCorrectsItsGuess(t *testing.T) {
+	f, _ := startQueries(t, consoletest.Options{})
+	f.topic("prices", 1, 20000)
+	f.put("prices", 0, nil, []byte(`{"n":0.5}`))
+	for range 2000 {
+		f.must(f.producer.Append("prices", 0, 0, nil, []byte(`{"n":1}`)))
+	}
+	f.must(f.producer.Flush(t.Context()))
+	body := f.body(ask(".csv", "prices", `select=n, text: repeat("x", 300)`))
+	f.equal("22002 true", strings.Count(body, "\n"), strings.Contains(body, "\n0.5,"))
+}
+
 func TestQueryMistakes(t *testing.T) {
 	f, _ := startQueries(t, consoletest.Options{})
 	p := f.refuses(ask("", "t", "where=nn > 1"), nil, 400, "^")

@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -18,13 +17,9 @@ import (
 	"github.com/millrace/millrace/internal/onengine/ask"
 )
 
-const (
-	// protocol must rise when a job, an outcome or a message of logpipe changes its meaning. Outside Linux,
-	// the child is whichever version has since replaced its parent's file.
-	protocol = 1
-	// answerFile is the body of the response, in the job's directory.
-	answerFile = "answer"
-)
+// protocol must rise when a job, an outcome or a message of logpipe changes its meaning. Outside Linux,
+// the child is whichever version has since replaced its parent's file.
+const protocol = 1
 
 // job is what a child has to do.
 type job struct {
@@ -110,23 +105,16 @@ func (j *job) do(ctx context.Context, parent *logpipe.Client) (notes []string, e
 	if err != nil {
 		return nil, err
 	}
-	w := bufio.NewWriterSize(&limitedWriter{w: f, limit: j.Limits.AnswerBytes}, 64<<10)
-	notes, err = j.write(ctx, plan, w)
-	return notes, cmp.Or(w.Flush(), err, f.Close()) // w keeps the error of a failed write
+	out := &answer{job: j, file: limitedFile{f: f, limit: j.Limits.AnswerBytes}}
+	summary, err := plan.Run(ctx, out)
+	if err == nil && j.Extension == "" {
+		return nil, cmp.Or(writeDescription(&out.file, plan, summary), f.Close())
+	}
+	return summary.Notes, cmp.Or(err, f.Close())
 }
 
-func (j *job) write(ctx context.Context, plan *ask.Plan, w *bufio.Writer) (notes []string, err error) {
-	format := "array"
-	switch j.Extension {
-	case "":
-		_, _ = w.WriteString(`{"rows":`)
-	case ".csv", ".parquet":
-		format = j.Extension[1:]
-	}
-	summary, err := plan.Run(ctx, ask.NewWriter(w, format, j.EscapeFormulas, slog.Default()))
-	if err != nil || j.Extension != "" {
-		return summary.Notes, err
-	}
+// writeDescription completes the object that has begun with the rows.
+func writeDescription(w io.Writer, plan *ask.Plan, summary ask.Summary) error {
 	d := description{
 		Columns: []column{}, Time: summary.Time, Key: summary.Key, Notes: append([]string{}, summary.Notes...),
 		Counts: counts{summary.Read, summary.Skipped, summary.Rows}, Pipeline: plan.Pipeline(),
@@ -136,21 +124,8 @@ func (j *job) write(ctx context.Context, plan *ask.Plan, w *bufio.Writer) (notes
 	}
 	object, err := json.Marshal(d)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	_, err = fmt.Fprintf(w, ",%s\n", object[1:])
-	return nil, err
-}
-
-// limitedWriter fails once an answer is too large.
-type limitedWriter struct {
-	w              io.Writer
-	written, limit int64
-}
-
-func (l *limitedWriter) Write(p []byte) (int, error) {
-	if l.written += int64(len(p)); l.written > l.limit {
-		return 0, overLimit("the answer is larger than %s; select fewer columns, narrow it with from, where or limit", l.limit)
-	}
-	return l.w.Write(p)
+	return err
 }
