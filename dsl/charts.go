@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"go/token"
 	"net/url"
 	"slices"
 	"strconv"
@@ -215,7 +216,7 @@ func (c *chartDraft) buildQuery() {
 func (c *chartDraft) aggregate() {
 	q, computed := &c.query, []string(nil)
 	for _, e := range c.Get("compute").Map {
-		q.Compute, computed = append(q.Compute, e.Key+": "+e.Value.Text), append(computed, e.Key)
+		q.Compute, computed = append(q.Compute, namePrefix(e)+e.Value.Text), append(computed, e.Key)
 	}
 	if len(computed) == 0 {
 		q.Compute, computed = []string{"count: count()"}, []string{"count"}
@@ -289,7 +290,7 @@ func (c *chartDraft) locate(err error) *spec.Error {
 		e.Pos = given.At(max(failed.At, 0))
 	}
 	for _, entry := range given.Map {
-		if prefix := entry.Key + ": "; failed.Text == prefix+entry.Value.Text {
+		if prefix := namePrefix(entry); failed.Text == prefix+entry.Value.Text {
 			e.Pos = entry.Value.At(max(failed.At-len([]rune(prefix)), 0))
 		}
 	}
@@ -304,6 +305,17 @@ func (c *chartDraft) locate(err error) *spec.Error {
 // errorf returns an error at the value of a key.
 func (c *chartDraft) errorf(key, hint, format string, args ...any) *spec.Error {
 	return &spec.Error{Pos: c.Get(key).Pos, Rule: "chart", Hint: hint, Msg: "chart " + c.Name + ": " + fmt.Sprintf(format, args...)}
+}
+
+// namePrefix returns what names a computed column in a query.
+func namePrefix(e spec.Entry) string {
+	switch {
+	case token.IsIdentifier(e.Key):
+		return e.Key + ": "
+	case e.Key == e.Value.Text: // a query names it so, even if it has quotes
+		return ""
+	}
+	return `"` + e.Key + `": `
 }
 
 // distinct returns names without repetitions and without "".

@@ -60,6 +60,7 @@ charts:
 		`from: hours, show: number, y: v, where: city == "Lima"`: "limit=1&order=window_start desc&",
 		`from: hours, show: number, compute: {v: sum(v)}`:        "compute=v: sum(v)&limit=1&select=v",
 		`from: hours, show: line, y: v, by: city, limit: 9`:      "limit=9&order=window_start desc",
+		`from: hours, show: number, compute: {in $: sum(v)}`:     `compute="in $": sum(v)&`,
 		`from: totals, show: bar, y: v, by: city`:                "limit=20&order=v desc&select=city&select=v",
 		`from: totals, show: table, order: city, limit: 5`:       "limit=5&order=city",
 
