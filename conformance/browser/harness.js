@@ -53,6 +53,12 @@ export function millrace(args, input) {
   return execFileSync(MILLRACE, args, { input, env, cwd: home, encoding: "utf8", stdio: "pipe", timeout: DEADLINE_MS });
 }
 
+/** Runs a command line in a shell that has the command millrace, and returns its output. @param {string} line */
+export function shell(line) {
+  const args = ["-c", `millrace() { command "$0" "$@"; }; ${line}`, MILLRACE];
+  return execFileSync("/bin/sh", args, { env, cwd: home, encoding: "utf8", stdio: "pipe", timeout: DEADLINE_MS });
+}
+
 /**
  * Starts `millrace run` or `millrace server` on free ports, unless args name some, and waits for the console's link.
  * The process is killed after the file's tests.

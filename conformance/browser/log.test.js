@@ -82,7 +82,7 @@ async function searching(page) {
   await page.fill("[name=filter]", "price > 1");
   await page.keyboard.press("Enter");
   assert.equal(await page.textContent("[role=alert] mark"), "price");
-  await page.fill("[name=filter]", "float(value.price) < 50");
+  await page.fill("[name=filter]", "value.price < 50");
   await page.fill("[name=key]", "user-0");
   await page.keyboard.press("Enter");
   await page.reload();
@@ -91,6 +91,13 @@ async function searching(page) {
   assert.match(await page.innerText(".detail"), /\n {2}"id": 9007199254740993,\n {2}"price": 0\.50,/);
   await inspect(page, "records");
   await rows(page).last().click();
+
+  await page.getByText("Show fields as columns").click();
+  for (const name of ["id", "ship"]) await page.getByRole("checkbox", { name }).check();
+  await page.reload();
+  for (const name of ["9007199254740993", '{"to":"de"}'])
+    await rows(page).last().getByRole("cell", { name, exact: true }).waitFor();
+  await inspectVariant(page, "fields");
 
   await press(page, "Live tail");
   await sees(page, "Following new records");

@@ -129,6 +129,12 @@ test("pipelines, with no error in the browser's log", async (t) => {
     await page.getByRole("cell", { name: MARKUP }).waitFor();
     assert.equal(await page.locator("main img").count(), 0);
     await inspect(page, "tables");
+    await page.getByRole("button", { name: "Scrape configuration" }).click();
+    const scrape = await page.locator("dialog pre").innerText();
+    const [, path, table, target] = scrape.match(/path: (\S+).*table: \[(\w+)\].*targets: \['(.*)'\]/s) ?? [];
+    assert.equal(`http://${target}`, shop.url);
+    assert.match(await (await fetch(`${shop.url}${path}?table=${table}`)).text(), /shop_totals_orders\{city="Lima"\}/);
+    await press(page, "Escape");
     await page.getByRole("button", { name: "Browse all" }).click();
     await see(page, /^4 rows at epoch/);
   });

@@ -1,7 +1,7 @@
 // The shell: the session, the masthead and the state of the connection. routes.js lists the pages.
 
 import { decode } from "./lib/address.js";
-import { ApiError, connection, poll, send, url } from "./lib/api.js";
+import { ApiError, connection, poll, send, server, url } from "./lib/api.js";
 import { fill, h, patch } from "./lib/dom.js";
 import { time } from "./lib/format.js";
 import { href, Router } from "./lib/router.js";
@@ -15,6 +15,7 @@ import { button, empty, failure, header, notice } from "./ui/parts.js";
  * @property {boolean} can_log_in with a password, even if none is needed
  * @property {boolean} authenticated
  * @property {string} [principal]
+ * @property {boolean} queries
  * @property {string} version
  * @property {"run" | "server"} command
  */
@@ -44,6 +45,8 @@ function askLogin(login, token) {
 /** @param {Session | undefined} next undefined asks the server */
 function enter(next) {
   session = next;
+  server.queries = Boolean(next?.queries);
+  server.needsLogin = next?.login !== "none";
   navigate();
 }
 

@@ -1,3 +1,4 @@
+import { explorePage } from "./pages/explore/page.js";
 import { healthPage, homePage } from "./pages/health.js";
 import { aclsPage, nodesPage, partitionsPage, usersPage } from "./pages/log/cluster.js";
 import { groupPage, groupsPage } from "./pages/log/groups.js";
@@ -10,6 +11,7 @@ export const sections = {
   health: "Health",
   pipelines: "Pipelines",
   topics: "Topics",
+  explore: "Explore",
   groups: "Groups",
   cluster: "Cluster",
 };
@@ -23,6 +25,7 @@ export const routes = {
   topics: topicsPage,
   "topics/:topic": topicPage,
   "topics/:topic/:tab": topicPage,
+  explore: explorePage,
   groups: groupsPage,
   "groups/:group": groupPage,
   cluster: nodesPage,

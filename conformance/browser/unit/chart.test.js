@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { roundTicks, timeTicks } from "../../../console/web/lib/scale.js";
-import { ARRIVAL, axisChoices, currentRows, toSeries } from "../../../console/web/pages/pipeline/series.js";
+import { ARRIVAL, axisChoices, currentRows, toSeries, windowStep } from "../../../console/web/lib/series.js";
 
 /** @param {Record<string, string>} schema */
 const fields = (schema) => Object.entries(schema).map(([name, type]) => ({ name, type }));
@@ -41,12 +41,21 @@ test("the default chart is a measure over time, with a line per key", () => {
 test("lines leave out what is not a number", () => {
   const columns = fields({ k: "string", x: "int64", y: "float64|null" });
   const rows = numbered(["a", 2, 1], ["a", 1, 0], ["a", 3, null], ["b", 1, "NaN"], ["b", 2, -5]);
-  assert.equal(toSeries({ columns, rows }, { x: "x", y: "y", by: "k + x" })[0].name, "b, 2");
-  const lines = toSeries({ columns, rows }, { x: "x", y: "y", by: "k" });
+  assert.equal(toSeries({ columns, rows }, { x: "x", y: ["y"], by: ["k", "x"] })[0].name, "b, 2");
+  const lines = toSeries({ columns, rows }, { x: "x", y: ["y"], by: ["k"] });
   assert.deepEqual(
     lines.map(({ name, points }) => `${name}: ${points.join(" ")}`),
     ["b: 2,-5", "a: 1,0 2,1"],
   );
+});
+
+test("the distance between windows is declared, or else their length, or else the least between two", () => {
+  const columns = fields({ window_start: "timestamp", window_end: "timestamp" });
+  const rows = numbered(["2026-01-01T00:00Z", "2026-01-01T01:00Z"], ["2026-01-01T12:00Z", "2026-01-01T13:00Z"]);
+  assert.equal(windowStep({ columns, rows }, "window_start", "1m30s"), 90_000);
+  assert.equal(windowStep({ columns, rows }, "window_start"), 3_600_000);
+  assert.equal(windowStep({ columns: columns.slice(0, 1), rows }, "window_start"), 12 * 3_600_000);
+  assert.equal(windowStep({ columns, rows }, ARRIVAL), Infinity);
 });
 
 test("a table's changes replace and delete its rows", () => {

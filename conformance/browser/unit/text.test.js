@@ -78,3 +78,10 @@ test("events are the same wherever the stream is cut", () => {
     assert.deepEqual(events, ["tap=1", "message=2\n3"]);
   }
 });
+
+test("a result has its unit, and a long fraction is rounded", () => {
+  assert.equal(format.quantity(-1234.5, "$"), "-$1\u202f234.50");
+  assert.equal(format.quantity(50.900000000000006, "%"), "50.90%");
+  assert.equal(format.quantity(0.000123456, "ms"), "0.000123\u00a0ms");
+  assert.equal(format.quantity(null, "$"), format.NONE);
+});

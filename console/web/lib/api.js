@@ -10,17 +10,23 @@ const MAX_RETRY_MS = 5000;
 /** Tells the shell that the server is "reachable" or "unreachable", or that the session is "unauthorized". */
 export const connection = new EventTarget();
 
+/** What pages know of the server. Its clock decides what "the last hour" is, and a screen on a wall may have another. */
+export const server = { queries: false, needsLogin: false, aheadMs: 0, now: () => Date.now() + server.aheadMs };
+
 /** ApiError is a failed request. Its message is a sentence for the reader. */
 export class ApiError extends Error {
   /**
    * @param {number} status 0 if the server did not answer @param {string} message
-   * @param {{from: number, to: number}} [position] the code points at fault in an expression
-   * @param {{name: string, console?: string}} [worker] can answer instead
+   * @param {object} [problem]
+   * @param {{from: number, to: number}} [problem.position] the code points at fault in an expression
+   * @param {string} [problem.parameter] the part of a query that is at fault
+   * @param {{name: string, console?: string}} [problem.worker] can answer instead
    */
-  constructor(status, message, position, worker) {
+  constructor(status, message, { position, parameter, worker } = {}) {
     super(message);
     this.status = status;
     this.position = position;
+    this.parameter = parameter;
     this.worker = worker;
   }
 }
@@ -36,6 +42,11 @@ export function url(path, query) {
 /** @param {string} address @param {AbortSignal} [signal] */
 export async function get(address, signal) {
   return readJSON(await request(address, { signal }));
+}
+
+/** @param {string} address @param {AbortSignal} signal */
+export async function getFile(address, signal) {
+  return (await request(address, { signal })).blob().catch(lost);
 }
 
 /** @param {string} method @param {string} address @param {unknown} [body] */
@@ -86,7 +97,7 @@ export function subscribe(address, signal, handlers, onError) {
  * @param {AbortSignal} signal @param {number} pauseMs @param {(visible: AbortSignal) => Promise<unknown>} attempt
  * @param {(error: ApiError) => void} [onError]
  */
-async function keepUp(signal, pauseMs, attempt, onError) {
+export async function keepUp(signal, pauseMs, attempt, onError) {
   let backoffMs = 0;
   while (!signal.aborted) {
     const turn = new AbortController();
@@ -110,14 +121,14 @@ async function keepUp(signal, pauseMs, attempt, onError) {
 async function request(address, init) {
   const response = await fetch(address, init).catch(lost);
   connection.dispatchEvent(new Event("reachable"));
+  server.aheadMs = Date.parse(response.headers.get("Date") ?? "") - Date.now() || 0;
   if (response.ok) return response;
   if (response.status === 401) connection.dispatchEvent(new Event("unauthorized"));
   const problem = await response.json().catch(() => null);
   throw new ApiError(
     response.status,
     problem?.detail ?? `The server answered with status ${response.status}.`,
-    problem?.position,
-    problem?.worker,
+    problem ?? {},
   );
 }
 

@@ -9,6 +9,7 @@ import { isNumeric, stringify } from "./json.js";
 /** NONE stands for a value that is not known. */
 export const NONE = "–";
 
+const CURRENCY = /^\p{Sc}$/u;
 const collator = new Intl.Collator("en", { numeric: true });
 
 /** Returns every digit: "1 234 567". @param {Amount} n */
@@ -20,6 +21,22 @@ export function integer(n) {
 /** Returns three significant digits: "1.23M". @param {Amount} n */
 export function compact(n) {
   return n == null ? NONE : scaled(Number(n), 1000, ["", "k", "M", "G", "T", "P", "E"]);
+}
+
+/** Returns "$1 234.50" or "0.0123 ms". It rounds a long fraction, unless exact is set. @param {unknown} value */
+export function quantity(value, unit = "", exact = false) {
+  if (!isNumeric(value)) return plain(value ?? NONE);
+  const n = Number(value);
+  let text = String(value);
+  if (!exact && /\.\d{5}|e/i.test(text)) text = Math.abs(n) < 1 ? String(Number(n.toPrecision(3))) : n.toFixed(2);
+  if (CURRENCY.test(unit) && /\.\d$/.test(text)) text += "0";
+  return withUnit(text.replace(/\d+/, integer), unit);
+}
+
+/** Puts a currency sign before a number, and any other unit after it. @param {string} number */
+export function withUnit(number, unit = "") {
+  if (CURRENCY.test(unit)) return number.replace(/^-?/, (sign) => sign + unit);
+  return /^($|[%/])/.test(unit) ? number + unit : `${number}\u00a0${unit}`;
 }
 
 /** Returns "1.23k/s". A trickle is never shown as zero. @param {Amount} perSecond */

@@ -1,15 +1,20 @@
 import { fill, h, onResize, patch, set, svg } from "../lib/dom.js";
-import { clip, compact, integer, time } from "../lib/format.js";
+import { clip, compact, integer, quantity, time, withUnit } from "../lib/format.js";
 import { numberTicks, roundTicks, timeTicks } from "../lib/scale.js";
 
 const MAX_SERIES = 8; // more cannot be told apart
-const MAX_MARKED_POINTS = 40;
-const MARGIN = { top: 10, right: 20, bottom: 26, left: 52 };
+const MARK_DISTANCE = 56; // pixels; closer marks would hide the line
+const GAP_STEPS = 1.5; // days and months differ in length
 
-// A series has a colour, a dash pattern (both in chart.css) and one of these marks.
+// A series has a colour (in chart.css) and one of these marks.
 const MARKS = ["m-3 0a3 3 0 1 0 6 0a3 3 0 1 0-6 0", "m-3-3h6v6h-6z", "m0-4l4 7h-8z", "m0-4l4 4-4 4-4-4z"];
 
-/** @typedef {{name: string, points: number[][]}} Series a point is [x, y]; x ascends */
+/**
+ * @typedef {object} Series
+ * @property {string} name
+ * @property {number[][]} points a point is [x, y]; x ascends
+ * @property {number} [openFrom] the x of the first open window, from which the line is dashed
+ */
 
 /**
  * Chart draws lines over time, or over a number. The pointer or the arrow keys move a crosshair that reads out the
@@ -28,6 +33,11 @@ export class Chart {
   #stops = [];
   /** @type {number | undefined} the x under the crosshair */
   #cursor;
+  #step = Infinity;
+  #until = -Infinity;
+  /** The size of the labels, which is larger on a wall. */
+  #em = 0;
+  #margin = { top: 10, right: 20, bottom: 0, left: 0 };
   #x = linear(0, 1, 0, 1);
   #y = linear(0, 1, 0, 1);
   #drawing = svg("g");
@@ -35,7 +45,10 @@ export class Chart {
   #readout = h("div", { class: "readout", role: "status" });
   #legend = h("div", { class: "legend" });
 
-  /** @param {{label: string, format?: (y: number) => string, x?: "time" | "number"}} options x is time in ms by default */
+  /**
+   * @param {{label: string, unit?: string, format?: (y: number) => string, x?: "time" | "number"}} options
+   *   x is time in ms by default
+   */
   constructor(options) {
     this.#options = options;
     const canvas = svg("svg", { "aria-hidden": true }, this.#drawing, this.#crosshair);
@@ -54,11 +67,17 @@ export class Chart {
     onResize(this.#plot, () => this.#draw());
   }
 
-  /** @param {Series[]} series the most important first */
-  update(series) {
+  /**
+   * @param {Series[]} series the most important first
+   * @param {number} step the distance between windows; a line breaks where one is missing
+   * @param {number} until the axis reaches at least this far, so that recent silence shows
+   */
+  update(series, step = Infinity, until = -Infinity) {
+    this.#step = step;
+    this.#until = until;
     this.#series = series;
     const names = series.slice(0, MAX_SERIES).map((s) => s.name);
-    for (const name of names.filter((n) => !this.#looks.includes(n))) {
+    for (const name of names.filter((n) => !this.#looks.includes(n)).sort()) {
       const free = this.#looks.findIndex((owner) => !names.includes(owner));
       this.#looks[free < 0 ? this.#looks.length : free] = name;
     }
@@ -72,6 +91,7 @@ export class Chart {
   #draw() {
     const { clientWidth: width, clientHeight: height } = this.#plot;
     if (!width) return;
+    this.#em = Number.parseFloat(getComputedStyle(this.#plot).fontSize);
     const points = this.#visible.flatMap((s) => s.points);
     this.#stops = [...new Set(points.map(([x]) => x))].sort((a, b) => a - b);
     if (points.length) {
@@ -80,7 +100,7 @@ export class Chart {
       fill(
         this.#drawing,
         axes,
-        this.#visible.map((s) => this.#line(s.name, this.#pixels(s.points))),
+        this.#visible.map((s) => this.#trace(s)),
       );
     } else {
       fill(this.#drawing, svg("text", { x: "50%", y: "50%" }, "No values yet"));
@@ -95,48 +115,76 @@ export class Chart {
    */
   #yAxis(values, width, height) {
     const minStep = values.every(Number.isInteger) ? 1 : 0;
-    const ticks = roundTicks(Math.min(0, ...values), Math.max(0, ...values), height / 45, minStep);
-    this.#y = linear(ticks[0], ticks[ticks.length - 1], height - MARGIN.bottom, MARGIN.top);
-    return ticks.flatMap((at) => [
-      svg("path", { class: at ? "grid" : "axis", d: `M${MARGIN.left} ${this.#y(at)}H${width - MARGIN.right}` }),
-      svg("text", { class: "y", x: MARGIN.left - 8, y: this.#y(at) + 4 }, (this.#options.format ?? compact)(at)),
+    const [min, max] = [Math.min, Math.max].map((pick) => values.reduce((a, b) => pick(a, b), 0));
+    const ticks = roundTicks(min, max, Math.max(4, height / (3.5 * this.#em)), minStep);
+    const labels = ticks.map(
+      (at) => this.#options.format?.(at) ?? withUnit(compact(at), clip(this.#options.unit ?? "", 9)),
+    );
+    this.#margin.left = 8 + 0.62 * this.#em * Math.max(4, ...labels.map((label) => label.length));
+    this.#margin.bottom = 15 + this.#em;
+    this.#y = linear(ticks[0], ticks[ticks.length - 1], height - this.#margin.bottom, this.#margin.top);
+    return ticks.flatMap((at, i) => [
+      svg("path", {
+        class: at ? "grid" : "axis",
+        d: `M${this.#margin.left} ${this.#y(at)}H${width - this.#margin.right}`,
+      }),
+      svg("text", { class: "y", x: this.#margin.left - 8, y: this.#y(at) + this.#em / 3 }, labels[i]),
     ]);
   }
 
   /** Sets the horizontal scale. @param {number} width @param {number} height */
   #xAxis(width, height) {
-    const [min, max] = [this.#stops[0], this.#stops[this.#stops.length - 1]];
-    this.#x = linear(min, max, MARGIN.left + 8, width - MARGIN.right - 8);
-    const ticks = (this.#options.x === "number" ? numberTicks : timeTicks)(min, max, Math.max(3.5, width / 120));
+    const [min, max] = [this.#stops[0], Math.max(this.#until, this.#stops[this.#stops.length - 1])];
+    this.#x = linear(min, max, this.#margin.left + 8, width - this.#margin.right - 8);
+    const ticks = (this.#options.x === "number" ? numberTicks : timeTicks)(
+      min,
+      max,
+      Math.max(3.5, width / (11 * this.#em)),
+    );
     return ticks.flatMap(({ at, text }) => [
-      svg("path", { class: "axis", d: `M${this.#x(at)} ${height - MARGIN.bottom}v4` }),
+      svg("path", { class: "axis", d: `M${this.#x(at)} ${height - this.#margin.bottom}v4` }),
       svg("text", { x: this.#x(at), y: height - 7 }, text),
     ]);
   }
 
-  /** @param {number[][]} points */
-  #pixels(points) {
-    return points.map(([x, y]) => `${this.#x(x)} ${this.#y(y)}`);
+  /** @param {number[]} point */
+  #pixel([x, y]) {
+    return `${this.#x(x)} ${this.#y(y)}`;
   }
 
-  /** @param {string} name @param {string[]} pixels @param {string[]} marked */
-  #line(name, pixels, marked = pixels.length > MAX_MARKED_POINTS ? pixels.slice(-1) : pixels) {
+  /** Draws a series. Its last point has a mark, and so has one that no line touches. @param {Series} series */
+  #trace({ name, points, openFrom = Infinity }) {
+    /** @param {number} i */
+    const joined = (i) => i > 0 && points[i][0] - points[i - 1][0] <= GAP_STEPS * this.#step;
+    const marked = [];
+    let [closed, open, markedAt] = ["", "", -Infinity];
+    for (const [i, point] of points.entries()) {
+      const move = (joined(i) ? "L" : "M") + this.#pixel(point);
+      if (point[0] < openFrom) closed += move;
+      else open += !open && joined(i) ? `M${this.#pixel(points[i - 1])}${move}` : move;
+      const needsMark = i === points.length - 1 || !(joined(i) || joined(i + 1));
+      if (!needsMark && this.#x(point[0]) < markedAt + MARK_DISTANCE) continue;
+      markedAt = this.#x(point[0]);
+      marked.push(this.#pixel(point));
+    }
+    return this.#line(name, marked, closed, open);
+  }
+
+  /** @param {string} name @param {string[]} marked pixels @param {string} closed a path @param {string} open a path */
+  #line(name, marked, closed = "", open = "") {
     const look = this.#looks.indexOf(name);
     return svg(
       "g",
       { class: `series series-${look}` },
-      pixels.length > 1 && svg("path", { class: "line", d: `M${pixels.join("L")}` }),
+      closed.includes("L") && svg("path", { class: "line", d: closed }),
+      open.includes("L") && svg("path", { class: "line open", d: open }),
       svg("path", { class: "mark", d: marked.map((at) => `M${at}${MARKS[look % MARKS.length]}`).join("") }),
     );
   }
 
   /** @param {string} name */
   #caption(name) {
-    const sample = svg(
-      "svg",
-      { width: 30, height: 10, "aria-hidden": true },
-      this.#line(name, ["0 5", "30 5"], ["15 5"]),
-    );
+    const sample = svg("svg", { width: 30, height: 10, "aria-hidden": true }, this.#line(name, ["15 5"], "M0 5L30 5"));
     return [sample, h("span", null, clip(name, 40) || '""')];
   }
 
@@ -156,14 +204,24 @@ export class Chart {
         );
       });
     const more = this.#series.length - names.length;
-    patch(this.#legend, buttons, more > 0 && h("span", { class: "muted" }, `${integer(more)} more not drawn`));
+    const dashed = this.#drawing.querySelector(".open") && h("span", { class: "muted" }, "dashed: open window");
+    // The axis names the day only at midnight.
+    const [first, last, today] = [this.#stops[0], this.#stops.at(-1), Date.now()].map((at) => time(at).slice(0, 10));
+    const pastDay = this.#options.x !== "number" && this.#stops.length > 0 && first === last && last !== today;
+    patch(
+      this.#legend,
+      pastDay && h("span", { class: "muted" }, last),
+      buttons,
+      dashed,
+      more > 0 && h("span", { class: "muted" }, `${integer(more)} more not drawn`),
+    );
   }
 
   /** @param {PointerEvent} event */
   #point(event) {
     const pixel = event.clientX - this.#plot.getBoundingClientRect().left;
     const distances = this.#stops.map((x) => Math.abs(this.#x(x) - pixel));
-    this.#moveTo(this.#stops[distances.indexOf(Math.min(...distances))]);
+    this.#moveTo(this.#stops[distances.indexOf(distances.reduce((a, b) => Math.min(a, b), Infinity))]);
   }
 
   /** @param {KeyboardEvent} event */
@@ -186,23 +244,30 @@ export class Chart {
       fill(this.#readout);
       return;
     }
-    const hits = this.#visible.flatMap(({ name, points }) => {
+    const hits = this.#visible.flatMap(({ name, points, openFrom = Infinity }) => {
       const point = points.findLast((p) => p[0] === x);
-      return point ? { name, point } : [];
+      return point ? { name, point, open: x >= openFrom } : [];
     });
     hits.sort((a, b) => b.point[1] - a.point[1]);
     const { clientWidth: width, clientHeight: height } = this.#plot;
     const pixel = this.#x(x);
-    const rule = svg("path", { class: "axis", d: `M${pixel} ${MARGIN.top}V${height - MARGIN.bottom}` });
+    const rule = svg("path", { class: "axis", d: `M${pixel} ${this.#margin.top}V${height - this.#margin.bottom}` });
     fill(
       this.#crosshair,
       rule,
-      hits.map(({ name, point }) => this.#line(name, this.#pixels([point]))),
+      hits.map(({ name, point }) => this.#line(name, [this.#pixel(point)])),
     );
-    const format = this.#options.format ?? ((y) => (Number.isInteger(y) ? integer(y) : Number(y.toPrecision(12))));
+    const format =
+      this.#options.format ??
+      ((y) => quantity(Number.isInteger(y) ? y : Number(y.toPrecision(12)), this.#options.unit, true));
     patch(
       this.#readout,
-      h("p", { class: "muted" }, this.#options.x === "number" ? x : `${time(x, x % 1000 !== 0)} UTC`),
+      h(
+        "p",
+        { class: "muted" },
+        this.#options.x === "number" ? x : `${time(x, x % 1000 !== 0)} UTC`,
+        hits.some((hit) => hit.open) && ", still open",
+      ),
       hits.map(({ name, point }) => h("p", null, this.#caption(name), h("b", null, format(point[1])))),
     );
     const size = this.#readout.offsetWidth;

@@ -1,4 +1,5 @@
 import { fill, h } from "../lib/dom.js";
+import { codeBlock } from "./json.js";
 import { button, failure } from "./parts.js";
 
 /**
@@ -29,6 +30,15 @@ export function openDialog({ title, body, action, danger, onSubmit }) {
   document.body.append(el);
   el.showModal();
   return { el, submit, close };
+}
+
+/**
+ * Shows a text, with a button that copies it.
+ * @param {string} title @param {string} text @param {import("../lib/dom.js").Child} hint what to do with it
+ */
+export function offerCopy(title, text, hint) {
+  const body = [h("p", { class: "muted" }, hint), codeBlock(text)];
+  openDialog({ title, body, action: "Copy", onSubmit: () => navigator.clipboard.writeText(text) }).submit.focus();
 }
 
 /**

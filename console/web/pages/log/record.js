@@ -124,7 +124,7 @@ function inline(payload, length) {
 }
 
 /** Returns what to show of a payload: its JSON if it has a schema, or else its text or hex. @param {Payload} payload */
-function reading({ decoded, encoding, data, truncated }) {
+export function reading({ decoded, encoding, data, truncated }) {
   if (decoded?.json) return { binary: false, text: decoded.json, truncated: Boolean(decoded.truncated) };
   return { binary: encoding === "hex", text: data, truncated };
 }

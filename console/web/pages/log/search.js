@@ -9,7 +9,8 @@ import { targetFields } from "./target.js";
 export const PARAMETERS = ["from", "partition", "isolation", "key", "filter"];
 
 const EXAMPLES = [
-  ['string(value.user.country) == "de"', "a JSON field, converted with string, int, float or bool"],
+  ['value.user.country == "de" and value.price > 100', "JSON fields"],
+  ["int(value.sold) > int(value.stock)", "two fields, converted with string, int, float or bool"],
   ['text contains "timeout"', "the whole value as text"],
   ['key startsWith "eu-" and headers.trace != nil', "the key and a header"],
   ["hour(time) == 9 and offset > 100", "time, partition and offset"],
@@ -39,7 +40,7 @@ export function searchForm(query, partitions, onSearch) {
     query.get("isolation"),
   );
   const key = textInput(query, "key", "Any");
-  const filter = textInput(query, "filter", "e.g. int(value.id) == 7");
+  const filter = textInput(query, "filter", "e.g. value.id == 7");
 
   /** @param {Event} event */
   function onsubmit(event) {
@@ -72,7 +73,7 @@ export function searchForm(query, partitions, onSearch) {
       set(field("Filter", filter), { class: "field wide" }),
       h("button", { class: "primary" }, "Search"),
     ),
-    h("details", null, h("summary", null, "Examples of filters"), h("dl", { class: "facts" }, examples)),
+    h("details", { class: "more" }, h("summary", null, "Examples of filters"), h("dl", { class: "facts" }, examples)),
   );
 }
 

@@ -4,6 +4,7 @@ import { bytes, duration, integer, NONE, plural } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { badge, empty, failure, header, tabs } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
+import { exploreLink } from "../explore/parts.js";
 import { partitionColumns } from "./cluster.js";
 import { groupList } from "./groups.js";
 import { checkbox, difference, live, sum } from "./live.js";
@@ -69,7 +70,7 @@ export async function topicPage(page) {
   const current = names.find((name) => name.toLowerCase() === tab);
   const about = h("span", null, "Loading…");
   const head = { title: topic, crumbs: [["Topics", href(["topics"])]] };
-  fill(page.root, header({ ...head, about }));
+  fill(page.root, header({ ...head, about, actions: exploreLink({ source: topic }, "Explore this topic") }));
   try {
     if (!current) throw new Error(`A topic has no view “${tab}”.`);
     const first = await get(url(["topics", topic]), page.signal);

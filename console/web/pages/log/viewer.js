@@ -4,8 +4,9 @@ import { integer, plural } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { button, empty } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
+import { chosenFields, columnsWith, fieldChooser } from "./fields.js";
 import { sentences } from "./live.js";
-import { recordColumns, recordDetail } from "./record.js";
+import { recordDetail } from "./record.js";
 import { PARAMETERS, searchFailure, searchForm } from "./search.js";
 
 const TAIL_RECORDS = 100;
@@ -33,6 +34,9 @@ export class Viewer {
   #topic;
   #partitions;
   #table;
+  #fields;
+  /** @type {Found["records"]} */
+  #records = [];
   #request = new AbortController();
   /** @type {Map<string, {cursor: string, scanned: number}>} the page before each cursor, and the offsets up to it */
   #before = new Map();
@@ -52,17 +56,36 @@ export class Viewer {
     this.#page = page;
     this.#topic = topic;
     this.#partitions = partitions;
-    this.#table = new Table({
-      label: "Records",
-      columns: recordColumns,
-      key: (r) => `${r.partition}/${r.offset}`,
-      empty: this.#blank,
-      detail: (r) => recordDetail(topic, r, page.signal),
-    });
+    this.#table = this.#newTable();
+    this.#fields = fieldChooser(page, () => this.#changeColumns());
     const controls = h("div", { class: "toolbar progress" }, this.#progress, this.#follow, this.#previous, this.#next);
-    this.parts = [this.#form, this.#warnings, controls, this.#table.el];
+    this.parts = [this.#form, this.#warnings, this.#fields.el, controls, this.#table.el];
     page.onQuery = () => this.#show();
     this.#show();
+  }
+
+  #newTable() {
+    return new Table({
+      label: "Records",
+      columns: columnsWith(chosenFields(this.#page)),
+      key: (r) => `${r.partition}/${r.offset}`,
+      empty: this.#blank,
+      detail: (r) => recordDetail(this.#topic, r, this.#page.signal),
+    });
+  }
+
+  #changeColumns() {
+    const table = this.#newTable();
+    this.#table.el.replaceWith(table.el);
+    this.#table = table;
+    table.update(this.#records);
+  }
+
+  /** @param {Found["records"]} records */
+  #draw(records) {
+    this.#records = records;
+    this.#fields.update(records);
+    this.#table.update(records);
   }
 
   /** @param {string} name */
@@ -121,7 +144,7 @@ export class Viewer {
     fill(this.#blank, this.#whyNothing(found));
     this.#offerNext(found.next, found.limited);
     this.#warn(found);
-    this.#table.update(found.records);
+    this.#draw(found.records);
     if (this.#table.el.getBoundingClientRect().top < 0) this.#table.el.scrollIntoView();
   }
 
@@ -140,7 +163,7 @@ export class Viewer {
       const state = held ? "Paused while you read a record" : "Following new records";
       setText(this.#progress, skipped ? `${state} · skipped ${plural(skipped, "offset")} to keep up` : state);
       this.#warn(found);
-      if (!held) this.#table.update(records);
+      if (!held) this.#draw(records);
     };
     fill(this.#blank, empty("Waiting for records"));
     const address = () => this.#address({ cursor, from: "", limit: TAIL_RECORDS });

@@ -1,10 +1,10 @@
 import { fill, h, patch, setText } from "../../lib/dom.js";
 import { plain } from "../../lib/format.js";
+import { isNumber, isTime } from "../../lib/series.js";
 import { throttle } from "../../lib/throttle.js";
 import { jsonView } from "../../ui/json.js";
 import { badge, button, empty, notice } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
-import { isNumber, isTime } from "./series.js";
 
 /** @import { Column } from "../../ui/table.js" */
 /** @import { Field, Row } from "./model.js" */
@@ -87,7 +87,7 @@ export class Feed {
 }
 
 /** @param {Field} field @param {number} i @returns {Column<Row>} */
-function fieldColumn(field, i) {
+export function fieldColumn(field, i) {
   return {
     title: field.name,
     value: ({ values }) => (isTime(field) && values[i] ? Date.parse(String(values[i])) : values[i]),

@@ -122,12 +122,45 @@ const STALL_SECONDS = 10;
 /** @typedef {{columns: Field[], rows: Row[], table: boolean, key: string[], skipped: number}} Rows */
 
 /**
+ * @typedef {object} TopicSink
+ * @property {string} name
+ * @property {string} [from] the operator that feeds it
+ * @property {string} topic
+ * @property {boolean} [table]
+ * @property {string[]} [key]
+ * @property {string} [time]
+ * @property {"closed" | "open"} [windows]
+ * @property {string} [step]
+ * @property {string} [final]
+ * @property {string} [unreadable]
+ */
+
+/**
+ * @typedef {object} SavedChart
+ * @property {string} name
+ * @property {string} title
+ * @property {"line" | "bar" | "number" | "table"} show
+ * @property {string} [unit]
+ * @property {string} sink
+ * @property {string} [query]
+ * @property {string} [x]
+ * @property {string[]} [y]
+ * @property {string[]} [by]
+ * @property {string} [final]
+ * @property {string} [step]
+ * @property {number} [last_seconds]
+ */
+
+/** @typedef {{sinks: TopicSink[], charts: SavedChart[]}} Outputs */
+
+/**
  * Part is a piece of a pipeline's page. The page has one stream of events, for the part on screen.
  * @typedef {object} Part
  * @property {HTMLElement} el
  * @property {(stats: Stats) => void} [update]
  * @property {Record<string, string>} [query] what the stream must carry besides the statistics
  * @property {Record<string, (data: any) => void>} [events] the handlers for that
+ * @property {boolean} [readsTopic] its rows are those of all workers
  */
 
 /** @param {import("../../lib/router.js").Page} page @param {import("../../lib/address.js").Query} [query] */
@@ -148,6 +181,14 @@ export function isOver({ state }) {
 export function isStalled({ state, history, nodes }) {
   const stillSeconds = history.length - 1 - history.findLastIndex((point) => point.in > 0 || point.out > 0);
   return state === "running" && stillSeconds >= STALL_SECONDS && nodes.some((node) => node.busy + node.waiting > 0.9);
+}
+
+/**
+ * Reports whether a sink's windows close in the order of its time column, and then stay as they are.
+ * @param {TopicSink} sink @param {string | undefined} final the column that tells closed windows from open ones
+ */
+export function keepsClosedWindows({ windows, step, table, key = [], time = "" }, final) {
+  return Boolean(step && (final || windows === "closed")) && (!table || key.includes(time));
 }
 
 /** Reports whether an edge carries late or failed rows. @param {Edge} edge */

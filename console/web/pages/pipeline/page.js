@@ -4,6 +4,7 @@ import { compact, percent, time } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { Figures, failure, header, notice, tabs } from "../../ui/parts.js";
 import { factsLine, pauseButton, reportNotices } from "./control.js";
+import { Dashboard } from "./dashboard.js";
 import { graphTab, nodeTotals, throughput } from "./flow.js";
 import { isOver, isStalled, linkTo } from "./model.js";
 import { rejectedTab } from "./rejected.js";
@@ -35,29 +36,31 @@ const FIGURES = [
 
 /**
  * Shows a pipeline. It waits for one that is not there, which after a restart is a matter of moments.
- * @param {Page} page
+ * @param {Page} page @param {Dashboard} dashboard outlives a run, so that a restart does not empty it
  */
-export function pipelinePage(page) {
+export function pipelinePage(page, dashboard = new Dashboard(page)) {
   const found = new AbortController();
   const address = url(["pipelines", page.params.name]);
-  const showRemote = remoteView(page);
-  /** @param {unknown} error */
-  const onError = (error) => patch(page.root, head(page), failure(error));
+  const signal = AbortSignal.any([page.signal, found.signal]);
+  const showRemote = remoteView(page, dashboard, signal);
+  /** The dashboard reports an outage itself, and keeps its values. @param {{status: number}} error */
+  const onError = (error) =>
+    (dashboard.el.isConnected && error.status >= 500) || patch(page.root, head(page), failure(error));
   /** @param {Stats} stats */
   async function show(stats) {
     if (!stats.local) return showRemote(stats);
-    new Run(page, await get(`${address}/graph`, page.signal), stats).follow();
+    new Run(page, await get(`${address}/graph`, page.signal), stats, dashboard).follow();
     found.abort();
   }
   page.onQuery = undefined;
-  poll(address, AbortSignal.any([page.signal, found.signal]), show, { onError });
+  poll(address, signal, show, { onError });
 }
 
 /**
  * Returns a function that shows what the log knows of a pipeline in another process.
- * @param {Page} page @returns {(pipeline: Pipeline) => void}
+ * @param {Page} page @param {Dashboard} dashboard @param {AbortSignal} signal @returns {(pipeline: Pipeline) => void}
  */
-function remoteView(page) {
+function remoteView(page, dashboard, signal) {
   const state = h("span");
   const figures = new Figures([
     ...FIGURES,
@@ -69,9 +72,31 @@ function remoteView(page) {
   const pause = pauseButton();
   const workers = workersPart(page);
   const nodes = nodeTotals();
+  const [nav, body] = [h("div"), h("div", { class: "page" })];
+  let visit = new AbortController();
+  function follow() {
+    visit.abort();
+    visit = new AbortController();
+    const charts = page.query.get("view") === "dashboard";
+    patch(
+      nav,
+      tabs("Views", [
+        ["Overview", linkTo(page), !charts],
+        ["Dashboard", linkTo(page, { view: "dashboard" }), charts],
+      ]),
+    );
+    fill(
+      body,
+      charts ? dashboard.open(AbortSignal.any([signal, visit.signal])).el : [about, workers.el, nodes.el, chart.el],
+    );
+  }
   return (pipeline) => {
-    if (!state.isConnected)
-      fill(page.root, head(page, [state, facts], pause.el), notices, figures.el, about, workers.el, nodes.el, chart.el);
+    if (!state.isConnected) {
+      fill(page.root, head(page, [state, facts], pause.el), notices, figures.el, nav, body);
+      page.onQuery = follow;
+      follow();
+    }
+    dashboard.update(pipeline);
     patch(state, stateBadge(pipeline));
     patch(facts, factsLine(pipeline));
     patch(notices, loggedNotice(pipeline), reportNotices(pipeline), waitingNotice(page, pipeline));
@@ -97,10 +122,12 @@ class Run {
   #stats;
   #id;
   #tabs;
+  #dashboard;
   #figures;
   /** @type {Part | undefined} */
   #part;
   #stream = new AbortController();
+  #visit = new AbortController();
   #exited = false;
   #state = h("span", { role: "status" });
   #facts = h("span");
@@ -111,14 +138,16 @@ class Run {
   #scope = h("p", { class: "muted" }, "Rows are shown only from this worker's shards. The counters cover all workers.");
   #body = h("div");
 
-  /** @param {Page} page @param {Graph} graph @param {Stats} stats */
-  constructor(page, graph, stats) {
+  /** @param {Page} page @param {Graph} graph @param {Stats} stats @param {Dashboard} dashboard */
+  constructor(page, graph, stats, dashboard) {
+    this.#dashboard = dashboard;
     this.#page = page;
     this.#stats = stats;
     this.#id = graph.run;
     const workers = workersPart(page);
     this.#tabs = [
       { view: null, title: "Graph", open: graphTab(page, graph) },
+      { view: "dashboard", title: "Dashboard", open: dashboard.open.bind(dashboard) },
       { view: "results", title: "Results", open: resultsTab(page, graph) },
       { view: "tables", title: "Tables", open: tablesTab(page) },
       { view: "errors", title: "Errors", open: rejectedTab(page, graph, "error") },
@@ -145,7 +174,9 @@ class Run {
 
   /** Shows the part that the address names. */
   follow() {
-    const part = this.#current().open();
+    this.#visit.abort();
+    this.#visit = new AbortController();
+    const part = this.#current().open(AbortSignal.any([this.#page.signal, this.#visit.signal]));
     if (part.el !== this.#part?.el) fill(this.#body, part.el);
     this.#part = part;
     this.#draw();
@@ -179,7 +210,8 @@ class Run {
 
   #startOver() {
     this.#stream.abort();
-    pipelinePage(this.#page);
+    this.#visit.abort();
+    pipelinePage(this.#page, this.#dashboard);
   }
 
   /** @param {{reason: string, detail: string}} end */
@@ -209,7 +241,7 @@ class Run {
         shown.map(({ view, title }) => [title, linkTo(this.#page, { view }), view === current.view]),
       ),
     );
-    const ownRows = this.#part?.query && (this.#stats.shards?.length ?? 0) > 1;
+    const ownRows = this.#part?.query && !this.#part.readsTopic && (this.#stats.shards?.length ?? 0) > 1;
     this.#scope.hidden = !ownRows;
   }
 }

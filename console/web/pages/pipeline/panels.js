@@ -5,6 +5,7 @@ import { bytes, compact, duration, integer, percent, plural, rate } from "../../
 import { href } from "../../lib/router.js";
 import { codeBlock } from "../../ui/json.js";
 import { badge, Figures, iconButton, notice } from "../../ui/parts.js";
+import { exploreLink } from "../explore/parts.js";
 import { Feed } from "./feed.js";
 import { ERROR_PORT, edgeName, isOver, linkTo } from "./model.js";
 import { countLink, flowFigure, noted, timeFigure } from "./status.js";
@@ -25,7 +26,14 @@ export function nodePanel(page, graph, node) {
   const results = node.results && h("a", { href: linkTo(page, { view: "results", node: node.id }) }, "Show results");
   const topic =
     node.topic && /^[\w.-]+$/.test(node.topic) && h("a", { href: href(["topics", node.topic]) }, `Topic ${node.topic}`);
-  const about = [badge(`${node.verb} ${node.kind}`), h("span", { class: "muted" }, node.description), topic, results];
+  const source = node.kind === "sink" ? `${page.params.name}:${node.name}` : (node.topic ?? "");
+  const about = [
+    badge(`${node.verb} ${node.kind}`),
+    h("span", { class: "muted" }, node.description),
+    topic,
+    results,
+    topic && exploreLink({ source }),
+  ];
   return {
     el: panel(
       page,

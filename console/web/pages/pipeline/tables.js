@@ -3,25 +3,25 @@
 import { ApiError, get, url } from "../../lib/api.js";
 import { fill, h, set } from "../../lib/dom.js";
 import { integer, plain, plural } from "../../lib/format.js";
+import { isNumber } from "../../lib/series.js";
 import { jsonView } from "../../ui/json.js";
 import { button, empty, failure, field, notice, select } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
 import { linkTo } from "./model.js";
-import { isNumber } from "./series.js";
+import { scrapeHelp } from "./scrape.js";
 
 /** @import { Page } from "../../lib/router.js" */
 /** @import { Field, Part } from "./model.js" */
-/** @typedef {{name: string, key: Field[], columns: Field[], windows: boolean}} Description */
+/** @typedef {{name: string, key: Field[], columns: Field[], windows: boolean, metrics?: string[]}} Description */
 /** @typedef {{epoch: number, rows: Record<string, unknown>[], next?: string, truncated?: boolean}} Answer */
 /** @typedef {(string | null)[]} Key */
 /** @typedef {{row: Record<string, unknown>, i: number}} Line */
 
 const PAGE_ROWS = 50;
 
-/** @param {Page} page @returns {() => Part} */
+/** @param {Page} page @returns {(signal: AbortSignal) => Part} */
 export function tablesTab(page) {
   const el = h("div", { class: "stack tables" });
-  let visit = new AbortController();
   /** @param {AbortSignal} signal */
   async function show(signal) {
     /** @type {{tables: Description[]}} */
@@ -36,14 +36,16 @@ export function tablesTab(page) {
     const choosing = el.contains(document.activeElement);
     const rows = new Reader(page, table, signal);
     const key = keyInAddress(page);
-    fill(el, keyForm(table, key, field("Table", chooser), rows), rows.el);
+    fill(
+      el,
+      keyForm(table, key, field("Table", chooser), rows),
+      rows.el,
+      table.metrics && scrapeHelp(page.params.name, table.name, table.metrics),
+    );
     if (choosing) chooser.focus();
     return key ? rows.lookUp(key) : rows.browse([page.query.get("cursor") ?? ""]);
   }
-  return () => {
-    visit.abort();
-    visit = new AbortController();
-    const signal = AbortSignal.any([page.signal, visit.signal]);
+  return (signal) => {
     show(signal).catch((error) => signal.aborted || fill(el, failure(error)));
     return { el };
   };

@@ -1,8 +1,8 @@
-// Turns the results of a node into the lines of a chart, and into a table's current rows.
+// Turns rows into the lines or bars of a chart, and into a table's current rows.
 
-import { compare, plain } from "../../lib/format.js";
+import { compare, plain } from "./format.js";
 
-/** @import { Field, Row, Rows } from "./model.js" */
+/** @import { Field, Row, Rows } from "../pages/pipeline/model.js" */
 
 /** These stand for an axis that is not a column. */
 export const EVENT_TIME = "(event time)";
@@ -10,7 +10,16 @@ export const ARRIVAL = "(arrival)";
 const ONE_LINE = "(none)";
 const AND = " + ";
 
-/** @typedef {{x: string, y: string, by: string}} Axes by names the columns whose values each get a line */
+/** @type {Record<string, number>} Months and years vary, by less than it takes to make a gap. */
+const UNIT_SECONDS = { ms: 0.001, s: 1, m: 60, h: 3600, d: 86_400, w: 604_800, mo: 2_630_000, y: 31_560_000 };
+
+/**
+ * @typedef {object} Axes
+ * @property {string} [x]
+ * @property {string[]} y
+ * @property {string[]} by the columns whose values each get a line or a bar
+ * @property {string} [final] the column that is false in an open window
+ */
 
 /** @param {Field} field */
 export function isNumber({ type }) {
@@ -25,7 +34,7 @@ export function isTime({ type }) {
 /**
  * Returns what each axis can be, the best guess first: a measure over the window's start, with a line for each key.
  * @param {Pick<Rows, "columns" | "rows" | "key">} results
- * @returns {Record<keyof Axes, string[]>}
+ * @returns {Record<"x" | "y" | "by", string[]>}
  */
 export function axisChoices({ columns, rows, key: tableKey }) {
   // A windowed aggregate is not a table, but it puts its keys before the window.
@@ -64,27 +73,62 @@ export function axisChoices({ columns, rows, key: tableKey }) {
   };
 }
 
+/** Returns the columns that one of the choices for "by" names. @param {Field[]} columns @param {string} choice */
+export function chosenColumns(columns, choice) {
+  return columns.map(({ name }) => name).filter((name) => name === choice || choice.split(AND).includes(name));
+}
+
 /**
  * Returns the lines, the one with the largest values first. A row without a number on both axes is left out.
  * @param {Pick<Rows, "columns" | "rows">} results @param {Axes} axes
- * @returns {import("../../ui/chart.js").Series[]}
+ * @returns {import("../ui/chart.js").Series[]}
  */
 export function toSeries({ columns, rows }, axes) {
-  const [x, y] = [axes.x, axes.y].map((name) => reader(columns, name));
-  const by = columns.flatMap(({ name }, i) => (name === axes.by || axes.by.split(AND).includes(name) ? i : []));
-  /** @type {Map<string, {name: string, points: number[][], weight: number}>} */
+  const x = reader(columns, axes.x);
+  const final = columns.findIndex(({ name }) => name === axes.final);
+  /** @type {Map<string, {name: string, points: number[][], weight: number, openFrom: number}>} */
   const lines = new Map();
-  for (const row of rows) {
-    const point = [x(row), y(row)];
-    if (row.deleted || !point.every(Number.isFinite)) continue;
-    const name = by.length ? by.map((i) => plain(row.values[i])).join(", ") : axes.y;
-    const line = lines.get(name) ?? { name, points: [], weight: 0 };
+  for (const { name, value, row } of namedValues({ columns, rows }, axes)) {
+    const point = [x(row), Number(value ?? Number.NaN)];
+    if (!point.every(Number.isFinite)) continue;
+    const line = lines.get(name) ?? { name, points: [], weight: 0, openFrom: Infinity };
     line.points.push(point);
     line.weight += Math.abs(point[1]);
+    if (row.values[final] === false) line.openFrom = Math.min(line.openFrom, point[0]);
     lines.set(name, line);
   }
   const ranked = [...lines.values()].sort((a, b) => b.weight - a.weight || compare(a.name, b.name));
-  return ranked.map(({ name, points }) => ({ name, points: points.sort((a, b) => a[0] - b[0]) }));
+  return ranked.map(({ name, points, openFrom }) => ({ name, openFrom, points: points.sort((a, b) => a[0] - b[0]) }));
+}
+
+/**
+ * Returns each y of each row, with the name of its line or bar.
+ * @param {Pick<Rows, "columns" | "rows">} results @param {Axes} axes
+ */
+export function namedValues({ columns, rows }, { y, by }) {
+  const names = columns.map(({ name }) => name);
+  return rows.flatMap((row) => {
+    const key = by.map((name) => plain(row.values[names.indexOf(name)]));
+    return (row.deleted ? [] : y).map((column) => ({
+      name: (key.length && y.length === 1 ? key : [...key, column]).join(", "),
+      value: row.values[names.indexOf(column)],
+      row,
+    }));
+  });
+}
+
+/**
+ * Returns the milliseconds from one window to the next, or Infinity if x does not name windows.
+ * @param {Pick<Rows, "columns" | "rows">} results @param {string} [x] @param {string} [period] such as "1m30s", if known
+ */
+export function windowStep({ columns, rows }, x, period = "") {
+  const parts = [...period.matchAll(/([\d.]+)([a-z]+)/g)];
+  const known = parts.reduce((ms, [, n, unit]) => ms + Number(n) * UNIT_SECONDS[unit] * 1000, 0);
+  if (known || !/^window_(start|end)$/.test(x ?? "")) return known || Infinity;
+  const [start, end] = [reader(columns, "window_start"), reader(columns, "window_end")];
+  const longest = rows.reduce((ms, row) => Math.max(ms, end(row) - start(row)), 0);
+  const times = [...new Set(rows.map(reader(columns, x)))].sort((a, b) => a - b);
+  return longest || times.slice(1).reduce((ms, at, i) => Math.min(ms, at - times[i]), Infinity);
 }
 
 /**
@@ -100,12 +144,17 @@ export function currentRows({ columns, rows, table, key }) {
   return byKey.map(([, row]) => row).filter((row) => !row.deleted);
 }
 
-/** @param {Field[]} columns @param {string} axis @returns {(row: Row) => number} */
-function reader(columns, axis) {
+/**
+ * Returns a function that reads a number, a time in milliseconds, or NaN.
+ * @param {Field[]} columns @param {string} [axis] @returns {(row: Row) => number}
+ */
+export function reader(columns, axis) {
   if (axis === ARRIVAL) return (row) => Number(row.seq);
   if (axis === EVENT_TIME) return (row) => Date.parse(row.time ?? "");
   const i = columns.findIndex(({ name }) => name === axis);
-  return isTime(columns[i]) ? (row) => Date.parse(String(row.values[i])) : (row) => Number(row.values[i] ?? Number.NaN);
+  return i >= 0 && isTime(columns[i])
+    ? (row) => Date.parse(String(row.values[i]))
+    : (row) => Number(row.values[i] ?? Number.NaN);
 }
 
 /** @param {string[][]} lists */

@@ -1,0 +1,81 @@
+// The client of /v1/query.
+
+import { get, server, url } from "./api.js";
+import { reader } from "./series.js";
+
+/** @import { Rows } from "../pages/pipeline/model.js" */
+/** @typedef {Record<string, string>} Parameters */
+/** @typedef {Rows & {notes: string[], time?: string, counts: {read: number, skipped: number}, pipeline: string}} Answer */
+
+export const REFRESH_MS = 5000;
+
+/** A rewind or a rebuild changes closed windows too, so every so many refreshes read the whole range. */
+const WHOLE_EVERY = 12;
+
+/** Joins the values of a repeated parameter, which means the same. @param {URLSearchParams} search @returns {Parameters} */
+export function parametersOf(search) {
+  const pairs = [...search.keys()].map((name) => [name, search.getAll(name).join(", ")]);
+  return Object.fromEntries(pairs.filter(([, value]) => value));
+}
+
+/** @param {Parameters} query @param {AbortSignal} signal @returns {Promise<Answer>} */
+export async function ask(query, signal) {
+  /** @type {Omit<Answer, "rows"> & {rows: Record<string, unknown>[]}} */
+  const answer = await get(url(["query"], query), signal);
+  const rows = answer.rows.map((row, i) => ({
+    seq: answer.rows.length - i,
+    values: answer.columns.map(({ name }) => valueAt(row, name)),
+  }));
+  return { ...answer, rows, key: answer.key ?? [], table: false };
+}
+
+/** The column "user.id" is either a key of the row, or one in its object "user". @param {any} row @param {string} name @returns {unknown} */
+function valueAt(row, name) {
+  if (row == null || Object.hasOwn(row, name)) return row?.[name];
+  const outer = Object.keys(row).find((key) => name.startsWith(`${key}.`));
+  return outer && valueAt(row[outer], name.slice(outer.length + 1));
+}
+
+/** RepeatedQuery keeps the closed windows of its last answer, and asks only for the rest. */
+export class RepeatedQuery {
+  #query;
+  #windows;
+  #asked = 0;
+  /** @type {Answer | undefined} */
+  #last;
+
+  /**
+   * @param {Parameters} query if it has both windows and a limit, it must put the newest rows first
+   * @param {object} windows
+   * @param {string} [windows.time] the column to which "from" applies; without it every answer is read whole
+   * @param {string} [windows.final] without it all windows are closed
+   * @param {number} [windows.lastSeconds] how far back the query's own "from" is
+   */
+  constructor(query, windows) {
+    this.#query = query;
+    this.#windows = windows;
+  }
+
+  /** @param {AbortSignal} signal */
+  async ask(signal) {
+    const kept = this.#asked % WHOLE_EVERY ? this.#closed() : null;
+    const answer = await ask(kept ? { ...this.#query, from: new Date(kept.until).toISOString() } : this.#query, signal);
+    const rows = [...answer.rows, ...(kept?.rows ?? [])].slice(0, Number(this.#query.limit ?? Infinity));
+    this.#asked++;
+    this.#last = { ...answer, rows: rows.map(({ values }, i) => ({ seq: rows.length - i, values })) };
+    return this.#last;
+  }
+
+  /** Returns the rows before the oldest open window, or else before the newest, which may have been read in part. */
+  #closed() {
+    const { time, final, lastSeconds } = this.#windows;
+    if (!this.#last || !time) return null;
+    const [at, isFinal] = [reader(this.#last.columns, time), reader(this.#last.columns, final)];
+    const start = lastSeconds ? server.now() - lastSeconds * 1000 : -Infinity;
+    const rows = this.#last.rows.filter((row) => at(row) >= start);
+    const newest = rows.reduce((ms, row) => Math.max(ms, at(row)), -Infinity);
+    const until = rows.reduce((ms, row) => (isFinal(row) === 0 ? Math.min(ms, at(row)) : ms), newest);
+    // A query seeks by the time of writing, so it would miss windows that are ahead of the clock.
+    return rows.length && until <= server.now() ? { until, rows: rows.filter((row) => at(row) < until) } : null;
+  }
+}

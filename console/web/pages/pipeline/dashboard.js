@@ -1,0 +1,178 @@
+import { ApiError, get, keepUp, server, url } from "../../lib/api.js";
+import { fill, h, patch, setText } from "../../lib/dom.js";
+import { duration, time } from "../../lib/format.js";
+import { REFRESH_MS } from "../../lib/query.js";
+import { badge, button, empty, failure, select } from "../../ui/parts.js";
+import { exploreLink, queriesOff } from "../explore/parts.js";
+import { stateBadge } from "./status.js";
+import { rangeName, Tile } from "./tile.js";
+
+/** @import { Outputs, Pipeline } from "./model.js" */
+
+/** The ranges that can replace the charts' own, in seconds. */
+const RANGES = new Map(
+  Object.entries({ "15m": 900, "1h": 3600, "6h": 21_600, "24h": 86_400, "7d": 604_800, "30d": 2_592_000, all: 0 }),
+);
+const NOTABLE_LAG_SECONDS = 60;
+const SCALES = [1, 0.9, 0.8, 0.7, 0.6];
+
+/**
+ * Dashboard is the tab with the charts of a pipeline's file. Nobody may be there to reload it, so:
+ *  1. It needs only the log, and follows edits of the charts.
+ *  2. It runs one query at a time, and a chart that fails does not stop the others.
+ *  3. It keeps its values through an outage, and marks them as old.
+ */
+export class Dashboard {
+  #page;
+  /** @type {Tile[]} */
+  #tiles = [];
+  /** What the tiles were made from. */
+  #plan = "";
+  #signal = AbortSignal.abort();
+  #refreshing = new AbortController();
+  #state = h("span", { class: "toolbar" });
+  #updated = h("span", { class: "muted updated" });
+  #range = select(
+    [["", "Each chart's range"], ...[...RANGES].map(([name, seconds]) => [name, rangeName(seconds)])],
+    null,
+    (last) => {
+      this.#page.setQuery({ last });
+      this.#start();
+    },
+  );
+  #fullScreen = button("", () => this.#setFullScreen(!this.#page.query.has("full")));
+  #problem = h("div");
+  #body = h("div", { class: "contents" });
+
+  /** @param {import("../../lib/router.js").Page} page */
+  constructor(page) {
+    this.#page = page;
+    this.#range.ariaLabel = "Time range";
+    const head = h(
+      "div",
+      { class: "toolbar" },
+      h("h1", null, page.params.name),
+      this.#state,
+      this.#updated,
+      this.#range,
+      this.#fullScreen,
+    );
+    this.el = h("div", { class: "dashboard" }, head, this.#problem, this.#body);
+  }
+
+  /** Keeps the charts current until signal aborts. @param {AbortSignal} signal */
+  open(signal) {
+    this.#signal = signal;
+    const last = this.#page.query.get("last") ?? "";
+    this.#range.value = RANGES.has(last) ? last : "";
+    this.#drawSize();
+    addEventListener("keydown", (event) => event.key === "Escape" && this.#setFullScreen(false), { signal });
+    addEventListener("fullscreenchange", () => document.fullscreenElement || this.#setFullScreen(false), { signal });
+    addEventListener("resize", () => this.#fit(), { signal });
+    // A frozen server fails no request, so age is checked by the clock.
+    keepUp(signal, REFRESH_MS, async () => this.#tiles.map((tile) => tile.drawStatus()));
+    if (server.queries) this.#start();
+    else fill(this.#body, queriesOff());
+    return this;
+  }
+
+  /** @param {Pipeline} pipeline */
+  update(pipeline) {
+    const { state, last_commit: commit, lag_seconds: lag = 0 } = pipeline;
+    const running = state === "running" || state === "standby";
+    patch(
+      this.#state,
+      !running && [stateBadge(pipeline), commit && `No new results since ${time(commit)} UTC`],
+      running && lag >= NOTABLE_LAG_SECONDS && badge(`${duration(lag)} behind`, "warn"),
+    );
+  }
+
+  #start() {
+    this.#refreshing.abort();
+    this.#refreshing = new AbortController();
+    keepUp(AbortSignal.any([this.#signal, this.#refreshing.signal]), REFRESH_MS, (visible) => this.#refresh(visible));
+  }
+
+  /** @param {AbortSignal} signal */
+  async #refresh(signal) {
+    try {
+      this.#arrange(await get(url(["pipelines", this.#page.params.name, "outputs"]), signal));
+      fill(this.#problem);
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      patch(this.#problem, error.status > 0 && failure(error));
+      for (const tile of this.#tiles) tile.fail();
+      return;
+    }
+    for (const tile of this.#tiles) {
+      if (await tile.refresh(signal)) setText(this.#updated, `Updated at ${time(server.now()).slice(-8)} UTC`);
+    }
+    this.#fit();
+  }
+
+  /** @param {Outputs} outputs */
+  #arrange({ sinks, charts }) {
+    const plan = JSON.stringify([sinks, charts, this.#range.value]);
+    if (plan === this.#plan) return;
+    this.#plan = plan;
+    const pipeline = this.#page.params.name;
+    const seconds = RANGES.get(this.#range.value);
+    this.#tiles = charts.map(
+      (chart) =>
+        new Tile(
+          pipeline,
+          chart,
+          sinks.find(({ name }) => name === chart.sink),
+          seconds,
+        ),
+    );
+    /** @param {boolean} numbers */
+    const tiles = (numbers) =>
+      this.#tiles.filter((_, i) => (charts[i].show === "number") === numbers).map(({ el }) => el);
+    fill(
+      this.#body,
+      h("div", { class: "tiles numbers" }, tiles(true)),
+      h("div", { class: "tiles" }, tiles(false)),
+      !charts.length && noCharts(pipeline, sinks),
+    );
+  }
+
+  /** @param {boolean} full */
+  #setFullScreen(full) {
+    this.#page.setQuery({ full: full ? "1" : null });
+    this.#drawSize();
+    // If the browser refuses, the charts still fill its window.
+    if (full) document.documentElement.requestFullscreen?.().catch(() => {});
+    else if (document.fullscreenElement) document.exitFullscreen();
+  }
+
+  #drawSize() {
+    const full = this.el.classList.toggle("full", this.#page.query.has("full"));
+    fill(this.#fullScreen, full ? "Exit full screen" : "Full screen");
+    this.#fit();
+  }
+
+  /** Shrinks a full screen until all charts are on it, since nobody scrolls on a wall. */
+  #fit() {
+    if (!this.#page.query.has("full")) return;
+    for (const scale of SCALES) {
+      this.el.style.setProperty("--scale", String(scale));
+      if (this.el.offsetHeight <= innerHeight) return;
+    }
+  }
+}
+
+/** @param {string} pipeline @param {Outputs["sinks"]} sinks */
+function noCharts(pipeline, sinks) {
+  const links = sinks
+    .filter((sink) => !sink.unreadable)
+    .flatMap(({ name }, i) => [i > 0 && ", ", exploreLink({ source: `${pipeline}:${name}` }, name)]);
+  const how = links.length
+    ? ["To write one, explore a sink and copy the query as a chart: ", ...links, "."]
+    : ["A chart reads a sink that writes to a topic, so add such a sink first."];
+  return h(
+    "div",
+    { class: "card" },
+    empty("No charts yet", "This tab shows the ", h("code", null, "charts"), " of the pipeline's file. ", how),
+  );
+}

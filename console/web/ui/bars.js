@@ -1,0 +1,28 @@
+import { h, svg } from "../lib/dom.js";
+import { clip, integer, plain, quantity } from "../lib/format.js";
+
+const MAX_BARS = 50;
+
+/**
+ * Returns horizontal bars, each with its name and value as text. Negative ones extend to the left.
+ * @param {{name: string, value: unknown}[]} all @param {string} [unit] @param {number} colours how many take turns
+ */
+export function bars(all, unit, colours = 1) {
+  const shown = all.slice(0, MAX_BARS);
+  const sizes = shown.map(({ value }) => (Number.isFinite(Number(value)) ? Number(value) : 0));
+  const [min, max] = [Math.min(0, ...sizes), Math.max(0, ...sizes)];
+  /** @param {number} size */
+  const share = (size) => `${((100 * size) / (max - min || 1)).toFixed(2)}%`;
+  const items = shown.flatMap(({ name, value }, i) => {
+    const box = { x: share(Math.min(0, sizes[i]) - min), width: share(Math.abs(sizes[i])), height: "100%", rx: 3 };
+    const bar = svg("svg", { class: `series-${i % colours}`, "aria-hidden": true }, svg("rect", box));
+    return [
+      h("dt", { title: clip(name, 300) }, clip(name, 300) || '""'),
+      h("dd", null, bar, h("b", { title: plain(value) }, quantity(value, unit))),
+    ];
+  });
+  const more = all.length - shown.length;
+  const list = h("dl", { class: "bars" }, items);
+  list.style.maxHeight = `${3.2 * shown.length}em`; // few bars stay together in a tall tile
+  return [list, more > 0 && h("p", { class: "muted" }, `${integer(more)} more not drawn`)];
+}
