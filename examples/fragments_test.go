@@ -20,6 +20,9 @@ func TestDocsPipelines(t *testing.T) {
 	pages, _ := markdown(t)
 	n := 0
 	for name, page := range pages {
+		if name == "docs/guide/tutorial.md" {
+			continue // TestTutorial runs its blocks, with the edits between them
+		}
 		previous := ""
 		for _, block := range fenced.FindAllStringSubmatch(page, -1) {
 			label, text := block[1], block[2]

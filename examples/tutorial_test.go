@@ -19,6 +19,8 @@ var (
 	// varying matches what differs between two runs: ports, durations, and the time of a message, which the page omits.
 	varying = regexp.MustCompile(`127\.0\.0\.1:\d+|\([\d.]+[µm]?s\)|time=\S+|…`)
 	brokers = regexp.MustCompile(`can connect to ([\d.:]+);`)
+	// needsLog matches the commands that connect to brokers.
+	needsLog = regexp.MustCompile(`produce|consume|query \w+[: ]`)
 )
 
 // TestTutorial follows the tutorial as a reader would: it saves and edits the files,
@@ -104,7 +106,7 @@ func (r *reader) enter(command, shown string) {
 		return
 	}
 	// A reader is slower than the pipeline, so a command that only looks can be repeated.
-	looks := strings.HasPrefix(command, "millrace consume ") || strings.HasPrefix(command, "head ")
+	looks := strings.HasPrefix(command, "millrace consume ") || strings.HasPrefix(command, "millrace query ") || strings.HasPrefix(command, "head ")
 	normal := func(s string) string { return varying.ReplaceAllString(strings.TrimSpace(s), "") }
 	var printed []byte
 	var err error
@@ -138,12 +140,15 @@ func (r *reader) start(command string) {
 
 func (r *reader) shell(command string) *exec.Cmd {
 	env := append(os.Environ(), "PATH="+r.bin+string(os.PathListSeparator)+os.Getenv("PATH"))
+	if strings.HasPrefix(command, "millrace query ") && !strings.Contains(command, "--as-pipeline") {
+		command += " -o text" // as on a terminal
+	}
 	if strings.Contains(command, "millrace run ") {
 		command += " --listen 127.0.0.1:0 --admin-listen 127.0.0.1:0 --registry-listen none"
 	} else if r.job != nil {
 		command = strings.ReplaceAll(command, "$!", strconv.Itoa(r.job.Process.Pid))
 		env = append(env, "MILLRACE_BROKERS="+r.brokers)
-	} else if strings.Contains(command, "produce") || strings.Contains(command, "consume") {
+	} else if needsLog.MatchString(command) {
 		r.t.Fatalf("no pipeline runs for %s", command) // it would reach the developer's own broker
 	}
 	cmd := exec.Command("sh", "-c", command)
