@@ -40,6 +40,8 @@ func keepsValuesInPaths(t *testing.T, s *store) {
 		s.verb("awkward/*/*.parquet", "readers: 3"), schema, s.verb("text", ""), dir))
 	s.expectSame("from "+filesIn(dir+"/a"), "from awkward")
 	s.expectSame("from "+filesIn(dir+"/b"), "from awkward")
+	inDir(t, dir, []string{"AWS_ENDPOINT_URL=http://" + s.address}, "query", "s3://lake/awkward/", "--by", "k", "--compute", "total: sum(id)", "--out", "answer.parquet")
+	s.expectSame("from '"+dir+"/answer.parquet'", "select k, sum(id) from awkward group by k")
 	if text := createAndRun(t, []string{"AWS_ENDPOINT_URL=http://" + s.address}, "s3://lake/awkward/"); !strings.Contains(text, "k: string|null") || strings.Contains(text, s.address) {
 		t.Errorf("create wrote\n%s", text)
 	}
