@@ -116,7 +116,7 @@ func (r *reader) chart(name string, config spec.Config) (Chart, *spec.Error) {
 		return Chart{}, err
 	}
 	c.buildQuery()
-	answer, failure := question.Check(c.query, c.in, c.rows.Time, r.catalog.Operators)
+	answer, failure := question.Check(c.query, c.in, c.rows.Key, c.rows.Time, r.catalog.Operators)
 	if failure != nil {
 		return Chart{}, c.locate(failure)
 	}

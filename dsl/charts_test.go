@@ -64,6 +64,7 @@ charts:
 		`from: totals, show: bar, y: v, by: city`:                "limit=20&order=v desc&select=city&select=v",
 		`from: totals, show: table, order: city, limit: 5`:       "limit=5&order=city",
 
+		`from: hours, show: number, compute: {v: last(v)}`: "max_by",
 		`from: hourli, show: table`:                        "did you mean hourly?",
 		`from: s, show: table`:                             "add the sink s_topic: {from: s, topic: p-s}",
 		`from: hours, show: line, y: v`:                    "hours has a row for each city, where the line needs one",

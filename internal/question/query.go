@@ -1,7 +1,7 @@
 // Package question turns the parameters of a query into a chain of planned operators. It reads no source and
 // runs nothing, so lint can check a chart with it; package ask answers queries.
 //
-//	answer, err := question.Check(question.Query{By: []string{"city"}}, schema, "at", nil)
+//	answer, err := question.Check(question.Query{By: []string{"city"}}, schema, nil, "at", nil)
 //
 // A parameter reaches its operator as a value. It never passes through YAML, so ${NAME} in it is plain text.
 package question
@@ -194,13 +194,16 @@ var RecordColumns = []columnar.Column{
 }
 
 // Check returns the columns of the answer to a query of a topic. Without a timeColumn the time is that of the
-// records. ops can be nil. The error is an *Error.
-func Check(q Query, in *columnar.Schema, timeColumn string, ops *operators.Registry) (*columnar.Schema, error) {
+// records. key is nil unless the topic is read as a table, and ops can be nil. The error is an *Error.
+func Check(q Query, in *columnar.Schema, key []string, timeColumn string, ops *operators.Registry) (*columnar.Schema, error) {
 	s, err := q.Parse(time.Now())
 	if err != nil {
 		return nil, err
 	}
 	input, columns := Input{Time: cmp.Or(timeColumn, "record_time"), Operators: ops}, slices.Clone(in.Columns)
+	if key != nil {
+		input.Table = &operators.Table{Key: key}
+	}
 	for _, c := range RecordColumns {
 		if in.Find(c.Name) != nil {
 			continue

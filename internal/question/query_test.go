@@ -41,7 +41,7 @@ func TestCheck(t *testing.T) {
 		q, err := question.ParseValues(values)
 		var answer *columnar.Schema
 		if err == nil {
-			answer, err = question.Check(q, schema, "window_start", nil)
+			answer, err = question.Check(q, schema, nil, "window_start", nil)
 		}
 		got := fmt.Sprint(err)
 		if err == nil {

@@ -89,7 +89,7 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 		p.source.Key = sink.Key
 	}
 	if sink.Windows == "closed" {
-		p.notef("%s has only closed windows; for the open ones too, give its aggregate emit: on_change", p.q.Source)
+		p.notef("%s has only closed windows; a tumbling or session aggregate without fill also writes open ones with emit: on_change", p.q.Source)
 	}
 	if sink.Provisional {
 		p.notef("the rows of %s have no stable key, so outdated results of earlier runs can be among them", p.q.Source)
