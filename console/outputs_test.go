@@ -38,7 +38,7 @@ func TestOutputs(t *testing.T) {
 	if configs, err := client.New(s.Cluster, client.Options{}).TopicConfigs(t.Context(), "hours"); err != nil || configs["segment.ms"] != "3600000" {
 		t.Errorf("the table's topic has %v, %v", configs, err)
 	}
-	want(t, s, "/shop/outputs", 200, `"options":{"delimiter":[";"],"zone":["America/Lima"]}`, `"sink":"hours"`, "!"+consoletest.Secret, "!unreadable",
+	want(t, s, "/shop/outputs", 200, `"options":{"delimiter":";","zone":"America/Lima"}`, `"sink":"hours"`, "!"+consoletest.Secret, "!unreadable",
 		`"table":true,"from":"hourly","key":["city","window_start"],"time":"window_start","windows":"open","step":"1h","final":"final"`)
 	if sink, err := o.Sink("orders"); err != nil || sink.Schema().String() != "{city: string, at: timestamp(ms), user: {tags: [string]}}" {
 		t.Errorf("the sink of orders: %+v, %v", sink, err)

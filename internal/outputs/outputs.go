@@ -23,7 +23,7 @@ const maxBytes = 512 << 10
 
 var (
 	// readOptions are the options of formats that a reader must share with the writer. None names a file or a server.
-	readOptions = []string{"decimal", "decimals", "delimiter", "message", "nulls", "quotes", "time_format", "zone"}
+	readOptions = []string{"delimiter", "message", "time_format", "zone"}
 	// writeOptions do not concern a reader.
 	writeOptions = []string{"compression", "formulas", "header", "subject", "version"}
 )
@@ -40,11 +40,11 @@ type Outputs struct {
 
 // Sink is a sink that writes one topic.
 type Sink struct {
-	Name    string              `json:"name"`
-	Topic   string              `json:"topic"`
-	Format  string              `json:"format"`
-	Options map[string][]string `json:"options,omitempty"` // of the format; only lists have several values
-	Columns []Column            `json:"columns"`
+	Name    string            `json:"name"`
+	Topic   string            `json:"topic"`
+	Format  string            `json:"format"`
+	Options map[string]string `json:"options,omitempty"` // of the format
+	Columns []Column          `json:"columns"`
 	// Table is set if the last record of each record key is its row, or a tombstone.
 	Table bool `json:"table,omitzero"`
 	dsl.Results
@@ -84,7 +84,7 @@ func Of(g *dsl.Graph) *Outputs {
 }
 
 func sinkOf(g *dsl.Graph, n *dsl.Node) Sink {
-	s := Sink{Name: n.Name, Topic: n.Sink.Topic, Format: n.Format.Name, Options: map[string][]string{}, Table: n.Table != nil, Results: g.Results(n)}
+	s := Sink{Name: n.Name, Topic: n.Sink.Topic, Format: n.Format.Name, Options: map[string]string{}, Table: n.Table != nil, Results: g.Results(n)}
 	s.Provisional = g.Bounded() && s.Windows != "" && s.Key == nil
 	for _, c := range n.Schema.Columns {
 		s.Columns = append(s.Columns, Column{c.Name, c.Type.String(), c.Path()})
@@ -92,16 +92,12 @@ func sinkOf(g *dsl.Graph, n *dsl.Node) Sink {
 	for _, name := range slices.Sorted(maps.Keys(n.Format.Config.Values)) {
 		switch v := n.Format.Config.Values[name]; {
 		case v.Type == spec.Zone && name == "zone": // also the default, which a query's zone must not replace
-			s.Options[name] = []string{v.Zone.String()}
+			s.Options[name] = v.Zone.String()
 		case !v.Set || slices.Contains(writeOptions, name):
 		case v.Secret || !slices.Contains(readOptions, name):
 			s.Unreadable = "its format has the option " + name
-		case v.Type == spec.Names:
-			for _, item := range v.Names {
-				s.Options[name] = append(s.Options[name], item.Text)
-			}
 		default:
-			s.Options[name] = []string{v.Text}
+			s.Options[name] = v.Text
 		}
 	}
 	if s.Format == "" || s.Format == "lines" && len(s.Columns) > 1 {

@@ -129,8 +129,8 @@ func decode(pipeline string, value []byte) (*Outputs, error) {
 func hasControls(text string) bool { return strings.ContainsFunc(text, unicode.IsControl) }
 
 func (s *Sink) check() error {
-	for name, values := range s.Options {
-		if !slices.Contains(readOptions, name) || len(values) == 0 {
+	for name := range s.Options {
+		if !slices.Contains(readOptions, name) {
 			return fmt.Errorf("format option %s", name)
 		}
 	}

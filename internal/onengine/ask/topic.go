@@ -75,14 +75,8 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 	if err != nil {
 		return question.Errorf(NotFound, "%v", err)
 	}
-	options := map[string]string{}
-	for name, values := range sink.Options {
-		if len(values) > 0 {
-			options[name] = values[0]
-		}
-	}
 	p.topic.name, p.topic.sink, p.topic.byRecordKey = sink.Topic, sink, sink.Table
-	if p.source = infer.Declared(sink.Topic, sink.Format, options, sink.Schema()); sink.Time != "" {
+	if p.source = infer.Declared(sink.Topic, sink.Format, sink.Options, sink.Schema()); sink.Time != "" {
 		p.source.SetTime(sink.Time, "")
 	}
 	if !sink.Table && len(sink.Key) > 0 {
