@@ -4,15 +4,29 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/millrace/millrace/conformance/kafka"
 )
 
-// A query seeks by time, recognizes a compacted topic, and finds a pipeline's sink.
+// A query seeks by time, skips aborted records, recognizes a compacted topic, and finds a pipeline's sink.
 func queries(t *testing.T, k *kafka.Cluster) {
 	ts := topicsOf(t, k)
 	ts.create("asked", 3)
 	ts.write("asked", 0, `{"city":"Lima","n":1}`, `{"city":"Oslo","n":2}`)
 	ts.write("asked", 1, `{"city":"Lima","n":4}`)
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	aborting, err := kgo.NewClient(kgo.SeedBrokers(k.Plain...), kgo.TransactionalID("asked-aborts"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))
+	check(err)
+	defer aborting.Close()
+	check(aborting.BeginTransaction())
+	check(aborting.ProduceSync(t.Context(), &kgo.Record{Topic: "asked", Value: []byte(`{"city":"Lima","n":100}`)}).FirstErr())
+	check(aborting.EndTransaction(t.Context(), kgo.TryAbort))
 	query := func(args ...string) string {
 		return must(t, append([]string{"query", "--brokers", k.Brokers()}, args...)...)
 	}
