@@ -37,7 +37,7 @@ export function timeTicks(minMs, maxMs, count) {
   const least = (maxMs - minMs || 1) / count;
   const ofDay = maxMs - minMs < 2000 ? Math.ceil(roundStep(least)) : TIME_STEPS_MS.find((ms) => ms >= least);
   const step = ofDay ?? Math.ceil(roundStep(least / DAY_MS)) * DAY_MS;
-  const length = step < 1000 ? 12 : step < 60_000 ? 8 : 5;
+  const length = step < 1000 && (maxMs > minMs || minMs % 1000) ? 12 : step < 60_000 ? 8 : 5;
   return multiples(step, Math.ceil(minMs / step), Math.floor(maxMs / step)).map((at) => {
     const [date, clock = ""] = time(at, true).split(" ");
     return { at, text: at % DAY_MS === 0 ? date : clock.slice(0, length) };

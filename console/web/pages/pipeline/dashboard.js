@@ -154,10 +154,9 @@ export class Dashboard {
 
   /** Shrinks a full screen until all charts are on it, since nobody scrolls on a wall. */
   #fit() {
-    if (!this.#page.query.has("full")) return;
     for (const scale of SCALES) {
       this.el.style.setProperty("--scale", String(scale));
-      if (this.el.offsetHeight <= innerHeight) return;
+      if (!this.#page.query.has("full") || this.el.offsetHeight <= innerHeight) return;
     }
   }
 }

@@ -160,7 +160,12 @@ export class Tile {
 function numbers(answer, axes, unit) {
   return namedValues(answer, axes).map(({ name, value, row }, _, all) => {
     const [at, final] = [axes.x, axes.final].map((column) => reader(answer.columns, column)(row));
-    const about = [all.length > 1 && name, Number.isFinite(at) && clock(at), final === 0 && "still open"];
+    const about = [
+      all.length > 1 && name,
+      value == null && "no value in this range",
+      Number.isFinite(at) && clock(at),
+      final === 0 && "still open",
+    ];
     const text = quantity(value, unit);
     const figure = h("b", { title: plain(value) }, text);
     figure.style.setProperty("--characters", String(text.length - (text.match(/[.\s]/g)?.length ?? 0) / 2));
