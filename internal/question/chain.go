@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/millrace/millrace/operators"
@@ -110,7 +109,7 @@ func (p *planner) planFields() error {
 		fields = append(fields, item{param: "schema", name: f[0], text: f[1]})
 	}
 	if fields != nil {
-		if err := p.add(FieldsStep, "set", p.entries(fields)); err != nil {
+		if err := p.add(FieldsStep, "set", map[string]spec.Value{"columns": p.entries(fields)}); err != nil {
 			return err
 		}
 	}
@@ -194,7 +193,7 @@ func (p *planner) planGroups() error {
 		}
 	}
 	rows, at := p.Schema, len(p.chain.Steps)
-	if err := p.addWith(GroupStep, "aggregate", map[string]spec.Value{"by": by, "compute": p.entries(compute), EmptyRow: {Bool: true}}); err != nil {
+	if err := p.add(GroupStep, "aggregate", map[string]spec.Value{"by": by, "compute": p.entries(compute), EmptyRow: {Bool: true}}); err != nil {
 		return err
 	}
 	plan := p.chain.Steps[at].Plan
@@ -203,86 +202,4 @@ func (p *planner) planGroups() error {
 	}
 	p.Table, p.Hidden, p.Order = plan.Table, nil, nil
 	return p.filter(HavingStep, single("having", p.q.Having))
-}
-
-// planAnswer adds one projection for both select and order, since either can read what the other leaves out.
-func (p *planner) planAnswer() error {
-	column := func(name string) item { return item{param: "select", name: name, text: expression(p.Schema, name)} }
-	var shown []item
-	asked := named("select", p.q.Select, p.Schema)
-	if asked == nil {
-		asked = []item{{text: "*"}}
-	}
-	for _, it := range asked {
-		if it.text != "*" {
-			shown = append(shown, it)
-			continue
-		}
-		for _, name := range p.Schema.Names() {
-			if !slices.Contains(p.Hidden, name) {
-				shown = append(shown, column(name))
-			}
-		}
-	}
-	terms, descending := p.terms(shown)
-	var key []string
-	if p.Table != nil {
-		key = p.Table.Key
-	}
-	stated := len(terms)
-	for _, name := range slices.Concat(p.Order, key) { // these also break ties, so that answers repeat
-		terms = append(terms, column(name))
-	}
-	all := slices.Clone(shown)
-	for i, t := range terms {
-		if same := slices.IndexFunc(all, func(it item) bool { return it.text == t.text }); same >= 0 {
-			terms[i].name = all[same].name
-		} else {
-			terms[i].name = fmt.Sprintf("(order %d)", i)
-			all = append(all, terms[i])
-		}
-	}
-	entries := p.entries(all)
-	if err := p.add(SelectStep, "map", entries); err != nil {
-		return err
-	}
-	for i, t := range terms {
-		at := p.Schema.Index(t.name)
-		if at < 0 || i < stated && p.Schema.Columns[at].Type.Nested() {
-			return t.errorf("objects, lists and json have no order; name a member, or convert it with string(), int() or float()")
-		}
-		if !slices.ContainsFunc(p.chain.Order, func(t Term) bool { return t.Column == at }) {
-			p.chain.Order = append(p.chain.Order, Term{at, i < stated && descending[i]})
-		}
-		if i >= len(terms)-len(key) {
-			p.chain.Key = append(p.chain.Key, at)
-		}
-	}
-	p.chain.Table, p.chain.Selected = p.Table, entries.Map[:len(shown)]
-	p.chain.Answer, _ = columnar.NewSchema(p.Schema.Columns[:len(p.Schema.Columns)-len(all)+len(shown)]...) // a part of a valid one
-	return nil
-}
-
-// terms returns the expressions of order. A name that is no column can be one that select gives.
-func (p *planner) terms(shown []item) (terms []item, descending []bool) {
-	for _, t := range split("order", p.q.Order, p.Schema) {
-		down := false
-		if m := direction.FindStringSubmatch(t.text); m != nil && p.Schema.Index(t.text) < 0 {
-			t.text, down = strings.TrimSuffix(t.text, m[0]), strings.EqualFold(m[1], "desc")
-		}
-		if inner, err := strconv.Unquote(t.text); err == nil { // a constant would order nothing
-			t.text = inner
-		}
-		i := slices.IndexFunc(shown, func(it item) bool { return it.name == t.text })
-		if n, err := strconv.Atoi(t.text); i < 0 && err == nil && n <= len(shown) { // a position, as in SQL
-			i = n - 1
-		}
-		if i >= 0 && p.Schema.Index(t.text) < 0 {
-			t.text = shown[i].text
-		} else {
-			t.text = expression(p.Schema, t.text)
-		}
-		terms, descending = append(terms, t), append(descending, down)
-	}
-	return terms, descending
 }

@@ -16,6 +16,7 @@ type item struct {
 	param, whole string // whole is "" for text that the user has not written
 	at           int    // the rune of whole at which text begins
 	name, text   string
+	descending   bool // in order
 }
 
 // These match the name before an expression, and before a type.

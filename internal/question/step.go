@@ -3,6 +3,7 @@ package question
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,24 +18,17 @@ func (p *planner) filter(step string, it item) error {
 	if it.text == "" {
 		return nil
 	}
-	return p.add(step, "filter", p.value(it))
+	return p.add(step, "filter", map[string]spec.Value{"where": p.value(it)})
 }
 
-// add appends an operator that has only its primary field.
-func (p *planner) add(step, verb string, primary spec.Value) error {
-	return p.addWith(step, verb, map[string]spec.Value{"": primary})
-}
-
-// addWith appends an operator. The name "" stands for its first field.
-func (p *planner) addWith(step, verb string, values map[string]spec.Value) error {
+// add appends an operator with the values of some fields.
+func (p *planner) add(step, verb string, values map[string]spec.Value) error {
 	s, ok := cmp.Or(p.Operators, operators.Default).Lookup(verb)
 	if !ok {
 		return Errorf(BadQuery, "queries need the operator type %s, which is not registered", verb)
 	}
 	config := Defaults(s.Fields)
-	for name, v := range values {
-		config.Values[cmp.Or(name, s.Fields[0].Name)] = v
-	}
+	maps.Copy(config.Values, values)
 	no := []bool{false}
 	plan, err := s.Plan(operators.PlanInput{Name: step, Config: config, Inputs: []*columnar.Schema{p.Schema}, Tables: []*operators.Table{p.Table},
 		EventTime: []bool{p.Table == nil}, Changes: no, Whole: no, Derived: no, Watermarks: no})

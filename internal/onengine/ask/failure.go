@@ -142,13 +142,15 @@ func (r *run) remedy(e errorRow, changed []string) string {
 		return "correct " + r.q.Source
 	case e.isTombstone():
 		return "leave out tombstones with " + r.spell("records", "")
-	}
-	if step == question.FieldsStep {
+	case step == question.FieldsStep:
 		return "set its type with " + r.spell("schema", "NAME: string")
 	}
 	for _, c := range r.declared.Columns {
 		if cause := e.text("cause"); strings.Contains(cause, "field "+c.Name()+": ") || strings.Contains(cause, "column "+c.Name()+": ") {
-			anyValue := cmp.Or(map[string]string{"json": "json"}[r.source.Format], "string")
+			anyValue := "string"
+			if r.source.Format == "json" {
+				anyValue = "json"
+			}
 			return "set the type with " + r.spell("schema", c.Name()+": "+anyValue) + " and convert the values"
 		}
 	}

@@ -81,39 +81,6 @@ func (p *Plan) valueless() (names []string) {
 	return names
 }
 
-// guessNotes returns those doubts of the guess that can concern the answer.
-func (p *Plan) guessNotes() (notes []string) {
-	if p.source == nil {
-		return nil
-	}
-	guessed, editable := p.guessedColumns(), false
-	for _, note := range p.source.Notes {
-		timed := p.chain.Timed && p.q.Time == ""
-		unused := func(c *infer.Column) bool {
-			return strings.HasPrefix(note, c.Name()+" ") && (!slices.Contains(guessed, c) || !p.names(c.Name()) && !(timed && p.source.InEventTime(c)))
-		}
-		if slices.ContainsFunc(p.source.Columns, unused) || strings.Contains(note, "event_time") && !timed && (p.source.Format != "lines" || !p.names("time")) {
-			continue
-		}
-		if choice, ok := strings.CutSuffix(note, "times too; see event_time"); ok {
-			note = choice + "times too; choose with " + p.spell("time", "COLUMN")
-		} else {
-			editable = editable || strings.Contains(note, "; ")
-		}
-		notes = append(notes, note)
-	}
-	if editable && p.env.Flags {
-		notes = append(notes, "--schema sets a type, and --time the time; for other options, edit the output of --as-pipeline and query that with --node "+sourceName)
-	}
-	for _, name := range p.valueless() {
-		notes = append(notes, fmt.Sprintf("the sample has no value of %s, so it is read as text; if it holds numbers, add %s", name, p.spell("schema", name+": float64")))
-	}
-	if p.source.Format == "csv" && p.q.ShowsAll() && strings.ContainsAny(p.source.Path, "*?[") {
-		notes = append(notes, "the columns are those of the first file")
-	}
-	return notes
-}
-
 // refit returns the plan for a guess that also fits some rows, and the columns whose types differ in it.
 // It returns nil if there is no better guess, or the query does not work with that.
 func (p *Plan) refit(misfits [][]byte) (_ *Plan, changed []string) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"sync"
 
@@ -201,18 +200,6 @@ func (r *run) progress(stats engine.Stats) error {
 	return r.checkRead(rowsRead(stats))
 }
 
-// note can be called from any goroutine.
-func (r *run) note(text string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if text = r.graph.Hide(text); slices.Contains(r.summary.Notes, text) {
-		return
-	}
-	if r.summary.Notes = append(r.summary.Notes, text); r.env.Note != nil {
-		r.env.Note(text)
-	}
-}
-
 // services are those of the query's connectors.
 type services []any
 
@@ -222,24 +209,4 @@ func (s services) Extend(env connectors.Env) connectors.Env {
 		env = env.WithService(service)
 	}
 	return env
-}
-
-// Warnings returns a logger that passes the text of each warning to note.
-func Warnings(note func(string)) *slog.Logger { return slog.New(warnings(note)) }
-
-type warnings func(string)
-
-func (warnings) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelWarn }
-func (w warnings) WithAttrs([]slog.Attr) slog.Handler         { return w }
-func (w warnings) WithGroup(string) slog.Handler              { return w }
-
-func (w warnings) Handle(_ context.Context, r slog.Record) error {
-	text := r.Message
-	for a := range r.Attrs {
-		if a.Key != "node" && a.Key != "pipeline" && a.Key != "source" {
-			text += ", " + a.String()
-		}
-	}
-	w(text)
-	return nil
 }

@@ -115,78 +115,6 @@ func (p *Plan) openTopic(ctx context.Context) (err error) {
 	return err
 }
 
-func (p *Plan) guessTopic(ctx context.Context) error {
-	t := p.topic
-	compacted, err := infer.Compacted(ctx, t.client, t.name)
-	if errors.Is(err, client.ErrNotAuthorized) {
-		if !p.q.Records {
-			p.notef("every record counts, even if %s is compacted: finding that out needs the operation describe_configs on it", t.name)
-		}
-	} else if err != nil {
-		return err
-	}
-	if t.byRecordKey = compacted; compacted {
-		t.from = t.starts
-	}
-	err = p.guess(func(thorough bool) (*infer.Source, error) { return p.sampleTopic(ctx, thorough) })
-	if fault, ok := errors.AsType[*Error](err); ok && t.empty && fault.Rule == "unknown-column" {
-		p.notef("%s has no values, so its columns are unknown", t.name)
-		p.q, t.from = Query{Source: p.q.Source, Zone: p.q.Zone, Select: []string{"record_time"}}, t.ends
-		err = p.build()
-	}
-	if err == nil && p.q.Records && p.source.Format == "debezium" {
-		return question.Invalid("records", "Debezium's changes are always read as their table; millrace consume shows the records")
-	}
-	return err
-}
-
-func (p *Plan) sampleTopic(ctx context.Context, thorough bool) (*infer.Source, error) {
-	t, size := p.topic, int64(infer.QueryRecords)
-	if thorough {
-		size = infer.SampleRecords / 4
-	}
-	records, whole, err := t.sample(ctx, t.from, size)
-	if err == nil && !hasValue(records) && !maps.Equal(t.from, t.starts) {
-		records, whole, err = t.sample(ctx, t.starts, size)
-	}
-	if err != nil {
-		return nil, err
-	}
-	s, err := infer.TopicForQuery(ctx, p.env.Registry, t.name, records, whole && maps.Equal(t.from, t.starts), t.byRecordKey)
-	switch {
-	case codec.Halts(err):
-		return nil, err
-	case err != nil:
-		return nil, question.Errorf(BadRow, "%v", err)
-	case s.Format != "":
-	case p.q.Schema != nil:
-		s.Format = "json"
-	case p.env.Follow:
-		if err := p.awaitRecords(ctx); err != nil {
-			return nil, err
-		}
-		return p.sampleTopic(ctx, thorough)
-	default:
-		s.Format, t.empty = "lines", true
-	}
-	return s, nil
-}
-
-// awaitRecords returns once the topic has grown.
-func (p *Plan) awaitRecords(ctx context.Context) (err error) {
-	t := p.topic
-	if p.env.Note != nil {
-		p.env.Note("waiting for the first record of " + t.name + ", to guess its columns")
-	}
-	for known := t.ends; err == nil && maps.Equal(known, t.ends); {
-		if err = wait.For(ctx, 250*time.Millisecond); err == nil {
-			t.starts, t.ends, err = infer.Bounds(ctx, t.client, t.name)
-		}
-	}
-	t.from = t.starts
-	return err
-}
-
 // declareTopic adds the parts of records that the query needs to s, and the key if it is a table.
 func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
 	t := p.topic
@@ -218,7 +146,7 @@ func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
 			in.Order = append([]string{t.sink.Time}, t.sink.Key...)
 		}
 	}
-	if !p.seekTime().IsZero() || p.q.Skew != "" && p.settings.Skew != question.NoLimit {
+	if !p.seekTime().IsZero() || p.promisesSkew() {
 		p.times.recordTime = part("time")
 		in.Watched = []string{p.times.recordTime}
 	}

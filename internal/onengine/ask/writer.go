@@ -30,6 +30,9 @@ type Writer interface {
 // heldBytes is how much of an answer waits in memory, where Discard can reach it.
 const heldBytes = 4 << 20
 
+// variantOf has the codec of each format that is not one itself.
+var variantOf = map[string]string{"array": "json", "tsv": "csv"}
+
 // File is an output that a Writer can empty again.
 type File struct{ *os.File }
 
@@ -53,7 +56,7 @@ type encoded struct {
 }
 
 func (e *encoded) Begin(schema *columnar.Schema) (err error) {
-	f, ok := codec.Lookup(cmp.Or(map[string]string{"array": "json", "tsv": "csv"}[e.format], e.format))
+	f, ok := codec.Lookup(cmp.Or(variantOf[e.format], e.format))
 	if !ok {
 		return fmt.Errorf("this program lacks the format %s", e.format)
 	}

@@ -1,0 +1,130 @@
+package ask
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/internal/wait"
+	"github.com/millrace/millrace/log/client"
+)
+
+// guessTopic finds out whether a topic is a table, and what its columns are.
+func (p *Plan) guessTopic(ctx context.Context) error {
+	t := p.topic
+	compacted, err := infer.Compacted(ctx, t.client, t.name)
+	if errors.Is(err, client.ErrNotAuthorized) {
+		if !p.q.Records {
+			p.notef("every record counts, even if %s is compacted: finding that out needs the operation describe_configs on it", t.name)
+		}
+	} else if err != nil {
+		return err
+	}
+	if t.byRecordKey = compacted; compacted {
+		t.from = t.starts
+	}
+	err = p.guess(func(thorough bool) (*infer.Source, error) { return p.sampleTopic(ctx, thorough) })
+	if fault, ok := errors.AsType[*Error](err); ok && t.empty && fault.Rule == "unknown-column" {
+		p.notef("%s has no values, so its columns are unknown", t.name)
+		p.q, t.from = Query{Source: p.q.Source, Zone: p.q.Zone, Select: []string{"record_time"}}, t.ends
+		err = p.build()
+	}
+	if err == nil && p.q.Records && p.source.Format == "debezium" {
+		return question.Invalid("records", "Debezium's changes are always read as their table; millrace consume shows the records")
+	}
+	return err
+}
+
+func (p *Plan) sampleTopic(ctx context.Context, thorough bool) (*infer.Source, error) {
+	t, size := p.topic, int64(infer.QueryRecords)
+	if thorough {
+		size = infer.SampleRecords / 4
+	}
+	records, whole, err := t.sample(ctx, t.from, size)
+	if err == nil && !hasValue(records) && !maps.Equal(t.from, t.starts) {
+		records, whole, err = t.sample(ctx, t.starts, size)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s, err := infer.TopicForQuery(ctx, p.env.Registry, t.name, records, whole && maps.Equal(t.from, t.starts), t.byRecordKey)
+	switch {
+	case codec.Halts(err):
+		return nil, err
+	case err != nil:
+		return nil, question.Errorf(BadRow, "%v", err)
+	case s.Format != "":
+	case p.q.Schema != nil:
+		s.Format = "json"
+	case p.env.Follow:
+		if err := p.awaitRecords(ctx); err != nil {
+			return nil, err
+		}
+		return p.sampleTopic(ctx, thorough)
+	default:
+		s.Format, t.empty = "lines", true
+	}
+	return s, nil
+}
+
+// awaitRecords returns once the topic has grown.
+func (p *Plan) awaitRecords(ctx context.Context) (err error) {
+	t := p.topic
+	if p.env.Note != nil {
+		p.env.Note("waiting for the first record of " + t.name + ", to guess its columns")
+	}
+	for known := t.ends; err == nil && maps.Equal(known, t.ends); {
+		if err = wait.For(ctx, 250*time.Millisecond); err == nil {
+			t.starts, t.ends, err = infer.Bounds(ctx, t.client, t.name)
+		}
+	}
+	t.from = t.starts
+	return err
+}
+
+// bothEnds divides about size offsets at each end of a range among the partitions. The head ends at headEnds,
+// and the tail begins at tailStarts.
+func (t *topicInput) bothEnds(from logrange.Offsets, size int64) (headEnds, tailStarts logrange.Offsets) {
+	var filled int64
+	for tp, end := range t.ends {
+		if from[tp] < end {
+			filled++
+		}
+	}
+	headEnds, tailStarts, size = logrange.Offsets{}, logrange.Offsets{}, max(size/max(filled, 1), 4)
+	for tp, end := range t.ends {
+		headEnds[tp] = min(from[tp]+size, end)
+		tailStarts[tp] = max(end-size, headEnds[tp])
+	}
+	return headEnds, tailStarts
+}
+
+// sample returns records from both ends of a range, and whether it has no others. Offsets can lack a value, so it
+// looks further until it has one.
+func (t *topicInput) sample(ctx context.Context, from logrange.Offsets, size int64) ([]infer.Record, bool, error) {
+	for ; ; size *= 8 {
+		headEnds, tailStarts := t.bothEnds(from, size)
+		head, wholeHead, err := infer.ReadRecords(ctx, t.client, from, headEnds)
+		if err != nil {
+			return nil, false, err
+		}
+		tail, wholeTail, err := infer.ReadRecords(ctx, t.client, tailStarts, t.ends)
+		records, met := append(head, tail...), maps.Equal(headEnds, tailStarts)
+		// Partitions arrive in any order, and that of the columns should not depend on it.
+		slices.SortStableFunc(records, func(a, b infer.Record) int { return cmp.Compare(a.Partition, b.Partition) })
+		if err != nil || met || hasValue(records) {
+			return records, met && wholeHead && wholeTail, err
+		}
+	}
+}
+
+func hasValue(records []infer.Record) bool {
+	return slices.ContainsFunc(records, func(r infer.Record) bool { return r.Value != nil })
+}

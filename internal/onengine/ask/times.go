@@ -1,0 +1,91 @@
+package ask
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/internal/onengine/infer"
+	"github.com/millrace/millrace/internal/question"
+	"github.com/millrace/millrace/operators/columnar"
+	"github.com/millrace/millrace/operators/spec"
+)
+
+// timeWatch observes the times of rows, in microseconds.
+type timeWatch struct {
+	recordTime string // the column with the record's time, or ""
+
+	mu          sync.Mutex
+	first, last int64
+	lead, lag   int64 // the most that a row is ahead of its record, and behind it
+}
+
+func newTimeWatch() *timeWatch { return &timeWatch{first: columnar.MaxTime, last: columnar.MinTime} }
+
+func (w *timeWatch) observe(b *columnar.Batch) {
+	written := b.EventTime
+	if i := b.Schema.Index(w.recordTime); i >= 0 {
+		written = columnar.Int64s(b.Cols[i])
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for row := range b.Selected() {
+		if t := b.EventTime[row]; t != columnar.MinTime {
+			w.include(t, t, t-written[row], written[row]-t)
+		}
+	}
+}
+
+func (w *timeWatch) include(first, last, lead, lag int64) {
+	w.first, w.last = min(w.first, first), max(w.last, last)
+	w.lead, w.lag = max(w.lead, lead), max(w.lag, lag)
+}
+
+// maxRereadRows is the size up to which a file is read again for its span of time.
+const maxRereadRows = 200_000
+
+// observeSource adds times that the query has not looked at: those at both ends of a topic, or those of a
+// small file. It serves only notes, so it ignores errors.
+func (p *Plan) observeSource(ctx context.Context, read int64) {
+	observe := func(t *topicInput) {
+		probe := *p
+		probe.topic, probe.env.Progress, probe.env.Note = t, nil, nil
+		probe.q = Query{Source: p.q.Source, Time: p.q.Time, Zone: p.q.Zone, Skew: p.q.Skew, From: "0", Where: "false", Select: []string{"1"}, SkipErrors: true}
+		probe.settings.To = time.Time{}
+		if probe.build() == nil {
+			_ = (&run{Plan: &probe, out: NewWriter(io.Discard, "json", false, nil)}).run(ctx)
+			seen := probe.times
+			p.times.include(seen.first, seen.last, seen.lead, seen.lag)
+		}
+	}
+	if p.topic != nil {
+		head, tail := *p.topic, *p.topic
+		head.from = head.starts
+		head.ends, tail.from = head.bothEnds(head.starts, infer.QueryRecords)
+		observe(&head)
+		observe(&tail)
+	} else if p.source != nil && p.pipe == "" && p.q.From+p.q.To == "" && read <= maxRereadRows {
+		observe(nil)
+	}
+}
+
+// noteTimes explains an empty answer, and warns if seeking may have skipped rows.
+func (r *run) noteTimes(ctx context.Context) {
+	w := r.times
+	seeks := r.topic != nil && !maps.Equal(r.topic.from, r.topic.starts)
+	empty := r.summary.Rows == 0 || r.summary.Read == 0
+	if empty {
+		r.observeSource(ctx, r.summary.Read)
+	}
+	if empty && w.first <= w.last {
+		r.note(fmt.Sprintf("no rows match; the times seen in %s run from %s to %s", r.q.Source, question.TimeText(time.UnixMicro(w.first)), question.TimeText(time.UnixMicro(w.last))))
+	}
+	skew := r.settings.Skew.Microseconds()
+	if seeks && w.lead > skew || r.topic != nil && !r.topicRange().StopAfter.IsZero() && w.lag > skew {
+		r.note(fmt.Sprintf("rows can be missing: the query seeks by the times of records, and those of some rows differ from them by more than %s; add %s to read everything",
+			spec.DurationText(r.settings.Skew), r.spell("skew", "unlimited")))
+	}
+}
