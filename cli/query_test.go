@@ -71,6 +71,23 @@ func TestQueryOfAFile(t *testing.T) {
 	query(t, out, "--limit 1").wantAnswer(t, "city,count;Lima,2")
 }
 
+// Each of these once gave the answer to another question.
+func TestQueryRefusesWhatItWouldIgnore(t *testing.T) {
+	t.Parallel()
+	path := file(t, "sales.csv", queriedSales)
+	for flags, want := range map[string]string{
+		`--where "city" == "Lima"`:        "for the column, write city",
+		`--compute count("Unit price")`:   `write $env["Unit price"]`,
+		"--by 1":                          "the same for every row",
+		"--order 'city' desc":             "the same for every row",
+		"--order 5":                       "the same for every row",
+		"--where qty > 1 --where qty < 9": "given twice",
+	} {
+		query(t, path, flags).want(t, 2, want)
+	}
+	query(t, path, `--where city == "city" or qty > 1 --by all: 1`).wantAnswer(t, "all,count;1,2")
+}
+
 func TestQueryCorrectsItsGuess(t *testing.T) {
 	t.Parallel()
 	csv := func(last string) string { return file(t, "a.csv", "k,n,rare\n"+strings.Repeat("a,1,\n", 20_000)+last) }

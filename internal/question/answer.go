@@ -14,6 +14,9 @@ import (
 func (p *planner) planAnswer() error {
 	shown := p.selected()
 	terms := p.terms(shown)
+	if err := p.refuseConstants(terms); err != nil {
+		return err
+	}
 	var key []string
 	if p.Table != nil {
 		key = p.Table.Key
@@ -82,7 +85,7 @@ func (p *planner) terms(shown []item) (terms []item) {
 		if m := direction.FindStringSubmatch(t.text); m != nil && p.Schema.Index(t.text) < 0 {
 			t.text, t.descending = strings.TrimSuffix(t.text, m[0]), strings.EqualFold(m[1], "desc")
 		}
-		if inner, err := strconv.Unquote(t.text); err == nil { // a constant would order nothing
+		if inner, err := strconv.Unquote(t.text); err == nil { // as SQL quotes a name
 			t.text = inner
 		}
 		i := slices.IndexFunc(shown, func(it item) bool { return it.name == t.text })
@@ -90,7 +93,7 @@ func (p *planner) terms(shown []item) (terms []item) {
 			i = n - 1
 		}
 		if i >= 0 && p.Schema.Index(t.text) < 0 {
-			t.text = shown[i].text
+			t.name, t.text = shown[i].name, shown[i].text
 		} else {
 			t.text = expression(p.Schema, t.text)
 		}

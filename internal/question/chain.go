@@ -171,6 +171,9 @@ func (p *planner) planGroups() error {
 		return nil
 	}
 	keys := named("by", p.q.By, p.Schema)
+	if err := p.refuseConstants(keys); err != nil {
+		return err
+	}
 	if p.q.Window != "" {
 		text := fmt.Sprintf("truncate(%s, %q)", p.chain.Time, p.q.Window)
 		if p.settings.Zone.String() != "UTC" {
@@ -186,6 +189,11 @@ func (p *planner) planGroups() error {
 		}
 	}
 	compute := named("compute", p.q.Compute, p.Schema)
+	for _, it := range compute {
+		if err := p.refuseQuoted(it, quotedArgument); err != nil {
+			return err
+		}
+	}
 	if compute == nil {
 		compute = []item{{param: "compute", name: "count", text: "count()"}}
 		if slices.ContainsFunc(keys, func(it item) bool { return it.name == "count" }) {

@@ -18,6 +18,9 @@ func (p *planner) filter(step string, it item) error {
 	if it.text == "" {
 		return nil
 	}
+	if err := p.refuseQuoted(it, quotedText); err != nil && p.isConstant(it) {
+		return err
+	}
 	return p.add(step, "filter", map[string]spec.Value{"where": p.value(it)})
 }
 

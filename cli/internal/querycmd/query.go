@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/millrace/millrace/cli/internal/pipefile"
 	"github.com/millrace/millrace/cli/internal/remote"
@@ -99,7 +100,20 @@ func (cmd *command) addFlags(c *cobra.Command) {
 	f.BoolVar(&cmd.asPipeline, "as-pipeline", false, "print a pipeline file that computes the same, instead of the answer")
 	f.StringVar(&cmd.node, "node", "", "the source, operator or side output to read, if SOURCE is a pipeline file")
 	f.BoolVar(&cmd.topic, "topic", false, "read a topic even if the name looks like a file's; --brokers and --profile imply it")
+	for _, name := range []string{"where", "having"} {
+		f.Lookup(name).Value = condition{f.Lookup(name).Value}
+	}
 	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
+}
+
+// condition is a flag that cannot be repeated. A second value would silently replace the first.
+type condition struct{ pflag.Value }
+
+func (c condition) Set(text string) error {
+	if c.String() != "" {
+		return errors.New(`it is given twice; join the conditions with "and"`)
+	}
+	return c.Value.Set(text)
 }
 
 var (
