@@ -61,7 +61,9 @@ func TestTopicWithoutItsConfigs(t *testing.T) {
 	admin := start(t, "server", "--data", dir, "--listen", addr, "--admin-listen", "none", "--authorize", "--super-user", "User:ANONYMOUS")
 	admin.until(t, "listening on")
 	millrace(t, "", "topic", "create", "orders", "--brokers", addr).want(t, 0)
-	millrace(t, "", "acl", "create", "--allow", "User:ANONYMOUS", "--operation", "read", "--topic", "orders", "--brokers", addr).want(t, 0)
+	millrace(t, "", "acl", "create", "--allow", "User:ANONYMOUS", "--operation", "read", "--topic", "orders", "--topic", "keyed", "--brokers", addr).want(t, 0)
+	millrace(t, `{"n":1}`, "produce", "orders", "--brokers", addr).want(t, 0)
+	millrace(t, `a {"n":2}`, "produce", "keyed", "-K", " ", "--brokers", addr).want(t, 0)
 	if status := admin.stop(t); status != 0 {
 		t.Fatalf("the first server ended with %d", status)
 	}
@@ -69,4 +71,7 @@ func TestTopicWithoutItsConfigs(t *testing.T) {
 		until(t, "listening on")
 	millrace(t, "", "topic", "describe", "orders", "--brokers", addr).want(t, 0, "PARTITION", "DESCRIBE_CONFIGS")
 	millrace(t, "", "topic", "describe", "orders", "-o", "json", "--brokers", addr).want(t, 0, `"hidden_configs": true`)
+	query(t, "orders", "--brokers "+addr).wantAnswer(t, "n;1")
+	query(t, "keyed", "--brokers "+addr).want(t, 1, "--records", "--operation describe_configs --topic keyed")
+	query(t, "keyed", "--records --brokers "+addr).wantAnswer(t, "n;2")
 }

@@ -225,6 +225,14 @@ func TestQueryOfTopics(t *testing.T) {
 	query(t, "ids", on).wantAnswer(t, "id;2")
 	query(t, "ids", on+" --records --order id").wantAnswer(t, "id;1;2")
 
+	for name, text := range map[string]string{
+		"id.proto": `syntax = "proto3"; message M { int64 id = 1; }`,
+		"id.json":  `{"type": "object", "properties": {"id": {"type": "integer"}}}`,
+	} {
+		produce(name, "a {\"id\":0}\na {\"id\":2}\n", "--schema", file(t, name, text))
+		query(t, name, on+" --order id desc").wantAnswer(t, "id;2;0")
+	}
+
 	sales := file(t, "sales.csv", queriedSales)
 	pipeline := file(t, "p.yaml", strings.Replace(query(t, sales, "--window 1d --as-pipeline").stdout, "stdout: {}", "topic: days", 1))
 	for _, more := range []string{"", "2026-03-29T22:20:00Z,Lima,1.00,1\n"} {

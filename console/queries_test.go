@@ -202,7 +202,8 @@ func TestQueryRights(t *testing.T) {
 	f.allowAnna(describe, topic, "t")
 	anna.refuses(ask("", "t"), nil, 403, "read")
 	f.allowAnna(read, topic, "total")
-	f.equal("n\n10", anna.body(ask(".csv", "total", "compute=n: max(n)"))) // she cannot see that it is compacted
+	anna.refuses(ask("", "total"), nil, 403, "describe_configs")
+	f.equal("n\n10", anna.body(ask(".csv", "total", "compute=n: max(n)", "records=true")))
 	anna.refuses(total, nil, 403, "sums.pipeline-status")
 	f.allowAnna(read, topic, "sums.pipeline-status")
 	f.equal("n\n10", anna.body(total))

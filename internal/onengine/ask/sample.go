@@ -20,11 +20,8 @@ import (
 func (p *Plan) guessTopic(ctx context.Context) error {
 	t := p.topic
 	compacted, err := infer.Compacted(ctx, t.client, t.name)
-	if errors.Is(err, client.ErrNotAuthorized) {
-		if !p.q.Records {
-			p.notef("every record counts, even if %s is compacted: finding that out needs the operation describe_configs on it", t.name)
-		}
-	} else if err != nil {
+	policyHidden := errors.Is(err, client.ErrNotAuthorized)
+	if err != nil && !policyHidden {
 		return err
 	}
 	if t.byRecordKey = compacted; compacted {
@@ -36,8 +33,13 @@ func (p *Plan) guessTopic(ctx context.Context) error {
 		p.q, t.from = Query{Source: p.q.Source, Zone: p.q.Zone, Select: []string{"record_time"}}, t.ends
 		err = p.build()
 	}
-	if err == nil && p.q.Records && p.source.Format == "debezium" {
+	switch {
+	case err != nil:
+	case p.q.Records && p.source.Format == "debezium":
 		return question.Invalid("records", "Debezium's changes are always read as their table; millrace consume shows the records")
+	case policyHidden && t.allKeyed && !p.q.Records && p.source.Key == nil && p.settings.Limit > 0:
+		return question.Errorf(Forbidden, "the records of %s have keys, and this user may not see whether the topic is compacted, so that only the last of each key counts; "+
+			"add %s to count every record, or ask an administrator for: millrace acl create --allow User:NAME --operation describe_configs --topic %[1]s", t.name, p.spell("records", ""))
 	}
 	return err
 }
@@ -54,6 +56,7 @@ func (p *Plan) sampleTopic(ctx context.Context, thorough bool) (*infer.Source, e
 	if err != nil {
 		return nil, err
 	}
+	t.allKeyed = len(records) > 0 && !slices.ContainsFunc(records, func(r infer.Record) bool { return r.Key == nil })
 	s, err := infer.TopicForQuery(ctx, p.env.Registry, t.name, records, whole && maps.Equal(t.from, t.starts), t.byRecordKey)
 	switch {
 	case codec.Halts(err):

@@ -30,6 +30,7 @@ type topicInput struct {
 	from         logrange.Offsets // where the query begins
 	byRecordKey  bool             // it is a table by the keys of its records
 	sink         *outputs.Sink    // nil unless the source is PIPELINE:NAME
+	allKeyed     bool             // every sampled record has a key, as a compacted topic demands
 	empty        bool             // it has nothing to guess columns from
 }
 
