@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"compress/gzip"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -95,6 +96,11 @@ func TestQueryCorrectsItsGuess(t *testing.T) {
 	query(t, csv("b,01,\n"), "--by n").wantAnswer(t, "n,count;01,1;1,20000")
 	query(t, csv("b,1,9\nb,1,10\n"), "--compute m: max(rare)").wantAnswer(t, "m;10")
 	query(t, csv("Total,20000,\n"), "--compute s: sum(n)").wantAnswer(t, "s;20000", "Total")
+	var packed strings.Builder
+	zipper := gzip.NewWriter(&packed)
+	fmt.Fprint(zipper, "k,n\n", strings.Repeat("a,1\n", 20_000), "Total,20000\n")
+	zipper.Close()
+	query(t, file(t, "a.csv.gz", packed.String()), "--compute s: sum(n)").wantAnswer(t, "s;20000", "Total")
 	query(t, csv("b,many,\n"), "--compute s: sum(n)").want(t, 1, "line 20002", "--schema", "--skip-errors")
 	query(t, csv("b,many,\n"), "--compute s: max(n) --skip-errors").wantAnswer(t, "s;1", "rows skipped: 1")
 	query(t, file(t, "a.csv", queriedSales+"Total,,10.75,8\n"), "--compute s: sum(qty)").wantAnswer(t, "s;8", "line 6")
@@ -105,6 +111,14 @@ func TestQueryCorrectsItsGuess(t *testing.T) {
 	json := file(t, "a.json", strings.Repeat(`{"n":1}`+"\n", 1500)+`{"n":2,"error":"x"}`)
 	query(t, json, "--where n == 2").wantAnswer(t, "n;2", "such as error")
 	query(t, json, "--where error != nil").wantAnswer(t, "n,error;2,x")
+}
+
+func TestQueryNamesTheTimeItChose(t *testing.T) {
+	t.Parallel()
+	out := filepath.Join(t.TempDir(), "a.parquet")
+	query(t, file(t, "a.csv", "time,sent\n,2026-01-01T00:00:00Z\n2026-01-03T00:00:00Z,2026-01-02T00:00:00Z\n"), "--out "+out).want(t, 0)
+	query(t, out, "--from 2026-01-01 --compute n: count()").wantAnswer(t, "n;2", "the time is sent", "--time COLUMN")
+	query(t, file(t, "a.log", "Jan  5 10:00:00 host sshd[1]: hello\nJan  5 10:00:01 host sshd[1]: bye\n"), "--window 1d").want(t, 0, "no year", "with --time EXPRESSION")
 }
 
 func TestQuerySortsBeyondItsMemory(t *testing.T) {

@@ -50,7 +50,7 @@ func Query(t *term.Terminal) *cobra.Command {
 
 The columns are guessed, unless the source declares them; -n 0 lists them. A compacted topic is read
 as a table. The flags apply in this order: --schema, --time, --from and --to, --where, --by with
---window and --compute, --having, --order, --limit, --select. Lists take commas, or a repeated flag.
+--window and --compute, --having, --select, --order, --limit. Lists take commas, or a repeated flag.
 
 A terminal gets a table, and a pipe JSON Lines. Counts and notes go to standard error.`,
 		Example: `  millrace query clicks --from -15m --where 'status >= 500' --select at,path

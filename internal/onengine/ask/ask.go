@@ -112,7 +112,12 @@ func Files(ctx context.Context, q Query, env Env) (*Plan, error) {
 		return nil, err
 	}
 	return p, p.guess(func(thorough bool) (*infer.Source, error) {
-		return infer.FilesForQuery(ctx, connectors.Env{Logger: p.env.Logger}, q.Source, thorough)
+		s, err := infer.FilesForQuery(ctx, connectors.Env{Logger: p.env.Logger}, q.Source, thorough)
+		onlyHead := !q.Groups() && q.Order == nil && q.Where+q.From+q.To == "" && p.settings.Limit <= infer.QueryRecords
+		if err != nil || onlyHead && !thorough {
+			return s, err
+		}
+		return s.WithAllTotals(ctx)
 	})
 }
 

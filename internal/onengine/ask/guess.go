@@ -48,7 +48,7 @@ func (p *Plan) whyGuessed(fault *Error) string {
 			}
 		}
 		if fault.Param == "time" && strings.Contains(note, "event_time.expr") {
-			return "; " + strings.Replace(note, "event_time.expr", p.spell("time", "EXPRESSION"), 1)
+			return "; " + p.reword(note)
 		}
 	}
 	return ""

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -27,24 +28,13 @@ func (p *Plan) guessNotes() (notes []string) {
 	if p.source == nil {
 		return nil
 	}
-	guessed, editable := p.guessedColumns(), false
 	for _, note := range p.source.Notes {
-		timed := p.chain.Timed && p.q.Time == ""
-		unused := func(c *infer.Column) bool {
-			return strings.HasPrefix(note, c.Name()+" ") && (!slices.Contains(guessed, c) || !p.names(c.Name()) && !(timed && p.source.InEventTime(c)))
+		if p.concerns(note) {
+			notes = append(notes, p.reword(note))
 		}
-		if slices.ContainsFunc(p.source.Columns, unused) || strings.Contains(note, "event_time") && !timed && (p.source.Format != "lines" || !p.names("time")) {
-			continue
-		}
-		if choice, ok := strings.CutSuffix(note, "times too; see event_time"); ok {
-			note = choice + "times too; choose with " + p.spell("time", "COLUMN")
-		} else {
-			editable = editable || strings.Contains(note, "; ")
-		}
-		notes = append(notes, note)
 	}
-	if editable && p.env.Flags {
-		notes = append(notes, "--schema sets a type, and --time the time; for other options, edit the output of --as-pipeline and query that with --node "+sourceName)
+	if p.env.Flags && slices.ContainsFunc(notes, sourceOption.MatchString) {
+		notes = append(notes, "to change such an option, edit the output of --as-pipeline, and query that file with --node "+sourceName)
 	}
 	for _, name := range p.valueless() {
 		notes = append(notes, fmt.Sprintf("the sample has no value of %s, so it is read as text; if it holds numbers, add %s", name, p.spell("schema", name+": float64")))
@@ -53,6 +43,46 @@ func (p *Plan) guessNotes() (notes []string) {
 		notes = append(notes, "the columns are those of the first file")
 	}
 	return notes
+}
+
+// These match parts of the notes of package infer, which are written for a pipeline's source.
+var (
+	aboutTime    = regexp.MustCompile(`event[ _]time`)
+	sourceOption = regexp.MustCompile(`the format's|the alternative is|header: false|extra_field|change encoding|table\.key`)
+	timeSetting  = regexp.MustCompile(`use (expr|field): .* instead$`)
+)
+
+// concerns reports whether a note of the guess is about something that the query uses, and does not set itself.
+func (p *Plan) concerns(note string) bool {
+	timed, guessed := p.chain.Timed && p.q.Time == "", p.guessedColumns()
+	showsTime := p.source.Format == "lines" && p.names("time")
+	if aboutTime.MatchString(note) && !timed && !showsTime || strings.HasSuffix(note, "set zone") && p.q.Zone != "" {
+		return false
+	}
+	return !slices.ContainsFunc(p.source.Columns, func(c *infer.Column) bool {
+		used := p.names(c.Name()) || timed && p.source.InEventTime(c)
+		return strings.HasPrefix(note, c.Name()+" ") && !(used && slices.Contains(guessed, c))
+	})
+}
+
+// reword replaces a note's advice for a pipeline with that for a query.
+func (p *Plan) reword(note string) string {
+	column, expression := p.spell("time", "COLUMN"), p.spell("time", "EXPRESSION")
+	return strings.NewReplacer(
+		"the event time", "the time",
+		"no event time", "no time",
+		"too; see event_time", "too; choose with "+column,
+		"; see event_time", "; if that is wrong, add "+expression,
+		"can be event_time.expr", "you can give as "+expression,
+		"check the layout", "if the times are wrong, replace the layout",
+		" in event_time.expr", " with "+expression,
+		" in event_time", " with "+expression,
+		"set zone", "add "+p.spell("zone", "ZONE"),
+		"declare it string", "add "+p.spell("schema", "NAME: string"),
+		"declare it, as in decimal(2)", "add "+p.spell("schema", "NAME: decimal(2)"),
+		"add it to the format's nulls and declare a number", "try(float(…)) gives the numbers, and null for the rest",
+		"; rename column1 and the others", ", so they are column1, column2 and so on",
+	).Replace(timeSetting.ReplaceAllLiteralString(note, "choose the date with "+column))
 }
 
 // Warnings returns a logger that passes the text of each warning to note.

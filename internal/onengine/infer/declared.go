@@ -140,7 +140,7 @@ func (s *Source) collectWidened(decode pass) (collected, error) {
 // chooseTime takes the most promising timestamp or date that all rows have.
 func (s *Source) chooseTime(rows int) {
 	for _, c := range s.byPromise() {
-		if !c.isTime() || len(c.Values) != rows && !s.query {
+		if !c.isTime() || len(c.Values) != rows {
 			continue
 		}
 		if s.several && !s.Whole {
@@ -152,14 +152,34 @@ func (s *Source) chooseTime(rows int) {
 	}
 }
 
-// checkDeclared collects values in one pass, chooses the event time, and checks the rows in another.
-func (s *Source) checkDeclared(decode pass) error {
-	got, err := s.collectWidened(decode)
-	if err != nil {
-		return err
+// chooseQueryTime takes the most promising time, even if some rows lack it.
+func (s *Source) chooseQueryTime() {
+	times := slices.DeleteFunc(s.byPromise(), func(c *Column) bool { return !c.isTime() })
+	if len(times) > 0 {
+		s.Time = times[0].asEventTime()
 	}
-	if s.query || s.Key == nil && s.keyFormat == "" && got.rows > 0 {
+	if len(times) > 1 {
+		s.notef(otherTimeNote, times[0].Name(), times[1].Name())
+	}
+}
+
+// sampleDeclared collects values, and chooses the event time.
+func (s *Source) sampleDeclared(decode pass) error {
+	got, err := s.collectWidened(decode)
+	switch {
+	case err != nil:
+	case s.query:
+		s.chooseQueryTime()
+	case s.Key == nil && s.keyFormat == "" && got.rows > 0:
 		s.chooseTime(got.rows)
+	}
+	return err
+}
+
+// checkDeclared follows sampleDeclared with a pass that checks the rows.
+func (s *Source) checkDeclared(decode pass) error {
+	if err := s.sampleDeclared(decode); err != nil {
+		return err
 	}
 	c, err := s.newCheck()
 	if err != nil {

@@ -33,6 +33,8 @@ const (
 	maxColumns   = 1000
 )
 
+const otherTimeNote = "the event time is %s, but %s holds times too; see event_time"
+
 const lookedFor = "looked for JSON objects, Debezium changes, fields separated by commas, semicolons, tabs or |, W3C logs, and log lines with a time"
 
 // Source is a guess at the source node that reads a file, a topic or a remote system.

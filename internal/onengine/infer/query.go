@@ -1,17 +1,11 @@
 package infer
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"math"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -29,7 +23,6 @@ const (
 	QueryRecords   = 1000
 	queryBytes     = 512 << 10
 	queryCheckRows = 10_000
-	tailBytes      = 4 << 10
 )
 
 // FilesForQuery guesses how to read a file, a pattern or an S3 URL. With thorough it looks as far as File.
@@ -46,7 +39,10 @@ func FilesForQuery(ctx context.Context, env connectors.Env, path string, thoroug
 	switch setup, _ := errors.AsType[*connectors.SetupError](err); {
 	case err == nil && d != nil:
 		s := described(verb, path, d)
-		s.query, s.several = true, false
+		s.query = true
+		if !thorough { // the second pass only measures the disorder, for a pipeline
+			return s, s.sampleDeclared(s.passOverNode(ctx))
+		}
 		return s, s.checkDeclared(s.passOverNode(ctx))
 	case err == nil:
 		if err := CheckText(path); err != nil {
@@ -59,30 +55,7 @@ func FilesForQuery(ctx context.Context, env connectors.Env, path string, thoroug
 	if !thorough {
 		in.maxLines, in.maxBytes, in.checkRows = QueryRecords, queryBytes, queryCheckRows
 	}
-	s, err := guessChecked(ctx, in)
-	if err == nil && s.Format == "csv" && !s.Whole && endsLikeSpreadsheet(path) {
-		in.checkRows = math.MaxInt
-		return guessChecked(ctx, in)
-	}
-	return s, err
-}
-
-// endsLikeSpreadsheet reports whether a file's last lines may hold totals or be empty rows. Only a pass over the
-// whole file can confirm totals.
-func endsLikeSpreadsheet(pattern string) bool {
-	closing := regexp.MustCompile(`(?im)(^|[,;|\t])[" ]*` + totalWord + `[" :]*[,;|\t]|^[,;|\t]+\r?$`)
-	paths, _ := filepath.Glob(pattern)
-	return slices.ContainsFunc(paths, func(path string) bool {
-		f, err := os.Open(path)
-		if err != nil {
-			return false // the query reports it
-		}
-		defer f.Close()
-		_, _ = f.Seek(-tailBytes, io.SeekEnd) // a shorter file is read whole
-		tail, _ := io.ReadAll(io.LimitReader(f, tailBytes))
-		_, tail, _ = bytes.Cut(bytes.ReplaceAll(tail, []byte{0}, nil), []byte("\n")) // UTF-16 too
-		return closing.Match(tail)
-	})
+	return guessChecked(ctx, in)
 }
 
 // TopicForQuery guesses how to read a topic from some of its records. Without a value or a subject to guess from,

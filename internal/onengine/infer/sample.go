@@ -61,10 +61,7 @@ func (in *sample) readLines(ctx context.Context) (err error) {
 		left -= len(line)
 		in.records = append(in.records, Record{Value: line})
 	}
-	// A JSON array is often a single line.
-	verb, key := verbOf(in.path)
-	node := verb + ": {" + key + ": " + Scalar(in.path) + ", encoding: " + Scalar(in.encoding) + ", max_line: 64MiB}\nformat: lines\n"
-	in.whole, err = readNode(ctx, node, "UTC", nil, func(split connectors.Split, r *connectors.Read) bool {
+	in.whole, err = readNode(ctx, in.linesNode(), "UTC", nil, func(split connectors.Split, r *connectors.Read) bool {
 		if split.ID != file && r.Batch.Rows > 0 {
 			in.named = cmp.Or(in.named, namedFormat(split.ID))
 			file, in.fileStarts = split.ID, append(in.fileStarts, len(in.records))
@@ -78,6 +75,13 @@ func (in *sample) readLines(ctx context.Context) (err error) {
 		return left > 0 && len(in.records) < in.maxLines
 	})
 	return err
+}
+
+// linesNode declares the files as a source of lines.
+func (in *sample) linesNode() string {
+	// A JSON array is often a single line.
+	verb, key := verbOf(in.path)
+	return verb + ": {" + key + ": " + Scalar(in.path) + ", encoding: " + Scalar(in.encoding) + ", max_line: 64MiB}\nformat: lines\n"
 }
 
 // addMisfits adds rows that s could not decode.

@@ -86,7 +86,7 @@ func (s *Source) findTimes() {
 		return
 	}
 	if i := slices.IndexFunc(times, func(c *Column) bool { return c.Name() != s.Time.Field }); i >= 0 {
-		s.notef("the event time is %s, but %s holds times too; see event_time", s.Time.Field, times[i].Name())
+		s.notef(otherTimeNote, s.Time.Field, times[i].Name())
 	}
 }
 
