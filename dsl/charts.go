@@ -255,7 +255,7 @@ func (c *chartDraft) checkValues(answer *columnar.Schema) *spec.Error {
 }
 
 // checkOneRowEach refuses a chart with several rows for a point. Adding them up unasked would be wrong for an
-// average. A filter on a key column is taken to choose one of its values, and so is the order of a number.
+// average. The order of a number is taken to choose one row.
 func (c *chartDraft) checkOneRowEach() *spec.Error {
 	if c.groups || c.Show == showTable || c.Show == showNumber && c.Get("order").Set {
 		return nil
@@ -264,18 +264,52 @@ func (c *chartDraft) checkOneRowEach() *spec.Error {
 	if c.X == windowStart || c.X == windowEnd {
 		fixed = append(fixed, windowStart, windowEnd)
 	}
-	if filter, err := expr.Compile(c.query.Where, c.in, expr.Options{}); err == nil {
-		fixed = append(fixed, filter.Columns()...)
-	}
+	fixed = append(fixed, c.pinnedColumns()...)
 	free := strings.Join(slices.DeleteFunc(slices.Clone(c.rows.Key), func(name string) bool { return slices.Contains(fixed, name) }), ", ")
 	if free == "" {
 		return nil
 	}
 	hint := fmt.Sprintf("combine them, as in compute: {%s: sum(%[1]s)}", c.Y[0])
+	if c.query.Where != "" {
+		hint += ", or choose one with == in where"
+	}
 	if c.Show == showLine {
 		hint += ", or add " + free + " to by"
 	}
 	return c.errorf("y", hint, "%s has a row for each %s, where the %s needs one", c.Sink, free, c.Show)
+}
+
+// pinnedColumns returns the columns to which where leaves one value, as in city == "Lima" and not paid.
+func (c *chartDraft) pinnedColumns() (names []string) {
+	compile := func(text string) *expr.Program {
+		p, _ := expr.Compile(text, c.in, expr.Options{})
+		return p
+	}
+	pin := func(column, value string) {
+		if l, r := compile(column), compile(value); l != nil && (value == "nil" || r != nil && len(r.Columns()) == 0) {
+			if name, ok := l.Column(); ok {
+				names = append(names, name)
+			}
+		}
+	}
+	filter, term := compile(c.query.Where), ""
+	if filter == nil {
+		return nil
+	}
+	for part := range strings.SplitSeq(strings.ReplaceAll(filter.Canonical(), " and ", " && "), " && ") {
+		if term += part; compile(term) == nil { // the cut is within brackets or quotes
+			term += " && "
+			continue
+		}
+		if left, right, ok := strings.Cut(term, " == "); ok {
+			pin(left, right)
+			pin(right, left)
+		} else {
+			pin(strings.TrimPrefix(strings.TrimPrefix(term, "not "), "!"), "true")
+		}
+		term = ""
+	}
+	return names
 }
 
 // locate returns an error of the query at the value that has caused it.

@@ -64,6 +64,12 @@ charts:
 		`from: totals, show: bar, y: v, by: city`:                "limit=20&order=v desc&select=city&select=v",
 		`from: totals, show: table, order: city, limit: 5`:       "limit=5&order=city",
 
+		`from: hours, show: line, y: v, where: v > 0 and "a and b" == city and (v < 9 or v > 99)`: "order=window_start&",
+		`from: hours, show: line, y: v, where: city == nil`:                                       "order=window_start&",
+		`from: hours, show: line, y: v, where: city != "x"`:                                       "choose one with ==",
+		`from: hours, show: line, y: v, where: city == "x" or city == "y"`:                        "a row for each city",
+		`from: hours, show: line, y: v, where: city == "x" and v > 0 or v > 9`:                    "a row for each city",
+
 		`from: hours, show: number, compute: {v: last(v)}`: "max_by",
 		`from: hourli, show: table`:                        "did you mean hourly?",
 		`from: s, show: table`:                             "add the sink s_topic: {from: s, topic: p-s}",
