@@ -66,6 +66,16 @@ func (p *Pool) Run(ctx context.Context) {
 	}
 }
 
+// LimitHeap keeps the collector near a state budget that is in no pool, until stop is called.
+func LimitHeap(stateBytes int64) (stop func()) {
+	p := NewPool(Unlimited)
+	member := p.Join(stateBytes)
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { p.Run(ctx) })
+	return func() { cancel(); running.Wait(); member.Leave() }
+}
+
 // Join adds a pipeline that wants at most that many bytes. The caller must Leave once its stores are closed.
 func (p *Pool) Join(most int64) *Member {
 	m := &Member{Budget: statestore.NewBudget(most), pool: p, most: min(most, p.size), looked: time.Now()}

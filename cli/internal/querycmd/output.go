@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/cli/internal/memory"
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/internal/onengine/ask"
 	"github.com/millrace/millrace/internal/style"
@@ -66,6 +67,7 @@ func (cmd *command) answer(ctx context.Context, plan *ask.Plan) error {
 			return err
 		})
 	}
+	defer memory.LimitHeap(plan.Graph().Options.StateMemory)()
 	var summary ask.Summary
 	err := cmd.withOutput(func(w io.Writer) (err error) {
 		summary, err = plan.Run(ctx, cmd.writer(w))
