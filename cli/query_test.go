@@ -248,7 +248,12 @@ func TestQueryOfTopics(t *testing.T) {
 	}
 
 	sales := file(t, "sales.csv", queriedSales)
-	pipeline := file(t, "p.yaml", strings.Replace(query(t, sales, "--window 1d --as-pipeline").stdout, "stdout: {}", "topic: days", 1))
+	name, days, _ := strings.Cut(query(t, sales, "--window 1d --as-pipeline").stdout, "sources:")
+	if strings.HasPrefix(query(t, sales, "--window 1d --where qty > 1 --as-pipeline").stdout, name) {
+		t.Errorf("two questions share a name: %s", name)
+	}
+	days = "pipeline: sales_query\nsources:" + strings.Replace(days, "stdout: {}", "topic: days", 1)
+	pipeline := file(t, "p.yaml", days)
 	for _, more := range []string{"", "2026-03-29T22:20:00Z,Lima,1.00,1\n"} {
 		if err := os.WriteFile(sales, []byte(queriedSales+more), 0o644); err != nil {
 			t.Fatal(err)

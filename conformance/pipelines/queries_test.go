@@ -40,7 +40,8 @@ func queries(t *testing.T, k *kafka.Cluster) {
 	want("", "asked", "--from=2200-01-01")
 
 	text := query("asked", "--by=city", "--compute=n: sum(n)", "--as-pipeline")
-	startPipeline(t, strings.Replace(text, "stdout: {}", "topic: answers", 1), "--brokers", k.Brokers())
+	_, text, _ = strings.Cut(text, "\nsources:")
+	startPipeline(t, "pipeline: asked_query\nsources:"+strings.Replace(text, "stdout: {}", "topic: answers", 1), "--brokers", k.Brokers())
 	await := func(rows string) {
 		until(t, "the totals "+rows, func() bool {
 			got, _, _ := millrace(t, "query", "asked_query:groups", "--brokers", k.Brokers(), "-o", "csv")

@@ -2,6 +2,7 @@ package ask
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -25,7 +26,7 @@ func (p *Plan) Pipeline() string {
 		w.step(s)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "pipeline: %s\n", p.pipelineName())
+	fmt.Fprintf(&b, "# Choose a name before the first run. Files with the same name share their state.\npipeline: %s\n", w.name())
 	if p.settings.Zone.String() != "UTC" {
 		fmt.Fprintf(&b, "zone: %s\n", infer.Scalar(p.q.Zone))
 	}
@@ -44,15 +45,6 @@ func (p *Plan) Pipeline() string {
 	return b.String()
 }
 
-func (p *Plan) pipelineName() string {
-	name := filepath.Base(cmp.Or(p.pipe, p.q.Source))
-	if p.topic == nil {
-		name, _, _ = strings.Cut(name, ".")
-	}
-	// The name is also a consumer group's, and the topic's own may be taken.
-	return strings.TrimLeft(fmt.Sprintf("%.80s_query", notInName.ReplaceAllString(strings.ToLower(name), "_")), "_")
-}
-
 // pipelineWriter writes the steps of a chain as YAML.
 type pipelineWriter struct {
 	*Plan
@@ -60,6 +52,17 @@ type pipelineWriter struct {
 	last      string // the component that the next one reads
 	windows   bool   // window becomes a real one; a table can only have it as a key
 	timed     bool   // an aggregate depends on the order of rows
+}
+
+// name differs between questions, or one would continue from the other's state.
+func (w *pipelineWriter) name() string {
+	source := cmp.Or(w.pipe, w.q.Source)
+	name := filepath.Base(source)
+	if w.topic == nil {
+		name, _, _ = strings.Cut(name, ".")
+	}
+	sum := sha256.Sum256(fmt.Appendln(nil, source, w.q.Schema, w.q.Time, w.q.Zone, w.q.Records, w.operators.String()))
+	return strings.TrimLeft(fmt.Sprintf("%.80s_query_%x", notInName.ReplaceAllString(strings.ToLower(name), "_"), sum[:3]), "_")
 }
 
 func (w *pipelineWriter) sourceText() string {
@@ -76,6 +79,9 @@ func (w *pipelineWriter) sourceText() string {
 	}
 	if w.topic != nil && w.canSeek() {
 		s.Start = w.seekTime()
+	}
+	if w.topic != nil && w.topic.sink != nil && !w.topic.sink.Table && s.Key != nil {
+		return s.YAML() + "# This topic has no tombstones, so ignore lint's warning table-deletes.\n"
 	}
 	if s.NonRows != nil {
 		return s.YAML() + "on_error: drop # totals and names do not fit the schema\n"
