@@ -260,6 +260,10 @@ func TestQueryOfTopics(t *testing.T) {
 		}
 		millrace(t, "", "run", pipeline, "-b", addr).want(t, 0)
 	}
-	query(t, "sales_query:groups", on+" --select count").wantAnswer(t, "count;2;3", "only closed windows")
+	query(t, "sales_query:groups", on+" --select count").wantAnswer(t, "count;2;3", "when it closes")
+	weeks := strings.NewReplacer("tumbling: 1d", "tumbling: 7d", "count:", "trips:").Replace(days)
+	millrace(t, "", "run", file(t, "p.yaml", weeks), "-b", addr, "--rebuild-state", "groups").want(t, 0)
+	query(t, "sales_query:groups", on+" --compute count()").want(t, 1, "counts twice", "a new topic")
+	query(t, "sales_query:groups", on+" --where trips != nil --compute n: sum(trips)").wantAnswer(t, "n;5", "older records lack trips")
 	query(t, "sales_query:rows", on).want(t, 1, "topic")
 }

@@ -48,6 +48,9 @@ type Input struct {
 	// Calls can overlap. It can read the columns Watched.
 	Watch   func(*columnar.Batch)
 	Watched []string
+	// Inspect is like Watch for the rows that pass all filters, and the columns Inspected. It gets no times.
+	Inspect   func(*columnar.Batch)
+	Inspected []string
 
 	Operators *operators.Registry // nil: operators.Default
 }
@@ -160,7 +163,11 @@ func (p *planner) planFilters() error {
 	if err := p.filter(RangeStep, item{param: "time", text: strings.Join(bounds, " and ")}); err != nil {
 		return err
 	}
-	return p.filter(WhereStep, single("where", p.q.Where))
+	err := p.filter(WhereStep, single("where", p.q.Where))
+	if p.Inspect != nil {
+		p.chain.Steps = append(p.chain.Steps, timed("inspected", p.Schema, nil, p.Inspected, p.Inspect))
+	}
+	return err
 }
 
 func (p *planner) planGroups() error {

@@ -76,7 +76,10 @@ func (r *run) failed(b *columnar.Batch) error {
 	var changed []string
 	if misfits != nil {
 		r.refits--
-		if r.next, changed = r.refit(misfits); r.next != nil && r.pipe == "" && r.out.Discard() {
+		if r.next = r.allowMissing(first.text("cause")); r.next == nil {
+			r.next, changed = r.refit(misfits)
+		}
+		if r.next != nil && r.pipe == "" && r.out.Discard() {
 			if changed != nil {
 				r.next.notef("the guess is changed to %s, because of %s", strings.Join(changed, ", "), r.describe(first))
 			}
@@ -127,7 +130,11 @@ func (r *run) describe(e errorRow) string {
 	} else if r.source == nil {
 		parts = append(parts, step)
 	}
-	return strings.Clone(strings.Join(append(parts, e.text("cause")), ": "))
+	cause := e.text("cause")
+	if r.sink() != nil { // its pipeline declares the columns
+		cause, _, _ = strings.Cut(cause, "; declare it ")
+	}
+	return strings.Clone(strings.Join(append(parts, cause), ": "))
 }
 
 // remedy returns what to do about a row. changed lists types that would fit it.
@@ -142,6 +149,8 @@ func (r *run) remedy(e errorRow, changed []string) string {
 		return "correct " + r.q.Source
 	case e.isTombstone():
 		return "leave out tombstones with " + r.spell("records", "")
+	case r.sink() != nil:
+		return startOver
 	case step == question.FieldsStep:
 		return "set its type with " + r.spell("schema", "NAME: string")
 	}

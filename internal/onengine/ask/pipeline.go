@@ -80,7 +80,7 @@ func (w *pipelineWriter) sourceText() string {
 	if w.topic != nil && w.canSeek() {
 		s.Start = w.seekTime()
 	}
-	if w.topic != nil && w.topic.sink != nil && !w.topic.sink.Table && s.Key != nil {
+	if sink := w.sink(); sink != nil && !sink.Table && s.Key != nil {
 		return s.YAML() + "# This topic has no tombstones, so ignore lint's warning table-deletes.\n"
 	}
 	if s.NonRows != nil {

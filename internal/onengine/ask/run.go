@@ -65,7 +65,7 @@ func (p *Plan) key() []string {
 		return nil
 	}
 	key := p.chain.Table.Key
-	if p.topic != nil && p.topic.sink != nil && !p.q.Groups() {
+	if p.sink() != nil && !p.q.Groups() {
 		key = p.topic.sink.Key
 	}
 	if slices.ContainsFunc(key, func(name string) bool { return p.Schema().Index(name) < 0 }) {
@@ -110,8 +110,10 @@ func (r *run) read(ctx context.Context) error {
 	stats, err := engine.Once(ctx, engine.OnceOptions{Graph: r.graph, Cluster: r.env.Cluster, Services: services, TempDir: r.env.TempDir,
 		Logger: Warnings(r.note), Rows: r.take, Progress: r.progress})
 	r.summary.Read = rowsRead(stats)
-	r.noteLosses(stats)
-	return err
+	if r.noteLosses(stats); err != nil {
+		return err
+	}
+	return r.checkWindows()
 }
 
 func rowsRead(stats engine.Stats) (rows int64) {

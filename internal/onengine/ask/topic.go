@@ -56,6 +56,14 @@ func Topic(ctx context.Context, q Query, env Env) (*Plan, error) {
 	return p, nil
 }
 
+// sink returns nil unless the source is PIPELINE:NAME.
+func (p *Plan) sink() *outputs.Sink {
+	if p.topic == nil {
+		return nil
+	}
+	return p.topic.sink
+}
+
 // findSink takes the source from what a pipeline has recorded of its sinks.
 func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) {
 	var all *outputs.Outputs
@@ -84,7 +92,7 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 		p.source.Key = sink.Key
 	}
 	if sink.Windows == "closed" {
-		p.notef("%s has only closed windows; a tumbling or session aggregate without fill also writes open ones with emit: on_change", p.q.Source)
+		p.notef("%s gets each window when it closes, or when the input ends", p.q.Source)
 	}
 	if sink.Provisional {
 		p.notef("the rows of %s have no stable key, so outdated results of earlier runs can be among them", p.q.Source)
