@@ -62,6 +62,10 @@ func TestQueryOfAFile(t *testing.T) {
 	}
 	query(t, path, "--from 2027-01-01 --select qty").wantAnswer(t, "qty", "from 2026-03-28T22:30:00Z to 2026-03-29T22:10:00Z")
 	query(t, path, "--where qyt > 1").want(t, 2, "--where: ", "did you mean qty?", "\n  qyt > 1\n  ^")
+	query(t, path, "--where city == Oslo").want(t, 2, "text needs quotes")
+	query(t, path, "--window 1M").want(t, 2, "mo for months")
+	query(t, path, "--from 2026-03-29T00:00:00 02:00").want(t, 2, "%2B")
+	query(t, path, "--from 2026-03-29 --to 2026-03-29").want(t, 0, "the range is empty")
 	query(t, "-", "--select 10 % qty").want(t, 1, "standard input, line 3", "try(", "--skip-errors")
 	query(t, path, "--by city --compute 1 / sum(qty)").want(t, 1, "Oslo")
 	query(t, path, "--out "+path).want(t, 2, "also the query's input")
@@ -208,7 +212,7 @@ func TestQueryOfTopics(t *testing.T) {
 	millrace(t, "", "topic", "create", "stock", "-b", addr, "--config", "cleanup.policy=compact").want(t, 0)
 	query(t, "stock", on+" --by n").want(t, 0, "has no values")
 	produce("stock", "a {\"n\":0}\nb {\"n\":1}\nc {\"n\":2}\na {\"n\":3}\nb\n")
-	query(t, "stock", on).wantAnswer(t, "n;3;2")
+	query(t, "stock", on).wantAnswer(t, "n;3;2", "record_key")
 	query(t, "stock", on+" --where 6 / n > 2 --select record_key").wantAnswer(t, "record_key;c")
 	query(t, "stock", on+" --records --order n").wantAnswer(t, "n;0;1;2;3", "tombstones left out: 1")
 

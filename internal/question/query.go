@@ -164,6 +164,9 @@ func parseTime(param, text string, now time.Time, zone *time.Location) (time.Tim
 			return time.UnixMicro(clock.Instant(local.UnixMicro())), nil
 		}
 	}
+	if _, err := time.Parse(time.RFC3339, strings.Replace(text, " ", "+", 1)); err == nil {
+		return time.Time{}, Invalid(param, "%q lacks the + of its offset; in a URL, write it as %%2B", text)
+	}
 	return time.Time{}, Invalid(param, "%q is not a time; write 2026-01-31T12:00:00Z, 2026-01-31, a duration ago such as -1h, or Unix milliseconds", text)
 }
 

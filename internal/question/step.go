@@ -3,6 +3,7 @@ package question
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -72,7 +73,10 @@ func (p *planner) entries(items []item) spec.Value {
 	return all
 }
 
-var sqlAlias = regexp.MustCompile(`(?i)^(.+)\s+as\s+(\w+)$`)
+var (
+	sqlAlias   = regexp.MustCompile(`(?i)^(.+)\s+as\s+(\w+)$`)
+	comparison = regexp.MustCompile(`[=!]=\s*$`)
+)
 
 // explain returns an operator's first error as that of a parameter.
 func (p *planner) explain(err error) error {
@@ -90,6 +94,10 @@ func (p *planner) explain(err error) error {
 		fault.Hint = "an aggregate function belongs in compute, as in n: count(), and other parameters use its name"
 	case grouped && fault.Rule == "unknown-column":
 		fault.Hint, fault.Rule = "the groups have only the columns of by, window and compute: "+strings.Join(p.Schema.Names(), ", "), ""
+	case fault.Rule == "unknown-column" && comparison.MatchString(fmt.Sprintf("%.*s", max(fault.Pos.Col-1, 0), it.text)):
+		fault.Msg += " (text needs quotes)"
+	case it.param == "window" && strings.HasSuffix(p.q.Window, "M"):
+		fault.Hint = "write mo for months, or m for minutes"
 	case strings.HasPrefix(fault.Msg, "now() "):
 		fault.Hint = "for recent rows, set from to a duration ago such as -1h"
 	case strings.HasSuffix(fault.Hint, "with map first"):

@@ -149,10 +149,14 @@ func (cmd *command) run(c *cobra.Command) error {
 	case pipelineFile.MatchString(source) && !cmd.topic:
 		return term.Usagef("name a source or operator of %s with --node; millrace explain lists them", source)
 	case named, missing != nil && sinkName.MatchString(source):
-		return cmd.askTopic(c)
+		err := cmd.askTopic(c)
+		if missing == nil && isNotFound(err) {
+			return fmt.Errorf("%w; for the file, write ./%s", err, source)
+		}
+		return err
 	case infer.LooksLikeTopic(source):
 		err := cmd.askTopic(c)
-		if err != nil && cmd.env.Cluster == nil {
+		if err != nil && cmd.env.Cluster == nil || isNotFound(err) {
 			return fmt.Errorf("found no file %s, so looked for a topic: %w", source, err)
 		}
 		return err
@@ -171,6 +175,11 @@ func (cmd *command) run(c *cobra.Command) error {
 		return err
 	}
 	return cmd.answer(c.Context(), plan)
+}
+
+func isNotFound(err error) bool {
+	fault, ok := errors.AsType[*ask.Error](err)
+	return ok && fault.Kind == ask.NotFound
 }
 
 func (cmd *command) askTopic(c *cobra.Command) error {

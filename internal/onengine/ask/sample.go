@@ -40,6 +40,8 @@ func (p *Plan) guessTopic(ctx context.Context) error {
 	case policyHidden && t.allKeyed && !p.q.Records && p.source.Key == nil && p.settings.Limit > 0:
 		return question.Errorf(Forbidden, "the records of %s have keys, and this user may not see whether the topic is compacted, so that only the last of each key counts; "+
 			"add %s to count every record, or ask an administrator for: millrace acl create --allow User:NAME --operation describe_configs --topic %[1]s", t.name, p.spell("records", ""))
+	case compacted && p.source.Key == nil && !p.q.Groups() && p.q.Select == nil:
+		p.notef("%s is compacted; %s shows its keys", t.name, p.spell("select", "record_key,*"))
 	}
 	return err
 }

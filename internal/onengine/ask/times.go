@@ -77,6 +77,9 @@ func (r *run) noteTimes(ctx context.Context) {
 	w := r.times
 	seeks := r.topic != nil && !maps.Equal(r.topic.from, r.topic.starts)
 	empty := r.summary.Rows == 0 || r.summary.Read == 0
+	if s := r.settings; !s.To.IsZero() && s.To.Equal(s.From) {
+		r.note("the range is empty, since its end is not a part of it; to get one day, end with the next")
+	}
 	if empty {
 		r.observeSource(ctx, r.summary.Read)
 	}

@@ -170,7 +170,7 @@ func (p *Plan) classify(err error) error {
 	case errors.Is(err, client.ErrNotAuthorized):
 		return question.Errorf(Forbidden, "not allowed to read the topic %s; an administrator can grant that with: millrace acl create --allow User:NAME --operation read --topic %[1]s", p.topic.name)
 	case errors.Is(err, client.ErrUnknownTopic):
-		return question.Errorf(NotFound, "the topic %s does not exist; see millrace topic list", p.topic.name)
+		return question.Errorf(NotFound, "the topic %s does not exist; see millrace topic list, or write PIPELINE:NAME for a pipeline's sink", p.topic.name)
 	case trimmed, errors.Is(err, client.ErrTopicRecreated), errors.Is(err, client.ErrRetriable), errors.Is(err, codec.ErrTransient):
 		return question.Errorf(Unavailable, "%v; ask again", err)
 	case setup:
