@@ -265,9 +265,15 @@ func TestQueryOfTopics(t *testing.T) {
 		millrace(t, "", "run", pipeline, "-b", addr).want(t, 0)
 	}
 	query(t, "sales_query:groups", on+" --select count").wantAnswer(t, "count;2;3", "when it closes")
-	weeks := strings.NewReplacer("tumbling: 1d", "tumbling: 7d", "count:", "trips:").Replace(days)
-	millrace(t, "", "run", file(t, "p.yaml", weeks), "-b", addr, "--rebuild-state", "groups").want(t, 0)
-	query(t, "sales_query:groups", on+" --compute count()").want(t, 1, "counts twice", "a new topic")
-	query(t, "sales_query:groups", on+" --where trips != nil --compute n: sum(trips)").wantAnswer(t, "n;5", "older records lack trips")
+	// The topic keeps the rows of each version. A renamed column broke queries, and a new window doubled the sum.
+	edit := func(from, to string, flags ...string) {
+		days = strings.Replace(days, from, to, 1)
+		millrace(t, "", append([]string{"run", file(t, "p.yaml", days), "-b", addr}, flags...)...).want(t, 0)
+	}
+	edit("count:", "trips:")
+	query(t, "sales_query:groups", on+" --select trips").want(t, 0, "older records lack trips")
+	edit("tumbling: 1d", "tumbling: 7d", "--rebuild-state", "groups")
+	edit("sinks:", "charts: {all: {from: answer, show: table}}\nsinks:")
+	query(t, "sales_query:groups", on+" --compute n: sum(trips)").wantAnswer(t, "n;5", "are left out")
 	query(t, "sales_query:rows", on).want(t, 1, "topic")
 }

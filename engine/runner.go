@@ -7,6 +7,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/committed"
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/shard"
+	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/engine/internal/upgrade"
 	"github.com/millrace/millrace/statestore"
 )
@@ -21,8 +22,8 @@ type runner struct {
 
 	work  *upgrade.Work // of the latest take-over
 	ended uint64        // the epoch of the last layout that is known to be over
-	// tookOver, if not nil, is called after each take-over that succeeds.
-	tookOver func()
+	// reporter is set for shard 0, whose worker describes the outputs.
+	reporter *statuslog.Reporter
 }
 
 // run takes the shard over and runs executions, until the pipeline ends, is stopped, or fails permanently. A
@@ -114,8 +115,14 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 		}
 		return context.Cause(ctx)
 	}
-	if err = r.loadOrDistribute(ctx); err == nil && r.tookOver != nil {
-		r.tookOver()
+	if r.reporter == nil {
+		return r.loadOrDistribute(ctx)
+	}
+	if err := r.reporter.PrepareOutputs(ctx); err != nil {
+		return err
+	}
+	if err = r.loadOrDistribute(ctx); err == nil {
+		r.reporter.TookOver()
 	}
 	return err
 }

@@ -37,7 +37,7 @@ type groupMembership struct {
 func (p *Pipeline) newMembership(ctx context.Context, policy *StatePolicy) *groupMembership {
 	w := &groupMembership{Pipeline: p, group: newWorkerGroup(p.shard.Version), policy: policy, ctx: ctx, further: map[int]*shard.Shard{}}
 	w.first = w.newRunner(p.shard)
-	w.first.await, w.first.tookOver = w.awaitFirstShard, p.reporter.TookOver
+	w.first.await, w.first.reporter = w.awaitFirstShard, p.reporter
 	return w
 }
 

@@ -50,6 +50,8 @@ type Sink struct {
 	dsl.Results
 	// Provisional is set if the topic can hold outdated results of the end-of-input flush, which no key reveals.
 	Provisional bool `json:"provisional,omitzero"`
+	// Since is nil if all records of the topic count.
+	Since *Since `json:"since,omitempty"`
 	// Unreadable says why the log alone does not give the rows back.
 	Unreadable string `json:"unreadable,omitempty"`
 }

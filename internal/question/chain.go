@@ -48,9 +48,6 @@ type Input struct {
 	// Calls can overlap. It can read the columns Watched.
 	Watch   func(*columnar.Batch)
 	Watched []string
-	// Inspect is like Watch for the rows that pass all filters, and the columns Inspected. It gets no times.
-	Inspect   func(*columnar.Batch)
-	Inspected []string
 
 	Operators *operators.Registry // nil: operators.Default
 }
@@ -163,11 +160,7 @@ func (p *planner) planFilters() error {
 	if err := p.filter(RangeStep, item{param: "time", text: strings.Join(bounds, " and ")}); err != nil {
 		return err
 	}
-	err := p.filter(WhereStep, single("where", p.q.Where))
-	if p.Inspect != nil {
-		p.chain.Steps = append(p.chain.Steps, timed("inspected", p.Schema, nil, p.Inspected, p.Inspect))
-	}
-	return err
+	return p.filter(WhereStep, single("where", p.q.Where))
 }
 
 func (p *planner) planGroups() error {

@@ -3,15 +3,38 @@ package statuslog
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"time"
 
 	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/internal/shell"
 )
 
 // outputsRecord is the last record under outputs.Key.
 type outputsRecord struct {
 	value string
 	next  int64 // the offset after it
+}
+
+// PrepareOutputs finds where this version's rows begin in the topics of its sinks. Call it after fencing shard 0, and
+// before writing any result.
+func (r *Reporter) PrepareOutputs(ctx context.Context) error {
+	last := r.Board().outputs
+	if r.Mute || r.succeeds != nil && *r.succeeds == last { // an earlier attempt may have written results
+		return nil
+	}
+	value, changed, err := outputs.Succeed(ctx, r.Client, []byte(last.value), r.Outputs)
+	if err != nil {
+		return fmt.Errorf("find the ends of the sinks' topics: %w", err)
+	}
+	for _, s := range changed {
+		r.Logger.Warn("the sink's keys, windows or format have changed, so queries and charts leave out the topic's earlier records; "+
+			"if results are missing, use "+shell.Rewind(r.Pipeline, "earliest"), "sink", s.Name, "topic", s.Topic)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.succeeds, r.described = &last, value
+	return nil
 }
 
 // TookOver makes the run describe its outputs. Call it once it has taken over shard 0: a standby, or a version
@@ -27,19 +50,19 @@ func (r *Reporter) TookOver() {
 // wakes from a freeze can overwrite its successor's record, which the successor then writes again. The caller has the turn.
 func (r *Reporter) describeOutputs(ctx context.Context) {
 	r.mu.Lock()
-	tookOver := r.tookOver
+	tookOver, described := r.tookOver, r.described
 	r.mu.Unlock()
 	board := r.Board()
 	switch leader, _ := board.Leader(); {
-	case board.outputs.value == string(r.Outputs):
+	case board.outputs.value == string(described):
 		r.replaced = nil
 	case time.Since(r.deniedAt) < backoff.Max:
 	case tookOver == 0 || leader.Led > tookOver || leader.Led == tookOver && leader.Key != r.key:
 	case r.replaced != nil && *r.replaced == board.outputs: // its own record has not come back yet
 	default:
 		entry := Entry{Key: outputs.Key}
-		if r.Outputs != nil {
-			entry.Value = json.RawMessage(r.Outputs)
+		if described != nil {
+			entry.Value = json.RawMessage(described)
 		}
 		if r.send(ctx, []Entry{entry}) {
 			r.replaced = &board.outputs

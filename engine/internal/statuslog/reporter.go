@@ -58,10 +58,12 @@ type Reporter struct {
 	warnOnce   sync.Once
 	background sync.WaitGroup
 	stop       context.CancelFunc
+	succeeds   *outputsRecord // what PrepareOutputs has last seen
 
 	mu         sync.Mutex
 	began, led int64
 	tookOver   int64   // led, as of the last take-over that succeeded
+	described  []byte  // Outputs, as PrepareOutputs has completed them
 	usable     bool    // the topic has been read
 	untidy     bool    // reports may have become outdated
 	inherited  Failure // of the run before, until this one has recovered from it

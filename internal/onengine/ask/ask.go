@@ -93,11 +93,10 @@ type Plan struct {
 	notes  []string      // those that hold whatever the guess is
 
 	// These are set by build.
-	declared    *infer.Source // source with the query's types, and the parts of records
-	chain       *question.Chain
-	graph       *dsl.Graph
-	times       *timeWatch
-	windowsSeen *windowWatch // can be nil
+	declared *infer.Source // source with the query's types, and the parts of records
+	chain    *question.Chain
+	graph    *dsl.Graph
+	times    *timeWatch
 }
 
 func newPlan(q Query, env Env) (*Plan, error) {

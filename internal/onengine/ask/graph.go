@@ -37,7 +37,6 @@ func (p *Plan) build() error {
 	p.declared, p.times = s, newTimeWatch()
 	if p.topic != nil {
 		p.declareTopic(s, &in)
-		p.watchWindows(&in)
 	}
 	untimed := *s // an event time would cost every query its column, and fail the rows without one
 	untimed.Time = nil

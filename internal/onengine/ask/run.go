@@ -110,10 +110,8 @@ func (r *run) read(ctx context.Context) error {
 	stats, err := engine.Once(ctx, engine.OnceOptions{Graph: r.graph, Cluster: r.env.Cluster, Services: services, TempDir: r.env.TempDir,
 		Logger: Warnings(r.note), Rows: r.take, Progress: r.progress})
 	r.summary.Read = rowsRead(stats)
-	if r.noteLosses(stats); err != nil {
-		return err
-	}
-	return r.checkWindows()
+	r.noteLosses(stats)
+	return err
 }
 
 func rowsRead(stats engine.Stats) (rows int64) {

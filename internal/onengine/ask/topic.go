@@ -118,10 +118,13 @@ func (p *Plan) openTopic(ctx context.Context) (err error) {
 	} else {
 		err = p.guessTopic(ctx)
 	}
-	if err == nil && !p.canSeek() {
+	if err != nil {
+		return err
+	}
+	if !p.canSeek() {
 		t.from = t.starts
 	}
-	return err
+	return p.skipEarlierVersions(ctx)
 }
 
 // declareTopic adds the parts of records that the query needs to s, and the key if it is a table.
