@@ -63,6 +63,7 @@
 //	world, worker, fleet, link, pause             the real engine and log, and the means to interrupt them
 //	recess                                        a pause or a hold of the pipeline
 //	check, edit, neutral, replace, loss, budget   laws 1 to 6, with their events
+//	temporary                                     laws 1 and 6 for a run that saves no state
 //	held                                          law 2 for the columns of held rows
 //	shards, sweep, examples                       law 7: its events, a fault at every step of a cut, the examples
 //	rewind, rewindcases                           law 8

@@ -48,6 +48,9 @@ func (w *world) newWorker(m *machine) *worker {
 	k := &worker{machine: m, endless: !o.Graph.Bounded(), link: newLink(w.log.Session(log.SessionOptions{})), done: make(chan struct{})}
 	o.Cluster, o.Worker, o.FS, o.StateDir = k.link, m.worker, m.disk, "state"
 	o.Logger = slog.New(slog.NewTextHandler(&k.logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	if w.tune != nil {
+		w.tune(&o)
+	}
 	addPauses(o.Graph, k)
 	w.database.connect(o.Graph, k.link)
 	var err error

@@ -41,8 +41,9 @@ type world struct {
 	policy engine.StatePolicy
 	moved  map[string]int
 
-	budget  *budget  // nil for the file's
-	emptied []source // reference files that are empty now
+	tune    func(*engine.Options) // for later workers; may be nil
+	budget  *budget               // nil for the file's
+	emptied []source              // reference files that are empty now
 
 	behind bool // the last arrival or edit may not have reached the sinks
 	tally
