@@ -90,10 +90,10 @@ func Run(ctx context.Context, dir *Dir, limits Limits, talk func(ctx context.Con
 	watching.Wait()
 	_ = p.cmd.Wait() // ProcessState has the status
 	switch {
+	case cause != nil: // even with an answer: the child may have taken the canceled requests for an outage
+		return cause
 	case err == nil:
 		return nil
-	case cause != nil:
-		return cause
 	case p.cmd.ProcessState.ExitCode() == exitMemory:
 		return ErrMemory
 	}

@@ -53,7 +53,7 @@ func newDir(t *testing.T, parent string) *Dir {
 }
 
 func run(t *testing.T, task string, limits Limits) (answer string, err error) {
-	limits.MemoryBytes = 64 << 20
+	limits.MemoryBytes = 256 << 20 // with room for the race detector
 	err = Run(t.Context(), newDir(t, t.TempDir()), limits, func(_ context.Context, in io.Reader, out io.WriteCloser) error {
 		fmt.Fprintln(out, task)
 		_, err := fmt.Fscanln(in, &answer)
@@ -86,6 +86,19 @@ func TestLimits(t *testing.T) {
 	}
 	if runtime.GOOS == "linux" && watchMemory(t.Context(), os.Getpid(), 1) != ErrMemory {
 		t.Error("the parent does not see a process's memory")
+	}
+}
+
+// A query that timed out could report an unavailable log, if its child answered before it was killed.
+func TestAnAnswerAfterTheEndDoesNotCount(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	err := Run(ctx, newDir(t, t.TempDir()), Limits{MemoryBytes: 1 << 30}, func(context.Context, io.Reader, io.WriteCloser) error {
+		cancel()
+		return nil
+	})
+	if err != context.Canceled {
+		t.Errorf("got %v", err)
 	}
 }
 
