@@ -45,7 +45,8 @@ func startQueries(t *testing.T, o consoletest.Options) (f fixture, dir string) {
 			t.Errorf("the queries have left %v", left)
 		}
 	})
-	o.Queries = console.Queries{Slots: 1, Timeout: time.Hour, Dir: dir, Logger: slog.New(slog.DiscardHandler)}
+	const memoryBytes = 4 << 30 // the race detector takes several times what a query does
+	o.Queries = console.Queries{Slots: 1, Timeout: time.Hour, MemoryBytes: memoryBytes, Dir: dir, Logger: slog.New(slog.DiscardHandler)}
 	f = start(t, o)
 	f.topic("t", 2, 5)
 	return f, dir
@@ -194,7 +195,8 @@ func TestQueryRights(t *testing.T) {
 	app := f.as(f.With("Authorization", "Bearer "+consoletest.ReadToken))
 	f.Until("the token reads the total", func() bool { return app.body(total) == "n\n10\n" })
 	stop()
-	for _, path := range []string{ask("", "t"), ask("", "total"), ask("", "sums:stream"), ask("", "sums:t"), ask("", "other:total"), total + "&records=true"} {
+	for _, path := range []string{ask("", "t"), ask("", "total"), ask("", "sums:stream"), ask("", "sums:t"), ask("", "other:total"),
+		total + "&records=true", total + "&schema=n:bool", total + "&skew=1s"} {
 		app.refuses(path, nil, 403, "only reads tables")
 	}
 

@@ -90,7 +90,8 @@ func TestHTTPRecipes(t *testing.T) {
 	setup, file := g.blocks("Reading results from other tools"), filepath.Join(g.dir, "shop.yaml")
 	httpMust(t, os.WriteFile(file, []byte(setup[0]), 0o644))
 	run := func(t *testing.T) *rig.Process {
-		line := fmt.Sprintf("unset MILLRACE_BROKERS; exec %s --listen %s --admin-listen %s --admin-token-file tokens", strings.TrimSpace(setup[1]), brokers, console)
+		line := fmt.Sprintf("unset MILLRACE_BROKERS; exec %s --listen %s --admin-listen %s --admin-token-file tokens --query-timeout %v",
+			strings.TrimSpace(setup[1]), brokers, console, rig.Timeout)
 		return rig.Start(t, "the pipeline", func() *exec.Cmd { return g.command(t.Context(), "sh", "-c", line) })
 	}
 	shop := run(t)

@@ -59,10 +59,13 @@ func (s *Resource) prepare(r *api.Request, extension string) (*query, error) {
 	}
 	q := &query{user: cmp.Or(r.Principal, r.Viewer().Host), job: j, log: logpipe.Server{Cluster: r.Cluster, Registry: r.Registry()}}
 	q.job.HasRegistry = q.log.Registry != nil
-	if r.Reader { // a table's records include rows that it no longer has
-		if q.log.Topics = s.TableTopics(j.Query.Source); q.log.Topics == nil || j.Query.Records {
+	if r.Reader {
+		// A table's records include rows that it no longer has. A schema can make a query skip or quote them, and
+		// a skew can end it before their successors.
+		history := j.Query.Records || j.Query.Schema != nil || j.Query.Skew != ""
+		if q.log.Topics = s.TableTopics(j.Query.Source); q.log.Topics == nil || history {
 			return nil, api.Codef(http.StatusForbidden, "forbidden",
-				"this token only reads tables: give source=PIPELINE:SINK for a table that a pipeline of this process writes to a topic, without records; for anything else use the console's own login")
+				"this token only reads tables: give source=PIPELINE:SINK for a table that a pipeline of this process writes to a topic, without records, schema or skew; for anything else use the console's own login")
 		}
 	}
 	return q, nil
