@@ -18,7 +18,7 @@ operators:
   named: {from: orders, map: {__city: 'city ?? "none"', price: price, dear: price > 5, f: float(text), text: text}}
   last: {from: named, table: __city}
   all: {from: orders, aggregate: {compute: {a_n: count()}}}
-  all_a: {from: all, map: {n: a_n}}
+  all_a: {from: all, map: {n(): a_n}}
   twins: {from: all, map: {a-b: a_n, a_b: a_n}}
   nulls: {from: orders, table: city}
   texts: {from: last, drop: [price, dear, f]}

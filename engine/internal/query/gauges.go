@@ -63,7 +63,7 @@ func gaugesOf(pipeline string, t *table) (*gauges, error) {
 
 // metricName returns a valid name for a metric or label. Prometheus reserves those that begin with two underscores.
 func metricName(text string) string {
-	name := notInNames.ReplaceAllString(text, "_")
+	name := notInNames.ReplaceAllString(strings.TrimRight(text, "()"), "_") // a query names a column count() or sum(x)
 	if name == "" || name[0] <= '9' || name[0] == '_' {
 		return "_" + strings.TrimLeft(name, "_")
 	}
