@@ -50,7 +50,7 @@ const file = join(dir, "sales.yaml");
 copyFileSync("testdata/sales.yaml", file);
 
 test("from a question to a dashboard", async (t) => {
-  const run = ["run", file, "--data", join(dir, "data"), "--admin-allow-origin", allowed];
+  const run = ["run", file, "--data", join(dir, "data"), "--admin-allow-origin", allowed, "--query-timeout", "3m"];
   let worker = await start(run);
   const { url } = worker;
   const brokers = await worker.printed(/connect to ([\d.:]+)/);
@@ -138,13 +138,15 @@ test("from a question to a dashboard", async (t) => {
   });
 
   await t.test("the dashboard has gaps, open windows and units, and says what is empty or broken", async () => {
-    await page.goto(`${url}/${dashboard}`);
+    await page.goto(await worker.printed(/dashboard at ([^\s"]+)/));
     await tile(page, "table").getByText("214.50").waitFor();
     assert.match(await tile(page, "<img src=t>").innerText(), /\$1\s031\.50/);
     assert.deepEqual(await page.locator(".bars > *").allTextContents(), ["Lima", "4\u00a0<img>", ODD, "1\u00a0<img>"]);
     assert.equal(await page.locator("main img").count(), 0);
     assert.equal(await strokes(page), "MLM,ML");
-    assert.match(await tile(page, "recent").innerText(), /No rows in the last hour/);
+    assert.match(await tile(page, "recent").innerText(), /No rows in the last hour.*All time/s);
+    assert.match(await tile(page, "table").innerText(), /First 3/);
+    assert.doesNotMatch(await tile(page, "bar").innerText(), /First/);
     assert.match(await tile(page, "broken").getByRole("alert").innerText(), /int/);
     await tile(page, "line").locator(".plot").press("End");
     assert.match(await page.innerText(".readout"), /14:00:00 UTC, still open.*Lima.*\$214\.50/s);

@@ -36,6 +36,10 @@ func (r *runner) announce(g *dsl.Graph, p *engine.Pipeline, worker string) (stop
 		r.term.Notify(event, fmt.Sprintf("%s %s; %s; %s in %s", event, g.Name, r.where, kept, f.data), attrs...)
 	}
 	r.printLink()
+	if console := r.admin.Address(); console != "" && len(g.Charts) > 0 && !f.quiet {
+		link := console + "/#/pipelines/" + g.Name + "?view=dashboard"
+		r.term.Notify("dashboard", "dashboard at "+link, "pipeline", g.Name, "url", link)
+	}
 	if g.Options.Workers > 1 && !shared && g.Unspreadable() == "" {
 		r.term.Warn("notice", r.about(g.Name, "options.workers asks for several workers, but the built-in log belongs to this one; start `millrace server`, and run each worker with --brokers"))
 	}

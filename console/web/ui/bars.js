@@ -1,14 +1,14 @@
 import { h, svg } from "../lib/dom.js";
 import { clip, integer, plain, quantity } from "../lib/format.js";
 
-const MAX_BARS = 50;
+export const MAX_BARS = 50;
 
 /**
  * Returns horizontal bars, each with its name and value as text. Negative ones extend to the left.
  * @param {{name: string, value: unknown}[]} all @param {string} [unit] @param {number} colours how many take turns
  */
-export function bars(all, unit, colours = 1) {
-  const shown = all.slice(0, MAX_BARS);
+export function bars(all, unit, colours = 1, most = MAX_BARS) {
+  const shown = all.slice(0, most);
   const sizes = shown.map(({ value }) => (Number.isFinite(Number(value)) ? Number(value) : 0));
   const [min, max] = [Math.min(0, ...sizes), Math.max(0, ...sizes)];
   /** @param {number} size */

@@ -80,7 +80,8 @@ export function reportNotices(pipeline) {
   const losses = (pipeline.losses ?? []).map((loss) => notice(loss.serious ? "warn" : "idle", lossText(loss)));
   if (!last?.text || (local && last.text === error)) return [paused, ...losses];
   const tone = state === "failed" ? "bad" : last.refused || state === "retrying" ? "warn" : "idle";
-  const what = state === "failed" ? "The pipeline failed" : last.refused ? "A new version was refused" : "Last error";
+  const otherwise = tone === "idle" ? "An earlier error" : "Last error";
+  const what = state === "failed" ? "The pipeline failed" : last.refused ? "A new version was refused" : otherwise;
   return [
     paused,
     ...losses,
@@ -89,7 +90,7 @@ export function reportNotices(pipeline) {
       h("b", null, what),
       last.at && [" at ", moment(last.at)],
       last.worker && `, worker ${last.worker}`,
-      h("p", { class: "mono" }, last.text),
+      h("p", { class: tone === "idle" ? "mono past" : "mono" }, last.text),
     ),
   ];
 }

@@ -2,6 +2,7 @@ import { ApiError, get, keepUp, server, url } from "../../lib/api.js";
 import { fill, h, patch, setText } from "../../lib/dom.js";
 import { duration, time } from "../../lib/format.js";
 import { REFRESH_MS } from "../../lib/query.js";
+import { MAX_BARS } from "../../ui/bars.js";
 import { badge, button, empty, failure, select } from "../../ui/parts.js";
 import { exploreLink, queriesOff } from "../explore/parts.js";
 import { stateBadge } from "./status.js";
@@ -14,7 +15,11 @@ const RANGES = new Map(
   Object.entries({ "15m": 900, "1h": 3600, "6h": 21_600, "24h": 86_400, "7d": 604_800, "30d": 2_592_000, all: 0 }),
 );
 const NOTABLE_LAG_SECONDS = 60;
-const SCALES = [1, 0.9, 0.8, 0.7, 0.6];
+/** The steps in which a full screen shrinks: its scale, and then the bars of a chart. */
+const SIZES = [
+  ...[1, 0.9, 0.8, 0.7, 0.6].map((scale) => ({ scale, bars: MAX_BARS })),
+  ...[15, 10, 7, 5].map((bars) => ({ scale: 0.6, bars })),
+];
 
 /**
  * Dashboard is the tab with the charts of a pipeline's file. Nobody may be there to reload it, so:
@@ -154,8 +159,9 @@ export class Dashboard {
 
   /** Shrinks a full screen until all charts are on it, since nobody scrolls on a wall. */
   #fit() {
-    for (const scale of SCALES) {
+    for (const { scale, bars } of SIZES) {
       this.el.style.setProperty("--scale", String(scale));
+      for (const tile of this.#tiles) tile.limitBars(bars);
       if (!this.#page.query.has("full") || this.el.offsetHeight <= innerHeight) return;
     }
   }

@@ -77,7 +77,7 @@ export function noted(value, note) {
 
 /** @param {number} [perSecond] @param {number} [total] */
 export function flowFigure(perSecond, total, over = false) {
-  if (over && total != null) return noted(integer(total), "in total");
+  if (over && total != null) return noted(integer(total), "in this run");
   return noted(rate(perSecond), total != null && plural(total, "row"));
 }
 

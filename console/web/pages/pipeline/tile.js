@@ -3,7 +3,7 @@ import { fill, h, patch, set } from "../../lib/dom.js";
 import { NONE, plain, plural, quantity, time } from "../../lib/format.js";
 import { parametersOf, RepeatedQuery } from "../../lib/query.js";
 import { isNumber, namedValues, reader, toSeries, windowStep } from "../../lib/series.js";
-import { bars } from "../../ui/bars.js";
+import { bars, MAX_BARS } from "../../ui/bars.js";
 import { Chart } from "../../ui/chart.js";
 import { badge, empty, iconButton } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
@@ -25,11 +25,18 @@ export function rangeName(seconds) {
   return `Last ${plural(seconds / length, name)}`;
 }
 
+/** @param {string} note */
+const explainsEmpty = (note) => note.startsWith("no rows");
+
 /** Tile is one chart of a dashboard, with its title, its range, and what is wrong with it. */
 export class Tile {
   #chart;
   #query;
   #seconds;
+  #limit;
+  #mostBars = MAX_BARS;
+  /** @type {Answer | undefined} */
+  #answer;
   #answeredAt = 0;
   #failed = false;
   /** @type {Chart | undefined} */
@@ -38,6 +45,7 @@ export class Tile {
   #table;
   #body = h("div", { class: "tile-body" }, h("p", { class: "empty" }, "Loading…"));
   #status = h("div", { role: "status" });
+  #limited = h("span", { class: "limited" });
   #problem = h("div");
   #notes = h("div", { hidden: true });
   #showNotes = iconButton("info", "Notes", () => this.#toggleNotes());
@@ -54,6 +62,7 @@ export class Tile {
     query.source = `${pipeline}:${chart.sink}`;
     query.from = this.#seconds ? `-${this.#seconds}s` : "";
     if (chart.show === "line" && seconds !== undefined) delete query.limit;
+    this.#limit = chart.show === "bar" || chart.show === "table" ? Number(query.limit) : Infinity;
     const overWindows = chart.show === "line" && chart.x === sink?.time && !query.window;
     const resumes = overWindows && sink && keepsClosedWindows(sink, chart.final);
     this.#query = new RepeatedQuery(
@@ -68,6 +77,7 @@ export class Tile {
       h(
         "span",
         { class: "muted" },
+        this.#limited,
         newestRows ? "Latest" : timed && rangeName(this.#seconds),
         set(this.#showNotes, { hidden: true, "aria-expanded": false }),
       ),
@@ -86,8 +96,11 @@ export class Tile {
       const answer = await this.#query.ask(signal);
       this.#answeredAt = server.now();
       this.#failed = false;
-      this.#showNotes.hidden = !answer.notes.length || !answer.rows.length;
-      patch(this.#notes, !this.#showNotes.hidden && noteList(answer.notes));
+      this.#answer = answer;
+      const notes = answer.notes.filter((note) => !explainsEmpty(note));
+      this.#showNotes.hidden = !notes.length;
+      patch(this.#notes, noteList(notes));
+      patch(this.#limited, answer.rows.length >= this.#limit && `First ${this.#limit}`);
       fill(this.#problem);
       this.drawStatus();
       this.#draw(answer);
@@ -97,6 +110,13 @@ export class Tile {
       this.fail();
     }
     return !this.#failed;
+  }
+
+  /** @param {number} most */
+  limitBars(most) {
+    if (most === this.#mostBars) return;
+    this.#mostBars = most;
+    if (this.#answer && this.#chart.show === "bar") this.#draw(this.#answer);
   }
 
   /** Marks what is shown as old. */
@@ -123,11 +143,12 @@ export class Tile {
     const axes = { x, y, by, final };
     if (!answer.rows.length) {
       const text = this.#seconds ? `No rows in the ${rangeName(this.#seconds).toLowerCase()}` : "No rows yet";
-      patch(this.#body, empty(text, ...noteList(answer.notes)));
+      const hint = this.#seconds ? ["For older rows, choose All time above the charts."] : [];
+      patch(this.#body, empty(text, ...noteList([...answer.notes.filter(explainsEmpty), ...hint])));
     } else if (show === "number") {
       patch(this.#body, numbers(answer, axes, unit));
     } else if (show === "bar") {
-      patch(this.#body, bars(namedValues(answer, axes), unit, y.length));
+      patch(this.#body, bars(namedValues(answer, axes), unit, y.length, this.#mostBars));
     } else if (show === "line") {
       const step = windowStep(answer, x, period);
       this.#lines ??= new Chart({ label: title, unit });
@@ -143,6 +164,7 @@ export class Tile {
         columns: answer.columns.map((field, i) =>
           field.name === final ? openColumn(i) : tableColumn(field, i, [...by, ...answer.key], unit),
         ),
+        stacked: answer.columns.length > 3,
         key: (row) => row.seq,
       });
       this.#mount(this.#table.el);
