@@ -149,7 +149,7 @@ test("from a question to a dashboard", async (t) => {
     assert.doesNotMatch(await tile(page, "bar").innerText(), /First/);
     assert.match(await tile(page, "broken").getByRole("alert").innerText(), /int/);
     await tile(page, "line").locator(".plot").press("End");
-    assert.match(await page.innerText(".readout"), /14:00:00 UTC, still open.*Lima.*\$214\.50/s);
+    assert.match(await page.innerText(".readout"), /23:00:00 UTC\+09:00, still open.*Lima.*\$214\.50/s);
     await inspect(page, "dashboard");
   });
 

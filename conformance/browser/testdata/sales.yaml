@@ -1,5 +1,6 @@
 # Has a chart of each kind, an empty one and one that fails. The charts come last, so that a test can add more.
 pipeline: sales
+zone: Asia/Tokyo
 sources:
   orders:
     topic: orders

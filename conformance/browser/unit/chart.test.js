@@ -66,3 +66,19 @@ test("a table's changes replace and delete its rows", () => {
     ["a,2", "c,1"],
   );
 });
+
+// Each of Tokyo's days was drawn on the date before.
+test("time ticks follow a zone, also when its clocks change", () => {
+  /** @param {string} from @param {number} hours @param {string} zone */
+  function ticks(from, hours, zone) {
+    const start = Date.parse(from);
+    const all = timeTicks(start, start + hours * 3_600_000, 3, zone);
+    return all.map(({ at, text }) => `${(at - start) / 3_600_000} ${text}`).join();
+  }
+  assert.equal(ticks("2026-01-01T15:00Z", 48, "Asia/Tokyo"), "0 2026-01-02,24 2026-01-03,48 2026-01-04");
+  assert.equal(ticks("2026-10-23T22:00Z", 49, "Europe/Berlin"), "0 2026-10-24,24 2026-10-25,49 2026-10-26");
+  assert.equal(ticks("2026-03-27T23:00Z", 47, "Europe/Berlin"), "0 2026-03-28,24 2026-03-29,47 2026-03-30");
+  assert.equal(ticks("2026-10-25T00:00Z", 2, "Europe/Berlin"), "0 02:00,1 02:00,2 03:00");
+  assert.equal(ticks("2026-01-01T12:00Z", 2, "America/St_Johns"), "0.5 09:00,1.5 10:00");
+  assert.equal(ticks("2026-01-01T12:00Z", 2, "No/Where"), "0 12:00,1 13:00,2 14:00");
+});

@@ -43,6 +43,7 @@ type outcome struct {
 type description struct {
 	Columns  []column `json:"columns"`
 	Time     string   `json:"time,omitempty"`
+	Zone     string   `json:"zone"`
 	Key      []string `json:"key,omitempty"`
 	Notes    []string `json:"notes"`
 	Counts   counts   `json:"counts"`
@@ -116,7 +117,7 @@ func (j *job) do(ctx context.Context, parent *logpipe.Client) (notes []string, e
 // writeDescription completes the object that has begun with the rows.
 func writeDescription(w io.Writer, plan *ask.Plan, summary ask.Summary) error {
 	d := description{
-		Columns: []column{}, Time: summary.Time, Key: summary.Key, Notes: append([]string{}, summary.Notes...),
+		Columns: []column{}, Time: summary.Time, Zone: plan.Zone(), Key: summary.Key, Notes: append([]string{}, summary.Notes...),
 		Counts: counts{summary.Read, summary.Skipped, summary.Rows}, Pipeline: plan.Pipeline(),
 	}
 	for _, c := range plan.Schema().Columns {

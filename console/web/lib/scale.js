@@ -1,7 +1,9 @@
 // Chooses the ticks of a chart's axes.
 
-import { compact, time } from "./format.js";
+import { compact } from "./format.js";
+import { localTime, offsetMs } from "./zone.js";
 
+const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 const TIME_STEPS_MS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200].map(
   (s) => s * 1000,
@@ -31,16 +33,20 @@ export function numberTicks(min, max, count) {
 
 /**
  * Returns ticks between two times, at round times of day. Midnight is labelled with its date.
- * @param {number} minMs @param {number} maxMs @param {number} count @returns {Tick[]}
+ * @param {number} minMs @param {number} maxMs @param {number} count @param {string} [zone] @returns {Tick[]}
  */
-export function timeTicks(minMs, maxMs, count) {
+export function timeTicks(minMs, maxMs, count, zone) {
   const least = (maxMs - minMs || 1) / count;
   const ofDay = maxMs - minMs < 2000 ? Math.ceil(roundStep(least)) : TIME_STEPS_MS.find((ms) => ms >= least);
   const step = ofDay ?? Math.ceil(roundStep(least / DAY_MS)) * DAY_MS;
   const length = step < 1000 && (maxMs > minMs || minMs % 1000) ? 12 : step < 60_000 ? 8 : 5;
-  return multiples(step, Math.ceil(minMs / step), Math.floor(maxMs / step)).map((at) => {
-    const [date, clock = ""] = time(at, true).split(" ");
-    return { at, text: at % DAY_MS === 0 ? date : clock.slice(0, length) };
+  /** Short steps stay even when the clocks change, and long ones stay round. @param {number} ms */
+  const offset = (ms) => offsetMs(step > HOUR_MS ? ms : minMs, zone);
+  const [first, last] = [minMs, maxMs].map((ms) => (ms + offset(ms)) / step);
+  return multiples(step, Math.ceil(first), Math.floor(last)).map((local) => {
+    const at = local - offset(local - offset(local));
+    const [date, clock = ""] = localTime(at, zone, true).split(" ");
+    return { at, text: step >= DAY_MS || clock === "00:00:00.000" ? date : clock.slice(0, length) };
   });
 }
 

@@ -1,6 +1,7 @@
 import { fill, h, onResize, patch, set, svg } from "../lib/dom.js";
-import { clip, compact, integer, quantity, time, withUnit } from "../lib/format.js";
+import { clip, compact, integer, quantity, withUnit } from "../lib/format.js";
 import { numberTicks, roundTicks, timeTicks } from "../lib/scale.js";
+import { localTime, offsetName } from "../lib/zone.js";
 
 const MAX_SERIES = 8; // more cannot be told apart
 const MARK_DISTANCE = 56; // pixels; closer marks would hide the line
@@ -46,7 +47,7 @@ export class Chart {
   #legend = h("div", { class: "legend" });
 
   /**
-   * @param {{label: string, unit?: string, format?: (y: number) => string, x?: "time" | "number"}} options
+   * @param {{label: string, unit?: string, format?: (y: number) => string, x?: "time" | "number", zone?: string}} options
    *   x is time in ms by default
    */
   constructor(options) {
@@ -140,6 +141,7 @@ export class Chart {
       min,
       max,
       Math.max(3.5, width / (11 * this.#em)),
+      this.#options.zone,
     );
     return ticks.flatMap(({ at, text }) => [
       svg("path", { class: "axis", d: `M${this.#x(at)} ${height - this.#margin.bottom}v4` }),
@@ -206,11 +208,15 @@ export class Chart {
     const more = this.#series.length - names.length;
     const dashed = this.#drawing.querySelector(".open") && h("span", { class: "muted" }, "dashed: open window");
     // The axis names the day only at midnight.
-    const [first, last, today] = [this.#stops[0], this.#stops.at(-1), Date.now()].map((at) => time(at).slice(0, 10));
+    const { zone } = this.#options;
+    const day = (at = 0) => localTime(at, zone).slice(0, 10);
+    const [first, last, today] = [this.#stops[0], this.#stops.at(-1), Date.now()].map(day);
+    const shifted = this.#options.x !== "number" && offsetName(this.#stops[0], zone) !== "UTC";
     const pastDay = this.#options.x !== "number" && this.#stops.length > 0 && first === last && last !== today;
     patch(
       this.#legend,
       pastDay && h("span", { class: "muted" }, last),
+      shifted && h("span", { class: "muted" }, zone),
       buttons,
       dashed,
       more > 0 && h("span", { class: "muted" }, `${integer(more)} more not drawn`),
@@ -260,12 +266,13 @@ export class Chart {
     const format =
       this.#options.format ??
       ((y) => quantity(Number.isInteger(y) ? y : Number(y.toPrecision(12)), this.#options.unit, true));
+    const { zone } = this.#options;
     patch(
       this.#readout,
       h(
         "p",
         { class: "muted" },
-        this.#options.x === "number" ? x : `${time(x, x % 1000 !== 0)} UTC`,
+        this.#options.x === "number" ? x : `${localTime(x, zone, x % 1000 !== 0)} ${offsetName(x, zone)}`,
         hits.some((hit) => hit.open) && ", still open",
       ),
       hits.map(({ name, point }) => h("p", null, this.#caption(name), h("b", null, format(point[1])))),

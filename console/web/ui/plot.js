@@ -45,7 +45,7 @@ export class Plot {
   update(results, hints = {}) {
     this.#results = results;
     this.#hints = hints;
-    const shape = JSON.stringify([results.columns, hints.bars]);
+    const shape = JSON.stringify([results.columns, hints.bars, results.zone]);
     if (shape === this.#offered) return this.#drawSoon();
     if (!results.rows.length) return;
     this.#offered = shape;
@@ -97,7 +97,7 @@ export class Plot {
     const overTime = x === EVENT_TIME || this.#results?.columns.some((column) => column.name === x && isTime(column));
     this.#chart = this.#hints.bars
       ? undefined
-      : new Chart({ label: `${y} over ${x}`, x: overTime ? "time" : "number" });
+      : new Chart({ label: `${y} over ${x}`, x: overTime ? "time" : "number", zone: this.#results?.zone });
     fill(this.el, this.#chart?.el);
     this.#draw();
   }

@@ -59,6 +59,9 @@ func (p *Plan) Run(ctx context.Context, out Writer) (Summary, error) {
 	}
 }
 
+// Zone returns the name of the query's time zone.
+func (p *Plan) Zone() string { return cmp.Or(p.q.Zone, "UTC") }
+
 // key returns Summary.Key.
 func (p *Plan) key() []string {
 	if p.chain.Table == nil {

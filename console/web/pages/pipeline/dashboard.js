@@ -116,8 +116,8 @@ export class Dashboard {
   }
 
   /** @param {Outputs} outputs */
-  #arrange({ sinks, charts }) {
-    const plan = JSON.stringify([sinks, charts, this.#range.value]);
+  #arrange({ sinks, charts, zone }) {
+    const plan = JSON.stringify([sinks, charts, zone, this.#range.value]);
     if (plan === this.#plan) return;
     this.#plan = plan;
     const pipeline = this.#page.params.name;

@@ -119,7 +119,7 @@ const STALL_SECONDS = 10;
 /** @typedef {{run: number, path: string, nodes: GraphNode[], edges: Edge[]}} Graph */
 /** @typedef {{name: string, type: string}} Field */
 /** @typedef {{seq: number, values: unknown[], time?: string, deleted?: boolean, truncated?: boolean}} Row */
-/** @typedef {{columns: Field[], rows: Row[], table: boolean, key: string[], skipped: number}} Rows */
+/** @typedef {{columns: Field[], rows: Row[], table: boolean, key: string[], skipped: number, zone?: string}} Rows */
 
 /**
  * @typedef {object} TopicSink
@@ -151,7 +151,7 @@ const STALL_SECONDS = 10;
  * @property {number} [last_seconds]
  */
 
-/** @typedef {{sinks: TopicSink[], charts: SavedChart[]}} Outputs */
+/** @typedef {{sinks: TopicSink[], charts: SavedChart[], zone: string}} Outputs */
 
 /**
  * Part is a piece of a pipeline's page. The page has one stream of events, for the part on screen.

@@ -1,8 +1,9 @@
 import { ApiError, server } from "../../lib/api.js";
 import { fill, h, patch, set } from "../../lib/dom.js";
-import { NONE, plain, plural, quantity, time } from "../../lib/format.js";
+import { NONE, plain, plural, quantity } from "../../lib/format.js";
 import { parametersOf, RepeatedQuery } from "../../lib/query.js";
 import { isNumber, namedValues, reader, toSeries, windowStep } from "../../lib/series.js";
+import { localTime, offsetName } from "../../lib/zone.js";
 import { bars, MAX_BARS } from "../../ui/bars.js";
 import { Chart } from "../../ui/chart.js";
 import { badge, empty, iconButton } from "../../ui/parts.js";
@@ -151,7 +152,7 @@ export class Tile {
       patch(this.#body, bars(namedValues(answer, axes), unit, y.length, this.#mostBars));
     } else if (show === "line") {
       const step = windowStep(answer, x, period);
-      this.#lines ??= new Chart({ label: title, unit });
+      this.#lines ??= new Chart({ label: title, unit, zone: answer.zone });
       this.#mount(this.#lines.el);
       this.#lines.update(
         toSeries(answer, axes),
@@ -162,7 +163,7 @@ export class Tile {
       this.#table ??= new Table({
         label: title,
         columns: answer.columns.map((field, i) =>
-          field.name === final ? openColumn(i) : tableColumn(field, i, [...by, ...answer.key], unit),
+          field.name === final ? openColumn(i) : tableColumn(field, i, [...by, ...answer.key], unit, answer.zone),
         ),
         stacked: answer.columns.length > 3,
         key: (row) => row.seq,
@@ -185,7 +186,7 @@ function numbers(answer, axes, unit) {
     const about = [
       all.length > 1 && name,
       value == null && "no value in this range",
-      Number.isFinite(at) && clock(at),
+      Number.isFinite(at) && clock(at, answer.zone),
       final === 0 && "still open",
     ];
     const text = quantity(value, unit);
@@ -197,13 +198,13 @@ function numbers(answer, axes, unit) {
 
 /**
  * @param {Field} field @param {number} i @param {string[]} key its numbers are names, not quantities
- * @param {string} [unit] @returns {import("../../ui/table.js").Column<Row>}
+ * @param {string} [unit] @param {string} [zone] @returns {import("../../ui/table.js").Column<Row>}
  */
-function tableColumn(field, i, key, unit) {
+function tableColumn(field, i, key, unit, zone) {
   /** @param {Row} row */
   function text({ values: { [i]: value } }) {
     if (value == null) return NONE;
-    if (field.type.startsWith("timestamp")) return clock(String(value));
+    if (field.type.startsWith("timestamp")) return clock(String(value), zone);
     return isNumber(field) && !key.includes(field.name) ? quantity(value, unit) : plain(value);
   }
   return { ...fieldColumn(field, i), text, mono: false };
@@ -214,7 +215,9 @@ function openColumn(i) {
   return { title: "", cell: ({ values }) => values[i] === false && h("small", { class: "muted" }, "still open") };
 }
 
-/** Returns a time, with its date unless that is today. @param {number | string} at */
-function clock(at) {
-  return `${time(at).replace(time(server.now()).slice(0, 11), "")} UTC`;
+/** Returns a time, with its date unless that is today. @param {number | string} at @param {string} [zone] */
+function clock(at, zone) {
+  const ms = new Date(at).getTime();
+  if (Number.isNaN(ms)) return String(at);
+  return `${localTime(ms, zone).replace(localTime(server.now(), zone).slice(0, 11), "")} ${offsetName(ms, zone)}`;
 }
