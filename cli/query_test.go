@@ -264,7 +264,7 @@ func TestQueryOfTopics(t *testing.T) {
 		}
 		millrace(t, "", "run", pipeline, "-b", addr).want(t, 0)
 	}
-	query(t, "sales_query:groups", on+" --select count").wantAnswer(t, "count;2;3", "when it closes")
+	query(t, "sales_query:groups", on+" --select count").wantAnswer(t, "count;2;3")
 	// The topic keeps the rows of each version. A renamed column broke queries, and a new window doubled the sum.
 	edit := func(from, to string, flags ...string) {
 		days = strings.Replace(days, from, to, 1)
@@ -275,5 +275,9 @@ func TestQueryOfTopics(t *testing.T) {
 	edit("tumbling: 1d", "tumbling: 7d", "--rebuild-state", "groups")
 	edit("sinks:", "charts: {all: {from: answer, show: table}}\nsinks:")
 	query(t, "sales_query:groups", on+" --compute n: sum(trips)").wantAnswer(t, "n;5", "are left out")
+	millrace(t, "", "topic", "delete", "days", "-b", addr).want(t, 0)
+	millrace(t, "", "topic", "create", "days", "-b", addr).want(t, 0)
+	produce("days", `a {"window_start":"2026-01-01T00:00:00Z","window_end":"2026-01-08T00:00:00Z","trips":7}`)
+	query(t, "sales_query:groups", on+" --select trips").wantAnswer(t, "trips;7")
 	query(t, "sales_query:rows", on).want(t, 1, "topic")
 }

@@ -48,6 +48,8 @@ type Sink struct {
 	// Table is set if the last record of each record key is its row, or a tombstone.
 	Table bool `json:"table,omitzero"`
 	dsl.Results
+	// Bounded is set if the input ends, which closes all windows.
+	Bounded bool `json:"bounded,omitzero"`
 	// Provisional is set if the topic can hold outdated results of the end-of-input flush, which no key reveals.
 	Provisional bool `json:"provisional,omitzero"`
 	// Since is nil if all records of the topic count.
@@ -87,7 +89,8 @@ func Of(g *dsl.Graph) *Outputs {
 
 func sinkOf(g *dsl.Graph, n *dsl.Node) Sink {
 	s := Sink{Name: n.Name, Topic: n.Sink.Topic, Format: n.Format.Name, Options: map[string]string{}, Table: n.Table != nil, Results: g.Results(n)}
-	s.Provisional = g.Bounded() && s.Windows != "" && s.Key == nil
+	s.Bounded = g.Bounded()
+	s.Provisional = s.Bounded && s.Windows != "" && s.Key == nil
 	for _, c := range n.Schema.Columns {
 		s.Columns = append(s.Columns, Column{c.Name, c.Type.String(), c.Path()})
 	}

@@ -91,8 +91,8 @@ func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) 
 	if !sink.Table && len(sink.Key) > 0 {
 		p.source.Key = sink.Key
 	}
-	if sink.Windows == "closed" {
-		p.notef("%s gets each window when it closes, or when the input ends", p.q.Source)
+	if sink.Windows == "closed" && !sink.Bounded {
+		p.notef("%s gets each window only when it closes", p.q.Source)
 	}
 	if sink.Provisional {
 		p.notef("the rows of %s have no stable key, so outdated results of earlier runs can be among them", p.q.Source)
