@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 		m.Run()
 		return
 	}
-	defer parent.Close()
+	defer runtime.KeepAlive(parent) // a closed pipe would get it killed before it has printed its panic
 	var task string
 	var held []byte
 	_, _ = fmt.Scanln(&task)
