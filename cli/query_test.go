@@ -275,6 +275,8 @@ func TestQueryOfTopics(t *testing.T) {
 	edit("tumbling: 1d", "tumbling: 7d", "--rebuild-state", "groups")
 	edit("sinks:", "charts: {all: {from: answer, show: table}}\nsinks:")
 	query(t, "sales_query:groups", on+" --compute n: sum(trips)").wantAnswer(t, "n;5", "are left out")
+	edit("tumbling: 7d", "tumbling: 7d, zone: Asia/Tokyo", "--rebuild-state", "groups")
+	query(t, "sales_query:groups", on+" --compute n: sum(trips)").wantAnswer(t, "n;5", "are left out")
 	millrace(t, "", "topic", "delete", "days", "-b", addr).want(t, 0)
 	millrace(t, "", "topic", "create", "days", "-b", addr).want(t, 0)
 	produce("days", `a {"window_start":"2026-01-01T00:00:00Z","window_end":"2026-01-08T00:00:00Z","trips":7}`)

@@ -39,7 +39,7 @@ func TestOutputs(t *testing.T) {
 		t.Errorf("the table's topic has %v, %v", configs, err)
 	}
 	want(t, s, "/shop/outputs", 200, `"options":{"delimiter":";","zone":"America/Lima"}`, `"sink":"hours"`, "!"+consoletest.Secret, "!unreadable",
-		`"table":true,"from":"hourly","key":["city","window_start"],"time":"window_start","windows":"open","step":"1h","final":"final"`)
+		`"table":true,"from":"hourly","key":["city","window_start"],"time":"window_start","windows":"open","step":"1h","grid":"tumbling 1h0m0s","final":"final"`)
 	if sink, err := o.Sink("orders"); err != nil || sink.Schema().String() != "{city: string, at: timestamp(ms), user: {tags: [string]}}" {
 		t.Errorf("the sink of orders: %+v, %v", sink, err)
 	}

@@ -28,6 +28,8 @@ type Results struct {
 	Windows string `json:"windows,omitempty"`
 	// Step is the period from one window to the next, if that is fixed.
 	Step string `json:"step,omitempty"`
+	// Grid is that of operators.Timing.
+	Grid string `json:"grid,omitempty"`
 	// Final is the column that is false while a window is open, if there is one.
 	Final string `json:"final,omitempty"`
 }
@@ -93,7 +95,7 @@ func emitsWindows(n *Node) bool {
 
 func windowResults(n *Node) Results {
 	window := n.Config.Values["window"].Sub.Values
-	r, step := Results{Time: windowStart, Windows: "closed"}, window["tumbling"]
+	r, step := Results{Time: windowStart, Windows: "closed", Grid: n.Op.Timing.Grid}, window["tumbling"]
 	if n.Table != nil && n.Schema.Index(finalColumn) >= 0 {
 		r.Windows, r.Final = "open", finalColumn
 	}

@@ -216,6 +216,8 @@ type Timing struct {
 	// Reach, unless 0, promises that a row of a stream with event time t has no effect on state or on
 	// further results once the watermark has passed t+Reach+Lateness. A rewind can then do without older input.
 	Reach int64
+	// Grid, unless empty, identifies the bounds of fixed windows. Results of different grids must not be added up.
+	Grid string
 
 	// FormerLayout, unless empty, is a StateLayout whose windows lie on another grid, and which
 	// Plan.ReadsLayout accepts. Before any instance is created, the engine calls KeepFormer with the latest event

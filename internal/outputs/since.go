@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/millrace/millrace/internal/duration"
 	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/log/client"
 )
@@ -57,14 +56,8 @@ func (o *Outputs) predecessor(s *Sink) (found *Sink) {
 // continues reports whether the rows of old belong with those of s. A table's sink deletes outdated keys itself.
 func (s *Sink) continues(old *Sink) bool {
 	sameKey := slices.Equal(slices.Sorted(slices.Values(s.Key)), slices.Sorted(slices.Values(old.Key)))
-	return s.Format == old.Format && s.Table == old.Table && (s.Table || s.Key == nil || sameKey) && !stepsDiffer(s.Step, old.Step)
-}
-
-// stepsDiffer is false for 1h and 60m, and if either step is unknown.
-func stepsDiffer(a, b string) bool {
-	x, errA := duration.Parse(a)
-	y, errB := duration.Parse(b)
-	return a != "" && b != "" && a != b && (errA != nil || errB != nil || x != y)
+	sameGrid := s.Grid == old.Grid || s.Grid == "" || old.Grid == ""
+	return s.Format == old.Format && s.Table == old.Table && (s.Table || s.Key == nil || sameKey) && sameGrid
 }
 
 // endOf returns nil for a topic that is missing or denied, which the sink reports.

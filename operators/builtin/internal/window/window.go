@@ -44,7 +44,7 @@ func (w *Assigner) FirstEnd(t int64) int64 {
 func (w *Assigner) Timing() *operators.Timing {
 	t := &operators.Timing{FirstEnd: w.FirstEnd, Lateness: w.Lateness, Hold: w.Lateness}
 	if w.Gap == 0 { // where a session begins can depend on any earlier row
-		t.Reach = w.Panes * w.Grid.Longest()
+		t.Reach, t.Grid = w.Panes*w.Grid.Longest(), w.String()
 	}
 	return t
 }
