@@ -132,8 +132,8 @@ func readValues(l *Log, from, to int64, maxBytes int) ([]string, error) {
 			if err != nil {
 				return nil, err
 			}
-			if h.LastOffset() >= to {
-				return nil, fmt.Errorf("batch %d to %d, read up to %d", h.BaseOffset, h.LastOffset(), to)
+			if h.LastOffset() < from || h.LastOffset() >= to {
+				return nil, fmt.Errorf("batch %d to %d, read from %d up to %d", h.BaseOffset, h.LastOffset(), from, to)
 			}
 			if err := r.Reset(rest); err != nil {
 				return nil, err

@@ -41,6 +41,7 @@ type view struct {
 	recent      [4]segment.OffsetEntry // unused ones are zero, which locates the segment's base
 	holes       []Hole
 	sought      int64 // position at which the last seek began
+	lowest      int64 // the lowest offset that the next batch may have
 	gap         bool  // the read has skipped offsets, before position gapAt
 	gapAt       int64
 }
@@ -71,7 +72,11 @@ func (rd *reader) read(alloc Allocator, offset int64, maxBytes int, upTo int64) 
 		}
 		data, unread, next, err := v.read(alloc, offset, maxBytes, upTo)
 		if unread != nil {
-			return nil, unread, nil
+			if !v.gapIsHole() {
+				return nil, unread, nil
+			}
+			unread.Close()
+			continue
 		}
 		v.release()
 		if err != nil {
@@ -258,17 +263,18 @@ func (v *view) read(alloc Allocator, offset int64, maxBytes int, upTo int64) (da
 		return nil, unread, offset, err
 	}
 	if w.copy(data, start) {
-		return data, nil, offset, v.verify(data, start, offset)
+		return data, nil, offset, v.verify(data, start)
 	}
 	if n, err := v.handle.file.ReadAt(data, start); n < len(data) {
 		return nil, nil, 0, fmt.Errorf("read %s at %d: %w", v.handle.file.Name(), start, err)
 	}
-	return data, nil, offset, v.verify(data, start, offset)
+	return data, nil, offset, v.verify(data, start)
 }
 
 // seek finds the position of the first batch that ends at or after an offset, the
 // segment's size if there is none.
 func (v *view) seek(w *walker, offset int64) (int64, error) {
+	v.lowest = offset
 	for _, e := range v.recent {
 		if int64(e.Rel) == offset-v.handle.seg.Base {
 			v.sought = int64(e.Pos)
@@ -279,9 +285,10 @@ func (v *view) seek(w *walker, offset int64) (int64, error) {
 	if v.sought = int64(e.Pos); i >= 0 && int64(e.Rel) == offset-v.handle.seg.Base {
 		return v.sought, nil
 	}
+	v.lowest = v.handle.seg.Base + int64(e.Rel)
 	for _, h := range v.holes {
-		if h.Next <= offset {
-			v.sought = max(v.sought, h.end())
+		if h.Next <= offset && h.end() > v.sought {
+			v.sought, v.lowest = h.end(), h.Next
 		}
 	}
 	for pos := v.sought; pos < v.size; {
@@ -292,7 +299,10 @@ func (v *view) seek(w *walker, offset int64) (int64, error) {
 		if h.LastOffset() >= offset {
 			return pos, nil
 		}
-		pos += int64(h.Size())
+		if err := v.checkOrder(pos, h.BaseOffset, h.LastOffset()); err != nil {
+			return 0, err
+		}
+		v.lowest, pos = h.LastOffset()+1, pos+int64(h.Size())
 	}
 	return v.size, nil
 }
@@ -332,29 +342,54 @@ func (v *view) lastEntry(pos, offset int64) int {
 // verify checks the batches just read for corruption on disk: clients may skip checksums,
 // and coordinators must reload exactly what they wrote. It costs less than the copy from
 // the page cache; see BenchmarkReadChecked.
-func (v *view) verify(data []byte, pos, offset int64) error {
-	for next := v.handle.seg.Base; len(data) > 0; offset = next {
+func (v *view) verify(data []byte, pos int64) error {
+	for len(data) > 0 {
 		size := int64(0)
 		if len(data) >= record.HeaderSize && data[16] == record.Magic {
 			size = int64(int32(binary.BigEndian.Uint32(data[8:]))) + 12
 		}
 		if size < record.HeaderSize || size > int64(len(data)) {
-			return v.badBatch(pos, "after offset %d", offset)
+			return v.badBatch(pos, "after offset %d", v.lowest)
 		}
 		base := int64(binary.BigEndian.Uint64(data))
-		if base < next || base >= v.end {
-			return v.badBatch(pos, "offset %d", base)
-		}
-		if base > offset {
-			v.gap, v.gapAt = true, pos
+		last := base + int64(int32(binary.BigEndian.Uint32(data[23:])))
+		if err := v.checkOrder(pos, base, last); err != nil {
+			return err
 		}
 		if pos < v.verifyBelow {
 			if sum, want := record.Checksum(data[:size]), binary.BigEndian.Uint32(data[17:]); sum != want {
 				return v.badBatch(pos, "checksum %08x at offset %d, the header says %08x", sum, base, want)
 			}
 		}
-		next = base + int64(int32(binary.BigEndian.Uint32(data[23:]))) + 1 // by the last offset delta
-		data, pos = data[size:], pos+size
+		v.lowest, data, pos = last+1, data[size:], pos+size
+	}
+	return v.checkFollowing(pos, v.lowest)
+}
+
+// checkOrder judges the offsets of the batch at pos by what precedes it. No checksum covers them, and
+// a wrong one would send a reader back for ever, or past records.
+func (v *view) checkOrder(pos, base, last int64) error {
+	if base < v.lowest || last < base || last >= v.end {
+		return v.badBatch(pos, "offset %d", base)
+	}
+	if base > v.lowest {
+		v.gap, v.gapAt = true, pos
+	}
+	return nil
+}
+
+// checkFollowing checks that a read which ends at pos, below offset next, does not overlap the batch
+// there. That tells an offset that is too high from a gap that compaction has left.
+func (v *view) checkFollowing(pos, next int64) error {
+	if !v.gap || pos >= v.size {
+		return nil
+	}
+	var head [8]byte
+	if n, err := v.handle.file.ReadAt(head[:], pos); n < len(head) {
+		return fmt.Errorf("read %s at %d: %w", v.handle.file.Name(), pos, err)
+	}
+	if base := int64(binary.BigEndian.Uint64(head[:])); base < next {
+		return v.badBatch(pos, "offset %d", base)
 	}
 	return nil
 }

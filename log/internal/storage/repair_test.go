@@ -127,6 +127,36 @@ func TestBadByteCostsOneBatch(t *testing.T) {
 	}
 }
 
+// A read of a single batch has no neighbour that would show a wrong offset. It must still return
+// the right batch or an error, wherever it begins.
+func TestWrongOffsetIsNeverRead(t *testing.T) {
+	for _, compact := range []bool{false, true} {
+		config := smallSegments
+		config.Compact = compact
+		m, donor := twins(t, config, overwrites(rand.New(rand.NewPCG(1, 0)))[:14]...)
+		l, end := reopen(t, m, config), donor.LogEnd()
+		for _, b := range layout(t, donor) {
+			for i := range end * 5 * 2 {
+				from, mask, room := i/10, byte(1)<<(i%5), narrow(i%2*1000)
+				rot(t, m, b, 7, mask)
+				got, unread, err := l.ReadInto(room, from, 1, end)
+				if unread != nil {
+					got = make([]byte, unread.Size)
+					_, err = unread.ReadAt(got, 0)
+					unread.Close()
+				}
+				if want, _ := donor.Read(from, 1, end); !slices.Equal(got, want) && !errors.Is(err, ErrCorrupt) {
+					t.Fatalf("compact %v, offset %d became %d: from %d, read %x, %v", compact, b.BaseOffset, b.BaseOffset^int64(mask), from, got, err)
+				}
+				rot(t, m, b, 7, mask)
+				if len(l.Holes()) > 0 {
+					noError(t, l.Verify(t.Context())) // which forgets them
+				}
+			}
+		}
+	}
+}
+
 // Replicas with many holes repair each other as long as each batch is intact in one.
 func TestReplicasRepairEachOther(t *testing.T) {
 	rng := randomSource(t)

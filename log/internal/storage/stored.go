@@ -46,6 +46,12 @@ func (v *view) stored(start int64) (*Stored, error) {
 		return nil, fmt.Errorf("read %s at %d: %w", v.handle.file.Name(), start, err)
 	}
 	h, err := parseHeader(v.handle.file, head[:], start, v.size)
+	if err == nil {
+		err = v.checkOrder(start, h.BaseOffset, h.LastOffset())
+	}
+	if err == nil {
+		err = v.checkFollowing(start+int64(h.Size()), h.LastOffset()+1)
+	}
 	if err != nil {
 		return nil, err
 	}
