@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/buffers"
 	"github.com/millrace/millrace/log/internal/server"
 )
 
@@ -90,7 +91,7 @@ func (b sessionBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Resp
 type localBroker struct{ sessionBroker }
 
 // Recycle takes back one partition's records of a Fetch response. Nothing may refer to them.
-func (b localBroker) Recycle(records []byte) { server.PutBuffer(records, b.session.node.opts.strict) }
+func (b localBroker) Recycle(records []byte) { buffers.Put(records, b.session.node.opts.strict) }
 
 // prepare sets the request's version. It depends on the feature level alone, so it suits
 // every node.

@@ -3,7 +3,7 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millrace/millrace/log/internal/server"
+	"github.com/millrace/millrace/internal/buffers"
 	"github.com/millrace/millrace/log/internal/storage"
 )
 
@@ -15,7 +15,7 @@ const minStreamBytes = 64 << 10
 type callerBuffers struct{}
 
 // Buffer implements storage.Allocator.
-func (callerBuffers) Buffer(size int) []byte { return server.GetBuffer(size) }
+func (callerBuffers) Buffer(size int) []byte { return buffers.Get(size) }
 
 // fetchBuffers owns the records of a Fetch response on a connection. They are in pooled
 // buffers, within the request's reservation. A first batch that exceeds it is streamed from
@@ -35,7 +35,7 @@ func (o *fetchBuffers) Buffer(size int) []byte {
 	if size > o.limit {
 		return nil
 	}
-	return server.GetBuffer(size)
+	return buffers.Get(size)
 }
 
 // Streams implements storage.Streamer.
@@ -53,7 +53,7 @@ func (o *fetchBuffers) release(strict bool) {
 		for i := range o.resp.Topics {
 			for j := range o.resp.Topics[i].Partitions {
 				p := &o.resp.Topics[i].Partitions[j]
-				server.PutBuffer(p.RecordBatches, strict)
+				buffers.Put(p.RecordBatches, strict)
 				p.RecordBatches = nil
 			}
 		}

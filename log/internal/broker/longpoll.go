@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/buffers"
 	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/replica"
 	"github.com/millrace/millrace/log/internal/server"
@@ -194,9 +195,9 @@ func (f *fetchState) stream(part *fetchPart, unread *storage.Stored) {
 
 // join concatenates the records of two reads.
 func (f *fetchState) join(first, second []byte) []byte {
-	both := append(append(server.GetBuffer(len(first) + len(second))[:0], first...), second...)
-	server.PutBuffer(first, f.c.opts.Strict)
-	server.PutBuffer(second, f.c.opts.Strict)
+	both := append(append(buffers.Get(len(first) + len(second))[:0], first...), second...)
+	buffers.Put(first, f.c.opts.Strict)
+	buffers.Put(second, f.c.opts.Strict)
 	return both
 }
 

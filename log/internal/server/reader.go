@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/millrace/millrace/internal/buffers"
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
@@ -148,7 +149,7 @@ func (r *reader) receive(f *frame) (err error) {
 	if err != nil {
 		return fmt.Errorf("reserve memory: %w", err)
 	}
-	f.rest = GetBuffer(n)
+	f.rest = buffers.Get(n)
 	if r.unauthenticated || f.Size <= privateBytes || n <= r.in.Buffered() {
 		return r.readBody(f.rest, nil)
 	}
@@ -173,7 +174,7 @@ func (r *reader) reserveSmall(size int64) (Reservation, error) {
 func (r *reader) receiveLarge(f *frame, n int) (err error) {
 	held, m := r.reserveWhole(int64(n))
 	if held.size > 0 {
-		f.rest = GetBuffer(n)
+		f.rest = buffers.Get(n)
 	} else {
 		f.rest, f.mapped = mapBuffer(n)
 	}
@@ -188,7 +189,7 @@ func (r *reader) receiveLarge(f *frame, n int) (err error) {
 // the budget to use. A quick client may use the small budget to bypass slow clients.
 func (r *reader) reserveWhole(size int64) (Reservation, *Memory) {
 	large, small := r.srv.requestMemory, r.srv.smallRequestMemory
-	if size > maxKeptBuffer {
+	if size > buffers.MaxPooled {
 		return Reservation{}, large
 	}
 	if held, ok := large.TryReserve(size, large.capacity/2); ok {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millrace/millrace/internal/buffers"
 	"github.com/millrace/millrace/log/internal/wire"
 )
 
@@ -135,8 +136,8 @@ func (c *conn) sendStream(s *wire.Stream, p *progress) error {
 
 // copyStream writes a stream from a position on, through one buffer.
 func (c *conn) copyStream(s *wire.Stream, at int64, p *progress) error {
-	buf := GetBuffer(ChunkBytes)
-	defer PutBuffer(buf, c.srv.opts.Strict)
+	buf := buffers.Get(ChunkBytes)
+	defer buffers.Put(buf, c.srv.opts.Strict)
 	for size := int64(s.Size); at < size; {
 		piece := buf[:min(ChunkBytes, size-at)]
 		if _, err := s.Source.ReadAt(piece, at); err != nil {

@@ -38,13 +38,3 @@ func (p *pieces) Write(b []byte) (int, error) {
 	}
 	return len(b), nil
 }
-
-func TestBuffersOfEverySizeHaveAPool(t *testing.T) {
-	for n := minKeptBuffer; n <= maxKeptBuffer; n *= 2 {
-		for _, n := range []int{n, min(n+1, maxKeptBuffer)} {
-			if size, pool := bufferSize(n); size < n || size > n+n/4 || pool >= len(buffers) {
-				t.Errorf("%d bytes get %d from pool %d of %d", n, size, pool, len(buffers))
-			}
-		}
-	}
-}
