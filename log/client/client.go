@@ -53,9 +53,3 @@ type Cluster interface {
 	// Broker returns a requestor for one broker. It does not retry.
 	Broker(id int32) kmsg.Requestor
 }
-
-// recycler is a broker's requestor that reads each partition's records into a buffer of
-// their own, and can use it again. The log in this process has one.
-type recycler interface {
-	Recycle(records []byte)
-}

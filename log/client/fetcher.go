@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/buffers"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/record"
 )
@@ -35,7 +36,7 @@ type FetcherOptions struct {
 	MaxWait time.Duration
 	// PartitionMaxBytes limits one partition's data in a response; default 1 MiB.
 	PartitionMaxBytes int32
-	// MaxBytes limits one response; default 16 MiB.
+	// MaxBytes limits one response; default nearly 16 MiB.
 	MaxBytes int32
 	// BufferBytes limits prefetched data over all cursors; default 64 MiB. Beyond it,
 	// only cursors blocked in Next are fetched. With many cursors, each gets less than
@@ -48,7 +49,7 @@ type FetcherOptions struct {
 func (o *FetcherOptions) defaults() {
 	o.MaxWait = cmp.Or(o.MaxWait, defaultMaxWait)
 	o.PartitionMaxBytes = cmp.Or(o.PartitionMaxBytes, 1<<20)
-	o.MaxBytes = cmp.Or(o.MaxBytes, 16<<20)
+	o.MaxBytes = cmp.Or(o.MaxBytes, buffers.MaxPooled-256<<10) // with room for what a response has besides records
 	o.BufferBytes = cmp.Or(o.BufferBytes, 64<<20)
 	o.DecompressBytes = cmp.Or(o.DecompressBytes, record.MaxBytes)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/internal/wait"
-	"github.com/millrace/millrace/log"
 )
 
 // scripted is a Cluster of one broker and one partition t/0 whose answers to
@@ -116,58 +114,6 @@ func TestPartitionOpenTwice(t *testing.T) {
 			t.Fatalf("a partition that is not there: %v", err)
 		}
 	})
-}
-
-// The log in this process takes released buffers back. That must not touch the ranges that are
-// still held, of the same response or of earlier ones.
-func TestReleaseLeavesOtherRangesIntact(t *testing.T) {
-	const partitions, each = maxSharedPartitions + 2, 20
-	ctx, c := testContext(t), newTestClient(openNode(t).Session(log.SessionOptions{}))
-	if err := c.EnsureTopics(ctx, TopicSpec{Name: "t", Partitions: partitions}); err != nil {
-		t.Fatal(err)
-	}
-	value := func(partition int32, offset int64) string {
-		return strings.Repeat(fmt.Sprintf("%02d/%02d ", partition, offset), 1000)
-	}
-	p := c.NewProducer(ProducerOptions{BatchBytes: 8 << 10})
-	defer p.Close()
-	f := c.NewFetcher(FetcherOptions{PartitionMaxBytes: 8 << 10})
-	defer f.Close()
-	for i := range int32(partitions) {
-		for offset := range int64(each) {
-			if err := p.Append("t", i, 0, nil, []byte(value(i, offset))); err != nil {
-				t.Fatal(err)
-			}
-		}
-		f.Open(TopicPartition{"t", i}, 0)
-	}
-	if err := p.Flush(ctx); err != nil {
-		t.Fatal(err)
-	}
-	var held []*Fetched
-	for left, rng := int64(partitions*each), random(t); left > 0; {
-		_, got, err := f.Next(ctx)
-		if err != nil || got.recycler == nil {
-			t.Fatalf("%+v, %v: want a range that can be recycled", got, err)
-		}
-		left -= got.Next - got.From
-		if rng.IntN(2) == 0 {
-			held = append(held, got)
-		} else {
-			got.Release()
-			got.Release() // must not give the buffer to two fetches
-		}
-	}
-	var it Records
-	for _, got := range held {
-		next := got.From
-		for it.Reset(got); it.Next() && string(it.Value) == value(got.Partition.Partition, next); {
-			next++
-		}
-		if next != got.Next {
-			t.Errorf("%s: offset %d has changed (%v)", got.Partition, next, it.Err())
-		}
-	}
 }
 
 // A reader of two brokers hung: one loop had gone to sleep because the other's data filled the

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -26,10 +25,6 @@ const (
 	idleAfter   = 30
 	idleMaxWait = time.Second // less than staleAfter
 )
-
-// maxSharedPartitions is how many partitions may share one response's memory. Beyond it
-// each gets a copy, so that the slowest does not pin megabytes for a few records.
-const maxSharedPartitions = 8
 
 // fetchLoop keeps one Fetch in flight at one broker.
 type fetchLoop struct {
@@ -59,11 +54,10 @@ func (l *fetchLoop) run() {
 				return
 			}
 		}
-		broker := l.f.c.cluster.Broker(l.broker)
-		resp, err := broker.Request(l.f.ctx, req)
+		resp, memory, err := fetch(l.f.ctx, l.f.c.cluster.Broker(l.broker), req)
 		if err == nil {
-			pool, _ := broker.(recycler)
-			err = l.deliver(resp.(*kmsg.FetchResponse), parts, pool)
+			err = l.deliver(resp, parts, memory)
+			memory.Recycle(nil)
 		}
 		if err == nil {
 			b = backoff{}
@@ -162,7 +156,7 @@ func (l *fetchLoop) failed(parts []fetching) {
 }
 
 // deliver distributes a response to the cursors. It returns only top-level errors.
-func (l *fetchLoop) deliver(resp *kmsg.FetchResponse, parts []fetching, pool recycler) error {
+func (l *fetchLoop) deliver(resp *kmsg.FetchResponse, parts []fetching, memory *fetchMemory) error {
 	if err := brokerError(resp.ErrorCode, nil, "fetch"); err != nil {
 		return err
 	}
@@ -190,10 +184,9 @@ func (l *fetchLoop) deliver(resp *kmsg.FetchResponse, parts []fetching, pool rec
 		var err error
 		a := answers[p.c.Partition]
 		if a != nil && a.ErrorCode == 0 {
-			if pool == nil && len(parts) > maxSharedPartitions {
-				a.RecordBatches = bytes.Clone(a.RecordBatches)
-			}
-			got, err = l.f.read(p, a, pool) // outside of the lock: it checks every byte
+			var owner recycler
+			a.RecordBatches, owner = memory.lend(a.RecordBatches, received)
+			got, err = l.f.read(p, a, owner) // outside of the lock: it checks every byte
 		} else if a != nil && a.ErrorCode == kerr.OffsetOutOfRange.Code {
 			l.f.completeRange(p.c.Partition, a)
 		}
@@ -268,12 +261,12 @@ func (c *Cursor) resize(got *Fetched, a *kmsg.FetchResponseTopicPartition, recei
 }
 
 // read validates a partition's record data and filters out invisible batches.
-func (f *Fetcher) read(p fetching, a *kmsg.FetchResponseTopicPartition, pool recycler) (*Fetched, error) {
+func (f *Fetcher) read(p fetching, a *kmsg.FetchResponseTopicPartition, owner recycler) (*Fetched, error) {
 	got := &Fetched{
 		Partition: p.c.Partition, From: p.offset, Next: p.offset,
 		HighWatermark: a.HighWatermark, LastStable: a.LastStableOffset, LogStart: a.LogStartOffset,
 		Bytes: len(a.RecordBatches), decompressBytes: f.o.DecompressBytes,
-		buffer: a.RecordBatches, recycler: pool,
+		buffer: a.RecordBatches, recycler: owner,
 	}
 	var aborted *abortedFilter
 	if f.o.Isolation == ReadCommitted {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +43,7 @@ type kgoCluster struct {
 // effect. A connection serves one request at a time and JoinGroup blocks until all
 // members join, so each member of a group needs its own client.
 //
-// Concurrent fetches and InitProducerId use further connections, which close with cl. They are
+// Fetches and InitProducerId use further connections, which close with cl. They are
 // dialled and authenticated like cl's, but its hooks and logger do not see them.
 func FromKgo(cl *kgo.Client) Cluster { return newKgoCluster(cl, nil) }
 
@@ -160,20 +161,33 @@ func (b kgoBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 		}
 		return b.produce(ctx, r)
 	case *kmsg.FetchRequest:
-		if len(r.Topics) > 0 && r.Topics[0].TopicID == ([16]byte{}) {
-			req = cappedFetch{r, 12} // version 13 requires topic ids
+		resp, _, err := b.fetch(ctx, r) // the caller may keep it
+		if err != nil {
+			return nil, err
 		}
-		return b.alone(ctx, req)
+		return resp, nil
 	case *kmsg.InitProducerIDRequest: // it may wait for the last transaction's markers
-		return b.alone(ctx, req)
+		to, release := b.k.spares.borrow(b.id)
+		defer release()
+		return b.through(ctx, to, req)
 	}
 	return b.k.watchdog.do(ctx, b.id, b.broker, req)
 }
 
-// alone sends a request that the broker may hold, so that it holds up no other.
-func (b kgoBroker) alone(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	to, release := b.k.spares.borrow(b.id, req.Key() == kmsg.Fetch.Int16())
+// fetch returns the response, and the pooled buffer that its records are in, if any.
+func (b kgoBroker) fetch(ctx context.Context, r *kmsg.FetchRequest) (*kmsg.FetchResponse, []byte, error) {
+	to, release := b.k.spares.borrow(b.id)
 	defer release()
+	req := &pooledFetch{FetchRequest: r, encoded: to.encoded}
+	resp, err := b.through(ctx, to, req)
+	if err != nil {
+		return nil, nil, err
+	}
+	return cmp.Or(req.response, resp.(*kmsg.FetchResponse)), req.buffer, nil
+}
+
+// through sends a request through a spare.
+func (b kgoBroker) through(ctx context.Context, to spare, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := b.k.watchdog.do(ctx, b.id, to, req)
 	if errors.Is(err, kgo.ErrClientClosed) && b.k.cl.Context().Err() == nil {
 		err = fmt.Errorf("broker %d has another address: %w", b.id, ErrRetriable)
@@ -201,13 +215,6 @@ type capped struct {
 }
 
 func (c capped) MaxVersion() int16 { return c.max }
-
-type cappedFetch struct {
-	*kmsg.FetchRequest
-	max int16
-}
-
-func (c cappedFetch) MaxVersion() int16 { return c.max }
 
 // borrowedProduce is a produce request that borrows the caller's record bytes until
 // release. Encoding it later yields no topics.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -32,9 +33,15 @@ type brokerSpares struct {
 	address  string
 	lifetime context.Context // of the spares
 	end      context.CancelFunc
-	fetching bool // the client's own connection for fetches is in use
-	idle     []kmsg.Requestor
+	idle     []spare
 	opened   int
+}
+
+// spare is a way to one broker.
+type spare struct {
+	kmsg.Requestor
+	// encoded hands a Fetch to the fetchConn that it is written to. It is nil for the client's own connections.
+	encoded *atomic.Pointer[pooledFetch]
 }
 
 // locate records a broker's address.
@@ -55,28 +62,18 @@ func (s *spares) locate(broker int32, host string, port int32) {
 
 // borrow returns a way to a broker on which a request waits for no other, if there is one.
 // The caller calls release when the request has returned.
-func (s *spares) borrow(broker int32, fetch bool) (to kmsg.Requestor, release func()) {
+func (s *spares) borrow(broker int32) (to spare, release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	own, b := s.cl.Broker(int(broker)), s.brokers[broker]
-	switch {
-	case b == nil:
-		return own, func() {}
-	case fetch && !b.fetching:
-		b.fetching = true
-		return own, s.locked(func() { b.fetching = false })
-	case len(b.idle) == 0 && !s.open(b):
-		return own, func() {}
+	b := s.brokers[broker]
+	if b == nil || len(b.idle) == 0 && !s.open(b) {
+		return spare{Requestor: s.cl.Broker(int(broker))}, func() {}
 	}
 	to, b.idle = b.idle[len(b.idle)-1], b.idle[:len(b.idle)-1]
-	return to, s.locked(func() { b.idle = append(b.idle, to) })
-}
-
-func (s *spares) locked(f func()) func() {
-	return func() {
+	return to, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		f()
+		b.idle = append(b.idle, to)
 	}
 }
 
@@ -85,20 +82,28 @@ func (s *spares) open(b *brokerSpares) bool {
 	if b.opened == maxSpares || b.lifetime.Err() != nil {
 		return false
 	}
-	spare, err := kgo.NewClient(append(connectionOptions(s.cl), kgo.SeedBrokers(b.address))...)
+	encoded := new(atomic.Pointer[pooledFetch])
+	dial := s.cl.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error)) // it includes TLS
+	cl, err := kgo.NewClient(append(connectionOptions(s.cl), kgo.SeedBrokers(b.address),
+		kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := dial(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			return &fetchConn{Conn: conn, encoded: encoded}, nil
+		}))...)
 	if err != nil {
 		return false
 	}
-	context.AfterFunc(b.lifetime, spare.Close)
-	b.idle, b.opened = append(b.idle, spare.SeedBrokers()[0]), b.opened+1
+	context.AfterFunc(b.lifetime, cl.Close)
+	b.idle, b.opened = append(b.idle, spare{cl.SeedBrokers()[0], encoded}), b.opened+1
 	return true
 }
 
-// connectionOptions returns the options with which cl connects. Its others could make a spare
+// connectionOptions returns the options with which cl connects, except its dialer. Its others could make a spare
 // consume, or register hooks twice.
 func connectionOptions(cl *kgo.Client) []kgo.Opt {
 	opts := []kgo.Opt{kgo.DisableClientMetrics()}
-	opts = inherit[func(context.Context, string, string) (net.Conn, error)](opts, cl, kgo.Dialer) // it includes TLS
 	opts = inherit[string](opts, cl, kgo.ClientID)
 	opts = inherit[*kversion.Versions](opts, cl, kgo.MaxVersions)
 	opts = inherit[int32](opts, cl, kgo.BrokerMaxReadBytes)
