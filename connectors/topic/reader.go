@@ -150,7 +150,7 @@ func wrapError(err error) error {
 // decodeFetch decodes records of the current fetch and returns their size in bytes.
 func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 	size := 0
-	it := &r.records
+	it, plain := &r.records, r.plain()
 	for r.taken() < r.batchRows && size < budget {
 		if !r.held && !it.Next() {
 			if err := it.Err(); err != nil {
@@ -166,6 +166,13 @@ func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 		}
 		var halt error
 		switch {
+		case plain && it.Value != nil && it.HeaderCount == 0:
+			if err := r.decoder.Decode(it.Value); err != nil {
+				r.fail(&it.Record, err)
+				break
+			}
+			r.pos.Offset = append(r.pos.Offset, it.Offset)
+			r.out.Timestamps = append(r.out.Timestamps, it.Timestamp*1000)
 		case r.intake && it.Key != nil && !r.takeKey(&it.Record):
 		case r.intake && it.Value != nil && len(bytes.TrimSpace(it.Value)) == 0:
 			halt = r.addBlank(ctx, &it.Record)
@@ -181,6 +188,11 @@ func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 		size += len(it.Key) + len(it.Value)
 	}
 	return size, nil
+}
+
+// plain reports whether a record's value is all that its one row needs. Such records bypass add.
+func (r *reader) plain() bool {
+	return !r.intake && !r.table && r.parts == nil && r.keys == nil && r.changes == nil && r.messages == nil && r.unpacker == nil
 }
 
 // add adds a record to the batch, or else to the errors. It returns an error that is not the record's fault.
