@@ -63,6 +63,8 @@ func BenchmarkAggregate(b *testing.B) {
 		{{"n", "count()"}, {"spend", "sum(share)"}},
 		{{"low", "min(price)"}, {"high", "max(share)"}, {"mean", "avg(share)"}},
 		{{"kinds", "count_distinct(price)"}},
+		{{"kinds", "count_distinct(price)"}, {"rare", "count_distinct(price) where share > 99"}},
+		{{"low", "count_distinct(price) where share < 50"}, {"high", "count_distinct(price) where share >= 50"}},
 		{{"slow", "p99(price)"}},
 		{{"kinds", "approx_count_distinct(price)"}},
 		{{"price", "last(price)"}},

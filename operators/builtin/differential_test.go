@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/big"
 	"math/rand/v2"
+	"slices"
 	"sort"
 	"strings"
 	"testing"
@@ -120,8 +121,9 @@ func (n naive) result(key string, rows []event, end int64) string {
 		sort.Slice(sorted, func(i, j int) bool { return sorted[i] < sorted[j] || sorted[j] != sorted[j] && sorted[i] == sorted[i] })
 		lowShare, highShare = show(sorted[0]+0), show(sorted[len(sorted)-1]+0)
 	}
-	line := fmt.Sprintf("%s %d %d %s %s %s %s %s %s %s %s %d @%d", key, len(rows), len(prices), total, mean,
-		exactly(shares, 1), exactly(shares, int64(len(shares))), lowShare, highShare, firstAd(rows), lastSeen(rows), distinctShares(shares), end-1)
+	line := fmt.Sprintf("%s %d %d %s %s %s %s %s %s %s %s %d %d %d @%d", key, len(rows), len(prices), total, mean,
+		exactly(shares, 1), exactly(shares, int64(len(shares))), lowShare, highShare, firstAd(rows), lastSeen(rows), distinctShares(shares),
+		distinctShares(sharesWhere(rows, func(e event) bool { return e.at%2 == 0 })), distinctShares(sharesWhere(rows, func(e event) bool { return e.price == int64(3) })), end-1)
 	if overflow {
 		return "errors: " + line + failure(n.group(key, rows[0]), "total: "+aggfunc.ErrOverflow.Error())
 	}
@@ -203,6 +205,10 @@ func distinctShares(shares []float64) int {
 	return len(seen)
 }
 
+func sharesWhere(rows []event, holds func(event) bool) []float64 {
+	return values[float64](slices.DeleteFunc(slices.Clone(rows), func(e event) bool { return !holds(e) }), func(e event) any { return e.share })
+}
+
 func show(v any) string {
 	if v == nil {
 		return "null"
@@ -234,6 +240,7 @@ func TestAggregateAgainstNaiveModel(t *testing.T) {
 				{"rows", "count()"}, {"prices", "count(price)"}, {"total", "sum(price)"}, {"mean", "avg(price)"},
 				{"shares", "sum(share)"}, {"share", "avg(share)"}, {"low", "min(share)"}, {"high", "max(share)"},
 				{"first", "min(ad)"}, {"last", "max(seen)"}, {"kinds", "count_distinct(share)"},
+				{"good", "count_distinct(share) where ok"}, {"cheap", "count_distinct(share) where price == 3"},
 			}},
 			Schema: operatortest.Schema(t, eventSchema), OutOfOrder: n.outOfOrder, Want: n.results(events),
 		}

@@ -33,13 +33,15 @@ var expiring = []struct {
 	}},
 	{"totals", func(expire string) operatortest.Case {
 		return operatortest.Case{Spec: aggregateSpec, Config: operatortest.Config{"by": "k", "expire": expire,
-			"compute": operatortest.Map{{"n", "count()"}, {"d", "count_distinct(v)"}, {"f", "first(id)"}}}}
+			"compute": operatortest.Map{{"n", "count()"}, {"d", "count_distinct(v)"}, {"e", "count_distinct(v) where id % 2 == 0"}, {"f", "first(id)"}}}}
 	}, func(rows []rigRow) string {
-		distinct := map[int64]bool{}
+		distinct, even := map[int64]bool{}, map[int64]bool{}
 		for _, r := range rows {
-			distinct[r.v] = true
+			if distinct[r.v] = true; r.id%2 == 0 {
+				even[r.v] = true
+			}
 		}
-		return fmt.Sprintf("%d %d %d %d ", rows[0].k, len(rows), len(distinct), rows[0].id)
+		return fmt.Sprintf("%d %d %d %d %d ", rows[0].k, len(rows), len(distinct), len(even), rows[0].id)
 	}},
 }
 

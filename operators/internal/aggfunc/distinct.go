@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-var distinctFunction = &Function{
+// CountDistinct is the count_distinct function.
+var CountDistinct = &Function{
 	Name: "count_distinct",
 	Doc:  "the exact number of distinct non-null values; state grows with that number",
 	plan: func(arg columnar.Type) (*Plan, error) {

@@ -34,6 +34,7 @@ const (
 	carriedVersion   = 4 // sessions keep the elements of earlier panes in one namespace
 	undoVersion      = 5 // tumbling windows do not store the early results that they emitted
 	stepsVersion     = 6 // windows close in steps, and store how far they are
+	sharedVersion    = 7 // distinct counts share sets; only an aggregate that has such sets gets this version
 )
 
 //go:embed aggregate.md
@@ -105,6 +106,9 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if w.Panes == 1 && w.Steps == nil && w.Gap == 0 {
+		compute.shareSets()
+	}
 	plan := &operators.Plan{
 		Output:         output,
 		Columns:        [][]string{verb.ColumnsOf(c.Schema, compute.programs, by.Names...)},
@@ -123,6 +127,9 @@ func planAggregate(in operators.PlanInput) (*operators.Plan, error) {
 		New: func() (operators.Operator, error) {
 			return newAggregate(output, len(by.Names), w, f, compute, emit), nil
 		},
+	}
+	if compute.sharedSets > 0 {
+		plan.StateVersion = sharedVersion
 	}
 	if f != nil {
 		plan.Timing.Reach = 0 // it carries keys from window to window

@@ -38,8 +38,10 @@ type computation struct {
 	calls     []call
 	layout    statestore.Layout
 	key       []columnar.Kind // of the groups
-	elements  int             // how many calls keep elements
+	elements  int             // the number of tables of elements
 	multisets bool            // elements have row counts; see aggfunc.Multiset
+	// sharedSets is how many of the tables of elements, the last ones, belong to several calls; see shareSets.
+	sharedSets int
 	// reserved is the number of leading words of a group that belong to no call.
 	reserved int
 	// maxElements is the number of state spaces available for elements.
@@ -69,6 +71,10 @@ type call struct {
 	args     []int // indexes into programs
 	arg, by  int   // the first two of them; -1 for none
 	distance int   // of previous and next, in rows
+	// counted is the argument of a count_distinct with its type, as in the state's layout; else empty.
+	counted string
+	// conditional is set if the call has a `where`.
+	conditional bool
 	// shared is set if an earlier call maintains this call's state.
 	shared bool
 	// tried is set if a result that fails is null.
@@ -163,7 +169,10 @@ func (c *computation) add(e spec.Entry, parsed *expr.Call, schema *columnar.Sche
 		c.warnings = append(c.warnings, w)
 	}
 	k, result := newCall(f, e.Value.At(parsed.From), plan, args), plan.Result
-	k.tried = parsed.Tried && plan.MayFail
+	k.tried, k.conditional = parsed.Tried && plan.MayFail, parsed.Where.Text != ""
+	if f == aggfunc.CountDistinct {
+		k.counted = verb.Unspaced(args[0].Text) + ": " + c.programs[k.arg].Type().Values()
+	}
 	result.Nullable = result.Nullable || k.tried
 	c.columns, c.calls = append(c.columns, columnar.Column{Name: e.Key, Type: result}), append(c.calls, k)
 	c.mayFail = c.mayFail || plan.MayFail

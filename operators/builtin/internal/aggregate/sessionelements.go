@@ -60,7 +60,7 @@ const manyElements = 32
 
 // openSessionElements returns the sessionElements of each count_distinct.
 func openSessionElements(s *windowState, v, scratch *statestore.View) (all []*sessionElements, err error) {
-	seen, err := scratch.Tables(elementSpace, elementLayout)
+	seen, err := scratch.Tables(elementSpace, statestore.Layout{})
 	if err != nil {
 		return nil, err
 	}

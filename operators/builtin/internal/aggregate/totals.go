@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// State versions of an aggregate without window, besides histogramVersion.
+// State versions of an aggregate without window, besides histogramVersion and sharedVersion.
 const (
 	totalsVersion  = 1
 	orderedVersion = 4 // over a table, min_by and max_by store the second argument with the result
@@ -76,6 +76,9 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 	if compute.elements > compute.maxElements {
 		return nil, spec.Errorf(list.Pos, "range", "an aggregate over a table has at most %d functions that keep values", compute.maxElements)
 	}
+	if !ofTable {
+		compute.shareSets()
+	}
 	layout := fmt.Sprintf("by {%s} compute %s", by, compute.layoutText())
 	plan := &operators.Plan{
 		Output: output, Table: &operators.Table{Key: key}, Class: operators.Convergent, Key: [][]string{key},
@@ -103,6 +106,9 @@ func planTotals(c *verb.Reader, in operators.PlanInput, by verb.Key) (*operators
 	}
 	if ofTable && slices.ContainsFunc(compute.calls, func(k call) bool { return k.by >= 0 }) {
 		plan.StateVersion, plan.OldestState = orderedVersion, totalsVersion
+	}
+	if compute.sharedSets > 0 {
+		plan.StateVersion, plan.OldestState = sharedVersion, totalsVersion
 	}
 	for _, p := range compute.programs {
 		plan.Notes = append(plan.Notes, verb.Note("argument", p))

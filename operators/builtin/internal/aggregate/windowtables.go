@@ -7,12 +7,6 @@ import (
 	"github.com/millrace/millrace/statestore"
 )
 
-// An element has no value, except in a multiset, where it has a row count.
-var (
-	elementLayout  = statestore.Layout{}
-	multisetLayout = statestore.Layout{Words: 1}
-)
-
 // windowTables holds the state tables of all windows, by window end.
 type windowTables struct {
 	rows     *statestore.Tables
@@ -26,12 +20,12 @@ func (f *windowTables) open(family func(uint8, statestore.Layout) (*statestore.T
 	if f.rows, err = family(space, c.layout); err != nil {
 		return err
 	}
-	layout := elementLayout
-	if c.multisets {
-		layout = multisetLayout
-	}
 	f.elements = make([]*statestore.Tables, c.elements)
 	for i := range f.elements {
+		var layout statestore.Layout
+		if c.multisets || i >= c.elements-c.sharedSets {
+			layout.Words = 1 // a row count, or a bit per call
+		}
 		if f.elements[i], err = family(space+elementSpace+uint8(i), layout); err != nil {
 			return err
 		}
