@@ -51,23 +51,38 @@ type KeyEncoder struct {
 // into, whose memory is reused. Rows outside Sel get an empty key, and an
 // undefined hash and partition.
 func (e *KeyEncoder) Encode(b *Batch, cols []int, statePartitions int32, into *Keys) {
+	if hashed := e.encode(b, cols, statePartitions, into); hashed {
+		return
+	}
+	into.Hash = resize(into.Hash, b.Rows)
+	into.Partition = resize(into.Partition, b.Rows)
+	off, data := into.Off, into.Data
+	for _, i := range e.rows(b) {
+		h := xxh3.Hash(data[off[i]:off[i+1]])
+		into.Hash[i] = h
+		into.Partition[i] = PartitionOf(h, statePartitions)
+	}
+}
+
+// EncodeValues is like Encode for bytes that are stored or compared, but not looked up. It leaves Hash and
+// Partition empty.
+func (e *KeyEncoder) EncodeValues(b *Batch, cols []int, into *Keys) {
+	e.encode(b, cols, 1, into)
+	into.Hash, into.Partition = into.Hash[:0], into.Partition[:0]
+}
+
+// encode sets Off and Data. It reports whether the fast path applied, which also sets Hash and Partition.
+func (e *KeyEncoder) encode(b *Batch, cols []int, statePartitions int32, into *Keys) (hashed bool) {
 	rows := e.rows(b)
 	b = listsAsBytes(b, cols, rows)
 	if len(cols) == 1 && encodeOne(b.Cols[cols[0]], rows, b.Rows, statePartitions, into) {
-		return
+		return true
 	}
 	e.measure(b, cols, rows, into)
 	for _, c := range cols {
 		e.write(b.Cols[c], rows, into.Data)
 	}
-	into.Hash = resize(into.Hash, b.Rows)
-	into.Partition = resize(into.Partition, b.Rows)
-	off, data := into.Off, into.Data
-	for _, i := range rows {
-		h := xxh3.Hash(data[off[i]:off[i+1]])
-		into.Hash[i] = h
-		into.Partition[i] = PartitionOf(h, statePartitions)
-	}
+	return false
 }
 
 // rows returns b.Sel, expanding nil to all rows.

@@ -9,6 +9,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -135,6 +136,11 @@ func TestKeysOrderAndDecode(t *testing.T) {
 		var keys Keys
 		new(KeyEncoder).Encode(keyBatch(t, types, rows, sel), cols, 16, &keys)
 		checkKeys(t, types, rows, sel, &keys)
+		var values Keys
+		new(KeyEncoder).EncodeValues(keyBatch(t, types, rows, sel), cols, &values)
+		if !bytes.Equal(values.Data, keys.Data) || !slices.Equal(values.Off, keys.Off) || len(values.Hash) > 0 {
+			t.Fatalf("%v: values %v, keys %v", types, values, keys)
+		}
 	}
 }
 

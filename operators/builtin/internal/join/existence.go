@@ -105,7 +105,7 @@ func (j *existenceJoin) Open(ctx *operators.Context) (err error) {
 
 func (j *existenceJoin) Process(input int, b *columnar.Batch, _ operators.Output) error {
 	if input == 0 {
-		keys := j.encodeKeys(b, j.stored)
+		keys := j.keys.KeysOf(b, j.stored)
 		j.rows.Of(b, j.columns)
 		j.changes.Add(b, &keys, &j.rows.Keys)
 		return j.traces.Add(0, b, &keys, nil)
@@ -114,7 +114,7 @@ func (j *existenceJoin) Process(input int, b *columnar.Batch, _ operators.Output
 	if len(j.sel) == 0 {
 		return nil
 	}
-	keys, right := j.encodeKeys(b, j.element), j.right.At(0)
+	keys, right := j.keys.KeysOf(b, j.element), j.right.At(0)
 	j.slots = slices.Grow(j.slots[:0], len(j.sel))[:len(j.sel)]
 	if err := right.Upsert((*statestore.Keys)(&keys), j.sel, j.slots); err != nil {
 		return err
@@ -127,14 +127,6 @@ func (j *existenceJoin) Process(input int, b *columnar.Batch, _ operators.Output
 		}
 	}
 	return j.traces.Add(1, b, b.Keys, j.sel)
-}
-
-// encodeKeys returns keys of some columns, in the partitions of b.
-func (j *existenceJoin) encodeKeys(b *columnar.Batch, columns []int) columnar.Keys {
-	j.keys.Of(b, columns)
-	keys := j.keys.Keys
-	keys.Partition = b.Keys.Partition
-	return keys
 }
 
 // FlushEpoch implements operators.EpochFlusher.

@@ -117,8 +117,7 @@ func (j *tablesJoin) Process(input int, b *columnar.Batch, _ operators.Output) e
 	j.rows.Of(b, j.columns[input])
 	keys := *b.Keys
 	if input == j.many || j.bothMany {
-		j.keys.Of(b, j.stored[input])
-		keys.Off, keys.Data, keys.Hash = j.keys.Off, j.keys.Data, j.keys.Hash
+		keys = j.keys.KeysOf(b, j.stored[input])
 	}
 	if input != j.many && !j.full && !j.counted[input] {
 		// Null equals nothing, except in a full join: the two rows alone would have the same key.

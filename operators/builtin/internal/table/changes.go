@@ -63,5 +63,13 @@ type Encoded struct {
 	columnar.Keys
 }
 
-// Of encodes the given columns of b's selected rows.
-func (e *Encoded) Of(b *columnar.Batch, cols []int) { e.encoder.Encode(b, cols, 1, &e.Keys) }
+// Of encodes the given columns of b's selected rows, without hashes.
+func (e *Encoded) Of(b *columnar.Batch, cols []int) { e.encoder.EncodeValues(b, cols, &e.Keys) }
+
+// KeysOf is like Of, and returns keys that can be looked up, in the partitions of b.Keys.
+func (e *Encoded) KeysOf(b *columnar.Batch, cols []int) columnar.Keys {
+	e.encoder.Encode(b, cols, 1, &e.Keys)
+	keys := e.Keys
+	keys.Partition = b.Keys.Partition
+	return keys
+}

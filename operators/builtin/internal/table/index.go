@@ -70,9 +70,8 @@ func (x *Index) Open(v *statestore.View) (err error) {
 // Apply passes changes to apply, which must store them in the table, and indexes them. b can be
 // partitioned by other columns than the key; apply gets it with the table's keys.
 func (x *Index) Apply(b *columnar.Batch, apply func(*columnar.Batch) error) error {
-	x.keys.Of(b, x.key)
-	keys := x.keys.Keys
-	x.batch, keys.Partition = *b, b.Keys.Partition
+	keys := x.keys.KeysOf(b, x.key)
+	x.batch = *b
 	x.batch.Keys = &keys
 	switch err := apply(&x.batch); {
 	case err != nil || b.Pos != nil && b.Pos.Reading != 0: // a snapshot takes effect later
