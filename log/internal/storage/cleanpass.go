@@ -244,6 +244,9 @@ func (p *cleanPass) eachBatch(s *logSegment, f func(pos int64, h *record.Header,
 		if err == io.EOF {
 			return nil
 		}
+		if err == nil && h.LastOffset() >= s.End { // no later batch would show that the last one's offset is too high
+			err = fmt.Errorf("%w: offset %d", segment.ErrBadBatch, h.BaseOffset)
+		}
 		if err == nil {
 			p.batch, err = sc.Bytes(pos, h.Size())
 		}

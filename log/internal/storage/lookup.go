@@ -74,7 +74,7 @@ func (rd *reader) searchTime(timestampMs, from, upTo int64) (at TimestampOffset,
 			break
 		}
 		if h.BaseOffset >= upTo {
-			return at, false, nil
+			return at, false, v.classify(v.checkPlace(pos, &h))
 		}
 		if h.MaxTimestamp >= timestampMs && h.LastOffset() >= from {
 			at, ok, err = v.recordWithTime(&h, pos, func(r *record.Record) bool {
@@ -83,6 +83,8 @@ func (rd *reader) searchTime(timestampMs, from, upTo int64) (at TimestampOffset,
 			if ok || err != nil {
 				return at, ok && at.Offset < upTo, err
 			}
+		} else {
+			err = v.pass(pos, &h)
 		}
 		pos += int64(h.Size())
 	}
@@ -167,11 +169,14 @@ func (v *view) refresh() {
 	v.size, v.end = v.handle.seg.Size, v.handle.seg.End
 }
 
-// recordWithTime reads one batch and returns its first matching record.
+// recordWithTime reads and verifies the next batch, and returns its first matching record.
 func (v *view) recordWithTime(h *record.Header, pos int64, match func(*record.Record) bool) (TimestampOffset, bool, error) {
 	batch := make([]byte, h.Size())
 	if n, err := v.handle.file.ReadAt(batch, pos); n < len(batch) {
 		return TimestampOffset{}, false, v.classify(fmt.Errorf("read %s at %d: %w", v.handle.file.Name(), pos, err))
+	}
+	if err := v.verify(batch, pos); err != nil {
+		return TimestampOffset{}, false, v.classify(err)
 	}
 	var found TimestampOffset
 	ok := false

@@ -299,12 +299,19 @@ func (v *view) seek(w *walker, offset int64) (int64, error) {
 		if h.LastOffset() >= offset {
 			return pos, nil
 		}
-		if err := v.checkOrder(pos, h.BaseOffset, h.LastOffset()); err != nil {
+		if err := v.pass(pos, &h); err != nil {
 			return 0, err
 		}
-		v.lowest, pos = h.LastOffset()+1, pos+int64(h.Size())
+		pos += int64(h.Size())
 	}
 	return v.size, nil
+}
+
+// pass judges the offsets of the batch at pos, which is skipped. The next batch shows if they are too high.
+func (v *view) pass(pos int64, h *record.Header) error {
+	err := v.checkOrder(pos, h.BaseOffset, h.LastOffset())
+	v.lowest = h.LastOffset() + 1
+	return err
 }
 
 // limit returns the end position of a read from start: as many batches below upTo as fit
@@ -324,6 +331,9 @@ func (v *view) limit(w *walker, start int64, maxBytes int, upTo int64) (int64, e
 			return 0, v.badBatch(pos, "offset %d", h.BaseOffset)
 		}
 		next := pos + int64(h.Size())
+		if h.LastOffset() >= upTo && pos == start { // a wrong offset would make the reader wait here
+			return pos, v.checkPlace(pos, &h)
+		}
 		if h.LastOffset() >= upTo || next-start > int64(maxBytes) && pos > start {
 			break
 		}
@@ -364,6 +374,14 @@ func (v *view) verify(data []byte, pos int64) error {
 		v.lowest, data, pos = last+1, data[size:], pos+size
 	}
 	return v.checkFollowing(pos, v.lowest)
+}
+
+// checkPlace judges the offsets of the batch at pos by both its neighbours.
+func (v *view) checkPlace(pos int64, h *record.Header) error {
+	if err := v.checkOrder(pos, h.BaseOffset, h.LastOffset()); err != nil {
+		return err
+	}
+	return v.checkFollowing(pos+int64(h.Size()), h.LastOffset()+1)
 }
 
 // checkOrder judges the offsets of the batch at pos by what precedes it. No checksum covers them, and

@@ -157,6 +157,90 @@ func TestWrongOffsetIsNeverRead(t *testing.T) {
 	}
 }
 
+// timedBatches have two records each, a second apart.
+func timedBatches() (batches [][]byte) {
+	for i := range 14 {
+		var b record.Builder
+		b.Append(int64(2*i+1)*1000, []byte{byte(i % 3)}, []byte("a value"), nil)
+		b.Append(int64(2*i+2)*1000, []byte{byte(i % 5)}, []byte("a value"), nil)
+		batches = append(batches, slices.Clone(b.Finish(record.Plain())))
+	}
+	return batches
+}
+
+// A search by time returned the wrong offset of the batch that it found, or found nothing. A read below
+// the log's end waited at such a batch.
+func TestWrongOffsetIsNeverFound(t *testing.T) {
+	for _, compact := range []bool{false, true} {
+		config := smallSegments
+		config.Compact = compact
+		m, donor := twins(t, config, timedBatches()...)
+		l, end := reopen(t, m, config), donor.LogEnd()
+		searches := map[string]func(*Log) (any, bool, error){"the highest timestamp": func(l *Log) (any, bool, error) { return l.MaxTimestamp() }}
+		for i := range end {
+			for _, upTo := range []int64{end, min(i+2, end)} {
+				searches[fmt.Sprintf("second %d below %d", i+1, upTo)] = func(l *Log) (any, bool, error) { return l.OffsetForTimestamp((i+1)*1000, upTo) }
+			}
+			searches[fmt.Sprint("the batch of ", i)] = func(l *Log) (any, bool, error) {
+				data, err := l.Read(i, 1, i|1+1)
+				return string(data), true, err
+			}
+		}
+		for _, b := range layout(t, donor) {
+			for name, search := range searches {
+				want, exists, _ := search(donor)
+				for _, damage := range [][2]int{{7, 1}, {7, 2}, {7, 4}, {7, 8}, {7, 16}, {record.HeaderSize + 3, 4}} { // the last is a record's offset
+					rot(t, m, b, damage[0], byte(damage[1]))
+					if got, found, err := search(l); (got != want || found != exists || err != nil) && !errors.Is(err, ErrCorrupt) {
+						t.Fatalf("compact %v, damage %v at offset %d: for %s, got %v, %v, %v", compact, damage, b.BaseOffset, name, got, found, err)
+					}
+					rot(t, m, b, damage[0], byte(damage[1]))
+					if len(l.Holes()) > 0 {
+						noError(t, l.Verify(t.Context()))
+					}
+				}
+			}
+		}
+	}
+}
+
+// A truncation took a batch whose offset was too high for the first to cut off.
+func TestWrongOffsetMovesNoCut(t *testing.T) {
+	m, donor := twins(t, smallSegments, timedBatches()...)
+	l := reopen(t, m, smallSegments)
+	for _, b := range layout(t, donor) {
+		for i := range donor.LogEnd() * 5 {
+			to, mask := i/5, byte(1)<<(i%5)
+			_, wantPos, wantEnd, _ := donor.findCut(to)
+			rot(t, m, b, 7, mask)
+			if _, pos, end, err := l.findCut(to); (pos != wantPos || end != wantEnd) && !errors.Is(err, ErrCorrupt) {
+				t.Fatalf("offset %d became %d: the cut for %d is at byte %d and offset %d, %v", b.BaseOffset, b.BaseOffset^int64(mask), to, pos, end, err)
+			}
+			rot(t, m, b, 7, mask)
+			if len(l.Holes()) > 0 {
+				noError(t, l.Verify(t.Context()))
+			}
+		}
+	}
+}
+
+// Compaction believed the offset of a segment's last batch, which no other batch of the segment contradicts.
+func TestWrongOffsetIsNeverCompacted(t *testing.T) {
+	config := smallSegments
+	config.Compact = true
+	m, donor := twins(t, config, timedBatches()...)
+	for _, b := range layout(t, donor) {
+		clone := m.KillClone()
+		l := reopen(t, clone, config)
+		rollNow(t, l)
+		rot(t, clone, b, 7, 64)
+		_, _ = l.Clean(t.Context(), time.Now(), l.LogEnd())
+		if holes := l.Holes(); len(holes) != 1 || holes[0].First != b.BaseOffset {
+			t.Errorf("with a wrong offset at %d, compaction has found the holes %v", b.BaseOffset, holes)
+		}
+	}
+}
+
 // Replicas with many holes repair each other as long as each batch is intact in one.
 func TestReplicasRepairEachOther(t *testing.T) {
 	rng := randomSource(t)

@@ -47,10 +47,7 @@ func (v *view) stored(start int64) (*Stored, error) {
 	}
 	h, err := parseHeader(v.handle.file, head[:], start, v.size)
 	if err == nil {
-		err = v.checkOrder(start, h.BaseOffset, h.LastOffset())
-	}
-	if err == nil {
-		err = v.checkFollowing(start+int64(h.Size()), h.LastOffset()+1)
+		err = v.checkPlace(start, &h)
 	}
 	if err != nil {
 		return nil, err

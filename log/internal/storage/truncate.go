@@ -140,10 +140,13 @@ func (l *Log) findCut(to int64) (s *logSegment, pos, newEnd int64, err error) {
 		return v.handle.seg, pos, v.end, nil
 	}
 	h, err := w.header(pos)
+	if err == nil && (v.lowest < to || v.gap) { // or the batch is cut off whatever its offset is
+		err = v.checkPlace(pos, &h)
+	}
 	if err != nil {
 		return nil, 0, 0, v.classify(err)
 	}
-	return v.handle.seg, pos, min(h.BaseOffset, to), nil
+	return v.handle.seg, pos, min(max(h.BaseOffset, v.lowest), to), nil
 }
 
 // lowerEnd publishes the new end to readers and waiters before any file changes.
