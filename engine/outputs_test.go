@@ -49,3 +49,25 @@ func TestOutputsAreThoseOfTheWorkerThatRuns(t *testing.T) {
 		t.Errorf("after a version that ended with %v: the title %q", err, title)
 	}
 }
+
+// A worker can crash after its first commit, before anything in the background has run.
+func TestMarksOfARewindPrecedeItsResults(t *testing.T) {
+	s := newSite(t)
+	w := s.start(totalsFile, Options{})
+	s.addAndExpect(1, 1)
+	s.must(w.stop())
+	described, err := outputs.Of(w.options.Graph).Encode()
+	s.must(err)
+	r := statuslog.Start(t.Context(), statuslog.ReporterOptions{
+		Client: s.client, Pipeline: "p", Logger: w.shard.Logger, Progress: w.shard.Progress, Outputs: described,
+	})
+	defer r.Finish(true)
+	for offset := range int64(2) {
+		s.must(r.Refresh(t.Context()))
+		s.must(r.PrepareOutputs(t.Context(), outputs.Rewinds{"out": {{Offsets: []int64{offset}}}}))
+		o, err := outputs.Read(t.Context(), s.cluster, "p")
+		if s.must(err); len(o.Sinks[0].Rewinds) != 1 || o.Sinks[0].Rewinds[0].Offsets[0] != offset {
+			t.Errorf("after rewind %d the log has the marks %+v", offset, o.Sinks[0].Rewinds)
+		}
+	}
+}

@@ -118,7 +118,7 @@ func (r *runner) takeOver(ctx context.Context) (err error) {
 	if r.reporter == nil {
 		return r.loadOrDistribute(ctx)
 	}
-	if err := r.reporter.PrepareOutputs(ctx); err != nil {
+	if err := r.reporter.PrepareOutputs(ctx, r.Last.Rewinds); err != nil {
 		return err
 	}
 	if err = r.loadOrDistribute(ctx); err == nil {

@@ -210,7 +210,9 @@ type Timing struct {
 	// event time t; it must be monotonic. The row is late unless its source partition's
 	// watermark before it is below FirstEnd(t)+Lateness.
 	FirstEnd func(t int64) int64
-	Lateness int64
+	// FirstStart, if set, returns the start of the window that ends at FirstEnd(t). Windows then all start at different times.
+	FirstStart func(t int64) int64
+	Lateness   int64
 	// Hold is subtracted from the watermark that is passed downstream.
 	Hold int64
 	// Reach, unless 0, promises that a row of a stream with event time t has no effect on state or on

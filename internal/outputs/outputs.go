@@ -52,8 +52,12 @@ type Sink struct {
 	Bounded bool `json:"bounded,omitzero"`
 	// Provisional is set if the topic can hold outdated results of the end-of-input flush, which no key reveals.
 	Provisional bool `json:"provisional,omitzero"`
-	// Since is nil if all records of the topic count.
-	Since *Since `json:"since,omitempty"`
+	// KeyHash identifies the expressions behind the key of its windows.
+	KeyHash string `json:"key_hash,omitempty"`
+	// Since is where the records begin that fit this description; nil if all do.
+	Since *Mark `json:"since,omitempty"`
+	// Rewinds are those of its topic.
+	Rewinds []Mark `json:"rewinds,omitempty"`
 	// Unreadable says why the log alone does not give the rows back.
 	Unreadable string `json:"unreadable,omitempty"`
 }
@@ -89,7 +93,7 @@ func Of(g *dsl.Graph) *Outputs {
 
 func sinkOf(g *dsl.Graph, n *dsl.Node) Sink {
 	s := Sink{Name: n.Name, Topic: n.Sink.Topic, Format: n.Format.Name, Options: map[string]string{}, Table: n.Table != nil, Results: g.Results(n)}
-	s.Bounded = g.Bounded()
+	s.Bounded, s.KeyHash = g.Bounded(), keyHash(n)
 	s.Provisional = s.Bounded && s.Windows != "" && s.Key == nil
 	for _, c := range n.Schema.Columns {
 		s.Columns = append(s.Columns, Column{c.Name, c.Type.String(), c.Path()})

@@ -38,6 +38,7 @@ type Input struct {
 	Table     *operators.Table // nil for a stream
 	EventTime bool             // the rows carry one
 
+	Sieve  *Sieve      // can be nil
 	Fields [][2]string // columns to compute first: name and expression
 	Filter string      // an expression that leaves out rows of totals, or ""
 	Time   string      // the default time, a column or an expression; "" if there is none
@@ -95,7 +96,7 @@ type planner struct {
 // Plan checks a query against its input. The error is an *Error.
 func Plan(q Query, s Settings, in Input) (*Chain, error) {
 	p := &planner{Input: in, q: q, settings: s}
-	for _, plan := range []func() error{p.planFields, p.planTime, p.planFilters, p.planGroups, p.planAnswer} {
+	for _, plan := range []func() error{p.planSieve, p.planFields, p.planTime, p.planFilters, p.planGroups, p.planAnswer} {
 		if err := plan(); err != nil {
 			return nil, err
 		}

@@ -28,6 +28,7 @@ func timed(name string, schema *columnar.Schema, program *expr.Program, columns 
 }
 
 type timing struct {
+	noHooks
 	eval  *expr.Eval
 	watch func(*columnar.Batch)
 	batch columnar.Batch
@@ -55,7 +56,10 @@ func (t *timing) Process(_ int, b *columnar.Batch, out operators.Output) error {
 	return out.Emit(b)
 }
 
-func (*timing) Open(*operators.Context) error                      { return nil }
-func (*timing) Timer(int32, []byte, int64, operators.Output) error { return nil }
-func (*timing) Watermark(int64, operators.Output) error            { return nil }
-func (*timing) Close() error                                       { return nil }
+// noHooks completes an operator that only has Process.
+type noHooks struct{}
+
+func (noHooks) Open(*operators.Context) error                      { return nil }
+func (noHooks) Timer(int32, []byte, int64, operators.Output) error { return nil }
+func (noHooks) Watermark(int64, operators.Output) error            { return nil }
+func (noHooks) Close() error                                       { return nil }

@@ -12,6 +12,9 @@ export const REFRESH_MS = 5000;
 /** A rewind or a rebuild changes closed windows too, so every so many refreshes read the whole range. */
 const WHOLE_EVERY = 12;
 
+/** Tells a note that doubts the answer's figures. @param {string} note */
+export const isWarning = (note) => note.startsWith("figures can be wrong");
+
 /** Joins the values of a repeated parameter, which means the same. @param {URLSearchParams} search @returns {Parameters} */
 export function parametersOf(search) {
   const pairs = [...search.keys()].map((name) => [name, search.getAll(name).join(", ")]);
@@ -62,7 +65,8 @@ export class RepeatedQuery {
     const answer = await ask(kept ? { ...this.#query, from: new Date(kept.until).toISOString() } : this.#query, signal);
     const rows = [...answer.rows, ...(kept?.rows ?? [])].slice(0, Number(this.#query.limit ?? Infinity));
     this.#asked++;
-    this.#last = { ...answer, rows: rows.map(({ values }, i) => ({ seq: rows.length - i, values })) };
+    const notes = [...new Set([...answer.notes, ...(kept ? (this.#last?.notes.filter(isWarning) ?? []) : [])])];
+    this.#last = { ...answer, notes, rows: rows.map(({ values }, i) => ({ seq: rows.length - i, values })) };
     return this.#last;
   }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -59,6 +60,9 @@ type Epoch struct {
 	verdicts, newVerdicts map[string]Verdict // on sources and sinks, by key: as committed, and for the next epoch
 
 	rereads redrive.Rereads // see rereads.go
+
+	Rewinds  outputs.Rewinds // see Record; the map is replaced, never changed
+	Reopened []string        // likewise
 
 	loaded  Record  // as Load has found it
 	interim *Record // what the next epoch records instead; see BeginReplacing
@@ -129,7 +133,7 @@ func (c *Epoch) Load(log *Recorded) (moved bool, err error) {
 	c.rereads.Missed = log.misses
 	c.loadMarks(log)
 	c.loadUnusedTopics(&log.Epoch)
-	c.origins = log.Epoch.Origins
+	c.origins, c.Rewinds, c.Reopened = log.Epoch.Origins, log.Epoch.Rewinds, log.Epoch.Reopened
 	return moved, nil
 }
 

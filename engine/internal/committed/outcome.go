@@ -130,7 +130,7 @@ func (o *Outcome) AddEpoch(watermarks map[*dsl.Node]int64) error {
 		Offsets: map[string]int64{}, Watermarks: map[string]int64{}, TopicIDs: map[string]string{},
 		Outboxes: o.outboxes, UIDs: o.sourceUIDs, FormerGrids: c.formerGrids, Rereads: c.rereads, Origins: c.origins, Temporary: c.plan.Temporary,
 	}
-	r.UnusedTopics = c.unusedTopics
+	r.UnusedTopics, r.Rewinds, r.Reopened = c.unusedTopics, c.Rewinds, c.Reopened
 	if id := c.topicIDs[c.plan.ChangelogTopic()]; id != "" && len(c.plan.Stages) > 0 {
 		r.TopicIDs[c.plan.ChangelogTopic()] = id
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/layout"
 	"github.com/millrace/millrace/engine/internal/plan"
 	"github.com/millrace/millrace/engine/internal/redrive"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -87,6 +88,10 @@ type Record struct {
 	Dropped []string `json:"dropped,omitempty"`
 	// Rewinding is the time, in microseconds, of a rewind that has replaced only a part of the state.
 	Rewinding *int64 `json:"rewinding,omitempty"`
+	// Rewinds marks the records of the sinks' topics that rewinds have outdated.
+	Rewinds outputs.Rewinds `json:"rewinds,omitempty"`
+	// Reopened lists the topics that have yet to get the open windows of a table again, after a rewind.
+	Reopened []string `json:"reopened,omitempty"`
 
 	Rereads  redrive.Rereads `json:"rereads,omitzero"`
 	Lockstep *Lockstep       `json:"lockstep,omitempty"`

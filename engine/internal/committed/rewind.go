@@ -1,7 +1,10 @@
 package committed
 
 import (
+	"slices"
+
 	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -16,6 +19,16 @@ func (s SplitState) Offset() (offset int64, ok bool) {
 
 // BeginRewind makes the epochs between BeginReplacing and EndReplacing record that they belong to a rewind.
 func (c *Epoch) BeginRewind(to int64) { c.loaded.Rewinding = &to }
+
+// Rewound makes the next epoch record which records of a sink's topic are outdated. A table writes only the rows that
+// change, so its topic must also get those of the windows that are open again.
+func (c *Epoch) Rewound(sink *dsl.Node, m outputs.Mark) {
+	topic := sink.Sink.Topic
+	c.Rewinds = merged(c.Rewinds, outputs.Rewinds{topic: m.After(c.Rewinds[topic])})
+	if sink.Table != nil && !slices.Contains(c.Reopened, topic) {
+		c.Reopened = append(slices.Clip(c.Reopened), topic)
+	}
+}
 
 // EndRewind makes the next epoch record the state of a backfill, in which the operators had at most the
 // watermarks that limit returns. Nothing that the old state had left to do remains.

@@ -149,21 +149,58 @@ func (f consumerFunc) Push(b *columnar.Batch) error { return f(b) }
 // ScanTable emits the rows that a keyed operator has in its loaded state, if it can list them. No
 // task may be running. Opening the operator can write to its state, which the caller must roll back.
 func ScanTable(state State, n *dsl.Node, emit func(*columnar.Batch) error) error {
+	return scanViews(state, n, func(op operators.TableScanner, _ *statestore.View) error { return op.ScanTable(scanOutput(emit)) })
+}
+
+// ScanOpenWindows is ScanTable for a table that forgets its closed windows.
+func ScanOpenWindows(state State, n *dsl.Node, emit func(*columnar.Batch) error) error {
+	return scanViews(state, n, func(op operators.KeyReader, view *statestore.View) error {
+		for _, partition := range view.Partitions() {
+			if err := readKeys(op, partition, scanOutput(emit)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// readKeys skips a key that is too large to read. Its windows are written when they change or close.
+func readKeys(op operators.KeyReader, partition int32, out operators.Output) error {
+	const page = 1024
+	for from := []byte(nil); ; {
+		keys, err := op.ListKeys(partition, from, page)
+		if err != nil {
+			return err
+		}
+		for _, key := range keys {
+			if err := op.ReadKey(partition, key, out); err != nil && !errors.Is(err, statestore.ErrMemory) {
+				return err
+			}
+			from = statestore.AfterPrefix(key)
+		}
+		if len(keys) < page || from == nil {
+			return nil
+		}
+	}
+}
+
+// scanViews calls scan for each task's state, if the operator has the optional interface I.
+func scanViews[I any](state State, n *dsl.Node, scan func(I, *statestore.View) error) error {
 	name, tasks, _ := state.Of(n)
 	for _, t := range tasks {
-		if err := scanView(n, t.View(name), emit); err != nil {
+		if err := scanView(n, t.View(name), scan); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func scanView(n *dsl.Node, view *statestore.View, emit func(*columnar.Batch) error) error {
+func scanView[I any](n *dsl.Node, view *statestore.View, scan func(I, *statestore.View) error) error {
 	op, err := n.Op.New()
 	if err != nil {
 		return fmt.Errorf("create operator %s: %w", n.Name, err)
 	}
-	scanner, ok := op.(operators.TableScanner)
+	scanner, ok := op.(I)
 	if !ok {
 		return nil
 	}
@@ -171,7 +208,7 @@ func scanView(n *dsl.Node, view *statestore.View, emit func(*columnar.Batch) err
 		return err
 	}
 	if err = openKeyed(n, op, &operators.Context{Name: n.Name}, view); err == nil {
-		err = guard(n, func() error { return scanner.ScanTable(scanOutput(emit)) })
+		err = guard(n, func() error { return scan(scanner, view) })
 	}
 	return errors.Join(err, op.Close())
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/millrace/millrace/internal/outputs"
@@ -17,13 +18,36 @@ type outputsRecord struct {
 }
 
 // PrepareOutputs finds where this version's rows begin in the topics of its sinks. Call it after fencing shard 0, and
-// before writing any result.
-func (r *Reporter) PrepareOutputs(ctx context.Context) error {
-	last := r.Board().outputs
-	if r.Mute || r.succeeds != nil && *r.succeeds == last { // an earlier attempt may have written results
+// before writing any result. rewinds are those of the last epoch. If they are news, it writes the record at once,
+// since a query must not see a result twice even if this worker crashes after its first commit.
+func (r *Reporter) PrepareOutputs(ctx context.Context, rewinds outputs.Rewinds) error {
+	if r.Mute {
 		return nil
 	}
-	value, changed, err := outputs.Succeed(ctx, r.Client, []byte(last.value), r.Outputs)
+	last := r.Board().outputs
+	if r.succeeds == nil || *r.succeeds != last || !reflect.DeepEqual(r.rewinds, rewinds) { // or an earlier attempt may have written results
+		if err := r.succeed(ctx, last, rewinds); err != nil {
+			return err
+		}
+	}
+	if outputs.HasRewinds([]byte(last.value), r.described) { // only this goroutine changes it
+		return nil
+	}
+	select {
+	case r.turn <- struct{}{}:
+		defer func() { <-r.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	err := r.Write(ctx, r.Client, Entry{outputs.Key, json.RawMessage(r.described)})
+	if err == nil {
+		r.replaced = &last
+	}
+	return r.tolerate(ctx, err)
+}
+
+func (r *Reporter) succeed(ctx context.Context, last outputsRecord, rewinds outputs.Rewinds) error {
+	value, changed, err := outputs.Succeed(ctx, r.Client, []byte(last.value), r.Outputs, rewinds)
 	if err != nil {
 		return fmt.Errorf("find the ends of the sinks' topics: %w", err)
 	}
@@ -33,7 +57,7 @@ func (r *Reporter) PrepareOutputs(ctx context.Context) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.succeeds, r.described = &last, value
+	r.succeeds, r.rewinds, r.described = &last, rewinds, value
 	return nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/membership"
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
@@ -58,7 +59,8 @@ type Reporter struct {
 	warnOnce   sync.Once
 	background sync.WaitGroup
 	stop       context.CancelFunc
-	succeeds   *outputsRecord // what PrepareOutputs has last seen
+	succeeds   *outputsRecord  // what PrepareOutputs has last seen
+	rewinds    outputs.Rewinds // likewise
 
 	mu         sync.Mutex
 	began, led int64

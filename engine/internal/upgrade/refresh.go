@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"context"
+	"slices"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
@@ -32,9 +33,23 @@ type refresh struct {
 	// backfills is set if the table cannot be scanned, so that a rebuild must compute its rows first.
 	backfills bool
 	rows      *tablerows.Copy // that result
+	// reopens is set if it writes only the open windows, after a rewind; see committed.Epoch.Rewound.
+	reopens bool
 }
 
 func (r *refresh) table() *dsl.Node { return plan.PathTo(r.sink.Inputs[0][0]).Origin }
+
+// reopen adds the refreshes that a rewind has left for tables of windows. One that computes all rows makes that needless.
+func (w *Work) reopen(s *shard.Shard) {
+	var left []string
+	for _, n := range s.Plan.TableSinks() {
+		computed := slices.ContainsFunc(w.refreshes, func(r *refresh) bool { return r.sink == n && (r.backfills || listsRows(n)) })
+		if slices.Contains(s.Last.Reopened, n.Sink.Topic) && !computed {
+			w.refreshes, left = append(w.refreshes, &refresh{sink: n, reopens: true}), append(left, n.Sink.Topic)
+		}
+	}
+	s.Last.Reopened = left
+}
 
 // Refresh runs the refreshes that are left. It returns shard.ErrStopped if the run was asked to end.
 func (w *Work) Refresh(ctx context.Context, s *shard.Shard) error {
@@ -64,10 +79,24 @@ func (r *refresher) run(ctx context.Context, epochs shard.SinkEpochs) error {
 	if err := r.write(ctx); err != nil {
 		return err
 	}
+	if r.reopens {
+		return r.endReopening(ctx)
+	}
 	r.commits.Last.EndRefresh(r.sink)
 	err := epochs.Commit(ctx)
 	if err != nil {
 		r.commits.Last.BeginRefresh(r.sink, r.stale == sweepStale)
+	}
+	return err
+}
+
+func (r *refresher) endReopening(ctx context.Context) error {
+	last := r.commits.Last
+	was := last.Reopened
+	last.Reopened = slices.DeleteFunc(slices.Clone(was), func(topic string) bool { return topic == r.sink.Sink.Topic })
+	err := r.epochs.Commit(ctx)
+	if err != nil {
+		last.Reopened = was
 	}
 	return err
 }
@@ -100,6 +129,9 @@ func (r *refresher) write(ctx context.Context) error {
 func (r *refresher) scan(emit func(*columnar.Batch) error) error {
 	if r.rows != nil {
 		return r.rows.Scan(emit)
+	}
+	if r.reopens {
+		return dataflow.ScanOpenWindows(r.state, r.table(), emit)
 	}
 	return dataflow.ScanTable(r.state, r.table(), emit)
 }

@@ -54,6 +54,7 @@ type rewound struct {
 	Computed []*dsl.Node           // the operators of the backfill that have state
 	Limit    func(*dsl.Node) int64 // the highest watermark that each could get
 	Splits   []dataflow.SplitReport
+	Mark     func(context.Context) error // see rewind.markSinks
 }
 
 // commitRewind replaces all state and the sinks' ledgers. Only its last epoch moves the splits; any before it
@@ -61,6 +62,9 @@ type rewound struct {
 func (s store) commitRewind(ctx context.Context, r rewound) error {
 	finish := func() error {
 		if err := s.commits.Last.EndRewind(s.commits.Txn.Log, r.Backfill.Last, r.Limit); err != nil {
+			return err
+		}
+		if err := r.Mark(ctx); err != nil {
 			return err
 		}
 		if err := s.noteMisses(r.Backfill, r.Computed); err != nil {

@@ -191,7 +191,7 @@ func (r *rewind) backfill(ctx context.Context, commit func(rewound) error) (err 
 	if err != nil {
 		return err
 	}
-	result := rewound{To: r.to, Backfill: again.shard, Computed: []*dsl.Node{}, Limit: r.limit, Splits: renewed.finish()}
+	result := rewound{To: r.to, Backfill: again.shard, Computed: []*dsl.Node{}, Limit: r.limit, Mark: r.markSinks, Splits: renewed.finish()}
 	for _, n := range r.operators {
 		result.Computed = append(result.Computed, r.graph.node(n))
 	}

@@ -54,6 +54,7 @@ type rewind struct {
 	refreshes []func()                         // each marks a sink in the next epoch
 	renewing  map[*dsl.Node]connectors.Verdict // the tables that continue from a new snapshot, stale or not
 	restarted []*dsl.Node                      // the stale sinks whose verdicts end
+	repeating []*dsl.Node                      // the sinks whose topics keep results that are written again
 
 	effects  []RewindEffect
 	accepted []string // the gaps

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -19,6 +20,8 @@ func (r *rewind) planSinkEffects(ctx context.Context) {
 		effect := streamEffect(n)
 		if n.Table != nil {
 			effect = r.planTableSink(ctx, r.sinkChange(n, nil))
+		} else if n.Sink.Topic != "" {
+			r.repeating = append(r.repeating, n)
 		}
 		box := r.Recorded.Epoch.Outboxes[r.last.StableName(n)]
 		v := r.verdicts[n]
@@ -68,6 +71,10 @@ func (r *rewind) planTableSink(ctx context.Context, c *sinkChange) (effect strin
 		if r.canEmptyTarget(ctx, c) {
 			r.refreshes = append(r.refreshes, func() { r.last.BeginRefresh(n, true) })
 			return "every key in " + targetText(n) + " is deleted until it appears again, also one that something else has written"
+		}
+		if n.Sink.Topic != "" && !shared && outputs.DatingOf(n).Holder == c.table {
+			r.repeating = append(r.repeating, n)
+			return "the windows that are open at that time, and all later ones, are written again to " + targetText(n) + "; rows that the pipeline no longer produces stay there"
 		}
 		return "the rows that change after that time are written again to " + targetText(n) + "; rows that the pipeline no longer produces stay there"
 	}

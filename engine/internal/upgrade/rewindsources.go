@@ -26,6 +26,7 @@ type targetPosition struct {
 	split   connectors.Split
 	was, to committed.SplitState // the backfill may raise the watermark of to
 	// In a topic:
+	skips    bool   // the pipeline has read records before to
 	from     []byte // where the backfill begins
 	snapshot []byte // where a table's snapshot ends; nil if it has none
 }

@@ -105,7 +105,7 @@ func (r *rewind) positionPartition(ctx context.Context, t *topicPlan, p *partiti
 		p.at, p.snapshot = max(p.at, *origin.Snapshot), committed.PositionOf(min(*origin.Snapshot, p.end))
 	}
 	p.at = min(p.at, p.end)
-	p.to = committed.SplitState{Known: true, Position: committed.PositionOf(p.at)}
+	p.to, p.skips = committed.SplitState{Known: true, Position: committed.PositionOf(p.at)}, p.at > p.first
 	p.to.Watermark, err = r.leastWatermark(ctx, p)
 	return err
 }
@@ -124,16 +124,21 @@ func (r *rewind) leastWatermark(ctx context.Context, p *partitionTarget) (int64,
 		}
 		return columnar.MinTime, nil
 	}
-	reader, err := r.sources[n].(connectors.Replayer).Replay(ctx, p.split, p.to.Position, p.was.Position)
-	if err != nil {
-		return 0, err
-	}
-	defer reader.Close()
-	next, err := dataflow.NextEventTime(ctx, n, reader, r.to)
+	next, err := r.nextEventTime(ctx, p.targetPosition)
 	if n.EventTime != nil && !r.plan.Tables[n] {
 		next = eventtime.Sub(next, n.EventTime.OutOfOrder.Microseconds())
 	}
 	return min(reached, next), err
+}
+
+// nextEventTime returns that of the first row that a partition reads again, or MaxTime.
+func (r *rewind) nextEventTime(ctx context.Context, c *targetPosition) (int64, error) {
+	reader, err := r.sources[c.source].(connectors.Replayer).Replay(ctx, c.split, c.to.Position, c.was.Position)
+	if err != nil {
+		return 0, err
+	}
+	defer reader.Close()
+	return dataflow.NextEventTime(ctx, c.source, reader, r.to)
 }
 
 // planTopicBackfill decides where the backfill of each partition begins, and looks for missing records.

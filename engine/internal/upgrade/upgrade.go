@@ -267,6 +267,7 @@ func Review(ctx context.Context, s *shard.Shard, policy *StatePolicy) (*committe
 	for _, r := range w.refreshes {
 		s.Last.BeginRefresh(r.sink, r.stale == sweepStale)
 	}
+	w.reopen(s)
 	return p.RecoveryScan, w, nil
 }
 

@@ -39,7 +39,9 @@ func (p *Plan) build() error {
 		p.declareTopic(s, &in)
 	}
 	untimed := *s // an event time would cost every query its column, and fail the rows without one
-	untimed.Time = nil
+	if untimed.Time = nil; in.Sieve != nil && in.Sieve.Key != nil {
+		untimed.Key = nil
+	}
 	text := fmt.Sprintf("pipeline: query\nzone: %s\nsources:\n  %s:\n%s", infer.Scalar(cmp.Or(p.q.Zone, "UTC")), sourceName, infer.Indent(untimed.YAML(), 4))
 	err = p.parse("the source", []byte(text), dsl.Catalog{Getenv: s.Getenv}, sourceName, func(dsl.Edge) question.Input { return in })
 	if faults, ok := errors.AsType[spec.Errors](err); ok {

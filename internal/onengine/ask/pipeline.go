@@ -36,6 +36,9 @@ func (p *Plan) Pipeline() string {
 	if sink := p.sink(); sink != nil && sink.Since != nil {
 		b.WriteString("# Unlike the query, this also reads what the sink wrote before it changed. Set start to the time of that change.\n")
 	}
+	if sink := p.sink(); sink != nil && sink.Rewinds != nil {
+		b.WriteString("# Unlike the query, this also reads the results that a rewind has written again, so some can count twice.\n")
+	}
 	fmt.Fprintf(&b, "\nsources:\n  %s:\n%s", sourceName, infer.Indent(w.sourceText(), 4))
 	if w.operators.Len() > 0 {
 		b.WriteString("\noperators:\n" + w.operators.String())

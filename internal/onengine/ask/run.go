@@ -83,6 +83,7 @@ func (r *run) run(ctx context.Context) (err error) {
 		if schema, err = r.follow(); err != nil {
 			return err
 		}
+		defer r.watchMarks(ctx)()
 	} else if r.chain.Order != nil {
 		r.sorter = newSorter(r.chain, r.settings.Limit, r.env)
 		defer r.sorter.close()

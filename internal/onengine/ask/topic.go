@@ -30,6 +30,7 @@ type topicInput struct {
 	from         logrange.Offsets // where the query begins
 	byRecordKey  bool             // it is a table by the keys of its records
 	sink         *outputs.Sink    // nil unless the source is PIPELINE:NAME
+	outdated     []outdated       // of a sink: the records that a time tells from their neighbours
 	allKeyed     bool             // every sampled record has a key, as a compacted topic demands
 	empty        bool             // it has nothing to guess columns from
 }
@@ -124,7 +125,7 @@ func (p *Plan) openTopic(ctx context.Context) (err error) {
 	if !p.canSeek() {
 		t.from = t.starts
 	}
-	return p.skipEarlierVersions(ctx)
+	return p.skipOutdated(ctx)
 }
 
 // declareTopic adds the parts of records that the query needs to s, and the key if it is a table.
@@ -152,6 +153,11 @@ func (p *Plan) declareTopic(s *infer.Source, in *question.Input) {
 		s.Key, s.Columns = nil, slices.DeleteFunc(s.Columns, func(c *infer.Column) bool { return c.KeyOnly })
 	case s.Key == nil && t.byRecordKey:
 		s.Key = []string{part("key_bytes")}
+	}
+	if t.outdated != nil {
+		if in.Sieve = t.sieve(part); !t.byRecordKey {
+			in.Sieve.Key = s.Key
+		}
 	}
 	if t.sink != nil && s.Key != nil {
 		if in.Order = t.sink.Key; slices.Contains(t.sink.Key, t.sink.Time) {

@@ -1,11 +1,8 @@
 package ask
 
 import (
-	"context"
 	"slices"
 	"strings"
-
-	"github.com/millrace/millrace/internal/shell"
 )
 
 // A sink's topic also holds what earlier versions of its pipeline wrote, but only the last version describes it.
@@ -28,31 +25,12 @@ func (p *Plan) allowMissing(cause string) *Plan {
 		c.Type.Nullable = true
 		next.settings.Types = append(slices.Clip(p.settings.Types), c)
 		next.notef("older records lack %s, so it is null in the rows that have not been written again", c.Name)
+		if slices.ContainsFunc(p.topic.outdated, func(o outdated) bool { return o.column == c.Name }) {
+			next.warnOfRewind()
+		}
 		if next.build() == nil {
 			return &next
 		}
-	}
-	return nil
-}
-
-// skipEarlierVersions begins a sink's topic at the records that its description fits.
-func (p *Plan) skipEarlierVersions(ctx context.Context) error {
-	t := p.topic
-	if t.sink == nil || t.sink.Since == nil {
-		return nil
-	}
-	described, err := t.client.DescribeTopic(ctx, t.name)
-	if err != nil {
-		return err
-	}
-	skips := false
-	for tp, end := range t.ends {
-		since := min(t.sink.Since.Offset(described, tp.Partition), end)
-		skips = skips || t.from[tp] < since
-		t.starts[tp], t.from[tp] = max(t.starts[tp], since), max(t.from[tp], since)
-	}
-	if pipeline, _, _ := strings.Cut(p.q.Source, ":"); skips {
-		p.notef("records from before the sink's keys, windows or format changed are left out; if results are missing, use %s", shell.Rewind(pipeline, "earliest"))
 	}
 	return nil
 }

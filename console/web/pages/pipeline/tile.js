@@ -1,12 +1,12 @@
 import { ApiError, server } from "../../lib/api.js";
 import { fill, h, patch, set } from "../../lib/dom.js";
 import { NONE, plain, plural, quantity } from "../../lib/format.js";
-import { parametersOf, RepeatedQuery } from "../../lib/query.js";
+import { isWarning, parametersOf, RepeatedQuery } from "../../lib/query.js";
 import { isNumber, namedValues, reader, toSeries, windowStep } from "../../lib/series.js";
 import { localTime, offsetName } from "../../lib/zone.js";
 import { bars, MAX_BARS } from "../../ui/bars.js";
 import { Chart } from "../../ui/chart.js";
-import { badge, empty, iconButton } from "../../ui/parts.js";
+import { badge, empty, iconButton, notice } from "../../ui/parts.js";
 import { Table } from "../../ui/table.js";
 import { exploreLink, noteList, queryFailure } from "../explore/parts.js";
 import { fieldColumn } from "./feed.js";
@@ -98,11 +98,12 @@ export class Tile {
       this.#answeredAt = server.now();
       this.#failed = false;
       this.#answer = answer;
-      const notes = answer.notes.filter((note) => !explainsEmpty(note));
+      const notes = answer.notes.filter((note) => !explainsEmpty(note) && !isWarning(note));
       this.#showNotes.hidden = !notes.length;
       patch(this.#notes, noteList(notes));
       patch(this.#limited, answer.rows.length >= this.#limit && `First ${this.#limit}`);
-      fill(this.#problem);
+      const warning = answer.notes.find(isWarning);
+      patch(this.#problem, warning && notice("warn", warning));
       this.drawStatus();
       this.#draw(answer);
     } catch (error) {

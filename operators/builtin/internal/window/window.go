@@ -46,6 +46,12 @@ func (w *Assigner) Timing() *operators.Timing {
 	if w.Gap == 0 { // where a session begins can depend on any earlier row
 		t.Reach, t.Grid = w.Panes*w.Grid.Longest(), w.String()
 	}
+	if w.Gap == 0 && w.Steps == nil {
+		t.FirstStart = func(at int64) int64 {
+			start, _ := w.Bounds(w.At(at).Label)
+			return start
+		}
+	}
 	return t
 }
 

@@ -1,0 +1,204 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// rewoundSinks has a sink of each kind. In each, n adds up to the number of rows so far.
+const rewoundSinks = `pipeline: p
+sources:
+  in: {topic: {name: in, end: latest}, schema: {city: string, n: int64, at: timestamp}, event_time: at}
+  untimed: {topic: {name: copy, end: latest}, schema: {n: int64}}
+operators:
+  named: {from: in, set: {key: city}}
+  visits: {from: named, aggregate: {by: [key], window: {session: 70m}, compute: {n: sum(n)}}}
+  first: {from: named, top: {by: [key], rows: 9, order: at, window: {tumbling: 2h}}}
+  unique: {from: named, dedup: {by: [key, at], within: 1m}}
+  hourly: {from: named, aggregate: {by: [key], window: {tumbling: 1h}, compute: {n: sum(n)}}}
+  ranked: {from: hourly, top: {rows: 9, order: n, window: input}}
+  hopping: {from: named, aggregate: {by: [key], window: {hopping: {size: 2h, slide: 1h}}, compute: {n: sum(n)}}}
+  halves: {from: hopping, map: {key: key, window_start: window_start, n: n / 2}}
+  daily: {from: named, aggregate: {by: [key], window: {tumbling: 1d}, compute: {n: sum(n)}, emit: on_change}}
+  live: {from: named, aggregate: {by: [key], window: {session: 70m}, compute: {n: sum(n)}, emit: on_change}}
+sinks:
+  plain: {from: in, topic: plain}
+  written: {from: untimed, topic: written}
+  sessions: {from: visits, topic: sessions}
+  top: {from: first, topic: top}
+  dedup: {from: unique, topic: dedup}
+  hours: {from: hourly, topic: {name: hours, timestamp: event_time}}
+  ranks: {from: ranked, topic: ranks}
+  starts: {from: halves, topic: starts}
+  days: {from: daily, topic: days}
+  drafts: {from: live, topic: drafts}
+`
+
+// queriedInputs get the same rows.
+var queriedInputs = []string{"in", "copy"}
+
+// queriedPipeline is the pipeline p on a server of its own.
+type queriedPipeline struct {
+	t                *testing.T
+	addr, text, data string
+}
+
+func newQueriedPipeline(t *testing.T, text string) *queriedPipeline {
+	addr, _ := server(t, t.TempDir())
+	for _, topic := range queriedInputs {
+		millrace(t, "", "topic", "create", topic, "--partitions", "1", "-b", addr).want(t, 0)
+	}
+	millrace(t, "", "topic", "create", "hours", "--partitions", "3", "--config", "retention.ms=-1", "-b", addr).want(t, 0)
+	return &queriedPipeline{t, addr, text, t.TempDir()}
+}
+
+// produce adds a row for each "city hour", and returns a time between them and the next.
+func (p *queriedPipeline) produce(rows ...string) string {
+	var lines strings.Builder
+	for _, row := range rows {
+		city, hour, _ := strings.Cut(row, " ")
+		fmt.Fprintf(&lines, `{"city":%q,"n":1,"at":"2026-01-01T%s:00:00Z"}`+"\n", city, hour)
+	}
+	for _, topic := range queriedInputs {
+		millrace(p.t, lines.String(), "produce", topic, "-b", p.addr).want(p.t, 0)
+	}
+	return nextMillisecond()
+}
+
+func nextMillisecond() string {
+	time.Sleep(2 * time.Millisecond)
+	return time.Now().Format(time.RFC3339Nano)
+}
+
+func (p *queriedPipeline) run(flags ...string) {
+	p.t.Helper()
+	millrace(p.t, "", append([]string{"run", file(p.t, "p.yaml", p.text), "-b", p.addr, "--data", p.data}, flags...)...).want(p.t, 0)
+}
+
+func (p *queriedPipeline) rewind(to string) {
+	p.t.Helper()
+	millrace(p.t, "", "pipeline", "rewind", file(p.t, "p.yaml", p.text), "--to", to, "--yes", "-b", p.addr).want(p.t, 0)
+}
+
+// wantSum checks the sum of n in some sinks, and whether a note doubts it.
+func (p *queriedPipeline) wantSum(want int, doubted bool, sinks ...string) {
+	p.t.Helper()
+	for _, sink := range sinks {
+		o := query(p.t, "p:"+sink, "--brokers "+p.addr+" --compute n: int(sum(n))")
+		if o.want(p.t, 0); o.stdout != fmt.Sprintf("n\n%d\n", want) || strings.Contains(o.stderr, "figures can be wrong") != doubted {
+			p.t.Errorf("%s: want %d, doubted %t:\n%s%s", sink, want, doubted, o.stdout, o.stderr)
+		}
+	}
+}
+
+// A sink's topic keeps the results that a rewind writes again. Queries counted both copies, unless they had the same key.
+func TestQueryCountsRewoundResultsOnce(t *testing.T) {
+	t.Parallel()
+	p := newQueriedPipeline(t, rewoundSinks)
+	streams, windows := []string{"plain", "written"}, []string{"sessions", "top", "dedup", "hours", "ranks", "starts", "days", "drafts"}
+	want := func(sum int, doubted bool) {
+		t.Helper()
+		p.wantSum(sum, false, windows...)
+		p.wantSum(sum, doubted, streams...)
+	}
+	p.produce("oslo 01", "lima 02")
+	p.run()
+	early := nextMillisecond()
+	p.produce("lima 05", "lima 06")
+	p.run()
+	late := nextMillisecond()
+	p.produce("lima 07", "lima 10")
+	p.run()
+	p.wantSum(6, false, "days", "hours", "plain") // the others have provisional results
+
+	p.text = strings.Replace(p.text, "key: city", "key: upper(city)", 1)
+	p.rewind(late)
+	p.wantSum(6, false, "days", "hours", "plain") // nothing is written again yet
+	p.rewind(early)
+	p.run()
+	want(6, true)
+
+	p.rewind("earliest")
+	p.run()
+	want(6, false)
+	query(t, "p:hours", "--brokers "+p.addr+" --by key --compute n: sum(n)").wantAnswer(t, "key,n;LIMA,5;OSLO,1", "count only once")
+
+	p.rewind(nextMillisecond()) // it moves no partition, but opens the last windows again
+	p.run()
+	want(6, false)
+}
+
+// The open window of emit: on_change has keys that do not change after the rewind's time, and its old keys stay in the topic.
+func TestQueryOfAnOpenWindowAfterRewinds(t *testing.T) {
+	t.Parallel()
+	p := newQueriedPipeline(t, strings.ReplaceAll(rewoundSinks, ", end: latest", "")+"options: {workers: 2}\n")
+	await := func(answer string) {
+		t.Helper()
+		untilOutput(t, "key,n\n"+answer+"\n", "query", "p:days", "-b", p.addr, "--select", "key,n", "-o", "csv")
+		p.wantSum(3, false, "days")
+	}
+	both := func() []*background {
+		path := file(t, "p.yaml", p.text)
+		return []*background{start(t, "run", path, "-b", p.addr, "--data", t.TempDir()), start(t, "run", path, "-b", p.addr, "--data", t.TempDir())}
+	}
+	to := p.produce("oslo 01", "lima 02")
+	p.produce("lima 05")
+	workers := both()
+	await("lima,2\noslo,1")
+	for _, w := range workers {
+		w.stop(t)
+	}
+	following := start(t, "query", "p:sessions", "-b", p.addr, "--follow")
+	following.until(t, "only when it closes")
+
+	p.text = strings.Replace(p.text, "key: city", "key: upper(city)", 1)
+	p.rewind(to)
+	both()
+	await("LIMA,2\nOSLO,1")
+	following.until(t, "start the query again")
+
+	p.rewind(to)
+	p.produce("pisa 09")
+	untilOutput(t, "key,n\nLIMA,2\nOSLO,1\nPISA,1\n", "query", "p:days", "-b", p.addr, "--select", "key,n", "-o", "csv")
+	untilOutput(t, "n\n3\n", "query", "p:sessions", "-b", p.addr, "--compute", "n: sum(n)", "-o", "csv")
+}
+
+// A rebuild wrote the provisional results of a file's last window again, under their new keys.
+func TestQueryAfterAKeyHasAnotherExpression(t *testing.T) {
+	t.Parallel()
+	sales := file(t, "sales.csv", "city,at\nlima,2026-01-01T01:00:00Z\nlima,2026-01-01T02:00:00Z\n")
+	p := newQueriedPipeline(t, `pipeline: p
+sources: {in: {file: `+sales+`, format: csv, schema: {city: string, at: timestamp}, event_time: at}}
+operators:
+  named: {from: in, set: {name: trim(city), other: 1}}
+  hourly: {from: named, aggregate: {by: {key: name + "x"}, window: {tumbling: 1h}, compute: {n: count()}}}
+sinks: {hours: {from: hourly, topic: hours}}`)
+	p.run()
+	p.text = strings.Replace(p.text, "other: 1", "other: 2", 1)
+	p.run("--rebuild-state", "hourly")
+	p.wantSum(2, false, "hours")
+	for _, edit := range [][2]string{{"trim(", "upper("}, {`"x"`, `"y"`}} {
+		p.text = strings.Replace(p.text, edit[0], edit[1], 1)
+		p.run("--rebuild-state", "hourly")
+		query(t, "p:hours", "--brokers "+p.addr+" --select window_start").wantAnswer(t, "window_start;2026-01-01T02:00:00Z", "if results are missing")
+		p.rewind("earliest")
+		p.run()
+		p.wantSum(2, false, "hours")
+	}
+}
+
+// The results of input that is gone are not written again, so the topic has their only copy.
+func TestQueryKeepsResultsOfDeletedInput(t *testing.T) {
+	t.Parallel()
+	p := newQueriedPipeline(t, `pipeline: p
+sources: {in: {topic: {name: in, end: latest}, schema: {n: int64, at: timestamp}, event_time: at}}
+sinks: {plain: {from: in, topic: plain}}`)
+	p.produce("lima 01", "lima 02", "lima 03")
+	p.run()
+	millrace(t, "", "topic", "trim", "in", "--before", "1", "-b", p.addr).want(t, 0)
+	p.rewind("earliest")
+	p.run()
+	p.wantSum(3, true, "plain")
+}

@@ -1,0 +1,131 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/dsl"
+	"github.com/millrace/millrace/engine/internal/plan"
+	"github.com/millrace/millrace/internal/outputs"
+	"github.com/millrace/millrace/operators/columnar"
+)
+
+// A topic keeps the results that a rewind writes again, so queries must leave them out. The epoch that moves the
+// positions records which they are, and the workers publish that before they write any; see outputs.Mark.
+//
+//  1. If all input is read again, they are all records so far.
+//  2. If the watermark releases the sink's rows, they are those of the times that the backfill has left open.
+//  3. Otherwise nothing in a record shows which input it came from. The event time at the target positions
+//     comes close, or else the time of writing, and the mark is inexact.
+
+// markSinks makes the epoch that ends the rewind record a mark for each topic that gets rows again. That epoch must
+// already know what the operators have emitted.
+func (r *rewind) markSinks(ctx context.Context) error {
+	for _, n := range r.repeating {
+		m, err := outputs.MarkEnd(ctx, r.shard.Client, n.Sink.Topic)
+		repeats := false
+		if m != nil && err == nil {
+			repeats, err = r.narrow(ctx, n, m)
+		}
+		if err != nil {
+			return fmt.Errorf("sink %s: find the results that are written again: %w", n.Name, err)
+		}
+		if repeats {
+			r.last.Rewound(n, *m)
+		}
+	}
+	return nil
+}
+
+// narrow limits a mark to the results that a sink gets again, and reports whether there can be any.
+func (r *rewind) narrow(ctx context.Context, sink *dsl.Node, m *outputs.Mark) (repeats bool, err error) {
+	writers := slices.DeleteFunc(slices.Clone(r.repeating), func(n *dsl.Node) bool { return n.Sink.Topic != sink.Sink.Topic })
+	upstream := plan.UpstreamOf(r.plan.Graph, writers)
+	if r.readsAllAgain(upstream) {
+		return true, nil
+	}
+	var dating outputs.Dating
+	if len(writers) == 1 {
+		dating = outputs.DatingOf(sink)
+	}
+	if dating.Holder != nil && len(r.accepted) == 0 {
+		at, _ := r.last.EmittedBy(dating.Holder)
+		// Beside an endless source the end of a file closes windows, and the backfill does not record which.
+		m.Inexact = !r.plan.Graph.Bounded() && slices.ContainsFunc(upstream, func(n *dsl.Node) bool { return r.stays(n) && n.Source.Bounded })
+		if m.Inexact && at == columnar.MinTime {
+			at = r.to
+		}
+		if at != columnar.MinTime {
+			column, from, exact := dating.Bound(at)
+			m.Column, m.From, m.Inexact = column, &from, m.Inexact || !exact
+		}
+		return true, nil
+	}
+	at, err := r.firstRepeated(ctx, upstream)
+	switch {
+	case err != nil || at == columnar.MaxTime:
+		return false, err
+	case at != columnar.MinTime:
+		if column, from, _ := dating.Bound(at); column != "" {
+			m.Column, m.From = column, &from
+		}
+	}
+	if m.Inexact = true; m.From == nil && r.to != columnar.MinTime && !slices.ContainsFunc(upstream, plan.EmitsByWatermark) {
+		m.From = &r.to // a result is not written before its input
+	}
+	return true, nil
+}
+
+// readsAllAgain reports whether the streams among some nodes begin again with the first row that they have ever read.
+func (r *rewind) readsAllAgain(nodes []*dsl.Node) bool {
+	return !slices.ContainsFunc(nodes, func(n *dsl.Node) bool {
+		if n.Kind != dsl.Source || r.isTable(n) || r.last.IsUnread(n) {
+			return false
+		}
+		return r.lacking[n] || r.stays(n) || slices.ContainsFunc(r.positionsOf(n), func(c *targetPosition) bool { return c.skips })
+	})
+}
+
+// stays reports whether a node is a stream outside the log that keeps its position.
+func (r *rewind) stays(n *dsl.Node) bool {
+	return n.Kind == dsl.Source && !r.isTable(n) && r.plan.SourceTopic(n) == "" && r.positionsOf(n) == nil
+}
+
+// firstRepeated returns about the least event time of the rows that some nodes emit again. It is MinTime if that is
+// unknown, and MaxTime if there are none.
+func (r *rewind) firstRepeated(ctx context.Context, nodes []*dsl.Node) (int64, error) {
+	first, held := columnar.MaxTime, columnar.MaxTime
+	for _, n := range nodes {
+		if plan.EmitsByWatermark(n) {
+			at, _ := r.last.EmittedBy(n)
+			held = min(held, at)
+		}
+		for _, c := range r.positionsOf(n) {
+			if !c.moves() || r.isTable(n) {
+				continue
+			}
+			if n.EventTime == nil || n.EventTime.Arrival || c.to.Position == nil {
+				return columnar.MinTime, nil
+			}
+			next, err := r.nextEventTime(ctx, c)
+			if err != nil {
+				return 0, err
+			}
+			first = min(first, next)
+		}
+	}
+	if len(r.accepted) > 0 && first != columnar.MaxTime { // the operators accept earlier rows, but may never get them
+		return first, nil
+	}
+	return min(first, held), nil
+}
+
+func (r *rewind) positionsOf(source *dsl.Node) (of []*targetPosition) {
+	for _, c := range r.positions {
+		if c.source == source {
+			of = append(of, c)
+		}
+	}
+	return of
+}
