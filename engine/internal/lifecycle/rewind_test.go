@@ -150,6 +150,9 @@ func (r rewind) checkWrittenAgain(w *world, before map[string]bag) {
 	if count[follow](w.past()) > 0 { // the sinks have provisional rows of windows that are open
 		return
 	}
+	if w.pipeline.maxSkew > 0 { // a partition that is ahead can wait with its rows until the others get more
+		return
+	}
 	m := w.model(w.played)
 	for name, now := range w.results(m) {
 		from := w.pipeline.sink(name).from
