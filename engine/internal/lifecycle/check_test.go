@@ -82,6 +82,7 @@ func (w *world) checkSinks() {
 		case len(surplus) > 0:
 			violated("a "+what+" has too many rows", "%s should not have\n%s", s.name, lines(surplus))
 		}
+		w.checkMarks(name, r, want, most)
 	}
 }
 

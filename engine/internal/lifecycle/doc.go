@@ -24,7 +24,8 @@
 //     one after another. The pipeline gets the shards that its file asks for, an update switches once,
 //     and a stopped pipeline rests at a cut.
 //  8. A rewind, also after one that was killed, writes every row of a stream from its time on again, and
-//     none that an undisturbed run would not. Every table ends as in that run.
+//     none that an undisturbed run would not. Every table ends as in that run. So does what a query
+//     reads of a topic, unless the rewind has called its mark inexact.
 //  9. What is final stays final: after a new file with old rows, a raised lateness, or an operator put in
 //     front. Each row counts or is late. The results of superseded files become final.
 //  10. A change outside the pipeline is followed or named, and a plan agrees with the run. Obeying the message, also

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine"
+	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/testseed"
 	"github.com/millrace/millrace/internal/vfs/vfstest"
 	"github.com/millrace/millrace/log"
@@ -170,5 +172,31 @@ func (r rewind) checkWrittenAgain(w *world, before map[string]bag) {
 				violated("a rewind does not write a row again", "%s got only once\n     %s", name, shown)
 			}
 		}
+	}
+}
+
+// checkMarks checks that the records which a rewind's exact marks leave to queries have all rows of want, and
+// no more than most.
+func (w *world) checkMarks(name string, r relation, want, most bag) {
+	sinks := w.current().sinks
+	s := sinks[slices.IndexFunc(sinks, func(s sink) bool { return s.name == name })]
+	if !w.rewound || s.connector != "topic" || s.suffix != "" {
+		return
+	}
+	all := must(outputs.Read(w.ctx, w.client.Cluster(), w.options().Graph.Name))
+	marks := all.Sinks[slices.IndexFunc(all.Sinks, func(o outputs.Sink) bool { return o.Topic == s.target })].Rewinds
+	if slices.ContainsFunc(marks, func(m outputs.Mark) bool { return m.Inexact }) {
+		return
+	}
+	got := bag{}
+	for _, v := range s.rowsExcept(w, r, func(at message, v values) bool {
+		return slices.ContainsFunc(marks, func(m outputs.Mark) bool {
+			return at.offset < m.Offsets[at.partition] && (m.From == nil || must(time.Parse(time.RFC3339, v[m.Column].(string))).UnixMicro() >= *m.From)
+		})
+	}) {
+		got[r.show(v)]++
+	}
+	if lacks, surplus := want.minus(got), got.minus(most); len(lacks)+len(surplus) > 0 {
+		violated("a query after a rewind is wrong", "with the marks %s, %s lacks\n%s\nand should not have\n%s", must(json.Marshal(marks)), s.name, lines(lacks), lines(surplus))
 	}
 }

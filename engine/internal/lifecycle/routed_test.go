@@ -70,7 +70,7 @@ func (s sink) routedMessages(w *world) (all []message) {
 			if decoder.UseNumber(); decoder.Decode(&v) == nil && fmt.Sprint(v[s.suffix]) != suffix {
 				violated("a row is in the wrong topic", "%s holds %s", t.Name, m.value)
 			}
-			all = append(all, message{t.Name + "/" + m.key, m.value})
+			all = append(all, message{key: t.Name + "/" + m.key, value: m.value})
 		}
 	}
 	return all

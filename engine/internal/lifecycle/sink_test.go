@@ -45,6 +45,9 @@ func (s sink) yaml() string {
 type message struct {
 	key   string
 	value []byte // nil for a tombstone
+
+	partition int32 // in a topic
+	offset    int64
 }
 
 // messages returns what a reader of committed data finds in the sink's target.
@@ -73,7 +76,11 @@ func (s sink) messages(w *world) (all []message) {
 }
 
 // rows returns the rows of a stream, or the last row of each key of a table.
-func (s sink) rows(w *world, r relation) (rows []values) {
+func (s sink) rows(w *world, r relation) []values {
+	return s.rowsExcept(w, r, func(message, values) bool { return false })
+}
+
+func (s sink) rowsExcept(w *world, r relation, outdated func(message, values) bool) (rows []values) {
 	last := map[string]values{}
 	for _, m := range s.messages(w) {
 		var v values
@@ -86,6 +93,8 @@ func (s sink) rows(w *world, r relation) (rows []values) {
 			m.key = v.format(r.key)
 		}
 		switch {
+		case v != nil && outdated(m, v):
+			delete(last, m.key)
 		case !r.table:
 			rows = append(rows, v)
 		case v == nil || v["change"] == "delete":
@@ -113,7 +122,7 @@ func (w *world) readTopic(name string) (all []message) {
 			check(err)
 			var records client.Records
 			for records.Reset(fetched); records.Next(); {
-				all = append(all, message{fmt.Sprintf("%d/%s", partition.Partition, records.Key), bytes.Clone(records.Value)})
+				all = append(all, message{fmt.Sprintf("%d/%s", partition.Partition, records.Key), bytes.Clone(records.Value), partition.Partition, records.Offset})
 			}
 			check(records.Err())
 		}
