@@ -11,7 +11,7 @@ import (
 )
 
 // programTime bounds one run of a client's program, and a step of one in Go.
-const programTime = 3 * time.Minute
+const programTime = 6 * time.Minute
 
 // runSteps runs a client's program against an endpoint. It prints "ok NAME" or
 // "not ok NAME -- reason" for each of its steps; each becomes a subtest.

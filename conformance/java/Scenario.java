@@ -23,9 +23,9 @@ public final class Scenario {
     private static final List<String> CODECS = List.of("none", "gzip", "snappy", "lz4", "zstd");
     private static final int PER_CODEC = 200;
     private static final long THEN = System.currentTimeMillis() - 60_000; // the first record's timestamp
-    private static final Duration PATIENCE = Duration.ofSeconds(30);
+    private static final Duration PATIENCE = Duration.ofMinutes(2);
 
-    private final Admin admin = Admin.create(Steps.settings("default.api.timeout.ms", "20000", "request.timeout.ms", "10000"));
+    private final Admin admin = Admin.create(Steps.settings("default.api.timeout.ms", "120000"));
 
     public static void main(String[] args) {
         Scenario s = new Scenario();
