@@ -79,7 +79,7 @@ func (b *Bag) Each(from []byte, fn func(key []byte) bool) error {
 	if err := b.spill(); err != nil {
 		return err
 	}
-	iter, err := b.store.db.NewIter(&pebble.IterOptions{LowerBound: bagKey(nil, string(from))})
+	iter, err := database(b.store).NewIter(&pebble.IterOptions{LowerBound: bagKey(nil, string(from))})
 	if err == nil {
 		for ok := iter.First(); ok && (sumVarints(iter.Value()) == 0 || fn(iter.Key()[1:])); {
 			ok = iter.Next()
@@ -132,7 +132,7 @@ func (b *Bag) write(keys []string) (rest []string, err error) {
 	if err := b.store.awaitRoom(); err != nil {
 		return nil, err
 	}
-	batch := b.store.db.NewBatch()
+	batch := database(b.store).NewBatch()
 	defer batch.Close()
 	var key, value []byte
 	for ; len(keys) > 0 && batch.Len() < int(b.store.memTable/4); keys = keys[1:] {

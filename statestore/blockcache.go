@@ -14,7 +14,7 @@ const minBlockCache = 8 << 20
 type blockCache struct {
 	mu sync.Mutex
 	// The rest is guarded by mu.
-	cache     *pebble.Cache
+	cache     pebbleCache
 	size      int64   // for blocks
 	yielded   float64 // the part of size that is kept reserved too
 	room      int64   // for memtables
@@ -23,7 +23,7 @@ type blockCache struct {
 }
 
 // open returns the cache for a store, which must call close with the same size of its memtables.
-func (c *blockCache) open(limit int64, memTable uint64) *pebble.Cache {
+func (c *blockCache) open(limit int64, memTable uint64) pebbleCache {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.cache == nil {

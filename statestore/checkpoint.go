@@ -122,13 +122,13 @@ func (t *Task) writeNow(tables []*Table) error {
 	if total < int(t.store.memTable/4) {
 		return nil
 	}
-	_, err := t.store.db.AsyncFlush() // a memtable has no filter, so it slows the look-up of every new key
+	_, err := database(t.store).AsyncFlush() // a memtable has no filter, so it slows the look-up of every new key
 	return t.store.errWrite(err)
 }
 
 // writeSlice writes one batch of a checkpoint.
 func (t *Task) writeSlice(c *checkpoint, maxBytes int) (written int, done bool, err error) {
-	err = t.write(func(batch *pebble.Batch) (err error) {
+	err = t.write(func(batch writeBatch) (err error) {
 		done, err = c.step(t, batch, min(maxBytes, int(t.store.memTable/4)))
 		written = batch.Len()
 		return err
@@ -136,7 +136,7 @@ func (t *Task) writeSlice(c *checkpoint, maxBytes int) (written int, done bool, 
 	return written, done, err
 }
 
-func (c *checkpoint) step(t *Task, batch *pebble.Batch, maxBytes int) (done bool, err error) {
+func (c *checkpoint) step(t *Task, batch writeBatch, maxBytes int) (done bool, err error) {
 	t.eachFamily(func(ts *Tables) {
 		err = errors.Join(err, ts.deleteDropped(batch))
 	})
@@ -162,7 +162,7 @@ func (c *checkpoint) step(t *Task, batch *pebble.Batch, maxBytes int) (done bool
 }
 
 // writeTable writes dirty rows of a table until the batch is full.
-func (c *checkpoint) writeTable(t *Table, batch *pebble.Batch, maxBytes int) (finished bool, err error) {
+func (c *checkpoint) writeTable(t *Table, batch writeBatch, maxBytes int) (finished bool, err error) {
 	if t.family.by[t.ns] != t {
 		return true, nil // dropped since
 	}
@@ -186,7 +186,7 @@ func (c *checkpoint) writeTable(t *Table, batch *pebble.Batch, maxBytes int) (fi
 	return true, nil
 }
 
-func (c *checkpoint) writeRow(t *Table, id uint32, batch *pebble.Batch) error {
+func (c *checkpoint) writeRow(t *Table, id uint32, batch writeBatch) error {
 	row := t.row(id)
 	if row[rowMeta]&flagDirty == 0 {
 		return nil // freed since
@@ -213,7 +213,7 @@ func (t *Table) prune() {
 
 // deleteDropped deletes the namespaces dropped by committed epochs, in ranges that span no existing
 // namespace and no sweep. A recreated namespace may bound a range, since none of it is on disk yet.
-func (ts *Tables) deleteDropped(batch *pebble.Batch) error {
+func (ts *Tables) deleteDropped(batch writeBatch) error {
 	if err := ts.deleteSwept(batch); err != nil {
 		return err
 	}
@@ -238,7 +238,7 @@ func (ts *Tables) deleteDropped(batch *pebble.Batch) error {
 }
 
 // deleteRange deletes a partition's namespaces from first to last, inclusive.
-func (ts *Tables) deleteRange(batch *pebble.Batch, partition int32, first, last int64) error {
+func (ts *Tables) deleteRange(batch writeBatch, partition int32, first, last int64) error {
 	return batch.DeleteRange(ts.appendEntryKey(nil, partition, first, nil), AfterPrefix(ts.appendEntryKey(nil, partition, last, nil)), nil)
 }
 
@@ -252,9 +252,9 @@ func (ts *Tables) anyBetween(from, to int64) bool {
 }
 
 // write fills and applies one batch.
-func (t *Task) write(fill func(*pebble.Batch) error) error {
+func (t *Task) write(fill func(writeBatch) error) error {
 	t.disk.close()
-	batch := t.store.db.NewBatch()
+	batch := database(t.store).NewBatch()
 	defer batch.Close()
 	if err := errors.Join(t.writeMeta(batch), fill(batch)); err != nil {
 		return t.store.errWrite(t.store.health.fail(err))
@@ -263,11 +263,11 @@ func (t *Task) write(fill func(*pebble.Batch) error) error {
 }
 
 // apply writes a batch. After an error memory and disk may disagree, so the store stops writing.
-func (s *Store) apply(batch *pebble.Batch) error {
+func (s *Store) apply(batch writeBatch) error {
 	if err := s.health.failed(); err != nil {
 		return s.errWrite(err)
 	}
-	if err := s.db.Apply(batch, pebble.NoSync); err != nil {
+	if err := batch.Commit(pebble.NoSync); err != nil {
 		return s.errWrite(s.health.fail(err))
 	}
 	return s.errWrite(s.health.failed())

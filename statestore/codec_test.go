@@ -86,7 +86,7 @@ func TestFormatGolden(t *testing.T) {
 }
 
 func dumpDatabase(t *testing.T, s *Store) (lines []string) {
-	iter, err := s.db.NewIter(&pebble.IterOptions{})
+	iter, err := database(s).NewIter(&pebble.IterOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

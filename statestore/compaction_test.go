@@ -63,7 +63,7 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 	if !giveUp.Stop() {
 		t.Fatal("Open has waited until a table could be written")
 	}
-	if m := s.db.Metrics(); m.Compact.NumInProgress != 1 || m.Levels[0].TablesCount != tables {
+	if m := database(s).Metrics(); m.Compact.NumInProgress != 1 || m.Levels[0].TablesCount != tables {
 		t.Errorf("%d compactions run on %d tables, want 1 on %d", m.Compact.NumInProgress, m.Levels[0].TablesCount, tables)
 	}
 	close(disk.ready)

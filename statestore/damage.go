@@ -68,7 +68,7 @@ func isDamage(err error) bool {
 // the time that loading takes, and finds damage before any task holds a part of the state. In a large
 // store, damage is found by the read that meets it.
 func (s *Store) verify() error {
-	iter, err := s.db.NewIter(nil)
+	iter, err := database(s).NewIter(nil)
 	if err != nil {
 		return err
 	}

@@ -53,7 +53,7 @@ func (t *Task) failRead(err error) error {
 // diskReader is a task's view of Pebble. Its iterator must not outlive the task's next write, and ends
 // with the epoch, since it keeps files and memtables alive.
 type diskReader struct {
-	iter   *pebble.Iterator
+	iter   iterator
 	key    []byte // the last one that get was asked for
 	absent bool   // it was not found; a Put often follows its Get
 	misses []miss
@@ -82,7 +82,7 @@ func (t *Table) get(partition int32, key []byte) (value []byte, err error) {
 	if d.iter == nil {
 		task.budget.reading.Store(true)
 		// Most keys that are not in memory are new, and only the last level's filters can say so.
-		if d.iter, err = task.store.db.NewIter(&pebble.IterOptions{UseL6Filters: true}); err != nil {
+		if d.iter, err = newIterator(task.store, &pebble.IterOptions{UseL6Filters: true}); err != nil {
 			return nil, task.failRead(err)
 		}
 	}
@@ -102,7 +102,7 @@ func (t *Table) get(partition int32, key []byte) (value []byte, err error) {
 // diskScan visits a span of one partition and namespace on disk, whatever is in memory.
 type diskScan struct {
 	task       *Task
-	iter       *pebble.Iterator
+	iter       iterator
 	prefix     int // bytes before the user's key
 	reverse    bool
 	started    bool
@@ -119,7 +119,7 @@ func (ts *Tables) scanDisk(ns int64, s Span) *diskScan {
 		upper = ts.appendEntryKey(nil, s.Partition, ns, s.To)
 	}
 	if bytes.Compare(lower, upper) < 0 {
-		d.iter, d.err = d.task.store.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
+		d.iter, d.err = newIterator(d.task.store, &pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	}
 	return d
 }

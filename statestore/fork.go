@@ -25,7 +25,7 @@ func (s *Store) Fork() error {
 	}
 	s.forked = true
 	origin := path.Join(s.dir, originDir)
-	err := s.db.Checkpoint(origin + vfs.TempSuffix)
+	err := database(s).Checkpoint(origin + vfs.TempSuffix)
 	if err == nil {
 		err = s.fs.Rename(origin+vfs.TempSuffix, origin)
 	}

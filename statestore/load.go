@@ -34,7 +34,7 @@ func (t *Task) Load() error {
 
 func (t *Task) loadPartition(partition int32, small bool) error {
 	lower := appendPartition(nil, partition)
-	iter, err := t.store.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: appendPartition(nil, partition+1)})
+	iter, err := database(t.store).NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: appendPartition(nil, partition+1)})
 	if err != nil {
 		return t.failRead(err)
 	}
@@ -59,30 +59,30 @@ func (t *Task) loadPartition(partition int32, small bool) error {
 			err = cmp.Or(err, table.account())
 			iter.Next()
 		} else {
-			err = table.skip(iter, len(iter.Key())-len(rec.user))
+			err = skipTable(table, iter, len(iter.Key())-len(rec.user))
 		}
 		table.onDisk = true
 	}
 	return cmp.Or(t.checkRead(iter), err)
 }
 
-func (t *Task) checkRead(iter *pebble.Iterator) error {
+func (t *Task) checkRead(iter iterator) error {
 	if err := iter.Error(); err != nil {
 		return t.failRead(err)
 	}
 	return nil
 }
 
-// skip leaves the rest of the table's keys in a partition on disk, and moves the iterator past them. It
+// skipTable leaves the rest of the table's keys in a partition on disk, and moves the iterator past them. It
 // counts a few, and estimates more from their size.
-func (t *Table) skip(iter *pebble.Iterator, prefix int) error {
+func skipTable(t *Table, iter *pebble.Iterator, prefix int) error {
 	const counted, entryOverhead = 32, 8
 	from := slices.Clone(iter.Key())
 	end := AfterPrefix(from[:prefix])
 	keys, size := 0, 0
 	for ; iter.Valid() && slices.Compare(iter.Key(), end) < 0; iter.Next() {
 		if keys == counted {
-			bytes, err := t.family.view.task.store.db.EstimateDiskUsage(from, end)
+			bytes, err := database(t.family.view.task.store).EstimateDiskUsage(from, end)
 			if err != nil {
 				return t.family.view.task.failRead(err)
 			}

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // ErrStale is wrapped by Position.Fresh.
@@ -53,7 +51,7 @@ func (t *Task) Assembling() bool {
 func (t *Task) SetMeta(partition int32, meta []byte) { t.meta[partition] = meta }
 
 // writeMeta adds the positions whose Meta has changed to a batch.
-func (t *Task) writeMeta(batch *pebble.Batch) error {
+func (t *Task) writeMeta(batch writeBatch) error {
 	for partition, meta := range t.meta {
 		if p, ok := t.positions[partition]; ok && !bytes.Equal(p.Meta, meta) {
 			if err := t.writePosition(batch, partition, p); err != nil {
@@ -65,7 +63,7 @@ func (t *Task) writeMeta(batch *pebble.Batch) error {
 }
 
 // writePosition adds a position to a batch, with the partition's latest Meta.
-func (t *Task) writePosition(batch *pebble.Batch, partition int32, p Position) error {
+func (t *Task) writePosition(batch writeBatch, partition int32, p Position) error {
 	p.Meta = t.meta[partition]
 	t.positions[partition] = p // if the batch fails, the store writes no more
 	return batch.Set(append(appendPartition(nil, partition), positionMark), appendPosition(nil, p), nil)

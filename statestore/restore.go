@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // Position returns the position of a partition's loaded or last written checkpoint. If
@@ -140,7 +138,7 @@ func (t *Task) Wipe(partition int32) error {
 	if t.Changed() {
 		return errOpenEpoch
 	}
-	err := t.write(func(batch *pebble.Batch) error {
+	err := t.write(func(batch writeBatch) error {
 		return batch.DeleteRange(appendPartition(nil, partition), appendPartition(nil, partition+1), nil)
 	})
 	if err != nil {

@@ -233,7 +233,7 @@ func TestFailedReadStopsTheEpoch(t *testing.T) {
 		}
 		a.task.Commit()
 		a.m.commit()
-		must(t, a.task.Evict(), s.db.Flush())
+		must(t, a.task.Evict(), database(s).Flush())
 		broken.Store(true)
 		var err error
 		for range 10000 {
@@ -278,11 +278,11 @@ func TestNeighboringFilesDoNotStall(t *testing.T) {
 		must(t, task.View("a").Put(0, 0, []byte{i}, []byte{i}), task.View("a").Put(0, 0, []byte{i + 1}, []byte{i}))
 		task.Commit()
 		must(t, task.Evict(), s.Flush())
-		if m := s.db.Metrics(); s.stalled() && m.Compact.NumInProgress == 0 {
+		if m := database(s).Metrics(); s.stalled() && m.Compact.NumInProgress == 0 {
 			t.Fatalf("the store is stalled at %d sublevels, and nothing runs", m.Levels[0].Sublevels)
 		}
 	}
-	if n := s.db.Metrics().Levels[0].Sublevels; n < 30 {
+	if n := database(s).Metrics().Levels[0].Sublevels; n < 30 {
 		t.Errorf("the files make only %d sublevels", n)
 	}
 }

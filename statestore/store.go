@@ -80,10 +80,10 @@ type Options struct {
 // tasks load from and checkpoint into. It may be used concurrently; a Task may
 // not.
 type Store struct {
-	db     *pebble.DB
+	db     io.Closer // see database
 	lock   io.Closer
 	budget *Budget
-	blocks *pebble.Cache // the budget's
+	blocks pebbleCache // the budget's
 	health *health
 	fs     vfs.FS
 	dir    string
@@ -143,18 +143,18 @@ func (s *Store) open(o Options) error {
 
 func (s *Store) openDatabase(o Options) (err error) {
 	scheduler := newCompactions()
-	if s.db, err = pebble.Open(path.Join(o.Dir, databaseDir), s.databaseOptions(scheduler)); err == nil {
+	if s.db, err = pebble.Open(path.Join(o.Dir, databaseDir), databaseOptions(s, scheduler)); err == nil {
 		scheduler.allow()
 	}
 	return err
 }
 
 // databaseOptions are tuned for reads of single keys, most of which are absent.
-func (s *Store) databaseOptions(scheduler pebble.CompactionScheduler) *pebble.Options {
+func databaseOptions(s *Store, scheduler pebble.CompactionScheduler) *pebble.Options {
 	const never = 1 << 20 // see stalled
 	o := &pebble.Options{
 		FS:                          backoffFS{pebblefs.New(s.fs), s.health},
-		Cache:                       s.blocks,
+		Cache:                       s.blocks.(*pebble.Cache),
 		DisableWAL:                  true,
 		MemTableSize:                s.memTable,
 		MemTableStopWritesThreshold: never,
@@ -215,7 +215,7 @@ func (s *Store) Flush() error {
 	if err := s.health.failed(); err != nil {
 		return s.errWrite(err)
 	}
-	done, err := s.db.AsyncFlush()
+	done, err := database(s).AsyncFlush()
 	if err != nil {
 		return s.errWrite(err)
 	}
@@ -230,7 +230,7 @@ func (s *Store) Flush() error {
 // stalled reports whether Pebble is too far behind for more writes. Its own write stall would block a
 // task forever if the disk fails. One memtable is left for slices that other tasks are writing.
 func (s *Store) stalled() bool {
-	m := s.db.Metrics()
+	m := database(s).Metrics()
 	return m.MemTable.Size >= (maxMemTables-1)*s.memTable || compactionIsBehind(m)
 }
 
@@ -244,7 +244,7 @@ func compactionIsBehind(m *pebble.Metrics) bool {
 func (s *Store) awaitRoom() error {
 	for s.stalled() {
 		failure := s.health.watch()
-		if !compactionIsBehind(s.db.Metrics()) {
+		if !compactionIsBehind(database(s).Metrics()) {
 			if err := s.Flush(); err != nil {
 				return err
 			}
@@ -264,7 +264,7 @@ func (s *Store) awaitRoom() error {
 
 // DiskBytes returns the size of the files that hold the store's rows.
 func (s *Store) DiskBytes() (bytes int64) {
-	for _, level := range s.db.Metrics().Levels {
+	for _, level := range database(s).Metrics().Levels {
 		bytes += level.TablesSize
 	}
 	return bytes

@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/zeebo/xxh3"
 )
 
@@ -172,7 +171,7 @@ func (t *Task) abortSweeps() {
 }
 
 // deleteSwept deletes the places whose sweeps are over.
-func (ts *Tables) deleteSwept(batch *pebble.Batch) error {
+func (ts *Tables) deleteSwept(batch writeBatch) error {
 	for at, swept := range ts.swept {
 		if !swept {
 			continue
@@ -243,5 +242,5 @@ func (v *View) restoreSwept(partition int32, rec recordKey) error {
 	if t := ts.by[rec.ns]; t != nil {
 		t.forget(partition)
 	}
-	return v.task.write(func(batch *pebble.Batch) error { return ts.deleteRange(batch, partition, rec.ns, rec.ns) })
+	return v.task.write(func(batch writeBatch) error { return ts.deleteRange(batch, partition, rec.ns, rec.ns) })
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -45,7 +46,7 @@ const logFormat = "millrace metadata log 1"
 // about waiting may be called during a Save.
 type Log struct {
 	*raft.MemoryStorage
-	db      *pebble.DB
+	db      io.Closer // a *pebble.DB, whose generic types importers must not see (ADR 30)
 	failed  *pebbleLogger
 	saves   uint64
 	mark    *mark
@@ -110,7 +111,7 @@ func (l *Log) Witness() *quorum.Witness { return l.witness }
 
 // Save implements Store.
 func (l *Log) Save(w quorum.Write) error {
-	batch := l.db.NewBatch()
+	batch := l.db.(*pebble.DB).NewBatch()
 	defer batch.Close()
 	if l.Fresh() {
 		batch.Set(keyFormat, meta.Frame([]byte(logFormat)), nil)
@@ -148,7 +149,7 @@ func (l *Log) Save(w quorum.Write) error {
 			batch.Set(keyWitness, meta.Frame(evidence), nil)
 		}
 	}
-	if err := l.commit(batch, options); err != nil {
+	if err := l.commit(batch.Commit, options); err != nil {
 		return err
 	}
 	if w.Sync {
@@ -158,7 +159,7 @@ func (l *Log) Save(w quorum.Write) error {
 }
 
 // commit turns Pebble's panic when it cannot start its next write-ahead log into an error.
-func (l *Log) commit(batch *pebble.Batch, o *pebble.WriteOptions) (err error) {
+func (l *Log) commit(write func(*pebble.WriteOptions) error, o *pebble.WriteOptions) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			l.broken = true
@@ -166,7 +167,7 @@ func (l *Log) commit(batch *pebble.Batch, o *pebble.WriteOptions) (err error) {
 		}
 		err = errors.Join(err, l.failed.err())
 	}()
-	return batch.Commit(o)
+	return write(o)
 }
 
 // WaitForSpace chooses whether a write to a full disk blocks or fails.
