@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // errFenced is what a replaced receiver gets from Append.
@@ -128,14 +129,7 @@ func (r *Receiver) until(what string, holds func() bool) {
 	}
 }
 
-func (r *Receiver) hasEnded() bool {
-	select {
-	case <-r.ended:
-		return true
-	default:
-		return false
-	}
-}
+func (r *Receiver) hasEnded() bool { return wait.Ready(r.ended) }
 
 // Wait returns the result of Receive.
 func (r *Receiver) Wait() error {

@@ -49,10 +49,8 @@ func (p *pipe) run() error {
 	p.file = f
 	p.mu.Unlock()
 	defer f.Close()
-	select {
-	case <-p.closed:
+	if wait.Ready(p.closed) {
 		return os.ErrClosed
-	default:
 	}
 	buffered := bufio.NewReaderSize(f, chunkBytes)
 	from := io.Reader(buffered)

@@ -1,4 +1,4 @@
-// Package wait provides a sleep that a context can end, the delays between retries, and a wake-up signal.
+// Package wait provides a sleep that a context can end, the delays between retries, and signals between goroutines.
 package wait
 
 import (
@@ -27,6 +27,16 @@ func (b Backoff) Delay(n int) time.Duration {
 		return b.Max
 	}
 	return b.First << n
+}
+
+// Ready receives from ch without blocking, and reports whether it was closed or had a value.
+func Ready(ch <-chan struct{}) bool {
+	select {
+	case <-ch:
+		return true
+	default:
+		return false
+	}
 }
 
 // Signal wakes a goroutine that receives from it, without blocking the sender. Notifications coalesce.

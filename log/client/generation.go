@@ -125,12 +125,7 @@ func (g *Group) endHeartbeats() {
 // heartbeats runs until ctx ends or the member is out of the group.
 func (g *Group) heartbeats(ctx context.Context, gen *Generation) {
 	answered, counted := time.Now(), time.Now()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(wait.ToTick(g.o.Heartbeat)):
-		}
+	for wait.For(ctx, wait.ToTick(g.o.Heartbeat)) == nil {
 		err := g.heartbeat(ctx, gen, time.Until(answered.Add(g.o.SessionTimeout)))
 		switch {
 		case ctx.Err() != nil:

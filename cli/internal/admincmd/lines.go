@@ -8,6 +8,8 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // Read-ahead limits.
@@ -81,12 +83,7 @@ func (l *lines) send(chunk [][]byte) bool {
 	case <-l.done:
 		return false
 	}
-	select {
-	case <-l.done:
-		return false
-	default:
-		return true
-	}
+	return !wait.Ready(l.done)
 }
 
 // readLine returns the next line without "\n" or "\r\n". An unterminated one comes with io.EOF.

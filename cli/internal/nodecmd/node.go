@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/errno"
 	"github.com/millrace/millrace/internal/onengine/launch"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/registry"
@@ -261,10 +262,8 @@ func (n *Node) PrintMembership(w io.Writer) {
 
 // PrintRetirement explains why the node has stopped, if it was retired.
 func (n *Node) PrintRetirement(w io.Writer, data string) {
-	select {
-	case <-n.Retired():
+	if wait.Ready(n.Retired()) {
 		fmt.Fprintf(w, "millrace: node %d is retired; the cluster no longer uses %s\n", n.NodeID(), data)
-	default:
 	}
 }
 

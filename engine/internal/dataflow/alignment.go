@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/engine/internal/eventtime"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -47,12 +48,7 @@ func (sp *splitProgress) enter(watermark int64) bool {
 	sp.set(splitBehind, watermark)
 	a.waiting = append(a.waiting, sp)
 	a.admit()
-	select {
-	case <-sp.turn:
-		return true
-	default:
-		return false
-	}
+	return wait.Ready(sp.turn)
 }
 
 // await waits for the turn that enter has asked for. It returns false if ctx ends first.

@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine/internal/redrive"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -50,14 +51,7 @@ func (e *Epoch) wait(ctx context.Context) error {
 }
 
 // committed reports whether the epoch has committed.
-func (e *Epoch) committed() bool {
-	select {
-	case <-e.decided:
-		return true
-	default:
-		return false
-	}
-}
+func (e *Epoch) committed() bool { return wait.Ready(e.decided) }
 
 // SplitReport is a split's answer to a barrier. The epoch includes all rows before position.
 type SplitReport struct {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -74,14 +75,7 @@ func NewLease(gen *client.Generation) *Lease {
 func (l *Lease) Meta() client.GroupMeta { return l.generation.Load().GroupMeta }
 
 // Ended reports whether the lease is over.
-func (l *Lease) Ended() bool {
-	select {
-	case <-l.Lost:
-		return true
-	default:
-		return false
-	}
-}
+func (l *Lease) Ended() bool { return wait.Ready(l.Lost) }
 
 // Doubtful reports whether the lease has ended, or has had no heartbeat for a session: the shard may then be
 // another worker's.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/engine/internal/layout"
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // A layout changes only at a cut, where the log holds what one process could have committed. So a rescale, a
@@ -42,14 +43,7 @@ type cuts struct {
 	allowed    int       // the shards whose transactional IDs are known to be allowed
 }
 
-func (s *Shard) leaving() bool {
-	select {
-	case <-s.group.Leaving():
-		return true
-	default:
-		return false
-	}
-}
+func (s *Shard) leaving() bool { return wait.Ready(s.group.Leaving()) }
 
 // cutDue reports whether a shard among others should begin to drain.
 func (s *Shard) cutDue() bool {

@@ -25,12 +25,7 @@ type stopRequest struct {
 
 // stopped reports whether the run was asked to end.
 func (s *stopRequest) stopped(ctx context.Context) bool {
-	select {
-	case <-s.stop:
-		return true
-	default:
-		return ctx.Err() != nil
-	}
+	return wait.Ready(s.stop) || ctx.Err() != nil
 }
 
 // UntilStopped returns a context that is canceled when the run is asked to end.

@@ -3,6 +3,8 @@ package core
 import (
 	"sync"
 	"time"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // envelope is an input on its way to a core.
@@ -17,8 +19,8 @@ type shard struct {
 	inbox  chan envelope
 
 	mu        sync.Mutex
-	completed []envelope    // never blocks; see invariant 3 of Driver
-	wake      chan struct{} // capacity 1; signals that completed is not empty
+	completed []envelope  // never blocks; see invariant 3 of Driver
+	wake      wait.Signal // completed is not empty
 
 	// Owned by run.
 	handles map[*Handle]struct{}
@@ -28,7 +30,7 @@ type shard struct {
 
 func newShard(d *Driver) *shard {
 	return &shard{driver: d, inbox: make(chan envelope, d.opts.Mailbox),
-		wake: make(chan struct{}, 1), handles: map[*Handle]struct{}{}}
+		wake: wait.NewSignal(), handles: map[*Handle]struct{}{}}
 }
 
 // complete queues an input without blocking or rejecting it.
@@ -36,10 +38,7 @@ func (s *shard) complete(e envelope) {
 	s.mu.Lock()
 	s.completed = append(s.completed, e)
 	s.mu.Unlock()
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	s.wake.Notify()
 }
 
 func (s *shard) run() {
@@ -123,14 +122,7 @@ func (s *shard) remove(h *Handle, cause error) {
 	h.detach(cause)
 }
 
-func (h *Handle) isGone() bool {
-	select {
-	case <-h.gone:
-		return true
-	default:
-		return false
-	}
-}
+func (h *Handle) isGone() bool { return wait.Ready(h.gone) }
 
 // handleExecutor starts the duties of a Handle's core; on the shard's goroutine.
 type handleExecutor Handle

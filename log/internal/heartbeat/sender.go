@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/mailbox"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/meta/quorum"
@@ -196,9 +197,7 @@ func (s *Sender) measureBacklog(ctx context.Context) {
 			s.backlogBytes.Store(bytes)
 			measured = index
 		}
-		select {
-		case <-time.After(2 * s.o.Timing.HeartbeatInterval):
-		case <-ctx.Done():
+		if wait.For(ctx, 2*s.o.Timing.HeartbeatInterval) != nil {
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/mailbox"
 )
 
@@ -108,7 +109,9 @@ type caller struct {
 	cancels []uint64
 }
 
-func (c *caller) ended() bool { return isClosed(c.dialed) && (c.err != nil || isClosed(c.conn.done)) }
+func (c *caller) ended() bool {
+	return wait.Ready(c.dialed) && (c.err != nil || wait.Ready(c.conn.done))
+}
 
 func (c *caller) call(ctx context.Context, request []byte) ([]byte, error) {
 	node := c.conn.Node()

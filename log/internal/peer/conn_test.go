@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 const testTimeout = 5 * time.Second
@@ -33,7 +35,7 @@ func TestIdleConnectionStaysOpen(t *testing.T) {
 		}
 		time.Sleep(10 * testTimeout) // b's owner is busy
 		buf := make([]byte, 16)
-		if got, err := b.ReadFrame(buf); string(got) != "two parts" || &got[0] != &buf[0] || isClosed(a.done) || isClosed(b.done) {
+		if got, err := b.ReadFrame(buf); string(got) != "two parts" || &got[0] != &buf[0] || wait.Ready(a.done) || wait.Ready(b.done) {
 			t.Errorf("read %q, %v", got, err)
 		}
 	})
@@ -85,7 +87,7 @@ func TestFramesDoNotAllocate(t *testing.T) {
 	if n := testing.AllocsPerRun(100, func() {
 		frame, _ := c.ReadFrame(buf)
 		_ = c.WriteFrame(frame, frame)
-	}); n != 0 || isClosed(c.done) {
+	}); n != 0 || wait.Ready(c.done) {
 		t.Errorf("%v allocations, %v", n, c.err)
 	}
 }

@@ -38,7 +38,7 @@ func (n *Network) Dial(ctx context.Context, to int32, name string) (*Conn, error
 			return c, nil
 		}
 		err = fmt.Errorf("connect to node %d at %s: %w", to, address, err)
-		if ctx.Err() != nil || errors.Is(err, ErrNoHandler) || isFinal(err) || isClosed(n.closed) {
+		if ctx.Err() != nil || errors.Is(err, ErrNoHandler) || isFinal(err) || wait.Ready(n.closed) {
 			return nil, notSent{err}
 		}
 	}
@@ -91,7 +91,7 @@ func (n *Network) dial(ctx context.Context, to int32, address, stream string) (c
 // connect opens a TCP connection. It gives up early because TCP doubles the pause between its
 // attempts: a fresh dial notices a healed network sooner.
 func (n *Network) connect(ctx context.Context, to int32, address string) (net.Conn, error) {
-	if isClosed(n.closed) {
+	if wait.Ready(n.closed) {
 		return nil, ErrClosed
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.opts.Timeout/2)
@@ -126,7 +126,7 @@ func (n *Network) members() map[int32]string {
 
 // candidates returns the addresses at which to try a node, the likeliest first.
 func (n *Network) candidates(node int32) []string {
-	if !isClosed(n.started) {
+	if !wait.Ready(n.started) {
 		return nil
 	}
 	both := []string{n.addresses.lookup(node), n.members()[node]}
@@ -191,7 +191,7 @@ const methodDialBack = "dial-back"
 // CheckAddress asks the other members to connect to this node's address. It returns an error
 // if some have tried and none has succeeded. Members that do not answer prove nothing.
 func (n *Network) CheckAddress(ctx context.Context) (err error) {
-	if !isClosed(n.started) {
+	if !wait.Ready(n.started) {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -226,7 +226,7 @@ func (n *Network) dialBack(ctx context.Context, from int32, address []byte) ([]b
 	case err == nil:
 		c.fail(ErrClosed)
 		return nil, nil
-	case ctx.Err() != nil, isClosed(n.closed):
+	case ctx.Err() != nil, wait.Ready(n.closed):
 		return nil, err
 	case rejected, errors.Is(err, ErrUntrusted), errors.Is(err, ErrNotNode), hungUp(err):
 		return []byte("something else answers there"), nil

@@ -21,6 +21,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 var (
@@ -177,7 +179,7 @@ func (n *Network) closeIfUntrusted(c *Conn) {
 // Close closes the listener and all connections, and waits for the handlers. It is idempotent.
 func (n *Network) Close() {
 	n.mu.Lock()
-	if !isClosed(n.closed) {
+	if !wait.Ready(n.closed) {
 		close(n.closed)
 	}
 	n.mu.Unlock()
@@ -192,7 +194,7 @@ func (n *Network) Close() {
 func (n *Network) spawn(f func(context.Context)) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if isClosed(n.closed) {
+	if wait.Ready(n.closed) {
 		return false
 	}
 	n.goroutines.Go(func() { runUntil(n.closed, f) })
@@ -204,7 +206,7 @@ func (n *Network) adopt(c *Conn) {
 	defer n.closeIfUntrusted(c) // DisconnectUntrusted may have run during the handshake
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if isClosed(n.closed) {
+	if wait.Ready(n.closed) {
 		c.fail(ErrClosed)
 		return
 	}
@@ -237,13 +239,4 @@ func runUntil(done <-chan struct{}, f func(context.Context)) {
 		}
 	})
 	f(ctx)
-}
-
-func isClosed(ch <-chan struct{}) bool {
-	select {
-	case <-ch:
-		return true
-	default:
-		return false
-	}
 }

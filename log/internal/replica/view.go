@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/storage"
 )
@@ -131,14 +132,7 @@ func (v *View) close(err error) {
 }
 
 // ended reports whether the View is closed.
-func (v *View) ended() bool {
-	select {
-	case <-v.resigned:
-		return true
-	default:
-		return false
-	}
-}
+func (v *View) ended() bool { return wait.Ready(v.resigned) }
 
 func (v *View) closedError() error {
 	v.mu.Lock()

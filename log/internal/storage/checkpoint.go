@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
@@ -254,10 +255,8 @@ func (k *housekeeper) runOnce(now time.Time) {
 		k.d.o.Logger.Warn("cannot write the leader epochs of idle partitions; each partition's first append will write them", "error", err)
 	}
 	for _, l := range logs {
-		select {
-		case <-k.quit:
+		if wait.Ready(k.quit) {
 			return
-		default:
 		}
 		k.d.replicas.saveIfDue(time.Now()) // thousands of checkpoints take a while
 		again, err := l.checkpointer.maintain(now)

@@ -177,18 +177,10 @@ func (t *throttle) spend(ctx context.Context, bytes int) error {
 		t.free = now.Add(-throttleSlice)
 	}
 	t.free = t.free.Add(time.Duration(float64(bytes) / float64(t.bytesPerSecond) * float64(time.Second)))
-	wait := t.free.Sub(now)
-	if wait <= 0 {
+	if d := t.free.Sub(now); d <= 0 || wait.For(ctx, d) != nil {
 		return ctx.Err()
 	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return nil
 }
 
 const throttleSlice = 100 * time.Millisecond

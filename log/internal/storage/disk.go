@@ -29,6 +29,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/metrics"
 	"github.com/millrace/millrace/log/internal/storage/journal"
 )
@@ -76,7 +77,7 @@ type Disk struct {
 	cleaner     *cleaner
 	counters    counters
 	hadHoles    atomic.Bool
-	holeFound   chan struct{}
+	holeFound   wait.Signal
 
 	space    spaceMonitor
 	replicas Replicas
@@ -107,7 +108,7 @@ func Open(o Options) (*Disk, error) {
 		return nil, err
 	}
 	d := &Disk{o: o, lock: lock, closing: newIOLock(), logs: map[TopicPartition]*Log{}, replayed: map[TopicPartition]*Log{}}
-	d.holeFound = make(chan struct{}, 1)
+	d.holeFound = wait.NewSignal()
 	d.watched = vfs.Watch(o.FS)
 	d.files = &reclaimingFS{FS: d.watched, failed: d.Err}
 	d.o.FS = d.files

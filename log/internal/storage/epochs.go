@@ -8,6 +8,7 @@ import (
 	"sort"
 
 	"github.com/millrace/millrace/internal/vfs"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/storage/segment"
 )
 
@@ -249,10 +250,8 @@ type unsavedEpochs struct {
 func (d *Disk) saveEpochs(logs []*Log, stop <-chan struct{}) error {
 	var list []unsavedEpochs
 	for _, l := range logs {
-		select {
-		case <-stop:
+		if wait.Ready(stop) {
 			return nil // the next start begins new epochs anyway
-		default:
 		}
 		e := unsavedEpochs{log: l}
 		if e.epochs = l.epochs.pending(); e.epochs == nil {

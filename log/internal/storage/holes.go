@@ -56,10 +56,7 @@ func (d *Disk) HoleFound() <-chan struct{} { return d.holeFound }
 
 func (d *Disk) signalHole() {
 	d.hadHoles.Store(true)
-	select {
-	case d.holeFound <- struct{}{}:
-	default:
-	}
+	d.holeFound.Notify()
 }
 
 // Suspect looks for holes among the offsets from first to below next, which a caller has found
