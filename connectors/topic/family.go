@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/internal/tabletopic"
 	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -28,7 +29,7 @@ type family struct {
 	limit    int
 	compact  bool           // of the topics that it creates
 	client   *client.Client // nil if there is no log
-	creating chan struct{}  // a semaphore shared by a worker's tasks, so that they do not pass the limit together
+	creating wait.Lock      // shared by a worker's tasks, so that they do not pass the limit together
 
 	members map[string]bool
 	refused map[string]error
@@ -44,12 +45,10 @@ func (f *family) admit(ctx context.Context, topic string, create bool) error {
 	if err := f.refused[topic]; err != nil {
 		return err
 	}
-	select {
-	case f.creating <- struct{}{}:
-		defer func() { <-f.creating }()
-	case <-ctx.Done():
+	if !f.creating.Acquire(ctx) {
 		return context.Cause(ctx)
 	}
+	defer f.creating.Release()
 	if stale || !f.members[topic] && len(f.members) < f.limit {
 		if err := f.list(ctx); err != nil {
 			return err

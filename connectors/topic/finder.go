@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -16,17 +17,15 @@ const refetchBytes = 256 << 10
 type refetcher struct {
 	connect func() *client.Client
 
-	turn    chan struct{} // full during a fetch: a Fetcher allows one cursor per partition
+	turn    wait.Lock // held during a fetch: a Fetcher allows one cursor per partition
 	fetcher *client.Fetcher
 }
 
 func (r *refetcher) fetch(ctx context.Context, tp client.TopicPartition, offset int64) (*client.Fetched, error) {
-	select {
-	case r.turn <- struct{}{}:
-		defer func() { <-r.turn }()
-	case <-ctx.Done():
+	if !r.turn.Acquire(ctx) {
 		return nil, context.Cause(ctx)
 	}
+	defer r.turn.Release()
 	if r.fetcher == nil {
 		r.fetcher = r.connect().NewFetcher(client.FetcherOptions{MaxWait: time.Millisecond, PartitionMaxBytes: refetchBytes, BufferBytes: refetchBytes})
 	}
@@ -40,8 +39,8 @@ func (r *refetcher) fetch(ctx context.Context, tp client.TopicPartition, offset 
 }
 
 func (r *refetcher) close() error {
-	r.turn <- struct{}{}
-	defer func() { <-r.turn }()
+	r.turn.Acquire(context.Background())
+	defer r.turn.Release()
 	if r.fetcher == nil {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/expr"
@@ -24,7 +25,7 @@ func planRouter(in connectors.SinkInput, prefix string, create func(connectors.E
 	if fault != nil {
 		return nil, fault
 	}
-	creating := make(chan struct{}, 1)
+	creating := wait.NewLock()
 	return &connectors.SinkPlan{
 		Guarantee: connectors.ExactlyOnce, TopicPrefix: prefix, Target: prefix + "*", PlacedBy: placedBy,
 		Log: func(env connectors.Env) (connectors.LogSink, error) {

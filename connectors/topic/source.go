@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/internal/tracecontext"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -68,7 +69,7 @@ func newSource(env connectors.Env, node, topic string, start start, batchRows in
 	return &source{
 		node: node, topic: topic, start: start, decoders: decoders, parts: env.Record(), client: c, batchRows: batchRows, env: env,
 		fetcher:   c.NewFetcher(client.FetcherOptions{Isolation: client.ReadCommitted, BufferBytes: bufferBytes, MaxBytes: fetchBytes}),
-		refetcher: &refetcher{connect: connect, turn: make(chan struct{}, 1)},
+		refetcher: &refetcher{connect: connect, turn: wait.NewLock()},
 	}
 }
 

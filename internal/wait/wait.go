@@ -1,4 +1,4 @@
-// Package wait provides a sleep that a context can end, the delays between retries, and signals between goroutines.
+// Package wait provides a sleep and a lock that a context can end, the delays between retries, and signals between goroutines.
 package wait
 
 import (
@@ -52,3 +52,22 @@ func (s Signal) Notify() {
 	default:
 	}
 }
+
+// Lock is a mutex that a context can give up on, so it can be held across requests.
+type Lock chan struct{}
+
+// NewLock returns a Lock that is free.
+func NewLock() Lock { return make(Lock, 1) }
+
+// Acquire takes the lock. It returns false if ctx ends first.
+func (l Lock) Acquire(ctx context.Context) bool {
+	select {
+	case l <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// Release frees the lock.
+func (l Lock) Release() { <-l }

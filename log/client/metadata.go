@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/wait"
 )
 
 // Topic is a topic as the cluster describes it. It is immutable.
@@ -40,14 +42,14 @@ const metadataAge = 5 * time.Minute
 // metadata caches topics. An entry is replaced only when a caller finds it stale. refresh takes
 // the value that the caller saw, so many callers with one stale leader cause one request.
 type metadata struct {
-	asking chan struct{} // holds a token while a request is in flight
+	asking wait.Lock // held while a request is in flight
 
 	mu     sync.Mutex
 	topics map[string]*Topic // guarded by mu
 }
 
 func newMetadata() *metadata {
-	return &metadata{asking: make(chan struct{}, 1), topics: map[string]*Topic{}}
+	return &metadata{asking: wait.NewLock(), topics: map[string]*Topic{}}
 }
 
 func (m *metadata) get(name string) *Topic {
@@ -119,12 +121,10 @@ const newPartitionTries = 6
 
 // refresh reloads a topic, unless another caller has already replaced stale.
 func (c *Client) refresh(ctx context.Context, name string, stale *Topic) (*Topic, error) {
-	select {
-	case c.meta.asking <- struct{}{}:
-		defer func() { <-c.meta.asking }()
-	case <-ctx.Done():
+	if !c.meta.asking.Acquire(ctx) {
 		return nil, context.Cause(ctx)
 	}
+	defer c.meta.asking.Release()
 	if t := c.meta.get(name); t != nil && t != stale {
 		return t, nil
 	}

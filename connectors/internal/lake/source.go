@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/internal/textform"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -96,7 +97,7 @@ type source struct {
 	redecoders map[string]*redecoder // guarded by mu; the latest of each split
 
 	// The splits share their listings. Whoever holds the token may use these.
-	token    chan struct{}
+	token    wait.Lock
 	listed   []Object
 	listedAt time.Time // when that listing began
 }
@@ -108,7 +109,7 @@ func (p *sourcePlan) open(env connectors.Env, want []string) (*source, error) {
 	}
 	return &source{sourcePlan: p, store: store, pattern: pattern, env: env, want: want, logger: cmp.Or(env.Logger, slog.New(slog.DiscardHandler)),
 		marks: map[string]map[string][]byte{}, memories: map[string]*memory{}, sums: map[sumKey]int64{}, redecoders: map[string]*redecoder{},
-		token: make(chan struct{}, 1)}, nil
+		token: wait.NewLock()}, nil
 }
 
 // Splits implements connectors.Source.
@@ -174,12 +175,10 @@ func (s *source) Close() error {
 // list returns the objects that match, from a listing that began after since. They are sorted, which a
 // store's listing need not be. An empty object has no rows, and may be a file that is about to be written.
 func (s *source) list(ctx context.Context, since time.Time) ([]Object, error) {
-	select {
-	case s.token <- struct{}{}:
-		defer func() { <-s.token }()
-	case <-ctx.Done():
+	if !s.token.Acquire(ctx) {
 		return nil, ctx.Err()
 	}
+	defer s.token.Release()
 	if s.listedAt.After(since) {
 		return s.listed, nil
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/engine/internal/monitor"
 	"github.com/millrace/millrace/engine/internal/statuslog"
 	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 )
 
@@ -28,7 +29,7 @@ type Observer struct {
 	name string
 	own  *monitor.Progress // nil outside the pipeline's workers
 
-	turn           chan struct{} // a lock on the fields below, held across requests
+	turn           wait.Lock // a lock on the fields below, held across requests
 	splits, shards tail
 	last           lastRecord
 	records        []committed.Record // of the shards, as of the present read
@@ -39,7 +40,7 @@ type Observer struct {
 // New returns an observer of a pipeline. own is the progress of this process if it is one of the workers.
 func New(name string, own *monitor.Progress) *Observer {
 	return &Observer{
-		name: name, own: own, turn: make(chan struct{}, 1), status: statuslog.NewTopic(name),
+		name: name, own: own, turn: wait.NewLock(), status: statuslog.NewTopic(name),
 		splits: tail{keys: []string{committed.EpochKey, committed.LayoutKey}},
 		shards: tail{keys: []string{committed.EpochKey, committed.StatsKey}, window: shardsWindow},
 		last:   lastRecord{tail: tail{keys: []string{committed.EpochKey}, window: recordWindow}},
@@ -48,12 +49,10 @@ func New(name string, own *monitor.Progress) *Observer {
 
 // Overview describes the pipeline as it is now.
 func (o *Observer) Overview(ctx context.Context, c *client.Client) (Overview, error) {
-	select {
-	case o.turn <- struct{}{}:
-		defer func() { <-o.turn }()
-	case <-ctx.Done():
+	if !o.turn.Acquire(ctx) {
 		return Overview{}, ctx.Err()
 	}
+	defer o.turn.Release()
 	all, err := o.read(ctx, c)
 	if err == nil && all.Status == monitor.StatusLost { // or a worker has joined and reported since the group was read
 		return o.read(ctx, c)

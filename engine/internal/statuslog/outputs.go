@@ -33,12 +33,10 @@ func (r *Reporter) PrepareOutputs(ctx context.Context, rewinds outputs.Rewinds) 
 	if outputs.HasRewinds([]byte(last.value), r.described) { // only this goroutine changes it
 		return nil
 	}
-	select {
-	case r.turn <- struct{}{}:
-		defer func() { <-r.turn }()
-	case <-ctx.Done():
+	if !r.turn.Acquire(ctx) {
 		return ctx.Err()
 	}
+	defer r.turn.Release()
 	err := r.Write(ctx, r.Client, Entry{outputs.Key, json.RawMessage(r.described)})
 	if err == nil {
 		r.replaced = &last

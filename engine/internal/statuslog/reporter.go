@@ -70,7 +70,7 @@ type Reporter struct {
 	untidy     bool    // reports may have become outdated
 	inherited  Failure // of the run before, until this one has recovered from it
 
-	turn     chan struct{} // a lock on the fields below, held across requests
+	turn     wait.Lock // a lock on the fields below, held across requests
 	producer *client.Producer
 	last     gist
 	losses   lossTotals
@@ -92,7 +92,7 @@ type gist struct {
 
 // Start returns a reporter that works in the background, until Finish.
 func Start(ctx context.Context, o ReporterOptions) *Reporter {
-	r := &Reporter{ReporterOptions: o, Topic: NewTopic(o.Pipeline), key: reportKey + rand.Text(), readable: wait.NewSignal(), turn: make(chan struct{}, 1)}
+	r := &Reporter{ReporterOptions: o, Topic: NewTopic(o.Pipeline), key: reportKey + rand.Text(), readable: wait.NewSignal(), turn: wait.NewLock()}
 	if ctx, r.stop = context.WithCancel(ctx); !o.Mute {
 		r.background.Go(func() { r.follow(ctx) })
 		r.background.Go(func() { r.keepReporting(ctx) })
@@ -135,13 +135,11 @@ func (r *Reporter) stamp(ctx context.Context, stamp *int64) error {
 		return err
 	}
 	board := r.Board()
-	select {
-	case r.turn <- struct{}{}:
-		r.losses.followRewind(board, r.Progress)
-		<-r.turn
-	case <-ctx.Done():
+	if !r.turn.Acquire(ctx) {
 		return ctx.Err()
 	}
+	r.losses.followRewind(board, r.Progress)
+	r.turn.Release()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.led == 0 {
@@ -258,12 +256,10 @@ func (r *Reporter) Leaving(status monitor.Status, cause string) {
 func (r *Reporter) report(ctx context.Context, status monitor.Status, cause string) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	select {
-	case r.turn <- struct{}{}:
-		defer func() { <-r.turn }()
-	case <-ctx.Done():
+	if !r.turn.Acquire(ctx) {
 		return
 	}
+	defer r.turn.Release()
 	r.mu.Lock()
 	began, led, usable, untidy := r.began, r.led, r.usable, r.untidy
 	r.mu.Unlock()

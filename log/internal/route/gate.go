@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/millrace/millrace/internal/topicname"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/internal/coord"
 	"github.com/millrace/millrace/log/internal/meta"
 	"github.com/millrace/millrace/log/internal/replica"
@@ -67,7 +68,7 @@ type guard struct {
 	key   guardKey
 	users int // guarded by Gate.mu
 
-	lock chan struct{} // a cancellable lock on the fields below; only users take it
+	lock wait.Lock // a cancellable lock on the fields below; only users take it
 	txn.Guard
 	appended    txn.Stamp // the latest marker in the log
 	appendedEnd int64     // the offset after it
@@ -302,7 +303,7 @@ func (g *Gate) acquire(l Leadership, producerID int64) *guard {
 	defer g.mu.Unlock()
 	gd := g.guards[key]
 	if gd == nil {
-		gd = &guard{key: key, lock: make(chan struct{}, 1)}
+		gd = &guard{key: key, lock: wait.NewLock()}
 		g.guards[key] = gd
 	}
 	gd.users++
@@ -318,11 +319,9 @@ func (g *Gate) release(gd *guard) {
 }
 
 func (gd *guard) locked(ctx context.Context, f func() error) error {
-	select {
-	case gd.lock <- struct{}{}:
-		defer func() { <-gd.lock }()
-		return f()
-	case <-ctx.Done():
+	if !gd.lock.Acquire(ctx) {
 		return ctx.Err()
 	}
+	defer gd.lock.Release()
+	return f()
 }

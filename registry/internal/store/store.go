@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log/client"
 	"github.com/millrace/millrace/registry/internal/catalog"
 )
@@ -38,8 +39,8 @@ var partition = client.TopicPartition{Topic: Topic}
 //  3. A catalog holds whole transactions.
 type Store struct {
 	client           *client.Client
-	reading, writing turn
-	view             atomic.Pointer[view] // replaced during a turn of reading
+	reading, writing wait.Lock
+	view             atomic.Pointer[view] // replaced while reading is held
 }
 
 // view is a catalog and its place in the topic.
@@ -50,23 +51,9 @@ type view struct {
 	at      time.Time
 }
 
-// turn is a lock that a context can give up on.
-type turn chan struct{}
-
-func (t turn) take(ctx context.Context) error {
-	select {
-	case t <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (t turn) end() { <-t }
-
 // New returns a store. The topic is created by the first change.
 func New(c *client.Client) *Store {
-	s := &Store{client: c, reading: make(turn, 1), writing: make(turn, 1)}
+	s := &Store{client: c, reading: wait.NewLock(), writing: wait.NewLock()}
 	s.view.Store(&view{catalog: &catalog.Catalog{}})
 	return s
 }
@@ -80,10 +67,10 @@ func (s *Store) Read(ctx context.Context) (*catalog.Catalog, error) {
 }
 
 func (s *Store) catchUp(ctx context.Context, to client.OffsetSpec) (*catalog.Catalog, error) {
-	if err := s.reading.take(ctx); err != nil {
-		return nil, err
+	if !s.reading.Acquire(ctx) {
+		return nil, ctx.Err()
 	}
-	defer s.reading.end()
+	defer s.reading.Release()
 	v := *s.view.Load()
 	if err := s.advance(ctx, &v, to); err != nil {
 		return nil, fmt.Errorf("read topic %s: %w", Topic, err)

@@ -36,10 +36,10 @@ func (s *Store) Update(ctx context.Context, change Change) error {
 	if records, err := change(c); err != nil || len(records) == 0 {
 		return err
 	}
-	if err := s.writing.take(ctx); err != nil {
-		return err
+	if !s.writing.Acquire(ctx) {
+		return ctx.Err()
 	}
-	defer s.writing.end()
+	defer s.writing.Release()
 	if err := s.prepareTopic(ctx); err != nil {
 		return err
 	}
