@@ -27,8 +27,8 @@ type sink struct {
 	value []byte // reused; never nil, which would make an empty value a tombstone
 }
 
-func newSink(topic string, e codec.Encoder, headers []headerProgram, kept *retention) *sink {
-	return &sink{topic: topic, encoder: e, headers: newHeaderEncoder(headers), traces: newTraceEncoder(headers), retention: kept, value: []byte{}}
+func newSink(topic string, e codec.Encoder, headers []headerProgram) *sink {
+	return &sink{topic: topic, encoder: e, headers: newHeaderEncoder(headers), traces: newTraceEncoder(headers), value: []byte{}}
 }
 
 // Open implements connectors.LogOpener.

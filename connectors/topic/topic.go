@@ -177,7 +177,7 @@ func planSink(in connectors.SinkInput) (*connectors.SinkPlan, error) {
 		if err != nil {
 			return nil, err
 		}
-		s := newSink(name, e, headers, nil)
+		s := newSink(name, e, headers)
 		s.env = env.Codec(name)
 		s.key, err = newKeys()
 		return s, err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -88,7 +89,7 @@ func top(schema *columnar.Schema, t *avroschema.Type) columnar.Entry {
 			return columnar.Entry{Name: c.Name}
 		}
 	}
-	return columnar.Entry{Column: -1, Entries: schema.Entries()}
+	return rows.Object(schema)
 }
 
 // collection returns the Avro type of a list or a map, and the columns of its elements or values.
@@ -97,14 +98,6 @@ func collection(t columnar.Type) (avroschema.Kind, *columnar.Schema) {
 		return avroschema.Map, t.Map
 	}
 	return avroschema.Array, t.Elem
-}
-
-// element returns what each element of a list is: an object, or its only column.
-func element(elem *columnar.Schema) columnar.Entry {
-	if elem.Plain() {
-		return columnar.Entry{}
-	}
-	return columnar.Entry{Column: -1, Entries: elem.Entries()}
 }
 
 // In a registry's messages, a schema that is just `bytes` has no length in front of its value.

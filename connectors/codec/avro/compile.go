@@ -8,6 +8,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/connectors/internal/fit"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
 	"github.com/millrace/millrace/operators/columnar"
@@ -73,7 +74,7 @@ func (to target) elements(column int) target {
 
 // wanted returns the wanted columns of an entry.
 func (to target) wanted(e columnar.Entry) []int {
-	return slices.DeleteFunc(registered.ColumnsIn(e), func(i int) bool { return to.cols[i] == nil })
+	return slices.DeleteFunc(rows.ColumnsIn(e), func(i int) bool { return to.cols[i] == nil })
 }
 
 // leaves returns the full names of an entry's wanted columns, with lists replaced by their elements'.
@@ -81,7 +82,7 @@ func (to target) leaves(e columnar.Entry) (names []string) {
 	for _, i := range to.wanted(e) {
 		if to.schema.Columns[i].Type.Kind == columnar.List {
 			inner := to.elements(i)
-			names = append(names, inner.leaves(element(inner.schema))...)
+			names = append(names, inner.leaves(rows.Element(inner.schema))...)
 		} else {
 			names = append(names, to.name(i))
 		}
@@ -206,7 +207,7 @@ func (c *compiler) column(s *step, to target, column int, whole *avroschema.Type
 		if kind == avroschema.Map {
 			s.steps = []step{{op: opString, typ: plainString, col: s.col.Elems[0]}}
 		}
-		s.op, s.steps = opList, appendStep(s.steps, c.part(to.elements(column), element(elem), "", s.typ.Elem, others.elements(kind)))
+		s.op, s.steps = opList, appendStep(s.steps, c.part(to.elements(column), rows.Element(elem), "", s.typ.Elem, others.elements(kind)))
 		return
 	case declared.Kind == columnar.JSON && s.typ.Kind == avroschema.String && others.embedJSON(whole):
 		s.op = opConvert

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millrace/millrace/connectors/codec/internal/registered"
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -66,7 +66,7 @@ func (d deriver) record(schema *columnar.Schema, members []columnar.Entry, name 
 	d.taken[name] = true
 	record := definition{Type: "record", Name: name, Fields: []definition{}}
 	for _, m := range members {
-		record.Fields = append(record.Fields, d.field(schema, m, name, isNullable(schema, m)))
+		record.Fields = append(record.Fields, d.field(schema, m, name, rows.Nullable(schema, m)))
 	}
 	return record
 }
@@ -115,16 +115,11 @@ func (d deriver) column(t columnar.Type, name string) any {
 		return definition{Type: "bytes", Logical: avroschema.Decimal, Precision: columnar.DecimalDigits, Scale: &t.Scale}
 	case columnar.List:
 		kind, elem := collection(t)
-		items := d.part(elem, element(elem), name, isNullable(elem, element(elem)))
+		items := d.part(elem, rows.Element(elem), name, rows.Nullable(elem, rows.Element(elem)))
 		if kind == avroschema.Map {
 			return definition{Type: "map", Values: items}
 		}
 		return definition{Type: "array", Items: items}
 	}
 	return "string"
-}
-
-// isNullable reports whether a column can be null, or all columns of an object, which then counts as null.
-func isNullable(schema *columnar.Schema, e columnar.Entry) bool {
-	return !slices.ContainsFunc(registered.ColumnsIn(e), func(i int) bool { return !schema.Columns[i].Type.Nullable })
 }

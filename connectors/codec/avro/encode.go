@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/connectors/internal/fit"
 	"github.com/millrace/millrace/internal/calendar"
 	"github.com/millrace/millrace/internal/scalar"
@@ -87,13 +88,13 @@ func (w *writer) part(schema *columnar.Schema, e columnar.Entry, t *avroschema.T
 	if err != nil {
 		return nil, err
 	}
-	columns, null := registered.ColumnsIn(e), indexOf(t, avroschema.Null)
+	columns, null := rows.ColumnsIn(e), indexOf(t, avroschema.Null)
 	if e.Column < 0 && (null < 0 || len(columns) == 0) {
 		columns = nil // the object is never null, though its members may be
 	}
 	selector := selectorOf(schema, e.Entries)
 	return func(dst []byte, cols []arrow.Array, row int) ([]byte, error) {
-		if columns != nil && allNull(cols, columns, row) {
+		if columns != nil && rows.AllNull(cols, columns, row) {
 			if null < 0 {
 				return dst, cannotHold(t, "null")
 			}
@@ -138,15 +139,6 @@ func selectorOf(schema *columnar.Schema, members []columnar.Entry) int {
 		}
 	}
 	return -1
-}
-
-func allNull(cols []arrow.Array, columns []int, row int) bool {
-	for _, i := range columns {
-		if !cols[i].IsNull(row) {
-			return false
-		}
-	}
-	return true
 }
 
 // branches returns the choices of t that suit an entry, first those that read back as its own type.
@@ -217,8 +209,8 @@ func (w *writer) record(schema *columnar.Schema, members []columnar.Entry, t *av
 		switch {
 		case selector >= 0 && m.Column == selector:
 			continue
-		case selector >= 0 && i < 0 && isNullable(schema, m):
-			foreign = append(foreign, registered.ColumnsIn(m)...)
+		case selector >= 0 && i < 0 && rows.Nullable(schema, m):
+			foreign = append(foreign, rows.ColumnsIn(m)...)
 			continue
 		case i < 0:
 			return nil, fmt.Errorf("%s has no field %s", t, m.Name)
@@ -307,7 +299,7 @@ func each[A arrow.Array](column int, f func(dst []byte, a A, row int) ([]byte, e
 }
 
 func (w *writer) list(column int, elem *columnar.Schema, t *avroschema.Type) (put, error) {
-	item, err := w.part(elem, element(elem), t.Elem)
+	item, err := w.part(elem, rows.Element(elem), t.Elem)
 	if values := item; t.Kind == avroschema.Map {
 		item = func(dst []byte, entries []arrow.Array, i int) ([]byte, error) {
 			return values(appendSized(dst, scalar.Text(entries[0].(*array.String).Value(i))), entries[1:], i)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/internal/schemas/avroschema"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -67,7 +68,7 @@ func (v *evolver) keep(schema *columnar.Schema, e columnar.Entry, name string, t
 	if kind, elem := collection(declared); declared.Kind == columnar.List && choice(t, kind) != nil {
 		var err error
 		c := choice(t, kind)
-		c.Elem, err = v.holder(elem, element(elem), name, c.Elem)
+		c.Elem, err = v.holder(elem, rows.Element(elem), name, c.Elem)
 		return true, err
 	}
 	if declared.Kind == columnar.JSON && (only(t) == nil || only(t).Kind >= avroschema.String) {
@@ -99,12 +100,12 @@ func (v *evolver) holder(schema *columnar.Schema, e columnar.Entry, name string,
 	switch kept, err := v.keep(schema, e, name, t); {
 	case err != nil:
 		return nil, err
-	case kept && e.Column >= 0 && isNullable(schema, e): // an object's members have gained null instead
+	case kept && e.Column >= 0 && rows.Nullable(schema, e): // an object's members have gained null instead
 		return v.withNull(t), nil
 	case kept:
 		return t, nil
 	}
-	next, err := v.parse(v.deriver.part(schema, e, name, isNullable(schema, e) || choice(t, avroschema.Null) != nil))
+	next, err := v.parse(v.deriver.part(schema, e, name, rows.Nullable(schema, e) || choice(t, avroschema.Null) != nil))
 	if err != nil {
 		return nil, err
 	}

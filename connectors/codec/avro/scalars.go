@@ -85,7 +85,7 @@ func appendDigits(dst []byte, t *avroschema.Type, text string) ([]byte, error) {
 	}
 	if ok && scale <= maxDigits {
 		x.Mul(x, new(big.Rat).SetInt(new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(scale)), nil)))
-		switch unscaled := twosComplement(x.Num()); {
+		switch unscaled := fit.TwosComplement(x.Num()); {
 		case t.Logical == avroschema.BigDecimal:
 			return appendSized(dst, appendLong(appendSized(nil, unscaled), scale)), nil
 		case x.IsInt() && len(new(big.Int).Abs(x.Num()).String()) <= t.Precision:
@@ -107,17 +107,6 @@ func rational(text string) (*big.Rat, bool) {
 		return nil, false
 	}
 	return new(big.Rat).SetString(text)
-}
-
-func twosComplement(n *big.Int) []byte {
-	if n.Sign() >= 0 {
-		return n.FillBytes(make([]byte, n.BitLen()/8+1))
-	}
-	out := twosComplement(new(big.Int).Not(n))
-	for i := range out {
-		out[i] = ^out[i]
-	}
-	return out
 }
 
 // appendUnscaled encodes the bytes of a decimal, unless they are too many for a fixed.

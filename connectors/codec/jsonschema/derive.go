@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -76,7 +77,7 @@ func (w *writer) Derive(name string, earlier []*codec.Schema) (string, error) {
 	if len(earlier) > 0 {
 		before = earlierOf(json.RawMessage(earlier[len(earlier)-1].Text))
 	}
-	root := derive(w.schema, rowOf(w.schema), false, before)
+	root := derive(w.schema, rows.Object(w.schema), false, before)
 	if root.Draft, root.Title = draft7, name; before != nil && before.Title != "" {
 		root.Title = before.Title
 	}
@@ -126,7 +127,7 @@ func deriveColumn(t columnar.Type, before *earlierNode) *node {
 }
 
 func deriveElement(elem *columnar.Schema, before json.RawMessage) *node {
-	return derive(elem, elementOf(elem), elem.Plain() && elem.Columns[0].Type.Nullable, earlierOf(before))
+	return derive(elem, rows.Element(elem), elem.Plain() && elem.Columns[0].Type.Nullable, earlierOf(before))
 }
 
 func decimalTitle(scale uint8) string { return fmt.Sprintf("decimal(%d)", scale) }
@@ -138,7 +139,7 @@ func deriveObject(schema *columnar.Schema, entries []columnar.Entry, before *ear
 		dropped = maps.Clone(before.Properties)
 	}
 	for _, e := range entries {
-		nullable := canBeNull(schema, e)
+		nullable := rows.Nullable(schema, e)
 		text, _ := json.Marshal(derive(schema, e, nullable, earlierOf(dropped[e.Name]))) // all its parts are valid
 		n.Properties = append(n.Properties, property{e.Name, text})
 		if !nullable && (before == nil || slices.Contains(before.Required, e.Name)) {
@@ -150,12 +151,4 @@ func deriveObject(schema *columnar.Schema, entries []columnar.Entry, before *ear
 		n.Properties = append(n.Properties, property{name, dropped[name]})
 	}
 	return n
-}
-
-// canBeNull reports whether e can be written as null. An object is if all its members are.
-func canBeNull(schema *columnar.Schema, e columnar.Entry) bool {
-	if e.Column >= 0 {
-		return schema.Columns[e.Column].Type.Nullable
-	}
-	return !slices.ContainsFunc(e.Entries, func(e columnar.Entry) bool { return !canBeNull(schema, e) })
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/internal/jsonscan"
 	"github.com/millrace/millrace/internal/scalar"
 	"github.com/millrace/millrace/operators/columnar"
@@ -30,7 +31,7 @@ func newPatch(s shape, schema *columnar.Schema, e columnar.Entry, edit func(p *p
 			return nil
 		}
 		inner, elem := s.inner(t)
-		p := newPatch(inner, elem, elementOf(elem), edit)
+		p := newPatch(inner, elem, rows.Element(elem), edit)
 		if p != nil && t.Map != nil {
 			return &patch{values: p}
 		}

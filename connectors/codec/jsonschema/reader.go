@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	schemas "github.com/millrace/millrace/internal/schemas/jsonschema"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -49,7 +50,7 @@ func (r *reader) Plan(writer, pinned *codec.Schema) (registered.Decode, error) {
 	if _, root, err := parse(writer); err == nil && root.isValue(r.schema) {
 		return r.decodeValue, nil
 	} else if err == nil {
-		lacking.find("", root, r.schema, rowOf(r.schema))
+		lacking.find("", root, r.schema, rows.Object(r.schema))
 	}
 	var defaults *patch
 	if pinned != nil {
@@ -57,7 +58,7 @@ func (r *reader) Plan(writer, pinned *codec.Schema) (registered.Decode, error) {
 		if err != nil {
 			return nil, err
 		}
-		defaults = newPatch(root, r.schema, rowOf(r.schema), addDefault)
+		defaults = newPatch(root, r.schema, rows.Object(r.schema), addDefault)
 	}
 	r.absent.Note(writer, "", slices.DeleteFunc(registered.Missing(lacking), defaults.supplies))
 	return func(_, payload []byte) error {
@@ -101,7 +102,7 @@ func (r *reader) Faults(s *codec.Schema) (map[string]string, error) {
 	if root.isValue(r.schema) {
 		found.find(r.schema.Columns[0].Name, root, r.schema, columnar.Entry{Column: 0})
 	} else {
-		found.find("", root, r.schema, rowOf(r.schema))
+		found.find("", root, r.schema, rows.Object(r.schema))
 	}
 	return found, nil
 }
@@ -122,7 +123,7 @@ func (f faults) find(path string, s shape, schema *columnar.Schema, e columnar.E
 	}
 	if t.Kind == columnar.List {
 		inner, elem := s.inner(t)
-		f.find(path, inner, elem, elementOf(elem))
+		f.find(path, inner, elem, rows.Element(elem))
 	}
 	for _, e := range e.Entries {
 		if member, provided := s.property(e.Name); provided {

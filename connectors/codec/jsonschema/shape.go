@@ -258,17 +258,5 @@ func (s shape) isValue(schema *columnar.Schema) bool {
 	return s.types()&object == 0 && len(schema.Columns) == 1 && schema.Columns[0].Path() == nil
 }
 
-// elementOf returns a list's elements as an entry of their schema.
-func elementOf(elem *columnar.Schema) columnar.Entry {
-	if elem.Plain() {
-		return columnar.Entry{Column: 0}
-	}
-	return rowOf(elem)
-}
-
-func rowOf(schema *columnar.Schema) columnar.Entry {
-	return columnar.Entry{Column: -1, Entries: schema.Entries()}
-}
-
 // join returns the path of a member, for messages.
 func join(object, member string) string { return strings.TrimPrefix(object+"."+member, ".") }

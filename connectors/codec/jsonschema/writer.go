@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	schemas "github.com/millrace/millrace/internal/schemas/jsonschema"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
@@ -36,7 +37,7 @@ func (w *writer) Plan(s *codec.Schema) (registered.Encode, error) {
 	if w.derives(s, parsed) {
 		return w.encoder.Encode, nil
 	}
-	row, isValue := rowOf(w.schema), root.isValue(w.schema)
+	row, isValue := rows.Object(w.schema), root.isValue(w.schema)
 	if isValue {
 		row = row.Entries[0]
 	}
@@ -81,7 +82,7 @@ func suits(path string, s shape, schema *columnar.Schema, e columnar.Entry) erro
 			return fmt.Errorf("column %s is written as %s, and the schema wants %s", path, typesIn(written, t), s.types())
 		case t.Kind == columnar.List:
 			inner, elem := s.inner(t)
-			return suits(path, inner, elem, elementOf(elem))
+			return suits(path, inner, elem, rows.Element(elem))
 		}
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -93,21 +94,12 @@ func (w *writer) addMembers(s *columnar.Schema, entries []columnar.Entry, byColu
 // addObject declares a group, which is optional if all its columns can be null.
 func (w *writer) addObject(name string, s *columnar.Schema, entries []columnar.Entry, byColumn []*field, at place) *object {
 	repetition := format.Required
-	if allNullable(s, entries) {
+	if rows.Nullable(s, columnar.Entry{Column: -1, Entries: entries}) {
 		repetition = format.Optional
 	}
 	o := w.addMembers(s, entries, byColumn, w.add(at, name, repetition, groupOf(len(entries))))
 	o.optional = repetition == format.Optional
 	return o
-}
-
-func allNullable(s *columnar.Schema, entries []columnar.Entry) bool {
-	for _, e := range entries {
-		if e.Column < 0 && !allNullable(s, e.Entries) || e.Column >= 0 && !s.Columns[e.Column].Type.Nullable {
-			return false
-		}
-	}
-	return true
 }
 
 func (w *writer) addField(name string, t columnar.Type, at place) *field {

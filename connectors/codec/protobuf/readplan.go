@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -157,10 +158,7 @@ func (p *planner) member(path string, f, pin *field, e columnar.Entry, cols []*c
 }
 
 func (p *planner) list(path string, f, pin *field, col *columnar.Buffer) read {
-	e := columnar.Entry{Column: 0}
-	if !col.Type.Elem.Plain() {
-		e = columnar.Entry{Column: -1, Entries: col.Type.Elem.Entries()}
-	}
+	e := rows.Element(col.Type.Elem)
 	element := p.one(path, f, pin, e, col.Elems)
 	return func(slot []value) error {
 		before := col.Elems[0].Len()

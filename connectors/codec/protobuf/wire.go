@@ -155,21 +155,9 @@ func appendDecimalText(dst []byte, text string) ([]byte, error) {
 		return dst, errDecimalSize
 	}
 	n, _ := new(big.Int).SetString(whole+fraction, 10)
-	unscaled := twosComplement(n)
+	unscaled := fit.TwosComplement(n)
 	if len(unscaled) > maxDecimalBytes {
 		return dst, errDecimalSize
 	}
 	return appendDecimal(dst, unscaled, len(n.Abs(n).String()), scale), nil
-}
-
-// twosComplement returns n in as few big-endian bytes as hold it with its sign.
-func twosComplement(n *big.Int) []byte {
-	if n.Sign() >= 0 {
-		return n.FillBytes(make([]byte, n.BitLen()/8+1))
-	}
-	b := twosComplement(new(big.Int).Not(n))
-	for i := range b {
-		b[i] = ^b[i]
-	}
-	return b
 }

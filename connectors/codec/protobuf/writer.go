@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -77,15 +78,6 @@ type member struct {
 	tag     uint64
 }
 
-func isNull(columns []int, cols []arrow.Array, row int) bool {
-	for _, c := range columns {
-		if !cols[c].IsNull(row) {
-			return false
-		}
-	}
-	return true
-}
-
 // byNumber returns the fields in the order in which libraries write them.
 func (m *message) byNumber() []*field {
 	return slices.SortedFunc(slices.Values(m.fields), func(a, b *field) int { return cmp.Compare(a.number, b.number) })
@@ -104,14 +96,14 @@ func writeObject(m *message, schema *columnar.Schema, entries []columnar.Entry) 
 				dst = out
 				continue
 			}
-			if isNull(m.columns, cols, row) {
+			if rows.AllNull(cols, m.columns, row) {
 				if m.ifNull != nil {
 					return dst, within(m.name, m.ifNull)
 				}
 				continue
 			}
 			for _, rival := range m.against {
-				if !isNull(rival.columns, cols, row) {
+				if !rows.AllNull(cols, rival.columns, row) {
 					return dst, m.rivalry(rival.field)
 				}
 			}
@@ -137,7 +129,7 @@ func planMembers(m *message, schema *columnar.Schema, entries []columnar.Entry) 
 		if err != nil {
 			return nil, within(e.Name, err)
 		}
-		planned[f] = &member{field: f, columns: registered.ColumnsIn(e), write: w, tag: protowire.EncodeTag(f.number, f.wire)}
+		planned[f] = &member{field: f, columns: rows.ColumnsIn(e), write: w, tag: protowire.EncodeTag(f.number, f.wire)}
 		if e.Column >= 0 {
 			planned[f].natural = natural(f, schema.Columns[e.Column].Type.Kind)
 		}
@@ -197,10 +189,7 @@ func tagged(f *field, wire protowire.Type, content write) write {
 }
 
 func writeList(f *field, column int, elem *columnar.Schema) (write, error) {
-	e := columnar.Entry{Column: 0}
-	if !elem.Plain() {
-		e = columnar.Entry{Column: -1, Entries: elem.Entries()}
-	}
+	e := rows.Element(elem)
 	element, err := writeContent(f, elem, e)
 	if !f.packed {
 		element = tagged(f, f.wire, element)

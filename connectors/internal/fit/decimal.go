@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/big"
 	"math/bits"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -76,4 +77,16 @@ func AppendUnscaled(dst []byte, units int64) []byte {
 		dst = append(dst, byte(units>>(8*i)))
 	}
 	return dst
+}
+
+// TwosComplement returns n in as few big-endian bytes as hold it with its sign.
+func TwosComplement(n *big.Int) []byte {
+	if n.Sign() >= 0 {
+		return n.FillBytes(make([]byte, n.BitLen()/8+1))
+	}
+	b := TwosComplement(new(big.Int).Not(n))
+	for i := range b {
+		b[i] = ^b[i]
+	}
+	return b
 }

@@ -143,14 +143,3 @@ func typeName(subject string) string {
 	}
 	return name
 }
-
-// ColumnsIn returns the positions of an entry's columns.
-func ColumnsIn(e columnar.Entry) (columns []int) {
-	if e.Column >= 0 {
-		return []int{e.Column}
-	}
-	for _, member := range e.Entries {
-		columns = append(columns, ColumnsIn(member)...)
-	}
-	return columns
-}

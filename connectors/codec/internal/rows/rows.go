@@ -1,4 +1,4 @@
-// Package rows collects the rows that a decoder appends, column by column.
+// Package rows collects the rows that a decoder appends, column by column, and views columns as nested objects.
 package rows
 
 import (
