@@ -79,3 +79,11 @@ func Partitions(topic string, count int) []client.TopicPartition {
 	}
 	return all
 }
+
+// Bounds returns the first offsets of partitions, and then their ends.
+func Bounds(ctx context.Context, c *client.Client, end client.OffsetSpec, partitions ...client.TopicPartition) (starts, ends Offsets, err error) {
+	if starts, err = c.ListOffsets(ctx, client.Earliest, partitions...); err == nil {
+		ends, err = c.ListOffsets(ctx, end, partitions...)
+	}
+	return starts, ends, err
+}

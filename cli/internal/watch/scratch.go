@@ -92,11 +92,7 @@ func (s *scratch) filled(ctx context.Context, topic string) ([]extent, error) {
 		return nil, ignore(err, client.ErrUnknownTopic)
 	}
 	all := logrange.Partitions(topic, len(t.Partitions))
-	starts, err := s.client.ListOffsets(ctx, client.Earliest, all...)
-	if err != nil {
-		return nil, err
-	}
-	ends, err := s.client.ListOffsets(ctx, client.HighWatermark, all...)
+	starts, ends, err := logrange.Bounds(ctx, s.client, client.HighWatermark, all...)
 	var filled []extent
 	for tp, end := range ends {
 		if end > starts[tp] {

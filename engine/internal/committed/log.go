@@ -66,15 +66,7 @@ const readAheadBytes = 16 << 20
 // ReadWithOffsets is like ReadTopic, and also passes each record's offset.
 func (l *Log) ReadWithOffsets(ctx context.Context, topic string, from []int64, do func(partition int32, offset int64, key, value []byte) error) error {
 	all := logrange.Partitions(topic, len(from))
-	until := client.HighWatermark
-	if l.readOnly {
-		until = client.LastStable // do not wait for the running pipeline's transaction
-	}
-	ends, err := l.client.ListOffsets(ctx, until, all...)
-	if err != nil {
-		return err
-	}
-	starts, err := l.client.ListOffsets(ctx, client.Earliest, all...)
+	starts, ends, err := l.bounds(ctx, all...)
 	if err != nil {
 		return err
 	}
@@ -140,7 +132,7 @@ func (l *Log) StartOf(ctx context.Context, last *Epoch, source *dsl.Node, split 
 	if err == nil && starts[tp] > 0 {
 		err = &client.OffsetOutOfRangeError{Partition: tp, LogStart: starts[tp], End: -1}
 	}
-	return topicPosition(0), err
+	return PositionOf(0), err
 }
 
 // LastCommitID returns the ID of the last commit, once no commit is pending.

@@ -44,7 +44,7 @@ func (l *Log) Begin(ctx context.Context, last *Epoch, n *dsl.Node, source connec
 		origin.Snapshot = new(ends[tp])
 	}
 	if moves {
-		from = topicPosition(first)
+		from = PositionOf(first)
 	}
 	if moves || origin != (Origin{}) {
 		if last.origins == nil {

@@ -100,7 +100,7 @@ type Record struct {
 // Position returns the recorded offset and watermark of a partition.
 func (r *Record) Position(tp client.TopicPartition) (SplitState, bool) {
 	at, ok := r.Offsets[tp.String()]
-	s := SplitState{Known: true, Position: topicPosition(at), Watermark: columnar.MinTime}
+	s := SplitState{Known: true, Position: PositionOf(at), Watermark: columnar.MinTime}
 	if w, ok := r.Watermarks[tp.String()]; ok {
 		s.Watermark = w
 	}
@@ -133,8 +133,8 @@ func unescape(s string) (string, error) {
 	return string(b), err
 }
 
-// topicPosition encodes a log offset as a position.
-func topicPosition(offset int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(offset)) }
+// PositionOf encodes an offset as the position of a topic's split.
+func PositionOf(offset int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(offset)) }
 
 func topicOffset(position []byte) (int64, error) {
 	if len(position) != 8 {

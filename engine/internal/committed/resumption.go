@@ -112,7 +112,7 @@ func (l *Log) planResumption(s *RecoveryScan, policy ResumePolicy) (Resumption, 
 				r.Gaps, offset = append(r.Gaps, Gap{f.Head, start - offset, offsetRange(tp, offset, start)}), start
 			}
 			if at.Known || offset > 0 {
-				at.Position = topicPosition(offset)
+				at.Position = PositionOf(offset)
 				r.at[tp] = at
 			}
 		}

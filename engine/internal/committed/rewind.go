@@ -8,9 +8,6 @@ import (
 	"github.com/millrace/millrace/operators/columnar"
 )
 
-// PositionOf encodes an offset as the position of a topic's split.
-func PositionOf(offset int64) []byte { return topicPosition(offset) }
-
 // Offset returns the offset of a topic's split, if it has one.
 func (s SplitState) Offset() (offset int64, ok bool) {
 	offset, err := topicOffset(s.Position)

@@ -153,7 +153,8 @@ func (l *Log) readShard(ctx context.Context, of *layout.Layout, shard int, offse
 
 // readLastRecord reads backwards, since the active segment holds the records of many thousands of epochs.
 func (l *Log) readLastRecord(ctx context.Context, tp client.TopicPartition) (r Record, err error) {
-	start, end, err := l.bounds(ctx, tp)
+	starts, ends, err := l.bounds(ctx, tp)
+	start, end := starts[tp], ends[tp]
 	var epoch []byte
 	for from, back := end, int64(64); err == nil && from > start && epoch == nil; back *= 8 {
 		from = max(start, end-back)
@@ -169,18 +170,16 @@ func (l *Log) readLastRecord(ctx context.Context, tp client.TopicPartition) (r R
 	return r, err
 }
 
-// bounds returns the offsets of a partition that a restore reads.
-func (l *Log) bounds(ctx context.Context, tp client.TopicPartition) (start, end int64, err error) {
+// bounds returns the offsets of partitions that a restore reads.
+func (l *Log) bounds(ctx context.Context, all ...client.TopicPartition) (starts, ends logrange.Offsets, err error) {
 	until := client.HighWatermark
 	if l.readOnly {
-		until = client.LastStable
+		until = client.LastStable // do not wait for the running pipeline's transaction
 	}
-	ends, err := l.client.ListOffsets(ctx, until, tp)
-	if err != nil {
-		return 0, 0, err
+	if ends, err = l.client.ListOffsets(ctx, until, all...); err == nil {
+		starts, err = l.client.ListOffsets(ctx, client.Earliest, all...)
 	}
-	starts, err := l.client.ListOffsets(ctx, client.Earliest, tp)
-	return starts[tp], ends[tp], err
+	return starts, ends, err
 }
 
 // readRange calls do for the committed records in [from, to), and perhaps for later ones.

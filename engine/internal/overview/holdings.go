@@ -144,11 +144,7 @@ func (o *Observer) owns(ctx context.Context, c *client.Client, t *client.Topic, 
 
 // isEmpty reports whether some partitions have no committed record.
 func isEmpty(ctx context.Context, c *client.Client, partitions []client.TopicPartition) (bool, error) {
-	from, err := c.ListOffsets(ctx, client.Earliest, partitions...)
-	if err != nil {
-		return false, err
-	}
-	to, err := c.ListOffsets(ctx, client.LastStable, partitions...)
+	from, to, err := logrange.Bounds(ctx, c, client.LastStable, partitions...)
 	if err != nil {
 		return false, err
 	}

@@ -48,11 +48,7 @@ func (t *tail) catchUp(ctx context.Context, c *client.Client, topic *client.Topi
 		t.topic, t.next, t.records = topic, map[int32]int64{}, map[slot]record{}
 	}
 	all := logrange.Partitions(topic.Name, partitions)
-	starts, err := c.ListOffsets(ctx, client.Earliest, all...)
-	if err != nil {
-		return err
-	}
-	ends, err := c.ListOffsets(ctx, client.LastStable, all...)
+	starts, ends, err := logrange.Bounds(ctx, c, client.LastStable, all...)
 	if err != nil {
 		return err
 	}

@@ -33,10 +33,7 @@ func Bounds(ctx context.Context, cl *client.Client, topic string) (starts, ends 
 		return nil, nil, err
 	}
 	all := logrange.Partitions(topic, len(t.Partitions))
-	if starts, err = cl.ListOffsets(ctx, client.Earliest, all...); err == nil {
-		ends, err = cl.ListOffsets(ctx, client.LastStable, all...)
-	}
-	return starts, ends, err
+	return logrange.Bounds(ctx, cl, client.LastStable, all...)
 }
 
 // FirstRecords returns a topic's first records, and whether it has no others.
