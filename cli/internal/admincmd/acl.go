@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/clusterctl"
 	"github.com/millrace/millrace/cli/internal/remote"
 	"github.com/millrace/millrace/cli/internal/term"
+	"github.com/millrace/millrace/internal/logview"
 )
 
 type aclCommands struct{ remote *remote.Cluster }
@@ -95,15 +96,7 @@ func checkPrincipals(flag string, principals []string) error {
 }
 
 // aclInfo is one ACL.
-type aclInfo struct {
-	Permission string `json:"permission"`
-	Principal  string `json:"principal"`
-	Host       string `json:"host"`
-	Operation  string `json:"operation"`
-	Resource   string `json:"resource"`
-	Name       string `json:"name"`
-	Pattern    string `json:"pattern"`
-}
+type aclInfo logview.ACL
 
 func (f *aclFlags) print(c *cobra.Command, acls []aclInfo) error {
 	rows := [][]string{{"PERMISSION", "PRINCIPAL", "HOST", "OPERATION", "RESOURCE", "NAME", "PATTERN"}}

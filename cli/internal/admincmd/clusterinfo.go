@@ -139,8 +139,8 @@ func describeCluster(ctx context.Context, ctl *clusterctl.Client) (info clusterI
 	for _, t := range m.Topics {
 		info.addTopic(t)
 	}
-	info.Quorum, err = describeQuorum(ctx, ctl)
-	return info, err
+	info.Quorum = describeQuorum(ctx, ctl)
+	return info, nil
 }
 
 func (info *clusterInfo) addTopic(t kmsg.MetadataResponseTopic) {
@@ -187,7 +187,7 @@ func describeFeatures(ctx context.Context, broker kmsg.Requestor) ([]featureInfo
 }
 
 // describeQuorum returns nil if DescribeQuorum is unsupported or not authorized.
-func describeQuorum(ctx context.Context, broker kmsg.Requestor) (*quorumInfo, error) {
+func describeQuorum(ctx context.Context, broker kmsg.Requestor) *quorumInfo {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	topic := kmsg.NewDescribeQuorumRequestTopic()
 	topic.Topic = topicname.ClusterMetadata
@@ -195,11 +195,11 @@ func describeQuorum(ctx context.Context, broker kmsg.Requestor) (*quorumInfo, er
 	req.Topics = append(req.Topics, topic)
 	resp, err := broker.Request(ctx, req)
 	if err != nil {
-		return nil, nil
+		return nil
 	}
 	q := resp.(*kmsg.DescribeQuorumResponse)
 	if q.ErrorCode != 0 || len(q.Topics) != 1 || len(q.Topics[0].Partitions) != 1 || q.Topics[0].Partitions[0].ErrorCode != 0 {
-		return nil, nil
+		return nil
 	}
 	p := q.Topics[0].Partitions[0]
 	info := &quorumInfo{Leader: p.LeaderID, LeaderEpoch: p.LeaderEpoch, HighWatermark: p.HighWatermark}
@@ -209,7 +209,7 @@ func describeQuorum(ctx context.Context, broker kmsg.Requestor) (*quorumInfo, er
 	for _, o := range p.Observers {
 		info.Observers = append(info.Observers, o.ReplicaID)
 	}
-	return info, nil
+	return info
 }
 
 func printCluster(c *cobra.Command, info clusterInfo) error {

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"os"
 	"runtime"
 	"slices"
@@ -28,6 +27,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/tokenfile"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/internal/httpguard"
 	"github.com/millrace/millrace/internal/onengine/pipeview"
 	"github.com/millrace/millrace/internal/tlsfiles"
 	"github.com/millrace/millrace/log"
@@ -243,20 +243,14 @@ func (f *adminFlags) check() error {
 	if err != nil {
 		return term.Usagef("--admin-listen %q is not HOST:PORT or none", f.listen)
 	}
-	if !f.insecure && !isLocal(host) {
+	if !f.insecure && !httpguard.Local(host) {
 		return term.Usagef("--admin-listen %s: other machines can reach this address, and metrics and health have no authentication: "+
 			"use 127.0.0.1, or allow it with --admin-insecure", f.listen)
 	}
-	if f.tokenFlag() != "" && !isLocal(host) && f.pair.Cert == "" {
+	if f.tokenFlag() != "" && !httpguard.Local(host) && f.pair.Cert == "" {
 		return term.Usagef("%s: other machines can reach %s, where tables are served only over TLS: add --admin-tls-cert and --admin-tls-key", f.tokenFlag(), f.listen)
 	}
 	return nil
-}
-
-// isLocal reports whether host is localhost or a loopback address.
-func isLocal(host string) bool {
-	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }
 
 func (a *Admin) serve() error {
@@ -352,7 +346,7 @@ func requireLocalHost(next http.Handler) http.Handler {
 		if err != nil {
 			host = r.Host
 		}
-		if !isLocal(host) {
+		if !httpguard.Local(host) {
 			http.Error(w, "this address only serves requests to localhost", http.StatusForbidden)
 			return
 		}

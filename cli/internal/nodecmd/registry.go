@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/cli/internal/term"
 	"github.com/millrace/millrace/console"
 	"github.com/millrace/millrace/internal/errno"
+	"github.com/millrace/millrace/internal/httpguard"
 	"github.com/millrace/millrace/internal/tlsfiles"
 	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/log"
@@ -54,7 +55,7 @@ func (n *Flags) planRegistry(listeners []log.ListenerOptions, logger *slog.Logge
 	if err != nil {
 		return nil, term.Usagef("--registry-listen %q is not HOST:PORT or none", s.address)
 	}
-	exposed := !isLocal(host)
+	exposed := !httpguard.Local(host)
 	s.access.Anonymous, s.access.Public = admitsAnonymous(listeners, exposed)
 	hasTLS := slices.ContainsFunc(listeners, func(o log.ListenerOptions) bool { return o.TLS != nil })
 	hasUsers := slices.ContainsFunc(listeners, func(o log.ListenerOptions) bool { return o.SASL != nil && !requiresCertificate(o) })
@@ -86,7 +87,7 @@ func admitsAnonymous(listeners []log.ListenerOptions, exposed bool) (anonymous, 
 	anonymous = len(listeners) == 0
 	for _, o := range listeners {
 		if host, _, _ := net.SplitHostPort(o.Address); o.SASL == nil && !requiresCertificate(o) {
-			anonymous, public = true, public || !isLocal(host)
+			anonymous, public = true, public || !httpguard.Local(host)
 		}
 	}
 	return public || anonymous && !exposed, public && exposed

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/logrange"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/log/client"
 )
@@ -22,7 +23,7 @@ func explainNoOutput(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster 
 	if remote && g.Options.Workers > 1 {
 		return nil // other workers may have had the rows
 	}
-	if rowsRead(s) == 0 {
+	if pipeview.RowsRead(s) == 0 {
 		if o, err := engine.Observe(g.Name).Overview(ctx, cluster); err == nil && o.Held {
 			return []string{"it has read nothing because a command holds it; if that command has ended, repeat it"}
 		} else if err == nil && o.Pause != nil {
@@ -33,7 +34,7 @@ func explainNoOutput(ctx context.Context, g *dsl.Graph, s engine.Stats, cluster 
 	var why []string
 	for i, n := range g.Nodes {
 		switch read := s.Nodes[i].In; {
-		case n.Kind == dsl.Source && read > 0 || n.Kind != dsl.Source && (rowsRead(s) == 0 || s.RowsOut > 0):
+		case n.Kind == dsl.Source && read > 0 || n.Kind != dsl.Source && (pipeview.RowsRead(s) == 0 || s.RowsOut > 0):
 		case n.Kind == dsl.Source && connectors.LogTopic(n.Source) != "":
 			why = append(why, explainEmptyTopic(ctx, g, n, resumed, client.New(cluster, client.Options{})))
 		case n.Kind == dsl.Source && n.Verb == "file" && !strings.Contains(n.Config.Get("path").Text, "**"): // which Glob lacks

@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/engine"
 	"github.com/millrace/millrace/internal/onengine/launch"
+	"github.com/millrace/millrace/internal/onengine/pipeview"
 	"github.com/millrace/millrace/internal/style"
 )
 
@@ -59,7 +60,7 @@ func (r *runner) execute(ctx context.Context, v *version, subjects *watch.Subjec
 	if err != nil {
 		return outcome{err: err}
 	}
-	share.Follow(func() int64 { return rowsRead(p.Stats()) })
+	share.Follow(func() int64 { return pipeview.RowsRead(p.Stats()) })
 	return r.drive(ctx, o, p, worker)
 }
 
@@ -76,7 +77,7 @@ func (r *runner) drive(ctx context.Context, o engine.Options, p *engine.Pipeline
 	err = errors.Join(err, p.Close())
 	stats := p.Stats()
 	result := outcome{
-		err: err, opened: true, started: stats.Commits > 0 || rowsRead(stats) > 0,
+		err: err, opened: true, started: stats.Commits > 0 || pipeview.RowsRead(stats) > 0,
 		backlog: slices.ContainsFunc(stats.Nodes, func(n engine.NodeStats) bool { return n.Kind == dsl.Sink && n.Remote.BacklogBytes > 0 }),
 	}
 	if f.quiet || err != nil && !result.started {

@@ -22,7 +22,7 @@ func showProgress(t *term.Terminal, p *engine.Pipeline, began time.Time, quiet b
 	last, at := int64(0), began
 	stopDrawing := every(progressEvery, func() {
 		s, now := p.Stats(), time.Now()
-		in := rowsRead(s)
+		in := pipeview.RowsRead(s)
 		t.Progress(progressLine(s, in, float64(in-last)/now.Sub(at).Seconds()))
 		last, at = in, now
 	})
@@ -55,17 +55,6 @@ func progressLine(s engine.Stats, in int64, rate float64) string {
 		line += ", " + term.Quantity(s.Errors, "error")
 	}
 	return line
-}
-
-// rowsRead counts the rows that sources have read, committed or not.
-func rowsRead(s engine.Stats) int64 {
-	var n int64
-	for _, node := range s.Nodes {
-		if node.Kind == dsl.Source {
-			n += node.In
-		}
-	}
-	return n
 }
 
 func printSummary(t *term.Terminal, g *dsl.Graph, s engine.Stats, took time.Duration, why []string, oneOfMany bool) {
@@ -106,7 +95,7 @@ func writeSummary(w io.Writer, g *dsl.Graph, s engine.Stats, took time.Duration,
 	fmt.Fprintln(w)
 	_ = term.PrintTable(w, rows)
 	in := term.Quantity(s.RowsIn, "row") + " in"
-	if read := rowsRead(s); read > s.RowsIn {
+	if read := pipeview.RowsRead(s); read > s.RowsIn {
 		in = fmt.Sprintf("%s in (%s committed)", term.Quantity(read, "row"), term.Thousands(s.RowsIn))
 	}
 	fmt.Fprintf(w, "\n%s: %s, %s out, %s late, %s in %s (%s rows/s), %s\n",

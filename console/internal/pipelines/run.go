@@ -126,7 +126,7 @@ func (r *run) describe(ctx context.Context) Pipeline {
 // fill sets a pipeline's counters and rates.
 func (r *run) fill(p *Pipeline, recent interval) {
 	now := recent.to
-	p.RowsIn, p.RowsOut, p.Late, p.Errors = new(now.rowsRead()), &now.RowsOut, &now.Late, &now.Errors
+	p.RowsIn, p.RowsOut, p.Late, p.Errors = new(pipeview.RowsRead(now.Stats)), &now.RowsOut, &now.Late, &now.Errors
 	p.Watermark, p.Epoch, p.LastCommit = pipeview.Time(now.Watermark), now.Epoch, pipeview.Time(now.LastCommit)
 	if now.Lag.Known {
 		p.LagRows, p.LagSeconds = &now.Lag.Rows, new(now.Lag.Time.Seconds())

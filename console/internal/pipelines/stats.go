@@ -15,16 +15,6 @@ type reading struct {
 	at time.Time
 }
 
-// rowsRead counts the sources' rows, committed or not.
-func (r *reading) rowsRead() (rows int64) {
-	for _, n := range r.Nodes {
-		if n.Kind == dsl.Source {
-			rows += n.In
-		}
-	}
-	return rows
-}
-
 // trail is the recent readings of some counters.
 type trail struct {
 	recent  []*reading // oldest first
@@ -52,7 +42,7 @@ func (v interval) rate(rows int64) float64 {
 }
 
 func (v interval) point() pipeview.Point {
-	p := pipeview.Point{Time: pipeview.Time(v.to.at), In: v.rate(v.to.rowsRead() - v.from.rowsRead()), Out: v.rate(v.to.RowsOut - v.from.RowsOut)}
+	p := pipeview.Point{Time: pipeview.Time(v.to.at), In: v.rate(pipeview.RowsRead(v.to.Stats) - pipeview.RowsRead(v.from.Stats)), Out: v.rate(v.to.RowsOut - v.from.RowsOut)}
 	if v.to.Lag.Known {
 		p.LagRows = new(v.to.Lag.Rows)
 	}

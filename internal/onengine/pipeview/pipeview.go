@@ -198,3 +198,13 @@ func Time(t time.Time) time.Time {
 	}
 	return t.Truncate(time.Millisecond)
 }
+
+// RowsRead counts the rows that sources have read, committed or not.
+func RowsRead(s engine.Stats) (rows int64) {
+	for _, n := range s.Nodes {
+		if n.Kind == dsl.Source {
+			rows += n.In
+		}
+	}
+	return rows
+}
