@@ -10,6 +10,7 @@ import (
 	"github.com/millrace/millrace/console/internal/api"
 	"github.com/millrace/millrace/console/internal/logpipe"
 	"github.com/millrace/millrace/internal/onengine/ask"
+	"github.com/millrace/millrace/internal/question"
 )
 
 // Resource is the routes of queries.
@@ -81,7 +82,7 @@ func parseJob(rawQuery, extension string) (job, error) {
 		return job{}, &ask.Error{Kind: ask.BadQuery, Param: "formulas", At: -1, Message: "give escape or keep, once"}
 	}
 	values.Del("formulas")
-	q, err := ask.ParseValues(values)
+	q, err := question.ParseValues(values)
 	return job{Protocol: protocol, Query: q, Extension: extension, EscapeFormulas: formulas == "escape"}, err
 }
 

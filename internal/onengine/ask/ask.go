@@ -10,14 +10,12 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net/url"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
 	"github.com/millrace/millrace/dsl"
 	"github.com/millrace/millrace/internal/onengine/infer"
-	"github.com/millrace/millrace/internal/outputs"
 	"github.com/millrace/millrace/internal/question"
 	"github.com/millrace/millrace/internal/shell"
 	"github.com/millrace/millrace/log/client"
@@ -43,15 +41,10 @@ const (
 	Unavailable = question.Unavailable
 )
 
-// ParseValues reads the parameters of a URL.
-func ParseValues(v url.Values) (Query, error) { return question.ParseValues(v) }
-
 // Env is what a query can reach, and how it runs.
 type Env struct {
 	Cluster  client.Cluster // for topics
 	Registry codec.Registry // can be nil
-	// Outputs, if set, describes a pipeline in place of its status topic.
-	Outputs func(ctx context.Context, pipeline string) (*outputs.Outputs, error)
 
 	TempDir     string // "" for the system's
 	StateMemory int64  // 0 for a pipeline's default; sorting takes at most as much again

@@ -67,12 +67,7 @@ func (p *Plan) sink() *outputs.Sink {
 
 // findSink takes the source from what a pipeline has recorded of its sinks.
 func (p *Plan) findSink(ctx context.Context, pipeline, name string) (err error) {
-	var all *outputs.Outputs
-	if p.env.Outputs != nil {
-		all, err = p.env.Outputs(ctx, pipeline)
-	} else {
-		all, err = outputs.Read(ctx, p.env.Cluster, pipeline)
-	}
+	all, err := outputs.Read(ctx, p.env.Cluster, pipeline)
 	for cause, kind := range map[error]Kind{outputs.ErrNone: NotFound, outputs.ErrInvalid: BadRow, client.ErrNotAuthorized: Forbidden} {
 		if errors.Is(err, cause) {
 			return question.Errorf(kind, "%v", err)

@@ -6,9 +6,10 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"path"
-	"sort"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -410,13 +411,6 @@ func (l *memLock) Close() error {
 	return nil
 }
 
-func sortedNames(names map[string]*inode) []string {
-	list := make([]string, 0, len(names))
-	for name := range names {
-		list = append(list, name)
-	}
-	sort.Strings(list)
-	return list
-}
+func sortedNames(names map[string]*inode) []string { return slices.Sorted(maps.Keys(names)) }
 
 var _ vfs.FS = (*Mem)(nil)

@@ -266,6 +266,5 @@ func (g *classicState) mightSubscribe(topic string) bool {
 }
 
 func (g *classicState) summary() Summary {
-	return Summary{Type: "classic", State: g.state.String(), ProtocolType: g.protocolType,
-		Protocol: g.protocol, Epoch: g.generation, Members: len(g.members)}
+	return Summary{Type: "classic", State: g.state.String(), ProtocolType: g.protocolType, Members: len(g.members)}
 }

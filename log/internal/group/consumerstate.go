@@ -216,8 +216,7 @@ func (cg *consumerState) retentionStart(topic string, commitMs int64) (int64, bo
 }
 
 func (cg *consumerState) summary() Summary {
-	return Summary{Type: "consumer", State: cg.state(), ProtocolType: consumerProtocol,
-		Protocol: cg.assignorName(), Epoch: cg.epoch, Members: len(cg.members)}
+	return Summary{Type: "consumer", State: cg.state(), ProtocolType: consumerProtocol, Members: len(cg.members)}
 }
 
 // staticMember returns the member with that instance ID, or nil. instance may be nil.

@@ -21,10 +21,6 @@ type Summary struct {
 	State string
 	// ProtocolType is "consumer" for consumers, and "" for a group that has only offsets.
 	ProtocolType string
-	// Protocol is the assignor that is in use, if any.
-	Protocol string
-	// Epoch is the generation of a classic group, the group epoch of a consumer group.
-	Epoch int32
 	// Members is the member count.
 	Members int
 	// Offsets are the committed offsets, ordered by topic and partition.

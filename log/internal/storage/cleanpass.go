@@ -24,7 +24,6 @@ type CleanStats struct {
 	// Removed counts superseded and aborted records, expired tombstones, and records without
 	// a key, which Keyless also counts separately.
 	Removed, Keyless int64
-	Markers          int64 // transaction markers removed
 }
 
 // cleanPass is one pass of compaction over a log (see cleaner).
@@ -224,7 +223,6 @@ func (p *cleanPass) filterMarker(h *record.Header, marker record.Control, final 
 	case stamped && horizon > p.nowMs || final || p.txns.isLast(h) || h.LastOffset() >= p.expirable:
 		return p.batch, nil
 	}
-	p.stats.Markers++
 	p.expired = h.LastOffset() + 1
 	return nil, nil
 }

@@ -55,7 +55,7 @@ func (in *inspection) border(i int) border {
 // stretch returns the holes between two entries of the index.
 func (in *inspection) stretch(at, end border) (holes []Hole, err error) {
 	for at.pos < end.pos {
-		bad, last, cause := in.walk(at, end, true)
+		bad, last, cause := in.walk(at, end)
 		if !errors.Is(cause, segment.ErrBadBatch) {
 			return holes, cause
 		}
@@ -67,12 +67,12 @@ func (in *inspection) stretch(at, end border) (holes []Hole, err error) {
 	return holes, nil
 }
 
-// walk checks the batches between two borders. If exact, the first has the offset of at. With
+// walk checks the batches between two borders. The first has the offset of at. With
 // ErrBadBatch it returns where the damage begins, and the position of the last batch involved.
-func (in *inspection) walk(at, end border, exact bool) (bad border, last int64, err error) {
+func (in *inspection) walk(at, end border) (bad border, last int64, err error) {
 	sc := segment.NewScanner(in.file, at.pos, end.pos, 0)
 	before, gap := at, int64(0) // where the previous batch began, and the offsets it skipped
-	for ; ; exact = false {
+	for exact := true; ; exact = false {
 		sc.NextOffset = 0 // order is judged here
 		h, _, err := sc.Next()
 		switch {
@@ -125,7 +125,7 @@ func (in *inspection) resume(bad, end border) (border, error) {
 			continue
 		}
 		candidate := border{pos, h.BaseOffset}
-		switch next, _, err := in.walk(candidate, end, true); {
+		switch next, _, err := in.walk(candidate, end); {
 		case err != nil && !errors.Is(err, segment.ErrBadBatch):
 			return end, err
 		case err == nil || pos == declared && next.pos > pos:

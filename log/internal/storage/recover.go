@@ -18,10 +18,9 @@ type Recovery struct {
 	Scanned int64
 	// Replayed is the number of bytes restored from the journal.
 	Replayed int64
-	// CutBytes is the size of the tail truncated at offset CutAt, or 0. Kept names the files
+	// CutBytes is the size of the truncated tail, or 0. Kept names the files
 	// in quarantine/ that hold it.
 	CutBytes int64
-	CutAt    int64
 	Kept     []string
 	// Rebuilt describes the cache files that were damaged.
 	Rebuilt []string

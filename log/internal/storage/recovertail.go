@@ -215,7 +215,7 @@ func (r *recovery) cut(i int, cause error) error {
 	if l.end < r.durable {
 		return &CorruptError{File: s.path + segment.LogSuffix, Position: s.Size, Durable: r.durable, Cause: cause}
 	}
-	r.report.CutAt, r.changed = l.end, true
+	r.changed = true
 	for k := len(l.segments) - 1; k > i; k-- {
 		if err := r.quarantineSegment(l.segments[k]); err != nil {
 			return err
