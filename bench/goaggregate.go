@@ -18,13 +18,7 @@ func init() {
 
 // goAggregate compares a sum that is written in Go with the built-in one. Their outputs must be equal.
 func goAggregate(ctx context.Context, b *fixture) error {
-	input, err := b.input(ctx, bids, b.rows)
-	if err != nil {
-		return err
-	}
 	builtin, same := windows("auction", 10, 1), &outputChecker{b: b}
 	own := comparison{yaml: strings.Replace(builtin.yaml, "sum(price)", "go_sum(price)", 1)}
-	base := builtin.millrace(ctx, b, "built-in", input, b.rows, exactlyOnce, same)
-	base.profile = false
-	return b.compare(own.millrace(ctx, b, "in Go", input, b.rows, exactlyOnce, same), base)
+	return b.compareOnBids(ctx, contender{"in Go", own, same}, contender{"built-in", builtin, same})
 }

@@ -15,13 +15,7 @@ func init() {
 // goFunc compares a function that is written in Go, and called for every row, with the same arithmetic
 // in an expression. Their outputs must be equal.
 func goFunc(ctx context.Context, b *fixture) error {
-	input, err := b.input(ctx, bids, b.rows)
-	if err != nil {
-		return err
-	}
 	same := &outputChecker{b: b}
 	own := comparison{yaml: strings.ReplaceAll(filterMapYAML, "price * 0.908", "euros(price)")}
-	base := comparison{yaml: filterMapYAML}.millrace(ctx, b, "built-in", input, b.rows, exactlyOnce, same)
-	base.profile = false
-	return b.compare(own.millrace(ctx, b, "in Go", input, b.rows, exactlyOnce, same), base)
+	return b.compareOnBids(ctx, contender{"in Go", own, same}, contender{"built-in", comparison{yaml: filterMapYAML}, same})
 }

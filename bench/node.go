@@ -165,11 +165,17 @@ func batch(n int) []byte {
 
 // produce builds a request with one batch of events for each partition.
 func (t *target) produce(partitions []int32, events int) *kmsg.ProduceRequest {
+	req := produceRequest(t.topic, partitions, batch(events))
+	req.Version = 9
+	return req
+}
+
+// produceRequest builds a request that writes the same records to each partition, with acks=all.
+func produceRequest(topic string, partitions []int32, records []byte) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = 9, -1, 60_000
+	req.Acks, req.TimeoutMillis = -1, 60_000
 	rt := kmsg.NewProduceRequestTopic()
-	rt.Topic = t.topic
-	records := batch(events)
+	rt.Topic = topic
 	for _, p := range partitions {
 		rp := kmsg.NewProduceRequestTopicPartition()
 		rp.Partition, rp.Records = p, records

@@ -28,12 +28,6 @@ const (
 )
 
 func (o ordered) run(ctx context.Context, b *fixture) error {
-	input, err := b.input(ctx, bids, b.rows)
-	if err != nil {
-		return err
-	}
 	verb := comparison{yaml: strings.Replace(verbYAML, "OPERATORS", o.operators, 1)}
-	base := windows("auction", 10, 1).millrace(ctx, b, "tumbling", input, b.rows, exactlyOnce, &outputChecker{b: b})
-	base.profile = false
-	return b.compare(verb.millrace(ctx, b, o.name, input, b.rows, exactlyOnce, &outputChecker{b: b}), base)
+	return b.compareOnBids(ctx, contender{o.name, verb, &outputChecker{b: b}}, contender{"tumbling", windows("auction", 10, 1), &outputChecker{b: b}})
 }

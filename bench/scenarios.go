@@ -129,14 +129,29 @@ type kinds struct {
 }
 
 func (k kinds) run(ctx context.Context, b *fixture) error {
+	var all []contender
+	for _, w := range k.windows {
+		all = append(all, contender{w[0], comparison{yaml: fmt.Sprintf(windowYAML, source, k.key, w[1])}, &outputChecker{b: b}})
+	}
+	return b.compareOnBids(ctx, all...)
+}
+
+// contender is a named pipeline. Those that share a checker must write the same rows.
+type contender struct {
+	name string
+	comparison
+	same *outputChecker
+}
+
+// compareOnBids runs pipelines over the bids, exactly once. The first is the subject, and the last the baseline.
+func (b *fixture) compareOnBids(ctx context.Context, all ...contender) error {
 	input, err := b.input(ctx, bids, b.rows)
 	if err != nil {
 		return err
 	}
 	var sides []side
-	for i, w := range k.windows {
-		c := comparison{yaml: fmt.Sprintf(windowYAML, source, k.key, w[1])}
-		sides = append(sides, c.millrace(ctx, b, w[0], input, b.rows, exactlyOnce, &outputChecker{b: b}))
+	for i, c := range all {
+		sides = append(sides, c.millrace(ctx, b, c.name, input, b.rows, exactlyOnce, c.same))
 		sides[i].profile = i == 0 // only one side can be profiled
 	}
 	return b.compare(sides...)

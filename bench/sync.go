@@ -149,16 +149,8 @@ func (n *roundNode) request(ctx context.Context, partitions int) (*kmsg.ProduceR
 	var builder record.Builder
 	builder.Append(time.Now().UnixMilli(), nil, []byte(strings.Repeat("v", roundBytes-70)), nil)
 	batch := slices.Clone(builder.Finish(record.Plain()))
-	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = -1, 60_000
-	t := kmsg.NewProduceRequestTopic()
-	t.Topic, t.TopicID = name, meta.Topics[0].TopicID
-	for i := range partitions {
-		p := kmsg.NewProduceRequestTopicPartition()
-		p.Partition, p.Records = int32(i), batch
-		t.Partitions = append(t.Partitions, p)
-	}
-	req.Topics = append(req.Topics, t)
+	req := produceRequest(name, upTo(partitions), batch)
+	req.Topics[0].TopicID = meta.Topics[0].TopicID
 	return req, nil
 }
 

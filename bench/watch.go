@@ -23,15 +23,9 @@ type watching struct {
 }
 
 func (w watching) run(ctx context.Context, b *fixture) error {
-	input, err := b.input(ctx, bids, b.rows)
-	if err != nil {
-		return err
-	}
 	watched, same := w.comparison, &outputChecker{b: b}
 	watched.watch = "rejected=true&results=sink.out&tap=" + w.edge
-	unwatched := w.millrace(ctx, b, "unwatched", input, b.rows, exactlyOnce, same)
-	unwatched.profile = false // only one side can be profiled
-	return b.compare(watched.millrace(ctx, b, "watched", input, b.rows, exactlyOnce, same), unwatched)
+	return b.compareOnBids(ctx, contender{"watched", watched, same}, contender{"unwatched", w.comparison, same})
 }
 
 // watch serves a console and reads a pipeline's event stream over TCP until stop is called.
