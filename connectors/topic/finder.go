@@ -48,14 +48,11 @@ func (r *refetcher) close() error {
 }
 
 // findingReader is a reader whose records can be fetched again.
-type findingReader struct {
-	splitReader
-	refetcher *refetcher
-}
+type findingReader struct{ splitReader }
 
 // NewFinder implements connectors.FindingReader.
 func (r findingReader) NewFinder() connectors.Finder {
-	return &finder{log: r.refetcher, partition: r.cursor.Partition}
+	return &finder{log: r.source.refetcher, partition: r.cursor.Partition}
 }
 
 // finder reads single records of a partition.

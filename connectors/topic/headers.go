@@ -51,11 +51,7 @@ type headerColumn struct {
 	buf    []byte // reused
 }
 
-// newHeaderEncoder returns nil if no headers are configured.
 func newHeaderEncoder(programs []headerProgram) *headerEncoder {
-	if len(programs) == 0 {
-		return nil
-	}
 	h := &headerEncoder{}
 	for _, p := range programs {
 		h.columns = append(h.columns, headerColumn{name: []byte(p.name), typ: p.program.Type(), eval: p.program.New()})
@@ -65,9 +61,6 @@ func newHeaderEncoder(programs []headerProgram) *headerEncoder {
 
 // begin computes the headers of a batch.
 func (h *headerEncoder) begin(b *columnar.Batch) (err error) {
-	if h == nil {
-		return nil
-	}
 	for i := range h.columns {
 		c := &h.columns[i]
 		if c.values, c.faults, err = c.eval.Run(b); err != nil {
@@ -79,9 +72,6 @@ func (h *headerEncoder) begin(b *columnar.Batch) (err error) {
 
 // row returns a row's non-null headers. They are valid until the next call.
 func (h *headerEncoder) row(row int32) ([]client.Header, error) {
-	if h == nil {
-		return nil, nil
-	}
 	h.headers = h.headers[:0]
 	for i := range h.columns {
 		c := &h.columns[i]

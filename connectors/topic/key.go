@@ -24,8 +24,8 @@ type keyEncoder struct {
 	buf    []byte // reused
 }
 
-func newKeyEncoder(schema *columnar.Schema, names []string) *keyEncoder {
-	k := &keyEncoder{buf: []byte{}} // an empty key is not a missing one
+func newKeyEncoder(schema *columnar.Schema, names []string, always bool) *keyEncoder {
+	k := &keyEncoder{always: always, buf: []byte{}} // an empty key is not a missing one
 	for _, n := range names {
 		i := schema.Index(n)
 		if i < 0 {
@@ -39,9 +39,9 @@ func newKeyEncoder(schema *columnar.Schema, names []string) *keyEncoder {
 func (k *keyEncoder) encode(b *columnar.Batch, row int32) ([]byte, error) {
 	var err error
 	if len(k.cols) == 1 {
-		if !b.Cols[k.cols[0]].IsNull(int(row)) {
-			k.buf, err = k.single(b, k.cols[0], row)
-			return k.buf, err
+		if c := k.cols[0]; !b.Cols[c].IsNull(int(row)) {
+			k.buf, err = appendText(k.buf[:0], b.Schema.Columns[c].Type, b.Cols[c], row)
+			return k.buf, keyError(b, c, err)
 		}
 		if !k.always {
 			return nil, nil
@@ -52,23 +52,12 @@ func (k *keyEncoder) encode(b *columnar.Batch, row int32) ([]byte, error) {
 		if i > 0 {
 			k.buf = append(k.buf, ',')
 		}
-		if k.buf, err = k.json(k.buf, b, c, row); err != nil {
-			return nil, err
+		if k.buf, err = codec.AppendJSON(k.buf, b.Schema.Columns[c].Type, b.Cols[c], int(row)); err != nil {
+			return nil, keyError(b, c, err)
 		}
 	}
 	k.buf = append(k.buf, ']')
 	return k.buf, nil
-}
-
-// single encodes a single-column key.
-func (k *keyEncoder) single(b *columnar.Batch, c int, row int32) ([]byte, error) {
-	dst, err := appendText(k.buf[:0], b.Schema.Columns[c].Type, b.Cols[c], row)
-	return dst, keyError(b, c, err)
-}
-
-func (k *keyEncoder) json(dst []byte, b *columnar.Batch, c int, row int32) ([]byte, error) {
-	dst, err := codec.AppendJSON(dst, b.Schema.Columns[c].Type, b.Cols[c], int(row))
-	return dst, keyError(b, c, err)
 }
 
 func keyError(b *columnar.Batch, c int, err error) error {

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 	"time"
 
 	"github.com/millrace/millrace/connectors"
@@ -177,7 +178,7 @@ func (r *reader) decodeFetch(ctx context.Context, budget int) (int, error) {
 		case r.intake && it.Value != nil && len(bytes.TrimSpace(it.Value)) == 0:
 			halt = r.addBlank(ctx, &it.Record)
 		case r.unpacker != nil && it.Value != nil:
-			halt = r.addRows(ctx, it.Record)
+			halt = r.addRows(ctx, it.Record, r.unpacker.Unpack)
 		default:
 			halt = r.add(ctx, &it.Record)
 		}
@@ -243,8 +244,8 @@ func (r *reader) describe(rec *record.Record) {
 }
 
 // addRows adds each row of an envelope as if it were the record's value.
-func (r *reader) addRows(ctx context.Context, rec record.Record) error {
-	rows, err := r.unpacker.Unpack(rec.Value)
+func (r *reader) addRows(ctx context.Context, rec record.Record, unpack func([]byte) (iter.Seq[[]byte], error)) error {
+	rows, err := unpack(rec.Value)
 	if err != nil {
 		r.fail(&rec, err)
 		return nil

@@ -2,6 +2,7 @@ package topic
 
 import (
 	"context"
+	"iter"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/internal/redecode"
@@ -51,15 +52,5 @@ func (d *redecoder) add(ctx context.Context, rec record.Record, from *redecode.R
 	if r.intake && rec.Key != nil && !r.takeKey(&rec) {
 		return nil
 	}
-	rows, err := from.Rows(r.decoder)
-	if err != nil {
-		r.fail(&rec, err)
-		return nil
-	}
-	for rec.Value = range rows {
-		if halt := r.add(ctx, &rec); halt != nil {
-			return halt
-		}
-	}
-	return nil
+	return r.addRows(ctx, rec, func([]byte) (iter.Seq[[]byte], error) { return from.Rows(r.decoder) })
 }

@@ -110,7 +110,7 @@ func (s *source) Open(ctx context.Context, split connectors.Split, pos []byte) (
 	if s.bounded && !s.within.StopAfter.IsZero() {
 		r.stopAfterMs = s.within.StopAfter.UnixMilli()
 	}
-	return findingReader{r, s.refetcher}, nil
+	return findingReader{r}, nil
 }
 
 // read returns a reader of the offsets [offset, until).

@@ -234,9 +234,7 @@ func planKeys(in connectors.SinkInput, names []string) (func() (recordKeys, erro
 		case format != nil:
 			return format.newEncoder(in.Table)
 		case keyed:
-			k := newKeyEncoder(in.Schema, names)
-			k.always = in.Table
-			return k, nil
+			return newKeyEncoder(in.Schema, names, in.Table), nil
 		}
 		return nil, nil
 	}, err
