@@ -2,6 +2,7 @@ package file
 
 import (
 	"cmp"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -185,12 +186,7 @@ func isRotation(path, other string) bool {
 
 // holds reports whether the file at path starts with the bytes that id describes.
 func (f *folder) holds(path string, id identity) bool {
-	in, err := openInput(path)
-	if err != nil {
-		return false
-	}
-	defer in.Close()
-	return f.probeCache.ask(in, probeKey{id: id}, func() bool { return id.matches(in) })
+	return f.probeCache.ask(path, probeKey{id: id}, id.matches)
 }
 
 // hasMore reports whether a file has content after a position.
@@ -199,12 +195,7 @@ func (f *folder) hasMore(path string, at position) bool {
 	if at.cut > 0 {
 		read = at.file.read
 	}
-	in, err := openInput(path)
-	if err != nil {
-		return false
-	}
-	defer in.Close()
-	return f.probeCache.ask(in, probeKey{id: at.file, behind: read + 1}, func() bool { return readFull(in, make([]byte, 1), read) })
+	return f.probeCache.ask(path, probeKey{id: at.file, behind: read + 1}, func(in io.ReaderAt) bool { return readFull(in, make([]byte, 1), read) })
 }
 
 // probeCache caches checks on compressed files, because each one requires decompression.
@@ -226,10 +217,15 @@ type probeKey struct {
 // maxProbes limits the size of a probeCache.
 const maxProbes = 10_000
 
-// ask returns answer(), cached if the file is compressed.
-func (u *probeCache) ask(in *input, key probeKey, answer func() bool) bool {
+// ask returns the answer for a file, cached if the file is compressed, or false if it cannot be opened.
+func (u *probeCache) ask(path string, key probeKey, answer func(io.ReaderAt) bool) bool {
+	in, err := openInput(path)
+	if err != nil {
+		return false
+	}
+	defer in.Close()
 	if _, ok := in.content.(*decompressor); !ok {
-		return answer()
+		return answer(in)
 	}
 	key.inode, key.size, key.mtime = inodeOf(in.info), in.info.Size(), in.info.ModTime().UnixMicro()
 	if key.inode == 0 {
@@ -239,7 +235,7 @@ func (u *probeCache) ask(in *input, key probeKey, answer func() bool) bool {
 	defer u.mu.Unlock()
 	is, ok := u.known[key]
 	if !ok {
-		is = answer()
+		is = answer(in)
 		if u.known == nil || len(u.known) >= maxProbes {
 			u.known = map[probeKey]bool{}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/connectors/internal/textform"
 	"github.com/millrace/millrace/operators/columnar"
 )
@@ -22,7 +23,7 @@ type reader struct {
 	textReader        // its input is nil while no file is open
 	framer     codec.Framer
 	decoder    codec.Decoder
-	parts      parts
+	parts      lake.Parts
 	history    history
 	originals  originals
 	bookmarks  bookmarks
@@ -210,7 +211,7 @@ func (r *reader) report(b *columnar.Batch, next []byte) *connectors.Read {
 	r.before = append(r.before[:0], next...)
 	r.claim()
 	b.Pos = &r.pos
-	r.result = connectors.Read{Batch: b, Errors: r.errs, Bytes: r.rowBytes, Next: next, AtEnd: r.end || r.in == nil, Warning: codec.Warning(r.decoder), Record: r.parts.result(r.pos.Offset)}
+	r.result = connectors.Read{Batch: b, Errors: r.errs, Bytes: r.rowBytes, Next: next, AtEnd: r.end || r.in == nil, Warning: codec.Warning(r.decoder), Record: r.parts.Columns(r.pos.Offset)}
 	return &r.result
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/internal/redecode"
 )
 
@@ -20,7 +21,7 @@ func (s *source) NewRedecoder(_ context.Context, split connectors.Split) (redeco
 			return nil, fmt.Errorf("%w: %w", redecode.ErrNoHead, err)
 		}
 	}
-	return &redecode.Text{Source: s.name, Split: split, Format: r.decoder, Parts: newParts(s.record, r.path).result}, nil
+	return &redecode.Text{Source: s.name, Split: split, Format: r.decoder, Parts: lake.NewParts(s.record, r.path).Columns}, nil
 }
 
 // readOnlyHead gives the decoder the file's header, without claiming the file.

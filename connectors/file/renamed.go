@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"sync"
@@ -20,19 +21,13 @@ type names struct {
 func (n *names) idOf(path string) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if id, ok := n.ids[path]; ok {
-		return id
-	}
-	return path
+	return cmp.Or(n.ids[path], path)
 }
 
 func (n *names) pathOf(id string) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if path, ok := n.paths[id]; ok {
-		return path
-	}
-	return id
+	return cmp.Or(n.paths[id], id)
 }
 
 func (n *names) has(path string) bool {

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/connectors/internal/lake"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -179,7 +180,7 @@ func (r *replayReader) enter(end position) error {
 	// Use a separate source, which neither follows nor claims the file.
 	alone := &source{sourceOptions: r.source.sourceOptions, logger: r.source.logger}
 	alone.follow = false
-	r.file = &reader{source: alone, path: r.path, parts: newParts(r.source.record, r.path), textReader: textReader{in: in}, maxRows: batchRows}
+	r.file = &reader{source: alone, path: r.path, parts: lake.NewParts(r.source.record, r.path), textReader: textReader{in: in}, maxRows: batchRows}
 	r.file.pos = columnar.Positions{Source: alone.name, Split: r.path, Partition: r.partition}
 	if head, _ := hashOf(in, 0, min(end.file.read, headBytes)); !end.old && head != end.file.head {
 		return errRotated

@@ -282,7 +282,7 @@ func (s *source) Open(_ context.Context, split connectors.Split, pos []byte) (co
 		return nil, fmt.Errorf("file %s: %w", split.ID, err)
 	}
 	path := s.names.pathOf(split.ID)
-	r := &reader{source: s, path: path, parts: newParts(s.record, path), history: earlier, before: slices.Clone(pos)}
+	r := &reader{source: s, path: path, parts: lake.NewParts(s.record, path), history: earlier, before: slices.Clone(pos)}
 	r.pos = columnar.Positions{Source: s.name, Split: path, Partition: split.Partition}
 	r.shrink = shrinkFor(s.splits.Load())
 	r.maxRows = s.env.BatchRows(batchRows>>r.shrink, int(s.splits.Load()))

@@ -237,9 +237,6 @@ func (r *tableReader) enter() error {
 	}
 	r.inner = inner
 	r.in, err = inner.Open(context.Background(), connectors.Split{ID: inner.target}, nil)
-	if err != nil {
-		r.in = nil
-	}
 	return err
 }
 

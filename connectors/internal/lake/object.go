@@ -31,6 +31,32 @@ const (
 	LinePart = "line"
 )
 
+// Parts builds the metadata columns listed in Env.Record.
+type Parts struct {
+	names  []string
+	path   *columnar.Constant
+	arrays []arrow.Array
+}
+
+// NewParts returns the Parts of the file at path.
+func NewParts(names []string, path string) Parts {
+	path = strings.ToValidUTF8(path, "\uFFFD") // file names can be arbitrary bytes
+	return Parts{names: names, arrays: make([]arrow.Array, len(names)),
+		path: columnar.NewConstant(columnar.Type{Kind: columnar.String}, func(b *columnar.Buffer) { b.AppendString(path) })}
+}
+
+// Columns returns the metadata of the rows with the given numbers. It is valid until the next call.
+func (p Parts) Columns(lines []int64) []arrow.Array {
+	for i, name := range p.names {
+		if name == PathPart {
+			p.arrays[i] = p.path.Array(len(lines))
+		} else {
+			p.arrays[i] = columnar.Integers(columnar.Type{Kind: columnar.Int64}, lines)
+		}
+	}
+	return p.arrays
+}
+
 // rows decodes one object.
 type rows interface {
 	// read returns rows before the offset until, with their numbers from 1 in Pos.Offset, or io.EOF.
@@ -52,15 +78,14 @@ type objectReader struct {
 	content *watched
 	opened  identity
 	folders *folderColumns
-	path    *columnar.Constant
+	parts   Parts
 
 	// An object that the store refuses as changed, although it lists it as before:
 	refused  Object
 	refusals int
 
-	pos     columnar.Positions
-	numbers []int64
-	result  connectors.Read
+	pos    columnar.Positions
+	result connectors.Read
 }
 
 func newObjectReader(s *source, split connectors.Split, at position) objectReader {
@@ -106,13 +131,14 @@ func (r *objectReader) decode(ctx context.Context, o Object, name string, until 
 	if r.content.err != nil || err != nil { // also if only an error row's values could not be fetched
 		return nil, cmp.Or(r.content.err, err)
 	}
-	r.numbers, r.pos.Offset = b.Pos.Offset, r.pos.Offset[:0]
-	for _, number := range r.numbers {
+	numbers := b.Pos.Offset
+	r.pos.Offset = r.pos.Offset[:0]
+	for _, number := range numbers {
 		r.pos.Offset = append(r.pos.Offset, r.at.first+number)
 	}
 	b = r.folders.complete(b)
 	b.Pos = &r.pos
-	r.result = connectors.Read{Batch: b, Errors: errs, Warning: r.warning(), Record: r.record(r.result.Record[:0])}
+	r.result = connectors.Read{Batch: b, Errors: errs, Warning: r.warning(), Record: r.parts.Columns(numbers)}
 	return &r.result, nil
 }
 
@@ -142,21 +168,9 @@ func (r *objectReader) enter(ctx context.Context, o Object) (err error) {
 	if r.folders, err = r.folderColumns(o.Key, r.columnsIn(file)); err != nil || r.content.err != nil {
 		return cmp.Or(r.content.err, err)
 	}
-	path := strings.ToValidUTF8(r.store.Name(o.Key), "\uFFFD")
-	r.path = columnar.NewConstant(columnar.Type{Kind: columnar.String}, func(b *columnar.Buffer) { b.AppendString(path) })
+	r.parts = NewParts(r.env.Record(), r.store.Name(o.Key))
 	r.rows, err = open(file, r.folders.inside, r.want, r.at.progress)
 	return err
-}
-
-func (r *objectReader) record(parts []arrow.Array) []arrow.Array {
-	for _, name := range r.env.Record() {
-		if name == PathPart {
-			parts = append(parts, r.path.Array(len(r.numbers)))
-		} else {
-			parts = append(parts, columnar.Integers(columnar.Type{Kind: columnar.Int64}, r.numbers))
-		}
-	}
-	return parts
 }
 
 // unreadableError is a fault of an object's content.

@@ -125,8 +125,8 @@ func (d *redecoder) decodeText(ctx context.Context, p passage, r *redecode.Recor
 	if err != nil {
 		return nil, err
 	}
-	d.numbers = slices.Repeat([]int64{r.Offset - p.first}, read.Batch.Rows)
-	read.Batch, read.Record = d.folders.complete(read.Batch), d.record(nil)
+	numbers := slices.Repeat([]int64{r.Offset - p.first}, read.Batch.Rows)
+	read.Batch, read.Record = d.folders.complete(read.Batch), d.parts.Columns(numbers)
 	return read, nil
 }
 
