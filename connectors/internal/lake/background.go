@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/millrace/millrace/connectors"
+	"github.com/millrace/millrace/internal/wait"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -99,10 +100,5 @@ func (b *background) Close() error {
 
 // pause waits for a part of Linger.
 func pause(ctx context.Context) error {
-	select {
-	case <-time.After(connectors.Linger / 2):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return wait.For(ctx, connectors.Linger/2)
 }

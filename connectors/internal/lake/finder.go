@@ -11,7 +11,6 @@ import (
 // findingReader is the reader of a stream, whose marks lead from the offset of a row back to its object.
 type findingReader struct {
 	*background
-	source *source
 	memory *memory
 }
 

@@ -3,6 +3,7 @@ package lake
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/operators/columnar"
@@ -51,7 +52,6 @@ func (v folderValue) isNull(t columnar.Type) bool {
 // folderValues returns those in a key, from the outermost. Of two with the same name the inner one counts.
 func folderValues(key string) (values []folderValue) {
 	folders, end := strings.Split(key, "/"), 0
-next:
 	for _, folder := range folders[:len(folders)-1] {
 		end += len(folder) + 1
 		name, value, ok := strings.Cut(folder, "=")
@@ -59,13 +59,11 @@ next:
 			continue
 		}
 		v := folderValue{unescape(name), unescape(value), value, end}
-		for i := range values {
-			if values[i].name == v.name {
-				values[i] = v
-				continue next
-			}
+		if i := slices.IndexFunc(values, func(outer folderValue) bool { return outer.name == v.name }); i >= 0 {
+			values[i] = v
+		} else {
+			values = append(values, v)
 		}
-		values = append(values, v)
 	}
 	return values
 }

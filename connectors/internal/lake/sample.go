@@ -12,15 +12,21 @@ import (
 // maxSampled limits the objects among which a sample is chosen.
 const maxSampled = 5000
 
-// sample returns up to maxSampled objects that match, the newest first.
-func sample(ctx context.Context, store Store, p *Pattern) (objects []Object, err error) {
+// listMatches returns up to limit objects that match and are not empty, sorted by name.
+func listMatches(ctx context.Context, store Store, p *Pattern, limit int) (objects []Object, err error) {
 	err = store.List(ctx, p, func(o Object) bool {
 		if o.Size > 0 && p.Match(o.Key) {
 			objects = append(objects, o)
 		}
-		return len(objects) < maxSampled
+		return len(objects) < limit
 	})
 	SortByName(objects, func(o Object) string { return o.Key })
+	return objects, err
+}
+
+// sample returns up to maxSampled objects that match, the newest first.
+func sample(ctx context.Context, store Store, p *Pattern) ([]Object, error) {
+	objects, err := listMatches(ctx, store, p, maxSampled)
 	slices.SortStableFunc(objects, func(a, b Object) int { return a.Modified.Compare(b.Modified) })
 	slices.Reverse(objects)
 	return objects, err

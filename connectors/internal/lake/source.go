@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -159,7 +160,7 @@ func (s *source) Open(ctx context.Context, split connectors.Split, pos []byte) (
 	s.mu.Lock()
 	s.memories[split.ID] = m
 	s.mu.Unlock()
-	return findingReader{s.start(ctx, at.append(nil), newStreamReader(s, split, m, pos == nil)), s, m}, nil
+	return findingReader{s.start(ctx, at.append(nil), newStreamReader(s, split, m, pos == nil)), m}, nil
 }
 
 // Close implements connectors.Source.
@@ -182,18 +183,11 @@ func (s *source) list(ctx context.Context, since time.Time) ([]Object, error) {
 	if s.listedAt.After(since) {
 		return s.listed, nil
 	}
-	var objects []Object
 	began := time.Now()
-	err := s.store.List(ctx, s.pattern, func(o Object) bool {
-		if o.Size > 0 && s.pattern.Match(o.Key) {
-			objects = append(objects, o)
-		}
-		return true
-	})
+	objects, err := listMatches(ctx, s.store, s.pattern, math.MaxInt)
 	if err != nil {
 		return nil, fmt.Errorf("list %s: %w", s.name(), err)
 	}
-	SortByName(objects, func(o Object) string { return o.Key })
 	s.listed, s.listedAt = slices.CompactFunc(objects, func(a, b Object) bool { return a.Key == b.Key }), began
 	return s.listed, nil
 }
