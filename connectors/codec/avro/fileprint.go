@@ -18,25 +18,13 @@ func printFile(f codec.File) (codec.RowPrinter, error) {
 	}, nil
 }
 
-// moveTo makes rest begin with a row. Unlike SeekRow, it continues from the current block if it can.
+// moveTo makes rest begin with a row.
 func (r *fileReader) moveTo(row int64) error {
-	if row < r.row {
-		r.row, r.next, r.left = 0, r.file.first, 0
+	if err := r.SeekRow(row); err != nil {
+		return err
 	}
-	for row >= r.row+r.left {
-		r.row, r.left = r.row+r.left, 0
-		b, err := r.file.blockAt(r.next)
-		if err == nil && row < r.row+b.rows {
-			err = r.load(b)
-		} else if err == nil {
-			r.row, r.next = r.row+b.rows, b.end()
-		}
-		if err != nil {
-			return err
-		}
-	}
-	for ; r.row < row; r.row, r.left = r.row+1, r.left-1 {
-		r.skip()
+	if err := r.advance(); err != nil {
+		return err
 	}
 	return r.damaged
 }

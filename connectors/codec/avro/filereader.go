@@ -85,9 +85,14 @@ func refuseSchemaOptions(cfg spec.Config) error {
 }
 
 // SeekRow implements codec.FileReader. A container has no index, so it visits the front of each block.
+// It continues from the current row if it can.
 func (r *fileReader) SeekRow(row int64) error {
-	r.row, r.next, r.left = 0, r.file.first, 0
-	for r.row < row {
+	if row < r.row {
+		r.row, r.next, r.left = 0, r.file.first, 0
+	} else if row >= r.row+r.left {
+		r.row, r.left = r.row+r.left, 0
+	}
+	for r.left == 0 && r.row < row {
 		b, err := r.file.blockAt(r.next)
 		switch {
 		case err == io.EOF:
@@ -101,9 +106,9 @@ func (r *fileReader) SeekRow(row int64) error {
 		if err := r.load(b); err != nil {
 			return err
 		}
-		for ; r.row < row; r.row, r.left = r.row+1, r.left-1 {
-			r.skip()
-		}
+	}
+	for ; r.row < row; r.row, r.left = r.row+1, r.left-1 {
+		r.skip()
 	}
 	return nil
 }
