@@ -7,6 +7,7 @@ import (
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 
+	schemas "github.com/millrace/millrace/internal/schemas/jsonschema"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -19,14 +20,9 @@ type shape struct {
 }
 
 func shapeOf(roots ...*js.Schema) shape {
-	s, seen := shape{roots: roots}, map[*js.Schema]bool{nil: true}
-	for todo := slices.Clone(roots); len(todo) > 0; todo = todo[1:] {
-		if p := todo[0]; !seen[p] {
-			seen[p], s.parts = true, append(s.parts, p)
-			todo = append(todo, slices.Concat(always(p), p.AnyOf, p.OneOf, []*js.Schema{p.Then, p.Else})...)
-		}
-	}
-	return s
+	return shape{roots, schemas.Reachable(roots, func(p *js.Schema) []*js.Schema {
+		return schemas.Append(nil, always(p), p.AnyOf, p.OneOf, p.Then, p.Else)
+	})}
 }
 
 // always returns the schemas that hold whenever p does.
@@ -191,14 +187,14 @@ func (s shape) closed() bool {
 
 // required returns the properties that every object has, sorted.
 func (s shape) required() (names []string) {
-	seen := map[*js.Schema]bool{}
-	for todo := slices.Clone(s.roots); len(s.roots) == 1 && len(todo) > 0; todo = todo[1:] {
-		if p := todo[0]; !seen[p] {
-			seen[p], names, todo = true, append(names, p.Required...), append(todo, always(p)...)
-			if only := onlyObject(slices.Concat(p.AnyOf, p.OneOf)); only != nil {
-				todo = append(todo, only)
-			}
-		}
+	if len(s.roots) != 1 {
+		return nil
+	}
+	certain := func(p *js.Schema) []*js.Schema {
+		return schemas.Append(nil, always(p), onlyObject(slices.Concat(p.AnyOf, p.OneOf)))
+	}
+	for _, p := range schemas.Reachable(s.roots, certain) {
+		names = append(names, p.Required...)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

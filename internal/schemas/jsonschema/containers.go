@@ -61,7 +61,7 @@ func (c *comparison) objects(f *faults, r, w *js.Schema) {
 	read, written := byPattern(r), byPattern(w)
 	for _, pattern := range sortedKeys(read, written) {
 		at := f.at + "/patternProperties/" + pattern
-		f.add(c.compare(at, orOthers(read[pattern], r), orOthers(written[pattern], w)))
+		f.add(c.compare(at, cmp.Or(read[pattern], others(r)), cmp.Or(written[pattern], others(w))))
 		if written[pattern] == nil && c.steps <= maxSteps { // a new pattern may overlap any of the writer's
 			for _, other := range sortedKeys(written) {
 				f.add(c.compare(at, read[pattern], written[other]))
@@ -122,13 +122,6 @@ func others(s *js.Schema) *js.Schema {
 		return orAny(s.UnevaluatedProperties)
 	}
 	return orAny(s.AdditionalProperties)
-}
-
-func orOthers(own, object *js.Schema) *js.Schema {
-	if own == nil {
-		return others(object)
-	}
-	return own
 }
 
 func byPattern(s *js.Schema) map[string]*js.Schema {

@@ -38,24 +38,24 @@ func expansion(s *js.Schema, sizes map[*js.Schema]int) int {
 }
 
 // inPlace returns the subschemas that apply to the same value as s.
-func inPlace(s *js.Schema) []*js.Schema { return appendSchemas(evaluating(s), s.Not) }
+func inPlace(s *js.Schema) []*js.Schema { return Append(evaluating(s), s.Not) }
 
 // evaluating returns those whose items and properties count as evaluated.
 func evaluating(s *js.Schema) []*js.Schema {
-	all := appendSchemas(parts(s), s.AnyOf, s.OneOf, s.If, s.Then, s.Else)
-	all = appendSchemas(all, slices.Collect(maps.Values(s.Dependencies))...)
+	all := Append(parts(s), s.AnyOf, s.OneOf, s.If, s.Then, s.Else)
+	all = Append(all, slices.Collect(maps.Values(s.Dependencies))...)
 	return slices.AppendSeq(all, maps.Values(s.DependentSchemas))
 }
 
 // subschemas returns all the schemas that the keywords of s name.
 func subschemas(s *js.Schema) []*js.Schema {
-	all := appendSchemas(inPlace(s), s.PropertyNames, s.AdditionalProperties, s.UnevaluatedProperties,
+	all := Append(inPlace(s), s.PropertyNames, s.AdditionalProperties, s.UnevaluatedProperties,
 		s.Items, s.AdditionalItems, s.PrefixItems, s.Items2020, s.Contains, s.UnevaluatedItems, s.ContentSchema)
 	return slices.AppendSeq(slices.AppendSeq(all, maps.Values(s.Properties)), maps.Values(s.PatternProperties))
 }
 
-// appendSchemas appends the values of keywords that hold a schema or a list of them.
-func appendSchemas(all []*js.Schema, keywords ...any) []*js.Schema {
+// Append appends the values of keywords that hold a schema or a list of them.
+func Append(all []*js.Schema, keywords ...any) []*js.Schema {
 	for _, keyword := range keywords {
 		if one, _ := keyword.(*js.Schema); one != nil {
 			all = append(all, one)
@@ -66,8 +66,8 @@ func appendSchemas(all []*js.Schema, keywords ...any) []*js.Schema {
 	return all
 }
 
-// reachable returns the roots and all that next leads to, each once.
-func reachable(roots []*js.Schema, next func(*js.Schema) []*js.Schema) (all []*js.Schema) {
+// Reachable returns the roots and all that next leads to, each once.
+func Reachable(roots []*js.Schema, next func(*js.Schema) []*js.Schema) (all []*js.Schema) {
 	seen := map[*js.Schema]bool{}
 	for todo := slices.Clone(roots); len(todo) > 0; todo = todo[1:] {
 		if s := todo[0]; !seen[s] {

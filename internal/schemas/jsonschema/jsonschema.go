@@ -72,7 +72,7 @@ func Parse(text string, imports map[string]string) (*Schema, error) {
 			roots = append(roots, anchor)
 		}
 	}
-	s.all = reachable(roots, subschemas)
+	s.all = Reachable(roots, subschemas)
 	return s, nil
 }
 

@@ -14,7 +14,7 @@ func (c *comparison) unevaluated(f *faults, r, w *js.Schema) {
 	if r.UnevaluatedItems == nil && r.UnevaluatedProperties == nil {
 		return
 	}
-	readers, writers := reachable([]*js.Schema{r}, evaluating), reachable([]*js.Schema{w}, evaluating)
+	readers, writers := Reachable([]*js.Schema{r}, evaluating), Reachable([]*js.Schema{w}, evaluating)
 	for _, part := range writers {
 		if c.steps += len(readers) * (1 + len(part.Properties) + len(part.PatternProperties)); c.steps > maxSteps {
 			return
@@ -38,9 +38,9 @@ func (c *comparison) unevaluatedItems(f *faults, limit *js.Schema, readers []*js
 		covered, contains = max(covered, len(tuple)), contains || r.Contains != nil
 	}
 	tuple, rest := ownItems(w)
-	beyond := appendSchemas(nil, tuple[min(covered, len(tuple)):], rest, w.UnevaluatedItems)
+	beyond := Append(nil, tuple[min(covered, len(tuple)):], rest, w.UnevaluatedItems)
 	if !contains {
-		beyond = appendSchemas(beyond, w.Contains)
+		beyond = Append(beyond, w.Contains)
 	}
 	for _, item := range beyond {
 		f.add(c.compare(f.at+"/unevaluatedItems", limit, item))
