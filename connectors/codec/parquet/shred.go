@@ -7,6 +7,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/parquet-go/parquet-go/format"
 
+	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/operators/columnar"
 )
 
@@ -23,7 +24,7 @@ func (o *object) add(fields []*field, cols []arrow.Array, in []slot) {
 	if o.optional {
 		o.slots = append(o.slots[:0], in...)
 		for i, s := range in {
-			if s.index != noValue && o.present(cols, int(s.index)) {
+			if s.index != noValue && !rows.AllNull(cols, o.columns, int(s.index)) {
 				o.slots[i].def++
 			} else {
 				o.slots[i].index = noValue
@@ -37,10 +38,6 @@ func (o *object) add(fields []*field, cols []arrow.Array, in []slot) {
 	for _, inner := range o.inner {
 		inner.add(fields, cols, in)
 	}
-}
-
-func (o *object) present(cols []arrow.Array, row int) bool {
-	return slices.ContainsFunc(o.columns, func(i int) bool { return cols[i].IsValid(row) })
 }
 
 // field takes a column apart into the slots of its leaves; see node.

@@ -119,8 +119,3 @@ func (m *message) indexes() []byte {
 	}
 	return out
 }
-
-// localName returns the name of m within its package.
-func (m *message) localName() string {
-	return strings.TrimPrefix(string(m.FullName()), string(m.ParentFile().Package())+".")
-}

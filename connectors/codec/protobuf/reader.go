@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/connectors/codec/internal/registered"
 	"github.com/millrace/millrace/connectors/codec/internal/rows"
 	"github.com/millrace/millrace/connectors/internal/fit"
+	"github.com/millrace/millrace/internal/schemas/protoschema"
 	"github.com/millrace/millrace/operators/columnar"
 	"github.com/millrace/millrace/operators/spec"
 )
@@ -147,7 +148,7 @@ func (p *schemaPlan) plan(m *message) *rowPlan {
 	}
 	var pinned *message
 	if p.pinned != nil {
-		pinned, _ = p.pinned.find(m.localName()) // without it there are no defaults
+		pinned, _ = p.pinned.find(protoschema.LocalName(m)) // without it there are no defaults
 	}
 	row := &planner{reader: p.reader, schema: p.schema, faults: map[string]string{}}
 	t, steps := row.steps("", m, pinned, p.Schema.Entries(), p.Cols)

@@ -105,7 +105,7 @@ func constant(col *columnar.Buffer, text string) read {
 }
 
 func wanted(e columnar.Entry, cols []*columnar.Buffer) bool {
-	return e.Column >= 0 && cols[e.Column] != nil || slices.ContainsFunc(e.Entries, func(e columnar.Entry) bool { return wanted(e, cols) })
+	return slices.ContainsFunc(rows.ColumnsIn(e), func(i int) bool { return cols[i] != nil })
 }
 
 // match returns the fields of a column. If the writer lacks the name that the pinned version has, the
@@ -231,10 +231,7 @@ func (p *planner) unset(f *field, set read, e columnar.Entry, cols []*columnar.B
 }
 
 func allowsNull(e columnar.Entry, cols []*columnar.Buffer) bool {
-	if e.Column >= 0 {
-		return cols[e.Column] == nil || cols[e.Column].Type.Nullable
-	}
-	return !slices.ContainsFunc(e.Entries, func(member columnar.Entry) bool { return !allowsNull(member, cols) })
+	return !slices.ContainsFunc(rows.ColumnsIn(e), func(i int) bool { return cols[i] != nil && !cols[i].Type.Nullable })
 }
 
 // missing plans a column that the writer's message lacks: it is what a reader of the pinned version sees.

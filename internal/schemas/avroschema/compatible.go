@@ -60,12 +60,11 @@ func (c *comparison) compare(reader, writer *Type, path string) {
 
 // readerOf returns the best of a reader's choices for w, or nil.
 func readerOf(w *Type, choices []*Type) *Type {
-	_, short := splitName(w.Name)
+	short := w.ShortName()
 	for _, matches := range []func(r *Type) bool{
 		func(r *Type) bool { return r.Kind == w.Kind && r.Name == w.Name },
 		func(r *Type) bool {
-			_, name := splitName(r.Name)
-			return r.Kind == w.Kind && (name == short || slices.Contains(r.aliases, w.Name))
+			return r.Kind == w.Kind && (r.ShortName() == short || slices.Contains(r.aliases, w.Name))
 		},
 		func(r *Type) bool { return promotes(w.Kind, r.Kind) },
 	} {

@@ -1,6 +1,7 @@
 package avroschema
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -100,10 +101,8 @@ func (p *parser) resolve(name, namespace string) (*Type, error) {
 			return nil, fmt.Errorf("reference %s: %w", key, err)
 		}
 	}
-	for _, candidate := range []string{full, name} {
-		if t := p.named[candidate]; t != nil {
-			return t, nil
-		}
+	if t := cmp.Or(p.named[full], p.named[name]); t != nil {
+		return t, nil
 	}
 	return nil, fmt.Errorf("unknown type %q", full)
 }

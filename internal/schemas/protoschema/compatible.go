@@ -125,7 +125,7 @@ func (c *comparison) field(r, w protoreflect.FieldDescriptor) {
 		c.field(r.MapKey(), w.MapKey())
 		c.field(r.MapValue(), w.MapValue())
 	case r.Message() != nil:
-		if r.Kind() != w.Kind() || localName(r.Message()) != localName(w.Message()) {
+		if r.Kind() != w.Kind() || LocalName(r.Message()) != LocalName(w.Message()) {
 			changed("FIELD_NAMED_TYPE_CHANGED")
 		} else {
 			c.message(r.Message(), w.Message()) // it may be imported
@@ -137,8 +137,8 @@ func (c *comparison) field(r, w protoreflect.FieldDescriptor) {
 	}
 }
 
-// localName returns the name of a message within its package.
-func localName(m protoreflect.MessageDescriptor) string {
+// LocalName returns the name of a message within its package.
+func LocalName(m protoreflect.MessageDescriptor) string {
 	return strings.TrimPrefix(string(m.FullName()), string(m.ParentFile().Package())+".")
 }
 
