@@ -171,7 +171,7 @@ func (s *Source) Schema() (*columnar.Schema, error) {
 
 // FreeName returns name, extended until no column or object has it.
 func (s *Source) FreeName(name string) string {
-	for slices.ContainsFunc(s.Columns, func(c *Column) bool { return c.Path[0] == name }) {
+	for s.hasMember(name) {
 		name += "_"
 	}
 	return name

@@ -202,10 +202,7 @@ func (s *Source) setTime(c *Column, t trial, layout string) {
 // likelyLayouts returns the layouts that fit one of the first values.
 func likelyLayouts(values []string) []string {
 	return slices.DeleteFunc(slices.Clone(layouts), func(layout string) bool {
-		return !slices.ContainsFunc(values[:min(len(values), 5)], func(v string) bool {
-			_, err := time.Parse(layout, strings.TrimSpace(v))
-			return err == nil
-		})
+		return !slices.ContainsFunc(values[:min(len(values), 5)], func(v string) bool { return fitsLayout(layout, v) })
 	})
 }
 

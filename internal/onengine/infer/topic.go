@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/connectors/codec"
+	"github.com/millrace/millrace/connectors/codec/framed"
 	"github.com/millrace/millrace/internal/logrange"
 	"github.com/millrace/millrace/log/client"
 )
@@ -58,14 +59,8 @@ func ReadRecords(ctx context.Context, cl *client.Client, from, to logrange.Offse
 		}
 		size += len(r.Key) + len(r.Value)
 		kept := Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Partition: tp.Partition, Offset: r.Offset, TimeMs: r.Timestamp}
-		for h := r.Headers(); h.Next(); {
-			switch string(h.Key) {
-			case codec.KeySchemaHeader:
-				kept.KeySchema = bytes.Clone(h.Value)
-			case codec.ValueSchemaHeader:
-				kept.ValueSchema = bytes.Clone(h.Value)
-			}
-		}
+		keySchema, valueSchema := framed.Headers(&r.Record)
+		kept.KeySchema, kept.ValueSchema = bytes.Clone(keySchema), bytes.Clone(valueSchema)
 		records = append(records, kept)
 		return nil
 	})
