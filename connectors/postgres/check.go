@@ -144,7 +144,7 @@ func (k *checker) checkTable() bool {
 	}
 	if len(k.Heirs) > 0 && !k.only {
 		k.add("set only: true, and read each of those tables with a source of its own",
-			"the source would omit the rows of the tables that inherit from %v: %s", k.Table, k.heirs())
+			"the source would omit the rows of the tables that inherit from %v: %s", k.Table, shortList(k.Heirs))
 	}
 	if !k.MayUseSchema && (k.snapshot || k.facts.publication == nil && k.config.publication == "") {
 		k.add("GRANT USAGE ON SCHEMA "+pg.Ident(k.Table.Schema)+" TO "+pg.Ident(k.User)+";", "the user may not use the schema of %v", k.Table)
@@ -165,12 +165,12 @@ func (k *checker) checkTable() bool {
 	return true
 }
 
-// heirs lists the tables that inherit from the source's, for a message.
-func (f *facts) heirs() string {
-	if len(f.Heirs) > maxListed {
-		return strings.Join(f.Heirs[:maxListed], ", ") + ", …"
+// shortList joins up to maxListed names of tables, for a message.
+func shortList(names []string) string {
+	if len(names) > maxListed {
+		return strings.Join(names[:maxListed], ", ") + ", …"
 	}
-	return strings.Join(f.Heirs, ", ")
+	return strings.Join(names, ", ")
 }
 
 func (k *checker) checkColumns() {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/connectors"
 	"github.com/millrace/millrace/connectors/internal/pg"
@@ -54,10 +53,7 @@ func listTables(ctx context.Context, conn *pg.Conn, problem string) error {
 	for _, row := range rows {
 		names = append(names, pg.Name{Schema: row[0], Table: row[1]}.String())
 	}
-	if len(names) > maxListed {
-		names[maxListed] = "…"
-	}
-	return fmt.Errorf("%s; its tables are %s", problem, strings.Join(names, ", "))
+	return fmt.Errorf("%s; its tables are %s", problem, shortList(names))
 }
 
 // description declares a table if there is a primary key or an index as the replica identity, and otherwise a stream of new rows.
@@ -89,7 +85,7 @@ func (c *config) description(f *facts) (_ *connectors.Description, err error) {
 	}
 	if len(f.Heirs) > 0 {
 		d.Options = append(d.Options, connectors.Option{Name: "only", Value: "true"})
-		note("The source omits the rows of the tables that inherit from this one; read each with a source of its own: %s.", f.heirs())
+		note("The source omits the rows of the tables that inherit from this one; read each with a source of its own: %s.", shortList(f.Heirs))
 	}
 	c.schema, c.key, c.snapshot = d.Schema, d.Key, true
 	if d.Key == nil {

@@ -1,6 +1,7 @@
 package pg
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -67,14 +68,7 @@ func classifyServer(err *pgconn.PgError) error {
 			return connectors.Transient(err)
 		}
 	}
-	setup := &connectors.SetupError{Problem: err.Message + " (SQLSTATE " + err.Code + ")", Fix: fixes[err.Code]}
-	switch {
-	case setup.Fix != "":
-	case err.Hint != "":
-		setup.Fix = err.Hint
-	default:
-		setup.Fix = "see the server's log messages"
-	}
+	setup := &connectors.SetupError{Problem: err.Message + " (SQLSTATE " + err.Code + ")", Fix: cmp.Or(fixes[err.Code], err.Hint, "see the server's log messages")}
 	return serverFault{setup, err}
 }
 
