@@ -153,7 +153,7 @@ func (s *source) open(split connectors.Split, pos []byte, end int64) (connectors
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{source: s, split: int64(split.Partition), row: row, end: end, wait: time.NewTimer(0)}
+	r := &reader{source: s, split: int64(split.Partition), row: row, end: end}
 	for _, f := range s.fields {
 		r.cols = append(r.cols, columnar.NewBuffer(f.typ, batchRows))
 	}
@@ -179,7 +179,6 @@ type reader struct {
 	read  connectors.Read
 	batch columnar.Batch
 
-	wait  *time.Timer
 	began time.Time
 	first int64
 }
@@ -229,9 +228,8 @@ func (r *reader) due(ctx context.Context, left int64) (int64, error) {
 			return min(n, left), nil
 		}
 		next := time.Duration((made + 1) / perSplit * float64(time.Second))
-		r.wait.Reset(min(next-time.Since(r.began), connectors.Linger))
 		select {
-		case <-r.wait.C:
+		case <-time.After(min(next-time.Since(r.began), connectors.Linger)):
 			if next-time.Since(r.began) > 0 {
 				return 0, nil // the linger is over
 			}
@@ -245,7 +243,4 @@ func (r *reader) due(ctx context.Context, left int64) (int64, error) {
 func (r *reader) Committed(context.Context, []byte) error { return nil }
 
 // Close implements connectors.Reader.
-func (r *reader) Close() error {
-	r.wait.Stop()
-	return nil
-}
+func (r *reader) Close() error { return nil }

@@ -65,12 +65,8 @@ func valueOf(a arrow.Array, row int, text string) sortValue {
 		return sortValue{integer: columnar.MinTime}
 	}
 	switch a := a.(type) {
-	case *array.Int64:
-		return sortValue{integer: a.Value(row)}
-	case *array.Decimal64:
-		return sortValue{integer: int64(a.Value(row))}
-	case *array.Timestamp:
-		return sortValue{integer: int64(a.Value(row))}
+	case *array.Int64, *array.Decimal64, *array.Timestamp:
+		return sortValue{integer: columnar.Int64s(a)[row]}
 	case *array.Float64:
 		return sortValue{float: a.Value(row)}
 	}

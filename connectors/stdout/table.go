@@ -147,11 +147,7 @@ func number(v float64) string {
 
 // escape makes text printable on one line.
 func escape(s string) string {
-	plain := utf8.ValidString(s)
-	for _, r := range s {
-		plain = plain && unicode.IsPrint(r)
-	}
-	if !plain {
+	if !utf8.ValidString(s) || strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		s = strconv.Quote(s)
 		s = s[1 : len(s)-1]
 	}
